@@ -998,6 +998,9 @@ type Request struct {
 	//	*Request_DescribeTransaction
 	//	*Request_AbortTransaction
 	//	*Request_PauseCommits
+	//	*Request_AlterQuotas
+	//	*Request_DescribeQuotas
+	//	*Request_Admit
 	Body isRequest_Body `protobuf_oneof:"body"`
 	// The cluster that the sender takes the node for; empty: any. A node of another one
 	// answers WRONG_CLUSTER, and carries nothing out.
@@ -1009,7 +1012,14 @@ type Request struct {
 	IdempotencyToken []byte `protobuf:"bytes,92,opt,name=idempotency_token,json=idempotencyToken,proto3" json:"idempotency_token,omitempty"`
 	// For a request that needs the leader of the meta group: another node passes it on, instead of
 	// answering NOT_LEADER. From cluster level 4 on. Also for ListTransactions and AbortTransaction.
-	Relay         bool `protobuf:"varint,101,opt,name=relay,proto3" json:"relay,omitempty"`
+	Relay bool `protobuf:"varint,101,opt,name=relay,proto3" json:"relay,omitempty"`
+	// The name that the client gives itself. Quotas go by its first 256 bytes.
+	ClientId string `protobuf:"bytes,353,opt,name=client_id,json=clientId,proto3" json:"client_id,omitempty"`
+	// The authenticated user, without "User:". The receiving node sets this field, whatever a client sends.
+	User string `protobuf:"bytes,354,opt,name=user,proto3" json:"user,omitempty"`
+	// The produce comes from the node's Kafka gateway, which has applied the quota; see AdmitRequest.
+	// The receiving node clears this field for all other senders.
+	Admitted      bool `protobuf:"varint,355,opt,name=admitted,proto3" json:"admitted,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1596,6 +1606,33 @@ func (x *Request) GetPauseCommits() *PauseCommitsRequest {
 	return nil
 }
 
+func (x *Request) GetAlterQuotas() *AlterQuotasRequest {
+	if x != nil {
+		if x, ok := x.Body.(*Request_AlterQuotas); ok {
+			return x.AlterQuotas
+		}
+	}
+	return nil
+}
+
+func (x *Request) GetDescribeQuotas() *DescribeQuotasRequest {
+	if x != nil {
+		if x, ok := x.Body.(*Request_DescribeQuotas); ok {
+			return x.DescribeQuotas
+		}
+	}
+	return nil
+}
+
+func (x *Request) GetAdmit() *AdmitRequest {
+	if x != nil {
+		if x, ok := x.Body.(*Request_Admit); ok {
+			return x.Admit
+		}
+	}
+	return nil
+}
+
 func (x *Request) GetClusterId() string {
 	if x != nil {
 		return x.ClusterId
@@ -1613,6 +1650,27 @@ func (x *Request) GetIdempotencyToken() []byte {
 func (x *Request) GetRelay() bool {
 	if x != nil {
 		return x.Relay
+	}
+	return false
+}
+
+func (x *Request) GetClientId() string {
+	if x != nil {
+		return x.ClientId
+	}
+	return ""
+}
+
+func (x *Request) GetUser() string {
+	if x != nil {
+		return x.User
+	}
+	return ""
+}
+
+func (x *Request) GetAdmitted() bool {
+	if x != nil {
+		return x.Admitted
 	}
 	return false
 }
@@ -1857,6 +1915,18 @@ type Request_PauseCommits struct {
 	PauseCommits *PauseCommitsRequest `protobuf:"bytes,178,opt,name=pause_commits,json=pauseCommits,proto3,oneof"`
 }
 
+type Request_AlterQuotas struct {
+	AlterQuotas *AlterQuotasRequest `protobuf:"bytes,350,opt,name=alter_quotas,json=alterQuotas,proto3,oneof"`
+}
+
+type Request_DescribeQuotas struct {
+	DescribeQuotas *DescribeQuotasRequest `protobuf:"bytes,351,opt,name=describe_quotas,json=describeQuotas,proto3,oneof"`
+}
+
+type Request_Admit struct {
+	Admit *AdmitRequest `protobuf:"bytes,352,opt,name=admit,proto3,oneof"`
+}
+
 func (*Request_Metadata) isRequest_Body() {}
 
 func (*Request_CreateTopic) isRequest_Body() {}
@@ -1975,6 +2045,12 @@ func (*Request_AbortTransaction) isRequest_Body() {}
 
 func (*Request_PauseCommits) isRequest_Body() {}
 
+func (*Request_AlterQuotas) isRequest_Body() {}
+
+func (*Request_DescribeQuotas) isRequest_Body() {}
+
+func (*Request_Admit) isRequest_Body() {}
+
 // Response answers the request of the same id: an error, or the body that
 // belongs to the request.
 type Response struct {
@@ -2041,6 +2117,9 @@ type Response struct {
 	//	*Response_DescribeTransaction
 	//	*Response_AbortTransaction
 	//	*Response_PauseCommits
+	//	*Response_AlterQuotas
+	//	*Response_DescribeQuotas
+	//	*Response_Admit
 	Body isResponse_Body `protobuf_oneof:"body"`
 	// The cluster that carried out the request, where the request named none: the client belongs
 	// to it from then on. An answer to a JoinRequest has it also with an error. Older nodes do not
@@ -2051,7 +2130,10 @@ type Response struct {
 	Level uint64 `protobuf:"varint,92,opt,name=level,proto3" json:"level,omitempty"`
 	// The answer is recorded under the request's idempotency token, so it holds for every attempt:
 	// after an error, no other attempt has had an effect, or will have one.
-	Recorded      bool `protobuf:"varint,93,opt,name=recorded,proto3" json:"recorded,omitempty"`
+	Recorded bool `protobuf:"varint,93,opt,name=recorded,proto3" json:"recorded,omitempty"`
+	// The client is over its quota, and should pause this long before its next produce or fetch. With
+	// OVERLOADED, the quota is why the request was refused.
+	ThrottleMs    int32 `protobuf:"varint,353,opt,name=throttle_ms,json=throttleMs,proto3" json:"throttle_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2629,6 +2711,33 @@ func (x *Response) GetPauseCommits() *PauseCommitsResponse {
 	return nil
 }
 
+func (x *Response) GetAlterQuotas() *AlterQuotasResponse {
+	if x != nil {
+		if x, ok := x.Body.(*Response_AlterQuotas); ok {
+			return x.AlterQuotas
+		}
+	}
+	return nil
+}
+
+func (x *Response) GetDescribeQuotas() *DescribeQuotasResponse {
+	if x != nil {
+		if x, ok := x.Body.(*Response_DescribeQuotas); ok {
+			return x.DescribeQuotas
+		}
+	}
+	return nil
+}
+
+func (x *Response) GetAdmit() *AdmitResponse {
+	if x != nil {
+		if x, ok := x.Body.(*Response_Admit); ok {
+			return x.Admit
+		}
+	}
+	return nil
+}
+
 func (x *Response) GetClusterId() string {
 	if x != nil {
 		return x.ClusterId
@@ -2648,6 +2757,13 @@ func (x *Response) GetRecorded() bool {
 		return x.Recorded
 	}
 	return false
+}
+
+func (x *Response) GetThrottleMs() int32 {
+	if x != nil {
+		return x.ThrottleMs
+	}
+	return 0
 }
 
 type isResponse_Body interface {
@@ -2886,6 +3002,18 @@ type Response_PauseCommits struct {
 	PauseCommits *PauseCommitsResponse `protobuf:"bytes,178,opt,name=pause_commits,json=pauseCommits,proto3,oneof"`
 }
 
+type Response_AlterQuotas struct {
+	AlterQuotas *AlterQuotasResponse `protobuf:"bytes,350,opt,name=alter_quotas,json=alterQuotas,proto3,oneof"`
+}
+
+type Response_DescribeQuotas struct {
+	DescribeQuotas *DescribeQuotasResponse `protobuf:"bytes,351,opt,name=describe_quotas,json=describeQuotas,proto3,oneof"`
+}
+
+type Response_Admit struct {
+	Admit *AdmitResponse `protobuf:"bytes,352,opt,name=admit,proto3,oneof"`
+}
+
 func (*Response_Metadata) isResponse_Body() {}
 
 func (*Response_CreateTopic) isResponse_Body() {}
@@ -3001,6 +3129,12 @@ func (*Response_DescribeTransaction) isResponse_Body() {}
 func (*Response_AbortTransaction) isResponse_Body() {}
 
 func (*Response_PauseCommits) isResponse_Body() {}
+
+func (*Response_AlterQuotas) isResponse_Body() {}
+
+func (*Response_DescribeQuotas) isResponse_Body() {}
+
+func (*Response_Admit) isResponse_Body() {}
 
 type Error struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -3205,9 +3339,11 @@ type MetadataResponse struct {
 	Level uint64 `protobuf:"varint,6,opt,name=level,proto3" json:"level,omitempty"`
 	// The node has been out of touch with the leader of the meta group for longer than an election takes.
 	// Other nodes may know more. Older nodes do not say it.
-	CutOff        bool `protobuf:"varint,280,opt,name=cut_off,json=cutOff,proto3" json:"cut_off,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	CutOff bool `protobuf:"varint,280,opt,name=cut_off,json=cutOff,proto3" json:"cut_off,omitempty"`
+	// The quota that applies to the produces of the client that asks, or 0.
+	ProducerByteRate int64 `protobuf:"varint,350,opt,name=producer_byte_rate,json=producerByteRate,proto3" json:"producer_byte_rate,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *MetadataResponse) Reset() {
@@ -3294,6 +3430,13 @@ func (x *MetadataResponse) GetCutOff() bool {
 		return x.CutOff
 	}
 	return false
+}
+
+func (x *MetadataResponse) GetProducerByteRate() int64 {
+	if x != nil {
+		return x.ProducerByteRate
+	}
+	return 0
 }
 
 type NodeInfo struct {
@@ -13195,6 +13338,346 @@ func (x *LeaderHint) GetBehind() []uint64 {
 	return nil
 }
 
+// Quota limits the clients of a user, those with a client id, or those with both. Each of the two is
+// a name, the default, or left out. A default stands for each name that has no quota of its own.
+type Quota struct {
+	state           protoimpl.MessageState `protogen:"open.v1"`
+	User            string                 `protobuf:"bytes,1,opt,name=user,proto3" json:"user,omitempty"`
+	DefaultUser     bool                   `protobuf:"varint,2,opt,name=default_user,json=defaultUser,proto3" json:"default_user,omitempty"`
+	ClientId        string                 `protobuf:"bytes,3,opt,name=client_id,json=clientId,proto3" json:"client_id,omitempty"`
+	DefaultClientId bool                   `protobuf:"varint,4,opt,name=default_client_id,json=defaultClientId,proto3" json:"default_client_id,omitempty"`
+	// Bytes a second on each node. In a change, 0 removes the limit, and an absent rate stays as it is.
+	ProducerByteRate *int64 `protobuf:"varint,5,opt,name=producer_byte_rate,json=producerByteRate,proto3,oneof" json:"producer_byte_rate,omitempty"`
+	ConsumerByteRate *int64 `protobuf:"varint,6,opt,name=consumer_byte_rate,json=consumerByteRate,proto3,oneof" json:"consumer_byte_rate,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
+}
+
+func (x *Quota) Reset() {
+	*x = Quota{}
+	mi := &file_broker_api_api_proto_msgTypes[156]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Quota) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Quota) ProtoMessage() {}
+
+func (x *Quota) ProtoReflect() protoreflect.Message {
+	mi := &file_broker_api_api_proto_msgTypes[156]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Quota.ProtoReflect.Descriptor instead.
+func (*Quota) Descriptor() ([]byte, []int) {
+	return file_broker_api_api_proto_rawDescGZIP(), []int{156}
+}
+
+func (x *Quota) GetUser() string {
+	if x != nil {
+		return x.User
+	}
+	return ""
+}
+
+func (x *Quota) GetDefaultUser() bool {
+	if x != nil {
+		return x.DefaultUser
+	}
+	return false
+}
+
+func (x *Quota) GetClientId() string {
+	if x != nil {
+		return x.ClientId
+	}
+	return ""
+}
+
+func (x *Quota) GetDefaultClientId() bool {
+	if x != nil {
+		return x.DefaultClientId
+	}
+	return false
+}
+
+func (x *Quota) GetProducerByteRate() int64 {
+	if x != nil && x.ProducerByteRate != nil {
+		return *x.ProducerByteRate
+	}
+	return 0
+}
+
+func (x *Quota) GetConsumerByteRate() int64 {
+	if x != nil && x.ConsumerByteRate != nil {
+		return *x.ConsumerByteRate
+	}
+	return 0
+}
+
+// AlterQuotasRequest makes up to 100 changes, all or none. From cluster level 9 on.
+type AlterQuotasRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Quotas        []*Quota               `protobuf:"bytes,1,rep,name=quotas,proto3" json:"quotas,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AlterQuotasRequest) Reset() {
+	*x = AlterQuotasRequest{}
+	mi := &file_broker_api_api_proto_msgTypes[157]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AlterQuotasRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AlterQuotasRequest) ProtoMessage() {}
+
+func (x *AlterQuotasRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_broker_api_api_proto_msgTypes[157]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AlterQuotasRequest.ProtoReflect.Descriptor instead.
+func (*AlterQuotasRequest) Descriptor() ([]byte, []int) {
+	return file_broker_api_api_proto_rawDescGZIP(), []int{157}
+}
+
+func (x *AlterQuotasRequest) GetQuotas() []*Quota {
+	if x != nil {
+		return x.Quotas
+	}
+	return nil
+}
+
+type AlterQuotasResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AlterQuotasResponse) Reset() {
+	*x = AlterQuotasResponse{}
+	mi := &file_broker_api_api_proto_msgTypes[158]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AlterQuotasResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AlterQuotasResponse) ProtoMessage() {}
+
+func (x *AlterQuotasResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_broker_api_api_proto_msgTypes[158]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AlterQuotasResponse.ProtoReflect.Descriptor instead.
+func (*AlterQuotasResponse) Descriptor() ([]byte, []int) {
+	return file_broker_api_api_proto_rawDescGZIP(), []int{158}
+}
+
+// DescribeQuotasRequest asks for all quotas, with every change that was committed before it.
+type DescribeQuotasRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DescribeQuotasRequest) Reset() {
+	*x = DescribeQuotasRequest{}
+	mi := &file_broker_api_api_proto_msgTypes[159]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DescribeQuotasRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DescribeQuotasRequest) ProtoMessage() {}
+
+func (x *DescribeQuotasRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_broker_api_api_proto_msgTypes[159]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DescribeQuotasRequest.ProtoReflect.Descriptor instead.
+func (*DescribeQuotasRequest) Descriptor() ([]byte, []int) {
+	return file_broker_api_api_proto_rawDescGZIP(), []int{159}
+}
+
+type DescribeQuotasResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Quotas        []*Quota               `protobuf:"bytes,1,rep,name=quotas,proto3" json:"quotas,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DescribeQuotasResponse) Reset() {
+	*x = DescribeQuotasResponse{}
+	mi := &file_broker_api_api_proto_msgTypes[160]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DescribeQuotasResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DescribeQuotasResponse) ProtoMessage() {}
+
+func (x *DescribeQuotasResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_broker_api_api_proto_msgTypes[160]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DescribeQuotasResponse.ProtoReflect.Descriptor instead.
+func (*DescribeQuotasResponse) Descriptor() ([]byte, []int) {
+	return file_broker_api_api_proto_rawDescGZIP(), []int{160}
+}
+
+func (x *DescribeQuotasResponse) GetQuotas() []*Quota {
+	if x != nil {
+		return x.Quotas
+	}
+	return nil
+}
+
+// AdmitRequest charges a produce to its client's quota, or is refused like one. The Kafka gateway
+// sends it before it reads the records, so that a throttled client takes no memory.
+type AdmitRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Bytes         uint32                 `protobuf:"varint,1,opt,name=bytes,proto3" json:"bytes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AdmitRequest) Reset() {
+	*x = AdmitRequest{}
+	mi := &file_broker_api_api_proto_msgTypes[161]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AdmitRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AdmitRequest) ProtoMessage() {}
+
+func (x *AdmitRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_broker_api_api_proto_msgTypes[161]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AdmitRequest.ProtoReflect.Descriptor instead.
+func (*AdmitRequest) Descriptor() ([]byte, []int) {
+	return file_broker_api_api_proto_rawDescGZIP(), []int{161}
+}
+
+func (x *AdmitRequest) GetBytes() uint32 {
+	if x != nil {
+		return x.Bytes
+	}
+	return 0
+}
+
+type AdmitResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// No quota applies to the client.
+	Unlimited     bool `protobuf:"varint,1,opt,name=unlimited,proto3" json:"unlimited,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AdmitResponse) Reset() {
+	*x = AdmitResponse{}
+	mi := &file_broker_api_api_proto_msgTypes[162]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AdmitResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AdmitResponse) ProtoMessage() {}
+
+func (x *AdmitResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_broker_api_api_proto_msgTypes[162]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AdmitResponse.ProtoReflect.Descriptor instead.
+func (*AdmitResponse) Descriptor() ([]byte, []int) {
+	return file_broker_api_api_proto_rawDescGZIP(), []int{162}
+}
+
+func (x *AdmitResponse) GetUnlimited() bool {
+	if x != nil {
+		return x.Unlimited
+	}
+	return false
+}
+
 type AwaitRecordsRequest_Position struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	Topic     *TopicRef              `protobuf:"bytes,1,opt,name=topic,proto3" json:"topic,omitempty"`
@@ -13208,7 +13691,7 @@ type AwaitRecordsRequest_Position struct {
 
 func (x *AwaitRecordsRequest_Position) Reset() {
 	*x = AwaitRecordsRequest_Position{}
-	mi := &file_broker_api_api_proto_msgTypes[156]
+	mi := &file_broker_api_api_proto_msgTypes[163]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13220,7 +13703,7 @@ func (x *AwaitRecordsRequest_Position) String() string {
 func (*AwaitRecordsRequest_Position) ProtoMessage() {}
 
 func (x *AwaitRecordsRequest_Position) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[156]
+	mi := &file_broker_api_api_proto_msgTypes[163]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13279,7 +13762,7 @@ type AwaitRecordsResponse_Log struct {
 
 func (x *AwaitRecordsResponse_Log) Reset() {
 	*x = AwaitRecordsResponse_Log{}
-	mi := &file_broker_api_api_proto_msgTypes[157]
+	mi := &file_broker_api_api_proto_msgTypes[164]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13291,7 +13774,7 @@ func (x *AwaitRecordsResponse_Log) String() string {
 func (*AwaitRecordsResponse_Log) ProtoMessage() {}
 
 func (x *AwaitRecordsResponse_Log) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[157]
+	mi := &file_broker_api_api_proto_msgTypes[164]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13344,7 +13827,7 @@ type ConsumerBeatRequest_Names struct {
 
 func (x *ConsumerBeatRequest_Names) Reset() {
 	*x = ConsumerBeatRequest_Names{}
-	mi := &file_broker_api_api_proto_msgTypes[158]
+	mi := &file_broker_api_api_proto_msgTypes[165]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13356,7 +13839,7 @@ func (x *ConsumerBeatRequest_Names) String() string {
 func (*ConsumerBeatRequest_Names) ProtoMessage() {}
 
 func (x *ConsumerBeatRequest_Names) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[158]
+	mi := &file_broker_api_api_proto_msgTypes[165]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13391,7 +13874,7 @@ type ConsumerBeatRequest_Pattern struct {
 
 func (x *ConsumerBeatRequest_Pattern) Reset() {
 	*x = ConsumerBeatRequest_Pattern{}
-	mi := &file_broker_api_api_proto_msgTypes[159]
+	mi := &file_broker_api_api_proto_msgTypes[166]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13403,7 +13886,7 @@ func (x *ConsumerBeatRequest_Pattern) String() string {
 func (*ConsumerBeatRequest_Pattern) ProtoMessage() {}
 
 func (x *ConsumerBeatRequest_Pattern) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[159]
+	mi := &file_broker_api_api_proto_msgTypes[166]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13442,7 +13925,7 @@ type ConsumerBeatRequest_Owned struct {
 
 func (x *ConsumerBeatRequest_Owned) Reset() {
 	*x = ConsumerBeatRequest_Owned{}
-	mi := &file_broker_api_api_proto_msgTypes[160]
+	mi := &file_broker_api_api_proto_msgTypes[167]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13454,7 +13937,7 @@ func (x *ConsumerBeatRequest_Owned) String() string {
 func (*ConsumerBeatRequest_Owned) ProtoMessage() {}
 
 func (x *ConsumerBeatRequest_Owned) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[160]
+	mi := &file_broker_api_api_proto_msgTypes[167]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13486,7 +13969,7 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\arequest\x18\x01 \x01(\v2\x17.reprise.api.v1.RequestH\x00R\arequest\x126\n" +
 	"\bresponse\x18\x02 \x01(\v2\x18.reprise.api.v1.ResponseH\x00R\bresponse\x12/\n" +
 	"\x04peer\x18\x03 \x01(\v2\x19.reprise.api.v1.PeerBatchH\x00R\x04peerB\x06\n" +
-	"\x04body\"\x94#\n" +
+	"\x04body\"\xb8%\n" +
 	"\aRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x1b\n" +
 	"\blistener\x18\x96\x01 \x01(\rR\blistener\x12=\n" +
@@ -13559,12 +14042,18 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\x11list_transactions\x18\xaf\x01 \x01(\v2'.reprise.api.v1.ListTransactionsRequestH\x00R\x10listTransactions\x12`\n" +
 	"\x14describe_transaction\x18\xb0\x01 \x01(\v2*.reprise.api.v1.DescribeTransactionRequestH\x00R\x13describeTransaction\x12W\n" +
 	"\x11abort_transaction\x18\xb1\x01 \x01(\v2'.reprise.api.v1.AbortTransactionRequestH\x00R\x10abortTransaction\x12K\n" +
-	"\rpause_commits\x18\xb2\x01 \x01(\v2#.reprise.api.v1.PauseCommitsRequestH\x00R\fpauseCommits\x12\x1d\n" +
+	"\rpause_commits\x18\xb2\x01 \x01(\v2#.reprise.api.v1.PauseCommitsRequestH\x00R\fpauseCommits\x12H\n" +
+	"\falter_quotas\x18\xde\x02 \x01(\v2\".reprise.api.v1.AlterQuotasRequestH\x00R\valterQuotas\x12Q\n" +
+	"\x0fdescribe_quotas\x18\xdf\x02 \x01(\v2%.reprise.api.v1.DescribeQuotasRequestH\x00R\x0edescribeQuotas\x125\n" +
+	"\x05admit\x18\xe0\x02 \x01(\v2\x1c.reprise.api.v1.AdmitRequestH\x00R\x05admit\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18[ \x01(\tR\tclusterId\x12+\n" +
 	"\x11idempotency_token\x18\\ \x01(\fR\x10idempotencyToken\x12\x14\n" +
-	"\x05relay\x18e \x01(\bR\x05relayB\x06\n" +
-	"\x04body\"\x9d#\n" +
+	"\x05relay\x18e \x01(\bR\x05relay\x12\x1c\n" +
+	"\tclient_id\x18\xe1\x02 \x01(\tR\bclientId\x12\x13\n" +
+	"\x04user\x18\xe2\x02 \x01(\tR\x04user\x12\x1b\n" +
+	"\badmitted\x18\xe3\x02 \x01(\bR\badmittedB\x06\n" +
+	"\x04body\"\x96%\n" +
 	"\bResponse\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12+\n" +
 	"\x05error\x18\x02 \x01(\v2\x15.reprise.api.v1.ErrorR\x05error\x12>\n" +
@@ -13637,11 +14126,16 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\x11list_transactions\x18\xaf\x01 \x01(\v2(.reprise.api.v1.ListTransactionsResponseH\x00R\x10listTransactions\x12a\n" +
 	"\x14describe_transaction\x18\xb0\x01 \x01(\v2+.reprise.api.v1.DescribeTransactionResponseH\x00R\x13describeTransaction\x12X\n" +
 	"\x11abort_transaction\x18\xb1\x01 \x01(\v2(.reprise.api.v1.AbortTransactionResponseH\x00R\x10abortTransaction\x12L\n" +
-	"\rpause_commits\x18\xb2\x01 \x01(\v2$.reprise.api.v1.PauseCommitsResponseH\x00R\fpauseCommits\x12\x1d\n" +
+	"\rpause_commits\x18\xb2\x01 \x01(\v2$.reprise.api.v1.PauseCommitsResponseH\x00R\fpauseCommits\x12I\n" +
+	"\falter_quotas\x18\xde\x02 \x01(\v2#.reprise.api.v1.AlterQuotasResponseH\x00R\valterQuotas\x12R\n" +
+	"\x0fdescribe_quotas\x18\xdf\x02 \x01(\v2&.reprise.api.v1.DescribeQuotasResponseH\x00R\x0edescribeQuotas\x126\n" +
+	"\x05admit\x18\xe0\x02 \x01(\v2\x1d.reprise.api.v1.AdmitResponseH\x00R\x05admit\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18[ \x01(\tR\tclusterId\x12\x14\n" +
 	"\x05level\x18\\ \x01(\x04R\x05level\x12\x1a\n" +
-	"\brecorded\x18] \x01(\bR\brecordedB\x06\n" +
+	"\brecorded\x18] \x01(\bR\brecorded\x12 \n" +
+	"\vthrottle_ms\x18\xe1\x02 \x01(\x05R\n" +
+	"throttleMsB\x06\n" +
 	"\x04body\"\x8f\x01\n" +
 	"\x05Error\x12(\n" +
 	"\x04code\x18\x01 \x01(\x0e2\x14.reprise.api.v1.CodeR\x04code\x12\x18\n" +
@@ -13655,7 +14149,7 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\x06topics\x18\x01 \x03(\v2\x18.reprise.api.v1.TopicRefR\x06topics\x12\"\n" +
 	"\flinearizable\x18\x02 \x01(\bR\flinearizable\x12\x1d\n" +
 	"\n" +
-	"only_named\x18d \x01(\bR\tonlyNamed\"\xb3\x02\n" +
+	"only_named\x18d \x01(\bR\tonlyNamed\"\xe2\x02\n" +
 	"\x10MetadataResponse\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12\x17\n" +
@@ -13666,7 +14160,8 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\vmeta_leader\x18\x05 \x01(\x04R\n" +
 	"metaLeader\x12\x14\n" +
 	"\x05level\x18\x06 \x01(\x04R\x05level\x12\x18\n" +
-	"\acut_off\x18\x98\x02 \x01(\bR\x06cutOff\"\xb6\x01\n" +
+	"\acut_off\x18\x98\x02 \x01(\bR\x06cutOff\x12-\n" +
+	"\x12producer_byte_rate\x18\xde\x02 \x01(\x03R\x10producerByteRate\"\xb6\x01\n" +
 	"\bNodeInfo\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\tR\aaddress\x12\x1d\n" +
@@ -14516,7 +15011,26 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\x05group\x18\x01 \x01(\x04R\x05group\x12\x12\n" +
 	"\x04term\x18\x02 \x01(\x04R\x04term\x12\x12\n" +
 	"\x04node\x18\x03 \x01(\x04R\x04node\x12\x16\n" +
-	"\x06behind\x18\x04 \x03(\x04R\x06behind*\x92\f\n" +
+	"\x06behind\x18\x04 \x03(\x04R\x06behind\"\x9b\x02\n" +
+	"\x05Quota\x12\x12\n" +
+	"\x04user\x18\x01 \x01(\tR\x04user\x12!\n" +
+	"\fdefault_user\x18\x02 \x01(\bR\vdefaultUser\x12\x1b\n" +
+	"\tclient_id\x18\x03 \x01(\tR\bclientId\x12*\n" +
+	"\x11default_client_id\x18\x04 \x01(\bR\x0fdefaultClientId\x121\n" +
+	"\x12producer_byte_rate\x18\x05 \x01(\x03H\x00R\x10producerByteRate\x88\x01\x01\x121\n" +
+	"\x12consumer_byte_rate\x18\x06 \x01(\x03H\x01R\x10consumerByteRate\x88\x01\x01B\x15\n" +
+	"\x13_producer_byte_rateB\x15\n" +
+	"\x13_consumer_byte_rate\"C\n" +
+	"\x12AlterQuotasRequest\x12-\n" +
+	"\x06quotas\x18\x01 \x03(\v2\x15.reprise.api.v1.QuotaR\x06quotas\"\x15\n" +
+	"\x13AlterQuotasResponse\"\x17\n" +
+	"\x15DescribeQuotasRequest\"G\n" +
+	"\x16DescribeQuotasResponse\x12-\n" +
+	"\x06quotas\x18\x01 \x03(\v2\x15.reprise.api.v1.QuotaR\x06quotas\"$\n" +
+	"\fAdmitRequest\x12\x14\n" +
+	"\x05bytes\x18\x01 \x01(\rR\x05bytes\"-\n" +
+	"\rAdmitResponse\x12\x1c\n" +
+	"\tunlimited\x18\x01 \x01(\bR\tunlimited*\x92\f\n" +
 	"\x04Code\x12\x06\n" +
 	"\x02OK\x10\x00\x12\x0e\n" +
 	"\n" +
@@ -14626,7 +15140,7 @@ func file_broker_api_api_proto_rawDescGZIP() []byte {
 }
 
 var file_broker_api_api_proto_enumTypes = make([]protoimpl.EnumInfo, 11)
-var file_broker_api_api_proto_msgTypes = make([]protoimpl.MessageInfo, 161)
+var file_broker_api_api_proto_msgTypes = make([]protoimpl.MessageInfo, 168)
 var file_broker_api_api_proto_goTypes = []any{
 	(Code)(0),                            // 0: reprise.api.v1.Code
 	(Acks)(0),                            // 1: reprise.api.v1.Acks
@@ -14795,11 +15309,18 @@ var file_broker_api_api_proto_goTypes = []any{
 	(*EntryPart)(nil),                    // 164: reprise.api.v1.EntryPart
 	(*RaftMessage)(nil),                  // 165: reprise.api.v1.RaftMessage
 	(*LeaderHint)(nil),                   // 166: reprise.api.v1.LeaderHint
-	(*AwaitRecordsRequest_Position)(nil), // 167: reprise.api.v1.AwaitRecordsRequest.Position
-	(*AwaitRecordsResponse_Log)(nil),     // 168: reprise.api.v1.AwaitRecordsResponse.Log
-	(*ConsumerBeatRequest_Names)(nil),    // 169: reprise.api.v1.ConsumerBeatRequest.Names
-	(*ConsumerBeatRequest_Pattern)(nil),  // 170: reprise.api.v1.ConsumerBeatRequest.Pattern
-	(*ConsumerBeatRequest_Owned)(nil),    // 171: reprise.api.v1.ConsumerBeatRequest.Owned
+	(*Quota)(nil),                        // 167: reprise.api.v1.Quota
+	(*AlterQuotasRequest)(nil),           // 168: reprise.api.v1.AlterQuotasRequest
+	(*AlterQuotasResponse)(nil),          // 169: reprise.api.v1.AlterQuotasResponse
+	(*DescribeQuotasRequest)(nil),        // 170: reprise.api.v1.DescribeQuotasRequest
+	(*DescribeQuotasResponse)(nil),       // 171: reprise.api.v1.DescribeQuotasResponse
+	(*AdmitRequest)(nil),                 // 172: reprise.api.v1.AdmitRequest
+	(*AdmitResponse)(nil),                // 173: reprise.api.v1.AdmitResponse
+	(*AwaitRecordsRequest_Position)(nil), // 174: reprise.api.v1.AwaitRecordsRequest.Position
+	(*AwaitRecordsResponse_Log)(nil),     // 175: reprise.api.v1.AwaitRecordsResponse.Log
+	(*ConsumerBeatRequest_Names)(nil),    // 176: reprise.api.v1.ConsumerBeatRequest.Names
+	(*ConsumerBeatRequest_Pattern)(nil),  // 177: reprise.api.v1.ConsumerBeatRequest.Pattern
+	(*ConsumerBeatRequest_Owned)(nil),    // 178: reprise.api.v1.ConsumerBeatRequest.Owned
 }
 var file_broker_api_api_proto_depIdxs = []int32{
 	12,  // 0: reprise.api.v1.Message.request:type_name -> reprise.api.v1.Request
@@ -14864,218 +15385,226 @@ var file_broker_api_api_proto_depIdxs = []int32{
 	135, // 59: reprise.api.v1.Request.describe_transaction:type_name -> reprise.api.v1.DescribeTransactionRequest
 	137, // 60: reprise.api.v1.Request.abort_transaction:type_name -> reprise.api.v1.AbortTransactionRequest
 	130, // 61: reprise.api.v1.Request.pause_commits:type_name -> reprise.api.v1.PauseCommitsRequest
-	14,  // 62: reprise.api.v1.Response.error:type_name -> reprise.api.v1.Error
-	17,  // 63: reprise.api.v1.Response.metadata:type_name -> reprise.api.v1.MetadataResponse
-	25,  // 64: reprise.api.v1.Response.create_topic:type_name -> reprise.api.v1.CreateTopicResponse
-	27,  // 65: reprise.api.v1.Response.delete_topic:type_name -> reprise.api.v1.DeleteTopicResponse
-	33,  // 66: reprise.api.v1.Response.produce:type_name -> reprise.api.v1.ProduceResponse
-	35,  // 67: reprise.api.v1.Response.fetch:type_name -> reprise.api.v1.FetchResponse
-	39,  // 68: reprise.api.v1.Response.await_records:type_name -> reprise.api.v1.AwaitRecordsResponse
-	41,  // 69: reprise.api.v1.Response.list_offsets:type_name -> reprise.api.v1.ListOffsetsResponse
-	43,  // 70: reprise.api.v1.Response.delete_records:type_name -> reprise.api.v1.DeleteRecordsResponse
-	45,  // 71: reprise.api.v1.Response.restore_records:type_name -> reprise.api.v1.RestoreRecordsResponse
-	50,  // 72: reprise.api.v1.Response.init_producer:type_name -> reprise.api.v1.InitProducerResponse
-	52,  // 73: reprise.api.v1.Response.join:type_name -> reprise.api.v1.JoinResponse
-	57,  // 74: reprise.api.v1.Response.move_replica:type_name -> reprise.api.v1.MoveReplicaResponse
-	59,  // 75: reprise.api.v1.Response.reassign:type_name -> reprise.api.v1.ReassignResponse
-	61,  // 76: reprise.api.v1.Response.elect_leader:type_name -> reprise.api.v1.ElectLeaderResponse
-	63,  // 77: reprise.api.v1.Response.remove_node:type_name -> reprise.api.v1.RemoveNodeResponse
-	65,  // 78: reprise.api.v1.Response.drain_node:type_name -> reprise.api.v1.DrainNodeResponse
-	67,  // 79: reprise.api.v1.Response.recover_partition:type_name -> reprise.api.v1.RecoverPartitionResponse
-	70,  // 80: reprise.api.v1.Response.end_recovery:type_name -> reprise.api.v1.EndRecoveryResponse
-	72,  // 81: reprise.api.v1.Response.resolve:type_name -> reprise.api.v1.ResolveResponse
-	74,  // 82: reprise.api.v1.Response.describe_node:type_name -> reprise.api.v1.DescribeNodeResponse
-	140, // 83: reprise.api.v1.Response.copy_segment:type_name -> reprise.api.v1.CopySegmentResponse
-	79,  // 84: reprise.api.v1.Response.replica_changed:type_name -> reprise.api.v1.ReplicaChangedResponse
-	54,  // 85: reprise.api.v1.Response.update_node:type_name -> reprise.api.v1.UpdateNodeResponse
-	83,  // 86: reprise.api.v1.Response.membership:type_name -> reprise.api.v1.MembershipResponse
-	85,  // 87: reprise.api.v1.Response.leave_group:type_name -> reprise.api.v1.LeaveGroupResponse
-	88,  // 88: reprise.api.v1.Response.commit_offsets:type_name -> reprise.api.v1.CommitOffsetsResponse
-	90,  // 89: reprise.api.v1.Response.fetch_offsets:type_name -> reprise.api.v1.FetchOffsetsResponse
-	92,  // 90: reprise.api.v1.Response.reset_offsets:type_name -> reprise.api.v1.ResetOffsetsResponse
-	94,  // 91: reprise.api.v1.Response.delete_group:type_name -> reprise.api.v1.DeleteGroupResponse
-	107, // 92: reprise.api.v1.Response.classic_join:type_name -> reprise.api.v1.ClassicJoinResponse
-	109, // 93: reprise.api.v1.Response.classic_sync:type_name -> reprise.api.v1.ClassicSyncResponse
-	111, // 94: reprise.api.v1.Response.classic_beat:type_name -> reprise.api.v1.ClassicBeatResponse
-	113, // 95: reprise.api.v1.Response.consumer_beat:type_name -> reprise.api.v1.ConsumerBeatResponse
-	115, // 96: reprise.api.v1.Response.remove_members:type_name -> reprise.api.v1.RemoveMembersResponse
-	117, // 97: reprise.api.v1.Response.delete_offsets:type_name -> reprise.api.v1.DeleteOffsetsResponse
-	96,  // 98: reprise.api.v1.Response.describe_group:type_name -> reprise.api.v1.DescribeGroupResponse
-	99,  // 99: reprise.api.v1.Response.list_groups:type_name -> reprise.api.v1.ListGroupsResponse
-	29,  // 100: reprise.api.v1.Response.alter_topic:type_name -> reprise.api.v1.AlterTopicResponse
-	31,  // 101: reprise.api.v1.Response.add_partitions:type_name -> reprise.api.v1.AddPartitionsResponse
-	143, // 102: reprise.api.v1.Response.put_user:type_name -> reprise.api.v1.PutUserResponse
-	152, // 103: reprise.api.v1.Response.delete_user:type_name -> reprise.api.v1.DeleteUserResponse
-	154, // 104: reprise.api.v1.Response.describe_users:type_name -> reprise.api.v1.DescribeUsersResponse
-	158, // 105: reprise.api.v1.Response.create_acls:type_name -> reprise.api.v1.CreateAclsResponse
-	160, // 106: reprise.api.v1.Response.delete_acls:type_name -> reprise.api.v1.DeleteAclsResponse
-	162, // 107: reprise.api.v1.Response.describe_acls:type_name -> reprise.api.v1.DescribeAclsResponse
-	147, // 108: reprise.api.v1.Response.sasl:type_name -> reprise.api.v1.SaslResponse
-	149, // 109: reprise.api.v1.Response.authorize:type_name -> reprise.api.v1.AuthorizeResponse
-	145, // 110: reprise.api.v1.Response.alter_credential:type_name -> reprise.api.v1.AlterCredentialResponse
-	47,  // 111: reprise.api.v1.Response.describe_producers:type_name -> reprise.api.v1.DescribeProducersResponse
-	120, // 112: reprise.api.v1.Response.init_transactor:type_name -> reprise.api.v1.InitTransactorResponse
-	122, // 113: reprise.api.v1.Response.add_to_transaction:type_name -> reprise.api.v1.AddToTransactionResponse
-	124, // 114: reprise.api.v1.Response.end_transaction:type_name -> reprise.api.v1.EndTransactionResponse
-	126, // 115: reprise.api.v1.Response.enlist:type_name -> reprise.api.v1.EnlistResponse
-	128, // 116: reprise.api.v1.Response.write_marker:type_name -> reprise.api.v1.WriteMarkerResponse
-	134, // 117: reprise.api.v1.Response.list_transactions:type_name -> reprise.api.v1.ListTransactionsResponse
-	136, // 118: reprise.api.v1.Response.describe_transaction:type_name -> reprise.api.v1.DescribeTransactionResponse
-	138, // 119: reprise.api.v1.Response.abort_transaction:type_name -> reprise.api.v1.AbortTransactionResponse
-	131, // 120: reprise.api.v1.Response.pause_commits:type_name -> reprise.api.v1.PauseCommitsResponse
-	0,   // 121: reprise.api.v1.Error.code:type_name -> reprise.api.v1.Code
-	15,  // 122: reprise.api.v1.MetadataRequest.topics:type_name -> reprise.api.v1.TopicRef
-	18,  // 123: reprise.api.v1.MetadataResponse.nodes:type_name -> reprise.api.v1.NodeInfo
-	19,  // 124: reprise.api.v1.MetadataResponse.topics:type_name -> reprise.api.v1.TopicInfo
-	21,  // 125: reprise.api.v1.TopicInfo.partitions:type_name -> reprise.api.v1.PartitionInfo
-	20,  // 126: reprise.api.v1.TopicInfo.configs:type_name -> reprise.api.v1.TopicConfig
-	22,  // 127: reprise.api.v1.PartitionInfo.replicas:type_name -> reprise.api.v1.ReplicaInfo
-	20,  // 128: reprise.api.v1.CreateTopicRequest.configs:type_name -> reprise.api.v1.TopicConfig
-	24,  // 129: reprise.api.v1.CreateTopicRequest.assignments:type_name -> reprise.api.v1.Assignment
-	20,  // 130: reprise.api.v1.CreateTopicResponse.configs:type_name -> reprise.api.v1.TopicConfig
-	15,  // 131: reprise.api.v1.DeleteTopicRequest.topic:type_name -> reprise.api.v1.TopicRef
-	15,  // 132: reprise.api.v1.AlterTopicRequest.topic:type_name -> reprise.api.v1.TopicRef
-	20,  // 133: reprise.api.v1.AlterTopicRequest.set:type_name -> reprise.api.v1.TopicConfig
-	15,  // 134: reprise.api.v1.AddPartitionsRequest.topic:type_name -> reprise.api.v1.TopicRef
-	24,  // 135: reprise.api.v1.AddPartitionsRequest.assignments:type_name -> reprise.api.v1.Assignment
-	15,  // 136: reprise.api.v1.ProduceRequest.topic:type_name -> reprise.api.v1.TopicRef
-	1,   // 137: reprise.api.v1.ProduceRequest.acks:type_name -> reprise.api.v1.Acks
-	118, // 138: reprise.api.v1.ProduceRequest.transactor:type_name -> reprise.api.v1.Transactor
-	2,   // 139: reprise.api.v1.ProduceRequest.precedence:type_name -> reprise.api.v1.Precedence
-	15,  // 140: reprise.api.v1.FetchRequest.topic:type_name -> reprise.api.v1.TopicRef
-	3,   // 141: reprise.api.v1.FetchRequest.isolation:type_name -> reprise.api.v1.Isolation
-	37,  // 142: reprise.api.v1.FetchResponse.aborted:type_name -> reprise.api.v1.AbortedTransaction
-	36,  // 143: reprise.api.v1.FetchResponse.bounds:type_name -> reprise.api.v1.LogBounds
-	167, // 144: reprise.api.v1.AwaitRecordsRequest.positions:type_name -> reprise.api.v1.AwaitRecordsRequest.Position
-	3,   // 145: reprise.api.v1.AwaitRecordsRequest.isolation:type_name -> reprise.api.v1.Isolation
-	168, // 146: reprise.api.v1.AwaitRecordsResponse.logs:type_name -> reprise.api.v1.AwaitRecordsResponse.Log
-	15,  // 147: reprise.api.v1.ListOffsetsRequest.topic:type_name -> reprise.api.v1.TopicRef
-	4,   // 148: reprise.api.v1.ListOffsetsRequest.spec:type_name -> reprise.api.v1.OffsetSpec
-	3,   // 149: reprise.api.v1.ListOffsetsRequest.isolation:type_name -> reprise.api.v1.Isolation
-	36,  // 150: reprise.api.v1.ListOffsetsResponse.bounds:type_name -> reprise.api.v1.LogBounds
-	15,  // 151: reprise.api.v1.DeleteRecordsRequest.topic:type_name -> reprise.api.v1.TopicRef
-	15,  // 152: reprise.api.v1.RestoreRecordsRequest.topic:type_name -> reprise.api.v1.TopicRef
-	15,  // 153: reprise.api.v1.DescribeProducersRequest.topic:type_name -> reprise.api.v1.TopicRef
-	48,  // 154: reprise.api.v1.DescribeProducersResponse.producers:type_name -> reprise.api.v1.ProducerState
-	55,  // 155: reprise.api.v1.UpdateNodeResponse.addresses:type_name -> reprise.api.v1.NodeAddress
-	15,  // 156: reprise.api.v1.MoveReplicaRequest.topic:type_name -> reprise.api.v1.TopicRef
-	15,  // 157: reprise.api.v1.ReassignRequest.topic:type_name -> reprise.api.v1.TopicRef
-	24,  // 158: reprise.api.v1.ReassignRequest.target:type_name -> reprise.api.v1.Assignment
-	15,  // 159: reprise.api.v1.ElectLeaderRequest.topic:type_name -> reprise.api.v1.TopicRef
-	15,  // 160: reprise.api.v1.RecoverPartitionRequest.topic:type_name -> reprise.api.v1.TopicRef
-	68,  // 161: reprise.api.v1.RecoverPartitionRequest.plan:type_name -> reprise.api.v1.RecoveryPlan
-	68,  // 162: reprise.api.v1.RecoverPartitionResponse.plan:type_name -> reprise.api.v1.RecoveryPlan
-	127, // 163: reprise.api.v1.ResolveRequest.open:type_name -> reprise.api.v1.WriteMarkerRequest
-	75,  // 164: reprise.api.v1.DescribeNodeResponse.groups:type_name -> reprise.api.v1.GroupStatus
-	55,  // 165: reprise.api.v1.DescribeNodeResponse.heard:type_name -> reprise.api.v1.NodeAddress
-	77,  // 166: reprise.api.v1.GroupStatus.progress:type_name -> reprise.api.v1.PeerProgress
-	76,  // 167: reprise.api.v1.GroupStatus.compaction:type_name -> reprise.api.v1.CompactionStatus
-	15,  // 168: reprise.api.v1.JoinGroupRequest.shard:type_name -> reprise.api.v1.TopicRef
-	5,   // 169: reprise.api.v1.JoinGroupRequest.assignor:type_name -> reprise.api.v1.Assignor
-	15,  // 170: reprise.api.v1.BeatRequest.shard:type_name -> reprise.api.v1.TopicRef
-	80,  // 171: reprise.api.v1.BeatRequest.given:type_name -> reprise.api.v1.GroupPartition
-	80,  // 172: reprise.api.v1.MembershipResponse.keeps:type_name -> reprise.api.v1.GroupPartition
-	80,  // 173: reprise.api.v1.MembershipResponse.gives:type_name -> reprise.api.v1.GroupPartition
-	15,  // 174: reprise.api.v1.LeaveGroupRequest.shard:type_name -> reprise.api.v1.TopicRef
-	80,  // 175: reprise.api.v1.GroupOffset.partition:type_name -> reprise.api.v1.GroupPartition
-	15,  // 176: reprise.api.v1.CommitOffsetsRequest.shard:type_name -> reprise.api.v1.TopicRef
-	86,  // 177: reprise.api.v1.CommitOffsetsRequest.offsets:type_name -> reprise.api.v1.GroupOffset
-	102, // 178: reprise.api.v1.CommitOffsetsRequest.kafka:type_name -> reprise.api.v1.KafkaMember
-	118, // 179: reprise.api.v1.CommitOffsetsRequest.transactor:type_name -> reprise.api.v1.Transactor
-	15,  // 180: reprise.api.v1.FetchOffsetsRequest.shard:type_name -> reprise.api.v1.TopicRef
-	80,  // 181: reprise.api.v1.FetchOffsetsRequest.partitions:type_name -> reprise.api.v1.GroupPartition
-	102, // 182: reprise.api.v1.FetchOffsetsRequest.kafka:type_name -> reprise.api.v1.KafkaMember
-	86,  // 183: reprise.api.v1.FetchOffsetsResponse.offsets:type_name -> reprise.api.v1.GroupOffset
-	80,  // 184: reprise.api.v1.FetchOffsetsResponse.staged:type_name -> reprise.api.v1.GroupPartition
-	15,  // 185: reprise.api.v1.ResetOffsetsRequest.shard:type_name -> reprise.api.v1.TopicRef
-	86,  // 186: reprise.api.v1.ResetOffsetsRequest.offsets:type_name -> reprise.api.v1.GroupOffset
-	15,  // 187: reprise.api.v1.DeleteGroupRequest.shard:type_name -> reprise.api.v1.TopicRef
-	15,  // 188: reprise.api.v1.DescribeGroupRequest.shard:type_name -> reprise.api.v1.TopicRef
-	5,   // 189: reprise.api.v1.DescribeGroupResponse.assignor:type_name -> reprise.api.v1.Assignor
-	97,  // 190: reprise.api.v1.DescribeGroupResponse.members:type_name -> reprise.api.v1.GroupMember
-	86,  // 191: reprise.api.v1.DescribeGroupResponse.offsets:type_name -> reprise.api.v1.GroupOffset
-	101, // 192: reprise.api.v1.DescribeGroupResponse.mode:type_name -> reprise.api.v1.GroupMode
-	80,  // 193: reprise.api.v1.GroupMember.keeps:type_name -> reprise.api.v1.GroupPartition
-	80,  // 194: reprise.api.v1.GroupMember.gives:type_name -> reprise.api.v1.GroupPartition
-	80,  // 195: reprise.api.v1.GroupMember.target:type_name -> reprise.api.v1.GroupPartition
-	104, // 196: reprise.api.v1.GroupMember.kafka:type_name -> reprise.api.v1.KafkaMemberInfo
-	15,  // 197: reprise.api.v1.ListGroupsRequest.shard:type_name -> reprise.api.v1.TopicRef
-	100, // 198: reprise.api.v1.ListGroupsResponse.groups:type_name -> reprise.api.v1.GroupSummary
-	101, // 199: reprise.api.v1.GroupSummary.mode:type_name -> reprise.api.v1.GroupMode
-	102, // 200: reprise.api.v1.KafkaMemberInfo.member:type_name -> reprise.api.v1.KafkaMember
-	103, // 201: reprise.api.v1.KafkaMemberInfo.client:type_name -> reprise.api.v1.KafkaClient
-	15,  // 202: reprise.api.v1.ClassicJoinRequest.shard:type_name -> reprise.api.v1.TopicRef
-	102, // 203: reprise.api.v1.ClassicJoinRequest.member:type_name -> reprise.api.v1.KafkaMember
-	6,   // 204: reprise.api.v1.ClassicJoinRequest.admission:type_name -> reprise.api.v1.ClassicJoinRequest.Admission
-	103, // 205: reprise.api.v1.ClassicJoinRequest.client:type_name -> reprise.api.v1.KafkaClient
-	105, // 206: reprise.api.v1.ClassicJoinRequest.protocols:type_name -> reprise.api.v1.NamedBytes
-	104, // 207: reprise.api.v1.ClassicJoinResponse.members:type_name -> reprise.api.v1.KafkaMemberInfo
-	15,  // 208: reprise.api.v1.ClassicSyncRequest.shard:type_name -> reprise.api.v1.TopicRef
-	102, // 209: reprise.api.v1.ClassicSyncRequest.member:type_name -> reprise.api.v1.KafkaMember
-	105, // 210: reprise.api.v1.ClassicSyncRequest.assignments:type_name -> reprise.api.v1.NamedBytes
-	15,  // 211: reprise.api.v1.ClassicBeatRequest.shard:type_name -> reprise.api.v1.TopicRef
-	102, // 212: reprise.api.v1.ClassicBeatRequest.member:type_name -> reprise.api.v1.KafkaMember
-	15,  // 213: reprise.api.v1.ConsumerBeatRequest.shard:type_name -> reprise.api.v1.TopicRef
-	102, // 214: reprise.api.v1.ConsumerBeatRequest.member:type_name -> reprise.api.v1.KafkaMember
-	103, // 215: reprise.api.v1.ConsumerBeatRequest.client:type_name -> reprise.api.v1.KafkaClient
-	5,   // 216: reprise.api.v1.ConsumerBeatRequest.assignor:type_name -> reprise.api.v1.Assignor
-	169, // 217: reprise.api.v1.ConsumerBeatRequest.names:type_name -> reprise.api.v1.ConsumerBeatRequest.Names
-	170, // 218: reprise.api.v1.ConsumerBeatRequest.pattern:type_name -> reprise.api.v1.ConsumerBeatRequest.Pattern
-	171, // 219: reprise.api.v1.ConsumerBeatRequest.owned:type_name -> reprise.api.v1.ConsumerBeatRequest.Owned
-	80,  // 220: reprise.api.v1.ConsumerBeatResponse.keeps:type_name -> reprise.api.v1.GroupPartition
-	15,  // 221: reprise.api.v1.RemoveMembersRequest.shard:type_name -> reprise.api.v1.TopicRef
-	102, // 222: reprise.api.v1.RemoveMembersRequest.members:type_name -> reprise.api.v1.KafkaMember
-	0,   // 223: reprise.api.v1.RemoveMembersResponse.codes:type_name -> reprise.api.v1.Code
-	15,  // 224: reprise.api.v1.DeleteOffsetsRequest.shard:type_name -> reprise.api.v1.TopicRef
-	80,  // 225: reprise.api.v1.DeleteOffsetsRequest.partitions:type_name -> reprise.api.v1.GroupPartition
-	15,  // 226: reprise.api.v1.InitTransactorRequest.shard:type_name -> reprise.api.v1.TopicRef
-	118, // 227: reprise.api.v1.InitTransactorRequest.transactor:type_name -> reprise.api.v1.Transactor
-	15,  // 228: reprise.api.v1.AddToTransactionRequest.shard:type_name -> reprise.api.v1.TopicRef
-	118, // 229: reprise.api.v1.AddToTransactionRequest.transactor:type_name -> reprise.api.v1.Transactor
-	80,  // 230: reprise.api.v1.AddToTransactionRequest.partitions:type_name -> reprise.api.v1.GroupPartition
-	15,  // 231: reprise.api.v1.EndTransactionRequest.shard:type_name -> reprise.api.v1.TopicRef
-	118, // 232: reprise.api.v1.EndTransactionRequest.transactor:type_name -> reprise.api.v1.Transactor
-	118, // 233: reprise.api.v1.EnlistRequest.transactor:type_name -> reprise.api.v1.Transactor
-	80,  // 234: reprise.api.v1.TransactionInfo.partitions:type_name -> reprise.api.v1.GroupPartition
-	15,  // 235: reprise.api.v1.PauseCommitsRequest.shard:type_name -> reprise.api.v1.TopicRef
-	132, // 236: reprise.api.v1.PauseCommitsRequest.resume:type_name -> reprise.api.v1.CommitPause
-	132, // 237: reprise.api.v1.PauseCommitsResponse.pause:type_name -> reprise.api.v1.CommitPause
-	15,  // 238: reprise.api.v1.ListTransactionsRequest.shard:type_name -> reprise.api.v1.TopicRef
-	129, // 239: reprise.api.v1.ListTransactionsResponse.transactions:type_name -> reprise.api.v1.TransactionInfo
-	15,  // 240: reprise.api.v1.DescribeTransactionRequest.shard:type_name -> reprise.api.v1.TopicRef
-	129, // 241: reprise.api.v1.DescribeTransactionResponse.transaction:type_name -> reprise.api.v1.TransactionInfo
-	15,  // 242: reprise.api.v1.AbortTransactionRequest.shard:type_name -> reprise.api.v1.TopicRef
-	141, // 243: reprise.api.v1.PutUserRequest.credential:type_name -> reprise.api.v1.ScramCredential
-	141, // 244: reprise.api.v1.PutUserRequest.credential_sha512:type_name -> reprise.api.v1.ScramCredential
-	141, // 245: reprise.api.v1.AlterCredentialRequest.credential:type_name -> reprise.api.v1.ScramCredential
-	8,   // 246: reprise.api.v1.AuthorizeRequest.resource:type_name -> reprise.api.v1.Acl.Resource
-	7,   // 247: reprise.api.v1.AuthorizeRequest.operation:type_name -> reprise.api.v1.Acl.Operation
-	150, // 248: reprise.api.v1.AuthorizeResponse.resources:type_name -> reprise.api.v1.Authorized
-	8,   // 249: reprise.api.v1.Authorized.resource:type_name -> reprise.api.v1.Acl.Resource
-	7,   // 250: reprise.api.v1.Authorized.operations:type_name -> reprise.api.v1.Acl.Operation
-	155, // 251: reprise.api.v1.DescribeUsersResponse.users:type_name -> reprise.api.v1.UserInfo
-	141, // 252: reprise.api.v1.UserInfo.credential:type_name -> reprise.api.v1.ScramCredential
-	141, // 253: reprise.api.v1.UserInfo.credential_sha512:type_name -> reprise.api.v1.ScramCredential
-	7,   // 254: reprise.api.v1.Acl.operation:type_name -> reprise.api.v1.Acl.Operation
-	8,   // 255: reprise.api.v1.Acl.resource:type_name -> reprise.api.v1.Acl.Resource
-	9,   // 256: reprise.api.v1.Acl.pattern:type_name -> reprise.api.v1.Acl.Pattern
-	10,  // 257: reprise.api.v1.Acl.permission:type_name -> reprise.api.v1.Acl.Permission
-	156, // 258: reprise.api.v1.CreateAclsRequest.acls:type_name -> reprise.api.v1.Acl
-	156, // 259: reprise.api.v1.DeleteAclsRequest.filters:type_name -> reprise.api.v1.Acl
-	156, // 260: reprise.api.v1.DeleteAclsResponse.deleted:type_name -> reprise.api.v1.Acl
-	156, // 261: reprise.api.v1.DescribeAclsRequest.filter:type_name -> reprise.api.v1.Acl
-	156, // 262: reprise.api.v1.DescribeAclsResponse.acls:type_name -> reprise.api.v1.Acl
-	165, // 263: reprise.api.v1.PeerBatch.raft:type_name -> reprise.api.v1.RaftMessage
-	166, // 264: reprise.api.v1.PeerBatch.leaders:type_name -> reprise.api.v1.LeaderHint
-	164, // 265: reprise.api.v1.PeerBatch.parts:type_name -> reprise.api.v1.EntryPart
-	165, // 266: reprise.api.v1.EntryPart.append:type_name -> reprise.api.v1.RaftMessage
-	15,  // 267: reprise.api.v1.AwaitRecordsRequest.Position.topic:type_name -> reprise.api.v1.TopicRef
-	80,  // 268: reprise.api.v1.ConsumerBeatRequest.Owned.partitions:type_name -> reprise.api.v1.GroupPartition
-	269, // [269:269] is the sub-list for method output_type
-	269, // [269:269] is the sub-list for method input_type
-	269, // [269:269] is the sub-list for extension type_name
-	269, // [269:269] is the sub-list for extension extendee
-	0,   // [0:269] is the sub-list for field type_name
+	168, // 62: reprise.api.v1.Request.alter_quotas:type_name -> reprise.api.v1.AlterQuotasRequest
+	170, // 63: reprise.api.v1.Request.describe_quotas:type_name -> reprise.api.v1.DescribeQuotasRequest
+	172, // 64: reprise.api.v1.Request.admit:type_name -> reprise.api.v1.AdmitRequest
+	14,  // 65: reprise.api.v1.Response.error:type_name -> reprise.api.v1.Error
+	17,  // 66: reprise.api.v1.Response.metadata:type_name -> reprise.api.v1.MetadataResponse
+	25,  // 67: reprise.api.v1.Response.create_topic:type_name -> reprise.api.v1.CreateTopicResponse
+	27,  // 68: reprise.api.v1.Response.delete_topic:type_name -> reprise.api.v1.DeleteTopicResponse
+	33,  // 69: reprise.api.v1.Response.produce:type_name -> reprise.api.v1.ProduceResponse
+	35,  // 70: reprise.api.v1.Response.fetch:type_name -> reprise.api.v1.FetchResponse
+	39,  // 71: reprise.api.v1.Response.await_records:type_name -> reprise.api.v1.AwaitRecordsResponse
+	41,  // 72: reprise.api.v1.Response.list_offsets:type_name -> reprise.api.v1.ListOffsetsResponse
+	43,  // 73: reprise.api.v1.Response.delete_records:type_name -> reprise.api.v1.DeleteRecordsResponse
+	45,  // 74: reprise.api.v1.Response.restore_records:type_name -> reprise.api.v1.RestoreRecordsResponse
+	50,  // 75: reprise.api.v1.Response.init_producer:type_name -> reprise.api.v1.InitProducerResponse
+	52,  // 76: reprise.api.v1.Response.join:type_name -> reprise.api.v1.JoinResponse
+	57,  // 77: reprise.api.v1.Response.move_replica:type_name -> reprise.api.v1.MoveReplicaResponse
+	59,  // 78: reprise.api.v1.Response.reassign:type_name -> reprise.api.v1.ReassignResponse
+	61,  // 79: reprise.api.v1.Response.elect_leader:type_name -> reprise.api.v1.ElectLeaderResponse
+	63,  // 80: reprise.api.v1.Response.remove_node:type_name -> reprise.api.v1.RemoveNodeResponse
+	65,  // 81: reprise.api.v1.Response.drain_node:type_name -> reprise.api.v1.DrainNodeResponse
+	67,  // 82: reprise.api.v1.Response.recover_partition:type_name -> reprise.api.v1.RecoverPartitionResponse
+	70,  // 83: reprise.api.v1.Response.end_recovery:type_name -> reprise.api.v1.EndRecoveryResponse
+	72,  // 84: reprise.api.v1.Response.resolve:type_name -> reprise.api.v1.ResolveResponse
+	74,  // 85: reprise.api.v1.Response.describe_node:type_name -> reprise.api.v1.DescribeNodeResponse
+	140, // 86: reprise.api.v1.Response.copy_segment:type_name -> reprise.api.v1.CopySegmentResponse
+	79,  // 87: reprise.api.v1.Response.replica_changed:type_name -> reprise.api.v1.ReplicaChangedResponse
+	54,  // 88: reprise.api.v1.Response.update_node:type_name -> reprise.api.v1.UpdateNodeResponse
+	83,  // 89: reprise.api.v1.Response.membership:type_name -> reprise.api.v1.MembershipResponse
+	85,  // 90: reprise.api.v1.Response.leave_group:type_name -> reprise.api.v1.LeaveGroupResponse
+	88,  // 91: reprise.api.v1.Response.commit_offsets:type_name -> reprise.api.v1.CommitOffsetsResponse
+	90,  // 92: reprise.api.v1.Response.fetch_offsets:type_name -> reprise.api.v1.FetchOffsetsResponse
+	92,  // 93: reprise.api.v1.Response.reset_offsets:type_name -> reprise.api.v1.ResetOffsetsResponse
+	94,  // 94: reprise.api.v1.Response.delete_group:type_name -> reprise.api.v1.DeleteGroupResponse
+	107, // 95: reprise.api.v1.Response.classic_join:type_name -> reprise.api.v1.ClassicJoinResponse
+	109, // 96: reprise.api.v1.Response.classic_sync:type_name -> reprise.api.v1.ClassicSyncResponse
+	111, // 97: reprise.api.v1.Response.classic_beat:type_name -> reprise.api.v1.ClassicBeatResponse
+	113, // 98: reprise.api.v1.Response.consumer_beat:type_name -> reprise.api.v1.ConsumerBeatResponse
+	115, // 99: reprise.api.v1.Response.remove_members:type_name -> reprise.api.v1.RemoveMembersResponse
+	117, // 100: reprise.api.v1.Response.delete_offsets:type_name -> reprise.api.v1.DeleteOffsetsResponse
+	96,  // 101: reprise.api.v1.Response.describe_group:type_name -> reprise.api.v1.DescribeGroupResponse
+	99,  // 102: reprise.api.v1.Response.list_groups:type_name -> reprise.api.v1.ListGroupsResponse
+	29,  // 103: reprise.api.v1.Response.alter_topic:type_name -> reprise.api.v1.AlterTopicResponse
+	31,  // 104: reprise.api.v1.Response.add_partitions:type_name -> reprise.api.v1.AddPartitionsResponse
+	143, // 105: reprise.api.v1.Response.put_user:type_name -> reprise.api.v1.PutUserResponse
+	152, // 106: reprise.api.v1.Response.delete_user:type_name -> reprise.api.v1.DeleteUserResponse
+	154, // 107: reprise.api.v1.Response.describe_users:type_name -> reprise.api.v1.DescribeUsersResponse
+	158, // 108: reprise.api.v1.Response.create_acls:type_name -> reprise.api.v1.CreateAclsResponse
+	160, // 109: reprise.api.v1.Response.delete_acls:type_name -> reprise.api.v1.DeleteAclsResponse
+	162, // 110: reprise.api.v1.Response.describe_acls:type_name -> reprise.api.v1.DescribeAclsResponse
+	147, // 111: reprise.api.v1.Response.sasl:type_name -> reprise.api.v1.SaslResponse
+	149, // 112: reprise.api.v1.Response.authorize:type_name -> reprise.api.v1.AuthorizeResponse
+	145, // 113: reprise.api.v1.Response.alter_credential:type_name -> reprise.api.v1.AlterCredentialResponse
+	47,  // 114: reprise.api.v1.Response.describe_producers:type_name -> reprise.api.v1.DescribeProducersResponse
+	120, // 115: reprise.api.v1.Response.init_transactor:type_name -> reprise.api.v1.InitTransactorResponse
+	122, // 116: reprise.api.v1.Response.add_to_transaction:type_name -> reprise.api.v1.AddToTransactionResponse
+	124, // 117: reprise.api.v1.Response.end_transaction:type_name -> reprise.api.v1.EndTransactionResponse
+	126, // 118: reprise.api.v1.Response.enlist:type_name -> reprise.api.v1.EnlistResponse
+	128, // 119: reprise.api.v1.Response.write_marker:type_name -> reprise.api.v1.WriteMarkerResponse
+	134, // 120: reprise.api.v1.Response.list_transactions:type_name -> reprise.api.v1.ListTransactionsResponse
+	136, // 121: reprise.api.v1.Response.describe_transaction:type_name -> reprise.api.v1.DescribeTransactionResponse
+	138, // 122: reprise.api.v1.Response.abort_transaction:type_name -> reprise.api.v1.AbortTransactionResponse
+	131, // 123: reprise.api.v1.Response.pause_commits:type_name -> reprise.api.v1.PauseCommitsResponse
+	169, // 124: reprise.api.v1.Response.alter_quotas:type_name -> reprise.api.v1.AlterQuotasResponse
+	171, // 125: reprise.api.v1.Response.describe_quotas:type_name -> reprise.api.v1.DescribeQuotasResponse
+	173, // 126: reprise.api.v1.Response.admit:type_name -> reprise.api.v1.AdmitResponse
+	0,   // 127: reprise.api.v1.Error.code:type_name -> reprise.api.v1.Code
+	15,  // 128: reprise.api.v1.MetadataRequest.topics:type_name -> reprise.api.v1.TopicRef
+	18,  // 129: reprise.api.v1.MetadataResponse.nodes:type_name -> reprise.api.v1.NodeInfo
+	19,  // 130: reprise.api.v1.MetadataResponse.topics:type_name -> reprise.api.v1.TopicInfo
+	21,  // 131: reprise.api.v1.TopicInfo.partitions:type_name -> reprise.api.v1.PartitionInfo
+	20,  // 132: reprise.api.v1.TopicInfo.configs:type_name -> reprise.api.v1.TopicConfig
+	22,  // 133: reprise.api.v1.PartitionInfo.replicas:type_name -> reprise.api.v1.ReplicaInfo
+	20,  // 134: reprise.api.v1.CreateTopicRequest.configs:type_name -> reprise.api.v1.TopicConfig
+	24,  // 135: reprise.api.v1.CreateTopicRequest.assignments:type_name -> reprise.api.v1.Assignment
+	20,  // 136: reprise.api.v1.CreateTopicResponse.configs:type_name -> reprise.api.v1.TopicConfig
+	15,  // 137: reprise.api.v1.DeleteTopicRequest.topic:type_name -> reprise.api.v1.TopicRef
+	15,  // 138: reprise.api.v1.AlterTopicRequest.topic:type_name -> reprise.api.v1.TopicRef
+	20,  // 139: reprise.api.v1.AlterTopicRequest.set:type_name -> reprise.api.v1.TopicConfig
+	15,  // 140: reprise.api.v1.AddPartitionsRequest.topic:type_name -> reprise.api.v1.TopicRef
+	24,  // 141: reprise.api.v1.AddPartitionsRequest.assignments:type_name -> reprise.api.v1.Assignment
+	15,  // 142: reprise.api.v1.ProduceRequest.topic:type_name -> reprise.api.v1.TopicRef
+	1,   // 143: reprise.api.v1.ProduceRequest.acks:type_name -> reprise.api.v1.Acks
+	118, // 144: reprise.api.v1.ProduceRequest.transactor:type_name -> reprise.api.v1.Transactor
+	2,   // 145: reprise.api.v1.ProduceRequest.precedence:type_name -> reprise.api.v1.Precedence
+	15,  // 146: reprise.api.v1.FetchRequest.topic:type_name -> reprise.api.v1.TopicRef
+	3,   // 147: reprise.api.v1.FetchRequest.isolation:type_name -> reprise.api.v1.Isolation
+	37,  // 148: reprise.api.v1.FetchResponse.aborted:type_name -> reprise.api.v1.AbortedTransaction
+	36,  // 149: reprise.api.v1.FetchResponse.bounds:type_name -> reprise.api.v1.LogBounds
+	174, // 150: reprise.api.v1.AwaitRecordsRequest.positions:type_name -> reprise.api.v1.AwaitRecordsRequest.Position
+	3,   // 151: reprise.api.v1.AwaitRecordsRequest.isolation:type_name -> reprise.api.v1.Isolation
+	175, // 152: reprise.api.v1.AwaitRecordsResponse.logs:type_name -> reprise.api.v1.AwaitRecordsResponse.Log
+	15,  // 153: reprise.api.v1.ListOffsetsRequest.topic:type_name -> reprise.api.v1.TopicRef
+	4,   // 154: reprise.api.v1.ListOffsetsRequest.spec:type_name -> reprise.api.v1.OffsetSpec
+	3,   // 155: reprise.api.v1.ListOffsetsRequest.isolation:type_name -> reprise.api.v1.Isolation
+	36,  // 156: reprise.api.v1.ListOffsetsResponse.bounds:type_name -> reprise.api.v1.LogBounds
+	15,  // 157: reprise.api.v1.DeleteRecordsRequest.topic:type_name -> reprise.api.v1.TopicRef
+	15,  // 158: reprise.api.v1.RestoreRecordsRequest.topic:type_name -> reprise.api.v1.TopicRef
+	15,  // 159: reprise.api.v1.DescribeProducersRequest.topic:type_name -> reprise.api.v1.TopicRef
+	48,  // 160: reprise.api.v1.DescribeProducersResponse.producers:type_name -> reprise.api.v1.ProducerState
+	55,  // 161: reprise.api.v1.UpdateNodeResponse.addresses:type_name -> reprise.api.v1.NodeAddress
+	15,  // 162: reprise.api.v1.MoveReplicaRequest.topic:type_name -> reprise.api.v1.TopicRef
+	15,  // 163: reprise.api.v1.ReassignRequest.topic:type_name -> reprise.api.v1.TopicRef
+	24,  // 164: reprise.api.v1.ReassignRequest.target:type_name -> reprise.api.v1.Assignment
+	15,  // 165: reprise.api.v1.ElectLeaderRequest.topic:type_name -> reprise.api.v1.TopicRef
+	15,  // 166: reprise.api.v1.RecoverPartitionRequest.topic:type_name -> reprise.api.v1.TopicRef
+	68,  // 167: reprise.api.v1.RecoverPartitionRequest.plan:type_name -> reprise.api.v1.RecoveryPlan
+	68,  // 168: reprise.api.v1.RecoverPartitionResponse.plan:type_name -> reprise.api.v1.RecoveryPlan
+	127, // 169: reprise.api.v1.ResolveRequest.open:type_name -> reprise.api.v1.WriteMarkerRequest
+	75,  // 170: reprise.api.v1.DescribeNodeResponse.groups:type_name -> reprise.api.v1.GroupStatus
+	55,  // 171: reprise.api.v1.DescribeNodeResponse.heard:type_name -> reprise.api.v1.NodeAddress
+	77,  // 172: reprise.api.v1.GroupStatus.progress:type_name -> reprise.api.v1.PeerProgress
+	76,  // 173: reprise.api.v1.GroupStatus.compaction:type_name -> reprise.api.v1.CompactionStatus
+	15,  // 174: reprise.api.v1.JoinGroupRequest.shard:type_name -> reprise.api.v1.TopicRef
+	5,   // 175: reprise.api.v1.JoinGroupRequest.assignor:type_name -> reprise.api.v1.Assignor
+	15,  // 176: reprise.api.v1.BeatRequest.shard:type_name -> reprise.api.v1.TopicRef
+	80,  // 177: reprise.api.v1.BeatRequest.given:type_name -> reprise.api.v1.GroupPartition
+	80,  // 178: reprise.api.v1.MembershipResponse.keeps:type_name -> reprise.api.v1.GroupPartition
+	80,  // 179: reprise.api.v1.MembershipResponse.gives:type_name -> reprise.api.v1.GroupPartition
+	15,  // 180: reprise.api.v1.LeaveGroupRequest.shard:type_name -> reprise.api.v1.TopicRef
+	80,  // 181: reprise.api.v1.GroupOffset.partition:type_name -> reprise.api.v1.GroupPartition
+	15,  // 182: reprise.api.v1.CommitOffsetsRequest.shard:type_name -> reprise.api.v1.TopicRef
+	86,  // 183: reprise.api.v1.CommitOffsetsRequest.offsets:type_name -> reprise.api.v1.GroupOffset
+	102, // 184: reprise.api.v1.CommitOffsetsRequest.kafka:type_name -> reprise.api.v1.KafkaMember
+	118, // 185: reprise.api.v1.CommitOffsetsRequest.transactor:type_name -> reprise.api.v1.Transactor
+	15,  // 186: reprise.api.v1.FetchOffsetsRequest.shard:type_name -> reprise.api.v1.TopicRef
+	80,  // 187: reprise.api.v1.FetchOffsetsRequest.partitions:type_name -> reprise.api.v1.GroupPartition
+	102, // 188: reprise.api.v1.FetchOffsetsRequest.kafka:type_name -> reprise.api.v1.KafkaMember
+	86,  // 189: reprise.api.v1.FetchOffsetsResponse.offsets:type_name -> reprise.api.v1.GroupOffset
+	80,  // 190: reprise.api.v1.FetchOffsetsResponse.staged:type_name -> reprise.api.v1.GroupPartition
+	15,  // 191: reprise.api.v1.ResetOffsetsRequest.shard:type_name -> reprise.api.v1.TopicRef
+	86,  // 192: reprise.api.v1.ResetOffsetsRequest.offsets:type_name -> reprise.api.v1.GroupOffset
+	15,  // 193: reprise.api.v1.DeleteGroupRequest.shard:type_name -> reprise.api.v1.TopicRef
+	15,  // 194: reprise.api.v1.DescribeGroupRequest.shard:type_name -> reprise.api.v1.TopicRef
+	5,   // 195: reprise.api.v1.DescribeGroupResponse.assignor:type_name -> reprise.api.v1.Assignor
+	97,  // 196: reprise.api.v1.DescribeGroupResponse.members:type_name -> reprise.api.v1.GroupMember
+	86,  // 197: reprise.api.v1.DescribeGroupResponse.offsets:type_name -> reprise.api.v1.GroupOffset
+	101, // 198: reprise.api.v1.DescribeGroupResponse.mode:type_name -> reprise.api.v1.GroupMode
+	80,  // 199: reprise.api.v1.GroupMember.keeps:type_name -> reprise.api.v1.GroupPartition
+	80,  // 200: reprise.api.v1.GroupMember.gives:type_name -> reprise.api.v1.GroupPartition
+	80,  // 201: reprise.api.v1.GroupMember.target:type_name -> reprise.api.v1.GroupPartition
+	104, // 202: reprise.api.v1.GroupMember.kafka:type_name -> reprise.api.v1.KafkaMemberInfo
+	15,  // 203: reprise.api.v1.ListGroupsRequest.shard:type_name -> reprise.api.v1.TopicRef
+	100, // 204: reprise.api.v1.ListGroupsResponse.groups:type_name -> reprise.api.v1.GroupSummary
+	101, // 205: reprise.api.v1.GroupSummary.mode:type_name -> reprise.api.v1.GroupMode
+	102, // 206: reprise.api.v1.KafkaMemberInfo.member:type_name -> reprise.api.v1.KafkaMember
+	103, // 207: reprise.api.v1.KafkaMemberInfo.client:type_name -> reprise.api.v1.KafkaClient
+	15,  // 208: reprise.api.v1.ClassicJoinRequest.shard:type_name -> reprise.api.v1.TopicRef
+	102, // 209: reprise.api.v1.ClassicJoinRequest.member:type_name -> reprise.api.v1.KafkaMember
+	6,   // 210: reprise.api.v1.ClassicJoinRequest.admission:type_name -> reprise.api.v1.ClassicJoinRequest.Admission
+	103, // 211: reprise.api.v1.ClassicJoinRequest.client:type_name -> reprise.api.v1.KafkaClient
+	105, // 212: reprise.api.v1.ClassicJoinRequest.protocols:type_name -> reprise.api.v1.NamedBytes
+	104, // 213: reprise.api.v1.ClassicJoinResponse.members:type_name -> reprise.api.v1.KafkaMemberInfo
+	15,  // 214: reprise.api.v1.ClassicSyncRequest.shard:type_name -> reprise.api.v1.TopicRef
+	102, // 215: reprise.api.v1.ClassicSyncRequest.member:type_name -> reprise.api.v1.KafkaMember
+	105, // 216: reprise.api.v1.ClassicSyncRequest.assignments:type_name -> reprise.api.v1.NamedBytes
+	15,  // 217: reprise.api.v1.ClassicBeatRequest.shard:type_name -> reprise.api.v1.TopicRef
+	102, // 218: reprise.api.v1.ClassicBeatRequest.member:type_name -> reprise.api.v1.KafkaMember
+	15,  // 219: reprise.api.v1.ConsumerBeatRequest.shard:type_name -> reprise.api.v1.TopicRef
+	102, // 220: reprise.api.v1.ConsumerBeatRequest.member:type_name -> reprise.api.v1.KafkaMember
+	103, // 221: reprise.api.v1.ConsumerBeatRequest.client:type_name -> reprise.api.v1.KafkaClient
+	5,   // 222: reprise.api.v1.ConsumerBeatRequest.assignor:type_name -> reprise.api.v1.Assignor
+	176, // 223: reprise.api.v1.ConsumerBeatRequest.names:type_name -> reprise.api.v1.ConsumerBeatRequest.Names
+	177, // 224: reprise.api.v1.ConsumerBeatRequest.pattern:type_name -> reprise.api.v1.ConsumerBeatRequest.Pattern
+	178, // 225: reprise.api.v1.ConsumerBeatRequest.owned:type_name -> reprise.api.v1.ConsumerBeatRequest.Owned
+	80,  // 226: reprise.api.v1.ConsumerBeatResponse.keeps:type_name -> reprise.api.v1.GroupPartition
+	15,  // 227: reprise.api.v1.RemoveMembersRequest.shard:type_name -> reprise.api.v1.TopicRef
+	102, // 228: reprise.api.v1.RemoveMembersRequest.members:type_name -> reprise.api.v1.KafkaMember
+	0,   // 229: reprise.api.v1.RemoveMembersResponse.codes:type_name -> reprise.api.v1.Code
+	15,  // 230: reprise.api.v1.DeleteOffsetsRequest.shard:type_name -> reprise.api.v1.TopicRef
+	80,  // 231: reprise.api.v1.DeleteOffsetsRequest.partitions:type_name -> reprise.api.v1.GroupPartition
+	15,  // 232: reprise.api.v1.InitTransactorRequest.shard:type_name -> reprise.api.v1.TopicRef
+	118, // 233: reprise.api.v1.InitTransactorRequest.transactor:type_name -> reprise.api.v1.Transactor
+	15,  // 234: reprise.api.v1.AddToTransactionRequest.shard:type_name -> reprise.api.v1.TopicRef
+	118, // 235: reprise.api.v1.AddToTransactionRequest.transactor:type_name -> reprise.api.v1.Transactor
+	80,  // 236: reprise.api.v1.AddToTransactionRequest.partitions:type_name -> reprise.api.v1.GroupPartition
+	15,  // 237: reprise.api.v1.EndTransactionRequest.shard:type_name -> reprise.api.v1.TopicRef
+	118, // 238: reprise.api.v1.EndTransactionRequest.transactor:type_name -> reprise.api.v1.Transactor
+	118, // 239: reprise.api.v1.EnlistRequest.transactor:type_name -> reprise.api.v1.Transactor
+	80,  // 240: reprise.api.v1.TransactionInfo.partitions:type_name -> reprise.api.v1.GroupPartition
+	15,  // 241: reprise.api.v1.PauseCommitsRequest.shard:type_name -> reprise.api.v1.TopicRef
+	132, // 242: reprise.api.v1.PauseCommitsRequest.resume:type_name -> reprise.api.v1.CommitPause
+	132, // 243: reprise.api.v1.PauseCommitsResponse.pause:type_name -> reprise.api.v1.CommitPause
+	15,  // 244: reprise.api.v1.ListTransactionsRequest.shard:type_name -> reprise.api.v1.TopicRef
+	129, // 245: reprise.api.v1.ListTransactionsResponse.transactions:type_name -> reprise.api.v1.TransactionInfo
+	15,  // 246: reprise.api.v1.DescribeTransactionRequest.shard:type_name -> reprise.api.v1.TopicRef
+	129, // 247: reprise.api.v1.DescribeTransactionResponse.transaction:type_name -> reprise.api.v1.TransactionInfo
+	15,  // 248: reprise.api.v1.AbortTransactionRequest.shard:type_name -> reprise.api.v1.TopicRef
+	141, // 249: reprise.api.v1.PutUserRequest.credential:type_name -> reprise.api.v1.ScramCredential
+	141, // 250: reprise.api.v1.PutUserRequest.credential_sha512:type_name -> reprise.api.v1.ScramCredential
+	141, // 251: reprise.api.v1.AlterCredentialRequest.credential:type_name -> reprise.api.v1.ScramCredential
+	8,   // 252: reprise.api.v1.AuthorizeRequest.resource:type_name -> reprise.api.v1.Acl.Resource
+	7,   // 253: reprise.api.v1.AuthorizeRequest.operation:type_name -> reprise.api.v1.Acl.Operation
+	150, // 254: reprise.api.v1.AuthorizeResponse.resources:type_name -> reprise.api.v1.Authorized
+	8,   // 255: reprise.api.v1.Authorized.resource:type_name -> reprise.api.v1.Acl.Resource
+	7,   // 256: reprise.api.v1.Authorized.operations:type_name -> reprise.api.v1.Acl.Operation
+	155, // 257: reprise.api.v1.DescribeUsersResponse.users:type_name -> reprise.api.v1.UserInfo
+	141, // 258: reprise.api.v1.UserInfo.credential:type_name -> reprise.api.v1.ScramCredential
+	141, // 259: reprise.api.v1.UserInfo.credential_sha512:type_name -> reprise.api.v1.ScramCredential
+	7,   // 260: reprise.api.v1.Acl.operation:type_name -> reprise.api.v1.Acl.Operation
+	8,   // 261: reprise.api.v1.Acl.resource:type_name -> reprise.api.v1.Acl.Resource
+	9,   // 262: reprise.api.v1.Acl.pattern:type_name -> reprise.api.v1.Acl.Pattern
+	10,  // 263: reprise.api.v1.Acl.permission:type_name -> reprise.api.v1.Acl.Permission
+	156, // 264: reprise.api.v1.CreateAclsRequest.acls:type_name -> reprise.api.v1.Acl
+	156, // 265: reprise.api.v1.DeleteAclsRequest.filters:type_name -> reprise.api.v1.Acl
+	156, // 266: reprise.api.v1.DeleteAclsResponse.deleted:type_name -> reprise.api.v1.Acl
+	156, // 267: reprise.api.v1.DescribeAclsRequest.filter:type_name -> reprise.api.v1.Acl
+	156, // 268: reprise.api.v1.DescribeAclsResponse.acls:type_name -> reprise.api.v1.Acl
+	165, // 269: reprise.api.v1.PeerBatch.raft:type_name -> reprise.api.v1.RaftMessage
+	166, // 270: reprise.api.v1.PeerBatch.leaders:type_name -> reprise.api.v1.LeaderHint
+	164, // 271: reprise.api.v1.PeerBatch.parts:type_name -> reprise.api.v1.EntryPart
+	165, // 272: reprise.api.v1.EntryPart.append:type_name -> reprise.api.v1.RaftMessage
+	167, // 273: reprise.api.v1.AlterQuotasRequest.quotas:type_name -> reprise.api.v1.Quota
+	167, // 274: reprise.api.v1.DescribeQuotasResponse.quotas:type_name -> reprise.api.v1.Quota
+	15,  // 275: reprise.api.v1.AwaitRecordsRequest.Position.topic:type_name -> reprise.api.v1.TopicRef
+	80,  // 276: reprise.api.v1.ConsumerBeatRequest.Owned.partitions:type_name -> reprise.api.v1.GroupPartition
+	277, // [277:277] is the sub-list for method output_type
+	277, // [277:277] is the sub-list for method input_type
+	277, // [277:277] is the sub-list for extension type_name
+	277, // [277:277] is the sub-list for extension extendee
+	0,   // [0:277] is the sub-list for field type_name
 }
 
 func init() { file_broker_api_api_proto_init() }
@@ -15148,6 +15677,9 @@ func file_broker_api_api_proto_init() {
 		(*Request_DescribeTransaction)(nil),
 		(*Request_AbortTransaction)(nil),
 		(*Request_PauseCommits)(nil),
+		(*Request_AlterQuotas)(nil),
+		(*Request_DescribeQuotas)(nil),
+		(*Request_Admit)(nil),
 	}
 	file_broker_api_api_proto_msgTypes[2].OneofWrappers = []any{
 		(*Response_Metadata)(nil),
@@ -15208,6 +15740,9 @@ func file_broker_api_api_proto_init() {
 		(*Response_DescribeTransaction)(nil),
 		(*Response_AbortTransaction)(nil),
 		(*Response_PauseCommits)(nil),
+		(*Response_AlterQuotas)(nil),
+		(*Response_DescribeQuotas)(nil),
+		(*Response_Admit)(nil),
 	}
 	file_broker_api_api_proto_msgTypes[24].OneofWrappers = []any{}
 	file_broker_api_api_proto_msgTypes[37].OneofWrappers = []any{}
@@ -15216,14 +15751,15 @@ func file_broker_api_api_proto_init() {
 	file_broker_api_api_proto_msgTypes[75].OneofWrappers = []any{}
 	file_broker_api_api_proto_msgTypes[101].OneofWrappers = []any{}
 	file_broker_api_api_proto_msgTypes[156].OneofWrappers = []any{}
-	file_broker_api_api_proto_msgTypes[157].OneofWrappers = []any{}
+	file_broker_api_api_proto_msgTypes[163].OneofWrappers = []any{}
+	file_broker_api_api_proto_msgTypes[164].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_broker_api_api_proto_rawDesc), len(file_broker_api_api_proto_rawDesc)),
 			NumEnums:      11,
-			NumMessages:   161,
+			NumMessages:   168,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -140,3 +140,11 @@ func (x *DescribeTransactionResponse) inResponse() isResponse_Body {
 	return &Response_DescribeTransaction{x}
 }
 func (x *AbortTransactionResponse) inResponse() isResponse_Body { return &Response_AbortTransaction{x} }
+
+func (x *AlterQuotasRequest) inRequest() isRequest_Body    { return &Request_AlterQuotas{x} }
+func (x *DescribeQuotasRequest) inRequest() isRequest_Body { return &Request_DescribeQuotas{x} }
+func (x *AdmitRequest) inRequest() isRequest_Body          { return &Request_Admit{x} }
+
+func (x *AlterQuotasResponse) inResponse() isResponse_Body    { return &Response_AlterQuotas{x} }
+func (x *DescribeQuotasResponse) inResponse() isResponse_Body { return &Response_DescribeQuotas{x} }
+func (x *AdmitResponse) inResponse() isResponse_Body          { return &Response_Admit{x} }
