@@ -4583,7 +4583,10 @@ type FetchRequest struct {
 	// that time in each record, and without compression.
 	ReadsAppendTime bool `protobuf:"varint,330,opt,name=reads_append_time,json=readsAppendTime,proto3" json:"reads_append_time,omitempty"`
 	// The answer has the log's bounds.
-	WithBounds    bool `protobuf:"varint,240,opt,name=with_bounds,json=withBounds,proto3" json:"with_bounds,omitempty"`
+	WithBounds bool `protobuf:"varint,240,opt,name=with_bounds,json=withBounds,proto3" json:"with_bounds,omitempty"`
+	// A follower that is in sync may answer, from cluster level 9 on. It first applies all that was
+	// committed before the request. Its errors name the leader, if it knows one.
+	AnyReplica    bool `protobuf:"varint,340,opt,name=any_replica,json=anyReplica,proto3" json:"any_replica,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4712,6 +4715,13 @@ func (x *FetchRequest) GetReadsAppendTime() bool {
 func (x *FetchRequest) GetWithBounds() bool {
 	if x != nil {
 		return x.WithBounds
+	}
+	return false
+}
+
+func (x *FetchRequest) GetAnyReplica() bool {
+	if x != nil {
+		return x.AnyReplica
 	}
 	return false
 }
@@ -4972,10 +4982,14 @@ func (x *AbortedTransaction) GetFirstOffset() int64 {
 // AwaitRecordsRequest waits until a fetch at one of several positions has more to say than that
 // there are no records. No quorum confirms the answer, so idle partitions cost no messages.
 type AwaitRecordsRequest struct {
-	state         protoimpl.MessageState          `protogen:"open.v1"`
-	Positions     []*AwaitRecordsRequest_Position `protobuf:"bytes,1,rep,name=positions,proto3" json:"positions,omitempty"`
-	MaxWaitMs     int32                           `protobuf:"varint,2,opt,name=max_wait_ms,json=maxWaitMs,proto3" json:"max_wait_ms,omitempty"`
-	Isolation     Isolation                       `protobuf:"varint,170,opt,name=isolation,proto3,enum=reprise.api.v1.Isolation" json:"isolation,omitempty"`
+	state     protoimpl.MessageState          `protogen:"open.v1"`
+	Positions []*AwaitRecordsRequest_Position `protobuf:"bytes,1,rep,name=positions,proto3" json:"positions,omitempty"`
+	MaxWaitMs int32                           `protobuf:"varint,2,opt,name=max_wait_ms,json=maxWaitMs,proto3" json:"max_wait_ms,omitempty"`
+	Isolation Isolation                       `protobuf:"varint,170,opt,name=isolation,proto3,enum=reprise.api.v1.Isolation" json:"isolation,omitempty"`
+	// A follower that is in sync may answer, from cluster level 9 on.
+	AnyReplica bool `protobuf:"varint,340,opt,name=any_replica,json=anyReplica,proto3" json:"any_replica,omitempty"`
+	// The reader's rack. A leader in another rack answers at once if it can name a preferred_node.
+	Rack          string `protobuf:"bytes,341,opt,name=rack,proto3" json:"rack,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5029,6 +5043,20 @@ func (x *AwaitRecordsRequest) GetIsolation() Isolation {
 		return x.Isolation
 	}
 	return Isolation_COMMITTED_RECORDS
+}
+
+func (x *AwaitRecordsRequest) GetAnyReplica() bool {
+	if x != nil {
+		return x.AnyReplica
+	}
+	return false
+}
+
+func (x *AwaitRecordsRequest) GetRack() string {
+	if x != nil {
+		return x.Rack
+	}
+	return ""
 }
 
 type AwaitRecordsResponse struct {
@@ -5089,7 +5117,9 @@ type ListOffsetsRequest struct {
 	// With LATEST or EARLIEST: the answer has the log's bounds.
 	WithBounds bool `protobuf:"varint,240,opt,name=with_bounds,json=withBounds,proto3" json:"with_bounds,omitempty"`
 	// With END_OF_TERM.
-	Term          uint64 `protobuf:"varint,260,opt,name=term,proto3" json:"term,omitempty"`
+	Term uint64 `protobuf:"varint,260,opt,name=term,proto3" json:"term,omitempty"`
+	// As in FetchRequest.
+	AnyReplica    bool `protobuf:"varint,340,opt,name=any_replica,json=anyReplica,proto3" json:"any_replica,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5178,6 +5208,13 @@ func (x *ListOffsetsRequest) GetTerm() uint64 {
 		return x.Term
 	}
 	return 0
+}
+
+func (x *ListOffsetsRequest) GetAnyReplica() bool {
+	if x != nil {
+		return x.AnyReplica
+	}
+	return false
 }
 
 type ListOffsetsResponse struct {
@@ -5555,7 +5592,9 @@ type DescribeProducersRequest struct {
 	Topic     *TopicRef              `protobuf:"bytes,1,opt,name=topic,proto3" json:"topic,omitempty"`
 	Partition int32                  `protobuf:"varint,2,opt,name=partition,proto3" json:"partition,omitempty"`
 	// Up to so many, of those used latest; 0: 1000. 10,000 is the most that are told.
-	Max           int32 `protobuf:"varint,3,opt,name=max,proto3" json:"max,omitempty"`
+	Max int32 `protobuf:"varint,3,opt,name=max,proto3" json:"max,omitempty"`
+	// As in FetchRequest.
+	AnyReplica    bool `protobuf:"varint,340,opt,name=any_replica,json=anyReplica,proto3" json:"any_replica,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5609,6 +5648,13 @@ func (x *DescribeProducersRequest) GetMax() int32 {
 		return x.Max
 	}
 	return 0
+}
+
+func (x *DescribeProducersRequest) GetAnyReplica() bool {
+	if x != nil {
+		return x.AnyReplica
+	}
+	return false
 }
 
 type DescribeProducersResponse struct {
@@ -12996,7 +13042,9 @@ type PeerBatch struct {
 	// From cluster level 9 on. They come before the messages in "raft".
 	Parts []*EntryPart `protobuf:"bytes,320,rep,name=parts,proto3" json:"parts,omitempty"`
 	// The number of the last part that the sender has got from the receiver, or 0.
-	LastPart      uint64 `protobuf:"varint,321,opt,name=last_part,json=lastPart,proto3" json:"last_part,omitempty"`
+	LastPart uint64 `protobuf:"varint,321,opt,name=last_part,json=lastPart,proto3" json:"last_part,omitempty"`
+	// The groups whose readers the sender has just turned away. Their leaders send it none for a while.
+	Unreadable    []uint64 `protobuf:"varint,340,rep,packed,name=unreadable,proto3" json:"unreadable,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -13141,6 +13189,13 @@ func (x *PeerBatch) GetLastPart() uint64 {
 		return x.LastPart
 	}
 	return 0
+}
+
+func (x *PeerBatch) GetUnreadable() []uint64 {
+	if x != nil {
+		return x.Unreadable
+	}
+	return nil
 }
 
 // EntryPart is a part of the data of a large raft entry.
@@ -13751,11 +13806,13 @@ type AwaitRecordsResponse_Log struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The position is the end of the log. Otherwise a fetch gets records, or an error.
 	AtEnd bool `protobuf:"varint,1,opt,name=at_end,json=atEnd,proto3" json:"at_end,omitempty"`
-	// As in FetchResponse; -1 if the node does not lead the partition, or has yet to reach the
+	// As in FetchResponse; -1 if the node does not serve the partition, or has yet to reach the
 	// position.
 	HighWatermark int64  `protobuf:"varint,2,opt,name=high_watermark,json=highWatermark,proto3" json:"high_watermark,omitempty"`
 	LogStart      int64  `protobuf:"varint,3,opt,name=log_start,json=logStart,proto3" json:"log_start,omitempty"`
 	StableOffset  *int64 `protobuf:"varint,170,opt,name=stable_offset,json=stableOffset,proto3,oneof" json:"stable_offset,omitempty"`
+	// A node in the reader's rack whose replica is in sync, or 0. The reader should fetch there.
+	PreferredNode uint64 `protobuf:"varint,340,opt,name=preferred_node,json=preferredNode,proto3" json:"preferred_node,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -13814,6 +13871,13 @@ func (x *AwaitRecordsResponse_Log) GetLogStart() int64 {
 func (x *AwaitRecordsResponse_Log) GetStableOffset() int64 {
 	if x != nil && x.StableOffset != nil {
 		return *x.StableOffset
+	}
+	return 0
+}
+
+func (x *AwaitRecordsResponse_Log) GetPreferredNode() uint64 {
+	if x != nil {
+		return x.PreferredNode
 	}
 	return 0
 }
@@ -14258,7 +14322,7 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"baseOffset\x12\x1b\n" +
 	"\tlog_start\x18\x02 \x01(\x03R\blogStart\x12 \n" +
 	"\vappend_time\x18\xca\x02 \x01(\x03R\n" +
-	"appendTime\"\xf9\x03\n" +
+	"appendTime\"\x9b\x04\n" +
 	"\fFetchRequest\x12.\n" +
 	"\x05topic\x18\x01 \x01(\v2\x18.reprise.api.v1.TopicRefR\x05topic\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\x05R\tpartition\x12\x16\n" +
@@ -14276,7 +14340,9 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"readsLarge\x12+\n" +
 	"\x11reads_append_time\x18\xca\x02 \x01(\bR\x0freadsAppendTime\x12 \n" +
 	"\vwith_bounds\x18\xf0\x01 \x01(\bR\n" +
-	"withBounds\"\xe0\x02\n" +
+	"withBounds\x12 \n" +
+	"\vany_replica\x18\xd4\x02 \x01(\bR\n" +
+	"anyReplica\"\xe0\x02\n" +
 	"\rFetchResponse\x12\x18\n" +
 	"\abatches\x18\x01 \x01(\fR\abatches\x12%\n" +
 	"\x0ehigh_watermark\x18\x02 \x01(\x03R\rhighWatermark\x12\x1b\n" +
@@ -14301,26 +14367,30 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\x12AbortedTransaction\x12\x1f\n" +
 	"\vproducer_id\x18\x01 \x01(\x03R\n" +
 	"producerId\x12!\n" +
-	"\ffirst_offset\x18\x02 \x01(\x03R\vfirstOffset\"\xe4\x02\n" +
+	"\ffirst_offset\x18\x02 \x01(\x03R\vfirstOffset\"\x9b\x03\n" +
 	"\x13AwaitRecordsRequest\x12J\n" +
 	"\tpositions\x18\x01 \x03(\v2,.reprise.api.v1.AwaitRecordsRequest.PositionR\tpositions\x12\x1e\n" +
 	"\vmax_wait_ms\x18\x02 \x01(\x05R\tmaxWaitMs\x128\n" +
-	"\tisolation\x18\xaa\x01 \x01(\x0e2\x19.reprise.api.v1.IsolationR\tisolation\x1a\xa6\x01\n" +
+	"\tisolation\x18\xaa\x01 \x01(\x0e2\x19.reprise.api.v1.IsolationR\tisolation\x12 \n" +
+	"\vany_replica\x18\xd4\x02 \x01(\bR\n" +
+	"anyReplica\x12\x13\n" +
+	"\x04rack\x18\xd5\x02 \x01(\tR\x04rack\x1a\xa6\x01\n" +
 	"\bPosition\x12.\n" +
 	"\x05topic\x18\x01 \x01(\v2\x18.reprise.api.v1.TopicRefR\x05topic\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\x05R\tpartition\x12\x16\n" +
 	"\x06offset\x18\x03 \x01(\x03R\x06offset\x12$\n" +
 	"\vleader_term\x18\x04 \x01(\x04H\x00R\n" +
 	"leaderTerm\x88\x01\x01B\x0e\n" +
-	"\f_leader_term\"\xf4\x01\n" +
+	"\f_leader_term\"\x9c\x02\n" +
 	"\x14AwaitRecordsResponse\x12<\n" +
-	"\x04logs\x18\x01 \x03(\v2(.reprise.api.v1.AwaitRecordsResponse.LogR\x04logs\x1a\x9d\x01\n" +
+	"\x04logs\x18\x01 \x03(\v2(.reprise.api.v1.AwaitRecordsResponse.LogR\x04logs\x1a\xc5\x01\n" +
 	"\x03Log\x12\x15\n" +
 	"\x06at_end\x18\x01 \x01(\bR\x05atEnd\x12%\n" +
 	"\x0ehigh_watermark\x18\x02 \x01(\x03R\rhighWatermark\x12\x1b\n" +
 	"\tlog_start\x18\x03 \x01(\x03R\blogStart\x12)\n" +
-	"\rstable_offset\x18\xaa\x01 \x01(\x03H\x00R\fstableOffset\x88\x01\x01B\x10\n" +
-	"\x0e_stable_offset\"\xb4\x02\n" +
+	"\rstable_offset\x18\xaa\x01 \x01(\x03H\x00R\fstableOffset\x88\x01\x01\x12&\n" +
+	"\x0epreferred_node\x18\xd4\x02 \x01(\x04R\rpreferredNodeB\x10\n" +
+	"\x0e_stable_offset\"\xd6\x02\n" +
 	"\x12ListOffsetsRequest\x12.\n" +
 	"\x05topic\x18\x01 \x01(\v2\x18.reprise.api.v1.TopicRefR\x05topic\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\x05R\tpartition\x12.\n" +
@@ -14330,7 +14400,9 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\tisolation\x18\xaa\x01 \x01(\x0e2\x19.reprise.api.v1.IsolationR\tisolation\x12 \n" +
 	"\vwith_bounds\x18\xf0\x01 \x01(\bR\n" +
 	"withBounds\x12\x13\n" +
-	"\x04term\x18\x84\x02 \x01(\x04R\x04term\"\xeb\x01\n" +
+	"\x04term\x18\x84\x02 \x01(\x04R\x04term\x12 \n" +
+	"\vany_replica\x18\xd4\x02 \x01(\bR\n" +
+	"anyReplica\"\xeb\x01\n" +
 	"\x13ListOffsetsResponse\x12\x16\n" +
 	"\x06offset\x18\x01 \x01(\x03R\x06offset\x12\x14\n" +
 	"\x05found\x18< \x01(\bR\x05found\x12\x12\n" +
@@ -14358,11 +14430,13 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\x16RestoreRecordsResponse\x12!\n" +
 	"\frestored_end\x18\x01 \x01(\x03R\vrestoredEnd\x12\x1b\n" +
 	"\tlog_start\x18\x02 \x01(\x03R\blogStart\x12\x17\n" +
-	"\alog_end\x18\x03 \x01(\x03R\x06logEnd\"z\n" +
+	"\alog_end\x18\x03 \x01(\x03R\x06logEnd\"\x9c\x01\n" +
 	"\x18DescribeProducersRequest\x12.\n" +
 	"\x05topic\x18\x01 \x01(\v2\x18.reprise.api.v1.TopicRefR\x05topic\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\x05R\tpartition\x12\x10\n" +
-	"\x03max\x18\x03 \x01(\x05R\x03max\"n\n" +
+	"\x03max\x18\x03 \x01(\x05R\x03max\x12 \n" +
+	"\vany_replica\x18\xd4\x02 \x01(\bR\n" +
+	"anyReplica\"n\n" +
 	"\x19DescribeProducersResponse\x12;\n" +
 	"\tproducers\x18\x01 \x03(\v2\x1d.reprise.api.v1.ProducerStateR\tproducers\x12\x14\n" +
 	"\x05known\x18\x02 \x01(\x05R\x05known\"\x8c\x02\n" +
@@ -14975,7 +15049,7 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\x13DescribeAclsRequest\x12+\n" +
 	"\x06filter\x18\x01 \x01(\v2\x13.reprise.api.v1.AclR\x06filter\"?\n" +
 	"\x14DescribeAclsResponse\x12'\n" +
-	"\x04acls\x18\x01 \x03(\v2\x13.reprise.api.v1.AclR\x04acls\"\x9e\x04\n" +
+	"\x04acls\x18\x01 \x03(\v2\x13.reprise.api.v1.AclR\x04acls\"\xbf\x04\n" +
 	"\tPeerBatch\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12\x12\n" +
@@ -14997,7 +15071,10 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\x0fextra_addresses\x18\x96\x01 \x03(\tR\x0eextraAddresses\x12\x13\n" +
 	"\x04down\x18\x97\x01 \x03(\x04R\x04down\x120\n" +
 	"\x05parts\x18\xc0\x02 \x03(\v2\x19.reprise.api.v1.EntryPartR\x05parts\x12\x1c\n" +
-	"\tlast_part\x18\xc1\x02 \x01(\x04R\blastPart\"\x80\x01\n" +
+	"\tlast_part\x18\xc1\x02 \x01(\x04R\blastPart\x12\x1f\n" +
+	"\n" +
+	"unreadable\x18\xd4\x02 \x03(\x04R\n" +
+	"unreadable\"\x80\x01\n" +
 	"\tEntryPart\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x04R\x06number\x12\x12\n" +
 	"\x04size\x18\x02 \x01(\x04R\x04size\x12\x12\n" +
