@@ -21,9 +21,6 @@ import (
 // The length -1 means null. Versions above consumerVersion only add fields.
 const consumerProtocol, consumerVersion = "consumer", 3
 
-// offsetsTopic is what Kafka's clients call api.GroupsTopic.
-const offsetsTopic = "__consumer_offsets"
-
 // subscription is a consumer's metadata.
 type subscription struct {
 	valid   bool
@@ -38,7 +35,7 @@ type subscription struct {
 func readSubscription(data []byte) subscription {
 	r := newConsumerReader(data)
 	s := subscription{version: min(r.version, consumerVersion), topics: r.topics(), generation: -1}
-	if i := slices.Index(s.topics, offsetsTopic); i >= 0 {
+	if i := slices.Index(s.topics, api.OffsetsTopic); i >= 0 {
 		s.topics[i] = api.GroupsTopic
 		s.topics = sortedSet(s.topics)
 	}
@@ -96,7 +93,7 @@ func (g *group) encodeAssignment(m *member, list []Partition) []byte {
 
 func (t Topic) kafkaName() string {
 	if t.Name == api.GroupsTopic {
-		return offsetsTopic
+		return api.OffsetsTopic
 	}
 	return t.Name
 }

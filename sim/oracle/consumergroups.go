@@ -3,6 +3,7 @@ package oracle
 import (
 	"slices"
 
+	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/consumergroup"
 )
 
@@ -16,6 +17,14 @@ func (l *logs) shardOf(name string) *group {
 		}
 	}
 	return nil
+}
+
+// LevelOf returns the cluster level of the shard that stores a consumer group, or 0 if none does.
+func (l *logs) LevelOf(name string) api.Level {
+	if g := l.shardOf(name); g != nil {
+		return g.machine.Level()
+	}
+	return 0
 }
 
 // Members returns the members of a consumer group, according to the committed log of its shard.

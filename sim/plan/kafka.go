@@ -34,9 +34,11 @@ const (
 	Cooperative Protocol = "cooperative"
 	// Consumer members get their partitions from the coordinator (KIP-848, group.protocol=consumer).
 	Consumer Protocol = "consumer"
+	// Migrating members change between a classic protocol and Consumer, one by one and again and again.
+	Migrating Protocol = "migrating"
 )
 
-var protocols = []Protocol{Eager, Cooperative, Consumer}
+var protocols = []Protocol{Eager, Cooperative, Consumer, Migrating}
 
 // KafkaCoordinator returns the partition of topic __groups that stores the Kafka group.
 func (p *Plan) KafkaCoordinator() Target { return p.shardOf(KafkaGroupName) }

@@ -77,7 +77,7 @@ func (p *Pipeline) Workers() (n int) {
 // ExtraLiveness is how much longer than usual the recovery may take. A rival that has crashed does not
 // come back after the heal. With the protocol Consumer, it keeps its partitions for a session of 45 s.
 func (p *Pipeline) ExtraLiveness() Milliseconds {
-	if slices.ContainsFunc(p.Steps, func(s Step) bool { return s.Rivals > 0 && s.Protocol == Consumer }) {
+	if slices.ContainsFunc(p.Steps, func(s Step) bool { return s.Rivals > 0 && (s.Protocol == Consumer || s.Protocol == Migrating) }) {
 		return 45_000
 	}
 	return 0

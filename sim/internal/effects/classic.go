@@ -24,6 +24,8 @@ func (s *shardStep) classicJoin(who *api.KafkaMember, admission api.ClassicJoinR
 	case admission == api.ClassicJoinRequest_RESERVE:
 	case m == nil:
 		s.fail("%q has joined, and is no member", who.Id)
+	case s.wasMixed():
+		s.guestJoin(who, m)
 	case s.rebalances():
 		s.member(m.ID).joined = true
 	case state == completing && s.find(calling(who)) == nil:
@@ -35,6 +37,10 @@ func (s *shardStep) classicSync(who *api.KafkaMember, r fields) {
 	m, state := s.find(calling(who)), s.before.Mode(s.group).GetState()
 	if m == nil || who.Generation != m.Kafka.Member.Generation || state == preparing {
 		s.fail("%q syncs in generation %d, but is no member of that, or the group is past it", who.Id, who.Generation)
+		return
+	}
+	if s.wasMixed() {
+		s.guestSync(who, m)
 		return
 	}
 	if s.member(m.ID).synced = true; state == s.after.Mode(s.group).GetState() {

@@ -71,8 +71,8 @@ func (s *shardStep) admitKafkaCommit(who *api.KafkaMember, list []consumergroup.
 	case who.Generation < 0 && (len(s.was.Members) == 0 || s.kind == kindStage && who.Id+who.Instance == ""):
 	case m == nil || m.Kafka.Member.Generation == consumergroup.AwayEpoch:
 		s.fail("%q commits, but is not in the group", who.Id)
-	case mode.Classic && (who.Generation != m.Kafka.Member.Generation || mode.State == completing && s.kind != kindStage):
-		s.fail("%q commits in generation %d, but the group is in generation %d and state %s", who.Id, who.Generation, m.Generation, mode.State)
+	case (mode.Classic || isGuest(*m)) && (who.Generation != m.Kafka.Member.Generation || mode.State == completing && s.kind != kindStage):
+		s.fail("%q commits in generation %d, but is in generation %d, and the group in state %s", who.Id, who.Generation, m.Kafka.Member.Generation, mode.State)
 	case who.Generation != m.Kafka.Member.Generation:
 		s.needOwner(m, epochOf(m, who), list)
 	}
@@ -134,10 +134,10 @@ func (s *shardStep) mayReplace(instance string) {
 	if old == nil || next == nil || old.ID == next.ID {
 		return
 	}
-	if s.remove(old); !slices.Equal(old.Keeps, next.Keeps) {
+	if s.remove(old); !slices.Equal(old.Keeps, next.Keeps) && !s.converts() {
 		s.fail("instance %q had %+v, and has %+v after its restart", instance, old.Keeps, next.Keeps)
 	}
-	if s.kind == kindHeartbeat && old.Kafka.GetMember().GetGeneration() != consumergroup.AwayEpoch {
+	if s.kind == kindHeartbeat && !s.converts() && !isGuest(*old) && old.Kafka.GetMember().GetGeneration() != consumergroup.AwayEpoch {
 		s.fail("instance %q is replaced although it has not left", instance)
 	}
 }
@@ -167,6 +167,8 @@ func (s *shardStep) checkMembers() {
 			s.fail("member %d is removed without a cause", old.ID)
 		case now != nil && leaves:
 			s.fail("member %d stays, although the command removes it", old.ID)
+		case now != nil && s.converts():
+			s.checkConverted(&old, now)
 		case now != nil:
 			s.checkSuccession(&old, now)
 		}
@@ -175,6 +177,7 @@ func (s *shardStep) checkMembers() {
 		s.checkBarrier()
 	} else {
 		s.checkOwners()
+		s.checkGuests()
 	}
 }
 

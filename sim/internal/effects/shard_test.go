@@ -5,6 +5,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
 	"pgregory.net/rapid"
 
 	"github.com/reprise-mq/reprise/broker/api"
@@ -47,11 +48,14 @@ func drawSender(t *rapid.T, s *consumergroup.State) (memberInfo, *api.KafkaMembe
 
 func drawMembership(t *rapid.T, s *consumergroup.State, classic bool) []byte {
 	m, who := drawSender(t, s)
-	topics, data := pick(t, []string{"t"}, nil), pick(t, []byte("x"), nil)
+	topics, some := pick(t, []string{"t"}, nil), pick(t, nil, []int32{2}, []int32{0, 1, 2, 3})
+	wish := kmsg.ConsumerMemberMetadata{Version: 1, Topics: topics, OwnedPartitions: []kmsg.ConsumerMemberMetadataOwnedPartition{{Topic: "t", Partitions: some}}}
+	share := kmsg.ConsumerMemberAssignment{Topics: []kmsg.ConsumerMemberAssignmentTopic{{Topic: "t", Partitions: some}}}
+	metadata, data := pick(t, wish.AppendTo(nil), wish.AppendTo(nil), nil), pick(t, share.AppendTo(nil), []byte("x"), nil)
 	if wait, _ := s.Waiting("g"); classic {
 		return pick(t,
 			consumergroup.EncodeClassicJoin(tag, 0, &api.ClassicJoinRequest{
-				Group: "g", Member: who, SessionMs: 6000, RebalanceMs: 6000, ProtocolType: "p", Protocols: []*api.NamedBytes{{Data: data}},
+				Group: "g", Member: who, SessionMs: 6000, RebalanceMs: 6000, ProtocolType: "consumer", Protocols: []*api.NamedBytes{{Data: metadata}},
 				Admission: pick(t, api.ClassicJoinRequest_NEW, api.ClassicJoinRequest_KNOWN, api.ClassicJoinRequest_RESERVE),
 			}),
 			consumergroup.EncodeClassicSync(tag, 0, &api.ClassicSyncRequest{Group: "g", Member: who, Assignments: []*api.NamedBytes{{Name: "a", Data: data}}}),
@@ -93,7 +97,7 @@ func drawOffsets(t *rapid.T, s *consumergroup.State, step int) []byte {
 func TestShardKeepsTheRules(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		s, before := consumergroup.New(api.HighestLevel, 0), consumergroup.New(0, 0)
-		rules, classic := NewShard(credulous{}), pick(t, false, true)
+		rules, classic, period := NewShard(credulous{}), pick(t, false, true), pick(t, 11, 3, 1000)
 		for step := range 150 {
 			var data []byte
 			switch step % 4 {
@@ -102,7 +106,7 @@ func TestShardKeepsTheRules(t *testing.T) {
 			case 1:
 				data = drawTransaction(t, s, step)
 			default:
-				data = drawMembership(t, s, classic != (step%11 == 0))
+				data = drawMembership(t, s, classic != (step%period == 0))
 			}
 			if err := cmp.Or(statediff.Restore(s, before), rules.Check(before, s, data, new(s.Apply(data)))); err != nil {
 				t.Fatal(err)

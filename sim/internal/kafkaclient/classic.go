@@ -25,6 +25,10 @@ type classic struct {
 
 const consumerProtocol = "consumer"
 
+// leaderVersion is the version of a leader's assignments. It adds classic.covered at their end, because
+// user data would keep the group from changing to KIP-848.
+const leaderVersion = 100
+
 func (m *classic) beat(done func()) {
 	if m.generation == 0 || m.covered != int32(len(m.all())) {
 		m.rejoin(done)
@@ -102,12 +106,14 @@ func (m *classic) sync(joined *kmsg.JoinGroupResponse, done func()) {
 			return
 		}
 		var own kmsg.ConsumerMemberAssignment
-		if own.ReadFrom(a.MemberAssignment) != nil || len(own.UserData) != 4 {
+		if own.ReadFrom(a.MemberAssignment) != nil || own.Version != leaderVersion && !m.migrates {
 			m.fail(WrongAnswer, oracle.About(oracle.KafkaGroup, oracle.Consumers), "in generation %d it gets the assignment %q, which no leader has sent", m.generation, a.MemberAssignment)
 			return
 		}
 		renew()
-		m.covered = int32(binary.BigEndian.Uint32(own.UserData))
+		if m.covered = int32(len(m.all())); own.Version == leaderVersion {
+			m.covered = int32(binary.BigEndian.Uint32(a.MemberAssignment[len(a.MemberAssignment)-4:]))
+		}
 		var share []place
 		for _, t := range own.Topics {
 			share = append(share, placesOf(t.Topic, t.Partitions)...)
@@ -136,9 +142,9 @@ func (m *classic) assign(members []kmsg.JoinGroupResponseMember) (all []kmsg.Syn
 			Topics: nest(share, func(name string, list []int32) kmsg.ConsumerMemberAssignmentTopic {
 				return kmsg.ConsumerMemberAssignmentTopic{Topic: name, Partitions: list}
 			}, justNumber),
-			UserData: binary.BigEndian.AppendUint32(nil, covered),
+			Version: leaderVersion,
 		}
-		all = append(all, kmsg.SyncGroupRequestGroupAssignment{MemberID: members[i].MemberID, MemberAssignment: a.AppendTo(nil)})
+		all = append(all, kmsg.SyncGroupRequestGroupAssignment{MemberID: members[i].MemberID, MemberAssignment: binary.BigEndian.AppendUint32(a.AppendTo(nil), covered)})
 	}
 	return all
 }
@@ -161,8 +167,12 @@ func (m *classic) claims(members []kmsg.JoinGroupResponseMember) map[place][]int
 	return claims
 }
 
-func (m *classic) fences(old *kmsg.OffsetCommitRequest, _ bool) bool {
-	return old.MemberID != m.id || old.Generation < m.generation
+// fences: in a migrating group, a former id may stay a member until its session ends.
+func (m *classic) fences(old *kmsg.OffsetCommitRequest, passedOn bool) bool {
+	if old.MemberID != m.id {
+		return !m.migrates || passedOn
+	}
+	return old.Generation < m.generation
 }
 
 func (m *classic) leave(restarts bool, done func()) {

@@ -60,12 +60,12 @@ func (g *Group) NewMember(c Config) *Client {
 // so slow that a later generation already reads it. A real member would read until its next heartbeat,
 // but the history can tell only of owners that begin in order.
 func (g *Group) admit(next *ownership) bool {
-	last := g.owners[next.partition]
+	last, ordered := g.owners[next.partition], !next.member.migrates
 	switch {
 	case last == nil || last.member.Host == next.member.Host:
-	case last.generation > next.generation:
+	case ordered && last.generation > next.generation, !ordered && next.member.isOutdated():
 		return false
-	case last.generation == next.generation:
+	case ordered && last.generation == next.generation:
 		g.failShared(last, next, "got it in the same generation")
 	case !last.ended && g.run.World.Agenda.Now() < last.member.safeUntil && !mayTimeOutEarly(g.run):
 		g.failShared(last, next, fmt.Sprintf("has read it since generation %d, and its timeouts allow it %d ms more",

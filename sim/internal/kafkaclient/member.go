@@ -67,6 +67,8 @@ func (m *member) step() {
 			m.lastCommit = nil // it stays valid until the member is back
 			m.after(m.drawMillis(0, 500), m.step)
 		})
+	case m.wantsChange():
+		m.change(m.stepLater)
 	case old != nil && m.protocol.fences(old, m.hasPassedOn(old)):
 		m.commitLate(beat)
 	case m.Run.Healed() || m.random.Chance(m.commits, 2):

@@ -16,6 +16,8 @@ type membership struct {
 	owner       owner
 	coordinator coordinator
 	protocol    protocol
+	// migrates: the members of the group change their protocols.
+	migrates bool
 	// id is "" before the first join. generation is 0 while the client is no member.
 	id         string
 	generation int32
@@ -60,6 +62,9 @@ func newMembership(r *router, group string, how plan.Protocol, o owner) *members
 	if how == plan.Consumer {
 		m.protocol = newAssigned(m)
 	}
+	if m.migrates = how == plan.Migrating; m.migrates {
+		m.speak(m.hasSession() || m.random.Chance(1, 4))
+	}
 	return m
 }
 
@@ -80,6 +85,9 @@ func (m *membership) renewal() func() {
 // expelled handles the errors that say that the client is no member of the current generation. Any
 // other error fails the run.
 func (m *membership) expelled(key kmsg.Key, c code) {
+	if m.migrates && !m.isClassic() && m.generation > 0 && c == groupIDNotFound {
+		c = unknownMemberID // without this member, the group is classic again
+	}
 	m.expect(key, c, memberErrors)
 	m.note("is not in the group any more: %s of generation %d gets error code %d", key.Name(), m.generation, c)
 	m.owner.lose()

@@ -45,6 +45,8 @@ func (s *subscriber) step() {
 		s.leave(false, s.closed)
 	case s.absent:
 		s.leave(false, later)
+	case s.wantsChange():
+		s.change(later)
 	default:
 		s.protocol.beat(later)
 	}
