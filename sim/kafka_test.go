@@ -30,7 +30,7 @@ func kafkaPlan(t *testing.T, protocol plan.Protocol) *plan.Plan {
 
 // Kafka's clients get their work done under faults, in each group protocol.
 func TestKafkaClients(t *testing.T) {
-	for _, protocol := range []plan.Protocol{plan.Eager, plan.Cooperative, plan.Consumer} {
+	for _, protocol := range []plan.Protocol{plan.Eager, plan.Cooperative, plan.Consumer, plan.Migrating} {
 		r := Run(kafkaPlan(t, protocol), Options{})
 		report(t, r)
 		handed, spells := 0, 0

@@ -48,8 +48,7 @@ type classicMember struct {
 	// behind counts the generations that have begun since the one that a guest was told. A former guest
 	// keeps it until its classic group begins the next.
 	behind Generation
-	// unsynced: a guest has joined, and not synced since.
-	unsynced bool
+	guestMember
 }
 
 // protocol returns the member's offer of a protocol, or nil.

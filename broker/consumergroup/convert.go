@@ -93,7 +93,7 @@ func (g *group) revertIfAllGuests() {
 		if k.acked != 0 { // otherwise it still reads what the last leader assigned
 			k.assignment = g.encodeAssignment(m, m.partitions())
 		}
-		k.acked, k.unsynced = 0, false
+		k.acked, k.guestMember = 0, guestMember{}
 		g.setTopics(m, nil)
 		clear(m.owned)
 	}

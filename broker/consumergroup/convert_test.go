@@ -65,7 +65,9 @@ func (r *roll) expectOwners(want string) {
 	}
 }
 
-func memberA(generation int32) *api.KafkaMember { return &api.KafkaMember{Id: "a", Generation: generation} }
+func memberA(generation int32) *api.KafkaMember {
+	return &api.KafkaMember{Id: "a", Generation: generation}
+}
 
 func joinWith(id, instance, metadata string) []byte {
 	q := newClassic(id, instance, "p")

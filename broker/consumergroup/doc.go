@@ -198,8 +198,8 @@
 //	    in a classic group  byte 1 if its last assignments were more than partitions
 //	    in others           list of reserved member ids, as above
 //	  byte     of each member: 1 for a guest, which is followed by the fields of a classic group's
-//	           member, and byte 1 if it has to sync; then, of any classic member, the uvarint number
-//	           of generations that it is behind
+//	           member, byte 1 if it has to sync, int32 generation and uvarint epoch before its last
+//	           join; then, of any classic member, the uvarint number of generations that it is behind
 //	and from version 6 on
 //	state    of package transaction
 //	list     of fences, the oldest first: uvarint producer id, time, transaction number

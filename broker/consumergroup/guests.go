@@ -9,6 +9,15 @@ import (
 // A guest is a classic member of a group whose coordinator assigns. There is no barrier and no leader:
 // its heartbeat tells it to join, its join gives up partitions, and its sync gets those that it may read.
 
+// guestMember is zero in other members.
+type guestMember struct {
+	// unsynced: the guest has joined, and not synced since.
+	unsynced bool
+	// Before its last join, the guest had formerGeneration and formerEpoch.
+	formerGeneration int32
+	formerEpoch      Epoch
+}
+
 func (m *member) isClassic() bool { return m.kafka != nil && len(m.kafka.protocols) > 0 }
 
 func (g *group) isGuest(m *member) bool { return g.kind == consumerGroup && m.isClassic() }
@@ -40,7 +49,7 @@ func (g *group) checkGuest(m *member, q *api.ClassicJoinRequest) ([]string, *api
 func (s *State) guestJoin(g *group, m *member, q *api.ClassicJoinRequest, out *Outcome) {
 	k := &kafkaMember{client: q.GetClient(), classicMember: classicMember{protocols: q.GetProtocols()}}
 	if m.isClassic() {
-		k.behind = m.kafka.behind
+		k.behind, k.formerGeneration, k.formerEpoch = m.kafka.behind, g.generationOf(m), m.epoch
 	}
 	if id := q.GetMember().GetId(); id != m.token {
 		g.replace(m, s.nextMember())
@@ -96,15 +105,20 @@ func (g *group) guestSynced(m *member) *api.Response {
 	})
 }
 
-// checkGuestCommit keeps a guest of an older generation from committing the partitions of others. It may
-// have given them up in that generation, just before the group was converted.
-func (g *group) checkGuestCommit(who *api.KafkaMember, offsets []Offset) *api.Error {
-	m, e := g.findCurrent(who)
-	passedOn := func(o Offset) bool { return g.owners[o.Partition].member != 0 && !m.owned[o.Partition] }
-	if e == nil && m.kafka.behind > 0 && slices.ContainsFunc(offsets, passedOn) {
-		return api.Errorf(api.Code_ILLEGAL_GENERATION, "generation %d is over, and another member owns a partition of the commit; join again", who.GetGeneration())
+// checkGuestCommit lets a guest commit any partition in the group's present generation. A commit that a
+// join has overtaken passes for the partitions that the guest has kept (KIP-1251).
+func (g *group) checkGuestCommit(m *member, generation int32, offsets []Offset) *api.Error {
+	refuses := func(o Offset) bool {
+		if generation == g.generationOf(m) {
+			// It may have given the partition up in this generation, just before the group was converted.
+			return m.kafka.behind > 0 && g.owners[o.Partition].member != 0 && !m.owned[o.Partition]
+		}
+		return generation != m.kafka.formerGeneration || !g.ownedSince(&Commit{Member: m.id, Epoch: m.kafka.formerEpoch}, o.Partition)
 	}
-	return e
+	if slices.ContainsFunc(offsets, refuses) {
+		return api.Errorf(api.Code_ILLEGAL_GENERATION, "member %q cannot commit these partitions in generation %d; join again", m.token, generation)
+	}
+	return nil
 }
 
 // generationOf returns the generation that a classic member has to name.

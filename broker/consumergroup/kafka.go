@@ -179,7 +179,7 @@ func (g *group) checkCommitter(who *api.KafkaMember, offsets []Offset) *api.Erro
 		return e
 	}
 	if g.isGuest(m) {
-		return g.checkGuestCommit(who, offsets)
+		return g.checkGuestCommit(m, who.GetGeneration(), offsets)
 	}
 	c := &Commit{Member: m.id, Epoch: m.widen(who.GetGeneration())}
 	lost := func(o Offset) bool { return !g.ownedSince(c, o.Partition) }

@@ -98,6 +98,7 @@ func (g *group) appendGuests(b []byte) []byte {
 	for _, m := range g.sortedMembers() {
 		if b = codec.AppendBool(b, g.isGuest(m)); g.isGuest(m) {
 			b = codec.AppendBool(m.kafka.classicMember.append(b), m.kafka.unsynced)
+			b = codec.AppendUvarint(appendInt32(b, m.kafka.formerGeneration), uint64(m.kafka.formerEpoch))
 		}
 		if m.isClassic() {
 			b = codec.AppendUvarint(b, uint64(m.kafka.behind))
@@ -115,7 +116,7 @@ func (g *group) readGuests(r *codec.Reader) {
 	for _, m := range g.sortedMembers() {
 		if r.Bool() && m.kafka != nil {
 			m.kafka.classicMember = readClassicMember(r)
-			m.kafka.unsynced = r.Bool()
+			m.kafka.guestMember = guestMember{r.Bool(), readInt32(r), Epoch(r.Uvarint())}
 		}
 		if m.isClassic() {
 			m.kafka.behind = Generation(r.Uvarint())

@@ -18,11 +18,13 @@ type member struct {
 	sequence uint64
 	// joined and synced say what a classic member has sent in its present generation.
 	joined, synced bool
+	// ended has the last epoch of a guest in each of its generations.
+	ended map[int32]consumergroup.Epoch
 }
 
 func (s *Shard) member(id consumergroup.MemberID) *member {
 	if s.members[id] == nil {
-		s.members[id] = &member{}
+		s.members[id] = &member{ended: map[int32]consumergroup.Epoch{}}
 	}
 	return s.members[id]
 }
@@ -71,8 +73,10 @@ func (s *shardStep) admitKafkaCommit(who *api.KafkaMember, list []consumergroup.
 	case who.Generation < 0 && (len(s.was.Members) == 0 || s.kind == kindStage && who.Id+who.Instance == ""):
 	case m == nil || m.Kafka.Member.Generation == consumergroup.AwayEpoch:
 		s.fail("%q commits, but is not in the group", who.Id)
-	case (mode.Classic || isGuest(*m)) && (who.Generation != m.Kafka.Member.Generation || mode.State == completing && s.kind != kindStage):
+	case mode.Classic && (who.Generation != m.Kafka.Member.Generation || mode.State == completing && s.kind != kindStage):
 		s.fail("%q commits in generation %d, but is in generation %d, and the group in state %s", who.Id, who.Generation, m.Kafka.Member.Generation, mode.State)
+	case who.Generation != m.Kafka.Member.Generation && isGuest(*m):
+		s.needOwner(m, s.member(m.ID).ended[who.Generation], list)
 	case who.Generation != m.Kafka.Member.Generation:
 		s.needOwner(m, epochOf(m, who), list)
 	}

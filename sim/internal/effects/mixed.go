@@ -29,6 +29,7 @@ func (s *shardStep) guestJoin(who *api.KafkaMember, now *memberInfo) {
 	s.mayReplace(who.Instance)
 	s.member(now.ID).joined = s.converts() || s.after.Due(s.group)
 	if old := s.find(calling(who)); old != nil {
+		s.member(old.ID).ended[old.Kafka.Member.Generation] = old.Epoch
 		s.released = without(old.Gives, s.mayRead(*now)...)
 	}
 }

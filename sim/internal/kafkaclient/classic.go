@@ -167,12 +167,9 @@ func (m *classic) claims(members []kmsg.JoinGroupResponseMember) map[place][]int
 	return claims
 }
 
-// fences: in a migrating group, a former id may stay a member until its session ends.
+// fences: in a migrating group, an older generation may still commit what the member has kept (KIP-1251).
 func (m *classic) fences(old *kmsg.OffsetCommitRequest, passedOn bool) bool {
-	if old.MemberID != m.id {
-		return !m.migrates || passedOn
-	}
-	return old.Generation < m.generation
+	return (old.MemberID != m.id || old.Generation < m.generation) && (passedOn || !m.migrates)
 }
 
 func (m *classic) leave(restarts bool, done func()) {
