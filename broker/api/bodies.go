@@ -148,3 +148,9 @@ func (x *AdmitRequest) inRequest() isRequest_Body          { return &Request_Adm
 func (x *AlterQuotasResponse) inResponse() isResponse_Body    { return &Response_AlterQuotas{x} }
 func (x *DescribeQuotasResponse) inResponse() isResponse_Body { return &Response_DescribeQuotas{x} }
 func (x *AdmitResponse) inResponse() isResponse_Body          { return &Response_Admit{x} }
+
+func (x *AlterSettingsRequest) inRequest() isRequest_Body    { return &Request_AlterSettings{x} }
+func (x *DescribeSettingsRequest) inRequest() isRequest_Body { return &Request_DescribeSettings{x} }
+
+func (x *AlterSettingsResponse) inResponse() isResponse_Body    { return &Response_AlterSettings{x} }
+func (x *DescribeSettingsResponse) inResponse() isResponse_Body { return &Response_DescribeSettings{x} }

@@ -75,7 +75,7 @@ var Traits = map[Code]Trait{
 
 	Code_TRANSACTIONAL_ID_AUTHORIZATION_FAILED: {false, true, "no ACL allows it on the transactional id, or one denies it; see acl list"},
 	Code_UNKNOWN_TRANSACTIONAL_ID:              {false, true, "the coordinator does not know the transactional id, or not with this producer id; take the id again"},
-	Code_INVALID_TRANSACTION_TIMEOUT:           {false, true, "the timeout of a transaction is from 1 millisecond to 15 minutes"},
+	Code_INVALID_TRANSACTION_TIMEOUT:           {false, true, "the timeout of a transaction is from 1 millisecond to the setting transaction.max.timeout.ms"},
 	Code_INVALID_TRANSACTION_STATE:             {false, true, "the request does not fit the transaction: none is open, it has ended, or it lacks this partition; abort, and begin another"},
 	Code_TRANSACTION_ABORTED:                   {false, true, "its timeout or an operator has aborted the transaction, and nobody else has taken the id; get the next epoch, and begin another"},
 	Code_COORDINATOR_UNAVAILABLE:               {true, true, "the transaction's coordinator cannot be reached, or cannot decide yet; retry after a pause"},
