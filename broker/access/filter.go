@@ -34,6 +34,9 @@ func (may viewer) filter(r *api.Response) api.ResponseBody {
 		for i, t := range m.Topics {
 			m.Topics[i] = may.filterConfigs(t)
 		}
+		if len(m.Settings) > 0 && !may(cluster(api.Acl_DESCRIBE_CONFIGS)) {
+			m.Settings = without(m.Settings, may.hidesSetting)
+		}
 		return m
 	case r.GetListGroups() != nil && !may(cluster(api.Acl_DESCRIBE)):
 		m := shallowCopy(r.GetListGroups())
@@ -90,6 +93,17 @@ var neededBy = map[string][]api.Acl_Operation{
 	"cleanup.policy": {api.Acl_READ, api.Acl_WRITE, api.Acl_DELETE, api.Acl_ALTER_CONFIGS},
 	// Kafka's AlterConfigs unsets it only if it is set.
 	"replication.factor": {api.Acl_ALTER_CONFIGS},
+}
+
+// hidesSetting reports whether a client without DESCRIBE_CONFIGS on the cluster can do without a setting.
+func (may viewer) hidesSetting(s *api.Setting) bool {
+	switch s.GetName() {
+	case "auto.create.topics.enable", "num.partitions", "default.replication.factor": // for creating topics
+		return false
+	case "log.cleanup.policy": // the gateway appends to the list
+		return !may(cluster(api.Acl_ALTER_CONFIGS))
+	}
+	return true
 }
 
 // filterConfigs sets SegmentBytes to 0 if it hides configs. No topic has that size.

@@ -103,6 +103,10 @@ func Check(q *api.Request, may func(Need) bool) (missing Need, ok bool) {
 		return checkNeed(topic(api.Acl_DELETE, body.DeleteTopic.GetTopic().GetName()), may)
 	case *api.Request_AlterTopic:
 		return checkNeed(topic(api.Acl_ALTER_CONFIGS, body.AlterTopic.GetTopic().GetName()), may)
+	case *api.Request_AlterSettings:
+		return checkNeed(cluster(api.Acl_ALTER_CONFIGS), may)
+	case *api.Request_DescribeSettings:
+		return checkNeed(cluster(api.Acl_DESCRIBE_CONFIGS), may)
 	case *api.Request_AddPartitions:
 		return checkNeed(topic(api.Acl_ALTER, body.AddPartitions.GetTopic().GetName()), may)
 	case *api.Request_MoveReplica, *api.Request_Reassign, *api.Request_ElectLeader, *api.Request_RemoveNode,

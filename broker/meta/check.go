@@ -27,6 +27,8 @@ func check(request *api.Request) *api.Error {
 		return checkTopicRef(body.DeleteTopic.GetTopic())
 	case *api.Request_AlterTopic:
 		return checkAlterTopic(body.AlterTopic)
+	case *api.Request_AlterSettings:
+		return checkAlterSettings(body.AlterSettings)
 	case *api.Request_AddPartitions:
 		return cmp.Or(checkAddPartitions(body.AddPartitions), checkAssignments(body.AddPartitions.GetAssignments()))
 	case *api.Request_InitProducer:

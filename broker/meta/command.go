@@ -57,6 +57,8 @@ const (
 	kindDrainNode        = 180
 	kindRecoverPartition = 181
 	kindEndRecovery      = 182
+	// kindAlterSettings requires api.SettingsLevel.
+	kindAlterSettings = 185
 )
 
 // levelOf returns the lowest cluster level (log format version) that allows commands of a kind.
@@ -72,6 +74,8 @@ func levelOf(kind byte) api.Level {
 		return api.OperationsLevel
 	case kindDrainNode, kindRecoverPartition, kindEndRecovery:
 		return api.IntegrityLevel
+	case kindAlterSettings:
+		return api.SettingsLevel
 	case kindJoinAt, kindUpdateFor:
 		return 1
 	case kindSetFactor, kindReplicaChangedAt, kindGrowGroups:

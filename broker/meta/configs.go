@@ -15,12 +15,14 @@ type configs struct {
 	values [configCount]int64
 }
 
-// Config returns the value of a config. If the topic has not set it, the value is the default, and
-// set is false.
+// Config returns the value of a config. If neither the topic nor the cluster's settings have one, it is
+// the built-in default, and set is false.
 func (s *State) Config(t *Topic, c Config) (value int64, set bool) {
 	switch {
 	case t.configs.set[c]:
 		return t.configs.values[c], true
+	case s.inherits(t, c):
+		return s.defaults.values[c], true
 	case c == SegmentBytes:
 		return int64(s.segmentBytes), false
 	}
@@ -51,13 +53,13 @@ func (s *State) hasPolicy(t *Topic, name string) bool {
 	return strings.Contains(kinds[cleanupPolicy].format(policy), name)
 }
 
-// Configs lists the configs of a topic by name: those that are set, and the limits of size and
+// Configs lists the configs of a topic by name: those that it sets or inherits, and the limits of size and
 // retention in any case. The other defaults would only make all metadata larger.
 func (s *State) Configs(t *Topic) []*api.TopicConfig {
 	var list []*api.TopicConfig
 	for _, c := range byName {
 		if value, set := s.Config(t, c); set || c < ReplicationFactor {
-			list = append(list, &api.TopicConfig{Name: kinds[c].name, Value: kinds[c].format(value), IsDefault: !set})
+			list = append(list, &api.TopicConfig{Name: kinds[c].name, Value: kinds[c].format(value), IsDefault: !t.configs.set[c], FromCluster: s.inherits(t, c)})
 		}
 	}
 	return list
@@ -69,6 +71,8 @@ type ConfigInfo struct {
 	Type        ConfigType
 	// Set: the value is the topic's own.
 	Set bool
+	// FromCluster: the value is a setting of the cluster.
+	FromCluster bool
 	// Note says what the config does.
 	Note string
 }
@@ -81,10 +85,10 @@ func AllConfigs(listed []*api.TopicConfig, replicas int) []ConfigInfo {
 		k := &kinds[c]
 		info := ConfigInfo{Name: k.name, Value: k.format(k.standard), Type: k.typ, Note: k.note}
 		switch i := slices.IndexFunc(listed, func(l *api.TopicConfig) bool { return l.Name == k.name }); {
-		case c == MaxMessageBytes && (i < 0 || listed[i].IsDefault):
+		case c == MaxMessageBytes && (i < 0 || listed[i].IsDefault && !listed[i].FromCluster):
 			info.Value = k.format(k.standard + KafkaExtraBytes)
 		case i >= 0:
-			info.Value, info.Set = listed[i].Value, !listed[i].IsDefault
+			info.Value, info.Set, info.FromCluster = listed[i].Value, !listed[i].IsDefault, listed[i].FromCluster
 		case c == minInSync:
 			info.Value = k.format(majorityOf(replicas))
 		case c == ReplicationFactor:

@@ -66,6 +66,10 @@
 //	181 recover        topic, partition, node, replica (0 for an empty log), term, revision
 //	182 end recovery   group, term
 //
+// and for settings, from cluster level 9 on
+//
+//	185 alter settings node (0 for the cluster), configs to set, names of those to unset
+//
 // and for users, from cluster level 4 on
 //
 //	140 put user         as 70; credential for SCRAM-SHA-512
@@ -84,7 +88,7 @@
 // A saved state is
 //
 //	byte     format version: 3 at level 0, 4 at levels 1 and 2, 5 at level 3, 6 at levels 4
-//	         to 6, 7 at level 7, and 8 above it
+//	         to 6, and from there on the level
 //	uvarint  level, from version 4 on
 //	bytes    cluster id
 //	uvarint  default segment bytes
@@ -146,6 +150,10 @@
 //	           silent nodes) and kind
 //	  uvarint  error code, 0 for none
 //	  bytes    result: the id of a created topic, the deleted ACLs, or nothing
+//	uvarint  version of the settings, from version 9 on, then for the cluster and for each node
+//	  uvarint  number of settings that are set, then for each, ascending
+//	    bytes    name
+//	    uvarint  value + 1, as for a config
 //
 // Equal states give equal bytes.
 package meta

@@ -40,6 +40,10 @@ func checkLevel(level api.Level, q *api.Request) *api.Error {
 		return belowLevel(api.Code_INVALID_REQUEST, "an assignment of replicas", api.KafkaLevel, level)
 	}
 	switch q.GetBody().(type) {
+	case *api.Request_AlterSettings:
+		if level < api.SettingsLevel {
+			return belowLevel(api.Code_INVALID_REQUEST, "a change of settings", api.SettingsLevel, level)
+		}
 	case *api.Request_DrainNode, *api.Request_RecoverPartition, *api.Request_EndRecovery:
 		if level < api.IntegrityLevel {
 			return belowLevel(api.Code_INVALID_REQUEST, "the request", api.IntegrityLevel, level)

@@ -53,6 +53,10 @@ type State struct {
 	answers   answers
 	// access has the users and ACLs. A change makes new lists, and leaves the old ones as they are.
 	access access.View
+	// settings has the cluster's values, and defaults what they mean for the configs of topics.
+	settings        settings
+	defaults        configs
+	settingsVersion uint64
 	// byName and byGroup find topics and partitions.
 	byName  map[string]*Topic
 	byGroup map[api.GroupID]*Partition
@@ -135,6 +139,8 @@ func (s *State) apply(c decoded) *api.Response {
 		return s.deleteTopic(r.DeleteTopic)
 	case *api.Request_AlterTopic:
 		return s.alterTopic(r.AlterTopic, c.silent)
+	case *api.Request_AlterSettings:
+		return s.alterSettings(r.AlterSettings)
 	case *api.Request_AddPartitions:
 		return s.addPartitions(r.AddPartitions, c.silent)
 	case *api.Request_InitProducer:

@@ -29,6 +29,8 @@ type Node struct {
 	// operator last moved a replica of the consumer groups.
 	attractsGroups bool
 	token          string
+	// settings has the node's own values.
+	settings settings
 }
 
 // MetaReplica returns the raft id of the node's replica of the meta group. It equals the node's id,

@@ -81,6 +81,11 @@ func (s *State) Adopt(group api.GroupID, node api.NodeID) *Topic {
 	s.lastTopic++
 	t := &Topic{ID: s.lastTopic, Name: name, Level: s.level, SegmentBytes: s.segmentBytes}
 	t.configs.setTo(RetentionTime, NoLimit)
+	for _, c := range []Config{RetentionBytes, cleanupPolicy} {
+		if s.inherits(t, c) {
+			t.configs.setTo(c, kinds[c].standard)
+		}
+	}
 	t.Partitions = []*Partition{{Topic: t, Group: group, Founders: []api.NodeID{node}, lastReplica: 1}}
 	s.topics, s.lastGroup = append(s.topics, t), max(s.lastGroup, group)
 	s.index(t)

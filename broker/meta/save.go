@@ -68,7 +68,7 @@ func (s *State) Save() []byte {
 		}
 	}
 	b = appendView(s.producers.append(b), s.level, &s.access)
-	return s.answers.append(b, s.level)
+	return s.appendSettings(s.answers.append(b, s.level))
 }
 
 func (n *Node) append(b []byte, level api.Level) []byte {
@@ -206,6 +206,7 @@ func (r *loader) load() {
 	r.need(ok)
 	r.readView(&s.access)
 	r.readAnswers(&s.answers)
+	r.readSettings()
 	// A founded cluster has at least one node that takes replicas; an unfounded one has none.
 	r.need(founded == (len(s.eligibleNodes()) > 0))
 	r.need(s.preferred == 0 || s.Node(s.preferred) != nil)

@@ -5,7 +5,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/codec"
 )
 
-// appendTopicChange is appendFields for the requests that change a topic. For others the kind is 0.
+// appendTopicChange is appendFields for the requests that change topics or settings. For others the kind is 0.
 func appendTopicChange(b []byte, request *api.Request) (byte, []byte) {
 	switch body := request.Body.(type) {
 	case *api.Request_CreateTopic:
@@ -21,15 +21,14 @@ func appendTopicChange(b []byte, request *api.Request) (byte, []byte) {
 		return kindDeleteTopic, appendTopicRef(b, body.DeleteTopic.GetTopic())
 	case *api.Request_AlterTopic:
 		r := body.AlterTopic
-		b = appendConfigs(appendTopicRef(b, r.GetTopic()), r.GetSet())
-		b = codec.AppendUvarint(b, uint64(len(r.GetUnset())))
-		for _, name := range r.GetUnset() {
-			b = codec.AppendBytes(b, name)
-		}
+		b = appendNames(appendConfigs(appendTopicRef(b, r.GetTopic()), r.GetSet()), r.GetUnset())
 		if factorIn(r.GetSet()) > 0 {
 			return kindSetFactor, b
 		}
 		return kindAlterTopic, b
+	case *api.Request_AlterSettings:
+		r := body.AlterSettings
+		return kindAlterSettings, appendNames(appendConfigs(appendNumbers(b, r.GetNode()), r.GetSet()), r.GetUnset())
 	case *api.Request_AddPartitions:
 		r := body.AddPartitions
 		b = appendNumbers(appendTopicRef(b, r.GetTopic()), uint64(r.GetPartitions()))
@@ -53,6 +52,14 @@ func appendConfigs(b []byte, list []*api.TopicConfig) []byte {
 	return b
 }
 
+func appendNames(b []byte, names []string) []byte {
+	b = codec.AppendUvarint(b, uint64(len(names)))
+	for _, name := range names {
+		b = codec.AppendBytes(b, name)
+	}
+	return b
+}
+
 func appendAssignments(b []byte, list []*api.Assignment) []byte {
 	b = codec.AppendUvarint(b, uint64(len(list)))
 	for _, a := range list {
@@ -61,7 +68,7 @@ func appendAssignments(b []byte, list []*api.Assignment) []byte {
 	return b
 }
 
-// topicChange reads a request that changes a topic. It returns nil for other kinds.
+// topicChange reads a request that changes topics or settings. It returns nil for other kinds.
 func (r fields) topicChange(kind byte) api.RequestBody {
 	switch kind {
 	case kindCreateTopic, kindCreateTopicOn:
@@ -73,6 +80,8 @@ func (r fields) topicChange(kind byte) api.RequestBody {
 		return &api.DeleteTopicRequest{Topic: r.topicRef()}
 	case kindAlterTopic, kindSetFactor:
 		return &api.AlterTopicRequest{Topic: r.topicRef(), Set: r.configs(), Unset: r.names()}
+	case kindAlterSettings:
+		return &api.AlterSettingsRequest{Node: r.Uvarint(), Set: r.configs(), Unset: r.names()}
 	case kindAddPartitions, kindAddPartitionsOn:
 		return &api.AddPartitionsRequest{Topic: r.topicRef(), Partitions: r.int32(), Assignments: r.assignments(kind)}
 	case kindReassign:

@@ -92,7 +92,7 @@ func (s *State) replicasToCreate(r *api.CreateTopicRequest) (int, *api.Error) {
 			"%d partitions are too many: the cluster has %d of at most %d", r.Partitions, have, MaxPartitions)
 	}
 	nodes := len(s.eligibleNodes())
-	replicas := cmp.Or(askedFactor(r), min(DefaultReplicas, nodes))
+	replicas := cmp.Or(askedFactor(r), s.defaultFactor(r.Name))
 	if err := s.checkAssigned(r.Assignments, int(r.Partitions), replicas); err != nil {
 		return 0, err
 	}
@@ -123,7 +123,7 @@ func (s *State) newTopic(r *api.CreateTopicRequest) *Topic {
 	}
 	segmentBytes, _ := s.Config(t, SegmentBytes)
 	t.SegmentBytes = uint64(segmentBytes)
-	if t.configs.set[RetentionBytes] || t.configs.set[RetentionTime] {
+	if t.configs.set[RetentionBytes] || t.configs.set[RetentionTime] || s.inherits(t, RetentionBytes) || s.inherits(t, RetentionTime) {
 		t.ConfigVersion = 1
 	}
 	return t

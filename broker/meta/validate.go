@@ -8,7 +8,8 @@ import (
 
 // OnlyValidates reports whether a request asks if a change could be made, and must not make it.
 func OnlyValidates(q *api.Request) bool {
-	return q.GetCreateTopic().GetValidateOnly() || q.GetAlterTopic().GetValidateOnly() || q.GetAddPartitions().GetValidateOnly()
+	return q.GetCreateTopic().GetValidateOnly() || q.GetAlterTopic().GetValidateOnly() || q.GetAddPartitions().GetValidateOnly() ||
+		q.GetAlterSettings().GetValidateOnly()
 }
 
 // Validate answers a request for which OnlyValidates is true. It changes nothing.
@@ -24,6 +25,11 @@ func (s *State) Validate(q *api.Request) *api.Response {
 	case q.GetAlterTopic() != nil:
 		_, err = s.topicToAlter(q.GetAlterTopic())
 		body = &api.AlterTopicResponse{}
+	case q.GetAlterSettings() != nil:
+		if node := q.GetAlterSettings().Node; s.settingsOf(api.NodeID(node)) == nil {
+			err = unknownNode(node)
+		}
+		body = &api.AlterSettingsResponse{}
 	default:
 		_, err = s.topicToExtend(q.GetAddPartitions())
 		body = &api.AddPartitionsResponse{}

@@ -1,0 +1,129 @@
+package meta
+
+import (
+	"math"
+	"slices"
+)
+
+// Setting is the name of a setting of the cluster. Where Kafka has such a broker config, it is Kafka's name.
+type Setting string
+
+// These are the settings that are read by name. State.Config applies the defaults of topic configs.
+const (
+	// DefaultPartitions and DefaultFactor shape a new topic whose creator leaves the choice to the cluster.
+	DefaultPartitions Setting = "num.partitions"
+	DefaultFactor     Setting = "default.replication.factor"
+	// AutoCreate, if it is set, overrides each node's flag --auto-create-topics.
+	AutoCreate Setting = "auto.create.topics.enable"
+	// OffsetMinutes is how long a group without members keeps its offsets.
+	OffsetMinutes Setting = "offsets.retention.minutes"
+	// LongestTransaction is the highest timeout that a producer may ask for, in milliseconds.
+	LongestTransaction Setting = "transaction.max.timeout.ms"
+)
+
+// settingKind describes a setting.
+type settingKind struct {
+	name Setting
+	domain
+	// standard is the value while the setting is not set.
+	standard int64
+	note     string
+	// perNode: a node may have a value of its own.
+	perNode bool
+	// scale is above 0 if the setting is the default of config. It converts to the unit of that config.
+	scale  int64
+	config Config
+}
+
+const (
+	minute = 60_000
+	hour   = 60 * minute
+)
+
+// settingKinds has every setting. Of several defaults for one config, the first that is set counts.
+// Settings are stored by name. Once a cluster level is released, a new row or a wider domain needs the next.
+var settingKinds = []settingKind{
+	{name: DefaultPartitions, domain: ints(1, MaxPartitionsOfTopic, "partitions"), standard: 1,
+		note: "partitions of a new topic whose creator names no number"},
+	{name: DefaultFactor, domain: ints(1, MaxReplicas, "replicas"), standard: DefaultReplicas,
+		note: "replicas of a new topic whose creator names no number; unless it is set, a smaller cluster takes one for each node"},
+	{name: AutoCreate, domain: boolean,
+		note: "a Kafka client creates a topic by asking for it; unless it is set, each node's flag --auto-create-topics decides"},
+	{name: OffsetMinutes, domain: ints(1, math.MaxInt32, "minutes"), standard: 7 * 24 * 60,
+		note: "how long a group without members keeps its offsets"},
+	{name: LongestTransaction, domain: ints(1, math.MaxInt32, "milliseconds"), standard: hour,
+		note: "the longest transaction timeout that a producer may ask for when it starts"},
+
+	defaultOf("retention.ms", "log.retention.ms").from(1),
+	defaultOf("retention.ms", "log.retention.minutes").from(1).in(minute, "minutes"),
+	defaultOf("retention.ms", "log.retention.hours").from(1).in(hour, "hours"),
+	defaultOf("retention.bytes", "log.retention.bytes"),
+	defaultOf("cleanup.policy", "log.cleanup.policy"),
+	defaultOf("max.message.bytes", "message.max.bytes"),
+	// As in Kafka, a topic with fewer replicas needs only those. So every majority satisfies 2, but not 3.
+	defaultOf("min.insync.replicas", "min.insync.replicas").upTo(2),
+	defaultOf("segment.bytes", "log.segment.bytes"),
+	defaultOf("segment.ms", "log.roll.ms"),
+	defaultOf("segment.ms", "log.roll.hours").in(hour, "hours"),
+	defaultOf("delete.retention.ms", "log.cleaner.delete.retention.ms"),
+	defaultOf("min.compaction.lag.ms", "log.cleaner.min.compaction.lag.ms"),
+	defaultOf("max.compaction.lag.ms", "log.cleaner.max.compaction.lag.ms"),
+	defaultOf("min.cleanable.dirty.ratio", "log.cleaner.min.cleanable.ratio"),
+	defaultOf("message.timestamp.type", "log.message.timestamp.type"),
+	defaultOf("message.timestamp.before.max.ms", "log.message.timestamp.before.max.ms"),
+	defaultOf("message.timestamp.after.max.ms", "log.message.timestamp.after.max.ms"),
+	defaultOf("compression.type", "compression.type"),
+	defaultOf("compression.gzip.level", "compression.gzip.level"),
+	defaultOf("compression.lz4.level", "compression.lz4.level"),
+	defaultOf("compression.zstd.level", "compression.zstd.level"),
+	defaultOf("max.decompressed.message.bytes", "max.decompressed.message.bytes"),
+	defaultOf("flush.messages", "log.flush.interval.messages"),
+	defaultOf("flush.ms", "log.flush.interval.ms"),
+	defaultOf("unclean.leader.election.enable", "unclean.leader.election.enable"),
+	defaultOf("segment.jitter.ms", "log.roll.jitter.ms"),
+	defaultOf("segment.jitter.ms", "log.roll.jitter.hours").in(hour, "hours"),
+	defaultOf("segment.index.bytes", "log.index.size.max.bytes"),
+	defaultOf("index.interval.bytes", "log.index.interval.bytes"),
+	defaultOf("file.delete.delay.ms", "log.segment.delete.delay.ms"),
+	defaultOf("preallocate", "log.preallocate"),
+	defaultOf("local.retention.bytes", "log.local.retention.bytes"),
+	defaultOf("local.retention.ms", "log.local.retention.ms"),
+	defaultOf("remote.copy.lag.bytes", "log.remote.copy.lag.bytes"),
+	defaultOf("remote.copy.lag.ms", "log.remote.copy.lag.ms"),
+}
+
+// defaultOf returns the setting that is the default of a topic config.
+func defaultOf(config string, name Setting) settingKind {
+	c, ok := configNamed(config)
+	if !ok {
+		panic("meta: there is no topic config " + config)
+	}
+	return settingKind{name: name, domain: kinds[c].domain, standard: kinds[c].standard, note: kinds[c].note, scale: 1, config: c}
+}
+
+func (k settingKind) from(low int64) settingKind {
+	k.low = low
+	return k
+}
+
+func (k settingKind) upTo(high int64) settingKind {
+	k.high = high
+	return k
+}
+
+// in gives a setting a unit of so many milliseconds.
+func (k settingKind) in(scale int64, unit string) settingKind {
+	k.typ, k.high, k.unit, k.scale = IntConfig, math.MaxInt32, unit, scale
+	if k.standard > 0 {
+		k.standard /= scale
+	}
+	return k
+}
+
+// kind returns the setting's row, or nil if there is no such setting.
+func (name Setting) kind() *settingKind {
+	if i := slices.IndexFunc(settingKinds, func(k settingKind) bool { return k.name == name }); i >= 0 {
+		return &settingKinds[i]
+	}
+	return nil
+}
