@@ -1,7 +1,7 @@
 // Package batch reads and writes record batches: the unit that a producer sends, a partition stores
 // and a consumer fetches. The bytes are Kafka's format v2 (KIP-98). They pass through the broker
-// unchanged, except for the base offset and for what Checker corrects. The partition sets the base
-// offset, which the CRC does not cover.
+// unchanged, except for the base offset, for what Checker corrects, and for the append time or the
+// compression that a topic asks for. The partition sets the base offset, which the CRC does not cover.
 //
 // A batch, with each field's position, name and size in bytes; all numbers are big-endian:
 //
@@ -10,10 +10,10 @@
 //	12  partition leader epoch  4   written as -1; a fetch may ask for raft's term here
 //	16  magic                   1   2
 //	17  crc                     4   CRC-32C of all that follows this field
-//	21  attributes              2   bits 0-2 compression, 4 transactional, 5 control; no others
+//	21  attributes              2   bits 0-2 compression, 3 append time, 4 transactional, 5 control; no others
 //	23  last offset delta       4   count - 1, or more in a sparse batch
 //	27  base timestamp          8   milliseconds; record timestamps are deltas to it
-//	35  max timestamp           8
+//	35  max timestamp           8   with bit 3, the timestamp of every record
 //	43  producer id             8   -1 is none
 //	51  producer epoch          2
 //	53  base sequence           4   the sequence of the first record
@@ -98,6 +98,8 @@ type Info struct {
 	Sequence api.Sequence
 	// Transactional: the batch belongs to a transaction. Control: it is that transaction's marker.
 	Transactional, Control bool
+	// AppendTime: MaxTimestamp is from the broker's clock, and holds for every record.
+	AppendTime bool
 }
 
 // Positions of the header's fields.
@@ -123,6 +125,7 @@ const Overhead = headerSize
 const (
 	magic            = 2
 	compressionBits  = 7
+	appendTimeBit    = 1 << 3
 	transactionalBit = 1 << 4
 	controlBit       = 1 << 5
 )
@@ -164,8 +167,8 @@ func parse(data []byte, checksum func([]byte) uint32, maybeSparse bool) (Info, e
 		return Info{}, corruptError("magic is not 2")
 	case order.Uint32(data[atCRC:]) != checksum(data):
 		return Info{}, corruptError("CRC does not match")
-	case order.Uint16(data[atAttributes:])&^(compressionBits|transactionalBit|controlBit) != 0:
-		return Info{}, invalidError("unknown attributes, or that of append times")
+	case order.Uint16(data[atAttributes:])&^(compressionBits|appendTimeBit|transactionalBit|controlBit) != 0:
+		return Info{}, invalidError("unknown attributes")
 	}
 	info := Info{
 		BaseOffset:    api.Offset(order.Uint64(data)),
@@ -174,6 +177,7 @@ func parse(data []byte, checksum func([]byte) uint32, maybeSparse bool) (Info, e
 		Count:         int32(order.Uint32(data[atCount:])),
 		BaseTimestamp: api.Milliseconds(order.Uint64(data[atBaseTimestamp:])),
 		MaxTimestamp:  api.Milliseconds(order.Uint64(data[atMaxTimestamp:])),
+		AppendTime:    HasAppendTime(data),
 	}
 	if err := info.checkCount(lastDelta(data), maybeSparse); err != nil {
 		return Info{}, err
@@ -198,7 +202,7 @@ func SetLeaderEpoch(data []byte, term api.Term) { order.PutUint32(data[atLeaderE
 
 // ClearProducer removes the producer and the leader epoch from a plain batch that Parse accepted.
 func ClearProducer(data []byte) {
-	writeSparseHeader(data, Count(data), lastDelta(data), NoProducer, uint16(CompressionOf(data)))
+	writeSparseHeader(data, Count(data), lastDelta(data), NoProducer, uint16(data[atAttributes+1]&(compressionBits|appendTimeBit)))
 }
 
 // Position returns what SetBaseOffset and SetLeaderEpoch have written.

@@ -27,8 +27,20 @@ type Checker struct {
 	buffer []byte
 	// unpacked counts the bytes that were decompressed since EndBurst.
 	unpacked int
-	keyless  bool
+	// last describes the last valid batch.
+	last summary
 }
+
+// summary is what the records of a batch have in common.
+type summary struct {
+	// oldest and latest are the extremes of the timestamps; see Checker.Oldest.
+	oldest, latest api.Milliseconds
+	// keyless: a record has a null key.
+	keyless bool
+}
+
+// noTimestamp is how Kafka's producers say that a record has none.
+const noTimestamp = -1
 
 // Check checks that data is exactly one valid batch of at most maxBytes, whose records take at most
 // MaxUnpackedBytes when decompressed.
@@ -57,8 +69,8 @@ func (c *Checker) check(data []byte, maxBytes int, parse func([]byte) (Info, err
 	if err != nil {
 		return Info{}, err
 	}
-	if info.Control {
-		return Info{}, invalidError("a control batch, which only a broker may write")
+	if info.Control || info.AppendTime && portable {
+		return Info{}, invalidError("a control batch or an append time, which only a broker may write")
 	}
 	plain, err := c.unpack(data, maxBytes, portable)
 	if err == nil && portable {
@@ -67,12 +79,12 @@ func (c *Checker) check(data []byte, maxBytes int, parse func([]byte) (Info, err
 	if err != nil {
 		return Info{}, err
 	}
-	most, keyless, err := checkRecords(cursor{data: plain, portable: portable}, info, deltasOf(data))
+	all, err := checkRecords(cursor{data: plain, portable: portable}, info, deltasOf(data))
 	if err != nil {
 		return Info{}, err
 	}
-	c.keyless = keyless
-	if most != info.MaxTimestamp {
+	c.last = all
+	if most := all.latest; most != info.MaxTimestamp {
 		info.MaxTimestamp = most
 		order.PutUint64(data[atMaxTimestamp:], uint64(most))
 		seal(data)
@@ -100,7 +112,14 @@ func (c *Checker) CheckKafka(data []byte, maxBytes int) (Info, error) {
 }
 
 // Keyless reports whether the last valid batch had a record with a null key.
-func (c *Checker) Keyless() bool { return c.keyless }
+func (c *Checker) Keyless() bool { return c.last.keyless }
+
+// Oldest returns the lowest timestamp of the last valid batch. It ignores -1, which stands for none, and
+// returns the highest possible time if there is no other.
+func (c *Checker) Oldest() api.Milliseconds { return c.last.oldest }
+
+// Charge counts other work of this burst as so many decompressed bytes.
+func (c *Checker) Charge(bytes int) { c.unpacked += bytes }
 
 // Unpacked returns the bytes that were decompressed since EndBurst.
 func (c *Checker) Unpacked() int { return c.unpacked }
@@ -175,33 +194,35 @@ func Validate(data []byte, codecs Codecs, maxBytes int) (Info, error) {
 	if err != nil {
 		return Info{}, err
 	}
-	switch most, _, err := checkRecords(cursor{data: plain}, info, deltas{}); {
+	switch all, err := checkRecords(cursor{data: plain}, info, deltas{}); {
 	case err != nil:
 		return Info{}, err
-	case most != info.MaxTimestamp:
+	case all.latest != info.MaxTimestamp:
 		return Info{}, invalidError("max timestamp is not the greatest")
 	}
 	return info, nil
 }
 
-// checkRecords checks that c has exactly the records that a header counts. It returns their
-// highest timestamp, and whether one has a null key.
-func checkRecords(c cursor, info Info, at deltas) (most api.Milliseconds, keyless bool, err error) {
-	most = math.MinInt64
+// checkRecords checks that c has exactly the records that a header counts.
+func checkRecords(c cursor, info Info, at deltas) (summary, error) {
+	all := summary{oldest: math.MaxInt64, latest: math.MinInt64}
 	for i := range info.Count {
-		most = max(most, info.BaseTimestamp+c.open(at.next))
-		keyless = c.field() == nil || keyless
+		timestamp := info.timestamp(c.open(at.next))
+		if all.latest = max(all.latest, timestamp); timestamp < all.oldest && timestamp != noTimestamp {
+			all.oldest = timestamp
+		}
+		all.keyless = c.field() == nil || all.keyless
 		c.field() // the value
 		for range c.number() {
 			c.header()
 		}
 		if !c.close() {
-			return 0, false, invalidError("malformed record")
+			return all, invalidError("malformed record")
 		}
 		at.advance(&c, info.Count-i-1)
 	}
 	if c.left() > 0 {
-		return 0, false, invalidError("bytes after the last record")
+		return all, invalidError("bytes after the last record")
 	}
-	return most, keyless, nil
+	return all, nil
 }

@@ -50,10 +50,7 @@ func AppendPlain(dst, data []byte, codecs Codecs, limit int) ([]byte, error) {
 	if err != nil {
 		return dst, err
 	}
-	plain := out[len(dst):]
-	plain[atAttributes+1] &^= compressionBits
-	order.PutUint32(plain[atLength:], uint32(len(plain)-atLeaderEpoch))
-	seal(plain)
+	sealAs(out[len(dst):], None)
 	return out, nil
 }
 
@@ -123,7 +120,7 @@ func (d *Decoder) Decompressed() int {
 // compressed. The only error is ErrCorrupt.
 func (d *Decoder) Decode(r *Record) error {
 	c := &d.cursor
-	r.Timestamp = d.info.BaseTimestamp + c.open(d.deltas.next)
+	r.Timestamp = d.info.timestamp(c.open(d.deltas.next))
 	r.Key, r.Value, r.Headers = c.field(), c.field(), nil
 	if count := c.number(); count > 0 {
 		r.Headers = d.headers.read(c, count, int(d.info.Count-d.decoded))

@@ -8,7 +8,9 @@ import (
 
 type gzipCodec struct {
 	writer *gzip.Writer
-	reader gzip.Reader
+	// leveled has the writers of CompressAt that were used so far.
+	leveled [gzip.BestCompression + 1]*gzip.Writer
+	reader  gzip.Reader
 }
 
 // NewGzip makes a codec of Gzip.
@@ -19,6 +21,17 @@ func (c *gzipCodec) ID() Compression { return Gzip }
 
 // Compress appends one gzip member without a file name or a time.
 func (c *gzipCodec) Compress(dst, src []byte) []byte { return appendCompressed(dst, src, c.writer) }
+
+// CompressAt implements Leveled. A negative level is the default.
+func (c *gzipCodec) CompressAt(dst, src []byte, level int) []byte {
+	if level = min(level, gzip.BestCompression); level < 0 {
+		return c.Compress(dst, src)
+	}
+	if c.leveled[level] == nil {
+		c.leveled[level], _ = gzip.NewWriterLevel(nil, level) // the level is valid
+	}
+	return appendCompressed(dst, src, c.leveled[level])
+}
 
 // Decompress implements Codec.
 func (c *gzipCodec) Decompress(src []byte, limit int) ([]byte, error) {

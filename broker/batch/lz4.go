@@ -19,12 +19,14 @@ type lz4Codec struct {
 }
 
 // NewLZ4 makes a codec of LZ4, in the frame format.
-func NewLZ4() Codec {
-	c := &lz4Codec{writer: lz4.NewWriter(nil), reader: lz4.NewReader(nil)}
-	if err := c.writer.Apply(lz4.BlockSizeOption(lz4.Block64Kb), lz4.ChecksumOption(false)); err != nil {
+func NewLZ4() Codec { return &lz4Codec{writer: newLZ4Writer(lz4.Fast), reader: lz4.NewReader(nil)} }
+
+func newLZ4Writer(level lz4.CompressionLevel) *lz4.Writer {
+	w := lz4.NewWriter(nil)
+	if err := w.Apply(lz4.CompressionLevelOption(level), lz4.BlockSizeOption(lz4.Block64Kb), lz4.ChecksumOption(false)); err != nil {
 		panic(fmt.Sprintf("batch: options of lz4 refused: %v", err))
 	}
-	return c
+	return w
 }
 
 // ID returns LZ4.
@@ -32,6 +34,16 @@ func (c *lz4Codec) ID() Compression { return LZ4 }
 
 // Compress appends one frame without a checksum: the batch has its own.
 func (c *lz4Codec) Compress(dst, src []byte) []byte { return appendCompressed(dst, src, c.writer) }
+
+// CompressAt implements Leveled. As in Kafka, the default level, 9, stands for the fast compressor, and
+// all others for the thorough one. The library's lowest level of that searches as far as Kafka's 10.
+func (c *lz4Codec) CompressAt(dst, src []byte, level int) []byte {
+	const fast, lowest, highest = 9, 10, 17
+	if level == fast {
+		return c.Compress(dst, src)
+	}
+	return appendCompressed(dst, src, newLZ4Writer(lz4.Level1<<(min(max(level, lowest), highest)-lowest)))
+}
 
 // Decompress implements Codec.
 func (c *lz4Codec) Decompress(src []byte, limit int) ([]byte, error) {

@@ -14,7 +14,8 @@ type Raw struct {
 	// Tombstone: the value is null.
 	Tombstone bool
 
-	// baseTimestamp is that of the record's batch.
+	// appendTime and baseTimestamp are those of the record's batch.
+	appendTime               bool
 	timestamp, baseTimestamp api.Milliseconds
 	// fields has the key, the value and the headers.
 	fields []byte
@@ -26,7 +27,7 @@ func (r Raw) Size() int { return len(r.fields) }
 // DecodeRaw reads the next record without allocating. The only error is ErrCorrupt.
 func (d *Decoder) DecodeRaw() (Raw, error) {
 	c := &d.cursor
-	r := Raw{Offset: d.Offset(), timestamp: d.info.BaseTimestamp + c.open(d.deltas.next), baseTimestamp: d.info.BaseTimestamp}
+	r := Raw{Offset: d.Offset(), timestamp: d.info.timestamp(c.open(d.deltas.next)), baseTimestamp: d.info.timestamp(0), appendTime: d.info.AppendTime}
 	from := c.at
 	r.Key, r.Tombstone = c.field(), c.field() == nil
 	for range c.number() {
@@ -43,6 +44,8 @@ type Run struct {
 	count       int
 	base, last  api.Offset
 	first, most api.Milliseconds
+	// appendTime: all records have the same append time.
+	appendTime bool
 }
 
 // Size returns the bytes of the gathered records.
@@ -60,8 +63,9 @@ func (r *Run) Records() []byte { return r.records }
 // Add copies a record, which must follow the last one: at the next offset, or later in the same batch.
 func (r *Run) Add(record Raw) {
 	if r.count == 0 {
-		r.base, r.first, r.most = record.Offset, record.baseTimestamp, record.timestamp
+		r.base, r.first, r.most, r.appendTime = record.Offset, record.baseTimestamp, record.timestamp, true
 	}
+	r.appendTime = r.appendTime && record.appendTime && record.timestamp == r.most
 	time, offset := int64(record.timestamp-r.first), int64(record.Offset-r.base)
 	b := binary.AppendVarint(r.records, int64(1+varintSize(time)+varintSize(offset)+len(record.fields)))
 	b = binary.AppendVarint(append(b, 0), time)
@@ -89,7 +93,11 @@ func (r *Run) FlushPacked(dst []byte, term api.Term, id Compression, packed []by
 	SetBaseOffset(data, r.base)
 	order.PutUint64(data[atBaseTimestamp:], uint64(r.first))
 	order.PutUint64(data[atMaxTimestamp:], uint64(r.most))
-	writeSparseHeader(data, r.count, int32(r.last-r.base), NoProducer, uint16(id))
+	attributes := uint16(id)
+	if r.appendTime {
+		attributes |= appendTimeBit
+	}
+	writeSparseHeader(data, r.count, int32(r.last-r.base), NoProducer, attributes)
 	SetLeaderEpoch(data, term)
 	*r = Run{records: r.records[:0]}
 	return dst

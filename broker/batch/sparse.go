@@ -14,7 +14,8 @@ func IsSparse(data []byte) bool { return int(lastDelta(data))+1 > Count(data) }
 func lastDelta(data []byte) int32 { return int32(order.Uint32(data[atLastDelta:])) }
 
 // AppendDense appends the records of a plain batch from an offset on, for a reader that does not know
-// sparse batches. Each run of consecutive offsets becomes a batch without compression.
+// sparse batches. Each run of consecutive offsets becomes a batch without compression, and without
+// the mark of an append time.
 //
 // Only the first batch in dst may take it beyond limit bytes. If more would, the error is ErrTooLarge,
 // and the result has the batches that fit.
@@ -26,6 +27,7 @@ func AppendDense(dst, data []byte, codecs Codecs, from api.Offset, limit int) ([
 		if r, err = d.DecodeRaw(); err != nil || r.Offset < from {
 			continue
 		}
+		r.appendTime = false
 		switch run.Add(r); {
 		case len(dst) > 0 && len(dst)+headerSize+run.Size() > limit:
 			err = ErrTooLarge

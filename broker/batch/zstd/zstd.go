@@ -20,7 +20,8 @@ import (
 const maxWindow = 8 << 20
 
 type codec struct {
-	encoder *zstd.Encoder
+	// encoders has those that were used so far, by level. Each takes megabytes.
+	encoders [zstd.SpeedBestCompression + 1]*zstd.Encoder
 	// There are two decoders: "whole" decodes a frame of known size into one buffer, and "stream"
 	// decodes all other frames. One decoder cannot do both: after it was stopped in the middle of a
 	// stream, it cannot decode a frame in one piece.
@@ -29,15 +30,9 @@ type codec struct {
 
 // New makes a codec of batch.Zstd at the library's default level.
 func New() batch.Codec {
-	encoder, err := zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1), zstd.WithEncoderCRC(false),
-		zstd.WithLowerEncoderMem(true))
-	if err != nil {
-		panic(fmt.Sprintf("zstd: options of the encoder refused: %v", err))
-	}
 	return &codec{
-		encoder: encoder,
-		whole:   newDecoder(zstd.WithDecodeAllCapLimit(true)),
-		stream:  newDecoder(),
+		whole:  newDecoder(zstd.WithDecodeAllCapLimit(true)),
+		stream: newDecoder(),
 	}
 }
 
@@ -56,7 +51,29 @@ func newDecoder(more ...zstd.DOption) *zstd.Decoder {
 func (c *codec) ID() batch.Compression { return batch.Zstd }
 
 // Compress appends one frame without a checksum: the batch has its own.
-func (c *codec) Compress(dst, src []byte) []byte { return c.encoder.EncodeAll(src, dst) }
+func (c *codec) Compress(dst, src []byte) []byte {
+	return c.encoder(zstd.SpeedDefault).EncodeAll(src, dst)
+}
+
+// CompressAt implements batch.Leveled. The library has four levels: up to 2, to 5, to 9, and above.
+func (c *codec) CompressAt(dst, src []byte, level int) []byte {
+	if level == 0 { // zstd's name for its default
+		return c.Compress(dst, src)
+	}
+	return c.encoder(zstd.EncoderLevelFromZstd(level)).EncodeAll(src, dst)
+}
+
+func (c *codec) encoder(level zstd.EncoderLevel) *zstd.Encoder {
+	if c.encoders[level] == nil {
+		encoder, err := zstd.NewWriter(nil, zstd.WithEncoderLevel(level), zstd.WithWindowSize(maxWindow),
+			zstd.WithEncoderConcurrency(1), zstd.WithEncoderCRC(false), zstd.WithLowerEncoderMem(true))
+		if err != nil {
+			panic(fmt.Sprintf("zstd: options of the encoder refused: %v", err))
+		}
+		c.encoders[level] = encoder
+	}
+	return c.encoders[level]
+}
 
 // Decompress implements batch.Codec.
 func (c *codec) Decompress(src []byte, limit int) ([]byte, error) {
