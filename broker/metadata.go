@@ -128,7 +128,7 @@ func (h *handlers) topicInfo(t *meta.Topic) *api.TopicInfo {
 	}
 	for _, p := range t.Partitions {
 		part := &api.PartitionInfo{Partition: int32(p.Number), Group: uint64(p.Group), LostReplicas: int32(p.LostReplicas()), Recovering: p.Recovery.Pending}
-		part.RecoveryTerm = uint64(p.Recovery.Term)
+		part.RecoveryTerm, part.Spare = uint64(p.Recovery.Term), p.HasSpare()
 		if leader, ok := h.directory.leaderOf(p.Group); ok {
 			part.Leader, part.LeaderTerm = uint64(leader), uint64(h.directory.leaderTerm(p.Group))
 		}

@@ -80,6 +80,12 @@ func (s *State) reassign(r *api.ReassignRequest) *api.Response {
 	}
 	s.noteOperatorMove(p)
 	had := len(p.wanted())
+	if len(p.nodesAfter(nil)) == 0 {
+		p.formerSpare = p.spare
+	}
+	if p.spare = r.Spare; r.Target == nil {
+		p.spare = p.formerSpare
+	}
 	p.reassign(r.Target)
 	if len(p.wanted()) < had {
 		p.Topic.Regrow = 0 // or the replicas would come back
@@ -97,11 +103,12 @@ func (s *State) partitionToReassign(r *api.ReassignRequest) (*Partition, *api.Er
 		return nil, err
 	}
 	nodes := p.nodesAfter(r.Target)
+	has, gets := withoutSpare(len(p.wanted()), p.spare), withoutSpare(len(nodes), r.Spare)
 	switch listed := len(p.Replicas) + len(nodes) - len(among(nodes, nodesOf(p.Replicas))); {
 	case len(nodes) == 0:
 		return nil, api.Errorf(api.Code_NO_REASSIGNMENT_IN_PROGRESS, "%s has no reassignment to cancel; name the nodes that it should have", p)
-	case r.KeepReplicationFactor && r.Target != nil && len(nodes) != len(p.wanted()):
-		return nil, api.Errorf(api.Code_INVALID_REPLICATION_FACTOR, "%s has %d replicas, and the request does not allow it to get %d", p, len(p.wanted()), len(nodes))
+	case r.KeepReplicationFactor && r.Target != nil && gets != has:
+		return nil, api.Errorf(api.Code_INVALID_REPLICATION_FACTOR, "%s has %d replicas, and the request does not allow it to get %d", p, has, gets)
 	case listed > maxListed:
 		return nil, api.Errorf(api.Code_MOVE_IN_PROGRESS, "%s has too many replicas that are being removed; wait", p)
 	}

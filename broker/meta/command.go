@@ -59,6 +59,8 @@ const (
 	kindEndRecovery      = 182
 	// kindAlterSettings requires api.SettingsLevel.
 	kindAlterSettings = 185
+	// kindWithSpare wraps another command, whose request has the field Spare. It requires api.SettingsLevel.
+	kindWithSpare = 210
 )
 
 // levelOf returns the lowest cluster level (log format version) that allows commands of a kind.
@@ -80,6 +82,8 @@ func levelOf(kind byte) api.Level {
 		return 1
 	case kindSetFactor, kindReplicaChangedAt, kindGrowGroups:
 		return api.ReplicaChangesLevel
+	case kindWithSpare:
+		return api.SettingsLevel
 	case kindWithToken:
 		return api.IdempotencyLevel
 	}
@@ -99,6 +103,9 @@ func Encode(level api.Level, tag Tag, now api.Milliseconds, request *api.Request
 	kind, fields := appendFields(nil, level, request)
 	if placesReplicas(kind) {
 		fields = appendSilent(fields, silent)
+	}
+	if level >= levelOf(kindWithSpare) && (request.GetCreateTopic().GetSpare() || request.GetReassign().GetSpare()) {
+		kind, fields = kindWithSpare, slices.Concat([]byte{kind}, fields)
 	}
 	if hasToken(request) {
 		kind, fields = kindWithToken, slices.Concat(codec.AppendBytes(nil, request.IdempotencyToken), []byte{kind}, fields)
@@ -230,11 +237,15 @@ func decode(level api.Level, data []byte) (decoded, *api.Error) {
 	if kind == kindWithToken {
 		token, kind = r.Bytes(), r.Byte()
 	}
+	spare := kind == kindWithSpare && level >= levelOf(kind)
+	if spare {
+		kind = r.Byte()
+	}
 	c := decoded{head: head, request: r.request(kind), above: ok && max(levelOf(head.Kind), levelOf(kind)) > level}
 	if placesReplicas(kind) {
 		c.silent = nodeIDs(r.list())
 	}
-	if !ok || c.request == nil || r.Close() != nil || c.above {
+	if !ok || c.request == nil || spare && !allowSpare(c.request) || r.Close() != nil || c.above {
 		return c, api.Errorf(api.Code_INVALID_REQUEST, "the entry is no command of this version")
 	}
 	c.request.IdempotencyToken = token

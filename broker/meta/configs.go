@@ -13,6 +13,8 @@ import (
 type configs struct {
 	set    [configCount]bool
 	values [configCount]int64
+	// lists has the throttled replicas, by Throttle.
+	lists [2]replicaList
 }
 
 // Config returns the value of a config. If neither the topic nor the cluster's settings have one, it is
@@ -59,7 +61,7 @@ func (s *State) Configs(t *Topic) []*api.TopicConfig {
 	var list []*api.TopicConfig
 	for _, c := range byName {
 		if value, set := s.Config(t, c); set || c < ReplicationFactor {
-			list = append(list, &api.TopicConfig{Name: kinds[c].name, Value: kinds[c].format(value), IsDefault: !t.configs.set[c], FromCluster: s.inherits(t, c)})
+			list = append(list, &api.TopicConfig{Name: kinds[c].name, Value: t.configs.format(c, value), IsDefault: !t.configs.set[c], FromCluster: s.inherits(t, c)})
 		}
 	}
 	return list
@@ -158,6 +160,7 @@ func (s *State) alterTopic(r *api.AlterTopicRequest, silent []api.NodeID) *api.R
 		loads := s.loads(silent)
 		for _, p := range t.Partitions {
 			p.resize(loads, factor)
+			p.spare, p.formerSpare = false, false
 		}
 	}
 	return api.NewResponse(&api.AlterTopicResponse{})
@@ -167,6 +170,7 @@ func (k *configs) alter(r *api.AlterTopicRequest) {
 	for _, name := range r.GetUnset() {
 		c, _ := configNamed(name)
 		k.set[c], k.values[c] = false, 0
+		k.setList(c, "")
 	}
 	k.put(r.GetSet())
 }
@@ -178,6 +182,7 @@ func (k *configs) put(list []*api.TopicConfig) {
 	for _, one := range list {
 		if c, value, err := parseConfig(one); err == nil {
 			k.setTo(c, value)
+			k.setList(c, one.GetValue())
 		}
 	}
 }
@@ -239,6 +244,8 @@ func checkConfigLevels(level api.Level, request *api.Request) *api.Error {
 // levelOfValue returns the lowest cluster level at which a config may have a value of its domain.
 func levelOfValue(c Config, value int64) api.Level {
 	switch {
+	case c.listsReplicas() && value != 0:
+		return api.SettingsLevel
 	case c >= cleanupPolicy, c == MaxMessageBytes && (value < MinMessageBytes || value > HighestMessageBytes):
 		return api.KafkaLevel
 	case c == ReplicationFactor:
@@ -262,6 +269,9 @@ func parseConfig(one *api.TopicConfig) (Config, int64, *api.Error) {
 	c, ok := configNamed(one.GetName())
 	if !ok {
 		return 0, 0, unknownConfig(one.GetName())
+	}
+	if c.listsReplicas() {
+		return parseThrottled(c, one.GetValue())
 	}
 	k := &kinds[c]
 	value, ok := k.parse(one.GetValue())

@@ -39,6 +39,9 @@ const (
 	SegmentTime Config = 14
 	// TimestampAhead is how many milliseconds a record's timestamp may be ahead of the leader's clock.
 	TimestampAhead Config = 34
+	// leaderThrottled and followerThrottled list the replicas to which a Throttle applies.
+	leaderThrottled   Config = 36
+	followerThrottled Config = 37
 )
 
 const configCount = Config(len(kinds))
@@ -80,11 +83,10 @@ type configKind struct {
 
 // Notes that several configs share.
 const (
-	noteSynced   = "no effect: every record is synced before it is acknowledged"
-	noteFiles    = "no effect: it tunes Kafka's files"
-	noteCodec    = "no effect: batches stay as their producer has compressed them"
-	noteTiers    = "no effect without tiered storage"
-	noteThrottle = "the flag --copy-rate of each node limits the copying of all replicas"
+	noteSynced = "no effect: every record is synced before it is acknowledged"
+	noteFiles  = "no effect: it tunes Kafka's files"
+	noteCodec  = "no effect: batches stay as their producer has compressed them"
+	noteTiers  = "no effect without tiered storage"
 )
 
 const forever = math.MaxInt64
@@ -138,6 +140,8 @@ var kinds = [...]configKind{
 	TimestampAhead: {"message.timestamp.after.max.ms", longs(0, "milliseconds"), 3_600_000,
 		"how far a timestamp may be ahead of the leader's clock; the default holds only for Kafka's clients"},
 	{"max.decompressed.message.bytes", ints(2_147_483_639, 2_147_483_639, ""), 2_147_483_639, "the node bounds the unpacked size of every batch by itself"},
-	{"leader.replication.throttled.replicas", oneOf(ListConfig, ""), 0, noteThrottle},
-	{"follower.replication.throttled.replicas", oneOf(ListConfig, ""), 0, noteThrottle},
+	leaderThrottled: {"leader.replication.throttled.replicas", replicaLists, 0,
+		"copies from these replicas count against their node's leader.replication.throttled.rate"},
+	followerThrottled: {"follower.replication.throttled.replicas", replicaLists, 0,
+		"copies to these replicas count against their node's follower.replication.throttled.rate"},
 }

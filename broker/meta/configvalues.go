@@ -97,6 +97,8 @@ func (d *domain) format(value int64) string {
 // describe names the values, for people.
 func (d *domain) describe() string {
 	switch {
+	case d.typ == ListConfig && len(d.words) == 1:
+		return `"*" or a list of PARTITION:NODE` // see replicaLists
 	case d.words != nil:
 		return `"` + strings.Join(d.words, `" or "`) + `"`
 	case d.low == d.high:

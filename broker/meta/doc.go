@@ -69,6 +69,7 @@
 // and for settings, from cluster level 9 on
 //
 //	185 alter settings node (0 for the cluster), configs to set, names of those to unset
+//	210 with spare   one byte with the kind 1, 130 or 132, its fields; within 90 if there is a token
 //
 // and for users, from cluster level 4 on
 //
@@ -116,6 +117,7 @@
 //	             the other rows of the table in configtable.go
 //	    uvarint  value + 1, in two's complement. The value of a word is its index in that
 //	             table, and the value of a fraction is its bits (IEEE 754)
+//	    bytes    only for a list of throttled replicas that is not empty, whose value is 1: its text
 //	  uvarint  number of partitions, then for each, by number
 //	    uvarint  group
 //	    uvarint  highest replica id given out
@@ -129,6 +131,7 @@
 //	    uvarint  number of its recoveries, from version 8 on; if above 0, then of the last
 //	      uvarint  surviving replica, term, highest replica id before it (3 numbers)
 //	      byte     flags: 1 pending
+//	    byte     flags, from version 9 on: 1 has a spare, 2 had one before its latest reassignment
 //	  byte     replication factor to grow back to, or 0: from version 8 on, and in
 //	           version 7 if the highest producer id is at least 2^40
 //	uvarint  the highest epoch of a producer that was forgotten

@@ -98,6 +98,9 @@ func (t *Topic) append(b []byte, level api.Level) []byte {
 		if b = p.append(b); level >= api.IntegrityLevel {
 			b = p.Recovery.append(b)
 		}
+		if level >= api.SettingsLevel {
+			b = append(b, flags(p.spare, p.formerSpare))
+		}
 	}
 	return b
 }
@@ -113,6 +116,9 @@ func (k *configs) append(b []byte) []byte {
 	for c, set := range k.set {
 		if set {
 			b = codec.AppendUvarint(append(b, byte(c)), uint64(k.values[c])+1)
+		}
+		if c := Config(c); c.listsReplicas() && k.values[c] != 0 {
+			b = codec.AppendBytes(b, k.format(c, k.values[c]))
 		}
 	}
 	return b
@@ -296,6 +302,11 @@ func (r *loader) readConfigs(k *configs) {
 			return
 		}
 		k.set[c], k.values[c] = true, value
+		if c.listsReplicas() && value != 0 {
+			text := r.String()
+			k.setList(c, text)
+			r.need(text != "" && k.format(c, value) == text)
+		}
 		least = c + 1
 	}
 }
@@ -313,6 +324,9 @@ func (r *loader) readPartitions(t *Topic) {
 		r.readFounders(p)
 		r.readReplicas(p)
 		r.readRecovery(p)
+		if r.state.level >= api.SettingsLevel {
+			r.readFlags(&p.spare, &p.formerSpare)
+		}
 		if r.bad {
 			return
 		}

@@ -19,6 +19,11 @@ const (
 	OffsetMinutes Setting = "offsets.retention.minutes"
 	// LongestTransaction is the highest timeout that a producer may ask for, in milliseconds.
 	LongestTransaction Setting = "transaction.max.timeout.ms"
+	// SpareReplica allows a third replica where a Kafka client asks for two; see Partition.HasSpare.
+	SpareReplica Setting = "spare.replica.enable"
+	// leaderRate and followerRate are the rates of a Throttle.
+	leaderRate   Setting = "leader.replication.throttled.rate"
+	followerRate Setting = "follower.replication.throttled.rate"
 )
 
 // settingKind describes a setting.
@@ -53,6 +58,14 @@ var settingKinds = []settingKind{
 		note: "how long a group without members keeps its offsets"},
 	{name: LongestTransaction, domain: ints(1, math.MaxInt32, "milliseconds"), standard: hour,
 		note: "the longest transaction timeout that a producer may ask for when it starts"},
+	{name: SpareReplica, domain: boolean, standard: 1,
+		note: "a new topic for which a Kafka client asks two replicas gets a third, so that it survives a stopped node; Kafka has no such setting"},
+	{name: leaderRate, domain: longs(1, "bytes a second"), standard: forever, perNode: true,
+		note: "how fast others may copy from a node's replicas in leader.replication.throttled.replicas"},
+	{name: followerRate, domain: longs(1, "bytes a second"), standard: forever, perNode: true,
+		note: "how fast a node may copy to its replicas in follower.replication.throttled.replicas"},
+	{name: "replica.alter.log.dirs.io.max.bytes.per.second", domain: longs(1, "bytes a second"), standard: forever, perNode: true,
+		note: "always met: a node has one log dir, so nothing moves between them"},
 
 	defaultOf("retention.ms", "log.retention.ms").from(1),
 	defaultOf("retention.ms", "log.retention.minutes").from(1).in(minute, "minutes"),

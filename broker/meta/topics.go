@@ -43,6 +43,9 @@ type Partition struct {
 	// leader.
 	Replicas []Replica
 	Recovery Recovery
+	// spare: two replicas were asked for; see HasSpare. formerSpare is its value before the latest
+	// reassignment, to which a cancellation goes back.
+	spare, formerSpare bool
 	// lastReplica is the last raft id that was given out in the group, or skipped; see Revision.
 	lastReplica api.ReplicaID
 	// changed is the log index of the latest configuration that the group has reported.
@@ -77,7 +80,7 @@ func (s *State) createTopic(r *api.CreateTopicRequest, silent []api.NodeID) *api
 	t := s.newTopic(r)
 	s.lastTopic++
 	t.ID = s.lastTopic
-	s.addPartitionsTo(t, int(r.Partitions), destination{r.Assignments, s.loads(silent), replicas})
+	s.addPartitionsTo(t, int(r.Partitions), destination{r.Assignments, s.loads(silent), replicas, s.getsSpare(r, replicas)})
 	s.topics = append(s.topics, t)
 	return api.NewResponse(&api.CreateTopicResponse{Id: uint64(t.ID)})
 }
@@ -134,12 +137,19 @@ type destination struct {
 	assigned []*api.Assignment
 	loads    []replicaCount
 	replicas int
+	// spare: each partition gets one replica more.
+	spare bool
 }
 
 // nodes returns the nodes of the i-th new partition.
 func (d destination) nodes(i int) []api.NodeID {
-	if len(d.assigned) > 0 {
+	switch {
+	case len(d.assigned) > 0 && d.spare:
+		return addSpare(d.loads, nodeIDs(d.assigned[i].Nodes))
+	case len(d.assigned) > 0:
 		return nodeIDs(d.assigned[i].Nodes)
+	case d.spare:
+		return place(d.loads, d.replicas+1)
 	}
 	return place(d.loads, d.replicas)
 }
@@ -148,7 +158,7 @@ func (d destination) nodes(i int) []api.NodeID {
 func (s *State) addPartitionsTo(t *Topic, partitions int, where destination) {
 	for i := range partitions - len(t.Partitions) {
 		s.lastGroup++
-		p := &Partition{Topic: t, Number: api.Partition(len(t.Partitions)), Group: s.lastGroup, Founders: where.nodes(i)}
+		p := &Partition{Topic: t, Number: api.Partition(len(t.Partitions)), Group: s.lastGroup, Founders: where.nodes(i), spare: where.spare}
 		for _, node := range p.Founders {
 			p.lastReplica++
 			p.Replicas = append(p.Replicas, Replica{Node: node, ID: p.lastReplica})
@@ -165,7 +175,8 @@ func (s *State) addPartitions(r *api.AddPartitionsRequest, silent []api.NodeID) 
 	if err != nil {
 		return &api.Response{Error: err}
 	}
-	s.addPartitionsTo(t, int(r.Partitions), destination{r.Assignments, s.loads(silent), s.replicasToAdd(t)})
+	spare := s.extendsWithSpare(t)
+	s.addPartitionsTo(t, int(r.Partitions), destination{r.Assignments, s.loads(silent), withoutSpare(s.replicasToAdd(t), spare), spare})
 	return api.NewResponse(&api.AddPartitionsResponse{})
 }
 
@@ -179,7 +190,7 @@ func (s *State) topicToExtend(r *api.AddPartitionsRequest) (*Topic, *api.Error) 
 		return nil, err
 	}
 	have, all := len(t.Partitions), len(s.byGroup)
-	more, replicas := int(r.Partitions)-have, s.replicasToAdd(t)
+	more, replicas := int(r.Partitions)-have, withoutSpare(s.replicasToAdd(t), s.extendsWithSpare(t))
 	switch {
 	case more <= 0:
 		return nil, api.Errorf(api.Code_INVALID_PARTITIONS,

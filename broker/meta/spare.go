@@ -1,0 +1,64 @@
+package meta
+
+import (
+	"slices"
+
+	"github.com/reprise-mq/reprise/broker/api"
+)
+
+// In Kafka, two replicas survive the loss of a node. A raft group needs three for that. So a partition
+// for which a Kafka client asks two gets a third, the spare. All three are ordinary voters. Meta only
+// remembers that two were asked for, because the gateway lists no more than that.
+
+// Pair is the number of replicas to which a spare is added.
+const Pair = 2
+
+// HasSpare reports whether the partition has three replicas although two were asked for.
+func (p *Partition) HasSpare() bool { return p.spare && len(p.wanted()) == Pair+1 }
+
+// getsSpare reports whether the partitions of a new topic with so many replicas get one more. The config
+// replication.factor is always exact.
+func (s *State) getsSpare(r *api.CreateTopicRequest, replicas int) bool {
+	enabled, _ := s.Setting(SpareReplica)
+	return r.Spare && enabled != 0 && replicas == Pair && len(s.eligibleNodes()) > Pair && factorIn(r.Configs) == 0 && r.Name != api.GroupsTopic
+}
+
+// extendsWithSpare reports whether one of the replicas of a topic's further partitions is a spare. As in
+// Kafka, the first partition is the model.
+func (s *State) extendsWithSpare(t *Topic) bool {
+	return t.Partitions[0].HasSpare() && s.replicasToAdd(t) == Pair+1
+}
+
+// withoutSpare returns how many of a partition's replicas were asked for.
+func withoutSpare(replicas int, spare bool) int {
+	if spare && replicas == Pair+1 {
+		return Pair
+	}
+	return replicas
+}
+
+// addSpare chooses a third node for two assigned ones, and counts the replicas in loads.
+func addSpare(loads []replicaCount, assigned []api.NodeID) []api.NodeID {
+	var p Partition
+	for i := range loads {
+		if slices.Contains(assigned, loads[i].ID) {
+			loads[i].Load++
+			p.move(0, loads[i].ID)
+		}
+	}
+	p.resize(loads, Pair+1)
+	return append(assigned, p.Replicas[Pair].Node)
+}
+
+// allowSpare sets the field that kindWithSpare stands for. It returns false if the request has none.
+func allowSpare(q *api.Request) bool {
+	switch body := q.GetBody().(type) {
+	case *api.Request_CreateTopic:
+		body.CreateTopic.Spare = true
+	case *api.Request_Reassign:
+		body.Reassign.Spare = true
+	default:
+		return false
+	}
+	return true
+}
