@@ -138,6 +138,8 @@ func (h *handlers) handle(c caller, q *api.Request) {
 		h.describeProducers(c, body.DescribeProducers)
 	case *api.Request_Metadata:
 		h.metadata(c, body.Metadata)
+	case *api.Request_DescribeSettings:
+		h.describeSettings(c)
 	case *api.Request_DescribeNode:
 		h.describeNode(c, api.GroupID(body.DescribeNode.GetGroup()))
 	case *api.Request_RecoverPartition:

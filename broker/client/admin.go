@@ -98,8 +98,8 @@ func (c *Client) DescribeProducers(ctx context.Context, topic string, partition,
 type TopicOptions struct {
 	// Partitions, at least 1; there is no default.
 	Partitions int32
-	// Replicas is the number of replicas of each partition. The default is three, or the number of
-	// nodes if the cluster has fewer.
+	// Replicas is the number of replicas of each partition. The default is the setting
+	// default.replication.factor, or else three, or the number of nodes if the cluster has fewer.
 	Replicas int32
 	// SegmentBytes is the size at which the log starts a new segment.
 	SegmentBytes uint64

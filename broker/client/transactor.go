@@ -39,7 +39,8 @@ type TransactorOptions struct {
 	// a restart.
 	ID string
 	// Timeout is how long a transaction may stay open after its first write (default 60 s, at most
-	// 15 min). A worker that dies holds readers back for so long, unless its id is taken again.
+	// the cluster's transaction.max.timeout.ms).
+	// A worker that dies holds readers back for so long, unless its id is taken again.
 	Timeout time.Duration
 }
 

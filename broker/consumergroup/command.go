@@ -332,6 +332,8 @@ func (c *decoded) isValidAt(level api.Level) bool {
 		return c.group == "" && level >= api.TransactionLevel
 	case kindTruncation, kindReopen:
 		return c.group == "" && level >= api.IntegrityLevel
+	case kindSettings:
+		return c.group == "" && level >= api.SettingsLevel
 	case kindStage:
 		return validName(c.group) && level >= api.TransactionLevel
 	case kindCatalogue:
@@ -377,6 +379,8 @@ func decode(data []byte) (decoded, bool) {
 	case kindDelete:
 	case kindTruncation, kindReopen:
 		c.apply = decodeTakeover(r, head.Kind)
+	case kindSettings:
+		c.apply = decodeSettings(r)
 	case kindStage, kindMarker, kindTransaction:
 		c.apply = decodeTransactional(r, head, c.group)
 	default:

@@ -139,6 +139,10 @@
 //	30 truncation   uvarint raft group; partition; uvarint end of its log
 //	31 reopen       uvarint floor of member ids, epochs and transaction numbers
 //
+// and from cluster level 9 on, without a group's name
+//
+//	45 settings     uvarint version; uvarint retention of offsets, in milliseconds
+//
 // A list begins with its uvarint length. An int32 is the uvarint of its 32 bits. A sender is bytes
 // member id, bytes instance, int32 generation or epoch. A client is bytes id, host and rack.
 //
@@ -209,6 +213,7 @@
 //	change   of each offset of each group: uvarint position, uvarint time
 //	list     of deletions, by position: bytes group, partition, change
 //	uvarint  position of the next change
+//	settings as in command 45
 //
 // Package codec has the encoding of uvarint and bytes. Equal states give equal bytes.
 package consumergroup

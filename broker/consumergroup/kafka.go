@@ -43,11 +43,11 @@ func (g *group) become(kind groupKind) {
 	g.kind = kind
 }
 
-func (g *group) retention() api.Milliseconds {
+func (g *group) retention(ofOffsets api.Milliseconds) api.Milliseconds {
 	if g.kind != ownGroup && len(g.offsets) == 0 {
 		return emptyRetention
 	}
-	return Retention
+	return ofOffsets
 }
 
 func (g *group) hasClassicMembers() bool {

@@ -70,7 +70,7 @@ func (s *State) Save() []byte {
 	}
 	if s.level >= api.SettingsLevel {
 		b[1] = stateVersion
-		b = s.appendChanges(b)
+		b = s.settings.append(s.appendChanges(b))
 	}
 	return b
 }
@@ -151,6 +151,9 @@ func (s *State) Restore(data []byte) error {
 	}
 	if level >= api.TransactionLevel && !in.readTransactions(r) || level >= api.SettingsLevel && !in.readChanges(r) {
 		return ErrState
+	}
+	if level >= api.SettingsLevel {
+		decodeSettings(r)(in, nil)
 	}
 	// Each state has exactly one encoding, so data that does not re-encode to the same bytes is
 	// invalid.

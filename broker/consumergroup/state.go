@@ -26,7 +26,7 @@ const (
 	MaxOffsets, MaxMetadata, MaxToken = 100_000, 4096, 64
 	// MinSession and MaxSession limit a member's session timeout and its rebalance timeout.
 	MinSession, MaxSession api.Milliseconds = 1_000, 30 * 60_000
-	// Retention is how long the offsets of a group without members are kept.
+	// Retention is how long the offsets of a group without members are kept, unless Settings say otherwise.
 	Retention api.Milliseconds = 7 * 24 * 60 * 60_000
 	// expireEvery is how often the state looks for groups that have been empty for Retention. Time
 	// is measured by the commands' time stamps.
@@ -43,6 +43,7 @@ type State struct {
 	level api.Level
 	// segmentBytes is the size at which the log's segments roll.
 	segmentBytes uint64
+	settings     Settings
 	// commands counts the entries that were not empty: each takes an offset of the log.
 	commands int64
 	// These fields limit the size of the log; see countCommand.
@@ -73,6 +74,7 @@ func New(level api.Level, segmentBytes uint64) *State {
 	s.changes = &changes{byKey: make(map[key]*Change)}
 	s.transactions, s.staging = transaction.New(), make(map[api.ProducerID]*staging)
 	s.fences = logclock.NewTable[api.ProducerID, api.TransactionNumber](maxFences)
+	s.settings.Retention = Retention
 	if level > 0 {
 		s.epochs.last = api.FencingEpochs
 	}
@@ -292,7 +294,7 @@ func validName(name string) bool { return name != "" && len(name) <= MaxName }
 func (s *State) expireGroups() {
 	//detvet:allow maporder each is looked at by itself
 	for name, g := range s.groups {
-		if len(g.staged) == 0 && len(g.members) == 0 && s.clock.Elapsed()-g.emptied >= g.retention() {
+		if len(g.staged) == 0 && len(g.members) == 0 && s.clock.Elapsed()-g.emptied >= g.retention(s.settings.Retention) {
 			s.drop(name)
 		}
 	}

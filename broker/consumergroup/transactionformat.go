@@ -59,7 +59,11 @@ func decodeTransactional(r *codec.Reader, h command.Head, group string) func(*St
 	}
 	c := transaction.ReadCommand(r)
 	return func(s *State, out *Outcome) {
-		out.Response, out.Decided = s.transactions.Apply(c, h.Now)
+		if e := transaction.CheckTimeoutAt(s.level, c.Timeout); e != nil && c.Action == transaction.Init {
+			out.Response = &api.Response{Error: e}
+		} else {
+			out.Response, out.Decided = s.transactions.Apply(c, h.Now)
+		}
 		out.refused(out.Response.GetError())
 	}
 }

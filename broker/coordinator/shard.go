@@ -106,6 +106,8 @@ type Shard struct {
 	sessions map[memberKey]*memberSession
 	ticks    int
 	topics   topicNews
+	// settingsProposed: followSettings has a proposal under way.
+	settingsProposed bool
 	// waiters and timers are kept by group, and only for groups that have one.
 	waiters map[string][]waiter
 	timers  map[string]*waitTimer
@@ -215,6 +217,7 @@ func (s *Shard) Tick() {
 	s.checkWaits()
 	s.expirePause()
 	s.checkTransactions()
+	s.followSettings()
 	if s.ticks++; s.ticks%sessionTicks == 0 {
 		s.checkSessions()
 		s.retryTopics()

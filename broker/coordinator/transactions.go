@@ -25,12 +25,13 @@ func producerOf(t *api.Transactor) transaction.Producer {
 func (s *Shard) initTransactor(c client, q *api.InitTransactorRequest) {
 	change := commandFrom(q.GetTransactor(), transaction.Init)
 	change.Timeout, change.Token, change.Version1 = api.Milliseconds(q.GetTimeoutMs()), q.GetToken(), false
-	s.submit(c.onSuccess(func(r *api.Response) {
+	c = c.onSuccess(func(r *api.Response) {
 		given := r.GetInitTransactor()
 		if p := s.holders.of(transaction.Producer{ID: api.ProducerID(given.GetProducerId()), Epoch: api.Epoch(given.GetEpoch())}); p.moveTo(c.at) {
 			p.trusted = s.log.Term()
 		}
-	}), change)
+	})
+	s.withMeta(c, func() *api.Error { return s.checkTimeout(change.Timeout) }, func() { s.submit(c, change) })
 }
 
 func (s *Shard) addToTransaction(c client, q *api.AddToTransactionRequest) {

@@ -66,6 +66,15 @@ func (c *Command) Check() *api.Error {
 	return CheckName(c.Name)
 }
 
+// CheckTimeoutAt refuses a timeout that needs a higher cluster level.
+func CheckTimeoutAt(level api.Level, timeout api.Milliseconds) *api.Error {
+	if timeout > oldMaxTimeout && level < api.SettingsLevel {
+		return api.Errorf(api.Code_INVALID_TRANSACTION_TIMEOUT,
+			"the timeout of a transaction is from 1 to %d ms, not %d; more needs cluster level %d, so upgrade all nodes", oldMaxTimeout, timeout, api.SettingsLevel)
+	}
+	return nil
+}
+
 func validTimeout(t api.Milliseconds) bool { return t >= 1 && t <= MaxTimeout }
 
 // Append appends the encoded command to b.

@@ -18,8 +18,8 @@ const (
 	MaxOpen = 10_000
 	// MaxParticipants limits the participants of one transaction, and MaxEnlisted those of all.
 	MaxParticipants, MaxEnlisted = 10_000, 1_000_000
-	// MaxTimeout is the longest timeout of a transaction.
-	MaxTimeout api.Milliseconds = 15 * 60_000
+	// MaxTimeout is the longest timeout that the cluster's settings can allow. oldMaxTimeout is the limit below api.SettingsLevel.
+	MaxTimeout, oldMaxTimeout api.Milliseconds = 1<<31 - 1, 15 * 60_000
 	// Retention is how long an idle id is kept.
 	Retention api.Milliseconds = 7 * 24 * 60 * 60_000
 )

@@ -17,6 +17,10 @@ func hasExpectedBody(request *api.Request, response *api.Response) bool {
 		return response.GetCreateTopic() != nil
 	case *api.Request_AlterTopic:
 		return response.GetAlterTopic() != nil
+	case *api.Request_AlterSettings:
+		return response.GetAlterSettings() != nil
+	case *api.Request_DescribeSettings:
+		return response.GetDescribeSettings() != nil
 	case *api.Request_AddPartitions:
 		return response.GetAddPartitions() != nil
 	case *api.Request_DeleteTopic:

@@ -53,8 +53,8 @@ func metadata(x *exchange, q *kmsg.MetadataRequest, out *kmsg.MetadataResponse) 
 	default:
 		x.topics(names, func(v *view) {
 			answer(v, x.describeByName(v, distinct(names)))
-			if x.conn.cfg.AutoCreateTopics && (q.AllowAutoTopicCreation || q.Version < 4) {
-				x.createUnknown(out.Topics)
+			if x.createsTopics(v) && (q.AllowAutoTopicCreation || q.Version < 4) {
+				x.createUnknown(out.Topics, v.defaultPartitions())
 			}
 		})
 	}
@@ -150,12 +150,12 @@ func (x *exchange) describeByName(v *view, names []string) []kmsg.MetadataRespon
 	return out
 }
 
-// createUnknown creates topics with one partition.
-func (x *exchange) createUnknown(topics []kmsg.MetadataResponseTopic) {
+// createUnknown creates the unknown topics of an answer.
+func (x *exchange) createUnknown(topics []kmsg.MetadataResponseTopic, partitions int32) {
 	for i, created := 0, 0; i < len(topics) && created < maxAutoCreated; i++ {
 		if t := &topics[i]; t.ErrorCode == codeUnknownTopicOrPartition && *t.Topic != api.GroupsTopic {
 			created++
-			x.autoCreate(t)
+			x.autoCreate(t, partitions)
 		}
 	}
 }
@@ -163,8 +163,8 @@ func (x *exchange) createUnknown(topics []kmsg.MetadataResponseTopic) {
 // autoCreate waits for the new topic's leader, so that the client's next request finds it. The answer
 // is LEADER_NOT_AVAILABLE, as from Kafka with ZooKeeper. Kafka 4 calls the topic unknown, which
 // KafkaJS and kafka-go's groups take as final.
-func (x *exchange) autoCreate(out *kmsg.MetadataResponseTopic) {
-	x.change(&api.CreateTopicRequest{Name: *out.Topic, Partitions: 1}, func(r *api.Response) {
+func (x *exchange) autoCreate(out *kmsg.MetadataResponseTopic, partitions int32) {
+	x.change(&api.CreateTopicRequest{Name: *out.Topic, Partitions: partitions}, func(r *api.Response) {
 		if e := r.GetError(); e != nil && e.GetCode() != api.Code_TOPIC_ALREADY_EXISTS {
 			out.ErrorCode = errorCodeOr(e, codeLeaderNotAvailable)
 			return

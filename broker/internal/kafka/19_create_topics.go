@@ -23,7 +23,7 @@ func createTopics(x *exchange, q *kmsg.CreateTopicsRequest, out *kmsg.CreateTopi
 		answer := &out.Topics[i]
 		body, refusal := creationOf(&t)
 		body.ValidateOnly = q.ValidateOnly
-		x.changeUnless(cmp.Or(refusals[i], refusal), body, func(r *api.Response) {
+		x.createUnless(cmp.Or(refusals[i], refusal), body, t.NumPartitions == byDefault && len(t.ReplicaAssignment) == 0, func(r *api.Response) {
 			answer.Topic, answer.ErrorCode, answer.ErrorMessage = t.Topic, errorCode(r.Error), errorMessage(r.Error)
 			switch got := r.GetCreateTopic(); {
 			case got == nil:
@@ -45,6 +45,19 @@ func createTopics(x *exchange, q *kmsg.CreateTopicsRequest, out *kmsg.CreateTopi
 				}
 			}
 		})
+	})
+}
+
+// createUnless is changeUnless for a topic that may leave its number of partitions to the cluster's settings.
+func (x *exchange) createUnless(refusal *api.Error, q *api.CreateTopicRequest, defaultPartitions bool, done func(*api.Response)) {
+	if refusal != nil || !defaultPartitions {
+		x.changeUnless(refusal, q, done)
+		return
+	}
+	x.retry(&api.MetadataRequest{OnlyNamed: true, Linearizable: true}, func(r *api.Response) {
+		partitions, _ := meta.DefaultPartitions.In(r.GetMetadata().GetSettings())
+		q.Partitions = int32(partitions)
+		x.changeUnless(r.GetError(), q, done)
 	})
 }
 

@@ -1,7 +1,6 @@
 package kafka
 
 import (
-	"cmp"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -10,7 +9,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/meta"
 )
 
-// describeConfigs lists the configs of topics, and of this node.
+// describeConfigs lists the configs of topics, of this node, and of all nodes.
 func describeConfigs(x *exchange, q *kmsg.DescribeConfigsRequest, out *kmsg.DescribeConfigsResponse) {
 	resources := mapped(q.Resources, func(r kmsg.DescribeConfigsRequestResource) configResource {
 		return configResource{r.ResourceType, r.ResourceName}
@@ -34,38 +33,37 @@ func describeConfigs(x *exchange, q *kmsg.DescribeConfigsRequest, out *kmsg.Desc
 type configDescriber struct {
 	request *kmsg.DescribeConfigsRequest
 	view    *view
-	broker  []meta.ConfigInfo
+	broker  brokerConfigs
 }
 
 // describe lists the named configs of a resource, or all if there are no names.
-func (d configDescriber) describe(r configResource, names []string) (out []kmsg.DescribeConfigsResponseResourceConfig, e *api.Error) {
+func (d configDescriber) describe(r configResource, names []string) (out []describedConfig, e *api.Error) {
 	configs, e := d.configsOf(r)
 	for _, c := range configs {
 		if len(names) > 0 && !slices.Contains(names, c.Name) {
 			continue
 		}
-		one := kmsg.DescribeConfigsResponseResourceConfig{
-			Name: c.Name, Value: new(c.Value), ReadOnly: !r.isTopic(), Source: sourceOf(c), ConfigType: kmsg.ConfigType(c.Type),
+		if !d.request.IncludeDocumentation {
+			c.Documentation = nil
 		}
-		if d.request.IncludeDocumentation {
-			one.Documentation = new(c.Note)
+		if !d.request.IncludeSynonyms {
+			c.ConfigSynonyms = nil
 		}
-		if d.request.IncludeSynonyms {
-			one.ConfigSynonyms = d.synonyms(c)
-		}
-		out = append(out, one)
+		out = append(out, c)
 	}
 	return out, e
 }
 
-func (d configDescriber) configsOf(r configResource) ([]meta.ConfigInfo, *api.Error) {
+func (d configDescriber) configsOf(r configResource) ([]describedConfig, *api.Error) {
 	switch e := r.check(d.view); {
 	case len(d.request.Resources) > maxResources:
 		return nil, errTooMany
-	case e != nil, !r.isTopic() && r.name == "":
+	case e != nil:
 		return nil, e
+	case !r.isTopic() && r.name == "":
+		return d.broker.ofCluster(), nil
 	case !r.isTopic():
-		return d.broker, nil
+		return d.broker.ofNode(), nil
 	case !meta.ValidName(r.name):
 		return nil, api.Errorf(api.Code_INVALID_TOPIC_NAME, "%+.64q cannot name a topic", r.name)
 	}
@@ -73,19 +71,17 @@ func (d configDescriber) configsOf(r configResource) ([]meta.ConfigInfo, *api.Er
 	if e != nil {
 		return nil, e
 	}
-	return topicConfigs(t), nil
+	return mapped(topicConfigs(t), d.ofTopic), nil
 }
 
-// synonyms lists where a value may come from, the strongest first: the topic, then the broker.
-func (d configDescriber) synonyms(c meta.ConfigInfo) []kmsg.DescribeConfigsResponseResourceConfigConfigSynonym {
-	var chain []meta.ConfigInfo
-	if c.Set {
-		chain = append(chain, c)
+// ofTopic describes a topic's config. The synonyms list where its value may come from, the strongest first.
+func (d configDescriber) ofTopic(c meta.ConfigInfo) describedConfig {
+	out := describedBy([]synonym{{Name: c.Name, Value: &c.Value, Source: sourceOf(c)}}, c.Type, c.Note)
+	if !c.Set {
+		out.ConfigSynonyms = nil
 	}
-	if standard, ok := configNamed(d.broker, cmp.Or(brokerNames[c.Name], c.Name)); ok {
-		chain = append(chain, standard)
+	if d.request.IncludeSynonyms {
+		out.ConfigSynonyms = append(out.ConfigSynonyms, d.broker.defaultsOf(c.Name)...)
 	}
-	return mapped(chain, func(c meta.ConfigInfo) kmsg.DescribeConfigsResponseResourceConfigConfigSynonym {
-		return kmsg.DescribeConfigsResponseResourceConfigConfigSynonym{Name: c.Name, Value: new(c.Value), Source: sourceOf(c)}
-	})
+	return out
 }

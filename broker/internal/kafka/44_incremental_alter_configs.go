@@ -18,11 +18,12 @@ type configChange struct {
 	configResource
 	edits []configEdit
 	// replaces: the other configs go back to their defaults.
-	replaces bool
+	replaces     bool
+	validateOnly bool
 }
 
-// incrementalAlterConfigs changes the named configs of topics. The edits of a topic happen together
-// or not at all.
+// incrementalAlterConfigs changes the named configs of topics and brokers. The edits of each happen
+// together or not at all.
 func incrementalAlterConfigs(x *exchange, q *kmsg.IncrementalAlterConfigsRequest, out *kmsg.IncrementalAlterConfigsResponse) {
 	out.Resources = x.changeConfigs(mapped(q.Resources, func(r kmsg.IncrementalAlterConfigsRequestResource) configChange {
 		return configChange{configResource: configResource{r.ResourceType, r.ResourceName}, edits: r.Configs}
@@ -35,17 +36,18 @@ func (x *exchange) changeConfigs(changes []configChange, validateOnly bool) []km
 	changes, refusals := onceEach(changes, resource)
 	out := defaults[kmsg.IncrementalAlterConfigsResponseResource](len(changes))
 	x.confirmed(topicsAmong(mapped(changes, resource)), func(v *view, stale *api.Error) {
+		broker := x.brokerConfigs(v)
 		for i, c := range changes {
+			c.validateOnly = validateOnly
 			done := func(e *api.Error) {
 				out[i].ResourceType, out[i].ResourceName, out[i].ErrorCode, out[i].ErrorMessage = c.kind, c.name, errorCode(e), errorMessage(e)
 			}
 			x.checkConfigAccess(api.Acl_ALTER_CONFIGS, c.configResource, func(denied *api.Error) {
-				q, e := c.alteration(v)
-				if e = cmp.Or(denied, refusals[i], stale, e); e != nil || len(q.GetSet())+len(q.GetUnset()) == 0 {
+				q, e := c.alteration(broker)
+				if e = cmp.Or(denied, refusals[i], stale, e); e != nil || q == nil {
 					done(e)
 					return
 				}
-				q.ValidateOnly = validateOnly
 				x.change(q, func(r *api.Response) { done(r.Error) })
 			})
 		}
@@ -53,45 +55,46 @@ func (x *exchange) changeConfigs(changes []configChange, validateOnly bool) []km
 	return out
 }
 
-// alteration translates a change. For a broker the result is nil.
-func (c configChange) alteration(v *view) (*api.AlterTopicRequest, *api.Error) {
-	names := distinct(mapped(c.edits, func(edit configEdit) string { return edit.Name }))
-	if len(names) < len(c.edits) {
+// alteration translates a change. It returns nil if there is nothing to do.
+func (c configChange) alteration(b brokerConfigs) (api.RequestBody, *api.Error) {
+	if names := mapped(c.edits, func(edit configEdit) string { return edit.Name }); len(distinct(names)) < len(names) {
 		return nil, invalidRequest("the request names a config more than once")
 	}
-	if !c.isTopic() {
-		return nil, cmp.Or(c.check(v), checkBrokerEdits(c.edits))
+	if e := c.check(b.view); e != nil {
+		return nil, e
 	}
-	t, e := v.topic(c.name)
+	if !c.isTopic() {
+		return b.alteration(c)
+	}
+	t, e := b.topic(c.name)
 	if e != nil {
 		return nil, e
 	}
-	q, present := &api.AlterTopicRequest{Topic: &api.TopicRef{Name: t.Name, Id: t.Id}}, topicConfigs(t)
+	q, e := c.editsOf(topicConfigs(t))
+	if len(q.GetSet())+len(q.GetUnset()) == 0 {
+		return nil, e
+	}
+	q.Topic, q.ValidateOnly = &api.TopicRef{Name: t.Name, Id: t.Id}, c.validateOnly
+	return q, nil
+}
+
+// editsOf returns what is to be set and unset in a resource that has the present configs.
+func (c configChange) editsOf(present []meta.ConfigInfo) (*api.AlterTopicRequest, *api.Error) {
+	q := &api.AlterTopicRequest{}
 	for _, edit := range c.edits {
 		if e := addEdit(q, edit, present); e != nil {
 			return nil, e
 		}
 	}
 	for _, other := range present {
-		if c.replaces && !slices.Contains(names, other.Name) {
+		if c.replaces && !slices.ContainsFunc(c.edits, func(edit configEdit) bool { return edit.Name == other.Name }) {
 			q.Unset = append(q.Unset, other.Name)
 		}
 	}
 	return q, nil
 }
 
-// checkBrokerEdits accepts only deletions, which have nothing to delete. Kafka's tool for
-// reassignments sends them when it is done.
-func checkBrokerEdits(edits []configEdit) *api.Error {
-	for _, edit := range edits {
-		if edit.Op != kmsg.IncrementalAlterConfigOpDelete {
-			return api.Errorf(api.Code_INVALID_REQUEST, "config %+.64q of a broker cannot be changed while it runs; set it on a topic, or start the node with other flags", edit.Name)
-		}
-	}
-	return nil
-}
-
-// addEdit adds an edit to the request for a topic that has the present configs.
+// addEdit adds an edit to the request for a resource that has the present configs.
 func addEdit(q *api.AlterTopicRequest, edit configEdit, present []meta.ConfigInfo) *api.Error {
 	switch old, _ := configNamed(present, edit.Name); {
 	case edit.Op == kmsg.IncrementalAlterConfigOpDelete:

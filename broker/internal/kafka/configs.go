@@ -3,13 +3,11 @@ package kafka
 import (
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/reprise-mq/reprise/broker/api"
-	"github.com/reprise-mq/reprise/broker/consumergroup"
 	"github.com/reprise-mq/reprise/broker/meta"
 )
 
@@ -66,8 +64,8 @@ func sourceOf(c meta.ConfigInfo) kmsg.ConfigSource {
 	switch {
 	case c.Set:
 		return kmsg.ConfigSourceDynamicTopicConfig
-	case c.Name == "node.id", c.Name == "broker.id", c.Name == "broker.rack":
-		return kmsg.ConfigSourceStaticBrokerConfig
+	case c.FromCluster:
+		return kmsg.ConfigSourceDynamicDefaultBrokerConfig
 	}
 	return kmsg.ConfigSourceDefaultConfig
 }
@@ -78,59 +76,6 @@ func topicConfigs(t *api.TopicInfo) []meta.ConfigInfo {
 
 func fewestReplicas(t *api.TopicInfo) int {
 	return slices.Min(mapped(t.Partitions, func(p *api.PartitionInfo) int { return len(p.Replicas) }))
-}
-
-// brokerNames has the names by which a broker shows the defaults of topic configs.
-var brokerNames = map[string]string{
-	"cleanup.policy":                 "log.cleanup.policy",
-	"compression.type":               "compression.type",
-	"delete.retention.ms":            "log.cleaner.delete.retention.ms",
-	"flush.messages":                 "log.flush.interval.messages",
-	"max.compaction.lag.ms":          "log.cleaner.max.compaction.lag.ms",
-	"max.message.bytes":              "message.max.bytes",
-	"message.timestamp.type":         "log.message.timestamp.type",
-	"min.cleanable.dirty.ratio":      "log.cleaner.min.cleanable.ratio",
-	"min.compaction.lag.ms":          "log.cleaner.min.compaction.lag.ms",
-	"min.insync.replicas":            "min.insync.replicas",
-	"retention.bytes":                "log.retention.bytes",
-	"retention.ms":                   "log.retention.ms",
-	"segment.bytes":                  "log.segment.bytes",
-	"segment.ms":                     "log.roll.ms",
-	"unclean.leader.election.enable": "unclean.leader.election.enable",
-}
-
-// brokerConfigs describes this node by those of Kafka's broker configs that tools ask for.
-func (x *exchange) brokerConfigs(v *view) []meta.ConfigInfo {
-	replicas := min(meta.DefaultReplicas, len(slices.DeleteFunc(slices.Clone(v.Nodes), (*api.NodeInfo).GetRemoving)))
-	number := func(name string, value int, note string) meta.ConfigInfo {
-		return meta.ConfigInfo{Name: name, Value: strconv.Itoa(value), Type: meta.IntConfig, Note: note}
-	}
-	flag := func(name string, value bool, note string) meta.ConfigInfo {
-		return meta.ConfigInfo{Name: name, Value: strconv.FormatBool(value), Type: meta.BooleanConfig, Note: note}
-	}
-	list := []meta.ConfigInfo{
-		number("broker.id", int(v.NodeId), "the id of the node"),
-		number("node.id", int(v.NodeId), "the id of the node"),
-		number("num.partitions", 1, "the default number of a topic's partitions"),
-		number("default.replication.factor", replicas, "the default number of a partition's replicas"),
-		number("offset.metadata.max.bytes", consumergroup.MaxMetadata, "the longest metadata of a committed offset"),
-		number("offsets.retention.minutes", int(consumergroup.Retention/60_000), "how long a group without members keeps its offsets"),
-		flag("auto.create.topics.enable", x.conn.cfg.AutoCreateTopics, "the flag --auto-create-topics"),
-		flag("auto.leader.rebalance.enable", true, "a preferred replica leads again soon after it has caught up"),
-		flag("delete.topic.enable", true, "topics can be deleted"),
-	}
-	for _, n := range v.Nodes {
-		if n.GetId() == v.NodeId && n.GetRack() != "" {
-			list = append(list, meta.ConfigInfo{Name: "broker.rack", Value: n.GetRack(), Type: meta.StringConfig, Note: "the flag --rack"})
-		}
-	}
-	segments := &api.TopicConfig{Name: "segment.bytes", Value: fmt.Sprint(v.DefaultSegmentBytes), IsDefault: true}
-	for _, c := range meta.AllConfigs([]*api.TopicConfig{segments}, replicas) {
-		if c.Name = brokerNames[c.Name]; c.Name != "" {
-			list = append(list, c)
-		}
-	}
-	return list
 }
 
 // configNamed finds a config in a list.
