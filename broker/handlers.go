@@ -20,6 +20,7 @@ type handlers struct {
 	directory *directory
 	local     *localGroups
 	meta      *metaGroup
+	quotas    *quotas
 	reader    *fetch.Reader
 	roster    *roster
 	shutdown  *shutdown
@@ -30,6 +31,9 @@ type handlers struct {
 }
 
 func (h *handlers) reply(c caller, response *api.Response) {
+	if c.metered != nil {
+		h.quotas.finish(c.metered, response)
+	}
 	response = h.roster.forListener(c.listener, response)
 	response.Id = c.id
 	if c.anyCluster && response.Error == nil {
@@ -105,6 +109,8 @@ type caller struct {
 	anyCluster bool
 	// listener is the number of the listener by which the request came.
 	listener uint32
+	// metered is nil unless a quota applies to the request.
+	metered *metered
 }
 
 func callerOf(from env.Endpoint, q *api.Request) caller {
@@ -119,9 +125,14 @@ func (h *handlers) handle(c caller, q *api.Request) {
 		}
 		return
 	}
+	c.metered = h.quotas.find(c.endpoint, q)
 	switch body := q.GetBody().(type) {
 	case *api.Request_Produce:
 		h.produce(c, body.Produce)
+	case *api.Request_Admit:
+		h.admit(c, body.Admit)
+	case *api.Request_DescribeQuotas:
+		h.describeQuotas(c)
 	case *api.Request_WriteMarker:
 		h.writeMarker(c, body.WriteMarker)
 	case *api.Request_Fetch:

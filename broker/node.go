@@ -15,6 +15,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/fetch"
 	"github.com/reprise-mq/reprise/broker/files"
 	"github.com/reprise-mq/reprise/broker/internal/cleaner"
+	"github.com/reprise-mq/reprise/broker/internal/quota"
 	"github.com/reprise-mq/reprise/broker/liveness"
 	"github.com/reprise-mq/reprise/broker/meta"
 	"github.com/reprise-mq/reprise/broker/notices"
@@ -106,6 +107,7 @@ func assemble(me *self, world World) *Node {
 		reader: n.reader, roster: n.roster, shutdown: n.shutdown, space: n.space, stall: n.stall, strangers: n.strangers,
 	}
 	n.handlers.traffic = &traffic{meta: meta, topics: make(map[api.TopicID]topicTraffic)}
+	n.handlers.quotas = &quotas{self: me, meta: meta, meter: quota.NewMeter()}
 	n.keeper.traffic = n.handlers.traffic
 	n.handlers.checker.Codecs = me.cfg.Codecs
 	return n
@@ -239,6 +241,7 @@ func (n *Node) checkpoint(groups []api.GroupID) {
 // maintain does the regular work that concerns the node as a whole.
 func (n *Node) maintain() {
 	n.shutdown.transferAll()
+	n.handlers.quotas.tick()
 	n.reconciler.createFirstUser()
 	if n.clock.ticks%tombstoneEvery == 0 && n.meta.hasState() {
 		n.meta.dropTombstones()

@@ -26,6 +26,10 @@ func (h *handlers) produce(c caller, q *api.ProduceRequest) {
 	}
 	refuse := func(e *api.Error) { answer(&api.Response{Error: e}) }
 	h.withPartitionLeader(q.GetTopic(), q.GetPartition(), refuse, func(g *group) {
+		if e := h.quotas.charge(c.metered, uint32(len(q.GetBatch()))); e != nil {
+			refuse(e)
+			return
+		}
 		info, e := h.checkBatch(g, q)
 		if e != nil {
 			refuse(e)

@@ -30,6 +30,10 @@ func (r partitionLog) Lost(log *segment.Store) *api.Error {
 
 // fetch passes a fetch to its partition, if this node leads it.
 func (h *handlers) fetch(c caller, q *api.FetchRequest) {
+	if e := h.quotas.beginFetch(c.metered, q); e != nil {
+		h.refuse(c, e)
+		return
+	}
 	if readsCommits(q.GetTopic(), q.GetWithTerms()) {
 		h.withCommits(c, q.GetPartition(), fetch.Check(q), func(v *fetch.Commits, answer func(*api.Response)) { v.Fetch(q, answer) })
 		return
@@ -37,8 +41,8 @@ func (h *handlers) fetch(c caller, q *api.FetchRequest) {
 	h.withReaders(c, q.GetTopic(), q.GetPartition(), fetch.Check(q), func(p *fetch.Partition, answer func(*api.Response)) {
 		p.Fetch(c.endpoint, q, func(response *api.Response) {
 			response = h.reader.Transcode(q, response)
+			answer(response) // first, because a quota may withhold the records
 			h.traffic.add(q.GetTopic(), 0, len(response.GetFetch().GetBatches()))
-			answer(response)
 		})
 	})
 }

@@ -87,7 +87,7 @@ func Check(q *api.Request, may func(Need) bool) (missing Need, ok bool) {
 		return checkNeed(topic(api.Acl_DESCRIBE, body.ListOffsets.GetTopic().GetName()), may)
 	case *api.Request_DeleteRecords:
 		return checkNeed(topic(api.Acl_DELETE, body.DeleteRecords.GetTopic().GetName()), may)
-	case *api.Request_InitProducer:
+	case *api.Request_InitProducer, *api.Request_Admit:
 		if may(cluster(api.Acl_IDEMPOTENT_WRITE)) {
 			return Need{}, true
 		}
@@ -113,6 +113,10 @@ func Check(q *api.Request, may func(Need) bool) (missing Need, ok bool) {
 		*api.Request_DrainNode, *api.Request_RecoverPartition,
 		*api.Request_PutUser, *api.Request_AlterCredential, *api.Request_DeleteUser, *api.Request_CreateAcls, *api.Request_DeleteAcls:
 		return checkNeed(cluster(api.Acl_ALTER), may)
+	case *api.Request_AlterQuotas:
+		return checkNeed(cluster(api.Acl_ALTER_CONFIGS), may)
+	case *api.Request_DescribeQuotas:
+		return checkNeed(cluster(api.Acl_DESCRIBE_CONFIGS), may)
 	case *api.Request_RestoreRecords, *api.Request_PauseCommits:
 		return Need{SuperUser: true}, false
 	case *api.Request_DescribeNode, *api.Request_DescribeUsers, *api.Request_DescribeAcls:

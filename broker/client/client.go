@@ -77,6 +77,9 @@ type Config struct {
 	// SparseBatches lets FetchBatches return the sparse batches of a compacted topic as they are stored; see
 	// package batch. Otherwise the node splits them at each gap, which can make them much larger.
 	SparseBatches bool
+	// ClientID is the name by which quotas know the client, like Kafka's client.id (default none). Its first
+	// 256 bytes count.
+	ClientID string
 }
 
 const (
@@ -156,6 +159,7 @@ func newClient(config Config, hostOf func(*Client) hosted.Host) (*Client, error)
 func (c *Client) coreConfig(nodes []env.Endpoint, codec batch.Codec) core.Config {
 	return core.Config{
 		Bootstrap:      nodes,
+		ClientID:       c.config.ClientID,
 		Codec:          codec,
 		Codecs:         newCodecs(),
 		Linger:         duration(c.config.Linger),

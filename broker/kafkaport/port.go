@@ -26,6 +26,8 @@ type Port struct {
 	env.Clock
 	// Level returns the cluster level as the node knows it. Set it with Process.
 	Level func() api.Level
+	// HasQuotas reports whether the node knows of any quota. Set it with Process.
+	HasQuotas func() bool
 	// ServesACLs: the gateway works as on a node with --auth, at which every client is a superuser.
 	ServesACLs bool
 	// CreatesTopics: new connections work as on a node with --auto-create-topics.
@@ -68,6 +70,7 @@ func New(clock env.Clock, network env.Network, random *prng.Stream) *Port {
 // Accept serves a new connection. The node knows it by the name, which no other endpoint may have.
 func (p *Port) Accept(name env.Endpoint, s Socket) *Conn {
 	config := kafka.Config{Host: string(name), Level: p.Level, EnforcesACLs: p.ServesACLs, AutoCreateTopics: p.CreatesTopics, Random: prng.New(p.random.Uint64())}
+	config.HasQuotas = p.HasQuotas
 	c := &Conn{port: p, name: name, socket: s, gateway: kafka.NewConn(config)}
 	c.timer.Do = func() {
 		c.gateway.Wake(p.Now())
@@ -175,6 +178,9 @@ func (c *Conn) readFrames() error {
 		size, err := c.gateway.FrameSize(c.unread)
 		if size == 0 || size > len(c.unread) {
 			return err
+		}
+		if c.gateway.NeedsAdmission(c.unread) && !c.gateway.Admit(c.port.Now(), c.unread[:size], size) {
+			return nil
 		}
 		c.gateway.Receive(c.port.Now(), c.unread[:size:size])
 		c.unread = c.unread[size:]

@@ -9,7 +9,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/codec"
 )
 
-// appendAccess encodes the fields of a request about users or ACLs. It returns the command's kind
+// appendAccess encodes the fields of a request about users, ACLs or quotas. It returns the command's kind
 // and the extended b.
 func appendAccess(b []byte, level api.Level, request *api.Request) (byte, []byte) {
 	switch body := request.Body.(type) {
@@ -25,6 +25,8 @@ func appendAccess(b []byte, level api.Level, request *api.Request) (byte, []byte
 		r := body.AlterCredential
 		b = codec.AppendBytes(codec.AppendBytes(b, r.GetName()), r.GetMechanism())
 		return kindAlterCredential, codec.AppendBytes(appendCredential(b, access.CredentialOf(r.GetCredential())), r.GetDecoy())
+	case *api.Request_AlterQuotas:
+		return kindAlterQuotas, appendQuotas(b, body.AlterQuotas.GetQuotas())
 	case *api.Request_DeleteUser:
 		return kindDeleteUser, codec.AppendBytes(b, body.DeleteUser.GetName())
 	case *api.Request_CreateAcls:
@@ -68,7 +70,7 @@ func appendRules(b []byte, rules []access.Rule) []byte {
 	return b
 }
 
-// access reads a request about users or ACLs. It returns nil for any other kind.
+// access reads a request about users, ACLs or quotas. It returns nil for any other kind.
 func (r fields) access(kind byte) *api.Request {
 	switch kind {
 	case kindPutUser, kindPutUserSHA512:
@@ -80,6 +82,8 @@ func (r fields) access(kind byte) *api.Request {
 	case kindAlterCredential:
 		return api.NewRequest(&api.AlterCredentialRequest{
 			Name: r.String(), Mechanism: r.String(), Credential: r.credential().Message(), Decoy: r.Bytes()})
+	case kindAlterQuotas:
+		return api.NewRequest(&api.AlterQuotasRequest{Quotas: r.quotas()})
 	case kindDeleteUser:
 		return api.NewRequest(&api.DeleteUserRequest{Name: r.String()})
 	case kindCreateAcls:

@@ -144,6 +144,8 @@ func (r fields) result(request *api.Request) api.ResponseBody {
 		return &api.DrainNodeResponse{}
 	case *api.Request_RecoverPartition:
 		return &api.RecoverPartitionResponse{}
+	case *api.Request_AlterQuotas:
+		return &api.AlterQuotasResponse{}
 	case *api.Request_PutUser:
 		return &api.PutUserResponse{}
 	case *api.Request_AlterCredential:

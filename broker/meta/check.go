@@ -7,6 +7,7 @@ import (
 
 	"github.com/reprise-mq/reprise/broker/access"
 	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/internal/quota"
 )
 
 // Bounds of the fields of a command.
@@ -52,6 +53,8 @@ func check(request *api.Request) *api.Error {
 		return nil
 	case *api.Request_ReplicaChanged:
 		return checkReplicaChanged(body.ReplicaChanged)
+	case *api.Request_AlterQuotas:
+		return quota.Check(body.AlterQuotas.GetQuotas()...)
 	case *api.Request_PutUser:
 		return checkPutUser(body.PutUser)
 	case *api.Request_AlterCredential:

@@ -57,6 +57,8 @@ const (
 	kindDrainNode        = 180
 	kindRecoverPartition = 181
 	kindEndRecovery      = 182
+	// kindAlterQuotas requires api.SettingsLevel.
+	kindAlterQuotas = 215
 	// kindAlterSettings requires api.SettingsLevel.
 	kindAlterSettings = 185
 	// kindWithSpare wraps another command, whose request has the field Spare. It requires api.SettingsLevel.
@@ -77,6 +79,8 @@ func levelOf(kind byte) api.Level {
 	case kindDrainNode, kindRecoverPartition, kindEndRecovery:
 		return api.IntegrityLevel
 	case kindAlterSettings:
+		return api.SettingsLevel
+	case kindAlterQuotas:
 		return api.SettingsLevel
 	case kindJoinAt, kindUpdateFor:
 		return 1

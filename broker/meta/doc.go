@@ -83,6 +83,9 @@
 // of the principal may end in a zero byte and a host. A credential is its salt, iterations, stored
 // key and server key, all empty or 0 if there is none.
 //
+// Kind 215, from level 9 on, has quotas: their number, and for each the user, whether that is the
+// default, the same two for the client id, and both rates. A rate is 0 if absent, or else its value + 1.
+//
 // Silent nodes are those that the leader has not heard from lately. The decoy is the secret from
 // which fake credentials for unknown users are derived; see access.Decoy.
 //
@@ -148,6 +151,7 @@
 //	  credential for SCRAM-SHA-512, from version 6 on
 //	ACLs     as above, ascending by principal, resource, pattern, name, operation,
 //	         permission and host
+//	quotas   as above, from version 9 on, ascending by user and client id, defaults last
 //	uvarint  number of recorded answers, from version 5 on, then for each, the oldest first
 //	  bytes    the first 16 bytes of the SHA-256 of the request's token, fields (without
 //	           silent nodes) and kind

@@ -44,6 +44,8 @@ func checkLevel(level api.Level, q *api.Request) *api.Error {
 		if level < api.SettingsLevel {
 			return belowLevel(api.Code_INVALID_REQUEST, "a change of settings", api.SettingsLevel, level)
 		}
+	case *api.Request_AlterQuotas:
+		return CheckQuotaLevel(level)
 	case *api.Request_DrainNode, *api.Request_RecoverPartition, *api.Request_EndRecovery:
 		if level < api.IntegrityLevel {
 			return belowLevel(api.Code_INVALID_REQUEST, "the request", api.IntegrityLevel, level)

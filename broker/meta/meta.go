@@ -4,6 +4,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/access"
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/command"
+	"github.com/reprise-mq/reprise/broker/internal/quota"
 	"github.com/reprise-mq/reprise/broker/logclock"
 )
 
@@ -53,6 +54,7 @@ type State struct {
 	answers   answers
 	// access has the users and ACLs. A change makes new lists, and leaves the old ones as they are.
 	access access.View
+	quotas quota.Table
 	// settings has the cluster's values, and defaults what they mean for the configs of topics.
 	settings        settings
 	defaults        configs
@@ -165,6 +167,8 @@ func (s *State) apply(c decoded) *api.Response {
 		return s.endRecovery(r.EndRecovery)
 	case *api.Request_ReplicaChanged:
 		return s.replicaChanged(r.ReplicaChanged)
+	case *api.Request_AlterQuotas:
+		return s.alterQuotas(r.AlterQuotas)
 	case *api.Request_PutUser:
 		return s.putUser(r.PutUser)
 	case *api.Request_AlterCredential:

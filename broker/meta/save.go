@@ -68,6 +68,7 @@ func (s *State) Save() []byte {
 		}
 	}
 	b = appendView(s.producers.append(b), s.level, &s.access)
+	b = s.saveQuotas(b)
 	return s.appendSettings(s.answers.append(b, s.level))
 }
 
@@ -211,6 +212,7 @@ func (r *loader) load() {
 	s.producers, ok = readProducers(r.Reader, s.lastProducer, clock.Elapsed())
 	r.need(ok)
 	r.readView(&s.access)
+	r.readQuotas()
 	r.readAnswers(&s.answers)
 	r.readSettings()
 	// A founded cluster has at least one node that takes replicas; an unfounded one has none.

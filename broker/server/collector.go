@@ -35,6 +35,10 @@ var (
 	fetchedDesc  = prometheus.NewDesc("reprise_topic_fetched_bytes_total", "Bytes of record batches that clients of either protocol have fetched from this node.", perTopic, nil)
 	sizeDesc     = prometheus.NewDesc("reprise_topic_disk_bytes", "Size of the topic's segments on this node.", perTopic, nil)
 
+	perQuota       = []string{"entity", "quota"}
+	quotaBytesDesc = prometheus.NewDesc("reprise_quota_bytes_total", "Bytes that a quota has admitted on this node. The clients of a default count together.", perQuota, nil)
+	throttledDesc  = prometheus.NewDesc("reprise_quota_throttled_total", "Times that a quota has made a client wait on this node.", perQuota, nil)
+
 	connectionsDesc = prometheus.NewDesc("reprise_connections", "Open incoming connections, by protocol: grpc and kafka of clients, peer of other nodes.", []string{"protocol"}, nil)
 	expiryDesc      = prometheus.NewDesc("reprise_certificate_expiry_timestamp_seconds", "Unix time at which the first certificate in use expires: of the node's chain, and of the authorities.", []string{"certificate"}, nil)
 
@@ -78,6 +82,7 @@ func (c *nodeCollector) Describe(out chan<- *prometheus.Desc) {
 		groupsDesc, membersDesc, generationDesc, groupLagDesc, groupUnseenDesc, kafkaConnectionsDesc, kafkaHeldDesc,
 		transactionsDesc, oldestDesc, cleanDesc, dirtyDesc, stalledDesc, usedDesc, reserveDesc, connectionsDesc, expiryDesc,
 		nodesDesc, downDesc, partitionsDesc, leaderlessDesc, underReplicatedDesc, producedDesc, fetchedDesc, sizeDesc,
+		quotaBytesDesc, throttledDesc,
 	} {
 		out <- d
 	}
@@ -106,6 +111,10 @@ func (c *nodeCollector) Collect(out chan<- prometheus.Metric) {
 		out <- prometheus.MustNewConstMetric(producedDesc, prometheus.CounterValue, float64(t.ProducedBytes), t.Topic)
 		out <- prometheus.MustNewConstMetric(fetchedDesc, prometheus.CounterValue, float64(t.FetchedBytes), t.Topic)
 		gauge(sizeDesc, float64(t.DiskBytes), t.Topic)
+	}
+	for _, q := range v.quotas {
+		out <- prometheus.MustNewConstMetric(quotaBytesDesc, prometheus.CounterValue, float64(q.Bytes), q.Entity.String(), q.Direction.String())
+		out <- prometheus.MustNewConstMetric(throttledDesc, prometheus.CounterValue, float64(q.Throttled), q.Entity.String(), q.Direction.String())
 	}
 	collectPartitions(gauge, v.partitions)
 	collectGroups(gauge, v.groups)
@@ -215,6 +224,7 @@ type view struct {
 	health        broker.ClusterView
 	diskBytes     int64
 	topics        []broker.TopicView
+	quotas        []broker.QuotaView
 	partitions    []broker.PartitionView
 	groups        []broker.ConsumerGroupView
 

@@ -17,6 +17,8 @@ type published struct {
 	view atomic.Pointer[access.View]
 	// level is the cluster level, by which Kafka's clients are told their versions.
 	level atomic.Uint64
+	// hasQuotas: the produces of Kafka's clients need an admission.
+	hasQuotas atomic.Bool
 }
 
 // refresh takes a new snapshot of the node's users and ACLs if they have changed.
@@ -27,6 +29,7 @@ func (p *published) refresh(n *broker.Node) {
 		p.view.Store(&view)
 	}
 	p.level.Store(uint64(n.Level()))
+	p.hasQuotas.Store(n.HasQuotas())
 }
 
 func (p *published) clusterLevel() api.Level { return api.Level(p.level.Load()) }

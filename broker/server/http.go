@@ -102,6 +102,7 @@ func (s *Server) view() (v view) {
 			v.transactions, v.oldestTransaction = s.node.OpenTransactions()
 			v.metaLed, v.level = s.node.Meta()
 			v.health, v.topics, v.diskBytes = s.node.Cluster(), s.node.Topics(), s.node.DiskBytes()
+			v.quotas = s.node.QuotaUsage()
 		}
 	})
 	return v

@@ -138,7 +138,7 @@ func Start(cfg Config) (*Server, error) {
 	s.kafka = kafkaserver.New(kafkaserver.Config{
 		AutoCreateTopics: cfg.AutoCreateTopics, MemoryBytes: cmp.Or(cfg.Node.MemoryBytes, broker.DefaultConfig().MemoryBytes),
 		Report: newWarnings(cfg.Log).warn, // with a limit of its own, so that garbage cannot hide failed logins
-		Level:  s.access.clusterLevel,
+		Level:  s.access.clusterLevel, HasQuotas: s.access.hasQuotas.Load,
 	})
 	s.network.ServeKafkaBy(s.kafka.Serve)
 	s.limitConnections(cfg.Node.JournalFiles)

@@ -30,13 +30,13 @@ func (w *partitionWriter) batchBytes() int {
 	t := w.client.cluster.topics[w.key.topic]
 	switch {
 	case t == nil || t.batchBytes == 0:
-		return w.limit
+		return w.fullBytes()
 	case w.client.config.Codec.ID() == batch.None:
-		return min(w.limit, t.batchBytes)
+		return min(w.fullBytes(), t.batchBytes)
 	}
 	// Leave a margin, because compression makes incompressible data longer: 64 bytes for the
 	// codec's header, and 1/128 for the overhead of its blocks.
-	return min(w.limit, t.batchBytes-64-t.batchBytes/128)
+	return min(w.fullBytes(), t.batchBytes-64-t.batchBytes/128)
 }
 
 // adjustLimit doubles the writer's batch size limit when a batch that is more than half full is

@@ -6,6 +6,7 @@ import (
 
 	"github.com/reprise-mq/reprise/broker/batch"
 	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/broker/internal/quota"
 	"github.com/reprise-mq/reprise/broker/limits"
 	"github.com/reprise-mq/reprise/broker/trace"
 )
@@ -14,6 +15,8 @@ import (
 type Config struct {
 	// Bootstrap has the nodes to ask first; at least one.
 	Bootstrap []env.Endpoint
+	// ClientID is the name by which quotas know the client.
+	ClientID string
 	// Codec compresses produced batches; nil does not compress.
 	Codec batch.Codec
 	// Codecs are used to decompress fetched batches.
@@ -73,6 +76,7 @@ func (config Config) withDefaults() Config {
 	if len(config.Bootstrap) == 0 {
 		panic("core: no bootstrap endpoint")
 	}
+	config.ClientID = quota.ClipID(config.ClientID)
 	set(&config.Codec, batch.Codec(batch.Plain{}))
 	// Without arguments, NewCodecs accepts only uncompressed batches.
 	set(&config.Codecs, batch.NewCodecs())

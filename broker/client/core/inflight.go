@@ -52,7 +52,7 @@ func (w *partitionWriter) send(now env.Time) {
 	to, ok := w.chooseNode(now)
 	for i, b := range w.inflight {
 		switch {
-		case !ok || b.attempt != nil && b.attempt.to != to:
+		case !ok || b.attempt != nil && b.attempt.to != to, w.throttled && i > 0:
 			return
 		case b.attempt == nil && i > 0 && w.inflight[i-1].attemptNumber < b.attemptNumber:
 			// This batch has failed, and its predecessor has not been resent since. A retry now
@@ -64,7 +64,8 @@ func (w *partitionWriter) send(now env.Time) {
 		}
 	}
 	for ok && w.readyToSend(now) && w.ensureProducerID() {
-		if w.key.mode == Unacknowledged {
+		// With a quota such a writer awaits answers too, or the node would drop what exceeds it.
+		if w.key.mode == Unacknowledged && w.client.network.produceRate == 0 {
 			ok = w.sendUnacknowledged(to, now)
 			continue
 		}
@@ -114,7 +115,7 @@ func (w *partitionWriter) hasRoom() bool {
 	switch {
 	case len(w.inflight) == 0:
 		return true
-	case w.key.mode == Idempotent:
+	case w.key.mode == Idempotent && !w.throttled:
 		return w.batches-w.inflight[0].number+1 < uint64(w.client.config.Limits.Inflight)
 	}
 	return false
@@ -185,6 +186,10 @@ func (w *partitionWriter) handleResponse(b *inflightBatch, from env.Endpoint, r 
 	b.attempt = nil
 	w.schedule()
 	w.adjustLimit(b, r)
+	if w.obeyQuota(r) {
+		b.last = r.Error
+		return
+	}
 	if r.Error == nil {
 		w.completeBatch(b, r)
 		if b.attempts == 1 { // otherwise an earlier attempt may still wait to be sent
@@ -218,7 +223,7 @@ func (w *partitionWriter) handleResponse(b *inflightBatch, from env.Endpoint, r 
 		w.split(b)
 	case code == api.Code_INVALID_RECORD && b.notAppended() && slices.ContainsFunc(b.calls, (*produceCall).lacksKey):
 		w.failKeyless(b)
-	case w.client.cluster.isFinal(r.Error), b.doubt != nil && w.key.mode == Plain:
+	case w.client.cluster.isFinal(r.Error), b.doubt != nil && w.key.mode != Idempotent:
 		w.failBatch(b, r.Error)
 	}
 }

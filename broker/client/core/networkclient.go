@@ -23,6 +23,10 @@ type networkClient struct {
 	lastRequest uint64
 	// links holds the links to nodes that have answered, and to nodes for which a request waits.
 	links map[env.Endpoint]*link
+	// produceRate is the client's quota in the latest metadata, or 0. Writers that have met a quota ask for
+	// it again at rateDueAt.
+	produceRate int64
+	rateDueAt   env.Time
 }
 
 // attempt is one sending of a request. It exists until the answer comes or the client gives up.
@@ -111,10 +115,11 @@ func (n *networkClient) sendOneWay(to env.Endpoint, request *api.Request) {
 	n.network.Send(to, &api.Message{Body: &api.Message_Request{Request: request}})
 }
 
-// assignID gives a request a new id, and the id of the cluster.
+// assignID gives a request a new id, and the ids of the cluster and the client.
 func (n *networkClient) assignID(request *api.Request) {
 	n.lastRequest++
 	request.Id, request.ClusterId = n.lastRequest, n.cluster.id
+	request.ClientId = n.config.ClientID
 }
 
 // handleResponse ends the attempt that a response answers. A response from another node, or to an
@@ -130,6 +135,9 @@ func (n *networkClient) handleResponse(from env.Endpoint, response *api.Response
 		n.failHeld(from, response)
 	} else {
 		n.cluster.level = max(n.cluster.level, api.Level(response.Level), api.Level(response.GetMetadata().GetLevel()))
+		if told := response.GetMetadata(); told != nil {
+			n.produceRate = told.ProducerByteRate
+		}
 		n.linkOpened(from)
 	}
 	if a != nil {

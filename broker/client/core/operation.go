@@ -337,6 +337,9 @@ func (o *operation) handleResponse(from env.Endpoint, r *api.Response) {
 		// The topic was deleted (and perhaps created again), or the node does not know it yet. A
 		// coordinator means a topic in the request's offsets, because api.GroupsTopic is never deleted.
 		o.client.cluster.topics[o.topicRef.Name].forget(api.TopicID(o.topicRef.Id))
+	case pauseOf(r) > 0:
+		o.client.timers.Set(&o.timer, min(o.deadline, o.client.clock.Now()+pauseOf(r)))
+		return
 	case o.isFinal(r.Error), o.doubt != nil && o.effect == notRepeatable:
 		o.end(r)
 		return

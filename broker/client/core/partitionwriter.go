@@ -80,6 +80,8 @@ type partitionWriter struct {
 
 	// retryAt is the earliest time for the next attempt.
 	retryAt env.Time
+	// throttled: the latest answer has asked for a pause. The writer then sends one batch at a time.
+	throttled bool
 	// failures and redirects are counters that a success resets to 0.
 	failures  int
 	redirects int

@@ -52,6 +52,10 @@ func hasExpectedBody(request *api.Request, response *api.Response) bool {
 		return response.GetDrainNode() != nil
 	case *api.Request_RecoverPartition:
 		return response.GetRecoverPartition() != nil
+	case *api.Request_AlterQuotas:
+		return response.GetAlterQuotas() != nil
+	case *api.Request_DescribeQuotas:
+		return response.GetDescribeQuotas() != nil
 	case *api.Request_DescribeNode:
 		return response.GetDescribeNode() != nil
 	}

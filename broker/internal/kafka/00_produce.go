@@ -37,6 +37,9 @@ func produce(x *exchange, q *kmsg.ProduceRequest, out *kmsg.ProduceResponse) {
 			}
 		}
 	}
+	if c := x.conn; c.admission.resumeAt > c.now {
+		x.then(func() { out.ThrottleMillis = c.millisUntil(c.admission.resumeAt) })
+	}
 	if q.Acks == 0 {
 		x.then(func() { x.withholdAnswer(out) })
 	}

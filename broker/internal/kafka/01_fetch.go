@@ -35,6 +35,8 @@ type fetcher struct {
 	// last: this round is the last one, because a partition has an error, more records than fit, or a
 	// list of aborted transactions, which that of another read could overlap.
 	last bool
+	// resumeAt is when the client's quota allows more records, or 0 if it has not been in the way.
+	resumeAt env.Time
 }
 
 // cursor is one partition of a fetch.
@@ -118,7 +120,9 @@ func (f *fetcher) beginRound() {
 		f.readDue()
 	})
 	f.x.then(func() {
-		if !f.last && f.room > 0 && f.waitMillis() > 0 {
+		if f.resumeAt != 0 {
+			f.awaitQuota()
+		} else if !f.last && f.room > 0 && f.waitMillis() > 0 {
 			f.beginRound()
 		}
 	})
@@ -160,6 +164,10 @@ func (f *fetcher) read(c *cursor, limit int) {
 	f.x.ask(q, func(r *api.Response) {
 		f.reads--
 		f.room += limit
+		if f.throttled(r) {
+			f.readDue()
+			return
+		}
 		got, code := cmp.Or(r.GetFetch(), &api.FetchResponse{}), f.codeOf(c, r)
 		c.setBounds(got.LogStart, got.HighWatermark, got.StableOffset)
 		switch {

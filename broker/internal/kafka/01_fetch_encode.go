@@ -10,7 +10,7 @@ import (
 // copy them.
 func (f *fetcher) encode(head []byte) [][]byte {
 	w := pieceWriter{open: head, flexible: f.q.IsFlexible()}
-	w.number(4, 0) // throttle time
+	w.number(4, int64(f.throttleMillis()))
 	if f.q.Version >= 7 {
 		w.number(2, 0) // error code
 		w.number(4, 0) // session id

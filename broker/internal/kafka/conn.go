@@ -33,6 +33,8 @@ type Config struct {
 	// Level returns the cluster level as the node knows it. It is no api.Request, because a client asks
 	// for versions before it logs in. If Level is nil, the cluster has transactions.
 	Level func() api.Level
+	// HasQuotas reports whether the node knows of any quota. It may be nil.
+	HasQuotas func() bool
 	// Random gives tokens and member ids. No two connections may get the same numbers.
 	Random *prng.Stream
 	// Lend returns memory of the given length for fetched records, which comes back in Output.Spent.
@@ -54,6 +56,7 @@ type Conn struct {
 	// oldVersions: the client was told the versions of a cluster without transactions.
 	oldVersions bool
 	pipelines   pipelines
+	admission   admission
 	// used is the opposite of IsNew. waited is the time spent waiting for the node to start.
 	used   bool
 	waited env.Time
@@ -106,7 +109,7 @@ func (c *Conn) HasRoom() bool {
 	if c.cfg.LoginRequired && len(c.exchanges) > 0 {
 		return false // the form and the limit of the next frame depend on how the login goes on
 	}
-	return c.out.Err == nil && c.started == len(c.exchanges) && c.started < maxExchanges && c.Held() < maxHeldBytes
+	return c.out.Err == nil && !c.admission.asking && c.started == len(c.exchanges) && c.started < maxExchanges && c.Held() < maxHeldBytes
 }
 
 // Held returns the bytes of the unanswered requests, and of the records gathered for them. It is 0
@@ -127,7 +130,7 @@ func (c *Conn) Receive(now env.Time, frame []byte) {
 	if c.out.Err != nil {
 		return
 	}
-	c.now = now
+	c.now, c.admission.granted = now, false
 	x := &exchange{conn: c, held: len(frame)}
 	x.err = x.decode(frame)
 	c.exchanges = append(c.exchanges, x)

@@ -68,6 +68,9 @@ func (x *exchange) ask(body api.RequestBody, done func(*api.Response)) {
 }
 
 func (x *exchange) send(q *api.Request, done func(*api.Response)) {
+	if q.Admitted = q.GetProduce() != nil; q.GetFetch() != nil {
+		q.ClientId = x.clientID
+	}
 	x.outstanding++
 	x.conn.unsent = append(x.conn.unsent, call{q, func(r *api.Response) {
 		if e := r.GetError(); e.GetCode() == api.Code_SASL_AUTHENTICATION_FAILED && x.key != kmsg.SASLAuthenticate {

@@ -45,6 +45,7 @@ var layouts = map[kmsg.Key][]field{
 	kmsg.ListPartitionReassignments:   {i32, structs(text, array(i32))},
 	kmsg.OffsetDelete:                 {text, structs(text, structs(i32))},
 	kmsg.DescribeClientQuotas:         {structs(text, i8, text), i8},
+	kmsg.AlterClientQuotas:            {structs(structs(text, text), structs(text, i64, i8)), i8},
 	kmsg.DescribeUserSCRAMCredentials: {structs(text)},
 	kmsg.AlterUserSCRAMCredentials:    {structs(text, i8), structs(text, i8, i32, blob, blob)},
 	kmsg.DescribeCluster:              {i8, i8.from(1), i8.from(2)},

@@ -51,6 +51,7 @@ func init() {
 	serve(incrementalAlterConfigs, 0, 1)
 	serve(describeLogDirs, 1, 4)
 	serve(describeClientQuotas, 0, 1)
+	serve(alterClientQuotas, 0, 1)
 	serve(describeProducers, 0, 0)
 	serve(electLeaders, 0, 2)
 	serve(alterPartitionReassignments, 0, 1)

@@ -79,6 +79,10 @@ func (c *conn) readRequest(prefix []byte) error {
 			return err
 		}
 	}
+	prefix, err := c.awaitQuota(prefix, size)
+	if err != nil {
+		return err
+	}
 	c.awaitTurn()
 	f, err := c.readFrame(prefix, size)
 	if err != nil {
@@ -101,6 +105,28 @@ func (c *conn) awaitRoom(prefix []byte) (int, error) {
 		return 0, errEnded
 	}
 	return c.gateway.FrameSize(prefix)
+}
+
+// awaitQuota waits until the client's quota allows a frame, and returns what is read of it by then. The
+// frame has no lease yet, so it takes no memory from others, and cannot count as stalled.
+func (c *conn) awaitQuota(prefix []byte, size int) ([]byte, error) {
+	var needed bool
+	if c.locked(func() { needed = c.gateway.NeedsAdmission(prefix) }); !needed {
+		return prefix, nil
+	}
+	head := frame{bytes: prefix}
+	if !head.extend(make([]byte, min(size, kafka.HeadBytes)), c.socket.Reader) {
+		return nil, errCut
+	}
+	c.locked(func() {
+		if c.phase == serving && !c.gateway.Admit(c.server.now(), head.bytes, size) {
+			c.collect()
+			c.submit()
+			c.notify()
+		}
+	})
+	_, err := c.awaitRoom(prefix)
+	return head.bytes, err
 }
 
 func (c *conn) mustPause() bool {

@@ -39,6 +39,8 @@ type Config struct {
 	AutoCreateTopics bool
 	// Level returns the cluster level. Any goroutine may call it.
 	Level func() api.Level
+	// HasQuotas reports whether the node knows of any quota. Any goroutine may call it.
+	HasQuotas func() bool
 	// MemoryBytes is the node's memory for records, from which the budgets are derived.
 	MemoryBytes int
 	// Report is called at most once for a connection, if the node closes it for a fault. It must not
@@ -83,7 +85,7 @@ func (s *Server) Serve(gate *session.Gate, socket session.Socket) {
 	}
 	defer s.running.Done()
 	c := newConn(s, socket)
-	socket.Client.Answer = c.answer
+	socket.Client.Answer, socket.Client.Gateway = c.answer, true
 	var ok bool
 	if c.session, ok = gate.Open(socket.Client); !ok {
 		c.report(errFull)
@@ -131,6 +133,7 @@ func (s *Server) gatewayConfig(c *conn) kafka.Config {
 	cfg := kafka.Config{
 		Mechanisms: c.session.Mechanisms(), LoginRequired: c.session.IsAnonymous(), EnforcesACLs: c.session.EnforcesACLs(),
 		AutoCreateTopics: s.cfg.AutoCreateTopics, Random: prng.New(rand.Uint64()), Lend: c.lend, Level: s.cfg.Level,
+		HasQuotas: s.cfg.HasQuotas,
 	}
 	cfg.Host, _, _ = net.SplitHostPort(c.socket.Client.Address) // empty if the network is not IP
 	return cfg

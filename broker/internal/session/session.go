@@ -7,6 +7,7 @@
 package session
 
 import (
+	"strings"
 	"sync/atomic"
 
 	"github.com/reprise-mq/reprise/broker/access"
@@ -27,6 +28,8 @@ type Client struct {
 	Secure bool
 	// Single: the link carries one request. The node hears of its end only if that is unanswered.
 	Single bool
+	// Gateway: the requests are made by the Kafka gateway, which applies quotas to produces itself.
+	Gateway bool
 	// Trust is called when the client has proven a password, so that the transport can lift its
 	// limits for unauthenticated connections.
 	Trust func()
@@ -97,7 +100,10 @@ func (g *Gate) Open(c Client) (*Session, bool) {
 // The session answers an api.SaslRequest itself. Submit blocks while the node's inbox is full, while
 // it confirms a denial, and after a wrong password.
 func (s *Session) Submit(q *api.Request) (rejected *api.Error, running bool) {
-	q.Listener = s.client.Listener
+	q.Listener, q.Admitted, q.User = s.client.Listener, q.Admitted && s.client.Gateway, ""
+	if who := s.who.Load(); who != nil {
+		q.User = strings.TrimPrefix(who.principal.Name, access.UserPrefix)
+	}
 	s.watch.begin(q)
 	switch {
 	case WantsAnswer(q) && s.pending.Add(1) > MaxPending:

@@ -55,6 +55,8 @@ var plan = map[string]int{
 	"sim/eventqueue":       2,
 	"sim/tracehash":        2,
 
+	"broker/internal/quota": 2,
+
 	"broker/journal":     3,
 	"broker/segment":     3,
 	"broker/transaction": 3,

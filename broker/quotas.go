@@ -1,0 +1,159 @@
+package broker
+
+import (
+	"cmp"
+
+	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/broker/internal/quota"
+)
+
+// sweepEvery is the number of ticks between two sweeps of the accounts.
+const sweepEvery = 20
+
+// quotas holds clients to their byte rates. Only produces and fetches count, and nodes send neither.
+type quotas struct {
+	*self
+	meta  *metaGroup
+	meter *quota.Meter
+}
+
+// metered is a request to which a quota applies.
+type metered struct {
+	client quota.Client
+	limit  quota.Limit
+	lane   quota.Lane
+	// resumeAt is when the client may send the next one, as far as is known.
+	resumeAt env.Time
+	refused  bool
+}
+
+// QuotaView is the use of one rate on this node, for monitoring.
+type QuotaView struct {
+	quota.Rule
+	quota.Usage
+}
+
+// QuotaUsage returns the rates that clients have used on this node. It changes nothing.
+func (n *Node) QuotaUsage() (views []QuotaView) {
+	for _, q := range n.meta.state.Quotas() {
+		for _, d := range quota.Directions {
+			rule := quota.Rule{Entity: q.Entity, Direction: d}
+			if used := n.handlers.quotas.meter.Usage(rule); used != (quota.Usage{}) {
+				views = append(views, QuotaView{rule, used})
+			}
+		}
+	}
+	return views
+}
+
+// Quotas returns the quotas as this node knows them.
+func (n *Node) Quotas() quota.Table { return n.meta.state.Quotas() }
+
+// HasQuotas reports whether the node knows of any quota.
+func (n *Node) HasQuotas() bool { return len(n.meta.state.Quotas()) > 0 }
+
+func (h *handlers) describeQuotas(c caller) {
+	h.meta.confirm(func(e *api.Error) {
+		if e != nil {
+			h.refuse(c, e)
+			return
+		}
+		h.reply(c, api.NewResponse(&api.DescribeQuotasResponse{Quotas: h.meta.state.Quotas().Messages()}))
+	})
+}
+
+func (h *handlers) admit(c caller, q *api.AdmitRequest) {
+	if e := h.quotas.charge(c.metered, q.GetBytes()); e != nil {
+		h.refuse(c, e)
+		return
+	}
+	h.reply(c, api.NewResponse(&api.AdmitResponse{Unlimited: c.metered == nil}))
+}
+
+// find returns the quota of a request, or nil.
+func (k *quotas) find(from env.Endpoint, q *api.Request) *metered {
+	table, d := k.meta.state.Quotas(), quota.Produce
+	switch {
+	case len(table) == 0, q.GetAdmitted():
+		return nil
+	case q.GetFetch() != nil:
+		d = quota.Fetch
+	case q.GetProduce() == nil && q.GetAdmit() == nil && q.GetMetadata() == nil:
+		return nil
+	}
+	client := quota.ClientOf(q)
+	limit := table.Find(client, d)
+	if limit.Rate == 0 {
+		return nil
+	}
+	m := &metered{client: client, limit: limit, lane: quota.Lane{Connection: from}, resumeAt: k.clock.source.Now()}
+	if topic := cmp.Or(q.GetProduce().GetTopic(), q.GetFetch().GetTopic()); topic != nil {
+		if p, e := k.meta.state.Resolve(topic, cmp.Or(q.GetProduce().GetPartition(), q.GetFetch().GetPartition())); e == nil {
+			m.lane.Group = p.Group
+		}
+	}
+	return m
+}
+
+// charge counts bytes against a request's quota, if it has one, or returns the error that refuses them.
+func (k *quotas) charge(m *metered, bytes uint32) *api.Error {
+	if m == nil {
+		return nil
+	}
+	now := k.clock.source.Now()
+	pause, admitted := k.meter.Admit(now, m.limit, m.lane, bytes)
+	if m.resumeAt = now + pause; admitted {
+		return nil
+	}
+	return k.refusal(m)
+}
+
+// beginFetch refuses a fetch that comes before its turn, and limits the size of any other.
+func (k *quotas) beginFetch(m *metered, q *api.FetchRequest) *api.Error {
+	if m == nil {
+		return nil
+	}
+	now := k.clock.source.Now()
+	if m.resumeAt = now + k.meter.Pending(now, m.limit, m.lane); m.resumeAt > now {
+		return k.refusal(m)
+	}
+	most := quota.PortionBytes(m.limit.Rate)
+	q.MaxBytes = min(cmp.Or(q.MaxBytes, most), most)
+	return nil
+}
+
+// finish tells the client of its quota. It charges fetched records only now, because any number of fetches
+// may have waited for them. If they are refused, an error replaces them.
+func (k *quotas) finish(m *metered, r *api.Response) {
+	if told := r.GetMetadata(); told != nil {
+		told.ProducerByteRate = m.limit.Rate
+	}
+	if bytes := len(r.GetFetch().GetBatches()); bytes > 0 {
+		// The quota may have changed while the fetch waited.
+		if m.limit = k.meta.state.Quotas().Find(m.client, quota.Fetch); m.limit.Rate == 0 {
+			return
+		}
+		if e := k.charge(m, uint32(bytes)); e != nil {
+			r.Body, r.Error = nil, e
+		}
+	}
+	switch millis := int32((m.resumeAt - k.clock.source.Now() + env.Millisecond - 1) / env.Millisecond); {
+	case m.refused:
+		r.ThrottleMs = max(millis, 1)
+	case r.Error == nil:
+		r.ThrottleMs = max(millis, 0)
+	}
+}
+
+func (k *quotas) refusal(m *metered) *api.Error {
+	m.refused = true
+	return api.Errorf(api.Code_OVERLOADED, "the quota of %v allows a %v of %d on node %d, and is used up; slow down, or raise it with quota set",
+		m.limit.Entity, m.limit.Direction, m.limit.Rate, k.identity.Node)
+}
+
+func (k *quotas) tick() {
+	if k.clock.ticks%sweepEvery == 0 {
+		k.meter.Sweep(k.clock.source.Now(), k.meta.state.Quotas())
+	}
+}
