@@ -60,6 +60,9 @@ var wanted = map[string]string{
 	"alter_credential":   "ALTER CLUSTER cluster",
 	"delete_user":        "ALTER CLUSTER cluster",
 	"describe_users":     "DESCRIBE CLUSTER cluster",
+	"alter_quotas":       "ALTER_CONFIGS CLUSTER cluster",
+	"describe_quotas":    "DESCRIBE_CONFIGS CLUSTER cluster",
+	"admit":              "IDEMPOTENT_WRITE CLUSTER cluster, WRITE TOPIC some",
 	"create_acls":        "ALTER CLUSTER cluster",
 	"delete_acls":        "ALTER CLUSTER cluster",
 	"describe_acls":      "DESCRIBE CLUSTER cluster",
@@ -126,7 +129,8 @@ func filled(field protoreflect.FieldDescriptor) *api.Request {
 }
 
 // wide maps a kind of request to a cluster-wide permission that allows the request on its own.
-var wide = map[string]Need{"create_topic": cluster(api.Acl_CREATE), "metadata": cluster(api.Acl_ALTER), "init_producer": cluster(api.Acl_IDEMPOTENT_WRITE)}
+var wide = map[string]Need{"create_topic": cluster(api.Acl_CREATE), "metadata": cluster(api.Acl_ALTER), "init_producer": cluster(api.Acl_IDEMPOTENT_WRITE),
+	"admit": cluster(api.Acl_IDEMPOTENT_WRITE)}
 
 // instead maps a kind of request to an alternative ACL operation that also permits it. A metadata
 // request normally needs DESCRIBE on a topic, but DESCRIBE_CONFIGS is accepted too.

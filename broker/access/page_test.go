@@ -13,6 +13,7 @@ import (
 var either = map[string]string{
 	"create_topic":    "CREATE CLUSTER, or CREATE TOPIC",
 	"metadata":        "DESCRIBE TOPIC, or DESCRIBE_CONFIGS TOPIC, or ALTER CLUSTER",
+	"admit":           "WRITE TOPIC (any one), or IDEMPOTENT_WRITE CLUSTER",
 	"init_producer":   "WRITE TOPIC (any one), or IDEMPOTENT_WRITE CLUSTER",
 	"restore_records": "a super user",
 	"pause_commits":   "a super user",

@@ -32,6 +32,8 @@ func TestChangesAreReported(t *testing.T) {
 		{"user create u", `created user "u"`},
 		{"user alter u", `changed the password of user "u"`},
 		{"user delete u", `deleted user "u"`},
+		{"quota set --for-user u --consumer-byte-rate 1000", "set the quota"},
+		{"quota delete --for-user u", "deleted the quota"},
 		{"acl add --principal User:u --operation read,write --topic t", "added ACLs"},
 		{"acl remove --principal User:u --operation read", "removed ACLs"},
 		{"acl remove --all --json", ""},

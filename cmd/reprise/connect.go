@@ -21,6 +21,7 @@ import (
 // connection holds the flags of every command that connects to a cluster.
 type connection struct {
 	bootstrap []string
+	clientID  string
 	timeout   time.Duration
 	// attempt is the time limit for one try in a command that keeps retrying, such as consume. If
 	// it is 0, c.timeout is the limit.
@@ -39,6 +40,8 @@ func (c *connection) register(cmd *cobra.Command) {
 	cli.Variable(c.flags, "bootstrap", bootstrapVariable)
 	c.flags.DurationVar(&c.timeout, "timeout", 30*time.Second, "for one operation")
 	cli.Variable(c.flags, "timeout", timeoutVariable)
+	c.flags.StringVar(&c.clientID, "client-id", "", "`id` by which quotas know this command")
+	cli.Variable(c.flags, "client-id", "REPRISE_CLIENT_ID")
 	c.security.register(c.flags)
 	cli.AddFlags(cmd, "Connection", c.flags)
 }
@@ -154,7 +157,7 @@ func (c *connection) withClient(ctx context.Context, compression batch.Compressi
 	}
 	cl, err := client.New(client.Config{
 		Bootstrap: c.bootstrap, Timeout: cmp.Or(c.attempt, c.timeout), Compression: compression, Credentials: credentials,
-		SparseBatches: true,
+		SparseBatches: true, ClientID: c.clientID,
 	})
 	if err != nil {
 		return err

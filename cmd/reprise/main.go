@@ -29,7 +29,7 @@ To try it, start a cluster with 'reprise dev', and in another terminal:
 		Args:    cli.NoArguments,
 		RunE:    func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
-	root.AddCommand(newServe(), newDev(), newTopic(), newProduce(), newConsume(), newGroup(), newProducer(), newTransaction(), newUser(), newACL(), newCluster(), newRecover(), newBackup(), newRestore(), newBench())
+	root.AddCommand(newServe(), newDev(), newTopic(), newProduce(), newConsume(), newGroup(), newProducer(), newTransaction(), newUser(), newACL(), newQuota(), newCluster(), newRecover(), newBackup(), newRestore(), newBench())
 	addCompletions(root)
 	root.AddCommand(cli.VersionCommand())
 	return root

@@ -94,7 +94,7 @@ var answerTexts = map[string]visibility{
 	"DescribeConfigs": {}, "AlterConfigs": {}, "IncrementalAlterConfigs": {},
 
 	// These name no resource.
-	"ApiVersions": {}, "DescribeCluster": {}, "DescribeClientQuotas": {}, "SASLHandshake": {}, "SASLAuthenticate": {},
+	"ApiVersions": {}, "DescribeCluster": {}, "AlterClientQuotas": {}, "DescribeClientQuotas": {}, "SASLHandshake": {}, "SASLAuthenticate": {},
 	"DescribeUserSCRAMCredentials": {}, "AlterUserSCRAMCredentials": {},
 }
 

@@ -60,6 +60,7 @@ var needs = map[kmsg.Key][]string{
 	kmsg.ListTransactions:             {},
 	kmsg.WriteTxnMarkers:              {"alter cluster"},
 	kmsg.DescribeLogDirs:              {"describe cluster"},
+	kmsg.AlterClientQuotas:            {"alter-configs cluster"},
 	kmsg.DescribeClientQuotas:         {"describe-configs cluster"},
 	kmsg.ListPartitionReassignments:   {"describe cluster"},
 	kmsg.DescribeACLs:                 {"describe cluster"},

@@ -35,6 +35,7 @@ type coordinators interface {
 
 type catalog interface {
 	ExportUsers(context.Context) ([]*api.UserInfo, error)
+	DescribeQuotas(context.Context) ([]*api.Quota, error)
 	DescribeAcls(context.Context, *api.Acl) ([]*api.Acl, error)
 	Metadata(context.Context, ...string) (*api.MetadataResponse, error)
 	ListShardGroups(context.Context, int32) ([]*api.GroupSummary, error)
@@ -118,6 +119,11 @@ func Run(ctx context.Context, cluster Cluster, folder string, options Options) (
 		return Result{}, err
 	}
 	m.Run, m.Users, m.ACLs = r.folder.Complete.Run+1, users, acls
+	if api.Level(metadata.Level) >= api.SettingsLevel {
+		if m.Quotas, err = cluster.DescribeQuotas(ctx); err != nil {
+			return Result{}, err
+		}
+	}
 	r.keepEarlier(m)
 	if err := r.folder.Commit(m); err != nil {
 		return Result{}, err

@@ -20,10 +20,11 @@ type Manifest struct {
 	// Run counts the finished runs of the folder. Older releases leave it at 0.
 	Run int `json:"run,omitempty"`
 	// Topics are sorted by name.
-	Topics []Topic    `json:"topics"`
-	Groups []Group    `json:"groups,omitempty"`
-	Users  []User     `json:"users,omitempty"`
-	ACLs   []*api.Acl `json:"acls,omitempty"`
+	Topics []Topic      `json:"topics"`
+	Groups []Group      `json:"groups,omitempty"`
+	Users  []User       `json:"users,omitempty"`
+	ACLs   []*api.Acl   `json:"acls,omitempty"`
+	Quotas []*api.Quota `json:"quotas,omitempty"`
 	// Incomplete is empty if the backup is one consistent moment of all its topics.
 	Incomplete []Shortfall `json:"incomplete,omitempty"`
 	// Earlier has what is kept of earlier runs, the newest first.
@@ -175,7 +176,7 @@ func (m *Manifest) check() error {
 			return fmt.Errorf("group %q has an offset beyond the records", g.Name)
 		}
 	}
-	if slices.Contains(m.ACLs, nil) || slices.ContainsFunc(m.Users, func(u User) bool { return u.SHA256 == nil && u.SHA512 == nil }) {
+	if slices.Contains(m.ACLs, nil) || slices.Contains(m.Quotas, nil) || slices.ContainsFunc(m.Users, func(u User) bool { return u.SHA256 == nil && u.SHA512 == nil }) {
 		return errors.New("a user or an ACL is empty")
 	}
 	return nil

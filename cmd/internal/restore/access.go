@@ -65,3 +65,34 @@ func (r *run) missingACLs(ctx context.Context) ([]*api.Acl, error) {
 	}
 	return slices.DeleteFunc(slices.Clone(r.backup.ACLs), func(a *api.Acl) bool { return existing[access.RuleOf(a)] }), nil
 }
+
+// addQuotas adds the quotas of the users and client ids that have none in the cluster.
+func (r *run) addQuotas(ctx context.Context) error {
+	if len(r.Topics) > 0 || len(r.backup.Quotas) == 0 {
+		return nil
+	}
+	list, err := r.client.DescribeQuotas(ctx)
+	if err != nil {
+		return err
+	}
+	existing := make(map[quotaEntity]bool)
+	for _, q := range list {
+		existing[entityOf(q)] = true
+	}
+	missing := slices.DeleteFunc(slices.Clone(r.backup.Quotas), func(q *api.Quota) bool { return existing[entityOf(q)] })
+	for some := range slices.Chunk(missing, access.MaxAtOnce) {
+		if err := r.client.AlterQuotas(ctx, some...); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+type quotaEntity struct {
+	user, clientID               string
+	defaultUser, defaultClientID bool
+}
+
+func entityOf(q *api.Quota) quotaEntity {
+	return quotaEntity{q.User, q.ClientId, q.DefaultUser, q.DefaultClientId}
+}

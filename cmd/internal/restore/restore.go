@@ -69,7 +69,7 @@ func Run(ctx context.Context, cl *client.Client, b *backupdir.Backup, o Options)
 		return r.sum, fmt.Errorf("%w\nnothing was changed", err)
 	}
 	// Users come last, so that applications cannot log in before their records and offsets are there.
-	for _, step := range []func(context.Context) error{r.prepareTopics, r.writeRecords, r.alignStarts, r.commitOffsets, r.addAccess, r.removeMarks} {
+	for _, step := range []func(context.Context) error{r.prepareTopics, r.writeRecords, r.alignStarts, r.commitOffsets, r.addQuotas, r.addAccess, r.removeMarks} {
 		if err := step(ctx); err != nil {
 			return r.sum, fmt.Errorf("%w\nthe restore is incomplete; the same command continues it", err)
 		}

@@ -164,6 +164,16 @@ func TestUsersAndACLs(t *testing.T) {
 	x.as("both", "old password").refuses(b, quiet(), "User:both is not a super user")
 }
 
+func TestQuotas(t *testing.T) {
+	x := newTarget(t)
+	check(t, x.AlterQuotas(t.Context(), &api.Quota{User: "a", ProducerByteRate: new(int64(1))}))
+	saved := []*api.Quota{{User: "a", ProducerByteRate: new(int64(2))}, {DefaultUser: true, ProducerByteRate: new(int64(3))}}
+	x.restores(save(t, t.TempDir(), backupdir.Manifest{Quotas: saved}), quiet())
+	if got, err := x.DescribeQuotas(t.Context()); len(got) != 2 || got[0].GetProducerByteRate() != 1 || !proto.Equal(got[1], saved[1]) {
+		t.Errorf("the cluster has %v; error %v", got, err)
+	}
+}
+
 func (x target) wantShortfall(sum Summary, words string) {
 	x.t.Helper()
 	if len(sum.Incomplete) != 1 || !strings.Contains(sum.Incomplete[0].Reason, words) {

@@ -58,6 +58,7 @@ var requests = map[kmsg.Key]struct {
 	kmsg.AlterPartitionAssignments:    {[2]int16{0, 1}, controller},
 	kmsg.ListPartitionReassignments:   {[2]int16{0, 0}, anyNode},
 	kmsg.OffsetDelete:                 {[2]int16{0, 0}, coordinator},
+	kmsg.AlterClientQuotas:            {[2]int16{0, 1}, anyNode},
 	kmsg.DescribeClientQuotas:         {[2]int16{0, 1}, anyNode},
 	kmsg.DescribeUserSCRAMCredentials: {[2]int16{0, 0}, anyNode},
 	kmsg.AlterUserSCRAMCredentials:    {[2]int16{0, 0}, controller},

@@ -130,6 +130,11 @@ func (r *run) set(v reflect.Value, t term) {
 }
 
 func setNumber(v reflect.Value, word string) error {
+	if v.CanFloat() {
+		f, err := strconv.ParseFloat(word, 64)
+		v.SetFloat(f)
+		return err
+	}
 	n, err := strconv.ParseInt(word, 0, 64)
 	if enum, ok := v.Addr().Interface().(encoding.TextUnmarshaler); ok && err != nil {
 		return enum.UnmarshalText([]byte(word))
