@@ -47,24 +47,30 @@ func (h *handlers) produce(c caller, q *api.ProduceRequest) {
 			refuse(e)
 			return
 		}
-		h.traffic.add(q.GetTopic(), len(q.GetBatch()), 0)
-		if !info.Transactional {
-			g.proposeBatch(q, info, 0, answer)
+		write, e := h.conform(g, q, info)
+		if e != nil {
+			g.refuseUnlessStored(info, e, answer)
 			return
 		}
-		g.enlist(q.GetTransactor(), len(q.GetBatch()), func(number uint64, e *api.Error) {
+		h.traffic.add(q.GetTopic(), len(q.GetBatch()), 0)
+		if !info.Transactional {
+			g.proposeBatch(q, info, write, answer)
+			return
+		}
+		g.enlist(q.GetTransactor(), max(len(q.GetBatch()), len(write.Batch)), func(number uint64, e *api.Error) {
 			if e != nil {
 				refuse(e)
 				return
 			}
-			g.proposeBatch(q, info, number, answer)
+			write.Number = number
+			g.proposeBatch(q, info, write, answer)
 		})
 	})
 }
 
-// proposeBatch proposes the batch of a request. number is that of its transaction, or 0.
-func (g *group) proposeBatch(q *api.ProduceRequest, info batch.Info, number uint64, answer func(*api.Response)) {
-	m, write := g.partition(), partition.Write{Number: number, Batch: q.GetBatch()}
+// proposeBatch proposes the batch of a request.
+func (g *group) proposeBatch(q *api.ProduceRequest, info batch.Info, write partition.Write, answer func(*api.Response)) {
+	m := g.partition()
 	if q.GetPrecedence() != api.Precedence_UNSTATED {
 		answer = m.askingToRepeat(info.Producer, answer)
 	}
@@ -102,8 +108,6 @@ func (h *handlers) checkBatch(g *group, q *api.ProduceRequest) (batch.Info, *api
 	switch {
 	case err == nil && !isFrom(info, q.GetTransactor()):
 		code, err = api.Code_INVALID_REQUEST, errors.New("a transactional batch needs a transactor with its producer id and epoch, and a plain batch must have none")
-	case err == nil && h.isTooFarAhead(g, q, info.MaxTimestamp):
-		code, err = api.Code_INVALID_TIMESTAMP, fmt.Errorf("timestamp %d is further ahead of the node's clock, %d, than message.timestamp.after.max.ms allows", info.MaxTimestamp, h.clock.now())
 	case err == nil && h.checker.Keyless() && h.needsKeys(g, q, info):
 		code, err = api.Code_INVALID_RECORD, errors.New("a record has no key, and the topic's cleanup.policy has compact; give each record a key")
 	case err == nil:
@@ -119,7 +123,11 @@ func (h *handlers) checkBatch(g *group, q *api.ProduceRequest) (batch.Info, *api
 	case errors.Is(err, batch.ErrInvalid) && q.GetKafkaRules():
 		code = api.Code_INVALID_RECORD
 	}
-	return info, api.Errorf(code, "batch of %d bytes for %s/%d: %v", len(q.GetBatch()), q.GetTopic().GetName(), q.GetPartition(), err)
+	return info, batchError(code, q, "%v", err)
+}
+
+func batchError(code api.Code, q *api.ProduceRequest, format string, args ...any) *api.Error {
+	return api.Errorf(code, "batch of %d bytes for %s/%d: %s", len(q.GetBatch()), q.GetTopic().GetName(), q.GetPartition(), fmt.Sprintf(format, args...))
 }
 
 // needsKeys reports whether each record of a batch must have a key. The retry of a batch that was
@@ -168,17 +176,6 @@ func (h *handlers) deleteRecords(c caller, q *api.DeleteRecordsRequest) {
 	})
 }
 
-// isTooFarAhead applies message.timestamp.after.max.ms. Its default holds only under Kafka's rules,
-// because other clients may rely on having no limit.
-func (h *handlers) isTooFarAhead(g *group, q *api.ProduceRequest, timestamp api.Milliseconds) bool {
-	p, now := h.meta.state.PartitionOf(g.id), h.clock.now()
-	if p == nil || timestamp <= now {
-		return false
-	}
-	most, set := h.meta.state.Config(p.Topic, meta.TimestampAhead)
-	return (set || q.GetKafkaRules()) && int64(timestamp-now) > most
-}
-
 // maxBatchBytes is the limit for a batch: the topic's, or else the node's.
 func (h *handlers) maxBatchBytes(g *group, q *api.ProduceRequest) int {
 	if p := h.meta.state.PartitionOf(g.id); p != nil {
@@ -203,6 +200,6 @@ func partitionResponse(out partition.Outcome) *api.Response {
 		})
 	}
 	return api.NewResponse(&api.ProduceResponse{
-		BaseOffset: int64(out.Base), LogStart: int64(out.LogStart),
+		BaseOffset: int64(out.Base), LogStart: int64(out.LogStart), AppendTime: int64(out.AppendTime),
 	})
 }

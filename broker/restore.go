@@ -87,20 +87,20 @@ func (h *handlers) prepareRange(r *partition.Range, level api.Level) error {
 		}
 		batch.ClearProducer(data)
 	}
-	if level < api.IntegrityLevel {
-		return h.splitSparse(r)
+	if level < api.SettingsLevel {
+		return h.adaptRange(r, level)
 	}
 	return nil
 }
 
-// splitSparse adapts a checked range to a log that cannot have sparse batches yet.
-func (h *handlers) splitSparse(r *partition.Range) error {
+// adaptRange adapts a checked range to a log that cannot mark append times yet, or have sparse batches.
+func (h *handlers) adaptRange(r *partition.Range, level api.Level) error {
 	var dense []byte
 	for data, rest, err := batch.Next(r.Batches); err == nil; data, rest, err = batch.Next(rest) {
-		if !batch.IsSparse(data) {
+		if !batch.HasAppendTime(data) && (!batch.IsSparse(data) || level >= api.IntegrityLevel) {
 			dense = append(dense, data...)
 		} else if dense, err = batch.AppendDense(dense, data, h.checker.Codecs, r.From, batch.MaxUnpackedBytes); err != nil {
-			return fmt.Errorf("its compacted batches need cluster level %d: %w", api.IntegrityLevel, err)
+			return fmt.Errorf("its batches need a cluster level above %d: %w", level, err)
 		}
 	}
 	r.Batches = dense

@@ -76,6 +76,7 @@ type Config struct {
 	Hooks Hooks
 	// SparseBatches lets FetchBatches return the sparse batches of a compacted topic as they are stored; see
 	// package batch. Otherwise the node splits them at each gap, which can make them much larger.
+	// It also keeps the mark of an append time, which the node otherwise writes into each record.
 	SparseBatches bool
 	// ClientID is the name by which quotas know the client, like Kafka's client.id (default none). Its first
 	// 256 bytes count.

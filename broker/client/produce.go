@@ -95,6 +95,8 @@ type Appended struct {
 	Offset int64
 	// Err is nil once the record is synced on a majority.
 	Err error
+	// AppendTime is the record's timestamp if the topic has message.timestamp.type=LogAppendTime, or else 0.
+	AppendTime api.Milliseconds
 }
 
 // ProduceAsync starts to append records and does not wait for the answer. It does wait while the
@@ -252,7 +254,7 @@ func (p *production) finish(r core.Result) {
 	case p.mode == Unacknowledged:
 		p.result = Appended{Partition: int32(r.Partition), Offset: NoOffset}
 	default:
-		p.result = Appended{Partition: int32(r.Partition), Offset: int64(r.Offset)}
+		p.result = Appended{Partition: int32(r.Partition), Offset: int64(r.Offset), AppendTime: api.Milliseconds(r.Response.GetProduce().GetAppendTime())}
 	}
 	p.report()
 	// Free the records' buffer space only after reporting the result, because a waiting Close stops

@@ -7,8 +7,8 @@ import (
 
 // Transcode returns the answer to a fetch in a form that its client can read. Batches whose codec
 // the fetch has not announced lose their compression; compressing them again would cost the node
-// several times as much. Sparse batches are split, unless the client reads them. The answer keeps its
-// first batch, and as many others as still fit.
+// several times as much. Sparse batches are split, and append times are written into the records, unless
+// the client reads them. The answer keeps its first batch, and as many others as still fit.
 func (r *Reader) Transcode(q *api.FetchRequest, response *api.Response) *api.Response {
 	answer := response.GetFetch()
 	if readsAll(q, answer.GetBatches()) {
@@ -42,6 +42,8 @@ func (r *Reader) appendReadable(out []byte, q *api.FetchRequest, data []byte, li
 		return append(out, data...), nil
 	case batch.IsSparse(data):
 		return batch.AppendDense(out, data, r.Codecs, api.Offset(q.GetOffset()), limit)
+	case batch.HasAppendTime(data) && !q.GetReadsAppendTime():
+		return batch.AppendUnmarked(out, data, r.Codecs, room-batch.Overhead)
 	}
 	return batch.AppendPlain(out, data, r.Codecs, room-batch.Overhead)
 }
@@ -57,7 +59,7 @@ func readsAll(q *api.FetchRequest, batches []byte) bool {
 
 // reads reports whether a client reads a batch. All clients know the codecs of the first release.
 func reads(q *api.FetchRequest, data []byte) bool {
-	if batch.IsSparse(data) && !q.GetReadsSparse() {
+	if batch.IsSparse(data) && !q.GetReadsSparse() || batch.HasAppendTime(data) && !q.GetReadsAppendTime() {
 		return false
 	}
 	c := batch.CompressionOf(data)

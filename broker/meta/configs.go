@@ -95,6 +95,8 @@ func AllConfigs(listed []*api.TopicConfig, replicas int) []ConfigInfo {
 			info.Value = k.format(majorityOf(replicas))
 		case c == ReplicationFactor:
 			continue // it has no default
+		case c == timestampDistance:
+			continue // Kafka 4 does not have it
 		}
 		all = append(all, info)
 	}
@@ -244,6 +246,8 @@ func checkConfigLevels(level api.Level, request *api.Request) *api.Error {
 // levelOfValue returns the lowest cluster level at which a config may have a value of its domain.
 func levelOfValue(c Config, value int64) api.Level {
 	switch {
+	case c == timestampDistance, (c == timestampType || c == timestampBehind) && value != kinds[c].standard:
+		return api.SettingsLevel
 	case c.listsReplicas() && value != 0:
 		return api.SettingsLevel
 	case c >= cleanupPolicy, c == MaxMessageBytes && (value < MinMessageBytes || value > HighestMessageBytes):

@@ -39,6 +39,15 @@ const (
 	SegmentTime Config = 14
 	// TimestampAhead is how many milliseconds a record's timestamp may be ahead of the leader's clock.
 	TimestampAhead Config = 34
+
+	// State.Intake reads these.
+	compressionType   Config = 20
+	gzipLevel         Config = 21
+	lz4Level          Config = 22
+	zstdLevel         Config = 23
+	timestampType     Config = 32
+	timestampBehind   Config = 33
+	timestampDistance Config = 38
 	// leaderThrottled and followerThrottled list the replicas to which a Throttle applies.
 	leaderThrottled   Config = 36
 	followerThrottled Config = 37
@@ -85,7 +94,6 @@ type configKind struct {
 const (
 	noteSynced = "no effect: every record is synced before it is acknowledged"
 	noteFiles  = "no effect: it tunes Kafka's files"
-	noteCodec  = "no effect: batches stay as their producer has compressed them"
 	noteTiers  = "no effect without tiered storage"
 )
 
@@ -122,10 +130,14 @@ var kinds = [...]configKind{
 	{"index.interval.bytes", ints(0, math.MaxInt32, "bytes"), 4096, noteFiles},
 	{"file.delete.delay.ms", longs(0, "milliseconds"), 60_000, noteFiles},
 	{"preallocate", boolean, 0, noteFiles},
-	{"compression.type", oneOf(StringConfig, "producer", "uncompressed", "gzip", "snappy", "lz4", "zstd"), 0, noteCodec},
-	{"compression.gzip.level", ints(-1, 9, ""), -1, noteCodec},
-	{"compression.lz4.level", ints(1, 17, ""), 9, noteCodec},
-	{"compression.zstd.level", ints(-131_072, 22, ""), 3, noteCodec},
+	compressionType: {"compression.type", oneOf(StringConfig, "producer", "uncompressed", "gzip", "snappy", "lz4", "zstd"), 0,
+		"the leader stores new batches with this compression; producer keeps them as they came"},
+	gzipLevel: {"compression.gzip.level", ints(-1, 9, ""), -1,
+		"for batches that the leader compresses with gzip"},
+	lz4Level: {"compression.lz4.level", ints(1, 17, ""), 9,
+		"for batches that the leader compresses with lz4; 9 is fast, and all others are thorough"},
+	zstdLevel: {"compression.zstd.level", ints(-131_072, 22, ""), 3,
+		"for batches that the leader compresses with zstd, in four steps: up to 2, to 5, to 9, and above"},
 	{"local.retention.bytes", longs(-2, "bytes"), -2, noteTiers},
 	{"local.retention.ms", longs(-2, "milliseconds"), -2, noteTiers},
 	{"remote.copy.lag.bytes", longs(-1, "bytes"), -1, noteTiers},
@@ -135,8 +147,10 @@ var kinds = [...]configKind{
 
 	{"remote.storage.enable", oneOf(BooleanConfig, "false"), 0, "there is no tiered storage"},
 	{"errors.deadletterqueue.group.enable", oneOf(BooleanConfig, "false"), 0, "there are no share groups"},
-	{"message.timestamp.type", oneOf(StringConfig, "CreateTime"), 0, "records keep the timestamps that their producer gave them"},
-	{"message.timestamp.before.max.ms", longs(forever, ""), forever, "no timestamp is too old, because retention counts from the append"},
+	timestampType: {"message.timestamp.type", oneOf(StringConfig, "CreateTime", "LogAppendTime"), 0,
+		"LogAppendTime replaces the timestamps of new records by the leader's time"},
+	timestampBehind: {"message.timestamp.before.max.ms", longs(0, "milliseconds"), forever,
+		"how far a timestamp may be behind the leader's clock"},
 	TimestampAhead: {"message.timestamp.after.max.ms", longs(0, "milliseconds"), 3_600_000,
 		"how far a timestamp may be ahead of the leader's clock; the default holds only for Kafka's clients"},
 	{"max.decompressed.message.bytes", ints(2_147_483_639, 2_147_483_639, ""), 2_147_483_639, "the node bounds the unpacked size of every batch by itself"},
@@ -144,4 +158,6 @@ var kinds = [...]configKind{
 		"copies from these replicas count against their node's leader.replication.throttled.rate"},
 	followerThrottled: {"follower.replication.throttled.replicas", replicaLists, 0,
 		"copies to these replicas count against their node's follower.replication.throttled.rate"},
+	timestampDistance: {"message.timestamp.difference.max.ms", longs(0, "milliseconds"), forever,
+		"Kafka 3's name for both bounds on timestamps; it applies where the newer config sets none"},
 }

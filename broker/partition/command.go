@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/batch"
 	"github.com/reprise-mq/reprise/broker/codec"
 	"github.com/reprise-mq/reprise/broker/command"
 )
@@ -41,6 +42,16 @@ func EncodeProduce(tag Tag, now, age api.Milliseconds, batch []byte) []byte {
 type Write struct {
 	Number uint64
 	Batch  []byte
+	// AppendTime gives the records the time of the command. It needs api.SettingsLevel.
+	AppendTime bool
+}
+
+// append ends a command with the batch.
+func (w Write) append(b []byte, now api.Milliseconds) []byte {
+	if b = codec.AppendBytes(b, w.Batch); w.AppendTime {
+		batch.SetAppendTime(b[len(b)-len(w.Batch):], now)
+	}
+	return b
 }
 
 // EncodeTransactional is EncodeProduce for a write that may belong to a transaction.
@@ -56,14 +67,14 @@ func EncodeTransactional(tag Tag, now, age api.Milliseconds, w Write) []byte {
 		b = codec.AppendUvarint(b, w.Number)
 	}
 	b = codec.AppendUvarint(b, uint64(age))
-	return codec.AppendBytes(b, w.Batch)
+	return w.append(b, now)
 }
 
 // EncodeResumed is EncodeTransactional for a batch that need not follow its producer's last one,
 // because the partition may have forgotten that. It needs api.IntegrityLevel.
 func EncodeResumed(tag Tag, now, age api.Milliseconds, w Write) []byte {
 	b := codec.AppendUvarint(command.Append(nil, command.Head{Kind: kindResumed, Tag: tag, Now: now}), w.Number)
-	return codec.AppendBytes(codec.AppendUvarint(b, uint64(age)), w.Batch)
+	return w.append(codec.AppendUvarint(b, uint64(age)), now)
 }
 
 // EncodeTrim makes the command that deletes the records below an offset. -1 deletes all records

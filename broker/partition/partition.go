@@ -14,7 +14,7 @@
 // A command begins with the head that package command describes. What follows depends on its kind:
 //
 //	1 produce   uvarint  age of the log, as the leader measured it
-//	            bytes    a record batch
+//	            bytes    a record batch; it may have an append time from cluster level 9 on
 //	2 trim      uvarint  offset + 1: records below the offset are deleted; 0: all records
 //	3 age       uvarint  age of the log, as the leader measured it
 //	4 settings  uvarint  version; the settings change only if it is higher than the state's
@@ -66,9 +66,10 @@
 //	  uvarint  time of last use, by the clock
 //	  uvarint  epoch
 //	  uvarint  sequence of the first batch known
-//	  byte     number of batches known, 1 to 5, then for each, oldest first
+//	  byte     number of batches known, 1 to 5, + 128 if one has an append time; then for each, oldest first
 //	    uvarint  count of records; the next batch's sequence follows from it
 //	    uvarint  base offset
+//	    uvarint  with 128: its append time, or 0
 //	uvarint  in version 6: source and end of the restored offsets (2 numbers)
 //	byte     in version 6: 1 if a cleaning follows
 //	cleaning from version 5 on, if the partition is compacted or has had a pass
@@ -182,6 +183,8 @@ type Outcome struct {
 	Count int32
 	// Duplicate: the batch had been appended before, at Base.
 	Duplicate bool
+	// AppendTime is the timestamp that a leader gave the batch at Base, or 0.
+	AppendTime api.Milliseconds
 	// LogStart is the log start after the command.
 	LogStart api.Offset
 	// Above is set if the command requires a higher cluster level than the log has, so no replica
@@ -278,7 +281,7 @@ func (s *State) trim(before api.Offset, out *Outcome) {
 // produce appends the batch of c, which was decoded from data. sum is the CRC-32C of data.
 func (s *State) produce(c *decoded, data []byte, sum uint32, out *Outcome) {
 	info, err := batch.ParseSummed(data, len(data)-len(c.batch), sum)
-	if err != nil || info.Transactional != (c.number != 0) {
+	if err != nil || info.Transactional != (c.number != 0) || info.AppendTime && s.level < api.SettingsLevel {
 		out.refuse(codeOf(err), "the record batch was refused when it was applied; encode it again")
 		return
 	}
@@ -304,7 +307,7 @@ func (s *State) produce(c *decoded, data []byte, sum uint32, out *Outcome) {
 }
 
 func (s *State) assignOffsets(info batch.Info, out *Outcome) {
-	out.Base, out.Count = s.end, info.Count
+	out.Base, out.Count, out.AppendTime = s.end, info.Count, appendTimeOf(info)
 	s.end += api.Offset(info.Count)
 	s.extend(info)
 }

@@ -1,6 +1,7 @@
 package partition
 
 import (
+	"fmt"
 	"sort"
 
 	"github.com/reprise-mq/reprise/broker/api"
@@ -60,6 +61,9 @@ func (p *Piece) describe(index api.Index, level api.Level) (livePiece, bool) {
 
 // parseAt parses a batch of a piece or of a restored range, as a log of some cluster level does.
 func parseAt(level api.Level, data []byte) (batch.Info, error) {
+	if level < api.SettingsLevel && data != nil && batch.HasAppendTime(data) {
+		return batch.Info{}, fmt.Errorf("%w: unknown attributes, or that of append times", batch.ErrInvalid)
+	}
 	if level < api.IntegrityLevel {
 		return batch.Parse(data)
 	}

@@ -2,6 +2,7 @@ package partition
 
 import (
 	"math"
+	"slices"
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/batch"
@@ -20,6 +21,8 @@ const (
 	knownBatches = 5
 
 	bytesPerProducer = 48
+	// withAppendTimes is a flag in the saved number of a producer's batches.
+	withAppendTimes = 128
 )
 
 // producers is the state of idempotent producers, as in KIP-98 and KIP-360. A producer counts as
@@ -40,6 +43,15 @@ type appended struct {
 	sequence api.Sequence
 	count    int32 // from 1 to maxRecords
 	base     api.Offset
+	// appendTime is 0 if the records have their producer's timestamps.
+	appendTime api.Milliseconds
+}
+
+func appendTimeOf(info batch.Info) api.Milliseconds {
+	if info.AppendTime {
+		return info.MaxTimestamp
+	}
+	return 0
 }
 
 func newProducers() producers {
@@ -164,7 +176,7 @@ func (t *producers) admit(info batch.Info, resumed bool, now api.Milliseconds, o
 func (p *producer) hasPassed(info batch.Info, out *Outcome) bool {
 	const half = math.MaxInt32/2 + 1
 	ahead := (info.Sequence - p.next()) & math.MaxInt32
-	switch base, known := p.find(info.Sequence, info.Count); {
+	switch first, known := p.find(info.Sequence, info.Count); {
 	case info.Epoch < p.epoch:
 		out.refuse(api.Code_PRODUCER_FENCED,
 			"producer %d is at epoch %d, and this is epoch %d; another took its place",
@@ -172,7 +184,7 @@ func (p *producer) hasPassed(info batch.Info, out *Outcome) bool {
 	case info.Epoch > p.epoch || ahead < half:
 		return false
 	case known:
-		out.Base, out.Duplicate = base, true
+		out.Base, out.AppendTime, out.Duplicate = first.base, first.appendTime, true
 	default:
 		out.refuse(api.Code_DUPLICATE_SEQUENCE,
 			"producer %d is past sequence %d, at %d, and this is none of its last %d batches; all of it, or a part, was appended before",
@@ -181,15 +193,15 @@ func (p *producer) hasPassed(info batch.Info, out *Outcome) bool {
 	return true
 }
 
-// find returns the base offset of the recent batch with the given first sequence number and record
+// find returns the recent batch with the given first sequence number and record
 // count, and whether p.batches has such a batch.
-func (p *producer) find(first api.Sequence, count int32) (api.Offset, bool) {
+func (p *producer) find(first api.Sequence, count int32) (appended, bool) {
 	for _, b := range p.batches {
 		if b.sequence == first && b.count == count {
-			return b.base, true
+			return b, true
 		}
 	}
-	return NoOffset, false
+	return appended{}, false
 }
 
 // next is the sequence that follows the last batch.
@@ -209,7 +221,7 @@ func (t *producers) record(info batch.Info, base api.Offset, now api.Millisecond
 		copy(p.batches, p.batches[1:])
 		p.batches = p.batches[:knownBatches-1]
 	}
-	p.batches = append(p.batches, appended{sequence: info.Sequence, count: info.Count, base: base})
+	p.batches = append(p.batches, appended{sequence: info.Sequence, count: info.Count, base: base, appendTime: appendTimeOf(info)})
 }
 
 func (t *producers) append(b []byte) []byte {
@@ -225,12 +237,23 @@ func (t *producers) append(b []byte) []byte {
 func (p *producer) append(b []byte) []byte {
 	b = codec.AppendUvarint(b, uint64(p.epoch))
 	b = codec.AppendUvarint(b, uint64(p.batches[0].sequence))
-	b = append(b, byte(len(p.batches)))
+	flag := p.flag()
+	b = append(b, byte(len(p.batches))|flag)
 	for _, k := range p.batches {
 		b = codec.AppendUvarint(b, uint64(k.count))
 		b = codec.AppendUvarint(b, uint64(k.base))
+		if flag != 0 {
+			b = codec.AppendUvarint(b, uint64(k.appendTime))
+		}
 	}
 	return b
+}
+
+func (p *producer) flag() byte {
+	if slices.ContainsFunc(p.batches, func(k appended) bool { return k.appendTime != 0 }) {
+		return withAppendTimes
+	}
+	return 0
 }
 
 // readProducers decodes the producer table of a saved state, and reports whether it is valid. It
@@ -249,7 +272,8 @@ func readProducers(r *codec.Reader, end api.Offset, now api.Milliseconds) (produ
 }
 
 func readProducer(r *codec.Reader, end api.Offset) (producer, bool) {
-	epoch, sequence, n := r.Uvarint(), r.Uvarint(), int(r.Byte())
+	epoch, sequence, both := r.Uvarint(), r.Uvarint(), r.Byte()
+	n, flag := both&^withAppendTimes, both&withAppendTimes
 	if epoch > math.MaxInt16 || sequence > math.MaxInt32 || n < 1 || n > knownBatches {
 		return producer{}, false
 	}
@@ -261,8 +285,11 @@ func readProducer(r *codec.Reader, end api.Offset) (producer, bool) {
 			return producer{}, false
 		}
 		k := appended{sequence: next, count: int32(count), base: base}
+		if flag != 0 {
+			k.appendTime = api.Milliseconds(r.Uvarint())
+		}
 		p.batches = append(p.batches, k)
 		next, low = k.next(), base+api.Offset(count)
 	}
-	return p, true
+	return p, flag == p.flag()
 }

@@ -63,7 +63,7 @@ func (r *Range) leaps() bool { return r.To-r.From >= segment.LeapOffsets }
 
 // Check returns an error if the range is malformed. It does not look at the records of its batches.
 func (r *Range) Check() error {
-	_, err := r.describe(api.IntegrityLevel)
+	_, err := r.describe(api.SettingsLevel)
 	return err
 }
 

@@ -32,7 +32,7 @@ type FetchOptions struct {
 	Timeout env.Time
 	// FollowsNext: the caller goes on at Result.Next, so the node does not wait after a gap.
 	FollowsNext bool
-	// Sparse: the caller of FetchBatches reads sparse batches; see package batch.
+	// Sparse: the caller of FetchBatches reads sparse batches, and those with an append time; see package batch.
 	Sparse bool
 	// withBounds asks for the api.LogBounds of the partition, in Result.Response.
 	withBounds bool
@@ -86,7 +86,8 @@ func nextOffset(from api.Offset, r Result) api.Offset {
 func (c *Client) fetchBatches(topic string, p api.Partition, from api.Offset, options FetchOptions, done func(Result)) {
 	request := &api.FetchRequest{
 		Topic: &api.TopicRef{Name: topic}, Partition: int32(p), Offset: int64(from),
-		MaxBytes: options.MaxBytes, MinBytes: options.MinBytes, Codecs: c.config.Codecs.Bits(), ReadsSparse: options.Sparse, Isolation: options.isolation,
+		MaxBytes: options.MaxBytes, MinBytes: options.MinBytes, Codecs: c.config.Codecs.Bits(), Isolation: options.isolation,
+		ReadsSparse: options.Sparse, ReadsAppendTime: options.Sparse,
 		FollowsNext: options.FollowsNext && c.cluster.level >= api.TransactionLevel, WithBounds: options.withBounds,
 	}
 	c.start(&operation{

@@ -219,8 +219,8 @@ func (w *partitionWriter) handleResponse(b *inflightBatch, from env.Endpoint, r 
 		// sent. It is retried after them.
 	case gap:
 		w.handleGap(b)
-	case code == api.Code_BATCH_TOO_LARGE && b.canSplit():
-		w.split(b)
+	case (code == api.Code_BATCH_TOO_LARGE || code == api.Code_INVALID_TIMESTAMP) && b.canSplit():
+		w.split(b) // so that only the calls fail that are to blame
 	case code == api.Code_INVALID_RECORD && b.notAppended() && slices.ContainsFunc(b.calls, (*produceCall).lacksKey):
 		w.failKeyless(b)
 	case w.client.cluster.isFinal(r.Error), b.doubt != nil && w.key.mode != Idempotent:

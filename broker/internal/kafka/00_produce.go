@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"cmp"
 	"errors"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -72,6 +73,7 @@ func (x *exchange) produced(r *api.Response, q *api.ProduceRequest, at place, ou
 	case codeNone:
 		x.conn.pipelines.acknowledged(at)
 		out.BaseOffset, out.LogStartOffset = r.GetProduce().GetBaseOffset(), r.GetProduce().GetLogStart()
+		out.LogAppendTime = cmp.Or(r.GetProduce().GetAppendTime(), -1)
 	case codeUnknownProducerID, codeOutOfOrderSequenceNumber, codeInvalidProducerEpoch, codeInvalidTxnState, codeInvalidRecord, codeInvalidTimestamp:
 		// The log start tells a producer whether retention has taken its records. It is 0 if the node
 		// cannot say, because with -1 Java's client repeats the batch until it times out.

@@ -10,8 +10,8 @@
 //	{...}                        a Manifest in JSON
 //	sha256 HEX                   of all bytes before this line
 //
-// Version 2 adds sparse batches, Partition.Tail, Manifest.Incomplete and Manifest.Earlier. A backup without
-// them is written as version 1, so that older releases read it.
+// Version 2 adds sparse batches, Partition.Tail, Manifest.Incomplete and Manifest.Earlier. Version 3 adds batches
+// with an append time. A backup is written in the lowest version that holds it, so that older releases read it.
 //
 // Both are replaced by a rename, after the record files that they list are synced. A record file never
 // changes, and is removed only when neither lists it. So the last complete backup survives a crash at

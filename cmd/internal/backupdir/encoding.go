@@ -11,22 +11,26 @@ import (
 )
 
 // newestVersion is the highest version of the format that this release reads.
-const newestVersion = 2
+const newestVersion = 3
 
 // Version returns the lowest version of the format that can hold the manifest.
 func (m *Manifest) Version() int {
 	hasTail := func(t Topic) bool {
 		return slices.ContainsFunc(t.Partitions, func(p Partition) bool { return p.Tail > 0 })
 	}
+	version := 1
 	if len(m.Incomplete)+len(m.Earlier) > 0 || slices.ContainsFunc(m.Topics, hasTail) {
-		return 2
+		version = 2
 	}
 	for f := range m.Files {
+		if f.AppendTimes {
+			return 3
+		}
 		if f.Sparse {
-			return 2
+			version = 2
 		}
 	}
-	return 1
+	return version
 }
 
 // maxManifestBytes is enough for about three million record files or group offsets.

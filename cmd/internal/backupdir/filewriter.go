@@ -41,6 +41,7 @@ func (f *FileWriter) Add(data []byte) error {
 		f.First, _ = batch.Position(data)
 	}
 	f.Sparse = f.Sparse || batch.IsSparse(data)
+	f.AppendTimes = f.AppendTimes || batch.HasAppendTime(data)
 	f.End, f.Bytes, f.CRC = end, f.Bytes+int64(len(data)), crc32.Update(f.CRC, castagnoli, data)
 	return nil
 }

@@ -101,6 +101,8 @@ type File struct {
 	CRC   uint32     `json:"crc32c"`
 	// Sparse: a batch has gaps between its records.
 	Sparse bool `json:"sparse,omitempty"`
+	// AppendTimes: a batch is marked as having the broker's timestamp.
+	AppendTimes bool `json:"append_times,omitempty"`
 }
 
 // Group has the committed offsets of a consumer group.

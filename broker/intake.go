@@ -1,0 +1,83 @@
+package broker
+
+import (
+	"errors"
+
+	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/batch"
+	"github.com/reprise-mq/reprise/broker/command"
+	"github.com/reprise-mq/reprise/broker/meta"
+	"github.com/reprise-mq/reprise/broker/partition"
+)
+
+// packingCost is how many decompressed bytes a compressed one counts for in a burst; see batch.ErrBusy.
+const packingCost = 8
+
+// conform applies a topic's configs of timestamps and compression to the batch that was checked last. It
+// returns what the log gets. The request stays as it is.
+func (h *handlers) conform(g *group, q *api.ProduceRequest, info batch.Info) (partition.Write, *api.Error) {
+	var in meta.Intake
+	if p := h.meta.state.PartitionOf(g.id); p != nil {
+		in = h.meta.state.Intake(p.Topic, q.GetKafkaRules())
+	}
+	write, e := partition.Write{Batch: q.GetBatch(), AppendTime: in.AppendTime}, (*api.Error)(nil)
+	switch now := h.clock.now(); {
+	case (in.AppendTime || in.Packs) && g.machine.level() < api.SettingsLevel:
+		e = batchError(api.Code_NOT_READY, q, "the partition has yet to adopt cluster level %d, which the topic's configs need; retry after a pause", api.SettingsLevel)
+	case !in.Ahead.Allows(now, info.MaxTimestamp):
+		e = timestampError(q, info.MaxTimestamp, now, in.Ahead)
+	case !in.Behind.Allows(h.checker.Oldest(), now):
+		e = timestampError(q, h.checker.Oldest(), now, in.Behind)
+	case in.Packs && in.Packing.Compression != info.Compression:
+		write.Batch, e = h.recompress(q, in.Packing, h.maxBatchBytes(g, q))
+	}
+	return write, e
+}
+
+func timestampError(q *api.ProduceRequest, timestamp, now api.Milliseconds, bound meta.TimeBound) *api.Error {
+	return batchError(api.Code_INVALID_TIMESTAMP, q, "timestamp %d is further from the node's clock, %d, than %s=%d allows", timestamp, now, bound.Config, bound.Most)
+}
+
+// recompress returns the batch of a request with another compression. As in Kafka, the topic's limit
+// holds for the result, too.
+func (h *handlers) recompress(q *api.ProduceRequest, to batch.Packing, limit int) ([]byte, *api.Error) {
+	if h.checker.Busy() {
+		return nil, batchError(api.Code_OVERLOADED, q, "node %d has too much to compress; retry after a pause, or send %s", h.identity.Node, to.Compression)
+	}
+	most := batch.MaxBytes
+	if to.Compression == batch.None {
+		most = limit
+	}
+	data, unpacked, err := batch.Recompress(q.GetBatch(), h.checker.Codecs, to, most)
+	h.checker.Charge(packingCost * unpacked)
+	switch {
+	case len(data) > limit, errors.Is(err, batch.ErrTooLarge):
+		return nil, batchError(api.Code_BATCH_TOO_LARGE, q, "with the topic's compression.type it is over the limit of %d; send smaller batches, or raise max.message.bytes", limit)
+	case err != nil:
+		return nil, batchError(api.Code_UNSUPPORTED_COMPRESSION, q, "the topic's compression.type: %v", err)
+	}
+	return data, nil
+}
+
+// refuseUnlessStored answers a batch that conform has refused. An earlier attempt may have passed, when
+// the clock or the configs were different, and may not be applied yet. So a final refusal of an idempotent
+// batch waits for an entry without records, which is applied after all earlier ones.
+func (g *group) refuseUnlessStored(info batch.Info, e *api.Error, answer func(*api.Response)) {
+	if info.Producer == 0 || e.Code.Retriable() {
+		answer(&api.Response{Error: e})
+		return
+	}
+	m := g.partition()
+	g.propose(func(tag command.Tag, now api.Milliseconds) ([]byte, *api.Error) {
+		return partition.EncodeAge(tag, now, m.age()), nil
+	}, func(r *api.Response) {
+		switch out, certain := m.state.Past(info); {
+		case r.Error != nil:
+			answer(r)
+		case certain:
+			answer(partitionResponse(out))
+		default:
+			answer(&api.Response{Error: e})
+		}
+	})
+}
