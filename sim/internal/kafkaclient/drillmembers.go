@@ -48,7 +48,7 @@ func (d *drill) withClassicMembers() []func() {
 		d.shuffled(
 			d.heartbeat(a, none), d.heartbeat(b, none), d.heartbeat(former, fencedInstanceID), d.commit(&former.identity, unknownMemberID),
 			d.commitTwice(&restarted.identity), d.commit(&identity{generation: -1}, unknownMemberID), d.deleteGroup(nonEmptyGroup),
-			d.deleteOffsets(slices.Concat(a.topics, b.topics)), d.describeClassic(both), d.list("Stable"), d.refuseJoin,
+			d.deleteOffsets(slices.Concat(a.topics, b.topics)), d.describeClassic(both), d.list("Stable"), d.refuseJoin(consumerProtocol),
 		),
 		[]func(){d.remove(a), d.heartbeat(b, rebalanceInProgress), d.commit(&b.identity, none), d.remove(b), d.do(func() { d.deadline = 0 })},
 	)
@@ -102,10 +102,13 @@ func (d *drill) rejoin(p *puppet) func() {
 	}
 }
 
-// refuseJoin offers a protocol that only one member knows.
-func (d *drill) refuseJoin() {
-	q := d.joinRequest(&puppet{instance: "c", protocols: []string{pick(d.random, []string{"first", "second"})}})
-	once(d, q, func(_ *conn, a *kmsg.JoinGroupResponse) { d.expects(q, a.ErrorCode, inconsistentGroupProtocol) })
+// refuseJoin sends a join whose protocol, or whose type of protocol, some member lacks.
+func (d *drill) refuseJoin(protocolType string) func() {
+	return func() {
+		q := d.joinRequest(&puppet{instance: "c", protocols: []string{pick(d.random, []string{"first", "second"})}})
+		q.ProtocolType = protocolType
+		once(d, q, func(_ *conn, a *kmsg.JoinGroupResponse) { d.expects(q, a.ErrorCode, inconsistentGroupProtocol) })
+	}
 }
 
 // syncAll assigns each member its instance name. A member that syncs alone has restarted, and assigns nothing.
@@ -177,7 +180,7 @@ func (d *drill) withAssignedMembers() []func() {
 		[]func(){d.beat(b, none), inherits},
 		d.shuffled(
 			d.beat(a, fencedInstanceID), d.commit(&a.identity, unknownMemberID), d.commit(&identity{generation: -1}, unknownMemberID),
-			d.deleteOffsets(b.topics), d.describeAssigned(b), d.refuseJoin,
+			d.deleteOffsets(b.topics), d.describeAssigned(b), d.refuseJoin("connect"),
 		),
 		[]func(){
 			d.do(func() { b.topics = d.topics[:1] }), d.reconcile(b), d.deleteOffsets(d.topics[:1]),

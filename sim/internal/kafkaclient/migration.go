@@ -29,7 +29,7 @@ func (m *membership) wantsChange() bool {
 	case m.Run.Healed():
 		return m.isClassic() && m.hasSession()
 	}
-	return m.generation > 0 && m.random.Chance(1, 10)
+	return m.generation > 0 && m.random.Chance(1, 6)
 }
 
 // hasSession reports whether the client's id by KIP-848 is in the group. The client then returns to it,
