@@ -58,6 +58,7 @@ func (h *groupHost) Changed(r *replica.Replica) {
 		g.leads = false
 		g.stepDown()
 	}
+	g.dismissReaders()
 	if leads {
 		g.leads, g.ledSince = true, h.clock.ticks
 		g.balanceAt = h.clock.ticks + uint64(h.cfg.BalanceTicks)

@@ -71,7 +71,7 @@ func (o *outbox) send(out *outgoingBatch) {
 	clear(b.Raft)
 	clear(b.Leaders)
 	b.Raft, b.Leaders, b.Heartbeats, b.HeartbeatAnswers = b.Raft[:0], b.Leaders[:0], b.Heartbeats[:0], b.HeartbeatAnswers[:0]
-	b.Quiescent = b.Quiescent[:0]
+	b.Quiescent, b.Unreadable = b.Quiescent[:0], b.Unreadable[:0]
 	out.begun, out.bytes = false, 0
 }
 

@@ -113,6 +113,10 @@ func (m *partitionMachine) applied() {
 
 func (m *partitionMachine) stepDown() {
 	m.cleaning.StepDown()
+	m.endReaders()
+}
+
+func (m *partitionMachine) endReaders() {
 	m.readers.End(func() *api.Error { return m.group.host.directory.notLeaderError(m.group.id) })
 }
 

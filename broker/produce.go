@@ -52,7 +52,7 @@ func (h *handlers) produce(c caller, q *api.ProduceRequest) {
 			g.refuseUnlessStored(info, e, answer)
 			return
 		}
-		h.traffic.add(q.GetTopic(), len(q.GetBatch()), 0)
+		h.traffic.addProduced(q.GetTopic(), len(q.GetBatch()))
 		if !info.Transactional {
 			g.proposeBatch(q, info, write, answer)
 			return

@@ -9,7 +9,7 @@ const (
 )
 
 // describeProducers answers with what a partition knows of its producers. First, a quorum must
-// confirm that this node leads.
+// confirm that this replica is up to date.
 func (h *handlers) describeProducers(c caller, q *api.DescribeProducersRequest) {
 	refuse := func(e *api.Error) { h.refuse(c, e) }
 	limit := int(q.GetMax())
@@ -21,7 +21,7 @@ func (h *handlers) describeProducers(c caller, q *api.DescribeProducersRequest) 
 	if limit == 0 {
 		limit = defaultProducers
 	}
-	h.withPartitionLeader(q.GetTopic(), q.GetPartition(), refuse, func(g *group) {
+	h.withReplica(q, refuse, func(g *group) {
 		g.replica.Read(func(err error) {
 			if err != nil {
 				refuse(h.directory.readError(g.id, err))

@@ -13,6 +13,7 @@ type partitionLog struct{ group *group }
 
 func (r partitionLog) Confirm(done func(*api.Error)) { r.group.confirm(done) }
 func (r partitionLog) Serves() bool                  { return r.group.replica.Serves() }
+func (r partitionLog) Follows() bool                 { return r.group.replica.Follows() }
 func (r partitionLog) Term() api.Term                { return r.group.replica.Role().Term }
 func (r partitionLog) State() *partition.State       { return r.group.partition().state }
 func (r partitionLog) Store() *segment.Store         { return r.group.replica.Store() }
@@ -28,7 +29,7 @@ func (r partitionLog) Lost(log *segment.Store) *api.Error {
 	return g.host.directory.notLeaderError(g.id)
 }
 
-// fetch passes a fetch to its partition, if this node leads it.
+// fetch passes a fetch to its partition, if this node serves it.
 func (h *handlers) fetch(c caller, q *api.FetchRequest) {
 	if e := h.quotas.beginFetch(c.metered, q); e != nil {
 		h.refuse(c, e)
@@ -38,18 +39,38 @@ func (h *handlers) fetch(c caller, q *api.FetchRequest) {
 		h.withCommits(c, q.GetPartition(), fetch.Check(q), func(v *fetch.Commits, answer func(*api.Response)) { v.Fetch(q, answer) })
 		return
 	}
-	h.withReaders(c, q.GetTopic(), q.GetPartition(), fetch.Check(q), func(p *fetch.Partition, answer func(*api.Response)) {
+	answer := func(response *api.Response) {
+		if response.Error != nil && q.GetAnyReplica() {
+			h.sendBack(q, response.Error)
+		}
+		h.reply(c, response)
+	}
+	h.withReaders(q, fetch.Check(q), answer, func(p *fetch.Partition) {
 		p.Fetch(c.endpoint, q, func(response *api.Response) {
 			response = h.reader.Transcode(q, response)
 			answer(response) // first, because a quota may withhold the records
-			h.traffic.add(q.GetTopic(), 0, len(response.GetFetch().GetBatches()))
+			h.traffic.addFetched(q.GetTopic(), len(response.GetFetch().GetBatches()), p.Follows())
 		})
 	})
 }
 
-// awaitRecords waits for records in any of several partitions.
+// awaitRecords waits for records in any of several partitions, unless it sends the reader to a follower.
 func (h *handlers) awaitRecords(c caller, q *api.AwaitRecordsRequest) {
-	h.reader.Await(c.endpoint, q, h.readersOf, func(response *api.Response) { h.reply(c, response) })
+	find, preferred := h.readersOf, h.refer(c, q)
+	if q.GetAnyReplica() {
+		find = h.anyReadersOf
+	}
+	if preferred != nil {
+		q = &api.AwaitRecordsRequest{Positions: q.Positions, Isolation: q.Isolation}
+	}
+	h.reader.Await(c.endpoint, q, find, func(response *api.Response) {
+		for i, log := range response.GetAwaitRecords().GetLogs() {
+			if preferred != nil && log.HighWatermark >= 0 {
+				log.PreferredNode = uint64(preferred[i])
+			}
+		}
+		h.reply(c, response)
+	})
 }
 
 // readersOf returns the readers of a partition, or nil if this node would refuse a fetch from it.
@@ -62,25 +83,23 @@ func (h *handlers) readersOf(topic *api.TopicRef, partition int32) (readers fetc
 	return readers
 }
 
-// listOffsets passes a request for an offset to its partition, if this node leads it.
+// listOffsets passes a request for an offset to its partition, if this node serves it.
 func (h *handlers) listOffsets(c caller, q *api.ListOffsetsRequest) {
 	if readsCommits(q.GetTopic(), q.GetWithTerm()) {
 		h.withCommits(c, q.GetPartition(), fetch.CheckSpec(q), func(v *fetch.Commits, answer func(*api.Response)) { v.ListOffsets(q, answer) })
 		return
 	}
-	h.withReaders(c, q.GetTopic(), q.GetPartition(), fetch.CheckSpec(q), func(p *fetch.Partition, answer func(*api.Response)) {
-		p.ListOffsets(q, answer)
-	})
+	answer := func(response *api.Response) { h.reply(c, response) }
+	h.withReaders(q, fetch.CheckSpec(q), answer, func(p *fetch.Partition) { p.ListOffsets(q, answer) })
 }
 
-func (h *handlers) withReaders(c caller, topic *api.TopicRef, partition int32, wrong *api.Error, then func(*fetch.Partition, func(*api.Response))) {
+func (h *handlers) withReaders(q readRequest, wrong *api.Error, answer func(*api.Response), then func(*fetch.Partition)) {
+	refuse := func(e *api.Error) { answer(&api.Response{Error: e}) }
 	if wrong != nil {
-		h.refuse(c, wrong)
+		refuse(wrong)
 		return
 	}
-	h.withPartitionLeader(topic, partition, func(e *api.Error) { h.refuse(c, e) }, func(g *group) {
-		then(g.partition().readers, func(response *api.Response) { h.reply(c, response) })
-	})
+	h.withReplica(q, refuse, func(g *group) { then(g.partition().readers) })
 }
 
 // dropReaders drops the fetches of a client that is gone.

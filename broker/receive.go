@@ -41,6 +41,7 @@ func (n *Node) receivePeer(from env.Endpoint, in *api.PeerBatch) {
 	for _, hint := range in.GetLeaders() {
 		n.directory.noteHint(hint)
 	}
+	n.handlers.heardOfReaders(sender, in)
 	for id, m := range peerbatch.Messages(in) {
 		g := n.local.groups[id]
 		if g == nil || g.replica == nil || n.stall.frozen[id] || g.excludes(api.ReplicaID(m.GetFrom())) {
@@ -59,6 +60,8 @@ func (n *Node) receivePeer(from env.Endpoint, in *api.PeerBatch) {
 type route struct {
 	replica api.ReplicaID
 	node    api.NodeID
+	// unreadableUntil is the tick before which a leader sends the replica no readers.
+	unreadableUntil uint64
 }
 
 // noteRoute notes on which node a replica is.
@@ -72,7 +75,7 @@ func (g *group) noteRoute(r api.ReplicaID, node api.NodeID) {
 	if len(g.routes) == g.host.limits.Routes {
 		g.routes = slices.Delete(g.routes, 0, 1)
 	}
-	g.routes = append(g.routes, route{r, node})
+	g.routes = append(g.routes, route{replica: r, node: node})
 }
 
 func (g *group) routeTo(r api.ReplicaID) (api.NodeID, bool) {

@@ -36,7 +36,7 @@ func (h *handlers) restoreRecords(c caller, q *api.RestoreRecordsRequest) {
 		case r.From == r.To && len(r.Batches) == 0:
 			partitionLog{g}.Confirm(done)
 		default:
-			h.traffic.add(q.GetTopic(), len(r.Batches), 0)
+			h.traffic.addProduced(q.GetTopic(), len(r.Batches))
 			h.proposeRange(g, r, done)
 		}
 	})

@@ -14,6 +14,8 @@ type TopicView struct {
 	ProducedBytes, FetchedBytes uint64
 	// DiskBytes is the size of the segments of the topic's replicas.
 	DiskBytes int64
+	// FollowerBytes is the part of FetchedBytes that this node has served as a follower.
+	FollowerBytes uint64
 }
 
 // Topics returns the topics that have a replica on this node or had traffic here, ascending by id. It
@@ -29,7 +31,7 @@ func (n *Node) Topics() []TopicView {
 	for _, t := range n.meta.state.Topics() {
 		bytes, used := n.handlers.traffic.topics[t.ID]
 		if size, held := sizes[t.ID]; held || used {
-			views = append(views, TopicView{t.Name, bytes.produced, bytes.fetched, size})
+			views = append(views, TopicView{t.Name, bytes.produced, bytes.fetched, size, bytes.followed})
 		}
 	}
 	return views
@@ -63,12 +65,24 @@ type traffic struct {
 	topics map[api.TopicID]topicTraffic
 }
 
-type topicTraffic struct{ produced, fetched uint64 }
+type topicTraffic struct{ produced, fetched, followed uint64 }
 
-func (t *traffic) add(ref *api.TopicRef, produced, fetched int) {
+func (t *traffic) addProduced(ref *api.TopicRef, bytes int) {
+	t.add(ref, topicTraffic{produced: uint64(bytes)})
+}
+
+func (t *traffic) addFetched(ref *api.TopicRef, bytes int, follower bool) {
+	more := topicTraffic{fetched: uint64(bytes)}
+	if follower {
+		more.followed = more.fetched
+	}
+	t.add(ref, more)
+}
+
+func (t *traffic) add(ref *api.TopicRef, more topicTraffic) {
 	if topic, e := t.meta.state.ResolveTopic(ref); e == nil {
 		sum := t.topics[topic.ID]
-		t.topics[topic.ID] = topicTraffic{sum.produced + uint64(produced), sum.fetched + uint64(fetched)}
+		t.topics[topic.ID] = topicTraffic{sum.produced + more.produced, sum.fetched + more.fetched, sum.followed + more.followed}
 	}
 }
 

@@ -1,10 +1,11 @@
 // Not a stable API:
-// package fetch answers the requests of consumers on the leader of a partition: fetches, offsets of
+// package fetch answers the requests of consumers on a replica of a partition: fetches, offsets of
 // the log's ends, and searches by time.
 //
 // All answers are linearizable, except that of Reader.Await. Only entries that raft has committed
 // are returned, and of transactions only what the request's api.Isolation allows.
-// Before the leader answers that there are none, a quorum confirms that it still leads.
+// Before the leader answers that there are none, a quorum confirms that it still leads. A follower
+// has every answer confirmed.
 package fetch
 
 import (
@@ -17,7 +18,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/segment"
 )
 
-// Log is the log of a partition that this node leads, or led a moment ago.
+// Log is the log of a partition that this node serves, or served a moment ago.
 type Log interface {
 	// Confirm makes sure that State includes everything that was committed before the call. Then it
 	// calls the function done, with an error if that failed.
@@ -25,6 +26,8 @@ type Log interface {
 	// Serves reports whether State includes everything that was committed before this node became
 	// the leader.
 	Serves() bool
+	// Follows reports whether the replica is a follower that hears its leader.
+	Follows() bool
 	Term() api.Term
 	State() *partition.State
 	Store() *segment.Store
@@ -78,7 +81,7 @@ func (p *Partition) Look() {
 // Waiting returns how many fetches wait for records.
 func (p *Partition) Waiting() int { return len(p.waiting) + len(p.watches) }
 
-// End answers all waiting fetches with an error, because the node no longer leads the partition.
+// End answers all waiting fetches with an error, because the node no longer serves the partition.
 func (p *Partition) End(reason func() *api.Error) {
 	p.endWatches()
 	p.reader.outcomes = slices.DeleteFunc(p.reader.outcomes, func(o segmentOutcomes) bool { return o.partition == p })

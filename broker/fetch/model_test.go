@@ -44,6 +44,7 @@ type modelLog struct {
 }
 
 func (m *modelLog) Confirm(done func(*api.Error))  { done(nil) }
+func (m *modelLog) Follows() bool                  { return false }
 func (m *modelLog) Serves() bool                   { return true }
 func (m *modelLog) Term() api.Term                 { return m.term }
 func (m *modelLog) State() *partition.State        { return m.state }

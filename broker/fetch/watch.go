@@ -7,7 +7,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/env"
 )
 
-// Finder returns a partition that this node leads, or nil.
+// Finder returns a partition that this node serves, or nil.
 type Finder func(topic *api.TopicRef, partition int32) Watched
 
 // Watched is a Partition, or Commits.
@@ -69,7 +69,7 @@ func unknownLog() *api.AwaitRecordsResponse_Log {
 }
 
 func (p *Partition) describe(at *api.AwaitRecordsRequest_Position, i api.Isolation) *api.AwaitRecordsResponse_Log {
-	if !p.Serves() || api.Offset(at.GetOffset()) > p.State().End() {
+	if !p.Serves() && !p.Follows() || api.Offset(at.GetOffset()) > p.State().End() {
 		return unknownLog()
 	}
 	sameTerm := at.LeaderTerm == nil || api.Term(at.GetLeaderTerm()) == p.Term()

@@ -221,7 +221,7 @@ func (r *Replica) updateRole() {
 	if was.State == raft.StateLeader && (now.State != raft.StateLeader || now.Term != was.Term) {
 		r.reads.FailReads()
 		r.snapshots.sent = nil
-		r.heldCommits = nil
+		r.heldCommits, r.promptCommits = nil, nil
 	}
 	if now.State == raft.StateLeader && (was.State != raft.StateLeader || now.Term != was.Term) {
 		r.traceEvent(trace.Info, "became leader", api.Index(0))

@@ -143,12 +143,13 @@ type Replica struct {
 	state
 	followers
 	reads
-	snapshots   snapshots
-	election    electionTimer
-	entryCache  entryCache
-	heldCommits heldCommits
-	direct      directWrites
-	probe       probe
+	snapshots     snapshots
+	election      electionTimer
+	entryCache    entryCache
+	heldCommits   heldCommits
+	promptCommits promptCommits
+	direct        directWrites
+	probe         probe
 	// repair belongs to the present store, and is nil without one.
 	repair *segmentRepair
 
@@ -245,6 +246,9 @@ func (r *Replica) Step(m *raftpb.Message) {
 	}
 	if m.GetType() == raftpb.MsgSnap && r.startCopy(m) || r.isStaleReject(m) || r.holdRead(m) {
 		return
+	}
+	if m.GetType() == raftpb.MsgReadIndex {
+		r.ExpectReaders(api.ReplicaID(m.GetFrom()))
 	}
 	r.step(m)
 }

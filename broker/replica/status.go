@@ -49,6 +49,12 @@ func (r *Replica) Copying() (done, of int64) {
 // Votes reports whether the replica is a voter in the configuration that it has applied.
 func (r *Replica) Votes() bool { return slices.Contains(r.conf.GetVoters(), uint64(r.cfg.ID)) }
 
+// Follows reports whether the replica is a voter that has heard its leader within an election timeout.
+// A learner does not count, because it never misses its leader.
+func (r *Replica) Follows() bool {
+	return r.role.State == raft.StateFollower && r.role.Leader != 0 && !r.closed && r.Votes()
+}
+
 func (r *Replica) roleName(state raft.StateType) string {
 	switch state {
 	case raft.StateLeader:

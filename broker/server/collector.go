@@ -33,6 +33,7 @@ var (
 	perTopic     = []string{"topic"}
 	producedDesc = prometheus.NewDesc("reprise_topic_produced_bytes_total", "Bytes of valid record batches that clients of either protocol have sent to this node as a leader.", perTopic, nil)
 	fetchedDesc  = prometheus.NewDesc("reprise_topic_fetched_bytes_total", "Bytes of record batches that clients of either protocol have fetched from this node.", perTopic, nil)
+	followerDesc = prometheus.NewDesc("reprise_topic_follower_fetched_bytes_total", "The part of the fetched bytes that this node has served as a follower.", perTopic, nil)
 	sizeDesc     = prometheus.NewDesc("reprise_topic_disk_bytes", "Size of the topic's segments on this node.", perTopic, nil)
 
 	perQuota       = []string{"entity", "quota"}
@@ -81,7 +82,7 @@ func (c *nodeCollector) Describe(out chan<- *prometheus.Desc) {
 		servesDesc, infoDesc, metaDesc, levelDesc, freeDesc, leaderDesc, restoringDesc, startDesc, endDesc, unappliedDesc, followersDesc,
 		groupsDesc, membersDesc, generationDesc, groupLagDesc, groupUnseenDesc, kafkaConnectionsDesc, kafkaHeldDesc,
 		transactionsDesc, oldestDesc, cleanDesc, dirtyDesc, stalledDesc, usedDesc, reserveDesc, connectionsDesc, expiryDesc,
-		nodesDesc, downDesc, partitionsDesc, leaderlessDesc, underReplicatedDesc, producedDesc, fetchedDesc, sizeDesc,
+		nodesDesc, downDesc, partitionsDesc, leaderlessDesc, underReplicatedDesc, producedDesc, fetchedDesc, followerDesc, sizeDesc,
 		quotaBytesDesc, throttledDesc,
 	} {
 		out <- d
@@ -110,6 +111,7 @@ func (c *nodeCollector) Collect(out chan<- prometheus.Metric) {
 	for _, t := range v.topics {
 		out <- prometheus.MustNewConstMetric(producedDesc, prometheus.CounterValue, float64(t.ProducedBytes), t.Topic)
 		out <- prometheus.MustNewConstMetric(fetchedDesc, prometheus.CounterValue, float64(t.FetchedBytes), t.Topic)
+		out <- prometheus.MustNewConstMetric(followerDesc, prometheus.CounterValue, float64(t.FollowerBytes), t.Topic)
 		gauge(sizeDesc, float64(t.DiskBytes), t.Topic)
 	}
 	for _, q := range v.quotas {

@@ -32,8 +32,8 @@ type fetcher struct {
 	bytes int
 	// oversized is the cursor whose only batch exceeds the limits, or nil.
 	oversized *cursor
-	// last: this round is the last one, because a partition has an error, more records than fit, or a
-	// list of aborted transactions, which that of another read could overlap.
+	// last: this round is the last one, because a partition has an error, a preferred replica, more records
+	// than fit, or a list of aborted transactions, which that of another read could overlap.
 	last bool
 	// resumeAt is when the client's quota allows more records, or 0 if it has not been in the way.
 	resumeAt env.Time
@@ -100,7 +100,10 @@ func fetch(x *exchange, q *kmsg.FetchRequest, out *kmsg.FetchResponse) {
 }
 
 func (f *fetcher) beginRound() {
-	q := &api.AwaitRecordsRequest{MaxWaitMs: f.waitMillis(), Isolation: f.isolation}
+	q := &api.AwaitRecordsRequest{MaxWaitMs: f.waitMillis(), Isolation: f.isolation, AnyReplica: f.anyReplica()}
+	if f.bytes == 0 && q.AnyReplica { // clients drop records that come with a preferred replica
+		q.Rack = f.q.Rack
+	}
 	for _, c := range f.cursors {
 		q.Positions = append(q.Positions, c.at)
 	}
@@ -108,7 +111,9 @@ func (f *fetcher) beginRound() {
 		for i, log := range r.GetAwaitRecords().GetLogs() {
 			c := f.cursors[i]
 			c.setBounds(log.LogStart, log.HighWatermark, log.StableOffset)
-			if !log.GetAtEnd() {
+			if log.PreferredNode != 0 {
+				c.out.PreferredReadReplica, f.last = int32(log.PreferredNode), true
+			} else if !log.GetAtEnd() {
 				f.due = append(f.due, c)
 			}
 		}
@@ -116,7 +121,7 @@ func (f *fetcher) beginRound() {
 		if r.GetError() != nil {
 			f.due = f.cursors
 		}
-		f.last = r.GetError() != nil || len(f.due) == 0
+		f.last = f.last || r.GetError() != nil || len(f.due) == 0
 		f.readDue()
 	})
 	f.x.then(func() {
@@ -127,6 +132,9 @@ func (f *fetcher) beginRound() {
 		}
 	})
 }
+
+// anyReplica reports whether a follower may answer: the fetch is a consumer's that knows KIP-392.
+func (f *fetcher) anyReplica() bool { return f.q.Version >= 11 && f.q.ReplicaID < 0 }
 
 // waitMillis returns how much longer the answer may wait for records.
 func (f *fetcher) waitMillis() int32 {
@@ -158,7 +166,7 @@ func (f *fetcher) read(c *cursor, limit int) {
 	f.reads++
 	f.room -= limit
 	q := &api.FetchRequest{
-		Topic: c.at.Topic, Partition: c.at.Partition, Offset: c.at.Offset, MaxBytes: int32(limit),
+		Topic: c.at.Topic, Partition: c.at.Partition, Offset: c.at.Offset, MaxBytes: int32(limit), AnyReplica: f.anyReplica(),
 		WithTerms: true, Codecs: allCodecs, ReadsSparse: true, ReadsAppendTime: true, Isolation: f.isolation,
 	}
 	f.x.ask(q, func(r *api.Response) {
@@ -173,6 +181,7 @@ func (f *fetcher) read(c *cursor, limit int) {
 		switch {
 		case code != codeNone:
 			c.setBounds(-1, -1, nil)
+			f.sendBack(c, r.GetError())
 			c.out.ErrorCode, c.records, c.bytes, c.aborted = code, nil, 0, nil
 		case len(got.GetBatches()) <= limit || first || f.bytes == 0:
 			if len(got.GetBatches()) > limit {
@@ -186,6 +195,14 @@ func (f *fetcher) read(c *cursor, limit int) {
 		f.last = f.last || c.at.Offset != f.endOf(c) || code != codeNone || len(c.aborted) > 0
 		f.readDue()
 	})
+}
+
+// sendBack names the leader as the preferred replica of a client with a rack. After the error alone,
+// franz-go would stay with a follower for as long as the leader is the same.
+func (f *fetcher) sendBack(c *cursor, e *api.Error) {
+	if f.q.Rack != "" && e.GetLeaderId() != 0 {
+		c.out.PreferredReadReplica = int32(e.GetLeaderId())
+	}
 }
 
 // exempt makes a cursor the only one that exceeds the limits. A read that has overtaken the first one gives

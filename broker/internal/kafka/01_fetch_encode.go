@@ -51,7 +51,7 @@ func (f *fetcher) encodePartition(w *pieceWriter, c *cursor) {
 		w.tags()
 	}
 	if f.q.Version >= 11 {
-		w.number(4, -1) // preferred read replica
+		w.number(4, int64(c.out.PreferredReadReplica))
 	}
 	w.length(4, c.bytes)
 	if c.bytes > 0 {

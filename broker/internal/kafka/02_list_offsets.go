@@ -16,6 +16,9 @@ const (
 	highestTimestamp  = -3
 )
 
+// debuggingReplica is the replica id with which tools ask any replica about its whole log.
+const debuggingReplica = -2
+
 // maxSeeks limits the searches by time that one request runs at the same time, because the node
 // refuses too many.
 const maxSeeks = 8
@@ -30,7 +33,7 @@ func listOffsets(x *exchange, q *kmsg.ListOffsetsRequest, out *kmsg.ListOffsetsR
 		out.Topics[i].Topic, out.Topics[i].Partitions = t.Topic, answers
 		for j, p := range partitions {
 			answers[j].Partition = p.Partition
-			switch list := func() { x.listOffset(t.Topic, q.IsolationLevel, &p, &answers[j]) }; {
+			switch list := func() { x.listOffset(t.Topic, q, &p, &answers[j]) }; {
 			case refusals[j] == errRepeated:
 				answers[j].ErrorCode = codeInvalidRequest
 			case p.Timestamp == latestTimestamp, p.Timestamp == earliestTimestamp:
@@ -51,8 +54,11 @@ func listOffsets(x *exchange, q *kmsg.ListOffsetsRequest, out *kmsg.ListOffsetsR
 	}
 }
 
-func (x *exchange) listOffset(topic string, isolation int8, p *kmsg.ListOffsetsRequestTopicPartition, out *kmsg.ListOffsetsResponseTopicPartition) {
-	q := &api.ListOffsetsRequest{Topic: topicRef(topic), Partition: p.Partition, WithTerm: true, Isolation: isolationOf(isolation)}
+func (x *exchange) listOffset(topic string, all *kmsg.ListOffsetsRequest, p *kmsg.ListOffsetsRequestTopicPartition, out *kmsg.ListOffsetsResponseTopicPartition) {
+	q := &api.ListOffsetsRequest{Topic: topicRef(topic), Partition: p.Partition, WithTerm: true, Isolation: isolationOf(all.IsolationLevel)}
+	if all.ReplicaID == debuggingReplica {
+		q.AnyReplica, q.Isolation = true, api.Isolation_READ_UNCOMMITTED
+	}
 	switch p.Timestamp {
 	case latestTimestamp:
 		q.Spec = api.OffsetSpec_LATEST

@@ -9,7 +9,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/api"
 )
 
-// describeProducers lists the latest idempotent producers of partitions that this node leads. A
+// describeProducers lists the latest idempotent producers of partitions with a replica here. A
 // partition that is named again is left out, because each answer may be long.
 func describeProducers(x *exchange, q *kmsg.DescribeProducersRequest, out *kmsg.DescribeProducersResponse) {
 	seen := make(map[topicPartition]bool)
@@ -30,7 +30,7 @@ func describeProducers(x *exchange, q *kmsg.DescribeProducersRequest, out *kmsg.
 }
 
 func (x *exchange) describeProducersOf(topic string, out *kmsg.DescribeProducersResponseTopicPartition) {
-	x.ask(&api.DescribeProducersRequest{Topic: topicRef(topic), Partition: out.Partition}, func(r *api.Response) {
+	x.ask(&api.DescribeProducersRequest{Topic: topicRef(topic), Partition: out.Partition, AnyReplica: true}, func(r *api.Response) {
 		out.ErrorCode, out.ErrorMessage = errorCodeOr(r.Error, codeNotLeaderOrFollower), errorMessage(r.Error)
 		for _, p := range r.GetDescribeProducers().GetProducers() {
 			out.ActiveProducers = append(out.ActiveProducers, kmsg.DescribeProducersResponseTopicPartitionActiveProducer{
