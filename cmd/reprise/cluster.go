@@ -17,8 +17,8 @@ import (
 const lookEvery = 100 * time.Millisecond
 
 func newCluster() *cobra.Command {
-	return cli.Group("cluster", "Show and change the nodes, leaders and replicas",
-		newStatus(), newElect(), newMove(), newDrain(), newRebalance(), newRemove(), newClusterRecover())
+	return cli.Group("cluster", "Show and change the settings, nodes, leaders and replicas",
+		newStatus(), newClusterConfig(), newElect(), newMove(), newDrain(), newRebalance(), newRemove(), newClusterRecover())
 }
 
 // target is a partition, given by flags, or the meta group.

@@ -103,7 +103,7 @@ func (f *produceFlags) registerRecords(cmd *cobra.Command) {
 	flags.StringVar(&f.acks, "acks", "all", "all, or none: do not wait and never know")
 	flags.StringVar(&f.compression, "compression", "none", "none, gzip, snappy, lz4 or zstd")
 	flags.StringVar(&f.transaction.ID, "transactional-id", "", "write one transaction under this `ID`, and fence its earlier holder")
-	flags.DurationVar(&f.transaction.Timeout, "transaction-timeout", time.Minute, "from the first record to the commit; 15m at most")
+	flags.DurationVar(&f.transaction.Timeout, "transaction-timeout", time.Minute, "from the first record to the commit; at most transaction.max.timeout.ms")
 }
 
 func (f *produceFlags) checkTombstone(cmd *cobra.Command, args []string) error {

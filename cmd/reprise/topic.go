@@ -37,13 +37,18 @@ func newTopicCreate() *cobra.Command {
 			}
 			options.Configs = byName
 			return c.change(cmd, fmt.Sprintf("created topic %q", args[0]), func(cl *client.Client) error {
+				if !cmd.Flags().Changed("partitions") {
+					if options.Partitions, err = defaultPartitions(cmd.Context(), cl); err != nil {
+						return err
+					}
+				}
 				return cl.CreateTopic(cmd.Context(), args[0], options)
 			})
 		},
 	}
 	c.register(cmd)
-	cmd.Flags().Int32Var(&options.Partitions, "partitions", 1, "number of partitions")
-	cmd.Flags().Int32Var(&options.Replicas, "replicas", 0, "replicas of each partition (0: one on each of up to 3 nodes)")
+	cmd.Flags().Int32Var(&options.Partitions, "partitions", 1, "number of partitions; the setting num.partitions changes the default")
+	cmd.Flags().Int32Var(&options.Replicas, "replicas", 0, "replicas of each partition (0: the setting default.replication.factor, or one on each of up to 3 nodes)")
 	cmd.Flags().Uint64Var(&options.SegmentBytes, "segment-bytes", 0, "the same as --config segment.bytes=N")
 	cmd.Flags().StringArrayVar(&set, "config", nil, "a config as NAME=VALUE; 'topic config --help' lists them")
 	return cmd

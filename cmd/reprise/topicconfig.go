@@ -14,27 +14,31 @@ import (
 	"github.com/reprise-mq/reprise/cmd/cli"
 )
 
-// configView is a config of a topic. Its JSON is for scripts.
+// configView is a config of a topic, or a setting of the cluster. Its JSON is for scripts.
 type configView struct {
 	Name    string `json:"name"`
 	Value   string `json:"value"`
 	Default bool   `json:"default"`
+	// FromCluster: the default of a topic's config is a setting.
+	FromCluster bool `json:"from_cluster,omitempty"`
+	// Node has this value of a setting for itself.
+	Node uint64 `json:"node,omitempty"`
 }
 
 func viewConfigs(t *api.TopicInfo) []configView {
 	list := []configView{}
 	for _, c := range t.Configs {
-		list = append(list, configView{c.Name, c.Value, c.IsDefault})
+		list = append(list, configView{Name: c.Name, Value: c.Value, Default: c.IsDefault, FromCluster: c.FromCluster})
 	}
 	return list
 }
 
-// setConfigs lists the configs that differ from their defaults. It omits segment.bytes, which
+// setConfigs lists the configs that differ from their built-in defaults. It omits segment.bytes, which
 // 'topic describe' always prints.
 func (t *topicView) setConfigs() string {
 	var b strings.Builder
 	for _, c := range t.Configs {
-		if !c.Default && c.Name != "segment.bytes" {
+		if (!c.Default || c.FromCluster) && c.Name != "segment.bytes" {
 			fmt.Fprintf(&b, ", %s=%s", c.Name, c.Value)
 		}
 	}
@@ -128,7 +132,12 @@ func configTable(out io.Writer, configs []configView) error {
 	table := newTable(out, "CONFIG", "VALUE", "")
 	for _, c := range configs {
 		note := ""
-		if c.Default {
+		switch {
+		case c.Node != 0:
+			note = fmt.Sprint("on node ", c.Node)
+		case c.FromCluster:
+			note = "default of the cluster"
+		case c.Default:
 			note = "default"
 		}
 		fmt.Fprintf(table, "%s\t%s\t%s\n", c.Name, c.Value, note)

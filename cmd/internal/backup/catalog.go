@@ -61,7 +61,12 @@ func (r *run) checkSelection(m *api.MetadataResponse) error {
 
 // planTopics returns a manifest of the selected topics, with the records that earlier has of them.
 func (r *run) planTopics(metadata *api.MetadataResponse, earlier *backupdir.Manifest) *backupdir.Manifest {
-	m := &backupdir.Manifest{Cluster: earlier.Cluster, Time: time.Now().UTC().Truncate(time.Second)}
+	m := &backupdir.Manifest{Cluster: earlier.Cluster, Time: time.Now().UTC().Truncate(time.Second), Settings: map[string]string{}}
+	for _, s := range metadata.Settings {
+		if s.Node == 0 {
+			m.Settings[s.Name] = s.Value
+		}
+	}
 	for _, info := range metadata.Topics {
 		if !r.selects(info.Name) {
 			continue
@@ -94,7 +99,10 @@ func newTopic(info *api.TopicInfo) backupdir.Topic {
 		Partitions: make([]backupdir.Partition, len(info.Partitions)), Recoveries: map[int]uint64{},
 	}
 	for _, c := range info.Configs {
-		if !c.IsDefault {
+		if c.FromCluster {
+			t.Inherited = append(t.Inherited, c.Name)
+		}
+		if !c.IsDefault || c.FromCluster {
 			t.Configs[c.Name] = c.Value
 		}
 	}

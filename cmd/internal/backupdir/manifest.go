@@ -25,6 +25,8 @@ type Manifest struct {
 	Users  []User       `json:"users,omitempty"`
 	ACLs   []*api.Acl   `json:"acls,omitempty"`
 	Quotas []*api.Quota `json:"quotas,omitempty"`
+	// Settings has those that are set for the whole cluster.
+	Settings map[string]string `json:"settings,omitempty"`
 	// Incomplete is empty if the backup is one consistent moment of all its topics.
 	Incomplete []Shortfall `json:"incomplete,omitempty"`
 	// Earlier has what is kept of earlier runs, the newest first.
@@ -56,8 +58,10 @@ type Topic struct {
 	// Copy is a random id. It changes whenever a partition is copied anew.
 	Copy     string `json:"copy"`
 	Replicas int32  `json:"replicas"`
-	// Configs has those that are set on the topic.
+	// Configs has those that are set on the topic, and those that it takes from the cluster's settings.
 	Configs map[string]string `json:"configs,omitempty"`
+	// Inherited names the latter. An older release ignores it, and sets them on the topic.
+	Inherited []string `json:"inherited,omitempty"`
 	// Recoveries has the recovery term of each partition that was recovered before it was copied.
 	Recoveries map[int]uint64 `json:"recoveries,omitempty"`
 	// Partitions are indexed by their number. There is at least one.

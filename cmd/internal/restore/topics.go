@@ -262,7 +262,7 @@ func (r *run) fitConfigs(t *topic) map[string]string {
 	if t.replicas != t.Replicas && t.replicas != r.Replicas {
 		r.notef("topic %q has replication factor %d in this cluster, and %d in the backup", t.Name, t.replicas, t.Replicas)
 	}
-	configs := maps.Clone(t.Configs)
+	configs := r.ownConfigs(t)
 	if configs[factorConfig] != "" {
 		configs[factorConfig] = fmt.Sprint(t.replicas)
 	}
