@@ -3,6 +3,7 @@ package consumergroup
 import (
 	"maps"
 	"slices"
+	"strconv"
 	"testing"
 
 	"pgregory.net/rapid"
@@ -57,7 +58,7 @@ func drawOffsetCommand(t *rapid.T, step int) []byte {
 	var tag command.Tag
 	now, number := api.Milliseconds(step), uint64(step/8+1)
 	name, topic := rapid.SampledFrom([]string{"a", "b"}).Draw(t, "group"), api.TopicID(rapid.IntRange(1, 2).Draw(t, "topic"))
-	count := rapid.IntRange(1, pagePositions/2).Draw(t, "partitions")
+	count := rapid.IntRange(1, pagePositions/4).Draw(t, "partitions")
 	c := Commit{Offsets: firstPartitions(topic, count, api.Offset(step))}
 	return rapid.SampledFrom([][]byte{
 		EncodeCommit(tag, now, name, c),
@@ -102,5 +103,22 @@ func TestDeletionsAreBounded(t *testing.T) {
 	s.Apply(EncodeCommit(tag, logclock.Expiry, "other", Commit{Offsets: firstPartitions(1, 1, 0)}))
 	if n := len(slices.Collect(s.ChangesFrom(0))); n != 1 {
 		t.Errorf("%d changes are left after a day, want the new commit", n)
+	}
+}
+
+// A commit and a read of it must not get slower with the offsets of other groups.
+func BenchmarkCommitAndReadChange(b *testing.B) {
+	for _, others := range []int{1, MaxOffsets} {
+		b.Run(strconv.Itoa(others), func(b *testing.B) {
+			s := New(api.SettingsLevel, 1<<20)
+			s.Apply(EncodeCommit(command.Tag{}, 0, "other", Commit{Offsets: firstPartitions(1, others, 0)}))
+			commit := EncodeCommit(command.Tag{}, 0, "g", Commit{Offsets: firstPartitions(1, 1, 0)})
+			for b.Loop() {
+				end := s.ChangesEnd()
+				if s.Apply(commit); len(slices.Collect(s.ChangesFrom(end))) != 1 {
+					b.Fatal("the commit is no change")
+				}
+			}
+		})
 	}
 }

@@ -102,6 +102,7 @@ func (m *Shard) Check(before, after *consumergroup.State, data []byte, out *cons
 	}
 	s.checkStaged()
 	s.checkMembers()
+	s.checkChanges()
 	s.rehearseExpiry(head.Now)
 	if s.err != nil && s.group != "" {
 		return fmt.Errorf("in consumer group %q, %w", s.group, s.err)
