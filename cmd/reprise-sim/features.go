@@ -18,8 +18,8 @@ type feature struct {
 var features = []feature{
 	{"Kafka's producers and consumers", func(p *plan.Plan) bool { return len(p.Kafka.Clients) > 0 || p.Pipeline.KafkaReaders > 0 }},
 	{"Go's groups", func(p *plan.Plan) bool { return p.FirstClient(plan.KafkaMember) > p.FirstClient(plan.GroupMember) }},
-	{"classic groups", func(p *plan.Plan) bool { return hasKafkaGroup(p, false) }},
-	{"KIP-848 groups", func(p *plan.Plan) bool { return hasKafkaGroup(p, true) }},
+	{"classic groups", func(p *plan.Plan) bool { return hasKafkaGroup(p, "", plan.Eager, plan.Cooperative, plan.Migrating) }},
+	{"KIP-848 groups", func(p *plan.Plan) bool { return hasKafkaGroup(p, plan.Consumer, plan.Migrating) }},
 	{"Go's transactions", hasStep(func(s plan.Step) bool { return s.Kafka == 0 })},
 	{"Kafka's transactions", hasStep(func(s plan.Step) bool { return s.Kafka > 0 })},
 	{"compaction", func(p *plan.Plan) bool { return p.Workload.Kind == workloads.Compaction }},
@@ -56,13 +56,13 @@ func hasStep(is func(plan.Step) bool) func(*plan.Plan) bool {
 	return func(p *plan.Plan) bool { return slices.ContainsFunc(p.Pipeline.Steps, is) }
 }
 
-func hasKafkaGroup(p *plan.Plan, kip848 bool) bool {
+func hasKafkaGroup(p *plan.Plan, protocols ...plan.Protocol) bool {
 	for i, s := range p.Pipeline.Steps {
-		if i > 0 && s.Kafka > 0 && (s.Protocol == plan.Consumer) == kip848 { // the first step reads nothing
+		if i > 0 && s.Kafka > 0 && slices.Contains(protocols, s.Protocol) { // the first step reads nothing
 			return true
 		}
 	}
-	return p.Kafka.Members > 0 && (p.Kafka.Protocol == plan.Consumer) == kip848
+	return p.Kafka.Members > 0 && slices.Contains(protocols, p.Kafka.Protocol)
 }
 
 // featurePair has two names, in the order of features.
