@@ -97,6 +97,12 @@ func (h *handlers) copySegment(c caller, q *api.CopySegmentRequest) {
 		address, known := h.directory.addressOf(node)
 		return placed && known && address == c.endpoint
 	}
+	if !g.host.pieces.asSource.take(q) {
+		// The request is not queued, because the wait may outlast the call's timeout.
+		g.replica.NoteCopying(asks)
+		h.reply(c, api.NewResponse(&api.CopySegmentResponse{Throttled: true}))
+		return
+	}
 	g.replica.ReadSegment(api.Index(q.GetSegment()), q.GetPosition(), int(q.GetLength()), asks, func(data []byte, err error) {
 		if err != nil {
 			// ErrGone means that retention has deleted the segment. Any other error comes from this

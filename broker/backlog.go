@@ -7,7 +7,7 @@ func (n *Node) Backlog(note func(what string, amount int)) {
 	// A node in --join may be gone for good, and is asked for minutes. announcer.watch always has a timer.
 	note("requests to other nodes", max(0, len(n.calls.waiting)-n.strangers.asking))
 	note("timers", n.clock.timers.Len()-n.strangers.asking-1)
-	note("requests for pieces of segments", len(n.host.pieces.sentOnce)+len(n.host.pieces.limit.queue))
+	note("requests for pieces of segments", len(n.host.pieces.sentOnce)+len(n.host.pieces.held)+len(n.host.pieces.limit.queue))
 	note("groups that wait for the disk", len(n.stall.frozen))
 	note("claims to its address under way", countTrue(n.announcer.claiming))
 	note("bytes of writes that wait for a coordinator", n.host.heldBytes)

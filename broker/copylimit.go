@@ -1,6 +1,9 @@
 package broker
 
-import "github.com/reprise-mq/reprise/broker/api"
+import (
+	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/meta"
+)
 
 // copyLimiter limits how fast a node copies segments from other nodes, so that disks and network
 // stay free for clients. It is a token bucket, in bytes. Each raft group requests the next piece of
@@ -38,11 +41,10 @@ func (c *copyLimiter) queuePiece(bytes int, ask func()) {
 	c.dispatch()
 }
 
-// refill adds the bytes that the rate allows since the last call, and sends queued requests. It is
-// called once a tick.
+// refill adds the bytes that the rate allows since the last call, and sends queued requests.
 func (c *copyLimiter) refill(now api.Milliseconds) {
-	const second = 1000
-	earned := c.thousandths + c.rate*int64(now-c.filledAt)
+	const second, hour = 1000, 3_600_000 // the bytes of an hour at MaxCopyRate do not overflow
+	earned := c.thousandths + c.rate*int64(min(now-c.filledAt, hour))
 	c.thousandths = earned % second
 	c.left = min(c.left+earned/second, max(c.rate/burstsPerSecond, 1))
 	c.filledAt = now
@@ -62,4 +64,38 @@ func (c *copyLimiter) dispatch() {
 		}
 		next.ask()
 	}
+}
+
+// throttle applies one of Kafka's replication throttles to this node. It has no queue, and reads meta at
+// each request, so a change of the rate or of the listed replicas also reaches the copies that wait.
+type throttle struct {
+	*self
+	meta   *metaGroup
+	kind   meta.Throttle
+	bucket copyLimiter
+}
+
+// take reports whether a piece may be copied now. If so, and its replica is throttled, it counts the bytes.
+func (t *throttle) take(piece *api.CopySegmentRequest) bool {
+	if !t.covers(piece) {
+		return true
+	}
+	rate, _ := t.meta.state.NodeSetting(t.identity.Node, t.kind.Rate())
+	t.bucket.rate = min(rate, MaxCopyRate)
+	if t.bucket.refill(t.clock.uptime()); !t.bucket.hasRoom() {
+		return false
+	}
+	t.bucket.left -= int64(piece.GetLength())
+	return true
+}
+
+// refund undoes take for a piece that was not copied.
+func (t *throttle) refund(piece *api.CopySegmentRequest) {
+	if t.covers(piece) {
+		t.bucket.left += int64(piece.GetLength())
+	}
+}
+
+func (t *throttle) covers(piece *api.CopySegmentRequest) bool {
+	return t.meta.state.Throttles(t.kind, api.GroupID(piece.GetGroup()), t.identity.Node)
 }

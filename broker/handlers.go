@@ -152,7 +152,7 @@ func (h *handlers) handle(c caller, q *api.Request) {
 	case *api.Request_DescribeSettings:
 		h.describeSettings(c)
 	case *api.Request_DescribeNode:
-		h.describeNode(c, api.GroupID(body.DescribeNode.GetGroup()))
+		h.describeNode(c, q)
 	case *api.Request_RecoverPartition:
 		h.recoverPartition(c, q)
 	case *api.Request_Resolve:

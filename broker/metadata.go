@@ -16,8 +16,13 @@ func (h *handlers) boundedResponse(r *api.Response) *api.Response {
 		"the answer has %d bytes, and %d is the most; name some of the partitions, or topics, at a time", size, most)}
 }
 
-// describeNode answers with the state of every replica on this node, or of only one unless that is 0.
-func (h *handlers) describeNode(c caller, only api.GroupID) {
+// describeNode answers with the state of every replica on this node, or of the one that is asked for.
+func (h *handlers) describeNode(c caller, q *api.Request) {
+	if q.GetDescribeNode().GetMetaLeader() {
+		h.describeMetaLeader(c, q)
+		return
+	}
+	only := api.GroupID(q.GetDescribeNode().GetGroup())
 	out := &api.DescribeNodeResponse{
 		NodeId: uint64(h.identity.Node), ClusterId: h.identity.Cluster, Version: h.cfg.Version,
 		Level: uint64(h.meta.state.Level()), HighestLevel: uint64(h.cfg.Level), LowSpace: h.space.low,
@@ -35,35 +40,39 @@ func (h *handlers) describeNode(c caller, only api.GroupID) {
 		if g.restoring {
 			out.Unopened = append(out.Unopened, uint64(g.id))
 		}
-		if g.replica == nil {
-			continue
+		if g.replica != nil {
+			out.Groups = append(out.Groups, g.describe())
 		}
-		s := g.replica.Status()
-		conf, _ := g.replica.Conf()
-		status := &api.GroupStatus{
-			Group: uint64(g.id), Replica: uint64(g.replica.ID()), Role: s.Role, Term: uint64(s.Term),
-			LeaderReplica: uint64(s.Leader), Commit: uint64(s.Commit), Applied: uint64(g.replica.Applied()),
-			Voters: conf.GetVoters(), VotersOutgoing: conf.GetVotersOutgoing(), Learners: conf.GetLearners(),
-			Progress: s.Progress,
-		}
-		if store := g.replica.Store(); store != nil {
-			status.FirstIndex = uint64(store.First()) + 1
-			status.LogBytes = store.Bytes()
-		}
-		last, lastTerm := g.replica.Last()
-		status.LastIndex, status.LastTerm = uint64(last), uint64(lastTerm)
-		if end, damaged := g.replica.DamagedBelow(); damaged {
-			status.DamagedBelow = new(int64(end))
-		}
-		status.CopiedBytes, status.CopyBytes = g.replica.Copying()
-		if g.id != api.MetaGroup {
-			start, end := g.bounds()
-			status.LogStart, status.LogEnd = int64(start), int64(end)
-			status.Compaction = g.compactionStatus()
-		}
-		out.Groups = append(out.Groups, status)
 	}
 	h.reply(c, api.NewResponse(out))
+}
+
+// describe returns the state of an open replica.
+func (g *group) describe() *api.GroupStatus {
+	s := g.replica.Status()
+	conf, _ := g.replica.Conf()
+	status := &api.GroupStatus{
+		Group: uint64(g.id), Replica: uint64(g.replica.ID()), Role: s.Role, Term: uint64(s.Term),
+		LeaderReplica: uint64(s.Leader), Commit: uint64(s.Commit), Applied: uint64(g.replica.Applied()),
+		Voters: conf.GetVoters(), VotersOutgoing: conf.GetVotersOutgoing(), Learners: conf.GetLearners(),
+		Progress: s.Progress,
+	}
+	if store := g.replica.Store(); store != nil {
+		status.FirstIndex = uint64(store.First()) + 1
+		status.LogBytes = store.Bytes()
+	}
+	last, lastTerm := g.replica.Last()
+	status.LastIndex, status.LastTerm = uint64(last), uint64(lastTerm)
+	if end, damaged := g.replica.DamagedBelow(); damaged {
+		status.DamagedBelow = new(int64(end))
+	}
+	status.CopiedBytes, status.CopyBytes = g.replica.Copying()
+	if g.id != api.MetaGroup {
+		start, end := g.bounds()
+		status.LogStart, status.LogEnd = int64(start), int64(end)
+		status.Compaction = g.compactionStatus()
+	}
+	return status
 }
 
 // metadata answers from this node's state of the meta group, which may be old. If the client asks

@@ -80,7 +80,7 @@ func assemble(me *self, world World) *Node {
 	n.stall = &diskStall{self: me, local: local}
 	n.space = &diskSpace{self: me, disk: world.Disk, directory: directory, local: local, meta: meta, spares: make(map[api.NodeID]int64), others: make(map[api.NodeID]bool)}
 	n.outbox = &outbox{self: me, network: world.Network, directory: directory, meta: meta, space: n.space}
-	n.roster = &roster{self: me, directory: directory, meta: meta, outbox: n.outbox, extra: make(map[api.NodeID][]string)}
+	n.roster = &roster{self: me, directory: directory, meta: meta, outbox: n.outbox, extra: make(map[api.NodeID][]string), inSyncAt: make(map[api.NodeID]uint64)}
 	n.outbox.roster = n.roster
 	n.quiescence = &quiescence{self: me, directory: directory, local: local, outbox: n.outbox, stall: n.stall}
 	n.quiescence.sessions = liveness.New(n.host.nonce, n.quiescence.sessionEnded)
@@ -97,7 +97,7 @@ func assemble(me *self, world World) *Node {
 	h := n.host
 	h.space = n.space
 	h.cleaner = &cleaner.Cleaner{Codecs: me.cfg.Codecs, Limits: me.limits, Rate: me.cfg.CleanRate, After: me.clock.callAfter, Trace: me.trace, Salt: h.nonce}
-	h.pieces = newPieceRequests(me, calls)
+	h.pieces = newPieceRequests(me, calls, meta)
 	h.directory, h.local, h.meta, h.outbox, h.reader, h.stall = directory, local, meta, n.outbox, n.reader, n.stall
 	n.keeper = &replicaKeeper{self: me, files: n.disk, directory: directory, host: h, local: local, meta: meta, space: n.space, serve: n.serve}
 	meta.keeper = n.keeper

@@ -23,6 +23,8 @@ type roster struct {
 	outOfTouch uint64
 	// extra has the Config.ExtraAddresses of the other nodes.
 	extra map[api.NodeID][]string
+	// inSyncAt has the tick at which this node, as the leader of the meta group, last heard each node in sync.
+	inSyncAt map[api.NodeID]uint64
 }
 
 // greetEvery is the interval, in ticks, at which a node with extra listeners sends every node a batch.
@@ -32,6 +34,7 @@ const greetEvery = 10
 func (r *roster) watch() {
 	if r.meta.group.leads {
 		r.findDown()
+		r.noteInSync()
 	}
 	r.watchContact()
 	if len(r.cfg.ExtraAddresses) > 0 && r.clock.ticks%greetEvery == 0 {

@@ -224,15 +224,20 @@ func (r *Replica) snapshotDone(to api.ReplicaID) {
 	r.snapshots.sent = slices.DeleteFunc(r.snapshots.sent, func(s sentSnapshot) bool { return s.to == to })
 }
 
-// ReadSegment reads a part of a segment for another replica, which copies or repairs its log.
-// asks(id) reports whether replica id is the requester. A request from a follower that was sent a
-// snapshot shows that the copy is making progress, so it restarts that snapshot's timeout.
-func (r *Replica) ReadSegment(file api.Index, at int64, length int, asks func(api.ReplicaID) bool, done func([]byte, error)) {
+// NoteCopying restarts the timeout of a snapshot whose follower has asked for a part of it. asks(id)
+// reports whether replica id is the requester.
+func (r *Replica) NoteCopying(asks func(api.ReplicaID) bool) {
 	for i := range r.snapshots.sent {
 		if s := &r.snapshots.sent[i]; asks(s.to) {
 			s.ticks, s.copying = 0, true
 		}
 	}
+}
+
+// ReadSegment reads a part of a segment for another replica, which copies or repairs its log. It
+// passes asks to NoteCopying.
+func (r *Replica) ReadSegment(file api.Index, at int64, length int, asks func(api.ReplicaID) bool, done func([]byte, error)) {
+	r.NoteCopying(asks)
 	r.store.Copy(file, at, length, func(data []byte, err error) {
 		if _, lacks := r.missingFile(); lacks && errors.Is(err, segment.ErrGone) {
 			err = fmt.Errorf("%w: the oldest files of the log are missing, and segment %d with them, or given up", segment.ErrDamaged, file)

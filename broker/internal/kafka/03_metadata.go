@@ -164,7 +164,7 @@ func (x *exchange) createUnknown(topics []kmsg.MetadataResponseTopic, partitions
 // is LEADER_NOT_AVAILABLE, as from Kafka with ZooKeeper. Kafka 4 calls the topic unknown, which
 // KafkaJS and kafka-go's groups take as final.
 func (x *exchange) autoCreate(out *kmsg.MetadataResponseTopic, partitions int32) {
-	x.change(&api.CreateTopicRequest{Name: *out.Topic, Partitions: partitions}, func(r *api.Response) {
+	x.change(&api.CreateTopicRequest{Name: *out.Topic, Spare: true, Partitions: partitions}, func(r *api.Response) {
 		if e := r.GetError(); e != nil && e.GetCode() != api.Code_TOPIC_ALREADY_EXISTS {
 			out.ErrorCode = errorCodeOr(e, codeLeaderNotAvailable)
 			return
@@ -193,7 +193,7 @@ func describePartition(v *view, p *api.PartitionInfo) kmsg.MetadataResponseTopic
 		// Clients ignore an answer with an older epoch than they know, and would return to their old leader.
 		out.LeaderEpoch = -1
 	}
-	for _, r := range p.GetReplicas() {
+	for _, r := range v.listed(p) {
 		node := int32(r.GetNode())
 		if slices.Contains(out.Replicas, node) {
 			continue // a replica that is being renewed is listed twice

@@ -22,7 +22,7 @@ func createTopics(x *exchange, q *kmsg.CreateTopicsRequest, out *kmsg.CreateTopi
 	for i, t := range topics {
 		answer := &out.Topics[i]
 		body, refusal := creationOf(&t)
-		body.ValidateOnly = q.ValidateOnly
+		body.ValidateOnly, body.Spare = q.ValidateOnly, true
 		x.createUnless(cmp.Or(refusals[i], refusal), body, t.NumPartitions == byDefault && len(t.ReplicaAssignment) == 0, func(r *api.Response) {
 			answer.Topic, answer.ErrorCode, answer.ErrorMessage = t.Topic, errorCode(r.Error), errorMessage(r.Error)
 			switch got := r.GetCreateTopic(); {
@@ -41,7 +41,7 @@ func createTopics(x *exchange, q *kmsg.CreateTopicsRequest, out *kmsg.CreateTopi
 				answer := &out.Topics[i]
 				answer.ConfigErrorCode = cmp.Or(answer.ConfigErrorCode, errorCode(v.failed[answer.Topic]))
 				if t := v.byName[answer.Topic]; t != nil {
-					x.describeCreated(answer, len(t.Partitions), fewestReplicas(t), t.Configs)
+					x.describeCreated(answer, len(t.Partitions), len(v.listed(t.Partitions[0])), t.Configs)
 				}
 			}
 		})

@@ -21,18 +21,21 @@ func alterPartitionReassignments(x *exchange, q *kmsg.AlterPartitionAssignmentsR
 			refusal = cmp.Or(refusal, errTooMany)
 		}
 		out.ErrorCode, out.ErrorMessage = errorCode(refusal), errorMessage(refusal)
-		for _, t := range q.Topics {
-			out.Topics = append(out.Topics, x.reassign(&t, !q.AllowReplicationFactorChange, refusal))
-		}
+		x.confirmed(nil, func(v *view, stale *api.Error) {
+			for _, t := range q.Topics {
+				out.Topics = append(out.Topics, x.reassign(v, &t, !q.AllowReplicationFactorChange, cmp.Or(refusal, stale)))
+			}
+		})
 	})
 }
 
-func (x *exchange) reassign(t *kmsg.AlterPartitionAssignmentsRequestTopic, keepFactor bool, refusal *api.Error) kmsg.AlterPartitionAssignmentsResponseTopic {
+func (x *exchange) reassign(v *view, t *kmsg.AlterPartitionAssignmentsRequestTopic, keepFactor bool, refusal *api.Error) kmsg.AlterPartitionAssignmentsResponseTopic {
 	answers := defaults[kmsg.AlterPartitionAssignmentsResponseTopicPartition](len(t.Partitions))
 	for i, p := range t.Partitions {
 		q := &api.ReassignRequest{Topic: topicRef(t.Topic), Partition: p.Partition, KeepReplicationFactor: keepFactor}
 		if p.Replicas != nil {
 			q.Target = assignmentOf(p.Replicas)
+			v.keepSpare(q)
 		}
 		x.changeUnless(refusal, q, func(r *api.Response) {
 			answers[i].Partition, answers[i].ErrorCode, answers[i].ErrorMessage = p.Partition, errorCode(r.Error), errorMessage(r.Error)

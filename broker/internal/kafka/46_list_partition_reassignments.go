@@ -20,7 +20,7 @@ func reassignments(q *kmsg.ListPartitionReassignmentsRequest, v *view) (out []km
 	for _, t := range v.Topics {
 		topic := kmsg.ListPartitionReassignmentsResponseTopic{Topic: topicName(t.Name)}
 		for _, p := range t.Partitions {
-			if one := reassignmentOf(p); len(one.AddingReplicas)+len(one.RemovingReplicas) > 0 && named(t, p) {
+			if one := reassignmentOf(v, p); len(one.AddingReplicas)+len(one.RemovingReplicas) > 0 && named(t, p) {
 				topic.Partitions = append(topic.Partitions, one)
 			}
 		}
@@ -31,9 +31,9 @@ func reassignments(q *kmsg.ListPartitionReassignmentsRequest, v *view) (out []km
 	return out
 }
 
-func reassignmentOf(p *api.PartitionInfo) kmsg.ListPartitionReassignmentsResponseTopicPartition {
+func reassignmentOf(v *view, p *api.PartitionInfo) kmsg.ListPartitionReassignmentsResponseTopicPartition {
 	out := kmsg.ListPartitionReassignmentsResponseTopicPartition{Partition: p.Partition}
-	for _, r := range p.Replicas {
+	for _, r := range v.listed(p) {
 		out.Replicas = append(out.Replicas, int32(r.Node))
 		if r.Removing {
 			out.RemovingReplicas = append(out.RemovingReplicas, int32(r.Node))

@@ -16,6 +16,7 @@ const (
 	codeLeaderNotAvailable                 int16 = 5
 	codeNotLeaderOrFollower                int16 = 6
 	codeRequestTimedOut                    int16 = 7
+	codeReplicaNotAvailable                int16 = 9
 	codeMessageTooLarge                    int16 = 10
 	codeOffsetMetadataTooLarge             int16 = 12
 	codeCoordinatorLoadInProgress          int16 = 14
@@ -55,6 +56,7 @@ const (
 	codeSecurityDisabled                   int16 = 54
 	codeOperationNotAttempted              int16 = 55
 	codeStorageError                       int16 = 56
+	codeLogDirNotFound                     int16 = 57
 	codeSASLAuthenticationFailed           int16 = 58
 	codeUnknownProducerID                  int16 = 59
 	codeReassignmentInProgress             int16 = 60

@@ -50,6 +50,8 @@ func init() {
 	serve(alterConfigs, 0, 2)
 	serve(incrementalAlterConfigs, 0, 1)
 	serve(describeLogDirs, 1, 4)
+	serve(alterReplicaLogDirs, 1, 2)
+	serve(describeQuorum, 0, 2)
 	serve(describeClientQuotas, 0, 1)
 	serve(alterClientQuotas, 0, 1)
 	serve(describeProducers, 0, 0)

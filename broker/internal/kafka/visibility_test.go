@@ -91,7 +91,7 @@ var answerTexts = map[string]visibility{
 	"FindCoordinator": {}, "Heartbeat": {}, "LeaveGroup": {}, "OffsetCommit": {}, "OffsetDelete": {}, "DeleteGroups": {},
 	"InitProducerID": {}, "AddPartitionsToTxn": {}, "AddOffsetsToTxn": {}, "TxnOffsetCommit": {}, "EndTxn": {}, "WriteTxnMarkers": {},
 	"CreateTopics": {}, "CreatePartitions": {}, "AlterPartitionAssignments": {}, "CreateACLs": {},
-	"DescribeConfigs": {}, "AlterConfigs": {}, "IncrementalAlterConfigs": {},
+	"DescribeConfigs": {}, "AlterConfigs": {}, "IncrementalAlterConfigs": {}, "AlterReplicaLogDirs": {}, "DescribeQuorum": {},
 
 	// These name no resource.
 	"ApiVersions": {}, "DescribeCluster": {}, "AlterClientQuotas": {}, "DescribeClientQuotas": {}, "SASLHandshake": {}, "SASLAuthenticate": {},
