@@ -105,6 +105,9 @@ type TopicOptions struct {
 	SegmentBytes uint64
 	// Configs by name, such as retention.ms; see AlterTopic.
 	Configs map[string]string
+	// Spare treats two replicas as the cluster does for a Kafka client: the topic gets a third if nodes
+	// and settings allow it, and Kafka's clients are shown two.
+	Spare bool
 }
 
 // CreateTopic creates a topic. After an error whose Definite field is false, the topic may have
@@ -112,7 +115,7 @@ type TopicOptions struct {
 func (c *Client) CreateTopic(ctx context.Context, topic string, options TopicOptions) error {
 	q := &api.CreateTopicRequest{
 		Name: topic, Partitions: options.Partitions, ReplicationFactor: options.Replicas, SegmentBytes: options.SegmentBytes,
-		Configs: configs(options.Configs),
+		Configs: configs(options.Configs), Spare: options.Spare,
 	}
 	_, err := c.do(ctx, request{
 		op:    "create topic " + topic,

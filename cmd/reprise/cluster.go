@@ -127,7 +127,13 @@ A node does that by itself when its disk has lost a log.`,
 				if err := cl.MoveReplica(ctx, t.topic, t.partition, from, to); err != nil {
 					return err
 				}
-				return t.wait(ctx, cl, "the move goes on", func(_ *api.MetadataResponse, p *api.PartitionInfo) bool { return isSettled(p) })
+				return t.wait(ctx, cl, "the move goes on", func(_ *api.MetadataResponse, p *api.PartitionInfo) bool {
+					settled := isSettled(p)
+					if settled {
+						t.warnOfTwo(t.topic, countVoters(p))
+					}
+					return settled
+				})
 			})
 		},
 	}

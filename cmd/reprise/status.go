@@ -85,6 +85,8 @@ type partitionView struct {
 	Partition int32         `json:"partition"`
 	Leader    uint64        `json:"leader"` // 0: none
 	Replicas  []replicaView `json:"replicas"`
+	// Spare: two replicas were asked for, so Kafka's clients are shown two of the three.
+	Spare bool `json:"spare,omitempty"`
 	// LostReplicas is how many replicas wait for new nodes since a recovery.
 	LostReplicas int32 `json:"lost_replicas,omitempty"`
 	// Start and End are null if the leader does not report them.
@@ -255,7 +257,7 @@ func show(out io.Writer, asJSON bool, v any, tables func(io.Writer) error) error
 // viewPartition builds the view of a partition that the given node leads. groups[node][id] is the
 // status that a node has reported for its replica of raft group id.
 func viewPartition(topic string, p *api.PartitionInfo, leader uint64, groups map[uint64]map[uint64]*api.GroupStatus) partitionView {
-	v := partitionView{Topic: topic, Partition: p.Partition, Leader: leader, LostReplicas: p.LostReplicas}
+	v := partitionView{Topic: topic, Partition: p.Partition, Leader: leader, LostReplicas: p.LostReplicas, Spare: p.Spare}
 	lead := groups[leader][p.Group]
 	if lead != nil {
 		v.Start, v.End = &lead.LogStart, &lead.LogEnd

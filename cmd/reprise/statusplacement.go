@@ -3,6 +3,7 @@ package main
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/client/core"
@@ -15,6 +16,8 @@ type placementView struct {
 	Crowded     []string `json:"sharing_a_rack,omitempty"`
 	Exposed     []string `json:"stopped_by_rack_loss,omitempty"`
 	MetaExposed bool     `json:"meta_stopped_by_rack_loss"`
+	// Fragile has the topics of which one stopped node takes a partition offline.
+	Fragile []string `json:"stopped_by_node_loss,omitempty"`
 	// Notes says the same in words, with what to do.
 	Notes []string `json:"notes,omitempty"`
 }
@@ -27,7 +30,7 @@ func (v *clusterView) viewPlacement(m *api.MetadataResponse) placementView {
 		}
 	}
 	r := core.ReviewPlacement(m)
-	p := placementView{Uneven: r.Uneven, Crowded: r.Crowded, Exposed: r.Exposed, MetaExposed: r.MetaExposed}
+	p := placementView{Uneven: r.Uneven, Crowded: r.Crowded, Exposed: r.Exposed, MetaExposed: r.MetaExposed, Fragile: fragileTopics(m)}
 	note := func(applies bool, text string) {
 		if applies {
 			p.Notes = append(p.Notes, text)
@@ -43,6 +46,8 @@ func (v *clusterView) viewPlacement(m *api.MetadataResponse) placementView {
 		fix += ", but first remove any node that you have drained"
 	}
 	note(r.Uneven, "replicas are unevenly spread over the nodes"+fix)
+	note(len(p.Fragile) > 0 && len(m.Nodes) > 1, "one stopped node takes these topics offline, wholly or in part: "+strings.Join(p.Fragile, ", ")+
+		"; "+fragileRemedy("NAME"))
 	note(len(r.Crowded) > 0, "replicas share a rack although another could take one, in "+some(r.Crowded)+fix)
 	note(len(r.Exposed) > 0, "the loss of one rack would stop "+some(r.Exposed)+
 		"; half of their replicas or more must share a rack: add nodes in other racks, or use 3 replicas over 3 racks")

@@ -42,7 +42,16 @@ func newTopicCreate() *cobra.Command {
 						return err
 					}
 				}
-				return cl.CreateTopic(cmd.Context(), args[0], options)
+				if err := cl.CreateTopic(cmd.Context(), args[0], options); err != nil {
+					return err
+				}
+				// The number may be the cluster's default. An error is no failure: the topic exists.
+				replicas := int(options.Replicas)
+				if m, err := cl.Metadata(cmd.Context(), args[0]); err == nil {
+					replicas = countVoters(m.Topics[0].Partitions[0])
+				}
+				c.warnOfTwo(args[0], replicas)
+				return nil
 			})
 		},
 	}
@@ -196,6 +205,9 @@ func (t *topicView) table(out io.Writer) error {
 		configs = fmt.Sprintf("segments of %d bytes%s", t.SegmentBytes, t.setConfigs())
 	}
 	fmt.Fprintf(out, "topic %s, id %d, %s\n", t.Name, t.ID, configs)
+	if slices.ContainsFunc(t.Partitions, func(p partitionView) bool { return p.Spare }) {
+		fmt.Fprintln(out, "2 replicas were asked for, so Kafka's clients are shown 2 of the 3")
+	}
 	table := newTable(out, "PARTITION", "LEADER", "REPLICAS", "START", "END")
 	for _, p := range t.Partitions {
 		fmt.Fprintf(table, "%d\t%s\t%s\t%s\t%s\n", p.Partition, nodeOrNone(p.Leader), p.names(), orUnknown(p.Start), orUnknown(p.End))

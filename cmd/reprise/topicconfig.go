@@ -3,6 +3,7 @@ package main
 import (
 	"fmt"
 	"io"
+	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -96,6 +97,8 @@ Kafka's other topic configs are stored, or refused with a reason. They are shown
 					if err := cl.AlterTopic(cmd.Context(), args[0], change); err != nil {
 						return err
 					}
+					factor, _ := strconv.Atoi(change.Set["replication.factor"]) // 0 if it is not set
+					c.warnOfTwo(args[0], factor)
 					if !asJSON && !change.ValidateOnly {
 						c.reportConfigs(args[0], change)
 					}

@@ -114,7 +114,10 @@ func newTopic(info *api.TopicInfo) backupdir.Topic {
 			t.Recoveries[n] = p.RecoveryTerm
 		}
 	}
-	t.Replicas = intendedReplicas(info, t.Configs)
+	// Throttles belong to a reassignment in this cluster.
+	delete(t.Configs, "leader.replication.throttled.replicas")
+	delete(t.Configs, "follower.replication.throttled.replicas")
+	t.Replicas, t.Spare = intendedReplicas(info, t.Configs), slices.ContainsFunc(info.Partitions, (*api.PartitionInfo).GetSpare)
 	return t
 }
 

@@ -58,6 +58,8 @@ type Topic struct {
 	// Copy is a random id. It changes whenever a partition is copied anew.
 	Copy     string `json:"copy"`
 	Replicas int32  `json:"replicas"`
+	// Spare: a Kafka client has asked for two replicas, and got three.
+	Spare bool `json:"spare,omitempty"`
 	// Configs has those that are set on the topic, and those that it takes from the cluster's settings.
 	Configs map[string]string `json:"configs,omitempty"`
 	// Inherited names the latter. An older release ignores it, and sets them on the topic.

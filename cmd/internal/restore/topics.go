@@ -52,6 +52,7 @@ func (r *run) planTopics(ctx context.Context, selected []backupdir.Topic, cluste
 	}
 	for _, t := range selected {
 		t.Name = cmp.Or(r.As, t.Name)
+		t.Spare = t.Spare && r.Replicas == 0 && api.Level(cluster.Level) >= api.SettingsLevel
 		r.topics = append(r.topics, &topic{
 			Topic: t, replicas: cmp.Or(r.Replicas, min(t.Replicas, nodes)), logs: make([]*api.RestoreRecordsResponse, len(t.Partitions)),
 		})
@@ -211,6 +212,9 @@ func (r *run) prepareTopics(ctx context.Context) error {
 
 func (r *run) create(ctx context.Context, t *topic) error {
 	options := client.TopicOptions{Partitions: int32(len(t.Partitions)), Replicas: t.replicas, Configs: r.fitConfigs(t)}
+	if t.Spare && t.replicas == 3 {
+		options.Replicas, options.Spare = 2, true
+	}
 	if err := r.client.CreateTopic(ctx, t.Name, options); err != nil {
 		return err
 	}
