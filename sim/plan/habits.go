@@ -15,6 +15,8 @@ type Habits struct {
 	Restless bool `json:"restless,omitempty"`
 	// Console adds a Kafka client that searches logs, administers groups of its own, and times failovers.
 	Console bool `json:"console,omitempty"`
+	// Followers: most of Kafka's consumers have a rack. They read where the leader sends them, and sometimes at any node.
+	Followers bool `json:"followers,omitempty"`
 }
 
 // SidePartitions is the number of partitions of the side topic.
@@ -49,6 +51,10 @@ func (g *generator) drawHabits() {
 	h.Console = h.Console || p.Scenario != nil && g.hasFault(Isolate)           // no other Kafka client is timed
 	several := s.Chance(1, 2) || h.Console && p.Families.Load                   // so that a request can fail in part
 	h.SeveralTopics = several && (p.SpeaksKafka() || p.Pipeline.Used()) || grouped && p.Pipeline.Used()
+	h.Followers = p.SpeaksKafka() && s.Split("followers").Chance(1, 2)
+	if h.Followers && p.Racks == nil && p.Scenario == nil {
+		p.Racks = racksOf("abcdefghijkl") // a rack for each node restricts no placement
+	}
 	if h.Console && !grouped && !p.Pipeline.Used() { // idle shards would only cost time
 		p.Thresholds = p.Thresholds.with(groupShards, s.Between(1, 2))
 	}

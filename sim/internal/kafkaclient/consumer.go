@@ -25,10 +25,13 @@ const (
 // consumer fetches records and lists offsets.
 type consumer struct {
 	*router
+	following
 	codecs batch.Codecs
 	// The limits of a fetch are low, so that answers are often cut short by them.
 	minBytes, maxBytes, partitionBytes int32
 	isolation                          int8
+	// replicaID goes into ListOffsets: -1, or -2 if any replica may answer.
+	replicaID int32
 }
 
 // cursor is a position in a partition.
@@ -50,24 +53,29 @@ func newConsumer(p *router) *consumer {
 	if len(p.topics) > 1 && p.Run.Plan.Pipeline.Used() {
 		p.floors[kmsg.ListOffsets] = max(2, p.floors[kmsg.ListOffsets]) // for the isolation
 	}
-	return &consumer{
-		router: p, codecs: testbed.NewCodecs(), isolation: int8(r.Below(2)),
+	c := &consumer{
+		router: p, replicaID: -1, codecs: testbed.NewCodecs(), isolation: int8(r.Below(2)),
 		minBytes: 1 + int32(r.Below(2)*r.Below(2<<10)), maxBytes: int32(r.Between(4<<10, 64<<10)), partitionBytes: int32(r.Between(2<<10, 16<<10)),
 	}
+	c.drawRack()
+	return c
 }
 
-// fetch sends one request to the leader of the first cursor's partition. It also reads at the others, as
-// far as they are idle and have the same leader. done is called when all of these are idle again.
+// fetch sends one request to the source of the first cursor's partition. It also reads at the others, as
+// far as they are idle and have the same source. done is called when all of these are idle again.
 func (r *consumer) fetch(first *cursor, others []*cursor, waitMillis int32, done func()) {
 	first.busy = true
-	r.router.withLeader(first.partition, func(l leader) {
-		cursors := []*cursor{first}
+	r.router.withLeader(first.partition, func(leader) {
+		if r.strays() {
+			r.sources[first.partition] = pick(r.random, r.Cluster.Bootstrap())
+		}
+		cursors, source := []*cursor{first}, r.sourceOf(first.partition)
 		for _, at := range others {
-			if !at.busy && r.router.leaders[at.partition].address == l.address {
+			if !at.busy && r.sourceOf(at.partition) == source {
 				at.busy, cursors = true, append(cursors, at)
 			}
 		}
-		r.send(r.connTo(l.address, kmsg.Fetch), cursors, waitMillis, countdown(len(cursors), done))
+		r.send(r.connTo(source, kmsg.Fetch), cursors, waitMillis, countdown(len(cursors), done))
 	})
 }
 
@@ -76,18 +84,20 @@ type reading struct {
 	*cursor
 	conn *conn
 	op   histories.Process
-	// sent is the true time of the request.
-	sent env.Time
-	done func()
+	// sent is the true time of the request, and wait how long the node may hold it.
+	sent, wait env.Time
+	floor      floor
+	done       func()
 }
 
 func (r *consumer) send(c *conn, cursors []*cursor, waitMillis int32, each func()) {
 	readings := mapped(cursors, func(at *cursor) reading {
 		op := r.invoke(at.partition, histories.Call{Op: histories.Fetch, Offset: at.offset})
-		return reading{at, c, op, r.Run.World.Agenda.Now(), func() { at.busy = false; each() }}
+		return reading{at, c, op, r.Run.World.Agenda.Now(), env.Time(waitMillis) * env.Millisecond, r.floorAt(c, at.partition), func() { at.busy = false; each() }}
 	})
 	q, asked, partitionBytes := kmsg.NewPtrFetchRequest(), partitionsOf(cursors), r.drawLimit(r.partitionBytes)
 	q.ReplicaID, q.MaxWaitMillis, q.MinBytes, q.MaxBytes, q.IsolationLevel = -1, waitMillis, r.minBytes, r.drawLimit(r.maxBytes), r.isolation
+	q.Rack = r.rack
 	q.Topics = nest(asked, func(name string, list []kmsg.FetchRequestTopicPartition) kmsg.FetchRequestTopic {
 		return kmsg.FetchRequestTopic{Topic: name, Partitions: list}
 	}, func(i int, number int32) kmsg.FetchRequestTopicPartition {
@@ -138,7 +148,7 @@ func checkSize(c *conn, q *kmsg.FetchRequest, entries []kmsg.FetchResponseTopicP
 func checkProgress(readings []reading, entries []kmsg.FetchResponseTopicPartition) {
 	empty, behind := true, -1
 	for i, p := range entries {
-		if empty = empty && len(p.RecordBatches) == 0 && p.ErrorCode == 0; int64(readings[i].offset) < p.LastStableOffset {
+		if empty = empty && len(p.RecordBatches) == 0 && p.ErrorCode == 0; int64(readings[i].offset) < p.LastStableOffset && p.PreferredReadReplica < 0 {
 			behind = i
 		}
 	}
@@ -158,6 +168,7 @@ func (r *consumer) invoke(partition place, call histories.Call) histories.Proces
 
 func (r *consumer) answered(at reading, p *kmsg.FetchResponseTopicPartition) {
 	at.last = p
+	r.follow(at, p)
 	switch c := code(p.ErrorCode); c {
 	case none:
 		records, next := r.decode(at, p)
@@ -302,7 +313,7 @@ func (r *consumer) listOffsets(c *conn, queries []query, done func([]kmsg.ListOf
 	}, func(i int, number int32) kmsg.ListOffsetsRequestTopicPartition {
 		return kmsg.ListOffsetsRequestTopicPartition{Partition: number, CurrentLeaderEpoch: queries[i].epoch, Timestamp: queries[i].value}
 	})
-	ask(c, &kmsg.ListOffsetsRequest{ReplicaID: -1, IsolationLevel: r.isolation, Topics: topics}, func(a *kmsg.ListOffsetsResponse) {
+	ask(c, &kmsg.ListOffsetsRequest{ReplicaID: r.replicaID, IsolationLevel: r.isolation, Topics: topics}, func(a *kmsg.ListOffsetsResponse) {
 		if a == nil {
 			done(slices.Repeat([]kmsg.ListOffsetsResponseTopicPartition{{ErrorCode: int16(networkException)}}, len(asked)))
 			return

@@ -87,7 +87,7 @@ func (m *member) poll() {
 	}
 	m.random.Shuffle(len(cursors), func(i, j int) { cursors[i], cursors[j] = cursors[j], cursors[i] })
 	for _, at := range cursors {
-		if node := m.consumer.leaders[at.partition].address; !at.busy && !m.fetching[node] {
+		if node := m.consumer.sourceOf(at.partition); !at.busy && !m.fetching[node] {
 			m.fetching[node] = true
 			m.consumer.fetch(at, cursors, 500, func() { m.fetching[node] = false })
 		}

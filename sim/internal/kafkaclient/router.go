@@ -24,6 +24,8 @@ type router struct {
 	stays, asksAll bool
 	home           *conn
 	leaders        map[place]leader
+	// brokers are those of the last metadata.
+	brokers []kmsg.MetadataResponseBroker
 	// waiting are called after the next attempt to get metadata. One is under way if there are any.
 	waiting []func()
 }
@@ -73,6 +75,7 @@ func (r *router) askMetadata() {
 	}
 	ask(c, q, func(a *kmsg.MetadataResponse) {
 		if a != nil {
+			r.brokers = a.Brokers
 			for _, t := range exactly(c, cmp.Or(len(q.Topics), len(a.Topics)), a.Topics) {
 				r.learn(t, a.Brokers)
 			}

@@ -31,13 +31,17 @@ type search struct {
 func (s *surveyor) survey(done func()) {
 	s.withLeader(pick(s.random, s.all()), func(l leader) {
 		var searches []search
-		s.isolation = int8(s.random.Below(2))
+		s.isolation, s.replicaID = int8(s.random.Below(2)), -1
+		node := l.address
+		if s.strays() {
+			node, s.isolation, s.replicaID = pick(s.random, s.Cluster.Bootstrap()), 0, -2
+		}
 		for _, p := range s.all() {
 			if s.leaders[p].address == l.address {
 				searches = append(searches, s.newSearch(p))
 			}
 		}
-		pick(s.random, []func(*conn, []search, func()){s.browse, s.browse, s.listEnds, s.seekTimes, s.seekTimes, s.seekEpochs})(s.connTo(l.address, s.purpose), searches, done)
+		pick(s.random, []func(*conn, []search, func()){s.browse, s.browse, s.listEnds, s.seekTimes, s.seekTimes, s.seekEpochs})(s.connTo(node, s.purpose), searches, done)
 	})
 }
 
