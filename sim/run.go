@@ -227,6 +227,7 @@ func (r *run) noteRetention() {
 // virtual time.
 func (r *run) inspectRegularly() {
 	r.cluster.Inspect()
+	r.nemesis.LiftQuotas()
 	r.World.Agenda.After(env.Second, r.inspectRegularly)
 }
 

@@ -35,6 +35,7 @@ var features = []feature{
 	{"drains", hasFault(plan.Leave)},
 	{"new addresses", hasFault(plan.Readdress)},
 	{"users and ACLs", hasFault(plan.Permit)},
+	{"quotas", hasFault(plan.Quota)},
 	{"upgrades", hasFault(plan.Upgrade)},
 	{"recovery of a cluster", hasFault(plan.LostMajority)},
 	{"recovery of partitions", func(p *plan.Plan) bool { return p.LostPartitions }},

@@ -97,6 +97,9 @@ func (c *Clients) startCoreAt(h *world.Host, nodes []env.Endpoint, attempt env.T
 		config := core.Config{
 			Bootstrap: nodes, AttemptTimeout: attempt, Codecs: testbed.NewCodecs(), Trace: c.run.Mark,
 		}
+		if c.run.Plan.HasQuotas() {
+			config.ClientID = string(h.Name)
+		}
 		if h != c.Admin.host { // the administrator acts for the simulator, so it must not be refused
 			tuneClient(c.run.Plan.Thresholds, &config)
 		}

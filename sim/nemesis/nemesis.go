@@ -23,6 +23,7 @@ import (
 	"github.com/reprise-mq/reprise/sim/internal/faultkind"
 	"github.com/reprise-mq/reprise/sim/internal/kafkaclient"
 	"github.com/reprise-mq/reprise/sim/internal/operator"
+	"github.com/reprise-mq/reprise/sim/internal/quotas"
 	"github.com/reprise-mq/reprise/sim/internal/racks"
 	"github.com/reprise-mq/reprise/sim/plan"
 	"github.com/reprise-mq/reprise/sim/testbed"
@@ -45,6 +46,7 @@ type Nemesis struct {
 	network     network
 	admin       administration
 	operator    *operator.Operator
+	quotas      *quotas.Quotas
 	racks       *racks.Judge
 	seconds     secondClusters
 	kafkaAdmins []*kafkaclient.Admin
@@ -66,6 +68,7 @@ func New(run *testbed.Run, c *cluster.Cluster, all *clients.Clients, a *adversar
 	n.network = network{run: run, cluster: c, clients: all}
 	n.admin = administration{run: run, cluster: c, admin: all.Admin}
 	n.operator = operator.New(run, c, all.Admin)
+	n.quotas = quotas.New(run, c, all.Admin)
 	n.racks = racks.New(run, c, all.Admin)
 	n.seconds = secondClusters{run: run, cluster: c, clients: all}
 	return n
@@ -141,6 +144,8 @@ func (n *Nemesis) injectKind(i *injection) bool {
 		return n.admin.changeReplicas(f)
 	case plan.Reassign:
 		return n.admin.reassign(f)
+	case plan.Quota:
+		return n.quotas.Set(f)
 	case plan.Permit:
 		return n.operator.Permit(f)
 	case plan.KafkaAdmin, plan.Restore, plan.PauseCommits:
@@ -250,6 +255,7 @@ func (n *Nemesis) Called(host env.Endpoint, op disk.Operation) {
 
 // Sent is called with each message.
 func (n *Nemesis) Sent(from, to env.Endpoint, m *api.Message) {
+	n.quotas.Sent(from, to, m)
 	n.seconds.onSent(from, to, m)
 	n.aims.sent(from, to, m)
 	if p := m.GetPeer(); p != nil {
@@ -261,6 +267,9 @@ func (n *Nemesis) Sent(from, to env.Endpoint, m *api.Message) {
 func (n *Nemesis) Delivered(from, to env.Endpoint, frame []byte) {
 	n.seconds.onDelivered(from, to, frame)
 }
+
+// LiftQuotas removes the quotas of faults that are over. Call it regularly.
+func (n *Nemesis) LiftQuotas() { n.quotas.Lift() }
 
 // CutOff is called when a cut in the network drops a message or breaks a connection.
 func (n *Nemesis) CutOff() { n.network.countCuts() }

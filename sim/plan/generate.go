@@ -96,6 +96,7 @@ func (g *generator) drawFaults() {
 	g.addPipelineFaults()
 	g.addTopicChanges()
 	g.addRacks()
+	g.addQuotas()
 	g.fitFaultsToShape()
 }
 

@@ -113,6 +113,7 @@ var Inside = map[string]Meaning{
 	"restless":           {"a leader changed though all was well and balanced", "the balancing of leaders, which should come to rest"},
 	"phantom-lag":        {"a group is said to be further behind than there are records", "how lag is counted"},
 	"false-alarm":        {"a node still reports a lost majority after the cluster has recovered", "the code that ends an alarm when the majority is back"},
+	"wrong-throttle":     {"a client got more than its quota, or was throttled without one", "which quota the node finds for the client, and what it charges to the account"},
 	"access-lost":        {"users or ACLs are not as they were acknowledged", "how the meta group applies the request, and whether its saved state has the result"},
 	"wrong-permission":   {"a request is allowed or denied against the ACLs", "what the request needs, and which ACLs the index takes into account"},
 	"wrong-offsets":      {"a group without members, or its offsets, are not as they were acknowledged", "how the shard applies a commit, a reset or a deletion, and reads that no quorum has confirmed"},

@@ -69,6 +69,9 @@ func (h *Host) Thaw() {
 	h.resetAlarm()
 }
 
+// Now returns what the monotonic clock shows.
+func (h *Host) Now() env.Time { return clock{h: h}.Now() }
+
 // ShiftWall shifts the wall clock by a number of milliseconds; 0 ends the shift.
 func (h *Host) ShiftWall(by int64) { h.shift = by }
 

@@ -62,6 +62,8 @@ type Judge struct {
 	progress  map[replica]progress
 	// told has, by client, the nodes that answers with metadata have named.
 	told map[string]nodeSet
+	// throttled has, by client, the end of the pauses that quotas have asked for. Package quotas judges these.
+	throttled map[string]env.Time
 	// requests are the operations under way, oldest first. read is the number of events of the history
 	// that the judge has seen.
 	requests []*request
@@ -94,6 +96,7 @@ func New(run *testbed.Run, c *cluster.Cluster, all *clients.Clients) *Judge {
 	j := &Judge{
 		run: run, cluster: c, clients: all, wire: newWire(), tick: shortestTick,
 		vacancies: make(map[api.GroupID]*wait), progress: make(map[replica]progress), told: make(map[string]nodeSet),
+		throttled: make(map[string]env.Time),
 	}
 	for i := range run.Plan.Operations {
 		j.fetchWait = max(j.fetchWait, env.Time(run.Plan.Operations[i].Wait)*env.Millisecond)
@@ -129,6 +132,9 @@ func (j *Judge) Watch() {
 // Sent is called with each message. number is the one that Delivered gets.
 func (j *Judge) Sent(from, to env.Endpoint, m *api.Message, number uint64) {
 	j.wire.notePiece(from, m, j.now())
+	if pause := env.Time(m.GetResponse().GetThrottleMs()) * env.Millisecond; pause > 0 {
+		j.throttled[recording.Name(to)] = max(j.throttled[recording.Name(to)], j.now()+pause+lookEvery)
+	}
 	for _, n := range m.GetResponse().GetMetadata().GetNodes() {
 		if i := j.health.index(env.Endpoint(n.GetAddress())); i >= 0 {
 			j.told[recording.Name(to)] |= 1 << i
@@ -194,7 +200,7 @@ func (j *Judge) judgeRequest(r *request) {
 	id, known := j.groupOf(r.call)
 	before := r.client
 	r.client = inspect(j.run.World, r.host, j.cluster.Nodes)
-	if !known || r.client != before || r.client.condition != healthy || !j.knowsLiveNode(r) {
+	if !known || r.client != before || r.client.condition != healthy || !j.knowsLiveNode(r) || j.now() < j.throttled[recording.Name(r.host.Name)] {
 		r.wait = wait{since: j.now()}
 		return
 	}

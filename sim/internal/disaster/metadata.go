@@ -23,6 +23,8 @@ func (d *Disaster) checkMetadata(former *meta.State) {
 		d.fail(NotFenced, api.MetaGroup, "the recovered cluster will reuse the ids of topics or raft groups that the survivors have not heard of")
 	case now.Cluster() != d.preview.Cluster:
 		d.fail(FalsePreview, api.MetaGroup, "the recovered cluster has the id %s, but the preview said %s", now.Cluster(), d.preview.Cluster)
+	case !slices.Equal(was.Quotas(), now.Quotas()):
+		d.fail(NotRecovered, api.MetaGroup, "the recovered cluster has other quotas than the survivors had")
 	case !slices.Equal(was.Access().Users, now.Access().Users) || !slices.Equal(was.Access().Rules, now.Access().Rules):
 		d.fail(NotRecovered, api.MetaGroup, "the recovered cluster has other users or ACLs than the survivors had")
 	}

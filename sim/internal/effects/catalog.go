@@ -22,6 +22,8 @@ type catalog struct {
 	topics     map[string]*topic
 	// partitions has keys such as orders/2.
 	partitions map[string]*placed
+	// rates has the quotas of clients.
+	rates map[string]int64
 }
 
 type node struct {
@@ -54,7 +56,8 @@ const (
 )
 
 func catalogOf(s *meta.State) *catalog {
-	c := &catalog{map[api.NodeID]*node{}, s.PreferredMeta(), map[string]*topic{}, map[string]*placed{}}
+	c := &catalog{map[api.NodeID]*node{}, s.PreferredMeta(), map[string]*topic{}, map[string]*placed{}, map[string]int64{}}
+	c.setRates(s.Quotas().Messages())
 	for _, n := range s.Nodes() {
 		c.nodes[n.ID] = &node{n.Rack, n.Draining, n.Removing}
 	}

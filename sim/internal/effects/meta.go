@@ -62,6 +62,7 @@ func (m *Meta) Check(before, after *meta.State, data []byte, response *api.Respo
 		s.changeNodes(q)
 		s.changeTopics(q)
 		s.changeReplicas(q)
+		s.want.setRates(q.GetAlterQuotas().GetQuotas())
 	}
 	s.expect("the metadata", statediff.Compare(s.got, s.want))
 	s.checkMetaVoters()

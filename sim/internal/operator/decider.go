@@ -88,6 +88,7 @@ func (d decider) decisions(topic, group string) []decision {
 		{&api.PutUserRequest{}, alters}, {&api.AlterCredentialRequest{}, alters}, {&api.DeleteUserRequest{}, alters},
 		{&api.CreateAclsRequest{}, alters}, {&api.DeleteAclsRequest{}, alters},
 		{&api.DescribeNodeRequest{}, inspects}, {&api.DescribeUsersRequest{}, inspects}, {&api.DescribeAclsRequest{}, inspects},
+		{&api.AlterQuotasRequest{}, d.cluster(api.Acl_ALTER_CONFIGS)}, {&api.DescribeQuotasRequest{}, d.cluster(api.Acl_DESCRIBE_CONFIGS)},
 		{&api.CopySegmentRequest{}, d.cluster(api.Acl_CLUSTER_ACTION)},
 	}
 }

@@ -1,0 +1,24 @@
+package plan
+
+import (
+	"slices"
+
+	"github.com/reprise-mq/reprise/broker/prng"
+)
+
+// Quota: an operator limits clients of the workload to one, two or three times Strength bytes a second.
+const Quota Kind = "quota"
+
+// HasQuotas reports whether the plan has such a fault. Only then do its clients send their ids.
+func (p *Plan) HasQuotas() bool {
+	return slices.ContainsFunc(p.Faults, func(f Fault) bool { return f.Kind == Quota })
+}
+
+func (g *generator) addQuotas() {
+	s := g.seed.Split(string(Quota))
+	if s.Chance(1, 3) {
+		g.addFaults(s, Quota, s.Between(1, 2), func(s *prng.Stream, f *Fault) {
+			f.Length, f.Strength = between(s, 2_000, 6_000), 128<<s.Below(6)
+		})
+	}
+}
