@@ -141,7 +141,8 @@ func (s *metaStep) changeTopics(q *api.Request) {
 		s.alter(t, q.GetAlterTopic())
 	case q.GetAddPartitions() != nil:
 		r := q.GetAddPartitions()
-		s.addPartitions(t.Name, int(r.Partitions), min(s.factorOf(t), len(s.want.takers())), r.Assignments)
+		factor := min(s.factorOf(t), len(s.want.takers()))
+		s.addPartitions(t.Name, int(r.Partitions), shape{factor, factor == 3 && t.Partitions[0].HasSpare()}, r.Assignments)
 	default:
 		delete(s.want.topics, t.Name)
 		for _, p := range t.Partitions {
@@ -175,7 +176,13 @@ func (s *metaStep) create(r *api.CreateTopicRequest) {
 	if s.want.topics[r.Name] = t; factor > 0 {
 		s.pinFactor(r.Name, factor)
 	}
-	s.addPartitions(r.Name, int(r.Partitions), cmp.Or(factor, min(defaultFactor, len(s.want.takers()))), r.Assignments)
+	factor = cmp.Or(factor, min(defaultFactor, len(s.want.takers())))
+	allowed, _ := s.before.Setting(meta.SpareReplica)
+	spare := r.Spare && factor == 2 && allowed == 1 && len(s.want.takers()) >= 3 && t.number(factorConfig) == 0
+	if spare {
+		factor = 3
+	}
+	s.addPartitions(r.Name, int(r.Partitions), shape{factor, spare}, r.Assignments)
 }
 
 // pinFactor notes an operator's number of replicas for the consumer groups, which then grow no more.
@@ -210,6 +217,7 @@ func (s *metaStep) alter(t *meta.Topic, r *api.AlterTopicRequest) {
 		want.regrow = 0
 		for _, p := range t.Partitions {
 			s.resize(p, factor)
+			s.expectSpare(t.Name, int(p.Number), false)
 		}
 	}
 }

@@ -39,8 +39,8 @@ func drawRequest(t *rapid.T, s *meta.State) api.RequestBody {
 	}
 	return pick[api.RequestBody](t,
 		&api.MoveReplicaRequest{Topic: ref, Partition: number, From: node, To: pick(t, nodes[len(nodes)-1], 0)},
-		&api.CreateTopicRequest{Name: ref.Name, Partitions: 2, ReplicationFactor: n, Assignments: pick(t, nil, []*api.Assignment{target, target})},
-		&api.ReassignRequest{Topic: ref, Partition: number, Target: pick(t, target, nil), KeepReplicationFactor: flag},
+		&api.CreateTopicRequest{Name: ref.Name, Partitions: 2, ReplicationFactor: n, Spare: flag, Assignments: pick(t, nil, []*api.Assignment{target, target})},
+		&api.ReassignRequest{Topic: ref, Partition: number, Target: pick(t, target, nil), KeepReplicationFactor: flag, Spare: pick(t, false, true)},
 		&api.AlterTopicRequest{Topic: ref, Set: configs}, &api.AlterTopicRequest{Topic: ref, Unset: []string{configs[0].Name}}, report,
 		&api.DrainNodeRequest{Node: node, Undo: flag}, &api.RemoveNodeRequest{Node: node}, drawJoin(t, s),
 		&api.ElectLeaderRequest{Topic: pick(t, ref, nil), Partition: number, Node: node, Spread: flag},

@@ -11,7 +11,19 @@ import (
 // The rules of this file are those of docs/placement.md. They do not repeat meta's choice of nodes. They
 // ask whether an exchange of one node would have been better.
 
-func (s *metaStep) addPartitions(topic string, count, factor int, assigned []*api.Assignment) {
+// shape is the number of replicas of a new partition, and whether one of them is a spare.
+type shape struct {
+	factor int
+	spare  bool
+}
+
+func (s *metaStep) expectSpare(topic string, n int, want bool) {
+	if t := s.after.TopicByName(topic); t != nil && n < len(t.Partitions) && t.Partitions[n].HasSpare() != want {
+		s.fail("%s/%d has a spare replica: %t, but by the commands: %t", topic, n, !want, want)
+	}
+}
+
+func (s *metaStep) addPartitions(topic string, count int, each shape, assigned []*api.Assignment) {
 	for number := range count {
 		name := fmt.Sprint(topic, "/", number)
 		if s.want.partitions[name] != nil {
@@ -19,14 +31,16 @@ func (s *metaStep) addPartitions(topic string, count, factor int, assigned []*ap
 		}
 		want, nodes := &placed{replicas: make(map[api.NodeID]role)}, s.got.partitions[name].nodes()
 		if s.want.partitions[name] = want; len(assigned) > 0 {
-			nodes, assigned = nodeIDs(assigned[0].Nodes), assigned[1:]
+			named := nodeIDs(assigned[0].Nodes)
+			s.checkAdded(name, named, nodes)
+			nodes, assigned = append(named, without(nodes, named...)...), assigned[1:]
 			want.preferred, want.elected = nodes[0], true
 		} else {
 			s.checkAdded(name, nil, nodes)
 			s.preferAnyOf(name, nodes)
 		}
-		if len(nodes) != factor {
-			s.fail("%s begins with %d replicas instead of %d", name, len(nodes), factor)
+		if s.expectSpare(topic, number, each.spare); len(nodes) != each.factor {
+			s.fail("%s begins with %d replicas instead of %d", name, len(nodes), each.factor)
 		}
 		for _, id := range nodes {
 			want.replicas[id] = voting

@@ -67,10 +67,12 @@ func drawBurst(s *meta.State, random *prng.Stream) (burst []api.RequestBody) {
 		default:
 			burst = append(burst, oneOf[api.RequestBody](random,
 				&api.MoveReplicaRequest{Topic: ref, Partition: number, From: other, To: anyNode()},
-				&api.ReassignRequest{Topic: ref, Partition: number, Target: oneOf(random, target, nil)},
+				&api.ReassignRequest{Topic: ref, Partition: number, Target: oneOf(random, target, nil), Spare: random.Chance(1, 2)},
 				&api.ElectLeaderRequest{Topic: ref, Partition: number, Node: other},
 				&api.AddPartitionsRequest{Topic: ref, Partitions: int32(len(topic.Partitions) + 1)},
 				&api.RemoveNodeRequest{Node: node},
+				&api.CreateTopicRequest{Name: fmt.Sprint("pair", len(burst)), Partitions: 1, ReplicationFactor: 2, Spare: true},
+				&api.AlterSettingsRequest{Set: []*api.TopicConfig{{Name: string(meta.SpareReplica), Value: oneOf(random, "true", "false")}}},
 			))
 		}
 	}

@@ -85,13 +85,25 @@ func (s *metaStep) reassign(r *api.ReassignRequest, p *meta.Partition, want *pla
 	} else if want.preferred = target[0]; s.origins[p.Group] == nil {
 		s.origins[p.Group] = had
 	}
-	if r.KeepReplicationFactor && r.Target != nil && len(target) != len(had) {
+	spare := r.Spare && len(target) == 3
+	if r.Target != nil {
+		s.expectSpare(p.Topic.Name, int(p.Number), spare)
+	}
+	if r.KeepReplicationFactor && r.Target != nil && asked(target, spare) != asked(had, p.HasSpare()) {
 		s.fail("%s goes from %d replicas to %d, although their number was to stay", p, len(had), len(target))
 	}
 	if len(target) < len(had) {
 		s.shrunk(p, len(target), r.Target != nil)
 	}
 	want.moveTo(target)
+}
+
+// asked counts the replicas that are no spare.
+func asked(nodes []api.NodeID, spare bool) int {
+	if spare {
+		return len(nodes) - 1
+	}
+	return len(nodes)
 }
 
 // preferAnyOf lets meta choose a partition's preferred leader among some nodes.
