@@ -93,6 +93,9 @@ var neededBy = map[string][]api.Acl_Operation{
 	"cleanup.policy": {api.Acl_READ, api.Acl_WRITE, api.Acl_DELETE, api.Acl_ALTER_CONFIGS},
 	// Kafka's AlterConfigs unsets it only if it is set.
 	"replication.factor": {api.Acl_ALTER_CONFIGS},
+	// The gateway appends to these lists.
+	"leader.replication.throttled.replicas":   {api.Acl_ALTER_CONFIGS},
+	"follower.replication.throttled.replicas": {api.Acl_ALTER_CONFIGS},
 }
 
 // hidesSetting reports whether a client without DESCRIBE_CONFIGS on the cluster can do without a setting.

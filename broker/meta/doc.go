@@ -69,7 +69,7 @@
 // and for settings, from cluster level 9 on
 //
 //	185 alter settings node (0 for the cluster), configs to set, names of those to unset
-//	210 with spare   one byte with the kind 1, 130 or 132, its fields; within 90 if there is a token
+//	210 with spare     one byte with the kind 1, 130 or 132, its fields; within 90 if there is a token
 //
 // and for users, from cluster level 4 on
 //

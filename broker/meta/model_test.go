@@ -177,7 +177,7 @@ func (m *clusterMachine) Alter(t *rapid.T) {
 		return
 	}
 	r := m.apply(t, request)
-	if !valid || r.Error != nil || topic.configs != want || topic.ConfigVersion != version+1 {
+	if !valid || r.Error != nil || topic.configs.set != want.set || topic.configs.values != want.values || topic.ConfigVersion != version+1 {
 		t.Fatalf("%v: %v, and then %v of version %d", q, r.Error, topic.configs, topic.ConfigVersion)
 	}
 }

@@ -120,5 +120,6 @@ func editList(list string, edit configEdit) string {
 	if edit.Op == kmsg.IncrementalAlterConfigOpAppend {
 		return strings.Join(distinct(append(words, given...)), ",")
 	}
-	return strings.Join(slices.DeleteFunc(words, func(word string) bool { return slices.Contains(given, word) }), ",")
+	given = distinct(given) // in front, they turn equal words into repetitions
+	return strings.Join(distinct(slices.Concat(given, words))[len(given):], ",")
 }

@@ -27,7 +27,7 @@ var (
 	varying = strings.Fields(`Host Port Dir Size TotalBytes UsableBytes Documentation
 		SessionID NodeID ControllerID Leader MemberEpoch Epoch AssignmentEpoch`)
 	// times show relative to $t, or as "now".
-	times = strings.Fields("Timestamp FirstTimestamp MaxTimestamp LastTimestamp LogAppendTime StartTimestamp")
+	times = strings.Fields("Timestamp FirstTimestamp MaxTimestamp LastTimestamp LogAppendTime StartTimestamp LastFetchTimestamp LastCaughtUpTimestamp")
 	// ordered lists keep their order, because clients rely on it. All others are sorted.
 	ordered = strings.Fields("CreateACLsResponseResult DeleteACLsResponseResult DescribeConfigsResponseResourceConfigConfigSynonym")
 	// foreign matches the topics and groups of other runs, and the topic that those may have created.
