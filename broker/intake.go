@@ -13,6 +13,10 @@ import (
 // packingCost is how many decompressed bytes a compressed one counts for in a burst; see batch.ErrBusy.
 const packingCost = 8
 
+// maxConvertedBytes limits the decompressed records of a batch that gets another compression. A larger one
+// is stored as it came, because the node would miss its heartbeats.
+const maxConvertedBytes = 4 << 20
+
 // conform applies a topic's configs of timestamps and compression to the batch that was checked last. It
 // returns what the log gets. The request stays as it is.
 func (h *handlers) conform(g *group, q *api.ProduceRequest, info batch.Info) (partition.Write, *api.Error) {
@@ -44,13 +48,15 @@ func (h *handlers) recompress(q *api.ProduceRequest, to batch.Packing, limit int
 	if h.checker.Busy() {
 		return nil, batchError(api.Code_OVERLOADED, q, "node %d has too much to compress; retry after a pause, or send %s", h.identity.Node, to.Compression)
 	}
-	most := batch.MaxBytes
+	most := maxConvertedBytes
 	if to.Compression == batch.None {
-		most = limit
+		most = min(most, limit)
 	}
 	data, unpacked, err := batch.Recompress(q.GetBatch(), h.checker.Codecs, to, most)
 	h.checker.Charge(packingCost * unpacked)
 	switch {
+	case errors.Is(err, batch.ErrTooLarge) && most == maxConvertedBytes:
+		return q.GetBatch(), nil
 	case len(data) > limit, errors.Is(err, batch.ErrTooLarge):
 		return nil, batchError(api.Code_BATCH_TOO_LARGE, q, "with the topic's compression.type it is over the limit of %d; send smaller batches, or raise max.message.bytes", limit)
 	case err != nil:

@@ -132,6 +132,12 @@ func (p timeCheck) timeAt(offset api.Offset) (int64, bool) {
 		return 0, false
 	}
 	s := &p.sends[p.slots[i].send]
+	switch {
+	case s.Outcome == histories.Ok && s.Answer.Time != 0:
+		return s.Answer.Time, true
+	case s.Outcome != histories.Ok && s.Call.MayStamp:
+		return 0, false
+	}
 	k := offset - s.base
 	if s.base == histories.NoOffset || k < 0 || k >= api.Offset(len(s.Call.Times)) {
 		return 0, false

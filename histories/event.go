@@ -162,7 +162,9 @@ type Call struct {
 	Values []Value
 	// Times are the time stamps of the values, or nil if they are not known.
 	Times []int64
-	Acks  api.Acks
+	// MayStamp: the broker may replace Times by its own time, so only the answer tells whether they hold.
+	MayStamp bool
+	Acks     api.Acks
 	// Producer and Epoch identify an idempotent producer. Producer 0 means that there is none. An
 	// InitProducer that names a Producer asks for that producer's next epoch.
 	Producer api.ProducerID
@@ -215,6 +217,7 @@ type Answer struct {
 	// FetchOffset. It is NoOffset if the group has not committed an offset.
 	Offset api.Offset
 	// Found: ListOffsets found a record for the time stamp. Time is the time stamp of that record.
+	// After a Produce, Time is the one that the broker gave all records, or 0.
 	Found bool
 	Time  int64
 	// Records are what a Fetch returned, in the order of their offsets.

@@ -52,6 +52,7 @@ var (
 	final      = flag("final", func(e *Event) *bool { return &e.Call.Final })
 	values     = field{name: "values", put: putValues, get: getValues}
 	times      = perValue("times", func(e *Event) *[]int64 { return &e.Call.Times })
+	mayStamp   = flag("may_stamp", func(e *Event) *bool { return &e.Call.MayStamp })
 	inputs     = perValue("from", func(e *Event) *[]Value { return &e.Call.From })
 	recordKeys = perValue("keys", func(e *Event) *[]Key { return &e.Call.Keys })
 	txn        = number("txn", 1, math.MaxInt64, func(e *Event) *Txn { return &e.Call.Txn })
@@ -69,7 +70,7 @@ var isolationNames = []string{
 
 // calls[op] lists the fields that follow the header when op is invoked.
 var calls = [...][]field{
-	Produce:       {topic, partition, values, times, acks, producer, ofProducer(epoch), ofProducer(sequence), optional(txn), inputs, recordKeys, tombstonesField()},
+	Produce:       {topic, partition, values, times, mayStamp, acks, producer, ofProducer(epoch), ofProducer(sequence), optional(txn), inputs, recordKeys, tombstonesField()},
 	Fetch:         {topic, partition, asked, continued, final, optional(group), member, optional(txn), isolation},
 	ListOffsets:   {topic, partition, spec, sought, final, isolation},
 	DeleteRecords: {topic, partition, before},
@@ -98,7 +99,7 @@ var (
 
 // answers[op] lists the JSON fields that follow the common ones when operation op has succeeded.
 var answers = [...][]field{
-	Produce:       {found, logStart},
+	Produce:       {found, logStart, timeFound},
 	Fetch:         {records, highWatermark, logStart, stableField(), nextOffset},
 	ListOffsets:   {found, foundTime, timeFound, soughtFrom},
 	DeleteRecords: {logStart},

@@ -52,7 +52,7 @@ func TestGolden(t *testing.T) {
 		{"age", EncodeAge(Tag{Origin: 1, Number: 2}, 1000, 300), "01030102e807ac02"},
 		{"settings", EncodeSettings(Tag{Origin: 1, Number: 2}, 1000, Settings{3, 4, 5, 6, Compaction{}}), "01040102e80703040607"},
 		{"no limits", EncodeSettings(Tag{Origin: 1, Number: 2}, 1000, Settings{3, 4, NoLimit, NoLimit, Compaction{}}), "01040102e80703040000"},
-		{"transactional", EncodeTransactional(Tag{Origin: 1, Number: 2}, 1000, 200, Write{9, []byte("batch")}), "01060102e80709c801056261746368"},
+		{"transactional", EncodeTransactional(Tag{Origin: 1, Number: 2}, 1000, 200, Write{Number: 9, Batch: []byte("batch")}), "01060102e80709c801056261746368"},
 		{"compacted", EncodeSettings(Tag{}, 0, Settings{3, 4, 5, 6, Compaction{true, 2, 3, 4, 5, 6}}), "0107000000" + "03040607" + "010203040506"},
 		{"pass", EncodePass(Tag{}, 0, 3, 4), "01080000000304"},
 		{"piece", EncodePiece(Tag{}, 0, 3, Piece{4, 5, 9, 6, []byte("b")}), "0109000000" + "0304050907" + "0162"},

@@ -12,7 +12,7 @@ import (
 
 func resumed(number uint64, p batch.Producer) []byte {
 	data, _ := Batch(write(number, p, 1))
-	return EncodeResumed(Tag{}, 0, 0, Write{number, data})
+	return EncodeResumed(Tag{}, 0, 0, Write{Number: number, Batch: data})
 }
 
 func TestResumedBatches(t *testing.T) {
@@ -43,7 +43,7 @@ func TestResumedBatches(t *testing.T) {
 
 func TestFormatOfResumed(t *testing.T) {
 	want := append(command.Append(nil, command.Head{Kind: 12}), 3, 2, 1, 'b')
-	if got := EncodeResumed(Tag{}, 0, 2, Write{3, []byte("b")}); !bytes.Equal(got, want) {
+	if got := EncodeResumed(Tag{}, 0, 2, Write{Number: 3, Batch: []byte("b")}); !bytes.Equal(got, want) {
 		t.Errorf("got %x, want %x", got, want)
 	}
 }

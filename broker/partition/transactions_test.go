@@ -17,11 +17,11 @@ import (
 func write(number uint64, p batch.Producer, n int) []byte {
 	p.Transactional = number != 0
 	data, _ := batch.Encode(make([]batch.Record, n), p, batch.Plain{})
-	return EncodeTransactional(Tag{}, 0, 0, Write{number, data})
+	return EncodeTransactional(Tag{}, 0, 0, Write{Number: number, Batch: data})
 }
 
 func marker(number uint64, m batch.Marker) []byte {
-	return EncodeTransactional(Tag{}, 0, 0, Write{number, batch.EncodeMarker(m, 0)})
+	return EncodeTransactional(Tag{}, 0, 0, Write{Number: number, Batch: batch.EncodeMarker(m, 0)})
 }
 
 // transactionExample fills every part of a ledger.

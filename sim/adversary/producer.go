@@ -225,7 +225,7 @@ func (p *rogueProducer) batch(producer batch.Producer, count int64) ([]byte, []h
 	var records []batch.Record
 	for i := range int(count) {
 		values = append(values, op.Value(i))
-		records = append(records, batch.Record{Value: histories.Payload(op.Value(i), histories.MinPayload)})
+		records = append(records, batch.Record{Value: histories.Payload(op.Value(i), histories.MinPayload), Timestamp: -1}) // no bound applies to -1
 		if p.run.Plan.NeedsKeys() {
 			records[i].Key = op.Key(i)
 		}

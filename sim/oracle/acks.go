@@ -25,7 +25,7 @@ type ackTracker struct {
 	*logs
 	hosts *hosts
 	// calls are the produce requests that have no response yet.
-	calls map[callKey]*api.ProduceRequest
+	calls map[callKey]produceCall
 	// acks are the acknowledgements that a process has sent while it handles the current event.
 	acks []ack
 	// postponed are acknowledgements that are checked once a replica has written their entry to a
@@ -37,20 +37,32 @@ type ackTracker struct {
 	unwritten []ack
 }
 
+// produceCall is a request, with the end of its partition's committed log when it was sent.
+type produceCall struct {
+	*api.ProduceRequest
+	committed api.Index
+}
+
 // noteRequest remembers a produce until its response.
 func (t *ackTracker) noteRequest(from, to env.Endpoint, r *api.Request) {
 	if p := r.GetProduce(); p != nil && t.hosts.byName[to] != nil && t.hosts.byName[from] == nil {
 		// The client may reuse the batch's memory before the acknowledgement can be checked.
-		t.calls[callKey{from, r.GetId()}] = &api.ProduceRequest{Topic: p.Topic, Partition: p.Partition, Batch: slices.Clone(p.Batch)}
+		call := produceCall{ProduceRequest: &api.ProduceRequest{Topic: p.Topic, Partition: p.Partition, Batch: slices.Clone(p.Batch), KafkaRules: p.KafkaRules}}
+		if part := t.partition(p.Topic, p.Partition); part != nil && t.groups[part.Group] != nil {
+			call.committed = t.groups[part.Group].last()
+		}
+		t.calls[callKey{from, r.GetId()}] = call
+		t.noteOffer(t.hosts.byName[to], p.Batch)
 	}
 }
 
 // ack is an acknowledgement that a node has sent.
 type ack struct {
-	from   env.Endpoint
-	group  api.GroupID
-	offset api.Offset
-	batch  []byte
+	from       env.Endpoint
+	group      api.GroupID
+	offset     api.Offset
+	batch      []byte
+	appendTime int64
 }
 
 // returned checks the produce acknowledgements that a node sent while handling an event. It is
@@ -119,10 +131,13 @@ func (l *logs) deleted(id api.GroupID) bool {
 // noteResponse queues r for checking if it is a successful response to a produce request.
 func (t *ackTracker) noteResponse(from, to env.Endpoint, r *api.Response) {
 	key := callKey{to, r.GetId()}
-	q := t.calls[key]
+	q, asked := t.calls[key]
 	delete(t.calls, key)
+	if asked && r.GetError().GetCode() == api.Code_INVALID_TIMESTAMP {
+		t.checkTimeRefusal(t.hosts.byName[from], q)
+	}
 	p := r.GetProduce()
-	if q == nil || p == nil || r.GetError() != nil {
+	if !asked || p == nil || r.GetError() != nil {
 		return
 	}
 	part := t.partition(q.GetTopic(), q.GetPartition())
@@ -135,7 +150,7 @@ func (t *ackTracker) noteResponse(from, to env.Endpoint, r *api.Response) {
 			from, q.GetTopic().GetName(), q.GetPartition())
 		return
 	}
-	t.acks = append(t.acks, ack{from, part.Group, api.Offset(p.GetBaseOffset()), q.GetBatch()})
+	t.acks = append(t.acks, ack{from, part.Group, api.Offset(p.GetBaseOffset()), q.GetBatch(), p.GetAppendTime()})
 }
 
 // checkAck checks that an acknowledged batch is at its offset in the log, and durable on a majority
@@ -158,6 +173,10 @@ func (t *ackTracker) checkAck(a *ack) {
 			"%s acknowledges offset %d of group %d, but %s", a.from, a.offset, g.id, g.describeMismatch(index, a.batch))
 		return
 	}
+	if stored, _ := partition.Batch(g.at(index).frame.Data); appendTimeOf(stored) != a.appendTime {
+		t.fail(AckMismatch, About().On(a.from).In(g.id).At(index),
+			"%s acknowledges offset %d of group %d with the append time %d, but the batch has %d", a.from, a.offset, g.id, a.appendTime, appendTimeOf(stored))
+	}
 	if t.isDurable(g, index, 0) || t.committedWithChange(g, index, a.from) {
 		return
 	}
@@ -169,7 +188,7 @@ func (t *ackTracker) checkAck(a *ack) {
 // holdsBatch reports whether an entry holds a batch, or an earlier attempt to send it.
 func (l *logs) holdsBatch(entry, sent []byte) bool {
 	stored, ok := partition.Batch(entry)
-	return ok && (bytes.Equal(stored, sent) || l.RetriesRestamp && isRestamped(stored, sent, l.Codecs))
+	return ok && (bytes.Equal(stored, sent) || isConverted(stored, sent, l.Codecs) || l.RetriesRestamp && isRestamped(stored, sent, l.Codecs))
 }
 
 // isRestamped reports whether two idempotent batches have the same producer, sequence and records, apart from

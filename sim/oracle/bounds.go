@@ -20,15 +20,16 @@ const kafkaDefaultBytes = 1_048_588
 // checkBound checks the size of a batch that a leader accepted. The leader may not know of a change
 // of the limit yet. So an old limit still counts until the leader has applied the change and
 // boundGrace has passed.
-func (l *logs) checkBound(leader *host, g *group, index api.Index, data []byte) {
+func (l *logs) checkBound(leader *host, g *group, index api.Index, entry []byte) {
 	if g.id == api.MetaGroup {
 		return
 	}
-	data, ok := partition.Batch(data)
+	data, ok := partition.Batch(entry)
 	t, _ := l.topicOf(g.id)
 	if !ok || t == nil || t.Name == api.GroupsTopic || batch.IsControl(data) {
 		return
 	}
+	l.checkIntake(leader, g, index, entry)
 	heard := leader.seen[api.MetaGroup].applied
 	most := slices.Max(l.possible(t, messageBytes, func(o *order) bool {
 		return o.settled && o.index <= heard && o.acked+boundGrace <= l.world.Now()

@@ -34,6 +34,10 @@ type logs struct {
 	commands commands
 	// produced is when a client first sent each batch, by its checksum.
 	produced map[uint32]env.Time
+	// offers has the first attempt to produce a batch at each host.
+	offers map[label][]offer
+	// convertsFrom is an index of meta from which compression.type applies, or 0.
+	convertsFrom api.Index
 	// disturbed is the last time at which a node's clock or progress may have been held up.
 	disturbed env.Time
 	// recoveredIn is the term of the entries that a recovery has written, 0 without one.

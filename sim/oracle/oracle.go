@@ -223,7 +223,7 @@ func New(w World) *Oracle {
 	h := &hosts{byName: make(map[env.Endpoint]*host)}
 	return &Oracle{
 		logs: l, hosts: h, promises: promises{logs: l, hosts: h}, reads: make(map[callKey]read),
-		acks: ackTracker{logs: l, hosts: h, calls: make(map[callKey]*api.ProduceRequest)},
+		acks: ackTracker{logs: l, hosts: h, calls: make(map[callKey]produceCall)},
 	}
 }
 

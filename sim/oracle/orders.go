@@ -75,6 +75,7 @@ func newOrders() orders {
 		defaults: map[string]int64{
 			retentionTime: unlimited, retentionBytes: unlimited, segmentBytes: unlimited, messageBytes: 1 << 20,
 			replicaCount: unlimited, partitionCount: unlimited, cleanupPolicy: 0, compacts: 0, tombstoneTime: 86_400_000, minLag: 0,
+			timestampType: 0, timestampBehind: unlimited, timestampAhead: unlimited, timestampBoth: unlimited, compressionType: 0,
 		},
 	}
 }
@@ -153,6 +154,8 @@ func withConfigs(values map[string]int64, configs []*api.TopicConfig) map[string
 		case c.GetName() == cleanupPolicy:
 			has := func(word string) int64 { return int64(min(strings.Count(c.GetValue(), word), 1)) }
 			values[cleanupPolicy], values[compacts] = 1-has("delete"), has("compact")
+		case words[c.GetName()] != nil:
+			values[c.GetName()] = int64(max(slices.Index(words[c.GetName()], c.GetValue()), 0))
 		case strings.HasSuffix(c.GetName(), ".ratio"): // a fraction, even if it is 0 or 1
 		case err == nil:
 			values[c.GetName()] = orUnlimited(value)

@@ -128,8 +128,7 @@ func (l *logs) checkRetention(g *group, f *segment.Frame) {
 		mildest.bytes = unlimited
 	}
 	if data, _ := batchesOf(f.Data); f.Count > 0 {
-		sum, _ := checksum(data)
-		k.batches = append(k.batches, retainedBatch{nextOffset(f), int64(len(data)), l.produced[sum], now, segments})
+		k.batches = append(k.batches, retainedBatch{nextOffset(f), int64(len(data)), l.firstSent(data), now, segments})
 		k.bytes += int64(len(data))
 	}
 	if most := api.Milliseconds((now-k.began)/env.Millisecond)*fastest/1000 + ageSlack; p.Age() > most {

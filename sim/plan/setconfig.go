@@ -84,8 +84,6 @@ func (f *Fault) checkSetting() error {
 		return errors.New("give the name of a topic config, such as segment.ms")
 	case len(text) > longest || strings.ContainsFunc(text, func(c rune) bool { return c < ' ' || c > '~' }):
 		return fmt.Errorf("name and value have at most %d printable ASCII characters together", longest)
-	case f.Name == "message.timestamp.after.max.ms":
-		return fmt.Errorf("%s is not simulated, because the clients expect every timestamp to be accepted", f.Name)
 	}
 	return nil
 }

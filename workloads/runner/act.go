@@ -87,6 +87,7 @@ func (r *Runner) produce(s *slot, op *workloads.Op) {
 		options.Mode = core.Unacknowledged
 		call.Acks = api.Acks_NONE
 	}
+	call.MayStamp = r.config.MayStamp
 	var records []batch.Record
 	for i := range op.Count {
 		call.Values = append(call.Values, op.Value(i))
@@ -108,7 +109,7 @@ func (r *Runner) produce(s *slot, op *workloads.Op) {
 		}
 		start := api.Offset(result.Response.GetProduce().GetLogStart())
 		k.learnOffsets(start, result.Offset+api.Offset(op.Count))
-		r.ok(s, histories.Answer{Offset: result.Offset, LogStart: start})
+		r.ok(s, histories.Answer{Offset: result.Offset, LogStart: start, Time: result.Response.GetProduce().GetAppendTime()})
 	})
 	r.client.Produce(op.Topic, op.Partition, records, options, done)
 	r.mayGiveUp(op)

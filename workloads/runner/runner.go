@@ -52,6 +52,8 @@ type Config struct {
 	There func(topic string, p api.Partition) bool
 	// Keyed gives each record a key of its own.
 	Keyed bool
+	// MayStamp: a topic may get LogAppendTime.
+	MayStamp bool
 	// Headers gives some records headers.
 	Headers bool
 	// Timeout of each operation.

@@ -145,7 +145,9 @@ func (v *verifier) anyPartition() *expectation {
 func (v *verifier) newRecord(e *expectation) batch.Record {
 	v.written++
 	e.extended = true
-	return workloads.KeyedRecord(histories.Key(v.random.Between(1, 8)), histories.Payload(v.written, int(v.random.Below(600))), false)
+	r := workloads.KeyedRecord(histories.Key(v.random.Between(1, 8)), histories.Payload(v.written, int(v.random.Below(600))), false)
+	r.Timestamp = -1 // none, because the topic may have bounds and the clocks differ
+	return r
 }
 
 func (v *verifier) write(e *expectation, done func(core.Result)) {

@@ -67,6 +67,7 @@ func (r *producer) produce(op *workloads.Op, done func()) {
 // producePart writes the records of an operation from span[0] up to span[1].
 func (r *producer) producePart(partition place, op *workloads.Op, span [2]int, done func()) {
 	b, call := &pending{done: done, offset: histories.NoOffset}, histories.Call{Op: histories.Produce}
+	call.MayStamp = r.Run.Plan.SetsConfig("message.timestamp.type")
 	for i := span[0]; i < span[1]; i++ {
 		stamp := cmp.Or(op.Time(i), api.Milliseconds(r.clock.Wall()))
 		b.records = append(b.records, batch.Record{Key: []byte{}, Value: op.Payload(i), Timestamp: stamp})
@@ -216,7 +217,7 @@ func (r *producer) send(c *conn, acks int16, attempts []attempt) {
 				func(p kmsg.ProduceResponseTopicPartition) int32 { return p.Partition })
 		}
 		for i, p := range entries {
-			attempts[i].done(code(p.ErrorCode), histories.Answer{Offset: api.Offset(p.BaseOffset), LogStart: api.Offset(p.LogStartOffset)})
+			attempts[i].done(code(p.ErrorCode), histories.Answer{Offset: api.Offset(p.BaseOffset), LogStart: api.Offset(p.LogStartOffset), Time: max(p.LogAppendTime, 0)})
 		}
 	})
 }

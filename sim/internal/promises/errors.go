@@ -29,6 +29,7 @@ var permits = []permit{
 	{api.Code_UNKNOWN_TOPIC_OR_PARTITION, nil, (*Judge).usesOwnTopic},
 	{api.Code_OFFSET_OUT_OF_RANGE, []histories.Op{histories.Fetch, histories.DeleteRecords}, nil},
 	{api.Code_BATCH_TOO_LARGE, []histories.Op{histories.Produce}, (*Judge).mayBeTooLarge},
+	{api.Code_INVALID_TIMESTAMP, []histories.Op{histories.Produce}, (*Judge).boundsTimestamps},
 	{api.Code_PRODUCER_FENCED, []histories.Op{histories.InitProducer}, (*Judge).mayRenewTwice},
 	{api.Code_MEMBER_FENCED, []histories.Op{histories.Commit}, nil},
 	{api.Code_UNKNOWN_MEMBER, []histories.Op{histories.Commit}, nil},
@@ -36,6 +37,9 @@ var permits = []permit{
 }
 
 func (j *Judge) hasSecondCluster(*call) bool { return j.mayHave(plan.SecondCluster) }
+
+// boundsTimestamps reports whether the plan sets a bound at all. The oracle checks that one was in force.
+func (j *Judge) boundsTimestamps(*call) bool { return j.run.Plan.SetsConfig(".max.ms") }
 
 // usesOwnTopic reports whether a call concerns a topic that its client deletes at some time.
 func (j *Judge) usesOwnTopic(c *call) bool {

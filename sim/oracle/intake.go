@@ -1,0 +1,216 @@
+package oracle
+
+import (
+	"bytes"
+	"encoding/binary"
+	"fmt"
+	"slices"
+
+	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/batch"
+	"github.com/reprise-mq/reprise/broker/codec"
+	"github.com/reprise-mq/reprise/broker/command"
+	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/broker/partition"
+)
+
+// WrongIntake: a leader has not treated a batch as its topic's configs of timestamps and compression say.
+const WrongIntake Name = "wrong-intake"
+
+// The subjects of orders that concern new batches.
+const (
+	timestampType   = "message.timestamp.type"
+	timestampBehind = "message.timestamp.before.max.ms"
+	timestampAhead  = "message.timestamp.after.max.ms"
+	timestampBoth   = "message.timestamp.difference.max.ms"
+	compressionType = "compression.type"
+)
+
+// words has the values of the subjects that are no numbers. An order has a value's index.
+var words = map[string][]string{
+	timestampType:   {"CreateTime", "LogAppendTime"},
+	compressionType: {"producer", "uncompressed", "gzip", "snappy", "lz4", "zstd"},
+}
+
+// convertedBytes is the size up to which the manual promises to convert a batch's records.
+const convertedBytes = 4 << 20
+
+// Positions in the header of a batch, and what a leader may change in its flags.
+const (
+	atFlags, atMaxTime, afterMaxTime = 22, 35, 43
+	codecFlags, appendTimeFlag       = 7, 8
+)
+
+// label is the part of a batch's header that no config changes. Batches without a producer may share one.
+type label [batch.Overhead]byte
+
+func labelOf(data []byte) (l label) {
+	copy(l[:], data)
+	l[atFlags] &^= codecFlags | appendTimeFlag
+	clear(l[:atFlags])
+	clear(l[atMaxTime:afterMaxTime])
+	return l
+}
+
+// appendTimeOf returns the time that a leader gave a batch, or 0.
+func appendTimeOf(data []byte) int64 {
+	if len(data) < batch.Overhead || data[atFlags]&appendTimeFlag == 0 {
+		return 0
+	}
+	return int64(binary.BigEndian.Uint64(data[atMaxTime:]))
+}
+
+// offer is an attempt to produce a batch.
+type offer struct {
+	sent env.Time
+	to   *host
+	life int
+	// heard is how far the host had applied meta.
+	heard api.Index
+	codec byte
+}
+
+// noteOffer remembers a produce, and what its receiver must know by then.
+func (l *logs) noteOffer(to *host, data []byte) {
+	if len(data) < batch.Overhead {
+		return
+	}
+	if m := l.Meta(); l.convertsFrom == 0 && m != nil && m.Level() >= api.SettingsLevel {
+		l.convertsFrom = l.groups[api.MetaGroup].last()
+	}
+	if l.offers == nil {
+		l.offers = make(map[label][]offer)
+	}
+	key := labelOf(data)
+	list := l.offers[key]
+	o := offer{l.world.Now(), to, to.life, to.seen[api.MetaGroup].applied, data[atFlags] & codecFlags}
+	if !slices.ContainsFunc(list, func(e offer) bool { return e.to == to && e.life == o.life && e.codec == o.codec }) {
+		l.offers[key] = append(list, o)
+	}
+}
+
+// firstSent returns when a client first sent a stored batch, or 0.
+func (l *logs) firstSent(data []byte) env.Time {
+	sum, _ := checksum(data)
+	if offers := l.offers[labelOf(data)]; l.produced[sum] == 0 && len(offers) > 0 {
+		return offers[0].sent
+	}
+	return l.produced[sum]
+}
+
+// intake has the configs by which a leader may have judged a batch.
+type intake struct {
+	*logs
+	topic  *Topic
+	offers []offer
+	heard  api.Index
+}
+
+func (l *logs) intakeOf(t *Topic, leader *host, data []byte) intake {
+	in := intake{logs: l, topic: t, offers: l.offers[labelOf(data)]}
+	if i := slices.IndexFunc(in.offers, func(o offer) bool { return o.to == leader }); i >= 0 && in.offers[i].life == leader.life {
+		in.heard = in.offers[i].heard
+	}
+	return in
+}
+
+func (in intake) values(subject string) []int64 {
+	return in.possible(in.topic, subject, func(o *order) bool { return o.settled && o.index <= in.heard })
+}
+
+// widest returns the highest bound on timestamps in one direction.
+func (in intake) widest(subject string) (most int64) {
+	for _, value := range in.values(subject) {
+		if value == unlimited {
+			value = slices.Max(in.values(timestampBoth))
+		}
+		most = max(most, value)
+	}
+	return most
+}
+
+// checkIntake checks the timestamps and the codec of the batch in a leader's new entry.
+func (l *logs) checkIntake(leader *host, g *group, index api.Index, entry []byte) {
+	data, _ := partition.Batch(entry)
+	head, _ := command.Read(codec.NewReader(entry))
+	t, _ := l.topicOf(g.id)
+	in := l.intakeOf(t, leader, data)
+	if len(in.offers) == 0 {
+		return // no client has sent it with this header
+	}
+	for _, what := range []string{in.wrongTimes(data, int64(head.Now)), in.wrongCodec(data)} {
+		if what != "" {
+			l.fail(WrongIntake, leader.about(g.id).At(index), "%s: entry %d of group %d is a batch for topic %s that %s. The node had applied meta up to %d before the batch was sent",
+				leader.name, index, g.id, t.Name, what, in.heard)
+		}
+	}
+}
+
+func (in intake) wrongTimes(data []byte, now int64) (what string) {
+	stamp, kind := appendTimeOf(data), int64(data[atFlags]&appendTimeFlag/appendTimeFlag)
+	behind, ahead := in.widest(timestampBehind), in.widest(timestampAhead)
+	switch {
+	case !slices.Contains(in.values(timestampType), kind):
+		return fmt.Sprintf("has the type %s, against %s", words[timestampType][kind], timestampType)
+	case kind == 1 && stamp != now:
+		return fmt.Sprintf("has the append time %d, but the leader's clock showed %d", stamp, now)
+	case kind == 1 || min(behind, ahead) == unlimited:
+		return ""
+	case batch.TransactorOf(data) != 0:
+		return "" // it may have waited for its coordinator since it was checked
+	}
+	_ = batch.Visit(data, in.Codecs, func(_ api.Offset, r batch.Record) { // the checker reports a batch that cannot be read
+		if at := int64(r.Timestamp); at != -1 && (now-at > behind || at-now > ahead) {
+			what = fmt.Sprintf("has a timestamp %+d ms from the leader's clock, where the bounds are %s behind and %s ahead", at-now, valuesText(behind), valuesText(ahead))
+		}
+	})
+	return what
+}
+
+func (in intake) wrongCodec(data []byte) string {
+	stored, asked := data[atFlags]&codecFlags, in.values(compressionType)
+	asSent := slices.ContainsFunc(in.offers, func(o offer) bool { return o.codec == stored })
+	mayKeep := asked[0] == 0 || in.convertsFrom == 0 || in.heard < in.convertsFrom
+	if slices.Contains(asked, int64(stored)+1) || asSent && (mayKeep || len(plainRecords(data, in.Codecs)) > convertedBytes) {
+		return ""
+	}
+	return fmt.Sprintf("has the compression %v, but %s is %s", batch.Compression(stored), compressionType, words[compressionType][asked[0]])
+}
+
+// checkTimeRefusal checks an INVALID_TIMESTAMP: the topic has a bound, and the batch was not stored before.
+func (l *logs) checkTimeRefusal(from *host, call produceCall) {
+	p := l.partition(call.GetTopic(), call.GetPartition())
+	info, err := batch.Parse(call.Batch)
+	if p == nil || err != nil {
+		return
+	}
+	g, sent := l.group(p.Group), labelOf(call.Batch)
+	in := l.intakeOf(l.topic(p.Topic.ID), from, call.Batch)
+	bounded := call.KafkaRules || min(in.values(timestampBehind)[0], in.values(timestampAhead)[0], in.values(timestampBoth)[0]) != unlimited
+	if !bounded || in.values(timestampType)[0] == 1 {
+		l.fail(WrongIntake, from.about(g.id), "%s refuses a batch (%s) for its timestamps, but no bound holds in topic %s", from.name, batchName(call.Batch), in.topic.Name)
+	}
+	i := slices.IndexFunc(g.records, func(r located) bool { return r.index <= call.committed && labelOf(r.batch) == sent })
+	if i >= 0 && !info.Transactional && g.machine.partition().Knows(info.Producer) {
+		l.fail(WrongIntake, from.about(g.id, Retries), "%s refuses a batch (%s) for its timestamps, but it is stored at offset %d of group %d", from.name, batchName(call.Batch), g.records[i].base, g.id)
+	}
+}
+
+// isConverted reports whether a stored batch is the sent one, with an append time or in another codec.
+func isConverted(stored, sent []byte, codecs batch.Codecs) bool {
+	if min(len(stored), len(sent)) < batch.Overhead || labelOf(stored) != labelOf(sent) || stored[atFlags] == sent[atFlags] {
+		return false
+	}
+	records := plainRecords(stored, codecs)
+	return records != nil && bytes.Equal(records, plainRecords(sent, codecs))
+}
+
+// plainRecords returns the decompressed records of a batch, or nil.
+func plainRecords(data []byte, codecs batch.Codecs) []byte {
+	if c := codecs.Get(batch.CompressionOf(data)); c != nil {
+		if plain, err := c.Decompress(data[batch.Overhead:], 1<<30); err == nil {
+			return plain
+		}
+	}
+	return nil
+}
