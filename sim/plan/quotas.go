@@ -16,9 +16,17 @@ func (p *Plan) HasQuotas() bool {
 
 func (g *generator) addQuotas() {
 	s := g.seed.Split(string(Quota))
-	if s.Chance(1, 3) {
+	if g.plan.Families.Load && s.Chance(1, 2) {
 		g.addFaults(s, Quota, s.Between(1, 2), func(s *prng.Stream, f *Fault) {
 			f.Length, f.Strength = between(s, 2_000, 6_000), 128<<s.Below(6)
 		})
+	}
+}
+
+// addDenseQuota gives some dense plans a quota for all their length.
+func (g *generator) addDenseQuota() {
+	if s := g.seed.Split("dense quota"); s.Chance(1, 8) && !g.hasFault(Quota) {
+		g.plan.Families.Load = true
+		g.schedule(Fault{Kind: Quota, Length: g.plan.Safety, Strength: 256 << s.Below(5)})
 	}
 }

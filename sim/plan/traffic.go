@@ -9,6 +9,7 @@ import (
 func (g *generator) diversifyClients() {
 	p, s := g.plan, g.seed.Split("diverse clients")
 	p.Habits.Restless = s.Chance(2, 3)
+	g.addDenseQuota()
 	if s.Chance(1, 3) && !g.hasFault(RogueProducer) {
 		p.Families.Load = true
 		g.schedule(Fault{Kind: RogueProducer, Length: p.Safety, Target: g.sharedPartition(s), Strength: s.Between(30, 60)})

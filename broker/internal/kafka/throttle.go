@@ -96,6 +96,10 @@ func (f *fetcher) awaitQuota() {
 	})
 }
 
+// throttleMillis is above 0 whenever the quota may have withheld records.
 func (f *fetcher) throttleMillis() int32 {
-	return f.x.conn.millisUntil(min(f.resumeAt, f.x.conn.now+maxFetchThrottle))
+	if f.resumeAt == 0 {
+		return 0
+	}
+	return max(f.x.conn.millisUntil(min(f.resumeAt, f.x.conn.now+maxFetchThrottle)), 1)
 }

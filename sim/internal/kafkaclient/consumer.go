@@ -114,7 +114,9 @@ func (r *consumer) send(c *conn, cursors []*cursor, waitMillis int32, each func(
 				},
 				func(p kmsg.FetchResponseTopicPartition) int32 { return p.Partition })
 			checkSize(c, q, entries)
-			checkProgress(readings, entries)
+			if a.ThrottleMillis == 0 { // package quotas judges the throttling
+				checkProgress(readings, entries)
+			}
 		}
 		for i, one := range readings {
 			r.answered(one, &entries[i])
