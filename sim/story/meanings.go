@@ -130,6 +130,7 @@ var Inside = map[string]Meaning{
 	"producer-forgotten": {"a partition refused a Kafka producer's next batch, so the client sends it under a new epoch, perhaps twice", "the table of producers after a restart, a snapshot or retention, and the order in which a connection's batches are proposed"},
 	"false-fence":        {"a producer was fenced, although nobody else has asked for its transactional id", "an answer with the wrong producer id or epoch, such as after the last epoch or a timeout"},
 	"false-reset":        {"a Kafka consumer was told that an offset within the log is out of range", "a leader that refuses an offset before a quorum has confirmed it, or before it has caught up"},
+	"stale-follower":     {"a follower served an outdated log, or kept a reader waiting while it was behind", "the confirmation of a follower's reads, and when it turns readers away"},
 	"stale-generation":   {"a Kafka group accepted a commit of a generation that is over", "the check of member and generation when a commit is applied"},
 	"shared-partition":   {"two members of a Kafka group were given one partition at the same time", "when a rebalance ends without a member, and whose assignment a member is handed"},
 	"wrong-error":        {"an application that keeps the rules got an error that it must not get, or a result at the wrong time", "which errors the client retries, and which batches it has in flight"},

@@ -72,14 +72,18 @@ func gatherLeaders(c *processtest.Cluster) (n *processtest.Node) {
 	return n
 }
 
-// newLinkedCluster starts three nodes. Peers reach each through a link, and clients directly.
-func newLinkedCluster(t *testing.T) (*processtest.Cluster, map[*processtest.Node]*link) {
+// newLinkedCluster starts three nodes. Peers reach each through a link, and clients directly. flags has
+// further ones for each node, or is empty.
+func newLinkedCluster(t *testing.T, flags ...[]string) (*processtest.Cluster, map[*processtest.Node]*link) {
 	c, links, entry := processtest.PrepareCluster(t, 3, processtest.Setup{}), map[*processtest.Node]*link{}, "--init"
 	for i, n := range c.Nodes {
 		peers := processtest.FreeAddress(t)
 		links[n] = newLink(t, peers)
-		n.ID, n.Process = uint64(i+1), n.Program.Start(t, n.Data+".log", "serve", entry, "--data", n.Data,
-			"--listen", peers+","+n.Address, "--advertise", links[n].Addr().String()+","+n.Address)
+		args := []string{"serve", entry, "--data", n.Data, "--listen", peers + "," + n.Address, "--advertise", links[n].Addr().String() + "," + n.Address}
+		if len(flags) > 0 {
+			args = append(args, flags[i]...)
+		}
+		n.ID, n.Process = uint64(i+1), n.Program.Start(t, n.Data+".log", args...)
 		entry = "--join=" + peers
 		c.Await("the start of "+n.String(), func() error {
 			if m, err := c.Look(); len(m.GetNodes()) <= i || m.Nodes[i].Down {
