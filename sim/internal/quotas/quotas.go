@@ -46,7 +46,7 @@ func (k *Quotas) Set(f *plan.Fault) bool {
 	s := prng.New(k.run.Plan.Seed).Split(fmt.Sprint(f.Kind, " ", f.Number))
 	changes := []*api.Quota{draw(s, "", ampleRate)}
 	for _, c := range k.run.Plan.Clients() {
-		if c.Kind == plan.WorkloadClient || c.Kind == plan.GroupMember {
+		if c.Kind != plan.KafkaConsole {
 			changes = append(changes, draw(s, c.Name(), f.Strength), draw(s, c.Name(), f.Strength))
 		}
 	}
