@@ -4,6 +4,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/batch"
 	"github.com/reprise-mq/reprise/broker/limits"
+	"github.com/reprise-mq/reprise/broker/partition"
 )
 
 // Groups lists the raft groups in the node's journal, including those whose replica on this node
@@ -32,6 +33,6 @@ func (n *Node) EntryBytes() (bytes int) {
 // ProposeAborted proposes a batch and its abort marker, without a coordinator.
 func (n *Node) ProposeAborted(data []byte, marker *api.WriteMarkerRequest) {
 	g := n.local.groups[api.GroupID(marker.GetGroup())]
-	g.proposeBatch(&api.ProduceRequest{Batch: data}, batch.Info{}, marker.GetNumber(), nil)
+	g.proposeBatch(&api.ProduceRequest{Batch: data}, batch.Info{}, partition.Write{Number: marker.GetNumber(), Batch: data}, nil)
 	g.partition().writeMarker(marker, nil)
 }
