@@ -82,8 +82,8 @@ func (t *throttle) take(piece *api.CopySegmentRequest) bool {
 	}
 	rate, _ := t.meta.state.NodeSetting(t.identity.Node, t.kind.Rate())
 	t.bucket.rate = min(rate, MaxCopyRate)
-	if t.bucket.refill(t.clock.uptime()); !t.bucket.hasRoom() {
-		return false
+	if t.bucket.refill(t.clock.uptime()); rate == 0 || !t.bucket.hasRoom() {
+		return false // unlike a copy rate, a throttle of 0 allows nothing
 	}
 	t.bucket.left -= int64(piece.GetLength())
 	return true

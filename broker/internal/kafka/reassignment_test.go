@@ -63,8 +63,8 @@ func TestLiftingAThrottleFreesTheCopiesThatWait(t *testing.T) {
 			&api.AlterSettingsRequest{Node: uint64(node + 1), Set: []*api.TopicConfig{configOf(rate, "9000000")}},
 			&api.AlterTopicRequest{Topic: topicRef("orders"), Unset: []string{side + ".replication.throttled.replicas"}},
 		} {
-			k := throttledMove(t, "1", "*", side)
-			wantText(t, "seconds at a byte each", k.secondsToMove(), "60")
+			k := throttledMove(t, "0", "*", side)
+			wantText(t, "seconds at a rate of 0", k.secondsToMove(), "60")
 			k.askNode(lift)
 			if got := k.secondsToMove(); got > 3 {
 				t.Errorf("after %v the move took %d s", lift, got)
