@@ -11,6 +11,9 @@ func (n *Node) Backlog(note func(what string, amount int)) {
 	note("groups that wait for the disk", len(n.stall.frozen))
 	note("claims to its address under way", countTrue(n.announcer.claiming))
 	note("bytes of writes that wait for a coordinator", n.host.heldBytes)
+	for _, out := range n.outbox.batches {
+		note("bytes of large entries for other nodes", out.lane.Bytes())
+	}
 	n.disk.Backlog(note)
 	n.reader.Backlog(note)
 	n.keeper.cache.Backlog(note)

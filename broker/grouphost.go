@@ -131,6 +131,9 @@ func (h *groupHost) Transmit(group api.GroupID, m *raftpb.Message) {
 			h.preVoteAnswered(g, m)
 		}
 	}
+	if h.meta.state.Level() >= api.SettingsLevel && out.lane.Take(group, m) {
+		return
+	}
 	out.bytes += h.outbox.packer.Add(&out.batch, group, m)
 	if out.bytes >= h.limits.PeerBatchBytes {
 		h.outbox.send(out)
@@ -143,6 +146,7 @@ func (h *groupHost) unreachable(peer env.Endpoint) {
 	if !h.serving || !h.directory.isNode(peer) {
 		return
 	}
+	h.outbox.dropLane(peer)
 	h.quiescence.linkLost(peer)
 	for _, g := range h.local.order {
 		switch {

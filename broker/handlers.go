@@ -17,6 +17,7 @@ type handlers struct {
 	network   env.Network
 	announcer *announcer
 	checker   batch.Checker
+	checks    longChecks
 	directory *directory
 	local     *localGroups
 	meta      *metaGroup

@@ -182,6 +182,7 @@ func (k *replicaKeeper) replicaConfig(g *group, id api.ReplicaID) replica.Config
 		Group: g.id, ID: id, Folder: GroupFolder(g.id),
 		Host: k.host, Copier: k.host, Files: k.files, Journal: k.journal, Cache: &k.cache, Trace: k.trace,
 		Nonce: k.host.nonce, CheckpointBytes: k.cfg.CheckpointBytes, CopyBytes: k.cfg.CopyBytes, Limits: k.limits,
+		Congested: k.host.outbox.isCongested,
 	}
 	if g.id == api.MetaGroup {
 		cfg.Machine = k.meta

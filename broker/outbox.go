@@ -6,6 +6,7 @@ import (
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/broker/internal/lane"
 	"github.com/reprise-mq/reprise/broker/liveness"
 	"github.com/reprise-mq/reprise/broker/peerbatch"
 )
@@ -24,15 +25,22 @@ type outbox struct {
 	batches []*outgoingBatch
 	// packer encodes the raft messages of all batches, and owns their buffer.
 	packer peerbatch.Packer
+	// nonce differs from one start of the node to the next.
+	nonce uint64
+}
+
+// find returns the batch for a node, which may not be begun.
+func (o *outbox) find(to api.NodeID) *outgoingBatch {
+	at, there := slices.BinarySearchFunc(o.batches, to, func(o *outgoingBatch, to api.NodeID) int { return cmp.Compare(o.to, to) })
+	if !there {
+		o.batches = slices.Insert(o.batches, at, newOutgoingBatch(to, lane.NewSender(o.limits, o.nonce)))
+	}
+	return o.batches[at]
 }
 
 // batchFor returns the batch that is being collected for a node.
 func (o *outbox) batchFor(to api.NodeID) *outgoingBatch {
-	at, there := slices.BinarySearchFunc(o.batches, to, func(o *outgoingBatch, to api.NodeID) int { return cmp.Compare(o.to, to) })
-	if !there {
-		o.batches = slices.Insert(o.batches, at, newOutgoingBatch(to))
-	}
-	out := o.batches[at]
+	out := o.find(to)
 	if !out.begun {
 		out.begun = true
 		out.batch.ClusterId, out.batch.From, out.batch.To = o.identity.Cluster, uint64(o.identity.Node), uint64(to)
@@ -55,6 +63,7 @@ func (o *outbox) greetAll() {
 // sendAll sends all batches.
 func (o *outbox) sendAll() {
 	for _, out := range o.batches {
+		o.drainLane(out)
 		if out.begun {
 			o.send(out)
 		}
@@ -72,6 +81,7 @@ func (o *outbox) send(out *outgoingBatch) {
 	clear(b.Leaders)
 	b.Raft, b.Leaders, b.Heartbeats, b.HeartbeatAnswers = b.Raft[:0], b.Leaders[:0], b.Heartbeats[:0], b.HeartbeatAnswers[:0]
 	b.Quiescent, b.Unreadable = b.Quiescent[:0], b.Unreadable[:0]
+	b.Parts, b.LastPart = nil, 0
 	out.begun, out.bytes = false, 0
 }
 
@@ -97,10 +107,13 @@ type outgoingBatch struct {
 	begun bool
 	// bytes is the approximate size of the batch's raft messages.
 	bytes int
+	// lane has the large entries for the node, and arriving the one from it.
+	lane     *lane.Sender
+	arriving lane.Receiver
 }
 
-func newOutgoingBatch(to api.NodeID) *outgoingBatch {
-	out := &outgoingBatch{to: to}
+func newOutgoingBatch(to api.NodeID, l *lane.Sender) *outgoingBatch {
+	out := &outgoingBatch{to: to, lane: l}
 	out.message.Body = &api.Message_Peer{Peer: &out.batch}
 	return out
 }

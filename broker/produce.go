@@ -30,41 +30,49 @@ func (h *handlers) produce(c caller, q *api.ProduceRequest) {
 			refuse(e)
 			return
 		}
-		info, e := h.checkBatch(g, q)
+		h.write(g, checkedWrite{client: c.endpoint, weight: len(q.GetBatch()), refuse: refuse, try: func(g *group) { h.appendBatch(g, q, answer, refuse) }})
+	})
+}
+
+// appendBatch is checkedWrite.try for a produce.
+func (h *handlers) appendBatch(g *group, q *api.ProduceRequest, answer func(*api.Response), refuse func(*api.Error)) {
+	info, e := h.checkBatch(g, q)
+	if h.checker.Unfinished() != nil {
+		return
+	}
+	if e != nil {
+		refuse(e)
+		return
+	}
+	if g.machine.level() < info.Compression.Level() {
+		h.refuseCompression(info.Compression, refuse)
+		return
+	}
+	if out, certain := g.partition().state.Past(info); certain && g.replica.Serves() {
+		answer(partitionResponse(out))
+		return
+	}
+	if e := h.space.checkRoom(g); e != nil {
+		refuse(e)
+		return
+	}
+	write, e := h.conform(g, q, info)
+	if e != nil {
+		g.refuseUnlessStored(info, e, answer)
+		return
+	}
+	h.traffic.addProduced(q.GetTopic(), len(q.GetBatch()))
+	if !info.Transactional {
+		g.proposeBatch(q, info, write, answer)
+		return
+	}
+	g.enlist(q.GetTransactor(), max(len(q.GetBatch()), len(write.Batch)), func(number uint64, e *api.Error) {
 		if e != nil {
 			refuse(e)
 			return
 		}
-		if g.machine.level() < info.Compression.Level() {
-			h.refuseCompression(info.Compression, refuse)
-			return
-		}
-		if out, certain := g.partition().state.Past(info); certain && g.replica.Serves() {
-			answer(partitionResponse(out))
-			return
-		}
-		if e := h.space.checkRoom(g); e != nil {
-			refuse(e)
-			return
-		}
-		write, e := h.conform(g, q, info)
-		if e != nil {
-			g.refuseUnlessStored(info, e, answer)
-			return
-		}
-		h.traffic.addProduced(q.GetTopic(), len(q.GetBatch()))
-		if !info.Transactional {
-			g.proposeBatch(q, info, write, answer)
-			return
-		}
-		g.enlist(q.GetTransactor(), max(len(q.GetBatch()), len(write.Batch)), func(number uint64, e *api.Error) {
-			if e != nil {
-				refuse(e)
-				return
-			}
-			write.Number = number
-			g.proposeBatch(q, info, write, answer)
-		})
+		write.Number = number
+		g.proposeBatch(q, info, write, answer)
 	})
 }
 
@@ -110,8 +118,12 @@ func (h *handlers) checkBatch(g *group, q *api.ProduceRequest) (batch.Info, *api
 		code, err = api.Code_INVALID_REQUEST, errors.New("a transactional batch needs a transactor with its producer id and epoch, and a plain batch must have none")
 	case err == nil && h.checker.Keyless() && h.needsKeys(g, q, info):
 		code, err = api.Code_INVALID_RECORD, errors.New("a record has no key, and the topic's cleanup.policy has compact; give each record a key")
+	case err == nil && info.Compression != batch.None && h.hasOversizedRecord(g, info):
+		code, err = api.Code_INVALID_RECORD, fmt.Errorf("a record takes %d bytes, more than max.decompressed.message.bytes allows", h.checker.LargestRecord())
 	case err == nil:
 		return info, nil
+	case len(q.GetBatch()) > batch.LargestBytes:
+		code, err = api.Code_BATCH_TOO_LARGE, fmt.Errorf("nodes carry at most %d, whatever max.message.bytes allows; send smaller batches", batch.LargestBytes)
 	case len(q.GetBatch()) > limit:
 		code, err = api.Code_BATCH_TOO_LARGE, fmt.Errorf("it is over the limit of %d; send smaller batches, or raise max.message.bytes", limit)
 	case errors.Is(err, batch.ErrTooLarge):
@@ -138,6 +150,20 @@ func (h *handlers) needsKeys(g *group, q *api.ProduceRequest, info batch.Info) b
 	}
 	_, decided := g.partition().state.Past(info)
 	return !decided && (q.GetKafkaRules() || h.meta.state.Level() >= api.CompactionLevel)
+}
+
+// hasOversizedRecord applies max.decompressed.message.bytes to the batch that was just checked. The retry of
+// a batch that is appended still gets its offset.
+func (h *handlers) hasOversizedRecord(g *group, info batch.Info) bool {
+	p := h.meta.state.PartitionOf(g.id)
+	if p == nil {
+		return false
+	}
+	if most, _ := h.meta.state.Config(p.Topic, meta.MaxRecordBytes); int64(h.checker.LargestRecord()) <= most {
+		return false
+	}
+	_, decided := g.partition().state.Past(info)
+	return !decided
 }
 
 // refuseCompression refuses a batch whose compression needs a higher level than its partition has.
@@ -180,7 +206,7 @@ func (h *handlers) deleteRecords(c caller, q *api.DeleteRecordsRequest) {
 func (h *handlers) maxBatchBytes(g *group, q *api.ProduceRequest) int {
 	if p := h.meta.state.PartitionOf(g.id); p != nil {
 		if limit, set := h.meta.state.Config(p.Topic, meta.MaxMessageBytes); set {
-			return int(limit)
+			return int(min(limit, batch.LargestBytes))
 		}
 	}
 	if q.GetKafkaRules() {

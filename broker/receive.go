@@ -3,6 +3,8 @@ package broker
 import (
 	"slices"
 
+	"go.etcd.io/raft/v3/raftpb"
+
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/broker/liveness"
@@ -42,18 +44,23 @@ func (n *Node) receivePeer(from env.Endpoint, in *api.PeerBatch) {
 		n.directory.noteHint(hint)
 	}
 	n.handlers.heardOfReaders(sender, in)
+	n.receiveParts(sender, in)
 	for id, m := range peerbatch.Messages(in) {
-		g := n.local.groups[id]
-		if g == nil || g.replica == nil || n.stall.frozen[id] || g.excludes(api.ReplicaID(m.GetFrom())) {
-			continue
-		}
-		g.noteRoute(api.ReplicaID(m.GetFrom()), sender)
-		n.quiescence.received(g, m)
-		if !n.space.rejects(id, m) && !g.renewal.rejects(m, n.clock.ticks) {
-			g.replica.Step(m)
-		}
+		n.receiveRaft(sender, id, m)
 	}
 	n.quiescence.follow(sender, in.GetQuiescent())
+}
+
+func (n *Node) receiveRaft(sender api.NodeID, id api.GroupID, m *raftpb.Message) {
+	g := n.local.groups[id]
+	if g == nil || g.replica == nil || n.stall.frozen[id] || g.excludes(api.ReplicaID(m.GetFrom())) {
+		return
+	}
+	g.noteRoute(api.ReplicaID(m.GetFrom()), sender)
+	n.quiescence.received(g, m)
+	if !n.space.rejects(id, m) && !g.renewal.rejects(m, n.clock.ticks) {
+		g.replica.Step(m)
+	}
 }
 
 // route names the node from which a replica's last message came.

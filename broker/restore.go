@@ -37,7 +37,7 @@ func (h *handlers) restoreRecords(c caller, q *api.RestoreRecordsRequest) {
 			partitionLog{g}.Confirm(done)
 		default:
 			h.traffic.addProduced(q.GetTopic(), len(r.Batches))
-			h.proposeRange(g, r, done)
+			h.write(g, checkedWrite{client: c.endpoint, weight: len(r.Batches), refuse: refuse, try: func(g *group) { h.proposeRange(g, r, done) }})
 		}
 	})
 }
@@ -49,7 +49,9 @@ func (h *handlers) proposeRange(g *group, r partition.Range, done func(*api.Erro
 		done(api.Errorf(api.Code_OVERLOADED, "node %d has %v; retry after a pause", h.identity.Node, batch.ErrBusy))
 		return
 	}
-	if err := h.prepareRange(&r, g.machine.level()); err != nil {
+	if err := h.prepareRange(&r, g.machine.level()); h.checker.Unfinished() != nil {
+		return
+	} else if err != nil {
 		done(api.Errorf(api.Code_INVALID_REQUEST, "restore of the offsets from %d to %d: %v", r.From, r.To, err))
 		return
 	}
@@ -76,14 +78,19 @@ func (h *handlers) prepareRange(r *partition.Range, level api.Level) error {
 	if err := r.Check(); err != nil {
 		return err
 	}
+	limit := batch.LargestBytes
+	if _, others, _ := batch.Next(r.Batches); len(others) > 0 || h.checker.StepBytes == 0 {
+		// Several batches are checked at once.
+		limit, h.checker.StepBytes = batch.MaxUnpackedBytes, 0
+	}
 	for rest, before := r.Batches, h.checker.Unpacked(); len(rest) > 0; {
 		var data []byte
 		data, rest, _ = batch.Next(rest) // Check has parsed it
-		if _, err := h.checker.CheckStored(data, batch.MaxUnpackedBytes); err != nil {
+		if _, err := h.checker.CheckStored(data, limit); err != nil {
 			return err
 		}
-		if max(len(r.Batches), h.checker.Unpacked()-before) > batch.MaxUnpackedBytes {
-			return fmt.Errorf("its batches have more than %d bytes, as sent or decompressed", batch.MaxUnpackedBytes)
+		if max(len(r.Batches), h.checker.Unpacked()-before) > limit {
+			return fmt.Errorf("its batches have more than %d bytes, as sent or decompressed", limit)
 		}
 		batch.ClearProducer(data)
 	}

@@ -81,7 +81,7 @@ func (r *reconciler) settingsOf(t *meta.Topic) partition.Settings {
 		retentionTime = 1
 	}
 	return partition.Settings{
-		Version: t.ConfigVersion, SegmentBytes: uint64(segmentBytes),
+		Version: t.ConfigVersion, SegmentBytes: uint64(min(segmentBytes, meta.MaxSegmentBytes)),
 		RetentionTime: api.Milliseconds(retentionTime), RetentionBytes: retentionBytes,
 	}
 }

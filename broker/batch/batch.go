@@ -45,8 +45,12 @@ import (
 	"github.com/reprise-mq/reprise/broker/api"
 )
 
-// MaxBytes is the limit for every batch, both as sent and with its records decompressed. A topic's
-// own limit is lower.
+// LargestBytes is the limit for every batch, both as sent and with its records decompressed, whatever
+// its topic allows.
+const LargestBytes = 64 << 20
+
+// MaxBytes is the largest batch that releases before cluster level 9 can read. It also bounds the offsets
+// of a batch.
 const MaxBytes = 32 << 20
 
 // Reasons to refuse a batch. Sending the same batch again does not help: the producer must encode
@@ -154,7 +158,7 @@ func Parse(data []byte) (Info, error) { return parse(data, checksum, false) }
 
 // parse is Parse with a function that finds the CRC which the batch should have.
 func parse(data []byte, checksum func([]byte) uint32, maybeSparse bool) (Info, error) {
-	if len(data) > MaxBytes {
+	if len(data) > LargestBytes {
 		return Info{}, ErrTooLarge
 	}
 	_, rest, err := Next(data)

@@ -2,15 +2,15 @@ package batch
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
-	"fmt"
 	"math"
 
 	"github.com/reprise-mq/reprise/broker/api"
 )
 
-// MaxUnpackedBytes limits the decompressed records of a batch that a node accepts. It is well below
-// MaxBytes, so that the batch fits into the answer to a fetch without its compression, too.
+// MaxUnpackedBytes limits the decompressed records of a batch that is checked at once. Below cluster
+// level 9, nodes accept no larger one.
 const MaxUnpackedBytes = 16 << 20
 
 // burstBytes is how much a Checker decompresses in a burst before it refuses batches that grow
@@ -18,12 +18,21 @@ const MaxUnpackedBytes = 16 << 20
 // keep a node from its heartbeats for seconds.
 const burstBytes = 4 * MaxUnpackedBytes
 
+// A busy Checker decompresses only 1/busyShare of a step at once.
+const busyShare = 4
+
 // ErrBusy: the Checker has decompressed too much in this burst. Send the batch again.
 var ErrBusy = errors.New("too many highly compressed batches at a time")
 
 // Checker checks the batches that producers send. It decompresses all of them into one buffer.
 type Checker struct {
 	Codecs Codecs
+	// StepBytes, if it is not 0, is how much a check decompresses at once; see ErrUnfinished. A batch may then
+	// take LargestBytes when decompressed, and there is no ErrBusy.
+	StepBytes int
+	// unfinished is the scan that the last check has begun, and finished the one given to Resume.
+	unfinished, finished *Scan
+
 	buffer []byte
 	// unpacked counts the bytes that were decompressed since EndBurst.
 	unpacked int
@@ -37,13 +46,15 @@ type summary struct {
 	oldest, latest api.Milliseconds
 	// keyless: a record has a null key.
 	keyless bool
+	// largest is the size of the largest record.
+	largest int
 }
 
 // noTimestamp is how Kafka's producers say that a record has none.
 const noTimestamp = -1
 
 // Check checks that data is exactly one valid batch of at most maxBytes, whose records take at most
-// MaxUnpackedBytes when decompressed.
+// MaxUnpackedBytes when decompressed; but see StepBytes.
 //
 // It refuses, with ErrInvalid, what this package can read but some of Kafka's clients cannot, such as
 // several compressed frames.
@@ -62,6 +73,7 @@ func (c *Checker) CheckStored(data []byte, maxBytes int) (Info, error) {
 }
 
 func (c *Checker) check(data []byte, maxBytes int, parse func([]byte) (Info, error), portable bool) (Info, error) {
+	c.unfinished = nil
 	if len(data) > maxBytes {
 		return Info{}, ErrTooLarge
 	}
@@ -72,14 +84,10 @@ func (c *Checker) check(data []byte, maxBytes int, parse func([]byte) (Info, err
 	if info.Control || info.AppendTime && portable {
 		return Info{}, invalidError("a control batch or an append time, which only a broker may write")
 	}
-	plain, err := c.unpack(data, maxBytes, portable)
+	all, err := c.checkRecords(data, maxBytes, newTally(data, info, portable))
 	if err == nil && portable {
 		err = checkFraming(data)
 	}
-	if err != nil {
-		return Info{}, err
-	}
-	all, err := checkRecords(cursor{data: plain, portable: portable}, info, deltasOf(data))
 	if err != nil {
 		return Info{}, err
 	}
@@ -121,6 +129,9 @@ func (c *Checker) Oldest() api.Milliseconds { return c.last.oldest }
 // Charge counts other work of this burst as so many decompressed bytes.
 func (c *Checker) Charge(bytes int) { c.unpacked += bytes }
 
+// LargestRecord returns the size of the largest record of the last valid batch, decompressed.
+func (c *Checker) LargestRecord() int { return c.last.largest }
+
 // Unpacked returns the bytes that were decompressed since EndBurst.
 func (c *Checker) Unpacked() int { return c.unpacked }
 
@@ -138,6 +149,22 @@ func hasUnsetProducer(data []byte) bool {
 	return id == 0 || id < -1
 }
 
+func (c *Checker) checkRecords(data []byte, maxBytes int, t tally) (summary, error) {
+	if s := c.finished; s.isOf(data) {
+		c.unpacked += s.unpacked
+		return s.tally.summary, s.err
+	}
+	plain, err := c.unpack(data, maxBytes, t.portable)
+	switch {
+	case err == nil:
+		t.add(plain, true)
+		err = t.err
+	case errors.Is(err, ErrUnfinished):
+		c.unfinished = &Scan{data: data, codec: c.Codecs.Get(CompressionOf(data)), stepBytes: c.StepBytes, tally: t}
+	}
+	return t.summary, err
+}
+
 // unpack returns the records of a batch, which are valid until the next call.
 func (c *Checker) unpack(data []byte, maxBytes int, portable bool) (_ []byte, err error) {
 	switch CompressionOf(data) {
@@ -146,9 +173,9 @@ func (c *Checker) unpack(data []byte, maxBytes int, portable bool) (_ []byte, er
 	case Zstd:
 		lowerWindow(data)
 	}
-	limit := MaxUnpackedBytes
+	limit := cmp.Or(c.StepBytes, MaxUnpackedBytes)
 	if c.Busy() {
-		limit = min(limit, maxBytes)
+		limit = min(limit, maxBytes, cmp.Or(c.StepBytes/busyShare, limit))
 	}
 	if gzip, ok := c.Codecs.Get(CompressionOf(data)).(*gzipCodec); ok && portable {
 		c.buffer, err = gzip.appendMember(c.buffer[:0], data[headerSize:], limit)
@@ -159,10 +186,12 @@ func (c *Checker) unpack(data []byte, maxBytes int, portable bool) (_ []byte, er
 	switch {
 	case !errors.Is(err, ErrTooLarge):
 		return c.buffer, err
+	case c.StepBytes > 0:
+		return nil, ErrUnfinished
 	case limit < MaxUnpackedBytes:
 		return nil, ErrBusy
 	}
-	return nil, fmt.Errorf("%w: its records take more than %d bytes when decompressed", err, limit)
+	return nil, tooLargeUnpacked(limit)
 }
 
 // lowerWindow limits the window that a batch's zstd frame asks for to 8 MiB; see RFC 8878, 3.1.1.1.
@@ -190,39 +219,16 @@ func Validate(data []byte, codecs Codecs, maxBytes int) (Info, error) {
 	if err != nil {
 		return Info{}, err
 	}
-	plain, err := codecs.decompress(nil, data, min(maxBytes, MaxBytes))
+	plain, err := codecs.decompress(nil, data, min(maxBytes, LargestBytes))
 	if err != nil {
 		return Info{}, err
 	}
-	switch all, err := checkRecords(cursor{data: plain}, info, deltas{}); {
-	case err != nil:
-		return Info{}, err
+	all := newTally(data, info, false)
+	switch all.add(plain, true); {
+	case all.err != nil:
+		return Info{}, all.err
 	case all.latest != info.MaxTimestamp:
 		return Info{}, invalidError("max timestamp is not the greatest")
 	}
 	return info, nil
-}
-
-// checkRecords checks that c has exactly the records that a header counts.
-func checkRecords(c cursor, info Info, at deltas) (summary, error) {
-	all := summary{oldest: math.MaxInt64, latest: math.MinInt64}
-	for i := range info.Count {
-		timestamp := info.timestamp(c.open(at.next))
-		if all.latest = max(all.latest, timestamp); timestamp < all.oldest && timestamp != noTimestamp {
-			all.oldest = timestamp
-		}
-		all.keyless = c.field() == nil || all.keyless
-		c.field() // the value
-		for range c.number() {
-			c.header()
-		}
-		if !c.close() {
-			return all, invalidError("malformed record")
-		}
-		at.advance(&c, info.Count-i-1)
-	}
-	if c.left() > 0 {
-		return all, invalidError("bytes after the last record")
-	}
-	return all, nil
 }

@@ -2,6 +2,7 @@ package batch
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"io"
 
@@ -144,6 +145,8 @@ func AppendAll(dst []byte, r io.Reader, limit int) ([]byte, error) {
 		case err == nil || len(dst) > end:
 		case err == io.EOF:
 			return dst, nil
+		case errors.Is(err, ErrCorrupt):
+			return dst, err
 		default:
 			return dst, fmt.Errorf("%w: compressed records: %w", ErrCorrupt, err)
 		}

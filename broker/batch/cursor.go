@@ -13,7 +13,9 @@ type cursor struct {
 	// at is the position of the next value, at most len(data). end is the position at which the
 	// current record claims to end.
 	at, end int
-	bad     bool
+	// length is what the current record claims to take, without that number itself.
+	length int
+	bad    bool
 	// portable refuses a number that is padded beyond five bytes, where other clients stop reading it.
 	portable bool
 }
@@ -22,7 +24,7 @@ type cursor struct {
 // record's timestamp delta. The caller then reads the key, the value and the headers.
 func (c *cursor) open(offsetDelta int32) api.Milliseconds {
 	length := c.number()
-	c.end = c.at + length
+	c.end, c.length = c.at+length, length
 	if length == 0 || c.data[c.at] != 0 { // a record begins with an attributes byte, always 0
 		c.fail()
 		return 0

@@ -85,7 +85,7 @@ func NewDecoder(data []byte, codecs Codecs) (Decoder, error) {
 	if err != nil {
 		return Decoder{}, err
 	}
-	plain, err := codecs.decompress(nil, data, MaxBytes)
+	plain, err := codecs.decompress(nil, data, LargestBytes)
 	if err != nil {
 		return Decoder{}, err
 	}

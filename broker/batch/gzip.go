@@ -46,18 +46,42 @@ func (c *gzipCodec) AppendDecompressed(dst, src []byte, limit int) ([]byte, erro
 	return AppendAll(dst, &c.reader, limit)
 }
 
-// appendMember is AppendDecompressed for what librdkafka can read, too. That ignores all members but the
-// first, and refuses reserved flags.
+// appendMember is AppendDecompressed by the rules of member.
 func (c *gzipCodec) appendMember(dst, src []byte, limit int) ([]byte, error) {
+	r, err := c.member(src)
+	if err != nil {
+		return dst, err
+	}
+	return AppendAll(dst, r, limit)
+}
+
+// member returns a reader of what librdkafka can read, too. That ignores all members but the first, and
+// refuses reserved flags.
+func (c *gzipCodec) member(src []byte) (io.Reader, error) {
 	const atFlags, reserved = 3, 0xe0
-	rest := bytes.NewReader(src)
-	if c.reader.Reset(rest) != nil {
-		return dst, corruptError("gzip header")
+	r := &memberReader{member: &c.reader}
+	if r.rest.Reset(src); c.reader.Reset(&r.rest) != nil {
+		return nil, corruptError("gzip header")
+	}
+	if src[atFlags]&reserved != 0 {
+		return nil, errGzipForm
 	}
 	c.reader.Multistream(false)
-	dst, err := AppendAll(dst, &c.reader, limit)
-	if err == nil && (rest.Len() > 0 || src[atFlags]&reserved != 0) {
-		err = invalidError("not all consumers can read this gzip; send exactly one member, without reserved flags")
+	return r, nil
+}
+
+var errGzipForm = invalidError("not all consumers can read this gzip; send exactly one member, without reserved flags")
+
+type memberReader struct {
+	member *gzip.Reader
+	rest   bytes.Reader
+}
+
+// Read implements io.Reader.
+func (r *memberReader) Read(b []byte) (int, error) {
+	n, err := r.member.Read(b)
+	if err == io.EOF && r.rest.Len() > 0 {
+		err = errGzipForm
 	}
-	return dst, err
+	return n, err
 }

@@ -53,7 +53,7 @@ func EncodeInto(buffer []byte, records []Record, producer Producer, codec Codec)
 	for i := range records {
 		// The size is checked after each record, so that the sum cannot overflow.
 		n := records[i].bodySize(base, i)
-		if size += varintSize(int64(n)) + n; size > MaxBytes {
+		if size += varintSize(int64(n)) + n; size > LargestBytes {
 			return nil, ErrTooLarge
 		}
 	}
@@ -66,7 +66,7 @@ func EncodeInto(buffer []byte, records []Record, producer Producer, codec Codec)
 	if codec.ID() != None {
 		plain := data
 		data = codec.Compress(make([]byte, headerSize, headerSize+len(plain)/2), plain[headerSize:])
-		if len(data) > MaxBytes {
+		if len(data) > LargestBytes {
 			return nil, ErrTooLarge
 		}
 	}

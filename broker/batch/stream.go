@@ -35,7 +35,7 @@ type wholeStream struct {
 
 // Reader implements Stream.
 func (s *wholeStream) Reader(src []byte) (io.Reader, error) {
-	plain, err := s.codec.Decompress(src, MaxBytes)
+	plain, err := s.codec.Decompress(src, LargestBytes)
 	return bytes.NewReader(plain), err
 }
 

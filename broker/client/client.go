@@ -189,7 +189,7 @@ func (c *Client) trouble(with env.Endpoint) (why string, lasting bool) {
 // Config.Buffer as budget. The limit is twice the budget or twice the largest batch, whichever is
 // more, so that core.Client has room for every produce that Config.Buffer admits.
 func coreBuffer(budget int) int {
-	return 2 * max(min(budget, math.MaxInt/2), batch.MaxBytes)
+	return 2 * max(min(budget, math.MaxInt/2), batch.LargestBytes)
 }
 
 func newCodecs() batch.Codecs {

@@ -21,6 +21,7 @@ func init() {
 func (c *Client) realHost() hosted.Host {
 	driver := osenv.NewDriver()
 	c.network = rpc.NewClientNetwork(driver, c.config.Credentials)
+	c.network.Hold(c.config.Buffer)
 	c.network.LogRenewalsTo(c.config.Logger)
 	return hosted.Host{Driver: driver, Scheduler: goScheduler{driver}, Network: c.network, Seed: seed()}
 }

@@ -299,7 +299,9 @@ func (r *Reader) join(frames []segment.Frame, limit int, shared bool) (out []byt
 		batch.SetBaseOffset(out[at:], frame.Base)
 		next = endOf(frame)
 	}
-	r.joined = out
+	if len(out) <= r.Limits.FetchBytes {
+		r.joined = out
+	}
 	return out, next
 }
 

@@ -1,6 +1,8 @@
 package fetch
 
 import (
+	"errors"
+
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/batch"
 )
@@ -11,7 +13,7 @@ import (
 // the client reads them. The answer keeps its first batch, and as many others as still fit.
 func (r *Reader) Transcode(q *api.FetchRequest, response *api.Response) *api.Response {
 	answer := response.GetFetch()
-	if readsAll(q, answer.GetBatches()) {
+	if len(answer.GetBatches()) <= largestFor(q) && readsAll(q, answer.GetBatches()) {
 		return response
 	}
 	limit := bound(int(q.GetMaxBytes()), r.Limits.FetchBytes)
@@ -19,7 +21,7 @@ func (r *Reader) Transcode(q *api.FetchRequest, response *api.Response) *api.Res
 	for data, rest := cutBatch(answer.Batches); data != nil; data, rest = cutBatch(rest) {
 		var err error
 		if out, err = r.appendReadable(out, q, data, limit); err != nil && len(out) == 0 {
-			return &api.Response{Error: api.Errorf(api.Code_UNSUPPORTED_COMPRESSION, "the batch at offset %d cannot be read: %v", q.GetOffset(), err)}
+			return &api.Response{Error: unreadable(q, err)}
 		} else if err != nil {
 			answer.NextOffset = 0 // it is beyond the batches that are left out
 			break
@@ -29,9 +31,24 @@ func (r *Reader) Transcode(q *api.FetchRequest, response *api.Response) *api.Res
 	return response
 }
 
+// largestFor returns the size of the largest batch that a client can receive.
+func largestFor(q *api.FetchRequest) int {
+	if q.GetReadsLarge() {
+		return batch.LargestBytes
+	}
+	return batch.MaxBytes
+}
+
+func unreadable(q *api.FetchRequest, err error) *api.Error {
+	if errors.Is(err, batch.ErrTooLarge) {
+		return api.Errorf(api.Code_BATCH_TOO_LARGE, "the batch at offset %d has more than the %d bytes that this client reads; upgrade the client", q.GetOffset(), largestFor(q))
+	}
+	return api.Errorf(api.Code_UNSUPPORTED_COMPRESSION, "the batch at offset %d cannot be read: %v", q.GetOffset(), err)
+}
+
 // appendReadable appends a batch in a form that the client reads, as far as out stays within the limit.
 func (r *Reader) appendReadable(out []byte, q *api.FetchRequest, data []byte, limit int) ([]byte, error) {
-	room := batch.MaxBytes
+	room := largestFor(q)
 	if len(out) > 0 {
 		room = limit - len(out)
 	}
@@ -41,7 +58,11 @@ func (r *Reader) appendReadable(out []byte, q *api.FetchRequest, data []byte, li
 	case reads(q, data):
 		return append(out, data...), nil
 	case batch.IsSparse(data):
-		return batch.AppendDense(out, data, r.Codecs, api.Offset(q.GetOffset()), limit)
+		dense, err := batch.AppendDense(out, data, r.Codecs, api.Offset(q.GetOffset()), limit)
+		if len(dense) > largestFor(q) {
+			return out, batch.ErrTooLarge
+		}
+		return dense, err
 	case batch.HasAppendTime(data) && !q.GetReadsAppendTime():
 		return batch.AppendUnmarked(out, data, r.Codecs, room-batch.Overhead)
 	}

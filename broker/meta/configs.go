@@ -250,6 +250,9 @@ func levelOfValue(c Config, value int64) api.Level {
 		return api.SettingsLevel
 	case c.listsReplicas() && value != 0:
 		return api.SettingsLevel
+	case c == MaxMessageBytes && (value < SmallestBatchLimit || value > LargestBatchLimit),
+		c == SegmentBytes && value > MaxSegmentBytes, c == MaxRecordBytes && value != kinds[c].standard:
+		return api.SettingsLevel
 	case c >= cleanupPolicy, c == MaxMessageBytes && (value < MinMessageBytes || value > HighestMessageBytes):
 		return api.KafkaLevel
 	case c == ReplicationFactor:

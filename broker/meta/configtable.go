@@ -39,6 +39,8 @@ const (
 	SegmentTime Config = 14
 	// TimestampAhead is how many milliseconds a record's timestamp may be ahead of the leader's clock.
 	TimestampAhead Config = 34
+	// MaxRecordBytes limits each record of a compressed batch.
+	MaxRecordBytes Config = 35
 
 	// State.Intake reads these.
 	compressionType   Config = 20
@@ -68,6 +70,7 @@ const NoLimit = -1
 
 // Bounds of max.message.bytes.
 const (
+	// SmallestBatchLimit and LargestBatchLimit are the bounds below api.SettingsLevel.
 	SmallestBatchLimit = 100
 	LargestBatchLimit  = 10 << 20
 	// MinMessageBytes and HighestMessageBytes are the bounds below api.KafkaLevel.
@@ -102,10 +105,10 @@ const forever = math.MaxInt64
 // kinds has every topic config of Kafka 4.4, and replication.factor. New rows go at the end. Domains
 // decide which commands are applied, so a wider one needs a new cluster level; see levelOfValue.
 var kinds = [...]configKind{
-	MaxMessageBytes:   {"max.message.bytes", ints(SmallestBatchLimit, LargestBatchLimit, "bytes"), DefaultMessageBytes, "the largest record batch"},
+	MaxMessageBytes:   {"max.message.bytes", ints(0, math.MaxInt32, "bytes"), DefaultMessageBytes, "the largest record batch; nodes carry at most 64 MiB"},
 	RetentionBytes:    {"retention.bytes", limit("bytes"), NoLimit, "at least this much of each partition is kept"},
 	RetentionTime:     {"retention.ms", limit("milliseconds"), NoLimit, "records are kept at least this long after they were appended"},
-	SegmentBytes:      {"segment.bytes", ints(MinSegmentBytes, MaxSegmentBytes, "bytes"), DefaultSegmentBytes, "the size at which a segment file is rolled"},
+	SegmentBytes:      {"segment.bytes", ints(MinSegmentBytes, math.MaxInt32, "bytes"), DefaultSegmentBytes, "the size at which a segment file is rolled; at 1 GiB at the latest"},
 	ReplicationFactor: {"replication.factor", ints(1, MaxReplicas, "replicas"), NoLimit, "adds or removes replicas until each partition has this many"},
 	cleanupPolicy: {"cleanup.policy", oneOf(ListConfig, "delete", "compact", "compact,delete", "delete,compact", ""), 0,
 		"retention applies only with delete; compact keeps the last record of each key, and refuses records without a key"},
@@ -153,7 +156,7 @@ var kinds = [...]configKind{
 		"how far a timestamp may be behind the leader's clock"},
 	TimestampAhead: {"message.timestamp.after.max.ms", longs(0, "milliseconds"), 3_600_000,
 		"how far a timestamp may be ahead of the leader's clock; the default holds only for Kafka's clients"},
-	{"max.decompressed.message.bytes", ints(2_147_483_639, 2_147_483_639, ""), 2_147_483_639, "the node bounds the unpacked size of every batch by itself"},
+	MaxRecordBytes: {"max.decompressed.message.bytes", ints(1, 2_147_483_639, "bytes"), 2_147_483_639, "the largest record in a compressed batch"},
 	leaderThrottled: {"leader.replication.throttled.replicas", replicaLists, 0,
 		"copies from these replicas count against their node's leader.replication.throttled.rate"},
 	followerThrottled: {"follower.replication.throttled.replicas", replicaLists, 0,

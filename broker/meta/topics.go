@@ -125,7 +125,7 @@ func (s *State) newTopic(r *api.CreateTopicRequest) *Topic {
 		t.configs.setTo(ReplicationFactor, int64(askedFactor(r))) // an operator's choice; see groupsLackReplicas
 	}
 	segmentBytes, _ := s.Config(t, SegmentBytes)
-	t.SegmentBytes = uint64(segmentBytes)
+	t.SegmentBytes = uint64(min(segmentBytes, MaxSegmentBytes))
 	if t.configs.set[RetentionBytes] || t.configs.set[RetentionTime] || s.inherits(t, RetentionBytes) || s.inherits(t, RetentionTime) {
 		t.ConfigVersion = 1
 	}

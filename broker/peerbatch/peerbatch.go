@@ -49,9 +49,14 @@ func (p *Packer) Add(batch *api.PeerBatch, group api.GroupID, m *raftpb.Message)
 		batch.HeartbeatAnswers = append(batch.HeartbeatAnswers, uint64(group), m.GetFrom(), m.GetTo(), m.GetTerm())
 		return api.HeartbeatAnswerNumbers * maxNumberBytes
 	}
-	data := p.encode(m)
-	batch.Raft = append(batch.Raft, &api.RaftMessage{Group: uint64(group), Message: data})
-	return len(data)
+	packed := p.Pack(group, m)
+	batch.Raft = append(batch.Raft, packed)
+	return len(packed.Message)
+}
+
+// Pack encodes a message of a group. The result is valid until Reset.
+func (p *Packer) Pack(group api.GroupID, m *raftpb.Message) *api.RaftMessage {
+	return &api.RaftMessage{Group: uint64(group), Message: p.encode(m)}
 }
 
 // IsHeartbeat reports whether m is a heartbeat that confirms no read.

@@ -61,7 +61,7 @@ func (r *Replica) olderEntries(lo uint64) []*raftpb.Entry {
 // load fills a window. If the segment store has the entries in memory, that is done when load returns.
 func (r *Replica) load(w *window) {
 	store, awaited := r.store, false
-	store.Entries(api.Index(w.first), loadedMessages*r.cfg.Limits.MessageBytes, func(entries []*raftpb.Entry, err error) {
+	store.EntriesUnless(func() bool { return !r.canSend(w) }, api.Index(w.first), loadedMessages*r.cfg.Limits.MessageBytes, func(entries []*raftpb.Entry, err error) {
 		if err != nil || r.closed || r.store != store {
 			// raft asks again. If retention has dropped the entries, it sends a snapshot instead.
 			r.entryCache.windows = slices.DeleteFunc(r.entryCache.windows, func(other *window) bool { return other == w })
@@ -72,6 +72,18 @@ func (r *Replica) load(w *window) {
 		}
 	})
 	awaited = true
+}
+
+// canSend reports whether a follower needs a window, and has room for a large entry.
+func (r *Replica) canSend(w *window) bool {
+	return !r.closed && slices.ContainsFunc(r.readersOf(w), func(id uint64) bool { return !r.cfg.Congested(r.cfg.Group, api.ReplicaID(id)) })
+}
+
+// dropLargeWindows frees large entries as soon as they are sent.
+func (r *Replica) dropLargeWindows() {
+	r.entryCache.windows = slices.DeleteFunc(r.entryCache.windows, func(w *window) bool {
+		return !w.loading() && len(w.entries[0].GetData()) > r.cfg.Limits.LargeEntryBytes && len(r.readersOf(w)) == 0
+	})
 }
 
 // readersOf lists the followers whose next entry is in a window.

@@ -97,6 +97,8 @@ type Config struct {
 	// HoldCommits saves messages: the leader announces a new commit index with its next append or
 	// at its next tick, instead of at once.
 	HoldCommits bool
+	// Congested reports whether so much waits for a replica that no large entry should be loaded for it.
+	Congested func(api.GroupID, api.ReplicaID) bool
 	// DirectBytes is the size from which an entry's data is written directly to the segment, and not
 	// to the journal first. 0 turns this off.
 	DirectBytes int

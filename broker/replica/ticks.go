@@ -38,6 +38,7 @@ func (r *Replica) Tick(ticks int) {
 	if r.role.State == raft.StateLeader {
 		r.pumpIfReady()
 	}
+	r.dropLargeWindows()
 	if r.cacheAge += ticks; r.cacheAge >= r.cfg.Limits.CacheTicks {
 		r.cacheAge = 0
 		r.dropCaches()

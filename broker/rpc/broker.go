@@ -94,16 +94,18 @@ func (s *brokerService) Link(stream grpc.BidiStreamingServer[Requests, Responses
 
 // clientLink is the node's side of a client's link.
 type clientLink struct {
-	session  *session.Session
-	out      *outbox
-	refusing bool         // the link will end soon
-	owed     atomic.Int64 // requests whose response is not queued yet
-	drains   atomic.Bool  // the client has said that it will send no further request
+	network   *Network
+	admission admission
+	session   *session.Session
+	out       *outbox
+	refusing  bool         // the link will end soon
+	owed      atomic.Int64 // requests whose response is not queued yet
+	drains    atomic.Bool  // the client has said that it will send no further request
 }
 
 // acceptLink opens the session of a stream. It returns false if the node takes no more clients.
 func (n *Network) acceptLink(ctx context.Context) (c *clientLink, ok bool) {
-	c = &clientLink{out: newOutbox()}
+	c = &clientLink{network: n, admission: admission{unanswered: make(map[uint64]func())}, out: newOutbox()}
 	client := clientOf(ctx, c.answer)
 	client.CheckRoom = c.checkRoom
 	c.session, ok = n.gate.Open(client)
@@ -112,6 +114,7 @@ func (n *Network) acceptLink(ctx context.Context) (c *clientLink, ok bool) {
 
 func (c *clientLink) read(stream grpc.BidiStreamingServer[Requests, Responses]) {
 	defer c.session.Close()
+	defer c.admission.close()
 	for {
 		c.out.awaitRoom(pauseQueued)
 		batch, err := stream.Recv()
@@ -126,6 +129,7 @@ func (c *clientLink) read(stream grpc.BidiStreamingServer[Requests, Responses]) 
 		if batch.Sasl != nil {
 			c.authenticate(batch.Sasl)
 		}
+		c.admit(stream.Context(), batch)
 		for _, q := range batch.Requests {
 			if !c.take(q) {
 				c.out.finish() // answers that were already given are still sent
@@ -159,6 +163,8 @@ func (c *clientLink) write(stream grpc.BidiStreamingServer[Requests, Responses])
 func (c *clientLink) take(q *api.Request) bool {
 	if session.WantsAnswer(q) {
 		c.owed.Add(1)
+	} else {
+		defer c.admission.end(q.GetId())
 	}
 	_, running := c.session.Submit(q)
 	c.endIfRefused()
@@ -183,6 +189,9 @@ func (c *clientLink) authenticate(m *Sasl) {
 // checkRoom lets fetched records fill only half of the outbox, which leaves room for other answers.
 // An overflow would end the link, so the fetch gets a retriable error instead.
 func (c *clientLink) checkRoom(bytes int) *api.Error {
+	if bytes > largeAnswerBytes && !c.network.largeAnswers.hasRoom() {
+		return api.Errorf(api.Code_OVERLOADED, "the node is sending other large batches, and has no memory for one of %d bytes; retry after a pause", bytes)
+	}
 	if waiting := c.out.queued(); waiting+bytes > maxQueued/2 {
 		return api.Errorf(api.Code_OVERLOADED,
 			"%d bytes of answers wait to be sent to this client, and there is no room for more of what it fetches; fetch less at a time, and retry after a pause", waiting)
@@ -191,7 +200,12 @@ func (c *clientLink) checkRoom(bytes int) *api.Error {
 }
 
 func (c *clientLink) answer(r *api.Response) {
-	c.out.put(encode(&Responses{Responses: []*api.Response{r}}))
+	c.admission.end(r.GetId())
+	pool := buffers
+	if bytes := len(r.GetFetch().GetBatches()); bytes > largeAnswerBytes {
+		pool = leasedPool{pool, c.network.largeAnswers.lease(bytes)}
+	}
+	c.out.put(encodeIn(pool, &Responses{Responses: []*api.Response{r}}))
 	if c.owed.Add(-1) == 0 && c.drains.Load() {
 		c.out.finish()
 	}

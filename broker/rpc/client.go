@@ -30,6 +30,9 @@ func NewClientNetwork(inbox Inbox, c Credentials) *ClientNetwork {
 	return n
 }
 
+// Hold makes room in the queue of each link for so many further bytes of records. Call it before Send.
+func (n *ClientNetwork) Hold(bytes int) { n.nodes.extraBytes = bytes }
+
 // Send queues a request; see env.Network. It never waits.
 func (n *ClientNetwork) Send(to env.Endpoint, m *api.Message) {
 	q := m.GetRequest()
@@ -46,11 +49,11 @@ func (n *ClientNetwork) Close() { n.nodes.close() }
 func (n *ClientNetwork) openLink(ctx context.Context, conn *grpc.ClientConn) (stream, error) {
 	s, err := NewBrokerClient(conn).Link(ctx)
 	if err != nil || n.login == nil {
-		return clientStream{s, n.nodes.inbox}, err
+		return clientStream{s, n.nodes.inbox, make(chan struct{}, 1)}, err
 	}
 	err = n.authenticate(s)
 	if err == nil {
-		return clientStream{s, n.nodes.inbox}, nil
+		return clientStream{s, n.nodes.inbox, make(chan struct{}, 1)}, nil
 	}
 	why := api.Errorf(api.Code_SASL_AUTHENTICATION_FAILED, "%v", err)
 	// After a failed authentication, return a stream that fails each request locally with the
@@ -137,6 +140,8 @@ func (u unproven) receive(l *link) error {
 type clientStream struct {
 	grpc.BidiStreamingClient[Requests, Responses]
 	inbox Inbox
+	// admitted is signalled when the node has answered an announcement.
+	admitted chan struct{}
 }
 
 // receive implements stream. It keeps reading even after the inbox has closed, because returning
@@ -151,6 +156,10 @@ func (s clientStream) receive(l *link) error {
 		for _, r := range batch.Responses {
 			if r.GetError().GetCode() == api.Code_SASL_AUTHENTICATION_FAILED {
 				l.dialer.retire(l)
+			}
+			if r.GetId() == announcementID {
+				signal(s.admitted)
+				continue
 			}
 			m := &api.Message{Body: &api.Message_Response{Response: r}}
 			ended = ended || !s.inbox.Receive(l.to, m, len(r.GetFetch().GetBatches()))

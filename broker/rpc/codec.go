@@ -68,10 +68,12 @@ func join(data mem.BufferSlice) []byte {
 }
 
 // encode encodes a message into a pooled buffer.
-func encode(m proto.Message) mem.Buffer {
-	b := buffers.Get(proto.Size(m))
+func encode(m proto.Message) mem.Buffer { return encodeIn(buffers, m) }
+
+func encodeIn(pool mem.BufferPool, m proto.Message) mem.Buffer {
+	b := pool.Get(proto.Size(m))
 	*b = mustEncode(proto.MarshalOptions{UseCachedSize: true}.MarshalAppend((*b)[:0], m))
-	return mem.NewBuffer(b, buffers)
+	return mem.NewBuffer(b, pool)
 }
 
 // Numbers of the fields of Frames; see service.proto.

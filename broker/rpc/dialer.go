@@ -43,6 +43,8 @@ type dialer struct {
 	patience time.Duration
 	// drain is how long close waits for the delivery of acks=0 requests.
 	drain time.Duration
+	// extraBytes is what a link may queue beyond maxQueued.
+	extraBytes int
 	// pauses: after a link has broken, the dialer pauses before it opens a new one.
 	pauses bool
 	// report is called when a link cannot be made; it must not block.
@@ -112,6 +114,7 @@ func (d *dialer) dial(to env.Endpoint) *link {
 		return nil
 	}
 	l := &link{dialer: d, to: to, out: newOutbox(), patience: max(d.patience, last.patience)}
+	l.out.extra = d.extraBytes
 	l.ctx, l.cancel = context.WithCancel(context.Background())
 	l.silence.timer = time.AfterFunc(quietTime, l.suspect)
 	d.links[to] = l

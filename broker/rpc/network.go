@@ -33,6 +33,8 @@ type Network struct {
 	open atomic.Int64
 	// full is called once, when that limit is first reached.
 	full func()
+	// largeRequests and largeAnswers limit the large messages of all clients.
+	largeRequests, largeAnswers *allowance
 	// serveKafka is nil if all connections go to gRPC.
 	serveKafka func(*session.Gate, session.Socket)
 
@@ -59,6 +61,7 @@ func NewNetwork(address env.Endpoint, inbox Inbox, c Credentials) *Network {
 		closing: make(chan struct{}),
 	}
 	n.server = grpc.NewServer(serverOptions(splitter{nodeCredentials{c.server(), n.report}, n}, n.beginStream)...)
+	n.BudgetBy(defaultMemoryBytes)
 	n.secure = c.Server != nil
 	n.peers.open, n.peers.pauses, n.peers.report = n.openExchange, true, n.report
 	RegisterBrokerServer(n.server, &brokerService{network: n})

@@ -14,7 +14,8 @@ type outbox struct {
 	mu       sync.Mutex
 	changed  sync.Cond
 	pieces   []mem.Buffer
-	bytes    int  // size of the queued messages, plus pieceOverhead for each; at most maxQueued
+	bytes    int // size of the queued messages, plus pieceOverhead for each; at most maxQueued + extra
+	extra    int
 	finished bool // no more messages are accepted
 	ended    bool // the channel o.done has been closed
 	dropped  bool // some queued messages were discarded without being sent
@@ -38,7 +39,7 @@ func (o *outbox) put(piece mem.Buffer) {
 	size := piece.Len() + pieceOverhead
 	switch {
 	case o.finished:
-	case piece.Len() > MaxMessage || o.bytes+size > maxQueued:
+	case piece.Len() > MaxMessage || o.bytes+size-o.extra > maxQueued:
 		o.overrun = true
 		o.drop()
 	default:

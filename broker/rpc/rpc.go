@@ -38,7 +38,8 @@ import (
 // Limits on messages, queues, streams and connections.
 const (
 	// MaxMessage is the largest size of a message, in bytes. A larger message breaks its link.
-	MaxMessage = 32 << 20
+	// It has room for the largest batch, together with other messages for the same node.
+	MaxMessage = 72 << 20
 	// maxWrite limits the total bytes of the messages in one write. A message that is larger than
 	// this gets a write of its own.
 	maxWrite = 1 << 20

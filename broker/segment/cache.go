@@ -13,6 +13,8 @@ type Cache struct {
 	turns []*tail
 	// bytes is the total size of these tails.
 	bytes int
+
+	large largeLoads
 }
 
 // newTail returns an empty cache for the newest frames of one log, which counts against c's memory

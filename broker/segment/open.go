@@ -218,7 +218,7 @@ func (r *recovery) readEntries(state *Frame) {
 	w := &walk{
 		f: r.s.f, group: r.s.group, name: g.name, at: g.edge, end: r.found[r.at].Length, term: state.Term,
 		load:  r.s.limits.MaxLoadBytes,
-		visit: r.addFrames,
+		visit: r.addFrames, store: r.s,
 		done: func(err error) {
 			r.readError = err
 			r.segmentRead()

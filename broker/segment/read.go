@@ -2,6 +2,7 @@ package segment
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"sort"
 
@@ -14,6 +15,11 @@ import (
 // least one entry, and stops at maxBytes or at the end of a segment. If retention has dropped the
 // first entry, the error is ErrGone. The callback may run before Entries returns.
 func (s *Store) Entries(lo api.Index, maxBytes int, done func([]*raftpb.Entry, error)) {
+	s.EntriesUnless(nil, lo, maxBytes, done)
+}
+
+// EntriesUnless is Entries, but asks declines just before it loads a large entry; see ErrDeclined.
+func (s *Store) EntriesUnless(declines func() bool, lo api.Index, maxBytes int, done func([]*raftpb.Entry, error)) {
 	if lo > s.last {
 		panic(fmt.Sprintf("segment: entry %d asked for, the last is %d", lo, s.last))
 	}
@@ -22,7 +28,7 @@ func (s *Store) Entries(lo api.Index, maxBytes int, done func([]*raftpb.Entry, e
 		return
 	}
 	r := &logRead{
-		s: s, max: maxBytes,
+		s: s, max: maxBytes, declines: declines,
 		wanted: func(fr *Frame) bool { return fr.Index >= lo },
 		done:   func(frames []Frame, err error) { done(entries(frames), err) },
 	}
@@ -69,9 +75,10 @@ func (s *Store) Recent(from api.Offset) bool { return s.tail.fromOffset(from) !=
 type logRead struct {
 	s *Store
 	// segment is the segment that is being read.
-	segment *segment
-	wanted  func(*Frame) bool
-	max     int
+	segment  *segment
+	wanted   func(*Frame) bool
+	max      int
+	declines func() bool
 	// frames holds the matching frames found so far, and size is their total size in bytes.
 	frames []Frame
 	size   int
@@ -118,7 +125,7 @@ func (r *logRead) readFrom(at place) {
 	w := &walk{
 		f: r.s.f, group: r.s.group, name: g.name, at: at, end: g.length,
 		load: min(max(r.max, g.limits.MinLoadBytes)+int(g.pointSpacing), g.limits.MaxLoadBytes),
-		fits: r.fits, done: r.ended,
+		fits: r.fits, done: r.ended, store: r.s, declines: r.declines,
 	}
 	w.visit = func(at place, raw []byte, frames []Frame) bool {
 		if r.lends {
@@ -135,11 +142,15 @@ func (r *logRead) readFrom(at place) {
 }
 
 // ended completes the read. If no frame was read, either retention has dropped the segment
-// meanwhile, or it is damaged. The error argument cannot distinguish the two, so it is ignored.
-func (r *logRead) ended(error) {
+// meanwhile, or it is damaged. The error argument cannot distinguish the two.
+func (r *logRead) ended(err error) {
 	defer r.recycle()
 	if len(r.frames) > 0 {
 		r.done(r.frames, nil) // these frames are valid; the next read finds any damage after them
+		return
+	}
+	if errors.Is(err, ErrDeclined) {
+		r.done(nil, err)
 		return
 	}
 	if _, held := r.s.find(r.segment.index); !held {

@@ -14,6 +14,8 @@ type scrub struct {
 	// left is how many bytes the present call of Scrub still has to check. It is above 0 only
 	// during a call.
 	left int64
+	// ahead is how much a large frame has added to earlier calls. The next ones check that much less.
+	ahead int64
 }
 
 // OnDamage sets the function that starts the repair of a damaged file; see Repair. The function
@@ -31,6 +33,10 @@ func (s *Store) reportDamage(g *segment) {
 // the function that OnDamage has set, and continues with the next file. If the previous call is
 // unfinished, Scrub does nothing.
 func (s *Store) Scrub(bytes int) {
+	if s.scrub.ahead >= int64(bytes) {
+		s.scrub.ahead -= int64(bytes)
+		return
+	}
 	if s.scrub.left <= 0 {
 		s.scrub.left = int64(bytes)
 		s.scrubNext()
@@ -60,7 +66,7 @@ func (s *Store) scrubNext() {
 	}
 	w := &walk{
 		f: s.f, group: s.group, name: g.name, at: s.scrub.at, end: g.length, term: s.scrub.term,
-		load: int(min(s.scrub.left, int64(s.limits.MaxLoadBytes))),
+		load: int(min(s.scrub.left, int64(s.limits.MaxLoadBytes))), store: s,
 	}
 	w.done = func(err error) {
 		if err == nil {
@@ -91,6 +97,7 @@ func (s *Store) scrubbedTo(g *segment, at place, term api.Term, err error) {
 		s.reportDamage(g)
 	}
 	s.scrub.left -= max(at.position-s.scrub.at.position, headerBytes)
+	s.scrub.ahead = -s.scrub.left - int64(s.limits.LargeEntryBytes)
 	s.scrub.at, s.scrub.term = at, term
 	if err != nil || at.position >= g.length {
 		s.scrub.segment, s.scrub.at = g.index+1, place{}

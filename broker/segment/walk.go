@@ -25,7 +25,11 @@ type walk struct {
 	// fits is an optional callback that reports whether the caller has room for a frame of this
 	// length. If it returns false, the walk ends without reading the frame.
 	fits func(bytes int) bool
-	// done is called once, at the end of the walk. An error means damage: the frame at w.at cannot
+	// If store is set, large frames are loaded in turn with those of other logs. If declines is set and
+	// returns true by then, the walk ends with ErrDeclined.
+	store    *Store
+	declines func() bool
+	// done is called once, at the end of the walk. Another error means damage: the frame at w.at cannot
 	// be read, or is not the expected one.
 	done func(error)
 }
@@ -38,7 +42,24 @@ func (w *walk) loadNext(need int) {
 		w.done(nil)
 		return
 	}
+	if w.store == nil || need <= w.store.limits.LargeEntryBytes {
+		w.loadRange(need, length, func() {})
+		return
+	}
+	w.store.tail.cache.large.inTurn(func(ended func()) {
+		if w.declines != nil && w.declines() {
+			w.done(ErrDeclined)
+			ended()
+			return
+		}
+		w.loadRange(need, length, ended)
+	})
+}
+
+// loadRange does the read of loadNext, and calls ended when its data is handled.
+func (w *walk) loadRange(need int, length int64, ended func()) {
 	w.f.Load(w.name, w.at.position, int(length), func(data []byte, err error) {
+		defer ended()
 		if err != nil && length > int64(max(need, headerBytes)) {
 			// Part of the range may be readable. So continue with single frames, up to the damage.
 			w.load = headerBytes

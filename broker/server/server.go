@@ -135,8 +135,10 @@ func Start(cfg Config) (*Server, error) {
 	s.openDisk(&cfg)
 	s.network = rpc.NewNetwork(cfg.Node.Address, s.driver, cfg.Credentials)
 	s.network.ObserveBy(s.answered)
+	memory := cmp.Or(cfg.Node.MemoryBytes, broker.DefaultConfig().MemoryBytes)
+	s.network.BudgetBy(memory)
 	s.kafka = kafkaserver.New(kafkaserver.Config{
-		AutoCreateTopics: cfg.AutoCreateTopics, MemoryBytes: cmp.Or(cfg.Node.MemoryBytes, broker.DefaultConfig().MemoryBytes),
+		AutoCreateTopics: cfg.AutoCreateTopics, MemoryBytes: memory,
 		Report: newWarnings(cfg.Log).warn, // with a limit of its own, so that garbage cannot hide failed logins
 		Level:  s.access.clusterLevel, HasQuotas: s.access.hasQuotas.Load,
 	})

@@ -60,6 +60,11 @@ func (p *promises) checkPeerBatch(from env.Endpoint, batch *api.PeerBatch) {
 	if h == nil {
 		return
 	}
+	for _, part := range batch.GetParts() {
+		if part.GetAppend() != nil {
+			p.checkPeerBatch(from, &api.PeerBatch{Raft: []*api.RaftMessage{part.GetAppend()}})
+		}
+	}
 	for id, m := range peerbatch.Messages(batch) {
 		switch m.GetType() {
 		case raftpb.MsgApp, raftpb.MsgHeartbeat, raftpb.MsgSnap:

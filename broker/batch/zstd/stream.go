@@ -22,7 +22,7 @@ func (*codec) NewStream() batch.Stream { return &stream{} }
 func (s *stream) Reader(src []byte) (_ io.Reader, err error) {
 	if s.decoder == nil {
 		// The window of a frame with a single segment is as large as its contents.
-		s.decoder, err = zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(batch.MaxBytes))
+		s.decoder, err = zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(batch.LargestBytes))
 		if err != nil {
 			return nil, err
 		}

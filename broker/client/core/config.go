@@ -80,7 +80,7 @@ func (config Config) withDefaults() Config {
 	set(&config.Codec, batch.Codec(batch.Plain{}))
 	// Without arguments, NewCodecs accepts only uncompressed batches.
 	set(&config.Codecs, batch.NewCodecs())
-	config.BatchBytes = min(config.BatchBytes, maxProduceBytes)
+	config.BatchBytes = min(config.BatchBytes, batch.MaxUnpackedBytes)
 	set(&config.Limits, limits.DefaultClient())
 	config.maxBatchBytes = cmp.Or(config.BatchBytes, config.Limits.GrownBatchBytes)
 	set(&config.BatchBytes, min(config.Limits.FirstBatchBytes, config.maxBatchBytes))
@@ -95,6 +95,12 @@ func (config Config) withDefaults() Config {
 		config.Trace = trace.Discard
 	}
 	return config
+}
+
+// transferTime is what an attempt may take beyond AttemptTimeout, to move a batch of this size.
+func transferTime(bytes int) env.Time {
+	const unit, perUnit = 4 << 20, 2 * env.Second
+	return env.Time(min(bytes, batch.LargestBytes)/unit) * perUnit
 }
 
 // maxTime limits a duration so that adding it to a clock reading does not overflow. A caller may

@@ -88,7 +88,7 @@ func (c *Client) fetchBatches(topic string, p api.Partition, from api.Offset, op
 		Topic: &api.TopicRef{Name: topic}, Partition: int32(p), Offset: int64(from),
 		MaxBytes: options.MaxBytes, MinBytes: options.MinBytes, Codecs: c.config.Codecs.Bits(), Isolation: options.isolation,
 		ReadsSparse: options.Sparse, ReadsAppendTime: options.Sparse,
-		FollowsNext: options.FollowsNext && c.cluster.level >= api.TransactionLevel, WithBounds: options.withBounds,
+		FollowsNext: options.FollowsNext && c.cluster.level >= api.TransactionLevel, WithBounds: options.withBounds, ReadsLarge: true,
 	}
 	c.start(&operation{
 		request: api.NewRequest(request),

@@ -187,7 +187,7 @@ func (o *operation) sendNow() {
 	if q := o.request.GetFetch(); q != nil {
 		q.MaxWaitMs = milliseconds(o.serverWait(o.deadline - now))
 	}
-	timeout := min(o.deadline-now, c.config.AttemptTimeout+o.maxWait)
+	timeout := min(o.deadline-now, c.config.AttemptTimeout+o.maxWait+transferTime(o.batchBytes()))
 	o.attempt = c.network.newAttempt(to, o.request, timeout, func(r *api.Response) { o.handleResponse(to, r) })
 	o.attempt.retry = o.attempts > 1
 	if o.effect == readOnly {
@@ -199,6 +199,17 @@ func (o *operation) sendNow() {
 	if o.target == targetPartition {
 		c.silence.watch(o.attempt, leaderWatch{topic: o.topicRef, partition: o.partition, maxWait: o.maxWait, repeatable: o.effect != notRepeatable})
 	}
+}
+
+// batchBytes returns the size of the batch that the next attempt may have to move. A fetch expects a large
+// one only after an attempt has failed.
+func (o *operation) batchBytes() int {
+	if q := o.request.GetFetch(); q != nil && o.attempts > 1 {
+		if t := o.client.cluster.topics[q.GetTopic().GetName()]; t != nil {
+			return t.batchBytes
+		}
+	}
+	return len(o.request.GetRestoreRecords().GetBatches())
 }
 
 // prepareChange is called when the link for an attempt with side effects is open. By then the node

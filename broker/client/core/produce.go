@@ -32,9 +32,14 @@ type ProduceOptions struct {
 	Timeout env.Time
 }
 
-// maxProduceBytes limits the records of one operation, in bytes. It is far below batch.MaxBytes,
-// because a codec may make a batch longer.
-const maxProduceBytes = batch.MaxBytes / 2
+// maxProduceBytes limits the records of one operation, in bytes. Nodes of earlier releases end the link
+// if a message is too large, so they get no more than they accept.
+func (c *Client) maxProduceBytes() int {
+	if level := c.cluster.level; level > 0 && level < api.SettingsLevel {
+		return batch.MaxUnpackedBytes
+	}
+	return batch.LargestBytes - batch.Overhead
+}
 
 // Produce appends records to a partition as one unit. The caller must not change the records before
 // it has the result. Timestamps of 0 become the current time. Batches with the same partition and
@@ -54,8 +59,8 @@ func (c *Client) produce(key writerKey, records []batch.Record, options ProduceO
 	case len(records) == 0:
 		c.refuse(done, api.Errorf(api.Code_INVALID_REQUEST, "produce to %q partition %d without a record; give at least one", topic, number))
 		return nil
-	case bytes > maxProduceBytes:
-		c.refuse(done, api.Errorf(api.Code_BATCH_TOO_LARGE, "produce of %d bytes to %q partition %d; at most %d go together", bytes, topic, number, maxProduceBytes))
+	case bytes > c.maxProduceBytes():
+		c.refuse(done, api.Errorf(api.Code_BATCH_TOO_LARGE, "produce of %d bytes to %q partition %d; at most %d go together", bytes, topic, number, c.maxProduceBytes()))
 		return nil
 	}
 	w := c.producer.writer(key)

@@ -92,8 +92,11 @@ func (p *producer) encode(calls []*produceCall, bytes int, identity batch.Produc
 		codec = batch.Plain{} // some nodes may not know the codec yet
 	}
 	data, err := batch.EncodeInto(buffer, records, identity, codec)
+	if err != nil { // the codec has made the batch larger
+		data, err = batch.EncodeInto(buffer, records, identity, batch.Plain{})
+	}
 	if err != nil {
-		panic(fmt.Sprintf("core: a batch of %d bytes, bounded by %d, is too large", encodedSize(records), maxProduceBytes))
+		panic(fmt.Sprintf("core: a batch of %d bytes, bounded by %d, is too large", encodedSize(records), batch.LargestBytes))
 	}
 	clear(records)
 	p.records = records[:0]

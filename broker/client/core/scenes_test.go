@@ -223,7 +223,7 @@ func TestBounds(t *testing.T) {
 	keep := func(r core.Result) { results = append(results, r) }
 	s.client.Produce("t", 0, []batch.Record{{Value: make([]byte, 2000)}}, core.ProduceOptions{}, keep)
 	s.client.Produce("t", 0, nil, core.ProduceOptions{}, keep)
-	s.client.Produce("t", 0, []batch.Record{{Value: make([]byte, batch.MaxBytes)}}, core.ProduceOptions{}, keep)
+	s.client.Produce("t", 0, []batch.Record{{Value: make([]byte, batch.LargestBytes)}}, core.ProduceOptions{}, keep)
 	s.client.Flush()
 	for i, code := range []api.Code{api.Code_OVERLOADED, api.Code_INVALID_REQUEST, api.Code_BATCH_TOO_LARGE} {
 		s.expect(results[i], code, true)

@@ -167,7 +167,7 @@ func (f *fetcher) read(c *cursor, limit int) {
 	f.room -= limit
 	q := &api.FetchRequest{
 		Topic: c.at.Topic, Partition: c.at.Partition, Offset: c.at.Offset, MaxBytes: int32(limit), AnyReplica: f.anyReplica(),
-		WithTerms: true, Codecs: allCodecs, ReadsSparse: true, ReadsAppendTime: true, Isolation: f.isolation,
+		WithTerms: true, Codecs: allCodecs, ReadsSparse: true, ReadsLarge: true, ReadsAppendTime: true, Isolation: f.isolation,
 	}
 	f.x.ask(q, func(r *api.Response) {
 		f.reads--

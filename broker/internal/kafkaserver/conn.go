@@ -69,7 +69,7 @@ type conn struct {
 func newConn(s *Server, socket session.Socket) *conn {
 	c := &conn{server: s, socket: socket, done: make(chan struct{}), active: s.now(), wakeAt: timers.Never, closeAt: timers.Never}
 	c.room.L, c.work.L = &c.mu, &c.mu
-	c.out.lease = &lease{budget: s.firstAnswers, evict: c.evict}
+	c.out.server, c.out.lease = s, &lease{budget: s.firstAnswers, evict: c.evict}
 	return c
 }
 

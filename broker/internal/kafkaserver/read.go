@@ -16,6 +16,9 @@ const (
 	maxDecodedBytes = 64 << 20
 )
 
+// largeBytes is the size above which produces and fetched batches have budgets of their own.
+const largeBytes = 10 << 20
+
 // growthFactor is the step by which the buffer of an unusually large frame grows.
 const growthFactor = 8
 
@@ -142,6 +145,8 @@ func (c *conn) readFrame(prefix []byte, size int) (frame, error) {
 	switch {
 	case !f.produce:
 		from, cost = c.server.others, min(decodedFactor*size, maxDecodedBytes)
+	case size > largeBytes:
+		from = c.server.largeProduces
 	case unproven:
 		from = c.server.firstProduces
 	}

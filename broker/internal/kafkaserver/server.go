@@ -57,6 +57,8 @@ type Server struct {
 	produces, others, answers *budget
 	// These two take the place of produces and answers until a client has shown that it completes them.
 	firstProduces, firstAnswers *budget
+	// These two are for what is above largeBytes, because one such lease would use up another budget.
+	largeProduces, largeAnswers *budget
 
 	open    atomic.Int64
 	mu      sync.Mutex // orders stop and running.Add
@@ -71,6 +73,7 @@ func New(cfg Config) *Server {
 		cfg: cfg, origin: time.Now(),
 		produces: newBudget(cfg.MemoryBytes / 2), firstProduces: newBudget(cfg.MemoryBytes / 4),
 		answers: newBudget(cfg.MemoryBytes / 2), firstAnswers: newBudget(cfg.MemoryBytes / 4),
+		largeProduces: newBudget(cfg.MemoryBytes / 2), largeAnswers: newBudget(cfg.MemoryBytes),
 		others: newBudget(cfg.MemoryBytes),
 	}
 	s.stopped, s.stop = context.WithCancel(context.Background())
@@ -116,7 +119,8 @@ func (s *Server) Connections() int { return int(s.open.Load()) }
 
 // HeldBytes returns how much of the budgets is in use.
 func (s *Server) HeldBytes() int {
-	return s.produces.inUse() + s.firstProduces.inUse() + s.others.inUse() + s.answers.inUse() + s.firstAnswers.inUse()
+	return s.produces.inUse() + s.firstProduces.inUse() + s.others.inUse() + s.answers.inUse() + s.firstAnswers.inUse() +
+		s.largeProduces.inUse() + s.largeAnswers.inUse()
 }
 
 func (s *Server) enter() bool {

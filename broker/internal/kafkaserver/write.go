@@ -16,6 +16,7 @@ const provenBytes = 8 << 20
 
 // outgoing is what a connection holds for its client.
 type outgoing struct {
+	server *Server
 	// writes wait for the writer. spent returns to the pool after them.
 	writes, spent [][]byte
 	// unwritten counts the bytes of writes, and of those that the writer has taken and not finished.
@@ -49,10 +50,24 @@ func (o *outgoing) charge() {
 	if bytes <= freeBytes {
 		bytes = 0
 	}
+	if b := o.budgetFor(bytes); b != o.lease.budget {
+		o.lease.release()
+		o.lease, o.charged = &lease{budget: b, evict: o.lease.evict, begun: o.lease.begun}, 0
+	}
 	if bytes != o.charged {
 		o.charged = bytes
 		o.lease.resize(bytes)
 	}
+}
+
+func (o *outgoing) budgetFor(bytes int) *budget {
+	switch {
+	case bytes > largeBytes:
+		return o.server.largeAnswers
+	case o.written < provenBytes:
+		return o.server.firstAnswers
+	}
+	return o.server.answers
 }
 
 // lend implements kafka.Config.Lend.
@@ -66,7 +81,7 @@ func (c *conn) lend(length int) []byte {
 func (c *conn) withinBudget(r *api.Response) *api.Response {
 	f, o := r.GetFetch(), &c.out
 	size := len(f.GetBatches())
-	if size == 0 || o.unwritten+o.gathered+size <= freeBytes || o.turn != nil || o.lease.budget.hasRoom() {
+	if size == 0 || o.unwritten+o.gathered+size <= freeBytes || o.turn != nil || o.budgetFor(o.unwritten+o.gathered+size).hasRoom() {
 		return r
 	}
 	o.withheld = size
@@ -78,7 +93,7 @@ func (c *conn) withinBudget(r *api.Response) *api.Response {
 // awaitTurn makes the reader wait until there is memory for the records that were withheld.
 func (c *conn) awaitTurn() {
 	c.mu.Lock()
-	size, from := c.out.withheld, c.out.lease.budget
+	size, from := c.out.withheld, c.out.budgetFor(c.out.withheld)
 	c.out.withheld = 0
 	c.mu.Unlock()
 	if size == 0 {
@@ -111,10 +126,6 @@ func (c *conn) write() {
 		c.mu.Lock()
 		c.out.unwritten -= size
 		c.out.written += int64(size)
-		if c.out.written >= provenBytes && c.out.lease.budget != c.server.answers {
-			c.out.lease.release()
-			c.out.lease, c.out.charged = &lease{budget: c.server.answers, evict: c.evict, begun: c.out.lease.begun}, 0
-		}
 		c.out.charge()
 		c.notify()
 	}
@@ -137,10 +148,11 @@ func (c *conn) send(pieces [][]byte, size int) {
 			c.locked(func() { c.out.broken = true })
 			return
 		}
-		if size > freeBytes {
-			c.out.lease.progress(n, size)
-		}
-		c.locked(func() { c.active = c.server.now() })
+		c.locked(func() {
+			if c.active = c.server.now(); size > freeBytes {
+				c.out.lease.progress(n, size)
+			}
+		})
 	}
 }
 

@@ -48,6 +48,7 @@ var plan = map[string]int{
 	"broker/client/hosted": 2,
 	"broker/files":         2,
 	"broker/limits":        2,
+	"broker/internal/lane": 2,
 	"broker/liveness":      2,
 	"broker/timers":        2,
 	"checker":              2,

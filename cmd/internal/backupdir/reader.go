@@ -163,7 +163,7 @@ func (s *scanner) next(r *bufio.Reader, left int64) error {
 		return err
 	}
 	size := lengthEnd + int64(binary.BigEndian.Uint32(head[lengthEnd-4:]))
-	if size > min(left, batch.MaxBytes) {
+	if size > min(left, batch.LargestBytes) {
 		return fmt.Errorf("a batch claims to have %d bytes", size)
 	}
 	s.data = slices.Grow(s.data[:0], int(size))[:size]

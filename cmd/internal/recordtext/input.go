@@ -8,6 +8,7 @@ import (
 	"io"
 	"iter"
 
+	"github.com/reprise-mq/reprise/broker/batch"
 	"github.com/reprise-mq/reprise/broker/client"
 	"github.com/reprise-mq/reprise/histories/textfile"
 )
@@ -15,7 +16,7 @@ import (
 const (
 	// MaxLine limits a line of input, in bytes. No topic accepts a larger record, whatever
 	// its max.message.bytes.
-	MaxLine = 10 << 20
+	MaxLine = batch.LargestBytes
 	// maxJSONLine limits a line of JSON input. It fits a record of MaxLine bytes even if each byte
 	// takes six (\u00XX), plus 1 MiB for the other fields.
 	maxJSONLine = 6*MaxLine + 1<<20

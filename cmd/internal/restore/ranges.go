@@ -41,8 +41,7 @@ var errStopped = errors.New("no more ranges are wanted")
 // add copies the next batch.
 func (c *cutter) add(data []byte) error {
 	base, _ := batch.Position(data)
-	c.checker.EndBurst()
-	if _, err := c.checker.CheckStored(data, batch.MaxUnpackedBytes); err != nil {
+	if err := c.check(data); err != nil {
 		return fmt.Errorf("the batch at offset %d: %w", base, err)
 	}
 	unpacked := c.checker.Unpacked()
@@ -56,6 +55,20 @@ func (c *cutter) add(data []byte) error {
 	r.records += c.countLive(data)
 	r.unpacked += unpacked
 	return nil
+}
+
+func (c *cutter) check(data []byte) error {
+	c.checker.StepBytes = unpackedBytes
+	c.checker.EndBurst()
+	_, err := c.checker.CheckStored(data, batch.LargestBytes)
+	if scan := c.checker.Unfinished(); scan != nil {
+		for !scan.Step() {
+		}
+		c.checker.Resume(scan)
+		_, err = c.checker.CheckStored(data, batch.LargestBytes)
+		c.checker.Resume(nil)
+	}
+	return err
 }
 
 // countLive returns how many records a checked batch has from the log start on.
