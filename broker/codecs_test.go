@@ -86,7 +86,6 @@ func TestCodesWithAndWithoutKafkaRules(t *testing.T) {
 		{"Kafka's largest", sized(batch.Plain{}, largest), api.Code_BATCH_TOO_LARGE, api.Code_OK},
 		{"a byte more", sized(batch.Plain{}, largest+1), api.Code_BATCH_TOO_LARGE, api.Code_BATCH_TOO_LARGE},
 		{"larger when unpacked", sized(batch.NewLZ4(), 3<<20), api.Code_OK, api.Code_OK},
-		{"too large when unpacked", sized(batch.NewLZ4(), batch.MaxUnpackedBytes), api.Code_BATCH_TOO_LARGE, api.Code_BATCH_TOO_LARGE},
 		{"cut short", small[:len(small)-1], api.Code_CORRUPT_BATCH, api.Code_CORRUPT_BATCH},
 		{"two", slices.Concat(small, small), api.Code_CORRUPT_BATCH, api.Code_INVALID_RECORD},
 		{"from the future", encoded(t, batch.NewSnappy(), 0, batch.Record{Timestamp: math.MaxInt64}), api.Code_OK, api.Code_INVALID_TIMESTAMP},

@@ -1,0 +1,98 @@
+package lane
+
+import (
+	"bytes"
+	"testing"
+
+	"go.etcd.io/raft/v3/raftpb"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/limits"
+	"github.com/reprise-mq/reprise/broker/peerbatch"
+)
+
+func newSender() *Sender { return NewSender(&limits.Node{LargeEntryBytes: 16, LaneBytes: 1000}, 7) }
+
+func appendOf(index uint64, size int) *raftpb.Message {
+	data := make([]byte, size)
+	for i := range data {
+		data[i] = byte(i) + byte(index)
+	}
+	return withEntries(&raftpb.Message{Index: &index}, []*raftpb.Entry{{Index: new(index + 1), Data: data}})
+}
+
+func TestWhatALaneTakes(t *testing.T) {
+	s := newSender()
+	for _, step := range []struct {
+		name  string
+		group api.GroupID
+		m     *raftpb.Message
+		taken bool
+		bytes int
+	}{
+		{"small", 1, appendOf(1, 16), false, 0},
+		{"large", 1, appendOf(2, 600), true, 600},
+		{"its repetition", 1, appendOf(2, 600), true, 600},
+		{"small behind it", 1, appendOf(3, 1), true, 601},
+		{"a heartbeat", 1, &raftpb.Message{Type: raftpb.MsgHeartbeat.Enum()}, false, 601},
+		{"small of another group", 2, appendOf(1, 1), false, 601},
+		{"over the limit", 2, appendOf(2, 600), true, 1201},
+		{"beyond it", 3, appendOf(2, 600), true, 1201},
+	} {
+		if taken := s.Take(step.group, step.m); taken != step.taken || s.Bytes() != step.bytes {
+			t.Errorf("%s: taken %v, %d bytes", step.name, taken, s.Bytes())
+		}
+	}
+	parts := 0
+	for part, _ := s.Next(); part != nil; part, _ = s.Next() {
+		parts++
+	}
+	if parts != windowParts {
+		t.Errorf("%d parts leave without an acknowledgement", parts)
+	}
+}
+
+// Whichever parts are lost or doubled, the lane drains, and what arrives is intact and in order.
+func FuzzLane(f *testing.F) {
+	f.Add([]byte{40, 3, 17, 200}, []byte{})
+	f.Add([]byte{40, 40, 40}, []byte{1, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1, 2})
+	f.Add([]byte{255, 20}, bytes.Repeat([]byte{0}, 30))
+	f.Fuzz(func(t *testing.T, sizes, copies []byte) {
+		s, r, last, missing, lossless := newSender(), Receiver{}, -1, 0, len(copies) == 0
+		for i, size := range sizes[:min(len(sizes), 4)] {
+			if s.Take(1, appendOf(uint64(i), int(size))) {
+				missing++
+			}
+		}
+		arrive := func(a Append, complete bool) {
+			if !complete {
+				return
+			}
+			i := a.Message.GetIndex()
+			if int(i) <= last || a.Group != 1 || !proto.Equal(a.Message, appendOf(i, int(sizes[i]))) {
+				t.Fatalf("after append %d: %v", last, a)
+			}
+			last, missing = int(i), missing-1
+		}
+		for ; len(s.queue) > 0; s.Tick() {
+			part, a := s.Next()
+			if part == nil {
+				arrive(a, a.Message != nil)
+				continue
+			}
+			if a.Message != nil {
+				part.Append = new(peerbatch.Packer).Pack(a.Group, a.Message)
+			}
+			copies = append(copies, 1)
+			for range copies[0] % 3 {
+				arrive(r.Add(part))
+				s.Acknowledge(part.Number)
+			}
+			copies = copies[1:]
+		}
+		if s.Bytes() != 0 || lossless && missing > 0 {
+			t.Errorf("%d bytes are left, and %d appends are missing", s.Bytes(), missing)
+		}
+	})
+}
