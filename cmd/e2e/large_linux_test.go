@@ -68,7 +68,7 @@ func TestTwentyClientsWithLargeBatches(t *testing.T) {
 func (c *cluster) besideSmallWrites(ctx context.Context, what string, tasks int, task func(int) error) {
 	terms := func() (sum uint64) {
 		for _, p := range c.Metadata("large").GetTopics()[0].GetPartitions() {
-			sum += p.GetTerm()
+			sum += p.GetLeaderTerm()
 		}
 		return sum
 	}
@@ -134,10 +134,10 @@ func (l largeClient) read(ctx context.Context) ([]byte, error) {
 		return got.Records()[0].Value, nil
 	}
 	got, err := l.own.Fetch(ctx, "large", l.partition, 0, client.FetchOptions{})
-	if len(got.Records) == 0 {
+	if len(got.Messages) == 0 {
 		return nil, err
 	}
-	return got.Records[0].Value, nil
+	return got.Messages[0].Value, nil
 }
 
 // Large records pass the command line, compaction, a crash, a backup and a restore.
