@@ -20,14 +20,17 @@ const maxConvertedBytes = 4 << 20
 // conform applies a topic's configs of timestamps and compression to the batch that was checked last. It
 // returns what the log gets. The request stays as it is.
 func (h *handlers) conform(g *group, q *api.ProduceRequest, info batch.Info) (partition.Write, *api.Error) {
-	var in meta.Intake
+	in, maxRecord := meta.Intake{}, int64(batch.LargestBytes)
 	if p := h.meta.state.PartitionOf(g.id); p != nil {
 		in = h.meta.state.Intake(p.Topic, q.GetKafkaRules())
+		maxRecord, _ = h.meta.state.Config(p.Topic, meta.MaxRecordBytes)
 	}
 	write, e := partition.Write{Batch: q.GetBatch(), AppendTime: in.AppendTime}, (*api.Error)(nil)
 	switch now := h.clock.now(); {
 	case (in.AppendTime || in.Packs) && g.machine.level() < api.SettingsLevel:
 		e = batchError(api.Code_NOT_READY, q, "the partition has yet to adopt cluster level %d, which the topic's configs need; retry after a pause", api.SettingsLevel)
+	case info.Compression != batch.None && int64(h.checker.LargestRecord()) > maxRecord:
+		e = batchError(api.Code_INVALID_RECORD, q, "a record takes %d bytes, more than %s=%d allows", h.checker.LargestRecord(), meta.MaxRecordBytes, maxRecord)
 	case !in.Ahead.Allows(now, info.MaxTimestamp):
 		e = timestampError(q, info.MaxTimestamp, now, in.Ahead)
 	case !in.Behind.Allows(h.checker.Oldest(), now):

@@ -118,8 +118,6 @@ func (h *handlers) checkBatch(g *group, q *api.ProduceRequest) (batch.Info, *api
 		code, err = api.Code_INVALID_REQUEST, errors.New("a transactional batch needs a transactor with its producer id and epoch, and a plain batch must have none")
 	case err == nil && h.checker.Keyless() && h.needsKeys(g, q, info):
 		code, err = api.Code_INVALID_RECORD, errors.New("a record has no key, and the topic's cleanup.policy has compact; give each record a key")
-	case err == nil && info.Compression != batch.None && h.hasOversizedRecord(g, info):
-		code, err = api.Code_INVALID_RECORD, fmt.Errorf("a record takes %d bytes, more than max.decompressed.message.bytes allows", h.checker.LargestRecord())
 	case err == nil:
 		return info, nil
 	case len(q.GetBatch()) > batch.LargestBytes:
@@ -150,20 +148,6 @@ func (h *handlers) needsKeys(g *group, q *api.ProduceRequest, info batch.Info) b
 	}
 	_, decided := g.partition().state.Past(info)
 	return !decided && (q.GetKafkaRules() || h.meta.state.Level() >= api.CompactionLevel)
-}
-
-// hasOversizedRecord applies max.decompressed.message.bytes to the batch that was just checked. The retry of
-// a batch that is appended still gets its offset.
-func (h *handlers) hasOversizedRecord(g *group, info batch.Info) bool {
-	p := h.meta.state.PartitionOf(g.id)
-	if p == nil {
-		return false
-	}
-	if most, _ := h.meta.state.Config(p.Topic, meta.MaxRecordBytes); int64(h.checker.LargestRecord()) <= most {
-		return false
-	}
-	_, decided := g.partition().state.Past(info)
-	return !decided
 }
 
 // refuseCompression refuses a batch whose compression needs a higher level than its partition has.
