@@ -52,7 +52,10 @@ func TestLongCheckKeepsOrderAndOldReadersAreTold(t *testing.T) {
 // A large entry reaches a follower in small messages, also if it has to be read from the disk.
 func TestLargeEntryTravelsInParts(t *testing.T) {
 	c := newCluster(t, 1, three...)
-	c.ok(creatingWith("t", "max.message.bytes", "52428800"), three...)
+	c.prepareTopic(three...)
+	c.ok(func() *api.Request {
+		return api.NewRequest(&api.AlterTopicRequest{Topic: topic("t"), Set: []*api.TopicConfig{{Name: "max.message.bytes", Value: "52428800"}}})
+	}, three...)
 	c.fill(1, three...)
 	c.elect(1, three...)
 	c.Hosts["n3:1"].Kill()
