@@ -25,6 +25,7 @@ var features = []feature{
 	{"compaction", func(p *plan.Plan) bool { return p.Workload.Kind == workloads.Compaction }},
 	{"retention", func(p *plan.Plan) bool { return len(p.RetainingTopics()) > 0 }},
 	{"deleted topics", func(p *plan.Plan) bool { return actKnob("", workloads.Delete).count(p) > 0 }},
+	{"settings of the cluster", hasFault(plan.ClusterConfig)},
 	{"added partitions", hasFault(plan.AddPartitions)},
 	{"direct writes", func(p *plan.Plan) bool { return p.Config.DirectBytes > 0 }},
 	{"quiescence", func(p *plan.Plan) bool { return p.Config.Quiesce }},

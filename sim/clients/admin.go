@@ -62,6 +62,11 @@ func (a *Admin) CreateTopic(done func()) {
 	if a.run.Plan.Habits.SeveralTopics {
 		all = append(all, &api.CreateTopicRequest{Name: a.run.Plan.SideTopic(), Partitions: plan.SidePartitions})
 	}
+	for _, q := range all {
+		if q.Name != w.Topic || !w.Retains() {
+			q.Configs = append(q.Configs, a.run.Plan.KeepAll()...)
+		}
+	}
 	a.create(all, done)
 }
 
@@ -107,6 +112,9 @@ func (a *Admin) endRetention(topics []string, done func()) {
 		return
 	}
 	q := &api.AlterTopicRequest{Unset: []string{testbed.RetentionTime, testbed.RetentionBytes}}
+	if keep := a.run.Plan.KeepAll(); keep != nil {
+		q = &api.AlterTopicRequest{Set: keep}
+	}
 	a.Do(func(c *core.Client) {
 		c.AlterTopic(topics[0], q, testbed.AdminTimeout, func(result core.Result) {
 			if result.Err == nil {

@@ -101,7 +101,7 @@ func (c *Clients) newWorker(one *Client) application {
 	}
 	w := &worker{Client: one, runner: runner.New(runner.Config{
 		Log: c.logOf(one.Host), Ops: ops, Window: p.Workload.Window(one.Index), There: c.exists, Timeout: c.timeoutOf(one.Index), Done: one.finish,
-		Keyed: p.NeedsKeys(), Headers: p.Habits.Headers, MayStamp: p.SetsConfig("message.timestamp.type"),
+		Keyed: p.NeedsKeys(), Headers: p.Habits.Headers, TopicConfigs: p.KeepAll(), MayStamp: p.SetsConfig("message.timestamp.type"),
 	})}
 	c.workers = append(c.workers, w)
 	return w

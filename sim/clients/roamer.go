@@ -49,7 +49,8 @@ func (c *Clients) startRoamer() {
 }
 
 func (r *roamer) createTopic(c *core.Client) {
-	c.CreateTopic(&api.CreateTopicRequest{Name: RoamingTopic, Partitions: roamingPartitions}, testbed.AdminTimeout, func(result core.Result) {
+	q := &api.CreateTopicRequest{Name: RoamingTopic, Partitions: roamingPartitions, Configs: r.clients.run.Plan.KeepAll()}
+	c.CreateTopic(q, testbed.AdminTimeout, func(result core.Result) {
 		if result.Err == nil || result.Err.Code == api.Code_TOPIC_ALREADY_EXISTS {
 			r.write(c)
 			return

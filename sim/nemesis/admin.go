@@ -1,6 +1,7 @@
 package nemesis
 
 import (
+	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/client/core"
 	"github.com/reprise-mq/reprise/histories"
 	"github.com/reprise-mq/reprise/sim/cluster"
@@ -71,5 +72,15 @@ func (a *administration) changeTopic(f *plan.Fault) bool {
 		return true
 	}
 	a.admin.Do(func(c *core.Client) { c.AlterTopic(f.Target.Topic, f.Alteration(), testbed.AdminTimeout, a.track()) })
+	return true
+}
+
+// changeSettings changes a setting of the cluster, once its level allows that.
+func (a *administration) changeSettings(f *plan.Fault) bool {
+	if m := a.run.Oracle.Meta(); m == nil || m.Level() < api.SettingsLevel {
+		return false
+	}
+	a.run.LogFault(f, "", histories.Point)
+	a.admin.Do(func(c *core.Client) { c.AlterSettings(f.SettingsChange(), testbed.AdminTimeout, a.track()) })
 	return true
 }

@@ -142,6 +142,8 @@ func (n *Nemesis) injectKind(i *injection) bool {
 		return n.admin.elect(f)
 	case plan.Move, plan.AddReplica, plan.DropReplica, plan.RenewReplica, plan.CancelMove:
 		return n.admin.changeReplicas(f)
+	case plan.ClusterConfig:
+		return n.admin.changeSettings(f)
 	case plan.Reassign:
 		return n.admin.reassign(f)
 	case plan.Quota:

@@ -67,6 +67,9 @@ type order struct {
 	settled bool
 	index   api.Index
 	version uint64
+	// ofCluster: the order changes settings. versions then has the version for each topic that there was.
+	ofCluster bool
+	versions  map[api.TopicID]uint64
 }
 
 func newOrders() orders {
@@ -75,6 +78,7 @@ func newOrders() orders {
 		defaults: map[string]int64{
 			retentionTime: unlimited, retentionBytes: unlimited, segmentBytes: unlimited, messageBytes: 1 << 20,
 			replicaCount: unlimited, partitionCount: unlimited, cleanupPolicy: 0, compacts: 0, tombstoneTime: 86_400_000, minLag: 0,
+			"segment.ms":  604_800_000,
 			timestampType: 0, timestampBehind: unlimited, timestampAhead: unlimited, timestampBoth: unlimited, compressionType: 0,
 		},
 	}
@@ -85,7 +89,7 @@ func (l *logs) FoundedWith(defaultSegmentBytes uint64) {
 	l.orders.defaults[segmentBytes] = int64(defaultSegmentBytes)
 }
 
-// noteOrder notes a client's request, if it changes a topic.
+// noteOrder notes a client's request, if it changes a topic or settings.
 func (l *logs) noteOrder(from env.Endpoint, q *api.Request) {
 	ref, values := l.orders.parse(q)
 	if ref == nil {
@@ -100,6 +104,7 @@ func (l *logs) noteOrder(from env.Endpoint, q *api.Request) {
 	if at < 0 {
 		at, list = len(list), append(list, &order{
 			topic: api.TopicID(ref.GetId()), creates: q.GetCreateTopic() != nil, token: token, values: values, sent: l.world.Now(),
+			ofCluster: q.GetAlterSettings() != nil,
 		})
 	}
 	list[at].open++
@@ -114,7 +119,7 @@ func (s *orders) parse(q *api.Request) (*api.TopicRef, map[string]int64) {
 		given := map[string]int64{partitionCount: int64(c.GetPartitions()), replicaCount: int64(c.GetReplicationFactor()), segmentBytes: int64(c.GetSegmentBytes())}
 		for _, subject := range slices.Sorted(maps.Keys(s.defaults)) {
 			if values[subject] = given[subject]; values[subject] <= 0 {
-				values[subject] = s.defaults[subject]
+				values[subject] = inherited
 			}
 		}
 		return &api.TopicRef{Name: c.GetName()}, withConfigs(values, c.GetConfigs())
@@ -124,11 +129,13 @@ func (s *orders) parse(q *api.Request) (*api.TopicRef, map[string]int64) {
 		}
 		values := make(map[string]int64)
 		for _, name := range body.AlterTopic.GetUnset() {
-			if values[name] = s.defaults[name]; name == cleanupPolicy {
+			if values[name] = inherited; name == cleanupPolicy {
 				values[compacts] = 0
 			}
 		}
 		return body.AlterTopic.GetTopic(), withConfigs(values, body.AlterTopic.GetSet())
+	case *api.Request_AlterSettings:
+		return orderedSettings(body.AlterSettings)
 	case *api.Request_AddPartitions:
 		return body.AddPartitions.GetTopic(), map[string]int64{partitionCount: int64(body.AddPartitions.GetPartitions())}
 	case *api.Request_DeleteRecords:
@@ -199,13 +206,25 @@ func (l *logs) settle() {
 	for s := &l.orders; len(s.unsettled) > 0 && s.unsettled[0].acked+settleTime <= l.world.Now(); s.unsettled = s.unsettled[1:] {
 		if o, t := s.unsettled[0], l.Meta().TopicByID(s.unsettled[0].topic); t != nil {
 			o.settled, o.index, o.version = true, l.groups[api.MetaGroup].last(), t.ConfigVersion
+		} else if o.ofCluster {
+			l.settleSettings(o)
 		}
 	}
 }
 
 // possible returns the values that a subject of a topic may have, ascending. An order counts from its
 // first attempt until it is refused, or until a later one is acknowledged and known.
-func (l *logs) possible(t *Topic, subject string, known func(*order) bool) (values []int64) {
+func (l *logs) possible(t *Topic, subject string, known func(*order) bool) []int64 {
+	values, _ := l.counting(t, subject, known)
+	if len(values) == 0 || slices.Contains(values, inherited) {
+		values = append(slices.DeleteFunc(values, func(v int64) bool { return v == inherited }), l.possibleDefaults(t, subject, known)...)
+	}
+	slices.Sort(values)
+	return slices.Compact(values)
+}
+
+// counting returns the values of the orders that count, and whether one has replaced the first value for certain.
+func (l *logs) counting(t *Topic, subject string, known func(*order) bool) (values []int64, replaced bool) {
 	l.settle()
 	var counting []*order
 	replacedBefore := env.Time(-1)
@@ -222,11 +241,7 @@ func (l *logs) possible(t *Topic, subject string, known func(*order) bool) (valu
 			values = append(values, o.values[subject])
 		}
 	}
-	if value, has := l.orders.defaults[subject]; has && len(values) == 0 {
-		return []int64{value}
-	}
-	slices.Sort(values)
-	return slices.Compact(values)
+	return values, replacedBefore >= 0
 }
 
 func acknowledged(*order) bool { return true }

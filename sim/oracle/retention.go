@@ -242,6 +242,9 @@ func oldestSpan(batches []retainedBatch) (bytes int64) {
 func (l *logs) PendingRetention(id api.GroupID) string {
 	g := l.groups[id]
 	p := l.Meta().PartitionOf(id)
+	if g != nil && g.machine.groups() != nil {
+		return l.pendingSettings(g)
+	}
 	if g == nil || g.machine.partition() == nil || p == nil {
 		return ""
 	}

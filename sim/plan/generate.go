@@ -95,6 +95,7 @@ func (g *generator) drawFaults() {
 	}
 	g.addPipelineFaults()
 	g.addTopicChanges()
+	g.addSettings()
 	g.addRacks()
 	g.addQuotas()
 	g.fitFaultsToShape()

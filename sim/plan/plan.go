@@ -354,7 +354,7 @@ type Fault struct {
 	Replicas int `json:"replicas,omitempty"`
 	// Rack is the node's new rack in a fault of kind SetRack, "" for none.
 	Rack string `json:"rack,omitempty"`
-	// Name and Value are the topic config that a SetConfig sets. An empty Value restores the default.
+	// Name and Value are what a SetConfig or a ClusterConfig sets. An empty Value restores the default.
 	Name  string `json:"name,omitempty"`
 	Value string `json:"value,omitempty"`
 	// Worse is the loss, delay and so on that a Weather fault adds to all network links.

@@ -78,8 +78,10 @@ func (p *Plan) Least(alias Kind, first int64) int64 {
 func (f *Fault) checkSetting() error {
 	const longest = 200
 	switch text := f.Name + f.Value; {
+	case f.Kind == ClusterConfig:
+		return f.checkClusterConfig()
 	case f.Kind != SetConfig && text != "":
-		return fmt.Errorf("name and value are for the kind %s", SetConfig)
+		return fmt.Errorf("name and value are for the kinds %s and %s", SetConfig, ClusterConfig)
 	case f.Kind == SetConfig && f.Name == "":
 		return errors.New("give the name of a topic config, such as segment.ms")
 	case len(text) > longest || strings.ContainsFunc(text, func(c rune) bool { return c < ' ' || c > '~' }):

@@ -130,10 +130,12 @@ func (d *decoder) checkFields(f *plan.Fault, at path) error {
 
 // checkConfig refuses a config that every cluster would refuse.
 func checkConfig(f *plan.Fault) error {
-	if f.Kind == plan.SetConfig {
-		if _, err := meta.Encode(api.HighestLevel, meta.Tag{}, 0, api.NewRequest(f.Alteration())); err != nil {
-			return errors.New(err.GetMessage())
-		}
+	q := api.NewRequest(f.Alteration())
+	if f.Kind == plan.ClusterConfig {
+		q = api.NewRequest(f.SettingsChange())
+	}
+	if _, err := meta.Encode(api.HighestLevel, meta.Tag{}, 0, q); err != nil && f.Name != "" {
+		return errors.New(err.GetMessage())
 	}
 	return nil
 }

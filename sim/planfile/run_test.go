@@ -40,6 +40,9 @@ func TestEveryKindFiresWithItsDefaults(t *testing.T) {
 		t.Run(string(kind), func(t *testing.T) {
 			t.Parallel()
 			fault := string(kind)
+			if kind == plan.ClusterConfig {
+				fault = "{kind: cluster-config, name: log.retention.ms, value: 1}"
+			}
 			if kind == plan.SetConfig {
 				fault = "{kind: set-config, name: segment.ms}"
 			}

@@ -55,7 +55,7 @@ func sketchFault(p *plan.Plan, f *plan.Fault) string {
 	case faultkind.Partition:
 		text += fmt.Sprintf(", target: {partition: %d}", f.Target.Partition)
 	}
-	if f.Kind == plan.SetConfig {
+	if f.Name != "" {
 		text += fmt.Sprintf(", name: %s, value: %q", f.Name, f.Value)
 	}
 	if f.Rack != "" {

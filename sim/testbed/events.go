@@ -127,7 +127,7 @@ func (r *Run) LogFault(f *plan.Fault, target string, phase histories.Phase) {
 func (r *Run) describe(f *plan.Fault) string {
 	text := string(f.Kind)
 	switch f.Kind {
-	case plan.SetConfig:
+	case plan.SetConfig, plan.ClusterConfig:
 		text += fmt.Sprintf(" %s to %s", f.Name, cmp.Or(f.Value, "its default"))
 	case plan.CutClient:
 		all := r.Plan.Clients()

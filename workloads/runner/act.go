@@ -296,7 +296,7 @@ func (r *Runner) create(s *slot, op *workloads.Op) {
 		r.made[api.TopicID(result.Response.GetCreateTopic().GetId())] = r.name(op.Topic)
 		r.ok(s, histories.Answer{})
 	})
-	r.client.CreateTopic(&api.CreateTopicRequest{Name: op.Topic, Partitions: int32(op.Count)}, r.config.Timeout, done)
+	r.client.CreateTopic(&api.CreateTopicRequest{Name: op.Topic, Partitions: int32(op.Count), Configs: r.config.TopicConfigs}, r.config.Timeout, done)
 	r.mayGiveUp(op)
 }
 

@@ -60,6 +60,8 @@ type Config struct {
 	Timeout env.Time
 	// Done is called when the last operation has ended.
 	Done func()
+	// TopicConfigs are set on the topics that the client creates.
+	TopicConfigs []*api.TopicConfig
 }
 
 // Runner is one client of a workload. If the client crashes and comes back, the same Runner

@@ -117,6 +117,7 @@ func batchOf(first, last api.Offset) []byte {
 
 func (r *restore) create(c *core.Client) {
 	q := &api.CreateTopicRequest{Name: r.at.Topic, Partitions: 1, SegmentBytes: 4 << 10, ReplicationFactor: int32(r.run.Plan.ReplicationFactor())}
+	q.Configs = append(q.Configs, r.run.Plan.KeepAll()...)
 	c.CreateTopic(q, testbed.AdminTimeout, func(result core.Result) {
 		if result.Err == nil {
 			r.soon(r.write)

@@ -25,6 +25,8 @@ func (d *Disaster) checkMetadata(former *meta.State) {
 		d.fail(FalsePreview, api.MetaGroup, "the recovered cluster has the id %s, but the preview said %s", now.Cluster(), d.preview.Cluster)
 	case !slices.Equal(was.Quotas(), now.Quotas()):
 		d.fail(NotRecovered, api.MetaGroup, "the recovered cluster has other quotas than the survivors had")
+	case !slices.EqualFunc(was.Settings(0), now.Settings(0), func(a, b *api.Setting) bool { return a.Name == b.Name && a.Value == b.Value }):
+		d.fail(NotRecovered, api.MetaGroup, "the recovered cluster has other settings than the survivors had")
 	case !slices.Equal(was.Access().Users, now.Access().Users) || !slices.Equal(was.Access().Rules, now.Access().Rules):
 		d.fail(NotRecovered, api.MetaGroup, "the recovered cluster has other users or ACLs than the survivors had")
 	}

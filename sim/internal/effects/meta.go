@@ -54,11 +54,13 @@ func (v *verdict) expect(what string, d statediff.Differences) {
 func (m *Meta) Check(before, after *meta.State, data []byte, response *api.Response) error {
 	q, silent := before.RequestOf(data)
 	s := &metaStep{Meta: m, before: before, after: after, silent: silent, want: catalogOf(before), got: catalogOf(after)}
+	var settings *api.AlterSettingsRequest
 	switch {
 	case response == nil || response.Error != nil || before.Answer(q) != nil:
 	case q == nil:
 		s.grow()
 	default:
+		settings = q.GetAlterSettings()
 		s.changeNodes(q)
 		s.changeTopics(q)
 		s.changeReplicas(q)
@@ -66,6 +68,7 @@ func (m *Meta) Check(before, after *meta.State, data []byte, response *api.Respo
 	}
 	s.expect("the metadata", statediff.Compare(s.got, s.want))
 	s.checkMetaVoters()
+	s.checkSettings(settings)
 	for _, id := range slices.Sorted(maps.Keys(m.origins)) {
 		if p := after.PartitionOf(id); p == nil || !p.Changing() {
 			delete(m.origins, id)
@@ -176,7 +179,7 @@ func (s *metaStep) create(r *api.CreateTopicRequest) {
 	if s.want.topics[r.Name] = t; factor > 0 {
 		s.pinFactor(r.Name, factor)
 	}
-	factor = cmp.Or(factor, min(defaultFactor, len(s.want.takers())))
+	factor = cmp.Or(factor, s.defaultFactorOf(r.Name))
 	allowed, _ := s.before.Setting(meta.SpareReplica)
 	spare := r.Spare && factor == 2 && allowed == 1 && len(s.want.takers()) >= 3 && t.number(factorConfig) == 0
 	if spare {

@@ -76,12 +76,12 @@ func drawBurst(s *meta.State, random *prng.Stream) (burst []api.RequestBody) {
 			))
 		}
 	}
-	return burst
+	return append(burst, drawSettings(ref, random)...)
 }
 
 func oneOf[T any](random *prng.Stream, items ...T) T { return items[random.Below(int64(len(items)))] }
 
-// rehearseExpiry lets a week pass in a copy of the state, if the entry has renewed the retention of a group
+// rehearseExpiry lets the retention pass in a copy of the state, if the entry has renewed the retention of a group
 // without members. That takes 10,000 commands, so it is done once for each kind of entry.
 func (s *shardStep) rehearseExpiry(now api.Milliseconds) {
 	name := s.renewed
@@ -99,11 +99,15 @@ func (s *shardStep) rehearseExpiry(now api.Milliseconds) {
 	if later.Restore(s.after.Save()) != nil {
 		return // the oracle reports that
 	}
-	for end := now + offsetRetention - 1; now < end; {
+	for end := now + min(s.retention, 2*OffsetRetention) - 1; now < end; {
 		now += cmp.Or((end-now)%logclock.MaxStep, logclock.MaxStep) // the last step is whole, so the shard looks
 		later.Apply(consumergroup.EncodeDelete(command.Tag{}, now, "nobody"))
 	}
 	if len(later.Offsets(name)) == 0 {
-		s.fail("group %q is in use, but would lose its offsets in less than a week", name)
+		s.fail("group %q is in use, but would lose its offsets in less than %d ms", name, s.retention)
+	}
+	later.Apply(consumergroup.EncodeDelete(command.Tag{}, now+logclock.MaxStep, "nobody"))
+	if len(later.Offsets(name)) > 0 && len(s.staged) == 0 && s.retention <= 2*OffsetRetention {
+		s.fail("group %q would keep its offsets for more than %d ms", name, s.retention)
 	}
 }

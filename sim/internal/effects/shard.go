@@ -14,8 +14,8 @@ import (
 	"github.com/reprise-mq/reprise/sim/statediff"
 )
 
-// offsetRetention is how long a group without members keeps its offsets.
-const offsetRetention api.Milliseconds = 7 * 24 * 60 * 60_000
+// OffsetRetention is how long a group without members keeps its offsets by default.
+const OffsetRetention api.Milliseconds = 7 * 24 * 60 * 60_000
 
 // Witness is told what a shard's entry takes for granted, and only other logs or the wire can confirm.
 type Witness interface {
@@ -31,6 +31,9 @@ type Witness interface {
 type Shard struct {
 	witness Witness
 	clock   logclock.Clock
+	// retention is that of the settings with the highest version so far.
+	retention api.Milliseconds
+	version   uint64
 	// used is when each group last had a member, or got an offset.
 	used map[string]api.Milliseconds
 	// staged has the offsets of open transactions, oldest first. ended has each producer's last marker.
@@ -75,7 +78,7 @@ type shardStep struct {
 
 // NewShard returns the judge of a log that begins without members and transactions.
 func NewShard(w Witness) *Shard {
-	return &Shard{witness: w, used: map[string]api.Milliseconds{}, ended: map[api.ProducerID]uint64{}, members: map[consumergroup.MemberID]*member{}}
+	return &Shard{witness: w, retention: OffsetRetention, used: map[string]api.Milliseconds{}, ended: map[api.ProducerID]uint64{}, members: map[consumergroup.MemberID]*member{}}
 }
 
 // Check judges an entry by the states around it, and by its outcome.
@@ -126,7 +129,7 @@ func (s *shardStep) expire(got offsets) {
 		if g.Members > 0 {
 			s.used[g.Name] = s.clock.Elapsed()
 		}
-		idle := s.clock.Elapsed()-s.used[g.Name] >= offsetRetention
+		idle := s.clock.Elapsed()-s.used[g.Name] >= s.retention
 		if !idle && !s.updatesTopics() {
 			continue
 		}
@@ -158,6 +161,10 @@ func (s *shardStep) changeOffsets(r fields) {
 		s.stage(r)
 	case kindMarker:
 		s.settle(api.ProducerID(r.Uvarint()), r.Uvarint(), r.Bool())
+	case kindSettings:
+		if version, retention := r.Uvarint(), api.Milliseconds(r.Uvarint()); version > s.version {
+			s.version, s.retention = version, retention
+		}
 	case kindTruncation:
 		r.Uvarint() // raft group
 		s.truncate(r.partition(), api.Offset(r.Uvarint()))

@@ -29,6 +29,7 @@ const (
 	kindTransaction
 
 	kindTruncation = 30
+	kindSettings   = 45
 )
 
 // fields reads a shard's command, one field with each call.

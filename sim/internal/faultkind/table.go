@@ -169,6 +169,7 @@ var table = []Row{
 		Effect: "an operator restores # ranges of a backup into this new topic"},
 	{Name: "pause-commits", Family: groups, Strength: number(10, 1, 100), Limits: looped,
 		Effect: "a backup pauses the commits of transactions # times"},
+	{Name: "cluster-config", Family: topics, Fields: "name value"},
 	{Name: "quota", Family: load, Fields: "for", Strength: number(1000, 100, 1_000_000), Limits: Range{0, 1 << 30},
 		Effect: "an operator limits clients to a few times # bytes a second"},
 }

@@ -35,6 +35,7 @@ type Admin struct {
 type adminState struct {
 	partitions int32
 	configs    adminConfigs
+	settings   adminSettings
 	iterations int32
 	acl        bool
 }
@@ -46,10 +47,13 @@ type adminConfigs struct {
 
 var defaultConfigs = adminConfigs{retention: "-1", deletes: true}
 
-func (c *adminConfigs) set(name, value string) {
+// set notes a config. A retention from the cluster's settings counts as none, because the oracle judges it.
+func (c *adminConfigs) set(name, value string, fromCluster bool) {
 	switch name {
 	case testbed.RetentionTime:
-		c.retention = value
+		if c.retention = value; fromCluster {
+			c.retention = defaultConfigs.retention
+		}
 	case cleanupPolicy:
 		c.compacts, c.deletes = strings.Contains(value, "compact"), strings.Contains(value, "delete")
 	}
@@ -146,8 +150,11 @@ func (a *Admin) committed() (s adminState) {
 	if t := m.TopicByName(a.name); t != nil {
 		s.partitions, s.configs = int32(len(t.Partitions)), defaultConfigs
 		for _, c := range m.Configs(t) {
-			s.configs.set(c.Name, c.Value)
+			s.configs.set(c.Name, c.Value, c.FromCluster)
 		}
+	}
+	for _, one := range m.Settings(0) {
+		s.settings.set(one.Name, one.Value)
 	}
 	for _, u := range m.Access().Users {
 		if u.Name == a.name {

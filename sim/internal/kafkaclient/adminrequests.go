@@ -19,6 +19,10 @@ func (a *Admin) drawChange(s *adminState) kmsg.Request {
 		return a.changeACL(s)
 	case 2:
 		return a.changeTopic(new(*s), true)
+	case 7:
+		if a.ownsSettings() {
+			return a.changeSettings(&s.settings)
+		}
 	}
 	return a.changeTopic(s, false)
 }
@@ -27,7 +31,7 @@ func (a *Admin) changeTopic(s *adminState, validateOnly bool) kmsg.Request {
 	retention := fmt.Sprint(a.random.Between(1e9, 2e9))
 	switch draw := a.random.Below(8); {
 	case s.partitions == 0:
-		s.partitions, s.configs = 1, adminConfigs{retention: retention, deletes: true}
+		s.partitions, s.configs = s.settings.defaultPartitions(), adminConfigs{retention: retention, deletes: true}
 		return &kmsg.CreateTopicsRequest{TimeoutMillis: 100, ValidateOnly: validateOnly, Topics: []kmsg.CreateTopicsRequestTopic{{
 			Topic: a.name, NumPartitions: -1, ReplicationFactor: int16(a.Run.Plan.ReplicationFactor()),
 			Configs: []kmsg.CreateTopicsRequestTopicConfig{{Name: testbed.RetentionTime, Value: &retention}},
@@ -108,6 +112,7 @@ func (a *Admin) reads() []adminRead {
 		{&kmsg.DescribeUserSCRAMCredentialsRequest{}, nil},
 		{&kmsg.DescribeACLsRequest{ResourceType: kmsg.ACLResourceTypeTopic, ResourceName: &a.name,
 			ResourcePatternType: kmsg.ACLResourcePatternTypeLiteral, Operation: kmsg.ACLOperationAny, PermissionType: kmsg.ACLPermissionTypeAny}, nil},
+		{&kmsg.DescribeConfigsRequest{Resources: []kmsg.DescribeConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeBroker}}}, nil},
 		{&kmsg.DescribeClusterRequest{IncludeClusterAuthorizedOperations: true, EndpointType: 1}, nil},
 		{&kmsg.DescribeLogDirsRequest{}, nil},
 		{&kmsg.ListPartitionReassignmentsRequest{}, nil},
@@ -160,10 +165,7 @@ func (a *Admin) judgeRead(c *conn, r kmsg.Response) {
 func (a *Admin) shown(c *conn, r kmsg.Response, s adminState) adminState {
 	switch r := r.(type) {
 	case *kmsg.DescribeConfigsResponse:
-		s.configs = adminConfigs{retention: "missing"}
-		for _, config := range only(c, r.Resources).Configs {
-			s.configs.set(config.Name, text(config.Value))
-		}
+		return s.withConfigs(only(c, r.Resources))
 	case *kmsg.DescribeUserSCRAMCredentialsResponse:
 		s.iterations = 0
 		for _, user := range r.Results {

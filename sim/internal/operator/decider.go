@@ -65,6 +65,8 @@ func (d decider) decisions(topic, group string) []decision {
 		{&api.CreateTopicRequest{Name: topic}, d.cluster(api.Acl_CREATE) || d.topic(api.Acl_CREATE, topic)},
 		{&api.DeleteTopicRequest{Topic: ref}, d.topic(api.Acl_DELETE, topic)},
 		{&api.AlterTopicRequest{Topic: ref}, d.topic(api.Acl_ALTER_CONFIGS, topic)},
+		{&api.AlterSettingsRequest{}, d.cluster(api.Acl_ALTER_CONFIGS)},
+		{&api.DescribeSettingsRequest{}, d.cluster(api.Acl_DESCRIBE_CONFIGS)},
 		{&api.AddPartitionsRequest{Topic: ref}, d.topic(api.Acl_ALTER, topic)},
 		{&api.ProduceRequest{Topic: ref}, d.topic(api.Acl_WRITE, topic)},
 		{&api.FetchRequest{Topic: ref}, reads},

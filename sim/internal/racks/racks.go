@@ -70,7 +70,8 @@ func New(run *testbed.Run, c *cluster.Cluster, admin cluster.Admin) *Judge {
 
 // Fired is called after each fault that was carried out.
 func (j *Judge) Fired(f *plan.Fault) {
-	if f.Kind.Family() == "groups" || faultkind.Of(f.Kind).Hits == faultkind.Topic && f.Alias() != plan.AddPartitions && f.Alias() != plan.SetReplicas {
+	if f.Kind.Family() == "groups" || f.Kind == plan.ClusterConfig ||
+		faultkind.Of(f.Kind).Hits == faultkind.Topic && f.Alias() != plan.AddPartitions && f.Alias() != plan.SetReplicas {
 		return // these acts of a workload neither place a replica nor hold a node up
 	}
 	j.faults++

@@ -81,7 +81,7 @@ func (d *drill) idsOf(l layout) (ids []uint64) {
 func (d *drill) place() {
 	for _, l := range []layout{untouched, behind, bestOfTwo, destroyed, moving, pair} {
 		t := &topic{layout: l, ref: l.topic()}
-		d.ask(&api.CreateTopicRequest{Name: t.ref.Name, Partitions: 1, Assignments: []*api.Assignment{{Nodes: d.idsOf(l)}}})
+		d.ask(&api.CreateTopicRequest{Name: t.ref.Name, Partitions: 1, Configs: d.run.Plan.KeepAll(), Assignments: []*api.Assignment{{Nodes: d.idsOf(l)}}})
 		t.ref.Id = d.describe(t.ref).GetId() // fails unless an attempt has created the topic
 		d.topics = append(d.topics, t)
 	}
