@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/reprise-mq/reprise/broker/access"
+	"github.com/reprise-mq/reprise/broker/batch"
 	"github.com/reprise-mq/reprise/broker/consumergroup"
 	"github.com/reprise-mq/reprise/broker/meta"
 	"github.com/reprise-mq/reprise/broker/server"
@@ -68,7 +69,7 @@ func TestLimitsPage(t *testing.T) {
 		"ACLs in one request":      access.MaxAtOnce,
 		"listeners of a node":      server.MaxListeners,
 		"connections to --monitor": server.MaxMonitors,
-		"bytes of a record batch":  meta.LargestBatchLimit,
+		"bytes of a record batch":  batch.LargestBytes,
 	} {
 		wantRows(t, configurationPage, fmt.Sprintf("| %s | %s |", what, grouped(limit)))
 	}
