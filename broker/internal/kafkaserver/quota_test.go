@@ -1,0 +1,58 @@
+package kafkaserver_test
+
+import (
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/reprise-mq/reprise/broker/batch"
+	"github.com/reprise-mq/reprise/broker/client"
+	"github.com/reprise-mq/reprise/broker/server"
+)
+
+// The quota is so low that one batch uses it up for the rest of the test.
+func TestQuotaOfAUser(t *testing.T) {
+	t.Parallel()
+	g := startGuarded(t)
+	g.setACLs(g.acl(kmsg.ACLPermissionTypeAllow, "write topic"), g.acl(kmsg.ACLPermissionTypeAllow, "read topic"))
+	alter := func(remove bool) {
+		succeed[kmsg.Response](g.admin, &kmsg.AlterClientQuotasRequest{Entries: []kmsg.AlterClientQuotasRequestEntry{{
+			Entity: []kmsg.AlterClientQuotasRequestEntryEntity{{Type: "user", Name: new("ann")}},
+			Ops:    []kmsg.AlterClientQuotasRequestEntryOp{{Key: "producer_byte_rate", Value: 1, Remove: remove}, {Key: "consumer_byte_rate", Value: 1, Remove: remove}},
+		}}})
+	}
+	alter(false)
+	q := produce(-1, batchOf(t, make([]byte, 1000), batch.Plain{}))
+	first := produced(g.ann.ask(q)).BaseOffset
+	for i := range 2 {
+		if r := succeed[*kmsg.FetchResponse](g.ann, fetch(first, 0)); r.ThrottleMillis == 0 || (len(fetched(r)) > 0) != (i == 0) {
+			t.Errorf("fetch %d has %d bytes, and a throttle time of %d", i, len(fetched(r)), r.ThrottleMillis)
+		}
+	}
+	g.ann.send(encode(q))
+	for i := range int64(5) {
+		if r := succeed[*kmsg.ProduceResponse](g.admin, q); r.ThrottleMillis > 0 || produced(r).BaseOffset != first+1+i {
+			t.Fatalf("another user gets %+v", r)
+		}
+	}
+	alter(true)
+	if got := produced(g.ann.receive(q)); got.BaseOffset != first+6 {
+		t.Errorf("the produce that has waited gets %+v", got)
+	}
+}
+
+func TestProtocolsShareAQuota(t *testing.T) {
+	t.Parallel()
+	at, _ := startNode(t, func(*server.Config) {})
+	w := dial(t, at).createTopic()
+	w.ask(produce(-1, batchOf(t, make([]byte, 1000), batch.Plain{})))
+	k, err := client.New(client.Config{Bootstrap: []string{at}, ClientID: "other"})
+	check(t, err)
+	defer k.Close(t.Context())
+	check(t, k.AlterQuotas(t.Context(), &client.Quota{DefaultUser: true, ConsumerByteRate: new(int64(1))}))
+	_, err = k.Fetch(t.Context(), "t", 0, 1, client.FetchOptions{})
+	check(t, err)
+	if r := succeed[*kmsg.FetchResponse](w, fetch(0, 0)); r.ThrottleMillis == 0 || len(fetched(r)) > 0 {
+		t.Errorf("the fetch gets %+v", r)
+	}
+}
