@@ -203,7 +203,7 @@ func TestBadRequestsOpenNoTransaction(t *testing.T) {
 	h.expect(api.Code_INVALID_REQUEST, takingID("", 1000))
 	h.expect(api.Code_INVALID_REQUEST, takingID(long, 1000))
 	h.expect(api.Code_INVALID_TRANSACTION_TIMEOUT, takingID("x", -1))
-	h.expect(api.Code_INVALID_TRANSACTION_TIMEOUT, takingID("x", 900_001))
+	h.expect(api.Code_INVALID_TRANSACTION_TIMEOUT, takingID("x", 3_600_001))
 	h.expect(api.Code_UNKNOWN_TOPIC_OR_PARTITION, h.adding("missing", "g"))
 	h.expect(api.Code_INVALID_REQUEST, h.adding(api.GroupsTopic, ""))
 	h.expect(api.Code_INVALID_REQUEST, h.adding("t", long))

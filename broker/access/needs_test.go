@@ -17,6 +17,8 @@ var wanted = map[string]string{
 	"metadata":           "ALTER CLUSTER cluster, DESCRIBE TOPIC t, DESCRIBE TOPIC u",
 	"create_topic":       "CREATE CLUSTER cluster, CREATE TOPIC t",
 	"delete_topic":       "DELETE TOPIC t",
+	"alter_settings":     "ALTER_CONFIGS CLUSTER cluster",
+	"describe_settings":  "DESCRIBE_CONFIGS CLUSTER cluster",
 	"alter_topic":        "ALTER_CONFIGS TOPIC t",
 	"add_partitions":     "ALTER TOPIC t",
 	"produce":            "WRITE TOPIC t",

@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"strconv"
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/client/core"
@@ -39,4 +40,20 @@ func (c *Client) Settings(ctx context.Context) ([]*api.Setting, error) {
 		start: func(timeout env.Time, done func(core.Result)) { c.core.DescribeSettings(timeout, done) },
 	})
 	return r.Response.GetDescribeSettings().GetSettings(), err
+}
+
+// DefaultPartitions returns the setting num.partitions. Unlike Settings, it needs no permission.
+func (c *Client) DefaultPartitions(ctx context.Context) (int32, error) {
+	q := &api.MetadataRequest{Linearizable: true, OnlyNamed: true}
+	r, err := c.do(ctx, request{
+		op:    "look up the default number of partitions",
+		start: func(timeout env.Time, done func(core.Result)) { c.core.Metadata(q, timeout, done) },
+	})
+	for _, s := range r.Response.GetMetadata().GetSettings() {
+		if s.GetName() == "num.partitions" {
+			n, err := strconv.ParseInt(s.GetValue(), 10, 32)
+			return int32(n), err
+		}
+	}
+	return 1, err
 }

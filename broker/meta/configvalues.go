@@ -103,6 +103,8 @@ func (d *domain) describe() string {
 		return `"` + strings.Join(d.words, `" or "`) + `"`
 	case d.low == d.high:
 		return d.format(d.low)
+	case d.unlimited && d.high < math.MaxInt64:
+		return fmt.Sprintf("%d to %d %s, or %d for no limit", d.low, d.high, d.unit, NoLimit)
 	case d.unlimited:
 		return fmt.Sprintf("%d or more %s, or %d for no limit", d.low, d.unit, NoLimit)
 	case d.high == math.MaxInt64:

@@ -74,7 +74,7 @@ var settingKinds = []settingKind{
 	defaultOf("cleanup.policy", "log.cleanup.policy"),
 	defaultOf("max.message.bytes", "message.max.bytes"),
 	// As in Kafka, a topic with fewer replicas needs only those. So every majority satisfies 2, but not 3.
-	defaultOf("min.insync.replicas", "min.insync.replicas").upTo(2),
+	defaultOf("min.insync.replicas", "min.insync.replicas").upTo(2, "a majority acknowledges each record, so set more only on topics with enough replicas"),
 	defaultOf("segment.bytes", "log.segment.bytes"),
 	defaultOf("segment.ms", "log.roll.ms"),
 	defaultOf("segment.ms", "log.roll.hours").in(hour, "hours"),
@@ -85,6 +85,7 @@ var settingKinds = []settingKind{
 	defaultOf("message.timestamp.type", "log.message.timestamp.type"),
 	defaultOf("message.timestamp.before.max.ms", "log.message.timestamp.before.max.ms"),
 	defaultOf("message.timestamp.after.max.ms", "log.message.timestamp.after.max.ms"),
+	defaultOf("message.timestamp.difference.max.ms", "log.message.timestamp.difference.max.ms"),
 	defaultOf("compression.type", "compression.type"),
 	defaultOf("compression.gzip.level", "compression.gzip.level"),
 	defaultOf("compression.lz4.level", "compression.lz4.level"),
@@ -119,8 +120,8 @@ func (k settingKind) from(low int64) settingKind {
 	return k
 }
 
-func (k settingKind) upTo(high int64) settingKind {
-	k.high = high
+func (k settingKind) upTo(high int64, why string) settingKind {
+	k.high, k.note = high, why
 	return k
 }
 

@@ -22,7 +22,7 @@ func newClusterConfig() *cobra.Command {
 	var set []string
 	var change client.SettingsChange
 	cmd := &cobra.Command{
-		Use: "config", Short: "Show or change the cluster's settings", Args: cobra.NoArgs,
+		Use: "config", Short: "Show or change the cluster's settings", Args: cli.NoArguments,
 		Long: settingsHelp(),
 		Example: `  reprise cluster config
   reprise cluster config --set log.retention.hours=168 --set num.partitions=6
@@ -69,13 +69,6 @@ func viewSettings(ctx context.Context, cl *client.Client) (list []configView, _ 
 		list = append(list, configView{Name: s.Name, Value: s.Value, Default: s.IsDefault, Node: s.Node})
 	}
 	return list, err
-}
-
-// defaultPartitions reads num.partitions from the metadata, which needs no permission.
-func defaultPartitions(ctx context.Context, cl *client.Client) (int32, error) {
-	m, err := cl.Metadata(ctx)
-	n, _ := meta.DefaultPartitions.In(m.GetSettings())
-	return int32(n), err
 }
 
 // warnOfSettings names the settings of a change that have no effect.

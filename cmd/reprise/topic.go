@@ -38,7 +38,7 @@ func newTopicCreate() *cobra.Command {
 			options.Configs = byName
 			return c.change(cmd, fmt.Sprintf("created topic %q", args[0]), func(cl *client.Client) error {
 				if !cmd.Flags().Changed("partitions") {
-					if options.Partitions, err = defaultPartitions(cmd.Context(), cl); err != nil {
+					if options.Partitions, err = cl.DefaultPartitions(cmd.Context()); err != nil {
 						return err
 					}
 				}

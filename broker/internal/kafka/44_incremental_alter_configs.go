@@ -48,11 +48,19 @@ func (x *exchange) changeConfigs(changes []configChange, validateOnly bool) []km
 					done(e)
 					return
 				}
-				x.change(q, func(r *api.Response) { done(r.Error) })
+				x.change(q, func(r *api.Response) { done(c.refusal(r.Error)) })
 			})
 		}
 	})
 	return out
+}
+
+// refusal gives the node's error Kafka's code. A bad value is INVALID_CONFIG only for a topic.
+func (c configChange) refusal(e *api.Error) *api.Error {
+	if !c.isTopic() && e.GetCode() == api.Code_INVALID_CONFIG {
+		return &api.Error{Code: api.Code_INVALID_REQUEST, Message: e.Message}
+	}
+	return e
 }
 
 // alteration translates a change. It returns nil if there is nothing to do.
