@@ -100,7 +100,8 @@
 //
 // Time stamps: a produce has the time stamps of its records, if they are known. A list_offsets with
 // spec "at_time" asks for the first record after the log start whose time stamp is "at" or later.
-// If there is no such record, "found" is left out, and "offset" is the end.
+// If there is no such record, "found" is left out, and "offset" is the end. With "may_stamp", the broker
+// may replace the times of a produce by its own, which the answer then has as "stamp".
 //
 //	{"index":16,"time":9000,"process":3,"kind":"invoke","op":"produce","topic":"t0","partition":2,"values":[19,20],"times":[1700,1650],"acks":"all"}
 //	{"index":17,"time":9100,"process":3,"kind":"ok","op":"produce","offset":36,"log_start":20}

@@ -227,6 +227,8 @@ func Validate(data []byte, codecs Codecs, maxBytes int) (Info, error) {
 	switch all.add(plain, true); {
 	case all.err != nil:
 		return Info{}, all.err
+	case info.AppendTime:
+		return Info{}, invalidError("an append time, which only a broker may write")
 	case all.latest != info.MaxTimestamp:
 		return Info{}, invalidError("max timestamp is not the greatest")
 	}

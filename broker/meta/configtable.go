@@ -127,7 +127,7 @@ var kinds = [...]configKind{
 	{"flush.ms", longs(0, "milliseconds"), 0, noteSynced},
 	{"unclean.leader.election.enable", boolean, 0, "no effect: a replica that lacks acknowledged records never leads"},
 	SegmentTime: {"segment.ms", longs(1, "milliseconds"), 604_800_000,
-		"with compact: after this time, min.cleanable.dirty.ratio applies to less than segment.bytes, too"},
+		"no effect without compact; with it, min.cleanable.dirty.ratio applies to less than segment.bytes after this time"},
 	{"segment.jitter.ms", longs(0, "milliseconds"), 0, "no effect: retention does not wait for the end of a segment"},
 	{"segment.index.bytes", ints(4, math.MaxInt32, "bytes"), 10 << 20, noteFiles},
 	{"index.interval.bytes", ints(0, math.MaxInt32, "bytes"), 4096, noteFiles},

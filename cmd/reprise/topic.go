@@ -50,6 +50,7 @@ func newTopicCreate() *cobra.Command {
 				if m, err := cl.Metadata(cmd.Context(), args[0]); err == nil {
 					replicas = countVoters(m.Topics[0].Partitions[0])
 				}
+				c.warnOfNoEffect(byName)
 				c.warnOfTwo(args[0], replicas)
 				return nil
 			})

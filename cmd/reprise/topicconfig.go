@@ -3,6 +3,8 @@ package main
 import (
 	"fmt"
 	"io"
+	"maps"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -12,6 +14,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/batch"
 	"github.com/reprise-mq/reprise/broker/client"
+	"github.com/reprise-mq/reprise/broker/meta"
 	"github.com/reprise-mq/reprise/cmd/cli"
 )
 
@@ -73,13 +76,17 @@ func newTopicConfig() *cobra.Command {
                       and compact,delete does both
   segment.bytes       size at which a segment is rolled
   max.message.bytes   bound of a record batch
+  compression.type    store batches as gzip, snappy, lz4, zstd or uncompressed; producer: as sent
   replication.factor  replicas of each partition. They are added or removed in the background;
                       setting the former number again takes that back
 
 Compaction follows delete.retention.ms, min.compaction.lag.ms, max.compaction.lag.ms and
 min.cleanable.dirty.ratio.
 
-Kafka's other topic configs are stored, or refused with a reason. They are shown once they are set.`,
+message.timestamp.type=LogAppendTime gives records the leader's time. Otherwise
+message.timestamp.before.max.ms and message.timestamp.after.max.ms bound the producer's.
+
+Kafka's other topic configs are shown once they are set. One without an effect gets a warning.`,
 		Example: `  reprise topic config orders
   reprise topic config orders --set retention.ms=86400000 --unset retention.bytes
   reprise topic config orders --set replication.factor=3`,
@@ -99,6 +106,7 @@ Kafka's other topic configs are stored, or refused with a reason. They are shown
 					}
 					factor, _ := strconv.Atoi(change.Set["replication.factor"]) // 0 if it is not set
 					c.warnOfTwo(args[0], factor)
+					c.warnOfNoEffect(byName)
 					if !asJSON && !change.ValidateOnly {
 						c.reportConfigs(args[0], change)
 					}
@@ -128,6 +136,16 @@ func (c *connection) reportConfigs(topic string, change client.TopicChange) {
 	c.reportChange(fmt.Sprintf("changed configs of topic %q", topic))
 	if _, set := change.Set["replication.factor"]; set {
 		fmt.Fprintln(c.says(), "replicas change in the background; topic list shows how many are complete")
+	}
+}
+
+// warnOfNoEffect names the configs among those just set that change nothing.
+func (c *connection) warnOfNoEffect(set map[string]string) {
+	for _, name := range slices.Sorted(maps.Keys(set)) {
+		compacts := name == meta.SegmentTime.String() && strings.Contains(set["cleanup.policy"], "compact")
+		if why := meta.NoEffect(name); why != "" && !compacts {
+			fmt.Fprintf(c.says(), "warning: %s has %s\n", name, why)
+		}
 	}
 }
 

@@ -95,6 +95,7 @@ func (g *generator) drawFaults() {
 	}
 	g.addPipelineFaults()
 	g.addTopicChanges()
+	g.addIntakeChanges()
 	g.addSettings()
 	g.addRacks()
 	g.addQuotas()

@@ -94,6 +94,7 @@ var Inside = map[string]Meaning{
 	"drain-ignored":      {"a drained node got a new replica", "which nodes the last command of meta could choose from"},
 	"brought-back":       {"a replica came back to its group after meta had recorded that it is gone", "a leader that is behind in meta"},
 	"batch-too-large":    {"a leader took a batch above the topic's limit, long after that was set", "which limit the leader checks, and how it learns configs"},
+	"wrong-intake":       {"a leader did not apply the topic's configs of timestamps or compression to a batch", "how the leader stamps, bounds and converts batches, and retries of stored ones"},
 	"age-leapt":          {"a log is older than its group", "the clock by which the leader measures the age: it must be monotonic, and count from the log's beginning"},
 	"given-up":           {"retention deleted records before their time", "how retention counts the bytes that remain (a limit of size), or the age of records when clocks stop or jump (a limit of time)"},
 	"overdue":            {"retention kept records that had long expired, or a segment more than its limit of size allows", "which limits the partition's log has, how its leader counts the age, and when a span ends"},

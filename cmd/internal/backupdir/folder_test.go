@@ -102,7 +102,7 @@ func TestEveryChangeIsRefusedByName(t *testing.T) {
 
 func TestNewerVersionIsRefused(t *testing.T) {
 	path := example(t)
-	must(t, os.WriteFile(filepath.Join(path, manifestName), []byte("reprise backup manifest 3\n"), fileMode))
+	must(t, os.WriteFile(filepath.Join(path, manifestName), []byte("reprise backup manifest 99\n"), fileMode))
 	if _, err := OpenWriter(path, "c"); !errors.Is(err, ErrVersion) || !errors.Is(verify(t, path), ErrVersion) {
 		t.Errorf("writing: %v; reading: %v", err, verify(t, path))
 	}
