@@ -68,7 +68,7 @@ func (w watcher) Sent(from, to env.Endpoint, m *api.Message, number uint64) {
 		return
 	}
 	w.Oracle.Sent(from, to, m)
-	w.cluster.Sent(from, m)
+	w.cluster.Sent(from, to, m)
 	w.clients.Sent(from, to, m)
 	w.adversary.Sent(from, to, m)
 	w.availability.Sent(from, to, m, number)

@@ -67,7 +67,7 @@ func (a *Admin) CreateTopic(done func()) {
 			q.Configs = append(q.Configs, a.run.Plan.KeepAll()...)
 		}
 	}
-	a.create(all, done)
+	a.throttle(all[0], func() { a.create(all, done) })
 }
 
 func compactionConfigs(c *plan.Compaction) []*api.TopicConfig {
@@ -92,6 +92,7 @@ func (a *Admin) create(all []*api.CreateTopicRequest, done func()) {
 	if a.run.Plan.Replicas > 0 {
 		q.ReplicationFactor = int32(a.run.Plan.ReplicationFactor())
 	}
+	a.askForSpare(q)
 	a.Do(func(c *core.Client) {
 		c.CreateTopic(q, testbed.AdminTimeout, func(result core.Result) {
 			if result.Err == nil || result.Err.Code == api.Code_TOPIC_ALREADY_EXISTS {

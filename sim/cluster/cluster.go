@@ -190,12 +190,13 @@ func (c *Cluster) Members() (members []*Node) {
 
 // Sent checks the addresses in a message that a node sends. If the message asks for a piece of a
 // segment, Sent also checks that the node does not copy segments too fast.
-func (c *Cluster) Sent(from env.Endpoint, m *api.Message) {
+func (c *Cluster) Sent(from, to env.Endpoint, m *api.Message) {
 	n := c.Named(from)
 	if n == nil {
 		return
 	}
 	c.revisions.check(n.Host, m)
+	c.checkThrottles(n, to, m)
 	if q := m.GetRequest().GetCopySegment(); q != nil {
 		n.reports.checkCopyRate(int64(q.GetLength()), int64(n.Config().CopyBytes))
 	}

@@ -38,6 +38,7 @@ type reports struct {
 	copied map[api.GroupID]int64
 	// requested counts the bytes of other nodes' segments that this node has requested lately.
 	requested leakyBucket
+	throttled throttled
 	// leapUntil: until this time the node may exceed its copy rate, because its clock jumps forward
 	// when a Freeze fault ends.
 	leapUntil env.Time
@@ -53,6 +54,7 @@ func newReports(run *testbed.Run, host *world.Host) *reports {
 // restart forgets the copy progress and the alarms that the node reported before it restarted.
 func (r *reports) restart() {
 	r.requested = leakyBucket{at: r.run.World.Agenda.Now()} // a new process does not know what the last one copied
+	r.throttled = throttled{asked: make(map[uint64]env.Time)}
 	r.copied, r.alarms = make(map[api.GroupID]int64), make(map[string]string)
 }
 

@@ -176,6 +176,8 @@ func (c *Config) check() error {
 		return fmt.Errorf("direct_bytes %d: it is from 0 to %d", c.DirectBytes, maxBytes)
 	case c.MemoryBytes < 0 || c.MemoryBytes > maxBytes:
 		return fmt.Errorf("memory_bytes %d: it is from 0 to %d", c.MemoryBytes, maxBytes)
+	case min(c.LeaderThrottle, c.FollowerThrottle) < 0 || max(c.LeaderThrottle, c.FollowerThrottle) > maxBytes:
+		return fmt.Errorf("leader_throttle %d, follower_throttle %d: each is from 0 to %d", c.LeaderThrottle, c.FollowerThrottle, maxBytes)
 	case c.CopyRate < 0 || c.CopyRate > maxBytes:
 		return fmt.Errorf("copy_rate %d: it is from 0 to %d", c.CopyRate, maxBytes)
 	case c.TickMillis < 1 || c.TickMillis > maxMillis || c.LateIn < 0 || c.LateMicros < 0 || c.LateMicros > maxMillis*1000:

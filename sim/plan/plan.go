@@ -99,6 +99,12 @@ type Config struct {
 	DirectBytes int `json:"direct_bytes,omitempty"`
 	// MemoryBytes is a node's memory for records; 0 stands for more than a run can fill.
 	MemoryBytes int `json:"memory_bytes,omitempty"`
+	// LeaderThrottle and FollowerThrottle are Kafka's throttled rates for all replicas of the workload's
+	// topic, in bytes per second; 0 is none. SpareReplicas asks for two replicas as a Kafka client does,
+	// where the plan has three. None of them applies with Older.
+	LeaderThrottle   int64 `json:"leader_throttle,omitempty"`
+	FollowerThrottle int64 `json:"follower_throttle,omitempty"`
+	SpareReplicas    bool  `json:"spare_replicas,omitempty"`
 	// CopyRate limits a node's copying of segments between replicas, in bytes per second. 0 means
 	// the broker's default.
 	CopyRate   int64 `json:"copy_rate,omitempty"`

@@ -108,6 +108,7 @@ func generate(seed uint64, name string, faults schedule) *Plan {
 	}
 	g.fitFaultsToShape()
 	g.scaleCopyRate()
+	g.drawReplicaSettings()
 	g.finish()
 	g.gatherBurst()
 	g.gatherWaves()
