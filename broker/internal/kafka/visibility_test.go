@@ -55,12 +55,13 @@ var answerTexts = map[string]visibility{
 	"delete_acls":   {shown: "deleted.principal deleted.name deleted.host"},
 
 	// These name no resource.
-	"fetch":         {shown: "batches"},
-	"copy_segment":  {shown: "data"},
-	"sasl":          {shown: "data"},
-	"join":          {shown: "cluster_id"},
-	"update_node":   {shown: "addresses.address"},
-	"describe_node": {shown: "cluster_id version address heard.address groups.role groups.progress.state groups.compaction.stalled"},
+	"fetch":           {shown: "batches"},
+	"copy_segment":    {shown: "data"},
+	"sasl":            {shown: "data"},
+	"join":            {shown: "cluster_id"},
+	"update_node":     {shown: "addresses.address"},
+	"describe_node":   {shown: "cluster_id version address heard.address groups.role groups.progress.state groups.compaction.stalled"},
+	"describe_quotas": {shown: "quotas.user quotas.client_id"},
 	"describe_users": {shown: `users.name users.credential.salt users.credential.stored_key users.credential.server_key
 		users.credential_sha512.salt users.credential_sha512.stored_key users.credential_sha512.server_key`},
 
