@@ -16,8 +16,8 @@ type membership struct {
 	owner       owner
 	coordinator coordinator
 	protocol    protocol
-	// migrates: the members of the group change their protocols.
-	migrates bool
+	// migrates: the members of the group change their protocols. changed: this one has done so.
+	migrates, changed bool
 	// id is "" before the first join. generation is 0 while the client is no member.
 	id         string
 	generation int32

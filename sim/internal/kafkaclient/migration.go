@@ -26,6 +26,8 @@ func (m *membership) wantsChange() bool {
 	switch {
 	case !m.migrates:
 		return false
+	case !m.changed && len(m.owner.partitions()) > 0:
+		return m.random.Chance(1, 2) // soon, because many runs last only seconds
 	case m.Run.Healed():
 		return m.isClassic() && m.hasSession()
 	}
@@ -38,6 +40,7 @@ func (m *membership) hasSession() bool { return m.loggedGeneration(string(m.Host
 
 // change restarts the client with the other protocol. A static member keeps its place.
 func (m *membership) change(done func()) {
+	m.changed = true
 	m.leave(m.instance != nil, func() {
 		m.note("restarts to change its group protocol")
 		m.speak(m.isClassic())
