@@ -83,6 +83,9 @@ func reads(q *api.FetchRequest, data []byte) bool {
 	if batch.IsSparse(data) && !q.GetReadsSparse() || batch.HasAppendTime(data) && !q.GetReadsAppendTime() {
 		return false
 	}
+	if !q.GetReadsLarge() && batch.MayExceed(data, batch.MaxBytes) {
+		return false // the client would take it for corrupt
+	}
 	c := batch.CompressionOf(data)
 	return c.Level() == 0 || q.GetCodecs()&(1<<c) != 0
 }

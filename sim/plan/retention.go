@@ -72,6 +72,10 @@ func retentionTime(s *prng.Stream) int64 {
 func retentionBytes(s *prng.Stream) int64 {
 	return orExtreme(s, logBetween(s, 4, 96)*kibi, 1, math.MaxInt64)
 }
-func segmentBytes(s *prng.Stream) int64   { return orExtreme(s, s.Between(4, 64)*kibi, 4*kibi, 1<<30) }
-func messageBytes(s *prng.Stream) int64   { return orExtreme(s, logBetween(s, 1, 24)*kibi, kibi, 10<<20) }
+func segmentBytes(s *prng.Stream) int64 {
+	return orExtreme(s, s.Between(4, 64)*kibi, 4*kibi, 1<<30, math.MaxInt32)
+}
+func messageBytes(s *prng.Stream) int64 {
+	return orExtreme(s, logBetween(s, 1, 24)*kibi, kibi, 10<<20, math.MaxInt32)
+}
 func morePartitions(s *prng.Stream) int64 { return orExtreme(s, 1, 2, 3, 9) }

@@ -176,3 +176,12 @@ func TestNewBatchHasOneFrame(t *testing.T) {
 		}
 	}
 }
+
+func TestMayExceed(t *testing.T) {
+	for _, codec := range []batch.Codec{batch.Plain{}, batch.NewGzip(), batch.NewSnappy(), batch.NewLZ4(), zstd.New()} {
+		data, _ := batch.Encode([]batch.Record{{Value: make([]byte, 1<<20)}}, batch.NoProducer, codec)
+		if !batch.MayExceed(data, 1<<20) || batch.MayExceed(data, 2<<20) {
+			t.Errorf("%s: a little more than 1 MiB is misjudged", codec.ID())
+		}
+	}
+}

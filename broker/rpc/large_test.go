@@ -1,0 +1,33 @@
+package rpc
+
+import (
+	"context"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+func TestAllowance(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a := newAllowance(10)
+		await := func(ctx context.Context, want time.Duration) func() {
+			t.Helper()
+			began := time.Now()
+			release := a.await(ctx, 50)
+			if got := time.Since(began); got != want {
+				t.Errorf("waited %v, want %v", got, want)
+			}
+			return release
+		}
+		time.AfterFunc(time.Second, await(t.Context(), 0))
+		stalled := await(t.Context(), time.Second)
+		last := await(t.Context(), leaseTime)
+		stalled()
+		impatient, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		await(impatient, time.Second)()
+		if last(); a.add(0) != 10 {
+			t.Errorf("%d bytes are left", a.add(0))
+		}
+	})
+}
