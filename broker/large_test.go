@@ -8,6 +8,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/batch"
 	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/netsim"
 )
 
 func creatingWith(name, config, value string) func() *api.Request {
@@ -49,7 +50,8 @@ func TestLongCheckKeepsOrderAndOldReadersAreTold(t *testing.T) {
 	}
 }
 
-// A large entry reaches a follower in small messages, also if it has to be read from the disk.
+// A large entry reaches a follower in small messages, also if it has to be read from the disk. It causes
+// no election, although it takes longer than any election timeout.
 func TestLargeEntryTravelsInParts(t *testing.T) {
 	c := newCluster(t, 1, three...)
 	c.prepareTopic(three...)
@@ -64,9 +66,14 @@ func TestLargeEntryTravelsInParts(t *testing.T) {
 			t.Errorf("a message of %d bytes for %s", size, to)
 		}
 	}
-	data := encoded(t, batch.Plain{}, 0, batch.Record{Value: slices.Repeat([]byte("large"), 1<<20)})
-	c.ok(func() *api.Request { return produce("t", 0, data) }, "n1:1")
-	c.Run(env.Second)
+	term := c.partition("n1:1").GetLeaderTerm()
+	c.World.StartFault(1, netsim.Fault{Worse: netsim.Profile{BytesPerSecond: 16 << 20}})
+	c.post("n1:1", produce("t", 0, encoded(t, batch.Plain{}, 0, batch.Record{Value: slices.Repeat([]byte("large"), 4<<20)})))
+	c.Run(5 * env.Second)
+	r := c.client.answers[c.client.last]
+	if now := c.partition("n1:1").GetLeaderTerm(); r.GetProduce() == nil || now != term {
+		t.Fatalf("the answer is %v, and the term has gone from %d to %d", r, term, now)
+	}
 	c.Start("n3:1", func(*broker.Config) {})
 	c.waitFor("the entry on the follower", func() bool { return len(c.segments("n3:1", 1)) == len(c.segments("n1:1", 1)) })
 	c.Hosts["n2:1"].Kill()

@@ -116,7 +116,7 @@ func FuzzFraming(f *testing.F) {
 	f.Add(NewLZ4().Compress(nil, make([]byte, 1000)))
 	f.Add([]byte(zstdMagic + "\x20\x01\x09\x00\x00x"))
 	f.Fuzz(func(t *testing.T, b []byte) {
-		for _, isOne := range []func([]byte) bool{isOneLZ4Frame, isOneZstdFrame} {
+		for _, isOne := range []func([]byte) bool{isOneLZ4Frame, func(b []byte) bool { return zstdBlocks(b) > 0 }} {
 			if isOne(b) && (isOne(b[:len(b)-1]) || isOne(append(slices.Clip(b), 0))) {
 				t.Fatalf("%x has no certain end", b)
 			}

@@ -201,10 +201,10 @@ func (o *operation) sendNow() {
 	}
 }
 
-// batchBytes returns the size of the batch that the next attempt may have to move. A fetch expects a large
-// one only after an attempt has failed.
+// batchBytes returns the size of the batch that an attempt may have to move. If it gave up too early, the node
+// would read and send the batch twice.
 func (o *operation) batchBytes() int {
-	if q := o.request.GetFetch(); q != nil && o.attempts > 1 {
+	if q := o.request.GetFetch(); q != nil {
 		if t := o.client.cluster.topics[q.GetTopic().GetName()]; t != nil {
 			return t.batchBytes
 		}
