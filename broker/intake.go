@@ -10,7 +10,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/partition"
 )
 
-// packingCost is how many decompressed bytes a compressed one counts for in a burst; see batch.ErrBusy.
+// packingCost is how many decompressed bytes a compressed one counts for in a burst; see Checker.Busy.
 const packingCost = 8
 
 // maxConvertedBytes limits the decompressed records of a batch that gets another compression. A larger one
@@ -45,12 +45,16 @@ func timestampError(q *api.ProduceRequest, timestamp, now api.Milliseconds, boun
 	return batchError(api.Code_INVALID_TIMESTAMP, q, "timestamp %d is further from the node's clock, %d, than %s=%d allows", timestamp, now, bound.Config, bound.Most)
 }
 
+// converts reports whether a partition's topic has a compression of its own. Its writes wait when a burst
+// has brought enough work.
+func (h *handlers) converts(g *group) bool {
+	p := h.meta.state.PartitionOf(g.id)
+	return p != nil && h.meta.state.Intake(p.Topic, false).Packs
+}
+
 // recompress returns the batch of a request with another compression. As in Kafka, the topic's limit
 // holds for the result, too.
 func (h *handlers) recompress(q *api.ProduceRequest, to batch.Packing, limit int) ([]byte, *api.Error) {
-	if h.checker.Busy() {
-		return nil, batchError(api.Code_OVERLOADED, q, "node %d has too much to compress; retry after a pause, or send %s", h.identity.Node, to.Compression)
-	}
 	most := maxConvertedBytes
 	if to.Compression == batch.None {
 		most = min(most, limit)

@@ -156,6 +156,18 @@ func TestCompressionType(t *testing.T) {
 	}
 }
 
+func TestBurstOfConversionsKeepsItsOrder(t *testing.T) {
+	c := intakeCluster(t, "compression.type", "snappy")
+	c.appendBatch(timed(0, -1))
+	data := encoded(t, batch.NewLZ4(), 0, batch.Record{Value: make([]byte, 3<<20)})
+	for range 8 {
+		c.post("n1:1", produce("t", 0, data))
+	}
+	if r := c.ask("n1:1", produce("t", 0, timed(0, -1))); r.GetProduce().GetBaseOffset() != 9 {
+		t.Errorf("the last batch gets %v", r)
+	}
+}
+
 func TestAppendTimeWaitsForItsLevel(t *testing.T) {
 	c := newCluster(t, 1)
 	c.Start("n1:1", func(cfg *broker.Config) { cfg.Init, cfg.Level = true, api.SettingsLevel-1 })

@@ -36,7 +36,7 @@ type checkedWrite struct {
 func (h *handlers) write(g *group, w checkedWrite) {
 	w.group = g.id
 	precedes := func(other *checkedWrite) bool { return other.group == w.group && other.client == w.client }
-	if slices.ContainsFunc(h.checks.queue, precedes) || !h.tryWrite(&w, g) {
+	if slices.ContainsFunc(h.checks.queue, precedes) || h.checker.Busy() && h.converts(g) || !h.tryWrite(&w, g) {
 		h.holdWrite(w)
 	}
 }
