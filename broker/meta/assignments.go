@@ -80,13 +80,7 @@ func (s *State) reassign(r *api.ReassignRequest) *api.Response {
 	}
 	s.noteOperatorMove(p)
 	had := len(p.wanted())
-	if len(p.nodesAfter(nil)) == 0 {
-		p.formerSpare = p.spare
-	}
-	if p.spare = r.Spare; r.Target == nil {
-		p.spare = p.formerSpare
-	}
-	p.reassign(r.Target)
+	p.reassignWithSpare(r)
 	if len(p.wanted()) < had {
 		p.Topic.Regrow = 0 // or the replicas would come back
 	}

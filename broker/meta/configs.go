@@ -162,7 +162,7 @@ func (s *State) alterTopic(r *api.AlterTopicRequest, silent []api.NodeID) *api.R
 		loads := s.loads(silent)
 		for _, p := range t.Partitions {
 			p.resize(loads, factor)
-			p.spare, p.formerSpare = false, false
+			p.spare, p.formerSpare = false, 0
 		}
 	}
 	return api.NewResponse(&api.AlterTopicResponse{})

@@ -134,7 +134,8 @@
 //	    uvarint  number of its recoveries, from version 8 on; if above 0, then of the last
 //	      uvarint  surviving replica, term, highest replica id before it (3 numbers)
 //	      byte     flags: 1 pending
-//	    byte     flags, from version 9 on: 1 has a spare, 2 had one before its latest reassignment
+//	    uvarint  from version 9 on: 1 if it has a spare, plus twice the node of the spare
+//	             before its latest reassignment
 //	  byte     replication factor to grow back to, or 0: from version 8 on, and in
 //	           version 7 if the highest producer id is at least 2^40
 //	uvarint  the highest epoch of a producer that was forgotten

@@ -100,7 +100,7 @@ func (t *Topic) append(b []byte, level api.Level) []byte {
 			b = p.Recovery.append(b)
 		}
 		if level >= api.SettingsLevel {
-			b = append(b, flags(p.spare, p.formerSpare))
+			b = codec.AppendUvarint(b, uint64(p.formerSpare)<<1|uint64(flags(p.spare)))
 		}
 	}
 	return b
@@ -327,7 +327,8 @@ func (r *loader) readPartitions(t *Topic) {
 		r.readReplicas(p)
 		r.readRecovery(p)
 		if r.state.level >= api.SettingsLevel {
-			r.readFlags(&p.spare, &p.formerSpare)
+			n := r.number()
+			p.spare, p.formerSpare = n&1 != 0, api.NodeID(n>>1)
 		}
 		if r.bad {
 			return

@@ -50,6 +50,25 @@ func addSpare(loads []replicaCount, assigned []api.NodeID) []api.NodeID {
 	return append(assigned, p.Replicas[Pair].Node)
 }
 
+// reassignWithSpare carries out a reassignment. A cancellation puts the former spare last again, because
+// the gateway lists the first two replicas.
+func (p *Partition) reassignWithSpare(r *api.ReassignRequest) {
+	if len(p.nodesAfter(nil)) == 0 {
+		if p.formerSpare = 0; p.HasSpare() {
+			p.formerSpare = p.wanted()[Pair].Node
+		}
+	}
+	p.reassign(r.Target)
+	if r.Target != nil {
+		p.spare = r.Spare
+		return
+	}
+	i := p.replicaIndex(p.formerSpare)
+	for p.spare = i >= 0; p.HasSpare() && i < Pair; i++ {
+		p.Replicas[i], p.Replicas[i+1] = p.Replicas[i+1], p.Replicas[i]
+	}
+}
+
 // allowSpare sets the field that kindWithSpare stands for. It returns false if the request has none.
 func allowSpare(q *api.Request) bool {
 	switch body := q.GetBody().(type) {

@@ -43,9 +43,10 @@ type Partition struct {
 	// leader.
 	Replicas []Replica
 	Recovery Recovery
-	// spare: two replicas were asked for; see HasSpare. formerSpare is its value before the latest
-	// reassignment, to which a cancellation goes back.
-	spare, formerSpare bool
+	// spare: two replicas were asked for; see HasSpare.
+	spare bool
+	// formerSpare is the node of the spare before the latest reassignment, or 0.
+	formerSpare api.NodeID
 	// lastReplica is the last raft id that was given out in the group, or skipped; see Revision.
 	lastReplica api.ReplicaID
 	// changed is the log index of the latest configuration that the group has reported.

@@ -49,6 +49,9 @@ func TestToolsSeeWhatTheyAskedFor(t *testing.T) {
 	}
 	want("created", "[2[2 1]] [[2 1 3]]")
 	k.reassign(2, 4)
+	k.reassign()
+	want("taken back", "[2[2 1]] [[2 1 3]]")
+	k.reassign(2, 4)
 	want("moved", "[2[2 4]] [[2 4 3]]")
 	k.reassign(3, 2)
 	want("moved onto the spare", "[3[3 2]] [[3 2 4]]")
