@@ -53,6 +53,8 @@ var permissions = []permission{
 	{command: "cluster elect", needs: []string{"alter cluster"}, args: "cluster elect --topic orders --partition 0 --node 1"},
 	{command: "cluster move", needs: []string{"alter cluster"}, args: "cluster move --topic orders --partition 0 --to 9", refused: "UNKNOWN_NODE"},
 	{command: "cluster drain", needs: []string{"alter cluster"}, args: "cluster drain --node 1", refused: "let another node join"},
+	{command: "cluster config", needs: []string{"describe-configs cluster"}},
+	{command: "cluster config --set NAME=VALUE", needs: []string{"alter-configs cluster"}, args: "cluster config --set num.partitions=1"},
 	{command: "cluster remove", needs: []string{"alter cluster"}, args: "cluster remove --node 1", refused: "NODE_HAS_REPLICAS"},
 	{command: "user list", needs: []string{"describe cluster"}},
 	{command: "user create", needs: []string{"alter cluster"}, args: "user create bob-%d --new-password-file PASSWORD"},
