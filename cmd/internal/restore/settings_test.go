@@ -1,0 +1,45 @@
+package restore
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/reprise-mq/reprise/broker/client"
+	"github.com/reprise-mq/reprise/cmd/internal/backupdir"
+)
+
+func TestRestoredTopicsKeepTheirRetention(t *testing.T) {
+	b := save(t, t.TempDir(), backupdir.Manifest{
+		Settings: map[string]string{"log.retention.hours": "1"},
+		Topics: []backupdir.Topic{
+			{Name: "a", Copy: "1", Replicas: 1, Configs: map[string]string{"retention.ms": "3600000"}, Inherited: []string{"retention.ms"}},
+		},
+	}, sourceLog{})
+	for want, prepare := range map[string]func(target) error{
+		"[inherited retention.ms=3600000]": func(target) error { return nil },
+		"[retention.ms=3600000]":           func(x target) error { return x.CreateTopic(t.Context(), "other", client.TopicOptions{Partitions: 1}) },
+		"[cleanup.policy=delete retention.bytes=-1 retention.ms=3600000]": func(x target) error {
+			return x.AlterSettings(t.Context(), client.SettingsChange{Set: map[string]string{
+				"log.retention.ms": "1", "log.retention.bytes": "1", "log.cleanup.policy": "compact",
+			}})
+		},
+	} {
+		x := newTarget(t)
+		check(t, prepare(x))
+		x.restores(b, quiet(), "log.retention.hours")
+		m, err := x.Metadata(t.Context(), "a")
+		check(t, err)
+		var got []string
+		for _, c := range m.Topics[0].Configs {
+			if c.FromCluster {
+				got = append(got, "inherited")
+			}
+			if c.FromCluster || !c.IsDefault {
+				got = append(got, c.Name+"="+c.Value)
+			}
+		}
+		if fmt.Sprint(got) != want {
+			t.Errorf("the topic has %v, want %s", got, want)
+		}
+	}
+}
