@@ -69,6 +69,10 @@ func (r *roster) tell(out *api.PeerBatch) {
 	out.ExtraAddresses, out.Down = r.cfg.ExtraAddresses, nil
 	if r.meta.group.leads {
 		out.Down = r.down
+		if r.meta.state.Node(api.NodeID(out.To)) == nil {
+			// A removed node still gets the beats of its session, but hears of no new leaders.
+			out.Down = []uint64{out.To}
+		}
 	}
 }
 
