@@ -24,8 +24,8 @@ func TestOutboxIsBounded(t *testing.T) {
 	for name, last := range map[string][]byte{"message": make([]byte, MaxMessage+1), "queue": {}} {
 		t.Run(name, func(t *testing.T) {
 			o := newOutbox()
-			piece := make([]byte, MaxMessage-pieceOverhead)
-			for range maxQueued / MaxMessage {
+			piece := make([]byte, maxQueued/2-pieceOverhead)
+			for range 2 {
 				o.put(sliceOf(piece))
 			}
 			o.next()
