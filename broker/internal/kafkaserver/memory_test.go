@@ -43,7 +43,7 @@ func (bomb) Compress(dst, _ []byte) []byte {
 }
 
 func TestTenThousandBadConnections(t *testing.T) {
-	const messageTooLarge = 10
+	const invalidRecord = 87 // the check of the stream ends at its first record
 	at, log := startNode(t, func(*server.Config) {})
 	good, random, noise := dial(t, at).createTopic(), prng.New(1), make([]byte, 200)
 	whole, huge := encode(produce(-1, noise)), produce(-1, batchOf(t, nil, bomb{}))
@@ -52,7 +52,7 @@ func TestTenThousandBadConnections(t *testing.T) {
 		random.Read(noise)
 		w := dial(t, at)
 		if i%500 == 0 {
-			if code := produced(w.ask(huge)).ErrorCode; code != messageTooLarge {
+			if code := produced(w.ask(huge)).ErrorCode; code != invalidRecord {
 				t.Fatalf("a batch of 10 GiB gets code %d", code)
 			}
 			good.roundTrip(100)
