@@ -10,6 +10,7 @@ import (
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/broker/meta"
 )
 
 // ConfigLost: a topic's configs, partitions or replicas are not as its administrators have asked.
@@ -266,10 +267,18 @@ func (l *logs) checkTopics() {
 		moves := l.possible(t, moved, noneKnown)
 		if len(moves) == 0 || !slices.Contains(moves, 1) && len(l.possible(t, replicaCount, noneKnown)) == 1 {
 			for _, p := range have.Partitions {
-				l.checkOrdered(t, replicaCount, int64(len(p.Wanted())))
+				l.checkOrdered(t, replicaCount, orderedReplicas(p))
 			}
 		}
 	}
+}
+
+// orderedReplicas does not count a spare. Package effects judges whether the partition should have one.
+func orderedReplicas(p *meta.Partition) int64 {
+	if p.HasSpare() {
+		return int64(len(p.Wanted()) - 1)
+	}
+	return int64(len(p.Wanted()))
 }
 
 func (l *logs) checkOrdered(t *Topic, subject string, have int64) {
