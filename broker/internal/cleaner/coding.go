@@ -84,7 +84,7 @@ func (c *coder) open(data []byte) (batch.Decoder, error) {
 func (c *coder) unpack(most int) (d batch.Decoder, work int, err error) {
 	n, err := io.CopyN(&c.plain, c.reader, int64(most))
 	switch {
-	case c.plain.Len() > batch.MaxBytes:
+	case c.plain.Len() > batch.LargestBytes:
 		err = batch.ErrTooLarge
 	case err == io.EOF:
 		c.reader = nil
