@@ -256,10 +256,13 @@ func (l *logs) PendingRetention(id api.GroupID) string {
 			return fmt.Sprintf("group %d compacts by %+v, but its topic's configs say %+v", id, have, want)
 		}
 	}
+	want := rule{millis: slices.Max(l.limits(l.topic(p.Topic.ID), retentionTime, acknowledged))}
+	if have := orUnlimited(int64(g.machine.partition().Settings().RetentionTime)); have > max(want.millis, 1) {
+		return fmt.Sprintf("group %d has the retention.ms %s, but the requests allow at most %d", id, valuesText(have), want.millis)
+	}
 	if len(g.kept.batches) == 0 {
 		return ""
 	}
-	want := rule{millis: slices.Max(l.limits(l.topic(p.Topic.ID), retentionTime, acknowledged))}
 	if age := millis(l.world.Now() - g.kept.batches[0].applied); expired(age-int64(ageSlack), want) {
 		return fmt.Sprintf("group %d still has records that are %d ms old, although retention.ms is %d", id, age, want.millis)
 	}

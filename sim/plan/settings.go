@@ -78,7 +78,7 @@ func (g *generator) addSettings() {
 		return
 	}
 	if w.Retains() && !g.plan.Config.Older && s.Chance(1, 2) {
-		w.RetentionTime = 0
+		g.inheritRetention(s)
 	}
 	g.addFaults(s, ClusterConfig, s.Between(3, 8), func(s *prng.Stream, f *Fault) {
 		one := oneOf(s, simulatedSettings...)
@@ -89,4 +89,15 @@ func (g *generator) addSettings() {
 			f.Value = fmt.Sprint(one.draw(s))
 		}
 	})
+}
+
+// inheritRetention moves the main topic's retention time to the cluster. Most later changes of it only unset it.
+func (g *generator) inheritRetention(s *prng.Stream) {
+	g.plan.Workload.RetentionTime = 0
+	for i := range g.plan.Faults {
+		if f := &g.plan.Faults[i]; f.Kind == RetainTime && s.Chance(3, 4) {
+			f.Strength = 0
+		}
+	}
+	g.schedule(Fault{Kind: ClusterConfig, At: quiet, Name: "log.retention.ms", Value: fmt.Sprint(retentionTime(s))})
 }
