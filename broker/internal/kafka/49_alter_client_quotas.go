@@ -108,10 +108,10 @@ func setRates(q *api.Quota, ops []kmsg.AlterClientQuotasRequestEntryOp) *api.Err
 // rounded up.
 func wholeRate(op kmsg.AlterClientQuotasRequestEntryOp) int64 {
 	switch v := op.Value; { //detvet:allow floats the protocol has them
-	case v == 1<<63: //detvet:allow floats a comparison is exact
+	case v == 1<<63:
 		return 1<<63 - 1
 	case v >= 1 && v < 1<<63 && v == float64(int64(v)): //detvet:allow floats conversions in this range are exact
-		return int64(v) //detvet:allow floats it is a whole number
+		return int64(v)
 	}
 	return 0
 }

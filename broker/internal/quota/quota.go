@@ -14,8 +14,9 @@ import (
 )
 
 const (
-	// MaxQuotas limits the quotas of a cluster, and MaxAtOnce the changes of one request.
+	// MaxQuotas limits the quotas of a cluster.
 	MaxQuotas = 10_000
+	// MaxAtOnce limits the changes of one request.
 	MaxAtOnce = 100
 	// MaxNameBytes limits a name in a quota. Of a client's id, only so many bytes count.
 	MaxNameBytes = 256

@@ -48,7 +48,6 @@ var plan = map[string]int{
 	"broker/client/hosted": 2,
 	"broker/files":         2,
 	"broker/limits":        2,
-	"broker/internal/lane": 2,
 	"broker/liveness":      2,
 	"broker/timers":        2,
 	"checker":              2,
@@ -58,11 +57,12 @@ var plan = map[string]int{
 
 	"broker/internal/quota": 2,
 
-	"broker/journal":     3,
-	"broker/segment":     3,
-	"broker/transaction": 3,
-	"sim/disk":           3,
-	"sim/plan":           3,
+	"broker/internal/lane": 3,
+	"broker/journal":       3,
+	"broker/segment":       3,
+	"broker/transaction":   3,
+	"sim/disk":             3,
+	"sim/plan":             3,
 
 	"broker/replica":       4,
 	"broker/meta":          4,

@@ -57,7 +57,9 @@ func (s *metaStep) checkSettings(r *api.AlterSettingsRequest) {
 	for _, id := range append(slices.Sorted(maps.Keys(s.got.nodes)), 0) {
 		want := settingsOf(s.before, id)
 		if api.NodeID(r.GetNode()) == id {
-			maps.DeleteFunc(want, func(name, _ string) bool { return slices.Contains(r.GetUnset(), name) })
+			for _, name := range r.GetUnset() {
+				delete(want, name)
+			}
 			maps.Copy(want, newTopic(0, r.GetSet()).configs)
 		}
 		s.expect("the settings", statediff.Compare(settingsOf(s.after, id), want))
