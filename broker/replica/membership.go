@@ -28,7 +28,11 @@ type Membership struct {
 //
 // After an interruption, the next call continues from where the group stands.
 func (r *Replica) Reconcile(want Membership) (settled bool) {
-	if !r.Serves() || len(want.Voters) == 0 || len(r.conf.GetVotersOutgoing()) > 0 {
+	if !r.Serves() || len(want.Voters) == 0 {
+		return false
+	}
+	if len(r.conf.GetVotersOutgoing()) > 0 {
+		r.leaveJoint()
 		return false
 	}
 	changes := r.nextChange(want)
@@ -57,6 +61,15 @@ func (r *Replica) Reconcile(want Membership) (settled bool) {
 	})
 	r.NeedPump()
 	return false
+}
+
+// leaveJoint ends the joint configuration of an idle group. raft proposes that itself, but only when it
+// has applied an entry, and it drops the proposal during a transfer of leadership, which may fail.
+func (r *Replica) leaveJoint() {
+	if r.Applied() == r.image.Last() {
+		_ = r.raft.ProposeConfChange(nil) // the same entry as raft's own
+		r.NeedPump()
+	}
 }
 
 // changesVoters reports whether a change promotes a replica, or takes the vote from one.
