@@ -17,7 +17,7 @@ const (
 	// Plain: acknowledged, but without a producer identity. An attempt with an unknown outcome is
 	// not retried, because that could append the records twice.
 	Plain
-	// Unacknowledged: sent once and never answered.
+	// Unacknowledged: sent once, with an unknown outcome. A call fails only if it has definitely appended nothing.
 	Unacknowledged
 )
 

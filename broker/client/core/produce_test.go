@@ -136,6 +136,30 @@ func TestUnacknowledgedIsSentOnce(t *testing.T) {
 	}
 }
 
+// Under a quota the writer awaits answers. A lost one must not become the program's error.
+func TestUnacknowledgedUnderAQuota(t *testing.T) {
+	throttled := errorResponse(api.Code_OVERLOADED)
+	throttled.ThrottleMs = 100
+	for _, one := range []struct {
+		answer *api.Response
+		code   api.Code
+		log    string
+	}{
+		{nil, api.Code_OK, ""},
+		{errorResponse(api.Code_LEADERSHIP_LOST), api.Code_OK, ""},
+		{throttled, api.Code_OK, "a "},
+		{errorResponse(api.Code_CORRUPT_BATCH), api.Code_CORRUPT_BATCH, ""},
+	} {
+		s := newScene(t, core.Config{})
+		s.world.ProduceRate = 1000
+		s.script(answerFirst(isProduce, one.answer))
+		s.expect(s.produce(core.Unacknowledged, "a"), one.code, one.code != api.Code_OK)
+		if s.log() != one.log {
+			t.Errorf("after %v the log is %q; want %q", one.answer, s.log(), one.log)
+		}
+	}
+}
+
 func TestIdempotentIsAppendedOnce(t *testing.T) {
 	for _, code := range []api.Code{api.Code_LEADERSHIP_LOST, api.Code_TIMED_OUT, api.Code_OVERLOADED, api.Code_STORAGE_FULL} {
 		s := newScene(t, core.Config{})

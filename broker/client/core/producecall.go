@@ -45,6 +45,10 @@ func encodedSize(records []batch.Record) int {
 func (p *produceCall) finish(r Result) {
 	if !p.ended {
 		p.ended = true
+		if p.writer.key.mode == Unacknowledged && (r.Err == nil || !r.Definite) {
+			// The records were sent. Under a quota the writer awaits an answer, but only to pace itself.
+			r = Result{Attempts: r.Attempts, Topic: r.Topic}
+		}
 		r.Partition = p.writer.key.partition
 		p.writer.client.finish(p.bytes, p.done, r)
 	}

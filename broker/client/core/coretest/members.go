@@ -100,6 +100,7 @@ func (w *World) metadata(n *node, q *api.MetadataRequest) *api.Response {
 	}
 	return api.NewResponse(&api.MetadataResponse{
 		ClusterId: n.cluster(), NodeId: uint64(n.id), MetaLeader: known.MetaLeader, Nodes: known.Nodes, Topics: topics,
+		ProducerByteRate: w.ProduceRate,
 	})
 }
 

@@ -21,6 +21,9 @@ import (
 
 // World holds the virtual time, the nodes, and the links between nodes and clients.
 type World struct {
+	// ProduceRate is the quota that metadata tells. Nothing enforces it.
+	ProduceRate int64
+
 	// Faults may be changed while the world runs.
 	Faults Faults
 	// Script, if set, may answer instead of a node. It returns true if it does. A nil response then
