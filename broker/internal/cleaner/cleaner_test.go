@@ -14,6 +14,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/batch"
 	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/broker/limits"
 	"github.com/reprise-mq/reprise/broker/partition"
 )
 
@@ -142,6 +143,11 @@ func TestStalledPassGivesWay(t *testing.T) {
 		{"offset 0: bad sector", func(l *memoryLog) { l.readError = errors.New("bad sector") }},
 		{"takes too long", func(l *memoryLog) { l.hangs = true }},
 		{"cannot be decoded", func(l *memoryLog) { l.batches[1][99]++ }},
+		{"offset 2000 cannot be decoded", func(l *memoryLog) { // only after several steps
+			l.add(batch.Gzip, batch.Record{Key: []byte("k"), Value: make([]byte, 3*limits.DefaultNode().CleanStepBytes)})
+			l.batches[2][len(l.batches[2])-1]++
+			batch.ClearProducer(l.batches[2]) // renews the CRC
+		}},
 		{"busy", func(l *memoryLog) {
 			l.onPiece = func(partition.Piece) *api.Error { return api.Errorf(api.Code_OVERLOADED, "busy") }
 		}},

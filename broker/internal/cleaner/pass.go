@@ -23,6 +23,9 @@ type pass struct {
 	failed bool
 	// waited counts the ticks with waitsFor set since the last progress.
 	waited int
+	// undecodable: a batch has failed at the offset failedAt. Steps that only lead there again are no progress.
+	undecodable bool
+	failedAt    api.Offset
 }
 
 func (p *Partition) start() {
@@ -122,6 +125,7 @@ func (p *pass) compute() {
 	end, postponed := s.end, s.keys.postponed
 	if err := s.step(); err != nil {
 		p.fail(fmt.Errorf("the batch at offset %d cannot be decoded: %w", s.at, err))
+		p.undecodable, p.failedAt = true, s.at
 		s.seek(s.settled())
 		return
 	}
@@ -165,6 +169,7 @@ func (p *pass) whenApplied(then func()) func(*api.Response) {
 		case err != nil:
 			p.fail(err)
 		default:
+			p.undecodable = false
 			then()
 		}
 	}
@@ -181,7 +186,9 @@ func (p *pass) fail(err error) { p.waitsFor, p.failed = err.Error(), true }
 
 // goOn takes the next step after the pause that so many bytes of work cost.
 func (p *pass) goOn(bytes int) {
-	p.waitsFor, p.waited = "", 0
+	if !p.undecodable || p.sieve.at > p.failedAt {
+		p.waitsFor, p.waited, p.undecodable = "", 0, false
+	}
 	var pause env.Time
 	if rate := p.cleaner.Rate; rate > 0 {
 		pause = env.Time(bytes) * env.Second / env.Time(rate)
