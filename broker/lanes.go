@@ -33,9 +33,17 @@ func (n *Node) receiveParts(sender api.NodeID, in *api.PeerBatch) {
 		n.outbox.find(sender).lane.Acknowledge(in.GetLastPart())
 	}
 	for _, part := range in.GetParts() {
+		if part.GetNumber() == 0 { // a gap report
+			n.outbox.find(sender).lane.Repeat()
+			continue
+		}
 		out := n.outbox.batchFor(sender)
-		out.batch.LastPart = part.GetNumber()
-		if a, complete := out.arriving.Add(part); complete {
+		a, gap := out.arriving.Add(part)
+		out.batch.LastPart = out.arriving.Last()
+		if gap {
+			out.batch.Parts = append(out.batch.Parts, &api.EntryPart{})
+		}
+		if a.Message != nil {
 			n.receiveRaft(sender, a.Group, a.Message)
 		}
 	}

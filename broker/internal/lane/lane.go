@@ -2,7 +2,12 @@
 // message, 50 MiB would hold up the heartbeats of all groups on its link for longer than an election
 // timeout, and be copied twice for each follower.
 //
-// A lane only delays or drops appends, as a network may. It never repeats one: raft does that.
+// A lane only delays or drops appends, as a network may, and raft repeats them. But it repeats parts
+// itself, or an entry of many parts would hardly ever cross a link that loses or reorders messages.
+// It does so only when the receiver reports a gap, so a slow link carries nothing twice.
+//
+// Two kinds of parts have no data. A query has the number of the last part sent, and asks for an
+// acknowledgement. A gap report has no number, and asks for all parts after the acknowledged one.
 package lane
 
 import (
@@ -15,12 +20,14 @@ import (
 )
 
 const (
-	// A part has 1/minParts of limits.Node.LargeEntryBytes.
-	minParts = 4
+	// A part has 1/minParts of limits.Node.LargeEntryBytes, or 1/maxParts of its entry if that is more.
+	minParts, maxParts = 4, 128
 	// windowParts limits the parts that are not acknowledged.
 	windowParts = 8
-	// After patienceTicks without an acknowledgement, one part counts as lost.
-	patienceTicks = 5
+	// A query is sent after each patienceTicks without an acknowledgement.
+	patienceTicks = 2
+	// After idleTicks without progress, either end drops what it holds.
+	idleTicks = 200
 )
 
 // Append is a raft message of the type MsgApp.
@@ -38,15 +45,25 @@ type Sender struct {
 	bytes int
 	// offset is how much of the first append's entry is sent.
 	offset int
-	// sent and acknowledged are numbers of parts. waited counts the ticks since acknowledged has risen.
-	sent, acknowledged uint64
-	waited             int
+	// window has the parts after the number acknowledged. The first inFlight of them are on their way.
+	window       []sentPart
+	acknowledged uint64
+	inFlight     int
+	// waited counts the ticks since acknowledged has risen.
+	waited   int
+	queryDue bool
+}
+
+// sentPart is a result of Next.
+type sentPart struct {
+	part *api.EntryPart
+	ends Append
 }
 
 // NewSender returns an empty lane. nonce must differ from one start of the node to the next, so that
 // no receiver joins the parts of two runs.
 func NewSender(l *limits.Node, nonce uint64) *Sender {
-	return &Sender{limits: l, sent: nonce / 2, acknowledged: nonce / 2}
+	return &Sender{limits: l, acknowledged: nonce / 2}
 }
 
 // Take reports whether a message is the lane's business. The caller sends all others itself.
@@ -72,47 +89,69 @@ func (s *Sender) Take(group api.GroupID, m *raftpb.Message) bool {
 // together with its append, which lacks the data.
 func (s *Sender) Next() (*api.EntryPart, Append) {
 	switch {
+	case s.inFlight < len(s.window): // after a gap
+	case s.queryDue:
+		s.queryDue = false
+		return &api.EntryPart{Number: s.lastNumber()}, Append{}
 	case len(s.queue) == 0:
 		return nil, Append{}
 	case !s.isLarge(s.queue[0].Message):
 		return nil, s.pop()
-	case s.sent-s.acknowledged >= windowParts:
+	case len(s.window) == windowParts:
 		return nil, Append{}
+	default:
+		s.window = append(s.window, s.cut())
 	}
-	s.sent++
+	next := s.window[s.inFlight]
+	s.inFlight++
+	return next.part, next.ends
+}
+
+func (s *Sender) lastNumber() uint64 { return s.acknowledged + uint64(len(s.window)) }
+
+// cut takes the next part off the first append's entry.
+func (s *Sender) cut() sentPart {
 	e := s.queue[0].Message.Entries[0]
-	end := min(s.offset+s.limits.LargeEntryBytes/minParts, len(e.Data))
-	part := &api.EntryPart{Number: s.sent, Data: e.Data[s.offset:end]}
+	end := min(s.offset+max(s.limits.LargeEntryBytes/minParts, len(e.Data)/maxParts), len(e.Data))
+	part := &api.EntryPart{Number: s.lastNumber() + 1, Data: e.Data[s.offset:end]}
 	if s.offset == 0 {
 		part.Size = uint64(len(e.Data))
 	}
 	if s.offset = end; end < len(e.Data) {
-		return part, Append{}
+		return sentPart{part: part}
 	}
 	a := s.pop()
 	a.Message.Entries[0] = &raftpb.Entry{Term: e.Term, Index: e.Index, Type: e.Type}
-	return part, a
+	return sentPart{part, a}
 }
 
 // Acknowledge notes that the parts up to a number are no longer on their way.
 func (s *Sender) Acknowledge(number uint64) {
-	if s.acknowledged < number && number <= s.sent {
+	if s.acknowledged < number && number <= s.lastNumber() {
+		n := int(number - s.acknowledged)
+		s.window, s.inFlight = slices.Delete(s.window, 0, n), max(s.inFlight-n, 0)
 		s.acknowledged, s.waited = number, 0
 	}
 }
 
-// Tick lets a part through now and then, because acknowledgements may be lost.
+// Repeat handles a gap report: Next returns again all parts that are not acknowledged.
+func (s *Sender) Repeat() { s.inFlight = 0 }
+
+// Tick sends a query now and then, because the last parts or their acknowledgements may be lost.
 func (s *Sender) Tick() {
-	if s.acknowledged == s.sent {
+	if len(s.window) == 0 {
 		return
 	}
-	if s.waited++; s.waited >= patienceTicks {
-		s.Acknowledge(s.acknowledged + 1)
+	if s.waited++; s.waited >= idleTicks {
+		s.Drop()
+	} else if s.waited%patienceTicks == 0 {
+		s.queryDue = true
 	}
 }
 
-// Drop empties the lane, whose link has broken.
-func (s *Sender) Drop() { *s = Sender{limits: s.limits, sent: s.sent, acknowledged: s.sent} }
+// Drop empties the lane, whose link has broken. It skips a window of numbers, so that the receiver
+// does not wait for the dropped parts.
+func (s *Sender) Drop() { *s = Sender{limits: s.limits, acknowledged: s.lastNumber() + windowParts} }
 
 // Bytes returns the size of the entries in the lane.
 func (s *Sender) Bytes() int { return s.bytes }

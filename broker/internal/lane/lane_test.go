@@ -2,6 +2,7 @@ package lane
 
 import (
 	"bytes"
+	"math/rand/v2"
 	"testing"
 
 	"go.etcd.io/raft/v3/raftpb"
@@ -12,7 +13,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/peerbatch"
 )
 
-func newSender() *Sender { return NewSender(&limits.Node{LargeEntryBytes: 16, LaneBytes: 1000}, 7) }
+func newSender() *Sender { return NewSender(&limits.Node{LargeEntryBytes: 16, LaneBytes: 1000}, 77) }
 
 func appendOf(index uint64, size int) *raftpb.Message {
 	data := make([]byte, size)
@@ -53,7 +54,54 @@ func TestWhatALaneTakes(t *testing.T) {
 	}
 }
 
-// Whichever parts are lost or doubled, the lane drains, and what arrives is intact and in order.
+// transfer hands a part to the receiver, and its answer to the sender.
+func transfer(s *Sender, r *Receiver, part *api.EntryPart, ends Append) Append {
+	if ends.Message != nil {
+		part.Append = new(peerbatch.Packer).Pack(ends.Group, ends.Message)
+	}
+	a, gap := r.Add(part)
+	if s.Acknowledge(r.Last()); gap {
+		s.Repeat()
+	}
+	return a
+}
+
+func TestEntryCrossesALossyLink(t *testing.T) {
+	s, r, random := newSender(), &Receiver{}, rand.New(rand.NewPCG(1, 2))
+	for period := 3; period < 120; period++ {
+		s.Take(1, appendOf(1, 400))
+		var got Append
+		for sent := 1; got.Message == nil && sent < 10_000; sent++ {
+			if part, a := s.Next(); part == nil {
+				s.Tick()
+			} else if sent == 1 || random.IntN(period) != 0 { // the first part tells where the numbers begin
+				got = transfer(s, r, part, a)
+			}
+		}
+		if !proto.Equal(got.Message, appendOf(1, 400)) {
+			t.Fatalf("with one of %d messages lost: %v", period, got)
+		}
+		s.Take(1, appendOf(2, 400))
+		s.Next()
+		s.Drop() // the next entry must not wait for this part
+	}
+}
+
+func TestSilentReceiverGetsNothingTwice(t *testing.T) {
+	s, sent := newSender(), 0
+	s.Take(1, appendOf(1, 400))
+	for range idleTicks {
+		for part, _ := s.Next(); part != nil; part, _ = s.Next() {
+			sent += len(part.Data)
+		}
+		s.Tick()
+	}
+	if sent != 4*windowParts || s.Bytes() != 0 {
+		t.Errorf("%d bytes are sent, and %d are left", sent, s.Bytes())
+	}
+}
+
+// Whichever parts are lost or doubled, the lane drains, and what arrives is intact. Without faults it is in order.
 func FuzzLane(f *testing.F) {
 	f.Add([]byte{40, 3, 17, 200}, []byte{})
 	f.Add([]byte{40, 40, 40}, []byte{1, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1, 2})
@@ -65,29 +113,25 @@ func FuzzLane(f *testing.F) {
 				missing++
 			}
 		}
-		arrive := func(a Append, complete bool) {
-			if !complete {
+		arrive := func(a Append) {
+			if a.Message == nil {
 				return
 			}
 			i := a.Message.GetIndex()
-			if int(i) <= last || a.Group != 1 || !proto.Equal(a.Message, appendOf(i, int(sizes[i]))) {
+			if lossless && int(i) <= last || a.Group != 1 || !proto.Equal(a.Message, appendOf(i, int(sizes[i]))) {
 				t.Fatalf("after append %d: %v", last, a)
 			}
 			last, missing = int(i), missing-1
 		}
-		for ; len(s.queue) > 0; s.Tick() {
+		for ; len(s.queue)+len(s.window) > 0; s.Tick() {
 			part, a := s.Next()
 			if part == nil {
-				arrive(a, a.Message != nil)
+				arrive(a)
 				continue
-			}
-			if a.Message != nil {
-				part.Append = new(peerbatch.Packer).Pack(a.Group, a.Message)
 			}
 			copies = append(copies, 1)
 			for range copies[0] % 3 {
-				arrive(r.Add(part))
-				s.Acknowledge(part.Number)
+				arrive(transfer(s, &r, part, a))
 			}
 			copies = copies[1:]
 		}
