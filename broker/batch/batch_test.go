@@ -193,10 +193,10 @@ func TestLimits(t *testing.T) {
 	if _, err := Validate(data, plain, len(data)-1); !errors.Is(err, ErrTooLarge) {
 		t.Errorf("a batch just over the limit: %v", err)
 	}
-	if _, err := Encode([]Record{{Value: make([]byte, MaxBytes)}}, NoProducer, Plain{}); !errors.Is(err, ErrTooLarge) {
+	if _, err := Encode([]Record{{Value: make([]byte, LargestBytes)}}, NoProducer, Plain{}); !errors.Is(err, ErrTooLarge) {
 		t.Errorf("a batch over the format's limit: %v", err)
 	}
-	if _, err := Parse(make([]byte, MaxBytes+1)); !errors.Is(err, ErrTooLarge) {
+	if _, err := Parse(make([]byte, LargestBytes+1)); !errors.Is(err, ErrTooLarge) {
 		t.Errorf("bytes over the format's limit: %v", err)
 	}
 }

@@ -91,6 +91,8 @@ type (
 	NodeAddress = api.NodeAddress
 	// NodeInfo describes a node.
 	NodeInfo = api.NodeInfo
+	// Setting is a setting of the cluster, with its value.
+	Setting = api.Setting
 	// TopicInfo describes a topic.
 	TopicInfo = api.TopicInfo
 	// TopicConfig is a setting of a topic.

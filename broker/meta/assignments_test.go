@@ -64,7 +64,7 @@ func TestConfigsKeepTheirNumbers(t *testing.T) {
 	for _, k := range kinds {
 		text = fmt.Appendln(text, k.name, k.words)
 	}
-	if sum := crc32.ChecksumIEEE(text); sum != 0x6dca7c65 {
+	if sum := crc32.ChecksumIEEE(text); sum != 0x75850a60 {
 		t.Errorf("the table of configs has changed, to the sum %#x; only add at the ends, and under a new cluster level", sum)
 	}
 }

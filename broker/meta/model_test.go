@@ -163,7 +163,8 @@ func (m *clusterMachine) Alter(t *rapid.T) {
 		case "set":
 			q.Set = append(q.Set, config(kinds[c].name, fmt.Sprint(value)))
 			want.set[c], want.values[c] = true, value
-			valid = valid && kinds[c].has(value) && (c != RetentionTime || value != 0 || m.live.Level() > 0)
+			valid = valid && kinds[c].has(value) && (c != RetentionTime || value != 0 || m.live.Level() > 0) &&
+				(c != MaxMessageBytes || value >= SmallestBatchLimit || m.live.Level() >= api.SettingsLevel)
 		case "unset":
 			q.Unset = append(q.Unset, kinds[c].name)
 			want.set[c], want.values[c] = false, 0

@@ -33,7 +33,7 @@ func TestChangesAreReported(t *testing.T) {
 		{"user alter u", `changed the password of user "u"`},
 		{"user delete u", `deleted user "u"`},
 		{"quota set --for-user u --consumer-byte-rate 1000", "set the quota"},
-		{"quota delete --for-user u", "deleted the quota"},
+		{"quota delete --for-user u", "deleted any such quota"},
 		{"acl add --principal User:u --operation read,write --topic t", "added ACLs"},
 		{"acl remove --principal User:u --operation read", "removed ACLs"},
 		{"acl remove --all --json", ""},

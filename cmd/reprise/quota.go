@@ -71,7 +71,7 @@ func newQuotaDelete() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "delete", Short: "Remove both rates of a quota", Args: cli.NoArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return c.alterQuota(cmd, "deleted the quota, if there was one", q)
+			return c.alterQuota(cmd, "deleted any such quota", q)
 		},
 	}
 	c.register(cmd)

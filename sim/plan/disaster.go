@@ -156,4 +156,6 @@ var lostPartitions = schedule{name: "lost-partitions", length: 4_000, draw: func
 	g.schedule(Fault{Kind: Kill, At: between(s, 1_000, 3_000), Length: 500, Target: g.target(s)})
 	p.Scenario = &Staged{Name: "lost-partitions", Kinds: []Kind{Kill}}
 	g.addWorkloadActs()
+	g.addSettings()
+	g.addDenseQuota()
 }}

@@ -14,8 +14,9 @@ import (
 )
 
 // visibility lists fields of an answer. Those under topic, group and id name such a resource, and are
-// hidden from a client without a permission on it. Those under shown stay.
-type visibility struct{ topic, group, id, shown string }
+// hidden from a client without a permission on it. Those under shown stay. Those under cluster need a
+// permission on the cluster.
+type visibility struct{ topic, group, id, cluster, shown string }
 
 var namedResources = []api.Acl_Resource{api.Acl_TOPIC, api.Acl_GROUP, api.Acl_TRANSACTIONAL_ID}
 
@@ -26,7 +27,10 @@ func (v visibility) hidden(denied api.Acl_Resource) []string {
 // answerTexts has the answers of both protocols. A row of gRPC lists each string and bytes field. A row of
 // Kafka lists the fields with a name or a topic's UUID that the request has not given.
 var answerTexts = map[string]visibility{
-	"metadata":          {topic: "topics.name", shown: "cluster_id nodes.address nodes.rack topics.configs.name topics.configs.value"},
+	"metadata": {
+		topic: "topics.name", cluster: "settings.name settings.value",
+		shown: "cluster_id nodes.address nodes.rack topics.configs.name topics.configs.value",
+	},
 	"fetch_offsets":     {topic: "offsets.partition.topic staged.topic", shown: "offsets.metadata"},
 	"list_groups":       {group: "groups.group", shown: "groups.mode.protocol_type groups.mode.protocol groups.mode.state"},
 	"list_transactions": {id: "transactions.transactional_id", topic: "transactions.partitions.topic", shown: "transactions.state"},
@@ -55,13 +59,14 @@ var answerTexts = map[string]visibility{
 	"delete_acls":   {shown: "deleted.principal deleted.name deleted.host"},
 
 	// These name no resource.
-	"fetch":           {shown: "batches"},
-	"copy_segment":    {shown: "data"},
-	"sasl":            {shown: "data"},
-	"join":            {shown: "cluster_id"},
-	"update_node":     {shown: "addresses.address"},
-	"describe_node":   {shown: "cluster_id version address heard.address groups.role groups.progress.state groups.compaction.stalled"},
-	"describe_quotas": {shown: "quotas.user quotas.client_id"},
+	"fetch":             {shown: "batches"},
+	"copy_segment":      {shown: "data"},
+	"sasl":              {shown: "data"},
+	"join":              {shown: "cluster_id"},
+	"update_node":       {shown: "addresses.address"},
+	"describe_node":     {shown: "cluster_id version address heard.address groups.role groups.progress.state groups.compaction.stalled"},
+	"describe_settings": {shown: "settings.name settings.value"},
+	"describe_quotas":   {shown: "quotas.user quotas.client_id"},
 	"describe_users": {shown: `users.name users.credential.salt users.credential.stored_key users.credential.server_key
 		users.credential_sha512.salt users.credential_sha512.stored_key users.credential_sha512.server_key`},
 
@@ -117,7 +122,7 @@ func TestEveryAnswerHidesWhatItsRowSays(t *testing.T) {
 
 func checkGRPCAnswer(t *testing.T, body protoreflect.FieldDescriptor, row visibility) {
 	paths := fillTexts(new(api.Response).ProtoReflect().Mutable(body).Message(), "", "")
-	listed := strings.Fields(row.topic + " " + row.group + " " + row.id + " " + row.shown)
+	listed := strings.Fields(row.topic + " " + row.group + " " + row.id + " " + row.cluster + " " + row.shown)
 	slices.Sort(paths)
 	if slices.Sort(listed); !slices.Equal(paths, listed) {
 		t.Errorf("%s has the texts %q, but answerTexts lists %q; decide who may see each", body.Name(), paths, listed)
@@ -125,12 +130,16 @@ func checkGRPCAnswer(t *testing.T, body protoreflect.FieldDescriptor, row visibi
 	for _, path := range paths {
 		r := new(api.Response)
 		fillTexts(r.ProtoReflect().Mutable(body).Message(), "", path)
+		ofCluster := slices.Contains(strings.Fields(row.cluster), path)
+		if m := r.GetMetadata(); m != nil && !ofCluster {
+			m.Settings = nil // the client below never sees them
+		}
 		for _, denied := range namedResources {
 			before := proto.CloneOf(r)
 			got := access.Filter(r, func(n access.Need) bool {
 				return n.Resource != api.Acl_CLUSTER && (n.Resource != denied || n.Name != "secret")
 			})
-			hides := slices.Contains(row.hidden(denied), path)
+			hides := ofCluster || slices.Contains(row.hidden(denied), path)
 			if !proto.Equal(r, before) || hides && strings.Contains(got.String(), "secret") || !hides && !proto.Equal(got, r) {
 				t.Errorf("%s with a denied %v: %v becomes %v, and is shown as %v", path, denied, before, r, got)
 			}

@@ -108,6 +108,8 @@ func (s *Session) Submit(q *api.Request) (rejected *api.Error, running bool) {
 	switch {
 	case WantsAnswer(q) && s.pending.Add(1) > MaxPending:
 		rejected = api.Errorf(api.Code_OVERLOADED, "%d requests of this client wait for an answer; send fewer at a time", MaxPending)
+	case q.GetAdmit() != nil && !s.client.Gateway:
+		rejected = api.Errorf(api.Code_INVALID_REQUEST, "only the gateway asks for admission, because it charges a quota for bytes that are yet to come")
 	case q.GetSasl() != nil:
 		rejected = s.answerSasl(q)
 	default:
