@@ -2,11 +2,19 @@ package e2e
 
 import (
 	"fmt"
+	"strings"
 	"syscall"
 	"testing"
 
 	"github.com/reprise-mq/reprise/cmd/internal/processtest"
 )
+
+// ofLevel9 has changes that only format 10 can store.
+var ofLevel9 = []struct{ command, query, shows string }{
+	{"cluster config --set log.retention.ms=123456789", "topic config orders", "123456789"},
+	{"quota set --for-user limited --producer-byte-rate 1000", "quota list", "limited"},
+	{"topic config orders --set message.timestamp.type=LogAppendTime", "topic config orders", "LogAppendTime"},
+}
 
 // All nodes are upgraded with the level held, and then rolled back. At last the upgrade is finished.
 // Clients of both releases run throughout.
@@ -32,10 +40,23 @@ func TestRollbackWithAHeldLevel(t *testing.T) {
 	if level := c.level(); level != latest.level {
 		t.Fatalf("the held cluster has level %d", level)
 	}
+	for _, change := range ofLevel9 {
+		if out := c.Attempt(strings.Fields(change.command)...); out.Code == 0 || !strings.Contains(out.Errors, "level 9") {
+			t.Errorf("%s at the held level: %+v", change.command, out)
+		}
+	}
 	roll(latest)
 	roll(today)
 	c.awaitLevel(today.level)
-	l.goesOn()
+	for _, change := range ofLevel9 {
+		c.run(today, strings.Fields(change.command)...)
+	}
+	roll(today)
+	for _, change := range ofLevel9 {
+		if out := c.run(today, strings.Fields(change.query)...); !strings.Contains(out, change.shows) {
+			t.Errorf("after a restart, %s prints\n%s", change.query, out)
+		}
+	}
 	l.stop()
 	c.sameBytes()
 }
