@@ -16,6 +16,9 @@ const Pair = 2
 // HasSpare reports whether the partition has three replicas although two were asked for.
 func (p *Partition) HasSpare() bool { return p.spare && len(p.wanted()) == Pair+1 }
 
+// WantsSpare reports whether the partition has a spare, or regains it after a recovery.
+func (p *Partition) WantsSpare() bool { return p.HasSpare() || p.spare && p.Topic.Regrow == Pair+1 }
+
 // getsSpare reports whether the partitions of a new topic with so many replicas get one more. The config
 // replication.factor is always exact.
 func (s *State) getsSpare(r *api.CreateTopicRequest, replicas int) bool {
@@ -26,7 +29,7 @@ func (s *State) getsSpare(r *api.CreateTopicRequest, replicas int) bool {
 // extendsWithSpare reports whether one of the replicas of a topic's further partitions is a spare. As in
 // Kafka, the first partition is the model.
 func (s *State) extendsWithSpare(t *Topic) bool {
-	return t.Partitions[0].HasSpare() && s.replicasToAdd(t) == Pair+1
+	return t.Partitions[0].WantsSpare() && s.replicasToAdd(t) == Pair+1
 }
 
 // withoutSpare returns how many of a partition's replicas were asked for.

@@ -176,8 +176,13 @@ func (s *State) addPartitions(r *api.AddPartitionsRequest, silent []api.NodeID) 
 	if err != nil {
 		return &api.Response{Error: err}
 	}
-	spare := s.extendsWithSpare(t)
+	spare, had := s.extendsWithSpare(t), len(t.Partitions)
 	s.addPartitionsTo(t, int(r.Partitions), destination{r.Assignments, s.loads(silent), withoutSpare(s.replicasToAdd(t), spare), spare})
+	if t.Regrow == Pair+1 { // the third replica may come later
+		for _, p := range t.Partitions[had:] {
+			p.spare = t.Partitions[0].spare
+		}
+	}
 	return api.NewResponse(&api.AddPartitionsResponse{})
 }
 

@@ -145,7 +145,7 @@ func (s *metaStep) changeTopics(q *api.Request) {
 	case q.GetAddPartitions() != nil:
 		r := q.GetAddPartitions()
 		factor := min(s.factorOf(t), len(s.want.takers()))
-		s.addPartitions(t.Name, int(r.Partitions), shape{factor, factor == 3 && t.Partitions[0].HasSpare()}, r.Assignments)
+		s.addPartitions(t.Name, int(r.Partitions), shape{factor, factor == 3 && t.Partitions[0].WantsSpare()}, r.Assignments)
 	default:
 		delete(s.want.topics, t.Name)
 		for _, p := range t.Partitions {
