@@ -17,7 +17,7 @@ func TestAPartitionAddedAfterARecoveryGetsItsSpare(t *testing.T) {
 		}
 		grow := func(names ...string) {
 			for _, name := range names {
-				must(join(name, name+":1").GetJoin())
+				must(&api.JoinRequest{Token: []byte(name), Address: name + ":1", Level: uint64(api.SettingsLevel)})
 			}
 		}
 		grow("n2", "n3")
