@@ -125,7 +125,7 @@ func (c *clientLink) admit(ctx context.Context, m *Requests) {
 		a.mu.Unlock()
 	}
 	if m.NextBytes > largeBytes && a.announced == nil && !c.session.IsAnonymous() {
-		a.announced = c.network.largeRequests.await(ctx, int(min(m.NextBytes, MaxMessage)))
+		a.announced = c.network.largeRequests.await(ctx, int(min(m.NextBytes, largestMessage)))
 	}
 }
 

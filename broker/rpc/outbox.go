@@ -39,7 +39,7 @@ func (o *outbox) put(piece mem.Buffer) {
 	size := piece.Len() + pieceOverhead
 	switch {
 	case o.finished:
-	case piece.Len() > MaxMessage || o.bytes+size-o.extra > maxQueued:
+	case piece.Len() > largestMessage || o.bytes+size-o.extra > maxQueued:
 		o.overrun = true
 		o.drop()
 	default:

@@ -7,7 +7,7 @@ import (
 
 func TestOutboxFillsWrites(t *testing.T) {
 	o := newOutbox()
-	for _, size := range []int{10, maxWrite - 10, 1, MaxMessage, 5, 5} {
+	for _, size := range []int{10, maxWrite - 10, 1, largestMessage, 5, 5} {
 		o.put(sliceOf(make([]byte, size)))
 	}
 	for _, want := range []int{2, 1, 1, 2} {
@@ -21,7 +21,7 @@ func TestOutboxFillsWrites(t *testing.T) {
 }
 
 func TestOutboxIsBounded(t *testing.T) {
-	for name, last := range map[string][]byte{"message": make([]byte, MaxMessage+1), "queue": {}} {
+	for name, last := range map[string][]byte{"message": make([]byte, largestMessage+1), "queue": {}} {
 		t.Run(name, func(t *testing.T) {
 			o := newOutbox()
 			piece := make([]byte, maxQueued/2-pieceOverhead)
@@ -76,7 +76,7 @@ func TestOutboxEnds(t *testing.T) {
 
 func TestEmptyOutboxRefusesATooLargeMessage(t *testing.T) {
 	o := newOutbox()
-	if o.put(sliceOf(make([]byte, MaxMessage+1))); o.hadRoom() {
+	if o.put(sliceOf(make([]byte, largestMessage+1))); o.hadRoom() {
 		t.Fatal("the message is queued")
 	}
 }

@@ -187,10 +187,10 @@ func TestTooLargeAMessageBreaksTheLink(t *testing.T) {
 	q := produce(1, api.Acks_ALL)
 	c.Send(s.address, requestMessage(q))
 	s.await("a request", func() bool { return s.count() == 1 })
-	q.GetProduce().Batch = make([]byte, MaxMessage+1)
+	q.GetProduce().Batch = make([]byte, largestMessage+1)
 	c.Send(s.address, requestMessage(q))
 	s.await("the loss", func() bool { return inbox.hasLost(s.address) })
-	q.GetProduce().Batch = make([]byte, MaxMessage-100)
+	q.GetProduce().Batch = make([]byte, largestMessage-100)
 	c.Send(s.address, requestMessage(q))
 	s.await("another request", func() bool { return s.count() == 2 })
 }

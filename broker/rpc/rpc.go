@@ -37,14 +37,16 @@ import (
 
 // Limits on messages, queues, streams and connections.
 const (
-	// MaxMessage is the largest size of a message, in bytes. A larger message breaks its link.
+	// largestMessage is the largest size of a message, in bytes. A larger message breaks its link.
 	// It has room for the largest batch, together with other messages for the same node.
-	MaxMessage = 72 << 20
+	largestMessage = 72 << 20
+	// MaxMessage is the largest message that every release takes, in bytes.
+	MaxMessage = 32 << 20
 	// maxWrite limits the total bytes of the messages in one write. A message that is larger than
 	// this gets a write of its own.
 	maxWrite = 1 << 20
 	// maxReceive is how many bytes a receiver accepts at once. No write is larger.
-	maxReceive = MaxMessage + maxWrite
+	maxReceive = largestMessage + maxWrite
 	// maxQueued limits the queue of a link. A message for which there is no room breaks the link.
 	maxQueued = 128 << 20
 	// If more than pauseQueued bytes of answers wait for a client, the node reads no further
