@@ -63,7 +63,7 @@ func (c configChange) refusal(e *api.Error) *api.Error {
 	return e
 }
 
-// alteration translates a change. It returns nil if there is nothing to do.
+// alteration translates a change. The request is nil if none has to be sent.
 func (c configChange) alteration(b brokerConfigs) (api.RequestBody, *api.Error) {
 	if names := mapped(c.edits, func(edit configEdit) string { return edit.Name }); len(distinct(names)) < len(names) {
 		return nil, invalidRequest("the request names a config more than once")

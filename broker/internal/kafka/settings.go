@@ -128,7 +128,7 @@ func describedBy(chain []synonym, typ meta.ConfigType, note string) describedCon
 	}
 }
 
-// alteration translates a change of a broker's configs. It returns nil if there is nothing to do.
+// alteration translates a change of a broker's configs. The request is nil if none has to be sent.
 func (b brokerConfigs) alteration(c configChange) (api.RequestBody, *api.Error) {
 	present := mapped(b.table, func(s meta.SettingInfo) meta.ConfigInfo {
 		return meta.ConfigInfo{Name: s.Name, Value: *b.values(s)[0].Value, Type: s.Type}

@@ -7,7 +7,8 @@ import (
 	"github.com/reprise-mq/reprise/broker/api"
 )
 
-// Quota has an entity's rates in bytes a second, by Direction. At most one of them is 0, for no limit.
+// Quota has an entity's rates in bytes a second, by Direction. A rate of 0 means no limit. At least one
+// rate is set.
 type Quota struct {
 	Entity
 	Rates [len(Directions)]int64

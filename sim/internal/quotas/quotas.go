@@ -1,5 +1,5 @@
 // Package quotas gives clients quotas for a while, and judges on the wire that nodes hold them to these,
-// and hold nobody else back. It has its own rule of precedence and its own arithmetic.
+// and hold nobody else back. The judge chooses each quota and counts its bytes without the broker's code.
 package quotas
 
 import (
