@@ -12,8 +12,8 @@ type memberInfo = consumergroup.MemberInfo
 
 // member is what earlier entries have shown of a member.
 type member struct {
-	// since has the epoch in which it got each of its partitions.
-	since map[consumergroup.Partition]consumergroup.Epoch
+	// since has the epochs of the entry that gave it each of its partitions.
+	since map[consumergroup.Partition]epochRange
 	// sequence is that of its last commit.
 	sequence uint64
 	// joined and synced say what a classic member has sent in its present generation.
@@ -21,6 +21,9 @@ type member struct {
 	// ended has the last epoch of a guest in each of its generations.
 	ended map[int32]consumergroup.Epoch
 }
+
+// epochRange has the epochs that one entry may take a member through. Its client hears only of the last.
+type epochRange struct{ first, last consumergroup.Epoch }
 
 func (s *Shard) member(id consumergroup.MemberID) *member {
 	if s.members[id] == nil {
@@ -89,7 +92,7 @@ func epochOf(m *memberInfo, who *api.KafkaMember) consumergroup.Epoch {
 
 func (s *shardStep) needOwner(m *memberInfo, epoch consumergroup.Epoch, list []consumergroup.Offset) {
 	for _, o := range list {
-		if since, owns := s.member(m.ID).since[o.Partition]; !owns || epoch < since || epoch > m.Epoch {
+		if since, owns := s.member(m.ID).since[o.Partition]; !owns || epoch < since.first || epoch > m.Epoch {
 			s.fail("member %d commits %+v, which it has not owned since epoch %d", m.ID, o.Partition, epoch)
 		}
 	}
@@ -159,7 +162,7 @@ func (s *shardStep) heartbeat(who *api.KafkaMember, r fields) {
 	default:
 		owned, told := r.owned()
 		s.released = slices.DeleteFunc(without(m.Gives, owned...), func(p consumergroup.Partition) bool {
-			return !told && s.member(m.ID).since[p] <= epochOf(m, who)
+			return !told && s.member(m.ID).since[p].last <= epochOf(m, who)
 		})
 	}
 }
@@ -202,14 +205,18 @@ func (s *shardStep) checkSuccession(old, now *memberInfo) {
 // checkOwners checks that no partition has two owners. Unless an assignment is due, a member keeps only
 // what it subscribes to, and each partition with a subscriber has an owner.
 func (s *shardStep) checkOwners() {
+	var newest consumergroup.Epoch
+	for _, m := range s.was.Members {
+		newest = max(newest, m.Epoch)
+	}
 	owners := make(map[consumergroup.Partition]*memberInfo)
 	for _, m := range s.is.Members {
-		known, since := s.member(m.ID), make(map[consumergroup.Partition]consumergroup.Epoch)
+		known, since := s.member(m.ID), make(map[consumergroup.Partition]epochRange)
 		for _, p := range slices.Concat(m.Keeps, m.Gives) {
 			if owners[p] != nil {
 				s.fail("members %d and %d both own %+v", owners[p].ID, m.ID, p)
 			}
-			owners[p], since[p] = &m, cmp.Or(known.since[p], m.Epoch)
+			owners[p], since[p] = &m, cmp.Or(known.since[p], epochRange{min(newest+1, m.Epoch), m.Epoch})
 		}
 		known.since = since
 	}
