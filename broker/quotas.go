@@ -77,6 +77,8 @@ func (k *quotas) find(from env.Endpoint, q *api.Request) *metered {
 	switch {
 	case len(table) == 0, q.GetAdmitted():
 		return nil
+	case q.GetProduce().GetAcks() == api.Acks_NONE: // a refusal would lose it, so its session has awaited admission
+		return nil
 	case q.GetFetch() != nil:
 		d = quota.Fetch
 	case q.GetProduce() == nil && q.GetAdmit() == nil && q.GetMetadata() == nil:

@@ -107,7 +107,7 @@ type clientLink struct {
 func (n *Network) acceptLink(ctx context.Context) (c *clientLink, ok bool) {
 	c = &clientLink{network: n, admission: admission{unanswered: make(map[uint64]func())}, out: newOutbox()}
 	client := clientOf(ctx, c.answer)
-	client.CheckRoom = c.checkRoom
+	client.CheckRoom, client.Gone = c.checkRoom, ctx.Done()
 	c.session, ok = n.gate.Open(client)
 	return c, ok
 }

@@ -17,7 +17,7 @@ type published struct {
 	view atomic.Pointer[access.View]
 	// level is the cluster level, by which Kafka's clients are told their versions.
 	level atomic.Uint64
-	// hasQuotas: the produces of Kafka's clients need an admission.
+	// hasQuotas: the produces of Kafka's clients, and those without an answer, need an admission.
 	hasQuotas atomic.Bool
 }
 
@@ -59,7 +59,7 @@ func (s *Server) guard(auth Auth) error {
 	s.network.LogRenewalsTo(s.log)
 	return s.network.GuardBy(rpc.Guard{
 		Required: auth.Required, SuperUsers: auth.SuperUsers, PeerSecret: auth.PeerSecret, PlainWithoutTLS: auth.PlainWithoutTLS,
-		View: s.access.view.Load, Confirm: s.confirm, Report: newWarnings(s.log).warn,
+		View: s.access.view.Load, Confirm: s.confirm, HasQuotas: s.access.hasQuotas.Load, Report: newWarnings(s.log).warn,
 	})
 }
 

@@ -64,7 +64,7 @@ func (w *partitionWriter) send(now env.Time) {
 		}
 	}
 	for ok && w.readyToSend(now) && w.ensureProducerID() {
-		// With a quota such a writer awaits answers too, or the node would drop what exceeds it.
+		// With a quota such a writer awaits answers too, or what exceeds it would block the link, and overflow its queue.
 		if w.key.mode == Unacknowledged && w.client.network.produceRate == 0 {
 			ok = w.sendUnacknowledged(to, now)
 			continue

@@ -1,6 +1,7 @@
 package session
 
 import (
+	"context"
 	"crypto/rand"
 	"fmt"
 	"slices"
@@ -12,6 +13,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/access"
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/env"
+	"google.golang.org/protobuf/proto"
 )
 
 // Guard says which clients and peers a node accepts, and what they may do. The zero value allows
@@ -33,6 +35,8 @@ type Guard struct {
 	// Confirm waits until View has every change that was committed before the call. If that is not
 	// possible, it returns the reason.
 	Confirm func() *api.Error
+	// HasQuotas, if not nil, reports whether the node knows of any quota.
+	HasQuotas func() bool
 	// Report is called for each rejected client or peer; it must not block.
 	Report func(what, who, why string)
 }
@@ -72,7 +76,8 @@ type Gate struct {
 	indexing sync.Mutex // held while current is rebuilt
 
 	mu       sync.Mutex
-	closed   bool
+	closed   context.Context
+	close    func()
 	sessions map[env.Endpoint]*Session // at most MaxSessions
 	last     uint64                    // counter for names: "client/1", "client/2", ...
 }
@@ -81,6 +86,7 @@ type Gate struct {
 func NewGate(node Node) *Gate {
 	g := &Gate{node: node, pause: FailurePause, sessions: make(map[env.Endpoint]*Session)}
 	g.Strangers.Limit, g.Peers.Limit = maxStrangers, maxStrangers
+	g.closed, g.close = context.WithCancel(context.Background())
 	g.decoy = make([]byte, access.KeyBytes)
 	_, _ = rand.Read(g.decoy) // never fails
 	g.GuardBy(Guard{})
@@ -103,11 +109,17 @@ func (g *Gate) Answer(to env.Endpoint, r *api.Response) {
 	g.mu.Lock()
 	s := g.sessions[to]
 	g.mu.Unlock()
-	if s == nil {
+	switch {
+	case s == nil:
 		g.node.Lost(to)
-		return
+	case r.GetId() == admitID:
+		select {
+		case s.throttle.answers <- proto.CloneOf(r):
+		default: // the gate is closed, so the session has stopped waiting
+		}
+	default:
+		s.answer(r)
 	}
-	s.answer(r)
 }
 
 // Len returns the number of open sessions.
@@ -121,14 +133,14 @@ func (g *Gate) Len() int {
 func (g *Gate) Close() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.closed = true
+	g.close()
 }
 
 // add gives a session its name. It returns false if there are too many, or the gate is closed.
 func (g *Gate) add(s *Session) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if g.closed || len(g.sessions) >= MaxSessions {
+	if g.closed.Err() != nil || len(g.sessions) >= MaxSessions {
 		return false
 	}
 	g.last++

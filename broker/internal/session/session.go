@@ -30,6 +30,8 @@ type Client struct {
 	Single bool
 	// Gateway: the requests are made by the Kafka gateway, which applies quotas to produces itself.
 	Gateway bool
+	// Gone, if not nil, is closed when the link has ended.
+	Gone <-chan struct{}
 	// Trust is called when the client has proven a password, so that the transport can lift its
 	// limits for unauthenticated connections.
 	Trust func()
@@ -44,10 +46,11 @@ type Client struct {
 // Session is the node's side of a client's link. Only one goroutine at a time may call its methods,
 // except IsAnonymous.
 type Session struct {
-	gate   *Gate
-	client Client
-	name   env.Endpoint
-	watch  watch
+	gate     *Gate
+	client   Client
+	name     env.Endpoint
+	watch    watch
+	throttle throttle
 	// pending counts the unanswered requests; at most MaxPending of them reach the node.
 	pending atomic.Int64
 	// who is the authenticated client, nil before authentication.
@@ -79,7 +82,7 @@ type identity struct {
 // Open begins a session. It returns false if the gate is closed, or has too many sessions or too
 // many unauthenticated ones.
 func (g *Gate) Open(c Client) (*Session, bool) {
-	s := &Session{gate: g, client: c}
+	s := &Session{gate: g, client: c, throttle: throttle{answers: make(chan *api.Response, 1)}}
 	if c.Owner.Name != "" {
 		s.become(identity{principal: c.Owner})
 	}
@@ -95,10 +98,11 @@ func (g *Gate) Open(c Client) (*Session, bool) {
 }
 
 // Submit passes a request to the node, or rejects it. Either way Client.Answer gets one response,
-// if the request wants one. running is false if the node has stopped; no response comes then.
+// if the request wants one. running is false if the node has stopped, or the link has ended during a
+// wait; no response comes then.
 //
 // The session answers an api.SaslRequest itself. Submit blocks while the node's inbox is full, while
-// it confirms a denial, and after a wrong password.
+// it confirms a denial, while a produce without an answer waits for its quota, and after a wrong password.
 func (s *Session) Submit(q *api.Request) (rejected *api.Error, running bool) {
 	q.Listener, q.Admitted, q.User = s.client.Listener, q.Admitted && s.client.Gateway, ""
 	if who := s.who.Load(); who != nil {
@@ -110,10 +114,15 @@ func (s *Session) Submit(q *api.Request) (rejected *api.Error, running bool) {
 		rejected = api.Errorf(api.Code_OVERLOADED, "%d requests of this client wait for an answer; send fewer at a time", MaxPending)
 	case q.GetAdmit() != nil && !s.client.Gateway:
 		rejected = api.Errorf(api.Code_INVALID_REQUEST, "only the gateway asks for admission, because it charges a quota for bytes that are yet to come")
+	case q.Id == admitID:
+		rejected = api.Errorf(api.Code_INVALID_REQUEST, "the request id %d is reserved; use another", q.Id)
 	case q.GetSasl() != nil:
 		rejected = s.answerSasl(q)
 	default:
 		if rejected = s.allow(q); rejected == nil {
+			if s.needsAdmission(q) {
+				return s.deliverWithinQuota(q)
+			}
 			return nil, s.deliver(q)
 		}
 	}
