@@ -33,6 +33,15 @@ func TestRunsCopyOnlyWhatIsNew(t *testing.T) {
 	}
 }
 
+func TestSettingsAndQuotasAreCopied(t *testing.T) {
+	f := newFixture(t)
+	f.must(f.AlterSettings(t.Context(), client.SettingsChange{Set: map[string]string{"log.retention.hours": "9"}}))
+	f.must(f.AlterQuotas(t.Context(), &client.Quota{User: "a", ProducerByteRate: new(int64(7))}))
+	if m := f.wantRun(0, "t[0,0)"); m.Settings["log.retention.hours"] != "9" || len(m.Quotas) != 1 || m.Quotas[0].GetProducerByteRate() != 7 {
+		t.Errorf("the backup has the settings %v and the quotas %v", m.Settings, m.Quotas)
+	}
+}
+
 func TestSmallFilesAreMerged(t *testing.T) {
 	f, want := newFixture(t), ""
 	for n := range maxSmallFiles + 2 {

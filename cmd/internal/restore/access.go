@@ -71,15 +71,30 @@ func (r *run) addQuotas(ctx context.Context) error {
 	if len(r.Topics) > 0 || len(r.backup.Quotas) == 0 {
 		return nil
 	}
+	if r.level < api.SettingsLevel {
+		r.lacks("", "the quotas are left out, because they need cluster level %d, and the cluster has %d; upgrade all nodes, and repeat the command", api.SettingsLevel, r.level)
+		return nil
+	}
 	list, err := r.client.DescribeQuotas(ctx)
 	if err != nil {
 		return err
 	}
-	existing := make(map[quotaEntity]bool)
+	existing := make(map[quotaEntity]*api.Quota)
 	for _, q := range list {
-		existing[entityOf(q)] = true
+		existing[entityOf(q)] = q
 	}
-	missing := slices.DeleteFunc(slices.Clone(r.backup.Quotas), func(q *api.Quota) bool { return existing[entityOf(q)] })
+	var missing []*api.Quota
+	differing := 0
+	for _, q := range r.backup.Quotas {
+		if own := existing[entityOf(q)]; own == nil {
+			missing = append(missing, q)
+		} else if own.GetProducerByteRate() != q.GetProducerByteRate() || own.GetConsumerByteRate() != q.GetConsumerByteRate() {
+			differing++
+		}
+	}
+	if differing > 0 {
+		r.notef("the cluster keeps its own rates for %d of the backup's quotas; see 'reprise quota list'", differing)
+	}
 	for some := range slices.Chunk(missing, access.MaxAtOnce) {
 		if err := r.client.AlterQuotas(ctx, some...); err != nil {
 			return err

@@ -60,6 +60,7 @@ type run struct {
 	topics []*topic
 	// settings are the cluster's, from adoptSettings on.
 	settings []*api.Setting
+	level    api.Level
 	sum      Summary
 }
 
@@ -92,7 +93,7 @@ func (r *run) check(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if api.Level(cluster.Level) < api.OperationsLevel {
+	if r.level = api.Level(cluster.Level); r.level < api.OperationsLevel {
 		return fmt.Errorf("a restore needs cluster level %d, and the cluster has %d; upgrade all nodes (see 'reprise cluster status')", api.OperationsLevel, cluster.Level)
 	}
 	if _, err := r.client.ExportUsers(ctx); err != nil { // only a super user gets past this

@@ -164,11 +164,19 @@ func TestUsersAndACLs(t *testing.T) {
 	x.as("both", "old password").refuses(b, quiet(), "User:both is not a super user")
 }
 
+// An error would end the restore before it has added the users.
+func TestQuotasBelowTheirLevel(t *testing.T) {
+	r := &run{level: api.SettingsLevel - 1, backup: save(t, t.TempDir(), backupdir.Manifest{Quotas: []*api.Quota{{User: "a"}}})}
+	if err := r.addQuotas(t.Context()); err != nil || len(r.sum.Incomplete) != 1 {
+		t.Errorf("the restore lacks %v; error %v", r.sum.Incomplete, err)
+	}
+}
+
 func TestQuotas(t *testing.T) {
 	x := newTarget(t)
 	check(t, x.AlterQuotas(t.Context(), &api.Quota{User: "a", ProducerByteRate: new(int64(1))}))
 	saved := []*api.Quota{{User: "a", ProducerByteRate: new(int64(2))}, {DefaultUser: true, ProducerByteRate: new(int64(3))}}
-	x.restores(save(t, t.TempDir(), backupdir.Manifest{Quotas: saved}), quiet())
+	x.restores(save(t, t.TempDir(), backupdir.Manifest{Quotas: saved}), quiet(), "its own rates for 1 of")
 	if got, err := x.DescribeQuotas(t.Context()); len(got) != 2 || got[0].GetProducerByteRate() != 1 || !proto.Equal(got[1], saved[1]) {
 		t.Errorf("the cluster has %v; error %v", got, err)
 	}

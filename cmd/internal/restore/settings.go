@@ -28,7 +28,7 @@ func (r *run) adoptSettings(ctx context.Context) error {
 	inUse := len(cluster.Settings) > 0 || slices.ContainsFunc(cluster.Topics, func(t *api.TopicInfo) bool { return t.Name != api.GroupsTopic })
 	switch names := slices.Sorted(maps.Keys(missing)); {
 	case len(missing) == 0, len(r.Topics) > 0:
-	case inUse, api.Level(cluster.Level) < api.SettingsLevel:
+	case inUse, r.level < api.SettingsLevel:
 		for _, name := range names {
 			r.notef("the cluster keeps its settings, and lacks the backup's %q; see 'reprise cluster config'", name+"="+missing[name])
 		}
