@@ -86,7 +86,9 @@ func (s *shardStep) checkBarrier() {
 		case begins && !s.member(m.ID).joined && (m.Instance == "" || s.kind != kindTimeout):
 			s.fail("generation %d begins before member %d has joined", s.is.Generation, m.ID)
 		case begins:
+			sequence := s.member(m.ID).sequence
 			delete(s.members, m.ID)
+			s.member(m.ID).sequence = sequence
 		case stays && old != nil && !bytes.Equal(old.Kafka.Assignment, m.Kafka.Assignment):
 			s.fail("the assignment of member %d changes within generation %d", m.ID, s.is.Generation)
 		}

@@ -61,3 +61,10 @@ func TestOwnershipMayBeginWithinAnEntry(t *testing.T) {
 		t.Error("a member may commit in an epoch from before it got the partition")
 	}
 }
+
+func TestCopyOfACommitIsKnownAfterTheWayBack(t *testing.T) {
+	commit := consumergroup.EncodeCommit(tag, 0, "g", consumergroup.Commit{
+		Member: 1, Epoch: api.FencingEpochs + 3, Sequence: 1, Offsets: []consumergroup.Offset{{Partition: consumergroup.Partition{Topic: 1}}},
+	})
+	newJudgedShard().accept(t, joinClassic("a"), joinByBeat("x"), assignTopic(), commit, joinClassic("x"), joinClassic("a"), commit)
+}

@@ -40,6 +40,8 @@ type Shard struct {
 	staged  []stagedOffset
 	ended   map[api.ProducerID]uint64
 	members map[consumergroup.MemberID]*member
+	// lastEnds has each transactional id's last accepted end that has closed an epoch.
+	lastEnds map[string]ending
 	// rehearsed has the kinds of entries that rehearseExpiry has judged.
 	rehearsed [256]bool
 }
@@ -78,7 +80,10 @@ type shardStep struct {
 
 // NewShard returns the judge of a log that begins without members and transactions.
 func NewShard(w Witness) *Shard {
-	return &Shard{witness: w, retention: OffsetRetention, used: map[string]api.Milliseconds{}, ended: map[api.ProducerID]uint64{}, members: map[consumergroup.MemberID]*member{}}
+	return &Shard{
+		witness: w, retention: OffsetRetention, used: map[string]api.Milliseconds{}, ended: map[api.ProducerID]uint64{},
+		members: map[consumergroup.MemberID]*member{}, lastEnds: map[string]ending{},
+	}
 }
 
 // Check judges an entry by the states around it, and by its outcome.

@@ -11,6 +11,12 @@ import (
 	"github.com/reprise-mq/reprise/sim/statediff"
 )
 
+// ending is a producer's request to commit or abort.
+type ending struct {
+	sender transaction.Producer
+	commit bool
+}
+
 // checkTransaction judges a command for a transactional id, by the rules of docs/design/transactions.md.
 func (s *shardStep) checkTransaction(c *transaction.Command, out *consumergroup.Outcome) {
 	was, _ := s.before.Transactions().Get(c.Name)
@@ -19,10 +25,15 @@ func (s *shardStep) checkTransaction(c *transaction.Command, out *consumergroup.
 		s.witness.Completed(was)
 		was = was.Completed()
 	}
-	why := ""
+	why, ends, end := "", c.Action == transaction.End && !c.Version1, ending{c.Sender, c.Commit}
+	// A late repeat is told the outcome of its own transaction, whatever has become of the next one.
+	repeats := ends && c.Sender.ID > 0 && s.lastEnds[c.Name] == end
+	if ends && out.Code == api.Code_OK {
+		s.lastEnds[c.Name] = end
+	}
 	switch {
 	case !known && !was.Phase.Active():
-	case out.Code != api.Code_OK || c.Action == transaction.Advance || was.Phase.Prepared():
+	case out.Code != api.Code_OK || c.Action == transaction.Advance || was.Phase.Prepared() || repeats:
 		s.expect(fmt.Sprintf("transactional id %q", c.Name), statediff.Compare(is, was))
 	case cmp.Or(cmp.Compare(is.Holder.ID, was.Holder.ID), cmp.Compare(is.Holder.Epoch, was.Holder.Epoch)) < 0:
 		why = "an epoch must not be given out twice"
