@@ -99,6 +99,12 @@ func (w *partitionWriter) split(b *inflightBatch) {
 	w.client.cluster.topics[w.key.topic].forget(w.topic)
 }
 
+// lacksKeys reports whether a batch has a record without a key, although its topic is known to be compacted.
+func (w *partitionWriter) lacksKeys(b *inflightBatch) bool {
+	t := w.client.cluster.topics[w.key.topic]
+	return t != nil && t.compacted && slices.ContainsFunc(b.calls, (*produceCall).lacksKey)
+}
+
 // failKeyless fails the calls for which a compacted topic has refused a batch. The other calls
 // return to the queue, because they shared the batch only by chance.
 func (w *partitionWriter) failKeyless(b *inflightBatch) {

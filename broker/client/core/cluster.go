@@ -4,6 +4,7 @@ import (
 	"maps"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/batch"
@@ -49,6 +50,8 @@ type topic struct {
 	partitions []partition
 	// batchBytes is the topic's limit on the size of the records in one batch; 0 if unknown.
 	batchBytes int
+	// compacted: the topic refuses records without a key.
+	compacted bool
 	// refreshing: a look-up (a request for the topic's metadata) is in flight.
 	// linearizable: that look-up is a linearizable read, so its answer cannot be stale.
 	refreshing, linearizable bool
@@ -153,6 +156,9 @@ func (k *cluster) update(m *api.MetadataResponse, linearizable bool) {
 func (t *topic) update(info *api.TopicInfo) {
 	known := t.partitions
 	t.batchBytes = maxMessageBytes(info)
+	t.compacted = slices.ContainsFunc(info.Configs, func(c *api.TopicConfig) bool {
+		return c.Name == "cleanup.policy" && strings.Contains(c.Value, "compact")
+	})
 	if t.id != api.TopicID(info.Id) {
 		t.id = api.TopicID(info.Id)
 		known = nil

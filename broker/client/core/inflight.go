@@ -219,10 +219,10 @@ func (w *partitionWriter) handleResponse(b *inflightBatch, from env.Endpoint, r 
 		// sent. It is retried after them.
 	case gap:
 		w.handleGap(b)
-	case (code == api.Code_BATCH_TOO_LARGE || code == api.Code_INVALID_TIMESTAMP) && b.canSplit():
-		w.split(b) // so that only the calls fail that are to blame
-	case code == api.Code_INVALID_RECORD && b.notAppended() && slices.ContainsFunc(b.calls, (*produceCall).lacksKey):
+	case code == api.Code_INVALID_RECORD && b.notAppended() && w.lacksKeys(b):
 		w.failKeyless(b)
+	case (code == api.Code_BATCH_TOO_LARGE || code == api.Code_INVALID_TIMESTAMP || code == api.Code_INVALID_RECORD) && b.canSplit():
+		w.split(b) // so that only the calls fail that are to blame
 	case w.client.cluster.isFinal(r.Error), b.doubt != nil && w.key.mode != Idempotent:
 		w.failBatch(b, r.Error)
 	}
