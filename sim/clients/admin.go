@@ -64,7 +64,9 @@ func (a *Admin) CreateTopic(done func()) {
 	}
 	for _, q := range all {
 		if q.Name != w.Topic || !w.Retains() {
-			q.Configs = append(q.Configs, a.run.Plan.KeepAll()...)
+			q.Configs = append(q.Configs, slices.DeleteFunc(a.run.Plan.KeepAll(), func(c *api.TopicConfig) bool {
+				return c.Name == "cleanup.policy" && a.run.Plan.Pipeline.IsCompacted(q.Name) // it has its own
+			})...)
 		}
 	}
 	a.throttle(all[0], func() { a.create(all, done) })
@@ -113,7 +115,7 @@ func (a *Admin) endRetention(topics []string, done func()) {
 		return
 	}
 	q := &api.AlterTopicRequest{Unset: []string{testbed.RetentionTime, testbed.RetentionBytes}}
-	if keep := a.run.Plan.KeepAll(); keep != nil {
+	if keep := a.run.Plan.NoRetention(); keep != nil {
 		q = &api.AlterTopicRequest{Set: keep}
 	}
 	a.Do(func(c *core.Client) {

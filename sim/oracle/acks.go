@@ -133,8 +133,8 @@ func (t *ackTracker) noteResponse(from, to env.Endpoint, r *api.Response) {
 	key := callKey{to, r.GetId()}
 	q, asked := t.calls[key]
 	delete(t.calls, key)
-	if asked && r.GetError().GetCode() == api.Code_INVALID_TIMESTAMP {
-		t.checkTimeRefusal(t.hosts.byName[from], q)
+	if asked && isIntakeRefusal(r.GetError()) {
+		t.checkIntakeRefusal(t.hosts.byName[from], q, r.Error.Code)
 	}
 	p := r.GetProduce()
 	if !asked || p == nil || r.GetError() != nil {

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/batch"
@@ -24,7 +25,11 @@ const (
 	timestampAhead  = "message.timestamp.after.max.ms"
 	timestampBoth   = "message.timestamp.difference.max.ms"
 	compressionType = "compression.type"
+	recordBytes     = "max.decompressed.message.bytes"
 )
+
+// largestRecordLimit is the default of recordBytes.
+const largestRecordLimit = 2_147_483_639
 
 // words has the values of the subjects that are no numbers. An order has a value's index.
 var words = map[string][]string{
@@ -129,7 +134,7 @@ func (in intake) widest(subject string) (most int64) {
 	return most
 }
 
-// checkIntake checks the timestamps and the codec of the batch in a leader's new entry.
+// checkIntake checks the timestamps, the codec and the record sizes of the batch in a leader's new entry.
 func (l *logs) checkIntake(leader *host, g *group, index api.Index, entry []byte) {
 	data, _ := partition.Batch(entry)
 	head, _ := command.Read(codec.NewReader(entry))
@@ -138,7 +143,7 @@ func (l *logs) checkIntake(leader *host, g *group, index api.Index, entry []byte
 	if len(in.offers) == 0 {
 		return // no client has sent it with this header
 	}
-	for _, what := range []string{in.wrongTimes(data, int64(head.Now)), in.wrongCodec(data)} {
+	for _, what := range []string{in.wrongTimes(data, int64(head.Now)), in.wrongCodec(data), in.wrongSize(data)} {
 		if what != "" {
 			l.fail(WrongIntake, leader.about(g.id).At(index), "%s: entry %d of group %d is a batch for topic %s that %s. The node had applied meta up to %d before the batch was sent",
 				leader.name, index, g.id, t.Name, what, in.heard)
@@ -177,8 +182,44 @@ func (in intake) wrongCodec(data []byte) string {
 	return fmt.Sprintf("has the compression %v, but %s is %s", batch.Compression(stored), compressionType, words[compressionType][asked[0]])
 }
 
-// checkTimeRefusal checks an INVALID_TIMESTAMP: the topic has a bound, and the batch was not stored before.
-func (l *logs) checkTimeRefusal(from *host, call produceCall) {
+func (in intake) wrongSize(data []byte) string {
+	most := slices.Max(in.values(recordBytes))
+	if most == largestRecordLimit || slices.ContainsFunc(in.offers, func(o offer) bool { return o.codec == 0 }) {
+		return ""
+	}
+	if size := in.largestRecord(data); size > most {
+		return fmt.Sprintf("came compressed with a record of %d bytes, but %s is %d", size, recordBytes, most)
+	}
+	return ""
+}
+
+// largestRecord returns the highest of the lengths with which a batch's records begin.
+func (in intake) largestRecord(data []byte) (most int64) {
+	for rest := plainRecords(data, in.Codecs); ; {
+		size, n := binary.Varint(rest)
+		if size <= 0 || size > int64(len(rest)-n) {
+			return most
+		}
+		most, rest = max(most, size), rest[n+int(size):]
+	}
+}
+
+// isIntakeRefusal reports whether an error blames a bound on timestamps or on the size of a record.
+func isIntakeRefusal(e *api.Error) bool {
+	return e.GetCode() == api.Code_INVALID_TIMESTAMP || e.GetCode() == api.Code_INVALID_RECORD && strings.Contains(e.Message, recordBytes)
+}
+
+// mayRefuse reports whether the topic may have a bound that explains such a refusal.
+func (in intake) mayRefuse(call produceCall, code api.Code) bool {
+	if code == api.Code_INVALID_RECORD {
+		return call.Batch[atFlags]&codecFlags != 0 && in.largestRecord(call.Batch) > in.values(recordBytes)[0]
+	}
+	bounded := call.KafkaRules || min(in.values(timestampBehind)[0], in.values(timestampAhead)[0], in.values(timestampBoth)[0]) != unlimited
+	return bounded && in.values(timestampType)[0] == 0
+}
+
+// checkIntakeRefusal checks that the topic has a bound, and that the batch was not stored before.
+func (l *logs) checkIntakeRefusal(from *host, call produceCall, code api.Code) {
 	p := l.partition(call.GetTopic(), call.GetPartition())
 	info, err := batch.Parse(call.Batch)
 	if p == nil || err != nil {
@@ -186,13 +227,12 @@ func (l *logs) checkTimeRefusal(from *host, call produceCall) {
 	}
 	g, sent := l.group(p.Group), labelOf(call.Batch)
 	in := l.intakeOf(l.topic(p.Topic.ID), from, call.Batch)
-	bounded := call.KafkaRules || min(in.values(timestampBehind)[0], in.values(timestampAhead)[0], in.values(timestampBoth)[0]) != unlimited
-	if !bounded || in.values(timestampType)[0] == 1 {
-		l.fail(WrongIntake, from.about(g.id), "%s refuses a batch (%s) for its timestamps, but no bound holds in topic %s", from.name, batchName(call.Batch), in.topic.Name)
+	if !in.mayRefuse(call, code) {
+		l.fail(WrongIntake, from.about(g.id), "%s refuses a batch (%s) with %v, but no bound of topic %s explains that", from.name, batchName(call.Batch), code, in.topic.Name)
 	}
 	i := slices.IndexFunc(g.records, func(r located) bool { return r.index <= call.committed && labelOf(r.batch) == sent })
 	if i >= 0 && !info.Transactional && g.machine.partition().Knows(info.Producer) {
-		l.fail(WrongIntake, from.about(g.id, Retries), "%s refuses a batch (%s) for its timestamps, but it is stored at offset %d of group %d", from.name, batchName(call.Batch), g.records[i].base, g.id)
+		l.fail(WrongIntake, from.about(g.id, Retries), "%s refuses a batch (%s) with %v, but it is stored at offset %d of group %d", from.name, batchName(call.Batch), code, g.records[i].base, g.id)
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/broker/meta"
+	"github.com/reprise-mq/reprise/sim/internal/effects"
 )
 
 // ConfigLost: a topic's configs, partitions or replicas are not as its administrators have asked.
@@ -79,7 +80,7 @@ func newOrders() orders {
 		defaults: map[string]int64{
 			retentionTime: unlimited, retentionBytes: unlimited, segmentBytes: unlimited, messageBytes: 1 << 20,
 			replicaCount: unlimited, partitionCount: unlimited, cleanupPolicy: 0, compacts: 0, tombstoneTime: 86_400_000, minLag: 0,
-			"segment.ms":  604_800_000,
+			"segment.ms": 604_800_000, recordBytes: largestRecordLimit,
 			timestampType: 0, timestampBehind: unlimited, timestampAhead: unlimited, timestampBoth: unlimited, compressionType: 0,
 		},
 	}
@@ -118,7 +119,7 @@ func (s *orders) parse(q *api.Request) (*api.TopicRef, map[string]int64) {
 	case *api.Request_CreateTopic:
 		c, values := body.CreateTopic, make(map[string]int64)
 		given := map[string]int64{partitionCount: int64(c.GetPartitions()), replicaCount: int64(c.GetReplicationFactor()), segmentBytes: int64(c.GetSegmentBytes())}
-		for _, subject := range slices.Sorted(maps.Keys(s.defaults)) {
+		for _, subject := range append(slices.Sorted(maps.Keys(s.defaults)), slices.Sorted(maps.Keys(effects.Synonyms))...) {
 			if values[subject] = given[subject]; values[subject] <= 0 {
 				values[subject] = inherited
 			}
@@ -128,13 +129,7 @@ func (s *orders) parse(q *api.Request) (*api.TopicRef, map[string]int64) {
 		if body.AlterTopic.GetValidateOnly() {
 			return nil, nil
 		}
-		values := make(map[string]int64)
-		for _, name := range body.AlterTopic.GetUnset() {
-			if values[name] = inherited; name == cleanupPolicy {
-				values[compacts] = 0
-			}
-		}
-		return body.AlterTopic.GetTopic(), withConfigs(values, body.AlterTopic.GetSet())
+		return body.AlterTopic.GetTopic(), withConfigs(unsetting(body.AlterTopic.GetUnset()), body.AlterTopic.GetSet())
 	case *api.Request_AlterSettings:
 		return orderedSettings(body.AlterSettings)
 	case *api.Request_AddPartitions:
@@ -156,14 +151,26 @@ func (s *orders) parse(q *api.Request) (*api.TopicRef, map[string]int64) {
 	return nil, nil
 }
 
+// unsetting returns the values of an order that unsets configs or settings.
+func unsetting(names []string) map[string]int64 {
+	values := make(map[string]int64)
+	for _, name := range names {
+		if values[name] = inherited; strings.HasSuffix(name, cleanupPolicy) {
+			values[compacts] = inherited
+		}
+	}
+	return values
+}
+
 func withConfigs(values map[string]int64, configs []*api.TopicConfig) map[string]int64 {
 	for _, c := range configs {
+		config := strings.TrimPrefix(c.GetName(), "log.") // a default has the words of its config
 		switch value, err := strconv.ParseInt(c.GetValue(), 10, 64); {
-		case c.GetName() == cleanupPolicy:
+		case config == cleanupPolicy:
 			has := func(word string) int64 { return int64(min(strings.Count(c.GetValue(), word), 1)) }
-			values[cleanupPolicy], values[compacts] = 1-has("delete"), has("compact")
-		case words[c.GetName()] != nil:
-			values[c.GetName()] = int64(max(slices.Index(words[c.GetName()], c.GetValue()), 0))
+			values[c.GetName()], values[compacts] = 1-has("delete"), has("compact")
+		case words[config] != nil:
+			values[c.GetName()] = int64(max(slices.Index(words[config], c.GetValue()), 0))
 		case strings.HasSuffix(c.GetName(), ".ratio"): // a fraction, even if it is 0 or 1
 		case err == nil:
 			values[c.GetName()] = orUnlimited(value)

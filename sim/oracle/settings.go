@@ -21,11 +21,7 @@ func orderedSettings(r *api.AlterSettingsRequest) (*api.TopicRef, map[string]int
 	if r.GetValidateOnly() || r.GetNode() != 0 {
 		return nil, nil
 	}
-	values := make(map[string]int64)
-	for _, name := range r.GetUnset() {
-		values[name] = inherited
-	}
-	return &api.TopicRef{Name: wholeCluster.Name}, withConfigs(values, r.GetSet())
+	return &api.TopicRef{Name: wholeCluster.Name}, withConfigs(unsetting(r.GetUnset()), r.GetSet())
 }
 
 // settleSettings is settle for an order that changes settings.
@@ -44,7 +40,11 @@ func (l *logs) possibleDefaults(t *Topic, subject string, known func(*order) boo
 			here.version = o.versions[t.ID]
 			return known(&here)
 		}
-		for _, s := range effects.Synonyms[subject] {
+		synonyms := effects.Synonyms[subject]
+		if subject == compacts {
+			synonyms = []effects.Synonym{{Name: compacts, Scale: 1}}
+		}
+		for _, s := range synonyms {
 			set, mayBeUnset := l.possibleSetting(s, knownHere)
 			if values = append(values, set...); !mayBeUnset {
 				return values

@@ -45,7 +45,9 @@ func (p *Pipeline) IsCompacted(topic string) bool { return p.Compacts() && topic
 
 // NeedsKeys reports whether a fault may turn compaction on in the workload's main topic. Each record then
 // gets a key of its own, so that passes rewrite the log, and must keep all of it.
-func (p *Plan) NeedsKeys() bool { return p.hits(p.Workload.Topic, CleanupPolicy) }
+func (p *Plan) NeedsKeys() bool {
+	return p.hits(p.Workload.Topic, CleanupPolicy) || p.ChangesSetting(DefaultPolicy)
+}
 
 // RetainingTopics returns the topics from which retention may delete records.
 func (p *Plan) RetainingTopics() (names []string) {

@@ -8,6 +8,9 @@ import (
 	"github.com/reprise-mq/reprise/broker/prng"
 )
 
+// RecordBytes is the config that limits each record of a compressed batch. Its default has the same name.
+const RecordBytes = "max.decompressed.message.bytes"
+
 // SetsConfig reports whether a fault of the plan sets a config whose name ends with the given one. So it
 // finds a default of the cluster, such as log.message.timestamp.type, by the topic's name for it.
 func (p *Plan) SetsConfig(name string) bool {
@@ -34,7 +37,15 @@ func (g *generator) addIntakeChanges() {
 	g.addFaults(s, SetConfig, s.Between(0, 6), func(s *prng.Stream, f *Fault) {
 		f.Target.Topic, f.Name = main, "message.timestamp."+oneOf(s, "before", "after", "difference")+".max.ms"
 		if s.Chance(5, 6) {
-			f.Value = fmt.Sprint(logBetween(s, 1_000, 64_000))
+			f.Value = fmt.Sprint(timeBound(s))
+		}
+	})
+	g.addFaults(s, SetConfig, s.Between(0, 2), func(s *prng.Stream, f *Fault) {
+		if f.Target.Topic, f.Name = main, RecordBytes; s.Chance(5, 6) {
+			f.Value = fmt.Sprint(recordBytes(s))
 		}
 	})
 }
+
+func timeBound(s *prng.Stream) int64   { return logBetween(s, 1_000, 64_000) }
+func recordBytes(s *prng.Stream) int64 { return s.Between(kibi, 3*kibi) }

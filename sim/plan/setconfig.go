@@ -26,10 +26,10 @@ func (f *Fault) Alteration() *api.AlterTopicRequest {
 	return q
 }
 
-// setting returns the topic config that the fault changes, or "". The value is "" for the broker's default.
+// setting returns the config or setting that the fault changes, or "". The value is "" for the broker's default.
 func (f *Fault) setting() (name, value string) {
 	switch name = faultkind.Of(f.Kind).Config; {
-	case f.Kind == SetConfig:
+	case f.Kind == SetConfig, f.Kind == ClusterConfig:
 		return f.Name, f.Value
 	case name == "" || f.Strength == 0:
 		return name, ""
@@ -64,9 +64,13 @@ func (f *Fault) Alias() Kind {
 // Least returns the lowest number to which the plan's faults set the config of an alias, if it is below
 // first. Otherwise it returns first.
 func (p *Plan) Least(alias Kind, first int64) int64 {
+	return p.LeastOf(faultkind.Of(alias).Config, first)
+}
+
+// LeastOf is Least for the name of a config. A default of that name counts too, also under log.cleaner.
+func (p *Plan) LeastOf(config string, first int64) int64 {
 	for i := range p.Faults {
-		if f := &p.Faults[i]; f.Alias() == alias {
-			_, value := f.setting()
+		if name, value := p.Faults[i].setting(); strings.TrimPrefix(name, "log.cleaner.") == config {
 			if n, err := strconv.ParseInt(value, 10, 64); err == nil && n >= 0 {
 				first = min(first, n)
 			}

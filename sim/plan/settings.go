@@ -16,28 +16,55 @@ const ClusterConfig Kind = "cluster-config"
 // simulatedSetting is a setting that a ClusterConfig may change.
 type simulatedSetting struct {
 	name string
-	// least is the lowest value with which the clients can do their work.
+	// least, if above 0, is the lowest number with which the clients can do their work.
 	least int64
-	draw  func(*prng.Stream) int64
+	draw  func(*prng.Stream) string
+	// shield is the value by which topics override a default that could refuse their records; see KeepAll.
+	shield string
 }
 
-// simulatedSettings begins with those of retention. A KafkaAdmin changes the settings for new topics.
+// simulatedSettings begins with those of retention, then of compaction, and ends with those that have a shield.
+// A KafkaAdmin changes the settings for new topics.
 var simulatedSettings = []simulatedSetting{
-	{"log.retention.ms", -1, retentionTime},
-	{"log.retention.bytes", -1, retentionBytes},
-	{"log.retention.minutes", -1, among(-1, 1, 2)},
-	{"log.retention.hours", -1, among(-1, 1, 168)},
-	{"log.segment.bytes", 0, segmentBytes},
-	{"log.roll.ms", 0, among(64, 500, 4_000)},
-	{"message.max.bytes", 2 << 20, among(2<<20, 8<<20)},
-	{"offsets.retention.minutes", 600, among(600, 1_440, 12_000)},
-	{"transaction.max.timeout.ms", 900_000, among(900_000, 7_200_000)},
+	{name: "log.retention.ms", draw: decimal(retentionTime)},
+	{name: "log.retention.bytes", draw: decimal(retentionBytes)},
+	{name: "log.retention.minutes", draw: among("-1", "1", "2")},
+	{name: "log.retention.hours", draw: among("-1", "1", "168")},
+	{name: "log.cleaner.delete.retention.ms", draw: decimal(deleteRetention)},
+	{name: "log.cleaner.min.compaction.lag.ms", draw: decimal(minLag)},
+	{name: "log.cleaner.max.compaction.lag.ms", draw: decimal(maxLag)},
+	{name: "log.cleaner.min.cleanable.ratio", draw: among("0", "0.25", "1")},
+	{name: "log.roll.ms", draw: among("64", "500", "4000")},
+	{name: "log.roll.hours", draw: among("1", "168")},
+	{name: "log.segment.bytes", draw: decimal(segmentBytes)},
+	{name: "message.max.bytes", least: 2 << 20, draw: among("2097152", "8388608")},
+	{name: "offsets.retention.minutes", least: 600, draw: among("600", "1440", "12000")},
+	{name: "transaction.max.timeout.ms", least: 900_000, draw: among("900000", "7200000")},
+	{name: "log.message.timestamp.type", draw: among("LogAppendTime", "LogAppendTime", "CreateTime")},
+	{name: "compression.type", draw: among("uncompressed", "gzip", "snappy", "lz4", "zstd", "producer")},
+	{name: "compression.gzip.level", draw: among("1", "9")},
+	{name: "compression.lz4.level", draw: among("1", "17")},
+	{name: "compression.zstd.level", draw: among("1", "9")},
+	{name: DefaultPolicy, draw: among(Policies...), shield: "delete"},
+	{name: "log.message.timestamp.before.max.ms", draw: decimal(timeBound), shield: noBound},
+	{name: "log.message.timestamp.after.max.ms", draw: decimal(timeBound), shield: noBound},
+	{name: "log.message.timestamp.difference.max.ms", draw: decimal(timeBound), shield: noBound},
+	{name: RecordBytes, least: kibi, draw: decimal(recordBytes), shield: "2147483639"},
 }
 
-const retentionSettings = 4
+const (
+	retentionSettings, compactionSettings, shieldedSettings = 4, 6, 5
+	noBound                                                 = "9223372036854775807"
+	// DefaultPolicy is the setting that is the default of cleanup.policy.
+	DefaultPolicy = "log.cleanup.policy"
+)
 
-func among(values ...int64) func(*prng.Stream) int64 {
-	return func(s *prng.Stream) int64 { return oneOf(s, values...) }
+func among(values ...string) func(*prng.Stream) string {
+	return func(s *prng.Stream) string { return oneOf(s, values...) }
+}
+
+func decimal(draw func(*prng.Stream) int64) func(*prng.Stream) string {
+	return func(s *prng.Stream) string { return fmt.Sprint(draw(s)) }
 }
 
 // SettingsChange returns the request that a ClusterConfig stands for.
@@ -48,12 +75,31 @@ func (f *Fault) SettingsChange() *api.AlterSettingsRequest {
 	return &api.AlterSettingsRequest{Set: []*api.TopicConfig{{Name: f.Name, Value: f.Value}}}
 }
 
-// KeepAll returns the configs that shield a topic from the plan's default retention, or nil if there is none.
-func (p *Plan) KeepAll() []*api.TopicConfig {
-	if !slices.ContainsFunc(p.Faults, func(f Fault) bool { return f.Kind == ClusterConfig && strings.HasPrefix(f.Name, "log.retention.") }) {
+// KeepAll returns the configs that shield a topic from the plan's defaults that delete or refuse records.
+func (p *Plan) KeepAll() []*api.TopicConfig { return append(p.NoRetention(), p.NoRefusals()...) }
+
+// NoRetention returns the configs that override the plan's default retention, or nil if there is none.
+func (p *Plan) NoRetention() []*api.TopicConfig {
+	if !p.ChangesSetting("log.retention.") {
 		return nil
 	}
 	return []*api.TopicConfig{{Name: "retention.ms", Value: "-1"}, {Name: "retention.bytes", Value: "-1"}}
+}
+
+// NoRefusals returns the configs that override the plan's defaults that refuse records. A cluster of older
+// nodes does not accept them.
+func (p *Plan) NoRefusals() (list []*api.TopicConfig) {
+	for _, s := range simulatedSettings {
+		if s.shield != "" && p.ChangesSetting(s.name) {
+			list = append(list, &api.TopicConfig{Name: strings.TrimPrefix(s.name, "log."), Value: s.shield})
+		}
+	}
+	return list
+}
+
+// ChangesSetting reports whether a fault changes a setting whose name has the prefix.
+func (p *Plan) ChangesSetting(prefix string) bool {
+	return slices.ContainsFunc(p.Faults, func(f Fault) bool { return f.Kind == ClusterConfig && strings.HasPrefix(f.Name, prefix) })
 }
 
 func (f *Fault) checkClusterConfig() error {
@@ -62,7 +108,7 @@ func (f *Fault) checkClusterConfig() error {
 		if names = append(names, s.name); s.name != f.Name {
 			continue
 		}
-		if n, err := strconv.ParseInt(f.Value, 10, 64); f.Value != "" && (err != nil || n < s.least) {
+		if n, _ := strconv.ParseInt(f.Value, 10, 64); f.Value != "" && s.least > 0 && n < s.least {
 			return fmt.Errorf("%s is simulated with a number of at least %d", s.name, s.least)
 		}
 		return nil
@@ -70,8 +116,8 @@ func (f *Fault) checkClusterConfig() error {
 	return fmt.Errorf("give the name of a simulated setting: %s", strings.Join(names, ", "))
 }
 
-// addSettings changes the cluster's settings. Only the main topic of a workload with retention inherits a
-// retention. In other workloads, every topic overrides it.
+// addSettings changes the cluster's settings. Only the main topic of a workload with retention inherits
+// the defaults that delete or refuse records. All other topics override them.
 func (g *generator) addSettings() {
 	s, w := g.seed.Split(string(ClusterConfig)), &g.plan.Workload
 	if !s.Chance(1, 4) && !(w.Retains() && s.Chance(1, 2)) {
@@ -80,13 +126,20 @@ func (g *generator) addSettings() {
 	if w.Retains() && !g.plan.Config.Older && s.Chance(1, 2) {
 		g.inheritRetention(s)
 	}
-	g.addFaults(s, ClusterConfig, s.Between(3, 8), func(s *prng.Stream, f *Fault) {
-		one := oneOf(s, simulatedSettings...)
-		if w.Retains() && s.Chance(2, 3) {
-			one = simulatedSettings[min(s.Below(retentionSettings), s.Below(retentionSettings))]
+	cut := len(simulatedSettings) - shieldedSettings
+	harmless, shielded := simulatedSettings[:cut], simulatedSettings[cut:]
+	g.addFaults(s, ClusterConfig, s.Between(4, 12), func(s *prng.Stream, f *Fault) {
+		one := oneOf(s, harmless...)
+		switch {
+		case w.Retains() && s.Chance(1, 2):
+			one = harmless[min(s.Below(retentionSettings), s.Below(retentionSettings))]
+		case w.Retains() && !g.plan.Config.Older && s.Chance(2, 3):
+			one = oneOf(s, shielded...)
+		case g.plan.Pipeline.Compacts() && s.Chance(1, 2):
+			one = harmless[retentionSettings+s.Below(compactionSettings)]
 		}
 		if f.Name = one.name; s.Chance(3, 4) {
-			f.Value = fmt.Sprint(one.draw(s))
+			f.Value = one.draw(s)
 		}
 	})
 }

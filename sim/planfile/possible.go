@@ -93,6 +93,8 @@ func (f planned) lacks() string {
 		return fmt.Sprintf("at least %d nodes, because at most half survive", 2*f.Strength)
 	case f.Moment == plan.Recovering && f.after(plan.LostMajority) == 0:
 		return "a lost-majority"
+	case f.Kind == plan.ClusterConfig && p.Config.Older && p.NoRefusals() != nil:
+		return `"config: {older: false}", because the plan has a default that refuses records`
 	case f.Kind == plan.Upgrade && !p.Config.Older:
 		return `"config: {older: true}"`
 	case f.Moment == plan.Starting && len(p.Faults) == 1:

@@ -34,6 +34,12 @@ var Synonyms = map[string][]Synonym{
 	"message.timestamp.type":          {{"log.message.timestamp.type", 1}},
 	"message.timestamp.before.max.ms": {{"log.message.timestamp.before.max.ms", 1}},
 	"message.timestamp.after.max.ms":  {{"log.message.timestamp.after.max.ms", 1}},
+
+	"message.timestamp.difference.max.ms": {{"log.message.timestamp.difference.max.ms", 1}},
+	"max.decompressed.message.bytes":      {{"max.decompressed.message.bytes", 1}},
+	"compression.gzip.level":              {{"compression.gzip.level", 1}},
+	"compression.lz4.level":               {{"compression.lz4.level", 1}},
+	"compression.zstd.level":              {{"compression.zstd.level", 1}},
 }
 
 var inheritable = slices.Sorted(maps.Keys(Synonyms))
@@ -121,7 +127,7 @@ func drawSettings(topic *api.TopicRef, random *prng.Stream) []api.RequestBody {
 		"message.timestamp.type": {"LogAppendTime", "CreateTime"}, "min.cleanable.dirty.ratio": {"0.25", "1"},
 	}[config]
 	if values == nil {
-		values = []string{"-1", "5000", "70000"}
+		values = []string{"-1", "9", "5000", "70000"}
 	}
 	name := func() string { return oneOf(random, Synonyms[config]...).Name }
 	set := func(name string) []*api.TopicConfig {

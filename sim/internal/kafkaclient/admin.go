@@ -47,7 +47,7 @@ type adminConfigs struct {
 
 var defaultConfigs = adminConfigs{retention: "-1", deletes: true}
 
-// set notes a config. A retention from the cluster's settings counts as none, because the oracle judges it.
+// set notes a config. A value from the cluster's settings counts as none, because the oracle judges it.
 func (c *adminConfigs) set(name, value string, fromCluster bool) {
 	switch name {
 	case testbed.RetentionTime:
@@ -55,6 +55,9 @@ func (c *adminConfigs) set(name, value string, fromCluster bool) {
 			c.retention = defaultConfigs.retention
 		}
 	case cleanupPolicy:
+		if fromCluster {
+			value = "delete"
+		}
 		c.compacts, c.deletes = strings.Contains(value, "compact"), strings.Contains(value, "delete")
 	}
 }

@@ -33,7 +33,7 @@ func (a *Admin) changeTopic(s *adminState, validateOnly bool) kmsg.Request {
 	case s.partitions == 0:
 		s.partitions, s.configs = s.settings.defaultPartitions(), adminConfigs{retention: retention, deletes: true}
 		return &kmsg.CreateTopicsRequest{TimeoutMillis: 100, ValidateOnly: validateOnly, Topics: []kmsg.CreateTopicsRequestTopic{{
-			Topic: a.name, NumPartitions: -1, ReplicationFactor: int16(a.Run.Plan.ReplicationFactor()),
+			Topic: a.name, NumPartitions: -1, ReplicationFactor: a.drawFactor(),
 			Configs: []kmsg.CreateTopicsRequestTopicConfig{{Name: testbed.RetentionTime, Value: &retention}},
 		}}}
 	case draw == 0 && !validateOnly:
@@ -62,6 +62,9 @@ func (a *Admin) editConfigs(c *adminConfigs, retention string) []kmsg.Incrementa
 	}
 	if c.retention = retention; a.random.Chance(1, 3) {
 		edits[0].Op, c.retention = kmsg.IncrementalAlterConfigOpDelete, defaultConfigs.retention
+	}
+	if a.Run.Plan.ChangesSetting(plan.DefaultPolicy) {
+		return edits[:1] // the list to be edited may change at any time
 	}
 	has := &c.compacts
 	if a.random.Chance(1, 2) {

@@ -11,11 +11,13 @@ import (
 )
 
 // adminSettings are the cluster's settings that an Admin changes. A value is "" while it is not set.
-type adminSettings struct{ partitions, autoCreate string }
+type adminSettings struct{ partitions, autoCreate, factor, spare string }
 
 const (
 	numPartitions = "num.partitions"
 	autoCreate    = "auto.create.topics.enable"
+	defaultFactor = "default.replication.factor"
+	spareReplica  = "spare.replica.enable"
 )
 
 func (s *adminSettings) set(name, value string) {
@@ -24,6 +26,10 @@ func (s *adminSettings) set(name, value string) {
 		s.partitions = value
 	case autoCreate:
 		s.autoCreate = value
+	case defaultFactor:
+		s.factor = value
+	case spareReplica:
+		s.spare = value
 	}
 }
 
@@ -31,6 +37,17 @@ func (s *adminSettings) set(name, value string) {
 func (s adminSettings) defaultPartitions() int32 {
 	n, _ := strconv.Atoi(s.partitions)
 	return int32(max(n, 1))
+}
+
+// allowsFewReplicas reports whether the plan's faults are fair to a topic with one or two replicas.
+func (a *Admin) allowsFewReplicas() bool { return a.Run.Plan.ReplicationFactor() < plan.SturdyVoters }
+
+// drawFactor draws the replication factor of a new topic. Package effects judges what the settings make of it.
+func (a *Admin) drawFactor() int16 {
+	if a.allowsFewReplicas() {
+		return pick(a.random, []int16{-1, int16(min(2, a.Run.Plan.Nodes))})
+	}
+	return int16(a.Run.Plan.ReplicationFactor())
 }
 
 // ownsSettings reports whether the cluster has settings, and no other Admin depends on them.
@@ -41,7 +58,12 @@ func (a *Admin) ownsSettings() bool {
 
 func (a *Admin) changeSettings(s *adminSettings) kmsg.Request {
 	edit := kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: numPartitions, Value: new(pick(a.random, []string{"", "1", "2"}))}
-	if a.random.Chance(1, 4) && !a.Run.Plan.SpeaksKafka() { // other clients would bring deleted topics back
+	switch draw := a.random.Below(4); {
+	case draw == 0 && a.allowsFewReplicas(): // a higher default could refuse the topics of other clients
+		edit.Name, edit.Value = defaultFactor, new(pick(a.random, []string{"", "1", "1"}))
+	case draw == 1 && a.allowsFewReplicas():
+		edit.Name, edit.Value = spareReplica, new(pick(a.random, []string{"", "false", "false", "true"}))
+	case draw == 2 && !a.Run.Plan.SpeaksKafka(): // other clients would bring deleted topics back
 		edit.Name, edit.Value = autoCreate, new(pick(a.random, []string{"", "false", "true"}))
 	}
 	if s.set(edit.Name, *edit.Value); *edit.Value == "" {

@@ -55,6 +55,7 @@ const (
 	fencedInstanceID          code = 82
 	electionNotNeeded         code = 84
 	groupSubscribedToTopic    code = 86
+	invalidRecord             code = 87
 	unstableOffsetCommit      code = 88
 	producerFenced            code = 90
 	transactionalIDNotFound   code = 105
@@ -94,7 +95,7 @@ func (c code) recorded() api.Code {
 		return api.Code_OFFSET_OUT_OF_RANGE
 	case messageTooLarge:
 		return api.Code_BATCH_TOO_LARGE
-	case invalidTimestamp, policyViolation:
+	case invalidTimestamp, invalidRecord, policyViolation:
 		return api.Code_INVALID_REQUEST
 	case illegalGeneration, staleMemberEpoch, rebalanceInProgress:
 		return api.Code_MEMBER_FENCED

@@ -99,7 +99,7 @@ func (r *producer) produceOnce(partition place, b *pending, acks int16) {
 		switch {
 		case c == none:
 			r.history.ok(b.op, a)
-		case refusesBatch(c):
+		case r.refusesBatch(c):
 			r.history.fail(b.op, c.recorded())
 		case acks == 0:
 			r.history.info(b.op, api.Code_TIMED_OUT)
@@ -117,7 +117,9 @@ func (r *producer) produceOnce(partition place, b *pending, acks int16) {
 
 // refusesBatch reports whether an error is about a batch's contents. Plans lower the limit of batches,
 // and set clocks wrong.
-func refusesBatch(c code) bool { return c == messageTooLarge || c == invalidTimestamp }
+func (p *process) refusesBatch(c code) bool {
+	return c == messageTooLarge || c == invalidTimestamp || c == invalidRecord && p.Run.Plan.SetsConfig(plan.RecordBytes)
+}
 
 func (r *producer) writer(partition place) *writer {
 	i, found := slices.BinarySearchFunc(r.writers, partition, func(w *writer, p place) int { return comparePlaces(w.partition, p) })

@@ -160,7 +160,7 @@ func (t *transactor) addPartitions(partitions []place, done func()) {
 
 // givesUp reports whether an error ends a batch. After a lost answer, its delivery timeout may have run out.
 func (t *transactor) givesUp(c code) bool {
-	return refusesBatch(c) || slices.Contains(transactionErrors, c) || c == networkException && !t.Run.Healed() && t.random.Chance(1, 2)
+	return t.refusesBatch(c) || slices.Contains(transactionErrors, c) || c == networkException && !t.Run.Healed() && t.random.Chance(1, 2)
 }
 
 // written notes how a write of records or offsets has ended.

@@ -156,7 +156,7 @@ func (w *worker) trim(c *conn, op *workloads.Op, done func()) {
 		switch e := code(p.ErrorCode); {
 		case e == none:
 			w.history.ok(recorded, histories.Answer{LogStart: api.Offset(p.LowWatermark)})
-		case e == policyViolation && slices.ContainsFunc(w.Run.Plan.Faults, func(f plan.Fault) bool { return f.Alias() == plan.CleanupPolicy }):
+		case e == policyViolation && slices.ContainsFunc(w.Run.Plan.Faults, func(f plan.Fault) bool { return f.Alias() == plan.CleanupPolicy || f.Name == plan.DefaultPolicy }):
 			w.history.fail(recorded, e.recorded())
 		default:
 			w.router.failed(kmsg.DeleteRecords, partition, e)

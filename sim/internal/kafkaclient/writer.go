@@ -159,7 +159,7 @@ func (w *writer) recover() {
 		w.giveUp(c)
 	case w.transactor != nil && c == concurrentTransactions:
 		w.router.failed(kmsg.Produce, w.partition, notEnoughReplicas) // as older versions say it
-	case !refusesBatch(c):
+	case !w.refusesBatch(c):
 		w.router.failed(kmsg.Produce, w.partition, c)
 	case oldest.attempts == 1:
 		w.finish(func(op histories.Process) { w.history.fail(op, c.recorded()) })

@@ -30,6 +30,7 @@ var permits = []permit{
 	{api.Code_OFFSET_OUT_OF_RANGE, []histories.Op{histories.Fetch, histories.DeleteRecords}, nil},
 	{api.Code_BATCH_TOO_LARGE, []histories.Op{histories.Produce}, (*Judge).mayBeTooLarge},
 	{api.Code_INVALID_TIMESTAMP, []histories.Op{histories.Produce}, (*Judge).boundsTimestamps},
+	{api.Code_INVALID_RECORD, []histories.Op{histories.Produce}, (*Judge).mayHaveLargeRecord},
 	{api.Code_PRODUCER_FENCED, []histories.Op{histories.InitProducer}, (*Judge).mayRenewTwice},
 	{api.Code_MEMBER_FENCED, []histories.Op{histories.Commit}, nil},
 	{api.Code_UNKNOWN_MEMBER, []histories.Op{histories.Commit}, nil},
@@ -61,6 +62,16 @@ func (j *Judge) mayBeTooLarge(c *call) bool {
 		return limit < defaultLimit
 	}
 	return c.Op != nil && int64(batch.Overhead+c.Op.Count*(max(c.Op.Size, histories.MinPayload)+perRecord)) > limit
+}
+
+// mayHaveLargeRecord is mayBeTooLarge for the limit of one record. The oracle checks the exact size.
+func (j *Judge) mayHaveLargeRecord(c *call) bool {
+	const noLimit, keyAndHeaders = 1 << 31, 200
+	limit := j.run.Plan.LeastOf(plan.RecordBytes, noLimit)
+	if !c.result.Definite {
+		return limit < noLimit
+	}
+	return c.Op != nil && int64(c.Op.Size+keyAndHeaders) > limit
 }
 
 // isPermitted reports whether a call may end with a code, at least when its time is over.
