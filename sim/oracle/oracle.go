@@ -222,8 +222,9 @@ func New(w World) *Oracle {
 	}
 	h := &hosts{byName: make(map[env.Endpoint]*host)}
 	return &Oracle{
-		logs: l, hosts: h, promises: promises{logs: l, hosts: h}, reads: make(map[callKey]read),
-		acks: ackTracker{logs: l, hosts: h, calls: make(map[callKey]produceCall)},
+		logs: l, hosts: h, reads: make(map[callKey]read),
+		promises: promises{logs: l, hosts: h, parts: make(map[partKey]*api.EntryPart)},
+		acks:     ackTracker{logs: l, hosts: h, calls: make(map[callKey]produceCall)},
 	}
 }
 

@@ -52,6 +52,8 @@ func (l *logs) Leader(id api.GroupID) (host env.Endpoint, term api.Term, ok bool
 type promises struct {
 	*logs
 	hosts *hosts
+	// parts has the parts of large entries whose last part is not sent yet.
+	parts map[partKey]*api.EntryPart
 }
 
 // checkPeerBatch checks the raft messages of one node to another.
@@ -61,9 +63,7 @@ func (p *promises) checkPeerBatch(from env.Endpoint, batch *api.PeerBatch) {
 		return
 	}
 	for _, part := range batch.GetParts() {
-		if part.GetAppend() != nil {
-			p.checkPeerBatch(from, &api.PeerBatch{Raft: []*api.RaftMessage{part.GetAppend()}})
-		}
+		p.checkPart(partKey{h, batch.GetTo(), part.GetNumber()}, part)
 	}
 	for id, m := range peerbatch.Messages(batch) {
 		switch m.GetType() {
@@ -193,7 +193,7 @@ func (p *promises) checkLeader(h *host, id api.GroupID, m *raftpb.Message) {
 	}
 	for _, e := range m.GetEntries() {
 		index, term := api.Index(e.GetIndex()), api.Term(e.GetTerm())
-		if term == r.term && index > max(r.last, g.last()) {
+		if term == r.term && index > g.last() && r.terms[index] == 0 {
 			p.checkBound(h, g, index, e.GetData())
 		}
 		r.last = max(r.last, index)
