@@ -2,6 +2,7 @@ package kafkaserver_test
 
 import (
 	"bytes"
+	"encoding/binary"
 	"net"
 	"runtime"
 	"slices"
@@ -32,27 +33,45 @@ func limitGrowth(t *testing.T, limitMiB int) func() {
 	}
 }
 
-// bomb is a codec whose output unpacks to 10 GiB: a zstd frame of blocks that repeat one byte 128 Ki times.
+// bomb is a codec whose output unpacks to 10 GiB of valid records, each with a value of zeros.
 type bomb struct{ batch.Plain }
+
+const bombRecords, bombValueBytes = 10 << 10, 1 << 20
 
 func (bomb) ID() batch.Compression { return batch.Zstd }
 
+// Compress writes a zstd frame. A block of zeros takes four bytes for 128 KiB.
 func (bomb) Compress(dst, _ []byte) []byte {
-	const header, block, last = "\x28\xb5\x2f\xfd\x00\x38", "\x02\x00\x10\x00", "\x03\x00\x10\x00"
-	return slices.Concat(dst, []byte(header), bytes.Repeat([]byte(block), 10<<30/(128<<10)-1), []byte(last))
+	const header, zeros, last = "\x28\xb5\x2f\xfd\x00\x38", "\x02\x00\x10\x00", "\x01\x00\x00"
+	raw := func(b ...byte) []byte { return append([]byte{byte(len(b) << 3), 0, 0}, b...) }
+	value, noHeaders := bytes.Repeat([]byte(zeros), bombValueBytes/(128<<10)), raw(0)
+	dst = append(dst, header...)
+	for offset := range int64(bombRecords) {
+		var fields []byte
+		for _, n := range []int64{0, 0, offset, -1, bombValueBytes} { // attributes, time, offset, key, value
+			fields = binary.AppendVarint(fields, n)
+		}
+		length := binary.AppendVarint(nil, int64(len(fields)+bombValueBytes+1))
+		dst = append(dst, slices.Concat(raw(append(length, fields...)...), value, noHeaders)...)
+	}
+	return append(dst, last...)
 }
 
 func TestTenThousandBadConnections(t *testing.T) {
-	const invalidRecord = 87 // the check of the stream ends at its first record
+	const messageTooLarge = 10
+	packed, err := batch.Encode(make([]batch.Record, bombRecords), batch.NoProducer, bomb{})
+	if err != nil || len(packed) > 1e6 {
+		t.Fatalf("the bomb must be below max.message.bytes: %d bytes, error %v", len(packed), err)
+	}
 	at, log := startNode(t, func(*server.Config) {})
 	good, random, noise := dial(t, at).createTopic(), prng.New(1), make([]byte, 200)
-	whole, huge := encode(produce(-1, noise)), produce(-1, batchOf(t, nil, bomb{}))
+	whole, huge := encode(produce(-1, noise)), produce(-1, packed)
 	measure, goroutines := limitGrowth(t, 64), runtime.NumGoroutine()
 	for i := range 10_000 {
 		random.Read(noise)
 		w := dial(t, at)
 		if i%500 == 0 {
-			if code := produced(w.ask(huge)).ErrorCode; code != invalidRecord {
+			if code := produced(w.ask(huge)).ErrorCode; code != messageTooLarge {
 				t.Fatalf("a batch of 10 GiB gets code %d", code)
 			}
 			good.roundTrip(100)
