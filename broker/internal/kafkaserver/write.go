@@ -28,7 +28,7 @@ type outgoing struct {
 	// lease has charged bytes: the sum of both counts, or 0 if that is small.
 	lease   *lease
 	charged int
-	// withheld is the size of the latest records that found no memory. Before the next request, the
+	// withheld is the size of the largest records that found no memory. Before the next request, the
 	// reader waits for that much. turn then holds it for the next records.
 	withheld int
 	turn     *lease
@@ -70,6 +70,12 @@ func (o *outgoing) budgetFor(bytes int) *budget {
 	return o.server.answers
 }
 
+// hasTurnFor reports whether the reader has waited for the memory of records. A turn for small ones does not
+// cover a large batch, because many connections hold such turns at once.
+func (o *outgoing) hasTurnFor(bytes int) bool {
+	return o.turn != nil && (bytes <= largeBytes || o.turn.budget == o.server.largeAnswers)
+}
+
 // lend implements kafka.Config.Lend.
 func (c *conn) lend(length int) []byte {
 	c.out.gathered += length
@@ -81,10 +87,10 @@ func (c *conn) lend(length int) []byte {
 func (c *conn) withinBudget(r *api.Response) *api.Response {
 	f, o := r.GetFetch(), &c.out
 	size := len(f.GetBatches())
-	if size == 0 || o.unwritten+o.gathered+size <= freeBytes || o.turn != nil || o.budgetFor(o.unwritten+o.gathered+size).hasRoom() {
+	if size == 0 || o.unwritten+o.gathered+size <= freeBytes || o.hasTurnFor(size) || o.budgetFor(o.unwritten+o.gathered+size).hasRoom() {
 		return r
 	}
-	o.withheld = size
+	o.withheld = max(o.withheld, size)
 	empty := api.NewResponse(&api.FetchResponse{HighWatermark: f.HighWatermark, StableOffset: f.StableOffset, LogStart: f.LogStart, LeaderTerm: f.LeaderTerm})
 	empty.Id = r.Id
 	return empty
