@@ -5,6 +5,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/reprise-mq/reprise/broker/api"
 )
 
 func TestAllowance(t *testing.T) {
@@ -30,4 +32,15 @@ func TestAllowance(t *testing.T) {
 			t.Errorf("%d bytes are left", a.add(0))
 		}
 	})
+}
+
+func TestUnsentAnswersReturnTheirMemory(t *testing.T) {
+	c := &clientLink{network: &Network{largeAnswers: newAllowance(1)}, out: newOutbox()}
+	large := api.NewResponse(&api.FetchResponse{Batches: make([]byte, largeAnswerBytes+1)})
+	c.answer(large)
+	c.out.abort()
+	c.answer(large)
+	if left := c.network.largeAnswers.add(0); left != 1 {
+		t.Errorf("a client that is gone holds %d bytes", 1-left)
+	}
 }

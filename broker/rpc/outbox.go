@@ -39,7 +39,9 @@ func (o *outbox) put(piece mem.Buffer) {
 	size := piece.Len() + pieceOverhead
 	switch {
 	case o.finished:
+		piece.Free()
 	case piece.Len() > largestMessage || o.bytes+size-o.extra > maxQueued:
+		piece.Free()
 		o.overrun = true
 		o.drop()
 	default:
@@ -121,6 +123,7 @@ func (o *outbox) drained() bool {
 
 func (o *outbox) drop() {
 	o.dropped = o.dropped || !o.ended
+	mem.BufferSlice(o.pieces).Free() // which ends the leases of large answers
 	o.pieces, o.bytes = nil, 0
 	o.end()
 }
