@@ -64,6 +64,11 @@ func (w *partitionWriter) send(now env.Time) {
 		}
 	}
 	for ok && w.readyToSend(now) && w.ensureProducerID() {
+		if w.queue[0].bytes > w.client.maxProduceBytes() { // it was queued before a node told the cluster level
+			calls, bytes := w.takeCalls(0)
+			calls[0].finish(Result{Err: w.client.tooLargeError(w.key, bytes), Definite: true, Topic: w.topic})
+			continue
+		}
 		// With a quota such a writer awaits answers too, or what exceeds it would block the link, and overflow its queue.
 		if w.key.mode == Unacknowledged && w.client.network.produceRate == 0 {
 			ok = w.sendUnacknowledged(to, now)

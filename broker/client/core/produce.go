@@ -41,6 +41,10 @@ func (c *Client) maxProduceBytes() int {
 	return batch.LargestBytes - batch.Overhead
 }
 
+func (c *Client) tooLargeError(key writerKey, bytes int) *api.Error {
+	return api.Errorf(api.Code_BATCH_TOO_LARGE, "produce of %d bytes to %q partition %d; at most %d go together", bytes, key.topic, key.partition, c.maxProduceBytes())
+}
+
 // Produce appends records to a partition as one unit. The caller must not change the records before
 // it has the result. Timestamps of 0 become the current time. Batches with the same partition and
 // options.Mode are sent in the order of the calls.
@@ -60,7 +64,7 @@ func (c *Client) produce(key writerKey, records []batch.Record, options ProduceO
 		c.refuse(done, api.Errorf(api.Code_INVALID_REQUEST, "produce to %q partition %d without a record; give at least one", topic, number))
 		return nil
 	case bytes > c.maxProduceBytes():
-		c.refuse(done, api.Errorf(api.Code_BATCH_TOO_LARGE, "produce of %d bytes to %q partition %d; at most %d go together", bytes, topic, number, c.maxProduceBytes()))
+		c.refuse(done, c.tooLargeError(key, bytes))
 		return nil
 	}
 	w := c.producer.writer(key)
