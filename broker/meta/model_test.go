@@ -310,7 +310,7 @@ func (m *clusterMachine) Check(t *rapid.T) {
 		}
 	}
 	voters, learners := m.live.MetaConfig()
-	if len(voters)%2 != 1 || len(voters) > MaxMetaVoters || len(voters) < MaxMetaVoters && len(learners) > 1 {
+	if len(voters) != wantedVoters(m.live.stayingNodes()) {
 		t.Fatalf("meta wants voters %v learners %v", voters, learners)
 	}
 }
