@@ -13544,6 +13544,9 @@ func (x *PeerBatch) GetUnreadable() []uint64 {
 }
 
 // EntryPart is a part of the data of a large raft entry.
+//
+// Two kinds of parts have no data. A query has the number of the last part sent, and asks for
+// PeerBatch.last_part. A gap report has the number 0, and asks again for all parts after last_part.
 type EntryPart struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The parts from one node to another have consecutive numbers.
