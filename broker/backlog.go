@@ -11,6 +11,7 @@ func (n *Node) Backlog(note func(what string, amount int)) {
 	note("groups that wait for the disk", len(n.stall.frozen))
 	note("claims to its address under way", countTrue(n.announcer.claiming))
 	note("bytes of writes that wait for a coordinator", n.host.heldBytes)
+	note("bytes of jobs", n.jobs.Bytes())
 	for _, out := range n.outbox.batches {
 		note("bytes of large entries for other nodes", out.lane.Bytes())
 	}

@@ -4,6 +4,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/batch"
 	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/broker/internal/jobs"
 	"github.com/reprise-mq/reprise/broker/limits"
 	"github.com/reprise-mq/reprise/broker/meta"
 	"github.com/reprise-mq/reprise/broker/prng"
@@ -133,6 +134,11 @@ type World struct {
 	Clock   env.Clock
 	Disk    env.Disk
 	Network env.Network
+	// Workers check and convert batches. Without them the node does that between its other events.
+	Workers env.Workers
+	// NewCodecs returns a set like Config.Codecs for one worker. It may be nil if workers do not really run
+	// in parallel.
+	NewCodecs func() batch.Codecs
 	// Accepts reports whether something at an address accepted the latest connection that Network
 	// opened to it. So the node can tell an absent peer from one that gives no answer, for example
 	// because the handshake fails. It is nil in a world whose nodes have no connections.
@@ -145,3 +151,13 @@ type World struct {
 }
 
 func (w World) accepts(at env.Endpoint) bool { return w.Accepts != nil && w.Accepts(at) }
+
+func (w World) newPool(me *self) *jobs.Pool {
+	if w.Workers == nil {
+		w.Workers = jobs.InLoop(me.clock.callAfter)
+	}
+	if w.NewCodecs == nil {
+		w.NewCodecs = func() batch.Codecs { return me.cfg.Codecs }
+	}
+	return jobs.New(w.Workers, w.NewCodecs, me.limits.CheckBytes)
+}

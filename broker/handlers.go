@@ -7,6 +7,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/batch"
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/broker/fetch"
+	"github.com/reprise-mq/reprise/broker/internal/jobs"
 	"github.com/reprise-mq/reprise/broker/meta"
 )
 
@@ -16,9 +17,9 @@ type handlers struct {
 	*self
 	network   env.Network
 	announcer *announcer
-	checker   batch.Checker
-	checks    longChecks
+	checker   batch.Checker // without codecs
 	directory *directory
+	jobs      *jobs.Pool
 	local     *localGroups
 	meta      *metaGroup
 	quotas    *quotas

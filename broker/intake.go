@@ -10,66 +10,94 @@ import (
 	"github.com/reprise-mq/reprise/broker/partition"
 )
 
-// packingCost is how many decompressed bytes a compressed one counts for in a burst; see Checker.Busy.
+// packingCost is how many decompressed bytes a compressed one counts for in a worker's turn.
 const packingCost = 8
 
-// maxConvertedBytes limits the decompressed records of a batch that gets another compression. A larger one
-// is stored as it came, because the node would miss its heartbeats.
-const maxConvertedBytes = 4 << 20
+// intake is a produce on its way to the log. The topic's configs apply as they were when it came.
+type intake struct {
+	request *api.ProduceRequest
+	meta.Intake
+	maxBytes  int
+	maxRecord int64
 
-// conform applies a topic's configs of timestamps and compression to the batch that was checked last. It
-// returns what the log gets. The request stays as it is.
-func (h *handlers) conform(g *group, q *api.ProduceRequest, info batch.Info) (partition.Write, *api.Error) {
-	in, maxRecord := meta.Intake{}, int64(batch.LargestBytes)
+	// The rest is the result of check.
+	info          batch.Info
+	err           error
+	keyless       bool
+	oldest        api.Milliseconds
+	largestRecord int
+	// stored is the batch with the topic's compression, unless unconverted says why there is none.
+	stored      []byte
+	unconverted *api.Error
+}
+
+func (h *handlers) newIntake(g *group, q *api.ProduceRequest) *intake {
+	in := &intake{request: q, maxBytes: h.maxBatchBytes(g, q), maxRecord: batch.LargestBytes, stored: q.GetBatch()}
 	if p := h.meta.state.PartitionOf(g.id); p != nil {
-		in = h.meta.state.Intake(p.Topic, q.GetKafkaRules())
-		maxRecord, _ = h.meta.state.Config(p.Topic, meta.MaxRecordBytes)
+		in.Intake = h.meta.state.Intake(p.Topic, q.GetKafkaRules())
+		in.maxRecord, _ = h.meta.state.Config(p.Topic, meta.MaxRecordBytes)
 	}
-	write, e := partition.Write{Batch: q.GetBatch(), AppendTime: in.AppendTime}, (*api.Error)(nil)
-	switch now := h.clock.now(); {
-	case (in.AppendTime || in.Packs) && g.machine.level() < api.SettingsLevel:
-		e = batchError(api.Code_NOT_READY, q, "the partition has yet to adopt cluster level %d, which the topic's configs need; retry after a pause", api.SettingsLevel)
-	case info.Compression != batch.None && int64(h.checker.LargestRecord()) > maxRecord:
-		e = batchError(api.Code_INVALID_RECORD, q, "a record takes %d bytes, more than %s=%d allows", h.checker.LargestRecord(), meta.MaxRecordBytes, maxRecord)
-	case !in.Ahead.Allows(now, info.MaxTimestamp):
-		e = timestampError(q, info.MaxTimestamp, now, in.Ahead)
-	case !in.Behind.Allows(h.checker.Oldest(), now):
-		e = timestampError(q, h.checker.Oldest(), now, in.Behind)
-	case in.Packs && in.Packing.Compression != info.Compression:
-		write.Batch, e = h.recompress(q, in.Packing, h.maxBatchBytes(g, q))
-	}
-	return write, e
+	return in
 }
 
-func timestampError(q *api.ProduceRequest, timestamp, now api.Milliseconds, bound meta.TimeBound) *api.Error {
-	return batchError(api.Code_INVALID_TIMESTAMP, q, "timestamp %d is further from the node's clock, %d, than %s=%d allows", timestamp, now, bound.Config, bound.Most)
+func (in *intake) isPlain() bool {
+	return batch.CompressionOf(in.request.GetBatch()) == batch.None && !in.converts(batch.None)
 }
 
-// converts reports whether a partition's topic has a compression of its own. Its writes wait when a burst
-// has brought enough work.
-func (h *handlers) converts(g *group) bool {
-	p := h.meta.state.PartitionOf(g.id)
-	return p != nil && h.meta.state.Intake(p.Topic, false).Packs
+func (in *intake) converts(from batch.Compression) bool {
+	return in.Packs && in.Packing.Compression != from
 }
 
-// recompress returns the batch of a request with another compression. As in Kafka, the topic's limit
-// holds for the result, too.
-func (h *handlers) recompress(q *api.ProduceRequest, to batch.Packing, limit int) ([]byte, *api.Error) {
-	most := maxConvertedBytes
-	if to.Compression == batch.None {
-		most = min(most, limit)
+// check is checkedWrite.check. It may correct the request's batch in place; see batch.Checker.
+func (in *intake) check(c *batch.Checker) {
+	check := c.Check
+	if in.request.GetKafkaRules() {
+		check = c.CheckKafka
 	}
-	data, unpacked, err := batch.Recompress(q.GetBatch(), h.checker.Codecs, to, most)
-	h.checker.Charge(packingCost * unpacked)
+	in.info, in.err = c.Complete(check, in.request.GetBatch(), in.maxBytes)
+	in.keyless, in.oldest, in.largestRecord = c.Keyless(), c.Oldest(), c.LargestRecord()
+	if in.err == nil && in.converts(in.info.Compression) {
+		in.stored, in.unconverted = in.convert(c)
+	}
+}
+
+// convert returns the batch with the topic's compression. As in Kafka, the topic's limit holds for the
+// result, too.
+func (in *intake) convert(c *batch.Checker) ([]byte, *api.Error) {
+	q, most := in.request, batch.LargestBytes
+	if in.Packing.Compression == batch.None {
+		most = in.maxBytes
+	}
+	data, unpacked, err := batch.Recompress(q.GetBatch(), c.Codecs, in.Packing, most)
+	c.Charge(packingCost * unpacked)
 	switch {
-	case errors.Is(err, batch.ErrTooLarge) && most == maxConvertedBytes:
-		return q.GetBatch(), nil
-	case len(data) > limit, errors.Is(err, batch.ErrTooLarge):
-		return nil, batchError(api.Code_BATCH_TOO_LARGE, q, "with the topic's compression.type it is over the limit of %d; send smaller batches, or raise max.message.bytes", limit)
+	case len(data) > in.maxBytes, errors.Is(err, batch.ErrTooLarge):
+		return nil, batchError(api.Code_BATCH_TOO_LARGE, q, "with the topic's compression.type it is over the limit of %d; send smaller batches, or raise max.message.bytes", in.maxBytes)
 	case err != nil:
 		return nil, batchError(api.Code_UNSUPPORTED_COMPRESSION, q, "the topic's compression.type: %v", err)
 	}
 	return data, nil
+}
+
+// conform applies a topic's configs of timestamps and compression to a valid batch. It returns what the
+// log gets.
+func (h *handlers) conform(g *group, in *intake) (partition.Write, *api.Error) {
+	q, e := in.request, in.unconverted
+	switch now := h.clock.now(); {
+	case (in.AppendTime || in.Packs) && g.machine.level() < api.SettingsLevel:
+		e = batchError(api.Code_NOT_READY, q, "the partition has yet to adopt cluster level %d, which the topic's configs need; retry after a pause", api.SettingsLevel)
+	case in.info.Compression != batch.None && int64(in.largestRecord) > in.maxRecord:
+		e = batchError(api.Code_INVALID_RECORD, q, "a record takes %d bytes, more than %s=%d allows", in.largestRecord, meta.MaxRecordBytes, in.maxRecord)
+	case !in.Ahead.Allows(now, in.info.MaxTimestamp):
+		e = timestampError(q, in.info.MaxTimestamp, now, in.Ahead)
+	case !in.Behind.Allows(in.oldest, now):
+		e = timestampError(q, in.oldest, now, in.Behind)
+	}
+	return partition.Write{Batch: in.stored, AppendTime: in.AppendTime}, e
+}
+
+func timestampError(q *api.ProduceRequest, timestamp, now api.Milliseconds, bound meta.TimeBound) *api.Error {
+	return batchError(api.Code_INVALID_TIMESTAMP, q, "timestamp %d is further from the node's clock, %d, than %s=%d allows", timestamp, now, bound.Config, bound.Most)
 }
 
 // refuseUnlessStored answers a batch that conform has refused. An earlier attempt may have passed, when

@@ -144,7 +144,7 @@ func TestCompressionType(t *testing.T) {
 	}{
 		{"producer", 1000, api.Code_OK, batch.LZ4},
 		{"snappy", 2 << 20, api.Code_OK, batch.Snappy},
-		{"gzip", 5 << 20, api.Code_OK, batch.LZ4},
+		{"gzip", 20 << 20, api.Code_OK, batch.Gzip},
 		{"uncompressed", 1000, api.Code_OK, batch.None},
 		{"uncompressed", 5 << 20, api.Code_BATCH_TOO_LARGE, batch.None},
 	} {

@@ -15,6 +15,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/fetch"
 	"github.com/reprise-mq/reprise/broker/files"
 	"github.com/reprise-mq/reprise/broker/internal/cleaner"
+	"github.com/reprise-mq/reprise/broker/internal/jobs"
 	"github.com/reprise-mq/reprise/broker/internal/quota"
 	"github.com/reprise-mq/reprise/broker/liveness"
 	"github.com/reprise-mq/reprise/broker/meta"
@@ -34,6 +35,7 @@ type Node struct {
 	directory  *directory
 	handlers   *handlers
 	host       *groupHost
+	jobs       *jobs.Pool
 	keeper     *replicaKeeper
 	loopback   *loopback
 	observer   *observer
@@ -60,8 +62,9 @@ func New(cfg Config, world World) *Node {
 // assemble creates the parts of a node, and gives each the other parts that it needs.
 func assemble(me *self, world World) *Node {
 	me.limits = world.Limits.OrDefault()
-	network := &loopback{Network: world.Network}
+	network, pool := &loopback{Network: world.Network}, world.newPool(me)
 	n := &Node{
+		jobs:      pool,
 		loopback:  network,
 		self:      me,
 		disk:      files.New(world.Disk),
@@ -70,7 +73,7 @@ func assemble(me *self, world World) *Node {
 		host:      &groupHost{self: me, nonce: world.Random.Uint64(), shardClients: make(map[env.Endpoint]bool)},
 		directory: newDirectory(me),
 		calls:     newCalls(me, network, world.Random),
-		reader:    &fetch.Reader{Codecs: me.cfg.Codecs, After: me.clock.callAfter, MaxBytes: me.cfg.memoryShares().fetches, Limits: me.limits},
+		reader:    &fetch.Reader{Jobs: pool, Codecs: me.cfg.Codecs, After: me.clock.callAfter, MaxBytes: me.cfg.memoryShares().fetches, Limits: me.limits},
 	}
 	calls, directory, local, meta := n.calls, n.directory, n.local, n.meta
 	directory.local, directory.meta = local, meta
@@ -103,13 +106,12 @@ func assemble(me *self, world World) *Node {
 	meta.keeper = n.keeper
 	n.keeper.cache.MaxBytes = me.cfg.memoryShares().tails
 	n.handlers = &handlers{
-		self: me, network: network, announcer: n.announcer, directory: directory, local: local, meta: meta,
+		self: me, network: network, announcer: n.announcer, directory: directory, jobs: pool, local: local, meta: meta,
 		reader: n.reader, roster: n.roster, shutdown: n.shutdown, space: n.space, stall: n.stall, strangers: n.strangers,
 	}
 	n.handlers.traffic = &traffic{meta: meta, topics: make(map[api.TopicID]topicTraffic)}
 	n.handlers.quotas = &quotas{self: me, meta: meta, meter: quota.NewMeter()}
 	n.keeper.traffic = n.handlers.traffic
-	n.handlers.checker.Codecs = me.cfg.Codecs
 	return n
 }
 
@@ -179,7 +181,6 @@ func (n *Node) Lost(peer env.Endpoint) {
 // Flush implements env.Process. It lets the groups do their work, writes the journal and sends the
 // messages.
 func (n *Node) Flush() {
-	n.handlers.checker.EndBurst()
 	n.loopback.deliver(n)
 	for i := 0; i < len(n.host.dirty) && n.failed == nil; i++ {
 		n.host.dirty[i].Pump()
@@ -199,6 +200,7 @@ func (n *Node) Flush() {
 		n.journal.Flush()
 	}
 	n.outbox.sendAll()
+	n.jobs.Flush()
 	n.clock.setWakeTime()
 }
 

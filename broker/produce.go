@@ -30,17 +30,18 @@ func (h *handlers) produce(c caller, q *api.ProduceRequest) {
 			refuse(e)
 			return
 		}
-		h.write(g, checkedWrite{client: c.endpoint, weight: len(q.GetBatch()), refuse: refuse, try: func(g *group) { h.appendBatch(g, q, answer, refuse) }})
+		in := h.newIntake(g, q)
+		h.write(g, checkedWrite{
+			client: c.endpoint, bytes: len(q.GetBatch()), plain: in.isPlain(), check: in.check,
+			decide: func(g *group) { h.appendBatch(g, in, answer, refuse) }, refuse: refuse,
+		})
 	})
 }
 
-// appendBatch is checkedWrite.try for a produce.
-func (h *handlers) appendBatch(g *group, q *api.ProduceRequest, answer func(*api.Response), refuse func(*api.Error)) {
-	info, e := h.checkBatch(g, q)
-	if h.checker.Unfinished() != nil {
-		return
-	}
-	if e != nil {
+// appendBatch is checkedWrite.decide for a produce.
+func (h *handlers) appendBatch(g *group, in *intake, answer func(*api.Response), refuse func(*api.Error)) {
+	q, info := in.request, in.info
+	if e := h.judgeBatch(g, in); e != nil {
 		refuse(e)
 		return
 	}
@@ -56,7 +57,7 @@ func (h *handlers) appendBatch(g *group, q *api.ProduceRequest, answer func(*api
 		refuse(e)
 		return
 	}
-	write, e := h.conform(g, q, info)
+	write, e := h.conform(g, in)
 	if e != nil {
 		g.refuseUnlessStored(info, e, answer)
 		return
@@ -105,35 +106,29 @@ func isFrom(info batch.Info, t *api.Transactor) bool {
 	return t.GetProducerId() == int64(info.Producer) && t.GetEpoch() == int32(info.Epoch)
 }
 
-// checkBatch checks the batch of a request, and may correct it in place; see batch.Checker.
-func (h *handlers) checkBatch(g *group, q *api.ProduceRequest) (batch.Info, *api.Error) {
-	check, limit := h.checker.Check, h.maxBatchBytes(g, q)
-	if q.GetKafkaRules() {
-		check = h.checker.CheckKafka
-	}
-	info, err := check(q.GetBatch(), limit)
+// judgeBatch returns the error for a batch that is not valid.
+func (h *handlers) judgeBatch(g *group, in *intake) *api.Error {
+	q, info, err, limit := in.request, in.info, in.err, in.maxBytes
 	code := api.Code_CORRUPT_BATCH
 	switch {
 	case err == nil && !isFrom(info, q.GetTransactor()):
 		code, err = api.Code_INVALID_REQUEST, errors.New("a transactional batch needs a transactor with its producer id and epoch, and a plain batch must have none")
-	case err == nil && h.checker.Keyless() && h.needsKeys(g, q, info):
+	case err == nil && in.keyless && h.needsKeys(g, q, info):
 		code, err = api.Code_INVALID_RECORD, errors.New("a record has no key, and the topic's cleanup.policy has compact; give each record a key")
 	case err == nil:
-		return info, nil
+		return nil
 	case len(q.GetBatch()) > batch.LargestBytes:
 		code, err = api.Code_BATCH_TOO_LARGE, fmt.Errorf("nodes carry at most %d, whatever max.message.bytes allows; send smaller batches", batch.LargestBytes)
 	case len(q.GetBatch()) > limit:
 		code, err = api.Code_BATCH_TOO_LARGE, fmt.Errorf("it is over the limit of %d; send smaller batches, or raise max.message.bytes", limit)
 	case errors.Is(err, batch.ErrTooLarge):
 		code = api.Code_BATCH_TOO_LARGE
-	case errors.Is(err, batch.ErrBusy):
-		code = api.Code_OVERLOADED
 	case errors.Is(err, batch.ErrUnsupportedCompression):
 		code = api.Code_UNSUPPORTED_COMPRESSION
 	case errors.Is(err, batch.ErrInvalid) && q.GetKafkaRules():
 		code = api.Code_INVALID_RECORD
 	}
-	return info, batchError(code, q, "%v", err)
+	return batchError(code, q, "%v", err)
 }
 
 func batchError(code api.Code, q *api.ProduceRequest, format string, args ...any) *api.Error {

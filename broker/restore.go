@@ -6,6 +6,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/batch"
 	"github.com/reprise-mq/reprise/broker/command"
+	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/broker/partition"
 )
 
@@ -37,24 +38,27 @@ func (h *handlers) restoreRecords(c caller, q *api.RestoreRecordsRequest) {
 			partitionLog{g}.Confirm(done)
 		default:
 			h.traffic.addProduced(q.GetTopic(), len(r.Batches))
-			h.write(g, checkedWrite{client: c.endpoint, weight: len(r.Batches), refuse: refuse, try: func(g *group) { h.proposeRange(g, r, done) }})
+			h.writeRange(c.endpoint, g, r, done)
 		}
 	})
 }
 
-// proposeRange calls done when the range is applied or refused. Like a batch, a range that can never
-// be appended gets no entry.
+// writeRange calls done when the range is applied or refused.
+func (h *handlers) writeRange(client env.Endpoint, g *group, r partition.Range, done func(*api.Error)) {
+	var err error
+	level := g.machine.level()
+	check := func(c *batch.Checker) { err = prepareRange(c, &r, level) }
+	h.write(g, checkedWrite{client: client, bytes: len(r.Batches), check: check, refuse: done, decide: func(g *group) {
+		if err != nil {
+			done(api.Errorf(api.Code_INVALID_REQUEST, "restore of the offsets from %d to %d: %v", r.From, r.To, err))
+			return
+		}
+		h.proposeRange(g, r, done)
+	}})
+}
+
+// proposeRange proposes a checked range. Like a batch, one that can never be appended gets no entry.
 func (h *handlers) proposeRange(g *group, r partition.Range, done func(*api.Error)) {
-	if h.checker.Busy() {
-		done(api.Errorf(api.Code_OVERLOADED, "node %d has %v; retry after a pause", h.identity.Node, batch.ErrBusy))
-		return
-	}
-	if err := h.prepareRange(&r, g.machine.level()); h.checker.Unfinished() != nil {
-		return
-	} else if err != nil {
-		done(api.Errorf(api.Code_INVALID_REQUEST, "restore of the offsets from %d to %d: %v", r.From, r.To, err))
-		return
-	}
 	if out, certain := g.partition().state.PastRange(&r); certain && g.replica.Serves() {
 		done(partitionResponse(out).GetError())
 		return
@@ -70,7 +74,7 @@ func (h *handlers) proposeRange(g *group, r partition.Range, done func(*api.Erro
 
 // prepareRange checks a range, and gives it the batches that the log will have. The topic's rules for
 // new records do not apply, because the records may be older than the rules.
-func (h *handlers) prepareRange(r *partition.Range, level api.Level) error {
+func prepareRange(c *batch.Checker, r *partition.Range, level api.Level) error {
 	if len(r.Batches) == 0 && r.To > 0 {
 		r.Batches = partition.Filler(r.To)
 		return r.Check()
@@ -79,34 +83,34 @@ func (h *handlers) prepareRange(r *partition.Range, level api.Level) error {
 		return err
 	}
 	limit := batch.LargestBytes
-	if _, others, _ := batch.Next(r.Batches); len(others) > 0 || h.checker.StepBytes == 0 {
+	if _, others, _ := batch.Next(r.Batches); len(others) > 0 || c.StepBytes == 0 {
 		// Several batches are checked at once.
-		limit, h.checker.StepBytes = batch.MaxUnpackedBytes, 0
+		limit, c.StepBytes = batch.MaxUnpackedBytes, 0
 	}
-	for rest, before := r.Batches, h.checker.Unpacked(); len(rest) > 0; {
+	for rest, before := r.Batches, c.Unpacked(); len(rest) > 0; {
 		var data []byte
 		data, rest, _ = batch.Next(rest) // Check has parsed it
-		if _, err := h.checker.CheckStored(data, limit); err != nil {
+		if _, err := c.Complete(c.CheckStored, data, limit); err != nil {
 			return err
 		}
-		if max(len(r.Batches), h.checker.Unpacked()-before) > limit {
+		if max(len(r.Batches), c.Unpacked()-before) > limit {
 			return fmt.Errorf("its batches have more than %d bytes, as sent or decompressed", limit)
 		}
 		batch.ClearProducer(data)
 	}
 	if level < api.SettingsLevel {
-		return h.adaptRange(r, level)
+		return adaptRange(c.Codecs, r, level)
 	}
 	return nil
 }
 
 // adaptRange adapts a checked range to a log that cannot mark append times yet, or have sparse batches.
-func (h *handlers) adaptRange(r *partition.Range, level api.Level) error {
+func adaptRange(codecs batch.Codecs, r *partition.Range, level api.Level) error {
 	var dense []byte
 	for data, rest, err := batch.Next(r.Batches); err == nil; data, rest, err = batch.Next(rest) {
 		if !batch.HasAppendTime(data) && (!batch.IsSparse(data) || level >= api.IntegrityLevel) {
 			dense = append(dense, data...)
-		} else if dense, err = batch.AppendDense(dense, data, h.checker.Codecs, r.From, batch.MaxUnpackedBytes); err != nil {
+		} else if dense, err = batch.AppendDense(dense, data, codecs, r.From, batch.MaxUnpackedBytes); err != nil {
 			return fmt.Errorf("its batches need a cluster level above %d: %w", level, err)
 		}
 	}

@@ -33,6 +33,19 @@ func (c *Checker) Unfinished() *Scan { return c.unfinished }
 // Checker forgets all scans.
 func (c *Checker) Resume(s *Scan) { c.finished, c.unfinished = s, nil }
 
+// Complete calls one of the Checker's checks, and takes all the steps that it needs.
+func (c *Checker) Complete(check func(data []byte, maxBytes int) (Info, error), data []byte, maxBytes int) (Info, error) {
+	info, err := check(data, maxBytes)
+	if !errors.Is(err, ErrUnfinished) {
+		return info, err
+	}
+	for !c.unfinished.Step() {
+	}
+	c.Resume(c.unfinished)
+	defer c.Resume(nil)
+	return check(data, maxBytes)
+}
+
 // Step checks the next part of the batch, and reports whether the scan is complete. Do not call it after
 // that.
 func (s *Scan) Step() (complete bool) {

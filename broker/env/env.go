@@ -1,10 +1,10 @@
 // Not a stable API:
-// package env is the boundary between a node and the world. It has three interfaces through which a
+// package env is the boundary between a node and the world. It has four interfaces through which a
 // process acts, and one, Process, through which the world answers.
 //
 // A process (a broker node, a client) is a state machine without goroutines, locks or clocks. A
 // driver calls one method of Process at a time, and after a burst of events calls Flush once. The
-// real world (broker/osenv, broker/rpc) and the simulated one (sim) implement the same three
+// real world (broker/osenv, broker/rpc) and the simulated one (sim) implement the same
 // interfaces and pass the same conformance suite, envtest.
 //
 // Package env itself has no implementation.
@@ -140,6 +140,15 @@ type Network interface {
 	// after a later message. A client's link delivers in order until it breaks. The caller may
 	// reuse the message after Send returns.
 	Send(to Endpoint, message *api.Message)
+}
+
+// Workers compute beside a process, on other cores. A world need not have any.
+type Workers interface {
+	// Count is how many calls of Run the process may have under way. It is at least 1.
+	Count() int
+	// Run calls work at any time, and then done as an event of the process, unless that has ended.
+	// Calls end in any order. Until done, neither work nor the process may change what the other reads.
+	Run(work, done func())
 }
 
 // Process is a state machine that a driver runs. No two of its methods run at the same time.

@@ -10,6 +10,8 @@ import (
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/batch"
+	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/broker/internal/jobs"
 	"github.com/reprise-mq/reprise/broker/limits"
 	"github.com/reprise-mq/reprise/broker/partition"
 	"github.com/reprise-mq/reprise/broker/prng"
@@ -41,6 +43,8 @@ type modelLog struct {
 	records []modelRecord
 	writers [2]batch.Producer
 	reads   int
+	// turn ends the jobs that are under way, if there are any.
+	turn func()
 }
 
 func (m *modelLog) Confirm(done func(*api.Error))  { done(nil) }
@@ -54,11 +58,14 @@ func (m *modelLog) Lost(*segment.Store) *api.Error { return nil }
 func TestCompactedLogAgainstModel(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		m := newModelLog(t, rapid.Uint64().Draw(t, "seed"))
-		steps := []func(){m.produce, m.transact, m.clean, m.clean, m.fetch, m.seek, m.seekHighest, m.endOfTerm, m.termOfOffset, m.disturb, m.drop, m.work}
+		steps := []func(){m.produce, m.transact, m.clean, m.clean, m.fetch, m.seek, m.seekHighest, m.endOfTerm, m.termOfOffset, m.disturb, m.drop, m.work, m.compute}
 		for range 300 {
 			steps[m.draw(len(steps))]()
 		}
-		if m.disk.Run(); m.reads > 0 {
+		for m.disk.Run(); m.readers.reader.Jobs.Bytes() > 0; m.disk.Run() {
+			m.compute()
+		}
+		if m.reads > 0 {
 			t.Fatalf("%d reads have no answer", m.reads)
 		}
 	})
@@ -73,9 +80,17 @@ func newModelLog(t *rapid.T, seed uint64) *modelLog {
 		writers: [2]batch.Producer{{ID: 1, Transactional: true}, {ID: 2, Transactional: true}},
 	}
 	m.store = segment.Create(segment.Log{Files: m.disk.Files, Folder: "log/", Limits: l}, segment.State{Index: 1, Term: 1, Machine: m.state.Save()})
-	m.readers = (&Reader{Codecs: batch.NewCodecs(), MaxBytes: 1 << 30, Limits: l}).Partition(m)
+	pool := jobs.New(jobs.InLoop(func(_ env.Time, do func()) { m.turn = do }), func() batch.Codecs { return batch.NewCodecs() }, 1<<20)
+	m.readers = (&Reader{Jobs: pool, Codecs: batch.NewCodecs(), MaxBytes: 1 << 30, Limits: l}).Partition(m)
 	m.configure()
 	return m
+}
+
+func (m *modelLog) compute() {
+	if m.readers.reader.Jobs.Flush(); m.turn != nil {
+		m.turn()
+		m.turn = nil
+	}
 }
 
 func (m *modelLog) apply(data []byte) partition.Outcome {

@@ -1,10 +1,12 @@
 package fetch
 
 import (
+	"bytes"
 	"math"
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/batch"
+	"github.com/reprise-mq/reprise/broker/internal/jobs"
 	"github.com/reprise-mq/reprise/broker/segment"
 )
 
@@ -49,6 +51,9 @@ func (p *Partition) ListOffsets(q *api.ListOffsetsRequest, answer func(*api.Resp
 		answer(api.NewResponse(out))
 	})
 }
+
+// searches owns the jobs of all searches by time.
+const searches jobs.Owner = "searches"
 
 // seek searches a partition for the first record whose time stamp is at or after a given time. The
 // partition's state knows the latest time stamp of each span of the log, so only one span is read,
@@ -140,37 +145,62 @@ func (s *seek) read(at api.Offset, store *segment.Store, c chunk, err error) {
 // is at least s.time. If there is none, the search continues at next.
 func (s *seek) searchBatches(at api.Offset, frames []segment.Frame, next api.Offset) {
 	for i := range frames {
-		frame := &frames[i]
-		data := frame.Data
-		info, err := batch.ParseStored(data)
-		if err == nil && info.MaxTimestamp < s.time {
-			s.nextLower = max(s.nextLower, info.MaxTimestamp)
-			continue
-		}
-		var found *api.ListOffsetsResponse
-		if err == nil {
-			err = batch.Visit(data, s.partition.reader.Codecs, func(offset api.Offset, r batch.Record) {
-				if offset += frame.Base - info.BaseOffset; found == nil && offset >= at && r.Timestamp >= s.time {
-					found = &api.ListOffsetsResponse{
-						Offset: int64(offset), Found: true, Time: int64(r.Timestamp), LogStart: int64(s.partition.State().LogStart()),
-					}
-				} else if offset >= at && r.Timestamp < s.time {
-					s.nextLower = max(s.nextLower, r.Timestamp)
-				}
-			})
-		}
-		if err != nil {
-			// The frame is undamaged, and a leader checked the batch before it was appended. So the
-			// leader ran another release, with a compression that this node does not know.
-			s.finish(nil, api.Errorf(api.Code_UNSUPPORTED_COMPRESSION, "the batch at offset %d cannot be read: %v", frame.Base, err))
+		data := frames[i].Data
+		switch info, err := batch.ParseStored(data); {
+		case err != nil:
+			s.unreadable(frames[i].Base, err)
 			return
-		}
-		if found != nil {
-			s.finish(found, nil)
+		case info.MaxTimestamp < s.time:
+			s.nextLower = max(s.nextLower, info.MaxTimestamp)
+		case frames[i].Base+batch.End(data)-info.BaseOffset > at:
+			s.searchRecords(at, data, frames[i].Base-info.BaseOffset)
 			return
 		}
 	}
 	s.searchFrom(next)
+}
+
+// searchRecords lets a worker search one batch. shift turns its offsets into those of the log.
+func (s *seek) searchRecords(at api.Offset, data []byte, shift api.Offset) {
+	var found *api.ListOffsetsResponse
+	var err error
+	p, store := s.partition, s.partition.Store()
+	if waiting := p.reader.Jobs.BytesOf(searches); waiting > batch.LargestBytes {
+		s.finish(nil, api.Errorf(api.Code_OVERLOADED, "node %d has %d bytes of batches to search; retry after a pause", p.reader.Node, waiting))
+		return
+	}
+	data = bytes.Clone(data) // the read has only lent it
+	work := func(worker *batch.Checker) {
+		err = batch.Visit(data, worker.Codecs, func(offset api.Offset, r batch.Record) {
+			worker.Charge(1 + len(r.Key) + len(r.Value))
+			if offset += shift; found == nil && offset >= at && r.Timestamp >= s.time {
+				found = &api.ListOffsetsResponse{Offset: int64(offset), Found: true, Time: int64(r.Timestamp)}
+			} else if offset >= at && r.Timestamp < s.time {
+				s.nextLower = max(s.nextLower, r.Timestamp)
+			}
+		})
+	}
+	p.reader.Jobs.Add(searches, jobs.Job{Bytes: len(data), Work: work, Done: func() {
+		switch start, lost := p.State().LogStart(), p.Lost(store); {
+		case lost != nil:
+			s.finish(nil, lost)
+		case err != nil:
+			s.unreadable(at, err)
+		case at < start:
+			s.searchFrom(start)
+		case found == nil:
+			s.searchFrom(batch.End(data) + shift)
+		default:
+			found.LogStart = int64(start)
+			s.finish(found, nil)
+		}
+	}})
+}
+
+// unreadable ends the search at a batch whose frame is undamaged. A leader has checked the batch, so
+// that leader ran another release, with a compression that this node does not know.
+func (s *seek) unreadable(at api.Offset, err error) {
+	s.finish(nil, api.Errorf(api.Code_UNSUPPORTED_COMPRESSION, "the batch at offset %d cannot be read: %v", at, err))
 }
 
 // finish answers with an offset or an error.

@@ -6,6 +6,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/batch"
 	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/broker/internal/jobs"
 	"github.com/reprise-mq/reprise/broker/limits"
 )
 
@@ -18,6 +19,7 @@ type Reader struct {
 	// After calls a function when some time has passed.
 	After  func(wait env.Time, do func())
 	Codecs batch.Codecs
+	Jobs   *jobs.Pool
 	// MaxBytes limits the memory that all fetches together reserve. A single fetch that needs more
 	// may read when no other fetch is reading.
 	MaxBytes int

@@ -31,8 +31,13 @@ type Node struct {
 	LargeEntryBytes int
 	// LaneBytes is the size of the large entries for one node from which further ones are dropped.
 	LaneBytes int
-	// CheckBytes is how much of a batch a node decompresses before it does other work.
+	// CheckBytes is how much of a batch a worker decompresses at once, and the work after which it turns to
+	// another client.
 	CheckBytes int
+	// JobBytes is the size from which a worker checks a batch that needs no codec.
+	JobBytes int
+	// UncheckedBytes limits the batches that wait for workers. One client gets half of it.
+	UncheckedBytes int
 	// Routes limits the replica-to-node mappings that a raft group learns from incoming messages. The
 	// oldest is dropped first.
 	Routes int
@@ -134,6 +139,8 @@ func DefaultNode() *Node {
 		LargeEntryBytes:  2 << 20,
 		LaneBytes:        128 << 20,
 		CheckBytes:       4 << 20,
+		JobBytes:         256 << 10,
+		UncheckedBytes:   128 << 20,
 		Routes:           16,
 
 		Creations:     64,

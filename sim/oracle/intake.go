@@ -37,9 +37,6 @@ var words = map[string][]string{
 	compressionType: {"producer", "uncompressed", "gzip", "snappy", "lz4", "zstd"},
 }
 
-// convertedBytes is the size up to which the manual promises to convert a batch's records.
-const convertedBytes = 4 << 20
-
 // Positions in the header of a batch, and what a leader may change in its flags.
 const (
 	atFlags, atMaxTime, afterMaxTime = 22, 35, 43
@@ -176,7 +173,7 @@ func (in intake) wrongCodec(data []byte) string {
 	stored, asked := data[atFlags]&codecFlags, in.values(compressionType)
 	asSent := slices.ContainsFunc(in.offers, func(o offer) bool { return o.codec == stored })
 	mayKeep := asked[0] == 0 || in.convertsFrom == 0 || in.heard < in.convertsFrom
-	if slices.Contains(asked, int64(stored)+1) || asSent && (mayKeep || len(plainRecords(data, in.Codecs)) > convertedBytes) {
+	if slices.Contains(asked, int64(stored)+1) || asSent && mayKeep {
 		return ""
 	}
 	return fmt.Sprintf("has the compression %v, but %s is %s", batch.Compression(stored), compressionType, words[compressionType][asked[0]])

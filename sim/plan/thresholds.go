@@ -71,6 +71,8 @@ var thresholds = []threshold{
 	{"node.LargeEntryBytes", 128, 4 * kibi},
 	{"node.LaneBytes", 2 * kibi, 64 * kibi},
 	{"node.CheckBytes", 64, 2 * kibi},
+	{"node.JobBytes", 64, kibi},
+	{"node.UncheckedBytes", 2 * kibi, 32 * kibi},
 	{"node.Routes", 1, 4},
 	{"node.Creations", 1, 4},
 	{"node.Removals", 1, 2},

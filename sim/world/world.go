@@ -123,4 +123,5 @@ const (
 	drawFlush
 	drawFlushTime
 	drawNetwork
+	drawWorkers
 )

@@ -57,6 +57,7 @@ var plan = map[string]int{
 
 	"broker/internal/quota": 2,
 
+	"broker/internal/jobs": 3,
 	"broker/internal/lane": 3,
 	"broker/journal":       3,
 	"broker/segment":       3,

@@ -10,7 +10,7 @@ import (
 	"golang.org/x/tools/go/analysis"
 )
 
-// World forbids all access to the real world except through the three interfaces of broker/env.
+// World forbids all access to the real world except through the interfaces of broker/env.
 var World = &analysis.Analyzer{
 	Name: "world",
 	Doc:  "the core meets the world only through broker/env: no clock, random numbers, files, sockets, logs or addresses",

@@ -60,14 +60,7 @@ func (c *cutter) add(data []byte) error {
 func (c *cutter) check(data []byte) error {
 	c.checker.StepBytes = unpackedBytes
 	c.checker.EndBurst()
-	_, err := c.checker.CheckStored(data, batch.LargestBytes)
-	if scan := c.checker.Unfinished(); scan != nil {
-		for !scan.Step() {
-		}
-		c.checker.Resume(scan)
-		_, err = c.checker.CheckStored(data, batch.LargestBytes)
-		c.checker.Resume(nil)
-	}
+	_, err := c.checker.Complete(c.checker.CheckStored, data, batch.LargestBytes)
 	return err
 }
 

@@ -1,0 +1,123 @@
+// Package jobs takes work on the bytes of batches off a node's event loop.
+//
+// Each job has an owner, such as a client's connection. The jobs of one owner run and end in their
+// order, and owners take turns. So an owner occupies one worker at most, however hard its batches are.
+package jobs
+
+import (
+	"github.com/reprise-mq/reprise/broker/batch"
+	"github.com/reprise-mq/reprise/broker/env"
+)
+
+// Owner names a sequence of jobs.
+type Owner string
+
+// Job is a computation, and what the node does with its result.
+type Job struct {
+	// Bytes is the size of the input.
+	Bytes int
+	// Work runs beside the loop; see env.Workers. The checker and its codecs are the worker's. Work charges
+	// it with what it decompresses or compresses by itself.
+	Work func(*batch.Checker)
+	// Done runs in the loop, after Work.
+	Done func()
+}
+
+// overheadBytes estimates the memory of a waiting job without its input.
+const overheadBytes = 512
+
+// Pool gives jobs to workers.
+type Pool struct {
+	workers   env.Workers
+	newCodecs func() batch.Codecs
+	turnBytes int
+
+	// queues has the owners with jobs that are not done, and ready those that wait for a worker.
+	queues map[Owner]*queue
+	ready  []*queue
+	bytes  int
+	// running counts the busy workers. idle has the checkers of the others, as far as they were needed.
+	running int
+	idle    []*batch.Checker
+}
+
+type queue struct {
+	owner Owner
+	jobs  []Job
+	bytes int
+}
+
+// New returns a pool whose workers each get their own codecs. A turn ends with the job that brings its
+// work to turnBytes.
+func New(workers env.Workers, newCodecs func() batch.Codecs, turnBytes int) *Pool {
+	return &Pool{workers: workers, newCodecs: newCodecs, turnBytes: turnBytes, queues: make(map[Owner]*queue)}
+}
+
+// Add queues a job. It does not start before Flush, so that the jobs of one burst share a turn.
+func (p *Pool) Add(owner Owner, job Job) {
+	q := p.queues[owner]
+	if q == nil {
+		q = &queue{owner: owner}
+		p.queues[owner], p.ready = q, append(p.ready, q)
+	}
+	job.Bytes += overheadBytes
+	q.jobs, q.bytes, p.bytes = append(q.jobs, job), q.bytes+job.Bytes, p.bytes+job.Bytes
+}
+
+// Bytes returns the memory of all jobs that are not done.
+func (p *Pool) Bytes() int { return p.bytes }
+
+// BytesOf returns an owner's part of Bytes. It is 0 only if the owner has no job.
+func (p *Pool) BytesOf(owner Owner) int {
+	if q := p.queues[owner]; q != nil {
+		return q.bytes
+	}
+	return 0
+}
+
+// Flush gives each idle worker the owner that has waited longest.
+func (p *Pool) Flush() {
+	for len(p.ready) > 0 && p.running < p.workers.Count() {
+		p.beginTurn(p.ready[0])
+		p.ready = p.ready[1:]
+	}
+}
+
+func (p *Pool) beginTurn(q *queue) {
+	if len(p.idle) == 0 {
+		p.idle = append(p.idle, &batch.Checker{Codecs: p.newCodecs()})
+	}
+	checker, jobs, count := p.idle[len(p.idle)-1], q.jobs, 0
+	p.idle, p.running = p.idle[:len(p.idle)-1], p.running+1
+	p.workers.Run(func() {
+		for checker.EndBurst(); count < len(jobs) && checker.Unpacked() < p.turnBytes; count++ {
+			jobs[count].Work(checker)
+			checker.Charge(jobs[count].Bytes)
+		}
+	}, func() {
+		p.idle, p.running = append(p.idle, checker), p.running-1
+		p.endTurn(q, count)
+	})
+}
+
+func (p *Pool) endTurn(q *queue, count int) {
+	for range count {
+		job := q.jobs[0]
+		q.jobs[0], q.jobs, q.bytes, p.bytes = Job{}, q.jobs[1:], q.bytes-job.Bytes, p.bytes-job.Bytes
+		job.Done()
+	}
+	if len(q.jobs) > 0 {
+		p.ready = append(p.ready, q)
+	} else {
+		delete(p.queues, q.owner)
+	}
+}
+
+// InLoop is the one worker of a world without any. It is a function that sets a timer.
+type InLoop func(wait env.Time, do func())
+
+// Count implements env.Workers.
+func (InLoop) Count() int { return 1 }
+
+// Run implements env.Workers.
+func (after InLoop) Run(work, done func()) { after(0, func() { work(); done() }) }
