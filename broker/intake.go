@@ -26,13 +26,13 @@ type intake struct {
 	keyless       bool
 	oldest        api.Milliseconds
 	largestRecord int
-	// stored is the batch with the topic's compression, unless unconverted says why there is none.
-	stored      []byte
+	// write has the batch with the topic's compression, unless unconverted says why there is none.
+	write       partition.Write
 	unconverted *api.Error
 }
 
 func (h *handlers) newIntake(g *group, q *api.ProduceRequest) *intake {
-	in := &intake{request: q, maxBytes: h.maxBatchBytes(g, q), maxRecord: batch.LargestBytes, stored: q.GetBatch()}
+	in := &intake{request: q, maxBytes: h.maxBatchBytes(g, q), maxRecord: batch.LargestBytes}
 	if p := h.meta.state.PartitionOf(g.id); p != nil {
 		in.Intake = h.meta.state.Intake(p.Topic, q.GetKafkaRules())
 		in.maxRecord, _ = h.meta.state.Config(p.Topic, meta.MaxRecordBytes)
@@ -56,9 +56,14 @@ func (in *intake) check(c *batch.Checker) {
 	}
 	in.info, in.err = c.Complete(check, in.request.GetBatch(), in.maxBytes)
 	in.keyless, in.oldest, in.largestRecord = c.Keyless(), c.Oldest(), c.LargestRecord()
-	if in.err == nil && in.converts(in.info.Compression) {
-		in.stored, in.unconverted = in.convert(c)
+	if in.err != nil {
+		return
 	}
+	write := partition.Write{Batch: in.request.GetBatch(), AppendTime: in.AppendTime}
+	if in.converts(in.info.Compression) {
+		write.Batch, in.unconverted = in.convert(c)
+	}
+	in.write = write.Prepare()
 }
 
 // convert returns the batch with the topic's compression. As in Kafka, the topic's limit holds for the
@@ -93,7 +98,7 @@ func (h *handlers) conform(g *group, in *intake) (partition.Write, *api.Error) {
 	case !in.Behind.Allows(in.oldest, now):
 		e = timestampError(q, in.oldest, now, in.Behind)
 	}
-	return partition.Write{Batch: in.stored, AppendTime: in.AppendTime}, e
+	return in.write, e
 }
 
 func timestampError(q *api.ProduceRequest, timestamp, now api.Milliseconds, bound meta.TimeBound) *api.Error {

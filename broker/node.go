@@ -48,6 +48,9 @@ type Node struct {
 	space      *diskSpace
 	stall      *diskStall
 	strangers  *strangers
+
+	// sizesSeen is the entry of meta up to which expectLargeBatches has looked.
+	sizesSeen api.Index
 }
 
 // New starts a node on a disk. The node recovers its data, or founds or joins a cluster. Until that
@@ -245,6 +248,7 @@ func (n *Node) checkpoint(groups []api.GroupID) {
 func (n *Node) maintain() {
 	n.shutdown.transferAll()
 	n.handlers.quotas.tick()
+	n.expectLargeBatches()
 	n.reconciler.createFirstUser()
 	if n.clock.ticks%tombstoneEvery == 0 && n.meta.hasState() {
 		n.meta.dropTombstones()

@@ -38,6 +38,7 @@ func (n *Node) open(world World) {
 			ReadBytes: int64(min(n.cfg.memoryShares().recovery, n.limits.RecoveryBytes)),
 			Limits:    n.limits,
 			HasSpace:  func(bytes int64) bool { return world.Disk.Free()-bytes >= n.cfg.ReserveBytes },
+			Compute:   n.jobs.RunNow,
 			Salt:      world.Random.Uint64,
 			Fail:      n.Fail,
 			Trace:     n.trace,

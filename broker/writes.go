@@ -5,6 +5,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/batch"
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/broker/internal/jobs"
+	"github.com/reprise-mq/reprise/broker/meta"
 )
 
 // checkedWrite is a request with batches.
@@ -53,5 +54,21 @@ func (h *handlers) decideLater(id api.GroupID, w checkedWrite) {
 		h.withLeader(p, w.refuse, w.decide)
 	} else {
 		w.refuse(h.directory.notLeaderError(id))
+	}
+}
+
+// expectLargeBatches readies the journal for direct writes as soon as a topic allows large batches. Later,
+// the first of them would pass the journal, and its conversion would copy them all again.
+func (n *Node) expectLargeBatches() {
+	applied, state := n.meta.group.replica.Applied(), n.meta.state
+	if applied == n.sizesSeen || n.cfg.DirectBytes == 0 || state.Level() < api.SettingsLevel {
+		return
+	}
+	n.sizesSeen = applied
+	for _, t := range state.Topics() {
+		if limit, set := state.Config(t, meta.MaxMessageBytes); set && limit > int64(n.limits.LargeEntryBytes) {
+			n.journal.ExpectExtents()
+			return
+		}
 	}
 }

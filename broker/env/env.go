@@ -144,7 +144,7 @@ type Network interface {
 
 // Workers compute beside a process, on other cores. A world need not have any.
 type Workers interface {
-	// Count is how many calls of Run the process may have under way. It is at least 1.
+	// Count is how many calls of Run should be under way at most. It is at least 1.
 	Count() int
 	// Run calls work at any time, and then done as an event of the process, unless that has ended.
 	// Calls end in any order. Until done, neither work nor the process may change what the other reads.

@@ -32,11 +32,16 @@ type Holder interface {
 // the conversion of the journal's files to version 3, and the result is false until the conversion
 // is done. Earlier releases cannot open a converted journal.
 func (j *Journal) RequestExtents(h Holder) bool {
+	j.ExpectExtents()
+	return j.conversion == converted && (len(j.holders) < j.opts.Limits.Holders || slices.Contains(j.holders, h))
+}
+
+// ExpectExtents starts that conversion early, so that a node's first large entry need not pass the journal.
+func (j *Journal) ExpectExtents() {
 	if j.conversion == unconverted {
 		j.conversion = converting
 		j.convert()
 	}
-	return j.conversion == converted && (len(j.holders) < j.opts.Limits.Holders || slices.Contains(j.holders, h))
 }
 
 // MayHaveExtents reports whether data may ever have been written directly to this node's segments.

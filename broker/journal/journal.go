@@ -28,6 +28,8 @@ type Options struct {
 	// HasSpace reports whether the disk has space for another file of this size. If not, the
 	// journal makes do with its present files.
 	HasSpace func(bytes int64) bool
+	// Compute is env.Workers.Run, or nil.
+	Compute func(work, done func())
 	// Salt returns a random number. The journal uses it for Header.Salt, which distinguishes the
 	// batches written after this Open from older ones.
 	Salt func() uint64
@@ -191,15 +193,30 @@ func (j *Journal) write() {
 		WithExtents: j.withExtents,
 	}
 	f.slot.hasVersion2 = f.slot.hasVersion2 || !j.withExtents
-	j.sealed = j.gathering.seal(j.sealed, j.header)
 	j.syncUnrecorded = j.gathering.size() > headerBytes
-	j.gathering.reset()
+	write := j.seal(func() { j.writeAndSync(j.sealed, j.batchSynced) })
 	j.waiting, j.inFlightWaiters = j.inFlightWaiters[:0], j.waiting
 	j.mustSync, j.idleFlushes = false, 0
 	f.last = j.next
 	j.next++
 	j.inFlight = true
-	j.syncHolders(func() { j.writeAndSync(j.sealed, j.batchSynced) })
+	j.syncHolders(write)
+}
+
+// seal turns the gathered updates into j.sealed, and returns write. If that needs fresh memory, which may be
+// slow, the result first lets a worker do it.
+func (j *Journal) seal(write func()) func() {
+	defer j.gathering.reset()
+	if j.opts.Compute == nil || j.gathering.size() <= max(j.opts.Limits.KeptBufferBytes, cap(j.sealed)) {
+		j.sealed = j.gathering.seal(j.sealed, j.header)
+		return write
+	}
+	var sealed []byte
+	taken, header := j.gathering, j.header
+	j.gathering = draft{}
+	return func() {
+		j.opts.Compute(func() { sealed = taken.seal(nil, header) }, func() { j.sealed = sealed; write() })
+	}
 }
 
 // batchSynced gets the result of a batch's sync. After an error the batch stays in flight for ever.

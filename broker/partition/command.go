@@ -44,11 +44,30 @@ type Write struct {
 	Batch  []byte
 	// AppendTime gives the records the time of the command. It needs api.SettingsLevel.
 	AppendTime bool
+	// memory, unless it is nil, has headBytes of room and then Batch.
+	memory []byte
+}
+
+// headBytes is the most that a command has before its batch.
+const headBytes = 2 + 6*10
+
+// Prepare copies the batch to where its command will be, so that encoding it copies nothing. The result
+// is for one command.
+func (w Write) Prepare() Write {
+	w.memory = append(make([]byte, headBytes), w.Batch...)
+	w.Batch = w.memory[headBytes:]
+	return w
 }
 
 // append ends a command with the batch.
 func (w Write) append(b []byte, now api.Milliseconds) []byte {
-	if b = codec.AppendBytes(b, w.Batch); w.AppendTime {
+	if head := codec.AppendUvarint(b, uint64(len(w.Batch))); w.memory == nil {
+		b = append(head, w.Batch...)
+	} else {
+		b = w.memory[headBytes-len(head):]
+		copy(b, head)
+	}
+	if w.AppendTime {
 		batch.SetAppendTime(b[len(b)-len(w.Batch):], now)
 	}
 	return b
@@ -56,7 +75,6 @@ func (w Write) append(b []byte, now api.Milliseconds) []byte {
 
 // EncodeTransactional is EncodeProduce for a write that may belong to a transaction.
 func EncodeTransactional(tag Tag, now, age api.Milliseconds, w Write) []byte {
-	const headBytes = 2 + 6*10
 	// The capacity leaves out the batch on purpose. make would zero that memory first, while append
 	// grows the slice without zeroing the bytes that it copies in.
 	b := make([]byte, 0, headBytes)

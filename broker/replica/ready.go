@@ -23,6 +23,7 @@ func (r *Replica) Pump() {
 	changed := false
 	for more := r.raft.HasReady(); more; {
 		ready := r.raft.Ready()
+		ready.Messages = r.replaceStandIns(ready.Messages)
 		changed = changed || ready.SoftState != nil || !raft.IsEmptyHardState(ready.HardState)
 		more = r.handleReady(ready) && r.raft.HasReady()
 	}
@@ -138,6 +139,9 @@ func (r *Replica) transmit(m *raftpb.Message) {
 // large one is synced already (see persist).
 func (r *Replica) apply(m *raftpb.Message) {
 	for _, entry := range m.GetEntries() {
+		if r.isLarge(entry.GetData()) {
+			r.standIns.unapplied = max(r.standIns.unapplied-len(entry.GetData()), 0)
+		}
 		r.applyEntry(entry)
 	}
 	r.reads.releaseReads()
@@ -221,6 +225,7 @@ func (r *Replica) updateRole() {
 	if was.State == raft.StateLeader && (now.State != raft.StateLeader || now.Term != was.Term) {
 		r.reads.FailReads()
 		r.snapshots.sent = nil
+		r.standIns.unapplied = 0
 		r.heldCommits, r.promptCommits = nil, nil
 	}
 	if now.State == raft.StateLeader && (was.State != raft.StateLeader || now.Term != was.Term) {

@@ -151,6 +151,7 @@ type Replica struct {
 	heldCommits   heldCommits
 	promptCommits promptCommits
 	direct        directWrites
+	standIns      standIns
 	probe         probe
 	// repair belongs to the present store, and is nil without one.
 	repair *segmentRepair
@@ -289,12 +290,15 @@ func (r *Replica) pumpIfReady() {
 }
 
 // Propose appends data to the log if the replica leads. An error means that the data is not in the
-// log, and will never be.
+// log, and will never be. The caller must not change the data afterwards.
 func (r *Replica) Propose(data []byte) error {
 	if r.closed {
 		return raft.ErrProposalDropped
 	}
 	r.NeedPump()
+	if r.isLarge(data) {
+		return r.proposeLarge(data)
+	}
 	return r.raft.Propose(data)
 }
 

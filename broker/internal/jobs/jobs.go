@@ -64,6 +64,9 @@ func (p *Pool) Add(owner Owner, job Job) {
 	q.jobs, q.bytes, p.bytes = append(q.jobs, job), q.bytes+job.Bytes, p.bytes+job.Bytes
 }
 
+// RunNow runs work that must not wait for any owner's turn, and that needs no codec.
+func (p *Pool) RunNow(work, done func()) { p.workers.Run(work, done) }
+
 // Bytes returns the memory of all jobs that are not done.
 func (p *Pool) Bytes() int { return p.bytes }
 
