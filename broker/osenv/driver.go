@@ -20,12 +20,13 @@ import (
 // To start a process, make the driver first, then the disk and the network, and then the process.
 // Start begins to call the process.
 type Driver struct {
-	clock  clock
-	inbox  *inbox
-	start  sync.Once
-	stop   sync.Once
-	ended  chan struct{} // closed once the driver will make no more calls to the process
-	waking []chan struct{}
+	clock   clock
+	inbox   *inbox
+	start   sync.Once
+	stop    sync.Once
+	ended   chan struct{} // closed once the driver will make no more calls to the process
+	waking  []chan struct{}
+	observe func(time.Duration) // may be nil
 }
 
 // NewDriver makes a driver without a process. Events that come before Start wait for it.
@@ -41,6 +42,9 @@ func NewDriver() *Driver {
 
 // Clock returns the process's clock. Only the process may call WakeAt.
 func (d *Driver) Clock() env.Clock { return &d.clock }
+
+// ObserveBy makes the driver's goroutine call f with the duration of each burst. Call it before Start.
+func (d *Driver) ObserveBy(f func(took time.Duration)) { d.observe = f }
 
 // Start begins to call the process. It must be called at most once.
 func (d *Driver) Start(p env.Process) {
@@ -118,6 +122,7 @@ func (d *Driver) sleep(timer *time.Timer) {
 }
 
 func (d *Driver) handleEvents(p env.Process, wake bool, events []event) {
+	begun := time.Since(d.clock.origin) // reads one clock, where time.Now reads two
 	if wake {
 		p.Wake()
 	}
@@ -126,6 +131,9 @@ func (d *Driver) handleEvents(p env.Process, wake bool, events []event) {
 		events[i] = nil
 	}
 	p.Flush()
+	if d.observe != nil {
+		d.observe(time.Since(d.clock.origin) - begun)
+	}
 	for _, done := range d.waking {
 		close(done)
 	}

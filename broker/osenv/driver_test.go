@@ -1,7 +1,9 @@
 package osenv
 
 import (
+	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/reprise-mq/reprise/broker/api"
@@ -44,6 +46,23 @@ func TestOneFlushABurst(t *testing.T) {
 	if c.received != maxArrivals-1 || len(c.lost) != 2 || c.flushes > 2 {
 		t.Fatalf("%d received, %v lost, %d flushes", c.received, c.lost, c.flushes)
 	}
+}
+
+func TestBurstsAreTimedWithoutThePausesBetweenThem(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d, work := NewDriver(), func() { time.Sleep(time.Second) }
+		var got []time.Duration
+		d.ObserveBy(func(took time.Duration) { got = append(got, took) })
+		d.Post(work)
+		d.Post(work)
+		d.Start(newTally())
+		time.Sleep(time.Minute)
+		d.Do(work)
+		d.Stop()
+		if want := []time.Duration{2 * time.Second, time.Second}; !slices.Equal(got, want) {
+			t.Errorf("the bursts took %v, want %v", got, want)
+		}
+	})
 }
 
 // runInBackground calls f in a new goroutine, and reports whether f is still running after a while.

@@ -94,6 +94,17 @@ func (w *monitoredProcess) use(records int) {
 	w.awaitReadiness(http.StatusOK) // partition 0 may not exist yet
 }
 
+func TestLoopIsMeasured(t *testing.T) {
+	w := watch(t, 0)
+	w.use(1)
+	_, body := w.get("/metrics")
+	for _, metric := range []string{"\nreprise_loop_busy_seconds_total ", "\nreprise_loop_step_duration_seconds_sum "} {
+		if _, value, found := strings.Cut(body, metric); !found || strings.HasPrefix(value, "0\n") {
+			t.Errorf("%q is missing or 0", metric)
+		}
+	}
+}
+
 // The metrics report the node's activity and state.
 func TestMetrics(t *testing.T) {
 	w := watch(t, 0)

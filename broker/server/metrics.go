@@ -19,11 +19,19 @@ type metrics struct {
 	took     *prometheus.HistogramVec
 	syncs    prometheus.Histogram
 	events   *prometheus.CounterVec
+	busy     prometheus.Counter
+	steps    prometheus.Histogram
 }
 
 // seconds are the bucket bounds of the latency histograms: from 0.25 ms, for a fast sync, to 8 s,
 // for a request that waits through a leader election.
 var seconds = prometheus.ExponentialBuckets(0.00025, 2, 16)
+
+// stepSeconds are the bucket bounds for the event loop's steps. They are finer where a step delays
+// requests noticeably.
+var stepSeconds = []float64{
+	.00001, .00003, .0001, .0003, .001, .002, .003, .005, .007, .01, .015, .02, .03, .05, .07, .1, .15, .2, .3, .5, 1, 2, 5, 10,
+}
 
 func newMetrics(s *Server) *metrics {
 	m := &metrics{
@@ -41,8 +49,15 @@ func newMetrics(s *Server) *metrics {
 		events: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "reprise_events_total", Help: "Events of the node, by name: those of its log, and rare paths taken.",
 		}, []string{"event"}),
+		busy: prometheus.NewCounter(prometheus.CounterOpts{
+			Name: "reprise_loop_busy_seconds_total", Help: "Time that the event loop has spent in steps. Its rate is the loop's utilization, from 0 to 1.",
+		}),
+		steps: prometheus.NewHistogram(prometheus.HistogramOpts{
+			Name: "reprise_loop_step_duration_seconds", Buckets: stepSeconds,
+			Help: "Time that the event loop takes to handle all events that were waiting. New events wait meanwhile.",
+		}),
 	}
-	m.registry.MustRegister(m.requests, m.took, m.syncs, m.events, &nodeCollector{s},
+	m.registry.MustRegister(m.requests, m.took, m.syncs, m.events, m.busy, m.steps, &nodeCollector{s},
 		collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	m.startAtZero()
 	return m
@@ -65,6 +80,11 @@ func (m *metrics) startAtZero() {
 func (m *metrics) answered(a rpc.Answered) {
 	m.requests.WithLabelValues(a.Kind, a.Code.String()).Inc()
 	m.took.WithLabelValues(a.Kind).Observe(a.Took.Seconds())
+}
+
+func (m *metrics) stepped(took time.Duration) {
+	m.busy.Add(took.Seconds())
+	m.steps.Observe(took.Seconds())
 }
 
 func (m *metrics) count(sink trace.Sink) trace.Sink {

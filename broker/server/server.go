@@ -132,6 +132,7 @@ func Start(cfg Config) (*Server, error) {
 		version: cfg.Node.Version, log: cfg.Log, slow: slowRequests{log: cfg.Log, least: cfg.Slow, now: time.Now},
 	}
 	s.metrics = newMetrics(s)
+	s.driver.ObserveBy(s.metrics.stepped)
 	s.openDisk(&cfg)
 	s.network = rpc.NewNetwork(cfg.Node.Address, s.driver, cfg.Credentials)
 	s.network.ObserveBy(s.answered)

@@ -69,6 +69,7 @@ func TestLimitsPage(t *testing.T) {
 		"ACLs in one request":      access.MaxAtOnce,
 		"listeners of a node":      server.MaxListeners,
 		"connections to --monitor": server.MaxMonitors,
+		"connections to --pprof":   maxProfilers,
 		"bytes of a record batch":  batch.LargestBytes,
 	} {
 		wantRows(t, configurationPage, fmt.Sprintf("| %s | %s |", what, grouped(limit)))

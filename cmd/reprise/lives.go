@@ -22,7 +22,7 @@ const leaveTime = 5 * time.Second
 // because its disk is full, serve restarts it when there is room.
 func serve(ctx context.Context, cfg server.Config, monitor string) error {
 	m := &server.Monitor{}
-	stop, err := listenFor(m, monitor)
+	stop, err := serveHTTP("--monitor", monitor, m, server.MaxMonitors)
 	if err != nil {
 		return err
 	}
@@ -120,18 +120,19 @@ func runNodeOnce(ctx context.Context, cfg server.Config, m *server.Monitor) (bel
 	return true, nil
 }
 
-// listenFor serves the monitoring endpoints until stop is called.
-func listenFor(m *server.Monitor, address string) (stop func() error, err error) {
+// serveHTTP serves a limited number of connections at the address of a flag, if it has one, until
+// stop is called.
+func serveHTTP(flag, address string, h http.Handler, connections int) (stop func() error, err error) {
 	if address == "" {
 		return func() error { return nil }, nil
 	}
 	l, err := net.Listen("tcp", address)
 	if err != nil {
-		return nil, fmt.Errorf("--monitor: %w; choose a free port of this machine", err)
+		return nil, fmt.Errorf("%s: %w; choose a free port of this machine", flag, err)
 	}
 	const patience = 10 * time.Second
-	web := &http.Server{Handler: m, ReadTimeout: patience, WriteTimeout: patience}
-	go web.Serve(netutil.LimitListener(l, server.MaxMonitors))
+	web := &http.Server{Handler: h, ReadTimeout: patience, WriteTimeout: patience}
+	go web.Serve(netutil.LimitListener(l, connections))
 	return web.Close, nil
 }
 

@@ -29,7 +29,8 @@ func TestRealMonitor(t *testing.T) {
 	if err := os.WriteFile(file, []byte(settings), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	command := reprise.Command(t, "serve", "--config", file, "--monitor", monitor)
+	profiles := processtest.FreeAddress(t)
+	command := reprise.Command(t, "serve", "--config", file, "--monitor", monitor, "--pprof", profiles)
 	command.Env = append(os.Environ(), "REPRISE_LOG_LEVEL=debug")
 	p := processtest.Launch(t, filepath.Join(folder, "log"), command)
 	processtest.Await(t, "ready", func() error { return processtest.Probe(monitor, "/readyz", "ok") })
@@ -37,6 +38,12 @@ func TestRealMonitor(t *testing.T) {
 		if err := processtest.Probe(monitor, path, part); err != nil {
 			t.Error(err)
 		}
+	}
+	if err := processtest.Probe(profiles, "/debug/pprof/goroutine?debug=1", "osenv.(*Driver).run"); err != nil {
+		t.Error(err)
+	}
+	if err := processtest.Probe(monitor, "/debug/pprof/", ""); err == nil {
+		t.Error("the port of --monitor serves profiles")
 	}
 	if !strings.Contains(p.Printed(), "level=INFO") {
 		t.Errorf("the level of the file goes before that of the environment:\n%s", p.Printed())

@@ -47,7 +47,7 @@ type serveFlags struct {
 	maxLevel          uint64
 	balanceLeaders    bool
 	logLevel          string
-	monitor           string
+	monitor, pprof    string
 	slow              time.Duration
 	files             rpc.TLS
 	insecure          bool
@@ -83,6 +83,11 @@ so all nodes may have one command line. A node that has data needs neither.`,
 			if f.checkOnly {
 				return f.check(cmd, cfg)
 			}
+			stop, err := serveHTTP("--pprof", f.pprof, profiles(), maxProfilers)
+			if err != nil {
+				return err
+			}
+			defer stop()
 			cli.OutliveReaders()
 			paceCollector(cmd.Context(), f.memoryBytes/2)
 			return f.outcome(serve(cmd.Context(), cfg, f.monitor))
@@ -115,6 +120,7 @@ so all nodes may have one command line. A node that has data needs neither.`,
 	flags.StringVar(&f.firstUser, "first-user", "", "user to make while the cluster has none")
 	flags.StringVar(&f.firstPasswordFile, "first-password-file", "", "`file` whose first line is the password of --first-user")
 	flags.StringVar(&f.monitor, "monitor", "", "HOST:PORT to serve /metrics (Prometheus), /healthz and /readyz at, over HTTP (default: nowhere)")
+	flags.StringVar(&f.pprof, "pprof", "", "loopback `HOST:PORT` to serve Go's profiles at, under /debug/pprof/ (default: nowhere)")
 	flags.DurationVar(&f.slow, "slow", time.Second, "log requests that take so long, beyond what a fetch asked to wait; 0 logs none")
 	flags.StringVar(&f.logLevel, "log-level", "info", "least urgent lines to log: debug, info, warn, error")
 	flags.BoolVar(&f.checkOnly, "check", false, "check the settings and their files, print them, and exit; opens no port and writes nothing")
@@ -162,10 +168,8 @@ func (f *serveFlags) config(cmd *cobra.Command) (server.Config, error) {
 	case f.copyRate < 0 || f.copyRate > broker.MaxCopyRate:
 		return server.Config{}, cli.Usagef("--copy-rate %d: it is a number of bytes a second, up to %d; 0 is no bound", f.copyRate, int64(broker.MaxCopyRate))
 	}
-	for _, address := range slices.Concat(f.listen, f.join, f.advertise, addressList(f.monitor)) {
-		if err := rpc.CheckAddress(address); err != nil {
-			return server.Config{}, cli.Usagef("%v", err)
-		}
+	if err := f.checkAddresses(); err != nil {
+		return server.Config{}, err
 	}
 	credentials, err := f.credentials()
 	if err != nil {
@@ -200,6 +204,19 @@ func (f *serveFlags) config(cmd *cobra.Command) (server.Config, error) {
 		Node: node, Data: f.data, Listen: f.listen[0], ExtraListen: f.listen[1:], AutoCreateTopics: f.autoCreateTopics,
 		Log: log, Slow: f.slow, Credentials: credentials, Auth: auth,
 	}, nil
+}
+
+// checkAddresses returns an error if an address is malformed, or would offer profiles to other machines.
+func (f *serveFlags) checkAddresses() error {
+	for _, address := range slices.Concat(f.listen, f.join, f.advertise, addressList(f.monitor), addressList(f.pprof)) {
+		if err := rpc.CheckAddress(address); err != nil {
+			return cli.Usagef("%v", err)
+		}
+	}
+	if f.pprof != "" && !isLoopback(f.pprof) {
+		return cli.Usagef("--pprof %s: profiles have no authentication; give a loopback address such as 127.0.0.1:6060, and reach it through a tunnel", f.pprof)
+	}
+	return nil
 }
 
 // advertised returns the addresses that clients and other nodes are told.
