@@ -538,6 +538,60 @@ func (Assignor) EnumDescriptor() ([]byte, []int) {
 	return file_broker_api_api_proto_rawDescGZIP(), []int{5}
 }
 
+// A link's session has positions that the node keeps watching between requests. Only the node's
+// own Kafka gateway may use one.
+type AwaitRecordsRequest_Session int32
+
+const (
+	AwaitRecordsRequest_NONE AwaitRecordsRequest_Session = 0
+	// The positions replace those of the session. Without any, the session ends.
+	AwaitRecordsRequest_REPLACE AwaitRecordsRequest_Session = 1
+	// The positions are added, or replace those with their keys. The isolation and any_replica stay.
+	// After an error, send REPLACE.
+	AwaitRecordsRequest_UPDATE AwaitRecordsRequest_Session = 2
+)
+
+// Enum value maps for AwaitRecordsRequest_Session.
+var (
+	AwaitRecordsRequest_Session_name = map[int32]string{
+		0: "NONE",
+		1: "REPLACE",
+		2: "UPDATE",
+	}
+	AwaitRecordsRequest_Session_value = map[string]int32{
+		"NONE":    0,
+		"REPLACE": 1,
+		"UPDATE":  2,
+	}
+)
+
+func (x AwaitRecordsRequest_Session) Enum() *AwaitRecordsRequest_Session {
+	p := new(AwaitRecordsRequest_Session)
+	*p = x
+	return p
+}
+
+func (x AwaitRecordsRequest_Session) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (AwaitRecordsRequest_Session) Descriptor() protoreflect.EnumDescriptor {
+	return file_broker_api_api_proto_enumTypes[6].Descriptor()
+}
+
+func (AwaitRecordsRequest_Session) Type() protoreflect.EnumType {
+	return &file_broker_api_api_proto_enumTypes[6]
+}
+
+func (x AwaitRecordsRequest_Session) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use AwaitRecordsRequest_Session.Descriptor instead.
+func (AwaitRecordsRequest_Session) EnumDescriptor() ([]byte, []int) {
+	return file_broker_api_api_proto_rawDescGZIP(), []int{32, 0}
+}
+
 type ClassicJoinRequest_Admission int32
 
 const (
@@ -574,11 +628,11 @@ func (x ClassicJoinRequest_Admission) String() string {
 }
 
 func (ClassicJoinRequest_Admission) Descriptor() protoreflect.EnumDescriptor {
-	return file_broker_api_api_proto_enumTypes[6].Descriptor()
+	return file_broker_api_api_proto_enumTypes[7].Descriptor()
 }
 
 func (ClassicJoinRequest_Admission) Type() protoreflect.EnumType {
-	return &file_broker_api_api_proto_enumTypes[6]
+	return &file_broker_api_api_proto_enumTypes[7]
 }
 
 func (x ClassicJoinRequest_Admission) Number() protoreflect.EnumNumber {
@@ -653,11 +707,11 @@ func (x Acl_Operation) String() string {
 }
 
 func (Acl_Operation) Descriptor() protoreflect.EnumDescriptor {
-	return file_broker_api_api_proto_enumTypes[7].Descriptor()
+	return file_broker_api_api_proto_enumTypes[8].Descriptor()
 }
 
 func (Acl_Operation) Type() protoreflect.EnumType {
-	return &file_broker_api_api_proto_enumTypes[7]
+	return &file_broker_api_api_proto_enumTypes[8]
 }
 
 func (x Acl_Operation) Number() protoreflect.EnumNumber {
@@ -709,11 +763,11 @@ func (x Acl_Resource) String() string {
 }
 
 func (Acl_Resource) Descriptor() protoreflect.EnumDescriptor {
-	return file_broker_api_api_proto_enumTypes[8].Descriptor()
+	return file_broker_api_api_proto_enumTypes[9].Descriptor()
 }
 
 func (Acl_Resource) Type() protoreflect.EnumType {
-	return &file_broker_api_api_proto_enumTypes[8]
+	return &file_broker_api_api_proto_enumTypes[9]
 }
 
 func (x Acl_Resource) Number() protoreflect.EnumNumber {
@@ -764,11 +818,11 @@ func (x Acl_Pattern) String() string {
 }
 
 func (Acl_Pattern) Descriptor() protoreflect.EnumDescriptor {
-	return file_broker_api_api_proto_enumTypes[9].Descriptor()
+	return file_broker_api_api_proto_enumTypes[10].Descriptor()
 }
 
 func (Acl_Pattern) Type() protoreflect.EnumType {
-	return &file_broker_api_api_proto_enumTypes[9]
+	return &file_broker_api_api_proto_enumTypes[10]
 }
 
 func (x Acl_Pattern) Number() protoreflect.EnumNumber {
@@ -813,11 +867,11 @@ func (x Acl_Permission) String() string {
 }
 
 func (Acl_Permission) Descriptor() protoreflect.EnumDescriptor {
-	return file_broker_api_api_proto_enumTypes[10].Descriptor()
+	return file_broker_api_api_proto_enumTypes[11].Descriptor()
 }
 
 func (Acl_Permission) Type() protoreflect.EnumType {
-	return &file_broker_api_api_proto_enumTypes[10]
+	return &file_broker_api_api_proto_enumTypes[11]
 }
 
 func (x Acl_Permission) Number() protoreflect.EnumNumber {
@@ -5334,7 +5388,10 @@ type AwaitRecordsRequest struct {
 	// A follower that is in sync may answer, from cluster level 9 on.
 	AnyReplica bool `protobuf:"varint,340,opt,name=any_replica,json=anyReplica,proto3" json:"any_replica,omitempty"`
 	// The reader's rack. A leader in another rack answers at once if it can name a preferred_node.
-	Rack          string `protobuf:"bytes,341,opt,name=rack,proto3" json:"rack,omitempty"`
+	Rack    string                      `protobuf:"bytes,341,opt,name=rack,proto3" json:"rack,omitempty"`
+	Session AwaitRecordsRequest_Session `protobuf:"varint,400,opt,name=session,proto3,enum=reprise.api.v1.AwaitRecordsRequest_Session" json:"session,omitempty"`
+	// With UPDATE: the keys of the positions that leave the session.
+	Forgotten     []uint64 `protobuf:"varint,401,rep,packed,name=forgotten,proto3" json:"forgotten,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5404,9 +5461,24 @@ func (x *AwaitRecordsRequest) GetRack() string {
 	return ""
 }
 
+func (x *AwaitRecordsRequest) GetSession() AwaitRecordsRequest_Session {
+	if x != nil {
+		return x.Session
+	}
+	return AwaitRecordsRequest_NONE
+}
+
+func (x *AwaitRecordsRequest) GetForgotten() []uint64 {
+	if x != nil {
+		return x.Forgotten
+	}
+	return nil
+}
+
 type AwaitRecordsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// One for each position.
+	// One for each position of the request. Then one for each other position of the session that is not
+	// at the end, or whose log may have changed since the last answer.
 	Logs          []*AwaitRecordsResponse_Log `protobuf:"bytes,1,rep,name=logs,proto3" json:"logs,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -14087,7 +14159,9 @@ type AwaitRecordsRequest_Position struct {
 	Partition int32                  `protobuf:"varint,2,opt,name=partition,proto3" json:"partition,omitempty"`
 	Offset    int64                  `protobuf:"varint,3,opt,name=offset,proto3" json:"offset,omitempty"`
 	// The leader's term as the sender knows it, if it does. Another term ends the wait.
-	LeaderTerm    *uint64 `protobuf:"varint,4,opt,name=leader_term,json=leaderTerm,proto3,oneof" json:"leader_term,omitempty"`
+	LeaderTerm *uint64 `protobuf:"varint,4,opt,name=leader_term,json=leaderTerm,proto3,oneof" json:"leader_term,omitempty"`
+	// Names the position in a session.
+	Key           uint64 `protobuf:"varint,400,opt,name=key,proto3" json:"key,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -14150,6 +14224,13 @@ func (x *AwaitRecordsRequest_Position) GetLeaderTerm() uint64 {
 	return 0
 }
 
+func (x *AwaitRecordsRequest_Position) GetKey() uint64 {
+	if x != nil {
+		return x.Key
+	}
+	return 0
+}
+
 type AwaitRecordsResponse_Log struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The position is the end of the log. Otherwise a fetch gets records, or an error.
@@ -14161,6 +14242,8 @@ type AwaitRecordsResponse_Log struct {
 	StableOffset  *int64 `protobuf:"varint,170,opt,name=stable_offset,json=stableOffset,proto3,oneof" json:"stable_offset,omitempty"`
 	// A node in the reader's rack whose replica is in sync, or 0. The reader should fetch there.
 	PreferredNode uint64 `protobuf:"varint,340,opt,name=preferred_node,json=preferredNode,proto3" json:"preferred_node,omitempty"`
+	// The key of the position.
+	Key           uint64 `protobuf:"varint,400,opt,name=key,proto3" json:"key,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -14226,6 +14309,13 @@ func (x *AwaitRecordsResponse_Log) GetStableOffset() int64 {
 func (x *AwaitRecordsResponse_Log) GetPreferredNode() uint64 {
 	if x != nil {
 		return x.PreferredNode
+	}
+	return 0
+}
+
+func (x *AwaitRecordsResponse_Log) GetKey() uint64 {
+	if x != nil {
+		return x.Key
 	}
 	return 0
 }
@@ -14736,29 +14826,38 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\x12AbortedTransaction\x12\x1f\n" +
 	"\vproducer_id\x18\x01 \x01(\x03R\n" +
 	"producerId\x12!\n" +
-	"\ffirst_offset\x18\x02 \x01(\x03R\vfirstOffset\"\x9b\x03\n" +
+	"\ffirst_offset\x18\x02 \x01(\x03R\vfirstOffset\"\xc3\x04\n" +
 	"\x13AwaitRecordsRequest\x12J\n" +
 	"\tpositions\x18\x01 \x03(\v2,.reprise.api.v1.AwaitRecordsRequest.PositionR\tpositions\x12\x1e\n" +
 	"\vmax_wait_ms\x18\x02 \x01(\x05R\tmaxWaitMs\x128\n" +
 	"\tisolation\x18\xaa\x01 \x01(\x0e2\x19.reprise.api.v1.IsolationR\tisolation\x12 \n" +
 	"\vany_replica\x18\xd4\x02 \x01(\bR\n" +
 	"anyReplica\x12\x13\n" +
-	"\x04rack\x18\xd5\x02 \x01(\tR\x04rack\x1a\xa6\x01\n" +
+	"\x04rack\x18\xd5\x02 \x01(\tR\x04rack\x12F\n" +
+	"\asession\x18\x90\x03 \x01(\x0e2+.reprise.api.v1.AwaitRecordsRequest.SessionR\asession\x12\x1d\n" +
+	"\tforgotten\x18\x91\x03 \x03(\x04R\tforgotten\x1a\xb9\x01\n" +
 	"\bPosition\x12.\n" +
 	"\x05topic\x18\x01 \x01(\v2\x18.reprise.api.v1.TopicRefR\x05topic\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\x05R\tpartition\x12\x16\n" +
 	"\x06offset\x18\x03 \x01(\x03R\x06offset\x12$\n" +
 	"\vleader_term\x18\x04 \x01(\x04H\x00R\n" +
-	"leaderTerm\x88\x01\x01B\x0e\n" +
-	"\f_leader_term\"\x9c\x02\n" +
+	"leaderTerm\x88\x01\x01\x12\x11\n" +
+	"\x03key\x18\x90\x03 \x01(\x04R\x03keyB\x0e\n" +
+	"\f_leader_term\",\n" +
+	"\aSession\x12\b\n" +
+	"\x04NONE\x10\x00\x12\v\n" +
+	"\aREPLACE\x10\x01\x12\n" +
+	"\n" +
+	"\x06UPDATE\x10\x02\"\xaf\x02\n" +
 	"\x14AwaitRecordsResponse\x12<\n" +
-	"\x04logs\x18\x01 \x03(\v2(.reprise.api.v1.AwaitRecordsResponse.LogR\x04logs\x1a\xc5\x01\n" +
+	"\x04logs\x18\x01 \x03(\v2(.reprise.api.v1.AwaitRecordsResponse.LogR\x04logs\x1a\xd8\x01\n" +
 	"\x03Log\x12\x15\n" +
 	"\x06at_end\x18\x01 \x01(\bR\x05atEnd\x12%\n" +
 	"\x0ehigh_watermark\x18\x02 \x01(\x03R\rhighWatermark\x12\x1b\n" +
 	"\tlog_start\x18\x03 \x01(\x03R\blogStart\x12)\n" +
 	"\rstable_offset\x18\xaa\x01 \x01(\x03H\x00R\fstableOffset\x88\x01\x01\x12&\n" +
-	"\x0epreferred_node\x18\xd4\x02 \x01(\x04R\rpreferredNodeB\x10\n" +
+	"\x0epreferred_node\x18\xd4\x02 \x01(\x04R\rpreferredNode\x12\x11\n" +
+	"\x03key\x18\x90\x03 \x01(\x04R\x03keyB\x10\n" +
 	"\x0e_stable_offset\"\xd6\x02\n" +
 	"\x12ListOffsetsRequest\x12.\n" +
 	"\x05topic\x18\x01 \x01(\v2\x18.reprise.api.v1.TopicRefR\x05topic\x12\x1c\n" +
@@ -15585,7 +15684,7 @@ func file_broker_api_api_proto_rawDescGZIP() []byte {
 	return file_broker_api_api_proto_rawDescData
 }
 
-var file_broker_api_api_proto_enumTypes = make([]protoimpl.EnumInfo, 11)
+var file_broker_api_api_proto_enumTypes = make([]protoimpl.EnumInfo, 12)
 var file_broker_api_api_proto_msgTypes = make([]protoimpl.MessageInfo, 173)
 var file_broker_api_api_proto_goTypes = []any{
 	(Code)(0),                            // 0: reprise.api.v1.Code
@@ -15594,475 +15693,477 @@ var file_broker_api_api_proto_goTypes = []any{
 	(Isolation)(0),                       // 3: reprise.api.v1.Isolation
 	(OffsetSpec)(0),                      // 4: reprise.api.v1.OffsetSpec
 	(Assignor)(0),                        // 5: reprise.api.v1.Assignor
-	(ClassicJoinRequest_Admission)(0),    // 6: reprise.api.v1.ClassicJoinRequest.Admission
-	(Acl_Operation)(0),                   // 7: reprise.api.v1.Acl.Operation
-	(Acl_Resource)(0),                    // 8: reprise.api.v1.Acl.Resource
-	(Acl_Pattern)(0),                     // 9: reprise.api.v1.Acl.Pattern
-	(Acl_Permission)(0),                  // 10: reprise.api.v1.Acl.Permission
-	(*Message)(nil),                      // 11: reprise.api.v1.Message
-	(*Request)(nil),                      // 12: reprise.api.v1.Request
-	(*Response)(nil),                     // 13: reprise.api.v1.Response
-	(*Error)(nil),                        // 14: reprise.api.v1.Error
-	(*TopicRef)(nil),                     // 15: reprise.api.v1.TopicRef
-	(*MetadataRequest)(nil),              // 16: reprise.api.v1.MetadataRequest
-	(*MetadataResponse)(nil),             // 17: reprise.api.v1.MetadataResponse
-	(*NodeInfo)(nil),                     // 18: reprise.api.v1.NodeInfo
-	(*TopicInfo)(nil),                    // 19: reprise.api.v1.TopicInfo
-	(*TopicConfig)(nil),                  // 20: reprise.api.v1.TopicConfig
-	(*PartitionInfo)(nil),                // 21: reprise.api.v1.PartitionInfo
-	(*ReplicaInfo)(nil),                  // 22: reprise.api.v1.ReplicaInfo
-	(*CreateTopicRequest)(nil),           // 23: reprise.api.v1.CreateTopicRequest
-	(*Assignment)(nil),                   // 24: reprise.api.v1.Assignment
-	(*CreateTopicResponse)(nil),          // 25: reprise.api.v1.CreateTopicResponse
-	(*DeleteTopicRequest)(nil),           // 26: reprise.api.v1.DeleteTopicRequest
-	(*DeleteTopicResponse)(nil),          // 27: reprise.api.v1.DeleteTopicResponse
-	(*AlterTopicRequest)(nil),            // 28: reprise.api.v1.AlterTopicRequest
-	(*AlterTopicResponse)(nil),           // 29: reprise.api.v1.AlterTopicResponse
-	(*Setting)(nil),                      // 30: reprise.api.v1.Setting
-	(*AlterSettingsRequest)(nil),         // 31: reprise.api.v1.AlterSettingsRequest
-	(*AlterSettingsResponse)(nil),        // 32: reprise.api.v1.AlterSettingsResponse
-	(*DescribeSettingsRequest)(nil),      // 33: reprise.api.v1.DescribeSettingsRequest
-	(*DescribeSettingsResponse)(nil),     // 34: reprise.api.v1.DescribeSettingsResponse
-	(*AddPartitionsRequest)(nil),         // 35: reprise.api.v1.AddPartitionsRequest
-	(*AddPartitionsResponse)(nil),        // 36: reprise.api.v1.AddPartitionsResponse
-	(*ProduceRequest)(nil),               // 37: reprise.api.v1.ProduceRequest
-	(*ProduceResponse)(nil),              // 38: reprise.api.v1.ProduceResponse
-	(*FetchRequest)(nil),                 // 39: reprise.api.v1.FetchRequest
-	(*FetchResponse)(nil),                // 40: reprise.api.v1.FetchResponse
-	(*LogBounds)(nil),                    // 41: reprise.api.v1.LogBounds
-	(*AbortedTransaction)(nil),           // 42: reprise.api.v1.AbortedTransaction
-	(*AwaitRecordsRequest)(nil),          // 43: reprise.api.v1.AwaitRecordsRequest
-	(*AwaitRecordsResponse)(nil),         // 44: reprise.api.v1.AwaitRecordsResponse
-	(*ListOffsetsRequest)(nil),           // 45: reprise.api.v1.ListOffsetsRequest
-	(*ListOffsetsResponse)(nil),          // 46: reprise.api.v1.ListOffsetsResponse
-	(*DeleteRecordsRequest)(nil),         // 47: reprise.api.v1.DeleteRecordsRequest
-	(*DeleteRecordsResponse)(nil),        // 48: reprise.api.v1.DeleteRecordsResponse
-	(*RestoreRecordsRequest)(nil),        // 49: reprise.api.v1.RestoreRecordsRequest
-	(*RestoreRecordsResponse)(nil),       // 50: reprise.api.v1.RestoreRecordsResponse
-	(*DescribeProducersRequest)(nil),     // 51: reprise.api.v1.DescribeProducersRequest
-	(*DescribeProducersResponse)(nil),    // 52: reprise.api.v1.DescribeProducersResponse
-	(*ProducerState)(nil),                // 53: reprise.api.v1.ProducerState
-	(*InitProducerRequest)(nil),          // 54: reprise.api.v1.InitProducerRequest
-	(*InitProducerResponse)(nil),         // 55: reprise.api.v1.InitProducerResponse
-	(*JoinRequest)(nil),                  // 56: reprise.api.v1.JoinRequest
-	(*JoinResponse)(nil),                 // 57: reprise.api.v1.JoinResponse
-	(*UpdateNodeRequest)(nil),            // 58: reprise.api.v1.UpdateNodeRequest
-	(*UpdateNodeResponse)(nil),           // 59: reprise.api.v1.UpdateNodeResponse
-	(*NodeAddress)(nil),                  // 60: reprise.api.v1.NodeAddress
-	(*MoveReplicaRequest)(nil),           // 61: reprise.api.v1.MoveReplicaRequest
-	(*MoveReplicaResponse)(nil),          // 62: reprise.api.v1.MoveReplicaResponse
-	(*ReassignRequest)(nil),              // 63: reprise.api.v1.ReassignRequest
-	(*ReassignResponse)(nil),             // 64: reprise.api.v1.ReassignResponse
-	(*ElectLeaderRequest)(nil),           // 65: reprise.api.v1.ElectLeaderRequest
-	(*ElectLeaderResponse)(nil),          // 66: reprise.api.v1.ElectLeaderResponse
-	(*RemoveNodeRequest)(nil),            // 67: reprise.api.v1.RemoveNodeRequest
-	(*RemoveNodeResponse)(nil),           // 68: reprise.api.v1.RemoveNodeResponse
-	(*DrainNodeRequest)(nil),             // 69: reprise.api.v1.DrainNodeRequest
-	(*DrainNodeResponse)(nil),            // 70: reprise.api.v1.DrainNodeResponse
-	(*RecoverPartitionRequest)(nil),      // 71: reprise.api.v1.RecoverPartitionRequest
-	(*RecoverPartitionResponse)(nil),     // 72: reprise.api.v1.RecoverPartitionResponse
-	(*RecoveryPlan)(nil),                 // 73: reprise.api.v1.RecoveryPlan
-	(*EndRecoveryRequest)(nil),           // 74: reprise.api.v1.EndRecoveryRequest
-	(*EndRecoveryResponse)(nil),          // 75: reprise.api.v1.EndRecoveryResponse
-	(*ResolveRequest)(nil),               // 76: reprise.api.v1.ResolveRequest
-	(*ResolveResponse)(nil),              // 77: reprise.api.v1.ResolveResponse
-	(*DescribeNodeRequest)(nil),          // 78: reprise.api.v1.DescribeNodeRequest
-	(*DescribeNodeResponse)(nil),         // 79: reprise.api.v1.DescribeNodeResponse
-	(*GroupStatus)(nil),                  // 80: reprise.api.v1.GroupStatus
-	(*CompactionStatus)(nil),             // 81: reprise.api.v1.CompactionStatus
-	(*PeerProgress)(nil),                 // 82: reprise.api.v1.PeerProgress
-	(*ReplicaChangedRequest)(nil),        // 83: reprise.api.v1.ReplicaChangedRequest
-	(*ReplicaChangedResponse)(nil),       // 84: reprise.api.v1.ReplicaChangedResponse
-	(*GroupPartition)(nil),               // 85: reprise.api.v1.GroupPartition
-	(*JoinGroupRequest)(nil),             // 86: reprise.api.v1.JoinGroupRequest
-	(*BeatRequest)(nil),                  // 87: reprise.api.v1.BeatRequest
-	(*MembershipResponse)(nil),           // 88: reprise.api.v1.MembershipResponse
-	(*LeaveGroupRequest)(nil),            // 89: reprise.api.v1.LeaveGroupRequest
-	(*LeaveGroupResponse)(nil),           // 90: reprise.api.v1.LeaveGroupResponse
-	(*GroupOffset)(nil),                  // 91: reprise.api.v1.GroupOffset
-	(*CommitOffsetsRequest)(nil),         // 92: reprise.api.v1.CommitOffsetsRequest
-	(*CommitOffsetsResponse)(nil),        // 93: reprise.api.v1.CommitOffsetsResponse
-	(*FetchOffsetsRequest)(nil),          // 94: reprise.api.v1.FetchOffsetsRequest
-	(*FetchOffsetsResponse)(nil),         // 95: reprise.api.v1.FetchOffsetsResponse
-	(*ResetOffsetsRequest)(nil),          // 96: reprise.api.v1.ResetOffsetsRequest
-	(*ResetOffsetsResponse)(nil),         // 97: reprise.api.v1.ResetOffsetsResponse
-	(*DeleteGroupRequest)(nil),           // 98: reprise.api.v1.DeleteGroupRequest
-	(*DeleteGroupResponse)(nil),          // 99: reprise.api.v1.DeleteGroupResponse
-	(*DescribeGroupRequest)(nil),         // 100: reprise.api.v1.DescribeGroupRequest
-	(*DescribeGroupResponse)(nil),        // 101: reprise.api.v1.DescribeGroupResponse
-	(*GroupMember)(nil),                  // 102: reprise.api.v1.GroupMember
-	(*ListGroupsRequest)(nil),            // 103: reprise.api.v1.ListGroupsRequest
-	(*ListGroupsResponse)(nil),           // 104: reprise.api.v1.ListGroupsResponse
-	(*GroupSummary)(nil),                 // 105: reprise.api.v1.GroupSummary
-	(*GroupMode)(nil),                    // 106: reprise.api.v1.GroupMode
-	(*KafkaMember)(nil),                  // 107: reprise.api.v1.KafkaMember
-	(*KafkaClient)(nil),                  // 108: reprise.api.v1.KafkaClient
-	(*KafkaMemberInfo)(nil),              // 109: reprise.api.v1.KafkaMemberInfo
-	(*NamedBytes)(nil),                   // 110: reprise.api.v1.NamedBytes
-	(*ClassicJoinRequest)(nil),           // 111: reprise.api.v1.ClassicJoinRequest
-	(*ClassicJoinResponse)(nil),          // 112: reprise.api.v1.ClassicJoinResponse
-	(*ClassicSyncRequest)(nil),           // 113: reprise.api.v1.ClassicSyncRequest
-	(*ClassicSyncResponse)(nil),          // 114: reprise.api.v1.ClassicSyncResponse
-	(*ClassicBeatRequest)(nil),           // 115: reprise.api.v1.ClassicBeatRequest
-	(*ClassicBeatResponse)(nil),          // 116: reprise.api.v1.ClassicBeatResponse
-	(*ConsumerBeatRequest)(nil),          // 117: reprise.api.v1.ConsumerBeatRequest
-	(*ConsumerBeatResponse)(nil),         // 118: reprise.api.v1.ConsumerBeatResponse
-	(*RemoveMembersRequest)(nil),         // 119: reprise.api.v1.RemoveMembersRequest
-	(*RemoveMembersResponse)(nil),        // 120: reprise.api.v1.RemoveMembersResponse
-	(*DeleteOffsetsRequest)(nil),         // 121: reprise.api.v1.DeleteOffsetsRequest
-	(*DeleteOffsetsResponse)(nil),        // 122: reprise.api.v1.DeleteOffsetsResponse
-	(*Transactor)(nil),                   // 123: reprise.api.v1.Transactor
-	(*InitTransactorRequest)(nil),        // 124: reprise.api.v1.InitTransactorRequest
-	(*InitTransactorResponse)(nil),       // 125: reprise.api.v1.InitTransactorResponse
-	(*AddToTransactionRequest)(nil),      // 126: reprise.api.v1.AddToTransactionRequest
-	(*AddToTransactionResponse)(nil),     // 127: reprise.api.v1.AddToTransactionResponse
-	(*EndTransactionRequest)(nil),        // 128: reprise.api.v1.EndTransactionRequest
-	(*EndTransactionResponse)(nil),       // 129: reprise.api.v1.EndTransactionResponse
-	(*EnlistRequest)(nil),                // 130: reprise.api.v1.EnlistRequest
-	(*EnlistResponse)(nil),               // 131: reprise.api.v1.EnlistResponse
-	(*WriteMarkerRequest)(nil),           // 132: reprise.api.v1.WriteMarkerRequest
-	(*WriteMarkerResponse)(nil),          // 133: reprise.api.v1.WriteMarkerResponse
-	(*TransactionInfo)(nil),              // 134: reprise.api.v1.TransactionInfo
-	(*PauseCommitsRequest)(nil),          // 135: reprise.api.v1.PauseCommitsRequest
-	(*PauseCommitsResponse)(nil),         // 136: reprise.api.v1.PauseCommitsResponse
-	(*CommitPause)(nil),                  // 137: reprise.api.v1.CommitPause
-	(*ListTransactionsRequest)(nil),      // 138: reprise.api.v1.ListTransactionsRequest
-	(*ListTransactionsResponse)(nil),     // 139: reprise.api.v1.ListTransactionsResponse
-	(*DescribeTransactionRequest)(nil),   // 140: reprise.api.v1.DescribeTransactionRequest
-	(*DescribeTransactionResponse)(nil),  // 141: reprise.api.v1.DescribeTransactionResponse
-	(*AbortTransactionRequest)(nil),      // 142: reprise.api.v1.AbortTransactionRequest
-	(*AbortTransactionResponse)(nil),     // 143: reprise.api.v1.AbortTransactionResponse
-	(*CopySegmentRequest)(nil),           // 144: reprise.api.v1.CopySegmentRequest
-	(*CopySegmentResponse)(nil),          // 145: reprise.api.v1.CopySegmentResponse
-	(*ScramCredential)(nil),              // 146: reprise.api.v1.ScramCredential
-	(*PutUserRequest)(nil),               // 147: reprise.api.v1.PutUserRequest
-	(*PutUserResponse)(nil),              // 148: reprise.api.v1.PutUserResponse
-	(*AlterCredentialRequest)(nil),       // 149: reprise.api.v1.AlterCredentialRequest
-	(*AlterCredentialResponse)(nil),      // 150: reprise.api.v1.AlterCredentialResponse
-	(*SaslRequest)(nil),                  // 151: reprise.api.v1.SaslRequest
-	(*SaslResponse)(nil),                 // 152: reprise.api.v1.SaslResponse
-	(*AuthorizeRequest)(nil),             // 153: reprise.api.v1.AuthorizeRequest
-	(*AuthorizeResponse)(nil),            // 154: reprise.api.v1.AuthorizeResponse
-	(*Authorized)(nil),                   // 155: reprise.api.v1.Authorized
-	(*DeleteUserRequest)(nil),            // 156: reprise.api.v1.DeleteUserRequest
-	(*DeleteUserResponse)(nil),           // 157: reprise.api.v1.DeleteUserResponse
-	(*DescribeUsersRequest)(nil),         // 158: reprise.api.v1.DescribeUsersRequest
-	(*DescribeUsersResponse)(nil),        // 159: reprise.api.v1.DescribeUsersResponse
-	(*UserInfo)(nil),                     // 160: reprise.api.v1.UserInfo
-	(*Acl)(nil),                          // 161: reprise.api.v1.Acl
-	(*CreateAclsRequest)(nil),            // 162: reprise.api.v1.CreateAclsRequest
-	(*CreateAclsResponse)(nil),           // 163: reprise.api.v1.CreateAclsResponse
-	(*DeleteAclsRequest)(nil),            // 164: reprise.api.v1.DeleteAclsRequest
-	(*DeleteAclsResponse)(nil),           // 165: reprise.api.v1.DeleteAclsResponse
-	(*DescribeAclsRequest)(nil),          // 166: reprise.api.v1.DescribeAclsRequest
-	(*DescribeAclsResponse)(nil),         // 167: reprise.api.v1.DescribeAclsResponse
-	(*PeerBatch)(nil),                    // 168: reprise.api.v1.PeerBatch
-	(*EntryPart)(nil),                    // 169: reprise.api.v1.EntryPart
-	(*RaftMessage)(nil),                  // 170: reprise.api.v1.RaftMessage
-	(*LeaderHint)(nil),                   // 171: reprise.api.v1.LeaderHint
-	(*Quota)(nil),                        // 172: reprise.api.v1.Quota
-	(*AlterQuotasRequest)(nil),           // 173: reprise.api.v1.AlterQuotasRequest
-	(*AlterQuotasResponse)(nil),          // 174: reprise.api.v1.AlterQuotasResponse
-	(*DescribeQuotasRequest)(nil),        // 175: reprise.api.v1.DescribeQuotasRequest
-	(*DescribeQuotasResponse)(nil),       // 176: reprise.api.v1.DescribeQuotasResponse
-	(*AdmitRequest)(nil),                 // 177: reprise.api.v1.AdmitRequest
-	(*AdmitResponse)(nil),                // 178: reprise.api.v1.AdmitResponse
-	(*AwaitRecordsRequest_Position)(nil), // 179: reprise.api.v1.AwaitRecordsRequest.Position
-	(*AwaitRecordsResponse_Log)(nil),     // 180: reprise.api.v1.AwaitRecordsResponse.Log
-	(*ConsumerBeatRequest_Names)(nil),    // 181: reprise.api.v1.ConsumerBeatRequest.Names
-	(*ConsumerBeatRequest_Pattern)(nil),  // 182: reprise.api.v1.ConsumerBeatRequest.Pattern
-	(*ConsumerBeatRequest_Owned)(nil),    // 183: reprise.api.v1.ConsumerBeatRequest.Owned
+	(AwaitRecordsRequest_Session)(0),     // 6: reprise.api.v1.AwaitRecordsRequest.Session
+	(ClassicJoinRequest_Admission)(0),    // 7: reprise.api.v1.ClassicJoinRequest.Admission
+	(Acl_Operation)(0),                   // 8: reprise.api.v1.Acl.Operation
+	(Acl_Resource)(0),                    // 9: reprise.api.v1.Acl.Resource
+	(Acl_Pattern)(0),                     // 10: reprise.api.v1.Acl.Pattern
+	(Acl_Permission)(0),                  // 11: reprise.api.v1.Acl.Permission
+	(*Message)(nil),                      // 12: reprise.api.v1.Message
+	(*Request)(nil),                      // 13: reprise.api.v1.Request
+	(*Response)(nil),                     // 14: reprise.api.v1.Response
+	(*Error)(nil),                        // 15: reprise.api.v1.Error
+	(*TopicRef)(nil),                     // 16: reprise.api.v1.TopicRef
+	(*MetadataRequest)(nil),              // 17: reprise.api.v1.MetadataRequest
+	(*MetadataResponse)(nil),             // 18: reprise.api.v1.MetadataResponse
+	(*NodeInfo)(nil),                     // 19: reprise.api.v1.NodeInfo
+	(*TopicInfo)(nil),                    // 20: reprise.api.v1.TopicInfo
+	(*TopicConfig)(nil),                  // 21: reprise.api.v1.TopicConfig
+	(*PartitionInfo)(nil),                // 22: reprise.api.v1.PartitionInfo
+	(*ReplicaInfo)(nil),                  // 23: reprise.api.v1.ReplicaInfo
+	(*CreateTopicRequest)(nil),           // 24: reprise.api.v1.CreateTopicRequest
+	(*Assignment)(nil),                   // 25: reprise.api.v1.Assignment
+	(*CreateTopicResponse)(nil),          // 26: reprise.api.v1.CreateTopicResponse
+	(*DeleteTopicRequest)(nil),           // 27: reprise.api.v1.DeleteTopicRequest
+	(*DeleteTopicResponse)(nil),          // 28: reprise.api.v1.DeleteTopicResponse
+	(*AlterTopicRequest)(nil),            // 29: reprise.api.v1.AlterTopicRequest
+	(*AlterTopicResponse)(nil),           // 30: reprise.api.v1.AlterTopicResponse
+	(*Setting)(nil),                      // 31: reprise.api.v1.Setting
+	(*AlterSettingsRequest)(nil),         // 32: reprise.api.v1.AlterSettingsRequest
+	(*AlterSettingsResponse)(nil),        // 33: reprise.api.v1.AlterSettingsResponse
+	(*DescribeSettingsRequest)(nil),      // 34: reprise.api.v1.DescribeSettingsRequest
+	(*DescribeSettingsResponse)(nil),     // 35: reprise.api.v1.DescribeSettingsResponse
+	(*AddPartitionsRequest)(nil),         // 36: reprise.api.v1.AddPartitionsRequest
+	(*AddPartitionsResponse)(nil),        // 37: reprise.api.v1.AddPartitionsResponse
+	(*ProduceRequest)(nil),               // 38: reprise.api.v1.ProduceRequest
+	(*ProduceResponse)(nil),              // 39: reprise.api.v1.ProduceResponse
+	(*FetchRequest)(nil),                 // 40: reprise.api.v1.FetchRequest
+	(*FetchResponse)(nil),                // 41: reprise.api.v1.FetchResponse
+	(*LogBounds)(nil),                    // 42: reprise.api.v1.LogBounds
+	(*AbortedTransaction)(nil),           // 43: reprise.api.v1.AbortedTransaction
+	(*AwaitRecordsRequest)(nil),          // 44: reprise.api.v1.AwaitRecordsRequest
+	(*AwaitRecordsResponse)(nil),         // 45: reprise.api.v1.AwaitRecordsResponse
+	(*ListOffsetsRequest)(nil),           // 46: reprise.api.v1.ListOffsetsRequest
+	(*ListOffsetsResponse)(nil),          // 47: reprise.api.v1.ListOffsetsResponse
+	(*DeleteRecordsRequest)(nil),         // 48: reprise.api.v1.DeleteRecordsRequest
+	(*DeleteRecordsResponse)(nil),        // 49: reprise.api.v1.DeleteRecordsResponse
+	(*RestoreRecordsRequest)(nil),        // 50: reprise.api.v1.RestoreRecordsRequest
+	(*RestoreRecordsResponse)(nil),       // 51: reprise.api.v1.RestoreRecordsResponse
+	(*DescribeProducersRequest)(nil),     // 52: reprise.api.v1.DescribeProducersRequest
+	(*DescribeProducersResponse)(nil),    // 53: reprise.api.v1.DescribeProducersResponse
+	(*ProducerState)(nil),                // 54: reprise.api.v1.ProducerState
+	(*InitProducerRequest)(nil),          // 55: reprise.api.v1.InitProducerRequest
+	(*InitProducerResponse)(nil),         // 56: reprise.api.v1.InitProducerResponse
+	(*JoinRequest)(nil),                  // 57: reprise.api.v1.JoinRequest
+	(*JoinResponse)(nil),                 // 58: reprise.api.v1.JoinResponse
+	(*UpdateNodeRequest)(nil),            // 59: reprise.api.v1.UpdateNodeRequest
+	(*UpdateNodeResponse)(nil),           // 60: reprise.api.v1.UpdateNodeResponse
+	(*NodeAddress)(nil),                  // 61: reprise.api.v1.NodeAddress
+	(*MoveReplicaRequest)(nil),           // 62: reprise.api.v1.MoveReplicaRequest
+	(*MoveReplicaResponse)(nil),          // 63: reprise.api.v1.MoveReplicaResponse
+	(*ReassignRequest)(nil),              // 64: reprise.api.v1.ReassignRequest
+	(*ReassignResponse)(nil),             // 65: reprise.api.v1.ReassignResponse
+	(*ElectLeaderRequest)(nil),           // 66: reprise.api.v1.ElectLeaderRequest
+	(*ElectLeaderResponse)(nil),          // 67: reprise.api.v1.ElectLeaderResponse
+	(*RemoveNodeRequest)(nil),            // 68: reprise.api.v1.RemoveNodeRequest
+	(*RemoveNodeResponse)(nil),           // 69: reprise.api.v1.RemoveNodeResponse
+	(*DrainNodeRequest)(nil),             // 70: reprise.api.v1.DrainNodeRequest
+	(*DrainNodeResponse)(nil),            // 71: reprise.api.v1.DrainNodeResponse
+	(*RecoverPartitionRequest)(nil),      // 72: reprise.api.v1.RecoverPartitionRequest
+	(*RecoverPartitionResponse)(nil),     // 73: reprise.api.v1.RecoverPartitionResponse
+	(*RecoveryPlan)(nil),                 // 74: reprise.api.v1.RecoveryPlan
+	(*EndRecoveryRequest)(nil),           // 75: reprise.api.v1.EndRecoveryRequest
+	(*EndRecoveryResponse)(nil),          // 76: reprise.api.v1.EndRecoveryResponse
+	(*ResolveRequest)(nil),               // 77: reprise.api.v1.ResolveRequest
+	(*ResolveResponse)(nil),              // 78: reprise.api.v1.ResolveResponse
+	(*DescribeNodeRequest)(nil),          // 79: reprise.api.v1.DescribeNodeRequest
+	(*DescribeNodeResponse)(nil),         // 80: reprise.api.v1.DescribeNodeResponse
+	(*GroupStatus)(nil),                  // 81: reprise.api.v1.GroupStatus
+	(*CompactionStatus)(nil),             // 82: reprise.api.v1.CompactionStatus
+	(*PeerProgress)(nil),                 // 83: reprise.api.v1.PeerProgress
+	(*ReplicaChangedRequest)(nil),        // 84: reprise.api.v1.ReplicaChangedRequest
+	(*ReplicaChangedResponse)(nil),       // 85: reprise.api.v1.ReplicaChangedResponse
+	(*GroupPartition)(nil),               // 86: reprise.api.v1.GroupPartition
+	(*JoinGroupRequest)(nil),             // 87: reprise.api.v1.JoinGroupRequest
+	(*BeatRequest)(nil),                  // 88: reprise.api.v1.BeatRequest
+	(*MembershipResponse)(nil),           // 89: reprise.api.v1.MembershipResponse
+	(*LeaveGroupRequest)(nil),            // 90: reprise.api.v1.LeaveGroupRequest
+	(*LeaveGroupResponse)(nil),           // 91: reprise.api.v1.LeaveGroupResponse
+	(*GroupOffset)(nil),                  // 92: reprise.api.v1.GroupOffset
+	(*CommitOffsetsRequest)(nil),         // 93: reprise.api.v1.CommitOffsetsRequest
+	(*CommitOffsetsResponse)(nil),        // 94: reprise.api.v1.CommitOffsetsResponse
+	(*FetchOffsetsRequest)(nil),          // 95: reprise.api.v1.FetchOffsetsRequest
+	(*FetchOffsetsResponse)(nil),         // 96: reprise.api.v1.FetchOffsetsResponse
+	(*ResetOffsetsRequest)(nil),          // 97: reprise.api.v1.ResetOffsetsRequest
+	(*ResetOffsetsResponse)(nil),         // 98: reprise.api.v1.ResetOffsetsResponse
+	(*DeleteGroupRequest)(nil),           // 99: reprise.api.v1.DeleteGroupRequest
+	(*DeleteGroupResponse)(nil),          // 100: reprise.api.v1.DeleteGroupResponse
+	(*DescribeGroupRequest)(nil),         // 101: reprise.api.v1.DescribeGroupRequest
+	(*DescribeGroupResponse)(nil),        // 102: reprise.api.v1.DescribeGroupResponse
+	(*GroupMember)(nil),                  // 103: reprise.api.v1.GroupMember
+	(*ListGroupsRequest)(nil),            // 104: reprise.api.v1.ListGroupsRequest
+	(*ListGroupsResponse)(nil),           // 105: reprise.api.v1.ListGroupsResponse
+	(*GroupSummary)(nil),                 // 106: reprise.api.v1.GroupSummary
+	(*GroupMode)(nil),                    // 107: reprise.api.v1.GroupMode
+	(*KafkaMember)(nil),                  // 108: reprise.api.v1.KafkaMember
+	(*KafkaClient)(nil),                  // 109: reprise.api.v1.KafkaClient
+	(*KafkaMemberInfo)(nil),              // 110: reprise.api.v1.KafkaMemberInfo
+	(*NamedBytes)(nil),                   // 111: reprise.api.v1.NamedBytes
+	(*ClassicJoinRequest)(nil),           // 112: reprise.api.v1.ClassicJoinRequest
+	(*ClassicJoinResponse)(nil),          // 113: reprise.api.v1.ClassicJoinResponse
+	(*ClassicSyncRequest)(nil),           // 114: reprise.api.v1.ClassicSyncRequest
+	(*ClassicSyncResponse)(nil),          // 115: reprise.api.v1.ClassicSyncResponse
+	(*ClassicBeatRequest)(nil),           // 116: reprise.api.v1.ClassicBeatRequest
+	(*ClassicBeatResponse)(nil),          // 117: reprise.api.v1.ClassicBeatResponse
+	(*ConsumerBeatRequest)(nil),          // 118: reprise.api.v1.ConsumerBeatRequest
+	(*ConsumerBeatResponse)(nil),         // 119: reprise.api.v1.ConsumerBeatResponse
+	(*RemoveMembersRequest)(nil),         // 120: reprise.api.v1.RemoveMembersRequest
+	(*RemoveMembersResponse)(nil),        // 121: reprise.api.v1.RemoveMembersResponse
+	(*DeleteOffsetsRequest)(nil),         // 122: reprise.api.v1.DeleteOffsetsRequest
+	(*DeleteOffsetsResponse)(nil),        // 123: reprise.api.v1.DeleteOffsetsResponse
+	(*Transactor)(nil),                   // 124: reprise.api.v1.Transactor
+	(*InitTransactorRequest)(nil),        // 125: reprise.api.v1.InitTransactorRequest
+	(*InitTransactorResponse)(nil),       // 126: reprise.api.v1.InitTransactorResponse
+	(*AddToTransactionRequest)(nil),      // 127: reprise.api.v1.AddToTransactionRequest
+	(*AddToTransactionResponse)(nil),     // 128: reprise.api.v1.AddToTransactionResponse
+	(*EndTransactionRequest)(nil),        // 129: reprise.api.v1.EndTransactionRequest
+	(*EndTransactionResponse)(nil),       // 130: reprise.api.v1.EndTransactionResponse
+	(*EnlistRequest)(nil),                // 131: reprise.api.v1.EnlistRequest
+	(*EnlistResponse)(nil),               // 132: reprise.api.v1.EnlistResponse
+	(*WriteMarkerRequest)(nil),           // 133: reprise.api.v1.WriteMarkerRequest
+	(*WriteMarkerResponse)(nil),          // 134: reprise.api.v1.WriteMarkerResponse
+	(*TransactionInfo)(nil),              // 135: reprise.api.v1.TransactionInfo
+	(*PauseCommitsRequest)(nil),          // 136: reprise.api.v1.PauseCommitsRequest
+	(*PauseCommitsResponse)(nil),         // 137: reprise.api.v1.PauseCommitsResponse
+	(*CommitPause)(nil),                  // 138: reprise.api.v1.CommitPause
+	(*ListTransactionsRequest)(nil),      // 139: reprise.api.v1.ListTransactionsRequest
+	(*ListTransactionsResponse)(nil),     // 140: reprise.api.v1.ListTransactionsResponse
+	(*DescribeTransactionRequest)(nil),   // 141: reprise.api.v1.DescribeTransactionRequest
+	(*DescribeTransactionResponse)(nil),  // 142: reprise.api.v1.DescribeTransactionResponse
+	(*AbortTransactionRequest)(nil),      // 143: reprise.api.v1.AbortTransactionRequest
+	(*AbortTransactionResponse)(nil),     // 144: reprise.api.v1.AbortTransactionResponse
+	(*CopySegmentRequest)(nil),           // 145: reprise.api.v1.CopySegmentRequest
+	(*CopySegmentResponse)(nil),          // 146: reprise.api.v1.CopySegmentResponse
+	(*ScramCredential)(nil),              // 147: reprise.api.v1.ScramCredential
+	(*PutUserRequest)(nil),               // 148: reprise.api.v1.PutUserRequest
+	(*PutUserResponse)(nil),              // 149: reprise.api.v1.PutUserResponse
+	(*AlterCredentialRequest)(nil),       // 150: reprise.api.v1.AlterCredentialRequest
+	(*AlterCredentialResponse)(nil),      // 151: reprise.api.v1.AlterCredentialResponse
+	(*SaslRequest)(nil),                  // 152: reprise.api.v1.SaslRequest
+	(*SaslResponse)(nil),                 // 153: reprise.api.v1.SaslResponse
+	(*AuthorizeRequest)(nil),             // 154: reprise.api.v1.AuthorizeRequest
+	(*AuthorizeResponse)(nil),            // 155: reprise.api.v1.AuthorizeResponse
+	(*Authorized)(nil),                   // 156: reprise.api.v1.Authorized
+	(*DeleteUserRequest)(nil),            // 157: reprise.api.v1.DeleteUserRequest
+	(*DeleteUserResponse)(nil),           // 158: reprise.api.v1.DeleteUserResponse
+	(*DescribeUsersRequest)(nil),         // 159: reprise.api.v1.DescribeUsersRequest
+	(*DescribeUsersResponse)(nil),        // 160: reprise.api.v1.DescribeUsersResponse
+	(*UserInfo)(nil),                     // 161: reprise.api.v1.UserInfo
+	(*Acl)(nil),                          // 162: reprise.api.v1.Acl
+	(*CreateAclsRequest)(nil),            // 163: reprise.api.v1.CreateAclsRequest
+	(*CreateAclsResponse)(nil),           // 164: reprise.api.v1.CreateAclsResponse
+	(*DeleteAclsRequest)(nil),            // 165: reprise.api.v1.DeleteAclsRequest
+	(*DeleteAclsResponse)(nil),           // 166: reprise.api.v1.DeleteAclsResponse
+	(*DescribeAclsRequest)(nil),          // 167: reprise.api.v1.DescribeAclsRequest
+	(*DescribeAclsResponse)(nil),         // 168: reprise.api.v1.DescribeAclsResponse
+	(*PeerBatch)(nil),                    // 169: reprise.api.v1.PeerBatch
+	(*EntryPart)(nil),                    // 170: reprise.api.v1.EntryPart
+	(*RaftMessage)(nil),                  // 171: reprise.api.v1.RaftMessage
+	(*LeaderHint)(nil),                   // 172: reprise.api.v1.LeaderHint
+	(*Quota)(nil),                        // 173: reprise.api.v1.Quota
+	(*AlterQuotasRequest)(nil),           // 174: reprise.api.v1.AlterQuotasRequest
+	(*AlterQuotasResponse)(nil),          // 175: reprise.api.v1.AlterQuotasResponse
+	(*DescribeQuotasRequest)(nil),        // 176: reprise.api.v1.DescribeQuotasRequest
+	(*DescribeQuotasResponse)(nil),       // 177: reprise.api.v1.DescribeQuotasResponse
+	(*AdmitRequest)(nil),                 // 178: reprise.api.v1.AdmitRequest
+	(*AdmitResponse)(nil),                // 179: reprise.api.v1.AdmitResponse
+	(*AwaitRecordsRequest_Position)(nil), // 180: reprise.api.v1.AwaitRecordsRequest.Position
+	(*AwaitRecordsResponse_Log)(nil),     // 181: reprise.api.v1.AwaitRecordsResponse.Log
+	(*ConsumerBeatRequest_Names)(nil),    // 182: reprise.api.v1.ConsumerBeatRequest.Names
+	(*ConsumerBeatRequest_Pattern)(nil),  // 183: reprise.api.v1.ConsumerBeatRequest.Pattern
+	(*ConsumerBeatRequest_Owned)(nil),    // 184: reprise.api.v1.ConsumerBeatRequest.Owned
 }
 var file_broker_api_api_proto_depIdxs = []int32{
-	12,  // 0: reprise.api.v1.Message.request:type_name -> reprise.api.v1.Request
-	13,  // 1: reprise.api.v1.Message.response:type_name -> reprise.api.v1.Response
-	168, // 2: reprise.api.v1.Message.peer:type_name -> reprise.api.v1.PeerBatch
-	16,  // 3: reprise.api.v1.Request.metadata:type_name -> reprise.api.v1.MetadataRequest
-	23,  // 4: reprise.api.v1.Request.create_topic:type_name -> reprise.api.v1.CreateTopicRequest
-	26,  // 5: reprise.api.v1.Request.delete_topic:type_name -> reprise.api.v1.DeleteTopicRequest
-	37,  // 6: reprise.api.v1.Request.produce:type_name -> reprise.api.v1.ProduceRequest
-	39,  // 7: reprise.api.v1.Request.fetch:type_name -> reprise.api.v1.FetchRequest
-	43,  // 8: reprise.api.v1.Request.await_records:type_name -> reprise.api.v1.AwaitRecordsRequest
-	45,  // 9: reprise.api.v1.Request.list_offsets:type_name -> reprise.api.v1.ListOffsetsRequest
-	47,  // 10: reprise.api.v1.Request.delete_records:type_name -> reprise.api.v1.DeleteRecordsRequest
-	49,  // 11: reprise.api.v1.Request.restore_records:type_name -> reprise.api.v1.RestoreRecordsRequest
-	54,  // 12: reprise.api.v1.Request.init_producer:type_name -> reprise.api.v1.InitProducerRequest
-	56,  // 13: reprise.api.v1.Request.join:type_name -> reprise.api.v1.JoinRequest
-	61,  // 14: reprise.api.v1.Request.move_replica:type_name -> reprise.api.v1.MoveReplicaRequest
-	63,  // 15: reprise.api.v1.Request.reassign:type_name -> reprise.api.v1.ReassignRequest
-	65,  // 16: reprise.api.v1.Request.elect_leader:type_name -> reprise.api.v1.ElectLeaderRequest
-	67,  // 17: reprise.api.v1.Request.remove_node:type_name -> reprise.api.v1.RemoveNodeRequest
-	69,  // 18: reprise.api.v1.Request.drain_node:type_name -> reprise.api.v1.DrainNodeRequest
-	71,  // 19: reprise.api.v1.Request.recover_partition:type_name -> reprise.api.v1.RecoverPartitionRequest
-	74,  // 20: reprise.api.v1.Request.end_recovery:type_name -> reprise.api.v1.EndRecoveryRequest
-	76,  // 21: reprise.api.v1.Request.resolve:type_name -> reprise.api.v1.ResolveRequest
-	78,  // 22: reprise.api.v1.Request.describe_node:type_name -> reprise.api.v1.DescribeNodeRequest
-	144, // 23: reprise.api.v1.Request.copy_segment:type_name -> reprise.api.v1.CopySegmentRequest
-	83,  // 24: reprise.api.v1.Request.replica_changed:type_name -> reprise.api.v1.ReplicaChangedRequest
-	58,  // 25: reprise.api.v1.Request.update_node:type_name -> reprise.api.v1.UpdateNodeRequest
-	86,  // 26: reprise.api.v1.Request.join_group:type_name -> reprise.api.v1.JoinGroupRequest
-	87,  // 27: reprise.api.v1.Request.beat:type_name -> reprise.api.v1.BeatRequest
-	89,  // 28: reprise.api.v1.Request.leave_group:type_name -> reprise.api.v1.LeaveGroupRequest
-	92,  // 29: reprise.api.v1.Request.commit_offsets:type_name -> reprise.api.v1.CommitOffsetsRequest
-	94,  // 30: reprise.api.v1.Request.fetch_offsets:type_name -> reprise.api.v1.FetchOffsetsRequest
-	96,  // 31: reprise.api.v1.Request.reset_offsets:type_name -> reprise.api.v1.ResetOffsetsRequest
-	98,  // 32: reprise.api.v1.Request.delete_group:type_name -> reprise.api.v1.DeleteGroupRequest
-	111, // 33: reprise.api.v1.Request.classic_join:type_name -> reprise.api.v1.ClassicJoinRequest
-	113, // 34: reprise.api.v1.Request.classic_sync:type_name -> reprise.api.v1.ClassicSyncRequest
-	115, // 35: reprise.api.v1.Request.classic_beat:type_name -> reprise.api.v1.ClassicBeatRequest
-	117, // 36: reprise.api.v1.Request.consumer_beat:type_name -> reprise.api.v1.ConsumerBeatRequest
-	119, // 37: reprise.api.v1.Request.remove_members:type_name -> reprise.api.v1.RemoveMembersRequest
-	121, // 38: reprise.api.v1.Request.delete_offsets:type_name -> reprise.api.v1.DeleteOffsetsRequest
-	100, // 39: reprise.api.v1.Request.describe_group:type_name -> reprise.api.v1.DescribeGroupRequest
-	103, // 40: reprise.api.v1.Request.list_groups:type_name -> reprise.api.v1.ListGroupsRequest
-	28,  // 41: reprise.api.v1.Request.alter_topic:type_name -> reprise.api.v1.AlterTopicRequest
-	31,  // 42: reprise.api.v1.Request.alter_settings:type_name -> reprise.api.v1.AlterSettingsRequest
-	33,  // 43: reprise.api.v1.Request.describe_settings:type_name -> reprise.api.v1.DescribeSettingsRequest
-	35,  // 44: reprise.api.v1.Request.add_partitions:type_name -> reprise.api.v1.AddPartitionsRequest
-	147, // 45: reprise.api.v1.Request.put_user:type_name -> reprise.api.v1.PutUserRequest
-	156, // 46: reprise.api.v1.Request.delete_user:type_name -> reprise.api.v1.DeleteUserRequest
-	158, // 47: reprise.api.v1.Request.describe_users:type_name -> reprise.api.v1.DescribeUsersRequest
-	162, // 48: reprise.api.v1.Request.create_acls:type_name -> reprise.api.v1.CreateAclsRequest
-	164, // 49: reprise.api.v1.Request.delete_acls:type_name -> reprise.api.v1.DeleteAclsRequest
-	166, // 50: reprise.api.v1.Request.describe_acls:type_name -> reprise.api.v1.DescribeAclsRequest
-	151, // 51: reprise.api.v1.Request.sasl:type_name -> reprise.api.v1.SaslRequest
-	153, // 52: reprise.api.v1.Request.authorize:type_name -> reprise.api.v1.AuthorizeRequest
-	149, // 53: reprise.api.v1.Request.alter_credential:type_name -> reprise.api.v1.AlterCredentialRequest
-	51,  // 54: reprise.api.v1.Request.describe_producers:type_name -> reprise.api.v1.DescribeProducersRequest
-	124, // 55: reprise.api.v1.Request.init_transactor:type_name -> reprise.api.v1.InitTransactorRequest
-	126, // 56: reprise.api.v1.Request.add_to_transaction:type_name -> reprise.api.v1.AddToTransactionRequest
-	128, // 57: reprise.api.v1.Request.end_transaction:type_name -> reprise.api.v1.EndTransactionRequest
-	130, // 58: reprise.api.v1.Request.enlist:type_name -> reprise.api.v1.EnlistRequest
-	132, // 59: reprise.api.v1.Request.write_marker:type_name -> reprise.api.v1.WriteMarkerRequest
-	138, // 60: reprise.api.v1.Request.list_transactions:type_name -> reprise.api.v1.ListTransactionsRequest
-	140, // 61: reprise.api.v1.Request.describe_transaction:type_name -> reprise.api.v1.DescribeTransactionRequest
-	142, // 62: reprise.api.v1.Request.abort_transaction:type_name -> reprise.api.v1.AbortTransactionRequest
-	135, // 63: reprise.api.v1.Request.pause_commits:type_name -> reprise.api.v1.PauseCommitsRequest
-	173, // 64: reprise.api.v1.Request.alter_quotas:type_name -> reprise.api.v1.AlterQuotasRequest
-	175, // 65: reprise.api.v1.Request.describe_quotas:type_name -> reprise.api.v1.DescribeQuotasRequest
-	177, // 66: reprise.api.v1.Request.admit:type_name -> reprise.api.v1.AdmitRequest
-	14,  // 67: reprise.api.v1.Response.error:type_name -> reprise.api.v1.Error
-	17,  // 68: reprise.api.v1.Response.metadata:type_name -> reprise.api.v1.MetadataResponse
-	25,  // 69: reprise.api.v1.Response.create_topic:type_name -> reprise.api.v1.CreateTopicResponse
-	27,  // 70: reprise.api.v1.Response.delete_topic:type_name -> reprise.api.v1.DeleteTopicResponse
-	38,  // 71: reprise.api.v1.Response.produce:type_name -> reprise.api.v1.ProduceResponse
-	40,  // 72: reprise.api.v1.Response.fetch:type_name -> reprise.api.v1.FetchResponse
-	44,  // 73: reprise.api.v1.Response.await_records:type_name -> reprise.api.v1.AwaitRecordsResponse
-	46,  // 74: reprise.api.v1.Response.list_offsets:type_name -> reprise.api.v1.ListOffsetsResponse
-	48,  // 75: reprise.api.v1.Response.delete_records:type_name -> reprise.api.v1.DeleteRecordsResponse
-	50,  // 76: reprise.api.v1.Response.restore_records:type_name -> reprise.api.v1.RestoreRecordsResponse
-	55,  // 77: reprise.api.v1.Response.init_producer:type_name -> reprise.api.v1.InitProducerResponse
-	57,  // 78: reprise.api.v1.Response.join:type_name -> reprise.api.v1.JoinResponse
-	62,  // 79: reprise.api.v1.Response.move_replica:type_name -> reprise.api.v1.MoveReplicaResponse
-	64,  // 80: reprise.api.v1.Response.reassign:type_name -> reprise.api.v1.ReassignResponse
-	66,  // 81: reprise.api.v1.Response.elect_leader:type_name -> reprise.api.v1.ElectLeaderResponse
-	68,  // 82: reprise.api.v1.Response.remove_node:type_name -> reprise.api.v1.RemoveNodeResponse
-	70,  // 83: reprise.api.v1.Response.drain_node:type_name -> reprise.api.v1.DrainNodeResponse
-	72,  // 84: reprise.api.v1.Response.recover_partition:type_name -> reprise.api.v1.RecoverPartitionResponse
-	75,  // 85: reprise.api.v1.Response.end_recovery:type_name -> reprise.api.v1.EndRecoveryResponse
-	77,  // 86: reprise.api.v1.Response.resolve:type_name -> reprise.api.v1.ResolveResponse
-	79,  // 87: reprise.api.v1.Response.describe_node:type_name -> reprise.api.v1.DescribeNodeResponse
-	145, // 88: reprise.api.v1.Response.copy_segment:type_name -> reprise.api.v1.CopySegmentResponse
-	84,  // 89: reprise.api.v1.Response.replica_changed:type_name -> reprise.api.v1.ReplicaChangedResponse
-	59,  // 90: reprise.api.v1.Response.update_node:type_name -> reprise.api.v1.UpdateNodeResponse
-	88,  // 91: reprise.api.v1.Response.membership:type_name -> reprise.api.v1.MembershipResponse
-	90,  // 92: reprise.api.v1.Response.leave_group:type_name -> reprise.api.v1.LeaveGroupResponse
-	93,  // 93: reprise.api.v1.Response.commit_offsets:type_name -> reprise.api.v1.CommitOffsetsResponse
-	95,  // 94: reprise.api.v1.Response.fetch_offsets:type_name -> reprise.api.v1.FetchOffsetsResponse
-	97,  // 95: reprise.api.v1.Response.reset_offsets:type_name -> reprise.api.v1.ResetOffsetsResponse
-	99,  // 96: reprise.api.v1.Response.delete_group:type_name -> reprise.api.v1.DeleteGroupResponse
-	112, // 97: reprise.api.v1.Response.classic_join:type_name -> reprise.api.v1.ClassicJoinResponse
-	114, // 98: reprise.api.v1.Response.classic_sync:type_name -> reprise.api.v1.ClassicSyncResponse
-	116, // 99: reprise.api.v1.Response.classic_beat:type_name -> reprise.api.v1.ClassicBeatResponse
-	118, // 100: reprise.api.v1.Response.consumer_beat:type_name -> reprise.api.v1.ConsumerBeatResponse
-	120, // 101: reprise.api.v1.Response.remove_members:type_name -> reprise.api.v1.RemoveMembersResponse
-	122, // 102: reprise.api.v1.Response.delete_offsets:type_name -> reprise.api.v1.DeleteOffsetsResponse
-	101, // 103: reprise.api.v1.Response.describe_group:type_name -> reprise.api.v1.DescribeGroupResponse
-	104, // 104: reprise.api.v1.Response.list_groups:type_name -> reprise.api.v1.ListGroupsResponse
-	29,  // 105: reprise.api.v1.Response.alter_topic:type_name -> reprise.api.v1.AlterTopicResponse
-	32,  // 106: reprise.api.v1.Response.alter_settings:type_name -> reprise.api.v1.AlterSettingsResponse
-	34,  // 107: reprise.api.v1.Response.describe_settings:type_name -> reprise.api.v1.DescribeSettingsResponse
-	36,  // 108: reprise.api.v1.Response.add_partitions:type_name -> reprise.api.v1.AddPartitionsResponse
-	148, // 109: reprise.api.v1.Response.put_user:type_name -> reprise.api.v1.PutUserResponse
-	157, // 110: reprise.api.v1.Response.delete_user:type_name -> reprise.api.v1.DeleteUserResponse
-	159, // 111: reprise.api.v1.Response.describe_users:type_name -> reprise.api.v1.DescribeUsersResponse
-	163, // 112: reprise.api.v1.Response.create_acls:type_name -> reprise.api.v1.CreateAclsResponse
-	165, // 113: reprise.api.v1.Response.delete_acls:type_name -> reprise.api.v1.DeleteAclsResponse
-	167, // 114: reprise.api.v1.Response.describe_acls:type_name -> reprise.api.v1.DescribeAclsResponse
-	152, // 115: reprise.api.v1.Response.sasl:type_name -> reprise.api.v1.SaslResponse
-	154, // 116: reprise.api.v1.Response.authorize:type_name -> reprise.api.v1.AuthorizeResponse
-	150, // 117: reprise.api.v1.Response.alter_credential:type_name -> reprise.api.v1.AlterCredentialResponse
-	52,  // 118: reprise.api.v1.Response.describe_producers:type_name -> reprise.api.v1.DescribeProducersResponse
-	125, // 119: reprise.api.v1.Response.init_transactor:type_name -> reprise.api.v1.InitTransactorResponse
-	127, // 120: reprise.api.v1.Response.add_to_transaction:type_name -> reprise.api.v1.AddToTransactionResponse
-	129, // 121: reprise.api.v1.Response.end_transaction:type_name -> reprise.api.v1.EndTransactionResponse
-	131, // 122: reprise.api.v1.Response.enlist:type_name -> reprise.api.v1.EnlistResponse
-	133, // 123: reprise.api.v1.Response.write_marker:type_name -> reprise.api.v1.WriteMarkerResponse
-	139, // 124: reprise.api.v1.Response.list_transactions:type_name -> reprise.api.v1.ListTransactionsResponse
-	141, // 125: reprise.api.v1.Response.describe_transaction:type_name -> reprise.api.v1.DescribeTransactionResponse
-	143, // 126: reprise.api.v1.Response.abort_transaction:type_name -> reprise.api.v1.AbortTransactionResponse
-	136, // 127: reprise.api.v1.Response.pause_commits:type_name -> reprise.api.v1.PauseCommitsResponse
-	174, // 128: reprise.api.v1.Response.alter_quotas:type_name -> reprise.api.v1.AlterQuotasResponse
-	176, // 129: reprise.api.v1.Response.describe_quotas:type_name -> reprise.api.v1.DescribeQuotasResponse
-	178, // 130: reprise.api.v1.Response.admit:type_name -> reprise.api.v1.AdmitResponse
+	13,  // 0: reprise.api.v1.Message.request:type_name -> reprise.api.v1.Request
+	14,  // 1: reprise.api.v1.Message.response:type_name -> reprise.api.v1.Response
+	169, // 2: reprise.api.v1.Message.peer:type_name -> reprise.api.v1.PeerBatch
+	17,  // 3: reprise.api.v1.Request.metadata:type_name -> reprise.api.v1.MetadataRequest
+	24,  // 4: reprise.api.v1.Request.create_topic:type_name -> reprise.api.v1.CreateTopicRequest
+	27,  // 5: reprise.api.v1.Request.delete_topic:type_name -> reprise.api.v1.DeleteTopicRequest
+	38,  // 6: reprise.api.v1.Request.produce:type_name -> reprise.api.v1.ProduceRequest
+	40,  // 7: reprise.api.v1.Request.fetch:type_name -> reprise.api.v1.FetchRequest
+	44,  // 8: reprise.api.v1.Request.await_records:type_name -> reprise.api.v1.AwaitRecordsRequest
+	46,  // 9: reprise.api.v1.Request.list_offsets:type_name -> reprise.api.v1.ListOffsetsRequest
+	48,  // 10: reprise.api.v1.Request.delete_records:type_name -> reprise.api.v1.DeleteRecordsRequest
+	50,  // 11: reprise.api.v1.Request.restore_records:type_name -> reprise.api.v1.RestoreRecordsRequest
+	55,  // 12: reprise.api.v1.Request.init_producer:type_name -> reprise.api.v1.InitProducerRequest
+	57,  // 13: reprise.api.v1.Request.join:type_name -> reprise.api.v1.JoinRequest
+	62,  // 14: reprise.api.v1.Request.move_replica:type_name -> reprise.api.v1.MoveReplicaRequest
+	64,  // 15: reprise.api.v1.Request.reassign:type_name -> reprise.api.v1.ReassignRequest
+	66,  // 16: reprise.api.v1.Request.elect_leader:type_name -> reprise.api.v1.ElectLeaderRequest
+	68,  // 17: reprise.api.v1.Request.remove_node:type_name -> reprise.api.v1.RemoveNodeRequest
+	70,  // 18: reprise.api.v1.Request.drain_node:type_name -> reprise.api.v1.DrainNodeRequest
+	72,  // 19: reprise.api.v1.Request.recover_partition:type_name -> reprise.api.v1.RecoverPartitionRequest
+	75,  // 20: reprise.api.v1.Request.end_recovery:type_name -> reprise.api.v1.EndRecoveryRequest
+	77,  // 21: reprise.api.v1.Request.resolve:type_name -> reprise.api.v1.ResolveRequest
+	79,  // 22: reprise.api.v1.Request.describe_node:type_name -> reprise.api.v1.DescribeNodeRequest
+	145, // 23: reprise.api.v1.Request.copy_segment:type_name -> reprise.api.v1.CopySegmentRequest
+	84,  // 24: reprise.api.v1.Request.replica_changed:type_name -> reprise.api.v1.ReplicaChangedRequest
+	59,  // 25: reprise.api.v1.Request.update_node:type_name -> reprise.api.v1.UpdateNodeRequest
+	87,  // 26: reprise.api.v1.Request.join_group:type_name -> reprise.api.v1.JoinGroupRequest
+	88,  // 27: reprise.api.v1.Request.beat:type_name -> reprise.api.v1.BeatRequest
+	90,  // 28: reprise.api.v1.Request.leave_group:type_name -> reprise.api.v1.LeaveGroupRequest
+	93,  // 29: reprise.api.v1.Request.commit_offsets:type_name -> reprise.api.v1.CommitOffsetsRequest
+	95,  // 30: reprise.api.v1.Request.fetch_offsets:type_name -> reprise.api.v1.FetchOffsetsRequest
+	97,  // 31: reprise.api.v1.Request.reset_offsets:type_name -> reprise.api.v1.ResetOffsetsRequest
+	99,  // 32: reprise.api.v1.Request.delete_group:type_name -> reprise.api.v1.DeleteGroupRequest
+	112, // 33: reprise.api.v1.Request.classic_join:type_name -> reprise.api.v1.ClassicJoinRequest
+	114, // 34: reprise.api.v1.Request.classic_sync:type_name -> reprise.api.v1.ClassicSyncRequest
+	116, // 35: reprise.api.v1.Request.classic_beat:type_name -> reprise.api.v1.ClassicBeatRequest
+	118, // 36: reprise.api.v1.Request.consumer_beat:type_name -> reprise.api.v1.ConsumerBeatRequest
+	120, // 37: reprise.api.v1.Request.remove_members:type_name -> reprise.api.v1.RemoveMembersRequest
+	122, // 38: reprise.api.v1.Request.delete_offsets:type_name -> reprise.api.v1.DeleteOffsetsRequest
+	101, // 39: reprise.api.v1.Request.describe_group:type_name -> reprise.api.v1.DescribeGroupRequest
+	104, // 40: reprise.api.v1.Request.list_groups:type_name -> reprise.api.v1.ListGroupsRequest
+	29,  // 41: reprise.api.v1.Request.alter_topic:type_name -> reprise.api.v1.AlterTopicRequest
+	32,  // 42: reprise.api.v1.Request.alter_settings:type_name -> reprise.api.v1.AlterSettingsRequest
+	34,  // 43: reprise.api.v1.Request.describe_settings:type_name -> reprise.api.v1.DescribeSettingsRequest
+	36,  // 44: reprise.api.v1.Request.add_partitions:type_name -> reprise.api.v1.AddPartitionsRequest
+	148, // 45: reprise.api.v1.Request.put_user:type_name -> reprise.api.v1.PutUserRequest
+	157, // 46: reprise.api.v1.Request.delete_user:type_name -> reprise.api.v1.DeleteUserRequest
+	159, // 47: reprise.api.v1.Request.describe_users:type_name -> reprise.api.v1.DescribeUsersRequest
+	163, // 48: reprise.api.v1.Request.create_acls:type_name -> reprise.api.v1.CreateAclsRequest
+	165, // 49: reprise.api.v1.Request.delete_acls:type_name -> reprise.api.v1.DeleteAclsRequest
+	167, // 50: reprise.api.v1.Request.describe_acls:type_name -> reprise.api.v1.DescribeAclsRequest
+	152, // 51: reprise.api.v1.Request.sasl:type_name -> reprise.api.v1.SaslRequest
+	154, // 52: reprise.api.v1.Request.authorize:type_name -> reprise.api.v1.AuthorizeRequest
+	150, // 53: reprise.api.v1.Request.alter_credential:type_name -> reprise.api.v1.AlterCredentialRequest
+	52,  // 54: reprise.api.v1.Request.describe_producers:type_name -> reprise.api.v1.DescribeProducersRequest
+	125, // 55: reprise.api.v1.Request.init_transactor:type_name -> reprise.api.v1.InitTransactorRequest
+	127, // 56: reprise.api.v1.Request.add_to_transaction:type_name -> reprise.api.v1.AddToTransactionRequest
+	129, // 57: reprise.api.v1.Request.end_transaction:type_name -> reprise.api.v1.EndTransactionRequest
+	131, // 58: reprise.api.v1.Request.enlist:type_name -> reprise.api.v1.EnlistRequest
+	133, // 59: reprise.api.v1.Request.write_marker:type_name -> reprise.api.v1.WriteMarkerRequest
+	139, // 60: reprise.api.v1.Request.list_transactions:type_name -> reprise.api.v1.ListTransactionsRequest
+	141, // 61: reprise.api.v1.Request.describe_transaction:type_name -> reprise.api.v1.DescribeTransactionRequest
+	143, // 62: reprise.api.v1.Request.abort_transaction:type_name -> reprise.api.v1.AbortTransactionRequest
+	136, // 63: reprise.api.v1.Request.pause_commits:type_name -> reprise.api.v1.PauseCommitsRequest
+	174, // 64: reprise.api.v1.Request.alter_quotas:type_name -> reprise.api.v1.AlterQuotasRequest
+	176, // 65: reprise.api.v1.Request.describe_quotas:type_name -> reprise.api.v1.DescribeQuotasRequest
+	178, // 66: reprise.api.v1.Request.admit:type_name -> reprise.api.v1.AdmitRequest
+	15,  // 67: reprise.api.v1.Response.error:type_name -> reprise.api.v1.Error
+	18,  // 68: reprise.api.v1.Response.metadata:type_name -> reprise.api.v1.MetadataResponse
+	26,  // 69: reprise.api.v1.Response.create_topic:type_name -> reprise.api.v1.CreateTopicResponse
+	28,  // 70: reprise.api.v1.Response.delete_topic:type_name -> reprise.api.v1.DeleteTopicResponse
+	39,  // 71: reprise.api.v1.Response.produce:type_name -> reprise.api.v1.ProduceResponse
+	41,  // 72: reprise.api.v1.Response.fetch:type_name -> reprise.api.v1.FetchResponse
+	45,  // 73: reprise.api.v1.Response.await_records:type_name -> reprise.api.v1.AwaitRecordsResponse
+	47,  // 74: reprise.api.v1.Response.list_offsets:type_name -> reprise.api.v1.ListOffsetsResponse
+	49,  // 75: reprise.api.v1.Response.delete_records:type_name -> reprise.api.v1.DeleteRecordsResponse
+	51,  // 76: reprise.api.v1.Response.restore_records:type_name -> reprise.api.v1.RestoreRecordsResponse
+	56,  // 77: reprise.api.v1.Response.init_producer:type_name -> reprise.api.v1.InitProducerResponse
+	58,  // 78: reprise.api.v1.Response.join:type_name -> reprise.api.v1.JoinResponse
+	63,  // 79: reprise.api.v1.Response.move_replica:type_name -> reprise.api.v1.MoveReplicaResponse
+	65,  // 80: reprise.api.v1.Response.reassign:type_name -> reprise.api.v1.ReassignResponse
+	67,  // 81: reprise.api.v1.Response.elect_leader:type_name -> reprise.api.v1.ElectLeaderResponse
+	69,  // 82: reprise.api.v1.Response.remove_node:type_name -> reprise.api.v1.RemoveNodeResponse
+	71,  // 83: reprise.api.v1.Response.drain_node:type_name -> reprise.api.v1.DrainNodeResponse
+	73,  // 84: reprise.api.v1.Response.recover_partition:type_name -> reprise.api.v1.RecoverPartitionResponse
+	76,  // 85: reprise.api.v1.Response.end_recovery:type_name -> reprise.api.v1.EndRecoveryResponse
+	78,  // 86: reprise.api.v1.Response.resolve:type_name -> reprise.api.v1.ResolveResponse
+	80,  // 87: reprise.api.v1.Response.describe_node:type_name -> reprise.api.v1.DescribeNodeResponse
+	146, // 88: reprise.api.v1.Response.copy_segment:type_name -> reprise.api.v1.CopySegmentResponse
+	85,  // 89: reprise.api.v1.Response.replica_changed:type_name -> reprise.api.v1.ReplicaChangedResponse
+	60,  // 90: reprise.api.v1.Response.update_node:type_name -> reprise.api.v1.UpdateNodeResponse
+	89,  // 91: reprise.api.v1.Response.membership:type_name -> reprise.api.v1.MembershipResponse
+	91,  // 92: reprise.api.v1.Response.leave_group:type_name -> reprise.api.v1.LeaveGroupResponse
+	94,  // 93: reprise.api.v1.Response.commit_offsets:type_name -> reprise.api.v1.CommitOffsetsResponse
+	96,  // 94: reprise.api.v1.Response.fetch_offsets:type_name -> reprise.api.v1.FetchOffsetsResponse
+	98,  // 95: reprise.api.v1.Response.reset_offsets:type_name -> reprise.api.v1.ResetOffsetsResponse
+	100, // 96: reprise.api.v1.Response.delete_group:type_name -> reprise.api.v1.DeleteGroupResponse
+	113, // 97: reprise.api.v1.Response.classic_join:type_name -> reprise.api.v1.ClassicJoinResponse
+	115, // 98: reprise.api.v1.Response.classic_sync:type_name -> reprise.api.v1.ClassicSyncResponse
+	117, // 99: reprise.api.v1.Response.classic_beat:type_name -> reprise.api.v1.ClassicBeatResponse
+	119, // 100: reprise.api.v1.Response.consumer_beat:type_name -> reprise.api.v1.ConsumerBeatResponse
+	121, // 101: reprise.api.v1.Response.remove_members:type_name -> reprise.api.v1.RemoveMembersResponse
+	123, // 102: reprise.api.v1.Response.delete_offsets:type_name -> reprise.api.v1.DeleteOffsetsResponse
+	102, // 103: reprise.api.v1.Response.describe_group:type_name -> reprise.api.v1.DescribeGroupResponse
+	105, // 104: reprise.api.v1.Response.list_groups:type_name -> reprise.api.v1.ListGroupsResponse
+	30,  // 105: reprise.api.v1.Response.alter_topic:type_name -> reprise.api.v1.AlterTopicResponse
+	33,  // 106: reprise.api.v1.Response.alter_settings:type_name -> reprise.api.v1.AlterSettingsResponse
+	35,  // 107: reprise.api.v1.Response.describe_settings:type_name -> reprise.api.v1.DescribeSettingsResponse
+	37,  // 108: reprise.api.v1.Response.add_partitions:type_name -> reprise.api.v1.AddPartitionsResponse
+	149, // 109: reprise.api.v1.Response.put_user:type_name -> reprise.api.v1.PutUserResponse
+	158, // 110: reprise.api.v1.Response.delete_user:type_name -> reprise.api.v1.DeleteUserResponse
+	160, // 111: reprise.api.v1.Response.describe_users:type_name -> reprise.api.v1.DescribeUsersResponse
+	164, // 112: reprise.api.v1.Response.create_acls:type_name -> reprise.api.v1.CreateAclsResponse
+	166, // 113: reprise.api.v1.Response.delete_acls:type_name -> reprise.api.v1.DeleteAclsResponse
+	168, // 114: reprise.api.v1.Response.describe_acls:type_name -> reprise.api.v1.DescribeAclsResponse
+	153, // 115: reprise.api.v1.Response.sasl:type_name -> reprise.api.v1.SaslResponse
+	155, // 116: reprise.api.v1.Response.authorize:type_name -> reprise.api.v1.AuthorizeResponse
+	151, // 117: reprise.api.v1.Response.alter_credential:type_name -> reprise.api.v1.AlterCredentialResponse
+	53,  // 118: reprise.api.v1.Response.describe_producers:type_name -> reprise.api.v1.DescribeProducersResponse
+	126, // 119: reprise.api.v1.Response.init_transactor:type_name -> reprise.api.v1.InitTransactorResponse
+	128, // 120: reprise.api.v1.Response.add_to_transaction:type_name -> reprise.api.v1.AddToTransactionResponse
+	130, // 121: reprise.api.v1.Response.end_transaction:type_name -> reprise.api.v1.EndTransactionResponse
+	132, // 122: reprise.api.v1.Response.enlist:type_name -> reprise.api.v1.EnlistResponse
+	134, // 123: reprise.api.v1.Response.write_marker:type_name -> reprise.api.v1.WriteMarkerResponse
+	140, // 124: reprise.api.v1.Response.list_transactions:type_name -> reprise.api.v1.ListTransactionsResponse
+	142, // 125: reprise.api.v1.Response.describe_transaction:type_name -> reprise.api.v1.DescribeTransactionResponse
+	144, // 126: reprise.api.v1.Response.abort_transaction:type_name -> reprise.api.v1.AbortTransactionResponse
+	137, // 127: reprise.api.v1.Response.pause_commits:type_name -> reprise.api.v1.PauseCommitsResponse
+	175, // 128: reprise.api.v1.Response.alter_quotas:type_name -> reprise.api.v1.AlterQuotasResponse
+	177, // 129: reprise.api.v1.Response.describe_quotas:type_name -> reprise.api.v1.DescribeQuotasResponse
+	179, // 130: reprise.api.v1.Response.admit:type_name -> reprise.api.v1.AdmitResponse
 	0,   // 131: reprise.api.v1.Error.code:type_name -> reprise.api.v1.Code
-	15,  // 132: reprise.api.v1.MetadataRequest.topics:type_name -> reprise.api.v1.TopicRef
-	18,  // 133: reprise.api.v1.MetadataResponse.nodes:type_name -> reprise.api.v1.NodeInfo
-	19,  // 134: reprise.api.v1.MetadataResponse.topics:type_name -> reprise.api.v1.TopicInfo
-	30,  // 135: reprise.api.v1.MetadataResponse.settings:type_name -> reprise.api.v1.Setting
-	21,  // 136: reprise.api.v1.TopicInfo.partitions:type_name -> reprise.api.v1.PartitionInfo
-	20,  // 137: reprise.api.v1.TopicInfo.configs:type_name -> reprise.api.v1.TopicConfig
-	22,  // 138: reprise.api.v1.PartitionInfo.replicas:type_name -> reprise.api.v1.ReplicaInfo
-	20,  // 139: reprise.api.v1.CreateTopicRequest.configs:type_name -> reprise.api.v1.TopicConfig
-	24,  // 140: reprise.api.v1.CreateTopicRequest.assignments:type_name -> reprise.api.v1.Assignment
-	20,  // 141: reprise.api.v1.CreateTopicResponse.configs:type_name -> reprise.api.v1.TopicConfig
-	15,  // 142: reprise.api.v1.DeleteTopicRequest.topic:type_name -> reprise.api.v1.TopicRef
-	15,  // 143: reprise.api.v1.AlterTopicRequest.topic:type_name -> reprise.api.v1.TopicRef
-	20,  // 144: reprise.api.v1.AlterTopicRequest.set:type_name -> reprise.api.v1.TopicConfig
-	20,  // 145: reprise.api.v1.AlterSettingsRequest.set:type_name -> reprise.api.v1.TopicConfig
-	30,  // 146: reprise.api.v1.DescribeSettingsResponse.settings:type_name -> reprise.api.v1.Setting
-	15,  // 147: reprise.api.v1.AddPartitionsRequest.topic:type_name -> reprise.api.v1.TopicRef
-	24,  // 148: reprise.api.v1.AddPartitionsRequest.assignments:type_name -> reprise.api.v1.Assignment
-	15,  // 149: reprise.api.v1.ProduceRequest.topic:type_name -> reprise.api.v1.TopicRef
+	16,  // 132: reprise.api.v1.MetadataRequest.topics:type_name -> reprise.api.v1.TopicRef
+	19,  // 133: reprise.api.v1.MetadataResponse.nodes:type_name -> reprise.api.v1.NodeInfo
+	20,  // 134: reprise.api.v1.MetadataResponse.topics:type_name -> reprise.api.v1.TopicInfo
+	31,  // 135: reprise.api.v1.MetadataResponse.settings:type_name -> reprise.api.v1.Setting
+	22,  // 136: reprise.api.v1.TopicInfo.partitions:type_name -> reprise.api.v1.PartitionInfo
+	21,  // 137: reprise.api.v1.TopicInfo.configs:type_name -> reprise.api.v1.TopicConfig
+	23,  // 138: reprise.api.v1.PartitionInfo.replicas:type_name -> reprise.api.v1.ReplicaInfo
+	21,  // 139: reprise.api.v1.CreateTopicRequest.configs:type_name -> reprise.api.v1.TopicConfig
+	25,  // 140: reprise.api.v1.CreateTopicRequest.assignments:type_name -> reprise.api.v1.Assignment
+	21,  // 141: reprise.api.v1.CreateTopicResponse.configs:type_name -> reprise.api.v1.TopicConfig
+	16,  // 142: reprise.api.v1.DeleteTopicRequest.topic:type_name -> reprise.api.v1.TopicRef
+	16,  // 143: reprise.api.v1.AlterTopicRequest.topic:type_name -> reprise.api.v1.TopicRef
+	21,  // 144: reprise.api.v1.AlterTopicRequest.set:type_name -> reprise.api.v1.TopicConfig
+	21,  // 145: reprise.api.v1.AlterSettingsRequest.set:type_name -> reprise.api.v1.TopicConfig
+	31,  // 146: reprise.api.v1.DescribeSettingsResponse.settings:type_name -> reprise.api.v1.Setting
+	16,  // 147: reprise.api.v1.AddPartitionsRequest.topic:type_name -> reprise.api.v1.TopicRef
+	25,  // 148: reprise.api.v1.AddPartitionsRequest.assignments:type_name -> reprise.api.v1.Assignment
+	16,  // 149: reprise.api.v1.ProduceRequest.topic:type_name -> reprise.api.v1.TopicRef
 	1,   // 150: reprise.api.v1.ProduceRequest.acks:type_name -> reprise.api.v1.Acks
-	123, // 151: reprise.api.v1.ProduceRequest.transactor:type_name -> reprise.api.v1.Transactor
+	124, // 151: reprise.api.v1.ProduceRequest.transactor:type_name -> reprise.api.v1.Transactor
 	2,   // 152: reprise.api.v1.ProduceRequest.precedence:type_name -> reprise.api.v1.Precedence
-	15,  // 153: reprise.api.v1.FetchRequest.topic:type_name -> reprise.api.v1.TopicRef
+	16,  // 153: reprise.api.v1.FetchRequest.topic:type_name -> reprise.api.v1.TopicRef
 	3,   // 154: reprise.api.v1.FetchRequest.isolation:type_name -> reprise.api.v1.Isolation
-	42,  // 155: reprise.api.v1.FetchResponse.aborted:type_name -> reprise.api.v1.AbortedTransaction
-	41,  // 156: reprise.api.v1.FetchResponse.bounds:type_name -> reprise.api.v1.LogBounds
-	179, // 157: reprise.api.v1.AwaitRecordsRequest.positions:type_name -> reprise.api.v1.AwaitRecordsRequest.Position
+	43,  // 155: reprise.api.v1.FetchResponse.aborted:type_name -> reprise.api.v1.AbortedTransaction
+	42,  // 156: reprise.api.v1.FetchResponse.bounds:type_name -> reprise.api.v1.LogBounds
+	180, // 157: reprise.api.v1.AwaitRecordsRequest.positions:type_name -> reprise.api.v1.AwaitRecordsRequest.Position
 	3,   // 158: reprise.api.v1.AwaitRecordsRequest.isolation:type_name -> reprise.api.v1.Isolation
-	180, // 159: reprise.api.v1.AwaitRecordsResponse.logs:type_name -> reprise.api.v1.AwaitRecordsResponse.Log
-	15,  // 160: reprise.api.v1.ListOffsetsRequest.topic:type_name -> reprise.api.v1.TopicRef
-	4,   // 161: reprise.api.v1.ListOffsetsRequest.spec:type_name -> reprise.api.v1.OffsetSpec
-	3,   // 162: reprise.api.v1.ListOffsetsRequest.isolation:type_name -> reprise.api.v1.Isolation
-	41,  // 163: reprise.api.v1.ListOffsetsResponse.bounds:type_name -> reprise.api.v1.LogBounds
-	15,  // 164: reprise.api.v1.DeleteRecordsRequest.topic:type_name -> reprise.api.v1.TopicRef
-	15,  // 165: reprise.api.v1.RestoreRecordsRequest.topic:type_name -> reprise.api.v1.TopicRef
-	15,  // 166: reprise.api.v1.DescribeProducersRequest.topic:type_name -> reprise.api.v1.TopicRef
-	53,  // 167: reprise.api.v1.DescribeProducersResponse.producers:type_name -> reprise.api.v1.ProducerState
-	60,  // 168: reprise.api.v1.UpdateNodeResponse.addresses:type_name -> reprise.api.v1.NodeAddress
-	15,  // 169: reprise.api.v1.MoveReplicaRequest.topic:type_name -> reprise.api.v1.TopicRef
-	15,  // 170: reprise.api.v1.ReassignRequest.topic:type_name -> reprise.api.v1.TopicRef
-	24,  // 171: reprise.api.v1.ReassignRequest.target:type_name -> reprise.api.v1.Assignment
-	15,  // 172: reprise.api.v1.ElectLeaderRequest.topic:type_name -> reprise.api.v1.TopicRef
-	15,  // 173: reprise.api.v1.RecoverPartitionRequest.topic:type_name -> reprise.api.v1.TopicRef
-	73,  // 174: reprise.api.v1.RecoverPartitionRequest.plan:type_name -> reprise.api.v1.RecoveryPlan
-	73,  // 175: reprise.api.v1.RecoverPartitionResponse.plan:type_name -> reprise.api.v1.RecoveryPlan
-	132, // 176: reprise.api.v1.ResolveRequest.open:type_name -> reprise.api.v1.WriteMarkerRequest
-	80,  // 177: reprise.api.v1.DescribeNodeResponse.groups:type_name -> reprise.api.v1.GroupStatus
-	60,  // 178: reprise.api.v1.DescribeNodeResponse.heard:type_name -> reprise.api.v1.NodeAddress
-	82,  // 179: reprise.api.v1.GroupStatus.progress:type_name -> reprise.api.v1.PeerProgress
-	81,  // 180: reprise.api.v1.GroupStatus.compaction:type_name -> reprise.api.v1.CompactionStatus
-	15,  // 181: reprise.api.v1.JoinGroupRequest.shard:type_name -> reprise.api.v1.TopicRef
-	5,   // 182: reprise.api.v1.JoinGroupRequest.assignor:type_name -> reprise.api.v1.Assignor
-	15,  // 183: reprise.api.v1.BeatRequest.shard:type_name -> reprise.api.v1.TopicRef
-	85,  // 184: reprise.api.v1.BeatRequest.given:type_name -> reprise.api.v1.GroupPartition
-	85,  // 185: reprise.api.v1.MembershipResponse.keeps:type_name -> reprise.api.v1.GroupPartition
-	85,  // 186: reprise.api.v1.MembershipResponse.gives:type_name -> reprise.api.v1.GroupPartition
-	15,  // 187: reprise.api.v1.LeaveGroupRequest.shard:type_name -> reprise.api.v1.TopicRef
-	85,  // 188: reprise.api.v1.GroupOffset.partition:type_name -> reprise.api.v1.GroupPartition
-	15,  // 189: reprise.api.v1.CommitOffsetsRequest.shard:type_name -> reprise.api.v1.TopicRef
-	91,  // 190: reprise.api.v1.CommitOffsetsRequest.offsets:type_name -> reprise.api.v1.GroupOffset
-	107, // 191: reprise.api.v1.CommitOffsetsRequest.kafka:type_name -> reprise.api.v1.KafkaMember
-	123, // 192: reprise.api.v1.CommitOffsetsRequest.transactor:type_name -> reprise.api.v1.Transactor
-	15,  // 193: reprise.api.v1.FetchOffsetsRequest.shard:type_name -> reprise.api.v1.TopicRef
-	85,  // 194: reprise.api.v1.FetchOffsetsRequest.partitions:type_name -> reprise.api.v1.GroupPartition
-	107, // 195: reprise.api.v1.FetchOffsetsRequest.kafka:type_name -> reprise.api.v1.KafkaMember
-	91,  // 196: reprise.api.v1.FetchOffsetsResponse.offsets:type_name -> reprise.api.v1.GroupOffset
-	85,  // 197: reprise.api.v1.FetchOffsetsResponse.staged:type_name -> reprise.api.v1.GroupPartition
-	15,  // 198: reprise.api.v1.ResetOffsetsRequest.shard:type_name -> reprise.api.v1.TopicRef
-	91,  // 199: reprise.api.v1.ResetOffsetsRequest.offsets:type_name -> reprise.api.v1.GroupOffset
-	15,  // 200: reprise.api.v1.DeleteGroupRequest.shard:type_name -> reprise.api.v1.TopicRef
-	15,  // 201: reprise.api.v1.DescribeGroupRequest.shard:type_name -> reprise.api.v1.TopicRef
-	5,   // 202: reprise.api.v1.DescribeGroupResponse.assignor:type_name -> reprise.api.v1.Assignor
-	102, // 203: reprise.api.v1.DescribeGroupResponse.members:type_name -> reprise.api.v1.GroupMember
-	91,  // 204: reprise.api.v1.DescribeGroupResponse.offsets:type_name -> reprise.api.v1.GroupOffset
-	106, // 205: reprise.api.v1.DescribeGroupResponse.mode:type_name -> reprise.api.v1.GroupMode
-	85,  // 206: reprise.api.v1.GroupMember.keeps:type_name -> reprise.api.v1.GroupPartition
-	85,  // 207: reprise.api.v1.GroupMember.gives:type_name -> reprise.api.v1.GroupPartition
-	85,  // 208: reprise.api.v1.GroupMember.target:type_name -> reprise.api.v1.GroupPartition
-	109, // 209: reprise.api.v1.GroupMember.kafka:type_name -> reprise.api.v1.KafkaMemberInfo
-	15,  // 210: reprise.api.v1.ListGroupsRequest.shard:type_name -> reprise.api.v1.TopicRef
-	105, // 211: reprise.api.v1.ListGroupsResponse.groups:type_name -> reprise.api.v1.GroupSummary
-	106, // 212: reprise.api.v1.GroupSummary.mode:type_name -> reprise.api.v1.GroupMode
-	107, // 213: reprise.api.v1.KafkaMemberInfo.member:type_name -> reprise.api.v1.KafkaMember
-	108, // 214: reprise.api.v1.KafkaMemberInfo.client:type_name -> reprise.api.v1.KafkaClient
-	15,  // 215: reprise.api.v1.ClassicJoinRequest.shard:type_name -> reprise.api.v1.TopicRef
-	107, // 216: reprise.api.v1.ClassicJoinRequest.member:type_name -> reprise.api.v1.KafkaMember
-	6,   // 217: reprise.api.v1.ClassicJoinRequest.admission:type_name -> reprise.api.v1.ClassicJoinRequest.Admission
-	108, // 218: reprise.api.v1.ClassicJoinRequest.client:type_name -> reprise.api.v1.KafkaClient
-	110, // 219: reprise.api.v1.ClassicJoinRequest.protocols:type_name -> reprise.api.v1.NamedBytes
-	109, // 220: reprise.api.v1.ClassicJoinResponse.members:type_name -> reprise.api.v1.KafkaMemberInfo
-	15,  // 221: reprise.api.v1.ClassicSyncRequest.shard:type_name -> reprise.api.v1.TopicRef
-	107, // 222: reprise.api.v1.ClassicSyncRequest.member:type_name -> reprise.api.v1.KafkaMember
-	110, // 223: reprise.api.v1.ClassicSyncRequest.assignments:type_name -> reprise.api.v1.NamedBytes
-	15,  // 224: reprise.api.v1.ClassicBeatRequest.shard:type_name -> reprise.api.v1.TopicRef
-	107, // 225: reprise.api.v1.ClassicBeatRequest.member:type_name -> reprise.api.v1.KafkaMember
-	15,  // 226: reprise.api.v1.ConsumerBeatRequest.shard:type_name -> reprise.api.v1.TopicRef
-	107, // 227: reprise.api.v1.ConsumerBeatRequest.member:type_name -> reprise.api.v1.KafkaMember
-	108, // 228: reprise.api.v1.ConsumerBeatRequest.client:type_name -> reprise.api.v1.KafkaClient
-	5,   // 229: reprise.api.v1.ConsumerBeatRequest.assignor:type_name -> reprise.api.v1.Assignor
-	181, // 230: reprise.api.v1.ConsumerBeatRequest.names:type_name -> reprise.api.v1.ConsumerBeatRequest.Names
-	182, // 231: reprise.api.v1.ConsumerBeatRequest.pattern:type_name -> reprise.api.v1.ConsumerBeatRequest.Pattern
-	183, // 232: reprise.api.v1.ConsumerBeatRequest.owned:type_name -> reprise.api.v1.ConsumerBeatRequest.Owned
-	85,  // 233: reprise.api.v1.ConsumerBeatResponse.keeps:type_name -> reprise.api.v1.GroupPartition
-	15,  // 234: reprise.api.v1.RemoveMembersRequest.shard:type_name -> reprise.api.v1.TopicRef
-	107, // 235: reprise.api.v1.RemoveMembersRequest.members:type_name -> reprise.api.v1.KafkaMember
-	0,   // 236: reprise.api.v1.RemoveMembersResponse.codes:type_name -> reprise.api.v1.Code
-	15,  // 237: reprise.api.v1.DeleteOffsetsRequest.shard:type_name -> reprise.api.v1.TopicRef
-	85,  // 238: reprise.api.v1.DeleteOffsetsRequest.partitions:type_name -> reprise.api.v1.GroupPartition
-	15,  // 239: reprise.api.v1.InitTransactorRequest.shard:type_name -> reprise.api.v1.TopicRef
-	123, // 240: reprise.api.v1.InitTransactorRequest.transactor:type_name -> reprise.api.v1.Transactor
-	15,  // 241: reprise.api.v1.AddToTransactionRequest.shard:type_name -> reprise.api.v1.TopicRef
-	123, // 242: reprise.api.v1.AddToTransactionRequest.transactor:type_name -> reprise.api.v1.Transactor
-	85,  // 243: reprise.api.v1.AddToTransactionRequest.partitions:type_name -> reprise.api.v1.GroupPartition
-	15,  // 244: reprise.api.v1.EndTransactionRequest.shard:type_name -> reprise.api.v1.TopicRef
-	123, // 245: reprise.api.v1.EndTransactionRequest.transactor:type_name -> reprise.api.v1.Transactor
-	123, // 246: reprise.api.v1.EnlistRequest.transactor:type_name -> reprise.api.v1.Transactor
-	85,  // 247: reprise.api.v1.TransactionInfo.partitions:type_name -> reprise.api.v1.GroupPartition
-	15,  // 248: reprise.api.v1.PauseCommitsRequest.shard:type_name -> reprise.api.v1.TopicRef
-	137, // 249: reprise.api.v1.PauseCommitsRequest.resume:type_name -> reprise.api.v1.CommitPause
-	137, // 250: reprise.api.v1.PauseCommitsResponse.pause:type_name -> reprise.api.v1.CommitPause
-	15,  // 251: reprise.api.v1.ListTransactionsRequest.shard:type_name -> reprise.api.v1.TopicRef
-	134, // 252: reprise.api.v1.ListTransactionsResponse.transactions:type_name -> reprise.api.v1.TransactionInfo
-	15,  // 253: reprise.api.v1.DescribeTransactionRequest.shard:type_name -> reprise.api.v1.TopicRef
-	134, // 254: reprise.api.v1.DescribeTransactionResponse.transaction:type_name -> reprise.api.v1.TransactionInfo
-	15,  // 255: reprise.api.v1.AbortTransactionRequest.shard:type_name -> reprise.api.v1.TopicRef
-	146, // 256: reprise.api.v1.PutUserRequest.credential:type_name -> reprise.api.v1.ScramCredential
-	146, // 257: reprise.api.v1.PutUserRequest.credential_sha512:type_name -> reprise.api.v1.ScramCredential
-	146, // 258: reprise.api.v1.AlterCredentialRequest.credential:type_name -> reprise.api.v1.ScramCredential
-	8,   // 259: reprise.api.v1.AuthorizeRequest.resource:type_name -> reprise.api.v1.Acl.Resource
-	7,   // 260: reprise.api.v1.AuthorizeRequest.operation:type_name -> reprise.api.v1.Acl.Operation
-	155, // 261: reprise.api.v1.AuthorizeResponse.resources:type_name -> reprise.api.v1.Authorized
-	8,   // 262: reprise.api.v1.Authorized.resource:type_name -> reprise.api.v1.Acl.Resource
-	7,   // 263: reprise.api.v1.Authorized.operations:type_name -> reprise.api.v1.Acl.Operation
-	160, // 264: reprise.api.v1.DescribeUsersResponse.users:type_name -> reprise.api.v1.UserInfo
-	146, // 265: reprise.api.v1.UserInfo.credential:type_name -> reprise.api.v1.ScramCredential
-	146, // 266: reprise.api.v1.UserInfo.credential_sha512:type_name -> reprise.api.v1.ScramCredential
-	7,   // 267: reprise.api.v1.Acl.operation:type_name -> reprise.api.v1.Acl.Operation
-	8,   // 268: reprise.api.v1.Acl.resource:type_name -> reprise.api.v1.Acl.Resource
-	9,   // 269: reprise.api.v1.Acl.pattern:type_name -> reprise.api.v1.Acl.Pattern
-	10,  // 270: reprise.api.v1.Acl.permission:type_name -> reprise.api.v1.Acl.Permission
-	161, // 271: reprise.api.v1.CreateAclsRequest.acls:type_name -> reprise.api.v1.Acl
-	161, // 272: reprise.api.v1.DeleteAclsRequest.filters:type_name -> reprise.api.v1.Acl
-	161, // 273: reprise.api.v1.DeleteAclsResponse.deleted:type_name -> reprise.api.v1.Acl
-	161, // 274: reprise.api.v1.DescribeAclsRequest.filter:type_name -> reprise.api.v1.Acl
-	161, // 275: reprise.api.v1.DescribeAclsResponse.acls:type_name -> reprise.api.v1.Acl
-	170, // 276: reprise.api.v1.PeerBatch.raft:type_name -> reprise.api.v1.RaftMessage
-	171, // 277: reprise.api.v1.PeerBatch.leaders:type_name -> reprise.api.v1.LeaderHint
-	169, // 278: reprise.api.v1.PeerBatch.parts:type_name -> reprise.api.v1.EntryPart
-	170, // 279: reprise.api.v1.EntryPart.append:type_name -> reprise.api.v1.RaftMessage
-	172, // 280: reprise.api.v1.AlterQuotasRequest.quotas:type_name -> reprise.api.v1.Quota
-	172, // 281: reprise.api.v1.DescribeQuotasResponse.quotas:type_name -> reprise.api.v1.Quota
-	15,  // 282: reprise.api.v1.AwaitRecordsRequest.Position.topic:type_name -> reprise.api.v1.TopicRef
-	85,  // 283: reprise.api.v1.ConsumerBeatRequest.Owned.partitions:type_name -> reprise.api.v1.GroupPartition
-	284, // [284:284] is the sub-list for method output_type
-	284, // [284:284] is the sub-list for method input_type
-	284, // [284:284] is the sub-list for extension type_name
-	284, // [284:284] is the sub-list for extension extendee
-	0,   // [0:284] is the sub-list for field type_name
+	6,   // 159: reprise.api.v1.AwaitRecordsRequest.session:type_name -> reprise.api.v1.AwaitRecordsRequest.Session
+	181, // 160: reprise.api.v1.AwaitRecordsResponse.logs:type_name -> reprise.api.v1.AwaitRecordsResponse.Log
+	16,  // 161: reprise.api.v1.ListOffsetsRequest.topic:type_name -> reprise.api.v1.TopicRef
+	4,   // 162: reprise.api.v1.ListOffsetsRequest.spec:type_name -> reprise.api.v1.OffsetSpec
+	3,   // 163: reprise.api.v1.ListOffsetsRequest.isolation:type_name -> reprise.api.v1.Isolation
+	42,  // 164: reprise.api.v1.ListOffsetsResponse.bounds:type_name -> reprise.api.v1.LogBounds
+	16,  // 165: reprise.api.v1.DeleteRecordsRequest.topic:type_name -> reprise.api.v1.TopicRef
+	16,  // 166: reprise.api.v1.RestoreRecordsRequest.topic:type_name -> reprise.api.v1.TopicRef
+	16,  // 167: reprise.api.v1.DescribeProducersRequest.topic:type_name -> reprise.api.v1.TopicRef
+	54,  // 168: reprise.api.v1.DescribeProducersResponse.producers:type_name -> reprise.api.v1.ProducerState
+	61,  // 169: reprise.api.v1.UpdateNodeResponse.addresses:type_name -> reprise.api.v1.NodeAddress
+	16,  // 170: reprise.api.v1.MoveReplicaRequest.topic:type_name -> reprise.api.v1.TopicRef
+	16,  // 171: reprise.api.v1.ReassignRequest.topic:type_name -> reprise.api.v1.TopicRef
+	25,  // 172: reprise.api.v1.ReassignRequest.target:type_name -> reprise.api.v1.Assignment
+	16,  // 173: reprise.api.v1.ElectLeaderRequest.topic:type_name -> reprise.api.v1.TopicRef
+	16,  // 174: reprise.api.v1.RecoverPartitionRequest.topic:type_name -> reprise.api.v1.TopicRef
+	74,  // 175: reprise.api.v1.RecoverPartitionRequest.plan:type_name -> reprise.api.v1.RecoveryPlan
+	74,  // 176: reprise.api.v1.RecoverPartitionResponse.plan:type_name -> reprise.api.v1.RecoveryPlan
+	133, // 177: reprise.api.v1.ResolveRequest.open:type_name -> reprise.api.v1.WriteMarkerRequest
+	81,  // 178: reprise.api.v1.DescribeNodeResponse.groups:type_name -> reprise.api.v1.GroupStatus
+	61,  // 179: reprise.api.v1.DescribeNodeResponse.heard:type_name -> reprise.api.v1.NodeAddress
+	83,  // 180: reprise.api.v1.GroupStatus.progress:type_name -> reprise.api.v1.PeerProgress
+	82,  // 181: reprise.api.v1.GroupStatus.compaction:type_name -> reprise.api.v1.CompactionStatus
+	16,  // 182: reprise.api.v1.JoinGroupRequest.shard:type_name -> reprise.api.v1.TopicRef
+	5,   // 183: reprise.api.v1.JoinGroupRequest.assignor:type_name -> reprise.api.v1.Assignor
+	16,  // 184: reprise.api.v1.BeatRequest.shard:type_name -> reprise.api.v1.TopicRef
+	86,  // 185: reprise.api.v1.BeatRequest.given:type_name -> reprise.api.v1.GroupPartition
+	86,  // 186: reprise.api.v1.MembershipResponse.keeps:type_name -> reprise.api.v1.GroupPartition
+	86,  // 187: reprise.api.v1.MembershipResponse.gives:type_name -> reprise.api.v1.GroupPartition
+	16,  // 188: reprise.api.v1.LeaveGroupRequest.shard:type_name -> reprise.api.v1.TopicRef
+	86,  // 189: reprise.api.v1.GroupOffset.partition:type_name -> reprise.api.v1.GroupPartition
+	16,  // 190: reprise.api.v1.CommitOffsetsRequest.shard:type_name -> reprise.api.v1.TopicRef
+	92,  // 191: reprise.api.v1.CommitOffsetsRequest.offsets:type_name -> reprise.api.v1.GroupOffset
+	108, // 192: reprise.api.v1.CommitOffsetsRequest.kafka:type_name -> reprise.api.v1.KafkaMember
+	124, // 193: reprise.api.v1.CommitOffsetsRequest.transactor:type_name -> reprise.api.v1.Transactor
+	16,  // 194: reprise.api.v1.FetchOffsetsRequest.shard:type_name -> reprise.api.v1.TopicRef
+	86,  // 195: reprise.api.v1.FetchOffsetsRequest.partitions:type_name -> reprise.api.v1.GroupPartition
+	108, // 196: reprise.api.v1.FetchOffsetsRequest.kafka:type_name -> reprise.api.v1.KafkaMember
+	92,  // 197: reprise.api.v1.FetchOffsetsResponse.offsets:type_name -> reprise.api.v1.GroupOffset
+	86,  // 198: reprise.api.v1.FetchOffsetsResponse.staged:type_name -> reprise.api.v1.GroupPartition
+	16,  // 199: reprise.api.v1.ResetOffsetsRequest.shard:type_name -> reprise.api.v1.TopicRef
+	92,  // 200: reprise.api.v1.ResetOffsetsRequest.offsets:type_name -> reprise.api.v1.GroupOffset
+	16,  // 201: reprise.api.v1.DeleteGroupRequest.shard:type_name -> reprise.api.v1.TopicRef
+	16,  // 202: reprise.api.v1.DescribeGroupRequest.shard:type_name -> reprise.api.v1.TopicRef
+	5,   // 203: reprise.api.v1.DescribeGroupResponse.assignor:type_name -> reprise.api.v1.Assignor
+	103, // 204: reprise.api.v1.DescribeGroupResponse.members:type_name -> reprise.api.v1.GroupMember
+	92,  // 205: reprise.api.v1.DescribeGroupResponse.offsets:type_name -> reprise.api.v1.GroupOffset
+	107, // 206: reprise.api.v1.DescribeGroupResponse.mode:type_name -> reprise.api.v1.GroupMode
+	86,  // 207: reprise.api.v1.GroupMember.keeps:type_name -> reprise.api.v1.GroupPartition
+	86,  // 208: reprise.api.v1.GroupMember.gives:type_name -> reprise.api.v1.GroupPartition
+	86,  // 209: reprise.api.v1.GroupMember.target:type_name -> reprise.api.v1.GroupPartition
+	110, // 210: reprise.api.v1.GroupMember.kafka:type_name -> reprise.api.v1.KafkaMemberInfo
+	16,  // 211: reprise.api.v1.ListGroupsRequest.shard:type_name -> reprise.api.v1.TopicRef
+	106, // 212: reprise.api.v1.ListGroupsResponse.groups:type_name -> reprise.api.v1.GroupSummary
+	107, // 213: reprise.api.v1.GroupSummary.mode:type_name -> reprise.api.v1.GroupMode
+	108, // 214: reprise.api.v1.KafkaMemberInfo.member:type_name -> reprise.api.v1.KafkaMember
+	109, // 215: reprise.api.v1.KafkaMemberInfo.client:type_name -> reprise.api.v1.KafkaClient
+	16,  // 216: reprise.api.v1.ClassicJoinRequest.shard:type_name -> reprise.api.v1.TopicRef
+	108, // 217: reprise.api.v1.ClassicJoinRequest.member:type_name -> reprise.api.v1.KafkaMember
+	7,   // 218: reprise.api.v1.ClassicJoinRequest.admission:type_name -> reprise.api.v1.ClassicJoinRequest.Admission
+	109, // 219: reprise.api.v1.ClassicJoinRequest.client:type_name -> reprise.api.v1.KafkaClient
+	111, // 220: reprise.api.v1.ClassicJoinRequest.protocols:type_name -> reprise.api.v1.NamedBytes
+	110, // 221: reprise.api.v1.ClassicJoinResponse.members:type_name -> reprise.api.v1.KafkaMemberInfo
+	16,  // 222: reprise.api.v1.ClassicSyncRequest.shard:type_name -> reprise.api.v1.TopicRef
+	108, // 223: reprise.api.v1.ClassicSyncRequest.member:type_name -> reprise.api.v1.KafkaMember
+	111, // 224: reprise.api.v1.ClassicSyncRequest.assignments:type_name -> reprise.api.v1.NamedBytes
+	16,  // 225: reprise.api.v1.ClassicBeatRequest.shard:type_name -> reprise.api.v1.TopicRef
+	108, // 226: reprise.api.v1.ClassicBeatRequest.member:type_name -> reprise.api.v1.KafkaMember
+	16,  // 227: reprise.api.v1.ConsumerBeatRequest.shard:type_name -> reprise.api.v1.TopicRef
+	108, // 228: reprise.api.v1.ConsumerBeatRequest.member:type_name -> reprise.api.v1.KafkaMember
+	109, // 229: reprise.api.v1.ConsumerBeatRequest.client:type_name -> reprise.api.v1.KafkaClient
+	5,   // 230: reprise.api.v1.ConsumerBeatRequest.assignor:type_name -> reprise.api.v1.Assignor
+	182, // 231: reprise.api.v1.ConsumerBeatRequest.names:type_name -> reprise.api.v1.ConsumerBeatRequest.Names
+	183, // 232: reprise.api.v1.ConsumerBeatRequest.pattern:type_name -> reprise.api.v1.ConsumerBeatRequest.Pattern
+	184, // 233: reprise.api.v1.ConsumerBeatRequest.owned:type_name -> reprise.api.v1.ConsumerBeatRequest.Owned
+	86,  // 234: reprise.api.v1.ConsumerBeatResponse.keeps:type_name -> reprise.api.v1.GroupPartition
+	16,  // 235: reprise.api.v1.RemoveMembersRequest.shard:type_name -> reprise.api.v1.TopicRef
+	108, // 236: reprise.api.v1.RemoveMembersRequest.members:type_name -> reprise.api.v1.KafkaMember
+	0,   // 237: reprise.api.v1.RemoveMembersResponse.codes:type_name -> reprise.api.v1.Code
+	16,  // 238: reprise.api.v1.DeleteOffsetsRequest.shard:type_name -> reprise.api.v1.TopicRef
+	86,  // 239: reprise.api.v1.DeleteOffsetsRequest.partitions:type_name -> reprise.api.v1.GroupPartition
+	16,  // 240: reprise.api.v1.InitTransactorRequest.shard:type_name -> reprise.api.v1.TopicRef
+	124, // 241: reprise.api.v1.InitTransactorRequest.transactor:type_name -> reprise.api.v1.Transactor
+	16,  // 242: reprise.api.v1.AddToTransactionRequest.shard:type_name -> reprise.api.v1.TopicRef
+	124, // 243: reprise.api.v1.AddToTransactionRequest.transactor:type_name -> reprise.api.v1.Transactor
+	86,  // 244: reprise.api.v1.AddToTransactionRequest.partitions:type_name -> reprise.api.v1.GroupPartition
+	16,  // 245: reprise.api.v1.EndTransactionRequest.shard:type_name -> reprise.api.v1.TopicRef
+	124, // 246: reprise.api.v1.EndTransactionRequest.transactor:type_name -> reprise.api.v1.Transactor
+	124, // 247: reprise.api.v1.EnlistRequest.transactor:type_name -> reprise.api.v1.Transactor
+	86,  // 248: reprise.api.v1.TransactionInfo.partitions:type_name -> reprise.api.v1.GroupPartition
+	16,  // 249: reprise.api.v1.PauseCommitsRequest.shard:type_name -> reprise.api.v1.TopicRef
+	138, // 250: reprise.api.v1.PauseCommitsRequest.resume:type_name -> reprise.api.v1.CommitPause
+	138, // 251: reprise.api.v1.PauseCommitsResponse.pause:type_name -> reprise.api.v1.CommitPause
+	16,  // 252: reprise.api.v1.ListTransactionsRequest.shard:type_name -> reprise.api.v1.TopicRef
+	135, // 253: reprise.api.v1.ListTransactionsResponse.transactions:type_name -> reprise.api.v1.TransactionInfo
+	16,  // 254: reprise.api.v1.DescribeTransactionRequest.shard:type_name -> reprise.api.v1.TopicRef
+	135, // 255: reprise.api.v1.DescribeTransactionResponse.transaction:type_name -> reprise.api.v1.TransactionInfo
+	16,  // 256: reprise.api.v1.AbortTransactionRequest.shard:type_name -> reprise.api.v1.TopicRef
+	147, // 257: reprise.api.v1.PutUserRequest.credential:type_name -> reprise.api.v1.ScramCredential
+	147, // 258: reprise.api.v1.PutUserRequest.credential_sha512:type_name -> reprise.api.v1.ScramCredential
+	147, // 259: reprise.api.v1.AlterCredentialRequest.credential:type_name -> reprise.api.v1.ScramCredential
+	9,   // 260: reprise.api.v1.AuthorizeRequest.resource:type_name -> reprise.api.v1.Acl.Resource
+	8,   // 261: reprise.api.v1.AuthorizeRequest.operation:type_name -> reprise.api.v1.Acl.Operation
+	156, // 262: reprise.api.v1.AuthorizeResponse.resources:type_name -> reprise.api.v1.Authorized
+	9,   // 263: reprise.api.v1.Authorized.resource:type_name -> reprise.api.v1.Acl.Resource
+	8,   // 264: reprise.api.v1.Authorized.operations:type_name -> reprise.api.v1.Acl.Operation
+	161, // 265: reprise.api.v1.DescribeUsersResponse.users:type_name -> reprise.api.v1.UserInfo
+	147, // 266: reprise.api.v1.UserInfo.credential:type_name -> reprise.api.v1.ScramCredential
+	147, // 267: reprise.api.v1.UserInfo.credential_sha512:type_name -> reprise.api.v1.ScramCredential
+	8,   // 268: reprise.api.v1.Acl.operation:type_name -> reprise.api.v1.Acl.Operation
+	9,   // 269: reprise.api.v1.Acl.resource:type_name -> reprise.api.v1.Acl.Resource
+	10,  // 270: reprise.api.v1.Acl.pattern:type_name -> reprise.api.v1.Acl.Pattern
+	11,  // 271: reprise.api.v1.Acl.permission:type_name -> reprise.api.v1.Acl.Permission
+	162, // 272: reprise.api.v1.CreateAclsRequest.acls:type_name -> reprise.api.v1.Acl
+	162, // 273: reprise.api.v1.DeleteAclsRequest.filters:type_name -> reprise.api.v1.Acl
+	162, // 274: reprise.api.v1.DeleteAclsResponse.deleted:type_name -> reprise.api.v1.Acl
+	162, // 275: reprise.api.v1.DescribeAclsRequest.filter:type_name -> reprise.api.v1.Acl
+	162, // 276: reprise.api.v1.DescribeAclsResponse.acls:type_name -> reprise.api.v1.Acl
+	171, // 277: reprise.api.v1.PeerBatch.raft:type_name -> reprise.api.v1.RaftMessage
+	172, // 278: reprise.api.v1.PeerBatch.leaders:type_name -> reprise.api.v1.LeaderHint
+	170, // 279: reprise.api.v1.PeerBatch.parts:type_name -> reprise.api.v1.EntryPart
+	171, // 280: reprise.api.v1.EntryPart.append:type_name -> reprise.api.v1.RaftMessage
+	173, // 281: reprise.api.v1.AlterQuotasRequest.quotas:type_name -> reprise.api.v1.Quota
+	173, // 282: reprise.api.v1.DescribeQuotasResponse.quotas:type_name -> reprise.api.v1.Quota
+	16,  // 283: reprise.api.v1.AwaitRecordsRequest.Position.topic:type_name -> reprise.api.v1.TopicRef
+	86,  // 284: reprise.api.v1.ConsumerBeatRequest.Owned.partitions:type_name -> reprise.api.v1.GroupPartition
+	285, // [285:285] is the sub-list for method output_type
+	285, // [285:285] is the sub-list for method input_type
+	285, // [285:285] is the sub-list for extension type_name
+	285, // [285:285] is the sub-list for extension extendee
+	0,   // [0:285] is the sub-list for field type_name
 }
 
 func init() { file_broker_api_api_proto_init() }
@@ -16220,7 +16321,7 @@ func file_broker_api_api_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_broker_api_api_proto_rawDesc), len(file_broker_api_api_proto_rawDesc)),
-			NumEnums:      11,
+			NumEnums:      12,
 			NumMessages:   173,
 			NumExtensions: 0,
 			NumServices:   0,
