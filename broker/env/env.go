@@ -142,6 +142,13 @@ type Network interface {
 	Send(to Endpoint, message *api.Message)
 }
 
+// Lender sends messages between nodes without copying them first. A world need not have one.
+type Lender interface {
+	// Lend is Network.Send to a node, over the same link. The pieces, joined, are the protobuf encoding
+	// of an api.Message. Nobody may ever change them again.
+	Lend(to Endpoint, pieces [][]byte)
+}
+
 // Workers compute beside a process, on other cores. A world need not have any.
 type Workers interface {
 	// Count is how many calls of Run should be under way at most. It is at least 1.

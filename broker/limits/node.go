@@ -26,6 +26,8 @@ type Node struct {
 	// PeerBatchBytes is the size from which the messages for another node are sent at once. So a batch
 	// stays far smaller than what a link can carry.
 	PeerBatchBytes int
+	// LendBytes is the size from which an entry's data is passed to raft and to the network by reference.
+	LendBytes int
 	// LargeEntryBytes is the size above which an entry travels in parts, and waits for its turn to be read
 	// from the disk. It is at least 4.
 	LargeEntryBytes int
@@ -136,6 +138,7 @@ func DefaultNode() *Node {
 		EntriesAhead:     256,
 		CopyFailures:     8,
 		PeerBatchBytes:   4 << 20,
+		LendBytes:        16 << 10,
 		LargeEntryBytes:  2 << 20,
 		LaneBytes:        128 << 20,
 		CheckBytes:       4 << 20,

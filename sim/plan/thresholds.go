@@ -68,6 +68,7 @@ var thresholds = []threshold{
 	{"node.EntriesAhead", 1, 8},
 	{"node.CopyFailures", 1, 4},
 	{"node.PeerBatchBytes", 1, 8 * kibi},
+	{"node.LendBytes", 32, kibi},
 	{"node.LargeEntryBytes", 128, 4 * kibi},
 	{"node.LaneBytes", 2 * kibi, 64 * kibi},
 	{"node.CheckBytes", 64, 2 * kibi},
