@@ -1,5 +1,5 @@
 // Not a stable API:
-// package inplace decodes protobuf messages without copying their large byte strings. Records
+// package inplace decodes and encodes protobuf messages without copying their large byte strings. Records
 // travel in messages within messages, and the protobuf library would copy them at each level.
 //
 // The package knows no type of message, and leaves all small fields to the library.
@@ -20,7 +20,7 @@ const (
 )
 
 // Unmarshal is proto.Unmarshal, except that byte strings of m may be parts of b. So b must not
-// change while they are in use, and each of them keeps all of b in memory. m must be empty, and its
+// change while they are in use, and each of them keeps all of b in memory. It merges into m, whose
 // type must have no required fields.
 func Unmarshal(b []byte, m proto.Message) error {
 	return decoder{large: largeBytes}.merge(b, m)
@@ -81,16 +81,25 @@ func canShare(f protoreflect.FieldDescriptor) bool {
 }
 
 func (d decoder) set(m protoreflect.Message, f field) error {
-	inner, which := decoder{d.large, d.depth + 1}, f.FieldDescriptor
-	switch isMessage := f.Kind() == protoreflect.MessageKind; {
-	case isMessage && f.IsList():
-		return inner.merge(f.content, m.Mutable(which).List().AppendMutable().Message().Interface())
-	case isMessage:
-		return inner.merge(f.content, m.Mutable(which).Message().Interface())
-	case f.IsList():
-		m.Mutable(which).List().Append(protoreflect.ValueOfBytes(f.content))
-	default:
-		m.Set(which, protoreflect.ValueOfBytes(f.content))
+	if f.Kind() == protoreflect.MessageKind {
+		return decoder{d.large, d.depth + 1}.merge(f.content, nested(m, f.FieldDescriptor).Interface())
 	}
+	setBytes(m, f.FieldDescriptor, f.content)
 	return nil
+}
+
+// nested returns the message into which the next value of a field is decoded.
+func nested(m protoreflect.Message, f protoreflect.FieldDescriptor) protoreflect.Message {
+	if f.IsList() {
+		return m.Mutable(f).List().AppendMutable().Message()
+	}
+	return m.Mutable(f).Message()
+}
+
+func setBytes(m protoreflect.Message, f protoreflect.FieldDescriptor, b []byte) {
+	if f.IsList() {
+		m.Mutable(f).List().Append(protoreflect.ValueOfBytes(b))
+	} else {
+		m.Set(f, protoreflect.ValueOfBytes(b))
+	}
 }

@@ -1,14 +1,10 @@
 package rpc
 
 import (
-	"bytes"
-
 	"github.com/reprise-mq/reprise/broker/api"
-	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/broker/inplace"
 	"github.com/reprise-mq/reprise/broker/internal/bufferpool"
 	"google.golang.org/grpc/mem"
-	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 )
 
@@ -35,36 +31,28 @@ func (codec) Marshal(v any) (mem.BufferSlice, error) {
 	return mem.BufferSlice{mem.SliceBuffer(data)}, err
 }
 
-// borrowedFrames are Frames that point into a pooled buffer, and are valid until buffer is freed.
-type borrowedFrames struct {
-	frames Frames
-	buffer mem.Buffer
-}
-
 // Unmarshal decodes a message. It refuses a client's message with more than maxParts nested
 // messages and strings.
 func (codec) Unmarshal(data mem.BufferSlice, v any) error {
 	switch m := v.(type) {
 	case *Requests, *api.Request:
-		return unmarshalLimited(join(data), m.(proto.Message))
+		return unmarshalLimited(piecesOf(data).Join(), m.(proto.Message))
 	case *borrowedFrames:
-		m.buffer = data.MaterializeToBuffer(buffers)
-		return inplace.Unmarshal(m.buffer.ReadOnlyData(), &m.frames)
+		return m.unmarshal(data)
 	case *Responses:
-		return inplace.Unmarshal(join(data), m)
+		return inplace.Unmarshal(piecesOf(data).Join(), m)
 	}
 	whole := data.MaterializeToBuffer(buffers)
 	defer whole.Free()
 	return proto.Unmarshal(whole.ReadOnlyData(), v.(proto.Message))
 }
 
-// join copies data into memory of its own. Unlike make, bytes.Join does not clear the memory first.
-func join(data mem.BufferSlice) []byte {
-	pieces := make([][]byte, len(data))
+func piecesOf(data mem.BufferSlice) inplace.Pieces {
+	pieces := make(inplace.Pieces, len(data))
 	for i, b := range data {
 		pieces[i] = b.ReadOnlyData()
 	}
-	return bytes.Join(pieces, nil)
+	return pieces
 }
 
 // encode encodes a message into a pooled buffer.
@@ -74,26 +62,6 @@ func encodeIn(pool mem.BufferPool, m proto.Message) mem.Buffer {
 	b := pool.Get(proto.Size(m))
 	*b = mustEncode(proto.MarshalOptions{UseCachedSize: true}.MarshalAppend((*b)[:0], m))
 	return mem.NewBuffer(b, pool)
-}
-
-// Numbers of the fields of Frames; see service.proto.
-const (
-	fieldFrom   = 1
-	fieldFrames = 2
-)
-
-// encodeFrames is like encode, for a Frames message with m as its only frame. It writes the
-// protobuf fields by hand, so that m is encoded straight into the buffer, without a copy.
-func encodeFrames(from env.Endpoint, m *api.Message) mem.Buffer {
-	const tags = 2
-	size := api.FrameSize(m)
-	b := buffers.Get(tags + protowire.SizeBytes(len(from)) + protowire.SizeBytes(size))
-	head := protowire.AppendTag((*b)[:0], fieldFrom, protowire.BytesType)
-	head = protowire.AppendString(head, string(from))
-	head = protowire.AppendTag(head, fieldFrames, protowire.BytesType)
-	head = protowire.AppendVarint(head, uint64(size))
-	*b = api.AppendFrame(head, m)
-	return mem.NewBuffer(b, buffers)
 }
 
 // mustEncode returns an encoded message, and panics on an error. Only text that is not UTF-8 causes

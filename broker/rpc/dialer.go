@@ -91,6 +91,11 @@ type dialState struct {
 // as lost. Pass last = true for an acks=0 request, so that closing the dialer waits for the message
 // to be delivered.
 func (d *dialer) send(to env.Endpoint, piece mem.Buffer, last bool) {
+	d.sendUnsealed(to, mem.BufferSlice{piece}, nil, last)
+}
+
+// sendUnsealed is send for a message in pieces; see outbox.putUnsealed.
+func (d *dialer) sendUnsealed(to env.Endpoint, pieces mem.BufferSlice, seal func(), last bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	l := d.links[to]
@@ -103,8 +108,8 @@ func (d *dialer) send(to env.Endpoint, piece mem.Buffer, last bool) {
 	}
 	l.used.Store(true)
 	l.awaited = l.awaited || last
-	l.silence.noteSent(piece.Len())
-	l.out.put(piece)
+	l.silence.noteSent(pieces.Len())
+	l.out.putUnsealed(pieces, seal)
 }
 
 // dial starts to open a link. It returns nil if no link may be opened now.

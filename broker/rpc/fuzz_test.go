@@ -54,7 +54,7 @@ func FuzzExchange(f *testing.F) {
 			}
 			whole++
 		}
-		err := s.deliver("host:1", batch.Frames)
+		err := s.deliver("host:1", appendWhole(nil, batch.Frames))
 		if len(inbox.received) != whole || (err == nil) != (whole == len(batch.Frames)) {
 			t.Fatalf("%d of %d whole frames came in, %v", len(inbox.received), whole, err)
 		}

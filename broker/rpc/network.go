@@ -149,6 +149,12 @@ func (n *Network) Send(to env.Endpoint, m *api.Message) {
 	n.peers.send(to, encodeFrames(n.address, m), false)
 }
 
+// Lend implements env.Lender. It never waits.
+func (n *Network) Lend(to env.Endpoint, pieces [][]byte) {
+	frames, seal := lendFrames(n.address, pieces)
+	n.peers.sendUnsealed(to, frames, seal, false)
+}
+
 // Accepts reports whether something at an address accepted this node's latest connection, even if
 // the handshake then failed. It never waits.
 func (n *Network) Accepts(at env.Endpoint) bool { return n.peers.accepts(at) }

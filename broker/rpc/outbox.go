@@ -6,15 +6,16 @@ import (
 	"google.golang.org/grpc/mem"
 )
 
-// pieceOverhead is the memory that a queued message takes in addition to its bytes.
+// pieceOverhead is the memory that a queued piece takes in addition to its bytes.
 const pieceOverhead = 64
 
 // outbox is a queue of encoded messages for a stream.
 type outbox struct {
 	mu       sync.Mutex
 	changed  sync.Cond
-	pieces   []mem.Buffer
-	bytes    int // size of the queued messages, plus pieceOverhead for each; at most maxQueued + extra
+	messages []queuedMessage
+	pieces   []mem.Buffer // of all messages
+	bytes    int          // size of the pieces, plus pieceOverhead for each; at most maxQueued + extra
 	extra    int
 	finished bool // no more messages are accepted
 	ended    bool // the channel o.done has been closed
@@ -24,28 +25,37 @@ type outbox struct {
 	done chan struct{}
 }
 
+type queuedMessage struct {
+	pieces, bytes int
+	seal          func()
+}
+
 func newOutbox() *outbox {
 	o := &outbox{done: make(chan struct{})}
 	o.changed.L = &o.mu
 	return o
 }
 
-// put queues a message. If it does not fit, the outbox drops its queue and accepts no more
-// messages. The caller must not use the buffer afterwards, because it is freed as soon as it is
-// sent.
-func (o *outbox) put(piece mem.Buffer) {
+// put queues a message, which is in one or more pieces. If it does not fit, the outbox drops its queue
+// and accepts no more messages. The caller must not use the buffers afterwards, because they are freed
+// as soon as they are sent.
+func (o *outbox) put(pieces ...mem.Buffer) { o.putUnsealed(pieces, nil) }
+
+// putUnsealed is put for a message that seal completes, in the goroutine that sends it. seal may be nil.
+func (o *outbox) putUnsealed(pieces mem.BufferSlice, seal func()) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	size := piece.Len() + pieceOverhead
+	m := queuedMessage{len(pieces), pieces.Len(), seal}
+	size := m.bytes + m.pieces*pieceOverhead
 	switch {
 	case o.finished:
-		piece.Free()
-	case piece.Len() > largestMessage || o.bytes+size-o.extra > maxQueued:
-		piece.Free()
+		pieces.Free()
+	case m.bytes > largestMessage || o.bytes+size-o.extra > maxQueued:
+		pieces.Free()
 		o.overrun = true
 		o.drop()
 	default:
-		o.pieces = append(o.pieces, piece)
+		o.messages, o.pieces = append(o.messages, m), append(o.pieces, pieces...)
 		o.bytes += size
 		o.changed.Broadcast()
 	}
@@ -54,6 +64,14 @@ func (o *outbox) put(piece mem.Buffer) {
 // next waits for messages, and returns as many as fit into one write. It returns false if no more
 // will come. Send the messages before you call next again.
 func (o *outbox) next() (encoded, bool) {
+	pieces, seals := o.take()
+	for _, seal := range seals {
+		seal()
+	}
+	return pieces, len(pieces) > 0
+}
+
+func (o *outbox) take() (taken encoded, seals []func()) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	for len(o.pieces) == 0 && !o.finished {
@@ -61,19 +79,22 @@ func (o *outbox) next() (encoded, bool) {
 	}
 	if len(o.pieces) == 0 {
 		o.end()
-		return nil, false
+		return nil, nil
 	}
-	var taken mem.BufferSlice
-	bytes := 0
-	for len(o.pieces) > 0 && (len(taken) == 0 || bytes+o.pieces[0].Len() <= maxWrite) {
-		taken = append(taken, o.pieces[0])
-		bytes += o.pieces[0].Len()
-		o.pieces[0] = nil
-		o.pieces = o.pieces[1:]
+	count, bytes := 0, 0
+	for len(o.messages) > 0 && (count == 0 || bytes+o.messages[0].bytes <= maxWrite) {
+		m := o.messages[0]
+		o.messages[0], o.messages = queuedMessage{}, o.messages[1:]
+		if count, bytes = count+m.pieces, bytes+m.bytes; m.seal != nil {
+			seals = append(seals, m.seal)
+		}
 	}
+	taken = append(taken, o.pieces[:count]...)
+	clear(o.pieces[:count])
+	o.pieces = o.pieces[count:]
 	o.bytes -= bytes + len(taken)*pieceOverhead
 	o.changed.Broadcast()
-	return encoded(taken), true
+	return taken, seals
 }
 
 // awaitRoom waits until at most the given number of bytes is queued.
@@ -124,7 +145,7 @@ func (o *outbox) drained() bool {
 func (o *outbox) drop() {
 	o.dropped = o.dropped || !o.ended
 	mem.BufferSlice(o.pieces).Free() // which ends the leases of large answers
-	o.pieces, o.bytes = nil, 0
+	o.messages, o.pieces, o.bytes = nil, nil, 0
 	o.end()
 }
 

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/reprise-mq/reprise/broker/access"
-	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/broker/inplace"
 	"github.com/reprise-mq/reprise/broker/internal/session"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
@@ -75,7 +75,7 @@ func (s *peerService) read(stream grpc.BidiStreamingServer[Frames, Sasl], heard 
 	s.network.peers.noteReachable(env.Endpoint(from))
 	s.network.replaceLink(env.Endpoint(from), heard)
 	defer s.network.removeLink(env.Endpoint(from), heard)
-	err = s.deliver(env.Endpoint(from), batch.Frames)
+	err = s.deliver(env.Endpoint(from), appendWhole(nil, batch.Frames))
 	for err == nil {
 		err = s.deliverNext(env.Endpoint(from), stream.RecvMsg)
 	}
@@ -88,21 +88,21 @@ func (s *peerService) deliverNext(from env.Endpoint, receive func(any) error) er
 	if err := receive(&next); err != nil {
 		return err
 	}
-	defer next.buffer.Free()
-	if env.Endpoint(next.frames.From) != from {
+	defer next.buffers.Free()
+	if next.from != from {
 		return errFrom
 	}
-	return s.deliver(from, next.frames.Frames)
+	return s.deliver(from, next.frames)
 }
 
 // deliver passes a copy of each frame's message to the inbox.
-func (s *peerService) deliver(from env.Endpoint, frames [][]byte) error {
+func (s *peerService) deliver(from env.Endpoint, frames []inplace.Pieces) error {
 	for _, frame := range frames {
-		m, err := api.DecodeFrame(frame)
+		m, err := decodeFrame(frame)
 		if err != nil {
 			return errFrame
 		}
-		if !s.network.inbox.Receive(from, m, len(frame)) {
+		if !s.network.inbox.Receive(from, m, frame.Len()) {
 			return errEnded
 		}
 	}
