@@ -12,7 +12,7 @@ TEST     = $(GO) tool gotestsum --format-hide-empty-pkg --raw-command -- $(GO) t
 # Many tests mostly wait, so more of them run at a time than there are cores.
 CROWD    = -p $$((2 * $(JOBS))) -parallel $$((2 * $(JOBS)))
 
-.PHONY: sim test dev demo record-demo e2e clients race lint generate campaign planted regressions mutants coverage fuzz build dist bench benchtest benchdiff
+.PHONY: sim test dev demo record-demo e2e soak clients race lint generate campaign planted regressions mutants coverage fuzz build dist bench benchtest benchdiff
 
 # 60 seeded clusters with faults, every history checked.
 sim:
@@ -42,6 +42,12 @@ record-demo:
 # if it is installed.
 e2e:
 	$(call TEST,cmd/e2e) -count=1 ./...
+
+# Real nodes under RATE MB/s and faults for TIME. It fails on a loss or a leak, and plots to out/soak.
+TIME = 1h
+RATE = 6
+soak:
+	$(GO) test -C cmd/e2e/soak -vet=off -v -timeout 0 -run TestSoak -time '$(TIME)' -rate '$(RATE)' -out '$(CURDIR)/out/soak'
 
 # Kafka's clients in all languages, Kafka Streams, Kafka Connect and franz-go's own tests, against real
 # nodes. It needs Python 3, Node.js, Java 17 and Maven, and installs the clients under out/clients.

@@ -1,0 +1,105 @@
+// Package soak runs real nodes under load and faults for a given time; see docs/soak.md.
+//
+// A run is a series of rounds on the same topics and clients. Each round has one disturbance and its
+// own history, which is checked and then dropped. So the test's memory does not depend on its length.
+package soak
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/reprise-mq/reprise/cmd/internal/processtest"
+)
+
+var (
+	length = flag.Duration("time", 9*time.Second, "how long the load runs")
+	rate   = flag.Int("rate", 1, "megabytes a second that are written to the topic stream")
+	out    = flag.String("out", "", "the folder for the page and a failed history; by default that of -artifacts")
+)
+
+const (
+	shortestRun  = 3 * time.Second
+	longestRound = 20 * time.Second
+	mostRate     = 100
+)
+
+func TestMain(m *testing.M) { os.Exit(processtest.Main(m)) }
+
+// soak is the state of a run.
+type soak struct {
+	*cluster
+	load    *load
+	watch   *watch
+	folder  string
+	rounds  int
+	records int
+	// growing describes each resource that still grew in the second half.
+	growing []string
+}
+
+func TestSoak(t *testing.T) {
+	if *length < shortestRun || *rate < 1 || *rate > mostRate {
+		t.Fatalf("the time must be at least %v, and the rate from 1 to %d", shortestRun, mostRate)
+	}
+	s := &soak{cluster: newCluster(t), folder: cmp.Or(*out, t.ArtifactDir())}
+	s.must(os.MkdirAll(s.folder, 0o777))
+	cycle := []func(turn int){s.kill, s.move, s.backUp}
+	roundTime := min(longestRound, *length/time.Duration(len(cycle)))
+	s.load = newLoad(s.cluster, roundTime, *rate)
+	s.watch = startWatch(s.cluster, &s.load.latencies, *length)
+	t.Logf("the page is %s; node 1 has its profiles at http://%s/debug/pprof/", s.pagePath(), s.profiler)
+	defer s.writePage("passed")
+
+	for due := time.Duration(0); due+roundTime <= *length; due += roundTime {
+		time.Sleep(due - time.Since(s.watch.begun))
+		s.runRound(func() { cycle[s.rounds%len(cycle)](s.rounds / len(cycle)) })
+		if s.rounds++; s.rounds%len(cycle) == 0 {
+			s.awaitProgress(s.load.partitions)
+			t.Log(s.summary())
+			s.writePage("running")
+		}
+	}
+	if *length >= shortestJudged {
+		s.growing = growing(s.watch.taken())
+	} else {
+		t.Logf("growth is not judged in a run of less than %v", shortestJudged)
+	}
+	for _, finding := range s.growing {
+		t.Error(finding)
+	}
+}
+
+// runRound writes during a disturbance, and then accounts for every record.
+func (s *soak) runRound(disturb func()) {
+	ctx, cancel := context.WithTimeout(s.T.Context(), longestRound+2*processtest.Patience)
+	defer cancel()
+	r, written := newRound(s.load.partitions), make(chan error, 1)
+	go func() { written <- s.load.write(ctx, r) }()
+	time.Sleep(s.load.roundTime / 10)
+	disturb()
+	s.must(<-written)
+
+	var err error
+	for _, p := range s.load.partitions {
+		r.delivered(p, s.load.member.await(s.cluster, p))
+		err = errors.Join(err, r.stored(p, s.read(p)))
+	}
+	if err = errors.Join(err, r.check()); err != nil {
+		path := filepath.Join(s.folder, "history.jsonl")
+		s.T.Fatalf("round %d, whose history is %s:\n%v", s.rounds+1, path, errors.Join(err, r.save(path)))
+	}
+	s.records += r.records
+}
+
+func (s *soak) summary() string {
+	return fmt.Sprintf("%v: %.2f GB written, %d records checked in %d rounds, %d transactions, %d kills, %d moves, %d verified backups",
+		time.Since(s.watch.begun).Round(time.Second), float64(s.load.bytes.Load())/1e9, s.records, s.rounds,
+		s.load.transactions.Load(), s.kills, s.moves, s.backups)
+}
