@@ -147,6 +147,16 @@ groups:
           description: >-
             Producers wait for them. Find out what else uses the disk, or get a faster one.
 
+      - alert: RepriseLoopBusy
+        expr: rate(reprise_loop_busy_seconds_total[5m]) > 0.8
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: The event loop of {{ $labels.instance }} is busy over 80 % of the time.
+          description: >-
+            More cores will not help, unless the node is short of CPU. Let producers send larger batches,
+            or add nodes and run `reprise cluster rebalance`.
+
       - alert: RepriseCertificateExpiring
         expr: reprise_certificate_expiry_timestamp_seconds - time() < 14 * 86400
         for: 5m

@@ -339,6 +339,28 @@ tests:
               description: >-
                 Producers wait for them. Find out what else uses the disk, or get a faster one.
 
+  - name: a busy loop that calms down, a half busy one that restarts, and a short peak
+    interval: 1m
+    input_series:
+      - series: 'reprise_loop_busy_seconds_total{job="mq", instance="a1"}'
+        values: 0+54x20 1086+6x4
+      - series: 'reprise_loop_busy_seconds_total{job="mq", instance="a2"}'
+        values: 9000+30x10 0+30x14
+      - series: 'reprise_loop_busy_seconds_total{job="mq", instance="b1"}'
+        values: 0x9 0+60x8 480x6
+    alert_rule_test:
+      - {alertname: RepriseLoopBusy, eval_time: 9m, exp_alerts: []}
+      - alertname: RepriseLoopBusy
+        eval_time: 18m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: mq, instance: a1}
+            exp_annotations:
+              summary: The event loop of a1 is busy over 80 % of the time.
+              description: >-
+                More cores will not help, unless the node is short of CPU. Let producers send larger batches,
+                or add nodes and run `reprise cluster rebalance`.
+      - {alertname: RepriseLoopBusy, eval_time: 24m, exp_alerts: []}
+
   - name: a certificate gets within 14 days of its end, and is renewed
     interval: 1m
     input_series:
