@@ -24,16 +24,17 @@ func (cs *clusters) start(ctx context.Context, c column) error {
 	if err != nil {
 		return err
 	}
+	setup := cluster.Setup{Folder: folder, TLS: c.tls}
 	var started *cluster.Cluster
 	switch {
 	case c.isKafka():
-		started, err = cluster.StartKafka(ctx, folder)
+		started, err = cluster.StartKafka(ctx, setup)
 	case c.system == nats:
 		started, err = cluster.StartNATS(ctx, c.binary, folder)
 	case c.system == repriseFranz:
-		started, err = cluster.StartRepriseAsKafka(ctx, c.binary, folder)
+		started, err = cluster.StartRepriseAsKafka(ctx, c.binary, setup)
 	default:
-		started, err = cluster.StartReprise(ctx, c.binary, folder)
+		started, err = cluster.StartReprise(ctx, c.binary, setup)
 	}
 	if err == nil {
 		cs.running[c.clusterName()] = started
@@ -53,10 +54,19 @@ func (cs *clusters) startAlone(ctx context.Context, c column) error {
 func (cs *clusters) close() error { return errors.Join(cs.removeAll(), os.RemoveAll(cs.folder)) }
 
 func (cs *clusters) removeAll() (err error) {
-	for _, c := range cs.running {
-		c.Kill()
-		err = errors.Join(err, os.RemoveAll(c.Folder))
+	for name := range cs.running {
+		err = errors.Join(err, cs.remove(name))
 	}
-	clear(cs.running)
 	return err
+}
+
+// remove kills and deletes a cluster, if it runs.
+func (cs *clusters) remove(name string) error {
+	c := cs.running[name]
+	if c == nil {
+		return nil
+	}
+	delete(cs.running, name)
+	c.Kill()
+	return os.RemoveAll(c.Folder)
 }

@@ -28,6 +28,7 @@ type column struct {
 	name   string
 	system system
 	binary string // path of the server program; only for Reprise and NATS
+	tls    bool   // set during tlsRow
 }
 
 // chooseColumns returns the columns of the result table: one for each system in --systems, and then
@@ -45,14 +46,14 @@ func (f *flags) chooseColumns() ([]column, error) {
 		if !slices.Contains(allSystems, system(name)) {
 			return nil, cli.Usagef("--systems: %q is none of %v", name, allSystems)
 		}
-		columns = append(columns, column{name, system(name), binaries[system(name)]})
+		columns = append(columns, column{name: name, system: system(name), binary: binaries[system(name)]})
 	}
 	for _, other := range f.binaries {
 		name, binary, _ := strings.Cut(other, "=")
 		if name == "" || binary == "" || slices.Contains(allSystems, system(name)) {
 			return nil, cli.Usagef("--reprise %s: give a new name and a binary, such as before=old/reprise", other)
 		}
-		columns = append(columns, column{name, f.extraSystem(), binary})
+		columns = append(columns, column{name: name, system: f.extraSystem(), binary: binary})
 	}
 	return columns, checkColumns(columns)
 }
@@ -85,12 +86,16 @@ func names(columns []column) (names []string) {
 	return names
 }
 
-func (c column) isKafka() bool { return c.system == kafka || c.system == kafkaSynced }
+func (c column) isReprise() bool { return c.system == reprise || c.system == repriseFranz }
+func (c column) isKafka() bool   { return c.system == kafka || c.system == kafkaSynced }
 
 // clusterName names the cluster on which the column is measured. The columns kafka and kafka-synced
 // share one cluster and one warm-up, because they differ only in a topic setting.
 func (c column) clusterName() string {
-	if c.isKafka() {
+	switch {
+	case c.tls:
+		return c.name + " with TLS"
+	case c.isKafka():
 		return string(kafka)
 	}
 	return c.name

@@ -3,6 +3,7 @@ module github.com/reprise-mq/reprise/cmd/bench
 go 1.26.0
 
 require (
+	github.com/google/pprof v0.0.0-20261207092506-5fc685c84086
 	github.com/nats-io/nats.go v1.56.0
 	github.com/reprise-mq/reprise v0.0.0
 	github.com/spf13/cobra v1.10.2

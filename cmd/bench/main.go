@@ -36,7 +36,7 @@ type flags struct {
 	each, warmUp            time.Duration
 	latencyRate             uint
 	data                    string
-	quick                   bool
+	quick, profile          bool
 }
 
 func main() { cli.Main(newRoot()) }
@@ -73,10 +73,11 @@ func (f *flags) register(set *pflag.FlagSet) {
 	set.StringSliceVar(&f.rows, "rows", []string{"*"}, "rows by name; * stands for any text")
 	set.IntVar(&f.rounds, "rounds", 3, "how often each system runs each row")
 	set.DurationVar(&f.each, "each", 5*time.Second, "how long a load lasts; it ends early at 2 GiB of records")
-	set.DurationVar(&f.warmUp, "warm-up", 3*time.Minute, "how long Kafka is loaded before anything counts; the others stop sooner")
+	set.DurationVar(&f.warmUp, "warm-up", 3*time.Minute, "how long Kafka is loaded after its start, and at most before each row, until it is steady; the others stop sooner")
 	set.UintVar(&f.latencyRate, "latency-rate", 0, "records a second that the row latency offers to all systems alike")
 	set.StringVar(&f.data, "data", os.TempDir(), "`folder` to make the data folder in; not on tmpfs")
-	set.BoolVar(&f.quick, "quick", false, "three short rows after a short warm-up: about 3 minutes")
+	set.BoolVar(&f.profile, "profile", true, "run each row once more on Reprise, for its event loops' share of the CPU and their longest step")
+	set.BoolVar(&f.quick, "quick", false, "three short rows after a short warm-up: about 6 minutes")
 }
 
 func (f *flags) applyQuick(set *pflag.FlagSet) (err error) {

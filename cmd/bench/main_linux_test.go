@@ -48,23 +48,39 @@ func TestWithReprise(t *testing.T) {
 		for _, want := range []string{
 			`stream-1 +\| records/s +\| needs Java \| [1-9][\d,.]* +\| [1-9]`,
 			`consumed, records/s[ |]+[1-9]`, `p99, ms[ |]+\d`, `kill +\| gap, s.*\d`, `first produce, s[ |]+\d`,
+			`longest step, ms[ |]+\d`,
 		} {
 			if !regexp.MustCompile(want).MatchString(table) {
 				t.Errorf("the table lacks %s:\n%s", want, table)
 			}
 		}
 	})
-	t.Run("transactions", func(t *testing.T) {
-		servers, err := cluster.StartRepriseAsKafka(t.Context(), binary, t.TempDir())
+	t.Run("the loads of franz-go, with TLS", func(t *testing.T) {
+		servers, err := cluster.StartRepriseAsKafka(t.Context(), binary, cluster.Setup{Folder: t.TempDir(), TLS: true})
 		if err != nil {
 			t.Fatal(err)
 		}
 		defer servers.Kill()
-		for _, l := range []load.Load{load.Transactions(2), load.CommitLatency()} {
+		shape := load.Shape{Rate: 500, Partitions: 4, Hot: 2, Producers: 3, Readers: 2, Codec: cluster.LZ4}
+		for _, l := range []load.Load{
+			load.Transactions(2), load.CommitLatency(), load.CompressedStream(2, cluster.Zstd), load.Traffic(shape), load.Backlog(shape, 1000),
+		} {
 			figures, err := l.Measure(t.Context(), load.Target{Cluster: servers, Duration: 100 * time.Millisecond})
 			if err != nil || figures[0].Value <= 0 {
 				t.Errorf("the figures are %v, %v", figures, err)
 			}
+		}
+	})
+	t.Run("a release without profiles", func(t *testing.T) {
+		old := filepath.Join(t.TempDir(), "old")
+		script := "#!/bin/sh\ncase \"$*\" in *--help*|*--pprof*) exit;; esac\nexec '" + binary + "' \"$@\"\n"
+		if err := os.WriteFile(old, []byte(script), 0o700); err != nil {
+			t.Fatal(err)
+		}
+		table, code := bench(t.Context(), t.Output(), "--data", dataFolder(t), "--reprise", "old="+old,
+			"--systems=floor", "--rows=callers-1", "--rounds=1", "--each=100ms", "--warm-up=0")
+		if code != 0 || !strings.Contains(table, load.Rate) || strings.Contains(table, "longest step") {
+			t.Errorf("exit code %d:\n%s", code, table)
 		}
 	})
 	t.Run("an interrupted run prints what it has", func(t *testing.T) {

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/reprise-mq/reprise/cmd/bench/cluster"
 	"github.com/reprise-mq/reprise/cmd/bench/load"
 	"github.com/reprise-mq/reprise/cmd/cli"
 )
@@ -21,13 +22,25 @@ type row struct {
 const (
 	fullLoadRow = "stream-1" // latencyRow produces at half the rate that this row measures
 	latencyRow  = "latency"
-	idleRow     = "idle" // runs last: it kills all clusters, to measure memory on a fresh one
+	tlsRow      = "stream-tls" // has clusters of its own
+	idleRow     = "idle"       // runs last: it kills all clusters, to measure memory on a fresh one
 )
 
 var (
 	brokers   = []system{reprise, repriseFranz, kafka, kafkaSynced, nats}
 	installed = []system{reprise, repriseFranz, kafka, nats}
 	withFranz = []system{repriseFranz, kafka}
+)
+
+// The shapes of the rows with a fixed rate.
+var (
+	steady     = load.Shape{Rate: 10_000, Partitions: 6, Producers: 4, Readers: 1, Codec: cluster.LZ4}
+	spread     = load.Shape{Rate: 5000, Partitions: 100, Producers: 16, Readers: 1, Codec: cluster.LZ4}
+	fanOut     = load.Shape{Rate: 2000, Partitions: 6, Producers: 4, Readers: 20}
+	mostlyIdle = load.Shape{Rate: 200, Partitions: 1000, Hot: 3, Producers: 4, Readers: 4}
+	// Each producer writes to each node, which makes 2,000 connections besides those for metadata.
+	crowd = load.Shape{Rate: 1000, Partitions: 6, Producers: 2000/cluster.Size + 1, Readers: 1}
+	light = load.Shape{Rate: 2000, Partitions: 6, Producers: 4, Readers: 1, Codec: cluster.LZ4}
 )
 
 // allRows lists the rows in the order in which they run. Rows that inject faults come last, because
@@ -42,9 +55,18 @@ var allRows = []row{
 	{"stream-16", "on 16 partitions", load.Stream(16, 1<<10), brokers},
 	{"stream-256", "on 256 partitions", load.Stream(256, 1<<10), brokers},
 	{"stream-4000", "on 4,000 partitions, Reprise only", load.Stream(4000, 1<<10), []system{reprise}},
+	{"stream-zstd", "stream-4 with JSON in zstd", load.CompressedStream(4, cluster.Zstd), withFranz},
+	{"stream-gzip", "stream-4 with JSON in gzip", load.CompressedStream(4, cluster.Gzip), withFranz},
+	{tlsRow, "stream-4 with TLS, also between the nodes", load.Stream(4, 1<<10), withFranz},
 	{"size-100", "a stream of records of 100 bytes", load.Stream(1, 100), brokers},
 	{"size-64k", "a stream of records of 64 KiB", load.Stream(1, 64<<10), brokers},
 	{latencyRow, "from produce to consume, at half of the system's own stream-1", load.Latency(), brokers},
+	{"steady", "10,000 records/s in lz4 from 4 producers to 6 partitions, and a reader", load.Traffic(steady), withFranz},
+	{"spread", "5,000 records/s in lz4 from 16 producers to 100 partitions, and a reader", load.Traffic(spread), withFranz},
+	{"fan-out", "2,000 records/s to 6 partitions, and 20 readers", load.Traffic(fanOut), withFranz},
+	{"mostly-idle", "200 records/s to 3 of 1,000 partitions, and 4 readers of all", load.Traffic(mostlyIdle), withFranz},
+	{"backlog", "steady at 2,000 records/s, beside a reader of 50,000 old records/s from disk", load.Backlog(light, 50_000), withFranz},
+	{"connections", "1,000 records/s over 2,000 connections to 6 partitions, and a reader", load.Traffic(crowd), withFranz},
 	{"txn-1", "1 producer of transactions, each with a record for each of 2 partitions", load.Transactions(1), withFranz},
 	{"txn-16", "16 such producers", load.Transactions(16), withFranz},
 	{"txn-latency", "from the call that commits such a transaction to a committed read", load.CommitLatency(), withFranz},
@@ -53,6 +75,13 @@ var allRows = []row{
 	{"restart", "Reprise starts again with the journal of the rows before", load.Restart(), []system{reprise}},
 	{idleRow, "3,000 idle partitions on a new cluster of Reprise, and its restart", load.Idle(3000), []system{reprise}},
 }
+
+// injectsFault reports whether the row times a fault. It then has no rate to settle and no loop to profile.
+func (r row) injectsFault() bool {
+	return slices.Contains([]string{"freeze", "kill", "restart"}, r.name)
+}
+
+func (r row) sharesClusters() bool { return r.name != idleRow && r.name != tlsRow }
 
 // chooseRows returns the benchmarks (table rows) that --rows selects. It adds fullLoadRow if the
 // latency benchmark is selected without --latency-rate, because the rate then comes from that row's

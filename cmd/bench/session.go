@@ -73,63 +73,112 @@ func (s *session) run(ctx context.Context, out io.Writer) (err error) {
 // prepare starts and warms up the clusters that the benchmarks share.
 func (s *session) prepare(ctx context.Context) error {
 	for _, c := range s.columns {
-		needed := slices.ContainsFunc(s.rows, func(r row) bool { return r.name != idleRow && slices.Contains(r.systems, c.system) })
+		needed := slices.ContainsFunc(s.rows, func(r row) bool { return r.sharesClusters() && slices.Contains(r.systems, c.system) })
 		if !needed || c.system == floor || c.obstacle() != "" || s.clusters.of(c) != nil {
 			continue
 		}
-		s.logf("%s starts", c.name)
-		if err := s.clusters.start(ctx, c); err != nil {
-			return fmt.Errorf("start %s: %w", c.name, err)
+		if err := s.startWarm(ctx, c); err != nil {
+			return err
 		}
-		s.logf("%s warms up", c.name)
-		if err := s.warmUp(ctx, c); err != nil {
-			return fmt.Errorf("warm %s up: %w", c.name, err)
-		}
+	}
+	return nil
+}
+
+func (s *session) startWarm(ctx context.Context, c column) error {
+	s.logf("%s starts", c.clusterName())
+	if err := s.clusters.start(ctx, c); err != nil {
+		return fmt.Errorf("start %s: %w", c.clusterName(), err)
+	}
+	s.logf("%s warms up", c.clusterName())
+	if err := s.warmUp(ctx, c); err != nil {
+		return fmt.Errorf("warm %s up: %w", c.clusterName(), err)
 	}
 	return nil
 }
 
 // runRow runs one benchmark (a row of the result table) on each system (a column), once per round.
 // The systems alternate, and each round starts with a different one, so that drift in the machine's
-// speed affects them equally.
+// speed affects them equally. Then the event loops are profiled, in a turn of their own.
 func (s *session) runRow(ctx context.Context, r row) {
-	columns := slices.DeleteFunc(slices.Clone(s.columns), func(c column) bool { return !slices.Contains(r.systems, c.system) })
+	var columns []column
+	for _, c := range s.columns {
+		if c.tls = r.name == tlsRow; c.tls {
+			defer func() { s.check(ctx, r, c, s.clusters.remove(c.clusterName())) }()
+		}
+		if ctx.Err() == nil && slices.Contains(r.systems, c.system) && s.prepareRow(ctx, r, c) {
+			columns = append(columns, c)
+		}
+	}
 	for round := range s.flags.rounds {
-		for i := 0; i < len(columns) && ctx.Err() == nil; i++ {
-			s.runTurn(ctx, r, columns[(round+i)%len(columns)])
+		for i := range columns {
+			s.runTurn(ctx, r, columns[(round+i)%len(columns)], s.measure)
+		}
+	}
+	for _, c := range columns {
+		if s.flags.profile && c.isReprise() && !r.injectsFault() {
+			s.runTurn(ctx, r, c, s.profile)
 		}
 	}
 }
 
-func (s *session) runTurn(ctx context.Context, r row, c column) {
+// prepareRow gets a system ready for a row, and reports whether it can run it.
+func (s *session) prepareRow(ctx context.Context, r row, c column) bool {
 	if obstacle := c.obstacle(); obstacle != "" {
 		s.table.Note(r.name, c.name, obstacle)
+		return false
+	}
+	if c.tls && !s.check(ctx, r, c, s.startWarm(ctx, c)) {
+		return false
+	}
+	if c.isKafka() && !r.injectsFault() {
+		s.check(ctx, r, c, s.settle(ctx, r, c))
+	}
+	return true
+}
+
+// A turn runs a row once on one system.
+type turn func(context.Context, row, column) ([]table.Figure, error)
+
+func (s *session) runTurn(ctx context.Context, r row, c column, run turn) {
+	if ctx.Err() != nil || r.name == idleRow && !s.check(ctx, r, c, s.clusters.startAlone(ctx, c)) {
 		return
 	}
 	runtime.GC() // so that the previous measurement's garbage is not collected during this one
-	figures, err := s.measure(ctx, r, c)
-	if err == nil {
+	if figures, err := run(ctx, r, c); s.check(ctx, r, c, err) && len(figures) > 0 {
 		s.table.Add(r.name, c.name, figures...)
 		s.logf("%s, %s: %s", r.name, c.name, table.Line(figures))
-	} else if ctx.Err() == nil {
+	}
+}
+
+// check reports whether err is nil. It records an error as a failure, unless the run was interrupted.
+func (s *session) check(ctx context.Context, r row, c column, err error) bool {
+	if err != nil && ctx.Err() == nil {
 		s.failures++
 		s.table.Note(r.name, c.name, "failed")
 		s.logf("%s, %s failed: %v", r.name, c.name, err)
 	}
+	return err == nil
 }
 
 func (s *session) measure(ctx context.Context, r row, c column) ([]table.Figure, error) {
 	if c.system == floor {
 		return load.Floor(s.clusters.folder, s.flags.each)
 	}
-	if r.name == idleRow {
-		if err := s.clusters.startAlone(ctx, c); err != nil {
-			return nil, err
-		}
+	return r.load.Measure(ctx, s.target(c))
+}
+
+// profile returns the figures of the event loops, or none for a release that cannot be profiled.
+func (s *session) profile(ctx context.Context, r row, c column) ([]table.Figure, error) {
+	target := s.target(c)
+	if len(target.Cluster.Loops) == 0 {
+		return nil, nil
 	}
-	return r.load.Measure(ctx, load.Target{
-		Cluster: s.clusters.of(c), Synced: c.system == kafkaSynced, Duration: s.flags.each, LatencyRate: s.latencyRate(c),
-	})
+	target.Profile = true
+	return r.load.Measure(ctx, target)
+}
+
+func (s *session) target(c column) load.Target {
+	return load.Target{Cluster: s.clusters.of(c), Synced: c.system == kafkaSynced, Duration: s.flags.each, LatencyRate: s.latencyRate(c)}
 }
 
 // latencyRate returns how many records per second to produce while the latency of system c is

@@ -7,7 +7,11 @@ import (
 
 	"github.com/reprise-mq/reprise/cmd/bench/cluster"
 	"github.com/reprise-mq/reprise/cmd/bench/load"
+	"github.com/reprise-mq/reprise/cmd/bench/table"
 )
+
+// warmUpTurn is how long one load of a warm-up lasts.
+const warmUpTurn = 3 * time.Second
 
 // warmUp puts load on a new cluster, so that one-time costs such as JIT compilation are not
 // measured. It takes at most about the time of --warm-up.
@@ -16,7 +20,10 @@ func (s *session) warmUp(ctx context.Context, c column) error {
 	if d == 0 {
 		return nil
 	}
-	if c.isKafka() {
+	switch {
+	case c.isKafka() && c.tls:
+		return warmUpJVM(ctx, servers, []load.Load{load.Stream(6, 1<<10)}, d)
+	case c.isKafka():
 		return warmUpJVM(ctx, servers, jvmLoads(s.rows), d)
 	}
 	// A Reprise node zero-fills its 512 MiB of journal files on first use. Produce more than that,
@@ -41,13 +48,55 @@ func jvmLoads(rows []row) (loads []load.Load) {
 // warmUpJVM runs the loads in turn. Every fourth load syncs its writes. Each load has a new topic, so
 // that the nodes take turns as the leader.
 func warmUpJVM(ctx context.Context, servers *cluster.Cluster, loads []load.Load, d time.Duration) error {
-	const turn = 3 * time.Second
 	end := time.Now().Add(d)
 	for i := 0; time.Now().Before(end); i++ {
-		target := load.Target{Cluster: servers, Synced: i%4 == 3, Duration: min(turn, time.Until(end))}
+		target := load.Target{Cluster: servers, Synced: i%4 == 3, Duration: min(warmUpTurn, time.Until(end))}
 		if _, err := loads[i%len(loads)].Measure(ctx, target); err != nil {
 			return err
 		}
 	}
 	return nil
 }
+
+// settle repeats a row's load on Kafka until it gets no faster, because each load has code of its own
+// to compile. If the time of --warm-up is not enough for that, the table says so.
+func (s *session) settle(ctx context.Context, r row, c column) error {
+	target := s.target(c)
+	target.Duration = min(target.Duration, warmUpTurn)
+	var p progress
+	for end := time.Now().Add(s.flags.warmUp); !p.steady() && time.Now().Before(end); {
+		figures, err := r.load.Measure(ctx, target)
+		if err != nil {
+			return err
+		}
+		s.logf("%s, %s warms up: %s", r.name, c.name, table.Line(figures))
+		p.add(figures)
+	}
+	if !p.steady() {
+		s.table.Note(r.name, c.name, "not steady")
+	}
+	return nil
+}
+
+// A system is steady after steadyTurns in a row in which no figure improves by the factor minGain.
+const steadyTurns, minGain = 3, 1.05
+
+// progress follows a warm-up. It also watches the CPU, because some loads have a fixed rate.
+type progress struct {
+	rate, efficiency float64 // as of the last gain of each, so that small gains add up
+	flatTurns        int
+}
+
+func (p *progress) add(figures []table.Figure) {
+	p.flatTurns++
+	for _, f := range figures {
+		switch {
+		case (f.Name == load.Rate || f.Name == load.TransactionRate) && f.Value > p.rate*minGain:
+			p.rate, p.flatTurns = f.Value, 0
+		case f.Name == load.ServerCPU && 1/f.Value > p.efficiency*minGain:
+			p.efficiency, p.flatTurns = 1/f.Value, 0
+		}
+	}
+}
+
+func (p *progress) steady() bool { return p.flatTurns >= steadyTurns }

@@ -8,9 +8,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"net"
+	"path/filepath"
 	"time"
 
+	"github.com/reprise-mq/reprise/cmd/bench/internal/loop"
 	"github.com/reprise-mq/reprise/cmd/bench/machine"
 )
 
@@ -22,12 +25,22 @@ const (
 	startTimeout = 3 * time.Minute
 )
 
+// Setup says how to start Reprise or Kafka.
+type Setup struct {
+	// Folder is an empty folder for data and logs.
+	Folder string
+	// TLS asks for mutual TLS, with clients and for replication.
+	TLS bool
+}
+
 // Cluster is the servers of one system.
 type Cluster struct {
 	// Nodes are the servers' processes.
 	Nodes []*machine.Process
 	// Folder has the servers' data and logs.
 	Folder string
+	// Loops says where the event loops can be measured. It is empty unless the servers are Reprise with --pprof.
+	Loops []loop.Node
 
 	addresses []string // for clients, in the order of Nodes
 	system    system
@@ -65,6 +78,25 @@ func (c *Cluster) Kill() {
 func (c *Cluster) CreateTopic(ctx context.Context, options TopicOptions) (Topic, error) {
 	c.topics++
 	return c.system.createTopic(ctx, c.addresses, fmt.Sprint("bench-", c.topics), options)
+}
+
+// Evict drops the stored records from the page cache. It leaves Reprise's journal there, which never
+// gets old because it is overwritten all the time.
+func (c *Cluster) Evict() error {
+	machine.Flush()
+	return filepath.WalkDir(c.Folder, func(name string, entry fs.DirEntry, err error) error {
+		switch {
+		case err != nil:
+		case entry.IsDir() && entry.Name() == "journal":
+			return fs.SkipDir
+		case entry.Type().IsRegular():
+			err = machine.Evict(name)
+		}
+		if errors.Is(err, fs.ErrNotExist) { // a server has deleted it meanwhile
+			return nil
+		}
+		return err
+	})
 }
 
 // launch starts a new cluster. If that fails, no node is left running.

@@ -24,7 +24,8 @@ var kafkaJVM = []string{"java", "-Xms1g", "-Xmx1g", "-XX:+UseG1GC", "-XX:MaxGCPa
 const kafkaProperties = `
 process.roles=broker,controller
 node.id=%d
-listeners=PLAINTEXT://%s,CONTROLLER://%s
+listeners=BROKER://%s,CONTROLLER://%s
+inter.broker.listener.name=BROKER
 controller.listener.names=CONTROLLER
 controller.quorum.voters=%s
 log.dirs=%s
@@ -36,9 +37,13 @@ log.segment.delete.delay.ms=100
 add.partitions.to.txn.retry.backoff.ms=1
 `
 
-// StartKafka starts a cluster in an empty folder. It needs java, and mvn to fetch Kafka.
-func StartKafka(ctx context.Context, folder string) (*Cluster, error) {
-	classpath, err := fetchKafka(ctx, folder)
+// StartKafka starts a cluster. It needs java, and mvn to fetch Kafka.
+func StartKafka(ctx context.Context, setup Setup) (*Cluster, error) {
+	id, err := setup.identity()
+	if err != nil {
+		return nil, err
+	}
+	classpath, err := fetchKafka(ctx, setup.Folder)
 	if err != nil {
 		return nil, err
 	}
@@ -47,12 +52,13 @@ func StartKafka(ctx context.Context, folder string) (*Cluster, error) {
 		return nil, err
 	}
 	brokers, controllers := addresses[:Size], addresses[Size:]
-	c := &Cluster{Folder: folder, addresses: brokers, system: kafkaSystem{}}
+	c := &Cluster{Folder: setup.Folder, addresses: brokers, system: kafkaSystem{id.config}}
 	var formats errgroup.Group
 	for i := range Size {
-		data := filepath.Join(folder, fmt.Sprint(i))
+		data := filepath.Join(setup.Folder, fmt.Sprint(i))
 		file := data + ".properties"
 		properties := fmt.Appendf(nil, kafkaProperties, i, brokers[i], controllers[i], kafkaVoters(controllers), data)
+		properties = append(properties, id.kafkaProperties()...)
 		formats.Go(func() error { return formatKafka(ctx, classpath, file, properties) })
 		command := slices.Concat(kafkaJVM, []string{"-cp", classpath, "kafka.Kafka", file})
 		c.Nodes = append(c.Nodes, machine.NewProcess(data+".log", command...))

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"crypto/tls"
 	"fmt"
 	"net"
 	"slices"
@@ -11,13 +12,19 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-type kafkaSystem struct{}
+type kafkaSystem struct {
+	tls *tls.Config // nil for plain text
+}
 
-func (kafkaSystem) ready(ctx context.Context, addresses []string) error {
+func (s kafkaSystem) connect(addresses []string, opts ...kgo.Opt) (*kgo.Client, error) {
+	return kgo.NewClient(append(opts, kgo.SeedBrokers(addresses...), kgo.DialTLSConfig(s.tls))...)
+}
+
+func (s kafkaSystem) ready(ctx context.Context, addresses []string) error {
 	// Ask every broker: one that was just resumed after SIGSTOP may not know yet that the
 	// controller has fenced it, and would list all brokers as alive.
 	for _, address := range addresses {
-		c, err := kgo.NewClient(kgo.SeedBrokers(address))
+		c, err := s.connect([]string{address})
 		if err != nil {
 			return err
 		}
@@ -33,8 +40,8 @@ func (kafkaSystem) ready(ctx context.Context, addresses []string) error {
 	return nil
 }
 
-func (kafkaSystem) createTopic(ctx context.Context, addresses []string, name string, options TopicOptions) (Topic, error) {
-	c, err := kgo.NewClient(kafkaOptions(addresses, options)...)
+func (s kafkaSystem) createTopic(ctx context.Context, addresses []string, name string, options TopicOptions) (Topic, error) {
+	c, err := s.connect(addresses, kafkaOptions(options)...)
 	if err != nil {
 		return nil, err
 	}
@@ -46,24 +53,29 @@ func (kafkaSystem) createTopic(ctx context.Context, addresses []string, name str
 		c.Close()
 		return nil, err
 	}
-	return &kafkaTopic{client: c, name: name, addresses: addresses, options: options}, nil
+	return &kafkaTopic{kafkaSystem: s, client: c, name: name, addresses: addresses, options: options}, nil
+}
+
+var kafkaCodecs = map[Codec]kgo.CompressionCodec{
+	Uncompressed: kgo.NoCompression(), LZ4: kgo.Lz4Compression(), Zstd: kgo.ZstdCompression(), Gzip: kgo.GzipCompression(),
 }
 
 // kafkaOptions returns the client's options. They leave franz-go's default of an idempotent
 // producer with acks=all unchanged.
-func kafkaOptions(addresses []string, options TopicOptions) []kgo.Opt {
+func kafkaOptions(options TopicOptions) []kgo.Opt {
 	opts := []kgo.Opt{
-		kgo.SeedBrokers(addresses...),
 		kgo.RecordPartitioner(kgo.ManualPartitioner()),
 		kgo.MaxBufferedRecords(options.window()),
-		// The records do not compress, so trying would only cost CPU.
-		kgo.ProducerBatchCompression(kgo.NoCompression()),
+		kgo.ProducerBatchCompression(kafkaCodecs[options.Codec]),
 		// By default the client takes up to 5 s to notice a new topic or leader.
 		kgo.MetadataMinAge(100 * time.Millisecond),
 		kgo.RetryBackoffFn(func(int) time.Duration { return retryPause }),
 		kgo.UnknownTopicRetries(-1),
 	}
-	if options.Goal != Throughput {
+	switch options.Goal {
+	case Balance:
+		opts = append(opts, kgo.ProducerLinger(5*time.Millisecond))
+	case Latency, Failover:
 		opts = append(opts, kgo.ProducerLinger(0))
 	}
 	if options.Goal == Failover {
@@ -73,6 +85,7 @@ func kafkaOptions(addresses []string, options TopicOptions) []kgo.Opt {
 }
 
 type kafkaTopic struct {
+	kafkaSystem
 	client    *kgo.Client
 	name      string
 	addresses []string
@@ -118,11 +131,11 @@ func (t *kafkaTopic) Consume(ctx context.Context, visit func([]byte) bool) error
 	// A broker delays a fetch whose partitions have no new records, and meanwhile the client
 	// fetches no other partitions from that broker. So limit the delay to 500 ms, the default of
 	// Kafka's Java client. franz-go's default is 5 s.
-	opts := []kgo.Opt{kgo.SeedBrokers(t.addresses...), kgo.ConsumeTopics(t.name), kgo.FetchMaxWait(500 * time.Millisecond)}
+	opts := []kgo.Opt{kgo.ConsumeTopics(t.name), kgo.FetchMaxWait(500 * time.Millisecond)}
 	if t.options.ReadCommitted {
 		opts = append(opts, kgo.FetchIsolationLevel(kgo.ReadCommitted()))
 	}
-	c, err := kgo.NewClient(opts...)
+	c, err := t.connect(t.addresses, opts...)
 	if err != nil {
 		return err
 	}
@@ -157,12 +170,12 @@ func (t *kafkaTopic) Leader(ctx context.Context) (int, error) {
 func (t *kafkaTopic) Delete(ctx context.Context) error {
 	defer t.client.Close()
 	// Use a new client, because t.client may have timeouts that are too short for a deletion.
-	admin, err := kadm.NewOptClient(kgo.SeedBrokers(t.addresses...))
+	admin, err := t.connect(t.addresses)
 	if err != nil {
 		return err
 	}
 	defer admin.Close()
-	_, err = admin.DeleteTopic(ctx, t.name)
+	_, err = kadm.NewClient(admin).DeleteTopic(ctx, t.name)
 	return err
 }
 

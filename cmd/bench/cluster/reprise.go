@@ -1,47 +1,63 @@
 package cluster
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
+	"os/exec"
 	"path/filepath"
 	"slices"
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/client"
+	"github.com/reprise-mq/reprise/cmd/bench/internal/loop"
 	"github.com/reprise-mq/reprise/cmd/bench/machine"
 )
 
-// StartReprise starts a cluster of the given binary in an empty folder.
-func StartReprise(ctx context.Context, binary, folder string) (*Cluster, error) {
-	addresses, err := machine.FreeAddresses(Size)
+// StartReprise starts a cluster of the given binary.
+func StartReprise(ctx context.Context, binary string, setup Setup) (*Cluster, error) {
+	id, err := setup.identity()
 	if err != nil {
 		return nil, err
 	}
-	c := &Cluster{Folder: folder, addresses: addresses, system: repriseSystem{}}
-	for i, address := range addresses {
-		data, role := filepath.Join(folder, fmt.Sprint(i)), "--init"
+	help, err := exec.CommandContext(ctx, binary, "serve", "--help").Output()
+	if err != nil {
+		return nil, fmt.Errorf("%s serve --help: %w", binary, err)
+	}
+	addresses, err := machine.FreeAddresses(3 * Size)
+	if err != nil {
+		return nil, err
+	}
+	c := &Cluster{Folder: setup.Folder, addresses: addresses[:Size], system: repriseSystem{id}}
+	for i, address := range c.addresses {
+		data, role := filepath.Join(setup.Folder, fmt.Sprint(i)), "--init"
 		if i > 0 {
 			role = "--join=" + addresses[0]
 		}
-		c.Nodes = append(c.Nodes, machine.NewProcess(data+".log", binary, "serve", "--data", data, "--listen", address, role))
+		command := append([]string{binary, "serve", "--data", data, "--listen", address, role}, id.repriseFlags()...)
+		if bytes.Contains(help, []byte("--pprof")) { // older releases lack it
+			node := loop.Node{Monitor: addresses[Size+i], Pprof: addresses[2*Size+i]}
+			c.Loops, command = append(c.Loops, node), append(command, "--monitor", node.Monitor, "--pprof", node.Pprof)
+		}
+		c.Nodes = append(c.Nodes, machine.NewProcess(data+".log", command...))
 	}
 	return c.launch(ctx)
 }
 
 // StartRepriseAsKafka is StartReprise with Kafka's client and its settings.
-func StartRepriseAsKafka(ctx context.Context, binary, folder string) (*Cluster, error) {
-	c, err := StartReprise(ctx, binary, folder)
+func StartRepriseAsKafka(ctx context.Context, binary string, setup Setup) (*Cluster, error) {
+	c, err := StartReprise(ctx, binary, setup)
 	if err == nil {
-		c.system = kafkaSystem{}
+		c.system = kafkaSystem{c.system.(repriseSystem).config}
 	}
 	return c, err
 }
 
-type repriseSystem struct{}
+type repriseSystem struct{ identity }
 
-func (repriseSystem) ready(ctx context.Context, addresses []string) error {
-	c, err := client.New(client.Config{Bootstrap: addresses})
+func (s repriseSystem) ready(ctx context.Context, addresses []string) error {
+	c, err := client.New(client.Config{Bootstrap: addresses, Credentials: s.credentials})
 	if err != nil {
 		return err
 	}
@@ -61,8 +77,8 @@ func (repriseSystem) ready(ctx context.Context, addresses []string) error {
 	return nil
 }
 
-func (repriseSystem) createTopic(ctx context.Context, addresses []string, name string, options TopicOptions) (Topic, error) {
-	c, err := client.New(client.Config{Bootstrap: addresses})
+func (s repriseSystem) createTopic(ctx context.Context, addresses []string, name string, options TopicOptions) (Topic, error) {
+	c, err := client.New(client.Config{Bootstrap: addresses, Credentials: s.credentials})
 	if err != nil {
 		return nil, err
 	}

@@ -34,7 +34,20 @@ type TopicOptions struct {
 	Synced bool
 	// ReadCommitted makes franz-go consume only committed records.
 	ReadCommitted bool
+	// Codec makes franz-go compress its batches.
+	Codec Codec
 }
+
+// Codec is a compression format.
+type Codec int
+
+// The codecs that loads use.
+const (
+	Uncompressed Codec = iota
+	LZ4
+	Zstd
+	Gzip
+)
 
 // Goal says what to tune the Kafka and NATS clients for, so that they are not held back by defaults
 // that real users would change. The Reprise client always runs with its defaults.
@@ -45,6 +58,8 @@ const (
 	Latency Goal = iota
 	// Throughput lets records wait for a fuller batch.
 	Throughput
+	// Balance lets records wait for 5 ms, as Kafka's Java client does.
+	Balance
 	// Failover abandons a request after attemptTimeout, and retries it.
 	Failover
 )

@@ -21,7 +21,7 @@ func NewTransactor(topic Topic, number int) (*Transactor, error) {
 	if !ok {
 		return nil, errors.New("transactions are measured only with franz-go")
 	}
-	c, err := kgo.NewClient(append(kafkaOptions(t.addresses, t.options),
+	c, err := t.connect(t.addresses, append(kafkaOptions(t.options),
 		kgo.TransactionalID(fmt.Sprint(t.name, "-", number)),
 		// Kafka refuses a transaction until the markers of the one before are written. By default the
 		// client then pauses for 20 ms.

@@ -16,7 +16,7 @@ func Callers(callers int) Load {
 
 func (t *trial) callers(ctx context.Context, callers int) error {
 	var records atomic.Int64
-	c, err := t.costOf(func() error {
+	c, err := t.costOfLoad(ctx, func() error {
 		var all errgroup.Group
 		end := time.Now().Add(t.Duration)
 		for range callers {

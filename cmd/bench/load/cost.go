@@ -5,7 +5,9 @@ import (
 	"errors"
 	"time"
 
+	"github.com/reprise-mq/reprise/cmd/bench/internal/loop"
 	"github.com/reprise-mq/reprise/cmd/bench/machine"
+	"github.com/reprise-mq/reprise/cmd/bench/table"
 )
 
 // A cluster is quiet when it uses less than quietCores for quietTime.
@@ -24,6 +26,32 @@ type cost struct {
 
 // cores returns how many cores the servers kept busy.
 func (c cost) cores() float64 { return c.servers.CPU.Seconds() / c.elapsed.Seconds() }
+
+// costOfLoad is costOf for the main part of a load, which Target.Profile covers.
+func (t *trial) costOfLoad(ctx context.Context, work func() error) (cost, error) {
+	return t.costOf(func() error { return t.profile(ctx, "", work) })
+}
+
+// profiled lets Target.Profile cover all of a load.
+func profiled(run func(*trial, context.Context) error) func(*trial, context.Context) error {
+	return func(t *trial, ctx context.Context) error {
+		return t.profile(ctx, "", func() error { return run(t, ctx) })
+	}
+}
+
+// profile calls work. With Target.Profile it reports figures of the loops, whose names get the prefix.
+func (t *trial) profile(ctx context.Context, prefix string, work func() error) error {
+	if !t.Profile {
+		return work()
+	}
+	u, err := loop.During(ctx, t.Cluster.Loops, work)
+	if u.Samples > 0 {
+		share := 100 * float64(u.InLoop) / float64(u.Samples)
+		t.loopFigures = append(t.loopFigures, table.Figure{Name: prefix + "loop, % of servers' CPU", Value: share})
+	}
+	t.loopFigures = append(t.loopFigures, table.Figure{Name: prefix + "longest step, ms", Value: milliseconds(u.LongestStep)})
+	return err
+}
 
 func (t *trial) costOf(work func() error) (cost, error) {
 	before, err := t.usage()
@@ -73,10 +101,11 @@ func (t *trial) awaitQuiet(ctx context.Context) error {
 func (t *trial) reportProduced(records int, c cost) {
 	t.report(Rate, float64(records)/c.elapsed.Seconds())
 	t.report(totalCPU, microseconds(c.servers.CPU+c.clientCPU)/float64(records))
-	t.report("CPU of servers, µs/record", microseconds(c.servers.CPU)/float64(records))
+	t.report(ServerCPU, microseconds(c.servers.CPU)/float64(records))
 	t.report("CPU of client, µs/record", microseconds(c.clientCPU)/float64(records))
 }
 
+func seconds(s float64) time.Duration      { return time.Duration(s * float64(time.Second)) }
 func microseconds(d time.Duration) float64 { return d.Seconds() * 1e6 }
 func milliseconds(d time.Duration) float64 { return d.Seconds() * 1e3 }
 func mebibytes(bytes int64) float64        { return float64(bytes) / (1 << 20) }

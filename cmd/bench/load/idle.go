@@ -23,11 +23,11 @@ func (t *trial) idle(ctx context.Context) error {
 	if err := sleep(ctx, idleAfter); err != nil {
 		return err
 	}
-	c, err := t.costOf(func() error { return sleep(ctx, t.Duration) })
+	c, err := t.costOfLoad(ctx, func() error { return sleep(ctx, t.Duration) })
 	if err != nil {
 		return err
 	}
-	t.report("CPU of servers, cores", c.cores())
+	t.report(serverCores, c.cores())
 	t.report("memory of a node, MiB", mebibytes(c.servers.MemoryBytes))
 	return t.restart(ctx)
 }

@@ -14,7 +14,7 @@ import (
 // Latency produces to one partition at Target.LatencyRate, and measures how long each record takes
 // to reach a consumer. The time counts from when the record was due. So a system that holds the
 // producer up cannot hide the delay ("coordinated omission").
-func Latency() Load { return Load{run: (*trial).latency} }
+func Latency() Load { return Load{run: profiled((*trial).latency)} }
 
 func (t *trial) latency(ctx context.Context) error {
 	if t.LatencyRate <= 0 {
@@ -60,12 +60,10 @@ func (t *trial) producePaced(ctx context.Context, records int, epoch time.Time) 
 	begun := time.Since(epoch)
 	err := t.topic.Stream(ctx, func(yield func(int32, []byte) bool) {
 		for i := range records {
-			due := begun + time.Duration(float64(i)/t.LatencyRate*float64(time.Second))
+			due := begun + seconds(float64(i)/t.LatencyRate)
 			time.Sleep(due - time.Since(epoch))
 			partition, value := t.record(i)
-			value = slices.Clone(value)
-			binary.BigEndian.PutUint64(value, uint64(due))
-			if ctx.Err() != nil || !yield(partition, value) {
+			if ctx.Err() != nil || !yield(partition, stamped(value, due)) {
 				return
 			}
 		}
@@ -74,4 +72,11 @@ func (t *trial) producePaced(ctx context.Context, records int, epoch time.Time) 
 		return err
 	}
 	return t.mark(ctx, endMark)
+}
+
+// stamped returns a copy of a value that begins with a time.
+func stamped(value []byte, due time.Duration) []byte {
+	value = slices.Clone(value)
+	binary.BigEndian.PutUint64(value, uint64(due))
+	return value
 }

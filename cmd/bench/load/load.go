@@ -15,9 +15,12 @@ import (
 
 // Names of figures that several loads report.
 const (
-	Rate       = "records/s"
-	totalCPU   = "CPU in all, µs/record"
-	peakMemory = "peak of a node, MiB"
+	Rate            = "records/s"
+	TransactionRate = "transactions/s"
+	ServerCPU       = "CPU of servers, µs/record"
+	serverCores     = "CPU of servers, cores"
+	totalCPU        = "CPU in all, µs/record"
+	peakMemory      = "peak of a node, MiB"
 )
 
 const (
@@ -38,6 +41,8 @@ type Target struct {
 	Duration time.Duration
 	// LatencyRate is the produce rate while latency is measured, in records per second.
 	LatencyRate float64
+	// Profile asks for the figures of Cluster.Loops in place of all others, which profiling would distort.
+	Profile bool
 }
 
 // Load is one kind of measurement.
@@ -49,9 +54,10 @@ type Load struct {
 // trial is one run of a load.
 type trial struct {
 	Target
-	options cluster.TopicOptions
-	topic   cluster.Topic
-	figures []table.Figure
+	options     cluster.TopicOptions
+	topic       cluster.Topic
+	figures     []table.Figure
+	loopFigures []table.Figure // only with Target.Profile
 }
 
 // Measure runs the load once. It deletes the topic afterwards and waits until the cluster is quiet,
@@ -74,6 +80,9 @@ func (l Load) Measure(ctx context.Context, target Target) (_ []table.Figure, err
 		return nil, err
 	}
 	err = l.run(t, limited)
+	if t.Profile {
+		return t.loopFigures, err
+	}
 	return t.figures, err
 }
 
@@ -91,6 +100,9 @@ func (t *trial) cleanUp(ctx context.Context) error {
 }
 
 func sleep(ctx context.Context, d time.Duration) error {
+	if d <= 0 {
+		return ctx.Err()
+	}
 	select {
 	case <-time.After(d):
 		return nil

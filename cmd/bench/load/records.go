@@ -3,9 +3,12 @@ package load
 import (
 	"context"
 	"crypto/rand"
+	"encoding/binary"
 	"fmt"
 
 	"golang.org/x/sync/errgroup"
+
+	"github.com/reprise-mq/reprise/cmd/bench/cluster"
 )
 
 // startMark and endMark are the values of the first and last record of each partition. A consumer
@@ -21,12 +24,26 @@ var noise = func() []byte {
 	return b
 }()
 
-// record returns the partition and the value of record i. The value points into a shared buffer of
-// random bytes, and must not be modified.
+// events takes the place of noise in loads with a codec. It compresses like an application's JSON.
+var events = func() (b []byte) {
+	for at := 0; len(b) < len(noise); at += 8 {
+		n := binary.BigEndian.Uint32(noise[at:])
+		b = fmt.Appendf(b, `{"event":"page_view","session":"%x","path":"/items/%d","load_ms":%d,"cached":%t}`,
+			noise[at+4:at+8], n>>12, n>>1%2048, n%2 == 0)
+	}
+	return b
+}()
+
+// record returns the partition and the value of record i. The value points into a shared buffer,
+// and must not be modified.
 func (t *trial) record(i int) (int32, []byte) {
 	size, partitions := t.options.RecordBytes, int(t.options.Partitions)
 	at := i * size % (len(noise) - size)
-	return int32(i % partitions), noise[at : at+size]
+	source := noise
+	if t.options.Codec != cluster.Uncompressed {
+		source = events
+	}
+	return int32(i % partitions), source[at : at+size]
 }
 
 // mark appends a record with the value mark (startMark or endMark) to each partition.

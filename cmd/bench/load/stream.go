@@ -13,6 +13,11 @@ func Stream(partitions int32, recordBytes int) Load {
 	return Load{cluster.TopicOptions{Partitions: partitions, RecordBytes: recordBytes, Goal: cluster.Throughput}, (*trial).stream}
 }
 
+// CompressedStream is Stream with JSON values, which the client compresses.
+func CompressedStream(partitions int32, codec cluster.Codec) Load {
+	return Load{cluster.TopicOptions{Partitions: partitions, Codec: codec, Goal: cluster.Throughput}, (*trial).stream}
+}
+
 // Fill returns a load that produces the given number of bytes, or fewer if Target.Duration ends
 // first. It reports no figures.
 func Fill(bytes int) Load {
@@ -25,7 +30,7 @@ func Fill(bytes int) Load {
 func (t *trial) stream(ctx context.Context) error {
 	var records int
 	before, _ := t.writtenBytes()
-	producing, err := t.costOf(func() (err error) {
+	producing, err := t.costOfLoad(ctx, func() (err error) {
 		records, err = t.streamUpTo(ctx, maxTopicBytes)
 		return err
 	})
@@ -38,10 +43,14 @@ func (t *trial) stream(ctx context.Context) error {
 	if err := t.awaitQuiet(ctx); err != nil {
 		return err
 	}
-	if after, ok := t.writtenBytes(); ok {
+	if after, ok := t.writtenBytes(); ok && t.options.Codec == cluster.Uncompressed {
 		t.report("bytes written/byte stored", float64(after-before)/float64(cluster.Size*records*t.options.RecordBytes))
 	}
-	consuming, err := t.readBack(ctx, records)
+	var consuming cost
+	err = t.profile(ctx, "consuming: ", func() (err error) {
+		consuming, err = t.readBack(ctx, records)
+		return err
+	})
 	if err != nil {
 		return err
 	}

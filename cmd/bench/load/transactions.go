@@ -23,7 +23,7 @@ func Transactions(producers int) Load {
 
 // CommitLatency measures the time from the call that commits a transaction until a reader of committed
 // records has all of it. The next transaction begins only then.
-func CommitLatency() Load { return Load{transactionalTopic, (*trial).commitLatency} }
+func CommitLatency() Load { return Load{transactionalTopic, profiled((*trial).commitLatency)} }
 
 // Transactional reports whether the load consists of transactions.
 func (l Load) Transactional() bool { return l.options.ReadCommitted }
@@ -39,7 +39,7 @@ func (t *trial) transactions(ctx context.Context, producers int) error {
 		transactors = append(transactors, p)
 	}
 	var count atomic.Int64
-	c, err := t.costOf(func() error {
+	c, err := t.costOfLoad(ctx, func() error {
 		var all errgroup.Group
 		end := time.Now().Add(t.Duration)
 		for _, p := range transactors {
@@ -51,7 +51,7 @@ func (t *trial) transactions(ctx context.Context, producers int) error {
 		return err
 	}
 	committed := int(count.Load())
-	t.report("transactions/s", float64(committed)/c.elapsed.Seconds())
+	t.report(TransactionRate, float64(committed)/c.elapsed.Seconds())
 	t.report("CPU of servers, µs/transaction", microseconds(c.servers.CPU)/float64(committed))
 	_, err = t.readBack(ctx, (producers+committed)*transactionPartitions)
 	return err

@@ -175,6 +175,8 @@ var plan = map[string]int{
 	"cmd/bench/cluster": 9,
 	"cmd/bench/load":    10,
 
+	"cmd/bench/internal/loop": 8,
+
 	"cmd/internal/backupdir": 8,
 	"cmd/internal/backup":    9,
 	"cmd/internal/restore":   9,
@@ -205,6 +207,7 @@ var only = map[string][]string{
 	"golang.org/x/sync":                   {"cmd/bench"},
 	"github.com/twmb/franz-go":            {"cmd/bench/cluster", "sim/simtest/examples"},
 	"github.com/twmb/franz-go/pkg/kmsg":   {"broker/internal/kafka", "sim", "cmd"},
+	"github.com/google/pprof":             {"cmd/bench/internal/loop"},
 	"github.com/nats-io/nats.go":          {"cmd/bench/cluster"},
 	"golang.org/x/net":                    {"cmd/reprise"},
 	"golang.org/x/text":                   {"histories/textfile"},

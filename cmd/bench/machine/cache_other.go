@@ -1,0 +1,8 @@
+//go:build !linux
+
+package machine
+
+import "errors"
+
+// Evict works only on Linux.
+func Evict(string) error { return errors.ErrUnsupported }
