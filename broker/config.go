@@ -136,6 +136,8 @@ type World struct {
 	Network env.Network
 	// Workers check and convert batches. Without them the node does that between its other events.
 	Workers env.Workers
+	// Lender sends large entries to other nodes. Without it they are copied, and Network sends them.
+	Lender env.Lender
 	// NewCodecs returns a set like Config.Codecs for one worker. It may be nil if workers do not really run
 	// in parallel.
 	NewCodecs func() batch.Codecs

@@ -134,7 +134,7 @@ func (h *groupHost) Transmit(group api.GroupID, m *raftpb.Message) {
 	if h.meta.state.Level() >= api.SettingsLevel && out.lane.Take(group, m) {
 		return
 	}
-	out.bytes += h.outbox.packer.Add(&out.batch, group, m)
+	h.outbox.add(out, group, m)
 	if out.bytes >= h.limits.PeerBatchBytes {
 		h.outbox.send(out)
 	}

@@ -18,7 +18,7 @@ func (o *outbox) drainLane(out *outgoingBatch) {
 		}
 		b := &o.batchFor(out.to).batch
 		if part == nil {
-			out.bytes += o.packer.Add(b, a.Group, a.Message)
+			o.add(out, a.Group, a.Message)
 			continue
 		}
 		if b.Parts = append(b.Parts, part); a.Message != nil {

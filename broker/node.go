@@ -85,7 +85,7 @@ func assemble(me *self, world World) *Node {
 	n.shutdown = &shutdown{self: me, local: local}
 	n.stall = &diskStall{self: me, local: local}
 	n.space = &diskSpace{self: me, disk: world.Disk, directory: directory, local: local, meta: meta, spares: make(map[api.NodeID]int64), others: make(map[api.NodeID]bool)}
-	n.outbox = &outbox{self: me, network: world.Network, directory: directory, meta: meta, space: n.space}
+	n.outbox = &outbox{self: me, network: world.Network, lender: world.Lender, directory: directory, meta: meta, space: n.space}
 	n.roster = &roster{self: me, directory: directory, meta: meta, outbox: n.outbox, extra: make(map[api.NodeID][]string), inSyncAt: make(map[api.NodeID]uint64)}
 	n.outbox.roster, n.outbox.nonce = n.roster, n.host.nonce
 	n.quiescence = &quiescence{self: me, directory: directory, local: local, outbox: n.outbox, stall: n.stall}

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"slices"
 
+	"go.etcd.io/raft/v3/raftpb"
+
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/broker/internal/lane"
@@ -16,6 +18,7 @@ import (
 type outbox struct {
 	*self
 	network   env.Network
+	lender    env.Lender // may be nil
 	directory *directory
 	meta      *metaGroup
 	roster    *roster
@@ -51,6 +54,15 @@ func (o *outbox) batchFor(to api.NodeID) *outgoingBatch {
 	return out
 }
 
+// add puts a raft message into a batch that is begun.
+func (o *outbox) add(out *outgoingBatch, group api.GroupID, m *raftpb.Message) {
+	if o.lender != nil && peerbatch.IsWorthLending(m, o.limits.LendBytes) {
+		out.bytes += out.loan.Add(&out.batch, group, m)
+	} else {
+		out.bytes += o.packer.Add(&out.batch, group, m)
+	}
+}
+
 // greetAll makes sure that every other node gets a batch, if only an empty one.
 func (o *outbox) greetAll() {
 	for _, node := range o.meta.state.Nodes() {
@@ -74,7 +86,11 @@ func (o *outbox) sendAll() {
 func (o *outbox) send(out *outgoingBatch) {
 	if address, ok := o.directory.addressOf(out.to); ok && o.proven {
 		out.batch.Session = uint64(o.sessions.NumberFor(out.to))
-		o.network.Send(address, &out.message)
+		if out.loan == nil {
+			o.network.Send(address, &out.message)
+		} else {
+			o.lender.Lend(address, out.loan.End(&out.batch))
+		}
 	}
 	b := &out.batch
 	clear(b.Raft)
@@ -82,7 +98,7 @@ func (o *outbox) send(out *outgoingBatch) {
 	b.Raft, b.Leaders, b.Heartbeats, b.HeartbeatAnswers = b.Raft[:0], b.Leaders[:0], b.Heartbeats[:0], b.HeartbeatAnswers[:0]
 	b.Quiescent, b.Unreadable = b.Quiescent[:0], b.Unreadable[:0]
 	b.Parts, b.LastPart = nil, 0
-	out.begun, out.bytes = false, 0
+	out.begun, out.bytes, out.loan = false, 0, nil
 }
 
 // announceLeader tells every node that this node leads a raft group, and which replicas are behind.
@@ -101,6 +117,8 @@ func (o *outbox) announceLeader(g *group) {
 type outgoingBatch struct {
 	to    api.NodeID
 	batch api.PeerBatch
+	// loan has the raft messages that precede those of batch.
+	loan peerbatch.Loan
 	// message has batch as its body.
 	message api.Message
 	// begun is set once the batch's header is filled in. sendAll sends only such batches.

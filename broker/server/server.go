@@ -156,7 +156,7 @@ func Start(cfg Config) (*Server, error) {
 	}
 	s.node = &monitoredProcess{
 		Node: broker.New(cfg.Node, broker.World{
-			Clock: s.driver.Clock(), Disk: s.disk, Network: publishing{s.network, s}, Accepts: s.network.Accepts,
+			Clock: s.driver.Clock(), Disk: s.disk, Network: publishing{s.network, s}, Lender: s.network, Accepts: s.network.Accepts,
 			Workers: s.driver.Workers(), NewCodecs: allCodecs, Random: prng.New(seed()), Trace: s.metrics.count(eventlog.New(cfg.Log)),
 		}),
 		failed: make(chan struct{}), done: make(chan struct{}), access: &s.access,

@@ -54,6 +54,7 @@ type Place struct {
 	Clock   env.Clock
 	Disk    env.Disk
 	Network env.Network
+	Lender  env.Lender
 	Workers env.Workers
 	// Life is 1 for the host's first process, and rises with each restart.
 	Life uint64
@@ -98,6 +99,7 @@ func (h *Host) Start(boot func(Place) env.Process) {
 		Clock:   clock{h: h, life: life},
 		Disk:    h.Disk.Open(func(f func(env.Process)) { h.call(life, f) }),
 		Network: sender{h: h, life: life},
+		Lender:  sender{h: h, life: life},
 		Workers: newWorkers(h),
 		Life:    life,
 		Random:  prng.New(prng.Hash(h.seed, life)),
