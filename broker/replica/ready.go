@@ -139,9 +139,7 @@ func (r *Replica) transmit(m *raftpb.Message) {
 // large one is synced already (see persist).
 func (r *Replica) apply(m *raftpb.Message) {
 	for _, entry := range m.GetEntries() {
-		if r.isLarge(entry.GetData()) {
-			r.standIns.unapplied = max(r.standIns.unapplied-len(entry.GetData()), 0)
-		}
+		r.standIns.unapplied = max(r.standIns.unapplied-len(entry.GetData()), 0)
 		r.applyEntry(entry)
 	}
 	r.reads.releaseReads()
@@ -219,13 +217,13 @@ func (r *Replica) updateRole() {
 	}
 	was := r.role
 	r.role = now
+	r.standIns.resetCounts()
 	if now.Term != was.Term || now.State != was.State && now.State != raft.StatePreCandidate {
 		r.election.restart()
 	}
 	if was.State == raft.StateLeader && (now.State != raft.StateLeader || now.Term != was.Term) {
 		r.reads.FailReads()
 		r.snapshots.sent = nil
-		r.standIns.unapplied = 0
 		r.heldCommits, r.promptCommits = nil, nil
 	}
 	if now.State == raft.StateLeader && (was.State != raft.StateLeader || now.Term != was.Term) {

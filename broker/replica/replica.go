@@ -296,10 +296,7 @@ func (r *Replica) Propose(data []byte) error {
 		return raft.ErrProposalDropped
 	}
 	r.NeedPump()
-	if r.isLarge(data) {
-		return r.proposeLarge(data)
-	}
-	return r.raft.Propose(data)
+	return r.propose(data)
 }
 
 // Campaign starts an election without waiting for a timeout.
