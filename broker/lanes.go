@@ -39,6 +39,7 @@ func (n *Node) receiveParts(sender api.NodeID, in *api.PeerBatch) {
 		}
 		out := n.outbox.batchFor(sender)
 		a, gap := out.arriving.Add(part)
+		out.arriving.Allocate(n.jobs.RunNow, func() { n.outbox.batchFor(sender).batch.LastPart = out.arriving.Last() })
 		out.batch.LastPart = out.arriving.Last()
 		if gap {
 			out.batch.Parts = append(out.batch.Parts, &api.EntryPart{})

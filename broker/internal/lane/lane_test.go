@@ -60,6 +60,7 @@ func transfer(s *Sender, r *Receiver, part *api.EntryPart, ends Append) Append {
 		part.Append = new(peerbatch.Packer).Pack(ends.Group, ends.Message)
 	}
 	a, gap := r.Add(part)
+	r.Allocate(func(work, done func()) { work(); done() }, func() {})
 	if s.Acknowledge(r.Last()); gap {
 		s.Repeat()
 	}
@@ -84,6 +85,29 @@ func TestEntryCrossesALossyLink(t *testing.T) {
 		s.Take(1, appendOf(2, 400))
 		s.Next()
 		s.Drop() // the next entry must not wait for this part
+	}
+}
+
+func TestSenderWaitsForTheReceiversMemory(t *testing.T) {
+	s, r, sent := newSender(), &Receiver{}, 0
+	s.Take(1, appendOf(1, 400))
+	var jobs []func()
+	for part, _ := s.Next(); part != nil; part, _ = s.Next() {
+		r.Add(part)
+		r.Allocate(func(work, done func()) { jobs = append(jobs, func() { work(); done() }) }, func() { s.Acknowledge(r.Last()) })
+		s.Acknowledge(r.Last())
+		sent++
+	}
+	if sent != windowParts || len(jobs) != 1 {
+		t.Fatalf("%d parts and %d allocations, want a window and one", sent, len(jobs))
+	}
+	jobs[0]()
+	var got Append
+	for part, ends := s.Next(); part != nil; part, ends = s.Next() {
+		got = transfer(s, r, part, ends)
+	}
+	if got.Message == nil || !bytes.Equal(got.Message.Entries[0].Data, appendOf(1, 400).Entries[0].Data) {
+		t.Errorf("got %v", got.Message)
 	}
 }
 
