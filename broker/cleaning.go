@@ -4,7 +4,6 @@ import (
 	"errors"
 
 	"github.com/reprise-mq/reprise/broker/api"
-	"github.com/reprise-mq/reprise/broker/batch"
 	"github.com/reprise-mq/reprise/broker/command"
 	"github.com/reprise-mq/reprise/broker/internal/cleaner"
 	"github.com/reprise-mq/reprise/broker/meta"
@@ -50,21 +49,8 @@ func (l cleanerLog) Obstacle(bytes int) error {
 }
 
 // Read implements cleaner.Log.
-func (l cleanerLog) Read(from api.Offset, maxBytes int, done func([]byte, api.Offset, error)) {
-	l.readers.ReadCommitted(from, maxBytes, func(frames []segment.Frame, next api.Offset, err error) {
-		size := 0
-		for _, f := range frames {
-			size += len(f.Data)
-		}
-		batches := make([]byte, 0, size)
-		for _, f := range frames {
-			at := len(batches)
-			batches = append(batches, f.Data...)
-			batch.SetBaseOffset(batches[at:], f.Base)
-			batch.SetLeaderEpoch(batches[at:], f.Term)
-		}
-		done(batches, next, err)
-	})
+func (l cleanerLog) Read(from api.Offset, maxBytes int, done func([]segment.Frame, api.Offset, error)) {
+	l.readers.ReadCommitted(from, maxBytes, done)
 }
 
 // Begin implements cleaner.Log.

@@ -134,9 +134,9 @@ type World struct {
 	Clock   env.Clock
 	Disk    env.Disk
 	Network env.Network
-	// Workers check and convert batches. Without them the node does that between its other events.
+	// Workers check, convert and copy batches. Without them the node does that between its other events.
 	Workers env.Workers
-	// Lender sends large entries to other nodes. Without it they are copied, and Network sends them.
+	// Lender sends large entries and answers. Without it they are copied, and Network sends them.
 	Lender env.Lender
 	// NewCodecs returns a set like Config.Codecs for one worker. It may be nil if workers do not really run
 	// in parallel.
@@ -154,12 +154,24 @@ type World struct {
 
 func (w World) accepts(at env.Endpoint) bool { return w.Accepts != nil && w.Accepts(at) }
 
-func (w World) newPool(me *self) *jobs.Pool {
+func (w World) allocate(length int) []byte {
+	if w.Lender == nil {
+		return make([]byte, length)
+	}
+	return w.Lender.Allocate(length)
+}
+
+// newPools returns a pool with the node's codecs, and one without any. It takes the codecs out of the
+// node's Config, so that the loop cannot reach one.
+func (w World) newPools(me *self) (coding, copying *jobs.Pool) {
+	codecs := me.cfg.Codecs
+	me.cfg.Codecs = batch.Codecs{}
 	if w.Workers == nil {
 		w.Workers = jobs.InLoop(me.clock.callAfter)
 	}
 	if w.NewCodecs == nil {
-		w.NewCodecs = func() batch.Codecs { return me.cfg.Codecs }
+		w.NewCodecs = func() batch.Codecs { return codecs }
 	}
-	return jobs.New(w.Workers, w.NewCodecs, me.limits.CheckBytes)
+	none := func() batch.Codecs { return batch.Codecs{} }
+	return jobs.New(w.Workers, w.NewCodecs, me.limits.CheckBytes), jobs.New(w.Workers, none, me.limits.CheckBytes)
 }

@@ -16,6 +16,7 @@ import (
 type handlers struct {
 	*self
 	network   env.Network
+	lender    env.Lender // or nil
 	announcer *announcer
 	checker   batch.Checker // without codecs
 	directory *directory
@@ -32,7 +33,10 @@ type handlers struct {
 	traffic   *traffic
 }
 
-func (h *handlers) reply(c caller, response *api.Response) {
+func (h *handlers) reply(c caller, response *api.Response) { h.send(c, h.complete(c, response)) }
+
+// complete adds to a response what depends on its caller.
+func (h *handlers) complete(c caller, response *api.Response) *api.Response {
 	if c.metered != nil {
 		h.quotas.finish(c.metered, response)
 	}
@@ -41,6 +45,10 @@ func (h *handlers) reply(c caller, response *api.Response) {
 	if c.anyCluster && response.Error == nil {
 		response.ClusterId = h.identity.Cluster
 	}
+	return response
+}
+
+func (h *handlers) send(c caller, response *api.Response) {
 	h.network.Send(c.endpoint, &api.Message{Body: &api.Message_Response{Response: response}})
 }
 

@@ -65,7 +65,8 @@ func New(cfg Config, world World) *Node {
 // assemble creates the parts of a node, and gives each the other parts that it needs.
 func assemble(me *self, world World) *Node {
 	me.limits = world.Limits.OrDefault()
-	network, pool := &loopback{Network: world.Network}, world.newPool(me)
+	network := &loopback{Network: world.Network}
+	pool, copies := world.newPools(me)
 	n := &Node{
 		jobs:      pool,
 		loopback:  network,
@@ -76,7 +77,10 @@ func assemble(me *self, world World) *Node {
 		host:      &groupHost{self: me, nonce: world.Random.Uint64(), shardClients: make(map[env.Endpoint]bool)},
 		directory: newDirectory(me),
 		calls:     newCalls(me, network, world.Random),
-		reader:    &fetch.Reader{Jobs: pool, Codecs: me.cfg.Codecs, After: me.clock.callAfter, MaxBytes: me.cfg.memoryShares().fetches, Limits: me.limits},
+	}
+	n.reader = &fetch.Reader{
+		Jobs: pool, Copies: copies, Allocate: world.allocate, Recycle: n.disk.Recycle,
+		After: me.clock.callAfter, MaxBytes: me.cfg.memoryShares().fetches, Limits: me.limits,
 	}
 	calls, directory, local, meta := n.calls, n.directory, n.local, n.meta
 	directory.local, directory.meta = local, meta
@@ -102,14 +106,14 @@ func assemble(me *self, world World) *Node {
 	}
 	h := n.host
 	h.space = n.space
-	h.cleaner = &cleaner.Cleaner{Codecs: me.cfg.Codecs, Limits: me.limits, Rate: me.cfg.CleanRate, After: me.clock.callAfter, Trace: me.trace, Salt: h.nonce}
+	h.cleaner = &cleaner.Cleaner{Jobs: pool, Limits: me.limits, Rate: me.cfg.CleanRate, After: me.clock.callAfter, Trace: me.trace, Salt: h.nonce}
 	h.pieces = newPieceRequests(me, calls, meta)
 	h.directory, h.local, h.meta, h.outbox, h.reader, h.stall = directory, local, meta, n.outbox, n.reader, n.stall
 	n.keeper = &replicaKeeper{self: me, files: n.disk, directory: directory, host: h, local: local, meta: meta, space: n.space, serve: n.serve}
 	meta.keeper = n.keeper
-	n.keeper.cache.MaxBytes = me.cfg.memoryShares().tails
+	n.keeper.cache.MaxBytes, n.keeper.cache.Compute = me.cfg.memoryShares().tails, pool.RunNow
 	n.handlers = &handlers{
-		self: me, network: network, announcer: n.announcer, directory: directory, jobs: pool, local: local, meta: meta,
+		self: me, network: network, lender: world.Lender, announcer: n.announcer, directory: directory, jobs: pool, local: local, meta: meta,
 		reader: n.reader, roster: n.roster, shutdown: n.shutdown, space: n.space, stall: n.stall, strangers: n.strangers,
 	}
 	n.handlers.traffic = &traffic{meta: meta, topics: make(map[api.TopicID]topicTraffic)}
@@ -151,10 +155,7 @@ func (n *Node) Wake() {
 func (n *Node) Synced(t env.Ticket, err error) { n.disk.Synced(t, err) }
 
 // Loaded implements env.Process.
-func (n *Node) Loaded(t env.Ticket, data []byte, err error) {
-	n.disk.Loaded(t, data, err)
-	n.reader.Continue()
-}
+func (n *Node) Loaded(t env.Ticket, data []byte, err error) { n.disk.Loaded(t, data, err) }
 
 // Listed implements env.Process.
 func (n *Node) Listed(t env.Ticket, entries []env.FileInfo, err error) {
@@ -184,6 +185,7 @@ func (n *Node) Lost(peer env.Endpoint) {
 // Flush implements env.Process. It lets the groups do their work, writes the journal and sends the
 // messages.
 func (n *Node) Flush() {
+	n.reader.Continue()
 	n.loopback.deliver(n)
 	for i := 0; i < len(n.host.dirty) && n.failed == nil; i++ {
 		n.host.dirty[i].Pump()
@@ -204,6 +206,7 @@ func (n *Node) Flush() {
 	}
 	n.outbox.sendAll()
 	n.jobs.Flush()
+	n.reader.Copies.Flush()
 	n.clock.setWakeTime()
 }
 

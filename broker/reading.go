@@ -46,10 +46,18 @@ func (h *handlers) fetch(c caller, q *api.FetchRequest) {
 		h.reply(c, response)
 	}
 	h.withReaders(q, fetch.Check(q), answer, func(p *fetch.Partition) {
-		p.Fetch(c.endpoint, q, func(response *api.Response) {
-			response = h.reader.Transcode(q, response)
-			answer(response) // first, because a quota may withhold the records
+		p.Fetch(c.endpoint, q, func(response *api.Response, memory []byte) {
+			if response.Error != nil {
+				answer(response)
+				return
+			}
+			response = h.complete(c, response) // first, because a quota may withhold the records
 			h.traffic.addFetched(q.GetTopic(), len(response.GetFetch().GetBatches()), p.Follows())
+			if memory != nil && h.lender != nil {
+				h.lender.Give(c.endpoint, response, memory)
+			} else {
+				h.send(c, response)
+			}
 		})
 	})
 }

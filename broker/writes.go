@@ -28,11 +28,11 @@ func (h *handlers) write(g *group, w checkedWrite) {
 	if h.carriesLarge(g) {
 		stepBytes = h.limits.CheckBytes
 	}
-	switch own := h.jobs.BytesOf(owner); {
-	case own == 0 && w.plain && w.bytes < h.limits.JobBytes:
+	switch {
+	case h.jobs.BytesOf(owner) == 0 && w.plain && w.bytes < h.limits.JobBytes:
 		w.check(&h.checker)
 		w.decide(g)
-	case own+h.jobs.Bytes() >= h.limits.UncheckedBytes: // its own count twice, which leaves room for others
+	case !h.jobs.HasRoom(owner, h.limits.UncheckedBytes):
 		w.refuse(api.Errorf(api.Code_OVERLOADED, "node %d has %d bytes of batches to check; retry after a pause", h.identity.Node, h.jobs.Bytes()))
 	default:
 		h.jobs.Add(owner, jobs.Job{

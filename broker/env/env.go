@@ -142,16 +142,22 @@ type Network interface {
 	Send(to Endpoint, message *api.Message)
 }
 
-// Lender sends messages between nodes without copying them first. A world need not have one.
+// Lender sends messages without copying them first. A world need not have one.
 type Lender interface {
 	// Lend is Network.Send to a node, over the same link. The pieces, joined, are the protobuf encoding
 	// of an api.Message. Nobody may ever change them again.
 	Lend(to Endpoint, pieces [][]byte)
+	// Give is Network.Send for the answer to a client's fetch, whose batches lie in memory. The process gives
+	// up both, and the memory may come back from Allocate or Disk.Load.
+	Give(to Endpoint, response *api.Response, memory []byte)
+	// Allocate returns memory with any contents. Workers may call it, too.
+	Allocate(length int) []byte
 }
 
 // Workers compute beside a process, on other cores. A world need not have any.
 type Workers interface {
-	// Count is how many calls of Run should be under way at most. It is at least 1.
+	// Count is how many calls of Run can usefully be under way. It is at least 1. Further calls
+	// do not wait for earlier ones.
 	Count() int
 	// Run calls work at any time, and then done as an event of the process, unless that has ended.
 	// Calls end in any order. Until done, neither work nor the process may change what the other reads.

@@ -14,7 +14,7 @@ import (
 // ReadCommitted reads committed batches for compaction, from an offset that is in the log and below
 // the stable one. It reads about maxBytes, or the rest of a piece.
 //
-// Each frame's Data is a batch, which must not change and is valid only during the callback. There
+// Each frame's Data is a batch, which the caller may keep, but must not change. There
 // may be none. The records below from must be ignored, because a pass may have dropped them. next is
 // above from. The callback may run before ReadCommitted returns.
 func (p *Partition) ReadCommitted(from api.Offset, maxBytes int, done func(batches []segment.Frame, next api.Offset, err error)) {
@@ -22,7 +22,10 @@ func (p *Partition) ReadCommitted(from api.Offset, maxBytes int, done func(batch
 		done(nil, next, nil)
 		return
 	}
-	p.readChunk(api.Isolation_COMMITTED_RECORDS, from, maxBytes, func(c chunk, err error) { done(c.frames, c.next, err) })
+	p.readChunk(api.Isolation_COMMITTED_RECORDS, from, maxBytes, func(c chunk, err error) {
+		c.loan.Keep()
+		done(c.frames, c.next, err)
+	})
 }
 
 // readChunk reads about maxBytes from an offset, which must be in the log and below p.latest. If the
@@ -64,7 +67,7 @@ func (p *Partition) readPiece(index api.Index, from api.Offset, done func(chunk,
 			return
 		}
 		piece, _ := partition.PieceOf(entries[0].GetData())
-		c := chunk{frames: appendBatches(nil, piece.Batches, from), shared: true}
+		c := chunk{frames: appendBatches(nil, piece.Batches, from)}
 		if len(c.frames) == 0 {
 			panic(fmt.Sprintf("fetch: entry %d is no piece with a record from offset %d on", index, from))
 		}

@@ -12,7 +12,6 @@ import (
 	"slices"
 
 	"github.com/reprise-mq/reprise/broker/api"
-	"github.com/reprise-mq/reprise/broker/batch"
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/broker/partition"
 	"github.com/reprise-mq/reprise/broker/segment"
@@ -106,7 +105,8 @@ func (p *Partition) Drop(client env.Endpoint) {
 type fetch struct {
 	partition *Partition
 	client    env.Endpoint
-	answer    func(*api.Response)
+	request   *api.FetchRequest
+	answer    Answer
 
 	// offset is the one that was asked for, or the end of a gap that includes that one.
 	asked, offset          api.Offset
@@ -126,7 +126,7 @@ type fetch struct {
 	// reading: the fetch reads records, or waits for its turn to read. Meanwhile it ignores new
 	// records.
 	reading bool
-	// done: the fetch was answered, or its client is gone.
+	// done: the fetch's answer is decided, or its client is gone.
 	done bool
 }
 
@@ -141,11 +141,10 @@ func Check(q *api.FetchRequest) *api.Error {
 }
 
 // Fetch answers with committed records. If there are none, it waits for new ones as long as the
-// request allows, and then answers without records. The answer callback must not retain the
-// records, because their buffer is reused.
-func (p *Partition) Fetch(client env.Endpoint, q *api.FetchRequest, answer func(*api.Response)) {
+// request allows, and then answers without records.
+func (p *Partition) Fetch(client env.Endpoint, q *api.FetchRequest, answer Answer) {
 	f := &fetch{
-		partition: p, client: client, answer: answer, offset: api.Offset(q.GetOffset()),
+		partition: p, client: client, request: q, answer: answer, offset: api.Offset(q.GetOffset()),
 		maxBytes: bound(int(q.GetMaxBytes()), p.reader.Limits.FetchBytes),
 		minBytes: max(int(q.GetMinBytes()), 1),
 	}
@@ -253,12 +252,12 @@ func (f *fetch) read(over func()) {
 			f.answerIfReady()
 			return
 		}
-		batches, next := p.reader.join(c.frames, f.maxBytes, c.shared)
-		if f.late || len(batches) >= f.minBytes || next < end {
-			f.succeedWith(&c, batches, next)
+		a := newAssembly(f.request, c.frames, f.maxBytes)
+		if f.late || a.bytes >= f.minBytes || a.end() < end {
+			f.succeedWith(&c, a)
 			return
 		}
-		f.enough = appended + int64(f.minBytes-len(batches))
+		f.enough = appended + int64(f.minBytes-a.bytes)
 		f.answerIfReady()
 	})
 }
@@ -276,56 +275,25 @@ func (f *fetch) failed(store *segment.Store) {
 	}
 }
 
-// join concatenates the record batches stored in the given log frames, for a fetch response: always
-// the first batch, then as many as fit in limit bytes. It fills in their base offsets, which are 0
-// on disk. next is the offset after the last record. out is valid only until the next call.
-//
-// shared says that the frames are from the log's cache, which must not change. Frames from the disk
-// belong to the fetch, so a single one needs no copy.
-func (r *Reader) join(frames []segment.Frame, limit int, shared bool) (out []byte, next api.Offset) {
-	if len(frames) == 1 && !shared {
-		out = frames[0].Data
-		batch.SetBaseOffset(out, frames[0].Base)
-		return out, endOf(frames[0])
+// succeedWith answers with the first batches of a chunk. All is decided now, so the time that a worker may
+// need for the bytes is like a delay in the network.
+func (f *fetch) succeedWith(c *chunk, a *assembly) {
+	if f.done {
+		return
 	}
-	out = r.joined[:0]
-	for _, frame := range frames {
-		data := frame.Data
-		if len(out) > 0 && len(out)+len(data) > limit {
-			break
-		}
-		at := len(out)
-		out = append(out, data...)
-		batch.SetBaseOffset(out[at:], frame.Base)
-		next = endOf(frame)
-	}
-	if len(out) <= r.Limits.FetchBytes {
-		r.joined = out
-	}
-	return out, next
-}
-
-// succeedWith answers with the joined batches of a chunk, which end at the offset end.
-func (f *fetch) succeedWith(c *chunk, batches []byte, end api.Offset) {
-	frames := c.frames
-	for data, rest := cutBatch(batches); data != nil; data, rest = cutBatch(rest) {
-		if f.withTerms {
-			batch.SetLeaderEpoch(data, frames[0].Term)
-		}
-		if f.isolation == api.Isolation_COMMITTED_RECORDS {
-			batch.ClearTransactional(data)
-		}
-		frames = frames[1:]
-	}
-	f.offset = end
-	if len(frames) == 0 {
+	f.end()
+	f.offset = a.end()
+	if len(a.frames) == len(c.frames) {
 		f.offset = f.partition.skip(f.isolation, c.next)
 	}
-	f.succeed(&api.FetchResponse{Batches: batches, Aborted: c.abortedBelow(end)}, end)
+	a.response, a.loads = f.complete(&api.FetchResponse{Aborted: c.abortedBelow(a.end())}, a.end()), c.loan.Keep()
+	f.partition.reader.assemble(f.client, a, f.answer)
 }
 
-// succeed completes an answer. By its batches alone, the reader would go on at the offset end.
-func (f *fetch) succeed(out *api.FetchResponse, end api.Offset) {
+func (f *fetch) succeed(out *api.FetchResponse, end api.Offset) { f.finish(f.complete(out, end)) }
+
+// complete adds the log's state to an answer. By its batches alone, the reader would go on at the offset end.
+func (f *fetch) complete(out *api.FetchResponse, end api.Offset) *api.Response {
 	out.LogStart = int64(f.partition.State().LogStart())
 	out.HighWatermark, out.StableOffset = f.partition.watermarks(f.isolation)
 	if f.offset > end {
@@ -337,7 +305,7 @@ func (f *fetch) succeed(out *api.FetchResponse, end api.Offset) {
 	if f.withBounds {
 		out.Bounds = f.partition.State().Bounds()
 	}
-	f.finish(api.NewResponse(out))
+	return api.NewResponse(out)
 }
 
 func (f *fetch) refuse(e *api.Error) {
@@ -353,15 +321,18 @@ func (f *fetch) refuse(e *api.Error) {
 // finish answers the fetch if it has no answer yet. For example, a fetch has its answer already if
 // the node lost its leadership while the records were being read.
 func (f *fetch) finish(response *api.Response) {
-	if f.done {
-		return
+	if !f.done {
+		f.end()
+		f.answer(response, nil)
 	}
+}
+
+func (f *fetch) end() {
 	f.done = true
 	if f.waits {
 		p := f.partition
 		p.waiting = slices.DeleteFunc(p.waiting, func(other *fetch) bool { return other == f })
 	}
-	f.answer(response)
 }
 
 // damaged is the error for an offset that belongs to the log but cannot be read from the disk.

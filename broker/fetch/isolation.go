@@ -47,7 +47,7 @@ func (p *Partition) skip(i api.Isolation, offset api.Offset) api.Offset {
 	return offset
 }
 
-// chunk is what a reader may see of consecutive offsets. It is valid only during its callback.
+// chunk is what a reader may see of consecutive offsets.
 type chunk struct {
 	// frames have a batch as their data, not a command. There are none in a gap.
 	frames []segment.Frame
@@ -55,8 +55,8 @@ type chunk struct {
 	next api.Offset
 	// aborted are the aborted transactions that overlap the chunk, by first offset.
 	aborted []partition.Aborted
-	// shared: the data of the frames is in the log's cache, and must not change.
-	shared bool
+	// loan has the data of the frames, which is valid only during the callback unless it is kept.
+	loan *segment.Loan
 }
 
 // readDirty is readChunk for the batches as they were produced or restored.
@@ -67,9 +67,8 @@ func (p *Partition) readDirty(i api.Isolation, from api.Offset, maxBytes int, do
 			done(chunk{}, err)
 			return
 		}
-		shared := store.Recent(from)
-		store.Read(from, maxBytes, func(frames []segment.Frame, err error) {
-			out := chunk{frames: batchesOf(frames, from), shared: shared}
+		store.Borrow(from, maxBytes, func(frames []segment.Frame, loan *segment.Loan, err error) {
+			out := chunk{frames: batchesOf(frames, from), loan: loan}
 			if err == nil {
 				out.isolate(i, known)
 			}

@@ -73,7 +73,7 @@ func TestCompactedLogAgainstModel(t *testing.T) {
 
 func newModelLog(t *rapid.T, seed uint64) *modelLog {
 	random, l := prng.New(seed), limits.DefaultNode()
-	l.TailBytes, l.MinLoadBytes, l.PointSpacingBytes, l.Seeks = 400, 128, 128, 300
+	l.TailBytes, l.MinLoadBytes, l.PointSpacingBytes, l.Seeks, l.JobBytes = 400, 128, 128, 300, 80
 	m := &modelLog{
 		t: t, draw: func(n int) int { return int(random.Below(int64(n))) }, disk: disktest.New(seed), term: 1,
 		state: partition.New(api.CompactionLevel, 0), twin: partition.New(api.CompactionLevel, 0),
@@ -81,7 +81,7 @@ func newModelLog(t *rapid.T, seed uint64) *modelLog {
 	}
 	m.store = segment.Create(segment.Log{Files: m.disk.Files, Folder: "log/", Limits: l}, segment.State{Index: 1, Term: 1, Machine: m.state.Save()})
 	pool := jobs.New(jobs.InLoop(func(_ env.Time, do func()) { m.turn = do }), func() batch.Codecs { return batch.NewCodecs() }, 1<<20)
-	m.readers = (&Reader{Jobs: pool, Codecs: batch.NewCodecs(), MaxBytes: 1 << 30, Limits: l}).Partition(m)
+	m.readers = (&Reader{Jobs: pool, Copies: pool, Allocate: func(n int) []byte { return make([]byte, n) }, Recycle: m.disk.Files.Recycle, MaxBytes: 1 << 30, Limits: l}).Partition(m)
 	m.configure()
 	return m
 }
@@ -227,7 +227,8 @@ func (m *modelLog) expectGap(from, to api.Offset) {
 func (m *modelLog) fetch() {
 	from, i := m.between(m.state.LogStart(), m.state.End()), api.Isolation(m.draw(3))
 	m.reads++
-	m.readers.Fetch("", &api.FetchRequest{Offset: int64(from), Isolation: i, MaxBytes: int32(m.draw(400)), WithTerms: true}, func(r *api.Response) {
+	m.readers.Fetch("", &api.FetchRequest{Offset: int64(from), Isolation: i, MaxBytes: int32(m.draw(400)), WithTerms: true}, func(r *api.Response, memory []byte) {
+		defer m.disk.Files.Recycle(memory)
 		m.reads--
 		switch {
 		case r.GetError().GetCode() == api.Code_OFFSET_OUT_OF_RANGE && from < m.state.LogStart():

@@ -1,7 +1,6 @@
 package fetch
 
 import (
-	"bytes"
 	"math"
 
 	"github.com/reprise-mq/reprise/broker/api"
@@ -137,13 +136,14 @@ func (s *seek) read(at api.Offset, store *segment.Store, c chunk, err error) {
 	case err != nil:
 		s.finish(nil, s.partition.damaged(at))
 	default:
-		s.searchBatches(at, c.frames, c.next)
+		s.searchBatches(at, c)
 	}
 }
 
-// searchBatches looks in frames for the first record at or after the given offset whose time stamp
-// is at least s.time. If there is none, the search continues at next.
-func (s *seek) searchBatches(at api.Offset, frames []segment.Frame, next api.Offset) {
+// searchBatches looks in a chunk for the first record at or after the given offset whose time stamp
+// is at least s.time. If there is none, the search continues after it.
+func (s *seek) searchBatches(at api.Offset, c chunk) {
+	frames := c.frames
 	for i := range frames {
 		data := frames[i].Data
 		switch info, err := batch.ParseStored(data); {
@@ -153,11 +153,12 @@ func (s *seek) searchBatches(at api.Offset, frames []segment.Frame, next api.Off
 		case info.MaxTimestamp < s.time:
 			s.nextLower = max(s.nextLower, info.MaxTimestamp)
 		case frames[i].Base+batch.End(data)-info.BaseOffset > at:
+			c.loan.Keep()
 			s.searchRecords(at, data, frames[i].Base-info.BaseOffset)
 			return
 		}
 	}
-	s.searchFrom(next)
+	s.searchFrom(c.next)
 }
 
 // searchRecords lets a worker search one batch. shift turns its offsets into those of the log.
@@ -169,7 +170,6 @@ func (s *seek) searchRecords(at api.Offset, data []byte, shift api.Offset) {
 		s.finish(nil, api.Errorf(api.Code_OVERLOADED, "node %d has %d bytes of batches to search; retry after a pause", p.reader.Node, waiting))
 		return
 	}
-	data = bytes.Clone(data) // the read has only lent it
 	work := func(worker *batch.Checker) {
 		err = batch.Visit(data, worker.Codecs, func(offset api.Offset, r batch.Record) {
 			worker.Charge(1 + len(r.Key) + len(r.Value))

@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"github.com/reprise-mq/reprise/broker/api"
-	"github.com/reprise-mq/reprise/broker/batch"
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/broker/internal/jobs"
 	"github.com/reprise-mq/reprise/broker/limits"
@@ -17,9 +16,12 @@ type Reader struct {
 	// Node is the node's id, for error messages. It is set before the first request.
 	Node api.NodeID
 	// After calls a function when some time has passed.
-	After  func(wait env.Time, do func())
-	Codecs batch.Codecs
-	Jobs   *jobs.Pool
+	After func(wait env.Time, do func())
+	// Jobs has the codecs. Copies is for work that needs none, so that it never waits for one.
+	Jobs, Copies *jobs.Pool
+	// Allocate returns memory for an Answer. Workers call it. Recycle takes that of a disk read.
+	Allocate func(length int) []byte
+	Recycle  func([]byte)
 	// MaxBytes limits the memory that all fetches together reserve. A single fetch that needs more
 	// may read when no other fetch is reading.
 	MaxBytes int
@@ -35,7 +37,7 @@ type Reader struct {
 	// probes counts the running reads for terms, at most Limits.Seeks. queuedProbes start the others.
 	probes       int
 	queuedProbes []func()
-	// joined is the memory in which the batches of an answer are put together.
+	// joined is the memory in which the batches of a small answer are put together.
 	joined []byte
 	// outcomes has the results of the latest lookups, oldest first.
 	outcomes []segmentOutcomes
@@ -71,7 +73,7 @@ func (r *Reader) read(f *fetch) {
 }
 
 // Continue starts the queued fetches for which there is memory now. The node calls it after each
-// completed disk read, because that may have released memory.
+// burst of events, because a disk read or a job may have released memory.
 func (r *Reader) Continue() {
 	for len(r.queue) > 0 && r.hasRoom(r.queue[0]) {
 		next := r.queue[0]

@@ -5,30 +5,48 @@ import (
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/batch"
+	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/broker/internal/jobs"
 )
 
-// Transcode returns the answer to a fetch in a form that its client can read. Batches whose codec
+// transcodeLater lets a worker finish an answer. The job has another owner than the client's writes, so that
+// these do not wait for it.
+func (r *Reader) transcodeLater(client env.Endpoint, a *assembly, done func()) {
+	owner := "answers to " + jobs.Owner(client)
+	if !r.Jobs.HasRoom(owner, r.Limits.UncheckedBytes) {
+		a.response = &api.Response{Error: api.Errorf(api.Code_OVERLOADED, "node %d has %d bytes of batches to convert; retry after a pause", r.Node, r.Jobs.Bytes())}
+		done()
+		return
+	}
+	limit, held := bound(int(a.request.GetMaxBytes()), r.Limits.FetchBytes), 0
+	for _, data := range a.loads {
+		held += cap(data)
+	}
+	r.Jobs.Add(owner, jobs.Job{Bytes: max(a.bytes, held), Done: done, Work: func(worker *batch.Checker) {
+		a.transcode(worker.Codecs, limit)
+		worker.Charge(batch.LargestBytes) // it may have decompressed that much, even for a small answer
+	}})
+}
+
+// transcode gives the answer a form that its client can read. Batches whose codec
 // the fetch has not announced lose their compression; compressing them again would cost the node
 // several times as much. Sparse batches are split, and append times are written into the records, unless
 // the client reads them. The answer keeps its first batch, and as many others as still fit.
-func (r *Reader) Transcode(q *api.FetchRequest, response *api.Response) *api.Response {
-	answer := response.GetFetch()
-	if len(answer.GetBatches()) <= largestFor(q) && readsAll(q, answer.GetBatches()) {
-		return response
-	}
-	limit := bound(int(q.GetMaxBytes()), r.Limits.FetchBytes)
-	out := make([]byte, 0, len(answer.Batches))
-	for data, rest := cutBatch(answer.Batches); data != nil; data, rest = cutBatch(rest) {
+func (a *assembly) transcode(codecs batch.Codecs, limit int) {
+	answer, out := a.response.GetFetch(), make([]byte, 0, a.bytes)
+	for data, rest := cutBatch(a.join(nil)); data != nil; data, rest = cutBatch(rest) {
 		var err error
-		if out, err = r.appendReadable(out, q, data, limit); err != nil && len(out) == 0 {
-			return &api.Response{Error: unreadable(q, err)}
+		if out, err = a.appendReadable(out, data, codecs, limit); err != nil && len(out) == 0 {
+			a.response = &api.Response{Error: unreadable(a.request, err)}
+			return
 		} else if err != nil {
 			answer.NextOffset = 0 // it is beyond the batches that are left out
 			break
 		}
 	}
-	answer.Batches = out
-	return response
+	if answer.Batches = out; fills(len(out), out) {
+		a.memory = out
+	}
 }
 
 // largestFor returns the size of the largest batch that a client can receive.
@@ -47,8 +65,8 @@ func unreadable(q *api.FetchRequest, err error) *api.Error {
 }
 
 // appendReadable appends a batch in a form that the client reads, as far as out stays within the limit.
-func (r *Reader) appendReadable(out []byte, q *api.FetchRequest, data []byte, limit int) ([]byte, error) {
-	room := largestFor(q)
+func (a *assembly) appendReadable(out, data []byte, codecs batch.Codecs, limit int) ([]byte, error) {
+	q, room := a.request, largestFor(a.request)
 	if len(out) > 0 {
 		room = limit - len(out)
 	}
@@ -58,24 +76,15 @@ func (r *Reader) appendReadable(out []byte, q *api.FetchRequest, data []byte, li
 	case reads(q, data):
 		return append(out, data...), nil
 	case batch.IsSparse(data):
-		dense, err := batch.AppendDense(out, data, r.Codecs, api.Offset(q.GetOffset()), limit)
+		dense, err := batch.AppendDense(out, data, codecs, api.Offset(q.GetOffset()), limit)
 		if len(dense) > largestFor(q) {
 			return out, batch.ErrTooLarge
 		}
 		return dense, err
 	case batch.HasAppendTime(data) && !q.GetReadsAppendTime():
-		return batch.AppendUnmarked(out, data, r.Codecs, room-batch.Overhead)
+		return batch.AppendUnmarked(out, data, codecs, room-batch.Overhead)
 	}
-	return batch.AppendPlain(out, data, r.Codecs, room-batch.Overhead)
-}
-
-func readsAll(q *api.FetchRequest, batches []byte) bool {
-	for data, rest := cutBatch(batches); data != nil; data, rest = cutBatch(rest) {
-		if !reads(q, data) {
-			return false
-		}
-	}
-	return true
+	return batch.AppendPlain(out, data, codecs, room-batch.Overhead)
 }
 
 // reads reports whether a client reads a batch. All clients know the codecs of the first release.

@@ -36,7 +36,7 @@ type Node struct {
 	// CheckBytes is how much of a batch a worker decompresses at once, and the work after which it turns to
 	// another client.
 	CheckBytes int
-	// JobBytes is the size from which a worker checks a batch that needs no codec.
+	// JobBytes is the size from which a worker checks or copies batches that need no codec.
 	JobBytes int
 	// UncheckedBytes limits the batches that wait for workers. One client gets half of it.
 	UncheckedBytes int

@@ -36,8 +36,6 @@ type Disk struct {
 	poolFiles, processFiles int
 	// measuring: a query of the free space is under way.
 	measuring atomic.Bool
-	// recycled holds memory for loads, as *[]byte.
-	recycled sync.Pool
 
 	mu     sync.Mutex
 	closed bool

@@ -1,6 +1,9 @@
 package osenv
 
-import "github.com/reprise-mq/reprise/broker/env"
+import (
+	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/broker/internal/bufferpool"
+)
 
 var _ env.Recycler = (*Disk)(nil)
 
@@ -11,17 +14,15 @@ const minRecycled = 32 << 10
 // Recycle keeps the memory of a Load for a later one; see env.Recycler.
 func (d *Disk) Recycle(data []byte) {
 	if cap(data) >= minRecycled {
-		d.recycled.Put(&data)
+		bufferpool.Shared.Put(&data)
 	}
 }
 
-// memory returns length bytes for a load, possibly with old contents. It discards recycled memory
-// of more than twice that size, because the process may keep the data for a long time.
+// memory returns length bytes for a load, possibly with old contents. Their capacity is less than twice
+// that, because the process may keep the data for a long time.
 func (d *Disk) memory(length int) []byte {
 	if length >= minRecycled {
-		if b, ok := d.recycled.Get().(*[]byte); ok && length <= cap(*b) && cap(*b) <= 2*length {
-			return (*b)[:length]
-		}
+		return *bufferpool.Shared.Get(length)
 	}
 	return make([]byte, length)
 }

@@ -12,7 +12,7 @@ func TestLoadShowsNothingOfRecycledMemory(t *testing.T) {
 		d.Create("f", 0)
 		d.Append("f", []byte(want))
 	})
-	for _, size := range []int{len(want) - 1, len(want), len(want) + 1} {
+	for _, size := range []int{len(want) - 1, len(want), 4 * minRecycled} {
 		r.disk.Recycle([]byte(strings.Repeat("o", size))[:1:size])
 		r.wantFile("f", want)
 	}
@@ -21,7 +21,7 @@ func TestLoadShowsNothingOfRecycledMemory(t *testing.T) {
 // A sync.Pool may drop or hide what it was given, so the test tries many times.
 func TestRecycledMemoryIsUsedIfItFits(t *testing.T) {
 	const size = 4 * minRecycled
-	for length, want := range map[int]bool{size + 1: false, size: true, size / 2: true, size/2 - 1: false} {
+	for length, want := range map[int]bool{size + 1: false, size: true, size/2 + 1: true, size / 2: false} {
 		d, used := &Disk{}, false
 		for range 100 {
 			old := make([]byte, size)

@@ -50,6 +50,7 @@ func (h *host) begin(start envtest.Start) {
 }
 
 func (h *host) Address() env.Endpoint { return "" }
+func (h *host) Workers() env.Workers  { return h.driver.Workers() }
 func (h *host) Do(f func())           { h.driver.Do(f) }
 
 func (h *host) Stop() {

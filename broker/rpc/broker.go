@@ -31,13 +31,14 @@ var (
 func (s *brokerService) Call(ctx context.Context, q *api.Request) (*api.Response, error) {
 	n := s.network
 	answered := make(chan *api.Response, 1) // buffered, so that answering never blocks
-	client := clientOf(ctx, func(r *api.Response) {
+	take := func(r *api.Response, _ []byte) {
 		select {
-		case answered <- proto.CloneOf(r):
+		case answered <- r:
 		default: // answered already
 		}
-	})
-	client.Single = true
+	}
+	client := clientOf(ctx, func(r *api.Response) { take(proto.CloneOf(r), nil) })
+	client.Single, client.Take = true, take
 	caller, ok := n.gate.Open(client)
 	if !ok {
 		return nil, errFull
@@ -107,7 +108,7 @@ type clientLink struct {
 func (n *Network) acceptLink(ctx context.Context) (c *clientLink, ok bool) {
 	c = &clientLink{network: n, admission: admission{unanswered: make(map[uint64]func())}, out: newOutbox()}
 	client := clientOf(ctx, c.answer)
-	client.CheckRoom, client.Gone = c.checkRoom, ctx.Done()
+	client.CheckRoom, client.Take, client.Gone = c.checkRoom, c.answerFrom, ctx.Done()
 	c.session, ok = n.gate.Open(client)
 	return c, ok
 }
@@ -199,13 +200,20 @@ func (c *clientLink) checkRoom(bytes int) *api.Error {
 	return nil
 }
 
-func (c *clientLink) answer(r *api.Response) {
+func (c *clientLink) answer(r *api.Response) { c.answerFrom(r, nil) }
+
+// answerFrom implements session.Client.Take.
+func (c *clientLink) answerFrom(r *api.Response, memory []byte) {
 	c.admission.end(r.GetId())
 	pool := buffers
 	if bytes := len(r.GetFetch().GetBatches()); bytes > largeAnswerBytes {
 		pool = leasedPool{pool, c.network.largeAnswers.lease(bytes)}
 	}
-	c.out.put(encodeIn(pool, &Responses{Responses: []*api.Response{r}}))
+	if memory != nil {
+		c.out.put(encodeAround(r, givenPool{pool, memory})...)
+	} else {
+		c.out.put(encodeIn(pool, &Responses{Responses: []*api.Response{r}}))
+	}
 	if c.owed.Add(-1) == 0 && c.drains.Load() {
 		c.out.finish()
 	}

@@ -10,7 +10,7 @@ import (
 
 // buffers is the buffer pool shared by all links of the process. Its buffers are reused, so a
 // message must be copied out of them before it is passed to an Inbox.
-var buffers mem.BufferPool = &bufferpool.Pool{}
+var buffers mem.BufferPool = &bufferpool.Shared
 
 // codec encodes protobuf, with few copies for the messages that carry records. It does not build on
 // gRPC's codec, which is in a registry in which a program may replace it.

@@ -7,6 +7,8 @@ import "github.com/reprise-mq/reprise/broker/limits"
 type Cache struct {
 	// MaxBytes is the limit. Set it before the Cache is used.
 	MaxBytes int
+	// Compute, unless it is nil, checks the frames of long reads beside the loop; see env.Workers.Run.
+	Compute func(work, done func())
 
 	// turns is the eviction queue. It has the tails that may hold frames. The first one is emptied
 	// next.

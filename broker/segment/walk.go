@@ -59,39 +59,59 @@ func (w *walk) loadNext(need int) {
 // loadRange does the read of loadNext, and calls ended when its data is handled.
 func (w *walk) loadRange(need int, length int64, ended func()) {
 	w.f.Load(w.name, w.at.position, int(length), func(data []byte, err error) {
+		if err == nil {
+			w.check(data, length, ended)
+			return
+		}
 		defer ended()
-		if err != nil && length > int64(max(need, headerBytes)) {
+		if length > int64(max(need, headerBytes)) {
 			// Part of the range may be readable. So continue with single frames, up to the damage.
 			w.load = headerBytes
 			w.loadNext(need)
 			return
 		}
-		if err != nil {
-			w.done(fmt.Errorf("load %s at %d: %w", w.name, w.at.position, err))
-			return
-		}
-		w.loaded(data, length)
+		w.done(fmt.Errorf("load %s at %d: %w", w.name, w.at.position, err))
 	})
 }
 
-// loaded handles a finished disk read. It passes the complete frames in data to the w.visit
-// callback, and starts the next read after them.
-func (w *walk) loaded(data []byte, asked int64) {
-	start := w.at
-	frames, need, err := w.frames(data)
-	whole := w.at.position - start.position
-	if w.visit == nil {
-		w.f.Recycle(data)
+// decoded is the data of a disk read that began at start, with the results of walk.frames.
+type decoded struct {
+	start  place
+	data   []byte
+	frames []Frame
+	need   int
+	err    error
+}
+
+// check decodes a finished disk read, on a worker if it is long.
+func (w *walk) check(data []byte, asked int64, ended func()) {
+	d := decoded{start: w.at, data: data}
+	work := func() { d.frames, d.need, d.err = w.frames(data) }
+	done := func() { w.loaded(d, asked); ended() }
+	if s := w.store; s != nil && s.tail.cache.Compute != nil && len(data) >= s.limits.JobBytes {
+		s.tail.cache.Compute(work, done)
+		return
 	}
-	if whole > 0 && (w.visit == nil || !w.visit(start, data[:whole], frames)) {
+	work()
+	done()
+}
+
+// loaded passes the complete frames of a disk read to the w.visit callback, and starts the next read
+// after them.
+func (w *walk) loaded(d decoded, asked int64) {
+	whole := w.at.position - d.start.position
+	if w.visit == nil {
+		w.f.Recycle(d.data)
+	}
+	if whole > 0 && (w.visit == nil || !w.visit(d.start, d.data[:whole], d.frames)) {
 		w.done(nil)
 		return
 	}
-	if err != nil || int64(len(data)) < asked || w.at.position+int64(need) > w.end {
+	if d.err != nil || int64(len(d.data)) < asked || w.at.position+int64(d.need) > w.end {
 		w.done(ErrFrame)
 		return
 	}
-	w.loadNext(need)
+	w.loadNext(d.need)
 }
 
 // frames decodes the complete frames in data. If data ends inside a frame, need is the minimum size

@@ -92,7 +92,7 @@ func (n *Node) startBroker(p world.Place) env.Process {
 	config := n.Config()
 	n.joinAt = config.Join
 	f := newFlaky(n, p)
-	n.broker = broker.New(config, broker.World{Clock: p.Clock, Disk: p.Disk, Network: f, Lender: p.Lender, Workers: p.Workers, Random: p.Random, Trace: n.traced, Limits: &f.limits})
+	n.broker = broker.New(config, broker.World{Clock: p.Clock, Disk: p.Disk, Network: f, Lender: p.Lender(f), Workers: p.Workers, Random: p.Random, Trace: n.traced, Limits: &f.limits})
 	f.Process = n.broker
 	return f
 }

@@ -92,7 +92,7 @@ func (c *Cluster) Start(name env.Endpoint, change func(*broker.Config)) {
 	h.Start(func(p world.Place) env.Process {
 		n := broker.New(cfg, broker.World{
 			Clock: p.Clock, Disk: p.Disk, Network: network{p.Network, c, h}, Random: p.Random, Trace: c.sinkOf(name), Limits: c.Limits,
-			Lender: p.Lender, Workers: p.Workers, Accepts: func(at env.Endpoint) bool { return c.Listening[at] },
+			Lender: p.Lender(network{p.Network, c, h}), Workers: p.Workers, Accepts: func(at env.Endpoint) bool { return c.Listening[at] },
 		})
 		c.Nodes[name] = n
 		h.After = func() {

@@ -26,6 +26,8 @@ type Host struct {
 	Disk          *disk.Disk
 	// After is called after every Flush, while the process is up.
 	After func()
+	// Work, if it is not nil, runs the work of each job, and returns how much longer the job takes.
+	Work func(work func()) env.Time
 
 	world  *World
 	config Config
@@ -54,7 +56,8 @@ type Place struct {
 	Clock   env.Clock
 	Disk    env.Disk
 	Network env.Network
-	Lender  env.Lender
+	// Lender returns one that answers clients through Network, or a wrapper of it.
+	Lender  func(env.Network) env.Lender
 	Workers env.Workers
 	// Life is 1 for the host's first process, and rises with each restart.
 	Life uint64
@@ -99,7 +102,7 @@ func (h *Host) Start(boot func(Place) env.Process) {
 		Clock:   clock{h: h, life: life},
 		Disk:    h.Disk.Open(func(f func(env.Process)) { h.call(life, f) }),
 		Network: sender{h: h, life: life},
-		Lender:  sender{h: h, life: life},
+		Lender:  func(n env.Network) env.Lender { return lender{sender{h: h, life: life}, n} },
 		Workers: newWorkers(h),
 		Life:    life,
 		Random:  prng.New(prng.Hash(h.seed, life)),

@@ -13,8 +13,22 @@ import (
 // loanTime is how long after Lend the world checks the pieces. A slow link would read them that late.
 const loanTime = env.Second
 
+type lender struct {
+	sender
+	answers env.Network
+}
+
+// Give implements env.Lender. It overwrites the memory, as its next user would.
+func (s lender) Give(to env.Endpoint, r *api.Response, memory []byte) {
+	s.answers.Send(to, &api.Message{Body: &api.Message_Response{Response: r}})
+	clear(memory[:cap(memory)])
+}
+
+// Allocate implements env.Lender.
+func (lender) Allocate(length int) []byte { return bytes.Repeat([]byte{0xa5}, length) }
+
 // Lend implements env.Lender.
-func (s sender) Lend(to env.Endpoint, pieces [][]byte) {
+func (s lender) Lend(to env.Endpoint, pieces [][]byte) {
 	sent, m := bytes.Join(pieces, nil), &api.Message{}
 	if proto.Unmarshal(sent, m) != nil {
 		panic(fmt.Sprintf("world: %s has lent %d bytes that are no message", s.h.Name, len(sent)))

@@ -36,6 +36,10 @@ func (w workers) Run(work, done func()) {
 	h.world.Agenda.After(env.Time(w.random.Below(int64(most))), func() {
 		h.call(w.life, func(env.Process) {
 			h.world.Digest.Note(h.world.Agenda.Now(), "job", string(h.Name), w.life, nil)
+			if h.Work != nil {
+				h.world.Agenda.After(h.Work(work), func() { h.call(w.life, func(env.Process) { done() }) })
+				return
+			}
 			work()
 			done()
 		})

@@ -1,6 +1,6 @@
 // Not a stable API:
 // package envtest has the tests that every implementation of broker/env must pass: the simulated
-// disk, clock and network, and the real ones. So a process can rely on the same behaviour of both.
+// disk, clock, network and workers, and the real ones. So a process can rely on the same behaviour of both.
 //
 // The tests check the contract of package env, and nothing that the contract leaves open. They
 // never inject a fault: failing disks are covered by the tests of each implementation.
@@ -51,10 +51,10 @@ func Run(t *testing.T, newWorld func(t *testing.T) World) {
 	run(t, newWorld, networkTests)
 }
 
-// RunLocal runs only the tests of Disk and Clock, which send nothing. So the world's network may be
+// RunLocal runs only the tests of Disk, Clock and Workers, which send nothing. So the world's network may be
 // nil, and Client and Nowhere are not called.
 func RunLocal(t *testing.T, newWorld func(t *testing.T) World) {
-	run(t, newWorld, slices.Concat(diskTests, restartTests, clockTests))
+	run(t, newWorld, slices.Concat(diskTests, restartTests, clockTests, workerTests))
 }
 
 func run(t *testing.T, newWorld func(t *testing.T) World, tests []test) {

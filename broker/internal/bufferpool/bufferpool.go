@@ -19,6 +19,9 @@ type Pool struct {
 	classes [maxClass + 1]sync.Pool
 }
 
+// Shared is the pool of the whole process, so that a buffer can pass from a disk read to a socket.
+var Shared Pool
+
 // Get returns a buffer with the old contents of another message. The caller must overwrite all of
 // it.
 func (p *Pool) Get(length int) *[]byte {

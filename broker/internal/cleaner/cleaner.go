@@ -9,10 +9,11 @@ import (
 	"slices"
 
 	"github.com/reprise-mq/reprise/broker/api"
-	"github.com/reprise-mq/reprise/broker/batch"
 	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/broker/internal/jobs"
 	"github.com/reprise-mq/reprise/broker/limits"
 	"github.com/reprise-mq/reprise/broker/partition"
+	"github.com/reprise-mq/reprise/broker/segment"
 	"github.com/reprise-mq/reprise/broker/trace"
 )
 
@@ -34,8 +35,8 @@ type Log interface {
 	// Obstacle returns why that pass has to wait, or nil. It is about to propose so many bytes.
 	Obstacle(bytes int) error
 	// Read gets about maxBytes of batches: the committed records from an offset to next. The first
-	// batch may begin earlier. The caller owns the memory.
-	Read(from api.Offset, maxBytes int, done func(batches []byte, next api.Offset, err error))
+	// batch may begin earlier. Each frame's Data is one batch, and nobody changes it.
+	Read(from api.Offset, maxBytes int, done func(batches []segment.Frame, next api.Offset, err error))
 	// Begin proposes a pass, and calls done when that is applied or has failed.
 	Begin(end api.Offset, done func(*api.Response))
 	// Replace proposes a piece in the same way. It copies the batches.
@@ -44,7 +45,7 @@ type Log interface {
 
 // Cleaner gives the partitions of a node their turns.
 type Cleaner struct {
-	Codecs batch.Codecs
+	Jobs   *jobs.Pool
 	Limits *limits.Node
 	// Rate limits the work of passes, in bytes per second. 0 means no limit.
 	Rate int64

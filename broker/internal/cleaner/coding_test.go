@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 	"testing"
-	"time"
 
 	"github.com/reprise-mq/reprise/broker/batch"
 	"github.com/reprise-mq/reprise/broker/env"
@@ -64,18 +63,23 @@ func TestBatchesDoNotGrow(t *testing.T) {
 	}
 }
 
-// The pause after a step stands for its work.
-func TestLargeBatchTakesManySteps(t *testing.T) {
-	l := logOf(shape{1000, 100, 50, 12}, codecs.Get(batch.Gzip), 1000)
-	n, longest := newNode(l), env.Time(0)
-	after := n.After
-	n.Limits.CleanStepBytes, n.Rate = 128<<10, 128<<10
-	n.After = func(wait env.Time, do func()) {
-		longest = max(longest, wait)
-		after(wait, do)
+// A pass that gave way during a long step would begin that step again in each turn.
+func TestLongStepIsNoStall(t *testing.T) {
+	logs := []*memoryLog{logOfKeys(1), logOfKeys(1)}
+	n := newNode(logs...)
+	n.jobTime = 10 * env.Second
+	if !n.runUntil(logs[1].isClean) || !logs[0].isClean() || n.events["compaction stalled"] > 0 {
+		t.Errorf("the passes are at %+v and %+v; events: %v", logs[0].plan, logs[1].plan, n.events)
 	}
-	if !n.runUntil(l.isClean) || longest > 2*env.Second {
-		t.Errorf("at %+v the longest step took %v at one step a second", l.plan, longest)
+}
+
+func TestStepDownDuringStep(t *testing.T) {
+	l := logOfKeys(1)
+	n := newNode(l)
+	n.jobTime = env.Second
+	n.runUntil(func() bool { return l.plan.Begun && n.running.computing })
+	if n.partitions[0].StepDown(); !n.runUntil(l.isClean) || len(recordsOf(t, l)) != 1000 {
+		t.Errorf("%d records at %+v", len(recordsOf(t, l)), l.plan)
 	}
 }
 
@@ -98,26 +102,5 @@ func TestPassesDoNotWaitForTicks(t *testing.T) {
 	logs := []*memoryLog{logOfKeys(1), logOfKeys(1), logOfKeys(1)}
 	if n := newNode(logs...); !n.runUntil(logs[2].isClean) || n.ticks != 1 {
 		t.Errorf("three passes take %d ticks", n.ticks)
-	}
-}
-
-// BenchmarkLongestStep removes one record from a batch of nearly the largest size.
-func BenchmarkLongestStep(b *testing.B) {
-	for id := range batch.Zstd + 1 {
-		b.Run(id.String(), func(b *testing.B) {
-			dirty, longest := logOf(shape{100, 10_000, 100_000, 16}, bestCodec{codecs.Get(id)}, 100), time.Duration(0)
-			for b.Loop() {
-				l := *dirty
-				n := newNode(&l)
-				after, last := n.After, b.Elapsed()
-				n.After = func(wait env.Time, do func()) {
-					longest, last = max(longest, b.Elapsed()-last), b.Elapsed()
-					after(wait, do)
-				}
-				n.runUntil(l.isClean)
-				b.ReportMetric(float64(len(l.batches[0]))/float64(len(dirty.batches[0])), "size-ratio")
-			}
-			b.ReportMetric(longest.Seconds()*1000, "longest-ms")
-		})
 	}
 }

@@ -9,8 +9,10 @@ import (
 	"github.com/reprise-mq/reprise/broker/batch"
 	"github.com/reprise-mq/reprise/broker/batch/zstd"
 	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/broker/internal/jobs"
 	"github.com/reprise-mq/reprise/broker/limits"
 	"github.com/reprise-mq/reprise/broker/partition"
+	"github.com/reprise-mq/reprise/broker/segment"
 	"github.com/reprise-mq/reprise/broker/timers"
 	"github.com/reprise-mq/reprise/broker/trace"
 )
@@ -58,9 +60,10 @@ func (l *memoryLog) Plan() (Plan, bool) {
 
 func (l *memoryLog) Obstacle(int) error { return l.obstacle }
 
-func (l *memoryLog) Read(from api.Offset, _ int, done func([]byte, api.Offset, error)) {
+func (l *memoryLog) Read(from api.Offset, _ int, done func([]segment.Frame, api.Offset, error)) {
 	if data := l.from(from)[0]; !l.hangs {
-		done(data, batch.End(data), l.readError)
+		base, _ := batch.Position(data)
+		done([]segment.Frame{{Base: base, Data: data}}, batch.End(data), l.readError)
 	}
 }
 
@@ -93,18 +96,19 @@ func (l *memoryLog) Replace(p partition.Piece, done func(*api.Response)) {
 // node drives a Cleaner in virtual time.
 type node struct {
 	Cleaner
-	partitions []*Partition
-	timers     timers.Queue
-	now        env.Time
-	events     map[string]int
+	partitions   []*Partition
+	timers       timers.Queue
+	now, jobTime env.Time
+	events       map[string]int
 }
 
 func newNode(logs ...*memoryLog) *node {
 	n := &node{events: make(map[string]int)}
 	n.Cleaner = Cleaner{
-		Codecs: codecs, Limits: limits.DefaultNode(),
-		After: func(wait env.Time, do func()) { n.timers.Call(n.now+wait, do) },
-		Trace: func(e trace.Event) { n.events[e.Name]++ },
+		Jobs:   jobs.New(jobs.InLoop(func(_ env.Time, do func()) { n.timers.Call(n.now+n.jobTime, do) }), func() batch.Codecs { return codecs }, 1),
+		Limits: limits.DefaultNode(),
+		After:  func(wait env.Time, do func()) { n.timers.Call(n.now+wait, do) },
+		Trace:  func(e trace.Event) { n.events[e.Name]++ },
 	}
 	for i, l := range logs {
 		n.partitions = append(n.partitions, n.Partition(api.GroupID(i), l))
@@ -119,10 +123,12 @@ func (n *node) runUntil(done func() bool) bool {
 			p.Look()
 		}
 		n.Tick()
+		n.Jobs.Flush()
 		next := n.now + 50*env.Millisecond
 		for t := n.timers.PopDue(next); t != nil; t = n.timers.PopDue(next) {
 			n.now = t.Time()
 			t.Do()
+			n.Jobs.Flush()
 		}
 		if n.now = next; done() {
 			return true

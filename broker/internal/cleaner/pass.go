@@ -4,19 +4,27 @@ import (
 	"fmt"
 
 	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/batch"
 	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/broker/internal/jobs"
+	"github.com/reprise-mq/reprise/broker/segment"
 	"github.com/reprise-mq/reprise/broker/trace"
 )
 
 // attempts is how often a pass repeats a failed step before it counts as stalled.
 const attempts = 10
 
-// pass is a partition's turn. At any time it waits for one thing: a read, a proposal, the rate limit,
-// or a retry.
+// steps owns the jobs of all passes.
+const steps jobs.Owner = "cleaner"
+
+// pass is a partition's turn. At any time it waits for one thing: a read, a worker, a proposal, the
+// rate limit, or a retry.
 type pass struct {
 	*Partition
-	sieve sieve
+	sieve *sieve
 	begun bool
+	// computing: a worker has the sieve. That is no stall, however long it takes.
+	computing bool
 	// waitsFor says what holds the pass up. It is "" while that is only the rate limit.
 	waitsFor string
 	// failed: watch has to repeat the last step.
@@ -38,21 +46,21 @@ func (p *Partition) start() {
 	if plan.Begun {
 		c.Trace(trace.Event{Level: trace.Mark, Name: "compaction pass resumed", Group: p.group})
 	}
-	c.running = &pass{Partition: p, begun: plan.Begun, sieve: sieve{
-		limits: c.Limits, level: plan.Level, coder: coder{codecs: c.Codecs},
+	c.running = &pass{Partition: p, begun: plan.Begun, sieve: &sieve{
+		limits: c.Limits, level: plan.Level,
 		keys: rounds{keyMap: keyMap{base: plan.Dirty, salt: c.Salt}}, at: plan.Dirty, end: plan.End,
 	}}
 	c.running.step()
 }
 
 // stop ends the turn. A read or a proposal may still refer to the pass, so it frees the sieve.
-func (p *pass) stop() { p.cleaner.running, p.admitted, p.sieve = nil, false, sieve{} }
+func (p *pass) stop() { p.cleaner.running, p.admitted, p.sieve = nil, false, nil }
 
 func (p *pass) stopped() bool { return p.cleaner.running != p }
 
 // watch runs once a tick. A stalled pass keeps its map only while no other partition waits.
 func (p *pass) watch() {
-	if p.waitsFor == "" {
+	if p.waitsFor == "" || p.computing {
 		return
 	}
 	p.waited++
@@ -78,7 +86,7 @@ func (p *pass) step() {
 		p.cleaner.After(0, p.cleaner.startNext)
 		return
 	}
-	switch s, err := &p.sieve, p.log.Obstacle(len(p.sieve.kept.Batches)); {
+	switch s, err := p.sieve, p.log.Obstacle(len(p.sieve.kept.Batches)); {
 	case err != nil:
 		p.fail(err)
 	case s.done() && s.phase == keeping:
@@ -96,7 +104,7 @@ func (p *pass) step() {
 // steps the settings or the level may change, the log start may rise, or an earlier turn's proposal
 // may be applied.
 func (p *pass) followPlan() bool {
-	s := &p.sieve
+	s := p.sieve
 	plan, due := p.log.Plan()
 	if !due || plan.Begun != p.begun || plan.Level != s.level || plan.End < s.end || p.begun && plan.End > s.end || plan.Cursor >= s.end {
 		return false
@@ -108,7 +116,7 @@ func (p *pass) followPlan() bool {
 func (p *pass) read() {
 	from, most := p.sieve.at, p.cleaner.Limits.CleanStepBytes
 	p.await("a read of the log takes too long")
-	p.log.Read(from, most, func(batches []byte, next api.Offset, err error) {
+	p.log.Read(from, most, func(batches []segment.Frame, next api.Offset, err error) {
 		switch {
 		case p.stopped():
 		case err != nil:
@@ -120,19 +128,26 @@ func (p *pass) read() {
 	})
 }
 
+// compute lets a worker take the sieve's next step.
 func (p *pass) compute() {
-	s := &p.sieve
+	s := p.sieve
 	end, postponed := s.end, s.keys.postponed
-	if err := s.step(); err != nil {
-		p.fail(fmt.Errorf("the batch at offset %d cannot be decoded: %w", s.at, err))
-		p.undecodable, p.failedAt = true, s.at
-		s.seek(s.settled())
-		return
-	}
-	if s.end < end || postponed == 0 && s.keys.postponed > 0 {
-		p.cleaner.Trace(trace.Event{Level: trace.Mark, Name: "compaction key map full", Group: p.group})
-	}
-	p.goOn(s.work)
+	var err error
+	p.computing = true
+	p.cleaner.Jobs.Add(steps, jobs.Job{Work: func(worker *batch.Checker) { err = s.step(worker.Codecs) }, Done: func() {
+		switch p.computing = false; {
+		case p.stopped():
+		case err != nil:
+			p.fail(fmt.Errorf("the batch at offset %d cannot be decoded: %w", s.at, err))
+			p.undecodable, p.failedAt = true, s.at
+			s.seek(s.settled())
+		default:
+			if s.end < end || postponed == 0 && s.keys.postponed > 0 {
+				p.cleaner.Trace(trace.Event{Level: trace.Mark, Name: "compaction key map full", Group: p.group})
+			}
+			p.goOn(s.work)
+		}
+	}})
 }
 
 func (p *pass) begin() {
@@ -144,7 +159,7 @@ func (p *pass) begin() {
 }
 
 func (p *pass) proposePiece() {
-	s, tell := &p.sieve, p.cleaner.Trace
+	s, tell := p.sieve, p.cleaner.Trace
 	piece := s.piece()
 	tell(trace.Event{Level: trace.Mark, Name: "compaction piece proposed", Group: p.group})
 	p.log.Replace(piece, p.whenApplied(func() {

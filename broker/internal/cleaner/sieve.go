@@ -5,6 +5,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/batch"
 	"github.com/reprise-mq/reprise/broker/limits"
 	"github.com/reprise-mq/reprise/broker/partition"
+	"github.com/reprise-mq/reprise/broker/segment"
 )
 
 // recordCost charges a step for hashing a key and looking it up, in bytes.
@@ -22,7 +23,7 @@ const (
 	keeping
 )
 
-// sieve does the computing of a pass, on the batches that it is fed.
+// sieve does the computing of a pass, on the batches that it is fed. During a step it belongs to a worker.
 type sieve struct {
 	limits *limits.Node
 	level  api.Level
@@ -36,18 +37,23 @@ type sieve struct {
 	ripe    api.Offset
 	dropped int
 
-	// The committed records below the offset fed are in ahead, decoder, coder and batches, in that order.
-	// buffer is the memory of ahead.
+	// The committed records below the offset fed are in ahead, decoder and batches, in that order.
+	// buffer is the memory of ahead, and source is the decoder's batch.
 	ahead   []record
 	decoder batch.Decoder
-	coder   coder
-	batches []byte
+	source  []byte
+	batches []segment.Frame
 	fed     api.Offset
 	buffer  [32]record
 
 	// kept, and then run, have the survivors since the last piece. Those in run are from one batch.
 	kept partition.Piece
 	run  batch.Run
+	// runEnded: no further record may join the run.
+	runEnded bool
+	packer   packer
+	// prepared is kept, if that is complete and has not been proposed yet.
+	prepared *partition.Piece
 	// work is what the current step has done, in bytes.
 	work int
 }
@@ -60,8 +66,7 @@ type record struct {
 // seek drops the input and the run, and goes on at an offset.
 func (s *sieve) seek(offset api.Offset) {
 	s.at, s.fed, s.ahead, s.batches, s.decoder = offset, offset, nil, nil, batch.Decoder{}
-	s.run = batch.Run{}
-	s.coder.abandon()
+	s.run, s.runEnded = batch.Run{}, false
 }
 
 // settled returns the offset at which to go on after an error.
@@ -112,7 +117,7 @@ func (s *sieve) keepFrom(offset api.Offset) {
 func (s *sieve) needsInput() bool { return s.at >= s.fed && s.run.Count() == 0 }
 
 // feed hands over all committed batches from s.at to next. The first may begin below s.at.
-func (s *sieve) feed(batches []byte, next api.Offset) { s.batches, s.fed = batches, next }
+func (s *sieve) feed(batches []segment.Frame, next api.Offset) { s.batches, s.fed = batches, next }
 
 // done reports whether a phase, or else a piece, is complete.
 func (s *sieve) done() bool {
@@ -123,57 +128,46 @@ func (s *sieve) done() bool {
 // run of consecutive offsets.
 func (s *sieve) sparse() bool { return s.level >= api.IntegrityLevel }
 
-// step does about CleanStepBytes of work.
-func (s *sieve) step() (err error) {
+// step does about CleanStepBytes of work, or more for one batch in a codec.
+func (s *sieve) step(codecs batch.Codecs) (err error) {
 	for s.work = 0; err == nil && s.work < s.limits.CleanStepBytes && !s.done() && !s.needsInput(); {
 		switch {
-		case s.coder.packs():
-			err = s.pack()
-		case s.run.Count() > 0 && (s.at >= s.end || len(s.ahead) == 0 && !s.decoder.More()):
-			s.endRun()
+		case s.run.Count() > 0 && (s.runEnded || s.at >= s.end || len(s.ahead) == 0 && !s.decoder.More()):
+			err = s.packRun(codecs)
 		case len(s.ahead) > 0:
 			s.nextRecord()
 		case s.decoder.More():
 			err = s.decodeAhead()
-		case s.coder.unpacks():
-			err = s.unpack()
 		case len(s.batches) > 0:
-			err = s.nextBatch()
+			err = s.nextBatch(codecs)
 		default:
 			// Aborted records were read, too, but their size is not known here.
 			s.work += recordCost * int(min(s.fed-s.at, api.Offset(s.limits.CleanStepBytes/recordCost)))
 			s.at = min(s.fed, s.end)
 		}
 	}
+	if err == nil && s.phase == keeping && s.done() {
+		s.prepared = new(s.kept.Prepare())
+	}
 	return err
 }
 
-func (s *sieve) nextBatch() error {
-	data, rest, err := batch.Next(s.batches)
-	if err != nil {
-		return err
-	}
-	info, err := batch.ParseStored(data)
-	if err != nil {
-		return err
-	}
-	s.batches, s.at = rest, min(max(s.at, info.BaseOffset), s.end)
-	if s.mayShorten && !s.takesRounds() && (s.keys.count >= s.limits.CleanKeys || batch.End(data)-s.keys.base > maxOffsets) {
+func (s *sieve) nextBatch(codecs batch.Codecs) (err error) {
+	next := s.batches[0]
+	s.source = append(s.source[:0], next.Data...)
+	batch.SetBaseOffset(s.source, next.Base)
+	batch.SetLeaderEpoch(s.source, next.Term)
+	s.batches, s.at = s.batches[1:], min(max(s.at, next.Base), s.end)
+	if s.mayShorten && !s.takesRounds() && (s.keys.count >= s.limits.CleanKeys || batch.End(s.source)-s.keys.base > maxOffsets) {
 		s.end = s.at
 	}
-	s.decoder, err = s.coder.open(data)
+	s.decoder, err = batch.NewDecoder(s.source, codecs)
 	return err
 }
 
 // takesRounds reports whether the pass may have any number of keys and offsets. A leader of an earlier
 // release could not resume such a pass.
 func (s *sieve) takesRounds() bool { return s.level >= api.IntegrityLevel }
-
-func (s *sieve) unpack() error {
-	decoder, work, err := s.coder.unpack(s.limits.CleanStepBytes)
-	s.decoder, s.work = decoder, s.work+work
-	return err
-}
 
 func (s *sieve) decodeAhead() error {
 	s.ahead = s.buffer[:0]
@@ -225,35 +219,30 @@ func (s *sieve) sift(r *record) {
 
 func (s *sieve) leaveGap() {
 	if !s.sparse() && s.run.Count() > 0 {
-		s.endRun()
+		s.runEnded = true
 	}
 }
 
-func (s *sieve) endRun() {
-	s.coder.beginPacking(&s.run)
-	s.flushIfPacked()
-}
-
-func (s *sieve) pack() error {
-	work, err := s.coder.pack(s.run.Records(), s.limits.CleanStepBytes)
-	s.work += work
-	s.flushIfPacked()
+func (s *sieve) packRun(codecs batch.Codecs) error {
+	p, work, err := s.packer.pack(&s.run, s.source, codecs)
+	if s.work += work; err == nil {
+		_, term := batch.Position(s.source)
+		s.kept.Batches, s.runEnded = s.run.FlushPacked(s.kept.Batches, term, p.compression, p.data), false
+	}
 	return err
-}
-
-func (s *sieve) flushIfPacked() {
-	if c := &s.coder; !c.packs() {
-		_, term := batch.Position(c.source)
-		s.kept.Batches = s.run.FlushPacked(s.kept.Batches, term, c.compression, c.packed)
-	}
 }
 
 // piece returns the survivors below s.at. They are valid until clearPiece.
 func (s *sieve) piece() partition.Piece {
-	s.kept.To = s.at
-	return s.kept
+	p := s.kept
+	if s.prepared != nil {
+		p, s.prepared = *s.prepared, nil
+	}
+	p.Pass, p.To = s.kept.Pass, s.at
+	return p
 }
 
 func (s *sieve) clearPiece() {
+	s.prepared = nil
 	s.kept.From, s.kept.FirstTombstone, s.kept.Batches, s.dropped = s.at, partition.NoOffset, s.kept.Batches[:0], 0
 }

@@ -78,6 +78,10 @@ func (p *Pool) BytesOf(owner Owner) int {
 	return 0
 }
 
+// HasRoom reports whether an owner may add a job if all jobs may take so many bytes. Its own count twice,
+// which leaves room for others.
+func (p *Pool) HasRoom(owner Owner, bytes int) bool { return p.BytesOf(owner)+p.bytes < bytes }
+
 // Flush gives each idle worker the owner that has waited longest.
 func (p *Pool) Flush() {
 	for len(p.ready) > 0 && p.running < p.workers.Count() {

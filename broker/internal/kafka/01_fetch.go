@@ -233,14 +233,14 @@ func (f *fetcher) codeOf(c *cursor, r *api.Response) int16 {
 	}
 }
 
-// keep copies batches, because the node reuses their memory, and moves the cursor past them.
+// keep adds batches to the answer, and moves the cursor past them.
 func (f *fetcher) keep(c *cursor, batches []byte) {
 	if len(batches) == 0 {
 		return
 	}
-	kept := f.x.conn.cfg.Lend(len(batches))
-	n := copy(kept, batches)
-	f.x.lent, f.x.held = append(f.x.lent, kept), f.x.held+n
+	kept, memory := f.x.conn.cfg.Keep(batches)
+	n := len(kept)
+	f.x.lent, f.x.held = append(f.x.lent, memory), f.x.held+n
 	c.records, c.bytes = append(c.records, kept), c.bytes+n
 	f.bytes, f.room = f.bytes+n, f.room-n
 	for len(batches) > 0 {

@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"bytes"
 	"errors"
 
 	"github.com/reprise-mq/reprise/broker/api"
@@ -37,9 +38,9 @@ type Config struct {
 	HasQuotas func() bool
 	// Random gives tokens and member ids. No two connections may get the same numbers.
 	Random *prng.Stream
-	// Lend returns memory of the given length for fetched records, which comes back in Output.Spent.
-	// If Lend is nil, the memory is allocated.
-	Lend func(length int) []byte
+	// Keep makes the batches of the current answer outlast Conn.Answer. Their memory comes back in
+	// Output.Spent. If Keep is nil, they are cloned.
+	Keep func(batches []byte) (kept, memory []byte)
 }
 
 // Conn is the node's side of one connection. No two of its methods may run at the same time. After
@@ -85,7 +86,7 @@ type Output struct {
 	Requests []*api.Request
 	// Writes go to the client, in this order.
 	Writes [][]byte
-	// Spent is memory from Config.Lend that is free once Writes are written.
+	// Spent is memory from Config.Keep that is free once Writes are written.
 	Spent [][]byte
 	// WakeAt is when to call Wake, or timers.Never. It replaces earlier times.
 	WakeAt env.Time
@@ -95,8 +96,8 @@ type Output struct {
 
 // NewConn returns a connection on which nothing was sent yet.
 func NewConn(cfg Config) *Conn {
-	if cfg.Lend == nil {
-		cfg.Lend = func(length int) []byte { return make([]byte, length) }
+	if cfg.Keep == nil {
+		cfg.Keep = func(batches []byte) (kept, memory []byte) { return bytes.Clone(batches), nil }
 	}
 	if cfg.Level == nil {
 		cfg.Level = func() api.Level { return api.TransactionLevel }
@@ -137,8 +138,8 @@ func (c *Conn) Receive(now env.Time, frame []byte) {
 	c.advance()
 }
 
-// Answer takes the node's answer to one of Output.Requests. The connection copies fetched records,
-// and may keep all else.
+// Answer takes the node's answer to one of Output.Requests. The connection passes fetched records
+// through Config.Keep, and may keep all else.
 func (c *Conn) Answer(now env.Time, r *api.Response) {
 	answered, ok := c.calls[r.GetId()]
 	if !ok || c.out.Err != nil {

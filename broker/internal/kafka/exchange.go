@@ -38,7 +38,7 @@ type exchange struct {
 	// none.
 	outstanding int
 	later       []func()
-	// held is the exchange's part of Conn.Held. lent is its memory from Config.Lend.
+	// held is the exchange's part of Conn.Held. lent is its memory from Config.Keep.
 	held int
 	lent [][]byte
 }

@@ -97,11 +97,19 @@ func (c *conn) locked(do func()) {
 }
 
 // answer takes a response of the node, usually on the node's goroutine.
-func (c *conn) answer(r *api.Response) {
+func (c *conn) answer(r *api.Response) { c.take(r, nil) }
+
+// take implements session.Client.Take.
+func (c *conn) take(r *api.Response, memory []byte) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.phase < flushing {
+		c.out.given = memory
 		c.gateway.Answer(c.server.now(), c.withinBudget(r))
+		if c.out.given != nil {
+			c.server.pool.Put(new(c.out.given))
+			c.out.given = nil
+		}
 		c.collect()
 		c.notify()
 	}
@@ -113,7 +121,7 @@ func (c *conn) collect() {
 	c.requests = append(c.requests, out.Requests...)
 	c.out.add(out)
 	for len(c.frames) > c.gateway.Unanswered() {
-		c.frames[0].free(&c.server.pool)
+		c.frames[0].free(c.server.pool)
 		c.frames[0], c.frames = frame{}, c.frames[1:]
 	}
 	c.wakeAt = out.WakeAt

@@ -52,7 +52,7 @@ type Config struct {
 type Server struct {
 	cfg    Config
 	origin time.Time
-	pool   bufferpool.Pool
+	pool   *bufferpool.Pool
 	// The budgets are separate, so that one kind of client cannot hold up the others.
 	produces, others, answers *budget
 	// These two take the place of produces and answers until a client has shown that it completes them.
@@ -70,7 +70,7 @@ type Server struct {
 // New returns a server without connections.
 func New(cfg Config) *Server {
 	s := &Server{
-		cfg: cfg, origin: time.Now(),
+		cfg: cfg, origin: time.Now(), pool: &bufferpool.Shared,
 		produces: newBudget(cfg.MemoryBytes / 2), firstProduces: newBudget(cfg.MemoryBytes / 4),
 		answers: newBudget(cfg.MemoryBytes / 2), firstAnswers: newBudget(cfg.MemoryBytes / 4),
 		largeProduces: newBudget(cfg.MemoryBytes / 2), largeAnswers: newBudget(cfg.MemoryBytes),
@@ -88,7 +88,7 @@ func (s *Server) Serve(gate *session.Gate, socket session.Socket) {
 	}
 	defer s.running.Done()
 	c := newConn(s, socket)
-	socket.Client.Answer, socket.Client.Gateway = c.answer, true
+	socket.Client.Answer, socket.Client.Take, socket.Client.Gateway = c.answer, c.take, true
 	var ok bool
 	if c.session, ok = gate.Open(socket.Client); !ok {
 		c.report(errFull)
@@ -136,7 +136,7 @@ func (s *Server) enter() bool {
 func (s *Server) gatewayConfig(c *conn) kafka.Config {
 	cfg := kafka.Config{
 		Mechanisms: c.session.Mechanisms(), LoginRequired: c.session.IsAnonymous(), EnforcesACLs: c.session.EnforcesACLs(),
-		AutoCreateTopics: s.cfg.AutoCreateTopics, Random: prng.New(rand.Uint64()), Lend: c.lend, Level: s.cfg.Level,
+		AutoCreateTopics: s.cfg.AutoCreateTopics, Random: prng.New(rand.Uint64()), Keep: c.keep, Level: s.cfg.Level,
 		HasQuotas: s.cfg.HasQuotas,
 	}
 	cfg.Host, _, _ = net.SplitHostPort(c.socket.Client.Address) // empty if the network is not IP

@@ -19,6 +19,8 @@ type outgoing struct {
 	server *Server
 	// writes wait for the writer. spent returns to the pool after them.
 	writes, spent [][]byte
+	// given is the memory of the batches that the gateway is looking at, if the node has given it up.
+	given []byte
 	// unwritten counts the bytes of writes, and of those that the writer has taken and not finished.
 	// gathered counts the records that the gateway keeps for an incomplete answer.
 	unwritten, gathered int
@@ -76,10 +78,15 @@ func (o *outgoing) hasTurnFor(bytes int) bool {
 	return o.turn != nil && (bytes <= largeBytes || o.turn.budget == o.server.largeAnswers)
 }
 
-// lend implements kafka.Config.Lend.
-func (c *conn) lend(length int) []byte {
-	c.out.gathered += length
-	return *c.server.pool.Get(length)
+// keep implements kafka.Config.Keep.
+func (c *conn) keep(batches []byte) (kept, memory []byte) {
+	c.out.gathered += len(batches)
+	if memory, c.out.given = c.out.given, nil; memory != nil {
+		return batches, memory[:len(batches)] // add subtracts that length again
+	}
+	memory = *c.server.pool.Get(len(batches))
+	copy(memory, batches)
+	return memory, memory
 }
 
 // withinBudget returns a response without its records if there is no memory for them. The client then

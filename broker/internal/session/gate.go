@@ -105,7 +105,10 @@ func (g *Gate) GuardBy(guard Guard) {
 }
 
 // Answer passes a response of the node to a session. If that is closed, the node is told so.
-func (g *Gate) Answer(to env.Endpoint, r *api.Response) {
+func (g *Gate) Answer(to env.Endpoint, r *api.Response) { g.Give(to, r, nil) }
+
+// Give is Answer with the memory of fetched batches; see env.Lender.
+func (g *Gate) Give(to env.Endpoint, r *api.Response, memory []byte) {
 	g.mu.Lock()
 	s := g.sessions[to]
 	g.mu.Unlock()
@@ -118,7 +121,7 @@ func (g *Gate) Answer(to env.Endpoint, r *api.Response) {
 		default: // the gate is closed, so the session has stopped waiting
 		}
 	default:
-		s.answer(r)
+		s.give(r, memory)
 	}
 }
 

@@ -38,6 +38,9 @@ type Client struct {
 	// Answer receives each response, from the node's goroutine or from within Submit. It must not
 	// block, and must not keep the response.
 	Answer func(*api.Response)
+	// Take, if not nil, replaces Answer for fetched batches whose memory the node has given up. It may keep
+	// the response, and put the memory into bufferpool.Shared afterwards.
+	Take func(r *api.Response, memory []byte)
 	// CheckRoom, if not nil, is asked whether the link can take so many bytes of fetched records.
 	// Its error replaces the fetch's answer.
 	CheckRoom func(bytes int) *api.Error
@@ -169,7 +172,9 @@ func (s *Session) deliver(q *api.Request) bool {
 	return s.gate.node.Receive(s.name, &api.Message{Body: &api.Message_Request{Request: q}}, weight(q))
 }
 
-func (s *Session) answer(r *api.Response) {
+func (s *Session) answer(r *api.Response) { s.give(r, nil) }
+
+func (s *Session) give(r *api.Response, memory []byte) {
 	s.pending.Add(-1)
 	if f := r.GetFetch(); f != nil && s.client.CheckRoom != nil {
 		if err := s.client.CheckRoom(len(f.Batches)); err != nil {
@@ -177,7 +182,11 @@ func (s *Session) answer(r *api.Response) {
 		}
 	}
 	s.watch.end(r)
-	s.client.Answer(s.filter(r))
+	if r = s.filter(r); memory != nil && r.GetFetch() != nil && s.client.Take != nil {
+		s.client.Take(r, memory)
+	} else {
+		s.client.Answer(r)
+	}
 }
 
 // WantsAnswer reports whether a request gets an answer.
