@@ -64,6 +64,20 @@ func (f *Files) Recycle(data []byte) {
 	}
 }
 
+// Evicter is a disk with a cache, such as the operating system's page cache.
+type Evicter interface {
+	// Evict advises that a synced range of a file will not be used soon. It changes the result of no
+	// other call.
+	Evict(name string, from, to int64)
+}
+
+// Evict drops a synced range of a file from the disk's cache, if the disk is an Evicter.
+func (f *Files) Evict(name string, from, to int64) {
+	if e, ok := f.disk.(Evicter); ok {
+		e.Evict(name, from, to)
+	}
+}
+
 // List lists a folder, then calls done; see env.Disk.
 func (f *Files) List(folder string, done func([]env.FileInfo, error)) {
 	t := f.ticket()

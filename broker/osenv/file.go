@@ -28,6 +28,9 @@ func (f *osFile) Sync() error {
 	return syncData(f.File)
 }
 
+// Evict drops a range from the page cache; see File.
+func (f *osFile) Evict(position, length int64) { dropPages(f.File, position, length) }
+
 // unsentRange is the last run of consecutive writes that was not sent to the device.
 type unsentRange struct{ from, to int64 }
 

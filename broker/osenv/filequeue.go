@@ -26,6 +26,7 @@ const (
 	syncAll
 	load
 	list
+	evict
 )
 
 // call is one call that the process has made to the disk.

@@ -38,6 +38,8 @@ type File interface {
 	Truncate(size int64) error
 	// Sync makes contents and size durable.
 	Sync() error
+	// Evict drops a synced range from the page cache, if it can.
+	Evict(position, length int64)
 }
 
 var (

@@ -76,7 +76,7 @@ func (d *Disk) closeSurplus(own *fileQueue) {
 	if l == nil {
 		return
 	}
-	d.evict(l)
+	d.syncAndClose(l)
 	if l == own {
 		return
 	}
@@ -100,9 +100,9 @@ func (d *Disk) surplus(own *fileQueue) *fileQueue {
 	return own
 }
 
-// evict syncs and closes a file. Without the sync, the operating system might fail to write the
-// data later, and nobody would notice, because the file is closed.
-func (d *Disk) evict(l *fileQueue) {
+// syncAndClose syncs and closes a file. Without the sync, the operating system might fail to write
+// the data later, and nobody would notice, because the file is closed.
+func (d *Disk) syncAndClose(l *fileQueue) {
 	if l.broken == nil {
 		d.syncs.Add(1)
 		// The queue remembers a failure, and its next sync reports it.

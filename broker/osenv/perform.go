@@ -34,6 +34,11 @@ func (d *Disk) perform(l *fileQueue, calls []*call) {
 	case list:
 		d.list(c, err)
 		return
+	case evict:
+		if err == nil && l.file != nil {
+			l.file.Evict(c.position, int64(c.length))
+		}
+		return
 	case syncAll:
 		d.sync(l, c, err)
 		return

@@ -28,6 +28,12 @@ func startWriteBack(f *os.File, from, to int64) {
 	_ = unix.SyncFileRange(int(f.Fd()), from, to-from, unix.SYNC_FILE_RANGE_WRITE)
 }
 
+// dropPages frees the clean pages of a range of a file. It ignores errors, because the pages may as
+// well stay.
+func dropPages(f *os.File, position, length int64) {
+	_ = unix.Fadvise(int(f.Fd()), position, length, unix.FADV_DONTNEED)
+}
+
 // roomOf returns the free space and inodes available to this process on the file system of f.
 func roomOf(f *os.File) (Room, error) {
 	var s syscall.Statfs_t

@@ -13,6 +13,9 @@ func syncData(f *os.File) error { return f.Sync() }
 // startWriteBack does nothing, because only Linux has a call for it.
 func startWriteBack(*os.File, int64, int64) {}
 
+// dropPages does nothing on this operating system.
+func dropPages(*os.File, int64, int64) {}
+
 // FileSystem returns the kind of file system that holds path. On this operating system the package
 // cannot tell, and returns "unknown".
 func FileSystem(path string) (string, error) {

@@ -79,6 +79,8 @@ type node struct {
 	// stalled: the disk hangs. Meanwhile, its syncs are queued in the slice below.
 	stalled bool
 	held    []func()
+	// evicted has, for each file, the length of the prefix that has left the cache.
+	evicted map[string]int64
 	// dying: the node handles no more events, and loses power once the current event is over.
 	dying bool
 	// durable has the term of each entry that the journal has synced.

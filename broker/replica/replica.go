@@ -373,6 +373,9 @@ func (r *Replica) Checkpoint() {
 			r.checkpointing = false
 			return
 		}
+		if !r.Leads() { // a leader keeps its pages for consumers and followers that lag
+			store.EvictUnread(segment.Position(r.image.Checkpoint), at)
+		}
 		mark := journal.Checkpoint(at)
 		r.cfg.Journal.Append(journal.Update{Group: r.cfg.Group, Checkpoint: &mark}, func() {
 			r.dropSegments(store, keep, func() {

@@ -75,7 +75,7 @@ func (s *Store) Borrow(from api.Offset, maxBytes int, done func([]Frame, *Loan, 
 		s: s, max: maxBytes, done: done, lends: true,
 		wanted: func(fr *Frame) bool { return fr.nextOffset() > max(from, fr.Base) },
 	}
-	s.used = true
+	s.used, s.hasReader = true, true
 	if cached := s.tail.fromOffset(from); cached != nil {
 		r.addWanted(cached)
 		r.done(r.frames, nil, nil)

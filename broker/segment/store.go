@@ -76,6 +76,8 @@ type Store struct {
 	indexed []*segment
 	// used is true if the log was read or appended to since the last call of DropCaches.
 	used bool
+	// hasReader is true if records were read since the last call of EvictUnread.
+	hasReader bool
 	// nameChanges counts how often files were created or removed in the folder. syncedNameChanges
 	// is how many of these changes are synced.
 	nameChanges, syncedNameChanges uint64
