@@ -15,7 +15,8 @@ import (
 
 // quiescence slows down the clocks of idle raft groups, on the leader and its followers alike. Such
 // a group sends few heartbeats, and relies on the sessions between its nodes to notice a failure.
-// Any other message of the group, a change of role, or the end of a session wakes it.
+// Any other message of the group, a change of role, or the end of a session wakes it. A read at the
+// leader does not, because raft confirms it by heartbeats.
 //
 // The clocks are slowed and not stopped. So a group that misses its wake-up still elects a leader,
 // only later. raft's safety does not depend on clocks, and reads use no lease.
@@ -35,6 +36,9 @@ type pace struct {
 	// calm counts the ticks since the phase began. Each attempt to quiesce subtracts retryTicks,
 	// which delays the next attempt by that long.
 	calm int
+	// owed counts the answers that a leader awaits to its heartbeats for reads. owedFor counts the ticks
+	// since it awaited none. Both are 0 while the group is awake.
+	owed, owedFor int
 }
 
 type phase uint8
@@ -57,6 +61,9 @@ const (
 	// announceTicks is how long a leader announces that its group quiesces. The leader sends two
 	// heartbeats in this time, so the loss of one does no harm.
 	announceTicks = 8
+	// answerTicks is how long a leader that is not awake waits for the answers to a read. Then it wakes,
+	// either to repeat a lost heartbeat, or because a follower is awake and would soon call an election.
+	answerTicks = 4
 	// slowTicks is the time between two heartbeats of a quiescent group. Each heartbeat keeps the
 	// session between the two nodes alive for liveness.RelyTicks (see Sessions.Rely). That covers
 	// three intervals, so two heartbeats in a row may be lost.
@@ -80,7 +87,12 @@ func (q *quiescence) watch() {
 func (q *quiescence) tick(g *group) {
 	p := &g.pace
 	p.calm += tickEvery
+	if p.owed > 0 {
+		p.owedFor += tickEvery
+	}
 	switch {
+	case p.owedFor >= answerTicks:
+		g.wake()
 	case p.phase == quiescent:
 		if (q.clock.ticks+uint64(g.id))%slowTicks == 0 {
 			g.replica.TickSlowly(slowTicks)
@@ -88,7 +100,7 @@ func (q *quiescence) tick(g *group) {
 		return
 	case p.phase == announcing && p.calm >= announceTicks:
 		q.trace(trace.Event{Level: trace.Mark, Name: "group quiesced", Group: g.id})
-		*p = pace{phase: quiescent}
+		p.phase, p.calm = quiescent, 0
 		g.replica.TickSlowly(tickEvery)
 		return
 	case p.phase == awake && p.calm >= calmTicks:
@@ -114,13 +126,19 @@ func (q *quiescence) mayQuiesce(g *group) bool {
 }
 
 // sending is called for each raft message that group g adds to a batch. Any message but a heartbeat
-// or a heartbeat's answer wakes the group. With a heartbeat of a group that is not awake, the batch
-// lists the group as quiescent, if there is a session with the receiver.
+// or a heartbeat's answer wakes the group. If the group is not awake, and there is a session with the
+// receiver, the batch lists it as quiescent: with each heartbeat, and with each answer to a read.
 func (q *quiescence) sending(g *group, m *raftpb.Message, out *outgoingBatch) {
-	switch {
-	case !peerbatch.IsHeartbeat(m) && !peerbatch.IsHeartbeatAnswer(m):
+	if m.GetType() != raftpb.MsgHeartbeat && m.GetType() != raftpb.MsgHeartbeatResp {
 		g.wake()
-	case peerbatch.IsHeartbeat(m) && g.pace.phase != awake && q.sessions.Rely(out.to):
+	}
+	if g.pace.phase == awake || peerbatch.IsHeartbeatAnswer(m) {
+		return
+	}
+	if m.GetType() == raftpb.MsgHeartbeat && len(m.GetContext()) > 0 {
+		g.pace.owed++
+	}
+	if q.sessions.Rely(out.to) {
 		out.batch.Quiescent = append(out.batch.Quiescent, uint64(g.id))
 	}
 }
@@ -129,20 +147,28 @@ func (q *quiescence) sending(g *group, m *raftpb.Message, out *outgoingBatch) {
 // answer wakes the group. If the batch lists the group as quiescent, quiescence.follow slows it
 // down again afterwards.
 func (q *quiescence) received(g *group, m *raftpb.Message) {
-	if !peerbatch.IsHeartbeatAnswer(m) {
+	if m.GetType() != raftpb.MsgHeartbeatResp {
 		g.wake()
 	}
 }
 
 // follow handles the groups that a received batch lists as quiescent. It slows down this node's
 // follower of each, if the sender leads that group and has a session with this node.
+//
+// For a leader, the listing is a follower's answer to a read. raft's answer alone does not count,
+// because a read wakes the followers of older releases.
 func (q *quiescence) follow(sender api.NodeID, groups []uint64) {
 	if len(groups) == 0 || !q.sessions.Rely(sender) {
 		return
 	}
 	for _, id := range groups {
-		g := q.local.groups[api.GroupID(id)]
-		if g != nil && g.replica != nil && g.replica.Role().State == raft.StateFollower && q.isOn(sender, g, g.replica.Role().Leader) {
+		switch g := q.local.groups[api.GroupID(id)]; {
+		case g == nil || g.replica == nil:
+		case g.pace.owed > 0:
+			if g.pace.owed--; g.pace.owed == 0 {
+				g.pace.owedFor = 0
+			}
+		case g.replica.Role().State == raft.StateFollower && q.isOn(sender, g, g.replica.Role().Leader):
 			g.pace = pace{phase: quiescent}
 		}
 	}

@@ -218,3 +218,60 @@ func TestQuiescentLeadersAreHandedOver(t *testing.T) {
 		t.Fatalf("the node still leads %d partitions", left)
 	}
 }
+
+// Readers of both protocols wait at the end of every partition. They come while the groups are awake.
+func TestWatchedPartitionsQuiesce(t *testing.T) {
+	c := newCluster(t, 7, three...)
+	c.prepareTopic(three...)
+	c.ok(func() *api.Request { return createTopic("idle", int32(idlePartitions)) }, three...)
+	var poll func()
+	poll = func() {
+		for p := range int32(idlePartitions) {
+			at := []*api.AwaitRecordsRequest_Position{{Topic: topic("idle"), Partition: p}}
+			for _, node := range three {
+				c.post(node, fetching(&api.FetchRequest{Topic: topic("idle"), Partition: p, MaxWaitMs: 500}))
+				c.post(node, api.NewRequest(&api.AwaitRecordsRequest{Positions: at, MaxWaitMs: 500}))
+			}
+		}
+		c.World.Agenda.After(500*env.Millisecond, poll)
+	}
+	poll()
+	c.Run(5 * env.Second)
+	before := c.terms(three...)
+	c.expectQuiescent()
+	c.expectTerms(before)
+
+	c.Hosts[three[2]].Pause()
+	c.Run(3 * env.Second)
+	if led := len(c.terms(three[:2]...)); led != len(before) {
+		t.Errorf("%d of %d partitions have a leader", led, len(before))
+	}
+}
+
+// The slow clock alone would send the next heartbeat up to three seconds later.
+func TestReadWakesItsLeaderUnlessAllStayQuiescent(t *testing.T) {
+	for name, change := range map[string]func(*api.PeerBatch){
+		"lost answers":  func(b *api.PeerBatch) { b.Raft, b.Quiescent = nil, nil },
+		"older release": func(b *api.PeerBatch) { b.Quiescent = nil },
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := newZonedCluster(t, api.SettingsLevel)
+			c.ChangeBatch = func(from env.Endpoint, b *api.PeerBatch) {
+				if from != far {
+					change(b)
+				}
+			}
+			q := fetching(fetch("t", 60))
+			c.post(far, q)
+			c.Run(50 * env.Millisecond)
+			c.ChangeBatch = nil
+			c.Run(300 * env.Millisecond)
+			if r := c.client.answers[q.Id]; r.GetFetch() == nil {
+				t.Errorf("the answer is %v", r)
+			}
+			if n := c.heartbeatsIn(1) * float64(idlePartitions); n < 10 {
+				t.Errorf("%.0f heartbeats in a second, want about 13", n)
+			}
+		})
+	}
+}

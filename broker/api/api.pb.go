@@ -13450,7 +13450,7 @@ type PeerBatch struct {
 	// groups. Another number ends the session. 0: the sender keeps no sessions.
 	Session uint64 `protobuf:"fixed64,10,opt,name=session,proto3" json:"session,omitempty"`
 	// The groups that the sender leads and lets quiesce. Each has a heartbeat in this
-	// batch, and its next one comes late.
+	// batch, and its next one comes late. From a follower: one for each read that has left it quiescent.
 	Quiescent []uint64 `protobuf:"varint,11,rep,packed,name=quiescent,proto3" json:"quiescent,omitempty"`
 	// The addresses of the sender's listeners after the first.
 	ExtraAddresses []string `protobuf:"bytes,150,rep,name=extra_addresses,json=extraAddresses,proto3" json:"extra_addresses,omitempty"`

@@ -18,7 +18,7 @@ type Answer struct {
 	Delay env.Time
 }
 
-// network passes a node's answers through Cluster.Intercept.
+// network passes a node's answers through Cluster.Intercept, and its batches through Cluster.ChangeBatch.
 type network struct {
 	env.Network
 	cluster *Cluster
@@ -29,6 +29,10 @@ func (n network) Send(to env.Endpoint, m *api.Message) {
 	c, r := n.cluster, m.GetResponse()
 	if r != nil && c.Oracle != nil {
 		c.Oracle.Sent(n.host.Name, to, m)
+	}
+	if m.GetPeer() != nil && c.ChangeBatch != nil {
+		m = proto.CloneOf(m)
+		c.ChangeBatch(n.host.Name, m.GetPeer())
 	}
 	if r == nil || c.Intercept == nil {
 		n.Network.Send(to, m)

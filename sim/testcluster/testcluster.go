@@ -5,6 +5,7 @@ package testcluster
 
 import (
 	"github.com/reprise-mq/reprise/broker"
+	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/broker/limits"
 	"github.com/reprise-mq/reprise/broker/trace"
@@ -38,6 +39,8 @@ type Cluster struct {
 	Limits *limits.Node
 	// Intercept, if not nil, may drop, delay or replace each answer. The oracle judges the original.
 	Intercept func(*Answer)
+	// ChangeBatch, if not nil, may change each batch that a node sends to another.
+	ChangeBatch func(from env.Endpoint, batch *api.PeerBatch)
 	// Oracle judges the nodes. It is nil after StopOracle.
 	Oracle *oracle.Oracle
 
