@@ -49,6 +49,12 @@ func (c *nodeClock) setWakeTime() { c.source.WakeAt(min(c.nextTick, c.timers.Nex
 // callAfter runs a function when the given time has passed, during a Wake.
 func (c *nodeClock) callAfter(wait env.Time, do func()) { c.timers.Call(c.source.Now()+wait, do) }
 
+// Start implements fetch.Timers.
+func (c *nodeClock) Start(t *timers.Timer, wait env.Time) { c.timers.Set(t, c.source.Now()+wait) }
+
+// Stop implements fetch.Timers.
+func (c *nodeClock) Stop(t *timers.Timer) { c.timers.Stop(t) }
+
 // now is the time of the wall clock. The node writes it into log entries.
 func (c *nodeClock) now() api.Milliseconds { return api.Milliseconds(c.source.Wall()) }
 

@@ -80,7 +80,7 @@ func assemble(me *self, world World) *Node {
 	}
 	n.reader = &fetch.Reader{
 		Jobs: pool, Copies: copies, Allocate: world.allocate, Recycle: n.disk.Recycle,
-		After: me.clock.callAfter, MaxBytes: me.cfg.memoryShares().fetches, Limits: me.limits,
+		After: me.clock.callAfter, Timers: me.clock, MaxBytes: me.cfg.memoryShares().fetches, Limits: me.limits,
 	}
 	calls, directory, local, meta := n.calls, n.directory, n.local, n.meta
 	directory.local, directory.meta = local, meta

@@ -69,11 +69,11 @@ func (h *handlers) awaitRecords(c caller, q *api.AwaitRecordsRequest) {
 		find = h.anyReadersOf
 	}
 	if preferred != nil {
-		q = &api.AwaitRecordsRequest{Positions: q.Positions, Isolation: q.Isolation}
+		q = &api.AwaitRecordsRequest{Positions: q.Positions, Isolation: q.Isolation, Session: q.Session, Forgotten: q.Forgotten}
 	}
 	h.reader.Await(c.endpoint, q, find, func(response *api.Response) {
 		for i, log := range response.GetAwaitRecords().GetLogs() {
-			if preferred != nil && log.HighWatermark >= 0 {
+			if i < len(preferred) && log.HighWatermark >= 0 {
 				log.PreferredNode = uint64(preferred[i])
 			}
 		}

@@ -34,20 +34,13 @@ type Shard interface {
 type Commits struct {
 	watchList
 	shard Shard
-	// seen is the end of the changes at the last Look.
-	seen api.Offset
 }
 
 // NewCommits returns the view of a shard.
 func NewCommits(shard Shard) *Commits { return &Commits{shard: shard} }
 
-// Look ends the watches if an offset has changed.
-func (v *Commits) Look() {
-	if end := v.shard.Groups().ChangesEnd(); end != v.seen {
-		v.seen = end
-		v.endWatches()
-	}
-}
+// Look tells the watches if an offset has changed.
+func (v *Commits) Look() { v.wakeWatches(v, extent{end: v.shard.Groups().ChangesEnd()}) }
 
 // End ends the watches, because the node no longer leads the shard.
 func (v *Commits) End() { v.endWatches() }

@@ -46,8 +46,6 @@ type Partition struct {
 	appended int64
 	// grown is set if that count has increased since Look last checked the waiting fetches.
 	grown bool
-	// stable is the stable offset at that time.
-	stable api.Offset
 	// gaps are those that fetches have read through. A fetch that is repeated after a timeout goes
 	// on where the first one has got to.
 	gaps partition.Gaps
@@ -65,20 +63,21 @@ func (p *Partition) Appended(bytes int) {
 // They may be enough for any fetch.
 func (p *Partition) Released() { p.Appended(p.reader.Limits.FetchBytes) }
 
-// Look answers the waiting fetches whose minBytes have arrived.
+// Look tells the watches of changes, and answers the waiting fetches whose minBytes have arrived.
 func (p *Partition) Look() {
+	state := p.State()
+	p.wakeWatches(p, extent{state.LogStart(), state.Stable(), state.End()})
 	if !p.grown {
 		return
 	}
 	p.grown = false
-	p.wakeWatches()
 	for _, f := range slices.Clone(p.waiting) {
 		f.answerIfReady()
 	}
 }
 
 // Waiting returns how many fetches wait for records.
-func (p *Partition) Waiting() int { return len(p.waiting) + len(p.watches) }
+func (p *Partition) Waiting() int { return len(p.waiting) + p.waitingWatches() }
 
 // End answers all waiting fetches with an error, because the node no longer serves the partition.
 func (p *Partition) End(reason func() *api.Error) {

@@ -16,7 +16,8 @@ type Reader struct {
 	// Node is the node's id, for error messages. It is set before the first request.
 	Node api.NodeID
 	// After calls a function when some time has passed.
-	After func(wait env.Time, do func())
+	After  func(wait env.Time, do func())
+	Timers Timers
 	// Jobs has the codecs. Copies is for work that needs none, so that it never waits for one.
 	Jobs, Copies *jobs.Pool
 	// Allocate returns memory for an Answer. Workers call it. Recycle takes that of a disk read.
@@ -41,6 +42,8 @@ type Reader struct {
 	joined []byte
 	// outcomes has the results of the latest lookups, oldest first.
 	outcomes []segmentOutcomes
+	// sessions has the watches that outlast their requests. The Kafka gateway limits their size.
+	sessions map[env.Endpoint]*watch
 }
 
 // Load returns the bytes reserved for disk reads, and the number of fetches queued for memory.
@@ -84,8 +87,9 @@ func (r *Reader) Continue() {
 	}
 }
 
-// Drop removes the given client's fetches from the queue of those waiting for memory. The node
-// calls it when that client is gone.
+// Drop removes the given client's fetches from the queue of those waiting for memory, and ends its
+// session. The node calls it when that client is gone.
 func (r *Reader) Drop(client env.Endpoint) {
+	r.endSession(client)
 	r.queue = slices.DeleteFunc(r.queue, func(f *fetch) bool { return f.client == client })
 }

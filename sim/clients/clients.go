@@ -27,6 +27,8 @@ type Cluster interface {
 	Bootstrap() []env.Endpoint
 	// LogBounds returns the start and end offsets of partition p of the workload's main topic.
 	LogBounds(p api.Partition) (start, end api.Offset)
+	// AppliedEnd returns the end of a partition's log on one node, or 0.
+	AppliedEnd(host env.Endpoint, id api.GroupID) api.Offset
 }
 
 // Clients are all clients of a run that behave well.

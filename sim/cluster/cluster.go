@@ -178,6 +178,18 @@ func (c *Cluster) LogBounds(p api.Partition) (start, end api.Offset) {
 	return start, end
 }
 
+// AppliedEnd returns the end of a partition's log on one node, or 0 if no replica runs there.
+func (c *Cluster) AppliedEnd(host env.Endpoint, id api.GroupID) api.Offset {
+	if n := c.Named(host); n != nil && n.broker != nil {
+		for _, r := range n.broker.Replicas() {
+			if r.Group == id {
+				return r.Offset
+			}
+		}
+	}
+	return 0
+}
+
 // Members returns the running nodes that the cluster has not removed.
 func (c *Cluster) Members() (members []*Node) {
 	for _, n := range c.Nodes {

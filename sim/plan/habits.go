@@ -17,6 +17,8 @@ type Habits struct {
 	Console bool `json:"console,omitempty"`
 	// Followers: most of Kafka's consumers have a rack. They read where the leader sends them, and sometimes at any node.
 	Followers bool `json:"followers,omitempty"`
+	// FetchSessions: Kafka's consumers use fetch sessions, if their version of Fetch has them.
+	FetchSessions bool `json:"fetch_sessions,omitempty"`
 }
 
 // SidePartitions is the number of partitions of the side topic.
@@ -51,6 +53,7 @@ func (g *generator) drawHabits() {
 	h.Console = h.Console || p.Scenario != nil && g.hasFault(Isolate)           // no other Kafka client is timed
 	several := s.Chance(1, 2) || h.Console && p.Families.Load                   // so that a request can fail in part
 	h.SeveralTopics = several && (p.SpeaksKafka() || p.Pipeline.Used()) || grouped && p.Pipeline.Used()
+	h.FetchSessions = p.SpeaksKafka() && s.Split("fetch sessions").Chance(3, 4)
 	h.Followers = p.SpeaksKafka() && s.Split("followers").Chance(1, 2)
 	if h.Followers && p.Racks == nil && p.Scenario == nil {
 		p.Racks = racksOf("abcdefghijkl") // a rack for each node restricts no placement

@@ -60,6 +60,7 @@ var plainer = []func(*plan.Plan){
 	func(p *plan.Plan) { p.Habits.Console = false },
 	func(p *plan.Plan) { p.Habits.SeveralTopics = false },
 	func(p *plan.Plan) { p.Habits.Followers = false },
+	func(p *plan.Plan) { p.Habits.FetchSessions = false },
 	func(p *plan.Plan) { p.Habits.Restless = false },
 	func(p *plan.Plan) { p.Habits.Varied = false },
 	func(p *plan.Plan) { p.Habits.Headers = false },

@@ -2,6 +2,7 @@ package kafka
 
 import (
 	"cmp"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -24,8 +25,13 @@ type fetcher struct {
 	q         *kmsg.FetchRequest
 	isolation api.Isolation
 	deadline  env.Time
-	// cursors has the request's partitions, in order. due are those that this round has yet to read.
+	// session is nil if the fetch has none.
+	session *fetchSession
+	// cursors has the request's partitions in order, or those of the session that the fetch has touched.
+	// due are those that this round has yet to read.
 	cursors, due []*cursor
+	// topics divides the cursors among the topics of the answer.
+	topics []fetchedTopic
 	// reads counts the reads in flight. room is what the answer can take in addition to them, in bytes.
 	reads, room int
 	// bytes counts the gathered records.
@@ -39,11 +45,19 @@ type fetcher struct {
 	resumeAt env.Time
 }
 
+// fetchedTopic is a topic of an answer, with the number of its partitions.
+type fetchedTopic struct {
+	name    string
+	cursors int
+}
+
 // cursor is one partition of a fetch.
 type cursor struct {
 	at    *api.AwaitRecordsRequest_Position
 	asked *kmsg.FetchRequestTopicPartition
 	out   *kmsg.FetchResponseTopicPartition
+	// kept is nil without a session.
+	kept *sessionPartition
 	// records has the batches before at, and bytes is their length.
 	records [][]byte
 	bytes   int
@@ -67,63 +81,53 @@ func isolationOf(level int8) api.Isolation {
 	return api.Isolation_READ_COMMITTED
 }
 
-// fetch answers with whole batches, as they are stored. It declines fetch sessions, so clients name
-// all their partitions each time.
+// fetch answers with whole batches, as they are stored.
 func fetch(x *exchange, q *kmsg.FetchRequest, out *kmsg.FetchResponse) {
-	if q.SessionEpoch > 0 {
-		out.ErrorCode = codeFetchSessionIDNotFound
-		return
-	}
 	f := &fetcher{
 		x: x, q: q, deadline: x.conn.now + env.Time(q.MaxWaitMillis)*env.Millisecond,
 		room: min(max(int(q.MaxBytes), 1), maxFetchBytes), isolation: isolationOf(q.IsolationLevel),
 	}
-	out.Topics = defaults[kmsg.FetchResponseTopic](len(q.Topics))
-	for i, t := range q.Topics {
-		topic, answers := topicRef(t.Topic), defaults[kmsg.FetchResponseTopicPartition](len(t.Partitions))
-		out.Topics[i].Topic, out.Topics[i].Partitions = t.Topic, answers
-		for j, p := range t.Partitions {
-			at := &api.AwaitRecordsRequest_Position{Topic: topic, Partition: p.Partition, Offset: p.FetchOffset}
-			if p.CurrentLeaderEpoch >= 0 {
-				at.LeaderTerm = new(uint64(p.CurrentLeaderEpoch))
-			}
-			c := &cursor{at: at, asked: &t.Partitions[j], out: &answers[j]}
-			c.out.Partition = p.Partition
-			c.setBounds(0, 0, nil)
-			c.out.HighWatermark, f.cursors = -1, append(f.cursors, c)
-		}
+	if isFullFetch(q) {
+		f.session = x.beginSession(q)
+	} else if f.session, out.ErrorCode = x.continueSession(q); out.ErrorCode != codeNone {
+		return
 	}
-	if len(f.cursors) > 0 {
-		x.body = f.encode
+	if x.body = f.encode; f.session == nil {
+		f.addNamed()
+	}
+	if len(f.cursors) > 0 || f.session != nil && len(f.session.byKey) > 0 {
 		f.beginRound()
 	}
 }
 
+// addNamed adds a cursor for each partition of the request.
+func (f *fetcher) addNamed() {
+	for _, t := range f.q.Topics {
+		topic, answers := topicRef(t.Topic), defaults[kmsg.FetchResponseTopicPartition](len(t.Partitions))
+		f.topics = append(f.topics, fetchedTopic{t.Topic, len(t.Partitions)})
+		for i := range t.Partitions {
+			f.addCursor(topic, &t.Partitions[i], &answers[i])
+		}
+	}
+}
+
+func (f *fetcher) addCursor(topic *api.TopicRef, asked *kmsg.FetchRequestTopicPartition, out *kmsg.FetchResponseTopicPartition) *cursor {
+	c := &cursor{at: positionOf(topic, asked), asked: asked, out: out}
+	c.setBounds(0, 0, nil)
+	out.Partition, out.HighWatermark, f.cursors = asked.Partition, -1, append(f.cursors, c)
+	return c
+}
+
+func positionOf(topic *api.TopicRef, asked *kmsg.FetchRequestTopicPartition) *api.AwaitRecordsRequest_Position {
+	at := &api.AwaitRecordsRequest_Position{Topic: topic, Partition: asked.Partition, Offset: asked.FetchOffset}
+	if asked.CurrentLeaderEpoch >= 0 {
+		at.LeaderTerm = new(uint64(asked.CurrentLeaderEpoch))
+	}
+	return at
+}
+
 func (f *fetcher) beginRound() {
-	q := &api.AwaitRecordsRequest{MaxWaitMs: f.waitMillis(), Isolation: f.isolation, AnyReplica: f.anyReplica()}
-	if f.bytes == 0 && q.AnyReplica { // clients drop records that come with a preferred replica
-		q.Rack = f.q.Rack
-	}
-	for _, c := range f.cursors {
-		q.Positions = append(q.Positions, c.at)
-	}
-	f.x.ask(q, func(r *api.Response) {
-		for i, log := range r.GetAwaitRecords().GetLogs() {
-			c := f.cursors[i]
-			c.setBounds(log.LogStart, log.HighWatermark, log.StableOffset)
-			if log.PreferredNode != 0 {
-				c.out.PreferredReadReplica, f.last = int32(log.PreferredNode), true
-			} else if !log.GetAtEnd() {
-				f.due = append(f.due, c)
-			}
-		}
-		// After an error, a read of each partition finds out which of them it concerns.
-		if r.GetError() != nil {
-			f.due = f.cursors
-		}
-		f.last = f.last || r.GetError() != nil || len(f.due) == 0
-		f.readDue()
-	})
+	f.await()
 	f.x.then(func() {
 		if f.resumeAt != 0 {
 			f.awaitQuota()
@@ -131,6 +135,60 @@ func (f *fetcher) beginRound() {
 			f.beginRound()
 		}
 	})
+}
+
+// await waits until some partitions are due, and starts their reads.
+func (f *fetcher) await() {
+	q := f.awaitRequest()
+	f.x.ask(q, func(r *api.Response) {
+		for i, log := range r.GetAwaitRecords().GetLogs() {
+			c := f.cursorOf(i, log)
+			c.setBounds(log.LogStart, log.HighWatermark, log.StableOffset)
+			if log.PreferredNode != 0 {
+				c.out.PreferredReadReplica, f.last = int32(log.PreferredNode), true
+			} else if !log.GetAtEnd() {
+				f.due = append(f.due, c)
+			}
+		}
+		if r.GetError() != nil && f.session != nil {
+			if f.session.reviewAt = 0; q.Session == api.AwaitRecordsRequest_UPDATE {
+				f.await() // with all positions
+				return
+			}
+		}
+		// After an error, a read of each partition finds out which of them it concerns.
+		if r.GetError() != nil {
+			f.due = f.cursors
+		}
+		if f.session != nil {
+			slices.SortFunc(f.due, byTurn)
+		}
+		f.last = f.last || r.GetError() != nil || len(f.due) == 0
+		f.readDue()
+	})
+}
+
+func (f *fetcher) awaitRequest() *api.AwaitRecordsRequest {
+	q := &api.AwaitRecordsRequest{MaxWaitMs: f.waitMillis(), Isolation: f.isolation, AnyReplica: f.anyReplica()}
+	if f.bytes == 0 && q.AnyReplica { // clients drop records that come with a preferred replica
+		q.Rack = f.q.Rack
+	}
+	if f.session != nil {
+		f.session.tell(f, q)
+		return q
+	}
+	for _, c := range f.cursors {
+		q.Positions = append(q.Positions, c.at)
+	}
+	return q
+}
+
+// cursorOf returns the cursor for the log that the node's answer has at an index.
+func (f *fetcher) cursorOf(index int, log *api.AwaitRecordsResponse_Log) *cursor {
+	if f.session != nil {
+		return f.session.touch(f, log.Key)
+	}
+	return f.cursors[index]
 }
 
 // anyReplica reports whether a follower may answer: the fetch is a consumer's that knows KIP-392.

@@ -6,22 +6,27 @@ import (
 	"github.com/reprise-mq/reprise/broker/api"
 )
 
-// encode returns the answer to a fetch with its records as pieces of their own, for writev. kmsg would
-// copy them.
+// encode ends a fetch. It returns the answer with its records as pieces of their own, for writev. kmsg
+// would copy them.
 func (f *fetcher) encode(head []byte) [][]byte {
+	var sessionID int32
+	if f.session != nil {
+		f.session.finish(f)
+		sessionID = f.session.id
+	}
 	w := pieceWriter{open: head, flexible: f.q.IsFlexible()}
 	w.number(4, int64(f.throttleMillis()))
 	if f.q.Version >= 7 {
 		w.number(2, 0) // error code
-		w.number(4, 0) // session id
+		w.number(4, int64(sessionID))
 	}
 	cursors := f.cursors
-	w.length(4, len(f.q.Topics))
-	for _, t := range f.q.Topics {
-		w.length(2, len(t.Topic))
-		w.open = append(w.open, t.Topic...)
-		w.length(4, len(t.Partitions))
-		for range t.Partitions {
+	w.length(4, len(f.topics))
+	for _, t := range f.topics {
+		w.length(2, len(t.name))
+		w.open = append(w.open, t.name...)
+		w.length(4, t.cursors)
+		for range t.cursors {
 			f.encodePartition(&w, shift(&cursors))
 		}
 		w.tags()

@@ -36,6 +36,9 @@ type Config struct {
 	Level func() api.Level
 	// HasQuotas reports whether the node knows of any quota. It may be nil.
 	HasQuotas func() bool
+	// ReserveSession sets the memory of the connection's fetch session, and reports whether there is
+	// that much. If ReserveSession is nil, there always is.
+	ReserveSession func(bytes int) bool
 	// Random gives tokens and member ids. No two connections may get the same numbers.
 	Random *prng.Stream
 	// Keep makes the batches of the current answer outlast Conn.Answer. Their memory comes back in
@@ -58,6 +61,8 @@ type Conn struct {
 	oldVersions bool
 	pipelines   pipelines
 	admission   admission
+	// session is nil unless the client has a fetch session.
+	session *fetchSession
 	// used is the opposite of IsNew. waited is the time spent waiting for the node to start.
 	used   bool
 	waited env.Time
@@ -98,6 +103,9 @@ type Output struct {
 func NewConn(cfg Config) *Conn {
 	if cfg.Keep == nil {
 		cfg.Keep = func(batches []byte) (kept, memory []byte) { return bytes.Clone(batches), nil }
+	}
+	if cfg.ReserveSession == nil {
+		cfg.ReserveSession = func(int) bool { return true }
 	}
 	if cfg.Level == nil {
 		cfg.Level = func() api.Level { return api.TransactionLevel }

@@ -63,6 +63,7 @@ const (
 	codeNonEmptyGroup                      int16 = 68
 	codeGroupIDNotFound                    int16 = 69
 	codeFetchSessionIDNotFound             int16 = 70
+	codeInvalidFetchSessionEpoch           int16 = 71
 	codeFencedLeaderEpoch                  int16 = 74
 	codeUnknownLeaderEpoch                 int16 = 75
 	codeUnsupportedCompressionType         int16 = 76

@@ -58,6 +58,8 @@ type conn struct {
 	requests   []*api.Request
 	submitting bool
 	out        outgoing
+	// sessionBytes is the connection's part of Server.sessionBytes.
+	sessionBytes int
 	// active is when a frame last arrived, or the client last took some bytes.
 	active env.Time
 	// alarm calls ring at alarmAt. That is no later than the gateway's wakeAt, or closeAt, which is the
@@ -88,6 +90,18 @@ func (c *conn) run() {
 	}
 	c.out.lease.release()
 	c.out.turn.release()
+	c.locked(func() { c.reserveSession(0) })
+}
+
+// reserveSession implements kafka.Config.ReserveSession. The caller holds the mutex.
+func (c *conn) reserveSession(bytes int) bool {
+	all, more := &c.server.sessionBytes, int64(bytes-c.sessionBytes)
+	if more != 0 && all.Add(more) > int64(c.server.cfg.MemoryBytes/2) && more > 0 {
+		all.Add(-more)
+		return false
+	}
+	c.sessionBytes = bytes
+	return true
 }
 
 func (c *conn) locked(do func()) {

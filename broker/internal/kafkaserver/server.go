@@ -60,6 +60,9 @@ type Server struct {
 	// These two are for what is above largeBytes, because one such lease would use up another budget.
 	largeProduces, largeAnswers *budget
 
+	// sessionBytes is the memory of all fetch sessions. Nobody waits for it, so it needs no budget.
+	sessionBytes atomic.Int64
+
 	open    atomic.Int64
 	mu      sync.Mutex // orders stop and running.Add
 	stopped context.Context
@@ -137,7 +140,7 @@ func (s *Server) gatewayConfig(c *conn) kafka.Config {
 	cfg := kafka.Config{
 		Mechanisms: c.session.Mechanisms(), LoginRequired: c.session.IsAnonymous(), EnforcesACLs: c.session.EnforcesACLs(),
 		AutoCreateTopics: s.cfg.AutoCreateTopics, Random: prng.New(rand.Uint64()), Keep: c.keep, Level: s.cfg.Level,
-		HasQuotas: s.cfg.HasQuotas,
+		HasQuotas: s.cfg.HasQuotas, ReserveSession: c.reserveSession,
 	}
 	cfg.Host, _, _ = net.SplitHostPort(c.socket.Client.Address) // empty if the network is not IP
 	return cfg

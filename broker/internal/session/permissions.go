@@ -42,6 +42,21 @@ func (s *Session) allow(q *api.Request) *api.Error {
 	return nil
 }
 
+// allowFetchSession follows allow, which has checked only the positions that a request names. Those that
+// the node keeps have to be named again when the ACLs have changed.
+func (s *Session) allowFetchSession(use api.AwaitRecordsRequest_Session) *api.Error {
+	switch {
+	case use == api.AwaitRecordsRequest_NONE:
+	case !s.client.Gateway:
+		return api.Errorf(api.Code_INVALID_REQUEST, "only the gateway may have a session, because it limits their memory; name all positions in each request")
+	case use == api.AwaitRecordsRequest_REPLACE:
+		s.watchedAt = s.at
+	case s.watchedAt != s.at:
+		return api.Errorf(api.Code_NOT_READY, "users or ACLs have changed since the session began; send all positions with REPLACE")
+	}
+	return nil
+}
+
 // refresh switches to the users and ACLs that the node has applied by now. It returns an error if
 // they no longer let the client in.
 func (s *Session) refresh() *api.Error {

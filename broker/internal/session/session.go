@@ -65,6 +65,8 @@ type Session struct {
 	login   *Conversation
 	// at is the snapshot of users and ACLs from which the cached permissions were derived.
 	at *indexed
+	// watchedAt is the snapshot that has allowed all positions of the link's fetch session.
+	watchedAt *indexed
 	// granted caches the client's permissions.
 	granted map[access.Need]struct{} // at most maxGranted
 	// told is set once the node has warned that an ACL matches this client only by the legacy name
@@ -123,6 +125,9 @@ func (s *Session) Submit(q *api.Request) (rejected *api.Error, running bool) {
 		rejected = s.answerSasl(q)
 	default:
 		if rejected = s.allow(q); rejected == nil {
+			rejected = s.allowFetchSession(q.GetAwaitRecords().GetSession())
+		}
+		if rejected == nil {
 			if s.needsAdmission(q) {
 				return s.deliverWithinQuota(q)
 			}

@@ -37,6 +37,8 @@ type Cluster interface {
 	Bootstrap() []env.Endpoint
 	// LogBounds returns the highest start and end that a running replica of a partition has applied.
 	LogBounds(p api.Partition) (start, end api.Offset)
+	// AppliedEnd returns the end of a partition's log on one node, or 0.
+	AppliedEnd(host env.Endpoint, id api.GroupID) api.Offset
 }
 
 // Config is the place of a client in a run.

@@ -26,6 +26,7 @@ type conn struct {
 	deadline         timers.Timer
 	lastID           int32
 	buffer           []byte
+	fetchSession     fetchSession
 	// straggler, if set, takes all that is written.
 	straggler *straggler
 }

@@ -105,7 +105,7 @@ func (r *consumer) send(c *conn, cursors []*cursor, waitMillis int32, each func(
 		p.Partition, p.FetchOffset, p.PartitionMaxBytes, p.CurrentLeaderEpoch = number, int64(cursors[i].offset), partitionBytes, r.leaders[asked[i]].epoch
 		return p
 	})
-	ask(c, q, func(a *kmsg.FetchResponse) {
+	c.fetch(q, func(a *kmsg.FetchResponse) {
 		entries := slices.Repeat([]kmsg.FetchResponseTopicPartition{{ErrorCode: int16(networkException)}}, len(asked))
 		if a != nil {
 			entries = match(c, asked, a.Topics,

@@ -20,12 +20,12 @@ var (
 	// captured it, and otherwise as *.
 	idKinds = map[string]string{
 		"ClusterID": "cluster", "TopicID": "topic", "ProducerID": "producer", "MemberID": "member", "LeaderID": "member",
-		"LeaderEpoch": "epoch",
+		"LeaderEpoch": "epoch", "SessionID": "session",
 	}
 	// varying fields depend on the machine, on elections, on other groups or on wording. They show as
 	// *, unless they are empty or negative.
 	varying = strings.Fields(`Host Port Dir Size TotalBytes UsableBytes Documentation
-		SessionID NodeID ControllerID Leader MemberEpoch Epoch AssignmentEpoch`)
+		NodeID ControllerID Leader MemberEpoch Epoch AssignmentEpoch`)
 	// times show relative to $t, or as "now".
 	times = strings.Fields("Timestamp FirstTimestamp MaxTimestamp LastTimestamp LogAppendTime StartTimestamp LastFetchTimestamp LastCaughtUpTimestamp")
 	// ordered lists keep their order, because clients rely on it. All others are sorted.
