@@ -3,12 +3,14 @@ package cluster
 import (
 	"context"
 	"crypto/tls"
+	"errors"
 	"fmt"
 	"net"
 	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
@@ -49,7 +51,9 @@ func (s kafkaSystem) createTopic(ctx context.Context, addresses []string, name s
 	if options.Synced {
 		configs["flush.messages"] = new("1")
 	}
-	if _, err := kadm.NewClient(c).CreateTopic(ctx, options.Partitions, Size, configs, name); err != nil {
+	// The name is new. If the topic exists, a slow broker has made the client repeat the request.
+	_, err = kadm.NewClient(c).CreateTopic(ctx, options.Partitions, Size, configs, name)
+	if err != nil && !errors.Is(err, kerr.TopicAlreadyExists) {
 		c.Close()
 		return nil, err
 	}
