@@ -96,7 +96,7 @@ func TestGrowthRule(t *testing.T) {
 		{"growing teeth", 0, heap, func(m float64) float64 { return m / 20 * saw(m, 1) }, "still grows"},
 		{"stairs", 0, heap, func(m float64) float64 { return 8 * math.Floor(m/11) }, "still grows"},
 		{"late leak", 0, heap, func(m float64) float64 { return 3 * max(0, m-48) }, "still grows"},
-		{"disk of a killed node", 2, disk, func(m float64) float64 { return 3 * m }, "node 3, disk, MB: still grows"},
+		{"disk of a killed node", 2, disk, func(m float64) float64 { return 3 * m }, "node 3, disk without the journal, MB: still grows"},
 		{"missing metric", 0, heap, func(float64) float64 { return math.NaN() }, "no samples"},
 	} {
 		hour := make([]sample, 1000)

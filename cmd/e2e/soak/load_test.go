@@ -25,10 +25,10 @@ const (
 	// partitionsPerTopic lets each node lead one.
 	partitionsPerTopic = nodes
 	// Each partition gets this many writes for each second of a round.
-	streamWrites, smallWrites = 10, 4
+	streamWrites, smallWrites = 8, 2
 	streamRecordBytes         = 1000
 	// A write to table or ledger has smallRecords records.
-	smallRecords, smallRecordBytes = 20, 500
+	smallRecords, smallRecordBytes = 40, 500
 	// keyBits sets the number of keys in a partition of table.
 	keyBits         = 10
 	deleteRetention = processtest.Patience
@@ -78,7 +78,9 @@ func (l *load) addTopic(c *cluster, topic string, roundBytes int, options ...kgo
 	producer, err := kgo.NewClient(append(options,
 		kgo.SeedBrokers(c.Addresses()...), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.MetadataMinAge(pause),
 		kgo.RetryBackoffFn(func(int) time.Duration { return pause }), kgo.RequestRetries(math.MaxInt32),
-		kgo.UnknownTopicRetries(-1), kgo.RetryTimeout(processtest.Patience))...)
+		kgo.UnknownTopicRetries(-1), kgo.RetryTimeout(processtest.Patience),
+		kgo.AlwaysRetryEOF(), // or a kill during the first request of a connection counts as a missing login
+	)...)
 	c.must(err)
 	c.T.Cleanup(producer.Close)
 	l.producers[topic] = producer

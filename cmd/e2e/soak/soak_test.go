@@ -19,13 +19,13 @@ import (
 )
 
 var (
-	length = flag.Duration("time", 9*time.Second, "how long the load runs")
+	length = flag.Duration("time", shortestRun, "how long the load runs")
 	rate   = flag.Int("rate", 1, "megabytes a second that are written to the topic stream")
 	out    = flag.String("out", "", "the folder for the page and a failed history; by default that of -artifacts")
 )
 
 const (
-	shortestRun  = 3 * time.Second
+	shortestRun  = 9 * time.Second
 	longestRound = 20 * time.Second
 	mostRate     = 100
 )

@@ -16,18 +16,21 @@ import (
 // resource is something that a node must not use more and more of.
 type resource struct {
 	name string
-	// metric is "" for the size of the data folder, which includes files that the node has forgotten.
-	metric string
+	// metric is "" for the size of files in the data folder: those of the journal, or all others.
+	metric  string
+	journal bool
 	// unit divides the metric. slack is the rise that growth ignores, in that unit.
 	unit, slack float64
 }
 
 var resources = [...]resource{
-	{"resident memory, MB", "process_resident_memory_bytes", 1e6, 6},
-	{"heap, MB", "go_memstats_heap_alloc_bytes", 1e6, 3},
-	{"goroutines", "go_goroutines", 1, 5},
-	{"open files", "process_open_fds", 1, 4},
-	{"disk, MB", "", 1e6, 20},
+	{name: "resident memory, MB", metric: "process_resident_memory_bytes", unit: 1e6, slack: 6},
+	{name: "heap, MB", metric: "go_memstats_heap_alloc_bytes", unit: 1e6, slack: 3},
+	{name: "goroutines", metric: "go_goroutines", unit: 1, slack: 5},
+	{name: "open files", metric: "process_open_fds", unit: 1, slack: 4},
+	{name: "disk without the journal, MB", unit: 1e6, slack: 20},
+	// A journal may add a file at any time, up to its limit. The slack is one file.
+	{name: "journal, MB", journal: true, unit: 1e6, slack: 68},
 }
 
 // sample is the state at one time. A figure is NaN if it is unknown, as while a node is down.
@@ -72,7 +75,7 @@ func measure(monitor, folder string) (used [len(resources)]float64) {
 	metrics := scrape(monitor)
 	for i, r := range resources {
 		if r.metric == "" {
-			used[i] = float64(folderBytes(folder)) / r.unit
+			used[i] = float64(folderBytes(folder, r.journal)) / r.unit
 		} else {
 			used[i] = valueOf(metrics, r.metric) / r.unit
 		}
@@ -106,9 +109,9 @@ func valueOf(metrics, name string) float64 {
 }
 
 // folderBytes ignores errors, because the node removes files meanwhile.
-func folderBytes(folder string) (size int64) {
-	_ = filepath.Walk(folder, func(_ string, info fs.FileInfo, err error) error {
-		if err == nil {
+func folderBytes(folder string, journal bool) (size int64) {
+	_ = filepath.Walk(folder, func(path string, info fs.FileInfo, err error) error {
+		if err == nil && journal == (filepath.Dir(path) == filepath.Join(folder, "journal")) {
 			size += info.Size()
 		}
 		return nil
