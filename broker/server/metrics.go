@@ -15,7 +15,7 @@ import (
 // metrics are the node's Prometheus metrics. Each scrape asks the node for its current state.
 type metrics struct {
 	registry *prometheus.Registry
-	requests *prometheus.CounterVec
+	requests *requestCounts
 	took     *prometheus.HistogramVec
 	syncs    prometheus.Histogram
 	events   *prometheus.CounterVec
@@ -36,9 +36,7 @@ var stepSeconds = []float64{
 func newMetrics(s *Server) *metrics {
 	m := &metrics{
 		registry: prometheus.NewRegistry(),
-		requests: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "reprise_requests_total", Help: "Requests of clients that were answered, by kind and code of the answer.",
-		}, []string{"request", "code"}),
+		requests: &requestCounts{counts: make(map[requestLabels]uint64)},
 		took: prometheus.NewHistogramVec(prometheus.HistogramOpts{
 			Name: "reprise_request_duration_seconds", Buckets: seconds,
 			Help: "Time from the arrival of a client's request to its answer, by kind. A fetch may have asked to wait.",
@@ -71,14 +69,11 @@ func (m *metrics) startAtZero() {
 	}
 	for _, kind := range api.RequestKinds() {
 		m.took.WithLabelValues(kind)
-		for _, code := range api.Code_name {
-			m.requests.WithLabelValues(kind, code)
-		}
 	}
 }
 
 func (m *metrics) answered(a rpc.Answered) {
-	m.requests.WithLabelValues(a.Kind, a.Code.String()).Inc()
+	m.requests.add(a.Kind, a.Code)
 	m.took.WithLabelValues(a.Kind).Observe(a.Took.Seconds())
 }
 
