@@ -36,7 +36,7 @@ func (s lender) Lend(to env.Endpoint, pieces [][]byte) {
 	s.Send(to, m)
 	s.h.world.Agenda.After(loanTime, func() {
 		if !bytes.Equal(bytes.Join(pieces, nil), sent) {
-			panic(fmt.Sprintf("world: %s has changed a message of %d bytes that it had lent for %s", s.h.Name, len(sent), to))
+			s.h.world.Failed(s.h, fmt.Sprintf("world: %s has changed a message of %d bytes that it had lent for %s", s.h.Name, len(sent), to))
 		}
 	})
 }
