@@ -13,3 +13,11 @@ func TestOnlyTheGatewayAsksForAdmission(t *testing.T) {
 		t.Errorf("a gRPC client gets %v", rejected)
 	}
 }
+
+func TestOnlyTheGatewayHasFetchSessions(t *testing.T) {
+	s, _ := NewGate(nil).Open(Client{Answer: func(*api.Response) {}})
+	q := api.NewRequest(&api.AwaitRecordsRequest{Session: api.AwaitRecordsRequest_REPLACE})
+	if rejected, _ := s.Submit(q); rejected.GetCode() != api.Code_INVALID_REQUEST {
+		t.Errorf("a gRPC client gets %v", rejected)
+	}
+}
