@@ -201,6 +201,7 @@ func (n *Node) Flush() {
 	n.host.dirty = n.host.dirty[:0]
 	if n.journal != nil {
 		n.checkpoint(n.journal.NeedCheckpoint())
+		n.checkpoint(n.journal.TakeOverdue())
 		n.checkpoint(n.journal.OverLimit(n.cfg.memoryShares().entries))
 		n.journal.Flush()
 	}

@@ -63,6 +63,8 @@ type slots struct {
 	// when it was last computed.
 	needCheckpoint   []api.GroupID
 	needCheckpointAt uint64
+	// overdue is the next result of TakeOverdue.
+	overdue []api.GroupID
 }
 
 // When few files are free, the journal frees an old one by rewriting the states of the raft groups
@@ -193,6 +195,9 @@ func (j *Journal) rewriteImages(f *file) {
 		for _, u := range i.asUpdates() {
 			j.gathering.add(&u)
 		}
+		if len(i.entries) >= overdueEntries {
+			j.overdue = append(j.overdue, g)
+		}
 		i.detach()
 		j.newImages = append(j.newImages, i)
 	}
@@ -290,6 +295,17 @@ func (j *Journal) NeedCheckpoint() []api.GroupID {
 	}
 	j.needCheckpoint = slices.DeleteFunc(j.needCheckpoint, func(g api.GroupID) bool { return !helps(g) })
 	return slices.Clone(j.needCheckpoint)
+}
+
+// overdueEntries is the number of old entries that is worth the sync of a checkpoint.
+const overdueEntries = 1024
+
+// TakeOverdue lists the groups whose images were rewritten with many entries since the last call. They
+// should make a checkpoint. A trickle of small entries, such as a coordinator's, takes hours to reach
+// a limit in bytes. Meanwhile the node's memory would grow, and each rewrite would copy more.
+func (j *Journal) TakeOverdue() (groups []api.GroupID) {
+	groups, j.overdue = j.overdue, nil
+	return groups
 }
 
 // attach records that f holds the oldest update needed to recover this raft group's state, which
