@@ -75,7 +75,7 @@ func latencyPlot(samples []sample) plot {
 	return plot{Name: "p99 of all produces, ms", Ticks: []float64{10000, 1000, 100, 10, 1}, Lines: []string{line(samples, height)}}
 }
 
-// line returns a path through heights from 0 to 1, with a gap at each NaN.
+// line returns a path through heights from 0 to 1, with a gap at each NaN. "h0" makes a lone point a dot.
 func line(samples []sample, height func(sample) float64) string {
 	var path []byte
 	command := 'M'
@@ -84,7 +84,7 @@ func line(samples []sample, height func(sample) float64) string {
 			command = 'M'
 			continue
 		}
-		path = fmt.Appendf(path, "%c%.1f %.0f", command, 1000*float64(s.at)/float64(samples[len(samples)-1].at), 1000*(1-height(s)))
+		path = fmt.Appendf(path, "%c%.1f %.0fh0", command, 1000*float64(s.at)/float64(samples[len(samples)-1].at), 1000*(1-height(s)))
 		command = 'L'
 	}
 	return string(path)
