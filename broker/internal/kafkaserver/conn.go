@@ -42,6 +42,8 @@ type conn struct {
 	done chan struct{}
 	// largest is the size of the largest frame so far. Only the reader uses it.
 	largest int
+	// pace belongs to the writer.
+	pace pace
 
 	// mu guards all that follows. Nobody holds it while waiting, because the node's goroutine takes it.
 	mu      sync.Mutex

@@ -105,7 +105,7 @@ func (s *Server) Serve(gate *session.Gate, socket session.Socket) {
 		socket.Client.Trust()
 	}
 	c.gateway = kafka.NewConn(s.gatewayConfig(c))
-	limitUnsent(socket)
+	limitUnsent(socket, maxWrite)
 	c.run()
 }
 

@@ -155,11 +155,14 @@ func (c *conn) isOver() bool {
 func (c *conn) send(pieces [][]byte, size int) {
 	for len(pieces) > 0 {
 		var part net.Buffers
-		part, pieces = cut(pieces, maxWrite)
+		part, pieces = cut(pieces, c.pace.writeBytes())
 		n, err := c.writePart(part)
 		if err != nil {
 			c.locked(func() { c.out.broken = true })
 			return
+		}
+		if c.pace.note(c.server.now(), n) {
+			limitUnsent(c.socket, c.pace.writeBytes())
 		}
 		c.locked(func() {
 			if c.active = c.server.now(); size > freeBytes {
