@@ -10,8 +10,8 @@ import (
 	"time"
 )
 
-// shortestJudged is the shortest run in whose first half caches and logs fill up.
-const shortestJudged = 10 * time.Minute
+// shortestJudged is the shortest run in whose first half caches, logs and the journal fill up.
+const shortestJudged = 20 * time.Minute
 
 // growing describes each resource that still grows in the second half of the samples. Of the nodes that
 // are killed it judges only the disk, because a restart resets the rest.
