@@ -36,8 +36,8 @@ func batchesAt(offsets ...api.Offset) (list []byte) {
 func compactionExample() [][]byte {
 	return [][]byte{
 		command.EncodeLevel(Tag{}, 0, api.CompactionLevel), compacted(nil), write(0, batch.NoProducer, 9),
-		EncodePass(Tag{}, 0, 1, 6), EncodePiece(Tag{}, 0, 2, Piece{1, 0, 6, 3, batchesAt(1, 3)}), EncodeStamp(Tag{}, 0, 3, 6),
-		EncodePass(Tag{}, 0, 9000, 9), EncodePiece(Tag{}, 0, 9001, Piece{2, 0, 2, NoOffset, batchesAt(1)}),
+		EncodePass(Tag{}, 0, 1, 6), EncodePiece(Tag{}, 0, 2, Piece{1, 0, 6, 3, batchesAt(1, 3), nil}), EncodeStamp(Tag{}, 0, 3, 6),
+		EncodePass(Tag{}, 0, 9000, 9), EncodePiece(Tag{}, 0, 9001, Piece{2, 0, 2, NoOffset, batchesAt(1), nil}),
 	}
 }
 
@@ -70,7 +70,7 @@ func (l compactedLog) clean(age api.Milliseconds, keepFrom api.Offset) {
 	l.must(EncodePass(Tag{}, 0, age, l.End()))
 	for pass, runs := l.Pass(); runs; pass, runs = l.Pass() {
 		at := max(pass.Cursor, keepFrom)
-		l.must(EncodePiece(Tag{}, 0, age, Piece{pass.Number, pass.Cursor, at + 1, at, batchesAt(at)}))
+		l.must(EncodePiece(Tag{}, 0, age, Piece{pass.Number, pass.Cursor, at + 1, at, batchesAt(at), nil}))
 	}
 }
 
@@ -182,9 +182,9 @@ func TestRefusedPiecesChangeNothing(t *testing.T) {
 	s := apply(compactionExample()...)
 	before := string(s.Save())
 	for _, p := range []Piece{
-		{1, 2, 4, NoOffset, nil}, {2, 0, 4, NoOffset, nil}, {2, 3, 4, NoOffset, nil}, {2, 2, 2, NoOffset, nil}, {2, 2, 10, NoOffset, nil},
-		{2, 2, 4, NoOffset, batchesAt(1)}, {2, 2, 4, NoOffset, batchesAt(4)}, {2, 2, 4, NoOffset, batchesAt(3, 2)},
-		{2, 2, 4, NoOffset, batchesAt(2)[1:]}, {2, 2, 4, NoOffset, transactional}, {2, 2, 4, 3, batchesAt(2)},
+		{1, 2, 4, NoOffset, nil, nil}, {2, 0, 4, NoOffset, nil, nil}, {2, 3, 4, NoOffset, nil, nil}, {2, 2, 2, NoOffset, nil, nil}, {2, 2, 10, NoOffset, nil, nil},
+		{2, 2, 4, NoOffset, batchesAt(1), nil}, {2, 2, 4, NoOffset, batchesAt(4), nil}, {2, 2, 4, NoOffset, batchesAt(3, 2), nil},
+		{2, 2, 4, NoOffset, batchesAt(2)[1:], nil}, {2, 2, 4, NoOffset, transactional, nil}, {2, 2, 4, 3, batchesAt(2), nil},
 	} {
 		if out := s.Apply(EncodePiece(Tag{}, 0, 0, p)); out.Code == api.Code_OK || string(s.Save()) != before {
 			t.Errorf("%+v is taken", p)
@@ -208,7 +208,7 @@ func BenchmarkPiece(b *testing.B) {
 			s.Apply(EncodeProduce(Tag{}, 0, 0, headerOnlyBatch(0, 0, 0, int64(count))))
 			for b.Loop() {
 				if p, runs := s.Pass(); runs {
-					s.Apply(EncodePiece(Tag{}, 0, 0, Piece{p.Number, p.Cursor, p.Cursor + 1, NoOffset, batchesAt(p.Cursor)}))
+					s.Apply(EncodePiece(Tag{}, 0, 0, Piece{p.Number, p.Cursor, p.Cursor + 1, NoOffset, batchesAt(p.Cursor), nil}))
 				} else {
 					s.Apply(EncodePass(Tag{}, 0, 0, count))
 				}

@@ -55,7 +55,7 @@ func TestGolden(t *testing.T) {
 		{"transactional", EncodeTransactional(Tag{Origin: 1, Number: 2}, 1000, 200, Write{Number: 9, Batch: []byte("batch")}), "01060102e80709c801056261746368"},
 		{"compacted", EncodeSettings(Tag{}, 0, Settings{3, 4, 5, 6, Compaction{true, 2, 3, 4, 5, 6}}), "0107000000" + "03040607" + "010203040506"},
 		{"pass", EncodePass(Tag{}, 0, 3, 4), "01080000000304"},
-		{"piece", EncodePiece(Tag{}, 0, 3, Piece{4, 5, 9, 6, []byte("b")}), "0109000000" + "0304050907" + "0162"},
+		{"piece", EncodePiece(Tag{}, 0, 3, Piece{4, 5, 9, 6, []byte("b"), nil}), "0109000000" + "0304050907" + "0162"},
 		{"stamp", EncodeStamp(Tag{}, 0, 3, 4), "010a0000000304"},
 		{"cleaning", apply(compactionExample()...).cleaning.append(nil, api.CompactionLevel), "090603ffffffffffffffff7f00" + "02090206" + "0602" + "010603" + "02" + "010100013d00" + "000200000000"},
 		{"ledger", apply(transactionExample()...).ledger.append(nil), "010100" + "01" + "07010216010118" + "01" + "071514" + "01" + "0116"},
