@@ -74,6 +74,7 @@ func TestTenThousandBadConnections(t *testing.T) {
 			if code := produced(w.ask(huge)).ErrorCode; code != messageTooLarge {
 				t.Fatalf("a batch of 10 GiB gets code %d", code)
 			}
+			check(t, good.SetDeadline(time.Now().Add(patience)))
 			good.roundTrip(100)
 			measure()
 		}
