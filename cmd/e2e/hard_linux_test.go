@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"context"
+	"flag"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -41,9 +42,14 @@ func hardestBatches(t *testing.T) (batches [][]byte) {
 	return batches
 }
 
+var hardest = flag.Bool("hardest", false, "run TestHardestBatches, which takes a minute")
+
 // The hardest batches are checked, converted to gzip at level 9, and compacted. The log has the number of
 // elections, which should be 0. TestHardBatchesCauseNoElection of package broker asserts that in virtual time.
 func TestHardestBatches(t *testing.T) {
+	if !*hardest {
+		t.Skip("needs -hardest")
+	}
 	batches := hardestBatches(t)
 	c := newCluster(t, today, processtest.Setup{})
 	c.run(today, "topic", "create", "large", "--partitions", "1", "--config", "max.message.bytes=67108864", "--config", "retention.ms=-1")
