@@ -36,9 +36,10 @@ func TestMovingFromKafka(t *testing.T) {
 	m.awaitRead(&mirrored, 1)
 	m.restartLeader(func() { m.awaitRead(&mirrored, 200) })
 
-	stopConsumer()
 	m.awaitOffsets(m.reprise, 200)
 	t.Log(m.shell())
+	stopConsumer()
+	m.awaitRead(&mirrored, 200)
 	// Without the mirrored offsets, this consumer would skip what was sent while it was stopped.
 	stopConsumer = m.consume(m.reprise, &billed, member, kgo.ConsumeResetOffset(kgo.NewOffset().AtEnd()))
 	m.awaitRead(&billed, 200)
