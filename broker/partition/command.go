@@ -44,8 +44,7 @@ type Write struct {
 	Batch  []byte
 	// AppendTime gives the records the time of the command. It needs api.SettingsLevel.
 	AppendTime bool
-	// memory, unless it is nil, has headBytes of room and then Batch.
-	memory []byte
+	memory     staged
 }
 
 // headBytes is the most that a command has before its batch.
@@ -54,20 +53,13 @@ const headBytes = 2 + 6*10
 // Prepare copies the batch to where its command will be, so that encoding it copies nothing. The result
 // is for one command.
 func (w Write) Prepare() Write {
-	w.memory = append(make([]byte, headBytes), w.Batch...)
-	w.Batch = w.memory[headBytes:]
+	w.memory, w.Batch = stage(headBytes, w.Batch)
 	return w
 }
 
 // append ends a command with the batch.
 func (w Write) append(b []byte, now api.Milliseconds) []byte {
-	if head := codec.AppendUvarint(b, uint64(len(w.Batch))); w.memory == nil {
-		b = append(head, w.Batch...)
-	} else {
-		b = w.memory[headBytes-len(head):]
-		copy(b, head)
-	}
-	if w.AppendTime {
+	if b = w.memory.join(b, w.Batch); w.AppendTime {
 		batch.SetAppendTime(b[len(b)-len(w.Batch):], now)
 	}
 	return b

@@ -19,13 +19,7 @@ func EncodePass(tag Tag, now, age api.Milliseconds, end api.Offset) []byte {
 // EncodePiece makes the command that carries the next piece of a pass.
 func EncodePiece(tag Tag, now, age api.Milliseconds, p Piece) []byte {
 	b := codec.AppendUvarint(encodeWithAge(kindPiece, tag, now, age), p.Pass)
-	head := codec.AppendUvarint(appendOffsets(b, p.From, p.To, p.FirstTombstone+1), uint64(len(p.Batches)))
-	if p.memory == nil {
-		return append(head, p.Batches...)
-	}
-	b = p.memory[pieceHeadBytes-len(head):]
-	copy(b, head)
-	return b
+	return p.memory.join(appendOffsets(b, p.From, p.To, p.FirstTombstone+1), p.Batches)
 }
 
 // EncodeStamp makes the command that starts the delete retention of the tombstones below an offset;

@@ -19,8 +19,7 @@ type Piece struct {
 	// its leader epoch the term in which its records were produced. Kafka's clients compare epochs
 	// before offsets, so they would not commit a position whose epoch has decreased.
 	Batches []byte
-	// memory, unless it is nil, has pieceHeadBytes of room and then Batches.
-	memory []byte
+	memory  staged
 }
 
 // pieceHeadBytes is the most that a command has before the batches of its piece.
@@ -28,8 +27,7 @@ const pieceHeadBytes = headBytes + 4*10
 
 // Prepare is like Write.Prepare.
 func (p Piece) Prepare() Piece {
-	p.memory = append(make([]byte, pieceHeadBytes), p.Batches...)
-	p.Batches = p.memory[pieceHeadBytes:]
+	p.memory, p.Batches = stage(pieceHeadBytes, p.Batches)
 	return p
 }
 

@@ -1,0 +1,23 @@
+package partition
+
+import "github.com/reprise-mq/reprise/broker/codec"
+
+// staged is the memory of one future command: free space for its head, and then its batches.
+type staged []byte
+
+// stage copies batches behind so many free bytes.
+func stage(free int, batches []byte) (_ staged, copied []byte) {
+	s := append(make([]byte, free), batches...)
+	return s, s[free:]
+}
+
+// join returns the command that has a head and ends with batches. It copies them only if s is nil.
+func (s staged) join(head, batches []byte) []byte {
+	head = codec.AppendUvarint(head, uint64(len(batches)))
+	if s == nil {
+		return append(head, batches...)
+	}
+	s = s[len(s)-len(batches)-len(head):]
+	copy(s, head)
+	return s
+}
