@@ -97,7 +97,7 @@ func (s *Store) scrubbedTo(g *segment, at place, term api.Term, err error) {
 		s.reportDamage(g)
 	}
 	s.scrub.left -= max(at.position-s.scrub.at.position, headerBytes)
-	s.scrub.ahead = -s.scrub.left - int64(s.limits.LargeEntryBytes)
+	s.scrub.ahead = -s.scrub.left - int64(s.limits.MinLoadBytes) // less costs the disk next to nothing
 	s.scrub.at, s.scrub.term = at, term
 	if err != nil || at.position >= g.length {
 		s.scrub.segment, s.scrub.at = g.index+1, place{}
