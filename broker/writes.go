@@ -61,7 +61,7 @@ func (h *handlers) decideLater(id api.GroupID, w checkedWrite) {
 // the first of them would pass the journal, and its conversion would copy them all again.
 func (n *Node) expectLargeBatches() {
 	applied, state := n.meta.group.replica.Applied(), n.meta.state
-	if applied == n.sizesSeen || n.cfg.DirectBytes == 0 || state.Level() < api.SettingsLevel {
+	if applied == n.sizesSeen || n.journal.ExpectsExtents() || n.cfg.DirectBytes == 0 || state.Level() < api.SettingsLevel {
 		return
 	}
 	n.sizesSeen = applied

@@ -44,6 +44,9 @@ func (j *Journal) ExpectExtents() {
 	}
 }
 
+// ExpectsExtents reports whether ExpectExtents has nothing left to do.
+func (j *Journal) ExpectsExtents() bool { return j.conversion != unconverted }
+
 // MayHaveExtents reports whether data may ever have been written directly to this node's segments.
 func (j *Journal) MayHaveExtents() bool { return j.withExtents }
 
