@@ -13,7 +13,8 @@ import (
 func TestManyOldEntriesAreOverdue(t *testing.T) {
 	fx := newFixture(t, 256<<10, 4)
 	fx.mustOpen()
-	for g, count := range []api.Index{0, overdueEntries - 1, overdueEntries} {
+	many := api.Index(fx.j.opts.Limits.OverdueEntries)
+	for g, count := range []api.Index{0, many - 1, many} {
 		u := Update{Group: api.GroupID(g), Install: &Install{Replica: 1}}
 		for index := range count {
 			u.Entries = append(u.Entries, entry(index+1, 1, "x"))

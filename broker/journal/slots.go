@@ -195,7 +195,7 @@ func (j *Journal) rewriteImages(f *file) {
 		for _, u := range i.asUpdates() {
 			j.gathering.add(&u)
 		}
-		if len(i.entries) >= overdueEntries {
+		if len(i.entries) >= j.opts.Limits.OverdueEntries {
 			j.overdue = append(j.overdue, g)
 		}
 		i.detach()
@@ -296,9 +296,6 @@ func (j *Journal) NeedCheckpoint() []api.GroupID {
 	j.needCheckpoint = slices.DeleteFunc(j.needCheckpoint, func(g api.GroupID) bool { return !helps(g) })
 	return slices.Clone(j.needCheckpoint)
 }
-
-// overdueEntries is the number of old entries that is worth the sync of a checkpoint.
-const overdueEntries = 1024
 
 // TakeOverdue lists the groups whose images were rewritten with many entries since the last call. They
 // should make a checkpoint. A trickle of small entries, such as a coordinator's, takes hours to reach

@@ -70,6 +70,9 @@ type Node struct {
 	// Holders limits the groups with extents in one journal batch. Each of them costs a sync, and many
 	// syncs take longer than writing the data twice.
 	Holders int
+	// OverdueEntries is the number of entries from which a group makes a checkpoint when the journal has
+	// rewritten them. Fewer are not worth the sync.
+	OverdueEntries int
 	// RecoveryBytes limits one read of the journal, so that the piece stays in the CPU's cache.
 	RecoveryBytes int
 
@@ -159,6 +162,7 @@ func DefaultNode() *Node {
 		IdleBytes:       256 << 10,
 		KeptBufferBytes: 8 << 20,
 		Holders:         16,
+		OverdueEntries:  1024,
 		RecoveryBytes:   1 << 20,
 
 		TailBytes:         1 << 20,

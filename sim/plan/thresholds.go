@@ -86,6 +86,7 @@ var thresholds = []threshold{
 	{"node.IdleBytes", 1, 1 * kibi},
 	{"node.KeptBufferBytes", 512, 16 * kibi},
 	{"node.Holders", 1, 2},
+	{"node.OverdueEntries", 1, 16},
 	{"node.RecoveryBytes", 512, 64 * kibi},
 	{"node.TailBytes", 64, 64 * kibi},
 	{"node.ChunkBytes", 64, 16 * kibi},
