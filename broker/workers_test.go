@@ -102,3 +102,20 @@ func TestHardBatchesCauseNoElection(t *testing.T) {
 	c.alterAll("max.compaction.lag.ms", "1000", "cleanup.policy", "compact")
 	beside("compaction", func() bool { return c.Nodes["n1:1"].Partitions()[0].Compaction.GetCleanOffset() > 0 })
 }
+
+// The loop could check a small plain batch at once, but not while its client has an earlier one on a worker.
+func TestSmallWriteWaitsForAnEarlierJob(t *testing.T) {
+	c := newCluster(t, 1)
+	for i, name := range three {
+		c.Start(name, func(cfg *broker.Config) { cfg.Init, cfg.Join = i == 0, three[:i] })
+	}
+	c.prepareTopic(three...)
+	c.elect(1, three...)
+	c.Hosts["n1:1"].Work = func(work func()) env.Time { work(); return env.Second }
+	packed := produce("t", 0, encoded(t, batch.NewGzip(), 0, batch.Record{}))
+	c.post("n1:1", packed)
+	second := c.ask("n1:1", produce("t", 0, encoded(t, batch.Plain{}, 0, batch.Record{}))).GetProduce()
+	if first := c.client.answers[packed.Id].GetProduce(); first == nil || second.GetBaseOffset() != first.BaseOffset+1 {
+		t.Fatalf("the first write gets %v, and the second %v", first, second)
+	}
+}
