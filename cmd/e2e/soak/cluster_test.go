@@ -81,15 +81,21 @@ func (c *cluster) move(turn int) {
 }
 
 // backUp adds to a backup and verifies it. It sometimes starts over, because the backup of a compacted
-// topic grows with each run.
+// topic grows with each run. After a failure the soak goes on, because no other check needs the backup.
 func (c *cluster) backUp(turn int) {
 	const runsPerFolder = 3
 	folder := filepath.Join(c.Folder, "backup")
 	if turn%runsPerFolder == 0 {
 		c.must(os.RemoveAll(folder))
 	}
-	c.Command("backup", folder, "--keep-deleted", "0", "--transaction-wait", processtest.Patience.String())
-	c.Command("backup", folder, "--verify")
+	result := c.Attempt("backup", folder, "--keep-deleted", "0", "--transaction-wait", processtest.Patience.String())
+	if result.Code == 0 {
+		result = c.Attempt("backup", folder, "--verify")
+	}
+	if result.Code != 0 {
+		c.T.Errorf("backup %d: exit code %d\n%s%s", turn+1, result.Code, result.Output, result.Errors)
+		return
+	}
 	c.backups++
 }
 
@@ -128,10 +134,10 @@ func parse(m client.Message) record {
 	return record{histories.ParsePayload(m.Offset, payload), histories.Key(key), m.Value == nil}
 }
 
-// awaitProgress waits until the group's commits, and retention or compaction, have passed the end that
-// each partition had at the previous call.
-func (c *cluster) awaitProgress(partitions []*partition) {
-	for _, p := range partitions {
+// awaitProgress waits until the group's commits, the reader with sessions, and retention or compaction
+// have passed the end that each partition had at the previous call.
+func (c *cluster) awaitProgress(l *load) {
+	for _, p := range l.partitions {
 		mark := int64(p.progressMark)
 		p.progressMark = p.end
 		passes := func(offset int64, err error) error {
@@ -141,6 +147,9 @@ func (c *cluster) awaitProgress(partitions []*partition) {
 			return err
 		}
 		c.Await("a commit in "+p.String(), func() error { return passes(c.committed(p)) })
+		if p.topic != stream {
+			c.Await("a fetch session has read "+p.String(), func() error { return passes(l.sessions.position(p), nil) })
+		}
 		if p.topic == table {
 			c.AwaitCleaned(p.topic, int(p.number), mark+1)
 			continue

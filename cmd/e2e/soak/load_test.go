@@ -43,6 +43,7 @@ type load struct {
 	partitions    []*partition
 	producers     map[string]*kgo.Client // by topic
 	member        *member
+	sessions      *sessionReader
 
 	latencies                   latencies
 	values, bytes, transactions atomic.Int64
@@ -56,7 +57,7 @@ func newLoad(c *cluster, roundTime time.Duration, rate int) *load {
 	l.addTopic(c, stream, l.steps(streamWrites)*l.streamRecords*streamRecordBytes, kgo.ProducerBatchCompression(kgo.NoCompression()))
 	l.addTopic(c, table, smallBytes, kgo.ProducerBatchCompression(kgo.ZstdCompression()))
 	l.addTopic(c, ledger, smallBytes, kgo.TransactionalID(ledger), kgo.TransactionTimeout(2*processtest.Patience))
-	l.member = startMember(c)
+	l.member, l.sessions = startMember(c), startSessionReader(c)
 	return l
 }
 

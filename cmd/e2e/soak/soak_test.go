@@ -1,7 +1,9 @@
-// Package soak runs real nodes under load and faults for a given time; see docs/soak.md.
+// Package soak is a long-running test that looks for lost records and resource leaks in a cluster of
+// real nodes; see docs/soak.md.
 //
-// A run is a series of rounds on the same topics and clients. Each round has one disturbance and its
-// own history, which is checked and then dropped. So the test's memory does not depend on its length.
+// The test runs in rounds. In each round, clients write and read while the test kills a node, moves a
+// replica or makes a backup. The test then checks what the clients wrote and read in that round, and
+// discards this history, so that a longer run needs no more memory.
 package soak
 
 import (
@@ -21,7 +23,7 @@ import (
 var (
 	length = flag.Duration("time", shortestRun, "how long the load runs")
 	rate   = flag.Int("rate", 1, "megabytes a second that are written to the topic stream")
-	out    = flag.String("out", "", "the folder for the page and a failed history; by default that of -artifacts")
+	out    = flag.String("out", "", "the folder for the page, logs, profiles and a failed history; by default that of -artifacts")
 )
 
 const (
@@ -55,15 +57,21 @@ func TestSoak(t *testing.T) {
 	s.load = newLoad(s.cluster, roundTime, *rate)
 	s.watch = startWatch(s.cluster, &s.load.latencies, *length)
 	t.Logf("the page is %s; node 1 has its profiles at http://%s/debug/pprof/", s.pagePath(), s.profiler)
-	defer s.writePage("passed")
+	state := "failed" // stays after a panic, which T.Failed does not report yet
+	defer func() { s.writePage(state) }()
+	defer s.saveLogs()
+	defer s.saveProfiles("end")
 
 	for due := time.Duration(0); due+roundTime <= *length; due += roundTime {
 		time.Sleep(due - time.Since(s.watch.begun))
 		s.runRound(func() { cycle[s.rounds%len(cycle)](s.rounds / len(cycle)) })
 		if s.rounds++; s.rounds%len(cycle) == 0 {
-			s.awaitProgress(s.load.partitions)
+			s.awaitProgress(s.load)
 			t.Log(s.summary())
 			s.writePage("running")
+		}
+		if s.rounds == int(*length/roundTime/2) {
+			s.saveProfiles("half")
 		}
 	}
 	if *length >= shortestJudged {
@@ -74,6 +82,7 @@ func TestSoak(t *testing.T) {
 	for _, finding := range s.growing {
 		t.Error(finding)
 	}
+	state = "passed"
 }
 
 // runRound writes during a disturbance, and then accounts for every record.
@@ -96,6 +105,24 @@ func (s *soak) runRound(disturb func()) {
 		s.T.Fatalf("round %d, whose history is %s:\n%v", s.rounds+1, path, errors.Join(err, r.save(path)))
 	}
 	s.records += r.records
+}
+
+// saveProfiles saves profiles of node 1. They are empty if it does not answer.
+func (s *soak) saveProfiles(when string) {
+	for _, kind := range []string{"heap", "goroutine"} {
+		s.save(kind+"-"+when+".pprof", download(s.profiler, "/debug/pprof/"+kind))
+	}
+}
+
+// saveLogs copies the nodes' logs out of the cluster's folder, which is removed when the test ends.
+func (s *soak) saveLogs() {
+	for _, n := range s.Nodes {
+		s.save(fmt.Sprintf("node-%d.log", n.ID), n.Process.Printed())
+	}
+}
+
+func (s *soak) save(name, content string) {
+	s.must(os.WriteFile(filepath.Join(s.folder, name), []byte(content), 0o666))
 }
 
 func (s *soak) summary() string {

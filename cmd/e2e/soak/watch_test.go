@@ -72,7 +72,7 @@ func (w *watch) taken() []sample {
 }
 
 func measure(monitor, folder string) (used [len(resources)]float64) {
-	metrics := scrape(monitor)
+	metrics := download(monitor, "/metrics")
 	for i, r := range resources {
 		if r.metric == "" {
 			used[i] = float64(folderBytes(folder, r.journal)) / r.unit
@@ -85,9 +85,9 @@ func measure(monitor, folder string) (used [len(resources)]float64) {
 
 var scraper = http.Client{Timeout: 5 * time.Second, Transport: &http.Transport{DisableCompression: true}}
 
-// scrape returns a node's metrics, or "" if it does not answer.
-func scrape(monitor string) string {
-	answer, err := scraper.Get("http://" + monitor + "/metrics")
+// download returns a page of a node, or "" if the node does not answer.
+func download(address, path string) string {
+	answer, err := scraper.Get("http://" + address + path)
 	if err != nil {
 		return ""
 	}
