@@ -180,6 +180,9 @@ func (t *kafkaTopic) Delete(ctx context.Context) error {
 	}
 	defer admin.Close()
 	_, err = kadm.NewClient(admin).DeleteTopic(ctx, t.name)
+	if errors.Is(err, kerr.UnknownTopicOrPartition) { // a slow broker has made the client repeat the request
+		return nil
+	}
 	return err
 }
 

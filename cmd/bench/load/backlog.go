@@ -51,7 +51,7 @@ func (t *trial) fillDisk(ctx context.Context, bytes int) (records int, err error
 	if err := t.mark(ctx, endMark); err != nil {
 		return 0, err
 	}
-	if err := t.awaitQuiet(ctx); err != nil {
+	if err := t.awaitQuiet(ctx, maxQuietWait); err != nil {
 		return 0, err
 	}
 	return records, t.Cluster.Evict()

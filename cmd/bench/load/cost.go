@@ -15,6 +15,8 @@ const (
 	quietCores   = 0.3
 	quietTime    = 200 * time.Millisecond
 	maxQuietWait = 5 * time.Second
+	// deletionWait is added to maxQuietWait for each partition of a deleted topic.
+	deletionWait = 30 * time.Millisecond
 )
 
 // cost is the time, CPU and memory that a piece of work used.
@@ -85,11 +87,11 @@ func (t *trial) usage() (all machine.Usage, err error) {
 	return all, nil
 }
 
-// awaitQuiet waits up to maxQuietWait for the servers' CPU use to fall below quietCores, and then
+// awaitQuiet waits up to the limit for the servers' CPU use to fall below quietCores, and then
 // flushes the page cache to disk.
-func (t *trial) awaitQuiet(ctx context.Context) error {
+func (t *trial) awaitQuiet(ctx context.Context, limit time.Duration) error {
 	defer machine.Flush()
-	for range maxQuietWait / quietTime {
+	for range limit / quietTime {
 		c, err := t.costOf(func() error { return sleep(ctx, quietTime) })
 		if err != nil || c.cores() < quietCores {
 			return err

@@ -96,7 +96,7 @@ func (t *trial) cleanUp(ctx context.Context) error {
 	if err := t.topic.Delete(ctx); err != nil {
 		return fmt.Errorf("delete the topic: %w", err)
 	}
-	return t.awaitQuiet(ctx)
+	return t.awaitQuiet(ctx, maxQuietWait+time.Duration(t.options.Partitions)*deletionWait)
 }
 
 func sleep(ctx context.Context, d time.Duration) error {

@@ -40,7 +40,7 @@ func (t *trial) stream(ctx context.Context) error {
 	t.reportProduced(records, producing)
 	// Let the third replica catch up before counting the bytes written. It may lag, because two
 	// replicas are enough for an acknowledgment.
-	if err := t.awaitQuiet(ctx); err != nil {
+	if err := t.awaitQuiet(ctx, maxQuietWait); err != nil {
 		return err
 	}
 	if after, ok := t.writtenBytes(); ok && t.options.Codec == cluster.Uncompressed {
