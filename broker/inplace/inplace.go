@@ -19,9 +19,10 @@ const (
 	maxDepth = 8
 )
 
-// Unmarshal is proto.Unmarshal, except that byte strings of m may be parts of b. So b must not
-// change while they are in use, and each of them keeps all of b in memory. It merges into m, whose
-// type must have no required fields.
+// Unmarshal decodes b into m without copying large bytes fields: they become slices of b. So the
+// caller must not modify b while m is in use, and any such field keeps all of b in memory.
+//
+// Unlike proto.Unmarshal, it does not reset m first. The message type must have no required fields.
 func Unmarshal(b []byte, m proto.Message) error {
 	return decoder{large: largeBytes}.merge(b, m)
 }

@@ -76,7 +76,8 @@ var allRows = []row{
 	{idleRow, "3,000 idle partitions on a new cluster of Reprise, and its restart", load.Idle(3000), []system{reprise}},
 }
 
-// injectsFault reports whether the row times a fault. It then has no rate to settle and no loop to profile.
+// injectsFault reports whether the benchmark freezes or kills nodes to measure their recovery time.
+// Such benchmarks skip Kafka's extra warm-up and Reprise's CPU profile, which both need a steady load.
 func (r row) injectsFault() bool {
 	return slices.Contains([]string{"freeze", "kill", "restart"}, r.name)
 }
