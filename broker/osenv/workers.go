@@ -10,6 +10,9 @@ import (
 // for a whole batch, so a large machine does not get one for each core.
 const minWorkers, maxWorkers = 2, 8
 
+// workerCount is fixed at the start, because the process may lower GOMAXPROCS while it has little to do.
+var workerCount = min(max(runtime.GOMAXPROCS(0), minWorkers), maxWorkers)
+
 type workers struct {
 	inbox *inbox
 	crew  *crew
@@ -18,7 +21,7 @@ type workers struct {
 
 // Workers returns the process's workers, which are goroutines. Stop does not wait for them.
 func (d *Driver) Workers() env.Workers {
-	return workers{d.inbox, newCrew(d.ended), min(max(runtime.GOMAXPROCS(0), minWorkers), maxWorkers)}
+	return workers{d.inbox, newCrew(d.ended), workerCount}
 }
 
 // Count implements env.Workers.

@@ -6,6 +6,7 @@ import (
 	"io"
 	"log/slog"
 	"net"
+	"runtime"
 	"slices"
 	"strings"
 	"time"
@@ -90,6 +91,10 @@ so all nodes may have one command line. A node that has data needs neither.`,
 			defer stop()
 			cli.OutliveReaders()
 			paceCollector(cmd.Context(), f.memoryBytes/2)
+			go spareCores(cmd.Context())
+			if f.pprof == "" {
+				runtime.MemProfileRate = 0
+			}
 			return f.outcome(serve(cmd.Context(), cfg, f.monitor))
 		},
 	}
