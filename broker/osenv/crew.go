@@ -8,7 +8,7 @@ const maxIdle = 16
 // crew runs functions on goroutines that it uses again. A new goroutine would first have to grow its
 // stack, which costs about as much as the check of a small batch.
 type crew struct {
-	// next hands a function to an idle goroutine. It has no buffer, so no function waits for another.
+	// next is read by the idle goroutines. It is unbuffered, so a send succeeds only if one is idle.
 	next chan func()
 	idle atomic.Int32
 	// ended dismisses the idle goroutines when it is closed.

@@ -4,7 +4,7 @@ import "time"
 
 // lingerTime is the longest time that a small append waits for further appends to its file. No
 // client waits for such an append, and a longer time also merges those of partitions with little traffic.
-const lingerTime = 100 * time.Millisecond
+const lingerTime = time.Second
 
 // linger delays the newly queued call c if it is a small append, and reports whether it did. This
 // merges many small appends into one write and one wake-up of a worker. The process cannot observe

@@ -1,7 +1,6 @@
 package osenv
 
 import (
-	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
@@ -11,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/broker/internal/bufferpool"
 )
 
 // zeros is the buffer that is written repeatedly to zero-fill a new file.
@@ -79,7 +79,7 @@ func (d *Disk) change(l *fileQueue, calls []*call) error {
 	}
 	switch c.kind {
 	case appendTo:
-		return l.write(l.size, merge(calls))
+		return l.append(calls)
 	case writeAt:
 		return l.write(c.position, c.data)
 	case truncate:
@@ -88,15 +88,18 @@ func (d *Disk) change(l *fileQueue, calls []*call) error {
 	panic(fmt.Sprintf("osenv: no such call: %d", c.kind))
 }
 
-func merge(calls []*call) []byte {
+// append carries out several appends with one write.
+func (l *fileQueue) append(calls []*call) error {
 	if len(calls) == 1 {
-		return calls[0].data
+		return l.write(l.size, calls[0].data)
 	}
-	pieces := make([][]byte, len(calls))
-	for i, c := range calls {
-		pieces[i] = c.data
+	memory := bufferpool.Shared.Get(mergeMax)
+	defer bufferpool.Shared.Put(memory)
+	merged := (*memory)[:0]
+	for _, c := range calls {
+		merged = append(merged, c.data...)
 	}
-	return bytes.Join(pieces, nil)
+	return l.write(l.size, merged)
 }
 
 // write writes to the open file. If that fails, it tries to restore the file's size.

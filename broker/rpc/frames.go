@@ -65,15 +65,31 @@ func (f *borrowedFrames) unmarshal(data mem.BufferSlice) error {
 	for run := range piecesOf(data).Runs() {
 		if run.Number == fieldFrames {
 			f.frames = append(f.frames, run.Content())
-			continue
-		}
-		if err := inplace.Unmarshal(run.Bytes(), &m); err != nil {
+		} else if err := f.addFields(run.Bytes(), &m); err != nil {
 			return err
 		}
-		f.frames, m.Frames = appendWhole(f.frames, m.Frames), nil
 	}
 	data.Ref()
 	f.from, f.buffers = env.Endpoint(m.From), data
+	return nil
+}
+
+// addFields borrows the frames among some encoded fields, and decodes the other fields into m.
+func (f *borrowedFrames) addFields(b []byte, m *Frames) error {
+	for len(b) > 0 {
+		number, kind, size := protowire.ConsumeField(b)
+		if size < 0 {
+			return protowire.ParseError(size)
+		}
+		if number == fieldFrames && kind == protowire.BytesType {
+			_, _, tag := protowire.ConsumeTag(b)
+			frame, _ := protowire.ConsumeBytes(b[tag:])
+			f.frames = append(f.frames, inplace.Pieces{frame})
+		} else if err := inplace.Unmarshal(b[:size], m); err != nil {
+			return err
+		}
+		b = b[size:]
+	}
 	return nil
 }
 
