@@ -65,17 +65,23 @@ func (s *subscriber) mayDropOut(timeout env.Time, resume func()) {
 	})
 }
 
-// poll fetches once in each partition. If that gives no records, it takes its time to say so.
+// poll fetches once in each partition. If that gives no records, it takes its time to say so, unless it has
+// skipped markers or aborted records.
 func (s *subscriber) poll(limit int, wait env.Time, done func([]pipeline.Polled)) {
 	s.locate(func() {
+		before := s.positions()
 		s.fetch(func(fetched map[*cursor][]histories.Record) {
-			if polled := s.take(fetched, limit); len(polled) > 0 {
+			if polled := s.take(fetched, limit); len(polled) > 0 || !slices.Equal(before, s.positions()) {
 				done(polled)
 				return
 			}
 			s.after(wait, func() { done(nil) })
 		})
 	})
+}
+
+func (s *subscriber) positions() []api.Offset {
+	return mapped(s.owned, func(at *cursor) api.Offset { return at.offset })
 }
 
 // locate tries to read the group's offsets for the cursors that have none.
