@@ -7,6 +7,7 @@ import (
 	"io"
 
 	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/internal/pages"
 )
 
 // Compression is a way to compress the records of a batch. The numbers are Kafka's.
@@ -138,7 +139,7 @@ func (Plain) Decompress(src []byte, limit int) ([]byte, error) {
 func AppendAll(dst []byte, r io.Reader, limit int) ([]byte, error) {
 	for end := len(dst) + limit; len(dst) <= end; {
 		if len(dst) == cap(dst) {
-			dst = append(make([]byte, 0, min(2*len(dst)+bytes.MinRead, end+1)), dst...)
+			dst = append(pages.Make(min(2*len(dst)+bytes.MinRead, end+1))[:0], dst...)
 		}
 		n, err := r.Read(dst[len(dst):min(cap(dst), end+1)])
 		switch dst = dst[:len(dst)+n]; {

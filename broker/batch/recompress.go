@@ -1,6 +1,10 @@
 package batch
 
-import "fmt"
+import (
+	"fmt"
+
+	"github.com/reprise-mq/reprise/broker/internal/pages"
+)
 
 // Leveled is a Codec that can trade time for space.
 type Leveled interface {
@@ -22,7 +26,7 @@ func Recompress(data []byte, codecs Codecs, to Packing, limit int) (out []byte, 
 	if err != nil {
 		return nil, len(plain), err
 	}
-	out = append(make([]byte, 0, len(data)), data[:headerSize]...)
+	out = append(pages.Make(len(data))[:0], data[:headerSize]...)
 	switch c := codecs.Get(to.Compression).(type) {
 	case nil:
 		return nil, len(plain), fmt.Errorf("%w: %s", ErrUnsupportedCompression, to.Compression)

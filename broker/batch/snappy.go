@@ -2,10 +2,11 @@ package batch
 
 import (
 	"bytes"
-	"slices"
 
 	"github.com/klauspost/compress/s2"
 	"github.com/klauspost/compress/snappy"
+
+	"github.com/reprise-mq/reprise/broker/internal/pages"
 )
 
 // Kafka's clients send snappy as one raw block, or in the framing of the Java library xerial:
@@ -29,7 +30,7 @@ func (snappyCodec) ID() Compression { return Snappy }
 
 // Compress appends one raw block.
 func (snappyCodec) Compress(dst, src []byte) []byte {
-	dst = slices.Grow(dst, s2.MaxEncodedLen(len(src)))
+	dst = pages.Grow(dst, s2.MaxEncodedLen(len(src)))
 	return append(dst, s2.EncodeSnappy(dst[len(dst):cap(dst)], src)...)
 }
 
@@ -63,7 +64,7 @@ func appendSnappyBlock(dst, block []byte, limit int) ([]byte, error) {
 	case size > limit:
 		return dst, ErrTooLarge
 	}
-	out := slices.Grow(dst, size)[:len(dst)+size]
+	out := pages.Grow(dst, size)[:len(dst)+size]
 	// The library's other decoder accepts extensions that most consumers cannot read.
 	if _, err := snappy.DecodeStrict(out[len(dst):], block); err != nil {
 		return out, corruptError("snappy data")

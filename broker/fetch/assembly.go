@@ -7,6 +7,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/batch"
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/broker/internal/jobs"
+	"github.com/reprise-mq/reprise/broker/internal/pages"
 	"github.com/reprise-mq/reprise/broker/segment"
 )
 
@@ -85,7 +86,7 @@ func fills(bytes int, memory []byte) bool { return bytes >= cap(memory)/3 }
 
 // join appends the batches to out.
 func (a *assembly) join(out []byte) []byte {
-	out = slices.Grow(out, a.bytes)
+	out = pages.Grow(out, a.bytes)
 	for i := range a.frames {
 		at := len(out)
 		out = append(out, a.frames[i].Data...)

@@ -7,6 +7,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/batch"
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/broker/internal/jobs"
+	"github.com/reprise-mq/reprise/broker/internal/pages"
 )
 
 // transcodeLater lets a worker finish an answer. The job has another owner than the client's writes, so that
@@ -33,7 +34,7 @@ func (r *Reader) transcodeLater(client env.Endpoint, a *assembly, done func()) {
 // several times as much. Sparse batches are split, and append times are written into the records, unless
 // the client reads them. The answer keeps its first batch, and as many others as still fit.
 func (a *assembly) transcode(codecs batch.Codecs, limit int) {
-	answer, out := a.response.GetFetch(), make([]byte, 0, a.bytes)
+	answer, out := a.response.GetFetch(), pages.Make(a.bytes)[:0]
 	for data, rest := cutBatch(a.join(nil)); data != nil; data, rest = cutBatch(rest) {
 		var err error
 		if out, err = a.appendReadable(out, data, codecs, limit); err != nil && len(out) == 0 {

@@ -1,13 +1,14 @@
 package inplace
 
 import (
-	"bytes"
 	"encoding/binary"
 	"iter"
 
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
+
+	"github.com/reprise-mq/reprise/broker/internal/pages"
 )
 
 // Pieces are bytes that lie in several places, such as the buffers in which a message has arrived.
@@ -21,8 +22,8 @@ func (p Pieces) Len() (n int) {
 	return n
 }
 
-// Join copies the bytes into memory of their own. Unlike make, it does not clear the memory first.
-func (p Pieces) Join() []byte { return bytes.Join(p, nil) }
+// Join copies the bytes into memory of their own.
+func (p Pieces) Join() []byte { return pages.Join(p...) }
 
 // Cut returns the first n bytes and the others. There must be that many.
 func (p Pieces) Cut(n int) (before, after Pieces) {

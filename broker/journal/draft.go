@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/reprise-mq/reprise/broker/codec"
+	"github.com/reprise-mq/reprise/broker/internal/pages"
 )
 
 // largeBytes is the size from which an entry's data is referenced, not copied, while a journal
@@ -74,7 +75,7 @@ func (d *draft) pieces(from int) iter.Seq[[]byte] {
 func (d *draft) seal(buffer []byte, h Header) []byte {
 	d.writeHeader(h)
 	size := int(sectors(d.size()))
-	out := append(append(slices.Grow(buffer[:0], size), tagHead), d.plain[:checkedFrom]...)
+	out := append(append(pages.Grow(buffer[:0], size), tagHead), d.plain[:checkedFrom]...)
 	sum := h.firstSum()
 	for piece := range d.pieces(checkedFrom) {
 		for step := range slices.Chunk(piece, sealStep) {

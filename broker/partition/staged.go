@@ -1,13 +1,16 @@
 package partition
 
-import "github.com/reprise-mq/reprise/broker/codec"
+import (
+	"github.com/reprise-mq/reprise/broker/codec"
+	"github.com/reprise-mq/reprise/broker/internal/pages"
+)
 
 // staged is the memory of one future command: free space for its head, and then its batches.
 type staged []byte
 
 // stage copies batches behind so many free bytes.
 func stage(free int, batches []byte) (_ staged, copied []byte) {
-	s := append(make([]byte, free), batches...)
+	s := pages.Join(make([]byte, free), batches)
 	return s, s[free:]
 }
 

@@ -13,11 +13,10 @@ const (
 	loadInterval = 100 * time.Millisecond
 	// busyShare is the utilization of half the cores at which the process takes all of them.
 	busyShare = 0.7
-	// bulkBytes, allocated within one interval, also count as busy. They announce long copies, which Go
-	// cannot interrupt to run the event loop.
+	// bulkBytes, allocated within one interval, mean large batches. Their jobs must not delay the event loop.
 	bulkBytes = 16 << 20
-	// calmSamples in a row must be below both limits before the process gives cores up.
-	calmSamples = 10
+	// The process keeps all cores for so many samples after a high utilization, and after large batches.
+	busySamples, bulkSamples = 10, 100
 )
 
 // spareCores runs Go on half of the cores while that is enough, until ctx ends. It does nothing if the
@@ -32,7 +31,7 @@ func spareCores(ctx context.Context) {
 		return
 	}
 	defer runtime.SetDefaultGOMAXPROCS()
-	var d demand
+	d := demand{hold: busySamples}
 	for samples := time.Tick(loadInterval); ctx.Err() == nil; {
 		<-samples
 		now, _ := readUsage()
@@ -69,17 +68,21 @@ func readUsage() (u processUsage, known bool) {
 type demand struct {
 	// cores is a moving average, so that one garbage collection does not count as load.
 	cores float64
-	calm  int
+	// hold is for how many more samples the process keeps all cores.
+	hold int
 }
 
 // add compares the usage between two samples with what so many cores carry.
 func (d *demand) add(before, now processUsage, cores int) {
 	used := float64(now.cpu-before.cpu) / float64(max(now.at.Sub(before.at), loadInterval))
 	d.cores += (used - d.cores) / 3
-	d.calm = min(d.calm+1, calmSamples)
-	if d.cores > busyShare*float64(cores) || now.allocated-before.allocated > bulkBytes {
-		d.calm = 0
+	d.hold = max(d.hold-1, 0)
+	switch {
+	case now.allocated-before.allocated > bulkBytes:
+		d.hold = bulkSamples
+	case d.cores > busyShare*float64(cores):
+		d.hold = max(d.hold, busySamples)
 	}
 }
 
-func (d *demand) isLow() bool { return d.calm == calmSamples }
+func (d *demand) isLow() bool { return d.hold == 0 }

@@ -7,7 +7,7 @@ import (
 
 func TestCoresFollowTheLoad(t *testing.T) {
 	for _, half := range []int{1, 4, 16} {
-		var d demand
+		d := demand{hold: busySamples}
 		var now processUsage
 		for _, phase := range []struct {
 			name        string
@@ -16,14 +16,17 @@ func TestCoresFollowTheLoad(t *testing.T) {
 			allocated   uint64
 			low         bool
 		}{
-			{"the start", calmSamples - 1, 0.4, 0, false},
+			{"the start", busySamples - 1, 0.4, 0, false},
 			{"a light load", 1, 0.4, 1 << 20, true},
 			{"one garbage collection", 1, 1, 0, true},
 			{"rest", 20, 0, 0, true},
 			{"a full load", 3, 1, 0, false},
-			{"a short pause", calmSamples - 1, 0, 0, false},
+			{"a short pause", busySamples - 1, 0, 0, false},
 			{"a longer pause", 1, 0, 0, true},
 			{"a large batch", 1, 0.1, 50 << 20, false},
+			{"its jobs", 5, 1, 0, false},
+			{"a wait for the next one", bulkSamples - 6, 0, 0, false},
+			{"the last one", 1, 0, 0, true},
 		} {
 			for range phase.samples {
 				before, cpu := now, time.Duration(phase.utilization*float64(half)*float64(loadInterval))

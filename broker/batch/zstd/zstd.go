@@ -8,11 +8,11 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"slices"
 
 	"github.com/klauspost/compress/zstd"
 
 	"github.com/reprise-mq/reprise/broker/batch"
+	"github.com/reprise-mq/reprise/broker/internal/pages"
 )
 
 // maxWindow bounds the memory of a decoder. Common producers stay at or below 8 MiB, which is also
@@ -93,7 +93,7 @@ func (c *codec) AppendDecompressed(dst, src []byte, limit int) ([]byte, error) {
 		// The usual case: one frame that gives the length of its contents. The library writes no
 		// further than the capacity of the buffer.
 		size := int(header.FrameContentSize)
-		dst = slices.Grow(dst, size)
+		dst = pages.Grow(dst, size)
 		if plain, err := c.whole.DecodeAll(src, dst[len(dst):len(dst):len(dst)+size]); err == nil {
 			return append(dst, plain...), nil
 		}

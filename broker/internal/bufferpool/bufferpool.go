@@ -4,6 +4,8 @@ package bufferpool
 import (
 	"math/bits"
 	"sync"
+
+	"github.com/reprise-mq/reprise/broker/internal/pages"
 )
 
 // Pooled buffers have a power of two as their size, from 1<<minClass to 1<<maxClass bytes. Smaller
@@ -27,7 +29,7 @@ var Shared Pool
 func (p *Pool) Get(length int) *[]byte {
 	class, pooled := classOf(length)
 	if !pooled {
-		return new(make([]byte, length))
+		return new(pages.Make(length))
 	}
 	b, ok := p.classes[class].Get().(*[]byte)
 	if !ok {

@@ -5,6 +5,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/internal/pages"
 )
 
 const (
@@ -55,10 +56,7 @@ func (r *Receiver) Allocate(run func(work, done func()), done func()) {
 	}
 	e.allocating = true
 	var memory []byte
-	run(func() {
-		memory = make([]byte, e.size)
-		clear(memory) // make leaves fresh pages untouched, and their faults to the event loop
-	}, func() {
+	run(func() { memory = pages.Make(e.size) }, func() {
 		e.data = append(memory[:0], e.data...)
 		done()
 	})

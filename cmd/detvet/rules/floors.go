@@ -19,6 +19,8 @@ var Floors = &analysis.Analyzer{
 // plan gives each package its floor (layer number). A package may import only packages on lower
 // floors.
 var plan = map[string]int{
+	"broker/internal/pages": -1,
+
 	"broker/api":         0,
 	"broker/codec":       0,
 	"broker/inplace":     0,
