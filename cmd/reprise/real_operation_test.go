@@ -193,6 +193,8 @@ func TestRealDrain(t *testing.T) {
 	c.Command("cluster", "remove", "--node", fmt.Sprint(node))
 	wantRefused(t, c.Attempt("cluster", "drain", "--node", fmt.Sprint(node)), "cluster drain of a node that is out", failed, "no such node")
 	wantRefused(t, c.Attempt("cluster", "drain"), "cluster drain of nobody", usage, "--node")
+	// The removed node exits when it hears of its removal.
+	c.Nodes = slices.DeleteFunc(c.Nodes, func(n *processtest.Node) bool { return uint64(n.ID) == node })
 	c.WantServing("first")
 }
 
