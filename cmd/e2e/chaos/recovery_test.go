@@ -130,7 +130,7 @@ func (d *disaster) files(n *processtest.Node) map[string]string {
 	return all
 }
 
-// valuesIn searches files for the payloads that were sent. It knows no format, so it cannot share a
+// valuesIn searches files for the payloads that were sent. It decodes nothing, so it cannot share a
 // mistake with the recovery.
 func (d *disaster) valuesIn(files map[string]string) map[histories.Value]bool {
 	const head = 16
@@ -139,13 +139,22 @@ func (d *disaster) valuesIn(files map[string]string) map[histories.Value]bool {
 		sent[string(histories.Payload(value, payloadBytes)[:head])] = value
 	}
 	for _, data := range files {
-		for ; len(data) >= head; data = data[1:] {
+		for data += withoutTags(data); len(data) >= head; data = data[1:] {
 			if value, ok := sent[data[:head]]; ok {
 				found[value] = true
 			}
 		}
 	}
 	return found
+}
+
+// withoutTags drops the first byte of each sector. In the journal, that byte interrupts a payload.
+func withoutTags(data string) string {
+	var rest []byte
+	for sector := range slices.Chunk([]byte(data), 512) {
+		rest = append(rest, sector[1:]...)
+	}
+	return string(rest)
 }
 
 // recoverNode makes a cluster of one stopped node. Without a confirmation, nothing may change.
