@@ -64,15 +64,23 @@ func TestTwentyClientsWithLargeBatches(t *testing.T) {
 	}
 }
 
+// terms adds up the terms of the large topic. It waits for the first leaders, whose elections do not count.
+func (c *cluster) terms() (sum uint64) {
+	c.Await("the leaders", func() error {
+		sum = 0
+		for i, p := range c.Metadata("large").GetTopics()[0].GetPartitions() {
+			if sum += p.GetLeaderTerm(); p.GetLeaderTerm() == 0 {
+				return fmt.Errorf("partition %d has none", i)
+			}
+		}
+		return nil
+	})
+	return sum
+}
+
 // besideSmallWrites runs tasks side by side. It only logs what depends on the machine's speed.
 func (c *cluster) besideSmallWrites(ctx context.Context, what string, tasks int, task func(int) error) {
-	terms := func() (sum uint64) {
-		for _, p := range c.Metadata("large").GetTopics()[0].GetPartitions() {
-			sum += p.GetLeaderTerm()
-		}
-		return sum
-	}
-	small, before, began := c.NewClient(client.Config{}), terms(), time.Now()
+	small, before, began := c.NewClient(client.Config{}), c.terms(), time.Now()
 	var running sync.WaitGroup
 	for i := range tasks {
 		running.Go(func() {
@@ -93,7 +101,7 @@ func (c *cluster) besideSmallWrites(ctx context.Context, what string, tasks int,
 		time.Sleep(20 * time.Millisecond)
 	}
 	running.Wait()
-	c.T.Logf("%s: %v, %d new terms; the slowest small write took %v", what, time.Since(began), terms()-before, slowest)
+	c.T.Logf("%s: %v, %d new terms; the slowest small write took %v", what, time.Since(began), c.terms()-before, slowest)
 }
 
 // largeClient uses one partition, by either protocol.
