@@ -71,12 +71,13 @@ func DecodeFrame(b []byte) (*Message, error) {
 	m := &Message{}
 	// Drop the protobuf error: its text varies from binary to binary, which would break
 	// determinism.
-	if proto.Unmarshal(b[frameHeader:], m) != nil {
-		return nil, ErrFrame
-	}
-	peer := m.GetPeer()
-	if len(peer.GetHeartbeats())%HeartbeatNumbers != 0 || len(peer.GetHeartbeatAnswers())%HeartbeatAnswerNumbers != 0 {
+	if proto.Unmarshal(b[frameHeader:], m) != nil || !m.GetPeer().IsWhole() {
 		return nil, ErrFrame
 	}
 	return m, nil
+}
+
+// IsWhole reports whether all heartbeats and heartbeat responses of a batch are complete. A nil batch is whole.
+func (x *PeerBatch) IsWhole() bool {
+	return len(x.GetHeartbeats())%HeartbeatNumbers == 0 && len(x.GetHeartbeatAnswers())%HeartbeatAnswerNumbers == 0
 }

@@ -2,14 +2,6 @@ package api
 
 // Kind is the name of a request's body in the schema, such as "create_topic". It is "" for a ping.
 func (x *Request) Kind() string {
-	switch x.GetBody().(type) { // spares the frequent kinds the reflection
-	case *Request_Produce:
-		return "produce"
-	case *Request_Fetch:
-		return "fetch"
-	case *Request_AwaitRecords:
-		return "await_records"
-	}
 	m := x.ProtoReflect()
 	if field := m.WhichOneof(m.Descriptor().Oneofs().Get(0)); field != nil {
 		return string(field.Name())

@@ -16,16 +16,15 @@ var workerCount = min(max(runtime.GOMAXPROCS(0), minWorkers), maxWorkers)
 type workers struct {
 	inbox *inbox
 	crew  *crew
-	count int
 }
 
 // Workers returns the process's workers, which are goroutines. Stop does not wait for them.
 func (d *Driver) Workers() env.Workers {
-	return workers{d.inbox, newCrew(d.ended), workerCount}
+	return workers{d.inbox, newCrew(d.ended)}
 }
 
 // Count implements env.Workers.
-func (w workers) Count() int { return w.count }
+func (workers) Count() int { return workerCount }
 
 // Run implements env.Workers.
 func (w workers) Run(work, done func()) {

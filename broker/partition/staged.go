@@ -5,7 +5,8 @@ import (
 	"github.com/reprise-mq/reprise/broker/internal/pages"
 )
 
-// staged is the memory of one future command: free space for its head, and then its batches.
+// staged is a copy of batches with free space before them. The command's header is written there later, so
+// that the event loop need not copy the batches.
 type staged []byte
 
 // stage copies batches behind so many free bytes.

@@ -111,10 +111,7 @@ func decodeFrame(frame inplace.Pieces) (*api.Message, error) {
 	}
 	sum, body := frame.Cut(crc32.Size)
 	m := &api.Message{}
-	if checksum(body) != binary.LittleEndian.Uint32(sum.Join()) || inplace.Gather(body, m) != nil {
-		return nil, api.ErrFrame
-	}
-	if p := m.GetPeer(); len(p.GetHeartbeats())%api.HeartbeatNumbers != 0 || len(p.GetHeartbeatAnswers())%api.HeartbeatAnswerNumbers != 0 {
+	if checksum(body) != binary.LittleEndian.Uint32(sum.Join()) || inplace.Gather(body, m) != nil || !m.GetPeer().IsWhole() {
 		return nil, api.ErrFrame
 	}
 	return m, nil

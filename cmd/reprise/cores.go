@@ -19,8 +19,8 @@ const (
 	busySamples, bulkSamples = 10, 100
 )
 
-// spareCores runs Go on half of the cores while that is enough, until ctx ends. It does nothing if the
-// operator has set GOMAXPROCS.
+// spareCores halves GOMAXPROCS while the process is lightly loaded, and restores it under load. It returns
+// when ctx ends, or at once if the operator has set GOMAXPROCS.
 //
 // A small batch passes through a dozen goroutines. As long as a core is idle, Go wakes a thread at each of
 // these steps, which costs more than most steps do.
