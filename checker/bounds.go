@@ -192,9 +192,31 @@ func startSeen(o *histories.Operation) (api.Offset, bool) {
 	return 0, false
 }
 
-// mayBeTrimmed returns an upper bound on the log start offset, by assuming that every DeleteRecords
-// of unknown outcome took effect. If one of them asked to delete all records, there is no bound,
-// and the result is the maximum offset.
+// showsCurrentStart reports whether an answer has the current log start. That of a fetch or a
+// produce may be older.
+func showsCurrentStart(o *histories.Operation) bool {
+	_, told := startSeen(o)
+	return told && o.Outcome == histories.Ok && (o.Call.Op == histories.ListOffsets || o.Call.Op == histories.DeleteRecords)
+}
+
+// startKnownUntil returns the event up to which mayBeTrimmed holds. After the last read of the log
+// start, retention may have deleted any record without a trace in the history.
+func (p *partition) startKnownUntil() histories.Index {
+	if !p.retention {
+		return histories.Never
+	}
+	until := histories.Index(0)
+	for _, o := range slices.Concat(p.lists, p.deletes) {
+		if showsCurrentStart(o) {
+			until = max(until, o.Invoked)
+		}
+	}
+	return until
+}
+
+// mayBeTrimmed returns an upper bound on the log start offset at startKnownUntil, by assuming that
+// every DeleteRecords of unknown outcome took effect. If one of them asked to delete all records,
+// there is no bound, and the result is the maximum offset.
 func (p *partition) mayBeTrimmed() api.Offset {
 	start := p.highestLogStart()
 	for _, o := range p.deletes {

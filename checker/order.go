@@ -196,7 +196,7 @@ func (p *partition) judgeLogStart() {
 			p.checkExplained(o, start)
 		}
 		switch {
-		case told && o.Outcome == histories.Ok && (o.Call.Op == histories.ListOffsets || o.Call.Op == histories.DeleteRecords):
+		case showsCurrentStart(o):
 			x.upper = x.lower
 		case o.Call.Op == histories.Fetch && o.Outcome == histories.Fail && o.Code == api.Code_OFFSET_OUT_OF_RANGE && p.outOfRange(o) == belowStart:
 			above := min(o.Call.Offset, mostOffset) + 1

@@ -81,11 +81,11 @@ func (o origin) mayCount() bool {
 // output. Inputs that may have been deleted or compacted need none.
 func (p *progress) checkOutputs(outputs map[histories.Value]origin) {
 	in, known := p.of, p.known.lastBefore(histories.Never)
-	from := in.mayBeTrimmed()
+	from, to := p.undeleted()
 	if len(p.spells) > 0 {
 		from = max(from, p.spells[0].from)
 	}
-	for i, end := in.slotsBelow(from), in.slotsBelow(known.offset); i < end; i++ {
+	for i, end := in.slotsBelow(from), in.slotsBelow(to); i < end; i++ {
 		slot, offset := &in.slots[i], in.slotOffset(i)
 		out, tried := outputs[slot.value]
 		if !in.isDue(slot) || slot.disputed || in.mayBeGone(i, known.at) || tried && out.mayCount() {

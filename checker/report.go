@@ -267,8 +267,8 @@ type GroupReport struct {
 	Spells int `json:"spells"`
 	Handed int `json:"handed"`
 	// Unjudged is the number of records below the committed offset that no member processed. They
-	// are not reported as an anomaly, because a DeleteRecords of unknown outcome may have deleted
-	// them.
+	// are not reported as an anomaly, because retention or a DeleteRecords of unknown outcome may
+	// have deleted them.
 	Unjudged int `json:"unjudged,omitempty"`
 }
 

@@ -16,6 +16,8 @@ type txnModel struct {
 	bug string
 	// trims: records are deleted, by clients in "in" and by retention in "out".
 	trims bool
+	// expiresInput: with trims, retention deletes the records of "in", too.
+	expiresInput bool
 	// compacts: both topics are compacted.
 	compacts bool
 	// onlyCommitted: nobody reads uncommitted records.
@@ -71,6 +73,9 @@ func (m *txnModel) run(seed uint64, rounds int) (*histories.History, *checker.Fa
 	}
 	if m.trims {
 		m.recorder.Note(0, histories.Note{Op: histories.Retention, Topic: "out"})
+	}
+	if m.expiresInput {
+		m.recorder.Note(0, histories.Note{Op: histories.Retention, Topic: "in"})
 	}
 	if m.compacts {
 		m.recorder.Note(0, histories.Note{Op: histories.Compaction, DeleteRetention: tombstoneEvents})
@@ -279,7 +284,7 @@ func (m *txnModel) browse(done func()) {
 	}
 	near := max(l.start, l.end()-api.Offset(m.below(8)))
 	switch luck := m.below(20); {
-	case luck == 0 && m.trims && l.topic == "out":
+	case luck == 0 && m.trims && (l.topic == "out" || m.expiresInput):
 		l.start = near
 		m.later(done)
 	case luck == 0 && m.trims:
