@@ -17,8 +17,11 @@ import (
 const StaleAddress oracle.Name = "stale-address"
 
 // canChangeAddresses reports whether nodes restart at other addresses in this run.
-func (c *Cluster) canChangeAddresses() bool {
-	return slices.ContainsFunc(c.run.Plan.Faults, func(f plan.Fault) bool { return f.Kind == plan.Readdress })
+func (c *Cluster) canChangeAddresses() bool { return c.plans(plan.Readdress) }
+
+// plans reports whether the plan has a fault of a kind.
+func (c *Cluster) plans(kind plan.Kind) bool {
+	return slices.ContainsFunc(c.run.Plan.Faults, func(f plan.Fault) bool { return f.Kind == kind })
 }
 
 // newAddress returns an address that no node has had before.

@@ -51,6 +51,7 @@ func (f *flaky) failsLookup() bool {
 
 // Receive implements env.Process.
 func (f *flaky) Receive(from env.Endpoint, m *api.Message) {
+	f.node.heardPeer = f.node.heardPeer || m.GetPeer() != nil
 	f.fillQueues()
 	if q := m.GetRequest(); len(q.GetMetadata().GetTopics()) > 0 && f.failsLookup() {
 		f.network.Send(from, failure(q.GetId(), api.Code_META_UNAVAILABLE))

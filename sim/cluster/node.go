@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"cmp"
+
 	"github.com/reprise-mq/reprise/broker"
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/env"
@@ -66,6 +67,8 @@ type Node struct {
 	survived, closed bool
 	// served: the running process has begun to serve.
 	served bool
+	// heardPeer: the running process has received a peer message.
+	heardPeer bool
 	// failing is the percentage of inner calls that fail.
 	failing int64
 	reports *reports
@@ -77,7 +80,7 @@ func (n *Node) Boot() {
 	if n.Host.Up() || n.retired || n.closed {
 		return
 	}
-	n.stopping, n.served = false, false
+	n.stopping, n.served, n.heardPeer = false, false, false
 	n.reports.restart()
 	n.lowSpace = n.Host.Disk.Free() < n.neededSpace()
 	n.run.Oracle.Restarting(n.Host.Name)

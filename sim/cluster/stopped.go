@@ -56,7 +56,8 @@ func (n *Node) handleStop(err error) {
 		n.run.LogEvent(string(n.Host.Name), "does not start: %v", err)
 		n.Retire()
 		n.Replace()
-	case n.run.Plan.Unrestricted && (errors.Is(err, segment.ErrDamaged) || errors.Is(err, env.ErrIO) || errors.Is(err, env.ErrNoSpace)):
+	case n.run.Plan.Unrestricted && (errors.Is(err, segment.ErrDamaged) || errors.Is(err, env.ErrIO) || errors.Is(err, env.ErrNoSpace)),
+		errors.Is(err, broker.ErrWrongCluster) && n.mayHearOnlyStrangers():
 		n.run.LogEvent(string(n.Host.Name), "stops: %v", err)
 		n.Kill()
 		n.run.World.Agenda.After(restartPause, n.Boot)
@@ -68,6 +69,12 @@ func (n *Node) handleStop(err error) {
 			n.run.World.Agenda.After(restartPause, n.Boot)
 		}
 	}
+}
+
+// mayHearOnlyStrangers reports whether a second cluster may be all that the node has found since its
+// start. It must then exit, because it cannot tell whether a recovery has replaced its own cluster.
+func (n *Node) mayHearOnlyStrangers() bool {
+	return n.run.Plan.Unrestricted && !n.heardPeer && n.cluster.plans(plan.SecondCluster)
 }
 
 // Unlimited is the size of a disk that is never full.
