@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"reflect"
 	"slices"
 	"testing"
 
@@ -43,6 +44,18 @@ func TestKafkaClients(t *testing.T) {
 		if r.Counts.Checked.Acks < 100 || r.Counts.Marks[kafkaclient.FullPipeline] == 0 {
 			t.Errorf("%s: the oracle checked %d acknowledgements, and the marks are %v", protocol, r.Counts.Checked.Acks, r.Counts.Marks)
 		}
+	}
+}
+
+// Coalescing changes a run, and loses nothing under faults.
+func TestKafkaClientsWithCoalescing(t *testing.T) {
+	p := kafkaPlan(t, plan.Eager)
+	without := Run(p, Options{})
+	p.Config.Coalesce = true
+	r := Run(p, Options{})
+	report(t, r)
+	if produced := r.Report.Counts.Produced; r.Verdict != checker.Pass || produced < 200 || reflect.DeepEqual(r.History, without.History) {
+		t.Errorf("%s, with %d records produced; or the history is the same as without", r.Verdict, produced)
 	}
 }
 

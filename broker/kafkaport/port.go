@@ -32,6 +32,8 @@ type Port struct {
 	ServesACLs bool
 	// CreatesTopics: new connections work as on a node with --auto-create-topics.
 	CreatesTopics bool
+	// Coalesces: the node is short of CPU in three of four seconds, and has many consumers in two of those.
+	Coalesces bool
 
 	network env.Network
 	random  *prng.Stream
@@ -71,6 +73,9 @@ func New(clock env.Clock, network env.Network, random *prng.Stream) *Port {
 func (p *Port) Accept(name env.Endpoint, s Socket) *Conn {
 	config := kafka.Config{Host: string(name), Level: p.Level, EnforcesACLs: p.ServesACLs, AutoCreateTopics: p.CreatesTopics, Random: prng.New(p.random.Uint64())}
 	config.HasQuotas = p.HasQuotas
+	if p.Coalesces {
+		config.Coalescing = p.coalescing
+	}
 	c := &Conn{port: p, name: name, socket: s, gateway: kafka.NewConn(config)}
 	c.timer.Do = func() {
 		c.gateway.Wake(p.Now())
@@ -78,6 +83,14 @@ func (p *Port) Accept(name env.Endpoint, s Socket) *Conn {
 	}
 	p.conns[name] = c
 	return c
+}
+
+func (p *Port) coalescing() kafka.Coalescing {
+	second := p.Now() / env.Second % 4
+	if second == 0 {
+		return kafka.Coalescing{}
+	}
+	return kafka.NewCoalescing(env.Time(p.Wall())*env.Millisecond, second != 2)
 }
 
 // Send implements env.Network.

@@ -5,6 +5,7 @@ import (
 	"crypto/x509"
 	"slices"
 	"strconv"
+	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -44,6 +45,7 @@ var (
 	expiryDesc      = prometheus.NewDesc("reprise_certificate_expiry_timestamp_seconds", "Unix time at which the first certificate in use expires: of the node's chain, and of the authorities.", []string{"certificate"}, nil)
 
 	kafkaConnectionsDesc = prometheus.NewDesc("reprise_kafka_connections", "Open connections of Kafka clients.", nil, nil)
+	kafkaCoalescingDesc  = prometheus.NewDesc("reprise_kafka_coalescing_seconds", "How long small requests of Kafka clients may wait for others. It is 0 unless the node is short of CPU.", nil, nil)
 	kafkaHeldDesc        = prometheus.NewDesc("reprise_kafka_held_bytes", "Memory that large requests and answers of Kafka clients hold.", nil, nil)
 
 	transactionsDesc = prometheus.NewDesc("reprise_transactions_open", "Transactions that this node coordinates and that are not complete.", nil, nil)
@@ -80,7 +82,7 @@ type nodeCollector struct{ server *Server }
 func (c *nodeCollector) Describe(out chan<- *prometheus.Desc) {
 	for _, d := range []*prometheus.Desc{
 		servesDesc, infoDesc, metaDesc, levelDesc, freeDesc, leaderDesc, restoringDesc, startDesc, endDesc, unappliedDesc, followersDesc,
-		groupsDesc, membersDesc, generationDesc, groupLagDesc, groupUnseenDesc, kafkaConnectionsDesc, kafkaHeldDesc,
+		groupsDesc, membersDesc, generationDesc, groupLagDesc, groupUnseenDesc, kafkaConnectionsDesc, kafkaHeldDesc, kafkaCoalescingDesc,
 		transactionsDesc, oldestDesc, cleanDesc, dirtyDesc, stalledDesc, usedDesc, reserveDesc, connectionsDesc, expiryDesc,
 		nodesDesc, downDesc, partitionsDesc, leaderlessDesc, underReplicatedDesc, producedDesc, fetchedDesc, followerDesc, sizeDesc,
 		quotaBytesDesc, throttledDesc,
@@ -132,6 +134,7 @@ func (c *nodeCollector) collectNetwork(gauge gaugeFunc) {
 	gauge(connectionsDesc, float64(peers), "peer")
 	gauge(connectionsDesc, float64(kafka), "kafka")
 	gauge(kafkaConnectionsDesc, float64(kafka))
+	gauge(kafkaCoalescingDesc, time.Duration(c.server.kafka.Coalescing().Interval).Seconds())
 	gauge(kafkaHeldDesc, float64(c.server.kafka.HeldBytes()))
 	chain, authorities := c.server.network.Certificates()
 	collectExpiry(gauge, "node", chain)

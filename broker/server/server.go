@@ -44,6 +44,9 @@ type Config struct {
 	// AutoCreateTopics creates a topic when a Kafka client asks for one that does not exist, and
 	// allows its creation.
 	AutoCreateTopics bool
+	// ShortOfCPU, if not nil, reports whether small requests of Kafka clients should wait for others, to save
+	// CPU. Any goroutine may call it.
+	ShortOfCPU func() bool
 	// Log receives the node's log lines; required.
 	Log *slog.Logger
 	// Slow is how long a request may take before it is logged as slow; 0 means that no request is
@@ -139,7 +142,7 @@ func Start(cfg Config) (*Server, error) {
 	memory := cmp.Or(cfg.Node.MemoryBytes, broker.DefaultConfig().MemoryBytes)
 	s.network.BudgetBy(memory)
 	s.kafka = kafkaserver.New(kafkaserver.Config{
-		AutoCreateTopics: cfg.AutoCreateTopics, MemoryBytes: memory,
+		AutoCreateTopics: cfg.AutoCreateTopics, MemoryBytes: memory, ShortOfCPU: cfg.ShortOfCPU,
 		Report: newWarnings(cfg.Log).warn, // with a limit of its own, so that garbage cannot hide failed logins
 		Level:  s.access.clusterLevel, HasQuotas: s.access.hasQuotas.Load,
 	})

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -47,6 +48,7 @@ type serveFlags struct {
 	memoryBytes       int
 	maxLevel          uint64
 	balanceLeaders    bool
+	coalesce          bool
 	logLevel          string
 	monitor, pprof    string
 	slow              time.Duration
@@ -90,8 +92,7 @@ so all nodes may have one command line. A node that has data needs neither.`,
 			}
 			defer stop()
 			cli.OutliveReaders()
-			paceCollector(cmd.Context(), f.memoryBytes/2)
-			go spareCores(cmd.Context())
+			f.adaptToLoad(cmd.Context(), &cfg)
 			if f.pprof == "" {
 				runtime.MemProfileRate = 0
 			}
@@ -112,6 +113,7 @@ so all nodes may have one command line. A node that has data needs neither.`,
 	flags.IntVar(&f.memoryBytes, "memory-bytes", broker.DefaultConfig().MemoryBytes, "memory for records, over all partitions and fetches; under load the process takes up to about three times as much")
 	flags.Uint64Var(&f.maxLevel, "max-level", uint64(api.HighestLevel), "hold the cluster at this `level`, so that a rollback stays possible after the last node is upgraded")
 	flags.BoolVar(&f.balanceLeaders, "balance-leaders", true, "even out over the nodes which partitions they are preferred to lead; the node that leads the meta group decides, so give all the same")
+	flags.BoolVar(&f.coalesce, "coalesce", true, "while the CPU is nearly full, let small requests of Kafka clients wait some milliseconds for others, which saves CPU")
 	flags.BoolVar(&f.autoCreateTopics, "auto-create-topics", false, "create a topic when a Kafka client asks for one that does not exist, and allows its creation")
 	flags.StringVar(&f.files.Cert, "tls-cert", "", "PEM `file` of the node's certificate, for clients and for peers; read again for every connection")
 	flags.StringVar(&f.files.Key, "tls-key", "", "PEM `file` of its key")
@@ -131,6 +133,15 @@ so all nodes may have one command line. A node that has data needs neither.`,
 	flags.BoolVar(&f.checkOnly, "check", false, "check the settings and their files, print them, and exit; opens no port and writes nothing")
 	cli.Settings(cmd, "REPRISE_")
 	return cmd
+}
+
+// adaptToLoad makes the garbage collector, coalescing and GOMAXPROCS follow the load until ctx ends.
+func (f *serveFlags) adaptToLoad(ctx context.Context, cfg *server.Config) {
+	paceCollector(ctx, f.memoryBytes/2)
+	if f.coalesce {
+		cfg.ShortOfCPU = followShortage(ctx, runtime.GOMAXPROCS(0)) // before spareCores lowers it
+	}
+	go spareCores(ctx)
 }
 
 // outcome adds an exit code or advice to the error with which the node has stopped.

@@ -13,7 +13,7 @@ func (n *Node) serveKafka(p world.Place) env.Process {
 	p.Clock, p.Network = port, port
 	port.Process = n.startBroker(p)
 	port.Level, port.ServesACLs = n.broker.Level, n.run.Plan.HasKafkaAdmin()
-	port.HasQuotas = n.broker.HasQuotas
+	port.HasQuotas, port.Coalesces = n.broker.HasQuotas, n.run.Plan.Config.Coalesce
 	n.Host.Listen(func(s *world.Stream) world.Receiver {
 		n.run.Recording.SpeaksKafka(s.Name)
 		port.CreatesTopics = n.run.Program != nil && n.run.Program.CreatesTopics

@@ -54,6 +54,7 @@ func (g *generator) drawHabits() {
 	several := s.Chance(1, 2) || h.Console && p.Families.Load                   // so that a request can fail in part
 	h.SeveralTopics = several && (p.SpeaksKafka() || p.Pipeline.Used()) || grouped && p.Pipeline.Used()
 	h.FetchSessions = p.SpeaksKafka() && s.Split("fetch sessions").Chance(3, 4)
+	p.Config.Coalesce = p.SpeaksKafka() && s.Split("coalesce").Chance(1, 2)
 	h.Followers = p.SpeaksKafka() && s.Split("followers").Chance(1, 2)
 	if h.Followers && p.Racks == nil && p.Scenario == nil {
 		p.Racks = racksOf("abcdefghijkl") // a rack for each node restricts no placement

@@ -118,6 +118,8 @@ type Config struct {
 	HoldCommits bool `json:"hold_commits,omitempty"`
 	// Quiesce lets idle raft groups quiesce, even on a node with few replicas.
 	Quiesce bool `json:"quiesce,omitempty"`
+	// Coalesce: most of the time, nodes delay small requests of Kafka clients as if they were short of CPU.
+	Coalesce bool `json:"coalesce,omitempty"`
 	// Mixed gives each node its own tick interval and size settings, such as the journal size.
 	Mixed bool `json:"mixed,omitempty"`
 	// Older: the initial nodes run an older release, which supports cluster levels up to OlderLevel.

@@ -199,7 +199,7 @@ func (f *fetcher) waitMillis() int32 {
 	if f.bytes >= int(f.q.MinBytes) {
 		return 0
 	}
-	return int32(max(f.deadline-f.x.conn.now, 0) / env.Millisecond)
+	return int32(max(f.deadline-max(f.x.conn.now, f.x.conn.coalescer.until), 0) / env.Millisecond)
 }
 
 // readDue starts reads while the answer has room for all that they may return. A partition whose high

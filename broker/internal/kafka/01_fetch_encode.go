@@ -9,6 +9,7 @@ import (
 // encode ends a fetch. It returns the answer with its records as pieces of their own, for writev. kmsg
 // would copy them.
 func (f *fetcher) encode(head []byte) [][]byte {
+	f.noteTailing()
 	var sessionID int32
 	if f.session != nil {
 		f.session.finish(f)

@@ -39,6 +39,8 @@ type Config struct {
 	// ReserveSession sets the memory of the connection's fetch session, and reports whether there is
 	// that much. If ReserveSession is nil, there always is.
 	ReserveSession func(bytes int) bool
+	// Coalescing says how small requests are delayed at present. If it is nil, they never are.
+	Coalescing func() Coalescing
 	// Random gives tokens and member ids. No two connections may get the same numbers.
 	Random *prng.Stream
 	// Keep makes the batches of the current answer outlast Conn.Answer. Their memory comes back in
@@ -61,6 +63,7 @@ type Conn struct {
 	oldVersions bool
 	pipelines   pipelines
 	admission   admission
+	coalescer   coalescer
 	// session is nil unless the client has a fetch session.
 	session *fetchSession
 	// used is the opposite of IsNew. waited is the time spent waiting for the node to start.
@@ -71,7 +74,7 @@ type Conn struct {
 	// exchanges are the unanswered requests, oldest first. The first started of them have begun.
 	exchanges []*exchange
 	started   int
-	// calls are the api.Requests at the node, by id. unsent are those beyond maxCalls, oldest first.
+	// calls are the api.Requests at the node, by id. unsent are delayed, or beyond maxCalls, oldest first.
 	calls    map[uint64]call
 	unsent   []call
 	lastCall uint64
@@ -143,6 +146,7 @@ func (c *Conn) Receive(now env.Time, frame []byte) {
 	x := &exchange{conn: c, held: len(frame)}
 	x.err = x.decode(frame)
 	c.exchanges = append(c.exchanges, x)
+	c.coalesce(x)
 	c.advance()
 }
 
@@ -174,7 +178,7 @@ func (c *Conn) Wake(now env.Time) {
 // Take returns what has become due since the last call.
 func (c *Conn) Take() Output {
 	out := c.out
-	out.WakeAt = c.timers.Next()
+	out.WakeAt = min(c.timers.Next(), c.coalescer.nextExpiry())
 	c.out = Output{Err: out.Err}
 	return out
 }
@@ -182,6 +186,9 @@ func (c *Conn) Take() Output {
 // advance answers the requests that are done, and starts those whose turn has come.
 func (c *Conn) advance() {
 	for c.out.Err == nil && (c.answerFirst() || c.startNext()) {
+	}
+	if c.coalescer.expire(c.now); c.coalescer.until != 0 {
+		return
 	}
 	for c.out.Err == nil && len(c.unsent) > 0 && len(c.calls) < maxCalls {
 		next := shift(&c.unsent)
@@ -201,6 +208,7 @@ func (c *Conn) answerFirst() bool {
 	if c.out.Err = x.err; x.response != nil {
 		c.out.Writes = append(c.out.Writes, x.encode()...)
 		c.used = c.used || !x.isHandshake()
+		c.coalescer.sending = false
 	}
 	c.out.Spent = append(c.out.Spent, x.lent...)
 	return true

@@ -42,6 +42,7 @@ func (c *Conn) Admit(now env.Time, head []byte, size int) bool {
 		return true
 	}
 	c.now, *a = now, admission{clientID: id, asking: true, resumeAt: a.resumeAt}
+	c.coalescer.until = 0 // the connection reads nothing while it asks
 	c.askAdmission(size)
 	c.advance()
 	return false
@@ -58,6 +59,8 @@ func (c *Conn) askAdmission(size int) {
 		// Any other error will be that of the produce, too.
 		if a.asking, a.granted = false, true; r.GetAdmit().GetUnlimited() {
 			a.unlimitedUntil = c.now + unlimitedTime
+		} else {
+			c.coalescer.release() // each produce asks, so no two could wait together
 		}
 	}})
 }

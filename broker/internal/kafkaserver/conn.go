@@ -62,6 +62,8 @@ type conn struct {
 	out        outgoing
 	// sessionBytes is the connection's part of Server.sessionBytes.
 	sessionBytes int
+	// tailing: the connection counts in Server.tailers.
+	tailing bool
 	// active is when a frame last arrived, or the client last took some bytes.
 	active env.Time
 	// alarm calls ring at alarmAt. That is no later than the gateway's wakeAt, or closeAt, which is the
@@ -92,7 +94,10 @@ func (c *conn) run() {
 	}
 	c.out.lease.release()
 	c.out.turn.release()
-	c.locked(func() { c.reserveSession(0) })
+	c.locked(func() {
+		c.reserveSession(0)
+		c.setTailing(false)
+	})
 }
 
 // reserveSession implements kafka.Config.ReserveSession. The caller holds the mutex.
@@ -136,6 +141,7 @@ func (c *conn) collect() {
 	out := c.gateway.Take()
 	c.requests = append(c.requests, out.Requests...)
 	c.out.add(out)
+	c.setTailing(c.gateway.IsTailing())
 	for len(c.frames) > c.gateway.Unanswered() {
 		c.frames[0].free(c.server.pool)
 		c.frames[0], c.frames = frame{}, c.frames[1:]

@@ -26,7 +26,8 @@ type bench struct {
 	log     logged
 	records []byte
 	// syncTime is how long a produce or the end of a transaction takes.
-	syncTime time.Duration
+	syncTime   time.Duration
+	shortOfCPU bool
 }
 
 // onBench runs a test, and checks that the server's end leaves no session, memory or goroutine behind.
@@ -34,7 +35,10 @@ func onBench(t *testing.T, test func(*testing.T, *bench)) {
 	synctest.Test(t, func(t *testing.T) {
 		b := &bench{t: t, records: batchOf(t, make([]byte, 1<<20), batch.Plain{})}
 		b.gate = session.NewGate(b)
-		b.Server = kafkaserver.New(kafkaserver.Config{MemoryBytes: 8 << 20, Report: func(what, _, why string) { fmt.Fprintln(&b.log, what, why) }})
+		b.Server = kafkaserver.New(kafkaserver.Config{
+			MemoryBytes: 8 << 20, Report: func(what, _, why string) { fmt.Fprintln(&b.log, what, why) },
+			ShortOfCPU: func() bool { return b.shortOfCPU },
+		})
 		defer b.Close()
 		test(t, b)
 		begun := time.Now()

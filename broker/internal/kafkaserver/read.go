@@ -206,7 +206,9 @@ func (c *conn) receive(f frame) {
 	if f.produce && c.frames[0].produce {
 		f.lease.pin()
 	}
-	c.active = c.server.now()
+	if c.active = c.server.now(); f.produce {
+		c.server.produceRate.add(c.active)
+	}
 	c.gateway.Receive(c.active, f.bytes)
 	c.collect()
 	c.submit()

@@ -41,6 +41,8 @@ type Config struct {
 	Level func() api.Level
 	// HasQuotas reports whether the node knows of any quota. Any goroutine may call it.
 	HasQuotas func() bool
+	// ShortOfCPU, if not nil, reports whether to coalesce small requests. Any goroutine may call it.
+	ShortOfCPU func() bool
 	// MemoryBytes is the node's memory for records, from which the budgets are derived.
 	MemoryBytes int
 	// Report is called at most once for a connection, if the node closes it for a fault. It must not
@@ -62,6 +64,9 @@ type Server struct {
 
 	// sessionBytes is the memory of all fetch sessions. Nobody waits for it, so it needs no budget.
 	sessionBytes atomic.Int64
+	// tailers counts the connections for which kafka.Conn.IsTailing holds.
+	tailers     atomic.Int64
+	produceRate produceRate
 
 	open    atomic.Int64
 	mu      sync.Mutex // orders stop and running.Add
@@ -140,7 +145,7 @@ func (s *Server) gatewayConfig(c *conn) kafka.Config {
 	cfg := kafka.Config{
 		Mechanisms: c.session.Mechanisms(), LoginRequired: c.session.IsAnonymous(), EnforcesACLs: c.session.EnforcesACLs(),
 		AutoCreateTopics: s.cfg.AutoCreateTopics, Random: prng.New(rand.Uint64()), Keep: c.keep, Level: s.cfg.Level,
-		HasQuotas: s.cfg.HasQuotas, ReserveSession: c.reserveSession,
+		HasQuotas: s.cfg.HasQuotas, ReserveSession: c.reserveSession, Coalescing: s.Coalescing,
 	}
 	cfg.Host, _, _ = net.SplitHostPort(c.socket.Client.Address) // empty if the network is not IP
 	return cfg
