@@ -22,6 +22,7 @@ type announcer struct {
 	files     *files.Files
 	meta      *metaGroup
 	outbox    *outbox
+	roster    *roster
 	strangers *strangers
 	// stored is what the address file said when the node started.
 	stored     location
@@ -40,7 +41,8 @@ const announcePause = env.Second
 const checkEvery = 10
 
 // watch checks regularly whether the cluster knows the node's address and rack, and announces them if not.
-// It also asks at each disputed address, because a node there answers with its latest revision.
+// A node that is out of touch does so too, and learns from the answers if it was removed.
+// watch also asks at each disputed address, because a node there answers with its latest revision.
 func (a *announcer) watch() {
 	a.clock.callAfter(announcePause, a.watch)
 	if a.meta.group.restoring && a.failed == nil { // the repair needs peers that know the address
@@ -55,7 +57,7 @@ func (a *announcer) watch() {
 	switch me := a.meta.state.Node(a.identity.Node); {
 	case me != nil && env.Endpoint(me.Address) != a.cfg.Address && me.Revision >= a.directory.revision:
 		a.noteOwnAddress(location{at: env.Endpoint(me.Address), revision: me.Revision})
-	case me == nil || !a.isRecorded(me, a.request().GetUpdateNode()) || !a.directory.reachesMetaLeader():
+	case me == nil || !a.isRecorded(me, a.request().GetUpdateNode()) || !a.roster.isInTouch():
 		a.announce()
 	}
 }

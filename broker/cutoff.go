@@ -10,11 +10,16 @@ import (
 // counts as cut off. It is the longest election timeout, so that an ordinary failover is over sooner.
 const cutOffTicks = 20
 
-// watchContact is called at every tick. The node is in touch if it hears the leader of the meta group,
-// and that leader does not list it as down. So a link that works only one way does not count.
+// isInTouch reports whether the node hears the leader of the meta group, and that leader does not list it
+// as down. So a link that works only one way does not count, nor does the session of a removed node.
+func (r *roster) isInTouch() bool {
+	return r.directory.reachesMetaLeader() && !slices.Contains(r.down, uint64(r.identity.Node))
+}
+
+// watchContact is called at every tick.
 func (r *roster) watchContact() {
 	r.outOfTouch++
-	if r.directory.reachesMetaLeader() && !slices.Contains(r.down, uint64(r.identity.Node)) {
+	if r.isInTouch() {
 		r.outOfTouch = 0
 	}
 }

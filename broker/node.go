@@ -97,7 +97,8 @@ func assemble(me *self, world World) *Node {
 	n.outbox.sessions, n.host.quiescence = n.quiescence.sessions, n.quiescence
 	n.strangers = &strangers{self: me, calls: calls, directory: directory, local: local, meta: meta}
 	n.announcer = &announcer{
-		self: me, accepts: world.accepts, calls: calls, directory: directory, files: n.disk, meta: meta, outbox: n.outbox, strangers: n.strangers,
+		self: me, accepts: world.accepts, calls: calls, directory: directory, files: n.disk, meta: meta, outbox: n.outbox,
+		roster: n.roster, strangers: n.strangers,
 	}
 	n.reconciler = &reconciler{self: me, directory: directory, local: local, meta: meta, outbox: n.outbox, shutdown: n.shutdown, space: n.space}
 	n.observer = &observer{

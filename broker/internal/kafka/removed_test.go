@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"errors"
 	"testing"
 
 	"github.com/reprise-mq/reprise/broker"
@@ -10,9 +11,9 @@ import (
 	"github.com/reprise-mq/reprise/sim/world"
 )
 
-// Until a removed node learns of its removal, it must not vouch for its old metadata, although the leader of
-// the meta group keeps their session alive.
-func TestRemovedNodeCountsAsCutOff(t *testing.T) {
+// A removed node hears of no new leaders. So it must stop soon, although the leader of the meta group keeps
+// their session alive.
+func TestRemovedNodeStopsDespiteItsSession(t *testing.T) {
 	c := &testCluster{Cluster: testcluster.New(t, 1, world.Unwatched{}), t: t}
 	for node := range int32(4) {
 		c.Start(addressOf(node+1), func(cfg *broker.Config) {
@@ -29,7 +30,7 @@ func TestRemovedNodeCountsAsCutOff(t *testing.T) {
 	k.secondsToMove()
 	wantText(t, "refused", k.askNode(&api.RemoveNodeRequest{Node: 4}).GetError() != nil, "false")
 	c.Run(2 * env.Second)
-	if c.Failed[addressOf(4)] == nil && !c.connect(4, Config{}).askNode(&api.MetadataRequest{}).GetMetadata().GetCutOff() {
-		t.Error("node 4 has neither stopped nor noticed that it is cut off")
+	if err := c.Failed[addressOf(4)]; !errors.Is(err, broker.ErrRemoved) {
+		t.Errorf("node 4 has the error %v, want %v", err, broker.ErrRemoved)
 	}
 }
