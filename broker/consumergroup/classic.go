@@ -242,8 +242,11 @@ func (s *State) classicSync(name string, q *api.ClassicSyncRequest, out *Outcome
 		return
 	}
 	c := &g.classic
-	switch kind, protocol := cmp.Or(c.protocolType, consumerProtocol), g.protocolOf(m); {
-	case cmp.Or(q.GetProtocolType(), kind) != kind, cmp.Or(q.GetProtocol(), protocol) != protocol:
+	kind, protocol := cmp.Or(c.protocolType, consumerProtocol), g.protocolOf(m)
+	switch differs := cmp.Or(q.GetProtocol(), protocol) != protocol; {
+	case differs && g.convertedSinceJoin(m):
+		out.refused(rebalancing())
+	case differs, cmp.Or(q.GetProtocolType(), kind) != kind:
 		out.refuse(api.Code_INCONSISTENT_PROTOCOL, "group %q uses the protocol %q of type %q", name, protocol, kind)
 	case g.isGuest(m):
 		m.beats++

@@ -103,3 +103,12 @@ func (g *group) revertIfAllGuests() {
 	g.classic.phase, g.classic.protocolType = preparing, consumerProtocol
 	g.completeIfReady()
 }
+
+// convertedSinceJoin reports whether the group was converted, in either direction, since it last answered a
+// classic member's join. It has then forgotten which protocol it told that member.
+func (g *group) convertedSinceJoin(m *member) bool {
+	if g.isGuest(m) {
+		return m.kafka.acked == 0
+	}
+	return g.classic.phase == preparing && g.classic.protocol == ""
+}

@@ -158,6 +158,36 @@ func TestWayBackKeepsEachMembersGeneration(t *testing.T) {
 	}
 }
 
+// A sync names the protocol that its join was told. INCONSISTENT_PROTOCOL would be fatal to the client.
+func TestConversionBetweenJoinAndSync(t *testing.T) {
+	join := func(id string, protocols ...string) []byte {
+		q := newClassic(id, "", protocols...)
+		for _, p := range q.Protocols {
+			p.Data = []byte(ownsNone)
+		}
+		return EncodeClassicJoin(tag, now, q)
+	}
+	sync := func(protocol string) []byte {
+		return EncodeClassicSync(tag, now, &api.ClassicSyncRequest{Group: "c", Member: memberA(2), Protocol: protocol})
+	}
+	for _, test := range []struct {
+		name       string
+		joins      [][]byte
+		conversion []byte
+	}{
+		{"to KIP-848, when outvoted", [][]byte{join("b", "p"), join("a", "q", "p")}, joinByBeat("x")},
+		{"back", [][]byte{joinByBeat("x"), topicWith(2), join("a", "p", "q")}, leaveOf("c", "x")},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			r := newRoll(t, api.SettingsLevel, ownsNone, getsNone)
+			told := r.do(test.joins...).Response.GetClassicJoin().GetProtocol()
+			r.expect(api.Code_INCONSISTENT_PROTOCOL, sync("q"))
+			r.do(test.conversion)
+			r.expect(api.Code_REBALANCE_IN_PROGRESS, sync(told))
+		})
+	}
+}
+
 func FuzzConversion(f *testing.F) {
 	f.Add(ownsBoth, getsBoth, joinWith("b", "i", ownsNone))
 	f.Add(ownsNone, getsNone, EncodeJoin(tag, now, "c", Join{Member: 1, Session: 6000, Rebalance: 6000}))
