@@ -19,6 +19,9 @@ const WentOver oracle.Name = "went-over"
 // successful answer from one, or names one in a request. It then belongs to that cluster until the
 // client restarts.
 type Homes struct {
+	// OnStart, if not nil, is called with the host of each client that starts or restarts.
+	OnStart func(host string)
+
 	run *testbed.Run
 	// clusters maps a client's host to the cluster's id, "" if the client belongs to none yet.
 	clusters map[string]string
@@ -26,7 +29,12 @@ type Homes struct {
 
 func newHomes(run *testbed.Run) *Homes { return &Homes{run: run, clusters: make(map[string]string)} }
 
-func (h *Homes) started(client *world.Host) { h.clusters[string(client.Name)] = "" }
+func (h *Homes) started(client *world.Host) {
+	h.clusters[string(client.Name)] = ""
+	if h.OnStart != nil {
+		h.OnStart(string(client.Name))
+	}
+}
 
 // Without returns the hosts of the clients that belong to no cluster yet.
 func (h *Homes) Without() []string {

@@ -71,6 +71,7 @@ func New(run *testbed.Run, c *cluster.Cluster, all *clients.Clients, a *adversar
 	n.quotas = quotas.New(run, c, all.Admin)
 	n.racks = racks.New(run, c, all.Admin)
 	n.seconds = secondClusters{run: run, cluster: c, clients: all}
+	all.Homes.OnStart = n.seconds.onClientStart
 	return n
 }
 

@@ -47,6 +47,8 @@ type secondNode struct {
 	// the nodes and clients that do not know the first cluster's id yet, because they could not
 	// tell that this node belongs to the wrong cluster.
 	isolation int
+	// keptAway lists the hosts behind that cut.
+	keptAway []string
 	// named maps each unanswered request to the cluster that the request is meant for.
 	named map[testbed.RequestKey]string
 }
@@ -58,8 +60,7 @@ func (c *secondClusters) startSecondCluster(lost *cluster.Node, i *injection) {
 	s := &secondNode{named: make(map[testbed.RequestKey]string), isolation: len(c.run.Plan.Faults) + len(c.nodes)}
 	s.host = c.run.World.Host(env.Endpoint(fmt.Sprintf("second%d", len(c.nodes)+1)), world.Config{Disk: disk.Normal})
 	s.host.MoveTo(lost.Host.Address)
-	homeless := append(c.clients.Homes.Without(), c.cluster.Joiners()...)
-	c.run.World.StartFault(s.isolation, netsim.Fault{Sides: netsim.Isolate(string(s.host.Name), homeless), Cut: true})
+	c.keepAway(s, append(c.clients.Homes.Without(), c.cluster.Joiners()...)...)
 	if i.fault.Inward {
 		c.run.World.StartFault(i.index, netsim.Fault{Sides: netsim.Isolate(string(s.host.Name), c.cluster.NamesExcept(nil)), Cut: true})
 		c.run.After(i.fault, 1, 2, func() { c.run.World.HealFault(i.index) })
@@ -77,6 +78,22 @@ func (c *secondClusters) startSecondCluster(lost *cluster.Node, i *injection) {
 		return s.broker
 	})
 	c.nodes = append(c.nodes, s)
+}
+
+// keepAway extends the isolation of a second cluster to more hosts.
+func (c *secondClusters) keepAway(s *secondNode, hosts ...string) {
+	s.keptAway = append(s.keptAway, hosts...)
+	c.run.World.HealFault(s.isolation)
+	c.run.World.StartFault(s.isolation, netsim.Fault{Sides: netsim.Isolate(string(s.host.Name), s.keptAway), Cut: true})
+}
+
+// onClientStart isolates a client that starts, because a restart makes it forget its cluster's id.
+func (c *secondClusters) onClientStart(host string) {
+	for _, s := range c.nodes {
+		if !s.knowsFirst && !slices.Contains(s.keptAway, host) {
+			c.keepAway(s, host)
+		}
+	}
 }
 
 // isAt reports whether a node started by a plan.SecondCluster fault has the given address.
