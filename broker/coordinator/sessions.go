@@ -102,10 +102,11 @@ func (s *Shard) touchSession(name string, id consumergroup.MemberID, from env.En
 
 // inheritRevocation carries a running rebalance timeout over from a static member's old id (former)
 // to its new id (heir). Otherwise a client could reset the timeout by rejoining, and keep other
-// members waiting for its partitions for ever.
+// members waiting for its partitions for ever. The old session is only as recent as the last
+// checkSessions, so the state decides whether anything is still owed.
 func (s *Shard) inheritRevocation(name string, former, heir consumergroup.MemberID, epoch consumergroup.Epoch) {
 	old := s.sessions[memberKey{name, former}]
-	if former != heir && old != nil && old.revoking {
+	if former != heir && old != nil && old.revoking && s.state.Owes(name, heir, epoch) {
 		s.sessions[memberKey{name, heir}] = &memberSession{revoking: true, revokingSince: old.revokingSince, epoch: epoch}
 	}
 }
