@@ -155,10 +155,10 @@ func (c *Cluster) NamesExcept(n *Node) []string {
 	return names
 }
 
-// Joiners returns the names of the machines whose node has not joined the cluster yet.
+// Joiners returns the names of the machines whose node has not joined the cluster, or does not know that yet.
 func (c *Cluster) Joiners() (names []string) {
 	for _, n := range c.Nodes {
-		if !n.removed && n.MemberID() == 0 {
+		if !n.removed && (!n.Joined || n.MemberID() == 0) {
 			names = append(names, string(n.Host.Name))
 		}
 	}
