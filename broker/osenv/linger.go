@@ -1,6 +1,9 @@
 package osenv
 
-import "time"
+import (
+	"context"
+	"time"
+)
 
 // lingerTime is the longest time that a small append waits for further appends to its file. No
 // client waits for such an append, and a longer time also merges those of partitions with little traffic.
@@ -9,7 +12,7 @@ const lingerTime = time.Second
 // linger delays the newly queued call c if it is a small append, and reports whether it did. This
 // merges many small appends into one write and one wake-up of a worker. The process cannot observe
 // the delay, because any call that could see the data releases the appends first. If the process
-// ends, the delayed appends are lost, like all calls that wait.
+// ends without Drain, the delayed appends are lost, like all calls that wait.
 func (d *Disk) linger(l *fileQueue, c *call) bool {
 	bytes, waits := d.lingering[l]
 	if c.kind != appendTo || !waits && len(l.calls) > 1 || bytes+len(c.data) >= mergeMax {
@@ -31,4 +34,24 @@ func (d *Disk) endLinger() {
 	for l := range d.lingering {
 		d.schedule(l)
 	}
+}
+
+// Drain carries out all calls that wait, including delayed appends. It returns when they are done, or when
+// ctx ends. It adds no sync. Stop the driver first.
+func (d *Disk) Drain(ctx context.Context) {
+	d.endLinger()
+	for d.isWorking() && ctx.Err() == nil {
+		time.Sleep(time.Millisecond)
+	}
+}
+
+func (d *Disk) isWorking() bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for _, p := range d.pools {
+		if p.workers > 0 {
+			return true
+		}
+	}
+	return false
 }

@@ -269,6 +269,9 @@ func (s *Server) Belongs() bool {
 	return id != 0
 }
 
+// drainTime is how long Shutdown waits for queued writes. The next start repeats the rest from the journal.
+const drainTime = 2 * time.Second
+
 // Shutdown lets other nodes take over the node's leaderships, and then ends the server. When ctx
 // ends, Shutdown no longer waits for the other nodes.
 func (s *Server) Shutdown(ctx context.Context) error {
@@ -280,18 +283,26 @@ func (s *Server) Shutdown(ctx context.Context) error {
 		case <-ctx.Done():
 		}
 	}
-	s.Kill()
+	s.end(func() {
+		limit, cancel := context.WithTimeout(ctx, drainTime)
+		defer cancel()
+		s.disk.Drain(limit)
+	})
 	s.log.Info("node stopped", "after", time.Since(begun))
 	return ctx.Err()
 }
 
 // Kill ends the server immediately, as if its process were killed. Only writes in progress still
 // finish.
-func (s *Server) Kill() {
+func (s *Server) Kill() { s.end(func() {}) }
+
+// end stops the node and closes its connections. It calls drain before it closes the disk.
+func (s *Server) end(drain func()) {
 	s.stop.Do(func() {
 		s.driver.Stop()
 		s.kafka.Close()
 		s.network.Close()
+		drain()
 		s.disk.Close()
 		if err := s.folder.Close(); err != nil {
 			s.log.Warn("close the data folder", "err", err)

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/reprise-mq/reprise/cmd/internal/processtest"
 )
 
 // sameBytes shuts the nodes down after all have caught up, and compares their logs. All replicas of
@@ -82,4 +84,24 @@ func compare(t *testing.T, group string, a, b map[string]string) (shared int) {
 		t.Errorf("group %s: two replicas share no file", group)
 	}
 	return shared
+}
+
+// Small appends wait for further ones. A stop that dropped them could leave a short segment before the last.
+func TestOrderlyStopWritesDelayedAppends(t *testing.T) {
+	c := newCluster(t, today, processtest.Setup{})
+	c.run(today, "topic", "create", "orders", "--partitions", "1")
+	const value = "the last record before the stop"
+	c.run(today, "produce", "--topic", "orders", value)
+	written := false
+	for _, n := range c.Nodes {
+		n.Process.End(syscall.SIGTERM)
+		for _, files := range segments(t, n.Data) {
+			for _, text := range files {
+				written = written || strings.Contains(text, value)
+			}
+		}
+	}
+	if !written {
+		t.Error("no node has the acknowledged record in a segment")
+	}
 }
