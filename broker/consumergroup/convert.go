@@ -105,7 +105,7 @@ func (g *group) revertIfAllGuests() {
 }
 
 // convertedSinceJoin reports whether the group was converted, in either direction, since it last answered a
-// classic member's join. It has then forgotten which protocol it told that member.
+// classic member's join. A conversion discards the protocol that this answer named.
 func (g *group) convertedSinceJoin(m *member) bool {
 	if g.isGuest(m) {
 		return m.kafka.acked == 0

@@ -36,8 +36,8 @@ func (d *Disk) endLinger() {
 	}
 }
 
-// Drain carries out all calls that wait, including delayed appends. It returns when they are done, or when
-// ctx ends. It adds no sync. Stop the driver first.
+// Drain waits until all queued calls have run, including delayed appends. The wait ends early if ctx ends.
+// Drain adds no sync. Stop the driver first.
 func (d *Disk) Drain(ctx context.Context) {
 	d.endLinger()
 	for d.isWorking() && ctx.Err() == nil {

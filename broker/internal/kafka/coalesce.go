@@ -70,7 +70,7 @@ type coalescer struct {
 // false without Config.Coalescing.
 func (c *Conn) IsTailing() bool { return c.coalescer.tailingUntil != 0 }
 
-// coalesce decides whether the newest request waits. If it does not, neither do those before it.
+// coalesce decides whether the newest request waits. A request that may not wait ends the delay of earlier ones.
 func (c *Conn) coalesce(x *exchange) {
 	if c.cfg.Coalescing == nil {
 		return
