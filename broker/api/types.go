@@ -78,7 +78,7 @@ type Level uint64
 
 // HighestLevel is the highest cluster level (log format version) that this release supports. A
 // release that reports no level supports only level 0.
-const HighestLevel Level = 9
+const HighestLevel Level = 10
 
 const (
 	// IdempotencyLevel is the cluster level from which meta honours Request.IdempotencyToken.
@@ -102,6 +102,8 @@ const (
 	IntegrityLevel Level = 8
 	// SettingsLevel is the cluster level of format 10, which brings the cluster's settings and quotas.
 	SettingsLevel Level = 9
+	// FlowLevel is the cluster level of format 11; docs/compatibility.md lists what it adds.
+	FlowLevel Level = 10
 )
 
 // Milliseconds is a time of the wall clock since the Unix epoch, or a duration.
