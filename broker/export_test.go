@@ -15,7 +15,7 @@ func (n *Node) Groups() []api.GroupID { return n.journal.Groups() }
 // that wait for such memory.
 func (n *Node) Readings() (bytes, waiting int) { return n.reader.Load() }
 
-var MaxReadingBytes = new(Config).memoryShares().fetches
+var MaxReadingBytes = new(Config).memoryShares().Fetches
 
 // Open returns the number of raft groups with a replica on the node.
 func (n *Node) Open() int { return len(n.local.order) }

@@ -80,7 +80,7 @@ func assemble(me *self, world World) *Node {
 	}
 	n.reader = &fetch.Reader{
 		Jobs: pool, Copies: copies, Allocate: world.allocate, Recycle: n.disk.Recycle,
-		After: me.clock.callAfter, Timers: me.clock, MaxBytes: me.cfg.memoryShares().fetches, Limits: me.limits,
+		After: me.clock.callAfter, Timers: me.clock, MaxBytes: me.cfg.memoryShares().Fetches, Limits: me.limits,
 	}
 	calls, directory, local, meta := n.calls, n.directory, n.local, n.meta
 	directory.local, directory.meta = local, meta
@@ -112,7 +112,7 @@ func assemble(me *self, world World) *Node {
 	h.directory, h.local, h.meta, h.outbox, h.reader, h.stall = directory, local, meta, n.outbox, n.reader, n.stall
 	n.keeper = &replicaKeeper{self: me, files: n.disk, directory: directory, host: h, local: local, meta: meta, space: n.space, serve: n.serve}
 	meta.keeper = n.keeper
-	n.keeper.cache.MaxBytes, n.keeper.cache.Compute = me.cfg.memoryShares().tails, pool.RunNow
+	n.keeper.cache.MaxBytes, n.keeper.cache.Compute = me.cfg.memoryShares().Tails, pool.RunNow
 	n.handlers = &handlers{
 		self: me, network: network, lender: world.Lender, announcer: n.announcer, directory: directory, jobs: pool, local: local, meta: meta,
 		reader: n.reader, roster: n.roster, shutdown: n.shutdown, space: n.space, stall: n.stall, strangers: n.strangers,
@@ -203,7 +203,7 @@ func (n *Node) Flush() {
 	if n.journal != nil {
 		n.checkpoint(n.journal.NeedCheckpoint())
 		n.checkpoint(n.journal.TakeOverdue())
-		n.checkpoint(n.journal.OverLimit(n.cfg.memoryShares().entries))
+		n.checkpoint(n.journal.OverLimit(n.cfg.memoryShares().Entries))
 		n.journal.Flush()
 	}
 	n.outbox.sendAll()

@@ -35,7 +35,7 @@ func (n *Node) open(world World) {
 		Journal: journal.Options{
 			FileBytes: n.cfg.JournalFileBytes,
 			Files:     n.cfg.JournalFiles,
-			ReadBytes: int64(min(n.cfg.memoryShares().recovery, n.limits.RecoveryBytes)),
+			ReadBytes: int64(min(n.cfg.memoryShares().Recovery, n.limits.RecoveryBytes)),
 			Limits:    n.limits,
 			HasSpace:  func(bytes int64) bool { return world.Disk.Free()-bytes >= n.cfg.ReserveBytes },
 			Compute:   n.jobs.RunNow,

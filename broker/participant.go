@@ -51,7 +51,7 @@ func (g *group) enlist(t *api.Transactor, bytes int, then func(number uint64, e 
 		g.refuseTransactions(func(e *api.Error) { then(0, e) })
 	case queue == nil && number != 0:
 		then(number, nil)
-	case h.heldBytes > 0 && h.heldBytes+bytes > h.cfg.memoryShares().held:
+	case h.heldBytes > 0 && h.heldBytes+bytes > h.cfg.memoryShares().Held:
 		then(0, api.Errorf(api.Code_OVERLOADED, "node %d has %d bytes that wait for coordinators of transactions; retry after a pause", h.identity.Node, h.heldBytes))
 	default:
 		g.hold(id, heldWrite{t, bytes, then})

@@ -30,6 +30,7 @@ var plan = map[string]int{
 	"sim/statediff":      0,
 
 	"broker/internal/bufferpool": 0,
+	"broker/internal/memory":     0,
 
 	"broker/trace":     1,
 	"broker/env":       1,
