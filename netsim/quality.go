@@ -14,7 +14,7 @@ const (
 
 // goodLink is the worst profile that counts as Good. Duplicates do no harm.
 var goodLink = Profile{
-	Latency: 2_000_000, Jitter: 2_000_000, Tail: 10_000, TailLimit: 50_000_000,
+	Latency: 2_000_000, Jitter: 2_000_000, Tail: 10_000, TailLimit: 50_000_000, BytesPerSecond: 1_000_000,
 	Loss: 10_000, Damage: 1_000, Reorder: 20_000, ReorderLimit: 100_000_000, Break: 1_000,
 }
 
@@ -35,7 +35,7 @@ func (n *Network) Quality(from, to string) Quality {
 	}
 	g := &goodLink
 	slow := p.Latency > g.Latency || p.Jitter > g.Jitter || p.Tail > g.Tail || p.TailLimit > g.TailLimit ||
-		p.Reorder > g.Reorder || p.ReorderLimit > g.ReorderLimit || p.BytesPerSecond > 0
+		p.Reorder > g.Reorder || p.ReorderLimit > g.ReorderLimit || p.BytesPerSecond > 0 && p.BytesPerSecond < g.BytesPerSecond
 	if flaps || slow || p.Loss > g.Loss || p.Damage > g.Damage || p.Break > g.Break {
 		return Poor
 	}

@@ -24,6 +24,7 @@ import (
 	"github.com/reprise-mq/reprise/sim/convergence"
 	"github.com/reprise-mq/reprise/sim/internal/availability"
 	"github.com/reprise-mq/reprise/sim/internal/disaster"
+	"github.com/reprise-mq/reprise/sim/internal/overload"
 	"github.com/reprise-mq/reprise/sim/internal/program"
 	"github.com/reprise-mq/reprise/sim/nemesis"
 	"github.com/reprise-mq/reprise/sim/oracle"
@@ -65,6 +66,8 @@ type run struct {
 	convergence *convergence.Check
 	// availability judges how long groups and clients wait.
 	availability *availability.Judge
+	// overload is nil unless the plan has one.
+	overload *overload.Judge
 	// election is the latest trace event in which a node became a leader.
 	election trace.Event
 	// elected is the node that reported that event.
@@ -130,6 +133,7 @@ func (r *run) setUp(p *plan.Plan, w *world.World, o Options) {
 	admin := clients.NewAdmin(r.Run)
 	r.cluster = cluster.New(r.Run, admin, r.traced)
 	r.convergence = convergence.New(r.Run, r.cluster)
+	r.overload = overload.New(r.Run)
 	r.setUpClients(admin)
 }
 
@@ -211,6 +215,7 @@ func nodeCount(n int) string {
 func (r *run) injectFaults() {
 	r.noteRetention()
 	r.nemesis.Schedule()
+	r.overload.Start(r.cluster)
 	r.clients.Start()
 	r.inspectRegularly()
 	r.availability.Watch()

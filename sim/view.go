@@ -72,6 +72,7 @@ func (w watcher) Sent(from, to env.Endpoint, m *api.Message, number uint64) {
 	w.clients.Sent(from, to, m)
 	w.adversary.Sent(from, to, m)
 	w.availability.Sent(from, to, m, number)
+	w.overload.Sent(m)
 	w.nemesis.Sent(from, to, m)
 	w.noteFailure()
 }
@@ -153,6 +154,7 @@ func (r *run) traced(n *cluster.Node, e trace.Event) {
 		r.election, r.elected = e, n.Host.Name
 		r.recordLeader(n, e)
 	}
+	r.overload.Traced(n, e)
 	r.nemesis.Traced(n, e)
 }
 

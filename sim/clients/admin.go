@@ -62,6 +62,9 @@ func (a *Admin) CreateTopic(done func()) {
 	if a.run.Plan.Habits.SeveralTopics {
 		all = append(all, &api.CreateTopicRequest{Name: a.run.Plan.SideTopic(), Partitions: plan.SidePartitions})
 	}
+	if o := &a.run.Plan.Overload; o.Used() {
+		all = append(all, &api.CreateTopicRequest{Name: plan.FloodTopic, Partitions: int32(o.Partitions)})
+	}
 	for _, q := range all {
 		if q.Name != w.Topic || !w.Retains() {
 			q.Configs = append(q.Configs, slices.DeleteFunc(a.run.Plan.KeepAll(), func(c *api.TopicConfig) bool {

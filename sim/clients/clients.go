@@ -133,6 +133,8 @@ func (c *Clients) Add() {
 			one.app = c.newMember(one)
 		case plan.KafkaMember:
 			one.app = group.NewMember(one.kafkaConfig())
+		case plan.Flooder:
+			one.app = c.newFlooder(one)
 		case plan.KafkaConsole:
 			one.app = kafkaclient.NewConsole(one.kafkaConfig())
 		default:

@@ -244,6 +244,8 @@ func (n *Node) endFaults() {
 	n.FailCalls(0)
 	n.Host.Slow(0)
 	n.Host.SetClockRight()
+	n.Host.LimitUplink(0)
+	n.Host.Disk.LimitRate(0)
 	n.Host.Disk.Slow(1)
 	n.Host.Disk.LimitFree(Unlimited)
 	n.Host.Disk.CancelFaults()

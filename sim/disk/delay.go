@@ -45,17 +45,19 @@ const (
 )
 
 func (d *Disk) syncDelay(f *file) env.Time {
-	bytes := 0
+	bytes, fresh := 0, 0
 	if f != nil {
 		for _, c := range f.pending {
 			bytes += len(c.data)
 		}
+		fresh, f.unsynced = f.unsynced, 0
 	}
-	return d.delay(d.speed.SyncMin, d.speed.SyncMax, bytes)
+	return d.delay(d.speed.SyncMin, d.speed.SyncMax, bytes) + d.transferTime(fresh)
 }
 
 func (d *Disk) loadDelay(bytes int) env.Time {
-	return d.delay(d.speed.LoadMin, d.speed.LoadMax, bytes)
+	d.loaded += int64(bytes)
+	return d.delay(d.speed.LoadMin, d.speed.LoadMax, bytes) + d.transferTime(bytes)
 }
 
 func (d *Disk) delay(low, high env.Time, bytes int) env.Time {
@@ -66,6 +68,29 @@ func (d *Disk) delay(low, high env.Time, bytes int) env.Time {
 		t *= env.Time(d.speed.TailTimes)
 	}
 	return t * env.Time(d.slow)
+}
+
+// bandwidth is what all files of a disk share.
+type bandwidth struct {
+	rate     int64    // in bytes per second; 0 is unlimited
+	busyTill env.Time // when the transfers so far are done
+	loaded   int64
+}
+
+// LimitRate limits what all syncs and loads move together, in bytes per second. 0 ends the limit.
+func (d *Disk) LimitRate(rate int64) { d.rate = rate }
+
+// LoadedBytes counts the bytes of all loads so far.
+func (d *Disk) LoadedBytes() int64 { return d.loaded }
+
+// transferTime queues a transfer behind the earlier ones, and returns the time until it is done.
+func (d *Disk) transferTime(bytes int) env.Time {
+	if d.rate == 0 || bytes == 0 {
+		return 0
+	}
+	now := d.agenda.Now()
+	d.busyTill = max(d.busyTill, now) + env.Time(bytes)*env.Second/env.Time(d.rate)
+	return d.busyTill - now
 }
 
 // queue holds the operations of one file or folder. They finish in the order of their calls.

@@ -77,6 +77,7 @@ type Disk struct {
 	hidden      bool     // Handle.Free ignores the limit; see HideLimit
 	// latest has the running process's last call on each file or folder that it has changed.
 	latest map[string]*call
+	bandwidth
 	tree
 	faults
 }

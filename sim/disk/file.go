@@ -18,6 +18,8 @@ type file struct {
 	durable []byte
 	pending []change
 	settled uint64 // how many changes have left pending
+	// unsynced counts the bytes that were written since the last call of Sync.
+	unsynced int
 }
 
 // change is a write of data at a position. Without data, it is a truncation to that position.

@@ -282,6 +282,7 @@ func (h *Handle) write(f *file, position int64, data []byte) {
 			return
 		}
 	}
+	f.unsynced += len(data)
 	f.addChange(change{position: position, data: data, call: h.disk.enqueue(f.name)})
 	h.disk.watcher.Called(Operation{Kind: Write, Name: f.name, Position: position, Data: data})
 }

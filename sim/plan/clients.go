@@ -17,6 +17,7 @@ const (
 	PipelineWorker
 	PipelineReader
 	KafkaConsole
+	Flooder
 	clientKinds
 )
 
@@ -28,7 +29,7 @@ type Client struct {
 }
 
 // Name is the name of the client's host, such as "c1".
-func (c Client) Name() string { return fmt.Sprintf("%c%d", "cmkwrt"[c.Kind], c.Index+1) }
+func (c Client) Name() string { return fmt.Sprintf("%c%d", "cmkwrtf"[c.Kind], c.Index+1) }
 
 // Clients returns the clients of the plan. Fault.Client is an index into this list.
 func (p *Plan) Clients() (all []Client) {
@@ -57,7 +58,7 @@ func (p *Plan) clientCounts() [clientKinds]int {
 	if p.Workload.Grouped() {
 		members = p.Workload.Members
 	}
-	return [...]int{p.Workload.Clients, members, p.Kafka.Members, l.Workers(), l.Readers + l.KafkaReaders, consoles}
+	return [...]int{p.Workload.Clients, members, p.Kafka.Members, l.Workers(), l.Readers + l.KafkaReaders, consoles, p.Overload.Producers}
 }
 
 // drawClient draws the number of a client of a kind. The plan must have one.

@@ -29,8 +29,11 @@ const ReserveBytes = 1024 * kibi
 // ScrubBytes is how much a node reads in a tick to look for damage; see broker.Config. The logs are
 // small, so a small value is enough. The value grows with the number of partitions, because the
 // scrub reads one log after another and must cover all within Plan.Liveness. The shards of consumer
-// groups count as partitions.
+// groups count as partitions. An overload has no scrub, because its judge counts what nodes load.
 func (p *Plan) ScrubBytes() int {
+	if p.Overload.Used() {
+		return 0
+	}
 	partitions := p.Workload.Partitions + len(p.Pipeline.Steps)*p.Pipeline.Width()
 	if p.Workload.Members > 0 || p.Kafka.Members > 0 || p.Pipeline.Used() {
 		partitions += GroupShards

@@ -33,6 +33,9 @@ func (p *Plan) Topics() []string {
 	if p.Habits.SeveralTopics {
 		names = append(names, p.SideTopic())
 	}
+	if p.Overload.Used() {
+		names = append(names, FloodTopic)
+	}
 	return names
 }
 

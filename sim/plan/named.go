@@ -94,6 +94,8 @@ var scenarios = []Scenario{
 		Says: "One node, a majority, or all come back at other addresses, or at each other's."},
 	{Name: "outage", families: Families{Process: true, Disk: true, Network: true}, play: script.outage,
 		Says: "A leader is stopped or cut off, or its disk stalls or fills up, for longer than a failover may take."},
+	{Name: overloadName,
+		Says: "Producers offer several times what links and disks allow, beside quiet clients. A node may return from an outage meanwhile."},
 	{Name: "rack-loss", families: Families{Process: true, Membership: true}, play: script.rackLoss,
 		Says: "A cluster grows to three racks or more. One of them loses power, before and after an operator's rebalance."},
 	{Name: "reassignments", families: Families{Membership: true}, play: script.reassignments,

@@ -88,7 +88,8 @@ func (p *Plan) FirstWorker() int { return p.FirstClient(PipelineWorker) }
 
 // SpeaksKafka reports whether any client of the plan speaks Kafka's protocol.
 func (p *Plan) SpeaksKafka() bool {
-	return p.Kafka.Used() || p.Habits.Console || p.Pipeline.KafkaReaders > 0 || slices.ContainsFunc(p.Pipeline.Steps, func(s Step) bool { return s.Kafka > 0 })
+	return p.Kafka.Used() || p.Habits.Console || p.Overload.Used() || p.Pipeline.KafkaReaders > 0 ||
+		slices.ContainsFunc(p.Pipeline.Steps, func(s Step) bool { return s.Kafka > 0 })
 }
 
 // maxPipeline bounds the steps, partitions and readers of a pipeline, and the workers of a step.

@@ -70,6 +70,8 @@ type Plan struct {
 	Kafka Kafka `json:"kafka,omitzero"`
 	// Pipeline has the clients that work in transactions.
 	Pipeline Pipeline `json:"pipeline,omitzero"`
+	// Overload has the rates of links and disks, and the producers that exceed them.
+	Overload Overload `json:"overload,omitzero"`
 	// Habits are further features that the clients use.
 	Habits Habits `json:"habits,omitzero"`
 	// Operations of the clients, as generated from the seed and Workload.

@@ -115,6 +115,7 @@ func generate(seed uint64, name string, faults schedule) *Plan {
 	g.silencePartitions()
 	g.enlargeRecords()
 	g.stretchDeletions()
+	g.quietenWorkload()
 	return g.plan
 }
 

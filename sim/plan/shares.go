@@ -38,12 +38,13 @@ type share struct {
 }
 
 var shares = []share{
-	{budget{48, 280}, denseSchedules("")},
-	{budget{19, 400}, briefScenarios()},
+	{budget{45, 280}, denseSchedules("")},
+	{budget{18, 400}, briefScenarios()},
 	{budget{6, 400}, briefScenarios("outage")}, // a dense plan is shorter than the bound on a failover
 	{budget{7, 600}, []schedule{lostMajority}},
 	{budget{2, 450}, []schedule{lostPartitions}},
-	{budget{12, 570}, []schedule{swarm(shortLength)}},
+	{budget{6, 700}, []schedule{overload}},
+	{budget{10, 570}, []schedule{swarm(shortLength)}},
 	{budget{6, 1700}, []schedule{swarm(FullLength / 2), swarm(FullLength)}},
 }
 

@@ -28,6 +28,8 @@ func (c Scenario) inFull(seed uint64, workload string) schedule {
 	switch c.Name {
 	case denseName:
 		return itemAt(denseSchedules(workload), spread(seed))
+	case overloadName:
+		return overload
 	case lostMajority.name:
 		return lostMajority
 	case lostPartitions.name:

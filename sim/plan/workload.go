@@ -70,6 +70,7 @@ var exclusions = []struct {
 	{scenario: "lost-partitions",
 		only: []string{"log", "idle", "direct", workloads.Retention, workloads.Group, workloads.Transactions, workloads.Compaction},
 		why:  "it needs exactly five nodes, and the workload adds and removes nodes"},
+	{scenario: overloadName, only: []string{"log", "direct"}, why: "its judges need to know all traffic, so it brings its own clients"},
 	{kinds: []Kind{RogueMember}, only: []string{workloads.Group, workloads.Mixed},
 		why: "the workload has no consumer group on its main topic"},
 	{kinds: []Kind{SetOffsets}, only: []string{workloads.Group, workloads.Mixed, workloads.Transactions, workloads.Compaction},

@@ -23,6 +23,21 @@ func Tune[Settings any](t plan.Thresholds, owner string, settings *Settings) {
 // NodeLimits returns the limits of all nodes of the run.
 func (r *Run) NodeLimits() *limits.Node {
 	l := limits.DefaultNode()
+	if r.Plan.Overload.Used() {
+		scaleDown(l)
+	}
 	Tune(r.Plan.Thresholds, "node", l)
 	return l
+}
+
+// scaleDown shrinks the sizes on the data path as much as the links of an overload are slower than real ones.
+// They are no thresholds of the plan, because the overload's judges would be wrong without them.
+func scaleDown(l *limits.Node) {
+	const factor = 64
+	for _, size := range []*int{
+		&l.MessageBytes, &l.InflightBytes, &l.UncommittedBytes, &l.PeerBatchBytes, &l.LendBytes, &l.LargeEntryBytes, &l.LaneBytes,
+		&l.TailBytes, &l.ChunkBytes, &l.MinLoadBytes, &l.MaxLoadBytes, &l.SkippedBytes, &l.ReadingBytes,
+	} {
+		*size /= factor
+	}
 }

@@ -39,6 +39,7 @@ type Host struct {
 	held    []func(env.Process) // calls deferred until the pause ends
 	slow    int64               // if above 0, each Flush is delayed by up to slow*config.LateMax
 
+	uplink uplink
 	accept func(*Stream) Receiver // nil unless the process listens
 
 	flushes  uint64 // counter, hashed into each random Flush delay

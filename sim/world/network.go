@@ -70,19 +70,20 @@ func (n *network) send(h *Host, to env.Endpoint, m *api.Message) {
 	frame := api.EncodeFrame(m)
 	target := w.at[to]
 	n.sent++
+	number := n.sent
 	switch {
 	case h.config.Client:
 		if c := n.connect(h, to); c != nil {
 			n.watcher.Sent(c.name, c.node.Name, m, n.sent)
-			n.onConnection(c, h, c.node, frame)
+			h.transmit(c.node, len(frame), func() { n.onConnection(c, h, c.node, frame, number) })
 		}
 	case target != nil && !target.config.Client:
 		n.watcher.Sent(h.Name, target.Name, m, n.sent)
-		n.toPeer(h, target, frame)
+		h.transmit(target, len(frame), func() { n.toPeer(h, target, frame, number) })
 	case n.named[to] != nil && n.named[to].node == h:
 		c := n.named[to]
 		n.watcher.Sent(h.Name, to, m, n.sent)
-		n.onConnection(c, h, c.client, frame)
+		h.transmit(c.client, len(frame), func() { n.onConnection(c, h, c.client, frame, number) })
 	case target == nil && n.named[to] == nil:
 		n.reportUnreachable(h, to)
 	}
@@ -90,8 +91,7 @@ func (n *network) send(h *Host, to env.Endpoint, m *api.Message) {
 
 // toPeer sends a frame from node to node. The network may drop, damage or duplicate the frame, and
 // delays each copy separately.
-func (n *network) toPeer(h, target *Host, frame []byte) {
-	number := n.sent
+func (n *network) toPeer(h, target *Host, frame []byte, number uint64) {
 	copies := n.links.Send(n.now(), string(h.Name), string(target.Name), len(frame), netsim.Peer)
 	if len(copies) == 0 && n.links.Cut(n.now(), string(h.Name), string(target.Name)) {
 		n.watcher.DroppedByCut(h.Name, target.Name)
@@ -169,7 +169,7 @@ func (n *network) reportUnreachable(h *Host, to env.Endpoint) {
 }
 
 // onConnection sends a frame from one end of a connection to the other, or breaks the connection.
-func (n *network) onConnection(c *connection, from, to *Host, frame []byte) {
+func (n *network) onConnection(c *connection, from, to *Host, frame []byte, number uint64) {
 	if c.broken {
 		return // the sender has not noticed the break yet, and the frame is lost
 	}
@@ -178,7 +178,7 @@ func (n *network) onConnection(c *connection, from, to *Host, frame []byte) {
 		n.sever(c)
 		return
 	}
-	life, name, number := c.nodeLife, c.name, n.sent
+	life, name := c.nodeLife, c.name
 	if to == c.client {
 		life, name = c.clientLife, c.address
 	}
@@ -260,11 +260,13 @@ func (n *network) reportLost(h *Host, life uint64, peer env.Endpoint) {
 // breakConnections breaks the connections of a host whose process has ended.
 func (n *network) breakConnections(h *Host) {
 	n.severAll(func(client, node *Host) bool { return client == h || node == h })
+	h.uplink.queues = nil
 	if h.config.Client {
 		return
 	}
 	for _, name := range slices.Sorted(maps.Keys(n.world.hosts)) {
 		peer := n.world.hosts[name]
+		peer.uplink.drop(h)
 		if peer == h || peer.config.Client || !peer.Up() || n.links.Cut(n.now(), string(h.Name), string(name)) {
 			continue
 		}

@@ -136,8 +136,15 @@ func (s *Stream) pieceSize(left int) int {
 	return left
 }
 
-// send puts a packet on the link to the other end, or breaks the connection.
+// send queues a packet in the host's uplink.
 func (s *Stream) send(size int, arrived func()) {
+	if !s.broken {
+		s.host.transmit(s.peer.host, size, func() { s.carry(size, arrived) })
+	}
+}
+
+// carry puts a packet on the link to the other end, or breaks the connection.
+func (s *Stream) carry(size int, arrived func()) {
 	if s.broken {
 		return
 	}

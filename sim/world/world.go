@@ -69,6 +69,7 @@ func (w *World) Halt() {
 	for _, name := range slices.Sorted(maps.Keys(w.hosts)) {
 		w.hosts[name].Kill()
 		w.hosts[name].SetClockRight()
+		w.hosts[name].uplink = uplink{}
 	}
 	w.Agenda.Clear()
 	w.network.flap = 0

@@ -138,6 +138,7 @@ var plan = map[string]int{
 	"sim/internal/racks":    11,
 	"sim/internal/backups":  11,
 	"sim/internal/operator": 11,
+	"sim/internal/overload": 11,
 	"sim/internal/quotas":   11,
 
 	"sim/internal/takeover":     12,

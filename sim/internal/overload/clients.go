@@ -1,0 +1,128 @@
+package overload
+
+import (
+	"slices"
+
+	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/histories"
+	"github.com/reprise-mq/reprise/sim/oracle"
+	"github.com/reprise-mq/reprise/sim/plan"
+	"github.com/reprise-mq/reprise/sim/testbed"
+	"github.com/reprise-mq/reprise/workloads"
+)
+
+const (
+	// warmUp is the time in which windows grow. Goodput counts from then on.
+	warmUp = env.Second
+	// leastGoodput is in percent of the capacity. After an outage, fewer nodes lead, and catch-up takes its share.
+	leastGoodput, leastGoodputWithOutage = 60, 30
+	// floodWait is how long a flooding producer may go without any acknowledgement.
+	floodWait = 3 * env.Second
+	// quietWait is how long each produce of a quiet client may take.
+	quietWait = env.Second
+)
+
+// clients follows the produces in the history.
+type clients struct {
+	run *testbed.Run
+	// read is the number of events that have been seen.
+	read int
+	// open has the invocations of the produces under way, oldest first.
+	open []histories.Event
+	// served has each client's latest acknowledgement. excused is the latest time of a failover.
+	served  map[plan.Client]histories.Time
+	excused histories.Time
+	// useful counts the bytes of the flood that were acknowledged between warmUp and the end of the load.
+	useful int64
+	// slowest is the longest wait of a quiet client.
+	slowest env.Time
+}
+
+func newClients(run *testbed.Run) clients {
+	return clients{run: run, served: make(map[plan.Client]histories.Time)}
+}
+
+// judgeProgress checks that no client has waited too long.
+func (c *clients) judgeProgress() {
+	c.readHistory()
+	if isFailingOver(c.run) {
+		c.excused = c.run.Now()
+	}
+	for _, e := range c.open {
+		who, waited, bound := c.senderOf(e), env.Time(c.run.Now()-max(e.Time, c.excused)), quietWait
+		if who.Kind == plan.Flooder {
+			waited, bound = min(waited, env.Time(c.run.Now()-c.served[who])), floodWait
+		} else {
+			c.slowest = max(c.slowest, waited)
+		}
+		if waited > bound {
+			c.run.FailAbout(Starved, c.about(e), "%s has waited %d ms for an acknowledgement in topic %s; the bound is %d ms",
+				who.Name(), waited/env.Millisecond, e.Call.Topic, bound/env.Millisecond)
+		}
+	}
+}
+
+func (c *clients) judgeGoodput() {
+	c.readHistory()
+	least := int64(leastGoodput)
+	if len(c.run.Plan.Faults) > 0 {
+		least = leastGoodputWithOutage
+	}
+	if got := c.goodputPercent(); got < least {
+		c.run.FailAbout(LowGoodput, oracle.About(oracle.Clients), "links and disks allow %d KiB of records a second, and %d %% of that were acknowledged; %d %% are due",
+			c.run.Plan.Capacity()>>10, got, least)
+	}
+}
+
+func (c *clients) goodputPercent() int64 {
+	millis := int64((c.loadTime() - warmUp) / env.Millisecond)
+	return 100 * c.useful / (c.run.Plan.Capacity() * millis / 1_000)
+}
+
+// unanswered describes the oldest produce of the flood that is under way, if there is one.
+func (c *clients) unanswered() testbed.Unmet {
+	for _, e := range c.open {
+		if e.Call.Topic == plan.FloodTopic {
+			return testbed.NotYet(c.about(e), "%s waits for an acknowledgement in %s/%d", c.senderOf(e).Name(), e.Call.Topic, e.Call.Partition)
+		}
+	}
+	return testbed.Unmet{}
+}
+
+func (c *clients) readHistory() {
+	for _, e := range c.run.Recorded.Events[c.read:] {
+		switch {
+		case e.Op != histories.Produce:
+		case e.Kind == histories.Invoke:
+			c.open = append(c.open, e)
+		default:
+			c.end(e)
+		}
+	}
+	c.read = len(c.run.Recorded.Events)
+}
+
+func (c *clients) end(e histories.Event) {
+	i := slices.IndexFunc(c.open, func(begun histories.Event) bool { return begun.Process == e.Process })
+	if who := c.senderOf(c.open[i]); e.Kind == histories.Ok && who.Kind == plan.Flooder {
+		c.served[who] = e.Time
+		if at := env.Time(e.Time); warmUp <= at && at <= c.loadTime() {
+			c.useful += int64(c.run.Plan.Overload.RecordBytes)
+		}
+	}
+	c.open = slices.Delete(c.open, i, i+1)
+}
+
+func (c *clients) loadTime() env.Time { return env.Time(c.run.Plan.Overload.Length) * env.Millisecond }
+
+func (c *clients) senderOf(e histories.Event) plan.Client {
+	number, _, _ := workloads.SentBy(e.Call.Values[0])
+	if e.Call.Topic == plan.FloodTopic {
+		return plan.Client{Kind: plan.Flooder, Index: number - c.run.Plan.Workload.Clients}
+	}
+	return plan.Client{Kind: plan.WorkloadClient, Index: number}
+}
+
+func (c *clients) about(e histories.Event) oracle.Subject {
+	return c.run.AboutPartition(e.Call.Topic, e.Call.Partition, oracle.Clients).On(env.Endpoint(c.senderOf(e).Name())).ShownBy(e.Index)
+}
