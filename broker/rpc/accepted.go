@@ -10,6 +10,8 @@ import (
 
 	"google.golang.org/grpc/peer"
 	"google.golang.org/grpc/tap"
+
+	"github.com/reprise-mq/reprise/broker/internal/credit"
 )
 
 const (
@@ -107,6 +109,8 @@ type accepted struct {
 	listener uint32
 	// trusted is set once someone has authenticated on the connection.
 	trusted atomic.Bool
+	// metered is set after the handshake, if the connection speaks gRPC.
+	metered *credit.Conn
 	// heard counts the bytes read before the connection was trusted. Only Read uses it.
 	heard int
 	hello func(who string)
@@ -186,9 +190,8 @@ func connectionOf(ctx context.Context) *accepted {
 
 // trustConnection is called by gRPC when a stream begins. It exempts the connection from the limits
 // for unauthenticated senders if the client has a valid certificate, or the stream needs no login.
-func (n *Network) trustConnection(ctx context.Context, stream *tap.Info) (context.Context, error) {
+func (n *Network) trustConnection(ctx context.Context, stream *tap.Info) {
 	if _, known := certificateOwner(ctx); known || !n.requiresLogin(stream.FullMethodName) {
 		trust(ctx)
 	}
-	return ctx, nil
 }

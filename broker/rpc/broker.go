@@ -11,6 +11,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/internal/session"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/mem"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 )
@@ -29,16 +30,20 @@ var (
 
 // Call answers a single request; see service.proto.
 func (s *brokerService) Call(ctx context.Context, q *api.Request) (*api.Response, error) {
-	n := s.network
+	n, metered := s.network, meteredOf(ctx)
+	if lease := <-metered.admitted; !isWrite(q) {
+		lease.Release()
+	}
 	answered := make(chan *api.Response, 1) // buffered, so that answering never blocks
 	take := func(r *api.Response, _ []byte) {
+		metered.Queue(len(r.GetFetch().GetBatches()))
 		select {
 		case answered <- r:
 		default: // answered already
 		}
 	}
 	client := clientOf(ctx, func(r *api.Response) { take(proto.CloneOf(r), nil) })
-	client.Single, client.Take = true, take
+	client.Single, client.Take, client.CheckRoom = true, take, metered.checkRoom
 	caller, ok := n.gate.Open(client)
 	if !ok {
 		return nil, errFull
@@ -95,18 +100,19 @@ func (s *brokerService) Link(stream grpc.BidiStreamingServer[Requests, Responses
 
 // clientLink is the node's side of a client's link.
 type clientLink struct {
-	network   *Network
-	admission admission
-	session   *session.Session
-	out       *outbox
-	refusing  bool         // the link will end soon
-	owed      atomic.Int64 // requests whose response is not queued yet
-	drains    atomic.Bool  // the client has said that it will send no further request
+	network    *Network
+	metered    meteredStream
+	unanswered unanswered
+	session    *session.Session
+	out        *outbox
+	refusing   bool         // the link will end soon
+	owed       atomic.Int64 // requests whose response is not queued yet
+	drains     atomic.Bool  // the client has said that it will send no further request
 }
 
 // acceptLink opens the session of a stream. It returns false if the node takes no more clients.
 func (n *Network) acceptLink(ctx context.Context) (c *clientLink, ok bool) {
-	c = &clientLink{network: n, admission: admission{unanswered: make(map[uint64]func())}, out: newOutbox()}
+	c = &clientLink{network: n, metered: meteredOf(ctx), unanswered: unanswered{writes: make(map[uint64][]*heldMessage)}, out: newOutbox()}
 	client := clientOf(ctx, c.answer)
 	client.CheckRoom, client.Take, client.Gone = c.checkRoom, c.answerFrom, ctx.Done()
 	c.session, ok = n.gate.Open(client)
@@ -115,9 +121,10 @@ func (n *Network) acceptLink(ctx context.Context) (c *clientLink, ok bool) {
 
 func (c *clientLink) read(stream grpc.BidiStreamingServer[Requests, Responses]) {
 	defer c.session.Close()
-	defer c.admission.close()
+	defer c.unanswered.close()
 	for {
 		c.out.awaitRoom(pauseQueued)
+		c.unanswered.begin(c.metered.Admit(stream.Context(), c.unanswered.freeBytes))
 		batch, err := stream.Recv()
 		if errors.Is(err, io.EOF) {
 			c.drain(stream.Context())
@@ -130,13 +137,13 @@ func (c *clientLink) read(stream grpc.BidiStreamingServer[Requests, Responses]) 
 		if batch.Sasl != nil {
 			c.authenticate(batch.Sasl)
 		}
-		c.admit(stream.Context(), batch)
 		for _, q := range batch.Requests {
 			if !c.take(q) {
 				c.out.finish() // answers that were already given are still sent
 				return
 			}
 		}
+		c.unanswered.submitted()
 	}
 }
 
@@ -164,8 +171,7 @@ func (c *clientLink) write(stream grpc.BidiStreamingServer[Requests, Responses])
 func (c *clientLink) take(q *api.Request) bool {
 	if session.WantsAnswer(q) {
 		c.owed.Add(1)
-	} else {
-		defer c.admission.end(q.GetId())
+		c.unanswered.add(q)
 	}
 	_, running := c.session.Submit(q)
 	c.endIfRefused()
@@ -190,30 +196,26 @@ func (c *clientLink) authenticate(m *Sasl) {
 // checkRoom lets fetched records fill only half of the outbox, which leaves room for other answers.
 // An overflow would end the link, so the fetch gets a retriable error instead.
 func (c *clientLink) checkRoom(bytes int) *api.Error {
-	if bytes > largeAnswerBytes && !c.network.largeAnswers.hasRoom() {
-		return api.Errorf(api.Code_OVERLOADED, "the node is sending other large batches, and has no memory for one of %d bytes; retry after a pause", bytes)
-	}
 	if waiting := c.out.queued(); waiting+bytes > maxQueued/2 {
 		return api.Errorf(api.Code_OVERLOADED,
 			"%d bytes of answers wait to be sent to this client, and there is no room for more of what it fetches; fetch less at a time, and retry after a pause", waiting)
 	}
-	return nil
+	return c.metered.checkRoom(bytes)
 }
 
 func (c *clientLink) answer(r *api.Response) { c.answerFrom(r, nil) }
 
 // answerFrom implements session.Client.Take.
 func (c *clientLink) answerFrom(r *api.Response, memory []byte) {
-	c.admission.end(r.GetId())
-	pool := buffers
-	if bytes := len(r.GetFetch().GetBatches()); bytes > largeAnswerBytes {
-		pool = leasedPool{pool, c.network.largeAnswers.lease(bytes)}
-	}
+	c.unanswered.end(r.GetId())
+	var pieces mem.BufferSlice
 	if memory != nil {
-		c.out.put(encodeAround(r, givenPool{pool, memory})...)
+		pieces = encodeAround(r, givenPool{buffers, memory})
 	} else {
-		c.out.put(encodeIn(pool, &Responses{Responses: []*api.Response{r}}))
+		pieces = mem.BufferSlice{encode(&Responses{Responses: []*api.Response{r}})}
 	}
+	c.metered.Queue(pieces.Len())
+	c.out.put(pieces...)
 	if c.owed.Add(-1) == 0 && c.drains.Load() {
 		c.out.finish()
 	}

@@ -235,7 +235,7 @@ func TestAnswersOfCallsOutliveTheNode(t *testing.T) {
 			n.Send(from, answer(m.GetRequest().Id))
 			n.endStreams()
 		}
-		r, err := (&brokerService{network: n}).Call(t.Context(), produce(5, api.Acks_ALL))
+		r, err := (&brokerService{network: n}).Call(unconnected(t), produce(5, api.Acks_ALL))
 		if err != nil || r.Id != 5 {
 			t.Fatalf("a call that was answered: %v, %v", r, err)
 		}

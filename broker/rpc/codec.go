@@ -56,12 +56,10 @@ func piecesOf(data mem.BufferSlice) inplace.Pieces {
 }
 
 // encode encodes a message into a pooled buffer.
-func encode(m proto.Message) mem.Buffer { return encodeIn(buffers, m) }
-
-func encodeIn(pool mem.BufferPool, m proto.Message) mem.Buffer {
-	b := pool.Get(proto.Size(m))
+func encode(m proto.Message) mem.Buffer {
+	b := buffers.Get(proto.Size(m))
 	*b = mustEncode(proto.MarshalOptions{UseCachedSize: true}.MarshalAppend((*b)[:0], m))
-	return mem.NewBuffer(b, pool)
+	return mem.NewBuffer(b, buffers)
 }
 
 // mustEncode returns an encoded message, and panics on an error. Only text that is not UTF-8 causes

@@ -10,12 +10,19 @@ import (
 	"github.com/reprise-mq/reprise/broker/api"
 )
 
+type countingPool struct {
+	mem.NopBufferPool
+	puts *int
+}
+
+func (p countingPool) Put(*[]byte) { *p.puts++ }
+
 func TestGivenBatchesAreNotCopied(t *testing.T) {
 	memory, released := bytes.Repeat([]byte("batch"), 1<<16), 0
 	r := api.NewResponse(&api.FetchResponse{Batches: memory[7:300_000], HighWatermark: 9, Aborted: []*api.AbortedTransaction{{ProducerId: 1}}})
 	r.Id, r.ThrottleMs = 5, 6
 	want, got := &Responses{Responses: []*api.Response{proto.CloneOf(r)}}, &Responses{}
-	pieces := encodeAround(r, givenPool{leasedPool{mem.NopBufferPool{}, func() { released++ }}, memory})
+	pieces := encodeAround(r, givenPool{countingPool{puts: &released}, memory})
 	if err := (codec{}).Unmarshal(pieces, got); err != nil || !proto.Equal(got, want) {
 		t.Errorf("another answer is decoded: %v", err)
 	}

@@ -16,7 +16,7 @@ func FuzzLink(f *testing.F) {
 	f.Add([]byte{})
 	f.Fuzz(func(t *testing.T, b []byte) {
 		inbox := &notes{}
-		c, _ := (&Network{gate: session.NewGate(inbox)}).acceptLink(t.Context())
+		c, _ := (&Network{gate: session.NewGate(inbox)}).acceptLink(unconnected(t))
 		batch := &Requests{}
 		if proto.Unmarshal(b, batch) != nil {
 			return

@@ -12,6 +12,8 @@ import (
 	"github.com/reprise-mq/reprise/broker/access"
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/broker/internal/budget"
+	"github.com/reprise-mq/reprise/broker/internal/memory"
 	"github.com/reprise-mq/reprise/broker/internal/session"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/tap"
@@ -33,8 +35,8 @@ type Network struct {
 	open atomic.Int64
 	// full is called once, when that limit is first reached.
 	full func()
-	// largeRequests and largeAnswers limit the large messages of all clients.
-	largeRequests, largeAnswers *allowance
+	// budgets is the memory for all clients of the node.
+	budgets *budget.Set
 	// serveKafka is nil if all connections go to gRPC.
 	serveKafka func(*session.Gate, session.Socket)
 
@@ -61,7 +63,7 @@ func NewNetwork(address env.Endpoint, inbox Inbox, c Credentials) *Network {
 		closing: make(chan struct{}),
 	}
 	n.server = grpc.NewServer(serverOptions(splitter{nodeCredentials{c.server(), n.report}, n}, n.beginStream)...)
-	n.BudgetBy(defaultMemoryBytes)
+	n.BudgetBy(budget.NewSet(memory.DefaultBytes))
 	n.secure = c.Server != nil
 	n.peers.open, n.peers.pauses, n.peers.report = n.openExchange, true, n.report
 	RegisterBrokerServer(n.server, &brokerService{network: n})
@@ -72,7 +74,8 @@ func NewNetwork(address env.Endpoint, inbox Inbox, c Credentials) *Network {
 // beginStream is called by gRPC when a stream begins.
 func (n *Network) beginStream(ctx context.Context, stream *tap.Info) (context.Context, error) {
 	n.probes.note(stream.Header)
-	return n.trustConnection(ctx, stream)
+	n.trustConnection(ctx, stream)
+	return meterStream(ctx, stream.FullMethodName), nil
 }
 
 // DialBy sets the function that opens connections to peers. Call it before Serve.

@@ -144,7 +144,7 @@ func (o *outbox) drained() bool {
 
 func (o *outbox) drop() {
 	o.dropped = o.dropped || !o.ended
-	mem.BufferSlice(o.pieces).Free() // which ends the leases of large answers
+	mem.BufferSlice(o.pieces).Free()
 	o.messages, o.pieces, o.bytes = nil, nil, 0
 	o.end()
 }

@@ -136,7 +136,7 @@ func serverOptions(c credentials.TransportCredentials, meet tap.ServerInHandle) 
 		grpc.MaxHeaderListSize(maxHeaders),
 		grpc.InitialWindowSize(windowSize),
 		grpc.InitialConnWindowSize(windowSize),
-		grpc.ReadBufferSize(0), // see bufferedConn
+		grpc.ReadBufferSize(0), // see bufferedConn and meterStream
 		grpc.WriteBufferSize(bufferSize),
 		grpc.ConnectionTimeout(handshakeTime),
 		grpc.KeepaliveParams(keepalive.ServerParameters{MaxConnectionIdle: idleTime, Time: aliveTime, Timeout: aliveTimeout}),

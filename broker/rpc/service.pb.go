@@ -31,8 +31,8 @@ const (
 type Requests struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Requests []*api.Request         `protobuf:"bytes,1,rep,name=requests,proto3" json:"requests,omitempty"`
-	// The size of the next message, if that is above 4 MiB. The node takes the requests of this
-	// message only when it has memory for the next. So add an empty request, and wait for its answer.
+	// The size of the next message, if that is above 4 MiB. Older nodes take the requests of this
+	// message only when they have memory for the next. So add an empty request, and wait for its answer.
 	NextBytes     uint32 `protobuf:"varint,320,opt,name=next_bytes,json=nextBytes,proto3" json:"next_bytes,omitempty"`
 	Sasl          *Sasl  `protobuf:"bytes,70,opt,name=sasl,proto3" json:"sasl,omitempty"`
 	unknownFields protoimpl.UnknownFields

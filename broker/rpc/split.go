@@ -53,7 +53,8 @@ func (s splitter) ServerHandshake(conn net.Conn) (net.Conn, credentials.AuthInfo
 		socket.Client.Owner, _ = verifiedOwner(encrypted.ConnectionState())
 	case n.serveKafka == nil || n.secure || !beginsAsKafka(buffered):
 		c.countIn(&n.open)
-		return secured, info, nil
+		c.metered = n.meter(secured, c)
+		return c.metered, info, nil
 	}
 	// gRPC, too, clears the deadline of its handshake, but only after this method. That does no harm,
 	// because a Socket has no deadlines.

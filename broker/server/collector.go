@@ -46,7 +46,7 @@ var (
 
 	kafkaConnectionsDesc = prometheus.NewDesc("reprise_kafka_connections", "Open connections of Kafka clients.", nil, nil)
 	kafkaCoalescingDesc  = prometheus.NewDesc("reprise_kafka_coalescing_seconds", "How long small requests of Kafka clients may wait for others. It is 0 unless the node is short of CPU.", nil, nil)
-	kafkaHeldDesc        = prometheus.NewDesc("reprise_kafka_held_bytes", "Memory that large requests and answers of Kafka clients hold.", nil, nil)
+	kafkaHeldDesc        = prometheus.NewDesc("reprise_kafka_held_bytes", "Memory that requests and answers hold in the budgets that Kafka clients share with gRPC clients.", nil, nil)
 
 	transactionsDesc = prometheus.NewDesc("reprise_transactions_open", "Transactions that this node coordinates and that are not complete.", nil, nil)
 	oldestDesc       = prometheus.NewDesc("reprise_transaction_oldest_age_seconds", "Age of the oldest open transaction that this node coordinates; 0 without one.", nil, nil)

@@ -6,7 +6,6 @@
 package server
 
 import (
-	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/binary"
@@ -22,6 +21,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/batch"
 	"github.com/reprise-mq/reprise/broker/batch/zstd"
 	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/broker/internal/budget"
 	"github.com/reprise-mq/reprise/broker/internal/kafkaserver"
 	"github.com/reprise-mq/reprise/broker/osenv"
 	"github.com/reprise-mq/reprise/broker/prng"
@@ -139,10 +139,10 @@ func Start(cfg Config) (*Server, error) {
 	s.openDisk(&cfg)
 	s.network = rpc.NewNetwork(cfg.Node.Address, s.driver, cfg.Credentials)
 	s.network.ObserveBy(s.answered)
-	memory := cmp.Or(cfg.Node.MemoryBytes, broker.DefaultConfig().MemoryBytes)
-	s.network.BudgetBy(memory)
+	budgets := budget.NewSet(cfg.Node.MemoryBytes)
+	s.network.BudgetBy(budgets)
 	s.kafka = kafkaserver.New(kafkaserver.Config{
-		AutoCreateTopics: cfg.AutoCreateTopics, MemoryBytes: memory, ShortOfCPU: cfg.ShortOfCPU,
+		AutoCreateTopics: cfg.AutoCreateTopics, Budgets: budgets, ShortOfCPU: cfg.ShortOfCPU,
 		Report: newWarnings(cfg.Log).warn, // with a limit of its own, so that garbage cannot hide failed logins
 		Level:  s.access.clusterLevel, HasQuotas: s.access.hasQuotas.Load,
 	})

@@ -8,16 +8,15 @@ import (
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/broker/internal/budget"
 	"github.com/reprise-mq/reprise/broker/internal/kafka"
 	"github.com/reprise-mq/reprise/broker/internal/session"
 	"github.com/reprise-mq/reprise/broker/timers"
 )
 
 var (
-	errFull    = errors.New("the node has too many clients, or too many that have not authenticated")
-	errCut     = errors.New("it has ended in the middle of a request")
-	errStalled = errors.New("it holds memory that other clients wait for, and neither finishes its request nor reads its answers; " +
-		"if the client is only slow, give the node more --memory-bytes")
+	errFull = errors.New("the node has too many clients, or too many that have not authenticated")
+	errCut  = errors.New("it has ended in the middle of a request")
 )
 
 // phase says how far a connection is from its end. It only rises.
@@ -60,8 +59,8 @@ type conn struct {
 	requests   []*api.Request
 	submitting bool
 	out        outgoing
-	// sessionBytes is the connection's part of Server.sessionBytes.
-	sessionBytes int
+	// fetchSession has the memory of the gateway's fetch session.
+	fetchSession *budget.Lease
 	// tailing: the connection counts in Server.tailers.
 	tailing bool
 	// active is when a frame last arrived, or the client last took some bytes.
@@ -75,7 +74,7 @@ type conn struct {
 func newConn(s *Server, socket session.Socket) *conn {
 	c := &conn{server: s, socket: socket, done: make(chan struct{}), active: s.now(), wakeAt: timers.Never, closeAt: timers.Never}
 	c.room.L, c.work.L = &c.mu, &c.mu
-	c.out.server, c.out.lease = s, &lease{budget: s.firstAnswers, evict: c.evict}
+	c.out.memory, c.fetchSession = s.cfg.Budgets.NewUnsent(c.evict), s.cfg.Budgets.Sessions.Pinned()
 	return c
 }
 
@@ -90,25 +89,13 @@ func (c *conn) run() {
 	reader.Wait()
 	c.alarm.Stop()
 	for _, f := range c.frames {
-		f.lease.release() // the bytes stay out of the pool, because the node may still read them
+		f.lease.Release() // the bytes stay out of the pool, because the node may still read them
 	}
-	c.out.lease.release()
-	c.out.turn.release()
 	c.locked(func() {
-		c.reserveSession(0)
+		c.out.memory.Release()
+		c.fetchSession.Release()
 		c.setTailing(false)
 	})
-}
-
-// reserveSession implements kafka.Config.ReserveSession. The caller holds the mutex.
-func (c *conn) reserveSession(bytes int) bool {
-	all, more := &c.server.sessionBytes, int64(bytes-c.sessionBytes)
-	if more != 0 && all.Add(more) > int64(c.server.cfg.MemoryBytes/2) && more > 0 {
-		all.Add(-more)
-		return false
-	}
-	c.sessionBytes = bytes
-	return true
 }
 
 func (c *conn) locked(do func()) {
@@ -238,7 +225,7 @@ func (c *conn) close() {
 }
 
 func (c *conn) evict() {
-	c.report(errStalled)
+	c.report(budget.ErrStalled)
 	c.close()
 }
 

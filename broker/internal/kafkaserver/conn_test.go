@@ -13,6 +13,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/batch"
 	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/broker/internal/budget"
 	"github.com/reprise-mq/reprise/broker/internal/kafkaserver"
 	"github.com/reprise-mq/reprise/broker/internal/session"
 )
@@ -36,7 +37,7 @@ func onBench(t *testing.T, test func(*testing.T, *bench)) {
 		b := &bench{t: t, records: batchOf(t, make([]byte, 1<<20), batch.Plain{})}
 		b.gate = session.NewGate(b)
 		b.Server = kafkaserver.New(kafkaserver.Config{
-			MemoryBytes: 8 << 20, Report: func(what, _, why string) { fmt.Fprintln(&b.log, what, why) },
+			Budgets: budget.NewSet(8 << 20), Report: func(what, _, why string) { fmt.Fprintln(&b.log, what, why) },
 			ShortOfCPU: func() bool { return b.shortOfCPU },
 		})
 		defer b.Close()

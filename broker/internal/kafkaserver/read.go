@@ -5,6 +5,7 @@ import (
 	"io"
 	"slices"
 
+	"github.com/reprise-mq/reprise/broker/internal/budget"
 	"github.com/reprise-mq/reprise/broker/internal/bufferpool"
 	"github.com/reprise-mq/reprise/broker/internal/kafka"
 )
@@ -15,9 +16,6 @@ const (
 	decodedFactor   = 16
 	maxDecodedBytes = 64 << 20
 )
-
-// largeBytes is the size above which produces and fetched batches have budgets of their own.
-const largeBytes = 10 << 20
 
 // growthFactor is the step by which the buffer of an unusually large frame grows.
 const growthFactor = 8
@@ -31,7 +29,7 @@ type frame struct {
 	bytes []byte
 	size  int
 	// lease is nil for a small frame.
-	lease   *lease
+	lease   *budget.Lease
 	produce bool
 }
 
@@ -41,7 +39,7 @@ func (f *frame) free(pool *bufferpool.Pool) {
 	if f.produce {
 		pool.Put(new(f.bytes))
 	}
-	f.lease.release()
+	f.lease.Release()
 }
 
 // read is the reader's goroutine.
@@ -89,7 +87,7 @@ func (c *conn) readRequest(prefix []byte) error {
 	c.awaitTurn()
 	f, err := c.readFrame(prefix, size)
 	if err != nil {
-		f.lease.release()
+		f.lease.Release()
 		return err
 	}
 	c.receive(f)
@@ -133,29 +131,25 @@ func (c *conn) awaitQuota(prefix []byte, size int) ([]byte, error) {
 }
 
 func (c *conn) mustPause() bool {
-	return c.phase == serving && (!c.gateway.HasRoom() || c.out.unwritten > freeBytes)
+	return c.phase == serving && (!c.gateway.HasRoom() || c.out.unwritten > budget.FreeBytes)
 }
 
 // readFrame reads the rest of a frame, as soon as there is memory for it. A mere claim gets none: if the
 // frame is far larger than the client's earlier ones, its buffer grows with the bytes that arrive.
 func (c *conn) readFrame(prefix []byte, size int) (frame, error) {
 	f := frame{bytes: prefix, size: size, produce: kafka.IsProduce(prefix)}
-	from, cost := c.server.produces, size
-	unproven := size > max(2*c.largest, freeBytes)
-	switch {
-	case !f.produce:
-		from, cost = c.server.others, min(decodedFactor*size, maxDecodedBytes)
-	case size > largeBytes:
-		from = c.server.largeProduces
-	case unproven:
-		from = c.server.firstProduces
+	from, cost, held := c.server.cfg.Budgets.OtherRequests, min(decodedFactor*size, maxDecodedBytes), 0
+	if f.produce {
+		from, cost = c.server.cfg.Budgets.ForProduce(size, c.largest), size
+		c.locked(func() { held = c.gateway.Held() })
 	}
-	if unproven && !f.extend(make([]byte, freeBytes), c.socket.Reader) {
+	unproven := budget.IsUnproven(size, c.largest)
+	if unproven && !f.extend(make([]byte, budget.FreeBytes), c.socket.Reader) {
 		return f, errCut
 	}
 	// Unauthenticated clients are few and send little. They must not compete with the others.
-	if cost > freeBytes && !c.session.IsAnonymous() {
-		if f.lease = from.acquire(cost, c.evict, c.done); f.lease == nil {
+	if held+cost > budget.FreeBytes && !c.session.IsAnonymous() {
+		if f.lease = from.Acquire(cost, c.evict, c.done); f.lease == nil {
 			return f, errEnded
 		}
 	}
@@ -187,7 +181,7 @@ func (f *frame) extend(buffer []byte, from io.Reader) bool {
 		if err != nil {
 			return false
 		}
-		f.lease.progress(n, f.size)
+		f.lease.Progress(n, f.size)
 		rest = rest[n:]
 	}
 	return true
@@ -198,13 +192,13 @@ func (c *conn) receive(f frame) {
 	defer c.mu.Unlock()
 	// If no answer can reach the client, only its produces are still worth the work.
 	if c.phase != serving || c.out.broken && !f.produce {
-		f.lease.release()
+		f.lease.Release()
 		return
 	}
 	c.frames = append(c.frames, f)
 	// Behind another kind of request, a produce waits for as long as the client likes.
 	if f.produce && c.frames[0].produce {
-		f.lease.pin()
+		f.lease.Pin()
 	}
 	if c.active = c.server.now(); f.produce {
 		c.server.produceRate.add(c.active)

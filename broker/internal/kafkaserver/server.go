@@ -1,5 +1,5 @@
 // Package kafkaserver runs the gateway of package kafka on real sockets. It owns what the gateway must
-// not have: goroutines, timers, and the memory that all connections of a node share. It never decodes
+// not have: goroutines, timers, and leases of the memory that all clients share. It never decodes
 // a request.
 //
 // A connection has two goroutines. The reader passes each frame to the gateway, and submits the
@@ -17,6 +17,7 @@ import (
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/broker/internal/budget"
 	"github.com/reprise-mq/reprise/broker/internal/bufferpool"
 	"github.com/reprise-mq/reprise/broker/internal/kafka"
 	"github.com/reprise-mq/reprise/broker/internal/session"
@@ -43,8 +44,8 @@ type Config struct {
 	HasQuotas func() bool
 	// ShortOfCPU, if not nil, reports whether to coalesce small requests. Any goroutine may call it.
 	ShortOfCPU func() bool
-	// MemoryBytes is the node's memory for records, from which the budgets are derived.
-	MemoryBytes int
+	// Budgets is the memory for all clients of the node.
+	Budgets *budget.Set
 	// Report is called at most once for a connection, if the node closes it for a fault. It must not
 	// block.
 	Report func(what, who, why string)
@@ -55,15 +56,7 @@ type Server struct {
 	cfg    Config
 	origin time.Time
 	pool   *bufferpool.Pool
-	// The budgets are separate, so that one kind of client cannot hold up the others.
-	produces, others, answers *budget
-	// These two take the place of produces and answers until a client has shown that it completes them.
-	firstProduces, firstAnswers *budget
-	// These two are for what is above largeBytes, because one such lease would use up another budget.
-	largeProduces, largeAnswers *budget
 
-	// sessionBytes is the memory of all fetch sessions. Nobody waits for it, so it needs no budget.
-	sessionBytes atomic.Int64
 	// tailers counts the connections for which kafka.Conn.IsTailing holds.
 	tailers     atomic.Int64
 	produceRate produceRate
@@ -77,13 +70,7 @@ type Server struct {
 
 // New returns a server without connections.
 func New(cfg Config) *Server {
-	s := &Server{
-		cfg: cfg, origin: time.Now(), pool: &bufferpool.Shared,
-		produces: newBudget(cfg.MemoryBytes / 2), firstProduces: newBudget(cfg.MemoryBytes / 4),
-		answers: newBudget(cfg.MemoryBytes / 2), firstAnswers: newBudget(cfg.MemoryBytes / 4),
-		largeProduces: newBudget(cfg.MemoryBytes / 2), largeAnswers: newBudget(cfg.MemoryBytes),
-		others: newBudget(cfg.MemoryBytes),
-	}
+	s := &Server{cfg: cfg, origin: time.Now(), pool: &bufferpool.Shared}
 	s.stopped, s.stop = context.WithCancel(context.Background())
 	return s
 }
@@ -126,10 +113,7 @@ func (s *Server) Close() {
 func (s *Server) Connections() int { return int(s.open.Load()) }
 
 // HeldBytes returns how much of the budgets is in use.
-func (s *Server) HeldBytes() int {
-	return s.produces.inUse() + s.firstProduces.inUse() + s.others.inUse() + s.answers.inUse() + s.firstAnswers.inUse() +
-		s.largeProduces.inUse() + s.largeAnswers.inUse()
-}
+func (s *Server) HeldBytes() int { return s.cfg.Budgets.HeldBytes() }
 
 func (s *Server) enter() bool {
 	s.mu.Lock()
@@ -145,7 +129,7 @@ func (s *Server) gatewayConfig(c *conn) kafka.Config {
 	cfg := kafka.Config{
 		Mechanisms: c.session.Mechanisms(), LoginRequired: c.session.IsAnonymous(), EnforcesACLs: c.session.EnforcesACLs(),
 		AutoCreateTopics: s.cfg.AutoCreateTopics, Random: prng.New(rand.Uint64()), Keep: c.keep, Level: s.cfg.Level,
-		HasQuotas: s.cfg.HasQuotas, ReserveSession: c.reserveSession, Coalescing: s.Coalescing,
+		HasQuotas: s.cfg.HasQuotas, ReserveSession: c.fetchSession.TryResize, Coalescing: s.Coalescing,
 	}
 	cfg.Host, _, _ = net.SplitHostPort(c.socket.Client.Address) // empty if the network is not IP
 	return cfg

@@ -4,19 +4,15 @@ import (
 	"net"
 
 	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/internal/budget"
 	"github.com/reprise-mq/reprise/broker/internal/kafka"
 )
 
 // maxWrite limits the bytes of one write, because a client's progress shows only between writes.
-const maxWrite = steadyBytes
-
-// provenBytes is more than the buffers of a connection usually hold. So a client that has taken so much
-// does read.
-const provenBytes = 8 << 20
+const maxWrite = budget.SteadyBytes
 
 // outgoing is what a connection holds for its client.
 type outgoing struct {
-	server *Server
 	// writes wait for the writer. spent returns to the pool after them.
 	writes, spent [][]byte
 	// given is the memory of the batches that the gateway is looking at, if the node has given it up.
@@ -24,16 +20,13 @@ type outgoing struct {
 	// unwritten counts the bytes of writes, and of those that the writer has taken and not finished.
 	// gathered counts the records that the gateway keeps for an incomplete answer.
 	unwritten, gathered int
-	// written counts all bytes that the writer has finished. broken: a write has failed.
-	written int64
-	broken  bool
-	// lease has charged bytes: the sum of both counts, or 0 if that is small.
-	lease   *lease
-	charged int
+	// memory is charged with both counts.
+	memory *budget.Unsent
+	// broken: a write has failed.
+	broken bool
 	// withheld is the size of the largest records that found no memory. Before the next request, the
-	// reader waits for that much. turn then holds it for the next records.
+	// reader waits for that much.
 	withheld int
-	turn     *lease
 }
 
 func (o *outgoing) add(out kafka.Output) {
@@ -42,41 +35,11 @@ func (o *outgoing) add(out kafka.Output) {
 	o.gathered -= totalLength(out.Spent)
 	o.charge()
 	if o.gathered > 0 || len(out.Writes) > 0 {
-		o.turn.release()
-		o.turn = nil
+		o.memory.SetTurn(nil)
 	}
 }
 
-func (o *outgoing) charge() {
-	bytes := o.unwritten + o.gathered
-	if bytes <= freeBytes {
-		bytes = 0
-	}
-	if b := o.budgetFor(bytes); b != o.lease.budget {
-		o.lease.release()
-		o.lease, o.charged = &lease{budget: b, evict: o.lease.evict, begun: o.lease.begun}, 0
-	}
-	if bytes != o.charged {
-		o.charged = bytes
-		o.lease.resize(bytes)
-	}
-}
-
-func (o *outgoing) budgetFor(bytes int) *budget {
-	switch {
-	case bytes > largeBytes:
-		return o.server.largeAnswers
-	case o.written < provenBytes:
-		return o.server.firstAnswers
-	}
-	return o.server.answers
-}
-
-// hasTurnFor reports whether the reader has waited for the memory of records. A turn for small ones does not
-// cover a large batch, because many connections hold such turns at once.
-func (o *outgoing) hasTurnFor(bytes int) bool {
-	return o.turn != nil && (bytes <= largeBytes || o.turn.budget == o.server.largeAnswers)
-}
+func (o *outgoing) charge() { o.memory.Resize(o.unwritten + o.gathered) }
 
 // keep implements kafka.Config.Keep.
 func (c *conn) keep(batches []byte) (kept, memory []byte) {
@@ -94,7 +57,7 @@ func (c *conn) keep(batches []byte) (kept, memory []byte) {
 func (c *conn) withinBudget(r *api.Response) *api.Response {
 	f, o := r.GetFetch(), &c.out
 	size := len(f.GetBatches())
-	if size == 0 || o.unwritten+o.gathered+size <= freeBytes || o.hasTurnFor(size) || o.budgetFor(o.unwritten+o.gathered+size).hasRoom() {
+	if o.memory.Admits(size) {
 		return r
 	}
 	o.withheld = max(o.withheld, size)
@@ -106,17 +69,14 @@ func (c *conn) withinBudget(r *api.Response) *api.Response {
 // awaitTurn makes the reader wait until there is memory for the records that were withheld.
 func (c *conn) awaitTurn() {
 	c.mu.Lock()
-	size, from := c.out.withheld, c.out.budgetFor(c.out.withheld)
+	size, from := c.out.withheld, c.out.memory.BudgetFor(c.out.withheld)
 	c.out.withheld = 0
 	c.mu.Unlock()
 	if size == 0 {
 		return
 	}
-	turn := from.acquire(size, c.evict, c.done)
-	c.locked(func() {
-		c.out.turn.release()
-		c.out.turn = turn
-	})
+	turn := from.Acquire(size, c.evict, c.done)
+	c.locked(func() { c.out.memory.SetTurn(turn) })
 }
 
 // write is the writer's goroutine. It also submits the requests that follow from the node's answers.
@@ -138,7 +98,6 @@ func (c *conn) write() {
 		}
 		c.mu.Lock()
 		c.out.unwritten -= size
-		c.out.written += int64(size)
 		c.out.charge()
 		c.notify()
 	}
@@ -165,9 +124,8 @@ func (c *conn) send(pieces [][]byte, size int) {
 			limitUnsent(c.socket, c.pace.writeBytes())
 		}
 		c.locked(func() {
-			if c.active = c.server.now(); size > freeBytes {
-				c.out.lease.progress(n, size)
-			}
+			c.active = c.server.now()
+			c.out.memory.Progress(n, size)
 		})
 	}
 }

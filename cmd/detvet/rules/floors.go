@@ -43,6 +43,7 @@ var plan = map[string]int{
 	"sim/prng":         1,
 	"histories":        1,
 
+	"broker/internal/budget":    1,
 	"broker/internal/placement": 1,
 	"sim/internal/faultkind":    1,
 
@@ -89,6 +90,7 @@ var plan = map[string]int{
 	"workloads/runner":            5,
 
 	"broker":                  6,
+	"broker/internal/credit":  6,
 	"broker/internal/session": 6,
 	"broker/kafkaport":        6,
 

@@ -1,4 +1,7 @@
-package kafkaserver
+// Package budget lends a node's memory to its clients, whatever protocol they speak. A client decides how
+// long it holds such memory: it may send half a request, or never read its answer. So a budget also evicts
+// the clients that stall while others wait. It never touches a socket.
+package budget
 
 import (
 	"cmp"
@@ -8,14 +11,14 @@ import (
 )
 
 const (
-	// freeBytes is how much a request, or a connection's answers, may take outside the budgets. So
+	// FreeBytes is how much a request, or a connection's answers, may take outside the budgets. So
 	// heartbeats and the like never wait.
-	freeBytes = 32 << 10
+	FreeBytes = 32 << 10
 	// A lease is stalled when its time is up. It begins with stallTime, and gains as much for each
-	// steadyBytes that its client moves, or for one of stallParts parts of it if that is less. So a trickle
+	// SteadyBytes that its client moves, or for one of stallParts parts of it if that is less. So a trickle
 	// counts as a stall, too.
 	stallTime   = time.Second
-	steadyBytes = 128 << 10
+	SteadyBytes = 128 << 10
 	stallParts  = 16
 	// maxSaved limits the further time that a client can save up. It needs some, because TCP shows a steady
 	// reader's progress in bursts.
@@ -24,15 +27,15 @@ const (
 	sweepPause = stallTime / 10
 )
 
-// budget is memory that connections share. It grants a lease of any size while it is below its limit,
+// Budget is memory that connections share. It grants a lease of any size while it is below its limit,
 // so the last lease may overdraw it. A client may stall for as long as nobody needs its memory.
-type budget struct {
+type Budget struct {
 	limit int
 
 	mu   sync.Mutex
 	used int
 	// holders are the leases with bytes.
-	holders map[*lease]struct{}
+	holders map[*Lease]struct{}
 	// waiting is empty unless the budget is used up; oldest first. turn counts those that were served.
 	waiting []*waiter
 	turn    int
@@ -40,9 +43,9 @@ type budget struct {
 	overrun, sweeping bool
 }
 
-// lease is one connection's part of a budget. The budget's mutex guards it.
-type lease struct {
-	budget *budget
+// Lease is one connection's part of a budget. The budget's mutex guards it.
+type Lease struct {
+	budget *Budget
 	// evict closes the connection, which then releases the lease.
 	evict func()
 	bytes int
@@ -53,25 +56,35 @@ type lease struct {
 }
 
 type waiter struct {
-	lease   *lease
+	lease   *Lease
 	bytes   int
 	granted chan struct{}
 }
 
-func newBudget(limit int) *budget { return &budget{limit: limit, holders: make(map[*lease]struct{})} }
+func newBudget(limit int) *Budget { return &Budget{limit: limit, holders: make(map[*Lease]struct{})} }
 
-func (b *budget) inUse() int {
+func (b *Budget) inUse() int {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.used
 }
 
-func (b *budget) hasRoom() bool { return b.inUse() < b.limit }
+// Free returns the bytes that are not lent.
+func (b *Budget) Free() int { return max(0, b.limit-b.inUse()) }
 
-// acquire waits for a lease. It returns nil if cancel is closed first.
-func (b *budget) acquire(bytes int, evict func(), cancel <-chan struct{}) *lease {
-	w := &waiter{&lease{budget: b, evict: evict}, bytes, make(chan struct{})}
+// Pinned returns an empty lease that is never evicted, for memory that others can do without.
+func (b *Budget) Pinned() *Lease { return &Lease{budget: b, pinned: true} }
+
+// Acquire waits for a lease. It returns nil if cancel is closed first.
+func (b *Budget) Acquire(bytes int, evict func(), cancel <-chan struct{}) *Lease {
+	l := &Lease{budget: b, evict: evict}
 	b.mu.Lock()
+	if b.used < b.limit {
+		defer b.mu.Unlock()
+		b.set(l, bytes)
+		return l
+	}
+	w := &waiter{l, bytes, make(chan struct{})}
 	b.waiting = append(b.waiting, w)
 	b.settle()
 	b.mu.Unlock()
@@ -83,28 +96,41 @@ func (b *budget) acquire(bytes int, evict func(), cancel <-chan struct{}) *lease
 	b.mu.Lock()
 	b.waiting = slices.DeleteFunc(b.waiting, func(other *waiter) bool { return other == w })
 	b.mu.Unlock()
-	w.lease.release()
+	w.lease.Release()
 	return nil
 }
 
-// resize changes a lease without waiting, for memory that is already taken.
-func (l *lease) resize(bytes int) {
-	l.change(func(b *budget) {
+// Resize changes a lease without waiting, for memory that is already taken.
+func (l *Lease) Resize(bytes int) {
+	l.change(func(b *Budget) {
 		b.overrun = b.overrun || bytes > l.bytes && b.used >= b.limit
 		b.set(l, bytes)
 		b.settle()
 	})
 }
 
-func (l *lease) release() { l.resize(0) }
+// TryResize is Resize, unless the lease would grow beyond the budget's limit.
+func (l *Lease) TryResize(bytes int) (ok bool) {
+	l.change(func(b *Budget) {
+		if ok = bytes <= l.bytes || b.used+bytes-l.bytes <= b.limit; ok {
+			b.set(l, bytes)
+			b.settle()
+		}
+	})
+	return ok
+}
 
-func (l *lease) pin() { l.change(func(*budget) { l.pinned = true }) }
+// Release gives the memory back. Further calls do nothing.
+func (l *Lease) Release() { l.Resize(0) }
 
-// progress notes that the client has sent or taken some bytes, out of a total.
-func (l *lease) progress(bytes, total int) {
-	l.change(func(*budget) {
+// Pin says that the lease now waits for the node, and not for the client.
+func (l *Lease) Pin() { l.change(func(*Budget) { l.pinned = true }) }
+
+// Progress notes that the client has sent or taken some bytes, out of a total.
+func (l *Lease) Progress(bytes, total int) {
+	l.change(func(*Budget) {
 		now := time.Now()
-		gained := stallTime * time.Duration(bytes) / time.Duration(min(total/stallParts+1, steadyBytes))
+		gained := stallTime * time.Duration(bytes) / time.Duration(min(total/stallParts+1, SteadyBytes))
 		// A new lease saves nothing, because its first bytes only fill buffers.
 		most := stallTime + min(now.Sub(l.begun), maxSaved)
 		// A client that is behind stays so by a little, or each single byte would end its stall.
@@ -114,7 +140,7 @@ func (l *lease) progress(bytes, total int) {
 }
 
 // change calls a function under the budget's mutex. A nil lease stands for free memory, and ignores it.
-func (l *lease) change(do func(*budget)) {
+func (l *Lease) change(do func(*Budget)) {
 	if l != nil {
 		l.budget.mu.Lock()
 		defer l.budget.mu.Unlock()
@@ -122,7 +148,7 @@ func (l *lease) change(do func(*budget)) {
 	}
 }
 
-func (b *budget) set(l *lease, bytes int) {
+func (b *Budget) set(l *Lease, bytes int) {
 	switch {
 	case bytes == 0:
 		delete(b.holders, l)
@@ -135,7 +161,7 @@ func (b *budget) set(l *lease, bytes int) {
 }
 
 // settle grants what it can. If memory stays short, it schedules a sweep.
-func (b *budget) settle() {
+func (b *Budget) settle() {
 	for len(b.waiting) > 0 && b.used < b.limit {
 		i := b.next()
 		w := b.waiting[i]
@@ -150,12 +176,12 @@ func (b *budget) settle() {
 	}
 }
 
-func (b *budget) isShort() bool { return len(b.waiting) > 0 || b.overrun }
+func (b *Budget) isShort() bool { return len(b.waiting) > 0 || b.overrun }
 
 // next returns the index of the waiter to serve: the newest, the smallest and the oldest take turns.
 // The first two let a client pass a crowd of others, each of which will stall for stallTime. The third
 // makes sure that nobody waits forever.
-func (b *budget) next() int {
+func (b *Budget) next() int {
 	switch b.turn++; b.turn % 3 {
 	case 0:
 		return len(b.waiting) - 1
@@ -165,7 +191,7 @@ func (b *budget) next() int {
 	return 0
 }
 
-func (b *budget) sweep() {
+func (b *Budget) sweep() {
 	b.mu.Lock()
 	victims := b.victims()
 	b.sweeping = false
@@ -178,13 +204,13 @@ func (b *budget) sweep() {
 
 // victims returns the stalled leases that have to go. The smallest ones may keep a quarter of the
 // budget, so that mere load does not cut off a consumer that pauses.
-func (b *budget) victims() (stalled []*lease) {
+func (b *Budget) victims() (stalled []*Lease) {
 	for l := range b.holders {
 		if b.isShort() && !l.pinned && time.Until(l.stallsAt) <= 0 {
 			stalled = append(stalled, l)
 		}
 	}
-	slices.SortFunc(stalled, func(x, y *lease) int { return cmp.Compare(x.bytes, y.bytes) })
+	slices.SortFunc(stalled, func(x, y *Lease) int { return cmp.Compare(x.bytes, y.bytes) })
 	for spare := b.limit / 4; len(stalled) > 0 && stalled[0].bytes <= spare; stalled = stalled[1:] {
 		spare -= stalled[0].bytes
 	}

@@ -1,0 +1,62 @@
+package rpc
+
+import (
+	"context"
+	"net"
+
+	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/internal/budget"
+	"github.com/reprise-mq/reprise/broker/internal/credit"
+)
+
+// BudgetBy sets the memory that gRPC clients share with Kafka's. Call it before Serve.
+func (n *Network) BudgetBy(budgets *budget.Set) { n.budgets = budgets }
+
+// meter holds a connection to the budgets. secured is its plain text.
+func (n *Network) meter(secured net.Conn, c *accepted) *credit.Conn {
+	return credit.NewConn(secured, credit.Config{Budgets: n.budgets, MaxBytes: maxReceive, Trusted: c.trusted.Load, Evict: func() {
+		if c.Conn.Close() == nil {
+			n.report("a gRPC connection is closed", c.Conn.RemoteAddr().String(), budget.ErrStalled.Error())
+		}
+	}})
+}
+
+// meteredStream is in the context of each link and call.
+type meteredStream struct {
+	*credit.Stream
+	// admitted yields the lease of a call's request, which ends with the call.
+	admitted chan *budget.Lease
+}
+
+type meteredKey struct{}
+
+func meteredOf(ctx context.Context) meteredStream { return ctx.Value(meteredKey{}).(meteredStream) }
+
+// meterStream runs in the connection's reader when a stream begins. gRPC has no read buffer, so the stream's
+// headers are the last bytes that it has read.
+func meterStream(ctx context.Context, method string) context.Context {
+	var s meteredStream
+	switch conn := connectionOf(ctx).metered; method {
+	case Broker_Link_FullMethodName:
+		s.Stream = conn.Meter(false)
+	case Broker_Call_FullMethodName:
+		s = meteredStream{conn.Meter(true), make(chan *budget.Lease, 1)}
+		go func() { // gRPC reads the request before it calls the handler
+			lease, _ := s.Admit(ctx, func() int { return budget.FreeBytes })
+			context.AfterFunc(ctx, lease.Release)
+			s.admitted <- lease
+		}()
+	default:
+		conn.Exempt() // peers limit what they send, and gRPC refuses other methods unread
+		return ctx
+	}
+	return context.WithValue(ctx, meteredKey{}, s)
+}
+
+// checkRoom implements session.Client.CheckRoom.
+func (s meteredStream) checkRoom(bytes int) *api.Error {
+	if s.HasRoom(bytes) {
+		return nil
+	}
+	return api.Errorf(api.Code_OVERLOADED, "the node is sending other records, and has no memory for %d bytes more; retry after a pause", bytes)
+}
