@@ -110,7 +110,7 @@ func Check(q *api.Request, may func(Need) bool) (missing Need, ok bool) {
 	case *api.Request_AddPartitions:
 		return checkNeed(topic(api.Acl_ALTER, body.AddPartitions.GetTopic().GetName()), may)
 	case *api.Request_MoveReplica, *api.Request_Reassign, *api.Request_ElectLeader, *api.Request_RemoveNode,
-		*api.Request_DrainNode, *api.Request_RecoverPartition,
+		*api.Request_DrainNode, *api.Request_DemoteNode, *api.Request_RecoverPartition,
 		*api.Request_PutUser, *api.Request_AlterCredential, *api.Request_DeleteUser, *api.Request_CreateAcls, *api.Request_DeleteAcls:
 		return checkNeed(cluster(api.Acl_ALTER), may)
 	case *api.Request_AlterQuotas:

@@ -31,6 +31,7 @@ var wanted = map[string]string{
 	"join":               "CLUSTER_ACTION CLUSTER cluster",
 	"update_node":        "CLUSTER_ACTION CLUSTER cluster",
 	"drain_node":         "ALTER CLUSTER cluster",
+	"demote_node":        "ALTER CLUSTER cluster",
 	"recover_partition":  "ALTER CLUSTER cluster",
 	"end_recovery":       "CLUSTER_ACTION CLUSTER cluster",
 	"resolve":            "CLUSTER_ACTION CLUSTER cluster",

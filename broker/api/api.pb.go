@@ -641,7 +641,7 @@ func (x ClassicJoinRequest_Admission) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ClassicJoinRequest_Admission.Descriptor instead.
 func (ClassicJoinRequest_Admission) EnumDescriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{100, 0}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{102, 0}
 }
 
 type Acl_Operation int32
@@ -720,7 +720,7 @@ func (x Acl_Operation) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Acl_Operation.Descriptor instead.
 func (Acl_Operation) EnumDescriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{150, 0}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{152, 0}
 }
 
 type Acl_Resource int32
@@ -776,7 +776,7 @@ func (x Acl_Resource) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Acl_Resource.Descriptor instead.
 func (Acl_Resource) EnumDescriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{150, 1}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{152, 1}
 }
 
 type Acl_Pattern int32
@@ -831,7 +831,7 @@ func (x Acl_Pattern) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Acl_Pattern.Descriptor instead.
 func (Acl_Pattern) EnumDescriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{150, 2}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{152, 2}
 }
 
 type Acl_Permission int32
@@ -880,7 +880,7 @@ func (x Acl_Permission) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Acl_Permission.Descriptor instead.
 func (Acl_Permission) EnumDescriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{150, 3}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{152, 3}
 }
 
 // Message is one unit on a link. Requests and responses are matched by their
@@ -1009,6 +1009,7 @@ type Request struct {
 	//	*Request_ElectLeader
 	//	*Request_RemoveNode
 	//	*Request_DrainNode
+	//	*Request_DemoteNode
 	//	*Request_RecoverPartition
 	//	*Request_EndRecovery
 	//	*Request_Resolve
@@ -1270,6 +1271,15 @@ func (x *Request) GetDrainNode() *DrainNodeRequest {
 	if x != nil {
 		if x, ok := x.Body.(*Request_DrainNode); ok {
 			return x.DrainNode
+		}
+	}
+	return nil
+}
+
+func (x *Request) GetDemoteNode() *DemoteNodeRequest {
+	if x != nil {
+		if x, ok := x.Body.(*Request_DemoteNode); ok {
+			return x.DemoteNode
 		}
 	}
 	return nil
@@ -1817,6 +1827,10 @@ type Request_DrainNode struct {
 	DrainNode *DrainNodeRequest `protobuf:"bytes,330,opt,name=drain_node,json=drainNode,proto3,oneof"`
 }
 
+type Request_DemoteNode struct {
+	DemoteNode *DemoteNodeRequest `protobuf:"bytes,660,opt,name=demote_node,json=demoteNode,proto3,oneof"`
+}
+
 type Request_RecoverPartition struct {
 	RecoverPartition *RecoverPartitionRequest `protobuf:"bytes,331,opt,name=recover_partition,json=recoverPartition,proto3,oneof"`
 }
@@ -2041,6 +2055,8 @@ func (*Request_RemoveNode) isRequest_Body() {}
 
 func (*Request_DrainNode) isRequest_Body() {}
 
+func (*Request_DemoteNode) isRequest_Body() {}
+
 func (*Request_RecoverPartition) isRequest_Body() {}
 
 func (*Request_EndRecovery) isRequest_Body() {}
@@ -2161,6 +2177,7 @@ type Response struct {
 	//	*Response_ElectLeader
 	//	*Response_RemoveNode
 	//	*Response_DrainNode
+	//	*Response_DemoteNode
 	//	*Response_RecoverPartition
 	//	*Response_EndRecovery
 	//	*Response_Resolve
@@ -2416,6 +2433,15 @@ func (x *Response) GetDrainNode() *DrainNodeResponse {
 	if x != nil {
 		if x, ok := x.Body.(*Response_DrainNode); ok {
 			return x.DrainNode
+		}
+	}
+	return nil
+}
+
+func (x *Response) GetDemoteNode() *DemoteNodeResponse {
+	if x != nil {
+		if x, ok := x.Body.(*Response_DemoteNode); ok {
+			return x.DemoteNode
 		}
 	}
 	return nil
@@ -2940,6 +2966,10 @@ type Response_DrainNode struct {
 	DrainNode *DrainNodeResponse `protobuf:"bytes,330,opt,name=drain_node,json=drainNode,proto3,oneof"`
 }
 
+type Response_DemoteNode struct {
+	DemoteNode *DemoteNodeResponse `protobuf:"bytes,660,opt,name=demote_node,json=demoteNode,proto3,oneof"`
+}
+
 type Response_RecoverPartition struct {
 	RecoverPartition *RecoverPartitionResponse `protobuf:"bytes,331,opt,name=recover_partition,json=recoverPartition,proto3,oneof"`
 }
@@ -3159,6 +3189,8 @@ func (*Response_ElectLeader) isResponse_Body() {}
 func (*Response_RemoveNode) isResponse_Body() {}
 
 func (*Response_DrainNode) isResponse_Body() {}
+
+func (*Response_DemoteNode) isResponse_Body() {}
 
 func (*Response_RecoverPartition) isResponse_Body() {}
 
@@ -3577,6 +3609,8 @@ type NodeInfo struct {
 	Removing bool `protobuf:"varint,80,opt,name=removing,proto3" json:"removing,omitempty"`
 	// The node is drained, or being drained, and gets no replica.
 	Draining bool `protobuf:"varint,330,opt,name=draining,proto3" json:"draining,omitempty"`
+	// The node keeps its replicas, but leads only what no other node can.
+	Demoted bool `protobuf:"varint,660,opt,name=demoted,proto3" json:"demoted,omitempty"`
 	// Clients should not expect an answer at the address. Either the node has been silent for a
 	// while, or it has no known address for the request's listener. Older nodes do not say it.
 	Down bool `protobuf:"varint,150,opt,name=down,proto3" json:"down,omitempty"`
@@ -3647,6 +3681,13 @@ func (x *NodeInfo) GetRemoving() bool {
 func (x *NodeInfo) GetDraining() bool {
 	if x != nil {
 		return x.Draining
+	}
+	return false
+}
+
+func (x *NodeInfo) GetDemoted() bool {
+	if x != nil {
+		return x.Demoted
 	}
 	return false
 }
@@ -7165,6 +7206,97 @@ func (*DrainNodeResponse) Descriptor() ([]byte, []int) {
 	return file_broker_api_api_proto_rawDescGZIP(), []int{59}
 }
 
+// DemoteNodeRequest marks a node as demoted, so that it leads only what no other node can. It needs
+// cluster level 10.
+type DemoteNodeRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Node  uint64                 `protobuf:"varint,1,opt,name=node,proto3" json:"node,omitempty"`
+	// Remove the mark.
+	Undo          bool `protobuf:"varint,2,opt,name=undo,proto3" json:"undo,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DemoteNodeRequest) Reset() {
+	*x = DemoteNodeRequest{}
+	mi := &file_broker_api_api_proto_msgTypes[60]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DemoteNodeRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DemoteNodeRequest) ProtoMessage() {}
+
+func (x *DemoteNodeRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_broker_api_api_proto_msgTypes[60]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DemoteNodeRequest.ProtoReflect.Descriptor instead.
+func (*DemoteNodeRequest) Descriptor() ([]byte, []int) {
+	return file_broker_api_api_proto_rawDescGZIP(), []int{60}
+}
+
+func (x *DemoteNodeRequest) GetNode() uint64 {
+	if x != nil {
+		return x.Node
+	}
+	return 0
+}
+
+func (x *DemoteNodeRequest) GetUndo() bool {
+	if x != nil {
+		return x.Undo
+	}
+	return false
+}
+
+type DemoteNodeResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DemoteNodeResponse) Reset() {
+	*x = DemoteNodeResponse{}
+	mi := &file_broker_api_api_proto_msgTypes[61]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DemoteNodeResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DemoteNodeResponse) ProtoMessage() {}
+
+func (x *DemoteNodeResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_broker_api_api_proto_msgTypes[61]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DemoteNodeResponse.ProtoReflect.Descriptor instead.
+func (*DemoteNodeResponse) Descriptor() ([]byte, []int) {
+	return file_broker_api_api_proto_rawDescGZIP(), []int{61}
+}
+
 // RecoverPartitionRequest restarts a partition that has no majority from its best surviving log. What
 // only the other replicas have is lost. It needs cluster level 8.
 type RecoverPartitionRequest struct {
@@ -7179,7 +7311,7 @@ type RecoverPartitionRequest struct {
 
 func (x *RecoverPartitionRequest) Reset() {
 	*x = RecoverPartitionRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[60]
+	mi := &file_broker_api_api_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7191,7 +7323,7 @@ func (x *RecoverPartitionRequest) String() string {
 func (*RecoverPartitionRequest) ProtoMessage() {}
 
 func (x *RecoverPartitionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[60]
+	mi := &file_broker_api_api_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7204,7 +7336,7 @@ func (x *RecoverPartitionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecoverPartitionRequest.ProtoReflect.Descriptor instead.
 func (*RecoverPartitionRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{60}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *RecoverPartitionRequest) GetTopic() *TopicRef {
@@ -7238,7 +7370,7 @@ type RecoverPartitionResponse struct {
 
 func (x *RecoverPartitionResponse) Reset() {
 	*x = RecoverPartitionResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[61]
+	mi := &file_broker_api_api_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7250,7 +7382,7 @@ func (x *RecoverPartitionResponse) String() string {
 func (*RecoverPartitionResponse) ProtoMessage() {}
 
 func (x *RecoverPartitionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[61]
+	mi := &file_broker_api_api_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7263,7 +7395,7 @@ func (x *RecoverPartitionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecoverPartitionResponse.ProtoReflect.Descriptor instead.
 func (*RecoverPartitionResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{61}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *RecoverPartitionResponse) GetPlan() *RecoveryPlan {
@@ -7294,7 +7426,7 @@ type RecoveryPlan struct {
 
 func (x *RecoveryPlan) Reset() {
 	*x = RecoveryPlan{}
-	mi := &file_broker_api_api_proto_msgTypes[62]
+	mi := &file_broker_api_api_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7306,7 +7438,7 @@ func (x *RecoveryPlan) String() string {
 func (*RecoveryPlan) ProtoMessage() {}
 
 func (x *RecoveryPlan) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[62]
+	mi := &file_broker_api_api_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7319,7 +7451,7 @@ func (x *RecoveryPlan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecoveryPlan.ProtoReflect.Descriptor instead.
 func (*RecoveryPlan) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{62}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *RecoveryPlan) GetNode() uint64 {
@@ -7383,7 +7515,7 @@ type EndRecoveryRequest struct {
 
 func (x *EndRecoveryRequest) Reset() {
 	*x = EndRecoveryRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[63]
+	mi := &file_broker_api_api_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7395,7 +7527,7 @@ func (x *EndRecoveryRequest) String() string {
 func (*EndRecoveryRequest) ProtoMessage() {}
 
 func (x *EndRecoveryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[63]
+	mi := &file_broker_api_api_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7408,7 +7540,7 @@ func (x *EndRecoveryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndRecoveryRequest.ProtoReflect.Descriptor instead.
 func (*EndRecoveryRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{63}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *EndRecoveryRequest) GetGroup() uint64 {
@@ -7433,7 +7565,7 @@ type EndRecoveryResponse struct {
 
 func (x *EndRecoveryResponse) Reset() {
 	*x = EndRecoveryResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[64]
+	mi := &file_broker_api_api_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7445,7 +7577,7 @@ func (x *EndRecoveryResponse) String() string {
 func (*EndRecoveryResponse) ProtoMessage() {}
 
 func (x *EndRecoveryResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[64]
+	mi := &file_broker_api_api_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7458,7 +7590,7 @@ func (x *EndRecoveryResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndRecoveryResponse.ProtoReflect.Descriptor instead.
 func (*EndRecoveryResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{64}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{66}
 }
 
 // ResolveRequest goes from a participant's leader to a shard's, after a recovery of either. It asks
@@ -7480,7 +7612,7 @@ type ResolveRequest struct {
 
 func (x *ResolveRequest) Reset() {
 	*x = ResolveRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[65]
+	mi := &file_broker_api_api_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7492,7 +7624,7 @@ func (x *ResolveRequest) String() string {
 func (*ResolveRequest) ProtoMessage() {}
 
 func (x *ResolveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[65]
+	mi := &file_broker_api_api_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7505,7 +7637,7 @@ func (x *ResolveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResolveRequest.ProtoReflect.Descriptor instead.
 func (*ResolveRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{65}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *ResolveRequest) GetShard() uint64 {
@@ -7554,7 +7686,7 @@ type ResolveResponse struct {
 
 func (x *ResolveResponse) Reset() {
 	*x = ResolveResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[66]
+	mi := &file_broker_api_api_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7566,7 +7698,7 @@ func (x *ResolveResponse) String() string {
 func (*ResolveResponse) ProtoMessage() {}
 
 func (x *ResolveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[66]
+	mi := &file_broker_api_api_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7579,7 +7711,7 @@ func (x *ResolveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResolveResponse.ProtoReflect.Descriptor instead.
 func (*ResolveResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{66}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *ResolveResponse) GetOngoing() []int64 {
@@ -7611,7 +7743,7 @@ type DescribeNodeRequest struct {
 
 func (x *DescribeNodeRequest) Reset() {
 	*x = DescribeNodeRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[67]
+	mi := &file_broker_api_api_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7623,7 +7755,7 @@ func (x *DescribeNodeRequest) String() string {
 func (*DescribeNodeRequest) ProtoMessage() {}
 
 func (x *DescribeNodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[67]
+	mi := &file_broker_api_api_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7636,7 +7768,7 @@ func (x *DescribeNodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeNodeRequest.ProtoReflect.Descriptor instead.
 func (*DescribeNodeRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{67}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *DescribeNodeRequest) GetEvenIfRecovering() bool {
@@ -7688,7 +7820,7 @@ type DescribeNodeResponse struct {
 
 func (x *DescribeNodeResponse) Reset() {
 	*x = DescribeNodeResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[68]
+	mi := &file_broker_api_api_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7700,7 +7832,7 @@ func (x *DescribeNodeResponse) String() string {
 func (*DescribeNodeResponse) ProtoMessage() {}
 
 func (x *DescribeNodeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[68]
+	mi := &file_broker_api_api_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7713,7 +7845,7 @@ func (x *DescribeNodeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeNodeResponse.ProtoReflect.Descriptor instead.
 func (*DescribeNodeResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{68}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *DescribeNodeResponse) GetNodeId() uint64 {
@@ -7838,7 +7970,7 @@ type GroupStatus struct {
 
 func (x *GroupStatus) Reset() {
 	*x = GroupStatus{}
-	mi := &file_broker_api_api_proto_msgTypes[69]
+	mi := &file_broker_api_api_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7850,7 +7982,7 @@ func (x *GroupStatus) String() string {
 func (*GroupStatus) ProtoMessage() {}
 
 func (x *GroupStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[69]
+	mi := &file_broker_api_api_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7863,7 +7995,7 @@ func (x *GroupStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupStatus.ProtoReflect.Descriptor instead.
 func (*GroupStatus) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{69}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *GroupStatus) GetGroup() uint64 {
@@ -8032,7 +8164,7 @@ type CompactionStatus struct {
 
 func (x *CompactionStatus) Reset() {
 	*x = CompactionStatus{}
-	mi := &file_broker_api_api_proto_msgTypes[70]
+	mi := &file_broker_api_api_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8044,7 +8176,7 @@ func (x *CompactionStatus) String() string {
 func (*CompactionStatus) ProtoMessage() {}
 
 func (x *CompactionStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[70]
+	mi := &file_broker_api_api_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8057,7 +8189,7 @@ func (x *CompactionStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompactionStatus.ProtoReflect.Descriptor instead.
 func (*CompactionStatus) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{70}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *CompactionStatus) GetCleanOffset() int64 {
@@ -8119,7 +8251,7 @@ type PeerProgress struct {
 
 func (x *PeerProgress) Reset() {
 	*x = PeerProgress{}
-	mi := &file_broker_api_api_proto_msgTypes[71]
+	mi := &file_broker_api_api_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8131,7 +8263,7 @@ func (x *PeerProgress) String() string {
 func (*PeerProgress) ProtoMessage() {}
 
 func (x *PeerProgress) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[71]
+	mi := &file_broker_api_api_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8144,7 +8276,7 @@ func (x *PeerProgress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerProgress.ProtoReflect.Descriptor instead.
 func (*PeerProgress) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{71}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *PeerProgress) GetReplica() uint64 {
@@ -8207,7 +8339,7 @@ type ReplicaChangedRequest struct {
 
 func (x *ReplicaChangedRequest) Reset() {
 	*x = ReplicaChangedRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[72]
+	mi := &file_broker_api_api_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8219,7 +8351,7 @@ func (x *ReplicaChangedRequest) String() string {
 func (*ReplicaChangedRequest) ProtoMessage() {}
 
 func (x *ReplicaChangedRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[72]
+	mi := &file_broker_api_api_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8232,7 +8364,7 @@ func (x *ReplicaChangedRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaChangedRequest.ProtoReflect.Descriptor instead.
 func (*ReplicaChangedRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{72}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *ReplicaChangedRequest) GetGroup() uint64 {
@@ -8278,7 +8410,7 @@ type ReplicaChangedResponse struct {
 
 func (x *ReplicaChangedResponse) Reset() {
 	*x = ReplicaChangedResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[73]
+	mi := &file_broker_api_api_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8290,7 +8422,7 @@ func (x *ReplicaChangedResponse) String() string {
 func (*ReplicaChangedResponse) ProtoMessage() {}
 
 func (x *ReplicaChangedResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[73]
+	mi := &file_broker_api_api_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8303,7 +8435,7 @@ func (x *ReplicaChangedResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaChangedResponse.ProtoReflect.Descriptor instead.
 func (*ReplicaChangedResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{73}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{75}
 }
 
 // GroupPartition is one partition of one incarnation of a topic.
@@ -8322,7 +8454,7 @@ type GroupPartition struct {
 
 func (x *GroupPartition) Reset() {
 	*x = GroupPartition{}
-	mi := &file_broker_api_api_proto_msgTypes[74]
+	mi := &file_broker_api_api_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8334,7 +8466,7 @@ func (x *GroupPartition) String() string {
 func (*GroupPartition) ProtoMessage() {}
 
 func (x *GroupPartition) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[74]
+	mi := &file_broker_api_api_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8347,7 +8479,7 @@ func (x *GroupPartition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupPartition.ProtoReflect.Descriptor instead.
 func (*GroupPartition) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{74}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *GroupPartition) GetTopicId() uint64 {
@@ -8406,7 +8538,7 @@ type JoinGroupRequest struct {
 
 func (x *JoinGroupRequest) Reset() {
 	*x = JoinGroupRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[75]
+	mi := &file_broker_api_api_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8418,7 +8550,7 @@ func (x *JoinGroupRequest) String() string {
 func (*JoinGroupRequest) ProtoMessage() {}
 
 func (x *JoinGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[75]
+	mi := &file_broker_api_api_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8431,7 +8563,7 @@ func (x *JoinGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinGroupRequest.ProtoReflect.Descriptor instead.
 func (*JoinGroupRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{75}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *JoinGroupRequest) GetShard() *TopicRef {
@@ -8523,7 +8655,7 @@ type BeatRequest struct {
 
 func (x *BeatRequest) Reset() {
 	*x = BeatRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[76]
+	mi := &file_broker_api_api_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8535,7 +8667,7 @@ func (x *BeatRequest) String() string {
 func (*BeatRequest) ProtoMessage() {}
 
 func (x *BeatRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[76]
+	mi := &file_broker_api_api_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8548,7 +8680,7 @@ func (x *BeatRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeatRequest.ProtoReflect.Descriptor instead.
 func (*BeatRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{76}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *BeatRequest) GetShard() *TopicRef {
@@ -8609,7 +8741,7 @@ type MembershipResponse struct {
 
 func (x *MembershipResponse) Reset() {
 	*x = MembershipResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[77]
+	mi := &file_broker_api_api_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8621,7 +8753,7 @@ func (x *MembershipResponse) String() string {
 func (*MembershipResponse) ProtoMessage() {}
 
 func (x *MembershipResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[77]
+	mi := &file_broker_api_api_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8634,7 +8766,7 @@ func (x *MembershipResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MembershipResponse.ProtoReflect.Descriptor instead.
 func (*MembershipResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{77}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *MembershipResponse) GetMember() uint64 {
@@ -8683,7 +8815,7 @@ type LeaveGroupRequest struct {
 
 func (x *LeaveGroupRequest) Reset() {
 	*x = LeaveGroupRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[78]
+	mi := &file_broker_api_api_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8695,7 +8827,7 @@ func (x *LeaveGroupRequest) String() string {
 func (*LeaveGroupRequest) ProtoMessage() {}
 
 func (x *LeaveGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[78]
+	mi := &file_broker_api_api_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8708,7 +8840,7 @@ func (x *LeaveGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaveGroupRequest.ProtoReflect.Descriptor instead.
 func (*LeaveGroupRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{78}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *LeaveGroupRequest) GetShard() *TopicRef {
@@ -8740,7 +8872,7 @@ type LeaveGroupResponse struct {
 
 func (x *LeaveGroupResponse) Reset() {
 	*x = LeaveGroupResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[79]
+	mi := &file_broker_api_api_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8752,7 +8884,7 @@ func (x *LeaveGroupResponse) String() string {
 func (*LeaveGroupResponse) ProtoMessage() {}
 
 func (x *LeaveGroupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[79]
+	mi := &file_broker_api_api_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8765,7 +8897,7 @@ func (x *LeaveGroupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaveGroupResponse.ProtoReflect.Descriptor instead.
 func (*LeaveGroupResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{79}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{81}
 }
 
 // GroupOffset is how far a group has come in a partition.
@@ -8783,7 +8915,7 @@ type GroupOffset struct {
 
 func (x *GroupOffset) Reset() {
 	*x = GroupOffset{}
-	mi := &file_broker_api_api_proto_msgTypes[80]
+	mi := &file_broker_api_api_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8795,7 +8927,7 @@ func (x *GroupOffset) String() string {
 func (*GroupOffset) ProtoMessage() {}
 
 func (x *GroupOffset) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[80]
+	mi := &file_broker_api_api_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8808,7 +8940,7 @@ func (x *GroupOffset) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupOffset.ProtoReflect.Descriptor instead.
 func (*GroupOffset) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{80}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *GroupOffset) GetPartition() *GroupPartition {
@@ -8868,7 +9000,7 @@ type CommitOffsetsRequest struct {
 
 func (x *CommitOffsetsRequest) Reset() {
 	*x = CommitOffsetsRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[81]
+	mi := &file_broker_api_api_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8880,7 +9012,7 @@ func (x *CommitOffsetsRequest) String() string {
 func (*CommitOffsetsRequest) ProtoMessage() {}
 
 func (x *CommitOffsetsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[81]
+	mi := &file_broker_api_api_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8893,7 +9025,7 @@ func (x *CommitOffsetsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitOffsetsRequest.ProtoReflect.Descriptor instead.
 func (*CommitOffsetsRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{81}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *CommitOffsetsRequest) GetShard() *TopicRef {
@@ -8967,7 +9099,7 @@ type CommitOffsetsResponse struct {
 
 func (x *CommitOffsetsResponse) Reset() {
 	*x = CommitOffsetsResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[82]
+	mi := &file_broker_api_api_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8979,7 +9111,7 @@ func (x *CommitOffsetsResponse) String() string {
 func (*CommitOffsetsResponse) ProtoMessage() {}
 
 func (x *CommitOffsetsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[82]
+	mi := &file_broker_api_api_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8992,7 +9124,7 @@ func (x *CommitOffsetsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitOffsetsResponse.ProtoReflect.Descriptor instead.
 func (*CommitOffsetsResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{82}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{84}
 }
 
 type FetchOffsetsRequest struct {
@@ -9011,7 +9143,7 @@ type FetchOffsetsRequest struct {
 
 func (x *FetchOffsetsRequest) Reset() {
 	*x = FetchOffsetsRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[83]
+	mi := &file_broker_api_api_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9023,7 +9155,7 @@ func (x *FetchOffsetsRequest) String() string {
 func (*FetchOffsetsRequest) ProtoMessage() {}
 
 func (x *FetchOffsetsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[83]
+	mi := &file_broker_api_api_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9036,7 +9168,7 @@ func (x *FetchOffsetsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FetchOffsetsRequest.ProtoReflect.Descriptor instead.
 func (*FetchOffsetsRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{83}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *FetchOffsetsRequest) GetShard() *TopicRef {
@@ -9085,7 +9217,7 @@ type FetchOffsetsResponse struct {
 
 func (x *FetchOffsetsResponse) Reset() {
 	*x = FetchOffsetsResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[84]
+	mi := &file_broker_api_api_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9097,7 +9229,7 @@ func (x *FetchOffsetsResponse) String() string {
 func (*FetchOffsetsResponse) ProtoMessage() {}
 
 func (x *FetchOffsetsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[84]
+	mi := &file_broker_api_api_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9110,7 +9242,7 @@ func (x *FetchOffsetsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FetchOffsetsResponse.ProtoReflect.Descriptor instead.
 func (*FetchOffsetsResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{84}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *FetchOffsetsResponse) GetOffsets() []*GroupOffset {
@@ -9139,7 +9271,7 @@ type ResetOffsetsRequest struct {
 
 func (x *ResetOffsetsRequest) Reset() {
 	*x = ResetOffsetsRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[85]
+	mi := &file_broker_api_api_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9151,7 +9283,7 @@ func (x *ResetOffsetsRequest) String() string {
 func (*ResetOffsetsRequest) ProtoMessage() {}
 
 func (x *ResetOffsetsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[85]
+	mi := &file_broker_api_api_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9164,7 +9296,7 @@ func (x *ResetOffsetsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetOffsetsRequest.ProtoReflect.Descriptor instead.
 func (*ResetOffsetsRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{85}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *ResetOffsetsRequest) GetShard() *TopicRef {
@@ -9196,7 +9328,7 @@ type ResetOffsetsResponse struct {
 
 func (x *ResetOffsetsResponse) Reset() {
 	*x = ResetOffsetsResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[86]
+	mi := &file_broker_api_api_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9208,7 +9340,7 @@ func (x *ResetOffsetsResponse) String() string {
 func (*ResetOffsetsResponse) ProtoMessage() {}
 
 func (x *ResetOffsetsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[86]
+	mi := &file_broker_api_api_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9221,7 +9353,7 @@ func (x *ResetOffsetsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetOffsetsResponse.ProtoReflect.Descriptor instead.
 func (*ResetOffsetsResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{86}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{88}
 }
 
 type DeleteGroupRequest struct {
@@ -9234,7 +9366,7 @@ type DeleteGroupRequest struct {
 
 func (x *DeleteGroupRequest) Reset() {
 	*x = DeleteGroupRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[87]
+	mi := &file_broker_api_api_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9246,7 +9378,7 @@ func (x *DeleteGroupRequest) String() string {
 func (*DeleteGroupRequest) ProtoMessage() {}
 
 func (x *DeleteGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[87]
+	mi := &file_broker_api_api_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9259,7 +9391,7 @@ func (x *DeleteGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteGroupRequest.ProtoReflect.Descriptor instead.
 func (*DeleteGroupRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{87}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *DeleteGroupRequest) GetShard() *TopicRef {
@@ -9284,7 +9416,7 @@ type DeleteGroupResponse struct {
 
 func (x *DeleteGroupResponse) Reset() {
 	*x = DeleteGroupResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[88]
+	mi := &file_broker_api_api_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9296,7 +9428,7 @@ func (x *DeleteGroupResponse) String() string {
 func (*DeleteGroupResponse) ProtoMessage() {}
 
 func (x *DeleteGroupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[88]
+	mi := &file_broker_api_api_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9309,7 +9441,7 @@ func (x *DeleteGroupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteGroupResponse.ProtoReflect.Descriptor instead.
 func (*DeleteGroupResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{88}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{90}
 }
 
 type DescribeGroupRequest struct {
@@ -9323,7 +9455,7 @@ type DescribeGroupRequest struct {
 
 func (x *DescribeGroupRequest) Reset() {
 	*x = DescribeGroupRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[89]
+	mi := &file_broker_api_api_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9335,7 +9467,7 @@ func (x *DescribeGroupRequest) String() string {
 func (*DescribeGroupRequest) ProtoMessage() {}
 
 func (x *DescribeGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[89]
+	mi := &file_broker_api_api_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9348,7 +9480,7 @@ func (x *DescribeGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeGroupRequest.ProtoReflect.Descriptor instead.
 func (*DescribeGroupRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{89}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *DescribeGroupRequest) GetShard() *TopicRef {
@@ -9385,7 +9517,7 @@ type DescribeGroupResponse struct {
 
 func (x *DescribeGroupResponse) Reset() {
 	*x = DescribeGroupResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[90]
+	mi := &file_broker_api_api_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9397,7 +9529,7 @@ func (x *DescribeGroupResponse) String() string {
 func (*DescribeGroupResponse) ProtoMessage() {}
 
 func (x *DescribeGroupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[90]
+	mi := &file_broker_api_api_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9410,7 +9542,7 @@ func (x *DescribeGroupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeGroupResponse.ProtoReflect.Descriptor instead.
 func (*DescribeGroupResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{90}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *DescribeGroupResponse) GetGeneration() uint64 {
@@ -9468,7 +9600,7 @@ type GroupMember struct {
 
 func (x *GroupMember) Reset() {
 	*x = GroupMember{}
-	mi := &file_broker_api_api_proto_msgTypes[91]
+	mi := &file_broker_api_api_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9480,7 +9612,7 @@ func (x *GroupMember) String() string {
 func (*GroupMember) ProtoMessage() {}
 
 func (x *GroupMember) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[91]
+	mi := &file_broker_api_api_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9493,7 +9625,7 @@ func (x *GroupMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupMember.ProtoReflect.Descriptor instead.
 func (*GroupMember) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{91}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *GroupMember) GetMember() uint64 {
@@ -9570,7 +9702,7 @@ type ListGroupsRequest struct {
 
 func (x *ListGroupsRequest) Reset() {
 	*x = ListGroupsRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[92]
+	mi := &file_broker_api_api_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9582,7 +9714,7 @@ func (x *ListGroupsRequest) String() string {
 func (*ListGroupsRequest) ProtoMessage() {}
 
 func (x *ListGroupsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[92]
+	mi := &file_broker_api_api_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9595,7 +9727,7 @@ func (x *ListGroupsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListGroupsRequest.ProtoReflect.Descriptor instead.
 func (*ListGroupsRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{92}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *ListGroupsRequest) GetShard() *TopicRef {
@@ -9621,7 +9753,7 @@ type ListGroupsResponse struct {
 
 func (x *ListGroupsResponse) Reset() {
 	*x = ListGroupsResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[93]
+	mi := &file_broker_api_api_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9633,7 +9765,7 @@ func (x *ListGroupsResponse) String() string {
 func (*ListGroupsResponse) ProtoMessage() {}
 
 func (x *ListGroupsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[93]
+	mi := &file_broker_api_api_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9646,7 +9778,7 @@ func (x *ListGroupsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListGroupsResponse.ProtoReflect.Descriptor instead.
 func (*ListGroupsResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{93}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *ListGroupsResponse) GetGroups() []*GroupSummary {
@@ -9668,7 +9800,7 @@ type GroupSummary struct {
 
 func (x *GroupSummary) Reset() {
 	*x = GroupSummary{}
-	mi := &file_broker_api_api_proto_msgTypes[94]
+	mi := &file_broker_api_api_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9680,7 +9812,7 @@ func (x *GroupSummary) String() string {
 func (*GroupSummary) ProtoMessage() {}
 
 func (x *GroupSummary) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[94]
+	mi := &file_broker_api_api_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9693,7 +9825,7 @@ func (x *GroupSummary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupSummary.ProtoReflect.Descriptor instead.
 func (*GroupSummary) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{94}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *GroupSummary) GetGroup() string {
@@ -9742,7 +9874,7 @@ type GroupMode struct {
 
 func (x *GroupMode) Reset() {
 	*x = GroupMode{}
-	mi := &file_broker_api_api_proto_msgTypes[95]
+	mi := &file_broker_api_api_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9754,7 +9886,7 @@ func (x *GroupMode) String() string {
 func (*GroupMode) ProtoMessage() {}
 
 func (x *GroupMode) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[95]
+	mi := &file_broker_api_api_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9767,7 +9899,7 @@ func (x *GroupMode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupMode.ProtoReflect.Descriptor instead.
 func (*GroupMode) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{95}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *GroupMode) GetClassic() bool {
@@ -9812,7 +9944,7 @@ type KafkaMember struct {
 
 func (x *KafkaMember) Reset() {
 	*x = KafkaMember{}
-	mi := &file_broker_api_api_proto_msgTypes[96]
+	mi := &file_broker_api_api_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9824,7 +9956,7 @@ func (x *KafkaMember) String() string {
 func (*KafkaMember) ProtoMessage() {}
 
 func (x *KafkaMember) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[96]
+	mi := &file_broker_api_api_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9837,7 +9969,7 @@ func (x *KafkaMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KafkaMember.ProtoReflect.Descriptor instead.
 func (*KafkaMember) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{96}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *KafkaMember) GetId() string {
@@ -9873,7 +10005,7 @@ type KafkaClient struct {
 
 func (x *KafkaClient) Reset() {
 	*x = KafkaClient{}
-	mi := &file_broker_api_api_proto_msgTypes[97]
+	mi := &file_broker_api_api_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9885,7 +10017,7 @@ func (x *KafkaClient) String() string {
 func (*KafkaClient) ProtoMessage() {}
 
 func (x *KafkaClient) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[97]
+	mi := &file_broker_api_api_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9898,7 +10030,7 @@ func (x *KafkaClient) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KafkaClient.ProtoReflect.Descriptor instead.
 func (*KafkaClient) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{97}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *KafkaClient) GetId() string {
@@ -9938,7 +10070,7 @@ type KafkaMemberInfo struct {
 
 func (x *KafkaMemberInfo) Reset() {
 	*x = KafkaMemberInfo{}
-	mi := &file_broker_api_api_proto_msgTypes[98]
+	mi := &file_broker_api_api_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9950,7 +10082,7 @@ func (x *KafkaMemberInfo) String() string {
 func (*KafkaMemberInfo) ProtoMessage() {}
 
 func (x *KafkaMemberInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[98]
+	mi := &file_broker_api_api_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9963,7 +10095,7 @@ func (x *KafkaMemberInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KafkaMemberInfo.ProtoReflect.Descriptor instead.
 func (*KafkaMemberInfo) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{98}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *KafkaMemberInfo) GetMember() *KafkaMember {
@@ -10019,7 +10151,7 @@ type NamedBytes struct {
 
 func (x *NamedBytes) Reset() {
 	*x = NamedBytes{}
-	mi := &file_broker_api_api_proto_msgTypes[99]
+	mi := &file_broker_api_api_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10031,7 +10163,7 @@ func (x *NamedBytes) String() string {
 func (*NamedBytes) ProtoMessage() {}
 
 func (x *NamedBytes) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[99]
+	mi := &file_broker_api_api_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10044,7 +10176,7 @@ func (x *NamedBytes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NamedBytes.ProtoReflect.Descriptor instead.
 func (*NamedBytes) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{99}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *NamedBytes) GetName() string {
@@ -10080,7 +10212,7 @@ type ClassicJoinRequest struct {
 
 func (x *ClassicJoinRequest) Reset() {
 	*x = ClassicJoinRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[100]
+	mi := &file_broker_api_api_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10092,7 +10224,7 @@ func (x *ClassicJoinRequest) String() string {
 func (*ClassicJoinRequest) ProtoMessage() {}
 
 func (x *ClassicJoinRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[100]
+	mi := &file_broker_api_api_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10105,7 +10237,7 @@ func (x *ClassicJoinRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClassicJoinRequest.ProtoReflect.Descriptor instead.
 func (*ClassicJoinRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{100}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *ClassicJoinRequest) GetShard() *TopicRef {
@@ -10187,7 +10319,7 @@ type ClassicJoinResponse struct {
 
 func (x *ClassicJoinResponse) Reset() {
 	*x = ClassicJoinResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[101]
+	mi := &file_broker_api_api_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10199,7 +10331,7 @@ func (x *ClassicJoinResponse) String() string {
 func (*ClassicJoinResponse) ProtoMessage() {}
 
 func (x *ClassicJoinResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[101]
+	mi := &file_broker_api_api_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10212,7 +10344,7 @@ func (x *ClassicJoinResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClassicJoinResponse.ProtoReflect.Descriptor instead.
 func (*ClassicJoinResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{101}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *ClassicJoinResponse) GetGeneration() int32 {
@@ -10266,7 +10398,7 @@ type ClassicSyncRequest struct {
 
 func (x *ClassicSyncRequest) Reset() {
 	*x = ClassicSyncRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[102]
+	mi := &file_broker_api_api_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10278,7 +10410,7 @@ func (x *ClassicSyncRequest) String() string {
 func (*ClassicSyncRequest) ProtoMessage() {}
 
 func (x *ClassicSyncRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[102]
+	mi := &file_broker_api_api_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10291,7 +10423,7 @@ func (x *ClassicSyncRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClassicSyncRequest.ProtoReflect.Descriptor instead.
 func (*ClassicSyncRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{102}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *ClassicSyncRequest) GetShard() *TopicRef {
@@ -10347,7 +10479,7 @@ type ClassicSyncResponse struct {
 
 func (x *ClassicSyncResponse) Reset() {
 	*x = ClassicSyncResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[103]
+	mi := &file_broker_api_api_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10359,7 +10491,7 @@ func (x *ClassicSyncResponse) String() string {
 func (*ClassicSyncResponse) ProtoMessage() {}
 
 func (x *ClassicSyncResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[103]
+	mi := &file_broker_api_api_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10372,7 +10504,7 @@ func (x *ClassicSyncResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClassicSyncResponse.ProtoReflect.Descriptor instead.
 func (*ClassicSyncResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{103}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *ClassicSyncResponse) GetProtocolType() string {
@@ -10408,7 +10540,7 @@ type ClassicBeatRequest struct {
 
 func (x *ClassicBeatRequest) Reset() {
 	*x = ClassicBeatRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[104]
+	mi := &file_broker_api_api_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10420,7 +10552,7 @@ func (x *ClassicBeatRequest) String() string {
 func (*ClassicBeatRequest) ProtoMessage() {}
 
 func (x *ClassicBeatRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[104]
+	mi := &file_broker_api_api_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10433,7 +10565,7 @@ func (x *ClassicBeatRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClassicBeatRequest.ProtoReflect.Descriptor instead.
 func (*ClassicBeatRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{104}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *ClassicBeatRequest) GetShard() *TopicRef {
@@ -10465,7 +10597,7 @@ type ClassicBeatResponse struct {
 
 func (x *ClassicBeatResponse) Reset() {
 	*x = ClassicBeatResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[105]
+	mi := &file_broker_api_api_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10477,7 +10609,7 @@ func (x *ClassicBeatResponse) String() string {
 func (*ClassicBeatResponse) ProtoMessage() {}
 
 func (x *ClassicBeatResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[105]
+	mi := &file_broker_api_api_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10490,7 +10622,7 @@ func (x *ClassicBeatResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClassicBeatResponse.ProtoReflect.Descriptor instead.
 func (*ClassicBeatResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{105}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{107}
 }
 
 // ConsumerBeatRequest is Kafka's ConsumerGroupHeartbeat (KIP-848). What is not set is unchanged.
@@ -10513,7 +10645,7 @@ type ConsumerBeatRequest struct {
 
 func (x *ConsumerBeatRequest) Reset() {
 	*x = ConsumerBeatRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[106]
+	mi := &file_broker_api_api_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10525,7 +10657,7 @@ func (x *ConsumerBeatRequest) String() string {
 func (*ConsumerBeatRequest) ProtoMessage() {}
 
 func (x *ConsumerBeatRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[106]
+	mi := &file_broker_api_api_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10538,7 +10670,7 @@ func (x *ConsumerBeatRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConsumerBeatRequest.ProtoReflect.Descriptor instead.
 func (*ConsumerBeatRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{106}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *ConsumerBeatRequest) GetShard() *TopicRef {
@@ -10619,7 +10751,7 @@ type ConsumerBeatResponse struct {
 
 func (x *ConsumerBeatResponse) Reset() {
 	*x = ConsumerBeatResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[107]
+	mi := &file_broker_api_api_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10631,7 +10763,7 @@ func (x *ConsumerBeatResponse) String() string {
 func (*ConsumerBeatResponse) ProtoMessage() {}
 
 func (x *ConsumerBeatResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[107]
+	mi := &file_broker_api_api_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10644,7 +10776,7 @@ func (x *ConsumerBeatResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConsumerBeatResponse.ProtoReflect.Descriptor instead.
 func (*ConsumerBeatResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{107}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *ConsumerBeatResponse) GetEpoch() int32 {
@@ -10687,7 +10819,7 @@ type RemoveMembersRequest struct {
 
 func (x *RemoveMembersRequest) Reset() {
 	*x = RemoveMembersRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[108]
+	mi := &file_broker_api_api_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10699,7 +10831,7 @@ func (x *RemoveMembersRequest) String() string {
 func (*RemoveMembersRequest) ProtoMessage() {}
 
 func (x *RemoveMembersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[108]
+	mi := &file_broker_api_api_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10712,7 +10844,7 @@ func (x *RemoveMembersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveMembersRequest.ProtoReflect.Descriptor instead.
 func (*RemoveMembersRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{108}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *RemoveMembersRequest) GetShard() *TopicRef {
@@ -10746,7 +10878,7 @@ type RemoveMembersResponse struct {
 
 func (x *RemoveMembersResponse) Reset() {
 	*x = RemoveMembersResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[109]
+	mi := &file_broker_api_api_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10758,7 +10890,7 @@ func (x *RemoveMembersResponse) String() string {
 func (*RemoveMembersResponse) ProtoMessage() {}
 
 func (x *RemoveMembersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[109]
+	mi := &file_broker_api_api_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10771,7 +10903,7 @@ func (x *RemoveMembersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveMembersResponse.ProtoReflect.Descriptor instead.
 func (*RemoveMembersResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{109}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *RemoveMembersResponse) GetCodes() []Code {
@@ -10794,7 +10926,7 @@ type DeleteOffsetsRequest struct {
 
 func (x *DeleteOffsetsRequest) Reset() {
 	*x = DeleteOffsetsRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[110]
+	mi := &file_broker_api_api_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10806,7 +10938,7 @@ func (x *DeleteOffsetsRequest) String() string {
 func (*DeleteOffsetsRequest) ProtoMessage() {}
 
 func (x *DeleteOffsetsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[110]
+	mi := &file_broker_api_api_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10819,7 +10951,7 @@ func (x *DeleteOffsetsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteOffsetsRequest.ProtoReflect.Descriptor instead.
 func (*DeleteOffsetsRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{110}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *DeleteOffsetsRequest) GetShard() *TopicRef {
@@ -10853,7 +10985,7 @@ type DeleteOffsetsResponse struct {
 
 func (x *DeleteOffsetsResponse) Reset() {
 	*x = DeleteOffsetsResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[111]
+	mi := &file_broker_api_api_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10865,7 +10997,7 @@ func (x *DeleteOffsetsResponse) String() string {
 func (*DeleteOffsetsResponse) ProtoMessage() {}
 
 func (x *DeleteOffsetsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[111]
+	mi := &file_broker_api_api_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10878,7 +11010,7 @@ func (x *DeleteOffsetsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteOffsetsResponse.ProtoReflect.Descriptor instead.
 func (*DeleteOffsetsResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{111}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *DeleteOffsetsResponse) GetSubscribed() []uint64 {
@@ -10904,7 +11036,7 @@ type Transactor struct {
 
 func (x *Transactor) Reset() {
 	*x = Transactor{}
-	mi := &file_broker_api_api_proto_msgTypes[112]
+	mi := &file_broker_api_api_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10916,7 +11048,7 @@ func (x *Transactor) String() string {
 func (*Transactor) ProtoMessage() {}
 
 func (x *Transactor) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[112]
+	mi := &file_broker_api_api_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10929,7 +11061,7 @@ func (x *Transactor) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Transactor.ProtoReflect.Descriptor instead.
 func (*Transactor) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{112}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *Transactor) GetTransactionalId() string {
@@ -10978,7 +11110,7 @@ type InitTransactorRequest struct {
 
 func (x *InitTransactorRequest) Reset() {
 	*x = InitTransactorRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[113]
+	mi := &file_broker_api_api_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10990,7 +11122,7 @@ func (x *InitTransactorRequest) String() string {
 func (*InitTransactorRequest) ProtoMessage() {}
 
 func (x *InitTransactorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[113]
+	mi := &file_broker_api_api_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11003,7 +11135,7 @@ func (x *InitTransactorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InitTransactorRequest.ProtoReflect.Descriptor instead.
 func (*InitTransactorRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{113}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *InitTransactorRequest) GetShard() *TopicRef {
@@ -11044,7 +11176,7 @@ type InitTransactorResponse struct {
 
 func (x *InitTransactorResponse) Reset() {
 	*x = InitTransactorResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[114]
+	mi := &file_broker_api_api_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11056,7 +11188,7 @@ func (x *InitTransactorResponse) String() string {
 func (*InitTransactorResponse) ProtoMessage() {}
 
 func (x *InitTransactorResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[114]
+	mi := &file_broker_api_api_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11069,7 +11201,7 @@ func (x *InitTransactorResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InitTransactorResponse.ProtoReflect.Descriptor instead.
 func (*InitTransactorResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{114}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *InitTransactorResponse) GetProducerId() int64 {
@@ -11101,7 +11233,7 @@ type AddToTransactionRequest struct {
 
 func (x *AddToTransactionRequest) Reset() {
 	*x = AddToTransactionRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[115]
+	mi := &file_broker_api_api_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11113,7 +11245,7 @@ func (x *AddToTransactionRequest) String() string {
 func (*AddToTransactionRequest) ProtoMessage() {}
 
 func (x *AddToTransactionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[115]
+	mi := &file_broker_api_api_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11126,7 +11258,7 @@ func (x *AddToTransactionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddToTransactionRequest.ProtoReflect.Descriptor instead.
 func (*AddToTransactionRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{115}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *AddToTransactionRequest) GetShard() *TopicRef {
@@ -11165,7 +11297,7 @@ type AddToTransactionResponse struct {
 
 func (x *AddToTransactionResponse) Reset() {
 	*x = AddToTransactionResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[116]
+	mi := &file_broker_api_api_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11177,7 +11309,7 @@ func (x *AddToTransactionResponse) String() string {
 func (*AddToTransactionResponse) ProtoMessage() {}
 
 func (x *AddToTransactionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[116]
+	mi := &file_broker_api_api_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11190,7 +11322,7 @@ func (x *AddToTransactionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddToTransactionResponse.ProtoReflect.Descriptor instead.
 func (*AddToTransactionResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{116}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{118}
 }
 
 // EndTransactionRequest commits or aborts. It is answered when every participant has applied its
@@ -11206,7 +11338,7 @@ type EndTransactionRequest struct {
 
 func (x *EndTransactionRequest) Reset() {
 	*x = EndTransactionRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[117]
+	mi := &file_broker_api_api_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11218,7 +11350,7 @@ func (x *EndTransactionRequest) String() string {
 func (*EndTransactionRequest) ProtoMessage() {}
 
 func (x *EndTransactionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[117]
+	mi := &file_broker_api_api_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11231,7 +11363,7 @@ func (x *EndTransactionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndTransactionRequest.ProtoReflect.Descriptor instead.
 func (*EndTransactionRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{117}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *EndTransactionRequest) GetShard() *TopicRef {
@@ -11266,7 +11398,7 @@ type EndTransactionResponse struct {
 
 func (x *EndTransactionResponse) Reset() {
 	*x = EndTransactionResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[118]
+	mi := &file_broker_api_api_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11278,7 +11410,7 @@ func (x *EndTransactionResponse) String() string {
 func (*EndTransactionResponse) ProtoMessage() {}
 
 func (x *EndTransactionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[118]
+	mi := &file_broker_api_api_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11291,7 +11423,7 @@ func (x *EndTransactionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndTransactionResponse.ProtoReflect.Descriptor instead.
 func (*EndTransactionResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{118}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *EndTransactionResponse) GetProducerId() int64 {
@@ -11321,7 +11453,7 @@ type EnlistRequest struct {
 
 func (x *EnlistRequest) Reset() {
 	*x = EnlistRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[119]
+	mi := &file_broker_api_api_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11333,7 +11465,7 @@ func (x *EnlistRequest) String() string {
 func (*EnlistRequest) ProtoMessage() {}
 
 func (x *EnlistRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[119]
+	mi := &file_broker_api_api_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11346,7 +11478,7 @@ func (x *EnlistRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EnlistRequest.ProtoReflect.Descriptor instead.
 func (*EnlistRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{119}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *EnlistRequest) GetTransactor() *Transactor {
@@ -11373,7 +11505,7 @@ type EnlistResponse struct {
 
 func (x *EnlistResponse) Reset() {
 	*x = EnlistResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[120]
+	mi := &file_broker_api_api_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11385,7 +11517,7 @@ func (x *EnlistResponse) String() string {
 func (*EnlistResponse) ProtoMessage() {}
 
 func (x *EnlistResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[120]
+	mi := &file_broker_api_api_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11398,7 +11530,7 @@ func (x *EnlistResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EnlistResponse.ProtoReflect.Descriptor instead.
 func (*EnlistResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{120}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *EnlistResponse) GetNumber() uint64 {
@@ -11425,7 +11557,7 @@ type WriteMarkerRequest struct {
 
 func (x *WriteMarkerRequest) Reset() {
 	*x = WriteMarkerRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[121]
+	mi := &file_broker_api_api_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11437,7 +11569,7 @@ func (x *WriteMarkerRequest) String() string {
 func (*WriteMarkerRequest) ProtoMessage() {}
 
 func (x *WriteMarkerRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[121]
+	mi := &file_broker_api_api_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11450,7 +11582,7 @@ func (x *WriteMarkerRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WriteMarkerRequest.ProtoReflect.Descriptor instead.
 func (*WriteMarkerRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{121}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{123}
 }
 
 func (x *WriteMarkerRequest) GetGroup() uint64 {
@@ -11503,7 +11635,7 @@ type WriteMarkerResponse struct {
 
 func (x *WriteMarkerResponse) Reset() {
 	*x = WriteMarkerResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[122]
+	mi := &file_broker_api_api_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11515,7 +11647,7 @@ func (x *WriteMarkerResponse) String() string {
 func (*WriteMarkerResponse) ProtoMessage() {}
 
 func (x *WriteMarkerResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[122]
+	mi := &file_broker_api_api_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11528,7 +11660,7 @@ func (x *WriteMarkerResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WriteMarkerResponse.ProtoReflect.Descriptor instead.
 func (*WriteMarkerResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{122}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{124}
 }
 
 // TransactionInfo describes a transactional id and its latest transaction.
@@ -11552,7 +11684,7 @@ type TransactionInfo struct {
 
 func (x *TransactionInfo) Reset() {
 	*x = TransactionInfo{}
-	mi := &file_broker_api_api_proto_msgTypes[123]
+	mi := &file_broker_api_api_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11564,7 +11696,7 @@ func (x *TransactionInfo) String() string {
 func (*TransactionInfo) ProtoMessage() {}
 
 func (x *TransactionInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[123]
+	mi := &file_broker_api_api_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11577,7 +11709,7 @@ func (x *TransactionInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransactionInfo.ProtoReflect.Descriptor instead.
 func (*TransactionInfo) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{123}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{125}
 }
 
 func (x *TransactionInfo) GetTransactionalId() string {
@@ -11660,7 +11792,7 @@ type PauseCommitsRequest struct {
 
 func (x *PauseCommitsRequest) Reset() {
 	*x = PauseCommitsRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[124]
+	mi := &file_broker_api_api_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11672,7 +11804,7 @@ func (x *PauseCommitsRequest) String() string {
 func (*PauseCommitsRequest) ProtoMessage() {}
 
 func (x *PauseCommitsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[124]
+	mi := &file_broker_api_api_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11685,7 +11817,7 @@ func (x *PauseCommitsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PauseCommitsRequest.ProtoReflect.Descriptor instead.
 func (*PauseCommitsRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{124}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{126}
 }
 
 func (x *PauseCommitsRequest) GetShard() *TopicRef {
@@ -11725,7 +11857,7 @@ type PauseCommitsResponse struct {
 
 func (x *PauseCommitsResponse) Reset() {
 	*x = PauseCommitsResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[125]
+	mi := &file_broker_api_api_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11737,7 +11869,7 @@ func (x *PauseCommitsResponse) String() string {
 func (*PauseCommitsResponse) ProtoMessage() {}
 
 func (x *PauseCommitsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[125]
+	mi := &file_broker_api_api_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11750,7 +11882,7 @@ func (x *PauseCommitsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PauseCommitsResponse.ProtoReflect.Descriptor instead.
 func (*PauseCommitsResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{125}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{127}
 }
 
 func (x *PauseCommitsResponse) GetPause() *CommitPause {
@@ -11771,7 +11903,7 @@ type CommitPause struct {
 
 func (x *CommitPause) Reset() {
 	*x = CommitPause{}
-	mi := &file_broker_api_api_proto_msgTypes[126]
+	mi := &file_broker_api_api_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11783,7 +11915,7 @@ func (x *CommitPause) String() string {
 func (*CommitPause) ProtoMessage() {}
 
 func (x *CommitPause) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[126]
+	mi := &file_broker_api_api_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11796,7 +11928,7 @@ func (x *CommitPause) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitPause.ProtoReflect.Descriptor instead.
 func (*CommitPause) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{126}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *CommitPause) GetTerm() uint64 {
@@ -11824,7 +11956,7 @@ type ListTransactionsRequest struct {
 
 func (x *ListTransactionsRequest) Reset() {
 	*x = ListTransactionsRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[127]
+	mi := &file_broker_api_api_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11836,7 +11968,7 @@ func (x *ListTransactionsRequest) String() string {
 func (*ListTransactionsRequest) ProtoMessage() {}
 
 func (x *ListTransactionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[127]
+	mi := &file_broker_api_api_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11849,7 +11981,7 @@ func (x *ListTransactionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTransactionsRequest.ProtoReflect.Descriptor instead.
 func (*ListTransactionsRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{127}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{129}
 }
 
 func (x *ListTransactionsRequest) GetShard() *TopicRef {
@@ -11875,7 +12007,7 @@ type ListTransactionsResponse struct {
 
 func (x *ListTransactionsResponse) Reset() {
 	*x = ListTransactionsResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[128]
+	mi := &file_broker_api_api_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11887,7 +12019,7 @@ func (x *ListTransactionsResponse) String() string {
 func (*ListTransactionsResponse) ProtoMessage() {}
 
 func (x *ListTransactionsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[128]
+	mi := &file_broker_api_api_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11900,7 +12032,7 @@ func (x *ListTransactionsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTransactionsResponse.ProtoReflect.Descriptor instead.
 func (*ListTransactionsResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{128}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{130}
 }
 
 func (x *ListTransactionsResponse) GetTransactions() []*TransactionInfo {
@@ -11920,7 +12052,7 @@ type DescribeTransactionRequest struct {
 
 func (x *DescribeTransactionRequest) Reset() {
 	*x = DescribeTransactionRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[129]
+	mi := &file_broker_api_api_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11932,7 +12064,7 @@ func (x *DescribeTransactionRequest) String() string {
 func (*DescribeTransactionRequest) ProtoMessage() {}
 
 func (x *DescribeTransactionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[129]
+	mi := &file_broker_api_api_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11945,7 +12077,7 @@ func (x *DescribeTransactionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeTransactionRequest.ProtoReflect.Descriptor instead.
 func (*DescribeTransactionRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{129}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{131}
 }
 
 func (x *DescribeTransactionRequest) GetShard() *TopicRef {
@@ -11971,7 +12103,7 @@ type DescribeTransactionResponse struct {
 
 func (x *DescribeTransactionResponse) Reset() {
 	*x = DescribeTransactionResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[130]
+	mi := &file_broker_api_api_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11983,7 +12115,7 @@ func (x *DescribeTransactionResponse) String() string {
 func (*DescribeTransactionResponse) ProtoMessage() {}
 
 func (x *DescribeTransactionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[130]
+	mi := &file_broker_api_api_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11996,7 +12128,7 @@ func (x *DescribeTransactionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeTransactionResponse.ProtoReflect.Descriptor instead.
 func (*DescribeTransactionResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{130}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{132}
 }
 
 func (x *DescribeTransactionResponse) GetTransaction() *TransactionInfo {
@@ -12019,7 +12151,7 @@ type AbortTransactionRequest struct {
 
 func (x *AbortTransactionRequest) Reset() {
 	*x = AbortTransactionRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[131]
+	mi := &file_broker_api_api_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12031,7 +12163,7 @@ func (x *AbortTransactionRequest) String() string {
 func (*AbortTransactionRequest) ProtoMessage() {}
 
 func (x *AbortTransactionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[131]
+	mi := &file_broker_api_api_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12044,7 +12176,7 @@ func (x *AbortTransactionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AbortTransactionRequest.ProtoReflect.Descriptor instead.
 func (*AbortTransactionRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{131}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{133}
 }
 
 func (x *AbortTransactionRequest) GetShard() *TopicRef {
@@ -12076,7 +12208,7 @@ type AbortTransactionResponse struct {
 
 func (x *AbortTransactionResponse) Reset() {
 	*x = AbortTransactionResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[132]
+	mi := &file_broker_api_api_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12088,7 +12220,7 @@ func (x *AbortTransactionResponse) String() string {
 func (*AbortTransactionResponse) ProtoMessage() {}
 
 func (x *AbortTransactionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[132]
+	mi := &file_broker_api_api_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12101,7 +12233,7 @@ func (x *AbortTransactionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AbortTransactionResponse.ProtoReflect.Descriptor instead.
 func (*AbortTransactionResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{132}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{134}
 }
 
 // CopySegmentRequest asks a replica for a range of a segment file.
@@ -12118,7 +12250,7 @@ type CopySegmentRequest struct {
 
 func (x *CopySegmentRequest) Reset() {
 	*x = CopySegmentRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[133]
+	mi := &file_broker_api_api_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12130,7 +12262,7 @@ func (x *CopySegmentRequest) String() string {
 func (*CopySegmentRequest) ProtoMessage() {}
 
 func (x *CopySegmentRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[133]
+	mi := &file_broker_api_api_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12143,7 +12275,7 @@ func (x *CopySegmentRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CopySegmentRequest.ProtoReflect.Descriptor instead.
 func (*CopySegmentRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{133}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{135}
 }
 
 func (x *CopySegmentRequest) GetGroup() uint64 {
@@ -12186,7 +12318,7 @@ type CopySegmentResponse struct {
 
 func (x *CopySegmentResponse) Reset() {
 	*x = CopySegmentResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[134]
+	mi := &file_broker_api_api_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12198,7 +12330,7 @@ func (x *CopySegmentResponse) String() string {
 func (*CopySegmentResponse) ProtoMessage() {}
 
 func (x *CopySegmentResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[134]
+	mi := &file_broker_api_api_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12211,7 +12343,7 @@ func (x *CopySegmentResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CopySegmentResponse.ProtoReflect.Descriptor instead.
 func (*CopySegmentResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{134}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{136}
 }
 
 func (x *CopySegmentResponse) GetData() []byte {
@@ -12244,7 +12376,7 @@ type ScramCredential struct {
 
 func (x *ScramCredential) Reset() {
 	*x = ScramCredential{}
-	mi := &file_broker_api_api_proto_msgTypes[135]
+	mi := &file_broker_api_api_proto_msgTypes[137]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12256,7 +12388,7 @@ func (x *ScramCredential) String() string {
 func (*ScramCredential) ProtoMessage() {}
 
 func (x *ScramCredential) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[135]
+	mi := &file_broker_api_api_proto_msgTypes[137]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12269,7 +12401,7 @@ func (x *ScramCredential) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScramCredential.ProtoReflect.Descriptor instead.
 func (*ScramCredential) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{135}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{137}
 }
 
 func (x *ScramCredential) GetSalt() []byte {
@@ -12320,7 +12452,7 @@ type PutUserRequest struct {
 
 func (x *PutUserRequest) Reset() {
 	*x = PutUserRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[136]
+	mi := &file_broker_api_api_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12332,7 +12464,7 @@ func (x *PutUserRequest) String() string {
 func (*PutUserRequest) ProtoMessage() {}
 
 func (x *PutUserRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[136]
+	mi := &file_broker_api_api_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12345,7 +12477,7 @@ func (x *PutUserRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutUserRequest.ProtoReflect.Descriptor instead.
 func (*PutUserRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{136}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{138}
 }
 
 func (x *PutUserRequest) GetName() string {
@@ -12391,7 +12523,7 @@ type PutUserResponse struct {
 
 func (x *PutUserResponse) Reset() {
 	*x = PutUserResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[137]
+	mi := &file_broker_api_api_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12403,7 +12535,7 @@ func (x *PutUserResponse) String() string {
 func (*PutUserResponse) ProtoMessage() {}
 
 func (x *PutUserResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[137]
+	mi := &file_broker_api_api_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12416,7 +12548,7 @@ func (x *PutUserResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutUserResponse.ProtoReflect.Descriptor instead.
 func (*PutUserResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{137}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{139}
 }
 
 // AlterCredentialRequest sets or deletes one of a user's two credentials, as Kafka's tools do. The
@@ -12436,7 +12568,7 @@ type AlterCredentialRequest struct {
 
 func (x *AlterCredentialRequest) Reset() {
 	*x = AlterCredentialRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[138]
+	mi := &file_broker_api_api_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12448,7 +12580,7 @@ func (x *AlterCredentialRequest) String() string {
 func (*AlterCredentialRequest) ProtoMessage() {}
 
 func (x *AlterCredentialRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[138]
+	mi := &file_broker_api_api_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12461,7 +12593,7 @@ func (x *AlterCredentialRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterCredentialRequest.ProtoReflect.Descriptor instead.
 func (*AlterCredentialRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{138}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{140}
 }
 
 func (x *AlterCredentialRequest) GetName() string {
@@ -12500,7 +12632,7 @@ type AlterCredentialResponse struct {
 
 func (x *AlterCredentialResponse) Reset() {
 	*x = AlterCredentialResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[139]
+	mi := &file_broker_api_api_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12512,7 +12644,7 @@ func (x *AlterCredentialResponse) String() string {
 func (*AlterCredentialResponse) ProtoMessage() {}
 
 func (x *AlterCredentialResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[139]
+	mi := &file_broker_api_api_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12525,7 +12657,7 @@ func (x *AlterCredentialResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterCredentialResponse.ProtoReflect.Descriptor instead.
 func (*AlterCredentialResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{139}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{141}
 }
 
 // SaslRequest is one step of a login on the link that it comes by.
@@ -12540,7 +12672,7 @@ type SaslRequest struct {
 
 func (x *SaslRequest) Reset() {
 	*x = SaslRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[140]
+	mi := &file_broker_api_api_proto_msgTypes[142]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12552,7 +12684,7 @@ func (x *SaslRequest) String() string {
 func (*SaslRequest) ProtoMessage() {}
 
 func (x *SaslRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[140]
+	mi := &file_broker_api_api_proto_msgTypes[142]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12565,7 +12697,7 @@ func (x *SaslRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SaslRequest.ProtoReflect.Descriptor instead.
 func (*SaslRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{140}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{142}
 }
 
 func (x *SaslRequest) GetMechanism() string {
@@ -12593,7 +12725,7 @@ type SaslResponse struct {
 
 func (x *SaslResponse) Reset() {
 	*x = SaslResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[141]
+	mi := &file_broker_api_api_proto_msgTypes[143]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12605,7 +12737,7 @@ func (x *SaslResponse) String() string {
 func (*SaslResponse) ProtoMessage() {}
 
 func (x *SaslResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[141]
+	mi := &file_broker_api_api_proto_msgTypes[143]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12618,7 +12750,7 @@ func (x *SaslResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SaslResponse.ProtoReflect.Descriptor instead.
 func (*SaslResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{141}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{143}
 }
 
 func (x *SaslResponse) GetData() []byte {
@@ -12649,7 +12781,7 @@ type AuthorizeRequest struct {
 
 func (x *AuthorizeRequest) Reset() {
 	*x = AuthorizeRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[142]
+	mi := &file_broker_api_api_proto_msgTypes[144]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12661,7 +12793,7 @@ func (x *AuthorizeRequest) String() string {
 func (*AuthorizeRequest) ProtoMessage() {}
 
 func (x *AuthorizeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[142]
+	mi := &file_broker_api_api_proto_msgTypes[144]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12674,7 +12806,7 @@ func (x *AuthorizeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuthorizeRequest.ProtoReflect.Descriptor instead.
 func (*AuthorizeRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{142}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{144}
 }
 
 func (x *AuthorizeRequest) GetResource() Acl_Resource {
@@ -12708,7 +12840,7 @@ type AuthorizeResponse struct {
 
 func (x *AuthorizeResponse) Reset() {
 	*x = AuthorizeResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[143]
+	mi := &file_broker_api_api_proto_msgTypes[145]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12720,7 +12852,7 @@ func (x *AuthorizeResponse) String() string {
 func (*AuthorizeResponse) ProtoMessage() {}
 
 func (x *AuthorizeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[143]
+	mi := &file_broker_api_api_proto_msgTypes[145]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12733,7 +12865,7 @@ func (x *AuthorizeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuthorizeResponse.ProtoReflect.Descriptor instead.
 func (*AuthorizeResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{143}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{145}
 }
 
 func (x *AuthorizeResponse) GetResources() []*Authorized {
@@ -12755,7 +12887,7 @@ type Authorized struct {
 
 func (x *Authorized) Reset() {
 	*x = Authorized{}
-	mi := &file_broker_api_api_proto_msgTypes[144]
+	mi := &file_broker_api_api_proto_msgTypes[146]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12767,7 +12899,7 @@ func (x *Authorized) String() string {
 func (*Authorized) ProtoMessage() {}
 
 func (x *Authorized) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[144]
+	mi := &file_broker_api_api_proto_msgTypes[146]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12780,7 +12912,7 @@ func (x *Authorized) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Authorized.ProtoReflect.Descriptor instead.
 func (*Authorized) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{144}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{146}
 }
 
 func (x *Authorized) GetResource() Acl_Resource {
@@ -12813,7 +12945,7 @@ type DeleteUserRequest struct {
 
 func (x *DeleteUserRequest) Reset() {
 	*x = DeleteUserRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[145]
+	mi := &file_broker_api_api_proto_msgTypes[147]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12825,7 +12957,7 @@ func (x *DeleteUserRequest) String() string {
 func (*DeleteUserRequest) ProtoMessage() {}
 
 func (x *DeleteUserRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[145]
+	mi := &file_broker_api_api_proto_msgTypes[147]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12838,7 +12970,7 @@ func (x *DeleteUserRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteUserRequest.ProtoReflect.Descriptor instead.
 func (*DeleteUserRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{145}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{147}
 }
 
 func (x *DeleteUserRequest) GetName() string {
@@ -12856,7 +12988,7 @@ type DeleteUserResponse struct {
 
 func (x *DeleteUserResponse) Reset() {
 	*x = DeleteUserResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[146]
+	mi := &file_broker_api_api_proto_msgTypes[148]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12868,7 +13000,7 @@ func (x *DeleteUserResponse) String() string {
 func (*DeleteUserResponse) ProtoMessage() {}
 
 func (x *DeleteUserResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[146]
+	mi := &file_broker_api_api_proto_msgTypes[148]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12881,7 +13013,7 @@ func (x *DeleteUserResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteUserResponse.ProtoReflect.Descriptor instead.
 func (*DeleteUserResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{146}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{148}
 }
 
 type DescribeUsersRequest struct {
@@ -12894,7 +13026,7 @@ type DescribeUsersRequest struct {
 
 func (x *DescribeUsersRequest) Reset() {
 	*x = DescribeUsersRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[147]
+	mi := &file_broker_api_api_proto_msgTypes[149]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12906,7 +13038,7 @@ func (x *DescribeUsersRequest) String() string {
 func (*DescribeUsersRequest) ProtoMessage() {}
 
 func (x *DescribeUsersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[147]
+	mi := &file_broker_api_api_proto_msgTypes[149]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12919,7 +13051,7 @@ func (x *DescribeUsersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeUsersRequest.ProtoReflect.Descriptor instead.
 func (*DescribeUsersRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{147}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{149}
 }
 
 func (x *DescribeUsersRequest) GetWithCredentials() bool {
@@ -12939,7 +13071,7 @@ type DescribeUsersResponse struct {
 
 func (x *DescribeUsersResponse) Reset() {
 	*x = DescribeUsersResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[148]
+	mi := &file_broker_api_api_proto_msgTypes[150]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12951,7 +13083,7 @@ func (x *DescribeUsersResponse) String() string {
 func (*DescribeUsersResponse) ProtoMessage() {}
 
 func (x *DescribeUsersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[148]
+	mi := &file_broker_api_api_proto_msgTypes[150]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12964,7 +13096,7 @@ func (x *DescribeUsersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeUsersResponse.ProtoReflect.Descriptor instead.
 func (*DescribeUsersResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{148}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{150}
 }
 
 func (x *DescribeUsersResponse) GetUsers() []*UserInfo {
@@ -12989,7 +13121,7 @@ type UserInfo struct {
 
 func (x *UserInfo) Reset() {
 	*x = UserInfo{}
-	mi := &file_broker_api_api_proto_msgTypes[149]
+	mi := &file_broker_api_api_proto_msgTypes[151]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13001,7 +13133,7 @@ func (x *UserInfo) String() string {
 func (*UserInfo) ProtoMessage() {}
 
 func (x *UserInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[149]
+	mi := &file_broker_api_api_proto_msgTypes[151]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13014,7 +13146,7 @@ func (x *UserInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UserInfo.ProtoReflect.Descriptor instead.
 func (*UserInfo) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{149}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{151}
 }
 
 func (x *UserInfo) GetName() string {
@@ -13074,7 +13206,7 @@ type Acl struct {
 
 func (x *Acl) Reset() {
 	*x = Acl{}
-	mi := &file_broker_api_api_proto_msgTypes[150]
+	mi := &file_broker_api_api_proto_msgTypes[152]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13086,7 +13218,7 @@ func (x *Acl) String() string {
 func (*Acl) ProtoMessage() {}
 
 func (x *Acl) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[150]
+	mi := &file_broker_api_api_proto_msgTypes[152]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13099,7 +13231,7 @@ func (x *Acl) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Acl.ProtoReflect.Descriptor instead.
 func (*Acl) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{150}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{152}
 }
 
 func (x *Acl) GetPrincipal() string {
@@ -13163,7 +13295,7 @@ type CreateAclsRequest struct {
 
 func (x *CreateAclsRequest) Reset() {
 	*x = CreateAclsRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[151]
+	mi := &file_broker_api_api_proto_msgTypes[153]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13175,7 +13307,7 @@ func (x *CreateAclsRequest) String() string {
 func (*CreateAclsRequest) ProtoMessage() {}
 
 func (x *CreateAclsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[151]
+	mi := &file_broker_api_api_proto_msgTypes[153]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13188,7 +13320,7 @@ func (x *CreateAclsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateAclsRequest.ProtoReflect.Descriptor instead.
 func (*CreateAclsRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{151}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{153}
 }
 
 func (x *CreateAclsRequest) GetAcls() []*Acl {
@@ -13213,7 +13345,7 @@ type CreateAclsResponse struct {
 
 func (x *CreateAclsResponse) Reset() {
 	*x = CreateAclsResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[152]
+	mi := &file_broker_api_api_proto_msgTypes[154]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13225,7 +13357,7 @@ func (x *CreateAclsResponse) String() string {
 func (*CreateAclsResponse) ProtoMessage() {}
 
 func (x *CreateAclsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[152]
+	mi := &file_broker_api_api_proto_msgTypes[154]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13238,7 +13370,7 @@ func (x *CreateAclsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateAclsResponse.ProtoReflect.Descriptor instead.
 func (*CreateAclsResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{152}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{154}
 }
 
 // DeleteAclsRequest deletes every ACL that a filter fits.
@@ -13251,7 +13383,7 @@ type DeleteAclsRequest struct {
 
 func (x *DeleteAclsRequest) Reset() {
 	*x = DeleteAclsRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[153]
+	mi := &file_broker_api_api_proto_msgTypes[155]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13263,7 +13395,7 @@ func (x *DeleteAclsRequest) String() string {
 func (*DeleteAclsRequest) ProtoMessage() {}
 
 func (x *DeleteAclsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[153]
+	mi := &file_broker_api_api_proto_msgTypes[155]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13276,7 +13408,7 @@ func (x *DeleteAclsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteAclsRequest.ProtoReflect.Descriptor instead.
 func (*DeleteAclsRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{153}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{155}
 }
 
 func (x *DeleteAclsRequest) GetFilters() []*Acl {
@@ -13295,7 +13427,7 @@ type DeleteAclsResponse struct {
 
 func (x *DeleteAclsResponse) Reset() {
 	*x = DeleteAclsResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[154]
+	mi := &file_broker_api_api_proto_msgTypes[156]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13307,7 +13439,7 @@ func (x *DeleteAclsResponse) String() string {
 func (*DeleteAclsResponse) ProtoMessage() {}
 
 func (x *DeleteAclsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[154]
+	mi := &file_broker_api_api_proto_msgTypes[156]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13320,7 +13452,7 @@ func (x *DeleteAclsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteAclsResponse.ProtoReflect.Descriptor instead.
 func (*DeleteAclsResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{154}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{156}
 }
 
 func (x *DeleteAclsResponse) GetDeleted() []*Acl {
@@ -13339,7 +13471,7 @@ type DescribeAclsRequest struct {
 
 func (x *DescribeAclsRequest) Reset() {
 	*x = DescribeAclsRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[155]
+	mi := &file_broker_api_api_proto_msgTypes[157]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13351,7 +13483,7 @@ func (x *DescribeAclsRequest) String() string {
 func (*DescribeAclsRequest) ProtoMessage() {}
 
 func (x *DescribeAclsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[155]
+	mi := &file_broker_api_api_proto_msgTypes[157]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13364,7 +13496,7 @@ func (x *DescribeAclsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeAclsRequest.ProtoReflect.Descriptor instead.
 func (*DescribeAclsRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{155}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{157}
 }
 
 func (x *DescribeAclsRequest) GetFilter() *Acl {
@@ -13383,7 +13515,7 @@ type DescribeAclsResponse struct {
 
 func (x *DescribeAclsResponse) Reset() {
 	*x = DescribeAclsResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[156]
+	mi := &file_broker_api_api_proto_msgTypes[158]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13395,7 +13527,7 @@ func (x *DescribeAclsResponse) String() string {
 func (*DescribeAclsResponse) ProtoMessage() {}
 
 func (x *DescribeAclsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[156]
+	mi := &file_broker_api_api_proto_msgTypes[158]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13408,7 +13540,7 @@ func (x *DescribeAclsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeAclsResponse.ProtoReflect.Descriptor instead.
 func (*DescribeAclsResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{156}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{158}
 }
 
 func (x *DescribeAclsResponse) GetAcls() []*Acl {
@@ -13468,7 +13600,7 @@ type PeerBatch struct {
 
 func (x *PeerBatch) Reset() {
 	*x = PeerBatch{}
-	mi := &file_broker_api_api_proto_msgTypes[157]
+	mi := &file_broker_api_api_proto_msgTypes[159]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13480,7 +13612,7 @@ func (x *PeerBatch) String() string {
 func (*PeerBatch) ProtoMessage() {}
 
 func (x *PeerBatch) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[157]
+	mi := &file_broker_api_api_proto_msgTypes[159]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13493,7 +13625,7 @@ func (x *PeerBatch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerBatch.ProtoReflect.Descriptor instead.
 func (*PeerBatch) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{157}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{159}
 }
 
 func (x *PeerBatch) GetClusterId() string {
@@ -13634,7 +13766,7 @@ type EntryPart struct {
 
 func (x *EntryPart) Reset() {
 	*x = EntryPart{}
-	mi := &file_broker_api_api_proto_msgTypes[158]
+	mi := &file_broker_api_api_proto_msgTypes[160]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13646,7 +13778,7 @@ func (x *EntryPart) String() string {
 func (*EntryPart) ProtoMessage() {}
 
 func (x *EntryPart) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[158]
+	mi := &file_broker_api_api_proto_msgTypes[160]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13659,7 +13791,7 @@ func (x *EntryPart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EntryPart.ProtoReflect.Descriptor instead.
 func (*EntryPart) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{158}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{160}
 }
 
 func (x *EntryPart) GetNumber() uint64 {
@@ -13701,7 +13833,7 @@ type RaftMessage struct {
 
 func (x *RaftMessage) Reset() {
 	*x = RaftMessage{}
-	mi := &file_broker_api_api_proto_msgTypes[159]
+	mi := &file_broker_api_api_proto_msgTypes[161]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13713,7 +13845,7 @@ func (x *RaftMessage) String() string {
 func (*RaftMessage) ProtoMessage() {}
 
 func (x *RaftMessage) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[159]
+	mi := &file_broker_api_api_proto_msgTypes[161]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13726,7 +13858,7 @@ func (x *RaftMessage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RaftMessage.ProtoReflect.Descriptor instead.
 func (*RaftMessage) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{159}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{161}
 }
 
 func (x *RaftMessage) GetGroup() uint64 {
@@ -13757,7 +13889,7 @@ type LeaderHint struct {
 
 func (x *LeaderHint) Reset() {
 	*x = LeaderHint{}
-	mi := &file_broker_api_api_proto_msgTypes[160]
+	mi := &file_broker_api_api_proto_msgTypes[162]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13769,7 +13901,7 @@ func (x *LeaderHint) String() string {
 func (*LeaderHint) ProtoMessage() {}
 
 func (x *LeaderHint) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[160]
+	mi := &file_broker_api_api_proto_msgTypes[162]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13782,7 +13914,7 @@ func (x *LeaderHint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaderHint.ProtoReflect.Descriptor instead.
 func (*LeaderHint) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{160}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{162}
 }
 
 func (x *LeaderHint) GetGroup() uint64 {
@@ -13830,7 +13962,7 @@ type Quota struct {
 
 func (x *Quota) Reset() {
 	*x = Quota{}
-	mi := &file_broker_api_api_proto_msgTypes[161]
+	mi := &file_broker_api_api_proto_msgTypes[163]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13842,7 +13974,7 @@ func (x *Quota) String() string {
 func (*Quota) ProtoMessage() {}
 
 func (x *Quota) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[161]
+	mi := &file_broker_api_api_proto_msgTypes[163]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13855,7 +13987,7 @@ func (x *Quota) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Quota.ProtoReflect.Descriptor instead.
 func (*Quota) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{161}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{163}
 }
 
 func (x *Quota) GetUser() string {
@@ -13910,7 +14042,7 @@ type AlterQuotasRequest struct {
 
 func (x *AlterQuotasRequest) Reset() {
 	*x = AlterQuotasRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[162]
+	mi := &file_broker_api_api_proto_msgTypes[164]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13922,7 +14054,7 @@ func (x *AlterQuotasRequest) String() string {
 func (*AlterQuotasRequest) ProtoMessage() {}
 
 func (x *AlterQuotasRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[162]
+	mi := &file_broker_api_api_proto_msgTypes[164]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13935,7 +14067,7 @@ func (x *AlterQuotasRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterQuotasRequest.ProtoReflect.Descriptor instead.
 func (*AlterQuotasRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{162}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{164}
 }
 
 func (x *AlterQuotasRequest) GetQuotas() []*Quota {
@@ -13953,7 +14085,7 @@ type AlterQuotasResponse struct {
 
 func (x *AlterQuotasResponse) Reset() {
 	*x = AlterQuotasResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[163]
+	mi := &file_broker_api_api_proto_msgTypes[165]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13965,7 +14097,7 @@ func (x *AlterQuotasResponse) String() string {
 func (*AlterQuotasResponse) ProtoMessage() {}
 
 func (x *AlterQuotasResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[163]
+	mi := &file_broker_api_api_proto_msgTypes[165]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13978,7 +14110,7 @@ func (x *AlterQuotasResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterQuotasResponse.ProtoReflect.Descriptor instead.
 func (*AlterQuotasResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{163}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{165}
 }
 
 // DescribeQuotasRequest asks for all quotas, with every change that was committed before it.
@@ -13990,7 +14122,7 @@ type DescribeQuotasRequest struct {
 
 func (x *DescribeQuotasRequest) Reset() {
 	*x = DescribeQuotasRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[164]
+	mi := &file_broker_api_api_proto_msgTypes[166]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14002,7 +14134,7 @@ func (x *DescribeQuotasRequest) String() string {
 func (*DescribeQuotasRequest) ProtoMessage() {}
 
 func (x *DescribeQuotasRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[164]
+	mi := &file_broker_api_api_proto_msgTypes[166]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14015,7 +14147,7 @@ func (x *DescribeQuotasRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeQuotasRequest.ProtoReflect.Descriptor instead.
 func (*DescribeQuotasRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{164}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{166}
 }
 
 type DescribeQuotasResponse struct {
@@ -14027,7 +14159,7 @@ type DescribeQuotasResponse struct {
 
 func (x *DescribeQuotasResponse) Reset() {
 	*x = DescribeQuotasResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[165]
+	mi := &file_broker_api_api_proto_msgTypes[167]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14039,7 +14171,7 @@ func (x *DescribeQuotasResponse) String() string {
 func (*DescribeQuotasResponse) ProtoMessage() {}
 
 func (x *DescribeQuotasResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[165]
+	mi := &file_broker_api_api_proto_msgTypes[167]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14052,7 +14184,7 @@ func (x *DescribeQuotasResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeQuotasResponse.ProtoReflect.Descriptor instead.
 func (*DescribeQuotasResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{165}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{167}
 }
 
 func (x *DescribeQuotasResponse) GetQuotas() []*Quota {
@@ -14073,7 +14205,7 @@ type AdmitRequest struct {
 
 func (x *AdmitRequest) Reset() {
 	*x = AdmitRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[166]
+	mi := &file_broker_api_api_proto_msgTypes[168]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14085,7 +14217,7 @@ func (x *AdmitRequest) String() string {
 func (*AdmitRequest) ProtoMessage() {}
 
 func (x *AdmitRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[166]
+	mi := &file_broker_api_api_proto_msgTypes[168]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14098,7 +14230,7 @@ func (x *AdmitRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdmitRequest.ProtoReflect.Descriptor instead.
 func (*AdmitRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{166}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{168}
 }
 
 func (x *AdmitRequest) GetBytes() uint32 {
@@ -14118,7 +14250,7 @@ type AdmitResponse struct {
 
 func (x *AdmitResponse) Reset() {
 	*x = AdmitResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[167]
+	mi := &file_broker_api_api_proto_msgTypes[169]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14130,7 +14262,7 @@ func (x *AdmitResponse) String() string {
 func (*AdmitResponse) ProtoMessage() {}
 
 func (x *AdmitResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[167]
+	mi := &file_broker_api_api_proto_msgTypes[169]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14143,7 +14275,7 @@ func (x *AdmitResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdmitResponse.ProtoReflect.Descriptor instead.
 func (*AdmitResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{167}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{169}
 }
 
 func (x *AdmitResponse) GetUnlimited() bool {
@@ -14168,7 +14300,7 @@ type AwaitRecordsRequest_Position struct {
 
 func (x *AwaitRecordsRequest_Position) Reset() {
 	*x = AwaitRecordsRequest_Position{}
-	mi := &file_broker_api_api_proto_msgTypes[168]
+	mi := &file_broker_api_api_proto_msgTypes[170]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14180,7 +14312,7 @@ func (x *AwaitRecordsRequest_Position) String() string {
 func (*AwaitRecordsRequest_Position) ProtoMessage() {}
 
 func (x *AwaitRecordsRequest_Position) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[168]
+	mi := &file_broker_api_api_proto_msgTypes[170]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14250,7 +14382,7 @@ type AwaitRecordsResponse_Log struct {
 
 func (x *AwaitRecordsResponse_Log) Reset() {
 	*x = AwaitRecordsResponse_Log{}
-	mi := &file_broker_api_api_proto_msgTypes[169]
+	mi := &file_broker_api_api_proto_msgTypes[171]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14262,7 +14394,7 @@ func (x *AwaitRecordsResponse_Log) String() string {
 func (*AwaitRecordsResponse_Log) ProtoMessage() {}
 
 func (x *AwaitRecordsResponse_Log) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[169]
+	mi := &file_broker_api_api_proto_msgTypes[171]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14329,7 +14461,7 @@ type ConsumerBeatRequest_Names struct {
 
 func (x *ConsumerBeatRequest_Names) Reset() {
 	*x = ConsumerBeatRequest_Names{}
-	mi := &file_broker_api_api_proto_msgTypes[170]
+	mi := &file_broker_api_api_proto_msgTypes[172]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14341,7 +14473,7 @@ func (x *ConsumerBeatRequest_Names) String() string {
 func (*ConsumerBeatRequest_Names) ProtoMessage() {}
 
 func (x *ConsumerBeatRequest_Names) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[170]
+	mi := &file_broker_api_api_proto_msgTypes[172]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14354,7 +14486,7 @@ func (x *ConsumerBeatRequest_Names) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConsumerBeatRequest_Names.ProtoReflect.Descriptor instead.
 func (*ConsumerBeatRequest_Names) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{106, 0}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{108, 0}
 }
 
 func (x *ConsumerBeatRequest_Names) GetTopics() []string {
@@ -14376,7 +14508,7 @@ type ConsumerBeatRequest_Pattern struct {
 
 func (x *ConsumerBeatRequest_Pattern) Reset() {
 	*x = ConsumerBeatRequest_Pattern{}
-	mi := &file_broker_api_api_proto_msgTypes[171]
+	mi := &file_broker_api_api_proto_msgTypes[173]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14388,7 +14520,7 @@ func (x *ConsumerBeatRequest_Pattern) String() string {
 func (*ConsumerBeatRequest_Pattern) ProtoMessage() {}
 
 func (x *ConsumerBeatRequest_Pattern) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[171]
+	mi := &file_broker_api_api_proto_msgTypes[173]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14401,7 +14533,7 @@ func (x *ConsumerBeatRequest_Pattern) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConsumerBeatRequest_Pattern.ProtoReflect.Descriptor instead.
 func (*ConsumerBeatRequest_Pattern) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{106, 1}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{108, 1}
 }
 
 func (x *ConsumerBeatRequest_Pattern) GetText() string {
@@ -14427,7 +14559,7 @@ type ConsumerBeatRequest_Owned struct {
 
 func (x *ConsumerBeatRequest_Owned) Reset() {
 	*x = ConsumerBeatRequest_Owned{}
-	mi := &file_broker_api_api_proto_msgTypes[172]
+	mi := &file_broker_api_api_proto_msgTypes[174]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14439,7 +14571,7 @@ func (x *ConsumerBeatRequest_Owned) String() string {
 func (*ConsumerBeatRequest_Owned) ProtoMessage() {}
 
 func (x *ConsumerBeatRequest_Owned) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[172]
+	mi := &file_broker_api_api_proto_msgTypes[174]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14452,7 +14584,7 @@ func (x *ConsumerBeatRequest_Owned) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConsumerBeatRequest_Owned.ProtoReflect.Descriptor instead.
 func (*ConsumerBeatRequest_Owned) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{106, 2}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{108, 2}
 }
 
 func (x *ConsumerBeatRequest_Owned) GetPartitions() []*GroupPartition {
@@ -14471,7 +14603,7 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\arequest\x18\x01 \x01(\v2\x17.reprise.api.v1.RequestH\x00R\arequest\x126\n" +
 	"\bresponse\x18\x02 \x01(\v2\x18.reprise.api.v1.ResponseH\x00R\bresponse\x12/\n" +
 	"\x04peer\x18\x03 \x01(\v2\x19.reprise.api.v1.PeerBatchH\x00R\x04peerB\x06\n" +
-	"\x04body\"\xe1&\n" +
+	"\x04body\"\xa8'\n" +
 	"\aRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x1b\n" +
 	"\blistener\x18\x96\x01 \x01(\rR\blistener\x12=\n" +
@@ -14493,7 +14625,9 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\vremove_node\x18\r \x01(\v2!.reprise.api.v1.RemoveNodeRequestH\x00R\n" +
 	"removeNode\x12B\n" +
 	"\n" +
-	"drain_node\x18\xca\x02 \x01(\v2 .reprise.api.v1.DrainNodeRequestH\x00R\tdrainNode\x12W\n" +
+	"drain_node\x18\xca\x02 \x01(\v2 .reprise.api.v1.DrainNodeRequestH\x00R\tdrainNode\x12E\n" +
+	"\vdemote_node\x18\x94\x05 \x01(\v2!.reprise.api.v1.DemoteNodeRequestH\x00R\n" +
+	"demoteNode\x12W\n" +
 	"\x11recover_partition\x18\xcb\x02 \x01(\v2'.reprise.api.v1.RecoverPartitionRequestH\x00R\x10recoverPartition\x12H\n" +
 	"\fend_recovery\x18\xcc\x02 \x01(\v2\".reprise.api.v1.EndRecoveryRequestH\x00R\vendRecovery\x12;\n" +
 	"\aresolve\x18\xcd\x02 \x01(\v2\x1e.reprise.api.v1.ResolveRequestH\x00R\aresolve\x12J\n" +
@@ -14557,7 +14691,7 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\tclient_id\x18\xe1\x02 \x01(\tR\bclientId\x12\x13\n" +
 	"\x04user\x18\xe2\x02 \x01(\tR\x04user\x12\x1b\n" +
 	"\badmitted\x18\xe3\x02 \x01(\bR\badmittedB\x06\n" +
-	"\x04body\"\xc1&\n" +
+	"\x04body\"\x89'\n" +
 	"\bResponse\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12+\n" +
 	"\x05error\x18\x02 \x01(\v2\x15.reprise.api.v1.ErrorR\x05error\x12>\n" +
@@ -14579,7 +14713,9 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\vremove_node\x18\x0e \x01(\v2\".reprise.api.v1.RemoveNodeResponseH\x00R\n" +
 	"removeNode\x12C\n" +
 	"\n" +
-	"drain_node\x18\xca\x02 \x01(\v2!.reprise.api.v1.DrainNodeResponseH\x00R\tdrainNode\x12X\n" +
+	"drain_node\x18\xca\x02 \x01(\v2!.reprise.api.v1.DrainNodeResponseH\x00R\tdrainNode\x12F\n" +
+	"\vdemote_node\x18\x94\x05 \x01(\v2\".reprise.api.v1.DemoteNodeResponseH\x00R\n" +
+	"demoteNode\x12X\n" +
 	"\x11recover_partition\x18\xcb\x02 \x01(\v2(.reprise.api.v1.RecoverPartitionResponseH\x00R\x10recoverPartition\x12I\n" +
 	"\fend_recovery\x18\xcc\x02 \x01(\v2#.reprise.api.v1.EndRecoveryResponseH\x00R\vendRecovery\x12<\n" +
 	"\aresolve\x18\xcd\x02 \x01(\v2\x1f.reprise.api.v1.ResolveResponseH\x00R\aresolve\x12K\n" +
@@ -14668,14 +14804,15 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"metaLeader\x12\x14\n" +
 	"\x05level\x18\x06 \x01(\x04R\x05level\x12\x18\n" +
 	"\acut_off\x18\x98\x02 \x01(\bR\x06cutOff\x12-\n" +
-	"\x12producer_byte_rate\x18\xde\x02 \x01(\x03R\x10producerByteRate\"\xb6\x01\n" +
+	"\x12producer_byte_rate\x18\xde\x02 \x01(\x03R\x10producerByteRate\"\xd1\x01\n" +
 	"\bNodeInfo\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\tR\aaddress\x12\x1d\n" +
 	"\n" +
 	"meta_voter\x18\x03 \x01(\bR\tmetaVoter\x12\x1a\n" +
 	"\bremoving\x18P \x01(\bR\bremoving\x12\x1b\n" +
-	"\bdraining\x18\xca\x02 \x01(\bR\bdraining\x12\x13\n" +
+	"\bdraining\x18\xca\x02 \x01(\bR\bdraining\x12\x19\n" +
+	"\ademoted\x18\x94\x05 \x01(\bR\ademoted\x12\x13\n" +
 	"\x04down\x18\x96\x01 \x01(\bR\x04down\x12\x13\n" +
 	"\x04rack\x18\xd2\x01 \x01(\tR\x04rack\"\xca\x01\n" +
 	"\tTopicInfo\x12\x12\n" +
@@ -14975,7 +15112,11 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\x10DrainNodeRequest\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\x04R\x04node\x12\x12\n" +
 	"\x04undo\x18\x02 \x01(\bR\x04undo\"\x13\n" +
-	"\x11DrainNodeResponse\"\x99\x01\n" +
+	"\x11DrainNodeResponse\";\n" +
+	"\x11DemoteNodeRequest\x12\x12\n" +
+	"\x04node\x18\x01 \x01(\x04R\x04node\x12\x12\n" +
+	"\x04undo\x18\x02 \x01(\bR\x04undo\"\x14\n" +
+	"\x12DemoteNodeResponse\"\x99\x01\n" +
 	"\x17RecoverPartitionRequest\x12.\n" +
 	"\x05topic\x18\x01 \x01(\v2\x18.reprise.api.v1.TopicRefR\x05topic\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\x05R\tpartition\x120\n" +
@@ -15685,7 +15826,7 @@ func file_broker_api_api_proto_rawDescGZIP() []byte {
 }
 
 var file_broker_api_api_proto_enumTypes = make([]protoimpl.EnumInfo, 12)
-var file_broker_api_api_proto_msgTypes = make([]protoimpl.MessageInfo, 173)
+var file_broker_api_api_proto_msgTypes = make([]protoimpl.MessageInfo, 175)
 var file_broker_api_api_proto_goTypes = []any{
 	(Code)(0),                            // 0: reprise.api.v1.Code
 	(Acks)(0),                            // 1: reprise.api.v1.Acks
@@ -15759,124 +15900,126 @@ var file_broker_api_api_proto_goTypes = []any{
 	(*RemoveNodeResponse)(nil),           // 69: reprise.api.v1.RemoveNodeResponse
 	(*DrainNodeRequest)(nil),             // 70: reprise.api.v1.DrainNodeRequest
 	(*DrainNodeResponse)(nil),            // 71: reprise.api.v1.DrainNodeResponse
-	(*RecoverPartitionRequest)(nil),      // 72: reprise.api.v1.RecoverPartitionRequest
-	(*RecoverPartitionResponse)(nil),     // 73: reprise.api.v1.RecoverPartitionResponse
-	(*RecoveryPlan)(nil),                 // 74: reprise.api.v1.RecoveryPlan
-	(*EndRecoveryRequest)(nil),           // 75: reprise.api.v1.EndRecoveryRequest
-	(*EndRecoveryResponse)(nil),          // 76: reprise.api.v1.EndRecoveryResponse
-	(*ResolveRequest)(nil),               // 77: reprise.api.v1.ResolveRequest
-	(*ResolveResponse)(nil),              // 78: reprise.api.v1.ResolveResponse
-	(*DescribeNodeRequest)(nil),          // 79: reprise.api.v1.DescribeNodeRequest
-	(*DescribeNodeResponse)(nil),         // 80: reprise.api.v1.DescribeNodeResponse
-	(*GroupStatus)(nil),                  // 81: reprise.api.v1.GroupStatus
-	(*CompactionStatus)(nil),             // 82: reprise.api.v1.CompactionStatus
-	(*PeerProgress)(nil),                 // 83: reprise.api.v1.PeerProgress
-	(*ReplicaChangedRequest)(nil),        // 84: reprise.api.v1.ReplicaChangedRequest
-	(*ReplicaChangedResponse)(nil),       // 85: reprise.api.v1.ReplicaChangedResponse
-	(*GroupPartition)(nil),               // 86: reprise.api.v1.GroupPartition
-	(*JoinGroupRequest)(nil),             // 87: reprise.api.v1.JoinGroupRequest
-	(*BeatRequest)(nil),                  // 88: reprise.api.v1.BeatRequest
-	(*MembershipResponse)(nil),           // 89: reprise.api.v1.MembershipResponse
-	(*LeaveGroupRequest)(nil),            // 90: reprise.api.v1.LeaveGroupRequest
-	(*LeaveGroupResponse)(nil),           // 91: reprise.api.v1.LeaveGroupResponse
-	(*GroupOffset)(nil),                  // 92: reprise.api.v1.GroupOffset
-	(*CommitOffsetsRequest)(nil),         // 93: reprise.api.v1.CommitOffsetsRequest
-	(*CommitOffsetsResponse)(nil),        // 94: reprise.api.v1.CommitOffsetsResponse
-	(*FetchOffsetsRequest)(nil),          // 95: reprise.api.v1.FetchOffsetsRequest
-	(*FetchOffsetsResponse)(nil),         // 96: reprise.api.v1.FetchOffsetsResponse
-	(*ResetOffsetsRequest)(nil),          // 97: reprise.api.v1.ResetOffsetsRequest
-	(*ResetOffsetsResponse)(nil),         // 98: reprise.api.v1.ResetOffsetsResponse
-	(*DeleteGroupRequest)(nil),           // 99: reprise.api.v1.DeleteGroupRequest
-	(*DeleteGroupResponse)(nil),          // 100: reprise.api.v1.DeleteGroupResponse
-	(*DescribeGroupRequest)(nil),         // 101: reprise.api.v1.DescribeGroupRequest
-	(*DescribeGroupResponse)(nil),        // 102: reprise.api.v1.DescribeGroupResponse
-	(*GroupMember)(nil),                  // 103: reprise.api.v1.GroupMember
-	(*ListGroupsRequest)(nil),            // 104: reprise.api.v1.ListGroupsRequest
-	(*ListGroupsResponse)(nil),           // 105: reprise.api.v1.ListGroupsResponse
-	(*GroupSummary)(nil),                 // 106: reprise.api.v1.GroupSummary
-	(*GroupMode)(nil),                    // 107: reprise.api.v1.GroupMode
-	(*KafkaMember)(nil),                  // 108: reprise.api.v1.KafkaMember
-	(*KafkaClient)(nil),                  // 109: reprise.api.v1.KafkaClient
-	(*KafkaMemberInfo)(nil),              // 110: reprise.api.v1.KafkaMemberInfo
-	(*NamedBytes)(nil),                   // 111: reprise.api.v1.NamedBytes
-	(*ClassicJoinRequest)(nil),           // 112: reprise.api.v1.ClassicJoinRequest
-	(*ClassicJoinResponse)(nil),          // 113: reprise.api.v1.ClassicJoinResponse
-	(*ClassicSyncRequest)(nil),           // 114: reprise.api.v1.ClassicSyncRequest
-	(*ClassicSyncResponse)(nil),          // 115: reprise.api.v1.ClassicSyncResponse
-	(*ClassicBeatRequest)(nil),           // 116: reprise.api.v1.ClassicBeatRequest
-	(*ClassicBeatResponse)(nil),          // 117: reprise.api.v1.ClassicBeatResponse
-	(*ConsumerBeatRequest)(nil),          // 118: reprise.api.v1.ConsumerBeatRequest
-	(*ConsumerBeatResponse)(nil),         // 119: reprise.api.v1.ConsumerBeatResponse
-	(*RemoveMembersRequest)(nil),         // 120: reprise.api.v1.RemoveMembersRequest
-	(*RemoveMembersResponse)(nil),        // 121: reprise.api.v1.RemoveMembersResponse
-	(*DeleteOffsetsRequest)(nil),         // 122: reprise.api.v1.DeleteOffsetsRequest
-	(*DeleteOffsetsResponse)(nil),        // 123: reprise.api.v1.DeleteOffsetsResponse
-	(*Transactor)(nil),                   // 124: reprise.api.v1.Transactor
-	(*InitTransactorRequest)(nil),        // 125: reprise.api.v1.InitTransactorRequest
-	(*InitTransactorResponse)(nil),       // 126: reprise.api.v1.InitTransactorResponse
-	(*AddToTransactionRequest)(nil),      // 127: reprise.api.v1.AddToTransactionRequest
-	(*AddToTransactionResponse)(nil),     // 128: reprise.api.v1.AddToTransactionResponse
-	(*EndTransactionRequest)(nil),        // 129: reprise.api.v1.EndTransactionRequest
-	(*EndTransactionResponse)(nil),       // 130: reprise.api.v1.EndTransactionResponse
-	(*EnlistRequest)(nil),                // 131: reprise.api.v1.EnlistRequest
-	(*EnlistResponse)(nil),               // 132: reprise.api.v1.EnlistResponse
-	(*WriteMarkerRequest)(nil),           // 133: reprise.api.v1.WriteMarkerRequest
-	(*WriteMarkerResponse)(nil),          // 134: reprise.api.v1.WriteMarkerResponse
-	(*TransactionInfo)(nil),              // 135: reprise.api.v1.TransactionInfo
-	(*PauseCommitsRequest)(nil),          // 136: reprise.api.v1.PauseCommitsRequest
-	(*PauseCommitsResponse)(nil),         // 137: reprise.api.v1.PauseCommitsResponse
-	(*CommitPause)(nil),                  // 138: reprise.api.v1.CommitPause
-	(*ListTransactionsRequest)(nil),      // 139: reprise.api.v1.ListTransactionsRequest
-	(*ListTransactionsResponse)(nil),     // 140: reprise.api.v1.ListTransactionsResponse
-	(*DescribeTransactionRequest)(nil),   // 141: reprise.api.v1.DescribeTransactionRequest
-	(*DescribeTransactionResponse)(nil),  // 142: reprise.api.v1.DescribeTransactionResponse
-	(*AbortTransactionRequest)(nil),      // 143: reprise.api.v1.AbortTransactionRequest
-	(*AbortTransactionResponse)(nil),     // 144: reprise.api.v1.AbortTransactionResponse
-	(*CopySegmentRequest)(nil),           // 145: reprise.api.v1.CopySegmentRequest
-	(*CopySegmentResponse)(nil),          // 146: reprise.api.v1.CopySegmentResponse
-	(*ScramCredential)(nil),              // 147: reprise.api.v1.ScramCredential
-	(*PutUserRequest)(nil),               // 148: reprise.api.v1.PutUserRequest
-	(*PutUserResponse)(nil),              // 149: reprise.api.v1.PutUserResponse
-	(*AlterCredentialRequest)(nil),       // 150: reprise.api.v1.AlterCredentialRequest
-	(*AlterCredentialResponse)(nil),      // 151: reprise.api.v1.AlterCredentialResponse
-	(*SaslRequest)(nil),                  // 152: reprise.api.v1.SaslRequest
-	(*SaslResponse)(nil),                 // 153: reprise.api.v1.SaslResponse
-	(*AuthorizeRequest)(nil),             // 154: reprise.api.v1.AuthorizeRequest
-	(*AuthorizeResponse)(nil),            // 155: reprise.api.v1.AuthorizeResponse
-	(*Authorized)(nil),                   // 156: reprise.api.v1.Authorized
-	(*DeleteUserRequest)(nil),            // 157: reprise.api.v1.DeleteUserRequest
-	(*DeleteUserResponse)(nil),           // 158: reprise.api.v1.DeleteUserResponse
-	(*DescribeUsersRequest)(nil),         // 159: reprise.api.v1.DescribeUsersRequest
-	(*DescribeUsersResponse)(nil),        // 160: reprise.api.v1.DescribeUsersResponse
-	(*UserInfo)(nil),                     // 161: reprise.api.v1.UserInfo
-	(*Acl)(nil),                          // 162: reprise.api.v1.Acl
-	(*CreateAclsRequest)(nil),            // 163: reprise.api.v1.CreateAclsRequest
-	(*CreateAclsResponse)(nil),           // 164: reprise.api.v1.CreateAclsResponse
-	(*DeleteAclsRequest)(nil),            // 165: reprise.api.v1.DeleteAclsRequest
-	(*DeleteAclsResponse)(nil),           // 166: reprise.api.v1.DeleteAclsResponse
-	(*DescribeAclsRequest)(nil),          // 167: reprise.api.v1.DescribeAclsRequest
-	(*DescribeAclsResponse)(nil),         // 168: reprise.api.v1.DescribeAclsResponse
-	(*PeerBatch)(nil),                    // 169: reprise.api.v1.PeerBatch
-	(*EntryPart)(nil),                    // 170: reprise.api.v1.EntryPart
-	(*RaftMessage)(nil),                  // 171: reprise.api.v1.RaftMessage
-	(*LeaderHint)(nil),                   // 172: reprise.api.v1.LeaderHint
-	(*Quota)(nil),                        // 173: reprise.api.v1.Quota
-	(*AlterQuotasRequest)(nil),           // 174: reprise.api.v1.AlterQuotasRequest
-	(*AlterQuotasResponse)(nil),          // 175: reprise.api.v1.AlterQuotasResponse
-	(*DescribeQuotasRequest)(nil),        // 176: reprise.api.v1.DescribeQuotasRequest
-	(*DescribeQuotasResponse)(nil),       // 177: reprise.api.v1.DescribeQuotasResponse
-	(*AdmitRequest)(nil),                 // 178: reprise.api.v1.AdmitRequest
-	(*AdmitResponse)(nil),                // 179: reprise.api.v1.AdmitResponse
-	(*AwaitRecordsRequest_Position)(nil), // 180: reprise.api.v1.AwaitRecordsRequest.Position
-	(*AwaitRecordsResponse_Log)(nil),     // 181: reprise.api.v1.AwaitRecordsResponse.Log
-	(*ConsumerBeatRequest_Names)(nil),    // 182: reprise.api.v1.ConsumerBeatRequest.Names
-	(*ConsumerBeatRequest_Pattern)(nil),  // 183: reprise.api.v1.ConsumerBeatRequest.Pattern
-	(*ConsumerBeatRequest_Owned)(nil),    // 184: reprise.api.v1.ConsumerBeatRequest.Owned
+	(*DemoteNodeRequest)(nil),            // 72: reprise.api.v1.DemoteNodeRequest
+	(*DemoteNodeResponse)(nil),           // 73: reprise.api.v1.DemoteNodeResponse
+	(*RecoverPartitionRequest)(nil),      // 74: reprise.api.v1.RecoverPartitionRequest
+	(*RecoverPartitionResponse)(nil),     // 75: reprise.api.v1.RecoverPartitionResponse
+	(*RecoveryPlan)(nil),                 // 76: reprise.api.v1.RecoveryPlan
+	(*EndRecoveryRequest)(nil),           // 77: reprise.api.v1.EndRecoveryRequest
+	(*EndRecoveryResponse)(nil),          // 78: reprise.api.v1.EndRecoveryResponse
+	(*ResolveRequest)(nil),               // 79: reprise.api.v1.ResolveRequest
+	(*ResolveResponse)(nil),              // 80: reprise.api.v1.ResolveResponse
+	(*DescribeNodeRequest)(nil),          // 81: reprise.api.v1.DescribeNodeRequest
+	(*DescribeNodeResponse)(nil),         // 82: reprise.api.v1.DescribeNodeResponse
+	(*GroupStatus)(nil),                  // 83: reprise.api.v1.GroupStatus
+	(*CompactionStatus)(nil),             // 84: reprise.api.v1.CompactionStatus
+	(*PeerProgress)(nil),                 // 85: reprise.api.v1.PeerProgress
+	(*ReplicaChangedRequest)(nil),        // 86: reprise.api.v1.ReplicaChangedRequest
+	(*ReplicaChangedResponse)(nil),       // 87: reprise.api.v1.ReplicaChangedResponse
+	(*GroupPartition)(nil),               // 88: reprise.api.v1.GroupPartition
+	(*JoinGroupRequest)(nil),             // 89: reprise.api.v1.JoinGroupRequest
+	(*BeatRequest)(nil),                  // 90: reprise.api.v1.BeatRequest
+	(*MembershipResponse)(nil),           // 91: reprise.api.v1.MembershipResponse
+	(*LeaveGroupRequest)(nil),            // 92: reprise.api.v1.LeaveGroupRequest
+	(*LeaveGroupResponse)(nil),           // 93: reprise.api.v1.LeaveGroupResponse
+	(*GroupOffset)(nil),                  // 94: reprise.api.v1.GroupOffset
+	(*CommitOffsetsRequest)(nil),         // 95: reprise.api.v1.CommitOffsetsRequest
+	(*CommitOffsetsResponse)(nil),        // 96: reprise.api.v1.CommitOffsetsResponse
+	(*FetchOffsetsRequest)(nil),          // 97: reprise.api.v1.FetchOffsetsRequest
+	(*FetchOffsetsResponse)(nil),         // 98: reprise.api.v1.FetchOffsetsResponse
+	(*ResetOffsetsRequest)(nil),          // 99: reprise.api.v1.ResetOffsetsRequest
+	(*ResetOffsetsResponse)(nil),         // 100: reprise.api.v1.ResetOffsetsResponse
+	(*DeleteGroupRequest)(nil),           // 101: reprise.api.v1.DeleteGroupRequest
+	(*DeleteGroupResponse)(nil),          // 102: reprise.api.v1.DeleteGroupResponse
+	(*DescribeGroupRequest)(nil),         // 103: reprise.api.v1.DescribeGroupRequest
+	(*DescribeGroupResponse)(nil),        // 104: reprise.api.v1.DescribeGroupResponse
+	(*GroupMember)(nil),                  // 105: reprise.api.v1.GroupMember
+	(*ListGroupsRequest)(nil),            // 106: reprise.api.v1.ListGroupsRequest
+	(*ListGroupsResponse)(nil),           // 107: reprise.api.v1.ListGroupsResponse
+	(*GroupSummary)(nil),                 // 108: reprise.api.v1.GroupSummary
+	(*GroupMode)(nil),                    // 109: reprise.api.v1.GroupMode
+	(*KafkaMember)(nil),                  // 110: reprise.api.v1.KafkaMember
+	(*KafkaClient)(nil),                  // 111: reprise.api.v1.KafkaClient
+	(*KafkaMemberInfo)(nil),              // 112: reprise.api.v1.KafkaMemberInfo
+	(*NamedBytes)(nil),                   // 113: reprise.api.v1.NamedBytes
+	(*ClassicJoinRequest)(nil),           // 114: reprise.api.v1.ClassicJoinRequest
+	(*ClassicJoinResponse)(nil),          // 115: reprise.api.v1.ClassicJoinResponse
+	(*ClassicSyncRequest)(nil),           // 116: reprise.api.v1.ClassicSyncRequest
+	(*ClassicSyncResponse)(nil),          // 117: reprise.api.v1.ClassicSyncResponse
+	(*ClassicBeatRequest)(nil),           // 118: reprise.api.v1.ClassicBeatRequest
+	(*ClassicBeatResponse)(nil),          // 119: reprise.api.v1.ClassicBeatResponse
+	(*ConsumerBeatRequest)(nil),          // 120: reprise.api.v1.ConsumerBeatRequest
+	(*ConsumerBeatResponse)(nil),         // 121: reprise.api.v1.ConsumerBeatResponse
+	(*RemoveMembersRequest)(nil),         // 122: reprise.api.v1.RemoveMembersRequest
+	(*RemoveMembersResponse)(nil),        // 123: reprise.api.v1.RemoveMembersResponse
+	(*DeleteOffsetsRequest)(nil),         // 124: reprise.api.v1.DeleteOffsetsRequest
+	(*DeleteOffsetsResponse)(nil),        // 125: reprise.api.v1.DeleteOffsetsResponse
+	(*Transactor)(nil),                   // 126: reprise.api.v1.Transactor
+	(*InitTransactorRequest)(nil),        // 127: reprise.api.v1.InitTransactorRequest
+	(*InitTransactorResponse)(nil),       // 128: reprise.api.v1.InitTransactorResponse
+	(*AddToTransactionRequest)(nil),      // 129: reprise.api.v1.AddToTransactionRequest
+	(*AddToTransactionResponse)(nil),     // 130: reprise.api.v1.AddToTransactionResponse
+	(*EndTransactionRequest)(nil),        // 131: reprise.api.v1.EndTransactionRequest
+	(*EndTransactionResponse)(nil),       // 132: reprise.api.v1.EndTransactionResponse
+	(*EnlistRequest)(nil),                // 133: reprise.api.v1.EnlistRequest
+	(*EnlistResponse)(nil),               // 134: reprise.api.v1.EnlistResponse
+	(*WriteMarkerRequest)(nil),           // 135: reprise.api.v1.WriteMarkerRequest
+	(*WriteMarkerResponse)(nil),          // 136: reprise.api.v1.WriteMarkerResponse
+	(*TransactionInfo)(nil),              // 137: reprise.api.v1.TransactionInfo
+	(*PauseCommitsRequest)(nil),          // 138: reprise.api.v1.PauseCommitsRequest
+	(*PauseCommitsResponse)(nil),         // 139: reprise.api.v1.PauseCommitsResponse
+	(*CommitPause)(nil),                  // 140: reprise.api.v1.CommitPause
+	(*ListTransactionsRequest)(nil),      // 141: reprise.api.v1.ListTransactionsRequest
+	(*ListTransactionsResponse)(nil),     // 142: reprise.api.v1.ListTransactionsResponse
+	(*DescribeTransactionRequest)(nil),   // 143: reprise.api.v1.DescribeTransactionRequest
+	(*DescribeTransactionResponse)(nil),  // 144: reprise.api.v1.DescribeTransactionResponse
+	(*AbortTransactionRequest)(nil),      // 145: reprise.api.v1.AbortTransactionRequest
+	(*AbortTransactionResponse)(nil),     // 146: reprise.api.v1.AbortTransactionResponse
+	(*CopySegmentRequest)(nil),           // 147: reprise.api.v1.CopySegmentRequest
+	(*CopySegmentResponse)(nil),          // 148: reprise.api.v1.CopySegmentResponse
+	(*ScramCredential)(nil),              // 149: reprise.api.v1.ScramCredential
+	(*PutUserRequest)(nil),               // 150: reprise.api.v1.PutUserRequest
+	(*PutUserResponse)(nil),              // 151: reprise.api.v1.PutUserResponse
+	(*AlterCredentialRequest)(nil),       // 152: reprise.api.v1.AlterCredentialRequest
+	(*AlterCredentialResponse)(nil),      // 153: reprise.api.v1.AlterCredentialResponse
+	(*SaslRequest)(nil),                  // 154: reprise.api.v1.SaslRequest
+	(*SaslResponse)(nil),                 // 155: reprise.api.v1.SaslResponse
+	(*AuthorizeRequest)(nil),             // 156: reprise.api.v1.AuthorizeRequest
+	(*AuthorizeResponse)(nil),            // 157: reprise.api.v1.AuthorizeResponse
+	(*Authorized)(nil),                   // 158: reprise.api.v1.Authorized
+	(*DeleteUserRequest)(nil),            // 159: reprise.api.v1.DeleteUserRequest
+	(*DeleteUserResponse)(nil),           // 160: reprise.api.v1.DeleteUserResponse
+	(*DescribeUsersRequest)(nil),         // 161: reprise.api.v1.DescribeUsersRequest
+	(*DescribeUsersResponse)(nil),        // 162: reprise.api.v1.DescribeUsersResponse
+	(*UserInfo)(nil),                     // 163: reprise.api.v1.UserInfo
+	(*Acl)(nil),                          // 164: reprise.api.v1.Acl
+	(*CreateAclsRequest)(nil),            // 165: reprise.api.v1.CreateAclsRequest
+	(*CreateAclsResponse)(nil),           // 166: reprise.api.v1.CreateAclsResponse
+	(*DeleteAclsRequest)(nil),            // 167: reprise.api.v1.DeleteAclsRequest
+	(*DeleteAclsResponse)(nil),           // 168: reprise.api.v1.DeleteAclsResponse
+	(*DescribeAclsRequest)(nil),          // 169: reprise.api.v1.DescribeAclsRequest
+	(*DescribeAclsResponse)(nil),         // 170: reprise.api.v1.DescribeAclsResponse
+	(*PeerBatch)(nil),                    // 171: reprise.api.v1.PeerBatch
+	(*EntryPart)(nil),                    // 172: reprise.api.v1.EntryPart
+	(*RaftMessage)(nil),                  // 173: reprise.api.v1.RaftMessage
+	(*LeaderHint)(nil),                   // 174: reprise.api.v1.LeaderHint
+	(*Quota)(nil),                        // 175: reprise.api.v1.Quota
+	(*AlterQuotasRequest)(nil),           // 176: reprise.api.v1.AlterQuotasRequest
+	(*AlterQuotasResponse)(nil),          // 177: reprise.api.v1.AlterQuotasResponse
+	(*DescribeQuotasRequest)(nil),        // 178: reprise.api.v1.DescribeQuotasRequest
+	(*DescribeQuotasResponse)(nil),       // 179: reprise.api.v1.DescribeQuotasResponse
+	(*AdmitRequest)(nil),                 // 180: reprise.api.v1.AdmitRequest
+	(*AdmitResponse)(nil),                // 181: reprise.api.v1.AdmitResponse
+	(*AwaitRecordsRequest_Position)(nil), // 182: reprise.api.v1.AwaitRecordsRequest.Position
+	(*AwaitRecordsResponse_Log)(nil),     // 183: reprise.api.v1.AwaitRecordsResponse.Log
+	(*ConsumerBeatRequest_Names)(nil),    // 184: reprise.api.v1.ConsumerBeatRequest.Names
+	(*ConsumerBeatRequest_Pattern)(nil),  // 185: reprise.api.v1.ConsumerBeatRequest.Pattern
+	(*ConsumerBeatRequest_Owned)(nil),    // 186: reprise.api.v1.ConsumerBeatRequest.Owned
 }
 var file_broker_api_api_proto_depIdxs = []int32{
 	13,  // 0: reprise.api.v1.Message.request:type_name -> reprise.api.v1.Request
 	14,  // 1: reprise.api.v1.Message.response:type_name -> reprise.api.v1.Response
-	169, // 2: reprise.api.v1.Message.peer:type_name -> reprise.api.v1.PeerBatch
+	171, // 2: reprise.api.v1.Message.peer:type_name -> reprise.api.v1.PeerBatch
 	17,  // 3: reprise.api.v1.Request.metadata:type_name -> reprise.api.v1.MetadataRequest
 	24,  // 4: reprise.api.v1.Request.create_topic:type_name -> reprise.api.v1.CreateTopicRequest
 	27,  // 5: reprise.api.v1.Request.delete_topic:type_name -> reprise.api.v1.DeleteTopicRequest
@@ -15893,277 +16036,279 @@ var file_broker_api_api_proto_depIdxs = []int32{
 	66,  // 16: reprise.api.v1.Request.elect_leader:type_name -> reprise.api.v1.ElectLeaderRequest
 	68,  // 17: reprise.api.v1.Request.remove_node:type_name -> reprise.api.v1.RemoveNodeRequest
 	70,  // 18: reprise.api.v1.Request.drain_node:type_name -> reprise.api.v1.DrainNodeRequest
-	72,  // 19: reprise.api.v1.Request.recover_partition:type_name -> reprise.api.v1.RecoverPartitionRequest
-	75,  // 20: reprise.api.v1.Request.end_recovery:type_name -> reprise.api.v1.EndRecoveryRequest
-	77,  // 21: reprise.api.v1.Request.resolve:type_name -> reprise.api.v1.ResolveRequest
-	79,  // 22: reprise.api.v1.Request.describe_node:type_name -> reprise.api.v1.DescribeNodeRequest
-	145, // 23: reprise.api.v1.Request.copy_segment:type_name -> reprise.api.v1.CopySegmentRequest
-	84,  // 24: reprise.api.v1.Request.replica_changed:type_name -> reprise.api.v1.ReplicaChangedRequest
-	59,  // 25: reprise.api.v1.Request.update_node:type_name -> reprise.api.v1.UpdateNodeRequest
-	87,  // 26: reprise.api.v1.Request.join_group:type_name -> reprise.api.v1.JoinGroupRequest
-	88,  // 27: reprise.api.v1.Request.beat:type_name -> reprise.api.v1.BeatRequest
-	90,  // 28: reprise.api.v1.Request.leave_group:type_name -> reprise.api.v1.LeaveGroupRequest
-	93,  // 29: reprise.api.v1.Request.commit_offsets:type_name -> reprise.api.v1.CommitOffsetsRequest
-	95,  // 30: reprise.api.v1.Request.fetch_offsets:type_name -> reprise.api.v1.FetchOffsetsRequest
-	97,  // 31: reprise.api.v1.Request.reset_offsets:type_name -> reprise.api.v1.ResetOffsetsRequest
-	99,  // 32: reprise.api.v1.Request.delete_group:type_name -> reprise.api.v1.DeleteGroupRequest
-	112, // 33: reprise.api.v1.Request.classic_join:type_name -> reprise.api.v1.ClassicJoinRequest
-	114, // 34: reprise.api.v1.Request.classic_sync:type_name -> reprise.api.v1.ClassicSyncRequest
-	116, // 35: reprise.api.v1.Request.classic_beat:type_name -> reprise.api.v1.ClassicBeatRequest
-	118, // 36: reprise.api.v1.Request.consumer_beat:type_name -> reprise.api.v1.ConsumerBeatRequest
-	120, // 37: reprise.api.v1.Request.remove_members:type_name -> reprise.api.v1.RemoveMembersRequest
-	122, // 38: reprise.api.v1.Request.delete_offsets:type_name -> reprise.api.v1.DeleteOffsetsRequest
-	101, // 39: reprise.api.v1.Request.describe_group:type_name -> reprise.api.v1.DescribeGroupRequest
-	104, // 40: reprise.api.v1.Request.list_groups:type_name -> reprise.api.v1.ListGroupsRequest
-	29,  // 41: reprise.api.v1.Request.alter_topic:type_name -> reprise.api.v1.AlterTopicRequest
-	32,  // 42: reprise.api.v1.Request.alter_settings:type_name -> reprise.api.v1.AlterSettingsRequest
-	34,  // 43: reprise.api.v1.Request.describe_settings:type_name -> reprise.api.v1.DescribeSettingsRequest
-	36,  // 44: reprise.api.v1.Request.add_partitions:type_name -> reprise.api.v1.AddPartitionsRequest
-	148, // 45: reprise.api.v1.Request.put_user:type_name -> reprise.api.v1.PutUserRequest
-	157, // 46: reprise.api.v1.Request.delete_user:type_name -> reprise.api.v1.DeleteUserRequest
-	159, // 47: reprise.api.v1.Request.describe_users:type_name -> reprise.api.v1.DescribeUsersRequest
-	163, // 48: reprise.api.v1.Request.create_acls:type_name -> reprise.api.v1.CreateAclsRequest
-	165, // 49: reprise.api.v1.Request.delete_acls:type_name -> reprise.api.v1.DeleteAclsRequest
-	167, // 50: reprise.api.v1.Request.describe_acls:type_name -> reprise.api.v1.DescribeAclsRequest
-	152, // 51: reprise.api.v1.Request.sasl:type_name -> reprise.api.v1.SaslRequest
-	154, // 52: reprise.api.v1.Request.authorize:type_name -> reprise.api.v1.AuthorizeRequest
-	150, // 53: reprise.api.v1.Request.alter_credential:type_name -> reprise.api.v1.AlterCredentialRequest
-	52,  // 54: reprise.api.v1.Request.describe_producers:type_name -> reprise.api.v1.DescribeProducersRequest
-	125, // 55: reprise.api.v1.Request.init_transactor:type_name -> reprise.api.v1.InitTransactorRequest
-	127, // 56: reprise.api.v1.Request.add_to_transaction:type_name -> reprise.api.v1.AddToTransactionRequest
-	129, // 57: reprise.api.v1.Request.end_transaction:type_name -> reprise.api.v1.EndTransactionRequest
-	131, // 58: reprise.api.v1.Request.enlist:type_name -> reprise.api.v1.EnlistRequest
-	133, // 59: reprise.api.v1.Request.write_marker:type_name -> reprise.api.v1.WriteMarkerRequest
-	139, // 60: reprise.api.v1.Request.list_transactions:type_name -> reprise.api.v1.ListTransactionsRequest
-	141, // 61: reprise.api.v1.Request.describe_transaction:type_name -> reprise.api.v1.DescribeTransactionRequest
-	143, // 62: reprise.api.v1.Request.abort_transaction:type_name -> reprise.api.v1.AbortTransactionRequest
-	136, // 63: reprise.api.v1.Request.pause_commits:type_name -> reprise.api.v1.PauseCommitsRequest
-	174, // 64: reprise.api.v1.Request.alter_quotas:type_name -> reprise.api.v1.AlterQuotasRequest
-	176, // 65: reprise.api.v1.Request.describe_quotas:type_name -> reprise.api.v1.DescribeQuotasRequest
-	178, // 66: reprise.api.v1.Request.admit:type_name -> reprise.api.v1.AdmitRequest
-	15,  // 67: reprise.api.v1.Response.error:type_name -> reprise.api.v1.Error
-	18,  // 68: reprise.api.v1.Response.metadata:type_name -> reprise.api.v1.MetadataResponse
-	26,  // 69: reprise.api.v1.Response.create_topic:type_name -> reprise.api.v1.CreateTopicResponse
-	28,  // 70: reprise.api.v1.Response.delete_topic:type_name -> reprise.api.v1.DeleteTopicResponse
-	39,  // 71: reprise.api.v1.Response.produce:type_name -> reprise.api.v1.ProduceResponse
-	41,  // 72: reprise.api.v1.Response.fetch:type_name -> reprise.api.v1.FetchResponse
-	45,  // 73: reprise.api.v1.Response.await_records:type_name -> reprise.api.v1.AwaitRecordsResponse
-	47,  // 74: reprise.api.v1.Response.list_offsets:type_name -> reprise.api.v1.ListOffsetsResponse
-	49,  // 75: reprise.api.v1.Response.delete_records:type_name -> reprise.api.v1.DeleteRecordsResponse
-	51,  // 76: reprise.api.v1.Response.restore_records:type_name -> reprise.api.v1.RestoreRecordsResponse
-	56,  // 77: reprise.api.v1.Response.init_producer:type_name -> reprise.api.v1.InitProducerResponse
-	58,  // 78: reprise.api.v1.Response.join:type_name -> reprise.api.v1.JoinResponse
-	63,  // 79: reprise.api.v1.Response.move_replica:type_name -> reprise.api.v1.MoveReplicaResponse
-	65,  // 80: reprise.api.v1.Response.reassign:type_name -> reprise.api.v1.ReassignResponse
-	67,  // 81: reprise.api.v1.Response.elect_leader:type_name -> reprise.api.v1.ElectLeaderResponse
-	69,  // 82: reprise.api.v1.Response.remove_node:type_name -> reprise.api.v1.RemoveNodeResponse
-	71,  // 83: reprise.api.v1.Response.drain_node:type_name -> reprise.api.v1.DrainNodeResponse
-	73,  // 84: reprise.api.v1.Response.recover_partition:type_name -> reprise.api.v1.RecoverPartitionResponse
-	76,  // 85: reprise.api.v1.Response.end_recovery:type_name -> reprise.api.v1.EndRecoveryResponse
-	78,  // 86: reprise.api.v1.Response.resolve:type_name -> reprise.api.v1.ResolveResponse
-	80,  // 87: reprise.api.v1.Response.describe_node:type_name -> reprise.api.v1.DescribeNodeResponse
-	146, // 88: reprise.api.v1.Response.copy_segment:type_name -> reprise.api.v1.CopySegmentResponse
-	85,  // 89: reprise.api.v1.Response.replica_changed:type_name -> reprise.api.v1.ReplicaChangedResponse
-	60,  // 90: reprise.api.v1.Response.update_node:type_name -> reprise.api.v1.UpdateNodeResponse
-	89,  // 91: reprise.api.v1.Response.membership:type_name -> reprise.api.v1.MembershipResponse
-	91,  // 92: reprise.api.v1.Response.leave_group:type_name -> reprise.api.v1.LeaveGroupResponse
-	94,  // 93: reprise.api.v1.Response.commit_offsets:type_name -> reprise.api.v1.CommitOffsetsResponse
-	96,  // 94: reprise.api.v1.Response.fetch_offsets:type_name -> reprise.api.v1.FetchOffsetsResponse
-	98,  // 95: reprise.api.v1.Response.reset_offsets:type_name -> reprise.api.v1.ResetOffsetsResponse
-	100, // 96: reprise.api.v1.Response.delete_group:type_name -> reprise.api.v1.DeleteGroupResponse
-	113, // 97: reprise.api.v1.Response.classic_join:type_name -> reprise.api.v1.ClassicJoinResponse
-	115, // 98: reprise.api.v1.Response.classic_sync:type_name -> reprise.api.v1.ClassicSyncResponse
-	117, // 99: reprise.api.v1.Response.classic_beat:type_name -> reprise.api.v1.ClassicBeatResponse
-	119, // 100: reprise.api.v1.Response.consumer_beat:type_name -> reprise.api.v1.ConsumerBeatResponse
-	121, // 101: reprise.api.v1.Response.remove_members:type_name -> reprise.api.v1.RemoveMembersResponse
-	123, // 102: reprise.api.v1.Response.delete_offsets:type_name -> reprise.api.v1.DeleteOffsetsResponse
-	102, // 103: reprise.api.v1.Response.describe_group:type_name -> reprise.api.v1.DescribeGroupResponse
-	105, // 104: reprise.api.v1.Response.list_groups:type_name -> reprise.api.v1.ListGroupsResponse
-	30,  // 105: reprise.api.v1.Response.alter_topic:type_name -> reprise.api.v1.AlterTopicResponse
-	33,  // 106: reprise.api.v1.Response.alter_settings:type_name -> reprise.api.v1.AlterSettingsResponse
-	35,  // 107: reprise.api.v1.Response.describe_settings:type_name -> reprise.api.v1.DescribeSettingsResponse
-	37,  // 108: reprise.api.v1.Response.add_partitions:type_name -> reprise.api.v1.AddPartitionsResponse
-	149, // 109: reprise.api.v1.Response.put_user:type_name -> reprise.api.v1.PutUserResponse
-	158, // 110: reprise.api.v1.Response.delete_user:type_name -> reprise.api.v1.DeleteUserResponse
-	160, // 111: reprise.api.v1.Response.describe_users:type_name -> reprise.api.v1.DescribeUsersResponse
-	164, // 112: reprise.api.v1.Response.create_acls:type_name -> reprise.api.v1.CreateAclsResponse
-	166, // 113: reprise.api.v1.Response.delete_acls:type_name -> reprise.api.v1.DeleteAclsResponse
-	168, // 114: reprise.api.v1.Response.describe_acls:type_name -> reprise.api.v1.DescribeAclsResponse
-	153, // 115: reprise.api.v1.Response.sasl:type_name -> reprise.api.v1.SaslResponse
-	155, // 116: reprise.api.v1.Response.authorize:type_name -> reprise.api.v1.AuthorizeResponse
-	151, // 117: reprise.api.v1.Response.alter_credential:type_name -> reprise.api.v1.AlterCredentialResponse
-	53,  // 118: reprise.api.v1.Response.describe_producers:type_name -> reprise.api.v1.DescribeProducersResponse
-	126, // 119: reprise.api.v1.Response.init_transactor:type_name -> reprise.api.v1.InitTransactorResponse
-	128, // 120: reprise.api.v1.Response.add_to_transaction:type_name -> reprise.api.v1.AddToTransactionResponse
-	130, // 121: reprise.api.v1.Response.end_transaction:type_name -> reprise.api.v1.EndTransactionResponse
-	132, // 122: reprise.api.v1.Response.enlist:type_name -> reprise.api.v1.EnlistResponse
-	134, // 123: reprise.api.v1.Response.write_marker:type_name -> reprise.api.v1.WriteMarkerResponse
-	140, // 124: reprise.api.v1.Response.list_transactions:type_name -> reprise.api.v1.ListTransactionsResponse
-	142, // 125: reprise.api.v1.Response.describe_transaction:type_name -> reprise.api.v1.DescribeTransactionResponse
-	144, // 126: reprise.api.v1.Response.abort_transaction:type_name -> reprise.api.v1.AbortTransactionResponse
-	137, // 127: reprise.api.v1.Response.pause_commits:type_name -> reprise.api.v1.PauseCommitsResponse
-	175, // 128: reprise.api.v1.Response.alter_quotas:type_name -> reprise.api.v1.AlterQuotasResponse
-	177, // 129: reprise.api.v1.Response.describe_quotas:type_name -> reprise.api.v1.DescribeQuotasResponse
-	179, // 130: reprise.api.v1.Response.admit:type_name -> reprise.api.v1.AdmitResponse
-	0,   // 131: reprise.api.v1.Error.code:type_name -> reprise.api.v1.Code
-	16,  // 132: reprise.api.v1.MetadataRequest.topics:type_name -> reprise.api.v1.TopicRef
-	19,  // 133: reprise.api.v1.MetadataResponse.nodes:type_name -> reprise.api.v1.NodeInfo
-	20,  // 134: reprise.api.v1.MetadataResponse.topics:type_name -> reprise.api.v1.TopicInfo
-	31,  // 135: reprise.api.v1.MetadataResponse.settings:type_name -> reprise.api.v1.Setting
-	22,  // 136: reprise.api.v1.TopicInfo.partitions:type_name -> reprise.api.v1.PartitionInfo
-	21,  // 137: reprise.api.v1.TopicInfo.configs:type_name -> reprise.api.v1.TopicConfig
-	23,  // 138: reprise.api.v1.PartitionInfo.replicas:type_name -> reprise.api.v1.ReplicaInfo
-	21,  // 139: reprise.api.v1.CreateTopicRequest.configs:type_name -> reprise.api.v1.TopicConfig
-	25,  // 140: reprise.api.v1.CreateTopicRequest.assignments:type_name -> reprise.api.v1.Assignment
-	21,  // 141: reprise.api.v1.CreateTopicResponse.configs:type_name -> reprise.api.v1.TopicConfig
-	16,  // 142: reprise.api.v1.DeleteTopicRequest.topic:type_name -> reprise.api.v1.TopicRef
-	16,  // 143: reprise.api.v1.AlterTopicRequest.topic:type_name -> reprise.api.v1.TopicRef
-	21,  // 144: reprise.api.v1.AlterTopicRequest.set:type_name -> reprise.api.v1.TopicConfig
-	21,  // 145: reprise.api.v1.AlterSettingsRequest.set:type_name -> reprise.api.v1.TopicConfig
-	31,  // 146: reprise.api.v1.DescribeSettingsResponse.settings:type_name -> reprise.api.v1.Setting
-	16,  // 147: reprise.api.v1.AddPartitionsRequest.topic:type_name -> reprise.api.v1.TopicRef
-	25,  // 148: reprise.api.v1.AddPartitionsRequest.assignments:type_name -> reprise.api.v1.Assignment
-	16,  // 149: reprise.api.v1.ProduceRequest.topic:type_name -> reprise.api.v1.TopicRef
-	1,   // 150: reprise.api.v1.ProduceRequest.acks:type_name -> reprise.api.v1.Acks
-	124, // 151: reprise.api.v1.ProduceRequest.transactor:type_name -> reprise.api.v1.Transactor
-	2,   // 152: reprise.api.v1.ProduceRequest.precedence:type_name -> reprise.api.v1.Precedence
-	16,  // 153: reprise.api.v1.FetchRequest.topic:type_name -> reprise.api.v1.TopicRef
-	3,   // 154: reprise.api.v1.FetchRequest.isolation:type_name -> reprise.api.v1.Isolation
-	43,  // 155: reprise.api.v1.FetchResponse.aborted:type_name -> reprise.api.v1.AbortedTransaction
-	42,  // 156: reprise.api.v1.FetchResponse.bounds:type_name -> reprise.api.v1.LogBounds
-	180, // 157: reprise.api.v1.AwaitRecordsRequest.positions:type_name -> reprise.api.v1.AwaitRecordsRequest.Position
-	3,   // 158: reprise.api.v1.AwaitRecordsRequest.isolation:type_name -> reprise.api.v1.Isolation
-	6,   // 159: reprise.api.v1.AwaitRecordsRequest.session:type_name -> reprise.api.v1.AwaitRecordsRequest.Session
-	181, // 160: reprise.api.v1.AwaitRecordsResponse.logs:type_name -> reprise.api.v1.AwaitRecordsResponse.Log
-	16,  // 161: reprise.api.v1.ListOffsetsRequest.topic:type_name -> reprise.api.v1.TopicRef
-	4,   // 162: reprise.api.v1.ListOffsetsRequest.spec:type_name -> reprise.api.v1.OffsetSpec
-	3,   // 163: reprise.api.v1.ListOffsetsRequest.isolation:type_name -> reprise.api.v1.Isolation
-	42,  // 164: reprise.api.v1.ListOffsetsResponse.bounds:type_name -> reprise.api.v1.LogBounds
-	16,  // 165: reprise.api.v1.DeleteRecordsRequest.topic:type_name -> reprise.api.v1.TopicRef
-	16,  // 166: reprise.api.v1.RestoreRecordsRequest.topic:type_name -> reprise.api.v1.TopicRef
-	16,  // 167: reprise.api.v1.DescribeProducersRequest.topic:type_name -> reprise.api.v1.TopicRef
-	54,  // 168: reprise.api.v1.DescribeProducersResponse.producers:type_name -> reprise.api.v1.ProducerState
-	61,  // 169: reprise.api.v1.UpdateNodeResponse.addresses:type_name -> reprise.api.v1.NodeAddress
-	16,  // 170: reprise.api.v1.MoveReplicaRequest.topic:type_name -> reprise.api.v1.TopicRef
-	16,  // 171: reprise.api.v1.ReassignRequest.topic:type_name -> reprise.api.v1.TopicRef
-	25,  // 172: reprise.api.v1.ReassignRequest.target:type_name -> reprise.api.v1.Assignment
-	16,  // 173: reprise.api.v1.ElectLeaderRequest.topic:type_name -> reprise.api.v1.TopicRef
-	16,  // 174: reprise.api.v1.RecoverPartitionRequest.topic:type_name -> reprise.api.v1.TopicRef
-	74,  // 175: reprise.api.v1.RecoverPartitionRequest.plan:type_name -> reprise.api.v1.RecoveryPlan
-	74,  // 176: reprise.api.v1.RecoverPartitionResponse.plan:type_name -> reprise.api.v1.RecoveryPlan
-	133, // 177: reprise.api.v1.ResolveRequest.open:type_name -> reprise.api.v1.WriteMarkerRequest
-	81,  // 178: reprise.api.v1.DescribeNodeResponse.groups:type_name -> reprise.api.v1.GroupStatus
-	61,  // 179: reprise.api.v1.DescribeNodeResponse.heard:type_name -> reprise.api.v1.NodeAddress
-	83,  // 180: reprise.api.v1.GroupStatus.progress:type_name -> reprise.api.v1.PeerProgress
-	82,  // 181: reprise.api.v1.GroupStatus.compaction:type_name -> reprise.api.v1.CompactionStatus
-	16,  // 182: reprise.api.v1.JoinGroupRequest.shard:type_name -> reprise.api.v1.TopicRef
-	5,   // 183: reprise.api.v1.JoinGroupRequest.assignor:type_name -> reprise.api.v1.Assignor
-	16,  // 184: reprise.api.v1.BeatRequest.shard:type_name -> reprise.api.v1.TopicRef
-	86,  // 185: reprise.api.v1.BeatRequest.given:type_name -> reprise.api.v1.GroupPartition
-	86,  // 186: reprise.api.v1.MembershipResponse.keeps:type_name -> reprise.api.v1.GroupPartition
-	86,  // 187: reprise.api.v1.MembershipResponse.gives:type_name -> reprise.api.v1.GroupPartition
-	16,  // 188: reprise.api.v1.LeaveGroupRequest.shard:type_name -> reprise.api.v1.TopicRef
-	86,  // 189: reprise.api.v1.GroupOffset.partition:type_name -> reprise.api.v1.GroupPartition
-	16,  // 190: reprise.api.v1.CommitOffsetsRequest.shard:type_name -> reprise.api.v1.TopicRef
-	92,  // 191: reprise.api.v1.CommitOffsetsRequest.offsets:type_name -> reprise.api.v1.GroupOffset
-	108, // 192: reprise.api.v1.CommitOffsetsRequest.kafka:type_name -> reprise.api.v1.KafkaMember
-	124, // 193: reprise.api.v1.CommitOffsetsRequest.transactor:type_name -> reprise.api.v1.Transactor
-	16,  // 194: reprise.api.v1.FetchOffsetsRequest.shard:type_name -> reprise.api.v1.TopicRef
-	86,  // 195: reprise.api.v1.FetchOffsetsRequest.partitions:type_name -> reprise.api.v1.GroupPartition
-	108, // 196: reprise.api.v1.FetchOffsetsRequest.kafka:type_name -> reprise.api.v1.KafkaMember
-	92,  // 197: reprise.api.v1.FetchOffsetsResponse.offsets:type_name -> reprise.api.v1.GroupOffset
-	86,  // 198: reprise.api.v1.FetchOffsetsResponse.staged:type_name -> reprise.api.v1.GroupPartition
-	16,  // 199: reprise.api.v1.ResetOffsetsRequest.shard:type_name -> reprise.api.v1.TopicRef
-	92,  // 200: reprise.api.v1.ResetOffsetsRequest.offsets:type_name -> reprise.api.v1.GroupOffset
-	16,  // 201: reprise.api.v1.DeleteGroupRequest.shard:type_name -> reprise.api.v1.TopicRef
-	16,  // 202: reprise.api.v1.DescribeGroupRequest.shard:type_name -> reprise.api.v1.TopicRef
-	5,   // 203: reprise.api.v1.DescribeGroupResponse.assignor:type_name -> reprise.api.v1.Assignor
-	103, // 204: reprise.api.v1.DescribeGroupResponse.members:type_name -> reprise.api.v1.GroupMember
-	92,  // 205: reprise.api.v1.DescribeGroupResponse.offsets:type_name -> reprise.api.v1.GroupOffset
-	107, // 206: reprise.api.v1.DescribeGroupResponse.mode:type_name -> reprise.api.v1.GroupMode
-	86,  // 207: reprise.api.v1.GroupMember.keeps:type_name -> reprise.api.v1.GroupPartition
-	86,  // 208: reprise.api.v1.GroupMember.gives:type_name -> reprise.api.v1.GroupPartition
-	86,  // 209: reprise.api.v1.GroupMember.target:type_name -> reprise.api.v1.GroupPartition
-	110, // 210: reprise.api.v1.GroupMember.kafka:type_name -> reprise.api.v1.KafkaMemberInfo
-	16,  // 211: reprise.api.v1.ListGroupsRequest.shard:type_name -> reprise.api.v1.TopicRef
-	106, // 212: reprise.api.v1.ListGroupsResponse.groups:type_name -> reprise.api.v1.GroupSummary
-	107, // 213: reprise.api.v1.GroupSummary.mode:type_name -> reprise.api.v1.GroupMode
-	108, // 214: reprise.api.v1.KafkaMemberInfo.member:type_name -> reprise.api.v1.KafkaMember
-	109, // 215: reprise.api.v1.KafkaMemberInfo.client:type_name -> reprise.api.v1.KafkaClient
-	16,  // 216: reprise.api.v1.ClassicJoinRequest.shard:type_name -> reprise.api.v1.TopicRef
-	108, // 217: reprise.api.v1.ClassicJoinRequest.member:type_name -> reprise.api.v1.KafkaMember
-	7,   // 218: reprise.api.v1.ClassicJoinRequest.admission:type_name -> reprise.api.v1.ClassicJoinRequest.Admission
-	109, // 219: reprise.api.v1.ClassicJoinRequest.client:type_name -> reprise.api.v1.KafkaClient
-	111, // 220: reprise.api.v1.ClassicJoinRequest.protocols:type_name -> reprise.api.v1.NamedBytes
-	110, // 221: reprise.api.v1.ClassicJoinResponse.members:type_name -> reprise.api.v1.KafkaMemberInfo
-	16,  // 222: reprise.api.v1.ClassicSyncRequest.shard:type_name -> reprise.api.v1.TopicRef
-	108, // 223: reprise.api.v1.ClassicSyncRequest.member:type_name -> reprise.api.v1.KafkaMember
-	111, // 224: reprise.api.v1.ClassicSyncRequest.assignments:type_name -> reprise.api.v1.NamedBytes
-	16,  // 225: reprise.api.v1.ClassicBeatRequest.shard:type_name -> reprise.api.v1.TopicRef
-	108, // 226: reprise.api.v1.ClassicBeatRequest.member:type_name -> reprise.api.v1.KafkaMember
-	16,  // 227: reprise.api.v1.ConsumerBeatRequest.shard:type_name -> reprise.api.v1.TopicRef
-	108, // 228: reprise.api.v1.ConsumerBeatRequest.member:type_name -> reprise.api.v1.KafkaMember
-	109, // 229: reprise.api.v1.ConsumerBeatRequest.client:type_name -> reprise.api.v1.KafkaClient
-	5,   // 230: reprise.api.v1.ConsumerBeatRequest.assignor:type_name -> reprise.api.v1.Assignor
-	182, // 231: reprise.api.v1.ConsumerBeatRequest.names:type_name -> reprise.api.v1.ConsumerBeatRequest.Names
-	183, // 232: reprise.api.v1.ConsumerBeatRequest.pattern:type_name -> reprise.api.v1.ConsumerBeatRequest.Pattern
-	184, // 233: reprise.api.v1.ConsumerBeatRequest.owned:type_name -> reprise.api.v1.ConsumerBeatRequest.Owned
-	86,  // 234: reprise.api.v1.ConsumerBeatResponse.keeps:type_name -> reprise.api.v1.GroupPartition
-	16,  // 235: reprise.api.v1.RemoveMembersRequest.shard:type_name -> reprise.api.v1.TopicRef
-	108, // 236: reprise.api.v1.RemoveMembersRequest.members:type_name -> reprise.api.v1.KafkaMember
-	0,   // 237: reprise.api.v1.RemoveMembersResponse.codes:type_name -> reprise.api.v1.Code
-	16,  // 238: reprise.api.v1.DeleteOffsetsRequest.shard:type_name -> reprise.api.v1.TopicRef
-	86,  // 239: reprise.api.v1.DeleteOffsetsRequest.partitions:type_name -> reprise.api.v1.GroupPartition
-	16,  // 240: reprise.api.v1.InitTransactorRequest.shard:type_name -> reprise.api.v1.TopicRef
-	124, // 241: reprise.api.v1.InitTransactorRequest.transactor:type_name -> reprise.api.v1.Transactor
-	16,  // 242: reprise.api.v1.AddToTransactionRequest.shard:type_name -> reprise.api.v1.TopicRef
-	124, // 243: reprise.api.v1.AddToTransactionRequest.transactor:type_name -> reprise.api.v1.Transactor
-	86,  // 244: reprise.api.v1.AddToTransactionRequest.partitions:type_name -> reprise.api.v1.GroupPartition
-	16,  // 245: reprise.api.v1.EndTransactionRequest.shard:type_name -> reprise.api.v1.TopicRef
-	124, // 246: reprise.api.v1.EndTransactionRequest.transactor:type_name -> reprise.api.v1.Transactor
-	124, // 247: reprise.api.v1.EnlistRequest.transactor:type_name -> reprise.api.v1.Transactor
-	86,  // 248: reprise.api.v1.TransactionInfo.partitions:type_name -> reprise.api.v1.GroupPartition
-	16,  // 249: reprise.api.v1.PauseCommitsRequest.shard:type_name -> reprise.api.v1.TopicRef
-	138, // 250: reprise.api.v1.PauseCommitsRequest.resume:type_name -> reprise.api.v1.CommitPause
-	138, // 251: reprise.api.v1.PauseCommitsResponse.pause:type_name -> reprise.api.v1.CommitPause
-	16,  // 252: reprise.api.v1.ListTransactionsRequest.shard:type_name -> reprise.api.v1.TopicRef
-	135, // 253: reprise.api.v1.ListTransactionsResponse.transactions:type_name -> reprise.api.v1.TransactionInfo
-	16,  // 254: reprise.api.v1.DescribeTransactionRequest.shard:type_name -> reprise.api.v1.TopicRef
-	135, // 255: reprise.api.v1.DescribeTransactionResponse.transaction:type_name -> reprise.api.v1.TransactionInfo
-	16,  // 256: reprise.api.v1.AbortTransactionRequest.shard:type_name -> reprise.api.v1.TopicRef
-	147, // 257: reprise.api.v1.PutUserRequest.credential:type_name -> reprise.api.v1.ScramCredential
-	147, // 258: reprise.api.v1.PutUserRequest.credential_sha512:type_name -> reprise.api.v1.ScramCredential
-	147, // 259: reprise.api.v1.AlterCredentialRequest.credential:type_name -> reprise.api.v1.ScramCredential
-	9,   // 260: reprise.api.v1.AuthorizeRequest.resource:type_name -> reprise.api.v1.Acl.Resource
-	8,   // 261: reprise.api.v1.AuthorizeRequest.operation:type_name -> reprise.api.v1.Acl.Operation
-	156, // 262: reprise.api.v1.AuthorizeResponse.resources:type_name -> reprise.api.v1.Authorized
-	9,   // 263: reprise.api.v1.Authorized.resource:type_name -> reprise.api.v1.Acl.Resource
-	8,   // 264: reprise.api.v1.Authorized.operations:type_name -> reprise.api.v1.Acl.Operation
-	161, // 265: reprise.api.v1.DescribeUsersResponse.users:type_name -> reprise.api.v1.UserInfo
-	147, // 266: reprise.api.v1.UserInfo.credential:type_name -> reprise.api.v1.ScramCredential
-	147, // 267: reprise.api.v1.UserInfo.credential_sha512:type_name -> reprise.api.v1.ScramCredential
-	8,   // 268: reprise.api.v1.Acl.operation:type_name -> reprise.api.v1.Acl.Operation
-	9,   // 269: reprise.api.v1.Acl.resource:type_name -> reprise.api.v1.Acl.Resource
-	10,  // 270: reprise.api.v1.Acl.pattern:type_name -> reprise.api.v1.Acl.Pattern
-	11,  // 271: reprise.api.v1.Acl.permission:type_name -> reprise.api.v1.Acl.Permission
-	162, // 272: reprise.api.v1.CreateAclsRequest.acls:type_name -> reprise.api.v1.Acl
-	162, // 273: reprise.api.v1.DeleteAclsRequest.filters:type_name -> reprise.api.v1.Acl
-	162, // 274: reprise.api.v1.DeleteAclsResponse.deleted:type_name -> reprise.api.v1.Acl
-	162, // 275: reprise.api.v1.DescribeAclsRequest.filter:type_name -> reprise.api.v1.Acl
-	162, // 276: reprise.api.v1.DescribeAclsResponse.acls:type_name -> reprise.api.v1.Acl
-	171, // 277: reprise.api.v1.PeerBatch.raft:type_name -> reprise.api.v1.RaftMessage
-	172, // 278: reprise.api.v1.PeerBatch.leaders:type_name -> reprise.api.v1.LeaderHint
-	170, // 279: reprise.api.v1.PeerBatch.parts:type_name -> reprise.api.v1.EntryPart
-	171, // 280: reprise.api.v1.EntryPart.append:type_name -> reprise.api.v1.RaftMessage
-	173, // 281: reprise.api.v1.AlterQuotasRequest.quotas:type_name -> reprise.api.v1.Quota
-	173, // 282: reprise.api.v1.DescribeQuotasResponse.quotas:type_name -> reprise.api.v1.Quota
-	16,  // 283: reprise.api.v1.AwaitRecordsRequest.Position.topic:type_name -> reprise.api.v1.TopicRef
-	86,  // 284: reprise.api.v1.ConsumerBeatRequest.Owned.partitions:type_name -> reprise.api.v1.GroupPartition
-	285, // [285:285] is the sub-list for method output_type
-	285, // [285:285] is the sub-list for method input_type
-	285, // [285:285] is the sub-list for extension type_name
-	285, // [285:285] is the sub-list for extension extendee
-	0,   // [0:285] is the sub-list for field type_name
+	72,  // 19: reprise.api.v1.Request.demote_node:type_name -> reprise.api.v1.DemoteNodeRequest
+	74,  // 20: reprise.api.v1.Request.recover_partition:type_name -> reprise.api.v1.RecoverPartitionRequest
+	77,  // 21: reprise.api.v1.Request.end_recovery:type_name -> reprise.api.v1.EndRecoveryRequest
+	79,  // 22: reprise.api.v1.Request.resolve:type_name -> reprise.api.v1.ResolveRequest
+	81,  // 23: reprise.api.v1.Request.describe_node:type_name -> reprise.api.v1.DescribeNodeRequest
+	147, // 24: reprise.api.v1.Request.copy_segment:type_name -> reprise.api.v1.CopySegmentRequest
+	86,  // 25: reprise.api.v1.Request.replica_changed:type_name -> reprise.api.v1.ReplicaChangedRequest
+	59,  // 26: reprise.api.v1.Request.update_node:type_name -> reprise.api.v1.UpdateNodeRequest
+	89,  // 27: reprise.api.v1.Request.join_group:type_name -> reprise.api.v1.JoinGroupRequest
+	90,  // 28: reprise.api.v1.Request.beat:type_name -> reprise.api.v1.BeatRequest
+	92,  // 29: reprise.api.v1.Request.leave_group:type_name -> reprise.api.v1.LeaveGroupRequest
+	95,  // 30: reprise.api.v1.Request.commit_offsets:type_name -> reprise.api.v1.CommitOffsetsRequest
+	97,  // 31: reprise.api.v1.Request.fetch_offsets:type_name -> reprise.api.v1.FetchOffsetsRequest
+	99,  // 32: reprise.api.v1.Request.reset_offsets:type_name -> reprise.api.v1.ResetOffsetsRequest
+	101, // 33: reprise.api.v1.Request.delete_group:type_name -> reprise.api.v1.DeleteGroupRequest
+	114, // 34: reprise.api.v1.Request.classic_join:type_name -> reprise.api.v1.ClassicJoinRequest
+	116, // 35: reprise.api.v1.Request.classic_sync:type_name -> reprise.api.v1.ClassicSyncRequest
+	118, // 36: reprise.api.v1.Request.classic_beat:type_name -> reprise.api.v1.ClassicBeatRequest
+	120, // 37: reprise.api.v1.Request.consumer_beat:type_name -> reprise.api.v1.ConsumerBeatRequest
+	122, // 38: reprise.api.v1.Request.remove_members:type_name -> reprise.api.v1.RemoveMembersRequest
+	124, // 39: reprise.api.v1.Request.delete_offsets:type_name -> reprise.api.v1.DeleteOffsetsRequest
+	103, // 40: reprise.api.v1.Request.describe_group:type_name -> reprise.api.v1.DescribeGroupRequest
+	106, // 41: reprise.api.v1.Request.list_groups:type_name -> reprise.api.v1.ListGroupsRequest
+	29,  // 42: reprise.api.v1.Request.alter_topic:type_name -> reprise.api.v1.AlterTopicRequest
+	32,  // 43: reprise.api.v1.Request.alter_settings:type_name -> reprise.api.v1.AlterSettingsRequest
+	34,  // 44: reprise.api.v1.Request.describe_settings:type_name -> reprise.api.v1.DescribeSettingsRequest
+	36,  // 45: reprise.api.v1.Request.add_partitions:type_name -> reprise.api.v1.AddPartitionsRequest
+	150, // 46: reprise.api.v1.Request.put_user:type_name -> reprise.api.v1.PutUserRequest
+	159, // 47: reprise.api.v1.Request.delete_user:type_name -> reprise.api.v1.DeleteUserRequest
+	161, // 48: reprise.api.v1.Request.describe_users:type_name -> reprise.api.v1.DescribeUsersRequest
+	165, // 49: reprise.api.v1.Request.create_acls:type_name -> reprise.api.v1.CreateAclsRequest
+	167, // 50: reprise.api.v1.Request.delete_acls:type_name -> reprise.api.v1.DeleteAclsRequest
+	169, // 51: reprise.api.v1.Request.describe_acls:type_name -> reprise.api.v1.DescribeAclsRequest
+	154, // 52: reprise.api.v1.Request.sasl:type_name -> reprise.api.v1.SaslRequest
+	156, // 53: reprise.api.v1.Request.authorize:type_name -> reprise.api.v1.AuthorizeRequest
+	152, // 54: reprise.api.v1.Request.alter_credential:type_name -> reprise.api.v1.AlterCredentialRequest
+	52,  // 55: reprise.api.v1.Request.describe_producers:type_name -> reprise.api.v1.DescribeProducersRequest
+	127, // 56: reprise.api.v1.Request.init_transactor:type_name -> reprise.api.v1.InitTransactorRequest
+	129, // 57: reprise.api.v1.Request.add_to_transaction:type_name -> reprise.api.v1.AddToTransactionRequest
+	131, // 58: reprise.api.v1.Request.end_transaction:type_name -> reprise.api.v1.EndTransactionRequest
+	133, // 59: reprise.api.v1.Request.enlist:type_name -> reprise.api.v1.EnlistRequest
+	135, // 60: reprise.api.v1.Request.write_marker:type_name -> reprise.api.v1.WriteMarkerRequest
+	141, // 61: reprise.api.v1.Request.list_transactions:type_name -> reprise.api.v1.ListTransactionsRequest
+	143, // 62: reprise.api.v1.Request.describe_transaction:type_name -> reprise.api.v1.DescribeTransactionRequest
+	145, // 63: reprise.api.v1.Request.abort_transaction:type_name -> reprise.api.v1.AbortTransactionRequest
+	138, // 64: reprise.api.v1.Request.pause_commits:type_name -> reprise.api.v1.PauseCommitsRequest
+	176, // 65: reprise.api.v1.Request.alter_quotas:type_name -> reprise.api.v1.AlterQuotasRequest
+	178, // 66: reprise.api.v1.Request.describe_quotas:type_name -> reprise.api.v1.DescribeQuotasRequest
+	180, // 67: reprise.api.v1.Request.admit:type_name -> reprise.api.v1.AdmitRequest
+	15,  // 68: reprise.api.v1.Response.error:type_name -> reprise.api.v1.Error
+	18,  // 69: reprise.api.v1.Response.metadata:type_name -> reprise.api.v1.MetadataResponse
+	26,  // 70: reprise.api.v1.Response.create_topic:type_name -> reprise.api.v1.CreateTopicResponse
+	28,  // 71: reprise.api.v1.Response.delete_topic:type_name -> reprise.api.v1.DeleteTopicResponse
+	39,  // 72: reprise.api.v1.Response.produce:type_name -> reprise.api.v1.ProduceResponse
+	41,  // 73: reprise.api.v1.Response.fetch:type_name -> reprise.api.v1.FetchResponse
+	45,  // 74: reprise.api.v1.Response.await_records:type_name -> reprise.api.v1.AwaitRecordsResponse
+	47,  // 75: reprise.api.v1.Response.list_offsets:type_name -> reprise.api.v1.ListOffsetsResponse
+	49,  // 76: reprise.api.v1.Response.delete_records:type_name -> reprise.api.v1.DeleteRecordsResponse
+	51,  // 77: reprise.api.v1.Response.restore_records:type_name -> reprise.api.v1.RestoreRecordsResponse
+	56,  // 78: reprise.api.v1.Response.init_producer:type_name -> reprise.api.v1.InitProducerResponse
+	58,  // 79: reprise.api.v1.Response.join:type_name -> reprise.api.v1.JoinResponse
+	63,  // 80: reprise.api.v1.Response.move_replica:type_name -> reprise.api.v1.MoveReplicaResponse
+	65,  // 81: reprise.api.v1.Response.reassign:type_name -> reprise.api.v1.ReassignResponse
+	67,  // 82: reprise.api.v1.Response.elect_leader:type_name -> reprise.api.v1.ElectLeaderResponse
+	69,  // 83: reprise.api.v1.Response.remove_node:type_name -> reprise.api.v1.RemoveNodeResponse
+	71,  // 84: reprise.api.v1.Response.drain_node:type_name -> reprise.api.v1.DrainNodeResponse
+	73,  // 85: reprise.api.v1.Response.demote_node:type_name -> reprise.api.v1.DemoteNodeResponse
+	75,  // 86: reprise.api.v1.Response.recover_partition:type_name -> reprise.api.v1.RecoverPartitionResponse
+	78,  // 87: reprise.api.v1.Response.end_recovery:type_name -> reprise.api.v1.EndRecoveryResponse
+	80,  // 88: reprise.api.v1.Response.resolve:type_name -> reprise.api.v1.ResolveResponse
+	82,  // 89: reprise.api.v1.Response.describe_node:type_name -> reprise.api.v1.DescribeNodeResponse
+	148, // 90: reprise.api.v1.Response.copy_segment:type_name -> reprise.api.v1.CopySegmentResponse
+	87,  // 91: reprise.api.v1.Response.replica_changed:type_name -> reprise.api.v1.ReplicaChangedResponse
+	60,  // 92: reprise.api.v1.Response.update_node:type_name -> reprise.api.v1.UpdateNodeResponse
+	91,  // 93: reprise.api.v1.Response.membership:type_name -> reprise.api.v1.MembershipResponse
+	93,  // 94: reprise.api.v1.Response.leave_group:type_name -> reprise.api.v1.LeaveGroupResponse
+	96,  // 95: reprise.api.v1.Response.commit_offsets:type_name -> reprise.api.v1.CommitOffsetsResponse
+	98,  // 96: reprise.api.v1.Response.fetch_offsets:type_name -> reprise.api.v1.FetchOffsetsResponse
+	100, // 97: reprise.api.v1.Response.reset_offsets:type_name -> reprise.api.v1.ResetOffsetsResponse
+	102, // 98: reprise.api.v1.Response.delete_group:type_name -> reprise.api.v1.DeleteGroupResponse
+	115, // 99: reprise.api.v1.Response.classic_join:type_name -> reprise.api.v1.ClassicJoinResponse
+	117, // 100: reprise.api.v1.Response.classic_sync:type_name -> reprise.api.v1.ClassicSyncResponse
+	119, // 101: reprise.api.v1.Response.classic_beat:type_name -> reprise.api.v1.ClassicBeatResponse
+	121, // 102: reprise.api.v1.Response.consumer_beat:type_name -> reprise.api.v1.ConsumerBeatResponse
+	123, // 103: reprise.api.v1.Response.remove_members:type_name -> reprise.api.v1.RemoveMembersResponse
+	125, // 104: reprise.api.v1.Response.delete_offsets:type_name -> reprise.api.v1.DeleteOffsetsResponse
+	104, // 105: reprise.api.v1.Response.describe_group:type_name -> reprise.api.v1.DescribeGroupResponse
+	107, // 106: reprise.api.v1.Response.list_groups:type_name -> reprise.api.v1.ListGroupsResponse
+	30,  // 107: reprise.api.v1.Response.alter_topic:type_name -> reprise.api.v1.AlterTopicResponse
+	33,  // 108: reprise.api.v1.Response.alter_settings:type_name -> reprise.api.v1.AlterSettingsResponse
+	35,  // 109: reprise.api.v1.Response.describe_settings:type_name -> reprise.api.v1.DescribeSettingsResponse
+	37,  // 110: reprise.api.v1.Response.add_partitions:type_name -> reprise.api.v1.AddPartitionsResponse
+	151, // 111: reprise.api.v1.Response.put_user:type_name -> reprise.api.v1.PutUserResponse
+	160, // 112: reprise.api.v1.Response.delete_user:type_name -> reprise.api.v1.DeleteUserResponse
+	162, // 113: reprise.api.v1.Response.describe_users:type_name -> reprise.api.v1.DescribeUsersResponse
+	166, // 114: reprise.api.v1.Response.create_acls:type_name -> reprise.api.v1.CreateAclsResponse
+	168, // 115: reprise.api.v1.Response.delete_acls:type_name -> reprise.api.v1.DeleteAclsResponse
+	170, // 116: reprise.api.v1.Response.describe_acls:type_name -> reprise.api.v1.DescribeAclsResponse
+	155, // 117: reprise.api.v1.Response.sasl:type_name -> reprise.api.v1.SaslResponse
+	157, // 118: reprise.api.v1.Response.authorize:type_name -> reprise.api.v1.AuthorizeResponse
+	153, // 119: reprise.api.v1.Response.alter_credential:type_name -> reprise.api.v1.AlterCredentialResponse
+	53,  // 120: reprise.api.v1.Response.describe_producers:type_name -> reprise.api.v1.DescribeProducersResponse
+	128, // 121: reprise.api.v1.Response.init_transactor:type_name -> reprise.api.v1.InitTransactorResponse
+	130, // 122: reprise.api.v1.Response.add_to_transaction:type_name -> reprise.api.v1.AddToTransactionResponse
+	132, // 123: reprise.api.v1.Response.end_transaction:type_name -> reprise.api.v1.EndTransactionResponse
+	134, // 124: reprise.api.v1.Response.enlist:type_name -> reprise.api.v1.EnlistResponse
+	136, // 125: reprise.api.v1.Response.write_marker:type_name -> reprise.api.v1.WriteMarkerResponse
+	142, // 126: reprise.api.v1.Response.list_transactions:type_name -> reprise.api.v1.ListTransactionsResponse
+	144, // 127: reprise.api.v1.Response.describe_transaction:type_name -> reprise.api.v1.DescribeTransactionResponse
+	146, // 128: reprise.api.v1.Response.abort_transaction:type_name -> reprise.api.v1.AbortTransactionResponse
+	139, // 129: reprise.api.v1.Response.pause_commits:type_name -> reprise.api.v1.PauseCommitsResponse
+	177, // 130: reprise.api.v1.Response.alter_quotas:type_name -> reprise.api.v1.AlterQuotasResponse
+	179, // 131: reprise.api.v1.Response.describe_quotas:type_name -> reprise.api.v1.DescribeQuotasResponse
+	181, // 132: reprise.api.v1.Response.admit:type_name -> reprise.api.v1.AdmitResponse
+	0,   // 133: reprise.api.v1.Error.code:type_name -> reprise.api.v1.Code
+	16,  // 134: reprise.api.v1.MetadataRequest.topics:type_name -> reprise.api.v1.TopicRef
+	19,  // 135: reprise.api.v1.MetadataResponse.nodes:type_name -> reprise.api.v1.NodeInfo
+	20,  // 136: reprise.api.v1.MetadataResponse.topics:type_name -> reprise.api.v1.TopicInfo
+	31,  // 137: reprise.api.v1.MetadataResponse.settings:type_name -> reprise.api.v1.Setting
+	22,  // 138: reprise.api.v1.TopicInfo.partitions:type_name -> reprise.api.v1.PartitionInfo
+	21,  // 139: reprise.api.v1.TopicInfo.configs:type_name -> reprise.api.v1.TopicConfig
+	23,  // 140: reprise.api.v1.PartitionInfo.replicas:type_name -> reprise.api.v1.ReplicaInfo
+	21,  // 141: reprise.api.v1.CreateTopicRequest.configs:type_name -> reprise.api.v1.TopicConfig
+	25,  // 142: reprise.api.v1.CreateTopicRequest.assignments:type_name -> reprise.api.v1.Assignment
+	21,  // 143: reprise.api.v1.CreateTopicResponse.configs:type_name -> reprise.api.v1.TopicConfig
+	16,  // 144: reprise.api.v1.DeleteTopicRequest.topic:type_name -> reprise.api.v1.TopicRef
+	16,  // 145: reprise.api.v1.AlterTopicRequest.topic:type_name -> reprise.api.v1.TopicRef
+	21,  // 146: reprise.api.v1.AlterTopicRequest.set:type_name -> reprise.api.v1.TopicConfig
+	21,  // 147: reprise.api.v1.AlterSettingsRequest.set:type_name -> reprise.api.v1.TopicConfig
+	31,  // 148: reprise.api.v1.DescribeSettingsResponse.settings:type_name -> reprise.api.v1.Setting
+	16,  // 149: reprise.api.v1.AddPartitionsRequest.topic:type_name -> reprise.api.v1.TopicRef
+	25,  // 150: reprise.api.v1.AddPartitionsRequest.assignments:type_name -> reprise.api.v1.Assignment
+	16,  // 151: reprise.api.v1.ProduceRequest.topic:type_name -> reprise.api.v1.TopicRef
+	1,   // 152: reprise.api.v1.ProduceRequest.acks:type_name -> reprise.api.v1.Acks
+	126, // 153: reprise.api.v1.ProduceRequest.transactor:type_name -> reprise.api.v1.Transactor
+	2,   // 154: reprise.api.v1.ProduceRequest.precedence:type_name -> reprise.api.v1.Precedence
+	16,  // 155: reprise.api.v1.FetchRequest.topic:type_name -> reprise.api.v1.TopicRef
+	3,   // 156: reprise.api.v1.FetchRequest.isolation:type_name -> reprise.api.v1.Isolation
+	43,  // 157: reprise.api.v1.FetchResponse.aborted:type_name -> reprise.api.v1.AbortedTransaction
+	42,  // 158: reprise.api.v1.FetchResponse.bounds:type_name -> reprise.api.v1.LogBounds
+	182, // 159: reprise.api.v1.AwaitRecordsRequest.positions:type_name -> reprise.api.v1.AwaitRecordsRequest.Position
+	3,   // 160: reprise.api.v1.AwaitRecordsRequest.isolation:type_name -> reprise.api.v1.Isolation
+	6,   // 161: reprise.api.v1.AwaitRecordsRequest.session:type_name -> reprise.api.v1.AwaitRecordsRequest.Session
+	183, // 162: reprise.api.v1.AwaitRecordsResponse.logs:type_name -> reprise.api.v1.AwaitRecordsResponse.Log
+	16,  // 163: reprise.api.v1.ListOffsetsRequest.topic:type_name -> reprise.api.v1.TopicRef
+	4,   // 164: reprise.api.v1.ListOffsetsRequest.spec:type_name -> reprise.api.v1.OffsetSpec
+	3,   // 165: reprise.api.v1.ListOffsetsRequest.isolation:type_name -> reprise.api.v1.Isolation
+	42,  // 166: reprise.api.v1.ListOffsetsResponse.bounds:type_name -> reprise.api.v1.LogBounds
+	16,  // 167: reprise.api.v1.DeleteRecordsRequest.topic:type_name -> reprise.api.v1.TopicRef
+	16,  // 168: reprise.api.v1.RestoreRecordsRequest.topic:type_name -> reprise.api.v1.TopicRef
+	16,  // 169: reprise.api.v1.DescribeProducersRequest.topic:type_name -> reprise.api.v1.TopicRef
+	54,  // 170: reprise.api.v1.DescribeProducersResponse.producers:type_name -> reprise.api.v1.ProducerState
+	61,  // 171: reprise.api.v1.UpdateNodeResponse.addresses:type_name -> reprise.api.v1.NodeAddress
+	16,  // 172: reprise.api.v1.MoveReplicaRequest.topic:type_name -> reprise.api.v1.TopicRef
+	16,  // 173: reprise.api.v1.ReassignRequest.topic:type_name -> reprise.api.v1.TopicRef
+	25,  // 174: reprise.api.v1.ReassignRequest.target:type_name -> reprise.api.v1.Assignment
+	16,  // 175: reprise.api.v1.ElectLeaderRequest.topic:type_name -> reprise.api.v1.TopicRef
+	16,  // 176: reprise.api.v1.RecoverPartitionRequest.topic:type_name -> reprise.api.v1.TopicRef
+	76,  // 177: reprise.api.v1.RecoverPartitionRequest.plan:type_name -> reprise.api.v1.RecoveryPlan
+	76,  // 178: reprise.api.v1.RecoverPartitionResponse.plan:type_name -> reprise.api.v1.RecoveryPlan
+	135, // 179: reprise.api.v1.ResolveRequest.open:type_name -> reprise.api.v1.WriteMarkerRequest
+	83,  // 180: reprise.api.v1.DescribeNodeResponse.groups:type_name -> reprise.api.v1.GroupStatus
+	61,  // 181: reprise.api.v1.DescribeNodeResponse.heard:type_name -> reprise.api.v1.NodeAddress
+	85,  // 182: reprise.api.v1.GroupStatus.progress:type_name -> reprise.api.v1.PeerProgress
+	84,  // 183: reprise.api.v1.GroupStatus.compaction:type_name -> reprise.api.v1.CompactionStatus
+	16,  // 184: reprise.api.v1.JoinGroupRequest.shard:type_name -> reprise.api.v1.TopicRef
+	5,   // 185: reprise.api.v1.JoinGroupRequest.assignor:type_name -> reprise.api.v1.Assignor
+	16,  // 186: reprise.api.v1.BeatRequest.shard:type_name -> reprise.api.v1.TopicRef
+	88,  // 187: reprise.api.v1.BeatRequest.given:type_name -> reprise.api.v1.GroupPartition
+	88,  // 188: reprise.api.v1.MembershipResponse.keeps:type_name -> reprise.api.v1.GroupPartition
+	88,  // 189: reprise.api.v1.MembershipResponse.gives:type_name -> reprise.api.v1.GroupPartition
+	16,  // 190: reprise.api.v1.LeaveGroupRequest.shard:type_name -> reprise.api.v1.TopicRef
+	88,  // 191: reprise.api.v1.GroupOffset.partition:type_name -> reprise.api.v1.GroupPartition
+	16,  // 192: reprise.api.v1.CommitOffsetsRequest.shard:type_name -> reprise.api.v1.TopicRef
+	94,  // 193: reprise.api.v1.CommitOffsetsRequest.offsets:type_name -> reprise.api.v1.GroupOffset
+	110, // 194: reprise.api.v1.CommitOffsetsRequest.kafka:type_name -> reprise.api.v1.KafkaMember
+	126, // 195: reprise.api.v1.CommitOffsetsRequest.transactor:type_name -> reprise.api.v1.Transactor
+	16,  // 196: reprise.api.v1.FetchOffsetsRequest.shard:type_name -> reprise.api.v1.TopicRef
+	88,  // 197: reprise.api.v1.FetchOffsetsRequest.partitions:type_name -> reprise.api.v1.GroupPartition
+	110, // 198: reprise.api.v1.FetchOffsetsRequest.kafka:type_name -> reprise.api.v1.KafkaMember
+	94,  // 199: reprise.api.v1.FetchOffsetsResponse.offsets:type_name -> reprise.api.v1.GroupOffset
+	88,  // 200: reprise.api.v1.FetchOffsetsResponse.staged:type_name -> reprise.api.v1.GroupPartition
+	16,  // 201: reprise.api.v1.ResetOffsetsRequest.shard:type_name -> reprise.api.v1.TopicRef
+	94,  // 202: reprise.api.v1.ResetOffsetsRequest.offsets:type_name -> reprise.api.v1.GroupOffset
+	16,  // 203: reprise.api.v1.DeleteGroupRequest.shard:type_name -> reprise.api.v1.TopicRef
+	16,  // 204: reprise.api.v1.DescribeGroupRequest.shard:type_name -> reprise.api.v1.TopicRef
+	5,   // 205: reprise.api.v1.DescribeGroupResponse.assignor:type_name -> reprise.api.v1.Assignor
+	105, // 206: reprise.api.v1.DescribeGroupResponse.members:type_name -> reprise.api.v1.GroupMember
+	94,  // 207: reprise.api.v1.DescribeGroupResponse.offsets:type_name -> reprise.api.v1.GroupOffset
+	109, // 208: reprise.api.v1.DescribeGroupResponse.mode:type_name -> reprise.api.v1.GroupMode
+	88,  // 209: reprise.api.v1.GroupMember.keeps:type_name -> reprise.api.v1.GroupPartition
+	88,  // 210: reprise.api.v1.GroupMember.gives:type_name -> reprise.api.v1.GroupPartition
+	88,  // 211: reprise.api.v1.GroupMember.target:type_name -> reprise.api.v1.GroupPartition
+	112, // 212: reprise.api.v1.GroupMember.kafka:type_name -> reprise.api.v1.KafkaMemberInfo
+	16,  // 213: reprise.api.v1.ListGroupsRequest.shard:type_name -> reprise.api.v1.TopicRef
+	108, // 214: reprise.api.v1.ListGroupsResponse.groups:type_name -> reprise.api.v1.GroupSummary
+	109, // 215: reprise.api.v1.GroupSummary.mode:type_name -> reprise.api.v1.GroupMode
+	110, // 216: reprise.api.v1.KafkaMemberInfo.member:type_name -> reprise.api.v1.KafkaMember
+	111, // 217: reprise.api.v1.KafkaMemberInfo.client:type_name -> reprise.api.v1.KafkaClient
+	16,  // 218: reprise.api.v1.ClassicJoinRequest.shard:type_name -> reprise.api.v1.TopicRef
+	110, // 219: reprise.api.v1.ClassicJoinRequest.member:type_name -> reprise.api.v1.KafkaMember
+	7,   // 220: reprise.api.v1.ClassicJoinRequest.admission:type_name -> reprise.api.v1.ClassicJoinRequest.Admission
+	111, // 221: reprise.api.v1.ClassicJoinRequest.client:type_name -> reprise.api.v1.KafkaClient
+	113, // 222: reprise.api.v1.ClassicJoinRequest.protocols:type_name -> reprise.api.v1.NamedBytes
+	112, // 223: reprise.api.v1.ClassicJoinResponse.members:type_name -> reprise.api.v1.KafkaMemberInfo
+	16,  // 224: reprise.api.v1.ClassicSyncRequest.shard:type_name -> reprise.api.v1.TopicRef
+	110, // 225: reprise.api.v1.ClassicSyncRequest.member:type_name -> reprise.api.v1.KafkaMember
+	113, // 226: reprise.api.v1.ClassicSyncRequest.assignments:type_name -> reprise.api.v1.NamedBytes
+	16,  // 227: reprise.api.v1.ClassicBeatRequest.shard:type_name -> reprise.api.v1.TopicRef
+	110, // 228: reprise.api.v1.ClassicBeatRequest.member:type_name -> reprise.api.v1.KafkaMember
+	16,  // 229: reprise.api.v1.ConsumerBeatRequest.shard:type_name -> reprise.api.v1.TopicRef
+	110, // 230: reprise.api.v1.ConsumerBeatRequest.member:type_name -> reprise.api.v1.KafkaMember
+	111, // 231: reprise.api.v1.ConsumerBeatRequest.client:type_name -> reprise.api.v1.KafkaClient
+	5,   // 232: reprise.api.v1.ConsumerBeatRequest.assignor:type_name -> reprise.api.v1.Assignor
+	184, // 233: reprise.api.v1.ConsumerBeatRequest.names:type_name -> reprise.api.v1.ConsumerBeatRequest.Names
+	185, // 234: reprise.api.v1.ConsumerBeatRequest.pattern:type_name -> reprise.api.v1.ConsumerBeatRequest.Pattern
+	186, // 235: reprise.api.v1.ConsumerBeatRequest.owned:type_name -> reprise.api.v1.ConsumerBeatRequest.Owned
+	88,  // 236: reprise.api.v1.ConsumerBeatResponse.keeps:type_name -> reprise.api.v1.GroupPartition
+	16,  // 237: reprise.api.v1.RemoveMembersRequest.shard:type_name -> reprise.api.v1.TopicRef
+	110, // 238: reprise.api.v1.RemoveMembersRequest.members:type_name -> reprise.api.v1.KafkaMember
+	0,   // 239: reprise.api.v1.RemoveMembersResponse.codes:type_name -> reprise.api.v1.Code
+	16,  // 240: reprise.api.v1.DeleteOffsetsRequest.shard:type_name -> reprise.api.v1.TopicRef
+	88,  // 241: reprise.api.v1.DeleteOffsetsRequest.partitions:type_name -> reprise.api.v1.GroupPartition
+	16,  // 242: reprise.api.v1.InitTransactorRequest.shard:type_name -> reprise.api.v1.TopicRef
+	126, // 243: reprise.api.v1.InitTransactorRequest.transactor:type_name -> reprise.api.v1.Transactor
+	16,  // 244: reprise.api.v1.AddToTransactionRequest.shard:type_name -> reprise.api.v1.TopicRef
+	126, // 245: reprise.api.v1.AddToTransactionRequest.transactor:type_name -> reprise.api.v1.Transactor
+	88,  // 246: reprise.api.v1.AddToTransactionRequest.partitions:type_name -> reprise.api.v1.GroupPartition
+	16,  // 247: reprise.api.v1.EndTransactionRequest.shard:type_name -> reprise.api.v1.TopicRef
+	126, // 248: reprise.api.v1.EndTransactionRequest.transactor:type_name -> reprise.api.v1.Transactor
+	126, // 249: reprise.api.v1.EnlistRequest.transactor:type_name -> reprise.api.v1.Transactor
+	88,  // 250: reprise.api.v1.TransactionInfo.partitions:type_name -> reprise.api.v1.GroupPartition
+	16,  // 251: reprise.api.v1.PauseCommitsRequest.shard:type_name -> reprise.api.v1.TopicRef
+	140, // 252: reprise.api.v1.PauseCommitsRequest.resume:type_name -> reprise.api.v1.CommitPause
+	140, // 253: reprise.api.v1.PauseCommitsResponse.pause:type_name -> reprise.api.v1.CommitPause
+	16,  // 254: reprise.api.v1.ListTransactionsRequest.shard:type_name -> reprise.api.v1.TopicRef
+	137, // 255: reprise.api.v1.ListTransactionsResponse.transactions:type_name -> reprise.api.v1.TransactionInfo
+	16,  // 256: reprise.api.v1.DescribeTransactionRequest.shard:type_name -> reprise.api.v1.TopicRef
+	137, // 257: reprise.api.v1.DescribeTransactionResponse.transaction:type_name -> reprise.api.v1.TransactionInfo
+	16,  // 258: reprise.api.v1.AbortTransactionRequest.shard:type_name -> reprise.api.v1.TopicRef
+	149, // 259: reprise.api.v1.PutUserRequest.credential:type_name -> reprise.api.v1.ScramCredential
+	149, // 260: reprise.api.v1.PutUserRequest.credential_sha512:type_name -> reprise.api.v1.ScramCredential
+	149, // 261: reprise.api.v1.AlterCredentialRequest.credential:type_name -> reprise.api.v1.ScramCredential
+	9,   // 262: reprise.api.v1.AuthorizeRequest.resource:type_name -> reprise.api.v1.Acl.Resource
+	8,   // 263: reprise.api.v1.AuthorizeRequest.operation:type_name -> reprise.api.v1.Acl.Operation
+	158, // 264: reprise.api.v1.AuthorizeResponse.resources:type_name -> reprise.api.v1.Authorized
+	9,   // 265: reprise.api.v1.Authorized.resource:type_name -> reprise.api.v1.Acl.Resource
+	8,   // 266: reprise.api.v1.Authorized.operations:type_name -> reprise.api.v1.Acl.Operation
+	163, // 267: reprise.api.v1.DescribeUsersResponse.users:type_name -> reprise.api.v1.UserInfo
+	149, // 268: reprise.api.v1.UserInfo.credential:type_name -> reprise.api.v1.ScramCredential
+	149, // 269: reprise.api.v1.UserInfo.credential_sha512:type_name -> reprise.api.v1.ScramCredential
+	8,   // 270: reprise.api.v1.Acl.operation:type_name -> reprise.api.v1.Acl.Operation
+	9,   // 271: reprise.api.v1.Acl.resource:type_name -> reprise.api.v1.Acl.Resource
+	10,  // 272: reprise.api.v1.Acl.pattern:type_name -> reprise.api.v1.Acl.Pattern
+	11,  // 273: reprise.api.v1.Acl.permission:type_name -> reprise.api.v1.Acl.Permission
+	164, // 274: reprise.api.v1.CreateAclsRequest.acls:type_name -> reprise.api.v1.Acl
+	164, // 275: reprise.api.v1.DeleteAclsRequest.filters:type_name -> reprise.api.v1.Acl
+	164, // 276: reprise.api.v1.DeleteAclsResponse.deleted:type_name -> reprise.api.v1.Acl
+	164, // 277: reprise.api.v1.DescribeAclsRequest.filter:type_name -> reprise.api.v1.Acl
+	164, // 278: reprise.api.v1.DescribeAclsResponse.acls:type_name -> reprise.api.v1.Acl
+	173, // 279: reprise.api.v1.PeerBatch.raft:type_name -> reprise.api.v1.RaftMessage
+	174, // 280: reprise.api.v1.PeerBatch.leaders:type_name -> reprise.api.v1.LeaderHint
+	172, // 281: reprise.api.v1.PeerBatch.parts:type_name -> reprise.api.v1.EntryPart
+	173, // 282: reprise.api.v1.EntryPart.append:type_name -> reprise.api.v1.RaftMessage
+	175, // 283: reprise.api.v1.AlterQuotasRequest.quotas:type_name -> reprise.api.v1.Quota
+	175, // 284: reprise.api.v1.DescribeQuotasResponse.quotas:type_name -> reprise.api.v1.Quota
+	16,  // 285: reprise.api.v1.AwaitRecordsRequest.Position.topic:type_name -> reprise.api.v1.TopicRef
+	88,  // 286: reprise.api.v1.ConsumerBeatRequest.Owned.partitions:type_name -> reprise.api.v1.GroupPartition
+	287, // [287:287] is the sub-list for method output_type
+	287, // [287:287] is the sub-list for method input_type
+	287, // [287:287] is the sub-list for extension type_name
+	287, // [287:287] is the sub-list for extension extendee
+	0,   // [0:287] is the sub-list for field type_name
 }
 
 func init() { file_broker_api_api_proto_init() }
@@ -16193,6 +16338,7 @@ func file_broker_api_api_proto_init() {
 		(*Request_ElectLeader)(nil),
 		(*Request_RemoveNode)(nil),
 		(*Request_DrainNode)(nil),
+		(*Request_DemoteNode)(nil),
 		(*Request_RecoverPartition)(nil),
 		(*Request_EndRecovery)(nil),
 		(*Request_Resolve)(nil),
@@ -16259,6 +16405,7 @@ func file_broker_api_api_proto_init() {
 		(*Response_ElectLeader)(nil),
 		(*Response_RemoveNode)(nil),
 		(*Response_DrainNode)(nil),
+		(*Response_DemoteNode)(nil),
 		(*Response_RecoverPartition)(nil),
 		(*Response_EndRecovery)(nil),
 		(*Response_Resolve)(nil),
@@ -16309,20 +16456,20 @@ func file_broker_api_api_proto_init() {
 	}
 	file_broker_api_api_proto_msgTypes[29].OneofWrappers = []any{}
 	file_broker_api_api_proto_msgTypes[42].OneofWrappers = []any{}
-	file_broker_api_api_proto_msgTypes[69].OneofWrappers = []any{}
 	file_broker_api_api_proto_msgTypes[71].OneofWrappers = []any{}
-	file_broker_api_api_proto_msgTypes[80].OneofWrappers = []any{}
-	file_broker_api_api_proto_msgTypes[106].OneofWrappers = []any{}
-	file_broker_api_api_proto_msgTypes[161].OneofWrappers = []any{}
-	file_broker_api_api_proto_msgTypes[168].OneofWrappers = []any{}
-	file_broker_api_api_proto_msgTypes[169].OneofWrappers = []any{}
+	file_broker_api_api_proto_msgTypes[73].OneofWrappers = []any{}
+	file_broker_api_api_proto_msgTypes[82].OneofWrappers = []any{}
+	file_broker_api_api_proto_msgTypes[108].OneofWrappers = []any{}
+	file_broker_api_api_proto_msgTypes[163].OneofWrappers = []any{}
+	file_broker_api_api_proto_msgTypes[170].OneofWrappers = []any{}
+	file_broker_api_api_proto_msgTypes[171].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_broker_api_api_proto_rawDesc), len(file_broker_api_api_proto_rawDesc)),
 			NumEnums:      12,
-			NumMessages:   173,
+			NumMessages:   175,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -108,11 +108,13 @@ func (x *DescribeProducersResponse) inResponse() isResponse_Body {
 }
 
 func (x *DrainNodeRequest) inRequest() isRequest_Body        { return &Request_DrainNode{x} }
+func (x *DemoteNodeRequest) inRequest() isRequest_Body       { return &Request_DemoteNode{x} }
 func (x *RecoverPartitionRequest) inRequest() isRequest_Body { return &Request_RecoverPartition{x} }
 func (x *EndRecoveryRequest) inRequest() isRequest_Body      { return &Request_EndRecovery{x} }
 func (x *ResolveRequest) inRequest() isRequest_Body          { return &Request_Resolve{x} }
 
 func (x *DrainNodeResponse) inResponse() isResponse_Body        { return &Response_DrainNode{x} }
+func (x *DemoteNodeResponse) inResponse() isResponse_Body       { return &Response_DemoteNode{x} }
 func (x *RecoverPartitionResponse) inResponse() isResponse_Body { return &Response_RecoverPartition{x} }
 func (x *EndRecoveryResponse) inResponse() isResponse_Body      { return &Response_EndRecovery{x} }
 func (x *ResolveResponse) inResponse() isResponse_Body          { return &Response_Resolve{x} }

@@ -47,6 +47,7 @@ var names = []string{
 	"node back",
 	"node failed",
 	"node has another address",
+	"node keeps failing, and waits before it leads again",
 	"node lost",
 	"node serves",
 	"offset fetch waits for a transaction",

@@ -86,7 +86,7 @@ func (d decider) decisions(topic, group string) []decision {
 		{&api.ListGroupsRequest{}, true},
 		{&api.AuthorizeRequest{Resource: api.Acl_TOPIC, Names: []string{topic}, Operation: api.Acl_READ}, reads},
 		{&api.MoveReplicaRequest{}, alters}, {&api.ReassignRequest{}, alters}, {&api.ElectLeaderRequest{}, alters}, {&api.RemoveNodeRequest{}, alters},
-		{&api.DrainNodeRequest{}, alters}, {&api.RecoverPartitionRequest{}, alters},
+		{&api.DrainNodeRequest{}, alters}, {&api.DemoteNodeRequest{}, alters}, {&api.RecoverPartitionRequest{}, alters},
 		{&api.PutUserRequest{}, alters}, {&api.AlterCredentialRequest{}, alters}, {&api.DeleteUserRequest{}, alters},
 		{&api.CreateAclsRequest{}, alters}, {&api.DeleteAclsRequest{}, alters},
 		{&api.DescribeNodeRequest{}, inspects}, {&api.DescribeUsersRequest{}, inspects}, {&api.DescribeAclsRequest{}, inspects},
