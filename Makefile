@@ -12,7 +12,7 @@ TEST     = $(GO) tool gotestsum --format-hide-empty-pkg --raw-command -- $(GO) t
 # Many tests mostly wait, so more of them run at a time than there are cores.
 CROWD    = -p $$((2 * $(JOBS))) -parallel $$((2 * $(JOBS)))
 
-.PHONY: sim test dev demo record-demo e2e soak clients race lint generate campaign planted regressions mutants coverage fuzz build dist bench benchtest benchdiff
+.PHONY: sim test dev demo record-demo e2e soak overload clients race lint generate campaign planted regressions mutants coverage fuzz build dist bench benchtest benchdiff
 
 # 60 seeded clusters with faults, every history checked.
 sim:
@@ -48,6 +48,14 @@ TIME = 1h
 RATE = 6
 soak:
 	$(GO) test -C cmd/e2e/soak -vet=off -v -timeout 0 -run TestSoak -time '$(TIME)' -rate '$(RATE)' -out '$(CURDIR)/out/soak'
+
+# Real nodes in network namespaces, flooded for TIME at each rate of MBITS. It needs root, and logs to
+# out/overload. The build comes first, because the namespaces cannot download modules.
+MBITS      = 100,1000
+PARTITIONS = 500
+overload: TIME = 3m
+overload: build
+	$(GO) test -C cmd/e2e/overload -vet=off -v -timeout 0 -mbits '$(MBITS)' -time '$(TIME)' -partitions '$(PARTITIONS)' -out '$(CURDIR)/out/overload'
 
 # Kafka's clients in all languages, Kafka Streams, Kafka Connect and franz-go's own tests, against real
 # nodes. It needs Python 3, Node.js, Java 17 and Maven, and installs the clients under out/clients.

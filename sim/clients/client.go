@@ -108,7 +108,11 @@ func (c *Clients) newWorker(one *Client) application {
 }
 
 func (w *worker) Start() {
-	w.startOwn(attemptOf(w.Index), func(client *core.Client) {
+	attempt := attemptOf(w.Index)
+	if w.clients.run.Plan.Overload.Used() {
+		attempt = longAttempt // on a busy disk, every sync may outlast a short attempt
+	}
+	w.startOwn(attempt, func(client *core.Client) {
 		w.runner.Start(client)
 		if p := w.clients.run.Plan; w.Index < p.Workload.Scanners && !p.Unrestricted {
 			w.startScanner(client)

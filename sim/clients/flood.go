@@ -6,22 +6,15 @@ import (
 	"github.com/reprise-mq/reprise/workloads/runner"
 )
 
-// flooder is a producer of a plan.Overload that uses our own client.
-type flooder struct{ worker }
-
-// newFlooder returns a producer that skips the operations which it has not begun when the load ends.
+// newFlooder returns a producer of a plan.Overload. It skips the operations that it has not begun when the load ends.
 func (c *Clients) newFlooder(one *Client) application {
 	o, ops := &c.run.Plan.Overload, c.run.Plan.Flood(one.Index)
 	lasts := func() bool { return c.run.World.Agenda.Now() < c.run.At(o.Length) && !c.run.Healed() }
 	if one.Index%2 == 1 {
 		return kafkaclient.NewFlooder(one.kafkaConfig(), ops, lasts)
 	}
-	return &flooder{worker{Client: one, runner: runner.New(runner.Config{
+	return &worker{Client: one, runner: runner.New(runner.Config{
 		Log: c.logOf(one.Host), Ops: ops, Window: o.Window, Timeout: timeout, Done: one.finish,
 		There: func(string, api.Partition) bool { return lasts() },
-	})}}
-}
-
-func (f *flooder) Start() {
-	f.startOwn(longAttempt, f.runner.Start)
+	})}
 }
