@@ -22,7 +22,7 @@ func TestScenarios(t *testing.T) {
 			if err := p.check(); err != nil {
 				t.Errorf("%s, seed %d: %v", s.Name, seed, err)
 			}
-			if len(p.Faults) == 0 || len(p.Scenario.Kinds) == 0 || len(p.Operations) == 0 {
+			if (len(p.Faults) == 0 || len(p.Scenario.Kinds) == 0) && !p.Overload.Used() || len(p.Operations) == 0 {
 				t.Errorf("%s, seed %d: %d faults of kinds %v, %d operations", s.Name, seed, len(p.Faults), p.Scenario.Kinds, len(p.Operations))
 			}
 			if slices.ContainsFunc(p.Scenario.Kinds, func(k Kind) bool { return !slices.Contains(kindsOf(p.Faults), k) }) {

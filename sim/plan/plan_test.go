@@ -36,6 +36,7 @@ func TestBadPlans(t *testing.T) {
 		{`"faults": [`, `"faults": [{"kind":"crash-loop","strength":101},`, "strength 101"},
 		{`"faults": [`, `"faults": [{"kind":"bit-flip","strength":1,"target":{"role":"leader"}},`, "target.node"},
 		{`"faults": [`, `"faults": [{"kind":"pause","target":{"role":"follower","nth":-1}},`, "not negative"},
+		{`"faults": [`, `"overload": {"producers": 2}, "faults": [`, "link_rate 0"},
 		{`"do": "`, `"do": "sing-`, "sing-"},
 		{`{`, `[`, ""},
 		{`"nodes": 3`, `"knots": 3`, `line 1: "nodes" is missing`},
