@@ -1,6 +1,7 @@
 package rpc
 
 import (
+	"container/list"
 	"context"
 	"errors"
 	"net"
@@ -26,31 +27,27 @@ const (
 // errTooMuch ends a connection that has sent more than strangerBytes.
 var errTooMuch = errors.New("rpc: a stranger has sent more than it takes to say who it is")
 
-// listener limits how many connections are open. Further connections wait in the operating system.
+// listener applies the node's limits on connections.
 type listener struct {
 	net.Listener
 	// number counts the node's listeners from 0.
 	number uint32
 	// patience is how long a connection may stay before someone authenticates on it.
 	patience time.Duration
-	// places is a semaphore for all listeners of the node: each open connection holds a token, and so
-	// does a pending Accept.
-	places chan struct{}
-	// full is called each time that the limit is reached.
-	full func()
+	// places is shared by all listeners of the node. Its mutex guards closed.
+	places *places
+	closed bool
 	// hello, if not nil, is called with the address of a client that begins a TLS handshake.
-	hello  func(who string)
-	once   sync.Once
-	closed chan struct{}
+	hello func(who string)
 }
 
-func newListener(l net.Listener, places chan struct{}, full func()) *listener {
-	return &listener{Listener: l, patience: strangerTime, places: places, full: full, closed: make(chan struct{})}
+func newListener(l net.Listener, places *places) *listener {
+	return &listener{Listener: l, patience: strangerTime, places: places}
 }
 
 // listener wraps l to apply the node's limits on connections.
 func (n *Network) listener(number uint32, l net.Listener) net.Listener {
-	made := newListener(l, n.places, n.full)
+	made := newListener(l, n.places)
 	made.number = number
 	if !n.secure {
 		made.hello = n.speaksTLS
@@ -60,45 +57,30 @@ func (n *Network) listener(number uint32, l net.Listener) net.Listener {
 
 // Accept implements net.Listener.
 func (l *listener) Accept() (net.Conn, error) {
-	if !l.enter() {
-		return nil, net.ErrClosed
+	if l.number > 0 {
+		l.places.await(l)
 	}
 	conn, err := l.Listener.Accept()
 	if err != nil {
-		l.leave()
 		return nil, err
 	}
 	giveUpAfter(conn, aliveTimeout)
-	c := &accepted{Conn: conn, listener: l.number, hello: l.hello, leave: sync.OnceFunc(l.leave)}
+	c := &accepted{Conn: conn, listener: l.number, hello: l.hello}
+	c.leave = func() { l.places.leave(c) }
+	if displaced := l.places.enter(c); displaced != nil {
+		_ = displaced.Conn.Close() // fails only if it is closed already
+	}
 	c.late = time.AfterFunc(l.patience, func() {
 		if !c.trusted.Load() {
-			_ = conn.Close() // its server then calls c.Close, which releases the token in l.places
+			_ = conn.Close() // its server then calls c.Close, which frees its place
 		}
 	})
 	return &bufferedConn{Conn: c}, nil
 }
 
-// enter waits until the limit allows another connection. It returns false if the listener closes.
-func (l *listener) enter() bool {
-	select {
-	case l.places <- struct{}{}:
-		return true
-	default:
-		l.full()
-	}
-	select {
-	case l.places <- struct{}{}:
-		return true
-	case <-l.closed:
-		return false
-	}
-}
-
-func (l *listener) leave() { <-l.places }
-
 // Close implements net.Listener.
 func (l *listener) Close() error {
-	l.once.Do(func() { close(l.closed) })
+	l.places.close(l)
 	return l.Listener.Close()
 }
 
@@ -109,6 +91,10 @@ type accepted struct {
 	listener uint32
 	// trusted is set once someone has authenticated on the connection.
 	trusted atomic.Bool
+	// kafka is set after the handshake, if the connection does not speak gRPC.
+	kafka atomic.Bool
+	// place belongs to places. It is nil once the connection has lost it.
+	place *list.Element
 	// metered is set after the handshake, if the connection speaks gRPC.
 	metered *credit.Conn
 	// heard counts the bytes read before the connection was trusted. Only Read uses it.

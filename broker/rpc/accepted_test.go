@@ -13,7 +13,6 @@ import (
 	"github.com/reprise-mq/reprise/broker/access"
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/env"
-	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 )
@@ -73,7 +72,7 @@ func TestOthersSendMuch(t *testing.T) {
 // A connection on which nobody authenticates is closed after a while. One authenticated link keeps
 // it open.
 func TestSilentConnectionsEnd(t *testing.T) {
-	l := newListener(listen(t, "127.0.0.1:0"), make(chan struct{}, 2), func() {})
+	l := newListener(listen(t, "127.0.0.1:0"), newPlaces(2, func() {}))
 	l.patience = 300 * time.Millisecond
 	defer l.Close()
 	dial := func() (ours, theirs net.Conn) {
@@ -123,44 +122,59 @@ func TestStrangePeersAreFew(t *testing.T) {
 	s.await("a place for the next", func() bool { return s.gate.Peers.Present.Load() == 0 })
 }
 
-// When a node has as many connections as it may have, it reports that once. It accepts the next
-// connection when one of the others ends.
+// The node has 4 places, of which one is its reserve.
 func TestConnectionsAreFew(t *testing.T) {
-	l, n := listen(t, "127.0.0.1:0"), &notes{}
+	l, extra, n := listen(t, "127.0.0.1:0"), listen(t, "127.0.0.1:0"), &notes{}
 	s := served{NewNetwork(env.Endpoint(l.Addr().String()), n, Credentials{}), n, t}
 	var full atomic.Int64
-	s.LimitTo(2, func() { full.Add(1) })
+	s.LimitTo(4, func() { full.Add(1) })
 	go s.Serve(l)
 	t.Cleanup(s.Close)
-	send := func(link grpc.BidiStreamingClient[Requests, Responses], id uint64) {
-		if err := link.Send(&Requests{Requests: []*api.Request{produce(id, api.Acks_ALL)}}); err != nil {
-			t.Error(err)
+	heard := func(send func() error) env.Endpoint {
+		before := s.count()
+		if err := send(); err != nil {
+			t.Fatal(err)
 		}
+		s.await("a message", func() bool { return s.count() > before })
+		return s.sender(before)
 	}
-	conn, second := s.conn(), s.link()
-	first, err := NewBrokerClient(conn).Link(t.Context())
-	if err != nil {
-		t.Fatal(err)
+	var leaked []io.Closer
+	leak := func() error {
+		conn := s.conn()
+		link, err := NewBrokerClient(conn).Link(t.Context())
+		if leaked = append(leaked, conn); err != nil {
+			return err
+		}
+		return link.Send(&Requests{Requests: []*api.Request{produce(1, api.Acks_ALL)}})
 	}
-	send(first, 1)
-	send(second, 2)
-	s.await("two clients", func() bool { return s.count() == 2 })
-	waits, err := net.Dial("tcp", string(s.address))
+	oldest, _, third, fourth := heard(leak), heard(leak), heard(leak), heard(leak)
+	exchange := s.exchange()
+	asPeer := func() error {
+		return exchange.Send(&Frames{From: "host:1", Frames: [][]byte{api.EncodeFrame(batchFrom(1))}})
+	}
+	heard(asPeer)
+	s.checkRoundTrip()
+	s.await("the displacement of the newest clients", func() bool { return s.hasLost(third) && s.hasLost(fourth) })
+	if heard(asPeer); s.hasLost(oldest) {
+		t.Error("an old client is displaced")
+	}
+
+	go s.ServeAs(1, extra)
+	waits, err := net.Dial("tcp", extra.Addr().String())
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer waits.Close()
+	leaked[0].Close()
 	waits.SetReadDeadline(time.Now().Add(100 * time.Millisecond))
 	if _, err := waits.Read(make([]byte, 1)); !errors.Is(err, os.ErrDeadlineExceeded) {
-		t.Errorf("a third connection: %v", err)
+		t.Errorf("an extra listener takes the reserve: %v", err)
 	}
-	send(first, 3)
-	s.await("a client's next request", func() bool { return s.count() == 3 })
-	waits.Close()
-	conn.Close()
-	third := s.link()
-	send(third, 4)
-	s.await("a client in its place", func() bool { return s.count() == 4 })
+	leaked[1].Close()
+	waits.SetReadDeadline(time.Now().Add(time.Minute))
+	if _, err := waits.Read(make([]byte, 1)); err != nil {
+		t.Errorf("with a free place: %v", err)
+	}
 	if n := full.Load(); n != 1 {
 		t.Errorf("it was said %d times that there are too many", n)
 	}

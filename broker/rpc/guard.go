@@ -29,6 +29,9 @@ func (n *Network) GuardBy(g Guard) (err error) {
 	if g.PeerSecret != "" {
 		n.secret, err = derive(peerUser, g.PeerSecret, randomBytes(access.SaltBytes))
 	}
+	if g.SecondPeerSecret != "" && err == nil {
+		n.secondSecret, err = derive(peerUser, g.SecondPeerSecret, n.secret.Salt)
+	}
 	return err
 }
 

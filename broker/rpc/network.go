@@ -16,6 +16,8 @@ import (
 	"github.com/reprise-mq/reprise/broker/internal/memory"
 	"github.com/reprise-mq/reprise/broker/internal/session"
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 	"google.golang.org/grpc/tap"
 )
 
@@ -29,12 +31,11 @@ type Network struct {
 	secret  access.Credential // derived from Guard.PeerSecret
 	probes  *ownProbes
 	secure  bool // whether the server uses TLS
-	// places has room for as many tokens as connections may be open.
-	places chan struct{}
+	places  *places
+	// secondSecret is derived from Guard.SecondPeerSecret, with the salt of secret.
+	secondSecret access.Credential
 	// open counts the accepted connections that speak gRPC.
 	open atomic.Int64
-	// full is called once, when that limit is first reached.
-	full func()
 	// budgets is the memory for all clients of the node.
 	budgets *budget.Set
 	// serveKafka is nil if all connections go to gRPC.
@@ -56,8 +57,7 @@ func NewNetwork(address env.Endpoint, inbox Inbox, c Credentials) *Network {
 		inbox:   inbox,
 		peers:   newDialer(inbox, c),
 		probes:  newOwnProbes(),
-		places:  make(chan struct{}, maxConnections),
-		full:    func() {},
+		places:  newPlaces(maxConnections, func() {}),
 		gate:    session.NewGate(inbox),
 		heard:   make(map[env.Endpoint]*peerLink),
 		closing: make(chan struct{}),
@@ -87,11 +87,10 @@ func (n *Network) DialBy(dial func(context.Context, string) (net.Conn, error)) {
 // a peer.
 func (n *Network) report(what, who, why string) { n.gate.Report(what, who, why) }
 
-// LimitTo limits how many connections are open at the same time. Further connections wait until an
-// open one ends. full is called when the limit is first reached, and must not block. Call LimitTo
-// before Serve.
+// LimitTo limits how many connections are open at the same time; see places. full is called when the
+// limit is first reached, and must not block. Call LimitTo before Serve.
 func (n *Network) LimitTo(connections int, full func()) {
-	n.places, n.full = make(chan struct{}, min(connections, maxConnections)), sync.OnceFunc(full)
+	n.places = newPlaces(min(connections, maxConnections), sync.OnceFunc(full))
 }
 
 // ObserveBy sets a function to call for every answered request of a client. The function must not
@@ -176,9 +175,17 @@ type exchange struct {
 }
 
 func (n *Network) openExchange(ctx context.Context, conn *grpc.ClientConn) (stream, error) {
+	s, err := n.openExchangeBy(ctx, conn, n.gate.PeerSecret)
+	if status.Code(err) == codes.Unauthenticated && n.gate.SecondPeerSecret != "" {
+		return n.openExchangeBy(ctx, conn, n.gate.SecondPeerSecret)
+	}
+	return s, err
+}
+
+func (n *Network) openExchangeBy(ctx context.Context, conn *grpc.ClientConn, secret string) (stream, error) {
 	s, err := NewPeerClient(conn).Exchange(ctx)
-	if err == nil && n.gate.PeerSecret != "" {
-		err = prove(peerUser, n.gate.PeerSecret, func(m *Sasl) error {
+	if err == nil && secret != "" {
+		err = prove(peerUser, secret, func(m *Sasl) error {
 			return s.Send(&Frames{From: string(n.address), Sasl: m})
 		}, s.Recv)
 	}

@@ -68,6 +68,7 @@ func (s *peerService) read(stream grpc.BidiStreamingServer[Frames, Sasl], heard 
 		return err
 	}
 	admitted()
+	s.network.places.keep(connectionOf(stream.Context()))
 	from := batch.From
 	if _, port, err := net.SplitHostPort(from); err != nil || port == "" || session.IsClient(env.Endpoint(from)) {
 		return errFrom
@@ -167,7 +168,12 @@ func (n *Network) authenticatePeer(stream grpc.BidiStreamingServer[Frames, Sasl]
 			n.report("a peer is not let in", remoteAddress(stream.Context()), errStranger.Error())
 			return nil, errStranger
 		}
+		second := login.Fork(n.secondSecret)
 		data, err := login.Step(batch.Sasl.Data)
+		if err != nil && n.gate.SecondPeerSecret != "" {
+			login = second
+			data, err = login.Step(batch.Sasl.Data)
+		}
 		if err != nil {
 			time.Sleep(session.FailurePause)
 			n.report("a peer is not let in", remoteAddress(stream.Context()), "it shows another peer secret; all nodes of a cluster have the same")

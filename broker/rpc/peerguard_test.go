@@ -26,6 +26,21 @@ func TestPeersShareASecret(t *testing.T) {
 	a.await("an answer", func() bool { return a.count() == 1 })
 }
 
+func TestOneCommonSecretIsEnough(t *testing.T) {
+	both := serveGuarded(t, Guard{PeerSecret: "new", SecondPeerSecret: "old"})
+	for i, secret := range []string{"old", "new"} {
+		one := serveGuarded(t, Guard{PeerSecret: secret})
+		one.Send(both.address, batchFrom(1))
+		both.Send(one.address, batchFrom(1))
+		one.await("a message each way by the secret "+secret, func() bool { return one.count() == 1 && both.count() == i+1 })
+	}
+	other := serveGuarded(t, Guard{PeerSecret: "third", SecondPeerSecret: "fourth"})
+	other.Send(both.address, batchFrom(1))
+	if other.await("the loss of the link", func() bool { return other.hasLost(both.address) }); both.count() != 2 {
+		t.Error("a node without either secret is heard")
+	}
+}
+
 // A node ignores whatever a sender without the peer secret sends, and tells the sender nothing.
 func TestStrangersAreNoPeers(t *testing.T) {
 	s := serveGuarded(t, Guard{PeerSecret: "secret"})

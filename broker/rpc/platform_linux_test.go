@@ -10,7 +10,7 @@ import (
 // An accepted connection has TCP_USER_TIMEOUT set. The listener must set it, because gRPC does so
 // only for a bare *net.TCPConn, and the listener hands it a wrapper.
 func TestAcceptedConnectionsGiveUp(t *testing.T) {
-	l := newListener(listen(t, "127.0.0.1:0"), make(chan struct{}, 1), func() {})
+	l := newListener(listen(t, "127.0.0.1:0"), newPlaces(1, func() {}))
 	defer l.Close()
 	theirs, err := net.Dial("tcp", l.Addr().String())
 	if err != nil {

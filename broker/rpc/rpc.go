@@ -55,7 +55,7 @@ const (
 	// maxDialed limits the links that a process opens.
 	maxDialed = 1024
 	// maxConnections limits a node's connections from clients and peers.
-	maxConnections = session.MaxSessions + maxDialed
+	maxConnections = 16384 + maxDialed
 	// maxStreams limits the concurrent streams and unary RPCs on one connection. Further ones wait
 	// at the client.
 	maxStreams = 128

@@ -56,6 +56,7 @@ func (s splitter) ServerHandshake(conn net.Conn) (net.Conn, credentials.AuthInfo
 		c.metered = n.meter(secured, c)
 		return c.metered, info, nil
 	}
+	c.kafka.Store(true)
 	// gRPC, too, clears the deadline of its handshake, but only after this method. That does no harm,
 	// because a Socket has no deadlines.
 	_ = conn.SetDeadline(time.Time{}) // fails only if the connection is closed

@@ -57,9 +57,13 @@ const confirmTime = time.Second
 // guard configures authentication and authorization, and the log lines about them.
 func (s *Server) guard(auth Auth) error {
 	s.network.LogRenewalsTo(s.log)
+	if auth.SecondPeerSecret != "" {
+		s.log.Warn("the node accepts two peer secrets", "try", "remove the old one from --peer-secret-file when all nodes have the new one")
+	}
 	return s.network.GuardBy(rpc.Guard{
-		Required: auth.Required, SuperUsers: auth.SuperUsers, PeerSecret: auth.PeerSecret, PlainWithoutTLS: auth.PlainWithoutTLS,
-		View: s.access.view.Load, Confirm: s.confirm, HasQuotas: s.access.hasQuotas.Load, Report: newWarnings(s.log).warn,
+		Required: auth.Required, SuperUsers: auth.SuperUsers, PeerSecret: auth.PeerSecret, SecondPeerSecret: auth.SecondPeerSecret,
+		PlainWithoutTLS: auth.PlainWithoutTLS,
+		View:            s.access.view.Load, Confirm: s.confirm, HasQuotas: s.access.hasQuotas.Load, Report: newWarnings(s.log).warn,
 	})
 }
 

@@ -105,10 +105,11 @@ type Server struct {
 
 // Auth configures authentication and authorization; see rpc.Guard for the fields.
 type Auth struct {
-	Required        bool
-	SuperUsers      []string
-	PeerSecret      string
-	PlainWithoutTLS bool
+	Required         bool
+	SuperUsers       []string
+	PeerSecret       string
+	SecondPeerSecret string
+	PlainWithoutTLS  bool
 }
 
 // ownNames are the files and folders that a node keeps at the top of its data folder.

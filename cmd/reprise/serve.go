@@ -122,7 +122,7 @@ so all nodes may have one command line. A node that has data needs neither.`,
 	flags.BoolVar(&f.insecure, "insecure", false, "listen to other machines without TLS and --auth: whoever reaches the port can read and change everything")
 	flags.BoolVar(&f.auth, "auth", false, "let in only clients that show a password or, with --tls-ca, a certificate, and let them do what ACLs allow")
 	flags.StringVar(&f.superUsers, "super-users", "", "principals that may do everything, such as \"User:admin;User:CN=node\"")
-	flags.StringVar(&f.peerSecretFile, "peer-secret-file", "", "`file` whose first line is what the nodes of the cluster, and nobody else, know; without it --auth takes certificates of super users for nodes")
+	flags.StringVar(&f.peerSecretFile, "peer-secret-file", "", "`file` whose first line is what the nodes of the cluster, and nobody else, know; while that changes, the second line has the other secret; without it --auth takes certificates of super users for nodes")
 	flags.BoolVar(&f.plainWithoutTLS, "sasl-plain-without-tls", false, "accept SASL PLAIN without TLS, as behind a proxy that ends TLS: whoever can read that traffic learns the passwords")
 	flags.StringVar(&f.firstUser, "first-user", "", "user to make while the cluster has none")
 	flags.StringVar(&f.firstPasswordFile, "first-password-file", "", "`file` whose first line is the password of --first-user")

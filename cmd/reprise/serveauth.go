@@ -41,11 +41,8 @@ func (f *serveFlags) authentication() (auth server.Auth, first *api.PutUserReque
 		auth.SuperUsers = append(auth.SuperUsers, principal)
 	}
 	if f.peerSecretFile != "" {
-		if auth.PeerSecret, err = readPassword("--peer-secret-file", f.peerSecretFile); err != nil {
+		if auth.PeerSecret, auth.SecondPeerSecret, err = readPeerSecrets(f.peerSecretFile); err != nil {
 			return auth, nil, err
-		}
-		if !rpc.ValidPeerSecret(auth.PeerSecret) {
-			return auth, nil, fmt.Errorf("--peer-secret-file: the first line of %s has characters that no password may have; create it with 'openssl rand -hex 32'", f.peerSecretFile)
 		}
 	}
 	if f.auth && auth.PeerSecret == "" {

@@ -69,24 +69,39 @@ func newPassword(file string, in io.Reader) (string, error) {
 
 // readPassword reads a password from the first line of a file. Its errors name the flag.
 func readPassword(flag, file string) (string, error) {
+	password, _, err := readPasswordLines(flag, file)
+	return password, err
+}
+
+// readPasswordLines is readPassword that also returns the second line.
+func readPasswordLines(flag, file string) (first, second string, err error) {
 	f, err := os.Open(file)
 	if err != nil {
-		return "", cli.Usagef("%s: %v", flag, err)
+		return "", "", cli.Usagef("%s: %v", flag, err)
 	}
 	defer func() { _ = f.Close() }()
-	line, err := firstLine(f)
-	if err != nil {
-		return "", cli.Usagef("%s: %v", flag, err)
+	lines := bufio.NewReader(textfile.NewReader(f))
+	first, err = nextLine(lines)
+	// A terminal or a pipe may never send a second line.
+	if info, unknown := f.Stat(); err == nil && (lines.Buffered() > 0 || unknown == nil && info.Mode().IsRegular()) {
+		second, err = nextLine(lines)
 	}
-	if line == "" {
-		return "", cli.Usagef("%s: the first line of %s is empty; write the password there", flag, file)
+	switch {
+	case err != nil:
+		return "", "", cli.Usagef("%s: %v", flag, err)
+	case first == "":
+		return "", "", cli.Usagef("%s: the first line of %s is empty; write the password there", flag, file)
 	}
-	return line, nil
+	return first, second, nil
 }
 
 // firstLine reads the first line, without its line terminator.
 func firstLine(from io.Reader) (string, error) {
-	line, err := bufio.NewReader(textfile.NewReader(from)).ReadString('\n')
+	return nextLine(bufio.NewReader(textfile.NewReader(from)))
+}
+
+func nextLine(from *bufio.Reader) (string, error) {
+	line, err := from.ReadString('\n')
 	if errors.Is(err, io.EOF) {
 		err = nil
 	}

@@ -27,6 +27,8 @@ type Guard struct {
 	SuperUsers []string
 	// PeerSecret is the secret shared by all nodes of the cluster.
 	PeerSecret string
+	// SecondPeerSecret, if not empty, is as good as PeerSecret. So the secret can change node by node.
+	SecondPeerSecret string
 	// PlainWithoutTLS allows PLAIN on links that the node does not encrypt, as behind a proxy that ends TLS.
 	PlainWithoutTLS bool
 	// View returns the users and ACLs that the node has applied, or nil if it has none yet. The
@@ -42,8 +44,9 @@ type Guard struct {
 }
 
 const (
-	// MaxSessions limits how many sessions are open at once.
-	MaxSessions = 16384
+	// MaxSessions limits how many sessions are open at once. It is above the limit on connections, so that
+	// leaked ones leave a session for an operator.
+	MaxSessions = 18 << 10
 	// MaxPending limits the unanswered requests of a session. Further requests fail with OVERLOADED.
 	MaxPending = 4096
 	// FailurePause delays the answer to a wrong password, as in Kafka. It slows down guessing.

@@ -76,6 +76,16 @@ func (c *Conversation) Step(message []byte) ([]byte, error) {
 	return []byte(reply), nil
 }
 
+// Fork returns a copy of the conversation that checks the proof against another credential for SCRAM-SHA-256.
+// That needs the same salt and iterations, because the challenge has named them.
+func (c *Conversation) Fork(other access.Credential) *Conversation {
+	fork := *c
+	if c.user.Credential != (access.Credential{}) {
+		fork.user.Credential = other
+	}
+	return &fork
+}
+
 // Proven reports whether the other side knows the password of an existing user.
 func (c *Conversation) Proven() bool { return c.proven }
 
