@@ -37,6 +37,7 @@ func (h *handlers) write(g *group, w checkedWrite) {
 	default:
 		h.jobs.Add(owner, jobs.Job{
 			Bytes: w.bytes,
+			Large: !w.plain && w.bytes > h.limits.CheckBytes,
 			Work:  func(c *batch.Checker) { c.StepBytes = stepBytes; w.check(c) },
 			Done:  func() { h.decideLater(g.id, w) },
 		})

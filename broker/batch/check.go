@@ -30,6 +30,8 @@ type Checker struct {
 	// StepBytes, if it is not 0, is how much a check decompresses at once; see ErrUnfinished. A batch may then
 	// take LargestBytes when decompressed, and there is no ErrBusy.
 	StepBytes int
+	// OneStep makes Complete return ErrUnfinished too, for a caller without the memory for a whole record.
+	OneStep bool
 	// unfinished is the scan that the last check has begun, and finished the one given to Resume.
 	unfinished, finished *Scan
 

@@ -163,6 +163,7 @@ type streamWriter interface {
 
 func appendCompressed(dst, src []byte, w streamWriter) []byte {
 	out := bytes.NewBuffer(dst)
+	defer func() { *out = bytes.Buffer{} }() // or an idle writer would keep the batch in memory
 	w.Reset(out)
 	_, err := w.Write(src)
 	if err == nil {

@@ -40,7 +40,9 @@ func (c *gzipCodec) Decompress(src []byte, limit int) ([]byte, error) {
 
 // AppendDecompressed reads gzip members to the end of src.
 func (c *gzipCodec) AppendDecompressed(dst, src []byte, limit int) ([]byte, error) {
-	if c.reader.Reset(bytes.NewReader(src)) != nil {
+	source := bytes.NewReader(src)
+	defer source.Reset(nil) // or an idle codec would keep the batch in memory
+	if c.reader.Reset(source) != nil {
 		return dst, corruptError("gzip header")
 	}
 	return AppendAll(dst, &c.reader, limit)
@@ -52,12 +54,13 @@ func (c *gzipCodec) appendMember(dst, src []byte, limit int) ([]byte, error) {
 	if err != nil {
 		return dst, err
 	}
+	defer r.rest.Reset(nil)
 	return AppendAll(dst, r, limit)
 }
 
 // member returns a reader of what librdkafka can read, too. That ignores all members but the first, and
 // refuses reserved flags.
-func (c *gzipCodec) member(src []byte) (io.Reader, error) {
+func (c *gzipCodec) member(src []byte) (*memberReader, error) {
 	const atFlags, reserved = 3, 0xe0
 	r := &memberReader{member: &c.reader}
 	if r.rest.Reset(src); c.reader.Reset(&r.rest) != nil {

@@ -57,6 +57,8 @@ func (c *lz4Codec) AppendDecompressed(dst, src []byte, limit int) ([]byte, error
 	if !ok || len(flags) == 0 || flags[0]&lz4IndependentBlocks == 0 {
 		return dst, corruptError("no lz4 frame of independent blocks")
 	}
-	c.reader.Reset(bytes.NewReader(src))
+	source := bytes.NewReader(src)
+	defer source.Reset(nil) // or an idle codec would keep the batch in memory
+	c.reader.Reset(source)
 	return AppendAll(dst, c.reader, limit)
 }

@@ -6,6 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+
+	"github.com/reprise-mq/reprise/broker/internal/pages"
 )
 
 // ErrUnfinished: the batch has more than Checker.StepBytes of compressed records. Go on with
@@ -20,7 +22,7 @@ type Scan struct {
 	stepBytes int
 	reader    io.Reader
 	// window has the decompressed bytes that are not checked yet. unpacked counts all so far.
-	window   bytes.Buffer
+	window   []byte
 	unpacked int
 	tally    tally
 	err      error
@@ -36,7 +38,7 @@ func (c *Checker) Resume(s *Scan) { c.finished, c.unfinished = s, nil }
 // Complete calls one of the Checker's checks, and takes all the steps that it needs.
 func (c *Checker) Complete(check func(data []byte, maxBytes int) (Info, error), data []byte, maxBytes int) (Info, error) {
 	info, err := check(data, maxBytes)
-	if !errors.Is(err, ErrUnfinished) {
+	if c.OneStep || !errors.Is(err, ErrUnfinished) {
 		return info, err
 	}
 	for !c.unfinished.Step() {
@@ -52,7 +54,9 @@ func (s *Scan) Step() (complete bool) {
 	err := s.unpack()
 	complete = err != nil
 	if err == nil || err == io.EOF {
-		s.window.Next(s.tally.add(s.window.Bytes(), complete))
+		if checked := s.tally.add(s.window, complete); checked > 0 {
+			s.window = append(s.window[:0], s.window[checked:]...)
+		}
 		err = s.tally.err
 	}
 	s.err = err
@@ -65,12 +69,16 @@ func (s *Scan) unpack() (err error) {
 		s.reader, err = s.open()
 	}
 	if err == nil {
+		err = s.reserve()
+	}
+	if err == nil {
 		var n int64
+		window := bytes.NewBuffer(s.window)
 		// io.CopyN would lose an error that comes with the last bytes of a step.
-		if n, err = s.window.ReadFrom(io.LimitReader(s.reader, int64(s.stepBytes))); err == nil && n < int64(s.stepBytes) {
+		if n, err = window.ReadFrom(io.LimitReader(s.reader, int64(s.stepBytes))); err == nil && n < int64(s.stepBytes) {
 			err = io.EOF
 		}
-		s.unpacked += int(n)
+		s.window, s.unpacked = window.Bytes(), s.unpacked+int(n)
 	}
 	switch {
 	case s.unpacked > LargestBytes-headerSize || errors.Is(err, ErrTooLarge):
@@ -79,6 +87,19 @@ func (s *Scan) unpack() (err error) {
 		return err
 	}
 	return fmt.Errorf("%w: compressed records: %w", ErrCorrupt, err)
+}
+
+// reserve makes room for the record with which the window begins, and a step more. It refuses a record by its
+// declared length.
+func (s *Scan) reserve() error {
+	length, _ := binary.Varint(s.window)
+	if length > int64(LargestBytes-headerSize-s.unpacked+len(s.window)) {
+		return ErrTooLarge
+	}
+	if needed := max(int(length), len(s.window)) + s.stepBytes + bytes.MinRead; needed > cap(s.window) {
+		s.window = append(pages.Make(needed + s.stepBytes/2)[:0], s.window...)
+	}
+	return nil
 }
 
 func (s *Scan) open() (io.Reader, error) {

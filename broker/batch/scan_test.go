@@ -2,6 +2,7 @@ package batch
 
 import (
 	"bytes"
+	"encoding/binary"
 	"errors"
 	"slices"
 	"testing"
@@ -47,6 +48,23 @@ func FuzzScan(f *testing.F) {
 			t.Errorf("in steps %+v, %v; at once %+v, %v", got, err, want, refused)
 		}
 	})
+}
+
+func TestLargeRecordIsAllocatedOnceOrNotAtAll(t *testing.T) {
+	const size = 20 << 20
+	c := newChecker()
+	c.StepBytes = 256 << 10
+	fitting := encode(t, NewLZ4(), NoProducer, Record{Value: make([]byte, size)})
+	claiming := NewLZ4().Compress(bytes.Clone(fitting[:headerSize]), append(binary.AppendVarint(nil, LargestBytes), make([]byte, size)...))
+	sealAs(claiming, LZ4)
+	before := allocated()
+	if _, err := c.Complete(c.Check, claiming, LargestBytes); !errors.Is(err, ErrTooLarge) || allocated()-before > size/4 {
+		t.Errorf("a record that declares too much: %v, with %d bytes allocated", err, allocated()-before)
+	}
+	before = allocated()
+	if _, err := c.Complete(c.Check, fitting, LargestBytes); err != nil || allocated()-before > size+size/4 {
+		t.Errorf("%v, with %d bytes allocated", err, allocated()-before)
+	}
 }
 
 // The largest batch is checked in little memory, and can be read. One record more is refused.

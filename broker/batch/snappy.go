@@ -40,34 +40,49 @@ func (c snappyCodec) Decompress(src []byte, limit int) ([]byte, error) {
 }
 
 // AppendDecompressed reads one raw block, or framed blocks to the end of src.
-func (snappyCodec) AppendDecompressed(dst, src []byte, limit int) (_ []byte, err error) {
-	if len(src) < xerialHeaderSize || !bytes.HasPrefix(src, []byte(xerialMagic)) {
-		return appendSnappyBlock(dst, src, limit)
-	}
-	end := len(dst) + limit
-	for src = src[xerialHeaderSize:]; len(src) > 0 && err == nil; {
-		if len(src) < 4 || int64(order.Uint32(src)) > int64(len(src)-4) {
-			return dst, corruptError("snappy block cut short")
+// It checks the declared lengths of all blocks before it decompresses one.
+func (snappyCodec) AppendDecompressed(dst, src []byte, limit int) ([]byte, error) {
+	total := 0
+	err := visitSnappyBlocks(src, func(_ []byte, size int) error {
+		if size > limit-total {
+			return ErrTooLarge
 		}
-		next := 4 + order.Uint32(src)
-		dst, err = appendSnappyBlock(dst, src[4:next], end-len(dst))
-		src = src[next:]
+		total += size
+		return nil
+	})
+	if err != nil {
+		return dst, err
 	}
+	dst = pages.Grow(dst, total)
+	err = visitSnappyBlocks(src, func(block []byte, size int) error {
+		dst = dst[:len(dst)+size]
+		// The library's other decoder accepts extensions that most consumers cannot read.
+		if _, err := snappy.DecodeStrict(dst[len(dst)-size:], block); err != nil {
+			return corruptError("snappy data")
+		}
+		return nil
+	})
 	return dst, err
 }
 
-func appendSnappyBlock(dst, block []byte, limit int) ([]byte, error) {
-	size, err := snappy.DecodedLen(block)
-	switch {
-	case err != nil || size/maxSnappyRatio > len(block):
-		return dst, corruptError("length of a snappy block")
-	case size > limit:
-		return dst, ErrTooLarge
+// visitSnappyBlocks calls visit with each block and its decompressed size, up to the first error.
+func visitSnappyBlocks(src []byte, visit func(block []byte, size int) error) (err error) {
+	sized := func(block []byte) error {
+		size, err := snappy.DecodedLen(block)
+		if err != nil || size/maxSnappyRatio > len(block) {
+			return corruptError("length of a snappy block")
+		}
+		return visit(block, size)
 	}
-	out := pages.Grow(dst, size)[:len(dst)+size]
-	// The library's other decoder accepts extensions that most consumers cannot read.
-	if _, err := snappy.DecodeStrict(out[len(dst):], block); err != nil {
-		return out, corruptError("snappy data")
+	if len(src) < xerialHeaderSize || !bytes.HasPrefix(src, []byte(xerialMagic)) {
+		return sized(src)
 	}
-	return out, nil
+	for src = src[xerialHeaderSize:]; len(src) > 0 && err == nil; {
+		if len(src) < 4 || int64(order.Uint32(src)) > int64(len(src)-4) {
+			return corruptError("snappy block cut short")
+		}
+		next := 4 + order.Uint32(src)
+		err, src = sized(src[4:next]), src[next:]
+	}
+	return err
 }

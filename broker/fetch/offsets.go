@@ -180,7 +180,7 @@ func (s *seek) searchRecords(at api.Offset, data []byte, shift api.Offset) {
 			}
 		})
 	}
-	p.reader.Jobs.Add(searches, jobs.Job{Bytes: len(data), Work: work, Done: func() {
+	p.reader.Jobs.Add(searches, jobs.Job{Bytes: len(data), Large: batch.MayExceed(data, p.reader.Limits.CheckBytes), Work: work, Done: func() {
 		switch start, lost := p.State().LogStart(), p.Lost(store); {
 		case lost != nil:
 			s.finish(nil, lost)

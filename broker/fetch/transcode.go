@@ -2,12 +2,14 @@ package fetch
 
 import (
 	"errors"
+	"slices"
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/batch"
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/broker/internal/jobs"
 	"github.com/reprise-mq/reprise/broker/internal/pages"
+	"github.com/reprise-mq/reprise/broker/segment"
 )
 
 // transcodeLater lets a worker finish an answer. The job has another owner than the client's writes, so that
@@ -23,7 +25,8 @@ func (r *Reader) transcodeLater(client env.Endpoint, a *assembly, done func()) {
 	for _, data := range a.loads {
 		held += cap(data)
 	}
-	r.Jobs.Add(owner, jobs.Job{Bytes: max(a.bytes, held), Done: done, Work: func(worker *batch.Checker) {
+	large := slices.ContainsFunc(a.frames, func(f segment.Frame) bool { return batch.MayExceed(f.Data, r.Limits.CheckBytes) })
+	r.Jobs.Add(owner, jobs.Job{Bytes: max(a.bytes, held), Large: large, Done: done, Work: func(worker *batch.Checker) {
 		a.transcode(worker.Codecs, limit)
 		worker.Charge(batch.LargestBytes) // it may have decompressed that much, even for a small answer
 	}})

@@ -6,8 +6,8 @@ import (
 	"github.com/reprise-mq/reprise/broker/env"
 )
 
-// With fewer than two workers, one long job would hold up all others. Each worker may need the memory
-// for a whole batch, so a large machine does not get one for each core.
+// With fewer than two workers, one long job would hold up all others. Each worker keeps megabytes
+// for its codecs, so a large machine does not get one for each core.
 const minWorkers, maxWorkers = 2, 8
 
 // workerCount is fixed at the start, because the process may lower GOMAXPROCS while it has little to do.

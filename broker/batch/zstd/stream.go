@@ -20,9 +20,13 @@ func (*codec) NewStream() batch.Stream { return &stream{} }
 
 // Reader implements batch.Stream.
 func (s *stream) Reader(src []byte) (_ io.Reader, err error) {
+	var header zstd.Header
+	if header.Decode(src) == nil && header.FrameContentSize > batch.LargestBytes {
+		return nil, batch.ErrTooLarge
+	}
 	if s.decoder == nil {
 		// The window of a frame with a single segment is as large as its contents.
-		s.decoder, err = zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(batch.LargestBytes))
+		s.decoder, err = zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderLowmem(true), zstd.WithDecoderMaxWindow(batch.LargestBytes))
 		if err != nil {
 			return nil, err
 		}

@@ -98,7 +98,9 @@ func (c *codec) AppendDecompressed(dst, src []byte, limit int) ([]byte, error) {
 			return append(dst, plain...), nil
 		}
 	}
-	if c.stream.Reset(bytes.NewReader(src)) != nil {
+	source := bytes.NewReader(src)
+	defer source.Reset(nil) // or an idle codec would keep the batch in memory
+	if c.stream.Reset(source) != nil {
 		return dst, corruptError()
 	}
 	dst, err := batch.AppendAll(dst, c.stream, limit)

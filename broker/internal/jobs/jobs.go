@@ -2,9 +2,12 @@
 //
 // Each job has an owner, such as a client's connection. The jobs of one owner run and end in their
 // order, and owners take turns. So an owner occupies one worker at most, however hard its batches are.
+// Only one worker at a time unpacks a large batch, so that memory does not grow with the cores.
 package jobs
 
 import (
+	"slices"
+
 	"github.com/reprise-mq/reprise/broker/batch"
 	"github.com/reprise-mq/reprise/broker/env"
 )
@@ -16,6 +19,9 @@ type Owner string
 type Job struct {
 	// Bytes is the size of the input.
 	Bytes int
+	// Large: Work may hold more than a step of decompressed records. Any other job gets a checker with OneStep.
+	// If it leaves a check unfinished, its Work runs again as that of a large job.
+	Large bool
 	// Work runs beside the loop; see env.Workers. The checker and its codecs are the worker's. Work charges
 	// it with what it decompresses or compresses by itself.
 	Work func(*batch.Checker)
@@ -39,6 +45,8 @@ type Pool struct {
 	// running counts the busy workers. idle has the checkers of the others, as far as they were needed.
 	running int
 	idle    []*batch.Checker
+	// runsLarge: a worker has a turn with large jobs.
+	runsLarge bool
 }
 
 type queue struct {
@@ -85,8 +93,12 @@ func (p *Pool) HasRoom(owner Owner, bytes int) bool { return p.BytesOf(owner)+p.
 // Flush gives each idle worker the owner that has waited longest.
 func (p *Pool) Flush() {
 	for len(p.ready) > 0 && p.running < p.workers.Count() {
-		p.beginTurn(p.ready[0])
-		p.ready = p.ready[1:]
+		i := slices.IndexFunc(p.ready, func(q *queue) bool { return !q.jobs[0].Large || !p.runsLarge })
+		if i < 0 {
+			return
+		}
+		p.beginTurn(p.ready[i])
+		p.ready = slices.Delete(p.ready, i, i+1)
 	}
 }
 
@@ -94,17 +106,32 @@ func (p *Pool) beginTurn(q *queue) {
 	if len(p.idle) == 0 {
 		p.idle = append(p.idle, &batch.Checker{Codecs: p.newCodecs()})
 	}
-	checker, jobs, count := p.idle[len(p.idle)-1], q.jobs, 0
-	p.idle, p.running = p.idle[:len(p.idle)-1], p.running+1
-	p.workers.Run(func() {
-		for checker.EndBurst(); count < len(jobs) && checker.Unpacked() < p.turnBytes; count++ {
-			jobs[count].Work(checker)
-			checker.Charge(jobs[count].Bytes)
+	checker, jobs, large, count := p.idle[len(p.idle)-1], q.jobs, q.jobs[0].Large, 0
+	p.idle, p.running, p.runsLarge = p.idle[:len(p.idle)-1], p.running+1, p.runsLarge || large
+	checker.OneStep = !large
+	p.workers.Run(func() { count = work(checker, jobs, p.turnBytes) }, func() {
+		if checker.Unfinished() != nil {
+			q.jobs[count].Large = true
+			checker.Resume(nil)
 		}
-	}, func() {
-		p.idle, p.running = append(p.idle, checker), p.running-1
+		p.idle, p.running, p.runsLarge = append(p.idle, checker), p.running-1, p.runsLarge && !large
 		p.endTurn(q, count)
 	})
+}
+
+// work runs the jobs of one turn, and returns how many are complete.
+func work(checker *batch.Checker, jobs []Job, turnBytes int) int {
+	checker.EndBurst()
+	for i, job := range jobs {
+		if checker.Unpacked() >= turnBytes || job.Large && checker.OneStep {
+			return i
+		}
+		if job.Work(checker); checker.Unfinished() != nil {
+			return i
+		}
+		checker.Charge(job.Bytes)
+	}
+	return len(jobs)
 }
 
 func (p *Pool) endTurn(q *queue, count int) {

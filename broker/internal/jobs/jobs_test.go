@@ -37,7 +37,7 @@ func TestJobsOfAnOwnerEndInOrder(t *testing.T) {
 			owner, runs := rapid.SampledFrom([]Owner{"a", "b", "c"}).Draw(t, "owner"), 0
 			number := added[owner]
 			added[owner], left = number+1, left-1
-			p.Add(owner, Job{Bytes: rapid.IntRange(0, 3000).Draw(t, "bytes"), Work: func(*batch.Checker) { runs++ }, Done: func() {
+			p.Add(owner, Job{Bytes: rapid.IntRange(0, 3000).Draw(t, "bytes"), Large: rapid.Bool().Draw(t, "large"), Work: func(*batch.Checker) { runs++ }, Done: func() {
 				if runs != 1 || ended[owner] != number {
 					t.Fatalf("job %d of %s has run %d times, and ends after %d others", number, owner, runs, ended[owner])
 				}
@@ -48,6 +48,36 @@ func TestJobsOfAnOwnerEndInOrder(t *testing.T) {
 			t.Fatalf("%v of %v have ended, and %d bytes are left", ended, added, p.Bytes())
 		}
 	})
+}
+
+func TestOneLargeBatchIsUnpackedAtATime(t *testing.T) {
+	var w twoWorkers
+	p, order := New(&w, func() batch.Codecs { return batch.NewCodecs(batch.NewLZ4()) }, 1<<20), ""
+	add := func(owner Owner, size int) {
+		data, err := batch.Encode([]batch.Record{{Value: make([]byte, size)}}, batch.NoProducer, batch.NewLZ4())
+		p.Add(owner, Job{Work: func(c *batch.Checker) {
+			c.StepBytes = 1000
+			_, err = c.Complete(c.Check, data, len(data))
+		}, Done: func() {
+			if order += string(owner); err != nil {
+				t.Error(err)
+			}
+		}})
+		p.Flush()
+	}
+	add("A", 5000)
+	add("B", 5000)
+	w.end(0)
+	w.end(0)
+	if p.Flush(); len(w) != 1 || order != "" {
+		t.Fatalf("%d workers have a large batch, after %q", len(w), order)
+	}
+	for add("c", 500); len(w) > 0; p.Flush() {
+		w.end(len(w) - 1)
+	}
+	if order != "cAB" {
+		t.Errorf("they end in the order %s", order)
+	}
 }
 
 func TestHardJobsTakeTurns(t *testing.T) {
