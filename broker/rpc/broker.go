@@ -114,7 +114,7 @@ type clientLink struct {
 func (n *Network) acceptLink(ctx context.Context) (c *clientLink, ok bool) {
 	c = &clientLink{network: n, metered: meteredOf(ctx), unanswered: unanswered{writes: make(map[uint64][]*heldMessage)}, out: newOutbox()}
 	client := clientOf(ctx, c.answer)
-	client.CheckRoom, client.Take, client.Gone = c.checkRoom, c.answerFrom, ctx.Done()
+	client.CheckRoom, client.Take, client.Gone, client.Throttled = c.checkRoom, c.answerFrom, ctx.Done(), c.unanswered.submitted
 	c.session, ok = n.gate.Open(client)
 	return c, ok
 }

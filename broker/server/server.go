@@ -23,6 +23,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/broker/internal/budget"
 	"github.com/reprise-mq/reprise/broker/internal/kafkaserver"
+	"github.com/reprise-mq/reprise/broker/internal/memory"
 	"github.com/reprise-mq/reprise/broker/osenv"
 	"github.com/reprise-mq/reprise/broker/prng"
 	"github.com/reprise-mq/reprise/broker/rpc"
@@ -81,6 +82,9 @@ func NodeConfig(version string) broker.Config {
 	cfg.Codecs = allCodecs()
 	return cfg
 }
+
+// GarbageBytes returns the collector's share for a value of broker.Config.MemoryBytes.
+func GarbageBytes(memoryBytes int) int { return memory.Divide(memoryBytes).Garbage }
 
 // Server is a running node.
 type Server struct {

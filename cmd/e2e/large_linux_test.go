@@ -21,7 +21,7 @@ const (
 	largeValueBytes = 50<<20 - 200
 	largeConfig     = "max.message.bytes=52428800"
 	// largeMemoryBytes is the bound of docs/sizing.md. The cap also counts what is mapped and not in use.
-	largeMemoryBytes, largeCapBytes = 3 << 29, 2 << 30
+	largeMemoryBytes, largeCapBytes = (160 + 7*64 + 6*50) << 20, 2 << 30
 	largePatience                   = 5 * time.Minute
 )
 

@@ -110,7 +110,7 @@ so all nodes may have one command line. A node that has data needs neither.`,
 	flags.Int64Var(&f.reserveBytes, "reserve-bytes", broker.DefaultConfig().ReserveBytes, "room on the disk below which new records are refused with STORAGE_FULL")
 	flags.Int64Var(&f.cleanRate, "clean-rate", broker.DefaultConfig().CleanRate, "bytes a second that compaction reads and writes at most; 0 is no bound")
 	flags.Int64Var(&f.copyRate, "copy-rate", broker.DefaultConfig().CopyRate, "bytes a second that are copied from other nodes at most, for replicas that are new or damaged; 0 is no bound")
-	flags.IntVar(&f.memoryBytes, "memory-bytes", broker.DefaultConfig().MemoryBytes, "memory for records, over all partitions and fetches; under load the process takes up to about three times as much")
+	flags.IntVar(&f.memoryBytes, "memory-bytes", broker.DefaultConfig().MemoryBytes, "memory for records, over all partitions and fetches; with requests, answers and replication, records take up to 7 times as much")
 	flags.Uint64Var(&f.maxLevel, "max-level", uint64(api.HighestLevel), "hold the cluster at this `level`, so that a rollback stays possible after the last node is upgraded")
 	flags.BoolVar(&f.balanceLeaders, "balance-leaders", true, "even out over the nodes which partitions they are preferred to lead; the node that leads the meta group decides, so give all the same")
 	flags.BoolVar(&f.coalesce, "coalesce", true, "while the CPU is nearly full, let small requests of Kafka clients wait some milliseconds for others, which saves CPU")
@@ -137,7 +137,7 @@ so all nodes may have one command line. A node that has data needs neither.`,
 
 // adaptToLoad makes the garbage collector, coalescing and GOMAXPROCS follow the load until ctx ends.
 func (f *serveFlags) adaptToLoad(ctx context.Context, cfg *server.Config) {
-	paceCollector(ctx, f.memoryBytes/2)
+	paceCollector(ctx, server.GarbageBytes(f.memoryBytes))
 	if f.coalesce {
 		cfg.ShortOfCPU = followShortage(ctx, runtime.GOMAXPROCS(0)) // before spareCores lowers it
 	}

@@ -126,6 +126,11 @@ func (l *Lease) Release() { l.Resize(0) }
 // Pin says that the lease now waits for the node, and not for the client.
 func (l *Lease) Pin() { l.change(func(*Budget) { l.pinned = true }) }
 
+// Extend gives a new lease all the time that a client can save up.
+func (l *Lease) Extend() {
+	l.change(func(*Budget) { l.begun, l.stallsAt = l.begun.Add(-maxSaved), l.stallsAt.Add(maxSaved) })
+}
+
 // Progress notes that the client has sent or taken some bytes, out of a total.
 func (l *Lease) Progress(bytes, total int) {
 	l.change(func(*Budget) {

@@ -58,6 +58,7 @@ func (s *Stream) Admit(ctx context.Context, freeBytes func() int) (lease *budget
 		from := c.cfg.Budgets.ForProduce(bytes, c.largest)
 		c.mu.Unlock()
 		lease = from.Acquire(bytes, c.cfg.Evict, ctx.Done())
+		lease.Extend() // the client has yet to get its credit, perhaps behind answers
 		if c.mu.Lock(); lease == nil {
 			return nil, 0
 		}

@@ -1,4 +1,4 @@
-// Package memory has the table that divides a node's memory, and the bound that follows from it. It
+// Package memory has the table that divides a node's memory; docs/sizing.md has the resulting bound. It
 // enforces nothing: the core counts its own shares, and package budget those of clients.
 package memory
 

@@ -32,6 +32,9 @@ type Client struct {
 	Gateway bool
 	// Gone, if not nil, is closed when the link has ended.
 	Gone <-chan struct{}
+	// Throttled, if not nil, is called when Submit waits for a quota. The transport then gives back the memory
+	// that other clients may need.
+	Throttled func()
 	// Trust is called when the client has proven a password, so that the transport can lift its
 	// limits for unauthenticated connections.
 	Trust func()

@@ -44,6 +44,8 @@ func (s *Session) deliverWithinQuota(q *api.Request) (rejected *api.Error, runni
 			return nil, s.deliver(q)
 		case s.client.Single:
 			return r.Error, true
+		case s.client.Throttled != nil:
+			s.client.Throttled()
 		}
 		select {
 		case <-time.After(time.Duration(r.ThrottleMs) * time.Millisecond):

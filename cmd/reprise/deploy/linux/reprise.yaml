@@ -48,7 +48,7 @@ init: true
 # /metrics, /healthz and /readyz, over HTTP without authentication.
 monitor: 127.0.0.1:9640
 
-# Memory for records. Under load the process takes up to about three times as much.
+# Memory for records. With requests, answers and replication, they take up to 7 times as much.
 #memory-bytes: 67108864
 
 # New records are refused when the disk has less free space.
