@@ -49,10 +49,15 @@ func (p *Partition) Moves() (moves []Move) {
 // It first spreads each partition over the racks. Then it shifts replicas from the most loaded nodes
 // to nodes that have at least two fewer, through other nodes if racks permit no direct move. These are
 // the augmenting paths of a flow problem: when none is left, no placement with that spread is more
-// even. The number of moves and the spread of each topic are only chosen greedily.
-//
-// For a given number of nodes, the time is about linear in the number of replicas.
+// even. At last it spreads each topic, by exchanges that leave the loads as even. The number of moves is
+// only chosen greedily.
 func Rebalance(nodes []*Node, partitions []*Partition) {
+	evenLoads(nodes, partitions)
+	spreadTopics(nodes, partitions)
+}
+
+// evenLoads takes a time that is about linear in the number of replicas, for a given number of nodes.
+func evenLoads(nodes []*Node, partitions []*Partition) {
 	for b := spreadAll(nodes, partitions); b.improve(sampleSize); {
 	}
 }

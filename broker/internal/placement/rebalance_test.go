@@ -144,7 +144,12 @@ func TestRebalanceAgainstOptimum(t *testing.T) {
 		open := nodes[rapid.IntRange(0, min(2, len(nodes))).Draw(t, "excluded"):]
 		partitions := drawPartitions(t, nodes)
 		want := optimum(partitions, nodes, open)
-		Rebalance(open, partitions)
+		evenLoads(open, partitions)
+		moves := 0
+		for _, p := range partitions {
+			moves += len(p.Moves())
+		}
+		spreadTopics(open, partitions)
 		var got loads
 		for i, p := range partitions {
 			got = got.with(p.Planned)
@@ -154,11 +159,40 @@ func TestRebalanceAgainstOptimum(t *testing.T) {
 			}
 		}
 		// The planner is greedy about the number of moves.
-		moves := carryOut(t, partitions)
+		carryOut(t, partitions)
 		if got.squares() != want.loads.squares() || moves > 2*want.moves {
 			t.Fatalf("loads %v after %d moves, and the optimum is %+v", got, moves, want)
 		}
 		if Rebalance(open, partitions); carryOut(t, partitions) > 0 {
+			t.Fatal("a second run moves replicas")
+		}
+	})
+}
+
+// Nodes of one rack, and nodes without racks, end with the same share of each topic.
+func TestEachTopicIsSpread(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		nodes := drawNodes(t)
+		var partitions []*Partition
+		for topic := range 4 {
+			holders := rapid.Permutation(nodes).Draw(t, "holders")[:rapid.IntRange(1, min(3, len(nodes))).Draw(t, "replicas")]
+			for range rapid.IntRange(1, 12).Draw(t, "partitions") {
+				partitions = append(partitions, partitionOn(topic, slices.Clone(holders)...))
+			}
+		}
+		Rebalance(nodes, partitions)
+		carryOut(t, partitions)
+		var topics [4]loads
+		for _, p := range partitions {
+			topics[p.Topic] = topics[p.Topic].with(p.Nodes)
+		}
+		for _, pair := range subsets(nodes, 2) {
+			a, b := pair[0], pair[1]
+			if a.Rack == b.Rack && slices.ContainsFunc(topics[:], func(l loads) bool { return max(l[a.ID]-l[b.ID], l[b.ID]-l[a.ID]) > 1 }) {
+				t.Fatalf("nodes %d and %d differ in %v", a.ID, b.ID, topics)
+			}
+		}
+		if Rebalance(nodes, partitions); carryOut(t, partitions) > 0 {
 			t.Fatal("a second run moves replicas")
 		}
 	})
@@ -217,7 +251,7 @@ func TestNewNodesGetTheirShare(t *testing.T) {
 		}
 		for topic := range slices.Chunk(partitions, test.each) {
 			held := len(slices.DeleteFunc(topic, func(p *Partition) bool { return !slices.Contains(p.Nodes, nodes[len(nodes)-1]) }))
-			if held < test.share-1 || held > test.share+1 {
+			if held != test.share {
 				t.Errorf("%+v: the last node has %d replicas of a topic", test, held)
 			}
 		}

@@ -88,19 +88,24 @@ func (s *stock) give(m Move, to *stock, sample int) *Partition {
 	return p
 }
 
-// cost rates a partition for a move. In the order of importance: whether an elected leader goes, how
-// many copies the plan gains (amending a planned move is free), and how much of the topic the target
-// has compared with the source.
-func (s *stock) cost(p *Partition, m Move, to *stock) [3]int {
-	elected, copies := 0, 0
+// cost rates a partition for a move: by its own cost, and then by how much of the topic the target has
+// compared with the source.
+func (s *stock) cost(p *Partition, m Move, to *stock) [2]int {
+	return [...]int{p.cost(m), to.topics[p.Topic] - s.topics[p.Topic]}
+}
+
+// cost counts the copies that a move adds to the plan; to amend a planned move is free. An elected
+// leader costs more than any other replica.
+func (p *Partition) cost(m Move) (cost int) {
+	const elected = 3
 	if p.Elected == m.From {
-		elected++
+		cost += elected
 	}
 	if slices.Contains(p.Nodes, m.From) {
-		copies++
+		cost++
 	}
 	if slices.Contains(p.Nodes, m.To) {
-		copies--
+		cost--
 	}
-	return [...]int{elected, copies, to.topics[p.Topic] - s.topics[p.Topic]}
+	return cost
 }

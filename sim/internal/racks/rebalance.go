@@ -123,6 +123,11 @@ func (j *Judge) checkBalance(m *api.MetadataResponse) {
 		c.nodes, c.racks[id], c.loads[id] = append(c.nodes, id), rackOf(n.GetRack(), id), core.CountReplicas(m, id)
 	}
 	for _, t := range m.GetTopics() {
+		if more, fewer := unevenPair(m, t); more != 0 {
+			j.run.FailAbout(Uneven, oracle.About(oracle.Replicas), "the rebalance is done, but %s has at least two more replicas of topic %s than %s",
+				j.cluster.NameOf(api.NodeID(more)), t.GetName(), j.cluster.NameOf(api.NodeID(fewer)))
+			return
+		}
 		for _, p := range t.GetPartitions() {
 			if from, to := c.betterMove(p); to != 0 {
 				j.run.FailAbout(Uneven, oracle.About(oracle.Replicas).In(api.GroupID(p.GetGroup())),
@@ -132,6 +137,19 @@ func (j *Judge) checkBalance(m *api.MetadataResponse) {
 			}
 		}
 	}
+}
+
+// unevenPair finds two nodes whose shares of a topic differ, although no rack tells them apart.
+func unevenPair(m *api.MetadataResponse, t *api.TopicInfo) (more, fewer uint64) {
+	topic := &api.MetadataResponse{Topics: []*api.TopicInfo{t}}
+	for _, a := range m.GetNodes() {
+		for _, b := range m.GetNodes() {
+			if a.GetRack() == b.GetRack() && core.CountReplicas(topic, a.GetId()) > core.CountReplicas(topic, b.GetId())+1 {
+				return a.GetId(), b.GetId()
+			}
+		}
+	}
+	return 0, 0
 }
 
 // betterMove finds a move that spreads a partition better, or equally well with more even loads.
