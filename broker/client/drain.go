@@ -5,6 +5,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
+	"sync"
 	"time"
 
 	"github.com/reprise-mq/reprise/broker/api"
@@ -17,8 +19,8 @@ import (
 type Drain struct {
 	// To are the nodes that may receive replicas (default: all other nodes that answer).
 	To []uint64
-	// Parallel is how many replicas move at the same time (default 2). Each move copies the whole
-	// log.
+	// Parallel is how many replicas move at the same time (default: as many as have 128 MiB of logs
+	// together, from 2 to 128). Each move copies the whole log.
 	Parallel int
 	// Progress, if set, is called with the number of replicas left, whenever it changes.
 	Progress func(left int)
@@ -30,9 +32,10 @@ type Move = core.Move
 const (
 	// drainPause is the time between two checks of the moving replicas. It grows up to maxDrainPause
 	// with the time that a check takes, so that large metadata does not keep a node busy.
-	drainPause      = 50 * time.Millisecond
-	maxDrainPause   = time.Second
-	defaultParallel = 2
+	drainPause    = 50 * time.Millisecond
+	maxDrainPause = time.Second
+	// moveRequests limits the requests for moves that are in flight.
+	moveRequests = 64
 	// drainPatience lets a node restart during a drain.
 	drainPatience = 30 * time.Second
 )
@@ -107,6 +110,7 @@ func (c *Client) Drain(ctx context.Context, node uint64, d Drain) error {
 		return err
 	}
 	unhindered := time.Now()
+	var disks diskSurvey
 	return c.moveReplicas(ctx, d.Progress, func(m *api.MetadataResponse) (s moveStep, err error) {
 		moves, err := core.PlanDrain(m, node, d.To)
 		if err != nil {
@@ -125,9 +129,10 @@ func (c *Client) Drain(ctx context.Context, node uint64, d Drain) error {
 		default:
 			s.state = obstacle.Error()
 		}
-		if free := cmp.Or(d.Parallel, defaultParallel) - onTheirWay; free > 0 {
+		disks.refresh(ctx, c, m)
+		if window := (core.MoveWindow{Parallel: d.Parallel, Sizes: disks.sizes}); len(core.AdmitDrain(m, node, moves, window)) > 0 {
 			moves, err = c.planDrain(ctx, m, node, d)
-			s.begin = moves[:min(free, len(moves))]
+			s.begin = core.AdmitDrain(m, node, moves, window)
 		}
 		return s, err
 	})
@@ -177,21 +182,19 @@ func (c *Client) moveReplicas(ctx context.Context, progress func(left int), next
 		if err != nil {
 			return err
 		}
-		pause := min(max(drainPause, 4*time.Since(asked)), maxDrainPause)
 		step, err := next(m)
 		if err != nil {
 			return err
 		}
+		pause := min(max(drainPause, 4*time.Since(asked)), maxDrainPause)
 		if step.left != before && progress != nil {
 			progress(step.left)
 		}
 		if before = step.left; step.left == 0 {
 			return nil
 		}
-		for _, move := range step.begin {
-			if err := c.MoveReplica(ctx, move.Topic, move.Partition, move.From, move.To); err != nil && !isOvertaken(err) {
-				return err
-			}
+		if err := c.beginMoves(ctx, step.begin); err != nil {
+			return err
 		}
 		select {
 		case <-time.After(pause):
@@ -199,6 +202,26 @@ func (c *Client) moveReplicas(ctx context.Context, progress func(left int), next
 			return fmt.Errorf("%s: %w", step.state, ctx.Err())
 		}
 	}
+}
+
+// beginMoves asks for many moves at once, because each request waits for a heartbeat of the meta group.
+func (c *Client) beginMoves(ctx context.Context, moves []Move) error {
+	for some := range slices.Chunk(moves, moveRequests) {
+		errs := make([]error, len(some))
+		var requests sync.WaitGroup
+		for i, move := range some {
+			requests.Go(func() {
+				if err := c.MoveReplica(ctx, move.Topic, move.Partition, move.From, move.To); !isOvertaken(err) {
+					errs[i] = err
+				}
+			})
+		}
+		requests.Wait()
+		if err := cmp.Or(errs...); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // isOvertaken reports whether a move was refused because another change of its partition came first.

@@ -58,7 +58,7 @@ func (f *drainFlags) run(cmd *cobra.Command) error {
 		return f.runUndo(cmd)
 	}
 	to, err := parseNodes("--to", f.to)
-	if err = cmp.Or(f.checkParallel(), err); err != nil {
+	if err = cmp.Or(f.checkParallel(cmd), err); err != nil {
 		return err
 	}
 	d := client.Drain{To: to, Parallel: f.parallel, Progress: func(left int) {
@@ -110,12 +110,12 @@ type moveFlags struct {
 
 func (f *moveFlags) register(cmd *cobra.Command) {
 	f.connection.register(cmd)
-	cmd.Flags().IntVar(&f.parallel, "parallel", 2, "how many replicas move at the same time: each copies its whole log")
+	cmd.Flags().IntVar(&f.parallel, "parallel", 0, "how many replicas move at the same time (default: 128 MiB of logs, from 2 to 128 replicas)")
 	cmd.Flags().BoolVar(&f.dryRun, "dry-run", false, "print where each replica would go, and move none")
 }
 
-func (f *moveFlags) checkParallel() error {
-	if f.parallel < 1 {
+func (f *moveFlags) checkParallel(cmd *cobra.Command) error {
+	if f.parallel < 1 && cmd.Flags().Changed("parallel") {
 		return cli.Usagef("--parallel %d: at least 1 replica moves at a time", f.parallel)
 	}
 	return nil

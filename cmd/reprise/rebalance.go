@@ -22,8 +22,9 @@ func newRebalance() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "rebalance [--exclude N,...] [--dry-run]",
 		Short: "Spread replicas evenly over racks and nodes, and wait until they have moved",
-		Long: `Spread each partition's replicas over the racks, and even out the nodes' numbers of replicas
-as far as racks allow, with few moves. Run it after nodes have joined or changed their racks.
+		Long: `Spread each partition's replicas over the racks, and even out the nodes' numbers of replicas,
+in all and of each topic, as far as racks allow.
+Run it after nodes have joined or changed their racks.
 
 All nodes must answer, except those in --exclude and the drained ones, which get no
 replicas. Moves that have begun go on if this command is stopped; run it again
@@ -40,7 +41,7 @@ to do the rest. It takes as long as the moves do, unless --timeout is given.`,
 
 func (f *rebalanceFlags) run(cmd *cobra.Command) error {
 	exclude, err := parseNodes("--exclude", f.exclude)
-	if err = cmp.Or(err, f.checkParallel()); err != nil {
+	if err = cmp.Or(err, f.checkParallel(cmd)); err != nil {
 		return err
 	}
 	out, moved := cmd.OutOrStdout(), false

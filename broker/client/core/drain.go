@@ -1,6 +1,7 @@
 package core
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -19,7 +20,7 @@ type Move struct {
 
 // PlanDrain returns the moves that empty a node. Each replica goes to a node that is not drained and has no
 // replica of the same partition. Of those in the racks with the fewest of the partition's other replicas, it
-// goes to the one with the fewest replicas.
+// goes to the one with the fewest replicas of the topic, and then of all topics.
 // If the list "to" is not empty, replicas go only to the nodes in it.
 //
 // If the node's replica is the new one of a move, it goes back to where it came from. Where it cannot
@@ -48,20 +49,23 @@ func PlanDrain(m *api.MetadataResponse, node uint64, to []uint64) ([]Move, error
 	}
 	var moves []Move
 	var stuck []string
+	targets := drainTargets{m: m, layout: l, drained: node, named: to}
 	for _, t := range m.GetTopics() {
+		targets.countTopic(t)
 		for _, p := range t.GetPartitions() {
 			replacement, found := wayBack(m, p, node, to)
 			if !found && !canMoveReplica(p, node) {
 				continue
 			}
 			if !found {
-				replacement, found = l.replacementFor(m, p, node, to)
+				replacement, found = targets.replacementFor(p)
 			}
 			if !found && !(replicaOn(p, node).GetAdding() && canCancel(m)) {
 				stuck = append(stuck, fmt.Sprintf("%s/%d", t.GetName(), p.GetPartition()))
 				continue
 			}
 			l.addLoad(replacement)
+			targets.ofTopic[replacement]++
 			moves = append(moves, Move{t.GetName(), p.GetPartition(), node, replacement})
 		}
 	}
@@ -120,16 +124,40 @@ func wayBack(m *api.MetadataResponse, p *api.PartitionInfo, node uint64, to []ui
 	return 0, false
 }
 
+// drainTargets chooses the nodes that take over a drained node's replicas.
+type drainTargets struct {
+	m       *api.MetadataResponse
+	layout  layout
+	drained uint64
+	// named, if not empty, has the only nodes that may be chosen.
+	named []uint64
+	// ofTopic counts the present topic's replicas by node.
+	ofTopic map[uint64]int
+}
+
+func (d *drainTargets) countTopic(t *api.TopicInfo) {
+	d.ofTopic = make(map[uint64]int)
+	for _, p := range t.GetPartitions() {
+		for _, r := range p.GetReplicas() {
+			d.ofTopic[r.GetNode()]++
+		}
+	}
+}
+
 // replacementFor returns the node that takes over a replica: of all nodes that can, the best by
-// rack, and then by load.
-func (l layout) replacementFor(m *api.MetadataResponse, p *api.PartitionInfo, node uint64, to []uint64) (replacement uint64, found bool) {
-	staying := slices.DeleteFunc(l.members(p), func(n *placement.Node) bool { return n == l[node] })
-	for _, n := range m.GetNodes() {
+// rack, then by its share of the topic, and then by load.
+func (d *drainTargets) replacementFor(p *api.PartitionInfo) (replacement uint64, found bool) {
+	l := d.layout
+	staying := slices.DeleteFunc(l.members(p), func(n *placement.Node) bool { return n == l[d.drained] })
+	order := func(a, b uint64) int {
+		return cmp.Or(staying.Sharing(l[a])-staying.Sharing(l[b]), d.ofTopic[a]-d.ofTopic[b], l[a].Load-l[b].Load)
+	}
+	for _, n := range d.m.GetNodes() {
 		id := n.GetId()
 		switch {
-		case id == node, !isEligible(n), len(to) > 0 && !slices.Contains(to, id):
-		case replicaOn(p, id) != nil && !(replicaOn(p, id).GetRemoving() && canCancel(m)):
-		case !found || staying.Compare(l[id], l[replacement]) < 0:
+		case id == d.drained, !isEligible(n), len(d.named) > 0 && !slices.Contains(d.named, id):
+		case replicaOn(p, id) != nil && !(replicaOn(p, id).GetRemoving() && canCancel(d.m)):
+		case !found || order(id, replacement) < 0:
 			replacement, found = id, true
 		}
 	}
@@ -161,7 +189,7 @@ func replicaOn(p *api.PartitionInfo, node uint64) *api.ReplicaInfo {
 	return p.GetReplicas()[i]
 }
 
-// Moving returns text for a message: the replicas that a node is giving up, with their
+// Moving returns text for a message: the first replicas that a node is giving up, with their
 // destinations. An example is " (t/0 to node 4)". The text is empty if there are none.
 func Moving(m *api.MetadataResponse, node uint64) string {
 	var list []string
@@ -181,6 +209,9 @@ func Moving(m *api.MetadataResponse, node uint64) string {
 	}
 	if len(list) == 0 {
 		return ""
+	}
+	if enough := 5; len(list) > enough {
+		list = append(list[:enough], "...")
 	}
 	return " (" + strings.Join(list, ", ") + ")"
 }

@@ -17,8 +17,10 @@ const maxPlans = 5
 type Rebalancer struct {
 	// Exclude lists the nodes that neither get nor lose replicas. Drained nodes need not be listed.
 	Exclude []uint64
-	// Parallel limits the partitions whose replicas change at a time, whoever has begun the change.
+	// Parallel limits the partitions whose replicas change at a time, whoever has begun the change. If it
+	// is 0, their Sizes limit them.
 	Parallel int
+	Sizes    LogSizes
 	// Full lists the nodes that are low on disk space. They can lose replicas, but a move to them waits.
 	Full []uint64
 
@@ -117,7 +119,8 @@ func (r *Rebalancer) Next(m *api.MetadataResponse) (begin []Move, left int, err 
 	if err := r.check(m); err != nil {
 		return nil, 0, err
 	}
-	resting, moving := restingPartitions(m, r.unavailable(m))
+	window := MoveWindow{Parallel: r.Parallel, Sizes: r.Sizes}
+	resting, moving := restingPartitions(m, r.unavailable(m), &window)
 	if r.plans == 0 || len(r.pending)+len(moving) == 0 {
 		r.pending = r.plan(m)
 		if r.plans++; r.plans > maxPlans && len(r.pending) > 0 {
@@ -132,12 +135,13 @@ func (r *Rebalancer) Next(m *api.MetadataResponse) (begin []Move, left int, err 
 	included := l.where(m, r.includes)
 	r.pending = slices.DeleteFunc(r.pending, func(move Move) bool {
 		name := partitionName{move.Topic, move.Partition}
-		if len(moving) >= r.Parallel || moving[name] {
+		if moving[name] || !window.admits(resting[name]) {
 			return false
 		}
 		// A move that others' changes have outdated is dropped.
 		if to := l[move.To]; slices.Contains(included, to) && l.members(resting[name]).Allows(l[move.From], to) {
 			begin, moving[name] = append(begin, move), true
+			window.add(resting[name])
 		}
 		return true
 	})
@@ -145,7 +149,8 @@ func (r *Rebalancer) Next(m *api.MetadataResponse) (begin []Move, left int, err 
 }
 
 // restingPartitions sorts the partitions by whether their replicas are changing. Stuck ones are in neither map.
-func restingPartitions(m *api.MetadataResponse, down map[uint64]bool) (resting map[partitionName]*api.PartitionInfo, moving map[partitionName]bool) {
+// It adds the changing ones to a window.
+func restingPartitions(m *api.MetadataResponse, down map[uint64]bool, w *MoveWindow) (resting map[partitionName]*api.PartitionInfo, moving map[partitionName]bool) {
 	resting, moving = make(map[partitionName]*api.PartitionInfo), make(map[partitionName]bool)
 	for _, t := range m.GetTopics() {
 		for _, p := range t.GetPartitions() {
@@ -153,6 +158,7 @@ func restingPartitions(m *api.MetadataResponse, down map[uint64]bool) (resting m
 			case isStuck(p, down):
 			case isChanging(p):
 				moving[name] = true
+				w.add(p)
 			default:
 				resting[name] = p
 			}
