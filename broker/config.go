@@ -67,6 +67,8 @@ type Config struct {
 	// BalanceTicks is how many ticks a leader waits before it hands a partition back to the
 	// preferred replica.
 	BalanceTicks int
+	// ProbationTicks is the longest time that a node which keeps failing must work before it leads again.
+	ProbationTicks int
 	// SpreadTicks is the time between two steps that spread the leadership of partitions evenly over
 	// the nodes. Each step changes one preferred leader. 0 turns this off.
 	SpreadTicks int
@@ -117,6 +119,7 @@ func DefaultConfig() Config {
 		QuiesceFrom:       64,
 		Tick:              50 * env.Millisecond,
 		BalanceTicks:      100,
+		ProbationTicks:    6000,
 		SpreadTicks:       20,
 		StallTicks:        40,
 		ScrubBytes:        64 << 10,

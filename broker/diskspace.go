@@ -69,7 +69,7 @@ func (s *diskSpace) transferAway() {
 		if g.id == api.MetaGroup || g.replica == nil || !g.replica.Leads() {
 			continue
 		}
-		if to, ok := g.replica.Successor(func(id api.ReplicaID) bool { return s.hasRoom(g.id, id) }); ok {
+		if to, ok := g.successor(func(id api.ReplicaID) bool { return s.hasRoom(g.id, id) }); ok {
 			g.replica.Transfer(to)
 		}
 	}

@@ -46,7 +46,7 @@ func (s *diskStall) watch() {
 		if g.replica == nil || !g.replica.Leads() {
 			continue
 		}
-		if to, ok := g.replica.Successor(anyReplica); handsOver && ok {
+		if to, ok := g.successor(anyReplica); handsOver && ok {
 			g.replica.Transfer(to)
 		}
 		if s.ticks == 2*s.cfg.StallTicks {

@@ -54,7 +54,7 @@ func (g *group) successors(except ...api.ReplicaID) (ids []api.ReplicaID) {
 			ids = append(ids, api.ReplicaID(id))
 		}
 	}
-	return ids
+	return g.demotedLast(ids)
 }
 
 // leaderLost is called when the link to a group's leader breaks. Usually the leader's process has

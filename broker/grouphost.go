@@ -24,6 +24,7 @@ type groupHost struct {
 	outbox     *outbox
 	stall      *diskStall
 	quiescence *quiescence
+	probation  *probation
 	space      *diskSpace
 	cleaner    *cleaner.Cleaner
 	reader     *fetch.Reader

@@ -156,8 +156,8 @@ func (k *replicaKeeper) createReplica(p *meta.Partition) {
 	}
 	cfg := k.replicaConfig(g, mine.ID)
 	made := func(r *replica.Replica) { k.start(g, r) }
-	if founders, first := founders(p, mine.ID); first >= 0 {
-		if first == 0 {
+	if founders, place := founders(p, mine.ID); place >= 0 {
+		if len(founders) == 1 || k.meta.preferredLeader(p).ID == mine.ID {
 			g.campaigns = maxCampaigns
 		}
 		replica.Bootstrap(cfg, founders, made)

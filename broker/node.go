@@ -100,7 +100,8 @@ func assemble(me *self, world World) *Node {
 		self: me, accepts: world.accepts, calls: calls, directory: directory, files: n.disk, meta: meta, outbox: n.outbox,
 		roster: n.roster, strangers: n.strangers,
 	}
-	n.reconciler = &reconciler{self: me, directory: directory, local: local, meta: meta, outbox: n.outbox, shutdown: n.shutdown, space: n.space}
+	n.host.probation = &probation{self: me, directory: directory, meta: meta, roster: n.roster, outages: make(map[api.NodeID]outage)}
+	n.reconciler = &reconciler{self: me, directory: directory, local: local, meta: meta, outbox: n.outbox, probation: n.host.probation, shutdown: n.shutdown, space: n.space}
 	n.observer = &observer{
 		self: me, directory: directory, local: local, meta: meta,
 		notices: notices.Notices{Tick: me.cfg.Tick, Tell: me.trace, Name: directory.partitionName},
@@ -222,6 +223,7 @@ func (n *Node) tick() {
 	n.stall.watch()
 	n.space.watch()
 	n.roster.watch()
+	n.host.probation.watch()
 	n.quiescence.watch()
 	for _, g := range n.local.order {
 		if (n.clock.ticks+uint64(g.id))%tickEvery != 0 || g.replica == nil || n.stall.frozen[g.id] {

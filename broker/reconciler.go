@@ -18,6 +18,7 @@ type reconciler struct {
 	local     *localGroups
 	meta      *metaGroup
 	outbox    *outbox
+	probation *probation
 	shutdown  *shutdown
 	space     *diskSpace
 	// scrubbed is the group whose log was scrubbed last.
@@ -34,6 +35,10 @@ type reconciliation struct {
 	balanceAt uint64
 	// transferNow lets leadership move without waiting for balanceAt.
 	transferNow bool
+	// preferredLed: the last leader that this replica has seen was the preferred one.
+	preferredLed bool
+	// yieldAt is the earliest tick at which a demoted node tries again to give up leadership.
+	yieldAt uint64
 	// levelProposed: an entry that raises the group's cluster level is proposed and not applied
 	// yet.
 	levelProposed bool
@@ -97,7 +102,9 @@ func (r *reconciler) reconcile(g *group) {
 	}
 	g.takeOver(p.Recovery)
 	g.wakeIfLeaderRetires(p)
-	g.prefer(preferredLeader(p))
+	preferred := r.meta.preferredLeader(p)
+	g.prefer(preferred.ID)
+	r.probation.watchLeader(g, preferred.Node)
 	g.changing = p.Changing() && g.replica.Serves()
 	if !g.replica.Serves() {
 		return
@@ -108,7 +115,10 @@ func (r *reconciler) reconcile(g *group) {
 	if (r.clock.ticks/reconcileEvery)%r.announceRounds(p) == 0 || g.syncChanged() {
 		r.outbox.announceLeader(g)
 	}
-	if r.reconcileReplicas(g, p) {
+	switch settled, demoted := r.reconcileReplicas(g, p), r.meta.state.Demotions(); {
+	case demoted.Has(r.identity.Node) && !demoted.Has(preferred.Node):
+		r.yield(g, p.Wanted())
+	case settled && (preferred.Elected || !r.probation.holds(preferred.Node)):
 		r.transferToPreferred(g)
 	}
 }
@@ -188,7 +198,10 @@ func (r *reconciler) reconcileMeta(g *group) {
 		g.reportedConf = index
 		r.meta.propose(replicaChanged(g, 0), nil)
 	}
-	if settled {
+	switch demoted := r.meta.state.Demotions(); {
+	case demoted.Has(r.identity.Node):
+		r.yield(g, voters)
+	case settled && !demoted.Has(r.meta.state.PreferredMeta()):
 		r.transferToPreferred(g)
 	}
 	r.spreadLeaders(g)
@@ -205,22 +218,6 @@ func (r *reconciler) growGroups(g *group) {
 	g.propose(func(tag command.Tag, now api.Milliseconds) ([]byte, *api.Error) {
 		return meta.EncodeGrowGroups(tag, now, silent), nil
 	}, func(*api.Response) { r.growing = false })
-}
-
-// transferToPreferred transfers leadership to the preferred replica. If the meta group has just
-// chosen that replica, it transfers leadership at once. Otherwise it first waits for BalanceTicks,
-// so that leadership does not follow a replica that keeps failing and returning.
-//
-// Callers skip it during a configuration change, because a replica that has not applied the change
-// does not campaign.
-func (r *reconciler) transferToPreferred(g *group) {
-	to := g.preferred
-	if to == 0 || to == g.replica.ID() || !g.transferNow && r.clock.ticks < g.balanceAt || !g.replica.CanLead(to) || !r.space.hasRoom(g.id, to) {
-		return
-	}
-	g.transferNow = false
-	g.balanceAt = r.clock.ticks + uint64(r.cfg.BalanceTicks)
-	g.replica.Transfer(to)
 }
 
 func (r *reconciler) campaign(g *group) {
@@ -250,28 +247,6 @@ func replicaChanged(g *group, revision uint64) *api.Request {
 	})
 }
 
-// preferredLeader is the replica that should lead: the first one that is neither being added nor
-// removed.
-func preferredLeader(p *meta.Partition) api.ReplicaID {
-	i := slices.IndexFunc(p.Replicas, func(r meta.Replica) bool { return !r.Removing && !r.Adding })
-	if i < 0 {
-		return 0
-	}
-	return p.Replicas[i].ID
-}
-
-// prefer notes which replica should lead. Followers note it, too, because each of them may become
-// the leader.
-func (g *group) prefer(to api.ReplicaID) {
-	if g.preferred != to {
-		g.transferNow = g.preferred != 0
-		g.preferred = to
-	}
-	if g.replica.Role().Leader == to {
-		g.transferNow = false
-	}
-}
-
 const (
 	// tickEvery is how many ticks a raft group gets in one call of Tick. Fewer calls save CPU,
 	// because most groups are idle, and the main cost of ticking one is touching its memory.
@@ -282,7 +257,7 @@ const (
 	// announceEvery is the highest number of reconcile rounds after which a leader again tells all nodes
 	// that it leads. Nodes without a replica of the group may have missed the last announcement.
 	announceEvery = 25
-	// The first of a new group's initial replicas calls an election every campaignEvery ticks until
+	// The preferred leader of a new group calls an election every campaignEvery ticks until
 	// there is a leader, at most maxCampaigns times. One election may not be enough, because the
 	// other replicas may not have been created yet.
 	campaignEvery = 4

@@ -98,7 +98,7 @@ func (k *replicaKeeper) retireIfSpare(g *group, others []*api.GroupStatus) {
 	case majorityHasApplied(others, max(g.renewal.mark, 1)):
 		if g.renewal.mark > 0 {
 			g.renewal.pausedUntil = k.clock.ticks + renewalPauseTicks
-			if to, ok := g.replica.Successor(func(api.ReplicaID) bool { return g.leads }); ok {
+			if to, ok := g.successor(func(api.ReplicaID) bool { return g.leads }); ok {
 				g.replica.Transfer(to)
 			}
 		}

@@ -91,7 +91,8 @@ func (r *roster) heard(from api.NodeID, in *api.PeerBatch) {
 func (r *roster) describe(node *meta.Node) *api.NodeInfo {
 	return &api.NodeInfo{
 		Id: uint64(node.ID), Address: string(r.directory.locationOf(node).at), Rack: node.Rack,
-		MetaVoter: node.Voter, Removing: node.Removing, Draining: node.Draining, Down: r.isDown(node.ID),
+		MetaVoter: node.Voter, Removing: node.Removing, Draining: node.Draining, Demoted: r.meta.state.Demotions().Has(node.ID),
+		Down: r.isDown(node.ID),
 	}
 }
 

@@ -39,7 +39,7 @@ func (s *shutdown) transferAll() {
 	}
 	s.ticks++
 	for _, g := range s.transferable() {
-		to, _ := g.replica.Successor(anyReplica)
+		to, _ := g.successor(anyReplica)
 		g.replica.Transfer(to)
 	}
 }

@@ -14,9 +14,9 @@ import (
 // those ticks.
 const spreadRetryTicks = 3
 
-// spreadLeaders makes all nodes lead equally many partitions. The meta group's leader changes one
-// preferred leader at a time, as long as that makes the numbers more equal. It counts preferred
-// leaders, not current ones. So a node that fails and returns changes nothing.
+// spreadLeaders makes all nodes lead equally many partitions of each topic. The meta group's leader
+// changes one preferred leader at a time, as long as that makes the numbers more equal. It counts
+// preferred leaders, not current ones. So a node that fails and returns changes nothing.
 func (r *reconciler) spreadLeaders(g *group) {
 	if r.cfg.SpreadTicks == 0 || r.clock.ticks < r.meta.spreadAt {
 		return
@@ -36,10 +36,10 @@ func (r *reconciler) spreadLeaders(g *group) {
 	}), nil)
 }
 
-// canLeadMore reports whether a node is up, has caught up with the meta group, and has disk space.
+// canLeadMore reports whether a node is steadily up, has caught up with the meta group, and has disk space.
 func (r *reconciler) canLeadMore(g *group, node *meta.Node) bool {
 	if node.ID == r.identity.Node {
 		return !r.space.low && !r.shutdown.asked
 	}
-	return g.replica.CaughtUp(node.MetaReplica()) && !r.space.others[node.ID]
+	return g.replica.CaughtUp(node.MetaReplica()) && !r.space.others[node.ID] && !r.probation.holds(node.ID)
 }

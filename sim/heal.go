@@ -5,6 +5,7 @@ import (
 	"github.com/reprise-mq/reprise/histories"
 	"github.com/reprise-mq/reprise/sim/cluster"
 	"github.com/reprise-mq/reprise/sim/oracle"
+	"github.com/reprise-mq/reprise/sim/plan"
 	"github.com/reprise-mq/reprise/sim/recording"
 	"github.com/reprise-mq/reprise/sim/testbed"
 )
@@ -76,6 +77,15 @@ func (r *run) awaitRecovery(from string) {
 	}
 }
 
+// awaitDemotions waits until the demoted nodes lead only what no other node can.
+func (r *run) awaitDemotions() {
+	done := func() bool { return !r.convergence.LedByDemoted().Exists() }
+	if !r.Plan.Unrestricted && r.Counts.Faults[string(plan.Demote)] > 0 && !r.Until(r.Liveness(), done) && !r.Over() {
+		why := r.convergence.LedByDemoted()
+		r.FailAbout(Unbalanced, why.About, "%d ms after all was well: %s", r.Plan.Liveness, why.Text)
+	}
+}
+
 // quietTime is the time for which a recovered cluster must not change leaders.
 const quietTime = 8 * env.Second
 
@@ -86,8 +96,9 @@ func (r *run) awaitBalance() {
 		return
 	}
 	r.Until(testbed.AdminTimeout, func() bool { return !r.nemesis.Commanding() })
+	probation := env.Time(plan.ProbationTicks*r.Plan.Config.TickMillis) * env.Millisecond
 	for restless := true; restless && !r.Over(); {
-		if !r.Until(r.Liveness(), func() bool { return r.convergence.Converged() && !r.convergence.Unbalanced().Exists() }) {
+		if !r.Until(probation+r.Liveness(), func() bool { return r.convergence.Converged() && !r.convergence.Unbalanced().Exists() }) {
 			r.failUnbalanced()
 			return
 		}

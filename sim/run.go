@@ -96,7 +96,7 @@ func Run(p *plan.Plan, o Options) *Result {
 		r.stopAt(o.Until)
 	}
 	for _, phase := range []func(){
-		r.foundCluster, r.injectFaults, r.recoverCluster, r.heal, r.awaitBalance, r.awaitAlarmsEnd, r.endRetention,
+		r.foundCluster, r.injectFaults, r.recoverCluster, r.heal, r.awaitDemotions, r.awaitBalance, r.awaitAlarmsEnd, r.endRetention,
 		r.blackout, r.readAll, r.readInherited, r.lastRestart, r.losePartitions,
 	} {
 		if phase(); r.Over() {

@@ -140,6 +140,8 @@ func (r fields) result(request *api.Request) api.ResponseBody {
 		return &api.ElectLeaderResponse{}
 	case *api.Request_RemoveNode:
 		return &api.RemoveNodeResponse{}
+	case *api.Request_DemoteNode:
+		return &api.DemoteNodeResponse{}
 	case *api.Request_DrainNode:
 		return &api.DrainNodeResponse{}
 	case *api.Request_RecoverPartition:

@@ -49,7 +49,7 @@ func check(request *api.Request) *api.Error {
 		return checkTopicRef(body.ElectLeader.GetTopic())
 	case *api.Request_RecoverPartition:
 		return checkTopicRef(body.RecoverPartition.GetTopic())
-	case *api.Request_RemoveNode, *api.Request_DrainNode, *api.Request_EndRecovery:
+	case *api.Request_RemoveNode, *api.Request_DrainNode, *api.Request_DemoteNode, *api.Request_EndRecovery:
 		return nil
 	case *api.Request_ReplicaChanged:
 		return checkReplicaChanged(body.ReplicaChanged)

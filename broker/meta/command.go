@@ -63,6 +63,8 @@ const (
 	kindAlterSettings = 185
 	// kindWithSpare wraps another command, whose request has the field Spare. It requires api.SettingsLevel.
 	kindWithSpare = 210
+	// kindDemoteNode requires api.FlowLevel.
+	kindDemoteNode = 220
 )
 
 // levelOf returns the lowest cluster level (log format version) that allows commands of a kind.
@@ -82,6 +84,8 @@ func levelOf(kind byte) api.Level {
 		return api.SettingsLevel
 	case kindAlterQuotas:
 		return api.SettingsLevel
+	case kindDemoteNode:
+		return api.FlowLevel
 	case kindJoinAt, kindUpdateFor:
 		return 1
 	case kindSetFactor, kindReplicaChangedAt, kindGrowGroups:
@@ -181,6 +185,8 @@ func appendFields(b []byte, level api.Level, request *api.Request) (byte, []byte
 		return kindRemoveNode, codec.AppendUvarint(b, body.RemoveNode.GetNode())
 	case *api.Request_DrainNode:
 		return kindDrainNode, codec.AppendBool(appendNumbers(b, body.DrainNode.GetNode()), body.DrainNode.GetUndo())
+	case *api.Request_DemoteNode:
+		return kindDemoteNode, codec.AppendBool(appendNumbers(b, body.DemoteNode.GetNode()), body.DemoteNode.GetUndo())
 	case *api.Request_RecoverPartition:
 		r, plan := body.RecoverPartition, body.RecoverPartition.GetPlan()
 		b = appendNumbers(appendTopicRef(b, r.GetTopic()), uint64(r.GetPartition()))
@@ -317,6 +323,9 @@ func (r fields) request(kind byte) *api.Request {
 			Node: r.Uvarint()})
 	case kindDrainNode:
 		return api.NewRequest(&api.DrainNodeRequest{
+			Node: r.Uvarint(), Undo: r.Bool()})
+	case kindDemoteNode:
+		return api.NewRequest(&api.DemoteNodeRequest{
 			Node: r.Uvarint(), Undo: r.Bool()})
 	case kindRecoverPartition:
 		return api.NewRequest(&api.RecoverPartitionRequest{

@@ -159,7 +159,7 @@ func (s *State) alterTopic(r *api.AlterTopicRequest, silent []api.NodeID) *api.R
 	t.ConfigVersion++
 	if factor := factorIn(r.Set); factor > 0 {
 		t.Regrow = 0
-		loads := s.loads(silent)
+		loads := s.loadsFor(t, silent)
 		for _, p := range t.Partitions {
 			p.resize(loads, factor)
 			p.spare, p.formerSpare = false, 0

@@ -71,6 +71,10 @@
 //	185 alter settings node (0 for the cluster), configs to set, names of those to unset
 //	210 with spare     one byte with the kind 1, 130 or 132, its fields; within 90 if there is a token
 //
+// and from cluster level 10 on
+//
+//	220 demote node    node, 1 to undo or else 0
+//
 // and for users, from cluster level 4 on
 //
 //	140 put user         as 70; credential for SCRAM-SHA-512
@@ -153,6 +157,7 @@
 //	ACLs     as above, ascending by principal, resource, pattern, name, operation,
 //	         permission and host
 //	quotas   as above, from version 9 on, ascending by user and client id, defaults last
+//	uvarint  number of demoted nodes, from version 10 on, then their ids, ascending
 //	uvarint  number of recorded answers, from version 5 on, then for each, the oldest first
 //	  bytes    the first 16 bytes of the SHA-256 of the request's token, fields (without
 //	           silent nodes) and kind

@@ -86,18 +86,18 @@ func (p *Partition) resize(loads []replicaCount, factor int) {
 	for len(p.wanted()) < factor {
 		l := p.choose(loads, false, func(a, b candidate) int {
 			return cmp.Or(before(!a.silent, !b.silent), before(a.replica.Removing, b.replica.Removing),
-				cmp.Compare(a.sharing, b.sharing), cmp.Compare(a.Load, b.Load))
+				cmp.Compare(a.sharing, b.sharing), a.compareLoad(b.replicaCount))
 		})
-		l.Load++
+		l.addLoad(1)
 		p.move(0, l.ID)
 	}
 	for len(p.wanted()) > factor {
 		leader := p.wanted()[0].Node
 		l := p.choose(loads, true, func(a, b candidate) int {
 			return cmp.Or(before(a.replica.Adding, b.replica.Adding), before(a.silent, b.silent), before(a.draining, b.draining),
-				cmp.Compare(b.sharing, a.sharing), before(a.ID != leader, b.ID != leader), cmp.Compare(b.Load, a.Load))
+				cmp.Compare(b.sharing, a.sharing), before(a.ID != leader, b.ID != leader), b.compareLoad(a.replicaCount))
 		})
-		l.Load--
+		l.addLoad(-1)
 		p.move(l.ID, 0)
 	}
 }
@@ -178,8 +178,9 @@ func (s *State) growGroups(silent []api.NodeID) *api.Response {
 	if !s.GroupsCanGrow(silent) {
 		return refuse(api.Code_NOT_READY, "the cluster has changed since topic %s was to grow", api.GroupsTopic)
 	}
-	loads, lacks := s.loads(silent), s.groupsLackReplicas(silent)
-	for _, p := range s.byName[api.GroupsTopic].Partitions {
+	t := s.byName[api.GroupsTopic]
+	loads, lacks := s.loadsFor(t, silent), s.groupsLackReplicas(silent)
+	for _, p := range t.Partitions {
 		if lacks && p.isBelowDefault() {
 			p.resize(loads, DefaultReplicas)
 		}

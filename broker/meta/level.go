@@ -44,6 +44,10 @@ func checkLevel(level api.Level, q *api.Request) *api.Error {
 		if level < api.SettingsLevel {
 			return belowLevel(api.Code_INVALID_REQUEST, "a change of settings", api.SettingsLevel, level)
 		}
+	case *api.Request_DemoteNode:
+		if level < api.FlowLevel {
+			return belowLevel(api.Code_INVALID_REQUEST, "a demotion", api.FlowLevel, level)
+		}
 	case *api.Request_AlterQuotas:
 		return CheckQuotaLevel(level)
 	case *api.Request_DrainNode, *api.Request_RecoverPartition, *api.Request_EndRecovery:

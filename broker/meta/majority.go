@@ -31,7 +31,7 @@ func (s *State) CheckMajority(request *api.Request, silent []api.NodeID) *api.Er
 	if err != nil {
 		return nil
 	}
-	loads, factor := s.loads(silent), factorIn(request.GetAlterTopic().GetSet())
+	loads, factor := s.loadsFor(t, silent), factorIn(request.GetAlterTopic().GetSet())
 	for _, p := range t.Partitions {
 		if err := p.checkChange(silent, func(next *Partition) { next.resize(loads, factor) }); err != nil {
 			return err

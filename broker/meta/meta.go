@@ -53,8 +53,9 @@ type State struct {
 	producers producers
 	answers   answers
 	// access has the users and ACLs. A change makes new lists, and leaves the old ones as they are.
-	access access.View
-	quotas quota.Table
+	access    access.View
+	quotas    quota.Table
+	demotions Demotions
 	// settings has the cluster's values, and defaults what they mean for the configs of topics.
 	settings        settings
 	defaults        configs
@@ -161,6 +162,8 @@ func (s *State) apply(c decoded) *api.Response {
 		return s.removeNode(r.RemoveNode)
 	case *api.Request_DrainNode:
 		return s.drainNode(r.DrainNode)
+	case *api.Request_DemoteNode:
+		return s.demotions.apply(r.DemoteNode, s.Node(api.NodeID(r.DemoteNode.Node)))
 	case *api.Request_RecoverPartition:
 		return s.recoverPartition(r.RecoverPartition)
 	case *api.Request_EndRecovery:

@@ -120,6 +120,7 @@ func (s *State) metaChanged(r *api.ReplicaChangedRequest) {
 	s.nodes = slices.DeleteFunc(s.nodes, func(n *Node) bool {
 		return n.Removing && !n.Voter && !slices.Contains(r.Learners, uint64(n.MetaReplica()))
 	})
+	s.demotions = slices.DeleteFunc(s.demotions, func(id api.NodeID) bool { return s.Node(id) == nil })
 }
 
 // MetaConfig returns the configuration that the meta group should have if all nodes are live.

@@ -42,6 +42,7 @@ func (s *State) Recover(cluster string, survivors []Survivor) {
 		nodes, s.lastNode = append(nodes, n), max(s.lastNode, v.ID)
 	}
 	s.nodes = nodes
+	s.demotions = nil
 	for _, id := range chooseVoters(nodes, nil) {
 		s.Node(id).Voter = true
 	}
@@ -118,6 +119,7 @@ func (s *State) canRegrow(silent []api.NodeID) bool {
 func (s *State) regrow(silent []api.NodeID) {
 	loads, live := s.loads(silent), s.liveNodes(silent)
 	for _, t := range s.topics {
+		t.countIn(loads)
 		for _, p := range t.Partitions {
 			if p.canRegrow(live) {
 				p.resize(loads, min(t.Regrow, live))

@@ -277,6 +277,9 @@ func (s *State) electLeader(r *api.ElectLeaderRequest) *api.Response {
 	if n != nil && n.Draining {
 		return &api.Response{Error: isDrained(api.Code_INVALID_REQUEST, node)}
 	}
+	if s.demotions.Has(node) && !r.Spread {
+		return refuse(api.Code_INVALID_REQUEST, "node %d is demoted; name another node, or run 'reprise cluster demote --node %[1]d --undo'", node)
+	}
 	done := api.NewResponse(&api.ElectLeaderResponse{})
 	if isMeta(r.Topic) {
 		if n != nil && (!n.Voter || n.Removing) {

@@ -220,6 +220,8 @@ func (a arguments) request(name string) *api.Request {
 			Topic: topic, Partition: partition, Node: node})
 	case "remove":
 		return removeNode(node)
+	case "demote", "undemote":
+		return api.NewRequest(&api.DemoteNodeRequest{Node: node, Undo: name == "undemote"})
 	case "drain", "undrain":
 		return api.NewRequest(&api.DrainNodeRequest{Node: node, Undo: name == "undrain"})
 	case "recover":

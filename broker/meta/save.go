@@ -15,13 +15,14 @@ import (
 var ErrState = errors.New("malformed meta state")
 
 const (
-	versionWithoutLevel    = 3
-	versionWithoutAnswers  = 4
-	versionWithoutSHA512   = 5
-	versionWithoutRacks    = 6
-	versionWithoutDrains   = 7
-	versionWithoutSettings = 8
-	stateVersion           = 9
+	versionWithoutLevel     = 3
+	versionWithoutAnswers   = 4
+	versionWithoutSHA512    = 5
+	versionWithoutRacks     = 6
+	versionWithoutDrains    = 7
+	versionWithoutSettings  = 8
+	versionWithoutDemotions = 9
+	stateVersion            = 10
 	// maxNumber is the highest id or counter that Restore accepts, so that none can overflow.
 	maxNumber = 1 << 62
 )
@@ -41,6 +42,8 @@ func versionAt(level api.Level) byte {
 		return versionWithoutDrains
 	case level < api.SettingsLevel:
 		return versionWithoutSettings
+	case level < api.FlowLevel:
+		return versionWithoutDemotions
 	}
 	return stateVersion
 }
@@ -69,6 +72,7 @@ func (s *State) Save() []byte {
 	}
 	b = appendView(s.producers.append(b), s.level, &s.access)
 	b = s.saveQuotas(b)
+	b = s.demotions.append(b, s.level)
 	return s.appendSettings(s.answers.append(b, s.level))
 }
 
@@ -213,6 +217,7 @@ func (r *loader) load() {
 	r.need(ok)
 	r.readView(&s.access)
 	r.readQuotas()
+	r.readDemotions()
 	r.readAnswers(&s.answers)
 	r.readSettings()
 	// A founded cluster has at least one node that takes replicas; an unfounded one has none.

@@ -36,6 +36,8 @@ var rewrite = flag.Bool("rewrite", false, "write what the scripts in testdata an
 //	remove node=N
 //	drain node=N
 //	undrain node=N
+//	demote node=N
+//	undemote node=N
 //	recover name=S [partition=N] node=N [replica=N] term=N revision=N
 //	recovered group=N term=N
 //	user name=S salt=N
@@ -168,7 +170,7 @@ func describe(r *api.Response) string {
 func show(s *State) string {
 	var b strings.Builder
 	for _, n := range s.Nodes() {
-		fmt.Fprintf(&b, "node %d %s%s%s\n", n.ID, n.Address, marks(n.Rack != "", " in "+n.Rack, n.Draining, " draining"), marks(n.Voter, " voter", n.Removing, " removing"))
+		fmt.Fprintf(&b, "node %d %s%s%s\n", n.ID, n.Address, marks(n.Rack != "", " in "+n.Rack, n.Draining, " draining"), marks(n.Voter, " voter", n.Removing, " removing")+marks(s.Demotions().Has(n.ID), " demoted", false, ""))
 	}
 	for _, t := range s.Topics() {
 		for _, p := range t.Partitions {

@@ -45,7 +45,7 @@ func addSpare(loads []replicaCount, assigned []api.NodeID) []api.NodeID {
 	var p Partition
 	for i := range loads {
 		if slices.Contains(assigned, loads[i].ID) {
-			loads[i].Load++
+			loads[i].addLoad(1)
 			p.move(0, loads[i].ID)
 		}
 	}

@@ -86,6 +86,40 @@ func TestUnevenComesToAnEnd(t *testing.T) {
 	})
 }
 
+// A new topic is spread over all nodes, however much the older nodes hold already.
+func TestEachTopicIsSpread(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		s := founded(t)
+		s.Apply(s.EncodeRaise(Tag{}, 0, api.FlowLevel))
+		apply := func(q *api.Request) {
+			if r := s.Apply(encodeAt(t, api.FlowLevel, 0, q)).Response; r.Error != nil {
+				t.Fatal(r.Error)
+			}
+		}
+		for n := range rapid.Int32Range(1, 7).Draw(t, "joins") {
+			apply(api.NewRequest(&api.JoinRequest{Token: fmt.Append(nil, "joiner", n), Address: "host:1", Level: uint64(api.FlowLevel)}))
+			apply(createTopic(fmt.Sprint("t", n), rapid.Int32Range(1, 30).Draw(t, "partitions"), rapid.Int32Range(1, min(n+2, 5)).Draw(t, "replicas")))
+		}
+		for steps := api.GroupID(0); s.CanSpread(); steps++ {
+			if steps > s.LastGroup() {
+				t.Fatalf("no end after %d steps", steps)
+			}
+			p, to := s.Uneven(func(*Node) bool { return true })
+			apply(spread(p.Topic.Name, int32(p.Number), to))
+		}
+		replicas, leaders := make([]int, len(s.Nodes())), make([]int, len(s.Nodes()))
+		for _, p := range s.TopicByID(s.LastTopic()).Partitions {
+			leaders[p.Replicas[0].Node-1]++
+			for _, r := range p.Replicas {
+				replicas[r.Node-1]++
+			}
+		}
+		if slices.Max(replicas) > slices.Min(replicas)+1 || slices.Max(leaders) > slices.Min(leaders)+1 {
+			t.Fatalf("the nodes hold %v partitions of the last topic, and lead %v", replicas, leaders)
+		}
+	})
+}
+
 // Leader balancing (State.Uneven) skips a partition whose replicas are being added or removed.
 func TestUnevenLeavesChangesAlone(t *testing.T) {
 	s := founded(t)

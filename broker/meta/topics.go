@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/reprise-mq/reprise/broker/api"
-	"github.com/reprise-mq/reprise/broker/internal/placement"
 )
 
 // Topic is a topic's metadata. A topic that is deleted and created again gets a new id.
@@ -81,7 +80,7 @@ func (s *State) createTopic(r *api.CreateTopicRequest, silent []api.NodeID) *api
 	t := s.newTopic(r)
 	s.lastTopic++
 	t.ID = s.lastTopic
-	s.addPartitionsTo(t, int(r.Partitions), destination{r.Assignments, s.loads(silent), replicas, s.getsSpare(r, replicas)})
+	s.addPartitionsTo(t, int(r.Partitions), destination{r.Assignments, s.loadsFor(t, silent), replicas, s.getsSpare(r, replicas)})
 	s.topics = append(s.topics, t)
 	return api.NewResponse(&api.CreateTopicResponse{Id: uint64(t.ID)})
 }
@@ -177,7 +176,7 @@ func (s *State) addPartitions(r *api.AddPartitionsRequest, silent []api.NodeID) 
 		return &api.Response{Error: err}
 	}
 	spare, had := s.extendsWithSpare(t), len(t.Partitions)
-	s.addPartitionsTo(t, int(r.Partitions), destination{r.Assignments, s.loads(silent), withoutSpare(s.replicasToAdd(t), spare), spare})
+	s.addPartitionsTo(t, int(r.Partitions), destination{r.Assignments, s.loadsFor(t, silent), withoutSpare(s.replicasToAdd(t), spare), spare})
 	if t.Regrow == Pair+1 { // the third replica may come later
 		for _, p := range t.Partitions[had:] {
 			p.spare = t.Partitions[0].spare
@@ -247,95 +246,6 @@ func refuseGroupsTopic(t *Topic) *api.Error {
 	}
 	return api.Errorf(api.Code_INVALID_REQUEST,
 		"topic %s holds the consumer groups: it cannot be deleted or given partitions, and its only config is replication.factor; see group list", t.Name)
-}
-
-// replicaCount is the number of replicas on a node.
-type replicaCount struct {
-	// Node.Load includes the replicas that are being added, but not those being removed.
-	placement.Node
-	// silent: the leader has not heard from the node for a while.
-	silent bool
-	// draining: the node may lose replicas, but gets none.
-	draining bool
-	// leaders is how many of its replicas are preferred leaders.
-	leaders int
-}
-
-// loads counts the replicas and preferred leaders on every node that is not being removed,
-// ascending by id. silent lists the nodes that the leader has not heard from for a while.
-func (s *State) loads(silent []api.NodeID) []replicaCount {
-	loads, at := s.emptyLoads(silent), make(map[api.NodeID]int)
-	for i, l := range loads {
-		at[l.ID] = i
-	}
-	for _, t := range s.topics {
-		for _, p := range t.Partitions {
-			for i, replica := range p.wanted() {
-				l, ok := at[replica.Node]
-				if !ok {
-					continue
-				}
-				loads[l].Load++
-				if i == 0 {
-					loads[l].leaders++
-				}
-			}
-		}
-	}
-	return loads
-}
-
-// emptyLoads is like loads, but counts nothing.
-func (s *State) emptyLoads(silent []api.NodeID) (loads []replicaCount) {
-	for _, n := range s.stayingNodes() {
-		loads = append(loads, replicaCount{Node: placement.Node{ID: n.ID, Rack: n.Rack}, silent: slices.Contains(silent, n.ID), draining: n.Draining})
-	}
-	return loads
-}
-
-// place chooses n nodes for a new partition, and counts the new replicas in loads. The live node with
-// the fewest preferred leaders comes first, and so becomes the preferred leader. Ties go to the lowest id.
-func place(loads []replicaCount, n int) []api.NodeID {
-	chosen := chooseFounders(loads, n)
-	leader := slices.MinFunc(chosen, func(a, b *replicaCount) int {
-		return cmp.Or(before(!a.silent, !b.silent), cmp.Compare(a.leaders, b.leaders), cmp.Compare(a.ID, b.ID))
-	})
-	moveToFront(chosen, slices.Index(chosen, leader))
-	leader.leaders++
-	nodes := make([]api.NodeID, 0, n)
-	for _, l := range chosen {
-		l.Load++
-		nodes = append(nodes, l.ID)
-	}
-	return nodes
-}
-
-// chooseFounders chooses n nodes by rack, then live before silent, then by load. So a partition that
-// is created while a rack is away is spread well when the rack returns. But a live majority counts
-// more than racks.
-func chooseFounders(loads []replicaCount, n int) (chosen []*replicaCount) {
-	var members placement.Group
-	maySilent := (n - 1) / 2
-	order := func(a, b *replicaCount) int {
-		live := before(!a.silent, !b.silent)
-		if live != 0 && maySilent <= 0 {
-			return live
-		}
-		return cmp.Or(members.Sharing(&a.Node)-members.Sharing(&b.Node), live, a.Load-b.Load)
-	}
-	for range n {
-		var best *replicaCount
-		for i := range loads {
-			if l := &loads[i]; !l.draining && (best == nil || order(l, best) < 0) && !slices.Contains(chosen, l) {
-				best = l
-			}
-		}
-		if best.silent {
-			maySilent--
-		}
-		chosen, members = append(chosen, best), append(members, &best.Node)
-	}
-	return chosen
 }
 
 // moveToFront moves element i to the front; the others keep their order.

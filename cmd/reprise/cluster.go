@@ -18,7 +18,7 @@ const lookEvery = 100 * time.Millisecond
 
 func newCluster() *cobra.Command {
 	return cli.Group("cluster", "Show and change the settings, nodes, leaders and replicas",
-		newStatus(), newClusterConfig(), newElect(), newMove(), newDrain(), newRebalance(), newRemove(), newClusterRecover())
+		newStatus(), newClusterConfig(), newElect(), newDemote(), newMove(), newDrain(), newRebalance(), newRemove(), newClusterRecover())
 }
 
 // target is a partition, given by flags, or the meta group.

@@ -52,6 +52,7 @@ var permissions = []permission{
 	{command: "cluster status", needs: []string{"describe cluster"}},
 	{command: "cluster elect", needs: []string{"alter cluster"}, args: "cluster elect --topic orders --partition 0 --node 1"},
 	{command: "cluster move", needs: []string{"alter cluster"}, args: "cluster move --topic orders --partition 0 --to 9", refused: "UNKNOWN_NODE"},
+	{command: "cluster demote", needs: []string{"alter cluster"}, args: "cluster demote --node 9", refused: "UNKNOWN_NODE"},
 	{command: "cluster drain", needs: []string{"alter cluster"}, args: "cluster drain --node 1", refused: "let another node join"},
 	{command: "cluster config", needs: []string{"describe-configs cluster"}},
 	{command: "cluster config --set NAME=VALUE", needs: []string{"alter-configs cluster"}, args: "cluster config --set num.partitions=1"},

@@ -57,6 +57,8 @@ type nodeView struct {
 	Rack    string `json:"rack,omitempty"`
 	// Draining: the node is drained, or being drained, and gets no new replica.
 	Draining bool `json:"draining,omitempty"`
+	// Demoted: the node leads only what no other node can.
+	Demoted bool `json:"demoted,omitempty"`
 	// Meta is the node's role in the meta group: leader, voter or learner.
 	Meta string `json:"meta"`
 	// Answers is true if the node answered, and so has reported the fields after Error.

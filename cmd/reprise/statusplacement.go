@@ -54,6 +54,7 @@ func (v *clusterView) viewPlacement(m *api.MetadataResponse) placementView {
 	note(r.MetaExposed, "the loss of one rack would stop the meta group; its voters spread by themselves once nodes run in 3 racks")
 	note(len(rackless) > 0 && v.hasRacks(), "nodes without --rack count as a rack each: "+firstOf(rackless))
 	for _, n := range v.Nodes {
+		note(n.Demoted, fmt.Sprintf("node %d is demoted, and leads only what no other node can; end that with 'reprise cluster demote --node %[1]d --undo'", n.ID))
 		if n.Draining {
 			p.Notes = append(p.Notes, drainNote(n.ID, core.CountReplicas(m, n.ID)))
 		}

@@ -107,7 +107,7 @@ func (f *flaky) breakCall(to env.Endpoint, id uint64) {
 var changes = []string{
 	"produce", "delete_records", "restore_records", "write_marker",
 	"create_topic", "delete_topic", "alter_topic", "alter_settings", "add_partitions", "init_producer",
-	"join", "move_replica", "reassign", "elect_leader", "remove_node", "drain_node", "update_node", "replica_changed",
+	"join", "move_replica", "reassign", "elect_leader", "remove_node", "drain_node", "demote_node", "update_node", "replica_changed",
 	"put_user", "delete_user", "alter_credential", "create_acls", "delete_acls",
 	"commit_offsets", "reset_offsets", "delete_offsets", "delete_group", "leave_group", "remove_members",
 	"init_transactor", "add_to_transaction", "enlist", "end_transaction", "abort_transaction",

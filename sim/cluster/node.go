@@ -122,6 +122,7 @@ func (n *Node) Config() broker.Config {
 	config.JournalFileBytes, config.JournalFiles = c.JournalFileBytes, c.JournalFiles
 	config.CheckpointBytes, config.CopyBytes = c.CheckpointBytes, c.CopyBytes
 	config.DirectBytes = c.DirectBytes
+	config.ProbationTicks = plan.ProbationTicks
 	config.MemoryBytes = cmp.Or(c.MemoryBytes, ampleMemory)
 	config.HoldCommits = c.HoldCommits && n.level > 0 // the oldest release has no such setting
 	config.QuiesceFrom = 0

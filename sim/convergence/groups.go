@@ -130,38 +130,6 @@ func numbers(ids []api.ReplicaID) []uint64 {
 	return out
 }
 
-// Unbalanced describes a partition without its preferred leader, or a node that is the preferred
-// leader of too many partitions, if there is one.
-func (c *Check) Unbalanced() testbed.Unmet {
-	m := c.run.Oracle.Meta()
-	preferred := make(map[api.NodeID]int)
-	for _, t := range m.Topics() {
-		for _, p := range t.Partitions {
-			preferred[p.Replicas[0].Node]++
-		}
-	}
-	for _, t := range m.Topics() {
-		for _, p := range t.Partitions {
-			first := p.Replicas[0].Node
-			host, _, ok := c.run.Oracle.Leader(p.Group)
-			if !ok || c.cluster.Named(host).MemberID() != first {
-				about := oracle.About(oracle.Leaders).In(p.Group).On(c.hostsOf(p.Group)...)
-				return testbed.NotYet(about, "%s is led by %s, but its preferred leader is %s%s", p, cmp.Or(host, "nobody"), c.cluster.NameOf(first), c.leaderKnows(p))
-			}
-			if p.Replicas[0].Elected {
-				continue
-			}
-			for _, other := range p.Replicas {
-				if preferred[first] > preferred[other.Node]+1 {
-					return testbed.NotYet(oracle.About(oracle.Preferences), "%s is the preferred leader of %d partitions, %s among them, and %s of only %d; they may differ by 1",
-						c.cluster.NameOf(first), preferred[first], p, c.cluster.NameOf(other.Node), preferred[other.Node])
-				}
-			}
-		}
-	}
-	return testbed.Unmet{}
-}
-
 // stepTime bounds one step of the cleaner on a good disk: a read, and a turn of the node's loop.
 const stepTime = 2 * env.Millisecond
 

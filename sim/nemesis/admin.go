@@ -50,6 +50,22 @@ func (a *administration) elect(f *plan.Fault) bool {
 	return true
 }
 
+// demote demotes a node, once the cluster's level allows that. The heal does not undo it.
+func (a *administration) demote(i *injection) bool {
+	if i.node == nil || i.node.MemberID() == 0 || a.run.Oracle.Meta().Level() < api.FlowLevel {
+		return false
+	}
+	id := i.node.MemberID()
+	ask := func(undo bool) {
+		a.admin.Do(func(c *core.Client) { c.DemoteNode(id, undo, testbed.AdminTimeout, a.track()) })
+	}
+	a.run.LogFault(i.fault, string(i.node.Host.Name), histories.Point)
+	if ask(false); i.fault.Strength == 0 {
+		a.run.After(i.fault, 1, 1, func() { ask(true) })
+	}
+	return true
+}
+
 // track counts a command, and returns its callback. The cluster may refuse the command.
 func (a *administration) track() func(core.Result) {
 	a.pending++

@@ -139,6 +139,8 @@ func (n *Nemesis) injectKind(i *injection) bool {
 	switch f := i.fault; f.Kind {
 	case plan.Join:
 		return n.admin.join(i)
+	case plan.Demote:
+		return n.admin.demote(i)
 	case plan.Elect:
 		return n.admin.elect(f)
 	case plan.Move, plan.AddReplica, plan.DropReplica, plan.RenewReplica, plan.CancelMove:

@@ -136,6 +136,8 @@ func commandText(q *api.Request) string {
 	case *api.Request_ElectLeader:
 		r := body.ElectLeader
 		return fmt.Sprintf("the election of node %d in %s", r.GetNode(), in(r.GetTopic(), r.GetPartition()))
+	case *api.Request_DemoteNode:
+		return fmt.Sprintf("the demotion of node %d (undo: %t)", body.DemoteNode.GetNode(), body.DemoteNode.GetUndo())
 	case *api.Request_DrainNode:
 		return fmt.Sprintf("the drain of node %d (undo: %t)", body.DrainNode.GetNode(), body.DrainNode.GetUndo())
 	case *api.Request_RemoveNode:

@@ -440,6 +440,9 @@ func (g *generator) addMembershipFaults() {
 		})
 	}
 	g.maybeAddFaults(Elect, 1, 5, func(s *prng.Stream, f *Fault) { f.Target, f.Strength = g.partition(s), s.Below(4)/3 })
+	g.maybeAddFaults(Demote, 1, 3, func(s *prng.Stream, f *Fault) {
+		f.Target, f.Length, f.Strength = g.target(s), between(s, 100, 15_000), s.Below(2)
+	})
 	g.maybeAddFaults(Permit, 1, 4, func(s *prng.Stream, f *Fault) { f.Strength = s.Below(50) })
 }
 

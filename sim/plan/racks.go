@@ -16,6 +16,8 @@ const (
 	SetRack Kind = "set-rack"
 	// Rebalance: an operator rebalances the replicas, Strength at a time, and again after the heal.
 	Rebalance Kind = "rebalance"
+	// Demote: an operator demotes a node, and undoes that after Length. If Strength is 1, the node stays demoted.
+	Demote Kind = "demote"
 )
 
 // RackOf returns the first rack of the node with a number, from 1.

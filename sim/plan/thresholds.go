@@ -36,6 +36,9 @@ const (
 	waiting     = "client.Waiting"
 )
 
+// ProbationTicks is the longest wait of a simulated node that keeps failing. A real node's would outlast a run.
+const ProbationTicks = 200
+
 // threshold is a name that Thresholds may have, and the range of its values.
 type threshold struct {
 	name      string
@@ -53,6 +56,7 @@ var thresholds = []threshold{
 	{groupShards, 1, GroupShards},
 	{"node.JournalFiles", 3, 8},
 	{MaxBatchBytes, 4 * kibi, 64 * kibi},
+	{"node.ProbationTicks", 20, ProbationTicks},
 	{"node.QuiesceFrom", 1, 16},
 	{"node.SpreadTicks", 1, 20},
 	{"node.StallTicks", 8, 40},

@@ -191,6 +191,14 @@ func (c *Client) DrainNode(node api.NodeID, undo bool, timeout env.Time, done fu
 	}, timeout)
 }
 
+// DemoteNode marks a node as demoted, so that it leads only what no other node can, or removes the mark.
+func (c *Client) DemoteNode(node api.NodeID, undo bool, timeout env.Time, done func(Result)) {
+	c.start(&operation{
+		request: api.NewRequest(&api.DemoteNodeRequest{Node: uint64(node), Undo: undo}),
+		target:  targetMeta, done: done,
+	}, timeout)
+}
+
 // RecoverPartition carries out the plan for a partition without a majority. Without a plan, it asks for one.
 func (c *Client) RecoverPartition(topic *api.TopicRef, p api.Partition, plan *api.RecoveryPlan, timeout env.Time, done func(Result)) {
 	o := &operation{

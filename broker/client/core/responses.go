@@ -50,6 +50,8 @@ func hasExpectedBody(request *api.Request, response *api.Response) bool {
 		return response.GetRemoveNode() != nil
 	case *api.Request_DrainNode:
 		return response.GetDrainNode() != nil
+	case *api.Request_DemoteNode:
+		return response.GetDemoteNode() != nil
 	case *api.Request_RecoverPartition:
 		return response.GetRecoverPartition() != nil
 	case *api.Request_AlterQuotas:

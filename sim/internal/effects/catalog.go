@@ -27,8 +27,8 @@ type catalog struct {
 }
 
 type node struct {
-	rack               string
-	draining, removing bool
+	rack                        string
+	draining, removing, demoted bool
 }
 
 type topic struct {
@@ -59,7 +59,7 @@ func catalogOf(s *meta.State) *catalog {
 	c := &catalog{map[api.NodeID]*node{}, s.PreferredMeta(), map[string]*topic{}, map[string]*placed{}, map[string]int64{}}
 	c.setRates(s.Quotas().Messages())
 	for _, n := range s.Nodes() {
-		c.nodes[n.ID] = &node{n.Rack, n.Draining, n.Removing}
+		c.nodes[n.ID] = &node{n.Rack, n.Draining, n.Removing, s.Demotions().Has(n.ID)}
 	}
 	for _, t := range s.Topics() {
 		c.topics[t.Name] = newTopic(t.ID, s.Configs(t))

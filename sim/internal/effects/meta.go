@@ -95,6 +95,10 @@ func (s *metaStep) changeNodes(q *api.Request) {
 			n.removing = true
 			s.retire(api.NodeID(body.RemoveNode.Node))
 		}
+	case *api.Request_DemoteNode:
+		if n := s.node(body.DemoteNode.Node); n != nil {
+			n.demoted = !body.DemoteNode.Undo
+		}
 	case *api.Request_DrainNode:
 		if n := s.node(body.DrainNode.Node); n != nil {
 			if n.draining = !body.DrainNode.Undo; n.draining {

@@ -42,7 +42,7 @@ func drawRequest(t *rapid.T, s *meta.State) api.RequestBody {
 		&api.CreateTopicRequest{Name: ref.Name, Partitions: 2, ReplicationFactor: n, Spare: flag, Assignments: pick(t, nil, []*api.Assignment{target, target})},
 		&api.ReassignRequest{Topic: ref, Partition: number, Target: pick(t, target, nil), KeepReplicationFactor: flag, Spare: pick(t, false, true)},
 		&api.AlterTopicRequest{Topic: ref, Set: configs}, &api.AlterTopicRequest{Topic: ref, Unset: []string{configs[0].Name}}, report,
-		&api.DrainNodeRequest{Node: node, Undo: flag}, &api.RemoveNodeRequest{Node: node}, drawJoin(t, s),
+		&api.DrainNodeRequest{Node: node, Undo: flag}, &api.DemoteNodeRequest{Node: node, Undo: flag}, &api.RemoveNodeRequest{Node: node}, drawJoin(t, s),
 		&api.ElectLeaderRequest{Topic: pick(t, ref, nil), Partition: number, Node: node, Spread: flag},
 		&api.UpdateNodeRequest{NodeId: node, Token: fmt.Append(nil, node), Address: "a:1", Revision: uint64(n), Rack: pick(t, "d", "a", "")},
 		&api.AddPartitionsRequest{Topic: ref, Partitions: n}, &api.DeleteTopicRequest{Topic: ref},

@@ -24,7 +24,11 @@ func (s *metaStep) expectSpare(topic string, n int, want bool) {
 }
 
 func (s *metaStep) addPartitions(topic string, count int, each shape, assigned []*api.Assignment) {
+	held := make(map[api.NodeID]int)
 	for number := range count {
+		for _, id := range s.got.partitions[fmt.Sprint(topic, "/", number-1)].nodes() {
+			held[id]++
+		}
 		name := fmt.Sprint(topic, "/", number)
 		if s.want.partitions[name] != nil {
 			continue
@@ -37,6 +41,7 @@ func (s *metaStep) addPartitions(topic string, count int, each shape, assigned [
 			want.preferred, want.elected = nodes[0], true
 		} else {
 			s.checkAdded(name, nil, nodes)
+			s.checkShare(name, nodes, held)
 			s.preferAnyOf(name, nodes)
 		}
 		if s.expectSpare(topic, number, each.spare); len(nodes) != each.factor {
@@ -75,6 +80,20 @@ func (s *metaStep) checkAdded(name string, had, has []api.NodeID) {
 			}
 			if (live || maySilent > 0) && s.want.neighbours(other, rest) < s.want.neighbours(chosen, rest) {
 				s.fail("%s is put on nodes %v, although node %d in place of %d would spread it better over the racks", name, has, other, chosen)
+			}
+		}
+	}
+}
+
+// checkShare judges the nodes of a new partition. held counts the replicas of the topic's earlier ones.
+func (s *metaStep) checkShare(name string, has []api.NodeID, held map[api.NodeID]int) {
+	if s.before.Level() < api.FlowLevel {
+		return
+	}
+	for _, chosen := range has {
+		for _, other := range without(without(s.want.takers(), has...), s.silent...) {
+			if s.want.nodes[other].rack == s.want.nodes[chosen].rack && held[other] < held[chosen] {
+				s.fail("%s gets a replica on node %d, although node %d has fewer of that topic", name, chosen, other)
 			}
 		}
 	}

@@ -172,4 +172,6 @@ var table = []Row{
 	{Name: "cluster-config", Family: topics, Fields: "name value"},
 	{Name: "quota", Family: load, Fields: "for", Strength: number(1000, 100, 1_000_000), Limits: Range{0, 1 << 30},
 		Effect: "an operator limits clients to a few times # bytes a second"},
+	{Name: "demote", Family: membership, Hits: Node, Fields: "for", Strength: number(0, 0, 1),
+		Effect: "an operator demotes it for good", Variants: variants{0: "an operator demotes it for a while"}},
 }
