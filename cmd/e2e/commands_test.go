@@ -13,7 +13,7 @@ import (
 // Scripts for an earlier release's command line work with the current one: every command, flag and
 // environment variable in its help still exists, with the same default. (TestStoredData compares
 // the JSON output.)
-func TestScriptsWork(t *testing.T) { withEachEarlier(t, scriptsWork) }
+func TestScriptsWork(t *testing.T) { withEachEarlier(t, scriptsWork, latest) }
 
 func scriptsWork(t *testing.T, old *release) {
 	before, now := commands(t, old, nil), commands(t, today, nil)
@@ -38,7 +38,10 @@ func scriptsWork(t *testing.T, old *release) {
 
 // These flags have new defaults on purpose, for the reasons given here.
 var intended = map[string]string{
-	"cluster status --timeout": "the command answers within two seconds where the majority is gone",
+	"cluster status --timeout":     "the command answers within two seconds where the majority is gone",
+	"cluster drain --parallel":     "small replicas move many at a time",
+	"cluster rebalance --parallel": "small replicas move many at a time",
+	"serve --max-level":            "it is the highest level that the release knows",
 }
 
 var (

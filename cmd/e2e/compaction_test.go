@@ -12,22 +12,22 @@ import (
 // and by time. The nodes are restarted first, so they read the cleaned records from their disks.
 func TestOldClientReadsCompactedTopic(t *testing.T) {
 	t.Parallel()
-	need(t, previous)
+	need(t, second)
 	c := newCluster(t, today, processtest.Setup{})
-	fillPrices(c, previous)
+	fillPrices(c, second)
 	compactPrices(c)
 	c.restartAll()
-	expectPrices(c, previous)
+	expectPrices(c, second)
 	_, afterGap, _ := strings.Cut(cleanedPrices, ",")
 	for flags, want := range map[string]string{"": cleanedPrices, "--from-time 1h": cleanedPrices, "--from 500": afterGap} {
-		if got := readPrices(c, previous, "--until-end "+flags); got != want {
+		if got := readPrices(c, second, "--until-end "+flags); got != want {
 			t.Errorf("consume %s prints %.200q, want %q", flags, got, want)
 		}
 	}
-	if out := c.run(previous, "consume", "--topic", "prices", "--until-end", "--format", "json"); !strings.Contains(out, `"key":"pear","value":null`) {
+	if out := c.run(second, "consume", "--topic", "prices", "--until-end", "--format", "json"); !strings.Contains(out, `"key":"pear","value":null`) {
 		t.Errorf("the tombstone is missing in\n%s", out)
 	}
-	if out := processtest.Run(t, c.CommandOf(previous.reprise, "produce", "--topic", "prices", "keyless"), ""); out.Code == 0 || !strings.Contains(out.Errors, "has no key") {
+	if out := processtest.Run(t, c.CommandOf(second.reprise, "produce", "--topic", "prices", "keyless"), ""); out.Code == 0 || !strings.Contains(out.Errors, "has no key") {
 		t.Errorf("a record without a key: %+v", out)
 	}
 	c.sameBytes()

@@ -6,26 +6,40 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/cmd/internal/processtest"
 )
 
-// ofLevel9 has changes that only format 10 can store.
-var ofLevel9 = []struct{ command, query, shows string }{
-	{"cluster config --set log.retention.ms=123456789", "topic config orders", "123456789"},
-	{"quota set --for-user limited --producer-byte-rate 1000", "quota list", "limited"},
-	{"topic config orders --set message.timestamp.type=LogAppendTime", "topic config orders", "LogAppendTime"},
+// gatedChange is a change that only the format of some cluster level can store.
+type gatedChange struct {
+	level                 api.Level
+	command, query, shows string
+}
+
+var gatedChanges = []gatedChange{
+	{9, "cluster config --set log.retention.ms=123456789", "topic config orders", "123456789"},
+	{9, "quota set --for-user limited --producer-byte-rate 1000", "quota list", "limited"},
+	{9, "topic config orders --set message.timestamp.type=LogAppendTime", "topic config orders", "LogAppendTime"},
+	{10, "cluster demote --node 2", "cluster status", "node 2 is demoted"},
 }
 
 // All nodes are upgraded with the level held, and then rolled back. At last the upgrade is finished.
 // Clients of both releases run throughout.
 func TestRollbackWithAHeldLevel(t *testing.T) {
 	t.Parallel()
-	need(t, latest)
+	for _, old := range []*release{third, latest} {
+		t.Run(old.name, func(t *testing.T) { rollBackWithAHeldLevel(t, old) })
+	}
+}
+
+func rollBackWithAHeldLevel(t *testing.T, old *release) {
+	t.Parallel()
+	need(t, old)
 	const topic, partitions = "orders", 3
-	c := newCluster(t, latest, processtest.Setup{Founder: []string{"--segment-bytes", "65536"}})
-	c.run(latest, "topic", "create", topic, "--partitions", fmt.Sprint(partitions))
+	c := newCluster(t, old, processtest.Setup{Founder: []string{"--segment-bytes", "65536"}})
+	c.run(old, "topic", "create", topic, "--partitions", fmt.Sprint(partitions))
 	l := newLoad(c, topic, partitions)
-	l.begin(latest)
+	l.begin(old)
 	l.begin(today)
 	roll := func(to *release, flags ...string) {
 		for _, n := range c.Nodes {
@@ -33,30 +47,35 @@ func TestRollbackWithAHeldLevel(t *testing.T) {
 			n.Program = to.reprise
 			c.Serve(n, flags...)
 			c.AwaitCaughtUp(n)
+			l.goesOn()
 		}
-		l.goesOn()
 	}
-	roll(today, "--max-level", fmt.Sprint(latest.level))
-	if level := c.level(); level != latest.level {
+	roll(today, "--max-level", fmt.Sprint(old.level))
+	if level := c.level(); level != old.level {
 		t.Fatalf("the held cluster has level %d", level)
 	}
-	for _, change := range ofLevel9 {
-		if out := c.Attempt(strings.Fields(change.command)...); out.Code == 0 || !strings.Contains(out.Errors, "level 9") {
+	for _, change := range gatedChanges {
+		if change.level <= old.level {
+			c.run(today, strings.Fields(change.command)...)
+		} else if out := c.Attempt(strings.Fields(change.command)...); out.Code == 0 || !strings.Contains(out.Errors, fmt.Sprint("level ", change.level)) {
 			t.Errorf("%s at the held level: %+v", change.command, out)
 		}
 	}
-	roll(latest)
+	roll(old)
 	roll(today)
 	c.awaitLevel(today.level)
-	for _, change := range ofLevel9 {
-		c.run(today, strings.Fields(change.command)...)
+	for _, change := range gatedChanges {
+		if change.level > old.level {
+			c.run(today, strings.Fields(change.command)...)
+		}
 	}
 	roll(today)
-	for _, change := range ofLevel9 {
+	for _, change := range gatedChanges {
 		if out := c.run(today, strings.Fields(change.query)...); !strings.Contains(out, change.shows) {
 			t.Errorf("after a restart, %s prints\n%s", change.query, out)
 		}
 	}
+	c.refusesOld(old)
 	l.stop()
 	c.sameBytes()
 }

@@ -52,16 +52,18 @@ var (
 		published: []string{"broker/client", "broker/embed"},
 		refusal:   regexp.MustCompile(`malformed (meta|partition|group) state`),
 	}
-	previous = &release{
-		name: "previous", commit: "ccabe9b3", level: 2,
+	second = &release{
+		name: "second", commit: "ccabe9b3", level: 2,
 		published: []string{"broker/client", "broker/client/clientprom", "broker/embed", "sim", "sim/plan", "checker", "histories", "broker/batch/zstd"},
 		refusal:   regexp.MustCompile(`written by a newer release`),
 	}
-	latest = &release{
-		name: "latest", commit: "f4577b82", level: 7,
-		published: append([]string{"sim/simtest", "broker/api", "broker/batch"}, previous.published...),
+	third = &release{
+		name: "third", commit: "f4577b82", level: 7,
+		published: append([]string{"sim/simtest", "broker/api", "broker/batch"}, second.published...),
+		refusal:   second.refusal,
 	}
-	today = &release{
+	latest = &release{name: "latest", commit: "d3cc3d0e", level: 9, published: third.published, refusal: second.refusal}
+	today  = &release{
 		name: "current", level: api.HighestLevel, source: root,
 		reprise: processtest.Reprise, worker: &processtest.Program{Name: "current", Folder: ".", Package: "./worker"},
 	}
@@ -69,11 +71,11 @@ var (
 
 func TestMain(m *testing.M) { os.Exit(processtest.Main(m)) }
 
-// withEachEarlier runs a test once for the first release, the previous one, and any others. The runs
+// withEachEarlier runs a test once for the first release, the second one, and any others. The runs
 // are parallel, because they mostly wait.
 func withEachEarlier(t *testing.T, test func(t *testing.T, old *release), others ...*release) {
 	t.Parallel()
-	for _, old := range append([]*release{first, previous}, others...) {
+	for _, old := range append([]*release{first, second}, others...) {
 		t.Run(old.name, func(t *testing.T) {
 			t.Parallel()
 			need(t, old)

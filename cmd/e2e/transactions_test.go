@@ -16,9 +16,9 @@ import (
 // while one is open, so they also read transactions back from their disks.
 func TestOldClientReadsTransactions(t *testing.T) {
 	t.Parallel()
-	need(t, previous)
+	need(t, second)
 	l := &ledger{cluster: newCluster(t, today, processtest.Setup{Founder: []string{"--segment-bytes", "65536"}})}
-	l.run(previous, "topic", "create", "ledger")
+	l.run(second, "topic", "create", "ledger")
 	segment := strings.Repeat("x", 70_000)
 
 	l.abort("aborted")
@@ -29,7 +29,7 @@ func TestOldClientReadsTransactions(t *testing.T) {
 	l.expect()
 
 	err := l.transact("slow", []string{"c"}, func() error {
-		l.run(previous, "produce", "--topic", "ledger", "d")
+		l.run(second, "produce", "--topic", "ledger", "d")
 		l.abort(segment)
 		l.commit("e")
 		l.expect()
@@ -86,7 +86,7 @@ func (l *ledger) expect(values ...string) {
 	l.T.Helper()
 	read := func(want string, flags ...string) {
 		l.T.Helper()
-		if got := l.run(previous, append([]string{"consume", "--topic", "ledger"}, flags...)...); got != want {
+		if got := l.run(second, append([]string{"consume", "--topic", "ledger"}, flags...)...); got != want {
 			l.T.Fatalf("consume %v prints %.200q, want %q", flags, got, want)
 		}
 	}
