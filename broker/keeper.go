@@ -179,7 +179,7 @@ func (k *replicaKeeper) start(g *group, r *replica.Replica) {
 
 func (k *replicaKeeper) replicaConfig(g *group, id api.ReplicaID) replica.Config {
 	cfg := replica.Config{
-		Group: g.id, ID: id, Folder: GroupFolder(g.id),
+		Group: g.id, ID: id, Folder: GroupFolder(g.id), NewScratch: g.newScratch,
 		Host: k.host, Copier: k.host, Files: k.files, Journal: k.journal, Cache: &k.cache, Trace: k.trace,
 		Nonce: k.host.nonce, CheckpointBytes: k.cfg.CheckpointBytes, CopyBytes: k.cfg.CopyBytes, Limits: k.limits,
 		Congested: k.host.outbox.isCongested,

@@ -153,6 +153,7 @@ func (n *node) start(begin func(replica.Config)) {
 			Group:  group, ID: n.id, Folder: groupFolder, Machine: l.machine, Host: n, Copier: n,
 			Files: l.files, Journal: j, Trace: n.note, Nonce: uint64(n.agenda.Now()),
 			CheckpointBytes: 1 << 20, CopyBytes: 100, HoldCommits: n.holdCommits,
+			NewScratch: func() replica.Scratch { return &machine{node: &node{life: &life{}}} },
 		}
 		if n.direct {
 			cfg.DirectBytes = 1

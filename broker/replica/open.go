@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 
@@ -217,7 +218,7 @@ func (p replayer) RestoreState(st segment.State) error {
 	if err := r.machine.Restore(st.Machine); err != nil {
 		return err
 	}
-	r.conf, r.confIndex, r.appliedTerm = st.Conf, st.Index, st.Term
+	r.conf, r.confIndex, r.appliedTerm = st.Conf, cmp.Or(st.ConfIndex, st.Index), st.Term
 	r.rollDue = false
 	return nil
 }
@@ -227,32 +228,13 @@ func (p replayer) ApplyFrame(frame segment.Frame) error {
 	r := p.r
 	r.noteApplied(&frame)
 	if frame.Type == raftpb.EntryNormal {
-		if n := r.machine.Apply(frame.Index, frame.Data, frame.Sum()); n != frame.Count {
-			return fmt.Errorf("entry %d gives %d records, its frame has %d", frame.Index, n, frame.Count)
-		}
-		return nil
+		return reapply(r.machine, &frame)
 	}
 	conf, err := applyConfChange(r.conf, decodeConfChange(frame))
 	if err != nil {
 		return err
 	}
 	r.conf, r.confIndex = conf, frame.Index
-	return nil
-}
-
-// replay rebuilds the state machine and the raft configuration from tail, which holds the last
-// saved state and the entries after it.
-func (r *Replica) replay(tail segment.Tail) error {
-	p := replayer{r}
-	if err := p.RestoreState(tail.State); err != nil {
-		return err
-	}
-	for _, frame := range tail.Frames {
-		if err := p.ApplyFrame(frame); err != nil {
-			return err
-		}
-	}
-	r.replayed()
 	return nil
 }
 

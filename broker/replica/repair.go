@@ -116,7 +116,11 @@ func (s *segmentRepair) copyNext(file *segment.Repair) {
 			return
 		}
 		s.refusals = 0
-		s.copyNext(file)
+		file.WhenWritable(func() {
+			if !s.cancelled() {
+				s.copyNext(file)
+			}
+		})
 	})
 }
 

@@ -115,6 +115,8 @@ type Config struct {
 	// OldestEntry returns the first entry that the log must keep in addition to the records from
 	// Machine.LogStart on, or 0. OldestEntry is nil if the machine never needs such an entry.
 	OldestEntry func() api.Index
+	// NewScratch returns another state machine of the group's kind.
+	NewScratch func() Scratch
 }
 
 // Timeouts of one raft group, in ticks of the node (see broker.Config).
@@ -247,6 +249,7 @@ func (r *Replica) Step(m *raftpb.Message) {
 	if r.closed || m.GetTo() != uint64(r.cfg.ID) || raft.IsLocalMsg(m.GetType()) {
 		return
 	}
+	r.snapshots.noteMessage(m)
 	if m.GetType() == raftpb.MsgSnap && r.startCopy(m) || r.isStaleReject(m) || r.holdRead(m) {
 		return
 	}

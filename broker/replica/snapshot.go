@@ -19,7 +19,7 @@ import (
 // a list of segment files. A follower copies it in these steps:
 //
 //  1. Hold back raft's snapshot message.
-//  2. Copy the files into a new folder, and check them.
+//  2. Copy the files into a new folder, and check them. Replay the last one into a scratch machine.
 //  3. Pass the message to raft. The log is complete now.
 //  4. Record the new folder in the journal. After a crash before this step, the old log is in use.
 //
@@ -43,6 +43,11 @@ type logCopy struct {
 	// snapshot. ticks is how long the copy has waited.
 	awaitsOffer bool
 	ticks       int
+	// silence counts the ticks since the last heartbeat of a leader.
+	silence int
+	// complete: all bytes are written. verified is set when they are checked, too.
+	complete bool
+	verified *copiedLog
 }
 
 // copiedLog is a complete copy of another replica's log.
@@ -50,7 +55,8 @@ type copiedLog struct {
 	index  api.Index
 	folder uint64
 	store  *segment.Store
-	tail   segment.Tail
+	// replay has applied the whole log.
+	replay *scratchReplay
 }
 
 type sentSnapshot struct {
@@ -61,8 +67,8 @@ type sentSnapshot struct {
 }
 
 const (
-	// offerPatienceTicks is how long an interrupted copy waits for a new snapshot. That is enough
-	// time to elect a new leader.
+	// offerPatienceTicks is how long an interrupted copy waits for a new snapshot from a leader that
+	// it hears.
 	offerPatienceTicks = 4 * snapshotPatienceTicks
 )
 
@@ -79,10 +85,10 @@ func (r *Replica) startCopy(m *raftpb.Message) (kept bool) {
 		return true
 	}
 	if current := r.snapshots.copying; current != nil {
-		if !current.awaitsOffer && m.GetTerm() <= current.message.GetTerm() || r.resumeCopy(current, m, manifest) {
-			return true
+		if current.awaitsOffer || m.GetTerm() > current.message.GetTerm() {
+			r.resumeCopy(current, m, manifest)
 		}
-		r.abandonCopy()
+		return true
 	}
 	r.lastFolder++
 	r.snapshots.copying = &logCopy{
@@ -95,39 +101,60 @@ func (r *Replica) startCopy(m *raftpb.Message) (kept bool) {
 	return true
 }
 
-// resumeCopy continues an interrupted copy with the files of a new snapshot. It returns false if
-// the bytes copied so far do not belong to this snapshot.
-func (r *Replica) resumeCopy(c *logCopy, m *raftpb.Message, manifest []segment.File) bool {
-	if !c.files.Continue(manifest) {
-		return false
-	}
+// resumeCopy continues a copy with the files of a new snapshot.
+func (r *Replica) resumeCopy(c *logCopy, m *raftpb.Message, manifest []segment.File) {
 	r.traceEvent(trace.Mark, "snapshot copy goes on", api.Index(m.GetSnapshot().GetMetadata().GetIndex()))
+	if c.complete {
+		// A snapshot has only committed entries, so the new leader could have sent the old one.
+		m = &raftpb.Message{Type: m.Type, From: m.From, To: m.To, Term: m.Term, Snapshot: c.message.Snapshot}
+	} else {
+		c.files.Continue(manifest)
+	}
 	waited := c.awaitsOffer
 	c.message, c.failures, c.awaitsOffer, c.ticks = m, 0, false, 0
 	if waited {
 		r.copyNext(c)
 	}
-	return true
 }
 
-// expireCopy abandons a copy that has waited too long for a new snapshot.
+// expireCopy abandons a copy for which the leader offers no new snapshot. Time without a leader does
+// not count, so a copy survives an outage of any length.
 func (r *Replica) expireCopy() {
-	if c := r.snapshots.copying; c != nil && c.awaitsOffer {
-		if c.ticks++; c.ticks >= offerPatienceTicks {
-			r.abandonCopy()
-		}
-	}
-}
-
-// copyNext requests the next range of bytes. Only one request is under way at a time.
-func (r *Replica) copyNext(c *logCopy) {
-	file, at, length, more := c.files.Next(r.cfg.CopyBytes)
-	if !more {
-		c.files.Finish(func(store *segment.Store, tail segment.Tail, err error) {
-			r.finishCopy(c, store, tail, err)
-		})
+	c := r.snapshots.copying
+	if c == nil || !c.awaitsOffer {
 		return
 	}
+	if c.silence++; c.silence <= snapshotPatienceTicks || r.Leads() {
+		c.ticks++
+	}
+	if c.ticks >= offerPatienceTicks {
+		r.abandonCopy()
+	}
+}
+
+// noteMessage tells an unfinished copy of a leader's heartbeats.
+func (s *snapshots) noteMessage(m *raftpb.Message) {
+	if s.copying != nil && m.GetType() == raftpb.MsgHeartbeat {
+		s.copying.silence = 0
+	}
+}
+
+// copyNext takes the next step of a copy. Only one is under way at a time.
+func (r *Replica) copyNext(c *logCopy) {
+	switch file, at, length, more := c.files.Next(r.cfg.CopyBytes); {
+	case r.closed || r.snapshots.copying != c:
+	case more:
+		r.copyRange(c, file, at, length)
+	case c.verified == nil:
+		r.verifyCopy(c)
+	case c.message.GetTerm() < r.raft.BasicStatus().GetTerm():
+		c.awaitsOffer = true // raft would drop the message
+	default:
+		r.finishCopy(c)
+	}
+}
+
+func (r *Replica) copyRange(c *logCopy, file api.Index, at int64, length int) {
 	from := api.ReplicaID(c.message.GetFrom())
 	r.cfg.Copier.CopyFrom(r.cfg.Group, from, file, at, length, func(data []byte, err error) {
 		if r.closed || r.snapshots.copying != c {
@@ -145,28 +172,36 @@ func (r *Replica) copyNext(c *logCopy) {
 		} else {
 			c.files.Write(file, at, data)
 		}
-		r.copyNext(c)
+		c.files.WhenWritable(func() { r.copyNext(c) })
+	})
+}
+
+// verifyCopy checks the copied files, and derives the state at their end.
+func (r *Replica) verifyCopy(c *logCopy) {
+	c.complete = true
+	index := api.Index(c.message.GetSnapshot().GetMetadata().GetIndex())
+	replay := &scratchReplay{machine: r.cfg.NewScratch()}
+	c.files.Finish(replay, func(store *segment.Store, err error) {
+		switch {
+		case r.closed || r.snapshots.copying != c:
+		case err != nil || store.Last() != index:
+			r.traceEvent(trace.Warn, "copied snapshot does not verify", index)
+			r.abandonCopy()
+		default:
+			c.verified = &copiedLog{index: index, folder: c.folder, store: store, replay: replay}
+			r.copyNext(c)
+		}
 	})
 }
 
 // finishCopy gives raft the snapshot message, which was held back until the copy was complete.
-func (r *Replica) finishCopy(c *logCopy, store *segment.Store, tail segment.Tail, err error) {
-	if r.closed || r.snapshots.copying != c {
-		return
-	}
-	index := api.Index(c.message.GetSnapshot().GetMetadata().GetIndex())
-	if err != nil || store.Last() != index {
-		r.traceEvent(trace.Warn, "copied snapshot does not verify", index)
-		r.abandonCopy()
-		return
-	}
-	r.snapshots.copying = nil
-	r.snapshots.copied = &copiedLog{index: index, folder: c.folder, store: store, tail: tail}
+func (r *Replica) finishCopy(c *logCopy) {
+	r.snapshots.copying, r.snapshots.copied = nil, c.verified
 	r.step(c.message)
 	r.Pump()
 	if unused := r.snapshots.copied; unused != nil {
 		r.snapshots.copied = nil
-		r.traceEvent(trace.Info, "copied snapshot not needed any more", index)
+		r.traceEvent(trace.Info, "copied snapshot not needed any more", unused.index)
 		removeFolder(r.cfg, unused.folder)
 	}
 }
@@ -190,7 +225,7 @@ func (r *Replica) install(snapshot *raftpb.Snapshot, update *journal.Update) (re
 	replaced = r.folder
 	r.folder, r.store = copied.folder, copied.store
 	r.entryCache = entryCache{}
-	if err := r.replay(copied.tail); err != nil {
+	if err := r.adopt(copied.replay, snapshot.GetMetadata()); err != nil {
 		// The copy has been verified, so this is not damage: this release cannot read what the
 		// other replica has written.
 		r.cfg.Host.Fail(fmt.Errorf("group %d: snapshot at %d: %w", r.cfg.Group, index, err))

@@ -161,7 +161,7 @@ func TestImportChecksEveryByte(t *testing.T) {
 				im.Write(segment, position, data)
 			}
 			err := error(nil)
-			im.Finish(func(_ *Store, _ Tail, e error) { err = e })
+			im.Finish(&Tail{}, func(_ *Store, e error) { err = e })
 			d.Run()
 			if !errors.Is(err, ErrDamaged) {
 				t.Fatalf("segment %d changed at %d: %v", file.Segment, at, err)
@@ -186,69 +186,59 @@ func copyFrom(whole map[string][]byte, im *Import, bytes int) {
 	}
 }
 
-// An Import (a log copy in progress) can switch to a peer whose log is longer or shorter. The
-// import then copies the rest from that peer. It refuses the switch if it is complete, or has
-// copied more than the peer has.
+// At any byte, an Import can switch to a peer whose log begins or ends elsewhere. It copies only what it
+// lacks, and replays only the last file.
 func TestImportContinues(t *testing.T) {
 	whole, _ := smallLog(t)
 	all := manifestOf(whole)
-	total := 0
-	for _, file := range all {
-		total += int(file.Length)
-	}
-	less := slices.Clone(all[:len(all)-1])
-	for _, from := range [][]File{all, less} {
-		for _, to := range [][]File{all, less} {
-			for at := 0; at <= total; at += 3 {
+	_, entries, _ := DecodeFrame(testGroup, whole[all[1].Name(folder)])
+	manifests := [][]File{all, all[1:], all[:1], {all[0], {all[1].Segment, all[1].Length - int64(len(entries))}}}
+	for _, from := range manifests {
+		for _, to := range manifests {
+			for at, more := 0, true; more; at += 13 {
 				d := disktest.New(1)
 				im := NewImport(logOn(d), from)
 				copyFrom(whole, im, at)
-				before, _ := im.Progress()
-				_, _, _, unfinished := im.Next(1)
-				size := int64(0)
-				for _, file := range to {
-					size += file.Length
-				}
-				if went := im.Continue(to); went != (unfinished && before <= size && (before < size || len(to) == len(from))) {
-					t.Fatalf("%d files, at byte %d, continued as %d files: %t", len(from), before, len(to), went)
-				} else if !went {
-					continue
-				}
-				if after, of := im.Progress(); after != before || of != size {
-					t.Fatalf("%d of %d bytes after it, %d before", after, of, before)
-				}
-				copyFrom(whole, im, total)
-				err := errors.New("no answer")
-				im.Finish(func(_ *Store, _ Tail, e error) { err = e })
-				d.Run()
-				if err != nil || len(d.Names()) != len(to) {
-					t.Fatalf("%d files, at byte %d, continued as %d files: %v, %d files", len(from), at, len(to), err, len(d.Names()))
-				}
+				_, _, _, more = im.Next(1)
+				continueWith(t, d, im, whole, to)
 			}
 		}
 	}
 }
 
-// An Import (a log copy in progress) refuses to switch to a peer whose files do not match what it
-// has copied so far.
-func TestImportContinuesItsOwnLogOnly(t *testing.T) {
-	whole, _ := smallLog(t)
-	all := manifestOf(whole)
-	other := slices.Clone(all)
-	other[0].Length++
-	short := slices.Clone(all[:2])
-	short[1].Length = 39
-	for name, to := range map[string][]File{"begins later": all[1:], "another first file": other, "ends before": short, "a file less": all[:1]} {
-		d := disktest.New(1)
-		im := NewImport(logOn(d), all)
-		copyFrom(whole, im, int(all[0].Length)+40)
-		segment, position, length, _ := im.Next(64)
-		if im.Continue(to) {
-			t.Errorf("%s: continued", name)
+func continueWith(t *testing.T, d *disktest.Disk, im *Import, whole map[string][]byte, to []File) {
+	before, _ := im.Progress()
+	lacks := int64(0)
+	for _, file := range to {
+		lacks += file.Length
+		if have := int64(len(d.Contents(file.Name(folder)))); have <= file.Length {
+			lacks -= have
 		}
-		if s, p, l, _ := im.Next(64); s != segment || p != position || l != length {
-			t.Errorf("%s: asks for %d bytes at %d of segment %d", name, l, p, s)
-		}
+	}
+	im.Continue(to)
+	if done, of := im.Progress(); done != before || of != before+lacks {
+		t.Fatalf("as %v from byte %d: at %d of %d, and %d are missing", to, before, done, of, lacks)
+	}
+	copyFrom(whole, im, int(lacks))
+	var tail Tail
+	err := errors.New("no answer")
+	im.Finish(&tail, func(_ *Store, e error) { err = e })
+	d.Run()
+	if err != nil || len(d.Names()) != len(to) || tail.State.Index != to[len(to)-1].Segment {
+		t.Fatalf("as %v from byte %d: %v, files %v, state %d", to, before, err, d.Names(), tail.State.Index)
+	}
+}
+
+func TestImportWaitsForTheDisk(t *testing.T) {
+	d := disktest.New(1)
+	im := NewImport(logOn(d), []File{{1, 1 << 30}})
+	im.Write(1, 0, make([]byte, MaxCopyBytes))
+	writable := false
+	if im.WhenWritable(func() { writable = true }); writable {
+		t.Fatal("the copy goes on before the disk has answered")
+	}
+	if d.Run(); !writable {
+		t.Fatal("the copy never goes on")
 	}
 }
 

@@ -21,3 +21,21 @@ func failLoads(d *disktest.Disk, n int) {
 		return nil, env.ErrIO
 	}
 }
+
+// Tail is a Replayer that keeps the last state snapshot and the entries after it.
+type Tail struct {
+	State  State
+	Frames []Frame
+}
+
+// RestoreState implements Replayer.
+func (t *Tail) RestoreState(st State) error {
+	t.State, t.Frames = st, nil
+	return nil
+}
+
+// ApplyFrame implements Replayer.
+func (t *Tail) ApplyFrame(fr Frame) error {
+	t.Frames = append(t.Frames, fr)
+	return nil
+}

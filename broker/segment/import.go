@@ -59,16 +59,23 @@ type Import struct {
 	f        *files.Files
 	folder   string
 	manifest []File
-	// manifest[at] is the file that is being copied. position is how many of its bytes are written.
-	at       int
-	position int64
+	// written has the length of each file in the folder. All of them are in the manifest.
+	written map[api.Index]int64
+	// manifest[at] is the first incomplete file.
+	at int
+	// discarded is the size of the files that Continue has removed.
+	discarded int64
+	writeLimit
 }
 
 // NewImport starts to copy the segment files listed in manifest from other replicas. The
 // destination, log.Folder, must have no segments.
 func NewImport(log Log, manifest []File) *Import {
-	i := &Import{log: log, f: log.Files, folder: log.Folder, manifest: manifest}
-	i.create()
+	i := &Import{
+		log: log, f: log.Files, folder: log.Folder, manifest: manifest,
+		written: make(map[api.Index]int64), writeLimit: newWriteLimit(log),
+	}
+	i.skipComplete()
 	return i
 }
 
@@ -79,65 +86,76 @@ func (i *Import) Next(max int) (segment api.Index, position int64, length int, o
 		return 0, 0, 0, false
 	}
 	file := i.manifest[i.at]
-	return file.Segment, i.position, int(min(file.Length-i.position, int64(max), MaxCopyBytes)), true
+	position = i.written[file.Segment]
+	return file.Segment, position, int(min(file.Length-position, int64(max), MaxCopyBytes)), true
 }
 
-// Progress returns how many bytes are copied, and how many bytes the whole log has.
+// Progress returns how many bytes are copied, and how many the whole copy takes. Both include the files
+// that retention has dropped meanwhile, so done never decreases.
 func (i *Import) Progress() (done, of int64) {
-	for n, file := range i.manifest {
+	done, of = i.discarded, i.discarded
+	for _, file := range i.manifest {
+		done += i.written[file.Segment]
 		of += file.Length
-		if n < i.at {
-			done += file.Length
-		}
 	}
-	return done + i.position, of
+	return done, of
 }
 
 // Write adds the next bytes of a segment to the copy. It ignores bytes at any other position,
 // because an answer may come twice.
 func (i *Import) Write(segment api.Index, position int64, data []byte) {
-	if i.at == len(i.manifest) || segment != i.manifest[i.at].Segment || position != i.position || len(data) == 0 {
+	if i.at == len(i.manifest) || segment != i.manifest[i.at].Segment || position != i.written[segment] || len(data) == 0 {
 		return
 	}
-	file := i.manifest[i.at]
-	data = data[:min(int64(len(data)), file.Length-position)]
-	i.f.Append(fileName(i.folder, segment), data)
-	i.position += int64(len(data))
-	if i.position == file.Length {
-		i.at, i.position = i.at+1, 0
-		i.create()
-	}
+	name := fileName(i.folder, segment)
+	data = data[:min(int64(len(data)), i.manifest[i.at].Length-position)]
+	i.f.Append(name, data)
+	i.noteWrite(name, len(data))
+	i.written[segment] += int64(len(data))
+	i.skipComplete()
 }
 
-// Continue switches the copy to the manifest of another peer, whose log may be longer or shorter.
-// It returns false, and changes nothing, if the bytes written so far do not fit this manifest. It
-// also returns false if the copy is already complete.
-func (i *Import) Continue(manifest []File) bool {
-	if i.at == len(i.manifest) || i.at >= len(manifest) || !slices.Equal(i.manifest[:i.at], manifest[:i.at]) {
-		return false
+// Continue switches the copy to another manifest of the log, which may begin and end earlier or
+// later. It keeps each file that is a prefix of one in that manifest. Do not call it after Finish.
+func (i *Import) Continue(manifest []File) {
+	kept := make(map[api.Index]int64)
+	for _, file := range manifest {
+		if have, exists := i.written[file.Segment]; exists && have <= file.Length {
+			kept[file.Segment] = have
+		}
 	}
-	if file := manifest[i.at]; file.Segment != i.manifest[i.at].Segment || file.Length < i.position {
-		return false
+	for _, file := range i.manifest {
+		_, stays := kept[file.Segment]
+		if have, exists := i.written[file.Segment]; exists && !stays {
+			i.f.Remove(file.Name(i.folder))
+			i.discarded += have
+		}
 	}
-	i.manifest = manifest
-	if i.position == manifest[i.at].Length {
-		i.at, i.position = i.at+1, 0
-		i.create()
-	}
-	return true
+	i.manifest, i.written, i.at = manifest, kept, 0
+	i.skipComplete()
 }
 
-func (i *Import) create() {
-	if i.at < len(i.manifest) {
-		i.f.Create(fileName(i.folder, i.manifest[i.at].Segment), 0)
+// skipComplete moves on to the first incomplete file, and creates it if it is new.
+func (i *Import) skipComplete() {
+	for ; i.at < len(i.manifest); i.at++ {
+		file := i.manifest[i.at]
+		have, exists := i.written[file.Segment]
+		if !exists {
+			i.f.Create(file.Name(i.folder), 0)
+			i.written[file.Segment] = 0
+		}
+		if have < file.Length {
+			return
+		}
 	}
 }
 
 // Finish syncs the copy, checks every frame of it and opens it. All bytes must have been written.
+// replayer gets the last segment.
 // If the error is ErrDamaged, remove the folder, and copy the log from another peer.
-func (i *Import) Finish(done func(*Store, Tail, error)) {
+func (i *Import) Finish(replayer Replayer, done func(*Store, error)) {
 	if i.at < len(i.manifest) {
-		panic(fmt.Sprintf("segment: import finished at %d of %d files, position %d", i.at, len(i.manifest), i.position))
+		panic(fmt.Sprintf("segment: import finished at %d of %d files", i.at, len(i.manifest)))
 	}
 	waiting := len(i.manifest) + 1
 	var failed error
@@ -147,9 +165,9 @@ func (i *Import) Finish(done func(*Store, Tail, error)) {
 		switch {
 		case waiting > 0:
 		case failed != nil:
-			done(nil, Tail{}, fmt.Errorf("sync %s: %w", i.folder, failed))
+			done(nil, fmt.Errorf("sync %s: %w", i.folder, failed))
 		default:
-			i.open(done)
+			i.open(replayer, done)
 		}
 	}
 	for _, file := range i.manifest {
@@ -159,20 +177,42 @@ func (i *Import) Finish(done func(*Store, Tail, error)) {
 }
 
 // open opens the copied log. Unlike Open, it verifies every frame of the older files, too.
-func (i *Import) open(done func(*Store, Tail, error)) {
+func (i *Import) open(replayer Replayer, done func(*Store, error)) {
 	last := i.manifest[len(i.manifest)-1]
-	var t Tail
-	r := newRecovery(i.log, Position{Segment: last.Segment, Length: last.Length}, &t, func(s *Store, _ Torn, err error) {
+	replayer = replayFrom{replayer, last.Segment}
+	r := newRecovery(i.log, Position{Segment: last.Segment, Length: last.Length}, replayer, func(s *Store, _ Torn, err error) {
 		if err == nil && !slices.Equal(s.Manifest(), i.manifest) {
 			err = fmt.Errorf("%w: %s is not what the manifest says", ErrDamaged, i.folder)
 		}
 		if err != nil {
-			done(nil, Tail{}, err)
+			done(nil, err)
 			return
 		}
 		s.checkpointed.Index = s.last
-		done(s, t, nil)
+		done(s, nil)
 	})
 	r.readWholeFrom = i.manifest[0].Segment
 	r.start()
+}
+
+// replayFrom is a Replayer that ignores the segments before a given one.
+type replayFrom struct {
+	Replayer
+	segment api.Index
+}
+
+// RestoreState implements Replayer.
+func (r replayFrom) RestoreState(st State) error {
+	if st.Index < r.segment {
+		return nil
+	}
+	return r.Replayer.RestoreState(st)
+}
+
+// ApplyFrame implements Replayer.
+func (r replayFrom) ApplyFrame(fr Frame) error {
+	if fr.Index <= r.segment {
+		return nil
+	}
+	return r.Replayer.ApplyFrame(fr)
 }

@@ -361,7 +361,7 @@ func (m *machine) Move(t *rapid.T) {
 		m.disk.Run()
 	}
 	failure := errors.New("no answer")
-	im.Finish(func(s *Store, tail Tail, err error) {
+	im.Finish(&Tail{}, func(s *Store, err error) {
 		failure = err
 		m.store = s
 	})

@@ -18,25 +18,6 @@ type Replayer interface {
 	ApplyFrame(Frame) error
 }
 
-// Tail is a Replayer that keeps the last state snapshot and the entries after it. They can be
-// replayed later.
-type Tail struct {
-	State  State
-	Frames []Frame
-}
-
-// RestoreState implements Replayer.
-func (t *Tail) RestoreState(st State) error {
-	t.State, t.Frames = st, nil
-	return nil
-}
-
-// ApplyFrame implements Replayer.
-func (t *Tail) ApplyFrame(fr Frame) error {
-	t.Frames = append(t.Frames, fr)
-	return nil
-}
-
 // Torn says what Open has cut off at the end of a log after a crash.
 type Torn struct {
 	// Any is true if Open discarded any data after the position known to be synced.

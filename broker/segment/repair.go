@@ -67,12 +67,14 @@ type Repair struct {
 	// previous is the raft index that names the preceding segment. It is known once the first frame
 	// of this file has arrived.
 	previous api.Index
+	writeLimit
 }
 
 // NewRepair starts to repair a file of a folder. If the file is missing, it is created as soon as a
 // peer has sent the first whole frame.
 func NewRepair(log Log, file DamagedFile, done func(*Repair, error)) {
 	r := &Repair{group: log.Group, f: log.Files, folder: log.Folder, name: fileName(log.Folder, file.Segment), file: file, size: -1}
+	r.writeLimit = newWriteLimit(log)
 	r.f.List(r.folder, func(entries []env.FileInfo, err error) {
 		for _, e := range entries {
 			if e.Name == r.name {
@@ -125,6 +127,7 @@ func (r *Repair) Write(data []byte) error {
 		r.create()
 		r.f.WriteAt(r.name, r.at.position, r.partial[:n:n])
 		r.partial = r.partial[n:]
+		r.noteWrite(r.name, n)
 		r.advance(&fr)
 	}
 	if r.complete() {

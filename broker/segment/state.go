@@ -20,6 +20,8 @@ type State struct {
 	Next api.Offset
 	// Conf is the raft configuration as of Index.
 	Conf *raftpb.ConfState
+	// ConfIndex is the entry that changed Conf last, or 0 if that is unknown. A state frame lacks it.
+	ConfIndex api.Index
 	// Machine is the state machine's own encoding of its state as of Index.
 	Machine []byte
 }

@@ -1,0 +1,55 @@
+package replica_test
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/reprise-mq/reprise/broker/replica"
+)
+
+// copyOnStalledDisk lets n3 copy the log up to its final sync.
+func copyOnStalledDisk(t *testing.T) *cluster {
+	c := newCluster(t)
+	c.run("cluster n1 n2 n3", "cut n3", "append a b c d e f g h i j k l", "keep from 8", "stall n3", "heal n3")
+	c.expectLine("n3 begins to copy the log")
+	return c
+}
+
+func (c *cluster) handOverToN2() {
+	c.leader().do(func(r *replica.Replica) { r.Transfer(2) })
+	c.workUntilIdle()
+}
+
+func (c *cluster) expectOneCopy(log string) {
+	c.t.Helper()
+	c.run("wait 3", "log n3")
+	c.expectLine(log)
+	if told := c.story.tell(false); strings.Count(told, "begins to copy") != 1 {
+		c.t.Errorf("the copy starts over:\n%s", told)
+	}
+	c.checkAfterPowerLoss()
+}
+
+func TestCompleteCopySurvivesAnElection(t *testing.T) {
+	c := copyOnStalledDisk(t)
+	c.handOverToN2()
+	c.run("append m", "resume n3")
+	c.expectOneCopy("n3: from 8 on: i j k l m")
+}
+
+func TestCompleteCopyWaitsForTheNewLeader(t *testing.T) {
+	c := copyOnStalledDisk(t)
+	c.run("crash n2 when n2 leads in term 3")
+	c.handOverToN2()
+	c.run("resume n3", "elect n1")
+	c.expectOneCopy("n3: from 8 on: i j k l")
+}
+
+func TestCopySurvivesAnOutageAndRetention(t *testing.T) {
+	c := newCluster(t)
+	c.run("cluster n1 n2 n3", "crash n3", "append"+strings.Repeat(" x", 30)+" y z", "keep from 8")
+	c.run("crash n1 when n3 begins to copy the log", "start n3", "cut n3")
+	c.node("n3").do(func(r *replica.Replica) { r.Tick(1000) })
+	c.run("start n1", "elect n2", "keep from 30", "heal n3")
+	c.expectOneCopy("n3: from 30 on: y z")
+}
