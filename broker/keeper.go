@@ -193,7 +193,7 @@ func (k *replicaKeeper) replicaConfig(g *group, id api.ReplicaID) replica.Config
 		cfg.HoldCommits = k.cfg.HoldCommits
 		cfg.DirectBytes, cfg.OnlyAppends = k.cfg.DirectBytes, g.onlyAppends
 		cfg.Rolls, cfg.OldestEntry = g.rolls, g.oldestPiece
-		cfg.Leaps = g.leaps
+		cfg.Leaps, cfg.Summarizes = g.leaps, g.summarizes
 	}
 	return cfg
 }

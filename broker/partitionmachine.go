@@ -181,3 +181,6 @@ func (g *group) rolls(data []byte) bool { return g.hasRecords() && g.partition()
 
 // leaps implements replica.Config.Leaps.
 func (g *group) leaps(data []byte) bool { return g.hasRecords() && partition.Leaps(data) }
+
+// summarizes implements replica.Config.Summarizes. Meta and the shards are few, so they are replayed.
+func (g *group) summarizes() bool { return g.hasRecords() && g.machine.level() >= api.FlowLevel }

@@ -81,7 +81,7 @@ func (r *run) replicaStates(n *cluster.Node) (states []ReplicaState) {
 		s := ReplicaState{State: r.stateOf(n.Host.Name, v), Proposals: v.Proposals, Fetches: v.Fetches}
 		folder := folders[v.Group]
 		for _, name := range n.Host.Disk.Names() {
-			if folder != "" && strings.HasPrefix(name, folder) {
+			if folder != "" && strings.HasPrefix(name, folder) && strings.HasSuffix(name, ".seg") {
 				s.Segments++
 				s.Bytes += int64(len(n.Host.Disk.Contents(name)))
 			}

@@ -97,6 +97,9 @@ type Node struct {
 	// SkippedBytes is the size of a frame from which one read for each header is cheaper than reading
 	// everything.
 	SkippedBytes int
+	// SummaryBytes is how much a segment must have grown for a checkpoint to write a summary. A start
+	// replays what the summary does not cover.
+	SummaryBytes int
 
 	// FetchBytes and FetchWait limit what a fetch may ask for.
 	FetchBytes int
@@ -109,6 +112,8 @@ type Node struct {
 	QueuedFetches int
 	// Seeks limits the searches by timestamp that run at once. Each reads SeekBytes at a time.
 	Seeks, SeekBytes int
+	// TimeRanges limits the ranges of offsets whose highest timestamp a node keeps for those searches.
+	TimeRanges int
 	// RecentAborts is the number of aborted transactions in a partition's memory at which its leader
 	// rolls the segment, which moves them to the disk.
 	RecentAborts int
@@ -174,6 +179,7 @@ func DefaultNode() *Node {
 		CacheTicks:        600,
 		MinLoadBytes:      64 << 10,
 		MaxLoadBytes:      1 << 20,
+		SummaryBytes:      256 << 10,
 		SkippedBytes:      32 << 10,
 
 		FetchBytes:     8 << 20,
@@ -183,6 +189,7 @@ func DefaultNode() *Node {
 		QueuedFetches:  16384,
 		Seeks:          64,
 		SeekBytes:      1 << 20,
+		TimeRanges:     1 << 17,
 		RecentAborts:   4096,
 		CachedOutcomes: 32,
 

@@ -105,6 +105,9 @@ func (o *logOpener) open() {
 				o.done(nil, fmt.Errorf("group %d: restore %s: %w", o.cfg.Group, name, err))
 			default:
 				r.store = store
+				if store.Summarized() > 0 {
+					r.traceEvent(trace.Mark, "summary used", store.Last())
+				}
 				o.syncCut(store, func() {
 					r.replayed()
 					o.run(r, image)

@@ -115,6 +115,8 @@ type Config struct {
 	// OldestEntry returns the first entry that the log must keep in addition to the records from
 	// Machine.LogStart on, or 0. OldestEntry is nil if the machine never needs such an entry.
 	OldestEntry func() api.Index
+	// Summarizes reports whether the log may have a segment.Summary. It is nil if the log never has one.
+	Summarizes func() bool
 	// NewScratch returns another state machine of the group's kind.
 	NewScratch func() Scratch
 }
@@ -367,6 +369,7 @@ func (r *Replica) Checkpoint() {
 	}
 	r.checkpointing = true
 	store, keep := r.store, r.keep(r.dropBefore)
+	writeSummary := r.prepareSummary()
 	store.Checkpoint(func(at segment.Position, err error) {
 		if err != nil {
 			r.cfg.Host.Fail(err)
@@ -381,6 +384,7 @@ func (r *Replica) Checkpoint() {
 		}
 		mark := journal.Checkpoint(at)
 		r.cfg.Journal.Append(journal.Update{Group: r.cfg.Group, Checkpoint: &mark}, func() {
+			writeSummary()
 			r.dropSegments(store, keep, func() {
 				r.checkpointing = false
 				r.NeedPump() // another checkpoint may be due already
@@ -410,8 +414,8 @@ func (r *Replica) dropSegments(store *segment.Store, keep segment.Keep, done fun
 	})
 }
 
-// checkpointIfDue makes a checkpoint if the journal holds too many entries of this raft group, or
-// if segments can be removed.
+// checkpointIfDue makes a checkpoint if the journal holds too many entries of this raft group, if
+// segments can be removed, or if the last checkpoint lacks its summary.
 func (r *Replica) checkpointIfDue() {
 	if r.store == nil {
 		return
@@ -420,7 +424,7 @@ func (r *Replica) checkpointIfDue() {
 	// A log without records, such as meta's, keeps its old segments until the next checkpoint. A damaged
 	// one cannot wait for that, because the other replicas may have removed their copies.
 	urgent := r.dropBefore > 0 || r.repair.pending()
-	if held || urgent && r.store.Droppable(r.keep(r.dropBefore)) > 0 {
+	if held || urgent && r.store.Droppable(r.keep(r.dropBefore)) > 0 || r.summarizes() && r.store.SummaryOverdue() {
 		r.Checkpoint()
 	}
 }

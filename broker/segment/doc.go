@@ -1,5 +1,5 @@
 // Not a stable API:
-// package segment keeps the committed log of one raft group on one node. Its files are the same,
+// package segment keeps the committed log of one raft group on one node. Its segments are the same,
 // byte for byte, on every replica of the group.
 //
 // The package reads and writes the segment files of one folder, recovers them after a crash, and
@@ -63,6 +63,19 @@
 //	byte     1 if the joint configuration is left automatically
 //	bytes    the state machine's state
 //
+// # Summary
+//
+// The file <folder>summary lets Open skip the active segment up to a checkpoint. It differs between
+// replicas, and may be missing, torn or outdated. It begins with one frame, which has the header of the
+// state frame that a roll at the checkpoint would have written, and this data:
+//
+//	bytes    the data of that state frame
+//	uvarint  index of the last change of the configuration
+//	uvarint  length of the segment
+//	uvarint  spacing of its sparse index
+//	uvarint  number of points of that index, and for each of them:
+//	  uvarint position, index, offset   as differences from the previous point
+//
 // # Writing ahead
 //
 // The data of an entry that is not committed yet may be written beyond the log's end, at the place
@@ -75,8 +88,8 @@
 //
 // The journal knows up to which Position the log was synced.
 //
-//   - Before this position, a wrong or unreadable byte is damage. Open returns ErrDamaged, and
-//     changes nothing.
+//   - Before this position, a wrong or unreadable byte is damage. If Open reads it, Open returns
+//     ErrDamaged, and changes nothing.
 //   - After this position, Open removes everything from the first gap or bad frame on. The journal
 //     must have the data of those entries, also of those that were written ahead.
 //

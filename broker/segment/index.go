@@ -32,7 +32,7 @@ type segment struct {
 	// length is the length of the whole file.
 	// synced is how many bytes of the file are known to be synced.
 	state, length, synced int64
-	// points are a sparse index, like Kafka's offset index, but only in memory. Two points are
+	// points are a sparse index, like Kafka's offset index. Two points are
 	// about pointSpacing bytes apart. In an old segment, points are added when the file is read.
 	points       []place
 	pointSpacing int64
@@ -71,7 +71,7 @@ func (g *segment) noteFrame(at, next place) {
 }
 
 func (g *segment) addPoint(at place) {
-	if n := len(g.points); n == g.limits.Points {
+	if n := len(g.points); n >= g.limits.Points {
 		for i := range n / 2 {
 			g.points[i] = g.points[2*i]
 		}

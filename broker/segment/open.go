@@ -11,7 +11,7 @@ import (
 
 // Replayer receives the contents of a log while the log is read. An error from it ends the reading.
 type Replayer interface {
-	// RestoreState receives the state snapshot at the start of a segment. It supersedes all
+	// RestoreState receives the state snapshot of a segment or a summary. It supersedes all
 	// snapshots and entries received before.
 	RestoreState(State) error
 	// ApplyFrame receives the next entry.
@@ -30,7 +30,7 @@ type Torn struct {
 // Open opens an existing log. It passes the newest state snapshot, and the entries after it, to
 // replayer. Older snapshots and entries may come first.
 //
-//   - Up to the position synced, everything must be valid. Otherwise the error is ErrDamaged, and
+//   - Up to the position synced, all that is read must be valid. Otherwise the error is ErrDamaged, and
 //     nothing was changed. If synced is zero, only the first state frame must be valid.
 //   - After this position, Open cuts the log off at the first gap or bad frame. The frames that it
 //     keeps after the position are durable only after the next Checkpoint.
@@ -53,6 +53,8 @@ type recovery struct {
 	// found has the files of the folder, ascending. found[at] is the file that is being read.
 	found []File
 	at    int
+	// summary has the bytes of that file, which may be invalid or outdated.
+	summary []byte
 	// foundSyncedEnd: the frame that ends at the synced position was read.
 	foundSyncedEnd bool
 	replayer       Replayer
@@ -67,13 +69,24 @@ func newRecovery(log Log, synced Position, replayer Replayer, done func(*Store, 
 }
 
 func (r *recovery) start() {
-	List(r.s.f, r.s.folder, func(found []File, err error) {
+	s := r.s
+	s.f.List(s.folder, func(entries []env.FileInfo, err error) {
 		if err != nil {
-			r.failAsDamaged("%v", err)
+			r.failAsDamaged("%v", wrap("list", s.folder, err))
 			return
 		}
-		r.found = found
-		r.listed()
+		size, exists := findSummary(s.folder, entries)
+		if r.found, s.summary.exists = segmentsIn(s.folder, entries), exists; !exists {
+			r.listed()
+			return
+		}
+		// A summary that is longer than its segment saves nothing.
+		s.f.Load(s.folder+summaryName, 0, int(min(size, r.synced.Length)), func(data []byte, err error) {
+			if err == nil {
+				r.summary = data
+			}
+			r.listed()
+		})
 	})
 }
 
@@ -157,6 +170,11 @@ func (r *recovery) readStateFrame(h header) {
 			r.segmentRead()
 			return
 		}
+		if file := r.found[r.at]; file.Segment == r.synced.Segment {
+			if later, ok := r.s.skipSummarized(r.summary, min(file.Length, r.synced.Length)); ok {
+				st = later
+			}
+		}
 		if r.replayError = r.replayer.RestoreState(st); r.replayError != nil {
 			r.segmentRead()
 			return
@@ -189,15 +207,15 @@ func (r *recovery) addSegment(h header, starts []termStart) {
 	s.last, s.next = fr.Index, fr.Base
 }
 
-// readEntries reads the current file's log entries, which follow its state snapshot.
+// readEntries reads the current file's log entries, which follow its state snapshot or its summary.
 func (r *recovery) readEntries(state *Frame) {
 	g := r.s.active()
 	if r.beyondSynced(g.state) {
 		r.s.f.WriteAt(g.name, 0, appendFrame(r.s.group, nil, state))
 	}
-	r.noteEnd(g.state, g.index)
+	r.noteEnd(g.length, r.s.last)
 	w := &walk{
-		f: r.s.f, group: r.s.group, name: g.name, at: g.edge, end: r.found[r.at].Length, term: state.Term,
+		f: r.s.f, group: r.s.group, name: g.name, at: g.edge, end: r.found[r.at].Length, term: r.s.lastTerm(),
 		load:  r.s.limits.MaxLoadBytes,
 		visit: r.addFrames, store: r.s,
 		done: func(err error) {

@@ -210,14 +210,17 @@ func previousSegment(state *Frame) api.Index {
 // List returns the files of a log, oldest first. The log need not be open.
 func List(f *files.Files, folder string, done func([]File, error)) {
 	f.List(folder, func(entries []env.FileInfo, err error) {
-		var found []File
-		for _, e := range entries {
-			if index, ok := parseName(folder, e.Name); ok {
-				found = append(found, File{index, e.Size})
-			}
-		}
-		done(found, wrap("list", folder, err))
+		done(segmentsIn(folder, entries), wrap("list", folder, err))
 	})
+}
+
+func segmentsIn(folder string, entries []env.FileInfo) (found []File) {
+	for _, e := range entries {
+		if index, ok := parseName(folder, e.Name); ok {
+			found = append(found, File{index, e.Size})
+		}
+	}
+	return found
 }
 
 // RemoveUpTo removes the files of a log up to the index last. It is for damaged files that need no

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/env"
 )
 
 // Salvaged is the part of a log that opens without the help of another replica.
@@ -125,11 +126,15 @@ func (v *salvager) result(s *Store) Salvaged {
 // CutAfter durably removes what follows the first end.Length bytes of a segment. No store may use
 // the log.
 func CutAfter(log Log, end File, done func(error)) {
-	List(log.Files, log.Folder, func(found []File, err error) {
+	log.Files.List(log.Folder, func(entries []env.FileInfo, err error) {
 		if err != nil {
-			done(err)
+			done(wrap("list", log.Folder, err))
 			return
 		}
+		if _, exists := findSummary(log.Folder, entries); exists {
+			log.Files.Remove(log.Folder + summaryName) // other entries may take the place of those that it covers
+		}
+		found := segmentsIn(log.Folder, entries)
 		for _, file := range found {
 			if file.Segment > end.Segment {
 				log.Files.Remove(file.Name(log.Folder))

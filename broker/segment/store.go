@@ -92,6 +92,7 @@ type Store struct {
 	// index that identifies the segment.
 	onDamage func(api.Index)
 	scrub    scrub
+	summary  summaryFile
 }
 
 // Create starts a new log in a folder without segments. The log is durable after its first

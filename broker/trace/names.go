@@ -64,6 +64,8 @@ var names = []string{
 	"snapshot installed",
 	"snapshot offered again",
 	"snapshot with a malformed manifest",
+	"summary used",
+	"summary written",
 	"the cluster's level was raised",
 	"the meta group has a majority again",
 	"the meta group has no majority",

@@ -72,7 +72,7 @@ func (o *Oracle) checkFirstFile(h *host, g *group, v *broker.GroupView) {
 	if slices.ContainsFunc(h.disk.Incomplete(), func(name string) bool { return strings.HasPrefix(name, v.Folder) }) {
 		return // the disk has lost some of the files
 	}
-	for _, name := range h.disk.Names() {
+	for _, name := range segmentsOn(h.disk) {
 		if !strings.HasPrefix(name, v.Folder) {
 			continue
 		}
@@ -94,7 +94,7 @@ func (o *Oracle) checkFirstFile(h *host, g *group, v *broker.GroupView) {
 func (o *Oracle) Needed(host env.Endpoint, file string) bool {
 	d := o.hosts.byName[host].disk
 	id, _ := segmentOf(file)
-	for _, name := range d.Names() {
+	for _, name := range segmentsOn(d) {
 		if path.Dir(name) != path.Dir(file) {
 			continue
 		}
@@ -135,7 +135,7 @@ func (o *Oracle) CompareFiles(id api.GroupID, places []Place) {
 	for _, p := range places {
 		h := o.hosts.byName[p.Host]
 		newest := ""
-		for _, name := range h.disk.Names() {
+		for _, name := range segmentsOn(h.disk) {
 			if !strings.HasPrefix(name, p.Folder) {
 				continue
 			}

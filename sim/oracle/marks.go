@@ -34,7 +34,7 @@ func (o *Oracle) checkMarks(h *host, u journal.Update) {
 				"%s: the journal says that a segment of group %d is durable up to byte %d, but %s", h.name, u.Group,
 				c.Length, cmp.Or(unsynced(h.disk, name), fmt.Sprintf("%s has only %d bytes", name, len(h.disk.Contents(name)))))
 		}
-		for _, older := range h.disk.Names() {
+		for _, older := range segmentsOn(h.disk) {
 			if strings.HasPrefix(older, folder) && older < name && !isSynced(h.disk, older, int64(len(h.disk.Contents(older)))) {
 				o.fail(MarkNotDurable, h.about(u.Group, Syncs).File(folder),
 					"%s: a checkpoint of group %d has synced segment %d, but not an older segment that it covers too: %s",
@@ -57,7 +57,7 @@ func isSynced(d *disk.Disk, name string, length int64) bool {
 // unsyncedInFolder describes, for a failure message, the first file in a folder that is not fully
 // durable. If all are durable, it says that the segments end at the given index.
 func unsyncedInFolder(h *host, folder string, last api.Index) string {
-	for _, name := range h.disk.Names() {
+	for _, name := range segmentsOn(h.disk) {
 		if what := unsynced(h.disk, name); what != "" && strings.HasPrefix(name, folder) {
 			return what
 		}
@@ -91,7 +91,7 @@ func folderName(group api.GroupID, replica api.ReplicaID, folder uint64) string 
 // lastOnPlatter returns the index of the last durable entry in a folder's segments.
 func lastOnPlatter(h *host, group api.GroupID, folder string) api.Index {
 	var last api.Index
-	for _, name := range h.disk.Names() {
+	for _, name := range segmentsOn(h.disk) {
 		if !strings.HasPrefix(name, folder) {
 			continue
 		}

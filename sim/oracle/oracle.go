@@ -378,6 +378,11 @@ const (
 	groupsFolder  = "groups/"
 )
 
+// segmentsOn lists the segment files on a disk, in order.
+func segmentsOn(d *disk.Disk) []string {
+	return slices.DeleteFunc(d.Names(), func(name string) bool { return !strings.HasSuffix(name, ".seg") })
+}
+
 // segmentOf returns the raft group of a segment file. The file's name is
 // groups/<group>/<replica>-<folder>/<index>.seg.
 func segmentOf(name string) (api.GroupID, bool) {

@@ -279,7 +279,7 @@ func (o *Oracle) PendingRemoval(id api.GroupID, at Place) string {
 	}
 	// previous is the file before the one that is looked at, and base is its first offset.
 	previous, base := "", p.LogStart()
-	for _, name := range d.Names() {
+	for _, name := range segmentsOn(d) {
 		if !strings.HasPrefix(name, at.Folder) {
 			continue
 		}

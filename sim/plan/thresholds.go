@@ -104,6 +104,7 @@ var thresholds = []threshold{
 	{"node.MinLoadBytes", 64, 16 * kibi},
 	{"node.MaxLoadBytes", 512, 32 * kibi},
 	{"node.SkippedBytes", 64, 4 * kibi},
+	{"node.SummaryBytes", 1, 4 * kibi},
 	{"node.FetchBytes", 512, 32 * kibi},
 	{"node.FetchWait", 50 * ms, 500 * ms},
 	{"node.WaitingFetches", 1, 4},
@@ -111,6 +112,7 @@ var thresholds = []threshold{
 	{"node.QueuedFetches", 1, 4},
 	{"node.Seeks", 1, 2},
 	{"node.SeekBytes", 1, 16 * kibi},
+	{"node.TimeRanges", 1, 64},
 	{"node.CleanKeys", 1, 64},
 	{"node.CleanStepBytes", 256, 8 * kibi},
 	{"node.CleanPieceBytes", 64, 4 * kibi},
@@ -202,6 +204,9 @@ func (g *generator) drawThresholds() {
 	}
 	if s := all.Split("rolls"); p.Workload.Retains() && s.Chance(1, 2) {
 		p.Thresholds["node.RollTicks"] = s.Between(4, 20) // most plans end before the usual period does
+	}
+	if all.Split("summaries").Chance(1, 2) {
+		p.Thresholds["node.SummaryBytes"] = 256 // real logs nearly always have a summary
 	}
 	if s := all.Split("few shards"); p.Workload.Grouped() && s.Chance(5, 6) {
 		p.Thresholds[groupShards] = s.Between(1, 2) // idle shards only cost time
