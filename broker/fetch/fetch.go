@@ -82,6 +82,7 @@ func (p *Partition) Waiting() int { return len(p.waiting) + p.waitingWatches() }
 // End answers all waiting fetches with an error, because the node no longer serves the partition.
 func (p *Partition) End(reason func() *api.Error) {
 	p.endWatches()
+	p.reader.times.drop(p)
 	p.reader.outcomes = slices.DeleteFunc(p.reader.outcomes, func(o segmentOutcomes) bool { return o.partition == p })
 	waiting := p.waiting
 	p.waiting = nil

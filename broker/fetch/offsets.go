@@ -56,7 +56,7 @@ const searches jobs.Owner = "searches"
 
 // seek searches a partition for the first record whose time stamp is at or after a given time. The
 // partition's state knows the latest time stamp of each span of the log, so only one span is read,
-// and mostly only the headers of its batches. The search begins after a quorum has confirmed the
+// less what the node's timeIndex rules out. The search begins after a quorum has confirmed the
 // leader, so its result is not outdated.
 type seek struct {
 	partition *Partition
@@ -108,6 +108,11 @@ func (s *seek) searchFrom(searchFrom api.Offset) {
 		s.notFound()
 		return
 	}
+	if next, latest := s.partition.reader.times.skip(timeView{s.partition, s.isolation}, at, s.time); next > at {
+		s.nextLower = max(s.nextLower, latest)
+		s.searchFrom(next)
+		return
+	}
 	store := s.partition.Store()
 	s.partition.readChunk(s.isolation, at, s.partition.reader.Limits.SeekBytes, func(c chunk, err error) { s.read(at, store, c, err) })
 }
@@ -143,7 +148,7 @@ func (s *seek) read(at api.Offset, store *segment.Store, c chunk, err error) {
 // searchBatches looks in a chunk for the first record at or after the given offset whose time stamp
 // is at least s.time. If there is none, the search continues after it.
 func (s *seek) searchBatches(at api.Offset, c chunk) {
-	frames := c.frames
+	frames, passed := c.frames, timeRange{from: at, to: c.next, latest: math.MinInt64}
 	for i := range frames {
 		data := frames[i].Data
 		switch info, err := batch.ParseStored(data); {
@@ -152,11 +157,15 @@ func (s *seek) searchBatches(at api.Offset, c chunk) {
 			return
 		case info.MaxTimestamp < s.time:
 			s.nextLower = max(s.nextLower, info.MaxTimestamp)
+			passed.latest = max(passed.latest, info.MaxTimestamp)
 		case frames[i].Base+batch.End(data)-info.BaseOffset > at:
 			c.loan.Keep()
 			s.searchRecords(at, data, frames[i].Base-info.BaseOffset)
 			return
 		}
+	}
+	if p := s.partition; p.Serves() {
+		p.reader.times.add(timeView{p, s.isolation}, passed, p.reader.Limits.TimeRanges)
 	}
 	s.searchFrom(c.next)
 }

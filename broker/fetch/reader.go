@@ -35,6 +35,7 @@ type Reader struct {
 	queue []*fetch
 	// seeks is the number of running searches by time.
 	seeks int
+	times timeIndex
 	// probes counts the running reads for terms, at most Limits.Seeks. queuedProbes start the others.
 	probes       int
 	queuedProbes []func()
