@@ -126,6 +126,37 @@ func TestOnlyCommittedRecordsReplaceOthers(t *testing.T) {
 	c.expectLog(5, "0:a=1 4:b=2")
 }
 
+func TestAbortedRecordsLeaveAnIdleTable(t *testing.T) {
+	c := newCleaningCluster(t)
+	c.setConfig("cleanup.policy", "compact")
+	c.update("a=1 b")
+	c.setConfig("delete.retention.ms", "1000")
+	c.Run(env.Second)
+	w := c.newTxWriter("w", three...)
+	value := strings.Repeat("x", 2000)
+	for range 3 {
+		q := c.updating(w.Producer, "a="+value)
+		q.GetProduce().Transactor = w.transactor()
+		w.ok(q)
+		w.end(false)
+	}
+	c.expectLog(10, "0:a=1 1:b")
+	for _, node := range three {
+		for name, data := range c.segments(node, 1) {
+			if strings.Contains(string(data), value) {
+				t.Errorf("%s still has aborted records in %s", node, name)
+			}
+		}
+	}
+	for _, i := range []api.Isolation{api.Isolation_READ_COMMITTED, api.Isolation_READ_UNCOMMITTED} {
+		q := &api.FetchRequest{Topic: topic("t"), Offset: 2, Isolation: i}
+		data := c.ok(func() *api.Request { return fetching(q) }, three...).GetFetch().GetBatches()
+		if len(data) == 0 || !batch.IsControl(data) || batch.End(data) != 8 {
+			t.Errorf("%v: no marker takes the reader to the end: %x", i, data)
+		}
+	}
+}
+
 func TestNewLeaderFinishesThePass(t *testing.T) {
 	c := newCleaningCluster(t)
 	leader, want := c.reachMidPass()

@@ -136,7 +136,9 @@ func (m *partitionMachine) unsettled() (markers []*api.WriteMarkerRequest) {
 }
 
 func (m *partitionMachine) writeMarker(q *api.WriteMarkerRequest, done func(*api.Response)) {
-	m.archiveAborted()
+	if m.hasManyAborts() || !q.GetCommit() && m.markerPinsRecords() {
+		m.archiveAborted()
+	}
 	marker := batch.Marker{
 		Producer: api.ProducerID(q.GetProducerId()), Epoch: api.Epoch(q.GetEpoch()),
 		Commit: q.GetCommit(), CoordinatorTerm: api.Term(q.GetCoordinatorTerm()),
@@ -146,11 +148,26 @@ func (m *partitionMachine) writeMarker(q *api.WriteMarkerRequest, done func(*api
 	}, done)
 }
 
-// archiveAborted rolls the segment if many aborted transactions are in memory; see partition.Ledger.
+// hasManyAborts reports whether the aborted transactions in memory call for a roll; see partition.Ledger.
 // A roll saves all producers, so it also waits for one abort for every four of them.
+func (m *partitionMachine) hasManyAborts() bool {
+	return len(m.state.Ledger().Aborted()) >= max(m.group.host.limits.RecentAborts, m.state.KnownProducers()/4)
+}
+
+// An abort marker may keep 1/pinnedShare of a segment on the disk.
+const pinnedShare = 64
+
+// markerPinsRecords reports whether an abort marker should begin a new segment. Compaction leaves a
+// marker at the end of the log, and with it the aborted records in its file.
+func (m *partitionMachine) markerPinsRecords() bool {
+	s := m.state
+	return s.Settings().Compaction.On && s.Level() >= api.FlowLevel && s.Stable() < s.End() &&
+		m.group.replica.Store().Full(m.SegmentBytes()/pinnedShare)
+}
+
+// archiveAborted rolls the segment, which moves the aborted transactions to the disk.
 func (m *partitionMachine) archiveAborted() {
-	most := max(m.group.host.limits.RecentAborts, m.state.KnownProducers()/4)
-	if m.archiving || len(m.state.Ledger().Aborted()) < most {
+	if m.archiving {
 		return
 	}
 	m.archiving = true

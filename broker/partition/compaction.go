@@ -41,18 +41,26 @@ func (s *State) PassDue(age api.Milliseconds) (end api.Offset, due bool) {
 // such a record keeps the pieces of all passes since then on disk.
 func (s *State) EndsEarly(end api.Offset) bool {
 	sealed := s.cleaning.sealed
-	return end < min(sealed, s.CommittedEnd()) || s.Stable() < sealed
+	return end < min(sealed, s.cleanLimit()) || s.Stable() < sealed
 }
 
-// cleanable returns the highest end of a pass. What follows the last committed record is never
-// cleaned, because Kafka's clients reach the end of the log only by its batches.
+// cleanLimit returns the offset from which nothing is cleaned, whatever its age. The last batch below
+// the stable offset always stays, because Kafka's clients reach the end of the log only by its batches.
+func (s *State) cleanLimit() api.Offset {
+	if s.level < api.FlowLevel {
+		return s.CommittedEnd()
+	}
+	return max(s.CommittedEnd(), s.Stable()-1)
+}
+
+// cleanable returns the highest end of a pass.
 func (s *State) cleanable(age api.Milliseconds) api.Offset {
 	list, lag := s.spans.list, s.settings.Compaction.MinLag
 	old := sort.Search(len(list), func(i int) bool { return age-list[i].last < lag })
 	if old == 0 {
 		return s.CleanPoint()
 	}
-	return max(s.CleanPoint(), min(list[old-1].end, s.CommittedEnd()))
+	return max(s.CleanPoint(), min(list[old-1].end, s.cleanLimit()))
 }
 
 func (s *State) dirtyDue(end api.Offset, age api.Milliseconds) bool {
@@ -101,7 +109,7 @@ func (s *State) compactionAwaits(age api.Milliseconds) bool {
 		return false
 	case s.hasTombstones() && !s.tombstonesDue(s.age) && s.ageIsStale(age, t.DeleteRetention):
 		return true
-	case s.CleanPoint() >= s.CommittedEnd():
+	case s.CleanPoint() >= s.cleanLimit():
 		return false
 	}
 	dirty := s.dirtySpans()

@@ -81,7 +81,7 @@ func (l *logs) checkCopies(g *group, pass partition.Pass, about Subject) {
 	c.copies = slices.DeleteFunc(c.copies, func(t tableCopy) bool { return t.behind <= point || !t.complete })
 	allowed, older := 2, int64(0)
 	if first := g.batchesFrom(point); len(first) > 0 && (g.statusOf(first[0]) == control || g.statusOf(first[0]) == aborted) {
-		allowed++ // the end of a transaction stays until a committed record follows
+		allowed++ // the end of a transaction stays while it ends the log
 	}
 	for _, t := range c.copies[:max(len(c.copies)-allowed, 0)] {
 		older += t.bytes

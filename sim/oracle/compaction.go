@@ -103,18 +103,32 @@ func (g *group) statusOf(b located) status {
 }
 
 // committedEnd returns the offset after the last committed record that no open transaction holds back.
-// Records below the clean point count as committed.
 func (g *group) committedEnd(start api.Offset) api.Offset {
-	end := max(start, g.clean.point)
-	for _, b := range g.batchesFrom(end) {
-		switch g.statusOf(b) {
-		case undecided:
-			return end
-		case committed:
-			end = b.end()
+	stable := g.stable(start)
+	for _, b := range slices.Backward(g.batchesFrom(start)) {
+		if b.base < stable && g.statusOf(b) == committed {
+			return min(b.end(), stable)
 		}
 	}
-	return end
+	return min(max(start, g.first.Base), stable)
+}
+
+// stable returns the first offset of the oldest open transaction, or else the end of the log.
+func (g *group) stable(start api.Offset) api.Offset {
+	if len(g.open) > 0 {
+		return max(start, g.open[0].first)
+	}
+	return g.machine.partition().End()
+}
+
+// cleanLimit returns the offset up to which an idle log is cleaned in the end.
+func (g *group) cleanLimit() api.Offset {
+	p := g.machine.partition()
+	end := g.committedEnd(p.LogStart())
+	if p.Level() < api.FlowLevel {
+		return end
+	}
+	return max(end, g.stable(p.LogStart())-1)
 }
 
 // beginPass adds the records of a new pass to the model. It returns why the pass is wrong, or "".
@@ -143,6 +157,9 @@ func (l *logs) beginPass(g *group) (wrong string) {
 		case p.Age()-b.age < lag:
 			wrong = fmt.Sprintf("the batch at offset %d is only %d ms old, and min.compaction.lag.ms is %d", b.base, p.Age()-b.age, lag)
 		}
+	}
+	if wrong == "" && g.pass.End > g.cleanLimit() {
+		return fmt.Sprintf("readers need the batch at offset %d to reach the end", g.cleanLimit())
 	}
 	return wrong
 }
@@ -218,12 +235,12 @@ func (l *logs) PendingCompaction(id api.GroupID) string {
 // sizes and ages only for whole spans.
 func (l *logs) overdue(g *group) string {
 	p := g.machine.partition()
-	want, end := p.Settings().Compaction, g.committedEnd(p.LogStart())
+	want, end := p.Settings().Compaction, g.cleanLimit()
 	if want.MinLag == unlimited && g.clean.point < end {
 		return "" // a pass may wait for the records that the last one has left, and these stay too young
 	}
 	exceeds := func(age int64, limit api.Milliseconds) bool { return (api.Milliseconds(age)-ageSlack)/2 > limit }
-	for offset, r := range g.clean.between(p.LogStart(), min(g.clean.point, end-1)) {
+	for offset, r := range g.clean.between(p.LogStart(), min(g.clean.point, g.committedEnd(p.LogStart())-1)) {
 		if r.isTombstone() && exceeds(millis(l.world.Now()-r.passed), want.DeleteRetention) {
 			return fmt.Sprintf("group %d still has the tombstone at offset %d after %d ms, although delete.retention.ms is %d", g.id, offset, millis(l.world.Now()-r.passed), want.DeleteRetention)
 		}

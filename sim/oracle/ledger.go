@@ -43,18 +43,8 @@ func (g *group) checkLedger(base api.Offset, e effect) error {
 
 // checkVisible checks the stable offset, the end of the committed records below it, and on demand the gaps.
 func (g *group) checkVisible(p *partition.State, gaps bool) error {
-	stable, end := p.End(), max(p.LogStart(), g.first.Base)
-	if len(g.open) > 0 {
-		stable = max(p.LogStart(), g.open[0].first)
-	}
-	batches := g.batchesFrom(p.LogStart())
-	for _, b := range slices.Backward(batches) {
-		if b.base < stable && g.statusOf(b) == committed {
-			end = b.end()
-			break
-		}
-	}
-	if end = min(end, stable); p.Stable() != stable || p.CommittedEnd() != end {
+	stable, end, batches := g.stable(p.LogStart()), g.committedEnd(p.LogStart()), g.batchesFrom(p.LogStart())
+	if p.Stable() != stable || p.CommittedEnd() != end {
 		return fmt.Errorf("the stable offset is %d and committed records end at %d, but by the log that is %d and %d", p.Stable(), p.CommittedEnd(), stable, end)
 	}
 	for i := max(len(batches)-recentBatches, 0); gaps && i < len(batches); i++ {
