@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -27,16 +28,17 @@ func findCoordinator(x *exchange, q *kmsg.FindCoordinatorRequest, out *kmsg.Find
 		}
 	}
 	var leaders []*api.NodeInfo
+	var standIn *api.NodeInfo
 	x.shards(func(leaders []*api.NodeInfo) bool {
 		return !slices.ContainsFunc(keys, func(key string) bool { return coordinatorOf(key, leaders) == nil })
 	}, func(v *view, found []*api.NodeInfo) {
-		if leaders = found; slices.ContainsFunc(keys, v.doubtsCoordinator) {
+		if leaders, standIn = found, v.standIn(); slices.ContainsFunc(keys, v.doubtsCoordinator) {
 			x.inVain()
 		}
 	})
 	x.then(func() {
 		for i, key := range keys {
-			c := describeCoordinator(key, coordinatorOf(key, leaders), refused[i])
+			c := describeCoordinator(key, cmp.Or(coordinatorOf(key, leaders), standIn), refused[i])
 			out.Coordinators = append(out.Coordinators, c)
 			out.NodeID, out.Host, out.Port, out.ErrorCode, out.ErrorMessage = c.NodeID, c.Host, c.Port, c.ErrorCode, c.ErrorMessage
 		}

@@ -67,7 +67,12 @@ func (x *exchange) inVain() {
 	case c.leaveAt == 0:
 		c.leaveAt = c.now + stuckTime
 	case c.now >= c.leaveAt && c.used:
-		x.sendAway(errCutOff)
+		if x.key != kmsg.FindCoordinator {
+			x.sendAway(errCutOff)
+			return
+		}
+		// The connection ends after the answer, because librdkafka does not repeat a lookup that gets none.
+		x.then(func() { x.err = fmt.Errorf("%w: %w", ErrElsewhere, errCutOff) })
 	}
 }
 
@@ -109,4 +114,16 @@ func (v *view) doubtsTopic(t kmsg.MetadataResponseTopic) bool {
 func (v *view) doubtsCoordinator(key string) bool {
 	shards := v.byName[offsetsTopic].GetPartitions()
 	return v.GetCutOff() && (len(shards) == 0 || shards[api.GroupShard(key, len(shards))].GetLeaderInDoubt())
+}
+
+// standIn returns the node itself if it is cut off, and otherwise nil. FindCoordinator names it in place of
+// an unknown coordinator, so the client gets NOT_COORDINATOR and begins a new lookup. An error would not do:
+// librdkafka repeats its lookup for a transaction's offsets twice at the same node, and then waits forever.
+func (v *view) standIn() *api.NodeInfo {
+	for _, node := range v.GetNodes() {
+		if v.GetCutOff() && node.GetId() == v.GetNodeId() {
+			return node
+		}
+	}
+	return nil
 }

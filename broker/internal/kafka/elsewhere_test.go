@@ -3,6 +3,8 @@ package kafka
 import (
 	"errors"
 	"fmt"
+	"slices"
+	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -31,6 +33,9 @@ func (k *testClient) insist(q kmsg.Request) (answers int) {
 		k.send(q)
 		k.cluster.waitFor("an answer or the end", func() bool { return len(k.received) > 0 || k.err != nil })
 		if errors.Is(k.err, ErrElsewhere) {
+			if q.Key() == kmsg.FindCoordinator.Int16() && len(k.received) == 0 {
+				k.cluster.t.Error("the connection ends without an answer to FindCoordinator")
+			}
 			break
 		}
 		receive[kmsg.Response](k)
@@ -54,6 +59,11 @@ func TestCutOffNodeSendsClientsElsewhere(t *testing.T) {
 				if n := c.connect(k.node, Config{}).insist(q); n < 1 || n > 2 {
 					t.Errorf("%T gets %d answers, want 1 or 2", q, n)
 				}
+			}
+			if r := roundTrip[*kmsg.FindCoordinatorResponse](c.connect(k.node, Config{}), &kmsg.FindCoordinatorRequest{
+				Version: 4, CoordinatorKeys: strings.Split("abcdefghijklmnop", ""),
+			}); slices.ContainsFunc(r.Coordinators, func(c kmsg.FindCoordinatorResponseCoordinator) bool { return c.ErrorCode != codeNone }) {
+				t.Errorf("FindCoordinator gets an error: %+v", r.Coordinators)
 			}
 			alter := &kmsg.AlterConfigsRequest{Resources: []kmsg.AlterConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: "orders"}}}
 			if n := c.connect(k.node, Config{}).insist(alter); n != 0 {
