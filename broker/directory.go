@@ -8,6 +8,7 @@ import (
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/broker/internal/detour"
 	"github.com/reprise-mq/reprise/broker/meta"
 	"github.com/reprise-mq/reprise/broker/replica"
 	"github.com/reprise-mq/reprise/broker/trace"
@@ -19,6 +20,8 @@ type directory struct {
 	*self
 	local *localGroups
 	meta  *metaGroup
+	// router knows which links to other nodes are dead, and the ways around them.
+	router *detour.Router
 	// revision counts the changes of this node's own address. It is stored in the address file.
 	revision uint64
 	// sightings says when and where each node was last heard.

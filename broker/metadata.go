@@ -26,7 +26,7 @@ func (h *handlers) describeNode(c caller, q *api.Request) {
 	out := &api.DescribeNodeResponse{
 		NodeId: uint64(h.identity.Node), ClusterId: h.identity.Cluster, Version: h.cfg.Version,
 		Level: uint64(h.meta.state.Level()), HighestLevel: uint64(h.cfg.Level), LowSpace: h.space.low,
-		Address: string(h.cfg.Address), FreeBytes: h.space.disk.Free(),
+		Address: string(h.cfg.Address), FreeBytes: h.space.disk.Free(), DeadLinks: h.directory.deadLinks(),
 	}
 	for _, id := range h.directory.seenNodes() {
 		if last := h.directory.sightings[id]; h.clock.ticks-last.tick < silentTicks {

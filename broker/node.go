@@ -15,6 +15,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/fetch"
 	"github.com/reprise-mq/reprise/broker/files"
 	"github.com/reprise-mq/reprise/broker/internal/cleaner"
+	"github.com/reprise-mq/reprise/broker/internal/detour"
 	"github.com/reprise-mq/reprise/broker/internal/jobs"
 	"github.com/reprise-mq/reprise/broker/internal/quota"
 	"github.com/reprise-mq/reprise/broker/liveness"
@@ -65,6 +66,8 @@ func New(cfg Config, world World) *Node {
 // assemble creates the parts of a node, and gives each the other parts that it needs.
 func assemble(me *self, world World) *Node {
 	me.limits = world.Limits.OrDefault()
+	router := detour.New(world.Network, me.limits, world.Trace)
+	world.Network, world.Lender = router, router.Lender(world.Lender)
 	network := &loopback{Network: world.Network}
 	pool, copies := world.newPools(me)
 	n := &Node{
@@ -83,7 +86,7 @@ func assemble(me *self, world World) *Node {
 		After: me.clock.callAfter, Timers: me.clock, MaxBytes: me.cfg.memoryShares().Fetches, Limits: me.limits,
 	}
 	calls, directory, local, meta := n.calls, n.directory, n.local, n.meta
-	directory.local, directory.meta = local, meta
+	directory.local, directory.meta, directory.router = local, meta, router
 	meta.calls, meta.directory = calls, directory
 	me.trace = directory.namingSink(world.Trace)
 	n.shutdown = &shutdown{self: me, local: local}
@@ -166,6 +169,7 @@ func (n *Node) Listed(t env.Ticket, entries []env.FileInfo, err error) {
 
 // Receive implements env.Process.
 func (n *Node) Receive(from env.Endpoint, m *api.Message) {
+	from, m = n.directory.router.Receive(from, m)
 	switch body := m.GetBody().(type) {
 	case *api.Message_Request:
 		n.handlers.handle(callerOf(from, body.Request), body.Request)
@@ -178,6 +182,9 @@ func (n *Node) Receive(from env.Endpoint, m *api.Message) {
 
 // Lost implements env.Process: messages to an endpoint may be lost.
 func (n *Node) Lost(peer env.Endpoint) {
+	if n.directory.router.Link(peer).Via != "" {
+		return // only probes use the direct link
+	}
 	n.calls.lost(peer)
 	n.handlers.dropReaders(peer)
 	delete(n.host.shardClients, peer)
@@ -222,6 +229,7 @@ func (n *Node) tick() {
 	n.outbox.tickLanes()
 	n.stall.watch()
 	n.space.watch()
+	n.directory.watchLinks()
 	n.roster.watch()
 	n.host.probation.watch()
 	n.quiescence.watch()

@@ -61,6 +61,7 @@ func (w watcher) Sent(from, to env.Endpoint, m *api.Message, number uint64) {
 		w.program.Sent(from, to, m) // first, because it numbers the records that the recording names
 	}
 	w.details().Sent(from, to, m, number)
+	to, m = w.World.Unwrap(to, m)
 	if d := w.nemesis.Disaster; d == nil {
 		w.producers.Sent(m)
 	} else if d.Sent(from, to, m) {
@@ -80,7 +81,7 @@ func (w watcher) Sent(from, to env.Endpoint, m *api.Message, number uint64) {
 // Delivered implements world.Watcher.
 func (w watcher) Delivered(from, to env.Endpoint, frame []byte, number uint64) {
 	w.details().Delivered(to, number)
-	if sender := w.cluster.Sender(from); sender != nil {
+	if sender := w.cluster.Sender(world.Origin(from, frame)); sender != nil {
 		w.Oracle.Delivered(sender.Host.Name, to)
 	}
 	w.availability.Delivered(number)

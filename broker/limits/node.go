@@ -43,6 +43,8 @@ type Node struct {
 	// Routes limits the replica-to-node mappings that a raft group learns from incoming messages. The
 	// oldest is dropped first.
 	Routes int
+	// DetourTicks is how long a link must count as dead before its nodes look for a detour.
+	DetourTicks int
 
 	// Creations and Removals limit the replicas that are created and removed in a tick. A topic may have
 	// thousands, and the requests and elections of other groups must not wait for them.
@@ -152,6 +154,7 @@ func DefaultNode() *Node {
 		CheckBytes:       4 << 20,
 		JobBytes:         256 << 10,
 		UncheckedBytes:   128 << 20,
+		DetourTicks:      1,
 		Routes:           16,
 
 		Creations:     64,

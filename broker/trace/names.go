@@ -42,6 +42,8 @@ var names = []string{
 	"leadership lost",
 	"leadership of partitions changed",
 	"leftover folder removed",
+	"link is dead, messages take a detour",
+	"link works again",
 	"message for another node dropped",
 	"no other node has a cluster, so this one founds it",
 	"node back",

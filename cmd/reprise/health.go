@@ -48,7 +48,8 @@ func viewCluster(heard []*nodeReport) (v *clusterView, passing bool) {
 	for _, node := range m.Nodes {
 		v.Nodes = append(v.Nodes, w.viewNode(node, v.Meta.Leader))
 	}
-	v.Strangers = w.strangers(m)
+	v.Strangers, v.DeadLinks = w.strangers(m), w.viewLinks(m)
+	passing = len(v.DeadLinks) > 0 || confirmed && slices.ContainsFunc(v.Nodes, func(n nodeView) bool { return n.CutOff })
 	for _, t := range m.Topics {
 		for _, p := range t.Partitions {
 			view, soon := w.viewPartition(t.Name, p, confirmed)
@@ -264,6 +265,7 @@ func (w *nodeReports) viewNode(node *api.NodeInfo, metaLeader uint64) nodeView {
 		return n
 	}
 	n.Answers, n.Version, n.HighestLevel, n.LowSpace = true, t.node.Version, t.node.HighestLevel, t.node.LowSpace
+	n.CutOff = t.known.GetCutOff()
 	if other := w.at(node.Address); other == nil || other.node.GetNodeId() != node.Id || other.node.GetClusterId() != w.cluster {
 		n.AnswersAt = t.address
 	}

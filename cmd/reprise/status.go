@@ -31,6 +31,8 @@ type clusterView struct {
 	Nodes      []nodeView      `json:"nodes"`
 	Partitions []partitionView `json:"partitions"`
 	Placement  placementView   `json:"placement"`
+	// DeadLinks leaves out the links to nodes that are down.
+	DeadLinks []linkView `json:"dead_links,omitempty"`
 	// Strangers are nodes that answer at one of the asked addresses, but do not belong to the
 	// cluster.
 	Strangers []strangerView `json:"strangers,omitempty"`
@@ -72,6 +74,8 @@ type nodeView struct {
 	HighestLevel uint64 `json:"highest_level"`
 	Replicas     int    `json:"replicas"`
 	Leads        int    `json:"leads"`
+	// CutOff: the node is out of touch with the leader of the meta group.
+	CutOff bool `json:"cut_off,omitempty"`
 	// LowSpace: the node takes no new records, because its disk has less room than its reserve.
 	LowSpace bool `json:"low_space,omitempty"`
 }
@@ -136,7 +140,7 @@ command answers within 2 seconds also when there is no majority.
 
 The exit code is 0 if the meta group has a majority, else 1. With --exit-code it is 0 if all
 is well, 4 if no node answers or a majority is missing somewhere, and 3 if anything else is:
-a node, a replica, or room on a disk. A replica that is behind, lasting damage and a stalled
+a node, a link, a replica, or room on a disk. A replica that is behind, lasting damage and a stalled
 compaction give 3, too. Notes about replicas that are unevenly spread or share a rack do not
 change the exit code.`,
 		Example: `  reprise cluster status

@@ -57,6 +57,7 @@ func (v *clusterView) judge() {
 	v.judgeSpace(worsen)
 	v.judgeCompaction(worsen)
 	v.judgeFailures(worsen)
+	v.judgeLinks(worsen)
 }
 
 // judgePartitions reports unhealthy partitions, and updates v.Works. It reports one problem per

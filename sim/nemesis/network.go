@@ -75,7 +75,10 @@ func (w *network) networkFault(i *injection) netsim.Fault {
 			return netsim.Fault{} // a single node has no link to cut
 		}
 		other := others[draw(w.run, f, drawPeer, int64(len(others)))]
-		return netsim.Fault{Sides: [][]string{{node}, {other}}, Cut: true}
+		if f.Inward {
+			node, other = other, node
+		}
+		return netsim.Fault{Sides: [][]string{{node}, {other}}, OneWay: f.OneWay, Cut: true}
 	case plan.Flap:
 		length := netsim.Time(env.Time(f.Length) * env.Millisecond)
 		return netsim.Fault{Sides: netsim.Isolate(node, others), Cut: true, Flap: length / netsim.Time(max(f.Strength, 1))}

@@ -221,7 +221,8 @@ const (
 	// OneWay: messages from a node to the other nodes are lost. With Inward, messages from the
 	// others to the node are lost instead.
 	OneWay Kind = "one-way"
-	// CutPair: two nodes are cut off from each other, but not from the others.
+	// CutPair: two nodes are cut off from each other, but not from the others. With OneWay, only the
+	// target's messages are lost, or with Inward those to it.
 	CutPair Kind = "cut-pair"
 	// Flap: a node's links to the other nodes repeatedly break and recover.
 	Flap Kind = "flap"
@@ -351,7 +352,7 @@ type Fault struct {
 	// What Strength and Inward mean depends on the kind of the fault; see Kind.
 	Strength int64 `json:"strength,omitempty"`
 	Inward   bool  `json:"inward,omitempty"`
-	// OneWay makes a fault of kind Bridge or Ring drop messages in only one direction.
+	// OneWay makes a fault of kind CutPair, Bridge or Ring drop messages in only one direction.
 	OneWay bool `json:"one_way,omitempty"`
 	// BetweenEntries makes a LostSegment fault cut segments exactly between two entries, so that no
 	// checksum shows the loss.

@@ -131,6 +131,7 @@ func (g *generator) draft(w workload, faults schedule) {
 		w.tune(g)
 	}
 	g.drawHabits()
+	g.fitDetoursToScenario()
 }
 
 // swarm turns some families of faults on, and draws faults of most of their kinds.

@@ -31,6 +31,8 @@ const (
 	// WithPattern makes the members of the consumer group subscribe by a pattern. Its value is the
 	// interval at which they match it against the topics.
 	WithPattern = "consumer.Refresh"
+	// LateDetours delays the detours around dead links, so that raft still meets partial partitions.
+	LateDetours = "node.DetourTicks"
 
 	groupShards = "node.GroupShards"
 	waiting     = "client.Waiting"
@@ -46,6 +48,9 @@ type threshold struct {
 }
 
 const ms = int64(env.Millisecond)
+
+// latestDetour, in ticks, outlasts every drawn cut.
+const latestDetour = 1_023
 
 // thresholds lists all names. A range ends about where a run stops crossing the value. It begins
 // where the cluster still keeps up with the workload.
@@ -79,6 +84,7 @@ var thresholds = []threshold{
 	{"node.JobBytes", 64, kibi},
 	{"node.UncheckedBytes", 2 * kibi, 32 * kibi},
 	{"node.Routes", 1, 4},
+	{LateDetours, 32, latestDetour},
 	{"node.Creations", 1, 4},
 	{"node.Removals", 1, 2},
 	{"node.Opening", 1, 4},

@@ -65,6 +65,7 @@ func (d *decoder) idleField(f *plan.Fault, at path) error {
 		{"at", f.At > 0 && f.Moment == plan.Recovering, "with the moment recovering"},
 		{"target", onlyNode && (hits == faultkind.Partition || hits == faultkind.Topic), "on a whole " + string(hits)},
 		{"tear", f.Tear > 0 && f.Mix == 0, "without mix, because files keep all their unsynced writes or none"},
+		{"inward", f.Inward && f.Kind == plan.CutPair && !f.OneWay, "without one_way"},
 		{"inward", f.Inward && f.Kind == plan.Readdress && f.Strength < 2, "without a strength of at least 2 nodes that swap addresses"},
 		{"worse.tail", worse.Tail > 0 && max(worse.TailLimit, usual.TailLimit) == 0, "without tail_limit"},
 		{"worse.reorder", worse.Reorder > 0 && max(worse.ReorderLimit, usual.ReorderLimit) == 0, "without reorder_limit"},

@@ -69,6 +69,12 @@ func (r *reader) message(from, to env.Endpoint, m *api.Message, number uint64) E
 		delete(r.asked, key)
 		e.Text, e.Parts = r.response(q.Request, body.Response)
 		e.Answers, e.Call, e.Detail = q.number, responseCall(q.Request, body.Response), outcome(body.Response)
+	case *api.Message_Probe: // like an empty batch, it has nothing to tell
+	case *api.Message_Detour:
+		if e.Text = "a forwarded message of " + Name(env.Endpoint(body.Detour.GetFrom())); body.Detour.GetTo() != "" {
+			e = r.message(from, env.Endpoint(body.Detour.GetTo()), body.Detour.GetMessage(), number)
+			e.Peer, e.Text = Name(to), strings.TrimSpace(e.Text+" (on a detour to "+e.Peer+")")
+		}
 	default:
 		e.Text = "an empty message"
 	}

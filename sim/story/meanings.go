@@ -131,6 +131,7 @@ var Inside = map[string]Meaning{
 	"damage-ignored":     {"a node serves with a journal that lacks what was synced", "how damage is told from a torn end"},
 	"node-failed":        {"a node ended, and no fault explains it", "the code that makes the node's last error, and what wrote the data that the error names"},
 	"leaderless":         {"a group with a healthy majority did not replace its leader within the bound", "what starts an election, what wakes a quiescent group, and who refuses a vote"},
+	"stopped-by-link":    {"a client made no progress, although only one link between two nodes was dead", "the requests between the two ends of the link, and whether they take the detour"},
 	"unavailable":        {"a client that reached a healthy majority got no answer within the bound", "a leader that should hand over, and where the client sends its attempts"},
 	"wrong-kafka-answer": {"a Kafka client got an answer that is false, out of order or malformed, or an error for which it gave no cause", "when the gateway writes an answer, and how it translates the node's errors for this request"},
 	"producer-forgotten": {"a partition refused a Kafka producer's next batch, so the client sends it under a new epoch, perhaps twice", "the table of producers after a restart, a snapshot or retention, and the order in which a connection's batches are proposed"},

@@ -77,13 +77,14 @@ func (v view) Durable(host env.Endpoint, op disk.Operation) {
 
 func (v view) Sent(from, to env.Endpoint, m *api.Message, number uint64) {
 	if v.Oracle != nil && m.GetResponse() == nil { // network.Send shows it the answers
-		v.Oracle.Sent(from, to, m)
+		receiver, meant := v.World.Unwrap(to, m)
+		v.Oracle.Sent(from, receiver, meant)
 	}
 	v.Watcher.Sent(from, to, m, number)
 }
 
 func (v view) Delivered(from, to env.Endpoint, frame []byte, number uint64) {
-	if sender, ok := v.names[from]; ok && v.Oracle != nil {
+	if sender, ok := v.names[world.Origin(from, frame)]; ok && v.Oracle != nil {
 		v.Oracle.Delivered(sender, to)
 	}
 	v.Watcher.Delivered(from, to, frame, number)

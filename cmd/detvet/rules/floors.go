@@ -61,13 +61,14 @@ var plan = map[string]int{
 
 	"broker/internal/quota": 2,
 
-	"broker/internal/jobs": 3,
-	"broker/internal/lane": 3,
-	"broker/journal":       3,
-	"broker/segment":       3,
-	"broker/transaction":   3,
-	"sim/disk":             3,
-	"sim/plan":             3,
+	"broker/internal/jobs":   3,
+	"broker/internal/detour": 3,
+	"broker/internal/lane":   3,
+	"broker/journal":         3,
+	"broker/segment":         3,
+	"broker/transaction":     3,
+	"sim/disk":               3,
+	"sim/plan":               3,
 
 	"broker/replica":       4,
 	"broker/meta":          4,

@@ -6,6 +6,7 @@
 // The judge reads the state of the world's machines, disks and links, and knows no kind of fault. It
 // judges the workload's own operations and sends nothing, so it changes no run and wakes no group.
 // Of Kafka's clients it judges the console's probes. The others' requests also wait for other partitions.
+// If a dead link is the only trouble of a plan, it judges all clients.
 package availability
 
 import (
@@ -53,6 +54,7 @@ type Judge struct {
 	clients *clients.Clients
 	health  health
 	wire    wire
+	link    linkJudge
 	// tick is the longest tick of a node.
 	tick env.Time
 	// fetchWait is the longest time for which a fetch of the plan asks to wait for records.
@@ -98,6 +100,7 @@ func New(run *testbed.Run, c *cluster.Cluster, all *clients.Clients) *Judge {
 		vacancies: make(map[api.GroupID]*wait), progress: make(map[replica]progress), told: make(map[string]nodeSet),
 		throttled: make(map[string]env.Time),
 	}
+	j.link = linkJudge{Judge: j, applies: run.Plan.HasOnlyDeadLinks(), inVain: make(map[effort]env.Time)}
 	for i := range run.Plan.Operations {
 		j.fetchWait = max(j.fetchWait, env.Time(run.Plan.Operations[i].Wait)*env.Millisecond)
 	}
@@ -126,6 +129,7 @@ func (j *Judge) Watch() {
 	for _, r := range j.requests {
 		j.judgeRequest(r)
 	}
+	j.link.look()
 	j.run.World.Agenda.After(lookEvery, j.Watch)
 }
 
@@ -161,6 +165,7 @@ func (j *Judge) Delivered(number uint64) { delete(j.wire.undelivered, number) }
 // meanwhile are those of this process.
 func (j *Judge) Returned(host env.Endpoint) {
 	for events := j.run.Recorded.Events; j.read < len(events); j.read++ {
+		j.link.note(host, &events[j.read])
 		switch e := &events[j.read]; e.Kind {
 		case histories.Noted:
 		case histories.Invoke:

@@ -65,6 +65,28 @@ func TestBounds(t *testing.T) {
 	}
 }
 
+// A leader that reaches a majority by detours may stay. One that would need two forwarders, or a paused one, may not.
+func TestLeaderBehindDetours(t *testing.T) {
+	for name, c := range map[string]struct {
+		voters    []int
+		forwarder condition
+		stays     bool
+	}{
+		"one forwarder":  {[]int{0, 2, 3}, healthy, true},
+		"a paused one":   {[]int{0, 2, 3}, paused, false},
+		"two forwarders": {[]int{0, 3, 4}, healthy, false},
+	} {
+		var chain health
+		for i := range 5 {
+			chain.nodes = append(chain.nodes, machine{condition: healthy, open: 0b111 << i >> 1})
+		}
+		chain.nodes[1].condition = c.forwarder
+		if s := (standing{quorums: [][]int{c.voters}}); s.keepsLeader(&chain) != c.stays {
+			t.Errorf("%s: the leader may stay: %t", name, !c.stays)
+		}
+	}
+}
+
 // The judge recognizes the messages of elections as nodes encode them.
 func TestDecodeWatched(t *testing.T) {
 	for kind := range raftpb.MsgForgetLeader {

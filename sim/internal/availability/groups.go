@@ -88,7 +88,7 @@ func (s *standing) hasAll(in nodeSet) bool {
 // keepsLeader reports whether the last leader runs and is in touch with a majority, so that raft has
 // no reason to replace it.
 func (s *standing) keepsLeader(h *health) bool {
-	return s.leader >= 0 && h.nodes[s.leader].runs() && s.hasMajority(h.nodes[s.leader].open&h.running())
+	return s.leader >= 0 && h.nodes[s.leader].runs() && s.hasMajority(h.reach(s.leader))
 }
 
 // ticks returns how long the group may take to serve through a clique, which has its majority. It

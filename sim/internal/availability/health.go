@@ -135,7 +135,7 @@ func (h *health) detours(client *machine, clique nodeSet) (n int, bounded bool) 
 		if (clique & client.good).has(i) {
 			continue
 		}
-		inTouch := (node.heard|h.where(func(m *machine) bool { return m.heard.has(i) }))&clique != 0
+		inTouch := (node.heard|h.reach(i)|h.where(func(m *machine) bool { return m.heard.has(i) }))&clique != 0
 		if node.runs() && client.open.has(i) && (inTouch || node.condition != healthy || !client.good.has(i)) {
 			return 0, false
 		}

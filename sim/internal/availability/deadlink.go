@@ -1,0 +1,113 @@
+package availability
+
+import (
+	"slices"
+
+	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/histories"
+	"github.com/reprise-mq/reprise/sim/oracle"
+)
+
+// StoppedByLink: a client made no progress, although only one link between two nodes was dead.
+const StoppedByLink oracle.Name = "stopped-by-link"
+
+const (
+	// rerouteTime covers the search for a detour, and the timeout of a call that was sent before it.
+	rerouteTime = 3 * env.Second
+	// progressTime is how long a client may wait after that.
+	progressTime = 3 * env.Second
+)
+
+// linkJudge judges the progress of every client and transaction, whatever the protocol, in a plan that
+// has only dead links.
+type linkJudge struct {
+	*Judge
+	applies bool
+	// attempts are the operations under way, oldest first.
+	attempts []*attempt
+	// inVain has the time that each effort has spent on failed attempts since its last answer.
+	inVain map[effort]env.Time
+}
+
+// effort is one client's operations of one kind.
+type effort struct {
+	client env.Endpoint
+	op     histories.Op
+}
+
+type attempt struct {
+	effort
+	invoked histories.Event
+	// waited counts only judged time. It includes the effort's earlier attempts, so that a client that
+	// times out and tries again makes no progress.
+	waited env.Time
+}
+
+// note takes each event of the history, and the host that has recorded it.
+func (j *linkJudge) note(host env.Endpoint, e *histories.Event) {
+	if !j.applies || e.Kind == histories.Noted {
+		return
+	}
+	if e.Kind == histories.Invoke {
+		of := effort{host, e.Op}
+		j.attempts = append(j.attempts, &attempt{of, *e, j.inVain[of]})
+	} else if i := slices.IndexFunc(j.attempts, func(a *attempt) bool { return a.invoked.Process == e.Process }); i >= 0 {
+		a := j.attempts[i]
+		j.attempts, j.inVain[a.effort] = slices.Delete(j.attempts, i, i+1), 0
+		if e.Code.Retriable() && a.op != histories.Fetch { // an empty answer to a Kafka fetch is recorded as a timeout
+			j.inVain[a.effort] = a.waited
+		}
+	}
+}
+
+// look is called every lookEvery.
+func (j *linkJudge) look() {
+	if len(j.attempts) == 0 || j.now() < j.health.changed+rerouteTime {
+		return
+	}
+	ends := j.health.onlyDeadLink()
+	if ends == nil {
+		return
+	}
+	for _, a := range j.attempts {
+		if _, exists := j.groupOf(a.invoked.Call); !exists && a.op != histories.EndTxn && a.op != histories.InitProducer {
+			continue
+		}
+		bound := progressTime
+		if a.op == histories.Fetch {
+			bound += j.fetchWait
+		}
+		if a.waited += lookEvery; a.waited > bound {
+			j.run.FailAbout(StoppedByLink, oracle.About(oracle.Clients).On(a.client).On(ends...).ShownBy(a.invoked.Index),
+				"%s has waited in vain for its %s for more than %d ms. All nodes are healthy, and only the link between %s and %s is dead, for %d ms now",
+				a.client, a.op, bound/env.Millisecond, ends[0], ends[1], (j.now()-j.health.changed)/env.Millisecond)
+		}
+	}
+}
+
+// onlyDeadLink returns the two ends of a dead link if there is a third node, and nothing else is wrong.
+func (h *health) onlyDeadLink() (ends []env.Endpoint) {
+	for _, n := range h.nodes {
+		if n.condition != healthy || n.good != n.open {
+			return nil
+		}
+		if n.open != h.up() {
+			ends = append(ends, n.name)
+		}
+	}
+	if len(ends) != 2 || len(h.nodes) == 2 {
+		return nil
+	}
+	return ends
+}
+
+// reach returns the running nodes with which a node can exchange messages, directly or by a detour.
+func (h *health) reach(node int) nodeSet {
+	var reached nodeSet
+	for i, via := range h.nodes {
+		if h.nodes[node].open.has(i) && via.runs() {
+			reached |= via.open
+		}
+	}
+	return reached & h.running()
+}
