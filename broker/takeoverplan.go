@@ -79,6 +79,7 @@ func (h *handlers) askReplicas(p *meta.Partition, then func(*census)) {
 		}
 		h.meta.calls.send(address, api.NewRequest(&api.DescribeNodeRequest{Group: uint64(p.Group)}), func(response *api.Response) {
 			s.note(p, r, response.GetDescribeNode())
+			s.noteWitness(p, silent, response.GetDescribeNode())
 			done()
 		})
 	}
@@ -94,6 +95,16 @@ func (s *census) note(p *meta.Partition, r meta.Replica, node *api.DescribeNodeR
 		s.logs, s.homes[groups[0].GetReplica()] = append(s.logs, groups[0]), r.Node
 	case !r.Adding:
 		s.unclear = r.Node // it has yet to create the replica
+	}
+}
+
+// noteWitness keeps a replica from counting as lost while another node still hears its node.
+func (s *census) noteWitness(p *meta.Partition, silent []api.NodeID, witness *api.DescribeNodeResponse) {
+	for _, heard := range witness.GetHeard() {
+		node := api.NodeID(heard.GetNodeId())
+		if _, holds := p.ReplicaOn(node); holds && slices.Contains(silent, node) {
+			s.unclear = node
+		}
 	}
 }
 

@@ -1,9 +1,11 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
+	"sync"
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/client/core"
@@ -24,6 +26,8 @@ type RecoveryPlan = api.RecoveryPlan
 
 // PlanRecovery returns a plan for each partition that has no majority, and changes nothing. Unless chosen
 // is nil, only the partitions for which it returns true count. It needs cluster level 8.
+//
+// It asks the nodes that the cluster misses, and fails with INVALID_REQUEST if one answers. So does Recover.
 func (c *Client) PlanRecovery(ctx context.Context, chosen func(topic string, p *api.PartitionInfo) bool) (plans []Recovery, err error) {
 	m, err := c.Metadata(ctx)
 	if err != nil {
@@ -44,7 +48,66 @@ func (c *Client) PlanRecovery(ctx context.Context, chosen func(topic string, p *
 			}
 		}
 	}
+	if err := c.checkLost(ctx, plans); err != nil {
+		return nil, err
+	}
 	return plans, nil
+}
+
+// checkLost asks the nodes that plans give up. The leader of the meta group cannot tell a lost node from one
+// beyond a network partition, which may still acknowledge writes.
+func (c *Client) checkLost(ctx context.Context, plans []Recovery) error {
+	if len(plans) == 0 {
+		return nil
+	}
+	m, err := c.Metadata(ctx)
+	if err != nil {
+		return err
+	}
+	refusals := make([]error, len(m.GetNodes()))
+	var asking sync.WaitGroup
+	for i, n := range m.GetNodes() {
+		without := slices.DeleteFunc(slices.Clone(plans), func(r Recovery) bool { return !slices.Contains(r.Plan.GetLost(), n.GetId()) })
+		if len(without) > 0 {
+			asking.Go(func() { refusals[i] = c.checkLostNode(ctx, m, n, without) })
+		}
+	}
+	asking.Wait()
+	return cmp.Or(cmp.Or(refusals...), ctx.Err())
+}
+
+// checkLostNode returns an error if a node answers, unless it cannot open its replicas of the plans' partitions.
+func (c *Client) checkLostNode(ctx context.Context, m *api.MetadataResponse, n *NodeInfo, plans []Recovery) error {
+	ctx, cancel := context.WithTimeout(ctx, answerTime)
+	defer cancel()
+	result, err := c.do(ctx, request{
+		op: "describe the node at " + n.GetAddress(),
+		start: func(timeout env.Time, done func(core.Result)) {
+			c.core.ProbeNode(env.Endpoint(n.GetAddress()), timeout, done)
+		},
+	})
+	node := result.Response.GetDescribeNode()
+	if err != nil || node.GetNodeId() != n.GetId() || node.GetClusterId() != m.GetClusterId() {
+		return nil
+	}
+	for _, r := range plans {
+		if !slices.Contains(node.GetUnopened(), r.groupIn(m)) {
+			return &Error{Op: fmt.Sprintf("recover %s/%d", r.Topic, r.Partition), Code: api.Code_INVALID_REQUEST, Definite: true, Message: fmt.Sprintf(
+				"nothing was changed, because node %d is not lost: it answers at %s; let it rejoin the others, or stop it to give its replica up; see cluster status",
+				n.GetId(), n.GetAddress())}
+		}
+	}
+	return nil
+}
+
+// groupIn returns the partition's raft group, or 0 if it is gone.
+func (r Recovery) groupIn(m *api.MetadataResponse) uint64 {
+	for _, t := range m.GetTopics() {
+		if t.GetName() == r.Topic && r.Partition >= 0 && int(r.Partition) < len(t.GetPartitions()) {
+			return t.GetPartitions()[r.Partition].GetGroup()
+		}
+	}
+	return 0
 }
 
 // ledReplicas returns the ids of the replicas that know a leader, by raft group.
@@ -79,6 +142,9 @@ func hasPlainMajority(p *api.PartitionInfo, led []uint64) bool {
 // have is lost for good, even if it was acknowledged. A plan is refused if its partition has a majority
 // again, or a better log. If ctx ends first, the recoveries that have begun continue.
 func (c *Client) Recover(ctx context.Context, plans []Recovery) error {
+	if err := c.checkLost(ctx, plans); err != nil {
+		return err
+	}
 	for _, r := range plans {
 		if r.Plan == nil {
 			return fmt.Errorf("recover %s/%d: there is no plan; get one from PlanRecovery", r.Topic, r.Partition)

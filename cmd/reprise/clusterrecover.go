@@ -32,7 +32,8 @@ the cluster runs. The partition then gets new replicas on live nodes.
 WHAT ONLY THE MISSING REPLICAS HAVE IS LOST, even if it was acknowledged. A missing node that
 returns deletes its replica. So if the nodes can come back with their disks, start them instead.
 
-The command prints its plan and asks. Without a terminal it needs --yes.
+The command refuses if a missing node answers it. Otherwise it prints its plan and asks.
+Without a terminal it needs --yes.
 If the meta group has no majority either, see 'reprise recover --help'.`,
 		Example: `  reprise cluster recover --dry-run
   reprise cluster recover --topic orders --partition 3`,

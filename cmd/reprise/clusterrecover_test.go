@@ -35,6 +35,10 @@ func TestClusterRecover(t *testing.T) {
 	want("cluster recover --yes", 0, "no partition needs a recovery")
 	for _, n := range []*embed.Node{c.Node(2), c.Node(3)} {
 		if n.ID() == 3 {
+			c.Cut(n)
+			awaitStatus(t, exitNoMajority, status, `"cut_off": true`, "(no detour)")
+			want("cluster recover --yes", 1, "node 3 is not lost")
+			want("cluster drain --node 3 --force", 1, "node 3 is not lost")
 			n.Kill()
 		}
 	}

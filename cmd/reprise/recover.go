@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/reprise-mq/reprise/broker/recovery"
 	"github.com/reprise-mq/reprise/broker/server"
@@ -22,6 +23,8 @@ type recoverFlags struct {
 	data, surveys                      []string
 	writeSurvey                        string
 	yes, dryRun, verify, force, asJSON bool
+	// lost has the credentials with which the lost nodes are asked.
+	lost connection
 }
 
 func newRecover() *cobra.Command {
@@ -33,7 +36,7 @@ func newRecover() *cobra.Command {
 Acknowledged records that only the lost nodes had are lost. If those nodes can come back, start them instead.
 
 Stop all survivors first. The command prints what it would keep and what may be lost, and changes
-nothing until you confirm. If it is interrupted, run it again.
+nothing until you confirm. It refuses if a lost node answers. If it is interrupted, run it again.
 
 If the survivors are on several machines, write a survey on each, copy all surveys to each, and
 recover each folder with the same surveys.`,
@@ -49,10 +52,13 @@ recover each folder with the same surveys.`,
 	flags.BoolVar(&f.yes, "yes", false, "do not ask for confirmation")
 	flags.BoolVar(&f.dryRun, "dry-run", false, "print the plan, and change nothing")
 	flags.BoolVar(&f.verify, "verify", true, "read every segment to find damage; with --verify=false, only the end of each log")
-	flags.BoolVar(&f.force, "force", false, "recover even if the survivors have a majority in every partition, or a journal or identity is damaged")
+	flags.BoolVar(&f.force, "force", false, "recover even if the survivors have a majority in every partition, a lost node answers, or a journal or identity is damaged")
 	flags.StringVar(&f.writeSurvey, "write-survey", "", "only describe the folder in this new `file`, for survivors on other machines; it holds credentials")
 	flags.StringSliceVar(&f.surveys, "surveys", nil, "survey `files` of all survivors, including those of --data")
 	registerJSON(cmd, &f.asJSON)
+	f.lost.flags = pflag.NewFlagSet("connection", pflag.ContinueOnError)
+	f.lost.security.register(f.lost.flags)
+	cli.AddFlags(cmd, "Connection", f.lost.flags)
 	return cmd
 }
 
@@ -159,6 +165,11 @@ func (f *recoverFlags) review(cmd *cobra.Command, plan *recovery.Plan, folders [
 	}
 	if !f.verify && len(f.surveys) == 0 && allAtStage(folders, recovery.Untouched) {
 		fmt.Fprint(out, "- Only the end of each log was read. --verify also finds damage in older segments.\n")
+	}
+	if allAtStage(folders, recovery.Untouched) {
+		if err := f.askLostNodes(cmd, plan); err != nil {
+			return false, err
+		}
 	}
 	switch {
 	case f.dryRun:

@@ -27,9 +27,10 @@ func TestRecoverWithSurveys(t *testing.T) {
 		t.Fatalf("produce: %+v", got)
 	}
 	want(1, "stop its node", a, "--yes")
-	for _, n := range cluster.Nodes() {
-		n.Kill()
-	}
+	cluster.Node(1).Kill()
+	want(1, "node 2 answers", a, "--yes")
+	want(0, "NOT LOST: node 2", a, "--dry-run")
+	cluster.Node(2).Kill()
 	want(2, "needs --data")
 	want(2, "one folder", a, b, "--write-survey=a")
 	want(1, "not the data folder", "--data=missing")

@@ -219,6 +219,14 @@ func (c *Client) DescribeNode(node env.Endpoint, timeout env.Time, done func(Res
 	}, timeout)
 }
 
+// ProbeNode is like DescribeNode, but a node that is still opening its replicas answers, too.
+func (c *Client) ProbeNode(node env.Endpoint, timeout env.Time, done func(Result)) {
+	c.start(&operation{
+		request: api.NewRequest(&api.DescribeNodeRequest{EvenIfRecovering: true}),
+		effect:  readOnly, target: targetNode, node: node, done: done,
+	}, timeout)
+}
+
 // After schedules a callback for the first Flush after the pause. Code that shares the client's
 // env.Process must use After, because calling env.Clock.WakeAt would overwrite the client's own
 // wake-up time.
