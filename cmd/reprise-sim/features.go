@@ -37,7 +37,6 @@ var features = []feature{
 	{"new addresses", hasFault(plan.Readdress)},
 	{"users and ACLs", hasFault(plan.Permit)},
 	{"quotas", hasFault(plan.Quota)},
-	{"overload", func(p *plan.Plan) bool { return p.Overload.Used() }},
 	{"upgrades", hasFault(plan.Upgrade)},
 	{"recovery of a cluster", hasFault(plan.LostMajority)},
 	{"recovery of partitions", func(p *plan.Plan) bool { return p.LostPartitions }},

@@ -9,11 +9,14 @@ import (
 	"github.com/reprise-mq/reprise/workloads"
 )
 
+// floodBatches is what fits into the usual max.request.size of 1 MB, at the scale of an overload.
+const floodBatches = 2
+
 // NewFlooder returns a producer of a plan.Overload. It begins operations only while the load lasts.
 func NewFlooder(c Config, ops []workloads.Op, lasts func() bool) *Client {
 	return &Client{config: c, launch: func(p *process) application {
 		f := &flooder{producer: newProducer(newRouter(p, plan.FloodTopic)), left: &ops, lasts: lasts}
-		f.alarm.Do = f.step
+		f.alarm.Do, f.maxBatches = f.step, floodBatches
 		return f
 	}}
 }

@@ -33,6 +33,8 @@ type producer struct {
 	writers []*writer
 	linger  env.Time
 	flusher timers.Timer
+	// maxBatches limits the batches in a request, unless it is 0.
+	maxBatches int
 }
 
 // attempt is one batch in a request.
@@ -187,7 +189,7 @@ func (r *producer) initialize(op histories.Process) {
 func (r *producer) sendNext(c *conn) {
 	var attempts []attempt
 	for _, w := range r.writers {
-		if w.nextConn() == c {
+		if w.nextConn() == c && (r.maxBatches == 0 || len(attempts) < r.maxBatches) {
 			attempts = append(attempts, w.take())
 		}
 	}

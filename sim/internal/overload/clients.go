@@ -18,7 +18,7 @@ const (
 	leastGoodput, leastGoodputWithOutage = 60, 30
 	// floodWait is how long a flooding producer may go without any acknowledgement.
 	floodWait = 3 * env.Second
-	// quietWait is how long each produce of a quiet client may take.
+	// quietWait is how long each produce of a quiet client may take, besides checkpointTime.
 	quietWait = env.Second
 )
 
@@ -49,7 +49,7 @@ func (c *clients) judgeProgress() {
 		c.excused = c.run.Now()
 	}
 	for _, e := range c.open {
-		who, waited, bound := c.senderOf(e), env.Time(c.run.Now()-max(e.Time, c.excused)), quietWait
+		who, waited, bound := c.senderOf(e), env.Time(c.run.Now()-max(e.Time, c.excused)), quietWait+c.checkpointTime()
 		if who.Kind == plan.Flooder {
 			waited, bound = min(waited, env.Time(c.run.Now()-c.served[who])), floodWait
 		} else {
@@ -60,6 +60,11 @@ func (c *clients) judgeProgress() {
 				who.Name(), waited/env.Millisecond, e.Call.Topic, bound/env.Millisecond)
 		}
 	}
+}
+
+// checkpointTime is how long a disk takes for the records in a node's memory. Any sync may come behind them.
+func (c *clients) checkpointTime() env.Time {
+	return env.Time(c.run.Plan.Config.MemoryBytes) * env.Second / env.Time(c.run.Plan.Overload.DiskRate)
 }
 
 func (c *clients) judgeGoodput() {

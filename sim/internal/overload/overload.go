@@ -106,6 +106,10 @@ func (j *Judge) Traced(n *cluster.Node, e trace.Event) {
 	switch e.Name {
 	case "journal sync stalled, leadership handed over":
 		j.run.FailAbout(NeedlessElection, oracle.About().On(n.Host.Name), "%s takes its disk for stalled and gives up its leadership, although the disk is only busy", n.Host.Name)
+	case testbed.NodeServes:
+		if j.run.Ready() {
+			n.Host.Disk.LimitRate(j.run.Plan.Overload.DiskRate)
+		}
 	case testbed.BecameLeader:
 		if former := j.leaders[e.Group]; j.run.Ready() && former.runs() && !j.handedOver[e.Group] && !isFailingOver(j.run) {
 			j.run.FailAbout(NeedlessElection, oracle.About(oracle.Votes).On(n.Host.Name).In(e.Group),
@@ -128,6 +132,9 @@ func isFailingOver(run *testbed.Run) bool {
 
 func (j *Judge) look() {
 	for _, n := range j.nodes {
+		if !n.node.Host.Up() {
+			n.node.Host.Disk.LimitRate(0) // until it serves, or reading the journal would outlast the load
+		}
 		j.judgeHoldings(n)
 	}
 	j.clients.judgeProgress()
