@@ -13,9 +13,6 @@ import (
 // FloodTopic is the topic that the producers of an Overload write to.
 const FloodTopic = "flood"
 
-// OverloadCalm is how soon after the end of an Overload's load the cluster must be back to normal.
-const OverloadCalm Milliseconds = 8_000
-
 // Overload gives the nodes' links and disks a rate until the heal, and adds producers that offer more.
 // The workload's own clients are the quiet ones beside them. With the zero value there is no overload.
 type Overload struct {
@@ -43,6 +40,18 @@ func (o *Overload) Used() bool { return *o != Overload{} }
 func (p *Plan) Capacity() int64 {
 	o, replicas := &p.Overload, int64(p.ReplicationFactor())
 	return int64(p.Nodes) * min(o.LinkRate/(replicas-1), o.DiskRate/(2*replicas))
+}
+
+// DrainTime is how soon after an Overload's load the cluster must be back to normal. All records under way may
+// wait for the slowest node, which may also have to send all that another has missed.
+func (p *Plan) DrainTime() Milliseconds {
+	o := &p.Overload
+	backlog := int64(o.Producers*o.Window) * int64(o.RecordBytes)
+	t := 3_000 + Milliseconds(1_000*backlog*int64(p.Nodes)/p.Capacity())
+	for _, f := range p.Faults {
+		t += 2 * f.Length
+	}
+	return t
 }
 
 // Flood returns the operations of a producer of an Overload. Their client numbers follow the workload's.
@@ -120,7 +129,7 @@ var overload = schedule{name: overloadName, length: shortLength, draw: (*generat
 		g.schedule(f)
 		p.Families, o.Length, o.Trims = process, f.At+f.Length+2_500, s.Chance(1, 3)
 	}
-	g.setLength(o.Length + OverloadCalm + 100)
+	g.setLength(o.Length + p.DrainTime() + 100)
 	p.Scenario = &Staged{Name: overloadName, Kinds: kindsOf(p.Faults)}
 }}
 

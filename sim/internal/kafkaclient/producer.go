@@ -132,9 +132,10 @@ func (r *producer) writer(partition place) *writer {
 }
 
 // firstSequence is where an epoch's sequences begin. Every other producer acts as one that all
-// partitions have forgotten, because no run is long enough for that to happen.
+// partitions have forgotten, because no run is long enough for that to happen. An overload has none,
+// because the refusal of each first batch would take most of its few seconds.
 func (r *producer) firstSequence(epoch api.Epoch) api.Sequence {
-	if epoch > 0 || r.id%2 == 0 || r.Run.Plan.Config.Older {
+	if epoch > 0 || r.id%2 == 0 || r.Run.Plan.Config.Older || r.Run.Plan.Overload.Used() {
 		return 0
 	}
 	return 1000

@@ -14,8 +14,9 @@ import (
 const (
 	// warmUp is the time in which windows grow. Goodput counts from then on.
 	warmUp = env.Second
-	// leastGoodput is in percent of the capacity. After an outage, fewer nodes lead, and catch-up takes its share.
-	leastGoodput, leastGoodputWithOutage = 60, 30
+	// leastGoodput is in percent of the capacity. Headers do not shrink with the scale, and take about a fifth.
+	// After an outage, fewer nodes lead, and catch-up takes its share.
+	leastGoodput, leastGoodputWithOutage = 50, 35
 	// floodWait is how long a flooding producer may go without any acknowledgement.
 	floodWait = 3 * env.Second
 	// quietWait is how long each produce of a quiet client may take, besides checkpointTime.

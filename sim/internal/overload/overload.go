@@ -12,7 +12,6 @@ import (
 	"github.com/reprise-mq/reprise/broker/trace"
 	"github.com/reprise-mq/reprise/sim/cluster"
 	"github.com/reprise-mq/reprise/sim/oracle"
-	"github.com/reprise-mq/reprise/sim/plan"
 	"github.com/reprise-mq/reprise/sim/testbed"
 )
 
@@ -83,7 +82,7 @@ func (j *Judge) Start(c *cluster.Cluster) {
 		o.LinkRate>>10, o.DiskRate>>10, o.Length, o.Producers, o.Factor)
 	j.look()
 	j.run.BeforeHeal(env.Time(o.Length)*env.Millisecond, j.clients.judgeGoodput)
-	j.run.BeforeHeal(env.Time(o.Length+plan.OverloadCalm)*env.Millisecond, j.judgeCalm)
+	j.run.BeforeHeal(env.Time(o.Length+j.run.Plan.DrainTime())*env.Millisecond, j.judgeCalm)
 }
 
 // Sent is called with each message.
@@ -150,6 +149,6 @@ func (j *Judge) judgeCalm() {
 		why = why.Or(j.lagOf(n.node))
 	}
 	if why.Exists() {
-		j.run.FailUnmet(StillOverloaded, why, "%d ms after the load has ended", plan.OverloadCalm)
+		j.run.FailUnmet(StillOverloaded, why, "%d ms after the load has ended", j.run.Plan.DrainTime())
 	}
 }
