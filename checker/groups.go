@@ -34,8 +34,8 @@ type progress struct {
 	asked map[api.Offset][]commit
 	// stages: the group commits offsets in transactions, so its members rewind after an abort.
 	stages bool
-	// The field unjudged counts records below the committed offset that no member processed. They
-	// are no anomaly, because retention or a delete of unknown outcome may have deleted them.
+	// The field unjudged counts records below the committed offset that no member processed, or that have
+	// no output. They are no anomaly, because retention or a delete of unknown outcome may have deleted them.
 	unjudged int
 }
 
@@ -284,13 +284,10 @@ func (p *progress) checkCommits() {
 			done = append(done, mark{o.Completed, records[len(records)-1].Offset + 1, o})
 		}
 	}
-	trimmed, until, reached := p.of.mayBeTrimmed(), p.of.startKnownUntil(), keepRising(done)
+	kept, reached := p.of.undeleted(), keepRising(done)
 	for _, c := range p.commits {
-		if c.Invoked > until {
-			break
-		}
 		last := reached.lastBefore(c.Invoked)
-		most := max(trimmed, last.offset)
+		most := max(kept.from(c.Invoked), last.offset)
 		if c.Call.Member != 0 && c.txn == nil && p.of.loses(most, c.offset, c.Invoked) && !p.setsFirstOffset(&c) {
 			p.add(CommitAhead, shownBy(c.Operation).after(last), c.offset, fmt.Sprintf(
 				"%s commits offset %d for group %q, whose members have processed only the records before offset %d", describe(c.Operation), c.offset, p.group, most))
@@ -430,29 +427,17 @@ func (p *progress) checkHanded() {
 // that retention or a delete of unknown outcome may have deleted are only counted as unjudged.
 func (p *progress) checkProcessed(first api.Offset, done map[api.Offset]bool) {
 	known := p.known.lastBefore(histories.Never)
-	from, to := p.undeleted()
+	kept := p.of.undeleted()
 	for offset := p.of.nextKept(max(first, p.of.highestLogStart()), known.at); offset < known.offset; offset = p.of.nextKept(offset+1, known.at) {
 		switch {
 		case done[offset]:
-		case p.of.slotsBelow(offset) == len(p.of.slots) || from <= offset && offset < to:
+		case p.of.slotsBelow(offset) == len(p.of.slots) || offset >= kept.from(p.passedAt(offset)):
 			p.add(Unprocessed, shownBy().after(known), offset, fmt.Sprintf("no member of group %q was handed offset %d and done with it, though %s", p.group, offset, explainMark(known)))
 			return
 		default:
 			p.unjudged++
 		}
 	}
-}
-
-// undeleted returns the range of offsets that were certainly not below the log start when the group
-// went past them. The offset to is excluded, and is at most the committed offset.
-func (p *progress) undeleted() (from, to api.Offset) {
-	until := p.of.startKnownUntil()
-	for _, known := range p.known {
-		if known.at < until || p.askedFor(known.offset, until) {
-			to = known.offset
-		}
-	}
-	return p.of.mayBeTrimmed(), to
 }
 
 // fetchedRecords returns the records in the answer to a fetch.

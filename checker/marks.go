@@ -38,7 +38,8 @@ func keepRising(list []mark) marks {
 
 // firstAbove returns the first element of m that is above an offset. There must be one.
 func (m marks) firstAbove(offset api.Offset) mark {
-	return m[slices.IndexFunc(m, func(k mark) bool { return k.offset > offset })]
+	n, _ := slices.BinarySearchFunc(m, offset+1, func(m mark, o api.Offset) int { return cmp.Compare(m.offset, o) })
+	return m[n]
 }
 
 // lastBefore returns the last element of m before the given event, which has the highest offset

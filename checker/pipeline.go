@@ -78,17 +78,26 @@ func (o origin) mayCount() bool {
 }
 
 // checkOutputs reports the first input below the group's committed offset that has no committed
-// output. Inputs that may have been deleted or compacted need none.
+// output. Inputs that may have been compacted need none. Those that may have been deleted count as unjudged.
 func (p *progress) checkOutputs(outputs map[histories.Value]origin) {
 	in, known := p.of, p.known.lastBefore(histories.Never)
-	from, to := p.undeleted()
+	kept, start := in.undeleted(), in.highestLogStart()
+	fetched, held := p.inputsOfSteps(outputs)
+	first, unjudged := 0, 0
 	if len(p.spells) > 0 {
-		from = max(from, p.spells[0].from)
+		first = in.slotsBelow(max(p.spells[0].from, 0))
 	}
-	for i, end := in.slotsBelow(from), in.slotsBelow(to); i < end; i++ {
+	for i, end := first, in.slotsBelow(known.offset); i < end; i++ {
 		slot, offset := &in.slots[i], in.slotOffset(i)
 		out, tried := outputs[slot.value]
 		if !in.isDue(slot) || slot.disputed || in.mayBeGone(i, known.at) || tried && out.mayCount() {
+			continue
+		}
+		if !held[offset] && offset < kept.from(p.passedAt(offset)) {
+			// A simulation deletes inputs on purpose while steps abort, and its oracles judge the log start.
+			if offset >= start || fetched[offset] && in.log == nil {
+				unjudged++
+			}
 			continue
 		}
 		passed := p.known.firstAbove(offset)
@@ -102,4 +111,5 @@ func (p *progress) checkOutputs(outputs map[histories.Value]origin) {
 		p.add(Unprocessed, e, offset, message)
 		return
 	}
+	p.unjudged = max(p.unjudged, unjudged) // checkProcessed has counted some of the same records
 }

@@ -266,9 +266,9 @@ type GroupReport struct {
 	// number of records that members were handed.
 	Spells int `json:"spells"`
 	Handed int `json:"handed"`
-	// Unjudged is the number of records below the committed offset that no member processed. They
-	// are not reported as an anomaly, because retention or a DeleteRecords of unknown outcome may
-	// have deleted them.
+	// Unjudged is the number of records below the committed offset that no member processed, or that have
+	// no committed output. They are not reported as an anomaly, because retention or a DeleteRecords may
+	// have deleted them first.
 	Unjudged int `json:"unjudged,omitempty"`
 }
 
