@@ -62,6 +62,8 @@ const (
 	Closes = "closes its consumer, because "
 	// LosesPower: a node loses what it has not synced.
 	LosesPower = "loses power"
+	// Scripted: a scripted phase of the run, such as a recovery, takes its next step.
+	Scripted = "scripted step"
 	// FinalCheck: all nodes are stopped and started at the end of the run.
 	FinalCheck = "no fault: the run ends with a restart of all nodes, to check their disks"
 )

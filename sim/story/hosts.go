@@ -72,6 +72,8 @@ func (h *hosts) note(e *recording.Event) (string, int) {
 		if named || h.replicas.heldBy(e.Host) {
 			worth = aLot
 		}
+	case recording.Scripted:
+		worth = most
 	case recording.Logged:
 		worth = some
 	case recording.SyncFailed, recording.Warned:

@@ -9,6 +9,7 @@ import (
 	"github.com/reprise-mq/reprise/histories"
 	"github.com/reprise-mq/reprise/sim/oracle"
 	"github.com/reprise-mq/reprise/sim/plan"
+	"github.com/reprise-mq/reprise/sim/recording"
 )
 
 // Names of trace events of a node.
@@ -77,6 +78,13 @@ func (r *Run) LogEventAs(name, who, format string, args ...any) {
 	what := fmt.Sprintf(format, args...)
 	r.Recording.NoteAs(name, env.Endpoint(who), what)
 	r.log(who, what)
+}
+
+// LogStep adds a step of a scripted phase to the log. The story of a later failure shows it.
+func (r *Run) LogStep(what string) {
+	if !r.Over() {
+		r.LogEventAs(recording.Scripted, "", "%s", what)
+	}
 }
 
 func (r *Run) log(who, what string) {

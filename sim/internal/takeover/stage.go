@@ -1,7 +1,9 @@
 package takeover
 
 import (
+	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/reprise-mq/reprise/broker"
 	"github.com/reprise-mq/reprise/broker/api"
@@ -11,6 +13,7 @@ import (
 	"github.com/reprise-mq/reprise/sim/disk"
 	"github.com/reprise-mq/reprise/sim/internal/disaster"
 	"github.com/reprise-mq/reprise/sim/oracle"
+	"github.com/reprise-mq/reprise/sim/recording"
 	"github.com/reprise-mq/reprise/sim/testbed"
 	"github.com/reprise-mq/reprise/sim/world"
 )
@@ -41,12 +44,17 @@ func newStage(run *testbed.Run, nodes []*cluster.Node) *stage {
 }
 
 func (s *stage) start(nodes ...*cluster.Node) {
+	if s.run.Over() {
+		return
+	}
 	for _, n := range nodes {
+		s.run.Recording.Process(n.Host.Name, recording.Started)
 		n.Host.Start(func(p world.Place) env.Process {
 			b := broker.New(n.Config(), broker.World{
 				Clock: p.Clock, Disk: p.Disk, Network: p.Network, Random: p.Random, Limits: s.run.NodeLimits(),
 				Trace: func(e trace.Event) {
 					s.run.Mark(e)
+					s.run.Recording.Traced(n.Host.Name, e)
 					s.run.LogTrace(n.Host.Name, e)
 				},
 			})
@@ -61,8 +69,12 @@ func (s *stage) start(nodes ...*cluster.Node) {
 }
 
 func (s *stage) crash(nodes ...*cluster.Node) {
+	if s.run.Over() {
+		return
+	}
 	for _, n := range nodes {
-		s.run.LogEvent(string(n.Host.Name), "loses power")
+		s.run.LogEvent(string(n.Host.Name), recording.LosesPower)
+		s.run.Recording.Process(n.Host.Name, recording.Stopped)
 		n.Host.Crash(disk.Crash{Lose: 100})
 	}
 }
@@ -103,9 +115,18 @@ func (s *stage) ask(body api.RequestBody) *api.Response {
 func (s *stage) must(body api.RequestBody) *api.Response {
 	r := s.ask(body)
 	if r.GetError() != nil {
+		s.run.LogStep(fmt.Sprintf("%s answers %s with %v", namesOf(s.asked[0]), api.NewRequest(body).Kind(), r.Error.Code))
 		s.run.Fail(disaster.RecoveryFailed, "%s is refused: %v", api.NewRequest(body).Kind(), r.GetError())
 	}
 	return r
+}
+
+func namesOf(nodes ...*cluster.Node) string {
+	var names []string
+	for _, n := range nodes {
+		names = append(names, recording.Name(n.Host.Name))
+	}
+	return strings.Join(names, ", ")
 }
 
 // client is an env.Process that keeps the answer to its latest request.

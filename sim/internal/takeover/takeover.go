@@ -56,6 +56,7 @@ func Run(run *testbed.Run, nodes []*cluster.Node) {
 		d.nodes = slices.Insert(d.nodes, int(d.random.Below(int64(len(d.nodes)+1))), n)
 		n.Kill()
 	}
+	run.LogStep("the recovery drill begins with a restart of all nodes")
 	d.stage = newStage(run, d.nodes)
 	if d.place(); run.Over() {
 		return
@@ -79,6 +80,7 @@ func (d *drill) idsOf(l layout) (ids []uint64) {
 
 // place creates a topic of each layout, and draws a layout for each shard.
 func (d *drill) place() {
+	d.run.LogStep("an operator creates topics and moves shards; in their names, a to e stand for " + namesOf(d.nodes...))
 	for _, l := range []layout{untouched, behind, bestOfTwo, destroyed, moving, pair} {
 		t := &topic{layout: l, ref: l.topic()}
 		d.ask(&api.CreateTopicRequest{Name: t.ref.Name, Partitions: 1, Configs: d.run.Plan.KeepAll(), Assignments: []*api.Assignment{{Nodes: d.idsOf(l)}}})
@@ -102,6 +104,7 @@ func (d *drill) writeAndLose() (open, orphan *transaction) {
 	open, late := d.begin("open", d.topics), d.begin("late", withoutC)
 	d.commitPositions(d.topics)
 	d.awaitCaughtUp(d.nodes[2])
+	d.run.LogStep(namesOf(d.nodes[2]) + " goes down, and misses the next records and commits")
 	d.crash(d.nodes[2])
 	d.lagging = true
 	d.commit(late)
@@ -111,6 +114,7 @@ func (d *drill) writeAndLose() (open, orphan *transaction) {
 	way := d.idsOf("ae")
 	d.ask(&api.MoveReplicaRequest{Topic: moving.topic(), From: way[0], To: way[1]})
 	d.pause(800)
+	d.run.LogStep(namesOf(d.nodes[:2]...) + " are lost, and " + namesOf(d.nodes[2]) + " returns with its old logs")
 	d.crash(d.nodes[:2]...)
 	d.start(d.nodes[2])
 	d.lagging, d.asked = false, slices.Clone(d.nodes[2:])
@@ -149,6 +153,7 @@ func (d *drill) awaitCaughtUp(n *cluster.Node) {
 
 // recoverAll asks for plans until there is none, and cuts a survivor's power after some of them.
 func (d *drill) recoverAll() {
+	d.run.LogStep("an operator begins to recover the partitions without a majority")
 	interruptions := d.random.Below(4)
 	d.await("end of the plans", func() bool {
 		done := true
@@ -167,6 +172,7 @@ func (d *drill) recoverAll() {
 		return done
 	})
 	d.awaitAll("end of the recoveries", func(p *api.PartitionInfo) bool { return !p.GetRecovering() })
+	d.run.LogStep("all recoveries have ended")
 }
 
 // recoverOne reports whether a partition had a plan. It accepts only a plan that gives up no survivor.
@@ -206,7 +212,7 @@ func (d *drill) bringBack() {
 		names = append(names, string(n.Host.Name))
 	}
 	cut := len(d.run.Plan.Faults)
-	d.run.LogEvent("", "the lost nodes return")
+	d.run.LogStep("the lost nodes return")
 	d.run.World.StartFault(cut, netsim.Fault{Sides: [][]string{names[:2], names[3:]}, Cut: true})
 	d.start(d.nodes[:2]...)
 	d.pause(6_000)
