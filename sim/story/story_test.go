@@ -173,3 +173,16 @@ func TestSilence(t *testing.T) {
 		t.Errorf("the silence is not told: %+v", story.Tell(p, r).Lines)
 	}
 }
+
+func TestStoryShowsTheRecoveryOfPartitions(t *testing.T) {
+	p := plan.New(1)
+	p.Nodes, p.LostPartitions, p.Safety, p.Operations = plan.LostPartitionsNodes, true, 1_000, nil
+	r := sim.Run(p, sim.Options{Record: true})
+	r.Verdict, r.Violation = checker.Fail, oracle.About().Violation("not-recovered", env.Time(r.VirtualMillis)*env.Millisecond, "a record is missing")
+	lines := story.Tell(p, r).Lines
+	for _, want := range []string{"are lost", "begins to recover", "the lost nodes return"} {
+		if !slices.ContainsFunc(lines, func(l story.Line) bool { return strings.Contains(l.Text, want) }) {
+			t.Errorf("the story does not say %q: %+v", want, lines)
+		}
+	}
+}

@@ -58,6 +58,7 @@ func Run(run *testbed.Run, nodes []*cluster.Node) {
 	}
 	run.LogStep("the recovery drill begins with a restart of all nodes")
 	d.stage = newStage(run, d.nodes)
+	d.awaitStarts()
 	if d.place(); run.Over() {
 		return
 	}
@@ -76,6 +77,16 @@ func (d *drill) idsOf(l layout) (ids []uint64) {
 		ids = append(ids, uint64(d.nodes[letter-'a'].MemberID()))
 	}
 	return ids
+}
+
+// awaitStarts waits until each node has read its journal and reached meta's leader. Until then that leader
+// is right to refuse a move to the node.
+func (d *drill) awaitStarts() {
+	for _, n := range d.nodes {
+		d.asked = []*cluster.Node{n}
+		d.must(&api.MetadataRequest{Linearizable: true})
+	}
+	d.asked = slices.Clone(d.nodes)
 }
 
 // place creates a topic of each layout, and draws a layout for each shard.
