@@ -38,10 +38,3 @@ func TestReadmeQuotesTheDemo(t *testing.T) {
 		}
 	}
 }
-
-func TestReadmeQuotesARealTest(t *testing.T) {
-	const file = "sim/simtest/examples/first/readme_test.go"
-	if body := strings.Join(readmeBlock(t, "go"), "\n\t"); !strings.Contains(projectFile(t, file), body) {
-		t.Errorf("%s lacks the README's code:\n\t%s", file, body)
-	}
-}

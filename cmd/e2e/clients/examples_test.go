@@ -95,9 +95,9 @@ func findExampleBug(t *testing.T, file, cause string, flags []string) {
 	}
 }
 
-// checkReadmeQuotes looks for a report's finding, cause and fix in the README. The rest varies between runs.
+// checkReadmeQuotes looks for a report's finding, cause and fix in the examples' README. The rest varies between runs.
 func checkReadmeQuotes(t *testing.T, report string) {
-	readme, err := os.ReadFile("../../../README.md")
+	readme, err := os.ReadFile("../../../docs/examples/README.md")
 	check(t, err)
 	verdict := func(text string) []string {
 		text = strings.ReplaceAll(text, "worker-2", "worker-1")

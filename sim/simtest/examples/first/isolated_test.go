@@ -7,7 +7,6 @@ import (
 	"github.com/reprise-mq/reprise/sim/simtest"
 )
 
-// The README shows the body of this test.
 func TestShopWithAnIsolatedLeader(t *testing.T) {
 	topics := []simtest.Topic{{Name: "orders", Partitions: 1}}
 	simtest.Run(t, simtest.Config{Topics: topics, Faults: simtest.NodeFaults, Seeds: 5}, func(c *simtest.Cluster) {
