@@ -50,7 +50,8 @@ type Config struct {
 	// BatchBytes bounds a batch before compression. The default is 256 KiB, and grows to 1 MB while
 	// answers come fast. A topic's max.message.bytes bounds a batch, too.
 	BatchBytes int
-	// Timeout of an operation whose context has no deadline (default 30 s).
+	// Timeout of an operation whose context has no deadline (default 30 s). For a produce outside a
+	// transaction, it begins anew after each pause that a quota asks for.
 	Timeout time.Duration
 	// AttemptTimeout is how long a node may take to answer before the client tries again (default
 	// 2 s). The client stops waiting for a leader sooner if other nodes report a new leader. An

@@ -236,7 +236,8 @@ func (p *production) start(timeout env.Time, done func(core.Result)) {
 		tx.arrive(nil)
 		return
 	}
-	options := core.ProduceOptions{Mode: p.mode, Anywhere: p.anywhere, Timeout: timeout}
+	_, hasDeadline := p.ctx.Deadline()
+	options := core.ProduceOptions{Mode: p.mode, Anywhere: p.anywhere, Timeout: timeout, Patient: !hasDeadline}
 	p.client.core.Produce(p.topic, api.Partition(p.partition), p.records, options, done)
 }
 

@@ -44,6 +44,7 @@ A line is a value, unless --format says more: a text with %k for the key, %v the
 A tombstone is a record with a null value. It deletes its key from a compacted topic.
 
 Records wait in order for the end of an outage, but not longer than --timeout.
+Under a quota they wait as long as it takes.
 
 With --transactional-id readers get all of the input or none: an invalid line, a failed
 record or a signal aborts the transaction.`,
@@ -77,6 +78,7 @@ record or a signal aborts the transaction.`,
 				if len(args) == 1 {
 					return p.produceOne(cmd.Context(), args[0], cmd.OutOrStdout())
 				}
+				defer closeAfter(cmd.Context(), cl, f.timeout+time.Second)()
 				return p.produceLines(cmd.Context(), cmd.InOrStdin(), cmd.OutOrStdout())
 			})
 			if err == nil {
@@ -198,6 +200,14 @@ func (p *producer) produceLines(ctx context.Context, in io.Reader, out io.Writer
 		return errors.New("stopped before the end of standard input; what else it has was not sent")
 	}
 	return nil
+}
+
+// closeAfter gives up a client's records some time after ctx has ended, because under a quota they do not
+// time out. The result stops watching ctx.
+func closeAfter(ctx context.Context, cl *client.Client, wait time.Duration) (stop func() bool) {
+	return context.AfterFunc(ctx, func() {
+		time.AfterFunc(wait, func() { _ = cl.Close(ctx) }) // each record reports its own error
+	})
 }
 
 // send hands a record to the client. Canceling ctx aborts only a ProduceAsync that is still

@@ -39,8 +39,8 @@ func (o *operation) GiveUp() {
 // GiveUp implements Operation: it moves the deadline of the records to now.
 func (p *produceCall) GiveUp() {
 	if !p.ended {
-		p.deadline = p.writer.client.clock.Now()
-		p.writer.expireAt = p.deadline
+		p.timeoutAt, p.patient = p.writer.client.clock.Now(), false
+		p.writer.expireAt = p.deadline()
 		p.writer.schedule()
 	}
 }

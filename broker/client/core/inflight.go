@@ -40,7 +40,7 @@ func (b *inflightBatch) deadline() env.Time {
 	var at env.Time
 	for _, p := range b.calls {
 		if !p.ended {
-			at = max(at, p.deadline)
+			at = max(at, p.deadline())
 		}
 	}
 	return at
@@ -315,10 +315,10 @@ func (b *inflightBatch) notAppended() bool {
 func (b *inflightBatch) expire(w *partitionWriter, now env.Time) {
 	over := 0
 	for _, p := range b.calls {
-		if !p.ended && p.deadline <= now {
+		if !p.ended && p.deadline() <= now {
 			over++
 		} else if !p.ended {
-			w.expireAt = min(w.expireAt, p.deadline)
+			w.expireAt = min(w.expireAt, p.deadline())
 		}
 	}
 	switch {
@@ -332,7 +332,7 @@ func (b *inflightBatch) expire(w *partitionWriter, now env.Time) {
 	}
 	for _, p := range b.calls {
 		switch {
-		case p.ended || p.deadline > now:
+		case p.ended || p.deadline() > now:
 		case b.notAppended():
 			p.finish(Result{Err: w.timeoutError(b.last), Definite: true, Attempts: b.attempts, Topic: w.topic})
 		default:

@@ -82,6 +82,8 @@ type partitionWriter struct {
 	retryAt env.Time
 	// throttled: the latest answer has asked for a pause. The writer then sends one batch at a time.
 	throttled bool
+	// pausedUntil is the end of the latest pause that a quota has asked for, or 0.
+	pausedUntil env.Time
 	// failures and redirects are counters that a success resets to 0.
 	failures  int
 	redirects int
@@ -104,7 +106,7 @@ func (w *partitionWriter) enqueue(p *produceCall) {
 	p.number, p.writer = w.lastCall, w
 	w.queue = append(w.queue, p)
 	w.queuedBytes += p.bytes
-	w.expireAt = min(w.expireAt, p.deadline)
+	w.expireAt = min(w.expireAt, p.deadline())
 	w.usedAt = max(w.usedAt, p.queuedAt)
 	w.movable = w.movable || p.anywhere
 	w.schedule()
@@ -272,8 +274,8 @@ func (w *partitionWriter) expire(now env.Time) {
 
 func (w *partitionWriter) expireCalls(calls []*produceCall, now env.Time, end func(*produceCall)) []*produceCall {
 	return slices.DeleteFunc(calls, func(p *produceCall) bool {
-		if p.deadline > now {
-			w.expireAt = min(w.expireAt, p.deadline)
+		if p.deadline() > now {
+			w.expireAt = min(w.expireAt, p.deadline())
 			return false
 		}
 		end(p)

@@ -30,6 +30,8 @@ type ProduceOptions struct {
 	Anywhere bool
 	// Timeout of the whole operation; 0 is the client's default.
 	Timeout env.Time
+	// Patient: Timeout begins anew after each pause that a quota asks of the partition's writer.
+	Patient bool
 }
 
 // maxProduceBytes limits the records of one operation, in bytes. Nodes of earlier releases end the link
@@ -84,7 +86,7 @@ func (c *Client) produce(key writerKey, records []batch.Record, options ProduceO
 		timeout = c.config.OperationTimeout
 	}
 	now := c.clock.Now()
-	p := &produceCall{records: records, bytes: bytes, queuedAt: now, deadline: now + maxTime(timeout), anywhere: options.Anywhere, done: done}
+	p := &produceCall{records: records, bytes: bytes, queuedAt: now, timeoutAt: now + maxTime(timeout), patient: options.Patient, anywhere: options.Anywhere, done: done}
 	w.enqueue(p)
 	c.latest = p
 	return w

@@ -12,16 +12,26 @@ type produceCall struct {
 	records  []batch.Record
 	bytes    int
 	queuedAt env.Time
-	deadline env.Time
+	// timeoutAt is the deadline unless a quota extends it.
+	timeoutAt env.Time
 	// number is the serial number of this call within its partitionWriter, starting at 1.
 	number uint64
 	writer *partitionWriter
 	// anywhere: while the partition is not available, the records may go to another partition.
 	anywhere bool
+	// patient is ProduceOptions.Patient.
+	patient bool
 	// batchLimit bounds the next batch of these records after one was too large. It is 0 before that.
 	batchLimit int
 	ended      bool
 	done       func(Result)
+}
+
+func (p *produceCall) deadline() env.Time {
+	if p.patient {
+		return p.timeoutAt + max(p.writer.pausedUntil-p.queuedAt, 0)
+	}
+	return p.timeoutAt
 }
 
 func (p *produceCall) lacksKey() bool {

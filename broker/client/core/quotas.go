@@ -31,7 +31,9 @@ func (w *partitionWriter) obeyQuota(r *api.Response) (refused bool) {
 		return false
 	}
 	now := c.clock.Now()
-	w.retryAt = max(w.retryAt, now+pauseOf(r))
+	if w.retryAt = max(w.retryAt, now+pauseOf(r)); w.throttled {
+		w.pausedUntil = w.retryAt
+	}
 	if t := c.cluster.topics[w.key.topic]; t != nil && now >= c.network.rateDueAt {
 		c.network.rateDueAt = now + quota.MaxPause
 		c.metadata.refreshTopic(t, false)
