@@ -187,6 +187,7 @@ func (n *Node) Lost(peer env.Endpoint) {
 	}
 	n.calls.lost(peer)
 	n.handlers.dropReaders(peer)
+	n.handlers.quotas.meter.Disconnected(peer)
 	delete(n.host.shardClients, peer)
 	n.host.unreachable(peer)
 }

@@ -26,6 +26,8 @@ type metered struct {
 	// resumeAt is when the client may send the next one, as far as is known.
 	resumeAt env.Time
 	refused  bool
+	// overdraws: the Kafka gateway asks for a produce.
+	overdraws bool
 }
 
 // QuotaView is the use of one rate on this node, for monitoring.
@@ -75,7 +77,7 @@ func (h *handlers) admit(c caller, q *api.AdmitRequest) {
 func (k *quotas) find(from env.Endpoint, q *api.Request) *metered {
 	table, d := k.meta.state.Quotas(), quota.Produce
 	switch {
-	case len(table) == 0, q.GetAdmitted():
+	case len(table) == 0, q.GetAdmitted() && q.GetAdmit() == nil:
 		return nil
 	case q.GetProduce().GetAcks() == api.Acks_NONE: // a refusal would lose it, so its session has awaited admission
 		return nil
@@ -89,7 +91,7 @@ func (k *quotas) find(from env.Endpoint, q *api.Request) *metered {
 	if limit.Rate == 0 {
 		return nil
 	}
-	m := &metered{client: client, limit: limit, lane: quota.Lane{Connection: from}, resumeAt: k.clock.source.Now()}
+	m := &metered{client: client, limit: limit, lane: quota.Lane{Connection: from}, resumeAt: k.clock.source.Now(), overdraws: q.GetAdmitted()}
 	if topic := cmp.Or(q.GetProduce().GetTopic(), q.GetFetch().GetTopic()); topic != nil {
 		if p, e := k.meta.state.Resolve(topic, cmp.Or(q.GetProduce().GetPartition(), q.GetFetch().GetPartition())); e == nil {
 			m.lane.Group = p.Group
@@ -104,7 +106,11 @@ func (k *quotas) charge(m *metered, bytes uint32) *api.Error {
 		return nil
 	}
 	now := k.clock.source.Now()
-	pause, admitted := k.meter.Admit(now, m.limit, m.lane, bytes)
+	admit := k.meter.Admit
+	if m.overdraws {
+		admit = k.meter.Overdraw
+	}
+	pause, admitted := admit(now, m.limit, m.lane, bytes)
 	if m.resumeAt = now + pause; admitted {
 		return nil
 	}

@@ -194,6 +194,13 @@ func (r *run) readAll() {
 	}
 }
 
+// shareQuota is the phase of a plan with a Crowd.
+func (r *run) shareQuota() {
+	if r.Plan.Crowd > 0 && !r.BlackBox && !r.Plan.Unrestricted {
+		r.nemesis.RunCrowd()
+	}
+}
+
 // lastRestart restarts every node at the end of the run, to check what is on disk. All replicas of
 // a raft group must have equal files, and the state that each node loads must match the oracle's
 // own copy of the committed logs.

@@ -12,6 +12,7 @@ import (
 	"github.com/reprise-mq/reprise/histories"
 	"github.com/reprise-mq/reprise/sim/clients"
 	"github.com/reprise-mq/reprise/sim/internal/backups"
+	"github.com/reprise-mq/reprise/sim/internal/quotas"
 	"github.com/reprise-mq/reprise/sim/oracle"
 	"github.com/reprise-mq/reprise/sim/recording"
 	"github.com/reprise-mq/reprise/sim/testbed"
@@ -220,7 +221,7 @@ func (r *run) logs() *checker.Facts {
 	}
 	f := &checker.Facts{Logs: r.former.logs}
 	for _, t := range r.Oracle.Topics()[r.former.topics:] {
-		if strings.HasPrefix(t.Name, backups.TopicPrefix) {
+		if strings.HasPrefix(t.Name, backups.TopicPrefix) || t.Name == quotas.CrowdName && r.Plan.Crowd > 0 {
 			continue
 		}
 		var logs [][]histories.Record

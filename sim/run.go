@@ -97,7 +97,7 @@ func Run(p *plan.Plan, o Options) *Result {
 	}
 	for _, phase := range []func(){
 		r.foundCluster, r.injectFaults, r.recoverCluster, r.heal, r.awaitDemotions, r.awaitBalance, r.awaitAlarmsEnd, r.endRetention,
-		r.blackout, r.readAll, r.readInherited, r.lastRestart, r.losePartitions,
+		r.blackout, r.readAll, r.readInherited, r.shareQuota, r.lastRestart, r.losePartitions,
 	} {
 		if phase(); r.Over() {
 			break

@@ -1313,7 +1313,7 @@ type Request struct {
 	ClientId string `protobuf:"bytes,353,opt,name=client_id,json=clientId,proto3" json:"client_id,omitempty"`
 	// The authenticated user, without "User:". The receiving node sets this field, whatever a client sends.
 	User string `protobuf:"bytes,354,opt,name=user,proto3" json:"user,omitempty"`
-	// The produce comes from the node's Kafka gateway, which has applied the quota; see AdmitRequest.
+	// The request comes from the node's Kafka gateway. An AdmitRequest may overdraw the quota, and a produce has had one.
 	// The receiving node clears this field for all other senders.
 	Admitted      bool `protobuf:"varint,355,opt,name=admitted,proto3" json:"admitted,omitempty"`
 	unknownFields protoimpl.UnknownFields

@@ -84,7 +84,7 @@ func (n *Node) Boot() {
 	n.reports.restart()
 	n.lowSpace = n.Host.Disk.Free() < n.neededSpace()
 	n.run.Oracle.Restarting(n.Host.Name)
-	if n.level >= api.KafkaLevel && (n.run.Plan.SpeaksKafka() || n.run.Plan.HasKafkaAdmin() || n.run.Program != nil) {
+	if n.level >= api.KafkaLevel && (n.run.Plan.SpeaksKafka() || n.run.Plan.HasKafkaAdmin() || n.run.Plan.Crowd > 0 || n.run.Program != nil) {
 		n.Host.Start(n.serveKafka)
 	} else {
 		n.Host.Start(n.startBroker)

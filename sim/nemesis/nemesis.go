@@ -276,6 +276,9 @@ func (n *Nemesis) Delivered(from, to env.Endpoint, frame []byte) {
 // LiftQuotas removes the quotas of faults that are over. Call it regularly.
 func (n *Nemesis) LiftQuotas() { n.quotas.Lift() }
 
+// RunCrowd carries out Plan.Crowd.
+func (n *Nemesis) RunCrowd() { n.quotas.RunCrowd() }
+
 // CutOff is called when a cut in the network drops a message or breaks a connection.
 func (n *Nemesis) CutOff() { n.network.countCuts() }
 

@@ -66,6 +66,8 @@ func (p *Plan) check() error {
 // faults that cannot fire, because drawn and shrunk plans have them.
 func (p *Plan) Check() error {
 	switch w := &p.Workload; {
+	case p.Crowd < 0 || p.Crowd > maxCrowd:
+		return fmt.Errorf("a crowd of %d clients; it has at most %d", p.Crowd, maxCrowd)
 	case max(w.Clients, w.Members) > maxClients || max(w.Partitions, w.Added) > maxPartitions:
 		return fmt.Errorf("a workload has at most %d clients, as many members, and %d partitions", maxClients, maxPartitions)
 	case p.Nodes < 1 || p.Nodes > maxNodes:

@@ -118,6 +118,8 @@ var scenarios = []Scenario{
 		Says: "A node loses its disk and is started as the first of a new cluster, at its old address."},
 	{Name: "second-thoughts", families: Families{Membership: true}, play: script.secondThoughts,
 		Says: "An operator changes the replicas of a partition, and takes the change back while it is under way."},
+	{Name: "shared-quota",
+		Says: "Many clients share one quota. They obey its throttle times, ignore them, reconnect, or time out and retry."},
 	{Name: "stale-source", families: Families{Disk: true, Membership: true}, play: script.staleSource,
 		Says: "A node gets segments for damaged ones, or for a new replica, from others whose reads miss writes."},
 	{Name: "sync-error-in-transfer", families: Families{Process: true, Disk: true, Membership: true}, play: script.syncErrorInTransfer,

@@ -39,6 +39,8 @@ type Plan struct {
 	// Blackout: once the cluster has recovered, all nodes lose power at the same time, and all
 	// unsynced data is lost. The final reads come after that.
 	Blackout bool `json:"blackout"`
+	// Crowd is the number of clients that share one quota after the final reads.
+	Crowd int `json:"crowd,omitempty"`
 	// LostPartitions: after all other checks, two nodes are lost, and an operator recovers the partitions
 	// without a majority while the cluster runs.
 	LostPartitions bool `json:"lost_partitions,omitempty"`

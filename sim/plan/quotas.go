@@ -30,3 +30,21 @@ func (g *generator) addDenseQuota() {
 		g.schedule(Fault{Kind: Quota, Length: g.plan.Safety, Strength: 256 << s.Below(5)})
 	}
 }
+
+// maxCrowd limits Plan.Crowd.
+const maxCrowd = 64
+
+// sharedQuota is a short plan that ends with Plan.Crowd.
+var sharedQuota = schedule{name: "shared-quota", length: 3_000, draw: func(g *generator) {
+	p, s := g.plan, g.seed.Split("shared quota")
+	p.Families.Load = true
+	g.drawConfig()
+	p.Nodes, p.Small, p.Crowd = 3, true, int(s.Between(8, 40))
+	g.schedule(Fault{Kind: Quota, At: quiet, Length: quiet, Strength: 256 << s.Below(5)})
+	p.Scenario = &Staged{Name: "shared-quota", Kinds: []Kind{Quota}}
+	g.addWorkloadActs()
+}, edit: func(g *generator) {
+	// Low thresholds make a node refuse produces. As in Kafka, these count against the quota, which would blur the judge's bounds.
+	g.plan.Thresholds = nil
+	g.plan.Config.Quiesce = true // most of the run is waiting
+}}

@@ -39,9 +39,10 @@ type share struct {
 
 var shares = []share{
 	{budget{41, 280}, denseSchedules("")},
-	{budget{18, 400}, briefScenarios()},
+	{budget{15, 400}, briefScenarios()},
 	{budget{6, 400}, briefScenarios("outage")}, // a dense plan is shorter than the bound on a failover
 	{budget{4, 400}, briefScenarios(DeadLink)},
+	{budget{3, 470}, []schedule{sharedQuota}},
 	{budget{7, 600}, []schedule{lostMajority}},
 	{budget{2, 450}, []schedule{lostPartitions}},
 	{budget{6, 700}, []schedule{overload}},

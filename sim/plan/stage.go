@@ -30,6 +30,8 @@ func (c Scenario) inFull(seed uint64, workload string) schedule {
 		return itemAt(denseSchedules(workload), spread(seed))
 	case overloadName:
 		return overload
+	case sharedQuota.name:
+		return sharedQuota
 	case lostMajority.name:
 		return lostMajority
 	case lostPartitions.name:

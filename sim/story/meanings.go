@@ -119,6 +119,7 @@ var Inside = map[string]Meaning{
 	"over-budget":        {"a node held more bytes for its peers than its memory allows", "which bound is for each partition, and not for the node"},
 	"starved":            {"a client of an overloaded cluster waited too long", "which queue does not take turns"},
 	"still-overloaded":   {"the cluster was not back to normal after the load had ended", "which retries or transfers keep each other going"},
+	"starved-by-quota":   {"clients under a quota timed out, waited beyond their turn, or got far less than the rate", "when the node reads their requests, and which throttle times it names"},
 	"wrong-throttle":     {"a client got more than its quota, or was throttled without one", "which quota the node finds for the client, and what it charges to the account"},
 	"access-lost":        {"users or ACLs are not as they were acknowledged", "how the meta group applies the request, and whether its saved state has the result"},
 	"wrong-permission":   {"a request is allowed or denied against the ACLs", "what the request needs, and which ACLs the index takes into account"},

@@ -41,6 +41,8 @@ type conn struct {
 	done chan struct{}
 	// largest is the size of the largest frame so far. Only the reader uses it.
 	largest int
+	// narrowed: limitBacklog has set the size of the socket's buffer.
+	narrowed bool
 	// pace belongs to the writer.
 	pace pace
 

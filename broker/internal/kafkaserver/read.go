@@ -126,8 +126,10 @@ func (c *conn) awaitQuota(prefix []byte, size int) ([]byte, error) {
 			c.notify()
 		}
 	})
-	_, err := c.awaitRoom(prefix)
-	return head.bytes, err
+	if _, err := c.awaitRoom(prefix); err != nil {
+		return nil, err
+	}
+	return head.bytes, c.limitBacklog()
 }
 
 func (c *conn) mustPause() bool {

@@ -14,7 +14,7 @@ const (
 	// graceTime is how long an account stays unused for a lane that misses its turn. It is below burstTime,
 	// so the other lanes lose nothing.
 	graceTime = 300 * env.Millisecond
-	// MaxPause is the longest that a client is told to wait, so that it soon notices a higher quota.
+	// MaxPause is the longest that a refused client is told to wait, so that it soon notices a higher quota.
 	MaxPause = 5 * env.Second
 	// maxAhead limits what one request costs, and how far ahead turns are given.
 	maxAhead = 3600 * env.Second
@@ -30,7 +30,7 @@ const (
 func PortionBytes(rate int64) int32 { return int32(min(max(rate/portions, 1), math.MaxInt32)) }
 
 // Meter has the accounts of one node. Each is a token bucket that one request may overdraw, because a
-// batch cannot be split. So in any interval an account gets at most its rate for that interval and
+// batch cannot be split. So in any interval Admit gives an account at most its rate for that interval and
 // burstTime, and one more request.
 //
 // A refused lane gets a turn behind the lanes that wait already. Otherwise the quickest connection or
@@ -38,6 +38,7 @@ func PortionBytes(rate int64) int32 { return int32(min(max(rate/portions, 1), ma
 type Meter struct {
 	accounts map[accountKey]*account
 	turns    map[turnKey]turn
+	mutes    map[env.Endpoint]mute
 	usage    map[Rule]Usage
 }
 
@@ -59,6 +60,10 @@ type account struct {
 	rate int64
 	// paidAt is when the admitted bytes are paid for, and queueEnd when those of all turns would be.
 	paidAt, queueEnd env.Time
+	// turnsPaidAt is paidAt without overdrafts. A turn that is due waits only for this time, because
+	// overdrafts can keep an account in debt for ever.
+	turnsPaidAt env.Time
+	samples     samples
 }
 
 type turnKey struct {
@@ -70,21 +75,21 @@ type turn struct{ at, askedAt env.Time }
 
 // NewMeter returns a meter without accounts.
 func NewMeter() *Meter {
-	return &Meter{accounts: make(map[accountKey]*account), turns: make(map[turnKey]turn), usage: make(map[Rule]Usage)}
+	return &Meter{accounts: make(map[accountKey]*account), turns: make(map[turnKey]turn), mutes: make(map[env.Endpoint]mute), usage: make(map[Rule]Usage)}
 }
 
 // Admit charges bytes to a client's account, or refuses them. pause is how long the lane should wait
 // with its next request. It is above 0 after a refusal.
 func (m *Meter) Admit(now env.Time, l Limit, lane Lane, bytes uint32) (pause env.Time, admitted bool) {
 	a := m.account(now, l)
-	key, cost := turnKey{a, lane}, min(env.Time(bytes)*env.Second/env.Time(l.Rate), maxAhead)
+	key, cost := turnKey{a, lane}, l.cost(bytes)
 	t, queued := m.turns[key]
 	if !queued {
 		t.at = max(a.paidAt, a.queueEnd)
 	}
 	if pause = a.wait(now, t); pause == 0 {
 		delete(m.turns, key)
-		a.paidAt = max(a.paidAt, now-burstTime) + cost
+		a.paidAt, a.turnsPaidAt = charged(a.paidAt, now, cost), charged(a.turnsPaidAt, now, cost)
 		return m.count(l, bytes, max(a.paidAt-now, 0)), true
 	}
 	if !queued && len(m.turns) < maxTurns {
@@ -95,6 +100,14 @@ func (m *Meter) Admit(now env.Time, l Limit, lane Lane, bytes uint32) (pause env
 	}
 	return m.count(l, 0, pause), false
 }
+
+// cost returns the time in which the rate pays for some bytes.
+func (l Limit) cost(bytes uint32) env.Time {
+	return min(env.Time(bytes)*env.Second/env.Time(l.Rate), maxAhead)
+}
+
+// charged returns when a debt is paid, after a cost is added to it.
+func charged(paidAt, now, cost env.Time) env.Time { return max(paidAt, now-burstTime) + cost }
 
 // Pending returns the pause of a lane that has come back before its turn, and 0 for any other. It saves
 // reading records only to have them refused.
@@ -136,8 +149,10 @@ func (m *Meter) account(now env.Time, l Limit) *account {
 	a := &account{rate: l.Rate, paidAt: now - burstTime}
 	if old != nil && old.paidAt > now {
 		// The same bytes are owed at the new rate. The turns were for the old one, and lapse.
-		a.paidAt = now + min((old.paidAt-now)*env.Time(old.rate)/env.Time(l.Rate), maxAhead)
+		owed := int64((old.paidAt-now)/env.Microsecond) * old.rate / int64(env.Second/env.Microsecond)
+		a.paidAt = now + l.cost(uint32(min(owed, math.MaxUint32)))
 	}
+	a.turnsPaidAt = a.paidAt
 	m.accounts[key] = a
 	return a
 }
@@ -149,7 +164,7 @@ func (a *account) wait(now env.Time, t turn) env.Time {
 		a.queueEnd = a.paidAt
 		return 0
 	}
-	return max(a.paidAt, t.at, now) - now
+	return max(a.turnsPaidAt, t.at, now) - now
 }
 
 // count adds a request to its rule's usage, and returns the pause to tell the client.

@@ -136,7 +136,8 @@ func (j *Judge) Watch() {
 // Sent is called with each message. number is the one that Delivered gets.
 func (j *Judge) Sent(from, to env.Endpoint, m *api.Message, number uint64) {
 	j.wire.notePiece(from, m, j.now())
-	if pause := env.Time(m.GetResponse().GetThrottleMs()) * env.Millisecond; pause > 0 {
+	const longestPause = 5 * env.Second // after this time, a client that is still held back is told so again
+	if pause := min(env.Time(m.GetResponse().GetThrottleMs())*env.Millisecond, longestPause); pause > 0 {
 		j.throttled[recording.Name(to)] = max(j.throttled[recording.Name(to)], j.now()+pause+lookEvery)
 	}
 	for _, n := range m.GetResponse().GetMetadata().GetNodes() {

@@ -46,6 +46,8 @@ type Config struct {
 	Run     *testbed.Run
 	Cluster Cluster
 	Host    *world.Host
+	// ClientID is the name by which quotas know the client. The default is that of its host.
+	ClientID string
 	// Done is called when the client has done its work, perhaps more than once.
 	Done func()
 }

@@ -118,7 +118,7 @@ func (c *conn) version(key kmsg.Key) int16 {
 func (c *conn) write(one call) {
 	c.lastID++
 	one.id = c.lastID
-	data := kmsg.NewRequestFormatter(kmsg.FormatterClientID(string(c.Host.Name))).AppendRequest(nil, one.request, one.id)
+	data := kmsg.NewRequestFormatter(kmsg.FormatterClientID(cmp.Or(c.ClientID, string(c.Host.Name)))).AppendRequest(nil, one.request, one.id)
 	if c.straggler != nil {
 		c.straggler.data = append(c.straggler.data, data...)
 	} else {

@@ -18,6 +18,8 @@ const WrongThrottle oracle.Name = "wrong-throttle"
 const (
 	// savedTime is how much unused time an account may save, by docs/quotas.md.
 	savedTime = 500 * env.Millisecond
+	// mutedTime is how long a Kafka connection in debt is held back at least.
+	mutedTime = 5 * env.Second
 	// maxTransfers limits how far the judge looks back in an account.
 	maxTransfers = 128
 )
@@ -29,11 +31,15 @@ type period struct {
 	quotas []*api.Quota
 	// served has the latest transfers of each account, by the time at which they were asked for.
 	served map[account][]transfer
+	// unpaid has the latest produce of each Kafka connection.
+	unpaid map[env.Endpoint]transfer
 }
 
 type account struct {
 	client  string
 	fetches bool
+	// overdraws: the transfers are produces of Kafka's protocol.
+	overdraws bool
 }
 
 // transfer is a produce or a fetch. For Kafka's protocol, the gateway's admission stands for the produce.
@@ -47,18 +53,18 @@ type transfer struct {
 
 // Sent is called with each message.
 func (k *Quotas) Sent(from, to env.Endpoint, m *api.Message) {
-	if k.until == 0 || k.run.Program != nil {
+	if k.until == 0 && !k.crowded || k.run.Program != nil {
 		return
 	}
 	if q := m.GetRequest(); q.GetFetch() != nil || q.GetAdmit() != nil || q.GetProduce() != nil && !q.Admitted {
 		if p := k.periodAt(to); p != nil {
 			bytes := int64(len(q.GetProduce().GetBatch())) + int64(q.GetAdmit().GetBytes())
-			k.asked[testbed.RequestKey{Client: from, ID: q.Id}] = transfer{account{q.ClientId, q.GetFetch() != nil}, p, p.node.Host.Now(), bytes}
+			k.asked[testbed.RequestKey{Client: from, ID: q.Id}] = transfer{account{q.ClientId, q.GetFetch() != nil, q.GetAdmit() != nil}, p, p.node.Host.Now(), bytes}
 		}
 	} else if r := m.GetResponse(); r != nil {
 		key := testbed.RequestKey{Client: to, ID: r.Id}
 		if t, ok := k.asked[key]; ok && t.period == k.periodAt(from) {
-			k.judge(t, r, recording.Name(to))
+			k.judge(t, r, to)
 		}
 		delete(k.asked, key)
 	}
@@ -73,7 +79,7 @@ func (k *Quotas) periodAt(host env.Endpoint) *period {
 	if p := k.periods[host]; p == nil || !p.lasts() {
 		process, table := n.Broker(), n.Broker().Quotas()
 		k.periods[host] = &period{
-			node: n, quotas: table.Messages(), served: make(map[account][]transfer),
+			node: n, quotas: table.Messages(), served: make(map[account][]transfer), unpaid: make(map[env.Endpoint]transfer),
 			lasts: func() bool { return n.Broker() == process && slices.Equal(process.Quotas(), table) },
 		}
 	}
@@ -81,8 +87,8 @@ func (k *Quotas) periodAt(host env.Endpoint) *period {
 }
 
 // judge checks each interval that ends with an answer. A transfer counts only if it lies wholly inside.
-func (k *Quotas) judge(t transfer, r *api.Response, client string) {
-	host, rate := t.period.node.Host, t.period.rateOf(t.account)
+func (k *Quotas) judge(t transfer, r *api.Response, to env.Endpoint) {
+	host, rate, client := t.period.node.Host, t.period.rateOf(t.account), recording.Name(to)
 	about := oracle.About(oracle.Clients).On(host.Name)
 	if rate == 0 || rate >= ampleRate {
 		if r.ThrottleMs > 0 {
@@ -93,6 +99,12 @@ func (k *Quotas) judge(t transfer, r *api.Response, client string) {
 	if t.bytes += int64(len(r.GetFetch().GetBatches())); r.Error != nil || t.bytes == 0 {
 		return
 	}
+	if t.overdraws {
+		// Such a produce is paid for afterwards: before the connection's next one, if that comes within mutedTime.
+		if t, t.period.unpaid[to] = t.period.unpaid[to], t; t.bytes == 0 || host.Now()-t.askedAt >= mutedTime {
+			return
+		}
+	}
 	list := append(t.period.served[t.account], t)
 	slices.SortStableFunc(list, func(a, b transfer) int { return cmp.Compare(a.askedAt, b.askedAt) })
 	t.period.served[t.account] = list[max(len(list)-maxTransfers, 0):]
@@ -100,12 +112,17 @@ func (k *Quotas) judge(t transfer, r *api.Response, client string) {
 	for _, first := range slices.Backward(list) {
 		sum, largest = sum+first.bytes, max(largest, first.bytes)
 		took := host.Now() - first.askedAt
-		if sum-largest > rate*int64((took+savedTime)/env.Millisecond+1)/1000+1 {
+		if sum-largest > allowance(rate, took) {
 			k.run.FailAbout(WrongThrottle, about, "%s lets %s move %d bytes in %d ms, at most %d at a time, with a quota of %d bytes a second",
 				host.Name, client, sum, took/env.Millisecond, largest, rate)
 			return
 		}
 	}
+}
+
+// allowance returns the bytes that a rate allows in an interval, rounded up.
+func allowance(rate int64, interval env.Time) int64 {
+	return rate*int64((interval+savedTime)/env.Millisecond+1)/1000 + 1
 }
 
 // rateOf returns the rate of the matching quota with the best rank, or 0.

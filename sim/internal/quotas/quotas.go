@@ -25,13 +25,15 @@ const (
 	maxAtOnce = 100
 )
 
-// Quotas carries out the fault plan.Quota.
+// Quotas carries out the fault plan.Quota, and Plan.Crowd.
 type Quotas struct {
 	run     *testbed.Run
 	cluster *cluster.Cluster
 	admin   cluster.Admin
 	// until is when the last fault ends. It is 0 before the first.
-	until   env.Time
+	until env.Time
+	// crowded: RunCrowd has begun. Its quota stays to the end of the run.
+	crowded bool
 	periods map[env.Endpoint]*period
 	asked   map[testbed.RequestKey]transfer
 }
@@ -72,7 +74,7 @@ func draw(s *prng.Stream, clientID string, rate int64) *api.Quota {
 // arrive late, and a recovery may bring quotas back. A user's program keeps the quotas that it sets.
 func (k *Quotas) Lift() {
 	m := k.run.Oracle.Meta()
-	if m == nil || k.run.Program != nil && k.until == 0 || k.run.World.Agenda.Now() < k.until && !k.run.Healed() {
+	if m == nil || k.crowded || k.run.Program != nil && k.until == 0 || k.run.World.Agenda.Now() < k.until && !k.run.Healed() {
 		return
 	}
 	changes := m.Quotas().Messages()
