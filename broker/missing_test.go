@@ -11,6 +11,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/batch"
 	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/broker/limits"
 	"github.com/reprise-mq/reprise/broker/segment"
 	"github.com/reprise-mq/reprise/netsim"
 )
@@ -215,6 +216,8 @@ func TestLogThatIsGoneBesideASilentPeer(t *testing.T) {
 	c.ok(func() *api.Request { return trim("t", 3000) }, rest...)
 	c.fill(100, rest...)
 	c.Run(5 * env.Second)
+	c.Limits = limits.DefaultNode()
+	c.Limits.DetourTicks = 1 << 30 // or the peer would answer after all
 	c.startAgain("n1:1")
 	c.World.StartFault(1, netsim.Fault{Sides: [][]string{{"n1:1"}, {"n3:1"}}, Cut: true})
 	for range 120 {

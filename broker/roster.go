@@ -1,9 +1,11 @@
 package broker
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/broker/meta"
 	"google.golang.org/protobuf/proto"
 )
@@ -19,6 +21,8 @@ type roster struct {
 	// down lists the nodes that the leader of the meta group has not heard lately. Only that node
 	// can tell, because it is the only one to which all nodes send messages.
 	down []uint64
+	// downSince has the time at which each node got on that list.
+	downSince map[api.NodeID]env.Time
 	// outOfTouch counts the ticks since this node and that leader last heard each other.
 	outOfTouch uint64
 	// extra has the Config.ExtraAddresses of the other nodes.
@@ -37,6 +41,7 @@ func (r *roster) watch() {
 		r.noteInSync()
 	}
 	r.watchContact()
+	r.timeOutages()
 	if len(r.cfg.ExtraAddresses) > 0 && r.clock.ticks%greetEvery == 0 {
 		r.outbox.greetAll()
 	}
@@ -53,6 +58,25 @@ func (r *roster) findDown() {
 		}
 	}
 	r.down = down
+}
+
+// justDownTime and the silence before it add up to Kafka's default broker.session.timeout.ms.
+const justDownTime = 7500 * env.Millisecond
+
+func (r *roster) timeOutages() {
+	before := r.downSince
+	r.downSince = nil
+	for _, node := range r.down {
+		if r.downSince == nil {
+			r.downSince = make(map[api.NodeID]env.Time)
+		}
+		r.downSince[api.NodeID(node)] = cmp.Or(before[api.NodeID(node)], r.clock.source.Now())
+	}
+}
+
+func (r *roster) isJustDown(id api.NodeID) bool {
+	since, timed := r.downSince[id]
+	return r.isDown(id) && (!timed || r.clock.source.Now()-since < justDownTime)
 }
 
 // isDown reports whether neither the leader of the meta group nor this node has heard a node lately.
@@ -92,7 +116,7 @@ func (r *roster) describe(node *meta.Node) *api.NodeInfo {
 	return &api.NodeInfo{
 		Id: uint64(node.ID), Address: string(r.directory.locationOf(node).at), Rack: node.Rack,
 		MetaVoter: node.Voter, Removing: node.Removing, Draining: node.Draining, Demoted: r.meta.state.Demotions().Has(node.ID),
-		Down: r.isDown(node.ID),
+		Down: r.isDown(node.ID), JustDown: r.isJustDown(node.ID),
 	}
 }
 
@@ -110,7 +134,7 @@ func (r *roster) forListener(listener uint32, response *api.Response) *api.Respo
 		if at := r.extraAddress(api.NodeID(node.Id), listener); at != "" {
 			node.Address = at
 		} else {
-			node.Down = true
+			node.Down, node.JustDown = true, false
 		}
 	}
 	return response

@@ -3853,6 +3853,8 @@ type NodeInfo struct {
 	// Clients should not expect an answer at the address. Either the node has been silent for a
 	// while, or it has no known address for the request's listener. Older nodes do not say it.
 	Down bool `protobuf:"varint,150,opt,name=down,proto3" json:"down,omitempty"`
+	// With down: the node has been silent for less than about 9 s, and has an address for the listener.
+	JustDown bool `protobuf:"varint,650,opt,name=just_down,json=justDown,proto3" json:"just_down,omitempty"`
 	// The node's rack, empty if it has none. Racks are known from cluster level 7 on.
 	Rack          string `protobuf:"bytes,210,opt,name=rack,proto3" json:"rack,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -3934,6 +3936,13 @@ func (x *NodeInfo) GetDemoted() bool {
 func (x *NodeInfo) GetDown() bool {
 	if x != nil {
 		return x.Down
+	}
+	return false
+}
+
+func (x *NodeInfo) GetJustDown() bool {
+	if x != nil {
+		return x.JustDown
 	}
 	return false
 }
@@ -15070,7 +15079,7 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"metaLeader\x12\x14\n" +
 	"\x05level\x18\x06 \x01(\x04R\x05level\x12\x18\n" +
 	"\acut_off\x18\x98\x02 \x01(\bR\x06cutOff\x12-\n" +
-	"\x12producer_byte_rate\x18\xde\x02 \x01(\x03R\x10producerByteRate\"\xd1\x01\n" +
+	"\x12producer_byte_rate\x18\xde\x02 \x01(\x03R\x10producerByteRate\"\xef\x01\n" +
 	"\bNodeInfo\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\tR\aaddress\x12\x1d\n" +
@@ -15079,7 +15088,8 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\bremoving\x18P \x01(\bR\bremoving\x12\x1b\n" +
 	"\bdraining\x18\xca\x02 \x01(\bR\bdraining\x12\x19\n" +
 	"\ademoted\x18\x94\x05 \x01(\bR\ademoted\x12\x13\n" +
-	"\x04down\x18\x96\x01 \x01(\bR\x04down\x12\x13\n" +
+	"\x04down\x18\x96\x01 \x01(\bR\x04down\x12\x1c\n" +
+	"\tjust_down\x18\x8a\x05 \x01(\bR\bjustDown\x12\x13\n" +
 	"\x04rack\x18\xd2\x01 \x01(\tR\x04rack\"\xca\x01\n" +
 	"\tTopicInfo\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +

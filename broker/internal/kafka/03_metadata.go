@@ -99,7 +99,9 @@ func distinct[T comparable](list []T) []T {
 func (x *exchange) describeNodes(v *view, out *kmsg.MetadataResponse) {
 	out.ClusterID, out.ControllerID = new(v.GetClusterId()), x.controller(v)
 	for _, node := range v.GetNodes() {
-		if v.isUp(node.GetId()) {
+		// librdkafka waits forever for a cached coordinator that has left this list, so it needs time to find
+		// the next one. Other clients are better off without the node, because their admin calls ask all.
+		if v.isUp(node.GetId()) || node.GetJustDown() && x.conn.librdkafka {
 			host, port := splitAddress(node.GetAddress())
 			out.Brokers = append(out.Brokers, kmsg.MetadataResponseBroker{NodeID: int32(node.GetId()), Host: host, Port: port, Rack: rackOf(node)})
 		}

@@ -13,6 +13,8 @@ import (
 // softwareName is the form of a client's name and version (KIP-511).
 var softwareName = regexp.MustCompile(`^[[:alnum:]]([[:alnum:].-]*[[:alnum:]])?$`)
 
+var librdkafkaName = regexp.MustCompile(`rdkafka|^confluent-kafka`)
+
 // apiVersions lists what is served. From version 5 on, a client may say which node it expects.
 func apiVersions(x *exchange, q *kmsg.ApiVersionsRequest, out *kmsg.ApiVersionsResponse) {
 	switch {
@@ -27,6 +29,7 @@ func apiVersions(x *exchange, q *kmsg.ApiVersionsRequest, out *kmsg.ApiVersionsR
 	case x.conn.cfg.Level() < api.KafkaLevel && x.awaitStart(func() { apiVersions(x, q, out) }):
 		return // the features depend on the level, and a login needs the users
 	}
+	x.conn.librdkafka = librdkafkaName.MatchString(q.ClientSoftwareName)
 	x.conn.oldVersions = x.conn.lacksTransactions()
 	out.ApiKeys = x.conn.advertise(slices.Sorted(maps.Keys(served))...)
 	if level := x.conn.cfg.Level(); level >= api.TransactionLevel && !x.conn.oldVersions {

@@ -71,6 +71,8 @@ type Conn struct {
 	waited env.Time
 	// leaveAt is when a client that asks in vain is sent away. It is 0 unless the node is cut off.
 	leaveAt env.Time
+	// librdkafka: the client has named itself as that library, or as one of its bindings.
+	librdkafka bool
 	// exchanges are the unanswered requests, oldest first. The first started of them have begun.
 	exchanges []*exchange
 	started   int

@@ -89,6 +89,24 @@ func TestCutOffNodeSendsClientsElsewhere(t *testing.T) {
 	}
 }
 
+func TestLibrdkafkaIsToldOfALostNodeLater(t *testing.T) {
+	c := newTestCluster(t)
+	c.createTopic("orders", 1)
+	expect := func(software string, brokers int) {
+		t.Helper()
+		k := c.connect(1, Config{})
+		roundTrip[kmsg.Response](k, &kmsg.ApiVersionsRequest{Version: 3, ClientSoftwareName: software, ClientSoftwareVersion: "1"})
+		if m := roundTrip[*kmsg.MetadataResponse](k, lookUpTopic("orders")); len(m.Brokers) != brokers {
+			t.Errorf("%s is told of %v, want %d brokers", software, m.Brokers, brokers)
+		}
+	}
+	c.cutOff(3, true, true)
+	expect("kgo", 2)
+	expect("confluent-kafka-python", 3)
+	c.Run(5 * env.Second)
+	expect("confluent-kafka-python", 2)
+}
+
 func TestPartitionsStayUsableWithoutMeta(t *testing.T) {
 	c := newTestCluster(t)
 	k := c.connect(1, Config{})
