@@ -30,6 +30,7 @@ func (g script) deadLink(s *prng.Stream, at Milliseconds) {
 	n.Loss, n.Damage, n.Break = 0, 0, 0
 	end := oneOf(s, Target{Role: MetaLeader}, g.anyLeader(s))
 	if g.plan.Pipeline.Used() && !g.plan.Pipeline.Compacts() && s.Chance(2, 3) {
+		g.plan.Pipeline.Partitions = 3 // so that the other end leads one, too
 		end = Target{Role: Leader, Topic: api.GroupsTopic, Partition: int32(s.Below(g.shards))}
 	}
 	f := Fault{Kind: CutPair, At: at, Length: between(s, 8_000, 9_000), Target: end, OneWay: s.Chance(1, 2)}

@@ -36,6 +36,9 @@ func Workloads() (names []string) {
 
 // chooseWorkload returns the workload of a name. For "" it draws one that can meet the faults.
 func (g *generator) chooseWorkload(name string, faults schedule) workload {
+	if name == "" && faults.name == DeadLink && g.seed.Split(DeadLink).Chance(1, 2) {
+		name = workloads.Transactions // no other workload needs so many calls between nodes
+	}
 	if name != "" {
 		return allWorkloads[slices.Index(Workloads(), name)]
 	}
