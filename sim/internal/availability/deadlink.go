@@ -54,10 +54,32 @@ func (j *linkJudge) note(host env.Endpoint, e *histories.Event) {
 	} else if i := slices.IndexFunc(j.attempts, func(a *attempt) bool { return a.invoked.Process == e.Process }); i >= 0 {
 		a := j.attempts[i]
 		j.attempts, j.inVain[a.effort] = slices.Delete(j.attempts, i, i+1), 0
-		if e.Code.Retriable() && a.op != histories.Fetch { // an empty answer to a Kafka fetch is recorded as a timeout
+		if a.op == histories.Fetch {
+			j.restart(a.effort)
+		} else if e.Code.Retriable() {
 			j.inVain[a.effort] = a.waited
 		}
 	}
+}
+
+// restart takes the end of any fetch for progress. Kafka's fetches wait for records one after the other on a
+// connection, and an empty answer is recorded as a timeout.
+func (j *linkJudge) restart(fetches effort) {
+	for _, a := range j.attempts {
+		if a.effort == fetches {
+			a.waited = 0
+		}
+	}
+}
+
+// isTimed is false for the offsets of a transaction, because a worker may drop out of its group on purpose
+// within that operation. The transaction's end is timed.
+func (j *linkJudge) isTimed(call *histories.Call) bool {
+	if call.Op == histories.EndTxn || call.Op == histories.InitProducer {
+		return true
+	}
+	_, exists := j.groupOf(call)
+	return exists && (call.Op != histories.Commit || call.Txn == 0)
 }
 
 // look is called every lookEvery.
@@ -70,7 +92,7 @@ func (j *linkJudge) look() {
 		return
 	}
 	for _, a := range j.attempts {
-		if _, exists := j.groupOf(a.invoked.Call); !exists && a.op != histories.EndTxn && a.op != histories.InitProducer {
+		if !j.isTimed(a.invoked.Call) {
 			continue
 		}
 		bound := progressTime
