@@ -17,9 +17,10 @@ const (
 	// A lease is stalled when its time is up. It begins with stallTime, and gains as much for each
 	// SteadyBytes that its client moves, or for one of stallParts parts of it if that is less. So a trickle
 	// counts as a stall, too.
-	stallTime   = time.Second
+	stallTime  = time.Second
+	stallParts = 16
+	// SteadyBytes is the progress in one stallTime with which no lease stalls.
 	SteadyBytes = 128 << 10
-	stallParts  = 16
 	// maxSaved limits the further time that a client can save up. It needs some, because TCP shows a steady
 	// reader's progress in bursts.
 	maxSaved = 4 * stallTime
