@@ -11,7 +11,7 @@ const (
 	prefixBytes = 5
 	// A client may send about aheadMessages beyond the admitted one, so that it need not wait a round trip for
 	// each. It gets at most 1/aheadShare of what others have left, because credit cannot be taken back.
-	aheadMessages = 16
+	aheadMessages = 64
 	aheadShare    = 4
 )
 
