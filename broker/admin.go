@@ -1,13 +1,10 @@
 package broker
 
 import (
-	"errors"
-
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/command"
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/broker/meta"
-	"github.com/reprise-mq/reprise/broker/segment"
 )
 
 // updateNode handles the request by which another node announces its address. The token in the
@@ -80,42 +77,6 @@ func (h *handlers) changeMeta(c caller, q *api.Request) {
 		h.reply(c, response)
 	}
 	h.rollCall(c, q, func(silent []api.NodeID) { h.meta.proposeWithout(silent, q, done) })
-}
-
-func (h *handlers) copySegment(c caller, q *api.CopySegmentRequest) {
-	g := h.local.groups[api.GroupID(q.GetGroup())]
-	if q.GetPosition() < 0 || q.GetLength() <= 0 {
-		h.refuse(c, api.Errorf(api.Code_INVALID_REQUEST, "%d bytes at %d are no range of a segment", q.GetLength(), q.GetPosition()))
-		return
-	}
-	if g == nil || g.replica == nil || g.replica.Store() == nil {
-		h.refuse(c, api.Errorf(api.Code_NOT_READY, "node %d has no log of %s, or not yet", h.identity.Node, h.directory.groupName(api.GroupID(q.GetGroup()))))
-		return
-	}
-	asks := func(r api.ReplicaID) bool {
-		node, placed := h.directory.nodeOf(g.id, r)
-		address, known := h.directory.addressOf(node)
-		return placed && known && address == c.endpoint
-	}
-	if !g.host.pieces.asSource.take(q) {
-		// The request is not queued, because the wait may outlast the call's timeout.
-		g.replica.NoteCopying(asks)
-		h.reply(c, api.NewResponse(&api.CopySegmentResponse{Throttled: true}))
-		return
-	}
-	g.replica.ReadSegment(api.Index(q.GetSegment()), q.GetPosition(), int(q.GetLength()), asks, func(data []byte, err error) {
-		if err != nil {
-			// ErrGone means that retention has deleted the segment. Any other error comes from this
-			// node's disk.
-			code := api.Code_LOG_DAMAGED
-			if errors.Is(err, segment.ErrGone) {
-				code = api.Code_SEGMENT_GONE
-			}
-			h.refuse(c, api.Errorf(code, "segment %d of %s: %v", q.GetSegment(), h.directory.groupName(g.id), err))
-			return
-		}
-		h.reply(c, api.NewResponse(&api.CopySegmentResponse{Data: data}))
-	})
 }
 
 // validate answers whether a change of a topic would be accepted now.

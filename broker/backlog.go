@@ -14,7 +14,9 @@ func (n *Node) Backlog(note func(what string, amount int)) {
 	note("bytes of jobs", n.jobs.Bytes())
 	for _, out := range n.outbox.batches {
 		note("bytes of large entries for other nodes", out.lane.Bytes())
+		note("loads for other nodes", out.link.Loads())
 	}
+	note("bytes of writes under way", n.host.gate.Bytes())
 	n.disk.Backlog(note)
 	n.reader.Backlog(note)
 	n.keeper.cache.Backlog(note)

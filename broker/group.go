@@ -7,6 +7,7 @@ import (
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/command"
+	"github.com/reprise-mq/reprise/broker/internal/flow"
 	"github.com/reprise-mq/reprise/broker/notices"
 	"github.com/reprise-mq/reprise/broker/replica"
 )
@@ -28,6 +29,8 @@ type group struct {
 	// waiting has this node's proposals that are not applied yet, by tag. They fail when the replica
 	// loses leadership.
 	waiting map[command.Tag]func(*api.Response)
+	// writes is the partition's account at the node's gate.
+	writes flow.Partition
 	// enlisting has the writes that wait for the number of their transaction. It may be nil.
 	enlisting map[api.ProducerID]*enlistment
 	// leads: the replica was the leader at the last change of its role.
@@ -115,5 +118,6 @@ func (g *group) stepDown() {
 			"the leadership of %s changed before the request was committed; it may still be", g.host.directory.groupName(g.id))})
 	}
 	g.failEnlisting()
+	g.host.gate.Close(&g.writes)
 	g.machine.stepDown()
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/broker/fetch"
 	"github.com/reprise-mq/reprise/broker/internal/cleaner"
+	"github.com/reprise-mq/reprise/broker/internal/flow"
 	"github.com/reprise-mq/reprise/broker/replica"
 	"github.com/reprise-mq/reprise/broker/trace"
 	"go.etcd.io/raft/v3"
@@ -29,6 +30,7 @@ type groupHost struct {
 	cleaner    *cleaner.Cleaner
 	reader     *fetch.Reader
 	pieces     *pieceRequests
+	gate       *flow.Gate
 	// dirty are the replicas with raft work to do at the next flush, each once, in the order in
 	// which they asked for it.
 	dirty []*replica.Replica
@@ -132,13 +134,7 @@ func (h *groupHost) Transmit(group api.GroupID, m *raftpb.Message) {
 			h.preVoteAnswered(g, m)
 		}
 	}
-	if h.meta.state.Level() >= api.SettingsLevel && out.lane.Take(group, m) {
-		return
-	}
-	h.outbox.add(out, group, m)
-	if out.bytes >= h.limits.PeerBatchBytes {
-		h.outbox.send(out)
-	}
+	h.outbox.queue(out, group, m)
 }
 
 // unreachable is called when the link to another node breaks. This node's raft groups learn that
@@ -147,7 +143,7 @@ func (h *groupHost) unreachable(peer env.Endpoint) {
 	if !h.serving || !h.directory.isNode(peer) {
 		return
 	}
-	h.outbox.dropLane(peer)
+	h.outbox.linkLost(peer)
 	h.quiescence.linkLost(peer)
 	for _, g := range h.local.order {
 		switch {

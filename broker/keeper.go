@@ -169,7 +169,7 @@ func (k *replicaKeeper) createReplica(p *meta.Partition) {
 // start attaches a newly opened or created replica to its group g, and schedules its first raft
 // work.
 func (k *replicaKeeper) start(g *group, r *replica.Replica) {
-	g.replica = r
+	g.replica, g.writes.Paused = r, r.Transfers
 	if g.campaigns > 0 {
 		r.Campaign()
 	}
@@ -181,8 +181,8 @@ func (k *replicaKeeper) replicaConfig(g *group, id api.ReplicaID) replica.Config
 	cfg := replica.Config{
 		Group: g.id, ID: id, Folder: GroupFolder(g.id), NewScratch: g.newScratch,
 		Host: k.host, Copier: k.host, Files: k.files, Journal: k.journal, Cache: &k.cache, Trace: k.trace,
-		Nonce: k.host.nonce, CheckpointBytes: k.cfg.CheckpointBytes, CopyBytes: k.cfg.CopyBytes, Limits: k.limits,
-		Congested: k.host.outbox.isCongested,
+		Nonce: k.host.nonce, CheckpointBytes: k.cfg.CheckpointBytes, CopyBytes: func() int { return k.host.pieces.length(k.directory.holders(g.id)) }, Limits: k.limits,
+		Links: k.host.outbox,
 	}
 	if g.id == api.MetaGroup {
 		cfg.Machine = k.meta

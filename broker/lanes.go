@@ -1,30 +1,36 @@
 package broker
 
 import (
-	"slices"
-
 	"github.com/reprise-mq/reprise/broker/api"
-	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/broker/internal/lane"
+	"github.com/reprise-mq/reprise/broker/peerbatch"
 )
 
 // This file connects the outbox with package lane.
 
-// drainLane adds to a batch what its lane lets through. Each part leaves in a message of its own. So
-// no append overtakes another, and the buffers of links stay small.
-func (o *outbox) drainLane(out *outgoingBatch) {
-	for part, a := out.lane.Next(); part != nil || a.Message != nil; part, a = out.lane.Next() {
-		if out.begun && (part != nil || out.bytes >= o.limits.PeerBatchBytes) {
-			o.send(out)
-		}
-		b := &o.batchFor(out.to).batch
-		if part == nil {
-			o.add(out, a.Group, a.Message)
-			continue
-		}
-		if b.Parts = append(b.Parts, part); a.Message != nil {
-			part.Append = o.packer.Pack(a.Group, a.Message)
-		}
+// outgoingLane implements flow.Lane.
+type outgoingLane struct {
+	*lane.Sender
+	outbox *outbox
+	out    *outgoingBatch
+}
+
+// Send adds the lane's next part or append to the batch. Each part begins a message of its own, so no
+// append overtakes another.
+func (l outgoingLane) Send() int {
+	o, out := l.outbox, l.out
+	part, a := l.Next(out.link.Share())
+	if part == nil {
+		o.add(o.batchFor(out.to), a.Group, a.Message)
+		return peerbatch.AppendBytes(a.Message.Entries)
 	}
+	o.send(out)
+	b := &o.batchFor(out.to).batch
+	if b.Parts = append(b.Parts, part); a.Message != nil {
+		part.Append = o.packer.Pack(a.Group, a.Message)
+	}
+	out.link.Add(len(part.Data))
+	return len(part.Data)
 }
 
 // receiveParts handles what a batch has for the lanes to and from its sender.
@@ -50,25 +56,8 @@ func (n *Node) receiveParts(sender api.NodeID, in *api.PeerBatch) {
 	}
 }
 
-func (o *outbox) tickLanes() {
-	for _, out := range o.batches {
-		out.lane.Tick()
-		out.arriving.Tick()
-	}
-}
-
-func (o *outbox) dropLane(peer env.Endpoint) {
-	for _, out := range o.batches {
-		if at, _ := o.directory.addressOf(out.to); at == peer {
-			out.lane.Drop()
-		}
-	}
-}
-
-// isCongested reports whether the lane to a replica is half full. The other half is for new entries.
-func (o *outbox) isCongested(group api.GroupID, to api.ReplicaID) bool {
-	node, _ := o.directory.nodeOf(group, to)
-	return slices.ContainsFunc(o.batches, func(out *outgoingBatch) bool {
-		return out.to == node && out.lane.Bytes() >= o.limits.LaneBytes/2
-	})
+// Congested implements replica.Links.
+func (o *outbox) Congested(group api.GroupID, to api.ReplicaID) bool {
+	node, ok := o.directory.nodeOf(group, to)
+	return ok && o.find(node).lane.Bytes() >= o.limits.LaneBytes
 }

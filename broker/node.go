@@ -92,7 +92,7 @@ func assemble(me *self, world World) *Node {
 	n.shutdown = &shutdown{self: me, local: local}
 	n.stall = &diskStall{self: me, local: local}
 	n.space = &diskSpace{self: me, disk: world.Disk, directory: directory, local: local, meta: meta, spares: make(map[api.NodeID]int64), others: make(map[api.NodeID]bool)}
-	n.outbox = &outbox{self: me, network: world.Network, lender: world.Lender, directory: directory, meta: meta, space: n.space}
+	n.outbox = &outbox{self: me, network: world.Network, lender: world.Lender, calls: calls, directory: directory, meta: meta, space: n.space}
 	n.roster = &roster{self: me, directory: directory, meta: meta, outbox: n.outbox, extra: make(map[api.NodeID][]string), inSyncAt: make(map[api.NodeID]uint64)}
 	n.outbox.roster, n.outbox.nonce = n.roster, n.host.nonce
 	n.quiescence = &quiescence{self: me, directory: directory, local: local, outbox: n.outbox, stall: n.stall}
@@ -110,7 +110,7 @@ func assemble(me *self, world World) *Node {
 		notices: notices.Notices{Tick: me.cfg.Tick, Tell: me.trace, Name: directory.partitionName},
 	}
 	h := n.host
-	h.space = n.space
+	h.space, h.gate = n.space, newGate(me)
 	h.cleaner = &cleaner.Cleaner{Jobs: pool, Limits: me.limits, Rate: me.cfg.CleanRate, After: me.clock.callAfter, Trace: me.trace, Salt: h.nonce}
 	h.pieces = newPieceRequests(me, calls, meta)
 	h.directory, h.local, h.meta, h.outbox, h.reader, h.stall = directory, local, meta, n.outbox, n.reader, n.stall
@@ -189,6 +189,7 @@ func (n *Node) Lost(peer env.Endpoint) {
 	n.handlers.dropReaders(peer)
 	n.handlers.quotas.meter.Disconnected(peer)
 	delete(n.host.shardClients, peer)
+	n.host.gate.Forget(peer)
 	n.host.unreachable(peer)
 }
 
@@ -196,6 +197,29 @@ func (n *Node) Lost(peer env.Endpoint) {
 // messages.
 func (n *Node) Flush() {
 	n.reader.Continue()
+	n.outbox.echoMarks(n.host.gate.Disk)
+	n.pump()
+	n.host.gate.Serve() // the answers so far have made room
+	n.pump()
+	if n.failed != nil {
+		return
+	}
+	if n.journal != nil {
+		n.checkpoint(n.journal.NeedCheckpoint())
+		n.checkpoint(n.journal.TakeOverdue())
+		n.checkpoint(n.journal.OverLimit(n.cfg.memoryShares().Entries))
+		n.markDisk()
+		n.journal.Flush()
+	}
+	n.outbox.sendAll()
+	n.outbox.pace(n.host.gate)
+	n.jobs.Flush()
+	n.reader.Copies.Flush()
+	n.clock.setWakeTime()
+}
+
+// pump lets the groups do their work.
+func (n *Node) pump() {
 	n.loopback.deliver(n)
 	for i := 0; i < len(n.host.dirty) && n.failed == nil; i++ {
 		n.host.dirty[i].Pump()
@@ -204,21 +228,8 @@ func (n *Node) Flush() {
 		}
 		n.loopback.deliver(n)
 	}
-	if n.failed != nil {
-		return
-	}
 	clear(n.host.dirty)
 	n.host.dirty = n.host.dirty[:0]
-	if n.journal != nil {
-		n.checkpoint(n.journal.NeedCheckpoint())
-		n.checkpoint(n.journal.TakeOverdue())
-		n.checkpoint(n.journal.OverLimit(n.cfg.memoryShares().Entries))
-		n.journal.Flush()
-	}
-	n.outbox.sendAll()
-	n.jobs.Flush()
-	n.reader.Copies.Flush()
-	n.clock.setWakeTime()
 }
 
 // tick advances the groups' clocks and does the regular work.
@@ -227,7 +238,8 @@ func (n *Node) tick() {
 	if !n.serving || n.failed != nil {
 		return
 	}
-	n.outbox.tickLanes()
+	n.outbox.tickLinks()
+	n.host.gate.Tick()
 	n.stall.watch()
 	n.space.watch()
 	n.directory.watchLinks()

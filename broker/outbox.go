@@ -8,6 +8,7 @@ import (
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/broker/internal/flow"
 	"github.com/reprise-mq/reprise/broker/internal/lane"
 	"github.com/reprise-mq/reprise/broker/liveness"
 	"github.com/reprise-mq/reprise/broker/peerbatch"
@@ -19,6 +20,7 @@ type outbox struct {
 	*self
 	network   env.Network
 	lender    env.Lender // may be nil
+	calls     *calls
 	directory *directory
 	meta      *metaGroup
 	roster    *roster
@@ -36,7 +38,7 @@ type outbox struct {
 func (o *outbox) find(to api.NodeID) *outgoingBatch {
 	at, there := slices.BinarySearchFunc(o.batches, to, func(o *outgoingBatch, to api.NodeID) int { return cmp.Compare(o.to, to) })
 	if !there {
-		o.batches = slices.Insert(o.batches, at, newOutgoingBatch(to, lane.NewSender(o.limits, o.nonce)))
+		o.batches = slices.Insert(o.batches, at, o.newBatch(to))
 	}
 	return o.batches[at]
 }
@@ -54,12 +56,24 @@ func (o *outbox) batchFor(to api.NodeID) *outgoingBatch {
 	return out
 }
 
-// add puts a raft message into a batch that is begun.
+// queue passes a raft message to its lane if it belongs there, and otherwise to add.
+func (o *outbox) queue(out *outgoingBatch, group api.GroupID, m *raftpb.Message) {
+	if o.meta.state.Level() < api.SettingsLevel || !out.lane.Take(group, m, !out.link.Carries(peerbatch.AppendBytes(m.Entries))) {
+		o.add(out, group, m)
+	}
+}
+
+// add puts a raft message into a batch that is begun. It sends the batch when that has half of the window,
+// so that the other half is on its way when the acknowledgement comes.
 func (o *outbox) add(out *outgoingBatch, group api.GroupID, m *raftpb.Message) {
 	if o.lender != nil && peerbatch.IsWorthLending(m, o.limits.LendBytes) {
 		out.bytes += out.loan.Add(&out.batch, group, m)
 	} else {
 		out.bytes += o.packer.Add(&out.batch, group, m)
+	}
+	out.link.Add(peerbatch.AppendBytes(m.Entries))
+	if out.bytes >= o.limits.PeerBatchBytes || out.link.Unmarked() >= out.link.Size()/2 {
+		o.send(out)
 	}
 }
 
@@ -75,15 +89,16 @@ func (o *outbox) greetAll() {
 // sendAll sends all batches.
 func (o *outbox) sendAll() {
 	for _, out := range o.batches {
-		o.drainLane(out)
-		if out.begun {
-			o.send(out)
-		}
+		out.link.Serve()
+		o.send(out)
 	}
 	o.packer.Reset()
 }
 
-func (o *outbox) send(out *outgoingBatch) {
+// send sends a batch if it is begun, and a mark if one is due.
+func (o *outbox) send(out *outgoingBatch) { o.sendMarked(out, out.link.Mark(o.clock.source)) }
+
+func (o *outbox) transmit(out *outgoingBatch) {
 	if address, ok := o.directory.addressOf(out.to); ok && o.proven {
 		out.batch.Session = uint64(o.sessions.NumberFor(out.to))
 		if out.loan == nil {
@@ -97,7 +112,7 @@ func (o *outbox) send(out *outgoingBatch) {
 	clear(b.Leaders)
 	b.Raft, b.Leaders, b.Heartbeats, b.HeartbeatAnswers = b.Raft[:0], b.Leaders[:0], b.Heartbeats[:0], b.HeartbeatAnswers[:0]
 	b.Quiescent, b.Unreadable = b.Quiescent[:0], b.Unreadable[:0]
-	b.Parts, b.LastPart = nil, 0
+	b.Parts, b.LastPart, b.Mark, b.Echo = nil, 0, 0, 0
 	out.begun, out.bytes, out.loan = false, 0, nil
 }
 
@@ -128,10 +143,17 @@ type outgoingBatch struct {
 	// lane has the large entries for the node, and arriving the one from it.
 	lane     *lane.Sender
 	arriving lane.Receiver
+	// link has the window to the node. toEcho is the node's last mark, until it is returned.
+	link   *flow.Link
+	toEcho uint64
+	// pieceBytes is the size of the pieces of segments that wait for a turn at link.
+	pieceBytes int
 }
 
-func newOutgoingBatch(to api.NodeID, l *lane.Sender) *outgoingBatch {
-	out := &outgoingBatch{to: to, lane: l}
+func (o *outbox) newBatch(to api.NodeID) *outgoingBatch {
+	out := &outgoingBatch{to: to, lane: lane.NewSender(o.limits, o.nonce)}
+	window := flow.NewWindow(o.limits.WindowBytes, o.mostWindowBytes(), o.cfg.Tick, o.nonce)
+	out.link = flow.NewLink(window, outgoingLane{out.lane, o, out})
 	out.message.Body = &api.Message_Peer{Peer: &out.batch}
 	return out
 }

@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/reprise-mq/reprise/broker/api"
@@ -27,6 +28,13 @@ type pieceRequests struct {
 	// roundTrips holds how long the latest answer of each node took. A timeout counts as an answer,
 	// because a link that is too slow for the pieces must not get more of them.
 	roundTrips map[env.Endpoint]api.Milliseconds
+	// advice has the length of pieces that each node has last asked for.
+	advice map[env.Endpoint]pieceAdvice
+}
+
+type pieceAdvice struct {
+	length int
+	at     api.Milliseconds
 }
 
 type pieceRequest struct {
@@ -57,8 +65,19 @@ func newPieceRequests(me *self, calls *calls, m *metaGroup) *pieceRequests {
 		self: me, calls: calls, limit: copyLimiter{rate: me.cfg.CopyRate},
 		asTarget:   throttle{self: me, meta: m, kind: meta.FollowerThrottle},
 		asSource:   throttle{self: me, meta: m, kind: meta.LeaderThrottle},
-		roundTrips: make(map[env.Endpoint]api.Milliseconds),
+		roundTrips: make(map[env.Endpoint]api.Milliseconds), advice: make(map[env.Endpoint]pieceAdvice),
 	}
+}
+
+// length returns how much to request at once from one of some nodes. It follows the latest advice among them.
+func (p *pieceRequests) length(sources []env.Endpoint) int {
+	latest := pieceAdvice{length: p.limits.WindowBytes / 2}
+	for _, source := range sources {
+		if a, ok := p.advice[source]; ok && a.at >= latest.at {
+			latest = a
+		}
+	}
+	return min(latest.length, p.cfg.CopyBytes)
 }
 
 // request asks a node for a piece as soon as the rate limits allow. It calls done exactly once.
@@ -134,6 +153,7 @@ func (p *pieceRequests) send(r *pieceRequest) {
 			r.done(nil, response.GetError())
 			return
 		}
+		p.advice[r.to] = pieceAdvice{cmp.Or(max(int(response.GetCopySegment().GetNextLength()), 0), p.cfg.CopyBytes), p.clock.uptime()}
 		r.done(response.GetCopySegment().GetData(), nil)
 	})
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/batch"
 	"github.com/reprise-mq/reprise/broker/command"
+	"github.com/reprise-mq/reprise/broker/internal/flow"
 	"github.com/reprise-mq/reprise/broker/meta"
 	"github.com/reprise-mq/reprise/broker/partition"
 )
@@ -16,10 +17,11 @@ import (
 // is answered at once and gets no entry.
 func (h *handlers) produce(c caller, q *api.ProduceRequest) {
 	answer := func(response *api.Response) { h.reply(c, response) }
+	w := flow.Write{Bytes: len(q.GetBatch()), Client: c.endpoint, Key: batch.RetryKey(q.GetBatch())}
 	switch q.GetAcks() {
 	case api.Acks_ALL:
 	case api.Acks_NONE:
-		answer = func(*api.Response) {}
+		answer, w.Unanswered = func(*api.Response) {}, true
 	default:
 		h.refuse(c, api.Errorf(api.Code_INVALID_REQUEST, "produce with acks %d: ask for ALL (0) or NONE (1)", q.GetAcks()))
 		return
@@ -30,10 +32,13 @@ func (h *handlers) produce(c caller, q *api.ProduceRequest) {
 			refuse(e)
 			return
 		}
-		in := h.newIntake(g, q)
-		h.write(g, checkedWrite{
-			client: c.endpoint, bytes: len(q.GetBatch()), plain: in.isPlain(), check: in.check,
-			decide: func(g *group) { h.appendBatch(g, in, answer, refuse) }, refuse: refuse,
+		h.admitWrite(g, w, answer, func(g *group, answer responder) {
+			refuse := answer.refuse
+			in := h.newIntake(g, q)
+			h.write(g, checkedWrite{
+				client: c.endpoint, bytes: len(q.GetBatch()), plain: in.isPlain(), check: in.check,
+				decide: func(g *group) { h.appendBatch(g, in, answer, refuse) }, refuse: refuse,
+			})
 		})
 	})
 }
@@ -89,10 +94,6 @@ func (g *group) proposeBatch(q *api.ProduceRequest, info batch.Info, write parti
 			return partition.EncodeResumed(tag, now, m.age(), write), nil
 		}
 		return partition.EncodeTransactional(tag, now, m.age(), write), nil
-	}
-	if q.GetAcks() == api.Acks_NONE {
-		g.propose(encode, nil)
-		return
 	}
 	g.propose(encode, answer)
 }

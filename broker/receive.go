@@ -44,6 +44,7 @@ func (n *Node) receivePeer(from env.Endpoint, in *api.PeerBatch) {
 		n.directory.noteHint(hint)
 	}
 	n.handlers.heardOfReaders(sender, in)
+	n.outbox.receiveMarks(sender, in)
 	n.receiveParts(sender, in)
 	for id, m := range peerbatch.Messages(in) {
 		n.receiveRaft(sender, id, m)
@@ -59,6 +60,7 @@ func (n *Node) receiveRaft(sender api.NodeID, id api.GroupID, m *raftpb.Message)
 	g.noteRoute(api.ReplicaID(m.GetFrom()), sender)
 	n.quiescence.received(g, m)
 	if !n.space.rejects(id, m) && !g.renewal.rejects(m, n.clock.ticks) {
+		n.host.gate.Disk.Add(peerbatch.AppendBytes(m.Entries))
 		g.replica.Step(m)
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/batch"
 	"github.com/reprise-mq/reprise/broker/command"
 	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/broker/internal/flow"
 	"github.com/reprise-mq/reprise/broker/partition"
 )
 
@@ -38,7 +39,10 @@ func (h *handlers) restoreRecords(c caller, q *api.RestoreRecordsRequest) {
 			partitionLog{g}.Confirm(done)
 		default:
 			h.traffic.addProduced(q.GetTopic(), len(r.Batches))
-			h.writeRange(c.endpoint, g, r, done)
+			w := flow.Write{Bytes: len(r.Batches), Client: c.endpoint}
+			h.admitWrite(g, w, func(r *api.Response) { done(r.Error) }, func(g *group, answer responder) {
+				h.writeRange(c.endpoint, g, r, answer.refuse)
+			})
 		}
 	})
 }

@@ -4,8 +4,10 @@ import (
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/batch"
 	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/broker/internal/flow"
 	"github.com/reprise-mq/reprise/broker/internal/jobs"
 	"github.com/reprise-mq/reprise/broker/meta"
+	"github.com/reprise-mq/reprise/broker/trace"
 )
 
 // checkedWrite is a request with batches.
@@ -21,6 +23,31 @@ type checkedWrite struct {
 	refuse func(*api.Error)
 }
 
+// admitWrite calls start when the node has room for a write, if it still leads the partition then. start gets
+// the function that answers in place of the given one.
+func (h *handlers) admitWrite(g *group, w flow.Write, answer responder, start func(*group, responder)) {
+	waited := false
+	w.Cancel = func() { answer.refuse(h.directory.notLeaderError(g.id)) }
+	w.Start = func(leave func()) {
+		end := responder(func(r *api.Response) { leave(); answer(r) })
+		if !waited {
+			start(g, end)
+			return
+		}
+		h.trace(trace.Event{Level: trace.Mark, Name: "write has waited for room", Group: g.id})
+		h.decideLater(g.id, checkedWrite{refuse: end.refuse, decide: func(g *group) { start(g, end) }})
+	}
+	if !g.host.gate.Enter(&g.writes, w) {
+		answer.refuse(api.Errorf(api.Code_OVERLOADED, "node %d has too many writes waiting; retry after a pause", h.identity.Node))
+	}
+	waited = true
+}
+
+// responder ends a request.
+type responder func(*api.Response)
+
+func (answer responder) refuse(e *api.Error) { answer(&api.Response{Error: e}) }
+
 // write checks and decides a write to a partition that this node leads. The writes of a client are
 // decided in their order.
 func (h *handlers) write(g *group, w checkedWrite) {
@@ -32,8 +59,6 @@ func (h *handlers) write(g *group, w checkedWrite) {
 	case h.jobs.BytesOf(owner) == 0 && w.plain && w.bytes < h.limits.JobBytes:
 		w.check(&h.checker)
 		w.decide(g)
-	case !h.jobs.HasRoom(owner, h.limits.UncheckedBytes):
-		w.refuse(api.Errorf(api.Code_OVERLOADED, "node %d has %d bytes of batches to check; retry after a pause", h.identity.Node, h.jobs.Bytes()))
 	default:
 		h.jobs.Add(owner, jobs.Job{
 			Bytes: w.bytes,
@@ -49,7 +74,7 @@ func (h *handlers) carriesLarge(g *group) bool {
 	return max(g.machine.level(), h.meta.state.Level()) >= api.SettingsLevel
 }
 
-// decideLater decides a write after its job, during which the partition may have lost its leader.
+// decideLater decides a write after a wait, during which the partition may have lost its leader.
 func (h *handlers) decideLater(id api.GroupID, w checkedWrite) {
 	if p := h.meta.state.PartitionOf(id); p != nil {
 		h.withLeader(p, w.refuse, w.decide)

@@ -12566,9 +12566,11 @@ func (x *CopySegmentRequest) GetLength() int32 {
 type CopySegmentResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Data  []byte                 `protobuf:"bytes,1,opt,name=data,proto3" json:"data,omitempty"`
-	// There is no data, because the node has used up its throttled rate. Ask again after a pause.
+	// There is no data, because the node has used up its throttled rate or its link. Ask again after a pause.
 	// From cluster level 9 on.
-	Throttled     bool `protobuf:"varint,310,opt,name=throttled,proto3" json:"throttled,omitempty"`
+	Throttled bool `protobuf:"varint,310,opt,name=throttled,proto3" json:"throttled,omitempty"`
+	// The most that the next request should ask for, so that its answer does not hold up the link. 0: any.
+	NextLength    int32 `protobuf:"varint,600,opt,name=next_length,json=nextLength,proto3" json:"next_length,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -12615,6 +12617,13 @@ func (x *CopySegmentResponse) GetThrottled() bool {
 		return x.Throttled
 	}
 	return false
+}
+
+func (x *CopySegmentResponse) GetNextLength() int32 {
+	if x != nil {
+		return x.NextLength
+	}
+	return 0
 }
 
 // ScramCredential is what a node keeps of a password (RFC 5802, RFC 7677): enough to check
@@ -13850,7 +13859,11 @@ type PeerBatch struct {
 	// The number of the last part that the sender has got from the receiver, or 0.
 	LastPart uint64 `protobuf:"varint,321,opt,name=last_part,json=lastPart,proto3" json:"last_part,omitempty"`
 	// The groups whose readers the sender has just turned away. Their leaders send it none for a while.
-	Unreadable    []uint64 `protobuf:"varint,340,rep,packed,name=unreadable,proto3" json:"unreadable,omitempty"`
+	Unreadable []uint64 `protobuf:"varint,340,rep,packed,name=unreadable,proto3" json:"unreadable,omitempty"`
+	// For flow control between nodes that know level 10: a position in the sender's bytes, or 0. The receiver
+	// returns it as "echo" as soon as it has room for more.
+	Mark          uint64 `protobuf:"varint,600,opt,name=mark,proto3" json:"mark,omitempty"`
+	Echo          uint64 `protobuf:"varint,601,opt,name=echo,proto3" json:"echo,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -14002,6 +14015,20 @@ func (x *PeerBatch) GetUnreadable() []uint64 {
 		return x.Unreadable
 	}
 	return nil
+}
+
+func (x *PeerBatch) GetMark() uint64 {
+	if x != nil {
+		return x.Mark
+	}
+	return 0
+}
+
+func (x *PeerBatch) GetEcho() uint64 {
+	if x != nil {
+		return x.Echo
+	}
+	return 0
 }
 
 // EntryPart is a part of the data of a large raft entry.
@@ -15817,10 +15844,12 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\x05group\x18\x01 \x01(\x04R\x05group\x12\x18\n" +
 	"\asegment\x18\x02 \x01(\x04R\asegment\x12\x1a\n" +
 	"\bposition\x18\x03 \x01(\x03R\bposition\x12\x16\n" +
-	"\x06length\x18\x04 \x01(\x05R\x06length\"H\n" +
+	"\x06length\x18\x04 \x01(\x05R\x06length\"j\n" +
 	"\x13CopySegmentResponse\x12\x12\n" +
 	"\x04data\x18\x01 \x01(\fR\x04data\x12\x1d\n" +
-	"\tthrottled\x18\xb6\x02 \x01(\bR\tthrottled\"\x83\x01\n" +
+	"\tthrottled\x18\xb6\x02 \x01(\bR\tthrottled\x12 \n" +
+	"\vnext_length\x18\xd8\x04 \x01(\x05R\n" +
+	"nextLength\"\x83\x01\n" +
 	"\x0fScramCredential\x12\x12\n" +
 	"\x04salt\x18\x01 \x01(\fR\x04salt\x12\x1e\n" +
 	"\n" +
@@ -15936,7 +15965,7 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\x13DescribeAclsRequest\x12+\n" +
 	"\x06filter\x18\x01 \x01(\v2\x13.reprise.api.v1.AclR\x06filter\"?\n" +
 	"\x14DescribeAclsResponse\x12'\n" +
-	"\x04acls\x18\x01 \x03(\v2\x13.reprise.api.v1.AclR\x04acls\"\xbf\x04\n" +
+	"\x04acls\x18\x01 \x03(\v2\x13.reprise.api.v1.AclR\x04acls\"\xe9\x04\n" +
 	"\tPeerBatch\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12\x12\n" +
@@ -15961,7 +15990,9 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\tlast_part\x18\xc1\x02 \x01(\x04R\blastPart\x12\x1f\n" +
 	"\n" +
 	"unreadable\x18\xd4\x02 \x03(\x04R\n" +
-	"unreadable\"\x80\x01\n" +
+	"unreadable\x12\x13\n" +
+	"\x04mark\x18\xd8\x04 \x01(\x04R\x04mark\x12\x13\n" +
+	"\x04echo\x18\xd9\x04 \x01(\x04R\x04echo\"\x80\x01\n" +
 	"\tEntryPart\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x04R\x06number\x12\x12\n" +
 	"\x04size\x18\x02 \x01(\x04R\x04size\x12\x12\n" +

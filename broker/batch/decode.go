@@ -43,6 +43,15 @@ func CompressionOf(data []byte) Compression {
 	return Compression(data[atAttributes+1] & compressionBits)
 }
 
+// RetryKey returns a number that is equal for an idempotent batch and its retries, and hardly ever for two
+// others. It is 0 for a batch without a producer. The batch need not be valid.
+func RetryKey(data []byte) uint64 {
+	if len(data) < headerSize || int64(order.Uint64(data[atProducerID:])) < 1 {
+		return 0
+	}
+	return order.Uint64(data[atProducerID:])<<32 | uint64(order.Uint32(data[atSequence:]))
+}
+
 // AppendPlain appends a valid batch to dst without its compression. The error is ErrTooLarge if
 // its records take more than limit bytes then. With an error, nothing is appended.
 func AppendPlain(dst, data []byte, codecs Codecs, limit int) ([]byte, error) {

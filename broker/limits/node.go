@@ -31,8 +31,10 @@ type Node struct {
 	// LargeEntryBytes is the size above which an entry travels in parts, and waits for its turn to be read
 	// from the disk. It is at least 4.
 	LargeEntryBytes int
-	// LaneBytes is the size of the large entries for one node from which further ones are dropped.
+	// LaneBytes is the size of the large entries for one node from which no further one is loaded.
 	LaneBytes int
+	// WindowBytes is the least window of a link. What flow control counts as small follows from it.
+	WindowBytes int
 	// CheckBytes is how much of a batch a worker decompresses at once, and the work after which it turns to
 	// another client.
 	CheckBytes int
@@ -150,7 +152,8 @@ func DefaultNode() *Node {
 		PeerBatchBytes:   4 << 20,
 		LendBytes:        16 << 10,
 		LargeEntryBytes:  2 << 20,
-		LaneBytes:        128 << 20,
+		LaneBytes:        16 << 20,
+		WindowBytes:      64 << 10,
 		CheckBytes:       4 << 20,
 		JobBytes:         256 << 10,
 		UncheckedBytes:   128 << 20,

@@ -14,7 +14,6 @@ func (r *Replica) Backlog(note func(what string, amount int)) {
 	}
 	note("responses that wait for a cut of a segment", r.direct.cuts+len(r.direct.held))
 	noteIf("copies of logs", r.snapshots.copying != nil || r.snapshots.copied != nil)
-	noteIf("loads of entries for followers", r.entryCache.loading())
 	noteIf("checkpoints under way", r.checkpointing)
 	if r.store != nil {
 		r.store.Backlog(note)

@@ -13,6 +13,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/broker/files"
+	"github.com/reprise-mq/reprise/broker/internal/flow"
 	"github.com/reprise-mq/reprise/broker/journal"
 	"github.com/reprise-mq/reprise/broker/limits"
 	"github.com/reprise-mq/reprise/broker/replica"
@@ -53,8 +54,8 @@ type cluster struct {
 	journalBytes int64
 	// holdCommits is the replicas' Config.HoldCommits.
 	holdCommits bool
-	// messages counts the raft messages sent.
-	messages int
+	// messages counts the raft messages sent, and entries the entries in them.
+	messages, entries int
 	// direct is true if records are written directly to segments.
 	direct bool
 	// segmentBytes is the size at which segments roll.
@@ -97,6 +98,7 @@ type life struct {
 	journal *journal.Journal
 	replica *replica.Replica
 	machine *machine
+	link    *flow.Link // to all other nodes
 	dirty   bool
 	leads   bool
 	// waiting are the records whose clients wait for an answer.
@@ -133,7 +135,7 @@ func (n *node) String() string { return fmt.Sprintf("n%d", n.id) }
 // start starts the node's process and opens its journal. Then it calls begin, which creates or
 // recovers the replica.
 func (n *node) start(begin func(replica.Config)) {
-	l := &life{}
+	l := &life{link: flow.NewLink(flow.NewWindow(64<<10, 0, 0, 0), noLane{})}
 	l.machine = &machine{node: n}
 	l.files = files.New(stallingDisk{n.disk.Open(n.answer), n})
 	n.life = l
@@ -152,7 +154,7 @@ func (n *node) start(begin func(replica.Config)) {
 			Limits: limits.DefaultNode(),
 			Group:  group, ID: n.id, Folder: groupFolder, Machine: l.machine, Host: n, Copier: n,
 			Files: l.files, Journal: j, Trace: n.note, Nonce: uint64(n.agenda.Now()),
-			CheckpointBytes: 1 << 20, CopyBytes: 100, HoldCommits: n.holdCommits,
+			CheckpointBytes: 1 << 20, CopyBytes: func() int { return 100 }, Links: n, HoldCommits: n.holdCommits,
 			NewScratch: func() replica.Scratch { return &machine{node: &node{life: &life{}}} },
 		}
 		if n.direct {
@@ -208,6 +210,7 @@ func (n *node) event(l *life, do func()) {
 	}
 	if l.journal != nil && !n.dying {
 		l.journal.Flush()
+		l.link.Serve()
 	}
 	n.tellMembers()
 }

@@ -41,10 +41,10 @@ func (r *Replica) ExpectReaders(follower api.ReplicaID) {
 // a command. It reports whether it delayed m. Any MsgApp supersedes the one that is being delayed
 // for the same follower.
 func (r *Replica) holdCommit(m *raftpb.Message) bool {
-	if !r.cfg.HoldCommits || m.GetType() != raftpb.MsgApp {
+	if !r.cfg.HoldCommits {
 		return false
 	}
-	r.heldCommits = slices.DeleteFunc(r.heldCommits, func(older *raftpb.Message) bool { return older.GetTo() == m.GetTo() })
+	r.dropHeldCommit(m.GetTo())
 	if len(m.GetEntries()) > 0 || !r.isCommand(api.Index(m.GetCommit())) {
 		return false
 	}
@@ -54,6 +54,10 @@ func (r *Replica) holdCommit(m *raftpb.Message) bool {
 	}
 	r.heldCommits = append(r.heldCommits, m)
 	return true
+}
+
+func (r *Replica) dropHeldCommit(to uint64) {
+	r.heldCommits = slices.DeleteFunc(r.heldCommits, func(older *raftpb.Message) bool { return older.GetTo() == to })
 }
 
 // isCommand reports whether the journal's entry at index is a command for the state machine. The

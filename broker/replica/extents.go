@@ -81,7 +81,7 @@ func (x *extentRecovery) load() {
 // parameter have holds the bytes received so far.
 func (x *extentRecovery) copy(have []byte) {
 	extent := segment.Extent(x.extents[0])
-	length := int(min(extent.Length-int64(len(have)), int64(x.cfg.CopyBytes)))
+	length := int(min(extent.Length-int64(len(have)), int64(x.cfg.CopyBytes())))
 	x.cfg.Copier.CopyFromAny(x.cfg.Group, x.attempt, extent.Segment, extent.Position+int64(len(have)), length, func(data []byte, err error) {
 		have = append(have, data...)
 		switch {

@@ -11,6 +11,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/broker/files"
+	"github.com/reprise-mq/reprise/broker/internal/flow"
 	"github.com/reprise-mq/reprise/broker/journal"
 	"github.com/reprise-mq/reprise/broker/replica"
 	"github.com/reprise-mq/reprise/broker/segment"
@@ -22,6 +23,7 @@ var _ replica.Host = (*node)(nil)
 // Transmit implements replica.Host.
 func (n *node) Transmit(_ api.GroupID, m *raftpb.Message) {
 	if !n.dying {
+		n.entries += len(m.Entries)
 		n.tellMessage(m)
 		n.send(m)
 	}
@@ -268,3 +270,12 @@ func (n *node) applied(index api.Index, offset api.Offset, record string) {
 	n.acknowledged[offset] = record
 	n.say("acknowledges", record)
 }
+
+// To and Congested implement replica.Links. Transmit counts nothing, so only a test fills the window.
+func (n *node) To(api.GroupID, api.ReplicaID) *flow.Link  { return n.link }
+func (n *node) Congested(api.GroupID, api.ReplicaID) bool { return false }
+
+type noLane struct{ flow.Lane }
+
+func (noLane) Ready() bool  { return false }
+func (noLane) Waiting() int { return 0 }

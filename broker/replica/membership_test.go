@@ -67,26 +67,3 @@ func sorted(conf *raftpb.ConfState) *raftpb.ConfState {
 	c.AutoLeave = new(c.GetAutoLeave())
 	return c
 }
-
-func TestLimit(t *testing.T) {
-	var entries []*raftpb.Entry
-	for i := range uint64(5) {
-		entries = append(entries, &raftpb.Entry{Index: new(10 + i), Term: new(uint64(1)), Data: make([]byte, 100)})
-	}
-	size := uint64(proto.Size(entries[0]))
-	for _, test := range []struct {
-		hi, bytes uint64
-		want      int
-	}{
-		{15, 1 << 20, 5}, {12, 1 << 20, 2}, {15, 2 * size, 2}, {15, 2*size - 1, 1}, {15, 0, 1},
-	} {
-		got := limitEntries(entries, test.hi, test.bytes)
-		if len(got) != test.want {
-			t.Errorf("below %d, %d bytes: %d entries, want %d", test.hi, test.bytes, len(got), test.want)
-		}
-		_ = append(got, nil)
-		if test.want < len(entries) && entries[test.want] == nil {
-			t.Fatal("appending to the answer changes the log")
-		}
-	}
-}

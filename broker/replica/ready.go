@@ -23,7 +23,7 @@ func (r *Replica) Pump() {
 	changed := false
 	for more := r.raft.HasReady(); more; {
 		ready := r.raft.Ready()
-		ready.Messages = r.replaceStandIns(ready.Messages)
+		r.replaceStandIns(ready.Messages)
 		changed = changed || ready.SoftState != nil || !raft.IsEmptyHardState(ready.HardState)
 		more = r.handleReady(ready) && r.raft.HasReady()
 	}
@@ -56,6 +56,8 @@ func (r *Replica) handleReady(ready raft.Ready) (more bool) {
 		case raftpb.MsgStorageApply:
 			r.apply(m)
 			more = true
+		case raftpb.MsgApp:
+			r.sendAppend(m)
 		default:
 			r.transmit(m)
 		}
@@ -124,14 +126,13 @@ func (r *Replica) sendResponses(responses []*raftpb.Message) {
 
 func (r *Replica) transmit(m *raftpb.Message) {
 	if m.GetType() == raftpb.MsgSnap {
+		r.endFeed(m.GetTo())
 		r.snapshotSent(api.ReplicaID(m.GetTo()))
 	}
 	if isRefusedVote(m) {
 		r.tellRemoval(m)
 	}
-	if !r.holdCommit(m) {
-		r.cfg.Host.Transmit(r.cfg.Group, m)
-	}
+	r.cfg.Host.Transmit(r.cfg.Group, m)
 }
 
 // apply runs committed entries through the state machine and appends them to the segments. It does
@@ -217,7 +218,7 @@ func (r *Replica) updateRole() {
 	}
 	was := r.role
 	r.role = now
-	r.standIns.resetCounts()
+	r.standIns.unapplied = 0
 	if now.Term != was.Term || now.State != was.State && now.State != raft.StatePreCandidate {
 		r.election.restart()
 	}

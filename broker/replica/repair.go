@@ -98,7 +98,7 @@ func (s *segmentRepair) repairNext() {
 }
 
 func (s *segmentRepair) copyNext(file *segment.Repair) {
-	position, length, more := file.Next(s.cfg.CopyBytes)
+	position, length, more := file.Next(s.cfg.CopyBytes())
 	if !more {
 		file.Finish(s.fileRepaired)
 		return

@@ -21,6 +21,7 @@ import (
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/files"
+	"github.com/reprise-mq/reprise/broker/internal/flow"
 	"github.com/reprise-mq/reprise/broker/journal"
 	"github.com/reprise-mq/reprise/broker/limits"
 	"github.com/reprise-mq/reprise/broker/segment"
@@ -56,6 +57,14 @@ type Host interface {
 	Fail(err error)
 }
 
+// Links are the node's links to the nodes of other replicas.
+type Links interface {
+	// To returns the link to a replica, or nil if its node is unknown.
+	To(api.GroupID, api.ReplicaID) *flow.Link
+	// Congested reports whether so much waits for a replica that no large entry should be loaded for it.
+	Congested(api.GroupID, api.ReplicaID) bool
+}
+
 // Copier gets segments from other nodes, for snapshots and repairs.
 type Copier interface {
 	// CopyFrom requests a range of bytes of a segment from the node that holds the given replica.
@@ -81,6 +90,7 @@ type Config struct {
 	Machine Machine
 	Host    Host
 	Copier  Copier
+	Links   Links
 	Files   *files.Files
 	Journal *journal.Journal
 	Cache   *segment.Cache
@@ -92,13 +102,11 @@ type Config struct {
 	// CheckpointBytes is how many bytes of this raft group's entries the journal may hold. When
 	// there are more, a checkpoint is due.
 	CheckpointBytes int
-	// CopyBytes is how many bytes of a segment are requested from another replica in one request.
-	CopyBytes int
+	// CopyBytes returns how many bytes of a segment are requested from another replica in one request.
+	CopyBytes func() int
 	// HoldCommits saves messages: the leader announces a new commit index with its next append or
 	// at its next tick, instead of at once.
 	HoldCommits bool
-	// Congested reports whether so much waits for a replica that no large entry should be loaded for it.
-	Congested func(api.GroupID, api.ReplicaID) bool
 	// DirectBytes is the size from which an entry's data is written directly to the segment, and not
 	// to the journal first. 0 turns this off.
 	DirectBytes int
@@ -151,12 +159,16 @@ type Replica struct {
 	reads
 	snapshots     snapshots
 	election      electionTimer
-	entryCache    entryCache
+	feeds         []*feed
 	heldCommits   heldCommits
 	promptCommits promptCommits
 	direct        directWrites
 	standIns      standIns
 	probe         probe
+	// misses counts the calls of storage.Entries for entries that are only on disk. missed: the last call was
+	// one, so raft asks for a snapshot next.
+	misses uint64
+	missed bool
 	// repair belongs to the present store, and is nil without one.
 	repair *segmentRepair
 
@@ -255,7 +267,11 @@ func (r *Replica) Step(m *raftpb.Message) {
 	if m.GetType() == raftpb.MsgSnap && r.startCopy(m) || r.isStaleReject(m) || r.holdRead(m) {
 		return
 	}
-	if m.GetType() == raftpb.MsgReadIndex {
+	switch m.GetType() {
+	case raftpb.MsgAppResp, raftpb.MsgHeartbeatResp:
+		r.stepAnswer(m)
+		return
+	case raftpb.MsgReadIndex:
 		r.ExpectReaders(api.ReplicaID(m.GetFrom()))
 	}
 	r.step(m)
@@ -325,8 +341,12 @@ func (r *Replica) Transfer(to api.ReplicaID) {
 	r.NeedPump()
 }
 
+// Transfers reports whether the replica is handing its leadership over. It takes no proposals meanwhile.
+func (r *Replica) Transfers() bool { return r.raft.BasicStatus().LeadTransferee != raft.None }
+
 // Unreachable tells raft that messages to another replica may be lost.
 func (r *Replica) Unreachable(peer api.ReplicaID) {
+	r.endFeed(uint64(peer))
 	r.raft.ReportUnreachable(uint64(peer))
 	r.NeedPump()
 }

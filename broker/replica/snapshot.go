@@ -141,7 +141,7 @@ func (s *snapshots) noteMessage(m *raftpb.Message) {
 
 // copyNext takes the next step of a copy. Only one is under way at a time.
 func (r *Replica) copyNext(c *logCopy) {
-	switch file, at, length, more := c.files.Next(r.cfg.CopyBytes); {
+	switch file, at, length, more := c.files.Next(r.cfg.CopyBytes()); {
 	case r.closed || r.snapshots.copying != c:
 	case more:
 		r.copyRange(c, file, at, length)
@@ -224,7 +224,6 @@ func (r *Replica) install(snapshot *raftpb.Snapshot, update *journal.Update) (re
 	r.snapshots.copied = nil
 	replaced = r.folder
 	r.folder, r.store = copied.folder, copied.store
-	r.entryCache = entryCache{}
 	if err := r.adopt(copied.replay, snapshot.GetMetadata()); err != nil {
 		// The copy has been verified, so this is not damage: this release cannot read what the
 		// other replica has written.

@@ -21,7 +21,7 @@ func probingLeader(t *testing.T, log *raft.MemoryStorage) *Replica {
 	_ = node.Campaign()
 	node.Advance(node.Ready())
 	answer(node, raftpb.MsgVoteResp)
-	return &Replica{state: state{cfg: Config{Limits: &limits.Node{LargeEntryBytes: 100, UncommittedBytes: 500}}, raft: node}}
+	return &Replica{state: state{cfg: Config{Limits: &limits.Node{LendBytes: 100, LargeEntryBytes: 100, MessageBytes: 100, UncommittedBytes: 500}}, raft: node}}
 }
 
 func answer(node *raft.RawNode, kind raftpb.MessageType) {
@@ -36,54 +36,17 @@ func TestLargeProposalsAreNotCopiedAndTravelAlone(t *testing.T) {
 	answer(r.raft, raftpb.MsgHeartbeatResp)
 	ready := r.raft.Ready()
 	var sent []*byte
-	for _, m := range r.replaceStandIns(ready.Messages) {
-		if len(m.Entries) != 1 || m.Entries[0].GetIndex() != m.GetIndex()+1 {
-			t.Fatalf("a follower gets %v", m)
-		} else if data := m.Entries[0].Data; len(data) > 0 {
-			sent = append(sent, &data[0])
+	r.replaceStandIns(ready.Messages)
+	for _, m := range ready.Messages {
+		for i, e := range m.Entries {
+			if r.fitMessage(m.Entries[i:]) != 1 {
+				t.Fatalf("a follower gets %v", m.Entries[i:])
+			} else if len(e.Data) > 0 {
+				sent = append(sent, &e.Data[0])
+			}
 		}
 	}
 	if !slices.Equal(sent, []*byte{&a[0], &b[0]}) || !bytes.Equal(ready.Entries[2].Data, b) {
 		t.Errorf("%d entries are sent, and the log has %v", len(sent), ready.Entries)
-	}
-}
-
-func TestStandInsKeepFlowControl(t *testing.T) {
-	log := raft.NewMemoryStorage()
-	r, data := probingLeader(t, log), make([]byte, 50)
-	r.cfg.Limits = &limits.Node{LendBytes: 50, LargeEntryBytes: 100, MessageBytes: 100, InflightBytes: 200, UncommittedBytes: 5000}
-	acknowledge := func(index uint64) {
-		_ = r.raft.Step(&raftpb.Message{Type: raftpb.MsgAppResp.Enum(), From: new(uint64(2)), To: new(uint64(1)), Term: new(uint64(1)), Index: &index})
-	}
-	sent, shared := 0, 0
-	propose := func() {
-		if err := r.propose(data); err != nil {
-			t.Fatal(err)
-		}
-		ready := r.raft.Ready()
-		for _, m := range r.replaceStandIns(ready.Messages) {
-			for _, e := range m.Entries {
-				if sent += len(e.Data); len(e.Data) > 0 && &e.Data[0] == &data[0] {
-					shared++
-				}
-			}
-		}
-		_ = log.Append(ready.Entries)
-		r.raft.Advance(ready)
-	}
-	for i := range uint64(10) {
-		acknowledge(2 + i)
-		propose()
-	}
-	if shared != 10 {
-		t.Errorf("%d of 10 entries reach a quick follower without a copy", shared)
-	}
-	acknowledge(12)
-	sent = 0
-	for range 20 {
-		propose()
-	}
-	if sent != 300 {
-		t.Errorf("a silent follower is sent %d bytes, want 1.5 times the limit", sent)
 	}
 }

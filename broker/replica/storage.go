@@ -12,13 +12,11 @@ import (
 	"github.com/reprise-mq/reprise/broker/segment"
 )
 
-// storage implements raft.Storage. New entries come from the journal's in-memory copy, and older
-// ones from the segments. raft must not wait for the disk. So if entries are only on disk, storage
-// makes raft try again later:
+// storage implements raft.Storage. It has the entries of the journal's in-memory copy. raft must not wait
+// for the disk, so a feed sends the older ones, and storage turns raft away:
 //
-//  1. Entries starts to load the entries, and returns ErrCompacted.
+//  1. Entries returns ErrCompacted.
 //  2. raft asks for a snapshot instead, and gets ErrSnapshotTemporarilyUnavailable.
-//  3. After the load the follower gets a heartbeat. When it answers, raft asks for the entries again.
 //
 // Any other error would make raft panic.
 type storage struct{ r *Replica }
@@ -69,32 +67,28 @@ func (s storage) Term(index uint64) (uint64, error) {
 	return 0, raft.ErrUnavailable
 }
 
-// Entries returns the entries lo to hi-1. If they are not in memory, it starts to load them, and
-// returns an error.
+// Entries returns the entries lo to hi-1. It returns an error if they are not in memory.
 func (s storage) Entries(lo, hi, maxSize uint64) ([]*raftpb.Entry, error) {
 	r := s.r
-	r.entryCache.missed = false
+	r.missed = false
 	if api.Index(lo) >= r.image.First() {
 		return r.image.Entries(api.Index(lo), api.Index(hi), maxSize), nil
 	}
 	if r.store == nil || api.Index(lo) <= r.store.First() {
 		return nil, raft.ErrCompacted
 	}
-	if entries := r.olderEntries(lo); len(entries) > 0 {
-		return limitEntries(entries, hi, maxSize), nil
-	}
-	r.entryCache.missed = true
+	r.missed, r.misses = true, r.misses+1
 	return nil, raft.ErrCompacted
 }
 
 // Snapshot returns a snapshot that lists the segment files of the whole log, up to the last applied
-// entry. It tells raft to try again later if older entries are being loaded, a configuration change
+// entry. It tells raft to try again later if the entries that it lacks are on disk, a configuration change
 // is being applied, or a file is missing.
 func (s storage) Snapshot() (*raftpb.Snapshot, error) {
 	r := s.r
 	_, lacks := r.missingFile()
-	if r.entryCache.missed || r.store == nil || r.applyingConf || lacks {
-		r.entryCache.missed = false
+	if r.missed || r.store == nil || r.applyingConf || lacks {
+		r.missed = false
 		return nil, raft.ErrSnapshotTemporarilyUnavailable
 	}
 	return &raftpb.Snapshot{
@@ -105,20 +99,6 @@ func (s storage) Snapshot() (*raftpb.Snapshot, error) {
 			ConfState: r.conf,
 		},
 	}, nil
-}
-
-// limitEntries returns the entries below index hi, up to maxSize bytes. The first entry may be
-// larger than maxSize.
-func limitEntries(entries []*raftpb.Entry, hi, maxSize uint64) []*raftpb.Entry {
-	size, n := uint64(0), 0
-	for _, e := range entries {
-		size += uint64(proto.Size(e))
-		if e.GetIndex() >= hi || n > 0 && size > maxSize {
-			break
-		}
-		n++
-	}
-	return append([]*raftpb.Entry(nil), entries[:n]...)
 }
 
 func unmarshal(data []byte, m proto.Message) error {

@@ -38,10 +38,9 @@ func (r *Replica) Tick(ticks int) {
 	if r.role.State == raft.StateLeader {
 		r.pumpIfReady()
 	}
-	r.dropLargeWindows()
-	if r.cacheAge += ticks; r.cacheAge >= r.cfg.Limits.CacheTicks {
+	if r.cacheAge += ticks; r.cacheAge >= r.cfg.Limits.CacheTicks && r.store != nil {
 		r.cacheAge = 0
-		r.dropCaches()
+		r.store.DropCaches()
 	}
 }
 
@@ -72,17 +71,6 @@ func (r *Replica) electionTimeout() int {
 func (r *Replica) TickSlowly(ticks int) {
 	r.cacheAge += ticks - heartbeatTicks
 	r.Tick(heartbeatTicks)
-}
-
-// dropCaches drops the caches of a log that was not used since the last call.
-func (r *Replica) dropCaches() {
-	if r.store != nil {
-		r.store.DropCaches()
-	}
-	if !r.entryCache.loading() && !r.entryCache.used {
-		r.entryCache.windows = nil
-	}
-	r.entryCache.used = false
 }
 
 // step hands a message to raft. It ignores raft's errors: they only say that raft dropped the

@@ -83,4 +83,5 @@ var names = []string{
 	"transaction request on another connection",
 	"transaction request on probation",
 	"transaction timed out",
+	"write has waited for room",
 }

@@ -80,6 +80,7 @@ var thresholds = []threshold{
 	{"node.LendBytes", 32, kibi},
 	{"node.LargeEntryBytes", 128, 4 * kibi},
 	{"node.LaneBytes", 2 * kibi, 64 * kibi},
+	{"node.WindowBytes", 2 * kibi, 16 * kibi},
 	{"node.CheckBytes", 64, 2 * kibi},
 	{"node.JobBytes", 64, kibi},
 	{"node.UncheckedBytes", 2 * kibi, 32 * kibi},

@@ -40,4 +40,5 @@ func scaleDown(l *limits.Node) {
 	} {
 		*size /= factor
 	}
+	l.WindowBytes /= factor / 2 // headers do not shrink, and a batch of one short record must count as small
 }

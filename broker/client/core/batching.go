@@ -41,10 +41,14 @@ func (w *partitionWriter) batchBytes() int {
 
 // adjustLimit doubles the writer's batch size limit when a batch that is more than half full is
 // acknowledged quickly, and halves the limit after a slow attempt. The limit starts low, because on
-// a slow link large batches would time out before they are transmitted.
+// a slow link large batches would time out before they are transmitted. It also sets the writer's patience.
 func (w *partitionWriter) adjustLimit(b *inflightBatch, r *api.Response) {
 	config := &w.client.config
-	switch took := w.client.clock.Now() - b.sentAt; {
+	took := w.client.clock.Now() - b.sentAt
+	if w.patience = 0; r.Error == nil || r.Error.Code == api.Code_TIMED_OUT && r.Error.LeaderAddress == "" {
+		w.patience = 2 * took
+	}
+	switch {
 	case took > config.AttemptTimeout/2:
 		w.limit = max(w.limit/2, config.BatchBytes)
 	case took < config.AttemptTimeout/16 && r.Error == nil && b.bytes > w.limit/2:

@@ -153,7 +153,7 @@ func (w *partitionWriter) sendBatch(b *inflightBatch, to env.Endpoint, now env.T
 	b.sentAt = now
 	w.attempts++
 	b.attemptNumber, b.wasOldest = w.attempts, w.inflight[0] == b
-	timeout := max(expirySlack, min(w.attemptTimeout(b)+transferTime(b.bytes), b.deadline()-now))
+	timeout := max(expirySlack, min(max(w.attemptTimeout(b), w.patience)+transferTime(b.bytes), b.deadline()-now))
 	request := api.NewRequest(b.request)
 	b.attempt = w.client.network.sendChange(to, request, timeout, func(r *api.Response) { w.handleResponse(b, to, r) })
 	b.attempt.retry = b.attempts > 1

@@ -51,6 +51,9 @@ type partitionWriter struct {
 	// limit is the size of a full batch in bytes, unless the topic's max.message.bytes is lower.
 	// adjustLimit adapts it to the speed of the answers.
 	limit int
+	// patience is the least timeout of the next attempt: twice as long as the last one took. Without it, a node
+	// that needs longer than AttemptTimeout would get each batch again and again.
+	patience env.Time
 	// movable: the queue or a batch has records that may go to another partition.
 	movable bool
 	// lookingUp is set while the writer waits for a look-up of the topic.

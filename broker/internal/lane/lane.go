@@ -1,6 +1,6 @@
 // Package lane carries large raft entries from one node to another in parts, a few at a time. As one
 // message, 50 MiB would hold up the heartbeats of all groups on its link for longer than an election
-// timeout, and be copied twice for each follower.
+// timeout, and be copied twice for each follower. On a slow link, smaller entries count as large too.
 //
 // A lane only delays or drops appends, as a network may, and raft repeats them. But it repeats parts
 // itself, or an entry of many parts would hardly ever cross a link that loses or reorders messages.
@@ -17,10 +17,11 @@ import (
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/limits"
+	"github.com/reprise-mq/reprise/broker/peerbatch"
 )
 
 const (
-	// A part has 1/minParts of limits.Node.LargeEntryBytes, or 1/maxParts of its entry if that is more.
+	// A part has at most 1/minParts of limits.Node.LargeEntryBytes, or 1/maxParts of its entry if that is more.
 	minParts, maxParts = 4, 128
 	// windowParts limits the parts that are not acknowledged.
 	windowParts = 8
@@ -41,10 +42,11 @@ type Sender struct {
 	limits *limits.Node
 	// queue has the appends with a large entry, and those that must not overtake them. bytes is the size
 	// of their entries.
-	queue []Append
+	queue []queued
 	bytes int
-	// offset is how much of the first append's entry is sent.
+	// offset is how much of the first append's entry is sent, and first is the part at its offset 0.
 	offset int
+	first  *api.EntryPart
 	// window has the parts after the number acknowledged. The first inFlight of them are on their way.
 	window       []sentPart
 	acknowledged uint64
@@ -52,6 +54,11 @@ type Sender struct {
 	// waited counts the ticks since acknowledged has risen.
 	waited   int
 	queryDue bool
+}
+
+type queued struct {
+	Append
+	inParts bool
 }
 
 // sentPart is a result of Next.
@@ -66,8 +73,9 @@ func NewSender(l *limits.Node, nonce uint64) *Sender {
 	return &Sender{limits: l, acknowledged: nonce / 2}
 }
 
-// Take reports whether a message is the lane's business. The caller sends all others itself.
-func (s *Sender) Take(group api.GroupID, m *raftpb.Message) bool {
+// Take reports whether a message is the lane's business. The caller sends all others itself. slow says
+// that the link should not carry the message in one piece, whatever its size.
+func (s *Sender) Take(group api.GroupID, m *raftpb.Message, slow bool) bool {
 	if m.GetType() != raftpb.MsgApp {
 		return false
 	}
@@ -76,31 +84,37 @@ func (s *Sender) Take(group api.GroupID, m *raftpb.Message) bool {
 		follows = follows || a.Group == group
 		repeats = repeats || a.Group == group && hasSameEntries(a.Message, m)
 	}
-	if !follows && !s.isLarge(m) {
+	// raft sends an entry above limits.Node.MessageBytes alone.
+	inParts := len(m.Entries) == 1 && (slow || len(m.Entries[0].Data) > s.limits.LargeEntryBytes)
+	if !follows && !inParts {
 		return false
 	}
-	if !repeats && s.bytes < s.limits.LaneBytes {
-		s.queue, s.bytes = append(s.queue, Append{group, withEntries(m, slices.Clone(m.Entries))}), s.bytes+dataBytes(m)
+	if !repeats {
+		a := Append{group, peerbatch.WithEntries(m, slices.Clone(m.Entries))}
+		s.queue, s.bytes = append(s.queue, queued{a, inParts}), s.bytes+dataBytes(m)
 	}
 	return true
 }
 
+// Ready reports whether Next would return something.
+func (s *Sender) Ready() bool {
+	return s.inFlight < len(s.window) || s.queryDue || len(s.queue) > 0 && (!s.queue[0].inParts || len(s.window) < windowParts)
+}
+
 // Next returns what may be sent now: a part, a whole append, or neither. The last part of an entry comes
-// together with its append, which lacks the data.
-func (s *Sender) Next() (*api.EntryPart, Append) {
+// together with its append, which lacks the data. A new part has at most partBytes.
+func (s *Sender) Next(partBytes int) (*api.EntryPart, Append) {
 	switch {
+	case !s.Ready():
+		return nil, Append{}
 	case s.inFlight < len(s.window): // after a gap
 	case s.queryDue:
 		s.queryDue = false
 		return &api.EntryPart{Number: s.lastNumber()}, Append{}
-	case len(s.queue) == 0:
-		return nil, Append{}
-	case !s.isLarge(s.queue[0].Message):
+	case !s.queue[0].inParts:
 		return nil, s.pop()
-	case len(s.window) == windowParts:
-		return nil, Append{}
 	default:
-		s.window = append(s.window, s.cut())
+		s.window = append(s.window, s.cut(partBytes))
 	}
 	next := s.window[s.inFlight]
 	s.inFlight++
@@ -110,12 +124,16 @@ func (s *Sender) Next() (*api.EntryPart, Append) {
 func (s *Sender) lastNumber() uint64 { return s.acknowledged + uint64(len(s.window)) }
 
 // cut takes the next part off the first append's entry.
-func (s *Sender) cut() sentPart {
+func (s *Sender) cut(bytes int) sentPart {
 	e := s.queue[0].Message.Entries[0]
-	end := min(s.offset+max(s.limits.LargeEntryBytes/minParts, len(e.Data)/maxParts), len(e.Data))
+	bytes = min(bytes, max(s.limits.LargeEntryBytes/minParts, len(e.Data)/maxParts))
+	if s.offset > 0 && s.first.Number > s.acknowledged {
+		bytes = min(bytes, len(s.first.Data)) // the receiver has memory only for a window of such parts
+	}
+	end := min(s.offset+bytes, len(e.Data))
 	part := &api.EntryPart{Number: s.lastNumber() + 1, Data: e.Data[s.offset:end]}
 	if s.offset == 0 {
-		part.Size = uint64(len(e.Data))
+		part.Size, s.first = uint64(len(e.Data)), part
 	}
 	if s.offset = end; end < len(e.Data) {
 		return sentPart{part: part}
@@ -156,28 +174,24 @@ func (s *Sender) Drop() { *s = Sender{limits: s.limits, acknowledged: s.lastNumb
 // Bytes returns the size of the entries in the lane.
 func (s *Sender) Bytes() int { return s.bytes }
 
-func (s *Sender) pop() Append {
-	a := s.queue[0]
-	s.queue[0] = Append{}
-	s.queue, s.bytes, s.offset = s.queue[1:], s.bytes-dataBytes(a.Message), 0
-	return a
+// Waiting returns Bytes without the first append.
+func (s *Sender) Waiting() int {
+	if len(s.queue) == 0 {
+		return 0
+	}
+	return s.bytes - dataBytes(s.queue[0].Message)
 }
 
-// isLarge looks only at single entries, because raft sends one above limits.Node.MessageBytes alone.
-func (s *Sender) isLarge(m *raftpb.Message) bool {
-	return len(m.Entries) == 1 && len(m.Entries[0].Data) > s.limits.LargeEntryBytes
+func (s *Sender) pop() Append {
+	a := s.queue[0].Append
+	s.queue[0] = queued{}
+	s.queue, s.bytes, s.offset, s.first = s.queue[1:], s.bytes-dataBytes(a.Message), 0, nil
+	return a
 }
 
 // hasSameEntries recognizes a probe, which raft repeats after each heartbeat.
 func hasSameEntries(a, b *raftpb.Message) bool {
 	return a.GetTo() == b.GetTo() && a.GetTerm() == b.GetTerm() && a.GetIndex() == b.GetIndex() && len(a.Entries) == len(b.Entries)
-}
-
-func withEntries(m *raftpb.Message, entries []*raftpb.Entry) *raftpb.Message {
-	return &raftpb.Message{
-		Type: raftpb.MsgApp.Enum(), From: new(m.GetFrom()), To: new(m.GetTo()), Term: new(m.GetTerm()),
-		LogTerm: new(m.GetLogTerm()), Index: new(m.GetIndex()), Commit: new(m.GetCommit()), Entries: entries,
-	}
 }
 
 func dataBytes(m *raftpb.Message) (bytes int) {

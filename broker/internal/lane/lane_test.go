@@ -13,14 +13,14 @@ import (
 	"github.com/reprise-mq/reprise/broker/peerbatch"
 )
 
-func newSender() *Sender { return NewSender(&limits.Node{LargeEntryBytes: 16, LaneBytes: 1000}, 77) }
+func newSender() *Sender { return NewSender(&limits.Node{LargeEntryBytes: 16}, 77) }
 
 func appendOf(index uint64, size int) *raftpb.Message {
 	data := make([]byte, size)
 	for i := range data {
 		data[i] = byte(i) + byte(index)
 	}
-	return withEntries(&raftpb.Message{Index: &index}, []*raftpb.Entry{{Index: new(index + 1), Data: data}})
+	return peerbatch.WithEntries(&raftpb.Message{Index: &index}, []*raftpb.Entry{{Index: new(index + 1), Data: data}})
 }
 
 func TestWhatALaneTakes(t *testing.T) {
@@ -38,15 +38,14 @@ func TestWhatALaneTakes(t *testing.T) {
 		{"small behind it", 1, appendOf(3, 1), true, 601},
 		{"a heartbeat", 1, &raftpb.Message{Type: raftpb.MsgHeartbeat.Enum()}, false, 601},
 		{"small of another group", 2, appendOf(1, 1), false, 601},
-		{"over the limit", 2, appendOf(2, 600), true, 1201},
-		{"beyond it", 3, appendOf(2, 600), true, 1201},
+		{"large of another group", 2, appendOf(2, 600), true, 1201},
 	} {
-		if taken := s.Take(step.group, step.m); taken != step.taken || s.Bytes() != step.bytes {
+		if taken := s.Take(step.group, step.m, false); taken != step.taken || s.Bytes() != step.bytes {
 			t.Errorf("%s: taken %v, %d bytes", step.name, taken, s.Bytes())
 		}
 	}
 	parts := 0
-	for part, _ := s.Next(); part != nil; part, _ = s.Next() {
+	for part, _ := s.Next(100); part != nil; part, _ = s.Next(100) {
 		parts++
 	}
 	if parts != windowParts {
@@ -70,10 +69,10 @@ func transfer(s *Sender, r *Receiver, part *api.EntryPart, ends Append) Append {
 func TestEntryCrossesALossyLink(t *testing.T) {
 	s, r, random := newSender(), &Receiver{}, rand.New(rand.NewPCG(1, 2))
 	for period := 3; period < 120; period++ {
-		s.Take(1, appendOf(1, 400))
+		s.Take(1, appendOf(1, 400), false)
 		var got Append
 		for sent := 1; got.Message == nil && sent < 10_000; sent++ {
-			if part, a := s.Next(); part == nil {
+			if part, a := s.Next(100); part == nil {
 				s.Tick()
 			} else if sent == 1 || random.IntN(period) != 0 { // the first part tells where the numbers begin
 				got = transfer(s, r, part, a)
@@ -82,17 +81,17 @@ func TestEntryCrossesALossyLink(t *testing.T) {
 		if !proto.Equal(got.Message, appendOf(1, 400)) {
 			t.Fatalf("with one of %d messages lost: %v", period, got)
 		}
-		s.Take(1, appendOf(2, 400))
-		s.Next()
+		s.Take(1, appendOf(2, 400), false)
+		s.Next(100)
 		s.Drop() // the next entry must not wait for this part
 	}
 }
 
 func TestSenderWaitsForTheReceiversMemory(t *testing.T) {
 	s, r, sent := newSender(), &Receiver{}, 0
-	s.Take(1, appendOf(1, 400))
+	s.Take(1, appendOf(1, 400), false)
 	var jobs []func()
-	for part, _ := s.Next(); part != nil; part, _ = s.Next() {
+	for part, _ := s.Next(100); part != nil; part, _ = s.Next(100) {
 		r.Add(part)
 		r.Allocate(func(work, done func()) { jobs = append(jobs, func() { work(); done() }) }, func() { s.Acknowledge(r.Last()) })
 		s.Acknowledge(r.Last())
@@ -103,7 +102,7 @@ func TestSenderWaitsForTheReceiversMemory(t *testing.T) {
 	}
 	jobs[0]()
 	var got Append
-	for part, ends := s.Next(); part != nil; part, ends = s.Next() {
+	for part, ends := s.Next(100); part != nil; part, ends = s.Next(100) {
 		got = transfer(s, r, part, ends)
 	}
 	if got.Message == nil || !bytes.Equal(got.Message.Entries[0].Data, appendOf(1, 400).Entries[0].Data) {
@@ -113,9 +112,9 @@ func TestSenderWaitsForTheReceiversMemory(t *testing.T) {
 
 func TestSilentReceiverGetsNothingTwice(t *testing.T) {
 	s, sent := newSender(), 0
-	s.Take(1, appendOf(1, 400))
+	s.Take(1, appendOf(1, 400), false)
 	for range idleTicks {
-		for part, _ := s.Next(); part != nil; part, _ = s.Next() {
+		for part, _ := s.Next(100); part != nil; part, _ = s.Next(100) {
 			sent += len(part.Data)
 		}
 		s.Tick()
@@ -133,7 +132,7 @@ func FuzzLane(f *testing.F) {
 	f.Fuzz(func(t *testing.T, sizes, copies []byte) {
 		s, r, last, missing, lossless := newSender(), Receiver{}, -1, 0, len(copies) == 0
 		for i, size := range sizes[:min(len(sizes), 4)] {
-			if s.Take(1, appendOf(uint64(i), int(size))) {
+			if s.Take(1, appendOf(uint64(i), int(size)), false) {
 				missing++
 			}
 		}
@@ -148,7 +147,7 @@ func FuzzLane(f *testing.F) {
 			last, missing = int(i), missing-1
 		}
 		for ; len(s.queue)+len(s.window) > 0; s.Tick() {
-			part, a := s.Next()
+			part, a := s.Next(100)
 			if part == nil {
 				arrive(a)
 				continue
@@ -163,4 +162,25 @@ func FuzzLane(f *testing.F) {
 			t.Errorf("%d bytes are left, and %d appends are missing", s.Bytes(), missing)
 		}
 	})
+}
+
+func TestPartsFollowTheLink(t *testing.T) {
+	s, r := NewSender(limits.DefaultNode(), 77), &Receiver{}
+	s.Take(1, appendOf(1, 400), true)
+	var got Append
+	for _, size := range []int{2, 200} { // the link gets faster before the receiver has memory
+		var parts []sentPart
+		for most := size; s.Ready(); most = 200 {
+			part, ends := s.Next(most)
+			if parts = append(parts, sentPart{part, ends}); len(part.Data) > size {
+				t.Errorf("a part has %d bytes, want at most %d", len(part.Data), size)
+			}
+		}
+		for _, p := range parts {
+			got = transfer(s, r, p.part, p.ends)
+		}
+	}
+	if !proto.Equal(got.Message, appendOf(1, 400)) {
+		t.Errorf("got %v", got.Message)
+	}
 }

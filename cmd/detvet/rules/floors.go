@@ -63,6 +63,7 @@ var plan = map[string]int{
 
 	"broker/internal/jobs":   3,
 	"broker/internal/detour": 3,
+	"broker/internal/flow":   3,
 	"broker/internal/lane":   3,
 	"broker/journal":         3,
 	"broker/segment":         3,

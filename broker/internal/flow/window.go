@@ -1,0 +1,140 @@
+// Package flow is a node's flow control. A Window limits the bytes on their way over a link or to the
+// disk, a Link shares its window among the raft groups, and a Gate makes writes wait. The package only
+// counts and gives turns. It holds no records, and does no I/O. docs/design/flow.md has the reasons.
+package flow
+
+import (
+	"sort"
+
+	"github.com/reprise-mq/reprise/broker/env"
+)
+
+const (
+	// A mark follows each 1/marksPerWindow of a window.
+	marksPerWindow = 8
+	// A window that has held nothing back for unusedTicks is halved, because its rate may be outdated.
+	unusedTicks = 40
+)
+
+// Mark is a position in the bytes that have passed a window. It is never 0.
+type Mark uint64
+
+// Window limits the bytes that are sent and not acknowledged. Its size follows the round trip: it is as
+// large as it can be with a queue of about Target.
+type Window struct {
+	// Least and Most bound the size. Least wins.
+	Least, Most int
+	Target      env.Time
+
+	size int
+	// acknowledged <= marked <= sent.
+	acknowledged, marked, sent Mark
+	// timed is the mark whose round trip is being measured. Its zero value is none.
+	timed sample
+	// base is the round trip without this window's queue. It is negative while unknown.
+	base env.Time
+	// wanted: the size has held something back since the last sample. unused counts the ticks since it has.
+	wanted bool
+	unused int
+}
+
+type sample struct {
+	mark     Mark
+	at       env.Time
+	inFlight int
+}
+
+// NewWindow returns a window of the least size. nonce must differ from one start of the node to the
+// next, so that an old acknowledgement matches no mark.
+func NewWindow(least, most int, target env.Time, nonce uint64) *Window {
+	w := &Window{Least: least, Most: most, Target: target, sent: Mark(nonce >> 16)}
+	w.Reset()
+	return w
+}
+
+// Reset forgets the bytes in flight, and all measurements.
+func (w *Window) Reset() {
+	w.acknowledged, w.marked, w.size, w.timed, w.base = w.sent, w.sent, w.Least, sample{}, -1
+}
+
+// Size returns the present limit.
+func (w *Window) Size() int { return w.size }
+
+// Add counts bytes as sent.
+func (w *Window) Add(bytes int) { w.sent += Mark(bytes) }
+
+// HasRoom reports whether more may be sent. Ask only if there is more, because a refusal lets the window grow.
+func (w *Window) HasRoom() bool { return w.fits(w.inFlight()) }
+
+func (w *Window) inFlight() int { return int(w.sent - w.acknowledged) }
+
+func (w *Window) fits(bytes int) bool {
+	if bytes >= w.size {
+		w.wanted, w.unused = true, 0
+	}
+	return bytes < w.size
+}
+
+// Unmarked returns the bytes since the last mark.
+func (w *Window) Unmarked() int { return int(w.sent - w.marked) }
+
+// Mark returns the mark to send behind the bytes so far, or 0 if none is due.
+func (w *Window) Mark(clock env.Clock) Mark {
+	if w.Unmarked()*marksPerWindow < w.size {
+		return 0
+	}
+	if w.marked = w.sent; w.timed.mark == 0 {
+		w.timed = sample{w.marked, clock.Now(), w.inFlight()}
+	}
+	return w.marked
+}
+
+// Acknowledge notes that the bytes before a mark have arrived or are lost. It reports whether that is news.
+func (w *Window) Acknowledge(m Mark, now env.Time) bool {
+	if m <= w.acknowledged || m > w.marked {
+		return false
+	}
+	if w.acknowledged = m; w.timed.mark != 0 && m >= w.timed.mark {
+		w.resize(now-w.timed.at, w.timed.inFlight)
+		w.timed, w.wanted = sample{}, false
+	}
+	return true
+}
+
+// resize changes the size by a factor of two at most.
+func (w *Window) resize(roundTrip env.Time, inFlight int) {
+	if w.base < 0 || roundTrip < w.base {
+		w.base = roundTrip
+	}
+	size, allowed := int64(w.size), w.allowedQueue()
+	switch queued := roundTrip - w.base; {
+	case queued > allowed && w.size == w.Least:
+		// The route may have become longer. Without a new base, the window would never grow again.
+		w.base += w.Target / 4
+	case queued > allowed:
+		size = (size + scale(size, w.base+allowed, roundTrip)) / 2
+	case w.wanted:
+		size = min(2*size, max(size, (size+scale(int64(inFlight), allowed, queued))/2)+int64(w.Least/8))
+	}
+	w.size = max(w.Least, int(min(size, int64(w.Most))))
+}
+
+// allowedQueue is Target * (1/2 + 2*sqrt(Least/size)). A small window accepts a longer queue than a large one. So
+// windows at one bottleneck become equal, and other traffic cannot starve them.
+func (w *Window) allowedQueue() env.Time {
+	const unit = 256
+	root := sort.Search(unit, func(r int) bool { return int64(r*r)*int64(w.size) >= unit*unit*int64(w.Least) })
+	return w.Target/2 + 2*w.Target*env.Time(root)/unit
+}
+
+// scale returns bytes*a/b. It counts microseconds, so that the product does not overflow.
+func scale(bytes int64, a, b env.Time) int64 {
+	return bytes * int64(a/env.Microsecond) / max(int64(b/env.Microsecond), 1)
+}
+
+// Tick shrinks a window that is not used.
+func (w *Window) Tick() {
+	if w.unused++; w.unused >= unusedTicks {
+		w.size, w.wanted, w.unused = max(w.size/2, w.Least), false, 0
+	}
+}

@@ -1,0 +1,225 @@
+package replica
+
+import (
+	"slices"
+
+	"go.etcd.io/raft/v3"
+	"go.etcd.io/raft/v3/raftpb"
+	"go.etcd.io/raft/v3/tracker"
+
+	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/internal/flow"
+	"github.com/reprise-mq/reprise/broker/peerbatch"
+)
+
+// feed sends a leader's log to a follower whose log is known to match (tracker.StateReplicate).
+//
+// raft sends appends whether or not the link has room. The feed passes one on if it has. Otherwise it drops
+// the append, waits for a turn, and then takes the entries from the log again, in memory or on disk. So a
+// slow follower costs no memory, and gets each entry once. This is safe because a leader's log only grows
+// during its term: raft could have sent each of these appends itself.
+type feed struct {
+	to, term uint64
+	link     *flow.Link
+	// sent is the last entry that was given to the link, or that the follower has.
+	sent uint64
+	// inflight counts the real bytes, where raft counts stand-ins.
+	inflight *tracker.Inflights
+	// waiting: the feed waits for a turn, or for the load in its turn.
+	waiting bool
+}
+
+// loadedMessages is for how many raft messages a turn may load entries.
+const loadedMessages = 4
+
+func (r *Replica) feedOf(to, term uint64) *feed {
+	for _, f := range r.feeds {
+		if f.to == to && f.term == term {
+			return f
+		}
+	}
+	return nil
+}
+
+func (r *Replica) endFeed(to uint64) {
+	r.feeds = slices.DeleteFunc(r.feeds, func(f *feed) bool { return f.to == to })
+}
+
+// progressOf returns what this replica knows of a member, if it leads in the given term.
+func (r *Replica) progressOf(id, term uint64) (progress tracker.Progress, ok bool) {
+	if s := r.raft.BasicStatus(); r.closed || s.RaftState != raft.StateLeader || s.GetTerm() != term {
+		return progress, false
+	}
+	r.raft.WithProgress(func(peer uint64, _ raft.ProgressType, p tracker.Progress) {
+		if peer == id {
+			progress, ok = p, true
+		}
+	})
+	return progress, ok
+}
+
+// stepAnswer hands raft a follower's answer to an append or a heartbeat, and updates the follower's feed.
+func (r *Replica) stepAnswer(m *raftpb.Message) {
+	misses := r.misses
+	r.step(m)
+	from, term, answersAppend := m.GetFrom(), m.GetTerm(), m.GetType() == raftpb.MsgAppResp
+	f := r.feedOf(from, term)
+	if f != nil && m.GetReject() {
+		r.endFeed(from)
+		f = nil
+	}
+	if f == nil && answersAppend {
+		f = r.beginFeed(from, term)
+	}
+	switch {
+	case f != nil && answersAppend && !m.GetReject():
+		f.inflight.FreeLE(m.GetIndex())
+		f.sent = max(f.sent, m.GetIndex())
+		r.awaitTurn(f, uint64(r.image.Last()))
+	case r.misses != misses && (!answersAppend || m.GetReject()):
+		// raft wanted to probe the follower, but sends nothing if the entries are on disk.
+		if p, ok := r.progressOf(from, term); ok {
+			r.sendAppend(r.newAppend(from, p.Next-1, nil))
+		}
+	}
+}
+
+// beginFeed returns a new feed, or nil if raft still probes the follower.
+func (r *Replica) beginFeed(to, term uint64) *feed {
+	p, ok := r.progressOf(to, term)
+	link := r.cfg.Links.To(r.cfg.Group, api.ReplicaID(to))
+	if !ok || p.State != tracker.StateReplicate || link == nil {
+		return nil
+	}
+	r.feeds = slices.DeleteFunc(r.feeds, func(f *feed) bool { return !r.isCurrent(f) })
+	limits := r.cfg.Limits
+	f := &feed{to: to, term: term, link: link, sent: p.Match, inflight: tracker.NewInflights(limits.InflightMessages, uint64(limits.InflightBytes))}
+	r.feeds = append(r.feeds, f)
+	return f
+}
+
+func (r *Replica) isCurrent(f *feed) bool {
+	_, ok := r.progressOf(f.to, f.term)
+	return ok && r.feedOf(f.to, f.term) == f
+}
+
+// sendAppend sends an append of raft, or sees to it that its entries follow later.
+func (r *Replica) sendAppend(m *raftpb.Message) {
+	f := r.feedOf(m.GetTo(), m.GetTerm())
+	switch {
+	case f == nil:
+		r.sendProbe(m)
+	case f.waiting:
+	case m.GetIndex() == f.sent && r.mayPass(f, m):
+		r.feed(f, m)
+	case r.awaitTurn(f, max(m.GetIndex()+uint64(len(m.Entries)), uint64(r.image.Last()))):
+	case r.canFeed(f):
+		// An empty append tells the commit index, and is refused if an earlier one was lost.
+		r.feed(f, r.newAppend(f.to, f.sent, nil))
+	}
+}
+
+// sendProbe sends an append that the follower may refuse. It goes without its entries unless they are small,
+// because raft repeats it after each heartbeat.
+func (r *Replica) sendProbe(m *raftpb.Message) {
+	link, bytes := r.cfg.Links.To(r.cfg.Group, api.ReplicaID(m.GetTo())), peerbatch.AppendBytes(m.Entries)
+	if link == nil || !link.IsSmall(bytes) || !link.Admits(bytes) {
+		m = peerbatch.WithEntries(m, nil)
+	}
+	r.dropHeldCommit(m.GetTo())
+	r.cfg.Host.Transmit(r.cfg.Group, m)
+}
+
+func (r *Replica) mayPass(f *feed, m *raftpb.Message) bool {
+	return len(m.Entries) == 0 ||
+		!f.inflight.Full() && r.fitMessage(m.Entries) == len(m.Entries) && f.link.Admits(peerbatch.AppendBytes(m.Entries))
+}
+
+// fitMessage returns how many entries go into the next append. A large one must travel alone.
+func (r *Replica) fitMessage(entries []*raftpb.Entry) int {
+	room := min(r.cfg.Limits.MessageBytes, r.cfg.Limits.LargeEntryBytes)
+	for i, e := range entries {
+		if room -= len(e.Data); room < 0 {
+			return max(i, 1)
+		}
+	}
+	return len(entries)
+}
+
+// feed gives the link the append that follows f.sent, and returns its size.
+func (r *Replica) feed(f *feed, m *raftpb.Message) int {
+	bytes := peerbatch.AppendBytes(m.Entries)
+	if len(m.Entries) > 0 {
+		f.sent += uint64(len(m.Entries))
+		f.inflight.Add(f.sent, uint64(bytes))
+	}
+	if !r.holdCommit(m) {
+		r.cfg.Host.Transmit(r.cfg.Group, m)
+	}
+	return bytes
+}
+
+// awaitTurn queues a feed at its link if it can send entries up to last. It reports whether the feed waits.
+func (r *Replica) awaitTurn(f *feed, last uint64) bool {
+	if !f.waiting && f.sent < last && !f.inflight.Full() {
+		class, urgent := r.classOf(f), r.cfg.Group == api.MetaGroup || r.raft.BasicStatus().LeadTransferee == f.to
+		f.waiting = true
+		f.link.Await(class, urgent, func(bytes int, done func(int)) { r.takeTurn(f, class, bytes, done) })
+	}
+	return f.waiting
+}
+
+func (r *Replica) classOf(f *feed) flow.Class {
+	if api.Index(f.sent+1) < r.image.First() {
+		return flow.CatchUp
+	}
+	return flow.Live
+}
+
+// canFeed reports whether a feed is current, and the log still has its next entry. If retention has dropped
+// that, the feed ends, and raft sends a snapshot.
+func (r *Replica) canFeed(f *feed) bool {
+	if r.isCurrent(f) && api.Index(f.sent) < r.store.First() {
+		r.Unreachable(api.ReplicaID(f.to))
+	}
+	return r.isCurrent(f)
+}
+
+// takeTurn is a feed's flow.Turn.
+func (r *Replica) takeTurn(f *feed, class flow.Class, bytes int, done func(int)) {
+	next := api.Index(f.sent + 1)
+	send := func(entries []*raftpb.Entry, err error) {
+		sent := 0
+		// After an error, the answer to the next heartbeat brings another turn.
+		if f.waiting = false; r.canFeed(f) && err == nil {
+			for len(entries) > 0 && entries[0].GetIndex() == f.sent+1 && !f.inflight.Full() {
+				n := r.fitMessage(entries)
+				sent, entries = sent+r.feed(f, r.newAppend(f.to, f.sent, entries[:n:n])), entries[n:]
+			}
+			r.awaitTurn(f, uint64(r.image.Last()))
+		}
+		done(sent)
+	}
+	switch {
+	case !r.canFeed(f):
+		done(0)
+	case class == flow.CatchUp && r.classOf(f) == flow.CatchUp:
+		declines := func() bool { return !r.isCurrent(f) || r.cfg.Links.Congested(r.cfg.Group, api.ReplicaID(f.to)) }
+		r.store.EntriesUnless(declines, next, min(bytes, loadedMessages*r.cfg.Limits.MessageBytes), send)
+	default: // the image has none if a checkpoint has taken them meanwhile
+		send(r.image.Entries(next, r.image.Last()+1, uint64(bytes)), nil)
+	}
+}
+
+// newAppend returns a leader's append of the entries after an index of its log.
+func (r *Replica) newAppend(to, after uint64, entries []*raftpb.Entry) *raftpb.Message {
+	status := r.raft.BasicStatus()
+	logTerm, err := storage{r}.Term(after)
+	if err != nil { // the entry is in the Ready that is being handled, so it is this leader's
+		logTerm = status.GetTerm()
+	}
+	return &raftpb.Message{
+		Type: raftpb.MsgApp.Enum(), From: new(uint64(r.cfg.ID)), To: &to, Term: new(status.GetTerm()),
+		Index: &after, LogTerm: &logTerm, Commit: new(status.GetCommit()), Entries: entries,
+	}
+}

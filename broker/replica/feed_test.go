@@ -1,0 +1,66 @@
+package replica_test
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/reprise-mq/reprise/broker/limits"
+	"github.com/reprise-mq/reprise/broker/replica"
+)
+
+func proposeMany(leader *node, count int) {
+	for i := range count {
+		leader.propose(fmt.Sprint("r", i))
+	}
+	leader.workUntilIdle()
+}
+
+func TestFullLinkDelaysEntriesAndRepeatsNone(t *testing.T) {
+	c := holdingCluster(t)
+	leader, before := c.nodes[0], c.entries
+	leader.link.Add(4 * leader.link.Size())
+	proposeMany(leader, 20)
+	c.tickLeaders(10 * heartbeat)
+	if c.entries != before || leader.link.Waiting() != 2 || !leader.replica.Leads() {
+		t.Fatalf("%d entries have passed a full window, and %d turns wait", c.entries-before, leader.link.Waiting())
+	}
+	leader.link.Reset()
+	c.tickLeaders(heartbeat)
+	if sent := c.entries - before; sent != 2*20 || len(c.acknowledged) != 20 {
+		t.Errorf("%d entries are sent to two followers, and %d of 20 records are acknowledged", sent, len(c.acknowledged))
+	}
+}
+
+func TestFollowerGetsEachOldEntryOnce(t *testing.T) {
+	c := holdingCluster(t)
+	leader, follower := c.nodes[0], c.nodes[2]
+	follower.cut = true
+	proposeMany(leader, 20)
+	leader.do((*replica.Replica).Checkpoint)
+	c.workUntilIdle()
+	before := c.entries
+	follower.cut = false
+	c.tickLeaders(3 * heartbeat)
+	if sent := c.entries - before; sent != 20 || len(follower.records()) != 20 {
+		t.Errorf("%d entries are sent, and the follower has %v", sent, follower.records())
+	}
+}
+
+// raft takes a stand-in for a few bytes, so its own limit would not hold.
+func TestSilentFollowerGetsOnlyInflightBytes(t *testing.T) {
+	c := holdingCluster(t)
+	leader, before := c.nodes[0], c.entries
+	c.nodes[1].cut, c.nodes[2].cut, leader.link.Least = true, true, 1<<30
+	leader.link.Reset()
+	data := make([]byte, limits.DefaultNode().InflightBytes/4)
+	leader.do(func(r *replica.Replica) {
+		for range 6 {
+			if err := r.Propose(data); err != nil {
+				t.Fatal(err)
+			}
+		}
+	})
+	if sent := c.entries - before; sent != 2*4 {
+		t.Errorf("two silent followers are sent %d entries, want 4 each", sent)
+	}
+}
