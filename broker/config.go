@@ -176,5 +176,7 @@ func (w World) newPools(me *self) (coding, copying *jobs.Pool) {
 		w.NewCodecs = func() batch.Codecs { return codecs }
 	}
 	none := func() batch.Codecs { return batch.Codecs{} }
-	return jobs.New(w.Workers, w.NewCodecs, me.limits.CheckBytes), jobs.New(w.Workers, none, me.limits.CheckBytes)
+	coding = jobs.New(w.Workers, w.NewCodecs, me.limits.CheckBytes)
+	coding.MaxGrowth = me.cfg.memoryShares().Uncommitted / 2
+	return coding, jobs.New(w.Workers, none, me.limits.CheckBytes)
 }

@@ -44,6 +44,11 @@ func (in *intake) isPlain() bool {
 	return batch.CompressionOf(in.request.GetBatch()) == batch.None && !in.converts(batch.None)
 }
 
+func (in *intake) grows() bool {
+	from := batch.CompressionOf(in.request.GetBatch())
+	return from != batch.None && in.converts(from)
+}
+
 func (in *intake) converts(from batch.Compression) bool {
 	return in.Packs && in.Packing.Compression != from
 }

@@ -33,17 +33,26 @@ func (h *handlers) produce(c caller, q *api.ProduceRequest) {
 			return
 		}
 		h.admitWrite(g, w, answer, func(g *group, answer responder) {
-			refuse := answer.refuse
 			in := h.newIntake(g, q)
 			h.write(g, checkedWrite{
-				client: c.endpoint, bytes: len(q.GetBatch()), plain: in.isPlain(), check: in.check,
-				decide: func(g *group) { h.appendBatch(g, in, answer, refuse) }, refuse: refuse,
+				client: c.endpoint, bytes: len(q.GetBatch()), plain: in.isPlain(), grows: in.grows(), check: in.check,
+				decide: func(g *group) { h.appendGrown(g, in, answer) }, refuse: answer.refuse,
 			})
 		})
 	})
 }
 
-// appendBatch is checkedWrite.decide for a produce.
+// appendGrown is checkedWrite.decide for a produce. What a conversion has added counts until the answer.
+func (h *handlers) appendGrown(g *group, in *intake, answer responder) {
+	end := answer
+	if growth := len(in.write.Batch) - len(in.request.GetBatch()); growth > 0 {
+		h.jobs.Grow(growth)
+		end = func(r *api.Response) { h.jobs.Grow(-growth); answer(r) }
+	}
+	h.appendBatch(g, in, end, end.refuse)
+}
+
+// appendBatch proposes a checked batch, or refuses it.
 func (h *handlers) appendBatch(g *group, in *intake, answer func(*api.Response), refuse func(*api.Error)) {
 	q, info := in.request, in.info
 	if e := h.judgeBatch(g, in); e != nil {

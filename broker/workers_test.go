@@ -103,6 +103,27 @@ func TestHardBatchesCauseNoElection(t *testing.T) {
 	beside("compaction", func() bool { return c.Nodes["n1:1"].Partitions()[0].Compaction.GetCleanOffset() > 0 })
 }
 
+// A few hundred bytes become half a megabyte, which is more than the node allows itself.
+func TestConversionWaitsForGrownBatches(t *testing.T) {
+	c := newCluster(t, 1)
+	c.Start("n1:1", func(cfg *broker.Config) { cfg.Init, cfg.MemoryBytes = true, 1<<20 })
+	c.ok(func() *api.Request { return createTopic("t", 1) }, "n1:1")
+	c.alterAll("compression.type", "uncompressed")
+	data, _ := batch.Encode([]batch.Record{{Value: make([]byte, 512<<10)}}, batch.NoProducer, batch.NewGzip())
+	c.appendBatch(data)
+	var stored []int64
+	c.Hosts["n1:1"].Work = func(work func()) env.Time {
+		work()
+		stored = append(stored, int64(c.Nodes["n1:1"].Partitions()[0].LogEnd))
+		return 0
+	}
+	c.post("n1:1", produce("t", 0, data))
+	c.post("n1:1", produce("t", 0, data))
+	if c.appendBatch(data); !slices.Equal(stored, []int64{1, 2, 3}) {
+		t.Errorf("the conversions begin with %v records stored", stored)
+	}
+}
+
 // The loop could check a small plain batch at once, but not while its client has an earlier one on a worker.
 func TestSmallWriteWaitsForAnEarlierJob(t *testing.T) {
 	c := newCluster(t, 1)

@@ -16,6 +16,8 @@ type checkedWrite struct {
 	bytes  int
 	// plain: check needs no codec.
 	plain bool
+	// grows is jobs.Job.Grows.
+	grows bool
 	// check does all the work on the bytes. It may run beside the loop, so it must not touch the node.
 	check func(*batch.Checker)
 	// Either decide or refuse ends the write.
@@ -62,6 +64,7 @@ func (h *handlers) write(g *group, w checkedWrite) {
 	default:
 		h.jobs.Add(owner, jobs.Job{
 			Bytes: w.bytes,
+			Grows: w.grows,
 			Large: !w.plain && w.bytes > h.limits.CheckBytes,
 			Work:  func(c *batch.Checker) { c.StepBytes = stepBytes; w.check(c) },
 			Done:  func() { h.decideLater(g.id, w) },

@@ -22,6 +22,8 @@ type Job struct {
 	// Large: Work may hold more than a step of decompressed records. Any other job gets a checker with OneStep.
 	// If it leaves a check unfinished, its Work runs again as that of a large job.
 	Large bool
+	// Grows: the result may be far larger than the input; see Pool.Grow.
+	Grows bool
 	// Work runs beside the loop; see env.Workers. The checker and its codecs are the worker's. Work charges
 	// it with what it decompresses or compresses by itself.
 	Work func(*batch.Checker)
@@ -34,6 +36,10 @@ const overheadBytes = 512
 
 // Pool gives jobs to workers.
 type Pool struct {
+	// MaxGrowth is the growth above which no turn begins with a job that Grows.
+	MaxGrowth int
+	growth    int
+
 	workers   env.Workers
 	newCodecs func() batch.Codecs
 	turnBytes int
@@ -75,6 +81,10 @@ func (p *Pool) Add(owner Owner, job Job) {
 // RunNow runs work that must not wait for any owner's turn, and that needs no codec.
 func (p *Pool) RunNow(work, done func()) { p.workers.Run(work, done) }
 
+// Grow counts the bytes by which a result exceeds its input, because budgets know only the input. The caller
+// subtracts them again when it no longer holds the result.
+func (p *Pool) Grow(bytes int) { p.growth += bytes }
+
 // Bytes returns the memory of all jobs that are not done.
 func (p *Pool) Bytes() int { return p.bytes }
 
@@ -93,13 +103,18 @@ func (p *Pool) HasRoom(owner Owner, bytes int) bool { return p.BytesOf(owner)+p.
 // Flush gives each idle worker the owner that has waited longest.
 func (p *Pool) Flush() {
 	for len(p.ready) > 0 && p.running < p.workers.Count() {
-		i := slices.IndexFunc(p.ready, func(q *queue) bool { return !q.jobs[0].Large || !p.runsLarge })
+		i := slices.IndexFunc(p.ready, p.mayBegin)
 		if i < 0 {
 			return
 		}
 		p.beginTurn(p.ready[i])
 		p.ready = slices.Delete(p.ready, i, i+1)
 	}
+}
+
+func (p *Pool) mayBegin(q *queue) bool {
+	next := &q.jobs[0]
+	return (!next.Large || !p.runsLarge) && (!next.Grows || p.growth <= p.MaxGrowth)
 }
 
 func (p *Pool) beginTurn(q *queue) {
@@ -123,7 +138,7 @@ func (p *Pool) beginTurn(q *queue) {
 func work(checker *batch.Checker, jobs []Job, turnBytes int) int {
 	checker.EndBurst()
 	for i, job := range jobs {
-		if checker.Unpacked() >= turnBytes || job.Large && checker.OneStep {
+		if checker.Unpacked() >= turnBytes || job.Large && !jobs[0].Large || job.Grows && !jobs[0].Grows {
 			return i
 		}
 		if job.Work(checker); checker.Unfinished() != nil {
