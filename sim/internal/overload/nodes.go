@@ -37,7 +37,8 @@ func (h holdings) String() string {
 // readFactor is how many bytes a node may read for each that it sends. Reads do not end where entries do.
 const readFactor = 2
 
-// judgeHoldings checks that none of a node's holdings exceeds its memory.
+// judgeHoldings checks that none of a node's holdings exceeds its memory. Loads get only the half that is
+// for peers, because readFactor is generous already.
 func (j *Judge) judgeHoldings(n *node) {
 	o, host := &j.run.Plan.Overload, n.node.Host
 	n.queued, n.uncommitted = host.QueuedForPeers(), 0
@@ -51,7 +52,7 @@ func (j *Judge) judgeHoldings(n *node) {
 		n.loadedAhead, n.loaded = max(n.loadedAhead+host.Disk.LoadedBytes()-n.loaded-sendable, 0), host.Disk.LoadedBytes()
 	}
 	j.worst = holdings{max(j.worst.queued, n.queued), max(j.worst.uncommitted, n.uncommitted), max(j.worst.loadedAhead, n.loadedAhead)}
-	if budget := int64(j.run.Plan.Config.MemoryBytes); max(n.queued, n.uncommitted, n.loadedAhead) > budget {
+	if budget := int64(j.run.Plan.Config.MemoryBytes); max(n.queued, n.uncommitted, 2*n.loadedAhead) > budget {
 		j.run.FailAbout(OverBudget, oracle.About().On(host.Name), "%s has %d KiB of memory for records, and holds %v", host.Name, budget>>10, n.holdings)
 	}
 }
