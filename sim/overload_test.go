@@ -30,12 +30,16 @@ func TestCopyUnderOverload(t *testing.T) {
 	}
 }
 
-// Bad settings make the same plan fail. Planted bugs test the other judges.
+// Bad settings make the same plan fail. Planted bugs test the judge of elections.
 func TestJudgesOfOverload(t *testing.T) {
 	for want, spoil := range map[oracle.Name]func(*plan.Plan){
 		overload.LowGoodput:      func(p *plan.Plan) { p.Overload.Window, p.Config.Network.Latency = 1, 40_000_000 },
 		overload.OverBudget:      func(p *plan.Plan) { p.Config.MemoryBytes = p.Overload.RecordBytes - 1 },
 		overload.StillOverloaded: func(p *plan.Plan) { p.Config.CopyRate = 1 << 10 },
+		overload.Starved: func(p *plan.Plan) {
+			p.Faults = []plan.Fault{{Kind: plan.Kill, Length: 6_000, Target: plan.Target{Node: 2}}, {Kind: plan.Kill, Length: 6_000, Target: plan.Target{Node: 3}}}
+			p.Overload.Length = 7_000
+		},
 	} {
 		p := copyUnderOverload()
 		spoil(p)

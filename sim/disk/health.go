@@ -5,6 +5,9 @@ import "github.com/reprise-mq/reprise/broker/env"
 // briskDelay is the longest usual delay of an operation on a disk that is not impaired.
 const briskDelay = 5 * env.Millisecond
 
+// briskQueue is the longest wait for the bandwidth of such a disk.
+const briskQueue = 100 * env.Millisecond
+
 // Stalled reports whether syncs, loads and listings wait for a stall to end.
 func (d *Disk) Stalled() bool { return d.agenda.Now() < d.stalledTill }
 
@@ -14,6 +17,6 @@ func (d *Disk) Loading() bool { return d.agenda.Now() < d.loadedAt+2*briskDelay 
 // Impaired reports whether the disk is slow, has failed a call of the running process, or may
 // return other data than was written.
 func (d *Disk) Impaired() bool {
-	slow := max(d.speed.SyncMax, d.speed.LoadMax)*env.Time(d.slow) > briskDelay
+	slow := max(d.speed.SyncMax, d.speed.LoadMax)*env.Time(d.slow) > briskDelay || d.busyTill > d.agenda.Now()+briskQueue
 	return slow || d.failed || d.stale > 0 || d.failReads > 0 || len(d.damaged) > 0 && d.DamagedFile() != "" || len(d.lengths) > 0 && len(d.Incomplete()) > 0
 }

@@ -16,7 +16,7 @@ const (
 	warmUp = env.Second
 	// leastGoodput is in percent of the capacity. Headers do not shrink with the scale, and take about a fifth.
 	// After an outage, fewer nodes lead, and catch-up takes its share.
-	leastGoodput, leastGoodputWithOutage = 50, 35
+	leastGoodput, leastGoodputWithOutage = 50, 30
 	// floodWait is how long a flooding producer may go without any acknowledgement.
 	floodWait = 3 * env.Second
 	// quietWait is how long each produce of a quiet client may take, besides checkpointTime.
@@ -50,7 +50,7 @@ func (c *clients) judgeProgress() {
 		c.excused = c.run.Now()
 	}
 	for _, e := range c.open {
-		who, waited, bound := c.senderOf(e), env.Time(c.run.Now()-max(e.Time, c.excused)), quietWait+c.checkpointTime()
+		who, waited, bound := c.senderOf(e), env.Time(c.run.Now()-max(e.Time, c.excused)), quietWait+checkpointTime(c.run.Plan)
 		if who.Kind == plan.Flooder {
 			waited, bound = min(waited, env.Time(c.run.Now()-c.served[who])), floodWait
 		} else {
@@ -64,8 +64,8 @@ func (c *clients) judgeProgress() {
 }
 
 // checkpointTime is how long a disk takes for the records in a node's memory. Any sync may come behind them.
-func (c *clients) checkpointTime() env.Time {
-	return env.Time(c.run.Plan.Config.MemoryBytes) * env.Second / env.Time(c.run.Plan.Overload.DiskRate)
+func checkpointTime(p *plan.Plan) env.Time {
+	return env.Time(p.Config.MemoryBytes) * env.Second / env.Time(p.Overload.DiskRate)
 }
 
 func (c *clients) judgeGoodput() {

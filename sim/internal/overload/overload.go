@@ -32,7 +32,7 @@ const (
 const (
 	// lookEvery is the time between two looks at the world.
 	lookEvery = 50 * env.Millisecond
-	// failoverTime is how long a node's stop excuses elections and waits.
+	// failoverTime is how long a node's stop excuses elections and waits, if disks are fast.
 	failoverTime = 2 * env.Second
 )
 
@@ -119,10 +119,11 @@ func (j *Judge) Traced(n *cluster.Node, e trace.Event) {
 	}
 }
 
-// isFailingOver reports whether a node has stopped within the last failoverTime.
+// isFailingOver reports whether a node has stopped lately. A new leader needs three syncs: for its own vote,
+// for another, and for its first entry.
 func isFailingOver(run *testbed.Run) bool {
 	for _, f := range run.Plan.Faults {
-		if since := run.World.Agenda.Now() - run.At(f.At); 0 <= since && since < failoverTime {
+		if since := run.World.Agenda.Now() - run.At(f.At); 0 <= since && since < failoverTime+3*checkpointTime(run.Plan) {
 			return true
 		}
 	}
