@@ -9,8 +9,11 @@ import (
 	"github.com/reprise-mq/reprise/broker/internal/credit"
 )
 
-// BudgetBy sets the memory that gRPC clients share with Kafka's. Call it before Serve.
-func (n *Network) BudgetBy(budgets *budget.Set) { n.budgets = budgets }
+// BudgetBy derives the memory for clients from the node's memory for records. Call it before Serve.
+func (n *Network) BudgetBy(memoryBytes int) { n.budgets = budget.NewSet(memoryBytes) }
+
+// Budgets returns the memory for clients, so that Kafka's can share it.
+func (n *Network) Budgets() *budget.Set { return n.budgets }
 
 // meter holds a connection to the budgets. secured is its plain text.
 func (n *Network) meter(secured net.Conn, c *accepted) *credit.Conn {

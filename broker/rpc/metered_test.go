@@ -24,7 +24,7 @@ func unconnected(t *testing.T) context.Context {
 func serveWithin(t *testing.T, memoryBytes int) served {
 	l, n := listen(t, "127.0.0.1:0"), &notes{}
 	s := served{NewNetwork(env.Endpoint(l.Addr().String()), n, Credentials{}), n, t}
-	s.BudgetBy(budget.NewSet(memoryBytes))
+	s.BudgetBy(memoryBytes)
 	go s.Serve(l)
 	t.Cleanup(func() {
 		s.Close()

@@ -63,7 +63,7 @@ func NewNetwork(address env.Endpoint, inbox Inbox, c Credentials) *Network {
 		closing: make(chan struct{}),
 	}
 	n.server = grpc.NewServer(serverOptions(splitter{nodeCredentials{c.server(), n.report}, n}, n.beginStream)...)
-	n.BudgetBy(budget.NewSet(memory.DefaultBytes))
+	n.BudgetBy(memory.DefaultBytes)
 	n.secure = c.Server != nil
 	n.peers.open, n.peers.pauses, n.peers.report = n.openExchange, true, n.report
 	RegisterBrokerServer(n.server, &brokerService{network: n})

@@ -21,7 +21,6 @@ import (
 	"github.com/reprise-mq/reprise/broker/batch"
 	"github.com/reprise-mq/reprise/broker/batch/zstd"
 	"github.com/reprise-mq/reprise/broker/env"
-	"github.com/reprise-mq/reprise/broker/internal/budget"
 	"github.com/reprise-mq/reprise/broker/internal/kafkaserver"
 	"github.com/reprise-mq/reprise/broker/internal/memory"
 	"github.com/reprise-mq/reprise/broker/osenv"
@@ -144,10 +143,9 @@ func Start(cfg Config) (*Server, error) {
 	s.openDisk(&cfg)
 	s.network = rpc.NewNetwork(cfg.Node.Address, s.driver, cfg.Credentials)
 	s.network.ObserveBy(s.answered)
-	budgets := budget.NewSet(cfg.Node.MemoryBytes)
-	s.network.BudgetBy(budgets)
+	s.network.BudgetBy(cfg.Node.MemoryBytes)
 	s.kafka = kafkaserver.New(kafkaserver.Config{
-		AutoCreateTopics: cfg.AutoCreateTopics, Budgets: budgets, ShortOfCPU: cfg.ShortOfCPU,
+		AutoCreateTopics: cfg.AutoCreateTopics, Budgets: s.network.Budgets(), ShortOfCPU: cfg.ShortOfCPU,
 		Report: newWarnings(cfg.Log).warn, // with a limit of its own, so that garbage cannot hide failed logins
 		Level:  s.access.clusterLevel, HasQuotas: s.access.hasQuotas.Load,
 	})
