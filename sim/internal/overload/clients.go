@@ -19,7 +19,7 @@ const (
 	leastGoodput, leastGoodputWithOutage = 50, 30
 	// floodWait is how long a flooding producer may go without any acknowledgement.
 	floodWait = 3 * env.Second
-	// quietWait is how long each produce of a quiet client may take, besides checkpointTime.
+	// quietWait is how long each produce of a quiet client may take, if disks are fast.
 	quietWait = env.Second
 )
 
@@ -50,7 +50,7 @@ func (c *clients) judgeProgress() {
 		c.excused = c.run.Now()
 	}
 	for _, e := range c.open {
-		who, waited, bound := c.senderOf(e), env.Time(c.run.Now()-max(e.Time, c.excused)), quietWait+checkpointTime(c.run.Plan)
+		who, waited, bound := c.senderOf(e), env.Time(c.run.Now()-max(e.Time, c.excused)), c.quietBound()
 		if who.Kind == plan.Flooder {
 			waited, bound = min(waited, env.Time(c.run.Now()-c.served[who])), floodWait
 		} else {
@@ -61,6 +61,11 @@ func (c *clients) judgeProgress() {
 				who.Name(), waited/env.Millisecond, e.Call.Topic, bound/env.Millisecond)
 		}
 	}
+}
+
+// quietBound allows for a produce's own sync, and after an outage for the handover to the returned node.
+func (c *clients) quietBound() env.Time {
+	return quietWait + env.Time(1+electionSyncs*len(c.run.Plan.Faults))*checkpointTime(c.run.Plan)
 }
 
 // checkpointTime is how long a disk takes for the records in a node's memory. Any sync may come behind them.

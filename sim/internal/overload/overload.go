@@ -34,6 +34,8 @@ const (
 	lookEvery = 50 * env.Millisecond
 	// failoverTime is how long a node's stop excuses elections and waits, if disks are fast.
 	failoverTime = 2 * env.Second
+	// electionSyncs are those of a new leader's own vote, of another vote, and of its first entry.
+	electionSyncs = 3
 )
 
 // Judge judges a run from the start of its load until the heal. A nil Judge does nothing.
@@ -119,11 +121,10 @@ func (j *Judge) Traced(n *cluster.Node, e trace.Event) {
 	}
 }
 
-// isFailingOver reports whether a node has stopped lately. A new leader needs three syncs: for its own vote,
-// for another, and for its first entry.
+// isFailingOver reports whether a node has stopped lately.
 func isFailingOver(run *testbed.Run) bool {
 	for _, f := range run.Plan.Faults {
-		if since := run.World.Agenda.Now() - run.At(f.At); 0 <= since && since < failoverTime+3*checkpointTime(run.Plan) {
+		if since := run.World.Agenda.Now() - run.At(f.At); 0 <= since && since < failoverTime+electionSyncs*checkpointTime(run.Plan) {
 			return true
 		}
 	}
