@@ -8,6 +8,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/limits"
 	"github.com/reprise-mq/reprise/broker/meta"
 	"github.com/reprise-mq/reprise/broker/prng"
+	"github.com/reprise-mq/reprise/broker/replica"
 	"github.com/reprise-mq/reprise/broker/trace"
 )
 
@@ -61,9 +62,11 @@ type Config struct {
 	// QuiesceFrom is the number of replicas from which a node lets idle raft groups send fewer
 	// heartbeats. 0 turns this off.
 	QuiesceFrom int
-	// Tick is raft's unit of time. Followers call an election after 10 to 20 ticks without a
-	// leader.
+	// Tick is raft's unit of time. A leader sends a heartbeat every third tick.
 	Tick env.Time
+	// ElectionTicks is the election timeout. Followers call an election after one to two times as many ticks
+	// without a leader. Less than 10 means 10. Nodes may differ, because heartbeats do not depend on it.
+	ElectionTicks int
 	// BalanceTicks is how many ticks a leader waits before it hands a partition back to the
 	// preferred replica.
 	BalanceTicks int
@@ -118,6 +121,7 @@ func DefaultConfig() Config {
 		HoldCommits:       true,
 		QuiesceFrom:       64,
 		Tick:              50 * env.Millisecond,
+		ElectionTicks:     replica.ElectionTicks(0),
 		BalanceTicks:      100,
 		ProbationTicks:    6000,
 		SpreadTicks:       20,
@@ -130,6 +134,11 @@ func DefaultConfig() Config {
 		Codecs:            batch.NewCodecs(batch.NewGzip(), batch.NewSnappy(), batch.NewLZ4()),
 		Level:             api.HighestLevel,
 	}
+}
+
+// stretch makes a number of ticks as much longer as the election timeout is longer than its default.
+func (c *Config) stretch(ticks int) uint64 {
+	return uint64(ticks * replica.ElectionTicks(c.ElectionTicks) / replica.ElectionTicks(0))
 }
 
 // World is a node's only access to the outside: clock, disk, network, randomness and tracing.

@@ -26,7 +26,7 @@ func (r *roster) watchContact() {
 
 // markDoubts notes in a node's metadata that the node is cut off, and which leaders it has lost sight of.
 func (r *roster) markDoubts(m *api.MetadataResponse) {
-	if m.CutOff = r.outOfTouch >= cutOffTicks; !m.CutOff {
+	if m.CutOff = r.outOfTouch >= r.cfg.stretch(cutOffTicks); !m.CutOff {
 		return
 	}
 	for _, t := range m.Topics {
@@ -39,5 +39,5 @@ func (r *roster) markDoubts(m *api.MetadataResponse) {
 // stillLeads reports whether there is recent evidence for the leader that the directory names.
 func (r *roster) stillLeads(leader api.NodeID, id api.GroupID) bool {
 	last, seen := r.directory.sightings[leader]
-	return leader == r.identity.Node || seen && r.clock.ticks-last.tick < silentTicks && r.directory.isAnnounced(id)
+	return leader == r.identity.Node || seen && r.clock.ticks-last.tick < r.cfg.stretch(silentTicks) && r.directory.isAnnounced(id)
 }

@@ -46,7 +46,7 @@ func (d *directory) reachesMetaLeader() bool {
 		return false
 	}
 	node, ok := d.nodeOf(api.MetaGroup, r.Role().Leader)
-	return r.Leads() || ok && d.clock.ticks-d.sightings[node].tick < silentTicks
+	return r.Leads() || ok && d.clock.ticks-d.sightings[node].tick < d.cfg.stretch(silentTicks)
 }
 
 // locationOf is the latest known address of a node.
@@ -159,7 +159,7 @@ func (d *directory) seenNodes() []api.NodeID { return slices.Sorted(maps.Keys(d.
 func (d *directory) silentNodes() (nodes []api.NodeID) {
 	for _, node := range d.meta.state.Nodes() {
 		last := max(d.sightings[node.ID].tick, d.meta.group.ledSince)
-		if node.ID != d.identity.Node && d.clock.ticks-last >= silentTicks {
+		if node.ID != d.identity.Node && d.clock.ticks-last >= d.cfg.stretch(silentTicks) {
 			nodes = append(nodes, node.ID)
 		}
 	}

@@ -64,7 +64,7 @@ func (n *Node) hasLiveLeader(id api.GroupID) bool {
 func (n *Node) replicasInSync(g *group, p *meta.Partition) int {
 	count := 1
 	for _, r := range p.Replicas {
-		if r.ID != g.replica.ID() && g.replica.InSync(r.ID) && n.clock.ticks-n.directory.sightings[r.Node].tick < silentTicks {
+		if r.ID != g.replica.ID() && g.replica.InSync(r.ID) && n.clock.ticks-n.directory.sightings[r.Node].tick < n.cfg.stretch(silentTicks) {
 			count++
 		}
 	}

@@ -182,7 +182,7 @@ func (k *replicaKeeper) replicaConfig(g *group, id api.ReplicaID) replica.Config
 		Group: g.id, ID: id, Folder: GroupFolder(g.id), NewScratch: g.newScratch,
 		Host: k.host, Copier: k.host, Files: k.files, Journal: k.journal, Cache: &k.cache, Trace: k.trace,
 		Nonce: k.host.nonce, CheckpointBytes: k.cfg.CheckpointBytes, CopyBytes: func() int { return k.host.pieces.length(k.directory.holders(g.id)) }, Limits: k.limits,
-		Links: k.host.outbox,
+		Links: k.host.outbox, ElectionTicks: k.cfg.ElectionTicks,
 	}
 	if g.id == api.MetaGroup {
 		cfg.Machine = k.meta

@@ -46,7 +46,7 @@ func (r *reconciler) raiseLevel() {
 			continue
 		}
 		heard, ok := r.directory.sightings[node.ID]
-		if !ok || r.clock.ticks-heard.tick > silentTicks {
+		if !ok || r.clock.ticks-heard.tick > r.cfg.stretch(silentTicks) {
 			return
 		}
 		known = min(known, heard.level)

@@ -29,7 +29,7 @@ func (h *handlers) describeNode(c caller, q *api.Request) {
 		Address: string(h.cfg.Address), FreeBytes: h.space.disk.Free(), DeadLinks: h.directory.deadLinks(),
 	}
 	for _, id := range h.directory.seenNodes() {
-		if last := h.directory.sightings[id]; h.clock.ticks-last.tick < silentTicks {
+		if last := h.directory.sightings[id]; h.clock.ticks-last.tick < h.cfg.stretch(silentTicks) {
 			out.Heard = append(out.Heard, &api.NodeAddress{NodeId: uint64(id), Address: string(last.at)})
 		}
 	}

@@ -52,7 +52,7 @@ func (p *probation) watchLeader(g *group, preferred api.NodeID) {
 		return
 	}
 	if g.preferredLed && leader != g.preferred && preferred != p.identity.Node {
-		p.note(preferred, p.clock.ticks+silentTicks) // a node that shuts down is heard a little longer
+		p.note(preferred, p.clock.ticks+p.cfg.stretch(silentTicks)) // a node that shuts down is heard a little longer
 	}
 	g.preferredLed = leader == g.preferred
 }

@@ -210,7 +210,7 @@ func (r *reconciler) reconcileMeta(g *group) {
 // growGroups gives the topic of the consumer groups more replicas or racks, once there are nodes for
 // them. g is the meta group, which this node must lead.
 func (r *reconciler) growGroups(g *group) {
-	silent := r.directory.unheardSince(r.clock.ticks - min(r.clock.ticks, silentTicks))
+	silent := r.directory.unheardSince(r.clock.ticks - min(r.clock.ticks, r.cfg.stretch(silentTicks)))
 	if r.growing || !r.meta.state.GroupsCanGrow(silent) {
 		return
 	}

@@ -85,7 +85,7 @@ func (r *roster) isDown(id api.NodeID) bool {
 		return false
 	}
 	last, seen := r.directory.sightings[id]
-	return !seen || r.clock.ticks-last.tick >= silentTicks
+	return !seen || r.clock.ticks-last.tick >= r.cfg.stretch(silentTicks)
 }
 
 // tell fills in the roster's part of a batch for another node.

@@ -20,8 +20,8 @@ type Node struct {
 	// EntriesAhead limits how far beyond the last applied entry an entry is written directly, because
 	// finding its place takes a pass over the entries before it.
 	EntriesAhead int
-	// CopyFailures is the number of refused or lost requests after which a follower interrupts its copy
-	// of a log. It continues when a leader offers a new snapshot.
+	// CopyFailures is the number of refused or lost requests in a row after which a follower interrupts its
+	// copy of a log. It continues when a leader offers a new snapshot.
 	CopyFailures int
 	// PeerBatchBytes is the size from which the messages for another node are sent at once. So a batch
 	// stays far smaller than what a link can carry.

@@ -254,7 +254,7 @@ func (r *Replica) startRaft() {
 	limits := r.cfg.Limits
 	node, err := raft.NewRawNode(&raft.Config{
 		ID:                        uint64(r.cfg.ID),
-		ElectionTick:              electionTicks,
+		ElectionTick:              ElectionTicks(r.cfg.ElectionTicks),
 		HeartbeatTick:             heartbeatTicks,
 		Storage:                   storage{r},
 		Applied:                   uint64(r.Applied()),

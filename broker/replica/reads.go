@@ -145,17 +145,17 @@ func (r *reads) expireReads() {
 		r.unsent = nil
 	}
 	var expired []func(error)
-	r.unconfirmed, expired = ageRounds(r.unconfirmed, expired)
-	r.confirmed, expired = ageRounds(r.confirmed, expired)
+	r.unconfirmed, expired = r.ageRounds(r.unconfirmed, expired)
+	r.confirmed, expired = r.ageRounds(r.confirmed, expired)
 	r.answerReads(expired, ErrReadLost)
 }
 
 // ageRounds adds a tick to the age of each round. It returns the rounds that have not timed out.
 // It appends the callbacks of the other rounds to expired, and returns that slice, too.
-func ageRounds(rounds []readRound, expired []func(error)) (kept []readRound, _ []func(error)) {
+func (r *reads) ageRounds(rounds []readRound, expired []func(error)) (kept []readRound, _ []func(error)) {
 	for _, round := range rounds {
 		round.ticks++
-		if round.ticks < readPatienceTicks {
+		if round.ticks < readPatience*ElectionTicks(r.cfg.ElectionTicks) {
 			kept = append(kept, round)
 		} else {
 			expired = append(expired, round.waiting...)

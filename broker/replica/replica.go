@@ -104,6 +104,8 @@ type Config struct {
 	CheckpointBytes int
 	// CopyBytes returns how many bytes of a segment are requested from another replica in one request.
 	CopyBytes func() int
+	// ElectionTicks is the election timeout; see the function of that name.
+	ElectionTicks int
 	// HoldCommits saves messages: the leader announces a new commit index with its next append or
 	// at its next tick, instead of at once.
 	HoldCommits bool
@@ -131,13 +133,14 @@ type Config struct {
 
 // Timeouts of one raft group, in ticks of the node (see broker.Config).
 const (
+	// electionTicks is the least election timeout, and the default.
 	electionTicks = 10
 	// A leader sends a heartbeat every heartbeatTicks. So a follower tolerates the loss of one
 	// heartbeat, and usually of two in a row.
 	heartbeatTicks = 3
-	// readPatienceTicks is how long a linearizable read waits for a quorum to confirm it. Then it
-	// fails, and the client may retry.
-	readPatienceTicks = 2 * electionTicks
+	// readPatience is for how many election timeouts a linearizable read waits for a quorum to confirm it.
+	// Then it fails, and the client may retry.
+	readPatience = 2
 	// A follower that was sent a snapshot must request its parts. If no request comes for this
 	// long, the leader sends another snapshot.
 	snapshotPatienceTicks = 6 * electionTicks

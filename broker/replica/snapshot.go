@@ -170,6 +170,7 @@ func (r *Replica) copyRange(c *logCopy, file api.Index, at int64, length int) {
 				return
 			}
 		} else {
+			c.failures = 0
 			c.files.Write(file, at, data)
 		}
 		c.files.WhenWritable(func() { r.copyNext(c) })

@@ -20,6 +20,9 @@ type electionTimer struct {
 	restarts uint64
 }
 
+// ElectionTicks returns the election timeout that a setting stands for.
+func ElectionTicks(setting int) int { return max(setting, electionTicks) }
+
 // restart begins a new timeout.
 func (t *electionTimer) restart() { t.elapsed, t.restarts = 0, t.restarts+1 }
 
@@ -59,11 +62,12 @@ func (r *Replica) tickRaft() {
 	}
 }
 
-// electionTimeout is from electionTicks to just under twice that, as in raft. It differs between
+// electionTimeout is from the setting to just under twice that, as in raft. It differs between
 // replicas and between attempts, so that a split vote seldom repeats.
 func (r *Replica) electionTimeout() int {
 	draw := prng.Hash(r.cfg.Nonce, uint64(r.cfg.Group), uint64(r.cfg.ID), r.election.restarts)
-	return electionTicks + int(prng.Scale(draw, electionTicks))
+	least := ElectionTicks(r.cfg.ElectionTicks)
+	return least + int(prng.Scale(draw, int64(least)))
 }
 
 // TickSlowly is Tick for a quiescent group. It moves raft's clock on by just one heartbeat interval,

@@ -143,3 +143,14 @@ func TestElectionTimeoutsAreSeeded(t *testing.T) {
 		t.Errorf("%d different timeouts, want %d", len(seen), electionTicks)
 	}
 }
+
+func TestElectionTimeoutFollowsItsSetting(t *testing.T) {
+	r := follower(t)
+	r.cfg.ElectionTicks = 40
+	if r.Tick(39); len(pump(r)) > 0 {
+		t.Error("an election begins before the timeout")
+	}
+	if r.Tick(40); len(pump(r)) == 0 {
+		t.Error("no election begins within twice the timeout")
+	}
+}

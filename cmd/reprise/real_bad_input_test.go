@@ -178,6 +178,7 @@ func TestRealUnusableNodes(t *testing.T) {
 		{"--segment-bytes without --init", fresh, processtest.FreeAddress(t), []string{"--segment-bytes", "4096"}, usage, "--segment-bytes belongs to --init"},
 		{"a clean rate below 0", fresh, processtest.FreeAddress(t), []string{"--init", "--clean-rate", "-1"}, usage, "--clean-rate"},
 		{"an unknown level", fresh, processtest.FreeAddress(t), []string{"--init", "--max-level", "1000"}, usage, "--max-level"},
+		{"a short election timeout", fresh, processtest.FreeAddress(t), []string{"--init", "--election-timeout", "1ms"}, usage, "--election-timeout"},
 		{"a rate below 0", fresh, processtest.FreeAddress(t), []string{"--init", "--copy-rate", "-1"}, usage, "--copy-rate"},
 		{"a reserve below 0", fresh, processtest.FreeAddress(t), []string{"--init", "--reserve-bytes", "-1"}, usage, "--reserve-bytes"},
 		{"no port", fresh, "127.0.0.1", []string{"--init"}, usage, "no HOST:PORT"},

@@ -24,6 +24,9 @@ import (
 	"github.com/reprise-mq/reprise/cmd/cli"
 )
 
+// The range of --election-timeout. The least is the default.
+const minElectionTimeout, maxElectionTimeout = 500 * time.Millisecond, time.Minute
+
 // exitRemoved is the exit code of a node that was removed from its cluster, or has lost its place to
 // a copy of its folder. Service managers can be told not to restart a node that exits with this
 // code. It is EX_CONFIG of sysexits.h.
@@ -45,6 +48,7 @@ type serveFlags struct {
 	reserveBytes      int64
 	copyRate          int64
 	cleanRate         int64
+	electionTimeout   time.Duration
 	memoryBytes       int
 	maxLevel          uint64
 	balanceLeaders    bool
@@ -110,6 +114,7 @@ so all nodes may have one command line. A node that has data needs neither.`,
 	flags.Int64Var(&f.reserveBytes, "reserve-bytes", broker.DefaultConfig().ReserveBytes, "room on the disk below which new records are refused with STORAGE_FULL")
 	flags.Int64Var(&f.cleanRate, "clean-rate", broker.DefaultConfig().CleanRate, "bytes a second that compaction reads and writes at most; 0 is no bound")
 	flags.Int64Var(&f.copyRate, "copy-rate", broker.DefaultConfig().CopyRate, "bytes a second that are copied from other nodes at most, for replicas that are new or damaged; 0 is no bound")
+	flags.DurationVar(&f.electionTimeout, "election-timeout", minElectionTimeout, "followers call an election after one to two times this long without their leader; raise it where links or machines pause")
 	flags.IntVar(&f.memoryBytes, "memory-bytes", broker.DefaultConfig().MemoryBytes, "memory for records, over all partitions and fetches; with requests, answers and replication, records take up to 7 times as much")
 	flags.Uint64Var(&f.maxLevel, "max-level", uint64(api.HighestLevel), "hold the cluster at this `level`, so that a rollback stays possible after the last node is upgraded")
 	flags.BoolVar(&f.balanceLeaders, "balance-leaders", true, "even out over the nodes which partitions they are preferred to lead; the node that leads the meta group decides, so give all the same")
@@ -179,6 +184,8 @@ func (f *serveFlags) config(cmd *cobra.Command) (server.Config, error) {
 		return server.Config{}, cli.Usagef("--reserve-bytes %d: it is a number of bytes, 0 or more", f.reserveBytes)
 	case f.memoryBytes < minMemoryBytes:
 		return server.Config{}, cli.Usagef("--memory-bytes %d: it is a number of bytes, %d or more", f.memoryBytes, minMemoryBytes)
+	case f.electionTimeout < minElectionTimeout || f.electionTimeout > maxElectionTimeout:
+		return server.Config{}, cli.Usagef("--election-timeout %v: it is from %v to %v", f.electionTimeout, minElectionTimeout, maxElectionTimeout)
 	case f.cleanRate < 0 || f.cleanRate > broker.MaxCopyRate:
 		return server.Config{}, cli.Usagef("--clean-rate %d: it is a number of bytes a second, up to %d; 0 is no bound", f.cleanRate, int64(broker.MaxCopyRate))
 	case f.copyRate < 0 || f.copyRate > broker.MaxCopyRate:
@@ -210,6 +217,7 @@ func (f *serveFlags) config(cmd *cobra.Command) (server.Config, error) {
 	}
 	node.Init, node.SegmentBytes, node.ReserveBytes, node.CopyRate = f.init, f.segmentBytes, f.reserveBytes, f.copyRate
 	node.CleanRate, node.Rack, node.Level = f.cleanRate, f.rack, api.Level(f.maxLevel)
+	node.ElectionTicks = int(env.Time(f.electionTimeout) / node.Tick)
 	if !f.balanceLeaders {
 		node.SpreadTicks = 0
 	}

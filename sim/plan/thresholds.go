@@ -56,6 +56,7 @@ const latestDetour = 1_023
 // where the cluster still keeps up with the workload.
 var thresholds = []threshold{
 	{"node.BalanceTicks", 10, 100},
+	{"node.ElectionTicks", 10, 14},
 	{WithFirstUser, 1, 1},
 	{"node.GroupSegmentBytes", 4 * kibi, 64 * kibi},
 	{groupShards, 1, GroupShards},

@@ -55,7 +55,7 @@ type Judge struct {
 	health  health
 	wire    wire
 	link    linkJudge
-	// tick is the longest tick of a node.
+	// tick is the longest tick of a node. It is stretched as much as the election timeout is.
 	tick env.Time
 	// fetchWait is the longest time for which a fetch of the plan asks to wait for records.
 	fetchWait env.Time
@@ -114,7 +114,7 @@ func (j *Judge) Watch() {
 		return
 	}
 	for _, n := range nodes[len(j.health.nodes):] {
-		j.tick = max(j.tick, n.Config().Tick)
+		j.tick = max(j.tick, max(n.Config().Tick, shortestTick)*env.Time(max(2*n.Config().ElectionTicks, roundTicks))/roundTicks)
 	}
 	j.health.update(j.run.World, nodes)
 	if !slices.Contains(j.health.cliques, j.health.up()) {
