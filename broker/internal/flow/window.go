@@ -4,6 +4,7 @@
 package flow
 
 import (
+	"math"
 	"sort"
 
 	"github.com/reprise-mq/reprise/broker/env"
@@ -14,6 +15,8 @@ const (
 	marksPerWindow = 8
 	// A window that has held nothing back for unusedTicks is halved, because its rate may be outdated.
 	unusedTicks = 40
+	// A doubt raises the base by at most maxRise times Target in all, because it can be wrong.
+	maxRise = 3
 )
 
 // Mark is a position in the bytes that have passed a window. It is never 0.
@@ -31,8 +34,11 @@ type Window struct {
 	acknowledged, marked, sent Mark
 	// timed is the mark whose round trip is being measured. Its zero value is none.
 	timed sample
-	// base is the round trip without this window's queue. It is negative while unknown.
-	base env.Time
+	// base is the round trip without this window's queue. It is negative while unknown. lowest is the
+	// least that it has been.
+	base, lowest env.Time
+	// doubt tests whether base is outdated.
+	doubt doubt
 	// wanted: the size has held something back since the last sample. unused counts the ticks since it has.
 	wanted bool
 	unused int
@@ -55,6 +61,7 @@ func NewWindow(least, most int, target env.Time, nonce uint64) *Window {
 // Reset forgets the bytes in flight, and all measurements.
 func (w *Window) Reset() {
 	w.acknowledged, w.marked, w.size, w.timed, w.base = w.sent, w.sent, w.Least, sample{}, -1
+	w.lowest, w.doubt = math.MaxInt64, doubt{}
 }
 
 // Size returns the present limit.
@@ -106,10 +113,16 @@ func (w *Window) resize(roundTrip env.Time, inFlight int) {
 	if w.base < 0 || roundTrip < w.base {
 		w.base = roundTrip
 	}
+	w.lowest = min(w.lowest, roundTrip)
 	size, allowed := int64(w.size), w.allowedQueue()
 	switch queued := roundTrip - w.base; {
+	case w.doubt.halves(queued, w.Target):
+		w.size /= 2 // also below Least, for this one sample
+		return
+	case w.doubt.isConfirmed():
+		w.base += min(queued, max(w.lowest+maxRise*w.Target-w.base, 0))
 	case queued > allowed && w.size == w.Least:
-		// The route may have become longer. Without a new base, the window would never grow again.
+		// So small a window has hardly caused the delay. Without a new base, it would never grow again.
 		w.base += w.Target / 4
 	case queued > allowed:
 		size = (size + scale(size, w.base+allowed, roundTrip)) / 2
