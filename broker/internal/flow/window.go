@@ -127,7 +127,9 @@ func (w *Window) resize(roundTrip env.Time, inFlight int) {
 	case queued > allowed:
 		size = (size + scale(size, w.base+allowed, roundTrip)) / 2
 	case w.wanted:
-		size = min(2*size, max(size, (size+scale(int64(inFlight), allowed, queued))/2)+int64(w.Least/8))
+		// The base includes the time to send a message, so a lone one shows no queue even on a slow link.
+		proven := max(3*int64(inFlight), scale(int64(inFlight), allowed, roundTrip))
+		size = min(2*size, max(size, (size+min(proven, scale(int64(inFlight), allowed, queued)))/2)+int64(w.Least/8))
 	}
 	w.size = max(w.Least, int(min(size, int64(w.Most))))
 }
