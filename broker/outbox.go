@@ -26,6 +26,7 @@ type outbox struct {
 	roster    *roster
 	space     *diskSpace
 	sessions  *liveness.Sessions
+	strain    strain
 	// batches holds one batch per destination node, sorted by node id.
 	batches []*outgoingBatch
 	// packer encodes the raft messages of all batches, and owns their buffer.
@@ -52,6 +53,7 @@ func (o *outbox) batchFor(to api.NodeID) *outgoingBatch {
 		out.batch.LowSpace, out.batch.Level = o.space.low, uint64(o.cfg.Level)
 		out.batch.SpareBytes = o.space.spareBytes()
 		o.roster.tell(&out.batch)
+		o.strain.tell(&out.batch)
 	}
 	return out
 }

@@ -225,7 +225,8 @@ func (r *reconciler) campaign(g *group) {
 		return
 	}
 	g.campaigns--
-	if g.replica.Role().Leader != 0 {
+	// Under strain a vote takes longer than campaignEvery, and another campaign would end it.
+	if g.replica.Role().Leader != 0 || r.outbox.Strained() && !g.vacant() {
 		g.campaigns = 0
 		return
 	}

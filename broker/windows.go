@@ -77,6 +77,7 @@ func (o *outbox) sendMarked(out *outgoingBatch, mark flow.Mark) {
 
 // receiveMarks handles what a batch has for the windows to and from its sender.
 func (o *outbox) receiveMarks(sender api.NodeID, in *api.PeerBatch) {
+	o.strain.hear(in)
 	if in.GetEcho() != 0 {
 		o.find(sender).link.Acknowledge(flow.Mark(in.GetEcho()), o.clock.source.Now())
 	}
@@ -106,15 +107,16 @@ func (o *outbox) pace(gate *flow.Gate) {
 }
 
 func (o *outbox) tickLinks() {
-	most := o.mostWindowBytes()
+	most, full := o.mostWindowBytes(), false
 	for _, out := range o.batches {
 		out.lane.Tick()
 		out.arriving.Tick()
-		out.link.Most = most
+		out.link.Most, full = most, full || out.link.WasFull()
 		if mark := out.link.Tick(); mark != 0 {
 			o.sendMarked(out, mark)
 		}
 	}
+	o.strain.tick(full)
 }
 
 // linkLost forgets what was on its way to a node.

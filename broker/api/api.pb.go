@@ -13862,8 +13862,10 @@ type PeerBatch struct {
 	Unreadable []uint64 `protobuf:"varint,340,rep,packed,name=unreadable,proto3" json:"unreadable,omitempty"`
 	// For flow control between nodes that know level 10: a position in the sender's bytes, or 0. The receiver
 	// returns it as "echo" as soon as it has room for more.
-	Mark          uint64 `protobuf:"varint,600,opt,name=mark,proto3" json:"mark,omitempty"`
-	Echo          uint64 `protobuf:"varint,601,opt,name=echo,proto3" json:"echo,omitempty"`
+	Mark uint64 `protobuf:"varint,600,opt,name=mark,proto3" json:"mark,omitempty"`
+	Echo uint64 `protobuf:"varint,601,opt,name=echo,proto3" json:"echo,omitempty"`
+	// One of the sender's links has lately been full, so its messages may come late.
+	Strained      bool `protobuf:"varint,602,opt,name=strained,proto3" json:"strained,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -14029,6 +14031,13 @@ func (x *PeerBatch) GetEcho() uint64 {
 		return x.Echo
 	}
 	return 0
+}
+
+func (x *PeerBatch) GetStrained() bool {
+	if x != nil {
+		return x.Strained
+	}
+	return false
 }
 
 // EntryPart is a part of the data of a large raft entry.
@@ -15965,7 +15974,7 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\x13DescribeAclsRequest\x12+\n" +
 	"\x06filter\x18\x01 \x01(\v2\x13.reprise.api.v1.AclR\x06filter\"?\n" +
 	"\x14DescribeAclsResponse\x12'\n" +
-	"\x04acls\x18\x01 \x03(\v2\x13.reprise.api.v1.AclR\x04acls\"\xe9\x04\n" +
+	"\x04acls\x18\x01 \x03(\v2\x13.reprise.api.v1.AclR\x04acls\"\x86\x05\n" +
 	"\tPeerBatch\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12\x12\n" +
@@ -15992,7 +16001,8 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"unreadable\x18\xd4\x02 \x03(\x04R\n" +
 	"unreadable\x12\x13\n" +
 	"\x04mark\x18\xd8\x04 \x01(\x04R\x04mark\x12\x13\n" +
-	"\x04echo\x18\xd9\x04 \x01(\x04R\x04echo\"\x80\x01\n" +
+	"\x04echo\x18\xd9\x04 \x01(\x04R\x04echo\x12\x1b\n" +
+	"\bstrained\x18\xda\x04 \x01(\bR\bstrained\"\x80\x01\n" +
 	"\tEntryPart\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x04R\x06number\x12\x12\n" +
 	"\x04size\x18\x02 \x01(\x04R\x04size\x12\x12\n" +

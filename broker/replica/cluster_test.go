@@ -56,6 +56,8 @@ type cluster struct {
 	holdCommits bool
 	// messages counts the raft messages sent, and entries the entries in them.
 	messages, entries int
+	// strained: the links count as full.
+	strained bool
 	// direct is true if records are written directly to segments.
 	direct bool
 	// segmentBytes is the size at which segments roll.

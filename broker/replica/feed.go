@@ -27,6 +27,8 @@ type feed struct {
 	inflight *tracker.Inflights
 	// waiting: the feed waits for a turn, or for the load in its turn.
 	waiting bool
+	// silent counts the ticks since the follower's last answer.
+	silent int
 }
 
 // loadedMessages is for how many raft messages a turn may load entries.
@@ -70,6 +72,9 @@ func (r *Replica) stepAnswer(m *raftpb.Message) {
 	}
 	if f == nil && answersAppend {
 		f = r.beginFeed(from, term)
+	}
+	if f != nil {
+		f.silent = 0
 	}
 	switch {
 	case f != nil && answersAppend && !m.GetReject():

@@ -64,3 +64,16 @@ func TestSilentFollowerGetsOnlyInflightBytes(t *testing.T) {
 		t.Errorf("two silent followers are sent %d entries, want 4 each", sent)
 	}
 }
+
+func TestStrainedLeaderStepsDownLater(t *testing.T) {
+	lasts := func(strained bool) (ticks int) {
+		c := holdingCluster(t)
+		for c.strained, c.nodes[0].cut = strained, true; c.nodes[0].replica.Leads() && ticks < 100; ticks++ {
+			c.tickLeaders(1)
+		}
+		return ticks
+	}
+	if usual, strained := lasts(false), lasts(true); strained != usual+10 {
+		t.Errorf("a leader that is cut off lasts %d ticks, and %d under strain", usual, strained)
+	}
+}

@@ -275,6 +275,8 @@ func (n *node) applied(index api.Index, offset api.Offset, record string) {
 func (n *node) To(api.GroupID, api.ReplicaID) *flow.Link  { return n.link }
 func (n *node) Congested(api.GroupID, api.ReplicaID) bool { return false }
 
+func (n *node) Strained() bool { return n.strained }
+
 type noLane struct{ flow.Lane }
 
 func (noLane) Ready() bool  { return false }

@@ -63,6 +63,8 @@ type Links interface {
 	To(api.GroupID, api.ReplicaID) *flow.Link
 	// Congested reports whether so much waits for a replica that no large entry should be loaded for it.
 	Congested(api.GroupID, api.ReplicaID) bool
+	// Strained reports whether links are so full that messages may come late.
+	Strained() bool
 }
 
 // Copier gets segments from other nodes, for snapshots and repairs.
@@ -138,6 +140,8 @@ const (
 	// A leader sends a heartbeat every heartbeatTicks. So a follower tolerates the loss of one
 	// heartbeat, and usually of two in a row.
 	heartbeatTicks = 3
+	// graceTicks is how much longer a leader and its followers wait for each other while links are strained.
+	graceTicks = 10
 	// readPatience is for how many election timeouts a linearizable read waits for a quorum to confirm it.
 	// Then it fails, and the client may retry.
 	readPatience = 2

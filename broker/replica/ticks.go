@@ -31,6 +31,7 @@ func (r *Replica) Tick(ticks int) {
 	if r.role.State == raft.StateLeader {
 		r.sampleCommit(ticks)
 		r.sendHeldCommits()
+		r.excuseFollowers(ticks)
 	}
 	for range ticks {
 		r.tickRaft()
@@ -56,7 +57,7 @@ func (r *Replica) tickRaft() {
 		return
 	}
 	r.raft.TickQuiesced()
-	if r.election.elapsed++; r.election.elapsed >= electionTicks && r.election.elapsed >= r.electionTimeout() {
+	if r.election.elapsed++; r.election.elapsed >= electionTicks && r.election.elapsed >= r.electionTimeout()+r.grace() {
 		r.election.restart()
 		r.Campaign()
 	}
@@ -68,6 +69,24 @@ func (r *Replica) electionTimeout() int {
 	draw := prng.Hash(r.cfg.Nonce, uint64(r.cfg.Group), uint64(r.cfg.ID), r.election.restarts)
 	least := ElectionTicks(r.cfg.ElectionTicks)
 	return least + int(prng.Scale(draw, int64(least)))
+}
+
+// grace returns the ticks that a replica waits beyond its timeout before it gives its leader up.
+func (r *Replica) grace() int {
+	if r.role.Leader != 0 && r.cfg.Links.Strained() {
+		return graceTicks
+	}
+	return 0
+}
+
+// excuseFollowers gives followers their grace in raft's check of the quorum. It repeats their last answer to a
+// heartbeat, as a network may. Such an answer confirms no read.
+func (r *Replica) excuseFollowers(ticks int) {
+	for _, f := range r.feeds {
+		if f.silent += ticks; f.silent > 2*heartbeatTicks && f.silent <= r.grace() {
+			r.step(&raftpb.Message{Type: raftpb.MsgHeartbeatResp.Enum(), From: new(f.to), To: new(uint64(r.cfg.ID)), Term: new(f.term)})
+		}
+	}
 }
 
 // TickSlowly is Tick for a quiescent group. It moves raft's clock on by just one heartbeat interval,

@@ -17,6 +17,13 @@ type idleHost struct{ Host }
 func (idleHost) Dirty(*Replica)   {}
 func (idleHost) Changed(*Replica) {}
 
+type links struct {
+	Links
+	strained bool
+}
+
+func (l links) Strained() bool { return l.strained }
+
 // follower returns replica 1 of three, which follows replica 2 in term 1.
 func follower(t interface{ Fatal(...any) }) *Replica {
 	storage := raft.NewMemoryStorage()
@@ -33,7 +40,7 @@ func follower(t interface{ Fatal(...any) }) *Replica {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := &Replica{state: state{cfg: Config{ID: 1, Host: idleHost{}, Limits: limits.DefaultNode()}, raft: node, image: &journal.Image{}}}
+	r := &Replica{state: state{cfg: Config{ID: 1, Host: idleHost{}, Links: links{}, Limits: limits.DefaultNode()}, raft: node, image: &journal.Image{}}}
 	beat(r)
 	return r
 }
@@ -144,13 +151,18 @@ func TestElectionTimeoutsAreSeeded(t *testing.T) {
 	}
 }
 
-func TestElectionTimeoutFollowsItsSetting(t *testing.T) {
-	r := follower(t)
-	r.cfg.ElectionTicks = 40
-	if r.Tick(39); len(pump(r)) > 0 {
-		t.Error("an election begins before the timeout")
-	}
-	if r.Tick(40); len(pump(r)) == 0 {
-		t.Error("no election begins within twice the timeout")
+func TestElectionTimeoutFollowsSettingAndStrain(t *testing.T) {
+	for _, test := range []struct {
+		setting, least, most int
+		strained             bool
+	}{{40, 40, 80, false}, {0, 20, 30, true}} {
+		r := follower(t)
+		r.cfg.ElectionTicks, r.cfg.Links = test.setting, links{strained: test.strained}
+		if r.Tick(test.least - 1); len(pump(r)) > 0 {
+			t.Errorf("%+v: an election begins too early", test)
+		}
+		if r.Tick(test.most - test.least); len(pump(r)) == 0 {
+			t.Errorf("%+v: no election begins", test)
+		}
 	}
 }

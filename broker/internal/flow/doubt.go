@@ -15,7 +15,7 @@ type doubt struct {
 
 // halves notes the delay of a sample, and reports whether to halve the window.
 func (d *doubt) halves(delay, target env.Time) bool {
-	if d.samples++; delay < target/2 || max(delay-d.delay, d.delay-delay) > delay/8 {
+	if d.samples++; delay < target/2 || max(delay-d.delay, d.delay-delay) > delay/16 {
 		*d = doubt{delay: delay}
 	}
 	return steadySamples <= d.samples && d.samples < steadySamples+halvings

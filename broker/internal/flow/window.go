@@ -42,6 +42,8 @@ type Window struct {
 	// wanted: the size has held something back since the last sample. unused counts the ticks since it has.
 	wanted bool
 	unused int
+	// late: the last sample had too long a queue. full is the result of WasFull.
+	late, full bool
 }
 
 type sample struct {
@@ -115,16 +117,19 @@ func (w *Window) resize(roundTrip env.Time, inFlight int) {
 	}
 	w.lowest = min(w.lowest, roundTrip)
 	size, allowed := int64(w.size), w.allowedQueue()
-	switch queued := roundTrip - w.base; {
+	queued, wasLate := roundTrip-w.base, w.late
+	w.late, w.full = queued > allowed, w.full || w.wanted && queued > w.Target/2
+	switch {
 	case w.doubt.halves(queued, w.Target):
 		w.size /= 2 // also below Least, for this one sample
 		return
 	case w.doubt.isConfirmed():
 		w.base += min(queued, max(w.lowest+maxRise*w.Target-w.base, 0))
-	case queued > allowed && w.size == w.Least:
+	case w.late && !wasLate: // one late sample may be a lost packet, or a busy CPU
+	case w.late && w.size == w.Least:
 		// So small a window has hardly caused the delay. Without a new base, it would never grow again.
 		w.base += w.Target / 4
-	case queued > allowed:
+	case w.late:
 		size = (size + scale(size, w.base+allowed, roundTrip)) / 2
 	case w.wanted:
 		// The base includes the time to send a message, so a lone one shows no queue even on a slow link.
@@ -147,8 +152,12 @@ func scale(bytes int64, a, b env.Time) int64 {
 	return bytes * int64(a/env.Microsecond) / max(int64(b/env.Microsecond), 1)
 }
 
+// WasFull reports whether a queue has held something back since the last tick.
+func (w *Window) WasFull() bool { return w.full }
+
 // Tick shrinks a window that is not used.
 func (w *Window) Tick() {
+	w.full = false
 	if w.unused++; w.unused >= unusedTicks {
 		w.size, w.wanted, w.unused = max(w.size/2, w.Least), false, 0
 	}
