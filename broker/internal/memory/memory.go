@@ -19,8 +19,8 @@ type Shares struct {
 
 	// Uncommitted is for the uncommitted entries of all groups that the node leads.
 	Uncommitted int
-	// Peers is for the entries that are queued or loaded for other nodes. One large entry for each peer
-	// and direction comes on top.
+	// Peers is for the entries that are queued or loaded for other nodes. Two large entries to each peer,
+	// and one from it, come on top.
 	Peers int
 
 	// Produces is for requests with records, from before they are read until they are answered.
