@@ -48,7 +48,8 @@ func TestSeeds(t *testing.T) {
 		if r.Verdict != checker.Pass {
 			t.Errorf("seed %d is %s: %v", seed, r.Verdict, r.Reasons)
 		}
-		if c := r.Counts.Checked; c.Promises < p.Scale(1000) || c.Acks < p.Scale(300) || c.Frames < p.Scale(3000) || c.States < p.Scale(300) {
+		// Promises are between nodes, so a single one makes none.
+		if c := r.Counts.Checked; p.Nodes > 1 && c.Promises < p.Scale(1000) || c.Acks < p.Scale(300) || c.Frames < p.Scale(3000) || c.States < p.Scale(300) {
 			t.Errorf("seed %d: the oracles checked too little: %+v", seed, c)
 		}
 	}

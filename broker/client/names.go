@@ -111,6 +111,8 @@ type (
 	CompactionStatus = api.CompactionStatus
 	// PeerProgress says how much of the log another replica has, as far as the leader knows.
 	PeerProgress = api.PeerProgress
+	// DeadLink is a link from a node to another that fails in at least one direction.
+	DeadLink = api.DeadLink
 
 	// GroupSummary is the entry of a consumer group in a list of groups.
 	GroupSummary = api.GroupSummary

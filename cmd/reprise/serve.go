@@ -103,6 +103,12 @@ so all nodes may have one command line. A node that has data needs neither.`,
 			return f.outcome(serve(cmd.Context(), cfg, f.monitor))
 		},
 	}
+	f.declare(cmd)
+	cli.Settings(cmd, "REPRISE_")
+	return cmd
+}
+
+func (f *serveFlags) declare(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	flags.StringVar(&f.data, "data", "", "`folder` of the node's data, made if it is not there")
 	flags.StringSliceVar(&f.listen, "listen", nil, "`HOST:PORT` to take connections at, for gRPC and Kafka's protocol; further ones are for clients in other networks")
@@ -136,8 +142,6 @@ so all nodes may have one command line. A node that has data needs neither.`,
 	flags.DurationVar(&f.slow, "slow", time.Second, "log requests that take so long, beyond what a fetch asked to wait; 0 logs none")
 	flags.StringVar(&f.logLevel, "log-level", "info", "least urgent lines to log: debug, info, warn, error")
 	flags.BoolVar(&f.checkOnly, "check", false, "check the settings and their files, print them, and exit; opens no port and writes nothing")
-	cli.Settings(cmd, "REPRISE_")
-	return cmd
 }
 
 // adaptToLoad makes the garbage collector, coalescing and GOMAXPROCS follow the load until ctx ends.
