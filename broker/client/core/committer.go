@@ -116,7 +116,7 @@ func (c *committer) send(list []position, timeout env.Time, q queuedCommit) {
 	for _, p := range list {
 		if p.partition.removed {
 			err := notOwned(c.options.Group, p.partition.key)
-			c.endUnsent(func() { q.done(err) })
+			c.endLater(func() { q.done(err) })
 			return
 		}
 		request.Offsets = append(request.Offsets, &api.GroupOffset{
@@ -124,7 +124,7 @@ func (c *committer) send(list []position, timeout env.Time, q queuedCommit) {
 		})
 	}
 	if len(list) == 0 {
-		c.endUnsent(func() { q.done(nil) })
+		c.endLater(func() { q.done(nil) })
 		return
 	}
 	membership, observe := c.member.ended, q.notify(list)
@@ -137,6 +137,11 @@ func (c *committer) send(list []position, timeout env.Time, q queuedCommit) {
 		observe(r)
 		c.inFlight = false
 		c.handleResult(list, membership == c.member.ended, r.Err)
+		if c.checkLease(c.now()); membership != c.member.ended {
+			// Lost must come first, or the application would act on the result as if it were still the owner.
+			c.endLater(func() { q.done(r.Err) })
+			return
+		}
 		q.done(r.Err)
 		c.resume()
 	})
@@ -146,9 +151,9 @@ func notOwned(group string, p TopicPartition) *api.Error {
 	return api.Errorf(api.Code_MEMBER_FENCED, "the member of group %q does not own %q partition %d; commit what it owns", group, p.Topic, p.Partition)
 }
 
-// endUnsent completes a commit that sends no request, by running the callback in the next Flush.
+// endLater completes a commit by running the callback in the next Flush.
 // Until then the commit counts as in flight, so that commits complete in order.
-func (c *committer) endUnsent(then func()) {
+func (c *committer) endLater(then func()) {
 	c.inFlight = true
 	c.client.callInNextFlush(func() {
 		c.inFlight = false

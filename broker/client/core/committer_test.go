@@ -68,3 +68,22 @@ func TestRevocationCommitsWhatIsNotLost(t *testing.T) {
 		t.Errorf("the group's offsets are %v, want 1 in both partitions that are left", offsets)
 	}
 }
+
+// A member is paused for longer than its session, while the answer to its commit arrives.
+func TestLossIsToldBeforeALateCommit(t *testing.T) {
+	l, lost := newLab(t), false
+	k := l.processBoth(core.ConsumerEvents{Lost: func([]core.TopicPartition) { lost = true }})
+	l.cluster.Intercept = func(a *testcluster.Answer) {
+		if a.Response.GetCommitOffsets() != nil {
+			l.host.Pause()
+			l.cluster.World.Agenda.After(15*env.Second, l.host.Resume)
+		}
+	}
+	l.must(func(done func(core.Result)) {
+		k.Commit(func(err *api.Error) {
+			if done(core.Result{Err: err}); !lost {
+				t.Error("the commit succeeds before the member hears that its partitions are lost")
+			}
+		})
+	})
+}
