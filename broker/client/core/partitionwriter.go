@@ -199,7 +199,8 @@ func (w *partitionWriter) lookUpTopic(t *topic) {
 	upTo := w.lastCall
 	w.client.metadata.awaitLookUp(t, func(confirmed bool) {
 		w.lookingUp = false
-		if confirmed {
+		// Decide now, because another answer may drop the cached topic before the writer runs.
+		if confirmed && t.partition(w.key.partition) == nil {
 			w.missingUpTo = upTo
 		}
 		w.schedule()
