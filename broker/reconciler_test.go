@@ -27,6 +27,7 @@ func TestLeaderWithOldMetadataChangesNoReplicas(t *testing.T) {
 	c, _ := growing(t, 1, 3, 4)
 	c.electInMeta("n2:1")
 	c.elect(1, "n2:1")
+	c.Limits.DetourTicks = 1 << 30 // or node 3 would get the new metadata through another node
 	c.cut("n3:1", "n2:1")
 	c.move(2, 4, "n2:1")
 	moved := c.Nodes["n1:1"].Inspect()[1].Conf

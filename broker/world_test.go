@@ -7,6 +7,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/batch"
 	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/broker/limits"
 	"github.com/reprise-mq/reprise/sim/disk"
 	"github.com/reprise-mq/reprise/sim/testcluster"
 	"github.com/reprise-mq/reprise/sim/world"
@@ -33,6 +34,7 @@ func newCluster(t testing.TB, seed uint64, nodes ...env.Endpoint) *cluster {
 	t.Helper()
 	c := &cluster{t: t}
 	c.Cluster = testcluster.New(t, seed, watcher{cluster: c})
+	c.Limits = limits.DefaultNode()
 	if _, timed := t.(*testing.B); timed {
 		c.StopOracle("a benchmark measures the nodes alone")
 	}
