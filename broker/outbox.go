@@ -148,6 +148,10 @@ type outgoingBatch struct {
 	// link has the window to the node. toEcho is the node's last mark, until it is returned.
 	link   *flow.Link
 	toEcho uint64
+	// heardAt is the tick of the node's last batch. onlyAsks: the node asks for pieces, but sends no batches and so
+	// no echoes. It does so while it repairs the log of meta at its start.
+	heardAt  uint64
+	onlyAsks bool
 	// pieceBytes is the size of the pieces of segments that wait for a turn at link.
 	pieceBytes int
 }

@@ -19,7 +19,7 @@ func (h *handlers) copySegment(c caller, q *api.CopySegmentRequest) {
 	if g == nil {
 		return
 	}
-	out, length := g.host.outbox.at(c.endpoint), min(int(q.GetLength()), segment.MaxCopyBytes)
+	out, length := g.host.outbox.asker(c.endpoint), min(int(q.GetLength()), segment.MaxCopyBytes)
 	crowded := out != nil && out.pieceBytes >= out.link.Size() && h.meta.state.Level() >= api.SettingsLevel
 	switch {
 	case crowded || !g.host.pieces.asSource.take(q):

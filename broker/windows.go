@@ -15,6 +15,8 @@ const (
 	// The disk's window has at least diskWindows times the least window of a link. It allows a queue of
 	// diskQueueTicks, because long syncs are efficient, and no heartbeat waits for one.
 	diskWindows, diskQueueTicks = 16, 3
+	// A node that takes appends sends a batch at least every heardTicks, because it answers heartbeats.
+	heardTicks = 6
 )
 
 func newGate(me *self) *flow.Gate {
@@ -43,24 +45,25 @@ func (o *outbox) To(group api.GroupID, r api.ReplicaID) *flow.Link {
 	return nil
 }
 
-// at returns the batch for the node at an address, or nil.
-func (o *outbox) at(peer env.Endpoint) *outgoingBatch {
+// echoes reports whether marks travel in the batches to a node.
+func (o *outbox) echoes(out *outgoingBatch) bool {
+	return !out.onlyAsks && min(o.cfg.Level, o.directory.sightings[out.to].level) >= api.FlowLevel
+}
+
+// asker returns the batch for a node that asks for a piece, or nil if the address is no node's.
+func (o *outbox) asker(peer env.Endpoint) *outgoingBatch {
 	for _, out := range o.batches {
 		if at, _ := o.directory.addressOf(out.to); at == peer {
+			out.onlyAsks = o.clock.ticks > out.heardAt+heardTicks
 			return out
 		}
 	}
 	return nil
 }
 
-// echoes reports whether marks travel in the batches to a node.
-func (o *outbox) echoes(node api.NodeID) bool {
-	return min(o.cfg.Level, o.directory.sightings[node].level) >= api.FlowLevel
-}
-
 // sendMarked sends a batch if it is begun, and a mark unless that is 0.
 func (o *outbox) sendMarked(out *outgoingBatch, mark flow.Mark) {
-	if mark != 0 && o.echoes(out.to) {
+	if mark != 0 && o.echoes(out) {
 		o.batchFor(out.to).batch.Mark, mark = uint64(mark), 0
 	}
 	if out.begun {
@@ -69,7 +72,7 @@ func (o *outbox) sendMarked(out *outgoingBatch, mark flow.Mark) {
 	if mark == 0 {
 		return
 	}
-	// An older node knows no marks, but answers an empty request, which takes the same link.
+	// Every node answers an empty request, which takes the same link.
 	if address, ok := o.directory.addressOf(out.to); ok && o.proven {
 		o.calls.send(address, &api.Request{}, func(*api.Response) { out.link.Acknowledge(mark, o.clock.source.Now()) })
 	}
@@ -77,12 +80,14 @@ func (o *outbox) sendMarked(out *outgoingBatch, mark flow.Mark) {
 
 // receiveMarks handles what a batch has for the windows to and from its sender.
 func (o *outbox) receiveMarks(sender api.NodeID, in *api.PeerBatch) {
+	out := o.find(sender)
+	out.heardAt, out.onlyAsks = o.clock.ticks, false
 	o.strain.hear(in)
 	if in.GetEcho() != 0 {
-		o.find(sender).link.Acknowledge(flow.Mark(in.GetEcho()), o.clock.source.Now())
+		out.link.Acknowledge(flow.Mark(in.GetEcho()), o.clock.source.Now())
 	}
 	if in.GetMark() != 0 {
-		o.find(sender).toEcho = in.GetMark()
+		out.toEcho = in.GetMark()
 	}
 }
 
