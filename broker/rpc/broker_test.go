@@ -273,6 +273,7 @@ func TestManyFetchesAtOnce(t *testing.T) {
 		m.GetResponse().Body = &api.Response_Fetch{Fetch: &api.FetchResponse{Batches: make([]byte, size)}}
 		s.Send(s.sender(0), m)
 	}
+	time.Sleep(1500 * time.Millisecond) // a client may pause while nobody else needs its memory
 	answered, refused := 0, 0
 	for answered+refused < many {
 		got, err := stream.Recv()

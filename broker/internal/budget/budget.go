@@ -182,7 +182,8 @@ func (b *Budget) settle() {
 	}
 }
 
-func (b *Budget) isShort() bool { return len(b.waiting) > 0 || b.overrun }
+// isShort ignores the overrun of a sole holder. That keeps memory from nobody, and its connection has a limit.
+func (b *Budget) isShort() bool { return len(b.waiting) > 0 || b.overrun && len(b.holders) > 1 }
 
 // next returns the index of the waiter to serve: the newest, the smallest and the oldest take turns.
 // The first two let a client pass a crowd of others, each of which will stall for stallTime. The third
