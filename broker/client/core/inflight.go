@@ -9,6 +9,9 @@ import (
 	"github.com/reprise-mq/reprise/broker/env"
 )
 
+// requestOverheadBytes estimates what a node needs for a waiting produce besides its records.
+const requestOverheadBytes = 512
+
 // inflightBatch is a batch that was sent, until it is acknowledged, given up or returned to the
 // queue.
 type inflightBatch struct {
@@ -73,8 +76,7 @@ func (w *partitionWriter) send(now env.Time) {
 			calls[0].finish(Result{Err: w.client.tooLargeError(w.key, bytes), Definite: true, Topic: w.topic})
 			continue
 		}
-		// With a quota such a writer awaits answers too, or what exceeds it would block the link, and overflow its queue.
-		if w.key.mode == Unacknowledged && w.client.network.produceRate == 0 {
+		if w.sendsOneWay() {
 			ok = w.sendUnacknowledged(to, now)
 			continue
 		}
@@ -164,6 +166,14 @@ func (w *partitionWriter) sendBatch(b *inflightBatch, to env.Endpoint, now env.T
 	w.client.silence.watch(b.attempt, leaderWatch{topic: b.request.Topic, partition: w.key.partition, repeatable: w.key.mode == Idempotent})
 }
 
+// sendsOneWay reports whether the next batch needs no answer. A writer in mode Unacknowledged awaits one under
+// a quota, and after its share of a window. Otherwise it could outrun its link or its node, whose queues would overflow.
+func (w *partitionWriter) sendsOneWay() bool {
+	c := w.client
+	share := c.config.Limits.Inflight * c.config.Limits.GrownBatchBytes / max(len(c.producer.writers), 1)
+	return w.key.mode == Unacknowledged && c.network.produceRate == 0 && w.oneWayBytes <= share
+}
+
 // sendUnacknowledged sends a batch with acks=0. The client gets no response that could redirect it
 // to a new leader, so it refreshes the topic's metadata periodically.
 func (w *partitionWriter) sendUnacknowledged(to env.Endpoint, now env.Time) bool {
@@ -183,6 +193,7 @@ func (w *partitionWriter) sendUnacknowledged(to env.Endpoint, now env.Time) bool
 	w.failures = 0
 	b := w.nextBatch()
 	b.request.Acks = api.Acks_NONE
+	w.oneWayBytes += b.bytes + requestOverheadBytes
 	c.network.sendOneWay(to, api.NewRequest(b.request))
 	for _, p := range b.calls {
 		p.finish(Result{Attempts: 1, Topic: w.topic})
@@ -278,6 +289,9 @@ func (w *partitionWriter) completeBatch(b *inflightBatch, r *api.Response) {
 	w.removeInflight(b)
 	offset := api.Offset(r.GetProduce().BaseOffset)
 	w.failures, w.redirects = 0, 0
+	if b.attempts == 1 && w.client.clock.Now()-b.sentAt < w.client.config.Limits.LinkTimeout {
+		w.oneWayBytes = 0
+	}
 	w.patientFrom = max(w.patientFrom, w.client.clock.Now())
 	if p := w.client.cluster.topics[w.key.topic].partition(w.key.partition); p != nil {
 		p.avoidUntil = 0

@@ -54,6 +54,8 @@ type partitionWriter struct {
 	// patience is the least timeout of the next attempt: twice as long as the last one took. Without it, a node
 	// that needs longer than AttemptTimeout would get each batch again and again.
 	patience env.Time
+	// oneWayBytes is what the writer has sent without acknowledgement since its node last answered a batch quickly.
+	oneWayBytes int
 	// movable: the queue or a batch has records that may go to another partition.
 	movable bool
 	// lookingUp is set while the writer waits for a look-up of the topic.

@@ -136,6 +136,29 @@ func TestUnacknowledgedIsSentOnce(t *testing.T) {
 	}
 }
 
+// A node that answers slowly gets no more than one window without acknowledgements. A quick one gets most batches so.
+func TestUnacknowledgedWaitsForASlowNode(t *testing.T) {
+	const records, bytes, window = 200, 100_000, 6_000_000
+	for _, delay := range []env.Time{env.Millisecond, 300 * env.Millisecond} {
+		s := newScene(t, core.Config{})
+		s.answerAfter(delay)
+		for range records {
+			s.send(core.Unacknowledged, string(make([]byte, bytes)), func(r core.Result) { s.expect(r, api.Code_OK, false) })
+		}
+		s.run(60 * env.Second)
+		oneWay := 0
+		for _, q := range s.requests {
+			if q.GetProduce().GetAcks() == api.Acks_NONE {
+				oneWay += len(q.GetProduce().GetBatch())
+			}
+		}
+		stored := len(s.world.Topic("t").Partitions[0].Log)
+		if slow := delay > env.Millisecond; stored != records || slow && oneWay > window || !slow && oneWay < records*bytes*3/4 {
+			t.Errorf("with answers after %v, %d records are stored, and %d bytes awaited no answer", delay, stored, oneWay)
+		}
+	}
+}
+
 // Under a quota the writer awaits answers. A lost one must not become the program's error.
 func TestUnacknowledgedUnderAQuota(t *testing.T) {
 	throttled := errorResponse(api.Code_OVERLOADED)

@@ -56,7 +56,7 @@ func (p *produceCall) finish(r Result) {
 	if !p.ended {
 		p.ended = true
 		if p.writer.key.mode == Unacknowledged && (r.Err == nil || !r.Definite) {
-			// The records were sent. Under a quota the writer awaits an answer, but only to pace itself.
+			// The records were sent. The writer may await an answer, but only to pace itself.
 			r = Result{Attempts: r.Attempts, Topic: r.Topic}
 		}
 		r.Partition = p.writer.key.partition
