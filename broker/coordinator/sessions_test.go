@@ -96,3 +96,21 @@ func TestRepeatedJoinIsNotFenced(t *testing.T) {
 		}
 	}
 }
+
+// The session of a static member's old id may still show a revocation that has ended since the last check.
+func TestHeirInheritsOnlyARunningRevocation(t *testing.T) {
+	for _, finished := range []bool{false, true} {
+		s, heir, apply := newRebalancingShard(t)
+		former := heir + 100
+		s.sessions = map[memberKey]*memberSession{{"g", former}: s.sessions[memberKey{"g", heir}]}
+		view, _ := s.state.View("g", heir)
+		if finished {
+			apply(consumergroup.EncodeSync(command.Tag{}, 0, "g", heir, view.Epoch, view.Gives))
+			view, _ = s.state.View("g", heir)
+		}
+		s.inheritRevocation("g", former, heir, view.Epoch)
+		if m := s.sessions[memberKey{"g", heir}]; (m != nil && m.revoking) == finished {
+			t.Errorf("the heir's session is %+v; the revocation has finished: %t", m, finished)
+		}
+	}
+}

@@ -47,3 +47,26 @@ func TestVoterThatCatchesUp(t *testing.T) {
 		t.Error("the voter is still excused without any progress")
 	}
 }
+
+// A voter under repair is excused while its request for a piece is open, and no longer.
+func TestVoterUnderRepair(t *testing.T) {
+	c, voter := testcluster.New(t, 1, world.Unwatched{}), replica{api.MetaGroup, "n1:1"}
+	c.Start(voter.host, func(cfg *broker.Config) { cfg.Init = true })
+	c.Run(3 * env.Second)
+	j := &Judge{run: &testbed.Run{World: c.World, Oracle: c.Oracle}, wire: newWire(), progress: make(map[replica]progress)}
+	ask := func(id uint64) {
+		q := api.NewRequest(&api.CopySegmentRequest{Group: uint64(voter.group)})
+		q.Id = id
+		if j.wire.notePiece(voter.host, &api.Message{Body: &api.Message_Request{Request: q}}, j.now()); !j.catchesUp(voter) {
+			t.Error("the voter counts although it waits for a piece")
+		}
+	}
+	ask(1)
+	if j.wire.notePiece("n2:1", &api.Message{Body: &api.Message_Response{Response: &api.Response{Id: 1}}}, j.now()); j.catchesUp(voter) {
+		t.Error("the voter is excused after the answer")
+	}
+	ask(2)
+	if c.Run(3 * env.Second); j.catchesUp(voter) {
+		t.Error("the voter is excused after its request has timed out")
+	}
+}
