@@ -73,6 +73,9 @@ func (ref *reference) learn(rule Rule) (Rule, error) {
 	hints, total := ref.hints, 0
 	hints.Ignored, rule.baselines = rule.Ignored, nil
 	for _, topic := range rule.Outputs {
+		if part := rule.missingKey(visibleIn(ref.logs[0], topic)); part != "" {
+			return rule, fmt.Errorf("the results in %s have no %s; name what identifies them, as in 'by field id'", topic, part)
+		}
 		var runs [][]baseline.Result
 		for _, log := range ref.logs {
 			runs = append(runs, rule.views(rule.resultsIn(log, topic)))
@@ -92,10 +95,23 @@ func (ref *reference) learn(rule Rule) (Rule, error) {
 	return rule, nil
 }
 
+// missingKey returns the part by which a rule tells results apart if none of them has it, or else "".
+// Records without keys may be the updates of one total, but rows may not.
+func (r Rule) missingKey(results []*record) string {
+	switch {
+	case len(results) == 0 || slices.ContainsFunc(results, func(result *record) bool { return r.view(result).Key != nil }):
+	case r.By.Part != "":
+		return r.By.String()
+	case r.LastValue && len(results) > 1 && results[0].IsRow():
+		return "key"
+	}
+	return ""
+}
+
 // comparesValues reports whether a baseline of last values has kept their keys, and more than their keys.
 func (r Rule) comparesValues(b *baseline.Baseline) bool {
 	isKey := func(name string) bool { return strings.HasPrefix(name, "key") }
-	isValue := func(name string) bool { return !isKey(name) && name != "value."+r.By.Name }
+	isValue := func(name string) bool { return !isKey(name) && name != "value."+strings.Join(r.By.path(), ".") }
 	return len(b.LeftOut) == 0 || !slices.ContainsFunc(b.LeftOut, isKey) && slices.ContainsFunc(b.Compared, isValue)
 }
 

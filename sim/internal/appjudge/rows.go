@@ -18,6 +18,9 @@ func Leftover(log *applog.Log, rules []Rule) error {
 	v := gather(log)
 	for _, rule := range rules {
 		if rule.Compares {
+			if table := v.finishedBefore(rule); table != "" && !rule.Suggested {
+				return fmt.Errorf("%s had all its results before the program started", table)
+			}
 			continue
 		}
 		m := v.match(rule)
@@ -30,6 +33,23 @@ func Leftover(log *applog.Log, rules []Rule) error {
 		}
 	}
 	return nil
+}
+
+// finishedBefore returns a table whose initial rows keep a rule "as without faults", or "". Such rows may still
+// change in fields that are left out. A single row may be a total that has to stay the same.
+func (v *evidence) finishedBefore(rule Rule) string {
+	for i, b := range rule.baselines {
+		if table := v.Tables[rule.Outputs[i]]; table != nil && len(b.Results) > 1 && len(table.Initial) == len(b.Results) {
+			var rows []*record
+			for _, row := range table.Initial {
+				rows = append(rows, &record{Record: row})
+			}
+			if len(b.Compare(rule.views(rows)).Missing) == 0 {
+				return rule.Outputs[i]
+			}
+		}
+	}
+	return ""
 }
 
 // noteUnchanged names the tables that the program has left as it found them, such as the count of an earlier run.

@@ -1,6 +1,7 @@
 package appjudge
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
@@ -88,6 +89,34 @@ func TestRowsOfAnEarlierRunAreRefused(t *testing.T) {
 		log.List("db", []string{"heading", "a"})
 		if err := Leftover(log, rulesOf("in -> db: once")); (err != nil) != refused {
 			t.Errorf("with the initial row %q: %v", initial, err)
+		}
+	}
+}
+
+func TestUpdatedRowsOfAnEarlierRunAreRefused(t *testing.T) {
+	calm := []*applog.Log{playWithRows("", "A idles", "a|paid|1", "b|paid|2"), playWithRows("", "A idles", "a|paid|3", "b|paid|4")}
+	rules, _, err := Learn(calm, rulesOf("db: as without faults"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for initial, refused := range map[string]bool{"b|paid|4 a|paid|3": true, "a|open|0 b|open|0": false, "": false} {
+		log := play("", "A idles")
+		log.List("db", strings.Fields(initial))
+		log.List("db", []string{"a|paid|5", "b|paid|4"})
+		if err := Leftover(log, rules); (err != nil) != refused {
+			t.Errorf("with the initial rows %q: %v", initial, err)
+		}
+	}
+}
+
+func TestLastValuesNeedKeysAndValues(t *testing.T) {
+	calm := []*applog.Log{
+		playWithRows("", "A idles", `{"id":"a","n":1}`, `{"id":"b","n":5}`),
+		playWithRows("", "A idles", `{"id":"a","n":2}`, `{"id":"b","n":5}`),
+	}
+	for by, want := range map[string]string{"": "have no key", "by field name": "have no field name", "by field $.id": `differ in "value.n"`} {
+		if _, _, err := Learn(calm, rulesOf("db: as without faults, last value "+by)); !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("%q gives %v, want %q", by, err, want)
 		}
 	}
 }

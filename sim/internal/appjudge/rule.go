@@ -60,6 +60,8 @@ var (
 	lastPattern     = regexp.MustCompile(`(?i)^last[ _-]values?\b`)
 	ignorePattern   = regexp.MustCompile(`(?i)^ignoring ([^ ,].*?)(?:[ ,]+(via[ _-]outbox))?$`)
 	outboxPattern   = regexp.MustCompile(`(?i)^via[ _-]outbox\b`)
+	// clausePattern finds a clause among ignored fields, where "last value" would leave out the whole value.
+	clausePattern = regexp.MustCompile(`(?i)\b(last values?|(exactly|at least|at most) once|by (key|value|header|field)|in order|via outbox)\b`)
 )
 
 // ParseRule reads a rule of at most 1,000 bytes:
@@ -210,6 +212,9 @@ func (r *Rule) parseComparison(rest words) error {
 	r.takeIdentity(&rest)
 	r.ViaOutbox = rest.take(outboxPattern) != nil
 	if ignoring := rest.take(ignorePattern); ignoring != nil {
+		if clause := clausePattern.FindString(ignoring[1]); clause != "" {
+			return fmt.Errorf(`only fields may follow "ignoring", but found %q`, clause)
+		}
 		r.Ignored = strings.FieldsFunc(ignoring[1], func(c rune) bool { return c == ' ' || c == ',' })
 		r.ViaOutbox = r.ViaOutbox || ignoring[2] != ""
 	}

@@ -33,6 +33,7 @@ func TestBadRules(t *testing.T) {
 		"a > b: once": "not a topic name", "a -> a: once": "twice", "a: twice": "must follow the colon",
 		"a: once by header": `found "by header"`, "a: once by keys": `found "by keys"`, "a: once by field x..y": "not a path",
 		"a: as without faults, at most once": "any loss", "a: as without faults, in order": `found "in order"`,
+		"a: as without faults, ignoring x, last value": `found "last value"`, "a: as without faults ignoring x by field id": `found "by field"`,
 		"a: once\x1b": "unprintable", strings.Repeat("a", 1001): "limit is 1000",
 	} {
 		if _, err := ParseRule(text); err == nil || !strings.Contains(err.Error(), want) {

@@ -73,6 +73,10 @@ func New(runs [][]Result, hints Hints) (*Baseline, error) {
 		b.contents = append(b.contents, b.Content(r))
 		b.counts[b.contents[i]]++
 	}
+	// Each field may agree although the results do not, as with [{"a":1},{"b":1}] and its reverse.
+	if slices.ContainsFunc(runs[1:], func(results []Result) bool { return len(b.Compare(results).Missing) > 0 }) {
+		return nil, errors.New("their results have lists in different orders")
+	}
 	return b, nil
 }
 

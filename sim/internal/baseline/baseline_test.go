@@ -27,6 +27,8 @@ func TestWhatIsLeftOut(t *testing.T) {
 		{"a w-1 2020-02-02 2026-01-01", "a w-1 2020-02-02 2026-01-01", "[value.2 value.4]"},
 		{`{"id":"a","tries":[1]}`, `{"id":"a"}`, "[]"},
 		{"0.30000000000000004", "0.3", "[]"},
+		{"a|0.30000000000000004", "a|0.3", "[]"},
+		{`[{"a":1},{"b":1}]`, `[{"b":1},{"a":1}]`, "their results have lists in different orders"},
 		{"a/b", "a", "one had 2 results, and another 1"},
 		{"x", "y", "no part of their results is the same"},
 		{`{"id":"a","x":1}`, `{"id":"a","y":1}`, "their results have different fields"},

@@ -37,7 +37,7 @@ func split(fields []Field, name string, data []byte) []Field {
 		return append(fields, Field{name, string(Readable(data))})
 	}
 	for i, word := range separator.Split(string(data), maxWords) {
-		fields = append(fields, Field{name + "." + strconv.Itoa(i+1), word})
+		fields = append(fields, Field{name + "." + strconv.Itoa(i+1), rounded(word)})
 	}
 	return fields
 }
