@@ -6,6 +6,7 @@ import (
 	"flag"
 	"fmt"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -138,6 +139,8 @@ func (c *Config) check() error {
 		return fmt.Errorf("Config.FreezeLimit is %v; it must be at least 100ms", c.FreezeLimit)
 	case c.Faults&^allKinds != 0:
 		return fmt.Errorf("Config.Faults has an unknown kind; the kinds are %v", allKinds)
+	case c.Reference != nil && !slices.Equal(c.Reference.expect, c.Expect):
+		return errors.New("Config.Reference is for other rules; call NewReference with the same Config.Expect")
 	case len(c.Schedule) > maxSchedule:
 		return fmt.Errorf("Config.Schedule has %d faults; at most %d are possible", len(c.Schedule), maxSchedule)
 	}

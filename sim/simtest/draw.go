@@ -59,12 +59,11 @@ const inRotation = Outage | RollingRestart | refusals | AbortTransaction | Backl
 
 // drawFaults draws the faults of a seed.
 func (c *Config) drawFaults(seed uint64) []Fault {
-	faults, s := c.drawByWeight(seed), prng.New(seed).Split("rotation")
+	faults, s := append(c.drawByWeight(seed), c.drawServiceFaults(seed)...), prng.New(seed).Split("rotation")
 	due := c.Faults & rotation[seed%10]
 	if all := c.Faults & inRotation; len(faults) == 0 && due == 0 && all != 0 {
 		due = pick(s, all.Kinds())
 	}
-	faults = append(faults, c.drawServiceFaults(seed)...)
 	if c.RealTime && due == Outage {
 		faults = nil // a restart would revive a client that has given up
 	}

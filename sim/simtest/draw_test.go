@@ -97,3 +97,16 @@ func TestAServiceAddsItsFaultsToTheOthers(t *testing.T) {
 		t.Errorf("three seeds lack %v", missing)
 	}
 }
+
+func TestOutagesLeaveSeedsForServiceFaults(t *testing.T) {
+	c := Config{Faults: Outage | ServiceFaults, Services: []Service{{Name: "db"}}, RealTime: true, FaultTime: realTiming.faultTime}
+	missing := c.Faults
+	for seed := range uint64(10) {
+		for _, f := range c.drawFaults(seed + 1) {
+			missing &^= f.Kind
+		}
+	}
+	if missing != 0 {
+		t.Errorf("ten seeds lack %v", missing)
+	}
+}

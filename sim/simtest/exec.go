@@ -86,7 +86,10 @@ func (c *Cluster) RunCommand(cmd Command) error { return c.runOnce(c.prepare(bod
 func (c *Cluster) runOnce(x *executable) error {
 	err := x.execute(c.self)
 	x.close()
-	c.do(func(*run) {}) // does not return if the command could not start
+	c.do(func(r *run) { // does not return if the command could not start
+		// The run forgets the command, because Results may run one each second, with megabytes of output.
+		r.executables = slices.DeleteFunc(r.executables, func(other *executable) bool { return other == x })
+	})
 	return x.output.explain(err)
 }
 

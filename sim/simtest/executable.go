@@ -30,7 +30,7 @@ type executable struct {
 	ports  *bridge.Ports
 	tls    *authority.Authority
 	output output
-	// stdout, if not nil, gets the standard output in its place.
+	// stdout, if not nil, gets the standard output. The field output then gets only standard error.
 	stdout io.Writer
 	// proxies has one for each Service, or none.
 	proxies []*tcpproxy.Proxy

@@ -157,7 +157,7 @@ func (f *feed) due(j *injector) int {
 	return f.closingRate
 }
 
-// backlog is due for a Backlog.
+// backlog carries out a Backlog, and returns how many records are due.
 func (f *feed) backlog(j *injector) int {
 	p := j.planned(Fault{Kind: Backlog})
 	f.hadBacklog, p.Length = true, 0

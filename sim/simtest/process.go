@@ -31,7 +31,7 @@ type process struct {
 	transacts bool
 	// inputs has the topics that its instances have fetched.
 	inputs map[string]bool
-	// outputs has those to which they have produced, in order.
+	// outputs has the topics to which its instances have produced, sorted by name.
 	outputs []string
 	// hitAt is when the process last went down, restarted or resumed, or 0.
 	hitAt env.Time

@@ -27,6 +27,8 @@ type Reference struct {
 	// Suggested has the rules that the runs have kept, if Config.Expect is empty. A run that breaks one gets a warning.
 	Suggested []string
 
+	// expect is the Config.Expect of the runs.
+	expect []string
 	// rules replace those of Config.Expect.
 	rules []appjudge.Rule
 	// failure says how a run without faults has failed, or is nil. Seeds can then fail, but not pass.
@@ -38,6 +40,7 @@ type Reference struct {
 // NewReference runs body a few times without faults, up to jobs at a time. It lets calls of [Try] share these runs,
 // through Config.Reference. It fails as Try does, and if the program is too irregular for a rule.
 func NewReference(ctx context.Context, config Config, jobs int, body func(*Cluster)) (*Reference, error) {
+	config.Reference = nil // an earlier one may be for other rules
 	s, err := newRealTimeSearch(config, Label{}, body)
 	if err != nil {
 		return nil, err
@@ -57,7 +60,7 @@ func (s *search) ensureReference(ctx context.Context) (err error) {
 
 func (s search) newReference(ctx context.Context, jobs int) (*Reference, error) {
 	s.config.Reference = nil
-	ref, enforced := &Reference{rules: s.config.rules()}, len(s.config.Expect) > 0
+	ref, enforced := &Reference{expect: slices.Clone(s.config.Expect), rules: s.config.rules()}, len(s.config.Expect) > 0
 	var logs []*applog.Log
 	for _, o := range s.runWithoutFaults(ctx, jobs) {
 		switch failure := fmt.Errorf("a run without faults has failed with %s: %s", o.name, printable(o.message, maxMessage)); {

@@ -68,3 +68,10 @@ func TestReferenceFollowsTheSeedAndHasNoScriptedFault(t *testing.T) {
 		t.Errorf("a restart repeats a record, and the failure is %+v", f)
 	}
 }
+
+func TestReferenceCannotSwitchRulesOff(t *testing.T) {
+	t.Parallel()
+	config := simtest.Config{RealTime: true, Nodes: 1, Expect: []string{"results: once"}, Reference: &simtest.Reference{}}
+	_, err := simtest.Try(t.Context(), config, simtest.Label{}, func(*simtest.Cluster) {})
+	mustContain(t, fmt.Sprint(err), "Config.Reference is for other rules")
+}

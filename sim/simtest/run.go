@@ -45,13 +45,13 @@ type run struct {
 	processes []*process
 	// owners has the instance of each goroutine that spawn has started.
 	owners map[goroutineID]*instance
-	// executables has the commands of Exec and RunCommand.
+	// executables has the commands of Exec, and those of RunCommand while they run.
 	executables []*executable
 	tables      []*table
 	// authority is nil until there is a command.
 	authority *authority.Authority
 	traffic
-	// referenceFor is that of the search. askedSeed: the body has called Cluster.Seed.
+	// referenceFor is a copy of search.referenceFor. askedSeed: the body has called Cluster.Seed.
 	referenceFor uint64
 	askedSeed    atomic.Bool
 	// panicked is the value with which the program has panicked.

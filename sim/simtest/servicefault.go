@@ -77,10 +77,12 @@ type route struct {
 	service string
 }
 
-// trouble is a fault that affects each call to a service: from one process, or from all if that is "".
+// trouble is a fault that delays or breaks the calls to a service while it lasts.
 type trouble struct {
-	kind             Kind
-	process, service string
+	kind Kind
+	// process names the process whose calls are hit. An empty name means all processes.
+	process string
+	service string
 }
 
 // connection implements tcpproxy.Gate. Only the world's goroutine may use its route.

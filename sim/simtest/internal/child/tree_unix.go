@@ -13,13 +13,14 @@ import (
 	"time"
 )
 
-// hasProc reports whether /proc lists the children of processes. On macOS and in some sandboxes it does not.
+// hasProc reports whether /proc lists the children of each process. macOS has no /proc, and some Linux
+// sandboxes omit these lists.
 var hasProc = sync.OnceValue(func() bool {
 	_, err := os.Stat("/proc/thread-self/children")
 	return err == nil
 })
 
-// tree returns the children of a process, or nothing if that has ended.
+// tree returns the children of a process. A process that has ended has none.
 type tree func(pid int) []int
 
 func currentTree() tree {
