@@ -1,6 +1,7 @@
 package schema
 
 import (
+	"bytes"
 	"encoding/json"
 	"fmt"
 	"math/big"
@@ -74,7 +75,11 @@ func (a *avroCodec) decode(data []byte) ([]byte, error) {
 	if rest, err := a.schema.Decode(data, &value); err != nil || len(rest) > 0 {
 		return nil, errOtherSchema
 	}
-	return json.Marshal(readable(value))
+	var text bytes.Buffer
+	encoder := json.NewEncoder(&text)
+	encoder.SetEscapeHTML(false) // "R&D" must equal the same text in Protobuf or plain JSON
+	err := encoder.Encode(readable(value))
+	return bytes.TrimSpace(text.Bytes()), err
 }
 
 // readable prepares a value for encoding/json. Avro's own JSON would have decimals as bytes, and the keys

@@ -37,7 +37,7 @@ type Catalog struct {
 	read func(path string) ([]byte, error)
 	// numbering assigns the ids and versions.
 	numbering *srfake.Registry
-	// entries has each schema after those that it refers to.
+	// entries is in dependency order, because a schema can only refer to registered schemas.
 	entries []entry
 }
 

@@ -19,12 +19,15 @@ type query struct {
 func (t *Trial) parseResults() error {
 	for _, text := range t.results {
 		name, line, _ := strings.Cut(text, "=")
+		isConfigured := func(topic simtest.Topic) bool { return topic.Name == name && topic.Partitions+len(topic.Configs) > 0 }
 		switch {
 		case checkTopic(simtest.Topic{Name: name}) != nil || strings.TrimSpace(line) == "":
 			return fmt.Errorf(`--results %.60q: it has the form NAME=COMMAND, such as 'invoices=psql -Atc "select id from invoices"'`, text)
 		case len(t.feedsOf(name)) > 0 || slices.ContainsFunc(t.queries, func(q query) bool { return q.name == name }):
 			return fmt.Errorf("--results: a feed or other results have the name %s; choose another", name)
-		case len(t.rules) > 0 && !t.hasRuleOn(name):
+		case slices.ContainsFunc(t.topics, isConfigured):
+			return fmt.Errorf("--results: a topic has the name %s; choose another", name)
+		case t.isJudged() && !t.hasRuleOn(name):
 			return fmt.Errorf("--results: no rule judges %s; add one such as --expect '%[1]s: as without faults'", name)
 		}
 		q := query{name, script{line: line}}

@@ -24,6 +24,8 @@ func TestBadDatabaseFlags(t *testing.T) {
 		"--results a=q --results a=r":                   "have the name a",
 		"--results a=q --expect b:once":                 "no rule judges a",
 		"--service db=postgres://host:5432/shop":        "NAME=HOST:PORT",
+		"--results a=q --check true":                    "no rule judges a",
+		"--results a=q --topic a:6":                     "a topic has the name a",
 		"--service brokers=h:1":                         "uses the name brokers",
 		"--service a=h:1 --service a=h:2":               "two services",
 		"--faults service":                              "needs a service",

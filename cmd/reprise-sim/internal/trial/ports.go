@@ -85,14 +85,17 @@ func (p ports) expand(process string, texts []string) (expanded []string) {
 	return expanded
 }
 
-// checkPorts refuses a placeholder that names a program, but none of its processes. Other texts, such as
-// {port:80} in a script, are no placeholders.
+// likeProcess matches a name such as shop-1.
+var likeProcess = regexp.MustCompile(`^\pL.*-\d+$`)
+
+// checkPorts refuses a placeholder that names a program or an unknown process. Other texts, such as
+// {port:80} in a script, are not placeholders.
 func (t *Trial) checkPorts() error {
 	names := t.processNames()
 	for _, p := range t.programs {
 		for _, found := range portPlaceholder.FindAllStringSubmatch(strings.Join(slices.Concat(p.command.Args, p.command.Env), " "), -1) {
-			isMeant := func(other program) bool { return strings.HasPrefix(found[1]+"-", other.name+"-") }
-			if slices.ContainsFunc(t.programs, isMeant) && !slices.Contains(names, found[1]) {
+			isMeant := likeProcess.MatchString(found[1]) || slices.ContainsFunc(t.programs, func(other program) bool { return other.name == found[1] })
+			if isMeant && found[0][0] != '$' && !slices.Contains(names, found[1]) {
 				return fmt.Errorf("program %s: %s names no process; give one of %s", p.name, found[0], strings.Join(names, ", "))
 			}
 		}

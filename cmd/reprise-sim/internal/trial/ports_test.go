@@ -30,8 +30,13 @@ func TestEachProcessGetsAPort(t *testing.T) {
 		}
 		defer l.Close()
 	}
-	trial.programs[0].instances = 1
-	if err := trial.checkPorts(); err == nil || !strings.Contains(err.Error(), "{port:web-shop-2} names no process") {
-		t.Errorf("got %v", err)
+}
+
+func TestPortOfAnUnknownProcess(t *testing.T) {
+	for _, text := range []string{"{port:worker}", "{port:worker-2}", "{port:shop-1}"} {
+		if _, err := parse("w", text); err == nil || !strings.Contains(err.Error(), text+" names no process") {
+			t.Errorf("%s: %v", text, err)
+		}
 	}
+	mustParse(t, "w", "${port:n-1} {port:8000-8009}")
 }

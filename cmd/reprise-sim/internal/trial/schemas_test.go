@@ -38,3 +38,11 @@ func TestFeedThatDoesNotFit(t *testing.T) {
 		}
 	}
 }
+
+func TestAvroTextIsNotEscapedForHTML(t *testing.T) {
+	t.Chdir(t.TempDir())
+	write(t, "names.avsc", `{"type": "map", "values": "string"}`)
+	write(t, "in.jsonl", `{"to": "<R&D>"}`)
+	f := mustParse(t, "--feed=in=in.jsonl", "--schema=in=names.avsc", "w").feeds[0]
+	equal(t, "decoded", string(f.valueSchema.Decode(f.records[0].Value)), `{"to":"<R&D>"}`)
+}
