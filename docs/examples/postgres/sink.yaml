@@ -1,4 +1,4 @@
-# Each run has a database of its own, so seeds can run side by side.
+# Each run has a database of its own, so seeds can run side by side. A run that is cut short leaves it behind.
 before: createdb $REPRISE_RUN && psql -qf schema.sql $REPRISE_RUN
 check: dropdb --force $REPRISE_RUN
 jobs: 6
