@@ -93,7 +93,11 @@ type connection struct {
 
 func (x *executable) connect(service string) *connection {
 	c := &connection{x, route{service: service}}
-	x.run.scheduler.post(func() { c.in = x.run.find(x.name).latest })
+	x.run.scheduler.post(func() {
+		if p := x.run.find(x.name); p != nil {
+			c.in = p.latest
+		}
+	})
 	return c
 }
 
@@ -125,10 +129,16 @@ func (c *connection) Unreachable(err error) {
 	})
 }
 
-// ask waits for a decision of the world's goroutine.
+// ask waits for a decision of the world's goroutine. A connection that came before the process is refused.
 func (c *connection) ask(decide func(*injector, chan<- bool)) bool {
 	r, decision := c.x.run, make(chan bool, 1)
-	r.scheduler.post(func() { decide(&r.faults, decision) })
+	r.scheduler.post(func() {
+		if c.in == nil {
+			close(decision)
+			return
+		}
+		decide(&r.faults, decision)
+	})
 	select {
 	case passes := <-decision:
 		return passes
