@@ -81,7 +81,7 @@ func Check(h *histories.History, facts *Facts, options Options) Report {
 	run.checkTopics()
 	run.checkCycles()
 	unjudged := run.checkJepsen(&report)
-	report.Anomalies = run.findings.sorted()
+	run.allowed.sort(run.findings.sorted(), &report)
 	if run.jepsen != nil {
 		report.Anomalies = inJepsensOrder(report.Anomalies)
 	}
@@ -141,6 +141,7 @@ type run struct {
 	partitions []*partition
 	groups     []*progress
 	findings   *findings
+	allowed    allowances
 	// jepsen is nil unless the history is Jepsen's.
 	jepsen *histories.Note
 	// transactions are in the order of their first operations.
@@ -172,7 +173,7 @@ func prepare(h *histories.History, facts *Facts, options Options) (*run, error) 
 	if err != nil {
 		return nil, err
 	}
-	r := &run{operations: operations, findings: newFindings(), byTxn: make(map[histories.Txn]*transaction), jepsen: jepsenNote(h)}
+	r := &run{operations: operations, findings: newFindings(), allowed: allowancesOf(h), byTxn: make(map[histories.Txn]*transaction), jepsen: jepsenNote(h)}
 	origins := make(map[histories.Value]origin, countValues(operations))
 	byKey := make(map[Key]*partition)
 	retained, compacted := retainedTopics(h), compactedTopics(h)
@@ -182,7 +183,7 @@ func prepare(h *histories.History, facts *Facts, options Options) (*run, error) 
 				origins = make(map[histories.Value]origin) // each key has its own values
 			}
 			byKey[key] = &partition{
-				key: key, origins: origins, findings: r.findings, jepsen: r.jepsen, sparse: r.jepsen != nil,
+				key: key, origins: origins, findings: r.findings, jepsen: r.jepsen, sparse: r.jepsen != nil || r.allowed.makeSparse(key.Topic),
 				retention:  options.Retention || retained[""] || retained[key.Topic],
 				compaction: compacted.newCompaction(key.Topic, h),
 				report:     PartitionReport{Topic: key.Topic, Partition: key.Partition},

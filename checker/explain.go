@@ -332,6 +332,8 @@ func note(n *histories.Note) string {
 		return "the broker may compact all topics"
 	case n.Op == histories.Compaction:
 		return "the broker may compact " + n.Topic
+	case n.Op == histories.Allowed:
+		return fmt.Sprintf("%q is allowed in %s", n.Name, cmp.Or(n.Topic, "all topics"))
 	case n.Op == histories.OpenTransactions:
 		return "transactions may stay open"
 	case n.Op == histories.Assigned:

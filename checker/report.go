@@ -281,8 +281,8 @@ type Report struct {
 	Counts     Counts            `json:"counts"`
 	Partitions []PartitionReport `json:"partitions"`
 	Groups     []GroupReport     `json:"groups,omitempty"`
-	// Allowed has what Jepsen would name in one of its histories, but Kafka allows. It does not change
-	// the verdict.
+	// Allowed has what Jepsen would name in one of its histories, but Kafka allows, and what a
+	// histories.Allowed note covers. It does not change the verdict.
 	Allowed []Anomaly `json:"allowed,omitempty"`
 }
 

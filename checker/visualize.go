@@ -167,7 +167,7 @@ func (v *view) annotations(h *histories.History, list []porcupine.Operation) []p
 				continue
 			}
 			a.Tag, a.BackgroundColor = "leaders", "#cfe8cf"
-		case n.Op == histories.Retention || n.Op == histories.Compaction || n.Op == histories.OpenTransactions:
+		case n.Op == histories.Retention || n.Op == histories.Compaction || n.Op == histories.OpenTransactions || n.Op == histories.Allowed:
 			continue
 		case n.Group != "":
 			if (Key{n.Topic, n.Partition}) != v.p.key {

@@ -98,6 +98,11 @@
 //
 //	{"index":90,"time":9000,"process":-1,"kind":"note","op":"open_transactions"}
 //
+// Allowed: the cluster's settings do not rule out an anomaly of package checker, in a topic or, without one,
+// in all. The checker shows it, but it does not fail the history.
+//
+//	{"index":91,"time":9000,"process":-1,"kind":"note","op":"allowed","name":"stale-read","topic":"t0"}
+//
 // Time stamps: a produce has the time stamps of its records, if they are known. A list_offsets with
 // spec "at_time" asks for the first record after the log start whose time stamp is "at" or later.
 // If there is no such record, "found" is left out, and "offset" is the end. With "may_stamp", the broker

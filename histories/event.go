@@ -104,6 +104,8 @@ const (
 	Compaction
 	// OpenTransactions: the final read does not wait for transactions to end.
 	OpenTransactions
+	// Allowed: the cluster does not promise to avoid the anomaly Note.Name, in one topic or in all.
+	Allowed
 )
 
 func (o Op) isNote() bool { return Fault <= o && o <= Retention || o >= Jepsen }
@@ -114,6 +116,7 @@ var opNames = [...]string{
 	Commit: "commit", FetchOffset: "fetch_offset",
 	Fault: "fault", Leader: "leader", Assigned: "assigned", Processed: "processed", Revoked: "revoked", Lost: "lost",
 	Retention: "retention", EndTxn: "end_txn", Jepsen: "jepsen", Compaction: "compaction", OpenTransactions: "open_transactions",
+	Allowed: "allowed",
 }
 
 // String returns the operation's name as it is written in a history.

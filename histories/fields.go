@@ -143,6 +143,7 @@ var (
 		Revoked:    {noteGroup, noteMember, noteTopic, notePartition},
 		Lost:       {noteGroup, noteMember, noteTopic, notePartition},
 		Retention:  {ledTopic},
+		Allowed:    {faultName, ledTopic},
 		Compaction: {ledTopic, tombstoneTime},
 		Jepsen:     {optional(target)}, OpenTransactions: {},
 	}
