@@ -198,6 +198,10 @@ var plan = map[string]int{
 
 	"cmd/internal/recordtext": 9,
 
+	"cmd/internal/verify":       10,
+	"cmd/internal/faults":       11,
+	"cmd/internal/localcluster": 12,
+
 	"cmd": 16,
 }
 
@@ -221,7 +225,7 @@ var only = map[string][]string{
 	"golang.org/x/tools":                  {"cmd/detvet"},
 	"golang.org/x/sys":                    {"broker/osenv", "broker/internal/kafkaserver", "cmd/cli", "cmd/e2e", "cmd/internal/processtest", "cmd/bench/machine", "cmd/reprise-sim/internal/memory"},
 	"golang.org/x/sync":                   {"cmd/bench"},
-	"github.com/twmb/franz-go":            {"cmd/bench/cluster", "sim/simtest/examples"},
+	"github.com/twmb/franz-go":            {"cmd/bench/cluster", "sim/simtest/examples", "cmd/internal/verify", "cmd/reprise-sim"},
 	"github.com/twmb/franz-go/pkg/kmsg":   {"broker/internal/kafka", "sim", "cmd"},
 	"github.com/twmb/franz-go/pkg/sr":     {"cmd/reprise-sim/internal/schema"},
 	"github.com/twmb/avro":                {"cmd/reprise-sim/internal/schema"},

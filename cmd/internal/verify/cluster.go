@@ -1,0 +1,187 @@
+package verify
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/histories"
+)
+
+// Broker is a node as the cluster has named it. Host may be any text.
+type Broker struct {
+	ID   int32
+	Host string
+	Port int32
+}
+
+// cluster is what a run has created in the cluster, and what it knows of brokers and leaders.
+type cluster struct {
+	client *kgo.Client
+	admin  *kadm.Client
+	notes  *Recording
+	prefix string
+	// These do not change after Start. settings has the configs of the topics.
+	topics              []*topic
+	groups, transactors []string
+	settings            map[string]string
+
+	// whole: at the last look, each partition had a leader and all replicas in sync, and no broker was missing.
+	whole   atomic.Bool
+	mu      sync.Mutex
+	brokers map[int32]Broker
+}
+
+type topic struct {
+	name       string
+	id         atomic.Pointer[[16]byte]
+	partitions []*partition
+	isolation  api.Isolation
+	// leaderAck and plain: its producers have acks=1; they are not idempotent.
+	leaderAck, plain bool
+}
+
+type partition struct {
+	*topic
+	number int32
+	// leader is the last broker that was named as the leader, or -1.
+	leader atomic.Int32
+	// noted is the last note about its leader. Only watch uses it.
+	noted *histories.Note
+	// acknowledged counts the load's records.
+	acknowledged atomic.Int64
+}
+
+func newCluster(client *kgo.Client, prefix string, notes *Recording) *cluster {
+	return &cluster{client: client, admin: kadm.NewClient(client), notes: notes, prefix: prefix, settings: map[string]string{}, brokers: map[int32]Broker{}}
+}
+
+// Prefix returns what the names of the run's topics, groups and transactional ids begin with.
+func (c *cluster) Prefix() string { return c.prefix }
+
+// Brokers returns all brokers that the cluster has ever named, by id.
+func (c *cluster) Brokers() (all []Broker) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, id := range slices.Sorted(maps.Keys(c.brokers)) {
+		all = append(all, c.brokers[id])
+	}
+	return all
+}
+
+// Leaders returns the leader of each partition of the run, first those of the topic log.
+func (c *cluster) Leaders() (ids []int32) {
+	for _, p := range c.partitions() {
+		ids = append(ids, p.leader.Load())
+	}
+	return ids
+}
+
+// Coordinators returns those of the run's groups and transactions, as far as the cluster names them.
+func (c *cluster) Coordinators(ctx context.Context) (ids []int32) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	for _, found := range append(c.admin.FindGroupCoordinators(ctx, c.groups...).Sorted(), c.admin.FindTxnCoordinators(ctx, c.transactors...).Sorted()...) {
+		if found.Err == nil {
+			ids = append(ids, found.NodeID)
+		}
+	}
+	return ids
+}
+
+// IsWhole reports whether all brokers were up at the last look, and all replicas of the run's topics in sync.
+func (c *cluster) IsWhole() bool { return c.whole.Load() }
+
+func (c *cluster) name(role string) string { return c.prefix + "-" + role }
+
+func (c *cluster) addTopic(role string, partitions int) *topic {
+	t := &topic{name: c.name(role), isolation: api.Isolation_READ_UNCOMMITTED}
+	t.id.Store(new([16]byte))
+	for number := range int32(partitions) {
+		t.partitions = append(t.partitions, &partition{topic: t, number: number})
+		t.partitions[number].leader.Store(-1)
+	}
+	c.topics = append(c.topics, t)
+	return t
+}
+
+func (c *cluster) partitions() (all []*partition) {
+	for _, t := range c.topics {
+		all = append(all, t.partitions...)
+	}
+	return all
+}
+
+// watch follows the leaders, and notes their changes in the history.
+func (c *cluster) watch(ctx context.Context) {
+	for ; ctx.Err() == nil; time.Sleep(retryPause) {
+		if err := c.lookWith(ctx, c.noteLeader); err != nil {
+			c.whole.Store(false)
+		}
+	}
+}
+
+// noteLeader ignores what a broker says that lags.
+func (c *cluster) noteLeader(p *partition, told *kmsg.MetadataResponseTopicPartition) {
+	n := histories.Note{Op: histories.Leader, Topic: p.name, Partition: api.Partition(p.number), Node: api.NodeID(told.Leader), Term: api.Term(max(told.LeaderEpoch, 0))}
+	if p.noted != nil {
+		if n == *p.noted || n.Term < p.noted.Term {
+			return
+		}
+		c.notes.disturbed.Store(true)
+	}
+	p.noted = &n
+	c.notes.Note(n)
+}
+
+func (c *cluster) look(ctx context.Context) error {
+	return c.lookWith(ctx, func(*partition, *kmsg.MetadataResponseTopicPartition) {})
+}
+
+// lookWith asks any broker for metadata, and calls led for each partition that has a leader.
+func (c *cluster) lookWith(ctx context.Context, led func(*partition, *kmsg.MetadataResponseTopicPartition)) error {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout/2)
+	defer cancel()
+	q := &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{}}
+	for _, t := range c.topics {
+		q.Topics = append(q.Topics, kmsg.MetadataRequestTopic{Topic: &t.name})
+	}
+	answer, err := q.RequestWith(ctx, c.client)
+	if err != nil {
+		return err
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, b := range answer.Brokers {
+		c.brokers[b.NodeID] = Broker{b.NodeID, b.Host, b.Port}
+	}
+	inSync := 0
+	for _, told := range answer.Topics {
+		at := slices.IndexFunc(c.topics, func(t *topic) bool { return told.Topic != nil && t.name == *told.Topic })
+		for _, p := range told.Partitions {
+			if at < 0 || p.Leader < 0 || uint(p.Partition) >= uint(len(c.topics[at].partitions)) {
+				continue
+			}
+			own := c.topics[at].partitions[p.Partition]
+			own.id.Store(&told.TopicID)
+			own.leader.Store(p.Leader)
+			if led(own, &p); len(p.ISR) >= len(p.Replicas) {
+				inSync++
+			}
+		}
+	}
+	c.whole.Store(inSync == len(c.partitions()) && len(answer.Brokers) == len(c.brokers))
+	return nil
+}
+
+func (p *partition) call(op histories.Op) histories.Call {
+	return histories.Call{Op: op, Topic: p.name, Partition: api.Partition(p.number)}
+}

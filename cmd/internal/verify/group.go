@@ -1,0 +1,184 @@
+package verify
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/histories"
+)
+
+const (
+	groupMembers = 2
+	// sessionTimeout is the least that Kafka allows by default.
+	sessionTimeout = 6 * time.Second
+	// A member leaves after one to three times memberLife, and a new one joins.
+	memberLife = 5 * time.Second
+)
+
+// group is the state that members share, under the recording's lock.
+type group struct {
+	members uint64
+	// generation is the highest in which a member has begun to read.
+	generation int32
+}
+
+// member reads the queue, and commits after each poll. Kafka's members have no lease, so each ownership is
+// recorded as lost: two members may read a partition for a while, but only the later one may commit.
+type member struct {
+	*Run
+	group   *group
+	history *histories.Member
+}
+
+func (r *Run) startGroup() {
+	g := &group{}
+	for range groupMembers {
+		r.workers.Go(func() {
+			r.repeat(retryPause, func() bool {
+				(&member{r, g, histories.NewMember(r.recorder, r.name("group"))}).live()
+				return true
+			})
+		})
+	}
+	// A former coordinator of Kafka may tell old offsets. The checker would take them for lost commits.
+	if slices.Contains(r.config.Demands, Linearizable) {
+		r.workers.Go(func() {
+			r.repeat(4*r.config.pollInterval(), func() bool {
+				_ = r.fetchOffsets(r.name("group")) // the history has the error
+				return true
+			})
+		})
+	}
+}
+
+// groupOptions selects the classic protocol with eager rebalances, in which all members share a generation.
+func (r *Run) groupOptions(role string, more ...kgo.Opt) []kgo.Opt {
+	return append(more,
+		kgo.ConsumerGroup(r.name(role)), kgo.ConsumeTopics(r.queue.name), kgo.Balancers(kgo.RoundRobinBalancer()),
+		kgo.SessionTimeout(sessionTimeout), kgo.RebalanceTimeout(sessionTimeout), kgo.HeartbeatInterval(2*retryPause),
+		kgo.ConsumeResetOffset(kgo.NoResetOffset().AtStart()), kgo.FetchMaxWait(retryPause), kgo.FetchMaxBytes(fetchBytes))
+}
+
+func (m *member) live() {
+	m.locked(func(histories.Time) { m.group.members++; m.history.ID = m.group.members })
+	client, leave := m.connect(m.groupOptions("group", kgo.DisableAutoCommit(), kgo.BlockRebalanceOnPoll(),
+		kgo.OnOffsetsFetched(m.assigned), kgo.OnPartitionsRevoked(m.lost), kgo.OnPartitionsLost(m.lost))...)
+	defer leave()
+	life, cancel := context.WithTimeout(m.load, memberLife+rand.N(2*memberLife))
+	defer cancel()
+	m.repeat(2*m.config.pollInterval(), func() bool {
+		defer client.AllowRebalance()
+		fetches := client.PollFetches(life)
+		return fetches.Err() == nil && m.process(client, fetches) == nil
+	})
+}
+
+// assigned refuses the assignment of a past generation, whose offsets were delayed. In the history, the member
+// would seem to take the partitions back from their present owner.
+func (m *member) assigned(_ context.Context, client *kgo.Client, offsets *kmsg.OffsetFetchResponse) (err error) {
+	_, generation := client.GroupMetadata()
+	m.locked(func(now histories.Time) {
+		if generation < m.group.generation {
+			err = kerr.IllegalGeneration
+			return
+		}
+		m.group.generation = generation
+		for _, t := range offsets.Topics {
+			for _, p := range t.Partitions {
+				if p.ErrorCode == 0 {
+					m.history.Assigned(now, m.queue.name, api.Partition(p.Partition), api.Offset(max(p.Offset, 0)), p.Offset >= 0)
+				}
+			}
+		}
+	})
+	return err
+}
+
+func (m *member) lost(context.Context, *kgo.Client, map[string][]int32) {
+	m.locked(func(now histories.Time) {
+		for _, p := range m.queue.partitions {
+			m.history.Ended(now, histories.Lost, m.history.Reads(p.name, api.Partition(p.number)))
+		}
+	})
+}
+
+func (m *member) process(client *kgo.Client, fetches kgo.Fetches) error {
+	if fetches.NumRecords() == 0 {
+		return nil
+	}
+	m.locked(func(now histories.Time) {
+		fetches.EachPartition(func(p kgo.FetchTopicPartition) {
+			if len(p.Records) > 0 {
+				m.history.Handed(now, p.Topic, api.Partition(p.Partition), recordsOf(p.Records))
+			}
+		})
+	})
+	complete := m.Invoke(histories.Call{Op: histories.Commit, Group: m.name("group"), Member: m.history.ID, Offsets: offsetsAfter(fetches)})
+	err := client.CommitRecords(m.alive, fetches.Records()...)
+	complete(histories.Answer{}, err)
+	return err
+}
+
+func offsetsAfter(fetches kgo.Fetches) (offsets []histories.GroupOffset) {
+	for _, o := range kadm.OffsetsFromFetches(fetches).Sorted() {
+		offsets = append(offsets, histories.GroupOffset{Topic: o.Topic, Partition: api.Partition(o.Partition), Offset: api.Offset(o.At)})
+	}
+	return offsets
+}
+
+// fetchOffsets reads what a group has committed in each partition of the queue.
+func (r *Run) fetchOffsets(group string) error {
+	var completions []func(histories.Answer, error)
+	asked := kmsg.OffsetFetchRequestTopic{Topic: r.queue.name}
+	for _, p := range r.queue.partitions {
+		call := p.call(histories.FetchOffset)
+		call.Group = group
+		completions, asked.Partitions = append(completions, r.Invoke(call)), append(asked.Partitions, p.number)
+	}
+	offsets, err := r.askOffsets(r.alive, group, asked)
+	for i, complete := range completions {
+		complete(histories.Answer{Offset: offsets[int32(i)]}, err)
+	}
+	return err
+}
+
+func (r *Run) askOffsets(ctx context.Context, group string, asked kmsg.OffsetFetchRequestTopic) (map[int32]api.Offset, error) {
+	q := &kmsg.OffsetFetchRequest{Group: group, Topics: []kmsg.OffsetFetchRequestTopic{asked}, RequireStable: true}
+	response, err := q.RequestWith(ctx, r.client)
+	if err != nil {
+		return nil, err
+	}
+	offsets, err := make(map[int32]api.Offset), kerr.ErrorForCode(response.ErrorCode)
+	for _, t := range response.Topics {
+		for _, p := range t.Partitions {
+			offsets[p.Partition], err = api.Offset(p.Offset), cmp.Or(err, kerr.ErrorForCode(p.ErrorCode))
+		}
+	}
+	if len(offsets) < len(asked.Partitions) {
+		err = cmp.Or(err, errNoAnswer)
+	}
+	return offsets, err
+}
+
+// tryGroups asks for the offsets of a group that does not exist yet.
+func (r *Run) tryGroups(ctx context.Context) error {
+	versions, err := kmsg.NewPtrApiVersionsRequest().RequestWith(ctx, r.client)
+	if err == nil && !slices.ContainsFunc(versions.ApiKeys, func(k kmsg.ApiVersionsResponseApiKey) bool { return k.ApiKey == kmsg.JoinGroup.Int16() }) {
+		return errors.New("the cluster does not serve JoinGroup")
+	}
+	_, err = r.askOffsets(ctx, r.name("group"), kmsg.OffsetFetchRequestTopic{Topic: r.log.name, Partitions: []int32{0}})
+	if errors.Is(err, kerr.GroupIDNotFound) || errors.Is(err, errNoAnswer) {
+		return nil
+	}
+	return err
+}

@@ -1,0 +1,194 @@
+package verify
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"sync"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/batch"
+	"github.com/reprise-mq/reprise/histories"
+)
+
+const fetchBytes = 1 << 20
+
+var (
+	errNoAnswer  = errors.New("the answer lacks the partition")
+	decompressor = kgo.DefaultDecompressor()
+)
+
+// read follows a partition, and sometimes asks for its end. It stays with a broker until that fails, because
+// a former leader that still answers is what it looks for.
+func (r *Run) read(p *partition) {
+	var next api.Offset
+	broker := p.leader.Load()
+	r.repeat(r.config.pollInterval(), func() bool {
+		var err error
+		if rand.N(4) > 0 {
+			_, err = r.fetch(p, broker, &next, false)
+		} else {
+			call := p.call(histories.ListOffsets)
+			call.Spec, call.Isolation = api.OffsetSpec_LATEST, p.isolation
+			complete := r.Invoke(call)
+			var end api.Offset
+			end, err = r.askEnd(r.alive, p, broker)
+			complete(histories.Answer{Offset: end}, err)
+		}
+		if err != nil {
+			broker = p.leader.Load()
+		}
+		return true
+	})
+}
+
+// readFinally reads all partitions from their start, and then the offsets of the groups.
+func (r *Run) readFinally() (err error) {
+	const atOnce = 16
+	if r.runs(Transactions) {
+		err = retry(r.alive, func() error { return r.fenceWriters(r.alive) })
+	}
+	var readers sync.WaitGroup
+	var mu sync.Mutex
+	turns := make(chan struct{}, atOnce)
+	for _, t := range r.topics {
+		client := r.newProducer(t)
+		for _, p := range t.partitions {
+			turns <- struct{}{}
+			readers.Go(func() {
+				failed := r.readWhole(client, p)
+				mu.Lock()
+				defer mu.Unlock()
+				if <-turns; failed != nil && err == nil {
+					err = fmt.Errorf("%s/%d: %w", p.name, p.number, failed)
+				}
+			})
+		}
+	}
+	readers.Wait()
+	for _, group := range r.groups {
+		err = cmp.Or(err, retry(r.alive, func() error { return r.fetchOffsets(group) }))
+	}
+	return err
+}
+
+// readWhole writes a last record and reads past it, because a new leader may show an old end for a while, and
+// the markers of a transaction may follow its commit. It writes another if it has waited long for that record.
+func (r *Run) readWhole(client *kgo.Client, p *partition) error {
+	const triesPerRecord = 25
+	var next, last api.Offset
+	tries := 0
+	return retry(r.alive, func() (err error) {
+		if tries%triesPerRecord == 0 {
+			if last, err = r.produce(client, p, p.call(histories.Produce)); err != nil {
+				return fmt.Errorf("write a last record: %w", err)
+			}
+		}
+		for tries++; ; {
+			from := next
+			switch answer, err := r.fetch(p, p.leader.Load(), &next, true); {
+			case err != nil:
+				return err
+			case next > from:
+			case next <= last || next < answer.HighWatermark:
+				return fmt.Errorf("readers get nothing from offset %d on, though a record was acknowledged at %d", next, last)
+			default:
+				return nil
+			}
+		}
+	})
+}
+
+// fetch reads at *next, and advances it.
+func (r *Run) fetch(p *partition, broker int32, next *api.Offset, final bool) (answer histories.Answer, err error) {
+	call := p.call(histories.Fetch)
+	call.Offset, call.Isolation, call.Final = *next, p.isolation, final
+	complete := r.Invoke(call)
+	defer func() { complete(answer, err) }()
+
+	asked := kmsg.NewFetchRequestTopicPartition()
+	asked.Partition, asked.FetchOffset, asked.PartitionMaxBytes = p.number, int64(*next), fetchBytes
+	q := kmsg.NewPtrFetchRequest()
+	q.MaxBytes, q.IsolationLevel = fetchBytes, p.level()
+	q.Topics = []kmsg.FetchRequestTopic{{Topic: p.name, TopicID: *p.id.Load(), Partitions: []kmsg.FetchRequestTopicPartition{asked}}}
+	response, err := q.RequestWith(r.alive, r.client.Broker(int(broker)))
+	if err != nil || len(response.Topics) != 1 || len(response.Topics[0].Partitions) != 1 {
+		return answer, cmp.Or(err, errNoAnswer)
+	}
+	got := response.Topics[0].Partitions[0]
+	if err := kerr.ErrorForCode(got.ErrorCode); err != nil {
+		return answer, err
+	}
+	return p.decode(got, next), nil
+}
+
+// decode turns a fetched partition into an answer, and advances *next. franz-go would hide a batch that is
+// repeated or out of order, so it gets them one by one, unless it needs them all to skip aborted ones.
+func (p *partition) decode(got kmsg.FetchResponseTopicPartition, next *api.Offset) histories.Answer {
+	answer := histories.Answer{HighWatermark: api.Offset(got.HighWatermark), LogStart: api.Offset(got.LogStartOffset)}
+	options := kgo.ProcessFetchPartitionOpts{Offset: int64(*next)}
+	committed, read := p.isolation == api.Isolation_READ_COMMITTED, *next
+	if committed {
+		options.IsolationLevel = kgo.ReadCommitted()
+		if got.LastStableOffset >= 0 {
+			answer.Stable = new(api.Offset(got.LastStableOffset))
+		}
+	}
+	for rest := got.RecordBatches; len(rest) > 0; {
+		first, more, err := batch.Next(rest)
+		if committed || err != nil {
+			first, more = rest, nil
+		}
+		got.RecordBatches, rest = first, more
+		decoded, end := kgo.ProcessFetchPartition(options, &got, decompressor, nil)
+		answer.Records, *next = append(answer.Records, recordsOf(decoded.Records)...), max(*next, api.Offset(end))
+		if decoded.Err != nil {
+			answer.Records = append(answer.Records, histories.ParsePayload(*next, nil))
+			*next++
+			break
+		}
+	}
+	if n := len(answer.Records); n > 0 {
+		read = answer.Records[n-1].Offset + 1
+	}
+	if *next > read {
+		answer.Next = *next
+	}
+	return answer
+}
+
+func recordsOf(fetched []*kgo.Record) []histories.Record {
+	records := make([]histories.Record, len(fetched))
+	for i, record := range fetched {
+		records[i] = histories.ParsePayload(api.Offset(record.Offset), record.Value)
+	}
+	return records
+}
+
+func (r *Run) askEnd(ctx context.Context, p *partition, broker int32) (api.Offset, error) {
+	asked := kmsg.NewListOffsetsRequestTopicPartition()
+	asked.Partition, asked.Timestamp = p.number, -1
+	q := kmsg.NewPtrListOffsetsRequest()
+	q.IsolationLevel, q.TimeoutMillis = p.level(), 0
+	q.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: p.name, Partitions: []kmsg.ListOffsetsRequestTopicPartition{asked}}}
+	response, err := q.RequestWith(ctx, r.client.Broker(int(broker)))
+	if err != nil || len(response.Topics) != 1 || len(response.Topics[0].Partitions) != 1 {
+		return 0, cmp.Or(err, errNoAnswer)
+	}
+	got := response.Topics[0].Partitions[0]
+	return api.Offset(got.Offset), kerr.ErrorForCode(got.ErrorCode)
+}
+
+// level is the topic's isolation level in Kafka's protocol.
+func (t *topic) level() int8 {
+	if t.isolation == api.Isolation_READ_COMMITTED {
+		return 1
+	}
+	return 0
+}

@@ -1,0 +1,190 @@
+package verify
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/reprise-mq/reprise/broker/api"
+)
+
+// prepare connects, finds out what the cluster serves, and creates the topics.
+func (r *Run) prepare(ctx context.Context) error {
+	client, err := kgo.NewClient(r.options()...)
+	if err != nil {
+		return err
+	}
+	r.cluster = newCluster(client, r.config.Prefix+"-"+strings.ToLower(rand.Text()[:6]), r.Recording)
+	if err := r.step(ctx, r.greet); err != nil {
+		return fmt.Errorf("connect to %s: %w", strings.Join(r.config.Bootstrap, ","), err)
+	}
+	if r.log, err = r.createTopic(ctx, "log"); err != nil {
+		return err
+	}
+	idempotent := r.serves(ctx, "idempotence", func(ctx context.Context) error { return r.initProducer(ctx) })
+	r.leaveOutUnless(ctx, Groups, r.tryGroups)
+	r.leaveOutUnless(ctx, Transactions, r.fenceWriters)
+	r.log.leaderAck, r.log.plain = r.config.LeaderAck, r.config.LeaderAck || r.config.NoIdempotence || !idempotent
+	if r.runs(Groups) {
+		if r.queue, err = r.createTopic(ctx, "queue"); err != nil {
+			return err
+		}
+		r.queue.plain, r.groups = !idempotent, []string{r.name("group")}
+	}
+	if r.runs(Transactions) {
+		if r.ledger, err = r.createTopic(ctx, "ledger"); err != nil {
+			return err
+		}
+		r.ledger.isolation, r.ledger.plain, r.transactors = api.Isolation_READ_COMMITTED, !idempotent, r.transactionalIDs()
+		if r.queue != nil {
+			r.groups = append(r.groups, r.name("pipeline"))
+		}
+	}
+	return r.step(ctx, r.awaitLeaders)
+}
+
+// step runs a function within the timeout.
+func (r *Run) step(ctx context.Context, do func(context.Context) error) error {
+	ctx, cancel := context.WithTimeout(ctx, r.config.Timeout)
+	defer cancel()
+	return do(ctx)
+}
+
+// greet tries each address once, so that a wrong one, or a wrong login, fails quickly.
+func (r *Run) greet(ctx context.Context) error {
+	if err := r.client.Ping(ctx); err != nil {
+		return err
+	}
+	return retry(ctx, func() error { return r.look(ctx) })
+}
+
+// serves tries a feature, and names it as left out if the cluster refuses it or is not ready in time.
+func (r *Run) serves(ctx context.Context, feature string, try func(context.Context) error) bool {
+	var refusal error
+	err := r.step(ctx, func(ctx context.Context) error {
+		return retry(ctx, func() error {
+			err := try(ctx)
+			if kerr.IsRetriable(err) || kgo.IsRetryableBrokerErr(err) {
+				return err
+			}
+			refusal = err
+			return nil
+		})
+	})
+	if err = cmp.Or(err, refusal); err != nil {
+		r.leftOut = append(r.leftOut, fmt.Sprintf("%s: %v", feature, err))
+	}
+	return err == nil
+}
+
+func (r *Run) leaveOutUnless(ctx context.Context, w Workload, try func(context.Context) error) {
+	if r.runs(w) && !r.serves(ctx, string(w), try) {
+		r.config.Workloads = slices.DeleteFunc(slices.Clone(r.config.Workloads), func(other Workload) bool { return other == w })
+	}
+}
+
+// initProducer asks for a producer id. With a transactional id, that ends the id's open transaction.
+func (r *Run) initProducer(ctx context.Context, options ...kgo.Opt) error {
+	client, closeClient := r.connect(options...)
+	defer closeClient()
+	id, _, err := client.ProducerID(ctx)
+	if err == nil && id < 0 {
+		return errors.New("the cluster gives no producer ids")
+	}
+	return err
+}
+
+func (r *Run) createTopic(ctx context.Context, role string) (*topic, error) {
+	ctx, cancel := context.WithTimeout(ctx, r.config.Timeout)
+	defer cancel()
+	create := func(sets ...map[string]string) error {
+		configs := make(map[string]*string)
+		for _, set := range sets {
+			for name, value := range set {
+				configs[name] = &value
+			}
+		}
+		replicas := cmp.Or(r.config.Replicas, min(len(r.Brokers()), 3))
+		answer, err := r.admin.CreateTopic(ctx, int32(r.config.Partitions), int16(replicas), configs, r.name(role))
+		if err != nil {
+			return fmt.Errorf("create the topic %s: %w %s", r.name(role), err, answer.ErrMessage)
+		}
+		return nil
+	}
+	err := create(keepRecords, r.config.TopicConfigs)
+	if errors.Is(err, kerr.InvalidConfig) || errors.Is(err, kerr.PolicyViolation) {
+		r.leftOut = append(r.leftOut, fmt.Sprintf("settings for retention: %v", err))
+		err = create(r.config.TopicConfigs)
+	}
+	if _, refused := errors.AsType[*kerr.Error](err); refused && !kerr.IsRetriable(err) {
+		return nil, err
+	}
+	return r.addTopic(role, r.config.Partitions), err // after any other error it may exist
+}
+
+// awaitLeaders waits until the new topics can be read, and reads their settings.
+func (r *Run) awaitLeaders(ctx context.Context) error {
+	err := retry(ctx, func() error {
+		err := r.look(ctx)
+		for _, p := range r.partitions() {
+			if err == nil {
+				_, err = r.askEnd(ctx, p, p.leader.Load())
+			}
+		}
+		return err
+	})
+	if err != nil {
+		return fmt.Errorf("reach the leaders of the new topics, at the addresses that the brokers advertise: %w", err)
+	}
+	r.serves(ctx, "the topics' settings", func(ctx context.Context) error {
+		all, err := r.admin.DescribeTopicConfigs(ctx, r.log.name)
+		for _, of := range all {
+			for _, c := range of.Configs {
+				r.settings[c.Key] = c.MaybeValue()
+			}
+			err = cmp.Or(err, of.Err)
+		}
+		return err
+	})
+	return nil
+}
+
+// removeAll deletes groups and topics. A group goes only after the sessions of members that could not leave it.
+func (r *Run) removeAll() (err error) {
+	remove := func(name string, gone error, try func(context.Context) error) {
+		failed := r.step(context.Background(), func(ctx context.Context) error {
+			ctx, giveUp := context.WithCancel(ctx)
+			defer giveUp()
+			return retry(ctx, func() error {
+				last := try(ctx)
+				if errors.Is(last, gone) {
+					return nil
+				}
+				if !kerr.IsRetriable(last) && !kgo.IsRetryableBrokerErr(last) && !errors.Is(last, kerr.NonEmptyGroup) {
+					giveUp()
+				}
+				return last
+			})
+		})
+		if failed != nil {
+			err = cmp.Or(err, fmt.Errorf("topics or groups named %s are left, because %s could not be deleted: %w", r.name("*"), name, failed))
+		}
+	}
+	for _, group := range r.groups {
+		remove(group, kerr.GroupIDNotFound, func(ctx context.Context) error { return errorOf(r.admin.DeleteGroup(ctx, group)) })
+	}
+	for _, t := range r.topics {
+		remove(t.name, kerr.UnknownTopicOrPartition, func(ctx context.Context) error { return errorOf(r.admin.DeleteTopic(ctx, t.name)) })
+	}
+	return err
+}
+
+func errorOf[T kadm.DeleteGroupResponse | kadm.DeleteTopicResponse](_ T, err error) error { return err }

@@ -1,0 +1,209 @@
+// Package verify runs clients against a real cluster that speaks Kafka's protocol, records what they see in
+// one history, and has the checker judge it by named promises. It injects no faults.
+//
+// A run creates a topic for each of its parts:
+//
+//	log     producers with the configured acks, and readers that also ask for the end of the log
+//	queue   the input of a consumer group whose members come and go, and of an exactly-once pipeline
+//	ledger  transactions that commit or abort, the pipeline's output, and committed readers
+//
+// Writes go through franz-go's producer, with its retries. A failed write counts as unknown, because Kafka may
+// answer with an error after an append. Reads are single requests, so that empty answers are judged too.
+package verify
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/reprise-mq/reprise/checker"
+	"github.com/reprise-mq/reprise/histories"
+)
+
+const (
+	requestTimeout = 5 * time.Second
+	retryPause     = 200 * time.Millisecond
+)
+
+// Run is a test under way.
+type Run struct {
+	*Recording
+	*cluster
+	config Config
+	// The topics queue and ledger are nil if no workload needs them.
+	log, queue, ledger *topic
+	// leftOut has the reason for each thing that the cluster does not serve.
+	leftOut []string
+
+	// load ends when workers must begin nothing new, and alive when all clients must close.
+	load, alive      context.Context
+	stopLoad, cancel context.CancelFunc
+	workers          sync.WaitGroup
+}
+
+// Result is the outcome of a run.
+type Result struct {
+	History *histories.History
+	Report  checker.Report
+	// Promises has all promises that the workloads can test, judged or not.
+	Promises []Judgement
+	// LeftOut says what the cluster does not serve.
+	LeftOut []string
+}
+
+// Start creates the topics and starts the clients. They run until Finish or Close, whatever becomes of ctx.
+func Start(ctx context.Context, config Config) (*Run, error) {
+	if err := config.Check(); err != nil {
+		return nil, err
+	}
+	r := &Run{Recording: NewRecording(), config: config}
+	r.alive, r.cancel = context.WithCancel(context.Background())
+	r.load, r.stopLoad = context.WithCancel(r.alive)
+	if err := r.prepare(ctx); err != nil {
+		if left := r.Close(true); left != nil {
+			err = fmt.Errorf("%w; %w", err, left)
+		}
+		return nil, err
+	}
+	r.begin()
+	go r.watch(r.alive)
+	r.startWorkloads()
+	return r, nil
+}
+
+// startWorkloads divides the rate: a tenth each for queue, pipeline and transactions, and the rest for log.
+func (r *Run) startWorkloads() {
+	rate := float64(r.config.Rate)
+	tenth := rate / 10
+	if r.queue != nil {
+		rate -= tenth
+		r.startProducers(r.queue, tenth)
+	}
+	if r.runs(Groups) {
+		r.startGroup()
+	}
+	if r.runs(Transactions) {
+		rate -= 2 * tenth
+		r.startTransactions(tenth)
+	}
+	r.startProducers(r.log, rate)
+	for _, p := range r.partitions() {
+		r.workers.Go(func() { r.read(p) })
+	}
+}
+
+func (r *Run) runs(w Workload) bool { return slices.Contains(r.config.Workloads, w) }
+
+// Finish ends the load, makes the final read, and judges the history. The caller has undone all faults.
+// If ctx ends first, the verdict is about what was read until then.
+func (r *Run) Finish(ctx context.Context) *Result {
+	ctx, cancel := context.WithTimeout(ctx, r.config.RecoveryTime)
+	defer cancel()
+	context.AfterFunc(ctx, r.cancel)
+	r.stopLoad()
+	r.workers.Wait()
+	unread := r.readFinally()
+	r.cancel()
+
+	result := &Result{LeftOut: r.leftOut, Promises: r.promises()}
+	r.allowUnpromised(result.Promises)
+	result.History = r.End()
+	least := checker.Thresholds{Acknowledged: 1, FinalRead: true}
+	result.Report = checker.Check(result.History, nil, checker.Options{Thresholds: least})
+	if unread != nil {
+		result.Weaken(fmt.Sprintf("the final read did not end within %v: %v", r.config.RecoveryTime, unread))
+	}
+	r.judgePromises(result)
+	return result
+}
+
+// Weaken adds a reason for which the run proves too little to pass.
+func (r *Result) Weaken(reason string) {
+	if r.Report.Reasons = append(r.Report.Reasons, reason); r.Report.Verdict == checker.Pass {
+		r.Report.Verdict = checker.Weak
+	}
+}
+
+// Close ends all clients. With remove, it deletes the topics and groups that the run has created.
+func (r *Run) Close(remove bool) error {
+	r.cancel()
+	r.workers.Wait()
+	if r.cluster == nil {
+		return nil
+	}
+	defer r.client.Close()
+	if !remove {
+		return nil
+	}
+	return r.removeAll()
+}
+
+// options returns those of a client that notices faults within seconds.
+func (r *Run) options(more ...kgo.Opt) []kgo.Opt {
+	return slices.Concat([]kgo.Opt{
+		kgo.SeedBrokers(r.config.Bootstrap...), kgo.ClientID("reprise-verify"), kgo.DisableClientMetrics(),
+		kgo.DialTimeout(requestTimeout), kgo.RequestTimeoutOverhead(requestTimeout), kgo.ProduceRequestTimeout(requestTimeout),
+		kgo.MetadataMinAge(retryPause), kgo.MetadataMaxAge(requestTimeout), kgo.UnknownTopicRetries(-1),
+		kgo.RetryBackoffFn(func(int) time.Duration { return retryPause }),
+		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(0), kgo.ProducerBatchCompression(kgo.NoCompression()),
+	}, r.config.Options, more)
+}
+
+// workerOptions is for a client that lasts through faults, and no longer than the run. Without AlwaysRetryEOF,
+// a kill during the first request of a connection would count as a missing login.
+func (r *Run) workerOptions(more ...kgo.Opt) []kgo.Opt {
+	return append(r.options(more...), kgo.AlwaysRetryEOF(), kgo.WithContext(r.alive))
+}
+
+// connect returns a worker's client, and a function that closes it before the end of the run.
+func (r *Run) connect(options ...kgo.Opt) (*kgo.Client, func()) {
+	client, err := kgo.NewClient(r.workerOptions(options...)...)
+	return client, r.own(client.CloseAllowingRebalance, err)
+}
+
+// own closes a client when the run ends, because an idempotent produce that was sent ignores its context.
+func (r *Run) own(closeClient func(), err error) (closeNow func()) {
+	if err != nil {
+		panic(err) // prepare has tried the caller's options
+	}
+	stop := context.AfterFunc(r.alive, closeClient)
+	return func() {
+		if stop() {
+			closeClient()
+		}
+	}
+}
+
+// repeat calls step at most once an interval, until it returns false, the load ends or the history is full.
+func (r *Run) repeat(interval time.Duration, step func() bool) {
+	ticker := time.NewTicker(interval)
+	defer ticker.Stop()
+	for r.load.Err() == nil && r.Operations() < MaxOperations && step() {
+		select {
+		case <-ticker.C:
+		case <-r.load.Done():
+		}
+	}
+}
+
+// retry calls try until it succeeds or ctx ends. It returns the last error from before that end, if there is one.
+func retry(ctx context.Context, try func() error) (last error) {
+	for {
+		err := try()
+		if err == nil {
+			return nil
+		}
+		if last == nil || ctx.Err() == nil {
+			last = err
+		}
+		select {
+		case <-time.After(retryPause):
+		case <-ctx.Done():
+			return last
+		}
+	}
+}
