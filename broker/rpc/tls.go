@@ -52,6 +52,15 @@ func (t TLS) ClientCredentials() (Credentials, error) {
 	return Credentials{Client: &renewed{files: t, last: loaded, log: slog.New(slog.DiscardHandler)}}, nil
 }
 
+// ClientTLS reads the files once, for a client that does not use gRPC.
+func ClientTLS(files TLS) (*tls.Config, error) {
+	loaded, err := files.load(nil)
+	if err != nil {
+		return nil, err
+	}
+	return loaded.Config, nil
+}
+
 var _ credentials.TransportCredentials = (*renewed)(nil)
 
 // notForClients explains what is wrong with a certificate that is valid only for servers.

@@ -24,6 +24,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/osenv"
 	"github.com/reprise-mq/reprise/cmd/bare"
 	"github.com/reprise-mq/reprise/cmd/cli"
+	"github.com/reprise-mq/reprise/cmd/internal/security"
 )
 
 // maxPipeline is the largest value of --pipeline. More would have no effect, because the client
@@ -126,7 +127,7 @@ func (b *bench) startDev() error {
 		return err
 	}
 	// The --dev cluster has no TLS or users, so ignore any TLS and login settings.
-	b.bootstrap, b.security = b.cluster.Bootstrap(), security{}
+	b.bootstrap, b.security = b.cluster.Bootstrap(), security.Flags{}
 	fmt.Fprintf(b.out, "%d nodes in this process, data in %s on %s\n", b.nodes, b.cluster.Data(), fs)
 	return nil
 }

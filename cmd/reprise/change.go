@@ -10,6 +10,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/batch"
 	"github.com/reprise-mq/reprise/broker/client"
 	"github.com/reprise-mq/reprise/cmd/cli"
+	"github.com/reprise-mq/reprise/cmd/internal/security"
 )
 
 // change runs f, which changes the cluster. Then it prints what was done and in which cluster,
@@ -55,7 +56,7 @@ func (c *connection) confirm(cmd *cobra.Command, what string) error {
 		return err
 	}
 	fmt.Fprintf(out, "%s in %s? [y/N] ", what, c.cluster())
-	line, _ := cli.Await(cmd.Context(), func() (string, error) { return firstLine(in) }) // an error is no yes
+	line, _ := cli.Await(cmd.Context(), func() (string, error) { return security.FirstLine(in) }) // an error is no yes
 	if answer := strings.ToLower(strings.TrimSpace(line)); answer != "y" && answer != "yes" {
 		return errDeclined
 	}

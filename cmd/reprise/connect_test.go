@@ -72,9 +72,9 @@ func TestWhichCluster(t *testing.T) {
 // A connection with empty security settings does not log in, even if $REPRISE_USER is set. 'reprise
 // bench --dev' relies on this: it clears the settings, because its cluster has no users.
 func TestNoLoginWithoutFlags(t *testing.T) {
-	t.Setenv(userVariable, "ann")
-	t.Setenv(passwordVariable, "secret")
-	if credentials, err := new(connection).credentials(); err != nil || credentials.Login != nil {
+	t.Setenv("REPRISE_USER", "ann")
+	t.Setenv("REPRISE_PASSWORD", "secret")
+	if credentials, err := new(connection).security.Credentials(); err != nil || credentials.Login != nil {
 		t.Errorf("%v, logs in: %v", err, credentials.Login != nil)
 	}
 }

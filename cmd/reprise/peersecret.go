@@ -5,12 +5,14 @@ import (
 	"strings"
 
 	"github.com/reprise-mq/reprise/broker/rpc"
+
+	"github.com/reprise-mq/reprise/cmd/internal/security"
 )
 
 // readPeerSecrets returns the secrets in the first two lines of a file. The second is empty if that line is
 // blank or a comment.
 func readPeerSecrets(file string) (first, second string, err error) {
-	if first, second, err = readPasswordLines("--peer-secret-file", file); err != nil {
+	if first, second, err = security.ReadPasswordLines("--peer-secret-file", file); err != nil {
 		return "", "", err
 	}
 	if text := strings.TrimSpace(second); text == "" || strings.HasPrefix(text, "#") {

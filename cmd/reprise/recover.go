@@ -57,7 +57,7 @@ recover each folder with the same surveys.`,
 	flags.StringSliceVar(&f.surveys, "surveys", nil, "survey `files` of all survivors, including those of --data")
 	registerJSON(cmd, &f.asJSON)
 	f.lost.flags = pflag.NewFlagSet("connection", pflag.ContinueOnError)
-	f.lost.security.register(f.lost.flags)
+	f.lost.security.Register(f.lost.flags)
 	cli.AddFlags(cmd, "Connection", f.lost.flags)
 	return cmd
 }

@@ -17,7 +17,7 @@ import (
 // askLostNodes refuses a plan that gives up a node that runs, because clients would then write to two
 // clusters. It only warns in a dry run, and with --force, by which a copy of a folder is recovered.
 func (f *recoverFlags) askLostNodes(cmd *cobra.Command, plan *recovery.Plan) error {
-	credentials, err := f.lost.credentials()
+	credentials, err := f.lost.security.Credentials()
 	if err != nil {
 		return err
 	}

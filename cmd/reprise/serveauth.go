@@ -11,6 +11,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/rpc"
 	"github.com/reprise-mq/reprise/broker/server"
 	"github.com/reprise-mq/reprise/cmd/cli"
+	"github.com/reprise-mq/reprise/cmd/internal/security"
 )
 
 // Values of --tls-client-auth, in Kafka's words.
@@ -53,7 +54,7 @@ func (f *serveFlags) authentication() (auth server.Auth, first *api.PutUserReque
 	if f.firstUser == "" {
 		return auth, nil, nil
 	}
-	password, err := readPassword("--first-password-file", f.firstPasswordFile)
+	password, err := security.ReadPassword("--first-password-file", f.firstPasswordFile)
 	if err != nil {
 		return auth, nil, err
 	}

@@ -1,20 +1,17 @@
 package main
 
 import (
-	"bufio"
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"io"
-	"os"
 	"strings"
 
 	"github.com/reprise-mq/reprise/broker/access"
 	"github.com/reprise-mq/reprise/broker/batch"
 	"github.com/reprise-mq/reprise/broker/client"
 	"github.com/reprise-mq/reprise/cmd/cli"
-	"github.com/reprise-mq/reprise/histories/textfile"
+	"github.com/reprise-mq/reprise/cmd/internal/security"
 	"github.com/spf13/cobra"
 )
 
@@ -55,9 +52,9 @@ can be checked.`,
 
 func newPassword(file string, in io.Reader) (string, error) {
 	if file != "" {
-		return readPassword("--new-password-file", file)
+		return security.ReadPassword("--new-password-file", file)
 	}
-	password, err := firstLine(in)
+	password, err := security.FirstLine(in)
 	if err != nil {
 		return "", fmt.Errorf("read the user's password: %w", err)
 	}
@@ -65,47 +62,6 @@ func newPassword(file string, in io.Reader) (string, error) {
 		return "", cli.Usagef("the user's password is missing: put it into a file and name that with --new-password-file, or write it to standard input")
 	}
 	return password, nil
-}
-
-// readPassword reads a password from the first line of a file. Its errors name the flag.
-func readPassword(flag, file string) (string, error) {
-	password, _, err := readPasswordLines(flag, file)
-	return password, err
-}
-
-// readPasswordLines is readPassword that also returns the second line.
-func readPasswordLines(flag, file string) (first, second string, err error) {
-	f, err := os.Open(file)
-	if err != nil {
-		return "", "", cli.Usagef("%s: %v", flag, err)
-	}
-	defer func() { _ = f.Close() }()
-	lines := bufio.NewReader(textfile.NewReader(f))
-	first, err = nextLine(lines)
-	// A terminal or a pipe may never send a second line.
-	if info, unknown := f.Stat(); err == nil && (lines.Buffered() > 0 || unknown == nil && info.Mode().IsRegular()) {
-		second, err = nextLine(lines)
-	}
-	switch {
-	case err != nil:
-		return "", "", cli.Usagef("%s: %v", flag, err)
-	case first == "":
-		return "", "", cli.Usagef("%s: the first line of %s is empty; write the password there", flag, file)
-	}
-	return first, second, nil
-}
-
-// firstLine reads the first line, without its line terminator.
-func firstLine(from io.Reader) (string, error) {
-	return nextLine(bufio.NewReader(textfile.NewReader(from)))
-}
-
-func nextLine(from *bufio.Reader) (string, error) {
-	line, err := from.ReadString('\n')
-	if errors.Is(err, io.EOF) {
-		err = nil
-	}
-	return strings.TrimRight(line, "\r\n"), err
 }
 
 func newUserDelete() *cobra.Command {

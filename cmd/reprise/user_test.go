@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/reprise-mq/reprise/cmd/internal/security"
 )
 
 // A password is the first line of a file or of standard input, whatever encoding and line ends it
@@ -23,7 +25,7 @@ func TestPasswordsAsSaved(t *testing.T) {
 		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		fromFile, err := readPassword("--password-file", file)
+		fromFile, err := security.ReadPassword("--password-file", file)
 		if fromFile != want || (err == nil) != (want != "") {
 			t.Errorf("a file with %q: %q, %v", text, fromFile, err)
 		}

@@ -197,6 +197,7 @@ var plan = map[string]int{
 	"cmd/internal/restore":   9,
 
 	"cmd/internal/recordtext": 9,
+	"cmd/internal/security":   9,
 
 	"cmd/internal/verify":       10,
 	"cmd/internal/faults":       11,

@@ -1,0 +1,113 @@
+// Package security has the flags with which a command's client uses TLS and logs in, and reads passwords. It opens no connection.
+package security
+
+import (
+	"cmp"
+	"crypto/tls"
+	"fmt"
+	"os"
+	"strings"
+
+	"github.com/spf13/pflag"
+
+	"github.com/reprise-mq/reprise/broker/rpc"
+	"github.com/reprise-mq/reprise/cmd/cli"
+)
+
+// Flags holds the flags for TLS and authentication. The zero value uses neither.
+type Flags struct {
+	set   *pflag.FlagSet
+	files rpc.TLS
+	tls   bool // --tls: use TLS even without files, trusting the system's CAs
+	// user authenticates with the password in passwordFile.
+	user, passwordFile string
+}
+
+const (
+	userVariable         = "REPRISE_USER"
+	passwordVariable     = "REPRISE_PASSWORD"
+	passwordFileVariable = "REPRISE_PASSWORD_FILE"
+)
+
+var tlsFlags = []string{"tls", "tls-ca", "tls-cert", "tls-key"}
+
+// Register adds the flags, with their environment variables.
+func (s *Flags) Register(flags *pflag.FlagSet) {
+	s.set = flags
+	flags.BoolVar(&s.tls, "tls", false, "encrypt the connections")
+	flags.StringVar(&s.files.CA, "tls-ca", "", "PEM `file` of the nodes' CA, else the system's")
+	flags.StringVar(&s.files.Cert, "tls-cert", "", "PEM `file` to show to nodes")
+	flags.StringVar(&s.files.Key, "tls-key", "", "PEM `file` of its key")
+	for _, name := range tlsFlags {
+		cli.Variable(flags, name, cli.VariableName("REPRISE_CLIENT_", name))
+	}
+	flags.StringVar(&s.user, "user", "", "`name` to log in with")
+	cli.Variable(flags, "user", userVariable)
+	flags.StringVar(&s.passwordFile, "password-file", "", "`file` with the password ($"+passwordFileVariable+", $"+passwordVariable+")")
+}
+
+// Credentials returns those of Reprise's own client.
+func (s *Flags) Credentials() (credentials rpc.Credentials, err error) {
+	if s.encrypts() {
+		if credentials, err = s.files.ClientCredentials(); err != nil {
+			return credentials, s.nameVariables(err)
+		}
+	}
+	credentials.Login, err = s.Login()
+	return credentials, err
+}
+
+// TLS returns the configuration for any other client, or nil without TLS.
+func (s *Flags) TLS() (*tls.Config, error) {
+	if !s.encrypts() {
+		return nil, nil
+	}
+	config, err := rpc.ClientTLS(s.files)
+	if err != nil {
+		return nil, s.nameVariables(err)
+	}
+	return config, nil
+}
+
+func (s *Flags) encrypts() bool { return s.tls || s.files.Given() }
+
+// Login returns a function that gives the user and password. Without a user it returns nil. The
+// function reads the password file for each connection, because the password may change.
+func (s *Flags) Login() (rpc.Login, error) {
+	file, password := cmp.Or(s.passwordFile, os.Getenv(passwordFileVariable)), os.Getenv(passwordVariable)
+	switch {
+	case s.user == "" && s.passwordFile != "":
+		return nil, cli.Usagef("--password-file needs --user: whose password it is")
+	case s.user == "":
+		return nil, nil
+	case s.passwordFile == "" && password != "":
+		return rpc.Password(s.user, password), nil
+	case file == "":
+		return nil, cli.Usagef("the password of user %q is missing: name a file that has it with --password-file, or set $%s", s.user, passwordVariable)
+	}
+	file, err := cli.Path(file) // a flag has done this already, but not the variable
+	if err != nil {
+		return nil, cli.Usagef("%s: %v", passwordFileVariable, err)
+	}
+	login := func() (string, string, error) {
+		password, err := ReadPassword("--password-file", file)
+		return s.user, password, err
+	}
+	_, _, err = login()
+	return login, err
+}
+
+// nameVariables adds to an error about TLS the names of the environment variables that were used.
+// The user may have forgotten that they are set.
+func (s *Flags) nameVariables(err error) error {
+	var names []string
+	for _, flag := range tlsFlags {
+		if name := cli.Origin(s.set, flag); name != "--"+flag {
+			names = append(names, "$"+name)
+		}
+	}
+	if len(names) == 0 {
+		return err
+	}
+	return fmt.Errorf("%w (see %s)", err, strings.Join(names, ", "))
+}
