@@ -175,6 +175,8 @@ type Anomaly struct {
 	// More is the number of further anomalies of this name in the partition, which the report does
 	// not list.
 	More int `json:"more,omitempty"`
+	// MoreLost has the values of those further anomalies, if the name is LostWrite or Unseen.
+	MoreLost []histories.Value `json:"-"`
 }
 
 // Counts say how much a history contains.
@@ -345,7 +347,10 @@ func (f *findings) add(key Key, a Anomaly) {
 	k := findingKey{a.Name, key}
 	f.count[k]++
 	if f.count[k] > mostOfAName {
-		f.list[f.last[k]].More++
+		last := &f.list[f.last[k]]
+		if last.More++; a.Name == LostWrite || a.Name == Unseen {
+			last.MoreLost = append(last.MoreLost, a.Value)
+		}
 		return
 	}
 	a.Topic, a.Partition = key.Topic, key.Partition

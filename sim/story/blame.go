@@ -23,6 +23,22 @@ type Blame struct {
 // returns their clients. The text is "" if there is no transaction.
 func (b Blame) Transactions(r *recording.Recording, h *histories.History, name recording.Naming) (text string, clients []string) {
 	operations, _ := h.Operations() // a malformed history has none
+	return b.describe(operations, r, h, name)
+}
+
+// inHistory is like Transactions for a history without a recording, whose operations may be too many to list.
+func (b Blame) inHistory(h *histories.History) string {
+	var operations []histories.Operation
+	for o := range Completed(h) {
+		if _, txn := b.find([]histories.Operation{o}); txn != 0 || o.Call.Op == histories.EndTxn {
+			operations = append(operations, o)
+		}
+	}
+	text, _ := b.describe(operations, &recording.Recording{}, h, recording.ByValue)
+	return text
+}
+
+func (b Blame) describe(operations []histories.Operation, r *recording.Recording, h *histories.History, name recording.Naming) (text string, clients []string) {
 	value, written := b.find(operations)
 	var sentences []string
 	for _, txn := range slices.Compact([]histories.Txn{written, b.Txn}) {

@@ -68,6 +68,8 @@ type Story struct {
 	Faults      []Line
 	// Lines are the events that led to the failure, in order.
 	Lines []Line
+	// Losses are set for a history without a recording.
+	Losses []Loss
 	// Code is the broker's or client's call stack when the failure showed, or when the wrong
 	// response was sent, innermost function first. It is empty if the failure shows in no single
 	// event.
@@ -82,8 +84,8 @@ type Story struct {
 	Offset api.Offset
 	// Record is the record that the failure is about, or histories.Unreadable.
 	Record histories.Value
-	// Application is set if the failure is that of a user's program. Cause and Fix are then the usual cause
-	// of such a failure and its remedy, if they are known.
+	// Application is set if the failure is that of a user's program. Cause and Fix are the usual cause
+	// of the failure and its remedy, if they are known.
 	Application *Application
 	Cause, Fix  string
 }

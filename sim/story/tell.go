@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/checker"
 	"github.com/reprise-mq/reprise/histories"
 	"github.com/reprise-mq/reprise/sim"
 	"github.com/reprise-mq/reprise/sim/plan"
@@ -24,7 +25,7 @@ func Tell(p *plan.Plan, r *sim.Result) *Story {
 	s.Facts = []string{fmt.Sprintf("seed %d", p.Seed), "workload " + cmp.Or(p.Workload.Kind, "log")}
 	findings := r.Findings()
 	if len(findings) == 0 {
-		s.Headline = passedHeadline(r)
+		s.Headline = passedHeadline(&r.Report, r.Reasons)
 		return s
 	}
 	first := findings[0]
@@ -91,11 +92,14 @@ func sentence(text string) string {
 
 // passedHeadline returns the headline for a run without a failure. It says how much the run did
 // and, if the run proves little, why.
-func passedHeadline(r *sim.Result) string {
-	c := r.Report.Counts
-	text := fmt.Sprintf("Nothing went wrong: %d operations, %d of them acknowledged, %d records read", c.Operations, c.Acknowledged, c.ReadRecords)
-	if len(r.Reasons) > 0 {
-		text += ". The run proves little: " + strings.Join(r.Reasons, "; ")
+func passedHeadline(r *checker.Report, reasons []string) string {
+	c, text := r.Counts, "Nothing went wrong"
+	if len(r.Allowed) > 0 {
+		text = "No promise was broken"
+	}
+	text += fmt.Sprintf(": %d operations, %d of them acknowledged, %d records read", c.Operations, c.Acknowledged, c.ReadRecords)
+	if len(reasons) > 0 {
+		text += ". The run proves little: " + strings.Join(reasons, "; ")
 	}
 	return text
 }

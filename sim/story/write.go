@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"strings"
+	"unicode"
 )
 
 // Write prints the story. Its first and its last line are the verdict, so that it is seen wherever
@@ -25,13 +26,16 @@ func (s *Story) Write(w io.Writer) error {
 	if s.Legend != "" {
 		fmt.Fprintf(&b, "%s\n", wrap(s.Legend, columns))
 	}
-	fmt.Fprintf(&b, "(%s)\n", strings.Join(s.Facts, ", "))
+	if len(s.Facts) > 0 {
+		fmt.Fprintf(&b, "(%s)\n", strings.Join(s.Facts, ", "))
+	}
 	if s.FaultsTitle != "" {
 		writeLines(&b, s.FaultsTitle, s.Faults)
 	}
 	if len(s.Lines) > 0 {
 		writeLines(&b, "What led there:", s.Lines)
 	}
+	writeLosses(&b, s.Losses)
 	if len(s.Code) > 0 {
 		b.WriteString("\nCall stack, the innermost function first:\n")
 	}
@@ -41,7 +45,9 @@ func (s *Story) Write(w io.Writer) error {
 	if s.Also != "" {
 		fmt.Fprintf(&b, "\n%s\n", wrap(s.Also, columns))
 	}
-	if s.LookAt != "" {
+	if s.Cause != "" {
+		fmt.Fprintf(&b, "\n%s\n", wrap("Cause: "+s.Cause, columns))
+	} else if s.LookAt != "" {
 		fmt.Fprintf(&b, "\nThe cause is often here: %s.\n", s.LookAt)
 	}
 	for i, c := range s.Commands {
@@ -51,8 +57,31 @@ func (s *Story) Write(w io.Writer) error {
 		fmt.Fprintf(&b, "%-24s %s\n", c.For+":", c.Line)
 	}
 	fmt.Fprintf(&b, "\n%s\n", verdict)
-	_, err := io.WriteString(w, b.String())
+	_, err := io.WriteString(w, printable(b.String()))
 	return err
+}
+
+// printable replaces the characters with which a name could control a terminal.
+func printable(text string) string {
+	runes := []rune(text)
+	for i, r := range runes {
+		if unicode.IsControl(r) && r != '\n' && r != '\t' {
+			runes[i] = unicode.ReplacementChar
+		}
+	}
+	return string(runes)
+}
+
+func writeLosses(b *strings.Builder, losses []Loss) {
+	if len(losses) > 0 {
+		b.WriteString("\nLost records:\n")
+	}
+	for _, l := range losses[:min(len(losses), MaxLines)] {
+		fmt.Fprintf(b, "  %s\n", strings.ReplaceAll(wrap(l.String(), columns), "\n", "\n    "))
+	}
+	if more := len(losses) - MaxLines; more > 0 {
+		fmt.Fprintf(b, "  The page has %d more.\n", more)
+	}
 }
 
 func writeLines(b *strings.Builder, title string, lines []Line) {
