@@ -16,7 +16,6 @@ import (
 
 	"github.com/reprise-mq/reprise/checker"
 	"github.com/reprise-mq/reprise/cmd/cli"
-	"github.com/reprise-mq/reprise/cmd/reprise-sim/internal/trial"
 	"github.com/reprise-mq/reprise/sim/plan"
 )
 
@@ -256,9 +255,9 @@ func commandToRepeat(t task) string {
 	}
 	switch {
 	case t.Reseed, t.Plan != "" && t.BlackBox:
-		command += " --plan " + trial.ShellWord(t.Plan)
+		command += " --plan " + cli.ShellWord(t.Plan)
 	case t.Plan != "":
-		return "reprise-sim replay " + trial.ShellWord(t.Plan)
+		return "reprise-sim replay " + cli.ShellWord(t.Plan)
 	case t.Unrestricted:
 		command += " --unrestricted"
 	case t.Scenario != "":

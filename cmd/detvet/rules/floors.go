@@ -197,6 +197,7 @@ var plan = map[string]int{
 	"cmd/internal/restore":   9,
 
 	"cmd/internal/recordtext": 9,
+	"cmd/internal/yamlfile":   9,
 	"cmd/internal/security":   9,
 
 	"cmd/internal/verify":       10,
@@ -218,7 +219,7 @@ var only = map[string][]string{
 	"github.com/pierrec/lz4/v4":           {"broker/batch"},
 	"github.com/prometheus/client_golang": {"broker/server", "broker/client/clientprom"},
 	"github.com/prometheus/procfs":        {"cmd/reprise"},
-	"go.yaml.in/yaml/v3":                  {"cmd/cli", "cmd/reprise-sim/internal/trial", "sim/planfile"},
+	"go.yaml.in/yaml/v3":                  {"cmd/cli", "cmd/internal/faults", "cmd/internal/yamlfile", "cmd/reprise-sim/internal/trial", "sim/planfile"},
 	"github.com/anishathalye/porcupine":   {"checker"},
 	"github.com/spf13/cobra":              {"cmd", "sim/planted"},
 	"github.com/spf13/pflag":              {"cmd"},

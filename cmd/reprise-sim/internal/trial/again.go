@@ -2,12 +2,12 @@ package trial
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/spf13/pflag"
 
+	"github.com/reprise-mq/reprise/cmd/cli"
 	"github.com/reprise-mq/reprise/sim/simtest"
 )
 
@@ -36,7 +36,7 @@ func (t *Trial) commandLine(seed uint64, added []string, dropped ...string) stri
 		words = slices.Concat(words, []string{"--"}, t.main.command.Args)
 	}
 	for i, word := range words {
-		words[i] = ShellWord(word)
+		words[i] = cli.ShellWord(word)
 	}
 	return strings.Join(words, " ")
 }
@@ -52,15 +52,4 @@ func wordsOf(f *pflag.Flag) (words []string) {
 		words = append(words, "--"+f.Name, value)
 	}
 	return words
-}
-
-// plainWord has no = at its start, because zsh expands that.
-var plainWord = regexp.MustCompile(`^[\w@%+:,./-][\w@%+:,./=-]*$`)
-
-// ShellWord quotes a text if a shell would split or expand it.
-func ShellWord(text string) string {
-	if plainWord.MatchString(text) {
-		return text
-	}
-	return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'"
 }

@@ -5,14 +5,12 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"io"
-	"os"
 	"path/filepath"
 	"strings"
 
+	"github.com/reprise-mq/reprise/cmd/cli"
 	"github.com/reprise-mq/reprise/cmd/internal/recordtext"
 	"github.com/reprise-mq/reprise/cmd/reprise-sim/internal/schema"
-	"github.com/reprise-mq/reprise/histories/textfile"
 	"github.com/reprise-mq/reprise/sim/simtest"
 )
 
@@ -39,7 +37,7 @@ type feed struct {
 
 // load reads the records.
 func (f *feed) load() error {
-	text, err := readText(f.file, maxFeedBytes)
+	text, err := cli.ReadText(f.file, maxFeedBytes)
 	if err != nil {
 		return fmt.Errorf("the feed of %s: %w", f.topic, err)
 	}
@@ -47,35 +45,6 @@ func (f *feed) load() error {
 		return fmt.Errorf("%s: %w", f.file, err)
 	}
 	return nil
-}
-
-// readText returns a file unpacked, in UTF-8, and with "\n" at the ends of its lines.
-func readText(name string, limit int) ([]byte, error) {
-	file, err := os.Open(name)
-	if err != nil {
-		return nil, err
-	}
-	defer func() { _ = file.Close() }()
-	text, err := io.ReadAll(io.LimitReader(textfile.NewReader(textfile.Unpack(file)), int64(limit)+1))
-	if err != nil {
-		return nil, fmt.Errorf("%s: %w", name, err)
-	}
-	if len(text) > limit {
-		return nil, fmt.Errorf("%s has more than %d MiB", name, limit>>20)
-	}
-	end := "\r\n"
-	if !bytes.Contains(text, []byte("\n")) {
-		end = "\r"
-	}
-	text = bytes.ReplaceAll(text, []byte(end), []byte("\n"))
-	number := 0
-	for line := range bytes.Lines(text) {
-		number++
-		if err := textfile.Check(line); err != nil {
-			return nil, fmt.Errorf("%s: line %d: %w", name, number, err)
-		}
-	}
-	return text, nil
 }
 
 func (f *feed) parse(text []byte) (err error) {

@@ -5,13 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
-	"strconv"
 	"strings"
 
 	"github.com/spf13/pflag"
 	"go.yaml.in/yaml/v3"
 
 	"github.com/reprise-mq/reprise/cmd/cli"
+	"github.com/reprise-mq/reprise/cmd/internal/yamlfile"
 	"github.com/reprise-mq/reprise/sim/simtest"
 )
 
@@ -24,7 +24,7 @@ var flagKeys = []string{
 }
 
 func (s *Settings) readFile() error {
-	text, err := readText(s.file, maxFileBytes)
+	text, err := cli.ReadText(s.file, maxFileBytes)
 	if err != nil {
 		return err
 	}
@@ -41,20 +41,20 @@ func (s *Settings) readFile() error {
 }
 
 func (s *Settings) parseFile(text []byte) error {
-	root, err := parseYAML(text)
+	root, err := yamlfile.Parse(text)
 	if err != nil {
 		return err
 	}
-	keys := fields{"programs": list(s.readProgram), "topics": list(s.readTopic), "feeds": list(s.readFeed), "schemas": list(s.readSchemas)}
+	keys := yamlfile.Fields{"programs": yamlfile.List(s.readProgram), "topics": yamlfile.List(s.readTopic), "feeds": yamlfile.List(s.readFeed), "schemas": yamlfile.List(s.readSchemas)}
 	for _, name := range flagKeys {
 		keys[name] = flagValue(s.flags.Lookup(name))
 	}
 	keys["results"], keys["services"] = flagValue(s.flags.Lookup("results")), flagValue(s.flags.Lookup("service"))
-	return keys.read(root)
+	return keys.Read(root)
 }
 
 // flagValue sets a flag, unless the command line has done so.
-func flagValue(f *pflag.Flag) reader {
+func flagValue(f *pflag.Flag) yamlfile.Reader {
 	set := func(text string) error {
 		if !f.Changed && f.Value.Set(text) != nil {
 			examples := map[string]string{"int": "a whole number", "bool": "true or false", "duration": "a time such as 30s"}
@@ -64,46 +64,46 @@ func flagValue(f *pflag.Flag) reader {
 	}
 	switch f.Name {
 	case "expect", "fault":
-		return list(phrases(set))
+		return yamlfile.List(yamlfile.Phrases(set))
 	case "results", "service":
-		return pairs(func(name, value string) error { return set(name + "=" + value) })
+		return yamlfile.Pairs(func(name, value string) error { return set(name + "=" + value) })
 	case "faults":
 		return func(n *yaml.Node) error {
 			var kinds []string
-			if err := words(&kinds)(n); err != nil {
+			if err := yamlfile.Words(&kinds)(n); err != nil {
 				return err
 			}
 			return set(cmp.Or(strings.Join(kinds, ","), "none"))
 		}
 	}
-	return scalar(set)
+	return yamlfile.Scalar(set)
 }
 
 func (s *Settings) readProgram(n *yaml.Node) error {
 	p := program{name: "worker", command: simtest.Command{Dir: filepath.Dir(s.file)}}
 	c := &p.command
-	err := fields{
-		"name": word(&p.name), "instances": number(&p.instances, maxProcesses), "dir": s.path(&c.Dir),
-		"command": commandLine(&c.Args), "helper": boolean(&c.Helper),
-		"env": pairs(func(name, value string) error {
+	err := yamlfile.Fields{
+		"name": yamlfile.Word(&p.name), "instances": yamlfile.Number(&p.instances, maxProcesses), "dir": s.path(&c.Dir),
+		"command": commandLine(&c.Args), "helper": yamlfile.Boolean(&c.Helper),
+		"env": yamlfile.Pairs(func(name, value string) error {
 			c.Env = append(c.Env, name+"="+value)
 			return nil
 		}),
-	}.read(n)
+	}.Read(n)
 	if err == nil && len(c.Args) == 0 {
-		return errorAt(n, errors.New("a program needs a command"))
+		return yamlfile.ErrorAt(n, errors.New("a program needs a command"))
 	}
 	s.programs = append(s.programs, p)
 	return err
 }
 
 // commandLine reads a list of arguments, or a line for the shell.
-func commandLine(args *[]string) reader {
+func commandLine(args *[]string) yamlfile.Reader {
 	return func(n *yaml.Node) error {
 		if n.Kind != yaml.ScalarNode {
-			return words(args)(n)
+			return yamlfile.Words(args)(n)
 		}
-		return scalar(func(line string) error {
+		return yamlfile.Scalar(func(line string) error {
 			*args = shell(line)
 			return nil
 		})(n)
@@ -114,18 +114,18 @@ func shell(line string) []string { return []string{"sh", "-c", line} }
 
 func (s *Settings) readTopic(n *yaml.Node) error {
 	if n.Kind == yaml.ScalarNode {
-		return scalar(s.addTopic)(n)
+		return yamlfile.Scalar(s.addTopic)(n)
 	}
 	t := simtest.Topic{Configs: map[string]string{}}
-	err := fields{
-		"name": word(&t.Name), "partitions": number(&t.Partitions, maxPartitions),
-		"configs": pairs(func(name, value string) error {
+	err := yamlfile.Fields{
+		"name": yamlfile.Word(&t.Name), "partitions": yamlfile.Number(&t.Partitions, maxPartitions),
+		"configs": yamlfile.Pairs(func(name, value string) error {
 			t.Configs[name] = value
 			return nil
 		}),
-	}.read(n)
+	}.Read(n)
 	if err == nil && t.Name == "" {
-		return errorAt(n, errors.New("a topic needs a name"))
+		return yamlfile.ErrorAt(n, errors.New("a topic needs a name"))
 	}
 	*s.topic(t.Name) = t
 	return err
@@ -133,39 +133,21 @@ func (s *Settings) readTopic(n *yaml.Node) error {
 
 func (s *Settings) readFeed(n *yaml.Node) error {
 	f := &feed{}
-	err := fields{"topic": word(&f.topic), "file": s.path(&f.file), "format": word(&f.format), "key": word(&f.key)}.read(n)
+	err := yamlfile.Fields{"topic": yamlfile.Word(&f.topic), "file": s.path(&f.file), "format": yamlfile.Word(&f.format), "key": yamlfile.Word(&f.key)}.Read(n)
 	if err == nil && (f.topic == "" || f.file == "") {
-		return errorAt(n, errors.New("a feed needs a topic and a file"))
+		return yamlfile.ErrorAt(n, errors.New("a feed needs a topic and a file"))
 	}
 	s.feeds = append(s.feeds, f)
 	return err
 }
 
 // path reads a path that is relative to the file.
-func (s *Settings) path(to *string) reader {
-	return scalar(func(text string) (err error) {
+func (s *Settings) path(to *string) yamlfile.Reader {
+	return yamlfile.Scalar(func(text string) (err error) {
 		if !filepath.IsAbs(text) && !strings.HasPrefix(text, "~") {
 			text = filepath.Join(filepath.Dir(s.file), text)
 		}
 		*to, err = cli.Path(text)
 		return err
-	})
-}
-
-func boolean(to *bool) reader {
-	return scalar(func(text string) (err error) {
-		if *to, err = strconv.ParseBool(text); err != nil {
-			return fmt.Errorf("%q is neither true nor false", text)
-		}
-		return nil
-	})
-}
-
-func number(to *int, most int) reader {
-	return scalar(func(text string) (err error) {
-		if *to, err = strconv.Atoi(text); err != nil || *to < 1 || *to > most {
-			return fmt.Errorf("%q is no number from 1 to %d", text, most)
-		}
-		return nil
 	})
 }

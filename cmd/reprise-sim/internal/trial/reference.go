@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/reprise-mq/reprise/cmd/cli"
 	"github.com/reprise-mq/reprise/sim/simtest"
 )
 
@@ -45,7 +46,7 @@ func (s *Summary) advice() string {
 	}
 	text := "Differences from the runs without faults are only warnings. To fail on them, add:\n"
 	for _, rule := range s.suggested {
-		text += indented("--expect " + ShellWord(rule))
+		text += indented("--expect " + cli.ShellWord(rule))
 	}
 	return text
 }

@@ -14,6 +14,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/reprise-mq/reprise/cmd/cli"
+	"github.com/reprise-mq/reprise/cmd/internal/yamlfile"
 	"github.com/reprise-mq/reprise/cmd/reprise-sim/internal/schema"
 	"github.com/reprise-mq/reprise/sim/simtest"
 )
@@ -39,9 +40,9 @@ func (s *schemas) addFlags(flags *pflag.FlagSet) {
 
 func (s *Settings) readSchemas(n *yaml.Node) error {
 	var topic, key, value string
-	err := fields{"topic": word(&topic), "key": s.path(&key), "value": s.path(&value)}.read(n)
+	err := yamlfile.Fields{"topic": yamlfile.Word(&topic), "key": s.path(&key), "value": s.path(&value)}.Read(n)
 	if err == nil && (topic == "" || key+value == "") {
-		return errorAt(n, errors.New("a schema needs a topic, and a file for its value or key"))
+		return yamlfile.ErrorAt(n, errors.New("a schema needs a topic, and a file for its value or key"))
 	}
 	files := s.schemas.files
 	files[topic+keySubject], files[topic+valueSubject] = cmp.Or(key, files[topic+keySubject]), cmp.Or(value, files[topic+valueSubject])
@@ -53,7 +54,7 @@ func (s *schemas) load(feeds []*feed) (err error) {
 	if err := cmp.Or(s.merge("--schema", s.valueFlags, valueSubject), s.merge("--key-schema", s.keyFlags, keySubject)); err != nil {
 		return err
 	}
-	s.catalog = schema.NewCatalog(func(path string) ([]byte, error) { return readText(path, schema.MaxBytes) })
+	s.catalog = schema.NewCatalog(func(path string) ([]byte, error) { return cli.ReadText(path, schema.MaxBytes) })
 	encoders := map[string]*schema.Encoder{}
 	for _, subject := range slices.Sorted(maps.Keys(s.files)) {
 		if file := s.files[subject]; file == "" {
