@@ -2,6 +2,7 @@ package verify
 
 import (
 	"errors"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -29,11 +30,13 @@ type Recording struct {
 	history *histories.History
 	// idle has the processes that may act again. They are reused, because a page has a lane for each.
 	idle []histories.Process
+	// unconfirmed has the notes of Attempt that End removes.
+	unconfirmed map[histories.Index]bool
 }
 
 // NewRecording returns an empty recording.
 func NewRecording() *Recording {
-	r := &Recording{begun: time.Now(), history: &histories.History{}}
+	r := &Recording{begun: time.Now(), history: &histories.History{}, unconfirmed: map[histories.Index]bool{}}
 	r.recorder = histories.NewRecorder(func(e histories.Event) {
 		if e.Kind == histories.Invoke {
 			r.operations.Add(1)
@@ -60,6 +63,21 @@ func (r *Recording) Note(n histories.Note) {
 		r.disturbed.Store(true)
 	}
 	r.locked(func(now histories.Time) { r.recorder.Note(now, n) })
+}
+
+// Attempt records the beginning of a fault before it is tried, because the note must precede the fault's
+// effects. The note stays in the history only if confirm is called.
+func (r *Recording) Attempt(n histories.Note) (confirm func()) {
+	var index histories.Index
+	r.locked(func(now histories.Time) {
+		index = r.recorder.Len()
+		r.unconfirmed[index] = true
+		r.recorder.Note(now, n)
+	})
+	return func() {
+		r.disturbed.Store(true)
+		r.locked(func(histories.Time) { delete(r.unconfirmed, index) })
+	}
 }
 
 // Invoke records the start of an operation, and returns the function that records its end. After an error
@@ -96,7 +114,15 @@ func (r *Recording) Invoke(call histories.Call) (complete func(histories.Answer,
 
 // End returns the history. Later events are dropped.
 func (r *Recording) End() (h *histories.History) {
-	r.locked(func(histories.Time) { h, r.history = r.history, nil })
+	r.locked(func(histories.Time) {
+		if h, r.history = r.history, nil; h == nil {
+			return
+		}
+		h.Events = slices.DeleteFunc(h.Events, func(e histories.Event) bool { return r.unconfirmed[e.Index] })
+		for i := range h.Events {
+			h.Events[i].Index = histories.Index(i)
+		}
+	})
 	return h
 }
 
