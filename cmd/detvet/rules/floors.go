@@ -225,7 +225,7 @@ var only = map[string][]string{
 	"github.com/spf13/pflag":              {"cmd"},
 	"github.com/xdg-go/scram":             {"broker/rpc"},
 	"golang.org/x/tools":                  {"cmd/detvet"},
-	"golang.org/x/sys":                    {"broker/osenv", "broker/internal/kafkaserver", "cmd/cli", "cmd/e2e", "cmd/internal/processtest", "cmd/bench/machine", "cmd/reprise-sim/internal/memory"},
+	"golang.org/x/sys":                    {"broker/osenv", "broker/internal/kafkaserver", "cmd/cli", "cmd/e2e", "cmd/internal/localcluster", "cmd/internal/processtest", "cmd/bench/machine", "cmd/reprise-sim/internal/memory"},
 	"golang.org/x/sync":                   {"cmd/bench"},
 	"github.com/twmb/franz-go":            {"cmd/bench/cluster", "sim/simtest/examples", "cmd/internal/verify", "cmd/reprise-sim"},
 	"github.com/twmb/franz-go/pkg/kmsg":   {"broker/internal/kafka", "sim", "cmd"},

@@ -1,0 +1,211 @@
+// Package localcluster runs real nodes of Reprise on this machine, and offers faults for them.
+//
+// Where Linux allows it, each node has a network namespace, and the clients' sockets are in another that joins
+// them. Elsewhere the nodes listen on loopback ports. The machine's own network is never changed.
+package localcluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/reprise-mq/reprise/cmd/internal/faults"
+)
+
+const (
+	// MaxNodes is the size of the largest cluster.
+	MaxNodes = 9
+	// patience limits the wait for a node to start, join or stop.
+	patience = time.Minute
+)
+
+// Config describes a cluster.
+type Config struct {
+	Nodes int
+	// Binary is the program reprise. By default it is the one beside this program, or else the one on the PATH.
+	Binary string
+	// Folder gets a new folder with the nodes' logs and data. The caller removes it.
+	Folder string
+	// Seed chooses the size of segments, and whether faults overlap.
+	Seed uint64
+}
+
+// Cluster is a set of running nodes.
+type Cluster struct {
+	binary string
+	// guard leads the process group of the nodes.
+	guard    *exec.Cmd
+	hub      *Host
+	nodes    []*node
+	plan     faults.Plan
+	lacks    []string
+	cleanups []func()
+}
+
+// Start returns when all nodes are members. They run until Close, or until this process ends in any way.
+func Start(ctx context.Context, config Config) (_ *Cluster, err error) {
+	if config.Nodes < 1 || config.Nodes > MaxNodes {
+		return nil, fmt.Errorf("the number of nodes is %d; give 1 to %d", config.Nodes, MaxNodes)
+	}
+	c := &Cluster{plan: faults.Plan{Pause: faultPause}}
+	if config.Seed%3 == 0 {
+		c.plan.Overlap = 2
+	}
+	if c.binary, err = findBinary(config.Binary); err != nil {
+		return nil, fmt.Errorf("find the program reprise: %w; give its path, or put it beside this program or on the PATH", err)
+	}
+	if err := c.start(ctx, config); err != nil {
+		return nil, errors.Join(err, c.Close())
+	}
+	return c, nil
+}
+
+// Bootstrap returns the nodes' addresses, for Dial.
+func (c *Cluster) Bootstrap() (addresses []string) {
+	for _, n := range c.nodes {
+		addresses = append(addresses, n.address)
+	}
+	return addresses
+}
+
+// Dial connects a client to a node.
+func (c *Cluster) Dial(ctx context.Context, network, address string) (net.Conn, error) {
+	return c.hub.dial(ctx, network, address)
+}
+
+// Faults returns the faults that this machine allows.
+func (c *Cluster) Faults() *faults.Plan { return &c.plan }
+
+// Lacks names the other faults, with the reason.
+func (c *Cluster) Lacks() []string { return c.lacks }
+
+// Close kills the nodes. It returns an error if one has ended by itself, or has failed to stop cleanly.
+func (c *Cluster) Close() (err error) {
+	for _, n := range c.nodes {
+		n.stop(syscall.SIGKILL)
+		err = errors.Join(err, n.failure)
+	}
+	for _, cleanup := range c.cleanups {
+		cleanup()
+	}
+	return err
+}
+
+func findBinary(given string) (string, error) {
+	if given != "" {
+		return exec.LookPath(given)
+	}
+	if self, err := os.Executable(); err == nil {
+		if beside, err := exec.LookPath(filepath.Join(filepath.Dir(self), "reprise")); err == nil {
+			return beside, nil
+		}
+	}
+	return exec.LookPath("reprise")
+}
+
+func (c *Cluster) start(ctx context.Context, config Config) error {
+	if err := c.startGuard(); err != nil {
+		return err
+	}
+	if err := os.MkdirAll(config.Folder, 0o777); err != nil {
+		return err
+	}
+	folder, err := os.MkdirTemp(config.Folder, "nodes-")
+	if err != nil {
+		return err
+	}
+	for id := 1; id <= config.Nodes; id++ {
+		c.nodes = append(c.nodes, &node{cluster: c, id: id, data: filepath.Join(folder, fmt.Sprint("node-", id))})
+	}
+	c.addProcessFaults()
+	if c.has("cuts, packet loss and rate limits", c.useNamespaces()) {
+		c.addNetworkFaults()
+	} else if err := c.useLoopback(); err != nil {
+		return err
+	}
+	// Segments have 64 KiB to 4 MiB, so that they roll within a short run.
+	flags := []string{"--init", "--segment-bytes", fmt.Sprint(64 << 10 << (config.Seed % 7))}
+	for _, n := range c.nodes {
+		if err := n.start(ctx, flags...); err != nil {
+			return err
+		}
+		if err := n.await(ctx, "join", n.checkJoined); err != nil {
+			return err
+		}
+		flags = []string{"--join", n.address}
+	}
+	return nil
+}
+
+// startGuard starts a shell that kills its process group when its input ends, as it does even after kill -9 of
+// this process. Unlike Pdeathsig, that needs neither Linux nor a thread that lasts. The shell ignores SIGHUP,
+// which an orphaned group gets if a member is frozen.
+func (c *Cluster) startGuard() error {
+	c.guard = exec.Command("/bin/sh", "-c", "trap '' HUP INT TERM; read line; kill -9 0")
+	input, err := c.guard.StdinPipe()
+	if err == nil {
+		c.cleanups = append(c.cleanups, func() { _, _ = input.Close(), c.guard.Wait() })
+		err = startInGroup(c.guard, 0)
+	}
+	return err
+}
+
+func (c *Cluster) useNamespaces() (err error) {
+	if c.hub, err = NewHub(); err != nil {
+		return err
+	}
+	c.cleanups = append(c.cleanups, c.hub.Close)
+	for _, n := range c.nodes {
+		if n.Host, err = c.hub.Attach(n.id); err != nil {
+			return err
+		}
+		n.address, c.cleanups = n.IP+":9092", append(c.cleanups, n.Host.Close)
+	}
+	return nil
+}
+
+func (c *Cluster) useLoopback() error {
+	c.hub = &Host{}
+	for _, n := range c.nodes {
+		address, release, err := ClaimAddress()
+		if err != nil {
+			return err
+		}
+		n.Host, n.address, c.cleanups = c.hub, address, append(c.cleanups, release)
+	}
+	return nil
+}
+
+// ClaimAddress returns a free TCP address on loopback. The UDP port of the same number is a lock against other
+// callers. The port is below the ephemeral range, so no outgoing connection takes it while a node restarts.
+func ClaimAddress() (address string, release func(), err error) {
+	const first, last, tries = 15000, 30000, 1000
+	for range tries {
+		address := fmt.Sprintf("127.0.0.1:%d", first+rand.IntN(last-first))
+		claim, err := net.ListenPacket("udp", address)
+		if err != nil {
+			continue
+		}
+		if l, err := net.Listen("tcp", address); err == nil {
+			return address, func() { _ = claim.Close() }, l.Close()
+		}
+		_ = claim.Close()
+	}
+	return "", nil, fmt.Errorf("no free port between %d and %d", first, last)
+}
+
+// command returns one of reprise, without the variables that are meant for the user's own cluster.
+func (c *Cluster) command(ctx context.Context, args ...string) *exec.Cmd {
+	command := exec.CommandContext(ctx, c.binary, args...)
+	command.Env = slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "REPRISE_") })
+	return command
+}
