@@ -5,6 +5,7 @@ import (
 	"errors"
 	"os"
 	"os/signal"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -26,7 +27,26 @@ func untilSignal() context.Context {
 	if !signal.Ignored(syscall.SIGHUP) {
 		signal.Notify(asked, syscall.SIGHUP)
 	}
-	go func() { end(awaitSecondSignal(asked, stop)) }()
+	go func() {
+		second := awaitSecondSignal(asked, stop)
+		if hurry := atSecondSignal.Load(); hurry != nil {
+			(*hurry)()
+		} else {
+			end(second)
+		}
+	}()
+	return ctx
+}
+
+// atSecondSignal, if set, is called instead of ending the program.
+var atSecondSignal atomic.Pointer[context.CancelFunc]
+
+// OutliveSignals is for a command that must undo what it has done. From now on, neither repeated signals
+// nor a closed pipe end the program. The context ends at the second signal, and the command should then hurry.
+func OutliveSignals() context.Context {
+	ctx, hurry := context.WithCancel(context.Background())
+	atSecondSignal.Store(&hurry)
+	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE) // child processes would inherit an ignored signal
 	return ctx
 }
 

@@ -2,15 +2,10 @@ package main
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
-	"os"
-	"path/filepath"
 
 	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
 
 	"github.com/reprise-mq/reprise/cmd/cli"
 	"github.com/reprise-mq/reprise/cmd/reprise-sim/internal/memory"
@@ -51,10 +46,8 @@ var execHeadings = map[string][]string{
 }
 
 type execFlags struct {
+	seriesFlags
 	settings  *trial.Settings
-	seed      uint64
-	json      bool
-	junit     string
 	memoryMiB int32
 }
 
@@ -75,18 +68,8 @@ func newExec() *cobra.Command {
 	flags := cmd.Flags()
 	flags.SetInterspersed(false) // if -- is missing, say that, and not that the program's flags are unknown
 	f.settings = trial.NewSettings(flags)
-	flags.Uint64Var(&f.seed, "seed", 0, "run this seed")
-	flags.BoolVar(&f.json, "json", false, "print one JSON object per seed; the text goes to standard error")
-	flags.StringVar(&f.junit, "junit", "", "write JUnit XML to this `file`")
 	flags.Int32Var(&f.memoryMiB, "memory-mib", 0, "`MiB` for all feeds and simulated clusters (default half of the machine or container)")
-	cmd.MarkFlagsMutuallyExclusive("seed", "seeds")
-	for heading, names := range execHeadings {
-		group := pflag.NewFlagSet(heading, pflag.ContinueOnError)
-		for _, name := range names {
-			group.AddFlag(flags.Lookup(name))
-		}
-		cli.AddFlags(cmd, heading, group)
-	}
+	f.register(cmd, execHeadings)
 	return cmd
 }
 
@@ -119,28 +102,14 @@ func (f *execFlags) run(cmd *cobra.Command, args []string) error {
 	if err != nil {
 		return err
 	}
-	first, last, err := f.chosenSeeds(cmd)
+	first, last, err := f.chosenSeeds(cmd, f.settings.Seeds)
 	if err != nil {
 		return err
 	}
-	junit, err := f.createJUnit()
-	if err != nil {
-		return fmt.Errorf("--junit: %w", err)
-	}
-	console := &execConsole{text: cmd.OutOrStdout(), json: io.Discard, line: newLiveLine(cmd.ErrOrStderr())}
-	if f.json {
-		console.text, console.json = cmd.ErrOrStderr(), cmd.OutOrStdout()
-	}
-	fmt.Fprint(cmd.ErrOrStderr(), t.Preface())
-	summary := t.Run(cli.WhileRead(cmd), first, last, console)
-	console.Print(summary.String())
-	if err = errors.Join(summary.Err, console.err); junit != nil {
-		err = errors.Join(err, summary.WriteJUnit(junit), junit.Close())
-	}
-	if err == nil && summary.Failed() {
-		return cli.ErrSilent
-	}
-	return err
+	return f.report(cmd, func(c *console) *trial.Summary {
+		fmt.Fprint(cmd.ErrOrStderr(), t.Preface())
+		return t.Run(cli.WhileRead(cmd), first, last, c)
+	})
 }
 
 func (f *execFlags) prepare(command []string) (t *trial.Trial, err error) {
@@ -148,60 +117,4 @@ func (f *execFlags) prepare(command []string) (t *trial.Trial, err error) {
 		return nil, cli.Usagef("%v", err)
 	}
 	return t, nil
-}
-
-func (f *execFlags) chosenSeeds(cmd *cobra.Command) (first, last uint64, err error) {
-	if first, last = f.seed, f.seed; !cmd.Flags().Changed("seed") {
-		first, last, err = parseSeeds(f.settings.Seeds)
-	}
-	if err == nil && (first == 0 || last-first >= trial.MaxSeeds) {
-		err = cli.Usagef("the seeds of exec begin at 1, and one command runs at most %d", trial.MaxSeeds)
-	}
-	return first, last, err
-}
-
-// createJUnit creates the file before the seeds run, so that a wrong path costs no time. It returns nil if
-// none is asked for.
-func (f *execFlags) createJUnit() (*os.File, error) {
-	if f.junit == "" {
-		return nil, nil
-	}
-	if err := os.MkdirAll(filepath.Dir(f.junit), 0o777); err != nil {
-		return nil, err
-	}
-	return os.Create(f.junit)
-}
-
-// execConsole implements trial.Console.
-type execConsole struct {
-	text, json io.Writer
-	line       *liveLine
-	// err is the first error of a write.
-	err error
-}
-
-// Print writes text in place of the progress line.
-func (c *execConsole) Print(text string) {
-	c.line.clear()
-	if _, err := io.WriteString(c.text, text); c.err == nil {
-		c.err = err
-	}
-}
-
-// Record writes the JSON line of a seed.
-func (c *execConsole) Record(o *trial.Outcome) {
-	c.line.clear()
-	encoder := json.NewEncoder(c.json)
-	encoder.SetEscapeHTML(false)
-	if err := encoder.Encode(o); c.err == nil {
-		c.err = err
-	}
-}
-
-// Progress updates the progress line.
-func (c *execConsole) Progress(text string) {
-	if c.line.live {
-		text = fmt.Sprintf("%.79s", text) // a terminal cannot clear a line that has wrapped
-	}
-	c.line.show(func() string { return text })
 }

@@ -28,12 +28,13 @@ what the clients saw and what the nodes did.
   reprise-sim run --seeds 1..200     200 clusters, a verdict for each
   reprise-sim run --seed 7           one of them again: the same, bit for bit
   reprise-sim inspect --seed 7       what happened in it, in plain words
-  reprise-sim exec --help            your own Kafka program under faults`,
+  reprise-sim exec --help            your own Kafka program under faults
+  reprise-sim verify --help          a real cluster, of Kafka or Reprise, under faults`,
 		Version: cli.Version(version),
 		Args:    cli.NoArguments,
 		RunE:    func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
-	root.AddCommand(newRun(), newExec(), newScenarios(), newCampaign(), newShrink(), newDiff(), newAudit(), newTest(), newWorker(), cli.VersionCommand())
+	root.AddCommand(newRun(), newExec(), newVerify(), newScenarios(), newCampaign(), newShrink(), newDiff(), newAudit(), newTest(), newWorker(), cli.VersionCommand())
 	for _, cmd := range []*cobra.Command{newDemo(), newPlan(), newReplay(), newCheck(), newInspect(), newTrace(), newConvert(), newMerge()} {
 		root.AddCommand(cli.Abandonable(cmd))
 	}

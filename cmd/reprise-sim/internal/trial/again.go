@@ -25,16 +25,26 @@ func (t *Trial) commandWith(seed uint64, faults []simtest.Fault) string {
 
 // commandLine returns the user's command line for one seed, with some flags added and some dropped.
 func (t *Trial) commandLine(seed uint64, added []string, dropped ...string) string {
+	if len(t.main.command.Args) > 0 {
+		added = slices.Concat(added, []string{"--"}, t.main.command.Args)
+	}
+	return CommandLine("exec", seed, append(GivenFlags(t.flags, dropped...), added...))
+}
+
+// GivenFlags returns the user's flags as words, except the dropped ones and those that choose seeds and reports.
+func GivenFlags(flags *pflag.FlagSet, dropped ...string) (words []string) {
 	dropped = append(dropped, "seed", "seeds", "keep-going", "json", "junit")
-	words := []string{"reprise-sim", "exec", "--seed", fmt.Sprint(seed)}
-	t.flags.Visit(func(f *pflag.Flag) {
+	flags.Visit(func(f *pflag.Flag) {
 		if !slices.Contains(dropped, f.Name) {
 			words = append(words, wordsOf(f)...)
 		}
 	})
-	if words = append(words, added...); len(t.main.command.Args) > 0 {
-		words = slices.Concat(words, []string{"--"}, t.main.command.Args)
-	}
+	return words
+}
+
+// CommandLine returns the shell command that runs one seed.
+func CommandLine(command string, seed uint64, arguments []string) string {
+	words := append([]string{"reprise-sim", command, "--seed", fmt.Sprint(seed)}, arguments...)
 	for i, word := range words {
 		words[i] = cli.ShellWord(word)
 	}

@@ -40,7 +40,7 @@ type junitNote struct {
 // WriteJUnit writes a test case for each seed. A weak seed counts as skipped. Summary.Err is a further
 // case, so that the file is green only if the exit code is.
 func (s *Summary) WriteJUnit(w io.Writer) error {
-	suite := junitSuite{Name: "reprise-sim exec " + s.name, Time: seconds(s.took), Failures: s.count(checker.Fail), Skipped: s.count(checker.Weak)}
+	suite := junitSuite{Name: "reprise-sim " + s.command + " " + s.name, Time: seconds(s.took), Failures: s.count(checker.Fail), Skipped: s.count(checker.Weak)}
 	for _, o := range s.outcomes {
 		c := junitCase{
 			Name: fmt.Sprint("seed ", o.Seed), Class: s.name,

@@ -47,7 +47,7 @@ var errOtherFailed = errors.New("another seed has failed")
 // Run runs the seeds from first to last, and then repeats and shrinks the first failure. When it returns,
 // all processes have ended.
 func (t *Trial) Run(ctx context.Context, first, last uint64, console Console) *Summary {
-	s := &Summary{name: t.name(), asked: int(last-first) + 1, judged: t.isJudged()}
+	s := &Summary{command: "exec", name: t.name(), asked: int(last-first) + 1, judged: t.isJudged()}
 	ctx, abort := context.WithCancelCause(ctx)
 	defer abort(nil)
 	r := &runner{Trial: t, console: console, summary: s, begun: time.Now(), abort: abort}

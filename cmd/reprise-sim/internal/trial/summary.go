@@ -16,14 +16,23 @@ import (
 // Summary is the result of a trial.
 type Summary struct {
 	// Err says why the trial was cut short or proves nothing. A failed seed is no such error.
-	Err      error
-	name     string
-	asked    int
-	judged   bool
-	took     time.Duration
-	outcomes []*Outcome
+	Err           error
+	command, name string
+	asked         int
+	judged        bool
+	took          time.Duration
+	outcomes      []*Outcome
 	// suggested has the rules that only warn.
 	suggested []string
+}
+
+// Summarize returns the summary of seeds that another command than exec has run. name says what it has tested.
+func Summarize(command, name string, asked int, outcomes []*Outcome) *Summary {
+	s := &Summary{command: command, name: name, asked: asked, judged: true, outcomes: outcomes}
+	for _, o := range outcomes {
+		s.took += time.Duration(o.WallMs) * time.Millisecond
+	}
+	return s
 }
 
 // conclude completes the summary. cause is why the trial has ended early, or nil.

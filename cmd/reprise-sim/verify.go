@@ -1,0 +1,157 @@
+package main
+
+import (
+	"cmp"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/reprise-mq/reprise/broker/rpc"
+	"github.com/reprise-mq/reprise/cmd/cli"
+	"github.com/reprise-mq/reprise/cmd/internal/faults"
+	"github.com/reprise-mq/reprise/cmd/internal/verify"
+)
+
+const verifyHelp = `Test whether a real cluster that speaks Kafka's protocol keeps its promises.
+
+Producers, readers, groups and transactions run on new topics, under the faults of
+--faults, if any. Then all is read again, and the history is judged by what the settings
+promise. The topics are deleted, unless something was found. With --local, the command
+starts Reprise nodes itself, injects its own faults, and demands all promises.
+
+Ctrl-C ends the load early, and a second one skips the final read. Faults are always undone.
+
+The exit code is 0 if all seeds ran in full and passed, and all is undone and cleaned up.
+The manual is docs/verify.md.`
+
+const verifyExamples = `  reprise-sim verify --bootstrap kafka-1:9092,kafka-2:9092 --for 30s
+  reprise-sim verify --bootstrap kafka-1:9092 --faults faults.yaml --acks 1 --promise durable
+  reprise-sim verify --local 3 --seeds 1..20 --keep-going --junit report.xml --out runs`
+
+var verifyHeadings = map[string][]string{
+	"Load":          {"acks", "no-idempotence", "config", "workloads", "prefix", "partitions", "replicas", "rate", "record-bytes"},
+	"Seeds":         {"seed", "seeds", "keep-going"},
+	"Reports":       {"json", "junit", "out"},
+	"TLS and login": loginFlagNames,
+}
+
+type verifyFlags struct {
+	seriesFlags
+	login                                 loginFlags
+	config                                verify.Config
+	local                                 int
+	length                                time.Duration
+	reprise, faultsFile, acks, seeds, out string
+	workloads, topicConfigs               []string
+	keepGoing                             bool
+	// plan is what faultsFile has, or nil.
+	plan *faults.Plan
+}
+
+func newVerify() *cobra.Command {
+	f := &verifyFlags{config: verify.Defaults()}
+	cmd := &cobra.Command{
+		Use: "verify", Short: "Test a real cluster, of Kafka or Reprise, under faults, and judge it",
+		Long: verifyHelp, Example: verifyExamples, Args: cli.NoArguments, RunE: f.run,
+	}
+	flags, c := cmd.Flags(), &f.config
+	flags.StringSliceVar(&c.Bootstrap, "bootstrap", nil, "`HOST:PORT` of one or more brokers")
+	flags.IntVar(&f.local, "local", 0, "start `N` Reprise nodes on this machine")
+	flags.StringVar(&f.reprise, "reprise", "", "the `file` that --local runs (default reprise beside this program, or on the PATH)")
+	flags.DurationVar(&f.length, "for", time.Minute, "length of each seed's load")
+	flags.StringVar(&f.faultsFile, "faults", "", "YAML `file` with the commands that inject and undo faults")
+	flags.StringSliceVar(&c.Demands, "promise", nil, "demand this `NAME` whatever the settings; the last includes all:\n"+strings.Join(verify.PromiseNames(), ", "))
+	flags.DurationVar(&c.Timeout, "timeout", c.Timeout, "for each step of setting up and cleaning up")
+	flags.DurationVar(&c.RecoveryTime, "recovery-time", c.RecoveryTime, "for the cluster to recover and serve the final read")
+	flags.StringVar(&f.acks, "acks", "all", "`all|1` for the workload log; 1 turns idempotence off")
+	flags.BoolVar(&c.NoIdempotence, "no-idempotence", false, "turn idempotence off for the workload log")
+	flags.StringArrayVar(&f.topicConfigs, "config", nil, "a `KEY=VALUE` of the topics, such as min.insync.replicas=2")
+	flags.StringSliceVar(&f.workloads, "workloads", nil, "`list` of log, groups, transactions; log always runs (default all)")
+	flags.StringVar(&c.Prefix, "prefix", c.Prefix, "of topics, groups and transactional ids")
+	flags.IntVar(&c.Partitions, "partitions", c.Partitions, "of each topic")
+	flags.IntVar(&c.Replicas, "replicas", 0, "of each partition (default 3, or as many as there are brokers)")
+	flags.IntVar(&c.Rate, "rate", c.Rate, "most `records` a second; a long --for lowers the default")
+	flags.IntVar(&c.RecordBytes, "record-bytes", c.RecordBytes, "size of a record")
+	flags.StringVar(&f.seeds, "seeds", "1..1", "run the seeds `A..B` in turn; a seed draws the faults")
+	flags.BoolVar(&f.keepGoing, "keep-going", false, "go on after a seed that does not pass")
+	flags.StringVar(&f.out, "out", "", "keep pages and histories in this `folder` (default a temporary one)")
+	f.login.register(flags)
+	f.register(cmd, verifyHeadings)
+	return cmd
+}
+
+// prepare checks the flags, reads their files, and completes the configuration.
+func (f *verifyFlags) prepare(cmd *cobra.Command) (err error) {
+	given := cmd.Flags().Changed
+	switch {
+	case given("local") == given("bootstrap"):
+		return cli.Usagef("which cluster? Give either --bootstrap HOST:PORT or --local 3")
+	case given("local") && f.local < 1:
+		return cli.Usagef("--local is %d; give a number of nodes, such as 3", f.local)
+	case given("reprise") && !given("local"):
+		return cli.Usagef("--reprise is for --local")
+	case f.length < time.Second:
+		return cli.Usagef("--for is %v; give at least 1s", f.length)
+	case f.acks != "all" && f.acks != "1":
+		return cli.Usagef("--acks is %q; give all or 1", f.acks)
+	}
+	if !given("rate") {
+		const operationsPerRecord = 2.5 // about two, and a margin
+		f.config.Rate = max(1, min(f.config.Rate, int(verify.MaxOperations/operationsPerRecord/f.length.Seconds())))
+	}
+	if err := f.prepareLoad(); err != nil {
+		return err
+	}
+	if f.local == 0 {
+		return f.prepareRemote()
+	}
+	for _, name := range append([]string{"faults"}, loginFlagNames...) {
+		if given(name) {
+			return cli.Usagef("--%s is for --bootstrap; the nodes of --local have their own faults, and neither TLS nor users", name)
+		}
+	}
+	f.config.Demands = append(f.config.Demands, verify.Linearizable)
+	return nil
+}
+
+func (f *verifyFlags) prepareLoad() error {
+	c := &f.config
+	c.LeaderAck, c.TopicConfigs = f.acks == "1", map[string]string{}
+	for _, pair := range f.topicConfigs {
+		key, value, found := strings.Cut(pair, "=")
+		if !found || key == "" {
+			return cli.Usagef("--config %q: it has the form KEY=VALUE", pair)
+		}
+		c.TopicConfigs[key] = value
+	}
+	if f.workloads != nil {
+		c.Workloads = nil
+	}
+	for _, name := range f.workloads {
+		c.Workloads = append(c.Workloads, verify.Workload(name))
+	}
+	if err := c.Check(); err != nil {
+		return cli.Usagef("%v", err)
+	}
+	return nil
+}
+
+func (f *verifyFlags) prepareRemote() (err error) {
+	for _, address := range f.config.Bootstrap {
+		if err := rpc.CheckAddress(address); err != nil {
+			return cli.Usagef("--bootstrap: %v", err)
+		}
+	}
+	if f.faultsFile != "" {
+		if f.plan, err = faults.Load(f.faultsFile); err != nil {
+			return cli.Usagef("--faults: %v", err)
+		}
+	}
+	f.config.Options, err = f.login.options()
+	return err
+}
+
+func (f *verifyFlags) clusterName() string {
+	return cmp.Or(strings.Join(f.config.Bootstrap, ","), "local nodes")
+}

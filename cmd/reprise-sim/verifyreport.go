@@ -1,0 +1,126 @@
+package main
+
+import (
+	"fmt"
+	"io"
+	"path/filepath"
+	"strings"
+	"unicode"
+
+	"github.com/reprise-mq/reprise/checker"
+	"github.com/reprise-mq/reprise/cmd/internal/faults"
+	"github.com/reprise-mq/reprise/cmd/internal/verify"
+	"github.com/reprise-mq/reprise/cmd/reprise-sim/internal/trial"
+	"github.com/reprise-mq/reprise/sim/page"
+	"github.com/reprise-mq/reprise/sim/story"
+)
+
+// verifyOutcome is the result of a seed of verify, and its line of JSON. docs/verify.md describes the fields.
+type verifyOutcome struct {
+	trial.Outcome
+	Promises []verify.Judgement `json:"promises"`
+	Counts   checker.Counts     `json:"counts"`
+	Injected faults.Outcome     `json:"injected"`
+	LeftOut  []string           `json:"left_out,omitempty"`
+	Losses   []story.Loss       `json:"losses,omitempty"`
+	History  string             `json:"history,omitempty"`
+	Kept     string             `json:"kept,omitempty"`
+	Error    string             `json:"error,omitempty"`
+}
+
+// judge fills in the verdict and its report, and returns the story. crashed is about a local node, or nil.
+func (o *verifyOutcome) judge(result *verify.Result, cluster string, crashed error) *story.Story {
+	r := &result.Report
+	told := story.OfHistory(result.History, r)
+	told.Facts = []string{cluster, fmt.Sprint("seed ", o.Seed)}
+	switch {
+	case len(r.Anomalies) > 0:
+		if told.Cause = verify.PromiseOf(&r.Anomalies[0]).Cause; crashed != nil {
+			told.Also += " Besides, " + crashed.Error()
+		}
+	case crashed != nil:
+		told.Verdict, told.Name, told.Detail = checker.Fail, "node-ended", crashed.Error()
+		told.Headline = "A node ended by itself, or did not stop cleanly."
+	case r.Verdict == checker.Unknown:
+		told.Verdict = checker.Weak
+	}
+	if told.Verdict == checker.Fail {
+		told.Commands = []story.Command{{For: "the same seed again", Line: o.Command}}
+	}
+	o.Verdict, o.Name, o.Message, o.Losses = told.Verdict, told.Name, told.Detail, told.Losses
+	o.Promises, o.Missed, o.Counts, o.Struck = result.Promises, r.Reasons, r.Counts, len(o.Injected.Struck)
+	if o.LeftOut = append(o.LeftOut, result.LeftOut...); len(o.Injected.Missed) > 0 {
+		o.LeftOut = append(o.LeftOut, "faults that never struck: "+strings.Join(o.Injected.Missed, ", "))
+	}
+	var promises []string
+	for _, j := range o.Promises {
+		if promises = append(promises, describePromise(j, len(r.Reasons) > 0)); j.Allowed > 0 {
+			o.Warnings = append(o.Warnings, fmt.Sprintf("%s: not promised, and not kept", j.Name))
+		}
+	}
+	var b strings.Builder
+	b.WriteString(section("Promises", promises) + section("Left out", o.LeftOut) + section("Faults that failed", o.Injected.Failed))
+	_ = told.Write(&b) // a Builder never fails
+	o.Report = printable(b.String())
+	return told
+}
+
+func describePromise(j verify.Judgement, weak bool) string {
+	state, details := "kept", ""
+	if weak {
+		state = "unproven"
+	}
+	if j.Waived != "" {
+		state, details = "not promised", fmt.Sprintf("\n%s; violations seen: %d", j.Waived, j.Allowed)
+	}
+	if j.Broken > 0 {
+		state, details = "BROKEN", fmt.Sprintf("\nviolations: %d; usual cause: %s", j.Broken, j.Cause)+strings.Replace(details, "\n", "\npartly not promised: ", 1)
+	}
+	return fmt.Sprintf("%-13s %-13s %s%s", j.Name, state, j.Says, details)
+}
+
+// save writes the page and the history.
+func (v *verifier) save(o *verifyOutcome, result *verify.Result, told *story.Story) error {
+	stem := filepath.Join(v.out, fmt.Sprint("seed-", o.Seed))
+	history, html := stem+".history.jsonl.gz", stem+".html"
+	if err := (&account{history: result.History}).page(history); err != nil {
+		return err
+	}
+	o.History = history
+	v.print("\nThe history: " + history + "\n")
+	p := page.Page{History: result.History, Report: &result.Report, Story: told}
+	if err := writeFile(html, func(w io.Writer) error { return page.Write(w, p) }); err != nil {
+		return err
+	}
+	o.Page = html
+	v.print("The page:    " + html + "\n")
+	return nil
+}
+
+// section lists the first items under a heading. It returns "" if there are none.
+func section[T string | faults.Strike](heading string, items []T) string {
+	const most = 12
+	if len(items) == 0 {
+		return ""
+	}
+	text := heading + ":\n"
+	for _, one := range items[:min(len(items), most)] {
+		text += item(fmt.Sprint(one))
+	}
+	if len(items) > most {
+		text += item(fmt.Sprintf("and %d more, which --json lists", len(items)-most))
+	}
+	return text + "\n"
+}
+
+func item(text string) string { return "  " + strings.ReplaceAll(text, "\n", "\n      ") + "\n" }
+
+// printable replaces the characters with which a broker's text could control a terminal.
+func printable(text string) string {
+	return strings.Map(func(r rune) rune {
+		if r == '\n' || unicode.IsGraphic(r) {
+			return r
+		}
+		return ' '
+	}, text)
+}
