@@ -97,8 +97,16 @@ func (c *cluster) Coordinators(ctx context.Context) (ids []int32) {
 	return ids
 }
 
-// IsWhole reports whether all brokers were up at the last look, and all replicas of the run's topics in sync.
-func (c *cluster) IsWhole() bool { return c.whole.Load() }
+// IsWhole reports whether all brokers answer, and all replicas of the run's topics are in sync. It asks the
+// brokers themselves, because Kafka lists a dead one as in sync until its session ends.
+func (c *cluster) IsWhole() bool {
+	ctx, cancel := context.WithTimeout(context.Background(), requestTimeout/2)
+	defer cancel()
+	return c.whole.Load() && !slices.ContainsFunc(c.Brokers(), func(b Broker) bool {
+		_, err := kmsg.NewPtrApiVersionsRequest().RequestWith(ctx, c.client.Broker(int(b.ID)))
+		return err != nil
+	})
+}
 
 func (c *cluster) name(role string) string { return c.prefix + "-" + role }
 

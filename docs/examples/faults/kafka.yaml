@@ -3,7 +3,7 @@
 faults:
   - name: kill
     aim: leader
-    for: 13s..16s # Kafka lists a dead broker as in sync until its session of 9 s ends
+    for: 2s..10s
     do: |
       pid=$(cat "$KAFKA_DIR/$NODE_ID.pid")
       kill -KILL "$pid"
