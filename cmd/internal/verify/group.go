@@ -172,11 +172,7 @@ func (r *Run) askOffsets(ctx context.Context, group string, asked kmsg.OffsetFet
 
 // tryGroups asks for the offsets of a group that does not exist yet.
 func (r *Run) tryGroups(ctx context.Context) error {
-	versions, err := kmsg.NewPtrApiVersionsRequest().RequestWith(ctx, r.client)
-	if err == nil && !slices.ContainsFunc(versions.ApiKeys, func(k kmsg.ApiVersionsResponseApiKey) bool { return k.ApiKey == kmsg.JoinGroup.Int16() }) {
-		return errors.New("the cluster does not serve JoinGroup")
-	}
-	_, err = r.askOffsets(ctx, r.name("group"), kmsg.OffsetFetchRequestTopic{Topic: r.log.name, Partitions: []int32{0}})
+	_, err := r.askOffsets(ctx, r.name("group"), kmsg.OffsetFetchRequestTopic{Topic: r.log.name, Partitions: []int32{0}})
 	if errors.Is(err, kerr.GroupIDNotFound) || errors.Is(err, errNoAnswer) {
 		return nil
 	}

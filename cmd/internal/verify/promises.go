@@ -158,13 +158,24 @@ func (r *Run) judgePromises(result *Result) {
 		result.Weaken("no record of the load was acknowledged")
 	}
 	for _, group := range r.groups {
-		if !slices.ContainsFunc(report.Groups, func(g checker.GroupReport) bool { return g.Group == group && g.Commits > 0 }) {
-			result.Weaken(fmt.Sprintf("the group %s got no records", group))
+		if !hasCommitted(result.History, group) {
+			result.Weaken(fmt.Sprintf("the group %s committed no offset", group))
 		}
 	}
 	if r.runs(Transactions) && report.Counts.Committed == 0 {
 		result.Weaken("no transaction committed")
 	}
+}
+
+// hasCommitted reports whether a commit of a group was acknowledged. The report also counts those in doubt.
+func hasCommitted(h *histories.History, group string) bool {
+	asked := make(map[histories.Process]bool)
+	return slices.ContainsFunc(h.Events, func(e histories.Event) bool {
+		if e.Kind == histories.Invoke {
+			asked[e.Process] = e.Op == histories.Commit && e.Call.Group == group
+		}
+		return e.Kind == histories.Ok && asked[e.Process]
+	})
 }
 
 func (p *Promise) count(anomalies []checker.Anomaly) (n int) {

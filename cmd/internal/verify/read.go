@@ -51,13 +51,14 @@ func (r *Run) read(p *partition) {
 // readFinally reads all partitions from their start, and then the offsets of the groups.
 func (r *Run) readFinally() (err error) {
 	const atOnce = 16
-	if r.runs(Transactions) {
-		err = retry(r.alive, func() error { return r.fenceWriters(r.alive) })
-	}
+	var unfenced error
 	var readers sync.WaitGroup
 	var mu sync.Mutex
 	turns := make(chan struct{}, atOnce)
 	for _, t := range r.topics {
+		if t == r.ledger { // it is the last, so the others are read even without a coordinator
+			unfenced = retry(r.alive, func() error { return r.fenceWriters(r.alive) })
+		}
 		client := r.newProducer(t)
 		for _, p := range t.partitions {
 			turns <- struct{}{}
@@ -75,7 +76,7 @@ func (r *Run) readFinally() (err error) {
 	for _, group := range r.groups {
 		err = cmp.Or(err, retry(r.alive, func() error { return r.fetchOffsets(group) }))
 	}
-	return err
+	return cmp.Or(unfenced, err)
 }
 
 // readWhole writes a last record and reads past it, because a new leader may show an old end for a while, and
@@ -95,7 +96,7 @@ func (r *Run) readWhole(client *kgo.Client, p *partition) error {
 			switch answer, err := r.fetch(p, p.leader.Load(), &next, true); {
 			case err != nil:
 				return err
-			case next > from:
+			case next > from && from < max(last+1, answer.HighWatermark): // a broker may send damaged batches for any offset
 			case next <= last || next < answer.HighWatermark:
 				return fmt.Errorf("readers get nothing from offset %d on, though a record was acknowledged at %d", next, last)
 			default:

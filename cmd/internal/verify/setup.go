@@ -6,12 +6,14 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"net"
 	"slices"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/reprise-mq/reprise/broker/api"
 )
@@ -30,8 +32,8 @@ func (r *Run) prepare(ctx context.Context) error {
 		return err
 	}
 	idempotent := r.serves(ctx, "idempotence", func(ctx context.Context) error { return r.initProducer(ctx) })
-	r.leaveOutUnless(ctx, Groups, r.tryGroups)
-	r.leaveOutUnless(ctx, Transactions, r.fenceWriters)
+	r.leaveOutUnless(ctx, Groups, kmsg.JoinGroup, r.tryGroups)
+	r.leaveOutUnless(ctx, Transactions, kmsg.EndTxn, r.fenceWriters)
 	r.log.leaderAck, r.log.plain = r.config.LeaderAck, r.config.LeaderAck || r.config.NoIdempotence || !idempotent
 	if r.runs(Groups) {
 		if r.queue, err = r.createTopic(ctx, "queue"); err != nil {
@@ -72,7 +74,7 @@ func (r *Run) serves(ctx context.Context, feature string, try func(context.Conte
 	err := r.step(ctx, func(ctx context.Context) error {
 		return retry(ctx, func() error {
 			err := try(ctx)
-			if kerr.IsRetriable(err) || kgo.IsRetryableBrokerErr(err) {
+			if isTransient(err) {
 				return err
 			}
 			refusal = err
@@ -85,8 +87,22 @@ func (r *Run) serves(ctx context.Context, feature string, try func(context.Conte
 	return err == nil
 }
 
-func (r *Run) leaveOutUnless(ctx context.Context, w Workload, try func(context.Context) error) {
-	if r.runs(w) && !r.serves(ctx, string(w), try) {
+// isTransient includes a refused connection, which franz-go does not retry.
+func isTransient(err error) bool {
+	_, network := errors.AsType[*net.OpError](err)
+	return network || kerr.IsRetriable(err) || kgo.IsRetryableBrokerErr(err)
+}
+
+// leaveOutUnless keeps a workload if the cluster lists the request that it needs, and try succeeds.
+func (r *Run) leaveOutUnless(ctx context.Context, w Workload, needs kmsg.Key, try func(context.Context) error) {
+	probe := func(ctx context.Context) error {
+		versions, err := kmsg.NewPtrApiVersionsRequest().RequestWith(ctx, r.client)
+		if err == nil && !slices.ContainsFunc(versions.ApiKeys, func(k kmsg.ApiVersionsResponseApiKey) bool { return k.ApiKey == needs.Int16() }) {
+			return fmt.Errorf("the cluster does not serve %s", needs.Name())
+		}
+		return try(ctx)
+	}
+	if r.runs(w) && !r.serves(ctx, string(w), probe) {
 		r.config.Workloads = slices.DeleteFunc(slices.Clone(r.config.Workloads), func(other Workload) bool { return other == w })
 	}
 }
@@ -114,7 +130,7 @@ func (r *Run) createTopic(ctx context.Context, role string) (*topic, error) {
 		}
 		replicas := cmp.Or(r.config.Replicas, min(len(r.Brokers()), 3))
 		answer, err := r.admin.CreateTopic(ctx, int32(r.config.Partitions), int16(replicas), configs, r.name(role))
-		if err != nil {
+		if err != nil && !errors.Is(err, kerr.TopicAlreadyExists) { // the name is random, so that answers a retry
 			return fmt.Errorf("create the topic %s: %w %s", r.name(role), err, answer.ErrMessage)
 		}
 		return nil
@@ -168,7 +184,7 @@ func (r *Run) removeAll() (err error) {
 				if errors.Is(last, gone) {
 					return nil
 				}
-				if !kerr.IsRetriable(last) && !kgo.IsRetryableBrokerErr(last) && !errors.Is(last, kerr.NonEmptyGroup) {
+				if !isTransient(last) && !errors.Is(last, kerr.NonEmptyGroup) {
 					giveUp()
 				}
 				return last
