@@ -18,6 +18,7 @@ import (
 	"github.com/chromedp/chromedp"
 	"github.com/chromedp/chromedp/kb"
 
+	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/checker"
 	"github.com/reprise-mq/reprise/histories"
 	"github.com/reprise-mq/reprise/sim"
@@ -321,6 +322,55 @@ func TestPageOfNothing(t *testing.T) {
 	b.do(chromedp.KeyEvent(kb.ArrowRight), chromedp.KeyEvent("+"), chromedp.SendKeys(chromedp.CSS("#search"), "x"+kb.Enter))
 	if got := b.text("found"); got != "nothing found" {
 		t.Errorf("a search in nothing says %q", got)
+	}
+	b.checkSilent()
+}
+
+// longHistory has a produce each millisecond for a minute, and a fault. The final read finds so many records.
+func longHistory(fault string, found int) *histories.History {
+	const ms, produces = histories.Time(time.Millisecond), 60_000
+	h := &histories.History{}
+	r := histories.NewRecorder(h.Append)
+	p := r.NewProcess()
+	r.Note(0, histories.Note{Op: histories.Leader, Topic: "log", Node: 1})
+	var log []histories.Record
+	for i := range histories.Time(produces) {
+		log = append(log, histories.Record{Offset: api.Offset(i), Value: histories.Value(i)})
+		r.Invoke(i*ms, p, histories.Call{Op: histories.Produce, Topic: "log", Values: []histories.Value{log[i].Value}})
+		r.Ok(i*ms+(i%250+1)*1000, p, histories.Answer{Offset: log[i].Offset})
+	}
+	r.Note(produces*ms, histories.Note{Op: histories.Fault, Name: fault, Target: "node 1", Phase: histories.Begin})
+	for i, records := range [][]histories.Record{log[:found], nil} {
+		r.Invoke(produces*ms, p, histories.Call{Op: histories.Fetch, Topic: "log", Offset: api.Offset(i * found), Final: true})
+		r.Ok(produces*ms, p, histories.Answer{Records: records, HighWatermark: api.Offset(found)})
+	}
+	return h
+}
+
+// The page of a long history plots all of it and draws a window, whether it passes or fails.
+func TestPageOfLongHistory(t *testing.T) {
+	const markup = `</script><img src="x.png">`
+	b := newBrowser(t)
+	for found, texts := range map[int]map[string]string{
+		60_000: {"headline": "Nothing went wrong", "plots .band-text": markup + " n1", "window": "120006 events"},
+		59_990: {"losses": markup + " on node 1", "plots": "unseen is seen", "also": "10 unseen", "event": "fetch from offset 59990"},
+	} {
+		h := longHistory(markup, found)
+		report := checker.Check(h, nil, checker.Options{})
+		b.open(page.Page{History: h, Report: &report})
+		for id, want := range texts {
+			if got := b.text(id); !strings.Contains(got, want) {
+				t.Errorf("#%s lacks %q: %q", id, want, got)
+			}
+		}
+		for _, claim := range []string{
+			"page.run.size < 80000", "page.run.plots.samples.slice(0, 240).every((s) => s.acknowledged == 250 && s.latency == '125,248,250')",
+			"[...document.querySelectorAll('.series')].filter((line) => line.getBBox().width > 1000).length == 5",
+		} {
+			if b.number("+("+claim+")") == 0 {
+				t.Errorf("with %d records found, this is false: %s", found, claim)
+			}
+		}
 	}
 	b.checkSilent()
 }

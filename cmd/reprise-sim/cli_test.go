@@ -191,8 +191,8 @@ func TestRetentionOfHistory(t *testing.T) {
 		if err := os.WriteFile(file, []byte(c.history), 0o644); err != nil {
 			t.Fatal(err)
 		}
-		for _, command := range []string{"check", "inspect"} {
-			if _, stdout, stderr := call(command, file, c.flag); !strings.Contains(stdout, "Verdict: "+c.verdict) {
+		for command, before := range map[string]string{"check": "Verdict: ", "inspect": "\n"} {
+			if _, stdout, stderr := call(command, file, c.flag); !strings.Contains(stdout, before+c.verdict) {
 				t.Errorf("%s %s: want %s:\n%s%s", command, c.flag, c.verdict, stdout, stderr)
 			}
 		}

@@ -103,7 +103,7 @@ ends in .jsonl or .jsonl.gz, the history is written, also of a run that passes.`
 			switch {
 			case out != "" && !text && !all:
 				return nil
-			case a.result == nil || all:
+			case all:
 				return a.write(cmd.OutOrStdout())
 			}
 			return a.story().Write(cmd.OutOrStdout())
@@ -163,6 +163,9 @@ func runOrRead(args []string, of *chosen, how *judging, notes io.Writer) (*accou
 
 // story tells what led to the verdict.
 func (a *account) story() *story.Story {
+	if a.result == nil {
+		return story.OfHistory(a.history, &a.report)
+	}
 	s := story.Tell(a.plan, a.result)
 	s.Facts = append(s.Facts, a.facts...)
 	if a.result.Verdict == checker.Fail {
@@ -218,8 +221,7 @@ func (a *account) biography(b *strings.Builder) {
 }
 
 // page writes the file for --out. The suffix chooses the content: the history for .jsonl and
-// .jsonl.gz, the saved run for .run.gz, and otherwise an HTML page. The page of a recorded history
-// has the checker's report in place of the story of a run.
+// .jsonl.gz, the saved run for .run.gz, and otherwise an HTML page.
 func (a *account) page(name string) error {
 	if hasExtension(name, ".jsonl") {
 		return writeFile(name, a.history.Write)
@@ -236,9 +238,9 @@ func (a *account) page(name string) error {
 		}
 		return writeFile(name, func(w io.Writer) error { return saved.Write(w, a.plan, a.result) })
 	}
-	p := page.Page{Plan: a.plan, History: a.history, Report: &a.report}
+	p := page.Page{Story: a.story(), Plan: a.plan, History: a.history, Report: &a.report}
 	if a.result != nil {
-		p.Story, p.Recording = a.story(), a.result.Recording
+		p.Recording = a.result.Recording
 	}
 	return writeFile(name, func(w io.Writer) error { return page.Write(w, p) })
 }

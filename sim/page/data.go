@@ -31,6 +31,9 @@ type data struct {
 	States  states   `json:"states"`
 	Faults  []fault  `json:"faults"`
 	Omitted int      `json:"omitted"`
+	// Plots and Window are for a history without a recording. Window says what the diagram leaves out.
+	Plots  *plots `json:"plots"`
+	Window string `json:"window"`
 
 	Transactions []transaction `json:"transactions,omitempty"`
 	// Kafka has the protocol of each client that speaks Kafka's, in words.
@@ -115,6 +118,7 @@ type account struct {
 	Lines       []line    `json:"lines"`
 	FaultsTitle string    `json:"faultsTitle"`
 	Faults      []line    `json:"faults"`
+	Losses      []loss    `json:"losses"`
 	Also        string    `json:"also"`
 	Commands    []command `json:"commands"`
 	Partition   string    `json:"partition"`
@@ -128,6 +132,13 @@ type line struct {
 	// Event is the position of the line's event in data.Events, or -1 if it has none.
 	Event int  `json:"event"`
 	Wrong bool `json:"wrong"`
+}
+
+// loss is a story.Loss, with its times in microseconds.
+type loss struct {
+	Text string `json:"text"`
+	From int64  `json:"from"`
+	To   int64  `json:"to"`
 }
 
 type command struct {
@@ -154,28 +165,32 @@ type fault struct {
 	To   int64 `json:"to"`
 }
 
-func newData(p Page) *data {
-	// Records and clients have the names that they have in the text about the same run or history.
-	r, name, rename := p.Recording, recording.ByValue, func(text string) string { return text }
-	if r != nil {
-		name, rename = recording.RecordName, r.Renamer(p.History)
+func newData(p Page) (d *data) {
+	if p.Story == nil && p.Report != nil {
+		p.Story = story.OfHistory(p.History, p.Report)
+	} else if p.Story == nil {
+		p.Story = &story.Story{Headline: "A history that was not judged.", Offset: histories.NoOffset, Record: histories.Unreadable}
 	}
-	packer, history := newPacker(name), newTold(p.History, name)
-	if r == nil {
-		r = history.recording()
+	if p.Recording == nil {
+		d = historyData(p)
+	} else {
+		d = runData(p)
 	}
-	moved := packer.addEvents(r, history)
-	if p.Story == nil {
-		p.Story = summary(p.Report, r, history)
-	}
-	d := &packer.data
-	d.Faults = packer.faults(p.History)
-	d.Story = newAccount(p.Story, moved, name)
-	d.Findings = newFindings(p.Report, name, rename)
-	if d.Plan = encodePlan(p.Plan); p.Story.Application == nil {
+	d.Plan, d.Application = encodePlan(p.Plan), p.Story.Application
+	if d.Application == nil && (p.Recording != nil || p.Report != nil && p.Report.Counts.Operations <= mostPictured) {
 		d.Picture = picture(p)
 	}
-	d.Omitted, d.Application = r.Omitted, p.Story.Application
+	return d
+}
+
+// runData gives records and clients the names that they have in the text about the same run.
+func runData(p Page) *data {
+	r, name := p.Recording, recording.RecordName
+	packer := newPacker(name)
+	moved := packer.addEvents(r, newTold(p.History, name))
+	d := &packer.data
+	d.Faults, d.Story = packer.faults(p.History), newAccount(p.Story, moved, name)
+	d.Findings, d.Omitted = newFindings(p.Report, name, r.Renamer(p.History)), r.Omitted
 	if p.Plan != nil {
 		d.Kafka = story.KafkaClients(p.Plan, r)
 	}
@@ -193,8 +208,8 @@ func encodePlan(p *plan.Plan) string {
 	return string(text)
 }
 
-// newAccount converts a run's summary to its JSON form. moved maps an event's index in the
-// recording to its index in data.Events.
+// newAccount converts a run's summary to its JSON form. moved maps a Line.Event to the index
+// of that event in data.Events.
 func newAccount(s *story.Story, moved []int, name recording.Naming) account {
 	a := account{
 		Verdict: string(s.Verdict), Name: s.Name, Headline: s.Headline, Detail: s.Detail, Legend: s.Legend, LookAt: s.LookAt, Facts: s.Facts, Code: s.Code,
@@ -204,6 +219,9 @@ func newAccount(s *story.Story, moved []int, name recording.Naming) account {
 	}
 	if s.Application != nil {
 		a.Lines = nil // they are among its steps
+	}
+	for _, l := range s.Losses {
+		a.Losses = append(a.Losses, loss{l.String(), historyMicros(l.From), historyMicros(l.To)})
 	}
 	for _, c := range s.Commands {
 		if c.Page {

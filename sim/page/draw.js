@@ -436,12 +436,7 @@ class Drawing {
   ticks() {
     if (this.view.axis === "events") return this.visible.map((event) => this.run.at[event]);
     const { from, to } = this.view;
-    const rough = Math.max((to - from) / 10, 1);
-    const power = 10 ** Math.floor(Math.log10(rough));
-    const step = power * [1, 2, 5, 10].find((n) => n * power >= rough);
-    const ticks = [];
-    for (let time = Math.ceil(from / step) * step; time <= to; time += step) ticks.push(time);
-    return ticks;
+    return multiples(roundStep(Math.max((to - from) / 10, 1)), from, to);
   }
 
   drawCursor() {
@@ -452,6 +447,18 @@ class Drawing {
     this.root.append(svg("line", { class: "cursor", x1: x, x2: x, y1: 4, y2: this.height - 8 }));
     if (y !== undefined) this.root.append(svg("circle", { class: "ring", cx: x, cy: y, r: 9 }));
   }
+}
+
+// roundStep rounds up to 1, 2 or 5 times a power of ten.
+function roundStep(rough) {
+  const power = 10 ** Math.floor(Math.log10(rough));
+  return power * [1, 2, 5, 10].find((n) => n * power >= rough);
+}
+
+function multiples(step, from, to) {
+  const all = [];
+  for (let n = Math.ceil(from / step) * step; n <= to; n += step) all.push(n);
+  return all;
 }
 
 // roundTime rounds a time by at most a tenth of its distance to the one before.

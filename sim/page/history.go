@@ -11,13 +11,36 @@ import (
 	"github.com/reprise-mq/reprise/sim/story"
 )
 
+// historyData returns the data of a page that has no recording.
+func historyData(p Page) *data {
+	h := cmp.Or(p.History, &histories.History{})
+	first, last := window(h, p.Story)
+	part, kept := excerpt(h, p.Story.Lines, first, last)
+	packer, history := newPacker(recording.ByValue), newTold(part, recording.ByValue)
+	r, moved := history.recording(), make([]int, len(h.Events))
+	for i, to := range packer.addEvents(r, history) {
+		moved[kept[r.Events[i].Index]] = to
+	}
+	d := &packer.data
+	d.Faults, d.Story = packer.faults(part), newAccount(p.Story, moved, recording.ByValue)
+	d.Findings = newFindings(p.Report, recording.ByValue, func(text string) string { return text })
+	if p.Story.Application == nil {
+		d.Plots = newPlots(h)
+	}
+	if len(kept) < len(h.Events) {
+		d.Window = fmt.Sprintf("The history has %d events. The diagram and its search have only the operations from %.1f s to %.1f s and those "+
+			"of the story, with all faults and leaders.", len(h.Events), float64(h.Events[first].Time)/1e9, float64(h.Events[last].Time)/1e9)
+	}
+	return d
+}
+
 // recording makes a recording from a history that came without one. Each client process gets a lane
 // (its own timeline in the page's diagram).
 //
 // In histories written by hand, many events have the same time, and only their order counts. So the
 // recording gives each event a microsecond of its own.
 func (t *told) recording() *recording.Recording {
-	r := &recording.Recording{}
+	r := &recording.Recording{Events: make([]recording.Event, 0, len(t.events))}
 	leaders := make(map[api.GroupID]string)
 	var now env.Time
 	for i := range t.events {
@@ -54,7 +77,7 @@ func electionEvents(r *recording.Recording, leaders map[api.GroupID]string, e *r
 	partition, host := group(r, story.Place(n.Topic, n.Partition)), fmt.Sprintf("n%d", n.Node)
 	change := func(host, role string) {
 		state := &recording.State{Group: partition, Role: role, Term: n.Term}
-		all = append(all, recording.Event{At: e.At, Kind: recording.Changed, Host: host, State: state})
+		all = append(all, recording.Event{At: e.At, Index: e.Index, Kind: recording.Changed, Host: host, State: state})
 	}
 	if old := leaders[partition]; old != "" && old != host {
 		change(old, "follower")

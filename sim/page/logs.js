@@ -23,6 +23,7 @@ function drawLogs(d) {
 // rowName is the name to the left of a lane or row. A long name is squeezed to fit.
 function rowName(text, y, style) {
   const x = left - 12;
+  if (text.length > 22) text = "…" + text.slice(-11); // topics with a long prefix differ at their ends
   const fit = textWidth(text, 13, true) > x ? { textLength: x, lengthAdjust: "spacingAndGlyphs" } : {};
   return svg("text", { class: `name ${style}`, x, y, "text-anchor": "end", ...fit }, text);
 }

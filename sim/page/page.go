@@ -25,7 +25,7 @@ import (
 
 // Page is what Write shows on a page.
 type Page struct {
-	// Story may be nil. Then the page begins with the first anomaly in Report.
+	// Story may be nil if there is only a history. It is then that of story.OfHistory.
 	Story *story.Story
 	// Plan and Recording are nil if there is only a history, for example one that Jepsen wrote.
 	Plan      *plan.Plan
@@ -49,6 +49,8 @@ var (
 	logsScript string
 	//go:embed overview.js
 	overviewScript string
+	//go:embed plots.js
+	plotsScript string
 	//go:embed moment.js
 	momentScript string
 	//go:embed application.js
@@ -66,7 +68,7 @@ func Write(w io.Writer, p Page) error {
 	// The data is in Base64. So no name in the run can be taken for HTML markup.
 	_, err = strings.NewReplacer(
 		"{{style}}", style,
-		"{{script}}", runScript+scopeScript+drawScript+logsScript+overviewScript+momentScript+applicationScript+pageScript,
+		"{{script}}", runScript+scopeScript+drawScript+logsScript+overviewScript+plotsScript+momentScript+applicationScript+pageScript,
 		"{{data}}", base64.StdEncoding.EncodeToString(data),
 	).WriteString(w, frame)
 	return err

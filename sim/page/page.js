@@ -30,6 +30,7 @@ class Page {
     };
     this.wrong = story.lines?.find((line) => line.wrong)?.event ?? -1;
     this.tell();
+    this.plot();
     this.listen();
     this.restore();
     if (run.application) this.showApplication();
@@ -72,11 +73,13 @@ class Page {
     $("detail").textContent = [story.detail, story.legend].filter(Boolean).join(". ");
     $("facts").textContent = [
       ...(story.facts ?? []),
-      ...(story.lookAt ? [`look at: ${story.lookAt}`] : []),
+      ...(story.lookAt && !story.cause ? [`look at: ${story.lookAt}`] : []),
       ...(run.omitted ? [`${run.omitted} later events are left out`] : []),
     ].join(" · ");
     this.tellLines("faults", story.faultsTitle, story.faults);
     this.tellLines("lines", story.lines ? "What led there:" : "", story.lines);
+    this.tellLines("losses", story.losses ? "Lost records:" : "", story.losses?.map(({ text }) => ({ text, event: -1 })));
+    $("window").textContent = run.window;
     $("also").textContent = story.also;
     if (story.cause) $("next").append(make("p", {}, make("b", {}, "Cause: "), story.cause));
     if (story.fix) $("next").append(make("p", {}, make("b", {}, "Fix: "), story.fix));
@@ -95,6 +98,10 @@ class Page {
     for (const partition of this.partitions()) {
       $("partition").append(make("option", { value: partition }, run.texts[partition]));
     }
+  }
+
+  plot() {
+    if (this.run.plots) $("plots").replaceChildren(new Plots(this.run, this.wrong, Math.max($("plots").clientWidth, 900)).root);
   }
 
   // tellLines fills one list of the story, and its title.
@@ -166,6 +173,7 @@ class Page {
     $("diagram").addEventListener("wheel", (e) => this.wheel(e), { passive: false });
     document.addEventListener("keydown", (e) => this.key(e));
     window.addEventListener("resize", () => this.draw());
+    window.addEventListener("resize", () => this.plot());
     window.addEventListener("hashchange", () => {
       if (location.hash.slice(1) !== this.hash) this.restore();
     });

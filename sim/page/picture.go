@@ -9,6 +9,10 @@ import (
 	"github.com/reprise-mq/reprise/sim/story"
 )
 
+// mostPictured is the number of operations above which a history gets no picture, because that takes about as
+// much memory as the check.
+const mostPictured = 100_000
+
 // picture returns an HTML page on which porcupine, the linearizability checker, shows the
 // operations on one partition, preferably the failing one. A history without operations gives an
 // empty string.

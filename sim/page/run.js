@@ -33,6 +33,8 @@ class Run {
       application: data.application,
       plan: data.plan,
       picture: data.picture,
+      plots: data.plots,
+      window: data.window,
       omitted: data.omitted,
     });
     Object.assign(this, { texts: data.texts, records: data.records, faults: data.faults ?? [] });

@@ -33,15 +33,15 @@ func OfHistory(h *histories.History, r *checker.Report) *Story {
 		s.Lines[len(s.Lines)-1].Wrong = i == wrong
 	}
 	if len(proof) > 0 {
-		s.Lines = append(s.Lines, notesAround(h, s.Partition, proof)...)
+		s.Focus = focusOf(h, proof)
+		s.Lines = append(s.Lines, notesAround(h, s.Partition, s.Focus, slices.Max(proof))...)
 	}
 	slices.SortStableFunc(s.Lines, func(a, b Line) int { return cmp.Compare(a.Event, b.Event) })
 	return s
 }
 
-// Focus returns the event of a proof that is nearest to the harm. That is the last one before the final
-// read, which only reveals an earlier mistake.
-func Focus(h *histories.History, proof []histories.Index) histories.Index {
+// focusOf returns the last event of a proof before the final read, which only reveals an earlier mistake.
+func focusOf(h *histories.History, proof []histories.Index) histories.Index {
 	for _, i := range slices.Backward(proof) {
 		if !findCall(h, i).Final {
 			return i
@@ -100,9 +100,9 @@ func actor(h *histories.History, i histories.Index) string {
 }
 
 // notesAround tells the faults and the partition's leaders on both sides of a proof's focus, up to its end.
-func notesAround(h *histories.History, partition string, proof []histories.Index) []Line {
+func notesAround(h *histories.History, partition string, focus, end histories.Index) []Line {
 	var struck, led []Line
-	for i := range proof[len(proof)-1] {
+	for i := range end {
 		switch e, n := &h.Events[i], h.Events[i].Note; {
 		case e.Op == histories.Fault:
 			phase := map[histories.Phase]string{histories.Begin: " begins", histories.End: " ends"}[n.Phase]
@@ -111,9 +111,8 @@ func notesAround(h *histories.History, partition string, proof []histories.Index
 			led = append(led, lineAt(e, fmt.Sprintf("node %d is known to lead %s in term %d", n.Node, cmp.Or(partition, "meta"), n.Term)))
 		}
 	}
-	focus := int(Focus(h, proof))
 	nearest := func(lines []Line, before, after int) []Line {
-		at, _ := slices.BinarySearchFunc(lines, focus, func(l Line, i int) int { return cmp.Compare(l.Event, i) })
+		at, _ := slices.BinarySearchFunc(lines, int(focus), func(l Line, i int) int { return cmp.Compare(l.Event, i) })
 		return lines[max(at-before, 0):min(at+after, len(lines))]
 	}
 	return slices.Concat(nearest(struck, maxFaults/2, maxFaults/2), nearest(led, 2, 1))

@@ -68,7 +68,8 @@ type Story struct {
 	Faults      []Line
 	// Lines are the events that led to the failure, in order.
 	Lines []Line
-	// Losses are set for a history without a recording.
+	// Focus and Losses are set by OfHistory. Focus is the event of the proof that is nearest to the harm, or 0.
+	Focus  histories.Index
 	Losses []Loss
 	// Code is the broker's or client's call stack when the failure showed, or when the wrong
 	// response was sent, innermost function first. It is empty if the failure shows in no single
@@ -95,7 +96,7 @@ type Line struct {
 	// Micros is the time in microseconds since the cluster was ready.
 	Micros int64
 	Text   string
-	// Event is the position of the event in the recording, or -1 if the run was not recorded.
+	// Event is the position of the event in the recording, or -1 if the run was not recorded. See also OfHistory.
 	Event int
 	// Wrong marks the event at which something went wrong.
 	Wrong bool
