@@ -12,7 +12,7 @@ TEST     = $(GO) tool gotestsum --format-hide-empty-pkg --raw-command -- $(GO) t
 # Many tests mostly wait, so more of them run at a time than there are cores.
 CROWD    = -p $$((2 * $(JOBS))) -parallel $$((2 * $(JOBS)))
 
-.PHONY: sim test dev demo record-demo e2e soak overload clients race lint generate campaign planted regressions mutants coverage fuzz build dist bench benchtest benchdiff
+.PHONY: sim test dev demo record-demo e2e verify verify-planted soak overload clients race lint generate campaign planted regressions mutants coverage fuzz build dist bench benchtest benchdiff
 
 # 60 seeded clusters with faults, every history checked.
 sim:
@@ -42,6 +42,15 @@ record-demo:
 # if it is installed.
 e2e:
 	$(call TEST,cmd/e2e) -count=1 ./...
+
+# Three real nodes for a minute under kills, freezes and, with root, network faults. The page goes to out/verify.
+verify: build
+	bin/reprise-sim verify --local 3 --out out/verify $(ARGS)
+
+# The same with each of BUGS planted in the nodes. It needs root, and fails unless all are found.
+BUGS = reply-before-commit retry-appended-again end-of-log-without-quorum
+verify-planted:
+	$(GO) test -C cmd/e2e -vet=off -v -timeout 0 -run TestVerifyFindsPlantedBugs -planted '$(BUGS)'
 
 # Real nodes under RATE MB/s and faults for TIME. It fails on a loss or a leak, and plots to out/soak.
 TIME = 1h

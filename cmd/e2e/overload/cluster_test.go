@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/reprise-mq/reprise/broker/client"
+	"github.com/reprise-mq/reprise/cmd/internal/localcluster"
 	"github.com/reprise-mq/reprise/cmd/internal/processtest"
 )
 
@@ -20,7 +21,7 @@ const (
 // cluster has each node on a host of its own.
 type cluster struct {
 	*processtest.Cluster
-	hosts []*host
+	hosts []*localcluster.Host
 	logs  string
 	// peaks has the most resident memory that was seen of each node, over all its processes.
 	peaks [nodes]uint64
@@ -33,9 +34,9 @@ func newCluster(t *testing.T, logs string) *cluster {
 		t.Fatal(err)
 	}
 	t.Log("the nodes log to", logs)
-	c := &cluster{hosts: newHosts(t, nodes), Cluster: processtest.PrepareCluster(t, nodes, processtest.Setup{}), logs: logs}
+	c := &cluster{hosts: newHosts(t), Cluster: processtest.PrepareCluster(t, nodes, processtest.Setup{}), logs: logs}
 	for i, n := range c.Nodes {
-		n.ID, n.Address = uint64(i+1), c.hosts[i].ip+":9092"
+		n.ID, n.Address = uint64(i+1), c.hosts[i].IP+":9092"
 	}
 	c.Client = c.NewClient(client.Config{})
 	how := []string{"--init"}
@@ -55,9 +56,13 @@ func newCluster(t *testing.T, logs string) *cluster {
 
 // serve starts a node with 8 workers, whatever the machine's cores.
 func (c *cluster) serve(n *processtest.Node, flags ...string) {
-	args := append([]string{n.Program.Path(c.T), "serve", "--data", n.Data, "--listen", n.Address, "--insecure"}, flags...)
+	command := n.Program.Command(c.T, append([]string{"serve", "--data", n.Data, "--listen", n.Address, "--insecure"}, flags...)...)
+	command.Env = append(os.Environ(), "GOMAXPROCS=8")
 	log := filepath.Join(c.logs, filepath.Base(n.Data)+".log")
-	n.Process, c.down = processtest.Launch(c.T, log, command(c.hosts[n.ID-1].inside("env GOMAXPROCS=8"), args...)), nil
+	must(c.T, c.hosts[n.ID-1].Do(func() error {
+		n.Process, c.down = processtest.Launch(c.T, log, command), nil
+		return nil
+	}))
 	n.Process.CapMemory(memoryCap)
 }
 

@@ -63,7 +63,7 @@ func overload(t *testing.T, mbits int, logs string) {
 	c.Command("topic", "create", quietTopic, "--partitions", strconv.Itoa(nodes))
 	leaders, away := awaitLeaders(c, 1+*partitions+nodes), c.Nodes[nodes-1]
 	for _, h := range c.hosts {
-		h.limit(mbits)
+		must(t, h.Limit(1000*mbits))
 	}
 
 	ctx, stop := context.WithCancel(t.Context())
@@ -88,7 +88,7 @@ func overload(t *testing.T, mbits int, logs string) {
 	l.finish()
 
 	for _, h := range c.hosts {
-		h.unlimit()
+		must(t, h.Unlimit())
 	}
 	l.verify()
 	c.AwaitCaughtUp(away)
