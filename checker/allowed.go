@@ -30,6 +30,15 @@ func (all allowances) makeSparse(topic string) bool {
 	return all.has(OffsetGap, topic) || all.has(Duplicate, topic)
 }
 
+// staleName names a read that has ended too early. Where StaleRead is allowed, it means only an empty answer to
+// a fetch, because a client that gets an old end or OFFSET_OUT_OF_RANGE moves its position.
+func (p *partition) staleName(o *histories.Operation) Name {
+	if p.mayLag && (o.Call.Op != histories.Fetch || o.Outcome != histories.Ok) {
+		return EndOffsetRegress
+	}
+	return StaleRead
+}
+
 // sort adds each anomaly to the report's Anomalies or Allowed.
 func (all allowances) sort(found []Anomaly, to *Report) {
 	for _, a := range found {

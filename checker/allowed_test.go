@@ -41,3 +41,39 @@ func TestNoteAllowsOnlyItsAnomaly(t *testing.T) {
 		}
 	}
 }
+
+// Value 1 is committed. A fetch misses it, and another read follows.
+const laggingHistory = `{"index":0,"time":0,"process":0,"kind":"invoke","op":"produce","topic":"t","partition":0,"values":[1],"acks":"all","txn":1}
+{"index":1,"time":1,"process":0,"kind":"ok","op":"produce","offset":0,"log_start":0}
+{"index":2,"time":2,"process":0,"kind":"invoke","op":"end_txn","txn":1,"commit":true}
+{"index":3,"time":3,"process":0,"kind":"ok","op":"end_txn"}
+{"index":4,"time":4,"process":0,"kind":"invoke","op":"fetch","topic":"t","partition":0,"offset":0,"isolation":"LEVEL"}
+{"index":5,"time":5,"process":0,"kind":"ok","op":"fetch","records":[],"high_watermark":0,"log_start":0}
+{"index":6,"time":6,"process":0,"kind":"invoke",CALL,"topic":"t","partition":0,"isolation":"LEVEL"}
+{"index":7,"time":7,"process":0,ANSWER}
+{"index":8,"time":8,"process":-1,"kind":"note","op":"allowed","name":"stale-read"}
+`
+
+func TestAllowedStaleReadIsOnlyAnEmptyFetch(t *testing.T) {
+	const latest = `"op":"list_offsets","spec":"latest"`
+	for _, level := range []string{"read_committed", "read_uncommitted"} {
+		for _, c := range []struct {
+			call, answer string
+			want         checker.Name
+		}{
+			{latest, `"kind":"ok","op":"list_offsets","offset":2`, ""},
+			{latest, `"kind":"ok","op":"list_offsets","offset":0`, checker.EndOffsetRegress},
+			{`"op":"fetch","offset":1`, `"kind":"fail","op":"fetch","error":"OFFSET_OUT_OF_RANGE"`, checker.EndOffsetRegress},
+			{`"op":"fetch","offset":0,"final":true`, `"kind":"ok","op":"fetch","records":[],"high_watermark":0,"log_start":0`, checker.Unseen},
+		} {
+			h, err := histories.Read(strings.NewReader(strings.NewReplacer("LEVEL", level, "CALL", c.call, "ANSWER", c.answer).Replace(laggingHistory)))
+			if err != nil {
+				t.Fatal(err)
+			}
+			r := checker.Check(h, nil, checker.Options{})
+			if first := append(r.Anomalies, checker.Anomaly{})[0]; first.Name != c.want || len(r.Allowed) == 0 {
+				t.Errorf("%s, %+v: found %v; allowed are %v", level, c, r.Anomalies, r.Allowed)
+			}
+		}
+	}
+}

@@ -184,6 +184,7 @@ func prepare(h *histories.History, facts *Facts, options Options) (*run, error) 
 			}
 			byKey[key] = &partition{
 				key: key, origins: origins, findings: r.findings, jepsen: r.jepsen, sparse: r.jepsen != nil || r.allowed.makeSparse(key.Topic),
+				mayLag:     r.allowed.has(StaleRead, key.Topic),
 				retention:  options.Retention || retained[""] || retained[key.Topic],
 				compaction: compacted.newCompaction(key.Topic, h),
 				report:     PartitionReport{Topic: key.Topic, Partition: key.Partition},

@@ -18,6 +18,8 @@ type partition struct {
 	compaction *compaction
 	// sparse: the offsets may have gaps.
 	sparse bool
+	// mayLag: the history allows StaleRead.
+	mayLag bool
 	// openTransactions: the final read does not wait for transactions to end.
 	openTransactions bool
 	// jepsen is nil unless the history is Jepsen's.

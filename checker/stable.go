@@ -50,7 +50,7 @@ func (p stableCheck) checkStale(reads []*histories.Operation) {
 		if by := earlier(readable[i], shown[i]); by != nil && by.Completed < o.Invoked {
 			offset, value := p.offsets[i], p.slots[i].value
 			p.add(Anomaly{
-				Name: StaleRead, Offset: offset, Value: value, Txn: by.Call.Txn, Witness: witness(p.producerAt(offset), by, o), Culprit: blame(o),
+				Name: p.staleName(o), Offset: offset, Value: value, Txn: by.Call.Txn, Witness: witness(p.producerAt(offset), by, o), Culprit: blame(o),
 				Message: fmt.Sprintf("%s ended below value %d at offset %d, though no open transaction held it back after %s", describe(o), value, offset, describe(by)),
 			})
 		}

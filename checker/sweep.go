@@ -143,7 +143,7 @@ func (p *partition) readItem(b *bound) (x item, ok bool) {
 		Operation: b.Operation, class: byFetch, low: s.low, high: s.high, upper: s.high, lower: s.low,
 		invoke: b.Invoked, deadline: b.Deadline(),
 	}
-	if b.Call.Op != histories.Fetch {
+	if b.Call.Op != histories.Fetch || p.staleName(b.Operation) == EndOffsetRegress {
 		x.class = byList
 	}
 	switch {

@@ -54,7 +54,7 @@ func (o *verifyOutcome) judge(result *verify.Result, cluster string, crashed err
 	}
 	var promises []string
 	for _, j := range o.Promises {
-		if promises = append(promises, describePromise(j, len(r.Reasons) > 0)); j.Allowed > 0 {
+		if promises = append(promises, describePromise(j, len(r.Reasons) > 0)); j.Allowed > 0 && j.Waived != "" {
 			o.Warnings = append(o.Warnings, fmt.Sprintf("%s: not promised, and not kept", j.Name))
 		}
 	}
@@ -72,6 +72,8 @@ func describePromise(j verify.Judgement, weak bool) string {
 	}
 	if j.Waived != "" {
 		state, details = "not promised", fmt.Sprintf("\n%s; violations seen: %d", j.Waived, j.Allowed)
+	} else if j.Allowed > 0 {
+		details = fmt.Sprintf("\na replica that lags may answer a fetch with nothing; seen: at least %d", j.Allowed)
 	}
 	if j.Broken > 0 {
 		state, details = "BROKEN", fmt.Sprintf("\nviolations: %d; usual cause: %s", j.Broken, j.Cause)+strings.Replace(details, "\n", "\npartly not promised: ", 1)
