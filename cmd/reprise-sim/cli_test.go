@@ -56,6 +56,11 @@ func TestUsage(t *testing.T) {
 		{"shrink --scenario nope --seed 3", cli.Usage, "--seed 3"},
 		{"inspect " + missing, cli.Failed, "no such file"},
 		{"campaign --minutes 0", cli.Usage, "at least 1"},
+		{"verify", cli.Usage, "which cluster"},
+		{"verify --local 3 --tls", cli.Usage, "is for --bootstrap"},
+		{"verify --local 3 --acks 0", cli.Usage, "all or 1"},
+		{"verify --local 3 --config x", cli.Usage, "KEY=VALUE"},
+		{"verify --local 3 --promise much", cli.Usage, "no promise"},
 	} {
 		code, _, stderr := call(strings.Fields(c.args)...)
 		if code != c.code || !strings.Contains(stderr, c.says) {

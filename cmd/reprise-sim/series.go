@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -49,8 +50,9 @@ func (f *seriesFlags) report(cmd *cobra.Command, run func(*console) *trial.Summa
 		c.text, c.json = cmd.ErrOrStderr(), cmd.OutOrStdout()
 	}
 	summary := run(c)
-	c.Print(summary.String())
-	if err = errors.Join(summary.Err, c.err); junit != nil {
+	c.Print(printable(summary.String()))
+	// The error of a closed output comes second, because it would end the program without a message.
+	if err = cmp.Or(summary.Err, c.err); junit != nil {
 		err = errors.Join(err, summary.WriteJUnit(junit), junit.Close())
 	}
 	if err == nil && summary.Failed() {

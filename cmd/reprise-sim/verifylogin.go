@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"slices"
 	"strings"
 	"syscall"
@@ -73,7 +74,8 @@ func withAdvice(err error) error {
 		advice = "Name the brokers' CA with --tls-ca, and use a host name that their certificates have."
 	case errors.Is(err, syscall.ECONNREFUSED):
 		advice = "No broker listens at that address."
-	case errors.Is(err, io.EOF), errors.Is(err, syscall.ECONNRESET), errors.Is(err, context.DeadlineExceeded), strings.Contains(err.Error(), " tls"):
+	case errors.Is(err, io.EOF), errors.Is(err, syscall.ECONNRESET), errors.Is(err, context.DeadlineExceeded),
+		errors.Is(err, os.ErrDeadlineExceeded), strings.Contains(err.Error(), " tls"):
 		advice = "Check the address, and whether this listener uses TLS (--tls, --tls-ca), client certificates (--tls-cert) or logins (--user)."
 	default:
 		return err

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"path/filepath"
@@ -35,34 +36,47 @@ func (o *verifyOutcome) judge(result *verify.Result, cluster string, crashed err
 	told.Facts = []string{cluster, fmt.Sprint("seed ", o.Seed)}
 	switch {
 	case len(r.Anomalies) > 0:
-		if told.Cause = verify.PromiseOf(&r.Anomalies[0]).Cause; crashed != nil {
-			told.Also += " Besides, " + crashed.Error()
-		}
+		told.Cause = verify.PromiseOf(&r.Anomalies[0]).Cause
 	case crashed != nil:
-		told.Verdict, told.Name, told.Detail = checker.Fail, "node-ended", crashed.Error()
-		told.Headline = "A node ended by itself, or did not stop cleanly."
+		told.Verdict, told.Name, told.Headline = checker.Fail, "node-ended", "A node ended by itself, or did not stop cleanly."
 	case r.Verdict == checker.Unknown:
 		told.Verdict = checker.Weak
 	}
 	if told.Verdict == checker.Fail {
 		told.Commands = []story.Command{{For: "the same seed again", Line: o.Command}}
 	}
-	o.Verdict, o.Name, o.Message, o.Losses = told.Verdict, told.Name, told.Detail, told.Losses
+	o.Verdict, o.Name, o.Message, o.Losses = told.Verdict, told.Name, cmp.Or(told.Detail, told.Headline), told.Losses
 	o.Promises, o.Missed, o.Counts, o.Struck = result.Promises, r.Reasons, r.Counts, len(o.Injected.Struck)
 	if o.LeftOut = append(o.LeftOut, result.LeftOut...); len(o.Injected.Missed) > 0 {
 		o.LeftOut = append(o.LeftOut, "faults that never struck: "+strings.Join(o.Injected.Missed, ", "))
 	}
+	if o.Verdict == checker.Pass {
+		o.Notes = o.LeftOut
+	}
+	for _, j := range o.Promises {
+		if j.Allowed > 0 && j.Waived != "" {
+			o.Warnings = append(o.Warnings, j.Name+": not promised, and not kept")
+		}
+	}
+	o.Report = o.describe(told, crashed)
+	return told
+}
+
+func (o *verifyOutcome) describe(told *story.Story, crashed error) string {
 	var promises []string
 	for _, j := range o.Promises {
-		if promises = append(promises, describePromise(j, len(r.Reasons) > 0)); j.Allowed > 0 && j.Waived != "" {
-			o.Warnings = append(o.Warnings, fmt.Sprintf("%s: not promised, and not kept", j.Name))
-		}
+		promises = append(promises, describePromise(j, len(o.Missed) > 0))
 	}
 	var b strings.Builder
 	b.WriteString(section("Promises", promises) + section("Left out", o.LeftOut) + section("Faults that failed", o.Injected.Failed))
+	if o.Verdict == checker.Fail { // the story of a weak run has them
+		b.WriteString(section("Why promises are unproven", o.Missed))
+	}
+	if crashed != nil {
+		fmt.Fprintf(&b, "%v\n\n", crashed)
+	}
 	_ = told.Write(&b) // a Builder never fails
-	o.Report = printable(b.String())
-	return told
+	return printable(b.String())
 }
 
 func describePromise(j verify.Judgement, weak bool) string {

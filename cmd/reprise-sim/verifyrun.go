@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"runtime/debug"
+	"slices"
 	"strings"
 	"time"
 
@@ -23,8 +24,8 @@ import (
 const (
 	// verifyMemory is the soft limit that keeps a full history under 1 GiB.
 	verifyMemory = 850 << 20
-	// hurriedCleanUp is how long deleting the topics may take after a second signal.
-	hurriedCleanUp = 5 * time.Second
+	// hurriedCleanUp is how long deleting the topics may take after a second signal. A group's sessions must expire first.
+	hurriedCleanUp = 15 * time.Second
 )
 
 // verifier runs the seeds of one verify command.
@@ -146,6 +147,11 @@ func (v *verifier) test(ctx context.Context, o *verifyOutcome, s subject) (err e
 	v.await(o, saying("the final read, and the check"), func() { result = run.Finish(v.hurried) })
 	for _, reason := range shortfalls {
 		result.Weaken(reason)
+	}
+	for _, reason := range result.LeftOut {
+		if name, _, _ := strings.Cut(reason, ":"); slices.Contains(v.workloads, name) {
+			result.Weaken("--workloads names " + name + ", which did not run")
+		}
 	}
 	told := o.judge(result, v.clusterName(), s.stop())
 	v.print("\n" + o.Report)

@@ -13,6 +13,7 @@ package verify
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -112,9 +113,11 @@ func (r *Run) Finish(ctx context.Context) *Result {
 	result := &Result{LeftOut: r.leftOut, Promises: r.promises()}
 	r.allowUnpromised(result.Promises)
 	result.History = r.End()
-	least := checker.Thresholds{Acknowledged: 1, FinalRead: true}
+	least := checker.Thresholds{Acknowledged: 1, FinalRead: unread == nil} // else one reason stands for all partitions
 	result.Report = checker.Check(result.History, nil, checker.Options{Thresholds: least})
-	if unread != nil {
+	if unread != nil && errors.Is(ctx.Err(), context.Canceled) {
+		result.Weaken("the final read was interrupted")
+	} else if unread != nil {
 		result.Weaken(fmt.Sprintf("the final read did not end within %v: %v", r.config.RecoveryTime, unread))
 	}
 	r.judgePromises(result)
