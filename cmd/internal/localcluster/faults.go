@@ -14,7 +14,7 @@ import (
 // With these, a minute has all kinds of faults.
 var (
 	faultLength = faults.Span{Min: time.Second, Max: 5 * time.Second}
-	faultPause  = faults.Span{Min: 300 * time.Millisecond, Max: time.Second}
+	faultPause  = faults.Span{Min: time.Second, Max: 2 * time.Second}
 )
 
 // step does or undoes a fault on a node.

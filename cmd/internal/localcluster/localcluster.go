@@ -56,7 +56,8 @@ func Start(ctx context.Context, config Config) (_ *Cluster, err error) {
 	if config.Nodes < 1 || config.Nodes > MaxNodes {
 		return nil, fmt.Errorf("the number of nodes is %d; give 1 to %d", config.Nodes, MaxNodes)
 	}
-	c := &Cluster{plan: faults.Plan{Pause: faultPause}}
+	// Faults do not wait for recovery, because the promises hold however many nodes are down.
+	c := &Cluster{plan: faults.Plan{Pause: faultPause, NoWait: true}}
 	if config.Seed%3 == 0 {
 		c.plan.Overlap = 2
 	}
