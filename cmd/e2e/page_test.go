@@ -326,9 +326,9 @@ func TestPageOfNothing(t *testing.T) {
 	b.checkSilent()
 }
 
-// longHistory has a produce each millisecond for a minute, and a fault. The final read finds so many records.
+// longHistory has a produce each millisecond, and then a fault. The final read finds only the first records.
 func longHistory(fault string, found int) *histories.History {
-	const ms, produces = histories.Time(time.Millisecond), 60_000
+	const ms, produces = histories.Time(time.Millisecond), 80_000
 	h := &histories.History{}
 	r := histories.NewRecorder(h.Append)
 	p := r.NewProcess()
@@ -352,8 +352,8 @@ func TestPageOfLongHistory(t *testing.T) {
 	const markup = `</script><img src="x.png">`
 	b := newBrowser(t)
 	for found, texts := range map[int]map[string]string{
-		60_000: {"headline": "Nothing went wrong", "plots .band-text": markup + " n1", "window": "120006 events"},
-		59_990: {"losses": markup + " on node 1", "plots": "unseen is seen", "also": "10 unseen", "event": "fetch from offset 59990"},
+		80_000: {"headline": "Nothing went wrong", "plots .band-text": markup + " n1", "window": "160006 events"},
+		79_990: {"losses": markup + " on node 1", "plots": "unseen is seen", "also": "10 unseen", "event": "fetch from offset 79990"},
 	} {
 		h := longHistory(markup, found)
 		report := checker.Check(h, nil, checker.Options{})
@@ -364,7 +364,7 @@ func TestPageOfLongHistory(t *testing.T) {
 			}
 		}
 		for _, claim := range []string{
-			"page.run.size < 80000", "page.run.plots.samples.slice(0, 240).every((s) => s.acknowledged == 250 && s.latency == '125,248,250')",
+			"page.run.size < 50000", "page.run.plots.samples.slice(0, 320).every((s) => s.acknowledged == 250 && s.latency == '125,248,250')",
 			"[...document.querySelectorAll('.series')].filter((line) => line.getBBox().width > 1000).length == 5",
 		} {
 			if b.number("+("+claim+")") == 0 {

@@ -118,6 +118,7 @@ type account struct {
 	Lines       []line    `json:"lines"`
 	FaultsTitle string    `json:"faultsTitle"`
 	Faults      []line    `json:"faults"`
+	LossLines   []string  `json:"lossLines"`
 	Losses      []loss    `json:"losses"`
 	Also        string    `json:"also"`
 	Commands    []command `json:"commands"`
@@ -215,7 +216,7 @@ func newAccount(s *story.Story, moved []int, name recording.Naming) account {
 		Verdict: string(s.Verdict), Name: s.Name, Headline: s.Headline, Detail: s.Detail, Legend: s.Legend, LookAt: s.LookAt, Facts: s.Facts, Code: s.Code,
 		Partition: s.Partition, Offset: int64(s.Offset), Record: recordName(s.Record, name), Replicas: s.Replicas,
 		Lines: newLines(s.Lines, moved), FaultsTitle: s.FaultsTitle, Faults: newLines(s.Faults, moved), Also: s.Also,
-		Cause: s.Cause, Fix: s.Fix,
+		Cause: s.Cause, Fix: s.Fix, LossLines: story.LossLines(s.Losses),
 	}
 	if s.Application != nil {
 		a.Lines = nil // they are among its steps

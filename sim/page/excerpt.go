@@ -8,14 +8,22 @@ import (
 	"github.com/reprise-mq/reprise/sim/story"
 )
 
-// mostDrawn limits the events and records in the diagram of a history, so that its page stays small and quick.
-const mostDrawn = 80_000
+// A history with more than mostDrawn events and records gets a diagram of windowSize of them, so that its page
+// stays small and quick.
+const mostDrawn, windowSize = 300_000, 40_000
 
 // window returns the first and the last event of the part of a history that the diagram shows in full.
 func window(h *histories.History, s *story.Story) (first, last int) {
+	whole := 0
+	for i := range h.Events {
+		whole += weight(&h.Events[i])
+	}
+	if whole <= mostDrawn {
+		return 0, len(h.Events) - 1
+	}
 	first = focus(h, s)
 	last = first - 1
-	for size := 0; size < mostDrawn && last-first+1 < len(h.Events); {
+	for size := 0; size < windowSize; {
 		if first > 0 {
 			first--
 			size += weight(&h.Events[first])

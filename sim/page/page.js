@@ -78,10 +78,10 @@ class Page {
     ].join(" · ");
     this.tellLines("faults", story.faultsTitle, story.faults);
     this.tellLines("lines", story.lines ? "What led there:" : "", story.lines);
-    this.tellLines("losses", story.losses ? "Lost records:" : "", story.losses?.map(({ text }) => ({ text, event: -1 })));
+    $("losses").textContent = story.lossLines?.join("\n");
     $("window").textContent = run.window;
     $("also").textContent = story.also;
-    if (story.cause) $("next").append(make("p", {}, make("b", {}, "Cause: "), story.cause));
+    if (story.cause) $("next").append(make("p", {}, make("b", {}, run.application ? "Cause: " : "Usual cause: "), story.cause));
     if (story.fix) $("next").append(make("p", {}, make("b", {}, "Fix: "), story.fix));
     if (story.code) $("next").append("call stack, the innermost first", make("pre", {}, story.code.join("\n")));
     this.tellFindings();

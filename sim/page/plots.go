@@ -43,24 +43,32 @@ func newPlots(h *histories.History) *plots {
 		p.Step *= 2
 	}
 	p.Samples = make([]sample, length/p.Step+1)
+	s, latencies := &p.Samples[0], []int64{}
 	for o := range story.Completed(h) {
-		s := &p.Samples[(historyMicros(o.CompletedAt)-p.From)/p.Step]
+		if next := &p.Samples[(historyMicros(o.CompletedAt)-p.From)/p.Step]; next != s {
+			s.Latency = quantiles(latencies)
+			s, latencies = next, latencies[:0]
+		}
 		if o.Outcome == histories.Ok {
 			s.Acknowledged++
 		} else {
 			s.Failed++
 		}
 		if o.Call.Op == histories.Produce {
-			s.Latency = append(s.Latency, historyMicros(o.CompletedAt-o.InvokedAt))
+			latencies = append(latencies, historyMicros(o.CompletedAt-o.InvokedAt))
 		}
 	}
-	for i, s := range p.Samples {
-		if n := len(s.Latency); n > 0 {
-			slices.Sort(s.Latency)
-			p.Samples[i].Latency = []int64{s.Latency[(n-1)/2], s.Latency[(99*n-1)/100], s.Latency[n-1]}
-		}
-	}
+	s.Latency = quantiles(latencies)
 	return p
+}
+
+func quantiles(all []int64) []int64 {
+	n := len(all)
+	if n == 0 {
+		return nil
+	}
+	slices.Sort(all)
+	return []int64{all[(n-1)/2], all[(99*n-1)/100], all[n-1]}
 }
 
 func historyMicros(t histories.Time) int64 { return micros(env.Time(t)) }

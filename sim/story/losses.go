@@ -3,13 +3,12 @@ package story
 import (
 	"cmp"
 	"fmt"
-	"maps"
+	"math"
 	"slices"
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/checker"
 	"github.com/reprise-mq/reprise/histories"
-	"github.com/reprise-mq/reprise/sim/recording"
 )
 
 // Loss is the acknowledged records that one partition has lost to one fault.
@@ -35,32 +34,53 @@ type Strike struct {
 	begun, ended histories.Index
 }
 
-// String names the fault and the records. It shortens long lists.
-func (l Loss) String() string {
-	cause, leader := "no fault is known to have", ""
-	if f := l.Fault; f != nil {
-		cause = fmt.Sprintf("%s at %s", faultName(f.Name, f.Target), millis(int64(f.At/1000)))
+// String names the fault, and the ranges in which the records lie.
+func (l Loss) String() string { return printable(l.heading() + " " + l.ranges()) }
+
+func (l Loss) heading() string {
+	if l.Fault == nil {
+		return "Records lost to no known fault:"
 	}
-	if l.Leader != "" {
-		leader = " by " + l.Leader
+	return fmt.Sprintf("Records lost to %s at %s:", faultName(l.Fault.Name, l.Fault.Target), millis(int64(l.Fault.At/1000)))
+}
+
+func (l Loss) ranges() string {
+	return fmt.Sprintf("%d in %s, %s, %s, acknowledged by %s from %s to %s", len(l.Values), l.Partition, extent("offset", l.Offsets),
+		extent("value", l.Values), cmp.Or(l.Leader, "an unknown node"), millis(int64(l.From/1000)), millis(int64(l.To/1000)))
+}
+
+func extent[T ~int64](noun string, numbers []T) string {
+	switch low, high := slices.Min(numbers), slices.Max(numbers); {
+	case low == high:
+		return fmt.Sprint(noun, " ", low)
+	case high-low < T(len(numbers)):
+		return fmt.Sprintf("%ss %d to %d", noun, low, high)
+	default:
+		return fmt.Sprintf("%ss among %d to %d", noun, low, high)
 	}
-	records := make([]histories.Record, len(l.Offsets))
-	for i, offset := range l.Offsets {
-		records[i].Offset = offset
+}
+
+// LossLines returns a heading for each fault, and below it an indented line for each of its losses.
+func LossLines(losses []Loss) (lines []string) {
+	for i, l := range losses {
+		if i == 0 || l.Fault != losses[i-1].Fault {
+			lines = append(lines, l.heading())
+		}
+		lines = append(lines, "    "+l.ranges())
 	}
-	return printable(fmt.Sprintf("%s lost %d in %s: %s (%s), acknowledged%s from %s to %s", cause, len(records), l.Partition, offsets(records),
-		recording.Naming(recording.ByValue).Records(l.Values), leader, millis(int64(l.From/1000)), millis(int64(l.To/1000))))
+	return lines
 }
 
 // Losses returns all acknowledged records that the checker has found lost or unseen, allowed or not, in the
 // order of the faults that lost them.
 func Losses(h *histories.History, r *checker.Report) (all []Loss) {
-	logs := make(map[string]*lossyLog)
+	logs := make(map[checker.Key]*lossyLog)
 	for _, a := range slices.Concat(r.Anomalies, r.Allowed) {
-		if place := Place(a.Topic, a.Partition); a.Name == checker.LostWrite || a.Name == checker.Unseen {
-			logs[place] = cmp.Or(logs[place], &lossyLog{missing: make(map[histories.Value]bool)})
+		if a.Name == checker.LostWrite || a.Name == checker.Unseen {
+			key := checker.Key{Topic: a.Topic, Partition: a.Partition}
+			logs[key] = cmp.Or(logs[key], &lossyLog{missing: make(map[histories.Value]bool)})
 			for _, v := range append([]histories.Value{a.Value}, a.MoreLost...) {
-				logs[place].missing[v] = true
+				logs[key].missing[v] = true
 			}
 		}
 	}
@@ -68,15 +88,13 @@ func Losses(h *histories.History, r *checker.Report) (all []Loss) {
 		return nil
 	}
 	strikes := readNotes(h, logs)
-	for o := range Completed(h) {
-		if log := logs[Place(o.Call.Topic, o.Call.Partition)]; log != nil && o.Outcome == histories.Ok {
-			log.acknowledge(&o)
+	readAcknowledgements(h, logs)
+	for _, p := range r.Partitions {
+		if key := (checker.Key{Topic: p.Topic, Partition: p.Partition}); logs[key] != nil {
+			all = append(all, logs[key].losses(h, key.String(), strikes)...)
 		}
 	}
-	for _, place := range slices.Sorted(maps.Keys(logs)) {
-		all = append(all, logs[place].losses(h, place, strikes)...)
-	}
-	when := func(l Loss) histories.Time { return cmp.Or(l.Fault, &Strike{At: l.From}).At }
+	when := func(l Loss) histories.Time { return cmp.Or(l.Fault, &Strike{At: math.MaxInt64}).At }
 	slices.SortStableFunc(all, func(a, b Loss) int { return cmp.Compare(when(a), when(b)) })
 	return all
 }
@@ -87,22 +105,23 @@ type lossyLog struct {
 	// leaders[i] was noted at the event elected[i], and differs from the one before.
 	leaders []string
 	elected []histories.Index
-	// kept has each surviving record that raised the highest acknowledged offset.
-	lost, kept []acknowledgement
+	// unpassed is the end of lost that no surviving record has reached yet, in the order of offsets.
+	lost, unpassed []acknowledgement
 }
 
 type acknowledgement struct {
 	offset api.Offset
 	value  histories.Value
-	at     histories.Index
+	// at is its event, and passed that of the first acknowledgement of a surviving record at its offset or a later one.
+	at, passed histories.Index
 }
 
 // readNotes gives the logs their leaders, and returns the faults.
-func readNotes(h *histories.History, logs map[string]*lossyLog) (strikes []*Strike) {
+func readNotes(h *histories.History, logs map[checker.Key]*lossyLog) (strikes []*Strike) {
 	for _, e := range h.Notes() {
 		switch n := e.Note; {
 		case n.Op == histories.Leader:
-			log, node := logs[Place(n.Topic, n.Partition)], fmt.Sprint("node ", n.Node)
+			log, node := logs[checker.Key{Topic: n.Topic, Partition: n.Partition}], fmt.Sprint("node ", n.Node)
 			if log != nil && (log.leaders == nil || log.leaders[len(log.leaders)-1] != node) {
 				log.leaders, log.elected = append(log.leaders, node), append(log.elected, e.Index)
 			}
@@ -122,15 +141,35 @@ func readNotes(h *histories.History, logs map[string]*lossyLog) (strikes []*Stri
 	return strikes
 }
 
-func (l *lossyLog) acknowledge(o *histories.Operation) {
-	for i, v := range o.Call.Values {
-		a := acknowledgement{o.Answer.Offset + api.Offset(i), v, o.Completed}
-		if l.missing[v] {
-			l.lost = append(l.lost, a)
-		} else if o.Call.Txn == 0 && (l.kept == nil || a.offset > l.kept[len(l.kept)-1].offset) { // nobody misses an aborted record
-			l.kept = append(l.kept, a)
+// readAcknowledgements gives the logs their lost records.
+func readAcknowledgements(h *histories.History, logs map[checker.Key]*lossyLog) {
+	committed := map[histories.Txn]bool{0: true} // nobody misses the records of other transactions
+	each := func(visit func(*lossyLog, acknowledgement, histories.Txn)) {
+		for o := range Completed(h) {
+			c := o.Call
+			if o.Outcome == histories.Ok && c.Commit {
+				committed[c.Txn] = true
+			} else if l := logs[checker.Key{Topic: c.Topic, Partition: c.Partition}]; o.Outcome == histories.Ok && l != nil {
+				for i, v := range c.Values {
+					visit(l, acknowledgement{o.Answer.Offset + api.Offset(i), v, o.Completed, histories.Never}, c.Txn)
+				}
+			}
 		}
 	}
+	each(func(l *lossyLog, a acknowledgement, _ histories.Txn) {
+		if l.missing[a.value] {
+			l.lost = append(l.lost, a)
+		}
+	})
+	each(func(l *lossyLog, a acknowledgement, txn histories.Txn) {
+		if l.unpassed == nil {
+			slices.SortStableFunc(l.lost, func(a, b acknowledgement) int { return cmp.Compare(a.offset, b.offset) })
+			l.unpassed = l.lost
+		}
+		for len(l.unpassed) > 0 && l.unpassed[0].offset <= a.offset && committed[txn] && !l.missing[a.value] {
+			l.unpassed[0].passed, l.unpassed = a.at, l.unpassed[1:]
+		}
+	})
 }
 
 // losses groups the lost records. Consecutive offsets share the fate of the first, because a deposed leader
@@ -165,17 +204,14 @@ func (l *lossyLog) reign(a acknowledgement) int {
 // blame returns who acknowledged a lost record, and the fault on that node that was under way or came next.
 // A fault cuts off the end of a log, so it must begin before a surviving record gets that offset or a later one.
 func (l *lossyLog) blame(a acknowledgement, strikes []*Strike) (leader string, fault *Strike) {
-	reign, passed := l.reign(a), histories.Never
+	reign := l.reign(a)
 	if reign < 0 {
 		return "", nil
-	}
-	if i, _ := slices.BinarySearchFunc(l.kept, a.offset, func(k acknowledgement, o api.Offset) int { return cmp.Compare(k.offset, o) }); i < len(l.kept) {
-		passed = l.kept[i].at
 	}
 	during := func(reign int) *Strike {
 		for _, s := range strikes {
 			deposed := reign+1 < len(l.elected) && l.elected[reign+1] < s.begun
-			if reign < len(l.leaders) && s.Target == l.leaders[reign] && s.ended > a.at && s.begun < passed && !deposed {
+			if reign < len(l.leaders) && s.Target == l.leaders[reign] && s.ended > a.at && s.begun < a.passed && !deposed {
 				return s
 			}
 		}

@@ -83,7 +83,8 @@ func TestStoryOfHistory(t *testing.T) {
 	rest, found := strings.Join(strings.Fields(text.String()), " "), false
 	for _, part := range []string{
 		"fail: lost-write", "record 5 is at offset 4", "fault begins: kill\ufffd on node 1", "node 2 is known to lead", "> 6.0 ms",
-		"lost 5 in t/0: offsets 4 to 8", "Allowed anomalies: 5 inconsistent-offsets", "Cause: acks=1",
+		"on node 1 at 3.0 ms: 5 in t/0, offsets 4 to 8, values 5 to 9, acknowledged by node 1",
+		"Allowed anomalies: 5 inconsistent-offsets", "Usual cause: acks=1",
 	} {
 		if _, rest, found = strings.Cut(rest, part); !found {
 			t.Fatalf("%q is missing, or comes too early:\n%s", part, &text)

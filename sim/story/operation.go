@@ -105,7 +105,10 @@ func offsets(records []histories.Record) string {
 		}
 		all = append(all, text)
 	}
-	return shorten("offsets " + strings.Join(all, ", "))
+	if most := 8; len(all) > most {
+		all = append(all[:most-2], "...", all[len(all)-1])
+	}
+	return "offsets " + strings.Join(all, ", ")
 }
 
 // Consecutive splits records into runs with consecutive offsets.

@@ -46,7 +46,7 @@ func (s *Story) Write(w io.Writer) error {
 		fmt.Fprintf(&b, "\n%s\n", wrap(s.Also, columns))
 	}
 	if s.Cause != "" {
-		fmt.Fprintf(&b, "\n%s\n", wrap("Cause: "+s.Cause, columns))
+		fmt.Fprintf(&b, "\n%s\n", wrap("Usual cause: "+s.Cause, columns))
 	} else if s.LookAt != "" {
 		fmt.Fprintf(&b, "\nThe cause is often here: %s.\n", s.LookAt)
 	}
@@ -73,14 +73,12 @@ func printable(text string) string {
 }
 
 func writeLosses(b *strings.Builder, losses []Loss) {
+	const most = 2 * MaxLines
 	if len(losses) > 0 {
-		b.WriteString("\nLost records:\n")
+		fmt.Fprintf(b, "\n%s\n", strings.Join(LossLines(losses[:min(len(losses), most)]), "\n"))
 	}
-	for _, l := range losses[:min(len(losses), MaxLines)] {
-		fmt.Fprintf(b, "  %s\n", strings.ReplaceAll(wrap(l.String(), columns), "\n", "\n    "))
-	}
-	if more := len(losses) - MaxLines; more > 0 {
-		fmt.Fprintf(b, "  The page has %d more.\n", more)
+	if more := len(losses) - most; more > 0 {
+		fmt.Fprintf(b, "The page has %d more such lines.\n", more)
 	}
 }
 
