@@ -24,8 +24,8 @@ import (
 const (
 	// verifyMemory is the soft limit that keeps a full history under 1 GiB.
 	verifyMemory = 850 << 20
-	// hurriedCleanUp is how long deleting the topics may take after a second signal. A group's sessions must expire first.
-	hurriedCleanUp = 15 * time.Second
+	// hurriedCleanUp is how long deleting the topics may take after a second signal. Sessions and transactions must expire first.
+	hurriedCleanUp = 30 * time.Second
 )
 
 // verifier runs the seeds of one verify command.
