@@ -7,7 +7,6 @@ import (
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/client/core"
 	"github.com/reprise-mq/reprise/broker/env"
-	"github.com/reprise-mq/reprise/histories"
 )
 
 // Errors of consumer groups.
@@ -61,23 +60,10 @@ func (c *Client) ResetOffsets(ctx context.Context, group string, offsets []*api.
 // are given. The offset -1 means that a partition has no committed offset.
 func (c *Client) FetchOffsets(ctx context.Context, group string, partitions ...*api.GroupPartition) ([]*api.GroupOffset, error) {
 	r, err := c.do(ctx, request{
-		op:    fmt.Sprintf("fetch offsets of group %q", group),
-		start: func(timeout env.Time, done func(core.Result)) { c.core.FetchOffsets(group, partitions, timeout, done) },
-		call:  fetchOffsetCall(group, partitions),
+		op: fmt.Sprintf("fetch offsets of group %q", group),
+		start: func(timeout env.Time, done func(core.Result)) {
+			c.core.FetchOffsets(group, partitions, timeout, c.config.History.fetchingOffsets(group, partitions, done))
+		},
 	})
 	return r.Response.GetFetchOffsets().GetOffsets(), err
-}
-
-// fetchOffsetCall returns a function that describes a FetchOffsets call for the client's recorded
-// history of operations. It returns nil, so that nothing is recorded, unless the call asks for a
-// single partition and names its topic.
-func fetchOffsetCall(group string, partitions []*api.GroupPartition) func() histories.Call {
-	if len(partitions) != 1 || partitions[0].GetTopic() == "" {
-		return nil
-	}
-	return func() histories.Call {
-		return histories.Call{
-			Op: histories.FetchOffset, Group: group, Topic: partitions[0].GetTopic(), Partition: api.Partition(partitions[0].GetPartition()),
-		}
-	}
 }

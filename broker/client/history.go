@@ -25,8 +25,9 @@ import (
 //     The History adds one by itself for topics that its clients find compacted, or alter so.
 //   - Do not reset the offsets of a consumer group, and do not delete the group.
 //
-// For consumer groups, History records the messages that members receive, their commits, and calls
-// of FetchOffsets that name a single partition.
+// History records every call that reads records, including what Read and Consume fetch ahead. For consumer
+// groups, it records the messages that members receive, their commits, and the partitions that a call of
+// FetchOffsets names with their topics.
 type History struct {
 	mu       sync.Mutex
 	recorder *histories.Recorder
@@ -80,6 +81,8 @@ type event struct {
 	history *History
 	process *process
 	op      histories.Op
+	// from is where a fetch begins.
+	from api.Offset
 	// lent is set if the process id is borrowed for this one operation. It returns to History.free
 	// when the operation ends, unless the outcome is unknown.
 	lent bool
@@ -95,7 +98,7 @@ func (h *History) invoke(describe func() histories.Call, by *process) *event {
 	call := describe()
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	e := &event{history: h, process: by, op: call.Op}
+	e := &event{history: h, process: by, op: call.Op, from: call.Offset}
 	if e.process == nil {
 		e.process, e.lent = &process{}, true
 		if n := len(h.free); n > 0 {
@@ -130,6 +133,30 @@ func (h *History) fetching(p core.TopicPartition) func(api.Offset) func(core.Res
 	}
 }
 
+// fetchingOffsets records a read of each partition's committed offset. It returns the function that ends
+// these reads and then calls done.
+func (h *History) fetchingOffsets(group string, partitions []*api.GroupPartition, done func(core.Result)) func(core.Result) {
+	events := make([]*event, len(partitions))
+	for i, p := range partitions {
+		if p.GetTopic() != "" {
+			events[i] = h.invoke(func() histories.Call {
+				return histories.Call{Op: histories.FetchOffset, Group: group, Topic: p.Topic, Partition: api.Partition(p.Partition)}
+			}, nil)
+		}
+	}
+	return func(r core.Result) {
+		offsets := r.Response.GetFetchOffsets().GetOffsets() // in the order of the request
+		for i, e := range events {
+			part := core.Result{Err: r.Err}
+			if len(offsets) == len(events) {
+				part.Offset, part.Definite = api.Offset(offsets[i].GetOffset()), true
+			}
+			e.end(part)
+		}
+		done(r)
+	}
+}
+
 func (h *History) now() histories.Time { return histories.Time(time.Since(h.start)) }
 
 // end records the result of the operation.
@@ -148,7 +175,7 @@ func (e *event) end(r core.Result) {
 	}
 	switch {
 	case r.Err == nil && r.Definite:
-		h.recorder.Ok(h.now(), e.process.number, answer(e.op, r))
+		h.recorder.Ok(h.now(), e.process.number, e.answer(r))
 	case r.Definite, e.op == histories.Fetch, e.op == histories.ListOffsets, e.op == histories.FetchOffset:
 		// A read changes nothing, so a failed one cannot take effect later.
 		h.recorder.Fail(h.now(), e.process.number, code)
@@ -163,14 +190,14 @@ func (e *event) end(r core.Result) {
 }
 
 // answer converts an operation's result to the form in which a history records it.
-func answer(op histories.Op, r core.Result) histories.Answer {
-	switch op {
+func (e *event) answer(r core.Result) histories.Answer {
+	switch e.op {
 	case histories.Produce:
 		return histories.Answer{Offset: r.Offset, LogStart: api.Offset(r.Response.GetProduce().GetLogStart())}
 	case histories.Fetch:
 		body := r.Response.GetFetch()
 		return histories.Answer{
-			Records: parseRecords(r.Records), Next: gapEnd(r),
+			Records: parseRecords(r.Records), Next: gapEnd(e.from, r),
 			HighWatermark: api.Offset(body.GetHighWatermark()), LogStart: api.Offset(body.GetLogStart()),
 		}
 	case histories.ListOffsets:
@@ -179,7 +206,7 @@ func answer(op histories.Op, r core.Result) histories.Answer {
 			Offset: api.Offset(body.GetOffset()), Found: body.GetFound(), Time: body.GetTime(), LogStart: api.Offset(body.GetLogStart()),
 		}
 	case histories.FetchOffset:
-		return histories.Answer{Offset: api.Offset(r.Response.GetFetchOffsets().GetOffsets()[0].GetOffset())}
+		return histories.Answer{Offset: r.Offset}
 	case histories.DeleteRecords:
 		return histories.Answer{LogStart: api.Offset(r.Response.GetDeleteRecords().GetLogStart())}
 	}
@@ -187,8 +214,11 @@ func answer(op histories.Op, r core.Result) histories.Answer {
 }
 
 // gapEnd returns where a reader goes on if a fetch has passed a gap after its records, and 0 otherwise.
-func gapEnd(r core.Result) api.Offset {
-	if r.Next != api.Offset(r.Response.GetFetch().GetNextOffset()) {
+func gapEnd(from api.Offset, r core.Result) api.Offset {
+	if n := len(r.Records); n > 0 {
+		from = r.Records[n-1].Offset + 1
+	}
+	if r.Next <= from {
 		return 0
 	}
 	return r.Next

@@ -38,8 +38,6 @@ type ReadOptions struct {
 // exists. One outage causes one error. ErrOutOfRange means that records were deleted before they
 // were read. ErrTopicReplaced means that the topic was deleted and created again; its new records
 // follow. When ctx ends, the loop gets the error of ctx and ends.
-//
-// The History of a client does not contain what Read returns.
 func (c *Client) Read(ctx context.Context, topic string, options ReadOptions) iter.Seq2[GroupRecord, error] {
 	op := fmt.Sprintf("read topic %q", topic)
 	return func(yield func(GroupRecord, error) bool) {
@@ -47,6 +45,9 @@ func (c *Client) Read(ctx context.Context, topic string, options ReadOptions) it
 		if err != nil {
 			yield(GroupRecord{}, &Error{Op: op, Code: api.Code_INVALID_REQUEST, Definite: true, Message: err.Error()})
 			return
+		}
+		if h := c.config.History; h != nil {
+			request.Fetching = h.fetching
 		}
 		var reader *core.Reader
 		c.driver.Do(func() { reader = c.core.Read(request) })

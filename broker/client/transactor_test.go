@@ -4,9 +4,11 @@ import (
 	"context"
 	"errors"
 	"io"
+	"maps"
 	"testing"
 	"time"
 
+	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/client"
 	"github.com/reprise-mq/reprise/broker/embed"
 	"github.com/reprise-mq/reprise/histories"
@@ -67,6 +69,46 @@ func (c *copier) finish() {
 	}
 	if f, err := c.Fetch(ctx, "out", 0, 0, client.FetchOptions{}); err != nil || len(f.Messages) != 1 {
 		c.t.Errorf("the output is %+v, %v", f, err)
+	}
+}
+
+// The topic "out" has an aborted record, a committed one, and a marker after each.
+func TestHistoryHasAllReads(t *testing.T) {
+	t.Parallel()
+	c, ctx, out := newCopier(t), t.Context(), client.TopicPartition{Topic: "out"}
+	if err := c.copyThen(ctx, func(*client.Tx) error { return io.EOF }); !errors.Is(err, client.ErrAborted) {
+		t.Fatal(err)
+	}
+	c.finish()
+	var errs [7]error
+	for _, err := range c.Read(ctx, "out", client.ReadOptions{UntilEnd: true}) {
+		errs[0] = errors.Join(errs[0], err)
+	}
+	_, errs[1] = c.FetchBatches(ctx, out, 0, 0)
+	_, errs[2] = c.FetchUncommitted(ctx, out, 0, 0)
+	_, errs[3] = c.FetchUncommitted(ctx, out, 3, 0)
+	_, errs[4] = c.Bounds(ctx, out)
+	var asked []*api.GroupPartition
+	for _, topic := range []string{"out", "in"} {
+		f, err := c.Fetch(ctx, topic, 0, 0, client.FetchOptions{})
+		asked, errs[5] = append(asked, &api.GroupPartition{Topic: topic, TopicId: f.Topic}), errors.Join(errs[5], err)
+	}
+	_, errs[6] = c.FetchOffsets(ctx, "g", asked...)
+	closeErr := c.Close(ctx)
+	operations, err := c.history.Operations()
+	if err := errors.Join(append(errs[:], closeErr, err)...); err != nil {
+		t.Fatal(err)
+	}
+	calls, reads := map[histories.Op]int{}, map[histories.Value]int{}
+	for _, o := range operations {
+		if calls[o.Call.Op]++; o.Answer != nil && o.Call.Topic == "out" {
+			for _, r := range o.Answer.Records {
+				reads[r.Value]++
+			}
+		}
+	}
+	if !maps.Equal(reads, map[histories.Value]int{2: 1, 3: 5}) || calls[histories.ListOffsets] != 1 || calls[histories.FetchOffset] != 2 || verdicts(c.history) != "" {
+		t.Errorf("reads by value %v, calls %v\n%s", reads, calls, verdicts(c.history))
 	}
 }
 

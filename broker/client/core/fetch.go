@@ -2,6 +2,7 @@ package core
 
 import (
 	"cmp"
+	"math"
 	"slices"
 
 	"github.com/reprise-mq/reprise/broker/api"
@@ -70,6 +71,16 @@ func (c *Client) Fetch(topic string, p api.Partition, from api.Offset, options F
 	})
 }
 
+// Unpacked adds Records and Next to the result of a fetch of batches, for observers.
+func (c *Client) Unpacked(from api.Offset, r Result) Result {
+	var err error
+	if r.Records, _, err = unpack(r.Response.GetFetch().GetBatches(), c.config.Codecs, from, math.MaxInt64); err != nil {
+		r.Err, r.Response = unreadableBatch(from), nil
+	}
+	r.Next = max(r.Next, nextOffset(from, r))
+	return r
+}
+
 // nextOffset returns where to go on after the records that were unpacked from a fetch.
 func nextOffset(from api.Offset, r Result) api.Offset {
 	if n := len(r.Records); n > 0 {
@@ -110,10 +121,10 @@ func unpack(batches []byte, codecs batch.Codecs, from api.Offset, limit int64) (
 		if first, batches, err = batch.Next(batches); err != nil {
 			return nil, 0, err
 		}
-		kept := len(records)
+		kept, marker := len(records), batch.IsControl(first) // only FetchUncommitted gets markers
 		if err = batch.Visit(first, codecs, func(offset api.Offset, r batch.Record) {
 			unpacked += unpackedBytes(&r)
-			if offset >= from {
+			if offset >= from && !marker {
 				records = append(records, Record{offset, r})
 			}
 		}); err != nil {

@@ -49,6 +49,8 @@ type ReadRequest struct {
 	UntilEnd bool
 	// BufferedBytes is as in ConsumerOptions (default 32 MiB).
 	BufferedBytes int
+	// Fetching may be nil. It returns a partition's PartitionRequest.Fetching, which sees one fetch at a time.
+	Fetching func(TopicPartition) func(from api.Offset) (ended func(Result))
 }
 
 // Start says where to begin in every partition of a topic. The zero Start means the first record
@@ -97,8 +99,29 @@ const troubledMaxAge = env.Second
 // Read makes a reader, which starts to fetch at once.
 func (c *Client) Read(request ReadRequest) *Reader {
 	r := c.newReader(request)
+	if request.Fetching != nil {
+		r.observeFetches()
+	}
 	r.pump()
 	return r
+}
+
+// observeFetches reuses only idle observers, because a partition that was dropped may come back while its
+// last fetch is in flight.
+func (r *Reader) observeFetches() {
+	idle := make(map[TopicPartition]func(api.Offset) func(Result))
+	r.fetchBatches = func(key TopicPartition, from api.Offset, options FetchOptions, done func(Result)) {
+		fetching := idle[key]
+		if delete(idle, key); fetching == nil {
+			fetching = r.request.Fetching(key)
+		}
+		observe := r.client.observeFetch(fetching, from)
+		r.client.fetchPartition(key, from, options, func(result Result) {
+			observe(result)
+			idle[key] = fetching
+			done(result)
+		})
+	}
 }
 
 func (c *Client) newReader(request ReadRequest) *Reader {

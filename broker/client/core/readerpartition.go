@@ -1,10 +1,6 @@
 package core
 
-import (
-	"math"
-
-	"github.com/reprise-mq/reprise/broker/api"
-)
+import "github.com/reprise-mq/reprise/broker/api"
 
 // PartitionRequest says what a Reader of one partition reads.
 type PartitionRequest struct {
@@ -57,12 +53,5 @@ func (c *Client) observeFetch(fetching func(api.Offset) func(Result), from api.O
 		return func(Result) {}
 	}
 	ended := fetching(from)
-	return func(r Result) {
-		var err error
-		if r.Records, _, err = unpack(r.Response.GetFetch().GetBatches(), c.config.Codecs, from, math.MaxInt64); err != nil {
-			r.Err, r.Response = unreadableBatch(from), nil
-		}
-		r.Next = nextOffset(from, r)
-		ended(r)
-	}
+	return func(r Result) { ended(c.Unpacked(from, r)) }
 }
