@@ -2,7 +2,9 @@ package verify
 
 import (
 	"context"
+	"fmt"
 	"maps"
+	"net"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -38,6 +40,8 @@ type cluster struct {
 	whole   atomic.Bool
 	mu      sync.Mutex
 	brokers map[int32]Broker
+	// addresses are the valid ones of the brokers at the last look.
+	addresses []string
 }
 
 type topic struct {
@@ -75,6 +79,13 @@ func (c *cluster) Brokers() (all []Broker) {
 		all = append(all, c.brokers[id])
 	}
 	return all
+}
+
+// seeds gives a new client today's brokers too, because those of bootstrap may be down or replaced.
+func (c *cluster) seeds(bootstrap []string) kgo.Opt {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return kgo.SeedBrokers(slices.Concat(c.addresses, bootstrap)...)
 }
 
 // Leaders returns the leader of each partition of the run, first those of the topic log.
@@ -168,8 +179,12 @@ func (c *cluster) lookWith(ctx context.Context, led func(*partition, *kmsg.Metad
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	c.addresses = nil
 	for _, b := range answer.Brokers {
 		c.brokers[b.NodeID] = Broker{b.NodeID, b.Host, b.Port}
+		if address := net.JoinHostPort(b.Host, fmt.Sprint(b.Port)); kgo.ValidateOpts(kgo.SeedBrokers(address)) == nil {
+			c.addresses = append(c.addresses, address)
+		}
 	}
 	inSync := 0
 	for _, told := range answer.Topics {

@@ -159,7 +159,7 @@ func (r *Run) options(more ...kgo.Opt) []kgo.Opt {
 // workerOptions is for a client that lasts through faults, and no longer than the run. Without AlwaysRetryEOF,
 // a kill during the first request of a connection would count as a missing login.
 func (r *Run) workerOptions(more ...kgo.Opt) []kgo.Opt {
-	return append(r.options(more...), kgo.AlwaysRetryEOF(), kgo.WithContext(r.alive))
+	return append(r.options(more...), r.seeds(r.config.Bootstrap), kgo.AlwaysRetryEOF(), kgo.WithContext(r.alive))
 }
 
 // connect returns a worker's client, and a function that closes it before the end of the run.
