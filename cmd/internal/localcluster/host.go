@@ -89,7 +89,9 @@ func (h *Host) cut(to *Host) error {
 	return h.run("ip neighbour replace " + to.IP + " dev eth0 lladdr 02:00:00:00:00:00")
 }
 
-func (h *Host) heal(to *Host) error { return h.run("ip neighbour flush to " + to.IP + " nud permanent") }
+func (h *Host) heal(to *Host) error {
+	return h.run("ip neighbour flush to " + to.IP + " nud permanent")
+}
 
 // lose drops a share of the arriving packets. It uses nftables, because many kernels of containers lack netem.
 func (h *Host) lose(percent int) error {

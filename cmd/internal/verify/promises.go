@@ -36,7 +36,7 @@ var promises = []Promise{{
 	Cause: "no setting; suspect the broker, its disk or a proxy",
 }, {
 	Name: Durable, Says: "an acknowledged record stays, at its offset",
-	Cause: "acks=1, unclean.leader.election.enable=true, min.insync.replicas=1, or a power failure without log.flush.interval.messages=1",
+	Cause: "acks=1, unclean.leader.election.enable=true, min.insync.replicas=1, a short retention, or a power failure without log.flush.interval.messages=1",
 	anomalies: []checker.Name{
 		checker.LostWrite, checker.Unseen, checker.InconsistentOffsets, checker.Moved, checker.PollSkip, checker.IntPollSkip,
 		checker.UnexplainedLogStart,
@@ -67,6 +67,7 @@ var promises = []Promise{{
 	Cause: "no setting: in Kafka a new or former leader may show an old end, and markers follow their commit",
 	anomalies: []checker.Name{
 		checker.StaleRead, checker.EndOffsetRegress, checker.LogStartRegress, checker.OffsetGap, checker.Nonlinearizable,
+		checker.UncommittedRead, // Kafka takes the high watermark of an answer before it reads the records
 	},
 }}
 

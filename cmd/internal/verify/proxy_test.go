@@ -159,6 +159,7 @@ var (
 	rewrite = onVictim(func(a, b []byte) [][]byte { return [][]byte{batchAt(victim, valueOf(flipped(a))), b} })
 
 	garble         = onFetch(func(p *fetched) { p.RecordBatches = flipped(batchAt(0, []byte("noise"))) })
+	oldWatermark   = onFetch(func(p *fetched) { p.HighWatermark = max(p.HighWatermark-1, 0) })
 	showAborted    = onFetch(func(p *fetched) { p.AbortedTransactions = nil })
 	forgetProducer = on(func(q *kmsg.ProduceRequest) { batch.ClearProducer(q.Topics[0].Partitions[0].Records) })
 )

@@ -64,6 +64,9 @@ func TestVerdicts(t *testing.T) {
 		"unclean loss":             {proxy: proxy{unclean, drop}, fault: true, want: "pass", allows: Durable},
 		"unclean loss, no fault":   {proxy: proxy{unclean, drop}, want: lost},
 		"unclean change":           {proxy: proxy{unclean, rewrite}, fault: true, want: corrupted},
+		"old watermark":            {proxy: proxy{oldWatermark}, want: "pass", allows: Linearizable},
+		"old watermark, demanded":  {proxy: proxy{oldWatermark}, demands: Linearizable, want: "uncommitted-read breaks linearizable"},
+		"old watermark, aborted":   {proxy: proxy{oldWatermark, showAborted}, workloads: []Workload{Transactions}, want: "G1a breaks atomic"},
 		"old end":                  {proxy: proxy{endAt(0)}, want: "pass", allows: Linearizable},
 		"old end, demanded":        {proxy: proxy{endAt(0)}, demands: Linearizable, want: "end-offset-regress breaks linearizable"},
 
