@@ -355,14 +355,7 @@ func TestPageOfLongHistory(t *testing.T) {
 		80_000: {"headline": "Nothing went wrong", "plots .band-text": markup + " n1", "window": "160006 events"},
 		79_990: {"losses": markup + " on node 1", "plots": "unseen is seen", "also": "10 unseen", "event": "fetch from offset 79990"},
 	} {
-		h := longHistory(markup, found)
-		report := checker.Check(h, nil, checker.Options{})
-		b.open(page.Page{History: h, Report: &report})
-		for id, want := range texts {
-			if got := b.text(id); !strings.Contains(got, want) {
-				t.Errorf("#%s lacks %q: %q", id, want, got)
-			}
-		}
+		b.openHistory(longHistory(markup, found), texts)
 		for _, claim := range []string{
 			"page.run.size < 50000", "page.run.plots.samples.slice(0, 320).every((s) => s.acknowledged == 250 && s.latency == '125,248,250')",
 			"[...document.querySelectorAll('.series')].filter((line) => line.getBBox().width > 1000).length == 5",
@@ -375,26 +368,34 @@ func TestPageOfLongHistory(t *testing.T) {
 	b.checkSilent()
 }
 
-// A report can be made from a client history alone, as recorded on a real cluster. It shows the
-// checker's anomaly and the operations.
+// A page can be made from a history alone. The last two are from reprise-sim verify on a real node.
 func TestPageOfHistory(t *testing.T) {
 	b := newBrowser(t)
-	f, err := os.Open(filepath.Join(root, "checker", "testdata", "duplicate-after-retry.jsonl"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer f.Close()
-	h, err := histories.Read(f)
-	if err != nil {
-		t.Fatal(err)
-	}
-	report := checker.Check(h, nil, checker.Options{})
-	b.open(page.Page{History: h, Report: &report})
-	if got := b.text("headline"); !strings.Contains(got, string(report.Anomalies[0].Name)) {
-		t.Errorf("the page begins with %q, and the history has %+v", got, report.Anomalies)
-	}
-	if n := b.number("document.querySelectorAll('.operation').length"); n == 0 {
-		t.Error("the page shows no operation")
+	for name, texts := range map[string]map[string]string{
+		"checker/testdata/duplicate-after-retry.jsonl": {"headline": "duplicate", "diagram .operation": "asks to"},
+		"sim/page/testdata/kill.jsonl.gz":              {"headline": "223 operations", "plots": "kill n1", "diagram": "leaders by partition"},
+		"sim/page/testdata/old-disk.jsonl.gz":          {"lines": "fault begins: old-disk", "plots .loss": "offsets 110 to 143", "event": "fetch from"},
+	} {
+		f, err := os.Open(filepath.Join(root, name))
+		if err != nil {
+			t.Fatal(err)
+		}
+		h, err := histories.Read(f)
+		if err := cmp.Or(err, f.Close()); err != nil {
+			t.Fatal(err)
+		}
+		b.openHistory(h, texts)
 	}
 	b.checkSilent()
+}
+
+// openHistory opens the page of a history, and checks that its elements have some texts.
+func (b *browser) openHistory(h *histories.History, texts map[string]string) {
+	b.t.Helper()
+	b.open(page.Page{History: h, Report: new(checker.Check(h, nil, checker.Options{}))})
+	for id, want := range texts {
+		if got := b.text(id); !strings.Contains(got, want) {
+			b.t.Errorf("#%s lacks %q: %q", id, want, got)
+		}
+	}
 }

@@ -28,8 +28,8 @@ func historyData(p Page) *data {
 		d.Plots = newPlots(h)
 	}
 	if len(kept) < len(h.Events) {
-		d.Window = fmt.Sprintf("The history has %d events. The diagram and its search have only the operations from %.1f s to %.1f s and those "+
-			"of the story, with all faults and leaders.", len(h.Events), float64(h.Events[first].Time)/1e9, float64(h.Events[last].Time)/1e9)
+		d.Window = fmt.Sprintf("The history has %d events. The diagram and its search have only the operations from %d ms to %d ms and those "+
+			"of the story, with all faults and leaders.", len(h.Events), h.Events[first].Time/1_000_000, h.Events[last].Time/1_000_000)
 	}
 	return d
 }

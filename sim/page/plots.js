@@ -28,7 +28,7 @@ class Plots {
     for (const time of multiples(roundStep((this.to - from) / 12), from, this.to)) {
       this.add("text", { x: this.x(time), y: this.height + 19, "text-anchor": "middle" }, `${time / 1e6} s`);
     }
-    if (run.story.losses) this.add("text", { class: "wrong-text", x: 0, y: this.height + 10 }, "lost records");
+    if (run.story.losses) this.add("text", { class: "wrong-text", x: 0, y: this.height + 16 }, "lost records");
     if (wrong >= 0) {
       const x = this.x(run.at[wrong]);
       this.add("path", { class: "entry", d: `M${x} ${top}V${this.height + 22}` });
