@@ -241,8 +241,7 @@ func replacedOneByOne(t *testing.T) {
 func killedAtAnyInstant(t *testing.T) {
 	const shortest, latest = 8 * time.Second, 400 * time.Millisecond
 	c := newCluster(t, 1)
-	c.Command("topic", "create", "t", "--partitions", "2")
-	l := startLoad(c, newRecording(), loadPlan{topic: "t", producers: 4, partitions: 2, period: 2 * time.Millisecond})
+	l := startLoad(c, loadPlan{topic: "t", producers: 4, partitions: 2, period: 2 * time.Millisecond})
 	n, kills := c.Nodes[0], 0
 	for lasts, begun := testTime(t, shortest), time.Now(); time.Since(begun) < lasts; kills++ {
 		time.Sleep(rand.N(latest))
@@ -252,16 +251,12 @@ func killedAtAnyInstant(t *testing.T) {
 		n.Process.Kill()
 		c.Serve(n)
 		if kills%8 == 0 {
-			l.awaitPulse(time.Now())
+			l.awaitPulse()
 		}
 	}
-	l.awaitPulse(time.Now())
+	l.awaitPulse()
 	l.stop()
-	for i := range 2 {
-		if err := l.holds(i, processtest.ReadAll(t, c.Client, "t", i)); err != nil {
-			t.Errorf("partition %d: %v", i, err)
-		}
-	}
+	l.judge(1)
 	t.Logf("killed %d times, and served in %d of the lives; %d records in doubt", kills, strings.Count(n.Process.Printed(), "node serves"), l.unknown.Load())
 }
 

@@ -35,8 +35,7 @@ func TestGroup(t *testing.T) {
 	g.awaitDrained()
 	g.endMembers()
 	g.judgeMembers()
-	g.finalRead()
-	g.recording.judge(t)
+	g.load.judge(enoughOperations)
 }
 
 // testTime returns how long a test injects faults: REPRISE_TEST_SECONDS, or the given duration if
@@ -77,15 +76,13 @@ func newGroupRun(t *testing.T, group string, members, partitions int) *groupRun 
 	t.Helper()
 	c := newCluster(t, 3)
 	const topic = "flow"
-	c.Command("topic", "create", topic, "--partitions", strconv.Itoa(partitions), "--replicas", "3")
-	r := newRecording()
+	l := startLoad(c, loadPlan{topic: topic, producers: partitions, partitions: partitions, period: 20 * time.Millisecond})
 	g := &groupRun{
-		chaos: &chaos{cluster: c, recording: r, topic: topic}, group: group,
+		chaos: &chaos{cluster: c, load: l, topic: topic}, group: group,
 		topicID: c.Metadata(topic).Topics[0].Id, partitions: partitions, folder: t.TempDir(), members: make([]*life, members),
 	}
 	t.Cleanup(g.explainMembers)
-	g.onlooker = c.NewClient(client.Config{History: r.history})
-	g.load = startLoad(c, r, loadPlan{topic: topic, producers: partitions, partitions: partitions, period: 20 * time.Millisecond})
+	g.onlooker = l.newClient()
 	for place := range members {
 		g.begin(place)
 	}
@@ -111,7 +108,7 @@ func (g *groupRun) explainMembers() {
 // static: it has an instance id, like Kafka's group.instance.ID.
 func (g *groupRun) begin(place int) {
 	g.T.Helper()
-	plan := memberPlan{Bootstrap: g.Addresses(), Group: g.group, Topic: g.topic, Session: memberSession, Begun: g.recording.begun}
+	plan := memberPlan{Bootstrap: g.Addresses(), Group: g.group, Topic: g.topic, Session: memberSession, Begun: g.load.zero}
 	if place == len(g.members)-1 {
 		plan.Instance = "static"
 	}
@@ -283,18 +280,7 @@ func (g *groupRun) endMembers() {
 	}
 }
 
-// finalRead reads every partition, and compares it with the acknowledged records.
-func (g *groupRun) finalRead() {
-	g.T.Helper()
-	g.recording.final.Store(true)
-	for i := range g.partitions {
-		if err := g.load.holds(i, processtest.ReadAll(g.T, g.onlooker, g.topic, i)); err != nil {
-			g.T.Errorf("partition %d: %v", i, err)
-		}
-	}
-}
-
-// judgeMembers adds the members' histories to the recording. It checks that every acknowledged
+// judgeMembers adds the members' histories to the load's. It checks that every acknowledged
 // record was processed, and was redelivered only after a crash, a lost partition or a failed
 // commit.
 func (g *groupRun) judgeMembers() {
@@ -305,7 +291,7 @@ func (g *groupRun) judgeMembers() {
 		if err != nil {
 			g.T.Fatalf("%s: %v", filepath.Base(l.plan.Events), err)
 		}
-		g.recording.elsewhere = append(g.recording.elsewhere, h)
+		g.load.parts = append(g.load.parts, h)
 		shared.add(l, h)
 		records, err := l.processed()
 		if err != nil {
@@ -316,12 +302,10 @@ func (g *groupRun) judgeMembers() {
 		}
 	}
 	missing := 0
-	for _, list := range g.load.acked {
-		for _, a := range list {
-			if value, ok := processed[recordAt{a.partition, a.offset}]; !ok || value != a.value {
-				if missing++; missing <= 5 {
-					g.T.Errorf("value %d at %d/%d is acknowledged and was not processed: there is %d (%t)", a.value, a.partition, a.offset, value, ok)
-				}
+	for _, a := range g.load.acked {
+		if value, ok := processed[recordAt{a.partition, a.offset}]; !ok || value != a.value {
+			if missing++; missing <= 5 {
+				g.T.Errorf("value %d at %d/%d is acknowledged and was not processed: there is %d (%t)", a.value, a.partition, a.offset, value, ok)
 			}
 		}
 	}

@@ -2,7 +2,6 @@ package chaos
 
 import (
 	"fmt"
-	"strconv"
 	"testing"
 	"time"
 
@@ -13,39 +12,26 @@ import (
 // The test logs the longest time for which a partition acknowledged nothing. The target for that
 // gap is half a second, but the test does not enforce it.
 func TestRollingRestart(t *testing.T) {
-	const (
-		topic                 = "rolling"
-		producers, partitions = 12, 6
-		rounds                = 2
-	)
-	c := newCluster(t, 3)
-	c.Command("topic", "create", topic, "--partitions", strconv.Itoa(partitions), "--replicas", "3")
-	r := newRecording()
-	ch := &chaos{cluster: c, recording: r, topic: topic, begun: time.Now()}
-	ch.load = startLoad(c, r, loadPlan{topic: topic, producers: producers, partitions: partitions, period: 10 * time.Millisecond, read: true})
-	ch.load.awaitPulse(ch.begun)
+	const rounds = 2
+	ch := newChaos(t, 12, 6)
 	var longest time.Duration
-	for i := range rounds * len(c.Nodes) {
-		n := c.Nodes[i%len(c.Nodes)]
-		ch.measure(func() {
+	for i := range rounds * len(ch.Nodes) {
+		n := ch.Nodes[i%len(ch.Nodes)]
+		gap := ch.measure(func() {
 			ch.what = fmt.Sprintf("restart of node %d", n.ID)
 			monitor := processtest.FreeAddress(t)
 			ch.restart(n, "--monitor", monitor)
 			// Wait only for /readyz before the next restart, as an operator does during an upgrade.
 			processtest.Await(t, "ready", func() error { return processtest.Probe(monitor, "/readyz", "ok") })
 		})
-		longest = max(longest, ch.load.gaps().longest())
+		longest = max(longest, gap)
 	}
 	// After the last restart, leadership returns to the preferred leaders. Measure that too.
-	ch.load.mark()
-	time.Sleep(2 * time.Second)
-	t.Logf("gaps in the 2 s after: %v", ch.load.gaps())
-	longest = max(longest, ch.load.gaps().longest())
-	ch.load.stop()
-	t.Logf("the longest gap of a partition in %d rolling restarts of %d nodes: %d ms", rounds, len(c.Nodes), longest.Milliseconds())
+	ch.what, ch.led = "the 2 s after", nil
+	longest = max(longest, ch.measure(func() { time.Sleep(2 * time.Second) }))
+	ch.finish()
+	t.Logf("the longest gap of a partition in %d rolling restarts of %d nodes: %d ms", rounds, len(ch.Nodes), longest.Milliseconds())
 	if n := ch.load.unknown.Load(); n > 0 {
 		t.Errorf("%d produces failed at the client", n)
 	}
-	ch.finalRead(partitions)
-	r.judge(t)
 }

@@ -161,11 +161,11 @@ func (l *load) transact(ctx context.Context, r *round, partitions []*partition) 
 			return err
 		}
 	}
-	process := r.invoke(histories.Call{Op: histories.EndTxn, Txn: txn, Commit: commit})
+	complete := r.Invoke(histories.Call{Op: histories.EndTxn, Txn: txn, Commit: commit})
 	if err := l.producers[ledger].EndTransaction(ctx, kgo.TransactionEndTry(commit)); err != nil {
 		return fmt.Errorf("end transaction %d: %w", txn, err)
 	}
-	r.ok(process, histories.Answer{})
+	complete(histories.Answer{}, nil)
 	return nil
 }
 

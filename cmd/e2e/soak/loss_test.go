@@ -68,7 +68,7 @@ func writeTwoRounds(p *partition) (r *round, log []record) {
 		}
 		r.send(w)(api.Offset(i))
 		if w.txn != 0 {
-			r.ok(r.invoke(histories.Call{Op: histories.EndTxn, Txn: w.txn, Commit: !w.aborted}), histories.Answer{})
+			r.Invoke(histories.Call{Op: histories.EndTxn, Txn: w.txn, Commit: !w.aborted})(histories.Answer{}, nil)
 		}
 	}
 	return r, log

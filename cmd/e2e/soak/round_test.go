@@ -5,11 +5,11 @@ import (
 	"fmt"
 	"maps"
 	"os"
-	"sync"
-	"time"
+	"sync/atomic"
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/checker"
+	"github.com/reprise-mq/reprise/cmd/internal/verify"
 	"github.com/reprise-mq/reprise/histories"
 )
 
@@ -72,23 +72,20 @@ type reading struct {
 // round records and judges the history of one round. Offsets in the history count from the partition's
 // base, so the checker sees logs that were empty before.
 type round struct {
-	begun time.Time
+	*verify.Recording
 	// live has the member's read of each partition. It spans the round, because a client prefetches.
-	live map[*partition]histories.Process
-
-	mu       sync.Mutex
-	history  histories.History
-	recorder *histories.Recorder
-	records  int
+	live    map[*partition]func(histories.Answer, error)
+	records atomic.Int64
+	// history is nil before check.
+	history *histories.History
 }
 
 func newRound(partitions []*partition) *round {
-	r := &round{begun: time.Now(), live: map[*partition]histories.Process{}}
-	r.recorder = histories.NewRecorder(r.history.Append)
-	r.recorder.Note(0, histories.Note{Op: histories.Compaction, Topic: table, DeleteRetention: histories.Time(deleteRetention)})
+	r := &round{Recording: verify.NewRecording(), live: map[*partition]func(histories.Answer, error){}}
+	r.Note(histories.Note{Op: histories.Compaction, Topic: table, DeleteRetention: histories.Time(deleteRetention)})
 	for _, p := range partitions {
 		p.base = p.end
-		r.live[p] = r.invoke(p.call(histories.Fetch))
+		r.live[p] = r.Invoke(p.call(histories.Fetch))
 	}
 	return r
 }
@@ -106,9 +103,10 @@ func (r *round) send(w write) (acknowledged func(first api.Offset)) {
 			call.Tombstones = append(call.Tombstones, record.Value)
 		}
 	}
-	process := r.invoke(call)
+	r.records.Add(int64(len(w.records)))
+	complete := r.Invoke(call)
 	return func(first api.Offset) {
-		r.ok(process, histories.Answer{Offset: first - p.base, LogStart: histories.NoOffset})
+		complete(histories.Answer{Offset: first - p.base, LogStart: histories.NoOffset}, nil)
 		if w.aborted {
 			return
 		}
@@ -121,7 +119,7 @@ func (r *round) send(w write) (acknowledged func(first api.Offset)) {
 }
 
 // delivered records what the member got during the round.
-func (r *round) delivered(p *partition, got []histories.Record) { r.ok(r.live[p], p.answer(got)) }
+func (r *round) delivered(p *partition, got []histories.Record) { r.live[p](p.answer(got), nil) }
 
 // stored records a read of the whole partition after the round's writes. It also compares the read with
 // the writes of all rounds, because the checker sees only this one.
@@ -135,17 +133,18 @@ func (r *round) stored(p *partition, all reading) error {
 	}
 	call, answer := p.call(histories.Fetch), p.answer(fresh)
 	call.Final = true
-	r.ok(r.invoke(call), answer)
+	r.Invoke(call)(answer, nil)
 	call.Offset, answer.Records, answer.HighWatermark = answer.HighWatermark, nil, all.stable-p.base // the empty fetch that ended the read
-	r.ok(r.invoke(call), answer)
+	r.Invoke(call)(answer, nil)
 	return p.compare(all.start, got)
 }
 
-// check returns an error unless the checker passes the history.
+// check ends the history, and returns an error unless the checker passes it.
 func (r *round) check() error {
 	const mostShown = 10
 	least := checker.Thresholds{Acknowledged: 1, FinalRead: true, Read: true}
-	report := checker.Check(&r.history, nil, checker.Options{Thresholds: least})
+	r.history = r.End()
+	report := checker.Check(r.history, nil, checker.Options{Thresholds: least})
 	if report.Verdict == checker.Pass {
 		return nil
 	}
@@ -162,21 +161,6 @@ func (r *round) save(path string) error {
 		return err
 	}
 	return errors.Join(r.history.Write(file), file.Close())
-}
-
-func (r *round) invoke(call histories.Call) histories.Process {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	process := r.recorder.NewProcess()
-	r.recorder.Invoke(histories.Time(time.Since(r.begun)), process, call)
-	r.records += len(call.Values)
-	return process
-}
-
-func (r *round) ok(process histories.Process, answer histories.Answer) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.recorder.Ok(histories.Time(time.Since(r.begun)), process, answer)
 }
 
 func (p *partition) call(op histories.Op) histories.Call {

@@ -104,7 +104,7 @@ func (s *soak) runRound(disturb func()) {
 		path := filepath.Join(s.folder, "history.jsonl")
 		s.T.Fatalf("round %d, whose history is %s:\n%v", s.rounds+1, path, errors.Join(err, r.save(path)))
 	}
-	s.records += r.records
+	s.records += int(r.records.Load())
 }
 
 // saveProfiles saves profiles of node 1. They are empty if it does not answer.

@@ -5,12 +5,12 @@ package processtest
 import (
 	"fmt"
 	"io"
-	"math/rand/v2"
-	"net"
 	"net/http"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/reprise-mq/reprise/cmd/internal/localcluster"
 )
 
 // Patience is how long a test waits for a condition before it fails. It only prevents hangs, and
@@ -33,27 +33,15 @@ func Await(t *testing.T, what string, done func() error) {
 	}
 }
 
-// FreeAddress returns a TCP address that no other test uses until this test ends. It holds the UDP
-// port of the same number open as a lock, so other calls of FreeAddress skip the number. The port
-// is below the ephemeral range, so no outgoing connection takes it while a node restarts.
+// FreeAddress returns a TCP address that no other test uses until this test ends.
 func FreeAddress(t *testing.T) string {
 	t.Helper()
-	const first, last, tries = 15000, 30000, 1000
-	for range tries {
-		address := fmt.Sprintf("127.0.0.1:%d", first+rand.IntN(last-first))
-		claim, err := net.ListenPacket("udp", address)
-		if err != nil {
-			continue
-		}
-		if l, err := net.Listen("tcp", address); err == nil {
-			l.Close()
-			t.Cleanup(func() { claim.Close() })
-			return address
-		}
-		claim.Close()
+	address, release, err := localcluster.ClaimAddress()
+	if err != nil {
+		t.Fatal(err)
 	}
-	t.Fatalf("no free port between %d and %d", first, last)
-	return ""
+	t.Cleanup(release)
+	return address
 }
 
 // Probe requests a page of a node's monitor. It returns an error unless the status is 200 and the
