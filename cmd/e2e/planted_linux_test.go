@@ -35,7 +35,9 @@ func TestVerifyFindsPlantedBugs(t *testing.T) {
 			broken := &processtest.Program{Name: name, Package: "./cmd/reprise", Flags: []string{"-overlay", overlay}}
 			out := processtest.Simulator.Run(t, "", "verify", "--local", "3", "--reprise", broken.Path(t), "--seeds", "1..3", "--out", t.ArtifactDir())
 			t.Log(out.Output, out.Errors)
-			if out.Code == 0 || !slices.ContainsFunc(bugs[at].Verdicts, func(v string) bool { return strings.Contains(out.Output, v) }) {
+			_, found, _ := strings.Cut(out.Output, "All anomalies:")
+			found, _, _ = strings.Cut(found, "Allowed")
+			if out.Code == 0 || !slices.ContainsFunc(bugs[at].Verdicts, func(v string) bool { return strings.Contains(found, v) }) {
 				t.Errorf("exit code %d, want a failure with one of %v", out.Code, bugs[at].Verdicts)
 			}
 		})

@@ -115,6 +115,7 @@ func (v *verifier) runSeed(ctx context.Context, o *verifyOutcome) error {
 		return err
 	}
 	s := subject{v.config, nodes.Faults(), nodes.Close}
+	s.plan.Warmup = min(v.length/5, 4*time.Second) // groups form first, because these faults leave little calm
 	s.config.Bootstrap, s.config.Options, o.LeftOut = nodes.Bootstrap(), []kgo.Opt{kgo.Dialer(nodes.Dial)}, nodes.Lacks()
 	if err = v.test(ctx, o, s); err == nil && o.Verdict == checker.Pass {
 		return os.RemoveAll(folder)

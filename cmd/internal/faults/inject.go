@@ -76,6 +76,7 @@ func (p *Plan) Inject(ctx context.Context, cluster Cluster, seed uint64, say fun
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	in := &injector{Plan: p, cluster: cluster, stop: stop, say: say}
+	sleep(ctx, p.Warmup)
 	for t := range p.turns(seed) {
 		nodes, others := in.await(ctx, t)
 		if ctx.Err() != nil {

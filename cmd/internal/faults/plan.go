@@ -16,6 +16,8 @@ import (
 // Plan says which faults to inject.
 type Plan struct {
 	Faults []Fault
+	// Warmup is added to the first pause.
+	Warmup time.Duration
 	// Pause is the time before each fault. The default is 1 to 3 s.
 	Pause Span
 	// Overlap lets faults overlap while together they hit at most so many nodes. A larger fault runs alone.
