@@ -102,8 +102,8 @@ func (r *run) judgePartitions(each histories.Each, openTransactions bool) []Part
 		p.findings, p.openTransactions = newFindings(), openTransactions
 		p.judge()
 		reports[i] = p.report
-		if len(r.groups) == 0 && !p.sparse {
-			p.contents, p.sends, p.compaction = contents{}, nil, nil // free memory: only groups and transactions need these
+		if r.jepsen == nil && !p.grouped && !p.transactional { // no later check needs this memory
+			p.contents, p.gaps, p.sends, p.compaction = contents{}, gaps{}, nil, nil
 		}
 	})
 	for _, p := range r.partitions {

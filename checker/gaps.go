@@ -185,8 +185,11 @@ func (p *partition) judgeSparseOrder(bounds []bound) {
 // closeGaps returns a copy of the partition in which each offset is its slot's index. It changes the
 // bounds to match.
 func (p *partition) closeGaps(bounds []bound) *partition {
-	dense := &partition{key: p.key, findings: newFindings(), log: &Log{}, sends: slices.Clone(p.sends)}
+	dense := &partition{key: p.key, findings: newFindings(), log: &Log{}, sends: p.sends}
 	dense.slots = p.slots
+	if n := len(p.offsets); n > 0 && p.offsets[n-1] >= api.Offset(n) { // otherwise no base changes
+		dense.sends = slices.Clone(p.sends)
+	}
 	for i := range dense.sends {
 		if s := &dense.sends[i]; s.base != histories.NoOffset {
 			s.base = api.Offset(p.slotsBelow(s.base))

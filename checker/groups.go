@@ -73,7 +73,7 @@ func (r *run) gatherGroups(h *histories.History, at func(Key) *partition) {
 		p := byPlace[place{group, key}]
 		if p == nil {
 			p = &progress{group: group, of: at(key), spellsOf: make(map[uint64][]int), asked: make(map[api.Offset][]commit)}
-			byPlace[place{group, key}] = p
+			byPlace[place{group, key}], p.of.grouped = p, true
 			r.groups = append(r.groups, p)
 		}
 		return p

@@ -20,6 +20,8 @@ type partition struct {
 	sparse bool
 	// mayLag: the history allows StaleRead.
 	mayLag bool
+	// grouped and transactional: a consumer group reads the partition; a transaction writes to it.
+	grouped, transactional bool
 	// openTransactions: the final read does not wait for transactions to end.
 	openTransactions bool
 	// jepsen is nil unless the history is Jepsen's.
@@ -92,7 +94,9 @@ func (p *partition) take(o *histories.Operation, txn *transaction) error {
 		}
 		p.sends = append(p.sends, send{Operation: o, txn: txn, base: histories.NoOffset, first: p.values, count: int32(len(o.Call.Values))})
 		p.values += len(o.Call.Values)
-		p.sparse = p.sparse || txn != nil
+		if txn != nil {
+			p.sparse, p.transactional = true, true
+		}
 	}
 	return nil
 }
@@ -101,6 +105,7 @@ func (p *partition) take(o *histories.Operation, txn *transaction) error {
 func (p *partition) judge() {
 	p.readContents()
 	p.placeSends()
+	p.places = nil // the sends have their offsets now
 	if c := (compactionCheck{p, p.compaction}); p.compaction != nil {
 		c.findStays()
 		c.checkJumps()

@@ -85,23 +85,39 @@ func (m *move) apply(end api.Offset, free func(api.Offset) bool) (api.Offset, bo
 	return end + m.size, true
 }
 
+// timedMove is a move with the interval in which it took effect. It takes less than half the memory of a
+// move with a porcupine.Operation.
+type timedMove struct {
+	move
+	call, finish int64
+	// number keeps the order of moves with equal call times.
+	number int
+}
+
 // moves returns the operations for porcupine: every read, and every produce with a known offset. If
 // wild is set, it also returns the produces that may be in the log at an unknown offset.
-func (p *partition) moves(bounds []bound, wild bool) []porcupine.Operation {
-	list := make([]porcupine.Operation, 0, len(p.sends)+len(bounds))
+func (p *partition) moves(bounds []bound, wild bool) []timedMove {
+	list := make([]timedMove, 0, len(p.sends)+len(bounds))
+	add := func(m move, deadline histories.Index) {
+		list = append(list, timedMove{m, int64(m.Invoked), int64(deadline), len(list)})
+	}
 	for i := range p.sends {
-		s := &p.sends[i]
-		if s.base != histories.NoOffset || wild && p.isWild(s) {
-			m := &move{Operation: s.Operation, size: api.Offset(s.size()), base: s.base}
-			list = append(list, operation(m, s.deadline()))
+		if s := &p.sends[i]; s.base != histories.NoOffset || wild && p.isWild(s) {
+			add(move{Operation: s.Operation, size: api.Offset(s.size()), base: s.base}, s.deadline())
 		}
 	}
-	for i := range bounds {
-		b := &bounds[i]
-		m := &move{Operation: b.Operation, base: histories.NoOffset, least: b.least, most: b.most}
-		list = append(list, operation(m, b.Deadline()))
+	for _, b := range bounds {
+		add(move{Operation: b.Operation, base: histories.NoOffset, least: b.least, most: b.most}, b.Deadline())
 	}
 	return list
+}
+
+func operationsOf(list []timedMove) []porcupine.Operation {
+	operations := make([]porcupine.Operation, len(list))
+	for i, m := range list {
+		operations[i] = porcupine.Operation{ClientId: int(m.Process), Input: &list[i].move, Call: m.call, Return: m.finish}
+	}
+	return operations
 }
 
 func operation(m *move, deadline histories.Index) porcupine.Operation {
@@ -121,7 +137,7 @@ func (p *partition) rawSearch(bounds []bound) Judgement {
 	if len(p.sends)+len(bounds) > mostRaw || wild > mostRawWild {
 		return NotJudged
 	}
-	return p.search(p.moves(bounds, true), func(o api.Offset) bool {
+	return p.search(operationsOf(p.moves(bounds, true)), func(o api.Offset) bool {
 		return o >= api.Offset(len(p.slots)) || !p.slots[o].seen
 	})
 }
@@ -168,8 +184,8 @@ func (p *partition) searchWithin(left *int, begin api.Offset, list []porcupine.O
 // called no earlier than the first append after r, so it is in the second piece. Every other read
 // may have seen r. If a legal order of the whole log has such a read on the wrong side of r, the
 // read can be moved to r.
-func (p *partition) searchPieces(list []porcupine.Operation) Judgement {
-	list = sortedByCall(list)
+func (p *partition) searchPieces(list []timedMove) Judgement {
+	slices.SortFunc(list, func(a, b timedMove) int { return cmp.Or(cmp.Compare(a.call, b.call), a.number-b.number) })
 	left := stepsAtLeast + stepsPerOperation*len(list)
 	begin, all := api.Offset(0), Linearizable
 	for len(list) > 0 {
@@ -185,30 +201,11 @@ func (p *partition) searchPieces(list []porcupine.Operation) Judgement {
 			all = found
 		}
 		for i := range piece {
-			begin += piece[i].Input.(*move).size
+			begin += piece[i].size
 		}
 		list = list[len(piece):]
 	}
 	return all
-}
-
-// sortedByCall returns the operations in order of their call times; ties keep their order. It sorts
-// small keys, because a stable sort in place would move each large operation many times.
-func sortedByCall(list []porcupine.Operation) []porcupine.Operation {
-	type key struct {
-		call  int64
-		index int
-	}
-	keys := make([]key, len(list))
-	for i := range list {
-		keys[i] = key{list[i].Call, i}
-	}
-	slices.SortFunc(keys, func(a, b key) int { return cmp.Or(cmp.Compare(a.call, b.call), a.index-b.index) })
-	sorted := make([]porcupine.Operation, len(list))
-	for i, k := range keys {
-		sorted[i] = list[k.index]
-	}
-	return sorted
 }
 
 // withoutTies returns operations that are sorted by call time with distinct call times. The same pairs
@@ -217,20 +214,20 @@ func sortedByCall(list []porcupine.Operation) []porcupine.Operation {
 // tighten leaves many equal call times, and porcupine tries those in any order. If it takes an append
 // before a read that must precede it, it tries every subset of the later reads before it turns back.
 // So among equal calls, the operation that must see the shortest log comes first.
-func withoutTies(list []porcupine.Operation) []porcupine.Operation {
+func withoutTies(list []timedMove) []porcupine.Operation {
 	longest := func(m *move) api.Offset {
 		if m.size > 0 {
 			return m.base
 		}
 		return m.most
 	}
-	out := slices.Clone(list)
+	out := operationsOf(list)
 	slices.SortStableFunc(out, func(a, b porcupine.Operation) int {
 		x, y := a.Input.(*move), b.Input.(*move)
 		return cmp.Or(cmp.Compare(a.Call, b.Call), cmp.Compare(longest(x), longest(y)), cmp.Compare(x.size, y.size))
 	})
 	for i := range out {
-		later := sort.Search(len(list), func(j int) bool { return list[j].Call > out[i].Return })
+		later := sort.Search(len(list), func(j int) bool { return list[j].call > out[i].Return })
 		out[i].Call, out[i].Return = int64(2*i), int64(2*later-1)
 	}
 	return out
@@ -238,9 +235,9 @@ func withoutTies(list []porcupine.Operation) []porcupine.Operation {
 
 // pieceLength returns how many operations of a list sorted by call time are searched next:
 // pieceSize, extended so that operations with the same call time stay together.
-func pieceLength(list []porcupine.Operation) int {
+func pieceLength(list []timedMove) int {
 	n := min(pieceSize, len(list))
-	for n < len(list) && list[n].Call == list[n-1].Call {
+	for n < len(list) && list[n].call == list[n-1].call {
 		n++
 	}
 	return n
@@ -267,51 +264,48 @@ func (p *partition) secondOpinion(raw Judgement, bounds []bound) Judgement {
 // its predecessors in this order were invoked, and before any successor returned. tighten returns
 // false if an interval becomes empty, or if a read's result matches no possible log end offset.
 // Then the history is illegal.
-func (p *partition) tighten(list []porcupine.Operation) bool {
+func (p *partition) tighten(list []timedMove) bool {
 	type entry struct {
-		low, high    rank
-		call, finish int64
+		rank rank
+		time int64
 	}
-	entries := make([]entry, len(list))
+	// calls has the highest rank of each move, and finishes the lowest.
+	calls, finishes := make([]entry, len(list)), make([]entry, len(list))
+	for i, m := range list {
+		s := p.ranksOf(&m.move)
+		if s.low > s.high {
+			return false
+		}
+		calls[i], finishes[i] = entry{s.high, m.call}, entry{s.low, m.finish}
+	}
+	byRank := func(a, b entry) int { return cmp.Or(cmp.Compare(a.rank, b.rank), cmp.Compare(a.time, b.time)) }
+	slices.SortFunc(calls, byRank)
+	slices.SortFunc(finishes, byRank)
+	for i := 1; i < len(calls); i++ {
+		calls[i].time = max(calls[i].time, calls[i-1].time)
+	}
+	for i := len(finishes) - 2; i >= 0; i-- {
+		finishes[i].time = min(finishes[i].time, finishes[i+1].time)
+	}
 	for i := range list {
-		m := list[i].Input.(*move)
-		e := entry{call: list[i].Call, finish: list[i].Return}
-		if m.size > 0 {
-			e.low, e.high = rank(2*m.base+1), rank(2*(m.base+m.size)-1)
-		} else {
-			x, _ := p.widen(m.least, m.most)
-			if e.low, e.high = x.low, x.high; e.low > e.high {
-				return false
-			}
+		m, s := &list[i], p.ranksOf(&list[i].move)
+		if below := sort.Search(len(list), func(j int) bool { return calls[j].rank >= s.low }); below > 0 {
+			m.call = max(m.call, calls[below-1].time)
 		}
-		entries[i] = e
-	}
-	byLow, byHigh := slices.Clone(entries), slices.Clone(entries)
-	slices.SortFunc(byLow, func(a, b entry) int { return cmp.Or(cmp.Compare(a.low, b.low), cmp.Compare(a.finish, b.finish)) })
-	slices.SortFunc(byHigh, func(a, b entry) int { return cmp.Or(cmp.Compare(a.high, b.high), cmp.Compare(a.call, b.call)) })
-	for i := 1; i < len(byHigh); i++ {
-		byHigh[i].call = max(byHigh[i].call, byHigh[i-1].call)
-	}
-	for i := len(byLow) - 2; i >= 0; i-- {
-		byLow[i].finish = min(byLow[i].finish, byLow[i+1].finish)
-	}
-	for i, e := range entries {
-		below, _ := slices.BinarySearchFunc(byHigh, e.low, func(b entry, r rank) int { return cmp.Compare(b.high, r) })
-		if below > 0 {
-			list[i].Call = max(list[i].Call, byHigh[below-1].call)
+		if above := sort.Search(len(list), func(j int) bool { return finishes[j].rank > s.high }); above < len(list) {
+			m.finish = min(m.finish, finishes[above].time)
 		}
-		above, _ := slices.BinarySearchFunc(byLow, e.high, func(b entry, r rank) int {
-			if b.low <= r {
-				return -1
-			}
-			return 1
-		})
-		if above < len(byLow) {
-			list[i].Return = min(list[i].Return, byLow[above].finish)
-		}
-		if list[i].Call > list[i].Return {
+		if m.call > m.finish {
 			return false
 		}
 	}
 	return true
+}
+
+func (p *partition) ranksOf(m *move) span {
+	if m.size > 0 {
+		return span{rank(2*m.base + 1), rank(2*(m.base+m.size) - 1)}
+	}
+	s, _ := p.widen(m.least, m.most)
+	return s
 }

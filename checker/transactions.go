@@ -96,7 +96,7 @@ func (p *partition) showsCommitted(o *histories.Operation) bool {
 // eachTransactionalRead visits each record of a transaction that a committed fetch returned.
 func (p *partition) eachTransactionalRead(visit func(sighting, *send)) {
 	for _, o := range p.fetches {
-		if p.showsCommitted(o) {
+		if p.transactional && p.showsCommitted(o) {
 			p.eachTransactional(o, visit)
 		}
 	}
