@@ -228,7 +228,7 @@ func (a *account) page(name string) error {
 	}
 	if hasExtension(name, ".jsonl.gz") {
 		return writeFile(name, func(w io.Writer) error {
-			packed := gzip.NewWriter(w)
+			packed, _ := gzip.NewWriterLevel(w, gzip.BestSpeed) // the level is valid
 			return errors.Join(a.history.Write(packed), packed.Close())
 		})
 	}

@@ -98,7 +98,7 @@ func (f *verifyFlags) prepare(cmd *cobra.Command) (err error) {
 	}
 	if !given("rate") {
 		const operationsPerRecord = 2.5 // about two, and a margin
-		f.config.Rate = max(1, min(f.config.Rate, int(verify.MaxOperations/operationsPerRecord/f.length.Seconds())))
+		f.config.Rate = max(1, min(f.config.Rate, int(float64(f.config.MaxOperations())/operationsPerRecord/f.length.Seconds())))
 	}
 	if err := f.prepareLoad(); err != nil {
 		return err

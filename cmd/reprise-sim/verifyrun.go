@@ -23,7 +23,7 @@ import (
 
 const (
 	// verifyMemory is the soft limit that keeps a full history under 1 GiB.
-	verifyMemory = 850 << 20
+	verifyMemory = 950 << 20
 	// hurriedCleanUp is how long deleting the topics may take after a second signal. Sessions and transactions must expire first.
 	hurriedCleanUp = 30 * time.Second
 )
@@ -150,8 +150,8 @@ func (v *verifier) test(ctx context.Context, o *verifyOutcome, s subject) (err e
 		result.Weaken(reason)
 	}
 	for _, reason := range result.LeftOut {
-		if name, _, _ := strings.Cut(reason, ":"); slices.Contains(v.workloads, name) {
-			result.Weaken("--workloads names " + name + ", which did not run")
+		if name, _, _ := strings.Cut(reason, ":"); v.local > 0 || slices.Contains(v.workloads, name) {
+			result.Weaken("asked for, but left out: " + name)
 		}
 	}
 	told := o.judge(result, v.clusterName(), s.stop())
@@ -166,7 +166,7 @@ func (v *verifier) load(interrupted context.Context, o *verifyOutcome, run *veri
 	begun := time.Now()
 	defer context.AfterFunc(interrupted, func() { v.say("Stopping: faults are undone first. A second Ctrl-C skips the final read.") })()
 	v.await(o, func() string {
-		if run.Operations() >= verify.MaxOperations {
+		if run.Operations() >= v.config.MaxOperations() {
 			cancel()
 		}
 		return fmt.Sprintf("%v of %v, %d operations, %d errors", time.Since(begun).Round(time.Second), v.length, run.Operations(), run.Errors())
@@ -186,7 +186,7 @@ func (v *verifier) load(interrupted context.Context, o *verifyOutcome, run *veri
 	case interrupted.Err() != nil:
 		shortfalls = append(shortfalls, "the load was interrupted")
 	default:
-		shortfalls = append(shortfalls, fmt.Sprintf("the load ended early, at the limit of %d operations; lower --rate, or use more and shorter --seeds", verify.MaxOperations))
+		shortfalls = append(shortfalls, fmt.Sprintf("the load ended early, at the limit of %d operations; lower --rate, or use more and shorter --seeds", v.config.MaxOperations()))
 	}
 	if len(o.Injected.Failed) > 0 {
 		shortfalls = append(shortfalls, "a fault could not be injected")

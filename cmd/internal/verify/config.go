@@ -92,6 +92,10 @@ func within(what string, n, least, most int) error {
 	return nil
 }
 
+// MaxOperations is the size of a history at which the load stops, so that run and check stay under 1 GiB.
+// The check needs more memory the longer a partition is.
+func (c *Config) MaxOperations() int { return min(720_000+100_000*c.Partitions, 1_020_000) }
+
 // pollInterval is the time between two reads of a client. All reads together are at most about as many as the writes.
 func (c *Config) pollInterval() time.Duration {
 	return max(50*time.Millisecond, interval(float64(c.Rate)/float64(10*c.Partitions)))

@@ -60,7 +60,7 @@ var promises = []Promise{{
 	},
 }, {
 	Name: Atomic, Says: "a transaction ends, and is read whole or not at all", needs: Transactions,
-	Cause:     "transaction.version below 2, a low transaction.state.log.min.isr, or unclean.leader.election.enable=true",
+	Cause:     "a loss of records, as with unclean.leader.election.enable=true; transaction.version below 2; or a low transaction.state.log.min.isr",
 	anomalies: []checker.Name{checker.G1a, checker.G1c, checker.PrecommittedRead, checker.TornTransaction, checker.Stuck},
 }, {
 	Name: Linearizable, Says: "the end of a log includes all that was acknowledged before",

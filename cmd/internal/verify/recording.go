@@ -13,9 +13,6 @@ import (
 	"github.com/reprise-mq/reprise/histories"
 )
 
-// MaxOperations is the size of a history at which the load stops, so that run and check stay under 1 GiB.
-const MaxOperations = 1_000_000
-
 // Recording gives a histories.Recorder a lock and a monotonic clock. An invocation is recorded before its
 // request is sent, and a completion after its answer, so a delay can only make the history more lenient.
 type Recording struct {

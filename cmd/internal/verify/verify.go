@@ -106,13 +106,15 @@ func (r *Run) Finish(ctx context.Context) *Result {
 	defer cancel()
 	context.AfterFunc(ctx, r.cancel)
 	r.stopLoad()
-	r.workers.Wait()
+	r.awaitWorkers(r.config.RecoveryTime / 2)
 	unread := r.readFinally()
 	r.cancel()
+	r.workers.Wait()
 
 	result := &Result{LeftOut: r.leftOut, Promises: r.promises()}
 	r.allowUnpromised(result.Promises)
 	result.History = r.End()
+	result.History.Events = slices.Clone(result.History.Events) // frees the spare capacity for the checker
 	least := checker.Thresholds{Acknowledged: 1, FinalRead: unread == nil} // else one reason stands for all partitions
 	result.Report = checker.Check(result.History, nil, checker.Options{Thresholds: least})
 	if unread != nil && errors.Is(ctx.Err(), context.Canceled) {
@@ -122,6 +124,16 @@ func (r *Run) Finish(ctx context.Context) *Result {
 	}
 	r.judgePromises(result)
 	return result
+}
+
+// awaitWorkers has a limit, so that one partition without a leader does not keep the others from being read.
+func (r *Run) awaitWorkers(limit time.Duration) {
+	ctx, ended := context.WithTimeout(r.alive, limit)
+	go func() {
+		r.workers.Wait()
+		ended()
+	}()
+	<-ctx.Done()
 }
 
 // Weaken adds a reason for which the run proves too little to pass.
@@ -185,7 +197,7 @@ func (r *Run) own(closeClient func(), err error) (closeNow func()) {
 func (r *Run) repeat(interval time.Duration, step func() bool) {
 	ticker := time.NewTicker(interval)
 	defer ticker.Stop()
-	for r.load.Err() == nil && r.Operations() < MaxOperations && step() {
+	for r.load.Err() == nil && r.Operations() < r.config.MaxOperations() && step() {
 		select {
 		case <-ticker.C:
 		case <-r.load.Done():
