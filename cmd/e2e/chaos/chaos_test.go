@@ -60,7 +60,7 @@ func newChaos(t *testing.T, producers, partitions int) *chaos {
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { _ = kafka.Close(false) }) // only a removal can fail
+	t.Cleanup(func() { _ = kafka.Close(false) })          // only a removal can fail
 	for _, group := range []string{"group", "pipeline"} { // or a short run may be too weak to pass
 		c.Await("a commit of the "+group, func() error {
 			if offsets, err := c.Client.FetchOffsets(t.Context(), kafka.Prefix()+"-"+group); len(offsets) == 0 {

@@ -114,7 +114,7 @@ func (r *Run) Finish(ctx context.Context) *Result {
 	result := &Result{LeftOut: r.leftOut, Promises: r.promises()}
 	r.allowUnpromised(result.Promises)
 	result.History = r.End()
-	result.History.Events = slices.Clone(result.History.Events) // frees the spare capacity for the checker
+	result.History.Events = slices.Clone(result.History.Events)            // frees the spare capacity for the checker
 	least := checker.Thresholds{Acknowledged: 1, FinalRead: unread == nil} // else one reason stands for all partitions
 	result.Report = checker.Check(result.History, nil, checker.Options{Thresholds: least})
 	if unread != nil && errors.Is(ctx.Err(), context.Canceled) {
