@@ -12929,7 +12929,7 @@ func (*AlterCredentialResponse) Descriptor() ([]byte, []int) {
 // SaslRequest is one step of a login on the link that it comes by.
 type SaslRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// "SCRAM-SHA-256", "SCRAM-SHA-512" or "PLAIN". Only the first step needs it.
+	// "SCRAM-SHA-256", "SCRAM-SHA-512", "PLAIN" or "OAUTHBEARER". Only the first step needs it.
 	Mechanism     string `protobuf:"bytes,1,opt,name=mechanism,proto3" json:"mechanism,omitempty"`
 	Data          []byte `protobuf:"bytes,2,opt,name=data,proto3" json:"data,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -12984,7 +12984,9 @@ type SaslResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Data  []byte                 `protobuf:"bytes,1,opt,name=data,proto3" json:"data,omitempty"`
 	// The client is authenticated, and no step follows.
-	Done          bool `protobuf:"varint,2,opt,name=done,proto3" json:"done,omitempty"`
+	Done bool `protobuf:"varint,2,opt,name=done,proto3" json:"done,omitempty"`
+	// With done: how long the login lasts unless the client repeats it. 0 means no limit.
+	LifetimeMs    int64 `protobuf:"varint,800,opt,name=lifetime_ms,json=lifetimeMs,proto3" json:"lifetime_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -13031,6 +13033,13 @@ func (x *SaslResponse) GetDone() bool {
 		return x.Done
 	}
 	return false
+}
+
+func (x *SaslResponse) GetLifetimeMs() int64 {
+	if x != nil {
+		return x.LifetimeMs
+	}
+	return 0
 }
 
 // AuthorizeRequest asks what its sender may do with some resources, which need not exist.
@@ -15887,10 +15896,12 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\x17AlterCredentialResponse\"?\n" +
 	"\vSaslRequest\x12\x1c\n" +
 	"\tmechanism\x18\x01 \x01(\tR\tmechanism\x12\x12\n" +
-	"\x04data\x18\x02 \x01(\fR\x04data\"6\n" +
+	"\x04data\x18\x02 \x01(\fR\x04data\"X\n" +
 	"\fSaslResponse\x12\x12\n" +
 	"\x04data\x18\x01 \x01(\fR\x04data\x12\x12\n" +
-	"\x04done\x18\x02 \x01(\bR\x04done\"\x9f\x01\n" +
+	"\x04done\x18\x02 \x01(\bR\x04done\x12 \n" +
+	"\vlifetime_ms\x18\xa0\x06 \x01(\x03R\n" +
+	"lifetimeMs\"\x9f\x01\n" +
 	"\x10AuthorizeRequest\x128\n" +
 	"\bresource\x18\x01 \x01(\x0e2\x1c.reprise.api.v1.Acl.ResourceR\bresource\x12\x14\n" +
 	"\x05names\x18\x02 \x03(\tR\x05names\x12;\n" +
