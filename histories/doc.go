@@ -165,6 +165,25 @@
 //	{"index":39,"time":10800,"process":3,"kind":"invoke","op":"produce","topic":"t3","partition":0,"values":[22,23],"acks":"all","keys":[1,2],"tombstones":[23]}
 //	{"index":40,"time":10900,"process":3,"kind":"ok","op":"produce","offset":0,"log_start":0}
 //
+// Share groups: an acquire returns records, each with the broker's count of its deliveries. One whose
+// answer is lost ends with info, because it may have used up a delivery. An acknowledge accepts, releases,
+// rejects or renews offsets. "member" names a share session, so a client takes a new number when it
+// reconnects. "term" is optional: the node confirmed that it leads in this term, after the invocation
+// and before it got the request. After a reset_share, any record may come again or be skipped.
+//
+// The share note has the group's limit on deliveries, and the nanoseconds that a lock lasts. Both are
+// optional, and several notes give a range. Locks are judged only with "lock" and "term". The drained note says
+// that a group which began at the log start has nothing left to deliver below an offset.
+//
+//	{"index":41,"time":11000,"process":-1,"kind":"note","op":"share","group":"q","delivery_limit":5,"lock":30000}
+//	{"index":42,"time":11100,"process":8,"kind":"invoke","op":"acquire","group":"q","member":1,"topic":"t0","partition":2,"isolation":"read_uncommitted"}
+//	{"index":43,"time":11200,"process":8,"kind":"ok","op":"acquire","records":[[34,17],[35,18]],"deliveries":[2,1],"term":7}
+//	{"index":44,"time":11300,"process":8,"kind":"invoke","op":"acknowledge","group":"q","member":1,"topic":"t0","partition":2,"offsets":[[34,"accept"],[35,"release"]]}
+//	{"index":45,"time":11400,"process":8,"kind":"ok","op":"acknowledge","term":7}
+//	{"index":46,"time":11500,"process":-1,"kind":"note","op":"drained","group":"q","topic":"t0","partition":2,"offset":35}
+//	{"index":47,"time":11600,"process":5,"kind":"invoke","op":"reset_share","group":"q","topic":"t0","partition":2}
+//	{"index":48,"time":11700,"process":5,"kind":"ok","op":"reset_share"}
+//
 // # Jepsen
 //
 // The function Read also accepts histories in EDN, from WriteEDN or from Jepsen's kafka workload.
@@ -172,7 +191,7 @@
 // example of each. A translated history ends with this note. Its offsets may have gaps, its values
 // are unique only within a partition, and somebody must read every acknowledged record.
 //
-//	{"index":41,"time":10900,"process":-1,"kind":"note","op":"jepsen"}
+//	{"index":49,"time":11700,"process":-1,"kind":"note","op":"jepsen"}
 //
 // # Payload
 //

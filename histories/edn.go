@@ -147,7 +147,7 @@ func (w *ednWriter) appendField(f field, e *Event) {
 // inValue reports whether WriteEDN puts the named field inside Jepsen's :value rather than under a
 // key of its own. That holds for a produce's values and offset, and for a fetch's records.
 func inValue(e *Event, field string) bool {
-	return field == values.name || field == records.name || field == found.name && e.Op == Produce && e.Kind == Ok
+	return field == values.name || field == records.name && e.Op == Fetch || field == found.name && e.Op == Produce && e.Kind == Ok
 }
 
 func ednFunction(op Op) string {

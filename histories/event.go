@@ -70,7 +70,7 @@ func (k Kind) String() string { return name(kindNames[:], int(k)) }
 // Fault.
 type Op uint8
 
-// Values of Op. Those from Fault to Retention, and from Jepsen on, are for standalone events (Note).
+// Values of Op. Those from Fault to Retention, and from Jepsen to Drained, are for standalone events (Note).
 const (
 	Produce Op = iota
 	Fetch
@@ -106,9 +106,19 @@ const (
 	OpenTransactions
 	// Allowed: the cluster does not promise to avoid the anomaly Note.Name, in one topic or in all.
 	Allowed
+	// Share gives the settings of a share group.
+	Share
+	// Drained: a share group has nothing left to deliver below an offset.
+	Drained
+	// Acquire takes records of a partition for a member of a share group, and locks them.
+	Acquire
+	// Acknowledge says what has become of acquired records.
+	Acknowledge
+	// ResetShare moves a share group's start in a partition, or deletes its state there.
+	ResetShare
 )
 
-func (o Op) isNote() bool { return Fault <= o && o <= Retention || o >= Jepsen }
+func (o Op) isNote() bool { return Fault <= o && o <= Retention || Jepsen <= o && o <= Drained }
 
 var opNames = [...]string{
 	Produce: "produce", Fetch: "fetch", ListOffsets: "list_offsets", DeleteRecords: "delete_records",
@@ -116,7 +126,7 @@ var opNames = [...]string{
 	Commit: "commit", FetchOffset: "fetch_offset",
 	Fault: "fault", Leader: "leader", Assigned: "assigned", Processed: "processed", Revoked: "revoked", Lost: "lost",
 	Retention: "retention", EndTxn: "end_txn", Jepsen: "jepsen", Compaction: "compaction", OpenTransactions: "open_transactions",
-	Allowed: "allowed",
+	Allowed: "allowed", Share: "share", Drained: "drained", Acquire: "acquire", Acknowledge: "acknowledge", ResetShare: "reset_share",
 }
 
 // String returns the operation's name as it is written in a history.
@@ -188,10 +198,11 @@ type Call struct {
 	// Final: the operation is part of the full read at the end of the run.
 	Final bool
 	// Group is the consumer group of a Commit or FetchOffset, or of a Fetch by a member. Member is
-	// the member's id, or 0 for a client outside the group.
+	// the member's id, or 0 for a client outside the group. In a share group, it names one share session.
 	Group  string
 	Member uint64
-	// Offsets are the offsets that a Commit sets. All are committed, or none.
+	// Offsets are the offsets that a Commit sets. All are committed, or none. In an Acknowledge
+	// they are records of the call's partition, and have only Offset and Ack.
 	Offsets []GroupOffset
 	// Txn is the transaction of a Produce, Fetch, Commit or EndTxn, or 0.
 	Txn Txn
@@ -199,7 +210,7 @@ type Call struct {
 	Commit bool
 	// From[i] is the input from which a Produce made Values[i]. From is nil if there are no inputs.
 	From []Value
-	// Isolation says what a Fetch or ListOffsets sees of transactions.
+	// Isolation says what a Fetch, ListOffsets or Acquire sees of transactions.
 	Isolation api.Isolation
 	// Keys[i] is the key of Values[i]. Keys is nil if no record has a key.
 	Keys []Key
@@ -207,10 +218,12 @@ type Call struct {
 	Tombstones []Value
 }
 
-// GroupOffset is a group's committed offset in a partition: the next record to read.
+// GroupOffset is a group's committed offset in a partition: the next record to read. In an
+// Acknowledge, it is one record.
 type GroupOffset struct {
 	Topic     string
 	Partition api.Partition
+	Ack       Ack
 	Offset    api.Offset
 }
 
@@ -223,7 +236,7 @@ type Answer struct {
 	// After a Produce, Time is the one that the broker gave all records, or 0.
 	Found bool
 	Time  int64
-	// Records are what a Fetch returned, in the order of their offsets.
+	// Records are what a Fetch or Acquire returned, in the order of their offsets.
 	Records []Record
 	// HighWatermark is the partition's high watermark in the answer to a Fetch, or NoOffset.
 	HighWatermark api.Offset
@@ -233,6 +246,9 @@ type Answer struct {
 	// Producer and Epoch are the result of an InitProducer.
 	Producer api.ProducerID
 	Epoch    api.Epoch
+	// Term is the term in which the node led when it was sent an Acquire or Acknowledge, or 0 if the
+	// client does not know. It has 32 bits, as a leader epoch does.
+	Term int32
 	// Stable is the last stable offset, if a Fetch was told one beside the high watermark.
 	Stable *api.Offset
 	// Next is where the reader goes on, if a Fetch ended with offsets that have no record for it.
@@ -246,6 +262,8 @@ type Record struct {
 	Value  Value
 	// Corrupt: the payload failed its checksum, so Value may be wrong.
 	Corrupt bool
+	// Deliveries is the broker's count in the answer to an Acquire, from 1 on.
+	Deliveries int16
 }
 
 // Note is an event that no client saw, such as a fault.
@@ -262,16 +280,20 @@ type Note struct {
 	Partition api.Partition
 	Term      api.Term
 	Node      api.NodeID
-	// Group and Member are set for Assigned, Processed, Revoked and Lost.
+	// Group and Member are set for Assigned, Processed, Revoked and Lost. Share and Drained have a Group.
 	Group  string
 	Member uint64
 	// Offset is where the member begins to read (Assigned), or one past the last processed record
-	// (Processed).
+	// (Processed, Drained).
 	Offset api.Offset
 	// Committed is true if an Assigned member begins at the group's committed offset.
 	Committed bool
 	// DeleteRetention is how long Compaction keeps a tombstone at least.
 	DeleteRetention Time
+	// DeliveryLimit and Lock are the settings of a Share note: how often a record is delivered at most, and
+	// how long a lock lasts at least. The checker does not judge by one that is 0.
+	DeliveryLimit int16
+	Lock          Time
 }
 
 // name gives the name of the i-th value of an enumeration.

@@ -80,6 +80,9 @@ var calls = [...][]field{
 	Commit:        {group, member, reached, optional(txn)},
 	FetchOffset:   {group, topic, partition},
 	EndTxn:        {txn, decision},
+	Acquire:       {group, session, topic, partition, isolation},
+	Acknowledge:   {group, session, topic, partition, acknowledgements},
+	ResetShare:    {group, topic, partition},
 }
 
 // Fields of an answer.
@@ -109,6 +112,9 @@ var answers = [...][]field{
 	Commit:        {},
 	FetchOffset:   {committed},
 	EndTxn:        {},
+	Acquire:       {records, deliveries, leaderTerm},
+	Acknowledge:   {leaderTerm},
+	ResetShare:    {},
 }
 
 // code is the JSON field with the error code of an operation that failed (Fail) or whose outcome is
@@ -145,6 +151,8 @@ var (
 		Retention:  {ledTopic},
 		Allowed:    {faultName, ledTopic},
 		Compaction: {ledTopic, tombstoneTime},
+		Share:      {noteGroup, deliveryLimit, lockTime},
+		Drained:    {noteGroup, noteTopic, notePartition, noteOffset},
 		Jepsen:     {optional(target)}, OpenTransactions: {},
 	}
 	failedFetch   = append([]field{code}, answers[Fetch]...)
@@ -402,7 +410,7 @@ func getRecords(raw []byte, e *Event) error {
 		if errors.Join(err, err2) != nil {
 			return bad()
 		}
-		e.Answer.Records = append(e.Answer.Records, Record{api.Offset(offset), Value(value), len(parts) == 3})
+		e.Answer.Records = append(e.Answer.Records, Record{Offset: api.Offset(offset), Value: Value(value), Corrupt: len(parts) == 3})
 	}
 	return nil
 }
