@@ -9165,7 +9165,11 @@ type GroupOffset struct {
 	Offset   int64  `protobuf:"varint,2,opt,name=offset,proto3" json:"offset,omitempty"`
 	Metadata string `protobuf:"bytes,3,opt,name=metadata,proto3" json:"metadata,omitempty"`
 	// The leader epoch that a Kafka client has committed with the offset.
-	LeaderEpoch   *int32 `protobuf:"varint,110,opt,name=leader_epoch,json=leaderEpoch,proto3,oneof" json:"leader_epoch,omitempty"`
+	LeaderEpoch *int32 `protobuf:"varint,110,opt,name=leader_epoch,json=leaderEpoch,proto3,oneof" json:"leader_epoch,omitempty"`
+	// Of a share, in answers: how many offsets from the start offset on are not finished.
+	Lag int64 `protobuf:"varint,730,opt,name=lag,proto3" json:"lag,omitempty"`
+	// Of a share, in answers: the partition's leader has not answered, so offset and lag are unknown.
+	Unavailable   bool `protobuf:"varint,731,opt,name=unavailable,proto3" json:"unavailable,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -9226,6 +9230,20 @@ func (x *GroupOffset) GetLeaderEpoch() int32 {
 		return *x.LeaderEpoch
 	}
 	return 0
+}
+
+func (x *GroupOffset) GetLag() int64 {
+	if x != nil {
+		return x.Lag
+	}
+	return 0
+}
+
+func (x *GroupOffset) GetUnavailable() bool {
+	if x != nil {
+		return x.Unavailable
+	}
+	return false
 }
 
 // CommitOffsetsRequest commits all of its offsets, or none. Member 0 is nobody: that is
@@ -9393,7 +9411,10 @@ type FetchOffsetsRequest struct {
 	// The sender, if it is a member by KIP-848. A former member is refused.
 	Kafka *KafkaMember `protobuf:"bytes,110,opt,name=kafka,proto3" json:"kafka,omitempty"`
 	// Do not wait for the transactions that have staged offsets, but list their partitions.
-	ListStaged    bool `protobuf:"varint,170,opt,name=list_staged,json=listStaged,proto3" json:"list_staged,omitempty"`
+	ListStaged bool `protobuf:"varint,170,opt,name=list_staged,json=listStaged,proto3" json:"list_staged,omitempty"`
+	// The group is a share group, and the answer has the start offsets of its shares. Send it only to a
+	// cluster of level 11 or higher: older releases ignore it.
+	Share         bool `protobuf:"varint,730,opt,name=share,proto3" json:"share,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -9463,6 +9484,13 @@ func (x *FetchOffsetsRequest) GetListStaged() bool {
 	return false
 }
 
+func (x *FetchOffsetsRequest) GetShare() bool {
+	if x != nil {
+		return x.Share
+	}
+	return false
+}
+
 type FetchOffsetsResponse struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Offsets []*GroupOffset         `protobuf:"bytes,1,rep,name=offsets,proto3" json:"offsets,omitempty"`
@@ -9518,10 +9546,13 @@ func (x *FetchOffsetsResponse) GetStaged() []*GroupPartition {
 
 // ResetOffsetsRequest sets offsets of a group that has no members.
 type ResetOffsetsRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Shard         *TopicRef              `protobuf:"bytes,1,opt,name=shard,proto3" json:"shard,omitempty"`
-	Group         string                 `protobuf:"bytes,2,opt,name=group,proto3" json:"group,omitempty"`
-	Offsets       []*GroupOffset         `protobuf:"bytes,3,rep,name=offsets,proto3" json:"offsets,omitempty"`
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Shard   *TopicRef              `protobuf:"bytes,1,opt,name=shard,proto3" json:"shard,omitempty"`
+	Group   string                 `protobuf:"bytes,2,opt,name=group,proto3" json:"group,omitempty"`
+	Offsets []*GroupOffset         `protobuf:"bytes,3,rep,name=offsets,proto3" json:"offsets,omitempty"`
+	// As in FetchOffsetsRequest. The share group is created if need be, and forgets its records in flight
+	// in these partitions. The answer waits for their leaders; after a timeout the reset goes on.
+	Share         bool `protobuf:"varint,730,opt,name=share,proto3" json:"share,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -9575,6 +9606,13 @@ func (x *ResetOffsetsRequest) GetOffsets() []*GroupOffset {
 		return x.Offsets
 	}
 	return nil
+}
+
+func (x *ResetOffsetsRequest) GetShare() bool {
+	if x != nil {
+		return x.Share
+	}
+	return false
 }
 
 type ResetOffsetsResponse struct {
@@ -10124,7 +10162,9 @@ type GroupMode struct {
 	Protocol string `protobuf:"bytes,3,opt,name=protocol,proto3" json:"protocol,omitempty"`
 	// As Kafka names it: Empty or Stable; in a classic group PreparingRebalance or
 	// CompletingRebalance; in others Assigning or Reconciling.
-	State         string `protobuf:"bytes,4,opt,name=state,proto3" json:"state,omitempty"`
+	State string `protobuf:"bytes,4,opt,name=state,proto3" json:"state,omitempty"`
+	// It is a share group (KIP-932). Its members may have the same partitions, and it commits no offsets.
+	Share         bool `protobuf:"varint,730,opt,name=share,proto3" json:"share,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -10185,6 +10225,13 @@ func (x *GroupMode) GetState() string {
 		return x.State
 	}
 	return ""
+}
+
+func (x *GroupMode) GetShare() bool {
+	if x != nil {
+		return x.Share
+	}
+	return false
 }
 
 // KafkaMember is how a Kafka client identifies itself to its group.
@@ -10890,12 +10937,15 @@ type ConsumerBeatRequest struct {
 	// Epoch 0 joins, and -1 leaves. With -2 a static member leaves its partitions to its next client.
 	Member *KafkaMember `protobuf:"bytes,3,opt,name=member,proto3" json:"member,omitempty"`
 	// Counts only in a join.
-	Client        *KafkaClient                 `protobuf:"bytes,4,opt,name=client,proto3" json:"client,omitempty"`
-	RebalanceMs   int32                        `protobuf:"varint,5,opt,name=rebalance_ms,json=rebalanceMs,proto3" json:"rebalance_ms,omitempty"`
-	Assignor      *Assignor                    `protobuf:"varint,6,opt,name=assignor,proto3,enum=reprise.api.v1.Assignor,oneof" json:"assignor,omitempty"`
-	Names         *ConsumerBeatRequest_Names   `protobuf:"bytes,7,opt,name=names,proto3" json:"names,omitempty"`
-	Pattern       *ConsumerBeatRequest_Pattern `protobuf:"bytes,8,opt,name=pattern,proto3" json:"pattern,omitempty"`
-	Owned         *ConsumerBeatRequest_Owned   `protobuf:"bytes,9,opt,name=owned,proto3" json:"owned,omitempty"`
+	Client      *KafkaClient                 `protobuf:"bytes,4,opt,name=client,proto3" json:"client,omitempty"`
+	RebalanceMs int32                        `protobuf:"varint,5,opt,name=rebalance_ms,json=rebalanceMs,proto3" json:"rebalance_ms,omitempty"`
+	Assignor    *Assignor                    `protobuf:"varint,6,opt,name=assignor,proto3,enum=reprise.api.v1.Assignor,oneof" json:"assignor,omitempty"`
+	Names       *ConsumerBeatRequest_Names   `protobuf:"bytes,7,opt,name=names,proto3" json:"names,omitempty"`
+	Pattern     *ConsumerBeatRequest_Pattern `protobuf:"bytes,8,opt,name=pattern,proto3" json:"pattern,omitempty"`
+	Owned       *ConsumerBeatRequest_Owned   `protobuf:"bytes,9,opt,name=owned,proto3" json:"owned,omitempty"`
+	// It is a ShareGroupHeartbeat (KIP-932), which needs cluster level 11. Only the member's id and epoch,
+	// the client and the names count.
+	Share         bool `protobuf:"varint,730,opt,name=share,proto3" json:"share,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -10991,6 +11041,13 @@ func (x *ConsumerBeatRequest) GetOwned() *ConsumerBeatRequest_Owned {
 		return x.Owned
 	}
 	return nil
+}
+
+func (x *ConsumerBeatRequest) GetShare() bool {
+	if x != nil {
+		return x.Share
+	}
+	return false
 }
 
 type ConsumerBeatResponse struct {
@@ -11176,7 +11233,10 @@ type DeleteOffsetsRequest struct {
 	Shard *TopicRef              `protobuf:"bytes,1,opt,name=shard,proto3" json:"shard,omitempty"`
 	Group string                 `protobuf:"bytes,2,opt,name=group,proto3" json:"group,omitempty"`
 	// With the names of their topics.
-	Partitions    []*GroupPartition `protobuf:"bytes,3,rep,name=partitions,proto3" json:"partitions,omitempty"`
+	Partitions []*GroupPartition `protobuf:"bytes,3,rep,name=partitions,proto3" json:"partitions,omitempty"`
+	// As in FetchOffsetsRequest. The share group must have no members, and loses its shares in all
+	// partitions of these topics.
+	Share         bool `protobuf:"varint,730,opt,name=share,proto3" json:"share,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -11232,10 +11292,19 @@ func (x *DeleteOffsetsRequest) GetPartitions() []*GroupPartition {
 	return nil
 }
 
+func (x *DeleteOffsetsRequest) GetShare() bool {
+	if x != nil {
+		return x.Share
+	}
+	return false
+}
+
 type DeleteOffsetsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The ids of the topics whose offsets stay, ascending.
-	Subscribed    []uint64 `protobuf:"varint,1,rep,packed,name=subscribed,proto3" json:"subscribed,omitempty"`
+	Subscribed []uint64 `protobuf:"varint,1,rep,packed,name=subscribed,proto3" json:"subscribed,omitempty"`
+	// Of a share group: the ids of the topics that it had never used, ascending.
+	Unused        []uint64 `protobuf:"varint,730,rep,packed,name=unused,proto3" json:"unused,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -11273,6 +11342,13 @@ func (*DeleteOffsetsResponse) Descriptor() ([]byte, []int) {
 func (x *DeleteOffsetsResponse) GetSubscribed() []uint64 {
 	if x != nil {
 		return x.Subscribed
+	}
+	return nil
+}
+
+func (x *DeleteOffsetsResponse) GetUnused() []uint64 {
+	if x != nil {
+		return x.Unused
 	}
 	return nil
 }
@@ -15579,12 +15655,14 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\x05shard\x18\x01 \x01(\v2\x18.reprise.api.v1.TopicRefR\x05shard\x12\x14\n" +
 	"\x05group\x18\x02 \x01(\tR\x05group\x12\x16\n" +
 	"\x06member\x18\x03 \x01(\x04R\x06member\"\x14\n" +
-	"\x12LeaveGroupResponse\"\xb8\x01\n" +
+	"\x12LeaveGroupResponse\"\xee\x01\n" +
 	"\vGroupOffset\x12<\n" +
 	"\tpartition\x18\x01 \x01(\v2\x1e.reprise.api.v1.GroupPartitionR\tpartition\x12\x16\n" +
 	"\x06offset\x18\x02 \x01(\x03R\x06offset\x12\x1a\n" +
 	"\bmetadata\x18\x03 \x01(\tR\bmetadata\x12&\n" +
-	"\fleader_epoch\x18n \x01(\x05H\x00R\vleaderEpoch\x88\x01\x01B\x0f\n" +
+	"\fleader_epoch\x18n \x01(\x05H\x00R\vleaderEpoch\x88\x01\x01\x12\x11\n" +
+	"\x03lag\x18\xda\x05 \x01(\x03R\x03lag\x12!\n" +
+	"\vunavailable\x18\xdb\x05 \x01(\bR\vunavailableB\x0f\n" +
 	"\r_leader_epoch\"\xe9\x02\n" +
 	"\x14CommitOffsetsRequest\x12.\n" +
 	"\x05shard\x18\x01 \x01(\v2\x18.reprise.api.v1.TopicRefR\x05shard\x12\x14\n" +
@@ -15598,7 +15676,7 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\n" +
 	"transactor\x18\xaa\x01 \x01(\v2\x1a.reprise.api.v1.TransactorR\n" +
 	"transactor\"\x17\n" +
-	"\x15CommitOffsetsResponse\"\xf0\x01\n" +
+	"\x15CommitOffsetsResponse\"\x87\x02\n" +
 	"\x13FetchOffsetsRequest\x12.\n" +
 	"\x05shard\x18\x01 \x01(\v2\x18.reprise.api.v1.TopicRefR\x05shard\x12\x14\n" +
 	"\x05group\x18\x02 \x01(\tR\x05group\x12>\n" +
@@ -15607,14 +15685,16 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"partitions\x121\n" +
 	"\x05kafka\x18n \x01(\v2\x1b.reprise.api.v1.KafkaMemberR\x05kafka\x12 \n" +
 	"\vlist_staged\x18\xaa\x01 \x01(\bR\n" +
-	"listStaged\"\x86\x01\n" +
+	"listStaged\x12\x15\n" +
+	"\x05share\x18\xda\x05 \x01(\bR\x05share\"\x86\x01\n" +
 	"\x14FetchOffsetsResponse\x125\n" +
 	"\aoffsets\x18\x01 \x03(\v2\x1b.reprise.api.v1.GroupOffsetR\aoffsets\x127\n" +
-	"\x06staged\x18\xaa\x01 \x03(\v2\x1e.reprise.api.v1.GroupPartitionR\x06staged\"\x92\x01\n" +
+	"\x06staged\x18\xaa\x01 \x03(\v2\x1e.reprise.api.v1.GroupPartitionR\x06staged\"\xa9\x01\n" +
 	"\x13ResetOffsetsRequest\x12.\n" +
 	"\x05shard\x18\x01 \x01(\v2\x18.reprise.api.v1.TopicRefR\x05shard\x12\x14\n" +
 	"\x05group\x18\x02 \x01(\tR\x05group\x125\n" +
-	"\aoffsets\x18\x03 \x03(\v2\x1b.reprise.api.v1.GroupOffsetR\aoffsets\"\x16\n" +
+	"\aoffsets\x18\x03 \x03(\v2\x1b.reprise.api.v1.GroupOffsetR\aoffsets\x12\x15\n" +
+	"\x05share\x18\xda\x05 \x01(\bR\x05share\"\x16\n" +
 	"\x14ResetOffsetsResponse\"Z\n" +
 	"\x12DeleteGroupRequest\x12.\n" +
 	"\x05shard\x18\x01 \x01(\v2\x18.reprise.api.v1.TopicRefR\x05shard\x12\x14\n" +
@@ -15653,12 +15733,13 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\n" +
 	"generation\x18\x03 \x01(\x04R\n" +
 	"generation\x12-\n" +
-	"\x04mode\x18n \x01(\v2\x19.reprise.api.v1.GroupModeR\x04mode\"|\n" +
+	"\x04mode\x18n \x01(\v2\x19.reprise.api.v1.GroupModeR\x04mode\"\x93\x01\n" +
 	"\tGroupMode\x12\x18\n" +
 	"\aclassic\x18\x01 \x01(\bR\aclassic\x12#\n" +
 	"\rprotocol_type\x18\x02 \x01(\tR\fprotocolType\x12\x1a\n" +
 	"\bprotocol\x18\x03 \x01(\tR\bprotocol\x12\x14\n" +
-	"\x05state\x18\x04 \x01(\tR\x05state\"Y\n" +
+	"\x05state\x18\x04 \x01(\tR\x05state\x12\x15\n" +
+	"\x05share\x18\xda\x05 \x01(\bR\x05share\"Y\n" +
 	"\vKafkaMember\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1a\n" +
 	"\binstance\x18\x02 \x01(\tR\binstance\x12\x1e\n" +
@@ -15722,7 +15803,7 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\x05shard\x18\x01 \x01(\v2\x18.reprise.api.v1.TopicRefR\x05shard\x12\x14\n" +
 	"\x05group\x18\x02 \x01(\tR\x05group\x123\n" +
 	"\x06member\x18\x03 \x01(\v2\x1b.reprise.api.v1.KafkaMemberR\x06member\"\x15\n" +
-	"\x13ClassicBeatResponse\"\x9a\x05\n" +
+	"\x13ClassicBeatResponse\"\xb1\x05\n" +
 	"\x13ConsumerBeatRequest\x12.\n" +
 	"\x05shard\x18\x01 \x01(\v2\x18.reprise.api.v1.TopicRefR\x05shard\x12\x14\n" +
 	"\x05group\x18\x02 \x01(\tR\x05group\x123\n" +
@@ -15732,7 +15813,8 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\bassignor\x18\x06 \x01(\x0e2\x18.reprise.api.v1.AssignorH\x00R\bassignor\x88\x01\x01\x12?\n" +
 	"\x05names\x18\a \x01(\v2).reprise.api.v1.ConsumerBeatRequest.NamesR\x05names\x12E\n" +
 	"\apattern\x18\b \x01(\v2+.reprise.api.v1.ConsumerBeatRequest.PatternR\apattern\x12?\n" +
-	"\x05owned\x18\t \x01(\v2).reprise.api.v1.ConsumerBeatRequest.OwnedR\x05owned\x1a\x1f\n" +
+	"\x05owned\x18\t \x01(\v2).reprise.api.v1.ConsumerBeatRequest.OwnedR\x05owned\x12\x15\n" +
+	"\x05share\x18\xda\x05 \x01(\bR\x05share\x1a\x1f\n" +
 	"\x05Names\x12\x16\n" +
 	"\x06topics\x18\x01 \x03(\tR\x06topics\x1a5\n" +
 	"\aPattern\x12\x12\n" +
@@ -15753,17 +15835,19 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\x05group\x18\x02 \x01(\tR\x05group\x125\n" +
 	"\amembers\x18\x03 \x03(\v2\x1b.reprise.api.v1.KafkaMemberR\amembers\"C\n" +
 	"\x15RemoveMembersResponse\x12*\n" +
-	"\x05codes\x18\x01 \x03(\x0e2\x14.reprise.api.v1.CodeR\x05codes\"\x9c\x01\n" +
+	"\x05codes\x18\x01 \x03(\x0e2\x14.reprise.api.v1.CodeR\x05codes\"\xb3\x01\n" +
 	"\x14DeleteOffsetsRequest\x12.\n" +
 	"\x05shard\x18\x01 \x01(\v2\x18.reprise.api.v1.TopicRefR\x05shard\x12\x14\n" +
 	"\x05group\x18\x02 \x01(\tR\x05group\x12>\n" +
 	"\n" +
 	"partitions\x18\x03 \x03(\v2\x1e.reprise.api.v1.GroupPartitionR\n" +
-	"partitions\"7\n" +
+	"partitions\x12\x15\n" +
+	"\x05share\x18\xda\x05 \x01(\bR\x05share\"P\n" +
 	"\x15DeleteOffsetsResponse\x12\x1e\n" +
 	"\n" +
 	"subscribed\x18\x01 \x03(\x04R\n" +
-	"subscribed\"\x8a\x01\n" +
+	"subscribed\x12\x17\n" +
+	"\x06unused\x18\xda\x05 \x03(\x04R\x06unused\"\x8a\x01\n" +
 	"\n" +
 	"Transactor\x12)\n" +
 	"\x10transactional_id\x18\x01 \x01(\tR\x0ftransactionalId\x12\x1f\n" +
