@@ -3533,8 +3533,11 @@ type Error struct {
 	// With NOT_LEADER, where known: who leads, and where it is reached.
 	LeaderId      uint64 `protobuf:"varint,3,opt,name=leader_id,json=leaderId,proto3" json:"leader_id,omitempty"`
 	LeaderAddress string `protobuf:"bytes,4,opt,name=leader_address,json=leaderAddress,proto3" json:"leader_address,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	// With INVALID_RECORD or INVALID_TIMESTAMP: the indexes in the batch of the records that lack a key,
+	// or whose timestamps the topic refuses. Only the first 10,000 are listed.
+	RefusedRecords []int32 `protobuf:"varint,780,rep,packed,name=refused_records,json=refusedRecords,proto3" json:"refused_records,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *Error) Reset() {
@@ -3593,6 +3596,13 @@ func (x *Error) GetLeaderAddress() string {
 		return x.LeaderAddress
 	}
 	return ""
+}
+
+func (x *Error) GetRefusedRecords() []int32 {
+	if x != nil {
+		return x.RefusedRecords
+	}
+	return nil
 }
 
 // TopicRef names a topic by name, by id, or by both. An id names one
@@ -3657,7 +3667,10 @@ type MetadataRequest struct {
 	// to the leader of the meta group); otherwise from what the node knows.
 	Linearizable bool `protobuf:"varint,2,opt,name=linearizable,proto3" json:"linearizable,omitempty"`
 	// An empty list of topics means none: the answer has only the nodes.
-	OnlyNamed     bool `protobuf:"varint,100,opt,name=only_named,json=onlyNamed,proto3" json:"only_named,omitempty"`
+	OnlyNamed bool `protobuf:"varint,100,opt,name=only_named,json=onlyNamed,proto3" json:"only_named,omitempty"`
+	// With only_named: the id of a further topic. It is left out without an error if it does not exist, or
+	// if the client may not see it.
+	TopicId       uint64 `protobuf:"varint,780,opt,name=topic_id,json=topicId,proto3" json:"topic_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3711,6 +3724,13 @@ func (x *MetadataRequest) GetOnlyNamed() bool {
 		return x.OnlyNamed
 	}
 	return false
+}
+
+func (x *MetadataRequest) GetTopicId() uint64 {
+	if x != nil {
+		return x.TopicId
+	}
+	return 0
 }
 
 type MetadataResponse struct {
@@ -15174,20 +15194,22 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\brecorded\x18] \x01(\bR\brecorded\x12 \n" +
 	"\vthrottle_ms\x18\xe1\x02 \x01(\x05R\n" +
 	"throttleMsB\x06\n" +
-	"\x04body\"\x8f\x01\n" +
+	"\x04body\"\xb9\x01\n" +
 	"\x05Error\x12(\n" +
 	"\x04code\x18\x01 \x01(\x0e2\x14.reprise.api.v1.CodeR\x04code\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\x12\x1b\n" +
 	"\tleader_id\x18\x03 \x01(\x04R\bleaderId\x12%\n" +
-	"\x0eleader_address\x18\x04 \x01(\tR\rleaderAddress\".\n" +
+	"\x0eleader_address\x18\x04 \x01(\tR\rleaderAddress\x12(\n" +
+	"\x0frefused_records\x18\x8c\x06 \x03(\x05R\x0erefusedRecords\".\n" +
 	"\bTopicRef\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
-	"\x02id\x18\x02 \x01(\x04R\x02id\"\x86\x01\n" +
+	"\x02id\x18\x02 \x01(\x04R\x02id\"\xa2\x01\n" +
 	"\x0fMetadataRequest\x120\n" +
 	"\x06topics\x18\x01 \x03(\v2\x18.reprise.api.v1.TopicRefR\x06topics\x12\"\n" +
 	"\flinearizable\x18\x02 \x01(\bR\flinearizable\x12\x1d\n" +
 	"\n" +
-	"only_named\x18d \x01(\bR\tonlyNamed\"\x98\x03\n" +
+	"only_named\x18d \x01(\bR\tonlyNamed\x12\x1a\n" +
+	"\btopic_id\x18\x8c\x06 \x01(\x04R\atopicId\"\x98\x03\n" +
 	"\x10MetadataResponse\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12\x17\n" +

@@ -50,6 +50,8 @@ type summary struct {
 	keyless bool
 	// largest is the size of the largest record.
 	largest int
+	// found is the result of Checker.Find.
+	found []int32
 }
 
 // noTimestamp is how Kafka's producers say that a record has none.
@@ -119,6 +121,25 @@ func (c *Checker) CheckKafka(data []byte, maxBytes int) (Info, error) {
 		seal(data)
 	}
 	return c.Check(data, maxBytes)
+}
+
+// RecordTest picks records by their timestamp, and by whether their key is null.
+type RecordTest func(timestamp api.Milliseconds, keyless bool) bool
+
+// maxFound limits the result of Find, because a compressed batch can have millions of records.
+const maxFound = 10_000
+
+// Find returns the indexes of the records that a test picks in a valid batch. It reads the batch again,
+// and returns nil if the Checker is too busy for that.
+func (c *Checker) Find(data []byte, info Info, test RecordTest) (found []int32) {
+	t := newTally(data, info, false)
+	t.test = test
+	_, _ = c.Complete(func(data []byte, maxBytes int) (Info, error) {
+		all, err := c.checkRecords(data, maxBytes, t)
+		found = all.found
+		return info, err
+	}, data, LargestBytes)
+	return found
 }
 
 // Keyless reports whether the last valid batch had a record with a null key.

@@ -8,6 +8,8 @@ type tally struct {
 	info     Info
 	portable bool
 	deltas   deltas
+	// test is nil except in Checker.Find.
+	test RecordTest
 	// checked counts the valid records.
 	checked int32
 	err     error
@@ -33,7 +35,11 @@ func (t *tally) add(plain []byte, last bool) int {
 			t.oldest = timestamp
 		}
 		t.largest = max(t.largest, c.length)
-		t.keyless = c.field() == nil || t.keyless
+		keyless := c.field() == nil
+		t.keyless = t.keyless || keyless
+		if t.test != nil && len(t.found) < maxFound && t.test(timestamp, keyless) {
+			t.found = append(t.found, t.checked)
+		}
 		c.field() // the value
 		for range c.number() {
 			c.header()
