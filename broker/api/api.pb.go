@@ -81,6 +81,7 @@ const (
 	Code_INVALID_SESSION_TIMEOUT               Code = 114
 	Code_UNRELEASED_INSTANCE                   Code = 115
 	Code_POLL_OVERDUE                          Code = 49
+	Code_INVALID_RECORD_STATE                  Code = 700
 	Code_NO_LIVE_MAJORITY                      Code = 50
 	Code_INVALID_CONFIG                        Code = 60
 	Code_SASL_AUTHENTICATION_FAILED            Code = 70
@@ -152,6 +153,7 @@ var (
 		114: "INVALID_SESSION_TIMEOUT",
 		115: "UNRELEASED_INSTANCE",
 		49:  "POLL_OVERDUE",
+		700: "INVALID_RECORD_STATE",
 		50:  "NO_LIVE_MAJORITY",
 		60:  "INVALID_CONFIG",
 		70:  "SASL_AUTHENTICATION_FAILED",
@@ -220,6 +222,7 @@ var (
 		"INVALID_SESSION_TIMEOUT":               114,
 		"UNRELEASED_INSTANCE":                   115,
 		"POLL_OVERDUE":                          49,
+		"INVALID_RECORD_STATE":                  700,
 		"NO_LIVE_MAJORITY":                      50,
 		"INVALID_CONFIG":                        60,
 		"SASL_AUTHENTICATION_FAILED":            70,
@@ -538,6 +541,66 @@ func (Assignor) EnumDescriptor() ([]byte, []int) {
 	return file_broker_api_api_proto_rawDescGZIP(), []int{5}
 }
 
+// Up to RENEW, the numbers are Kafka's.
+type Acknowledgement_Type int32
+
+const (
+	Acknowledgement_GAP     Acknowledgement_Type = 0
+	Acknowledgement_ACCEPT  Acknowledgement_Type = 1
+	Acknowledgement_RELEASE Acknowledgement_Type = 2
+	Acknowledgement_REJECT  Acknowledgement_Type = 3
+	Acknowledgement_RENEW   Acknowledgement_Type = 4
+	// A release of records that never reached the member. Their delivery does not count.
+	Acknowledgement_UNDELIVERED Acknowledgement_Type = 5
+)
+
+// Enum value maps for Acknowledgement_Type.
+var (
+	Acknowledgement_Type_name = map[int32]string{
+		0: "GAP",
+		1: "ACCEPT",
+		2: "RELEASE",
+		3: "REJECT",
+		4: "RENEW",
+		5: "UNDELIVERED",
+	}
+	Acknowledgement_Type_value = map[string]int32{
+		"GAP":         0,
+		"ACCEPT":      1,
+		"RELEASE":     2,
+		"REJECT":      3,
+		"RENEW":       4,
+		"UNDELIVERED": 5,
+	}
+)
+
+func (x Acknowledgement_Type) Enum() *Acknowledgement_Type {
+	p := new(Acknowledgement_Type)
+	*p = x
+	return p
+}
+
+func (x Acknowledgement_Type) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (Acknowledgement_Type) Descriptor() protoreflect.EnumDescriptor {
+	return file_broker_api_api_proto_enumTypes[6].Descriptor()
+}
+
+func (Acknowledgement_Type) Type() protoreflect.EnumType {
+	return &file_broker_api_api_proto_enumTypes[6]
+}
+
+func (x Acknowledgement_Type) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use Acknowledgement_Type.Descriptor instead.
+func (Acknowledgement_Type) EnumDescriptor() ([]byte, []int) {
+	return file_broker_api_api_proto_rawDescGZIP(), []int{37, 0}
+}
+
 // A link's session has positions that the node keeps watching between requests. Only the node's
 // own Kafka gateway may use one.
 type AwaitRecordsRequest_Session int32
@@ -576,11 +639,11 @@ func (x AwaitRecordsRequest_Session) String() string {
 }
 
 func (AwaitRecordsRequest_Session) Descriptor() protoreflect.EnumDescriptor {
-	return file_broker_api_api_proto_enumTypes[6].Descriptor()
+	return file_broker_api_api_proto_enumTypes[7].Descriptor()
 }
 
 func (AwaitRecordsRequest_Session) Type() protoreflect.EnumType {
-	return &file_broker_api_api_proto_enumTypes[6]
+	return &file_broker_api_api_proto_enumTypes[7]
 }
 
 func (x AwaitRecordsRequest_Session) Number() protoreflect.EnumNumber {
@@ -589,7 +652,7 @@ func (x AwaitRecordsRequest_Session) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use AwaitRecordsRequest_Session.Descriptor instead.
 func (AwaitRecordsRequest_Session) EnumDescriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{35, 0}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{46, 0}
 }
 
 type ClassicJoinRequest_Admission int32
@@ -628,11 +691,11 @@ func (x ClassicJoinRequest_Admission) String() string {
 }
 
 func (ClassicJoinRequest_Admission) Descriptor() protoreflect.EnumDescriptor {
-	return file_broker_api_api_proto_enumTypes[7].Descriptor()
+	return file_broker_api_api_proto_enumTypes[8].Descriptor()
 }
 
 func (ClassicJoinRequest_Admission) Type() protoreflect.EnumType {
-	return &file_broker_api_api_proto_enumTypes[7]
+	return &file_broker_api_api_proto_enumTypes[8]
 }
 
 func (x ClassicJoinRequest_Admission) Number() protoreflect.EnumNumber {
@@ -641,7 +704,7 @@ func (x ClassicJoinRequest_Admission) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ClassicJoinRequest_Admission.Descriptor instead.
 func (ClassicJoinRequest_Admission) EnumDescriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{105, 0}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{116, 0}
 }
 
 type Acl_Operation int32
@@ -707,11 +770,11 @@ func (x Acl_Operation) String() string {
 }
 
 func (Acl_Operation) Descriptor() protoreflect.EnumDescriptor {
-	return file_broker_api_api_proto_enumTypes[8].Descriptor()
+	return file_broker_api_api_proto_enumTypes[9].Descriptor()
 }
 
 func (Acl_Operation) Type() protoreflect.EnumType {
-	return &file_broker_api_api_proto_enumTypes[8]
+	return &file_broker_api_api_proto_enumTypes[9]
 }
 
 func (x Acl_Operation) Number() protoreflect.EnumNumber {
@@ -720,7 +783,7 @@ func (x Acl_Operation) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Acl_Operation.Descriptor instead.
 func (Acl_Operation) EnumDescriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{155, 0}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{166, 0}
 }
 
 type Acl_Resource int32
@@ -763,11 +826,11 @@ func (x Acl_Resource) String() string {
 }
 
 func (Acl_Resource) Descriptor() protoreflect.EnumDescriptor {
-	return file_broker_api_api_proto_enumTypes[9].Descriptor()
+	return file_broker_api_api_proto_enumTypes[10].Descriptor()
 }
 
 func (Acl_Resource) Type() protoreflect.EnumType {
-	return &file_broker_api_api_proto_enumTypes[9]
+	return &file_broker_api_api_proto_enumTypes[10]
 }
 
 func (x Acl_Resource) Number() protoreflect.EnumNumber {
@@ -776,7 +839,7 @@ func (x Acl_Resource) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Acl_Resource.Descriptor instead.
 func (Acl_Resource) EnumDescriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{155, 1}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{166, 1}
 }
 
 type Acl_Pattern int32
@@ -818,11 +881,11 @@ func (x Acl_Pattern) String() string {
 }
 
 func (Acl_Pattern) Descriptor() protoreflect.EnumDescriptor {
-	return file_broker_api_api_proto_enumTypes[10].Descriptor()
+	return file_broker_api_api_proto_enumTypes[11].Descriptor()
 }
 
 func (Acl_Pattern) Type() protoreflect.EnumType {
-	return &file_broker_api_api_proto_enumTypes[10]
+	return &file_broker_api_api_proto_enumTypes[11]
 }
 
 func (x Acl_Pattern) Number() protoreflect.EnumNumber {
@@ -831,7 +894,7 @@ func (x Acl_Pattern) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Acl_Pattern.Descriptor instead.
 func (Acl_Pattern) EnumDescriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{155, 2}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{166, 2}
 }
 
 type Acl_Permission int32
@@ -867,11 +930,11 @@ func (x Acl_Permission) String() string {
 }
 
 func (Acl_Permission) Descriptor() protoreflect.EnumDescriptor {
-	return file_broker_api_api_proto_enumTypes[11].Descriptor()
+	return file_broker_api_api_proto_enumTypes[12].Descriptor()
 }
 
 func (Acl_Permission) Type() protoreflect.EnumType {
-	return &file_broker_api_api_proto_enumTypes[11]
+	return &file_broker_api_api_proto_enumTypes[12]
 }
 
 func (x Acl_Permission) Number() protoreflect.EnumNumber {
@@ -880,7 +943,7 @@ func (x Acl_Permission) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Acl_Permission.Descriptor instead.
 func (Acl_Permission) EnumDescriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{155, 3}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{166, 3}
 }
 
 // Message is one unit on a link. Requests and responses are matched by their
@@ -1241,6 +1304,10 @@ type Request struct {
 	//	*Request_ListOffsets
 	//	*Request_DeleteRecords
 	//	*Request_RestoreRecords
+	//	*Request_Acquire
+	//	*Request_Acknowledge
+	//	*Request_DescribeShares
+	//	*Request_AlterShare
 	//	*Request_InitProducer
 	//	*Request_Join
 	//	*Request_MoveReplica
@@ -1447,6 +1514,42 @@ func (x *Request) GetRestoreRecords() *RestoreRecordsRequest {
 	if x != nil {
 		if x, ok := x.Body.(*Request_RestoreRecords); ok {
 			return x.RestoreRecords
+		}
+	}
+	return nil
+}
+
+func (x *Request) GetAcquire() *AcquireRequest {
+	if x != nil {
+		if x, ok := x.Body.(*Request_Acquire); ok {
+			return x.Acquire
+		}
+	}
+	return nil
+}
+
+func (x *Request) GetAcknowledge() *AcknowledgeRequest {
+	if x != nil {
+		if x, ok := x.Body.(*Request_Acknowledge); ok {
+			return x.Acknowledge
+		}
+	}
+	return nil
+}
+
+func (x *Request) GetDescribeShares() *DescribeSharesRequest {
+	if x != nil {
+		if x, ok := x.Body.(*Request_DescribeShares); ok {
+			return x.DescribeShares
+		}
+	}
+	return nil
+}
+
+func (x *Request) GetAlterShare() *AlterShareRequest {
+	if x != nil {
+		if x, ok := x.Body.(*Request_AlterShare); ok {
+			return x.AlterShare
 		}
 	}
 	return nil
@@ -2038,6 +2141,22 @@ type Request_RestoreRecords struct {
 	RestoreRecords *RestoreRecordsRequest `protobuf:"bytes,200,opt,name=restore_records,json=restoreRecords,proto3,oneof"`
 }
 
+type Request_Acquire struct {
+	Acquire *AcquireRequest `protobuf:"bytes,700,opt,name=acquire,proto3,oneof"`
+}
+
+type Request_Acknowledge struct {
+	Acknowledge *AcknowledgeRequest `protobuf:"bytes,701,opt,name=acknowledge,proto3,oneof"`
+}
+
+type Request_DescribeShares struct {
+	DescribeShares *DescribeSharesRequest `protobuf:"bytes,702,opt,name=describe_shares,json=describeShares,proto3,oneof"`
+}
+
+type Request_AlterShare struct {
+	AlterShare *AlterShareRequest `protobuf:"bytes,703,opt,name=alter_share,json=alterShare,proto3,oneof"`
+}
+
 type Request_InitProducer struct {
 	InitProducer *InitProducerRequest `protobuf:"bytes,9,opt,name=init_producer,json=initProducer,proto3,oneof"`
 }
@@ -2280,6 +2399,14 @@ func (*Request_DeleteRecords) isRequest_Body() {}
 
 func (*Request_RestoreRecords) isRequest_Body() {}
 
+func (*Request_Acquire) isRequest_Body() {}
+
+func (*Request_Acknowledge) isRequest_Body() {}
+
+func (*Request_DescribeShares) isRequest_Body() {}
+
+func (*Request_AlterShare) isRequest_Body() {}
+
 func (*Request_InitProducer) isRequest_Body() {}
 
 func (*Request_Join) isRequest_Body() {}
@@ -2409,6 +2536,9 @@ type Response struct {
 	//	*Response_ListOffsets
 	//	*Response_DeleteRecords
 	//	*Response_RestoreRecords
+	//	*Response_Acknowledge
+	//	*Response_DescribeShares
+	//	*Response_AlterShare
 	//	*Response_InitProducer
 	//	*Response_Join
 	//	*Response_MoveReplica
@@ -2609,6 +2739,33 @@ func (x *Response) GetRestoreRecords() *RestoreRecordsResponse {
 	if x != nil {
 		if x, ok := x.Body.(*Response_RestoreRecords); ok {
 			return x.RestoreRecords
+		}
+	}
+	return nil
+}
+
+func (x *Response) GetAcknowledge() *AcknowledgeResponse {
+	if x != nil {
+		if x, ok := x.Body.(*Response_Acknowledge); ok {
+			return x.Acknowledge
+		}
+	}
+	return nil
+}
+
+func (x *Response) GetDescribeShares() *DescribeSharesResponse {
+	if x != nil {
+		if x, ok := x.Body.(*Response_DescribeShares); ok {
+			return x.DescribeShares
+		}
+	}
+	return nil
+}
+
+func (x *Response) GetAlterShare() *AlterShareResponse {
+	if x != nil {
+		if x, ok := x.Body.(*Response_AlterShare); ok {
+			return x.AlterShare
 		}
 	}
 	return nil
@@ -3177,6 +3334,18 @@ type Response_RestoreRecords struct {
 	RestoreRecords *RestoreRecordsResponse `protobuf:"bytes,200,opt,name=restore_records,json=restoreRecords,proto3,oneof"`
 }
 
+type Response_Acknowledge struct {
+	Acknowledge *AcknowledgeResponse `protobuf:"bytes,701,opt,name=acknowledge,proto3,oneof"`
+}
+
+type Response_DescribeShares struct {
+	DescribeShares *DescribeSharesResponse `protobuf:"bytes,702,opt,name=describe_shares,json=describeShares,proto3,oneof"`
+}
+
+type Response_AlterShare struct {
+	AlterShare *AlterShareResponse `protobuf:"bytes,703,opt,name=alter_share,json=alterShare,proto3,oneof"`
+}
+
 type Response_InitProducer struct {
 	InitProducer *InitProducerResponse `protobuf:"bytes,10,opt,name=init_producer,json=initProducer,proto3,oneof"`
 }
@@ -3414,6 +3583,12 @@ func (*Response_ListOffsets) isResponse_Body() {}
 func (*Response_DeleteRecords) isResponse_Body() {}
 
 func (*Response_RestoreRecords) isResponse_Body() {}
+
+func (*Response_Acknowledge) isResponse_Body() {}
+
+func (*Response_DescribeShares) isResponse_Body() {}
+
+func (*Response_AlterShare) isResponse_Body() {}
 
 func (*Response_InitProducer) isResponse_Body() {}
 
@@ -5452,7 +5627,9 @@ type FetchResponse struct {
 	// With READ_COMMITTED: the aborted transactions that overlap the batches, by first offset.
 	Aborted []*AbortedTransaction `protobuf:"bytes,172,rep,name=aborted,proto3" json:"aborted,omitempty"`
 	// If with_bounds was asked for: as of after the batches were read.
-	Bounds        *LogBounds `protobuf:"bytes,240,opt,name=bounds,proto3" json:"bounds,omitempty"`
+	Bounds *LogBounds `protobuf:"bytes,240,opt,name=bounds,proto3" json:"bounds,omitempty"`
+	// Only in the answer to an AcquireRequest, which has no other field but the batches.
+	Acquisition   *Acquisition `protobuf:"bytes,700,opt,name=acquisition,proto3" json:"acquisition,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5543,6 +5720,797 @@ func (x *FetchResponse) GetBounds() *LogBounds {
 	return nil
 }
 
+func (x *FetchResponse) GetAcquisition() *Acquisition {
+	if x != nil {
+		return x.Acquisition
+	}
+	return nil
+}
+
+// AcquireRequest locks records for a member of a share group. It goes to the leader of the partitions,
+// from cluster level 11 on. The answer is a FetchResponse with records of the first partition that has
+// some. The locks also end with the link by which they were taken, and with the leader's term.
+type AcquireRequest struct {
+	state   protoimpl.MessageState   `protogen:"open.v1"`
+	Group   string                   `protobuf:"bytes,1,opt,name=group,proto3" json:"group,omitempty"`
+	Member  string                   `protobuf:"bytes,2,opt,name=member,proto3" json:"member,omitempty"`
+	Sources []*AcquireRequest_Source `protobuf:"bytes,3,rep,name=sources,proto3" json:"sources,omitempty"`
+	// At least 1. Without exact, the member also gets the rest of the last batch.
+	MaxRecords int32 `protobuf:"varint,4,opt,name=max_records,json=maxRecords,proto3" json:"max_records,omitempty"`
+	Exact      bool  `protobuf:"varint,5,opt,name=exact,proto3" json:"exact,omitempty"`
+	// As in FetchRequest.
+	MaxBytes      int32 `protobuf:"varint,6,opt,name=max_bytes,json=maxBytes,proto3" json:"max_bytes,omitempty"`
+	MaxWaitMs     int32 `protobuf:"varint,7,opt,name=max_wait_ms,json=maxWaitMs,proto3" json:"max_wait_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AcquireRequest) Reset() {
+	*x = AcquireRequest{}
+	mi := &file_broker_api_api_proto_msgTypes[33]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AcquireRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AcquireRequest) ProtoMessage() {}
+
+func (x *AcquireRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_broker_api_api_proto_msgTypes[33]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AcquireRequest.ProtoReflect.Descriptor instead.
+func (*AcquireRequest) Descriptor() ([]byte, []int) {
+	return file_broker_api_api_proto_rawDescGZIP(), []int{33}
+}
+
+func (x *AcquireRequest) GetGroup() string {
+	if x != nil {
+		return x.Group
+	}
+	return ""
+}
+
+func (x *AcquireRequest) GetMember() string {
+	if x != nil {
+		return x.Member
+	}
+	return ""
+}
+
+func (x *AcquireRequest) GetSources() []*AcquireRequest_Source {
+	if x != nil {
+		return x.Sources
+	}
+	return nil
+}
+
+func (x *AcquireRequest) GetMaxRecords() int32 {
+	if x != nil {
+		return x.MaxRecords
+	}
+	return 0
+}
+
+func (x *AcquireRequest) GetExact() bool {
+	if x != nil {
+		return x.Exact
+	}
+	return false
+}
+
+func (x *AcquireRequest) GetMaxBytes() int32 {
+	if x != nil {
+		return x.MaxBytes
+	}
+	return 0
+}
+
+func (x *AcquireRequest) GetMaxWaitMs() int32 {
+	if x != nil {
+		return x.MaxWaitMs
+	}
+	return 0
+}
+
+// Acquisition has records or refusals, or neither if the time is up. Sources are counted from 0.
+type Acquisition struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Source int32                  `protobuf:"varint,1,opt,name=source,proto3" json:"source,omitempty"`
+	// The locked offsets, ascending. The member must ignore all other records and markers in the batches.
+	// It acknowledges an offset that compaction has left empty with GAP.
+	Ranges   []*ShareRange          `protobuf:"bytes,2,rep,name=ranges,proto3" json:"ranges,omitempty"`
+	LockMs   int32                  `protobuf:"varint,3,opt,name=lock_ms,json=lockMs,proto3" json:"lock_ms,omitempty"`
+	Refusals []*Acquisition_Refusal `protobuf:"bytes,4,rep,name=refusals,proto3" json:"refusals,omitempty"`
+	// Other sources that seem to have records now.
+	More          []int32 `protobuf:"varint,5,rep,packed,name=more,proto3" json:"more,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Acquisition) Reset() {
+	*x = Acquisition{}
+	mi := &file_broker_api_api_proto_msgTypes[34]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Acquisition) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Acquisition) ProtoMessage() {}
+
+func (x *Acquisition) ProtoReflect() protoreflect.Message {
+	mi := &file_broker_api_api_proto_msgTypes[34]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Acquisition.ProtoReflect.Descriptor instead.
+func (*Acquisition) Descriptor() ([]byte, []int) {
+	return file_broker_api_api_proto_rawDescGZIP(), []int{34}
+}
+
+func (x *Acquisition) GetSource() int32 {
+	if x != nil {
+		return x.Source
+	}
+	return 0
+}
+
+func (x *Acquisition) GetRanges() []*ShareRange {
+	if x != nil {
+		return x.Ranges
+	}
+	return nil
+}
+
+func (x *Acquisition) GetLockMs() int32 {
+	if x != nil {
+		return x.LockMs
+	}
+	return 0
+}
+
+func (x *Acquisition) GetRefusals() []*Acquisition_Refusal {
+	if x != nil {
+		return x.Refusals
+	}
+	return nil
+}
+
+func (x *Acquisition) GetMore() []int32 {
+	if x != nil {
+		return x.More
+	}
+	return nil
+}
+
+// ShareRange has the offsets from first to last, both included.
+type ShareRange struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	First int64                  `protobuf:"varint,1,opt,name=first,proto3" json:"first,omitempty"`
+	Last  int64                  `protobuf:"varint,2,opt,name=last,proto3" json:"last,omitempty"`
+	// How often they have been delivered, including a delivery that is under way.
+	Deliveries int32 `protobuf:"varint,3,opt,name=deliveries,proto3" json:"deliveries,omitempty"`
+	// Only in DescribeSharesResponse: who holds them, if anybody does.
+	Member        string `protobuf:"bytes,4,opt,name=member,proto3" json:"member,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ShareRange) Reset() {
+	*x = ShareRange{}
+	mi := &file_broker_api_api_proto_msgTypes[35]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ShareRange) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ShareRange) ProtoMessage() {}
+
+func (x *ShareRange) ProtoReflect() protoreflect.Message {
+	mi := &file_broker_api_api_proto_msgTypes[35]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ShareRange.ProtoReflect.Descriptor instead.
+func (*ShareRange) Descriptor() ([]byte, []int) {
+	return file_broker_api_api_proto_rawDescGZIP(), []int{35}
+}
+
+func (x *ShareRange) GetFirst() int64 {
+	if x != nil {
+		return x.First
+	}
+	return 0
+}
+
+func (x *ShareRange) GetLast() int64 {
+	if x != nil {
+		return x.Last
+	}
+	return 0
+}
+
+func (x *ShareRange) GetDeliveries() int32 {
+	if x != nil {
+		return x.Deliveries
+	}
+	return 0
+}
+
+func (x *ShareRange) GetMember() string {
+	if x != nil {
+		return x.Member
+	}
+	return ""
+}
+
+// AcknowledgeRequest says what becomes of records that a member holds: of all, or after an error of none.
+// Offsets below the share's start are ignored. The answer comes when a majority has synced the change.
+type AcknowledgeRequest struct {
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Topic     *TopicRef              `protobuf:"bytes,1,opt,name=topic,proto3" json:"topic,omitempty"`
+	Partition int32                  `protobuf:"varint,2,opt,name=partition,proto3" json:"partition,omitempty"`
+	Group     string                 `protobuf:"bytes,3,opt,name=group,proto3" json:"group,omitempty"`
+	Member    string                 `protobuf:"bytes,4,opt,name=member,proto3" json:"member,omitempty"`
+	// They ascend, and do not overlap.
+	Acknowledgements []*Acknowledgement `protobuf:"bytes,5,rep,name=acknowledgements,proto3" json:"acknowledgements,omitempty"`
+	// Afterwards, and also if they are refused, release all that the member holds, and end its waits.
+	ReleaseRest   bool `protobuf:"varint,6,opt,name=release_rest,json=releaseRest,proto3" json:"release_rest,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AcknowledgeRequest) Reset() {
+	*x = AcknowledgeRequest{}
+	mi := &file_broker_api_api_proto_msgTypes[36]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AcknowledgeRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AcknowledgeRequest) ProtoMessage() {}
+
+func (x *AcknowledgeRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_broker_api_api_proto_msgTypes[36]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AcknowledgeRequest.ProtoReflect.Descriptor instead.
+func (*AcknowledgeRequest) Descriptor() ([]byte, []int) {
+	return file_broker_api_api_proto_rawDescGZIP(), []int{36}
+}
+
+func (x *AcknowledgeRequest) GetTopic() *TopicRef {
+	if x != nil {
+		return x.Topic
+	}
+	return nil
+}
+
+func (x *AcknowledgeRequest) GetPartition() int32 {
+	if x != nil {
+		return x.Partition
+	}
+	return 0
+}
+
+func (x *AcknowledgeRequest) GetGroup() string {
+	if x != nil {
+		return x.Group
+	}
+	return ""
+}
+
+func (x *AcknowledgeRequest) GetMember() string {
+	if x != nil {
+		return x.Member
+	}
+	return ""
+}
+
+func (x *AcknowledgeRequest) GetAcknowledgements() []*Acknowledgement {
+	if x != nil {
+		return x.Acknowledgements
+	}
+	return nil
+}
+
+func (x *AcknowledgeRequest) GetReleaseRest() bool {
+	if x != nil {
+		return x.ReleaseRest
+	}
+	return false
+}
+
+// Acknowledgement is for the offsets from first to last, both included.
+type Acknowledgement struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	First         int64                  `protobuf:"varint,1,opt,name=first,proto3" json:"first,omitempty"`
+	Last          int64                  `protobuf:"varint,2,opt,name=last,proto3" json:"last,omitempty"`
+	Type          Acknowledgement_Type   `protobuf:"varint,3,opt,name=type,proto3,enum=reprise.api.v1.Acknowledgement_Type" json:"type,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Acknowledgement) Reset() {
+	*x = Acknowledgement{}
+	mi := &file_broker_api_api_proto_msgTypes[37]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Acknowledgement) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Acknowledgement) ProtoMessage() {}
+
+func (x *Acknowledgement) ProtoReflect() protoreflect.Message {
+	mi := &file_broker_api_api_proto_msgTypes[37]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Acknowledgement.ProtoReflect.Descriptor instead.
+func (*Acknowledgement) Descriptor() ([]byte, []int) {
+	return file_broker_api_api_proto_rawDescGZIP(), []int{37}
+}
+
+func (x *Acknowledgement) GetFirst() int64 {
+	if x != nil {
+		return x.First
+	}
+	return 0
+}
+
+func (x *Acknowledgement) GetLast() int64 {
+	if x != nil {
+		return x.Last
+	}
+	return 0
+}
+
+func (x *Acknowledgement) GetType() Acknowledgement_Type {
+	if x != nil {
+		return x.Type
+	}
+	return Acknowledgement_GAP
+}
+
+type AcknowledgeResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	LockMs        int32                  `protobuf:"varint,1,opt,name=lock_ms,json=lockMs,proto3" json:"lock_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AcknowledgeResponse) Reset() {
+	*x = AcknowledgeResponse{}
+	mi := &file_broker_api_api_proto_msgTypes[38]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AcknowledgeResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AcknowledgeResponse) ProtoMessage() {}
+
+func (x *AcknowledgeResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_broker_api_api_proto_msgTypes[38]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AcknowledgeResponse.ProtoReflect.Descriptor instead.
+func (*AcknowledgeResponse) Descriptor() ([]byte, []int) {
+	return file_broker_api_api_proto_rawDescGZIP(), []int{38}
+}
+
+func (x *AcknowledgeResponse) GetLockMs() int32 {
+	if x != nil {
+		return x.LockMs
+	}
+	return 0
+}
+
+// DescribeSharesRequest asks a partition's leader how far share groups have come. It is linearizable.
+type DescribeSharesRequest struct {
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Topic     *TopicRef              `protobuf:"bytes,1,opt,name=topic,proto3" json:"topic,omitempty"`
+	Partition int32                  `protobuf:"varint,2,opt,name=partition,proto3" json:"partition,omitempty"`
+	// Empty: all groups.
+	Group         string `protobuf:"bytes,3,opt,name=group,proto3" json:"group,omitempty"`
+	WithRanges    bool   `protobuf:"varint,4,opt,name=with_ranges,json=withRanges,proto3" json:"with_ranges,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DescribeSharesRequest) Reset() {
+	*x = DescribeSharesRequest{}
+	mi := &file_broker_api_api_proto_msgTypes[39]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DescribeSharesRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DescribeSharesRequest) ProtoMessage() {}
+
+func (x *DescribeSharesRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_broker_api_api_proto_msgTypes[39]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DescribeSharesRequest.ProtoReflect.Descriptor instead.
+func (*DescribeSharesRequest) Descriptor() ([]byte, []int) {
+	return file_broker_api_api_proto_rawDescGZIP(), []int{39}
+}
+
+func (x *DescribeSharesRequest) GetTopic() *TopicRef {
+	if x != nil {
+		return x.Topic
+	}
+	return nil
+}
+
+func (x *DescribeSharesRequest) GetPartition() int32 {
+	if x != nil {
+		return x.Partition
+	}
+	return 0
+}
+
+func (x *DescribeSharesRequest) GetGroup() string {
+	if x != nil {
+		return x.Group
+	}
+	return ""
+}
+
+func (x *DescribeSharesRequest) GetWithRanges() bool {
+	if x != nil {
+		return x.WithRanges
+	}
+	return false
+}
+
+type DescribeSharesResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// By group. A group has no share before its first AcquireRequest or AlterShareRequest.
+	Shares        []*ShareInfo `protobuf:"bytes,1,rep,name=shares,proto3" json:"shares,omitempty"`
+	LeaderTerm    uint64       `protobuf:"varint,2,opt,name=leader_term,json=leaderTerm,proto3" json:"leader_term,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DescribeSharesResponse) Reset() {
+	*x = DescribeSharesResponse{}
+	mi := &file_broker_api_api_proto_msgTypes[40]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DescribeSharesResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DescribeSharesResponse) ProtoMessage() {}
+
+func (x *DescribeSharesResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_broker_api_api_proto_msgTypes[40]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DescribeSharesResponse.ProtoReflect.Descriptor instead.
+func (*DescribeSharesResponse) Descriptor() ([]byte, []int) {
+	return file_broker_api_api_proto_rawDescGZIP(), []int{40}
+}
+
+func (x *DescribeSharesResponse) GetShares() []*ShareInfo {
+	if x != nil {
+		return x.Shares
+	}
+	return nil
+}
+
+func (x *DescribeSharesResponse) GetLeaderTerm() uint64 {
+	if x != nil {
+		return x.LeaderTerm
+	}
+	return 0
+}
+
+// ShareInfo is the state of one share group in one partition.
+type ShareInfo struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Group string                 `protobuf:"bytes,1,opt,name=group,proto3" json:"group,omitempty"`
+	// All records below start are settled or deleted. None from next on has been delivered.
+	Start int64 `protobuf:"varint,2,opt,name=start,proto3" json:"start,omitempty"`
+	Next  int64 `protobuf:"varint,3,opt,name=next,proto3" json:"next,omitempty"`
+	// The unsettled offsets up to the end of the log, and those of them below next.
+	Lag      int64 `protobuf:"varint,4,opt,name=lag,proto3" json:"lag,omitempty"`
+	InFlight int64 `protobuf:"varint,5,opt,name=in_flight,json=inFlight,proto3" json:"in_flight,omitempty"`
+	// If with_ranges was asked for: the unsettled offsets below next.
+	Ranges        []*ShareRange `protobuf:"bytes,6,rep,name=ranges,proto3" json:"ranges,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ShareInfo) Reset() {
+	*x = ShareInfo{}
+	mi := &file_broker_api_api_proto_msgTypes[41]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ShareInfo) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ShareInfo) ProtoMessage() {}
+
+func (x *ShareInfo) ProtoReflect() protoreflect.Message {
+	mi := &file_broker_api_api_proto_msgTypes[41]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ShareInfo.ProtoReflect.Descriptor instead.
+func (*ShareInfo) Descriptor() ([]byte, []int) {
+	return file_broker_api_api_proto_rawDescGZIP(), []int{41}
+}
+
+func (x *ShareInfo) GetGroup() string {
+	if x != nil {
+		return x.Group
+	}
+	return ""
+}
+
+func (x *ShareInfo) GetStart() int64 {
+	if x != nil {
+		return x.Start
+	}
+	return 0
+}
+
+func (x *ShareInfo) GetNext() int64 {
+	if x != nil {
+		return x.Next
+	}
+	return 0
+}
+
+func (x *ShareInfo) GetLag() int64 {
+	if x != nil {
+		return x.Lag
+	}
+	return 0
+}
+
+func (x *ShareInfo) GetInFlight() int64 {
+	if x != nil {
+		return x.InFlight
+	}
+	return 0
+}
+
+func (x *ShareInfo) GetRanges() []*ShareRange {
+	if x != nil {
+		return x.Ranges
+	}
+	return nil
+}
+
+// AlterShareRequest replaces or deletes a share, at the partition's leader. All its locks end.
+type AlterShareRequest struct {
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Topic     *TopicRef              `protobuf:"bytes,1,opt,name=topic,proto3" json:"topic,omitempty"`
+	Partition int32                  `protobuf:"varint,2,opt,name=partition,proto3" json:"partition,omitempty"`
+	Group     string                 `protobuf:"bytes,3,opt,name=group,proto3" json:"group,omitempty"`
+	Delete    bool                   `protobuf:"varint,4,opt,name=delete,proto3" json:"delete,omitempty"`
+	// As in ShareInfo. Without ranges, next is the new start.
+	Next   int64         `protobuf:"varint,5,opt,name=next,proto3" json:"next,omitempty"`
+	Ranges []*ShareRange `protobuf:"bytes,6,rep,name=ranges,proto3" json:"ranges,omitempty"`
+	// Rises with each such change of a group. A request succeeds without effect if the partition has lately
+	// had this epoch or a higher one, so a late copy cannot undo what members have done. 0 always has effect.
+	Epoch         uint64 `protobuf:"varint,7,opt,name=epoch,proto3" json:"epoch,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AlterShareRequest) Reset() {
+	*x = AlterShareRequest{}
+	mi := &file_broker_api_api_proto_msgTypes[42]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AlterShareRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AlterShareRequest) ProtoMessage() {}
+
+func (x *AlterShareRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_broker_api_api_proto_msgTypes[42]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AlterShareRequest.ProtoReflect.Descriptor instead.
+func (*AlterShareRequest) Descriptor() ([]byte, []int) {
+	return file_broker_api_api_proto_rawDescGZIP(), []int{42}
+}
+
+func (x *AlterShareRequest) GetTopic() *TopicRef {
+	if x != nil {
+		return x.Topic
+	}
+	return nil
+}
+
+func (x *AlterShareRequest) GetPartition() int32 {
+	if x != nil {
+		return x.Partition
+	}
+	return 0
+}
+
+func (x *AlterShareRequest) GetGroup() string {
+	if x != nil {
+		return x.Group
+	}
+	return ""
+}
+
+func (x *AlterShareRequest) GetDelete() bool {
+	if x != nil {
+		return x.Delete
+	}
+	return false
+}
+
+func (x *AlterShareRequest) GetNext() int64 {
+	if x != nil {
+		return x.Next
+	}
+	return 0
+}
+
+func (x *AlterShareRequest) GetRanges() []*ShareRange {
+	if x != nil {
+		return x.Ranges
+	}
+	return nil
+}
+
+func (x *AlterShareRequest) GetEpoch() uint64 {
+	if x != nil {
+		return x.Epoch
+	}
+	return 0
+}
+
+type AlterShareResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AlterShareResponse) Reset() {
+	*x = AlterShareResponse{}
+	mi := &file_broker_api_api_proto_msgTypes[43]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AlterShareResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AlterShareResponse) ProtoMessage() {}
+
+func (x *AlterShareResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_broker_api_api_proto_msgTypes[43]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AlterShareResponse.ProtoReflect.Descriptor instead.
+func (*AlterShareResponse) Descriptor() ([]byte, []int) {
+	return file_broker_api_api_proto_rawDescGZIP(), []int{43}
+}
+
 // LogBounds tells a reader that copies a log what it can get, and what it may have missed. Releases
 // below cluster level 7 do not send it.
 type LogBounds struct {
@@ -5564,7 +6532,7 @@ type LogBounds struct {
 
 func (x *LogBounds) Reset() {
 	*x = LogBounds{}
-	mi := &file_broker_api_api_proto_msgTypes[33]
+	mi := &file_broker_api_api_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5576,7 +6544,7 @@ func (x *LogBounds) String() string {
 func (*LogBounds) ProtoMessage() {}
 
 func (x *LogBounds) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[33]
+	mi := &file_broker_api_api_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5589,7 +6557,7 @@ func (x *LogBounds) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogBounds.ProtoReflect.Descriptor instead.
 func (*LogBounds) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{33}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *LogBounds) GetStart() int64 {
@@ -5645,7 +6613,7 @@ type AbortedTransaction struct {
 
 func (x *AbortedTransaction) Reset() {
 	*x = AbortedTransaction{}
-	mi := &file_broker_api_api_proto_msgTypes[34]
+	mi := &file_broker_api_api_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5657,7 +6625,7 @@ func (x *AbortedTransaction) String() string {
 func (*AbortedTransaction) ProtoMessage() {}
 
 func (x *AbortedTransaction) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[34]
+	mi := &file_broker_api_api_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5670,7 +6638,7 @@ func (x *AbortedTransaction) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AbortedTransaction.ProtoReflect.Descriptor instead.
 func (*AbortedTransaction) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{34}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *AbortedTransaction) GetProducerId() int64 {
@@ -5707,7 +6675,7 @@ type AwaitRecordsRequest struct {
 
 func (x *AwaitRecordsRequest) Reset() {
 	*x = AwaitRecordsRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[35]
+	mi := &file_broker_api_api_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5719,7 +6687,7 @@ func (x *AwaitRecordsRequest) String() string {
 func (*AwaitRecordsRequest) ProtoMessage() {}
 
 func (x *AwaitRecordsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[35]
+	mi := &file_broker_api_api_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5732,7 +6700,7 @@ func (x *AwaitRecordsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AwaitRecordsRequest.ProtoReflect.Descriptor instead.
 func (*AwaitRecordsRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{35}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *AwaitRecordsRequest) GetPositions() []*AwaitRecordsRequest_Position {
@@ -5795,7 +6763,7 @@ type AwaitRecordsResponse struct {
 
 func (x *AwaitRecordsResponse) Reset() {
 	*x = AwaitRecordsResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[36]
+	mi := &file_broker_api_api_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5807,7 +6775,7 @@ func (x *AwaitRecordsResponse) String() string {
 func (*AwaitRecordsResponse) ProtoMessage() {}
 
 func (x *AwaitRecordsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[36]
+	mi := &file_broker_api_api_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5820,7 +6788,7 @@ func (x *AwaitRecordsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AwaitRecordsResponse.ProtoReflect.Descriptor instead.
 func (*AwaitRecordsResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{36}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *AwaitRecordsResponse) GetLogs() []*AwaitRecordsResponse_Log {
@@ -5852,7 +6820,7 @@ type ListOffsetsRequest struct {
 
 func (x *ListOffsetsRequest) Reset() {
 	*x = ListOffsetsRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[37]
+	mi := &file_broker_api_api_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5864,7 +6832,7 @@ func (x *ListOffsetsRequest) String() string {
 func (*ListOffsetsRequest) ProtoMessage() {}
 
 func (x *ListOffsetsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[37]
+	mi := &file_broker_api_api_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5877,7 +6845,7 @@ func (x *ListOffsetsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOffsetsRequest.ProtoReflect.Descriptor instead.
 func (*ListOffsetsRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{37}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *ListOffsetsRequest) GetTopic() *TopicRef {
@@ -5965,7 +6933,7 @@ type ListOffsetsResponse struct {
 
 func (x *ListOffsetsResponse) Reset() {
 	*x = ListOffsetsResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[38]
+	mi := &file_broker_api_api_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5977,7 +6945,7 @@ func (x *ListOffsetsResponse) String() string {
 func (*ListOffsetsResponse) ProtoMessage() {}
 
 func (x *ListOffsetsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[38]
+	mi := &file_broker_api_api_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5990,7 +6958,7 @@ func (x *ListOffsetsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOffsetsResponse.ProtoReflect.Descriptor instead.
 func (*ListOffsetsResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{38}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *ListOffsetsResponse) GetOffset() int64 {
@@ -6054,7 +7022,7 @@ type DeleteRecordsRequest struct {
 
 func (x *DeleteRecordsRequest) Reset() {
 	*x = DeleteRecordsRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[39]
+	mi := &file_broker_api_api_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6066,7 +7034,7 @@ func (x *DeleteRecordsRequest) String() string {
 func (*DeleteRecordsRequest) ProtoMessage() {}
 
 func (x *DeleteRecordsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[39]
+	mi := &file_broker_api_api_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6079,7 +7047,7 @@ func (x *DeleteRecordsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteRecordsRequest.ProtoReflect.Descriptor instead.
 func (*DeleteRecordsRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{39}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *DeleteRecordsRequest) GetTopic() *TopicRef {
@@ -6112,7 +7080,7 @@ type DeleteRecordsResponse struct {
 
 func (x *DeleteRecordsResponse) Reset() {
 	*x = DeleteRecordsResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[40]
+	mi := &file_broker_api_api_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6124,7 +7092,7 @@ func (x *DeleteRecordsResponse) String() string {
 func (*DeleteRecordsResponse) ProtoMessage() {}
 
 func (x *DeleteRecordsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[40]
+	mi := &file_broker_api_api_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6137,7 +7105,7 @@ func (x *DeleteRecordsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteRecordsResponse.ProtoReflect.Descriptor instead.
 func (*DeleteRecordsResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{40}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *DeleteRecordsResponse) GetLogStart() int64 {
@@ -6173,7 +7141,7 @@ type RestoreRecordsRequest struct {
 
 func (x *RestoreRecordsRequest) Reset() {
 	*x = RestoreRecordsRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[41]
+	mi := &file_broker_api_api_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6185,7 +7153,7 @@ func (x *RestoreRecordsRequest) String() string {
 func (*RestoreRecordsRequest) ProtoMessage() {}
 
 func (x *RestoreRecordsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[41]
+	mi := &file_broker_api_api_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6198,7 +7166,7 @@ func (x *RestoreRecordsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreRecordsRequest.ProtoReflect.Descriptor instead.
 func (*RestoreRecordsRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{41}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *RestoreRecordsRequest) GetTopic() *TopicRef {
@@ -6262,7 +7230,7 @@ type RestoreRecordsResponse struct {
 
 func (x *RestoreRecordsResponse) Reset() {
 	*x = RestoreRecordsResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[42]
+	mi := &file_broker_api_api_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6274,7 +7242,7 @@ func (x *RestoreRecordsResponse) String() string {
 func (*RestoreRecordsResponse) ProtoMessage() {}
 
 func (x *RestoreRecordsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[42]
+	mi := &file_broker_api_api_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6287,7 +7255,7 @@ func (x *RestoreRecordsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreRecordsResponse.ProtoReflect.Descriptor instead.
 func (*RestoreRecordsResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{42}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *RestoreRecordsResponse) GetRestoredEnd() int64 {
@@ -6327,7 +7295,7 @@ type DescribeProducersRequest struct {
 
 func (x *DescribeProducersRequest) Reset() {
 	*x = DescribeProducersRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[43]
+	mi := &file_broker_api_api_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6339,7 +7307,7 @@ func (x *DescribeProducersRequest) String() string {
 func (*DescribeProducersRequest) ProtoMessage() {}
 
 func (x *DescribeProducersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[43]
+	mi := &file_broker_api_api_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6352,7 +7320,7 @@ func (x *DescribeProducersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeProducersRequest.ProtoReflect.Descriptor instead.
 func (*DescribeProducersRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{43}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *DescribeProducersRequest) GetTopic() *TopicRef {
@@ -6395,7 +7363,7 @@ type DescribeProducersResponse struct {
 
 func (x *DescribeProducersResponse) Reset() {
 	*x = DescribeProducersResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[44]
+	mi := &file_broker_api_api_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6407,7 +7375,7 @@ func (x *DescribeProducersResponse) String() string {
 func (*DescribeProducersResponse) ProtoMessage() {}
 
 func (x *DescribeProducersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[44]
+	mi := &file_broker_api_api_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6420,7 +7388,7 @@ func (x *DescribeProducersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeProducersResponse.ProtoReflect.Descriptor instead.
 func (*DescribeProducersResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{44}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *DescribeProducersResponse) GetProducers() []*ProducerState {
@@ -6458,7 +7426,7 @@ type ProducerState struct {
 
 func (x *ProducerState) Reset() {
 	*x = ProducerState{}
-	mi := &file_broker_api_api_proto_msgTypes[45]
+	mi := &file_broker_api_api_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6470,7 +7438,7 @@ func (x *ProducerState) String() string {
 func (*ProducerState) ProtoMessage() {}
 
 func (x *ProducerState) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[45]
+	mi := &file_broker_api_api_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6483,7 +7451,7 @@ func (x *ProducerState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProducerState.ProtoReflect.Descriptor instead.
 func (*ProducerState) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{45}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *ProducerState) GetProducerId() int64 {
@@ -6547,7 +7515,7 @@ type InitProducerRequest struct {
 
 func (x *InitProducerRequest) Reset() {
 	*x = InitProducerRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[46]
+	mi := &file_broker_api_api_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6559,7 +7527,7 @@ func (x *InitProducerRequest) String() string {
 func (*InitProducerRequest) ProtoMessage() {}
 
 func (x *InitProducerRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[46]
+	mi := &file_broker_api_api_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6572,7 +7540,7 @@ func (x *InitProducerRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InitProducerRequest.ProtoReflect.Descriptor instead.
 func (*InitProducerRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{46}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *InitProducerRequest) GetProducerId() int64 {
@@ -6599,7 +7567,7 @@ type InitProducerResponse struct {
 
 func (x *InitProducerResponse) Reset() {
 	*x = InitProducerResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[47]
+	mi := &file_broker_api_api_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6611,7 +7579,7 @@ func (x *InitProducerResponse) String() string {
 func (*InitProducerResponse) ProtoMessage() {}
 
 func (x *InitProducerResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[47]
+	mi := &file_broker_api_api_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6624,7 +7592,7 @@ func (x *InitProducerResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InitProducerResponse.ProtoReflect.Descriptor instead.
 func (*InitProducerResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{47}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *InitProducerResponse) GetProducerId() int64 {
@@ -6657,7 +7625,7 @@ type JoinRequest struct {
 
 func (x *JoinRequest) Reset() {
 	*x = JoinRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[48]
+	mi := &file_broker_api_api_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6669,7 +7637,7 @@ func (x *JoinRequest) String() string {
 func (*JoinRequest) ProtoMessage() {}
 
 func (x *JoinRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[48]
+	mi := &file_broker_api_api_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6682,7 +7650,7 @@ func (x *JoinRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinRequest.ProtoReflect.Descriptor instead.
 func (*JoinRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{48}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *JoinRequest) GetToken() []byte {
@@ -6725,7 +7693,7 @@ type JoinResponse struct {
 
 func (x *JoinResponse) Reset() {
 	*x = JoinResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[49]
+	mi := &file_broker_api_api_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6737,7 +7705,7 @@ func (x *JoinResponse) String() string {
 func (*JoinResponse) ProtoMessage() {}
 
 func (x *JoinResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[49]
+	mi := &file_broker_api_api_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6750,7 +7718,7 @@ func (x *JoinResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinResponse.ProtoReflect.Descriptor instead.
 func (*JoinResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{49}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *JoinResponse) GetClusterId() string {
@@ -6790,7 +7758,7 @@ type UpdateNodeRequest struct {
 
 func (x *UpdateNodeRequest) Reset() {
 	*x = UpdateNodeRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[50]
+	mi := &file_broker_api_api_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6802,7 +7770,7 @@ func (x *UpdateNodeRequest) String() string {
 func (*UpdateNodeRequest) ProtoMessage() {}
 
 func (x *UpdateNodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[50]
+	mi := &file_broker_api_api_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6815,7 +7783,7 @@ func (x *UpdateNodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateNodeRequest.ProtoReflect.Descriptor instead.
 func (*UpdateNodeRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{50}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *UpdateNodeRequest) GetNodeId() uint64 {
@@ -6863,7 +7831,7 @@ type UpdateNodeResponse struct {
 
 func (x *UpdateNodeResponse) Reset() {
 	*x = UpdateNodeResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[51]
+	mi := &file_broker_api_api_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6875,7 +7843,7 @@ func (x *UpdateNodeResponse) String() string {
 func (*UpdateNodeResponse) ProtoMessage() {}
 
 func (x *UpdateNodeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[51]
+	mi := &file_broker_api_api_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6888,7 +7856,7 @@ func (x *UpdateNodeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateNodeResponse.ProtoReflect.Descriptor instead.
 func (*UpdateNodeResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{51}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *UpdateNodeResponse) GetAddresses() []*NodeAddress {
@@ -6910,7 +7878,7 @@ type NodeAddress struct {
 
 func (x *NodeAddress) Reset() {
 	*x = NodeAddress{}
-	mi := &file_broker_api_api_proto_msgTypes[52]
+	mi := &file_broker_api_api_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6922,7 +7890,7 @@ func (x *NodeAddress) String() string {
 func (*NodeAddress) ProtoMessage() {}
 
 func (x *NodeAddress) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[52]
+	mi := &file_broker_api_api_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6935,7 +7903,7 @@ func (x *NodeAddress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeAddress.ProtoReflect.Descriptor instead.
 func (*NodeAddress) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{52}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *NodeAddress) GetNodeId() uint64 {
@@ -6980,7 +7948,7 @@ type MoveReplicaRequest struct {
 
 func (x *MoveReplicaRequest) Reset() {
 	*x = MoveReplicaRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[53]
+	mi := &file_broker_api_api_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6992,7 +7960,7 @@ func (x *MoveReplicaRequest) String() string {
 func (*MoveReplicaRequest) ProtoMessage() {}
 
 func (x *MoveReplicaRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[53]
+	mi := &file_broker_api_api_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7005,7 +7973,7 @@ func (x *MoveReplicaRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveReplicaRequest.ProtoReflect.Descriptor instead.
 func (*MoveReplicaRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{53}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *MoveReplicaRequest) GetTopic() *TopicRef {
@@ -7051,7 +8019,7 @@ type MoveReplicaResponse struct {
 
 func (x *MoveReplicaResponse) Reset() {
 	*x = MoveReplicaResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[54]
+	mi := &file_broker_api_api_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7063,7 +8031,7 @@ func (x *MoveReplicaResponse) String() string {
 func (*MoveReplicaResponse) ProtoMessage() {}
 
 func (x *MoveReplicaResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[54]
+	mi := &file_broker_api_api_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7076,7 +8044,7 @@ func (x *MoveReplicaResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveReplicaResponse.ProtoReflect.Descriptor instead.
 func (*MoveReplicaResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{54}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{65}
 }
 
 // ReassignRequest names all replicas that a partition should have. It replaces any change
@@ -7097,7 +8065,7 @@ type ReassignRequest struct {
 
 func (x *ReassignRequest) Reset() {
 	*x = ReassignRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[55]
+	mi := &file_broker_api_api_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7109,7 +8077,7 @@ func (x *ReassignRequest) String() string {
 func (*ReassignRequest) ProtoMessage() {}
 
 func (x *ReassignRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[55]
+	mi := &file_broker_api_api_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7122,7 +8090,7 @@ func (x *ReassignRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReassignRequest.ProtoReflect.Descriptor instead.
 func (*ReassignRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{55}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *ReassignRequest) GetTopic() *TopicRef {
@@ -7168,7 +8136,7 @@ type ReassignResponse struct {
 
 func (x *ReassignResponse) Reset() {
 	*x = ReassignResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[56]
+	mi := &file_broker_api_api_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7180,7 +8148,7 @@ func (x *ReassignResponse) String() string {
 func (*ReassignResponse) ProtoMessage() {}
 
 func (x *ReassignResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[56]
+	mi := &file_broker_api_api_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7193,7 +8161,7 @@ func (x *ReassignResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReassignResponse.ProtoReflect.Descriptor instead.
 func (*ReassignResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{56}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{67}
 }
 
 type ElectLeaderRequest struct {
@@ -7211,7 +8179,7 @@ type ElectLeaderRequest struct {
 
 func (x *ElectLeaderRequest) Reset() {
 	*x = ElectLeaderRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[57]
+	mi := &file_broker_api_api_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7223,7 +8191,7 @@ func (x *ElectLeaderRequest) String() string {
 func (*ElectLeaderRequest) ProtoMessage() {}
 
 func (x *ElectLeaderRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[57]
+	mi := &file_broker_api_api_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7236,7 +8204,7 @@ func (x *ElectLeaderRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ElectLeaderRequest.ProtoReflect.Descriptor instead.
 func (*ElectLeaderRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{57}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *ElectLeaderRequest) GetTopic() *TopicRef {
@@ -7275,7 +8243,7 @@ type ElectLeaderResponse struct {
 
 func (x *ElectLeaderResponse) Reset() {
 	*x = ElectLeaderResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[58]
+	mi := &file_broker_api_api_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7287,7 +8255,7 @@ func (x *ElectLeaderResponse) String() string {
 func (*ElectLeaderResponse) ProtoMessage() {}
 
 func (x *ElectLeaderResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[58]
+	mi := &file_broker_api_api_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7300,7 +8268,7 @@ func (x *ElectLeaderResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ElectLeaderResponse.ProtoReflect.Descriptor instead.
 func (*ElectLeaderResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{58}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{69}
 }
 
 type RemoveNodeRequest struct {
@@ -7312,7 +8280,7 @@ type RemoveNodeRequest struct {
 
 func (x *RemoveNodeRequest) Reset() {
 	*x = RemoveNodeRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[59]
+	mi := &file_broker_api_api_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7324,7 +8292,7 @@ func (x *RemoveNodeRequest) String() string {
 func (*RemoveNodeRequest) ProtoMessage() {}
 
 func (x *RemoveNodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[59]
+	mi := &file_broker_api_api_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7337,7 +8305,7 @@ func (x *RemoveNodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveNodeRequest.ProtoReflect.Descriptor instead.
 func (*RemoveNodeRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{59}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *RemoveNodeRequest) GetNode() uint64 {
@@ -7355,7 +8323,7 @@ type RemoveNodeResponse struct {
 
 func (x *RemoveNodeResponse) Reset() {
 	*x = RemoveNodeResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[60]
+	mi := &file_broker_api_api_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7367,7 +8335,7 @@ func (x *RemoveNodeResponse) String() string {
 func (*RemoveNodeResponse) ProtoMessage() {}
 
 func (x *RemoveNodeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[60]
+	mi := &file_broker_api_api_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7380,7 +8348,7 @@ func (x *RemoveNodeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveNodeResponse.ProtoReflect.Descriptor instead.
 func (*RemoveNodeResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{60}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{71}
 }
 
 // DrainNodeRequest marks a node as draining, so that it gets no new replica. It moves none. It needs
@@ -7396,7 +8364,7 @@ type DrainNodeRequest struct {
 
 func (x *DrainNodeRequest) Reset() {
 	*x = DrainNodeRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[61]
+	mi := &file_broker_api_api_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7408,7 +8376,7 @@ func (x *DrainNodeRequest) String() string {
 func (*DrainNodeRequest) ProtoMessage() {}
 
 func (x *DrainNodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[61]
+	mi := &file_broker_api_api_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7421,7 +8389,7 @@ func (x *DrainNodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainNodeRequest.ProtoReflect.Descriptor instead.
 func (*DrainNodeRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{61}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *DrainNodeRequest) GetNode() uint64 {
@@ -7446,7 +8414,7 @@ type DrainNodeResponse struct {
 
 func (x *DrainNodeResponse) Reset() {
 	*x = DrainNodeResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[62]
+	mi := &file_broker_api_api_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7458,7 +8426,7 @@ func (x *DrainNodeResponse) String() string {
 func (*DrainNodeResponse) ProtoMessage() {}
 
 func (x *DrainNodeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[62]
+	mi := &file_broker_api_api_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7471,7 +8439,7 @@ func (x *DrainNodeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainNodeResponse.ProtoReflect.Descriptor instead.
 func (*DrainNodeResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{62}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{73}
 }
 
 // DemoteNodeRequest marks a node as demoted, so that it leads only what no other node can. It needs
@@ -7487,7 +8455,7 @@ type DemoteNodeRequest struct {
 
 func (x *DemoteNodeRequest) Reset() {
 	*x = DemoteNodeRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[63]
+	mi := &file_broker_api_api_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7499,7 +8467,7 @@ func (x *DemoteNodeRequest) String() string {
 func (*DemoteNodeRequest) ProtoMessage() {}
 
 func (x *DemoteNodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[63]
+	mi := &file_broker_api_api_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7512,7 +8480,7 @@ func (x *DemoteNodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DemoteNodeRequest.ProtoReflect.Descriptor instead.
 func (*DemoteNodeRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{63}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *DemoteNodeRequest) GetNode() uint64 {
@@ -7537,7 +8505,7 @@ type DemoteNodeResponse struct {
 
 func (x *DemoteNodeResponse) Reset() {
 	*x = DemoteNodeResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[64]
+	mi := &file_broker_api_api_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7549,7 +8517,7 @@ func (x *DemoteNodeResponse) String() string {
 func (*DemoteNodeResponse) ProtoMessage() {}
 
 func (x *DemoteNodeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[64]
+	mi := &file_broker_api_api_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7562,7 +8530,7 @@ func (x *DemoteNodeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DemoteNodeResponse.ProtoReflect.Descriptor instead.
 func (*DemoteNodeResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{64}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{75}
 }
 
 // RecoverPartitionRequest restarts a partition that has no majority from its best surviving log. What
@@ -7579,7 +8547,7 @@ type RecoverPartitionRequest struct {
 
 func (x *RecoverPartitionRequest) Reset() {
 	*x = RecoverPartitionRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[65]
+	mi := &file_broker_api_api_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7591,7 +8559,7 @@ func (x *RecoverPartitionRequest) String() string {
 func (*RecoverPartitionRequest) ProtoMessage() {}
 
 func (x *RecoverPartitionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[65]
+	mi := &file_broker_api_api_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7604,7 +8572,7 @@ func (x *RecoverPartitionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecoverPartitionRequest.ProtoReflect.Descriptor instead.
 func (*RecoverPartitionRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{65}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *RecoverPartitionRequest) GetTopic() *TopicRef {
@@ -7638,7 +8606,7 @@ type RecoverPartitionResponse struct {
 
 func (x *RecoverPartitionResponse) Reset() {
 	*x = RecoverPartitionResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[66]
+	mi := &file_broker_api_api_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7650,7 +8618,7 @@ func (x *RecoverPartitionResponse) String() string {
 func (*RecoverPartitionResponse) ProtoMessage() {}
 
 func (x *RecoverPartitionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[66]
+	mi := &file_broker_api_api_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7663,7 +8631,7 @@ func (x *RecoverPartitionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecoverPartitionResponse.ProtoReflect.Descriptor instead.
 func (*RecoverPartitionResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{66}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *RecoverPartitionResponse) GetPlan() *RecoveryPlan {
@@ -7694,7 +8662,7 @@ type RecoveryPlan struct {
 
 func (x *RecoveryPlan) Reset() {
 	*x = RecoveryPlan{}
-	mi := &file_broker_api_api_proto_msgTypes[67]
+	mi := &file_broker_api_api_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7706,7 +8674,7 @@ func (x *RecoveryPlan) String() string {
 func (*RecoveryPlan) ProtoMessage() {}
 
 func (x *RecoveryPlan) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[67]
+	mi := &file_broker_api_api_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7719,7 +8687,7 @@ func (x *RecoveryPlan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecoveryPlan.ProtoReflect.Descriptor instead.
 func (*RecoveryPlan) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{67}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *RecoveryPlan) GetNode() uint64 {
@@ -7783,7 +8751,7 @@ type EndRecoveryRequest struct {
 
 func (x *EndRecoveryRequest) Reset() {
 	*x = EndRecoveryRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[68]
+	mi := &file_broker_api_api_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7795,7 +8763,7 @@ func (x *EndRecoveryRequest) String() string {
 func (*EndRecoveryRequest) ProtoMessage() {}
 
 func (x *EndRecoveryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[68]
+	mi := &file_broker_api_api_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7808,7 +8776,7 @@ func (x *EndRecoveryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndRecoveryRequest.ProtoReflect.Descriptor instead.
 func (*EndRecoveryRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{68}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *EndRecoveryRequest) GetGroup() uint64 {
@@ -7833,7 +8801,7 @@ type EndRecoveryResponse struct {
 
 func (x *EndRecoveryResponse) Reset() {
 	*x = EndRecoveryResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[69]
+	mi := &file_broker_api_api_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7845,7 +8813,7 @@ func (x *EndRecoveryResponse) String() string {
 func (*EndRecoveryResponse) ProtoMessage() {}
 
 func (x *EndRecoveryResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[69]
+	mi := &file_broker_api_api_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7858,7 +8826,7 @@ func (x *EndRecoveryResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndRecoveryResponse.ProtoReflect.Descriptor instead.
 func (*EndRecoveryResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{69}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{80}
 }
 
 // ResolveRequest goes from a participant's leader to a shard's, after a recovery of either. It asks
@@ -7880,7 +8848,7 @@ type ResolveRequest struct {
 
 func (x *ResolveRequest) Reset() {
 	*x = ResolveRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[70]
+	mi := &file_broker_api_api_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7892,7 +8860,7 @@ func (x *ResolveRequest) String() string {
 func (*ResolveRequest) ProtoMessage() {}
 
 func (x *ResolveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[70]
+	mi := &file_broker_api_api_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7905,7 +8873,7 @@ func (x *ResolveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResolveRequest.ProtoReflect.Descriptor instead.
 func (*ResolveRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{70}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *ResolveRequest) GetShard() uint64 {
@@ -7954,7 +8922,7 @@ type ResolveResponse struct {
 
 func (x *ResolveResponse) Reset() {
 	*x = ResolveResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[71]
+	mi := &file_broker_api_api_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7966,7 +8934,7 @@ func (x *ResolveResponse) String() string {
 func (*ResolveResponse) ProtoMessage() {}
 
 func (x *ResolveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[71]
+	mi := &file_broker_api_api_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7979,7 +8947,7 @@ func (x *ResolveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResolveResponse.ProtoReflect.Descriptor instead.
 func (*ResolveResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{71}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *ResolveResponse) GetOngoing() []int64 {
@@ -8011,7 +8979,7 @@ type DescribeNodeRequest struct {
 
 func (x *DescribeNodeRequest) Reset() {
 	*x = DescribeNodeRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[72]
+	mi := &file_broker_api_api_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8023,7 +8991,7 @@ func (x *DescribeNodeRequest) String() string {
 func (*DescribeNodeRequest) ProtoMessage() {}
 
 func (x *DescribeNodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[72]
+	mi := &file_broker_api_api_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8036,7 +9004,7 @@ func (x *DescribeNodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeNodeRequest.ProtoReflect.Descriptor instead.
 func (*DescribeNodeRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{72}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *DescribeNodeRequest) GetEvenIfRecovering() bool {
@@ -8090,7 +9058,7 @@ type DescribeNodeResponse struct {
 
 func (x *DescribeNodeResponse) Reset() {
 	*x = DescribeNodeResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[73]
+	mi := &file_broker_api_api_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8102,7 +9070,7 @@ func (x *DescribeNodeResponse) String() string {
 func (*DescribeNodeResponse) ProtoMessage() {}
 
 func (x *DescribeNodeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[73]
+	mi := &file_broker_api_api_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8115,7 +9083,7 @@ func (x *DescribeNodeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeNodeResponse.ProtoReflect.Descriptor instead.
 func (*DescribeNodeResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{73}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *DescribeNodeResponse) GetNodeId() uint64 {
@@ -8247,7 +9215,7 @@ type GroupStatus struct {
 
 func (x *GroupStatus) Reset() {
 	*x = GroupStatus{}
-	mi := &file_broker_api_api_proto_msgTypes[74]
+	mi := &file_broker_api_api_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8259,7 +9227,7 @@ func (x *GroupStatus) String() string {
 func (*GroupStatus) ProtoMessage() {}
 
 func (x *GroupStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[74]
+	mi := &file_broker_api_api_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8272,7 +9240,7 @@ func (x *GroupStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupStatus.ProtoReflect.Descriptor instead.
 func (*GroupStatus) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{74}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *GroupStatus) GetGroup() uint64 {
@@ -8441,7 +9409,7 @@ type CompactionStatus struct {
 
 func (x *CompactionStatus) Reset() {
 	*x = CompactionStatus{}
-	mi := &file_broker_api_api_proto_msgTypes[75]
+	mi := &file_broker_api_api_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8453,7 +9421,7 @@ func (x *CompactionStatus) String() string {
 func (*CompactionStatus) ProtoMessage() {}
 
 func (x *CompactionStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[75]
+	mi := &file_broker_api_api_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8466,7 +9434,7 @@ func (x *CompactionStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompactionStatus.ProtoReflect.Descriptor instead.
 func (*CompactionStatus) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{75}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *CompactionStatus) GetCleanOffset() int64 {
@@ -8528,7 +9496,7 @@ type PeerProgress struct {
 
 func (x *PeerProgress) Reset() {
 	*x = PeerProgress{}
-	mi := &file_broker_api_api_proto_msgTypes[76]
+	mi := &file_broker_api_api_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8540,7 +9508,7 @@ func (x *PeerProgress) String() string {
 func (*PeerProgress) ProtoMessage() {}
 
 func (x *PeerProgress) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[76]
+	mi := &file_broker_api_api_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8553,7 +9521,7 @@ func (x *PeerProgress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerProgress.ProtoReflect.Descriptor instead.
 func (*PeerProgress) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{76}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *PeerProgress) GetReplica() uint64 {
@@ -8616,7 +9584,7 @@ type ReplicaChangedRequest struct {
 
 func (x *ReplicaChangedRequest) Reset() {
 	*x = ReplicaChangedRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[77]
+	mi := &file_broker_api_api_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8628,7 +9596,7 @@ func (x *ReplicaChangedRequest) String() string {
 func (*ReplicaChangedRequest) ProtoMessage() {}
 
 func (x *ReplicaChangedRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[77]
+	mi := &file_broker_api_api_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8641,7 +9609,7 @@ func (x *ReplicaChangedRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaChangedRequest.ProtoReflect.Descriptor instead.
 func (*ReplicaChangedRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{77}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *ReplicaChangedRequest) GetGroup() uint64 {
@@ -8687,7 +9655,7 @@ type ReplicaChangedResponse struct {
 
 func (x *ReplicaChangedResponse) Reset() {
 	*x = ReplicaChangedResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[78]
+	mi := &file_broker_api_api_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8699,7 +9667,7 @@ func (x *ReplicaChangedResponse) String() string {
 func (*ReplicaChangedResponse) ProtoMessage() {}
 
 func (x *ReplicaChangedResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[78]
+	mi := &file_broker_api_api_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8712,7 +9680,7 @@ func (x *ReplicaChangedResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaChangedResponse.ProtoReflect.Descriptor instead.
 func (*ReplicaChangedResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{78}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{89}
 }
 
 // GroupPartition is one partition of one incarnation of a topic.
@@ -8731,7 +9699,7 @@ type GroupPartition struct {
 
 func (x *GroupPartition) Reset() {
 	*x = GroupPartition{}
-	mi := &file_broker_api_api_proto_msgTypes[79]
+	mi := &file_broker_api_api_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8743,7 +9711,7 @@ func (x *GroupPartition) String() string {
 func (*GroupPartition) ProtoMessage() {}
 
 func (x *GroupPartition) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[79]
+	mi := &file_broker_api_api_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8756,7 +9724,7 @@ func (x *GroupPartition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupPartition.ProtoReflect.Descriptor instead.
 func (*GroupPartition) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{79}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *GroupPartition) GetTopicId() uint64 {
@@ -8815,7 +9783,7 @@ type JoinGroupRequest struct {
 
 func (x *JoinGroupRequest) Reset() {
 	*x = JoinGroupRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[80]
+	mi := &file_broker_api_api_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8827,7 +9795,7 @@ func (x *JoinGroupRequest) String() string {
 func (*JoinGroupRequest) ProtoMessage() {}
 
 func (x *JoinGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[80]
+	mi := &file_broker_api_api_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8840,7 +9808,7 @@ func (x *JoinGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinGroupRequest.ProtoReflect.Descriptor instead.
 func (*JoinGroupRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{80}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *JoinGroupRequest) GetShard() *TopicRef {
@@ -8932,7 +9900,7 @@ type BeatRequest struct {
 
 func (x *BeatRequest) Reset() {
 	*x = BeatRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[81]
+	mi := &file_broker_api_api_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8944,7 +9912,7 @@ func (x *BeatRequest) String() string {
 func (*BeatRequest) ProtoMessage() {}
 
 func (x *BeatRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[81]
+	mi := &file_broker_api_api_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8957,7 +9925,7 @@ func (x *BeatRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeatRequest.ProtoReflect.Descriptor instead.
 func (*BeatRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{81}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *BeatRequest) GetShard() *TopicRef {
@@ -9018,7 +9986,7 @@ type MembershipResponse struct {
 
 func (x *MembershipResponse) Reset() {
 	*x = MembershipResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[82]
+	mi := &file_broker_api_api_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9030,7 +9998,7 @@ func (x *MembershipResponse) String() string {
 func (*MembershipResponse) ProtoMessage() {}
 
 func (x *MembershipResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[82]
+	mi := &file_broker_api_api_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9043,7 +10011,7 @@ func (x *MembershipResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MembershipResponse.ProtoReflect.Descriptor instead.
 func (*MembershipResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{82}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *MembershipResponse) GetMember() uint64 {
@@ -9092,7 +10060,7 @@ type LeaveGroupRequest struct {
 
 func (x *LeaveGroupRequest) Reset() {
 	*x = LeaveGroupRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[83]
+	mi := &file_broker_api_api_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9104,7 +10072,7 @@ func (x *LeaveGroupRequest) String() string {
 func (*LeaveGroupRequest) ProtoMessage() {}
 
 func (x *LeaveGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[83]
+	mi := &file_broker_api_api_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9117,7 +10085,7 @@ func (x *LeaveGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaveGroupRequest.ProtoReflect.Descriptor instead.
 func (*LeaveGroupRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{83}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *LeaveGroupRequest) GetShard() *TopicRef {
@@ -9149,7 +10117,7 @@ type LeaveGroupResponse struct {
 
 func (x *LeaveGroupResponse) Reset() {
 	*x = LeaveGroupResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[84]
+	mi := &file_broker_api_api_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9161,7 +10129,7 @@ func (x *LeaveGroupResponse) String() string {
 func (*LeaveGroupResponse) ProtoMessage() {}
 
 func (x *LeaveGroupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[84]
+	mi := &file_broker_api_api_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9174,7 +10142,7 @@ func (x *LeaveGroupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaveGroupResponse.ProtoReflect.Descriptor instead.
 func (*LeaveGroupResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{84}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{95}
 }
 
 // GroupOffset is how far a group has come in a partition.
@@ -9196,7 +10164,7 @@ type GroupOffset struct {
 
 func (x *GroupOffset) Reset() {
 	*x = GroupOffset{}
-	mi := &file_broker_api_api_proto_msgTypes[85]
+	mi := &file_broker_api_api_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9208,7 +10176,7 @@ func (x *GroupOffset) String() string {
 func (*GroupOffset) ProtoMessage() {}
 
 func (x *GroupOffset) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[85]
+	mi := &file_broker_api_api_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9221,7 +10189,7 @@ func (x *GroupOffset) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupOffset.ProtoReflect.Descriptor instead.
 func (*GroupOffset) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{85}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *GroupOffset) GetPartition() *GroupPartition {
@@ -9295,7 +10263,7 @@ type CommitOffsetsRequest struct {
 
 func (x *CommitOffsetsRequest) Reset() {
 	*x = CommitOffsetsRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[86]
+	mi := &file_broker_api_api_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9307,7 +10275,7 @@ func (x *CommitOffsetsRequest) String() string {
 func (*CommitOffsetsRequest) ProtoMessage() {}
 
 func (x *CommitOffsetsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[86]
+	mi := &file_broker_api_api_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9320,7 +10288,7 @@ func (x *CommitOffsetsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitOffsetsRequest.ProtoReflect.Descriptor instead.
 func (*CommitOffsetsRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{86}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *CommitOffsetsRequest) GetShard() *TopicRef {
@@ -9394,7 +10362,7 @@ type CommitOffsetsResponse struct {
 
 func (x *CommitOffsetsResponse) Reset() {
 	*x = CommitOffsetsResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[87]
+	mi := &file_broker_api_api_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9406,7 +10374,7 @@ func (x *CommitOffsetsResponse) String() string {
 func (*CommitOffsetsResponse) ProtoMessage() {}
 
 func (x *CommitOffsetsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[87]
+	mi := &file_broker_api_api_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9419,7 +10387,7 @@ func (x *CommitOffsetsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitOffsetsResponse.ProtoReflect.Descriptor instead.
 func (*CommitOffsetsResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{87}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{98}
 }
 
 type FetchOffsetsRequest struct {
@@ -9441,7 +10409,7 @@ type FetchOffsetsRequest struct {
 
 func (x *FetchOffsetsRequest) Reset() {
 	*x = FetchOffsetsRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[88]
+	mi := &file_broker_api_api_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9453,7 +10421,7 @@ func (x *FetchOffsetsRequest) String() string {
 func (*FetchOffsetsRequest) ProtoMessage() {}
 
 func (x *FetchOffsetsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[88]
+	mi := &file_broker_api_api_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9466,7 +10434,7 @@ func (x *FetchOffsetsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FetchOffsetsRequest.ProtoReflect.Descriptor instead.
 func (*FetchOffsetsRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{88}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *FetchOffsetsRequest) GetShard() *TopicRef {
@@ -9522,7 +10490,7 @@ type FetchOffsetsResponse struct {
 
 func (x *FetchOffsetsResponse) Reset() {
 	*x = FetchOffsetsResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[89]
+	mi := &file_broker_api_api_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9534,7 +10502,7 @@ func (x *FetchOffsetsResponse) String() string {
 func (*FetchOffsetsResponse) ProtoMessage() {}
 
 func (x *FetchOffsetsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[89]
+	mi := &file_broker_api_api_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9547,7 +10515,7 @@ func (x *FetchOffsetsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FetchOffsetsResponse.ProtoReflect.Descriptor instead.
 func (*FetchOffsetsResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{89}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *FetchOffsetsResponse) GetOffsets() []*GroupOffset {
@@ -9579,7 +10547,7 @@ type ResetOffsetsRequest struct {
 
 func (x *ResetOffsetsRequest) Reset() {
 	*x = ResetOffsetsRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[90]
+	mi := &file_broker_api_api_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9591,7 +10559,7 @@ func (x *ResetOffsetsRequest) String() string {
 func (*ResetOffsetsRequest) ProtoMessage() {}
 
 func (x *ResetOffsetsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[90]
+	mi := &file_broker_api_api_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9604,7 +10572,7 @@ func (x *ResetOffsetsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetOffsetsRequest.ProtoReflect.Descriptor instead.
 func (*ResetOffsetsRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{90}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *ResetOffsetsRequest) GetShard() *TopicRef {
@@ -9643,7 +10611,7 @@ type ResetOffsetsResponse struct {
 
 func (x *ResetOffsetsResponse) Reset() {
 	*x = ResetOffsetsResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[91]
+	mi := &file_broker_api_api_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9655,7 +10623,7 @@ func (x *ResetOffsetsResponse) String() string {
 func (*ResetOffsetsResponse) ProtoMessage() {}
 
 func (x *ResetOffsetsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[91]
+	mi := &file_broker_api_api_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9668,7 +10636,7 @@ func (x *ResetOffsetsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetOffsetsResponse.ProtoReflect.Descriptor instead.
 func (*ResetOffsetsResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{91}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{102}
 }
 
 type DeleteGroupRequest struct {
@@ -9681,7 +10649,7 @@ type DeleteGroupRequest struct {
 
 func (x *DeleteGroupRequest) Reset() {
 	*x = DeleteGroupRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[92]
+	mi := &file_broker_api_api_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9693,7 +10661,7 @@ func (x *DeleteGroupRequest) String() string {
 func (*DeleteGroupRequest) ProtoMessage() {}
 
 func (x *DeleteGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[92]
+	mi := &file_broker_api_api_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9706,7 +10674,7 @@ func (x *DeleteGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteGroupRequest.ProtoReflect.Descriptor instead.
 func (*DeleteGroupRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{92}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *DeleteGroupRequest) GetShard() *TopicRef {
@@ -9731,7 +10699,7 @@ type DeleteGroupResponse struct {
 
 func (x *DeleteGroupResponse) Reset() {
 	*x = DeleteGroupResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[93]
+	mi := &file_broker_api_api_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9743,7 +10711,7 @@ func (x *DeleteGroupResponse) String() string {
 func (*DeleteGroupResponse) ProtoMessage() {}
 
 func (x *DeleteGroupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[93]
+	mi := &file_broker_api_api_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9756,7 +10724,7 @@ func (x *DeleteGroupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteGroupResponse.ProtoReflect.Descriptor instead.
 func (*DeleteGroupResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{93}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{104}
 }
 
 type DescribeGroupRequest struct {
@@ -9770,7 +10738,7 @@ type DescribeGroupRequest struct {
 
 func (x *DescribeGroupRequest) Reset() {
 	*x = DescribeGroupRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[94]
+	mi := &file_broker_api_api_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9782,7 +10750,7 @@ func (x *DescribeGroupRequest) String() string {
 func (*DescribeGroupRequest) ProtoMessage() {}
 
 func (x *DescribeGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[94]
+	mi := &file_broker_api_api_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9795,7 +10763,7 @@ func (x *DescribeGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeGroupRequest.ProtoReflect.Descriptor instead.
 func (*DescribeGroupRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{94}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *DescribeGroupRequest) GetShard() *TopicRef {
@@ -9832,7 +10800,7 @@ type DescribeGroupResponse struct {
 
 func (x *DescribeGroupResponse) Reset() {
 	*x = DescribeGroupResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[95]
+	mi := &file_broker_api_api_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9844,7 +10812,7 @@ func (x *DescribeGroupResponse) String() string {
 func (*DescribeGroupResponse) ProtoMessage() {}
 
 func (x *DescribeGroupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[95]
+	mi := &file_broker_api_api_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9857,7 +10825,7 @@ func (x *DescribeGroupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeGroupResponse.ProtoReflect.Descriptor instead.
 func (*DescribeGroupResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{95}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *DescribeGroupResponse) GetGeneration() uint64 {
@@ -9915,7 +10883,7 @@ type GroupMember struct {
 
 func (x *GroupMember) Reset() {
 	*x = GroupMember{}
-	mi := &file_broker_api_api_proto_msgTypes[96]
+	mi := &file_broker_api_api_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9927,7 +10895,7 @@ func (x *GroupMember) String() string {
 func (*GroupMember) ProtoMessage() {}
 
 func (x *GroupMember) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[96]
+	mi := &file_broker_api_api_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9940,7 +10908,7 @@ func (x *GroupMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupMember.ProtoReflect.Descriptor instead.
 func (*GroupMember) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{96}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *GroupMember) GetMember() uint64 {
@@ -10017,7 +10985,7 @@ type ListGroupsRequest struct {
 
 func (x *ListGroupsRequest) Reset() {
 	*x = ListGroupsRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[97]
+	mi := &file_broker_api_api_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10029,7 +10997,7 @@ func (x *ListGroupsRequest) String() string {
 func (*ListGroupsRequest) ProtoMessage() {}
 
 func (x *ListGroupsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[97]
+	mi := &file_broker_api_api_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10042,7 +11010,7 @@ func (x *ListGroupsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListGroupsRequest.ProtoReflect.Descriptor instead.
 func (*ListGroupsRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{97}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *ListGroupsRequest) GetShard() *TopicRef {
@@ -10068,7 +11036,7 @@ type ListGroupsResponse struct {
 
 func (x *ListGroupsResponse) Reset() {
 	*x = ListGroupsResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[98]
+	mi := &file_broker_api_api_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10080,7 +11048,7 @@ func (x *ListGroupsResponse) String() string {
 func (*ListGroupsResponse) ProtoMessage() {}
 
 func (x *ListGroupsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[98]
+	mi := &file_broker_api_api_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10093,7 +11061,7 @@ func (x *ListGroupsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListGroupsResponse.ProtoReflect.Descriptor instead.
 func (*ListGroupsResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{98}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *ListGroupsResponse) GetGroups() []*GroupSummary {
@@ -10115,7 +11083,7 @@ type GroupSummary struct {
 
 func (x *GroupSummary) Reset() {
 	*x = GroupSummary{}
-	mi := &file_broker_api_api_proto_msgTypes[99]
+	mi := &file_broker_api_api_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10127,7 +11095,7 @@ func (x *GroupSummary) String() string {
 func (*GroupSummary) ProtoMessage() {}
 
 func (x *GroupSummary) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[99]
+	mi := &file_broker_api_api_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10140,7 +11108,7 @@ func (x *GroupSummary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupSummary.ProtoReflect.Descriptor instead.
 func (*GroupSummary) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{99}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *GroupSummary) GetGroup() string {
@@ -10191,7 +11159,7 @@ type GroupMode struct {
 
 func (x *GroupMode) Reset() {
 	*x = GroupMode{}
-	mi := &file_broker_api_api_proto_msgTypes[100]
+	mi := &file_broker_api_api_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10203,7 +11171,7 @@ func (x *GroupMode) String() string {
 func (*GroupMode) ProtoMessage() {}
 
 func (x *GroupMode) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[100]
+	mi := &file_broker_api_api_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10216,7 +11184,7 @@ func (x *GroupMode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupMode.ProtoReflect.Descriptor instead.
 func (*GroupMode) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{100}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *GroupMode) GetClassic() bool {
@@ -10268,7 +11236,7 @@ type KafkaMember struct {
 
 func (x *KafkaMember) Reset() {
 	*x = KafkaMember{}
-	mi := &file_broker_api_api_proto_msgTypes[101]
+	mi := &file_broker_api_api_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10280,7 +11248,7 @@ func (x *KafkaMember) String() string {
 func (*KafkaMember) ProtoMessage() {}
 
 func (x *KafkaMember) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[101]
+	mi := &file_broker_api_api_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10293,7 +11261,7 @@ func (x *KafkaMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KafkaMember.ProtoReflect.Descriptor instead.
 func (*KafkaMember) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{101}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *KafkaMember) GetId() string {
@@ -10329,7 +11297,7 @@ type KafkaClient struct {
 
 func (x *KafkaClient) Reset() {
 	*x = KafkaClient{}
-	mi := &file_broker_api_api_proto_msgTypes[102]
+	mi := &file_broker_api_api_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10341,7 +11309,7 @@ func (x *KafkaClient) String() string {
 func (*KafkaClient) ProtoMessage() {}
 
 func (x *KafkaClient) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[102]
+	mi := &file_broker_api_api_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10354,7 +11322,7 @@ func (x *KafkaClient) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KafkaClient.ProtoReflect.Descriptor instead.
 func (*KafkaClient) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{102}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *KafkaClient) GetId() string {
@@ -10394,7 +11362,7 @@ type KafkaMemberInfo struct {
 
 func (x *KafkaMemberInfo) Reset() {
 	*x = KafkaMemberInfo{}
-	mi := &file_broker_api_api_proto_msgTypes[103]
+	mi := &file_broker_api_api_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10406,7 +11374,7 @@ func (x *KafkaMemberInfo) String() string {
 func (*KafkaMemberInfo) ProtoMessage() {}
 
 func (x *KafkaMemberInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[103]
+	mi := &file_broker_api_api_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10419,7 +11387,7 @@ func (x *KafkaMemberInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KafkaMemberInfo.ProtoReflect.Descriptor instead.
 func (*KafkaMemberInfo) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{103}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *KafkaMemberInfo) GetMember() *KafkaMember {
@@ -10475,7 +11443,7 @@ type NamedBytes struct {
 
 func (x *NamedBytes) Reset() {
 	*x = NamedBytes{}
-	mi := &file_broker_api_api_proto_msgTypes[104]
+	mi := &file_broker_api_api_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10487,7 +11455,7 @@ func (x *NamedBytes) String() string {
 func (*NamedBytes) ProtoMessage() {}
 
 func (x *NamedBytes) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[104]
+	mi := &file_broker_api_api_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10500,7 +11468,7 @@ func (x *NamedBytes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NamedBytes.ProtoReflect.Descriptor instead.
 func (*NamedBytes) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{104}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *NamedBytes) GetName() string {
@@ -10536,7 +11504,7 @@ type ClassicJoinRequest struct {
 
 func (x *ClassicJoinRequest) Reset() {
 	*x = ClassicJoinRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[105]
+	mi := &file_broker_api_api_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10548,7 +11516,7 @@ func (x *ClassicJoinRequest) String() string {
 func (*ClassicJoinRequest) ProtoMessage() {}
 
 func (x *ClassicJoinRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[105]
+	mi := &file_broker_api_api_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10561,7 +11529,7 @@ func (x *ClassicJoinRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClassicJoinRequest.ProtoReflect.Descriptor instead.
 func (*ClassicJoinRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{105}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *ClassicJoinRequest) GetShard() *TopicRef {
@@ -10643,7 +11611,7 @@ type ClassicJoinResponse struct {
 
 func (x *ClassicJoinResponse) Reset() {
 	*x = ClassicJoinResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[106]
+	mi := &file_broker_api_api_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10655,7 +11623,7 @@ func (x *ClassicJoinResponse) String() string {
 func (*ClassicJoinResponse) ProtoMessage() {}
 
 func (x *ClassicJoinResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[106]
+	mi := &file_broker_api_api_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10668,7 +11636,7 @@ func (x *ClassicJoinResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClassicJoinResponse.ProtoReflect.Descriptor instead.
 func (*ClassicJoinResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{106}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *ClassicJoinResponse) GetGeneration() int32 {
@@ -10722,7 +11690,7 @@ type ClassicSyncRequest struct {
 
 func (x *ClassicSyncRequest) Reset() {
 	*x = ClassicSyncRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[107]
+	mi := &file_broker_api_api_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10734,7 +11702,7 @@ func (x *ClassicSyncRequest) String() string {
 func (*ClassicSyncRequest) ProtoMessage() {}
 
 func (x *ClassicSyncRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[107]
+	mi := &file_broker_api_api_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10747,7 +11715,7 @@ func (x *ClassicSyncRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClassicSyncRequest.ProtoReflect.Descriptor instead.
 func (*ClassicSyncRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{107}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *ClassicSyncRequest) GetShard() *TopicRef {
@@ -10803,7 +11771,7 @@ type ClassicSyncResponse struct {
 
 func (x *ClassicSyncResponse) Reset() {
 	*x = ClassicSyncResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[108]
+	mi := &file_broker_api_api_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10815,7 +11783,7 @@ func (x *ClassicSyncResponse) String() string {
 func (*ClassicSyncResponse) ProtoMessage() {}
 
 func (x *ClassicSyncResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[108]
+	mi := &file_broker_api_api_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10828,7 +11796,7 @@ func (x *ClassicSyncResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClassicSyncResponse.ProtoReflect.Descriptor instead.
 func (*ClassicSyncResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{108}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *ClassicSyncResponse) GetProtocolType() string {
@@ -10864,7 +11832,7 @@ type ClassicBeatRequest struct {
 
 func (x *ClassicBeatRequest) Reset() {
 	*x = ClassicBeatRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[109]
+	mi := &file_broker_api_api_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10876,7 +11844,7 @@ func (x *ClassicBeatRequest) String() string {
 func (*ClassicBeatRequest) ProtoMessage() {}
 
 func (x *ClassicBeatRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[109]
+	mi := &file_broker_api_api_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10889,7 +11857,7 @@ func (x *ClassicBeatRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClassicBeatRequest.ProtoReflect.Descriptor instead.
 func (*ClassicBeatRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{109}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *ClassicBeatRequest) GetShard() *TopicRef {
@@ -10921,7 +11889,7 @@ type ClassicBeatResponse struct {
 
 func (x *ClassicBeatResponse) Reset() {
 	*x = ClassicBeatResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[110]
+	mi := &file_broker_api_api_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10933,7 +11901,7 @@ func (x *ClassicBeatResponse) String() string {
 func (*ClassicBeatResponse) ProtoMessage() {}
 
 func (x *ClassicBeatResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[110]
+	mi := &file_broker_api_api_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10946,7 +11914,7 @@ func (x *ClassicBeatResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClassicBeatResponse.ProtoReflect.Descriptor instead.
 func (*ClassicBeatResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{110}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{121}
 }
 
 // ConsumerBeatRequest is Kafka's ConsumerGroupHeartbeat (KIP-848). What is not set is unchanged.
@@ -10972,7 +11940,7 @@ type ConsumerBeatRequest struct {
 
 func (x *ConsumerBeatRequest) Reset() {
 	*x = ConsumerBeatRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[111]
+	mi := &file_broker_api_api_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10984,7 +11952,7 @@ func (x *ConsumerBeatRequest) String() string {
 func (*ConsumerBeatRequest) ProtoMessage() {}
 
 func (x *ConsumerBeatRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[111]
+	mi := &file_broker_api_api_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10997,7 +11965,7 @@ func (x *ConsumerBeatRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConsumerBeatRequest.ProtoReflect.Descriptor instead.
 func (*ConsumerBeatRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{111}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *ConsumerBeatRequest) GetShard() *TopicRef {
@@ -11085,7 +12053,7 @@ type ConsumerBeatResponse struct {
 
 func (x *ConsumerBeatResponse) Reset() {
 	*x = ConsumerBeatResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[112]
+	mi := &file_broker_api_api_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11097,7 +12065,7 @@ func (x *ConsumerBeatResponse) String() string {
 func (*ConsumerBeatResponse) ProtoMessage() {}
 
 func (x *ConsumerBeatResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[112]
+	mi := &file_broker_api_api_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11110,7 +12078,7 @@ func (x *ConsumerBeatResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConsumerBeatResponse.ProtoReflect.Descriptor instead.
 func (*ConsumerBeatResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{112}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{123}
 }
 
 func (x *ConsumerBeatResponse) GetEpoch() int32 {
@@ -11153,7 +12121,7 @@ type RemoveMembersRequest struct {
 
 func (x *RemoveMembersRequest) Reset() {
 	*x = RemoveMembersRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[113]
+	mi := &file_broker_api_api_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11165,7 +12133,7 @@ func (x *RemoveMembersRequest) String() string {
 func (*RemoveMembersRequest) ProtoMessage() {}
 
 func (x *RemoveMembersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[113]
+	mi := &file_broker_api_api_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11178,7 +12146,7 @@ func (x *RemoveMembersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveMembersRequest.ProtoReflect.Descriptor instead.
 func (*RemoveMembersRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{113}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *RemoveMembersRequest) GetShard() *TopicRef {
@@ -11212,7 +12180,7 @@ type RemoveMembersResponse struct {
 
 func (x *RemoveMembersResponse) Reset() {
 	*x = RemoveMembersResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[114]
+	mi := &file_broker_api_api_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11224,7 +12192,7 @@ func (x *RemoveMembersResponse) String() string {
 func (*RemoveMembersResponse) ProtoMessage() {}
 
 func (x *RemoveMembersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[114]
+	mi := &file_broker_api_api_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11237,7 +12205,7 @@ func (x *RemoveMembersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveMembersResponse.ProtoReflect.Descriptor instead.
 func (*RemoveMembersResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{114}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{125}
 }
 
 func (x *RemoveMembersResponse) GetCodes() []Code {
@@ -11263,7 +12231,7 @@ type DeleteOffsetsRequest struct {
 
 func (x *DeleteOffsetsRequest) Reset() {
 	*x = DeleteOffsetsRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[115]
+	mi := &file_broker_api_api_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11275,7 +12243,7 @@ func (x *DeleteOffsetsRequest) String() string {
 func (*DeleteOffsetsRequest) ProtoMessage() {}
 
 func (x *DeleteOffsetsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[115]
+	mi := &file_broker_api_api_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11288,7 +12256,7 @@ func (x *DeleteOffsetsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteOffsetsRequest.ProtoReflect.Descriptor instead.
 func (*DeleteOffsetsRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{115}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{126}
 }
 
 func (x *DeleteOffsetsRequest) GetShard() *TopicRef {
@@ -11331,7 +12299,7 @@ type DeleteOffsetsResponse struct {
 
 func (x *DeleteOffsetsResponse) Reset() {
 	*x = DeleteOffsetsResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[116]
+	mi := &file_broker_api_api_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11343,7 +12311,7 @@ func (x *DeleteOffsetsResponse) String() string {
 func (*DeleteOffsetsResponse) ProtoMessage() {}
 
 func (x *DeleteOffsetsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[116]
+	mi := &file_broker_api_api_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11356,7 +12324,7 @@ func (x *DeleteOffsetsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteOffsetsResponse.ProtoReflect.Descriptor instead.
 func (*DeleteOffsetsResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{116}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{127}
 }
 
 func (x *DeleteOffsetsResponse) GetSubscribed() []uint64 {
@@ -11389,7 +12357,7 @@ type Transactor struct {
 
 func (x *Transactor) Reset() {
 	*x = Transactor{}
-	mi := &file_broker_api_api_proto_msgTypes[117]
+	mi := &file_broker_api_api_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11401,7 +12369,7 @@ func (x *Transactor) String() string {
 func (*Transactor) ProtoMessage() {}
 
 func (x *Transactor) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[117]
+	mi := &file_broker_api_api_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11414,7 +12382,7 @@ func (x *Transactor) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Transactor.ProtoReflect.Descriptor instead.
 func (*Transactor) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{117}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *Transactor) GetTransactionalId() string {
@@ -11463,7 +12431,7 @@ type InitTransactorRequest struct {
 
 func (x *InitTransactorRequest) Reset() {
 	*x = InitTransactorRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[118]
+	mi := &file_broker_api_api_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11475,7 +12443,7 @@ func (x *InitTransactorRequest) String() string {
 func (*InitTransactorRequest) ProtoMessage() {}
 
 func (x *InitTransactorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[118]
+	mi := &file_broker_api_api_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11488,7 +12456,7 @@ func (x *InitTransactorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InitTransactorRequest.ProtoReflect.Descriptor instead.
 func (*InitTransactorRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{118}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{129}
 }
 
 func (x *InitTransactorRequest) GetShard() *TopicRef {
@@ -11529,7 +12497,7 @@ type InitTransactorResponse struct {
 
 func (x *InitTransactorResponse) Reset() {
 	*x = InitTransactorResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[119]
+	mi := &file_broker_api_api_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11541,7 +12509,7 @@ func (x *InitTransactorResponse) String() string {
 func (*InitTransactorResponse) ProtoMessage() {}
 
 func (x *InitTransactorResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[119]
+	mi := &file_broker_api_api_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11554,7 +12522,7 @@ func (x *InitTransactorResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InitTransactorResponse.ProtoReflect.Descriptor instead.
 func (*InitTransactorResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{119}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{130}
 }
 
 func (x *InitTransactorResponse) GetProducerId() int64 {
@@ -11586,7 +12554,7 @@ type AddToTransactionRequest struct {
 
 func (x *AddToTransactionRequest) Reset() {
 	*x = AddToTransactionRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[120]
+	mi := &file_broker_api_api_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11598,7 +12566,7 @@ func (x *AddToTransactionRequest) String() string {
 func (*AddToTransactionRequest) ProtoMessage() {}
 
 func (x *AddToTransactionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[120]
+	mi := &file_broker_api_api_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11611,7 +12579,7 @@ func (x *AddToTransactionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddToTransactionRequest.ProtoReflect.Descriptor instead.
 func (*AddToTransactionRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{120}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{131}
 }
 
 func (x *AddToTransactionRequest) GetShard() *TopicRef {
@@ -11650,7 +12618,7 @@ type AddToTransactionResponse struct {
 
 func (x *AddToTransactionResponse) Reset() {
 	*x = AddToTransactionResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[121]
+	mi := &file_broker_api_api_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11662,7 +12630,7 @@ func (x *AddToTransactionResponse) String() string {
 func (*AddToTransactionResponse) ProtoMessage() {}
 
 func (x *AddToTransactionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[121]
+	mi := &file_broker_api_api_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11675,7 +12643,7 @@ func (x *AddToTransactionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddToTransactionResponse.ProtoReflect.Descriptor instead.
 func (*AddToTransactionResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{121}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{132}
 }
 
 // EndTransactionRequest commits or aborts. It is answered when every participant has applied its
@@ -11691,7 +12659,7 @@ type EndTransactionRequest struct {
 
 func (x *EndTransactionRequest) Reset() {
 	*x = EndTransactionRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[122]
+	mi := &file_broker_api_api_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11703,7 +12671,7 @@ func (x *EndTransactionRequest) String() string {
 func (*EndTransactionRequest) ProtoMessage() {}
 
 func (x *EndTransactionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[122]
+	mi := &file_broker_api_api_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11716,7 +12684,7 @@ func (x *EndTransactionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndTransactionRequest.ProtoReflect.Descriptor instead.
 func (*EndTransactionRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{122}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{133}
 }
 
 func (x *EndTransactionRequest) GetShard() *TopicRef {
@@ -11751,7 +12719,7 @@ type EndTransactionResponse struct {
 
 func (x *EndTransactionResponse) Reset() {
 	*x = EndTransactionResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[123]
+	mi := &file_broker_api_api_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11763,7 +12731,7 @@ func (x *EndTransactionResponse) String() string {
 func (*EndTransactionResponse) ProtoMessage() {}
 
 func (x *EndTransactionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[123]
+	mi := &file_broker_api_api_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11776,7 +12744,7 @@ func (x *EndTransactionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndTransactionResponse.ProtoReflect.Descriptor instead.
 func (*EndTransactionResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{123}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{134}
 }
 
 func (x *EndTransactionResponse) GetProducerId() int64 {
@@ -11806,7 +12774,7 @@ type EnlistRequest struct {
 
 func (x *EnlistRequest) Reset() {
 	*x = EnlistRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[124]
+	mi := &file_broker_api_api_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11818,7 +12786,7 @@ func (x *EnlistRequest) String() string {
 func (*EnlistRequest) ProtoMessage() {}
 
 func (x *EnlistRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[124]
+	mi := &file_broker_api_api_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11831,7 +12799,7 @@ func (x *EnlistRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EnlistRequest.ProtoReflect.Descriptor instead.
 func (*EnlistRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{124}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{135}
 }
 
 func (x *EnlistRequest) GetTransactor() *Transactor {
@@ -11858,7 +12826,7 @@ type EnlistResponse struct {
 
 func (x *EnlistResponse) Reset() {
 	*x = EnlistResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[125]
+	mi := &file_broker_api_api_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11870,7 +12838,7 @@ func (x *EnlistResponse) String() string {
 func (*EnlistResponse) ProtoMessage() {}
 
 func (x *EnlistResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[125]
+	mi := &file_broker_api_api_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11883,7 +12851,7 @@ func (x *EnlistResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EnlistResponse.ProtoReflect.Descriptor instead.
 func (*EnlistResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{125}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{136}
 }
 
 func (x *EnlistResponse) GetNumber() uint64 {
@@ -11910,7 +12878,7 @@ type WriteMarkerRequest struct {
 
 func (x *WriteMarkerRequest) Reset() {
 	*x = WriteMarkerRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[126]
+	mi := &file_broker_api_api_proto_msgTypes[137]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11922,7 +12890,7 @@ func (x *WriteMarkerRequest) String() string {
 func (*WriteMarkerRequest) ProtoMessage() {}
 
 func (x *WriteMarkerRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[126]
+	mi := &file_broker_api_api_proto_msgTypes[137]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11935,7 +12903,7 @@ func (x *WriteMarkerRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WriteMarkerRequest.ProtoReflect.Descriptor instead.
 func (*WriteMarkerRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{126}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{137}
 }
 
 func (x *WriteMarkerRequest) GetGroup() uint64 {
@@ -11988,7 +12956,7 @@ type WriteMarkerResponse struct {
 
 func (x *WriteMarkerResponse) Reset() {
 	*x = WriteMarkerResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[127]
+	mi := &file_broker_api_api_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12000,7 +12968,7 @@ func (x *WriteMarkerResponse) String() string {
 func (*WriteMarkerResponse) ProtoMessage() {}
 
 func (x *WriteMarkerResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[127]
+	mi := &file_broker_api_api_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12013,7 +12981,7 @@ func (x *WriteMarkerResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WriteMarkerResponse.ProtoReflect.Descriptor instead.
 func (*WriteMarkerResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{127}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{138}
 }
 
 // TransactionInfo describes a transactional id and its latest transaction.
@@ -12037,7 +13005,7 @@ type TransactionInfo struct {
 
 func (x *TransactionInfo) Reset() {
 	*x = TransactionInfo{}
-	mi := &file_broker_api_api_proto_msgTypes[128]
+	mi := &file_broker_api_api_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12049,7 +13017,7 @@ func (x *TransactionInfo) String() string {
 func (*TransactionInfo) ProtoMessage() {}
 
 func (x *TransactionInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[128]
+	mi := &file_broker_api_api_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12062,7 +13030,7 @@ func (x *TransactionInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransactionInfo.ProtoReflect.Descriptor instead.
 func (*TransactionInfo) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{128}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{139}
 }
 
 func (x *TransactionInfo) GetTransactionalId() string {
@@ -12145,7 +13113,7 @@ type PauseCommitsRequest struct {
 
 func (x *PauseCommitsRequest) Reset() {
 	*x = PauseCommitsRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[129]
+	mi := &file_broker_api_api_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12157,7 +13125,7 @@ func (x *PauseCommitsRequest) String() string {
 func (*PauseCommitsRequest) ProtoMessage() {}
 
 func (x *PauseCommitsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[129]
+	mi := &file_broker_api_api_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12170,7 +13138,7 @@ func (x *PauseCommitsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PauseCommitsRequest.ProtoReflect.Descriptor instead.
 func (*PauseCommitsRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{129}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{140}
 }
 
 func (x *PauseCommitsRequest) GetShard() *TopicRef {
@@ -12210,7 +13178,7 @@ type PauseCommitsResponse struct {
 
 func (x *PauseCommitsResponse) Reset() {
 	*x = PauseCommitsResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[130]
+	mi := &file_broker_api_api_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12222,7 +13190,7 @@ func (x *PauseCommitsResponse) String() string {
 func (*PauseCommitsResponse) ProtoMessage() {}
 
 func (x *PauseCommitsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[130]
+	mi := &file_broker_api_api_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12235,7 +13203,7 @@ func (x *PauseCommitsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PauseCommitsResponse.ProtoReflect.Descriptor instead.
 func (*PauseCommitsResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{130}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{141}
 }
 
 func (x *PauseCommitsResponse) GetPause() *CommitPause {
@@ -12256,7 +13224,7 @@ type CommitPause struct {
 
 func (x *CommitPause) Reset() {
 	*x = CommitPause{}
-	mi := &file_broker_api_api_proto_msgTypes[131]
+	mi := &file_broker_api_api_proto_msgTypes[142]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12268,7 +13236,7 @@ func (x *CommitPause) String() string {
 func (*CommitPause) ProtoMessage() {}
 
 func (x *CommitPause) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[131]
+	mi := &file_broker_api_api_proto_msgTypes[142]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12281,7 +13249,7 @@ func (x *CommitPause) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitPause.ProtoReflect.Descriptor instead.
 func (*CommitPause) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{131}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{142}
 }
 
 func (x *CommitPause) GetTerm() uint64 {
@@ -12309,7 +13277,7 @@ type ListTransactionsRequest struct {
 
 func (x *ListTransactionsRequest) Reset() {
 	*x = ListTransactionsRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[132]
+	mi := &file_broker_api_api_proto_msgTypes[143]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12321,7 +13289,7 @@ func (x *ListTransactionsRequest) String() string {
 func (*ListTransactionsRequest) ProtoMessage() {}
 
 func (x *ListTransactionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[132]
+	mi := &file_broker_api_api_proto_msgTypes[143]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12334,7 +13302,7 @@ func (x *ListTransactionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTransactionsRequest.ProtoReflect.Descriptor instead.
 func (*ListTransactionsRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{132}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{143}
 }
 
 func (x *ListTransactionsRequest) GetShard() *TopicRef {
@@ -12360,7 +13328,7 @@ type ListTransactionsResponse struct {
 
 func (x *ListTransactionsResponse) Reset() {
 	*x = ListTransactionsResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[133]
+	mi := &file_broker_api_api_proto_msgTypes[144]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12372,7 +13340,7 @@ func (x *ListTransactionsResponse) String() string {
 func (*ListTransactionsResponse) ProtoMessage() {}
 
 func (x *ListTransactionsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[133]
+	mi := &file_broker_api_api_proto_msgTypes[144]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12385,7 +13353,7 @@ func (x *ListTransactionsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTransactionsResponse.ProtoReflect.Descriptor instead.
 func (*ListTransactionsResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{133}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{144}
 }
 
 func (x *ListTransactionsResponse) GetTransactions() []*TransactionInfo {
@@ -12405,7 +13373,7 @@ type DescribeTransactionRequest struct {
 
 func (x *DescribeTransactionRequest) Reset() {
 	*x = DescribeTransactionRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[134]
+	mi := &file_broker_api_api_proto_msgTypes[145]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12417,7 +13385,7 @@ func (x *DescribeTransactionRequest) String() string {
 func (*DescribeTransactionRequest) ProtoMessage() {}
 
 func (x *DescribeTransactionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[134]
+	mi := &file_broker_api_api_proto_msgTypes[145]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12430,7 +13398,7 @@ func (x *DescribeTransactionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeTransactionRequest.ProtoReflect.Descriptor instead.
 func (*DescribeTransactionRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{134}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{145}
 }
 
 func (x *DescribeTransactionRequest) GetShard() *TopicRef {
@@ -12456,7 +13424,7 @@ type DescribeTransactionResponse struct {
 
 func (x *DescribeTransactionResponse) Reset() {
 	*x = DescribeTransactionResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[135]
+	mi := &file_broker_api_api_proto_msgTypes[146]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12468,7 +13436,7 @@ func (x *DescribeTransactionResponse) String() string {
 func (*DescribeTransactionResponse) ProtoMessage() {}
 
 func (x *DescribeTransactionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[135]
+	mi := &file_broker_api_api_proto_msgTypes[146]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12481,7 +13449,7 @@ func (x *DescribeTransactionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeTransactionResponse.ProtoReflect.Descriptor instead.
 func (*DescribeTransactionResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{135}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{146}
 }
 
 func (x *DescribeTransactionResponse) GetTransaction() *TransactionInfo {
@@ -12504,7 +13472,7 @@ type AbortTransactionRequest struct {
 
 func (x *AbortTransactionRequest) Reset() {
 	*x = AbortTransactionRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[136]
+	mi := &file_broker_api_api_proto_msgTypes[147]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12516,7 +13484,7 @@ func (x *AbortTransactionRequest) String() string {
 func (*AbortTransactionRequest) ProtoMessage() {}
 
 func (x *AbortTransactionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[136]
+	mi := &file_broker_api_api_proto_msgTypes[147]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12529,7 +13497,7 @@ func (x *AbortTransactionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AbortTransactionRequest.ProtoReflect.Descriptor instead.
 func (*AbortTransactionRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{136}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{147}
 }
 
 func (x *AbortTransactionRequest) GetShard() *TopicRef {
@@ -12561,7 +13529,7 @@ type AbortTransactionResponse struct {
 
 func (x *AbortTransactionResponse) Reset() {
 	*x = AbortTransactionResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[137]
+	mi := &file_broker_api_api_proto_msgTypes[148]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12573,7 +13541,7 @@ func (x *AbortTransactionResponse) String() string {
 func (*AbortTransactionResponse) ProtoMessage() {}
 
 func (x *AbortTransactionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[137]
+	mi := &file_broker_api_api_proto_msgTypes[148]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12586,7 +13554,7 @@ func (x *AbortTransactionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AbortTransactionResponse.ProtoReflect.Descriptor instead.
 func (*AbortTransactionResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{137}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{148}
 }
 
 // CopySegmentRequest asks a replica for a range of a segment file.
@@ -12603,7 +13571,7 @@ type CopySegmentRequest struct {
 
 func (x *CopySegmentRequest) Reset() {
 	*x = CopySegmentRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[138]
+	mi := &file_broker_api_api_proto_msgTypes[149]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12615,7 +13583,7 @@ func (x *CopySegmentRequest) String() string {
 func (*CopySegmentRequest) ProtoMessage() {}
 
 func (x *CopySegmentRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[138]
+	mi := &file_broker_api_api_proto_msgTypes[149]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12628,7 +13596,7 @@ func (x *CopySegmentRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CopySegmentRequest.ProtoReflect.Descriptor instead.
 func (*CopySegmentRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{138}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{149}
 }
 
 func (x *CopySegmentRequest) GetGroup() uint64 {
@@ -12673,7 +13641,7 @@ type CopySegmentResponse struct {
 
 func (x *CopySegmentResponse) Reset() {
 	*x = CopySegmentResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[139]
+	mi := &file_broker_api_api_proto_msgTypes[150]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12685,7 +13653,7 @@ func (x *CopySegmentResponse) String() string {
 func (*CopySegmentResponse) ProtoMessage() {}
 
 func (x *CopySegmentResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[139]
+	mi := &file_broker_api_api_proto_msgTypes[150]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12698,7 +13666,7 @@ func (x *CopySegmentResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CopySegmentResponse.ProtoReflect.Descriptor instead.
 func (*CopySegmentResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{139}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{150}
 }
 
 func (x *CopySegmentResponse) GetData() []byte {
@@ -12738,7 +13706,7 @@ type ScramCredential struct {
 
 func (x *ScramCredential) Reset() {
 	*x = ScramCredential{}
-	mi := &file_broker_api_api_proto_msgTypes[140]
+	mi := &file_broker_api_api_proto_msgTypes[151]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12750,7 +13718,7 @@ func (x *ScramCredential) String() string {
 func (*ScramCredential) ProtoMessage() {}
 
 func (x *ScramCredential) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[140]
+	mi := &file_broker_api_api_proto_msgTypes[151]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12763,7 +13731,7 @@ func (x *ScramCredential) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScramCredential.ProtoReflect.Descriptor instead.
 func (*ScramCredential) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{140}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{151}
 }
 
 func (x *ScramCredential) GetSalt() []byte {
@@ -12814,7 +13782,7 @@ type PutUserRequest struct {
 
 func (x *PutUserRequest) Reset() {
 	*x = PutUserRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[141]
+	mi := &file_broker_api_api_proto_msgTypes[152]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12826,7 +13794,7 @@ func (x *PutUserRequest) String() string {
 func (*PutUserRequest) ProtoMessage() {}
 
 func (x *PutUserRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[141]
+	mi := &file_broker_api_api_proto_msgTypes[152]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12839,7 +13807,7 @@ func (x *PutUserRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutUserRequest.ProtoReflect.Descriptor instead.
 func (*PutUserRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{141}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{152}
 }
 
 func (x *PutUserRequest) GetName() string {
@@ -12885,7 +13853,7 @@ type PutUserResponse struct {
 
 func (x *PutUserResponse) Reset() {
 	*x = PutUserResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[142]
+	mi := &file_broker_api_api_proto_msgTypes[153]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12897,7 +13865,7 @@ func (x *PutUserResponse) String() string {
 func (*PutUserResponse) ProtoMessage() {}
 
 func (x *PutUserResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[142]
+	mi := &file_broker_api_api_proto_msgTypes[153]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12910,7 +13878,7 @@ func (x *PutUserResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutUserResponse.ProtoReflect.Descriptor instead.
 func (*PutUserResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{142}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{153}
 }
 
 // AlterCredentialRequest sets or deletes one of a user's two credentials, as Kafka's tools do. The
@@ -12930,7 +13898,7 @@ type AlterCredentialRequest struct {
 
 func (x *AlterCredentialRequest) Reset() {
 	*x = AlterCredentialRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[143]
+	mi := &file_broker_api_api_proto_msgTypes[154]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12942,7 +13910,7 @@ func (x *AlterCredentialRequest) String() string {
 func (*AlterCredentialRequest) ProtoMessage() {}
 
 func (x *AlterCredentialRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[143]
+	mi := &file_broker_api_api_proto_msgTypes[154]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12955,7 +13923,7 @@ func (x *AlterCredentialRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterCredentialRequest.ProtoReflect.Descriptor instead.
 func (*AlterCredentialRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{143}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{154}
 }
 
 func (x *AlterCredentialRequest) GetName() string {
@@ -12994,7 +13962,7 @@ type AlterCredentialResponse struct {
 
 func (x *AlterCredentialResponse) Reset() {
 	*x = AlterCredentialResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[144]
+	mi := &file_broker_api_api_proto_msgTypes[155]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13006,7 +13974,7 @@ func (x *AlterCredentialResponse) String() string {
 func (*AlterCredentialResponse) ProtoMessage() {}
 
 func (x *AlterCredentialResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[144]
+	mi := &file_broker_api_api_proto_msgTypes[155]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13019,7 +13987,7 @@ func (x *AlterCredentialResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterCredentialResponse.ProtoReflect.Descriptor instead.
 func (*AlterCredentialResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{144}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{155}
 }
 
 // SaslRequest is one step of a login on the link that it comes by.
@@ -13034,7 +14002,7 @@ type SaslRequest struct {
 
 func (x *SaslRequest) Reset() {
 	*x = SaslRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[145]
+	mi := &file_broker_api_api_proto_msgTypes[156]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13046,7 +14014,7 @@ func (x *SaslRequest) String() string {
 func (*SaslRequest) ProtoMessage() {}
 
 func (x *SaslRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[145]
+	mi := &file_broker_api_api_proto_msgTypes[156]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13059,7 +14027,7 @@ func (x *SaslRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SaslRequest.ProtoReflect.Descriptor instead.
 func (*SaslRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{145}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{156}
 }
 
 func (x *SaslRequest) GetMechanism() string {
@@ -13089,7 +14057,7 @@ type SaslResponse struct {
 
 func (x *SaslResponse) Reset() {
 	*x = SaslResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[146]
+	mi := &file_broker_api_api_proto_msgTypes[157]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13101,7 +14069,7 @@ func (x *SaslResponse) String() string {
 func (*SaslResponse) ProtoMessage() {}
 
 func (x *SaslResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[146]
+	mi := &file_broker_api_api_proto_msgTypes[157]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13114,7 +14082,7 @@ func (x *SaslResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SaslResponse.ProtoReflect.Descriptor instead.
 func (*SaslResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{146}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{157}
 }
 
 func (x *SaslResponse) GetData() []byte {
@@ -13152,7 +14120,7 @@ type AuthorizeRequest struct {
 
 func (x *AuthorizeRequest) Reset() {
 	*x = AuthorizeRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[147]
+	mi := &file_broker_api_api_proto_msgTypes[158]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13164,7 +14132,7 @@ func (x *AuthorizeRequest) String() string {
 func (*AuthorizeRequest) ProtoMessage() {}
 
 func (x *AuthorizeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[147]
+	mi := &file_broker_api_api_proto_msgTypes[158]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13177,7 +14145,7 @@ func (x *AuthorizeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuthorizeRequest.ProtoReflect.Descriptor instead.
 func (*AuthorizeRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{147}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{158}
 }
 
 func (x *AuthorizeRequest) GetResource() Acl_Resource {
@@ -13211,7 +14179,7 @@ type AuthorizeResponse struct {
 
 func (x *AuthorizeResponse) Reset() {
 	*x = AuthorizeResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[148]
+	mi := &file_broker_api_api_proto_msgTypes[159]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13223,7 +14191,7 @@ func (x *AuthorizeResponse) String() string {
 func (*AuthorizeResponse) ProtoMessage() {}
 
 func (x *AuthorizeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[148]
+	mi := &file_broker_api_api_proto_msgTypes[159]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13236,7 +14204,7 @@ func (x *AuthorizeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuthorizeResponse.ProtoReflect.Descriptor instead.
 func (*AuthorizeResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{148}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{159}
 }
 
 func (x *AuthorizeResponse) GetResources() []*Authorized {
@@ -13258,7 +14226,7 @@ type Authorized struct {
 
 func (x *Authorized) Reset() {
 	*x = Authorized{}
-	mi := &file_broker_api_api_proto_msgTypes[149]
+	mi := &file_broker_api_api_proto_msgTypes[160]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13270,7 +14238,7 @@ func (x *Authorized) String() string {
 func (*Authorized) ProtoMessage() {}
 
 func (x *Authorized) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[149]
+	mi := &file_broker_api_api_proto_msgTypes[160]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13283,7 +14251,7 @@ func (x *Authorized) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Authorized.ProtoReflect.Descriptor instead.
 func (*Authorized) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{149}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{160}
 }
 
 func (x *Authorized) GetResource() Acl_Resource {
@@ -13316,7 +14284,7 @@ type DeleteUserRequest struct {
 
 func (x *DeleteUserRequest) Reset() {
 	*x = DeleteUserRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[150]
+	mi := &file_broker_api_api_proto_msgTypes[161]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13328,7 +14296,7 @@ func (x *DeleteUserRequest) String() string {
 func (*DeleteUserRequest) ProtoMessage() {}
 
 func (x *DeleteUserRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[150]
+	mi := &file_broker_api_api_proto_msgTypes[161]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13341,7 +14309,7 @@ func (x *DeleteUserRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteUserRequest.ProtoReflect.Descriptor instead.
 func (*DeleteUserRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{150}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{161}
 }
 
 func (x *DeleteUserRequest) GetName() string {
@@ -13359,7 +14327,7 @@ type DeleteUserResponse struct {
 
 func (x *DeleteUserResponse) Reset() {
 	*x = DeleteUserResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[151]
+	mi := &file_broker_api_api_proto_msgTypes[162]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13371,7 +14339,7 @@ func (x *DeleteUserResponse) String() string {
 func (*DeleteUserResponse) ProtoMessage() {}
 
 func (x *DeleteUserResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[151]
+	mi := &file_broker_api_api_proto_msgTypes[162]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13384,7 +14352,7 @@ func (x *DeleteUserResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteUserResponse.ProtoReflect.Descriptor instead.
 func (*DeleteUserResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{151}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{162}
 }
 
 type DescribeUsersRequest struct {
@@ -13397,7 +14365,7 @@ type DescribeUsersRequest struct {
 
 func (x *DescribeUsersRequest) Reset() {
 	*x = DescribeUsersRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[152]
+	mi := &file_broker_api_api_proto_msgTypes[163]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13409,7 +14377,7 @@ func (x *DescribeUsersRequest) String() string {
 func (*DescribeUsersRequest) ProtoMessage() {}
 
 func (x *DescribeUsersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[152]
+	mi := &file_broker_api_api_proto_msgTypes[163]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13422,7 +14390,7 @@ func (x *DescribeUsersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeUsersRequest.ProtoReflect.Descriptor instead.
 func (*DescribeUsersRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{152}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{163}
 }
 
 func (x *DescribeUsersRequest) GetWithCredentials() bool {
@@ -13442,7 +14410,7 @@ type DescribeUsersResponse struct {
 
 func (x *DescribeUsersResponse) Reset() {
 	*x = DescribeUsersResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[153]
+	mi := &file_broker_api_api_proto_msgTypes[164]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13454,7 +14422,7 @@ func (x *DescribeUsersResponse) String() string {
 func (*DescribeUsersResponse) ProtoMessage() {}
 
 func (x *DescribeUsersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[153]
+	mi := &file_broker_api_api_proto_msgTypes[164]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13467,7 +14435,7 @@ func (x *DescribeUsersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeUsersResponse.ProtoReflect.Descriptor instead.
 func (*DescribeUsersResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{153}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{164}
 }
 
 func (x *DescribeUsersResponse) GetUsers() []*UserInfo {
@@ -13492,7 +14460,7 @@ type UserInfo struct {
 
 func (x *UserInfo) Reset() {
 	*x = UserInfo{}
-	mi := &file_broker_api_api_proto_msgTypes[154]
+	mi := &file_broker_api_api_proto_msgTypes[165]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13504,7 +14472,7 @@ func (x *UserInfo) String() string {
 func (*UserInfo) ProtoMessage() {}
 
 func (x *UserInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[154]
+	mi := &file_broker_api_api_proto_msgTypes[165]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13517,7 +14485,7 @@ func (x *UserInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UserInfo.ProtoReflect.Descriptor instead.
 func (*UserInfo) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{154}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{165}
 }
 
 func (x *UserInfo) GetName() string {
@@ -13577,7 +14545,7 @@ type Acl struct {
 
 func (x *Acl) Reset() {
 	*x = Acl{}
-	mi := &file_broker_api_api_proto_msgTypes[155]
+	mi := &file_broker_api_api_proto_msgTypes[166]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13589,7 +14557,7 @@ func (x *Acl) String() string {
 func (*Acl) ProtoMessage() {}
 
 func (x *Acl) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[155]
+	mi := &file_broker_api_api_proto_msgTypes[166]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13602,7 +14570,7 @@ func (x *Acl) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Acl.ProtoReflect.Descriptor instead.
 func (*Acl) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{155}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{166}
 }
 
 func (x *Acl) GetPrincipal() string {
@@ -13666,7 +14634,7 @@ type CreateAclsRequest struct {
 
 func (x *CreateAclsRequest) Reset() {
 	*x = CreateAclsRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[156]
+	mi := &file_broker_api_api_proto_msgTypes[167]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13678,7 +14646,7 @@ func (x *CreateAclsRequest) String() string {
 func (*CreateAclsRequest) ProtoMessage() {}
 
 func (x *CreateAclsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[156]
+	mi := &file_broker_api_api_proto_msgTypes[167]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13691,7 +14659,7 @@ func (x *CreateAclsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateAclsRequest.ProtoReflect.Descriptor instead.
 func (*CreateAclsRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{156}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{167}
 }
 
 func (x *CreateAclsRequest) GetAcls() []*Acl {
@@ -13716,7 +14684,7 @@ type CreateAclsResponse struct {
 
 func (x *CreateAclsResponse) Reset() {
 	*x = CreateAclsResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[157]
+	mi := &file_broker_api_api_proto_msgTypes[168]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13728,7 +14696,7 @@ func (x *CreateAclsResponse) String() string {
 func (*CreateAclsResponse) ProtoMessage() {}
 
 func (x *CreateAclsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[157]
+	mi := &file_broker_api_api_proto_msgTypes[168]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13741,7 +14709,7 @@ func (x *CreateAclsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateAclsResponse.ProtoReflect.Descriptor instead.
 func (*CreateAclsResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{157}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{168}
 }
 
 // DeleteAclsRequest deletes every ACL that a filter fits.
@@ -13754,7 +14722,7 @@ type DeleteAclsRequest struct {
 
 func (x *DeleteAclsRequest) Reset() {
 	*x = DeleteAclsRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[158]
+	mi := &file_broker_api_api_proto_msgTypes[169]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13766,7 +14734,7 @@ func (x *DeleteAclsRequest) String() string {
 func (*DeleteAclsRequest) ProtoMessage() {}
 
 func (x *DeleteAclsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[158]
+	mi := &file_broker_api_api_proto_msgTypes[169]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13779,7 +14747,7 @@ func (x *DeleteAclsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteAclsRequest.ProtoReflect.Descriptor instead.
 func (*DeleteAclsRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{158}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{169}
 }
 
 func (x *DeleteAclsRequest) GetFilters() []*Acl {
@@ -13798,7 +14766,7 @@ type DeleteAclsResponse struct {
 
 func (x *DeleteAclsResponse) Reset() {
 	*x = DeleteAclsResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[159]
+	mi := &file_broker_api_api_proto_msgTypes[170]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13810,7 +14778,7 @@ func (x *DeleteAclsResponse) String() string {
 func (*DeleteAclsResponse) ProtoMessage() {}
 
 func (x *DeleteAclsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[159]
+	mi := &file_broker_api_api_proto_msgTypes[170]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13823,7 +14791,7 @@ func (x *DeleteAclsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteAclsResponse.ProtoReflect.Descriptor instead.
 func (*DeleteAclsResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{159}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{170}
 }
 
 func (x *DeleteAclsResponse) GetDeleted() []*Acl {
@@ -13842,7 +14810,7 @@ type DescribeAclsRequest struct {
 
 func (x *DescribeAclsRequest) Reset() {
 	*x = DescribeAclsRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[160]
+	mi := &file_broker_api_api_proto_msgTypes[171]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13854,7 +14822,7 @@ func (x *DescribeAclsRequest) String() string {
 func (*DescribeAclsRequest) ProtoMessage() {}
 
 func (x *DescribeAclsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[160]
+	mi := &file_broker_api_api_proto_msgTypes[171]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13867,7 +14835,7 @@ func (x *DescribeAclsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeAclsRequest.ProtoReflect.Descriptor instead.
 func (*DescribeAclsRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{160}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{171}
 }
 
 func (x *DescribeAclsRequest) GetFilter() *Acl {
@@ -13886,7 +14854,7 @@ type DescribeAclsResponse struct {
 
 func (x *DescribeAclsResponse) Reset() {
 	*x = DescribeAclsResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[161]
+	mi := &file_broker_api_api_proto_msgTypes[172]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13898,7 +14866,7 @@ func (x *DescribeAclsResponse) String() string {
 func (*DescribeAclsResponse) ProtoMessage() {}
 
 func (x *DescribeAclsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[161]
+	mi := &file_broker_api_api_proto_msgTypes[172]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13911,7 +14879,7 @@ func (x *DescribeAclsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeAclsResponse.ProtoReflect.Descriptor instead.
 func (*DescribeAclsResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{161}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{172}
 }
 
 func (x *DescribeAclsResponse) GetAcls() []*Acl {
@@ -13977,7 +14945,7 @@ type PeerBatch struct {
 
 func (x *PeerBatch) Reset() {
 	*x = PeerBatch{}
-	mi := &file_broker_api_api_proto_msgTypes[162]
+	mi := &file_broker_api_api_proto_msgTypes[173]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13989,7 +14957,7 @@ func (x *PeerBatch) String() string {
 func (*PeerBatch) ProtoMessage() {}
 
 func (x *PeerBatch) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[162]
+	mi := &file_broker_api_api_proto_msgTypes[173]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14002,7 +14970,7 @@ func (x *PeerBatch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerBatch.ProtoReflect.Descriptor instead.
 func (*PeerBatch) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{162}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{173}
 }
 
 func (x *PeerBatch) GetClusterId() string {
@@ -14164,7 +15132,7 @@ type EntryPart struct {
 
 func (x *EntryPart) Reset() {
 	*x = EntryPart{}
-	mi := &file_broker_api_api_proto_msgTypes[163]
+	mi := &file_broker_api_api_proto_msgTypes[174]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14176,7 +15144,7 @@ func (x *EntryPart) String() string {
 func (*EntryPart) ProtoMessage() {}
 
 func (x *EntryPart) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[163]
+	mi := &file_broker_api_api_proto_msgTypes[174]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14189,7 +15157,7 @@ func (x *EntryPart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EntryPart.ProtoReflect.Descriptor instead.
 func (*EntryPart) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{163}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{174}
 }
 
 func (x *EntryPart) GetNumber() uint64 {
@@ -14231,7 +15199,7 @@ type RaftMessage struct {
 
 func (x *RaftMessage) Reset() {
 	*x = RaftMessage{}
-	mi := &file_broker_api_api_proto_msgTypes[164]
+	mi := &file_broker_api_api_proto_msgTypes[175]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14243,7 +15211,7 @@ func (x *RaftMessage) String() string {
 func (*RaftMessage) ProtoMessage() {}
 
 func (x *RaftMessage) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[164]
+	mi := &file_broker_api_api_proto_msgTypes[175]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14256,7 +15224,7 @@ func (x *RaftMessage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RaftMessage.ProtoReflect.Descriptor instead.
 func (*RaftMessage) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{164}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{175}
 }
 
 func (x *RaftMessage) GetGroup() uint64 {
@@ -14287,7 +15255,7 @@ type LeaderHint struct {
 
 func (x *LeaderHint) Reset() {
 	*x = LeaderHint{}
-	mi := &file_broker_api_api_proto_msgTypes[165]
+	mi := &file_broker_api_api_proto_msgTypes[176]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14299,7 +15267,7 @@ func (x *LeaderHint) String() string {
 func (*LeaderHint) ProtoMessage() {}
 
 func (x *LeaderHint) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[165]
+	mi := &file_broker_api_api_proto_msgTypes[176]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14312,7 +15280,7 @@ func (x *LeaderHint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaderHint.ProtoReflect.Descriptor instead.
 func (*LeaderHint) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{165}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{176}
 }
 
 func (x *LeaderHint) GetGroup() uint64 {
@@ -14360,7 +15328,7 @@ type Quota struct {
 
 func (x *Quota) Reset() {
 	*x = Quota{}
-	mi := &file_broker_api_api_proto_msgTypes[166]
+	mi := &file_broker_api_api_proto_msgTypes[177]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14372,7 +15340,7 @@ func (x *Quota) String() string {
 func (*Quota) ProtoMessage() {}
 
 func (x *Quota) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[166]
+	mi := &file_broker_api_api_proto_msgTypes[177]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14385,7 +15353,7 @@ func (x *Quota) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Quota.ProtoReflect.Descriptor instead.
 func (*Quota) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{166}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{177}
 }
 
 func (x *Quota) GetUser() string {
@@ -14440,7 +15408,7 @@ type AlterQuotasRequest struct {
 
 func (x *AlterQuotasRequest) Reset() {
 	*x = AlterQuotasRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[167]
+	mi := &file_broker_api_api_proto_msgTypes[178]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14452,7 +15420,7 @@ func (x *AlterQuotasRequest) String() string {
 func (*AlterQuotasRequest) ProtoMessage() {}
 
 func (x *AlterQuotasRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[167]
+	mi := &file_broker_api_api_proto_msgTypes[178]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14465,7 +15433,7 @@ func (x *AlterQuotasRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterQuotasRequest.ProtoReflect.Descriptor instead.
 func (*AlterQuotasRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{167}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{178}
 }
 
 func (x *AlterQuotasRequest) GetQuotas() []*Quota {
@@ -14483,7 +15451,7 @@ type AlterQuotasResponse struct {
 
 func (x *AlterQuotasResponse) Reset() {
 	*x = AlterQuotasResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[168]
+	mi := &file_broker_api_api_proto_msgTypes[179]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14495,7 +15463,7 @@ func (x *AlterQuotasResponse) String() string {
 func (*AlterQuotasResponse) ProtoMessage() {}
 
 func (x *AlterQuotasResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[168]
+	mi := &file_broker_api_api_proto_msgTypes[179]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14508,7 +15476,7 @@ func (x *AlterQuotasResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterQuotasResponse.ProtoReflect.Descriptor instead.
 func (*AlterQuotasResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{168}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{179}
 }
 
 // DescribeQuotasRequest asks for all quotas, with every change that was committed before it.
@@ -14520,7 +15488,7 @@ type DescribeQuotasRequest struct {
 
 func (x *DescribeQuotasRequest) Reset() {
 	*x = DescribeQuotasRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[169]
+	mi := &file_broker_api_api_proto_msgTypes[180]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14532,7 +15500,7 @@ func (x *DescribeQuotasRequest) String() string {
 func (*DescribeQuotasRequest) ProtoMessage() {}
 
 func (x *DescribeQuotasRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[169]
+	mi := &file_broker_api_api_proto_msgTypes[180]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14545,7 +15513,7 @@ func (x *DescribeQuotasRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeQuotasRequest.ProtoReflect.Descriptor instead.
 func (*DescribeQuotasRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{169}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{180}
 }
 
 type DescribeQuotasResponse struct {
@@ -14557,7 +15525,7 @@ type DescribeQuotasResponse struct {
 
 func (x *DescribeQuotasResponse) Reset() {
 	*x = DescribeQuotasResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[170]
+	mi := &file_broker_api_api_proto_msgTypes[181]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14569,7 +15537,7 @@ func (x *DescribeQuotasResponse) String() string {
 func (*DescribeQuotasResponse) ProtoMessage() {}
 
 func (x *DescribeQuotasResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[170]
+	mi := &file_broker_api_api_proto_msgTypes[181]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14582,7 +15550,7 @@ func (x *DescribeQuotasResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeQuotasResponse.ProtoReflect.Descriptor instead.
 func (*DescribeQuotasResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{170}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{181}
 }
 
 func (x *DescribeQuotasResponse) GetQuotas() []*Quota {
@@ -14603,7 +15571,7 @@ type AdmitRequest struct {
 
 func (x *AdmitRequest) Reset() {
 	*x = AdmitRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[171]
+	mi := &file_broker_api_api_proto_msgTypes[182]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14615,7 +15583,7 @@ func (x *AdmitRequest) String() string {
 func (*AdmitRequest) ProtoMessage() {}
 
 func (x *AdmitRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[171]
+	mi := &file_broker_api_api_proto_msgTypes[182]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14628,7 +15596,7 @@ func (x *AdmitRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdmitRequest.ProtoReflect.Descriptor instead.
 func (*AdmitRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{171}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{182}
 }
 
 func (x *AdmitRequest) GetBytes() uint32 {
@@ -14648,7 +15616,7 @@ type AdmitResponse struct {
 
 func (x *AdmitResponse) Reset() {
 	*x = AdmitResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[172]
+	mi := &file_broker_api_api_proto_msgTypes[183]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14660,7 +15628,7 @@ func (x *AdmitResponse) String() string {
 func (*AdmitResponse) ProtoMessage() {}
 
 func (x *AdmitResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[172]
+	mi := &file_broker_api_api_proto_msgTypes[183]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14673,7 +15641,7 @@ func (x *AdmitResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdmitResponse.ProtoReflect.Descriptor instead.
 func (*AdmitResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{172}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{183}
 }
 
 func (x *AdmitResponse) GetUnlimited() bool {
@@ -14681,6 +15649,110 @@ func (x *AdmitResponse) GetUnlimited() bool {
 		return x.Unlimited
 	}
 	return false
+}
+
+type AcquireRequest_Source struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Topic         *TopicRef              `protobuf:"bytes,1,opt,name=topic,proto3" json:"topic,omitempty"`
+	Partition     int32                  `protobuf:"varint,2,opt,name=partition,proto3" json:"partition,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AcquireRequest_Source) Reset() {
+	*x = AcquireRequest_Source{}
+	mi := &file_broker_api_api_proto_msgTypes[184]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AcquireRequest_Source) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AcquireRequest_Source) ProtoMessage() {}
+
+func (x *AcquireRequest_Source) ProtoReflect() protoreflect.Message {
+	mi := &file_broker_api_api_proto_msgTypes[184]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AcquireRequest_Source.ProtoReflect.Descriptor instead.
+func (*AcquireRequest_Source) Descriptor() ([]byte, []int) {
+	return file_broker_api_api_proto_rawDescGZIP(), []int{33, 0}
+}
+
+func (x *AcquireRequest_Source) GetTopic() *TopicRef {
+	if x != nil {
+		return x.Topic
+	}
+	return nil
+}
+
+func (x *AcquireRequest_Source) GetPartition() int32 {
+	if x != nil {
+		return x.Partition
+	}
+	return 0
+}
+
+type Acquisition_Refusal struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Source        int32                  `protobuf:"varint,1,opt,name=source,proto3" json:"source,omitempty"`
+	Error         *Error                 `protobuf:"bytes,2,opt,name=error,proto3" json:"error,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Acquisition_Refusal) Reset() {
+	*x = Acquisition_Refusal{}
+	mi := &file_broker_api_api_proto_msgTypes[185]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Acquisition_Refusal) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Acquisition_Refusal) ProtoMessage() {}
+
+func (x *Acquisition_Refusal) ProtoReflect() protoreflect.Message {
+	mi := &file_broker_api_api_proto_msgTypes[185]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Acquisition_Refusal.ProtoReflect.Descriptor instead.
+func (*Acquisition_Refusal) Descriptor() ([]byte, []int) {
+	return file_broker_api_api_proto_rawDescGZIP(), []int{34, 0}
+}
+
+func (x *Acquisition_Refusal) GetSource() int32 {
+	if x != nil {
+		return x.Source
+	}
+	return 0
+}
+
+func (x *Acquisition_Refusal) GetError() *Error {
+	if x != nil {
+		return x.Error
+	}
+	return nil
 }
 
 type AwaitRecordsRequest_Position struct {
@@ -14698,7 +15770,7 @@ type AwaitRecordsRequest_Position struct {
 
 func (x *AwaitRecordsRequest_Position) Reset() {
 	*x = AwaitRecordsRequest_Position{}
-	mi := &file_broker_api_api_proto_msgTypes[173]
+	mi := &file_broker_api_api_proto_msgTypes[186]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14710,7 +15782,7 @@ func (x *AwaitRecordsRequest_Position) String() string {
 func (*AwaitRecordsRequest_Position) ProtoMessage() {}
 
 func (x *AwaitRecordsRequest_Position) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[173]
+	mi := &file_broker_api_api_proto_msgTypes[186]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14723,7 +15795,7 @@ func (x *AwaitRecordsRequest_Position) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AwaitRecordsRequest_Position.ProtoReflect.Descriptor instead.
 func (*AwaitRecordsRequest_Position) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{35, 0}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{46, 0}
 }
 
 func (x *AwaitRecordsRequest_Position) GetTopic() *TopicRef {
@@ -14780,7 +15852,7 @@ type AwaitRecordsResponse_Log struct {
 
 func (x *AwaitRecordsResponse_Log) Reset() {
 	*x = AwaitRecordsResponse_Log{}
-	mi := &file_broker_api_api_proto_msgTypes[174]
+	mi := &file_broker_api_api_proto_msgTypes[187]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14792,7 +15864,7 @@ func (x *AwaitRecordsResponse_Log) String() string {
 func (*AwaitRecordsResponse_Log) ProtoMessage() {}
 
 func (x *AwaitRecordsResponse_Log) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[174]
+	mi := &file_broker_api_api_proto_msgTypes[187]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14805,7 +15877,7 @@ func (x *AwaitRecordsResponse_Log) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AwaitRecordsResponse_Log.ProtoReflect.Descriptor instead.
 func (*AwaitRecordsResponse_Log) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{36, 0}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{47, 0}
 }
 
 func (x *AwaitRecordsResponse_Log) GetAtEnd() bool {
@@ -14859,7 +15931,7 @@ type ConsumerBeatRequest_Names struct {
 
 func (x *ConsumerBeatRequest_Names) Reset() {
 	*x = ConsumerBeatRequest_Names{}
-	mi := &file_broker_api_api_proto_msgTypes[175]
+	mi := &file_broker_api_api_proto_msgTypes[188]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14871,7 +15943,7 @@ func (x *ConsumerBeatRequest_Names) String() string {
 func (*ConsumerBeatRequest_Names) ProtoMessage() {}
 
 func (x *ConsumerBeatRequest_Names) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[175]
+	mi := &file_broker_api_api_proto_msgTypes[188]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14884,7 +15956,7 @@ func (x *ConsumerBeatRequest_Names) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConsumerBeatRequest_Names.ProtoReflect.Descriptor instead.
 func (*ConsumerBeatRequest_Names) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{111, 0}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{122, 0}
 }
 
 func (x *ConsumerBeatRequest_Names) GetTopics() []string {
@@ -14906,7 +15978,7 @@ type ConsumerBeatRequest_Pattern struct {
 
 func (x *ConsumerBeatRequest_Pattern) Reset() {
 	*x = ConsumerBeatRequest_Pattern{}
-	mi := &file_broker_api_api_proto_msgTypes[176]
+	mi := &file_broker_api_api_proto_msgTypes[189]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14918,7 +15990,7 @@ func (x *ConsumerBeatRequest_Pattern) String() string {
 func (*ConsumerBeatRequest_Pattern) ProtoMessage() {}
 
 func (x *ConsumerBeatRequest_Pattern) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[176]
+	mi := &file_broker_api_api_proto_msgTypes[189]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14931,7 +16003,7 @@ func (x *ConsumerBeatRequest_Pattern) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConsumerBeatRequest_Pattern.ProtoReflect.Descriptor instead.
 func (*ConsumerBeatRequest_Pattern) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{111, 1}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{122, 1}
 }
 
 func (x *ConsumerBeatRequest_Pattern) GetText() string {
@@ -14957,7 +16029,7 @@ type ConsumerBeatRequest_Owned struct {
 
 func (x *ConsumerBeatRequest_Owned) Reset() {
 	*x = ConsumerBeatRequest_Owned{}
-	mi := &file_broker_api_api_proto_msgTypes[177]
+	mi := &file_broker_api_api_proto_msgTypes[190]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14969,7 +16041,7 @@ func (x *ConsumerBeatRequest_Owned) String() string {
 func (*ConsumerBeatRequest_Owned) ProtoMessage() {}
 
 func (x *ConsumerBeatRequest_Owned) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[177]
+	mi := &file_broker_api_api_proto_msgTypes[190]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14982,7 +16054,7 @@ func (x *ConsumerBeatRequest_Owned) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConsumerBeatRequest_Owned.ProtoReflect.Descriptor instead.
 func (*ConsumerBeatRequest_Owned) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{111, 2}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{122, 2}
 }
 
 func (x *ConsumerBeatRequest_Owned) GetPartitions() []*GroupPartition {
@@ -15019,7 +16091,7 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\bDeadLink\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\x04R\x04node\x12\x16\n" +
 	"\x06silent\x18\x02 \x01(\bR\x06silent\x12\x10\n" +
-	"\x03via\x18\x03 \x01(\x04R\x03via\"\xa8'\n" +
+	"\x03via\x18\x03 \x01(\x04R\x03via\"\xc8)\n" +
 	"\aRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x1b\n" +
 	"\blistener\x18\x96\x01 \x01(\rR\blistener\x12=\n" +
@@ -15031,7 +16103,12 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\rawait_records\x18d \x01(\v2#.reprise.api.v1.AwaitRecordsRequestH\x00R\fawaitRecords\x12G\n" +
 	"\flist_offsets\x18\a \x01(\v2\".reprise.api.v1.ListOffsetsRequestH\x00R\vlistOffsets\x12M\n" +
 	"\x0edelete_records\x18\b \x01(\v2$.reprise.api.v1.DeleteRecordsRequestH\x00R\rdeleteRecords\x12Q\n" +
-	"\x0frestore_records\x18\xc8\x01 \x01(\v2%.reprise.api.v1.RestoreRecordsRequestH\x00R\x0erestoreRecords\x12J\n" +
+	"\x0frestore_records\x18\xc8\x01 \x01(\v2%.reprise.api.v1.RestoreRecordsRequestH\x00R\x0erestoreRecords\x12;\n" +
+	"\aacquire\x18\xbc\x05 \x01(\v2\x1e.reprise.api.v1.AcquireRequestH\x00R\aacquire\x12G\n" +
+	"\vacknowledge\x18\xbd\x05 \x01(\v2\".reprise.api.v1.AcknowledgeRequestH\x00R\vacknowledge\x12Q\n" +
+	"\x0fdescribe_shares\x18\xbe\x05 \x01(\v2%.reprise.api.v1.DescribeSharesRequestH\x00R\x0edescribeShares\x12E\n" +
+	"\valter_share\x18\xbf\x05 \x01(\v2!.reprise.api.v1.AlterShareRequestH\x00R\n" +
+	"alterShare\x12J\n" +
 	"\rinit_producer\x18\t \x01(\v2#.reprise.api.v1.InitProducerRequestH\x00R\finitProducer\x121\n" +
 	"\x04join\x18\n" +
 	" \x01(\v2\x1b.reprise.api.v1.JoinRequestH\x00R\x04join\x12G\n" +
@@ -15107,7 +16184,7 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\tclient_id\x18\xe1\x02 \x01(\tR\bclientId\x12\x13\n" +
 	"\x04user\x18\xe2\x02 \x01(\tR\x04user\x12\x1b\n" +
 	"\badmitted\x18\xe3\x02 \x01(\bR\badmittedB\x06\n" +
-	"\x04body\"\x89'\n" +
+	"\x04body\"\xef(\n" +
 	"\bResponse\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12+\n" +
 	"\x05error\x18\x02 \x01(\v2\x15.reprise.api.v1.ErrorR\x05error\x12>\n" +
@@ -15119,7 +16196,11 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\rawait_records\x18d \x01(\v2$.reprise.api.v1.AwaitRecordsResponseH\x00R\fawaitRecords\x12H\n" +
 	"\flist_offsets\x18\b \x01(\v2#.reprise.api.v1.ListOffsetsResponseH\x00R\vlistOffsets\x12N\n" +
 	"\x0edelete_records\x18\t \x01(\v2%.reprise.api.v1.DeleteRecordsResponseH\x00R\rdeleteRecords\x12R\n" +
-	"\x0frestore_records\x18\xc8\x01 \x01(\v2&.reprise.api.v1.RestoreRecordsResponseH\x00R\x0erestoreRecords\x12K\n" +
+	"\x0frestore_records\x18\xc8\x01 \x01(\v2&.reprise.api.v1.RestoreRecordsResponseH\x00R\x0erestoreRecords\x12H\n" +
+	"\vacknowledge\x18\xbd\x05 \x01(\v2#.reprise.api.v1.AcknowledgeResponseH\x00R\vacknowledge\x12R\n" +
+	"\x0fdescribe_shares\x18\xbe\x05 \x01(\v2&.reprise.api.v1.DescribeSharesResponseH\x00R\x0edescribeShares\x12F\n" +
+	"\valter_share\x18\xbf\x05 \x01(\v2\".reprise.api.v1.AlterShareResponseH\x00R\n" +
+	"alterShare\x12K\n" +
 	"\rinit_producer\x18\n" +
 	" \x01(\v2$.reprise.api.v1.InitProducerResponseH\x00R\finitProducer\x122\n" +
 	"\x04join\x18\v \x01(\v2\x1c.reprise.api.v1.JoinResponseH\x00R\x04join\x12H\n" +
@@ -15357,7 +16438,7 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\vwith_bounds\x18\xf0\x01 \x01(\bR\n" +
 	"withBounds\x12 \n" +
 	"\vany_replica\x18\xd4\x02 \x01(\bR\n" +
-	"anyReplica\"\xe0\x02\n" +
+	"anyReplica\"\xa0\x03\n" +
 	"\rFetchResponse\x12\x18\n" +
 	"\abatches\x18\x01 \x01(\fR\abatches\x12%\n" +
 	"\x0ehigh_watermark\x18\x02 \x01(\x03R\rhighWatermark\x12\x1b\n" +
@@ -15368,8 +16449,86 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"nextOffset\x12)\n" +
 	"\rstable_offset\x18\xab\x01 \x01(\x03H\x00R\fstableOffset\x88\x01\x01\x12=\n" +
 	"\aaborted\x18\xac\x01 \x03(\v2\".reprise.api.v1.AbortedTransactionR\aaborted\x122\n" +
-	"\x06bounds\x18\xf0\x01 \x01(\v2\x19.reprise.api.v1.LogBoundsR\x06boundsB\x10\n" +
-	"\x0e_stable_offset\"\x99\x01\n" +
+	"\x06bounds\x18\xf0\x01 \x01(\v2\x19.reprise.api.v1.LogBoundsR\x06bounds\x12>\n" +
+	"\vacquisition\x18\xbc\x05 \x01(\v2\x1b.reprise.api.v1.AcquisitionR\vacquisitionB\x10\n" +
+	"\x0e_stable_offset\"\xcb\x02\n" +
+	"\x0eAcquireRequest\x12\x14\n" +
+	"\x05group\x18\x01 \x01(\tR\x05group\x12\x16\n" +
+	"\x06member\x18\x02 \x01(\tR\x06member\x12?\n" +
+	"\asources\x18\x03 \x03(\v2%.reprise.api.v1.AcquireRequest.SourceR\asources\x12\x1f\n" +
+	"\vmax_records\x18\x04 \x01(\x05R\n" +
+	"maxRecords\x12\x14\n" +
+	"\x05exact\x18\x05 \x01(\bR\x05exact\x12\x1b\n" +
+	"\tmax_bytes\x18\x06 \x01(\x05R\bmaxBytes\x12\x1e\n" +
+	"\vmax_wait_ms\x18\a \x01(\x05R\tmaxWaitMs\x1aV\n" +
+	"\x06Source\x12.\n" +
+	"\x05topic\x18\x01 \x01(\v2\x18.reprise.api.v1.TopicRefR\x05topic\x12\x1c\n" +
+	"\tpartition\x18\x02 \x01(\x05R\tpartition\"\x97\x02\n" +
+	"\vAcquisition\x12\x16\n" +
+	"\x06source\x18\x01 \x01(\x05R\x06source\x122\n" +
+	"\x06ranges\x18\x02 \x03(\v2\x1a.reprise.api.v1.ShareRangeR\x06ranges\x12\x17\n" +
+	"\alock_ms\x18\x03 \x01(\x05R\x06lockMs\x12?\n" +
+	"\brefusals\x18\x04 \x03(\v2#.reprise.api.v1.Acquisition.RefusalR\brefusals\x12\x12\n" +
+	"\x04more\x18\x05 \x03(\x05R\x04more\x1aN\n" +
+	"\aRefusal\x12\x16\n" +
+	"\x06source\x18\x01 \x01(\x05R\x06source\x12+\n" +
+	"\x05error\x18\x02 \x01(\v2\x15.reprise.api.v1.ErrorR\x05error\"n\n" +
+	"\n" +
+	"ShareRange\x12\x14\n" +
+	"\x05first\x18\x01 \x01(\x03R\x05first\x12\x12\n" +
+	"\x04last\x18\x02 \x01(\x03R\x04last\x12\x1e\n" +
+	"\n" +
+	"deliveries\x18\x03 \x01(\x05R\n" +
+	"deliveries\x12\x16\n" +
+	"\x06member\x18\x04 \x01(\tR\x06member\"\x80\x02\n" +
+	"\x12AcknowledgeRequest\x12.\n" +
+	"\x05topic\x18\x01 \x01(\v2\x18.reprise.api.v1.TopicRefR\x05topic\x12\x1c\n" +
+	"\tpartition\x18\x02 \x01(\x05R\tpartition\x12\x14\n" +
+	"\x05group\x18\x03 \x01(\tR\x05group\x12\x16\n" +
+	"\x06member\x18\x04 \x01(\tR\x06member\x12K\n" +
+	"\x10acknowledgements\x18\x05 \x03(\v2\x1f.reprise.api.v1.AcknowledgementR\x10acknowledgements\x12!\n" +
+	"\frelease_rest\x18\x06 \x01(\bR\vreleaseRest\"\xc7\x01\n" +
+	"\x0fAcknowledgement\x12\x14\n" +
+	"\x05first\x18\x01 \x01(\x03R\x05first\x12\x12\n" +
+	"\x04last\x18\x02 \x01(\x03R\x04last\x128\n" +
+	"\x04type\x18\x03 \x01(\x0e2$.reprise.api.v1.Acknowledgement.TypeR\x04type\"P\n" +
+	"\x04Type\x12\a\n" +
+	"\x03GAP\x10\x00\x12\n" +
+	"\n" +
+	"\x06ACCEPT\x10\x01\x12\v\n" +
+	"\aRELEASE\x10\x02\x12\n" +
+	"\n" +
+	"\x06REJECT\x10\x03\x12\t\n" +
+	"\x05RENEW\x10\x04\x12\x0f\n" +
+	"\vUNDELIVERED\x10\x05\".\n" +
+	"\x13AcknowledgeResponse\x12\x17\n" +
+	"\alock_ms\x18\x01 \x01(\x05R\x06lockMs\"\x9c\x01\n" +
+	"\x15DescribeSharesRequest\x12.\n" +
+	"\x05topic\x18\x01 \x01(\v2\x18.reprise.api.v1.TopicRefR\x05topic\x12\x1c\n" +
+	"\tpartition\x18\x02 \x01(\x05R\tpartition\x12\x14\n" +
+	"\x05group\x18\x03 \x01(\tR\x05group\x12\x1f\n" +
+	"\vwith_ranges\x18\x04 \x01(\bR\n" +
+	"withRanges\"l\n" +
+	"\x16DescribeSharesResponse\x121\n" +
+	"\x06shares\x18\x01 \x03(\v2\x19.reprise.api.v1.ShareInfoR\x06shares\x12\x1f\n" +
+	"\vleader_term\x18\x02 \x01(\x04R\n" +
+	"leaderTerm\"\xae\x01\n" +
+	"\tShareInfo\x12\x14\n" +
+	"\x05group\x18\x01 \x01(\tR\x05group\x12\x14\n" +
+	"\x05start\x18\x02 \x01(\x03R\x05start\x12\x12\n" +
+	"\x04next\x18\x03 \x01(\x03R\x04next\x12\x10\n" +
+	"\x03lag\x18\x04 \x01(\x03R\x03lag\x12\x1b\n" +
+	"\tin_flight\x18\x05 \x01(\x03R\binFlight\x122\n" +
+	"\x06ranges\x18\x06 \x03(\v2\x1a.reprise.api.v1.ShareRangeR\x06ranges\"\xed\x01\n" +
+	"\x11AlterShareRequest\x12.\n" +
+	"\x05topic\x18\x01 \x01(\v2\x18.reprise.api.v1.TopicRefR\x05topic\x12\x1c\n" +
+	"\tpartition\x18\x02 \x01(\x05R\tpartition\x12\x14\n" +
+	"\x05group\x18\x03 \x01(\tR\x05group\x12\x16\n" +
+	"\x06delete\x18\x04 \x01(\bR\x06delete\x12\x12\n" +
+	"\x04next\x18\x05 \x01(\x03R\x04next\x122\n" +
+	"\x06ranges\x18\x06 \x03(\v2\x1a.reprise.api.v1.ShareRangeR\x06ranges\x12\x14\n" +
+	"\x05epoch\x18\a \x01(\x04R\x05epoch\"\x14\n" +
+	"\x12AlterShareResponse\"\x99\x01\n" +
 	"\tLogBounds\x12\x14\n" +
 	"\x05start\x18\x01 \x01(\x03R\x05start\x12\x16\n" +
 	"\x06stable\x18\x02 \x01(\x03R\x06stable\x12\x10\n" +
@@ -16152,7 +17311,7 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\fAdmitRequest\x12\x14\n" +
 	"\x05bytes\x18\x01 \x01(\rR\x05bytes\"-\n" +
 	"\rAdmitResponse\x12\x1c\n" +
-	"\tunlimited\x18\x01 \x01(\bR\tunlimited*\x92\f\n" +
+	"\tunlimited\x18\x01 \x01(\bR\tunlimited*\xad\f\n" +
 	"\x04Code\x12\x06\n" +
 	"\x02OK\x10\x00\x12\x0e\n" +
 	"\n" +
@@ -16205,7 +17364,8 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\x12MEMBER_ID_REQUIRED\x10q\x12\x1b\n" +
 	"\x17INVALID_SESSION_TIMEOUT\x10r\x12\x17\n" +
 	"\x13UNRELEASED_INSTANCE\x10s\x12\x10\n" +
-	"\fPOLL_OVERDUE\x101\x12\x14\n" +
+	"\fPOLL_OVERDUE\x101\x12\x19\n" +
+	"\x14INVALID_RECORD_STATE\x10\xbc\x05\x12\x14\n" +
 	"\x10NO_LIVE_MAJORITY\x102\x12\x12\n" +
 	"\x0eINVALID_CONFIG\x10<\x12\x1e\n" +
 	"\x1aSASL_AUTHENTICATION_FAILED\x10F\x12\x1e\n" +
@@ -16261,8 +17421,8 @@ func file_broker_api_api_proto_rawDescGZIP() []byte {
 	return file_broker_api_api_proto_rawDescData
 }
 
-var file_broker_api_api_proto_enumTypes = make([]protoimpl.EnumInfo, 12)
-var file_broker_api_api_proto_msgTypes = make([]protoimpl.MessageInfo, 178)
+var file_broker_api_api_proto_enumTypes = make([]protoimpl.EnumInfo, 13)
+var file_broker_api_api_proto_msgTypes = make([]protoimpl.MessageInfo, 191)
 var file_broker_api_api_proto_goTypes = []any{
 	(Code)(0),                            // 0: reprise.api.v1.Code
 	(Acks)(0),                            // 1: reprise.api.v1.Acks
@@ -16270,488 +17430,523 @@ var file_broker_api_api_proto_goTypes = []any{
 	(Isolation)(0),                       // 3: reprise.api.v1.Isolation
 	(OffsetSpec)(0),                      // 4: reprise.api.v1.OffsetSpec
 	(Assignor)(0),                        // 5: reprise.api.v1.Assignor
-	(AwaitRecordsRequest_Session)(0),     // 6: reprise.api.v1.AwaitRecordsRequest.Session
-	(ClassicJoinRequest_Admission)(0),    // 7: reprise.api.v1.ClassicJoinRequest.Admission
-	(Acl_Operation)(0),                   // 8: reprise.api.v1.Acl.Operation
-	(Acl_Resource)(0),                    // 9: reprise.api.v1.Acl.Resource
-	(Acl_Pattern)(0),                     // 10: reprise.api.v1.Acl.Pattern
-	(Acl_Permission)(0),                  // 11: reprise.api.v1.Acl.Permission
-	(*Message)(nil),                      // 12: reprise.api.v1.Message
-	(*LinkProbe)(nil),                    // 13: reprise.api.v1.LinkProbe
-	(*Detour)(nil),                       // 14: reprise.api.v1.Detour
-	(*DeadLink)(nil),                     // 15: reprise.api.v1.DeadLink
-	(*Request)(nil),                      // 16: reprise.api.v1.Request
-	(*Response)(nil),                     // 17: reprise.api.v1.Response
-	(*Error)(nil),                        // 18: reprise.api.v1.Error
-	(*TopicRef)(nil),                     // 19: reprise.api.v1.TopicRef
-	(*MetadataRequest)(nil),              // 20: reprise.api.v1.MetadataRequest
-	(*MetadataResponse)(nil),             // 21: reprise.api.v1.MetadataResponse
-	(*NodeInfo)(nil),                     // 22: reprise.api.v1.NodeInfo
-	(*TopicInfo)(nil),                    // 23: reprise.api.v1.TopicInfo
-	(*TopicConfig)(nil),                  // 24: reprise.api.v1.TopicConfig
-	(*PartitionInfo)(nil),                // 25: reprise.api.v1.PartitionInfo
-	(*ReplicaInfo)(nil),                  // 26: reprise.api.v1.ReplicaInfo
-	(*CreateTopicRequest)(nil),           // 27: reprise.api.v1.CreateTopicRequest
-	(*Assignment)(nil),                   // 28: reprise.api.v1.Assignment
-	(*CreateTopicResponse)(nil),          // 29: reprise.api.v1.CreateTopicResponse
-	(*DeleteTopicRequest)(nil),           // 30: reprise.api.v1.DeleteTopicRequest
-	(*DeleteTopicResponse)(nil),          // 31: reprise.api.v1.DeleteTopicResponse
-	(*AlterTopicRequest)(nil),            // 32: reprise.api.v1.AlterTopicRequest
-	(*AlterTopicResponse)(nil),           // 33: reprise.api.v1.AlterTopicResponse
-	(*Setting)(nil),                      // 34: reprise.api.v1.Setting
-	(*AlterSettingsRequest)(nil),         // 35: reprise.api.v1.AlterSettingsRequest
-	(*AlterSettingsResponse)(nil),        // 36: reprise.api.v1.AlterSettingsResponse
-	(*DescribeSettingsRequest)(nil),      // 37: reprise.api.v1.DescribeSettingsRequest
-	(*DescribeSettingsResponse)(nil),     // 38: reprise.api.v1.DescribeSettingsResponse
-	(*AddPartitionsRequest)(nil),         // 39: reprise.api.v1.AddPartitionsRequest
-	(*AddPartitionsResponse)(nil),        // 40: reprise.api.v1.AddPartitionsResponse
-	(*ProduceRequest)(nil),               // 41: reprise.api.v1.ProduceRequest
-	(*ProduceResponse)(nil),              // 42: reprise.api.v1.ProduceResponse
-	(*FetchRequest)(nil),                 // 43: reprise.api.v1.FetchRequest
-	(*FetchResponse)(nil),                // 44: reprise.api.v1.FetchResponse
-	(*LogBounds)(nil),                    // 45: reprise.api.v1.LogBounds
-	(*AbortedTransaction)(nil),           // 46: reprise.api.v1.AbortedTransaction
-	(*AwaitRecordsRequest)(nil),          // 47: reprise.api.v1.AwaitRecordsRequest
-	(*AwaitRecordsResponse)(nil),         // 48: reprise.api.v1.AwaitRecordsResponse
-	(*ListOffsetsRequest)(nil),           // 49: reprise.api.v1.ListOffsetsRequest
-	(*ListOffsetsResponse)(nil),          // 50: reprise.api.v1.ListOffsetsResponse
-	(*DeleteRecordsRequest)(nil),         // 51: reprise.api.v1.DeleteRecordsRequest
-	(*DeleteRecordsResponse)(nil),        // 52: reprise.api.v1.DeleteRecordsResponse
-	(*RestoreRecordsRequest)(nil),        // 53: reprise.api.v1.RestoreRecordsRequest
-	(*RestoreRecordsResponse)(nil),       // 54: reprise.api.v1.RestoreRecordsResponse
-	(*DescribeProducersRequest)(nil),     // 55: reprise.api.v1.DescribeProducersRequest
-	(*DescribeProducersResponse)(nil),    // 56: reprise.api.v1.DescribeProducersResponse
-	(*ProducerState)(nil),                // 57: reprise.api.v1.ProducerState
-	(*InitProducerRequest)(nil),          // 58: reprise.api.v1.InitProducerRequest
-	(*InitProducerResponse)(nil),         // 59: reprise.api.v1.InitProducerResponse
-	(*JoinRequest)(nil),                  // 60: reprise.api.v1.JoinRequest
-	(*JoinResponse)(nil),                 // 61: reprise.api.v1.JoinResponse
-	(*UpdateNodeRequest)(nil),            // 62: reprise.api.v1.UpdateNodeRequest
-	(*UpdateNodeResponse)(nil),           // 63: reprise.api.v1.UpdateNodeResponse
-	(*NodeAddress)(nil),                  // 64: reprise.api.v1.NodeAddress
-	(*MoveReplicaRequest)(nil),           // 65: reprise.api.v1.MoveReplicaRequest
-	(*MoveReplicaResponse)(nil),          // 66: reprise.api.v1.MoveReplicaResponse
-	(*ReassignRequest)(nil),              // 67: reprise.api.v1.ReassignRequest
-	(*ReassignResponse)(nil),             // 68: reprise.api.v1.ReassignResponse
-	(*ElectLeaderRequest)(nil),           // 69: reprise.api.v1.ElectLeaderRequest
-	(*ElectLeaderResponse)(nil),          // 70: reprise.api.v1.ElectLeaderResponse
-	(*RemoveNodeRequest)(nil),            // 71: reprise.api.v1.RemoveNodeRequest
-	(*RemoveNodeResponse)(nil),           // 72: reprise.api.v1.RemoveNodeResponse
-	(*DrainNodeRequest)(nil),             // 73: reprise.api.v1.DrainNodeRequest
-	(*DrainNodeResponse)(nil),            // 74: reprise.api.v1.DrainNodeResponse
-	(*DemoteNodeRequest)(nil),            // 75: reprise.api.v1.DemoteNodeRequest
-	(*DemoteNodeResponse)(nil),           // 76: reprise.api.v1.DemoteNodeResponse
-	(*RecoverPartitionRequest)(nil),      // 77: reprise.api.v1.RecoverPartitionRequest
-	(*RecoverPartitionResponse)(nil),     // 78: reprise.api.v1.RecoverPartitionResponse
-	(*RecoveryPlan)(nil),                 // 79: reprise.api.v1.RecoveryPlan
-	(*EndRecoveryRequest)(nil),           // 80: reprise.api.v1.EndRecoveryRequest
-	(*EndRecoveryResponse)(nil),          // 81: reprise.api.v1.EndRecoveryResponse
-	(*ResolveRequest)(nil),               // 82: reprise.api.v1.ResolveRequest
-	(*ResolveResponse)(nil),              // 83: reprise.api.v1.ResolveResponse
-	(*DescribeNodeRequest)(nil),          // 84: reprise.api.v1.DescribeNodeRequest
-	(*DescribeNodeResponse)(nil),         // 85: reprise.api.v1.DescribeNodeResponse
-	(*GroupStatus)(nil),                  // 86: reprise.api.v1.GroupStatus
-	(*CompactionStatus)(nil),             // 87: reprise.api.v1.CompactionStatus
-	(*PeerProgress)(nil),                 // 88: reprise.api.v1.PeerProgress
-	(*ReplicaChangedRequest)(nil),        // 89: reprise.api.v1.ReplicaChangedRequest
-	(*ReplicaChangedResponse)(nil),       // 90: reprise.api.v1.ReplicaChangedResponse
-	(*GroupPartition)(nil),               // 91: reprise.api.v1.GroupPartition
-	(*JoinGroupRequest)(nil),             // 92: reprise.api.v1.JoinGroupRequest
-	(*BeatRequest)(nil),                  // 93: reprise.api.v1.BeatRequest
-	(*MembershipResponse)(nil),           // 94: reprise.api.v1.MembershipResponse
-	(*LeaveGroupRequest)(nil),            // 95: reprise.api.v1.LeaveGroupRequest
-	(*LeaveGroupResponse)(nil),           // 96: reprise.api.v1.LeaveGroupResponse
-	(*GroupOffset)(nil),                  // 97: reprise.api.v1.GroupOffset
-	(*CommitOffsetsRequest)(nil),         // 98: reprise.api.v1.CommitOffsetsRequest
-	(*CommitOffsetsResponse)(nil),        // 99: reprise.api.v1.CommitOffsetsResponse
-	(*FetchOffsetsRequest)(nil),          // 100: reprise.api.v1.FetchOffsetsRequest
-	(*FetchOffsetsResponse)(nil),         // 101: reprise.api.v1.FetchOffsetsResponse
-	(*ResetOffsetsRequest)(nil),          // 102: reprise.api.v1.ResetOffsetsRequest
-	(*ResetOffsetsResponse)(nil),         // 103: reprise.api.v1.ResetOffsetsResponse
-	(*DeleteGroupRequest)(nil),           // 104: reprise.api.v1.DeleteGroupRequest
-	(*DeleteGroupResponse)(nil),          // 105: reprise.api.v1.DeleteGroupResponse
-	(*DescribeGroupRequest)(nil),         // 106: reprise.api.v1.DescribeGroupRequest
-	(*DescribeGroupResponse)(nil),        // 107: reprise.api.v1.DescribeGroupResponse
-	(*GroupMember)(nil),                  // 108: reprise.api.v1.GroupMember
-	(*ListGroupsRequest)(nil),            // 109: reprise.api.v1.ListGroupsRequest
-	(*ListGroupsResponse)(nil),           // 110: reprise.api.v1.ListGroupsResponse
-	(*GroupSummary)(nil),                 // 111: reprise.api.v1.GroupSummary
-	(*GroupMode)(nil),                    // 112: reprise.api.v1.GroupMode
-	(*KafkaMember)(nil),                  // 113: reprise.api.v1.KafkaMember
-	(*KafkaClient)(nil),                  // 114: reprise.api.v1.KafkaClient
-	(*KafkaMemberInfo)(nil),              // 115: reprise.api.v1.KafkaMemberInfo
-	(*NamedBytes)(nil),                   // 116: reprise.api.v1.NamedBytes
-	(*ClassicJoinRequest)(nil),           // 117: reprise.api.v1.ClassicJoinRequest
-	(*ClassicJoinResponse)(nil),          // 118: reprise.api.v1.ClassicJoinResponse
-	(*ClassicSyncRequest)(nil),           // 119: reprise.api.v1.ClassicSyncRequest
-	(*ClassicSyncResponse)(nil),          // 120: reprise.api.v1.ClassicSyncResponse
-	(*ClassicBeatRequest)(nil),           // 121: reprise.api.v1.ClassicBeatRequest
-	(*ClassicBeatResponse)(nil),          // 122: reprise.api.v1.ClassicBeatResponse
-	(*ConsumerBeatRequest)(nil),          // 123: reprise.api.v1.ConsumerBeatRequest
-	(*ConsumerBeatResponse)(nil),         // 124: reprise.api.v1.ConsumerBeatResponse
-	(*RemoveMembersRequest)(nil),         // 125: reprise.api.v1.RemoveMembersRequest
-	(*RemoveMembersResponse)(nil),        // 126: reprise.api.v1.RemoveMembersResponse
-	(*DeleteOffsetsRequest)(nil),         // 127: reprise.api.v1.DeleteOffsetsRequest
-	(*DeleteOffsetsResponse)(nil),        // 128: reprise.api.v1.DeleteOffsetsResponse
-	(*Transactor)(nil),                   // 129: reprise.api.v1.Transactor
-	(*InitTransactorRequest)(nil),        // 130: reprise.api.v1.InitTransactorRequest
-	(*InitTransactorResponse)(nil),       // 131: reprise.api.v1.InitTransactorResponse
-	(*AddToTransactionRequest)(nil),      // 132: reprise.api.v1.AddToTransactionRequest
-	(*AddToTransactionResponse)(nil),     // 133: reprise.api.v1.AddToTransactionResponse
-	(*EndTransactionRequest)(nil),        // 134: reprise.api.v1.EndTransactionRequest
-	(*EndTransactionResponse)(nil),       // 135: reprise.api.v1.EndTransactionResponse
-	(*EnlistRequest)(nil),                // 136: reprise.api.v1.EnlistRequest
-	(*EnlistResponse)(nil),               // 137: reprise.api.v1.EnlistResponse
-	(*WriteMarkerRequest)(nil),           // 138: reprise.api.v1.WriteMarkerRequest
-	(*WriteMarkerResponse)(nil),          // 139: reprise.api.v1.WriteMarkerResponse
-	(*TransactionInfo)(nil),              // 140: reprise.api.v1.TransactionInfo
-	(*PauseCommitsRequest)(nil),          // 141: reprise.api.v1.PauseCommitsRequest
-	(*PauseCommitsResponse)(nil),         // 142: reprise.api.v1.PauseCommitsResponse
-	(*CommitPause)(nil),                  // 143: reprise.api.v1.CommitPause
-	(*ListTransactionsRequest)(nil),      // 144: reprise.api.v1.ListTransactionsRequest
-	(*ListTransactionsResponse)(nil),     // 145: reprise.api.v1.ListTransactionsResponse
-	(*DescribeTransactionRequest)(nil),   // 146: reprise.api.v1.DescribeTransactionRequest
-	(*DescribeTransactionResponse)(nil),  // 147: reprise.api.v1.DescribeTransactionResponse
-	(*AbortTransactionRequest)(nil),      // 148: reprise.api.v1.AbortTransactionRequest
-	(*AbortTransactionResponse)(nil),     // 149: reprise.api.v1.AbortTransactionResponse
-	(*CopySegmentRequest)(nil),           // 150: reprise.api.v1.CopySegmentRequest
-	(*CopySegmentResponse)(nil),          // 151: reprise.api.v1.CopySegmentResponse
-	(*ScramCredential)(nil),              // 152: reprise.api.v1.ScramCredential
-	(*PutUserRequest)(nil),               // 153: reprise.api.v1.PutUserRequest
-	(*PutUserResponse)(nil),              // 154: reprise.api.v1.PutUserResponse
-	(*AlterCredentialRequest)(nil),       // 155: reprise.api.v1.AlterCredentialRequest
-	(*AlterCredentialResponse)(nil),      // 156: reprise.api.v1.AlterCredentialResponse
-	(*SaslRequest)(nil),                  // 157: reprise.api.v1.SaslRequest
-	(*SaslResponse)(nil),                 // 158: reprise.api.v1.SaslResponse
-	(*AuthorizeRequest)(nil),             // 159: reprise.api.v1.AuthorizeRequest
-	(*AuthorizeResponse)(nil),            // 160: reprise.api.v1.AuthorizeResponse
-	(*Authorized)(nil),                   // 161: reprise.api.v1.Authorized
-	(*DeleteUserRequest)(nil),            // 162: reprise.api.v1.DeleteUserRequest
-	(*DeleteUserResponse)(nil),           // 163: reprise.api.v1.DeleteUserResponse
-	(*DescribeUsersRequest)(nil),         // 164: reprise.api.v1.DescribeUsersRequest
-	(*DescribeUsersResponse)(nil),        // 165: reprise.api.v1.DescribeUsersResponse
-	(*UserInfo)(nil),                     // 166: reprise.api.v1.UserInfo
-	(*Acl)(nil),                          // 167: reprise.api.v1.Acl
-	(*CreateAclsRequest)(nil),            // 168: reprise.api.v1.CreateAclsRequest
-	(*CreateAclsResponse)(nil),           // 169: reprise.api.v1.CreateAclsResponse
-	(*DeleteAclsRequest)(nil),            // 170: reprise.api.v1.DeleteAclsRequest
-	(*DeleteAclsResponse)(nil),           // 171: reprise.api.v1.DeleteAclsResponse
-	(*DescribeAclsRequest)(nil),          // 172: reprise.api.v1.DescribeAclsRequest
-	(*DescribeAclsResponse)(nil),         // 173: reprise.api.v1.DescribeAclsResponse
-	(*PeerBatch)(nil),                    // 174: reprise.api.v1.PeerBatch
-	(*EntryPart)(nil),                    // 175: reprise.api.v1.EntryPart
-	(*RaftMessage)(nil),                  // 176: reprise.api.v1.RaftMessage
-	(*LeaderHint)(nil),                   // 177: reprise.api.v1.LeaderHint
-	(*Quota)(nil),                        // 178: reprise.api.v1.Quota
-	(*AlterQuotasRequest)(nil),           // 179: reprise.api.v1.AlterQuotasRequest
-	(*AlterQuotasResponse)(nil),          // 180: reprise.api.v1.AlterQuotasResponse
-	(*DescribeQuotasRequest)(nil),        // 181: reprise.api.v1.DescribeQuotasRequest
-	(*DescribeQuotasResponse)(nil),       // 182: reprise.api.v1.DescribeQuotasResponse
-	(*AdmitRequest)(nil),                 // 183: reprise.api.v1.AdmitRequest
-	(*AdmitResponse)(nil),                // 184: reprise.api.v1.AdmitResponse
-	(*AwaitRecordsRequest_Position)(nil), // 185: reprise.api.v1.AwaitRecordsRequest.Position
-	(*AwaitRecordsResponse_Log)(nil),     // 186: reprise.api.v1.AwaitRecordsResponse.Log
-	(*ConsumerBeatRequest_Names)(nil),    // 187: reprise.api.v1.ConsumerBeatRequest.Names
-	(*ConsumerBeatRequest_Pattern)(nil),  // 188: reprise.api.v1.ConsumerBeatRequest.Pattern
-	(*ConsumerBeatRequest_Owned)(nil),    // 189: reprise.api.v1.ConsumerBeatRequest.Owned
+	(Acknowledgement_Type)(0),            // 6: reprise.api.v1.Acknowledgement.Type
+	(AwaitRecordsRequest_Session)(0),     // 7: reprise.api.v1.AwaitRecordsRequest.Session
+	(ClassicJoinRequest_Admission)(0),    // 8: reprise.api.v1.ClassicJoinRequest.Admission
+	(Acl_Operation)(0),                   // 9: reprise.api.v1.Acl.Operation
+	(Acl_Resource)(0),                    // 10: reprise.api.v1.Acl.Resource
+	(Acl_Pattern)(0),                     // 11: reprise.api.v1.Acl.Pattern
+	(Acl_Permission)(0),                  // 12: reprise.api.v1.Acl.Permission
+	(*Message)(nil),                      // 13: reprise.api.v1.Message
+	(*LinkProbe)(nil),                    // 14: reprise.api.v1.LinkProbe
+	(*Detour)(nil),                       // 15: reprise.api.v1.Detour
+	(*DeadLink)(nil),                     // 16: reprise.api.v1.DeadLink
+	(*Request)(nil),                      // 17: reprise.api.v1.Request
+	(*Response)(nil),                     // 18: reprise.api.v1.Response
+	(*Error)(nil),                        // 19: reprise.api.v1.Error
+	(*TopicRef)(nil),                     // 20: reprise.api.v1.TopicRef
+	(*MetadataRequest)(nil),              // 21: reprise.api.v1.MetadataRequest
+	(*MetadataResponse)(nil),             // 22: reprise.api.v1.MetadataResponse
+	(*NodeInfo)(nil),                     // 23: reprise.api.v1.NodeInfo
+	(*TopicInfo)(nil),                    // 24: reprise.api.v1.TopicInfo
+	(*TopicConfig)(nil),                  // 25: reprise.api.v1.TopicConfig
+	(*PartitionInfo)(nil),                // 26: reprise.api.v1.PartitionInfo
+	(*ReplicaInfo)(nil),                  // 27: reprise.api.v1.ReplicaInfo
+	(*CreateTopicRequest)(nil),           // 28: reprise.api.v1.CreateTopicRequest
+	(*Assignment)(nil),                   // 29: reprise.api.v1.Assignment
+	(*CreateTopicResponse)(nil),          // 30: reprise.api.v1.CreateTopicResponse
+	(*DeleteTopicRequest)(nil),           // 31: reprise.api.v1.DeleteTopicRequest
+	(*DeleteTopicResponse)(nil),          // 32: reprise.api.v1.DeleteTopicResponse
+	(*AlterTopicRequest)(nil),            // 33: reprise.api.v1.AlterTopicRequest
+	(*AlterTopicResponse)(nil),           // 34: reprise.api.v1.AlterTopicResponse
+	(*Setting)(nil),                      // 35: reprise.api.v1.Setting
+	(*AlterSettingsRequest)(nil),         // 36: reprise.api.v1.AlterSettingsRequest
+	(*AlterSettingsResponse)(nil),        // 37: reprise.api.v1.AlterSettingsResponse
+	(*DescribeSettingsRequest)(nil),      // 38: reprise.api.v1.DescribeSettingsRequest
+	(*DescribeSettingsResponse)(nil),     // 39: reprise.api.v1.DescribeSettingsResponse
+	(*AddPartitionsRequest)(nil),         // 40: reprise.api.v1.AddPartitionsRequest
+	(*AddPartitionsResponse)(nil),        // 41: reprise.api.v1.AddPartitionsResponse
+	(*ProduceRequest)(nil),               // 42: reprise.api.v1.ProduceRequest
+	(*ProduceResponse)(nil),              // 43: reprise.api.v1.ProduceResponse
+	(*FetchRequest)(nil),                 // 44: reprise.api.v1.FetchRequest
+	(*FetchResponse)(nil),                // 45: reprise.api.v1.FetchResponse
+	(*AcquireRequest)(nil),               // 46: reprise.api.v1.AcquireRequest
+	(*Acquisition)(nil),                  // 47: reprise.api.v1.Acquisition
+	(*ShareRange)(nil),                   // 48: reprise.api.v1.ShareRange
+	(*AcknowledgeRequest)(nil),           // 49: reprise.api.v1.AcknowledgeRequest
+	(*Acknowledgement)(nil),              // 50: reprise.api.v1.Acknowledgement
+	(*AcknowledgeResponse)(nil),          // 51: reprise.api.v1.AcknowledgeResponse
+	(*DescribeSharesRequest)(nil),        // 52: reprise.api.v1.DescribeSharesRequest
+	(*DescribeSharesResponse)(nil),       // 53: reprise.api.v1.DescribeSharesResponse
+	(*ShareInfo)(nil),                    // 54: reprise.api.v1.ShareInfo
+	(*AlterShareRequest)(nil),            // 55: reprise.api.v1.AlterShareRequest
+	(*AlterShareResponse)(nil),           // 56: reprise.api.v1.AlterShareResponse
+	(*LogBounds)(nil),                    // 57: reprise.api.v1.LogBounds
+	(*AbortedTransaction)(nil),           // 58: reprise.api.v1.AbortedTransaction
+	(*AwaitRecordsRequest)(nil),          // 59: reprise.api.v1.AwaitRecordsRequest
+	(*AwaitRecordsResponse)(nil),         // 60: reprise.api.v1.AwaitRecordsResponse
+	(*ListOffsetsRequest)(nil),           // 61: reprise.api.v1.ListOffsetsRequest
+	(*ListOffsetsResponse)(nil),          // 62: reprise.api.v1.ListOffsetsResponse
+	(*DeleteRecordsRequest)(nil),         // 63: reprise.api.v1.DeleteRecordsRequest
+	(*DeleteRecordsResponse)(nil),        // 64: reprise.api.v1.DeleteRecordsResponse
+	(*RestoreRecordsRequest)(nil),        // 65: reprise.api.v1.RestoreRecordsRequest
+	(*RestoreRecordsResponse)(nil),       // 66: reprise.api.v1.RestoreRecordsResponse
+	(*DescribeProducersRequest)(nil),     // 67: reprise.api.v1.DescribeProducersRequest
+	(*DescribeProducersResponse)(nil),    // 68: reprise.api.v1.DescribeProducersResponse
+	(*ProducerState)(nil),                // 69: reprise.api.v1.ProducerState
+	(*InitProducerRequest)(nil),          // 70: reprise.api.v1.InitProducerRequest
+	(*InitProducerResponse)(nil),         // 71: reprise.api.v1.InitProducerResponse
+	(*JoinRequest)(nil),                  // 72: reprise.api.v1.JoinRequest
+	(*JoinResponse)(nil),                 // 73: reprise.api.v1.JoinResponse
+	(*UpdateNodeRequest)(nil),            // 74: reprise.api.v1.UpdateNodeRequest
+	(*UpdateNodeResponse)(nil),           // 75: reprise.api.v1.UpdateNodeResponse
+	(*NodeAddress)(nil),                  // 76: reprise.api.v1.NodeAddress
+	(*MoveReplicaRequest)(nil),           // 77: reprise.api.v1.MoveReplicaRequest
+	(*MoveReplicaResponse)(nil),          // 78: reprise.api.v1.MoveReplicaResponse
+	(*ReassignRequest)(nil),              // 79: reprise.api.v1.ReassignRequest
+	(*ReassignResponse)(nil),             // 80: reprise.api.v1.ReassignResponse
+	(*ElectLeaderRequest)(nil),           // 81: reprise.api.v1.ElectLeaderRequest
+	(*ElectLeaderResponse)(nil),          // 82: reprise.api.v1.ElectLeaderResponse
+	(*RemoveNodeRequest)(nil),            // 83: reprise.api.v1.RemoveNodeRequest
+	(*RemoveNodeResponse)(nil),           // 84: reprise.api.v1.RemoveNodeResponse
+	(*DrainNodeRequest)(nil),             // 85: reprise.api.v1.DrainNodeRequest
+	(*DrainNodeResponse)(nil),            // 86: reprise.api.v1.DrainNodeResponse
+	(*DemoteNodeRequest)(nil),            // 87: reprise.api.v1.DemoteNodeRequest
+	(*DemoteNodeResponse)(nil),           // 88: reprise.api.v1.DemoteNodeResponse
+	(*RecoverPartitionRequest)(nil),      // 89: reprise.api.v1.RecoverPartitionRequest
+	(*RecoverPartitionResponse)(nil),     // 90: reprise.api.v1.RecoverPartitionResponse
+	(*RecoveryPlan)(nil),                 // 91: reprise.api.v1.RecoveryPlan
+	(*EndRecoveryRequest)(nil),           // 92: reprise.api.v1.EndRecoveryRequest
+	(*EndRecoveryResponse)(nil),          // 93: reprise.api.v1.EndRecoveryResponse
+	(*ResolveRequest)(nil),               // 94: reprise.api.v1.ResolveRequest
+	(*ResolveResponse)(nil),              // 95: reprise.api.v1.ResolveResponse
+	(*DescribeNodeRequest)(nil),          // 96: reprise.api.v1.DescribeNodeRequest
+	(*DescribeNodeResponse)(nil),         // 97: reprise.api.v1.DescribeNodeResponse
+	(*GroupStatus)(nil),                  // 98: reprise.api.v1.GroupStatus
+	(*CompactionStatus)(nil),             // 99: reprise.api.v1.CompactionStatus
+	(*PeerProgress)(nil),                 // 100: reprise.api.v1.PeerProgress
+	(*ReplicaChangedRequest)(nil),        // 101: reprise.api.v1.ReplicaChangedRequest
+	(*ReplicaChangedResponse)(nil),       // 102: reprise.api.v1.ReplicaChangedResponse
+	(*GroupPartition)(nil),               // 103: reprise.api.v1.GroupPartition
+	(*JoinGroupRequest)(nil),             // 104: reprise.api.v1.JoinGroupRequest
+	(*BeatRequest)(nil),                  // 105: reprise.api.v1.BeatRequest
+	(*MembershipResponse)(nil),           // 106: reprise.api.v1.MembershipResponse
+	(*LeaveGroupRequest)(nil),            // 107: reprise.api.v1.LeaveGroupRequest
+	(*LeaveGroupResponse)(nil),           // 108: reprise.api.v1.LeaveGroupResponse
+	(*GroupOffset)(nil),                  // 109: reprise.api.v1.GroupOffset
+	(*CommitOffsetsRequest)(nil),         // 110: reprise.api.v1.CommitOffsetsRequest
+	(*CommitOffsetsResponse)(nil),        // 111: reprise.api.v1.CommitOffsetsResponse
+	(*FetchOffsetsRequest)(nil),          // 112: reprise.api.v1.FetchOffsetsRequest
+	(*FetchOffsetsResponse)(nil),         // 113: reprise.api.v1.FetchOffsetsResponse
+	(*ResetOffsetsRequest)(nil),          // 114: reprise.api.v1.ResetOffsetsRequest
+	(*ResetOffsetsResponse)(nil),         // 115: reprise.api.v1.ResetOffsetsResponse
+	(*DeleteGroupRequest)(nil),           // 116: reprise.api.v1.DeleteGroupRequest
+	(*DeleteGroupResponse)(nil),          // 117: reprise.api.v1.DeleteGroupResponse
+	(*DescribeGroupRequest)(nil),         // 118: reprise.api.v1.DescribeGroupRequest
+	(*DescribeGroupResponse)(nil),        // 119: reprise.api.v1.DescribeGroupResponse
+	(*GroupMember)(nil),                  // 120: reprise.api.v1.GroupMember
+	(*ListGroupsRequest)(nil),            // 121: reprise.api.v1.ListGroupsRequest
+	(*ListGroupsResponse)(nil),           // 122: reprise.api.v1.ListGroupsResponse
+	(*GroupSummary)(nil),                 // 123: reprise.api.v1.GroupSummary
+	(*GroupMode)(nil),                    // 124: reprise.api.v1.GroupMode
+	(*KafkaMember)(nil),                  // 125: reprise.api.v1.KafkaMember
+	(*KafkaClient)(nil),                  // 126: reprise.api.v1.KafkaClient
+	(*KafkaMemberInfo)(nil),              // 127: reprise.api.v1.KafkaMemberInfo
+	(*NamedBytes)(nil),                   // 128: reprise.api.v1.NamedBytes
+	(*ClassicJoinRequest)(nil),           // 129: reprise.api.v1.ClassicJoinRequest
+	(*ClassicJoinResponse)(nil),          // 130: reprise.api.v1.ClassicJoinResponse
+	(*ClassicSyncRequest)(nil),           // 131: reprise.api.v1.ClassicSyncRequest
+	(*ClassicSyncResponse)(nil),          // 132: reprise.api.v1.ClassicSyncResponse
+	(*ClassicBeatRequest)(nil),           // 133: reprise.api.v1.ClassicBeatRequest
+	(*ClassicBeatResponse)(nil),          // 134: reprise.api.v1.ClassicBeatResponse
+	(*ConsumerBeatRequest)(nil),          // 135: reprise.api.v1.ConsumerBeatRequest
+	(*ConsumerBeatResponse)(nil),         // 136: reprise.api.v1.ConsumerBeatResponse
+	(*RemoveMembersRequest)(nil),         // 137: reprise.api.v1.RemoveMembersRequest
+	(*RemoveMembersResponse)(nil),        // 138: reprise.api.v1.RemoveMembersResponse
+	(*DeleteOffsetsRequest)(nil),         // 139: reprise.api.v1.DeleteOffsetsRequest
+	(*DeleteOffsetsResponse)(nil),        // 140: reprise.api.v1.DeleteOffsetsResponse
+	(*Transactor)(nil),                   // 141: reprise.api.v1.Transactor
+	(*InitTransactorRequest)(nil),        // 142: reprise.api.v1.InitTransactorRequest
+	(*InitTransactorResponse)(nil),       // 143: reprise.api.v1.InitTransactorResponse
+	(*AddToTransactionRequest)(nil),      // 144: reprise.api.v1.AddToTransactionRequest
+	(*AddToTransactionResponse)(nil),     // 145: reprise.api.v1.AddToTransactionResponse
+	(*EndTransactionRequest)(nil),        // 146: reprise.api.v1.EndTransactionRequest
+	(*EndTransactionResponse)(nil),       // 147: reprise.api.v1.EndTransactionResponse
+	(*EnlistRequest)(nil),                // 148: reprise.api.v1.EnlistRequest
+	(*EnlistResponse)(nil),               // 149: reprise.api.v1.EnlistResponse
+	(*WriteMarkerRequest)(nil),           // 150: reprise.api.v1.WriteMarkerRequest
+	(*WriteMarkerResponse)(nil),          // 151: reprise.api.v1.WriteMarkerResponse
+	(*TransactionInfo)(nil),              // 152: reprise.api.v1.TransactionInfo
+	(*PauseCommitsRequest)(nil),          // 153: reprise.api.v1.PauseCommitsRequest
+	(*PauseCommitsResponse)(nil),         // 154: reprise.api.v1.PauseCommitsResponse
+	(*CommitPause)(nil),                  // 155: reprise.api.v1.CommitPause
+	(*ListTransactionsRequest)(nil),      // 156: reprise.api.v1.ListTransactionsRequest
+	(*ListTransactionsResponse)(nil),     // 157: reprise.api.v1.ListTransactionsResponse
+	(*DescribeTransactionRequest)(nil),   // 158: reprise.api.v1.DescribeTransactionRequest
+	(*DescribeTransactionResponse)(nil),  // 159: reprise.api.v1.DescribeTransactionResponse
+	(*AbortTransactionRequest)(nil),      // 160: reprise.api.v1.AbortTransactionRequest
+	(*AbortTransactionResponse)(nil),     // 161: reprise.api.v1.AbortTransactionResponse
+	(*CopySegmentRequest)(nil),           // 162: reprise.api.v1.CopySegmentRequest
+	(*CopySegmentResponse)(nil),          // 163: reprise.api.v1.CopySegmentResponse
+	(*ScramCredential)(nil),              // 164: reprise.api.v1.ScramCredential
+	(*PutUserRequest)(nil),               // 165: reprise.api.v1.PutUserRequest
+	(*PutUserResponse)(nil),              // 166: reprise.api.v1.PutUserResponse
+	(*AlterCredentialRequest)(nil),       // 167: reprise.api.v1.AlterCredentialRequest
+	(*AlterCredentialResponse)(nil),      // 168: reprise.api.v1.AlterCredentialResponse
+	(*SaslRequest)(nil),                  // 169: reprise.api.v1.SaslRequest
+	(*SaslResponse)(nil),                 // 170: reprise.api.v1.SaslResponse
+	(*AuthorizeRequest)(nil),             // 171: reprise.api.v1.AuthorizeRequest
+	(*AuthorizeResponse)(nil),            // 172: reprise.api.v1.AuthorizeResponse
+	(*Authorized)(nil),                   // 173: reprise.api.v1.Authorized
+	(*DeleteUserRequest)(nil),            // 174: reprise.api.v1.DeleteUserRequest
+	(*DeleteUserResponse)(nil),           // 175: reprise.api.v1.DeleteUserResponse
+	(*DescribeUsersRequest)(nil),         // 176: reprise.api.v1.DescribeUsersRequest
+	(*DescribeUsersResponse)(nil),        // 177: reprise.api.v1.DescribeUsersResponse
+	(*UserInfo)(nil),                     // 178: reprise.api.v1.UserInfo
+	(*Acl)(nil),                          // 179: reprise.api.v1.Acl
+	(*CreateAclsRequest)(nil),            // 180: reprise.api.v1.CreateAclsRequest
+	(*CreateAclsResponse)(nil),           // 181: reprise.api.v1.CreateAclsResponse
+	(*DeleteAclsRequest)(nil),            // 182: reprise.api.v1.DeleteAclsRequest
+	(*DeleteAclsResponse)(nil),           // 183: reprise.api.v1.DeleteAclsResponse
+	(*DescribeAclsRequest)(nil),          // 184: reprise.api.v1.DescribeAclsRequest
+	(*DescribeAclsResponse)(nil),         // 185: reprise.api.v1.DescribeAclsResponse
+	(*PeerBatch)(nil),                    // 186: reprise.api.v1.PeerBatch
+	(*EntryPart)(nil),                    // 187: reprise.api.v1.EntryPart
+	(*RaftMessage)(nil),                  // 188: reprise.api.v1.RaftMessage
+	(*LeaderHint)(nil),                   // 189: reprise.api.v1.LeaderHint
+	(*Quota)(nil),                        // 190: reprise.api.v1.Quota
+	(*AlterQuotasRequest)(nil),           // 191: reprise.api.v1.AlterQuotasRequest
+	(*AlterQuotasResponse)(nil),          // 192: reprise.api.v1.AlterQuotasResponse
+	(*DescribeQuotasRequest)(nil),        // 193: reprise.api.v1.DescribeQuotasRequest
+	(*DescribeQuotasResponse)(nil),       // 194: reprise.api.v1.DescribeQuotasResponse
+	(*AdmitRequest)(nil),                 // 195: reprise.api.v1.AdmitRequest
+	(*AdmitResponse)(nil),                // 196: reprise.api.v1.AdmitResponse
+	(*AcquireRequest_Source)(nil),        // 197: reprise.api.v1.AcquireRequest.Source
+	(*Acquisition_Refusal)(nil),          // 198: reprise.api.v1.Acquisition.Refusal
+	(*AwaitRecordsRequest_Position)(nil), // 199: reprise.api.v1.AwaitRecordsRequest.Position
+	(*AwaitRecordsResponse_Log)(nil),     // 200: reprise.api.v1.AwaitRecordsResponse.Log
+	(*ConsumerBeatRequest_Names)(nil),    // 201: reprise.api.v1.ConsumerBeatRequest.Names
+	(*ConsumerBeatRequest_Pattern)(nil),  // 202: reprise.api.v1.ConsumerBeatRequest.Pattern
+	(*ConsumerBeatRequest_Owned)(nil),    // 203: reprise.api.v1.ConsumerBeatRequest.Owned
 }
 var file_broker_api_api_proto_depIdxs = []int32{
-	16,  // 0: reprise.api.v1.Message.request:type_name -> reprise.api.v1.Request
-	17,  // 1: reprise.api.v1.Message.response:type_name -> reprise.api.v1.Response
-	174, // 2: reprise.api.v1.Message.peer:type_name -> reprise.api.v1.PeerBatch
-	13,  // 3: reprise.api.v1.Message.probe:type_name -> reprise.api.v1.LinkProbe
-	14,  // 4: reprise.api.v1.Message.detour:type_name -> reprise.api.v1.Detour
-	12,  // 5: reprise.api.v1.Detour.message:type_name -> reprise.api.v1.Message
-	20,  // 6: reprise.api.v1.Request.metadata:type_name -> reprise.api.v1.MetadataRequest
-	27,  // 7: reprise.api.v1.Request.create_topic:type_name -> reprise.api.v1.CreateTopicRequest
-	30,  // 8: reprise.api.v1.Request.delete_topic:type_name -> reprise.api.v1.DeleteTopicRequest
-	41,  // 9: reprise.api.v1.Request.produce:type_name -> reprise.api.v1.ProduceRequest
-	43,  // 10: reprise.api.v1.Request.fetch:type_name -> reprise.api.v1.FetchRequest
-	47,  // 11: reprise.api.v1.Request.await_records:type_name -> reprise.api.v1.AwaitRecordsRequest
-	49,  // 12: reprise.api.v1.Request.list_offsets:type_name -> reprise.api.v1.ListOffsetsRequest
-	51,  // 13: reprise.api.v1.Request.delete_records:type_name -> reprise.api.v1.DeleteRecordsRequest
-	53,  // 14: reprise.api.v1.Request.restore_records:type_name -> reprise.api.v1.RestoreRecordsRequest
-	58,  // 15: reprise.api.v1.Request.init_producer:type_name -> reprise.api.v1.InitProducerRequest
-	60,  // 16: reprise.api.v1.Request.join:type_name -> reprise.api.v1.JoinRequest
-	65,  // 17: reprise.api.v1.Request.move_replica:type_name -> reprise.api.v1.MoveReplicaRequest
-	67,  // 18: reprise.api.v1.Request.reassign:type_name -> reprise.api.v1.ReassignRequest
-	69,  // 19: reprise.api.v1.Request.elect_leader:type_name -> reprise.api.v1.ElectLeaderRequest
-	71,  // 20: reprise.api.v1.Request.remove_node:type_name -> reprise.api.v1.RemoveNodeRequest
-	73,  // 21: reprise.api.v1.Request.drain_node:type_name -> reprise.api.v1.DrainNodeRequest
-	75,  // 22: reprise.api.v1.Request.demote_node:type_name -> reprise.api.v1.DemoteNodeRequest
-	77,  // 23: reprise.api.v1.Request.recover_partition:type_name -> reprise.api.v1.RecoverPartitionRequest
-	80,  // 24: reprise.api.v1.Request.end_recovery:type_name -> reprise.api.v1.EndRecoveryRequest
-	82,  // 25: reprise.api.v1.Request.resolve:type_name -> reprise.api.v1.ResolveRequest
-	84,  // 26: reprise.api.v1.Request.describe_node:type_name -> reprise.api.v1.DescribeNodeRequest
-	150, // 27: reprise.api.v1.Request.copy_segment:type_name -> reprise.api.v1.CopySegmentRequest
-	89,  // 28: reprise.api.v1.Request.replica_changed:type_name -> reprise.api.v1.ReplicaChangedRequest
-	62,  // 29: reprise.api.v1.Request.update_node:type_name -> reprise.api.v1.UpdateNodeRequest
-	92,  // 30: reprise.api.v1.Request.join_group:type_name -> reprise.api.v1.JoinGroupRequest
-	93,  // 31: reprise.api.v1.Request.beat:type_name -> reprise.api.v1.BeatRequest
-	95,  // 32: reprise.api.v1.Request.leave_group:type_name -> reprise.api.v1.LeaveGroupRequest
-	98,  // 33: reprise.api.v1.Request.commit_offsets:type_name -> reprise.api.v1.CommitOffsetsRequest
-	100, // 34: reprise.api.v1.Request.fetch_offsets:type_name -> reprise.api.v1.FetchOffsetsRequest
-	102, // 35: reprise.api.v1.Request.reset_offsets:type_name -> reprise.api.v1.ResetOffsetsRequest
-	104, // 36: reprise.api.v1.Request.delete_group:type_name -> reprise.api.v1.DeleteGroupRequest
-	117, // 37: reprise.api.v1.Request.classic_join:type_name -> reprise.api.v1.ClassicJoinRequest
-	119, // 38: reprise.api.v1.Request.classic_sync:type_name -> reprise.api.v1.ClassicSyncRequest
-	121, // 39: reprise.api.v1.Request.classic_beat:type_name -> reprise.api.v1.ClassicBeatRequest
-	123, // 40: reprise.api.v1.Request.consumer_beat:type_name -> reprise.api.v1.ConsumerBeatRequest
-	125, // 41: reprise.api.v1.Request.remove_members:type_name -> reprise.api.v1.RemoveMembersRequest
-	127, // 42: reprise.api.v1.Request.delete_offsets:type_name -> reprise.api.v1.DeleteOffsetsRequest
-	106, // 43: reprise.api.v1.Request.describe_group:type_name -> reprise.api.v1.DescribeGroupRequest
-	109, // 44: reprise.api.v1.Request.list_groups:type_name -> reprise.api.v1.ListGroupsRequest
-	32,  // 45: reprise.api.v1.Request.alter_topic:type_name -> reprise.api.v1.AlterTopicRequest
-	35,  // 46: reprise.api.v1.Request.alter_settings:type_name -> reprise.api.v1.AlterSettingsRequest
-	37,  // 47: reprise.api.v1.Request.describe_settings:type_name -> reprise.api.v1.DescribeSettingsRequest
-	39,  // 48: reprise.api.v1.Request.add_partitions:type_name -> reprise.api.v1.AddPartitionsRequest
-	153, // 49: reprise.api.v1.Request.put_user:type_name -> reprise.api.v1.PutUserRequest
-	162, // 50: reprise.api.v1.Request.delete_user:type_name -> reprise.api.v1.DeleteUserRequest
-	164, // 51: reprise.api.v1.Request.describe_users:type_name -> reprise.api.v1.DescribeUsersRequest
-	168, // 52: reprise.api.v1.Request.create_acls:type_name -> reprise.api.v1.CreateAclsRequest
-	170, // 53: reprise.api.v1.Request.delete_acls:type_name -> reprise.api.v1.DeleteAclsRequest
-	172, // 54: reprise.api.v1.Request.describe_acls:type_name -> reprise.api.v1.DescribeAclsRequest
-	157, // 55: reprise.api.v1.Request.sasl:type_name -> reprise.api.v1.SaslRequest
-	159, // 56: reprise.api.v1.Request.authorize:type_name -> reprise.api.v1.AuthorizeRequest
-	155, // 57: reprise.api.v1.Request.alter_credential:type_name -> reprise.api.v1.AlterCredentialRequest
-	55,  // 58: reprise.api.v1.Request.describe_producers:type_name -> reprise.api.v1.DescribeProducersRequest
-	130, // 59: reprise.api.v1.Request.init_transactor:type_name -> reprise.api.v1.InitTransactorRequest
-	132, // 60: reprise.api.v1.Request.add_to_transaction:type_name -> reprise.api.v1.AddToTransactionRequest
-	134, // 61: reprise.api.v1.Request.end_transaction:type_name -> reprise.api.v1.EndTransactionRequest
-	136, // 62: reprise.api.v1.Request.enlist:type_name -> reprise.api.v1.EnlistRequest
-	138, // 63: reprise.api.v1.Request.write_marker:type_name -> reprise.api.v1.WriteMarkerRequest
-	144, // 64: reprise.api.v1.Request.list_transactions:type_name -> reprise.api.v1.ListTransactionsRequest
-	146, // 65: reprise.api.v1.Request.describe_transaction:type_name -> reprise.api.v1.DescribeTransactionRequest
-	148, // 66: reprise.api.v1.Request.abort_transaction:type_name -> reprise.api.v1.AbortTransactionRequest
-	141, // 67: reprise.api.v1.Request.pause_commits:type_name -> reprise.api.v1.PauseCommitsRequest
-	179, // 68: reprise.api.v1.Request.alter_quotas:type_name -> reprise.api.v1.AlterQuotasRequest
-	181, // 69: reprise.api.v1.Request.describe_quotas:type_name -> reprise.api.v1.DescribeQuotasRequest
-	183, // 70: reprise.api.v1.Request.admit:type_name -> reprise.api.v1.AdmitRequest
-	18,  // 71: reprise.api.v1.Response.error:type_name -> reprise.api.v1.Error
-	21,  // 72: reprise.api.v1.Response.metadata:type_name -> reprise.api.v1.MetadataResponse
-	29,  // 73: reprise.api.v1.Response.create_topic:type_name -> reprise.api.v1.CreateTopicResponse
-	31,  // 74: reprise.api.v1.Response.delete_topic:type_name -> reprise.api.v1.DeleteTopicResponse
-	42,  // 75: reprise.api.v1.Response.produce:type_name -> reprise.api.v1.ProduceResponse
-	44,  // 76: reprise.api.v1.Response.fetch:type_name -> reprise.api.v1.FetchResponse
-	48,  // 77: reprise.api.v1.Response.await_records:type_name -> reprise.api.v1.AwaitRecordsResponse
-	50,  // 78: reprise.api.v1.Response.list_offsets:type_name -> reprise.api.v1.ListOffsetsResponse
-	52,  // 79: reprise.api.v1.Response.delete_records:type_name -> reprise.api.v1.DeleteRecordsResponse
-	54,  // 80: reprise.api.v1.Response.restore_records:type_name -> reprise.api.v1.RestoreRecordsResponse
-	59,  // 81: reprise.api.v1.Response.init_producer:type_name -> reprise.api.v1.InitProducerResponse
-	61,  // 82: reprise.api.v1.Response.join:type_name -> reprise.api.v1.JoinResponse
-	66,  // 83: reprise.api.v1.Response.move_replica:type_name -> reprise.api.v1.MoveReplicaResponse
-	68,  // 84: reprise.api.v1.Response.reassign:type_name -> reprise.api.v1.ReassignResponse
-	70,  // 85: reprise.api.v1.Response.elect_leader:type_name -> reprise.api.v1.ElectLeaderResponse
-	72,  // 86: reprise.api.v1.Response.remove_node:type_name -> reprise.api.v1.RemoveNodeResponse
-	74,  // 87: reprise.api.v1.Response.drain_node:type_name -> reprise.api.v1.DrainNodeResponse
-	76,  // 88: reprise.api.v1.Response.demote_node:type_name -> reprise.api.v1.DemoteNodeResponse
-	78,  // 89: reprise.api.v1.Response.recover_partition:type_name -> reprise.api.v1.RecoverPartitionResponse
-	81,  // 90: reprise.api.v1.Response.end_recovery:type_name -> reprise.api.v1.EndRecoveryResponse
-	83,  // 91: reprise.api.v1.Response.resolve:type_name -> reprise.api.v1.ResolveResponse
-	85,  // 92: reprise.api.v1.Response.describe_node:type_name -> reprise.api.v1.DescribeNodeResponse
-	151, // 93: reprise.api.v1.Response.copy_segment:type_name -> reprise.api.v1.CopySegmentResponse
-	90,  // 94: reprise.api.v1.Response.replica_changed:type_name -> reprise.api.v1.ReplicaChangedResponse
-	63,  // 95: reprise.api.v1.Response.update_node:type_name -> reprise.api.v1.UpdateNodeResponse
-	94,  // 96: reprise.api.v1.Response.membership:type_name -> reprise.api.v1.MembershipResponse
-	96,  // 97: reprise.api.v1.Response.leave_group:type_name -> reprise.api.v1.LeaveGroupResponse
-	99,  // 98: reprise.api.v1.Response.commit_offsets:type_name -> reprise.api.v1.CommitOffsetsResponse
-	101, // 99: reprise.api.v1.Response.fetch_offsets:type_name -> reprise.api.v1.FetchOffsetsResponse
-	103, // 100: reprise.api.v1.Response.reset_offsets:type_name -> reprise.api.v1.ResetOffsetsResponse
-	105, // 101: reprise.api.v1.Response.delete_group:type_name -> reprise.api.v1.DeleteGroupResponse
-	118, // 102: reprise.api.v1.Response.classic_join:type_name -> reprise.api.v1.ClassicJoinResponse
-	120, // 103: reprise.api.v1.Response.classic_sync:type_name -> reprise.api.v1.ClassicSyncResponse
-	122, // 104: reprise.api.v1.Response.classic_beat:type_name -> reprise.api.v1.ClassicBeatResponse
-	124, // 105: reprise.api.v1.Response.consumer_beat:type_name -> reprise.api.v1.ConsumerBeatResponse
-	126, // 106: reprise.api.v1.Response.remove_members:type_name -> reprise.api.v1.RemoveMembersResponse
-	128, // 107: reprise.api.v1.Response.delete_offsets:type_name -> reprise.api.v1.DeleteOffsetsResponse
-	107, // 108: reprise.api.v1.Response.describe_group:type_name -> reprise.api.v1.DescribeGroupResponse
-	110, // 109: reprise.api.v1.Response.list_groups:type_name -> reprise.api.v1.ListGroupsResponse
-	33,  // 110: reprise.api.v1.Response.alter_topic:type_name -> reprise.api.v1.AlterTopicResponse
-	36,  // 111: reprise.api.v1.Response.alter_settings:type_name -> reprise.api.v1.AlterSettingsResponse
-	38,  // 112: reprise.api.v1.Response.describe_settings:type_name -> reprise.api.v1.DescribeSettingsResponse
-	40,  // 113: reprise.api.v1.Response.add_partitions:type_name -> reprise.api.v1.AddPartitionsResponse
-	154, // 114: reprise.api.v1.Response.put_user:type_name -> reprise.api.v1.PutUserResponse
-	163, // 115: reprise.api.v1.Response.delete_user:type_name -> reprise.api.v1.DeleteUserResponse
-	165, // 116: reprise.api.v1.Response.describe_users:type_name -> reprise.api.v1.DescribeUsersResponse
-	169, // 117: reprise.api.v1.Response.create_acls:type_name -> reprise.api.v1.CreateAclsResponse
-	171, // 118: reprise.api.v1.Response.delete_acls:type_name -> reprise.api.v1.DeleteAclsResponse
-	173, // 119: reprise.api.v1.Response.describe_acls:type_name -> reprise.api.v1.DescribeAclsResponse
-	158, // 120: reprise.api.v1.Response.sasl:type_name -> reprise.api.v1.SaslResponse
-	160, // 121: reprise.api.v1.Response.authorize:type_name -> reprise.api.v1.AuthorizeResponse
-	156, // 122: reprise.api.v1.Response.alter_credential:type_name -> reprise.api.v1.AlterCredentialResponse
-	56,  // 123: reprise.api.v1.Response.describe_producers:type_name -> reprise.api.v1.DescribeProducersResponse
-	131, // 124: reprise.api.v1.Response.init_transactor:type_name -> reprise.api.v1.InitTransactorResponse
-	133, // 125: reprise.api.v1.Response.add_to_transaction:type_name -> reprise.api.v1.AddToTransactionResponse
-	135, // 126: reprise.api.v1.Response.end_transaction:type_name -> reprise.api.v1.EndTransactionResponse
-	137, // 127: reprise.api.v1.Response.enlist:type_name -> reprise.api.v1.EnlistResponse
-	139, // 128: reprise.api.v1.Response.write_marker:type_name -> reprise.api.v1.WriteMarkerResponse
-	145, // 129: reprise.api.v1.Response.list_transactions:type_name -> reprise.api.v1.ListTransactionsResponse
-	147, // 130: reprise.api.v1.Response.describe_transaction:type_name -> reprise.api.v1.DescribeTransactionResponse
-	149, // 131: reprise.api.v1.Response.abort_transaction:type_name -> reprise.api.v1.AbortTransactionResponse
-	142, // 132: reprise.api.v1.Response.pause_commits:type_name -> reprise.api.v1.PauseCommitsResponse
-	180, // 133: reprise.api.v1.Response.alter_quotas:type_name -> reprise.api.v1.AlterQuotasResponse
-	182, // 134: reprise.api.v1.Response.describe_quotas:type_name -> reprise.api.v1.DescribeQuotasResponse
-	184, // 135: reprise.api.v1.Response.admit:type_name -> reprise.api.v1.AdmitResponse
-	0,   // 136: reprise.api.v1.Error.code:type_name -> reprise.api.v1.Code
-	19,  // 137: reprise.api.v1.MetadataRequest.topics:type_name -> reprise.api.v1.TopicRef
-	22,  // 138: reprise.api.v1.MetadataResponse.nodes:type_name -> reprise.api.v1.NodeInfo
-	23,  // 139: reprise.api.v1.MetadataResponse.topics:type_name -> reprise.api.v1.TopicInfo
-	34,  // 140: reprise.api.v1.MetadataResponse.settings:type_name -> reprise.api.v1.Setting
-	25,  // 141: reprise.api.v1.TopicInfo.partitions:type_name -> reprise.api.v1.PartitionInfo
-	24,  // 142: reprise.api.v1.TopicInfo.configs:type_name -> reprise.api.v1.TopicConfig
-	26,  // 143: reprise.api.v1.PartitionInfo.replicas:type_name -> reprise.api.v1.ReplicaInfo
-	24,  // 144: reprise.api.v1.CreateTopicRequest.configs:type_name -> reprise.api.v1.TopicConfig
-	28,  // 145: reprise.api.v1.CreateTopicRequest.assignments:type_name -> reprise.api.v1.Assignment
-	24,  // 146: reprise.api.v1.CreateTopicResponse.configs:type_name -> reprise.api.v1.TopicConfig
-	19,  // 147: reprise.api.v1.DeleteTopicRequest.topic:type_name -> reprise.api.v1.TopicRef
-	19,  // 148: reprise.api.v1.AlterTopicRequest.topic:type_name -> reprise.api.v1.TopicRef
-	24,  // 149: reprise.api.v1.AlterTopicRequest.set:type_name -> reprise.api.v1.TopicConfig
-	24,  // 150: reprise.api.v1.AlterSettingsRequest.set:type_name -> reprise.api.v1.TopicConfig
-	34,  // 151: reprise.api.v1.DescribeSettingsResponse.settings:type_name -> reprise.api.v1.Setting
-	19,  // 152: reprise.api.v1.AddPartitionsRequest.topic:type_name -> reprise.api.v1.TopicRef
-	28,  // 153: reprise.api.v1.AddPartitionsRequest.assignments:type_name -> reprise.api.v1.Assignment
-	19,  // 154: reprise.api.v1.ProduceRequest.topic:type_name -> reprise.api.v1.TopicRef
-	1,   // 155: reprise.api.v1.ProduceRequest.acks:type_name -> reprise.api.v1.Acks
-	129, // 156: reprise.api.v1.ProduceRequest.transactor:type_name -> reprise.api.v1.Transactor
-	2,   // 157: reprise.api.v1.ProduceRequest.precedence:type_name -> reprise.api.v1.Precedence
-	19,  // 158: reprise.api.v1.FetchRequest.topic:type_name -> reprise.api.v1.TopicRef
-	3,   // 159: reprise.api.v1.FetchRequest.isolation:type_name -> reprise.api.v1.Isolation
-	46,  // 160: reprise.api.v1.FetchResponse.aborted:type_name -> reprise.api.v1.AbortedTransaction
-	45,  // 161: reprise.api.v1.FetchResponse.bounds:type_name -> reprise.api.v1.LogBounds
-	185, // 162: reprise.api.v1.AwaitRecordsRequest.positions:type_name -> reprise.api.v1.AwaitRecordsRequest.Position
-	3,   // 163: reprise.api.v1.AwaitRecordsRequest.isolation:type_name -> reprise.api.v1.Isolation
-	6,   // 164: reprise.api.v1.AwaitRecordsRequest.session:type_name -> reprise.api.v1.AwaitRecordsRequest.Session
-	186, // 165: reprise.api.v1.AwaitRecordsResponse.logs:type_name -> reprise.api.v1.AwaitRecordsResponse.Log
-	19,  // 166: reprise.api.v1.ListOffsetsRequest.topic:type_name -> reprise.api.v1.TopicRef
-	4,   // 167: reprise.api.v1.ListOffsetsRequest.spec:type_name -> reprise.api.v1.OffsetSpec
-	3,   // 168: reprise.api.v1.ListOffsetsRequest.isolation:type_name -> reprise.api.v1.Isolation
-	45,  // 169: reprise.api.v1.ListOffsetsResponse.bounds:type_name -> reprise.api.v1.LogBounds
-	19,  // 170: reprise.api.v1.DeleteRecordsRequest.topic:type_name -> reprise.api.v1.TopicRef
-	19,  // 171: reprise.api.v1.RestoreRecordsRequest.topic:type_name -> reprise.api.v1.TopicRef
-	19,  // 172: reprise.api.v1.DescribeProducersRequest.topic:type_name -> reprise.api.v1.TopicRef
-	57,  // 173: reprise.api.v1.DescribeProducersResponse.producers:type_name -> reprise.api.v1.ProducerState
-	64,  // 174: reprise.api.v1.UpdateNodeResponse.addresses:type_name -> reprise.api.v1.NodeAddress
-	19,  // 175: reprise.api.v1.MoveReplicaRequest.topic:type_name -> reprise.api.v1.TopicRef
-	19,  // 176: reprise.api.v1.ReassignRequest.topic:type_name -> reprise.api.v1.TopicRef
-	28,  // 177: reprise.api.v1.ReassignRequest.target:type_name -> reprise.api.v1.Assignment
-	19,  // 178: reprise.api.v1.ElectLeaderRequest.topic:type_name -> reprise.api.v1.TopicRef
-	19,  // 179: reprise.api.v1.RecoverPartitionRequest.topic:type_name -> reprise.api.v1.TopicRef
-	79,  // 180: reprise.api.v1.RecoverPartitionRequest.plan:type_name -> reprise.api.v1.RecoveryPlan
-	79,  // 181: reprise.api.v1.RecoverPartitionResponse.plan:type_name -> reprise.api.v1.RecoveryPlan
-	138, // 182: reprise.api.v1.ResolveRequest.open:type_name -> reprise.api.v1.WriteMarkerRequest
-	86,  // 183: reprise.api.v1.DescribeNodeResponse.groups:type_name -> reprise.api.v1.GroupStatus
-	64,  // 184: reprise.api.v1.DescribeNodeResponse.heard:type_name -> reprise.api.v1.NodeAddress
-	15,  // 185: reprise.api.v1.DescribeNodeResponse.dead_links:type_name -> reprise.api.v1.DeadLink
-	88,  // 186: reprise.api.v1.GroupStatus.progress:type_name -> reprise.api.v1.PeerProgress
-	87,  // 187: reprise.api.v1.GroupStatus.compaction:type_name -> reprise.api.v1.CompactionStatus
-	19,  // 188: reprise.api.v1.JoinGroupRequest.shard:type_name -> reprise.api.v1.TopicRef
-	5,   // 189: reprise.api.v1.JoinGroupRequest.assignor:type_name -> reprise.api.v1.Assignor
-	19,  // 190: reprise.api.v1.BeatRequest.shard:type_name -> reprise.api.v1.TopicRef
-	91,  // 191: reprise.api.v1.BeatRequest.given:type_name -> reprise.api.v1.GroupPartition
-	91,  // 192: reprise.api.v1.MembershipResponse.keeps:type_name -> reprise.api.v1.GroupPartition
-	91,  // 193: reprise.api.v1.MembershipResponse.gives:type_name -> reprise.api.v1.GroupPartition
-	19,  // 194: reprise.api.v1.LeaveGroupRequest.shard:type_name -> reprise.api.v1.TopicRef
-	91,  // 195: reprise.api.v1.GroupOffset.partition:type_name -> reprise.api.v1.GroupPartition
-	19,  // 196: reprise.api.v1.CommitOffsetsRequest.shard:type_name -> reprise.api.v1.TopicRef
-	97,  // 197: reprise.api.v1.CommitOffsetsRequest.offsets:type_name -> reprise.api.v1.GroupOffset
-	113, // 198: reprise.api.v1.CommitOffsetsRequest.kafka:type_name -> reprise.api.v1.KafkaMember
-	129, // 199: reprise.api.v1.CommitOffsetsRequest.transactor:type_name -> reprise.api.v1.Transactor
-	19,  // 200: reprise.api.v1.FetchOffsetsRequest.shard:type_name -> reprise.api.v1.TopicRef
-	91,  // 201: reprise.api.v1.FetchOffsetsRequest.partitions:type_name -> reprise.api.v1.GroupPartition
-	113, // 202: reprise.api.v1.FetchOffsetsRequest.kafka:type_name -> reprise.api.v1.KafkaMember
-	97,  // 203: reprise.api.v1.FetchOffsetsResponse.offsets:type_name -> reprise.api.v1.GroupOffset
-	91,  // 204: reprise.api.v1.FetchOffsetsResponse.staged:type_name -> reprise.api.v1.GroupPartition
-	19,  // 205: reprise.api.v1.ResetOffsetsRequest.shard:type_name -> reprise.api.v1.TopicRef
-	97,  // 206: reprise.api.v1.ResetOffsetsRequest.offsets:type_name -> reprise.api.v1.GroupOffset
-	19,  // 207: reprise.api.v1.DeleteGroupRequest.shard:type_name -> reprise.api.v1.TopicRef
-	19,  // 208: reprise.api.v1.DescribeGroupRequest.shard:type_name -> reprise.api.v1.TopicRef
-	5,   // 209: reprise.api.v1.DescribeGroupResponse.assignor:type_name -> reprise.api.v1.Assignor
-	108, // 210: reprise.api.v1.DescribeGroupResponse.members:type_name -> reprise.api.v1.GroupMember
-	97,  // 211: reprise.api.v1.DescribeGroupResponse.offsets:type_name -> reprise.api.v1.GroupOffset
-	112, // 212: reprise.api.v1.DescribeGroupResponse.mode:type_name -> reprise.api.v1.GroupMode
-	91,  // 213: reprise.api.v1.GroupMember.keeps:type_name -> reprise.api.v1.GroupPartition
-	91,  // 214: reprise.api.v1.GroupMember.gives:type_name -> reprise.api.v1.GroupPartition
-	91,  // 215: reprise.api.v1.GroupMember.target:type_name -> reprise.api.v1.GroupPartition
-	115, // 216: reprise.api.v1.GroupMember.kafka:type_name -> reprise.api.v1.KafkaMemberInfo
-	19,  // 217: reprise.api.v1.ListGroupsRequest.shard:type_name -> reprise.api.v1.TopicRef
-	111, // 218: reprise.api.v1.ListGroupsResponse.groups:type_name -> reprise.api.v1.GroupSummary
-	112, // 219: reprise.api.v1.GroupSummary.mode:type_name -> reprise.api.v1.GroupMode
-	113, // 220: reprise.api.v1.KafkaMemberInfo.member:type_name -> reprise.api.v1.KafkaMember
-	114, // 221: reprise.api.v1.KafkaMemberInfo.client:type_name -> reprise.api.v1.KafkaClient
-	19,  // 222: reprise.api.v1.ClassicJoinRequest.shard:type_name -> reprise.api.v1.TopicRef
-	113, // 223: reprise.api.v1.ClassicJoinRequest.member:type_name -> reprise.api.v1.KafkaMember
-	7,   // 224: reprise.api.v1.ClassicJoinRequest.admission:type_name -> reprise.api.v1.ClassicJoinRequest.Admission
-	114, // 225: reprise.api.v1.ClassicJoinRequest.client:type_name -> reprise.api.v1.KafkaClient
-	116, // 226: reprise.api.v1.ClassicJoinRequest.protocols:type_name -> reprise.api.v1.NamedBytes
-	115, // 227: reprise.api.v1.ClassicJoinResponse.members:type_name -> reprise.api.v1.KafkaMemberInfo
-	19,  // 228: reprise.api.v1.ClassicSyncRequest.shard:type_name -> reprise.api.v1.TopicRef
-	113, // 229: reprise.api.v1.ClassicSyncRequest.member:type_name -> reprise.api.v1.KafkaMember
-	116, // 230: reprise.api.v1.ClassicSyncRequest.assignments:type_name -> reprise.api.v1.NamedBytes
-	19,  // 231: reprise.api.v1.ClassicBeatRequest.shard:type_name -> reprise.api.v1.TopicRef
-	113, // 232: reprise.api.v1.ClassicBeatRequest.member:type_name -> reprise.api.v1.KafkaMember
-	19,  // 233: reprise.api.v1.ConsumerBeatRequest.shard:type_name -> reprise.api.v1.TopicRef
-	113, // 234: reprise.api.v1.ConsumerBeatRequest.member:type_name -> reprise.api.v1.KafkaMember
-	114, // 235: reprise.api.v1.ConsumerBeatRequest.client:type_name -> reprise.api.v1.KafkaClient
-	5,   // 236: reprise.api.v1.ConsumerBeatRequest.assignor:type_name -> reprise.api.v1.Assignor
-	187, // 237: reprise.api.v1.ConsumerBeatRequest.names:type_name -> reprise.api.v1.ConsumerBeatRequest.Names
-	188, // 238: reprise.api.v1.ConsumerBeatRequest.pattern:type_name -> reprise.api.v1.ConsumerBeatRequest.Pattern
-	189, // 239: reprise.api.v1.ConsumerBeatRequest.owned:type_name -> reprise.api.v1.ConsumerBeatRequest.Owned
-	91,  // 240: reprise.api.v1.ConsumerBeatResponse.keeps:type_name -> reprise.api.v1.GroupPartition
-	19,  // 241: reprise.api.v1.RemoveMembersRequest.shard:type_name -> reprise.api.v1.TopicRef
-	113, // 242: reprise.api.v1.RemoveMembersRequest.members:type_name -> reprise.api.v1.KafkaMember
-	0,   // 243: reprise.api.v1.RemoveMembersResponse.codes:type_name -> reprise.api.v1.Code
-	19,  // 244: reprise.api.v1.DeleteOffsetsRequest.shard:type_name -> reprise.api.v1.TopicRef
-	91,  // 245: reprise.api.v1.DeleteOffsetsRequest.partitions:type_name -> reprise.api.v1.GroupPartition
-	19,  // 246: reprise.api.v1.InitTransactorRequest.shard:type_name -> reprise.api.v1.TopicRef
-	129, // 247: reprise.api.v1.InitTransactorRequest.transactor:type_name -> reprise.api.v1.Transactor
-	19,  // 248: reprise.api.v1.AddToTransactionRequest.shard:type_name -> reprise.api.v1.TopicRef
-	129, // 249: reprise.api.v1.AddToTransactionRequest.transactor:type_name -> reprise.api.v1.Transactor
-	91,  // 250: reprise.api.v1.AddToTransactionRequest.partitions:type_name -> reprise.api.v1.GroupPartition
-	19,  // 251: reprise.api.v1.EndTransactionRequest.shard:type_name -> reprise.api.v1.TopicRef
-	129, // 252: reprise.api.v1.EndTransactionRequest.transactor:type_name -> reprise.api.v1.Transactor
-	129, // 253: reprise.api.v1.EnlistRequest.transactor:type_name -> reprise.api.v1.Transactor
-	91,  // 254: reprise.api.v1.TransactionInfo.partitions:type_name -> reprise.api.v1.GroupPartition
-	19,  // 255: reprise.api.v1.PauseCommitsRequest.shard:type_name -> reprise.api.v1.TopicRef
-	143, // 256: reprise.api.v1.PauseCommitsRequest.resume:type_name -> reprise.api.v1.CommitPause
-	143, // 257: reprise.api.v1.PauseCommitsResponse.pause:type_name -> reprise.api.v1.CommitPause
-	19,  // 258: reprise.api.v1.ListTransactionsRequest.shard:type_name -> reprise.api.v1.TopicRef
-	140, // 259: reprise.api.v1.ListTransactionsResponse.transactions:type_name -> reprise.api.v1.TransactionInfo
-	19,  // 260: reprise.api.v1.DescribeTransactionRequest.shard:type_name -> reprise.api.v1.TopicRef
-	140, // 261: reprise.api.v1.DescribeTransactionResponse.transaction:type_name -> reprise.api.v1.TransactionInfo
-	19,  // 262: reprise.api.v1.AbortTransactionRequest.shard:type_name -> reprise.api.v1.TopicRef
-	152, // 263: reprise.api.v1.PutUserRequest.credential:type_name -> reprise.api.v1.ScramCredential
-	152, // 264: reprise.api.v1.PutUserRequest.credential_sha512:type_name -> reprise.api.v1.ScramCredential
-	152, // 265: reprise.api.v1.AlterCredentialRequest.credential:type_name -> reprise.api.v1.ScramCredential
-	9,   // 266: reprise.api.v1.AuthorizeRequest.resource:type_name -> reprise.api.v1.Acl.Resource
-	8,   // 267: reprise.api.v1.AuthorizeRequest.operation:type_name -> reprise.api.v1.Acl.Operation
-	161, // 268: reprise.api.v1.AuthorizeResponse.resources:type_name -> reprise.api.v1.Authorized
-	9,   // 269: reprise.api.v1.Authorized.resource:type_name -> reprise.api.v1.Acl.Resource
-	8,   // 270: reprise.api.v1.Authorized.operations:type_name -> reprise.api.v1.Acl.Operation
-	166, // 271: reprise.api.v1.DescribeUsersResponse.users:type_name -> reprise.api.v1.UserInfo
-	152, // 272: reprise.api.v1.UserInfo.credential:type_name -> reprise.api.v1.ScramCredential
-	152, // 273: reprise.api.v1.UserInfo.credential_sha512:type_name -> reprise.api.v1.ScramCredential
-	8,   // 274: reprise.api.v1.Acl.operation:type_name -> reprise.api.v1.Acl.Operation
-	9,   // 275: reprise.api.v1.Acl.resource:type_name -> reprise.api.v1.Acl.Resource
-	10,  // 276: reprise.api.v1.Acl.pattern:type_name -> reprise.api.v1.Acl.Pattern
-	11,  // 277: reprise.api.v1.Acl.permission:type_name -> reprise.api.v1.Acl.Permission
-	167, // 278: reprise.api.v1.CreateAclsRequest.acls:type_name -> reprise.api.v1.Acl
-	167, // 279: reprise.api.v1.DeleteAclsRequest.filters:type_name -> reprise.api.v1.Acl
-	167, // 280: reprise.api.v1.DeleteAclsResponse.deleted:type_name -> reprise.api.v1.Acl
-	167, // 281: reprise.api.v1.DescribeAclsRequest.filter:type_name -> reprise.api.v1.Acl
-	167, // 282: reprise.api.v1.DescribeAclsResponse.acls:type_name -> reprise.api.v1.Acl
-	176, // 283: reprise.api.v1.PeerBatch.raft:type_name -> reprise.api.v1.RaftMessage
-	177, // 284: reprise.api.v1.PeerBatch.leaders:type_name -> reprise.api.v1.LeaderHint
-	175, // 285: reprise.api.v1.PeerBatch.parts:type_name -> reprise.api.v1.EntryPart
-	176, // 286: reprise.api.v1.EntryPart.append:type_name -> reprise.api.v1.RaftMessage
-	178, // 287: reprise.api.v1.AlterQuotasRequest.quotas:type_name -> reprise.api.v1.Quota
-	178, // 288: reprise.api.v1.DescribeQuotasResponse.quotas:type_name -> reprise.api.v1.Quota
-	19,  // 289: reprise.api.v1.AwaitRecordsRequest.Position.topic:type_name -> reprise.api.v1.TopicRef
-	91,  // 290: reprise.api.v1.ConsumerBeatRequest.Owned.partitions:type_name -> reprise.api.v1.GroupPartition
-	291, // [291:291] is the sub-list for method output_type
-	291, // [291:291] is the sub-list for method input_type
-	291, // [291:291] is the sub-list for extension type_name
-	291, // [291:291] is the sub-list for extension extendee
-	0,   // [0:291] is the sub-list for field type_name
+	17,  // 0: reprise.api.v1.Message.request:type_name -> reprise.api.v1.Request
+	18,  // 1: reprise.api.v1.Message.response:type_name -> reprise.api.v1.Response
+	186, // 2: reprise.api.v1.Message.peer:type_name -> reprise.api.v1.PeerBatch
+	14,  // 3: reprise.api.v1.Message.probe:type_name -> reprise.api.v1.LinkProbe
+	15,  // 4: reprise.api.v1.Message.detour:type_name -> reprise.api.v1.Detour
+	13,  // 5: reprise.api.v1.Detour.message:type_name -> reprise.api.v1.Message
+	21,  // 6: reprise.api.v1.Request.metadata:type_name -> reprise.api.v1.MetadataRequest
+	28,  // 7: reprise.api.v1.Request.create_topic:type_name -> reprise.api.v1.CreateTopicRequest
+	31,  // 8: reprise.api.v1.Request.delete_topic:type_name -> reprise.api.v1.DeleteTopicRequest
+	42,  // 9: reprise.api.v1.Request.produce:type_name -> reprise.api.v1.ProduceRequest
+	44,  // 10: reprise.api.v1.Request.fetch:type_name -> reprise.api.v1.FetchRequest
+	59,  // 11: reprise.api.v1.Request.await_records:type_name -> reprise.api.v1.AwaitRecordsRequest
+	61,  // 12: reprise.api.v1.Request.list_offsets:type_name -> reprise.api.v1.ListOffsetsRequest
+	63,  // 13: reprise.api.v1.Request.delete_records:type_name -> reprise.api.v1.DeleteRecordsRequest
+	65,  // 14: reprise.api.v1.Request.restore_records:type_name -> reprise.api.v1.RestoreRecordsRequest
+	46,  // 15: reprise.api.v1.Request.acquire:type_name -> reprise.api.v1.AcquireRequest
+	49,  // 16: reprise.api.v1.Request.acknowledge:type_name -> reprise.api.v1.AcknowledgeRequest
+	52,  // 17: reprise.api.v1.Request.describe_shares:type_name -> reprise.api.v1.DescribeSharesRequest
+	55,  // 18: reprise.api.v1.Request.alter_share:type_name -> reprise.api.v1.AlterShareRequest
+	70,  // 19: reprise.api.v1.Request.init_producer:type_name -> reprise.api.v1.InitProducerRequest
+	72,  // 20: reprise.api.v1.Request.join:type_name -> reprise.api.v1.JoinRequest
+	77,  // 21: reprise.api.v1.Request.move_replica:type_name -> reprise.api.v1.MoveReplicaRequest
+	79,  // 22: reprise.api.v1.Request.reassign:type_name -> reprise.api.v1.ReassignRequest
+	81,  // 23: reprise.api.v1.Request.elect_leader:type_name -> reprise.api.v1.ElectLeaderRequest
+	83,  // 24: reprise.api.v1.Request.remove_node:type_name -> reprise.api.v1.RemoveNodeRequest
+	85,  // 25: reprise.api.v1.Request.drain_node:type_name -> reprise.api.v1.DrainNodeRequest
+	87,  // 26: reprise.api.v1.Request.demote_node:type_name -> reprise.api.v1.DemoteNodeRequest
+	89,  // 27: reprise.api.v1.Request.recover_partition:type_name -> reprise.api.v1.RecoverPartitionRequest
+	92,  // 28: reprise.api.v1.Request.end_recovery:type_name -> reprise.api.v1.EndRecoveryRequest
+	94,  // 29: reprise.api.v1.Request.resolve:type_name -> reprise.api.v1.ResolveRequest
+	96,  // 30: reprise.api.v1.Request.describe_node:type_name -> reprise.api.v1.DescribeNodeRequest
+	162, // 31: reprise.api.v1.Request.copy_segment:type_name -> reprise.api.v1.CopySegmentRequest
+	101, // 32: reprise.api.v1.Request.replica_changed:type_name -> reprise.api.v1.ReplicaChangedRequest
+	74,  // 33: reprise.api.v1.Request.update_node:type_name -> reprise.api.v1.UpdateNodeRequest
+	104, // 34: reprise.api.v1.Request.join_group:type_name -> reprise.api.v1.JoinGroupRequest
+	105, // 35: reprise.api.v1.Request.beat:type_name -> reprise.api.v1.BeatRequest
+	107, // 36: reprise.api.v1.Request.leave_group:type_name -> reprise.api.v1.LeaveGroupRequest
+	110, // 37: reprise.api.v1.Request.commit_offsets:type_name -> reprise.api.v1.CommitOffsetsRequest
+	112, // 38: reprise.api.v1.Request.fetch_offsets:type_name -> reprise.api.v1.FetchOffsetsRequest
+	114, // 39: reprise.api.v1.Request.reset_offsets:type_name -> reprise.api.v1.ResetOffsetsRequest
+	116, // 40: reprise.api.v1.Request.delete_group:type_name -> reprise.api.v1.DeleteGroupRequest
+	129, // 41: reprise.api.v1.Request.classic_join:type_name -> reprise.api.v1.ClassicJoinRequest
+	131, // 42: reprise.api.v1.Request.classic_sync:type_name -> reprise.api.v1.ClassicSyncRequest
+	133, // 43: reprise.api.v1.Request.classic_beat:type_name -> reprise.api.v1.ClassicBeatRequest
+	135, // 44: reprise.api.v1.Request.consumer_beat:type_name -> reprise.api.v1.ConsumerBeatRequest
+	137, // 45: reprise.api.v1.Request.remove_members:type_name -> reprise.api.v1.RemoveMembersRequest
+	139, // 46: reprise.api.v1.Request.delete_offsets:type_name -> reprise.api.v1.DeleteOffsetsRequest
+	118, // 47: reprise.api.v1.Request.describe_group:type_name -> reprise.api.v1.DescribeGroupRequest
+	121, // 48: reprise.api.v1.Request.list_groups:type_name -> reprise.api.v1.ListGroupsRequest
+	33,  // 49: reprise.api.v1.Request.alter_topic:type_name -> reprise.api.v1.AlterTopicRequest
+	36,  // 50: reprise.api.v1.Request.alter_settings:type_name -> reprise.api.v1.AlterSettingsRequest
+	38,  // 51: reprise.api.v1.Request.describe_settings:type_name -> reprise.api.v1.DescribeSettingsRequest
+	40,  // 52: reprise.api.v1.Request.add_partitions:type_name -> reprise.api.v1.AddPartitionsRequest
+	165, // 53: reprise.api.v1.Request.put_user:type_name -> reprise.api.v1.PutUserRequest
+	174, // 54: reprise.api.v1.Request.delete_user:type_name -> reprise.api.v1.DeleteUserRequest
+	176, // 55: reprise.api.v1.Request.describe_users:type_name -> reprise.api.v1.DescribeUsersRequest
+	180, // 56: reprise.api.v1.Request.create_acls:type_name -> reprise.api.v1.CreateAclsRequest
+	182, // 57: reprise.api.v1.Request.delete_acls:type_name -> reprise.api.v1.DeleteAclsRequest
+	184, // 58: reprise.api.v1.Request.describe_acls:type_name -> reprise.api.v1.DescribeAclsRequest
+	169, // 59: reprise.api.v1.Request.sasl:type_name -> reprise.api.v1.SaslRequest
+	171, // 60: reprise.api.v1.Request.authorize:type_name -> reprise.api.v1.AuthorizeRequest
+	167, // 61: reprise.api.v1.Request.alter_credential:type_name -> reprise.api.v1.AlterCredentialRequest
+	67,  // 62: reprise.api.v1.Request.describe_producers:type_name -> reprise.api.v1.DescribeProducersRequest
+	142, // 63: reprise.api.v1.Request.init_transactor:type_name -> reprise.api.v1.InitTransactorRequest
+	144, // 64: reprise.api.v1.Request.add_to_transaction:type_name -> reprise.api.v1.AddToTransactionRequest
+	146, // 65: reprise.api.v1.Request.end_transaction:type_name -> reprise.api.v1.EndTransactionRequest
+	148, // 66: reprise.api.v1.Request.enlist:type_name -> reprise.api.v1.EnlistRequest
+	150, // 67: reprise.api.v1.Request.write_marker:type_name -> reprise.api.v1.WriteMarkerRequest
+	156, // 68: reprise.api.v1.Request.list_transactions:type_name -> reprise.api.v1.ListTransactionsRequest
+	158, // 69: reprise.api.v1.Request.describe_transaction:type_name -> reprise.api.v1.DescribeTransactionRequest
+	160, // 70: reprise.api.v1.Request.abort_transaction:type_name -> reprise.api.v1.AbortTransactionRequest
+	153, // 71: reprise.api.v1.Request.pause_commits:type_name -> reprise.api.v1.PauseCommitsRequest
+	191, // 72: reprise.api.v1.Request.alter_quotas:type_name -> reprise.api.v1.AlterQuotasRequest
+	193, // 73: reprise.api.v1.Request.describe_quotas:type_name -> reprise.api.v1.DescribeQuotasRequest
+	195, // 74: reprise.api.v1.Request.admit:type_name -> reprise.api.v1.AdmitRequest
+	19,  // 75: reprise.api.v1.Response.error:type_name -> reprise.api.v1.Error
+	22,  // 76: reprise.api.v1.Response.metadata:type_name -> reprise.api.v1.MetadataResponse
+	30,  // 77: reprise.api.v1.Response.create_topic:type_name -> reprise.api.v1.CreateTopicResponse
+	32,  // 78: reprise.api.v1.Response.delete_topic:type_name -> reprise.api.v1.DeleteTopicResponse
+	43,  // 79: reprise.api.v1.Response.produce:type_name -> reprise.api.v1.ProduceResponse
+	45,  // 80: reprise.api.v1.Response.fetch:type_name -> reprise.api.v1.FetchResponse
+	60,  // 81: reprise.api.v1.Response.await_records:type_name -> reprise.api.v1.AwaitRecordsResponse
+	62,  // 82: reprise.api.v1.Response.list_offsets:type_name -> reprise.api.v1.ListOffsetsResponse
+	64,  // 83: reprise.api.v1.Response.delete_records:type_name -> reprise.api.v1.DeleteRecordsResponse
+	66,  // 84: reprise.api.v1.Response.restore_records:type_name -> reprise.api.v1.RestoreRecordsResponse
+	51,  // 85: reprise.api.v1.Response.acknowledge:type_name -> reprise.api.v1.AcknowledgeResponse
+	53,  // 86: reprise.api.v1.Response.describe_shares:type_name -> reprise.api.v1.DescribeSharesResponse
+	56,  // 87: reprise.api.v1.Response.alter_share:type_name -> reprise.api.v1.AlterShareResponse
+	71,  // 88: reprise.api.v1.Response.init_producer:type_name -> reprise.api.v1.InitProducerResponse
+	73,  // 89: reprise.api.v1.Response.join:type_name -> reprise.api.v1.JoinResponse
+	78,  // 90: reprise.api.v1.Response.move_replica:type_name -> reprise.api.v1.MoveReplicaResponse
+	80,  // 91: reprise.api.v1.Response.reassign:type_name -> reprise.api.v1.ReassignResponse
+	82,  // 92: reprise.api.v1.Response.elect_leader:type_name -> reprise.api.v1.ElectLeaderResponse
+	84,  // 93: reprise.api.v1.Response.remove_node:type_name -> reprise.api.v1.RemoveNodeResponse
+	86,  // 94: reprise.api.v1.Response.drain_node:type_name -> reprise.api.v1.DrainNodeResponse
+	88,  // 95: reprise.api.v1.Response.demote_node:type_name -> reprise.api.v1.DemoteNodeResponse
+	90,  // 96: reprise.api.v1.Response.recover_partition:type_name -> reprise.api.v1.RecoverPartitionResponse
+	93,  // 97: reprise.api.v1.Response.end_recovery:type_name -> reprise.api.v1.EndRecoveryResponse
+	95,  // 98: reprise.api.v1.Response.resolve:type_name -> reprise.api.v1.ResolveResponse
+	97,  // 99: reprise.api.v1.Response.describe_node:type_name -> reprise.api.v1.DescribeNodeResponse
+	163, // 100: reprise.api.v1.Response.copy_segment:type_name -> reprise.api.v1.CopySegmentResponse
+	102, // 101: reprise.api.v1.Response.replica_changed:type_name -> reprise.api.v1.ReplicaChangedResponse
+	75,  // 102: reprise.api.v1.Response.update_node:type_name -> reprise.api.v1.UpdateNodeResponse
+	106, // 103: reprise.api.v1.Response.membership:type_name -> reprise.api.v1.MembershipResponse
+	108, // 104: reprise.api.v1.Response.leave_group:type_name -> reprise.api.v1.LeaveGroupResponse
+	111, // 105: reprise.api.v1.Response.commit_offsets:type_name -> reprise.api.v1.CommitOffsetsResponse
+	113, // 106: reprise.api.v1.Response.fetch_offsets:type_name -> reprise.api.v1.FetchOffsetsResponse
+	115, // 107: reprise.api.v1.Response.reset_offsets:type_name -> reprise.api.v1.ResetOffsetsResponse
+	117, // 108: reprise.api.v1.Response.delete_group:type_name -> reprise.api.v1.DeleteGroupResponse
+	130, // 109: reprise.api.v1.Response.classic_join:type_name -> reprise.api.v1.ClassicJoinResponse
+	132, // 110: reprise.api.v1.Response.classic_sync:type_name -> reprise.api.v1.ClassicSyncResponse
+	134, // 111: reprise.api.v1.Response.classic_beat:type_name -> reprise.api.v1.ClassicBeatResponse
+	136, // 112: reprise.api.v1.Response.consumer_beat:type_name -> reprise.api.v1.ConsumerBeatResponse
+	138, // 113: reprise.api.v1.Response.remove_members:type_name -> reprise.api.v1.RemoveMembersResponse
+	140, // 114: reprise.api.v1.Response.delete_offsets:type_name -> reprise.api.v1.DeleteOffsetsResponse
+	119, // 115: reprise.api.v1.Response.describe_group:type_name -> reprise.api.v1.DescribeGroupResponse
+	122, // 116: reprise.api.v1.Response.list_groups:type_name -> reprise.api.v1.ListGroupsResponse
+	34,  // 117: reprise.api.v1.Response.alter_topic:type_name -> reprise.api.v1.AlterTopicResponse
+	37,  // 118: reprise.api.v1.Response.alter_settings:type_name -> reprise.api.v1.AlterSettingsResponse
+	39,  // 119: reprise.api.v1.Response.describe_settings:type_name -> reprise.api.v1.DescribeSettingsResponse
+	41,  // 120: reprise.api.v1.Response.add_partitions:type_name -> reprise.api.v1.AddPartitionsResponse
+	166, // 121: reprise.api.v1.Response.put_user:type_name -> reprise.api.v1.PutUserResponse
+	175, // 122: reprise.api.v1.Response.delete_user:type_name -> reprise.api.v1.DeleteUserResponse
+	177, // 123: reprise.api.v1.Response.describe_users:type_name -> reprise.api.v1.DescribeUsersResponse
+	181, // 124: reprise.api.v1.Response.create_acls:type_name -> reprise.api.v1.CreateAclsResponse
+	183, // 125: reprise.api.v1.Response.delete_acls:type_name -> reprise.api.v1.DeleteAclsResponse
+	185, // 126: reprise.api.v1.Response.describe_acls:type_name -> reprise.api.v1.DescribeAclsResponse
+	170, // 127: reprise.api.v1.Response.sasl:type_name -> reprise.api.v1.SaslResponse
+	172, // 128: reprise.api.v1.Response.authorize:type_name -> reprise.api.v1.AuthorizeResponse
+	168, // 129: reprise.api.v1.Response.alter_credential:type_name -> reprise.api.v1.AlterCredentialResponse
+	68,  // 130: reprise.api.v1.Response.describe_producers:type_name -> reprise.api.v1.DescribeProducersResponse
+	143, // 131: reprise.api.v1.Response.init_transactor:type_name -> reprise.api.v1.InitTransactorResponse
+	145, // 132: reprise.api.v1.Response.add_to_transaction:type_name -> reprise.api.v1.AddToTransactionResponse
+	147, // 133: reprise.api.v1.Response.end_transaction:type_name -> reprise.api.v1.EndTransactionResponse
+	149, // 134: reprise.api.v1.Response.enlist:type_name -> reprise.api.v1.EnlistResponse
+	151, // 135: reprise.api.v1.Response.write_marker:type_name -> reprise.api.v1.WriteMarkerResponse
+	157, // 136: reprise.api.v1.Response.list_transactions:type_name -> reprise.api.v1.ListTransactionsResponse
+	159, // 137: reprise.api.v1.Response.describe_transaction:type_name -> reprise.api.v1.DescribeTransactionResponse
+	161, // 138: reprise.api.v1.Response.abort_transaction:type_name -> reprise.api.v1.AbortTransactionResponse
+	154, // 139: reprise.api.v1.Response.pause_commits:type_name -> reprise.api.v1.PauseCommitsResponse
+	192, // 140: reprise.api.v1.Response.alter_quotas:type_name -> reprise.api.v1.AlterQuotasResponse
+	194, // 141: reprise.api.v1.Response.describe_quotas:type_name -> reprise.api.v1.DescribeQuotasResponse
+	196, // 142: reprise.api.v1.Response.admit:type_name -> reprise.api.v1.AdmitResponse
+	0,   // 143: reprise.api.v1.Error.code:type_name -> reprise.api.v1.Code
+	20,  // 144: reprise.api.v1.MetadataRequest.topics:type_name -> reprise.api.v1.TopicRef
+	23,  // 145: reprise.api.v1.MetadataResponse.nodes:type_name -> reprise.api.v1.NodeInfo
+	24,  // 146: reprise.api.v1.MetadataResponse.topics:type_name -> reprise.api.v1.TopicInfo
+	35,  // 147: reprise.api.v1.MetadataResponse.settings:type_name -> reprise.api.v1.Setting
+	26,  // 148: reprise.api.v1.TopicInfo.partitions:type_name -> reprise.api.v1.PartitionInfo
+	25,  // 149: reprise.api.v1.TopicInfo.configs:type_name -> reprise.api.v1.TopicConfig
+	27,  // 150: reprise.api.v1.PartitionInfo.replicas:type_name -> reprise.api.v1.ReplicaInfo
+	25,  // 151: reprise.api.v1.CreateTopicRequest.configs:type_name -> reprise.api.v1.TopicConfig
+	29,  // 152: reprise.api.v1.CreateTopicRequest.assignments:type_name -> reprise.api.v1.Assignment
+	25,  // 153: reprise.api.v1.CreateTopicResponse.configs:type_name -> reprise.api.v1.TopicConfig
+	20,  // 154: reprise.api.v1.DeleteTopicRequest.topic:type_name -> reprise.api.v1.TopicRef
+	20,  // 155: reprise.api.v1.AlterTopicRequest.topic:type_name -> reprise.api.v1.TopicRef
+	25,  // 156: reprise.api.v1.AlterTopicRequest.set:type_name -> reprise.api.v1.TopicConfig
+	25,  // 157: reprise.api.v1.AlterSettingsRequest.set:type_name -> reprise.api.v1.TopicConfig
+	35,  // 158: reprise.api.v1.DescribeSettingsResponse.settings:type_name -> reprise.api.v1.Setting
+	20,  // 159: reprise.api.v1.AddPartitionsRequest.topic:type_name -> reprise.api.v1.TopicRef
+	29,  // 160: reprise.api.v1.AddPartitionsRequest.assignments:type_name -> reprise.api.v1.Assignment
+	20,  // 161: reprise.api.v1.ProduceRequest.topic:type_name -> reprise.api.v1.TopicRef
+	1,   // 162: reprise.api.v1.ProduceRequest.acks:type_name -> reprise.api.v1.Acks
+	141, // 163: reprise.api.v1.ProduceRequest.transactor:type_name -> reprise.api.v1.Transactor
+	2,   // 164: reprise.api.v1.ProduceRequest.precedence:type_name -> reprise.api.v1.Precedence
+	20,  // 165: reprise.api.v1.FetchRequest.topic:type_name -> reprise.api.v1.TopicRef
+	3,   // 166: reprise.api.v1.FetchRequest.isolation:type_name -> reprise.api.v1.Isolation
+	58,  // 167: reprise.api.v1.FetchResponse.aborted:type_name -> reprise.api.v1.AbortedTransaction
+	57,  // 168: reprise.api.v1.FetchResponse.bounds:type_name -> reprise.api.v1.LogBounds
+	47,  // 169: reprise.api.v1.FetchResponse.acquisition:type_name -> reprise.api.v1.Acquisition
+	197, // 170: reprise.api.v1.AcquireRequest.sources:type_name -> reprise.api.v1.AcquireRequest.Source
+	48,  // 171: reprise.api.v1.Acquisition.ranges:type_name -> reprise.api.v1.ShareRange
+	198, // 172: reprise.api.v1.Acquisition.refusals:type_name -> reprise.api.v1.Acquisition.Refusal
+	20,  // 173: reprise.api.v1.AcknowledgeRequest.topic:type_name -> reprise.api.v1.TopicRef
+	50,  // 174: reprise.api.v1.AcknowledgeRequest.acknowledgements:type_name -> reprise.api.v1.Acknowledgement
+	6,   // 175: reprise.api.v1.Acknowledgement.type:type_name -> reprise.api.v1.Acknowledgement.Type
+	20,  // 176: reprise.api.v1.DescribeSharesRequest.topic:type_name -> reprise.api.v1.TopicRef
+	54,  // 177: reprise.api.v1.DescribeSharesResponse.shares:type_name -> reprise.api.v1.ShareInfo
+	48,  // 178: reprise.api.v1.ShareInfo.ranges:type_name -> reprise.api.v1.ShareRange
+	20,  // 179: reprise.api.v1.AlterShareRequest.topic:type_name -> reprise.api.v1.TopicRef
+	48,  // 180: reprise.api.v1.AlterShareRequest.ranges:type_name -> reprise.api.v1.ShareRange
+	199, // 181: reprise.api.v1.AwaitRecordsRequest.positions:type_name -> reprise.api.v1.AwaitRecordsRequest.Position
+	3,   // 182: reprise.api.v1.AwaitRecordsRequest.isolation:type_name -> reprise.api.v1.Isolation
+	7,   // 183: reprise.api.v1.AwaitRecordsRequest.session:type_name -> reprise.api.v1.AwaitRecordsRequest.Session
+	200, // 184: reprise.api.v1.AwaitRecordsResponse.logs:type_name -> reprise.api.v1.AwaitRecordsResponse.Log
+	20,  // 185: reprise.api.v1.ListOffsetsRequest.topic:type_name -> reprise.api.v1.TopicRef
+	4,   // 186: reprise.api.v1.ListOffsetsRequest.spec:type_name -> reprise.api.v1.OffsetSpec
+	3,   // 187: reprise.api.v1.ListOffsetsRequest.isolation:type_name -> reprise.api.v1.Isolation
+	57,  // 188: reprise.api.v1.ListOffsetsResponse.bounds:type_name -> reprise.api.v1.LogBounds
+	20,  // 189: reprise.api.v1.DeleteRecordsRequest.topic:type_name -> reprise.api.v1.TopicRef
+	20,  // 190: reprise.api.v1.RestoreRecordsRequest.topic:type_name -> reprise.api.v1.TopicRef
+	20,  // 191: reprise.api.v1.DescribeProducersRequest.topic:type_name -> reprise.api.v1.TopicRef
+	69,  // 192: reprise.api.v1.DescribeProducersResponse.producers:type_name -> reprise.api.v1.ProducerState
+	76,  // 193: reprise.api.v1.UpdateNodeResponse.addresses:type_name -> reprise.api.v1.NodeAddress
+	20,  // 194: reprise.api.v1.MoveReplicaRequest.topic:type_name -> reprise.api.v1.TopicRef
+	20,  // 195: reprise.api.v1.ReassignRequest.topic:type_name -> reprise.api.v1.TopicRef
+	29,  // 196: reprise.api.v1.ReassignRequest.target:type_name -> reprise.api.v1.Assignment
+	20,  // 197: reprise.api.v1.ElectLeaderRequest.topic:type_name -> reprise.api.v1.TopicRef
+	20,  // 198: reprise.api.v1.RecoverPartitionRequest.topic:type_name -> reprise.api.v1.TopicRef
+	91,  // 199: reprise.api.v1.RecoverPartitionRequest.plan:type_name -> reprise.api.v1.RecoveryPlan
+	91,  // 200: reprise.api.v1.RecoverPartitionResponse.plan:type_name -> reprise.api.v1.RecoveryPlan
+	150, // 201: reprise.api.v1.ResolveRequest.open:type_name -> reprise.api.v1.WriteMarkerRequest
+	98,  // 202: reprise.api.v1.DescribeNodeResponse.groups:type_name -> reprise.api.v1.GroupStatus
+	76,  // 203: reprise.api.v1.DescribeNodeResponse.heard:type_name -> reprise.api.v1.NodeAddress
+	16,  // 204: reprise.api.v1.DescribeNodeResponse.dead_links:type_name -> reprise.api.v1.DeadLink
+	100, // 205: reprise.api.v1.GroupStatus.progress:type_name -> reprise.api.v1.PeerProgress
+	99,  // 206: reprise.api.v1.GroupStatus.compaction:type_name -> reprise.api.v1.CompactionStatus
+	20,  // 207: reprise.api.v1.JoinGroupRequest.shard:type_name -> reprise.api.v1.TopicRef
+	5,   // 208: reprise.api.v1.JoinGroupRequest.assignor:type_name -> reprise.api.v1.Assignor
+	20,  // 209: reprise.api.v1.BeatRequest.shard:type_name -> reprise.api.v1.TopicRef
+	103, // 210: reprise.api.v1.BeatRequest.given:type_name -> reprise.api.v1.GroupPartition
+	103, // 211: reprise.api.v1.MembershipResponse.keeps:type_name -> reprise.api.v1.GroupPartition
+	103, // 212: reprise.api.v1.MembershipResponse.gives:type_name -> reprise.api.v1.GroupPartition
+	20,  // 213: reprise.api.v1.LeaveGroupRequest.shard:type_name -> reprise.api.v1.TopicRef
+	103, // 214: reprise.api.v1.GroupOffset.partition:type_name -> reprise.api.v1.GroupPartition
+	20,  // 215: reprise.api.v1.CommitOffsetsRequest.shard:type_name -> reprise.api.v1.TopicRef
+	109, // 216: reprise.api.v1.CommitOffsetsRequest.offsets:type_name -> reprise.api.v1.GroupOffset
+	125, // 217: reprise.api.v1.CommitOffsetsRequest.kafka:type_name -> reprise.api.v1.KafkaMember
+	141, // 218: reprise.api.v1.CommitOffsetsRequest.transactor:type_name -> reprise.api.v1.Transactor
+	20,  // 219: reprise.api.v1.FetchOffsetsRequest.shard:type_name -> reprise.api.v1.TopicRef
+	103, // 220: reprise.api.v1.FetchOffsetsRequest.partitions:type_name -> reprise.api.v1.GroupPartition
+	125, // 221: reprise.api.v1.FetchOffsetsRequest.kafka:type_name -> reprise.api.v1.KafkaMember
+	109, // 222: reprise.api.v1.FetchOffsetsResponse.offsets:type_name -> reprise.api.v1.GroupOffset
+	103, // 223: reprise.api.v1.FetchOffsetsResponse.staged:type_name -> reprise.api.v1.GroupPartition
+	20,  // 224: reprise.api.v1.ResetOffsetsRequest.shard:type_name -> reprise.api.v1.TopicRef
+	109, // 225: reprise.api.v1.ResetOffsetsRequest.offsets:type_name -> reprise.api.v1.GroupOffset
+	20,  // 226: reprise.api.v1.DeleteGroupRequest.shard:type_name -> reprise.api.v1.TopicRef
+	20,  // 227: reprise.api.v1.DescribeGroupRequest.shard:type_name -> reprise.api.v1.TopicRef
+	5,   // 228: reprise.api.v1.DescribeGroupResponse.assignor:type_name -> reprise.api.v1.Assignor
+	120, // 229: reprise.api.v1.DescribeGroupResponse.members:type_name -> reprise.api.v1.GroupMember
+	109, // 230: reprise.api.v1.DescribeGroupResponse.offsets:type_name -> reprise.api.v1.GroupOffset
+	124, // 231: reprise.api.v1.DescribeGroupResponse.mode:type_name -> reprise.api.v1.GroupMode
+	103, // 232: reprise.api.v1.GroupMember.keeps:type_name -> reprise.api.v1.GroupPartition
+	103, // 233: reprise.api.v1.GroupMember.gives:type_name -> reprise.api.v1.GroupPartition
+	103, // 234: reprise.api.v1.GroupMember.target:type_name -> reprise.api.v1.GroupPartition
+	127, // 235: reprise.api.v1.GroupMember.kafka:type_name -> reprise.api.v1.KafkaMemberInfo
+	20,  // 236: reprise.api.v1.ListGroupsRequest.shard:type_name -> reprise.api.v1.TopicRef
+	123, // 237: reprise.api.v1.ListGroupsResponse.groups:type_name -> reprise.api.v1.GroupSummary
+	124, // 238: reprise.api.v1.GroupSummary.mode:type_name -> reprise.api.v1.GroupMode
+	125, // 239: reprise.api.v1.KafkaMemberInfo.member:type_name -> reprise.api.v1.KafkaMember
+	126, // 240: reprise.api.v1.KafkaMemberInfo.client:type_name -> reprise.api.v1.KafkaClient
+	20,  // 241: reprise.api.v1.ClassicJoinRequest.shard:type_name -> reprise.api.v1.TopicRef
+	125, // 242: reprise.api.v1.ClassicJoinRequest.member:type_name -> reprise.api.v1.KafkaMember
+	8,   // 243: reprise.api.v1.ClassicJoinRequest.admission:type_name -> reprise.api.v1.ClassicJoinRequest.Admission
+	126, // 244: reprise.api.v1.ClassicJoinRequest.client:type_name -> reprise.api.v1.KafkaClient
+	128, // 245: reprise.api.v1.ClassicJoinRequest.protocols:type_name -> reprise.api.v1.NamedBytes
+	127, // 246: reprise.api.v1.ClassicJoinResponse.members:type_name -> reprise.api.v1.KafkaMemberInfo
+	20,  // 247: reprise.api.v1.ClassicSyncRequest.shard:type_name -> reprise.api.v1.TopicRef
+	125, // 248: reprise.api.v1.ClassicSyncRequest.member:type_name -> reprise.api.v1.KafkaMember
+	128, // 249: reprise.api.v1.ClassicSyncRequest.assignments:type_name -> reprise.api.v1.NamedBytes
+	20,  // 250: reprise.api.v1.ClassicBeatRequest.shard:type_name -> reprise.api.v1.TopicRef
+	125, // 251: reprise.api.v1.ClassicBeatRequest.member:type_name -> reprise.api.v1.KafkaMember
+	20,  // 252: reprise.api.v1.ConsumerBeatRequest.shard:type_name -> reprise.api.v1.TopicRef
+	125, // 253: reprise.api.v1.ConsumerBeatRequest.member:type_name -> reprise.api.v1.KafkaMember
+	126, // 254: reprise.api.v1.ConsumerBeatRequest.client:type_name -> reprise.api.v1.KafkaClient
+	5,   // 255: reprise.api.v1.ConsumerBeatRequest.assignor:type_name -> reprise.api.v1.Assignor
+	201, // 256: reprise.api.v1.ConsumerBeatRequest.names:type_name -> reprise.api.v1.ConsumerBeatRequest.Names
+	202, // 257: reprise.api.v1.ConsumerBeatRequest.pattern:type_name -> reprise.api.v1.ConsumerBeatRequest.Pattern
+	203, // 258: reprise.api.v1.ConsumerBeatRequest.owned:type_name -> reprise.api.v1.ConsumerBeatRequest.Owned
+	103, // 259: reprise.api.v1.ConsumerBeatResponse.keeps:type_name -> reprise.api.v1.GroupPartition
+	20,  // 260: reprise.api.v1.RemoveMembersRequest.shard:type_name -> reprise.api.v1.TopicRef
+	125, // 261: reprise.api.v1.RemoveMembersRequest.members:type_name -> reprise.api.v1.KafkaMember
+	0,   // 262: reprise.api.v1.RemoveMembersResponse.codes:type_name -> reprise.api.v1.Code
+	20,  // 263: reprise.api.v1.DeleteOffsetsRequest.shard:type_name -> reprise.api.v1.TopicRef
+	103, // 264: reprise.api.v1.DeleteOffsetsRequest.partitions:type_name -> reprise.api.v1.GroupPartition
+	20,  // 265: reprise.api.v1.InitTransactorRequest.shard:type_name -> reprise.api.v1.TopicRef
+	141, // 266: reprise.api.v1.InitTransactorRequest.transactor:type_name -> reprise.api.v1.Transactor
+	20,  // 267: reprise.api.v1.AddToTransactionRequest.shard:type_name -> reprise.api.v1.TopicRef
+	141, // 268: reprise.api.v1.AddToTransactionRequest.transactor:type_name -> reprise.api.v1.Transactor
+	103, // 269: reprise.api.v1.AddToTransactionRequest.partitions:type_name -> reprise.api.v1.GroupPartition
+	20,  // 270: reprise.api.v1.EndTransactionRequest.shard:type_name -> reprise.api.v1.TopicRef
+	141, // 271: reprise.api.v1.EndTransactionRequest.transactor:type_name -> reprise.api.v1.Transactor
+	141, // 272: reprise.api.v1.EnlistRequest.transactor:type_name -> reprise.api.v1.Transactor
+	103, // 273: reprise.api.v1.TransactionInfo.partitions:type_name -> reprise.api.v1.GroupPartition
+	20,  // 274: reprise.api.v1.PauseCommitsRequest.shard:type_name -> reprise.api.v1.TopicRef
+	155, // 275: reprise.api.v1.PauseCommitsRequest.resume:type_name -> reprise.api.v1.CommitPause
+	155, // 276: reprise.api.v1.PauseCommitsResponse.pause:type_name -> reprise.api.v1.CommitPause
+	20,  // 277: reprise.api.v1.ListTransactionsRequest.shard:type_name -> reprise.api.v1.TopicRef
+	152, // 278: reprise.api.v1.ListTransactionsResponse.transactions:type_name -> reprise.api.v1.TransactionInfo
+	20,  // 279: reprise.api.v1.DescribeTransactionRequest.shard:type_name -> reprise.api.v1.TopicRef
+	152, // 280: reprise.api.v1.DescribeTransactionResponse.transaction:type_name -> reprise.api.v1.TransactionInfo
+	20,  // 281: reprise.api.v1.AbortTransactionRequest.shard:type_name -> reprise.api.v1.TopicRef
+	164, // 282: reprise.api.v1.PutUserRequest.credential:type_name -> reprise.api.v1.ScramCredential
+	164, // 283: reprise.api.v1.PutUserRequest.credential_sha512:type_name -> reprise.api.v1.ScramCredential
+	164, // 284: reprise.api.v1.AlterCredentialRequest.credential:type_name -> reprise.api.v1.ScramCredential
+	10,  // 285: reprise.api.v1.AuthorizeRequest.resource:type_name -> reprise.api.v1.Acl.Resource
+	9,   // 286: reprise.api.v1.AuthorizeRequest.operation:type_name -> reprise.api.v1.Acl.Operation
+	173, // 287: reprise.api.v1.AuthorizeResponse.resources:type_name -> reprise.api.v1.Authorized
+	10,  // 288: reprise.api.v1.Authorized.resource:type_name -> reprise.api.v1.Acl.Resource
+	9,   // 289: reprise.api.v1.Authorized.operations:type_name -> reprise.api.v1.Acl.Operation
+	178, // 290: reprise.api.v1.DescribeUsersResponse.users:type_name -> reprise.api.v1.UserInfo
+	164, // 291: reprise.api.v1.UserInfo.credential:type_name -> reprise.api.v1.ScramCredential
+	164, // 292: reprise.api.v1.UserInfo.credential_sha512:type_name -> reprise.api.v1.ScramCredential
+	9,   // 293: reprise.api.v1.Acl.operation:type_name -> reprise.api.v1.Acl.Operation
+	10,  // 294: reprise.api.v1.Acl.resource:type_name -> reprise.api.v1.Acl.Resource
+	11,  // 295: reprise.api.v1.Acl.pattern:type_name -> reprise.api.v1.Acl.Pattern
+	12,  // 296: reprise.api.v1.Acl.permission:type_name -> reprise.api.v1.Acl.Permission
+	179, // 297: reprise.api.v1.CreateAclsRequest.acls:type_name -> reprise.api.v1.Acl
+	179, // 298: reprise.api.v1.DeleteAclsRequest.filters:type_name -> reprise.api.v1.Acl
+	179, // 299: reprise.api.v1.DeleteAclsResponse.deleted:type_name -> reprise.api.v1.Acl
+	179, // 300: reprise.api.v1.DescribeAclsRequest.filter:type_name -> reprise.api.v1.Acl
+	179, // 301: reprise.api.v1.DescribeAclsResponse.acls:type_name -> reprise.api.v1.Acl
+	188, // 302: reprise.api.v1.PeerBatch.raft:type_name -> reprise.api.v1.RaftMessage
+	189, // 303: reprise.api.v1.PeerBatch.leaders:type_name -> reprise.api.v1.LeaderHint
+	187, // 304: reprise.api.v1.PeerBatch.parts:type_name -> reprise.api.v1.EntryPart
+	188, // 305: reprise.api.v1.EntryPart.append:type_name -> reprise.api.v1.RaftMessage
+	190, // 306: reprise.api.v1.AlterQuotasRequest.quotas:type_name -> reprise.api.v1.Quota
+	190, // 307: reprise.api.v1.DescribeQuotasResponse.quotas:type_name -> reprise.api.v1.Quota
+	20,  // 308: reprise.api.v1.AcquireRequest.Source.topic:type_name -> reprise.api.v1.TopicRef
+	19,  // 309: reprise.api.v1.Acquisition.Refusal.error:type_name -> reprise.api.v1.Error
+	20,  // 310: reprise.api.v1.AwaitRecordsRequest.Position.topic:type_name -> reprise.api.v1.TopicRef
+	103, // 311: reprise.api.v1.ConsumerBeatRequest.Owned.partitions:type_name -> reprise.api.v1.GroupPartition
+	312, // [312:312] is the sub-list for method output_type
+	312, // [312:312] is the sub-list for method input_type
+	312, // [312:312] is the sub-list for extension type_name
+	312, // [312:312] is the sub-list for extension extendee
+	0,   // [0:312] is the sub-list for field type_name
 }
 
 func init() { file_broker_api_api_proto_init() }
@@ -16776,6 +17971,10 @@ func file_broker_api_api_proto_init() {
 		(*Request_ListOffsets)(nil),
 		(*Request_DeleteRecords)(nil),
 		(*Request_RestoreRecords)(nil),
+		(*Request_Acquire)(nil),
+		(*Request_Acknowledge)(nil),
+		(*Request_DescribeShares)(nil),
+		(*Request_AlterShare)(nil),
 		(*Request_InitProducer)(nil),
 		(*Request_Join)(nil),
 		(*Request_MoveReplica)(nil),
@@ -16843,6 +18042,9 @@ func file_broker_api_api_proto_init() {
 		(*Response_ListOffsets)(nil),
 		(*Response_DeleteRecords)(nil),
 		(*Response_RestoreRecords)(nil),
+		(*Response_Acknowledge)(nil),
+		(*Response_DescribeShares)(nil),
+		(*Response_AlterShare)(nil),
 		(*Response_InitProducer)(nil),
 		(*Response_Join)(nil),
 		(*Response_MoveReplica)(nil),
@@ -16900,21 +18102,21 @@ func file_broker_api_api_proto_init() {
 		(*Response_Admit)(nil),
 	}
 	file_broker_api_api_proto_msgTypes[32].OneofWrappers = []any{}
-	file_broker_api_api_proto_msgTypes[45].OneofWrappers = []any{}
-	file_broker_api_api_proto_msgTypes[74].OneofWrappers = []any{}
-	file_broker_api_api_proto_msgTypes[76].OneofWrappers = []any{}
+	file_broker_api_api_proto_msgTypes[56].OneofWrappers = []any{}
 	file_broker_api_api_proto_msgTypes[85].OneofWrappers = []any{}
-	file_broker_api_api_proto_msgTypes[111].OneofWrappers = []any{}
-	file_broker_api_api_proto_msgTypes[166].OneofWrappers = []any{}
-	file_broker_api_api_proto_msgTypes[173].OneofWrappers = []any{}
-	file_broker_api_api_proto_msgTypes[174].OneofWrappers = []any{}
+	file_broker_api_api_proto_msgTypes[87].OneofWrappers = []any{}
+	file_broker_api_api_proto_msgTypes[96].OneofWrappers = []any{}
+	file_broker_api_api_proto_msgTypes[122].OneofWrappers = []any{}
+	file_broker_api_api_proto_msgTypes[177].OneofWrappers = []any{}
+	file_broker_api_api_proto_msgTypes[186].OneofWrappers = []any{}
+	file_broker_api_api_proto_msgTypes[187].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_broker_api_api_proto_rawDesc), len(file_broker_api_api_proto_rawDesc)),
-			NumEnums:      12,
-			NumMessages:   178,
+			NumEnums:      13,
+			NumMessages:   191,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

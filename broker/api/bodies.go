@@ -21,6 +21,10 @@ func (x *AwaitRecordsRequest) inRequest() isRequest_Body      { return &Request_
 func (x *ListOffsetsRequest) inRequest() isRequest_Body       { return &Request_ListOffsets{x} }
 func (x *DeleteRecordsRequest) inRequest() isRequest_Body     { return &Request_DeleteRecords{x} }
 func (x *RestoreRecordsRequest) inRequest() isRequest_Body    { return &Request_RestoreRecords{x} }
+func (x *AcquireRequest) inRequest() isRequest_Body           { return &Request_Acquire{x} }
+func (x *AcknowledgeRequest) inRequest() isRequest_Body       { return &Request_Acknowledge{x} }
+func (x *DescribeSharesRequest) inRequest() isRequest_Body    { return &Request_DescribeShares{x} }
+func (x *AlterShareRequest) inRequest() isRequest_Body        { return &Request_AlterShare{x} }
 func (x *InitProducerRequest) inRequest() isRequest_Body      { return &Request_InitProducer{x} }
 func (x *JoinRequest) inRequest() isRequest_Body              { return &Request_Join{x} }
 func (x *MoveReplicaRequest) inRequest() isRequest_Body       { return &Request_MoveReplica{x} }
@@ -68,6 +72,9 @@ func (x *AwaitRecordsResponse) inResponse() isResponse_Body    { return &Respons
 func (x *ListOffsetsResponse) inResponse() isResponse_Body     { return &Response_ListOffsets{x} }
 func (x *DeleteRecordsResponse) inResponse() isResponse_Body   { return &Response_DeleteRecords{x} }
 func (x *RestoreRecordsResponse) inResponse() isResponse_Body  { return &Response_RestoreRecords{x} }
+func (x *AcknowledgeResponse) inResponse() isResponse_Body     { return &Response_Acknowledge{x} }
+func (x *DescribeSharesResponse) inResponse() isResponse_Body  { return &Response_DescribeShares{x} }
+func (x *AlterShareResponse) inResponse() isResponse_Body      { return &Response_AlterShare{x} }
 func (x *InitProducerResponse) inResponse() isResponse_Body    { return &Response_InitProducer{x} }
 func (x *JoinResponse) inResponse() isResponse_Body            { return &Response_Join{x} }
 func (x *MoveReplicaResponse) inResponse() isResponse_Body     { return &Response_MoveReplica{x} }

@@ -64,6 +64,7 @@ var Traits = map[Code]Trait{
 	Code_INVALID_SESSION_TIMEOUT:      {false, true, "the session timeout in a classic group is from 6 seconds to 30 minutes"},
 	Code_UNRELEASED_INSTANCE:          {false, true, "a member that has not left has the instance name; stop it, or give each client a name of its own"},
 	Code_POLL_OVERDUE:                 {false, true, "the application has not polled within its poll interval, so its consumer gave its partitions up; poll again, more often or for fewer records"},
+	Code_INVALID_RECORD_STATE:         {false, true, "the member of a share group does not hold the record: its lock has ended, or the record is acknowledged already; go on fetching"},
 	Code_SASL_AUTHENTICATION_FAILED:   {false, true, "authentication failed: the user, the password or a certificate is wrong, or none was given"},
 	Code_TOPIC_AUTHORIZATION_FAILED:   {false, true, "no ACL allows it on the topic, or one denies it; see acl list"},
 	Code_GROUP_AUTHORIZATION_FAILED:   {false, true, "no ACL allows it on the group, or one denies it; see acl list"},

@@ -78,7 +78,7 @@ type Level uint64
 
 // HighestLevel is the highest cluster level (log format version) that this release supports. A
 // release that reports no level supports only level 0.
-const HighestLevel Level = 10
+const HighestLevel Level = 11
 
 const (
 	// IdempotencyLevel is the cluster level from which meta honours Request.IdempotencyToken.
@@ -104,6 +104,8 @@ const (
 	SettingsLevel Level = 9
 	// FlowLevel is the cluster level of format 11; docs/compatibility.md lists what it adds.
 	FlowLevel Level = 10
+	// ShareLevel is the cluster level of format 12, which brings share groups and the configs of groups.
+	ShareLevel Level = 11
 )
 
 // Milliseconds is a time of the wall clock since the Unix epoch, or a duration.

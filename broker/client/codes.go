@@ -57,6 +57,7 @@ const (
 	CodeInvalidSessionTimeout      Code = api.Code_INVALID_SESSION_TIMEOUT
 	CodeUnreleasedInstance         Code = api.Code_UNRELEASED_INSTANCE
 	CodePollOverdue                Code = api.Code_POLL_OVERDUE
+	CodeInvalidRecordState         Code = api.Code_INVALID_RECORD_STATE
 	CodeSASLAuthenticationFailed   Code = api.Code_SASL_AUTHENTICATION_FAILED
 	CodeTopicAuthorizationFailed   Code = api.Code_TOPIC_AUTHORIZATION_FAILED
 	CodeGroupAuthorizationFailed   Code = api.Code_GROUP_AUTHORIZATION_FAILED

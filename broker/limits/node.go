@@ -124,6 +124,12 @@ type Node struct {
 	// CachedOutcomes is the number of old segments whose aborted transactions a node keeps for readers.
 	CachedOutcomes int
 
+	// ShareEntryBytes is the size of a partition's unproposed changes of shares from which it takes no more.
+	ShareEntryBytes int
+	// ShareStateBytes is the size of all shares on a node from which it delivers new records only to
+	// those that have none in flight.
+	ShareStateBytes int
+
 	// CleanKeys is the number of keys at which a compaction pass leaves the others to a later round. The
 	// default fits into 128 MiB.
 	CleanKeys int
@@ -198,6 +204,9 @@ func DefaultNode() *Node {
 		TimeRanges:     1 << 17,
 		RecentAborts:   4096,
 		CachedOutcomes: 32,
+
+		ShareEntryBytes: 256 << 10,
+		ShareStateBytes: 16 << 20,
 
 		CleanKeys:       6_000_000,
 		CleanStepBytes:  64 << 10,

@@ -121,6 +121,8 @@ var thresholds = []threshold{
 	{"node.Seeks", 1, 2},
 	{"node.SeekBytes", 1, 16 * kibi},
 	{"node.TimeRanges", 1, 64},
+	{"node.ShareEntryBytes", 128, 4 * kibi},
+	{"node.ShareStateBytes", 128, 4 * kibi},
 	{"node.CleanKeys", 1, 64},
 	{"node.CleanStepBytes", 256, 8 * kibi},
 	{"node.CleanPieceBytes", 64, 4 * kibi},
