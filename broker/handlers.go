@@ -159,6 +159,8 @@ func (h *handlers) handle(c caller, q *api.Request) {
 		h.describeProducers(c, body.DescribeProducers)
 	case *api.Request_Metadata:
 		h.metadata(c, body.Metadata)
+	case *api.Request_DescribeGroupConfigs:
+		h.describeGroupConfigs(c, body.DescribeGroupConfigs)
 	case *api.Request_DescribeSettings:
 		h.describeSettings(c)
 	case *api.Request_DescribeNode:

@@ -35,3 +35,13 @@ func describeSetting(info meta.SettingInfo, set []*api.Setting) *api.Setting {
 	}
 	return &api.Setting{Name: info.Name, Value: info.Default, IsDefault: true}
 }
+
+func (h *handlers) describeGroupConfigs(c caller, q *api.DescribeGroupConfigsRequest) {
+	h.meta.confirm(func(e *api.Error) {
+		if e != nil {
+			h.refuse(c, e)
+			return
+		}
+		h.reply(c, api.NewResponse(h.meta.state.DescribeGroupConfigs(q.GetGroup())))
+	})
+}

@@ -42,6 +42,10 @@ func (may viewer) filter(r *api.Response) api.ResponseBody {
 		m := shallowCopy(r.GetListGroups())
 		m.Groups = without(m.Groups, func(g *api.GroupSummary) bool { return !may(group(api.Acl_DESCRIBE, g.Group)) })
 		return m
+	case r.GetDescribeGroupConfigs() != nil:
+		m := shallowCopy(r.GetDescribeGroupConfigs())
+		m.Groups = without(m.Groups, func(g *api.GroupConfigs) bool { return !may(group(api.Acl_DESCRIBE_CONFIGS, g.Group)) })
+		return m
 	case r.GetAuthorize() != nil:
 		m := proto.CloneOf(r.GetAuthorize())
 		for _, a := range m.Resources {

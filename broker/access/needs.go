@@ -161,6 +161,13 @@ func checkGroup(q *api.Request, may func(Need) bool) (missing Need, ok bool) {
 	case *api.Request_DeleteOffsets:
 		r := body.DeleteOffsets
 		return checkPartitions(group(api.Acl_DELETE, r.GetGroup()), api.Acl_READ, r.GetPartitions(), may)
+	case *api.Request_AlterGroupConfigs:
+		return checkNeed(group(api.Acl_ALTER_CONFIGS, body.AlterGroupConfigs.GetGroup()), may)
+	case *api.Request_DescribeGroupConfigs:
+		if name := body.DescribeGroupConfigs.GetGroup(); name != "" {
+			return checkNeed(group(api.Acl_DESCRIBE_CONFIGS, name), may)
+		}
+		return checkNeed(cluster(api.Acl_DESCRIBE_CONFIGS), may)
 	case *api.Request_DeleteGroup:
 		return checkNeed(group(api.Acl_DELETE, body.DeleteGroup.GetGroup()), may)
 	case *api.Request_DescribeGroup:

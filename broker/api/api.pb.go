@@ -598,7 +598,7 @@ func (x Acknowledgement_Type) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Acknowledgement_Type.Descriptor instead.
 func (Acknowledgement_Type) EnumDescriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{37, 0}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{42, 0}
 }
 
 // A link's session has positions that the node keeps watching between requests. Only the node's
@@ -652,7 +652,7 @@ func (x AwaitRecordsRequest_Session) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use AwaitRecordsRequest_Session.Descriptor instead.
 func (AwaitRecordsRequest_Session) EnumDescriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{46, 0}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{51, 0}
 }
 
 type ClassicJoinRequest_Admission int32
@@ -704,7 +704,7 @@ func (x ClassicJoinRequest_Admission) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ClassicJoinRequest_Admission.Descriptor instead.
 func (ClassicJoinRequest_Admission) EnumDescriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{116, 0}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{121, 0}
 }
 
 type Acl_Operation int32
@@ -783,7 +783,7 @@ func (x Acl_Operation) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Acl_Operation.Descriptor instead.
 func (Acl_Operation) EnumDescriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{166, 0}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{171, 0}
 }
 
 type Acl_Resource int32
@@ -839,7 +839,7 @@ func (x Acl_Resource) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Acl_Resource.Descriptor instead.
 func (Acl_Resource) EnumDescriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{166, 1}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{171, 1}
 }
 
 type Acl_Pattern int32
@@ -894,7 +894,7 @@ func (x Acl_Pattern) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Acl_Pattern.Descriptor instead.
 func (Acl_Pattern) EnumDescriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{166, 2}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{171, 2}
 }
 
 type Acl_Permission int32
@@ -943,7 +943,7 @@ func (x Acl_Permission) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Acl_Permission.Descriptor instead.
 func (Acl_Permission) EnumDescriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{166, 3}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{171, 3}
 }
 
 // Message is one unit on a link. Requests and responses are matched by their
@@ -1341,6 +1341,8 @@ type Request struct {
 	//	*Request_AlterTopic
 	//	*Request_AlterSettings
 	//	*Request_DescribeSettings
+	//	*Request_AlterGroupConfigs
+	//	*Request_DescribeGroupConfigs
 	//	*Request_AddPartitions
 	//	*Request_PutUser
 	//	*Request_DeleteUser
@@ -1852,6 +1854,24 @@ func (x *Request) GetDescribeSettings() *DescribeSettingsRequest {
 	return nil
 }
 
+func (x *Request) GetAlterGroupConfigs() *AlterGroupConfigsRequest {
+	if x != nil {
+		if x, ok := x.Body.(*Request_AlterGroupConfigs); ok {
+			return x.AlterGroupConfigs
+		}
+	}
+	return nil
+}
+
+func (x *Request) GetDescribeGroupConfigs() *DescribeGroupConfigsRequest {
+	if x != nil {
+		if x, ok := x.Body.(*Request_DescribeGroupConfigs); ok {
+			return x.DescribeGroupConfigs
+		}
+	}
+	return nil
+}
+
 func (x *Request) GetAddPartitions() *AddPartitionsRequest {
 	if x != nil {
 		if x, ok := x.Body.(*Request_AddPartitions); ok {
@@ -2289,6 +2309,14 @@ type Request_DescribeSettings struct {
 	DescribeSettings *DescribeSettingsRequest `protobuf:"bytes,301,opt,name=describe_settings,json=describeSettings,proto3,oneof"`
 }
 
+type Request_AlterGroupConfigs struct {
+	AlterGroupConfigs *AlterGroupConfigsRequest `protobuf:"bytes,760,opt,name=alter_group_configs,json=alterGroupConfigs,proto3,oneof"`
+}
+
+type Request_DescribeGroupConfigs struct {
+	DescribeGroupConfigs *DescribeGroupConfigsRequest `protobuf:"bytes,761,opt,name=describe_group_configs,json=describeGroupConfigs,proto3,oneof"`
+}
+
 type Request_AddPartitions struct {
 	AddPartitions *AddPartitionsRequest `protobuf:"bytes,61,opt,name=add_partitions,json=addPartitions,proto3,oneof"`
 }
@@ -2473,6 +2501,10 @@ func (*Request_AlterSettings) isRequest_Body() {}
 
 func (*Request_DescribeSettings) isRequest_Body() {}
 
+func (*Request_AlterGroupConfigs) isRequest_Body() {}
+
+func (*Request_DescribeGroupConfigs) isRequest_Body() {}
+
 func (*Request_AddPartitions) isRequest_Body() {}
 
 func (*Request_PutUser) isRequest_Body() {}
@@ -2571,6 +2603,8 @@ type Response struct {
 	//	*Response_AlterTopic
 	//	*Response_AlterSettings
 	//	*Response_DescribeSettings
+	//	*Response_AlterGroupConfigs
+	//	*Response_DescribeGroupConfigs
 	//	*Response_AddPartitions
 	//	*Response_PutUser
 	//	*Response_DeleteUser
@@ -3059,6 +3093,24 @@ func (x *Response) GetDescribeSettings() *DescribeSettingsResponse {
 	return nil
 }
 
+func (x *Response) GetAlterGroupConfigs() *AlterGroupConfigsResponse {
+	if x != nil {
+		if x, ok := x.Body.(*Response_AlterGroupConfigs); ok {
+			return x.AlterGroupConfigs
+		}
+	}
+	return nil
+}
+
+func (x *Response) GetDescribeGroupConfigs() *DescribeGroupConfigsResponse {
+	if x != nil {
+		if x, ok := x.Body.(*Response_DescribeGroupConfigs); ok {
+			return x.DescribeGroupConfigs
+		}
+	}
+	return nil
+}
+
 func (x *Response) GetAddPartitions() *AddPartitionsResponse {
 	if x != nil {
 		if x, ok := x.Body.(*Response_AddPartitions); ok {
@@ -3474,6 +3526,14 @@ type Response_DescribeSettings struct {
 	DescribeSettings *DescribeSettingsResponse `protobuf:"bytes,301,opt,name=describe_settings,json=describeSettings,proto3,oneof"`
 }
 
+type Response_AlterGroupConfigs struct {
+	AlterGroupConfigs *AlterGroupConfigsResponse `protobuf:"bytes,760,opt,name=alter_group_configs,json=alterGroupConfigs,proto3,oneof"`
+}
+
+type Response_DescribeGroupConfigs struct {
+	DescribeGroupConfigs *DescribeGroupConfigsResponse `protobuf:"bytes,761,opt,name=describe_group_configs,json=describeGroupConfigs,proto3,oneof"`
+}
+
 type Response_AddPartitions struct {
 	AddPartitions *AddPartitionsResponse `protobuf:"bytes,61,opt,name=add_partitions,json=addPartitions,proto3,oneof"`
 }
@@ -3653,6 +3713,10 @@ func (*Response_AlterTopic) isResponse_Body() {}
 func (*Response_AlterSettings) isResponse_Body() {}
 
 func (*Response_DescribeSettings) isResponse_Body() {}
+
+func (*Response_AlterGroupConfigs) isResponse_Body() {}
+
+func (*Response_DescribeGroupConfigs) isResponse_Body() {}
 
 func (*Response_AddPartitions) isResponse_Body() {}
 
@@ -5090,6 +5154,267 @@ func (*AlterSettingsResponse) Descriptor() ([]byte, []int) {
 	return file_broker_api_api_proto_rawDescGZIP(), []int{24}
 }
 
+// AlterGroupConfigsRequest changes configs of a group, all or none. The group need not exist. It needs
+// cluster level 11.
+type AlterGroupConfigsRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Group string                 `protobuf:"bytes,1,opt,name=group,proto3" json:"group,omitempty"`
+	Set   []*TopicConfig         `protobuf:"bytes,2,rep,name=set,proto3" json:"set,omitempty"`
+	// Names of configs that go back to their defaults.
+	Unset []string `protobuf:"bytes,3,rep,name=unset,proto3" json:"unset,omitempty"`
+	// Only say whether it could be done.
+	ValidateOnly  bool `protobuf:"varint,4,opt,name=validate_only,json=validateOnly,proto3" json:"validate_only,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AlterGroupConfigsRequest) Reset() {
+	*x = AlterGroupConfigsRequest{}
+	mi := &file_broker_api_api_proto_msgTypes[25]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AlterGroupConfigsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AlterGroupConfigsRequest) ProtoMessage() {}
+
+func (x *AlterGroupConfigsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_broker_api_api_proto_msgTypes[25]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AlterGroupConfigsRequest.ProtoReflect.Descriptor instead.
+func (*AlterGroupConfigsRequest) Descriptor() ([]byte, []int) {
+	return file_broker_api_api_proto_rawDescGZIP(), []int{25}
+}
+
+func (x *AlterGroupConfigsRequest) GetGroup() string {
+	if x != nil {
+		return x.Group
+	}
+	return ""
+}
+
+func (x *AlterGroupConfigsRequest) GetSet() []*TopicConfig {
+	if x != nil {
+		return x.Set
+	}
+	return nil
+}
+
+func (x *AlterGroupConfigsRequest) GetUnset() []string {
+	if x != nil {
+		return x.Unset
+	}
+	return nil
+}
+
+func (x *AlterGroupConfigsRequest) GetValidateOnly() bool {
+	if x != nil {
+		return x.ValidateOnly
+	}
+	return false
+}
+
+type AlterGroupConfigsResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AlterGroupConfigsResponse) Reset() {
+	*x = AlterGroupConfigsResponse{}
+	mi := &file_broker_api_api_proto_msgTypes[26]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AlterGroupConfigsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AlterGroupConfigsResponse) ProtoMessage() {}
+
+func (x *AlterGroupConfigsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_broker_api_api_proto_msgTypes[26]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AlterGroupConfigsResponse.ProtoReflect.Descriptor instead.
+func (*AlterGroupConfigsResponse) Descriptor() ([]byte, []int) {
+	return file_broker_api_api_proto_rawDescGZIP(), []int{26}
+}
+
+// DescribeGroupConfigsRequest is answered by any node, from a state at least as new as the request.
+type DescribeGroupConfigsRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Empty: all groups that have configs of their own.
+	Group         string `protobuf:"bytes,1,opt,name=group,proto3" json:"group,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DescribeGroupConfigsRequest) Reset() {
+	*x = DescribeGroupConfigsRequest{}
+	mi := &file_broker_api_api_proto_msgTypes[27]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DescribeGroupConfigsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DescribeGroupConfigsRequest) ProtoMessage() {}
+
+func (x *DescribeGroupConfigsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_broker_api_api_proto_msgTypes[27]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DescribeGroupConfigsRequest.ProtoReflect.Descriptor instead.
+func (*DescribeGroupConfigsRequest) Descriptor() ([]byte, []int) {
+	return file_broker_api_api_proto_rawDescGZIP(), []int{27}
+}
+
+func (x *DescribeGroupConfigsRequest) GetGroup() string {
+	if x != nil {
+		return x.Group
+	}
+	return ""
+}
+
+type DescribeGroupConfigsResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// By name.
+	Groups []*GroupConfigs `protobuf:"bytes,1,rep,name=groups,proto3" json:"groups,omitempty"`
+	// Every config, with its value in a group that does not set it.
+	Defaults      []*TopicConfig `protobuf:"bytes,2,rep,name=defaults,proto3" json:"defaults,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DescribeGroupConfigsResponse) Reset() {
+	*x = DescribeGroupConfigsResponse{}
+	mi := &file_broker_api_api_proto_msgTypes[28]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DescribeGroupConfigsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DescribeGroupConfigsResponse) ProtoMessage() {}
+
+func (x *DescribeGroupConfigsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_broker_api_api_proto_msgTypes[28]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DescribeGroupConfigsResponse.ProtoReflect.Descriptor instead.
+func (*DescribeGroupConfigsResponse) Descriptor() ([]byte, []int) {
+	return file_broker_api_api_proto_rawDescGZIP(), []int{28}
+}
+
+func (x *DescribeGroupConfigsResponse) GetGroups() []*GroupConfigs {
+	if x != nil {
+		return x.Groups
+	}
+	return nil
+}
+
+func (x *DescribeGroupConfigsResponse) GetDefaults() []*TopicConfig {
+	if x != nil {
+		return x.Defaults
+	}
+	return nil
+}
+
+// GroupConfigs has the configs that a group sets, within the cluster's present bounds.
+type GroupConfigs struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Group         string                 `protobuf:"bytes,1,opt,name=group,proto3" json:"group,omitempty"`
+	Configs       []*TopicConfig         `protobuf:"bytes,2,rep,name=configs,proto3" json:"configs,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GroupConfigs) Reset() {
+	*x = GroupConfigs{}
+	mi := &file_broker_api_api_proto_msgTypes[29]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GroupConfigs) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GroupConfigs) ProtoMessage() {}
+
+func (x *GroupConfigs) ProtoReflect() protoreflect.Message {
+	mi := &file_broker_api_api_proto_msgTypes[29]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GroupConfigs.ProtoReflect.Descriptor instead.
+func (*GroupConfigs) Descriptor() ([]byte, []int) {
+	return file_broker_api_api_proto_rawDescGZIP(), []int{29}
+}
+
+func (x *GroupConfigs) GetGroup() string {
+	if x != nil {
+		return x.Group
+	}
+	return ""
+}
+
+func (x *GroupConfigs) GetConfigs() []*TopicConfig {
+	if x != nil {
+		return x.Configs
+	}
+	return nil
+}
+
 // DescribeSettingsRequest is answered by any node, from a state at least as new as the request.
 type DescribeSettingsRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -5099,7 +5424,7 @@ type DescribeSettingsRequest struct {
 
 func (x *DescribeSettingsRequest) Reset() {
 	*x = DescribeSettingsRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[25]
+	mi := &file_broker_api_api_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5111,7 +5436,7 @@ func (x *DescribeSettingsRequest) String() string {
 func (*DescribeSettingsRequest) ProtoMessage() {}
 
 func (x *DescribeSettingsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[25]
+	mi := &file_broker_api_api_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5124,7 +5449,7 @@ func (x *DescribeSettingsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeSettingsRequest.ProtoReflect.Descriptor instead.
 func (*DescribeSettingsRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{25}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{30}
 }
 
 type DescribeSettingsResponse struct {
@@ -5137,7 +5462,7 @@ type DescribeSettingsResponse struct {
 
 func (x *DescribeSettingsResponse) Reset() {
 	*x = DescribeSettingsResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[26]
+	mi := &file_broker_api_api_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5149,7 +5474,7 @@ func (x *DescribeSettingsResponse) String() string {
 func (*DescribeSettingsResponse) ProtoMessage() {}
 
 func (x *DescribeSettingsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[26]
+	mi := &file_broker_api_api_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5162,7 +5487,7 @@ func (x *DescribeSettingsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeSettingsResponse.ProtoReflect.Descriptor instead.
 func (*DescribeSettingsResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{26}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *DescribeSettingsResponse) GetSettings() []*Setting {
@@ -5187,7 +5512,7 @@ type AddPartitionsRequest struct {
 
 func (x *AddPartitionsRequest) Reset() {
 	*x = AddPartitionsRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[27]
+	mi := &file_broker_api_api_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5199,7 +5524,7 @@ func (x *AddPartitionsRequest) String() string {
 func (*AddPartitionsRequest) ProtoMessage() {}
 
 func (x *AddPartitionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[27]
+	mi := &file_broker_api_api_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5212,7 +5537,7 @@ func (x *AddPartitionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddPartitionsRequest.ProtoReflect.Descriptor instead.
 func (*AddPartitionsRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{27}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *AddPartitionsRequest) GetTopic() *TopicRef {
@@ -5251,7 +5576,7 @@ type AddPartitionsResponse struct {
 
 func (x *AddPartitionsResponse) Reset() {
 	*x = AddPartitionsResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[28]
+	mi := &file_broker_api_api_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5263,7 +5588,7 @@ func (x *AddPartitionsResponse) String() string {
 func (*AddPartitionsResponse) ProtoMessage() {}
 
 func (x *AddPartitionsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[28]
+	mi := &file_broker_api_api_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5276,7 +5601,7 @@ func (x *AddPartitionsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddPartitionsResponse.ProtoReflect.Descriptor instead.
 func (*AddPartitionsResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{28}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{33}
 }
 
 type ProduceRequest struct {
@@ -5298,7 +5623,7 @@ type ProduceRequest struct {
 
 func (x *ProduceRequest) Reset() {
 	*x = ProduceRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[29]
+	mi := &file_broker_api_api_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5310,7 +5635,7 @@ func (x *ProduceRequest) String() string {
 func (*ProduceRequest) ProtoMessage() {}
 
 func (x *ProduceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[29]
+	mi := &file_broker_api_api_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5323,7 +5648,7 @@ func (x *ProduceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProduceRequest.ProtoReflect.Descriptor instead.
 func (*ProduceRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{29}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *ProduceRequest) GetTopic() *TopicRef {
@@ -5388,7 +5713,7 @@ type ProduceResponse struct {
 
 func (x *ProduceResponse) Reset() {
 	*x = ProduceResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[30]
+	mi := &file_broker_api_api_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5400,7 +5725,7 @@ func (x *ProduceResponse) String() string {
 func (*ProduceResponse) ProtoMessage() {}
 
 func (x *ProduceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[30]
+	mi := &file_broker_api_api_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5413,7 +5738,7 @@ func (x *ProduceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProduceResponse.ProtoReflect.Descriptor instead.
 func (*ProduceResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{30}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *ProduceResponse) GetBaseOffset() int64 {
@@ -5476,7 +5801,7 @@ type FetchRequest struct {
 
 func (x *FetchRequest) Reset() {
 	*x = FetchRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[31]
+	mi := &file_broker_api_api_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5488,7 +5813,7 @@ func (x *FetchRequest) String() string {
 func (*FetchRequest) ProtoMessage() {}
 
 func (x *FetchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[31]
+	mi := &file_broker_api_api_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5501,7 +5826,7 @@ func (x *FetchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FetchRequest.ProtoReflect.Descriptor instead.
 func (*FetchRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{31}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *FetchRequest) GetTopic() *TopicRef {
@@ -5636,7 +5961,7 @@ type FetchResponse struct {
 
 func (x *FetchResponse) Reset() {
 	*x = FetchResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[32]
+	mi := &file_broker_api_api_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5648,7 +5973,7 @@ func (x *FetchResponse) String() string {
 func (*FetchResponse) ProtoMessage() {}
 
 func (x *FetchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[32]
+	mi := &file_broker_api_api_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5661,7 +5986,7 @@ func (x *FetchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FetchResponse.ProtoReflect.Descriptor instead.
 func (*FetchResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{32}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *FetchResponse) GetBatches() []byte {
@@ -5747,7 +6072,7 @@ type AcquireRequest struct {
 
 func (x *AcquireRequest) Reset() {
 	*x = AcquireRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[33]
+	mi := &file_broker_api_api_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5759,7 +6084,7 @@ func (x *AcquireRequest) String() string {
 func (*AcquireRequest) ProtoMessage() {}
 
 func (x *AcquireRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[33]
+	mi := &file_broker_api_api_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5772,7 +6097,7 @@ func (x *AcquireRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcquireRequest.ProtoReflect.Descriptor instead.
 func (*AcquireRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{33}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *AcquireRequest) GetGroup() string {
@@ -5841,7 +6166,7 @@ type Acquisition struct {
 
 func (x *Acquisition) Reset() {
 	*x = Acquisition{}
-	mi := &file_broker_api_api_proto_msgTypes[34]
+	mi := &file_broker_api_api_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5853,7 +6178,7 @@ func (x *Acquisition) String() string {
 func (*Acquisition) ProtoMessage() {}
 
 func (x *Acquisition) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[34]
+	mi := &file_broker_api_api_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5866,7 +6191,7 @@ func (x *Acquisition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Acquisition.ProtoReflect.Descriptor instead.
 func (*Acquisition) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{34}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *Acquisition) GetSource() int32 {
@@ -5919,7 +6244,7 @@ type ShareRange struct {
 
 func (x *ShareRange) Reset() {
 	*x = ShareRange{}
-	mi := &file_broker_api_api_proto_msgTypes[35]
+	mi := &file_broker_api_api_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5931,7 +6256,7 @@ func (x *ShareRange) String() string {
 func (*ShareRange) ProtoMessage() {}
 
 func (x *ShareRange) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[35]
+	mi := &file_broker_api_api_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5944,7 +6269,7 @@ func (x *ShareRange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShareRange.ProtoReflect.Descriptor instead.
 func (*ShareRange) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{35}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *ShareRange) GetFirst() int64 {
@@ -5993,7 +6318,7 @@ type AcknowledgeRequest struct {
 
 func (x *AcknowledgeRequest) Reset() {
 	*x = AcknowledgeRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[36]
+	mi := &file_broker_api_api_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6005,7 +6330,7 @@ func (x *AcknowledgeRequest) String() string {
 func (*AcknowledgeRequest) ProtoMessage() {}
 
 func (x *AcknowledgeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[36]
+	mi := &file_broker_api_api_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6018,7 +6343,7 @@ func (x *AcknowledgeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcknowledgeRequest.ProtoReflect.Descriptor instead.
 func (*AcknowledgeRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{36}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *AcknowledgeRequest) GetTopic() *TopicRef {
@@ -6075,7 +6400,7 @@ type Acknowledgement struct {
 
 func (x *Acknowledgement) Reset() {
 	*x = Acknowledgement{}
-	mi := &file_broker_api_api_proto_msgTypes[37]
+	mi := &file_broker_api_api_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6087,7 +6412,7 @@ func (x *Acknowledgement) String() string {
 func (*Acknowledgement) ProtoMessage() {}
 
 func (x *Acknowledgement) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[37]
+	mi := &file_broker_api_api_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6100,7 +6425,7 @@ func (x *Acknowledgement) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Acknowledgement.ProtoReflect.Descriptor instead.
 func (*Acknowledgement) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{37}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *Acknowledgement) GetFirst() int64 {
@@ -6133,7 +6458,7 @@ type AcknowledgeResponse struct {
 
 func (x *AcknowledgeResponse) Reset() {
 	*x = AcknowledgeResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[38]
+	mi := &file_broker_api_api_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6145,7 +6470,7 @@ func (x *AcknowledgeResponse) String() string {
 func (*AcknowledgeResponse) ProtoMessage() {}
 
 func (x *AcknowledgeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[38]
+	mi := &file_broker_api_api_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6158,7 +6483,7 @@ func (x *AcknowledgeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcknowledgeResponse.ProtoReflect.Descriptor instead.
 func (*AcknowledgeResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{38}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *AcknowledgeResponse) GetLockMs() int32 {
@@ -6182,7 +6507,7 @@ type DescribeSharesRequest struct {
 
 func (x *DescribeSharesRequest) Reset() {
 	*x = DescribeSharesRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[39]
+	mi := &file_broker_api_api_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6194,7 +6519,7 @@ func (x *DescribeSharesRequest) String() string {
 func (*DescribeSharesRequest) ProtoMessage() {}
 
 func (x *DescribeSharesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[39]
+	mi := &file_broker_api_api_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6207,7 +6532,7 @@ func (x *DescribeSharesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeSharesRequest.ProtoReflect.Descriptor instead.
 func (*DescribeSharesRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{39}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *DescribeSharesRequest) GetTopic() *TopicRef {
@@ -6249,7 +6574,7 @@ type DescribeSharesResponse struct {
 
 func (x *DescribeSharesResponse) Reset() {
 	*x = DescribeSharesResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[40]
+	mi := &file_broker_api_api_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6261,7 +6586,7 @@ func (x *DescribeSharesResponse) String() string {
 func (*DescribeSharesResponse) ProtoMessage() {}
 
 func (x *DescribeSharesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[40]
+	mi := &file_broker_api_api_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6274,7 +6599,7 @@ func (x *DescribeSharesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeSharesResponse.ProtoReflect.Descriptor instead.
 func (*DescribeSharesResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{40}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *DescribeSharesResponse) GetShares() []*ShareInfo {
@@ -6309,7 +6634,7 @@ type ShareInfo struct {
 
 func (x *ShareInfo) Reset() {
 	*x = ShareInfo{}
-	mi := &file_broker_api_api_proto_msgTypes[41]
+	mi := &file_broker_api_api_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6321,7 +6646,7 @@ func (x *ShareInfo) String() string {
 func (*ShareInfo) ProtoMessage() {}
 
 func (x *ShareInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[41]
+	mi := &file_broker_api_api_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6334,7 +6659,7 @@ func (x *ShareInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShareInfo.ProtoReflect.Descriptor instead.
 func (*ShareInfo) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{41}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *ShareInfo) GetGroup() string {
@@ -6398,7 +6723,7 @@ type AlterShareRequest struct {
 
 func (x *AlterShareRequest) Reset() {
 	*x = AlterShareRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[42]
+	mi := &file_broker_api_api_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6410,7 +6735,7 @@ func (x *AlterShareRequest) String() string {
 func (*AlterShareRequest) ProtoMessage() {}
 
 func (x *AlterShareRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[42]
+	mi := &file_broker_api_api_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6423,7 +6748,7 @@ func (x *AlterShareRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterShareRequest.ProtoReflect.Descriptor instead.
 func (*AlterShareRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{42}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *AlterShareRequest) GetTopic() *TopicRef {
@@ -6483,7 +6808,7 @@ type AlterShareResponse struct {
 
 func (x *AlterShareResponse) Reset() {
 	*x = AlterShareResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[43]
+	mi := &file_broker_api_api_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6495,7 +6820,7 @@ func (x *AlterShareResponse) String() string {
 func (*AlterShareResponse) ProtoMessage() {}
 
 func (x *AlterShareResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[43]
+	mi := &file_broker_api_api_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6508,7 +6833,7 @@ func (x *AlterShareResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterShareResponse.ProtoReflect.Descriptor instead.
 func (*AlterShareResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{43}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{48}
 }
 
 // LogBounds tells a reader that copies a log what it can get, and what it may have missed. Releases
@@ -6532,7 +6857,7 @@ type LogBounds struct {
 
 func (x *LogBounds) Reset() {
 	*x = LogBounds{}
-	mi := &file_broker_api_api_proto_msgTypes[44]
+	mi := &file_broker_api_api_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6544,7 +6869,7 @@ func (x *LogBounds) String() string {
 func (*LogBounds) ProtoMessage() {}
 
 func (x *LogBounds) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[44]
+	mi := &file_broker_api_api_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6557,7 +6882,7 @@ func (x *LogBounds) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogBounds.ProtoReflect.Descriptor instead.
 func (*LogBounds) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{44}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *LogBounds) GetStart() int64 {
@@ -6613,7 +6938,7 @@ type AbortedTransaction struct {
 
 func (x *AbortedTransaction) Reset() {
 	*x = AbortedTransaction{}
-	mi := &file_broker_api_api_proto_msgTypes[45]
+	mi := &file_broker_api_api_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6625,7 +6950,7 @@ func (x *AbortedTransaction) String() string {
 func (*AbortedTransaction) ProtoMessage() {}
 
 func (x *AbortedTransaction) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[45]
+	mi := &file_broker_api_api_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6638,7 +6963,7 @@ func (x *AbortedTransaction) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AbortedTransaction.ProtoReflect.Descriptor instead.
 func (*AbortedTransaction) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{45}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *AbortedTransaction) GetProducerId() int64 {
@@ -6675,7 +7000,7 @@ type AwaitRecordsRequest struct {
 
 func (x *AwaitRecordsRequest) Reset() {
 	*x = AwaitRecordsRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[46]
+	mi := &file_broker_api_api_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6687,7 +7012,7 @@ func (x *AwaitRecordsRequest) String() string {
 func (*AwaitRecordsRequest) ProtoMessage() {}
 
 func (x *AwaitRecordsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[46]
+	mi := &file_broker_api_api_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6700,7 +7025,7 @@ func (x *AwaitRecordsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AwaitRecordsRequest.ProtoReflect.Descriptor instead.
 func (*AwaitRecordsRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{46}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *AwaitRecordsRequest) GetPositions() []*AwaitRecordsRequest_Position {
@@ -6763,7 +7088,7 @@ type AwaitRecordsResponse struct {
 
 func (x *AwaitRecordsResponse) Reset() {
 	*x = AwaitRecordsResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[47]
+	mi := &file_broker_api_api_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6775,7 +7100,7 @@ func (x *AwaitRecordsResponse) String() string {
 func (*AwaitRecordsResponse) ProtoMessage() {}
 
 func (x *AwaitRecordsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[47]
+	mi := &file_broker_api_api_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6788,7 +7113,7 @@ func (x *AwaitRecordsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AwaitRecordsResponse.ProtoReflect.Descriptor instead.
 func (*AwaitRecordsResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{47}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *AwaitRecordsResponse) GetLogs() []*AwaitRecordsResponse_Log {
@@ -6820,7 +7145,7 @@ type ListOffsetsRequest struct {
 
 func (x *ListOffsetsRequest) Reset() {
 	*x = ListOffsetsRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[48]
+	mi := &file_broker_api_api_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6832,7 +7157,7 @@ func (x *ListOffsetsRequest) String() string {
 func (*ListOffsetsRequest) ProtoMessage() {}
 
 func (x *ListOffsetsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[48]
+	mi := &file_broker_api_api_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6845,7 +7170,7 @@ func (x *ListOffsetsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOffsetsRequest.ProtoReflect.Descriptor instead.
 func (*ListOffsetsRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{48}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *ListOffsetsRequest) GetTopic() *TopicRef {
@@ -6933,7 +7258,7 @@ type ListOffsetsResponse struct {
 
 func (x *ListOffsetsResponse) Reset() {
 	*x = ListOffsetsResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[49]
+	mi := &file_broker_api_api_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6945,7 +7270,7 @@ func (x *ListOffsetsResponse) String() string {
 func (*ListOffsetsResponse) ProtoMessage() {}
 
 func (x *ListOffsetsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[49]
+	mi := &file_broker_api_api_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6958,7 +7283,7 @@ func (x *ListOffsetsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOffsetsResponse.ProtoReflect.Descriptor instead.
 func (*ListOffsetsResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{49}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *ListOffsetsResponse) GetOffset() int64 {
@@ -7022,7 +7347,7 @@ type DeleteRecordsRequest struct {
 
 func (x *DeleteRecordsRequest) Reset() {
 	*x = DeleteRecordsRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[50]
+	mi := &file_broker_api_api_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7034,7 +7359,7 @@ func (x *DeleteRecordsRequest) String() string {
 func (*DeleteRecordsRequest) ProtoMessage() {}
 
 func (x *DeleteRecordsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[50]
+	mi := &file_broker_api_api_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7047,7 +7372,7 @@ func (x *DeleteRecordsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteRecordsRequest.ProtoReflect.Descriptor instead.
 func (*DeleteRecordsRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{50}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *DeleteRecordsRequest) GetTopic() *TopicRef {
@@ -7080,7 +7405,7 @@ type DeleteRecordsResponse struct {
 
 func (x *DeleteRecordsResponse) Reset() {
 	*x = DeleteRecordsResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[51]
+	mi := &file_broker_api_api_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7092,7 +7417,7 @@ func (x *DeleteRecordsResponse) String() string {
 func (*DeleteRecordsResponse) ProtoMessage() {}
 
 func (x *DeleteRecordsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[51]
+	mi := &file_broker_api_api_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7105,7 +7430,7 @@ func (x *DeleteRecordsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteRecordsResponse.ProtoReflect.Descriptor instead.
 func (*DeleteRecordsResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{51}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *DeleteRecordsResponse) GetLogStart() int64 {
@@ -7141,7 +7466,7 @@ type RestoreRecordsRequest struct {
 
 func (x *RestoreRecordsRequest) Reset() {
 	*x = RestoreRecordsRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[52]
+	mi := &file_broker_api_api_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7153,7 +7478,7 @@ func (x *RestoreRecordsRequest) String() string {
 func (*RestoreRecordsRequest) ProtoMessage() {}
 
 func (x *RestoreRecordsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[52]
+	mi := &file_broker_api_api_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7166,7 +7491,7 @@ func (x *RestoreRecordsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreRecordsRequest.ProtoReflect.Descriptor instead.
 func (*RestoreRecordsRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{52}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *RestoreRecordsRequest) GetTopic() *TopicRef {
@@ -7230,7 +7555,7 @@ type RestoreRecordsResponse struct {
 
 func (x *RestoreRecordsResponse) Reset() {
 	*x = RestoreRecordsResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[53]
+	mi := &file_broker_api_api_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7242,7 +7567,7 @@ func (x *RestoreRecordsResponse) String() string {
 func (*RestoreRecordsResponse) ProtoMessage() {}
 
 func (x *RestoreRecordsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[53]
+	mi := &file_broker_api_api_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7255,7 +7580,7 @@ func (x *RestoreRecordsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreRecordsResponse.ProtoReflect.Descriptor instead.
 func (*RestoreRecordsResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{53}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *RestoreRecordsResponse) GetRestoredEnd() int64 {
@@ -7295,7 +7620,7 @@ type DescribeProducersRequest struct {
 
 func (x *DescribeProducersRequest) Reset() {
 	*x = DescribeProducersRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[54]
+	mi := &file_broker_api_api_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7307,7 +7632,7 @@ func (x *DescribeProducersRequest) String() string {
 func (*DescribeProducersRequest) ProtoMessage() {}
 
 func (x *DescribeProducersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[54]
+	mi := &file_broker_api_api_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7320,7 +7645,7 @@ func (x *DescribeProducersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeProducersRequest.ProtoReflect.Descriptor instead.
 func (*DescribeProducersRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{54}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *DescribeProducersRequest) GetTopic() *TopicRef {
@@ -7363,7 +7688,7 @@ type DescribeProducersResponse struct {
 
 func (x *DescribeProducersResponse) Reset() {
 	*x = DescribeProducersResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[55]
+	mi := &file_broker_api_api_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7375,7 +7700,7 @@ func (x *DescribeProducersResponse) String() string {
 func (*DescribeProducersResponse) ProtoMessage() {}
 
 func (x *DescribeProducersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[55]
+	mi := &file_broker_api_api_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7388,7 +7713,7 @@ func (x *DescribeProducersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeProducersResponse.ProtoReflect.Descriptor instead.
 func (*DescribeProducersResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{55}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *DescribeProducersResponse) GetProducers() []*ProducerState {
@@ -7426,7 +7751,7 @@ type ProducerState struct {
 
 func (x *ProducerState) Reset() {
 	*x = ProducerState{}
-	mi := &file_broker_api_api_proto_msgTypes[56]
+	mi := &file_broker_api_api_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7438,7 +7763,7 @@ func (x *ProducerState) String() string {
 func (*ProducerState) ProtoMessage() {}
 
 func (x *ProducerState) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[56]
+	mi := &file_broker_api_api_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7451,7 +7776,7 @@ func (x *ProducerState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProducerState.ProtoReflect.Descriptor instead.
 func (*ProducerState) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{56}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *ProducerState) GetProducerId() int64 {
@@ -7515,7 +7840,7 @@ type InitProducerRequest struct {
 
 func (x *InitProducerRequest) Reset() {
 	*x = InitProducerRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[57]
+	mi := &file_broker_api_api_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7527,7 +7852,7 @@ func (x *InitProducerRequest) String() string {
 func (*InitProducerRequest) ProtoMessage() {}
 
 func (x *InitProducerRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[57]
+	mi := &file_broker_api_api_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7540,7 +7865,7 @@ func (x *InitProducerRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InitProducerRequest.ProtoReflect.Descriptor instead.
 func (*InitProducerRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{57}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *InitProducerRequest) GetProducerId() int64 {
@@ -7567,7 +7892,7 @@ type InitProducerResponse struct {
 
 func (x *InitProducerResponse) Reset() {
 	*x = InitProducerResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[58]
+	mi := &file_broker_api_api_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7579,7 +7904,7 @@ func (x *InitProducerResponse) String() string {
 func (*InitProducerResponse) ProtoMessage() {}
 
 func (x *InitProducerResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[58]
+	mi := &file_broker_api_api_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7592,7 +7917,7 @@ func (x *InitProducerResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InitProducerResponse.ProtoReflect.Descriptor instead.
 func (*InitProducerResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{58}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *InitProducerResponse) GetProducerId() int64 {
@@ -7625,7 +7950,7 @@ type JoinRequest struct {
 
 func (x *JoinRequest) Reset() {
 	*x = JoinRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[59]
+	mi := &file_broker_api_api_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7637,7 +7962,7 @@ func (x *JoinRequest) String() string {
 func (*JoinRequest) ProtoMessage() {}
 
 func (x *JoinRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[59]
+	mi := &file_broker_api_api_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7650,7 +7975,7 @@ func (x *JoinRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinRequest.ProtoReflect.Descriptor instead.
 func (*JoinRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{59}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *JoinRequest) GetToken() []byte {
@@ -7693,7 +8018,7 @@ type JoinResponse struct {
 
 func (x *JoinResponse) Reset() {
 	*x = JoinResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[60]
+	mi := &file_broker_api_api_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7705,7 +8030,7 @@ func (x *JoinResponse) String() string {
 func (*JoinResponse) ProtoMessage() {}
 
 func (x *JoinResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[60]
+	mi := &file_broker_api_api_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7718,7 +8043,7 @@ func (x *JoinResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinResponse.ProtoReflect.Descriptor instead.
 func (*JoinResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{60}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *JoinResponse) GetClusterId() string {
@@ -7758,7 +8083,7 @@ type UpdateNodeRequest struct {
 
 func (x *UpdateNodeRequest) Reset() {
 	*x = UpdateNodeRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[61]
+	mi := &file_broker_api_api_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7770,7 +8095,7 @@ func (x *UpdateNodeRequest) String() string {
 func (*UpdateNodeRequest) ProtoMessage() {}
 
 func (x *UpdateNodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[61]
+	mi := &file_broker_api_api_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7783,7 +8108,7 @@ func (x *UpdateNodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateNodeRequest.ProtoReflect.Descriptor instead.
 func (*UpdateNodeRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{61}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *UpdateNodeRequest) GetNodeId() uint64 {
@@ -7831,7 +8156,7 @@ type UpdateNodeResponse struct {
 
 func (x *UpdateNodeResponse) Reset() {
 	*x = UpdateNodeResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[62]
+	mi := &file_broker_api_api_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7843,7 +8168,7 @@ func (x *UpdateNodeResponse) String() string {
 func (*UpdateNodeResponse) ProtoMessage() {}
 
 func (x *UpdateNodeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[62]
+	mi := &file_broker_api_api_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7856,7 +8181,7 @@ func (x *UpdateNodeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateNodeResponse.ProtoReflect.Descriptor instead.
 func (*UpdateNodeResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{62}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *UpdateNodeResponse) GetAddresses() []*NodeAddress {
@@ -7878,7 +8203,7 @@ type NodeAddress struct {
 
 func (x *NodeAddress) Reset() {
 	*x = NodeAddress{}
-	mi := &file_broker_api_api_proto_msgTypes[63]
+	mi := &file_broker_api_api_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7890,7 +8215,7 @@ func (x *NodeAddress) String() string {
 func (*NodeAddress) ProtoMessage() {}
 
 func (x *NodeAddress) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[63]
+	mi := &file_broker_api_api_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7903,7 +8228,7 @@ func (x *NodeAddress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeAddress.ProtoReflect.Descriptor instead.
 func (*NodeAddress) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{63}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *NodeAddress) GetNodeId() uint64 {
@@ -7948,7 +8273,7 @@ type MoveReplicaRequest struct {
 
 func (x *MoveReplicaRequest) Reset() {
 	*x = MoveReplicaRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[64]
+	mi := &file_broker_api_api_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7960,7 +8285,7 @@ func (x *MoveReplicaRequest) String() string {
 func (*MoveReplicaRequest) ProtoMessage() {}
 
 func (x *MoveReplicaRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[64]
+	mi := &file_broker_api_api_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7973,7 +8298,7 @@ func (x *MoveReplicaRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveReplicaRequest.ProtoReflect.Descriptor instead.
 func (*MoveReplicaRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{64}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *MoveReplicaRequest) GetTopic() *TopicRef {
@@ -8019,7 +8344,7 @@ type MoveReplicaResponse struct {
 
 func (x *MoveReplicaResponse) Reset() {
 	*x = MoveReplicaResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[65]
+	mi := &file_broker_api_api_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8031,7 +8356,7 @@ func (x *MoveReplicaResponse) String() string {
 func (*MoveReplicaResponse) ProtoMessage() {}
 
 func (x *MoveReplicaResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[65]
+	mi := &file_broker_api_api_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8044,7 +8369,7 @@ func (x *MoveReplicaResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveReplicaResponse.ProtoReflect.Descriptor instead.
 func (*MoveReplicaResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{65}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{70}
 }
 
 // ReassignRequest names all replicas that a partition should have. It replaces any change
@@ -8065,7 +8390,7 @@ type ReassignRequest struct {
 
 func (x *ReassignRequest) Reset() {
 	*x = ReassignRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[66]
+	mi := &file_broker_api_api_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8077,7 +8402,7 @@ func (x *ReassignRequest) String() string {
 func (*ReassignRequest) ProtoMessage() {}
 
 func (x *ReassignRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[66]
+	mi := &file_broker_api_api_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8090,7 +8415,7 @@ func (x *ReassignRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReassignRequest.ProtoReflect.Descriptor instead.
 func (*ReassignRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{66}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *ReassignRequest) GetTopic() *TopicRef {
@@ -8136,7 +8461,7 @@ type ReassignResponse struct {
 
 func (x *ReassignResponse) Reset() {
 	*x = ReassignResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[67]
+	mi := &file_broker_api_api_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8148,7 +8473,7 @@ func (x *ReassignResponse) String() string {
 func (*ReassignResponse) ProtoMessage() {}
 
 func (x *ReassignResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[67]
+	mi := &file_broker_api_api_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8161,7 +8486,7 @@ func (x *ReassignResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReassignResponse.ProtoReflect.Descriptor instead.
 func (*ReassignResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{67}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{72}
 }
 
 type ElectLeaderRequest struct {
@@ -8179,7 +8504,7 @@ type ElectLeaderRequest struct {
 
 func (x *ElectLeaderRequest) Reset() {
 	*x = ElectLeaderRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[68]
+	mi := &file_broker_api_api_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8191,7 +8516,7 @@ func (x *ElectLeaderRequest) String() string {
 func (*ElectLeaderRequest) ProtoMessage() {}
 
 func (x *ElectLeaderRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[68]
+	mi := &file_broker_api_api_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8204,7 +8529,7 @@ func (x *ElectLeaderRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ElectLeaderRequest.ProtoReflect.Descriptor instead.
 func (*ElectLeaderRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{68}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *ElectLeaderRequest) GetTopic() *TopicRef {
@@ -8243,7 +8568,7 @@ type ElectLeaderResponse struct {
 
 func (x *ElectLeaderResponse) Reset() {
 	*x = ElectLeaderResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[69]
+	mi := &file_broker_api_api_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8255,7 +8580,7 @@ func (x *ElectLeaderResponse) String() string {
 func (*ElectLeaderResponse) ProtoMessage() {}
 
 func (x *ElectLeaderResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[69]
+	mi := &file_broker_api_api_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8268,7 +8593,7 @@ func (x *ElectLeaderResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ElectLeaderResponse.ProtoReflect.Descriptor instead.
 func (*ElectLeaderResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{69}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{74}
 }
 
 type RemoveNodeRequest struct {
@@ -8280,7 +8605,7 @@ type RemoveNodeRequest struct {
 
 func (x *RemoveNodeRequest) Reset() {
 	*x = RemoveNodeRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[70]
+	mi := &file_broker_api_api_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8292,7 +8617,7 @@ func (x *RemoveNodeRequest) String() string {
 func (*RemoveNodeRequest) ProtoMessage() {}
 
 func (x *RemoveNodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[70]
+	mi := &file_broker_api_api_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8305,7 +8630,7 @@ func (x *RemoveNodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveNodeRequest.ProtoReflect.Descriptor instead.
 func (*RemoveNodeRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{70}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *RemoveNodeRequest) GetNode() uint64 {
@@ -8323,7 +8648,7 @@ type RemoveNodeResponse struct {
 
 func (x *RemoveNodeResponse) Reset() {
 	*x = RemoveNodeResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[71]
+	mi := &file_broker_api_api_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8335,7 +8660,7 @@ func (x *RemoveNodeResponse) String() string {
 func (*RemoveNodeResponse) ProtoMessage() {}
 
 func (x *RemoveNodeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[71]
+	mi := &file_broker_api_api_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8348,7 +8673,7 @@ func (x *RemoveNodeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveNodeResponse.ProtoReflect.Descriptor instead.
 func (*RemoveNodeResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{71}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{76}
 }
 
 // DrainNodeRequest marks a node as draining, so that it gets no new replica. It moves none. It needs
@@ -8364,7 +8689,7 @@ type DrainNodeRequest struct {
 
 func (x *DrainNodeRequest) Reset() {
 	*x = DrainNodeRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[72]
+	mi := &file_broker_api_api_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8376,7 +8701,7 @@ func (x *DrainNodeRequest) String() string {
 func (*DrainNodeRequest) ProtoMessage() {}
 
 func (x *DrainNodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[72]
+	mi := &file_broker_api_api_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8389,7 +8714,7 @@ func (x *DrainNodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainNodeRequest.ProtoReflect.Descriptor instead.
 func (*DrainNodeRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{72}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *DrainNodeRequest) GetNode() uint64 {
@@ -8414,7 +8739,7 @@ type DrainNodeResponse struct {
 
 func (x *DrainNodeResponse) Reset() {
 	*x = DrainNodeResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[73]
+	mi := &file_broker_api_api_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8426,7 +8751,7 @@ func (x *DrainNodeResponse) String() string {
 func (*DrainNodeResponse) ProtoMessage() {}
 
 func (x *DrainNodeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[73]
+	mi := &file_broker_api_api_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8439,7 +8764,7 @@ func (x *DrainNodeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainNodeResponse.ProtoReflect.Descriptor instead.
 func (*DrainNodeResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{73}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{78}
 }
 
 // DemoteNodeRequest marks a node as demoted, so that it leads only what no other node can. It needs
@@ -8455,7 +8780,7 @@ type DemoteNodeRequest struct {
 
 func (x *DemoteNodeRequest) Reset() {
 	*x = DemoteNodeRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[74]
+	mi := &file_broker_api_api_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8467,7 +8792,7 @@ func (x *DemoteNodeRequest) String() string {
 func (*DemoteNodeRequest) ProtoMessage() {}
 
 func (x *DemoteNodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[74]
+	mi := &file_broker_api_api_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8480,7 +8805,7 @@ func (x *DemoteNodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DemoteNodeRequest.ProtoReflect.Descriptor instead.
 func (*DemoteNodeRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{74}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *DemoteNodeRequest) GetNode() uint64 {
@@ -8505,7 +8830,7 @@ type DemoteNodeResponse struct {
 
 func (x *DemoteNodeResponse) Reset() {
 	*x = DemoteNodeResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[75]
+	mi := &file_broker_api_api_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8517,7 +8842,7 @@ func (x *DemoteNodeResponse) String() string {
 func (*DemoteNodeResponse) ProtoMessage() {}
 
 func (x *DemoteNodeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[75]
+	mi := &file_broker_api_api_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8530,7 +8855,7 @@ func (x *DemoteNodeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DemoteNodeResponse.ProtoReflect.Descriptor instead.
 func (*DemoteNodeResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{75}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{80}
 }
 
 // RecoverPartitionRequest restarts a partition that has no majority from its best surviving log. What
@@ -8547,7 +8872,7 @@ type RecoverPartitionRequest struct {
 
 func (x *RecoverPartitionRequest) Reset() {
 	*x = RecoverPartitionRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[76]
+	mi := &file_broker_api_api_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8559,7 +8884,7 @@ func (x *RecoverPartitionRequest) String() string {
 func (*RecoverPartitionRequest) ProtoMessage() {}
 
 func (x *RecoverPartitionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[76]
+	mi := &file_broker_api_api_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8572,7 +8897,7 @@ func (x *RecoverPartitionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecoverPartitionRequest.ProtoReflect.Descriptor instead.
 func (*RecoverPartitionRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{76}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *RecoverPartitionRequest) GetTopic() *TopicRef {
@@ -8606,7 +8931,7 @@ type RecoverPartitionResponse struct {
 
 func (x *RecoverPartitionResponse) Reset() {
 	*x = RecoverPartitionResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[77]
+	mi := &file_broker_api_api_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8618,7 +8943,7 @@ func (x *RecoverPartitionResponse) String() string {
 func (*RecoverPartitionResponse) ProtoMessage() {}
 
 func (x *RecoverPartitionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[77]
+	mi := &file_broker_api_api_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8631,7 +8956,7 @@ func (x *RecoverPartitionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecoverPartitionResponse.ProtoReflect.Descriptor instead.
 func (*RecoverPartitionResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{77}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *RecoverPartitionResponse) GetPlan() *RecoveryPlan {
@@ -8662,7 +8987,7 @@ type RecoveryPlan struct {
 
 func (x *RecoveryPlan) Reset() {
 	*x = RecoveryPlan{}
-	mi := &file_broker_api_api_proto_msgTypes[78]
+	mi := &file_broker_api_api_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8674,7 +8999,7 @@ func (x *RecoveryPlan) String() string {
 func (*RecoveryPlan) ProtoMessage() {}
 
 func (x *RecoveryPlan) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[78]
+	mi := &file_broker_api_api_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8687,7 +9012,7 @@ func (x *RecoveryPlan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecoveryPlan.ProtoReflect.Descriptor instead.
 func (*RecoveryPlan) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{78}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *RecoveryPlan) GetNode() uint64 {
@@ -8751,7 +9076,7 @@ type EndRecoveryRequest struct {
 
 func (x *EndRecoveryRequest) Reset() {
 	*x = EndRecoveryRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[79]
+	mi := &file_broker_api_api_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8763,7 +9088,7 @@ func (x *EndRecoveryRequest) String() string {
 func (*EndRecoveryRequest) ProtoMessage() {}
 
 func (x *EndRecoveryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[79]
+	mi := &file_broker_api_api_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8776,7 +9101,7 @@ func (x *EndRecoveryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndRecoveryRequest.ProtoReflect.Descriptor instead.
 func (*EndRecoveryRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{79}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *EndRecoveryRequest) GetGroup() uint64 {
@@ -8801,7 +9126,7 @@ type EndRecoveryResponse struct {
 
 func (x *EndRecoveryResponse) Reset() {
 	*x = EndRecoveryResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[80]
+	mi := &file_broker_api_api_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8813,7 +9138,7 @@ func (x *EndRecoveryResponse) String() string {
 func (*EndRecoveryResponse) ProtoMessage() {}
 
 func (x *EndRecoveryResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[80]
+	mi := &file_broker_api_api_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8826,7 +9151,7 @@ func (x *EndRecoveryResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndRecoveryResponse.ProtoReflect.Descriptor instead.
 func (*EndRecoveryResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{80}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{85}
 }
 
 // ResolveRequest goes from a participant's leader to a shard's, after a recovery of either. It asks
@@ -8848,7 +9173,7 @@ type ResolveRequest struct {
 
 func (x *ResolveRequest) Reset() {
 	*x = ResolveRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[81]
+	mi := &file_broker_api_api_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8860,7 +9185,7 @@ func (x *ResolveRequest) String() string {
 func (*ResolveRequest) ProtoMessage() {}
 
 func (x *ResolveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[81]
+	mi := &file_broker_api_api_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8873,7 +9198,7 @@ func (x *ResolveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResolveRequest.ProtoReflect.Descriptor instead.
 func (*ResolveRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{81}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *ResolveRequest) GetShard() uint64 {
@@ -8922,7 +9247,7 @@ type ResolveResponse struct {
 
 func (x *ResolveResponse) Reset() {
 	*x = ResolveResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[82]
+	mi := &file_broker_api_api_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8934,7 +9259,7 @@ func (x *ResolveResponse) String() string {
 func (*ResolveResponse) ProtoMessage() {}
 
 func (x *ResolveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[82]
+	mi := &file_broker_api_api_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8947,7 +9272,7 @@ func (x *ResolveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResolveResponse.ProtoReflect.Descriptor instead.
 func (*ResolveResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{82}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *ResolveResponse) GetOngoing() []int64 {
@@ -8979,7 +9304,7 @@ type DescribeNodeRequest struct {
 
 func (x *DescribeNodeRequest) Reset() {
 	*x = DescribeNodeRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[83]
+	mi := &file_broker_api_api_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8991,7 +9316,7 @@ func (x *DescribeNodeRequest) String() string {
 func (*DescribeNodeRequest) ProtoMessage() {}
 
 func (x *DescribeNodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[83]
+	mi := &file_broker_api_api_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9004,7 +9329,7 @@ func (x *DescribeNodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeNodeRequest.ProtoReflect.Descriptor instead.
 func (*DescribeNodeRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{83}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *DescribeNodeRequest) GetEvenIfRecovering() bool {
@@ -9058,7 +9383,7 @@ type DescribeNodeResponse struct {
 
 func (x *DescribeNodeResponse) Reset() {
 	*x = DescribeNodeResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[84]
+	mi := &file_broker_api_api_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9070,7 +9395,7 @@ func (x *DescribeNodeResponse) String() string {
 func (*DescribeNodeResponse) ProtoMessage() {}
 
 func (x *DescribeNodeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[84]
+	mi := &file_broker_api_api_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9083,7 +9408,7 @@ func (x *DescribeNodeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeNodeResponse.ProtoReflect.Descriptor instead.
 func (*DescribeNodeResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{84}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *DescribeNodeResponse) GetNodeId() uint64 {
@@ -9215,7 +9540,7 @@ type GroupStatus struct {
 
 func (x *GroupStatus) Reset() {
 	*x = GroupStatus{}
-	mi := &file_broker_api_api_proto_msgTypes[85]
+	mi := &file_broker_api_api_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9227,7 +9552,7 @@ func (x *GroupStatus) String() string {
 func (*GroupStatus) ProtoMessage() {}
 
 func (x *GroupStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[85]
+	mi := &file_broker_api_api_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9240,7 +9565,7 @@ func (x *GroupStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupStatus.ProtoReflect.Descriptor instead.
 func (*GroupStatus) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{85}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *GroupStatus) GetGroup() uint64 {
@@ -9409,7 +9734,7 @@ type CompactionStatus struct {
 
 func (x *CompactionStatus) Reset() {
 	*x = CompactionStatus{}
-	mi := &file_broker_api_api_proto_msgTypes[86]
+	mi := &file_broker_api_api_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9421,7 +9746,7 @@ func (x *CompactionStatus) String() string {
 func (*CompactionStatus) ProtoMessage() {}
 
 func (x *CompactionStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[86]
+	mi := &file_broker_api_api_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9434,7 +9759,7 @@ func (x *CompactionStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompactionStatus.ProtoReflect.Descriptor instead.
 func (*CompactionStatus) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{86}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *CompactionStatus) GetCleanOffset() int64 {
@@ -9496,7 +9821,7 @@ type PeerProgress struct {
 
 func (x *PeerProgress) Reset() {
 	*x = PeerProgress{}
-	mi := &file_broker_api_api_proto_msgTypes[87]
+	mi := &file_broker_api_api_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9508,7 +9833,7 @@ func (x *PeerProgress) String() string {
 func (*PeerProgress) ProtoMessage() {}
 
 func (x *PeerProgress) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[87]
+	mi := &file_broker_api_api_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9521,7 +9846,7 @@ func (x *PeerProgress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerProgress.ProtoReflect.Descriptor instead.
 func (*PeerProgress) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{87}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *PeerProgress) GetReplica() uint64 {
@@ -9584,7 +9909,7 @@ type ReplicaChangedRequest struct {
 
 func (x *ReplicaChangedRequest) Reset() {
 	*x = ReplicaChangedRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[88]
+	mi := &file_broker_api_api_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9596,7 +9921,7 @@ func (x *ReplicaChangedRequest) String() string {
 func (*ReplicaChangedRequest) ProtoMessage() {}
 
 func (x *ReplicaChangedRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[88]
+	mi := &file_broker_api_api_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9609,7 +9934,7 @@ func (x *ReplicaChangedRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaChangedRequest.ProtoReflect.Descriptor instead.
 func (*ReplicaChangedRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{88}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *ReplicaChangedRequest) GetGroup() uint64 {
@@ -9655,7 +9980,7 @@ type ReplicaChangedResponse struct {
 
 func (x *ReplicaChangedResponse) Reset() {
 	*x = ReplicaChangedResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[89]
+	mi := &file_broker_api_api_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9667,7 +9992,7 @@ func (x *ReplicaChangedResponse) String() string {
 func (*ReplicaChangedResponse) ProtoMessage() {}
 
 func (x *ReplicaChangedResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[89]
+	mi := &file_broker_api_api_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9680,7 +10005,7 @@ func (x *ReplicaChangedResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaChangedResponse.ProtoReflect.Descriptor instead.
 func (*ReplicaChangedResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{89}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{94}
 }
 
 // GroupPartition is one partition of one incarnation of a topic.
@@ -9699,7 +10024,7 @@ type GroupPartition struct {
 
 func (x *GroupPartition) Reset() {
 	*x = GroupPartition{}
-	mi := &file_broker_api_api_proto_msgTypes[90]
+	mi := &file_broker_api_api_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9711,7 +10036,7 @@ func (x *GroupPartition) String() string {
 func (*GroupPartition) ProtoMessage() {}
 
 func (x *GroupPartition) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[90]
+	mi := &file_broker_api_api_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9724,7 +10049,7 @@ func (x *GroupPartition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupPartition.ProtoReflect.Descriptor instead.
 func (*GroupPartition) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{90}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *GroupPartition) GetTopicId() uint64 {
@@ -9783,7 +10108,7 @@ type JoinGroupRequest struct {
 
 func (x *JoinGroupRequest) Reset() {
 	*x = JoinGroupRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[91]
+	mi := &file_broker_api_api_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9795,7 +10120,7 @@ func (x *JoinGroupRequest) String() string {
 func (*JoinGroupRequest) ProtoMessage() {}
 
 func (x *JoinGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[91]
+	mi := &file_broker_api_api_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9808,7 +10133,7 @@ func (x *JoinGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinGroupRequest.ProtoReflect.Descriptor instead.
 func (*JoinGroupRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{91}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *JoinGroupRequest) GetShard() *TopicRef {
@@ -9900,7 +10225,7 @@ type BeatRequest struct {
 
 func (x *BeatRequest) Reset() {
 	*x = BeatRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[92]
+	mi := &file_broker_api_api_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9912,7 +10237,7 @@ func (x *BeatRequest) String() string {
 func (*BeatRequest) ProtoMessage() {}
 
 func (x *BeatRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[92]
+	mi := &file_broker_api_api_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9925,7 +10250,7 @@ func (x *BeatRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeatRequest.ProtoReflect.Descriptor instead.
 func (*BeatRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{92}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *BeatRequest) GetShard() *TopicRef {
@@ -9986,7 +10311,7 @@ type MembershipResponse struct {
 
 func (x *MembershipResponse) Reset() {
 	*x = MembershipResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[93]
+	mi := &file_broker_api_api_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9998,7 +10323,7 @@ func (x *MembershipResponse) String() string {
 func (*MembershipResponse) ProtoMessage() {}
 
 func (x *MembershipResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[93]
+	mi := &file_broker_api_api_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10011,7 +10336,7 @@ func (x *MembershipResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MembershipResponse.ProtoReflect.Descriptor instead.
 func (*MembershipResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{93}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *MembershipResponse) GetMember() uint64 {
@@ -10060,7 +10385,7 @@ type LeaveGroupRequest struct {
 
 func (x *LeaveGroupRequest) Reset() {
 	*x = LeaveGroupRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[94]
+	mi := &file_broker_api_api_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10072,7 +10397,7 @@ func (x *LeaveGroupRequest) String() string {
 func (*LeaveGroupRequest) ProtoMessage() {}
 
 func (x *LeaveGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[94]
+	mi := &file_broker_api_api_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10085,7 +10410,7 @@ func (x *LeaveGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaveGroupRequest.ProtoReflect.Descriptor instead.
 func (*LeaveGroupRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{94}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *LeaveGroupRequest) GetShard() *TopicRef {
@@ -10117,7 +10442,7 @@ type LeaveGroupResponse struct {
 
 func (x *LeaveGroupResponse) Reset() {
 	*x = LeaveGroupResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[95]
+	mi := &file_broker_api_api_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10129,7 +10454,7 @@ func (x *LeaveGroupResponse) String() string {
 func (*LeaveGroupResponse) ProtoMessage() {}
 
 func (x *LeaveGroupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[95]
+	mi := &file_broker_api_api_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10142,7 +10467,7 @@ func (x *LeaveGroupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaveGroupResponse.ProtoReflect.Descriptor instead.
 func (*LeaveGroupResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{95}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{100}
 }
 
 // GroupOffset is how far a group has come in a partition.
@@ -10164,7 +10489,7 @@ type GroupOffset struct {
 
 func (x *GroupOffset) Reset() {
 	*x = GroupOffset{}
-	mi := &file_broker_api_api_proto_msgTypes[96]
+	mi := &file_broker_api_api_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10176,7 +10501,7 @@ func (x *GroupOffset) String() string {
 func (*GroupOffset) ProtoMessage() {}
 
 func (x *GroupOffset) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[96]
+	mi := &file_broker_api_api_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10189,7 +10514,7 @@ func (x *GroupOffset) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupOffset.ProtoReflect.Descriptor instead.
 func (*GroupOffset) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{96}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *GroupOffset) GetPartition() *GroupPartition {
@@ -10263,7 +10588,7 @@ type CommitOffsetsRequest struct {
 
 func (x *CommitOffsetsRequest) Reset() {
 	*x = CommitOffsetsRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[97]
+	mi := &file_broker_api_api_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10275,7 +10600,7 @@ func (x *CommitOffsetsRequest) String() string {
 func (*CommitOffsetsRequest) ProtoMessage() {}
 
 func (x *CommitOffsetsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[97]
+	mi := &file_broker_api_api_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10288,7 +10613,7 @@ func (x *CommitOffsetsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitOffsetsRequest.ProtoReflect.Descriptor instead.
 func (*CommitOffsetsRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{97}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *CommitOffsetsRequest) GetShard() *TopicRef {
@@ -10362,7 +10687,7 @@ type CommitOffsetsResponse struct {
 
 func (x *CommitOffsetsResponse) Reset() {
 	*x = CommitOffsetsResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[98]
+	mi := &file_broker_api_api_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10374,7 +10699,7 @@ func (x *CommitOffsetsResponse) String() string {
 func (*CommitOffsetsResponse) ProtoMessage() {}
 
 func (x *CommitOffsetsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[98]
+	mi := &file_broker_api_api_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10387,7 +10712,7 @@ func (x *CommitOffsetsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitOffsetsResponse.ProtoReflect.Descriptor instead.
 func (*CommitOffsetsResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{98}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{103}
 }
 
 type FetchOffsetsRequest struct {
@@ -10409,7 +10734,7 @@ type FetchOffsetsRequest struct {
 
 func (x *FetchOffsetsRequest) Reset() {
 	*x = FetchOffsetsRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[99]
+	mi := &file_broker_api_api_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10421,7 +10746,7 @@ func (x *FetchOffsetsRequest) String() string {
 func (*FetchOffsetsRequest) ProtoMessage() {}
 
 func (x *FetchOffsetsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[99]
+	mi := &file_broker_api_api_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10434,7 +10759,7 @@ func (x *FetchOffsetsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FetchOffsetsRequest.ProtoReflect.Descriptor instead.
 func (*FetchOffsetsRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{99}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *FetchOffsetsRequest) GetShard() *TopicRef {
@@ -10490,7 +10815,7 @@ type FetchOffsetsResponse struct {
 
 func (x *FetchOffsetsResponse) Reset() {
 	*x = FetchOffsetsResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[100]
+	mi := &file_broker_api_api_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10502,7 +10827,7 @@ func (x *FetchOffsetsResponse) String() string {
 func (*FetchOffsetsResponse) ProtoMessage() {}
 
 func (x *FetchOffsetsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[100]
+	mi := &file_broker_api_api_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10515,7 +10840,7 @@ func (x *FetchOffsetsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FetchOffsetsResponse.ProtoReflect.Descriptor instead.
 func (*FetchOffsetsResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{100}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *FetchOffsetsResponse) GetOffsets() []*GroupOffset {
@@ -10547,7 +10872,7 @@ type ResetOffsetsRequest struct {
 
 func (x *ResetOffsetsRequest) Reset() {
 	*x = ResetOffsetsRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[101]
+	mi := &file_broker_api_api_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10559,7 +10884,7 @@ func (x *ResetOffsetsRequest) String() string {
 func (*ResetOffsetsRequest) ProtoMessage() {}
 
 func (x *ResetOffsetsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[101]
+	mi := &file_broker_api_api_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10572,7 +10897,7 @@ func (x *ResetOffsetsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetOffsetsRequest.ProtoReflect.Descriptor instead.
 func (*ResetOffsetsRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{101}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *ResetOffsetsRequest) GetShard() *TopicRef {
@@ -10611,7 +10936,7 @@ type ResetOffsetsResponse struct {
 
 func (x *ResetOffsetsResponse) Reset() {
 	*x = ResetOffsetsResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[102]
+	mi := &file_broker_api_api_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10623,7 +10948,7 @@ func (x *ResetOffsetsResponse) String() string {
 func (*ResetOffsetsResponse) ProtoMessage() {}
 
 func (x *ResetOffsetsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[102]
+	mi := &file_broker_api_api_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10636,7 +10961,7 @@ func (x *ResetOffsetsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetOffsetsResponse.ProtoReflect.Descriptor instead.
 func (*ResetOffsetsResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{102}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{107}
 }
 
 type DeleteGroupRequest struct {
@@ -10649,7 +10974,7 @@ type DeleteGroupRequest struct {
 
 func (x *DeleteGroupRequest) Reset() {
 	*x = DeleteGroupRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[103]
+	mi := &file_broker_api_api_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10661,7 +10986,7 @@ func (x *DeleteGroupRequest) String() string {
 func (*DeleteGroupRequest) ProtoMessage() {}
 
 func (x *DeleteGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[103]
+	mi := &file_broker_api_api_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10674,7 +10999,7 @@ func (x *DeleteGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteGroupRequest.ProtoReflect.Descriptor instead.
 func (*DeleteGroupRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{103}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *DeleteGroupRequest) GetShard() *TopicRef {
@@ -10699,7 +11024,7 @@ type DeleteGroupResponse struct {
 
 func (x *DeleteGroupResponse) Reset() {
 	*x = DeleteGroupResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[104]
+	mi := &file_broker_api_api_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10711,7 +11036,7 @@ func (x *DeleteGroupResponse) String() string {
 func (*DeleteGroupResponse) ProtoMessage() {}
 
 func (x *DeleteGroupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[104]
+	mi := &file_broker_api_api_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10724,7 +11049,7 @@ func (x *DeleteGroupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteGroupResponse.ProtoReflect.Descriptor instead.
 func (*DeleteGroupResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{104}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{109}
 }
 
 type DescribeGroupRequest struct {
@@ -10738,7 +11063,7 @@ type DescribeGroupRequest struct {
 
 func (x *DescribeGroupRequest) Reset() {
 	*x = DescribeGroupRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[105]
+	mi := &file_broker_api_api_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10750,7 +11075,7 @@ func (x *DescribeGroupRequest) String() string {
 func (*DescribeGroupRequest) ProtoMessage() {}
 
 func (x *DescribeGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[105]
+	mi := &file_broker_api_api_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10763,7 +11088,7 @@ func (x *DescribeGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeGroupRequest.ProtoReflect.Descriptor instead.
 func (*DescribeGroupRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{105}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *DescribeGroupRequest) GetShard() *TopicRef {
@@ -10800,7 +11125,7 @@ type DescribeGroupResponse struct {
 
 func (x *DescribeGroupResponse) Reset() {
 	*x = DescribeGroupResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[106]
+	mi := &file_broker_api_api_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10812,7 +11137,7 @@ func (x *DescribeGroupResponse) String() string {
 func (*DescribeGroupResponse) ProtoMessage() {}
 
 func (x *DescribeGroupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[106]
+	mi := &file_broker_api_api_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10825,7 +11150,7 @@ func (x *DescribeGroupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeGroupResponse.ProtoReflect.Descriptor instead.
 func (*DescribeGroupResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{106}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *DescribeGroupResponse) GetGeneration() uint64 {
@@ -10883,7 +11208,7 @@ type GroupMember struct {
 
 func (x *GroupMember) Reset() {
 	*x = GroupMember{}
-	mi := &file_broker_api_api_proto_msgTypes[107]
+	mi := &file_broker_api_api_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10895,7 +11220,7 @@ func (x *GroupMember) String() string {
 func (*GroupMember) ProtoMessage() {}
 
 func (x *GroupMember) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[107]
+	mi := &file_broker_api_api_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10908,7 +11233,7 @@ func (x *GroupMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupMember.ProtoReflect.Descriptor instead.
 func (*GroupMember) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{107}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *GroupMember) GetMember() uint64 {
@@ -10985,7 +11310,7 @@ type ListGroupsRequest struct {
 
 func (x *ListGroupsRequest) Reset() {
 	*x = ListGroupsRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[108]
+	mi := &file_broker_api_api_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10997,7 +11322,7 @@ func (x *ListGroupsRequest) String() string {
 func (*ListGroupsRequest) ProtoMessage() {}
 
 func (x *ListGroupsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[108]
+	mi := &file_broker_api_api_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11010,7 +11335,7 @@ func (x *ListGroupsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListGroupsRequest.ProtoReflect.Descriptor instead.
 func (*ListGroupsRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{108}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *ListGroupsRequest) GetShard() *TopicRef {
@@ -11036,7 +11361,7 @@ type ListGroupsResponse struct {
 
 func (x *ListGroupsResponse) Reset() {
 	*x = ListGroupsResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[109]
+	mi := &file_broker_api_api_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11048,7 +11373,7 @@ func (x *ListGroupsResponse) String() string {
 func (*ListGroupsResponse) ProtoMessage() {}
 
 func (x *ListGroupsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[109]
+	mi := &file_broker_api_api_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11061,7 +11386,7 @@ func (x *ListGroupsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListGroupsResponse.ProtoReflect.Descriptor instead.
 func (*ListGroupsResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{109}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *ListGroupsResponse) GetGroups() []*GroupSummary {
@@ -11083,7 +11408,7 @@ type GroupSummary struct {
 
 func (x *GroupSummary) Reset() {
 	*x = GroupSummary{}
-	mi := &file_broker_api_api_proto_msgTypes[110]
+	mi := &file_broker_api_api_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11095,7 +11420,7 @@ func (x *GroupSummary) String() string {
 func (*GroupSummary) ProtoMessage() {}
 
 func (x *GroupSummary) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[110]
+	mi := &file_broker_api_api_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11108,7 +11433,7 @@ func (x *GroupSummary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupSummary.ProtoReflect.Descriptor instead.
 func (*GroupSummary) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{110}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *GroupSummary) GetGroup() string {
@@ -11159,7 +11484,7 @@ type GroupMode struct {
 
 func (x *GroupMode) Reset() {
 	*x = GroupMode{}
-	mi := &file_broker_api_api_proto_msgTypes[111]
+	mi := &file_broker_api_api_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11171,7 +11496,7 @@ func (x *GroupMode) String() string {
 func (*GroupMode) ProtoMessage() {}
 
 func (x *GroupMode) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[111]
+	mi := &file_broker_api_api_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11184,7 +11509,7 @@ func (x *GroupMode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupMode.ProtoReflect.Descriptor instead.
 func (*GroupMode) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{111}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *GroupMode) GetClassic() bool {
@@ -11236,7 +11561,7 @@ type KafkaMember struct {
 
 func (x *KafkaMember) Reset() {
 	*x = KafkaMember{}
-	mi := &file_broker_api_api_proto_msgTypes[112]
+	mi := &file_broker_api_api_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11248,7 +11573,7 @@ func (x *KafkaMember) String() string {
 func (*KafkaMember) ProtoMessage() {}
 
 func (x *KafkaMember) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[112]
+	mi := &file_broker_api_api_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11261,7 +11586,7 @@ func (x *KafkaMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KafkaMember.ProtoReflect.Descriptor instead.
 func (*KafkaMember) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{112}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *KafkaMember) GetId() string {
@@ -11297,7 +11622,7 @@ type KafkaClient struct {
 
 func (x *KafkaClient) Reset() {
 	*x = KafkaClient{}
-	mi := &file_broker_api_api_proto_msgTypes[113]
+	mi := &file_broker_api_api_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11309,7 +11634,7 @@ func (x *KafkaClient) String() string {
 func (*KafkaClient) ProtoMessage() {}
 
 func (x *KafkaClient) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[113]
+	mi := &file_broker_api_api_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11322,7 +11647,7 @@ func (x *KafkaClient) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KafkaClient.ProtoReflect.Descriptor instead.
 func (*KafkaClient) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{113}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *KafkaClient) GetId() string {
@@ -11362,7 +11687,7 @@ type KafkaMemberInfo struct {
 
 func (x *KafkaMemberInfo) Reset() {
 	*x = KafkaMemberInfo{}
-	mi := &file_broker_api_api_proto_msgTypes[114]
+	mi := &file_broker_api_api_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11374,7 +11699,7 @@ func (x *KafkaMemberInfo) String() string {
 func (*KafkaMemberInfo) ProtoMessage() {}
 
 func (x *KafkaMemberInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[114]
+	mi := &file_broker_api_api_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11387,7 +11712,7 @@ func (x *KafkaMemberInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KafkaMemberInfo.ProtoReflect.Descriptor instead.
 func (*KafkaMemberInfo) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{114}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *KafkaMemberInfo) GetMember() *KafkaMember {
@@ -11443,7 +11768,7 @@ type NamedBytes struct {
 
 func (x *NamedBytes) Reset() {
 	*x = NamedBytes{}
-	mi := &file_broker_api_api_proto_msgTypes[115]
+	mi := &file_broker_api_api_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11455,7 +11780,7 @@ func (x *NamedBytes) String() string {
 func (*NamedBytes) ProtoMessage() {}
 
 func (x *NamedBytes) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[115]
+	mi := &file_broker_api_api_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11468,7 +11793,7 @@ func (x *NamedBytes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NamedBytes.ProtoReflect.Descriptor instead.
 func (*NamedBytes) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{115}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *NamedBytes) GetName() string {
@@ -11504,7 +11829,7 @@ type ClassicJoinRequest struct {
 
 func (x *ClassicJoinRequest) Reset() {
 	*x = ClassicJoinRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[116]
+	mi := &file_broker_api_api_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11516,7 +11841,7 @@ func (x *ClassicJoinRequest) String() string {
 func (*ClassicJoinRequest) ProtoMessage() {}
 
 func (x *ClassicJoinRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[116]
+	mi := &file_broker_api_api_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11529,7 +11854,7 @@ func (x *ClassicJoinRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClassicJoinRequest.ProtoReflect.Descriptor instead.
 func (*ClassicJoinRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{116}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *ClassicJoinRequest) GetShard() *TopicRef {
@@ -11611,7 +11936,7 @@ type ClassicJoinResponse struct {
 
 func (x *ClassicJoinResponse) Reset() {
 	*x = ClassicJoinResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[117]
+	mi := &file_broker_api_api_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11623,7 +11948,7 @@ func (x *ClassicJoinResponse) String() string {
 func (*ClassicJoinResponse) ProtoMessage() {}
 
 func (x *ClassicJoinResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[117]
+	mi := &file_broker_api_api_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11636,7 +11961,7 @@ func (x *ClassicJoinResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClassicJoinResponse.ProtoReflect.Descriptor instead.
 func (*ClassicJoinResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{117}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *ClassicJoinResponse) GetGeneration() int32 {
@@ -11690,7 +12015,7 @@ type ClassicSyncRequest struct {
 
 func (x *ClassicSyncRequest) Reset() {
 	*x = ClassicSyncRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[118]
+	mi := &file_broker_api_api_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11702,7 +12027,7 @@ func (x *ClassicSyncRequest) String() string {
 func (*ClassicSyncRequest) ProtoMessage() {}
 
 func (x *ClassicSyncRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[118]
+	mi := &file_broker_api_api_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11715,7 +12040,7 @@ func (x *ClassicSyncRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClassicSyncRequest.ProtoReflect.Descriptor instead.
 func (*ClassicSyncRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{118}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{123}
 }
 
 func (x *ClassicSyncRequest) GetShard() *TopicRef {
@@ -11771,7 +12096,7 @@ type ClassicSyncResponse struct {
 
 func (x *ClassicSyncResponse) Reset() {
 	*x = ClassicSyncResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[119]
+	mi := &file_broker_api_api_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11783,7 +12108,7 @@ func (x *ClassicSyncResponse) String() string {
 func (*ClassicSyncResponse) ProtoMessage() {}
 
 func (x *ClassicSyncResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[119]
+	mi := &file_broker_api_api_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11796,7 +12121,7 @@ func (x *ClassicSyncResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClassicSyncResponse.ProtoReflect.Descriptor instead.
 func (*ClassicSyncResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{119}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *ClassicSyncResponse) GetProtocolType() string {
@@ -11832,7 +12157,7 @@ type ClassicBeatRequest struct {
 
 func (x *ClassicBeatRequest) Reset() {
 	*x = ClassicBeatRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[120]
+	mi := &file_broker_api_api_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11844,7 +12169,7 @@ func (x *ClassicBeatRequest) String() string {
 func (*ClassicBeatRequest) ProtoMessage() {}
 
 func (x *ClassicBeatRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[120]
+	mi := &file_broker_api_api_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11857,7 +12182,7 @@ func (x *ClassicBeatRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClassicBeatRequest.ProtoReflect.Descriptor instead.
 func (*ClassicBeatRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{120}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{125}
 }
 
 func (x *ClassicBeatRequest) GetShard() *TopicRef {
@@ -11889,7 +12214,7 @@ type ClassicBeatResponse struct {
 
 func (x *ClassicBeatResponse) Reset() {
 	*x = ClassicBeatResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[121]
+	mi := &file_broker_api_api_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11901,7 +12226,7 @@ func (x *ClassicBeatResponse) String() string {
 func (*ClassicBeatResponse) ProtoMessage() {}
 
 func (x *ClassicBeatResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[121]
+	mi := &file_broker_api_api_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11914,7 +12239,7 @@ func (x *ClassicBeatResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClassicBeatResponse.ProtoReflect.Descriptor instead.
 func (*ClassicBeatResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{121}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{126}
 }
 
 // ConsumerBeatRequest is Kafka's ConsumerGroupHeartbeat (KIP-848). What is not set is unchanged.
@@ -11940,7 +12265,7 @@ type ConsumerBeatRequest struct {
 
 func (x *ConsumerBeatRequest) Reset() {
 	*x = ConsumerBeatRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[122]
+	mi := &file_broker_api_api_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11952,7 +12277,7 @@ func (x *ConsumerBeatRequest) String() string {
 func (*ConsumerBeatRequest) ProtoMessage() {}
 
 func (x *ConsumerBeatRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[122]
+	mi := &file_broker_api_api_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11965,7 +12290,7 @@ func (x *ConsumerBeatRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConsumerBeatRequest.ProtoReflect.Descriptor instead.
 func (*ConsumerBeatRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{122}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{127}
 }
 
 func (x *ConsumerBeatRequest) GetShard() *TopicRef {
@@ -12046,14 +12371,16 @@ type ConsumerBeatResponse struct {
 	// It has other partitions to give up.
 	Revoking bool `protobuf:"varint,3,opt,name=revoking,proto3" json:"revoking,omitempty"`
 	// The member's pattern, if the sender should match it again and send the result.
-	Rematch       string `protobuf:"bytes,4,opt,name=rematch,proto3" json:"rematch,omitempty"`
+	Rematch string `protobuf:"bytes,4,opt,name=rematch,proto3" json:"rematch,omitempty"`
+	// The time until the next heartbeat.
+	HeartbeatMs   int32 `protobuf:"varint,760,opt,name=heartbeat_ms,json=heartbeatMs,proto3" json:"heartbeat_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ConsumerBeatResponse) Reset() {
 	*x = ConsumerBeatResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[123]
+	mi := &file_broker_api_api_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12065,7 +12392,7 @@ func (x *ConsumerBeatResponse) String() string {
 func (*ConsumerBeatResponse) ProtoMessage() {}
 
 func (x *ConsumerBeatResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[123]
+	mi := &file_broker_api_api_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12078,7 +12405,7 @@ func (x *ConsumerBeatResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConsumerBeatResponse.ProtoReflect.Descriptor instead.
 func (*ConsumerBeatResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{123}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *ConsumerBeatResponse) GetEpoch() int32 {
@@ -12109,6 +12436,13 @@ func (x *ConsumerBeatResponse) GetRematch() string {
 	return ""
 }
 
+func (x *ConsumerBeatResponse) GetHeartbeatMs() int32 {
+	if x != nil {
+		return x.HeartbeatMs
+	}
+	return 0
+}
+
 // RemoveMembersRequest is Kafka's LeaveGroup. An instance name is enough to name a member.
 type RemoveMembersRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -12121,7 +12455,7 @@ type RemoveMembersRequest struct {
 
 func (x *RemoveMembersRequest) Reset() {
 	*x = RemoveMembersRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[124]
+	mi := &file_broker_api_api_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12133,7 +12467,7 @@ func (x *RemoveMembersRequest) String() string {
 func (*RemoveMembersRequest) ProtoMessage() {}
 
 func (x *RemoveMembersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[124]
+	mi := &file_broker_api_api_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12146,7 +12480,7 @@ func (x *RemoveMembersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveMembersRequest.ProtoReflect.Descriptor instead.
 func (*RemoveMembersRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{124}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{129}
 }
 
 func (x *RemoveMembersRequest) GetShard() *TopicRef {
@@ -12180,7 +12514,7 @@ type RemoveMembersResponse struct {
 
 func (x *RemoveMembersResponse) Reset() {
 	*x = RemoveMembersResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[125]
+	mi := &file_broker_api_api_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12192,7 +12526,7 @@ func (x *RemoveMembersResponse) String() string {
 func (*RemoveMembersResponse) ProtoMessage() {}
 
 func (x *RemoveMembersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[125]
+	mi := &file_broker_api_api_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12205,7 +12539,7 @@ func (x *RemoveMembersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveMembersResponse.ProtoReflect.Descriptor instead.
 func (*RemoveMembersResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{125}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{130}
 }
 
 func (x *RemoveMembersResponse) GetCodes() []Code {
@@ -12231,7 +12565,7 @@ type DeleteOffsetsRequest struct {
 
 func (x *DeleteOffsetsRequest) Reset() {
 	*x = DeleteOffsetsRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[126]
+	mi := &file_broker_api_api_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12243,7 +12577,7 @@ func (x *DeleteOffsetsRequest) String() string {
 func (*DeleteOffsetsRequest) ProtoMessage() {}
 
 func (x *DeleteOffsetsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[126]
+	mi := &file_broker_api_api_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12256,7 +12590,7 @@ func (x *DeleteOffsetsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteOffsetsRequest.ProtoReflect.Descriptor instead.
 func (*DeleteOffsetsRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{126}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{131}
 }
 
 func (x *DeleteOffsetsRequest) GetShard() *TopicRef {
@@ -12299,7 +12633,7 @@ type DeleteOffsetsResponse struct {
 
 func (x *DeleteOffsetsResponse) Reset() {
 	*x = DeleteOffsetsResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[127]
+	mi := &file_broker_api_api_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12311,7 +12645,7 @@ func (x *DeleteOffsetsResponse) String() string {
 func (*DeleteOffsetsResponse) ProtoMessage() {}
 
 func (x *DeleteOffsetsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[127]
+	mi := &file_broker_api_api_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12324,7 +12658,7 @@ func (x *DeleteOffsetsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteOffsetsResponse.ProtoReflect.Descriptor instead.
 func (*DeleteOffsetsResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{127}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{132}
 }
 
 func (x *DeleteOffsetsResponse) GetSubscribed() []uint64 {
@@ -12357,7 +12691,7 @@ type Transactor struct {
 
 func (x *Transactor) Reset() {
 	*x = Transactor{}
-	mi := &file_broker_api_api_proto_msgTypes[128]
+	mi := &file_broker_api_api_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12369,7 +12703,7 @@ func (x *Transactor) String() string {
 func (*Transactor) ProtoMessage() {}
 
 func (x *Transactor) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[128]
+	mi := &file_broker_api_api_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12382,7 +12716,7 @@ func (x *Transactor) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Transactor.ProtoReflect.Descriptor instead.
 func (*Transactor) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{128}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{133}
 }
 
 func (x *Transactor) GetTransactionalId() string {
@@ -12431,7 +12765,7 @@ type InitTransactorRequest struct {
 
 func (x *InitTransactorRequest) Reset() {
 	*x = InitTransactorRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[129]
+	mi := &file_broker_api_api_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12443,7 +12777,7 @@ func (x *InitTransactorRequest) String() string {
 func (*InitTransactorRequest) ProtoMessage() {}
 
 func (x *InitTransactorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[129]
+	mi := &file_broker_api_api_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12456,7 +12790,7 @@ func (x *InitTransactorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InitTransactorRequest.ProtoReflect.Descriptor instead.
 func (*InitTransactorRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{129}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{134}
 }
 
 func (x *InitTransactorRequest) GetShard() *TopicRef {
@@ -12497,7 +12831,7 @@ type InitTransactorResponse struct {
 
 func (x *InitTransactorResponse) Reset() {
 	*x = InitTransactorResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[130]
+	mi := &file_broker_api_api_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12509,7 +12843,7 @@ func (x *InitTransactorResponse) String() string {
 func (*InitTransactorResponse) ProtoMessage() {}
 
 func (x *InitTransactorResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[130]
+	mi := &file_broker_api_api_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12522,7 +12856,7 @@ func (x *InitTransactorResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InitTransactorResponse.ProtoReflect.Descriptor instead.
 func (*InitTransactorResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{130}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{135}
 }
 
 func (x *InitTransactorResponse) GetProducerId() int64 {
@@ -12554,7 +12888,7 @@ type AddToTransactionRequest struct {
 
 func (x *AddToTransactionRequest) Reset() {
 	*x = AddToTransactionRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[131]
+	mi := &file_broker_api_api_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12566,7 +12900,7 @@ func (x *AddToTransactionRequest) String() string {
 func (*AddToTransactionRequest) ProtoMessage() {}
 
 func (x *AddToTransactionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[131]
+	mi := &file_broker_api_api_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12579,7 +12913,7 @@ func (x *AddToTransactionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddToTransactionRequest.ProtoReflect.Descriptor instead.
 func (*AddToTransactionRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{131}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{136}
 }
 
 func (x *AddToTransactionRequest) GetShard() *TopicRef {
@@ -12618,7 +12952,7 @@ type AddToTransactionResponse struct {
 
 func (x *AddToTransactionResponse) Reset() {
 	*x = AddToTransactionResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[132]
+	mi := &file_broker_api_api_proto_msgTypes[137]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12630,7 +12964,7 @@ func (x *AddToTransactionResponse) String() string {
 func (*AddToTransactionResponse) ProtoMessage() {}
 
 func (x *AddToTransactionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[132]
+	mi := &file_broker_api_api_proto_msgTypes[137]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12643,7 +12977,7 @@ func (x *AddToTransactionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddToTransactionResponse.ProtoReflect.Descriptor instead.
 func (*AddToTransactionResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{132}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{137}
 }
 
 // EndTransactionRequest commits or aborts. It is answered when every participant has applied its
@@ -12659,7 +12993,7 @@ type EndTransactionRequest struct {
 
 func (x *EndTransactionRequest) Reset() {
 	*x = EndTransactionRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[133]
+	mi := &file_broker_api_api_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12671,7 +13005,7 @@ func (x *EndTransactionRequest) String() string {
 func (*EndTransactionRequest) ProtoMessage() {}
 
 func (x *EndTransactionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[133]
+	mi := &file_broker_api_api_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12684,7 +13018,7 @@ func (x *EndTransactionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndTransactionRequest.ProtoReflect.Descriptor instead.
 func (*EndTransactionRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{133}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{138}
 }
 
 func (x *EndTransactionRequest) GetShard() *TopicRef {
@@ -12719,7 +13053,7 @@ type EndTransactionResponse struct {
 
 func (x *EndTransactionResponse) Reset() {
 	*x = EndTransactionResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[134]
+	mi := &file_broker_api_api_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12731,7 +13065,7 @@ func (x *EndTransactionResponse) String() string {
 func (*EndTransactionResponse) ProtoMessage() {}
 
 func (x *EndTransactionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[134]
+	mi := &file_broker_api_api_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12744,7 +13078,7 @@ func (x *EndTransactionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndTransactionResponse.ProtoReflect.Descriptor instead.
 func (*EndTransactionResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{134}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{139}
 }
 
 func (x *EndTransactionResponse) GetProducerId() int64 {
@@ -12774,7 +13108,7 @@ type EnlistRequest struct {
 
 func (x *EnlistRequest) Reset() {
 	*x = EnlistRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[135]
+	mi := &file_broker_api_api_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12786,7 +13120,7 @@ func (x *EnlistRequest) String() string {
 func (*EnlistRequest) ProtoMessage() {}
 
 func (x *EnlistRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[135]
+	mi := &file_broker_api_api_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12799,7 +13133,7 @@ func (x *EnlistRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EnlistRequest.ProtoReflect.Descriptor instead.
 func (*EnlistRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{135}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{140}
 }
 
 func (x *EnlistRequest) GetTransactor() *Transactor {
@@ -12826,7 +13160,7 @@ type EnlistResponse struct {
 
 func (x *EnlistResponse) Reset() {
 	*x = EnlistResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[136]
+	mi := &file_broker_api_api_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12838,7 +13172,7 @@ func (x *EnlistResponse) String() string {
 func (*EnlistResponse) ProtoMessage() {}
 
 func (x *EnlistResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[136]
+	mi := &file_broker_api_api_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12851,7 +13185,7 @@ func (x *EnlistResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EnlistResponse.ProtoReflect.Descriptor instead.
 func (*EnlistResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{136}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{141}
 }
 
 func (x *EnlistResponse) GetNumber() uint64 {
@@ -12878,7 +13212,7 @@ type WriteMarkerRequest struct {
 
 func (x *WriteMarkerRequest) Reset() {
 	*x = WriteMarkerRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[137]
+	mi := &file_broker_api_api_proto_msgTypes[142]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12890,7 +13224,7 @@ func (x *WriteMarkerRequest) String() string {
 func (*WriteMarkerRequest) ProtoMessage() {}
 
 func (x *WriteMarkerRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[137]
+	mi := &file_broker_api_api_proto_msgTypes[142]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12903,7 +13237,7 @@ func (x *WriteMarkerRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WriteMarkerRequest.ProtoReflect.Descriptor instead.
 func (*WriteMarkerRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{137}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{142}
 }
 
 func (x *WriteMarkerRequest) GetGroup() uint64 {
@@ -12956,7 +13290,7 @@ type WriteMarkerResponse struct {
 
 func (x *WriteMarkerResponse) Reset() {
 	*x = WriteMarkerResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[138]
+	mi := &file_broker_api_api_proto_msgTypes[143]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12968,7 +13302,7 @@ func (x *WriteMarkerResponse) String() string {
 func (*WriteMarkerResponse) ProtoMessage() {}
 
 func (x *WriteMarkerResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[138]
+	mi := &file_broker_api_api_proto_msgTypes[143]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12981,7 +13315,7 @@ func (x *WriteMarkerResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WriteMarkerResponse.ProtoReflect.Descriptor instead.
 func (*WriteMarkerResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{138}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{143}
 }
 
 // TransactionInfo describes a transactional id and its latest transaction.
@@ -13005,7 +13339,7 @@ type TransactionInfo struct {
 
 func (x *TransactionInfo) Reset() {
 	*x = TransactionInfo{}
-	mi := &file_broker_api_api_proto_msgTypes[139]
+	mi := &file_broker_api_api_proto_msgTypes[144]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13017,7 +13351,7 @@ func (x *TransactionInfo) String() string {
 func (*TransactionInfo) ProtoMessage() {}
 
 func (x *TransactionInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[139]
+	mi := &file_broker_api_api_proto_msgTypes[144]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13030,7 +13364,7 @@ func (x *TransactionInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransactionInfo.ProtoReflect.Descriptor instead.
 func (*TransactionInfo) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{139}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{144}
 }
 
 func (x *TransactionInfo) GetTransactionalId() string {
@@ -13113,7 +13447,7 @@ type PauseCommitsRequest struct {
 
 func (x *PauseCommitsRequest) Reset() {
 	*x = PauseCommitsRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[140]
+	mi := &file_broker_api_api_proto_msgTypes[145]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13125,7 +13459,7 @@ func (x *PauseCommitsRequest) String() string {
 func (*PauseCommitsRequest) ProtoMessage() {}
 
 func (x *PauseCommitsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[140]
+	mi := &file_broker_api_api_proto_msgTypes[145]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13138,7 +13472,7 @@ func (x *PauseCommitsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PauseCommitsRequest.ProtoReflect.Descriptor instead.
 func (*PauseCommitsRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{140}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{145}
 }
 
 func (x *PauseCommitsRequest) GetShard() *TopicRef {
@@ -13178,7 +13512,7 @@ type PauseCommitsResponse struct {
 
 func (x *PauseCommitsResponse) Reset() {
 	*x = PauseCommitsResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[141]
+	mi := &file_broker_api_api_proto_msgTypes[146]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13190,7 +13524,7 @@ func (x *PauseCommitsResponse) String() string {
 func (*PauseCommitsResponse) ProtoMessage() {}
 
 func (x *PauseCommitsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[141]
+	mi := &file_broker_api_api_proto_msgTypes[146]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13203,7 +13537,7 @@ func (x *PauseCommitsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PauseCommitsResponse.ProtoReflect.Descriptor instead.
 func (*PauseCommitsResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{141}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{146}
 }
 
 func (x *PauseCommitsResponse) GetPause() *CommitPause {
@@ -13224,7 +13558,7 @@ type CommitPause struct {
 
 func (x *CommitPause) Reset() {
 	*x = CommitPause{}
-	mi := &file_broker_api_api_proto_msgTypes[142]
+	mi := &file_broker_api_api_proto_msgTypes[147]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13236,7 +13570,7 @@ func (x *CommitPause) String() string {
 func (*CommitPause) ProtoMessage() {}
 
 func (x *CommitPause) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[142]
+	mi := &file_broker_api_api_proto_msgTypes[147]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13249,7 +13583,7 @@ func (x *CommitPause) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitPause.ProtoReflect.Descriptor instead.
 func (*CommitPause) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{142}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{147}
 }
 
 func (x *CommitPause) GetTerm() uint64 {
@@ -13277,7 +13611,7 @@ type ListTransactionsRequest struct {
 
 func (x *ListTransactionsRequest) Reset() {
 	*x = ListTransactionsRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[143]
+	mi := &file_broker_api_api_proto_msgTypes[148]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13289,7 +13623,7 @@ func (x *ListTransactionsRequest) String() string {
 func (*ListTransactionsRequest) ProtoMessage() {}
 
 func (x *ListTransactionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[143]
+	mi := &file_broker_api_api_proto_msgTypes[148]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13302,7 +13636,7 @@ func (x *ListTransactionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTransactionsRequest.ProtoReflect.Descriptor instead.
 func (*ListTransactionsRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{143}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{148}
 }
 
 func (x *ListTransactionsRequest) GetShard() *TopicRef {
@@ -13328,7 +13662,7 @@ type ListTransactionsResponse struct {
 
 func (x *ListTransactionsResponse) Reset() {
 	*x = ListTransactionsResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[144]
+	mi := &file_broker_api_api_proto_msgTypes[149]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13340,7 +13674,7 @@ func (x *ListTransactionsResponse) String() string {
 func (*ListTransactionsResponse) ProtoMessage() {}
 
 func (x *ListTransactionsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[144]
+	mi := &file_broker_api_api_proto_msgTypes[149]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13353,7 +13687,7 @@ func (x *ListTransactionsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTransactionsResponse.ProtoReflect.Descriptor instead.
 func (*ListTransactionsResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{144}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{149}
 }
 
 func (x *ListTransactionsResponse) GetTransactions() []*TransactionInfo {
@@ -13373,7 +13707,7 @@ type DescribeTransactionRequest struct {
 
 func (x *DescribeTransactionRequest) Reset() {
 	*x = DescribeTransactionRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[145]
+	mi := &file_broker_api_api_proto_msgTypes[150]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13385,7 +13719,7 @@ func (x *DescribeTransactionRequest) String() string {
 func (*DescribeTransactionRequest) ProtoMessage() {}
 
 func (x *DescribeTransactionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[145]
+	mi := &file_broker_api_api_proto_msgTypes[150]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13398,7 +13732,7 @@ func (x *DescribeTransactionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeTransactionRequest.ProtoReflect.Descriptor instead.
 func (*DescribeTransactionRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{145}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{150}
 }
 
 func (x *DescribeTransactionRequest) GetShard() *TopicRef {
@@ -13424,7 +13758,7 @@ type DescribeTransactionResponse struct {
 
 func (x *DescribeTransactionResponse) Reset() {
 	*x = DescribeTransactionResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[146]
+	mi := &file_broker_api_api_proto_msgTypes[151]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13436,7 +13770,7 @@ func (x *DescribeTransactionResponse) String() string {
 func (*DescribeTransactionResponse) ProtoMessage() {}
 
 func (x *DescribeTransactionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[146]
+	mi := &file_broker_api_api_proto_msgTypes[151]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13449,7 +13783,7 @@ func (x *DescribeTransactionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeTransactionResponse.ProtoReflect.Descriptor instead.
 func (*DescribeTransactionResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{146}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{151}
 }
 
 func (x *DescribeTransactionResponse) GetTransaction() *TransactionInfo {
@@ -13472,7 +13806,7 @@ type AbortTransactionRequest struct {
 
 func (x *AbortTransactionRequest) Reset() {
 	*x = AbortTransactionRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[147]
+	mi := &file_broker_api_api_proto_msgTypes[152]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13484,7 +13818,7 @@ func (x *AbortTransactionRequest) String() string {
 func (*AbortTransactionRequest) ProtoMessage() {}
 
 func (x *AbortTransactionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[147]
+	mi := &file_broker_api_api_proto_msgTypes[152]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13497,7 +13831,7 @@ func (x *AbortTransactionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AbortTransactionRequest.ProtoReflect.Descriptor instead.
 func (*AbortTransactionRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{147}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{152}
 }
 
 func (x *AbortTransactionRequest) GetShard() *TopicRef {
@@ -13529,7 +13863,7 @@ type AbortTransactionResponse struct {
 
 func (x *AbortTransactionResponse) Reset() {
 	*x = AbortTransactionResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[148]
+	mi := &file_broker_api_api_proto_msgTypes[153]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13541,7 +13875,7 @@ func (x *AbortTransactionResponse) String() string {
 func (*AbortTransactionResponse) ProtoMessage() {}
 
 func (x *AbortTransactionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[148]
+	mi := &file_broker_api_api_proto_msgTypes[153]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13554,7 +13888,7 @@ func (x *AbortTransactionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AbortTransactionResponse.ProtoReflect.Descriptor instead.
 func (*AbortTransactionResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{148}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{153}
 }
 
 // CopySegmentRequest asks a replica for a range of a segment file.
@@ -13571,7 +13905,7 @@ type CopySegmentRequest struct {
 
 func (x *CopySegmentRequest) Reset() {
 	*x = CopySegmentRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[149]
+	mi := &file_broker_api_api_proto_msgTypes[154]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13583,7 +13917,7 @@ func (x *CopySegmentRequest) String() string {
 func (*CopySegmentRequest) ProtoMessage() {}
 
 func (x *CopySegmentRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[149]
+	mi := &file_broker_api_api_proto_msgTypes[154]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13596,7 +13930,7 @@ func (x *CopySegmentRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CopySegmentRequest.ProtoReflect.Descriptor instead.
 func (*CopySegmentRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{149}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{154}
 }
 
 func (x *CopySegmentRequest) GetGroup() uint64 {
@@ -13641,7 +13975,7 @@ type CopySegmentResponse struct {
 
 func (x *CopySegmentResponse) Reset() {
 	*x = CopySegmentResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[150]
+	mi := &file_broker_api_api_proto_msgTypes[155]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13653,7 +13987,7 @@ func (x *CopySegmentResponse) String() string {
 func (*CopySegmentResponse) ProtoMessage() {}
 
 func (x *CopySegmentResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[150]
+	mi := &file_broker_api_api_proto_msgTypes[155]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13666,7 +14000,7 @@ func (x *CopySegmentResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CopySegmentResponse.ProtoReflect.Descriptor instead.
 func (*CopySegmentResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{150}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{155}
 }
 
 func (x *CopySegmentResponse) GetData() []byte {
@@ -13706,7 +14040,7 @@ type ScramCredential struct {
 
 func (x *ScramCredential) Reset() {
 	*x = ScramCredential{}
-	mi := &file_broker_api_api_proto_msgTypes[151]
+	mi := &file_broker_api_api_proto_msgTypes[156]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13718,7 +14052,7 @@ func (x *ScramCredential) String() string {
 func (*ScramCredential) ProtoMessage() {}
 
 func (x *ScramCredential) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[151]
+	mi := &file_broker_api_api_proto_msgTypes[156]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13731,7 +14065,7 @@ func (x *ScramCredential) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScramCredential.ProtoReflect.Descriptor instead.
 func (*ScramCredential) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{151}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{156}
 }
 
 func (x *ScramCredential) GetSalt() []byte {
@@ -13782,7 +14116,7 @@ type PutUserRequest struct {
 
 func (x *PutUserRequest) Reset() {
 	*x = PutUserRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[152]
+	mi := &file_broker_api_api_proto_msgTypes[157]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13794,7 +14128,7 @@ func (x *PutUserRequest) String() string {
 func (*PutUserRequest) ProtoMessage() {}
 
 func (x *PutUserRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[152]
+	mi := &file_broker_api_api_proto_msgTypes[157]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13807,7 +14141,7 @@ func (x *PutUserRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutUserRequest.ProtoReflect.Descriptor instead.
 func (*PutUserRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{152}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{157}
 }
 
 func (x *PutUserRequest) GetName() string {
@@ -13853,7 +14187,7 @@ type PutUserResponse struct {
 
 func (x *PutUserResponse) Reset() {
 	*x = PutUserResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[153]
+	mi := &file_broker_api_api_proto_msgTypes[158]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13865,7 +14199,7 @@ func (x *PutUserResponse) String() string {
 func (*PutUserResponse) ProtoMessage() {}
 
 func (x *PutUserResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[153]
+	mi := &file_broker_api_api_proto_msgTypes[158]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13878,7 +14212,7 @@ func (x *PutUserResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutUserResponse.ProtoReflect.Descriptor instead.
 func (*PutUserResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{153}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{158}
 }
 
 // AlterCredentialRequest sets or deletes one of a user's two credentials, as Kafka's tools do. The
@@ -13898,7 +14232,7 @@ type AlterCredentialRequest struct {
 
 func (x *AlterCredentialRequest) Reset() {
 	*x = AlterCredentialRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[154]
+	mi := &file_broker_api_api_proto_msgTypes[159]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13910,7 +14244,7 @@ func (x *AlterCredentialRequest) String() string {
 func (*AlterCredentialRequest) ProtoMessage() {}
 
 func (x *AlterCredentialRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[154]
+	mi := &file_broker_api_api_proto_msgTypes[159]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13923,7 +14257,7 @@ func (x *AlterCredentialRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterCredentialRequest.ProtoReflect.Descriptor instead.
 func (*AlterCredentialRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{154}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{159}
 }
 
 func (x *AlterCredentialRequest) GetName() string {
@@ -13962,7 +14296,7 @@ type AlterCredentialResponse struct {
 
 func (x *AlterCredentialResponse) Reset() {
 	*x = AlterCredentialResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[155]
+	mi := &file_broker_api_api_proto_msgTypes[160]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13974,7 +14308,7 @@ func (x *AlterCredentialResponse) String() string {
 func (*AlterCredentialResponse) ProtoMessage() {}
 
 func (x *AlterCredentialResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[155]
+	mi := &file_broker_api_api_proto_msgTypes[160]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13987,7 +14321,7 @@ func (x *AlterCredentialResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterCredentialResponse.ProtoReflect.Descriptor instead.
 func (*AlterCredentialResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{155}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{160}
 }
 
 // SaslRequest is one step of a login on the link that it comes by.
@@ -14002,7 +14336,7 @@ type SaslRequest struct {
 
 func (x *SaslRequest) Reset() {
 	*x = SaslRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[156]
+	mi := &file_broker_api_api_proto_msgTypes[161]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14014,7 +14348,7 @@ func (x *SaslRequest) String() string {
 func (*SaslRequest) ProtoMessage() {}
 
 func (x *SaslRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[156]
+	mi := &file_broker_api_api_proto_msgTypes[161]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14027,7 +14361,7 @@ func (x *SaslRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SaslRequest.ProtoReflect.Descriptor instead.
 func (*SaslRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{156}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{161}
 }
 
 func (x *SaslRequest) GetMechanism() string {
@@ -14057,7 +14391,7 @@ type SaslResponse struct {
 
 func (x *SaslResponse) Reset() {
 	*x = SaslResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[157]
+	mi := &file_broker_api_api_proto_msgTypes[162]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14069,7 +14403,7 @@ func (x *SaslResponse) String() string {
 func (*SaslResponse) ProtoMessage() {}
 
 func (x *SaslResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[157]
+	mi := &file_broker_api_api_proto_msgTypes[162]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14082,7 +14416,7 @@ func (x *SaslResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SaslResponse.ProtoReflect.Descriptor instead.
 func (*SaslResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{157}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{162}
 }
 
 func (x *SaslResponse) GetData() []byte {
@@ -14120,7 +14454,7 @@ type AuthorizeRequest struct {
 
 func (x *AuthorizeRequest) Reset() {
 	*x = AuthorizeRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[158]
+	mi := &file_broker_api_api_proto_msgTypes[163]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14132,7 +14466,7 @@ func (x *AuthorizeRequest) String() string {
 func (*AuthorizeRequest) ProtoMessage() {}
 
 func (x *AuthorizeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[158]
+	mi := &file_broker_api_api_proto_msgTypes[163]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14145,7 +14479,7 @@ func (x *AuthorizeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuthorizeRequest.ProtoReflect.Descriptor instead.
 func (*AuthorizeRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{158}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{163}
 }
 
 func (x *AuthorizeRequest) GetResource() Acl_Resource {
@@ -14179,7 +14513,7 @@ type AuthorizeResponse struct {
 
 func (x *AuthorizeResponse) Reset() {
 	*x = AuthorizeResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[159]
+	mi := &file_broker_api_api_proto_msgTypes[164]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14191,7 +14525,7 @@ func (x *AuthorizeResponse) String() string {
 func (*AuthorizeResponse) ProtoMessage() {}
 
 func (x *AuthorizeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[159]
+	mi := &file_broker_api_api_proto_msgTypes[164]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14204,7 +14538,7 @@ func (x *AuthorizeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuthorizeResponse.ProtoReflect.Descriptor instead.
 func (*AuthorizeResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{159}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{164}
 }
 
 func (x *AuthorizeResponse) GetResources() []*Authorized {
@@ -14226,7 +14560,7 @@ type Authorized struct {
 
 func (x *Authorized) Reset() {
 	*x = Authorized{}
-	mi := &file_broker_api_api_proto_msgTypes[160]
+	mi := &file_broker_api_api_proto_msgTypes[165]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14238,7 +14572,7 @@ func (x *Authorized) String() string {
 func (*Authorized) ProtoMessage() {}
 
 func (x *Authorized) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[160]
+	mi := &file_broker_api_api_proto_msgTypes[165]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14251,7 +14585,7 @@ func (x *Authorized) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Authorized.ProtoReflect.Descriptor instead.
 func (*Authorized) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{160}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{165}
 }
 
 func (x *Authorized) GetResource() Acl_Resource {
@@ -14284,7 +14618,7 @@ type DeleteUserRequest struct {
 
 func (x *DeleteUserRequest) Reset() {
 	*x = DeleteUserRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[161]
+	mi := &file_broker_api_api_proto_msgTypes[166]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14296,7 +14630,7 @@ func (x *DeleteUserRequest) String() string {
 func (*DeleteUserRequest) ProtoMessage() {}
 
 func (x *DeleteUserRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[161]
+	mi := &file_broker_api_api_proto_msgTypes[166]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14309,7 +14643,7 @@ func (x *DeleteUserRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteUserRequest.ProtoReflect.Descriptor instead.
 func (*DeleteUserRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{161}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{166}
 }
 
 func (x *DeleteUserRequest) GetName() string {
@@ -14327,7 +14661,7 @@ type DeleteUserResponse struct {
 
 func (x *DeleteUserResponse) Reset() {
 	*x = DeleteUserResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[162]
+	mi := &file_broker_api_api_proto_msgTypes[167]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14339,7 +14673,7 @@ func (x *DeleteUserResponse) String() string {
 func (*DeleteUserResponse) ProtoMessage() {}
 
 func (x *DeleteUserResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[162]
+	mi := &file_broker_api_api_proto_msgTypes[167]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14352,7 +14686,7 @@ func (x *DeleteUserResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteUserResponse.ProtoReflect.Descriptor instead.
 func (*DeleteUserResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{162}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{167}
 }
 
 type DescribeUsersRequest struct {
@@ -14365,7 +14699,7 @@ type DescribeUsersRequest struct {
 
 func (x *DescribeUsersRequest) Reset() {
 	*x = DescribeUsersRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[163]
+	mi := &file_broker_api_api_proto_msgTypes[168]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14377,7 +14711,7 @@ func (x *DescribeUsersRequest) String() string {
 func (*DescribeUsersRequest) ProtoMessage() {}
 
 func (x *DescribeUsersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[163]
+	mi := &file_broker_api_api_proto_msgTypes[168]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14390,7 +14724,7 @@ func (x *DescribeUsersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeUsersRequest.ProtoReflect.Descriptor instead.
 func (*DescribeUsersRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{163}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{168}
 }
 
 func (x *DescribeUsersRequest) GetWithCredentials() bool {
@@ -14410,7 +14744,7 @@ type DescribeUsersResponse struct {
 
 func (x *DescribeUsersResponse) Reset() {
 	*x = DescribeUsersResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[164]
+	mi := &file_broker_api_api_proto_msgTypes[169]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14422,7 +14756,7 @@ func (x *DescribeUsersResponse) String() string {
 func (*DescribeUsersResponse) ProtoMessage() {}
 
 func (x *DescribeUsersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[164]
+	mi := &file_broker_api_api_proto_msgTypes[169]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14435,7 +14769,7 @@ func (x *DescribeUsersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeUsersResponse.ProtoReflect.Descriptor instead.
 func (*DescribeUsersResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{164}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{169}
 }
 
 func (x *DescribeUsersResponse) GetUsers() []*UserInfo {
@@ -14460,7 +14794,7 @@ type UserInfo struct {
 
 func (x *UserInfo) Reset() {
 	*x = UserInfo{}
-	mi := &file_broker_api_api_proto_msgTypes[165]
+	mi := &file_broker_api_api_proto_msgTypes[170]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14472,7 +14806,7 @@ func (x *UserInfo) String() string {
 func (*UserInfo) ProtoMessage() {}
 
 func (x *UserInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[165]
+	mi := &file_broker_api_api_proto_msgTypes[170]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14485,7 +14819,7 @@ func (x *UserInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UserInfo.ProtoReflect.Descriptor instead.
 func (*UserInfo) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{165}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{170}
 }
 
 func (x *UserInfo) GetName() string {
@@ -14545,7 +14879,7 @@ type Acl struct {
 
 func (x *Acl) Reset() {
 	*x = Acl{}
-	mi := &file_broker_api_api_proto_msgTypes[166]
+	mi := &file_broker_api_api_proto_msgTypes[171]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14557,7 +14891,7 @@ func (x *Acl) String() string {
 func (*Acl) ProtoMessage() {}
 
 func (x *Acl) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[166]
+	mi := &file_broker_api_api_proto_msgTypes[171]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14570,7 +14904,7 @@ func (x *Acl) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Acl.ProtoReflect.Descriptor instead.
 func (*Acl) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{166}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{171}
 }
 
 func (x *Acl) GetPrincipal() string {
@@ -14634,7 +14968,7 @@ type CreateAclsRequest struct {
 
 func (x *CreateAclsRequest) Reset() {
 	*x = CreateAclsRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[167]
+	mi := &file_broker_api_api_proto_msgTypes[172]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14646,7 +14980,7 @@ func (x *CreateAclsRequest) String() string {
 func (*CreateAclsRequest) ProtoMessage() {}
 
 func (x *CreateAclsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[167]
+	mi := &file_broker_api_api_proto_msgTypes[172]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14659,7 +14993,7 @@ func (x *CreateAclsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateAclsRequest.ProtoReflect.Descriptor instead.
 func (*CreateAclsRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{167}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{172}
 }
 
 func (x *CreateAclsRequest) GetAcls() []*Acl {
@@ -14684,7 +15018,7 @@ type CreateAclsResponse struct {
 
 func (x *CreateAclsResponse) Reset() {
 	*x = CreateAclsResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[168]
+	mi := &file_broker_api_api_proto_msgTypes[173]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14696,7 +15030,7 @@ func (x *CreateAclsResponse) String() string {
 func (*CreateAclsResponse) ProtoMessage() {}
 
 func (x *CreateAclsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[168]
+	mi := &file_broker_api_api_proto_msgTypes[173]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14709,7 +15043,7 @@ func (x *CreateAclsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateAclsResponse.ProtoReflect.Descriptor instead.
 func (*CreateAclsResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{168}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{173}
 }
 
 // DeleteAclsRequest deletes every ACL that a filter fits.
@@ -14722,7 +15056,7 @@ type DeleteAclsRequest struct {
 
 func (x *DeleteAclsRequest) Reset() {
 	*x = DeleteAclsRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[169]
+	mi := &file_broker_api_api_proto_msgTypes[174]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14734,7 +15068,7 @@ func (x *DeleteAclsRequest) String() string {
 func (*DeleteAclsRequest) ProtoMessage() {}
 
 func (x *DeleteAclsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[169]
+	mi := &file_broker_api_api_proto_msgTypes[174]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14747,7 +15081,7 @@ func (x *DeleteAclsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteAclsRequest.ProtoReflect.Descriptor instead.
 func (*DeleteAclsRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{169}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{174}
 }
 
 func (x *DeleteAclsRequest) GetFilters() []*Acl {
@@ -14766,7 +15100,7 @@ type DeleteAclsResponse struct {
 
 func (x *DeleteAclsResponse) Reset() {
 	*x = DeleteAclsResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[170]
+	mi := &file_broker_api_api_proto_msgTypes[175]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14778,7 +15112,7 @@ func (x *DeleteAclsResponse) String() string {
 func (*DeleteAclsResponse) ProtoMessage() {}
 
 func (x *DeleteAclsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[170]
+	mi := &file_broker_api_api_proto_msgTypes[175]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14791,7 +15125,7 @@ func (x *DeleteAclsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteAclsResponse.ProtoReflect.Descriptor instead.
 func (*DeleteAclsResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{170}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{175}
 }
 
 func (x *DeleteAclsResponse) GetDeleted() []*Acl {
@@ -14810,7 +15144,7 @@ type DescribeAclsRequest struct {
 
 func (x *DescribeAclsRequest) Reset() {
 	*x = DescribeAclsRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[171]
+	mi := &file_broker_api_api_proto_msgTypes[176]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14822,7 +15156,7 @@ func (x *DescribeAclsRequest) String() string {
 func (*DescribeAclsRequest) ProtoMessage() {}
 
 func (x *DescribeAclsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[171]
+	mi := &file_broker_api_api_proto_msgTypes[176]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14835,7 +15169,7 @@ func (x *DescribeAclsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeAclsRequest.ProtoReflect.Descriptor instead.
 func (*DescribeAclsRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{171}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{176}
 }
 
 func (x *DescribeAclsRequest) GetFilter() *Acl {
@@ -14854,7 +15188,7 @@ type DescribeAclsResponse struct {
 
 func (x *DescribeAclsResponse) Reset() {
 	*x = DescribeAclsResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[172]
+	mi := &file_broker_api_api_proto_msgTypes[177]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14866,7 +15200,7 @@ func (x *DescribeAclsResponse) String() string {
 func (*DescribeAclsResponse) ProtoMessage() {}
 
 func (x *DescribeAclsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[172]
+	mi := &file_broker_api_api_proto_msgTypes[177]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14879,7 +15213,7 @@ func (x *DescribeAclsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeAclsResponse.ProtoReflect.Descriptor instead.
 func (*DescribeAclsResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{172}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{177}
 }
 
 func (x *DescribeAclsResponse) GetAcls() []*Acl {
@@ -14945,7 +15279,7 @@ type PeerBatch struct {
 
 func (x *PeerBatch) Reset() {
 	*x = PeerBatch{}
-	mi := &file_broker_api_api_proto_msgTypes[173]
+	mi := &file_broker_api_api_proto_msgTypes[178]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14957,7 +15291,7 @@ func (x *PeerBatch) String() string {
 func (*PeerBatch) ProtoMessage() {}
 
 func (x *PeerBatch) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[173]
+	mi := &file_broker_api_api_proto_msgTypes[178]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14970,7 +15304,7 @@ func (x *PeerBatch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerBatch.ProtoReflect.Descriptor instead.
 func (*PeerBatch) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{173}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{178}
 }
 
 func (x *PeerBatch) GetClusterId() string {
@@ -15132,7 +15466,7 @@ type EntryPart struct {
 
 func (x *EntryPart) Reset() {
 	*x = EntryPart{}
-	mi := &file_broker_api_api_proto_msgTypes[174]
+	mi := &file_broker_api_api_proto_msgTypes[179]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15144,7 +15478,7 @@ func (x *EntryPart) String() string {
 func (*EntryPart) ProtoMessage() {}
 
 func (x *EntryPart) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[174]
+	mi := &file_broker_api_api_proto_msgTypes[179]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15157,7 +15491,7 @@ func (x *EntryPart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EntryPart.ProtoReflect.Descriptor instead.
 func (*EntryPart) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{174}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{179}
 }
 
 func (x *EntryPart) GetNumber() uint64 {
@@ -15199,7 +15533,7 @@ type RaftMessage struct {
 
 func (x *RaftMessage) Reset() {
 	*x = RaftMessage{}
-	mi := &file_broker_api_api_proto_msgTypes[175]
+	mi := &file_broker_api_api_proto_msgTypes[180]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15211,7 +15545,7 @@ func (x *RaftMessage) String() string {
 func (*RaftMessage) ProtoMessage() {}
 
 func (x *RaftMessage) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[175]
+	mi := &file_broker_api_api_proto_msgTypes[180]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15224,7 +15558,7 @@ func (x *RaftMessage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RaftMessage.ProtoReflect.Descriptor instead.
 func (*RaftMessage) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{175}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{180}
 }
 
 func (x *RaftMessage) GetGroup() uint64 {
@@ -15255,7 +15589,7 @@ type LeaderHint struct {
 
 func (x *LeaderHint) Reset() {
 	*x = LeaderHint{}
-	mi := &file_broker_api_api_proto_msgTypes[176]
+	mi := &file_broker_api_api_proto_msgTypes[181]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15267,7 +15601,7 @@ func (x *LeaderHint) String() string {
 func (*LeaderHint) ProtoMessage() {}
 
 func (x *LeaderHint) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[176]
+	mi := &file_broker_api_api_proto_msgTypes[181]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15280,7 +15614,7 @@ func (x *LeaderHint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaderHint.ProtoReflect.Descriptor instead.
 func (*LeaderHint) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{176}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{181}
 }
 
 func (x *LeaderHint) GetGroup() uint64 {
@@ -15328,7 +15662,7 @@ type Quota struct {
 
 func (x *Quota) Reset() {
 	*x = Quota{}
-	mi := &file_broker_api_api_proto_msgTypes[177]
+	mi := &file_broker_api_api_proto_msgTypes[182]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15340,7 +15674,7 @@ func (x *Quota) String() string {
 func (*Quota) ProtoMessage() {}
 
 func (x *Quota) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[177]
+	mi := &file_broker_api_api_proto_msgTypes[182]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15353,7 +15687,7 @@ func (x *Quota) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Quota.ProtoReflect.Descriptor instead.
 func (*Quota) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{177}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{182}
 }
 
 func (x *Quota) GetUser() string {
@@ -15408,7 +15742,7 @@ type AlterQuotasRequest struct {
 
 func (x *AlterQuotasRequest) Reset() {
 	*x = AlterQuotasRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[178]
+	mi := &file_broker_api_api_proto_msgTypes[183]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15420,7 +15754,7 @@ func (x *AlterQuotasRequest) String() string {
 func (*AlterQuotasRequest) ProtoMessage() {}
 
 func (x *AlterQuotasRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[178]
+	mi := &file_broker_api_api_proto_msgTypes[183]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15433,7 +15767,7 @@ func (x *AlterQuotasRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterQuotasRequest.ProtoReflect.Descriptor instead.
 func (*AlterQuotasRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{178}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{183}
 }
 
 func (x *AlterQuotasRequest) GetQuotas() []*Quota {
@@ -15451,7 +15785,7 @@ type AlterQuotasResponse struct {
 
 func (x *AlterQuotasResponse) Reset() {
 	*x = AlterQuotasResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[179]
+	mi := &file_broker_api_api_proto_msgTypes[184]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15463,7 +15797,7 @@ func (x *AlterQuotasResponse) String() string {
 func (*AlterQuotasResponse) ProtoMessage() {}
 
 func (x *AlterQuotasResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[179]
+	mi := &file_broker_api_api_proto_msgTypes[184]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15476,7 +15810,7 @@ func (x *AlterQuotasResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterQuotasResponse.ProtoReflect.Descriptor instead.
 func (*AlterQuotasResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{179}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{184}
 }
 
 // DescribeQuotasRequest asks for all quotas, with every change that was committed before it.
@@ -15488,7 +15822,7 @@ type DescribeQuotasRequest struct {
 
 func (x *DescribeQuotasRequest) Reset() {
 	*x = DescribeQuotasRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[180]
+	mi := &file_broker_api_api_proto_msgTypes[185]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15500,7 +15834,7 @@ func (x *DescribeQuotasRequest) String() string {
 func (*DescribeQuotasRequest) ProtoMessage() {}
 
 func (x *DescribeQuotasRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[180]
+	mi := &file_broker_api_api_proto_msgTypes[185]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15513,7 +15847,7 @@ func (x *DescribeQuotasRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeQuotasRequest.ProtoReflect.Descriptor instead.
 func (*DescribeQuotasRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{180}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{185}
 }
 
 type DescribeQuotasResponse struct {
@@ -15525,7 +15859,7 @@ type DescribeQuotasResponse struct {
 
 func (x *DescribeQuotasResponse) Reset() {
 	*x = DescribeQuotasResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[181]
+	mi := &file_broker_api_api_proto_msgTypes[186]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15537,7 +15871,7 @@ func (x *DescribeQuotasResponse) String() string {
 func (*DescribeQuotasResponse) ProtoMessage() {}
 
 func (x *DescribeQuotasResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[181]
+	mi := &file_broker_api_api_proto_msgTypes[186]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15550,7 +15884,7 @@ func (x *DescribeQuotasResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeQuotasResponse.ProtoReflect.Descriptor instead.
 func (*DescribeQuotasResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{181}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{186}
 }
 
 func (x *DescribeQuotasResponse) GetQuotas() []*Quota {
@@ -15571,7 +15905,7 @@ type AdmitRequest struct {
 
 func (x *AdmitRequest) Reset() {
 	*x = AdmitRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[182]
+	mi := &file_broker_api_api_proto_msgTypes[187]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15583,7 +15917,7 @@ func (x *AdmitRequest) String() string {
 func (*AdmitRequest) ProtoMessage() {}
 
 func (x *AdmitRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[182]
+	mi := &file_broker_api_api_proto_msgTypes[187]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15596,7 +15930,7 @@ func (x *AdmitRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdmitRequest.ProtoReflect.Descriptor instead.
 func (*AdmitRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{182}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{187}
 }
 
 func (x *AdmitRequest) GetBytes() uint32 {
@@ -15616,7 +15950,7 @@ type AdmitResponse struct {
 
 func (x *AdmitResponse) Reset() {
 	*x = AdmitResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[183]
+	mi := &file_broker_api_api_proto_msgTypes[188]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15628,7 +15962,7 @@ func (x *AdmitResponse) String() string {
 func (*AdmitResponse) ProtoMessage() {}
 
 func (x *AdmitResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[183]
+	mi := &file_broker_api_api_proto_msgTypes[188]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15641,7 +15975,7 @@ func (x *AdmitResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdmitResponse.ProtoReflect.Descriptor instead.
 func (*AdmitResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{183}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{188}
 }
 
 func (x *AdmitResponse) GetUnlimited() bool {
@@ -15661,7 +15995,7 @@ type AcquireRequest_Source struct {
 
 func (x *AcquireRequest_Source) Reset() {
 	*x = AcquireRequest_Source{}
-	mi := &file_broker_api_api_proto_msgTypes[184]
+	mi := &file_broker_api_api_proto_msgTypes[189]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15673,7 +16007,7 @@ func (x *AcquireRequest_Source) String() string {
 func (*AcquireRequest_Source) ProtoMessage() {}
 
 func (x *AcquireRequest_Source) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[184]
+	mi := &file_broker_api_api_proto_msgTypes[189]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15686,7 +16020,7 @@ func (x *AcquireRequest_Source) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcquireRequest_Source.ProtoReflect.Descriptor instead.
 func (*AcquireRequest_Source) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{33, 0}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{38, 0}
 }
 
 func (x *AcquireRequest_Source) GetTopic() *TopicRef {
@@ -15713,7 +16047,7 @@ type Acquisition_Refusal struct {
 
 func (x *Acquisition_Refusal) Reset() {
 	*x = Acquisition_Refusal{}
-	mi := &file_broker_api_api_proto_msgTypes[185]
+	mi := &file_broker_api_api_proto_msgTypes[190]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15725,7 +16059,7 @@ func (x *Acquisition_Refusal) String() string {
 func (*Acquisition_Refusal) ProtoMessage() {}
 
 func (x *Acquisition_Refusal) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[185]
+	mi := &file_broker_api_api_proto_msgTypes[190]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15738,7 +16072,7 @@ func (x *Acquisition_Refusal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Acquisition_Refusal.ProtoReflect.Descriptor instead.
 func (*Acquisition_Refusal) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{34, 0}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{39, 0}
 }
 
 func (x *Acquisition_Refusal) GetSource() int32 {
@@ -15770,7 +16104,7 @@ type AwaitRecordsRequest_Position struct {
 
 func (x *AwaitRecordsRequest_Position) Reset() {
 	*x = AwaitRecordsRequest_Position{}
-	mi := &file_broker_api_api_proto_msgTypes[186]
+	mi := &file_broker_api_api_proto_msgTypes[191]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15782,7 +16116,7 @@ func (x *AwaitRecordsRequest_Position) String() string {
 func (*AwaitRecordsRequest_Position) ProtoMessage() {}
 
 func (x *AwaitRecordsRequest_Position) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[186]
+	mi := &file_broker_api_api_proto_msgTypes[191]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15795,7 +16129,7 @@ func (x *AwaitRecordsRequest_Position) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AwaitRecordsRequest_Position.ProtoReflect.Descriptor instead.
 func (*AwaitRecordsRequest_Position) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{46, 0}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{51, 0}
 }
 
 func (x *AwaitRecordsRequest_Position) GetTopic() *TopicRef {
@@ -15852,7 +16186,7 @@ type AwaitRecordsResponse_Log struct {
 
 func (x *AwaitRecordsResponse_Log) Reset() {
 	*x = AwaitRecordsResponse_Log{}
-	mi := &file_broker_api_api_proto_msgTypes[187]
+	mi := &file_broker_api_api_proto_msgTypes[192]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15864,7 +16198,7 @@ func (x *AwaitRecordsResponse_Log) String() string {
 func (*AwaitRecordsResponse_Log) ProtoMessage() {}
 
 func (x *AwaitRecordsResponse_Log) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[187]
+	mi := &file_broker_api_api_proto_msgTypes[192]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15877,7 +16211,7 @@ func (x *AwaitRecordsResponse_Log) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AwaitRecordsResponse_Log.ProtoReflect.Descriptor instead.
 func (*AwaitRecordsResponse_Log) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{47, 0}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{52, 0}
 }
 
 func (x *AwaitRecordsResponse_Log) GetAtEnd() bool {
@@ -15931,7 +16265,7 @@ type ConsumerBeatRequest_Names struct {
 
 func (x *ConsumerBeatRequest_Names) Reset() {
 	*x = ConsumerBeatRequest_Names{}
-	mi := &file_broker_api_api_proto_msgTypes[188]
+	mi := &file_broker_api_api_proto_msgTypes[193]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15943,7 +16277,7 @@ func (x *ConsumerBeatRequest_Names) String() string {
 func (*ConsumerBeatRequest_Names) ProtoMessage() {}
 
 func (x *ConsumerBeatRequest_Names) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[188]
+	mi := &file_broker_api_api_proto_msgTypes[193]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15956,7 +16290,7 @@ func (x *ConsumerBeatRequest_Names) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConsumerBeatRequest_Names.ProtoReflect.Descriptor instead.
 func (*ConsumerBeatRequest_Names) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{122, 0}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{127, 0}
 }
 
 func (x *ConsumerBeatRequest_Names) GetTopics() []string {
@@ -15978,7 +16312,7 @@ type ConsumerBeatRequest_Pattern struct {
 
 func (x *ConsumerBeatRequest_Pattern) Reset() {
 	*x = ConsumerBeatRequest_Pattern{}
-	mi := &file_broker_api_api_proto_msgTypes[189]
+	mi := &file_broker_api_api_proto_msgTypes[194]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15990,7 +16324,7 @@ func (x *ConsumerBeatRequest_Pattern) String() string {
 func (*ConsumerBeatRequest_Pattern) ProtoMessage() {}
 
 func (x *ConsumerBeatRequest_Pattern) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[189]
+	mi := &file_broker_api_api_proto_msgTypes[194]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16003,7 +16337,7 @@ func (x *ConsumerBeatRequest_Pattern) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConsumerBeatRequest_Pattern.ProtoReflect.Descriptor instead.
 func (*ConsumerBeatRequest_Pattern) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{122, 1}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{127, 1}
 }
 
 func (x *ConsumerBeatRequest_Pattern) GetText() string {
@@ -16029,7 +16363,7 @@ type ConsumerBeatRequest_Owned struct {
 
 func (x *ConsumerBeatRequest_Owned) Reset() {
 	*x = ConsumerBeatRequest_Owned{}
-	mi := &file_broker_api_api_proto_msgTypes[190]
+	mi := &file_broker_api_api_proto_msgTypes[195]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16041,7 +16375,7 @@ func (x *ConsumerBeatRequest_Owned) String() string {
 func (*ConsumerBeatRequest_Owned) ProtoMessage() {}
 
 func (x *ConsumerBeatRequest_Owned) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[190]
+	mi := &file_broker_api_api_proto_msgTypes[195]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16054,7 +16388,7 @@ func (x *ConsumerBeatRequest_Owned) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConsumerBeatRequest_Owned.ProtoReflect.Descriptor instead.
 func (*ConsumerBeatRequest_Owned) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{122, 2}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{127, 2}
 }
 
 func (x *ConsumerBeatRequest_Owned) GetPartitions() []*GroupPartition {
@@ -16091,7 +16425,7 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\bDeadLink\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\x04R\x04node\x12\x16\n" +
 	"\x06silent\x18\x02 \x01(\bR\x06silent\x12\x10\n" +
-	"\x03via\x18\x03 \x01(\x04R\x03via\"\xc8)\n" +
+	"\x03via\x18\x03 \x01(\x04R\x03via\"\x8b+\n" +
 	"\aRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x1b\n" +
 	"\blistener\x18\x96\x01 \x01(\rR\blistener\x12=\n" +
@@ -16150,7 +16484,9 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\valter_topic\x18< \x01(\v2!.reprise.api.v1.AlterTopicRequestH\x00R\n" +
 	"alterTopic\x12N\n" +
 	"\x0ealter_settings\x18\xac\x02 \x01(\v2$.reprise.api.v1.AlterSettingsRequestH\x00R\ralterSettings\x12W\n" +
-	"\x11describe_settings\x18\xad\x02 \x01(\v2'.reprise.api.v1.DescribeSettingsRequestH\x00R\x10describeSettings\x12M\n" +
+	"\x11describe_settings\x18\xad\x02 \x01(\v2'.reprise.api.v1.DescribeSettingsRequestH\x00R\x10describeSettings\x12[\n" +
+	"\x13alter_group_configs\x18\xf8\x05 \x01(\v2(.reprise.api.v1.AlterGroupConfigsRequestH\x00R\x11alterGroupConfigs\x12d\n" +
+	"\x16describe_group_configs\x18\xf9\x05 \x01(\v2+.reprise.api.v1.DescribeGroupConfigsRequestH\x00R\x14describeGroupConfigs\x12M\n" +
 	"\x0eadd_partitions\x18= \x01(\v2$.reprise.api.v1.AddPartitionsRequestH\x00R\raddPartitions\x12;\n" +
 	"\bput_user\x18F \x01(\v2\x1e.reprise.api.v1.PutUserRequestH\x00R\aputUser\x12D\n" +
 	"\vdelete_user\x18G \x01(\v2!.reprise.api.v1.DeleteUserRequestH\x00R\n" +
@@ -16184,7 +16520,7 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\tclient_id\x18\xe1\x02 \x01(\tR\bclientId\x12\x13\n" +
 	"\x04user\x18\xe2\x02 \x01(\tR\x04user\x12\x1b\n" +
 	"\badmitted\x18\xe3\x02 \x01(\bR\badmittedB\x06\n" +
-	"\x04body\"\xef(\n" +
+	"\x04body\"\xb4*\n" +
 	"\bResponse\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12+\n" +
 	"\x05error\x18\x02 \x01(\v2\x15.reprise.api.v1.ErrorR\x05error\x12>\n" +
@@ -16242,7 +16578,9 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\valter_topic\x18< \x01(\v2\".reprise.api.v1.AlterTopicResponseH\x00R\n" +
 	"alterTopic\x12O\n" +
 	"\x0ealter_settings\x18\xac\x02 \x01(\v2%.reprise.api.v1.AlterSettingsResponseH\x00R\ralterSettings\x12X\n" +
-	"\x11describe_settings\x18\xad\x02 \x01(\v2(.reprise.api.v1.DescribeSettingsResponseH\x00R\x10describeSettings\x12N\n" +
+	"\x11describe_settings\x18\xad\x02 \x01(\v2(.reprise.api.v1.DescribeSettingsResponseH\x00R\x10describeSettings\x12\\\n" +
+	"\x13alter_group_configs\x18\xf8\x05 \x01(\v2).reprise.api.v1.AlterGroupConfigsResponseH\x00R\x11alterGroupConfigs\x12e\n" +
+	"\x16describe_group_configs\x18\xf9\x05 \x01(\v2,.reprise.api.v1.DescribeGroupConfigsResponseH\x00R\x14describeGroupConfigs\x12N\n" +
 	"\x0eadd_partitions\x18= \x01(\v2%.reprise.api.v1.AddPartitionsResponseH\x00R\raddPartitions\x12<\n" +
 	"\bput_user\x18F \x01(\v2\x1f.reprise.api.v1.PutUserResponseH\x00R\aputUser\x12E\n" +
 	"\vdelete_user\x18G \x01(\v2\".reprise.api.v1.DeleteUserResponseH\x00R\n" +
@@ -16388,7 +16726,21 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\x03set\x18\x02 \x03(\v2\x1b.reprise.api.v1.TopicConfigR\x03set\x12\x14\n" +
 	"\x05unset\x18\x03 \x03(\tR\x05unset\x12#\n" +
 	"\rvalidate_only\x18\x04 \x01(\bR\fvalidateOnly\"\x17\n" +
-	"\x15AlterSettingsResponse\"\x19\n" +
+	"\x15AlterSettingsResponse\"\x9a\x01\n" +
+	"\x18AlterGroupConfigsRequest\x12\x14\n" +
+	"\x05group\x18\x01 \x01(\tR\x05group\x12-\n" +
+	"\x03set\x18\x02 \x03(\v2\x1b.reprise.api.v1.TopicConfigR\x03set\x12\x14\n" +
+	"\x05unset\x18\x03 \x03(\tR\x05unset\x12#\n" +
+	"\rvalidate_only\x18\x04 \x01(\bR\fvalidateOnly\"\x1b\n" +
+	"\x19AlterGroupConfigsResponse\"3\n" +
+	"\x1bDescribeGroupConfigsRequest\x12\x14\n" +
+	"\x05group\x18\x01 \x01(\tR\x05group\"\x8d\x01\n" +
+	"\x1cDescribeGroupConfigsResponse\x124\n" +
+	"\x06groups\x18\x01 \x03(\v2\x1c.reprise.api.v1.GroupConfigsR\x06groups\x127\n" +
+	"\bdefaults\x18\x02 \x03(\v2\x1b.reprise.api.v1.TopicConfigR\bdefaults\"[\n" +
+	"\fGroupConfigs\x12\x14\n" +
+	"\x05group\x18\x01 \x01(\tR\x05group\x125\n" +
+	"\aconfigs\x18\x02 \x03(\v2\x1b.reprise.api.v1.TopicConfigR\aconfigs\"\x19\n" +
 	"\x17DescribeSettingsRequest\"O\n" +
 	"\x18DescribeSettingsResponse\x123\n" +
 	"\bsettings\x18\x01 \x03(\v2\x17.reprise.api.v1.SettingR\bsettings\"\xcb\x01\n" +
@@ -17005,12 +17357,13 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\n" +
 	"partitions\x18\x01 \x03(\v2\x1e.reprise.api.v1.GroupPartitionR\n" +
 	"partitionsB\v\n" +
-	"\t_assignor\"\x98\x01\n" +
+	"\t_assignor\"\xbc\x01\n" +
 	"\x14ConsumerBeatResponse\x12\x14\n" +
 	"\x05epoch\x18\x01 \x01(\x05R\x05epoch\x124\n" +
 	"\x05keeps\x18\x02 \x03(\v2\x1e.reprise.api.v1.GroupPartitionR\x05keeps\x12\x1a\n" +
 	"\brevoking\x18\x03 \x01(\bR\brevoking\x12\x18\n" +
-	"\arematch\x18\x04 \x01(\tR\arematch\"\x93\x01\n" +
+	"\arematch\x18\x04 \x01(\tR\arematch\x12\"\n" +
+	"\fheartbeat_ms\x18\xf8\x05 \x01(\x05R\vheartbeatMs\"\x93\x01\n" +
 	"\x14RemoveMembersRequest\x12.\n" +
 	"\x05shard\x18\x01 \x01(\v2\x18.reprise.api.v1.TopicRefR\x05shard\x12\x14\n" +
 	"\x05group\x18\x02 \x01(\tR\x05group\x125\n" +
@@ -17422,7 +17775,7 @@ func file_broker_api_api_proto_rawDescGZIP() []byte {
 }
 
 var file_broker_api_api_proto_enumTypes = make([]protoimpl.EnumInfo, 13)
-var file_broker_api_api_proto_msgTypes = make([]protoimpl.MessageInfo, 191)
+var file_broker_api_api_proto_msgTypes = make([]protoimpl.MessageInfo, 196)
 var file_broker_api_api_proto_goTypes = []any{
 	(Code)(0),                            // 0: reprise.api.v1.Code
 	(Acks)(0),                            // 1: reprise.api.v1.Acks
@@ -17462,491 +17815,504 @@ var file_broker_api_api_proto_goTypes = []any{
 	(*Setting)(nil),                      // 35: reprise.api.v1.Setting
 	(*AlterSettingsRequest)(nil),         // 36: reprise.api.v1.AlterSettingsRequest
 	(*AlterSettingsResponse)(nil),        // 37: reprise.api.v1.AlterSettingsResponse
-	(*DescribeSettingsRequest)(nil),      // 38: reprise.api.v1.DescribeSettingsRequest
-	(*DescribeSettingsResponse)(nil),     // 39: reprise.api.v1.DescribeSettingsResponse
-	(*AddPartitionsRequest)(nil),         // 40: reprise.api.v1.AddPartitionsRequest
-	(*AddPartitionsResponse)(nil),        // 41: reprise.api.v1.AddPartitionsResponse
-	(*ProduceRequest)(nil),               // 42: reprise.api.v1.ProduceRequest
-	(*ProduceResponse)(nil),              // 43: reprise.api.v1.ProduceResponse
-	(*FetchRequest)(nil),                 // 44: reprise.api.v1.FetchRequest
-	(*FetchResponse)(nil),                // 45: reprise.api.v1.FetchResponse
-	(*AcquireRequest)(nil),               // 46: reprise.api.v1.AcquireRequest
-	(*Acquisition)(nil),                  // 47: reprise.api.v1.Acquisition
-	(*ShareRange)(nil),                   // 48: reprise.api.v1.ShareRange
-	(*AcknowledgeRequest)(nil),           // 49: reprise.api.v1.AcknowledgeRequest
-	(*Acknowledgement)(nil),              // 50: reprise.api.v1.Acknowledgement
-	(*AcknowledgeResponse)(nil),          // 51: reprise.api.v1.AcknowledgeResponse
-	(*DescribeSharesRequest)(nil),        // 52: reprise.api.v1.DescribeSharesRequest
-	(*DescribeSharesResponse)(nil),       // 53: reprise.api.v1.DescribeSharesResponse
-	(*ShareInfo)(nil),                    // 54: reprise.api.v1.ShareInfo
-	(*AlterShareRequest)(nil),            // 55: reprise.api.v1.AlterShareRequest
-	(*AlterShareResponse)(nil),           // 56: reprise.api.v1.AlterShareResponse
-	(*LogBounds)(nil),                    // 57: reprise.api.v1.LogBounds
-	(*AbortedTransaction)(nil),           // 58: reprise.api.v1.AbortedTransaction
-	(*AwaitRecordsRequest)(nil),          // 59: reprise.api.v1.AwaitRecordsRequest
-	(*AwaitRecordsResponse)(nil),         // 60: reprise.api.v1.AwaitRecordsResponse
-	(*ListOffsetsRequest)(nil),           // 61: reprise.api.v1.ListOffsetsRequest
-	(*ListOffsetsResponse)(nil),          // 62: reprise.api.v1.ListOffsetsResponse
-	(*DeleteRecordsRequest)(nil),         // 63: reprise.api.v1.DeleteRecordsRequest
-	(*DeleteRecordsResponse)(nil),        // 64: reprise.api.v1.DeleteRecordsResponse
-	(*RestoreRecordsRequest)(nil),        // 65: reprise.api.v1.RestoreRecordsRequest
-	(*RestoreRecordsResponse)(nil),       // 66: reprise.api.v1.RestoreRecordsResponse
-	(*DescribeProducersRequest)(nil),     // 67: reprise.api.v1.DescribeProducersRequest
-	(*DescribeProducersResponse)(nil),    // 68: reprise.api.v1.DescribeProducersResponse
-	(*ProducerState)(nil),                // 69: reprise.api.v1.ProducerState
-	(*InitProducerRequest)(nil),          // 70: reprise.api.v1.InitProducerRequest
-	(*InitProducerResponse)(nil),         // 71: reprise.api.v1.InitProducerResponse
-	(*JoinRequest)(nil),                  // 72: reprise.api.v1.JoinRequest
-	(*JoinResponse)(nil),                 // 73: reprise.api.v1.JoinResponse
-	(*UpdateNodeRequest)(nil),            // 74: reprise.api.v1.UpdateNodeRequest
-	(*UpdateNodeResponse)(nil),           // 75: reprise.api.v1.UpdateNodeResponse
-	(*NodeAddress)(nil),                  // 76: reprise.api.v1.NodeAddress
-	(*MoveReplicaRequest)(nil),           // 77: reprise.api.v1.MoveReplicaRequest
-	(*MoveReplicaResponse)(nil),          // 78: reprise.api.v1.MoveReplicaResponse
-	(*ReassignRequest)(nil),              // 79: reprise.api.v1.ReassignRequest
-	(*ReassignResponse)(nil),             // 80: reprise.api.v1.ReassignResponse
-	(*ElectLeaderRequest)(nil),           // 81: reprise.api.v1.ElectLeaderRequest
-	(*ElectLeaderResponse)(nil),          // 82: reprise.api.v1.ElectLeaderResponse
-	(*RemoveNodeRequest)(nil),            // 83: reprise.api.v1.RemoveNodeRequest
-	(*RemoveNodeResponse)(nil),           // 84: reprise.api.v1.RemoveNodeResponse
-	(*DrainNodeRequest)(nil),             // 85: reprise.api.v1.DrainNodeRequest
-	(*DrainNodeResponse)(nil),            // 86: reprise.api.v1.DrainNodeResponse
-	(*DemoteNodeRequest)(nil),            // 87: reprise.api.v1.DemoteNodeRequest
-	(*DemoteNodeResponse)(nil),           // 88: reprise.api.v1.DemoteNodeResponse
-	(*RecoverPartitionRequest)(nil),      // 89: reprise.api.v1.RecoverPartitionRequest
-	(*RecoverPartitionResponse)(nil),     // 90: reprise.api.v1.RecoverPartitionResponse
-	(*RecoveryPlan)(nil),                 // 91: reprise.api.v1.RecoveryPlan
-	(*EndRecoveryRequest)(nil),           // 92: reprise.api.v1.EndRecoveryRequest
-	(*EndRecoveryResponse)(nil),          // 93: reprise.api.v1.EndRecoveryResponse
-	(*ResolveRequest)(nil),               // 94: reprise.api.v1.ResolveRequest
-	(*ResolveResponse)(nil),              // 95: reprise.api.v1.ResolveResponse
-	(*DescribeNodeRequest)(nil),          // 96: reprise.api.v1.DescribeNodeRequest
-	(*DescribeNodeResponse)(nil),         // 97: reprise.api.v1.DescribeNodeResponse
-	(*GroupStatus)(nil),                  // 98: reprise.api.v1.GroupStatus
-	(*CompactionStatus)(nil),             // 99: reprise.api.v1.CompactionStatus
-	(*PeerProgress)(nil),                 // 100: reprise.api.v1.PeerProgress
-	(*ReplicaChangedRequest)(nil),        // 101: reprise.api.v1.ReplicaChangedRequest
-	(*ReplicaChangedResponse)(nil),       // 102: reprise.api.v1.ReplicaChangedResponse
-	(*GroupPartition)(nil),               // 103: reprise.api.v1.GroupPartition
-	(*JoinGroupRequest)(nil),             // 104: reprise.api.v1.JoinGroupRequest
-	(*BeatRequest)(nil),                  // 105: reprise.api.v1.BeatRequest
-	(*MembershipResponse)(nil),           // 106: reprise.api.v1.MembershipResponse
-	(*LeaveGroupRequest)(nil),            // 107: reprise.api.v1.LeaveGroupRequest
-	(*LeaveGroupResponse)(nil),           // 108: reprise.api.v1.LeaveGroupResponse
-	(*GroupOffset)(nil),                  // 109: reprise.api.v1.GroupOffset
-	(*CommitOffsetsRequest)(nil),         // 110: reprise.api.v1.CommitOffsetsRequest
-	(*CommitOffsetsResponse)(nil),        // 111: reprise.api.v1.CommitOffsetsResponse
-	(*FetchOffsetsRequest)(nil),          // 112: reprise.api.v1.FetchOffsetsRequest
-	(*FetchOffsetsResponse)(nil),         // 113: reprise.api.v1.FetchOffsetsResponse
-	(*ResetOffsetsRequest)(nil),          // 114: reprise.api.v1.ResetOffsetsRequest
-	(*ResetOffsetsResponse)(nil),         // 115: reprise.api.v1.ResetOffsetsResponse
-	(*DeleteGroupRequest)(nil),           // 116: reprise.api.v1.DeleteGroupRequest
-	(*DeleteGroupResponse)(nil),          // 117: reprise.api.v1.DeleteGroupResponse
-	(*DescribeGroupRequest)(nil),         // 118: reprise.api.v1.DescribeGroupRequest
-	(*DescribeGroupResponse)(nil),        // 119: reprise.api.v1.DescribeGroupResponse
-	(*GroupMember)(nil),                  // 120: reprise.api.v1.GroupMember
-	(*ListGroupsRequest)(nil),            // 121: reprise.api.v1.ListGroupsRequest
-	(*ListGroupsResponse)(nil),           // 122: reprise.api.v1.ListGroupsResponse
-	(*GroupSummary)(nil),                 // 123: reprise.api.v1.GroupSummary
-	(*GroupMode)(nil),                    // 124: reprise.api.v1.GroupMode
-	(*KafkaMember)(nil),                  // 125: reprise.api.v1.KafkaMember
-	(*KafkaClient)(nil),                  // 126: reprise.api.v1.KafkaClient
-	(*KafkaMemberInfo)(nil),              // 127: reprise.api.v1.KafkaMemberInfo
-	(*NamedBytes)(nil),                   // 128: reprise.api.v1.NamedBytes
-	(*ClassicJoinRequest)(nil),           // 129: reprise.api.v1.ClassicJoinRequest
-	(*ClassicJoinResponse)(nil),          // 130: reprise.api.v1.ClassicJoinResponse
-	(*ClassicSyncRequest)(nil),           // 131: reprise.api.v1.ClassicSyncRequest
-	(*ClassicSyncResponse)(nil),          // 132: reprise.api.v1.ClassicSyncResponse
-	(*ClassicBeatRequest)(nil),           // 133: reprise.api.v1.ClassicBeatRequest
-	(*ClassicBeatResponse)(nil),          // 134: reprise.api.v1.ClassicBeatResponse
-	(*ConsumerBeatRequest)(nil),          // 135: reprise.api.v1.ConsumerBeatRequest
-	(*ConsumerBeatResponse)(nil),         // 136: reprise.api.v1.ConsumerBeatResponse
-	(*RemoveMembersRequest)(nil),         // 137: reprise.api.v1.RemoveMembersRequest
-	(*RemoveMembersResponse)(nil),        // 138: reprise.api.v1.RemoveMembersResponse
-	(*DeleteOffsetsRequest)(nil),         // 139: reprise.api.v1.DeleteOffsetsRequest
-	(*DeleteOffsetsResponse)(nil),        // 140: reprise.api.v1.DeleteOffsetsResponse
-	(*Transactor)(nil),                   // 141: reprise.api.v1.Transactor
-	(*InitTransactorRequest)(nil),        // 142: reprise.api.v1.InitTransactorRequest
-	(*InitTransactorResponse)(nil),       // 143: reprise.api.v1.InitTransactorResponse
-	(*AddToTransactionRequest)(nil),      // 144: reprise.api.v1.AddToTransactionRequest
-	(*AddToTransactionResponse)(nil),     // 145: reprise.api.v1.AddToTransactionResponse
-	(*EndTransactionRequest)(nil),        // 146: reprise.api.v1.EndTransactionRequest
-	(*EndTransactionResponse)(nil),       // 147: reprise.api.v1.EndTransactionResponse
-	(*EnlistRequest)(nil),                // 148: reprise.api.v1.EnlistRequest
-	(*EnlistResponse)(nil),               // 149: reprise.api.v1.EnlistResponse
-	(*WriteMarkerRequest)(nil),           // 150: reprise.api.v1.WriteMarkerRequest
-	(*WriteMarkerResponse)(nil),          // 151: reprise.api.v1.WriteMarkerResponse
-	(*TransactionInfo)(nil),              // 152: reprise.api.v1.TransactionInfo
-	(*PauseCommitsRequest)(nil),          // 153: reprise.api.v1.PauseCommitsRequest
-	(*PauseCommitsResponse)(nil),         // 154: reprise.api.v1.PauseCommitsResponse
-	(*CommitPause)(nil),                  // 155: reprise.api.v1.CommitPause
-	(*ListTransactionsRequest)(nil),      // 156: reprise.api.v1.ListTransactionsRequest
-	(*ListTransactionsResponse)(nil),     // 157: reprise.api.v1.ListTransactionsResponse
-	(*DescribeTransactionRequest)(nil),   // 158: reprise.api.v1.DescribeTransactionRequest
-	(*DescribeTransactionResponse)(nil),  // 159: reprise.api.v1.DescribeTransactionResponse
-	(*AbortTransactionRequest)(nil),      // 160: reprise.api.v1.AbortTransactionRequest
-	(*AbortTransactionResponse)(nil),     // 161: reprise.api.v1.AbortTransactionResponse
-	(*CopySegmentRequest)(nil),           // 162: reprise.api.v1.CopySegmentRequest
-	(*CopySegmentResponse)(nil),          // 163: reprise.api.v1.CopySegmentResponse
-	(*ScramCredential)(nil),              // 164: reprise.api.v1.ScramCredential
-	(*PutUserRequest)(nil),               // 165: reprise.api.v1.PutUserRequest
-	(*PutUserResponse)(nil),              // 166: reprise.api.v1.PutUserResponse
-	(*AlterCredentialRequest)(nil),       // 167: reprise.api.v1.AlterCredentialRequest
-	(*AlterCredentialResponse)(nil),      // 168: reprise.api.v1.AlterCredentialResponse
-	(*SaslRequest)(nil),                  // 169: reprise.api.v1.SaslRequest
-	(*SaslResponse)(nil),                 // 170: reprise.api.v1.SaslResponse
-	(*AuthorizeRequest)(nil),             // 171: reprise.api.v1.AuthorizeRequest
-	(*AuthorizeResponse)(nil),            // 172: reprise.api.v1.AuthorizeResponse
-	(*Authorized)(nil),                   // 173: reprise.api.v1.Authorized
-	(*DeleteUserRequest)(nil),            // 174: reprise.api.v1.DeleteUserRequest
-	(*DeleteUserResponse)(nil),           // 175: reprise.api.v1.DeleteUserResponse
-	(*DescribeUsersRequest)(nil),         // 176: reprise.api.v1.DescribeUsersRequest
-	(*DescribeUsersResponse)(nil),        // 177: reprise.api.v1.DescribeUsersResponse
-	(*UserInfo)(nil),                     // 178: reprise.api.v1.UserInfo
-	(*Acl)(nil),                          // 179: reprise.api.v1.Acl
-	(*CreateAclsRequest)(nil),            // 180: reprise.api.v1.CreateAclsRequest
-	(*CreateAclsResponse)(nil),           // 181: reprise.api.v1.CreateAclsResponse
-	(*DeleteAclsRequest)(nil),            // 182: reprise.api.v1.DeleteAclsRequest
-	(*DeleteAclsResponse)(nil),           // 183: reprise.api.v1.DeleteAclsResponse
-	(*DescribeAclsRequest)(nil),          // 184: reprise.api.v1.DescribeAclsRequest
-	(*DescribeAclsResponse)(nil),         // 185: reprise.api.v1.DescribeAclsResponse
-	(*PeerBatch)(nil),                    // 186: reprise.api.v1.PeerBatch
-	(*EntryPart)(nil),                    // 187: reprise.api.v1.EntryPart
-	(*RaftMessage)(nil),                  // 188: reprise.api.v1.RaftMessage
-	(*LeaderHint)(nil),                   // 189: reprise.api.v1.LeaderHint
-	(*Quota)(nil),                        // 190: reprise.api.v1.Quota
-	(*AlterQuotasRequest)(nil),           // 191: reprise.api.v1.AlterQuotasRequest
-	(*AlterQuotasResponse)(nil),          // 192: reprise.api.v1.AlterQuotasResponse
-	(*DescribeQuotasRequest)(nil),        // 193: reprise.api.v1.DescribeQuotasRequest
-	(*DescribeQuotasResponse)(nil),       // 194: reprise.api.v1.DescribeQuotasResponse
-	(*AdmitRequest)(nil),                 // 195: reprise.api.v1.AdmitRequest
-	(*AdmitResponse)(nil),                // 196: reprise.api.v1.AdmitResponse
-	(*AcquireRequest_Source)(nil),        // 197: reprise.api.v1.AcquireRequest.Source
-	(*Acquisition_Refusal)(nil),          // 198: reprise.api.v1.Acquisition.Refusal
-	(*AwaitRecordsRequest_Position)(nil), // 199: reprise.api.v1.AwaitRecordsRequest.Position
-	(*AwaitRecordsResponse_Log)(nil),     // 200: reprise.api.v1.AwaitRecordsResponse.Log
-	(*ConsumerBeatRequest_Names)(nil),    // 201: reprise.api.v1.ConsumerBeatRequest.Names
-	(*ConsumerBeatRequest_Pattern)(nil),  // 202: reprise.api.v1.ConsumerBeatRequest.Pattern
-	(*ConsumerBeatRequest_Owned)(nil),    // 203: reprise.api.v1.ConsumerBeatRequest.Owned
+	(*AlterGroupConfigsRequest)(nil),     // 38: reprise.api.v1.AlterGroupConfigsRequest
+	(*AlterGroupConfigsResponse)(nil),    // 39: reprise.api.v1.AlterGroupConfigsResponse
+	(*DescribeGroupConfigsRequest)(nil),  // 40: reprise.api.v1.DescribeGroupConfigsRequest
+	(*DescribeGroupConfigsResponse)(nil), // 41: reprise.api.v1.DescribeGroupConfigsResponse
+	(*GroupConfigs)(nil),                 // 42: reprise.api.v1.GroupConfigs
+	(*DescribeSettingsRequest)(nil),      // 43: reprise.api.v1.DescribeSettingsRequest
+	(*DescribeSettingsResponse)(nil),     // 44: reprise.api.v1.DescribeSettingsResponse
+	(*AddPartitionsRequest)(nil),         // 45: reprise.api.v1.AddPartitionsRequest
+	(*AddPartitionsResponse)(nil),        // 46: reprise.api.v1.AddPartitionsResponse
+	(*ProduceRequest)(nil),               // 47: reprise.api.v1.ProduceRequest
+	(*ProduceResponse)(nil),              // 48: reprise.api.v1.ProduceResponse
+	(*FetchRequest)(nil),                 // 49: reprise.api.v1.FetchRequest
+	(*FetchResponse)(nil),                // 50: reprise.api.v1.FetchResponse
+	(*AcquireRequest)(nil),               // 51: reprise.api.v1.AcquireRequest
+	(*Acquisition)(nil),                  // 52: reprise.api.v1.Acquisition
+	(*ShareRange)(nil),                   // 53: reprise.api.v1.ShareRange
+	(*AcknowledgeRequest)(nil),           // 54: reprise.api.v1.AcknowledgeRequest
+	(*Acknowledgement)(nil),              // 55: reprise.api.v1.Acknowledgement
+	(*AcknowledgeResponse)(nil),          // 56: reprise.api.v1.AcknowledgeResponse
+	(*DescribeSharesRequest)(nil),        // 57: reprise.api.v1.DescribeSharesRequest
+	(*DescribeSharesResponse)(nil),       // 58: reprise.api.v1.DescribeSharesResponse
+	(*ShareInfo)(nil),                    // 59: reprise.api.v1.ShareInfo
+	(*AlterShareRequest)(nil),            // 60: reprise.api.v1.AlterShareRequest
+	(*AlterShareResponse)(nil),           // 61: reprise.api.v1.AlterShareResponse
+	(*LogBounds)(nil),                    // 62: reprise.api.v1.LogBounds
+	(*AbortedTransaction)(nil),           // 63: reprise.api.v1.AbortedTransaction
+	(*AwaitRecordsRequest)(nil),          // 64: reprise.api.v1.AwaitRecordsRequest
+	(*AwaitRecordsResponse)(nil),         // 65: reprise.api.v1.AwaitRecordsResponse
+	(*ListOffsetsRequest)(nil),           // 66: reprise.api.v1.ListOffsetsRequest
+	(*ListOffsetsResponse)(nil),          // 67: reprise.api.v1.ListOffsetsResponse
+	(*DeleteRecordsRequest)(nil),         // 68: reprise.api.v1.DeleteRecordsRequest
+	(*DeleteRecordsResponse)(nil),        // 69: reprise.api.v1.DeleteRecordsResponse
+	(*RestoreRecordsRequest)(nil),        // 70: reprise.api.v1.RestoreRecordsRequest
+	(*RestoreRecordsResponse)(nil),       // 71: reprise.api.v1.RestoreRecordsResponse
+	(*DescribeProducersRequest)(nil),     // 72: reprise.api.v1.DescribeProducersRequest
+	(*DescribeProducersResponse)(nil),    // 73: reprise.api.v1.DescribeProducersResponse
+	(*ProducerState)(nil),                // 74: reprise.api.v1.ProducerState
+	(*InitProducerRequest)(nil),          // 75: reprise.api.v1.InitProducerRequest
+	(*InitProducerResponse)(nil),         // 76: reprise.api.v1.InitProducerResponse
+	(*JoinRequest)(nil),                  // 77: reprise.api.v1.JoinRequest
+	(*JoinResponse)(nil),                 // 78: reprise.api.v1.JoinResponse
+	(*UpdateNodeRequest)(nil),            // 79: reprise.api.v1.UpdateNodeRequest
+	(*UpdateNodeResponse)(nil),           // 80: reprise.api.v1.UpdateNodeResponse
+	(*NodeAddress)(nil),                  // 81: reprise.api.v1.NodeAddress
+	(*MoveReplicaRequest)(nil),           // 82: reprise.api.v1.MoveReplicaRequest
+	(*MoveReplicaResponse)(nil),          // 83: reprise.api.v1.MoveReplicaResponse
+	(*ReassignRequest)(nil),              // 84: reprise.api.v1.ReassignRequest
+	(*ReassignResponse)(nil),             // 85: reprise.api.v1.ReassignResponse
+	(*ElectLeaderRequest)(nil),           // 86: reprise.api.v1.ElectLeaderRequest
+	(*ElectLeaderResponse)(nil),          // 87: reprise.api.v1.ElectLeaderResponse
+	(*RemoveNodeRequest)(nil),            // 88: reprise.api.v1.RemoveNodeRequest
+	(*RemoveNodeResponse)(nil),           // 89: reprise.api.v1.RemoveNodeResponse
+	(*DrainNodeRequest)(nil),             // 90: reprise.api.v1.DrainNodeRequest
+	(*DrainNodeResponse)(nil),            // 91: reprise.api.v1.DrainNodeResponse
+	(*DemoteNodeRequest)(nil),            // 92: reprise.api.v1.DemoteNodeRequest
+	(*DemoteNodeResponse)(nil),           // 93: reprise.api.v1.DemoteNodeResponse
+	(*RecoverPartitionRequest)(nil),      // 94: reprise.api.v1.RecoverPartitionRequest
+	(*RecoverPartitionResponse)(nil),     // 95: reprise.api.v1.RecoverPartitionResponse
+	(*RecoveryPlan)(nil),                 // 96: reprise.api.v1.RecoveryPlan
+	(*EndRecoveryRequest)(nil),           // 97: reprise.api.v1.EndRecoveryRequest
+	(*EndRecoveryResponse)(nil),          // 98: reprise.api.v1.EndRecoveryResponse
+	(*ResolveRequest)(nil),               // 99: reprise.api.v1.ResolveRequest
+	(*ResolveResponse)(nil),              // 100: reprise.api.v1.ResolveResponse
+	(*DescribeNodeRequest)(nil),          // 101: reprise.api.v1.DescribeNodeRequest
+	(*DescribeNodeResponse)(nil),         // 102: reprise.api.v1.DescribeNodeResponse
+	(*GroupStatus)(nil),                  // 103: reprise.api.v1.GroupStatus
+	(*CompactionStatus)(nil),             // 104: reprise.api.v1.CompactionStatus
+	(*PeerProgress)(nil),                 // 105: reprise.api.v1.PeerProgress
+	(*ReplicaChangedRequest)(nil),        // 106: reprise.api.v1.ReplicaChangedRequest
+	(*ReplicaChangedResponse)(nil),       // 107: reprise.api.v1.ReplicaChangedResponse
+	(*GroupPartition)(nil),               // 108: reprise.api.v1.GroupPartition
+	(*JoinGroupRequest)(nil),             // 109: reprise.api.v1.JoinGroupRequest
+	(*BeatRequest)(nil),                  // 110: reprise.api.v1.BeatRequest
+	(*MembershipResponse)(nil),           // 111: reprise.api.v1.MembershipResponse
+	(*LeaveGroupRequest)(nil),            // 112: reprise.api.v1.LeaveGroupRequest
+	(*LeaveGroupResponse)(nil),           // 113: reprise.api.v1.LeaveGroupResponse
+	(*GroupOffset)(nil),                  // 114: reprise.api.v1.GroupOffset
+	(*CommitOffsetsRequest)(nil),         // 115: reprise.api.v1.CommitOffsetsRequest
+	(*CommitOffsetsResponse)(nil),        // 116: reprise.api.v1.CommitOffsetsResponse
+	(*FetchOffsetsRequest)(nil),          // 117: reprise.api.v1.FetchOffsetsRequest
+	(*FetchOffsetsResponse)(nil),         // 118: reprise.api.v1.FetchOffsetsResponse
+	(*ResetOffsetsRequest)(nil),          // 119: reprise.api.v1.ResetOffsetsRequest
+	(*ResetOffsetsResponse)(nil),         // 120: reprise.api.v1.ResetOffsetsResponse
+	(*DeleteGroupRequest)(nil),           // 121: reprise.api.v1.DeleteGroupRequest
+	(*DeleteGroupResponse)(nil),          // 122: reprise.api.v1.DeleteGroupResponse
+	(*DescribeGroupRequest)(nil),         // 123: reprise.api.v1.DescribeGroupRequest
+	(*DescribeGroupResponse)(nil),        // 124: reprise.api.v1.DescribeGroupResponse
+	(*GroupMember)(nil),                  // 125: reprise.api.v1.GroupMember
+	(*ListGroupsRequest)(nil),            // 126: reprise.api.v1.ListGroupsRequest
+	(*ListGroupsResponse)(nil),           // 127: reprise.api.v1.ListGroupsResponse
+	(*GroupSummary)(nil),                 // 128: reprise.api.v1.GroupSummary
+	(*GroupMode)(nil),                    // 129: reprise.api.v1.GroupMode
+	(*KafkaMember)(nil),                  // 130: reprise.api.v1.KafkaMember
+	(*KafkaClient)(nil),                  // 131: reprise.api.v1.KafkaClient
+	(*KafkaMemberInfo)(nil),              // 132: reprise.api.v1.KafkaMemberInfo
+	(*NamedBytes)(nil),                   // 133: reprise.api.v1.NamedBytes
+	(*ClassicJoinRequest)(nil),           // 134: reprise.api.v1.ClassicJoinRequest
+	(*ClassicJoinResponse)(nil),          // 135: reprise.api.v1.ClassicJoinResponse
+	(*ClassicSyncRequest)(nil),           // 136: reprise.api.v1.ClassicSyncRequest
+	(*ClassicSyncResponse)(nil),          // 137: reprise.api.v1.ClassicSyncResponse
+	(*ClassicBeatRequest)(nil),           // 138: reprise.api.v1.ClassicBeatRequest
+	(*ClassicBeatResponse)(nil),          // 139: reprise.api.v1.ClassicBeatResponse
+	(*ConsumerBeatRequest)(nil),          // 140: reprise.api.v1.ConsumerBeatRequest
+	(*ConsumerBeatResponse)(nil),         // 141: reprise.api.v1.ConsumerBeatResponse
+	(*RemoveMembersRequest)(nil),         // 142: reprise.api.v1.RemoveMembersRequest
+	(*RemoveMembersResponse)(nil),        // 143: reprise.api.v1.RemoveMembersResponse
+	(*DeleteOffsetsRequest)(nil),         // 144: reprise.api.v1.DeleteOffsetsRequest
+	(*DeleteOffsetsResponse)(nil),        // 145: reprise.api.v1.DeleteOffsetsResponse
+	(*Transactor)(nil),                   // 146: reprise.api.v1.Transactor
+	(*InitTransactorRequest)(nil),        // 147: reprise.api.v1.InitTransactorRequest
+	(*InitTransactorResponse)(nil),       // 148: reprise.api.v1.InitTransactorResponse
+	(*AddToTransactionRequest)(nil),      // 149: reprise.api.v1.AddToTransactionRequest
+	(*AddToTransactionResponse)(nil),     // 150: reprise.api.v1.AddToTransactionResponse
+	(*EndTransactionRequest)(nil),        // 151: reprise.api.v1.EndTransactionRequest
+	(*EndTransactionResponse)(nil),       // 152: reprise.api.v1.EndTransactionResponse
+	(*EnlistRequest)(nil),                // 153: reprise.api.v1.EnlistRequest
+	(*EnlistResponse)(nil),               // 154: reprise.api.v1.EnlistResponse
+	(*WriteMarkerRequest)(nil),           // 155: reprise.api.v1.WriteMarkerRequest
+	(*WriteMarkerResponse)(nil),          // 156: reprise.api.v1.WriteMarkerResponse
+	(*TransactionInfo)(nil),              // 157: reprise.api.v1.TransactionInfo
+	(*PauseCommitsRequest)(nil),          // 158: reprise.api.v1.PauseCommitsRequest
+	(*PauseCommitsResponse)(nil),         // 159: reprise.api.v1.PauseCommitsResponse
+	(*CommitPause)(nil),                  // 160: reprise.api.v1.CommitPause
+	(*ListTransactionsRequest)(nil),      // 161: reprise.api.v1.ListTransactionsRequest
+	(*ListTransactionsResponse)(nil),     // 162: reprise.api.v1.ListTransactionsResponse
+	(*DescribeTransactionRequest)(nil),   // 163: reprise.api.v1.DescribeTransactionRequest
+	(*DescribeTransactionResponse)(nil),  // 164: reprise.api.v1.DescribeTransactionResponse
+	(*AbortTransactionRequest)(nil),      // 165: reprise.api.v1.AbortTransactionRequest
+	(*AbortTransactionResponse)(nil),     // 166: reprise.api.v1.AbortTransactionResponse
+	(*CopySegmentRequest)(nil),           // 167: reprise.api.v1.CopySegmentRequest
+	(*CopySegmentResponse)(nil),          // 168: reprise.api.v1.CopySegmentResponse
+	(*ScramCredential)(nil),              // 169: reprise.api.v1.ScramCredential
+	(*PutUserRequest)(nil),               // 170: reprise.api.v1.PutUserRequest
+	(*PutUserResponse)(nil),              // 171: reprise.api.v1.PutUserResponse
+	(*AlterCredentialRequest)(nil),       // 172: reprise.api.v1.AlterCredentialRequest
+	(*AlterCredentialResponse)(nil),      // 173: reprise.api.v1.AlterCredentialResponse
+	(*SaslRequest)(nil),                  // 174: reprise.api.v1.SaslRequest
+	(*SaslResponse)(nil),                 // 175: reprise.api.v1.SaslResponse
+	(*AuthorizeRequest)(nil),             // 176: reprise.api.v1.AuthorizeRequest
+	(*AuthorizeResponse)(nil),            // 177: reprise.api.v1.AuthorizeResponse
+	(*Authorized)(nil),                   // 178: reprise.api.v1.Authorized
+	(*DeleteUserRequest)(nil),            // 179: reprise.api.v1.DeleteUserRequest
+	(*DeleteUserResponse)(nil),           // 180: reprise.api.v1.DeleteUserResponse
+	(*DescribeUsersRequest)(nil),         // 181: reprise.api.v1.DescribeUsersRequest
+	(*DescribeUsersResponse)(nil),        // 182: reprise.api.v1.DescribeUsersResponse
+	(*UserInfo)(nil),                     // 183: reprise.api.v1.UserInfo
+	(*Acl)(nil),                          // 184: reprise.api.v1.Acl
+	(*CreateAclsRequest)(nil),            // 185: reprise.api.v1.CreateAclsRequest
+	(*CreateAclsResponse)(nil),           // 186: reprise.api.v1.CreateAclsResponse
+	(*DeleteAclsRequest)(nil),            // 187: reprise.api.v1.DeleteAclsRequest
+	(*DeleteAclsResponse)(nil),           // 188: reprise.api.v1.DeleteAclsResponse
+	(*DescribeAclsRequest)(nil),          // 189: reprise.api.v1.DescribeAclsRequest
+	(*DescribeAclsResponse)(nil),         // 190: reprise.api.v1.DescribeAclsResponse
+	(*PeerBatch)(nil),                    // 191: reprise.api.v1.PeerBatch
+	(*EntryPart)(nil),                    // 192: reprise.api.v1.EntryPart
+	(*RaftMessage)(nil),                  // 193: reprise.api.v1.RaftMessage
+	(*LeaderHint)(nil),                   // 194: reprise.api.v1.LeaderHint
+	(*Quota)(nil),                        // 195: reprise.api.v1.Quota
+	(*AlterQuotasRequest)(nil),           // 196: reprise.api.v1.AlterQuotasRequest
+	(*AlterQuotasResponse)(nil),          // 197: reprise.api.v1.AlterQuotasResponse
+	(*DescribeQuotasRequest)(nil),        // 198: reprise.api.v1.DescribeQuotasRequest
+	(*DescribeQuotasResponse)(nil),       // 199: reprise.api.v1.DescribeQuotasResponse
+	(*AdmitRequest)(nil),                 // 200: reprise.api.v1.AdmitRequest
+	(*AdmitResponse)(nil),                // 201: reprise.api.v1.AdmitResponse
+	(*AcquireRequest_Source)(nil),        // 202: reprise.api.v1.AcquireRequest.Source
+	(*Acquisition_Refusal)(nil),          // 203: reprise.api.v1.Acquisition.Refusal
+	(*AwaitRecordsRequest_Position)(nil), // 204: reprise.api.v1.AwaitRecordsRequest.Position
+	(*AwaitRecordsResponse_Log)(nil),     // 205: reprise.api.v1.AwaitRecordsResponse.Log
+	(*ConsumerBeatRequest_Names)(nil),    // 206: reprise.api.v1.ConsumerBeatRequest.Names
+	(*ConsumerBeatRequest_Pattern)(nil),  // 207: reprise.api.v1.ConsumerBeatRequest.Pattern
+	(*ConsumerBeatRequest_Owned)(nil),    // 208: reprise.api.v1.ConsumerBeatRequest.Owned
 }
 var file_broker_api_api_proto_depIdxs = []int32{
 	17,  // 0: reprise.api.v1.Message.request:type_name -> reprise.api.v1.Request
 	18,  // 1: reprise.api.v1.Message.response:type_name -> reprise.api.v1.Response
-	186, // 2: reprise.api.v1.Message.peer:type_name -> reprise.api.v1.PeerBatch
+	191, // 2: reprise.api.v1.Message.peer:type_name -> reprise.api.v1.PeerBatch
 	14,  // 3: reprise.api.v1.Message.probe:type_name -> reprise.api.v1.LinkProbe
 	15,  // 4: reprise.api.v1.Message.detour:type_name -> reprise.api.v1.Detour
 	13,  // 5: reprise.api.v1.Detour.message:type_name -> reprise.api.v1.Message
 	21,  // 6: reprise.api.v1.Request.metadata:type_name -> reprise.api.v1.MetadataRequest
 	28,  // 7: reprise.api.v1.Request.create_topic:type_name -> reprise.api.v1.CreateTopicRequest
 	31,  // 8: reprise.api.v1.Request.delete_topic:type_name -> reprise.api.v1.DeleteTopicRequest
-	42,  // 9: reprise.api.v1.Request.produce:type_name -> reprise.api.v1.ProduceRequest
-	44,  // 10: reprise.api.v1.Request.fetch:type_name -> reprise.api.v1.FetchRequest
-	59,  // 11: reprise.api.v1.Request.await_records:type_name -> reprise.api.v1.AwaitRecordsRequest
-	61,  // 12: reprise.api.v1.Request.list_offsets:type_name -> reprise.api.v1.ListOffsetsRequest
-	63,  // 13: reprise.api.v1.Request.delete_records:type_name -> reprise.api.v1.DeleteRecordsRequest
-	65,  // 14: reprise.api.v1.Request.restore_records:type_name -> reprise.api.v1.RestoreRecordsRequest
-	46,  // 15: reprise.api.v1.Request.acquire:type_name -> reprise.api.v1.AcquireRequest
-	49,  // 16: reprise.api.v1.Request.acknowledge:type_name -> reprise.api.v1.AcknowledgeRequest
-	52,  // 17: reprise.api.v1.Request.describe_shares:type_name -> reprise.api.v1.DescribeSharesRequest
-	55,  // 18: reprise.api.v1.Request.alter_share:type_name -> reprise.api.v1.AlterShareRequest
-	70,  // 19: reprise.api.v1.Request.init_producer:type_name -> reprise.api.v1.InitProducerRequest
-	72,  // 20: reprise.api.v1.Request.join:type_name -> reprise.api.v1.JoinRequest
-	77,  // 21: reprise.api.v1.Request.move_replica:type_name -> reprise.api.v1.MoveReplicaRequest
-	79,  // 22: reprise.api.v1.Request.reassign:type_name -> reprise.api.v1.ReassignRequest
-	81,  // 23: reprise.api.v1.Request.elect_leader:type_name -> reprise.api.v1.ElectLeaderRequest
-	83,  // 24: reprise.api.v1.Request.remove_node:type_name -> reprise.api.v1.RemoveNodeRequest
-	85,  // 25: reprise.api.v1.Request.drain_node:type_name -> reprise.api.v1.DrainNodeRequest
-	87,  // 26: reprise.api.v1.Request.demote_node:type_name -> reprise.api.v1.DemoteNodeRequest
-	89,  // 27: reprise.api.v1.Request.recover_partition:type_name -> reprise.api.v1.RecoverPartitionRequest
-	92,  // 28: reprise.api.v1.Request.end_recovery:type_name -> reprise.api.v1.EndRecoveryRequest
-	94,  // 29: reprise.api.v1.Request.resolve:type_name -> reprise.api.v1.ResolveRequest
-	96,  // 30: reprise.api.v1.Request.describe_node:type_name -> reprise.api.v1.DescribeNodeRequest
-	162, // 31: reprise.api.v1.Request.copy_segment:type_name -> reprise.api.v1.CopySegmentRequest
-	101, // 32: reprise.api.v1.Request.replica_changed:type_name -> reprise.api.v1.ReplicaChangedRequest
-	74,  // 33: reprise.api.v1.Request.update_node:type_name -> reprise.api.v1.UpdateNodeRequest
-	104, // 34: reprise.api.v1.Request.join_group:type_name -> reprise.api.v1.JoinGroupRequest
-	105, // 35: reprise.api.v1.Request.beat:type_name -> reprise.api.v1.BeatRequest
-	107, // 36: reprise.api.v1.Request.leave_group:type_name -> reprise.api.v1.LeaveGroupRequest
-	110, // 37: reprise.api.v1.Request.commit_offsets:type_name -> reprise.api.v1.CommitOffsetsRequest
-	112, // 38: reprise.api.v1.Request.fetch_offsets:type_name -> reprise.api.v1.FetchOffsetsRequest
-	114, // 39: reprise.api.v1.Request.reset_offsets:type_name -> reprise.api.v1.ResetOffsetsRequest
-	116, // 40: reprise.api.v1.Request.delete_group:type_name -> reprise.api.v1.DeleteGroupRequest
-	129, // 41: reprise.api.v1.Request.classic_join:type_name -> reprise.api.v1.ClassicJoinRequest
-	131, // 42: reprise.api.v1.Request.classic_sync:type_name -> reprise.api.v1.ClassicSyncRequest
-	133, // 43: reprise.api.v1.Request.classic_beat:type_name -> reprise.api.v1.ClassicBeatRequest
-	135, // 44: reprise.api.v1.Request.consumer_beat:type_name -> reprise.api.v1.ConsumerBeatRequest
-	137, // 45: reprise.api.v1.Request.remove_members:type_name -> reprise.api.v1.RemoveMembersRequest
-	139, // 46: reprise.api.v1.Request.delete_offsets:type_name -> reprise.api.v1.DeleteOffsetsRequest
-	118, // 47: reprise.api.v1.Request.describe_group:type_name -> reprise.api.v1.DescribeGroupRequest
-	121, // 48: reprise.api.v1.Request.list_groups:type_name -> reprise.api.v1.ListGroupsRequest
+	47,  // 9: reprise.api.v1.Request.produce:type_name -> reprise.api.v1.ProduceRequest
+	49,  // 10: reprise.api.v1.Request.fetch:type_name -> reprise.api.v1.FetchRequest
+	64,  // 11: reprise.api.v1.Request.await_records:type_name -> reprise.api.v1.AwaitRecordsRequest
+	66,  // 12: reprise.api.v1.Request.list_offsets:type_name -> reprise.api.v1.ListOffsetsRequest
+	68,  // 13: reprise.api.v1.Request.delete_records:type_name -> reprise.api.v1.DeleteRecordsRequest
+	70,  // 14: reprise.api.v1.Request.restore_records:type_name -> reprise.api.v1.RestoreRecordsRequest
+	51,  // 15: reprise.api.v1.Request.acquire:type_name -> reprise.api.v1.AcquireRequest
+	54,  // 16: reprise.api.v1.Request.acknowledge:type_name -> reprise.api.v1.AcknowledgeRequest
+	57,  // 17: reprise.api.v1.Request.describe_shares:type_name -> reprise.api.v1.DescribeSharesRequest
+	60,  // 18: reprise.api.v1.Request.alter_share:type_name -> reprise.api.v1.AlterShareRequest
+	75,  // 19: reprise.api.v1.Request.init_producer:type_name -> reprise.api.v1.InitProducerRequest
+	77,  // 20: reprise.api.v1.Request.join:type_name -> reprise.api.v1.JoinRequest
+	82,  // 21: reprise.api.v1.Request.move_replica:type_name -> reprise.api.v1.MoveReplicaRequest
+	84,  // 22: reprise.api.v1.Request.reassign:type_name -> reprise.api.v1.ReassignRequest
+	86,  // 23: reprise.api.v1.Request.elect_leader:type_name -> reprise.api.v1.ElectLeaderRequest
+	88,  // 24: reprise.api.v1.Request.remove_node:type_name -> reprise.api.v1.RemoveNodeRequest
+	90,  // 25: reprise.api.v1.Request.drain_node:type_name -> reprise.api.v1.DrainNodeRequest
+	92,  // 26: reprise.api.v1.Request.demote_node:type_name -> reprise.api.v1.DemoteNodeRequest
+	94,  // 27: reprise.api.v1.Request.recover_partition:type_name -> reprise.api.v1.RecoverPartitionRequest
+	97,  // 28: reprise.api.v1.Request.end_recovery:type_name -> reprise.api.v1.EndRecoveryRequest
+	99,  // 29: reprise.api.v1.Request.resolve:type_name -> reprise.api.v1.ResolveRequest
+	101, // 30: reprise.api.v1.Request.describe_node:type_name -> reprise.api.v1.DescribeNodeRequest
+	167, // 31: reprise.api.v1.Request.copy_segment:type_name -> reprise.api.v1.CopySegmentRequest
+	106, // 32: reprise.api.v1.Request.replica_changed:type_name -> reprise.api.v1.ReplicaChangedRequest
+	79,  // 33: reprise.api.v1.Request.update_node:type_name -> reprise.api.v1.UpdateNodeRequest
+	109, // 34: reprise.api.v1.Request.join_group:type_name -> reprise.api.v1.JoinGroupRequest
+	110, // 35: reprise.api.v1.Request.beat:type_name -> reprise.api.v1.BeatRequest
+	112, // 36: reprise.api.v1.Request.leave_group:type_name -> reprise.api.v1.LeaveGroupRequest
+	115, // 37: reprise.api.v1.Request.commit_offsets:type_name -> reprise.api.v1.CommitOffsetsRequest
+	117, // 38: reprise.api.v1.Request.fetch_offsets:type_name -> reprise.api.v1.FetchOffsetsRequest
+	119, // 39: reprise.api.v1.Request.reset_offsets:type_name -> reprise.api.v1.ResetOffsetsRequest
+	121, // 40: reprise.api.v1.Request.delete_group:type_name -> reprise.api.v1.DeleteGroupRequest
+	134, // 41: reprise.api.v1.Request.classic_join:type_name -> reprise.api.v1.ClassicJoinRequest
+	136, // 42: reprise.api.v1.Request.classic_sync:type_name -> reprise.api.v1.ClassicSyncRequest
+	138, // 43: reprise.api.v1.Request.classic_beat:type_name -> reprise.api.v1.ClassicBeatRequest
+	140, // 44: reprise.api.v1.Request.consumer_beat:type_name -> reprise.api.v1.ConsumerBeatRequest
+	142, // 45: reprise.api.v1.Request.remove_members:type_name -> reprise.api.v1.RemoveMembersRequest
+	144, // 46: reprise.api.v1.Request.delete_offsets:type_name -> reprise.api.v1.DeleteOffsetsRequest
+	123, // 47: reprise.api.v1.Request.describe_group:type_name -> reprise.api.v1.DescribeGroupRequest
+	126, // 48: reprise.api.v1.Request.list_groups:type_name -> reprise.api.v1.ListGroupsRequest
 	33,  // 49: reprise.api.v1.Request.alter_topic:type_name -> reprise.api.v1.AlterTopicRequest
 	36,  // 50: reprise.api.v1.Request.alter_settings:type_name -> reprise.api.v1.AlterSettingsRequest
-	38,  // 51: reprise.api.v1.Request.describe_settings:type_name -> reprise.api.v1.DescribeSettingsRequest
-	40,  // 52: reprise.api.v1.Request.add_partitions:type_name -> reprise.api.v1.AddPartitionsRequest
-	165, // 53: reprise.api.v1.Request.put_user:type_name -> reprise.api.v1.PutUserRequest
-	174, // 54: reprise.api.v1.Request.delete_user:type_name -> reprise.api.v1.DeleteUserRequest
-	176, // 55: reprise.api.v1.Request.describe_users:type_name -> reprise.api.v1.DescribeUsersRequest
-	180, // 56: reprise.api.v1.Request.create_acls:type_name -> reprise.api.v1.CreateAclsRequest
-	182, // 57: reprise.api.v1.Request.delete_acls:type_name -> reprise.api.v1.DeleteAclsRequest
-	184, // 58: reprise.api.v1.Request.describe_acls:type_name -> reprise.api.v1.DescribeAclsRequest
-	169, // 59: reprise.api.v1.Request.sasl:type_name -> reprise.api.v1.SaslRequest
-	171, // 60: reprise.api.v1.Request.authorize:type_name -> reprise.api.v1.AuthorizeRequest
-	167, // 61: reprise.api.v1.Request.alter_credential:type_name -> reprise.api.v1.AlterCredentialRequest
-	67,  // 62: reprise.api.v1.Request.describe_producers:type_name -> reprise.api.v1.DescribeProducersRequest
-	142, // 63: reprise.api.v1.Request.init_transactor:type_name -> reprise.api.v1.InitTransactorRequest
-	144, // 64: reprise.api.v1.Request.add_to_transaction:type_name -> reprise.api.v1.AddToTransactionRequest
-	146, // 65: reprise.api.v1.Request.end_transaction:type_name -> reprise.api.v1.EndTransactionRequest
-	148, // 66: reprise.api.v1.Request.enlist:type_name -> reprise.api.v1.EnlistRequest
-	150, // 67: reprise.api.v1.Request.write_marker:type_name -> reprise.api.v1.WriteMarkerRequest
-	156, // 68: reprise.api.v1.Request.list_transactions:type_name -> reprise.api.v1.ListTransactionsRequest
-	158, // 69: reprise.api.v1.Request.describe_transaction:type_name -> reprise.api.v1.DescribeTransactionRequest
-	160, // 70: reprise.api.v1.Request.abort_transaction:type_name -> reprise.api.v1.AbortTransactionRequest
-	153, // 71: reprise.api.v1.Request.pause_commits:type_name -> reprise.api.v1.PauseCommitsRequest
-	191, // 72: reprise.api.v1.Request.alter_quotas:type_name -> reprise.api.v1.AlterQuotasRequest
-	193, // 73: reprise.api.v1.Request.describe_quotas:type_name -> reprise.api.v1.DescribeQuotasRequest
-	195, // 74: reprise.api.v1.Request.admit:type_name -> reprise.api.v1.AdmitRequest
-	19,  // 75: reprise.api.v1.Response.error:type_name -> reprise.api.v1.Error
-	22,  // 76: reprise.api.v1.Response.metadata:type_name -> reprise.api.v1.MetadataResponse
-	30,  // 77: reprise.api.v1.Response.create_topic:type_name -> reprise.api.v1.CreateTopicResponse
-	32,  // 78: reprise.api.v1.Response.delete_topic:type_name -> reprise.api.v1.DeleteTopicResponse
-	43,  // 79: reprise.api.v1.Response.produce:type_name -> reprise.api.v1.ProduceResponse
-	45,  // 80: reprise.api.v1.Response.fetch:type_name -> reprise.api.v1.FetchResponse
-	60,  // 81: reprise.api.v1.Response.await_records:type_name -> reprise.api.v1.AwaitRecordsResponse
-	62,  // 82: reprise.api.v1.Response.list_offsets:type_name -> reprise.api.v1.ListOffsetsResponse
-	64,  // 83: reprise.api.v1.Response.delete_records:type_name -> reprise.api.v1.DeleteRecordsResponse
-	66,  // 84: reprise.api.v1.Response.restore_records:type_name -> reprise.api.v1.RestoreRecordsResponse
-	51,  // 85: reprise.api.v1.Response.acknowledge:type_name -> reprise.api.v1.AcknowledgeResponse
-	53,  // 86: reprise.api.v1.Response.describe_shares:type_name -> reprise.api.v1.DescribeSharesResponse
-	56,  // 87: reprise.api.v1.Response.alter_share:type_name -> reprise.api.v1.AlterShareResponse
-	71,  // 88: reprise.api.v1.Response.init_producer:type_name -> reprise.api.v1.InitProducerResponse
-	73,  // 89: reprise.api.v1.Response.join:type_name -> reprise.api.v1.JoinResponse
-	78,  // 90: reprise.api.v1.Response.move_replica:type_name -> reprise.api.v1.MoveReplicaResponse
-	80,  // 91: reprise.api.v1.Response.reassign:type_name -> reprise.api.v1.ReassignResponse
-	82,  // 92: reprise.api.v1.Response.elect_leader:type_name -> reprise.api.v1.ElectLeaderResponse
-	84,  // 93: reprise.api.v1.Response.remove_node:type_name -> reprise.api.v1.RemoveNodeResponse
-	86,  // 94: reprise.api.v1.Response.drain_node:type_name -> reprise.api.v1.DrainNodeResponse
-	88,  // 95: reprise.api.v1.Response.demote_node:type_name -> reprise.api.v1.DemoteNodeResponse
-	90,  // 96: reprise.api.v1.Response.recover_partition:type_name -> reprise.api.v1.RecoverPartitionResponse
-	93,  // 97: reprise.api.v1.Response.end_recovery:type_name -> reprise.api.v1.EndRecoveryResponse
-	95,  // 98: reprise.api.v1.Response.resolve:type_name -> reprise.api.v1.ResolveResponse
-	97,  // 99: reprise.api.v1.Response.describe_node:type_name -> reprise.api.v1.DescribeNodeResponse
-	163, // 100: reprise.api.v1.Response.copy_segment:type_name -> reprise.api.v1.CopySegmentResponse
-	102, // 101: reprise.api.v1.Response.replica_changed:type_name -> reprise.api.v1.ReplicaChangedResponse
-	75,  // 102: reprise.api.v1.Response.update_node:type_name -> reprise.api.v1.UpdateNodeResponse
-	106, // 103: reprise.api.v1.Response.membership:type_name -> reprise.api.v1.MembershipResponse
-	108, // 104: reprise.api.v1.Response.leave_group:type_name -> reprise.api.v1.LeaveGroupResponse
-	111, // 105: reprise.api.v1.Response.commit_offsets:type_name -> reprise.api.v1.CommitOffsetsResponse
-	113, // 106: reprise.api.v1.Response.fetch_offsets:type_name -> reprise.api.v1.FetchOffsetsResponse
-	115, // 107: reprise.api.v1.Response.reset_offsets:type_name -> reprise.api.v1.ResetOffsetsResponse
-	117, // 108: reprise.api.v1.Response.delete_group:type_name -> reprise.api.v1.DeleteGroupResponse
-	130, // 109: reprise.api.v1.Response.classic_join:type_name -> reprise.api.v1.ClassicJoinResponse
-	132, // 110: reprise.api.v1.Response.classic_sync:type_name -> reprise.api.v1.ClassicSyncResponse
-	134, // 111: reprise.api.v1.Response.classic_beat:type_name -> reprise.api.v1.ClassicBeatResponse
-	136, // 112: reprise.api.v1.Response.consumer_beat:type_name -> reprise.api.v1.ConsumerBeatResponse
-	138, // 113: reprise.api.v1.Response.remove_members:type_name -> reprise.api.v1.RemoveMembersResponse
-	140, // 114: reprise.api.v1.Response.delete_offsets:type_name -> reprise.api.v1.DeleteOffsetsResponse
-	119, // 115: reprise.api.v1.Response.describe_group:type_name -> reprise.api.v1.DescribeGroupResponse
-	122, // 116: reprise.api.v1.Response.list_groups:type_name -> reprise.api.v1.ListGroupsResponse
-	34,  // 117: reprise.api.v1.Response.alter_topic:type_name -> reprise.api.v1.AlterTopicResponse
-	37,  // 118: reprise.api.v1.Response.alter_settings:type_name -> reprise.api.v1.AlterSettingsResponse
-	39,  // 119: reprise.api.v1.Response.describe_settings:type_name -> reprise.api.v1.DescribeSettingsResponse
-	41,  // 120: reprise.api.v1.Response.add_partitions:type_name -> reprise.api.v1.AddPartitionsResponse
-	166, // 121: reprise.api.v1.Response.put_user:type_name -> reprise.api.v1.PutUserResponse
-	175, // 122: reprise.api.v1.Response.delete_user:type_name -> reprise.api.v1.DeleteUserResponse
-	177, // 123: reprise.api.v1.Response.describe_users:type_name -> reprise.api.v1.DescribeUsersResponse
-	181, // 124: reprise.api.v1.Response.create_acls:type_name -> reprise.api.v1.CreateAclsResponse
-	183, // 125: reprise.api.v1.Response.delete_acls:type_name -> reprise.api.v1.DeleteAclsResponse
-	185, // 126: reprise.api.v1.Response.describe_acls:type_name -> reprise.api.v1.DescribeAclsResponse
-	170, // 127: reprise.api.v1.Response.sasl:type_name -> reprise.api.v1.SaslResponse
-	172, // 128: reprise.api.v1.Response.authorize:type_name -> reprise.api.v1.AuthorizeResponse
-	168, // 129: reprise.api.v1.Response.alter_credential:type_name -> reprise.api.v1.AlterCredentialResponse
-	68,  // 130: reprise.api.v1.Response.describe_producers:type_name -> reprise.api.v1.DescribeProducersResponse
-	143, // 131: reprise.api.v1.Response.init_transactor:type_name -> reprise.api.v1.InitTransactorResponse
-	145, // 132: reprise.api.v1.Response.add_to_transaction:type_name -> reprise.api.v1.AddToTransactionResponse
-	147, // 133: reprise.api.v1.Response.end_transaction:type_name -> reprise.api.v1.EndTransactionResponse
-	149, // 134: reprise.api.v1.Response.enlist:type_name -> reprise.api.v1.EnlistResponse
-	151, // 135: reprise.api.v1.Response.write_marker:type_name -> reprise.api.v1.WriteMarkerResponse
-	157, // 136: reprise.api.v1.Response.list_transactions:type_name -> reprise.api.v1.ListTransactionsResponse
-	159, // 137: reprise.api.v1.Response.describe_transaction:type_name -> reprise.api.v1.DescribeTransactionResponse
-	161, // 138: reprise.api.v1.Response.abort_transaction:type_name -> reprise.api.v1.AbortTransactionResponse
-	154, // 139: reprise.api.v1.Response.pause_commits:type_name -> reprise.api.v1.PauseCommitsResponse
-	192, // 140: reprise.api.v1.Response.alter_quotas:type_name -> reprise.api.v1.AlterQuotasResponse
-	194, // 141: reprise.api.v1.Response.describe_quotas:type_name -> reprise.api.v1.DescribeQuotasResponse
-	196, // 142: reprise.api.v1.Response.admit:type_name -> reprise.api.v1.AdmitResponse
-	0,   // 143: reprise.api.v1.Error.code:type_name -> reprise.api.v1.Code
-	20,  // 144: reprise.api.v1.MetadataRequest.topics:type_name -> reprise.api.v1.TopicRef
-	23,  // 145: reprise.api.v1.MetadataResponse.nodes:type_name -> reprise.api.v1.NodeInfo
-	24,  // 146: reprise.api.v1.MetadataResponse.topics:type_name -> reprise.api.v1.TopicInfo
-	35,  // 147: reprise.api.v1.MetadataResponse.settings:type_name -> reprise.api.v1.Setting
-	26,  // 148: reprise.api.v1.TopicInfo.partitions:type_name -> reprise.api.v1.PartitionInfo
-	25,  // 149: reprise.api.v1.TopicInfo.configs:type_name -> reprise.api.v1.TopicConfig
-	27,  // 150: reprise.api.v1.PartitionInfo.replicas:type_name -> reprise.api.v1.ReplicaInfo
-	25,  // 151: reprise.api.v1.CreateTopicRequest.configs:type_name -> reprise.api.v1.TopicConfig
-	29,  // 152: reprise.api.v1.CreateTopicRequest.assignments:type_name -> reprise.api.v1.Assignment
-	25,  // 153: reprise.api.v1.CreateTopicResponse.configs:type_name -> reprise.api.v1.TopicConfig
-	20,  // 154: reprise.api.v1.DeleteTopicRequest.topic:type_name -> reprise.api.v1.TopicRef
-	20,  // 155: reprise.api.v1.AlterTopicRequest.topic:type_name -> reprise.api.v1.TopicRef
-	25,  // 156: reprise.api.v1.AlterTopicRequest.set:type_name -> reprise.api.v1.TopicConfig
-	25,  // 157: reprise.api.v1.AlterSettingsRequest.set:type_name -> reprise.api.v1.TopicConfig
-	35,  // 158: reprise.api.v1.DescribeSettingsResponse.settings:type_name -> reprise.api.v1.Setting
-	20,  // 159: reprise.api.v1.AddPartitionsRequest.topic:type_name -> reprise.api.v1.TopicRef
-	29,  // 160: reprise.api.v1.AddPartitionsRequest.assignments:type_name -> reprise.api.v1.Assignment
-	20,  // 161: reprise.api.v1.ProduceRequest.topic:type_name -> reprise.api.v1.TopicRef
-	1,   // 162: reprise.api.v1.ProduceRequest.acks:type_name -> reprise.api.v1.Acks
-	141, // 163: reprise.api.v1.ProduceRequest.transactor:type_name -> reprise.api.v1.Transactor
-	2,   // 164: reprise.api.v1.ProduceRequest.precedence:type_name -> reprise.api.v1.Precedence
-	20,  // 165: reprise.api.v1.FetchRequest.topic:type_name -> reprise.api.v1.TopicRef
-	3,   // 166: reprise.api.v1.FetchRequest.isolation:type_name -> reprise.api.v1.Isolation
-	58,  // 167: reprise.api.v1.FetchResponse.aborted:type_name -> reprise.api.v1.AbortedTransaction
-	57,  // 168: reprise.api.v1.FetchResponse.bounds:type_name -> reprise.api.v1.LogBounds
-	47,  // 169: reprise.api.v1.FetchResponse.acquisition:type_name -> reprise.api.v1.Acquisition
-	197, // 170: reprise.api.v1.AcquireRequest.sources:type_name -> reprise.api.v1.AcquireRequest.Source
-	48,  // 171: reprise.api.v1.Acquisition.ranges:type_name -> reprise.api.v1.ShareRange
-	198, // 172: reprise.api.v1.Acquisition.refusals:type_name -> reprise.api.v1.Acquisition.Refusal
-	20,  // 173: reprise.api.v1.AcknowledgeRequest.topic:type_name -> reprise.api.v1.TopicRef
-	50,  // 174: reprise.api.v1.AcknowledgeRequest.acknowledgements:type_name -> reprise.api.v1.Acknowledgement
-	6,   // 175: reprise.api.v1.Acknowledgement.type:type_name -> reprise.api.v1.Acknowledgement.Type
-	20,  // 176: reprise.api.v1.DescribeSharesRequest.topic:type_name -> reprise.api.v1.TopicRef
-	54,  // 177: reprise.api.v1.DescribeSharesResponse.shares:type_name -> reprise.api.v1.ShareInfo
-	48,  // 178: reprise.api.v1.ShareInfo.ranges:type_name -> reprise.api.v1.ShareRange
-	20,  // 179: reprise.api.v1.AlterShareRequest.topic:type_name -> reprise.api.v1.TopicRef
-	48,  // 180: reprise.api.v1.AlterShareRequest.ranges:type_name -> reprise.api.v1.ShareRange
-	199, // 181: reprise.api.v1.AwaitRecordsRequest.positions:type_name -> reprise.api.v1.AwaitRecordsRequest.Position
-	3,   // 182: reprise.api.v1.AwaitRecordsRequest.isolation:type_name -> reprise.api.v1.Isolation
-	7,   // 183: reprise.api.v1.AwaitRecordsRequest.session:type_name -> reprise.api.v1.AwaitRecordsRequest.Session
-	200, // 184: reprise.api.v1.AwaitRecordsResponse.logs:type_name -> reprise.api.v1.AwaitRecordsResponse.Log
-	20,  // 185: reprise.api.v1.ListOffsetsRequest.topic:type_name -> reprise.api.v1.TopicRef
-	4,   // 186: reprise.api.v1.ListOffsetsRequest.spec:type_name -> reprise.api.v1.OffsetSpec
-	3,   // 187: reprise.api.v1.ListOffsetsRequest.isolation:type_name -> reprise.api.v1.Isolation
-	57,  // 188: reprise.api.v1.ListOffsetsResponse.bounds:type_name -> reprise.api.v1.LogBounds
-	20,  // 189: reprise.api.v1.DeleteRecordsRequest.topic:type_name -> reprise.api.v1.TopicRef
-	20,  // 190: reprise.api.v1.RestoreRecordsRequest.topic:type_name -> reprise.api.v1.TopicRef
-	20,  // 191: reprise.api.v1.DescribeProducersRequest.topic:type_name -> reprise.api.v1.TopicRef
-	69,  // 192: reprise.api.v1.DescribeProducersResponse.producers:type_name -> reprise.api.v1.ProducerState
-	76,  // 193: reprise.api.v1.UpdateNodeResponse.addresses:type_name -> reprise.api.v1.NodeAddress
-	20,  // 194: reprise.api.v1.MoveReplicaRequest.topic:type_name -> reprise.api.v1.TopicRef
-	20,  // 195: reprise.api.v1.ReassignRequest.topic:type_name -> reprise.api.v1.TopicRef
-	29,  // 196: reprise.api.v1.ReassignRequest.target:type_name -> reprise.api.v1.Assignment
-	20,  // 197: reprise.api.v1.ElectLeaderRequest.topic:type_name -> reprise.api.v1.TopicRef
-	20,  // 198: reprise.api.v1.RecoverPartitionRequest.topic:type_name -> reprise.api.v1.TopicRef
-	91,  // 199: reprise.api.v1.RecoverPartitionRequest.plan:type_name -> reprise.api.v1.RecoveryPlan
-	91,  // 200: reprise.api.v1.RecoverPartitionResponse.plan:type_name -> reprise.api.v1.RecoveryPlan
-	150, // 201: reprise.api.v1.ResolveRequest.open:type_name -> reprise.api.v1.WriteMarkerRequest
-	98,  // 202: reprise.api.v1.DescribeNodeResponse.groups:type_name -> reprise.api.v1.GroupStatus
-	76,  // 203: reprise.api.v1.DescribeNodeResponse.heard:type_name -> reprise.api.v1.NodeAddress
-	16,  // 204: reprise.api.v1.DescribeNodeResponse.dead_links:type_name -> reprise.api.v1.DeadLink
-	100, // 205: reprise.api.v1.GroupStatus.progress:type_name -> reprise.api.v1.PeerProgress
-	99,  // 206: reprise.api.v1.GroupStatus.compaction:type_name -> reprise.api.v1.CompactionStatus
-	20,  // 207: reprise.api.v1.JoinGroupRequest.shard:type_name -> reprise.api.v1.TopicRef
-	5,   // 208: reprise.api.v1.JoinGroupRequest.assignor:type_name -> reprise.api.v1.Assignor
-	20,  // 209: reprise.api.v1.BeatRequest.shard:type_name -> reprise.api.v1.TopicRef
-	103, // 210: reprise.api.v1.BeatRequest.given:type_name -> reprise.api.v1.GroupPartition
-	103, // 211: reprise.api.v1.MembershipResponse.keeps:type_name -> reprise.api.v1.GroupPartition
-	103, // 212: reprise.api.v1.MembershipResponse.gives:type_name -> reprise.api.v1.GroupPartition
-	20,  // 213: reprise.api.v1.LeaveGroupRequest.shard:type_name -> reprise.api.v1.TopicRef
-	103, // 214: reprise.api.v1.GroupOffset.partition:type_name -> reprise.api.v1.GroupPartition
-	20,  // 215: reprise.api.v1.CommitOffsetsRequest.shard:type_name -> reprise.api.v1.TopicRef
-	109, // 216: reprise.api.v1.CommitOffsetsRequest.offsets:type_name -> reprise.api.v1.GroupOffset
-	125, // 217: reprise.api.v1.CommitOffsetsRequest.kafka:type_name -> reprise.api.v1.KafkaMember
-	141, // 218: reprise.api.v1.CommitOffsetsRequest.transactor:type_name -> reprise.api.v1.Transactor
-	20,  // 219: reprise.api.v1.FetchOffsetsRequest.shard:type_name -> reprise.api.v1.TopicRef
-	103, // 220: reprise.api.v1.FetchOffsetsRequest.partitions:type_name -> reprise.api.v1.GroupPartition
-	125, // 221: reprise.api.v1.FetchOffsetsRequest.kafka:type_name -> reprise.api.v1.KafkaMember
-	109, // 222: reprise.api.v1.FetchOffsetsResponse.offsets:type_name -> reprise.api.v1.GroupOffset
-	103, // 223: reprise.api.v1.FetchOffsetsResponse.staged:type_name -> reprise.api.v1.GroupPartition
-	20,  // 224: reprise.api.v1.ResetOffsetsRequest.shard:type_name -> reprise.api.v1.TopicRef
-	109, // 225: reprise.api.v1.ResetOffsetsRequest.offsets:type_name -> reprise.api.v1.GroupOffset
-	20,  // 226: reprise.api.v1.DeleteGroupRequest.shard:type_name -> reprise.api.v1.TopicRef
-	20,  // 227: reprise.api.v1.DescribeGroupRequest.shard:type_name -> reprise.api.v1.TopicRef
-	5,   // 228: reprise.api.v1.DescribeGroupResponse.assignor:type_name -> reprise.api.v1.Assignor
-	120, // 229: reprise.api.v1.DescribeGroupResponse.members:type_name -> reprise.api.v1.GroupMember
-	109, // 230: reprise.api.v1.DescribeGroupResponse.offsets:type_name -> reprise.api.v1.GroupOffset
-	124, // 231: reprise.api.v1.DescribeGroupResponse.mode:type_name -> reprise.api.v1.GroupMode
-	103, // 232: reprise.api.v1.GroupMember.keeps:type_name -> reprise.api.v1.GroupPartition
-	103, // 233: reprise.api.v1.GroupMember.gives:type_name -> reprise.api.v1.GroupPartition
-	103, // 234: reprise.api.v1.GroupMember.target:type_name -> reprise.api.v1.GroupPartition
-	127, // 235: reprise.api.v1.GroupMember.kafka:type_name -> reprise.api.v1.KafkaMemberInfo
-	20,  // 236: reprise.api.v1.ListGroupsRequest.shard:type_name -> reprise.api.v1.TopicRef
-	123, // 237: reprise.api.v1.ListGroupsResponse.groups:type_name -> reprise.api.v1.GroupSummary
-	124, // 238: reprise.api.v1.GroupSummary.mode:type_name -> reprise.api.v1.GroupMode
-	125, // 239: reprise.api.v1.KafkaMemberInfo.member:type_name -> reprise.api.v1.KafkaMember
-	126, // 240: reprise.api.v1.KafkaMemberInfo.client:type_name -> reprise.api.v1.KafkaClient
-	20,  // 241: reprise.api.v1.ClassicJoinRequest.shard:type_name -> reprise.api.v1.TopicRef
-	125, // 242: reprise.api.v1.ClassicJoinRequest.member:type_name -> reprise.api.v1.KafkaMember
-	8,   // 243: reprise.api.v1.ClassicJoinRequest.admission:type_name -> reprise.api.v1.ClassicJoinRequest.Admission
-	126, // 244: reprise.api.v1.ClassicJoinRequest.client:type_name -> reprise.api.v1.KafkaClient
-	128, // 245: reprise.api.v1.ClassicJoinRequest.protocols:type_name -> reprise.api.v1.NamedBytes
-	127, // 246: reprise.api.v1.ClassicJoinResponse.members:type_name -> reprise.api.v1.KafkaMemberInfo
-	20,  // 247: reprise.api.v1.ClassicSyncRequest.shard:type_name -> reprise.api.v1.TopicRef
-	125, // 248: reprise.api.v1.ClassicSyncRequest.member:type_name -> reprise.api.v1.KafkaMember
-	128, // 249: reprise.api.v1.ClassicSyncRequest.assignments:type_name -> reprise.api.v1.NamedBytes
-	20,  // 250: reprise.api.v1.ClassicBeatRequest.shard:type_name -> reprise.api.v1.TopicRef
-	125, // 251: reprise.api.v1.ClassicBeatRequest.member:type_name -> reprise.api.v1.KafkaMember
-	20,  // 252: reprise.api.v1.ConsumerBeatRequest.shard:type_name -> reprise.api.v1.TopicRef
-	125, // 253: reprise.api.v1.ConsumerBeatRequest.member:type_name -> reprise.api.v1.KafkaMember
-	126, // 254: reprise.api.v1.ConsumerBeatRequest.client:type_name -> reprise.api.v1.KafkaClient
-	5,   // 255: reprise.api.v1.ConsumerBeatRequest.assignor:type_name -> reprise.api.v1.Assignor
-	201, // 256: reprise.api.v1.ConsumerBeatRequest.names:type_name -> reprise.api.v1.ConsumerBeatRequest.Names
-	202, // 257: reprise.api.v1.ConsumerBeatRequest.pattern:type_name -> reprise.api.v1.ConsumerBeatRequest.Pattern
-	203, // 258: reprise.api.v1.ConsumerBeatRequest.owned:type_name -> reprise.api.v1.ConsumerBeatRequest.Owned
-	103, // 259: reprise.api.v1.ConsumerBeatResponse.keeps:type_name -> reprise.api.v1.GroupPartition
-	20,  // 260: reprise.api.v1.RemoveMembersRequest.shard:type_name -> reprise.api.v1.TopicRef
-	125, // 261: reprise.api.v1.RemoveMembersRequest.members:type_name -> reprise.api.v1.KafkaMember
-	0,   // 262: reprise.api.v1.RemoveMembersResponse.codes:type_name -> reprise.api.v1.Code
-	20,  // 263: reprise.api.v1.DeleteOffsetsRequest.shard:type_name -> reprise.api.v1.TopicRef
-	103, // 264: reprise.api.v1.DeleteOffsetsRequest.partitions:type_name -> reprise.api.v1.GroupPartition
-	20,  // 265: reprise.api.v1.InitTransactorRequest.shard:type_name -> reprise.api.v1.TopicRef
-	141, // 266: reprise.api.v1.InitTransactorRequest.transactor:type_name -> reprise.api.v1.Transactor
-	20,  // 267: reprise.api.v1.AddToTransactionRequest.shard:type_name -> reprise.api.v1.TopicRef
-	141, // 268: reprise.api.v1.AddToTransactionRequest.transactor:type_name -> reprise.api.v1.Transactor
-	103, // 269: reprise.api.v1.AddToTransactionRequest.partitions:type_name -> reprise.api.v1.GroupPartition
-	20,  // 270: reprise.api.v1.EndTransactionRequest.shard:type_name -> reprise.api.v1.TopicRef
-	141, // 271: reprise.api.v1.EndTransactionRequest.transactor:type_name -> reprise.api.v1.Transactor
-	141, // 272: reprise.api.v1.EnlistRequest.transactor:type_name -> reprise.api.v1.Transactor
-	103, // 273: reprise.api.v1.TransactionInfo.partitions:type_name -> reprise.api.v1.GroupPartition
-	20,  // 274: reprise.api.v1.PauseCommitsRequest.shard:type_name -> reprise.api.v1.TopicRef
-	155, // 275: reprise.api.v1.PauseCommitsRequest.resume:type_name -> reprise.api.v1.CommitPause
-	155, // 276: reprise.api.v1.PauseCommitsResponse.pause:type_name -> reprise.api.v1.CommitPause
-	20,  // 277: reprise.api.v1.ListTransactionsRequest.shard:type_name -> reprise.api.v1.TopicRef
-	152, // 278: reprise.api.v1.ListTransactionsResponse.transactions:type_name -> reprise.api.v1.TransactionInfo
-	20,  // 279: reprise.api.v1.DescribeTransactionRequest.shard:type_name -> reprise.api.v1.TopicRef
-	152, // 280: reprise.api.v1.DescribeTransactionResponse.transaction:type_name -> reprise.api.v1.TransactionInfo
-	20,  // 281: reprise.api.v1.AbortTransactionRequest.shard:type_name -> reprise.api.v1.TopicRef
-	164, // 282: reprise.api.v1.PutUserRequest.credential:type_name -> reprise.api.v1.ScramCredential
-	164, // 283: reprise.api.v1.PutUserRequest.credential_sha512:type_name -> reprise.api.v1.ScramCredential
-	164, // 284: reprise.api.v1.AlterCredentialRequest.credential:type_name -> reprise.api.v1.ScramCredential
-	10,  // 285: reprise.api.v1.AuthorizeRequest.resource:type_name -> reprise.api.v1.Acl.Resource
-	9,   // 286: reprise.api.v1.AuthorizeRequest.operation:type_name -> reprise.api.v1.Acl.Operation
-	173, // 287: reprise.api.v1.AuthorizeResponse.resources:type_name -> reprise.api.v1.Authorized
-	10,  // 288: reprise.api.v1.Authorized.resource:type_name -> reprise.api.v1.Acl.Resource
-	9,   // 289: reprise.api.v1.Authorized.operations:type_name -> reprise.api.v1.Acl.Operation
-	178, // 290: reprise.api.v1.DescribeUsersResponse.users:type_name -> reprise.api.v1.UserInfo
-	164, // 291: reprise.api.v1.UserInfo.credential:type_name -> reprise.api.v1.ScramCredential
-	164, // 292: reprise.api.v1.UserInfo.credential_sha512:type_name -> reprise.api.v1.ScramCredential
-	9,   // 293: reprise.api.v1.Acl.operation:type_name -> reprise.api.v1.Acl.Operation
-	10,  // 294: reprise.api.v1.Acl.resource:type_name -> reprise.api.v1.Acl.Resource
-	11,  // 295: reprise.api.v1.Acl.pattern:type_name -> reprise.api.v1.Acl.Pattern
-	12,  // 296: reprise.api.v1.Acl.permission:type_name -> reprise.api.v1.Acl.Permission
-	179, // 297: reprise.api.v1.CreateAclsRequest.acls:type_name -> reprise.api.v1.Acl
-	179, // 298: reprise.api.v1.DeleteAclsRequest.filters:type_name -> reprise.api.v1.Acl
-	179, // 299: reprise.api.v1.DeleteAclsResponse.deleted:type_name -> reprise.api.v1.Acl
-	179, // 300: reprise.api.v1.DescribeAclsRequest.filter:type_name -> reprise.api.v1.Acl
-	179, // 301: reprise.api.v1.DescribeAclsResponse.acls:type_name -> reprise.api.v1.Acl
-	188, // 302: reprise.api.v1.PeerBatch.raft:type_name -> reprise.api.v1.RaftMessage
-	189, // 303: reprise.api.v1.PeerBatch.leaders:type_name -> reprise.api.v1.LeaderHint
-	187, // 304: reprise.api.v1.PeerBatch.parts:type_name -> reprise.api.v1.EntryPart
-	188, // 305: reprise.api.v1.EntryPart.append:type_name -> reprise.api.v1.RaftMessage
-	190, // 306: reprise.api.v1.AlterQuotasRequest.quotas:type_name -> reprise.api.v1.Quota
-	190, // 307: reprise.api.v1.DescribeQuotasResponse.quotas:type_name -> reprise.api.v1.Quota
-	20,  // 308: reprise.api.v1.AcquireRequest.Source.topic:type_name -> reprise.api.v1.TopicRef
-	19,  // 309: reprise.api.v1.Acquisition.Refusal.error:type_name -> reprise.api.v1.Error
-	20,  // 310: reprise.api.v1.AwaitRecordsRequest.Position.topic:type_name -> reprise.api.v1.TopicRef
-	103, // 311: reprise.api.v1.ConsumerBeatRequest.Owned.partitions:type_name -> reprise.api.v1.GroupPartition
-	312, // [312:312] is the sub-list for method output_type
-	312, // [312:312] is the sub-list for method input_type
-	312, // [312:312] is the sub-list for extension type_name
-	312, // [312:312] is the sub-list for extension extendee
-	0,   // [0:312] is the sub-list for field type_name
+	43,  // 51: reprise.api.v1.Request.describe_settings:type_name -> reprise.api.v1.DescribeSettingsRequest
+	38,  // 52: reprise.api.v1.Request.alter_group_configs:type_name -> reprise.api.v1.AlterGroupConfigsRequest
+	40,  // 53: reprise.api.v1.Request.describe_group_configs:type_name -> reprise.api.v1.DescribeGroupConfigsRequest
+	45,  // 54: reprise.api.v1.Request.add_partitions:type_name -> reprise.api.v1.AddPartitionsRequest
+	170, // 55: reprise.api.v1.Request.put_user:type_name -> reprise.api.v1.PutUserRequest
+	179, // 56: reprise.api.v1.Request.delete_user:type_name -> reprise.api.v1.DeleteUserRequest
+	181, // 57: reprise.api.v1.Request.describe_users:type_name -> reprise.api.v1.DescribeUsersRequest
+	185, // 58: reprise.api.v1.Request.create_acls:type_name -> reprise.api.v1.CreateAclsRequest
+	187, // 59: reprise.api.v1.Request.delete_acls:type_name -> reprise.api.v1.DeleteAclsRequest
+	189, // 60: reprise.api.v1.Request.describe_acls:type_name -> reprise.api.v1.DescribeAclsRequest
+	174, // 61: reprise.api.v1.Request.sasl:type_name -> reprise.api.v1.SaslRequest
+	176, // 62: reprise.api.v1.Request.authorize:type_name -> reprise.api.v1.AuthorizeRequest
+	172, // 63: reprise.api.v1.Request.alter_credential:type_name -> reprise.api.v1.AlterCredentialRequest
+	72,  // 64: reprise.api.v1.Request.describe_producers:type_name -> reprise.api.v1.DescribeProducersRequest
+	147, // 65: reprise.api.v1.Request.init_transactor:type_name -> reprise.api.v1.InitTransactorRequest
+	149, // 66: reprise.api.v1.Request.add_to_transaction:type_name -> reprise.api.v1.AddToTransactionRequest
+	151, // 67: reprise.api.v1.Request.end_transaction:type_name -> reprise.api.v1.EndTransactionRequest
+	153, // 68: reprise.api.v1.Request.enlist:type_name -> reprise.api.v1.EnlistRequest
+	155, // 69: reprise.api.v1.Request.write_marker:type_name -> reprise.api.v1.WriteMarkerRequest
+	161, // 70: reprise.api.v1.Request.list_transactions:type_name -> reprise.api.v1.ListTransactionsRequest
+	163, // 71: reprise.api.v1.Request.describe_transaction:type_name -> reprise.api.v1.DescribeTransactionRequest
+	165, // 72: reprise.api.v1.Request.abort_transaction:type_name -> reprise.api.v1.AbortTransactionRequest
+	158, // 73: reprise.api.v1.Request.pause_commits:type_name -> reprise.api.v1.PauseCommitsRequest
+	196, // 74: reprise.api.v1.Request.alter_quotas:type_name -> reprise.api.v1.AlterQuotasRequest
+	198, // 75: reprise.api.v1.Request.describe_quotas:type_name -> reprise.api.v1.DescribeQuotasRequest
+	200, // 76: reprise.api.v1.Request.admit:type_name -> reprise.api.v1.AdmitRequest
+	19,  // 77: reprise.api.v1.Response.error:type_name -> reprise.api.v1.Error
+	22,  // 78: reprise.api.v1.Response.metadata:type_name -> reprise.api.v1.MetadataResponse
+	30,  // 79: reprise.api.v1.Response.create_topic:type_name -> reprise.api.v1.CreateTopicResponse
+	32,  // 80: reprise.api.v1.Response.delete_topic:type_name -> reprise.api.v1.DeleteTopicResponse
+	48,  // 81: reprise.api.v1.Response.produce:type_name -> reprise.api.v1.ProduceResponse
+	50,  // 82: reprise.api.v1.Response.fetch:type_name -> reprise.api.v1.FetchResponse
+	65,  // 83: reprise.api.v1.Response.await_records:type_name -> reprise.api.v1.AwaitRecordsResponse
+	67,  // 84: reprise.api.v1.Response.list_offsets:type_name -> reprise.api.v1.ListOffsetsResponse
+	69,  // 85: reprise.api.v1.Response.delete_records:type_name -> reprise.api.v1.DeleteRecordsResponse
+	71,  // 86: reprise.api.v1.Response.restore_records:type_name -> reprise.api.v1.RestoreRecordsResponse
+	56,  // 87: reprise.api.v1.Response.acknowledge:type_name -> reprise.api.v1.AcknowledgeResponse
+	58,  // 88: reprise.api.v1.Response.describe_shares:type_name -> reprise.api.v1.DescribeSharesResponse
+	61,  // 89: reprise.api.v1.Response.alter_share:type_name -> reprise.api.v1.AlterShareResponse
+	76,  // 90: reprise.api.v1.Response.init_producer:type_name -> reprise.api.v1.InitProducerResponse
+	78,  // 91: reprise.api.v1.Response.join:type_name -> reprise.api.v1.JoinResponse
+	83,  // 92: reprise.api.v1.Response.move_replica:type_name -> reprise.api.v1.MoveReplicaResponse
+	85,  // 93: reprise.api.v1.Response.reassign:type_name -> reprise.api.v1.ReassignResponse
+	87,  // 94: reprise.api.v1.Response.elect_leader:type_name -> reprise.api.v1.ElectLeaderResponse
+	89,  // 95: reprise.api.v1.Response.remove_node:type_name -> reprise.api.v1.RemoveNodeResponse
+	91,  // 96: reprise.api.v1.Response.drain_node:type_name -> reprise.api.v1.DrainNodeResponse
+	93,  // 97: reprise.api.v1.Response.demote_node:type_name -> reprise.api.v1.DemoteNodeResponse
+	95,  // 98: reprise.api.v1.Response.recover_partition:type_name -> reprise.api.v1.RecoverPartitionResponse
+	98,  // 99: reprise.api.v1.Response.end_recovery:type_name -> reprise.api.v1.EndRecoveryResponse
+	100, // 100: reprise.api.v1.Response.resolve:type_name -> reprise.api.v1.ResolveResponse
+	102, // 101: reprise.api.v1.Response.describe_node:type_name -> reprise.api.v1.DescribeNodeResponse
+	168, // 102: reprise.api.v1.Response.copy_segment:type_name -> reprise.api.v1.CopySegmentResponse
+	107, // 103: reprise.api.v1.Response.replica_changed:type_name -> reprise.api.v1.ReplicaChangedResponse
+	80,  // 104: reprise.api.v1.Response.update_node:type_name -> reprise.api.v1.UpdateNodeResponse
+	111, // 105: reprise.api.v1.Response.membership:type_name -> reprise.api.v1.MembershipResponse
+	113, // 106: reprise.api.v1.Response.leave_group:type_name -> reprise.api.v1.LeaveGroupResponse
+	116, // 107: reprise.api.v1.Response.commit_offsets:type_name -> reprise.api.v1.CommitOffsetsResponse
+	118, // 108: reprise.api.v1.Response.fetch_offsets:type_name -> reprise.api.v1.FetchOffsetsResponse
+	120, // 109: reprise.api.v1.Response.reset_offsets:type_name -> reprise.api.v1.ResetOffsetsResponse
+	122, // 110: reprise.api.v1.Response.delete_group:type_name -> reprise.api.v1.DeleteGroupResponse
+	135, // 111: reprise.api.v1.Response.classic_join:type_name -> reprise.api.v1.ClassicJoinResponse
+	137, // 112: reprise.api.v1.Response.classic_sync:type_name -> reprise.api.v1.ClassicSyncResponse
+	139, // 113: reprise.api.v1.Response.classic_beat:type_name -> reprise.api.v1.ClassicBeatResponse
+	141, // 114: reprise.api.v1.Response.consumer_beat:type_name -> reprise.api.v1.ConsumerBeatResponse
+	143, // 115: reprise.api.v1.Response.remove_members:type_name -> reprise.api.v1.RemoveMembersResponse
+	145, // 116: reprise.api.v1.Response.delete_offsets:type_name -> reprise.api.v1.DeleteOffsetsResponse
+	124, // 117: reprise.api.v1.Response.describe_group:type_name -> reprise.api.v1.DescribeGroupResponse
+	127, // 118: reprise.api.v1.Response.list_groups:type_name -> reprise.api.v1.ListGroupsResponse
+	34,  // 119: reprise.api.v1.Response.alter_topic:type_name -> reprise.api.v1.AlterTopicResponse
+	37,  // 120: reprise.api.v1.Response.alter_settings:type_name -> reprise.api.v1.AlterSettingsResponse
+	44,  // 121: reprise.api.v1.Response.describe_settings:type_name -> reprise.api.v1.DescribeSettingsResponse
+	39,  // 122: reprise.api.v1.Response.alter_group_configs:type_name -> reprise.api.v1.AlterGroupConfigsResponse
+	41,  // 123: reprise.api.v1.Response.describe_group_configs:type_name -> reprise.api.v1.DescribeGroupConfigsResponse
+	46,  // 124: reprise.api.v1.Response.add_partitions:type_name -> reprise.api.v1.AddPartitionsResponse
+	171, // 125: reprise.api.v1.Response.put_user:type_name -> reprise.api.v1.PutUserResponse
+	180, // 126: reprise.api.v1.Response.delete_user:type_name -> reprise.api.v1.DeleteUserResponse
+	182, // 127: reprise.api.v1.Response.describe_users:type_name -> reprise.api.v1.DescribeUsersResponse
+	186, // 128: reprise.api.v1.Response.create_acls:type_name -> reprise.api.v1.CreateAclsResponse
+	188, // 129: reprise.api.v1.Response.delete_acls:type_name -> reprise.api.v1.DeleteAclsResponse
+	190, // 130: reprise.api.v1.Response.describe_acls:type_name -> reprise.api.v1.DescribeAclsResponse
+	175, // 131: reprise.api.v1.Response.sasl:type_name -> reprise.api.v1.SaslResponse
+	177, // 132: reprise.api.v1.Response.authorize:type_name -> reprise.api.v1.AuthorizeResponse
+	173, // 133: reprise.api.v1.Response.alter_credential:type_name -> reprise.api.v1.AlterCredentialResponse
+	73,  // 134: reprise.api.v1.Response.describe_producers:type_name -> reprise.api.v1.DescribeProducersResponse
+	148, // 135: reprise.api.v1.Response.init_transactor:type_name -> reprise.api.v1.InitTransactorResponse
+	150, // 136: reprise.api.v1.Response.add_to_transaction:type_name -> reprise.api.v1.AddToTransactionResponse
+	152, // 137: reprise.api.v1.Response.end_transaction:type_name -> reprise.api.v1.EndTransactionResponse
+	154, // 138: reprise.api.v1.Response.enlist:type_name -> reprise.api.v1.EnlistResponse
+	156, // 139: reprise.api.v1.Response.write_marker:type_name -> reprise.api.v1.WriteMarkerResponse
+	162, // 140: reprise.api.v1.Response.list_transactions:type_name -> reprise.api.v1.ListTransactionsResponse
+	164, // 141: reprise.api.v1.Response.describe_transaction:type_name -> reprise.api.v1.DescribeTransactionResponse
+	166, // 142: reprise.api.v1.Response.abort_transaction:type_name -> reprise.api.v1.AbortTransactionResponse
+	159, // 143: reprise.api.v1.Response.pause_commits:type_name -> reprise.api.v1.PauseCommitsResponse
+	197, // 144: reprise.api.v1.Response.alter_quotas:type_name -> reprise.api.v1.AlterQuotasResponse
+	199, // 145: reprise.api.v1.Response.describe_quotas:type_name -> reprise.api.v1.DescribeQuotasResponse
+	201, // 146: reprise.api.v1.Response.admit:type_name -> reprise.api.v1.AdmitResponse
+	0,   // 147: reprise.api.v1.Error.code:type_name -> reprise.api.v1.Code
+	20,  // 148: reprise.api.v1.MetadataRequest.topics:type_name -> reprise.api.v1.TopicRef
+	23,  // 149: reprise.api.v1.MetadataResponse.nodes:type_name -> reprise.api.v1.NodeInfo
+	24,  // 150: reprise.api.v1.MetadataResponse.topics:type_name -> reprise.api.v1.TopicInfo
+	35,  // 151: reprise.api.v1.MetadataResponse.settings:type_name -> reprise.api.v1.Setting
+	26,  // 152: reprise.api.v1.TopicInfo.partitions:type_name -> reprise.api.v1.PartitionInfo
+	25,  // 153: reprise.api.v1.TopicInfo.configs:type_name -> reprise.api.v1.TopicConfig
+	27,  // 154: reprise.api.v1.PartitionInfo.replicas:type_name -> reprise.api.v1.ReplicaInfo
+	25,  // 155: reprise.api.v1.CreateTopicRequest.configs:type_name -> reprise.api.v1.TopicConfig
+	29,  // 156: reprise.api.v1.CreateTopicRequest.assignments:type_name -> reprise.api.v1.Assignment
+	25,  // 157: reprise.api.v1.CreateTopicResponse.configs:type_name -> reprise.api.v1.TopicConfig
+	20,  // 158: reprise.api.v1.DeleteTopicRequest.topic:type_name -> reprise.api.v1.TopicRef
+	20,  // 159: reprise.api.v1.AlterTopicRequest.topic:type_name -> reprise.api.v1.TopicRef
+	25,  // 160: reprise.api.v1.AlterTopicRequest.set:type_name -> reprise.api.v1.TopicConfig
+	25,  // 161: reprise.api.v1.AlterSettingsRequest.set:type_name -> reprise.api.v1.TopicConfig
+	25,  // 162: reprise.api.v1.AlterGroupConfigsRequest.set:type_name -> reprise.api.v1.TopicConfig
+	42,  // 163: reprise.api.v1.DescribeGroupConfigsResponse.groups:type_name -> reprise.api.v1.GroupConfigs
+	25,  // 164: reprise.api.v1.DescribeGroupConfigsResponse.defaults:type_name -> reprise.api.v1.TopicConfig
+	25,  // 165: reprise.api.v1.GroupConfigs.configs:type_name -> reprise.api.v1.TopicConfig
+	35,  // 166: reprise.api.v1.DescribeSettingsResponse.settings:type_name -> reprise.api.v1.Setting
+	20,  // 167: reprise.api.v1.AddPartitionsRequest.topic:type_name -> reprise.api.v1.TopicRef
+	29,  // 168: reprise.api.v1.AddPartitionsRequest.assignments:type_name -> reprise.api.v1.Assignment
+	20,  // 169: reprise.api.v1.ProduceRequest.topic:type_name -> reprise.api.v1.TopicRef
+	1,   // 170: reprise.api.v1.ProduceRequest.acks:type_name -> reprise.api.v1.Acks
+	146, // 171: reprise.api.v1.ProduceRequest.transactor:type_name -> reprise.api.v1.Transactor
+	2,   // 172: reprise.api.v1.ProduceRequest.precedence:type_name -> reprise.api.v1.Precedence
+	20,  // 173: reprise.api.v1.FetchRequest.topic:type_name -> reprise.api.v1.TopicRef
+	3,   // 174: reprise.api.v1.FetchRequest.isolation:type_name -> reprise.api.v1.Isolation
+	63,  // 175: reprise.api.v1.FetchResponse.aborted:type_name -> reprise.api.v1.AbortedTransaction
+	62,  // 176: reprise.api.v1.FetchResponse.bounds:type_name -> reprise.api.v1.LogBounds
+	52,  // 177: reprise.api.v1.FetchResponse.acquisition:type_name -> reprise.api.v1.Acquisition
+	202, // 178: reprise.api.v1.AcquireRequest.sources:type_name -> reprise.api.v1.AcquireRequest.Source
+	53,  // 179: reprise.api.v1.Acquisition.ranges:type_name -> reprise.api.v1.ShareRange
+	203, // 180: reprise.api.v1.Acquisition.refusals:type_name -> reprise.api.v1.Acquisition.Refusal
+	20,  // 181: reprise.api.v1.AcknowledgeRequest.topic:type_name -> reprise.api.v1.TopicRef
+	55,  // 182: reprise.api.v1.AcknowledgeRequest.acknowledgements:type_name -> reprise.api.v1.Acknowledgement
+	6,   // 183: reprise.api.v1.Acknowledgement.type:type_name -> reprise.api.v1.Acknowledgement.Type
+	20,  // 184: reprise.api.v1.DescribeSharesRequest.topic:type_name -> reprise.api.v1.TopicRef
+	59,  // 185: reprise.api.v1.DescribeSharesResponse.shares:type_name -> reprise.api.v1.ShareInfo
+	53,  // 186: reprise.api.v1.ShareInfo.ranges:type_name -> reprise.api.v1.ShareRange
+	20,  // 187: reprise.api.v1.AlterShareRequest.topic:type_name -> reprise.api.v1.TopicRef
+	53,  // 188: reprise.api.v1.AlterShareRequest.ranges:type_name -> reprise.api.v1.ShareRange
+	204, // 189: reprise.api.v1.AwaitRecordsRequest.positions:type_name -> reprise.api.v1.AwaitRecordsRequest.Position
+	3,   // 190: reprise.api.v1.AwaitRecordsRequest.isolation:type_name -> reprise.api.v1.Isolation
+	7,   // 191: reprise.api.v1.AwaitRecordsRequest.session:type_name -> reprise.api.v1.AwaitRecordsRequest.Session
+	205, // 192: reprise.api.v1.AwaitRecordsResponse.logs:type_name -> reprise.api.v1.AwaitRecordsResponse.Log
+	20,  // 193: reprise.api.v1.ListOffsetsRequest.topic:type_name -> reprise.api.v1.TopicRef
+	4,   // 194: reprise.api.v1.ListOffsetsRequest.spec:type_name -> reprise.api.v1.OffsetSpec
+	3,   // 195: reprise.api.v1.ListOffsetsRequest.isolation:type_name -> reprise.api.v1.Isolation
+	62,  // 196: reprise.api.v1.ListOffsetsResponse.bounds:type_name -> reprise.api.v1.LogBounds
+	20,  // 197: reprise.api.v1.DeleteRecordsRequest.topic:type_name -> reprise.api.v1.TopicRef
+	20,  // 198: reprise.api.v1.RestoreRecordsRequest.topic:type_name -> reprise.api.v1.TopicRef
+	20,  // 199: reprise.api.v1.DescribeProducersRequest.topic:type_name -> reprise.api.v1.TopicRef
+	74,  // 200: reprise.api.v1.DescribeProducersResponse.producers:type_name -> reprise.api.v1.ProducerState
+	81,  // 201: reprise.api.v1.UpdateNodeResponse.addresses:type_name -> reprise.api.v1.NodeAddress
+	20,  // 202: reprise.api.v1.MoveReplicaRequest.topic:type_name -> reprise.api.v1.TopicRef
+	20,  // 203: reprise.api.v1.ReassignRequest.topic:type_name -> reprise.api.v1.TopicRef
+	29,  // 204: reprise.api.v1.ReassignRequest.target:type_name -> reprise.api.v1.Assignment
+	20,  // 205: reprise.api.v1.ElectLeaderRequest.topic:type_name -> reprise.api.v1.TopicRef
+	20,  // 206: reprise.api.v1.RecoverPartitionRequest.topic:type_name -> reprise.api.v1.TopicRef
+	96,  // 207: reprise.api.v1.RecoverPartitionRequest.plan:type_name -> reprise.api.v1.RecoveryPlan
+	96,  // 208: reprise.api.v1.RecoverPartitionResponse.plan:type_name -> reprise.api.v1.RecoveryPlan
+	155, // 209: reprise.api.v1.ResolveRequest.open:type_name -> reprise.api.v1.WriteMarkerRequest
+	103, // 210: reprise.api.v1.DescribeNodeResponse.groups:type_name -> reprise.api.v1.GroupStatus
+	81,  // 211: reprise.api.v1.DescribeNodeResponse.heard:type_name -> reprise.api.v1.NodeAddress
+	16,  // 212: reprise.api.v1.DescribeNodeResponse.dead_links:type_name -> reprise.api.v1.DeadLink
+	105, // 213: reprise.api.v1.GroupStatus.progress:type_name -> reprise.api.v1.PeerProgress
+	104, // 214: reprise.api.v1.GroupStatus.compaction:type_name -> reprise.api.v1.CompactionStatus
+	20,  // 215: reprise.api.v1.JoinGroupRequest.shard:type_name -> reprise.api.v1.TopicRef
+	5,   // 216: reprise.api.v1.JoinGroupRequest.assignor:type_name -> reprise.api.v1.Assignor
+	20,  // 217: reprise.api.v1.BeatRequest.shard:type_name -> reprise.api.v1.TopicRef
+	108, // 218: reprise.api.v1.BeatRequest.given:type_name -> reprise.api.v1.GroupPartition
+	108, // 219: reprise.api.v1.MembershipResponse.keeps:type_name -> reprise.api.v1.GroupPartition
+	108, // 220: reprise.api.v1.MembershipResponse.gives:type_name -> reprise.api.v1.GroupPartition
+	20,  // 221: reprise.api.v1.LeaveGroupRequest.shard:type_name -> reprise.api.v1.TopicRef
+	108, // 222: reprise.api.v1.GroupOffset.partition:type_name -> reprise.api.v1.GroupPartition
+	20,  // 223: reprise.api.v1.CommitOffsetsRequest.shard:type_name -> reprise.api.v1.TopicRef
+	114, // 224: reprise.api.v1.CommitOffsetsRequest.offsets:type_name -> reprise.api.v1.GroupOffset
+	130, // 225: reprise.api.v1.CommitOffsetsRequest.kafka:type_name -> reprise.api.v1.KafkaMember
+	146, // 226: reprise.api.v1.CommitOffsetsRequest.transactor:type_name -> reprise.api.v1.Transactor
+	20,  // 227: reprise.api.v1.FetchOffsetsRequest.shard:type_name -> reprise.api.v1.TopicRef
+	108, // 228: reprise.api.v1.FetchOffsetsRequest.partitions:type_name -> reprise.api.v1.GroupPartition
+	130, // 229: reprise.api.v1.FetchOffsetsRequest.kafka:type_name -> reprise.api.v1.KafkaMember
+	114, // 230: reprise.api.v1.FetchOffsetsResponse.offsets:type_name -> reprise.api.v1.GroupOffset
+	108, // 231: reprise.api.v1.FetchOffsetsResponse.staged:type_name -> reprise.api.v1.GroupPartition
+	20,  // 232: reprise.api.v1.ResetOffsetsRequest.shard:type_name -> reprise.api.v1.TopicRef
+	114, // 233: reprise.api.v1.ResetOffsetsRequest.offsets:type_name -> reprise.api.v1.GroupOffset
+	20,  // 234: reprise.api.v1.DeleteGroupRequest.shard:type_name -> reprise.api.v1.TopicRef
+	20,  // 235: reprise.api.v1.DescribeGroupRequest.shard:type_name -> reprise.api.v1.TopicRef
+	5,   // 236: reprise.api.v1.DescribeGroupResponse.assignor:type_name -> reprise.api.v1.Assignor
+	125, // 237: reprise.api.v1.DescribeGroupResponse.members:type_name -> reprise.api.v1.GroupMember
+	114, // 238: reprise.api.v1.DescribeGroupResponse.offsets:type_name -> reprise.api.v1.GroupOffset
+	129, // 239: reprise.api.v1.DescribeGroupResponse.mode:type_name -> reprise.api.v1.GroupMode
+	108, // 240: reprise.api.v1.GroupMember.keeps:type_name -> reprise.api.v1.GroupPartition
+	108, // 241: reprise.api.v1.GroupMember.gives:type_name -> reprise.api.v1.GroupPartition
+	108, // 242: reprise.api.v1.GroupMember.target:type_name -> reprise.api.v1.GroupPartition
+	132, // 243: reprise.api.v1.GroupMember.kafka:type_name -> reprise.api.v1.KafkaMemberInfo
+	20,  // 244: reprise.api.v1.ListGroupsRequest.shard:type_name -> reprise.api.v1.TopicRef
+	128, // 245: reprise.api.v1.ListGroupsResponse.groups:type_name -> reprise.api.v1.GroupSummary
+	129, // 246: reprise.api.v1.GroupSummary.mode:type_name -> reprise.api.v1.GroupMode
+	130, // 247: reprise.api.v1.KafkaMemberInfo.member:type_name -> reprise.api.v1.KafkaMember
+	131, // 248: reprise.api.v1.KafkaMemberInfo.client:type_name -> reprise.api.v1.KafkaClient
+	20,  // 249: reprise.api.v1.ClassicJoinRequest.shard:type_name -> reprise.api.v1.TopicRef
+	130, // 250: reprise.api.v1.ClassicJoinRequest.member:type_name -> reprise.api.v1.KafkaMember
+	8,   // 251: reprise.api.v1.ClassicJoinRequest.admission:type_name -> reprise.api.v1.ClassicJoinRequest.Admission
+	131, // 252: reprise.api.v1.ClassicJoinRequest.client:type_name -> reprise.api.v1.KafkaClient
+	133, // 253: reprise.api.v1.ClassicJoinRequest.protocols:type_name -> reprise.api.v1.NamedBytes
+	132, // 254: reprise.api.v1.ClassicJoinResponse.members:type_name -> reprise.api.v1.KafkaMemberInfo
+	20,  // 255: reprise.api.v1.ClassicSyncRequest.shard:type_name -> reprise.api.v1.TopicRef
+	130, // 256: reprise.api.v1.ClassicSyncRequest.member:type_name -> reprise.api.v1.KafkaMember
+	133, // 257: reprise.api.v1.ClassicSyncRequest.assignments:type_name -> reprise.api.v1.NamedBytes
+	20,  // 258: reprise.api.v1.ClassicBeatRequest.shard:type_name -> reprise.api.v1.TopicRef
+	130, // 259: reprise.api.v1.ClassicBeatRequest.member:type_name -> reprise.api.v1.KafkaMember
+	20,  // 260: reprise.api.v1.ConsumerBeatRequest.shard:type_name -> reprise.api.v1.TopicRef
+	130, // 261: reprise.api.v1.ConsumerBeatRequest.member:type_name -> reprise.api.v1.KafkaMember
+	131, // 262: reprise.api.v1.ConsumerBeatRequest.client:type_name -> reprise.api.v1.KafkaClient
+	5,   // 263: reprise.api.v1.ConsumerBeatRequest.assignor:type_name -> reprise.api.v1.Assignor
+	206, // 264: reprise.api.v1.ConsumerBeatRequest.names:type_name -> reprise.api.v1.ConsumerBeatRequest.Names
+	207, // 265: reprise.api.v1.ConsumerBeatRequest.pattern:type_name -> reprise.api.v1.ConsumerBeatRequest.Pattern
+	208, // 266: reprise.api.v1.ConsumerBeatRequest.owned:type_name -> reprise.api.v1.ConsumerBeatRequest.Owned
+	108, // 267: reprise.api.v1.ConsumerBeatResponse.keeps:type_name -> reprise.api.v1.GroupPartition
+	20,  // 268: reprise.api.v1.RemoveMembersRequest.shard:type_name -> reprise.api.v1.TopicRef
+	130, // 269: reprise.api.v1.RemoveMembersRequest.members:type_name -> reprise.api.v1.KafkaMember
+	0,   // 270: reprise.api.v1.RemoveMembersResponse.codes:type_name -> reprise.api.v1.Code
+	20,  // 271: reprise.api.v1.DeleteOffsetsRequest.shard:type_name -> reprise.api.v1.TopicRef
+	108, // 272: reprise.api.v1.DeleteOffsetsRequest.partitions:type_name -> reprise.api.v1.GroupPartition
+	20,  // 273: reprise.api.v1.InitTransactorRequest.shard:type_name -> reprise.api.v1.TopicRef
+	146, // 274: reprise.api.v1.InitTransactorRequest.transactor:type_name -> reprise.api.v1.Transactor
+	20,  // 275: reprise.api.v1.AddToTransactionRequest.shard:type_name -> reprise.api.v1.TopicRef
+	146, // 276: reprise.api.v1.AddToTransactionRequest.transactor:type_name -> reprise.api.v1.Transactor
+	108, // 277: reprise.api.v1.AddToTransactionRequest.partitions:type_name -> reprise.api.v1.GroupPartition
+	20,  // 278: reprise.api.v1.EndTransactionRequest.shard:type_name -> reprise.api.v1.TopicRef
+	146, // 279: reprise.api.v1.EndTransactionRequest.transactor:type_name -> reprise.api.v1.Transactor
+	146, // 280: reprise.api.v1.EnlistRequest.transactor:type_name -> reprise.api.v1.Transactor
+	108, // 281: reprise.api.v1.TransactionInfo.partitions:type_name -> reprise.api.v1.GroupPartition
+	20,  // 282: reprise.api.v1.PauseCommitsRequest.shard:type_name -> reprise.api.v1.TopicRef
+	160, // 283: reprise.api.v1.PauseCommitsRequest.resume:type_name -> reprise.api.v1.CommitPause
+	160, // 284: reprise.api.v1.PauseCommitsResponse.pause:type_name -> reprise.api.v1.CommitPause
+	20,  // 285: reprise.api.v1.ListTransactionsRequest.shard:type_name -> reprise.api.v1.TopicRef
+	157, // 286: reprise.api.v1.ListTransactionsResponse.transactions:type_name -> reprise.api.v1.TransactionInfo
+	20,  // 287: reprise.api.v1.DescribeTransactionRequest.shard:type_name -> reprise.api.v1.TopicRef
+	157, // 288: reprise.api.v1.DescribeTransactionResponse.transaction:type_name -> reprise.api.v1.TransactionInfo
+	20,  // 289: reprise.api.v1.AbortTransactionRequest.shard:type_name -> reprise.api.v1.TopicRef
+	169, // 290: reprise.api.v1.PutUserRequest.credential:type_name -> reprise.api.v1.ScramCredential
+	169, // 291: reprise.api.v1.PutUserRequest.credential_sha512:type_name -> reprise.api.v1.ScramCredential
+	169, // 292: reprise.api.v1.AlterCredentialRequest.credential:type_name -> reprise.api.v1.ScramCredential
+	10,  // 293: reprise.api.v1.AuthorizeRequest.resource:type_name -> reprise.api.v1.Acl.Resource
+	9,   // 294: reprise.api.v1.AuthorizeRequest.operation:type_name -> reprise.api.v1.Acl.Operation
+	178, // 295: reprise.api.v1.AuthorizeResponse.resources:type_name -> reprise.api.v1.Authorized
+	10,  // 296: reprise.api.v1.Authorized.resource:type_name -> reprise.api.v1.Acl.Resource
+	9,   // 297: reprise.api.v1.Authorized.operations:type_name -> reprise.api.v1.Acl.Operation
+	183, // 298: reprise.api.v1.DescribeUsersResponse.users:type_name -> reprise.api.v1.UserInfo
+	169, // 299: reprise.api.v1.UserInfo.credential:type_name -> reprise.api.v1.ScramCredential
+	169, // 300: reprise.api.v1.UserInfo.credential_sha512:type_name -> reprise.api.v1.ScramCredential
+	9,   // 301: reprise.api.v1.Acl.operation:type_name -> reprise.api.v1.Acl.Operation
+	10,  // 302: reprise.api.v1.Acl.resource:type_name -> reprise.api.v1.Acl.Resource
+	11,  // 303: reprise.api.v1.Acl.pattern:type_name -> reprise.api.v1.Acl.Pattern
+	12,  // 304: reprise.api.v1.Acl.permission:type_name -> reprise.api.v1.Acl.Permission
+	184, // 305: reprise.api.v1.CreateAclsRequest.acls:type_name -> reprise.api.v1.Acl
+	184, // 306: reprise.api.v1.DeleteAclsRequest.filters:type_name -> reprise.api.v1.Acl
+	184, // 307: reprise.api.v1.DeleteAclsResponse.deleted:type_name -> reprise.api.v1.Acl
+	184, // 308: reprise.api.v1.DescribeAclsRequest.filter:type_name -> reprise.api.v1.Acl
+	184, // 309: reprise.api.v1.DescribeAclsResponse.acls:type_name -> reprise.api.v1.Acl
+	193, // 310: reprise.api.v1.PeerBatch.raft:type_name -> reprise.api.v1.RaftMessage
+	194, // 311: reprise.api.v1.PeerBatch.leaders:type_name -> reprise.api.v1.LeaderHint
+	192, // 312: reprise.api.v1.PeerBatch.parts:type_name -> reprise.api.v1.EntryPart
+	193, // 313: reprise.api.v1.EntryPart.append:type_name -> reprise.api.v1.RaftMessage
+	195, // 314: reprise.api.v1.AlterQuotasRequest.quotas:type_name -> reprise.api.v1.Quota
+	195, // 315: reprise.api.v1.DescribeQuotasResponse.quotas:type_name -> reprise.api.v1.Quota
+	20,  // 316: reprise.api.v1.AcquireRequest.Source.topic:type_name -> reprise.api.v1.TopicRef
+	19,  // 317: reprise.api.v1.Acquisition.Refusal.error:type_name -> reprise.api.v1.Error
+	20,  // 318: reprise.api.v1.AwaitRecordsRequest.Position.topic:type_name -> reprise.api.v1.TopicRef
+	108, // 319: reprise.api.v1.ConsumerBeatRequest.Owned.partitions:type_name -> reprise.api.v1.GroupPartition
+	320, // [320:320] is the sub-list for method output_type
+	320, // [320:320] is the sub-list for method input_type
+	320, // [320:320] is the sub-list for extension type_name
+	320, // [320:320] is the sub-list for extension extendee
+	0,   // [0:320] is the sub-list for field type_name
 }
 
 func init() { file_broker_api_api_proto_init() }
@@ -18008,6 +18374,8 @@ func file_broker_api_api_proto_init() {
 		(*Request_AlterTopic)(nil),
 		(*Request_AlterSettings)(nil),
 		(*Request_DescribeSettings)(nil),
+		(*Request_AlterGroupConfigs)(nil),
+		(*Request_DescribeGroupConfigs)(nil),
 		(*Request_AddPartitions)(nil),
 		(*Request_PutUser)(nil),
 		(*Request_DeleteUser)(nil),
@@ -18077,6 +18445,8 @@ func file_broker_api_api_proto_init() {
 		(*Response_AlterTopic)(nil),
 		(*Response_AlterSettings)(nil),
 		(*Response_DescribeSettings)(nil),
+		(*Response_AlterGroupConfigs)(nil),
+		(*Response_DescribeGroupConfigs)(nil),
 		(*Response_AddPartitions)(nil),
 		(*Response_PutUser)(nil),
 		(*Response_DeleteUser)(nil),
@@ -18101,22 +18471,22 @@ func file_broker_api_api_proto_init() {
 		(*Response_DescribeQuotas)(nil),
 		(*Response_Admit)(nil),
 	}
-	file_broker_api_api_proto_msgTypes[32].OneofWrappers = []any{}
-	file_broker_api_api_proto_msgTypes[56].OneofWrappers = []any{}
-	file_broker_api_api_proto_msgTypes[85].OneofWrappers = []any{}
-	file_broker_api_api_proto_msgTypes[87].OneofWrappers = []any{}
-	file_broker_api_api_proto_msgTypes[96].OneofWrappers = []any{}
-	file_broker_api_api_proto_msgTypes[122].OneofWrappers = []any{}
-	file_broker_api_api_proto_msgTypes[177].OneofWrappers = []any{}
-	file_broker_api_api_proto_msgTypes[186].OneofWrappers = []any{}
-	file_broker_api_api_proto_msgTypes[187].OneofWrappers = []any{}
+	file_broker_api_api_proto_msgTypes[37].OneofWrappers = []any{}
+	file_broker_api_api_proto_msgTypes[61].OneofWrappers = []any{}
+	file_broker_api_api_proto_msgTypes[90].OneofWrappers = []any{}
+	file_broker_api_api_proto_msgTypes[92].OneofWrappers = []any{}
+	file_broker_api_api_proto_msgTypes[101].OneofWrappers = []any{}
+	file_broker_api_api_proto_msgTypes[127].OneofWrappers = []any{}
+	file_broker_api_api_proto_msgTypes[182].OneofWrappers = []any{}
+	file_broker_api_api_proto_msgTypes[191].OneofWrappers = []any{}
+	file_broker_api_api_proto_msgTypes[192].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_broker_api_api_proto_rawDesc), len(file_broker_api_api_proto_rawDesc)),
 			NumEnums:      13,
-			NumMessages:   191,
+			NumMessages:   196,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

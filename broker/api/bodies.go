@@ -158,6 +158,20 @@ func (x *AlterQuotasResponse) inResponse() isResponse_Body    { return &Response
 func (x *DescribeQuotasResponse) inResponse() isResponse_Body { return &Response_DescribeQuotas{x} }
 func (x *AdmitResponse) inResponse() isResponse_Body          { return &Response_Admit{x} }
 
+func (x *AlterGroupConfigsRequest) inRequest() isRequest_Body { return &Request_AlterGroupConfigs{x} }
+
+func (x *DescribeGroupConfigsRequest) inRequest() isRequest_Body {
+	return &Request_DescribeGroupConfigs{x}
+}
+
+func (x *AlterGroupConfigsResponse) inResponse() isResponse_Body {
+	return &Response_AlterGroupConfigs{x}
+}
+
+func (x *DescribeGroupConfigsResponse) inResponse() isResponse_Body {
+	return &Response_DescribeGroupConfigs{x}
+}
+
 func (x *AlterSettingsRequest) inRequest() isRequest_Body    { return &Request_AlterSettings{x} }
 func (x *DescribeSettingsRequest) inRequest() isRequest_Body { return &Request_DescribeSettings{x} }
 

@@ -128,6 +128,8 @@ func (r fields) result(request *api.Request) api.ResponseBody {
 		return &api.DeleteTopicResponse{}
 	case *api.Request_AlterTopic:
 		return &api.AlterTopicResponse{}
+	case *api.Request_AlterGroupConfigs:
+		return &api.AlterGroupConfigsResponse{}
 	case *api.Request_AlterSettings:
 		return &api.AlterSettingsResponse{}
 	case *api.Request_AddPartitions:

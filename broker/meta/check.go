@@ -28,6 +28,8 @@ func check(request *api.Request) *api.Error {
 		return checkTopicRef(body.DeleteTopic.GetTopic())
 	case *api.Request_AlterTopic:
 		return checkAlterTopic(body.AlterTopic)
+	case *api.Request_AlterGroupConfigs:
+		return checkAlterGroupConfigs(body.AlterGroupConfigs)
 	case *api.Request_AlterSettings:
 		return checkAlterSettings(body.AlterSettings)
 	case *api.Request_AddPartitions:

@@ -65,6 +65,8 @@ const (
 	kindWithSpare = 210
 	// kindDemoteNode requires api.FlowLevel.
 	kindDemoteNode = 220
+	// kindAlterGroupConfigs requires api.ShareLevel.
+	kindAlterGroupConfigs = 230
 )
 
 // levelOf returns the lowest cluster level (log format version) that allows commands of a kind.
@@ -84,6 +86,8 @@ func levelOf(kind byte) api.Level {
 		return api.SettingsLevel
 	case kindAlterQuotas:
 		return api.SettingsLevel
+	case kindAlterGroupConfigs:
+		return api.ShareLevel
 	case kindDemoteNode:
 		return api.FlowLevel
 	case kindJoinAt, kindUpdateFor:

@@ -44,6 +44,11 @@ func checkLevel(level api.Level, q *api.Request) *api.Error {
 		if level < api.SettingsLevel {
 			return belowLevel(api.Code_INVALID_REQUEST, "a change of settings", api.SettingsLevel, level)
 		}
+		return checkSettingLevels(level, q.GetAlterSettings())
+	case *api.Request_AlterGroupConfigs:
+		if level < api.ShareLevel {
+			return belowLevel(api.Code_INVALID_REQUEST, "a config of a group", api.ShareLevel, level)
+		}
 	case *api.Request_DemoteNode:
 		if level < api.FlowLevel {
 			return belowLevel(api.Code_INVALID_REQUEST, "a demotion", api.FlowLevel, level)

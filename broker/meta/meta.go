@@ -60,6 +60,7 @@ type State struct {
 	settings        settings
 	defaults        configs
 	settingsVersion uint64
+	groupConfigs    groupConfigs
 	// byName and byGroup find topics and partitions.
 	byName  map[string]*Topic
 	byGroup map[api.GroupID]*Partition
@@ -75,6 +76,8 @@ func New() *State {
 		answers:   answers{byKey: make(map[requestKey]*answer)},
 		byName:    make(map[string]*Topic),
 		byGroup:   make(map[api.GroupID]*Partition),
+
+		groupConfigs: make(groupConfigs),
 	}
 }
 
@@ -142,6 +145,8 @@ func (s *State) apply(c decoded) *api.Response {
 		return s.deleteTopic(r.DeleteTopic)
 	case *api.Request_AlterTopic:
 		return s.alterTopic(r.AlterTopic, c.silent)
+	case *api.Request_AlterGroupConfigs:
+		return s.groupConfigs.apply(r.AlterGroupConfigs, s.settings)
 	case *api.Request_AlterSettings:
 		return s.alterSettings(r.AlterSettings)
 	case *api.Request_AddPartitions:

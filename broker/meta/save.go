@@ -22,7 +22,8 @@ const (
 	versionWithoutDrains    = 7
 	versionWithoutSettings  = 8
 	versionWithoutDemotions = 9
-	stateVersion            = 10
+	versionWithoutGroups    = 10
+	stateVersion            = 11
 	// maxNumber is the highest id or counter that Restore accepts, so that none can overflow.
 	maxNumber = 1 << 62
 )
@@ -44,6 +45,8 @@ func versionAt(level api.Level) byte {
 		return versionWithoutSettings
 	case level < api.FlowLevel:
 		return versionWithoutDemotions
+	case level < api.ShareLevel:
+		return versionWithoutGroups
 	}
 	return stateVersion
 }
@@ -73,6 +76,9 @@ func (s *State) Save() []byte {
 	b = appendView(s.producers.append(b), s.level, &s.access)
 	b = s.saveQuotas(b)
 	b = s.demotions.append(b, s.level)
+	if s.level >= api.ShareLevel {
+		b = s.groupConfigs.append(b)
+	}
 	return s.appendSettings(s.answers.append(b, s.level))
 }
 
@@ -218,6 +224,9 @@ func (r *loader) load() {
 	r.readView(&s.access)
 	r.readQuotas()
 	r.readDemotions()
+	if s.level >= api.ShareLevel {
+		r.readGroupConfigs()
+	}
 	r.readAnswers(&s.answers)
 	r.readSettings()
 	// A founded cluster has at least one node that takes replicas; an unfounded one has none.

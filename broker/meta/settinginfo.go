@@ -16,6 +16,8 @@ type SettingInfo struct {
 	Note string
 	// Config is the topic config of which the setting is the default, or "".
 	Config string
+	// OfGroups: the setting is the default or a bound of a group config.
+	OfGroups bool
 	// PerNode: a node may have a value of its own.
 	PerNode bool
 	// Replaced: Default does not apply, because the cluster has set this default of Config, or another.
@@ -38,12 +40,12 @@ func AllSettings(m *api.MetadataResponse) []SettingInfo {
 		case k.config == SegmentBytes && m != nil:
 			k.standard = int64(m.DefaultSegmentBytes)
 		}
-		all[i] = SettingInfo{Name: string(k.name), Type: k.typ, Default: k.format(k.standard), Values: k.describe(), Note: k.note, PerNode: k.perNode}
+		all[i] = SettingInfo{Name: string(k.name), Type: k.typ, Default: k.format(k.standard), Values: k.describe(), Note: k.note, PerNode: k.perNode, OfGroups: k.ofGroups}
 		if k.scale > 0 {
 			all[i].Config, all[i].Replaced = k.config.String(), defaults.set[k.config]
 		}
 	}
-	return all
+	return slices.DeleteFunc(all, func(s SettingInfo) bool { return m != nil && Setting(s.Name).kind().level > api.Level(m.Level) })
 }
 
 // TopicDefault returns the value that the listed settings give to a config of the topics that do not set it,

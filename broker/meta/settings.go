@@ -75,20 +75,39 @@ func (s *State) defaultFactor(topic string) int {
 	return min(DefaultReplicas, len(s.eligibleNodes()))
 }
 
-func (s *State) alterSettings(r *api.AlterSettingsRequest) *api.Response {
-	k := s.settingsOf(api.NodeID(r.Node))
-	if k == nil {
-		return &api.Response{Error: unknownNode(r.Node)}
+// settingsAfter returns the values that a valid request would leave, or the reason why it is refused.
+func (s *State) settingsAfter(r *api.AlterSettingsRequest) (settings, *api.Error) {
+	present := s.settingsOf(api.NodeID(r.Node))
+	if present == nil {
+		return nil, unknownNode(r.Node)
 	}
+	k := maps.Clone(*present)
 	for _, name := range r.Unset {
-		if delete(*k, Setting(name)); len(*k) == 0 {
-			*k = nil
+		if delete(k, Setting(name)); len(k) == 0 {
+			k = nil
 		}
 	}
 	for _, one := range r.Set {
 		value, _ := Setting(one.Name).kind().parse(one.Value)
 		k.put(Setting(one.Name), value)
 	}
+	for _, low := range settingKinds {
+		if low.ceiling == "" {
+			continue
+		}
+		if least, most := k.or(low.name, low.standard), k.or(low.ceiling, low.ceiling.kind().standard); least > most {
+			return nil, api.Errorf(api.Code_INVALID_CONFIG, "%s=%d would be above %s=%d; change both at once", low.name, least, low.ceiling, most)
+		}
+	}
+	return k, nil
+}
+
+func (s *State) alterSettings(r *api.AlterSettingsRequest) *api.Response {
+	next, err := s.settingsAfter(r)
+	if err != nil {
+		return &api.Response{Error: err}
+	}
+	*s.settingsOf(api.NodeID(r.Node)) = next
 	s.settingsVersion++
 	s.changeDefaults(s.settings.defaults())
 	return api.NewResponse(&api.AlterSettingsResponse{})
@@ -134,13 +153,12 @@ func (k settings) defaults() (d configs) {
 }
 
 func checkAlterSettings(r *api.AlterSettingsRequest) *api.Error {
-	names := slices.Clone(r.GetUnset())
 	for _, one := range r.GetSet() {
 		if err := checkSetting(one, r.GetNode()); err != nil {
 			return err
 		}
-		names = append(names, one.GetName())
 	}
+	names := namesIn(r.GetSet(), r.GetUnset())
 	if len(names) == 0 {
 		return api.Errorf(api.Code_INVALID_CONFIG, "nothing is to be changed; set or unset a setting")
 	}
@@ -150,6 +168,24 @@ func checkAlterSettings(r *api.AlterSettingsRequest) *api.Error {
 			return unknownSetting(name)
 		case slices.Contains(names[:i], name):
 			return api.Errorf(api.Code_INVALID_CONFIG, "setting %s is given twice; set it once or unset it once", name)
+		}
+	}
+	return nil
+}
+
+// namesIn returns the names that a change sets or unsets.
+func namesIn(set []*api.TopicConfig, unset []string) []string {
+	names := slices.Clone(unset)
+	for _, one := range set {
+		names = append(names, one.GetName())
+	}
+	return names
+}
+
+func checkSettingLevels(level api.Level, r *api.AlterSettingsRequest) *api.Error {
+	for _, name := range namesIn(r.GetSet(), r.GetUnset()) {
+		if k := Setting(name).kind(); k != nil && k.level > level {
+			return belowLevel(api.Code_INVALID_CONFIG, "setting "+name, k.level, level)
 		}
 	}
 	return nil
@@ -217,7 +253,7 @@ func (r *loader) settings(node api.NodeID) (k settings) {
 	for range r.Count(leastBytes) {
 		name, value := Setting(r.String()), int64(r.Uvarint()-1)
 		kind := name.kind()
-		if r.need(name > last && kind != nil && kind.has(value) && (node == 0 || kind.perNode)); r.bad {
+		if r.need(name > last && kind != nil && kind.has(value) && kind.level <= r.state.level && (node == 0 || kind.perNode)); r.bad {
 			return nil
 		}
 		k.put(name, value)

@@ -3,6 +3,8 @@ package meta
 import (
 	"math"
 	"slices"
+
+	"github.com/reprise-mq/reprise/broker/api"
 )
 
 // Setting is the name of a setting of the cluster. Where Kafka has such a broker config, it is Kafka's name.
@@ -21,6 +23,11 @@ const (
 	LongestTransaction Setting = "transaction.max.timeout.ms"
 	// SpareReplica allows a third replica where a Kafka client asks for two; see Partition.HasSpare.
 	SpareReplica Setting = "spare.replica.enable"
+	// ShortestSession and LongestSession bound the session timeout of a classic member, in milliseconds.
+	ShortestSession Setting = "group.min.session.timeout.ms"
+	LongestSession  Setting = "group.max.session.timeout.ms"
+	// FollowerReads is 1 if followers may serve the readers in their racks.
+	FollowerReads Setting = "replica.selector.class"
 	// leaderRate and followerRate are the rates of a Throttle.
 	leaderRate   Setting = "leader.replication.throttled.rate"
 	followerRate Setting = "follower.replication.throttled.rate"
@@ -38,6 +45,12 @@ type settingKind struct {
 	// scale is above 0 if the setting is the default of config. It converts to the unit of that config.
 	scale  int64
 	config Config
+	// level is set if the setting needs more than api.SettingsLevel.
+	level api.Level
+	// ceiling is the setting that this one must not exceed, or "".
+	ceiling Setting
+	// ofGroups: the setting is the default or a bound of a group config.
+	ofGroups bool
 }
 
 const (
@@ -47,7 +60,7 @@ const (
 
 // settingKinds has every setting. Of several defaults for one config, the first that is set counts.
 // Settings are stored by name. Once a cluster level is released, a new row or a wider domain needs the next.
-var settingKinds = []settingKind{
+var settingKinds = append([]settingKind{
 	{name: DefaultPartitions, domain: ints(1, MaxPartitionsOfTopic, "partitions"), standard: 1,
 		note: "partitions of a new topic whose creator names no number"},
 	{name: DefaultFactor, domain: ints(1, MaxReplicas, "replicas"), standard: DefaultReplicas,
@@ -60,6 +73,12 @@ var settingKinds = []settingKind{
 		note: "the longest transaction timeout that a producer may ask for when it starts"},
 	{name: SpareReplica, domain: boolean, standard: 1,
 		note: "a new topic for which a Kafka client asks two replicas gets a third, so that it survives a stopped node; Kafka has no such setting"},
+	{name: ShortestSession, domain: millis(1), standard: 6000, level: api.ShareLevel, ceiling: LongestSession,
+		note: "the shortest session timeout with which a classic member may join"},
+	{name: LongestSession, domain: millis(1), standard: 30 * minute, level: api.ShareLevel,
+		note: "the longest session timeout with which a classic member may join"},
+	{name: FollowerReads, domain: oneOf(StringConfig, "", "org.apache.kafka.common.replica.RackAwareReplicaSelector"), standard: 1, level: api.ShareLevel,
+		note: "followers serve the consumers in their racks; the empty value turns that off"},
 	{name: leaderRate, domain: longs(0, "bytes a second"), standard: forever, perNode: true,
 		note: "how fast others may copy from a node's replicas in leader.replication.throttled.replicas"},
 	{name: followerRate, domain: longs(0, "bytes a second"), standard: forever, perNode: true,
@@ -104,7 +123,7 @@ var settingKinds = []settingKind{
 	defaultOf("local.retention.ms", "log.local.retention.ms"),
 	defaultOf("remote.copy.lag.bytes", "log.remote.copy.lag.bytes"),
 	defaultOf("remote.copy.lag.ms", "log.remote.copy.lag.ms"),
-}
+}, groupSettings()...)
 
 // defaultOf returns the setting that is the default of a topic config.
 func defaultOf(config string, name Setting) settingKind {

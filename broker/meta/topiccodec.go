@@ -26,6 +26,9 @@ func appendTopicChange(b []byte, request *api.Request) (byte, []byte) {
 			return kindSetFactor, b
 		}
 		return kindAlterTopic, b
+	case *api.Request_AlterGroupConfigs:
+		r := body.AlterGroupConfigs
+		return kindAlterGroupConfigs, appendNames(appendConfigs(codec.AppendBytes(b, r.GetGroup()), r.GetSet()), r.GetUnset())
 	case *api.Request_AlterSettings:
 		r := body.AlterSettings
 		return kindAlterSettings, appendNames(appendConfigs(appendNumbers(b, r.GetNode()), r.GetSet()), r.GetUnset())
@@ -80,6 +83,8 @@ func (r fields) topicChange(kind byte) api.RequestBody {
 		return &api.DeleteTopicRequest{Topic: r.topicRef()}
 	case kindAlterTopic, kindSetFactor:
 		return &api.AlterTopicRequest{Topic: r.topicRef(), Set: r.configs(), Unset: r.names()}
+	case kindAlterGroupConfigs:
+		return &api.AlterGroupConfigsRequest{Group: r.String(), Set: r.configs(), Unset: r.names()}
 	case kindAlterSettings:
 		return &api.AlterSettingsRequest{Node: r.Uvarint(), Set: r.configs(), Unset: r.names()}
 	case kindAddPartitions, kindAddPartitionsOn:

@@ -9,7 +9,7 @@ import (
 // OnlyValidates reports whether a request asks if a change could be made, and must not make it.
 func OnlyValidates(q *api.Request) bool {
 	return q.GetCreateTopic().GetValidateOnly() || q.GetAlterTopic().GetValidateOnly() || q.GetAddPartitions().GetValidateOnly() ||
-		q.GetAlterSettings().GetValidateOnly()
+		q.GetAlterSettings().GetValidateOnly() || q.GetAlterGroupConfigs().GetValidateOnly()
 }
 
 // Validate answers a request for which OnlyValidates is true. It changes nothing.
@@ -26,10 +26,11 @@ func (s *State) Validate(q *api.Request) *api.Response {
 		_, err = s.topicToAlter(q.GetAlterTopic())
 		body = &api.AlterTopicResponse{}
 	case q.GetAlterSettings() != nil:
-		if node := q.GetAlterSettings().Node; s.settingsOf(api.NodeID(node)) == nil {
-			err = unknownNode(node)
-		}
+		_, err = s.settingsAfter(q.GetAlterSettings())
 		body = &api.AlterSettingsResponse{}
+	case q.GetAlterGroupConfigs() != nil:
+		err = s.groupConfigs.refusal(q.GetAlterGroupConfigs(), s.settings)
+		body = &api.AlterGroupConfigsResponse{}
 	default:
 		_, err = s.topicToExtend(q.GetAddPartitions())
 		body = &api.AddPartitionsResponse{}

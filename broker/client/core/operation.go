@@ -147,8 +147,8 @@ func topicNames(q *api.Request) []string {
 
 // configTexts are the names and values of configs in a request.
 func configTexts(q *api.Request) []string {
-	texts := slices.Concat(q.GetAlterTopic().GetUnset(), q.GetAlterSettings().GetUnset())
-	for _, c := range slices.Concat(q.GetCreateTopic().GetConfigs(), q.GetAlterTopic().GetSet(), q.GetAlterSettings().GetSet()) {
+	texts := slices.Concat(q.GetAlterTopic().GetUnset(), q.GetAlterSettings().GetUnset(), q.GetAlterGroupConfigs().GetUnset())
+	for _, c := range slices.Concat(q.GetCreateTopic().GetConfigs(), q.GetAlterTopic().GetSet(), q.GetAlterSettings().GetSet(), q.GetAlterGroupConfigs().GetSet()) {
 		texts = append(texts, c.GetName(), c.GetValue())
 	}
 	return texts

@@ -17,6 +17,10 @@ func hasExpectedBody(request *api.Request, response *api.Response) bool {
 		return response.GetCreateTopic() != nil
 	case *api.Request_AlterTopic:
 		return response.GetAlterTopic() != nil
+	case *api.Request_AlterGroupConfigs:
+		return response.GetAlterGroupConfigs() != nil
+	case *api.Request_DescribeGroupConfigs:
+		return response.GetDescribeGroupConfigs() != nil
 	case *api.Request_AlterSettings:
 		return response.GetAlterSettings() != nil
 	case *api.Request_DescribeSettings:
