@@ -19,6 +19,8 @@ type intake struct {
 	meta.Intake
 	maxBytes  int
 	maxRecord int64
+	compacted bool
+	arrival   api.Milliseconds
 
 	// The rest is the result of check.
 	info          batch.Info
@@ -26,16 +28,19 @@ type intake struct {
 	keyless       bool
 	oldest        api.Milliseconds
 	largestRecord int
+	// refused has the indexes of the records for which refuses holds.
+	refused []int32
 	// write has the batch with the topic's compression, unless unconverted says why there is none.
 	write       partition.Write
 	unconverted *api.Error
 }
 
 func (h *handlers) newIntake(g *group, q *api.ProduceRequest) *intake {
-	in := &intake{request: q, maxBytes: h.maxBatchBytes(g, q), maxRecord: batch.LargestBytes}
+	in := &intake{request: q, maxBytes: h.maxBatchBytes(g, q), maxRecord: batch.LargestBytes, arrival: h.clock.now()}
 	if p := h.meta.state.PartitionOf(g.id); p != nil {
 		in.Intake = h.meta.state.Intake(p.Topic, q.GetKafkaRules())
 		in.maxRecord, _ = h.meta.state.Config(p.Topic, meta.MaxRecordBytes)
+		in.compacted = h.meta.state.Compacted(p.Topic)
 	}
 	return in
 }
@@ -64,11 +69,26 @@ func (in *intake) check(c *batch.Checker) {
 	if in.err != nil {
 		return
 	}
+	if in.refuses(in.info.MaxTimestamp, in.keyless) || !in.Behind.Allows(in.oldest, in.arrival) {
+		in.refused = c.Find(in.request.GetBatch(), in.info, in.refuses)
+	}
 	write := partition.Write{Batch: in.request.GetBatch(), AppendTime: in.AppendTime}
 	if in.converts(in.info.Compression) {
 		write.Batch, in.unconverted = in.convert(c)
 	}
 	in.write = write.Prepare()
+}
+
+// refuses is a batch.RecordTest. It only explains a refusal, which the loop decides later.
+func (in *intake) refuses(timestamp api.Milliseconds, keyless bool) bool {
+	const none = -1
+	return keyless && in.compacted || !in.Ahead.Allows(in.arrival, timestamp) || timestamp != none && !in.Behind.Allows(timestamp, in.arrival)
+}
+
+// blame adds the refused records to an error about keys or timestamps.
+func (in *intake) blame(e *api.Error) *api.Error {
+	e.RefusedRecords = in.refused
+	return e
 }
 
 // convert returns the batch with the topic's compression. As in Kafka, the topic's limit holds for the
@@ -99,9 +119,9 @@ func (h *handlers) conform(g *group, in *intake) (partition.Write, *api.Error) {
 	case in.info.Compression != batch.None && int64(in.largestRecord) > in.maxRecord:
 		e = batchError(api.Code_INVALID_RECORD, q, "a record takes %d bytes, more than %s=%d allows", in.largestRecord, meta.MaxRecordBytes, in.maxRecord)
 	case !in.Ahead.Allows(now, in.info.MaxTimestamp):
-		e = timestampError(q, in.info.MaxTimestamp, now, in.Ahead)
+		e = in.blame(timestampError(q, in.info.MaxTimestamp, now, in.Ahead))
 	case !in.Behind.Allows(in.oldest, now):
-		e = timestampError(q, in.oldest, now, in.Behind)
+		e = in.blame(timestampError(q, in.oldest, now, in.Behind))
 	}
 	return in.write, e
 }

@@ -79,7 +79,8 @@ func (g *group) describe() *api.GroupStatus {
 // for the latest state, or if a topic is not found, the node first brings its state up to date. A
 // topic that the request names twice is answered once.
 func (h *handlers) metadata(c caller, q *api.MetadataRequest) {
-	if response := h.metadataNow(q); response.GetError() == nil && !q.GetLinearizable() {
+	lacksID := q.GetTopicId() > uint64(h.meta.state.LastTopic())
+	if response := h.metadataNow(q); response.GetError() == nil && !q.GetLinearizable() && !lacksID {
 		h.reply(c, h.boundedResponse(response))
 		return
 	}
@@ -112,6 +113,9 @@ func (h *handlers) metadataNow(q *api.MetadataRequest) *api.Response {
 				named[t.ID] = true
 				topics = append(topics, t)
 			}
+		}
+		if t := state.TopicByID(api.TopicID(q.GetTopicId())); t != nil && !named[t.ID] {
+			topics = append(topics, t)
 		}
 	}
 	out := &api.MetadataResponse{ClusterId: state.Cluster(), NodeId: uint64(h.identity.Node), Level: uint64(state.Level())}

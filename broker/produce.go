@@ -124,7 +124,7 @@ func (h *handlers) judgeBatch(g *group, in *intake) *api.Error {
 	case err == nil && !isFrom(info, q.GetTransactor()):
 		code, err = api.Code_INVALID_REQUEST, errors.New("a transactional batch needs a transactor with its producer id and epoch, and a plain batch must have none")
 	case err == nil && in.keyless && h.needsKeys(g, q, info):
-		code, err = api.Code_INVALID_RECORD, errors.New("a record has no key, and the topic's cleanup.policy has compact; give each record a key")
+		return in.blame(batchError(api.Code_INVALID_RECORD, q, "a record has no key, and the topic's cleanup.policy has compact; give each record a key"))
 	case err == nil:
 		return nil
 	case len(q.GetBatch()) > batch.LargestBytes:

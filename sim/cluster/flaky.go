@@ -53,7 +53,7 @@ func (f *flaky) failsLookup() bool {
 func (f *flaky) Receive(from env.Endpoint, m *api.Message) {
 	f.node.heardPeer = f.node.heardPeer || m.GetPeer() != nil
 	f.fillQueues()
-	if q := m.GetRequest(); len(q.GetMetadata().GetTopics()) > 0 && f.failsLookup() {
+	if q := m.GetRequest(); (len(q.GetMetadata().GetTopics()) > 0 || q.GetMetadata().GetTopicId() != 0) && f.failsLookup() {
 		f.network.Send(from, failure(q.GetId(), api.Code_META_UNAVAILABLE))
 		return
 	}

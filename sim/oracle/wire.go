@@ -47,6 +47,15 @@ func (l *logs) Leader(id api.GroupID) (host env.Endpoint, term api.Term, ok bool
 	return r.host, r.term, true
 }
 
+// LeaderIn returns the node that has led a partition in a term. It is 0 if no message has shown that, or
+// if the replica is gone.
+func (l *logs) LeaderIn(id api.GroupID, term api.Term) api.NodeID {
+	if g := l.groups[id]; g != nil && g.leadershipIn(term) != nil && !l.deleted(id) {
+		return l.Meta().PartitionOf(id).NodeOf(g.leadershipIn(term).replica)
+	}
+	return 0
+}
+
 // promises checks the raft messages between nodes. For example, a vote or an append response
 // promises state that must already be durable.
 type promises struct {

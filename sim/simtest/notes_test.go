@@ -7,7 +7,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/kversion"
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/batch"
@@ -78,7 +80,7 @@ func TestReusedSequenceIsTheClientsBug(t *testing.T) {
 	sending := func(keys ...string) string {
 		return judged(t, simtest.Slow, "", func(c *simtest.Cluster) {
 			c.Go("writer", func(ctx context.Context, _ *client.Client) error {
-				k := franz(ctx, c)
+				k := franz(ctx, c, kgo.MaxVersions(kversion.V4_0_0())) // its produces name their topics
 				defer k.Close()
 				id, _, err := k.ProducerID(ctx)
 				for i := 0; i < len(keys) && err == nil; i++ {

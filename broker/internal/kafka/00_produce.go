@@ -16,25 +16,33 @@ func produce(x *exchange, q *kmsg.ProduceRequest, out *kmsg.ProduceResponse) {
 	if q.TransactionID != nil && x.renegotiate() {
 		return
 	}
-	named := make(map[topicPartition]int)
+	if !x.usesTopicIDs() {
+		x.produceBatches(q, out)
+		return
+	}
+	x.withTopicIDs(mapped(q.Topics, func(t kmsg.ProduceRequestTopic) [16]byte { return t.TopicID }), func() { x.produceBatches(q, out) })
+}
+
+func (x *exchange) produceBatches(q *kmsg.ProduceRequest, out *kmsg.ProduceResponse) {
+	named := make(map[partitionKey]int)
 	for _, t := range q.Topics {
 		for _, p := range t.Partitions {
-			named[topicPartition{t.Topic, p.Partition}]++
+			named[partitionKey{topicKey{t.Topic, t.TopicID}, p.Partition}]++
 		}
 	}
 	out.Topics = defaults[kmsg.ProduceResponseTopic](len(q.Topics))
 	for i, t := range q.Topics {
-		topic, answers := topicRef(t.Topic), defaults[kmsg.ProduceResponseTopicPartition](len(t.Partitions))
-		out.Topics[i].Topic, out.Topics[i].Partitions = t.Topic, answers
+		topic, answers := x.topicOf(t.Topic, t.TopicID), defaults[kmsg.ProduceResponseTopicPartition](len(t.Partitions))
+		out.Topics[i].Topic, out.Topics[i].TopicID, out.Topics[i].Partitions = t.Topic, t.TopicID, answers
 		for j, p := range t.Partitions {
 			answer := &answers[j]
 			answer.Partition, answer.BaseOffset = p.Partition, -1
-			answer.ErrorCode, answer.ErrorMessage = checkProduce(q, topic, named[topicPartition{t.Topic, p.Partition}], p.Records)
-			at := placeOf(t.Topic, p.Partition, p.Records)
+			answer.ErrorCode, answer.ErrorMessage = checkProduce(q, topic, named[partitionKey{topic.topicKey, p.Partition}], p.Records)
+			at := placeOf(topic.topicKey, p.Partition, p.Records)
 			if precedence := x.conn.pipelines.received(at); answer.ErrorCode == codeNone {
-				request := &api.ProduceRequest{Topic: topic, Partition: p.Partition, Batch: p.Records, KafkaRules: true, Precedence: precedence}
+				request := &api.ProduceRequest{Topic: topic.ref, Partition: p.Partition, Batch: p.Records, KafkaRules: true, Precedence: precedence}
 				request.Transactor = x.senderOf(q.TransactionID, p.Records)
-				x.ask(request, func(r *api.Response) { x.produced(r, request, at, answer) })
+				x.ask(request, func(r *api.Response) { x.produced(r, request, topic, at, answer) })
 			}
 		}
 	}
@@ -48,13 +56,15 @@ func produce(x *exchange, q *kmsg.ProduceRequest, out *kmsg.ProduceResponse) {
 
 // checkProduce returns the error of a batch that need not reach the node. The request names the
 // batch's partition the given number of times.
-func checkProduce(q *kmsg.ProduceRequest, topic *api.TopicRef, times int, records []byte) (int16, *string) {
+func checkProduce(q *kmsg.ProduceRequest, topic *namedTopic, times int, records []byte) (int16, *string) {
 	switch {
 	case q.Acks < -1 || q.Acks > 1:
 		return codeInvalidRequiredAcks, new("acks is -1, 0 or 1")
 	case q.TransactionID == nil && isTransactional(records):
 		return codeTransactionalIDAuthorizationFailed, new("the batch belongs to a transaction, but the request has no transactional id")
-	case topic.Name == api.GroupsTopic:
+	case topic.ref == nil:
+		return topic.refusal, new("the node finds no topic with this id; refresh the metadata")
+	case topic.ref.Name == api.GroupsTopic:
 		return codeInvalidTopic, new("the topic is internal, and takes no records")
 	case times > 1:
 		return codeInvalidRequest, new("the request names the partition more than once; send one batch for each")
@@ -62,14 +72,21 @@ func checkProduce(q *kmsg.ProduceRequest, topic *api.TopicRef, times int, record
 	return checkBatch(records, q.Version)
 }
 
-func (x *exchange) produced(r *api.Response, q *api.ProduceRequest, at place, out *kmsg.ProduceResponseTopicPartition) {
+func (x *exchange) produced(r *api.Response, q *api.ProduceRequest, topic *namedTopic, at place, out *kmsg.ProduceResponseTopicPartition) {
 	e := r.GetError()
-	out.ErrorCode, out.ErrorMessage = produceCode(e, x.request.GetVersion()), errorMessage(e)
+	out.ErrorCode, out.ErrorMessage = topic.code(q.Partition, produceCode(e, x.request.GetVersion())), errorMessage(e)
 	if q.Transactor != nil && (out.ErrorCode == codeInvalidProducerEpoch || out.ErrorCode == codeInvalidTxnState || out.ErrorCode == codePolicyViolation) {
 		out.ErrorCode = transactionCode(x.request, e, out.ErrorCode)
 		return // the transaction is over, whatever the log holds
 	}
+	for _, index := range e.GetRefusedRecords() {
+		out.ErrorRecords = append(out.ErrorRecords, kmsg.ProduceResponseTopicPartitionErrorRecord{RelativeOffset: index})
+	}
 	switch out.ErrorCode {
+	case codeNotLeaderOrFollower:
+		if e.LeaderId != 0 && x.request.GetVersion() >= produceHintsFrom {
+			x.redirectProducer(q.Topic, out)
+		}
 	case codeNone:
 		x.conn.pipelines.acknowledged(at)
 		out.BaseOffset, out.LogStartOffset = r.GetProduce().GetBaseOffset(), r.GetProduce().GetLogStart()
@@ -81,6 +98,15 @@ func (x *exchange) produced(r *api.Response, q *api.ProduceRequest, at place, ou
 			out.LogStartOffset = r.GetListOffsets().GetOffset()
 		})
 	}
+}
+
+func (x *exchange) redirectProducer(topic *api.TopicRef, out *kmsg.ProduceResponseTopicPartition) {
+	x.hintLeader(topic, out.Partition, func(leader, epoch int32) {
+		out.CurrentLeader.LeaderID, out.CurrentLeader.LeaderEpoch = leader, epoch
+		x.response.(*kmsg.ProduceResponse).Brokers = mapped(x.hints.nodes, func(b kmsg.MetadataResponseBroker) kmsg.ProduceResponseBroker {
+			return kmsg.ProduceResponseBroker(b)
+		})
+	})
 }
 
 // produceCode keeps apart what was certainly not appended, and what may have been: only the latter

@@ -30,6 +30,8 @@ type fetcher struct {
 	// cursors has the request's partitions in order, or those of the session that the fetch has touched.
 	// due are those that this round has yet to read.
 	cursors, due []*cursor
+	// awaited has the cursors of a fetch without a session, apart from those whose topics were not found.
+	awaited []*cursor
 	// topics divides the cursors among the topics of the answer.
 	topics []fetchedTopic
 	// reads counts the reads in flight. room is what the answer can take in addition to them, in bytes.
@@ -47,12 +49,13 @@ type fetcher struct {
 
 // fetchedTopic is a topic of an answer, with the number of its partitions.
 type fetchedTopic struct {
-	name    string
+	topicKey
 	cursors int
 }
 
 // cursor is one partition of a fetch.
 type cursor struct {
+	topic *namedTopic
 	at    *api.AwaitRecordsRequest_Position
 	asked *kmsg.FetchRequestTopicPartition
 	out   *kmsg.FetchResponseTopicPartition
@@ -83,6 +86,14 @@ func isolationOf(level int8) api.Isolation {
 
 // fetch answers with whole batches, as they are stored.
 func fetch(x *exchange, q *kmsg.FetchRequest, out *kmsg.FetchResponse) {
+	if !x.usesTopicIDs() {
+		x.beginFetch(q, out)
+		return
+	}
+	x.withTopicIDs(mapped(q.Topics, func(t kmsg.FetchRequestTopic) [16]byte { return t.TopicID }), func() { x.beginFetch(q, out) })
+}
+
+func (x *exchange) beginFetch(q *kmsg.FetchRequest, out *kmsg.FetchResponse) {
 	f := &fetcher{
 		x: x, q: q, deadline: x.conn.now + env.Time(q.MaxWaitMillis)*env.Millisecond,
 		room: min(max(int(q.MaxBytes), 1), maxFetchBytes), isolation: isolationOf(q.IsolationLevel),
@@ -95,7 +106,7 @@ func fetch(x *exchange, q *kmsg.FetchRequest, out *kmsg.FetchResponse) {
 	if x.body = f.encode; f.session == nil {
 		f.addNamed()
 	}
-	if len(f.cursors) > 0 || f.session != nil && len(f.session.byKey) > 0 {
+	if len(f.awaited) > 0 || f.session != nil && len(f.session.byKey) > 0 {
 		f.beginRound()
 	}
 }
@@ -103,16 +114,21 @@ func fetch(x *exchange, q *kmsg.FetchRequest, out *kmsg.FetchResponse) {
 // addNamed adds a cursor for each partition of the request.
 func (f *fetcher) addNamed() {
 	for _, t := range f.q.Topics {
-		topic, answers := topicRef(t.Topic), defaults[kmsg.FetchResponseTopicPartition](len(t.Partitions))
-		f.topics = append(f.topics, fetchedTopic{t.Topic, len(t.Partitions)})
+		topic, answers := f.x.topicOf(t.Topic, t.TopicID), defaults[kmsg.FetchResponseTopicPartition](len(t.Partitions))
+		f.topics = append(f.topics, fetchedTopic{topic.topicKey, len(t.Partitions)})
 		for i := range t.Partitions {
-			f.addCursor(topic, &t.Partitions[i], &answers[i])
+			if c := f.addCursor(topic, &t.Partitions[i], &answers[i]); topic.ref != nil {
+				f.awaited = append(f.awaited, c)
+			} else {
+				c.setBounds(-1, -1, nil)
+				c.out.ErrorCode, f.deadline, f.last = topic.refusal, 0, true
+			}
 		}
 	}
 }
 
-func (f *fetcher) addCursor(topic *api.TopicRef, asked *kmsg.FetchRequestTopicPartition, out *kmsg.FetchResponseTopicPartition) *cursor {
-	c := &cursor{at: positionOf(topic, asked), asked: asked, out: out}
+func (f *fetcher) addCursor(topic *namedTopic, asked *kmsg.FetchRequestTopicPartition, out *kmsg.FetchResponseTopicPartition) *cursor {
+	c := &cursor{topic: topic, at: positionOf(topic.ref, asked), asked: asked, out: out}
 	c.setBounds(0, 0, nil)
 	out.Partition, out.HighWatermark, f.cursors = asked.Partition, -1, append(f.cursors, c)
 	return c
@@ -177,7 +193,7 @@ func (f *fetcher) awaitRequest() *api.AwaitRecordsRequest {
 		f.session.tell(f, q)
 		return q
 	}
-	for _, c := range f.cursors {
+	for _, c := range f.awaited {
 		q.Positions = append(q.Positions, c.at)
 	}
 	return q
@@ -188,11 +204,13 @@ func (f *fetcher) cursorOf(index int, log *api.AwaitRecordsResponse_Log) *cursor
 	if f.session != nil {
 		return f.session.touch(f, log.Key)
 	}
-	return f.cursors[index]
+	return f.awaited[index]
 }
 
 // anyReplica reports whether a follower may answer: the fetch is a consumer's that knows KIP-392.
-func (f *fetcher) anyReplica() bool { return f.q.Version >= 11 && f.q.ReplicaID < 0 }
+func (f *fetcher) anyReplica() bool {
+	return f.q.Version >= 11 && f.q.ReplicaID < 0 && f.q.ReplicaState.ID < 0
+}
 
 // waitMillis returns how much longer the answer may wait for records.
 func (f *fetcher) waitMillis() int32 {
@@ -212,7 +230,7 @@ func (f *fetcher) readDue() {
 			return
 		}
 		f.due = f.due[1:]
-		if f.room > 0 || c.out.HighWatermark < 0 {
+		if c.topic.ref != nil && (f.room > 0 || c.out.HighWatermark < 0) {
 			f.read(c, max(min(limit, f.room), 1))
 		}
 	}
@@ -241,6 +259,7 @@ func (f *fetcher) read(c *cursor, limit int) {
 			c.setBounds(-1, -1, nil)
 			f.sendBack(c, r.GetError())
 			c.out.ErrorCode, c.records, c.bytes, c.aborted = code, nil, 0, nil
+			f.redirect(c, r.GetError())
 		case len(got.GetBatches()) <= limit || first || f.bytes == 0:
 			if len(got.GetBatches()) > limit {
 				f.exempt(c)
@@ -260,6 +279,16 @@ func (f *fetcher) read(c *cursor, limit int) {
 func (f *fetcher) sendBack(c *cursor, e *api.Error) {
 	if f.q.Rack != "" && e.GetLeaderId() != 0 {
 		c.out.PreferredReadReplica = int32(e.GetLeaderId())
+	}
+}
+
+// redirect names the leader to a client that has asked another node, or in an old epoch.
+func (f *fetcher) redirect(c *cursor, e *api.Error) {
+	moved := c.out.ErrorCode == codeFencedLeaderEpoch || c.out.ErrorCode == codeNotLeaderOrFollower && e.GetLeaderId() != 0
+	if moved && f.q.Version >= fetchHintsFrom {
+		f.x.hintLeader(c.topic.ref, c.at.Partition, func(leader, epoch int32) {
+			c.out.CurrentLeader.LeaderID, c.out.CurrentLeader.LeaderEpoch = leader, epoch
+		})
 	}
 }
 
@@ -287,7 +316,7 @@ func (f *fetcher) codeOf(c *cursor, r *api.Response) int16 {
 	case code == codeStorageError && f.q.Version < 6:
 		return codeNotLeaderOrFollower
 	default:
-		return code
+		return c.topic.code(c.at.Partition, code)
 	}
 }
 

@@ -3,8 +3,13 @@ package kafka
 import (
 	"encoding/binary"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/reprise-mq/reprise/broker/api"
 )
+
+// The numbers of tagged fields: of the answer, and of a partition.
+const endpointsTag, leaderTag = 0, 1
 
 // encode ends a fetch. It returns the answer with its records as pieces of their own, for writev. kmsg
 // would copy them.
@@ -24,15 +29,22 @@ func (f *fetcher) encode(head []byte) [][]byte {
 	cursors := f.cursors
 	w.length(4, len(f.topics))
 	for _, t := range f.topics {
-		w.length(2, len(t.name))
-		w.open = append(w.open, t.name...)
+		if f.x.usesTopicIDs() {
+			w.open = append(w.open, t.uuid[:]...)
+		} else {
+			w.text(&t.name)
+		}
 		w.length(4, t.cursors)
 		for range t.cursors {
 			f.encodePartition(&w, shift(&cursors))
 		}
 		w.tags()
 	}
-	w.tags()
+	if nodes := f.x.hints.nodes; len(nodes) > 0 {
+		w.onlyTag(endpointsTag, func(w *pieceWriter) { w.endpoints(nodes) })
+	} else {
+		w.tags()
+	}
 	return append(w.pieces, w.open)
 }
 
@@ -47,7 +59,8 @@ func (f *fetcher) encodePartition(w *pieceWriter, c *cursor) {
 	}
 	aborted := null
 	switch code := c.out.ErrorCode; {
-	case code == codeNone && f.isolation == api.Isolation_READ_COMMITTED, code == codeUnknownTopicOrPartition, code == codeTopicAuthorizationFailed:
+	case code == codeNone && f.isolation == api.Isolation_READ_COMMITTED,
+		code == codeUnknownTopicOrPartition, code == codeUnknownTopicID, code == codeTopicAuthorizationFailed:
 		aborted = len(c.aborted) // where Kafka's list is never null
 	}
 	w.length(4, aborted)
@@ -64,7 +77,15 @@ func (f *fetcher) encodePartition(w *pieceWriter, c *cursor) {
 		w.pieces = append(append(w.pieces, w.open), c.records...)
 		w.open = w.open[len(w.open):]
 	}
-	w.tags()
+	if leader := &c.out.CurrentLeader; leader.LeaderID >= 0 {
+		w.onlyTag(leaderTag, func(w *pieceWriter) {
+			w.number(4, int64(leader.LeaderID))
+			w.number(4, int64(leader.LeaderEpoch))
+			w.tags()
+		})
+	} else {
+		w.tags()
+	}
 }
 
 // pieceWriter writes fields, as scanner reads them. The frame is pieces, followed by open.
@@ -91,5 +112,32 @@ func (w *pieceWriter) length(width, n int) {
 func (w *pieceWriter) tags() {
 	if w.flexible {
 		w.open = append(w.open, 0)
+	}
+}
+
+// onlyTag ends a struct with one tagged field.
+func (w *pieceWriter) onlyTag(tag byte, write func(*pieceWriter)) {
+	value := pieceWriter{flexible: true}
+	write(&value)
+	w.open = append(binary.AppendUvarint(append(w.open, 1, tag), uint64(len(value.open))), value.open...)
+}
+
+func (w *pieceWriter) text(s *string) {
+	if s == nil {
+		w.length(2, -1)
+		return
+	}
+	w.length(2, len(*s))
+	w.open = append(w.open, *s...)
+}
+
+func (w *pieceWriter) endpoints(nodes []kmsg.MetadataResponseBroker) {
+	w.length(4, len(nodes))
+	for _, n := range nodes {
+		w.number(4, int64(n.NodeID))
+		w.text(&n.Host)
+		w.number(4, int64(n.Port))
+		w.text(n.Rack)
+		w.tags()
 	}
 }

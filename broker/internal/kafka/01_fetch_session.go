@@ -31,8 +31,10 @@ const (
 type fetchSession struct {
 	// epoch is that of the next request.
 	id, epoch int32
-	byName    map[topicPartition]*sessionPartition
-	byKey     map[uint64]*sessionPartition
+	// usesIDs: all requests of the session name their topics by id.
+	usesIDs bool
+	byName  map[partitionKey]*sessionPartition
+	byKey   map[uint64]*sessionPartition
 	// serial is the last number that was used for a key or a turn.
 	serial uint64
 	// bytes is the size of the session. reserved is its highest size, because maps do not shrink.
@@ -55,8 +57,7 @@ type watchMode struct {
 
 // sessionPartition is a partition of a fetch session.
 type sessionPartition struct {
-	topic string
-	ref   *api.TopicRef
+	topic *namedTopic
 	asked kmsg.FetchRequestTopicPartition
 	// key names the position at the node. The partition with the lowest turn is read first.
 	key, turn uint64
@@ -84,21 +85,22 @@ func (x *exchange) beginSession(q *kmsg.FetchRequest) *fetchSession {
 	if c.session != nil && (wanted || c.session.id == q.SessionID) {
 		x.endSession()
 	}
-	if !wanted {
+	if !wanted || len(x.unfound) > 0 {
 		return nil
 	}
 	s := &fetchSession{
-		id:     int32(c.cfg.Random.Between(1, math.MaxInt32)),
-		byName: make(map[topicPartition]*sessionPartition), byKey: make(map[uint64]*sessionPartition),
+		id: int32(c.cfg.Random.Between(1, math.MaxInt32)), usesIDs: x.usesTopicIDs(),
+		byName: make(map[partitionKey]*sessionPartition), byKey: make(map[uint64]*sessionPartition),
 	}
-	if s.update(q.Topics, nil); s.reserve(c.cfg.ReserveSession) {
+	if s.update(x, q.Topics, nil); s.reserve(c.cfg.ReserveSession) {
 		c.session = s
 	}
 	return c.session
 }
 
 // continueSession applies an incremental fetch to its session. It returns nil after an error, and if no
-// partition is left. A session that outgrows its memory ends, so that the client sends full fetches.
+// partition is left. A session ends if it outgrows its memory or gets an unknown topic id, so that the client
+// sends full fetches.
 func (x *exchange) continueSession(q *kmsg.FetchRequest) (*fetchSession, int16) {
 	s := x.conn.session
 	switch {
@@ -106,8 +108,13 @@ func (x *exchange) continueSession(q *kmsg.FetchRequest) (*fetchSession, int16) 
 		return nil, codeFetchSessionIDNotFound
 	case s.epoch != q.SessionEpoch:
 		return nil, codeInvalidFetchSessionEpoch
+	case s.usesIDs != x.usesTopicIDs():
+		return nil, codeFetchSessionTopicIDError
+	case len(x.unfound) > 0:
+		x.endSession()
+		return nil, codeFetchSessionIDNotFound
 	}
-	switch s.update(q.Topics, q.ForgottenTopics); {
+	switch s.update(x, q.Topics, q.ForgottenTopics); {
 	case len(s.byKey) == 0:
 		x.endSession()
 		return nil, codeNone
@@ -128,40 +135,40 @@ func (s *fetchSession) reserve(allows func(bytes int) bool) bool {
 	return s.reserved <= maxSessionBytes && allows(s.reserved)
 }
 
-func (s *fetchSession) update(named []kmsg.FetchRequestTopic, forgotten []kmsg.FetchRequestForgottenTopic) {
+func (s *fetchSession) update(x *exchange, named []kmsg.FetchRequestTopic, forgotten []kmsg.FetchRequestForgottenTopic) {
 	s.epoch = s.epoch%math.MaxInt32 + 1
 	for _, t := range named {
-		ref := topicRef(t.Topic)
+		topic := x.topicOf(t.Topic, t.TopicID)
 		for i := 0; i < len(t.Partitions) && s.bytes <= maxSessionBytes; i++ {
-			s.set(t.Topic, ref, &t.Partitions[i])
+			s.set(topic, &t.Partitions[i])
 		}
 	}
 	s.reserved = max(s.reserved, s.bytes)
 	for _, t := range forgotten {
 		for _, number := range t.Partitions {
-			s.forget(topicPartition{t.Topic, number})
+			s.forget(partitionKey{topicKey{t.Topic, t.TopicID}, number})
 		}
 	}
 }
 
-func (s *fetchSession) set(topic string, ref *api.TopicRef, asked *kmsg.FetchRequestTopicPartition) {
-	name := topicPartition{topic, asked.Partition}
+func (s *fetchSession) set(topic *namedTopic, asked *kmsg.FetchRequestTopicPartition) {
+	name := partitionKey{topic.topicKey, asked.Partition}
 	p := s.byName[name]
 	if p == nil {
 		s.serial++
-		p = &sessionPartition{topic: topic, ref: ref, key: s.serial, turn: s.serial}
+		p = &sessionPartition{topic: topic, key: s.serial, turn: s.serial}
 		s.byName[name], s.byKey[p.key] = p, p
-		s.bytes += sessionPartitionBytes + len(topic)
+		s.bytes += sessionPartitionBytes + len(topic.ref.Name)
 	}
 	p.asked, p.told, s.untold = *asked, nil, append(s.untold, p)
 	p.asked.UnknownTags = kmsg.Tags{} // they would keep the frame alive
 }
 
-func (s *fetchSession) forget(name topicPartition) {
+func (s *fetchSession) forget(name partitionKey) {
 	if p := s.byName[name]; p != nil {
 		delete(s.byName, name)
 		delete(s.byKey, p.key)
-		s.bytes -= sessionPartitionBytes + len(name.topic)
+		s.bytes -= sessionPartitionBytes + len(p.topic.ref.Name)
 		s.forgotten = append(s.forgotten, p.key)
 	}
 }
@@ -185,7 +192,7 @@ func (s *fetchSession) tell(f *fetcher, q *api.AwaitRecordsRequest) {
 	s.untold, s.forgotten = nil, nil
 	for _, c := range f.cursors {
 		if p := c.kept; !p.isWatchedAt(c.at.Offset) {
-			p.told = positionOf(p.ref, &p.asked) // not c.at, because the node keeps it and the cursor moves
+			p.told = positionOf(p.topic.ref, &p.asked) // not c.at, because the node keeps it and the cursor moves
 			p.told.Key, p.told.Offset = p.key, c.at.Offset
 			q.Positions = append(q.Positions, p.told)
 		}
@@ -196,7 +203,7 @@ func (s *fetchSession) tell(f *fetcher, q *api.AwaitRecordsRequest) {
 func (s *fetchSession) touch(f *fetcher, key uint64) *cursor {
 	p := s.byKey[key]
 	if p.cursor == nil {
-		p.cursor = f.addCursor(p.ref, &p.asked, new(kmsg.NewFetchResponseTopicPartition()))
+		p.cursor = f.addCursor(p.topic, &p.asked, new(kmsg.NewFetchResponseTopicPartition()))
 		p.cursor.kept = p
 	}
 	return p.cursor
@@ -218,7 +225,7 @@ func (s *fetchSession) finish(f *fetcher) {
 		p, bounds := c.kept, logBounds{true, c.out.LogStartOffset, c.out.LastStableOffset, c.out.HighWatermark}
 		refused := c.out.ErrorCode != codeNone || c.out.PreferredReadReplica >= 0
 		if c.bytes > 0 || refused || bounds != p.shown {
-			f.show(p.topic, c)
+			f.show(c)
 		}
 		if c.bytes > 0 && !isFullFetch(f.q) {
 			s.serial++
@@ -232,9 +239,9 @@ func (s *fetchSession) finish(f *fetcher) {
 }
 
 // show appends a cursor to the answer of a session.
-func (f *fetcher) show(topic string, c *cursor) {
-	if len(f.topics) == 0 || f.topics[len(f.topics)-1].name != topic {
-		f.topics = append(f.topics, fetchedTopic{name: topic})
+func (f *fetcher) show(c *cursor) {
+	if len(f.topics) == 0 || f.topics[len(f.topics)-1].topicKey != c.topic.topicKey {
+		f.topics = append(f.topics, fetchedTopic{topicKey: c.topic.topicKey})
 	}
 	f.topics[len(f.topics)-1].cursors++
 	f.cursors = append(f.cursors, c)

@@ -9,12 +9,20 @@ import (
 	"github.com/reprise-mq/reprise/broker/api"
 )
 
-// Timestamps with a meaning of their own. highestTimestamp needs version 7.
+// Timestamps with a meaning of their own. The last three ask about tiered storage, so here the whole log is local.
 const (
-	latestTimestamp   = -1
-	earliestTimestamp = -2
-	highestTimestamp  = -3
+	latestTimestamp        = -1
+	earliestTimestamp      = -2
+	highestTimestamp       = -3
+	earliestLocalTimestamp = -4
+	latestTieredTimestamp  = -5
+	pendingUploadTimestamp = -6
 )
+
+// timestampFrom has the first version that knows each of them.
+var timestampFrom = map[int64]int16{
+	latestTimestamp: 0, earliestTimestamp: 0, highestTimestamp: 7, earliestLocalTimestamp: 8, latestTieredTimestamp: 9, pendingUploadTimestamp: 11,
+}
 
 // debuggingReplica is the replica id with which tools ask any replica about its whole log.
 const debuggingReplica = -2
@@ -33,15 +41,16 @@ func listOffsets(x *exchange, q *kmsg.ListOffsetsRequest, out *kmsg.ListOffsetsR
 		out.Topics[i].Topic, out.Topics[i].Partitions = t.Topic, answers
 		for j, p := range partitions {
 			answers[j].Partition = p.Partition
+			from, known := timestampFrom[p.Timestamp]
 			switch list := func() { x.listOffset(t.Topic, q, &p, &answers[j]) }; {
 			case refusals[j] == errRepeated:
 				answers[j].ErrorCode = codeInvalidRequest
-			case p.Timestamp == latestTimestamp, p.Timestamp == earliestTimestamp:
-				list()
-			case p.Timestamp >= 0, p.Timestamp == highestTimestamp && q.Version >= 7:
+			case p.Timestamp < 0 && (!known || q.Version < from):
+				answers[j].ErrorCode = codeUnsupportedVersion
+			case p.Timestamp >= 0, p.Timestamp == highestTimestamp:
 				seeks = append(seeks, list)
 			default:
-				answers[j].ErrorCode = codeUnsupportedVersion
+				list()
 			}
 		}
 	}
@@ -62,14 +71,14 @@ func (x *exchange) listOffset(topic string, all *kmsg.ListOffsetsRequest, p *kms
 	switch p.Timestamp {
 	case latestTimestamp:
 		q.Spec = api.OffsetSpec_LATEST
-	case earliestTimestamp:
+	case earliestTimestamp, earliestLocalTimestamp, latestTieredTimestamp, pendingUploadTimestamp:
 		q.Spec = api.OffsetSpec_EARLIEST
 	case highestTimestamp:
 		q.Spec = api.OffsetSpec_HIGHEST_TIME
 	default:
 		q.Spec, q.Time = api.OffsetSpec_AT_TIME, p.Timestamp
 	}
-	bound := q.Spec == api.OffsetSpec_LATEST || q.Spec == api.OffsetSpec_EARLIEST
+	bound := p.Timestamp == latestTimestamp || p.Timestamp == earliestTimestamp || p.Timestamp == earliestLocalTimestamp
 	x.ask(q, func(r *api.Response) {
 		got := r.GetListOffsets()
 		if out.ErrorCode = readCode(r.GetError(), p.CurrentLeaderEpoch, got.GetLeaderTerm()); out.ErrorCode != codeNone {

@@ -102,10 +102,14 @@ func (x *exchange) describeNodes(v *view, out *kmsg.MetadataResponse) {
 		// librdkafka waits forever for a cached coordinator that has left this list, so it needs time to find
 		// the next one. Other clients are better off without the node, because their admin calls ask all.
 		if v.isUp(node.GetId()) || node.GetJustDown() && x.conn.librdkafka {
-			host, port := splitAddress(node.GetAddress())
-			out.Brokers = append(out.Brokers, kmsg.MetadataResponseBroker{NodeID: int32(node.GetId()), Host: host, Port: port, Rack: rackOf(node)})
+			out.Brokers = append(out.Brokers, brokerOf(node))
 		}
 	}
+}
+
+func brokerOf(node *api.NodeInfo) kmsg.MetadataResponseBroker {
+	host, port := splitAddress(node.GetAddress())
+	return kmsg.MetadataResponseBroker{NodeID: int32(node.GetId()), Host: host, Port: port, Rack: rackOf(node)}
 }
 
 // rackOf returns a node's rack, or nil if it has none.

@@ -17,27 +17,23 @@ var librdkafkaName = regexp.MustCompile(`rdkafka|^confluent-kafka`)
 
 // apiVersions lists what is served. From version 5 on, a client may say which node it expects.
 func apiVersions(x *exchange, q *kmsg.ApiVersionsRequest, out *kmsg.ApiVersionsResponse) {
+	level := x.conn.cfg.Level()
 	switch {
 	case !served[kmsg.ApiVersions].has(q.Version):
 		// Every client can read version 0, and then asks again in a version that the answer names.
-		out.Version, out.ErrorCode, out.ApiKeys = 0, codeUnsupportedVersion, x.conn.advertise(kmsg.ApiVersions)
+		out.Version, out.ErrorCode, out.ApiKeys = 0, codeUnsupportedVersion, advertise(level, kmsg.ApiVersions)
 		return
 	case q.Version >= 3 && !(softwareName.MatchString(q.ClientSoftwareName) && softwareName.MatchString(q.ClientSoftwareVersion)),
 		(q.ClusterID == nil) != (q.NodeID == -1):
 		out.ErrorCode = codeInvalidRequest
 		return
-	case x.conn.cfg.Level() < api.KafkaLevel && x.awaitStart(func() { apiVersions(x, q, out) }):
+	case level < api.KafkaLevel && x.awaitStart(func() { apiVersions(x, q, out) }):
 		return // the features depend on the level, and a login needs the users
 	}
 	x.conn.librdkafka = librdkafkaName.MatchString(q.ClientSoftwareName)
-	x.conn.oldVersions = x.conn.lacksTransactions()
-	out.ApiKeys = x.conn.advertise(slices.Sorted(maps.Keys(served))...)
-	if level := x.conn.cfg.Level(); level >= api.TransactionLevel && !x.conn.oldVersions {
-		const feature, version = "transaction.version", 2
-		out.SupportedFeatures = []kmsg.ApiVersionsResponseSupportedFeature{{Name: feature, MaxVersion: version}}
-		out.FinalizedFeatures = []kmsg.ApiVersionsResponseFinalizedFeature{{Name: feature, MinVersionLevel: version, MaxVersionLevel: version}}
-		out.FinalizedFeaturesEpoch = int64(level)
-	}
+	x.conn.oldVersions = isBelow(level, api.TransactionLevel)
+	out.ApiKeys = advertise(level, slices.Sorted(maps.Keys(served))...)
+	addFeatures(level, out)
 	if q.Version < 4 {
 		out.SupportedFeatures = nil // older clients fail on a range that begins at 0 (KAFKA-17011)
 	}
@@ -53,13 +49,34 @@ func apiVersions(x *exchange, q *kmsg.ApiVersionsRequest, out *kmsg.ApiVersionsR
 	})
 }
 
-func (c *Conn) advertise(keys ...kmsg.Key) (list []kmsg.ApiVersionsResponseApiKey) {
+func addFeatures(level api.Level, out *kmsg.ApiVersionsResponse) {
+	add := func(name string, version int16, from api.Level) {
+		if level >= from {
+			out.SupportedFeatures = append(out.SupportedFeatures, kmsg.ApiVersionsResponseSupportedFeature{Name: name, MaxVersion: version})
+			out.FinalizedFeatures = append(out.FinalizedFeatures, kmsg.ApiVersionsResponseFinalizedFeature{Name: name, MinVersionLevel: version, MaxVersionLevel: version})
+			out.FinalizedFeaturesEpoch = int64(level)
+		}
+	}
+	add("transaction.version", 2, api.TransactionLevel)
+	add("group.version", 1, api.ShareLevel) // KIP-848 is older, but nodes of those releases do not name it
+	add("share.version", 1, api.ShareLevel)
+}
+
+// isBelow reports whether a cluster serves Kafka's protocol without what a level brings. A node that knows
+// an even lower level serves no client yet. It has probably just started, and must not make a client fall
+// back to old versions.
+func isBelow(level, needed api.Level) bool { return api.KafkaLevel <= level && level < needed }
+
+func advertise(level api.Level, keys ...kmsg.Key) (list []kmsg.ApiVersionsResponseApiKey) {
 	for _, key := range keys {
 		s := served[key]
 		if key == kmsg.Produce {
 			s.lowest = 0 // as Kafka does, because librdkafka before 2.11.1 would not compress otherwise
 		}
-		if highest, ok := beforeTransactions[key]; ok && c.oldVersions {
+		if highest, ok := beforeShares[key]; ok && isBelow(level, api.ShareLevel) {
+			s.highest = highest
+		}
+		if highest, ok := beforeTransactions[key]; ok && isBelow(level, api.TransactionLevel) {
 			s.highest = highest
 		}
 		if s.highest >= 0 {

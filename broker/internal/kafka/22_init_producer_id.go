@@ -29,7 +29,7 @@ func initProducerID(x *exchange, q *kmsg.InitProducerIDRequest, out *kmsg.InitPr
 }
 
 func (x *exchange) initTransactor(q *kmsg.InitProducerIDRequest, out *kmsg.InitProducerIDResponse) {
-	if x.conn.lacksTransactions() {
+	if isBelow(x.conn.cfg.Level(), api.TransactionLevel) {
 		out.ErrorCode = codeTransactionalIDAuthorizationFailed // the only code on which all clients give up at once
 		return
 	}

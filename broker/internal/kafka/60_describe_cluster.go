@@ -12,7 +12,7 @@ const (
 	controllerEndpoints = 2
 )
 
-// describeCluster answers with the part of metadata that is not about topics.
+// describeCluster answers with the part of metadata that is not about topics. A node that is down counts as fenced.
 func describeCluster(x *exchange, q *kmsg.DescribeClusterRequest, out *kmsg.DescribeClusterResponse) {
 	if q.EndpointType != brokerEndpoints {
 		out.ErrorCode, out.ErrorMessage = codeUnsupportedEndpointType, new("every node is a broker; ask for the endpoints of brokers")
@@ -28,8 +28,12 @@ func describeCluster(x *exchange, q *kmsg.DescribeClusterRequest, out *kmsg.Desc
 		var m kmsg.MetadataResponse
 		x.describeNodes(v, &m)
 		out.ClusterID, out.ControllerID = *m.ClusterID, m.ControllerID
+		if q.IncludeFencedBrokers {
+			m.Brokers = mapped(v.Nodes, brokerOf)
+		}
 		for _, b := range m.Brokers {
-			out.Brokers = append(out.Brokers, kmsg.DescribeClusterResponseBroker{NodeID: b.NodeID, Host: b.Host, Port: b.Port, Rack: b.Rack})
+			fenced := q.IncludeFencedBrokers && !v.isUp(uint64(b.NodeID))
+			out.Brokers = append(out.Brokers, kmsg.DescribeClusterResponseBroker{NodeID: b.NodeID, Host: b.Host, Port: b.Port, Rack: b.Rack, IsFenced: fenced})
 		}
 	})
 }

@@ -32,7 +32,7 @@ type Config struct {
 	// AutoCreateTopics lets a Metadata request create the topics that it names.
 	AutoCreateTopics bool
 	// Level returns the cluster level as the node knows it. It is no api.Request, because a client asks
-	// for versions before it logs in. If Level is nil, the cluster has transactions.
+	// for versions before it logs in. If Level is nil, the cluster has all features.
 	Level func() api.Level
 	// HasQuotas reports whether the node knows of any quota. It may be nil.
 	HasQuotas func() bool
@@ -66,6 +66,8 @@ type Conn struct {
 	coalescer   coalescer
 	// session is nil unless the client has a fetch session.
 	session *fetchSession
+	// knownTopics has the topics that the client has named by id. Some may be deleted by now.
+	knownTopics map[[16]byte]*namedTopic
 	// used is the opposite of IsNew. waited is the time spent waiting for the node to start.
 	used   bool
 	waited env.Time
@@ -113,7 +115,7 @@ func NewConn(cfg Config) *Conn {
 		cfg.ReserveSession = func(int) bool { return true }
 	}
 	if cfg.Level == nil {
-		cfg.Level = func() api.Level { return api.TransactionLevel }
+		cfg.Level = func() api.Level { return api.ShareLevel }
 	}
 	return &Conn{cfg: cfg, calls: make(map[uint64]call)}
 }

@@ -60,6 +60,7 @@ const (
 	codeSASLAuthenticationFailed           int16 = 58
 	codeUnknownProducerID                  int16 = 59
 	codeReassignmentInProgress             int16 = 60
+	codeDelegationTokenAuthDisabled        int16 = 61
 	codeNonEmptyGroup                      int16 = 68
 	codeGroupIDNotFound                    int16 = 69
 	codeFetchSessionIDNotFound             int16 = 70
@@ -83,6 +84,7 @@ const (
 	codeUnacceptableCredential             int16 = 93
 	codeUnknownTopicID                     int16 = 100
 	codeTransactionalIDNotFound            int16 = 105
+	codeFetchSessionTopicIDError           int16 = 106
 	codeFencedMemberEpoch                  int16 = 110
 	codeUnreleasedInstanceID               int16 = 111
 	codeUnsupportedAssignor                int16 = 112

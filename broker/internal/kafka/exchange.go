@@ -41,6 +41,10 @@ type exchange struct {
 	// held is the exchange's part of Conn.Held. lent is its memory from Config.Keep.
 	held int
 	lent [][]byte
+	// lookups counts the topic ids that are being looked up. unfound has the errors of those that were not found.
+	lookups int
+	unfound map[[16]byte]int16
+	hints   leaderHints
 }
 
 func (x *exchange) start() {
@@ -52,7 +56,8 @@ func (x *exchange) start() {
 
 func (x *exchange) isDone() bool { return x.outstanding == 0 }
 
-func (x *exchange) overlaps() bool { return x.key == kmsg.Produce && x.err == nil }
+// overlaps is false during a lookup, because the next produce would reach the node first.
+func (x *exchange) overlaps() bool { return x.key == kmsg.Produce && x.err == nil && x.lookups == 0 }
 
 // settle notes that a callback has run.
 func (x *exchange) settle() {

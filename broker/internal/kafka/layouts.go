@@ -5,9 +5,9 @@ import "github.com/twmb/franz-go/pkg/kmsg"
 // layouts has the fields of each request, for the scanner. A test holds them to kmsg in every served
 // version.
 var layouts = map[kmsg.Key][]field{
-	kmsg.Produce:                      {text, i16, i32, structs(text, structs(i32, blob))},
-	kmsg.Fetch:                        {i32, i32, i32, i32, i8, i32.from(7), i32.from(7), structs(text, structs(i32, i32.from(9), i64, i32.from(12), i64.from(5), i32)), structs(text, array(i32)).from(7), text.from(11)},
-	kmsg.ListOffsets:                  {i32, i8.from(2), structs(text, structs(i32, i32.from(4), i64))},
+	kmsg.Produce:                      {text, i16, i32, structs(text.until(12), uuid.from(13), structs(i32, blob))},
+	kmsg.Fetch:                        {i32.until(14), i32, i32, i32, i8, i32.from(7), i32.from(7), structs(text.until(12), uuid.from(13), structs(i32, i32.from(9), i64, i32.from(12), i64.from(5), i32)), structs(text.until(12), uuid.from(13), array(i32)).from(7), text.from(11)},
+	kmsg.ListOffsets:                  {i32, i8.from(2), structs(text, structs(i32, i32.from(4), i64)), i32.from(10)},
 	kmsg.Metadata:                     {structs(uuid.from(10), text), i8.from(4), i8.within(8, 10), i8.from(8)},
 	kmsg.OffsetCommit:                 {text, i32, text, text.from(7), i64.within(2, 4), structs(text, structs(i32, i64, i32.from(6), text))},
 	kmsg.OffsetFetch:                  {text.until(7), structs(text, array(i32)).until(7), structs(text, text.from(9), i32.from(9), structs(text, array(i32))).from(8), i8.from(7)},
@@ -39,6 +39,10 @@ var layouts = map[kmsg.Key][]field{
 	kmsg.DescribeLogDirs:              {structs(text, array(i32))},
 	kmsg.SASLAuthenticate:             {blob},
 	kmsg.CreatePartitions:             {structs(text, i32, structs(array(i32))), i32, i8},
+	kmsg.CreateDelegationToken:        {text.from(3), text.from(3), structs(text, text), i64},
+	kmsg.RenewDelegationToken:         {blob, i64},
+	kmsg.ExpireDelegationToken:        {blob, i64},
+	kmsg.DescribeDelegationToken:      {structs(text, text)},
 	kmsg.DeleteGroups:                 {array(text)},
 	kmsg.ElectLeaders:                 {i8.from(1), structs(text, array(i32)), i32},
 	kmsg.IncrementalAlterConfigs:      {structs(i8, text, structs(text, i8, text)), i8},
@@ -51,6 +55,7 @@ var layouts = map[kmsg.Key][]field{
 	kmsg.AlterUserSCRAMCredentials:    {structs(text, i8), structs(text, i8, i32, blob, blob)},
 	kmsg.DescribeQuorum:               {structs(text, structs(i32))},
 	kmsg.DescribeCluster:              {i8, i8.from(1), i8.from(2)},
+	kmsg.DescribeTopicPartitions:      {structs(text), i32, nullable(text, i32)},
 	kmsg.DescribeProducers:            {structs(text, array(i32))},
 	kmsg.DescribeTransactions:         {array(text)},
 	kmsg.ListTransactions:             {array(text), array(i64), i64.from(1), text.from(2)},

@@ -12,7 +12,7 @@ import (
 const maxPipelines = 1 << 14
 
 // pipeline identifies the batches of one producer epoch for one partition. It has only a checksum of
-// the topic's name, which may be long.
+// the topic's name, which may be long, or the end of its id.
 type pipeline struct {
 	topic     uint32
 	partition int32
@@ -34,12 +34,13 @@ type place struct {
 	sequence uint32
 }
 
-func placeOf(topic string, partition int32, records []byte) place {
+func placeOf(topic topicKey, partition int32, records []byte) place {
 	if len(records) < batch.Overhead || int64(order.Uint64(records[atProducer:])) < 1 {
 		return place{}
 	}
+	digest := crc32.ChecksumIEEE([]byte(topic.name)) ^ uint32(topicID(topic.uuid))
 	return place{
-		pipeline{crc32.ChecksumIEEE([]byte(topic)), partition, int64(order.Uint64(records[atProducer:])), order.Uint16(records[atEpoch:])},
+		pipeline{digest, partition, int64(order.Uint64(records[atProducer:])), order.Uint16(records[atEpoch:])},
 		order.Uint32(records[atSequence:]),
 	}
 }

@@ -64,6 +64,15 @@ func array(element field) field {
 
 func structs(fields ...field) field { return array(func(s *scanner) { s.fields(fields) }) }
 
+// nullable is a struct that may be null.
+func nullable(fields ...field) field {
+	return func(s *scanner) {
+		if mark := s.take(1); len(mark) == 1 && int8(mark[0]) != -1 {
+			s.fields(fields)
+		}
+	}
+}
+
 func (f field) from(version int16) field { return f.within(version, math.MaxInt16) }
 
 func (f field) until(version int16) field { return f.within(0, version) }

@@ -8,9 +8,9 @@ var served = make(map[kmsg.Key]service)
 
 func init() {
 	// Records.
-	serve(produce, 3, 12)
-	serve(fetch, 4, 12)
-	serve(listOffsets, 1, 7)
+	serve(produce, 3, 13)
+	serve(fetch, 4, 18)
+	serve(listOffsets, 1, 11)
 	serve(initProducerID, 0, 5)
 	serve(offsetForLeaderEpoch, 2, 4)
 
@@ -40,8 +40,9 @@ func init() {
 
 	// The cluster and its topics.
 	serve(apiVersions, 0, 5)
-	serve(metadata, 0, 12)
-	serve(describeCluster, 0, 1)
+	serve(metadata, 0, 13)
+	serve(describeTopicPartitions, 0, 0)
+	serve(describeCluster, 0, 2)
 	serve(createTopics, 2, 7)
 	serve(deleteTopics, 1, 6)
 	serve(createPartitions, 0, 3)
@@ -49,7 +50,7 @@ func init() {
 	serve(describeConfigs, 1, 4)
 	serve(alterConfigs, 0, 2)
 	serve(incrementalAlterConfigs, 0, 1)
-	serve(describeLogDirs, 1, 4)
+	serve(describeLogDirs, 1, 5)
 	serve(alterReplicaLogDirs, 1, 2)
 	serve(describeQuorum, 0, 2)
 	serve(describeClientQuotas, 0, 1)
@@ -67,6 +68,10 @@ func init() {
 	serve(deleteACLs, 1, 3)
 	serve(describeCredentials, 0, 0)
 	serve(alterCredentials, 0, 0)
+	serve(createDelegationToken, 1, 3)
+	serve(renewDelegationToken, 1, 2)
+	serve(expireDelegationToken, 1, 2)
+	serve(describeDelegationToken, 1, 3)
 }
 
 // beforeTransactions has the highest versions that are advertised below api.TransactionLevel, so that
@@ -75,6 +80,15 @@ var beforeTransactions = map[kmsg.Key]int16{
 	kmsg.Produce: 9, kmsg.InitProducerID: 4, kmsg.FindCoordinator: 4,
 	kmsg.AddPartitionsToTxn: -1, kmsg.AddOffsetsToTxn: -1, kmsg.TxnOffsetCommit: -1, kmsg.EndTxn: -1,
 	kmsg.ListTransactions: -1, kmsg.DescribeTransactions: -1, kmsg.WriteTxnMarkers: -1,
+}
+
+// beforeShares is the same for api.ShareLevel.
+var beforeShares = map[kmsg.Key]int16{
+	kmsg.Produce: 12, kmsg.Fetch: 12, kmsg.ListOffsets: 7, kmsg.Metadata: 12, kmsg.FindCoordinator: 5, kmsg.DescribeGroups: 5,
+	kmsg.DescribeCluster: 1, kmsg.DescribeLogDirs: 4, kmsg.DescribeTopicPartitions: -1, kmsg.ListConfigResources: -1,
+	kmsg.CreateDelegationToken: -1, kmsg.RenewDelegationToken: -1, kmsg.ExpireDelegationToken: -1, kmsg.DescribeDelegationToken: -1,
+	kmsg.ShareGroupHeartbeat: -1, kmsg.ShareGroupDescribe: -1, kmsg.ShareFetch: -1, kmsg.ShareAcknowledge: -1,
+	kmsg.DescribeShareGroupOffsets: -1, kmsg.AlterShareGroupOffsets: -1, kmsg.DeleteShareGroupOffsets: -1,
 }
 
 // service is the handler of a request, and the versions that it answers.

@@ -61,14 +61,6 @@ func transactionCode(q kmsg.Request, e *api.Error, code int16) int16 {
 	return code
 }
 
-// lacksTransactions reports whether the cluster serves Kafka's protocol without transactions. A node
-// that knows an even lower level serves no client yet. It has probably just started, and must not make
-// a transactional client fall back to old versions.
-func (c *Conn) lacksTransactions() bool {
-	level := c.cfg.Level()
-	return api.KafkaLevel <= level && level < api.TransactionLevel
-}
-
 var errOldVersions = errors.New("the connection is older than the cluster's transactions; the client learns the new versions when it reconnects")
 
 // renegotiate closes a connection from before the upgrade to transactions, and reports whether it did.

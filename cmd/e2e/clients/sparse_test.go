@@ -112,10 +112,14 @@ func (s *scenario) writeShape(cl *kgo.Client, shape string, survivors *storedTop
 func (s *scenario) servesSparse(cl *kgo.Client, codecs int) error {
 	const codecBits = 7
 	leader, sparse := cl.Broker(int(s.Metadata(topic).Topics[0].Partitions[0].Leader)), map[int16]bool{}
+	topics, err := kadm.NewClient(cl).ListTopics(s.T.Context(), topic)
+	if err != nil {
+		return err
+	}
 	for next := int64(0); next < int64(len(s.sent)); {
 		q, p := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopicPartition()
 		p.FetchOffset, p.PartitionMaxBytes = next, 1<<20
-		q.Topics = []kmsg.FetchRequestTopic{{Topic: topic, Partitions: []kmsg.FetchRequestTopicPartition{p}}}
+		q.Topics = []kmsg.FetchRequestTopic{{Topic: topic, TopicID: topics[topic].ID, Partitions: []kmsg.FetchRequestTopicPartition{p}}}
 		answer, err := q.RequestWith(s.T.Context(), leader)
 		if err != nil {
 			return err

@@ -47,6 +47,7 @@ const (
 	unknownProducerID         code = 59
 	nonEmptyGroup             code = 68
 	groupIDNotFound           code = 69
+	fetchSessionIDNotFound    code = 70
 	fencedLeaderEpoch         code = 74
 	unknownLeaderEpoch        code = 75
 	offsetNotAvailable        code = 78

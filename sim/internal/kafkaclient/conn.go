@@ -93,6 +93,7 @@ func (c *conn) awaitsUpgrade(a *kmsg.ApiVersionsResponse) bool {
 func (c *conn) writeQueued() {
 	for _, one := range c.queued {
 		one.request.SetVersion(c.version(kmsg.Key(one.request.Key())))
+		c.addIDs(one.request)
 		c.write(one)
 	}
 	c.queued = nil
@@ -105,7 +106,7 @@ func (c *conn) version(key kmsg.Key) int16 {
 		return v
 	}
 	for _, k := range c.served {
-		low, high := max(k.MinVersion, c.floors[key]), min(k.MaxVersion, cmp.Or(c.ceilings[key], k.MaxVersion))
+		low, high := c.narrow(key, max(k.MinVersion, c.floors[key]), min(k.MaxVersion, cmp.Or(c.ceilings[key], k.MaxVersion)))
 		if k.ApiKey == key.Int16() && low <= high {
 			c.versions[key] = int16(c.random.Between(int64(low), int64(high)))
 			return c.versions[key]
@@ -189,6 +190,7 @@ func (c *conn) decode(frame []byte) (answer kmsg.Response, problem string) {
 	if answer.ReadFrom(body) != nil {
 		return nil, fmt.Sprintf("answers %v with %d bytes that do not decode", oldest, len(body))
 	}
+	c.addNames(answer)
 	return answer, ""
 }
 

@@ -119,7 +119,11 @@ func (r *consumer) send(c *conn, cursors []*cursor, waitMillis int32, each func(
 			}
 		}
 		for i, one := range readings {
+			old := r.leaders[asked[i]]
 			r.answered(one, &entries[i])
+			if l := entries[i].CurrentLeader; l.LeaderID > 0 {
+				r.followHint(c, hint{asked[i], l.LeaderID, l.LeaderEpoch}, old, mapped(a.Brokers, brokerOf))
+			}
 		}
 	})
 }

@@ -14,7 +14,9 @@ type fetchSession struct {
 	// epoch is that of the next request, and 0 if that is a full fetch.
 	id, epoch int32
 	// busy: a fetch of the session is under way. Further ones go without a session.
-	busy       bool
+	busy bool
+	// grown: the last request has added a partition.
+	grown      bool
 	partitions map[place]*sessionPartition
 }
 
@@ -40,21 +42,41 @@ func (c *conn) fetch(q *kmsg.FetchRequest, done func(*kmsg.FetchResponse)) {
 	}
 	s.busy = true
 	ask(c, s.reduce(c, *q), func(a *kmsg.FetchResponse) {
-		if s.busy = false; a != nil {
+		switch s.busy = false; {
+		case a == nil:
+		case !s.lacksTopic(a):
 			s.complete(c, a)
+		case s.epoch > 0:
+			*s = fetchSession{}
+			c.fetch(q, done)
+			return
+		default:
+			*s = fetchSession{}
 		}
 		done(a)
 	})
 }
 
+// lacksTopic reports whether the node may have refused the session because it could not look an id up.
+func (s *fetchSession) lacksTopic(a *kmsg.FetchResponse) bool {
+	if a.SessionID != 0 || a.Version < idsFrom[kmsg.Fetch] {
+		return false
+	}
+	if s.epoch > 0 {
+		return s.grown && code(a.ErrorCode) == fetchSessionIDNotFound
+	}
+	return slices.ContainsFunc(a.Topics, func(t kmsg.FetchResponseTopic) bool { return len(t.Partitions) > 0 && t.Partitions[0].ErrorCode != 0 })
+}
+
 // reduce returns a request with what has changed since the last one.
 func (s *fetchSession) reduce(c *conn, q kmsg.FetchRequest) *kmsg.FetchRequest {
 	left, changed := s.partitions, []place(nil)
-	s.partitions = make(map[place]*sessionPartition)
+	s.partitions, s.grown = make(map[place]*sessionPartition), false
 	for _, t := range q.Topics {
 		for _, asked := range t.Partitions {
 			at, p := placeOf(t.Topic, asked.Partition), &sessionPartition{asked: asked}
 			old := left[at]
+			s.grown = s.grown || old == nil
 			if old == nil || !asksTheSame(old.asked, asked) {
 				changed = append(changed, at)
 			}

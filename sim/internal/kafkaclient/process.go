@@ -29,6 +29,10 @@ type process struct {
 	versions, floors, ceilings map[kmsg.Key]int16
 	// sendsEpochs: requests name the leader epoch, which older clients do not know.
 	sendsEpochs bool
+	// usesIDs: produces and fetches name topics by id, if the node allows. idOf and nameOf come from metadata.
+	usesIDs bool
+	idOf    map[string][16]byte
+	nameOf  map[[16]byte]string
 	// stragglers are the connections whose last requests are held up on their way.
 	stragglers []*straggler
 	// sharesConns: produces, fetches and metadata share one connection to a node, as in librdkafka.
@@ -47,6 +51,7 @@ func newProcess(c Config, place world.Place) *process {
 	}
 	p.timeout, p.backoff = p.drawMillis(500, 3_000), p.drawMillis(50, 250)
 	p.sendsEpochs = r.Chance(1, 2)
+	p.usesIDs, p.idOf, p.nameOf = p.varies(1, 2), make(map[string][16]byte), make(map[[16]byte]string)
 	return p
 }
 

@@ -222,7 +222,11 @@ func (r *producer) send(c *conn, acks int16, attempts []attempt) {
 				func(p kmsg.ProduceResponseTopicPartition) int32 { return p.Partition })
 		}
 		for i, p := range entries {
+			old := r.leaders[asked[i]]
 			attempts[i].done(code(p.ErrorCode), histories.Answer{Offset: api.Offset(p.BaseOffset), LogStart: api.Offset(p.LogStartOffset), Time: max(p.LogAppendTime, 0)})
+			if l := p.CurrentLeader; l.LeaderID > 0 {
+				r.followHint(c, hint{asked[i], l.LeaderID, l.LeaderEpoch}, old, mapped(answer.Brokers, brokerOf))
+			}
 		}
 	})
 }

@@ -94,7 +94,7 @@ func (r *router) learn(t kmsg.MetadataResponseTopic, brokers []kmsg.MetadataResp
 		return
 	}
 	if t.TopicID != [16]byte{} {
-		r.topicIDs[*t.Topic] = t.TopicID
+		r.topicIDs[*t.Topic], r.idOf[*t.Topic], r.nameOf[t.TopicID] = t.TopicID, t.TopicID, *t.Topic
 	}
 	for _, p := range t.Partitions {
 		if !r.sendsEpochs {

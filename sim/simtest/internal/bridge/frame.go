@@ -16,6 +16,7 @@ import (
 //	response:  size (4) | correlation id (4)
 const (
 	sizeBytes           = 4
+	atVersion           = 6
 	requestHeaderBytes  = 12
 	responseHeaderBytes = 8
 	// maxFrameBytes is the default of Kafka's socket.request.max.bytes.
@@ -38,7 +39,7 @@ func readRequest(from io.Reader) (header, []byte, error) {
 	if err != nil {
 		return header{}, nil, err
 	}
-	h := header{key: kmsg.Key(binary.BigEndian.Uint16(frame[4:])), version: int16(binary.BigEndian.Uint16(frame[6:])), correlation: int32At(frame, 8)}
+	h := header{key: kmsg.Key(binary.BigEndian.Uint16(frame[4:])), version: int16(binary.BigEndian.Uint16(frame[atVersion:])), correlation: int32At(frame, 8)}
 	return h, frame, nil
 }
 
@@ -59,8 +60,7 @@ func readFrame(from io.Reader, headerBytes int32) ([]byte, error) {
 
 func int32At(frame []byte, at int) int32 { return int32(binary.BigEndian.Uint32(frame[at:])) }
 
-// rewrite returns a response with the addresses of the ports. Produce and Fetch need no rewriting, because
-// a node puts no addresses into its leader hints.
+// rewrite returns a response with the addresses of the ports.
 func (p *Ports) rewrite(h header, frame []byte) ([]byte, error) {
 	response, body := h.key.Response(), responseHeaderBytes
 	if response.SetVersion(h.version); response.IsFlexible() {
@@ -69,22 +69,43 @@ func (p *Ports) rewrite(h header, frame []byte) ([]byte, error) {
 	if err := response.ReadFrom(frame[min(body, len(frame)):]); err != nil {
 		return nil, err
 	}
+	changed := h.key == kmsg.SASLHandshake
+	translate := func(host *string, port *int32) { p.translate(host, port); changed = true }
 	switch r := response.(type) {
 	case *kmsg.SASLHandshakeResponse: // see logIn
 		r.ErrorCode, r.SupportedMechanisms = 0, []string{h.mechanism}
 	case *kmsg.MetadataResponse:
 		for i := range r.Brokers {
-			p.translate(&r.Brokers[i].Host, &r.Brokers[i].Port)
+			translate(&r.Brokers[i].Host, &r.Brokers[i].Port)
 		}
 	case *kmsg.DescribeClusterResponse:
 		for i := range r.Brokers {
-			p.translate(&r.Brokers[i].Host, &r.Brokers[i].Port)
+			translate(&r.Brokers[i].Host, &r.Brokers[i].Port)
 		}
 	case *kmsg.FindCoordinatorResponse:
-		p.translate(&r.Host, &r.Port)
+		translate(&r.Host, &r.Port)
 		for i := range r.Coordinators {
-			p.translate(&r.Coordinators[i].Host, &r.Coordinators[i].Port)
+			translate(&r.Coordinators[i].Host, &r.Coordinators[i].Port)
 		}
+	case *kmsg.ProduceResponse:
+		for i := range r.Brokers {
+			translate(&r.Brokers[i].Host, &r.Brokers[i].Port)
+		}
+	case *kmsg.FetchResponse:
+		for i := range r.Brokers {
+			translate(&r.Brokers[i].Host, &r.Brokers[i].Port)
+		}
+	case *kmsg.ShareFetchResponse:
+		for i := range r.NodeEndpoints {
+			translate(&r.NodeEndpoints[i].Host, &r.NodeEndpoints[i].Port)
+		}
+	case *kmsg.ShareAcknowledgeResponse:
+		for i := range r.NodeEndpoints {
+			translate(&r.NodeEndpoints[i].Host, &r.NodeEndpoints[i].Port)
+		}
+	}
+	if !changed {
+		return frame, nil // encoding would copy the records
 	}
 	return encodeResponse(h, response), nil
 }

@@ -65,6 +65,10 @@ func responsesWith(host string, port int32) []kmsg.Response {
 	return []kmsg.Response{
 		&kmsg.MetadataResponse{Brokers: []kmsg.MetadataResponseBroker{{Host: host, Port: port}}},
 		&kmsg.DescribeClusterResponse{Brokers: []kmsg.DescribeClusterResponseBroker{{Host: host, Port: port}}},
+		&kmsg.ProduceResponse{Brokers: []kmsg.ProduceResponseBroker{{Host: host, Port: port}}},
+		&kmsg.FetchResponse{Brokers: []kmsg.FetchResponseBroker{{Host: host, Port: port}}},
+		&kmsg.ShareFetchResponse{NodeEndpoints: []kmsg.ShareFetchResponseNodeEndpoint{{Host: host, Port: port}}},
+		&kmsg.ShareAcknowledgeResponse{NodeEndpoints: []kmsg.ShareAcknowledgeResponseNodeEndpoint{{Host: host, Port: port}}},
 		&kmsg.FindCoordinatorResponse{Host: host, Port: port, Coordinators: []kmsg.FindCoordinatorResponseCoordinator{{Port: -1}, {Host: host, Port: port}}},
 	}
 }

@@ -5,10 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/reprise-mq/reprise/sim/simtest/internal/memconn"
 )
 
 // lingerTime bounds the wait for a node to handle the last requests of a closed connection.
@@ -20,7 +23,7 @@ type relay struct {
 	program, node net.Conn
 
 	state sync.Mutex
-	// lookups has the unanswered requests whose responses need rewriting, oldest first. The flow control
+	// lookups has the unanswered requests whose responses may need rewriting, oldest first. The flow control
 	// of the node's connection bounds it.
 	lookups []header
 	// awaited is the latest request that must take effect although the program closes the connection. It
@@ -65,18 +68,22 @@ func (r *relay) forwardRequests() error {
 }
 
 func (r *relay) forward(h header, frame []byte) error {
-	r.note(h)
+	r.note(h, frame)
 	_, err := r.node.Write(frame)
 	return err
 }
 
-func (r *relay) note(h header) {
+func (r *relay) note(h header, frame []byte) {
 	r.state.Lock()
 	defer r.state.Unlock()
 	switch h.key {
-	case kmsg.Metadata, kmsg.FindCoordinator, kmsg.DescribeCluster, kmsg.SASLHandshake:
+	case kmsg.Metadata, kmsg.FindCoordinator, kmsg.DescribeCluster, kmsg.SASLHandshake, kmsg.Fetch:
 		r.lookups = append(r.lookups, h)
-	case kmsg.Fetch, kmsg.JoinGroup, kmsg.SyncGroup, kmsg.ApiVersions: // only their responses matter
+	case kmsg.Produce, kmsg.ShareFetch, kmsg.ShareAcknowledge:
+		if r.awaited = &h; h.key != kmsg.Produce || !memconn.WantsNoAcks(frame[atVersion:]) {
+			r.lookups = append(r.lookups, h)
+		}
+	case kmsg.JoinGroup, kmsg.SyncGroup, kmsg.ApiVersions: // only their responses matter
 	default:
 		r.awaited = &h
 	}
@@ -123,8 +130,8 @@ func (r *relay) forwardResponses() {
 func (r *relay) answered(correlation int32) (lookup *header, last bool) {
 	r.state.Lock()
 	defer r.state.Unlock()
-	if len(r.lookups) > 0 && r.lookups[0].correlation == correlation {
-		lookup, r.lookups = &r.lookups[0], r.lookups[1:]
+	if i := slices.IndexFunc(r.lookups, func(h header) bool { return h.correlation == correlation }); i >= 0 {
+		lookup, r.lookups = &r.lookups[i], r.lookups[i+1:]
 	}
 	if r.awaited != nil && r.awaited.correlation == correlation {
 		r.awaited, last = nil, r.closed

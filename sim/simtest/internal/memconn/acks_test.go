@@ -14,7 +14,7 @@ func FuzzScannerFindsAcks(f *testing.F) {
 		}
 	}
 	f.Fuzz(func(t *testing.T, version byte, acks int16, chunk byte, id string) {
-		wantsNoAcks([]byte(id)) // no bytes make it panic
+		WantsNoAcks([]byte(id)) // no bytes make it panic
 		q := &kmsg.ProduceRequest{Version: 3 + int16(version%11), Acks: acks}
 		data := kmsg.NewRequestFormatter(kmsg.FormatterClientID(id[:min(len(id), 1000)])).AppendRequest(nil, q, 1)
 		var s scanner

@@ -27,7 +27,7 @@ func (s *scanner) scan(data []byte, found func(kmsg.Key)) {
 		if n := min(s.skip, int64(len(data))); n > 0 {
 			if s.produce != nil {
 				s.produce = append(s.produce, data[:min(int(n), maxProduceHead-len(s.produce))]...)
-				s.noAcks = s.noAcks || wantsNoAcks(s.produce)
+				s.noAcks = s.noAcks || WantsNoAcks(s.produce)
 			}
 			s.skip, data = s.skip-n, data[n:]
 			continue
@@ -44,8 +44,8 @@ func (s *scanner) scan(data []byte, found func(kmsg.Key)) {
 	}
 }
 
-// wantsNoAcks reads the beginning of a produce: version, correlation id, client id, transactional id, acks.
-func wantsNoAcks(head []byte) bool {
+// WantsNoAcks reads the beginning of a produce: version, correlation id, client id, transactional id, acks.
+func WantsNoAcks(head []byte) bool {
 	const atClientID, firstFlexible = 8, 9
 	if len(head) < atClientID {
 		return false
