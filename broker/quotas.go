@@ -81,7 +81,7 @@ func (k *quotas) find(from env.Endpoint, q *api.Request) *metered {
 		return nil
 	case q.GetProduce().GetAcks() == api.Acks_NONE: // a refusal would lose it, so its session has awaited admission
 		return nil
-	case q.GetFetch() != nil:
+	case q.GetFetch() != nil, q.GetAcquire() != nil:
 		d = quota.Fetch
 	case q.GetProduce() == nil && q.GetAdmit() == nil && q.GetMetadata() == nil:
 		return nil

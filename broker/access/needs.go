@@ -146,6 +146,10 @@ func checkGroup(q *api.Request, may func(Need) bool) (missing Need, ok bool) {
 		return checkNeed(group(api.Acl_READ, body.RemoveMembers.GetGroup()), may)
 	case *api.Request_Beat:
 		return checkNeed(group(api.Acl_READ, body.Beat.GetGroup()), may)
+	case *api.Request_Acquire:
+		return checkShares(body.Acquire.GetGroup(), body.Acquire.GetSources(), may)
+	case *api.Request_Acknowledge:
+		return checkShares(body.Acknowledge.GetGroup(), []*api.AcquireRequest_Source{{Topic: body.Acknowledge.GetTopic()}}, may)
 	case *api.Request_LeaveGroup:
 		return checkNeed(group(api.Acl_READ, body.LeaveGroup.GetGroup()), may)
 	case *api.Request_CommitOffsets:
@@ -251,6 +255,19 @@ func checkSubscription(name string, topics []string, may func(Need) bool) (Need,
 	}
 	for _, name := range topics {
 		if n := topic(api.Acl_DESCRIBE, name); !may(n) {
+			return n, false
+		}
+	}
+	return Need{}, true
+}
+
+// checkShares checks a request by which a member of a share group acquires or acknowledges records.
+func checkShares(name string, sources []*api.AcquireRequest_Source, may func(Need) bool) (Need, bool) {
+	if n := group(api.Acl_READ, name); !may(n) {
+		return n, false
+	}
+	for _, s := range sources {
+		if n := topic(api.Acl_READ, s.GetTopic().GetName()); !may(n) {
 			return n, false
 		}
 	}

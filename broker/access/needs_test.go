@@ -24,6 +24,8 @@ var wanted = map[string]string{
 	"produce":            "WRITE TOPIC t",
 	"fetch":              "READ TOPIC t",
 	"await_records":      "READ TOPIC t, READ TOPIC u",
+	"acquire":            "READ GROUP g, READ TOPIC t, READ TOPIC u",
+	"acknowledge":        "READ GROUP g, READ TOPIC t",
 	"list_offsets":       "DESCRIBE TOPIC t",
 	"describe_producers": "READ TOPIC t",
 	"delete_records":     "DELETE TOPIC t",
@@ -103,6 +105,8 @@ func filled(field protoreflect.FieldDescriptor) *api.Request {
 		return api.NewRequest(&api.AuthorizeRequest{Resource: api.Acl_TOPIC, Names: []string{"t", "u"}, Operation: api.Acl_READ})
 	case "await_records":
 		return api.NewRequest(&api.AwaitRecordsRequest{Positions: []*api.AwaitRecordsRequest_Position{{Topic: &api.TopicRef{Name: "t"}}, {Topic: &api.TopicRef{Name: "u"}}}})
+	case "acquire":
+		return api.NewRequest(&api.AcquireRequest{Group: "g", Sources: []*api.AcquireRequest_Source{{Topic: &api.TopicRef{Name: "t"}}, {Topic: &api.TopicRef{Name: "u"}}}})
 	case "create_topic":
 		return api.NewRequest(&api.CreateTopicRequest{Name: "t"})
 	case "join_group":

@@ -43,8 +43,6 @@ type fetcher struct {
 	// last: this round is the last one, because a partition has an error, a preferred replica, more records
 	// than fit, or a list of aborted transactions, which that of another read could overlap.
 	last bool
-	// resumeAt is when the client's quota allows more records, or 0 if it has not been in the way.
-	resumeAt env.Time
 }
 
 // fetchedTopic is a topic of an answer, with the number of its partitions.
@@ -145,9 +143,11 @@ func positionOf(topic *api.TopicRef, asked *kmsg.FetchRequestTopicPartition) *ap
 func (f *fetcher) beginRound() {
 	f.await()
 	f.x.then(func() {
-		if f.resumeAt != 0 {
-			f.awaitQuota()
-		} else if !f.last && f.room > 0 && f.waitMillis() > 0 {
+		switch {
+		case f.last, f.x.resumeAt != 0 && f.bytes > 0: // records hold memory, so they wait for no quota
+		case f.x.resumeAt != 0:
+			f.x.awaitQuota(f.deadline, f.beginRound)
+		case f.room > 0 && f.waitMillis() > 0:
 			f.beginRound()
 		}
 	})
@@ -248,7 +248,7 @@ func (f *fetcher) read(c *cursor, limit int) {
 	f.x.ask(q, func(r *api.Response) {
 		f.reads--
 		f.room += limit
-		if f.throttled(r) {
+		if f.x.throttled(r) {
 			f.readDue()
 			return
 		}
@@ -325,9 +325,7 @@ func (f *fetcher) keep(c *cursor, batches []byte) {
 	if len(batches) == 0 {
 		return
 	}
-	kept, memory := f.x.conn.cfg.Keep(batches)
-	n := len(kept)
-	f.x.lent, f.x.held = append(f.x.lent, memory), f.x.held+n
+	kept, n := f.x.keep(batches), len(batches)
 	c.records, c.bytes = append(c.records, kept), c.bytes+n
 	f.bytes, f.room = f.bytes+n, f.room-n
 	for len(batches) > 0 {

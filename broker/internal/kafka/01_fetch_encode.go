@@ -21,7 +21,7 @@ func (f *fetcher) encode(head []byte) [][]byte {
 		sessionID = f.session.id
 	}
 	w := pieceWriter{open: head, flexible: f.q.IsFlexible()}
-	w.number(4, int64(f.throttleMillis()))
+	w.number(4, int64(f.x.throttleMillis()))
 	if f.q.Version >= 7 {
 		w.number(2, 0) // error code
 		w.number(4, int64(sessionID))
@@ -72,11 +72,7 @@ func (f *fetcher) encodePartition(w *pieceWriter, c *cursor) {
 	if f.q.Version >= 11 {
 		w.number(4, int64(c.out.PreferredReadReplica))
 	}
-	w.length(4, c.bytes)
-	if c.bytes > 0 {
-		w.pieces = append(append(w.pieces, w.open), c.records...)
-		w.open = w.open[len(w.open):]
-	}
+	w.records(c.bytes, c.records...)
 	if leader := &c.out.CurrentLeader; leader.LeaderID >= 0 {
 		w.onlyTag(leaderTag, func(w *pieceWriter) {
 			w.number(4, int64(leader.LeaderID))
@@ -107,6 +103,14 @@ func (w *pieceWriter) length(width, n int) {
 		return
 	}
 	w.number(width, int64(n))
+}
+
+// records adds batches of a total length, without a copy.
+func (w *pieceWriter) records(bytes int, batches ...[]byte) {
+	if w.length(4, bytes); bytes > 0 {
+		w.pieces = append(append(w.pieces, w.open), batches...)
+		w.open = w.open[len(w.open):]
+	}
 }
 
 func (w *pieceWriter) tags() {

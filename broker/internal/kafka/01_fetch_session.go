@@ -20,7 +20,7 @@ const (
 	initialEpoch, finalEpoch = 0, -1
 	// sessionPartitionBytes is about what gateway and node keep for a partition, apart from its topic's name.
 	sessionPartitionBytes = 640
-	// maxSessionBytes limits one session.
+	// maxSessionBytes limits the sessions of a connection.
 	maxSessionBytes = 16 << 20
 	// reviewTime is how often the node looks at all positions of a session. That finds the changes that
 	// no partition reports, such as a follower that can take the reader again.
@@ -92,7 +92,7 @@ func (x *exchange) beginSession(q *kmsg.FetchRequest) *fetchSession {
 		id: int32(c.cfg.Random.Between(1, math.MaxInt32)), usesIDs: x.usesTopicIDs(),
 		byName: make(map[partitionKey]*sessionPartition), byKey: make(map[uint64]*sessionPartition),
 	}
-	if s.update(x, q.Topics, nil); s.reserve(c.cfg.ReserveSession) {
+	if s.update(x, q.Topics, nil); c.reserveSessions(s.reserved) {
 		c.session = s
 	}
 	return c.session
@@ -118,7 +118,7 @@ func (x *exchange) continueSession(q *kmsg.FetchRequest) (*fetchSession, int16) 
 	case len(s.byKey) == 0:
 		x.endSession()
 		return nil, codeNone
-	case !s.reserve(x.conn.cfg.ReserveSession):
+	case !x.conn.reserveSessions(s.reserved):
 		x.endSession()
 		return nil, codeFetchSessionIDNotFound
 	}
@@ -127,12 +127,21 @@ func (x *exchange) continueSession(q *kmsg.FetchRequest) (*fetchSession, int16) 
 
 func (x *exchange) endSession() {
 	x.conn.session = nil
-	x.conn.cfg.ReserveSession(0)
+	x.conn.reserveSessions(0)
 	x.ask(&api.AwaitRecordsRequest{Session: api.AwaitRecordsRequest_REPLACE}, func(*api.Response) {})
 }
 
-func (s *fetchSession) reserve(allows func(bytes int) bool) bool {
-	return s.reserved <= maxSessionBytes && allows(s.reserved)
+// reserveSessions sets the memory of both kinds of session, and reports whether there is that much.
+func (c *Conn) reserveSessions(fetchBytes int) bool {
+	total := fetchBytes
+	if c.share != nil {
+		total += c.share.reserved
+	}
+	if total > maxSessionBytes || !c.cfg.ReserveSession(total) {
+		return false
+	}
+	c.fetchSessionBytes = fetchBytes
+	return true
 }
 
 func (s *fetchSession) update(x *exchange, named []kmsg.FetchRequestTopic, forgotten []kmsg.FetchRequestForgottenTopic) {

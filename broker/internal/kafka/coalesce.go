@@ -111,7 +111,7 @@ func (k *coalescer) noteProduce(now env.Time) {
 
 // noteTailing is called at the end of a fetch.
 func (f *fetcher) noteTailing() {
-	c, readAll := f.x.conn, !f.last && f.room > 0 && f.resumeAt == 0
+	c, readAll := f.x.conn, !f.last && f.room > 0 && f.x.resumeAt == 0
 	c.coalescer.tailingUntil = 0
 	if readAll && 0 < f.bytes && f.bytes < maxCoalescedBytes && c.cfg.Coalescing != nil {
 		c.coalescer.tailingUntil = c.now + tailingTime

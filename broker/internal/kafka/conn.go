@@ -36,7 +36,7 @@ type Config struct {
 	Level func() api.Level
 	// HasQuotas reports whether the node knows of any quota. It may be nil.
 	HasQuotas func() bool
-	// ReserveSession sets the memory of the connection's fetch session, and reports whether there is
+	// ReserveSession sets the memory of the connection's fetch and share sessions, and reports whether there is
 	// that much. If ReserveSession is nil, there always is.
 	ReserveSession func(bytes int) bool
 	// Coalescing says how small requests are delayed at present. If it is nil, they never are.
@@ -64,8 +64,11 @@ type Conn struct {
 	pipelines   pipelines
 	admission   admission
 	coalescer   coalescer
-	// session is nil unless the client has a fetch session.
-	session *fetchSession
+	// session is nil unless the client has a fetch session. fetchSessionBytes is reserved for it.
+	session           *fetchSession
+	fetchSessionBytes int
+	// share is nil unless the client has a share session.
+	share *shareSession
 	// knownTopics has the topics that the client has named by id. Some may be deleted by now.
 	knownTopics map[[16]byte]*namedTopic
 	// used is the opposite of IsNew. waited is the time spent waiting for the node to start.

@@ -92,8 +92,12 @@ const (
 	codeMismatchedEndpointType             int16 = 114
 	codeUnsupportedEndpointType            int16 = 115
 	codeTransactionAbortable               int16 = 120
+	codeInvalidRecordState                 int16 = 121
+	codeShareSessionNotFound               int16 = 122
+	codeInvalidShareSessionEpoch           int16 = 123
 	codeInvalidRegularExpression           int16 = 128
 	codeRebootstrapRequired                int16 = 129
+	codeShareSessionLimitReached           int16 = 133
 )
 
 // codes has the errors that mean the same in every request.
@@ -113,6 +117,7 @@ var codes = map[api.Code]int16{
 	api.Code_INVALID_CONFIG:               codeInvalidConfig,
 	api.Code_INVALID_REQUEST:              codeInvalidRequest,
 	api.Code_INVALID_RECORD:               codeInvalidRecord,
+	api.Code_INVALID_RECORD_STATE:         codeInvalidRecordState,
 	api.Code_INVALID_TIMESTAMP:            codeInvalidTimestamp,
 	api.Code_CORRUPT_BATCH:                codeCorruptMessage,
 	api.Code_BATCH_TOO_LARGE:              codeMessageTooLarge,

@@ -41,6 +41,8 @@ type exchange struct {
 	// held is the exchange's part of Conn.Held. lent is its memory from Config.Keep.
 	held int
 	lent [][]byte
+	// resumeAt is when the client's quota allows more records, or 0 if it has not been in the way.
+	resumeAt env.Time
 	// lookups counts the topic ids that are being looked up. unfound has the errors of those that were not found.
 	lookups int
 	unfound map[[16]byte]int16
@@ -73,7 +75,7 @@ func (x *exchange) ask(body api.RequestBody, done func(*api.Response)) {
 }
 
 func (x *exchange) send(q *api.Request, done func(*api.Response)) {
-	if q.Admitted = q.GetProduce() != nil; q.GetFetch() != nil {
+	if q.Admitted = q.GetProduce() != nil; q.GetFetch() != nil || q.GetAcquire() != nil {
 		q.ClientId = x.clientID
 	}
 	x.outstanding++
@@ -132,6 +134,13 @@ func (x *exchange) repeat(q *api.Request, done func(*api.Response)) {
 		})
 	}
 	attempt()
+}
+
+// keep makes fetched batches last until the response is written.
+func (x *exchange) keep(batches []byte) []byte {
+	kept, memory := x.conn.cfg.Keep(batches)
+	x.lent, x.held = append(x.lent, memory), x.held+len(kept)
+	return kept
 }
 
 // token returns 16 random bytes.

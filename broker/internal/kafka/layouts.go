@@ -61,4 +61,6 @@ var layouts = map[kmsg.Key][]field{
 	kmsg.ListTransactions:             {array(text), array(i64), i64.from(1), text.from(2)},
 	kmsg.ConsumerGroupHeartbeat:       {text, text, i32, text, text, i32, array(text), text.from(1), text, structs(uuid, array(i32))},
 	kmsg.ConsumerGroupDescribe:        {array(text), i8},
+	kmsg.ShareFetch:                   {text, text, i32, i32, i32, i32, i32, i32, i8.from(2), i8.from(2), structs(uuid, structs(i32, structs(i64, i64, array(i8)))), structs(uuid, array(i32))},
+	kmsg.ShareAcknowledge:             {text, text, i32, i8.from(2), structs(uuid, structs(i32, structs(i64, i64, array(i8))))},
 }

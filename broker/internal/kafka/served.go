@@ -13,6 +13,8 @@ func init() {
 	serve(listOffsets, 1, 11)
 	serve(initProducerID, 0, 5)
 	serve(offsetForLeaderEpoch, 2, 4)
+	serve(shareFetch, 1, 2)
+	serve(shareAcknowledge, 1, 2)
 
 	// Consumer groups.
 	serve(findCoordinator, 0, 5)

@@ -121,32 +121,28 @@ func (c *Conn) millisUntil(end env.Time) int32 {
 
 // throttled notes the pause that the answer to a read asks for, and reports whether the read was refused.
 // The earliest end counts, because that partition's turn comes first.
-func (f *fetcher) throttled(r *api.Response) bool {
-	if end := f.x.conn.now + pauseOf(r); r.GetThrottleMs() > 0 {
-		f.resumeAt = min(cmp.Or(f.resumeAt, end), end)
+func (x *exchange) throttled(r *api.Response) bool {
+	if end := x.conn.now + pauseOf(r); r.GetThrottleMs() > 0 {
+		x.resumeAt = min(cmp.Or(x.resumeAt, end), end)
 	}
 	return isThrottled(r)
 }
 
-// awaitQuota follows a round that has used the quota up. An answer with records leaves at once, because
-// they hold memory. An empty one waits like one at the end of the log, so that no client spins.
-func (f *fetcher) awaitQuota() {
-	c := f.x.conn
-	if f.bytes > 0 || f.last {
-		return
-	}
-	f.x.after(max(min(f.resumeAt, f.deadline)-c.now, 0), func() {
-		if f.resumeAt <= f.deadline {
-			f.resumeAt = 0
-			f.beginRound()
+// awaitQuota goes on with an empty fetch when the quota allows, unless its deadline comes first. So the fetch
+// waits like one at the end of the log, and no client spins.
+func (x *exchange) awaitQuota(deadline env.Time, resume func()) {
+	x.after(max(min(x.resumeAt, deadline)-x.conn.now, 0), func() {
+		if x.resumeAt <= deadline {
+			x.resumeAt = 0
+			resume()
 		}
 	})
 }
 
 // throttleMillis is above 0 whenever the quota may have withheld records.
-func (f *fetcher) throttleMillis() int32 {
-	if f.resumeAt == 0 {
+func (x *exchange) throttleMillis() int32 {
+	if x.resumeAt == 0 {
 		return 0
 	}
-	return max(f.x.conn.millisUntil(min(f.resumeAt, f.x.conn.now+maxFetchThrottle)), 1)
+	return max(x.conn.millisUntil(min(x.resumeAt, x.conn.now+maxFetchThrottle)), 1)
 }

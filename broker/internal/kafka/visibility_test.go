@@ -94,6 +94,7 @@ var answerTexts = map[string]visibility{
 
 	// These repeat only the names of the request.
 	"Produce": {}, "Fetch": {}, "ListOffsets": {}, "OffsetForLeaderEpoch": {}, "DeleteRecords": {}, "DescribeProducers": {},
+	"ShareFetch": {}, "ShareAcknowledge": {},
 	"FindCoordinator": {}, "Heartbeat": {}, "LeaveGroup": {}, "OffsetCommit": {}, "OffsetDelete": {}, "DeleteGroups": {},
 	"InitProducerID": {}, "AddPartitionsToTxn": {}, "AddOffsetsToTxn": {}, "TxnOffsetCommit": {}, "EndTxn": {}, "WriteTxnMarkers": {},
 	"CreateTopics": {}, "CreatePartitions": {}, "AlterPartitionAssignments": {}, "CreateACLs": {},

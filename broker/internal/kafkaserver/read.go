@@ -55,7 +55,7 @@ func (c *conn) read() {
 		c.report(err)
 	}
 	switch {
-	case c.gateway.AwaitsCoordinator():
+	case c.gateway.AwaitsCoordinator(), c.gateway.Acquires():
 		c.windDown(flushing, drainTime)
 	case slices.ContainsFunc(c.frames, func(f frame) bool { return f.produce }):
 		c.windDown(draining, produceDrainTime)

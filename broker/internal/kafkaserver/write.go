@@ -61,7 +61,7 @@ func (c *conn) withinBudget(r *api.Response) *api.Response {
 		return r
 	}
 	o.withheld = max(o.withheld, size)
-	empty := api.NewResponse(&api.FetchResponse{HighWatermark: f.HighWatermark, StableOffset: f.StableOffset, LogStart: f.LogStart, LeaderTerm: f.LeaderTerm})
+	empty := api.NewResponse(&api.FetchResponse{HighWatermark: f.HighWatermark, StableOffset: f.StableOffset, LogStart: f.LogStart, LeaderTerm: f.LeaderTerm, Acquisition: f.Acquisition})
 	empty.Id = r.Id
 	return empty
 }

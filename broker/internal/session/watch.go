@@ -56,7 +56,7 @@ func patienceOf(q *api.Request) time.Duration {
 	if q.GetClassicJoin() != nil || q.GetClassicSync() != nil {
 		return math.MaxInt32 * time.Millisecond // the timeouts of the other members decide
 	}
-	return time.Duration(max(q.GetFetch().GetMaxWaitMs(), q.GetAwaitRecords().GetMaxWaitMs())) * time.Millisecond
+	return time.Duration(max(q.GetFetch().GetMaxWaitMs(), q.GetAwaitRecords().GetMaxWaitMs(), q.GetAcquire().GetMaxWaitMs())) * time.Millisecond
 }
 
 func (w *watch) end(r *api.Response) {

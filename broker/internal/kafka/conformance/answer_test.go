@@ -50,10 +50,10 @@ func (r *run) formatFields(message reflect.Value) string {
 		name := field.Name
 		isDefault := reflect.DeepEqual(v.Interface(), defaults.FieldByName(name).Interface())
 		switch {
-		case name == "Version" || name == "ErrorMessage" || r.step.lists("hide", name):
+		case name == "Version" || name == "ErrorMessage" || name == "AcknowledgeErrorMessage" || r.step.lists("hide", name):
 		case isDefault && !slices.Contains(always, name):
-		case name == "ErrorCode":
-			fields = append(fields, name+"="+formatError(v.Int(), plain(message.FieldByName("ErrorMessage"))))
+		case name == "ErrorCode" || name == "AcknowledgeErrorCode":
+			fields = append(fields, name+"="+formatError(v.Int(), plain(message.FieldByName(strings.TrimSuffix(name, "Code")+"Message"))))
 		case name == "UnknownTags":
 			fields = append(fields, fmt.Sprint(name, "=", v))
 		case name == "Host" && message.FieldByName("Principal").IsValid():
@@ -79,7 +79,7 @@ func formatError(code int64, message string) string {
 
 func (r *run) format(name string, v reflect.Value) string {
 	switch {
-	case name == "RecordBatches":
+	case name == "RecordBatches" || name == "Records":
 		return r.formatBatches(v.Bytes())
 	case v.Type() == reflect.TypeFor[[]byte]():
 		return r.formatText(string(v.Bytes()))

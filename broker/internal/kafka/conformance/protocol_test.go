@@ -70,6 +70,8 @@ var requests = map[kmsg.Key]struct {
 	kmsg.ListTransactions:             {[2]int16{0, 2}, anyNode},
 	kmsg.ConsumerGroupHeartbeat:       {[2]int16{0, 1}, coordinator},
 	kmsg.ConsumerGroupDescribe:        {[2]int16{0, 1}, coordinator},
+	kmsg.ShareFetch:                   {[2]int16{1, 2}, anyNode}, // node 1 leads the partitions of their script
+	kmsg.ShareAcknowledge:             {[2]int16{1, 2}, anyNode},
 }
 
 func requestKey(name string) (kmsg.Key, bool) {
@@ -159,6 +161,9 @@ var errorNames = map[int64]string{
 	114: "MISMATCHED_ENDPOINT_TYPE",
 	115: "UNSUPPORTED_ENDPOINT_TYPE",
 	120: "TRANSACTION_ABORTABLE",
+	121: "INVALID_RECORD_STATE",
+	122: "SHARE_SESSION_NOT_FOUND",
+	123: "INVALID_SHARE_SESSION_EPOCH",
 	128: "INVALID_REGULAR_EXPRESSION",
 	129: "REBOOTSTRAP_REQUIRED",
 }
