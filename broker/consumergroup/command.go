@@ -334,6 +334,8 @@ func (c *decoded) isValidAt(level api.Level) bool {
 		return c.group == "" && level >= api.IntegrityLevel
 	case kindSettings:
 		return c.group == "" && level >= api.SettingsLevel
+	case kindShareBeat, kindResetShares, kindDeleteShares, kindSharesChanged:
+		return validName(c.group) && level >= api.ShareLevel
 	case kindStage:
 		return validName(c.group) && level >= api.TransactionLevel
 	case kindCatalogue:
@@ -381,6 +383,8 @@ func decode(data []byte) (decoded, bool) {
 		c.apply = decodeTakeover(r, head.Kind)
 	case kindSettings:
 		c.apply = decodeSettings(r)
+	case kindShareBeat, kindResetShares, kindDeleteShares, kindSharesChanged:
+		c.apply = decodeShare(r, head.Kind, c.group)
 	case kindStage, kindMarker, kindTransaction:
 		c.apply = decodeTransactional(r, head, c.group)
 	default:

@@ -77,6 +77,12 @@
 // From api.SettingsLevel on, a join by KIP-848 converts a classic group of consumers (convert.go). Its
 // classic members go on as guests (guests.go), and it is classic again when only guests are left.
 //
+// # Share groups
+//
+// The members of a share group (KIP-932) join as by KIP-848, but own nothing, so nothing is revoked
+// (shareassign.go). The group's progress is in the partitions' own logs. The group lists the partitions
+// that it has assigned, so that a deletion finds all its shares (share.go).
+//
 // # Transactions
 //
 // A shard has two parts in transactions. It coordinates some transactional ids, whose state is that of
@@ -143,6 +149,13 @@
 //
 //	45 settings     uvarint version; uvarint retention of offsets, in milliseconds
 //
+// These need api.ShareLevel:
+//
+//	50 share heartbeat  as 16
+//	51 reset shares     list of partition, uvarint start offset in two's complement, empty bytes
+//	52 delete shares    as 15
+//	53 shares changed   uvarint epoch of the change
+//
 // A list begins with its uvarint length. An int32 is the uvarint of its 32 bits. A sender is bytes
 // member id, bytes instance, int32 generation or epoch. A client is bytes id, host and rack.
 //
@@ -150,7 +163,7 @@
 //
 //	byte     'G'; the saved state of a partition never begins with it
 //	byte     format version: 3 at cluster level 0, 4 above it, 5 at api.KafkaLevel, 6 from
-//	         api.TransactionLevel on, and 7 from api.SettingsLevel on
+//	         api.TransactionLevel on, 7 from api.SettingsLevel on, and 8 from api.ShareLevel on
 //	uvarint  level, from version 4 on
 //	uvarint  segment bytes
 //	uvarint  number of commands so far
@@ -188,7 +201,7 @@
 //	           that came later
 //	  and from version 5 on
 //	  uvarint  of each offset its leader epoch + 1
-//	  byte     kind: 0 our own, 1 with members by KIP-848, 2 classic
+//	  byte     kind: 0 our own, 1 with members by KIP-848, 2 classic, and from version 8 on 3 share
 //	  in a classic group
 //	    byte     phase: 0 empty, 1 gathering, 2 preparing, 3 completing, 4 stable
 //	    bytes    protocol type, bytes protocol, uvarint leader
@@ -198,6 +211,11 @@
 //	                        bytes assignment; byte 1 if it has joined or synced in this phase
 //	    in others           list of bytes named topic; list of bytes matched topic; bytes pattern;
 //	                        uvarint newest epoch that it has used; byte 1 if it is away
+//	  in a share group
+//	    list     of each member: its partitions
+//	    list     of the partitions that may have a share
+//	    byte     1 during a change, which follows: uvarint epoch; offsets as in command 51; byte 1 if it
+//	             deletes the group
 //	  and from version 7 on
 //	    in a classic group  byte 1 if its last assignments were more than partitions
 //	    in others           list of reserved member ids, as above
@@ -209,7 +227,7 @@
 //	list     of fences, the oldest first: uvarint producer id, time, transaction number
 //	list     of transactions with staged offsets: uvarint producer id, epoch, transaction number;
 //	         list of bytes group, offsets as in command 14
-//	and in version 7, the changes (changes.go)
+//	and from version 7 on, the changes (changes.go)
 //	change   of each offset of each group: uvarint position, uvarint time
 //	list     of deletions, by position: bytes group, partition, change
 //	uvarint  position of the next change

@@ -8,6 +8,7 @@ import (
 )
 
 // This file translates the one request of KIP-848 into the joins, syncs and leaves of members.go.
+// The heartbeat of a share group is the same request with fewer fields.
 
 // The epochs by which a heartbeat asks for more than its member's partitions.
 const (
@@ -66,6 +67,10 @@ func (s *State) findBeater(name string, q *api.ConsumerBeatRequest) (*member, *a
 	switch {
 	case who.GetId() == "" || who.GetGeneration() < AwayEpoch || len(q.GetPattern().GetText()) > MaxPattern || q.GetAssignor() < 0 || q.GetAssignor() >= assignors:
 		return nil, api.Errorf(api.Code_INVALID_REQUEST, "a heartbeat needs a member id, an epoch from %d on, a known assignor, and a pattern of at most %d bytes", AwayEpoch, MaxPattern)
+	case q.GetShare() && g.checkShare(name) != nil:
+		return nil, g.checkShare(name)
+	case !q.GetShare() && g.isShare():
+		return nil, takenByShareGroup(api.Code_UNKNOWN_GROUP, name)
 	case g.hasClassicMembers():
 		return nil, s.checkConversion(name, who)
 	case g == nil && joins:
@@ -110,7 +115,9 @@ func (s *State) subscribe(name string, old *member, q *api.ConsumerBeatRequest, 
 		return
 	}
 	g := s.groups[name]
-	g.become(consumerGroup)
+	if g.become(consumerGroup); q.GetShare() {
+		g.become(shareGroup)
+	}
 	m := g.members[out.Member.ID]
 	m.kafka = k
 	g.release(m, g.unused(m, q))

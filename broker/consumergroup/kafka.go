@@ -10,7 +10,7 @@ import (
 // This file has what Kafka's two group protocols share. classic.go and heartbeat.go have the rest.
 
 // groupKind says who assigns a group's partitions. A group without members takes the kind of the
-// next one. The numbers are stored, so they never change.
+// next one, but never becomes or ceases to be a share group. The numbers are stored, so they never change.
 type groupKind byte
 
 const (
@@ -20,6 +20,8 @@ const (
 	consumerGroup
 	// classicGroup: one of the members assigns.
 	classicGroup
+	// shareGroup: the coordinator assigns, and members may have the same partitions.
+	shareGroup
 )
 
 // emptyRetention is how long a group of Kafka clients is kept without members and offsets. Kafka
@@ -232,9 +234,13 @@ func (s *State) Mode(name string) *api.GroupMode {
 	if g.kind == classicGroup {
 		mode.Classic, mode.ProtocolType, mode.Protocol = true, g.classic.protocolType, g.classic.protocol
 	}
+	if g.isShare() {
+		mode.Share, mode.ProtocolType = true, "share"
+	}
 	switch {
 	case len(g.members) == 0:
 		mode.State = "Empty"
+	case g.isShare():
 	case g.classic.isJoining():
 		mode.State = "PreparingRebalance"
 	case g.classic.phase == completing:

@@ -48,7 +48,11 @@ func EncodeDeleteOffsets(tag command.Tag, now api.Milliseconds, q *api.DeleteOff
 
 // EncodeConsumerBeat makes the command for a heartbeat of KIP-848; see State.BeatChanges.
 func EncodeConsumerBeat(tag command.Tag, now api.Milliseconds, q *api.ConsumerBeatRequest) []byte {
-	b := appendSender(head(kindConsumerBeat, tag, now, q.GetGroup()), q.GetMember())
+	kind := byte(kindConsumerBeat)
+	if q.GetShare() {
+		kind = kindShareBeat
+	}
+	b := appendSender(head(kind, tag, now, q.GetGroup()), q.GetMember())
 	b = appendInt32(appendClient(b, q.GetClient()), q.GetRebalanceMs())
 	if b = codec.AppendBool(b, q.Assignor != nil); q.Assignor != nil {
 		b = appendInt32(b, int32(q.GetAssignor()))

@@ -20,6 +20,9 @@ func (g *group) appendKafka(b []byte) []byte {
 			b = m.kafka.append(b, g.kind)
 		}
 	}
+	if g.isShare() {
+		b = g.appendShares(b)
+	}
 	return b
 }
 
@@ -32,6 +35,9 @@ func (g *group) readKafka(r *codec.Reader) {
 		if r.Bool() {
 			m.kafka = readKafkaMember(r, g.kind)
 		}
+	}
+	if g.isShare() {
+		g.readShares(r)
 	}
 }
 

@@ -132,9 +132,11 @@ func (s *State) reset(c *decoded, out *Outcome) {
 	g.emptied = s.clock.Elapsed()
 }
 
-// remove deletes a group.
+// remove deletes a group. A share group stays until its shares are deleted.
 func (s *State) remove(name string, out *Outcome) {
-	if s.emptyGroup(name, out) != nil {
+	if s.IsShare(name) {
+		s.deleteShares(name, s.Shares(name), true, out)
+	} else if s.emptyGroup(name, out) != nil {
 		s.drop(name)
 	}
 }

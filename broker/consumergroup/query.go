@@ -113,7 +113,7 @@ func (g *group) targetLists() map[MemberID][]Partition {
 // KafkaWants reports whether a member by KIP-848 subscribes to a topic.
 func (s *State) KafkaWants(name, topic string) bool {
 	g := s.groups[name]
-	return g != nil && slices.ContainsFunc(g.sortedMembers(), func(m *member) bool {
+	return g != nil && !g.isShare() && slices.ContainsFunc(g.sortedMembers(), func(m *member) bool {
 		return m.kafka != nil && slices.Contains(m.topics, topic)
 	})
 }
@@ -197,8 +197,8 @@ func (s *State) Known(name string) Catalogue {
 	return Catalogue{Version: g.catalogue, Began: g.began, Topics: g.topics}
 }
 
-// Used lists, ascending, the topics in which a consumer group owns a partition or has committed an
-// offset.
+// Used lists, ascending, the topics in which a group owns a partition, has committed an offset, or may
+// have a share.
 func (s *State) Used(name string) []api.TopicID {
 	g := s.groups[name]
 	if g == nil {
@@ -211,6 +211,10 @@ func (s *State) Used(name string) []api.TopicID {
 	}
 	//detvet:allow maporder the topics are sorted
 	for p := range g.offsets {
+		used[p.Topic] = true
+	}
+	//detvet:allow maporder the topics are sorted
+	for p := range g.shares.used {
 		used[p.Topic] = true
 	}
 	return slices.Sorted(maps.Keys(used))

@@ -20,6 +20,10 @@ func (g *group) beginGeneration() {
 	g.generation++
 	g.due = false
 	members, guests := g.sortedMembers(), g.guests()
+	if g.isShare() {
+		g.assignShares(members)
+		return
+	}
 	g.inherit(guests)
 	candidates := g.candidates(members)
 	if len(members) > 0 {

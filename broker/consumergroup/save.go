@@ -20,7 +20,8 @@ const (
 	versionWithoutKafka        = 4
 	versionWithoutTransactions = 5
 	versionWithoutSettings     = 6
-	stateVersion               = 7
+	versionWithoutShares       = 7
+	stateVersion               = 8
 )
 
 // ErrState means that some bytes are not a saved state of this version. The log that holds them is
@@ -69,8 +70,11 @@ func (s *State) Save() []byte {
 		b = s.appendTransactions(b)
 	}
 	if s.level >= api.SettingsLevel {
-		b[1] = stateVersion
+		b[1] = versionWithoutShares
 		b = s.settings.append(s.appendChanges(b))
+	}
+	if s.level >= api.ShareLevel {
+		b[1] = stateVersion
 	}
 	return b
 }
@@ -226,7 +230,8 @@ func readMember(r *codec.Reader) (*member, []string) {
 // isValid reports whether a restored group satisfies the limits and invariants that Apply keeps.
 func (s *State) isValid(g *group) bool {
 	if g.emptied < 0 || g.emptied > s.clock.Elapsed() || len(g.members) > MaxMembers ||
-		len(g.offsets) > MaxOffsets || len(g.wants) > MaxTopics || g.kind > classicGroup || g.kind == classicGroup && !g.isValidClassic() || !g.hasValidGuests() {
+		len(g.offsets) > MaxOffsets || len(g.wants) > MaxTopics || g.kind > shareGroup || g.isShare() && !s.isValidShare(g) ||
+		g.kind == classicGroup && !g.isValidClassic() || !g.hasValidGuests() {
 		return false
 	}
 	for _, m := range g.sortedMembers() {

@@ -64,10 +64,10 @@ func (g *group) size(name string) int {
 	n := groupBytes + len(name) + topicBytes*len(g.topics) + partitionBytes*(len(g.owners)+len(g.targets))
 	//detvet:allow maporder a sum does not depend on the order
 	for _, m := range g.members {
-		n += m.bytes + m.kafka.size()
+		n += m.bytes + m.kafka.size() + partitionBytes*len(m.shared)
 	}
 	n += len(g.classic.protocolType) + len(g.classic.protocol) + memberBytes*len(g.classic.reserved)
-	return n
+	return n + g.shares.size()
 }
 
 // setOffset sets a committed offset, and forgetOffset removes one. Both update committedBytes.

@@ -101,6 +101,7 @@ func (s *State) LogStart(commands int) api.Offset {
 type group struct {
 	kind       groupKind
 	classic    classicState
+	shares     shareState
 	generation Generation
 	// due: a new generation has to begin, because members have joined, left or changed their
 	// subscription.
@@ -142,7 +143,7 @@ func newGroup(e *epochs) *group {
 	return &group{
 		epochs: e, members: map[MemberID]*member{}, wants: map[string]int{}, targets: map[Partition]*member{},
 		owners: map[Partition]owner{}, offsets: map[Partition]Offset{}, tokens: map[string]*member{},
-		staged: map[api.ProducerID]map[Partition]Offset{},
+		staged: map[api.ProducerID]map[Partition]Offset{}, shares: shareState{used: map[Partition]bool{}},
 	}
 }
 
@@ -173,6 +174,7 @@ type member struct {
 	bytes              int      // estimated size, as of the last join
 	epoch              Epoch
 	owned              map[Partition]bool // this member's partitions; mirrors group.owners
+	shared             []Partition        // its partitions in a share group, which has no owners; ascending
 	// beats counts the member's join and sync commands, but not its offset commits. A command that
 	// expires a silent member carries the count that the leader saw. If beats has grown by the time
 	// the command is applied, the member is alive and stays.
@@ -255,6 +257,10 @@ func (s *State) Apply(data []byte) Outcome {
 	if s.clock.Elapsed()/expireEvery != looked {
 		s.expireGroups()
 	}
+	if out.refused(s.checkKind(c.group, c.head.Kind)) {
+		s.numberChanges()
+		return out
+	}
 	switch c.head.Kind {
 	case kindJoin:
 		s.join(c.group, &c.join, &out)
@@ -294,7 +300,7 @@ func validName(name string) bool { return name != "" && len(name) <= MaxName }
 func (s *State) expireGroups() {
 	//detvet:allow maporder each is looked at by itself
 	for name, g := range s.groups {
-		if len(g.staged) == 0 && len(g.members) == 0 && s.clock.Elapsed()-g.emptied >= g.retention(s.settings.Retention) {
+		if len(g.staged) == 0 && len(g.members) == 0 && g.shares.isEmpty() && s.clock.Elapsed()-g.emptied >= g.retention(s.settings.Retention) {
 			s.drop(name)
 		}
 	}
@@ -323,7 +329,7 @@ func (s *State) View(name string, id MemberID) (MemberView, bool) {
 }
 
 func (g *group) view(m *member) MemberView {
-	v := MemberView{ID: m.id, Generation: g.generation, Epoch: m.epoch}
+	v := MemberView{ID: m.id, Generation: g.generation, Epoch: m.epoch, Keeps: slices.Clone(m.shared)}
 	for _, p := range m.partitions() {
 		switch {
 		case g.targets[p] != m:

@@ -30,7 +30,7 @@ func (s *State) updateTopics(c *decoded, out *Outcome) {
 		partitions += int(t.Partitions)
 	}
 	changed := false
-	if !s.exceedsMemory(2*partitionBytes*(partitions-len(g.owners)), out) {
+	if !s.exceedsMemory(2*partitionBytes*(partitions-len(g.owners)-len(g.shares.used)), out) {
 		changed = !slices.Equal(c.catalogue.Topics, g.topics)
 		g.catalogue, g.topics = c.catalogue.Version, c.catalogue.Topics
 		if g.began == 0 {
@@ -57,7 +57,7 @@ func validTopics(topics []Topic) bool {
 }
 
 // removeTopics removes deleted topics with their owners and offsets. It reports whether any of
-// their partitions had an owner.
+// their partitions had an owner or a share.
 func (g *group) removeTopics(list []api.TopicID) bool {
 	gone := make(map[api.TopicID]bool)
 	for _, id := range list {
@@ -82,5 +82,5 @@ func (g *group) removeTopics(list []api.TopicID) bool {
 			g.forgetOffset(p)
 		}
 	}
-	return len(losers) > 0
+	return g.shares.removeTopics(gone) || len(losers) > 0
 }

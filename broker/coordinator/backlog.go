@@ -12,5 +12,6 @@ func (s *Shard) Backlog(note func(what string, amount int)) {
 	note("sessions of former members", max(0, len(s.sessions)-members))
 	note("consumer groups whose topics are being updated", len(s.topics.proposed))
 	note("transactions whose markers are being delivered", len(s.deliveries))
+	note("changes of shares that are being delivered", len(s.changing))
 	note("transactions for which requests wait", len(s.ending)+len(s.fetching))
 }

@@ -15,7 +15,7 @@ const (
 	maxHeld = 1000
 )
 
-// heldRequest is a request that waits for the end of a transaction.
+// heldRequest is a request that waits for the end of a transaction, or of a change of shares.
 type heldRequest struct {
 	client
 	since  api.Milliseconds // by uptime
@@ -64,5 +64,5 @@ func (h held[K]) giveUp(key K, code api.Code) {
 	if h[key] = h[key][1:]; len(h[key]) == 0 {
 		delete(h, key)
 	}
-	oldest.refuse(api.Errorf(code, "the request waited for a transaction that has not ended everywhere yet; repeat it"))
+	oldest.refuse(api.Errorf(code, "the request waited for a transaction or a change of shares that has not ended everywhere yet; repeat it"))
 }

@@ -80,6 +80,10 @@ func (s *Shard) classicBeat(c client, q *api.ClassicBeatRequest) {
 // consumerBeat answers a heartbeat of KIP-848. Whether it needs a command is decided after the
 // barrier, because the answer must come from the same state as that decision.
 func (s *Shard) consumerBeat(c client, q *api.ConsumerBeatRequest) {
+	if q.GetShare() && s.state.Level() < api.ShareLevel {
+		c.refuse(s.checkShareLevel())
+		return
+	}
 	name, who := q.GetGroup(), sender{c, q.GetGroup(), q.GetMember()}
 	if id := s.state.Find(name, who.member); who.member.GetGeneration() > 0 && s.overdue(name, id) {
 		s.refuseOverdue(c, name, id)
@@ -151,6 +155,10 @@ func (s *Shard) deleteOffsets(c client, q *api.DeleteOffsetsRequest) {
 			c.refuse(api.Errorf(api.Code_UNKNOWN_TOPIC_OR_PARTITION, "there is no topic %+.249q with the id %d; see topic list", p.GetTopic(), p.GetTopicId()))
 			return
 		}
+	}
+	if q.GetShare() {
+		s.deleteShares(c, q)
+		return
 	}
 	s.proposeKafka(func(tag command.Tag, now api.Milliseconds) []byte {
 		return consumergroup.EncodeDeleteOffsets(tag, now, q)

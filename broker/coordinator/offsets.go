@@ -35,6 +35,10 @@ func commitOf(q *api.CommitOffsetsRequest, offsets []consumergroup.Offset) consu
 }
 
 func (s *Shard) resetOffsets(c client, q *api.ResetOffsetsRequest) {
+	if q.GetShare() {
+		s.resetShares(c, q)
+		return
+	}
 	s.withOffsets(c, q.GetOffsets(), consumergroup.Forget, func(offsets []consumergroup.Offset) {
 		s.propose(asker{client: c}, func(tag command.Tag, now api.Milliseconds) []byte {
 			return consumergroup.EncodeReset(tag, now, q.GetGroup(), offsets)
@@ -110,6 +114,10 @@ func (s *Shard) fetchOffsets(c client, q *api.FetchOffsetsRequest) {
 	asked, e := partitionsOf(q.GetPartitions())
 	if e != nil {
 		c.refuse(e)
+		return
+	}
+	if q.GetShare() {
+		s.fetchShares(c, q.GetGroup(), asked)
 		return
 	}
 	response := func(staged []consumergroup.Partition) *api.Response {

@@ -231,9 +231,12 @@ func (s *Shard) leave(c client, q *api.LeaveGroupRequest) {
 }
 
 func (s *Shard) deleteGroup(c client, q *api.DeleteGroupRequest) {
-	s.propose(asker{client: c}, func(tag command.Tag, now api.Milliseconds) []byte {
-		return consumergroup.EncodeDelete(tag, now, q.GetGroup())
-	}, func(r *api.Response) {
-		r.Body = &api.Response_DeleteGroup{DeleteGroup: &api.DeleteGroupResponse{}}
-	})
+	name := q.GetGroup()
+	c = c.onSuccess(func(r *api.Response) { r.Body = api.NewResponse(&api.DeleteGroupResponse{}).Body })
+	encode := func(tag command.Tag, now api.Milliseconds) []byte { return consumergroup.EncodeDelete(tag, now, name) }
+	if s.state.IsShare(name) {
+		s.changeShares(c, name, s.state.Shares(name), encode)
+		return
+	}
+	s.proposeAndDeliver(c, name, encode) // it may be a share group by the time of the command
 }

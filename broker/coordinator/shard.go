@@ -46,7 +46,7 @@ type Log interface {
 	Term() api.Term
 }
 
-// Peers are the other raft groups of a transaction.
+// Peers are the other raft groups of a transaction or a share group.
 type Peers interface {
 	// Call sends a request to the leader of a raft group. It calls done once, and does not retry.
 	Call(group api.GroupID, q *api.Request, done func(*api.Response))
@@ -124,6 +124,11 @@ type Shard struct {
 	fetching held[api.ProducerID]
 	// holders has the connections of requests about transactional ids, and stagers those of offsets.
 	holders, stagers trails
+
+	// changing has the changes of shares that this leader delivers, and altering the requests that wait
+	// for them, by group.
+	changing map[consumergroup.Epoch]*changeDelivery
+	altering held[string]
 }
 
 // New returns the coordinator of a state.
@@ -132,6 +137,7 @@ func New(state *consumergroup.State, c Config) *Shard {
 		log: c.Log, cluster: c.Cluster, peers: c.Peers, traceMark: c.Mark, state: state, maxCommand: c.MaxCommand, epochs: c.Epochs,
 		connections: c.Connections, holders: trails{}, stagers: trails{},
 		waiters: make(map[string][]waiter), ending: held[string]{}, fetching: held[api.ProducerID]{},
+		changing: make(map[consumergroup.Epoch]*changeDelivery), altering: held[string]{},
 	}
 	s.followClock()
 	s.reset()
@@ -162,7 +168,9 @@ func (s *Shard) StepDown() {
 	s.dismissWaiters()
 	s.ending.dismiss()
 	s.fetching.dismiss()
+	s.altering.dismiss()
 	clear(s.deliveries)
+	clear(s.changing)
 }
 
 // Apply applies a command. It returns the command's tag, the response to the request that caused
@@ -221,6 +229,7 @@ func (s *Shard) Tick() {
 	if s.ticks++; s.ticks%sessionTicks == 0 {
 		s.checkSessions()
 		s.retryTopics()
+		s.checkChanges()
 	}
 }
 

@@ -19,15 +19,22 @@ func listGroups(x *exchange, q *kmsg.ListGroupsRequest, out *kmsg.ListGroupsResp
 		slices.SortStableFunc(groups, func(a, b *api.GroupSummary) int { return cmp.Compare(a.Group, b.Group) })
 		wantsState, wantsType := groupFilter(q.StatesFilter), groupFilter(q.TypesFilter)
 		for _, g := range groups {
-			listed := kmsg.ListGroupsResponseGroup{Group: g.Group, ProtocolType: g.Mode.GetProtocolType(), GroupState: g.Mode.GetState(), GroupType: "consumer"}
-			if g.Mode.GetClassic() {
-				listed.GroupType = "classic"
-			}
+			listed := kmsg.ListGroupsResponseGroup{Group: g.Group, ProtocolType: g.Mode.GetProtocolType(), GroupState: g.Mode.GetState(), GroupType: groupType(g.Mode)}
 			if wantsState(listed.GroupState) && wantsType(listed.GroupType) {
 				out.Groups = append(out.Groups, listed)
 			}
 		}
 	})
+}
+
+func groupType(mode *api.GroupMode) string {
+	switch {
+	case mode.GetClassic():
+		return "classic"
+	case mode.GetShare():
+		return "share"
+	}
+	return "consumer"
 }
 
 // groupFilter returns a test for the words of a list, in any case. An empty list passes all words.

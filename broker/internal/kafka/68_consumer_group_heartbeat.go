@@ -7,7 +7,6 @@ import (
 	"regexp"
 	"regexp/syntax"
 	"slices"
-	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -44,7 +43,6 @@ func consumerGroupHeartbeat(x *exchange, q *kmsg.ConsumerGroupHeartbeatRequest, 
 }
 
 func checkConsumerBeat(q *kmsg.ConsumerGroupHeartbeatRequest) (code int16, why string) {
-	isBlank := func(s *string) bool { return s != nil && strings.TrimSpace(*s) == "" }
 	joins := q.MemberEpoch == consumergroup.JoinEpoch
 	switch {
 	case isBlank(&q.Group) || isBlank(&q.MemberID) || isBlank(q.InstanceID) || isBlank(q.RackID):
@@ -136,12 +134,9 @@ func patternSteps(tree *syntax.Regexp) int {
 // sendWith sends the heartbeat. The coordinator asks for a match only if it had no pattern.
 func (b consumerBeat) sendWith(pattern *api.ConsumerBeatRequest_Pattern) {
 	b.x.askGroup(b.request(pattern), func(r *api.Response, code int16) {
-		if code == codeStaleMemberEpoch {
-			code = codeFencedMemberEpoch
-		}
 		switch told := r.GetConsumerBeat(); {
 		case told == nil:
-			b.out.ErrorCode, b.out.ErrorMessage = code, groupMessage(r.GetError())
+			b.out.ErrorCode, b.out.ErrorMessage = beatCode(code), groupMessage(r.GetError())
 		case told.Rematch != "":
 			b.matchAndSend(told.Rematch)
 		default:
@@ -154,16 +149,10 @@ func (b consumerBeat) request(pattern *api.ConsumerBeatRequest_Pattern) *api.Con
 	q := b.q
 	request := &api.ConsumerBeatRequest{
 		Shard: groupsRef, Group: q.Group, Member: groupMember(q.MemberID, q.InstanceID, q.MemberEpoch),
-		Client: b.x.groupClient(q.RackID), RebalanceMs: q.RebalanceTimeoutMillis, Pattern: pattern,
+		Client: b.x.groupClient(q.RackID), RebalanceMs: q.RebalanceTimeoutMillis, Names: subscribedNames(q.SubscribedTopicNames), Pattern: pattern,
 	}
 	if q.ServerAssignor != nil {
 		request.Assignor = new(api.Assignor(slices.Index(assignorNames, *q.ServerAssignor)))
-	}
-	if q.SubscribedTopicNames != nil {
-		request.Names = &api.ConsumerBeatRequest_Names{}
-	}
-	for _, name := range q.SubscribedTopicNames {
-		request.Names.Topics = append(request.Names.Topics, topicRef(name).Name)
 	}
 	if q.Topics != nil {
 		request.Owned = &api.ConsumerBeatRequest_Owned{}
@@ -174,6 +163,22 @@ func (b consumerBeat) request(pattern *api.ConsumerBeatRequest_Pattern) *api.Con
 		}
 	}
 	return request
+}
+
+// subscribedNames returns nil for a null list, which leaves the subscription as it is.
+func subscribedNames(topics []string) *api.ConsumerBeatRequest_Names {
+	if topics == nil {
+		return nil
+	}
+	return &api.ConsumerBeatRequest_Names{Topics: mapped(topics, func(name string) string { return topicRef(name).Name })}
+}
+
+// beatCode returns the code of a refused heartbeat. A wrong epoch has another one than in a commit.
+func beatCode(code int16) int16 {
+	if code == codeStaleMemberEpoch {
+		return codeFencedMemberEpoch
+	}
+	return code
 }
 
 // answer includes the assignment if it may be news. After a lost answer, a client sends all fields.

@@ -22,8 +22,8 @@ func consumerGroupDescribe(x *exchange, q *kmsg.ConsumerGroupDescribeRequest, ou
 			switch d := r.GetDescribeGroup(); {
 			case d == nil:
 				g.ErrorCode, g.ErrorMessage = code, groupMessage(r.GetError())
-			case d.Mode.GetClassic():
-				g.ErrorCode, g.ErrorMessage = codeGroupIDNotFound, new(fmt.Sprintf("group %q is a classic group", name))
+			case d.Mode.GetClassic() || d.Mode.GetShare():
+				g.ErrorCode, g.ErrorMessage = codeGroupIDNotFound, new(fmt.Sprintf("group %q is a %s group", name, groupType(d.Mode)))
 			default:
 				x.describeConsumers(d, g)
 			}

@@ -63,4 +63,9 @@ var layouts = map[kmsg.Key][]field{
 	kmsg.ConsumerGroupDescribe:        {array(text), i8},
 	kmsg.ShareFetch:                   {text, text, i32, i32, i32, i32, i32, i32, i8.from(2), i8.from(2), structs(uuid, structs(i32, structs(i64, i64, array(i8)))), structs(uuid, array(i32))},
 	kmsg.ShareAcknowledge:             {text, text, i32, i8.from(2), structs(uuid, structs(i32, structs(i64, i64, array(i8))))},
+	kmsg.ShareGroupHeartbeat:          {text, text, i32, text, array(text)},
+	kmsg.ShareGroupDescribe:           {array(text), i8},
+	kmsg.DescribeShareGroupOffsets:    {structs(text, structs(text, array(i32)))},
+	kmsg.AlterShareGroupOffsets:       {text, structs(text, structs(i32, i64))},
+	kmsg.DeleteShareGroupOffsets:      {text, structs(text)},
 }

@@ -31,6 +31,13 @@ func init() {
 	serve(consumerGroupDescribe, 0, 1)
 	serve(deleteGroups, 0, 2)
 
+	// Share groups.
+	serve(shareGroupHeartbeat, 1, 1)
+	serve(shareGroupDescribe, 1, 1)
+	serve(describeShareGroupOffsets, 0, 1)
+	serve(alterShareGroupOffsets, 0, 0)
+	serve(deleteShareGroupOffsets, 0, 0)
+
 	// Transactions. Later versions of AddPartitionsToTxn are for Kafka's brokers.
 	serve(addPartitionsToTxn, 0, 3)
 	serve(addOffsetsToTxn, 0, 4)

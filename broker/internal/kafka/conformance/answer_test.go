@@ -25,7 +25,7 @@ var (
 	// varying fields depend on the machine, on elections, on other groups or on wording. They show as
 	// *, unless they are empty or negative.
 	varying = strings.Fields(`Host Port Dir Size TotalBytes UsableBytes Documentation
-		NodeID ControllerID Leader MemberEpoch Epoch AssignmentEpoch`)
+		NodeID ControllerID Leader MemberEpoch Epoch GroupEpoch AssignmentEpoch`)
 	// times show relative to $t, or as "now".
 	times = strings.Fields("Timestamp FirstTimestamp MaxTimestamp LastTimestamp LogAppendTime StartTimestamp LastFetchTimestamp LastCaughtUpTimestamp")
 	// ordered lists keep their order, because clients rely on it. All others are sorted.

@@ -72,6 +72,11 @@ var requests = map[kmsg.Key]struct {
 	kmsg.ConsumerGroupDescribe:        {[2]int16{0, 1}, coordinator},
 	kmsg.ShareFetch:                   {[2]int16{1, 2}, anyNode}, // node 1 leads the partitions of their script
 	kmsg.ShareAcknowledge:             {[2]int16{1, 2}, anyNode},
+	kmsg.ShareGroupHeartbeat:          {[2]int16{1, 1}, coordinator},
+	kmsg.ShareGroupDescribe:           {[2]int16{1, 1}, coordinator},
+	kmsg.DescribeShareGroupOffsets:    {[2]int16{0, 1}, coordinator},
+	kmsg.AlterShareGroupOffsets:       {[2]int16{0, 0}, coordinator},
+	kmsg.DeleteShareGroupOffsets:      {[2]int16{0, 0}, coordinator},
 }
 
 func requestKey(name string) (kmsg.Key, bool) {

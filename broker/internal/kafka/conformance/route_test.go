@@ -26,7 +26,7 @@ func (r *run) route(request kmsg.Request) string {
 	case servedBy == leader:
 		node = r.leader(firstValue(fields, "Topic"), cmp.Or(firstValue(fields, "Partition"), "0"))
 	case servedBy == coordinator:
-		node = r.coordinator(groupKey, cmp.Or(firstValue(fields, "Group"), firstValue(fields, "Groups")))
+		node = r.coordinator(groupKey, cmp.Or(firstValue(fields, "GroupID"), firstValue(fields, "GroupIDs"), firstValue(fields, "Group"), firstValue(fields, "Groups")))
 	case servedBy == transactionCoordinator && id != "":
 		node = r.coordinator(transactionKey, id)
 	}

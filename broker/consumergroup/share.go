@@ -1,0 +1,173 @@
+package consumergroup
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/reprise-mq/reprise/broker/api"
+)
+
+// This file has what a share group (KIP-932) adds to the membership of heartbeat.go. It needs
+// api.ShareLevel.
+
+// shareState is the part of a group that only a share group uses.
+type shareState struct {
+	// used has the partitions that may have a share of the group, because they were assigned or reset.
+	used map[Partition]bool
+	// change is nil unless one is under way. The group has no members meanwhile.
+	change *ShareChange
+}
+
+// ShareChange is a reset or a deletion of shares. It is decided in the shard's log, and each leader of
+// the shard sends it to the partitions until all have it.
+type ShareChange struct {
+	// Epoch rises with each change, so that a partition recognizes a late copy.
+	Epoch Epoch
+	// Starts has the new start offsets, ascending by partition. Forget deletes a share.
+	Starts []Offset
+	// last: the group is deleted afterwards.
+	last bool
+}
+
+func (g *group) isShare() bool { return g != nil && g.kind == shareGroup }
+
+// IsShare reports whether there is a share group of a name.
+func (s *State) IsShare(name string) bool { return s.groups[name].isShare() }
+
+// Shares lists the partitions that may have a share of a group, ascending.
+func (s *State) Shares(name string) []Partition {
+	if g := s.groups[name]; g != nil {
+		return g.shares.partitions()
+	}
+	return nil
+}
+
+func (h *shareState) partitions() []Partition {
+	return slices.SortedFunc(maps.Keys(h.used), comparePartitions)
+}
+
+// SharesIn is Shares for the topics of some partitions. It also returns those topics that have none.
+func (s *State) SharesIn(name string, of []*api.GroupPartition) (shares []Partition, unused []uint64) {
+	named := make(map[uint64]bool)
+	for _, p := range of {
+		named[p.GetTopicId()] = true
+	}
+	shares = slices.DeleteFunc(s.Shares(name), func(p Partition) bool { return !named[uint64(p.Topic)] })
+	for _, p := range shares {
+		delete(named, uint64(p.Topic))
+	}
+	return shares, slices.Sorted(maps.Keys(named))
+}
+
+// ShareChange returns the change that a group has under way, or nil. The caller must not modify it.
+func (s *State) ShareChange(name string) *ShareChange {
+	if g := s.groups[name]; g != nil {
+		return g.shares.change
+	}
+	return nil
+}
+
+// checkKind refuses the commands of consumer groups in a share group, with Kafka's errors.
+func (s *State) checkKind(name string, command byte) *api.Error {
+	if !s.IsShare(name) {
+		return nil
+	}
+	switch command {
+	case kindShareBeat, kindResetShares, kindDeleteShares, kindSharesChanged, kindDelete, kindExpire, kindTopics, kindCatalogue:
+		return nil
+	case kindJoin, kindClassicJoin:
+		return takenByShareGroup(api.Code_INCONSISTENT_PROTOCOL, name)
+	case kindSync, kindLeave, kindClassicSync, kindRemoveMembers:
+		return takenByShareGroup(api.Code_UNKNOWN_MEMBER, name)
+	}
+	return takenByShareGroup(api.Code_UNKNOWN_GROUP, name)
+}
+
+func takenByShareGroup(code api.Code, name string) *api.Error {
+	return api.Errorf(code, "group %q is a share group, not a consumer group; delete it, or use another name", name)
+}
+
+// checkShare returns an error if a group is of another kind, or has a change under way. g may be nil.
+func (g *group) checkShare(name string) *api.Error {
+	switch {
+	case g == nil:
+	case !g.isShare():
+		return api.Errorf(api.Code_UNKNOWN_GROUP, "group %q is a consumer group, not a share group; delete it, or use another name", name)
+	case g.shares.change != nil:
+		return api.Errorf(api.Code_COORDINATOR_UNAVAILABLE, "a reset or a deletion of group %q has yet to reach all its partitions; retry after a pause", name)
+	}
+	return nil
+}
+
+// resetShares begins a reset. As in Kafka, it creates the group.
+func (s *State) resetShares(name string, starts []Offset, out *Outcome) {
+	g := s.groups[name]
+	switch {
+	case out.refused(g.checkShare(name)), g != nil && s.emptyGroup(name, out) == nil:
+	case g == nil && len(s.groups) >= MaxGroups:
+		out.tooManyGroups()
+	case slices.ContainsFunc(starts, isInvalidStart):
+		out.refuse(api.Code_INVALID_REQUEST, "a share starts at an offset from %d on, and has no metadata", Forget)
+	case !s.exceedsMemory((partitionBytes+offsetBytes)*len(starts), out):
+		g = s.create(name)
+		g.become(shareGroup)
+		distinct := make(map[Partition]Offset)
+		for _, o := range starts {
+			distinct[o.Partition], g.shares.used[o.Partition] = o, true
+		}
+		g.beginChange(sortedOffsets(distinct))
+		out.Topics = true
+	}
+}
+
+func isInvalidStart(o Offset) bool { return o.Offset < Forget || o.Metadata != "" }
+
+// deleteShares begins to delete some shares, and the group too if last is set.
+func (s *State) deleteShares(name string, shares []Partition, last bool, out *Outcome) {
+	g := s.groups[name]
+	if out.refused(g.checkShare(name)) || s.emptyGroup(name, out) == nil {
+		return
+	}
+	var starts []Offset
+	for _, p := range shares {
+		starts = append(starts, Offset{Partition: p, Offset: Forget})
+		delete(g.shares.used, p)
+	}
+	g.beginChange(starts)
+	g.shares.change.last = last
+}
+
+func (g *group) beginChange(starts []Offset) {
+	g.epochs.last++
+	g.shares.change = &ShareChange{Epoch: g.epochs.last, Starts: starts}
+}
+
+// endChange notes that all partitions have a change.
+func (s *State) endChange(name string, epoch Epoch) {
+	switch g, change := s.groups[name], s.ShareChange(name); {
+	case change == nil || change.Epoch != epoch:
+	case change.last:
+		s.drop(name)
+	default:
+		g.shares.change, g.emptied = nil, s.clock.Elapsed()
+	}
+}
+
+// removeTopics forgets the shares that were deleted with their topics, and reports whether there were any.
+func (h *shareState) removeTopics(gone map[api.TopicID]bool) bool {
+	before := len(h.used)
+	//detvet:allow maporder each is looked at by itself
+	maps.DeleteFunc(h.used, func(p Partition, _ bool) bool { return gone[p.Topic] })
+	return len(h.used) < before
+}
+
+// isEmpty reports whether the group may expire. As in Kafka, shares never do.
+func (h *shareState) isEmpty() bool { return len(h.used) == 0 && h.change == nil }
+
+func (h *shareState) size() int {
+	n := partitionBytes * len(h.used)
+	if h.change != nil {
+		n += offsetBytes * len(h.change.Starts)
+	}
+	return n
+}

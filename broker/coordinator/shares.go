@@ -1,0 +1,179 @@
+package coordinator
+
+import (
+	"cmp"
+
+	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/command"
+	"github.com/reprise-mq/reprise/broker/consumergroup"
+)
+
+// This file reads, resets and deletes the shares of a share group, which are in the partitions' own logs.
+
+// readPatience is how long a read of shares waits for leaders. It outlasts most elections.
+const readPatience api.Milliseconds = 1500
+
+// checkShareLevel returns an error unless the shard may have share groups.
+func (s *Shard) checkShareLevel() *api.Error {
+	if level := s.state.Level(); level < api.ShareLevel {
+		return api.Errorf(api.Code_NOT_READY, "share groups need cluster level %d, and the coordinator is at level %d; upgrade all nodes", api.ShareLevel, level)
+	}
+	return nil
+}
+
+// withShares asks the partitions' leaders about a group's shares. It calls then only while this node leads.
+func (s *Shard) withShares(c client, group string, list []consumergroup.Partition, then func([]*api.GroupOffset)) {
+	if e := s.checkShareLevel(); e != nil {
+		c.refuse(e)
+		return
+	}
+	var offsets []*api.GroupOffset
+	for _, p := range s.partitions(list) {
+		offsets = append(offsets, &api.GroupOffset{Partition: p, Offset: int64(noneCommitted), Lag: -1})
+	}
+	deadline := s.cluster.Uptime() + readPatience
+	r := round{shard: s, partitions: list, goesOn: func() bool { return s.cluster.Uptime() < deadline }}
+	r.request = func(i int, topic *api.TopicRef) api.RequestBody {
+		return &api.DescribeSharesRequest{Topic: topic, Partition: int32(list[i].Number), Group: group}
+	}
+	r.answered = func(i int, answer *api.Response) {
+		o, d := offsets[i], answer.GetDescribeShares()
+		o.Unavailable = answer.GetError() != nil
+		for _, share := range d.GetShares() {
+			o.Offset, o.Lag = share.GetStart(), share.GetLag()
+		}
+	}
+	r.done = func() {
+		if !s.leads {
+			c.refuse(api.Errorf(api.Code_NOT_LEADER, "the coordinator of group %q has changed; ask the new one", group))
+			return
+		}
+		then(offsets)
+	}
+	r.advance()
+}
+
+// fetchShares answers with the start offsets in the asked partitions, or else in all that the group has used.
+func (s *Shard) fetchShares(c client, group string, asked []consumergroup.Partition) {
+	s.afterBarrier(c, func() {
+		if len(asked) == 0 {
+			asked = s.state.Shares(group)
+		}
+		s.withShares(c, group, asked, func(offsets []*api.GroupOffset) {
+			c.answer(api.NewResponse(&api.FetchOffsetsResponse{Offsets: offsets}))
+		})
+	})
+}
+
+func (s *Shard) resetShares(c client, q *api.ResetOffsetsRequest) {
+	c = c.onSuccess(func(r *api.Response) { r.Body = api.NewResponse(&api.ResetOffsetsResponse{}).Body })
+	reset := func(starts []consumergroup.Offset) {
+		s.changeShares(c, q.GetGroup(), partitionsIn(starts), func(tag command.Tag, now api.Milliseconds) []byte {
+			return consumergroup.EncodeResetShares(tag, now, q.GetGroup(), starts)
+		})
+	}
+	if len(q.GetOffsets()) == 0 {
+		reset(nil) // a Kafka client that names only unknown topics still hears the group's errors
+		return
+	}
+	s.withOffsets(c, q.GetOffsets(), consumergroup.Forget, reset)
+}
+
+func (s *Shard) deleteShares(c client, q *api.DeleteOffsetsRequest) {
+	shares, _ := s.state.SharesIn(q.GetGroup(), q.GetPartitions())
+	s.changeShares(c, q.GetGroup(), shares, func(tag command.Tag, now api.Milliseconds) []byte {
+		return consumergroup.EncodeDeleteShares(tag, now, q)
+	})
+}
+
+func partitionsIn(offsets []consumergroup.Offset) (list []consumergroup.Partition) {
+	for _, o := range offsets {
+		list = append(list, o.Partition)
+	}
+	return list
+}
+
+// changeShares begins a change only if all its partitions answer, because the group takes no members until
+// the change has ended.
+func (s *Shard) changeShares(c client, group string, list []consumergroup.Partition, encode func(command.Tag, api.Milliseconds) []byte) {
+	s.withShares(c, group, list, func(offsets []*api.GroupOffset) {
+		for _, o := range offsets {
+			if o.Unavailable {
+				c.refuse(api.Errorf(api.Code_COORDINATOR_UNAVAILABLE, "a partition of group %q has no leader that answers; see group describe", group))
+				return
+			}
+		}
+		s.proposeAndDeliver(c, group, encode)
+	})
+}
+
+// proposeAndDeliver proposes a command. If that begins a change of shares, the answer waits for its end.
+func (s *Shard) proposeAndDeliver(c client, group string, encode func(command.Tag, api.Milliseconds) []byte) {
+	applied := func(r *api.Response) {
+		if r.GetError() != nil || s.state.ShareChange(group) == nil {
+			c.answer(r)
+			return
+		}
+		if !s.leads {
+			c.refuse(api.Errorf(api.Code_LEADERSHIP_LOST, "the coordinator of group %q has changed; the next one finishes the request", group))
+			return
+		}
+		d := s.deliverChange(group)
+		s.altering.hold(group, heldRequest{c, s.cluster.Uptime(), func() {
+			if d.failure != nil {
+				r = &api.Response{Error: d.failure}
+			}
+			c.answer(r)
+		}})
+	}
+	s.propose(asker{client: client{answer: applied}}, encode, func(*api.Response) {})
+}
+
+// changeDelivery is a leader's work on a group's change. The next leader begins it again.
+type changeDelivery struct {
+	// failure is the first error of a partition that no retry would cure.
+	failure *api.Error
+}
+
+// deliverChange sends a group's change to its partitions, unless that is under way, and then logs its end.
+func (s *Shard) deliverChange(group string) *changeDelivery {
+	change := s.state.ShareChange(group)
+	if d := s.changing[change.Epoch]; d != nil {
+		return d
+	}
+	d := &changeDelivery{}
+	s.changing[change.Epoch] = d
+	r := round{shard: s, partitions: partitionsIn(change.Starts), goesOn: func() bool { return s.changing[change.Epoch] == d }}
+	r.request = func(i int, topic *api.TopicRef) api.RequestBody {
+		o := change.Starts[i]
+		return &api.AlterShareRequest{
+			Topic: topic, Partition: int32(o.Partition.Number), Group: group, Epoch: uint64(change.Epoch),
+			Delete: o.Offset == consumergroup.Forget, Next: int64(max(0, o.Offset)),
+		}
+	}
+	r.answered = func(_ int, answer *api.Response) { d.failure = cmp.Or(d.failure, answer.GetError()) }
+	r.done = func() {
+		if !r.goesOn() {
+			return
+		}
+		s.log.Propose(func(tag command.Tag, now api.Milliseconds) ([]byte, *api.Error) {
+			return consumergroup.EncodeSharesChanged(tag, now, group, change.Epoch), nil
+		}, func(answer *api.Response) {
+			if delete(s.changing, change.Epoch); answer.GetError() == nil {
+				s.altering.release(group)
+			}
+		})
+	}
+	s.connections.After(0, r.advance) // an entry is being applied
+	return d
+}
+
+// checkChanges continues the changes of former leaders, and those whose end could not be logged.
+func (s *Shard) checkChanges() {
+	s.altering.expire(s.cluster.Uptime())
+	for _, g := range s.state.Groups() {
+		if s.state.ShareChange(g.Name) != nil && s.log.Serves() {
+			s.deliverChange(g.Name)
+		}
+	}
+}
