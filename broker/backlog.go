@@ -19,6 +19,7 @@ func (n *Node) Backlog(note func(what string, amount int)) {
 	note("bytes of writes under way", n.host.gate.Bytes())
 	n.disk.Backlog(note)
 	n.reader.Backlog(note)
+	n.host.dispatcher.Backlog(note)
 	n.keeper.cache.Backlog(note)
 	if n.journal != nil {
 		n.journal.Backlog(note)

@@ -8,6 +8,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/broker/fetch"
 	"github.com/reprise-mq/reprise/broker/internal/cleaner"
+	"github.com/reprise-mq/reprise/broker/internal/dispatch"
 	"github.com/reprise-mq/reprise/broker/internal/flow"
 	"github.com/reprise-mq/reprise/broker/replica"
 	"github.com/reprise-mq/reprise/broker/trace"
@@ -28,6 +29,7 @@ type groupHost struct {
 	probation  *probation
 	space      *diskSpace
 	cleaner    *cleaner.Cleaner
+	dispatcher *dispatch.Dispatcher
 	reader     *fetch.Reader
 	pieces     *pieceRequests
 	gate       *flow.Gate

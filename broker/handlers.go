@@ -7,6 +7,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/batch"
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/broker/fetch"
+	"github.com/reprise-mq/reprise/broker/internal/dispatch"
 	"github.com/reprise-mq/reprise/broker/internal/jobs"
 	"github.com/reprise-mq/reprise/broker/meta"
 )
@@ -15,22 +16,23 @@ import (
 // NONE, which is never answered.
 type handlers struct {
 	*self
-	network   env.Network
-	lender    env.Lender // or nil
-	announcer *announcer
-	checker   batch.Checker // without codecs
-	directory *directory
-	jobs      *jobs.Pool
-	local     *localGroups
-	meta      *metaGroup
-	quotas    *quotas
-	reader    *fetch.Reader
-	roster    *roster
-	shutdown  *shutdown
-	space     *diskSpace
-	stall     *diskStall
-	strangers *strangers
-	traffic   *traffic
+	network    env.Network
+	lender     env.Lender // or nil
+	announcer  *announcer
+	checker    batch.Checker // without codecs
+	directory  *directory
+	dispatcher *dispatch.Dispatcher
+	jobs       *jobs.Pool
+	local      *localGroups
+	meta       *metaGroup
+	quotas     *quotas
+	reader     *fetch.Reader
+	roster     *roster
+	shutdown   *shutdown
+	space      *diskSpace
+	stall      *diskStall
+	strangers  *strangers
+	traffic    *traffic
 }
 
 func (h *handlers) reply(c caller, response *api.Response) { h.send(c, h.complete(c, response)) }
@@ -50,6 +52,15 @@ func (h *handlers) complete(c caller, response *api.Response) *api.Response {
 
 func (h *handlers) send(c caller, response *api.Response) {
 	h.network.Send(c.endpoint, &api.Message{Body: &api.Message_Response{Response: response}})
+}
+
+// give is send for an answer with batches; see fetch.Answer.
+func (h *handlers) give(c caller, response *api.Response, memory []byte) {
+	if memory != nil && h.lender != nil {
+		h.lender.Give(c.endpoint, response, memory)
+	} else {
+		h.send(c, response)
+	}
 }
 
 func (h *handlers) refuse(c caller, e *api.Error) { h.reply(c, &api.Response{Error: e}) }
@@ -178,7 +189,7 @@ func (h *handlers) handle(c caller, q *api.Request) {
 		h.reply(c, &api.Response{Level: uint64(h.meta.state.Level()), Error: api.Errorf(api.Code_INVALID_REQUEST,
 			"the request has no body that this node knows: it is empty, or of a newer version; use a client of the node's version")})
 	default:
-		if !h.describeAccess(c, q) && !h.consumerGroups(c, q) {
+		if !h.shares(c, q) && !h.describeAccess(c, q) && !h.consumerGroups(c, q) {
 			h.changeMeta(c, q)
 		}
 	}

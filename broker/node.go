@@ -110,7 +110,7 @@ func assemble(me *self, world World) *Node {
 		notices: notices.Notices{Tick: me.cfg.Tick, Tell: me.trace, Name: directory.partitionName},
 	}
 	h := n.host
-	h.space, h.gate = n.space, newGate(me)
+	h.space, h.gate, h.dispatcher = n.space, newGate(me), n.newDispatcher()
 	h.cleaner = &cleaner.Cleaner{Jobs: pool, Limits: me.limits, Rate: me.cfg.CleanRate, After: me.clock.callAfter, Trace: me.trace, Salt: h.nonce}
 	h.pieces = newPieceRequests(me, calls, meta)
 	h.directory, h.local, h.meta, h.outbox, h.reader, h.stall = directory, local, meta, n.outbox, n.reader, n.stall
@@ -120,7 +120,7 @@ func assemble(me *self, world World) *Node {
 	n.keeper.cache.PauseCopies = h.pieces.limit.pause
 	n.handlers = &handlers{
 		self: me, network: network, lender: world.Lender, announcer: n.announcer, directory: directory, jobs: pool, local: local, meta: meta,
-		reader: n.reader, roster: n.roster, shutdown: n.shutdown, space: n.space, stall: n.stall, strangers: n.strangers,
+		reader: n.reader, roster: n.roster, shutdown: n.shutdown, space: n.space, stall: n.stall, strangers: n.strangers, dispatcher: h.dispatcher,
 	}
 	n.handlers.traffic = &traffic{meta: meta, topics: make(map[api.TopicID]topicTraffic)}
 	n.handlers.quotas = &quotas{self: me, meta: meta, meter: quota.NewMeter()}
@@ -221,16 +221,24 @@ func (n *Node) Flush() {
 
 // pump lets the groups do their work.
 func (n *Node) pump() {
-	n.loopback.deliver(n)
+	n.handOut()
 	for i := 0; i < len(n.host.dirty) && n.failed == nil; i++ {
 		n.host.dirty[i].Pump()
 		if g := n.local.groups[n.host.dirty[i].Group()]; g != nil {
 			g.machine.applied()
 		}
-		n.loopback.deliver(n)
+		n.handOut()
 	}
 	clear(n.host.dirty)
 	n.host.dirty = n.host.dirty[:0]
+}
+
+// handOut delivers the node's messages to itself, and records to share groups. Each may cause the other.
+func (n *Node) handOut() {
+	for more := true; more; more = len(n.loopback.queue) > 0 {
+		n.loopback.deliver(n)
+		n.host.dispatcher.Flush()
+	}
 }
 
 // tick advances the groups' clocks and does the regular work.
@@ -256,6 +264,7 @@ func (n *Node) tick() {
 		n.keeper.retire(g)
 	}
 	n.host.cleaner.Tick()
+	n.tickShares()
 	n.keeper.tick()
 	n.maintain()
 	n.observer.report()

@@ -6,6 +6,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/command"
 	"github.com/reprise-mq/reprise/broker/fetch"
 	"github.com/reprise-mq/reprise/broker/internal/cleaner"
+	"github.com/reprise-mq/reprise/broker/internal/dispatch"
 	"github.com/reprise-mq/reprise/broker/partition"
 )
 
@@ -23,6 +24,8 @@ type partitionMachine struct {
 	state    *partition.State
 	readers  *fetch.Partition
 	cleaning *cleaner.Partition
+	// shares is nil until a share group asks this leader.
+	shares *dispatch.Partition
 	// ageOffset is added to the node's uptime to get the log's age, while the node leads.
 	ageOffset api.Milliseconds
 	// archiving: a roll by archiveAborted is under way.
@@ -70,6 +73,9 @@ func (m *partitionMachine) Apply(index api.Index, data []byte, sum uint32) int32
 	if r := m.group.replica; r != nil {
 		r.DropBefore(m.state.CleanPoint())
 	}
+	if m.shares != nil {
+		m.shares.Look()
+	}
 	m.group.finish(out.Tag, func() *api.Response { return partitionResponse(out) })
 	return out.Count
 }
@@ -112,6 +118,10 @@ func (m *partitionMachine) applied() {
 }
 
 func (m *partitionMachine) stepDown() {
+	if m.shares != nil {
+		m.shares.Close()
+		m.shares = nil
+	}
 	m.cleaning.StepDown()
 	m.endReaders()
 }

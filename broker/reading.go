@@ -53,11 +53,7 @@ func (h *handlers) fetch(c caller, q *api.FetchRequest) {
 			}
 			response = h.complete(c, response) // first, because a quota may withhold the records
 			h.traffic.addFetched(q.GetTopic(), len(response.GetFetch().GetBatches()), p.Follows())
-			if memory != nil && h.lender != nil {
-				h.lender.Give(c.endpoint, response, memory)
-			} else {
-				h.send(c, response)
-			}
+			h.give(c, response, memory)
 		})
 	})
 }
@@ -120,4 +116,5 @@ func (h *handlers) dropReaders(client env.Endpoint) {
 		}
 	}
 	h.reader.Drop(client)
+	h.dispatcher.Drop(client)
 }

@@ -123,12 +123,15 @@ func (r *roster) describe(node *meta.Node) *api.NodeInfo {
 // forListener returns a response in which the nodes have their addresses for the given listener. It
 // leaves the original unchanged, because several callers may share it.
 func (r *roster) forListener(listener uint32, response *api.Response) *api.Response {
-	if listener == 0 || response.GetMetadata() == nil && response.GetError().GetLeaderAddress() == "" {
+	if listener == 0 || response.GetMetadata() == nil && response.GetError().GetLeaderAddress() == "" && response.GetFetch().GetAcquisition().GetRefusals() == nil {
 		return response
 	}
 	response = proto.CloneOf(response)
 	if e := response.GetError(); e != nil {
 		e.LeaderAddress = r.extraAddress(api.NodeID(e.LeaderId), listener)
+	}
+	for _, refusal := range response.GetFetch().GetAcquisition().GetRefusals() {
+		refusal.Error.LeaderAddress = r.extraAddress(api.NodeID(refusal.Error.LeaderId), listener)
 	}
 	for _, node := range response.GetMetadata().GetNodes() {
 		if at := r.extraAddress(api.NodeID(node.Id), listener); at != "" {

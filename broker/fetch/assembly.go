@@ -13,7 +13,7 @@ import (
 
 // Answer takes the answer to a fetch. If memory is nil, the batches are valid only during the call. Otherwise
 // they lie in memory, which nobody else uses any more.
-type Answer func(response *api.Response, memory []byte)
+type Answer = func(response *api.Response, memory []byte)
 
 // assembly is an answer that lacks only its batches. It does not refer to the node, so a worker can finish it.
 type assembly struct {

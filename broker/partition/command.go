@@ -23,6 +23,7 @@ const (
 	kindStamp         = 10
 	kindRange         = 11
 	kindResumed       = 12
+	kindShares        = 13
 )
 
 // RollLevel is the cluster level from which a log may hold the command of EncodeRoll.
@@ -120,10 +121,10 @@ func (s *State) Rolls(data []byte) bool {
 	return ok && (c.head.Kind == kindRoll || c.head.Kind == kindPass) && s.level >= levelOf(c.head.Kind)
 }
 
-// OnlyAppends reports whether data is a command with a batch, a marker, a piece or a restored range.
+// OnlyAppends reports whether data is a command with a batch, a marker, a piece, a restored range or changes of shares.
 func OnlyAppends(data []byte) bool {
 	c, ok := decode(data)
-	return ok && (c.hasBatch() || c.head.Kind == kindPiece || c.head.Kind == kindRange)
+	return ok && (c.hasBatch() || c.head.Kind == kindPiece || c.head.Kind == kindRange || c.head.Kind == kindShares)
 }
 
 // Batch returns the record batch or the marker of a command. It returns false if data has neither.
@@ -150,6 +151,7 @@ type decoded struct {
 	level    api.Level
 	piece    Piece
 	restored Range
+	changes  []byte
 }
 
 func (c *decoded) hasBatch() bool {
@@ -179,6 +181,8 @@ func decode(data []byte) (decoded, bool) {
 		ok = ok && c.piece.From >= 0
 	case kindRange:
 		c.age, c.restored = api.Milliseconds(r.Uvarint()), readRange(r)
+	case kindShares:
+		c.changes = r.Bytes()
 	case kindSettings, kindCompacted:
 		settings, sound := readSettings(r)
 		if sound && head.Kind == kindCompacted {
@@ -207,6 +211,8 @@ func levelOf(kind byte) api.Level {
 		return api.OperationsLevel
 	case kindResumed:
 		return api.IntegrityLevel
+	case kindShares:
+		return api.ShareLevel
 	}
 	return 0
 }

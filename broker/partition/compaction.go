@@ -74,7 +74,7 @@ func (s *State) dirtyDue(end api.Offset, age api.Milliseconds) bool {
 	clean := max(p.bytes-p.batches*batch.Overhead, p.bytes/2)
 	t, waited := &s.settings.Compaction, age-s.dirtySpans()[0].first
 	enough := uint64(dirty) >= s.settings.SegmentBytes || waited >= t.SegmentTime
-	return waited >= t.MaxLag || enough && dirty >= share(dirty+clean, t.DirtyRatio, RatioScale)
+	return waited >= t.MaxLag || enough && dirty >= fraction(dirty+clean, t.DirtyRatio, RatioScale)
 }
 
 // tombstonesDue reports whether ripe tombstones call for a pass. It waits until all are ripe, so that
@@ -156,15 +156,15 @@ func (s *State) mergeCleanSpans() {
 func (p *spans) within(point, to api.Offset) iter.Seq2[*span, int64] {
 	return func(yield func(*span, int64) bool) {
 		for list, at := p.above(point), point; at < to; list, at = list[1:], list[0].end {
-			if n := &list[0]; !yield(n, share(n.bytes, int64(min(to, n.end)-at), int64(n.end-at))) {
+			if n := &list[0]; !yield(n, fraction(n.bytes, int64(min(to, n.end)-at), int64(n.end-at))) {
 				return
 			}
 		}
 	}
 }
 
-// share returns n * part / whole without overflow. part must not exceed whole.
-func share(n, part, whole int64) int64 {
+// fraction returns n * part / whole without overflow. part must not exceed whole.
+func fraction(n, part, whole int64) int64 {
 	high, low := bits.Mul64(uint64(n), uint64(part))
 	quotient, _ := bits.Div64(high, low, uint64(whole))
 	return int64(quotient)

@@ -3,7 +3,7 @@
 // records begin and end, and what each idempotent producer has appended. For each command it
 // decides which offset a batch gets, whether the batch is a duplicate or its producer is fenced,
 // which transactions are open or aborted, which records retention drops, and which pieces of
-// compaction replace them.
+// compaction replace them. It also has the progress of share groups.
 //
 // It decides from the command and the state alone, so every replica decides the same. It never
 // holds a record, reads a clock or answers a request.
@@ -40,12 +40,14 @@
 //	            bytes    record batches with their base offsets, or one marker
 //	12 resumed  from cluster level 8 on: as 6, with the number 0 for a plain batch. The batch may
 //	            leave a gap in its producer's sequence
+//	13 shares   from cluster level 11 on
+//	            bytes    changes; see package share
 //	200 level   see package command
 //
 // A saved state is
 //
 //	byte     format version: 2 at level 0, 3 at levels 1 to 4, 4 above, 5 with a cleaning,
-//	         and 6 after a restore
+//	         6 after a restore, and 7 with shares
 //	uvarint  level, from version 3 on
 //	uvarint  settings, as in the command (4 numbers)
 //	uvarint  log start
@@ -70,8 +72,10 @@
 //	    uvarint  count of records; the next batch's sequence follows from it
 //	    uvarint  base offset
 //	    uvarint  with 128: its append time, or 0
-//	uvarint  in version 6: source and end of the restored offsets (2 numbers)
-//	byte     in version 6: 1 if a cleaning follows
+//	shares   in version 7; see package share
+//	byte     in version 7: 1 if restored offsets follow
+//	uvarint  from version 6 on: source and end of the restored offsets (2 numbers)
+//	byte     from version 6 on: 1 if a cleaning follows
 //	cleaning from version 5 on, if the partition is compacted or has had a pass
 //
 // A cleaning is
@@ -116,6 +120,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/batch"
 	"github.com/reprise-mq/reprise/broker/codec"
 	"github.com/reprise-mq/reprise/broker/command"
+	"github.com/reprise-mq/reprise/broker/internal/share"
 	"github.com/reprise-mq/reprise/broker/logclock"
 )
 
@@ -140,6 +145,7 @@ type State struct {
 	fences   fences
 	cleaning cleaning
 	restored origin
+	shares   share.Table
 }
 
 // New returns the state of an empty partition at the given cluster level. Its segments roll at
@@ -243,6 +249,8 @@ func (s *State) apply(index api.Index, data []byte, sum uint32, out *Outcome) {
 		s.takeRange(&c.restored, out)
 	case kindStamp:
 		s.addStamp(c.before)
+	case kindShares:
+		s.changeShares(c.changes, out)
 	}
 	s.dropOldSpans()
 	if s.cleaning.pieces.count() > 0 {
@@ -357,11 +365,12 @@ const (
 	versionWithoutLedger   = 3
 	versionWithoutCleaning = 4
 	versionWithoutRestore  = 5
-	stateVersion           = 6
+	versionWithoutShares   = 6
+	stateVersion           = 7
 )
 
 // versionAt returns the version of the states that are saved at a cluster level above 0, unless
-// they have a cleaning or restored offsets.
+// they have a cleaning, restored offsets or shares.
 func versionAt(level api.Level) byte {
 	if level < api.TransactionLevel {
 		return versionWithoutLedger
@@ -390,9 +399,16 @@ func (s *State) Save() []byte {
 		b = s.appendFences(b)
 	}
 	b = s.producers.append(b)
-	if s.restored.end > 0 {
+	if !s.shares.IsZero() {
 		b[0] = stateVersion
-		b = codec.AppendBool(s.restored.append(b), s.everCompacted())
+		b = codec.AppendBool(s.shares.Append(b), s.restored.end > 0)
+	}
+	if s.restored.end > 0 {
+		b[0] = max(b[0], versionWithoutShares)
+		b = s.restored.append(b)
+	}
+	if b[0] >= versionWithoutShares {
+		b = codec.AppendBool(b, s.everCompacted())
 	}
 	if s.everCompacted() {
 		b[0] = max(b[0], versionWithoutRestore)
@@ -430,7 +446,10 @@ func (s *State) Restore(data []byte) error {
 
 // readTail decodes what follows the producers in a saved state.
 func (s *State) readTail(r *codec.Reader, version byte) bool {
-	if version == stateVersion {
+	switch version {
+	case stateVersion:
+		return s.readShares(r) && (!r.Bool() || s.readRestored(r)) && (!r.Bool() || s.readCleaning(r))
+	case versionWithoutShares:
 		return s.readRestored(r) && (!r.Bool() || s.readCleaning(r))
 	}
 	return version < versionWithoutRestore || s.readCleaning(r)
@@ -466,7 +485,7 @@ func readLevel(r *codec.Reader) (api.Level, error) {
 	}
 	level := api.Level(r.Uvarint())
 	fits := version == versionAt(level) || version == versionWithoutRestore && level >= api.CompactionLevel ||
-		version == stateVersion && level >= api.OperationsLevel
+		version == versionWithoutShares && level >= api.OperationsLevel || version == stateVersion && level >= api.ShareLevel
 	if r.Err() != nil || level == 0 || !fits {
 		return 0, ErrState
 	}

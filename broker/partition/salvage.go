@@ -37,6 +37,9 @@ func (s *State) Estimate(data []byte, appended bool) bool {
 		s.trim(c.before, &out)
 	case c.head.Kind == command.KindLevel:
 		s.level = max(s.level, c.level)
+	case c.head.Kind == kindShares:
+		s.level = max(s.level, api.ShareLevel)
+		s.changeShares(c.changes, &out) // what a destroyed entry has settled stays in flight
 	case c.head.Kind == kindRange:
 		s.takeRange(&c.restored, &out)
 		return out.Code == api.Code_OK

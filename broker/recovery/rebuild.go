@@ -7,6 +7,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/batch"
 	"github.com/reprise-mq/reprise/broker/command"
+	"github.com/reprise-mq/reprise/broker/internal/share"
 	"github.com/reprise-mq/reprise/broker/partition"
 	"github.com/reprise-mq/reprise/broker/segment"
 )
@@ -49,6 +50,7 @@ func (a *applier) rebuild(part Partition, to segment.Log, then func(*segment.Sto
 			b.skipTo(old.End)
 			b.term = a.plan.Term
 			b.appendEntry(segment.KindEntry, nil)
+			b.copyShares()
 			a.ifOK(func() { then(b.store) })(nil)
 		})
 	})
@@ -84,6 +86,13 @@ func (b *rebuilder) appendBatch(data []byte) {
 		b.skipTo(base)
 	}
 	b.appendRange(segment.KindRecords, data)
+}
+
+func (b *rebuilder) copyShares() {
+	for _, s := range b.old.state.Shares().All() {
+		reset := share.Change{Kind: share.Reset, Group: s.Group, Position: s.Position}
+		b.appendEntry(segment.KindEntry, partition.EncodeShares(command.Tag{}, b.plan.now, reset.Append(nil)))
+	}
 }
 
 // skipTo appends offsets without records.

@@ -60,6 +60,7 @@ var plan = map[string]int{
 	"sim/tracehash":        2,
 
 	"broker/internal/quota": 2,
+	"broker/internal/share": 2,
 
 	"broker/internal/jobs":   3,
 	"broker/internal/detour": 3,
@@ -85,6 +86,7 @@ var plan = map[string]int{
 	"broker/coordinator":          5,
 	"broker/internal/kafka":       5,
 	"broker/internal/cleaner":     5,
+	"broker/internal/dispatch":    5,
 	"broker/fetch":                5,
 	"broker/notices":              5,
 	"sim/internal/effects":        5,

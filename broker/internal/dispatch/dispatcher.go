@@ -1,0 +1,124 @@
+// Package dispatch is the work of partitions' leaders for share groups. It chooses records for the members
+// that wait, takes their acknowledgements, and ends their locks.
+//
+// Each decision is a share.Change. The leader applies it at once to a draft of the partition's shares, so
+// that the next decision can build on it, and proposes all changes of a burst as one entry. It never confirms
+// a change or sends a record before that entry is committed.
+package dispatch
+
+import (
+	"slices"
+
+	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/broker/internal/share"
+	"github.com/reprise-mq/reprise/broker/limits"
+	"github.com/reprise-mq/reprise/broker/meta"
+	"github.com/reprise-mq/reprise/broker/timers"
+)
+
+// maxNodeShares is the number of shares on a node from which it creates no more.
+const maxNodeShares = 100_000
+
+// Dispatcher serves share groups in all partitions that a node leads.
+type Dispatcher struct {
+	Clock  env.Clock
+	Timers Timers
+	Limits *limits.Node
+	Config func(group string) meta.GroupConfig
+	// MaxBytes is the size of the records that are being read or wait for a commit, from which no further
+	// read begins.
+	MaxBytes int
+	// Shares and StateBytes are the number and the size of the shares in all replicas. The node measures them.
+	Shares, StateBytes int
+
+	partitions []*Partition
+	// due have work for the next Flush, and starved wait for memory. Each lists a partition at most once.
+	due, starved []*Partition
+	// late are the waiters whose time is up. timeUp: one was added since the last Flush.
+	late   []*waiter
+	timeUp bool
+	// held is what MaxBytes limits.
+	held   int
+	counts share.Counts
+}
+
+// Timers runs timers that can be stopped.
+type Timers interface {
+	Start(t *timers.Timer, wait env.Time)
+	Stop(t *timers.Timer)
+}
+
+// Counts returns what this node has done with records as their leader, since its start.
+func (d *Dispatcher) Counts() share.Counts { return d.counts }
+
+// Flush serves the waiting members, and proposes the changes. The node calls it after a burst of events.
+func (d *Dispatcher) Flush() {
+	if len(d.due) == 0 && !d.timeUp {
+		return
+	}
+	for i := 0; i < len(d.due); i++ {
+		d.due[i].flush()
+	}
+	clear(d.due)
+	d.due, d.timeUp = d.due[:0], false
+	d.late = slices.DeleteFunc(d.late, (*waiter).giveUp)
+}
+
+// Tick ends the locks whose time is up, and retries what has been held up. It does not depend on the clocks
+// of raft groups, which are slow while these are quiescent.
+func (d *Dispatcher) Tick() {
+	d.partitions = slices.DeleteFunc(d.partitions, (*Partition).Closed)
+	for _, p := range d.partitions {
+		p.expire()
+		p.lingers = false
+		p.Look()
+	}
+}
+
+// Drop ends the waits and the locks of a client that is gone.
+func (d *Dispatcher) Drop(client env.Endpoint) {
+	for _, p := range d.partitions {
+		p.drop(client)
+	}
+}
+
+// Backlog reports the work that has begun and not finished.
+func (d *Dispatcher) Backlog(note func(what string, amount int)) {
+	note("bytes of records for share groups", d.held)
+	for _, p := range d.partitions {
+		note("unproposed changes of shares", len(p.pending.changes)+len(p.deferred))
+		for _, q := range p.queues {
+			note("waiting fetches", len(q.waiters))
+		}
+	}
+}
+
+// hasMemory reports whether a partition may begin a read. If not, it is woken when memory is freed.
+func (d *Dispatcher) hasMemory(p *Partition) bool {
+	if d.held < d.MaxBytes {
+		return true
+	}
+	if !p.starved {
+		p.starved, d.starved = true, append(d.starved, p)
+	}
+	return false
+}
+
+func (d *Dispatcher) free(bytes int) {
+	if d.held -= bytes; d.held >= d.MaxBytes {
+		return
+	}
+	for _, p := range d.starved {
+		p.starved = false
+		p.wake()
+	}
+	d.starved = nil
+}
+
+func (d *Dispatcher) checkNewShare() *api.Error {
+	if d.Shares >= maxNodeShares {
+		return api.Errorf(api.Code_GROUPS_FULL, "the node's partitions have %d share groups in all; delete those that are not used any more", d.Shares)
+	}
+	return nil
+}

@@ -1,0 +1,258 @@
+package dispatch
+
+import (
+	"math"
+	"slices"
+
+	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/broker/internal/share"
+	"github.com/reprise-mq/reprise/broker/meta"
+)
+
+// reader is the client in whose name queues fetch. It is no valid address.
+const reader env.Endpoint = "share groups"
+
+// queue has the members of one group that wait at one partition. One read serves as many of them as it can.
+type queue struct {
+	partition *Partition
+	group     string
+	// waiters are served in this order, the oldest first.
+	waiters []*waiter
+	// busy: the share is being begun, or records are being read.
+	busy bool
+}
+
+func (p *Partition) queueOf(group string) *queue {
+	i := slices.IndexFunc(p.queues, func(q *queue) bool { return q.group == group })
+	if i < 0 {
+		i, p.queues = len(p.queues), append(p.queues, &queue{partition: p, group: group})
+	}
+	return p.queues[i]
+}
+
+// dismiss answers some of a group's waiters without records.
+func (p *Partition) dismiss(group string, leaves func(*waiter) bool) {
+	for _, w := range slices.Clone(p.queueOf(group).waiters) {
+		if leaves(w) {
+			w.end(nil, nil)
+		}
+	}
+}
+
+func (q *queue) refuse(e *api.Error) {
+	for len(q.waiters) > 0 {
+		q.waiters[0].end(q, e)
+	}
+}
+
+// serve takes the next step for the waiters.
+func (q *queue) serve() {
+	p := q.partition
+	if q.busy || len(q.waiters) == 0 || !p.makeRoom() {
+		return
+	}
+	if _, begun := p.draft.Get(q.group); !begun {
+		q.begin()
+		return
+	}
+	q.skipDeleted()
+	config := p.dispatcher.Config(q.group)
+	if from, count := q.available(&config); count > 0 && p.dispatcher.hasMemory(p) {
+		if bytes := q.claim(count); bytes > 0 {
+			q.read(from, bytes, config.Isolation)
+		}
+	}
+}
+
+// begin creates the share, for the group's first request.
+func (q *queue) begin() {
+	p := q.partition
+	done := func(e *api.Error) {
+		if q.busy = false; e != nil {
+			q.refuse(e)
+		}
+		p.wake()
+	}
+	q.busy = true
+	q.findStart(func(r *api.Response) {
+		if r.Error != nil || len(q.waiters) == 0 {
+			done(r.Error)
+		} else if _, wasReset := p.draft.Get(q.group); wasReset {
+			done(nil)
+		} else {
+			p.log.Mark("share begun")
+			p.alter(&share.Change{Kind: share.Reset, Group: q.group, Position: share.Position{Next: api.Offset(r.GetListOffsets().Offset)}}, done)
+		}
+	})
+}
+
+// findStart lists the offset of share.auto.offset.reset. It confirms the config first, because a stale one
+// would skip records for good.
+func (q *queue) findStart(answer func(*api.Response)) {
+	p := q.partition
+	p.log.ConfirmConfigs(func(e *api.Error) {
+		if e != nil || p.closed {
+			answer(&api.Response{Error: e})
+			return
+		}
+		config := p.dispatcher.Config(q.group)
+		since := api.Milliseconds(p.dispatcher.Clock.Wall()) - config.StartAge
+		p.readers.ListOffsets(&api.ListOffsetsRequest{Spec: config.Start, Time: int64(since), Isolation: api.Isolation_READ_UNCOMMITTED}, answer)
+	})
+}
+
+// skipDeleted settles the offsets below the log start.
+func (q *queue) skipDeleted() {
+	p := q.partition
+	if s, begun := p.draft.Get(q.group); begun && s.Start() < p.readers.State().LogStart() {
+		p.decide(&share.Change{Group: q.group, Steps: []share.Step{{From: s.Start(), To: p.readers.State().LogStart(), Action: share.Skip}}})
+	}
+}
+
+// available returns the first offset that may be delivered now, and how many there are.
+func (q *queue) available(config *meta.GroupConfig) (from, count api.Offset) {
+	s, begun := q.partition.draft.Get(q.group)
+	if !begun {
+		return 0, 0
+	}
+	state := q.partition.readers.State()
+	end := state.End()
+	if config.Isolation != api.Isolation_READ_UNCOMMITTED {
+		end = state.Stable()
+	}
+	from, count = s.Next, max(min(end-s.Next, q.window(&s, config)), 0)
+	for _, r := range s.Runs {
+		if r.Member == "" && r.From < end {
+			from, count = min(from, r.From), count+min(r.To, end)-r.From
+		}
+	}
+	return from, count
+}
+
+// window returns how many more records a share may have in flight. It may be negative.
+func (q *queue) window(s *share.Share, config *meta.GroupConfig) api.Offset {
+	if d := q.partition.dispatcher; d.StateBytes >= d.Limits.ShareStateBytes && len(s.Runs) > 0 {
+		return 0
+	}
+	return api.Offset(config.MaxLocks) - s.InFlight()
+}
+
+// claim reserves enough waiters for so many records, and returns how many bytes to read for them.
+func (q *queue) claim(available api.Offset) (bytes int) {
+	p, limits := q.partition, q.partition.dispatcher.Limits
+	for _, w := range q.waiters {
+		if available == 0 || bytes >= limits.FetchBytes {
+			break
+		}
+		if w.claimant != nil {
+			continue
+		}
+		count, estimate := min(available, api.Offset(w.request.MaxRecords)), int64(limits.ReadingBytes)
+		if p.recordBytes > 0 {
+			estimate = int64(count)*int64(p.recordBytes) + int64(p.batchBytes)
+		}
+		if bytes == 0 {
+			estimate = max(estimate, int64(limits.MinLoadBytes)) // the next records may be larger
+		}
+		w.claimant, available, bytes = q, available-count, bytes+int(min(estimate, int64(w.maxBytes())))
+	}
+	return min(bytes, limits.FetchBytes)
+}
+
+// read fetches records, and deals them out.
+func (q *queue) read(from api.Offset, bytes int, isolation api.Isolation) {
+	p := q.partition
+	if isolation != api.Isolation_READ_UNCOMMITTED {
+		isolation = api.Isolation_COMMITTED_RECORDS
+	}
+	q.busy, p.lingers = true, !p.pending.lingered
+	p.dispatcher.held += bytes
+	p.readers.Fetch(reader, &api.FetchRequest{
+		Offset: int64(from), MaxBytes: int32(bytes), Isolation: isolation, WithTerms: true, FollowsNext: true,
+		Codecs: math.MaxUint32, ReadsSparse: true, ReadsLarge: true, ReadsAppendTime: true,
+	}, func(r *api.Response, memory []byte) {
+		p.dispatcher.free(bytes)
+		switch {
+		case p.closed, r.Error.GetCode() == api.Code_OFFSET_OUT_OF_RANGE: // the next turn skips deleted records
+		case r.Error != nil:
+			q.refuse(r.Error)
+		default:
+			q.deal(newChunk(from, r.GetFetch(), memory))
+		}
+		q.busy, p.lingers, p.pending.lingered = false, false, len(p.pending.changes) > 0
+		q.unclaim()
+		p.wake()
+	})
+}
+
+func (q *queue) unclaim() {
+	for _, w := range q.waiters {
+		if w.claimant == q {
+			w.claimant = nil
+			for _, other := range w.queues {
+				other.partition.wake()
+			}
+		}
+	}
+}
+
+// deal gives the records of a chunk to the waiters, each in turn.
+func (q *queue) deal(c *chunk) {
+	p, d := q.partition, q.partition.dispatcher
+	if n := len(c.batches); n > 0 {
+		p.recordBytes, p.batchBytes = int(int64(len(c.data))/c.offsets)+1, len(c.data)/n
+	}
+	q.skipDeleted()
+	config, dealt := d.Config(q.group), 0
+	for i := 0; i < len(q.waiters) && dealt < d.Limits.FetchBytes; {
+		w := q.waiters[i]
+		if w.claimant != nil && w.claimant != q {
+			i++
+			continue
+		}
+		bytes := q.deliver(w, c, &config)
+		if bytes == 0 {
+			break
+		}
+		dealt += bytes
+	}
+	if held := max(dealt, len(c.data)); dealt > 0 {
+		d.held += held
+		p.then(func(*api.Error) { d.free(held) })
+	}
+}
+
+// deliver locks records of a chunk for a waiter, if there are any, and returns the size of their batches.
+func (q *queue) deliver(w *waiter, c *chunk, config *meta.GroupConfig) (bytes int) {
+	p := q.partition
+	s, begun := p.draft.Get(q.group)
+	if !begun {
+		return 0
+	}
+	h := &hand{request: w.request, maxBytes: w.maxBytes(), limit: int32(config.DeliveryLimit), window: q.window(&s, config)}
+	if h.fill(&s.Position, c); h.steps == nil {
+		return 0
+	}
+	lock := &share.Lock{Client: w.client}
+	if p.decide(&share.Change{Group: q.group, Member: w.request.Member, Steps: h.steps, Lock: lock}); h.count == 0 {
+		return 0
+	}
+	w.leave()
+	c.users++
+	p.then(func(e *api.Error) {
+		if e != nil || lock.Ended || p.closed {
+			w.end(q, e)
+			return
+		}
+		out := &api.FetchResponse{Batches: c.data[h.begin:h.end], Acquisition: &api.Acquisition{
+			Source: w.sourceOf(q), Ranges: h.ranges, LockMs: int32(config.LockDuration), More: w.othersWithRecords(q),
+		}}
+		if w.answer(out, c.memoryFor(out.Batches)) {
+			p.startLock(lock, config.LockDuration)
+		} else {
+			p.endLocks(q.group, share.Undo, func(r *share.Run) bool { return r.Lock == lock })
+		}
+	})
+	return h.end - h.begin
+}

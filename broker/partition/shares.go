@@ -1,0 +1,61 @@
+package partition
+
+import (
+	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/codec"
+	"github.com/reprise-mq/reprise/broker/command"
+	"github.com/reprise-mq/reprise/broker/internal/share"
+)
+
+// ShareChange is a change of the progress of a share group.
+type ShareChange = share.Change
+
+// The kinds of a ShareChange, for the simulator.
+const (
+	ShareUpdate = share.Update
+	ShareReset  = share.Reset
+	ShareDelete = share.Delete
+	ShareRevoke = share.Revoke
+)
+
+// EncodeShares makes the command with some encoded changes. It needs api.ShareLevel.
+func EncodeShares(tag Tag, now api.Milliseconds, changes []byte) []byte {
+	return codec.AppendBytes(command.Append(make([]byte, 0, headBytes+len(changes)), command.Head{Kind: kindShares, Tag: tag, Now: now}), changes)
+}
+
+// ShareChanges returns the changes of a command, if it has any.
+func ShareChanges(data []byte) []ShareChange {
+	c, _ := decode(data)
+	return share.ReadChanges(c.changes)
+}
+
+// Shares returns the state's shares, which the next command changes.
+func (s *State) Shares() *share.Table { return &s.shares }
+
+// DescribeShares describes the share of a group, or with "" those of all groups.
+func (s *State) DescribeShares(group string, withRanges bool) (list []*api.ShareInfo) {
+	for _, one := range s.shares.All() {
+		if group == "" || group == one.Group {
+			list = append(list, one.Describe(s.start, s.end, withRanges))
+		}
+	}
+	return list
+}
+
+// changeShares applies each change that is valid. A leader proposes no others.
+func (s *State) changeShares(encoded []byte, out *Outcome) {
+	changes := share.ReadChanges(encoded)
+	if changes == nil {
+		out.refuse(api.Code_INVALID_REQUEST, "the changes of shares are malformed")
+	}
+	for i := range changes {
+		if _, e := s.shares.Apply(&changes[i]); e != nil {
+			out.Code, out.Message = e.Code, e.Message
+		}
+	}
+}
+
+func (s *State) readShares(r *codec.Reader) (ok bool) {
+	s.shares, ok = share.ReadTable(r)
+	return ok && !s.shares.IsZero()
+}
