@@ -118,7 +118,7 @@ func (k *quotas) charge(m *metered, bytes uint32) *api.Error {
 }
 
 // beginFetch refuses a fetch that comes before its turn, and limits the size of any other.
-func (k *quotas) beginFetch(m *metered, q *api.FetchRequest) *api.Error {
+func (k *quotas) beginFetch(m *metered, maxBytes *int32) *api.Error {
 	if m == nil {
 		return nil
 	}
@@ -127,7 +127,7 @@ func (k *quotas) beginFetch(m *metered, q *api.FetchRequest) *api.Error {
 		return k.refusal(m)
 	}
 	most := quota.PortionBytes(m.limit.Rate)
-	q.MaxBytes = min(cmp.Or(q.MaxBytes, most), most)
+	*maxBytes = min(cmp.Or(*maxBytes, most), most)
 	return nil
 }
 

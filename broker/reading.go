@@ -31,7 +31,7 @@ func (r partitionLog) Lost(log *segment.Store) *api.Error {
 
 // fetch passes a fetch to its partition, if this node serves it.
 func (h *handlers) fetch(c caller, q *api.FetchRequest) {
-	if e := h.quotas.beginFetch(c.metered, q); e != nil {
+	if e := h.quotas.beginFetch(c.metered, &q.MaxBytes); e != nil {
 		h.refuse(c, e)
 		return
 	}

@@ -1,6 +1,8 @@
 package broker
 
 import (
+	"cmp"
+
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/command"
 	"github.com/reprise-mq/reprise/broker/internal/dispatch"
@@ -143,7 +145,7 @@ func (h *handlers) withShares(q shareRequest, wrong *api.Error, refuse func(*api
 // acquire passes a request to the dispatcher, if this node can serve all its sources at once. If one has to wait
 // for meta, the answer has no records, because the others may lose their leader meanwhile.
 func (h *handlers) acquire(c caller, q *api.AcquireRequest) {
-	if e := dispatch.CheckAcquire(q); e != nil {
+	if e := cmp.Or(dispatch.CheckAcquire(q), h.quotas.beginFetch(c.metered, &q.MaxBytes)); e != nil {
 		h.refuse(c, e)
 		return
 	}
