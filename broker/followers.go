@@ -61,7 +61,8 @@ func (h *handlers) follower(topic *api.TopicRef, partition int32) *group {
 // this node has an open replica.
 func (h *handlers) sharedLog(topic *api.TopicRef, partition int32) (*meta.Partition, *group) {
 	p, e := h.meta.state.Resolve(topic, partition)
-	if e != nil || p.Topic.Name == api.GroupsTopic || p.Recovery.Pending || h.meta.state.Level() < api.SettingsLevel {
+	on, _ := h.meta.state.Setting(meta.FollowerReads)
+	if e != nil || on == 0 || p.Topic.Name == api.GroupsTopic || p.Recovery.Pending || h.meta.state.Level() < api.SettingsLevel {
 		return nil, nil
 	}
 	if g := h.local.groups[p.Group]; g != nil && g.replica != nil {

@@ -96,6 +96,16 @@ func TestFollowersWaitForTheLevel(t *testing.T) {
 	}
 }
 
+func TestFollowerReadsCanBeTurnedOff(t *testing.T) {
+	c := newZonedCluster(t, api.ShareLevel)
+	c.ok(func() *api.Request { return fetchingAnywhere(0) }, near)
+	c.ok(func() *api.Request {
+		return api.NewRequest(&api.AlterSettingsRequest{Set: []*api.TopicConfig{{Name: "replica.selector.class"}}})
+	}, far)
+	c.Run(env.Second)
+	c.expectSentBack()
+}
+
 // A follower's disk is late with a change that the leader has acknowledged.
 func TestLaggingFollowerAnswersLikeTheLeader(t *testing.T) {
 	for name, test := range map[string]struct {

@@ -14,11 +14,15 @@ import (
 // wanted lists the permissions that each kind of request needs. A key is the name of the request's
 // field in api.proto. The requests are about topics t and u and group g.
 var wanted = map[string]string{
-	"metadata":           "ALTER CLUSTER cluster, DESCRIBE TOPIC t, DESCRIBE TOPIC u",
-	"create_topic":       "CREATE CLUSTER cluster, CREATE TOPIC t",
-	"delete_topic":       "DELETE TOPIC t",
-	"alter_settings":     "ALTER_CONFIGS CLUSTER cluster",
-	"describe_settings":  "DESCRIBE_CONFIGS CLUSTER cluster",
+	"metadata":          "ALTER CLUSTER cluster, DESCRIBE TOPIC t, DESCRIBE TOPIC u",
+	"create_topic":      "CREATE CLUSTER cluster, CREATE TOPIC t",
+	"delete_topic":      "DELETE TOPIC t",
+	"alter_settings":    "ALTER_CONFIGS CLUSTER cluster",
+	"describe_settings": "DESCRIBE_CONFIGS CLUSTER cluster",
+
+	"alter_group_configs":    "ALTER_CONFIGS GROUP g",
+	"describe_group_configs": "DESCRIBE_CONFIGS GROUP g",
+
 	"alter_topic":        "ALTER_CONFIGS TOPIC t",
 	"add_partitions":     "ALTER TOPIC t",
 	"produce":            "WRITE TOPIC t",

@@ -17,7 +17,7 @@ const (
 	KeyBytes = sha256.Size
 	// SaltBytes is the length of the salts that Reprise generates.
 	SaltBytes    = 16
-	minSaltBytes = 8
+	minSaltBytes = 4
 	maxSaltBytes = 64
 )
 

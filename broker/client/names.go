@@ -91,6 +91,8 @@ type (
 	NodeAddress = api.NodeAddress
 	// NodeInfo describes a node.
 	NodeInfo = api.NodeInfo
+	// GroupConfigs has the configs that a group sets.
+	GroupConfigs = api.GroupConfigs
 	// Setting is a setting of the cluster, with its value.
 	Setting = api.Setting
 	// TopicInfo describes a topic.

@@ -11,7 +11,7 @@ import (
 
 // Bounds of a classic group.
 const (
-	// MinClassicSession is the shortest session timeout, as in Kafka.
+	// MinClassicSession is the shortest session timeout below api.ShareLevel.
 	MinClassicSession api.Milliseconds = 6_000
 	// MaxMemberID limits the bytes of a member id, which is a name and a random suffix.
 	MaxMemberID = 320
@@ -59,12 +59,12 @@ func (m *classicMember) protocol(name string) *api.NamedBytes {
 	return nil
 }
 
-// CheckClassicJoin returns an error for a join that is invalid in any state.
-func CheckClassicJoin(q *api.ClassicJoinRequest) *api.Error {
+// CheckClassicJoin returns an error for a join that is invalid at a cluster level.
+func CheckClassicJoin(level api.Level, q *api.ClassicJoinRequest) *api.Error {
 	who, session := q.GetMember(), api.Milliseconds(q.GetSessionMs())
-	switch {
-	case session < MinClassicSession || session > MaxSession:
-		return api.Errorf(api.Code_INVALID_SESSION_TIMEOUT, "a session timeout is from %d to %d ms, not %d", MinClassicSession, MaxSession, session)
+	switch b := boundsAt(level); {
+	case session < b.shortestClassic || session > b.longestClassic:
+		return api.Errorf(api.Code_INVALID_SESSION_TIMEOUT, "a session timeout is from %d to %d ms, not %d", b.shortestClassic, b.longestClassic, session)
 	case who.GetId() == "" || len(who.GetId()) > MaxMemberID:
 		return unknownMember(who)
 	case !validName(q.GetProtocolType()) || !validProtocols(q.GetProtocols()):
@@ -120,7 +120,7 @@ func (s *State) classicJoin(name string, q *api.ClassicJoinRequest, out *Outcome
 // admit returns the member that a join changes or replaces, or nil for an additional one. It reports
 // whether the join is allowed. If not, it puts the reason into out.
 func (s *State) admit(name string, q *api.ClassicJoinRequest, out *Outcome) (*member, bool) {
-	if out.refused(CheckClassicJoin(q)) {
+	if out.refused(CheckClassicJoin(s.level, q)) {
 		return nil, false
 	}
 	g, who := s.groups[name], q.GetMember()
@@ -140,7 +140,7 @@ func (s *State) admit(name string, q *api.ClassicJoinRequest, out *Outcome) (*me
 	case out.refused(cmp.Or(mismatch, e)):
 	case s.groups[name] == nil && len(s.groups) >= MaxGroups:
 		out.tooManyGroups()
-	case m == nil && len(g.members) >= MaxMembers || more > 0 && len(g.members) > 0 && g.otherBytes+more > MaxClassicBytes:
+	case m == nil && len(g.members) >= MaxMembers || more > 0 && len(g.members) > 0 && s.classicBytes(g)+more > MaxClassicBytes:
 		out.refuse(api.Code_GROUPS_FULL, "group %q would have more than %d members, or more than %d bytes of their metadata", name, MaxMembers, MaxClassicBytes)
 	default:
 		return m, !s.exceedsMemory(more, out)
@@ -154,7 +154,7 @@ func (s *State) checkProtocols(name string, m *member, q *api.ClassicJoinRequest
 	switch g := s.groups[name]; {
 	case g == nil || len(g.members) == 0:
 	case s.takesGuests(g):
-		return g.checkGuest(m, q)
+		return g.checkGuest(m, q, s.bounds())
 	case g.kind != classicGroup:
 		return nil, api.Errorf(api.Code_INCONSISTENT_PROTOCOL, "the members of group %q do not use the classic protocol; stop them first, or use another group", name)
 	case g.classic.protocolType != q.GetProtocolType() || len(g.commonProtocols(q.GetProtocols(), m)) == 0:

@@ -21,7 +21,7 @@ func (s *State) checkConversion(name string, who *api.KafkaMember) *api.Error {
 		why = "they are not consumers"
 	case g.classic.custom || g.hasCustomAssignment():
 		why = "their assignor sends data of its own"
-	case len(wants) > MaxTopics:
+	case len(wants) > s.bounds().topics:
 		why = "they subscribe to too many topics"
 	default:
 		return nil

@@ -34,13 +34,13 @@ func (s *State) takesGuests(g *group) bool {
 
 // checkGuest returns the topics of a guest's join, or why the group cannot take it. m is the member that
 // the join changes or replaces, or nil.
-func (g *group) checkGuest(m *member, q *api.ClassicJoinRequest) ([]string, *api.Error) {
+func (g *group) checkGuest(m *member, q *api.ClassicJoinRequest, most bounds) ([]string, *api.Error) {
 	wish, who := readSubscription(q.GetProtocols()[0].GetData()), q.GetMember()
 	switch {
 	case q.GetProtocolType() != consumerProtocol || !wish.valid || len(g.commonProtocols(q.GetProtocols(), m)) == 0:
 		return nil, api.Errorf(api.Code_INCONSISTENT_PROTOCOL, "the group uses KIP-848, so its classic members must be consumers with one protocol in common")
-	case g.topicsWith(&Join{Token: who.GetId(), Instance: who.GetInstance(), Topics: wish.topics}) > MaxTopics:
-		return nil, api.Errorf(api.Code_INVALID_REQUEST, "the members of the group want more than %d topics; use more groups", MaxTopics)
+	case g.topicsWith(&Join{Token: who.GetId(), Instance: who.GetInstance(), Topics: wish.topics}) > most.topics:
+		return nil, api.Errorf(api.Code_INVALID_REQUEST, "the members of the group want more than %d topics; use more groups", most.topics)
 	}
 	return wish.topics, nil
 }

@@ -19,10 +19,10 @@ const (
 )
 
 const (
-	// ConsumerSession is the session timeout of a member by KIP-848, which cannot choose one.
+	// ConsumerSession is stored as the session timeout of a member by KIP-848; see Session.Configured.
 	ConsumerSession api.Milliseconds = 45_000
 	// MaxPattern limits the bytes of the pattern that a member subscribes by.
-	MaxPattern = 4096
+	MaxPattern = 32_767
 )
 
 type consumerMember struct {
@@ -65,8 +65,8 @@ func (s *State) findBeater(name string, q *api.ConsumerBeatRequest) (*member, *a
 	g, who := s.groups[name], q.GetMember()
 	joins := who.GetGeneration() == JoinEpoch
 	switch {
-	case who.GetId() == "" || who.GetGeneration() < AwayEpoch || len(q.GetPattern().GetText()) > MaxPattern || q.GetAssignor() < 0 || q.GetAssignor() >= assignors:
-		return nil, api.Errorf(api.Code_INVALID_REQUEST, "a heartbeat needs a member id, an epoch from %d on, a known assignor, and a pattern of at most %d bytes", AwayEpoch, MaxPattern)
+	case who.GetId() == "" || who.GetGeneration() < AwayEpoch || len(q.GetPattern().GetText()) > s.bounds().patternBytes || q.GetAssignor() < 0 || q.GetAssignor() >= assignors:
+		return nil, api.Errorf(api.Code_INVALID_REQUEST, "a heartbeat needs a member id, an epoch from %d on, a known assignor, and a pattern of at most %d bytes", AwayEpoch, s.bounds().patternBytes)
 	case q.GetShare() && g.checkShare(name) != nil:
 		return nil, g.checkShare(name)
 	case !q.GetShare() && g.isShare():
@@ -103,7 +103,7 @@ func (m *member) wrongEpoch(who *api.KafkaMember) *api.Error {
 
 // subscribe applies the heartbeat of a client that joins or stays. old is the result of findBeater.
 func (s *State) subscribe(name string, old *member, q *api.ConsumerBeatRequest, out *Outcome) {
-	j, k := settingsAfter(old, q)
+	j, k := s.settingsAfter(old, q)
 	more := j.size() + k.size()
 	if old != nil {
 		more -= old.bytes + old.kafka.size()
@@ -126,7 +126,7 @@ func (s *State) subscribe(name string, old *member, q *api.ConsumerBeatRequest, 
 }
 
 // settingsAfter returns a member's settings as a heartbeat leaves them. A join keeps none.
-func settingsAfter(m *member, q *api.ConsumerBeatRequest) (*Join, *kafkaMember) {
+func (s *State) settingsAfter(m *member, q *api.ConsumerBeatRequest) (*Join, *kafkaMember) {
 	who := q.GetMember()
 	j := &Join{Token: who.GetId(), Instance: who.GetInstance(), Session: ConsumerSession, Rebalance: MinSession}
 	k := &kafkaMember{client: q.GetClient()}
@@ -134,7 +134,7 @@ func settingsAfter(m *member, q *api.ConsumerBeatRequest) (*Join, *kafkaMember) 
 		j.Instance, j.Rebalance, j.Assignor, *k = m.instance, m.rebalance, m.assignor, *m.kafka
 	}
 	if q.GetRebalanceMs() > 0 {
-		j.Rebalance = min(max(api.Milliseconds(q.GetRebalanceMs()), MinSession), MaxSession)
+		j.Rebalance = min(max(api.Milliseconds(q.GetRebalanceMs()), MinSession), s.bounds().rebalance)
 	}
 	if q.Assignor != nil {
 		j.Assignor = Assignor(q.GetAssignor())
@@ -170,7 +170,7 @@ func (s *State) BeatChanges(name string, q *api.ConsumerBeatRequest) (bool, *api
 	if e != nil || q.GetMember().GetGeneration() <= JoinEpoch {
 		return e == nil, e
 	}
-	j, k := settingsAfter(m, q)
+	j, k := s.settingsAfter(m, q)
 	same := j.Rebalance == m.rebalance && j.Assignor == m.assignor && k.pattern == m.kafka.pattern &&
 		slices.Equal(k.named, m.kafka.named) && slices.Equal(k.matched, m.kafka.matched)
 	return !same || m.widen(q.GetMember().GetGeneration()) != k.acked || len(s.groups[name].unused(m, q)) > 0, nil

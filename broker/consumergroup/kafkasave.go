@@ -142,7 +142,7 @@ func (g *group) hasValidGuests() bool {
 
 func (m *member) isValidClassic() bool {
 	return m.kafka != nil && validProtocols(m.kafka.protocols) && m.token != "" && len(m.token) <= MaxMemberID &&
-		m.session >= MinClassicSession && m.session <= MaxSession && m.rebalance > 0
+		m.session >= widest.shortestClassic && m.session <= widest.longestClassic && m.rebalance > 0
 }
 
 // isValidClassic reports whether a restored classic group satisfies the invariants that Apply keeps.

@@ -2,6 +2,7 @@ package consumergroup
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -106,4 +107,29 @@ func TestLargeGroupOfManyMinds(t *testing.T) {
 	l.join("", 1, Sticky, half(0))
 	l.do(EncodeTopics(tag, now, name, c))
 	l.report("from range to sticky")
+}
+
+func TestBoundsWidenWithTheLevel(t *testing.T) {
+	catalogue, topics := catalogueOf(20_000, 5)
+	for what, q := range map[string]*api.ConsumerBeatRequest{
+		"many topics":    {Names: &api.ConsumerBeatRequest_Names{Topics: topics}},
+		"a long pattern": {Pattern: &api.ConsumerBeatRequest_Pattern{Text: strings.Repeat("t", MaxPattern)}},
+	} {
+		q.Group, q.Member, q.RebalanceMs = name, &api.KafkaMember{Id: "m"}, 86_400_000
+		if out := New(api.ShareLevel-1, 0).Apply(EncodeConsumerBeat(tag, now, q)); out.Code != api.Code_INVALID_REQUEST {
+			t.Errorf("%s below the level: %v", what, out.Code)
+		}
+		l := &large{T: t, State: New(api.ShareLevel, 0)}
+		l.do(EncodeConsumerBeat(tag, now, q))
+		l.do(EncodeTopics(tag, now, name, catalogue))
+		l.do(EncodeClassicJoin(tag, now, &api.ClassicJoinRequest{
+			Group: name, Member: &api.KafkaMember{Id: "guest"}, Admission: api.ClassicJoinRequest_NEW, SessionMs: 500, RebalanceMs: 1,
+			ProtocolType: consumerProtocol, Protocols: []*api.NamedBytes{{Name: "range", Data: make([]byte, 10)}},
+		}))
+		l.report(what)
+		err := l.Restore(l.Save())
+		if d, _ := l.Describe(name); err != nil || d.Members[0].Rebalance != 86_400_000 || len(d.Members[0].Keeps) != 5*len(q.Names.GetTopics()) {
+			t.Errorf("%s: %v, a timeout of %d, %d partitions", what, err, d.Members[0].Rebalance, len(d.Members[0].Keeps))
+		}
+	}
 }

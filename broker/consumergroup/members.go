@@ -42,25 +42,25 @@ func (s *State) join(name string, j *Join, out *Outcome) {
 	out.Member = g.view(m)
 }
 
-// Check returns an error for a join that is invalid in any state, for example because its session
+// Check returns an error for a join that is invalid at a cluster level, for example because its session
 // is too long. Callers check before they propose, so that no log contains such a join.
-func (j *Join) Check() *api.Error {
-	within := func(t api.Milliseconds) bool { return t >= MinSession && t <= MaxSession }
-	switch {
+func (j *Join) Check(level api.Level) *api.Error {
+	switch most := boundsAt(level); {
 	case j.Assignor >= assignors || len(j.Instance) > MaxName || len(j.Token) > MaxToken:
 		return api.Errorf(api.Code_INVALID_REQUEST, "assignor %d, an instance of %d bytes, a token of %d: assignors go to %d, names of instances to %d bytes, tokens to %d",
 			j.Assignor, len(j.Instance), len(j.Token), assignors-1, MaxName, MaxToken)
-	case !within(j.Session) || !within(j.Rebalance):
-		return api.Errorf(api.Code_INVALID_REQUEST, "a session of %d ms, a rebalance of %d ms: both are from %d to %d", j.Session, j.Rebalance, MinSession, MaxSession)
-	case len(j.Topics) > MaxTopics || slices.ContainsFunc(j.Topics, wrongName):
-		return api.Errorf(api.Code_INVALID_REQUEST, "%d topics: a group wants at most %d, whose names have 1 to %d bytes", len(j.Topics), MaxTopics, MaxName)
+	case min(j.Session, j.Rebalance) < MinSession || j.Session > MaxSession || j.Rebalance > most.rebalance:
+		return api.Errorf(api.Code_INVALID_REQUEST, "a session of %d ms, a rebalance of %d ms: both are from %d, and go to %d and %d",
+			j.Session, j.Rebalance, MinSession, MaxSession, most.rebalance)
+	case len(j.Topics) > most.topics || slices.ContainsFunc(j.Topics, wrongName):
+		return api.Errorf(api.Code_INVALID_REQUEST, "%d topics: a group wants at most %d, whose names have 1 to %d bytes", len(j.Topics), most.topics, MaxName)
 	}
 	return nil
 }
 
 // checkJoin reports whether a join is allowed. If not, it puts the reason into out.
 func (s *State) checkJoin(name string, j *Join, out *Outcome) bool {
-	if out.refused(j.Check()) {
+	if out.refused(j.Check(s.level)) {
 		return false
 	}
 	g := s.groups[name]
@@ -77,8 +77,8 @@ func (s *State) checkJoin(name string, j *Join, out *Outcome) bool {
 		out.tooManyGroups()
 	case j.Member == 0 && g != nil && len(g.members) >= MaxMembers && g.joiner(j) == nil:
 		out.refuse(api.Code_GROUPS_FULL, "group %q has %d members, which is as many as there may be", name, MaxMembers)
-	case g != nil && g.topicsWith(j) > MaxTopics:
-		out.refuse(api.Code_INVALID_REQUEST, "the members of group %q want more than %d topics; use more groups", name, MaxTopics)
+	case g != nil && g.topicsWith(j) > s.bounds().topics:
+		out.refuse(api.Code_INVALID_REQUEST, "the members of group %q want more than %d topics; use more groups", name, s.bounds().topics)
 	default:
 		more := j.size()
 		if old := g.joiner(j); old != nil {

@@ -133,6 +133,8 @@ type Session struct {
 	Beats              uint64
 	// Owes: the member has partitions to give up, or is a guest that has to join or sync.
 	Owes bool
+	// Configured: the member's protocol has no session timeout, so the group's configs replace Session.
+	Configured bool
 }
 
 // Sessions returns the Session of each member of a group, ascending by member.
@@ -143,7 +145,7 @@ func (s *State) Sessions(name string) []Session {
 	}
 	var list []Session
 	for _, m := range g.sortedMembers() {
-		list = append(list, Session{m.id, m.session, m.rebalance, m.epoch, m.beats, g.awaits(m)})
+		list = append(list, Session{m.id, m.session, m.rebalance, m.epoch, m.beats, g.awaits(m), m.kafka != nil && !m.isClassic()})
 	}
 	return list
 }

@@ -255,8 +255,8 @@ func (s *State) isValid(g *group) bool {
 }
 
 func (m *member) isValid() bool {
-	within := func(t api.Milliseconds) bool { return t >= MinSession && t <= MaxSession }
-	return within(m.session) && within(m.rebalance) && m.assignor < assignors && m.epoch > 0 && m.beats > 0 &&
+	return min(m.session, m.rebalance) >= MinSession && m.session <= MaxSession && m.rebalance <= widest.rebalance &&
+		m.assignor < assignors && m.epoch > 0 && m.beats > 0 &&
 		len(m.token) <= MaxToken && len(m.instance) <= MaxName && !slices.ContainsFunc(m.topics, wrongName) &&
 		slices.IsSorted(m.topics) && len(slices.Compact(slices.Clone(m.topics))) == len(m.topics)
 }

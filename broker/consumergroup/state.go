@@ -19,12 +19,12 @@ const (
 	// MaxMembers limits the members of a group.
 	// MaxTopics limits the topics that all members of a group together subscribe to.
 	// MaxPartitions limits the total number of partitions of these topics.
-	MaxGroups, MaxMembers, MaxTopics, MaxPartitions = 10_000, 1000, 1000, 100_000
+	MaxGroups, MaxMembers, MaxTopics, MaxPartitions = 10_000, 1000, 100_000, 100_000
 	// MaxOffsets limits the committed offsets of a group.
 	// MaxMetadata limits the bytes of metadata of one offset.
 	// MaxToken limits the bytes of a join's idempotency token.
 	MaxOffsets, MaxMetadata, MaxToken = 100_000, 4096, 64
-	// MinSession and MaxSession limit a member's session timeout and its rebalance timeout.
+	// MinSession and MaxSession limit the session timeout of our own client. See bounds for other timeouts.
 	MinSession, MaxSession api.Milliseconds = 1_000, 30 * 60_000
 	// Retention is how long the offsets of a group without members are kept, unless Settings say otherwise.
 	Retention api.Milliseconds = 7 * 24 * 60 * 60_000

@@ -13,7 +13,7 @@ import (
 // MaxBytes, because removing them frees memory.
 func (s *State) updateTopics(c *decoded, out *Outcome) {
 	g := s.groups[c.group]
-	if !validTopics(c.catalogue.Topics) {
+	if !validTopics(c.catalogue.Topics) || len(c.catalogue.Topics) > s.bounds().topics {
 		out.refuse(api.Code_INVALID_REQUEST, "%d topics are no catalogue", len(c.catalogue.Topics))
 		return
 	}

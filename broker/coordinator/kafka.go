@@ -35,12 +35,10 @@ func (s *Shard) touch(who sender) *memberSession {
 }
 
 func (s *Shard) classicJoin(c client, q *api.ClassicJoinRequest) {
-	if e := consumergroup.CheckClassicJoin(q); e != nil {
-		c.refuse(e)
-		return
-	}
-	s.proposeAndWait(waiter{sender{c, q.GetGroup(), q.GetMember()}, s.state.Joined}, func(tag command.Tag, now api.Milliseconds) []byte {
-		return consumergroup.EncodeClassicJoin(tag, now, q)
+	s.withMeta(c, func() *api.Error { return s.checkClassicJoin(q) }, func() {
+		s.proposeAndWait(waiter{sender{c, q.GetGroup(), q.GetMember()}, s.state.Joined}, func(tag command.Tag, now api.Milliseconds) []byte {
+			return consumergroup.EncodeClassicJoin(tag, now, q)
+		})
 	})
 }
 
@@ -93,6 +91,7 @@ func (s *Shard) consumerBeat(c client, q *api.ConsumerBeatRequest) {
 		if out := r.GetConsumerBeat(); out != nil && (q.GetPattern() != nil || !s.takeRematch(who)) {
 			out.Rematch = ""
 		}
+		s.tellTiming(who, r.GetConsumerBeat())
 		c.answer(r)
 	}
 	session := s.touch(who)

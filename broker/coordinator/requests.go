@@ -161,7 +161,7 @@ func (s *Shard) join(c client, q *api.JoinGroupRequest) {
 		Session: api.Milliseconds(q.GetSessionMs()), Rebalance: api.Milliseconds(q.GetRebalanceMs()),
 		Assignor: consumergroup.Assignor(q.GetAssignor()), Topics: q.GetTopics(),
 	}
-	e := j.Check()
+	e := j.Check(s.state.Level())
 	if q.GetAssignor() < 0 || int32(q.GetAssignor()) != int32(j.Assignor) {
 		e = api.Errorf(api.Code_INVALID_REQUEST, "there is no assignor %d", q.GetAssignor())
 	}

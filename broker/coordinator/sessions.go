@@ -15,6 +15,9 @@ type memberKey struct {
 // memberSession is what only the leader's node knows of a member. Times are the node's uptime.
 type memberSession struct {
 	heard api.Milliseconds
+	// promised is the session timeout of the group's configs at the member's last heartbeat, or 0. A shorter
+	// one must wait for the next heartbeat, because only that tells the member to send them more often.
+	promised api.Milliseconds
 	// client is the endpoint that sent the member's last request.
 	client env.Endpoint
 	// revoking: the member must give up partitions, and has given up none since revokingSince.
@@ -52,6 +55,9 @@ func (s *Shard) checkSessions() {
 				known = &memberSession{heard: now}
 			}
 			s.sessions[key] = known
+			if m.Configured {
+				m.Session = max(known.promised, s.timing(g.Name).Session)
+			}
 			known.checkRebalance(m, now)
 			if now-known.heard > m.Session && !known.expireProposed {
 				known.expireProposed = true

@@ -3,6 +3,7 @@ package fetch
 import (
 	"encoding/binary"
 	"fmt"
+	"slices"
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/batch"
@@ -107,17 +108,18 @@ func (v *Commits) confirmed(answer func(*api.Response), respond func(groups *con
 }
 
 // read returns at least one batch, and more while they fit into limit bytes. It skips the changes of
-// deleted topics, whose names are gone.
+// topics that were deleted so long ago that their names are gone.
 func (v *Commits) read(from api.Offset, limit int) ([]byte, *api.Error) {
 	groups, topics := v.shard.Groups(), v.shard.Meta()
 	w, bytes, reached := batchWriter{term: v.shard.Term()}, 0, groups.ChangesEnd()
+	checked := make(map[string]bool)
 	for c := range groups.ChangesFrom(from) {
-		if c.Partition.Topic > topics.LastTopic() {
-			return nil, api.Errorf(api.Code_NOT_READY, "the node has not heard of topic %d yet; retry after a pause", c.Partition.Topic)
+		r, newest := commitRecord(groups, topics, c), c.Partition.Topic
+		if r.Value == nil && !checked[c.Group] { // a topic that the node does not know yet may have taken the name
+			checked[c.Group], newest = true, slices.Max(append(groups.Used(c.Group), newest))
 		}
-		var r batch.Record
-		if t := topics.TopicByID(c.Partition.Topic); t != nil {
-			r = commitRecord(groups, c, t.Name)
+		if newest > topics.LastTopic() {
+			return nil, api.Errorf(api.Code_NOT_READY, "the node has not heard of topic %d yet; retry after a pause", newest)
 		}
 		size := commitOverhead + len(r.Key) + len(r.Value)
 		if bytes > 0 && bytes+size > limit {
@@ -129,8 +131,9 @@ func (v *Commits) read(from api.Offset, limit int) ([]byte, *api.Error) {
 		}
 	}
 	if w.flush(); len(w.batches) == 0 {
-		// Only a batch moves a client on. A marker does so without showing it a record.
-		w.put(reached-1, batch.EncodeMarker(batch.Marker{Producer: 1, Commit: true}, groups.LastChangeTime()))
+		// A monitor waits for the record before the end. This one deletes the metadata of a group without a name.
+		w.add(reached-1, batch.Record{Timestamp: groups.LastChangeTime(), Key: appendString([]byte{0, 2}, "")})
+		w.flush()
 	}
 	return w.batches, nil
 }
@@ -139,13 +142,23 @@ func (v *Commits) read(from api.Offset, limit int) ([]byte, *api.Error) {
 //
 //	key    int16 version 1, string group, string topic, int32 partition
 //	value  int16 version 3, int64 offset, int32 leader epoch, string metadata, int64 timestamp
-func commitRecord(groups *consumergroup.State, c consumergroup.Change, topic string) batch.Record {
+//
+// The record is zero if the topic's name is unknown. Its value belongs to the topic that has the name now, because
+// the offsets of a deleted topic may be removed after its successor has got some.
+func commitRecord(groups *consumergroup.State, topics *meta.State, c consumergroup.Change) batch.Record {
+	topic, now := topics.TopicName(c.Partition.Topic), consumergroup.Partition{Number: c.Partition.Number}
+	if topic == "" {
+		return batch.Record{}
+	}
+	if t := topics.TopicByName(topic); t != nil {
+		now.Topic = t.ID
+	}
 	if topic == api.GroupsTopic {
 		topic = api.OffsetsTopic
 	}
 	order, r := binary.BigEndian, batch.Record{Timestamp: c.Time}
 	r.Key = order.AppendUint32(appendString(appendString([]byte{0, 1}, c.Group), topic), uint32(c.Partition.Number))
-	if o, there := groups.Committed(c.Group, c.Partition); there {
+	if o, there := groups.Committed(c.Group, now); there {
 		r.Value = order.AppendUint32(order.AppendUint64([]byte{0, 3}, uint64(o.Offset)), uint32(o.LeaderEpoch)-1)
 		r.Value = order.AppendUint64(appendString(r.Value, o.Metadata), uint64(c.Time))
 	}
@@ -180,12 +193,7 @@ func (w *batchWriter) flush() {
 	if err != nil {
 		panic(fmt.Sprintf("fetch: %d commits within %d bytes: %v", len(w.run), maxCommitBytes, err))
 	}
-	w.put(w.next-api.Offset(len(w.run)), data)
-	w.run = w.run[:0]
-}
-
-func (w *batchWriter) put(base api.Offset, data []byte) {
-	batch.SetBaseOffset(data, base)
+	batch.SetBaseOffset(data, w.next-api.Offset(len(w.run)))
 	batch.SetLeaderEpoch(data, w.term)
-	w.batches = append(w.batches, data...)
+	w.batches, w.run = append(w.batches, data...), w.run[:0]
 }

@@ -49,6 +49,12 @@ func checkAccessLevel(level api.Level, request *api.Request) *api.Error {
 	if request.GetAlterCredential() != nil && level < levelOf(kindAlterCredential) {
 		return tooNew("changing a single credential")
 	}
+	user := request.GetPutUser()
+	for _, c := range []*api.ScramCredential{user.GetCredential(), user.GetCredentialSha512(), request.GetAlterCredential().GetCredential()} {
+		if n := len(c.GetSalt()); n > 0 && n < 8 && level < api.ShareLevel {
+			return belowLevel(api.Code_INVALID_REQUEST, "a salt of fewer than 8 bytes", api.ShareLevel, level)
+		}
+	}
 	for _, r := range rulesOf(request.GetCreateAcls().GetAcls()) {
 		if r.CheckForm() == nil && r.Level() > level {
 			return tooNew("the ACL " + r.String())

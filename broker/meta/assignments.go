@@ -106,7 +106,7 @@ func (s *State) partitionToReassign(r *api.ReassignRequest) (*Partition, *api.Er
 	case listed > maxListed:
 		return nil, api.Errorf(api.Code_MOVE_IN_PROGRESS, "%s has too many replicas that are being removed; wait", p)
 	}
-	return p, cmp.Or(s.checkEligible(nodes, nodesOf(p.Replicas)), p.Topic.configs.checkInSync(len(nodes)))
+	return p, cmp.Or(s.checkEligible(nodes, nodesOf(p.Replicas)), s.checkInSync(&p.Topic.configs, len(p.wanted()), len(nodes)))
 }
 
 // nodesAfter returns the nodes of a target or, for nil, those to which a cancellation goes back.

@@ -123,20 +123,24 @@ func (s *State) topicToAlter(r *api.AlterTopicRequest) (*Topic, *api.Error) {
 	}
 	next := t.configs
 	next.alter(r)
-	if factor := factorIn(r.GetSet()); factor > 0 {
-		return t, cmp.Or(err, s.checkFactor(t, factor), next.checkInSync(factor))
-	}
-	fewest := MaxReplicas
+	fewest, most := MaxReplicas, 0
 	for _, p := range t.Partitions {
-		fewest = min(fewest, len(p.wanted()))
+		fewest, most = min(fewest, len(p.wanted())), max(most, len(p.wanted()))
 	}
-	return t, cmp.Or(err, next.checkInSync(fewest))
+	if factor := factorIn(r.GetSet()); factor > 0 {
+		return t, cmp.Or(err, s.checkFactor(t, factor), s.checkInSync(&next, most, factor))
+	}
+	return t, cmp.Or(err, s.checkInSync(&next, fewest, fewest))
 }
 
-// checkInSync refuses a number of replicas with which fewer than min.insync.replicas would
-// acknowledge a record.
-func (k *configs) checkInSync(replicas int) *api.Error {
-	if least := k.values[minInSync]; least > majorityOf(replicas) {
+// checkInSync refuses a number of replicas with which fewer than min.insync.replicas would acknowledge a
+// record. had is their number before the change.
+//
+// As in Kafka, a partition with one replica may ask for 2, which counts once it has more. A higher value is
+// refused there, because three replicas would not satisfy it.
+func (s *State) checkInSync(k *configs, had, replicas int) *api.Error {
+	least := k.values[minInSync]
+	if alone := had == 1 && least == 2 && s.level >= api.ShareLevel; least > majorityOf(replicas) && !alone {
 		return api.Errorf(api.Code_INVALID_CONFIG, "%s=%d needs %d replicas of each partition, not %d, because a majority acknowledges each record; lower it, or have more replicas",
 			kinds[minInSync].name, least, 2*least-2, replicas)
 	}

@@ -90,6 +90,8 @@
 // Kind 215, from level 9 on, has quotas: their number, and for each the user, whether that is the
 // default, the same two for the client id, and both rates. A rate is 0 if absent, or else its value + 1.
 //
+// Kind 230, from level 11 on, has the name of a group, the configs to set, and the names to unset.
+//
 // Silent nodes are those that the leader has not heard from lately. The decoy is the secret from
 // which fake credentials for unknown users are derived; see access.Decoy.
 //
@@ -158,6 +160,10 @@
 //	         permission and host
 //	quotas   as above, from version 9 on, ascending by user and client id, defaults last
 //	uvarint  number of demoted nodes, from version 10 on, then their ids, ascending
+//	uvarint  number of groups with configs, from version 11 on, then for each, ascending
+//	  bytes    name
+//	  configs  as above, in the order of grouptable.go
+//	uvarint  number of deleted topics, from version 11 on, then the id and name of each, the oldest first
 //	uvarint  number of recorded answers, from version 5 on, then for each, the oldest first
 //	  bytes    the first 16 bytes of the SHA-256 of the request's token, fields (without
 //	           silent nodes) and kind

@@ -53,7 +53,7 @@ var groupKinds = [...]groupKind{
 	shareSession:      groupRow("share.session.timeout.ms", millis(1000), 45_000, noteSession).within(45_000, minute),
 	shareHeartbeat:    groupRow("share.heartbeat.interval.ms", millis(10), 1000, noteHeartbeat).within(1000, 15_000),
 	lockDuration: groupRow("share.record.lock.duration.ms", ints(100, hour, "milliseconds"), 30_000,
-		"how long a consumer holds a record before it is delivered again").within(15_000, minute),
+		"how long a consumer holds a record before it is delivered again").within(1000, minute),
 	deliveryLimit: groupRow("share.delivery.count.limit", ints(1, 25, "deliveries"), 5,
 		"how often a record is delivered at most").within(2, 10),
 	maxLocks: groupRow("share.partition.max.record.locks", ints(1, 10_000, "records"), 2000,

@@ -124,3 +124,19 @@ func TestStateOfANewerRelease(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+func TestHarmlessValuesWaitForTheirLevel(t *testing.T) {
+	key := make([]byte, 32)
+	for _, level := range []api.Level{api.ShareLevel - 1, api.ShareLevel} {
+		l := newSettingsLab(t, level)
+		for _, q := range []api.RequestBody{
+			&api.CreateTopicRequest{Name: "t", Partitions: 1, Configs: l.edits("min.insync.replicas=2").Set},
+			&api.AddPartitionsRequest{Topic: &api.TopicRef{Name: "t"}, Partitions: 2},
+			&api.PutUserRequest{Name: "u", Create: true, Decoy: key, Credential: &api.ScramCredential{Salt: key[:4], Iterations: 4096, StoredKey: key, ServerKey: key}},
+		} {
+			if err := l.do(q); (err == nil) != (level == api.ShareLevel) {
+				t.Errorf("at level %d, %v gets %v", level, q, err)
+			}
+		}
+	}
+}

@@ -41,6 +41,8 @@ type State struct {
 	// nodes and topics ascend by id. Removed ones are no longer in the lists.
 	nodes  []*Node
 	topics []*Topic
+	// deleted has the names of former topics.
+	deleted deletedTopics
 	// The highest ids given out so far.
 	lastNode     api.NodeID
 	lastTopic    api.TopicID

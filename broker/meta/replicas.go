@@ -156,7 +156,7 @@ func (s *State) checkMove(p *Partition, from, to api.NodeID) *api.Error {
 		return api.Errorf(api.Code_INVALID_REPLICATION_FACTOR,
 			"node %d holds the last replica of %s; add another first, or delete the topic", from, p)
 	case to == 0:
-		return p.Topic.configs.checkInSync(wanted - 1)
+		return s.checkInSync(&p.Topic.configs, wanted, wanted-1)
 	case from == 0 && wanted == MaxReplicas:
 		return api.Errorf(api.Code_INVALID_REPLICATION_FACTOR,
 			"%s has %d replicas, which is the most; remove one first", p, wanted)

@@ -77,7 +77,7 @@ func (s *State) Save() []byte {
 	b = s.saveQuotas(b)
 	b = s.demotions.append(b, s.level)
 	if s.level >= api.ShareLevel {
-		b = s.groupConfigs.append(b)
+		b = s.deleted.append(s.groupConfigs.append(b))
 	}
 	return s.appendSettings(s.answers.append(b, s.level))
 }
@@ -226,6 +226,7 @@ func (r *loader) load() {
 	r.readDemotions()
 	if s.level >= api.ShareLevel {
 		r.readGroupConfigs()
+		r.readDeletedTopics()
 	}
 	r.readAnswers(&s.answers)
 	r.readSettings()

@@ -101,6 +101,8 @@ func TestRefusedSettings(t *testing.T) {
 		edits, want string
 	}{
 		{8, 0, "num.partitions=2", "needs cluster level 9"},
+		{10, 0, "replica.selector.class=", "needs cluster level 11"},
+		{11, 0, "group.consumer.max.session.timeout.ms=9000", "change both at once"},
 		{9, 0, "", "nothing is to be changed"},
 		{9, 0, "num.partitions=2 colour", `no setting "colour"`},
 		{9, 0, "retention.ms=1", "the setting log.retention.ms"},
@@ -140,11 +142,17 @@ func TestEveryConfigHasADefault(t *testing.T) {
 	}
 }
 
-// The tables of docs/settings.md are those of settingKinds.
+// The tables of docs/settings.md are those of settingKinds and groupKinds.
 func TestSettingsPage(t *testing.T) {
 	const path = "../../docs/settings.md"
-	tables := []string{"---|\n", "---|\n"}
+	tables := []string{"---|\n", "---|\n", "---|\n"}
+	for _, c := range AllGroupConfigs() {
+		tables[2] += fmt.Sprintf("| `%s` | %s | %s | %s | %s |\n", c.Name, cmp.Or(c.Default, "none"), c.Bounds, c.Values, c.Note)
+	}
 	for _, s := range AllSettings(nil) {
+		if s.OfGroups {
+			continue
+		}
 		if s.PerNode {
 			s.Note += "; a node may have its own"
 		}
@@ -156,10 +164,10 @@ func TestSettingsPage(t *testing.T) {
 	}
 	page, err := os.ReadFile(path)
 	prose := regexp.MustCompile(`---\|\n(\|.*\n)*`).Split(string(page), -1)
-	if err != nil || len(prose) != 3 {
-		t.Fatalf("%s must have two tables: %v", path, err)
+	if err != nil || len(prose) != 4 {
+		t.Fatalf("%s must have three tables: %v", path, err)
 	}
-	want := prose[0] + tables[0] + prose[1] + tables[1] + prose[2]
+	want := prose[0] + tables[0] + prose[1] + tables[1] + prose[2] + tables[2] + prose[3]
 	if flag.Lookup("rewrite").Value.String() == "true" {
 		page, err = []byte(want), os.WriteFile(path, []byte(want), 0o644)
 	}

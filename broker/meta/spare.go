@@ -1,6 +1,7 @@
 package meta
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/reprise-mq/reprise/broker/api"
@@ -51,6 +52,37 @@ func addSpare(loads []replicaCount, assigned []api.NodeID) []api.NodeID {
 	}
 	p.resize(loads, Pair+1)
 	return append(assigned, p.Replicas[Pair].Node)
+}
+
+// spreadSpares chooses which follower of a topic's new partitions comes last, and so is not listed. Each node is
+// then listed about equally often, in the topic and in the cluster. had is the number of older partitions.
+func (s *State) spreadSpares(t *Topic, had int) {
+	inTopic, elsewhere := make(map[api.NodeID]int), make(map[api.NodeID]int)
+	countListed(inTopic, t.Partitions[:had], Pair)
+	countListed(inTopic, t.Partitions[had:], 1)
+	for _, other := range s.topics {
+		if other != t {
+			countListed(elsewhere, other.Partitions, Pair)
+		}
+	}
+	for _, p := range t.Partitions[had:] {
+		apart := func(r Replica) bool { return s.Node(r.Node).Rack != s.Node(p.Replicas[0].Node).Rack }
+		slices.SortStableFunc(p.Replicas[1:], func(a, b Replica) int {
+			return cmp.Or(before(apart(a), apart(b)), inTopic[a.Node]-inTopic[b.Node], elsewhere[a.Node]-elsewhere[b.Node])
+		})
+		inTopic[p.Replicas[1].Node]++
+	}
+}
+
+// countListed counts the first n replicas of the partitions that have a spare.
+func countListed(counts map[api.NodeID]int, partitions []*Partition, n int) {
+	for _, p := range partitions {
+		if p.HasSpare() {
+			for _, r := range p.wanted()[:n] {
+				counts[r.Node]++
+			}
+		}
+	}
 }
 
 // reassignWithSpare carries out a reassignment. A cancellation puts the former spare last again, because

@@ -1,6 +1,7 @@
 package meta
 
 import (
+	"fmt"
 	"testing"
 
 	"github.com/reprise-mq/reprise/broker/api"
@@ -32,6 +33,27 @@ func TestAPartitionAddedAfterARecoveryGetsItsSpare(t *testing.T) {
 		for _, p := range l.TopicByName("t").Partitions {
 			if !p.HasSpare() {
 				t.Errorf("with %d nodes: %v has no spare", joined+1, p)
+			}
+		}
+	}
+}
+
+func TestEachNodeIsListedEquallyOften(t *testing.T) {
+	const partitions = 60
+	for nodes := 3; nodes <= 6; nodes++ {
+		for _, each := range []int32{1, partitions} {
+			l, listed := newSettingsLab(t, api.ShareLevel), make(map[api.NodeID]int)
+			for i := 2; i <= nodes; i++ {
+				l.do(&api.JoinRequest{Token: fmt.Append(nil, i), Address: fmt.Sprintf("n%d:1", i), Level: uint64(api.ShareLevel)})
+			}
+			for i := range partitions / each {
+				l.do(&api.CreateTopicRequest{Name: fmt.Sprint(i), Partitions: each, ReplicationFactor: Pair, Spare: true})
+				countListed(listed, l.Topics()[i].Partitions, Pair)
+			}
+			for _, n := range l.Nodes() {
+				if off := listed[n.ID] - Pair*partitions/nodes; max(off, -off) > 1 {
+					t.Fatalf("with topics of %d partitions, the nodes are listed %v times", each, listed)
+				}
 			}
 		}
 	}

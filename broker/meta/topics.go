@@ -102,7 +102,7 @@ func (s *State) replicasToCreate(r *api.CreateTopicRequest) (int, *api.Error) {
 	if replicas < 1 || replicas > nodes {
 		return 0, s.tooFewNodes(replicas)
 	}
-	return replicas, s.newTopic(r).configs.checkInSync(replicas)
+	return replicas, s.checkInSync(&s.newTopic(r).configs, replicas, replicas)
 }
 
 // askedFactor returns the replication factor that a request names in any way, or 0.
@@ -156,7 +156,8 @@ func (d destination) nodes(i int) []api.NodeID {
 
 // addPartitionsTo adds partitions to a topic until it has the given number of them.
 func (s *State) addPartitionsTo(t *Topic, partitions int, where destination) {
-	for i := range partitions - len(t.Partitions) {
+	had := len(t.Partitions)
+	for i := range partitions - had {
 		s.lastGroup++
 		p := &Partition{Topic: t, Number: api.Partition(len(t.Partitions)), Group: s.lastGroup, Founders: where.nodes(i), spare: where.spare}
 		for _, node := range p.Founders {
@@ -165,6 +166,9 @@ func (s *State) addPartitionsTo(t *Topic, partitions int, where destination) {
 		}
 		p.Replicas[0].Elected = len(where.assigned) > 0
 		t.Partitions = append(t.Partitions, p)
+	}
+	if where.spare && len(where.assigned) == 0 && s.level >= api.ShareLevel {
+		s.spreadSpares(t, had)
 	}
 	s.index(t)
 }
@@ -206,7 +210,7 @@ func (s *State) topicToExtend(r *api.AddPartitionsRequest) (*Topic, *api.Error) 
 	case replicas == 0:
 		return nil, api.Errorf(api.Code_INVALID_REPLICATION_FACTOR, "there is no node for a replica; join one")
 	}
-	return t, cmp.Or(s.checkAssigned(r.Assignments, more, replicas), t.configs.checkInSync(replicas))
+	return t, cmp.Or(s.checkAssigned(r.Assignments, more, replicas), s.checkInSync(&t.configs, s.factorOf(t), replicas))
 }
 
 // replicasToAdd is the topic's number of replicas, or less if there are fewer nodes.
@@ -235,6 +239,9 @@ func (s *State) deleteTopic(r *api.DeleteTopicRequest) *api.Response {
 		delete(s.byGroup, p.Group)
 	}
 	s.topics = slices.DeleteFunc(s.topics, func(other *Topic) bool { return other == t })
+	if s.level >= api.ShareLevel {
+		s.deleted = s.deleted.with(t)
+	}
 	return api.NewResponse(&api.DeleteTopicResponse{})
 }
 

@@ -97,6 +97,9 @@ func warnOfSettings(out io.Writer, change client.SettingsChange, now []configVie
 func settingsHelp() string {
 	var own, defaults strings.Builder
 	for _, s := range meta.AllSettings(nil) {
+		if s.OfGroups {
+			continue
+		}
 		if s.Config == "" {
 			fmt.Fprintf(&own, "\n  %s\n      %s", s.Name, strings.ReplaceAll(s.Note, "; ", ";\n      "))
 		} else {
@@ -104,6 +107,9 @@ func settingsHelp() string {
 		}
 	}
 	return "Show the settings of the cluster, after changing those that --set and --unset name:" + own.String() + `
+
+Each number in 'reprise group config', such as share.X, has the default group.share.X, and the
+bounds group.share.min.X and group.share.max.X.
 
 The others are defaults of topic configs. They also reach existing topics that do not set the
 config, so a shorter retention deletes records. Of several that are set, the first counts.` + defaults.String()

@@ -12,6 +12,7 @@ import (
 
 	"github.com/reprise-mq/reprise/broker/batch"
 	"github.com/reprise-mq/reprise/broker/client"
+	"github.com/reprise-mq/reprise/broker/meta"
 	"github.com/reprise-mq/reprise/cmd/cli"
 )
 
@@ -47,7 +48,7 @@ func addCompletions(cmd *cobra.Command) {
 	if strings.HasSuffix(cmd.Use, " FOLDER") {
 		cmd.ValidArgsFunction = cobra.FixedCompletions(nil, cobra.ShellCompDirectiveFilterDirs)
 	}
-	takesName := strings.Contains(cmd.Use, " NAME") || strings.HasSuffix(cmd.Use, " ID")
+	takesName := strings.Contains(cmd.Use, " NAME") || strings.HasSuffix(cmd.Use, " [NAME]") || strings.HasSuffix(cmd.Use, " ID")
 	if names := completedArguments[cmd.Parent().Name()]; names != nil && cmd.Name() != "create" && takesName {
 		cmd.ValidArgsFunction = complete(names, 1)
 	}
@@ -64,10 +65,17 @@ func addCompletions(cmd *cobra.Command) {
 			completeFlag(name, complete(nodesThere, 0))
 		}
 	}
-	completeFlag("unset", cobra.FixedCompletions(topicConfigs, cobra.ShellCompDirectiveNoFileComp))
+	configs := topicConfigs
+	if cmd.Parent().Name() == "group" {
+		configs = nil
+		for _, c := range meta.AllGroupConfigs() {
+			configs = append(configs, c.Name)
+		}
+	}
+	completeFlag("unset", cobra.FixedCompletions(configs, cobra.ShellCompDirectiveNoFileComp))
 	for _, name := range []string{"set", "config"} {
 		var pairs []string
-		for _, config := range topicConfigs {
+		for _, config := range configs {
 			pairs = append(pairs, config+"=")
 		}
 		completeFlag(name, cobra.FixedCompletions(pairs, cobra.ShellCompDirectiveNoFileComp|cobra.ShellCompDirectiveNoSpace))

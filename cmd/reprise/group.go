@@ -19,7 +19,7 @@ import (
 
 func newGroup() *cobra.Command {
 	return cli.Group("group", "List, describe, reset and delete consumer groups",
-		newGroupList(), newGroupDescribe(), newGroupReset(), newGroupDelete())
+		newGroupList(), newGroupDescribe(), newGroupConfig(), newGroupReset(), newGroupDelete())
 }
 
 // groupSummary is a group in the output of 'group list'. Its JSON is for scripts.

@@ -18,7 +18,7 @@ import (
 	"github.com/reprise-mq/reprise/cmd/cli"
 )
 
-// configView is a config of a topic, or a setting of the cluster. Its JSON is for scripts.
+// configView is a config of a topic or a group, or a setting of the cluster. Its JSON is for scripts.
 type configView struct {
 	Name    string `json:"name"`
 	Value   string `json:"value"`
@@ -27,6 +27,8 @@ type configView struct {
 	FromCluster bool `json:"from_cluster,omitempty"`
 	// Node has this value of a setting for itself.
 	Node uint64 `json:"node,omitempty"`
+	// Group has this value of a group config for itself.
+	Group string `json:"group,omitempty"`
 }
 
 func viewConfigs(t *api.TopicInfo) []configView {
@@ -156,6 +158,8 @@ func configTable(out io.Writer, configs []configView) error {
 		switch {
 		case c.Node != 0:
 			note = fmt.Sprint("on node ", c.Node)
+		case c.Group != "":
+			note = fmt.Sprintf("of group %q", c.Group)
 		case c.FromCluster:
 			note = "default of the cluster"
 		case c.Default:

@@ -145,13 +145,13 @@ func topicNames(q *api.Request) []string {
 	return list
 }
 
-// configTexts are the names and values of configs in a request.
+// configTexts are the names and values of configs in a request, and the name of their group.
 func configTexts(q *api.Request) []string {
 	texts := slices.Concat(q.GetAlterTopic().GetUnset(), q.GetAlterSettings().GetUnset(), q.GetAlterGroupConfigs().GetUnset())
 	for _, c := range slices.Concat(q.GetCreateTopic().GetConfigs(), q.GetAlterTopic().GetSet(), q.GetAlterSettings().GetSet(), q.GetAlterGroupConfigs().GetSet()) {
 		texts = append(texts, c.GetName(), c.GetValue())
 	}
-	return texts
+	return append(texts, q.GetAlterGroupConfigs().GetGroup(), q.GetDescribeGroupConfigs().GetGroup())
 }
 
 // run starts an operation without counting it against the client's limits. The client uses it for

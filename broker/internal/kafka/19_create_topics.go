@@ -29,7 +29,7 @@ func createTopics(x *exchange, q *kmsg.CreateTopicsRequest, out *kmsg.CreateTopi
 			case got == nil:
 				answer.Configs = []kmsg.CreateTopicsResponseTopicConfig{}
 			case q.ValidateOnly:
-				x.describeCreated(answer, int(body.Partitions), int(got.ReplicationFactor), got.Configs)
+				x.describeCreated(answer, int(body.Partitions), int(got.ReplicationFactor), meta.AllConfigs(got.Configs, int(got.ReplicationFactor)))
 			default:
 				answer.TopicID, created = x.topicUUID(got.Id), append(created, t.Topic)
 			}
@@ -41,7 +41,7 @@ func createTopics(x *exchange, q *kmsg.CreateTopicsRequest, out *kmsg.CreateTopi
 				answer := &out.Topics[i]
 				answer.ConfigErrorCode = cmp.Or(answer.ConfigErrorCode, errorCode(v.failed[answer.Topic]))
 				if t := v.byName[answer.Topic]; t != nil {
-					x.describeCreated(answer, len(t.Partitions), len(v.listed(t.Partitions[0])), t.Configs)
+					x.describeCreated(answer, len(t.Partitions), len(v.listed(t.Partitions[0])), topicConfigs(t))
 				}
 			}
 		})
@@ -88,13 +88,13 @@ func creationOf(t *kmsg.CreateTopicsRequestTopic) (*api.CreateTopicRequest, *api
 }
 
 // describeCreated adds what the topic has, if the client may see its configs.
-func (x *exchange) describeCreated(out *kmsg.CreateTopicsResponseTopic, partitions, replicas int, configs []*api.TopicConfig) {
+func (x *exchange) describeCreated(out *kmsg.CreateTopicsResponseTopic, partitions, replicas int, configs []meta.ConfigInfo) {
 	x.checkConfigAccess(api.Acl_DESCRIBE_CONFIGS, configResource{kmsg.ConfigResourceTypeTopic, out.Topic}, func(denied *api.Error) {
 		if out.ConfigErrorCode = errorCode(denied); denied != nil {
 			return
 		}
 		out.NumPartitions, out.ReplicationFactor = int32(partitions), int16(replicas)
-		for _, c := range meta.AllConfigs(configs, replicas) {
+		for _, c := range configs {
 			out.Configs = append(out.Configs, kmsg.CreateTopicsResponseTopicConfig{Name: c.Name, Value: new(c.Value), Source: int8(sourceOf(c))})
 		}
 	})

@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -9,7 +10,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/meta"
 )
 
-// describeConfigs lists the configs of topics, of this node, and of all nodes.
+// describeConfigs lists the configs of topics, of groups, of this node, and of all nodes.
 func describeConfigs(x *exchange, q *kmsg.DescribeConfigsRequest, out *kmsg.DescribeConfigsResponse) {
 	resources := mapped(q.Resources, func(r kmsg.DescribeConfigsRequestResource) configResource {
 		return configResource{r.ResourceType, r.ResourceName}
@@ -19,11 +20,21 @@ func describeConfigs(x *exchange, q *kmsg.DescribeConfigsRequest, out *kmsg.Desc
 		d := configDescriber{q, v, x.brokerConfigs(v)}
 		for i, r := range resources {
 			answer := &out.Resources[i]
-			x.checkConfigAccess(api.Acl_DESCRIBE_CONFIGS, r, func(e *api.Error) {
-				if e == nil {
-					answer.Configs, e = d.describe(r, q.Resources[i].ConfigNames)
-				}
+			done := func(all []describedConfig, e *api.Error) {
+				answer.Configs = d.asked(all, q.Resources[i].ConfigNames)
 				answer.ResourceType, answer.ResourceName, answer.ErrorCode, answer.ErrorMessage = r.kind, r.name, errorCode(e), errorMessage(e)
+			}
+			x.checkConfigAccess(api.Acl_DESCRIBE_CONFIGS, r, func(denied *api.Error) {
+				switch e := cmp.Or(denied, r.check(v)); {
+				case e != nil:
+					done(nil, e)
+				case len(resources) > maxResources:
+					done(nil, errTooMany)
+				case r.isGroup():
+					x.groupConfigs(r.name, done)
+				default:
+					done(d.configsOf(r))
+				}
 			})
 		}
 	})
@@ -36,9 +47,8 @@ type configDescriber struct {
 	broker  brokerConfigs
 }
 
-// describe lists the named configs of a resource, or all if there are no names.
-func (d configDescriber) describe(r configResource, names []string) (out []describedConfig, e *api.Error) {
-	configs, e := d.configsOf(r)
+// asked returns the named configs, or all if there are no names.
+func (d configDescriber) asked(configs []describedConfig, names []string) (out []describedConfig) {
 	for _, c := range configs {
 		if len(names) > 0 && !slices.Contains(names, c.Name) {
 			continue
@@ -51,15 +61,11 @@ func (d configDescriber) describe(r configResource, names []string) (out []descr
 		}
 		out = append(out, c)
 	}
-	return out, e
+	return out
 }
 
 func (d configDescriber) configsOf(r configResource) ([]describedConfig, *api.Error) {
-	switch e := r.check(d.view); {
-	case len(d.request.Resources) > maxResources:
-		return nil, errTooMany
-	case e != nil:
-		return nil, e
+	switch {
 	case !r.isTopic() && r.name == "":
 		return d.broker.ofCluster(), nil
 	case !r.isTopic():

@@ -22,7 +22,7 @@ type configChange struct {
 	validateOnly bool
 }
 
-// incrementalAlterConfigs changes the named configs of topics and brokers. The edits of each happen
+// incrementalAlterConfigs changes the named configs of topics, groups and brokers. The edits of each happen
 // together or not at all.
 func incrementalAlterConfigs(x *exchange, q *kmsg.IncrementalAlterConfigsRequest, out *kmsg.IncrementalAlterConfigsResponse) {
 	out.Resources = x.changeConfigs(mapped(q.Resources, func(r kmsg.IncrementalAlterConfigsRequestResource) configChange {
@@ -55,9 +55,9 @@ func (x *exchange) changeConfigs(changes []configChange, validateOnly bool) []km
 	return out
 }
 
-// refusal gives the node's error Kafka's code. A bad value is INVALID_CONFIG only for a topic.
+// refusal gives the node's error Kafka's code. A bad value is INVALID_REQUEST for a broker.
 func (c configChange) refusal(e *api.Error) *api.Error {
-	if !c.isTopic() && e.GetCode() == api.Code_INVALID_CONFIG {
+	if c.kind == kmsg.ConfigResourceTypeBroker && e.GetCode() == api.Code_INVALID_CONFIG {
 		return &api.Error{Code: api.Code_INVALID_REQUEST, Message: e.Message}
 	}
 	return e
@@ -70,6 +70,9 @@ func (c configChange) alteration(b brokerConfigs) (api.RequestBody, *api.Error) 
 	}
 	if e := c.check(b.view); e != nil {
 		return nil, e
+	}
+	if c.isGroup() {
+		return c.groupAlteration()
 	}
 	if !c.isTopic() {
 		return b.alteration(c)

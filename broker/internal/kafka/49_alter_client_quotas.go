@@ -78,13 +78,17 @@ func quotaEntityOf(parts []kmsg.AlterClientQuotasRequestEntryEntity) (e quota.En
 	return e, nil
 }
 
-// unenforcedQuotas are Kafka's other quotas of users and client ids. They can be removed, but not set.
+// unenforcedQuotas are Kafka's other quotas of users and client ids. They are never stored. One is ignored
+// beside a byte rate, because tools set them together, and a refusal would leave the client without any limit.
 var unenforcedQuotas = []string{"request_percentage", "controller_mutation_rate"}
 
 func setRates(q *api.Quota, ops []kmsg.AlterClientQuotasRequestEntryOp) *api.Error {
+	hasRate := slices.ContainsFunc(ops, func(op kmsg.AlterClientQuotasRequestEntryOp) bool {
+		return !op.Remove && !slices.Contains(unenforcedQuotas, op.Key)
+	})
 	for _, op := range ops {
 		i := slices.IndexFunc(quota.Directions[:], func(d quota.Direction) bool { return d.String() == op.Key })
-		if i < 0 && op.Remove && slices.Contains(unenforcedQuotas, op.Key) {
+		if (op.Remove || hasRate) && slices.Contains(unenforcedQuotas, op.Key) {
 			continue
 		}
 		if i < 0 {

@@ -10,17 +10,13 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/reprise-mq/reprise/broker/access"
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/consumergroup"
 )
 
-const (
-	// heartbeatMillis is the time between two heartbeats. A partition needs two of them to move, and
-	// they write nothing, so it is shorter than Kafka's 5 s.
-	heartbeatMillis = 1000
-	// maxPatternSteps limits a compiled pattern, and so the work for each byte of a topic's name.
-	maxPatternSteps = 2 * consumergroup.MaxPattern
-)
+// maxPatternSteps limits what repetitions add to a compiled pattern, and so the work for each byte of a topic's name.
+const maxPatternSteps = 8192
 
 // assignorNames has the name of each api.Assignor. Kafka lacks the last one.
 var assignorNames = []string{api.Assignor_STICKY: "uniform", api.Assignor_RANGE: "range", api.Assignor_ROUND_ROBIN: "roundrobin"}
@@ -80,10 +76,14 @@ func (b consumerBeat) matchAndSend(text string) {
 		return
 	}
 	b.x.allTopics(func(v *view) {
+		var matching []string
 		for _, t := range v.Topics {
 			if matcher.MatchString(topicName(t.Name)) {
-				b.addIfAllowed(pattern, t.Name)
+				matching = append(matching, t.Name)
 			}
+		}
+		for some := range slices.Chunk(matching, access.MaxAtOnce) {
+			b.addIfAllowed(pattern, some)
 		}
 	})
 	b.x.then(func() {
@@ -95,11 +95,13 @@ func (b consumerBeat) matchAndSend(text string) {
 
 // addIfAllowed asks for the client's permissions, because metadata shows more topics than it may
 // describe.
-func (b consumerBeat) addIfAllowed(pattern *api.ConsumerBeatRequest_Pattern, topic string) {
-	b.x.retry(&api.AuthorizeRequest{Resource: api.Acl_TOPIC, Names: []string{topic}}, func(r *api.Response) {
+func (b consumerBeat) addIfAllowed(pattern *api.ConsumerBeatRequest_Pattern, topics []string) {
+	b.x.retry(&api.AuthorizeRequest{Resource: api.Acl_TOPIC, Names: topics}, func(r *api.Response) {
 		b.out.ErrorCode = cmp.Or(b.out.ErrorCode, groupCode(r.GetError()))
-		if allowed := r.GetAuthorize().GetResources(); len(allowed) > 0 && slices.Contains(allowed[0].Operations, api.Acl_DESCRIBE) {
-			pattern.Topics = append(pattern.Topics, topic)
+		for _, topic := range r.GetAuthorize().GetResources() {
+			if slices.Contains(topic.Operations, api.Acl_DESCRIBE) {
+				pattern.Topics = append(pattern.Topics, topic.Name)
+			}
 		}
 	})
 }
@@ -113,7 +115,7 @@ func compilePattern(text string) (*regexp.Regexp, error) {
 	if err != nil {
 		return nil, err
 	}
-	if patternSteps(tree) > maxPatternSteps {
+	if patternSteps(tree) > len(text)+maxPatternSteps {
 		return nil, fmt.Errorf("the pattern's repetitions make more than %d steps; use * or + instead", maxPatternSteps)
 	}
 	return regexp.Compile("^(?:" + tree.String() + ")$")
@@ -187,7 +189,7 @@ func (b consumerBeat) answer(told *api.ConsumerBeatResponse) {
 	if out.MemberID, out.MemberEpoch = &q.MemberID, told.Epoch; told.Epoch < 0 {
 		return
 	}
-	out.HeartbeatIntervalMillis = heartbeatMillis
+	out.HeartbeatIntervalMillis = told.HeartbeatMs
 	if isFull := q.RebalanceTimeoutMillis >= 0 && q.Topics != nil; !isFull && !told.Revoking && told.Epoch == q.MemberEpoch {
 		return
 	}

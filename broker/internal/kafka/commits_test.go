@@ -56,9 +56,7 @@ func (m monitor) want(code int16, records ...string) {
 	var got []string
 	p := receive[*kmsg.FetchResponse](m.testClient).Topics[0].Partitions[0]
 	for data, rest, _ := batch.Next(p.RecordBatches); len(data) > 0; data, rest, _ = batch.Next(rest) {
-		if batch.IsControl(data) {
-			got = append(got, fmt.Sprint(batch.End(data)-1, " marker"))
-		} else if err := batch.Visit(data, batch.NewCodecs(), func(o api.Offset, r batch.Record) { got = append(got, fmt.Sprint(o, " ", commitText(r))) }); err != nil {
+		if err := batch.Visit(data, batch.NewCodecs(), func(o api.Offset, r batch.Record) { got = append(got, fmt.Sprint(o, " ", commitText(r))) }); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -119,7 +117,7 @@ func TestCommitsKeepTheirOffsetsAcrossCoordinators(t *testing.T) {
 	m.want(codeNotLeaderOrFollower)
 }
 
-func TestDeletedCommitsAreTombstonesWhileTheirTopicExists(t *testing.T) {
+func TestDeletedCommitsAreTombstones(t *testing.T) {
 	_, m := newMonitor(t)
 	m.commit(5, 0, 1)
 	roundTrip[*kmsg.DeleteGroupsResponse](m.testClient, &kmsg.DeleteGroupsRequest{Groups: []string{"g"}})
@@ -128,7 +126,19 @@ func TestDeletedCommitsAreTombstonesWhileTheirTopicExists(t *testing.T) {
 	m.askNode(&api.DeleteTopicRequest{Topic: topicRef("orders")})
 	m.cluster.Run(env.Second)
 	m.ask(0, 1<<20)
-	m.want(codeNone, "3 marker")
+	m.want(codeNone, "2 p0 deleted", "3 p1 deleted")
+}
+
+func TestTombstonesOfADeletedTopicSpareItsSuccessor(t *testing.T) {
+	c, m := newMonitor(t)
+	m.commit(5, 0, 1)
+	m.ask(2, 1<<20)
+	c.connect(1, Config{}).askNode(&api.DeleteTopicRequest{Topic: topicRef("orders")})
+	m.want(codeNone, "2 p0 deleted", "3 p1 deleted")
+	c.createTopic("orders", 2)
+	m.commit(1, 0)
+	m.ask(0, 1<<20)
+	m.want(codeNone, "2 p0=1", "3 p1 deleted", "4 p0=1")
 }
 
 func TestOnlyCommittedTransactionsShowTheirOffsets(t *testing.T) {

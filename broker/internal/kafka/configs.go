@@ -3,6 +3,7 @@ package kafka
 import (
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -19,13 +20,17 @@ type configResource struct {
 
 func (r configResource) isTopic() bool { return r.kind == kmsg.ConfigResourceTypeTopic }
 
-// check refuses what is neither a topic nor the answering node. A broker without a name stands for
+func (r configResource) isGroup() bool { return r.kind == kmsg.ConfigResourceTypeGroupConfig }
+
+// check refuses what is not a topic, a group or the answering node. A broker without a name stands for
 // the defaults of all brokers.
 func (r configResource) check(v *view) *api.Error {
 	switch {
-	case r.isTopic():
+	case r.isGroup() && r.name == "":
+		return invalidRequest("name a group; the defaults of all groups are broker configs")
+	case r.isTopic(), r.isGroup():
 	case r.kind != kmsg.ConfigResourceTypeBroker:
-		return api.Errorf(api.Code_INVALID_REQUEST, "only topics and brokers have configs, not resources of type %v", r.kind)
+		return api.Errorf(api.Code_INVALID_REQUEST, "only topics, groups and brokers have configs, not resources of type %v", r.kind)
 	case r.name != "" && r.name != fmt.Sprint(v.NodeId):
 		return api.Errorf(api.Code_INVALID_REQUEST, "this is broker %d; ask broker %+.16q itself about its configs", v.NodeId, r.name)
 	}
@@ -34,11 +39,17 @@ func (r configResource) check(v *view) *api.Error {
 
 // checkConfigAccess finds out whether the client may do something to the configs of a resource.
 func (x *exchange) checkConfigAccess(o api.Acl_Operation, r configResource, done func(denied *api.Error)) {
-	if !r.isTopic() {
-		x.checkCluster(o, done)
-		return
+	ask := func(kind api.Acl_Resource, name string) {
+		x.retry(&api.AuthorizeRequest{Resource: kind, Names: []string{name}, Operation: o}, func(r *api.Response) { done(r.Error) })
 	}
-	x.retry(&api.AuthorizeRequest{Resource: api.Acl_TOPIC, Names: []string{topicRef(r.name).Name}, Operation: o}, func(r *api.Response) { done(r.Error) })
+	switch {
+	case r.isTopic():
+		ask(api.Acl_TOPIC, topicRef(r.name).Name)
+	case r.isGroup():
+		ask(api.Acl_GROUP, r.name)
+	default:
+		x.checkCluster(o, done)
+	}
 }
 
 // topicsAmong returns the names of the resources that are topics. The result is never nil.
@@ -52,8 +63,15 @@ func topicsAmong(resources []configResource) []string {
 	return names
 }
 
+// negativeIsUnlimited has the configs and settings in which Kafka reads every negative number as -1.
+var negativeIsUnlimited = []string{"retention.bytes", "log.retention.bytes", "log.retention.ms"}
+
 func configOf(name, value string) *api.TopicConfig {
-	return &api.TopicConfig{Name: name, Value: strings.TrimSpace(value)}
+	value = strings.TrimSpace(value)
+	if n, err := strconv.ParseInt(value, 10, 64); err == nil && n < 0 && slices.Contains(negativeIsUnlimited, name) {
+		value = strconv.Itoa(meta.NoLimit)
+	}
+	return &api.TopicConfig{Name: name, Value: value}
 }
 
 func nullConfig(code api.Code, name string) *api.Error {
@@ -71,11 +89,16 @@ func sourceOf(c meta.ConfigInfo) kmsg.ConfigSource {
 }
 
 func topicConfigs(t *api.TopicInfo) []meta.ConfigInfo {
-	return meta.AllConfigs(t.Configs, fewestReplicas(t))
+	return meta.AllConfigs(t.Configs, slices.Min(mapped(t.Partitions, quorumBase)))
 }
 
-func fewestReplicas(t *api.TopicInfo) int {
-	return slices.Min(mapped(t.Partitions, func(p *api.PartitionInfo) int { return len(p.Replicas) }))
+// quorumBase returns the number of replicas whose majority is shown as the default of min.insync.replicas.
+// With a spare, writes go on while one of the two listed replicas is in sync.
+func quorumBase(p *api.PartitionInfo) int {
+	if p.Spare {
+		return 1
+	}
+	return len(slices.DeleteFunc(slices.Clone(p.Replicas), (*api.ReplicaInfo).GetRemoving))
 }
 
 // configNamed finds a config in a list.

@@ -21,6 +21,7 @@ func TestTwoReplicasSurviveEachNode(t *testing.T) {
 	c := newTestCluster(t)
 	created := c.connect(1, Config{}).createTopics(newTopic{Topic: "orders", NumPartitions: 3, ReplicationFactor: 2})
 	wantText(t, "the answer's factor", created[0].ReplicationFactor, "2")
+	wantText(t, "min.insync.replicas", *c.connect(1, Config{}).describeConfigs(ordersConfigs, "min.insync.replicas").Configs[0].Value, "1")
 	for _, stopped := range []int32{1, 2, 3} {
 		c.Host(addressOf(stopped)).Kill()
 		c.Run(10 * env.Second)

@@ -36,6 +36,7 @@ type coordinators interface {
 type catalog interface {
 	ExportUsers(context.Context) ([]*api.UserInfo, error)
 	DescribeQuotas(context.Context) ([]*api.Quota, error)
+	GroupConfigs(context.Context, string) ([]*api.GroupConfigs, []*api.TopicConfig, error)
 	DescribeAcls(context.Context, *api.Acl) ([]*api.Acl, error)
 	Metadata(context.Context, ...string) (*api.MetadataResponse, error)
 	ListShardGroups(context.Context, int32) ([]*api.GroupSummary, error)
@@ -119,6 +120,9 @@ func Run(ctx context.Context, cluster Cluster, folder string, options Options) (
 		return Result{}, err
 	}
 	m.Run, m.Users, m.ACLs = r.folder.Complete.Run+1, users, acls
+	if m.GroupConfigs, err = r.readGroupConfigs(ctx, api.Level(metadata.Level)); err != nil {
+		return Result{}, err
+	}
 	if api.Level(metadata.Level) >= api.SettingsLevel {
 		if m.Quotas, err = cluster.DescribeQuotas(ctx); err != nil {
 			return Result{}, err

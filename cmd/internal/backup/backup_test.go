@@ -33,6 +33,14 @@ func TestRunsCopyOnlyWhatIsNew(t *testing.T) {
 	}
 }
 
+func TestGroupConfigsAreCopied(t *testing.T) {
+	f := newFixture(t)
+	f.must(f.AlterGroupConfigs(t.Context(), "g", client.GroupChange{Set: map[string]string{"share.delivery.count.limit": "3"}}))
+	if m := f.wantRun(0, "t[0,0)"); m.GroupConfigs["g"]["share.delivery.count.limit"] != "3" {
+		t.Errorf("the backup has %v", m.GroupConfigs)
+	}
+}
+
 func TestSettingsAndQuotasAreCopied(t *testing.T) {
 	f := newFixture(t)
 	f.must(f.AlterSettings(t.Context(), client.SettingsChange{Set: map[string]string{"log.retention.hours": "9"}}))

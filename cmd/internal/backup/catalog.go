@@ -27,6 +27,21 @@ func (r *run) readAccess(ctx context.Context) (users []backupdir.User, acls []*a
 	return users, acls, err
 }
 
+func (r *run) readGroupConfigs(ctx context.Context, level api.Level) (map[string]map[string]string, error) {
+	if level < api.ShareLevel {
+		return nil, nil
+	}
+	groups, _, err := r.cluster.GroupConfigs(ctx, "")
+	byGroup := make(map[string]map[string]string)
+	for _, g := range groups {
+		byGroup[g.Group] = make(map[string]string)
+		for _, c := range g.Configs {
+			byGroup[g.Group][c.Name] = c.Value
+		}
+	}
+	return byGroup, err
+}
+
 // readMetadata lists all topics that have records, by name.
 func (r *run) readMetadata(ctx context.Context) (*api.MetadataResponse, error) {
 	m, err := r.cluster.Metadata(ctx)

@@ -70,6 +70,6 @@ func narrow(e *backupdir.Earlier) {
 		_, lost := slices.BinarySearch(e.Lost, t.Name)
 		return !lost
 	})
-	e.Quotas = nil
+	e.Quotas, e.GroupConfigs = nil, nil
 	e.Groups, e.Users, e.ACLs, e.Whole = clampGroups(groups, &e.Manifest), nil, nil, false
 }

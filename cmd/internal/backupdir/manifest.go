@@ -27,6 +27,8 @@ type Manifest struct {
 	Quotas []*api.Quota `json:"quotas,omitempty"`
 	// Settings has those that are set for the whole cluster.
 	Settings map[string]string `json:"settings,omitempty"`
+	// GroupConfigs has the configs that groups set, by group.
+	GroupConfigs map[string]map[string]string `json:"group_configs,omitempty"`
 	// Incomplete is empty if the backup is one consistent moment of all its topics.
 	Incomplete []Shortfall `json:"incomplete,omitempty"`
 	// Earlier has what is kept of earlier runs, the newest first.

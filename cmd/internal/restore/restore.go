@@ -18,7 +18,7 @@ import (
 
 // Options say what to restore. Both functions must be set.
 type Options struct {
-	// Topics limits the restore to some topics and their group offsets. Settings, users and ACLs are left out then.
+	// Topics limits the restore to some topics and their group offsets. Settings, group configs, users and ACLs are left out then.
 	// A named topic that has other records gets its empty partitions filled.
 	Topics []string
 	// As is another name for the only one of Topics. Group offsets are left out then.
@@ -72,7 +72,7 @@ func Run(ctx context.Context, cl *client.Client, b *backupdir.Backup, o Options)
 		return r.sum, fmt.Errorf("%w\nnothing was changed", err)
 	}
 	// Users come last, so that applications cannot log in before their records and offsets are there.
-	for _, step := range []func(context.Context) error{r.adoptSettings, r.prepareTopics, r.writeRecords, r.alignStarts, r.commitOffsets, r.addQuotas, r.addAccess, r.removeMarks} {
+	for _, step := range []func(context.Context) error{r.adoptSettings, r.prepareTopics, r.writeRecords, r.alignStarts, r.addGroupConfigs, r.commitOffsets, r.addQuotas, r.addAccess, r.removeMarks} {
 		if err := step(ctx); err != nil {
 			return r.sum, fmt.Errorf("%w\nthe restore is incomplete; the same command continues it", err)
 		}

@@ -2,6 +2,7 @@ package restore
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"slices"
 	"strings"
@@ -25,6 +26,13 @@ func (r *run) adoptSettings(ctx context.Context) error {
 			delete(missing, s.Name)
 		}
 	}
+	known := meta.AllSettings(cluster)
+	for _, name := range slices.Sorted(maps.Keys(missing)) {
+		if len(r.Topics) == 0 && !slices.ContainsFunc(known, func(s meta.SettingInfo) bool { return s.Name == name }) {
+			r.notef("the backup's setting %q is left out, because it needs a higher cluster level", name+"="+missing[name])
+			delete(missing, name)
+		}
+	}
 	inUse := len(cluster.Settings) > 0 || slices.ContainsFunc(cluster.Topics, func(t *api.TopicInfo) bool { return t.Name != api.GroupsTopic })
 	switch names := slices.Sorted(maps.Keys(missing)); {
 	case len(missing) == 0, len(r.Topics) > 0:
@@ -38,6 +46,43 @@ func (r *run) adoptSettings(ctx context.Context) error {
 			r.settings = append(r.settings, &api.Setting{Name: name, Value: missing[name]})
 		}
 		return r.client.AlterSettings(ctx, client.SettingsChange{Set: missing})
+	}
+	return nil
+}
+
+// addGroupConfigs gives groups the backup's configs. A value that a group has set in this cluster stays.
+func (r *run) addGroupConfigs(ctx context.Context) error {
+	if len(r.Topics) > 0 || len(r.backup.GroupConfigs) == 0 {
+		return nil
+	}
+	if r.level < api.ShareLevel {
+		r.lacks("", "the configs of groups are left out, because they need cluster level %d, and the cluster has %d; upgrade all nodes, and repeat the command", api.ShareLevel, r.level)
+		return nil
+	}
+	groups, _, err := r.client.GroupConfigs(ctx, "")
+	if err != nil {
+		return err
+	}
+	existing := make(map[string][]*api.TopicConfig)
+	for _, g := range groups {
+		existing[g.Group] = g.Configs
+	}
+	for _, group := range slices.Sorted(maps.Keys(r.backup.GroupConfigs)) {
+		missing := maps.Clone(r.backup.GroupConfigs[group])
+		for _, c := range existing[group] {
+			if saved, has := missing[c.Name]; has && saved != c.Value {
+				r.notef("group %q keeps its %q; the backup has %q", group, c.Name+"="+c.Value, saved)
+			}
+			delete(missing, c.Name)
+		}
+		if len(missing) == 0 {
+			continue
+		}
+		if err := r.client.AlterGroupConfigs(ctx, group, client.GroupChange{Set: missing}); errors.Is(err, &client.Error{Code: api.Code_INVALID_CONFIG}) {
+			r.lacks("", "the configs of a group are left out: %v", err)
+		} else if err != nil {
+			return err
+		}
 	}
 	return nil
 }

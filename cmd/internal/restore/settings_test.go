@@ -43,3 +43,20 @@ func TestRestoredTopicsKeepTheirRetention(t *testing.T) {
 		}
 	}
 }
+
+func TestGroupsGetTheConfigsThatTheyLack(t *testing.T) {
+	const limit, start = "share.delivery.count.limit", "share.auto.offset.reset"
+	b := save(t, t.TempDir(), backupdir.Manifest{
+		Settings:     map[string]string{"group.share.max.delivery.count.limit": "20"},
+		GroupConfigs: map[string]map[string]string{"g": {limit: "20", start: "earliest"}},
+		Topics:       []backupdir.Topic{{Name: "a", Copy: "1", Replicas: 1}},
+	}, sourceLog{})
+	x := newTarget(t)
+	check(t, x.AlterGroupConfigs(t.Context(), "g", client.GroupChange{Set: map[string]string{start: "latest"}}))
+	x.restores(b, quiet(), `group "g" keeps`)
+	groups, _, err := x.GroupConfigs(t.Context(), "g")
+	check(t, err)
+	if got := groups[0].Configs; len(got) != 2 || got[0].Value != "20" || got[1].Value != "latest" {
+		t.Errorf("the group has %v", got)
+	}
+}
