@@ -118,8 +118,7 @@ func (f *fetcher) addNamed() {
 			if c := f.addCursor(topic, &t.Partitions[i], &answers[i]); topic.ref != nil {
 				f.awaited = append(f.awaited, c)
 			} else {
-				c.setBounds(-1, -1, nil)
-				c.out.ErrorCode, f.deadline, f.last = topic.refusal, 0, true
+				f.refuse(c, topic.refusal, nil)
 			}
 		}
 	}
@@ -142,6 +141,7 @@ func positionOf(topic *api.TopicRef, asked *kmsg.FetchRequestTopicPartition) *ap
 
 func (f *fetcher) beginRound() {
 	f.await()
+	f.x.then(f.findTruncations)
 	f.x.then(func() {
 		switch {
 		case f.last, f.x.resumeAt != 0 && f.bytes > 0: // records hold memory, so they wait for no quota
@@ -256,10 +256,7 @@ func (f *fetcher) read(c *cursor, limit int) {
 		c.setBounds(got.LogStart, got.HighWatermark, got.StableOffset)
 		switch {
 		case code != codeNone:
-			c.setBounds(-1, -1, nil)
-			f.sendBack(c, r.GetError())
-			c.out.ErrorCode, c.records, c.bytes, c.aborted = code, nil, 0, nil
-			f.redirect(c, r.GetError())
+			f.refuse(c, code, r.GetError())
 		case len(got.GetBatches()) <= limit || first || f.bytes == 0:
 			if len(got.GetBatches()) > limit {
 				f.exempt(c)
@@ -269,9 +266,17 @@ func (f *fetcher) read(c *cursor, limit int) {
 		default:
 			f.room = -maxFetchBytes // further reads would probably be wasted, too
 		}
-		f.last = f.last || c.at.Offset != f.endOf(c) || code != codeNone || len(c.aborted) > 0
+		f.last = f.last || c.at.Offset != f.endOf(c) || len(c.aborted) > 0
 		f.readDue()
 	})
+}
+
+// refuse gives a partition an error in place of its records. e is the node's error, if it has given one.
+func (f *fetcher) refuse(c *cursor, code int16, e *api.Error) {
+	c.setBounds(-1, -1, nil)
+	c.out.ErrorCode, c.records, c.bytes, c.aborted, f.last = code, nil, 0, nil, true
+	f.sendBack(c, e)
+	f.redirect(c, e)
 }
 
 // sendBack names the leader as the preferred replica of a client with a rack. After the error alone,

@@ -8,8 +8,8 @@ import (
 	"github.com/reprise-mq/reprise/broker/api"
 )
 
-// The numbers of tagged fields: of the answer, and of a partition.
-const endpointsTag, leaderTag = 0, 1
+// The numbers of tagged fields: one of the answer, and two of a partition.
+const endpointsTag, divergingTag, leaderTag = 0, 0, 1
 
 // encode ends a fetch. It returns the answer with its records as pieces of their own, for writev. kmsg
 // would copy them.
@@ -73,13 +73,24 @@ func (f *fetcher) encodePartition(w *pieceWriter, c *cursor) {
 		w.number(4, int64(c.out.PreferredReadReplica))
 	}
 	w.records(c.bytes, c.records...)
-	if leader := &c.out.CurrentLeader; leader.LeaderID >= 0 {
-		w.onlyTag(leaderTag, func(w *pieceWriter) {
-			w.number(4, int64(leader.LeaderID))
-			w.number(4, int64(leader.LeaderEpoch))
+	c.encodeTags(w)
+}
+
+func (c *cursor) encodeTags(w *pieceWriter) {
+	switch {
+	case c.diverges():
+		w.onlyTag(divergingTag, func(w *pieceWriter) {
+			w.number(4, int64(c.out.DivergingEpoch.Epoch))
+			w.number(8, c.out.DivergingEpoch.EndOffset)
 			w.tags()
 		})
-	} else {
+	case c.out.CurrentLeader.LeaderID >= 0:
+		w.onlyTag(leaderTag, func(w *pieceWriter) {
+			w.number(4, int64(c.out.CurrentLeader.LeaderID))
+			w.number(4, int64(c.out.CurrentLeader.LeaderEpoch))
+			w.tags()
+		})
+	default:
 		w.tags()
 	}
 }

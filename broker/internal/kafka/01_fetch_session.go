@@ -63,6 +63,8 @@ type sessionPartition struct {
 	key, turn uint64
 	// told is the position at the node, or nil if it has to be sent.
 	told *api.AwaitRecordsRequest_Position
+	// validated: the log has the epoch that asked names, up to its position.
+	validated bool
 	// shown is what the client knows of the log.
 	shown logBounds
 	// cursor is nil unless the current fetch has touched the partition.
@@ -169,7 +171,7 @@ func (s *fetchSession) set(topic *namedTopic, asked *kmsg.FetchRequestTopicParti
 		s.byName[name], s.byKey[p.key] = p, p
 		s.bytes += sessionPartitionBytes + len(topic.ref.Name)
 	}
-	p.asked, p.told, s.untold = *asked, nil, append(s.untold, p)
+	p.asked, p.validated, p.told, s.untold = *asked, false, nil, append(s.untold, p)
 	p.asked.UnknownTags = kmsg.Tags{} // they would keep the frame alive
 }
 
@@ -232,7 +234,7 @@ func (s *fetchSession) finish(f *fetcher) {
 	f.cursors = touched[:0]
 	for _, c := range touched {
 		p, bounds := c.kept, logBounds{true, c.out.LogStartOffset, c.out.LastStableOffset, c.out.HighWatermark}
-		refused := c.out.ErrorCode != codeNone || c.out.PreferredReadReplica >= 0
+		refused := c.out.ErrorCode != codeNone || c.out.PreferredReadReplica >= 0 || c.diverges()
 		if c.bytes > 0 || refused || bounds != p.shown {
 			f.show(c)
 		}

@@ -10,6 +10,7 @@ const allCodecs = 1<<batch.Gzip | 1<<batch.Snappy | 1<<batch.LZ4 | 1<<batch.Zstd
 
 // Positions in the header of a batch, and two of its flags.
 const (
+	atLeaderEpoch                                     = 12
 	atMagic, atFlags, atProducer, atEpoch, atSequence = 16, 22, 43, 51, 53
 	appendTime, transactional                         = 1 << 3, 1 << 4
 )

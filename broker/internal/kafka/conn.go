@@ -23,6 +23,8 @@ const (
 type Config struct {
 	// Host is the client's IP address, as descriptions of groups show it.
 	Host string
+	// TLS: the connection is encrypted.
+	TLS bool
 	// Mechanisms lists the SASL mechanisms that the client may use.
 	Mechanisms []string
 	// LoginRequired: the client has to authenticate by SASL before anything but ApiVersions.

@@ -61,6 +61,7 @@ const (
 	codeUnknownProducerID                  int16 = 59
 	codeReassignmentInProgress             int16 = 60
 	codeDelegationTokenAuthDisabled        int16 = 61
+	codeDelegationTokenRequestNotAllowed   int16 = 64
 	codeNonEmptyGroup                      int16 = 68
 	codeGroupIDNotFound                    int16 = 69
 	codeFetchSessionIDNotFound             int16 = 70

@@ -55,6 +55,7 @@ var layouts = map[kmsg.Key][]field{
 	kmsg.AlterUserSCRAMCredentials:    {structs(text, i8), structs(text, i8, i32, blob, blob)},
 	kmsg.DescribeQuorum:               {structs(text, structs(i32))},
 	kmsg.DescribeCluster:              {i8, i8.from(1), i8.from(2)},
+	kmsg.ListConfigResources:          {array(i8).from(1)},
 	kmsg.DescribeTopicPartitions:      {structs(text), i32, nullable(text, i32)},
 	kmsg.DescribeProducers:            {structs(text, array(i32))},
 	kmsg.DescribeTransactions:         {array(text)},

@@ -187,6 +187,8 @@ func (s *scene) questions(version int16) []kmsg.Request {
 	case *kmsg.MetadataRequest:
 		byUUID := &kmsg.MetadataRequest{Version: 12, Topics: []kmsg.MetadataRequestTopic{{TopicID: s.uuid}}}
 		return []kmsg.Request{s.request(s.key, version, visible), q, byUUID}
+	case *kmsg.ProduceRequest:
+		q.Topics[0].TopicID = s.uuid
 	case *kmsg.DeleteTopicsRequest:
 		q.Topics = []kmsg.DeleteTopicsRequestTopic{{TopicID: s.uuid}}
 	case *kmsg.ConsumerGroupDescribeRequest:

@@ -57,6 +57,7 @@ func init() {
 	serve(createPartitions, 0, 3)
 	serve(deleteRecords, 0, 2)
 	serve(describeConfigs, 1, 4)
+	serve(listConfigResources, 0, 1)
 	serve(alterConfigs, 0, 2)
 	serve(incrementalAlterConfigs, 0, 1)
 	serve(describeLogDirs, 1, 5)

@@ -1,14 +1,12 @@
 package kafka
 
 import (
-	"fmt"
 	"slices"
 	"strconv"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/reprise-mq/reprise/broker/api"
-	"github.com/reprise-mq/reprise/broker/consumergroup"
 	"github.com/reprise-mq/reprise/broker/meta"
 )
 
@@ -34,10 +32,11 @@ func (v *view) defaultPartitions() int32 {
 type brokerConfigs struct {
 	*view
 	table []meta.SettingInfo
+	conn  *Conn
 }
 
 func (x *exchange) brokerConfigs(v *view) brokerConfigs {
-	b := brokerConfigs{v, meta.AllSettings(v.MetadataResponse)}
+	b := brokerConfigs{v, meta.AllSettings(v.MetadataResponse), x.conn}
 	for i := range b.table {
 		switch s := &b.table[i]; {
 		case s.Name == string(meta.AutoCreate):
@@ -97,26 +96,6 @@ func (b brokerConfigs) ofNode() []describedConfig {
 			c.Value, c.ConfigSynonyms = nil, b.defaultsOf(s.Config)
 		}
 		list = append(list, c)
-	}
-	return list
-}
-
-func (b brokerConfigs) fixed() (list []describedConfig) {
-	add := func(name, value string, typ meta.ConfigType, source kmsg.ConfigSource, note string) {
-		c := describedBy([]synonym{{Name: name, Value: &value, Source: source}}, typ, note)
-		c.ReadOnly = true
-		list = append(list, c)
-	}
-	const static, builtIn = kmsg.ConfigSourceStaticBrokerConfig, kmsg.ConfigSourceDefaultConfig
-	add("broker.id", fmt.Sprint(b.NodeId), meta.IntConfig, static, "the id of the node")
-	add("node.id", fmt.Sprint(b.NodeId), meta.IntConfig, static, "the id of the node")
-	add("offset.metadata.max.bytes", fmt.Sprint(consumergroup.MaxMetadata), meta.IntConfig, builtIn, "the longest metadata of a committed offset")
-	add("auto.leader.rebalance.enable", "true", meta.BooleanConfig, builtIn, "a preferred replica leads again soon after it has caught up")
-	add("delete.topic.enable", "true", meta.BooleanConfig, builtIn, "topics can be deleted")
-	for _, n := range b.Nodes {
-		if n.GetId() == b.NodeId && n.GetRack() != "" {
-			add("broker.rack", n.GetRack(), meta.StringConfig, static, "the flag --rack")
-		}
 	}
 	return list
 }

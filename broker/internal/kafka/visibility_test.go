@@ -72,6 +72,8 @@ var answerTexts = map[string]visibility{
 
 	// Kafka's answers begin here.
 	"Metadata":                   {topic: "Topics.Topic Topics.TopicID"},
+	"DescribeTopicPartitions":    {topic: "Topics.Topic Topics.TopicID"},
+	"ListConfigResources":        {topic: "ConfigResources.Name"},
 	"DeleteTopics":               {topic: "Topics.Topic"},
 	"DescribeLogDirs":            {topic: "Dirs.Topics.Topic"},
 	"ElectLeaders":               {topic: "Topics.Topic"},
@@ -103,6 +105,7 @@ var answerTexts = map[string]visibility{
 	// These name no resource.
 	"ApiVersions": {}, "DescribeCluster": {}, "AlterClientQuotas": {}, "DescribeClientQuotas": {}, "SASLHandshake": {}, "SASLAuthenticate": {},
 	"DescribeUserSCRAMCredentials": {}, "AlterUserSCRAMCredentials": {},
+	"CreateDelegationToken": {}, "RenewDelegationToken": {}, "ExpireDelegationToken": {}, "DescribeDelegationToken": {},
 }
 
 func TestEveryAnswerHidesWhatItsRowSays(t *testing.T) {

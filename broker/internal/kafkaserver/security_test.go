@@ -24,6 +24,12 @@ var needs = map[kmsg.Key][]string{
 	kmsg.ApiVersions:                  {},
 	kmsg.SASLHandshake:                {},
 	kmsg.SASLAuthenticate:             {},
+	kmsg.CreateDelegationToken:        {},
+	kmsg.RenewDelegationToken:         {},
+	kmsg.ExpireDelegationToken:        {},
+	kmsg.DescribeDelegationToken:      {},
+	kmsg.ListConfigResources:          {"describe-configs cluster"},
+	kmsg.DescribeTopicPartitions:      {"describe topic"},
 	kmsg.DescribeQuorum:               {"describe cluster"},
 	kmsg.DescribeCluster:              {},
 	kmsg.ListGroups:                   {},
@@ -164,7 +170,10 @@ func (g *guarded) sample(key kmsg.Key, version int16) kmsg.Request {
 	q := key.Request()
 	fill(reflect.ValueOf(q).Elem(), "")
 	switch q := q.(type) {
+	case *kmsg.FetchRequest:
+		q.Topics[0].TopicID = g.topicID()
 	case *kmsg.ProduceRequest:
+		q.Topics[0].TopicID = g.topicID()
 		q.Acks, q.Topics[0].Partitions[0].Records = -1, batchOf(g.t, nil, batch.Plain{})
 	case *kmsg.InitProducerIDRequest:
 		q.TransactionalID = nil
@@ -177,6 +186,10 @@ func (g *guarded) sample(key kmsg.Key, version int16) kmsg.Request {
 	}
 	q.SetVersion(version)
 	return q
+}
+
+func (g *guarded) topicID() [16]byte {
+	return succeed[*kmsg.MetadataResponse](g.admin.createTopic(), g.sample(kmsg.Metadata, 12)).Topics[0].TopicID
 }
 
 var sampleFields = map[string]string{
@@ -339,7 +352,7 @@ func TestTransactionalIDIsGuarded(t *testing.T) {
 
 func TestFeaturesAreToldBeforeALogin(t *testing.T) {
 	q := &kmsg.ApiVersionsRequest{Version: 3, ClientSoftwareName: "test", ClientSoftwareVersion: "1"}
-	if got := succeed[*kmsg.ApiVersionsResponse](startGuarded(t).dial(), q).FinalizedFeatures; len(got) != 1 {
+	if got := succeed[*kmsg.ApiVersionsResponse](startGuarded(t).dial(), q).FinalizedFeatures; len(got) != 3 {
 		t.Errorf("features: %v", got)
 	}
 }
