@@ -193,7 +193,7 @@ func TestFullTable(t *testing.T) {
 // FuzzApply cuts its input into entries, and applies them to two replicas. One never restarts, and
 // the other restarts after each entry. Both must have the same state.
 func FuzzApply(f *testing.F) {
-	for _, commands := range [][][]byte{append(example(), transactionExample()...), compactionExample(), restoreExample()} {
+	for _, commands := range [][][]byte{append(example(), transactionExample()...), compactionExample(), restoreExample(), shareExample()} {
 		var history []byte
 		for _, c := range commands {
 			history = codec.AppendBytes(history, c)
@@ -238,6 +238,7 @@ func FuzzRestore(f *testing.F) {
 	f.Add(apply(transactionExample()...).Save())
 	f.Add(apply(compactionExample()...).Save())
 	f.Add(apply(restoreExample()...).Save())
+	f.Add(apply(shareExample()...).Save())
 	f.Add([]byte{versionWithoutLevel, 0, 9, 0, 0, 0, 10, 0, 5, 3, 1, 10, 1, 2, 5, 0, 1, 1, 5, 0, 0, 1, 1, 9})
 	f.Add([]byte{versionWithoutLevel, 1, 9, 3, 9, 0, 10, 0, 5, 3, 2, 7, 1, 2, 5, 0, 3, 2, 3, 1, 9, 0})
 	f.Fuzz(func(t *testing.T, data []byte) {
