@@ -9,6 +9,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/batch"
 	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/broker/prng"
 	"github.com/reprise-mq/reprise/netsim"
 )
 
@@ -246,6 +247,25 @@ func TestQueueIgnoresLateResetsAndDeletions(t *testing.T) {
 	c.must(reset)
 	c.must(deletion)
 	c.expectLag(5, 0)
+}
+
+func TestQueueOutlastsTheRebuildOfItsLog(t *testing.T) {
+	log := newCleaningCluster(t)
+	c := workQueue{log.cluster, three}
+	log.fillTable()
+	c.expect(acquireFor("a", 9), "")
+	c.add(3)
+	c.expect(acquireFor("a", 9), "180-182:1")
+	c.accept("a", 181, 181)
+	c.Run(env.Second)
+	c.killThree()
+	c.damageDrawn(prng.New(1))
+	if !c.recoverFrom(survivor).Partitions[0].Log.Rebuilt {
+		t.Fatal("the log was not rebuilt: the test shows nothing")
+	}
+	c.nodes = []env.Endpoint{survivor}
+	c.expectLag(180, 2)
+	c.expect(acquireFor("b", 9), "180-180:1 182-182:1")
 }
 
 func TestQueueLeavesMostOfTheReserve(t *testing.T) {

@@ -97,7 +97,7 @@ func (h *hand) takeRun(r share.Run, c *chunk, most api.Offset) bool {
 		}
 		from, end := max(r.From, b.from), min(r.To, b.to)
 		r.From = from + min(end-from, wanted-h.count+extra)
-		if h.take(share.Run{From: from, To: r.From, Deliveries: r.Deliveries + 1}, b); r.From < end {
+		if h.take(share.Run{From: from, To: r.From, Deliveries: min(r.Deliveries+1, share.MaxDeliveries)}, b); r.From < end {
 			return false
 		}
 	}

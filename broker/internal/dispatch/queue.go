@@ -162,21 +162,22 @@ func (q *queue) claim(available api.Offset) (bytes int) {
 
 // read fetches records, and deals them out.
 func (q *queue) read(from api.Offset, bytes int, isolation api.Isolation) {
-	p := q.partition
+	p, d := q.partition, q.partition.dispatcher
 	if isolation != api.Isolation_READ_UNCOMMITTED {
 		isolation = api.Isolation_COMMITTED_RECORDS
 	}
 	q.busy, p.lingers = true, !p.pending.lingered
-	p.dispatcher.held += bytes
+	d.held += bytes
 	p.readers.Fetch(reader, &api.FetchRequest{
 		Offset: int64(from), MaxBytes: int32(bytes), Isolation: isolation, WithTerms: true, FollowsNext: true,
 		Codecs: math.MaxUint32, ReadsSparse: true, ReadsLarge: true, ReadsAppendTime: true,
 	}, func(r *api.Response, memory []byte) {
-		p.dispatcher.free(bytes)
+		d.free(bytes)
 		switch {
 		case p.closed, r.Error.GetCode() == api.Code_OFFSET_OUT_OF_RANGE: // the next turn skips deleted records
 		case r.Error != nil:
 			q.refuse(r.Error)
+		case d.held >= d.MaxBytes+d.Limits.FetchBytes: // other reads have found huge batches, so this one is repeated
 		default:
 			q.deal(newChunk(from, r.GetFetch(), memory))
 		}
