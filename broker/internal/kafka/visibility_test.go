@@ -75,6 +75,7 @@ var answerTexts = map[string]visibility{
 	"DescribeTopicPartitions":    {topic: "Topics.Topic Topics.TopicID"},
 	"ListConfigResources":        {topic: "ConfigResources.Name"},
 	"DeleteTopics":               {topic: "Topics.Topic"},
+	"Produce":                    {topic: "Topics.Partitions.ErrorMessage"},
 	"DescribeLogDirs":            {topic: "Dirs.Topics.Topic"},
 	"ElectLeaders":               {topic: "Topics.Topic"},
 	"ListPartitionReassignments": {topic: "Topics.Topic"},
@@ -95,7 +96,7 @@ var answerTexts = map[string]visibility{
 	"DeleteACLs":     {topic: "Results.MatchingACLs.ResourceName"},
 
 	// These repeat only the names of the request.
-	"Produce": {}, "Fetch": {}, "ListOffsets": {}, "OffsetForLeaderEpoch": {}, "DeleteRecords": {}, "DescribeProducers": {},
+	"Fetch": {}, "ListOffsets": {}, "OffsetForLeaderEpoch": {}, "DeleteRecords": {}, "DescribeProducers": {},
 	"ShareFetch": {}, "ShareAcknowledge": {},
 	"FindCoordinator": {}, "Heartbeat": {}, "LeaveGroup": {}, "OffsetCommit": {}, "OffsetDelete": {}, "DeleteGroups": {},
 	"InitProducerID": {}, "AddPartitionsToTxn": {}, "AddOffsetsToTxn": {}, "TxnOffsetCommit": {}, "EndTxn": {}, "WriteTxnMarkers": {},
