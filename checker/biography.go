@@ -156,6 +156,10 @@ func (b *biography) events(operations []*histories.Operation) (told map[historie
 			} else if b.wasMissedBy(o) {
 				told[o.Completed] = "nothing"
 			}
+		case histories.Acquire, histories.Acknowledge:
+			if _, ok := b.findRecord(o); ok || slices.ContainsFunc(o.Call.Offsets, func(a histories.GroupOffset) bool { return a.Offset == b.offset }) {
+				told[o.Invoked], told[o.Completed] = "", ""
+			}
 		case histories.ListOffsets:
 			if b.wasOutsideLog(o) {
 				told[o.Completed] = fmt.Sprint(o.Call.Spec)

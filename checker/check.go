@@ -27,6 +27,8 @@
 //     committed offset and is handed the records that follow, without gaps. Only owners commit. A
 //     committed offset only grows, and never exceeds what is processed. Every record below the
 //     committed offset was handed to a member that processed the record.
+//  7. Share groups. A record has one holder at a time, is not delivered after it is settled or out of
+//     deliveries, and is one of the two in the end. Only the check of locks uses the times of events.
 //
 // A partition with transactions is sparse: markers and aborted batches leave gaps, so step 2 does not
 // apply. The outcomes of transactions are settled first, and one of unknown outcome has committed if
@@ -64,6 +66,9 @@ func Check(h *histories.History, facts *Facts, options Options) Report {
 	report.Counts = run.counts(len(h.Events))
 	open := options.OpenTransactions || leavesTransactionsOpen(h)
 	report.Partitions = run.judgePartitions(options.Each, open)
+	for _, p := range run.partitions {
+		report.Shares = append(report.Shares, p.shareReports...)
+	}
 	run.checkPipelines()
 	final := histories.Never
 	if !open {
@@ -216,6 +221,7 @@ func prepare(h *histories.History, facts *Facts, options Options) (*run, error) 
 		}
 	}
 	r.gatherGroups(h, at)
+	r.gatherShares(h, at)
 	r.markDeleted()
 	for _, p := range r.partitions {
 		p.gatherAsked()

@@ -2,6 +2,7 @@ package checker
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/histories"
@@ -82,7 +83,7 @@ func (p *partition) readContents() {
 }
 
 // eachSighting visits the records in the simulation's final log, then those in acknowledgements, then
-// those in fetches of any outcome.
+// those in fetches of any outcome and in acquires.
 func (p *partition) eachSighting(visit func(histories.Record, *histories.Operation, source)) {
 	if p.log != nil {
 		for _, r := range p.log.Records {
@@ -98,11 +99,12 @@ func (p *partition) eachSighting(visit func(histories.Record, *histories.Operati
 			visit(histories.Record{Offset: s.Answer.Offset + api.Offset(k), Value: v}, s.Operation, acknowledged)
 		}
 	}
-	for _, o := range p.fetches {
+	for _, o := range slices.Concat(p.fetches, p.acquires) {
 		if o.Answer == nil {
 			continue
 		}
 		for _, r := range o.Answer.Records {
+			r.Deliveries = 0 // sightings are compared
 			visit(r, o, fetched)
 		}
 	}

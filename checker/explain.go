@@ -209,6 +209,9 @@ func (a *account) writeResults() {
 	if c.Transactions > 0 {
 		fmt.Fprintf(a, "Transactions: %d (committed %d).\n", c.Transactions, c.Committed)
 	}
+	if len(a.report.Shares) > 0 {
+		fmt.Fprintf(a, "Share groups: %v.\n", a.report.ShareTotals())
+	}
 	wrong := make(map[Key]bool)
 	for i := range a.report.Anomalies {
 		wrong[a.report.Anomalies[i].finding().key] = true
@@ -336,6 +339,10 @@ func note(n *histories.Note) string {
 		return fmt.Sprintf("%q is allowed in %s", n.Name, cmp.Or(n.Topic, "all topics"))
 	case n.Op == histories.OpenTransactions:
 		return "transactions may stay open"
+	case n.Op == histories.Share:
+		return fmt.Sprintf("share group %q has a limit of %d deliveries, and locks of %d ms", n.Group, n.DeliveryLimit, n.Lock/1_000_000)
+	case n.Op == histories.Drained:
+		return fmt.Sprintf("share group %q has nothing left to deliver of %s/%d below offset %d", n.Group, n.Topic, n.Partition, n.Offset)
 	case n.Op == histories.Assigned:
 		return fmt.Sprintf("member %d of group %q begins to read %s/%d at offset %d", n.Member, n.Group, n.Topic, n.Partition, n.Offset)
 	case n.Op == histories.Processed:
@@ -410,6 +417,10 @@ func describeRequest(c *histories.Call) string {
 			to = append(to, fmt.Sprintf("%s/%d at %d", o.Topic, o.Partition, o.Offset))
 		}
 		return fmt.Sprintf("commit by member %d of group %q of %s", c.Member, c.Group, joinFirst(to))
+	case histories.Acquire:
+		return fmt.Sprintf("acquire by member %d of group %q", c.Member, c.Group)
+	case histories.Acknowledge:
+		return fmt.Sprintf("%s by member %d of group %q", DescribeAcks(c.Offsets), c.Member, c.Group)
 	case histories.FetchOffset:
 		return fmt.Sprintf("ask for the offset of group %q", c.Group)
 	}
@@ -421,7 +432,7 @@ func describeAnswer(c *histories.Call, a *histories.Answer) string {
 	switch c.Op {
 	case histories.Produce:
 		return fmt.Sprintf(" -> offset %d", a.Offset)
-	case histories.Fetch:
+	case histories.Fetch, histories.Acquire:
 		if len(a.Records) == 0 && a.Next > 0 {
 			return fmt.Sprintf(" -> nothing below %d", a.Next)
 		}

@@ -39,6 +39,11 @@ type partition struct {
 	fetches []*histories.Operation
 	lists   []*histories.Operation
 	deletes []*histories.Operation
+	// acquires has those that succeeded.
+	acquires []*histories.Operation
+	// shares gives way to shareReports when it is judged.
+	shares       map[string]*share
+	shareReports []ShareReport
 	// asked[i] is the highest log start that one of the first i+1 deletes asked for.
 	asked []api.Offset
 	// disputed lists the offsets at which the end of the log appeared to move backwards, which
@@ -123,6 +128,7 @@ func (p *partition) judge() {
 	timeCheck{p}.checkTimes()
 	p.judgeOrder(p.readBounds())
 	p.judgeLogStart()
+	p.judgeShares()
 }
 
 // add reports an anomaly of this partition.

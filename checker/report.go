@@ -126,6 +126,16 @@ const (
 	StartAhead Name = "start-ahead-of-commit"
 	// Unprocessed: no member processed a record that is below the committed offset.
 	Unprocessed Name = "unprocessed"
+	// Redelivered: a share group got a record again after an accept or a reject was confirmed.
+	Redelivered Name = "redelivered"
+	// StaleDelivery: a former leader delivered a record that was finished at its successor.
+	StaleDelivery Name = "stale-delivery"
+	// TwoHolders: a record was delivered while its lock, its holder's session and the leader's term lasted.
+	TwoHolders Name = "two-holders"
+	// OverDelivered: a record was delivered more often than its share group's limit allows.
+	OverDelivered Name = "over-delivered"
+	// Unsettled: a drained share group has a record that is not accepted, rejected or out of deliveries.
+	Unsettled Name = "unsettled"
 	// FutureRead: a fetch returned a value before a client sent it.
 	FutureRead Name = "future-read"
 	// FutureEnd: an answer shows a higher end of the log than the log can have had by then.
@@ -274,6 +284,44 @@ type GroupReport struct {
 	Unjudged int `json:"unjudged,omitempty"`
 }
 
+// ShareReport shows how much of a share group's work in one partition was judged.
+type ShareReport struct {
+	Group      string        `json:"group,omitempty"`
+	Topic      string        `json:"topic,omitempty"`
+	Partition  api.Partition `json:"partition"`
+	Deliveries int           `json:"deliveries"`
+	// UnjudgedLocks counts the records that came again although their locks may have lasted. The history does
+	// not show whether the holder's session or the leader's term had ended.
+	UnjudgedLocks int `json:"unjudged_locks"`
+	// The other counts are of the records below a Drained note. Settled ones were accepted or rejected, and
+	// Exhausted ones ran out of deliveries.
+	Settled   int `json:"settled"`
+	Exhausted int `json:"exhausted"`
+	// Unjudged ones may have been ended by an operation of unknown outcome, a deletion or a reset.
+	// Undelivered are those of them that no member got.
+	Unjudged    int `json:"unjudged"`
+	Undelivered int `json:"undelivered"`
+}
+
+// String returns the counts.
+func (s ShareReport) String() string {
+	return fmt.Sprintf("deliveries %d; records settled %d, out of deliveries %d, not judged %d; locks not judged %d",
+		s.Deliveries, s.Settled, s.Exhausted, s.Unjudged, s.UnjudgedLocks)
+}
+
+// ShareTotals adds up the counts of all share groups and partitions.
+func (r *Report) ShareTotals() (all ShareReport) {
+	for _, s := range r.Shares {
+		all.Deliveries += s.Deliveries
+		all.UnjudgedLocks += s.UnjudgedLocks
+		all.Settled += s.Settled
+		all.Exhausted += s.Exhausted
+		all.Unjudged += s.Unjudged
+		all.Undelivered += s.Undelivered
+	}
+	return all
+}
+
 // Report is the verdict on a history, with its reasons.
 type Report struct {
 	Verdict Verdict `json:"verdict"`
@@ -283,6 +331,7 @@ type Report struct {
 	Counts     Counts            `json:"counts"`
 	Partitions []PartitionReport `json:"partitions"`
 	Groups     []GroupReport     `json:"groups,omitempty"`
+	Shares     []ShareReport     `json:"shares,omitempty"`
 	// Allowed has what Jepsen would name in one of its histories, but Kafka allows, and what a
 	// histories.Allowed note covers. It does not change the verdict.
 	Allowed []Anomaly `json:"allowed,omitempty"`

@@ -3,6 +3,7 @@ package checker
 import (
 	"cmp"
 	"fmt"
+	"slices"
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/histories"
@@ -93,9 +94,9 @@ func (p *partition) showsCommitted(o *histories.Operation) bool {
 	return o.Answer != nil && p.stopsAtStable(o) && (p.jepsen == nil || o.Outcome == histories.Ok)
 }
 
-// eachTransactionalRead visits each record of a transaction that a committed fetch returned.
+// eachTransactionalRead visits each record of a transaction that a committed fetch or acquire returned.
 func (p *partition) eachTransactionalRead(visit func(sighting, *send)) {
-	for _, o := range p.fetches {
+	for _, o := range slices.Concat(p.fetches, p.acquires) {
 		if p.transactional && p.showsCommitted(o) {
 			p.eachTransactional(o, visit)
 		}

@@ -29,7 +29,7 @@ func (t *told) findMembers(r *recording.Recording) {
 		case int(e.Index) >= len(t.calls):
 		case e.Kind == recording.Owned:
 			t.members[t.events[e.Index].Note.Member] = e.Host
-		case e.Kind == recording.Asked && t.calls[e.Index] != nil && t.calls[e.Index].Member != 0:
+		case e.Kind == recording.Asked && t.calls[e.Index] != nil && t.calls[e.Index].Member != 0 && t.calls[e.Index].Op < histories.Acquire:
 			t.members[t.calls[e.Index].Member] = e.Host
 		}
 	}
@@ -88,7 +88,7 @@ func (t *told) memberChanges(h *histories.Event) []memberEvent {
 		return nil
 	}
 	call := t.calls[h.Index]
-	if call == nil || call.Member == 0 || h.Kind != histories.Ok {
+	if call == nil || call.Member == 0 || h.Kind != histories.Ok || call.Op == histories.Acknowledge {
 		return nil
 	}
 	var changes []memberEvent

@@ -261,7 +261,7 @@ func (r *Recorder) Operation(e *histories.Event) {
 	switch e.Op {
 	case histories.Assigned, histories.Processed, histories.Revoked, histories.Lost:
 		kind = Owned
-	case histories.Fault, histories.Leader, histories.Retention, histories.Compaction, histories.OpenTransactions:
+	case histories.Fault, histories.Leader, histories.Retention, histories.Compaction, histories.OpenTransactions, histories.Share, histories.Drained:
 		return
 	}
 	if e.Kind == histories.Invoke {

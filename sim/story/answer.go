@@ -15,6 +15,7 @@ import (
 // differ.
 var responses = map[histories.Op]recording.Request{
 	histories.Commit: recording.CommitOffsets, histories.FetchOffset: recording.FetchOffsets, histories.EndTxn: recording.EndTransaction,
+	histories.Acquire: recording.Fetch,
 }
 
 // findResponse takes the index of the event at which a client's operation completed. It returns the

@@ -90,7 +90,9 @@ func countByName(title string, anomalies []checker.Anomaly) string {
 // actor names the client of an event as the checker does.
 func actor(h *histories.History, i histories.Index) string {
 	member := findCall(h, i).Member
-	if n := h.Events[i].Note; n != nil {
+	if n := h.Events[i].Note; n != nil && n.Op == histories.Drained {
+		return "share group " + n.Group
+	} else if n != nil {
 		member = n.Member
 	}
 	if member != 0 {

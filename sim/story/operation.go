@@ -46,6 +46,10 @@ func Request(c *histories.Call, name recording.Naming) string {
 		return fmt.Sprintf("list offsets (%s)", strings.ToLower(c.Spec.String()))
 	case histories.DeleteRecords:
 		return fmt.Sprintf("delete the records before %d", c.Offset)
+	case histories.Acquire:
+		return "acquire records for group " + c.Group
+	case histories.Acknowledge:
+		return checker.DescribeAcks(c.Offsets)
 	case histories.Commit:
 		var all []string
 		for _, o := range c.Offsets {
@@ -76,7 +80,7 @@ func Outcome(e *histories.Event) string {
 	}
 	a := e.Answer
 	switch e.Op {
-	case histories.Fetch:
+	case histories.Fetch, histories.Acquire:
 		if len(a.Records) == 0 {
 			return "nothing there"
 		}
@@ -193,6 +197,8 @@ func Ownership(n *histories.Note) string {
 		return fmt.Sprintf("begins to read %s at offset %d, as a member of group %s", place, n.Offset, n.Group)
 	case histories.Processed:
 		return fmt.Sprintf("has processed %s up to offset %d", place, n.Offset)
+	case histories.Drained:
+		return fmt.Sprintf("has nothing left to deliver of %s below offset %d", place, n.Offset)
 	case histories.Revoked:
 		return fmt.Sprintf("gives %s up", place)
 	}

@@ -18,7 +18,10 @@ func Testimony(h *histories.History, index histories.Index, a *checker.Anomaly, 
 		return Ownership(e.Note)
 	}
 	c := findCall(h, index)
+	acked := slices.IndexFunc(c.Offsets, func(o histories.GroupOffset) bool { return o.Offset == a.Offset })
 	switch {
+	case c.Op == histories.Acknowledge && e.Kind == histories.Ok && acked >= 0:
+		return fmt.Sprintf("learns that its %v of offset %d of %s is confirmed", c.Offsets[acked].Ack, a.Offset, Place(c.Topic, c.Partition))
 	case e.Kind == histories.Invoke:
 		return fmt.Sprintf("asks to %s%s, and never gets an answer", Request(c, name), partitionInBrackets(c))
 	case e.Answer == nil:
@@ -34,6 +37,10 @@ func readTestimony(c *histories.Call, e *histories.Event, a *checker.Anomaly, na
 	records := e.Answer.Records
 	text := fmt.Sprintf("reads %s from offset %d, and gets %s", Place(c.Topic, c.Partition), c.Offset, offsets(records))
 	there := slices.IndexFunc(records, func(r histories.Record) bool { return r.Offset == a.Offset })
+	if c.Op == histories.Acquire {
+		r := records[max(there, 0)]
+		return fmt.Sprintf("acquires record %s at offset %d of %s, as delivery %d", name(r.Value), r.Offset, Place(c.Topic, c.Partition), r.Deliveries)
+	}
 	switch a.Name {
 	case checker.PollSkip, checker.NonmonotonicPoll, checker.IntPollSkip, checker.IntNonmonotonicPoll:
 		return text
