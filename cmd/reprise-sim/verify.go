@@ -67,7 +67,7 @@ func newVerify() *cobra.Command {
 	flags.StringVar(&f.acks, "acks", "all", "`all|1` for the workload log; 1 turns idempotence off")
 	flags.BoolVar(&c.NoIdempotence, "no-idempotence", false, "turn idempotence off for the workload log")
 	flags.StringArrayVar(&f.topicConfigs, "config", nil, "a `KEY=VALUE` of the topics, such as min.insync.replicas=2")
-	flags.StringSliceVar(&f.workloads, "workloads", nil, "`list` of log, groups, transactions; log always runs (default all)")
+	flags.StringSliceVar(&f.workloads, "workloads", nil, "`list` of log, groups, transactions, shares; log always runs (default all)")
 	flags.StringVar(&c.Prefix, "prefix", c.Prefix, "of topics, groups and transactional ids")
 	flags.IntVar(&c.Partitions, "partitions", c.Partitions, "of each topic")
 	flags.IntVar(&c.Replicas, "replicas", 0, "of each partition (default 3, or as many as there are brokers)")

@@ -19,14 +19,15 @@ import (
 // verifyOutcome is the result of a seed of verify, and its line of JSON. docs/verify.md describes the fields.
 type verifyOutcome struct {
 	trial.Outcome
-	Promises []verify.Judgement `json:"promises"`
-	Counts   checker.Counts     `json:"counts"`
-	Injected faults.Outcome     `json:"injected"`
-	LeftOut  []string           `json:"left_out,omitempty"`
-	Losses   []story.Loss       `json:"losses,omitempty"`
-	History  string             `json:"history,omitempty"`
-	Kept     string             `json:"kept,omitempty"`
-	Error    string             `json:"error,omitempty"`
+	Promises []verify.Judgement    `json:"promises"`
+	Counts   checker.Counts        `json:"counts"`
+	Shares   []checker.ShareReport `json:"shares,omitempty"`
+	Injected faults.Outcome        `json:"injected"`
+	LeftOut  []string              `json:"left_out,omitempty"`
+	Losses   []story.Loss          `json:"losses,omitempty"`
+	History  string                `json:"history,omitempty"`
+	Kept     string                `json:"kept,omitempty"`
+	Error    string                `json:"error,omitempty"`
 }
 
 // judge fills in the verdict and its report, and returns the story. crashed is about a local node, or nil.
@@ -47,6 +48,7 @@ func (o *verifyOutcome) judge(result *verify.Result, cluster string, crashed err
 	}
 	o.Verdict, o.Name, o.Message, o.Losses = told.Verdict, told.Name, cmp.Or(told.Detail, told.Headline), told.Losses
 	o.Promises, o.Missed, o.Counts, o.Struck = result.Promises, r.Reasons, r.Counts, len(o.Injected.Struck)
+	o.Shares = r.Shares
 	if o.LeftOut = append(o.LeftOut, result.LeftOut...); len(o.Injected.Missed) > 0 {
 		o.LeftOut = append(o.LeftOut, "faults that never struck: "+strings.Join(o.Injected.Missed, ", "))
 	}
@@ -69,6 +71,9 @@ func (o *verifyOutcome) describe(told *story.Story, crashed error) string {
 	}
 	var b strings.Builder
 	b.WriteString(section("Promises", promises) + section("Left out", o.LeftOut) + section("Faults that failed", o.Injected.Failed))
+	if r := (checker.Report{Shares: o.Shares}); len(r.Shares) > 0 {
+		b.WriteString(section("Share group", []string{r.ShareTotals().String()}))
+	}
 	if o.Verdict == checker.Fail { // the story of a weak run has them
 		b.WriteString(section("Why promises are unproven", o.Missed))
 	}

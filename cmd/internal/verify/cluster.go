@@ -56,8 +56,11 @@ type topic struct {
 type partition struct {
 	*topic
 	number int32
-	// leader is the last broker that was named as the leader, or -1.
-	leader atomic.Int32
+	// leader is the last broker that was named as the leader, or -1. epoch is the leader epoch of that answer.
+	leader, epoch atomic.Int32
+	// shared: the share group reads it. stored then has the offsets of the records in the final read.
+	shared bool
+	stored []api.Offset
 	// noted is the last note about its leader. Only watch uses it.
 	noted *histories.Note
 	// acknowledged counts the load's records.
@@ -196,6 +199,7 @@ func (c *cluster) lookWith(ctx context.Context, led func(*partition, *kmsg.Metad
 			own := c.topics[at].partitions[p.Partition]
 			own.id.Store(&told.TopicID)
 			own.leader.Store(p.Leader)
+			own.epoch.Store(p.LeaderEpoch)
 			if led(own, &p); len(p.ISR) >= len(p.Replicas) {
 				inSync++
 			}

@@ -21,6 +21,7 @@ const (
 	Log          Workload = "log"
 	Groups       Workload = "groups"
 	Transactions Workload = "transactions"
+	Shares       Workload = "shares"
 )
 
 // Config describes a run. Begin with Defaults.
@@ -47,7 +48,7 @@ type Config struct {
 // Defaults returns a configuration that lacks only Bootstrap.
 func Defaults() Config {
 	return Config{
-		Prefix: "reprise-verify", Workloads: []Workload{Log, Groups, Transactions},
+		Prefix: "reprise-verify", Workloads: []Workload{Log, Groups, Transactions, Shares},
 		Partitions: 3, Rate: 500, RecordBytes: 100, Timeout: 30 * time.Second, RecoveryTime: 2 * time.Minute,
 	}
 }

@@ -16,6 +16,8 @@ const (
 	Ordered      = "ordered"
 	Committed    = "committed"
 	Atomic       = "atomic"
+	Queued       = "queued"
+	Counted      = "counted"
 	Linearizable = "linearizable"
 )
 
@@ -62,6 +64,14 @@ var promises = []Promise{{
 	Name: Atomic, Says: "a transaction ends, and is read whole or not at all", needs: Transactions,
 	Cause:     "a loss of records, as with unclean.leader.election.enable=true; transaction.version below 2; or a low transaction.state.log.min.isr",
 	anomalies: []checker.Name{checker.G1a, checker.G1c, checker.PrecommittedRead, checker.TornTransaction, checker.Stuck},
+}, {
+	Name: Queued, Says: "a share group delivers each record to one consumer at a time, until it is settled", needs: Shares,
+	Cause:     "a low share.coordinator.state.topic.replication.factor, or unclean.leader.election.enable=true",
+	anomalies: []checker.Name{checker.Redelivered, checker.TwoHolders, checker.Unsettled},
+}, {
+	Name: Counted, Says: "deliveries stay within their limit, and come from the current leader", needs: Shares,
+	Cause:     "no setting: a leader in Kafka does not replicate a delivery before it answers",
+	anomalies: []checker.Name{checker.OverDelivered, checker.StaleDelivery},
 }, {
 	Name: Linearizable, Says: "the end of a log includes all that was acknowledged before",
 	Cause: "no setting: in Kafka a new or former leader may show an old end, and markers follow their commit",
@@ -120,13 +130,13 @@ func (r *Run) waiver(promise string) (why, topic string) {
 	troubled := r.disturbed.Load()
 	switch {
 	case promise == Intact:
-	case promise == Linearizable:
+	case promise == Linearizable, troubled && promise == Counted:
 		return "Kafka does not promise it", ""
 	case troubled && r.settings[unclean] == "true":
 		return unclean + "=true", ""
 	case troubled && r.log.leaderAck && (promise == Durable || promise == Ordered):
 		return "acks=1", r.log.name
-	case promise == Unique && r.queue != nil && r.queue.plain:
+	case promise == Unique && (r.queue != nil && r.queue.plain || r.jobs != nil && r.jobs.plain):
 		return "enable.idempotence=false", ""
 	case promise == Unique && r.log.plain:
 		return "enable.idempotence=false", r.log.name

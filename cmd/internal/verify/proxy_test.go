@@ -8,6 +8,7 @@ import (
 	"net"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -163,6 +164,38 @@ var (
 	showAborted    = onFetch(func(p *fetched) { p.AbortedTransactions = nil })
 	forgetProducer = on(func(q *kmsg.ProduceRequest) { batch.ClearProducer(q.Topics[0].Partitions[0].Records) })
 )
+
+type shareFetched = kmsg.ShareFetchResponseTopicPartition
+
+func onDelivery(change func(*shareFetched)) edit {
+	return on(func(r *kmsg.ShareFetchResponse) {
+		if len(r.Topics) > 0 && len(r.Topics[0].Partitions[0].AcquiredRecords) > 0 {
+			change(&r.Topics[0].Partitions[0])
+		}
+	})
+}
+
+var (
+	miscount = onDelivery(func(p *shareFetched) { p.AcquiredRecords[0].DeliveryCount += 100 })
+	// skipJob turns the first batch of the log into a gap.
+	skipJob = onDelivery(func(p *shareFetched) {
+		if base, _ := batch.Position(p.Records); base == 0 {
+			_, p.Records, _ = batch.Next(p.Records)
+		}
+	})
+)
+
+// redeliver repeats the latest delivery once, in the place of an empty answer.
+func redeliver() edit {
+	var latest atomic.Pointer[kmsg.ShareFetchResponse]
+	return on(func(r *kmsg.ShareFetchResponse) {
+		if len(r.Topics) > 0 && len(r.Topics[0].Partitions[0].AcquiredRecords) > 0 {
+			latest.Store(r)
+		} else if old := latest.Swap(nil); old != nil {
+			r.Topics = old.Topics
+		}
+	})
+}
 
 func endAt(offset int64) edit {
 	return on(func(r *kmsg.ListOffsetsResponse) { r.Topics[0].Partitions[0].Offset = offset })

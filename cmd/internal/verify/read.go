@@ -76,7 +76,7 @@ func (r *Run) readFinally() (err error) {
 	for _, group := range r.groups {
 		err = cmp.Or(err, retry(r.alive, func() error { return r.fetchOffsets(group) }))
 	}
-	return cmp.Or(unfenced, err)
+	return cmp.Or(unfenced, err, r.drainShares())
 }
 
 // readWhole writes a last record and reads past it, because a new leader may show an old end for a while, and
@@ -126,7 +126,12 @@ func (r *Run) fetch(p *partition, broker int32, next *api.Offset, final bool) (a
 	if err := kerr.ErrorForCode(got.ErrorCode); err != nil {
 		return answer, err
 	}
-	return p.decode(got, next), nil
+	if answer = p.decode(got, next); final && p.shared {
+		for _, record := range answer.Records {
+			p.stored = append(p.stored, record.Offset)
+		}
+	}
+	return answer, nil
 }
 
 // decode turns a fetched partition into an answer, and advances *next. franz-go would hide a batch that is
@@ -173,8 +178,13 @@ func recordsOf(fetched []*kgo.Record) []histories.Record {
 }
 
 func (r *Run) askEnd(ctx context.Context, p *partition, broker int32) (api.Offset, error) {
+	return r.askEndIn(ctx, p, broker, -1)
+}
+
+// askEndIn fails unless the broker leads in the given epoch. With -1, any will do.
+func (r *Run) askEndIn(ctx context.Context, p *partition, broker, epoch int32) (api.Offset, error) {
 	asked := kmsg.NewListOffsetsRequestTopicPartition()
-	asked.Partition, asked.Timestamp = p.number, -1
+	asked.Partition, asked.Timestamp, asked.CurrentLeaderEpoch = p.number, -1, epoch
 	q := kmsg.NewPtrListOffsetsRequest()
 	q.IsolationLevel, q.TimeoutMillis = p.level(), 0
 	q.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: p.name, Partitions: []kmsg.ListOffsetsRequestTopicPartition{asked}}}

@@ -77,6 +77,9 @@ func (r *Recording) Attempt(n histories.Note) (confirm func()) {
 	}
 }
 
+// errNotSent completes an operation whose request was not sent for want of a leader.
+var errNotSent = errors.New("the request was not sent")
+
 // Invoke records the start of an operation, and returns the function that records its end. After an error
 // a read has failed, and the outcome of a write is unknown.
 func (r *Recording) Invoke(call histories.Call) (complete func(histories.Answer, error)) {
@@ -98,6 +101,8 @@ func (r *Recording) Invoke(call histories.Call) (complete func(histories.Answer,
 			switch {
 			case err == nil:
 				r.recorder.Ok(now, process, answer)
+			case errors.Is(err, errNotSent):
+				r.recorder.Fail(now, process, api.Code_NOT_LEADER)
 			case reads:
 				r.recorder.Fail(now, process, codeOf(err))
 			default:

@@ -28,7 +28,7 @@ func (r *Run) prepare(ctx context.Context) error {
 	if err := r.step(ctx, r.greet); err != nil {
 		return fmt.Errorf("connect to %s: %w", strings.Join(r.config.Bootstrap, ","), err)
 	}
-	if r.log, err = r.createTopic(ctx, "log"); err != nil {
+	if r.log, err = r.createTopic(ctx, "log", r.config.Partitions); err != nil {
 		return err
 	}
 	idempotent := r.serves(ctx, "idempotence", func(ctx context.Context) error { return r.initProducer(ctx) })
@@ -36,19 +36,25 @@ func (r *Run) prepare(ctx context.Context) error {
 	r.leaveOutUnless(ctx, Transactions, kmsg.EndTxn, r.fenceWriters)
 	r.log.leaderAck, r.log.plain = r.config.LeaderAck, r.config.LeaderAck || r.config.NoIdempotence || !idempotent
 	if r.runs(Groups) {
-		if r.queue, err = r.createTopic(ctx, "queue"); err != nil {
+		if r.queue, err = r.createTopic(ctx, "queue", r.config.Partitions); err != nil {
 			return err
 		}
 		r.queue.plain, r.groups = !idempotent, []string{r.name("group")}
 	}
 	if r.runs(Transactions) {
-		if r.ledger, err = r.createTopic(ctx, "ledger"); err != nil {
+		if r.ledger, err = r.createTopic(ctx, "ledger", r.config.Partitions); err != nil {
 			return err
 		}
 		r.ledger.isolation, r.ledger.plain, r.transactors = api.Isolation_READ_COMMITTED, !idempotent, r.transactionalIDs()
 		if r.queue != nil {
 			r.groups = append(r.groups, r.name("pipeline"))
 		}
+	}
+	if err := r.prepareShares(ctx); err != nil {
+		return err
+	}
+	if r.jobs != nil {
+		r.jobs.plain = !idempotent
 	}
 	return r.step(ctx, r.awaitLeaders)
 }
@@ -118,7 +124,7 @@ func (r *Run) initProducer(ctx context.Context, options ...kgo.Opt) error {
 	return err
 }
 
-func (r *Run) createTopic(ctx context.Context, role string) (*topic, error) {
+func (r *Run) createTopic(ctx context.Context, role string, partitions int) (*topic, error) {
 	ctx, cancel := context.WithTimeout(ctx, r.config.Timeout)
 	defer cancel()
 	create := func(sets ...map[string]string) error {
@@ -129,7 +135,7 @@ func (r *Run) createTopic(ctx context.Context, role string) (*topic, error) {
 			}
 		}
 		replicas := cmp.Or(r.config.Replicas, min(len(r.Brokers()), 3))
-		answer, err := r.admin.CreateTopic(ctx, int32(r.config.Partitions), int16(replicas), configs, r.name(role))
+		answer, err := r.admin.CreateTopic(ctx, int32(partitions), int16(replicas), configs, r.name(role))
 		if err != nil && !errors.Is(err, kerr.TopicAlreadyExists) { // the name is random, so that answers a retry
 			return fmt.Errorf("create the topic %s: %w %s", r.name(role), err, answer.ErrMessage)
 		}
@@ -143,7 +149,7 @@ func (r *Run) createTopic(ctx context.Context, role string) (*topic, error) {
 	if _, refused := errors.AsType[*kerr.Error](err); refused && !kerr.IsRetriable(err) {
 		return nil, err
 	}
-	return r.addTopic(role, r.config.Partitions), err // after any other error it may exist
+	return r.addTopic(role, partitions), err // after any other error it may exist
 }
 
 // awaitLeaders waits until the new topics can be read, and reads their settings.
@@ -196,6 +202,9 @@ func (r *Run) removeAll() (err error) {
 	}
 	for _, group := range r.groups {
 		remove(group, kerr.GroupIDNotFound, func(ctx context.Context) error { return errorOf(r.admin.DeleteGroup(ctx, group)) })
+	}
+	if r.shareGroup != "" {
+		remove(r.shareGroup, kerr.GroupIDNotFound, r.removeShareGroup)
 	}
 	for _, t := range r.topics {
 		remove(t.name, kerr.UnknownTopicOrPartition, func(ctx context.Context) error { return errorOf(r.admin.DeleteTopic(ctx, t.name)) })

@@ -6,6 +6,7 @@
 //	log     producers with the configured acks, and readers that also ask for the end of the log
 //	queue   the input of a consumer group whose members come and go, and of an exactly-once pipeline
 //	ledger  transactions that commit or abort, the pipeline's output, and committed readers
+//	jobs    the input of a share group, which reads the ledger too
 //
 // Writes go through franz-go's producer, with its retries. A failed write counts as unknown, because Kafka may
 // answer with an error after an append. Reads are single requests, so that empty answers are judged too.
@@ -17,6 +18,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -35,8 +37,14 @@ type Run struct {
 	*Recording
 	*cluster
 	config Config
-	// The topics queue and ledger are nil if no workload needs them.
-	log, queue, ledger *topic
+	// The topics queue, ledger and jobs are nil if no workload needs them.
+	log, queue, ledger, jobs *topic
+	// shareGroup is "" until the group has configs. shareMember subscribes it to its topics.
+	shareGroup, shareMember string
+	shares                  []*share
+	// deliveryLimit is 0 if it is unknown.
+	deliveryLimit int16
+	sessions      atomic.Uint64
 	// leftOut has the reason for each thing that the cluster does not serve.
 	leftOut []string
 
@@ -61,7 +69,7 @@ func Start(ctx context.Context, config Config) (*Run, error) {
 	if err := config.Check(); err != nil {
 		return nil, err
 	}
-	r := &Run{Recording: NewRecording(), config: config}
+	r := &Run{Recording: NewRecording(), config: config, shareMember: newMemberID()}
 	r.alive, r.cancel = context.WithCancel(context.Background())
 	r.load, r.stopLoad = context.WithCancel(r.alive)
 	if err := r.prepare(ctx); err != nil {
@@ -76,7 +84,7 @@ func Start(ctx context.Context, config Config) (*Run, error) {
 	return r, nil
 }
 
-// startWorkloads divides the rate: a tenth each for queue, pipeline and transactions, and the rest for log.
+// startWorkloads divides the rate: a tenth each for queue, jobs, pipeline and transactions, and the rest for log.
 func (r *Run) startWorkloads() {
 	rate := float64(r.config.Rate)
 	tenth := rate / 10
@@ -90,6 +98,11 @@ func (r *Run) startWorkloads() {
 	if r.runs(Transactions) {
 		rate -= 2 * tenth
 		r.startTransactions(tenth)
+	}
+	if r.runs(Shares) {
+		rate -= tenth
+		r.startProducers(r.jobs, tenth)
+		r.startShares()
 	}
 	r.startProducers(r.log, rate)
 	for _, p := range r.partitions() {
@@ -123,6 +136,7 @@ func (r *Run) Finish(ctx context.Context) *Result {
 		result.Weaken(fmt.Sprintf("the final read did not end within %v: %v", r.config.RecoveryTime, unread))
 	}
 	r.judgePromises(result)
+	r.judgeShares(result)
 	return result
 }
 

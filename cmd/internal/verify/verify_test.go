@@ -51,6 +51,10 @@ func TestVerdicts(t *testing.T) {
 		"changed, CRC repaired": {proxy: proxy{rewrite}, want: corrupted},
 		"noise at every offset": {proxy: proxy{garble}, want: corrupted},
 		"aborted shown":         {proxy: proxy{showAborted}, workloads: []Workload{Transactions}, want: "G1a breaks atomic"},
+		"accepts forgotten":     {proxy: proxy{redeliver()}, workloads: []Workload{Shares}, fault: true, want: "redelivered breaks queued"},
+		"job skipped":           {proxy: proxy{skipJob}, workloads: []Workload{Shares}, want: "unsettled breaks queued"},
+		"miscounted":            {proxy: proxy{miscount}, workloads: []Workload{Shares}, want: "over-delivered breaks counted"},
+		"miscounted in a fault": {proxy: proxy{miscount}, workloads: []Workload{Shares}, fault: true, want: "pass", allows: Counted},
 		"absurd end":            {proxy: proxy{endAt(math.MaxInt64)}, want: "future-end breaks ordered"},
 
 		"retry":                    {proxy: proxy{refuseAppended()}, want: "pass"},
@@ -72,6 +76,7 @@ func TestVerdicts(t *testing.T) {
 
 		"topic created by a retry": {proxy: proxy{createdTwice}, want: "pass"},
 		"all commits refused":      {proxy: proxy{noCommits}, workloads: []Workload{Groups}, want: "weak"},
+		"no share groups":          {proxy: proxy{hide(kmsg.ShareFetch)}, workloads: []Workload{Shares}, want: "pass", leftOut: "shares"},
 		"no groups":                {proxy: proxy{hide(kmsg.JoinGroup)}, workloads: all, want: "pass", leftOut: "groups"},
 		"no producer ids":          {proxy: proxy{hide(kmsg.InitProducerID)}, workloads: all, want: "pass", leftOut: "idempotence transactions"},
 		"no EndTxn, demanded":      {proxy: proxy{hide(kmsg.EndTxn)}, workloads: all, demands: Atomic, want: "weak", leftOut: "transactions"},
@@ -92,13 +97,20 @@ func TestCleanRunKeepsItsRateAndRemovesOnlyItsOwn(t *testing.T) {
 	defer admin.Close()
 	must(admin.CommitAllOffsets(t.Context(), other, kadm.OffsetsList{{Topic: other}}.Offsets()))
 
-	c := trial{workloads: []Workload{Groups, Transactions}, demands: Linearizable, want: "pass"}
+	c := trial{workloads: []Workload{Groups, Transactions, Shares}, demands: Linearizable, want: "pass"}
 	r := c.start(t, bootstrap)
 	c.finish(t, r)
 	if sent, took := r.values.Load(), time.Since(r.begun); float64(sent) > float64(r.config.Rate)*(took.Seconds()+0.5) {
 		t.Errorf("%d records in %v exceed the rate", sent, took)
 	}
 	must(r.Close(true))
+	await(t, "the group's configs are gone", func() bool {
+		k, err := kgo.NewClient(kgo.SeedBrokers(bootstrap...))
+		must(err)
+		defer k.Close()
+		r.client = k
+		return r.readNumber(t.Context(), kmsg.ConfigResourceTypeGroupConfig, r.shareGroup, lockConfig) == 30_000
+	})
 	await(t, "only the other topic and group are left", func() bool {
 		topics, _ := admin.ListTopics(t.Context()) // an error gives none
 		groups, err := admin.ListGroups(t.Context())
