@@ -13,3 +13,13 @@ func (l *logs) Shard(id api.GroupID) *consumergroup.State {
 	}
 	return nil
 }
+
+// DescribeShare returns the committed state of a share group in a partition, or nil if it has none.
+func (l *logs) DescribeShare(id api.GroupID, group string) *api.ShareInfo {
+	if g := l.groups[id]; g != nil && g.machine.partition() != nil {
+		if found := g.machine.partition().DescribeShares(group, true); len(found) > 0 {
+			return found[0]
+		}
+	}
+	return nil
+}

@@ -37,6 +37,7 @@ var kafkaMoments = map[kmsg.Key]moment{
 	kmsg.Produce: beforeProduce, kmsg.OffsetCommit: beforeCommit, kmsg.EndTxn: beforeCommit | beforeEnd,
 	kmsg.AddPartitionsToTxn: beforeEnlist, kmsg.AddOffsetsToTxn: beforeEnlist,
 	kmsg.Heartbeat: beforeHeartbeat, kmsg.JoinGroup: beforeJoin, kmsg.ConsumerGroupHeartbeat: beforeHeartbeat | beforeJoin,
+	kmsg.ShareAcknowledge: beforeCommit, kmsg.ShareGroupHeartbeat: beforeHeartbeat | beforeJoin,
 }
 
 // momentOf is kafkaMoments for our own protocol.
@@ -44,7 +45,7 @@ func momentOf(q *api.Request) moment {
 	switch commit := q.GetCommitOffsets(); {
 	case q.GetProduce() != nil:
 		return beforeProduce
-	case commit != nil && commit.Transactor == nil:
+	case commit != nil && commit.Transactor == nil, settles(q.GetAcknowledge()):
 		return beforeCommit
 	case q.GetEndTransaction().GetCommit():
 		return beforeCommit | beforeEnd

@@ -47,7 +47,7 @@ type Config struct {
 	// RealTime lets the wall clock pace the cluster, which Cluster.Exec needs. A seed then has the same
 	// faults in each run, but not the same trace.
 	RealTime bool
-	// FullTimeouts lets the sessions and transactions of a dead or frozen process last as long as it has
+	// FullTimeouts lets the sessions, locks and transactions of a dead or frozen process last as long as it has
 	// asked for. Otherwise a run ends them within 2 s of real time, or 90 s of virtual time.
 	FullTimeouts bool
 

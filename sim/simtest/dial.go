@@ -53,6 +53,11 @@ func (o connOwner) Wake() {
 	}})
 }
 
-func (o connOwner) Sending(key kmsg.Key) bool { return o.in.sends(kafkaMoments[key]) }
+func (o connOwner) Sending(key kmsg.Key) bool {
+	if key == kmsg.ShareFetch && o.in.holds {
+		key = kmsg.ShareAcknowledge // a fetch may carry acknowledgements
+	}
+	return o.in.sends(kafkaMoments[key])
+}
 
 func (o connOwner) ForgoesAcks() { o.in.account.NoAcks = true }

@@ -122,7 +122,7 @@ func (j *injector) cutTimeoutsShort() {
 			if m.isDead() && j.isOverdue(m.in, 0) {
 				j.ask(&api.LeaveGroupRequest{Shard: groupsTopic(), Group: m.group, Member: m.name.native})
 			}
-		case m.in.delays&beforeHeartbeat != 0, j.isOverdue(m.in, shortSession), (m.isDead() || m.in == j.victim) && j.isOverdue(m.in, 0):
+		case m.in.delays&beforeHeartbeat != 0, j.hasTimedOut(m.in):
 			j.ask(&api.RemoveMembersRequest{Shard: groupsTopic(), Group: m.group, Members: []*api.KafkaMember{{Id: m.name.kafka}}})
 		}
 	}
@@ -135,6 +135,11 @@ func (j *injector) cutTimeoutsShort() {
 	}
 }
 
+// hasTimedOut reports whether the sessions and locks of a Kafka client are to end now.
+func (j *injector) hasTimedOut(in *instance) bool {
+	return j.isOverdue(in, shortSession) || (in.down.Load() || in == j.victim) && j.isOverdue(in, 0)
+}
+
 // isOverdue reports whether an instance has been dead or frozen for long enough to end its timeouts.
 func (j *injector) isOverdue(in *instance, least env.Time) bool {
 	c := j.run.config
@@ -143,15 +148,18 @@ func (j *injector) isOverdue(in *instance, least env.Time) bool {
 
 func groupsTopic() *api.TopicRef { return &api.TopicRef{Name: api.GroupsTopic} }
 
-// ask sends a request from the body's machine to the coordinator. The body's client ignores the answer,
+// ask sends a request to the coordinator.
+func (j *injector) ask(body api.RequestBody) { j.askLeader(j.shard, body) }
+
+// askLeader sends a request from the body's machine to a leader. The body's client ignores the answer,
 // because its own requests have lower ids.
-func (j *injector) ask(body api.RequestBody) {
+func (j *injector) askLeader(of api.GroupID, body api.RequestBody) {
 	const firstID = 1 << 62
-	if coordinator, _, ok := j.run.Oracle.Leader(j.shard); ok {
+	if leader, _, ok := j.run.Oracle.Leader(of); ok {
 		q := api.NewRequest(body)
 		q.Id = firstID + j.asks
 		j.asks++
-		j.run.processes[0].latest.gate.Network.Send(coordinator, &api.Message{Body: &api.Message_Request{Request: q}})
+		j.run.processes[0].latest.gate.Network.Send(leader, &api.Message{Body: &api.Message_Request{Request: q}})
 	}
 }
 

@@ -84,6 +84,7 @@ func (j *injector) patrol() {
 	j.watchStartup()
 	j.pursueAims()
 	j.cutTimeoutsShort()
+	j.tendShares()
 	r.watch.update(r)
 	r.World.Agenda.After(patrolEvery, j.patrol)
 }

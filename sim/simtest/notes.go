@@ -1,6 +1,7 @@
 package simtest
 
 import (
+	"maps"
 	"slices"
 
 	"github.com/reprise-mq/reprise/broker/env"
@@ -62,6 +63,9 @@ func (r *run) remarks() []appjudge.Finding {
 		if r.faults.tally.planned != 0 && !slices.ContainsFunc(all, isPeer) {
 			found = append(found, appjudge.Alone(a.process.name, a.group)...)
 		}
+	}
+	for _, group := range slices.Sorted(maps.Keys(r.startedEarliest)) {
+		found = append(found, appjudge.StartedEarliest(group)...)
 	}
 	return append(found, appjudge.Notes(r.judge.account, r.judge.rules)...)
 }

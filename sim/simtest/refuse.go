@@ -35,7 +35,9 @@ func (j *injector) refuse(from env.Endpoint, q *api.Request) *api.Error {
 		if j.refuses(in, refusal{RefuseProduce, p, topic}) {
 			return api.Errorf(api.Code_TOPIC_AUTHORIZATION_FAILED, "the fault refuse-produce denies writes to topic %q", topic)
 		}
-	case q.GetCommitOffsets() != nil, q.GetEndTransaction().GetCommit():
+	case q.GetAcquire() != nil && j.run.lacksStart(q.GetAcquire().Group):
+		return api.Errorf(api.Code_NOT_READY, "the run is about to set the group's %s", shareStart)
+	case q.GetCommitOffsets() != nil, q.GetEndTransaction().GetCommit(), settles(q.GetAcknowledge()) && !q.GetAcknowledge().ReleaseRest:
 		if j.refuses(in, refusal{kind: RefuseCommit, process: p}) {
 			return api.Errorf(api.Code_OVERLOADED, "the fault refuse-commit has hit the request")
 		}

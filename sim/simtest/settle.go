@@ -188,9 +188,10 @@ func (r *run) progress(misses bool) (_ progress, unfinished string) {
 	offsets, isChangelog := j.offsets(r), appjudge.Changelogs(r.judge.Log())
 	for _, in := range r.running() {
 		for _, p := range j.ownedBy(in) {
+			finished, position := in.placeIn(p, offsets)
 			switch end := r.readableEnd(p.partition); {
-			case offsets[p] >= end, isChangelog(p.Topic) && (!misses || appjudge.NamesChangelog(p.Topic)):
-			case in.positions[p.partition] < end:
+			case finished >= end, isChangelog(p.Topic) && (!misses || appjudge.NamesChangelog(p.Topic)):
+			case position < end:
 				return unread, in.process.name + " to fetch " + p.Topic
 			default:
 				least, unfinished = uncommitted, in.process.name+" to commit "+p.Topic

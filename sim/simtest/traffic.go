@@ -24,6 +24,9 @@ type traffic struct {
 	joiners map[memberName]*instance
 	// transactors has the instance that has last taken each transactional id.
 	transactors map[string]*instance
+	shares      []share
+	// startedEarliest has the share groups whose start the run has set.
+	startedEarliest map[string]bool
 }
 
 type partition = testbed.TopicPartition
@@ -36,8 +39,8 @@ type groupPartition struct {
 // question is a request whose answer is a moment.
 type question struct {
 	answer moment
-	// from is the partition of a fetch.
-	from partition
+	// from has the partition of a fetch, or those of a request to acquire records.
+	from []partition
 }
 
 // activity is what one instance has done. A time of 0 stands for never.
@@ -46,6 +49,8 @@ type activity struct {
 	connectedAt env.Time
 	// working: it has begun to fetch or to produce.
 	working bool
+	// holds: it has acquired records since its last acknowledgement.
+	holds bool
 	// positions has the offset from which it has last fetched each partition.
 	positions map[partition]api.Offset
 	// deliveredAt is when it last got records of each partition.
@@ -56,7 +61,7 @@ type activity struct {
 
 func newTraffic() traffic {
 	return traffic{
-		committed: map[groupPartition]int64{}, asked: map[testbed.RequestKey]question{},
+		committed: map[groupPartition]int64{}, asked: map[testbed.RequestKey]question{}, startedEarliest: map[string]bool{},
 		senders: map[env.Endpoint]*instance{}, joiners: map[memberName]*instance{}, transactors: map[string]*instance{},
 	}
 }
@@ -112,12 +117,16 @@ func (in *instance) requested(from env.Endpoint, q *api.Request) {
 		}
 	case *api.Request_Fetch:
 		p := r.partitionOf(q.Fetch.Topic, q.Fetch.Partition)
-		r.asked[key] = question{afterDelivery, p}
+		r.asked[key] = question{afterDelivery, []partition{p}}
 		in.fetches(p, q.Fetch.Offset)
 	case *api.Request_AwaitRecords:
 		for _, at := range q.AwaitRecords.Positions {
 			in.fetches(r.partitionOf(at.Topic, at.Partition), at.Offset)
 		}
+	case *api.Request_Acquire:
+		r.asked[key] = question{afterDelivery, in.acquires(q.Acquire)}
+	case *api.Request_Acknowledge:
+		in.acknowledges(q.Acknowledge)
 	case *api.Request_CommitOffsets:
 		in.commits(q.CommitOffsets)
 	case *api.Request_ClassicJoin:
@@ -161,8 +170,10 @@ func (in *instance) answered(to env.Endpoint, a *api.Response) {
 	}
 	switch {
 	case a.Error != nil || in.down.Load():
-	case len(a.GetFetch().GetBatches()) > 0:
-		r.busyAt, in.deliveredAt[q.from] = r.worldTime(), r.worldTime()
+	case len(a.GetFetch().GetBatches()) > 0 && q.from != nil:
+		acquired := a.GetFetch().Acquisition
+		in.holds = in.holds || acquired != nil
+		r.busyAt, in.deliveredAt[q.from[acquired.GetSource()]] = r.worldTime(), r.worldTime()
 		in.reached(afterDelivery)
 	case q.answer&(afterProduce|afterCommit) != 0:
 		if in.wroteAt = r.worldTime(); in.reached(q.answer)&lostAnswers != 0 {

@@ -40,6 +40,7 @@ var examples = []struct {
 		"ignored_error.py": "ignored produce error",
 		"no_flush.py":      "no flush at shutdown",
 	}},
+	{"accept_last.py", billing(2, "at least once"), map[string]string{"accept_first.py": "accept before the work"}},
 	{"alerts.py", []string{"--instances=2", "--feed=orders=orders.jsonl", "--expect=alerts: as without faults, at least once"},
 		map[string]string{"alerts_lost.py": "commit before the work"}},
 	{"exactly_once.py", billing(2, "once"), map[string]string{
@@ -73,6 +74,16 @@ func TestFixedExamplesPass(t *testing.T) {
 		all.Go(func() { t.Run(e.fixed, func(t *testing.T) { passExample(t, e.fixed, e.flags) }) })
 	}
 	all.Wait()
+}
+
+// The share consumer of confluent-kafka is among the examples.
+func TestShareWorkersPassExec(t *testing.T) {
+	onlyByMakeClients(t)
+	for _, file := range []string{"ShareWorker.java", "shareworker.go"} {
+		t.Run(file, func(t *testing.T) {
+			passExample(t, "../../cmd/e2e/clients/testdata/"+file, billing(2, "at least once"))
+		})
+	}
 }
 
 // namedOrder matches a record's key, place and value, or a result that a comparison misses. Its group is the key.
@@ -155,13 +166,17 @@ func runExample(t *testing.T, file string, seeds int, flags []string) (outcomes 
 	return outcomes
 }
 
-// exampleCommand returns the command that runs a source file. It compiles Java first.
+// exampleCommand returns the command that runs a source file. It compiles Java and Go first.
 func exampleCommand(t *testing.T, file string) []string {
 	switch filepath.Ext(file) {
 	case ".py":
 		return []string{"python3", file}
 	case "": // a class on the CLASSPATH
 		return slices.Concat([]string{"java"}, jvm, []string{file})
+	case ".go":
+		program := filepath.Join(t.TempDir(), "program")
+		processtest.Must(t, exec.Command("go", "build", "-o", program, filepath.Join(examplesFolder, file)), "")
+		return []string{program}
 	case ".js":
 		return []string{"node", file}
 	}
@@ -169,5 +184,5 @@ func exampleCommand(t *testing.T, file string) []string {
 	needed := regexp.MustCompile(`[^:]*/(kafka-clients|slf4j-api)-[^:/]*\.jar`).FindAllString(newJava(t).classpath, -1)
 	classpath := strings.Join(append(needed, classes), ":")
 	processtest.Must(t, exec.Command("javac", "-cp", classpath, "-d", classes, filepath.Join(examplesFolder, file)), "")
-	return slices.Concat([]string{"java", "-cp", classpath}, jvm, []string{strings.TrimSuffix(file, ".java")})
+	return slices.Concat([]string{"java", "-cp", classpath}, jvm, []string{strings.TrimSuffix(filepath.Base(file), ".java")})
 }

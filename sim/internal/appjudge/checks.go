@@ -126,7 +126,7 @@ func (m *matching) checkCommits(t *tally, s *subject) {
 	}
 	results := sortedBy(s.results, secured)
 	inputs := sortedBy(s.inputs, func(r *record) *event {
-		if commit := m.commitOf(r); commit != nil && m.handoff(r, commit) == nil {
+		if commit := m.commitOf(r); commit != nil && commit.Fate != applog.Exhausted && m.handoff(r, commit) == nil {
 			return decided(commit)
 		}
 		return nil
@@ -138,7 +138,7 @@ func (m *matching) checkCommits(t *tally, s *subject) {
 				why.culprit = decided(commit) // the result has overtaken the commit, so only the request was early
 			}
 			t.add(EarlyCommit, why, func() string {
-				return describe(input) + " was committed before its result was acknowledged"
+				return describe(input) + " was " + commit.Fate.String() + " before its result was acknowledged"
 			}, input, results[i])
 		}
 	}

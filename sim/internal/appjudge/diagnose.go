@@ -55,6 +55,9 @@ func (m *matching) overtaking(input *record, commit *event) *event {
 // whyMissing tells a lost input from one that is still to be processed. The attempt at its result may be
 // nil. habit is the usual cause of the run's early commits, if it has any.
 func (m *matching) whyMissing(input, attempt *record, habit cause) (name string, _ blame) {
+	if name, why := m.whyGivenUp(input); name != "" {
+		return name, why
+	}
 	commit, jump, delivery := m.commitOf(input), m.jumpOver(input), last(input.Deliveries)
 	switch {
 	case jump.Before(commit) && (delivery == nil || m.writers[jump.By.Process] && len(received(input, jump)) == 0):
@@ -63,7 +66,7 @@ func (m *matching) whyMissing(input, attempt *record, habit cause) (name string,
 		return m.whyNotRelayed(input, attempt, commit, habit)
 	case attempt != nil && attempt.Batch.Stored != nil && !attempt.Aborted():
 		return NotProcessed, whyOpen(attempt.Batch.Sent)
-	case delivery == nil || m.resultOf[last(m.inputs[input.Partition])] == nil || crashed(delivery.By):
+	case delivery == nil || isShared(delivery) || m.resultOf[last(m.inputs[input.Partition])] == nil || crashed(delivery.By):
 		return NotProcessed, m.whyStalled(m.workers(), input)
 	case attempt != nil:
 		return LostResult, whyUnstored(attempt)
@@ -121,6 +124,9 @@ func (m *matching) whyDouble(input, earlier, later *record) blame {
 	if later.RetryOf != nil && (sameDelivery || later.Timestamp == earlier.Timestamp) {
 		return blameWrite(retry, later)
 	}
+	if d := last(again); isShared(d) && (!sameDelivery || len(again) > 1) && (len(before) == 0 || last(before).Group == d.Group) {
+		return blame{sharedRedelivery, writer(earlier), d}
+	}
 	for _, r := range []*record{later, earlier} {
 		if why, found := m.afterLoss(input, r); found {
 			return why
@@ -171,7 +177,7 @@ func (m *matching) afterLoss(input, result *record) (_ blame, found bool) {
 	delivery := last(received(input, sent))
 	expelled := func(e *event) bool { return m.expulsion(e) != nil && m.expulsion(e).Group == delivery.Group }
 	switch {
-	case delivery == nil:
+	case delivery == nil, isShared(delivery):
 	case expelled(sent):
 		return blameWrite(zombie, result), true
 	case result.Batch.Transaction != nil && expelled(secured(result)):

@@ -26,6 +26,8 @@ type Finding struct {
 // The names of broken rules.
 const (
 	LostResult      = "lost-result"
+	OutOfDeliveries = "out-of-deliveries"
+	RejectedInput   = "rejected-input"
 	DoubleResult    = "double-result"
 	ReorderedResult = "reordered-result"
 	AbortedResult   = "result-of-aborted-input"
@@ -63,6 +65,7 @@ const (
 	UncheckedCommits = "unchecked-commits"
 	UncheckedOrder   = "unchecked-order"
 	NoSuccessor      = "no-successor"
+	ShareStart       = "share-start"
 )
 
 // String returns the message, the cause and the fix, on a line each, and then the Output.

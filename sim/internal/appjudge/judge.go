@@ -16,7 +16,7 @@ type (
 )
 
 // gravity orders the broken rules: harm that was done comes before harm that a crash would do.
-var gravity = []string{AbortedResult, LostResult, WrongResult, DoubleResult, ReorderedResult, NotProcessed, NothingMatches, EarlyCommit}
+var gravity = []string{AbortedResult, LostResult, OutOfDeliveries, RejectedInput, WrongResult, DoubleResult, ReorderedResult, NotProcessed, NothingMatches, EarlyCommit}
 
 // Judge returns the findings on a run that has ended: the broken rules, the gravest first, and then the
 // warnings. Each rule has at most one finding of a name.
@@ -110,6 +110,9 @@ func gather(log *applog.Log) *evidence {
 
 // passing returns the first Committed event with which a group went past a record, or nil.
 func (v *evidence) passing(g *applog.Group, r *record) *event {
+	if g.Share {
+		return endIn(g, r)
+	}
 	list := v.advances[groupPartition{g, r.Partition}]
 	return first(list[sort.Search(len(list), func(i int) bool { return list[i].Offset > r.Offset }):])
 }
@@ -120,9 +123,10 @@ func (v *evidence) jumpOver(r *record) *event {
 	return first(list[sort.Search(len(list), func(i int) bool { return list[i].Offset > r.Offset }):])
 }
 
-// expulsion returns the Expelled event from which the author of e had not returned by then, or nil.
+// expulsion returns the Expelled event from which the author of e had not returned by then, or nil. It
+// ignores share groups, whose members own no partitions.
 func (v *evidence) expulsion(e *event) *event {
-	if latest := last(until(v.standing[e.By], e)); latest != nil && latest.Kind == applog.Expelled && latest.Before(e.By.End) {
+	if latest := last(until(v.standing[e.By], e)); latest != nil && latest.Kind == applog.Expelled && !isShared(latest) && latest.Before(e.By.End) {
 		return latest
 	}
 	return nil

@@ -94,7 +94,7 @@ func (c *comparison) explain(origins []*origin, result baseline.Result, name str
 	})
 	once := Rule{Inputs: []string{o.topic}, Outputs: []string{c.topic}, AtLeastOnce: true, AtMostOnce: true, ViaOutbox: c.ViaOutbox}
 	once.By.learned = c.identityFor(o, result)
-	names := map[string][]string{LostResult: {LostResult, NotProcessed}, DoubleResult: {AbortedResult, DoubleResult}}[name]
+	names := map[string][]string{LostResult: {LostResult, OutOfDeliveries, RejectedInput, NotProcessed}, DoubleResult: {AbortedResult, DoubleResult}}[name]
 	for _, f := range c.match(once).findings() {
 		if slices.Contains(names, f.Name) {
 			return f

@@ -122,7 +122,7 @@ func (d *sink) checkMissing(t *tally) {
 	for _, s := range d.subjects {
 		for _, input := range s.missing {
 			name, why := d.whyMissing(input)
-			if drops && why.culprit != nil && why.culprit.Kind == applog.Committed {
+			if drops && name == LostResult && why.culprit != nil && why.culprit.Kind == applog.Committed {
 				why.cause = commitWithoutRow
 			}
 			t.add(name, why, func() string {

@@ -84,6 +84,9 @@ func (m *matching) newSink() *sink {
 }
 
 func (d *sink) whyMissing(input *record) (name string, _ blame) {
+	if name, why := d.whyGivenUp(input); name != "" {
+		return name, why
+	}
 	s, commit, delivery := d.subjectOf[input], d.commitOf(input), last(input.Deliveries)
 	switch jump := d.jumpOver(input); {
 	case input.IsRow():
@@ -94,7 +97,7 @@ func (d *sink) whyMissing(input *record) (name string, _ blame) {
 		return LostResult, blame{cause: startAtLatest, instance: jump.By, culprit: jump}
 	case delivery == nil && commit != nil:
 		return LostResult, blameCommit(commitUnread, commit)
-	case delivery == nil, commit == nil && d.resultOf[last(d.inputs[input.Partition])] == nil:
+	case delivery == nil, commit == nil && isShared(delivery), commit == nil && d.resultOf[last(d.inputs[input.Partition])] == nil:
 		return NotProcessed, d.whyStalled(d.workers(), input)
 	case commit == nil, !d.direct, len(s.inputs) > 1, len(s.attempts) > 0, d.ViaOutbox:
 		return LostResult, blame{}
@@ -159,7 +162,7 @@ func (d *sink) whyDouble(s *subject) blame {
 	}
 	before, again := input.Deliveries[0], last(input.Deliveries)
 	// A client may fetch a record twice, and hand it to the program once.
-	redelivered := before.By != again.By || d.revokedBetween(before, again)
+	redelivered := before.By != again.By || d.revokedBetween(before, again) || before != again && isShared(again)
 	switch failed := d.survivedCall(input); {
 	case failed == nil && redelivered:
 		return blame{cause: redeliveredRow, instance: again.By, culprit: again}

@@ -51,6 +51,9 @@ func (v *evidence) whyStalled(groups []*applog.Group, r *record) blame {
 	if open := v.firstOpen[r.Partition]; open != nil && open.Offset < r.Offset && len(r.Deliveries) == 0 {
 		return whyOpen(open.Batch.Sent)
 	}
+	if d := last(r.Deliveries); isShared(d) && v.owners.latest[d.By.Process] == d.By && (d.By.End == nil || d.By.Stopping != nil) {
+		return blame{cause: stuck, instance: d.By}
+	}
 	holder := v.owners.holder[groupPartition{nil, r.Partition}]
 	for _, g := range groups {
 		if v.passing(g, r) == nil {

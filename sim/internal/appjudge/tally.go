@@ -30,7 +30,11 @@ func (t *tally) add(name string, why blame, message func() string, records ...*r
 		(*t)[i].count++
 		return
 	}
-	f := Finding{Name: name, Message: message(), Cause: why.text, Fix: why.fix, Records: present(records...), Culprit: why.culprit}
+	told := why.cause
+	if isShared(why.culprit) {
+		told = cmp.Or(inShareGroup[told], told)
+	}
+	f := Finding{Name: name, Message: message(), Cause: told.text, Fix: told.fix, Records: present(records...), Culprit: why.culprit}
 	if name == EarlyCommit {
 		f.Fix += unlessOutbox
 	}
@@ -38,7 +42,7 @@ func (t *tally) add(name string, why blame, message func() string, records ...*r
 		f.Stalled = why.instance
 	}
 	if why.instance != nil {
-		f.Cause = strings.Replace(why.text, "{}", why.instance.Process, 1)
+		f.Cause = strings.Replace(told.text, "{}", why.instance.Process, 1)
 	}
 	*t = append(*t, sample{f, why.cause, 1})
 }

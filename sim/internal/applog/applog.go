@@ -80,6 +80,8 @@ type Event struct {
 	Transaction *Transaction
 	Code        api.Code
 	Service     string
+	// Fate is set in a CommitSent or Committed of a share group. That is about its Records alone, and Offset follows the last.
+	Fate Fate
 	// Request is the Sent or CommitSent that has led to this event.
 	Request *Event
 }
@@ -136,6 +138,8 @@ type Record struct {
 	RetryOf *Record
 	// Deliveries has the fetches that brought it to the application.
 	Deliveries []*Event
+	// Ends has the Committed events with which share groups have finished it.
+	Ends []*Event
 }
 
 // Visible reports whether the record is stored, and its transaction, if it has one, is committed.
@@ -172,9 +176,10 @@ type Transaction struct {
 	Offsets []*Event
 }
 
-// Group is a consumer group.
+// Group is a consumer group or a share group.
 type Group struct {
-	Name string
+	Name  string
+	Share bool
 	// Members has the current members, oldest first. A killed one stays until the coordinator expels it.
 	Members []*Member
 	// Committed has each partition that the group has read, and its committed offset or -1.

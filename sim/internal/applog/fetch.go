@@ -63,12 +63,18 @@ func (r *Recorder) fetch(in *Instance, q *api.FetchRequest) func(*api.Response) 
 		if at.reached = max(at.reached, api.Offset(a.GetFetch().GetNextOffset())); len(records) == 0 {
 			return
 		}
-		e := r.add(Event{Kind: Delivered, By: in, Group: at.group, Partition: p.Partition, Offset: from, Records: records})
-		for _, record := range records {
-			record.Deliveries = append(record.Deliveries, e)
-		}
-		r.spend(len(records), 0)
+		r.deliver(Event{By: in, Group: at.group, Partition: p.Partition, Offset: from, Records: records})
 	}
+}
+
+func (r *Recorder) deliver(delivery Event) *Event {
+	delivery.Kind = Delivered
+	e := r.add(delivery)
+	for _, record := range e.Records {
+		record.Deliveries = append(record.Deliveries, e)
+	}
+	r.spend(len(e.Records), 0)
+	return e
 }
 
 // visitOffsets calls visit for each record in the answer to a fetch. The checker reports a malformed answer.

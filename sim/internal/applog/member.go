@@ -9,7 +9,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/consumergroup"
 )
 
-// membership follows the requests of all three group protocols.
+// membership follows the requests of all group protocols.
 func (r *Recorder) membership(in *Instance, request *api.Request) func(*api.Response) {
 	switch q := request.Body.(type) {
 	case *api.Request_JoinGroup:
@@ -48,6 +48,7 @@ func (r *Recorder) consumerBeat(in *Instance, q *api.ConsumerBeatRequest) func(*
 	}
 	return func(a *api.Response) {
 		if beat := a.GetConsumerBeat(); beat != nil {
+			g.Share = q.Share
 			m, owned := r.join(g, who), r.named(beat.Keeps)
 			if beat.Revoking {
 				owned = append(owned, m.Partitions...)

@@ -35,6 +35,7 @@ type Recorder struct {
 	groups       map[string]*Group
 	transactions map[oracle.Transaction]*Transaction
 	open         []oracle.Transaction
+	shares       []*share
 	// lagging has the partitions in which an answer has been ahead of the oracle.
 	lagging []*partition
 	// doubtful has the commits that may yet take effect without an answer.
@@ -100,6 +101,10 @@ func (r *Recorder) Request(in *Instance, connection env.Endpoint, q *api.Request
 		for _, at := range q.GetAwaitRecords().Positions {
 			r.seek(in, r.partition(at.Topic, at.Partition), api.Offset(at.Offset))
 		}
+	case q.GetAcquire() != nil:
+		then = r.acquire(in, q.GetAcquire())
+	case q.GetAcknowledge() != nil:
+		then = r.acknowledge(in, q.GetAcknowledge())
 	case q.GetListOffsets() != nil:
 		then = r.listOffsets(in, q.GetListOffsets())
 	case q.GetCommitOffsets() != nil:
@@ -128,6 +133,9 @@ func (r *Recorder) Sync() {
 		r.readTail(p)
 		return p.tail > p.newest
 	})
+	for _, s := range r.shares {
+		r.syncShare(s)
+	}
 	if len(r.groups)+len(r.open) == 0 || r.closed || r.coordinator() == nil {
 		return
 	}
@@ -173,6 +181,7 @@ type partition struct {
 	attempts map[content]attempt
 	lastOn   map[env.Endpoint]*Batch
 	readers  map[*Instance]*reader
+	shares   map[*Group]*share
 }
 
 // partition returns nil if there is no such partition. A topic that is created again replaces the old one.
@@ -188,7 +197,7 @@ func (r *Recorder) partition(ref *api.TopicRef, index int32) *partition {
 	if r.byGroup[group] == nil {
 		p := &partition{
 			Partition: Partition{t.Name, index}, group: group, sent: map[batchKey][]*Batch{}, stored: map[api.Offset]*Batch{},
-			attempts: map[content]attempt{}, lastOn: map[env.Endpoint]*Batch{}, readers: map[*Instance]*reader{},
+			attempts: map[content]attempt{}, lastOn: map[env.Endpoint]*Batch{}, readers: map[*Instance]*reader{}, shares: map[*Group]*share{},
 		}
 		r.byGroup[group], r.partitions = p, append(r.partitions, p)
 		delete(r.log.Stored, p.Partition)

@@ -121,7 +121,7 @@ func (t *teller) followSuccessor(r *applog.Record, delivery, loss *step) {
 	next := t.after(loss, func(s *step) bool {
 		return s.is(applog.Delivered) && s.event.Group == delivery.event.Group && s.event.Partition == r.Partition && !s.event.By.Harness
 	})
-	if next == nil || next.event.Offset <= r.Offset || next.skips != nil {
+	if next == nil || next.event.Offset <= r.Offset || next.skips != nil || len(r.Ends) > 0 {
 		return
 	}
 	next.skips = r

@@ -17,6 +17,8 @@ func (t *teller) say(s *step) string {
 		return strings.TrimSpace(s.who + " " + s.note.Text)
 	case s.fault != nil:
 		return "FAULT " + s.who + ": " + t.sayFault(s)
+	case s.event.Fate != 0:
+		return s.who + " " + sayFate(s, t.subject(s))
 	case s.is(applog.CommitSent, applog.Committed):
 		return s.who + " " + sayCommit(s, t.subject(s))
 	case s.is(applog.Listed):
@@ -61,6 +63,20 @@ func sayCommit(s *step, r *applog.Record) string {
 		return "asks to commit " + what
 	}
 	return "has committed " + what
+}
+
+// sayFate is sayCommit for a share group.
+func sayFate(s *step, r *applog.Record) string {
+	what, done := name(r)+others(s), s.event.Fate.String()
+	switch verb := strings.TrimSuffix(done, "ed"); {
+	case s.event.Fate == applog.Exhausted:
+		return "has used up the last delivery of " + what
+	case s.futile:
+		return "tries to " + verb + " " + what + ", but that never takes effect"
+	case s.is(applog.CommitSent):
+		return "asks to " + verb + " " + what
+	}
+	return "has " + done + " " + what + ", which is not delivered again"
 }
 
 // sayRecord tells a step with records. The value of r gets the columns that the sentence leaves.

@@ -111,6 +111,9 @@ func eventSteps(run Run) (steps []*step) {
 		case applog.Revoked:
 			s.partitions = []applog.Partition{e.Partition}
 		}
+		if e.Group != nil && e.Group.Share { // it has no committed offsets, and no owners
+			s.records, s.former = e.Records, ""
+		}
 		if n := len(steps); n > 0 && s.continues(steps[n-1]) && !run.isCulprit(e) {
 			steps[n-1].partitions = append(steps[n-1].partitions, e.Partition)
 		} else {
