@@ -39,6 +39,8 @@ var needs = map[kmsg.Key][]string{
 	kmsg.Produce:                      {"write topic"},
 	kmsg.InitProducerID:               {"idempotent-write cluster"},
 	kmsg.Fetch:                        {"read topic"},
+	kmsg.ShareFetch:                   {"read group", "read topic"},
+	kmsg.ShareAcknowledge:             {"read group", "read topic"},
 	kmsg.DescribeProducers:            {"read topic"},
 	kmsg.CreateTopics:                 {"create topic"},
 	kmsg.DeleteTopics:                 {"delete topic"},
@@ -170,6 +172,10 @@ func (g *guarded) sample(key kmsg.Key, version int16) kmsg.Request {
 	q := key.Request()
 	fill(reflect.ValueOf(q).Elem(), "")
 	switch q := q.(type) {
+	case *kmsg.ShareFetchRequest:
+		*q = *g.shareFetch()
+	case *kmsg.ShareAcknowledgeRequest:
+		q.GroupID, q.ShareSessionEpoch, q.Topics[0].TopicID = new("g"), 1, g.topicID()
 	case *kmsg.FetchRequest:
 		q.Topics[0].TopicID = g.topicID()
 	case *kmsg.ProduceRequest:
@@ -280,12 +286,12 @@ func TestEveryRequestIsHeldToItsACLs(t *testing.T) {
 		for _, need := range needs[key] {
 			g.permit([]string{"all topic", "all group", "all cluster", "all transactional-id"}, append(alternatives[key], need)...)
 			_, resource, _ := strings.Cut(need, " ")
-			if codes := codesOf(g.ann.ask(q)); !slices.Equal(codes, []int16{resources[resource].denied}) {
+			if codes := codesOf(g.askAsAnn(q)); !slices.Equal(codes, []int16{resources[resource].denied}) {
 				t.Errorf("%s without %q: codes %v", key.Name(), need, codes)
 			}
 		}
 		g.permit(needs[key])
-		if codes := codesOf(g.ann.ask(q)); slices.ContainsFunc(codes, func(c int16) bool { return topicDenied <= c && c <= clusterDenied || c == idDenied }) {
+		if codes := codesOf(g.askAsAnn(q)); slices.ContainsFunc(codes, func(c int16) bool { return topicDenied <= c && c <= clusterDenied || c == idDenied }) {
 			t.Errorf("%s with %q: codes %v", key.Name(), needs[key], codes)
 		}
 	}
