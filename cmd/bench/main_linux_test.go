@@ -63,7 +63,7 @@ func TestWithReprise(t *testing.T) {
 		defer servers.Kill()
 		shape := load.Shape{Rate: 500, Partitions: 4, Hot: 2, Producers: 3, Readers: 2, Codec: cluster.LZ4}
 		for _, l := range []load.Load{
-			load.Transactions(2), load.CommitLatency(), load.CompressedStream(2, cluster.Zstd), load.Traffic(shape), load.Backlog(shape, 1000),
+			load.Transactions(2), load.CommitLatency(), load.CompressedStream(2, cluster.Zstd), load.Traffic(shape), load.Backlog(shape, 1000), load.Queue(3),
 		} {
 			figures, err := l.Measure(t.Context(), load.Target{Cluster: servers, Duration: 100 * time.Millisecond})
 			if err != nil || figures[0].Value <= 0 {

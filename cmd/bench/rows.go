@@ -70,6 +70,7 @@ var allRows = []row{
 	{"txn-1", "1 producer of transactions, each with a record for each of 2 partitions", load.Transactions(1), withFranz},
 	{"txn-16", "16 such producers", load.Transactions(16), withFranz},
 	{"txn-latency", "from the call that commits such a transaction to a committed read", load.CommitLatency(), withFranz},
+	{"share-32", "32 members of a share group work off a backlog", load.Queue(32), withFranz},
 	{"freeze", "the gap in produces after SIGSTOP of the leader", load.FrozenLeader(), installed},
 	{"kill", "the gap in produces after kill -9 of the leader", load.KilledLeader(), installed},
 	{"restart", "Reprise starts again with the journal of the rows before", load.Restart(), []system{reprise}},
