@@ -28,6 +28,8 @@ type driver struct {
 	produce func(bootstrap string) *exec.Cmd
 	// consume joins the group and prints the records that it gets. It commits and leaves at SIGTERM.
 	consume func(bootstrap string) *exec.Cmd
+	// work is consume in a share group, for the clients that have them.
+	work func(bootstrap string) *exec.Cmd
 	// seek prints a line with two numbers for each partition: the partition, and the offset of its
 	// first record at or after the timestamp.
 	seek func(bootstrap, timestamp string) *exec.Cmd
@@ -51,6 +53,7 @@ func programDriver(variable, program string, first ...string) driver {
 	return driver{
 		produce: func(bootstrap string) *exec.Cmd { return command("produce", bootstrap) },
 		consume: func(bootstrap string) *exec.Cmd { return command("consume", bootstrap) },
+		work:    func(bootstrap string) *exec.Cmd { return command("work", bootstrap) },
 		seek:    func(bootstrap, timestamp string) *exec.Cmd { return command("seek", bootstrap, timestamp) },
 	}
 }

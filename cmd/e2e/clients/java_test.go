@@ -70,18 +70,23 @@ func (j java) driver(protocol, codec string) driver {
 				"--reader-property", "parse.key=true", "--reader-property", "parse.headers=true")
 		},
 		consume: func(bootstrap string) *exec.Cmd {
-			args := []string{"--topic", topic, "--group", group, "--from-beginning", "--command-property", "group.protocol=" + protocol}
-			for _, field := range []string{"timestamp", "partition", "offset", "headers", "key"} {
-				args = append(args, "--formatter-property", "print."+field+"=true")
-			}
-			return j.tool("consumer.ConsoleConsumer", bootstrap, args...)
+			return j.consumer("ConsoleConsumer", bootstrap, "--from-beginning", "--command-property", "group.protocol="+protocol)
 		},
+		work: func(bootstrap string) *exec.Cmd { return j.consumer("ConsoleShareConsumer", bootstrap) },
 		seek: func(bootstrap, timestamp string) *exec.Cmd {
 			return j.tool("GetOffsetShell", bootstrap, "--topic", topic, "--time", timestamp)
 		},
 		consoleLine: headerKey + ":" + headerValue + "\t%s\t%s\n",
 		idempotent:  true,
 	}
+}
+
+// consumer returns a console consumer that prints whole records.
+func (j java) consumer(class, bootstrap string, args ...string) *exec.Cmd {
+	for _, field := range []string{"timestamp", "partition", "offset", "headers", "key"} {
+		args = append(args, "--formatter-property", "print."+field+"=true")
+	}
+	return j.tool("consumer."+class, bootstrap, append(args, "--topic", topic, "--group", group)...)
 }
 
 // properties writes a configuration for a client of the cluster, and returns the file's path.

@@ -48,6 +48,8 @@ func runLibrary(l library, args []string) int {
 		err = l.produce(ctx, brokers)
 	case "consume":
 		err = l.consume(ctx, brokers)
+	case "work":
+		err = l.(franzGo).work(ctx, brokers)
 	case "seek":
 		var timestamp int64
 		if timestamp, err = strconv.ParseInt(args[2], 10, 64); err == nil {

@@ -1,13 +1,13 @@
 """The scenario's driver for confluent-kafka-python; see the type driver in driver_test.go.
 
-Usage: driver.py GROUP_PROTOCOL produce|consume|seek BOOTSTRAP [TIMESTAMP]
+Usage: driver.py GROUP_PROTOCOL produce|consume|work|seek BOOTSTRAP [TIMESTAMP]
 """
 
 import signal
 import sys
 import threading
 
-from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition
+from confluent_kafka import Consumer, KafkaException, Producer, ShareConsumer, TopicPartition
 
 TOPIC, GROUP, PARTITIONS = "events", "readers", 3
 HEADERS = [("origin", b"test")]
@@ -41,12 +41,19 @@ def new_consumer():
 
 
 def consume():
+    read(new_consumer(), lambda consumer: consumer.consume(100, timeout=0.1))
+
+
+def work():
+    read(ShareConsumer({"bootstrap.servers": bootstrap, "group.id": GROUP}), lambda consumer: consumer.poll(0.1))
+
+
+def read(consumer, poll):
     stopped = threading.Event()
     signal.signal(signal.SIGTERM, lambda *_: stopped.set())
-    consumer = new_consumer()
     consumer.subscribe([TOPIC])
     while not stopped.is_set():
-        for message in consumer.consume(100, timeout=0.1):
+        for message in poll(consumer):
             if message.error():
                 raise KafkaException(message.error())
             show(message, message.headers())
@@ -60,4 +67,4 @@ def seek(timestamp):
     consumer.close()
 
 
-{"produce": produce, "consume": consume, "seek": seek}[action](*arguments)
+{"produce": produce, "consume": consume, "work": work, "seek": seek}[action](*arguments)
