@@ -154,6 +154,7 @@ func (r *run) traced(n *cluster.Node, e trace.Event) {
 	if e.Name == testbed.BecameLeader {
 		r.election, r.elected = e, n.Host.Name
 		r.recordLeader(n, e)
+		r.clients.Shares.Elected(n.Host.Name, e.Group)
 	}
 	r.overload.Traced(n, e)
 	r.nemesis.Traced(n, e)

@@ -72,7 +72,7 @@ func (a *Admin) CreateTopic(done func()) {
 			})...)
 		}
 	}
-	a.throttle(all[0], func() { a.create(all, done) })
+	a.configureShares(0, func() { a.throttle(all[0], func() { a.create(all, done) }) })
 }
 
 func compactionConfigs(c *plan.Compaction) []*api.TopicConfig {

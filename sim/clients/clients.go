@@ -14,6 +14,7 @@ import (
 	"github.com/reprise-mq/reprise/sim/internal/kafkaclient"
 	"github.com/reprise-mq/reprise/sim/internal/pipeline"
 	"github.com/reprise-mq/reprise/sim/internal/promises"
+	"github.com/reprise-mq/reprise/sim/internal/shares"
 	"github.com/reprise-mq/reprise/sim/ownership"
 	"github.com/reprise-mq/reprise/sim/plan"
 	"github.com/reprise-mq/reprise/sim/testbed"
@@ -41,6 +42,8 @@ type Clients struct {
 	Homes *Homes
 	// Group judges who owns a partition of the consumer group; nil if the run has no group.
 	Group *ownership.Judge
+	// Shares judges the share groups.
+	Shares *shares.Judge
 	// Pipeline is the workload of transactions. It does nothing in a plan without one.
 	Pipeline *pipeline.Pipeline
 	// Assigned is called when a member of the consumer group begins to read a partition.
@@ -59,7 +62,7 @@ type Clients struct {
 // New makes a Clients that has no clients yet. Add adds those of the plan.
 func New(run *testbed.Run, c Cluster, admin *Admin) *Clients {
 	all := &Clients{run: run, cluster: c, Admin: admin, Homes: newHomes(run), topics: newIncarnations(), promises: promises.New(run)}
-	all.Pipeline = pipeline.New(run, admin.Do)
+	all.Pipeline, all.Shares = pipeline.New(run, admin.Do), shares.New(run)
 	if run.Plan.Workload.Grouped() {
 		all.Group = ownership.New(run, all.isStatic)
 	}
@@ -124,6 +127,10 @@ func (c *Clients) logOf(h *world.Host) runner.Log {
 // Add makes the clients of the plan. Start starts them.
 func (c *Clients) Add() {
 	group := kafkaclient.NewGroup(c.run, c.isProducingDone)
+	var queues []*kafkaclient.ShareGroup
+	for _, g := range c.Shares.Groups {
+		queues = append(queues, kafkaclient.NewShareGroup(c.run, g, c.isProducingDone))
+	}
 	for _, who := range c.run.Plan.Clients() {
 		one := &Client{Client: who, clients: c, Host: c.run.ClientHost(who.Name())}
 		switch who.Kind {
@@ -133,6 +140,10 @@ func (c *Clients) Add() {
 			one.app = c.newMember(one)
 		case plan.KafkaMember:
 			one.app = group.NewMember(one.kafkaConfig())
+		case plan.ShareMember:
+			one.app = queues[c.run.Plan.Kafka.ShareMembers()[who.Index]].NewMember(one.kafkaConfig())
+		case plan.ShareOperator:
+			one.app = queues[who.Index].NewOperator(one.kafkaConfig())
 		case plan.Flooder:
 			one.app = c.newFlooder(one)
 		case plan.KafkaConsole:
@@ -179,6 +190,7 @@ func (c *Clients) Heal() {
 func (c *Clients) Sent(from, to env.Endpoint, m *api.Message) {
 	c.Homes.check(from, to, m.GetRequest())
 	c.promises.Sent(from, to, m)
+	c.Shares.Sent(from, to, m)
 	if c.Group != nil {
 		c.topics.sent(from, to, m)
 		c.Group.Contacts.Sent(from, to, m)

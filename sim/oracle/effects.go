@@ -59,6 +59,16 @@ func (l *logs) claim(holds func() bool, about Subject, format string, args ...an
 	})
 }
 
+// Claim is claim for a violation that another judge has prepared.
+func (l *logs) Claim(holds func() bool, otherwise *Violation) {
+	l.due = append(l.due, func() *Violation {
+		if holds() {
+			return nil
+		}
+		return otherwise
+	})
+}
+
 // witness implements effects.Witness for a shard.
 type witness struct {
 	*logs

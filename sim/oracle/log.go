@@ -48,6 +48,8 @@ type logs struct {
 	Codecs batch.Codecs
 	// RetriesRestamp says that a client may give the records of a retry new timestamps, as KafkaJS does.
 	RetriesRestamp bool
+	// Applied, if set, gets each new command of a partition with records, and the state after it. Rewind unsets it.
+	Applied func(id api.GroupID, index api.Index, data []byte, after *partition.State)
 }
 
 // group is the state of one raft group.
@@ -364,6 +366,9 @@ func (l *logs) appendEntry(h *host, g *group, f *segment.Frame) {
 	}
 	l.checkEffect(g, &kept, did)
 	l.checkRestored(g, did, len(saved))
+	if p := g.machine.partition(); p != nil && l.Applied != nil && f.Type == raftpb.EntryNormal {
+		l.Applied(g.id, f.Index, kept.Data, p)
+	}
 }
 
 // checkStateFrame compares the state in a frame with the reference state. The first state frame of

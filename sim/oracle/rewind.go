@@ -14,7 +14,7 @@ import (
 // A partition's log goes back to the last committed entry that has survived. The logs of the meta
 // group, of shards and of lost partitions begin anew, with the state that is on the disks.
 func (o *Oracle) Rewind(r *Remains, term api.Term) {
-	o.recoveredIn, o.markers = term, make(map[participation]api.Index)
+	o.recoveredIn, o.markers, o.Applied = term, make(map[participation]api.Index), nil
 	groups := map[api.GroupID]*group{api.MetaGroup: refounded(api.MetaGroup)}
 	for _, t := range r.Meta.Topics() {
 		for _, id := range groupsOf(t) {

@@ -18,6 +18,8 @@ const (
 	PipelineReader
 	KafkaConsole
 	Flooder
+	ShareMember
+	ShareOperator
 	clientKinds
 )
 
@@ -29,7 +31,7 @@ type Client struct {
 }
 
 // Name is the name of the client's host, such as "c1".
-func (c Client) Name() string { return fmt.Sprintf("%c%d", "cmkwrtf"[c.Kind], c.Index+1) }
+func (c Client) Name() string { return fmt.Sprintf("%c%d", "cmkwrtfso"[c.Kind], c.Index+1) }
 
 // Clients returns the clients of the plan. Fault.Client is an index into this list.
 func (p *Plan) Clients() (all []Client) {
@@ -58,7 +60,10 @@ func (p *Plan) clientCounts() [clientKinds]int {
 	if p.Workload.Grouped() {
 		members = p.Workload.Members
 	}
-	return [...]int{p.Workload.Clients, members, p.Kafka.Members, l.Workers(), l.Readers + l.KafkaReaders, consoles, p.Overload.Producers}
+	return [...]int{
+		p.Workload.Clients, members, p.Kafka.Members, l.Workers(), l.Readers + l.KafkaReaders, consoles, p.Overload.Producers,
+		len(p.Kafka.ShareMembers()), len(p.Kafka.Shares),
+	}
 }
 
 // drawClient draws the number of a client of a kind. The plan must have one.

@@ -35,7 +35,7 @@ func (p *Plan) ScrubBytes() int {
 		return 0
 	}
 	partitions := p.Workload.Partitions + len(p.Pipeline.Steps)*p.Pipeline.Width()
-	if p.Workload.Members > 0 || p.Kafka.Members > 0 || p.Pipeline.Used() {
+	if p.Workload.Members > 0 || p.Kafka.Members > 0 || len(p.Kafka.Shares) > 0 || p.Pipeline.Used() {
 		partitions += GroupShards
 	}
 	return 8 * kibi * max(1, partitions/workloads.Standard.Partitions)

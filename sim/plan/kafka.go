@@ -19,10 +19,12 @@ type Kafka struct {
 	Members int `json:"members,omitempty"`
 	// Protocol is how these members rebalance; "" is Eager.
 	Protocol Protocol `json:"protocol,omitempty"`
+	// Shares are the share groups.
+	Shares []ShareGroup `json:"shares,omitempty"`
 }
 
 // Used reports whether any client speaks Kafka's protocol.
-func (k *Kafka) Used() bool { return len(k.Clients) > 0 || k.Members > 0 }
+func (k *Kafka) Used() bool { return len(k.Clients) > 0 || k.Members > 0 || len(k.Shares) > 0 }
 
 // Protocol is a way in which the members of a Kafka group rebalance.
 type Protocol string
@@ -56,7 +58,7 @@ func (p *Plan) checkKafka() error {
 	case slices.ContainsFunc(k.Clients, func(c int) bool { return c < 0 || c >= p.Workload.Clients }):
 		return fmt.Errorf("kafka: clients %v; the workload has the clients 0 to %d", k.Clients, p.Workload.Clients-1)
 	}
-	return nil
+	return k.CheckShares()
 }
 
 // drawKafka lets some clients speak Kafka's protocol, in two of three seeds. They do the work that

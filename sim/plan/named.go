@@ -128,6 +128,8 @@ var scenarios = []Scenario{
 		Says: "A voter loses power so often that its journal reuses the file with its vote. Then a second candidate asks it."},
 	{Name: "voter-in-the-dark", families: both, play: script.voterInTheDark,
 		Says: "A voter dies with its vote given, the winner falls asleep, and the leader before, cut off so far, asks the voter too."},
+	{Name: workQueue, families: both, play: script.troubleInQueue,
+		Says: "Share groups work off the topics. A leader is cut off while members hold its records, and then all nodes lose power."},
 }
 
 // anyLeader chooses the leader of a partition.

@@ -109,6 +109,7 @@ func generate(seed uint64, name string, faults schedule) *Plan {
 	g.fitFaultsToShape()
 	g.scaleCopyRate()
 	g.drawReplicaSettings()
+	g.drawShareGroups()
 	g.finish()
 	g.gatherBurst()
 	g.gatherWaves()

@@ -121,7 +121,7 @@ func (f planned) checkTargetExists() error {
 	switch {
 	case t.Node > f.nodes():
 		return fmt.Errorf("there is no node n%d at %s; the nodes are n1 to n%d", t.Node, duration(f.At), f.nodes())
-	case t.Topic == api.GroupsTopic && w.Members+f.in.Kafka.Members+len(steps) == 0:
+	case t.Topic == api.GroupsTopic && w.Members+f.in.Kafka.Members+len(f.in.Kafka.Shares)+len(steps) == 0:
 		return errors.New(`there is no coordinator without a consumer group; try "workload: group"`)
 	case t.Topic != "" && t.Topic != w.Topic && t.Topic != api.GroupsTopic && !ofStep:
 		return fmt.Errorf("there is no topic %q; the topics are %s and %s", t.Topic, strings.Join(append(steps, w.Topic), ", "), api.GroupsTopic)

@@ -92,6 +92,7 @@ func Faults(p *plan.Plan, o Options) *plan.Plan {
 func (s *shrinker) round() *plan.Plan {
 	const coarse = 8 // number of chunks in a first pass over operations and faults
 	s.cutAfterFailure()
+	s.fewerShares()
 	s.reduce(kafkaMembers, 1)
 	s.reduce(clients, 1)
 	s.reduce(operations, len(s.best.Operations)/coarse)
@@ -194,6 +195,7 @@ func clone(p *plan.Plan) *plan.Plan {
 	c := *p
 	c.Faults, c.Operations = slices.Clone(p.Faults), slices.Clone(p.Operations)
 	c.Thresholds, c.Kafka.Clients = maps.Clone(p.Thresholds), slices.Clone(p.Kafka.Clients)
+	c.Kafka.Shares = slices.Clone(p.Kafka.Shares)
 	c.Pipeline.Steps = slices.Clone(p.Pipeline.Steps)
 	return &c
 }

@@ -25,9 +25,11 @@ func KafkaClients(p *plan.Plan, r *recording.Recording) map[string]string {
 	}
 	for _, c := range p.Clients() {
 		switch {
-		case c.Kind == plan.KafkaConsole, c.Kind == plan.Flooder && c.Index%2 == 1,
+		case c.Kind == plan.KafkaConsole, c.Kind == plan.ShareOperator, c.Kind == plan.Flooder && c.Index%2 == 1,
 			c.Kind == plan.WorkloadClient && slices.Contains(p.Kafka.Clients, c.Index), c.Kind == plan.PipelineReader && c.Index >= p.Pipeline.Readers:
 			speaks[c.Name()] = kafka
+		case c.Kind == plan.ShareMember:
+			speaks[c.Name()] = fmt.Sprintf("%s (share group %s)", kafka, plan.ShareGroupName(p.Kafka.ShareMembers()[c.Index]))
 		case c.Kind == plan.KafkaMember:
 			speaks[c.Name()] = fmt.Sprintf("%s (%s rebalancing)", kafka, cmp.Or(p.Kafka.Protocol, plan.Eager))
 		case c.Kind == plan.PipelineWorker && p.Pipeline.Steps[stepOf[c.Index]].Kafka > 0:

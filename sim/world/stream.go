@@ -61,6 +61,11 @@ func (h *Host) Dial(address env.Endpoint, r Receiver) *Stream {
 	return s
 }
 
+// IsOpen reports whether the stream of a name is intact, and its accepting end has not closed it.
+func (w *World) IsOpen(name env.Endpoint) bool {
+	return slices.ContainsFunc(w.network.streams, func(s *Stream) bool { return s.Name == name && !s.broken && !s.peer.closed })
+}
+
 // Peer returns the name of the host at the other end, or "" if nobody listened.
 func (s *Stream) Peer() env.Endpoint {
 	if s.peer == nil {

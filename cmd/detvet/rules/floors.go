@@ -135,6 +135,7 @@ var plan = map[string]int{
 	"sim/internal/baseline":    9,
 	"sim/internal/pipeline":    9,
 	"sim/internal/promises":    9,
+	"sim/internal/shares":      9,
 	"sim/internal/wirehistory": 9,
 	"sim/ownership":            9,
 

@@ -118,7 +118,7 @@ func (s *shardStep) changeMembers(r fields) {
 				s.remove(s.find(withInstance(who.Instance)))
 			}
 		}
-	case kindHeartbeat:
+	case kindHeartbeat, kindShareBeat:
 		s.heartbeat(r.sender(), r)
 	case kindClassicJoin:
 		s.classicJoin(r.sender(), api.ClassicJoinRequest_Admission(r.Byte()))
@@ -174,15 +174,19 @@ func (s *shardStep) checkMembers() {
 			s.fail("member %d is removed without a cause", old.ID)
 		case now != nil && leaves:
 			s.fail("member %d stays, although the command removes it", old.ID)
+		case s.after.IsShare(s.group): // partitions move without being given up
 		case now != nil && s.converts():
 			s.checkConverted(&old, now)
 		case now != nil:
 			s.checkSuccession(&old, now)
 		}
 	}
-	if s.after.Mode(s.group).GetClassic() {
+	switch {
+	case s.after.IsShare(s.group):
+		s.checkSharers()
+	case s.after.Mode(s.group).GetClassic():
 		s.checkBarrier()
-	} else {
+	default:
 		s.checkOwners()
 		s.checkGuests()
 	}

@@ -180,6 +180,8 @@ func (s *shardStep) changeOffsets(r fields) {
 		for _, o := range s.was.Offsets {
 			delete(s.want, offsetKey{s.group, o.Partition})
 		}
+	case kindResetShares, kindDeleteShares:
+		s.needIdle()
 	case kindDeleteOffsets:
 		for range r.Count(1) {
 			p, topic := r.partition(), r.String()

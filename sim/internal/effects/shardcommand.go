@@ -30,6 +30,10 @@ const (
 
 	kindTruncation = 30
 	kindSettings   = 45
+
+	kindShareBeat    = 50
+	kindResetShares  = 51
+	kindDeleteShares = 52
 )
 
 // fields reads a shard's command, one field with each call.

@@ -60,7 +60,7 @@ type Client struct {
 	app     application
 }
 
-// application is what runs in a client's process: a worker, a member, a library or a console.
+// application is what runs in a client's process: a worker, a member, a library, a console or an operator.
 type application interface {
 	step()
 	// check reads once more, at the end of the run, what the cluster has to remember for the client.

@@ -36,6 +36,7 @@ const (
 	invalidTimestamp          code = 32
 	invalidReplicationFactor  code = 38
 	notController             code = 41
+	invalidRequest            code = 42
 	policyViolation           code = 44
 	outOfOrderSequence        code = 45
 	invalidProducerEpoch      code = 47
@@ -64,6 +65,7 @@ const (
 	unreleasedInstanceID      code = 111
 	staleMemberEpoch          code = 113
 	transactionAbortable      code = 120
+	invalidRecordState        code = 121
 )
 
 // The errors after which real clients try a request again. Any other error reaches the application,

@@ -84,10 +84,12 @@ func (c *conn) negotiate() {
 	}})
 }
 
-// awaitsUpgrade reports whether the client needs transactions, of which the node may not have heard yet.
+// awaitsUpgrade reports whether the client needs transactions or share groups, of which the node may not have heard yet.
 func (c *conn) awaitsUpgrade(a *kmsg.ApiVersionsResponse) bool {
-	return c.Run.Plan.Config.Older && c.floors[kmsg.TxnOffsetCommit] > 0 &&
-		!slices.ContainsFunc(a.ApiKeys, func(k kmsg.ApiVersionsResponseApiKey) bool { return k.ApiKey == kmsg.EndTxn.Int16() })
+	lacks := func(key kmsg.Key) bool {
+		return !slices.ContainsFunc(a.ApiKeys, func(k kmsg.ApiVersionsResponseApiKey) bool { return k.ApiKey == key.Int16() })
+	}
+	return c.Run.Plan.Config.Older && (c.floors[kmsg.TxnOffsetCommit] > 0 && lacks(kmsg.EndTxn) || c.floors[kmsg.ShareGroupHeartbeat] > 0 && lacks(kmsg.ShareFetch))
 }
 
 func (c *conn) writeQueued() {
@@ -142,6 +144,8 @@ func (c *conn) setDeadline() {
 	wait := c.timeout
 	switch q := c.inflight[0].request.(type) {
 	case *kmsg.FetchRequest:
+		wait += env.Time(q.MaxWaitMillis) * env.Millisecond
+	case *kmsg.ShareFetchRequest:
 		wait += env.Time(q.MaxWaitMillis) * env.Millisecond
 	case *kmsg.JoinGroupRequest, *kmsg.SyncGroupRequest:
 		wait += session

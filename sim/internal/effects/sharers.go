@@ -1,0 +1,35 @@
+package effects
+
+import (
+	"slices"
+
+	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/consumergroup"
+)
+
+// checkSharers judges the assignment of a share group. A member hears of a change by its epoch. Unless an
+// assignment is due, no subscriber is idle, and no partition lacks one.
+func (s *shardStep) checkSharers() {
+	for _, m := range s.is.Members {
+		if old := s.find(withID(m.ID)); old != nil && m.Epoch <= old.Epoch && !slices.Equal(m.Keeps, old.Keeps) {
+			s.fail("member %d goes from %+v in epoch %d to %+v in epoch %d", m.ID, old.Keeps, old.Epoch, m.Keeps, m.Epoch)
+		}
+	}
+	if s.after.Due(s.group) {
+		return
+	}
+	for _, t := range s.after.Known(s.group).Topics {
+		subscribers := slices.DeleteFunc(slices.Clone(s.is.Members), func(m memberInfo) bool { return !slices.Contains(m.Topics, t.Name) })
+		for number := range api.Partition(t.Partitions) {
+			has := func(m memberInfo) bool {
+				return slices.Contains(m.Keeps, consumergroup.Partition{Topic: t.ID, Number: number})
+			}
+			if len(subscribers) > 0 && first(subscribers, has) == nil {
+				s.fail("no subscriber has %s/%d, and no assignment is due", t.Name, number)
+			}
+		}
+		if idle := first(subscribers, func(m memberInfo) bool { return len(m.Keeps) == 0 }); idle != nil && t.Partitions > 0 {
+			s.fail("member %d subscribes to %s, and has no partition", idle.ID, t.Name)
+		}
+	}
+}

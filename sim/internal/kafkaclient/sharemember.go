@@ -1,0 +1,191 @@
+package kafkaclient
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/batch"
+	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/histories"
+	"github.com/reprise-mq/reprise/sim/internal/shares"
+	"github.com/reprise-mq/reprise/sim/oracle"
+	"github.com/reprise-mq/reprise/sim/plan"
+	"github.com/reprise-mq/reprise/sim/testbed"
+)
+
+// ShareGroup is what the members of a share group and its operator have in common.
+type ShareGroup struct {
+	*shares.Group
+	run *testbed.Run
+	// produced reports whether all producers are done.
+	produced func() bool
+	// stoppedUntil is the true time until which the operator wants the group empty.
+	stoppedUntil env.Time
+	// lastSession is the last number that the history has got for a share session.
+	lastSession uint64
+	finished    bool
+}
+
+// NewShareGroup returns a group without members. They leave when produced returns true after the heal, and
+// all records are settled.
+func NewShareGroup(run *testbed.Run, judge *shares.Group, produced func() bool) *ShareGroup {
+	return &ShareGroup{Group: judge, run: run, produced: produced}
+}
+
+// NewMember returns a client that is a member of the group.
+func (g *ShareGroup) NewMember(c Config) *Client {
+	return &Client{config: c, launch: func(p *process) application {
+		m := &shareMember{
+			coordinator: g.coordinator(p), group: g, id: string(p.Host.Name), codecs: testbed.NewCodecs(),
+			sessions: make(map[env.Endpoint]*shareSession), modern: p.random.Chance(2, 3), work: p.drawMillis(10, 300),
+		}
+		if g.Configs.Session > 0 { // the default session of an abandoned id would outlast the run
+			m.id += fmt.Sprintf("-%x", p.random.Below(1<<16))
+		}
+		if m.modern {
+			p.floors[kmsg.ShareFetch], p.floors[kmsg.ShareAcknowledge] = 2, 2
+		}
+		return m
+	}}
+}
+
+func (g *ShareGroup) coordinator(p *process) *coordinator {
+	p.floors[kmsg.Metadata], p.floors[kmsg.ShareGroupHeartbeat] = 10, 1 // Metadata for the ids of topics
+	return &coordinator{router: newRouter(p, g.run.Plan.Topics()...), name: g.Name, purpose: kmsg.JoinGroup}
+}
+
+func (g *ShareGroup) isServed() bool { return g.run.Oracle.Level(api.MetaGroup) >= api.ShareLevel }
+
+// isFinished reports whether the members may leave for good.
+func (g *ShareGroup) isFinished() bool {
+	if g.finished || !g.run.Healed() || !g.produced() || g.isServed() && !g.run.Plan.Unrestricted && g.Backlog().Exists() {
+		return g.finished
+	}
+	g.finished = true
+	for _, p := range g.run.PartitionsOf(g.run.Plan.Topics()...) {
+		if end := g.In(p).Start(); end > 0 && g.InForce.Start == plan.FromEarliest {
+			g.run.Recorder.Note(g.run.Now(), histories.Note{Op: histories.Drained, Group: g.Name, Topic: p.Topic, Partition: p.Number, Offset: end})
+		}
+	}
+	return true
+}
+
+// nextSession numbers a share session. Before the first, it tells the checker of the group.
+func (g *ShareGroup) nextSession() uint64 {
+	if g.lastSession++; g.lastSession == 1 {
+		g.run.Recorder.Note(g.run.Now(), histories.Note{Op: histories.Share, Group: g.Name, DeliveryLimit: int16(g.InForce.Deliveries)})
+	}
+	return g.lastSession
+}
+
+// shareMember keeps up its membership, and a share session with each leader of its partitions.
+type shareMember struct {
+	*coordinator
+	group  *ShareGroup
+	id     string
+	codecs batch.Codecs
+	// modern: it may renew locks, and ask for an exact number of records. work is its longest time for an answer.
+	modern bool
+	work   env.Time
+
+	epoch    int32
+	assigned []place
+	sessions map[env.Endpoint]*shareSession
+	// beating: a heartbeat is under way. nextBeat and awayUntil are by the client's clock.
+	beating             bool
+	nextBeat, awayUntil env.Time
+}
+
+// shareStep is the time between two looks of a share member or an operator at what is to do.
+const shareStep = 50 * env.Millisecond
+
+func (m *shareMember) step() {
+	g, now := m.group, m.clock.Now()
+	if m.misbehaves(1, 150) {
+		m.awayUntil = now + m.drawMillis(100, 1_000)
+	}
+	away := g.isFinished() || !g.isServed() || now < m.awayUntil || m.Run.World.Agenda.Now() < g.stoppedUntil
+	switch {
+	case m.beating:
+	case away && m.epoch > 0:
+		m.assigned = nil
+		m.beat(leaveEpoch)
+	case g.finished && len(m.sessions) == 0:
+		m.Done()
+		return
+	case !away && now >= m.nextBeat:
+		m.beat(m.epoch)
+	}
+	m.openSessions()
+	m.after(shareStep, m.step)
+}
+
+// misbehaves draws whether the member does something unusual. It never does after the heal.
+func (m *shareMember) misbehaves(times, in int64) bool {
+	return m.group.Unruly && !m.Run.Healed() && m.random.Chance(times, in)
+}
+
+func (m *shareMember) beat(epoch int32) {
+	q := &kmsg.ShareGroupHeartbeatRequest{GroupID: m.name, MemberID: m.id, MemberEpoch: epoch}
+	if m.beating = true; epoch == 0 {
+		q.SubscribedTopicNames = m.topics
+	}
+	codeOf := func(a *kmsg.ShareGroupHeartbeatResponse) int16 { return a.ErrorCode }
+	askCoordinator(m.coordinator, q, codeOf, func(a *kmsg.ShareGroupHeartbeatResponse, e code) {
+		if e != none {
+			m.expect(kmsg.ShareGroupHeartbeat, e, []code{unknownMemberID, fencedMemberEpoch, groupIDNotFound})
+		}
+		m.epoch, m.nextBeat = a.MemberEpoch, m.clock.Now()+env.Time(a.HeartbeatIntervalMillis)*env.Millisecond
+		switch {
+		case e != none || epoch == leaveEpoch:
+			m.epoch, m.assigned, m.beating = 0, nil, false
+		case a.Assignment == nil:
+			m.beating = false
+		default:
+			m.adopt(a.Assignment)
+		}
+	})
+}
+
+func (m *shareMember) adopt(a *kmsg.ShareGroupHeartbeatResponseAssignment) {
+	var same kmsg.ConsumerGroupHeartbeatResponseAssignment
+	for _, t := range a.TopicPartitions {
+		same.Topics = append(same.Topics, kmsg.ConsumerGroupHeartbeatResponseAssignmentTopic(t))
+	}
+	m.resolve(&same, func(list []place) {
+		m.assigned, m.beating = list, false
+		m.note("is assigned the partitions %v in epoch %d", list, m.epoch)
+	})
+}
+
+func (m *shareMember) openSessions() {
+	for _, p := range m.assigned {
+		switch l, known := m.leaders[p]; {
+		case !known && len(m.waiting) == 0:
+			m.refresh(m.openSessions)
+		case known && m.sessions[l.address] == nil:
+			s := &shareSession{shareMember: m, conn: m.connTo(l.address, kmsg.ShareFetch), number: m.group.nextSession()}
+			m.sessions[l.address] = s
+			s.next()
+		}
+	}
+}
+
+// partitionOf returns the partition that an answer names.
+func (m *shareMember) partitionOf(id [16]byte, number int32) place {
+	name := "an unknown topic"
+	if i := slices.IndexFunc(m.topics, func(name string) bool { return m.topicIDs[name] == id }); i >= 0 {
+		name = m.topics[i]
+	}
+	return placeOf(name, number)
+}
+
+func (m *shareMember) check(done func()) { done() }
+func (m *shareMember) crashed()          {}
+
+func (m *shareMember) missing() testbed.Unmet {
+	return m.group.Backlog().Or(testbed.NotYet(oracle.About(oracle.Clients), "it has not left share group %q", m.name))
+}

@@ -1,0 +1,98 @@
+// Package shares judges share groups by what only the simulator knows: the committed logs, the nodes' clocks,
+// and the terms of leaders. A model follows each share through its log, record by record. It must agree with
+// the partition's state, and with what clients ask and are told.
+//
+// The package sends nothing. The checker judges the contents of records, and their isolation.
+package shares
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/partition"
+	"github.com/reprise-mq/reprise/sim/oracle"
+	"github.com/reprise-mq/reprise/sim/plan"
+	"github.com/reprise-mq/reprise/sim/testbed"
+)
+
+// Names of violations.
+const (
+	// WrongShare: an entry changes a share against the rules, or the state does not follow from the changes.
+	WrongShare oracle.Name = "wrong-share"
+	// ShareNotLogged: a client is told of a delivery, an acknowledgement, a reset or a lag that the log does not bear out.
+	ShareNotLogged oracle.Name = "share-not-logged"
+	// LockBroken: a leader ends a lock early, although the member's connection and its own term go on.
+	LockBroken oracle.Name = "lock-broken"
+)
+
+// Judge judges the share groups of a plan.
+type Judge struct {
+	// Groups has the plan's groups, in their order.
+	Groups []*Group
+
+	run    *testbed.Run
+	topics []string
+	wire
+}
+
+// Group is one share group.
+type Group struct {
+	plan.ShareGroup
+	Name string
+	// InForce has the configs with Kafka's defaults filled in.
+	InForce plan.ShareConfigs
+
+	run    *testbed.Run
+	shares map[testbed.TopicPartition]*Share
+}
+
+// New returns the judge of a run whose members have not begun. It judges nothing in an unrestricted plan.
+func New(run *testbed.Run) *Judge {
+	j := &Judge{run: run, topics: run.Plan.Topics(), wire: newWire()}
+	for i, g := range run.Plan.ShareGroups() {
+		c := g.Configs
+		c.Lock, c.Deliveries, c.InFlight, c.Start = cmp.Or(c.Lock, 30_000), cmp.Or(c.Deliveries, 5), cmp.Or(c.InFlight, 2_000), cmp.Or(c.Start, plan.FromLatest)
+		j.Groups = append(j.Groups, &Group{g, plan.ShareGroupName(i), c, run, make(map[testbed.TopicPartition]*Share)})
+	}
+	if j.applies() {
+		run.Oracle.Applied = j.applied
+	}
+	return j
+}
+
+func (j *Judge) applies() bool { return len(j.Groups) > 0 && !j.run.Plan.Unrestricted }
+
+// applied takes the next committed entry of a partition, with the state after it.
+func (j *Judge) applied(id api.GroupID, index api.Index, data []byte, state *partition.State) {
+	p := j.run.Oracle.Meta().PartitionOf(id)
+	if p == nil || !slices.Contains(j.topics, p.Topic.Name) {
+		return
+	}
+	changes := partition.ShareChanges(data)
+	for _, g := range j.Groups {
+		s := g.In(testbed.TopicPartition{Topic: p.Topic.Name, Number: p.Number})
+		s.log = log{state.LogStart(), state.End(), func(at api.Offset) bool { return j.run.Oracle.Deliverable(id, at, g.InForce.ReadCommitted) }}
+		if err := s.follow(changes, state.DescribeShares(g.Name, true)); err != nil {
+			j.run.FailAbout(WrongShare, s.about().At(index), "entry %d of %v, in share group %q: %v", index, s.place, g.Name, err)
+		}
+	}
+}
+
+// In returns the group's share in a partition, which need not have begun.
+func (g *Group) In(p testbed.TopicPartition) *Share {
+	if g.shares[p] == nil {
+		g.shares[p] = &Share{newModel(g.Name, g.InForce), g.run, p}
+	}
+	return g.shares[p]
+}
+
+// Backlog describes a partition in which the group has records left, if there is one.
+func (g *Group) Backlog() testbed.Unmet {
+	for _, p := range g.run.PartitionsOf(g.run.Plan.Topics()...) {
+		if s := g.In(p); s.latest().lag != 0 {
+			return testbed.NotYet(s.about(), "share group %q has not drained %v: it has %s", g.Name, p, text(s.describe()))
+		}
+	}
+	return testbed.Unmet{}
+}

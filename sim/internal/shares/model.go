@@ -1,0 +1,257 @@
+package shares
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/partition"
+	"github.com/reprise-mq/reprise/sim/plan"
+)
+
+// model is a share with one element for each record. It uses none of the broker's logic.
+type model struct {
+	group   string
+	configs plan.ShareConfigs
+	log     log
+
+	exists, wasDeleted bool
+	// records are those from the first unsettled offset up to the next new one.
+	first   api.Offset
+	records []record
+	// epoch is that of the last reset or deletion.
+	epoch uint64
+	// opened is where the log ended when its leader began to serve shares. passed is the highest first so far.
+	opened, passed api.Offset
+
+	// asked has what members have sent, logged what the log has, and ordered the starts that operators have sent.
+	asked, logged map[deed]bool
+	ordered       map[api.Offset]bool
+	// views has each state that the share has been in. It is never empty.
+	views []view
+}
+
+// log is the partition as of the last entry.
+type log struct {
+	start, end  api.Offset
+	deliverable func(api.Offset) bool
+}
+
+type record struct {
+	settled    bool
+	deliveries int32
+	holder     string
+}
+
+// deed is a step on one record. Only a delivery has a count.
+type deed struct {
+	member string
+	offset api.Offset
+	action action
+	count  int32
+}
+
+// action has the numbers of the log's format.
+type action byte
+
+const (
+	gap action = iota
+	accept
+	release
+	reject
+	renew
+	undo
+	expire
+	deliver
+	skip
+)
+
+// view has the bounds of model.records, and what an operator is to be told.
+type view struct {
+	first, next, start api.Offset
+	lag                int64
+}
+
+var noShare = view{None, None, None, None}
+
+func newModel(group string, c plan.ShareConfigs) *model {
+	return &model{group: group, configs: c, asked: map[deed]bool{}, logged: map[deed]bool{}, ordered: map[api.Offset]bool{}, views: []view{noShare}}
+}
+
+// follow takes the changes of an entry, and compares the result with the partition's state. That must list only
+// the records in flight, in as few ranges as possible.
+func (m *model) follow(changes []partition.ShareChange, state []*api.ShareInfo) error {
+	for i := range changes {
+		if err := m.change(&changes[i]); err != nil {
+			return err
+		}
+		m.passed = max(m.passed, m.first)
+	}
+	var got *api.ShareInfo
+	if len(state) > 0 {
+		got = state[0]
+	}
+	if want := m.look(); !equal(got, want) {
+		return fmt.Errorf("the state has %s, but the changes so far give %s", text(got), text(want))
+	}
+	return nil
+}
+
+func (m *model) change(c *partition.ShareChange) error {
+	switch {
+	case c.Kind == partition.ShareRevoke:
+		m.revoke()
+	case c.Group != m.group:
+	case c.Kind == partition.ShareUpdate:
+		return m.update(c)
+	case c.Epoch == 0:
+		return m.begin(c.Position.Next)
+	case c.Epoch > m.epoch:
+		m.epoch, m.exists, m.first, m.records = c.Epoch, true, c.Position.Next, nil
+		if c.Kind == partition.ShareDelete {
+			m.exists, m.wasDeleted, m.first = false, true, None
+		}
+		if m.look(); !m.ordered[m.first] {
+			return fmt.Errorf("the start is reset to %d, which no operator has asked for", m.first)
+		}
+	}
+	return nil
+}
+
+// revoke ends all locks. A change of leaders never uses up the last delivery.
+func (m *model) revoke() {
+	m.opened = m.log.end
+	for i := range m.records {
+		r := &m.records[i]
+		r.holder, r.deliveries = "", min(r.deliveries, int32(m.configs.Deliveries)-1)
+	}
+}
+
+func (m *model) begin(at api.Offset) error {
+	switch start := m.configs.Start; {
+	case m.exists:
+		return fmt.Errorf("the share begins a second time, at offset %d", at)
+	case at > m.log.end, start == plan.FromEarliest && at > m.log.start, start == plan.FromLatest && at < m.opened:
+		return fmt.Errorf("the share begins at offset %d of a log from %d to %d, and its config says %s", at, m.log.start, m.log.end, start)
+	}
+	m.exists, m.first = true, at
+	return nil
+}
+
+func (m *model) update(c *partition.ShareChange) error {
+	next, inFlight := m.next(), m.describe().GetInFlight()
+	for _, s := range c.Steps {
+		switch {
+		case !m.exists || s.To > m.log.end || s.From < m.first && action(s.Action) != skip:
+			return fmt.Errorf("%v of the offsets %d to %d, which are settled or do not exist", s.Action, s.From, s.To-1)
+		case action(s.Action) == deliver && s.To > next && inFlight >= m.configs.InFlight:
+			return fmt.Errorf("the new offset %d is delivered with %d records in flight, and the limit is %d", s.To-1, inFlight, m.configs.InFlight)
+		}
+		m.records = append(m.records, make([]record, max(s.To-m.next(), 0))...)
+		for at := max(s.From, m.first); at < s.To; at++ {
+			d, r := deed{c.Member, at, action(s.Action), 0}, &m.records[at-m.first]
+			if why := m.objection(d, r); why != "" {
+				return fmt.Errorf("%v of offset %d for member %q, although %s", s.Action, at, c.Member, why)
+			}
+			m.act(d, r)
+		}
+	}
+	for len(m.records) > 0 && m.records[0].settled {
+		m.first, m.records = m.first+1, m.records[1:]
+	}
+	return nil
+}
+
+// objection says why a step is wrong, or returns "". The leader's own steps name no member.
+func (m *model) objection(d deed, r *record) string {
+	switch {
+	case (d.action == skip || d.action == gap) && !r.settled && m.log.deliverable(d.offset):
+		return "the log has a record there for the group"
+	case d.action == skip:
+	case r.settled:
+		return "it is settled"
+	case d.action == deliver && r.holder == "":
+	case r.holder == "":
+		return "nobody holds it"
+	case d.action == deliver, d.member != "" && d.member != r.holder:
+		return r.holder + " holds it"
+	case d.action == undo, d.action == expire, d.action == release && d.member == "":
+	case !m.asked[d]:
+		return "no member has sent that"
+	}
+	return ""
+}
+
+func (m *model) act(d deed, r *record) {
+	switch d.action {
+	case deliver:
+		r.deliveries++
+		r.holder, d.count = d.member, r.deliveries
+	case undo:
+		r.holder, r.deliveries = "", r.deliveries-1
+	case release, expire:
+		r.holder, r.settled = "", int64(r.deliveries) >= m.configs.Deliveries
+	case gap, accept, reject, skip:
+		r.settled = true
+	case renew:
+	}
+	m.logged[d] = true
+}
+
+func (m *model) next() api.Offset { return m.first + api.Offset(len(m.records)) }
+func (m *model) latest() view     { return m.views[len(m.views)-1] }
+
+// look is describe, and also adds the present state to the views.
+func (m *model) look() *api.ShareInfo {
+	info, v := m.describe(), noShare
+	if info != nil {
+		v = view{m.first, m.next(), api.Offset(info.Start), info.Lag}
+	}
+	if v != m.latest() {
+		m.views = append(m.views, v)
+	}
+	return info
+}
+
+// describe returns nil if the share does not exist. Deleted records count as settled.
+func (m *model) describe() *api.ShareInfo {
+	if !m.exists {
+		return nil
+	}
+	next := int64(max(m.next(), m.log.start))
+	info := &api.ShareInfo{Start: next, Next: next}
+	for i, r := range m.records {
+		at := int64(m.first) + int64(i)
+		if r.settled || at < int64(m.log.start) {
+			continue
+		}
+		if len(info.Ranges) == 0 || m.records[i-1] != r {
+			info.Ranges = append(info.Ranges, &api.ShareRange{First: at, Deliveries: r.deliveries, Member: r.holder})
+		}
+		info.Ranges[len(info.Ranges)-1].Last, info.Start, info.InFlight = at, min(info.Start, at), info.InFlight+1
+	}
+	info.Lag = info.InFlight + max(int64(m.log.end)-next, 0)
+	return info
+}
+
+func equal(a, b *api.ShareInfo) bool {
+	if a == nil || b == nil {
+		return a == b
+	}
+	return a.Start == b.Start && a.Next == b.Next && a.Lag == b.Lag && a.InFlight == b.InFlight &&
+		slices.EqualFunc(a.Ranges, b.Ranges, func(a, b *api.ShareRange) bool {
+			return a.First == b.First && a.Last == b.Last && a.Deliveries == b.Deliveries && a.Member == b.Member
+		})
+}
+
+func text(s *api.ShareInfo) string {
+	if s == nil {
+		return "no share"
+	}
+	const shown = 8
+	t := fmt.Sprintf("start %d, next %d, lag %d, %d in flight", s.Start, s.Next, s.Lag, s.InFlight)
+	for _, r := range s.Ranges[:min(len(s.Ranges), shown)] {
+		t += fmt.Sprintf(" [%d..%d, delivery %d, holder %q]", r.First, r.Last, r.Deliveries, r.Member)
+	}
+	return t
+}
