@@ -15,6 +15,8 @@ func TestBadKafkaSettings(t *testing.T) {
 		{Kafka{Members: -1}, "-1 members"},
 		{Kafka{Members: 2, Protocol: "lazy"}, `no protocol "lazy"`},
 		{Kafka{Clients: []int{0, 5}}, "the clients 0 to 4"},
+		{Kafka{Shares: []ShareGroup{{}}}, "1 to 32 members"},
+		{Kafka{Shares: []ShareGroup{{Members: 1, Configs: ShareConfigs{Start: "first"}}}}, `no start "first"`},
 		{Kafka{Clients: []int{4}}, "client 4 speaks Kafka's protocol"},
 	} {
 		p.Kafka = c.kafka

@@ -83,11 +83,11 @@ func (k *Kafka) CheckShares() error {
 	return nil
 }
 
-// drawShareGroups gives a quarter of the plans a share group or two. It comes after all other clients and
+// drawShareGroups gives a fifth of the plans a share group or two. It comes after all other clients and
 // faults, so it changes none of them.
 func (g *generator) drawShareGroups() {
 	p, s := g.plan, g.seed.Split("share groups")
-	if drawn := s.Chance(1, 4); p.Overload.Used() || !drawn && (p.Scenario == nil || p.Scenario.Name != workQueue) {
+	if drawn := s.Chance(1, 5); p.Overload.Used() || !drawn && (p.Scenario == nil || p.Scenario.Name != workQueue) {
 		return
 	}
 	for range oneOf(s, 1, 1, 1, 1, 2) {

@@ -56,10 +56,11 @@ func (k *Quotas) Sent(from, to env.Endpoint, m *api.Message) {
 	if k.until == 0 && !k.crowded || k.run.Program != nil {
 		return
 	}
-	if q := m.GetRequest(); q.GetFetch() != nil || q.GetAdmit() != nil || q.GetProduce() != nil && !q.Admitted {
+	q := m.GetRequest()
+	if fetches := q.GetFetch() != nil || q.GetAcquire() != nil; fetches || q.GetAdmit() != nil || q.GetProduce() != nil && !q.Admitted {
 		if p := k.periodAt(to); p != nil {
 			bytes := int64(len(q.GetProduce().GetBatch())) + int64(q.GetAdmit().GetBytes())
-			k.asked[testbed.RequestKey{Client: from, ID: q.Id}] = transfer{account{q.ClientId, q.GetFetch() != nil, q.GetAdmit() != nil}, p, p.node.Host.Now(), bytes}
+			k.asked[testbed.RequestKey{Client: from, ID: q.Id}] = transfer{account{q.ClientId, fetches, q.GetAdmit() != nil}, p, p.node.Host.Now(), bytes}
 		}
 	} else if r := m.GetResponse(); r != nil {
 		key := testbed.RequestKey{Client: to, ID: r.Id}

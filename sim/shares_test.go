@@ -1,0 +1,50 @@
+package sim
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/reprise-mq/reprise/checker"
+	"github.com/reprise-mq/reprise/histories"
+	"github.com/reprise-mq/reprise/sim/plan"
+	"github.com/reprise-mq/reprise/sim/planfile"
+)
+
+// Two share groups drain their topic under faults. Their members do all that the judges are there for.
+func TestShareGroups(t *testing.T) {
+	file, err := planfile.Read(strings.NewReader(`
+length: 10s
+workload: {partitions: 2}
+kafka:
+  shares:
+    - {members: 4, poison: 5, unruly: true, configs: {lock: 300ms, session: 1s, deliveries: 3, start: earliest}}
+    - {members: 1, resets: true}
+faults:
+  - {kind: isolate, at: 2s, for: 2s, target: leader}
+  - {kind: crash-client, at: 5s, for: 500ms, client: s2}
+  - {kind: crash-all, at: 7s, for: 500ms}
+`))
+	if err != nil {
+		t.Fatal(err)
+	}
+	r := Run(file, Options{})
+	if report(t, r); r.Verdict != checker.Pass {
+		t.Fatalf("verdict %s: %v", r.Verdict, r.Reasons)
+	}
+	seen := r.Counts.Marks
+	for _, e := range r.History.Events {
+		for _, o := range e.Call.Offsets {
+			seen[o.Ack.String()]++
+		}
+		if e.Kind == histories.Ok || e.Note.Group == plan.ShareGroupName(0) {
+			seen[e.Op.String()]++
+		}
+	}
+	for _, want := range []string{
+		"accept", "release", "reject", "renew", "reset_share", "drained", "share lock expired", "share locks revoked", "share record out of deliveries",
+	} {
+		if seen[want] == 0 {
+			t.Errorf("the run has no %q", want)
+		}
+	}
+}
