@@ -72,7 +72,7 @@ func (n *Node) tickShares() {
 type shareLog struct{ *group }
 
 func (l shareLog) NotLeader() *api.Error                { return l.host.directory.notLeaderError(l.id) }
-func (l shareLog) Mark(name string)                     { l.traceMark(name) }
+func (l shareLog) TraceMark(name string)                { l.traceMark(name) }
 func (l shareLog) ConfirmConfigs(done func(*api.Error)) { l.host.meta.confirm(done) }
 
 // Propose implements dispatch.Log.

@@ -6,7 +6,6 @@ import (
 
 	"github.com/reprise-mq/reprise/checker"
 	"github.com/reprise-mq/reprise/histories"
-	"github.com/reprise-mq/reprise/sim/plan"
 	"github.com/reprise-mq/reprise/sim/planfile"
 )
 
@@ -27,17 +26,19 @@ faults:
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := Run(file, Options{})
+	r := Run(file.Plan(1), Options{})
 	if report(t, r); r.Verdict != checker.Pass {
 		t.Fatalf("verdict %s: %v", r.Verdict, r.Reasons)
 	}
 	seen := r.Counts.Marks
 	for _, e := range r.History.Events {
-		for _, o := range e.Call.Offsets {
-			seen[o.Ack.String()]++
-		}
-		if e.Kind == histories.Ok || e.Note.Group == plan.ShareGroupName(0) {
+		switch e.Kind {
+		case histories.Ok, histories.Noted:
 			seen[e.Op.String()]++
+		case histories.Invoke:
+			for _, o := range e.Call.Offsets {
+				seen[o.Ack.String()]++
+			}
 		}
 	}
 	for _, want := range []string{

@@ -57,7 +57,7 @@ func sourceMarks(t *testing.T) []string {
 // forms in the source:
 //
 //	x.traceMark("name")
-//	x.Mark("name")
+//	x.TraceMark("name")
 //	x.traceEvent(trace.Mark, "name", ...)
 //	trace.Event{Level: trace.Mark, Name: "name"}
 type gatherer struct {
@@ -69,7 +69,7 @@ type gatherer struct {
 func (g *gatherer) file(file *ast.File) {
 	for _, d := range file.Decls {
 		f, ok := d.(*ast.FuncDecl)
-		if ok && (f.Name.Name == "traceMark" || f.Name.Name == "Mark") {
+		if ok && strings.EqualFold(f.Name.Name, "traceMark") {
 			continue // the helper itself has no literal name; its callers pass one
 		}
 		ast.Inspect(d, func(n ast.Node) bool {
@@ -88,7 +88,7 @@ func (g *gatherer) call(c *ast.CallExpr) {
 	s, ok := c.Fun.(*ast.SelectorExpr)
 	switch {
 	case !ok:
-	case (s.Sel.Name == "traceMark" || s.Sel.Name == "Mark") && len(c.Args) == 1:
+	case strings.EqualFold(s.Sel.Name, "traceMark") && len(c.Args) == 1:
 		g.name(c.Args[0])
 	case s.Sel.Name == "traceEvent" && len(c.Args) > 1 && isMark(c.Args[0]):
 		g.name(c.Args[1])

@@ -61,7 +61,7 @@ type record struct {
 func (l *fakeLog) State() *partition.State              { return l.state }
 func (l *fakeLog) CheckSpace() *api.Error               { return nil }
 func (l *fakeLog) NotLeader() *api.Error                { return &api.Error{Code: api.Code_NOT_LEADER} }
-func (l *fakeLog) Mark(string)                          {}
+func (l *fakeLog) TraceMark(string)                     {}
 func (l *fakeLog) ConfirmConfigs(done func(*api.Error)) { done(nil) }
 
 func (l *fakeLog) Propose(changes []byte, done func(*api.Error)) {

@@ -31,7 +31,7 @@ func (p *Partition) expire() {
 	}
 	for _, s := range p.draft.All() {
 		if p.endLocks(s.Group, share.Expire, expired) {
-			p.log.Mark("share lock expired")
+			p.log.TraceMark("share lock expired")
 		}
 	}
 }

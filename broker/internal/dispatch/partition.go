@@ -20,8 +20,8 @@ type Log interface {
 	// ConfirmConfigs calls done when Dispatcher.Config has all changes from before the call.
 	ConfirmConfigs(done func(*api.Error))
 	NotLeader() *api.Error
-	// Mark reports an event.
-	Mark(name string)
+	// TraceMark reports an event.
+	TraceMark(name string)
 }
 
 // Readers reads that log, as fetch.Partition does.
@@ -69,7 +69,7 @@ func (d *Dispatcher) Open(log Log, readers Readers) *Partition {
 	p := &Partition{dispatcher: d, log: log, readers: readers, expiry: timers.Never}
 	d.partitions = append(d.partitions, p)
 	if slices.ContainsFunc(readers.State().Shares().All(), hasLocks) {
-		log.Mark("share locks revoked")
+		log.TraceMark("share locks revoked")
 	}
 	p.pending.changes = (&share.Change{Kind: share.Revoke}).Append(nil)
 	p.then(func(e *api.Error) {
@@ -198,7 +198,7 @@ func (p *Partition) finish(n *entry, e *api.Error) {
 	if e == nil {
 		add(&p.dispatcher.counts, &n.counts)
 		if n.counts[share.Exhaust] > 0 {
-			p.log.Mark("share record out of deliveries")
+			p.log.TraceMark("share record out of deliveries")
 		}
 	}
 	for _, done := range n.waiting {

@@ -81,7 +81,7 @@ func (q *queue) begin() {
 		} else if _, wasReset := p.draft.Get(q.group); wasReset {
 			done(nil)
 		} else {
-			p.log.Mark("share begun")
+			p.log.TraceMark("share begun")
 			p.alter(&share.Change{Kind: share.Reset, Group: q.group, Position: share.Position{Next: api.Offset(r.GetListOffsets().Offset)}}, done)
 		}
 	})
