@@ -18,7 +18,7 @@ import (
 )
 
 func newGroup() *cobra.Command {
-	return cli.Group("group", "List, describe, reset and delete consumer groups",
+	return cli.Group("group", "List, describe, reset and delete consumer groups and share groups",
 		newGroupList(), newGroupDescribe(), newGroupConfig(), newGroupReset(), newGroupDelete())
 }
 
@@ -29,6 +29,7 @@ type groupSummary struct {
 	Generation uint64 `json:"generation"`
 	// Classic is the protocol type of a group of Kafka's classic protocol, such as "consumer".
 	Classic string `json:"classic,omitempty"`
+	Share   bool   `json:"share,omitempty"`
 }
 
 func classicType(mode *api.GroupMode) string {
@@ -51,21 +52,27 @@ func newGroupList() *cobra.Command {
 				}
 				groups := []groupSummary{}
 				for _, g := range list {
-					groups = append(groups, groupSummary{g.Group, g.Members, g.Generation, classicType(g.Mode)})
+					groups = append(groups, groupSummary{g.Group, g.Members, g.Generation, classicType(g.Mode), g.Mode.GetShare()})
 				}
-				return show(cmd.OutOrStdout(), asJSON, groups, func(out io.Writer) error {
-					table := newTable(out, "GROUP", "MEMBERS", "GENERATION")
-					for _, g := range groups {
-						fmt.Fprintf(table, "%s\t%d\t%d\n", printable(g.Group), g.Members, g.Generation)
-					}
-					return table.Flush()
-				})
+				return show(cmd.OutOrStdout(), asJSON, groups, func(out io.Writer) error { return groupTable(out, groups) })
 			})
 		},
 	}
 	c.register(cmd)
 	registerJSON(cmd, &asJSON)
 	return cmd
+}
+
+func groupTable(out io.Writer, groups []groupSummary) error {
+	table := newTable(out, "GROUP", "MEMBERS", "GENERATION")
+	for _, g := range groups {
+		remark := ""
+		if g.Share {
+			remark = "\tshare group"
+		}
+		fmt.Fprintf(table, "%s\t%d\t%d%s\n", printable(g.Group), g.Members, g.Generation, remark)
+	}
+	return table.Flush()
 }
 
 // groupView is a group in the output of 'group describe'. Its JSON is for scripts.
@@ -77,6 +84,8 @@ type groupView struct {
 	Partitions []groupOffsetView `json:"partitions"`
 	// Classic is as in groupSummary. Assignor is then the protocol that the members have agreed on.
 	Classic string `json:"classic,omitempty"`
+	// Share is set for a share group. Its partitions have a start offset and a lag, but no end or owner.
+	Share bool `json:"share,omitempty"`
 }
 
 type groupMemberView struct {
@@ -108,6 +117,8 @@ type groupOffsetView struct {
 	Lag *int64 `json:"lag"`
 	// Member is the partition's owner, 0 for none.
 	Member uint64 `json:"member"`
+	// Unavailable is set in a share group if the leader does not answer.
+	Unavailable bool `json:"unavailable,omitempty"`
 
 	id      uint64 // of the topic
 	deleted bool   // the topic is deleted
@@ -151,7 +162,6 @@ func describeGroup(ctx context.Context, cl *client.Client, o *explanation, name 
 		v.Classic, v.Assignor = classicType(d.Mode), cmp.Or(d.Mode.GetProtocol(), "none")
 	}
 	names := topicNames(m)
-	v.Partitions = viewOffsets(d, names)
 	for _, g := range d.Members {
 		v.Members = append(v.Members, groupMemberView{
 			Member: g.Member, Instance: g.Instance, Client: cmp.Or(kafkaClient(g.Kafka.GetClient()), g.Client), Epoch: g.Epoch, Topics: g.Topics,
@@ -159,6 +169,11 @@ func describeGroup(ctx context.Context, cl *client.Client, o *explanation, name 
 			KafkaMember: g.Kafka.GetMember().GetId(),
 		})
 	}
+	if v.Share = d.Mode.GetShare(); v.Share {
+		v.Partitions, err = viewShares(ctx, cl, name, names)
+		return v, err
+	}
+	v.Partitions = viewOffsets(d, names)
 	var wg sync.WaitGroup
 	asking := make(chan struct{}, maxAsked)
 	for i := range v.Partitions {
@@ -274,16 +289,23 @@ func viewOffsets(d *api.DescribeGroupResponse, names map[uint64]string) []groupO
 			v.Member, v.added = m.Member, p.GetAdded()
 		}
 	}
+	sortOffsets(list)
+	return list
+}
+
+func sortOffsets(list []groupOffsetView) {
 	slices.SortFunc(list, func(a, b groupOffsetView) int {
 		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.id, b.id), cmp.Compare(a.Partition, b.Partition))
 	})
-	return list
 }
 
 func (v *groupView) table(out io.Writer) error {
 	how := v.Assignor
 	if v.Classic != "" {
 		how = fmt.Sprintf("classic (%s), protocol %s", v.Classic, v.Assignor)
+	}
+	if v.Share {
+		how = "share group"
 	}
 	fmt.Fprintf(out, "group %s, generation %d, %s, %d members\n", v.Group, v.Generation, how, len(v.Members))
 	if len(v.Members) > 0 {
@@ -294,6 +316,9 @@ func (v *groupView) table(out io.Writer) error {
 		if err := table.Flush(); err != nil {
 			return err
 		}
+	}
+	if v.Share {
+		return shareTable(out, v.Partitions)
 	}
 	table := newTable(out, "TOPIC", "PARTITION", "OFFSET", "END", "LAG", "MEMBER")
 	for _, p := range v.Partitions {

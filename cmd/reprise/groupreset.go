@@ -105,7 +105,15 @@ func (f *resetFlags) reset(ctx context.Context, cl *client.Client, group string,
 	if n := len(d.Members); n > 0 {
 		return fmt.Errorf("reset offsets of group %q: it has %d members, which go on from where they are; stop them first", group, n)
 	}
-	plan, err := f.plan(ctx, cl, group)
+	read, write := cl.FetchOffsets, cl.ResetOffsets
+	if d.Mode.GetShare() {
+		read, write = cl.ShareOffsets, cl.ResetShares
+	}
+	current, err := read(ctx, group)
+	if err != nil {
+		return err
+	}
+	plan, err := f.plan(ctx, cl, current)
 	if err != nil {
 		return err
 	}
@@ -116,7 +124,7 @@ func (f *resetFlags) reset(ctx context.Context, cl *client.Client, group string,
 				Partition: &api.GroupPartition{TopicId: v.id, Partition: v.Partition, Topic: v.Topic}, Offset: v.To,
 			})
 		}
-		if err := cl.ResetOffsets(ctx, group, offsets); err != nil {
+		if err := write(ctx, group, offsets); err != nil {
 			return err
 		}
 		if !f.asJSON {
@@ -137,13 +145,12 @@ func (f *resetFlags) reset(ctx context.Context, cl *client.Client, group string,
 }
 
 // plan returns the current and the new offset of each partition to reset. It changes nothing.
-func (f *resetFlags) plan(ctx context.Context, cl *client.Client, group string) ([]resetView, error) {
-	offsets, err := cl.FetchOffsets(ctx, group)
+func (f *resetFlags) plan(ctx context.Context, cl *client.Client, offsets []*api.GroupOffset) ([]resetView, error) {
+	m, err := cl.Metadata(ctx, f.topics...)
 	if err != nil {
 		return nil, err
 	}
-	m, err := cl.Metadata(ctx, f.topics...)
-	if err != nil {
+	if err := checkAvailable(offsets, topicNames(m)); err != nil {
 		return nil, err
 	}
 	plan := []resetView{}

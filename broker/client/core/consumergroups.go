@@ -80,6 +80,24 @@ func (c *Client) ResetOffsets(group string, offsets []*api.GroupOffset, timeout 
 	}, timeout)
 }
 
+// ShareOffsets is FetchOffsets for a share group. The cluster must have api.ShareLevel.
+func (c *Client) ShareOffsets(group string, partitions []*api.GroupPartition, timeout env.Time, done func(Result)) {
+	request := &api.FetchOffsetsRequest{Shard: &api.TopicRef{Name: api.GroupsTopic}, Group: group, Partitions: partitions, Share: true}
+	c.startAtCoordinator(group, partitionNames(partitions), &operation{
+		request: api.NewRequest(request),
+		effect:  readOnly, topicRef: request.Shard, done: done,
+	}, timeout)
+}
+
+// ResetShares is ResetOffsets for a share group. The cluster must have api.ShareLevel.
+func (c *Client) ResetShares(group string, offsets []*api.GroupOffset, timeout env.Time, done func(Result)) {
+	request := &api.ResetOffsetsRequest{Shard: &api.TopicRef{Name: api.GroupsTopic}, Group: group, Offsets: offsets, Share: true}
+	c.startAtCoordinator(group, offsetTexts(offsets), &operation{
+		request: api.NewRequest(request),
+		effect:  repeatable, topicRef: request.Shard, done: done,
+	}, timeout)
+}
+
 // DeleteGroup deletes a group without members, and its offsets. A retry may delete a new group of
 // the same name, if that has no members either.
 func (c *Client) DeleteGroup(group string, timeout env.Time, done func(Result)) {
