@@ -41,6 +41,7 @@ type catalog interface {
 	Metadata(context.Context, ...string) (*api.MetadataResponse, error)
 	ListShardGroups(context.Context, int32) ([]*api.GroupSummary, error)
 	DescribeGroup(context.Context, string) (*api.DescribeGroupResponse, error)
+	ShareOffsets(context.Context, string, ...*api.GroupPartition) ([]*api.GroupOffset, error)
 }
 
 type logs interface {
@@ -144,10 +145,13 @@ func (r *run) copyTopics(ctx context.Context) (*backupdir.Manifest, error) {
 	r.shardErrors = make([]error, len(shards.Topics[0].Partitions))
 	m := r.folder.Latest
 	for cuts := 1; ; cuts++ {
+		shares, errs := askShards(ctx, r, r.readShareGroups)
+		r.rememberShards(errs)
 		c, err := r.takeCut(ctx, m)
 		if err != nil {
 			return nil, err
 		}
+		c.groups = append(c.groups, shares...)
 		r.leaveOutRestoring(ctx, c)
 		if err := r.copyCut(ctx, c); err != nil {
 			return nil, err

@@ -148,22 +148,15 @@ func intendedReplicas(info *api.TopicInfo, configs map[string]string) (count int
 	return count
 }
 
-// group has a consumer group's offsets as the cluster reports them.
+// group has a group's offsets as the cluster reports them.
 type group struct {
 	name    string
+	share   bool
 	offsets []*api.GroupOffset
 }
 
 func (r *run) readGroups(ctx context.Context, shard int32) ([]*group, error) {
-	list, err := r.cluster.ListShardGroups(ctx, shard)
-	if err != nil {
-		return nil, err
-	}
-	var groups []*group
-	for _, g := range list {
-		groups = append(groups, &group{name: g.Group})
-	}
-	return groups, each(ctx, max(1, askers/len(r.shardErrors)), groups, func(ctx context.Context, g *group) error {
+	return r.readGroupsOf(ctx, shard, false, func(ctx context.Context, g *group) error {
 		// FetchOffsets would wait for the transactions that have staged offsets.
 		d, err := r.cluster.DescribeGroup(ctx, g.name)
 		if g.offsets = d.GetOffsets(); errors.Is(err, client.ErrUnknownGroup) {
@@ -173,10 +166,25 @@ func (r *run) readGroups(ctx context.Context, shard int32) ([]*group, error) {
 	})
 }
 
+// readGroupsOf reads either the share groups or the consumer groups of a shard.
+func (r *run) readGroupsOf(ctx context.Context, shard int32, share bool, read func(context.Context, *group) error) ([]*group, error) {
+	list, err := r.cluster.ListShardGroups(ctx, shard)
+	if err != nil {
+		return nil, err
+	}
+	var groups []*group
+	for _, g := range list {
+		if g.Mode.GetShare() == share {
+			groups = append(groups, &group{name: g.Group, share: share})
+		}
+	}
+	return groups, each(ctx, max(1, askers/len(r.shardErrors)), groups, read)
+}
+
 // groupsOf returns the offsets of a backup as its cluster has reported them.
 func groupsOf(m *backupdir.Manifest) (groups []*group) {
 	for _, saved := range m.Groups {
-		g := &group{name: saved.Name}
+		g := &group{name: saved.Name, share: saved.Share}
 		for _, o := range saved.Offsets {
 			p := &api.GroupPartition{Topic: o.Topic, TopicId: uint64(m.Topic(o.Topic).ID), Partition: o.Partition}
 			g.offsets = append(g.offsets, &api.GroupOffset{Partition: p, Offset: int64(o.Offset), Metadata: o.Metadata})
@@ -200,7 +208,7 @@ func clampGroups(groups []*group, m *backupdir.Manifest) (list []backupdir.Group
 			offsets = append(offsets, backupdir.Offset{Topic: t.Name, Partition: p.Partition, Offset: at, Metadata: o.Metadata})
 		}
 		if len(offsets) > 0 {
-			list = append(list, backupdir.Group{Name: g.name, Offsets: offsets})
+			list = append(list, backupdir.Group{Name: g.name, Share: g.share, Offsets: offsets})
 		}
 	}
 	slices.SortFunc(list, func(a, b backupdir.Group) int { return cmp.Compare(a.Name, b.Name) })

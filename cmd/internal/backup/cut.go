@@ -116,6 +116,7 @@ func (r *run) finish(c *cut) {
 			lacks(name, "topic %q no longer exists; restore it, or leave it out of --topic", name)
 		}
 	}
+	r.fallBackShares(c, lacks)
 	m.Groups = clampGroups(c.groups, m)
 }
 

@@ -11,10 +11,13 @@ import (
 )
 
 // newestVersion is the highest version of the format that this release reads.
-const newestVersion = 3
+const newestVersion = 4
 
 // Version returns the lowest version of the format that can hold the manifest.
 func (m *Manifest) Version() int {
+	if m.hasShares() {
+		return 4
+	}
 	hasTail := func(t Topic) bool {
 		return slices.ContainsFunc(t.Partitions, func(p Partition) bool { return p.Tail > 0 })
 	}
@@ -31,6 +34,12 @@ func (m *Manifest) Version() int {
 		}
 	}
 	return version
+}
+
+// hasShares reports whether there is a share group. An older release would restore it as a consumer group.
+func (m *Manifest) hasShares() bool {
+	return slices.ContainsFunc(m.Groups, func(g Group) bool { return g.Share }) ||
+		slices.ContainsFunc(m.Earlier, func(e Earlier) bool { return e.hasShares() })
 }
 
 // maxManifestBytes is enough for about three million record files or group offsets.

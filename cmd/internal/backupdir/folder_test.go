@@ -47,7 +47,7 @@ func writeTopic(t testing.TB, w *Writer) *Manifest {
 		must(t, errors.Join(f.Add(batchAt(t, 1, value)), f.Add(batchAt(t, 4, value)), f.Add(batchAt(t, 8, value)), f.Finish()))
 		topic.Partitions = append(topic.Partitions, Partition{Start: 2, End: 10, Files: []File{f.File}})
 	}
-	return &Manifest{Cluster: "c", Topics: []Topic{topic}, Groups: []Group{{"g", []Offset{{Topic: "../t", Offset: 10}}}}}
+	return &Manifest{Cluster: "c", Topics: []Topic{topic}, Groups: []Group{{Name: "g", Offsets: []Offset{{Topic: "../t", Offset: 10}}}}}
 }
 
 func writer(t testing.TB, path string) *Writer {
@@ -237,5 +237,14 @@ func TestVersion2IsWrittenAsItWasRead(t *testing.T) {
 	must(t, err)
 	if got, err := encode(manifestName, m); string(got) != string(want) {
 		t.Errorf("got %s, %v; want %s", got, err, want)
+	}
+}
+
+func TestShareGroupNeedsVersion4(t *testing.T) {
+	data := []byte("reprise backup manifest 4\n" + `{"groups":[{"name":"g","share":true}]}` + "\n")
+	m, err := decode(manifestName, append(data, trailer(data)...))
+	must(t, err)
+	if later := (&Manifest{Earlier: []Earlier{{Manifest: *m}}}); m.Version() != 4 || later.Version() != 4 {
+		t.Errorf("the versions are %d and %d", m.Version(), later.Version())
 	}
 }

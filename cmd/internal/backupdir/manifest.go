@@ -113,9 +113,10 @@ type File struct {
 	AppendTimes bool `json:"append_times,omitempty"`
 }
 
-// Group has the committed offsets of a consumer group.
+// Group has the committed offsets of a consumer group, or the start offsets of a share group.
 type Group struct {
 	Name    string   `json:"name"`
+	Share   bool     `json:"share,omitempty"`
 	Offsets []Offset `json:"offsets"`
 }
 

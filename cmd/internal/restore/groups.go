@@ -25,6 +25,8 @@ func (r *run) commitOffsets(ctx context.Context) error {
 		switch err := r.restoreGroup(ctx, g); {
 		case errors.Is(err, client.ErrGroupNotEmpty):
 			busy = append(busy, fmt.Errorf("group %q has members, so its offsets cannot be restored; stop them", g.Name))
+		case errors.Is(err, client.ErrUnknownGroup): // a group of the other kind has the name
+			busy = append(busy, err)
 		case err != nil:
 			return err
 		}
@@ -35,14 +37,22 @@ func (r *run) commitOffsets(ctx context.Context) error {
 // restoreGroup commits the offsets that a group has not reached. It commits no leader epochs, because
 // those of the old cluster mean nothing here.
 func (r *run) restoreGroup(ctx context.Context, g backupdir.Group) error {
+	offsets, read, write := r.offsetsOf(g), r.client.FetchOffsets, r.client.ImportOffsets
+	if g.Share {
+		read, write = r.readShares, r.client.ResetShares
+	}
+	if g.Share && len(offsets) > 0 && r.level < api.ShareLevel {
+		r.lacks("", "share group %q is left out, because it needs cluster level %d, and the cluster has %d; upgrade all nodes, and repeat the command", g.Name, api.ShareLevel, r.level)
+		return nil
+	}
 	var due []*api.GroupOffset
 	ahead := 0
-	for wanted := range slices.Chunk(r.offsetsOf(g), offsetsPerRequest) {
+	for wanted := range slices.Chunk(offsets, offsetsPerRequest) {
 		var partitions []*api.GroupPartition
 		for _, o := range wanted {
 			partitions = append(partitions, o.Partition)
 		}
-		committed, err := r.client.FetchOffsets(ctx, g.Name, partitions...)
+		committed, err := read(ctx, g.Name, partitions...)
 		if err != nil {
 			return err
 		}
@@ -62,12 +72,33 @@ func (r *run) restoreGroup(ctx context.Context, g backupdir.Group) error {
 		r.notef("group %q is ahead of the backup in %d of its partitions, and keeps those offsets", g.Name, ahead)
 	}
 	for some := range slices.Chunk(due, offsetsPerRequest) {
-		if err := r.client.ImportOffsets(ctx, g.Name, some); err != nil {
+		if err := write(ctx, g.Name, some); err != nil {
 			return err
 		}
 	}
 	r.sum.Groups += min(len(due), 1)
 	return nil
+}
+
+// readShares returns the start offsets that a share group may keep, and -1 for the others. A share that has
+// begun in an unfinished topic may have begun at its end, beyond records that nobody has finished.
+func (r *run) readShares(ctx context.Context, group string, partitions ...*api.GroupPartition) ([]*api.GroupOffset, error) {
+	offsets, err := r.client.ShareOffsets(ctx, group, partitions...)
+	for i, o := range offsets {
+		p := partitions[i]
+		if o.Unavailable {
+			return nil, fmt.Errorf("share group %q: topic %q partition %d has no leader that answers", group, p.Topic, p.Partition)
+		}
+		if o.Offset < 0 {
+			continue
+		}
+		if _, err := r.client.DescribeGroup(ctx, r.find(p.Topic).restoreGroup()); err == nil {
+			o.Offset = -1
+		} else if !errors.Is(err, client.ErrUnknownGroup) {
+			return nil, err
+		}
+	}
+	return offsets, err
 }
 
 // offsetsOf returns a group's offsets in the selected topics, with this cluster's topic ids.
