@@ -146,6 +146,8 @@ type ConsumerGroupView struct {
 	Lag uint64
 	// Unknown is the number of partitions whose lag this node does not know; see Node.lagOf.
 	Unknown int
+	// Share is set for a share group, whose lag is in Node.Shares.
+	Share bool
 }
 
 // ConsumerGroups returns the consumer groups that this node coordinates, sorted by name within each
@@ -166,7 +168,9 @@ func (n *Node) ConsumerGroups() []ConsumerGroupView {
 			case state.Rebalancing(s.Name):
 				v.State = GroupRebalancing
 			}
-			v.Lag, v.Unknown = n.lagOf(g.shard(), s.Name)
+			if v.Share = state.IsShare(s.Name); !v.Share {
+				v.Lag, v.Unknown = n.lagOf(g.shard(), s.Name)
+			}
 			views = append(views, v)
 		}
 	}

@@ -85,7 +85,7 @@ func (c *nodeCollector) Describe(out chan<- *prometheus.Desc) {
 		groupsDesc, membersDesc, generationDesc, groupLagDesc, groupUnseenDesc, kafkaConnectionsDesc, kafkaHeldDesc, kafkaCoalescingDesc,
 		transactionsDesc, oldestDesc, cleanDesc, dirtyDesc, stalledDesc, usedDesc, reserveDesc, connectionsDesc, expiryDesc,
 		nodesDesc, downDesc, partitionsDesc, leaderlessDesc, underReplicatedDesc, producedDesc, fetchedDesc, followerDesc, sizeDesc,
-		quotaBytesDesc, throttledDesc,
+		quotaBytesDesc, throttledDesc, shareLagDesc, shareFlightDesc, shareRecordsDesc,
 	} {
 		out <- d
 	}
@@ -122,6 +122,10 @@ func (c *nodeCollector) Collect(out chan<- prometheus.Metric) {
 	}
 	collectPartitions(gauge, v.partitions)
 	collectGroups(gauge, v.groups)
+	collectShares(gauge, v.shares)
+	for _, s := range v.shareCounts {
+		out <- prometheus.MustNewConstMetric(shareRecordsDesc, prometheus.CounterValue, float64(s.Records), s.Action)
+	}
 }
 
 // gaugeFunc adds a gauge to a scrape.
@@ -193,8 +197,10 @@ func collectGroups(gauge gaugeFunc, groups []broker.ConsumerGroupView) {
 		}
 		gauge(membersDesc, float64(g.Members), g.Group)
 		gauge(generationDesc, float64(g.Generation), g.Group)
-		gauge(groupLagDesc, float64(g.Lag), g.Group)
-		gauge(groupUnseenDesc, float64(g.Unknown), g.Group)
+		if !g.Share {
+			gauge(groupLagDesc, float64(g.Lag), g.Group)
+			gauge(groupUnseenDesc, float64(g.Unknown), g.Group)
+		}
 	}
 	for _, state := range []string{broker.GroupEmpty, broker.GroupStable, broker.GroupRebalancing} {
 		gauge(groupsDesc, float64(count[state]), state)
@@ -232,6 +238,8 @@ type view struct {
 	quotas        []broker.QuotaView
 	partitions    []broker.PartitionView
 	groups        []broker.ConsumerGroupView
+	shares        []broker.ShareView
+	shareCounts   []broker.ShareCount
 
 	transactions      int
 	oldestTransaction api.Milliseconds
