@@ -202,7 +202,8 @@ func checkTransaction(q *api.Request, may func(Need) bool) (missing Need, ok boo
 	case *api.Request_ListTransactions:
 		return Need{}, true
 	}
-	// Join, UpdateNode, ReplicaChanged, CopySegment, Enlist and WriteMarker are requests between nodes.
+	// Join, UpdateNode, ReplicaChanged, CopySegment, Enlist, WriteMarker, DescribeShares and AlterShare are
+	// requests between nodes.
 	return checkNeed(cluster(api.Acl_CLUSTER_ACTION), may)
 }
 

@@ -85,6 +85,8 @@ var wanted = map[string]string{
 	"enlist":               "CLUSTER_ACTION CLUSTER cluster",
 	"restore_records":      "", // see TestNoACLMakesASuperUser
 	"pause_commits":        "", // see TestNoACLMakesASuperUser
+	"describe_shares":      "CLUSTER_ACTION CLUSTER cluster",
+	"alter_share":          "CLUSTER_ACTION CLUSTER cluster",
 	"write_marker":         "CLUSTER_ACTION CLUSTER cluster",
 }
 

@@ -199,11 +199,11 @@ func TestLogStartOfLargeCommands(t *testing.T) {
 }
 
 func FuzzApply(f *testing.F) {
-	for _, c := range append(example(), kafkaExample()...) {
+	for _, c := range append(append(example(), kafkaExample()...), shareExample()...) {
 		f.Add(c)
 	}
 	f.Fuzz(func(t *testing.T, data []byte) {
-		for _, s := range []*State{apply(example()...), apply(kafkaExample()...)} {
+		for _, s := range []*State{apply(example()...), apply(kafkaExample()...), apply(shareExample()...)} {
 			s.Describe(s.Apply(data).Group) // reads a classic member's metadata and assignment
 			again := New(0, 0)
 			if err := statediff.Restore(s, again); err != nil || !bytes.Equal(again.Save(), s.Save()) {
@@ -217,6 +217,7 @@ func FuzzRestore(f *testing.F) {
 	f.Add(New(0, 1).Save())
 	f.Add(apply(append(example(), command.EncodeLevel(command.Tag{}, 0, api.SettingsLevel))...).Save())
 	f.Add(apply(kafkaExample()...).Save())
+	f.Add(apply(shareExample()...).Save())
 	f.Add(apply(example()...).Save())
 	f.Fuzz(func(t *testing.T, data []byte) {
 		s := New(0, 0)

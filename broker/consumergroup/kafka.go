@@ -121,6 +121,9 @@ func (out *Outcome) refused(e *api.Error) bool {
 // removeMembers applies Kafka's LeaveGroup. The members share one rebalance.
 func (s *State) removeMembers(name string, list []*api.KafkaMember, out *Outcome) {
 	g, answer, removed := s.groups[name], &api.RemoveMembersResponse{}, false
+	if g.isShare() {
+		g = nil
+	}
 	for _, who := range list {
 		m, e := g.find(who)
 		switch {

@@ -75,9 +75,11 @@ func (s *State) checkKind(name string, command byte) *api.Error {
 	switch command {
 	case kindShareBeat, kindResetShares, kindDeleteShares, kindSharesChanged, kindDelete, kindExpire, kindTopics, kindCatalogue:
 		return nil
+	case kindRemoveMembers:
+		return nil // it refuses each member
 	case kindJoin, kindClassicJoin:
 		return takenByShareGroup(api.Code_INCONSISTENT_PROTOCOL, name)
-	case kindSync, kindLeave, kindClassicSync, kindRemoveMembers:
+	case kindSync, kindLeave, kindClassicSync:
 		return takenByShareGroup(api.Code_UNKNOWN_MEMBER, name)
 	}
 	return takenByShareGroup(api.Code_UNKNOWN_GROUP, name)

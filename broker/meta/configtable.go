@@ -149,7 +149,7 @@ var kinds = [...]configKind{
 	{"remote.log.delete.on.disable", boolean, 0, noteTiers},
 
 	{"remote.storage.enable", oneOf(BooleanConfig, "false"), 0, "there is no tiered storage"},
-	{"errors.deadletterqueue.group.enable", oneOf(BooleanConfig, "false"), 0, "there are no share groups"},
+	{"errors.deadletterqueue.group.enable", oneOf(BooleanConfig, "false"), 0, "share groups have no dead-letter topics"},
 	timestampType: {"message.timestamp.type", oneOf(StringConfig, "CreateTime", "LogAppendTime"), 0,
 		"LogAppendTime replaces the timestamps of new records by the leader's time"},
 	timestampBehind: {"message.timestamp.before.max.ms", longs(0, "milliseconds"), forever,

@@ -43,6 +43,8 @@ func checkShareBeat(q *kmsg.ShareGroupHeartbeatRequest) (why string) {
 	switch {
 	case isBlank(&q.GroupID) || isBlank(&q.MemberID) || isBlank(q.RackID):
 		return "the ids of the group, the member and its rack must not be empty"
+	case len(q.MemberID) > maxShareMemberBytes:
+		return "a member id has at most 36 bytes"
 	case q.MemberEpoch == consumergroup.JoinEpoch && len(q.SubscribedTopicNames) == 0:
 		return "a member joins with a list of topics"
 	case q.MemberEpoch < consumergroup.LeaveEpoch:

@@ -80,6 +80,7 @@ func (s *scene) addSecretTopic() {
 		s.t.Fatal(e)
 	}
 	s.prepare(kmsg.ConsumerGroupHeartbeat, subject{topic: secret, group: "kip-848"})
+	s.prepare(kmsg.ShareGroupHeartbeat, subject{topic: secret, group: "kip-932"})
 }
 
 func (s *scene) prepare(key kmsg.Key, about subject) {
@@ -193,6 +194,10 @@ func (s *scene) questions(version int16) []kmsg.Request {
 		q.Topics = []kmsg.DeleteTopicsRequestTopic{{TopicID: s.uuid}}
 	case *kmsg.ConsumerGroupDescribeRequest:
 		q.Groups = []string{"kip-848"}
+	case *kmsg.ShareGroupDescribeRequest:
+		q.GroupIDs = []string{"kip-932"}
+	case *kmsg.DescribeShareGroupOffsetsRequest:
+		q.Groups[0].GroupID = "kip-932"
 	case *kmsg.ConsumerGroupHeartbeatRequest:
 		q.Group, q.SubscribedTopicRegex = fmt.Sprint("new-", s.World.Agenda.Now()), new(".*")
 	}
@@ -220,6 +225,8 @@ func (s *scene) request(key kmsg.Key, version int16, about subject) kmsg.Request
 		q.ProtocolType, q.Protocols = "consumer", []kmsg.JoinGroupRequestProtocol{{Name: "range", Metadata: metadata.AppendTo(nil)}}
 	case *kmsg.ConsumerGroupHeartbeatRequest:
 		q.MemberID, q.Topics = "m", []kmsg.ConsumerGroupHeartbeatRequestTopic{}
+	case *kmsg.ShareGroupHeartbeatRequest:
+		q.MemberID = "m"
 	case *kmsg.DescribeACLsRequest:
 		q.ResourceName = nil // DESCRIBE on the cluster shows all ACLs, so no guess is needed
 	case *kmsg.CreateACLsRequest:
@@ -261,7 +268,7 @@ func (about subject) valueOf(field string) string {
 	switch field {
 	case "Topic", "Topics", "TopicNames", "SubscribedTopicNames", "ResourceName":
 		return about.topic
-	case "Group", "Groups":
+	case "Group", "Groups", "GroupID", "GroupIDs":
 		return about.group
 	case "TransactionalID", "TransactionalIDs":
 		return about.id

@@ -54,6 +54,9 @@ var answerTexts = map[string]visibility{
 	"classic_join": {shown: `protocol leader former_leader members.member.id members.member.instance members.client.id
 		members.client.host members.client.rack members.metadata members.assignment members.topics members.pattern`},
 
+	// Only nodes may ask for this.
+	"describe_shares": {shown: "shares.group shares.ranges.member"},
+
 	// A permission on the cluster shows all ACLs.
 	"describe_acls": {shown: "acls.principal acls.name acls.host"},
 	"delete_acls":   {shown: "deleted.principal deleted.name deleted.host"},
@@ -87,6 +90,9 @@ var answerTexts = map[string]visibility{
 	"ConsumerGroupDescribe": {topic: `Groups.Members.SubscribedTopics
 		Groups.Members.Assignment.TopicPartitions.Topic Groups.Members.Assignment.TopicPartitions.TopicID
 		Groups.Members.TargetAssignment.TopicPartitions.Topic Groups.Members.TargetAssignment.TopicPartitions.TopicID`},
+	"ShareGroupDescribe": {topic: `Groups.Members.SubscribedTopicNames
+		Groups.Members.Assignment.TopicPartitions.Topic Groups.Members.Assignment.TopicPartitions.TopicID`},
+	"DescribeShareGroupOffsets": {topic: "Groups.Topics.Topic Groups.Topics.TopicID"},
 
 	// These show what their counterparts in gRPC show. DeleteACLs is refused to the client of the test.
 	"DescribeGroups": {shown: "Groups.Members.ProtocolMetadata Groups.Members.MemberAssignment"},
@@ -97,7 +103,7 @@ var answerTexts = map[string]visibility{
 
 	// These repeat only the names of the request.
 	"Fetch": {}, "ListOffsets": {}, "OffsetForLeaderEpoch": {}, "DeleteRecords": {}, "DescribeProducers": {},
-	"ShareFetch": {}, "ShareAcknowledge": {},
+	"ShareFetch": {}, "ShareAcknowledge": {}, "ShareGroupHeartbeat": {}, "AlterShareGroupOffsets": {}, "DeleteShareGroupOffsets": {},
 	"FindCoordinator": {}, "Heartbeat": {}, "LeaveGroup": {}, "OffsetCommit": {}, "OffsetDelete": {}, "DeleteGroups": {},
 	"InitProducerID": {}, "AddPartitionsToTxn": {}, "AddOffsetsToTxn": {}, "TxnOffsetCommit": {}, "EndTxn": {}, "WriteTxnMarkers": {},
 	"CreateTopics": {}, "CreatePartitions": {}, "AlterPartitionAssignments": {}, "CreateACLs": {},

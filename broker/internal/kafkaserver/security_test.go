@@ -61,6 +61,11 @@ var needs = map[kmsg.Key][]string{
 	kmsg.OffsetCommit:                 {"read group", "read topic"},
 	kmsg.OffsetDelete:                 {"delete group", "read topic"},
 	kmsg.DeleteGroups:                 {"delete group"},
+	kmsg.ShareGroupHeartbeat:          {"read group", "describe topic"},
+	kmsg.ShareGroupDescribe:           {"describe group"},
+	kmsg.DescribeShareGroupOffsets:    {"describe group", "describe topic"},
+	kmsg.AlterShareGroupOffsets:       {"read group", "read topic"},
+	kmsg.DeleteShareGroupOffsets:      {"delete group", "read topic"},
 	kmsg.AddPartitionsToTxn:           {"write transactional-id", "write topic"},
 	kmsg.AddOffsetsToTxn:              {"write transactional-id", "read group"},
 	kmsg.TxnOffsetCommit:              {"write transactional-id", "read group", "read topic"},
@@ -201,7 +206,7 @@ func (g *guarded) topicID() [16]byte {
 var sampleFields = map[string]string{
 	"Topic": "t", "TopicNames": "t", "SubscribedTopicNames": "t", "ResourceName": "t", "MemberID": "m",
 	"Group": "g", "Groups": "g", "CoordinatorKey": "g", "CoordinatorKeys": "g", "ProtocolType": "consumer", "Protocol": "range",
-	"TransactionalID": "x", "TransactionalIDs": "x",
+	"TransactionalID": "x", "TransactionalIDs": "x", "GroupIDs": "g", "GroupID": "g",
 }
 
 func fill(v reflect.Value, name string) {
@@ -283,6 +288,9 @@ func TestEveryRequestIsHeldToItsACLs(t *testing.T) {
 			t.Fatalf("the table lacks %s", key.Name())
 		}
 		g.admin.createTopic().ask(g.sample(kmsg.OffsetCommit, 2)) // an earlier request may have deleted t or g
+		if key == kmsg.AlterShareGroupOffsets {
+			g.admin.ask(g.sample(kmsg.DeleteGroups, 0)) // g becomes a share group
+		}
 		for _, need := range needs[key] {
 			g.permit([]string{"all topic", "all group", "all cluster", "all transactional-id"}, append(alternatives[key], need)...)
 			_, resource, _ := strings.Cut(need, " ")
