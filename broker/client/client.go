@@ -65,7 +65,7 @@ type Config struct {
 	// Credentials secure the connections (default none: connections are plain text); see rpc.TLS.
 	Credentials rpc.Credentials
 	// User and Password authenticate the client (default none). For a password that may change, set
-	// Credentials.Login instead.
+	// Credentials.Login instead, and for OAuth Credentials.Token.
 	User, Password string
 	// History records the client's operations and their results; nil records nothing.
 	History *History

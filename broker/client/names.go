@@ -37,6 +37,8 @@ type (
 	TLS = rpc.TLS
 	// Login returns the user and the password for a new connection.
 	Login = rpc.Login
+	// TokenSource returns an OAuth access token, for Credentials.Token.
+	TokenSource = rpc.TokenSource
 )
 
 // Stamp returns the time stamp of a moment, for Record.Timestamp.

@@ -91,6 +91,8 @@ type accepted struct {
 	listener uint32
 	// trusted is set once someone has authenticated on the connection.
 	trusted atomic.Bool
+	// vetting is locked while Network.vet checks a token.
+	vetting sync.RWMutex
 	// kafka is set after the handshake, if the connection does not speak gRPC.
 	kafka atomic.Bool
 	// place belongs to places. It is nil once the connection has lost it.
@@ -106,7 +108,7 @@ type accepted struct {
 
 // Read implements net.Conn. Before the connection is trusted, it reads at most strangerBytes.
 func (c *accepted) Read(b []byte) (int, error) {
-	if c.trusted.Load() {
+	if c.trusted.Load() || c.heard == strangerBytes && c.awaitTrust() {
 		return c.Conn.Read(b)
 	}
 	left := strangerBytes - c.heard
@@ -175,9 +177,11 @@ func connectionOf(ctx context.Context) *accepted {
 }
 
 // trustConnection is called by gRPC when a stream begins. It exempts the connection from the limits
-// for unauthenticated senders if the client has a valid certificate, or the stream needs no login.
+// for unauthenticated senders if the client has a valid certificate or token, or the stream needs no login.
 func (n *Network) trustConnection(ctx context.Context, stream *tap.Info) {
 	if _, known := certificateOwner(ctx); known || !n.requiresLogin(stream.FullMethodName) {
 		trust(ctx)
+	} else if stream.FullMethodName != Peer_Exchange_FullMethodName {
+		n.vet(connectionOf(ctx), stream.Header)
 	}
 }

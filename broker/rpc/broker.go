@@ -23,9 +23,10 @@ type brokerService struct {
 }
 
 var (
-	errFull   = status.Error(codes.ResourceExhausted, "the node has too many clients, or is leaving; try another")
-	errEnded  = status.Error(codes.Unavailable, "the node has stopped; try another")
-	errBroken = status.Error(codes.ResourceExhausted, "the client does not take its answers")
+	errFull    = status.Error(codes.ResourceExhausted, "the node has too many clients, or is leaving; try another")
+	errEnded   = status.Error(codes.Unavailable, "the node has stopped; try another")
+	errBroken  = status.Error(codes.ResourceExhausted, "the client does not take its answers")
+	errExpired = status.Error(codes.Unauthenticated, session.WhyExpired)
 )
 
 // Call answers a single request; see service.proto.
@@ -42,13 +43,14 @@ func (s *brokerService) Call(ctx context.Context, q *api.Request) (*api.Response
 		default: // answered already
 		}
 	}
-	client := clientOf(ctx, func(r *api.Response) { take(proto.CloneOf(r), nil) })
+	client := n.clientOf(ctx, func(r *api.Response) { take(proto.CloneOf(r), nil) })
 	client.Single, client.Take, client.CheckRoom = true, take, metered.checkRoom
 	caller, ok := n.gate.Open(client)
 	if !ok {
 		return nil, errFull
 	}
 	defer caller.Close()
+	n.logInByHeader(ctx, caller)
 	rejected, running := caller.Submit(q)
 	if !running {
 		return nil, errEnded
@@ -95,6 +97,9 @@ func (s *brokerService) Link(stream grpc.BidiStreamingServer[Requests, Responses
 	if !c.out.hadRoom() {
 		return errBroken
 	}
+	if c.expired.Load() {
+		return errExpired
+	}
 	return nil
 }
 
@@ -108,13 +113,18 @@ type clientLink struct {
 	refusing   bool         // the link will end soon
 	owed       atomic.Int64 // requests whose response is not queued yet
 	drains     atomic.Bool  // the client has said that it will send no further request
+	expired    atomic.Bool  // the link has ended with its token
 }
 
 // acceptLink opens the session of a stream. It returns false if the node takes no more clients.
 func (n *Network) acceptLink(ctx context.Context) (c *clientLink, ok bool) {
 	c = &clientLink{network: n, metered: meteredOf(ctx), unanswered: unanswered{writes: make(map[uint64][]*heldMessage)}, out: newOutbox()}
-	client := clientOf(ctx, c.answer)
+	client := n.clientOf(ctx, c.answer)
 	client.CheckRoom, client.Take, client.Gone, client.Throttled = c.checkRoom, c.answerFrom, ctx.Done(), c.unanswered.submitted
+	client.Expire = func() {
+		c.expired.Store(true)
+		c.out.abort()
+	}
 	c.session, ok = n.gate.Open(client)
 	return c, ok
 }
@@ -122,6 +132,7 @@ func (n *Network) acceptLink(ctx context.Context) (c *clientLink, ok bool) {
 func (c *clientLink) read(stream grpc.BidiStreamingServer[Requests, Responses]) {
 	defer c.session.Close()
 	defer c.unanswered.close()
+	c.network.logInByHeader(stream.Context(), c.session)
 	for {
 		c.out.awaitRoom(pauseQueued)
 		c.unanswered.begin(c.metered.Admit(stream.Context(), c.unanswered.freeBytes))

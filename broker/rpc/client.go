@@ -19,13 +19,14 @@ import (
 type ClientNetwork struct {
 	nodes dialer
 	login Login
+	token TokenSource
 }
 
 var _ env.Network = (*ClientNetwork)(nil)
 
 // NewClientNetwork makes the network of a client.
 func NewClientNetwork(inbox Inbox, c Credentials) *ClientNetwork {
-	n := &ClientNetwork{login: c.Login, nodes: newDialer(inbox, c)}
+	n := &ClientNetwork{login: c.Login, token: c.Token, nodes: newDialer(inbox, c)}
 	n.nodes.open = n.openLink
 	return n
 }
@@ -48,12 +49,18 @@ func (n *ClientNetwork) Close() { n.nodes.close() }
 
 func (n *ClientNetwork) openLink(ctx context.Context, conn *grpc.ClientConn) (stream, error) {
 	s, err := NewBrokerClient(conn).Link(ctx)
-	if err != nil || n.login == nil {
-		return clientStream{s, n.nodes.inbox, make(chan struct{}, 1)}, err
+	opened := clientStream{BidiStreamingClient: s, inbox: n.nodes.inbox, admitted: make(chan struct{}, 1)}
+	switch {
+	case err != nil:
+		return nil, err
+	case n.token != nil:
+		opened.token = &tokenLogin{source: n.token, answers: make(chan *api.Response, 1)}
+		err = opened.token.begin(ctx, s)
+	case n.login != nil:
+		err = n.authenticate(s)
 	}
-	err = n.authenticate(s)
 	if err == nil {
-		return clientStream{s, n.nodes.inbox, make(chan struct{}, 1)}, nil
+		return opened, nil
 	}
 	why := api.Errorf(api.Code_SASL_AUTHENTICATION_FAILED, "%v", err)
 	// After a failed authentication, return a stream that fails each request locally with the
@@ -142,11 +149,16 @@ type clientStream struct {
 	inbox Inbox
 	// admitted is signalled when the node has answered an announcement.
 	admitted chan struct{}
+	// token is nil unless the link has logged in with one.
+	token *tokenLogin
 }
 
 // receive implements stream. It keeps reading even after the inbox has closed, because returning
 // would abort the link and drop requests that are still on their way.
 func (s clientStream) receive(l *link) error {
+	if s.token != nil {
+		l.dialer.running.Go(func() { s.token.renew(l) })
+	}
 	for ended := false; ; {
 		batch, err := s.Recv()
 		if err != nil {
@@ -154,6 +166,10 @@ func (s clientStream) receive(l *link) error {
 		}
 		l.used.Store(true)
 		for _, r := range batch.Responses {
+			if r.GetId() == tokenID && s.token != nil {
+				s.token.take(r)
+				continue
+			}
 			if r.GetError().GetCode() == api.Code_SASL_AUTHENTICATION_FAILED {
 				l.dialer.retire(l)
 			}

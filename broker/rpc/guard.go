@@ -71,9 +71,9 @@ func remoteAddress(ctx context.Context) string {
 }
 
 // clientOf describes the client of a stream or call, whose answers go to the given function.
-func clientOf(ctx context.Context, answer func(*api.Response)) session.Client {
+func (n *Network) clientOf(ctx context.Context, answer func(*api.Response)) session.Client {
 	owner, _ := certificateOwner(ctx)
-	client := session.Client{Address: remoteAddress(ctx), Owner: owner, Trust: func() { trust(ctx) }, Answer: answer}
+	client := session.Client{Address: remoteAddress(ctx), Owner: owner, Secure: n.secure, Trust: func() { trust(ctx) }, Answer: answer}
 	if c := connectionOf(ctx); c != nil {
 		client.Listener = c.listener
 	}

@@ -45,6 +45,7 @@ func meterStream(ctx context.Context, method string) context.Context {
 	case Broker_Call_FullMethodName:
 		s = meteredStream{conn.Meter(true), make(chan *budget.Lease, 1)}
 		go func() { // gRPC reads the request before it calls the handler
+			connectionOf(ctx).awaitTrust()
 			lease, _ := s.Admit(ctx, func() int { return budget.FreeBytes })
 			context.AfterFunc(ctx, lease.Release)
 			s.admitted <- lease

@@ -60,7 +60,7 @@ const (
 	// at the client.
 	maxStreams = 128
 	// maxHeaders limits the HTTP/2 headers of a stream or unary RPC, in bytes.
-	maxHeaders = 16 << 10
+	maxHeaders = session.MaxTokenBytes + 2<<10
 )
 
 // Timeouts and retry delays.
@@ -106,9 +106,11 @@ type Inbox interface {
 type Credentials struct {
 	// Server is for the connections that this process accepts, and Client for those that it opens.
 	Server, Client credentials.TransportCredentials
-	// Login returns the user and password for a new link of a client. If Login is nil, the client
-	// does not authenticate.
+	// Login returns the user and password for a new link of a client. If Login and Token are nil, the
+	// client does not log in.
 	Login Login
+	// Token, if not nil, makes a client log in with OAuth tokens, in place of Login.
+	Token TokenSource
 }
 
 func (c Credentials) server() credentials.TransportCredentials {

@@ -31,7 +31,9 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// Broker is what clients call.
+// Broker is what clients call. A call or link may have an OAuth token in its header
+// "authorization", as "Bearer TOKEN". A link ends with UNAUTHENTICATED when its token
+// expires, unless a SaslRequest for OAUTHBEARER has brought a newer one.
 type BrokerClient interface {
 	// Any single request. The response's error, if any, is in its body: the
 	// status is OK whenever the node answered.
@@ -77,7 +79,9 @@ type Broker_LinkClient = grpc.BidiStreamingClient[Requests, Responses]
 // All implementations must embed UnimplementedBrokerServer
 // for forward compatibility.
 //
-// Broker is what clients call.
+// Broker is what clients call. A call or link may have an OAuth token in its header
+// "authorization", as "Bearer TOKEN". A link ends with UNAUTHENTICATED when its token
+// expires, unless a SaslRequest for OAUTHBEARER has brought a newer one.
 type BrokerServer interface {
 	// Any single request. The response's error, if any, is in its body: the
 	// status is OK whenever the node answered.

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"context"
 	"sync/atomic"
 	"time"
 
@@ -8,6 +9,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/access"
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/broker/internal/oauth"
 	"github.com/reprise-mq/reprise/broker/rpc"
 )
 
@@ -60,11 +62,16 @@ func (s *Server) guard(auth Auth) error {
 	if auth.SecondPeerSecret != "" {
 		s.log.Warn("the node accepts two peer secrets", "try", "remove the old one from --peer-secret-file when all nodes have the new one")
 	}
-	return s.network.GuardBy(rpc.Guard{
+	guard := rpc.Guard{
 		Required: auth.Required, SuperUsers: auth.SuperUsers, PeerSecret: auth.PeerSecret, SecondPeerSecret: auth.SecondPeerSecret,
 		PlainWithoutTLS: auth.PlainWithoutTLS,
 		View:            s.access.view.Load, Confirm: s.confirm, HasQuotas: s.access.hasQuotas.Load, Report: newWarnings(s.log).warn,
-	})
+	}
+	running, stop := context.WithCancel(context.Background())
+	if s.stopLookups = stop; auth.OAuth != nil {
+		guard.VerifyToken = oauth.Start(running, *auth.OAuth, s.log).Verify
+	}
+	return s.network.GuardBy(guard)
 }
 
 // confirm waits until the users and ACLs against which requests are checked include all changes

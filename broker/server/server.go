@@ -23,6 +23,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/broker/internal/kafkaserver"
 	"github.com/reprise-mq/reprise/broker/internal/memory"
+	"github.com/reprise-mq/reprise/broker/internal/oauth"
 	"github.com/reprise-mq/reprise/broker/osenv"
 	"github.com/reprise-mq/reprise/broker/prng"
 	"github.com/reprise-mq/reprise/broker/rpc"
@@ -104,6 +105,8 @@ type Server struct {
 	catchUp broker.CatchUp
 
 	stop sync.Once
+	// stopLookups ends the lookups of the keys for tokens.
+	stopLookups func()
 }
 
 // Auth configures authentication and authorization; see rpc.Guard for the fields.
@@ -113,7 +116,12 @@ type Auth struct {
 	PeerSecret       string
 	SecondPeerSecret string
 	PlainWithoutTLS  bool
+	// OAuth is nil if the node accepts no tokens.
+	OAuth *OAuth
 }
+
+// OAuth says which tokens a node accepts.
+type OAuth = oauth.Config
 
 // ownNames are the files and folders that a node keeps at the top of its data folder.
 var ownNames = []string{"identity", "token", "address", "recovery", "journal", "groups"}
@@ -152,6 +160,7 @@ func Start(cfg Config) (*Server, error) {
 	s.network.ServeKafkaBy(s.kafka.Serve)
 	s.limitConnections(cfg.Node.JournalFiles)
 	if err := s.guard(cfg.Auth); err != nil {
+		s.stopLookups()
 		s.network.Close()
 		s.disk.Close()
 		return nil, errors.Join(err, closeAll(ports), folder.Close())
@@ -303,6 +312,7 @@ func (s *Server) Kill() { s.end(func() {}) }
 func (s *Server) end(drain func()) {
 	s.stop.Do(func() {
 		s.driver.Stop()
+		s.stopLookups()
 		s.kafka.Close()
 		s.network.Close()
 		drain()

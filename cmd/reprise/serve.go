@@ -65,6 +65,7 @@ type serveFlags struct {
 	plainWithoutTLS   bool
 	firstUser         string
 	firstPasswordFile string
+	oauth             server.OAuth
 	checkOnly         bool
 }
 
@@ -129,12 +130,13 @@ func (f *serveFlags) declare(cmd *cobra.Command) {
 	flags.StringVar(&f.files.Cert, "tls-cert", "", "PEM `file` of the node's certificate, for clients and for peers; read again for every connection")
 	flags.StringVar(&f.files.Key, "tls-key", "", "PEM `file` of its key")
 	flags.StringVar(&f.files.CA, "tls-ca", "", "PEM `file` of a CA: only clients and peers with a certificate of it are let in")
-	flags.StringVar(&f.clientAuth, "tls-client-auth", clientAuthRequired, "with --tls-ca: required, or with --auth also requested, which lets clients in that show a password and no certificate")
+	flags.StringVar(&f.clientAuth, "tls-client-auth", clientAuthRequired, "with --tls-ca: required, or with --auth also requested, which lets clients in that show a password or token and no certificate")
 	flags.BoolVar(&f.insecure, "insecure", false, "listen to other machines without TLS and --auth: whoever reaches the port can read and change everything")
-	flags.BoolVar(&f.auth, "auth", false, "let in only clients that show a password or, with --tls-ca, a certificate, and let them do what ACLs allow")
+	flags.BoolVar(&f.auth, "auth", false, "let in only clients that show a password, a token or, with --tls-ca, a certificate, and let them do what ACLs allow")
 	flags.StringVar(&f.superUsers, "super-users", "", "principals that may do everything, such as \"User:admin;User:CN=node\"")
 	flags.StringVar(&f.peerSecretFile, "peer-secret-file", "", "`file` whose first line is what the nodes of the cluster, and nobody else, know; while that changes, the second line has the other secret; without it --auth takes certificates of super users for nodes")
-	flags.BoolVar(&f.plainWithoutTLS, "sasl-plain-without-tls", false, "accept SASL PLAIN without TLS, as behind a proxy that ends TLS: whoever can read that traffic learns the passwords")
+	flags.BoolVar(&f.plainWithoutTLS, "sasl-plain-without-tls", false, "accept SASL PLAIN and OAuth tokens without TLS, as behind a proxy that ends TLS: whoever can read that traffic learns the passwords and tokens")
+	f.declareOAuth(flags)
 	flags.StringVar(&f.firstUser, "first-user", "", "user to make while the cluster has none")
 	flags.StringVar(&f.firstPasswordFile, "first-password-file", "", "`file` whose first line is the password of --first-user")
 	flags.StringVar(&f.monitor, "monitor", "", "HOST:PORT to serve /metrics (Prometheus), /healthz and /readyz at, over HTTP (default: nowhere)")

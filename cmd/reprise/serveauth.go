@@ -29,6 +29,9 @@ func (f *serveFlags) authentication() (auth server.Auth, first *api.PutUserReque
 		return auth, nil, cli.Usagef("--super-users belongs to --auth: without it everyone may do everything")
 	}
 	auth.Required, auth.PlainWithoutTLS = f.auth, f.plainWithoutTLS
+	if auth.OAuth, err = f.tokens(); err != nil {
+		return auth, nil, err
+	}
 	for _, principal := range strings.Split(f.superUsers, ";") {
 		if principal = strings.TrimSpace(principal); principal == "" {
 			continue

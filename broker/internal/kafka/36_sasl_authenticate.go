@@ -9,9 +9,16 @@ import (
 
 var errNoHandshake = errors.New("it has to follow a SaslHandshake")
 
+// invalidToken is the challenge by which OAUTHBEARER refuses a token. The client acknowledges it, and only
+// then gets the error (RFC 7628, section 3.2.2).
+const invalidToken = `{"status":"invalid_token"}`
+
 // saslAuthenticate passes one message of a login to the session.
 func saslAuthenticate(x *exchange, q *kmsg.SASLAuthenticateRequest, out *kmsg.SASLAuthenticateResponse) {
 	c := x.conn
+	fail := func(e *api.Error) {
+		out.ErrorCode, out.ErrorMessage, x.err = codeSASLAuthenticationFailed, errorMessage(e), e
+	}
 	switch {
 	case !c.cfg.LoginRequired:
 		out.ErrorCode, out.ErrorMessage = codeIllegalSASLState, new("no login is in progress on this connection")
@@ -19,14 +26,23 @@ func saslAuthenticate(x *exchange, q *kmsg.SASLAuthenticateRequest, out *kmsg.SA
 	case c.login.mechanism == "":
 		x.hangUp(errNoHandshake)
 		return
+	case c.login.refused != nil:
+		fail(c.login.refused)
+		return
 	}
 	x.ask(&api.SaslRequest{Mechanism: c.login.mechanism, Data: q.SASLAuthBytes}, func(r *api.Response) {
 		out.SASLAuthBytes = r.GetSasl().GetData()
 		switch e := r.GetError(); {
 		case r.GetSasl().GetDone():
 			c.cfg.LoginRequired, c.login.raw = false, false
+			out.SessionLifetimeMillis = r.GetSasl().LifetimeMs
+			c.login.renewable = out.SessionLifetimeMillis > 0
 		case e.GetCode() == api.Code_SASL_AUTHENTICATION_FAILED && !x.raw:
-			out.ErrorCode, out.ErrorMessage, x.err = codeSASLAuthenticationFailed, errorMessage(e), e
+			if c.login.mechanism == "OAUTHBEARER" {
+				out.SASLAuthBytes, c.login.refused = []byte(invalidToken), e
+			} else {
+				fail(e)
+			}
 		case e.GetCode().Retriable():
 			x.sendAway(e) // clients give up on any error of a login, but try again after a closed connection
 		case e != nil:

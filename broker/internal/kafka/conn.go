@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"errors"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/broker/prng"
@@ -29,6 +31,8 @@ type Config struct {
 	Mechanisms []string
 	// LoginRequired: the client has to authenticate by SASL before anything but ApiVersions.
 	LoginRequired bool
+	// LoginExpired, if not nil, reports whether the client has to authenticate again before anything else.
+	LoginExpired func() bool
 	// EnforcesACLs: the node holds its clients to the ACLs. Otherwise requests about ACLs are refused.
 	EnforcesACLs bool
 	// AutoCreateTopics lets a Metadata request create the topics that it names.
@@ -225,6 +229,8 @@ func (c *Conn) answerFirst() bool {
 
 var errNoLogin = errors.New("this node asks who you are: set the client's security protocol to SASL, or give it a certificate")
 
+var errLoginExpired = errors.New("its token has expired or has lost its key, and it has not authenticated again")
+
 func (c *Conn) startNext() bool {
 	if c.started == len(c.exchanges) {
 		return false
@@ -238,6 +244,8 @@ func (c *Conn) startNext() bool {
 	case x.err != nil:
 	case c.cfg.LoginRequired && !x.isHandshake():
 		x.hangUp(errNoLogin)
+	case x.key != kmsg.SASLHandshake && x.key != kmsg.SASLAuthenticate && c.cfg.LoginExpired != nil && c.cfg.LoginExpired():
+		x.hangUp(errLoginExpired)
 	default:
 		x.start()
 	}

@@ -81,7 +81,7 @@ func (x *exchange) send(q *api.Request, done func(*api.Response)) {
 	x.outstanding++
 	x.conn.unsent = append(x.conn.unsent, call{q, func(r *api.Response) {
 		if e := r.GetError(); e.GetCode() == api.Code_SASL_AUTHENTICATION_FAILED && x.key != kmsg.SASLAuthenticate {
-			x.hangUp(e) // the user was deleted, or has another password
+			x.hangUp(e) // the user was deleted or has another password, or the token has expired
 		}
 		if x.err == nil {
 			done(r)

@@ -18,7 +18,7 @@ const (
 	MaxProduceBytes = 100 << 20
 	// maxRequestBytes limits every other request, and maxLoginBytes one that comes before a login.
 	maxRequestBytes = 16 << 20
-	maxLoginBytes   = 16 << 10
+	maxLoginBytes   = 32 << 10
 )
 
 var order = binary.BigEndian

@@ -19,7 +19,7 @@ import (
 // Guard says which clients and peers a node accepts, and what they may do. The zero value allows
 // everything.
 type Guard struct {
-	// Required turns authentication on. A client then needs a password or a certificate, and ACLs
+	// Required turns authentication on. A client then needs a password, a token or a certificate, and ACLs
 	// say what it may do. A peer has to know PeerSecret or, if PeerSecret is empty, show the
 	// certificate of a super user.
 	Required bool
@@ -29,8 +29,11 @@ type Guard struct {
 	PeerSecret string
 	// SecondPeerSecret, if not empty, is as good as PeerSecret. So the secret can change node by node.
 	SecondPeerSecret string
-	// PlainWithoutTLS allows PLAIN on links that the node does not encrypt, as behind a proxy that ends TLS.
+	// PlainWithoutTLS allows PLAIN and tokens on links that the node does not encrypt, as behind a proxy that ends TLS.
 	PlainWithoutTLS bool
+	// VerifyToken, if not nil, checks an OAuth token. Its error must not quote the token, and is retriable if
+	// the node cannot tell yet.
+	VerifyToken func(token string) (Grant, *api.Error)
 	// View returns the users and ACLs that the node has applied, or nil if it has none yet. The
 	// pointer stays the same until they change.
 	View func() *access.View
@@ -123,6 +126,8 @@ func (g *Gate) Give(to env.Endpoint, r *api.Response, memory []byte) {
 		case s.throttle.answers <- proto.CloneOf(r):
 		default: // the gate is closed, so the session has stopped waiting
 		}
+	case s.HasExpired():
+		s.answer(&api.Response{Id: r.GetId(), Error: s.expire()})
 	default:
 		s.give(r, memory)
 	}

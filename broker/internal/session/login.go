@@ -19,6 +19,9 @@ func (s *Session) Mechanisms() []string {
 	if s.takesPlain() {
 		list = append(list, string(access.Plain))
 	}
+	if s.gate.checkTakesTokens(s.client.Secure) == nil {
+		list = append(list, OAuthBearer)
+	}
 	return list
 }
 
@@ -28,7 +31,9 @@ func (s *Session) takesPlain() bool { return s.client.Secure || s.gate.PlainWith
 func (s *Session) Authenticate(mechanism string, message []byte) ([]byte, *api.Error) {
 	data, err := s.handleSasl(mechanism, message)
 	if err != nil {
-		s.refused = err
+		if s.grant() == nil { // after a failed renewal, the former token lasts until its end
+			s.refused = err
+		}
 		s.gate.Report("a client is not let in", s.client.Address, err.Message)
 	}
 	return data, err
@@ -41,8 +46,12 @@ func (s *Session) handleSasl(mechanism string, message []byte) ([]byte, *api.Err
 		return nil, s.refused
 	case at == nil:
 		return nil, noViewError()
+	case mechanism == OAuthBearer && s.login == nil:
+		return nil, s.handleBearer(message)
+	case s.grant() != nil:
+		return nil, tokenError("this link has logged in with a token, and can only renew that")
 	case access.Mechanism(mechanism) == access.Plain && !s.takesPlain():
-		return nil, api.Errorf(api.Code_SASL_AUTHENTICATION_FAILED, "PLAIN sends the password itself, and is only for Kafka's clients over TLS; use %s", access.ScramSHA256)
+		return nil, api.Errorf(api.Code_SASL_AUTHENTICATION_FAILED, "PLAIN sends the password itself, and is accepted only over TLS; use %s", access.ScramSHA256)
 	case s.login == nil:
 		s.login = Converse(access.Mechanism(mechanism), at.user, at.view.Decoy)
 	}
@@ -51,9 +60,7 @@ func (s *Session) handleSasl(mechanism string, message []byte) ([]byte, *api.Err
 		return nil, s.failedLoginError()
 	}
 	if u := s.login.user; s.login.Proven() {
-		s.become(identity{principal: access.Principal{Name: u.Principal()}, user: u, mechanism: s.login.mechanism})
-		s.client.Trust()
-		s.unregister()
+		s.logIn(identity{principal: access.Principal{Name: u.Principal()}, user: u, mechanism: s.login.mechanism})
 	}
 	return data, nil
 }
@@ -62,14 +69,25 @@ func (s *Session) handleSasl(mechanism string, message []byte) ([]byte, *api.Err
 func (s *Session) answerSasl(q *api.Request) *api.Error {
 	data, err := s.Authenticate(q.GetSasl().Mechanism, q.GetSasl().Data)
 	if err == nil {
-		r := api.NewResponse(&api.SaslResponse{Data: data, Done: s.login.Proven()})
+		step := &api.SaslResponse{Data: data, Done: s.login != nil && s.login.Proven()}
+		if g := s.grant(); g != nil {
+			step.Done, step.LifetimeMs = true, g.lifetimeMs()
+		}
+		r := api.NewResponse(step)
 		r.Id = q.Id
 		s.answer(r)
 	}
 	return err
 }
 
-// become sets who the client is. A password replaces a certificate, with its cached permissions.
+// logIn ends a successful authentication.
+func (s *Session) logIn(who identity) {
+	s.become(who)
+	s.client.Trust()
+	s.unregister()
+}
+
+// become sets who the client is. A password or token replaces a certificate, with its cached permissions.
 func (s *Session) become(who identity) {
 	if from, err := netip.ParseAddrPort(s.client.Address); err == nil {
 		who.principal.Host = access.HostOf(from.Addr().WithZone("").String())

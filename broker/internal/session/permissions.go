@@ -17,6 +17,10 @@ func (s *Session) allow(q *api.Request) *api.Error {
 	switch {
 	case s.refused != nil:
 		return s.refused
+	case s.HasExpired():
+		return s.expire()
+	case s.grant() != nil && isBetweenNodes(q):
+		return api.Errorf(api.Code_CLUSTER_AUTHORIZATION_FAILED, "only nodes make this request, and no token stands for a node")
 	case !s.gate.Required:
 		return nil
 	}
@@ -64,7 +68,7 @@ func (s *Session) refresh() *api.Error {
 	switch {
 	case who == nil:
 		s.refused = api.Errorf(api.Code_SASL_AUTHENTICATION_FAILED,
-			"this node asks who you are: give a user and a password (--user and --password-file), or a certificate that it accepts")
+			"this node asks who you are: give a user and a password (--user and --password-file), or a token (--token-file) or certificate that it accepts")
 	case now == nil:
 		// The node has no users or ACLs yet, so fail only this request. Setting s.refused would end
 		// the link, and leave the client unsure whether its requests in flight were executed.

@@ -9,6 +9,7 @@ package session
 import (
 	"strings"
 	"sync/atomic"
+	"time"
 
 	"github.com/reprise-mq/reprise/broker/access"
 	"github.com/reprise-mq/reprise/broker/api"
@@ -24,7 +25,7 @@ type Client struct {
 	Listener uint32
 	// Owner is the owner of the client's verified certificate. Its Name is empty if there is none.
 	Owner access.Principal
-	// Secure: the link is encrypted, so that the client may send its password by PLAIN.
+	// Secure: the link is encrypted, so that the client may send a token, or its password by PLAIN.
 	Secure bool
 	// Single: the link carries one request. The node hears of its end only if that is unanswered.
 	Single bool
@@ -35,9 +36,12 @@ type Client struct {
 	// Throttled, if not nil, is called when Submit waits for a quota. The transport then gives back the memory
 	// that other clients may need.
 	Throttled func()
-	// Trust is called when the client has proven a password, so that the transport can lift its
+	// Trust is called when the client has proven a password or token, so that the transport can lift its
 	// limits for unauthenticated connections.
 	Trust func()
+	// Expire, if not nil, ends the link when its token has expired. It may be called repeatedly and from any
+	// goroutine, and must not block. Kafka's clients may still authenticate again then, so the gateway has none.
+	Expire func()
 	// Answer receives each response, from the node's goroutine or from within Submit. It must not
 	// block, and must not keep the response.
 	Answer func(*api.Response)
@@ -50,7 +54,7 @@ type Client struct {
 }
 
 // Session is the node's side of a client's link. Only one goroutine at a time may call its methods,
-// except IsAnonymous.
+// except IsAnonymous and HasExpired.
 type Session struct {
 	gate     *Gate
 	client   Client
@@ -66,6 +70,8 @@ type Session struct {
 	// refused is the error with which authentication has failed for good.
 	refused *api.Error
 	login   *Conversation
+	// expiry, if not nil, calls Client.Expire at the end of the current token.
+	expiry *time.Timer
 	// at is the snapshot of users and ACLs from which the cached permissions were derived.
 	at *indexed
 	// watchedAt is the snapshot that has allowed all positions of the link's fetch session.
@@ -81,10 +87,12 @@ type Session struct {
 type identity struct {
 	principal access.Principal
 	super     bool
-	// user is the user that has proven a password; empty after authentication by certificate.
+	// user is the user that has proven a password; empty after authentication by certificate or token.
 	user access.User
 	// mechanism says which of the user's credentials was proven.
 	mechanism access.Mechanism
+	// grant is nil unless the client has shown a token.
+	grant *Grant
 }
 
 // Open begins a session. It returns false if the gate is closed, or has too many sessions or too
@@ -110,7 +118,7 @@ func (g *Gate) Open(c Client) (*Session, bool) {
 // wait; no response comes then.
 //
 // The session answers an api.SaslRequest itself. Submit blocks while the node's inbox is full, while
-// it confirms a denial, while a produce without an answer waits for its quota, and after a wrong password.
+// it confirms a denial, while a produce without an answer waits for its quota, and during a login.
 func (s *Session) Submit(q *api.Request) (rejected *api.Error, running bool) {
 	q.Listener, q.Admitted, q.User = s.client.Listener, q.Admitted && s.client.Gateway, ""
 	if who := s.who.Load(); who != nil {
@@ -155,6 +163,7 @@ func (s *Session) Refused() *api.Error { return s.refused }
 
 // Close ends the session, and tells the node. An answer that is already on its way may still arrive.
 func (s *Session) Close() {
+	s.stopExpiry()
 	s.unregister()
 	s.gate.remove(s)
 	if !s.client.Single || s.pending.Load() > 0 {

@@ -106,6 +106,7 @@ var plan = map[string]int{
 	"sim/recording":          7,
 
 	"broker/internal/kafkaserver": 7,
+	"broker/internal/oauth":       7,
 
 	"sim/internal/appstory": 15,
 
@@ -226,6 +227,7 @@ var only = map[string][]string{
 	"github.com/anishathalye/porcupine":   {"checker"},
 	"github.com/spf13/cobra":              {"cmd", "sim/planted"},
 	"github.com/spf13/pflag":              {"cmd"},
+	"github.com/go-jose/go-jose/v4":       {"broker/internal/oauth"},
 	"github.com/xdg-go/scram":             {"broker/rpc"},
 	"golang.org/x/tools":                  {"cmd/detvet"},
 	"golang.org/x/sys":                    {"broker/osenv", "broker/internal/kafkaserver", "cmd/cli", "cmd/e2e", "cmd/internal/localcluster", "cmd/internal/processtest", "cmd/bench/machine", "cmd/reprise-sim/internal/memory"},

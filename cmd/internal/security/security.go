@@ -1,4 +1,4 @@
-// Package security has the flags with which a command's client uses TLS and logs in, and reads passwords. It opens no connection.
+// Package security has the flags with which a command's client uses TLS and logs in, and reads passwords and tokens. It opens no connection.
 package security
 
 import (
@@ -21,6 +21,7 @@ type Flags struct {
 	tls   bool // --tls: use TLS even without files, trusting the system's CAs
 	// user authenticates with the password in passwordFile.
 	user, passwordFile string
+	tokenFile          string
 }
 
 const (
@@ -44,6 +45,8 @@ func (s *Flags) Register(flags *pflag.FlagSet) {
 	flags.StringVar(&s.user, "user", "", "`name` to log in with")
 	cli.Variable(flags, "user", userVariable)
 	flags.StringVar(&s.passwordFile, "password-file", "", "`file` with the password ($"+passwordFileVariable+", $"+passwordVariable+")")
+	flags.StringVar(&s.tokenFile, "token-file", "", "`file` with an OAuth token")
+	cli.Variable(flags, "token-file", "REPRISE_TOKEN_FILE")
 }
 
 // Credentials returns those of Reprise's own client.
@@ -53,7 +56,9 @@ func (s *Flags) Credentials() (credentials rpc.Credentials, err error) {
 			return credentials, s.nameVariables(err)
 		}
 	}
-	credentials.Login, err = s.Login()
+	if credentials.Token, err = s.Token(); credentials.Token == nil && err == nil {
+		credentials.Login, err = s.Login()
+	}
 	return credentials, err
 }
 
