@@ -166,3 +166,36 @@ func TestOAuthWithOurCommands(t *testing.T) {
 	i.relayLines(c, c.CommandOf(processtest.Reprise, "produce", "--topic", topic),
 		c.CommandOf(processtest.Reprise, "consume", "--topic", topic, "--group", group, "--from", "earliest"))
 }
+
+func TestOAuthWithVerify(t *testing.T) {
+	onlyByMakeClients(t)
+	processtest.Simulator.Path(t) // the build may take longer than a token lasts
+	i, c := newIssuer(t)
+	p := processtest.Simulator.Start(t, filepath.Join(c.Folder, "verify.log"), "verify", "--bootstrap", c.Bootstrap(), "--workloads", "log",
+		"--for", (tokenLife * 3 / 2).String(), "--out", c.Folder, "--token-file", i.file, "--sasl-mechanism", "OAUTHBEARER")
+	for i.rotate(); p.Running(); time.Sleep(time.Second) {
+		i.writeFile()
+	}
+	if p.Wait() != 0 {
+		t.Error(p.Printed())
+	}
+}
+
+// Java and librdkafka can make unsigned tokens by themselves. Both show why they are refused.
+func TestOAuthRefusesUnsignedTokens(t *testing.T) {
+	j, path := newJava(t), "PYTHONPATH="+installed(t, "python")
+	i, c := newIssuer(t)
+	python := exec.Command("python3", "testdata/oauth.py", topic, i.properties(c, "enable.sasl.oauthbearer.unsecure.jwt=true", "sasl.oauthbearer.config=principal=admin"))
+	python.Env, python.Stdin = append(os.Environ(), path), strings.NewReader("line\n")
+	topics := j.tool("TopicCommand", c.Bootstrap(), "--list", "--command-config", i.properties(c,
+		`sasl.jaas.config=org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginModule required unsecuredLoginStringClaim_sub="admin";`))
+	for _, command := range []*exec.Cmd{python, topics} {
+		p := processtest.Launch(t, filepath.Join(t.TempDir(), "log"), command)
+		c.Await("the refusal", func() error {
+			if !strings.Contains(p.Printed(), "the token is not signed") {
+				return errors.New(p.LastLines(10))
+			}
+			return nil
+		})
+	}
+}
