@@ -15,7 +15,7 @@ type shareAnswer struct {
 	final   bool
 	// outcome is that of the whole request. After an error, no partition is shown.
 	outcome
-	// topics and byKey have the partitions with news for the client.
+	// byTopic and byKey have the partitions with news for the client, and topics has their order.
 	topics  [][16]byte
 	byTopic map[[16]byte][]*sharePartition
 	byKey   map[partitionKey]*sharePartition

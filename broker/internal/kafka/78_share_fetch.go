@@ -75,10 +75,13 @@ func namedShares(q *kmsg.ShareFetchRequest) (named []shareAcks) {
 
 func newShareFetcher(a *shareAnswer, q *kmsg.ShareFetchRequest) *shareFetcher {
 	now, wait := a.x.conn.now, env.Time(q.MaxWaitMillis)*env.Millisecond
-	// A client that fetches ahead cannot acknowledge while its fetch waits, and its locks may be what the group
-	// waits for. So its waits begin short, and double.
-	if s := a.session; s.unsettled > 0 {
-		wait = min(wait, max(now-s.deliveredAt, minHolderWait))
+	switch s := a.session; {
+	case q.MaxRecords <= 0 || len(s.line) == 0:
+		wait = 0
+	case s.latest != nil:
+		// A client that fetches ahead cannot acknowledge while its fetch waits, and its locks may be what the group
+		// waits for. So its waits begin short, and double.
+		wait = min(wait, max(now-s.latest.at, minHolderWait))
 	}
 	return &shareFetcher{
 		shareAnswer: a, exact: q.ShareAcquireMode == recordLimit, deadline: now + wait,
@@ -103,9 +106,7 @@ func (f *shareFetcher) await() {
 		keys = slices.DeleteFunc(slices.Clone(f.session.line), func(key partitionKey) bool { return f.byKey[key] != nil && f.byKey[key].fetched.code != codeNone })
 	}
 	q := f.acquireRequest(keys, f.room)
-	if len(f.session.line) > 0 {
-		q.MaxWaitMs = f.x.conn.millisUntil(f.deadline)
-	}
+	q.MaxWaitMs = f.x.conn.millisUntil(f.deadline)
 	f.x.ask(q, func(r *api.Response) {
 		got := r.GetFetch().GetAcquisition()
 		switch f.take(keys, r); {
@@ -174,7 +175,7 @@ func (f *shareFetcher) keep(p *sharePartition, batches []byte, ranges []*api.Sha
 	f.served++
 	f.room = portion{f.room.records - records, f.room.bytes - len(batches)}
 	f.taken = portion{f.taken.records + records, f.taken.bytes + len(batches)}
-	f.session.unsettled, f.session.deliveredAt = f.session.unsettled+int64(records), f.x.conn.now
+	f.session.latest = &delivery{p.partitionKey, ranges[len(ranges)-1].Last, f.x.conn.now}
 }
 
 // giveBack releases records for which the connection has no memory, or the answer no room. It ends the fetch.

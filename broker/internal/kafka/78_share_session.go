@@ -26,9 +26,15 @@ type shareSession struct {
 	reserved int
 	// lockMillis is how long locks last, as the node has last said.
 	lockMillis int32
-	// unsettled counts the records that were delivered and not acknowledged, the latest at deliveredAt.
-	unsettled   int64
-	deliveredAt env.Time
+	// latest is the last record that the member has got. It is nil once the member has settled it.
+	latest *delivery
+}
+
+// delivery says when a member has got a record.
+type delivery struct {
+	partitionKey
+	offset int64
+	at     env.Time
 }
 
 // Acquires reports whether a ShareFetch is unanswered. The node must then learn at once if the client closes

@@ -59,8 +59,8 @@ func (a *shareAnswer) acknowledge(named []shareAcks, renews bool) {
 func (a *shareAnswer) settle(p *sharePartition, list []*api.Acknowledgement) {
 	s := a.session
 	for _, ack := range list {
-		if ack.Type != api.Acknowledgement_RENEW {
-			s.unsettled = max(s.unsettled-1-(ack.Last-ack.First), 0)
+		if d := s.latest; d != nil && d.partitionKey == p.partitionKey && ack.First <= d.offset && d.offset <= ack.Last && ack.Type != api.Acknowledgement_RENEW {
+			s.latest = nil
 		}
 	}
 	a.x.ask(a.acknowledgeRequest(p.partitionKey, list), func(r *api.Response) {

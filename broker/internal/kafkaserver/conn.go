@@ -61,7 +61,7 @@ type conn struct {
 	requests   []*api.Request
 	submitting bool
 	out        outgoing
-	// fetchSession has the memory of the gateway's fetch session.
+	// fetchSession has the memory of the gateway's fetch and share sessions.
 	fetchSession *budget.Lease
 	// tailing: the connection counts in Server.tailers.
 	tailing bool

@@ -73,7 +73,7 @@ func (t *trial) queue(ctx context.Context, c *crew) error {
 		return err
 	})
 	if records > backlog {
-		return errors.New("records were delivered for the first time twice")
+		return errors.New("some records had two first deliveries")
 	}
 	t.reportProduced(records, used)
 	t.report("backlog, records", float64(backlog))
