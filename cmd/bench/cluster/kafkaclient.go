@@ -14,11 +14,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// A broker delays a fetch whose partitions have no new records, and meanwhile the client
-// fetches no other partitions from that broker. So limit the delay to 500 ms, the default of
-// Kafka's Java client. franz-go's default is 5 s.
-const fetchWait = 500 * time.Millisecond
-
 type kafkaSystem struct {
 	tls *tls.Config // nil for plain text
 }
@@ -137,7 +132,10 @@ func (t *kafkaTopic) streamBy(ctx context.Context, c *kgo.Client, records Record
 }
 
 func (t *kafkaTopic) Consume(ctx context.Context, visit func([]byte) bool) error {
-	opts := []kgo.Opt{kgo.ConsumeTopics(t.name), kgo.FetchMaxWait(fetchWait)}
+	// A broker delays a fetch whose partitions have no new records, and meanwhile the client
+	// fetches no other partitions from that broker. So limit the delay to 500 ms, the default of
+	// Kafka's Java client. franz-go's default is 5 s.
+	opts := []kgo.Opt{kgo.ConsumeTopics(t.name), kgo.FetchMaxWait(500 * time.Millisecond)}
 	if t.options.ReadCommitted {
 		opts = append(opts, kgo.FetchIsolationLevel(kgo.ReadCommitted()))
 	}

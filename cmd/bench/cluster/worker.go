@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"errors"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 )
@@ -14,6 +15,9 @@ func Work(ctx context.Context, topic Topic, visit func(firstDeliveries int)) err
 	if !ok {
 		return errors.New("share groups are measured only with franz-go")
 	}
+	// franz-go cannot acknowledge while its next fetch waits, and on Kafka that fetch waits for the group's locks.
+	// With any wait but the shortest, the row would measure that wait.
+	const fetchWait = 10 * time.Millisecond
 	c, err := t.connect(t.addresses, kgo.ShareGroup(t.name), kgo.ConsumeTopics(t.name), kgo.FetchMaxWait(fetchWait))
 	if err != nil {
 		return err
