@@ -7,6 +7,11 @@ import "github.com/twmb/franz-go/pkg/kmsg"
 var served = make(map[kmsg.Key]service)
 
 func init() {
+	serveApplications()
+	serveOperators()
+}
+
+func serveApplications() {
 	// Records.
 	serve(produce, 3, 13)
 	serve(fetch, 4, 18)
@@ -46,7 +51,9 @@ func init() {
 	serve(listTransactions, 0, 2)
 	serve(describeTransactions, 0, 0)
 	serve(writeTxnMarkers, 1, 2)
+}
 
+func serveOperators() {
 	// The cluster and its topics.
 	serve(apiVersions, 0, 5)
 	serve(metadata, 0, 13)

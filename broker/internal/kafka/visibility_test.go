@@ -34,6 +34,9 @@ var answerTexts = map[string]visibility{
 	"fetch_offsets":     {topic: "offsets.partition.topic staged.topic", shown: "offsets.metadata"},
 	"list_groups":       {group: "groups.group", shown: "groups.mode.protocol_type groups.mode.protocol groups.mode.state"},
 	"list_transactions": {id: "transactions.transactional_id", topic: "transactions.partitions.topic", shown: "transactions.state"},
+	"describe_group_configs": {
+		group: "groups.group", shown: "defaults.name defaults.value groups.configs.name groups.configs.value",
+	},
 	// Kafka's DescribeGroups shows the opaque metadata and assignment of a classic member, too.
 	"describe_group": {
 		topic: "offsets.partition.topic members.topics members.keeps.topic members.gives.topic members.target.topic members.kafka.topics",
@@ -46,6 +49,7 @@ var answerTexts = map[string]visibility{
 	"describe_transaction": {topic: "transaction.partitions.topic", shown: "transaction.transactional_id transaction.state"},
 	"authorize":            {shown: "resources.name"},
 	"create_topic":         {shown: "configs.name configs.value"},
+	"fetch":                {shown: "batches acquisition.ranges.member acquisition.refusals.error.leader_address acquisition.refusals.error.message"},
 
 	// A member gets its own assignment, and the leader of a classic group gets all subscriptions.
 	"membership":    {shown: "keeps.topic gives.topic"},
@@ -62,7 +66,6 @@ var answerTexts = map[string]visibility{
 	"delete_acls":   {shown: "deleted.principal deleted.name deleted.host"},
 
 	// These name no resource.
-	"fetch":             {shown: "batches"},
 	"copy_segment":      {shown: "data"},
 	"sasl":              {shown: "data"},
 	"join":              {shown: "cluster_id"},
