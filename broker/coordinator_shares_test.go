@@ -120,3 +120,22 @@ func TestDeletedTopicEndsAResetOfShares(t *testing.T) {
 	a.ok(func() *api.Request { return api.NewRequest(&api.DeleteTopicRequest{Topic: topic("t")}) }, three...)
 	a.ok(a.deleting, three...)
 }
+
+// A recovery of the shard leaves such shares.
+func TestUnlistedShareKeepsItsProgress(t *testing.T) {
+	a := newShareAdmin(t)
+	a.fill(1, three...)
+	a.ok(a.deleting, three...)
+	a.ok(func() *api.Request {
+		return api.NewRequest(&api.AlterShareRequest{Topic: topic("t"), Group: "g", Next: 1})
+	}, three...)
+	all := a.partitions
+	a.partitions = all[1:2]
+	a.ok(a.resetting, three...)
+	a.partitions = all
+	a.waitFor("all partitions", func() bool { return len(a.ok(a.joining, three...).GetConsumerBeat().GetKeeps()) == len(all) })
+	first := a.ok(func() *api.Request { return api.NewRequest(&api.DescribeSharesRequest{Topic: topic("t")}) }, three...)
+	if n := a.count(); n != len(all) || first.GetDescribeShares().GetShares()[0].GetStart() != 1 {
+		t.Errorf("there are %d shares, and the first is %v", n, first)
+	}
+}

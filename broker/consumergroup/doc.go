@@ -215,7 +215,7 @@
 //	    list     of each member: its partitions
 //	    list     of the partitions that may have a share
 //	    byte     1 during a change, which follows: uvarint epoch; offsets as in command 51; byte 1 if it
-//	             deletes the group
+//	             deletes the group, 2 if it begins added partitions, else 0
 //	  and from version 7 on
 //	    in a classic group  byte 1 if its last assignments were more than partitions
 //	    in others           list of reserved member ids, as above

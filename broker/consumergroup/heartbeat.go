@@ -67,8 +67,8 @@ func (s *State) findBeater(name string, q *api.ConsumerBeatRequest) (*member, *a
 	switch {
 	case who.GetId() == "" || who.GetGeneration() < AwayEpoch || len(q.GetPattern().GetText()) > s.bounds().patternBytes || q.GetAssignor() < 0 || q.GetAssignor() >= assignors:
 		return nil, api.Errorf(api.Code_INVALID_REQUEST, "a heartbeat needs a member id, an epoch from %d on, a known assignor, and a pattern of at most %d bytes", AwayEpoch, s.bounds().patternBytes)
-	case q.GetShare() && g.checkShare(name) != nil:
-		return nil, g.checkShare(name)
+	case q.GetShare() && g.checkShare(name, true) != nil:
+		return nil, g.checkShare(name, true)
 	case !q.GetShare() && g.isShare():
 		return nil, takenByShareGroup(api.Code_UNKNOWN_GROUP, name)
 	case g.hasClassicMembers():

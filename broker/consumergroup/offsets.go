@@ -135,7 +135,7 @@ func (s *State) reset(c *decoded, out *Outcome) {
 // remove deletes a group. A share group stays until its shares are deleted.
 func (s *State) remove(name string, out *Outcome) {
 	if s.IsShare(name) {
-		s.deleteShares(name, s.Shares(name), true, out)
+		s.deleteShares(name, s.Shares(name), removal, out)
 	} else if s.emptyGroup(name, out) != nil {
 		s.drop(name)
 	}

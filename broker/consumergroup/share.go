@@ -14,7 +14,7 @@ import (
 type shareState struct {
 	// used has the partitions that may have a share of the group, because they were assigned or reset.
 	used map[Partition]bool
-	// change is nil unless one is under way. The group has no members meanwhile.
+	// change is nil unless one is under way.
 	change *ShareChange
 }
 
@@ -24,10 +24,25 @@ type ShareChange struct {
 	// Epoch rises with each change, so that a partition recognizes a late copy.
 	Epoch Epoch
 	// Starts has the new start offsets, ascending by partition. Forget deletes a share.
-	Starts []Offset
-	// last: the group is deleted afterwards.
-	last bool
+	Starts  []Offset
+	purpose purpose
 }
+
+// purpose says why shares change. The numbers are stored, so they never change.
+type purpose byte
+
+const (
+	// alteration is an operator's. The group has no members meanwhile.
+	alteration purpose = iota
+	// removal is an alteration after which the group is deleted.
+	removal
+	// extension begins the partitions that a topic has gained. Members go on in the others.
+	extension
+)
+
+// KeepsShares reports whether the change is only for partitions without a share. A recovery may leave shares
+// that their group does not list.
+func (c *ShareChange) KeepsShares() bool { return c.purpose == extension }
 
 func (g *group) isShare() bool { return g != nil && g.kind == shareGroup }
 
@@ -89,14 +104,15 @@ func takenByShareGroup(code api.Code, name string) *api.Error {
 	return api.Errorf(code, "group %q is a share group, not a consumer group; delete it, or use another name", name)
 }
 
-// checkShare returns an error if a group is of another kind, or has a change under way. g may be nil.
-func (g *group) checkShare(name string) *api.Error {
+// checkShare returns an error if a group is of another kind, or if a member or an operator must wait for a
+// change. g may be nil.
+func (g *group) checkShare(name string, member bool) *api.Error {
 	switch {
 	case g == nil:
 	case !g.isShare():
 		return api.Errorf(api.Code_UNKNOWN_GROUP, "group %q is a consumer group, not a share group; delete it, or use another name", name)
-	case g.shares.change != nil:
-		return api.Errorf(api.Code_COORDINATOR_UNAVAILABLE, "a reset or a deletion of group %q has yet to reach all its partitions; retry after a pause", name)
+	case g.shares.change != nil && (!member || g.shares.change.purpose != extension):
+		return api.Errorf(api.Code_COORDINATOR_UNAVAILABLE, "a change of the shares of group %q has yet to reach all its partitions; retry after a pause", name)
 	}
 	return nil
 }
@@ -105,7 +121,7 @@ func (g *group) checkShare(name string) *api.Error {
 func (s *State) resetShares(name string, starts []Offset, out *Outcome) {
 	g := s.groups[name]
 	switch {
-	case out.refused(g.checkShare(name)), g != nil && s.emptyGroup(name, out) == nil:
+	case out.refused(g.checkShare(name, false)), g != nil && s.emptyGroup(name, out) == nil:
 	case g == nil && len(s.groups) >= MaxGroups:
 		out.tooManyGroups()
 	case slices.ContainsFunc(starts, isInvalidStart):
@@ -117,17 +133,17 @@ func (s *State) resetShares(name string, starts []Offset, out *Outcome) {
 		for _, o := range starts {
 			distinct[o.Partition], g.shares.used[o.Partition] = o, true
 		}
-		g.beginChange(sortedOffsets(distinct))
+		g.beginChange(sortedOffsets(distinct), alteration)
 		out.Topics = true
 	}
 }
 
 func isInvalidStart(o Offset) bool { return o.Offset < Forget || o.Metadata != "" }
 
-// deleteShares begins to delete some shares, and the group too if last is set.
-func (s *State) deleteShares(name string, shares []Partition, last bool, out *Outcome) {
+// deleteShares begins to delete some shares.
+func (s *State) deleteShares(name string, shares []Partition, why purpose, out *Outcome) {
 	g := s.groups[name]
-	if out.refused(g.checkShare(name)) || s.emptyGroup(name, out) == nil {
+	if out.refused(g.checkShare(name, false)) || s.emptyGroup(name, out) == nil {
 		return
 	}
 	var starts []Offset
@@ -135,23 +151,50 @@ func (s *State) deleteShares(name string, shares []Partition, last bool, out *Ou
 		starts = append(starts, Offset{Partition: p, Offset: Forget})
 		delete(g.shares.used, p)
 	}
-	g.beginChange(starts)
-	g.shares.change.last = last
+	g.beginChange(starts, why)
 }
 
-func (g *group) beginChange(starts []Offset) {
+// extend begins the new partitions of used topics at offset 0, as Kafka does. Otherwise a group that starts
+// at "latest" would skip their first records. It returns the partitions that no member may have yet.
+func (g *group) extend() (withheld map[Partition]bool) {
+	known, withheld := make(map[api.TopicID]bool), make(map[Partition]bool)
+	//detvet:allow maporder it fills a set
+	for p := range g.shares.used {
+		known[p.Topic] = true
+	}
+	var starts []Offset
+	for _, t := range g.topics {
+		for n := range api.Partition(t.Partitions) {
+			if p := (Partition{t.ID, n}); known[t.ID] && !g.shares.used[p] {
+				starts, withheld[p] = append(starts, Offset{Partition: p}), true
+			}
+		}
+	}
+	if change := g.shares.change; change != nil {
+		for _, o := range change.Starts {
+			withheld[o.Partition] = true
+		}
+	} else if len(starts) > 0 {
+		maps.Copy(g.shares.used, withheld)
+		g.beginChange(starts, extension)
+	}
+	return withheld
+}
+
+func (g *group) beginChange(starts []Offset, why purpose) {
 	g.epochs.last++
-	g.shares.change = &ShareChange{Epoch: g.epochs.last, Starts: starts}
+	g.shares.change = &ShareChange{g.epochs.last, starts, why}
 }
 
 // endChange notes that all partitions have a change.
-func (s *State) endChange(name string, epoch Epoch) {
+func (s *State) endChange(name string, epoch Epoch, out *Outcome) {
 	switch g, change := s.groups[name], s.ShareChange(name); {
 	case change == nil || change.Epoch != epoch:
-	case change.last:
+	case change.purpose == removal:
 		s.drop(name)
 	default:
-		g.shares.change, g.emptied = nil, s.clock.Elapsed()
+		g.shares.change, g.emptied, g.due = nil, s.clock.Elapsed(), len(g.members) > 0
+		out.Topics, out.Due = g.due, g.due
 	}
 }
 

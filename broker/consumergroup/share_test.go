@@ -101,6 +101,11 @@ func TestShareAssignment(t *testing.T) {
 			},
 			"": func(t *rapid.T) {
 				s.Apply(EncodeTopics(tag, now, "s", Catalogue{Topics: topics}))
+				if c := s.ShareChange("s"); c != nil {
+					checkWithheld(t, s, c)
+					s.Apply(EncodeSharesChanged(tag, now, "s", c.Epoch))
+					s.Apply(EncodeTopics(tag, now, "s", Catalogue{Topics: topics}))
+				}
 				checkShared(t, g, len(subscriptions) == 1)
 				epoch := s.epochs.last
 				if g.beginGeneration(); s.epochs.last != epoch {
@@ -112,6 +117,18 @@ func TestShareAssignment(t *testing.T) {
 			},
 		})
 	})
+}
+
+func checkWithheld(t *rapid.T, s *State, c *ShareChange) {
+	for _, m := range s.groups["s"].sortedMembers() {
+		if slices.Contains(m.shared, c.Starts[0].Partition) {
+			t.Fatalf("a member has %v during the change %v", m.shared, c)
+		}
+	}
+	out := s.Apply(shareBeat("first", JoinEpoch, "t", "u"))
+	if err := statediff.Restore(s, New(0, 0)); err != nil || out.Code != api.Code_OK {
+		t.Fatal(err, out)
+	}
 }
 
 func checkShared(t *rapid.T, g *group, balanced bool) {

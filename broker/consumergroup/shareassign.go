@@ -9,7 +9,10 @@ import (
 // assignShares gives the members of a share group their partitions. They get them at once, because the
 // locks on records keep two readers apart.
 func (g *group) assignShares(members []*member) {
-	candidates := g.candidates(members)
+	if len(members) == 0 {
+		return
+	}
+	candidates, withheld := g.candidates(members), g.extend()
 	classes, classOf := classesOf(candidates, g.topics), make(map[api.TopicID]*class)
 	for _, k := range classes {
 		for _, id := range k.ids {
@@ -24,7 +27,7 @@ func (g *group) assignShares(members []*member) {
 		}
 	}
 	for _, k := range classes {
-		k.share(g.topics)
+		k.share(g.topics, withheld)
 	}
 	for i, m := range members {
 		assigned := candidates[i].assigned
@@ -39,12 +42,15 @@ func (g *group) assignShares(members []*member) {
 }
 
 // share assigns the partitions of a class. k.held has the former assignment.
-func (k *class) share(topics []Topic) {
+func (k *class) share(topics []Topic, withheld map[Partition]bool) {
 	var all []Partition
 	for _, i := range k.topics {
 		for n := range topics[i].Partitions {
 			all = append(all, Partition{topics[i].ID, api.Partition(n)})
 		}
+	}
+	if all = slices.DeleteFunc(all, func(p Partition) bool { return withheld[p] }); len(all) == 0 {
+		return
 	}
 	s := newSeating(all, len(k.among))
 	for _, most := range []int{s.least, s.least + 1} {

@@ -45,12 +45,12 @@ func decodeShare(r *codec.Reader, kind byte, group string) func(*State, *Outcome
 		topics := readList(r, readNamedPartition)
 		return func(s *State, out *Outcome) {
 			shares, unused := s.SharesIn(group, topics)
-			s.deleteShares(group, shares, false, out)
+			s.deleteShares(group, shares, alteration, out)
 			out.Response = api.NewResponse(&api.DeleteOffsetsResponse{Unused: unused})
 		}
 	}
 	epoch := Epoch(r.Uvarint())
-	return func(s *State, _ *Outcome) { s.endChange(group, epoch) }
+	return func(s *State, out *Outcome) { s.endChange(group, epoch, out) }
 }
 
 // appendShares encodes the fields that only a saved share group has.
@@ -61,7 +61,7 @@ func (g *group) appendShares(b []byte) []byte {
 	b = appendPartitions(b, g.shares.partitions())
 	c := g.shares.change
 	if b = codec.AppendBool(b, c != nil); c != nil {
-		b = codec.AppendBool(appendOffsets(codec.AppendUvarint(b, uint64(c.Epoch)), c.Starts), c.last)
+		b = append(appendOffsets(codec.AppendUvarint(b, uint64(c.Epoch)), c.Starts), byte(c.purpose))
 	}
 	return b
 }
@@ -74,13 +74,14 @@ func (g *group) readShares(r *codec.Reader) {
 		g.shares.used[p] = true
 	}
 	if r.Bool() {
-		g.shares.change = &ShareChange{Epoch(r.Uvarint()), readOffsets(r), r.Bool()}
+		g.shares.change = &ShareChange{Epoch(r.Uvarint()), readOffsets(r), purpose(r.Byte())}
 	}
 }
 
 // isValidShare reports whether a restored share group satisfies the invariants that Apply keeps.
 func (s *State) isValidShare(g *group) bool {
-	if c := g.shares.change; c != nil && (len(g.members) > 0 || c.Epoch > s.epochs.last || slices.ContainsFunc(c.Starts, isInvalidStart)) {
+	if c := g.shares.change; c != nil && (c.purpose > extension || c.purpose != extension && len(g.members) > 0 ||
+		c.Epoch > s.epochs.last || slices.ContainsFunc(c.Starts, isInvalidStart)) {
 		return false
 	}
 	isForeign := func(m *member) bool { return m.kafka == nil || m.isClassic() }

@@ -32,10 +32,7 @@ func (s *Shard) withShares(c client, group string, list []consumergroup.Partitio
 		offsets = append(offsets, &api.GroupOffset{Partition: p, Offset: int64(noneCommitted), Lag: -1})
 	}
 	deadline := s.cluster.Uptime() + readPatience
-	r := round{shard: s, partitions: list, goesOn: func() bool { return s.cluster.Uptime() < deadline }}
-	r.request = func(i int, topic *api.TopicRef) api.RequestBody {
-		return &api.DescribeSharesRequest{Topic: topic, Partition: int32(list[i].Number), Group: group}
-	}
+	r := s.describing(group, list, func() bool { return s.cluster.Uptime() < deadline })
 	r.answered = func(i int, answer *api.Response) {
 		o, d := offsets[i], answer.GetDescribeShares()
 		o.Unavailable = answer.GetError() != nil
@@ -51,6 +48,13 @@ func (s *Shard) withShares(c client, group string, list []consumergroup.Partitio
 		then(offsets)
 	}
 	r.advance()
+}
+
+// describing prepares a round that asks for a group's shares.
+func (s *Shard) describing(group string, list []consumergroup.Partition, goesOn func() bool) *round {
+	return &round{shard: s, partitions: list, goesOn: goesOn, request: func(i int, topic *api.TopicRef) api.RequestBody {
+		return &api.DescribeSharesRequest{Topic: topic, Partition: int32(list[i].Number), Group: group}
+	}}
 }
 
 // fetchShares answers with the start offsets in the asked partitions, or else in all that the group has used.
@@ -131,6 +135,9 @@ func (s *Shard) proposeAndDeliver(c client, group string, encode func(command.Ta
 
 // changeDelivery is a leader's work on a group's change. The next leader begins it again.
 type changeDelivery struct {
+	*consumergroup.ShareChange
+	shard *Shard
+	group string
 	// failure is the first error of a partition that no retry would cure.
 	failure *api.Error
 }
@@ -138,37 +145,62 @@ type changeDelivery struct {
 // deliverChange sends a group's change to its partitions, unless that is under way, and then logs its end.
 func (s *Shard) deliverChange(group string) *changeDelivery {
 	change := s.state.ShareChange(group)
-	if d := s.changing[change.Epoch]; d != nil {
-		return d
+	if s.changing[change.Epoch] == nil {
+		d := &changeDelivery{ShareChange: change, shard: s, group: group}
+		s.changing[change.Epoch] = d
+		s.connections.After(0, d.begin) // not while an entry is applied
 	}
-	d := &changeDelivery{}
-	s.changing[change.Epoch] = d
-	r := round{shard: s, partitions: partitionsIn(change.Starts), goesOn: func() bool { return s.changing[change.Epoch] == d }}
+	return s.changing[change.Epoch]
+}
+
+func (d *changeDelivery) goesOn() bool { return d.shard.changing[d.Epoch] == d }
+
+func (d *changeDelivery) begin() {
+	if !d.KeepsShares() {
+		d.send(d.Starts)
+		return
+	}
+	var missing []consumergroup.Offset
+	r := d.shard.describing(d.group, partitionsIn(d.Starts), d.goesOn)
+	r.answered = func(i int, answer *api.Response) {
+		if answer.GetError() == nil && len(answer.GetDescribeShares().GetShares()) == 0 {
+			missing = append(missing, d.Starts[i])
+		}
+	}
+	r.done = func() { d.send(missing) }
+	r.advance()
+}
+
+func (d *changeDelivery) send(starts []consumergroup.Offset) {
+	r := round{shard: d.shard, partitions: partitionsIn(starts), goesOn: d.goesOn, done: d.end}
 	r.request = func(i int, topic *api.TopicRef) api.RequestBody {
-		o := change.Starts[i]
+		o := starts[i]
 		return &api.AlterShareRequest{
-			Topic: topic, Partition: int32(o.Partition.Number), Group: group, Epoch: uint64(change.Epoch),
+			Topic: topic, Partition: int32(o.Partition.Number), Group: d.group, Epoch: uint64(d.Epoch),
 			Delete: o.Offset == consumergroup.Forget, Next: int64(max(0, o.Offset)),
 		}
 	}
 	r.answered = func(_ int, answer *api.Response) { d.failure = cmp.Or(d.failure, answer.GetError()) }
-	r.done = func() {
-		if !r.goesOn() {
-			return
-		}
-		s.log.Propose(func(tag command.Tag, now api.Milliseconds) ([]byte, *api.Error) {
-			return consumergroup.EncodeSharesChanged(tag, now, group, change.Epoch), nil
-		}, func(answer *api.Response) {
-			if delete(s.changing, change.Epoch); answer.GetError() == nil {
-				s.altering.release(group)
-			}
-		})
-	}
-	s.connections.After(0, r.advance) // an entry is being applied
-	return d
+	r.advance()
 }
 
-// checkChanges continues the changes of former leaders, and those whose end could not be logged.
+func (d *changeDelivery) end() {
+	if !d.goesOn() {
+		return
+	}
+	d.shard.log.Propose(func(tag command.Tag, now api.Milliseconds) ([]byte, *api.Error) {
+		return consumergroup.EncodeSharesChanged(tag, now, d.group, d.Epoch), nil
+	}, func(answer *api.Response) {
+		if answer.GetError() != nil {
+			d.shard.connections.After(roundPause, d.end)
+			return
+		}
+		delete(d.shard.changing, d.Epoch)
+		d.shard.altering.release(d.group)
+	})
+}
+
+// checkChanges delivers the changes for added partitions, and those of former leaders.
 func (s *Shard) checkChanges() {
 	s.altering.expire(s.cluster.Uptime())
 	for _, g := range s.state.Groups() {

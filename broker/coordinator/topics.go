@@ -115,7 +115,7 @@ func (s *Shard) retryTopics() {
 func (s *Shard) catalogue(name string) consumergroup.Catalogue {
 	state := s.cluster.Meta()
 	says := consumergroup.Catalogue{Version: s.cluster.MetaIndex(), Began: s.state.Known(name).Began}
-	if says.Began == 0 && s.state.Level() > 0 {
+	if says.Began == 0 && s.state.Level() > 0 && !s.state.IsShare(name) {
 		says.Began = state.LastGroup() // later partitions get higher raft group ids
 	}
 	for _, wanted := range s.state.Wanted(name) {

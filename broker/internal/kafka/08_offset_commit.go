@@ -26,7 +26,8 @@ func (x *exchange) commitOffsets(commit *api.CommitOffsetsRequest, topics []kmsg
 		}
 		// Even a commit without offsets is sent, because the group's ACLs go before all other errors.
 		x.askGroup(commit, func(r *api.Response, code int16) {
-			setCommitCode(answers, transactionCode(x.request, r.GetError(), commitCode(code, x.request.GetVersion())))
+			code = commitCode(code, x.request.GetVersion(), commit.GetKafka().GetGeneration())
+			setCommitCode(answers, transactionCode(x.request, r.GetError(), code))
 			done(answers)
 		})
 	})
@@ -49,9 +50,9 @@ func addOffsets(commit *api.CommitOffsetsRequest, v *view, t kmsg.OffsetCommitRe
 	return out
 }
 
-func commitCode(code, version int16) int16 {
+func commitCode(code, version int16, generation int32) int16 {
 	switch {
-	case code == codeGroupIDNotFound && version < 9: // and so in every version of TxnOffsetCommit
+	case code == codeGroupIDNotFound && version < 9 && generation >= 0: // and so in every version of TxnOffsetCommit
 		return codeIllegalGeneration
 	case code == codeInvalidRequest, code == codeGroupMaxSizeReached:
 		return codeInvalidCommitOffsetSize // all else was checked here

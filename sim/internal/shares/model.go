@@ -107,11 +107,12 @@ func (m *model) change(c *partition.ShareChange) error {
 	case c.Epoch == 0:
 		return m.begin(c.Position.Next)
 	case c.Epoch > m.epoch:
+		added := !m.exists // the coordinator begins further partitions of a used topic at 0
 		m.epoch, m.exists, m.first, m.records = c.Epoch, true, c.Position.Next, nil
 		if c.Kind == partition.ShareDelete {
 			m.exists, m.wasDeleted, m.first = false, true, None
 		}
-		if m.look(); !m.ordered[m.first] {
+		if m.look(); !m.ordered[m.first] && (!added || m.first != 0) {
 			return fmt.Errorf("the start is reset to %d, which no operator has asked for", m.first)
 		}
 	}

@@ -51,3 +51,17 @@ func TestModel(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyANewShareBeginsAtZeroUnasked(t *testing.T) {
+	m, other := newModel("g", plan.ShareConfigs{}), newModel("g", plan.ShareConfigs{})
+	reset := partition.ShareChange{Kind: partition.ShareReset, Group: "g", Epoch: 1}
+	if err := m.change(&reset); err != nil {
+		t.Fatal(err)
+	}
+	if reset.Epoch++; m.change(&reset) == nil {
+		t.Error("an existing share is reset")
+	}
+	if reset.Position.Next++; other.change(&reset) == nil {
+		t.Error("a new share skips a record")
+	}
+}
