@@ -21,3 +21,18 @@ func TestOldEpochIsFencedBeforeItsOffsetIsChecked(t *testing.T) {
 		}
 	}
 }
+
+func TestSessionRepeatsATruncationUntilTheReaderMoves(t *testing.T) {
+	k := newTestCluster(t).createTopic("orders", 1)
+	roundTrip[kmsg.Response](k, produceBytes(0, 1))
+	epoch, session := k.describeOrders().Partitions[0].LeaderEpoch, int32(0)
+	for i, step := range []struct{ offset, wantEnd int64 }{{5, 1}, {5, 1}, {0, -1}} {
+		q := fetchFrom(step.offset, 0)
+		q.SessionID, q.SessionEpoch, q.Topics[0].Partitions[0].LastFetchedEpoch = session, int32(i), epoch
+		a := roundTrip[*kmsg.FetchResponse](k, q)
+		if p := a.Topics[0].Partitions[0]; p.ErrorCode != codeNone || p.DivergingEpoch.EndOffset != step.wantEnd {
+			t.Errorf("fetch %d: got %+v, want the end %d", i, p, step.wantEnd)
+		}
+		session = a.SessionID
+	}
+}
