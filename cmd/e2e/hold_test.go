@@ -21,6 +21,7 @@ var gatedChanges = []gatedChange{
 	{9, "quota set --for-user limited --producer-byte-rate 1000", "quota list", "limited"},
 	{9, "topic config orders --set message.timestamp.type=LogAppendTime", "topic config orders", "LogAppendTime"},
 	{10, "cluster demote --node 2", "cluster status", "node 2 is demoted"},
+	{11, "group config workers --set share.auto.offset.reset=earliest", "group config workers", "earliest"},
 }
 
 // All nodes are upgraded with the level held, and then rolled back. At last the upgrade is finished.
