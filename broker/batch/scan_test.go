@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"errors"
+	"reflect"
 	"slices"
 	"testing"
 )
@@ -44,7 +45,7 @@ func FuzzScan(f *testing.F) {
 		if errors.Is(refused, ErrTooLarge) {
 			return
 		}
-		if got != want || (err == nil) != (refused == nil) || err == nil && (whole.last != stepped.last || !bytes.Equal(data, other)) {
+		if got != want || (err == nil) != (refused == nil) || err == nil && (!reflect.DeepEqual(whole.last, stepped.last) || !bytes.Equal(data, other)) {
 			t.Errorf("in steps %+v, %v; at once %+v, %v", got, err, want, refused)
 		}
 	})

@@ -101,7 +101,7 @@ var beforeTransactions = map[kmsg.Key]int16{
 
 // beforeShares is the same for api.ShareLevel.
 var beforeShares = map[kmsg.Key]int16{
-	kmsg.Produce: 12, kmsg.Fetch: 12, kmsg.ListOffsets: 7, kmsg.Metadata: 12, kmsg.FindCoordinator: 5, kmsg.DescribeGroups: 5,
+	kmsg.Produce: 12, kmsg.Fetch: 12, kmsg.ListOffsets: 7, kmsg.Metadata: 12,
 	kmsg.DescribeCluster: 1, kmsg.DescribeLogDirs: 4, kmsg.DescribeTopicPartitions: -1, kmsg.ListConfigResources: -1,
 	kmsg.CreateDelegationToken: -1, kmsg.RenewDelegationToken: -1, kmsg.ExpireDelegationToken: -1, kmsg.DescribeDelegationToken: -1,
 	kmsg.ShareGroupHeartbeat: -1, kmsg.ShareGroupDescribe: -1, kmsg.ShareFetch: -1, kmsg.ShareAcknowledge: -1,
