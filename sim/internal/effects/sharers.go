@@ -8,7 +8,7 @@ import (
 )
 
 // checkSharers judges the assignment of a share group. A member hears of a change by its epoch. Unless an
-// assignment is due, no subscriber is idle, and no partition lacks one.
+// assignment is due, no subscriber is idle, and a partition lacks one exactly while it waits for its share.
 func (s *shardStep) checkSharers() {
 	for _, m := range s.is.Members {
 		if old := s.find(withID(m.ID)); old != nil && m.Epoch <= old.Epoch && !slices.Equal(m.Keeps, old.Keeps) {
@@ -21,10 +21,11 @@ func (s *shardStep) checkSharers() {
 	for _, t := range s.after.Known(s.group).Topics {
 		subscribers := slices.DeleteFunc(slices.Clone(s.is.Members), func(m memberInfo) bool { return !slices.Contains(m.Topics, t.Name) })
 		for number := range api.Partition(t.Partitions) {
-			has := func(m memberInfo) bool {
-				return slices.Contains(m.Keeps, consumergroup.Partition{Topic: t.ID, Number: number})
-			}
-			if len(subscribers) > 0 && first(subscribers, has) == nil {
+			p := consumergroup.Partition{Topic: t.ID, Number: number}
+			switch reader, waits := first(subscribers, func(m memberInfo) bool { return slices.Contains(m.Keeps, p) }), s.awaitsShare(p); {
+			case waits && reader != nil:
+				s.fail("member %d has %s/%d before its share has begun", reader.ID, t.Name, number)
+			case !waits && reader == nil && len(subscribers) > 0:
 				s.fail("no subscriber has %s/%d, and no assignment is due", t.Name, number)
 			}
 		}
@@ -32,4 +33,11 @@ func (s *shardStep) checkSharers() {
 			s.fail("member %d subscribes to %s, and has no partition", idle.ID, t.Name)
 		}
 	}
+}
+
+// awaitsShare reports whether the coordinator is beginning a partition's share, or will after its present change.
+func (s *shardStep) awaitsShare(p consumergroup.Partition) bool {
+	change := s.after.ShareChange(s.group)
+	return change != nil && (!slices.Contains(s.after.Shares(s.group), p) ||
+		slices.ContainsFunc(change.Starts, func(o consumergroup.Offset) bool { return o.Partition == p }))
 }
