@@ -58,13 +58,21 @@ func (x *exchange) withTopicIDs(uuids [][16]byte, do func()) {
 		c.knownTopics = make(map[[16]byte]*namedTopic)
 	}
 	x.unfound = make(map[[16]byte]int16)
+	// Ids of other clusters may have the same number. They share a lookup, because its answer lists all partitions.
+	byNumber := make(map[uint64][][16]byte)
 	for _, id := range distinct(uuids) {
 		if c.knownTopics[id] != nil {
 			continue
 		}
+		number := topicID(id)
+		if byNumber[number] = append(byNumber[number], id); len(byNumber[number]) > 1 {
+			continue
+		}
 		x.lookups++
-		x.ask(&api.MetadataRequest{OnlyNamed: true, TopicId: topicID(id)}, func(r *api.Response) {
-			x.learnTopic(id, r)
+		x.ask(&api.MetadataRequest{OnlyNamed: true, TopicId: number}, func(r *api.Response) {
+			for _, id := range byNumber[number] {
+				x.learnTopic(id, r)
+			}
 			if x.lookups--; x.lookups == 0 {
 				do()
 			}

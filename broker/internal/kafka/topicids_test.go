@@ -68,6 +68,22 @@ func TestTopicIDsKeepToTheACLsAndTheCluster(t *testing.T) {
 	}
 }
 
+func TestIDsWithOneNumberShareALookup(t *testing.T) {
+	k := newTestCluster(t).createTopic("orders", 1)
+	id, lookups := k.describeOrders().TopicID, 0
+	q := produceByID(id)
+	q.Topics[0].TopicID[0]++
+	q.Topics = append(q.Topics, produceByID(id).Topics...)
+	k.filter = func(r *api.Response) *api.Response {
+		lookups += len(r.GetMetadata().GetTopics())
+		return r
+	}
+	got := roundTrip[*kmsg.ProduceResponse](k, q).Topics
+	if lookups != 1 || got[0].Partitions[0].ErrorCode != codeUnknownTopicID || got[1].Partitions[0].ErrorCode != codeNone {
+		t.Errorf("%d lookups give %+v", lookups, got)
+	}
+}
+
 func TestRefusedFetchNamesTheLeader(t *testing.T) {
 	c := newTestCluster(t)
 	k := c.connect(c.createTopic("orders", 1).node%3+1, Config{})
