@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/consumergroup"
 	"github.com/reprise-mq/reprise/broker/env"
 )
 
@@ -50,8 +51,8 @@ func (a *shareAnswer) enter(member string, epoch int32) bool {
 	switch {
 	case c.cfg.Level() < api.ShareLevel:
 		a.refuse(codeUnsupportedVersion, "share groups need cluster level 11; upgrade all nodes")
-	case a.group == "" || member == "" || len(member) > maxShareMemberBytes:
-		a.refuse(codeInvalidRequest, "the request needs a group, and a member id of 1 to 36 bytes")
+	case a.group == "" || len(a.group) > consumergroup.MaxName || member == "" || len(member) > maxShareMemberBytes:
+		a.refuse(codeInvalidRequest, "the request needs a group of 1 to 249 bytes, and a member id of 1 to 36 bytes")
 	case epoch == initialEpoch && a.x.key != kmsg.ShareFetch:
 		a.refuse(codeInvalidShareSessionEpoch, "only a ShareFetch begins a share session")
 	case epoch == initialEpoch:

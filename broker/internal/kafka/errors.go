@@ -181,5 +181,6 @@ func errorMessage(e *api.Error) *string {
 	if e == nil {
 		return nil
 	}
-	return new(strings.ToValidUTF8(e.Message[:min(len(e.Message), maxMessageBytes)], ""))
+	kept := strings.Clone(e.Message[:min(len(e.Message), maxMessageBytes)]) // a substring would keep the whole text alive
+	return new(strings.ToValidUTF8(kept, ""))
 }

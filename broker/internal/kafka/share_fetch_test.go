@@ -174,3 +174,13 @@ func TestShareSessionNeedsMemory(t *testing.T) {
 		}
 	}
 }
+
+func TestOverlongGroupGetsNoShareSession(t *testing.T) {
+	k := newTestCluster(t).connect(1, Config{})
+	group := new(strings.Repeat("g", 250))
+	fetched := roundTrip[*kmsg.ShareFetchResponse](k, &kmsg.ShareFetchRequest{Version: 2, GroupID: group, MemberID: new("m")})
+	acknowledged := roundTrip[*kmsg.ShareAcknowledgeResponse](k, &kmsg.ShareAcknowledgeRequest{Version: 2, GroupID: group, MemberID: new("m"), ShareSessionEpoch: 1})
+	if fetched.ErrorCode != codeInvalidRequest || acknowledged.ErrorCode != codeInvalidRequest {
+		t.Errorf("the fetch gets %d, and the acknowledgement %d", fetched.ErrorCode, acknowledged.ErrorCode)
+	}
+}
