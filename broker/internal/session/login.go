@@ -25,7 +25,10 @@ func (s *Session) Mechanisms() []string {
 	return list
 }
 
-func (s *Session) takesPlain() bool { return s.client.Secure || s.gate.PlainWithoutTLS }
+// takesPlain is false for a single call, which could only test a password, outside the limit of Gate.Strangers.
+func (s *Session) takesPlain() bool {
+	return !s.client.Single && (s.client.Secure || s.gate.PlainWithoutTLS)
+}
 
 // Authenticate handles one message of a client's authentication, and returns the answer to it.
 func (s *Session) Authenticate(mechanism string, message []byte) ([]byte, *api.Error) {
@@ -51,7 +54,7 @@ func (s *Session) handleSasl(mechanism string, message []byte) ([]byte, *api.Err
 	case s.grant() != nil:
 		return nil, tokenError("this link has logged in with a token, and can only renew that")
 	case access.Mechanism(mechanism) == access.Plain && !s.takesPlain():
-		return nil, api.Errorf(api.Code_SASL_AUTHENTICATION_FAILED, "PLAIN sends the password itself, and is accepted only over TLS; use %s", access.ScramSHA256)
+		return nil, api.Errorf(api.Code_SASL_AUTHENTICATION_FAILED, "PLAIN sends the password itself, and is accepted only on a link over TLS; use %s", access.ScramSHA256)
 	case s.login == nil:
 		s.login = Converse(access.Mechanism(mechanism), at.user, at.view.Decoy)
 	}

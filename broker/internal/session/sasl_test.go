@@ -144,3 +144,10 @@ func TestPasswordDropsTheCertificatesPermissions(t *testing.T) {
 		t.Errorf("bob reads what the certificate may: %v", err)
 	}
 }
+
+func TestSingleCallTestsNoPassword(t *testing.T) {
+	s := open(&access.View{Users: []access.User{bob(t, access.ScramSHA256)}}, Client{Secure: true, Single: true})
+	if logIn(s, access.Plain, "right") {
+		t.Error("a single call has logged in by PLAIN")
+	}
+}
