@@ -61,7 +61,7 @@ type partition struct {
 	// shared: the share group reads it. stored then has the offsets of the records in the final read.
 	shared bool
 	stored []api.Offset
-	// noted is the last note about its leader. Only watch uses it.
+	// noted is the last note about its leader. The cluster's lock guards it.
 	noted *histories.Note
 	// acknowledged counts the load's records.
 	acknowledged atomic.Int64
@@ -142,12 +142,15 @@ func (c *cluster) partitions() (all []*partition) {
 	return all
 }
 
-// watch follows the leaders, and notes their changes in the history.
-func (c *cluster) watch(ctx context.Context) {
+// watch follows the leaders, and notes their changes in the history. Looks overlap, so that a frozen broker
+// delays none but its own. It needs a client of its own, because a timeout ends the connection.
+func (c *cluster) watch(ctx context.Context, client *kgo.Client) {
 	for ; ctx.Err() == nil; time.Sleep(retryPause) {
-		if err := c.lookWith(ctx, c.noteLeader); err != nil {
-			c.whole.Store(false)
-		}
+		go func() {
+			if err := c.lookWith(ctx, client, c.noteLeader); err != nil {
+				c.whole.Store(false)
+			}
+		}()
 	}
 }
 
@@ -165,18 +168,18 @@ func (c *cluster) noteLeader(p *partition, told *kmsg.MetadataResponseTopicParti
 }
 
 func (c *cluster) look(ctx context.Context) error {
-	return c.lookWith(ctx, func(*partition, *kmsg.MetadataResponseTopicPartition) {})
+	return c.lookWith(ctx, c.client, func(*partition, *kmsg.MetadataResponseTopicPartition) {})
 }
 
 // lookWith asks any broker for metadata, and calls led for each partition that has a leader.
-func (c *cluster) lookWith(ctx context.Context, led func(*partition, *kmsg.MetadataResponseTopicPartition)) error {
+func (c *cluster) lookWith(ctx context.Context, client *kgo.Client, led func(*partition, *kmsg.MetadataResponseTopicPartition)) error {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout/2)
 	defer cancel()
 	q := &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{}}
 	for _, t := range c.topics {
 		q.Topics = append(q.Topics, kmsg.MetadataRequestTopic{Topic: &t.name})
 	}
-	answer, err := q.RequestWith(ctx, c.client)
+	answer, err := q.RequestWith(ctx, client)
 	if err != nil {
 		return err
 	}

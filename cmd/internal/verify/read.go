@@ -34,12 +34,7 @@ func (r *Run) read(p *partition) {
 		if rand.N(4) > 0 {
 			_, err = r.fetch(p, broker, &next, false)
 		} else {
-			call := p.call(histories.ListOffsets)
-			call.Spec, call.Isolation = api.OffsetSpec_LATEST, p.isolation
-			complete := r.Invoke(call)
-			var end api.Offset
-			end, err = r.askEnd(r.alive, p, broker)
-			complete(histories.Answer{Offset: end}, err)
+			err = r.readEnd(p, broker)
 		}
 		if err != nil {
 			broker = p.leader.Load()
@@ -175,6 +170,15 @@ func recordsOf(fetched []*kgo.Record) []histories.Record {
 		records[i] = histories.ParsePayload(api.Offset(record.Offset), record.Value)
 	}
 	return records
+}
+
+func (r *Run) readEnd(p *partition, broker int32) error {
+	call := p.call(histories.ListOffsets)
+	call.Spec, call.Isolation = api.OffsetSpec_LATEST, p.isolation
+	complete := r.Invoke(call)
+	end, err := r.askEnd(r.alive, p, broker)
+	complete(histories.Answer{Offset: end}, err)
+	return err
 }
 
 func (r *Run) askEnd(ctx context.Context, p *partition, broker int32) (api.Offset, error) {

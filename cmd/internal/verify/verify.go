@@ -79,7 +79,8 @@ func Start(ctx context.Context, config Config) (*Run, error) {
 		return nil, err
 	}
 	r.begin()
-	go r.watch(r.alive)
+	watcher, _ := r.connect()
+	go r.watch(r.alive, watcher)
 	r.startWorkloads()
 	return r, nil
 }
@@ -107,6 +108,7 @@ func (r *Run) startWorkloads() {
 	r.startProducers(r.log, rate)
 	for _, p := range r.partitions() {
 		r.workers.Go(func() { r.read(p) })
+		r.workers.Go(func() { r.probeFailovers(p) })
 	}
 }
 

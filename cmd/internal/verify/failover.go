@@ -1,0 +1,49 @@
+package verify
+
+import (
+	"cmp"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/batch"
+	"github.com/reprise-mq/reprise/histories"
+)
+
+// probeFailovers writes a record to each new leader of a partition, and then asks the former one for the end.
+// The other clients seldom do that in time, because they still wait for the former leader.
+func (r *Run) probeFailovers(p *partition) {
+	former := p.leader.Load()
+	r.repeat(r.config.pollInterval(), func() bool {
+		if leader := p.leader.Load(); leader != former && r.produceAt(p, leader) == nil {
+			_ = r.readEnd(p, former) // the history has the error
+			former = leader
+		}
+		return true
+	})
+}
+
+// produceAt sends a new record to one broker, without retries.
+func (r *Run) produceAt(p *partition, broker int32) (err error) {
+	call, answer := p.call(histories.Produce), histories.Answer{LogStart: histories.NoOffset}
+	call.Values = []histories.Value{r.newValue()}
+	record := batch.Record{Timestamp: api.Milliseconds(time.Now().UnixMilli()), Value: histories.Payload(call.Values[0], r.config.RecordBytes)}
+	data, err := batch.Encode([]batch.Record{record}, batch.NoProducer, batch.Plain{})
+	if err != nil {
+		return err
+	}
+	complete := r.Invoke(call)
+	defer func() { complete(answer, err) }()
+	q := kmsg.NewPtrProduceRequest()
+	q.Acks = -1
+	q.Topics = []kmsg.ProduceRequestTopic{{Topic: p.name, TopicID: *p.id.Load(), Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: p.number, Records: data}}}}
+	response, err := q.RequestWith(r.alive, r.client.Broker(int(broker)))
+	if err != nil || len(response.Topics) != 1 || len(response.Topics[0].Partitions) != 1 {
+		return cmp.Or(err, errNoAnswer)
+	}
+	got := response.Topics[0].Partitions[0]
+	answer.Offset = api.Offset(got.BaseOffset)
+	return kerr.ErrorForCode(got.ErrorCode)
+}
