@@ -193,14 +193,15 @@ func TestMemberWantsOtherTopics(t *testing.T) {
 		}
 		return EncodeJoin(tag, now, "g", j)
 	}
-	s := apply(join(0, 0, MaxTopics))
-	if out := s.Apply(join(1, MaxTopics/2, MaxTopics*3/2)); out.Code != api.Code_OK {
+	most := boundsAt(0).topics
+	s := apply(join(0, 0, most))
+	if out := s.Apply(join(1, most/2, most*3/2)); out.Code != api.Code_OK {
 		t.Errorf("other topics are answered %+v", out)
 	}
-	if out := s.Apply(join(0, MaxTopics/2, MaxTopics)); out.Code != api.Code_OK {
+	if out := s.Apply(join(0, most/2, most)); out.Code != api.Code_OK {
 		t.Errorf("another member, of the same topics, is answered %+v", out)
 	}
-	for _, more := range [][]byte{join(0, 0, 1), join(1, MaxTopics, MaxTopics*3/2+1)} {
+	for _, more := range [][]byte{join(0, 0, 1), join(1, most, most*3/2+1)} {
 		if out := s.Apply(more); out.Code != api.Code_INVALID_REQUEST || !strings.Contains(out.Message, "use more groups") {
 			t.Errorf("a topic too many is answered %+v", out)
 		}

@@ -1,8 +1,11 @@
 package oracle
 
 import (
+	"slices"
+
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/sim/internal/effects"
 )
 
 // MayBeDeposed reports whether a node may take itself for a group's leader without being it. That is
@@ -14,4 +17,19 @@ func (o *Oracle) MayBeDeposed(node env.Endpoint, id api.GroupID) bool {
 	}
 	led := g.leadershipIn(h.durable.image(id).hard.Term)
 	return led != nil && led.host == node
+}
+
+// replicaSelector is the subject of the orders that turn follower reads on (1) and off (0).
+const replicaSelector = "replica.selector.class"
+
+// checkReferrals checks that a node sends no reader to a follower once it knows that this is turned off.
+func (o *Oracle) checkReferrals(from env.Endpoint, r *api.Response) {
+	h := o.hosts.byName[from]
+	if h == nil || !slices.ContainsFunc(r.GetAwaitRecords().GetLogs(), func(l *api.AwaitRecordsResponse_Log) bool { return l.GetPreferredNode() != 0 }) {
+		return
+	}
+	known := func(d *order) bool { return d.settled && d.index <= h.seen[api.MetaGroup].applied }
+	if values, mayBeUnset := o.possibleSetting(effects.Synonym{Name: replicaSelector, Scale: 1}, known); !mayBeUnset && !slices.Contains(values, 1) {
+		o.fail(ConfigLost, h.about(api.MetaGroup), "%s sends a reader to a follower, although the setting %s is empty", h.name, replicaSelector)
+	}
 }

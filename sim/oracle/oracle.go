@@ -356,6 +356,7 @@ func (o *Oracle) Sent(from, to env.Endpoint, m *api.Message) {
 		o.noteOutcome(to, body.Response)
 		o.noteEnded(from, to, body.Response)
 		o.checkRead(from, to, body.Response)
+		o.checkReferrals(from, body.Response)
 	}
 }
 

@@ -169,6 +169,8 @@ func withConfigs(values map[string]int64, configs []*api.TopicConfig) map[string
 		case config == cleanupPolicy:
 			has := func(word string) int64 { return int64(min(strings.Count(c.GetValue(), word), 1)) }
 			values[c.GetName()], values[compacts] = 1-has("delete"), has("compact")
+		case config == replicaSelector:
+			values[config] = int64(min(len(c.GetValue()), 1))
 		case words[config] != nil:
 			values[c.GetName()] = int64(max(slices.Index(words[config], c.GetValue()), 0))
 		case strings.HasSuffix(c.GetName(), ".ratio"): // a fraction, even if it is 0 or 1

@@ -40,6 +40,10 @@ var simulatedSettings = []simulatedSetting{
 	{name: "message.max.bytes", least: 2 << 20, draw: among("2097152", "8388608")},
 	{name: "offsets.retention.minutes", least: 600, draw: among("600", "1440", "12000")},
 	{name: "transaction.max.timeout.ms", least: 900_000, draw: among("900000", "7200000")},
+	{name: consumerSession, least: 6000, draw: among("6000", "10000", "45000")},
+	{name: "group.consumer.heartbeat.interval.ms", draw: among("100", "5000")},
+	{name: "group.max.session.timeout.ms", least: 6000, draw: among("6000", "7200000")},
+	{name: replicaSelector, draw: among(emptyValue)},
 	{name: "log.message.timestamp.type", draw: among("LogAppendTime", "LogAppendTime", "CreateTime")},
 	{name: "compression.type", draw: among("uncompressed", "gzip", "snappy", "lz4", "zstd", "producer")},
 	{name: "compression.gzip.level", draw: among("1", "9")},
@@ -55,6 +59,11 @@ var simulatedSettings = []simulatedSetting{
 const (
 	retentionSettings, compactionSettings, shieldedSettings = 4, 6, 5
 	noBound                                                 = "9223372036854775807"
+
+	consumerSession = "group.consumer.session.timeout.ms"
+	replicaSelector = "replica.selector.class"
+	// emptyValue stands for the empty text, because an empty Fault.Value restores the default.
+	emptyValue = "none"
 	// DefaultPolicy is the setting that is the default of cleanup.policy.
 	DefaultPolicy = "log.cleanup.policy"
 )
@@ -69,8 +78,11 @@ func decimal(draw func(*prng.Stream) int64) func(*prng.Stream) string {
 
 // SettingsChange returns the request that a ClusterConfig stands for.
 func (f *Fault) SettingsChange() *api.AlterSettingsRequest {
-	if f.Value == "" {
+	switch f.Value {
+	case "":
 		return &api.AlterSettingsRequest{Unset: []string{f.Name}}
+	case emptyValue:
+		return &api.AlterSettingsRequest{Set: []*api.TopicConfig{{Name: f.Name}}}
 	}
 	return &api.AlterSettingsRequest{Set: []*api.TopicConfig{{Name: f.Name, Value: f.Value}}}
 }
@@ -137,6 +149,9 @@ func (g *generator) addSettings() {
 			one = oneOf(s, shielded...)
 		case g.plan.Pipeline.Compacts() && s.Chance(1, 2):
 			one = harmless[retentionSettings+s.Below(compactionSettings)]
+		case g.plan.SpeaksKafka() && s.Chance(1, 2):
+			name := oneOf(s, consumerSession, replicaSelector)
+			one = harmless[slices.IndexFunc(harmless, func(k simulatedSetting) bool { return k.name == name })]
 		}
 		if f.Name = one.name; s.Chance(3, 4) {
 			f.Value = one.draw(s)

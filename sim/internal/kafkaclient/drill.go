@@ -44,6 +44,9 @@ func runDrill(r *router, name string, done func()) {
 	for range 2 { // the group may change its protocol while it is empty
 		d.steps = append(d.steps, pick(d.random, []func() []func(){d.withoutMembers, d.withClassicMembers, d.withAssignedMembers})()...)
 	}
+	if d.Run.Oracle.Meta().Level() >= api.ShareLevel && d.random.Chance(1, 3) {
+		d.steps = append(d.steps, d.withSilentMember()...)
+	}
 	d.steps = append(d.steps, d.checkOffsets, d.list("Empty"), d.deleteGroup(none), d.checkOffsets, pick(d.random, []func(){d.list(), d.deleteGroup(groupIDNotFound)}))
 	d.checkOffsets()
 }

@@ -81,6 +81,8 @@ func (d decider) decisions(topic, group string) []decision {
 		{&api.CommitOffsetsRequest{Group: group, Offsets: offsets}, member && reads},
 		{&api.ResetOffsetsRequest{Group: group, Offsets: offsets}, member && reads},
 		{&api.FetchOffsetsRequest{Group: group, Partitions: []*api.GroupPartition{partition}}, d.group(api.Acl_DESCRIBE, group) && describes},
+		{&api.AlterGroupConfigsRequest{Group: group}, d.group(api.Acl_ALTER_CONFIGS, group)},
+		{&api.DescribeGroupConfigsRequest{Group: group}, d.group(api.Acl_DESCRIBE_CONFIGS, group)},
 		{&api.DeleteGroupRequest{Group: group}, d.group(api.Acl_DELETE, group)},
 		{&api.DescribeGroupRequest{Group: group}, d.group(api.Acl_DESCRIBE, group)},
 		{&api.ListGroupsRequest{}, true},
