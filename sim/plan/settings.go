@@ -149,7 +149,7 @@ func (g *generator) addSettings() {
 			one = oneOf(s, shielded...)
 		case g.plan.Pipeline.Compacts() && s.Chance(1, 2):
 			one = harmless[retentionSettings+s.Below(compactionSettings)]
-		case g.plan.SpeaksKafka() && s.Chance(1, 2):
+		case s.Chance(1, 3):
 			name := oneOf(s, consumerSession, replicaSelector)
 			one = harmless[slices.IndexFunc(harmless, func(k simulatedSetting) bool { return k.name == name })]
 		}

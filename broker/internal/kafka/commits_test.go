@@ -117,6 +117,15 @@ func TestCommitsKeepTheirOffsetsAcrossCoordinators(t *testing.T) {
 	m.want(codeNotLeaderOrFollower)
 }
 
+func TestCommitsCanBeFetchedByTopicID(t *testing.T) {
+	_, m := newMonitor(t)
+	m.commit(5, 0)
+	q, lookup := fetchFrom(0, m.shard), &kmsg.MetadataRequest{Version: 12, Topics: []kmsg.MetadataRequestTopic{{Topic: new(offsetsTopic)}}}
+	q.Version, q.Topics[0].TopicID = topicIDsFrom, roundTrip[*kmsg.MetadataResponse](m.testClient, lookup).Topics[0].TopicID
+	m.send(q)
+	m.want(codeNone, "0 p0=5")
+}
+
 func TestDeletedCommitsAreTombstones(t *testing.T) {
 	_, m := newMonitor(t)
 	m.commit(5, 0, 1)

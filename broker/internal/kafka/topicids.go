@@ -88,7 +88,11 @@ func (x *exchange) learnTopic(id [16]byte, r *api.Response) {
 		x.unfound[id] = codeUnknownTopicID
 	default:
 		t := found[0]
-		x.conn.knownTopics[id] = &namedTopic{topicKey: topicKey{uuid: id}, ref: &api.TopicRef{Name: t.Name, Id: t.Id}, partitions: int32(len(t.Partitions))}
+		ref := &api.TopicRef{Name: t.Name, Id: t.Id}
+		if t.Name == api.GroupsTopic {
+			ref.Id = 0 // the node serves commits only by this name, which never gets another id
+		}
+		x.conn.knownTopics[id] = &namedTopic{topicKey: topicKey{uuid: id}, ref: ref, partitions: int32(len(t.Partitions))}
 	}
 }
 
