@@ -409,7 +409,7 @@ func TestBadRequestsOfGroups(t *testing.T) {
 		"an unknown assignor":   {with(func(q *api.JoinGroupRequest) { q.Assignor = 3 }), invalid},
 		"assignor 256":          {with(func(q *api.JoinGroupRequest) { q.Assignor = 256 }), invalid},
 		"a nameless topic":      {with(func(q *api.JoinGroupRequest) { q.Topics = []string{""} }), invalid},
-		"too many topics":       {with(func(q *api.JoinGroupRequest) { q.Topics = make([]string, 1001) }), invalid},
+		"too many topics":       {with(func(q *api.JoinGroupRequest) { q.Topics = make([]string, 100_001) }), invalid},
 		"a long token":          {with(func(q *api.JoinGroupRequest) { q.Token = make([]byte, 65) }), invalid},
 		"a stranger":            {with(func(q *api.JoinGroupRequest) { q.Member = 77 }), api.Code_UNKNOWN_MEMBER},
 		"a stranger's beat":     {beating(&api.MembershipResponse{Member: 77})(), api.Code_UNKNOWN_MEMBER},

@@ -43,6 +43,8 @@ var permissions = []permission{
 	{command: "producer describe", needs: []string{"read topic"}, args: "producer describe --topic orders --partition 0"},
 	{command: "group list"},
 	{command: "group describe billing", needs: []string{"describe group"}},
+	{command: "group config billing", needs: []string{"describe-configs group"}},
+	{command: "group config billing --set NAME=VALUE", needs: []string{"alter-configs group"}, args: "group config billing --set share.delivery.count.limit=3"},
 	{command: "group reset billing", needs: []string{"read topic, read group"}, args: "group reset billing --topic orders --to-earliest --execute"},
 	{command: "group delete billing", needs: []string{"delete group"}},
 	{command: "produce --transactional-id billing", needs: []string{"write topic, write transactional id"}, args: "produce --topic orders --transactional-id billing x"},
