@@ -15,6 +15,8 @@ import (
 type share struct {
 	of *partition
 	shareSettings
+	operations []*histories.Operation
+	// fates is filled only when the partition is judged, to save memory.
 	fates  map[api.Offset]fate
 	resets []*histories.Operation
 	// lostAnswers counts the acquires of unknown outcome. Each may have used up a delivery of any record.
@@ -81,11 +83,14 @@ func (r *run) gatherShares(h *histories.History, at func(Key) *partition) {
 		}
 	}
 	for i := range r.operations {
-		switch c := r.operations[i].Call; c.Op {
+		o := &r.operations[i]
+		switch c := o.Call; c.Op {
 		case histories.Acquire, histories.Acknowledge, histories.ResetShare:
 			s := at(Key{c.Topic, c.Partition}).share(c.Group)
-			s.shareSettings = settings[c.Group]
-			s.take(&r.operations[i])
+			s.shareSettings, s.operations = settings[c.Group], append(s.operations, o)
+			if c.Op == histories.Acquire && o.Outcome == histories.Ok {
+				s.of.acquires = append(s.of.acquires, o)
+			}
 		}
 	}
 }
@@ -108,7 +113,6 @@ func (s *share) take(o *histories.Operation) {
 	case o.Outcome == histories.Info:
 		s.lostAnswers++
 	default:
-		s.of.acquires = append(s.of.acquires, o)
 		s.report.Deliveries += len(o.Answer.Records)
 		for _, r := range o.Answer.Records {
 			f := s.fates[r.Offset]
@@ -121,6 +125,9 @@ func (s *share) take(o *histories.Operation) {
 func (p *partition) judgeShares() {
 	for _, group := range slices.Sorted(maps.Keys(p.shares)) {
 		s := p.shares[group]
+		for _, o := range s.operations {
+			s.take(o)
+		}
 		for _, offset := range slices.Sorted(maps.Keys(s.fates)) {
 			s.checkDeliveries(offset)
 		}

@@ -29,7 +29,7 @@ func (t *told) findMembers(r *recording.Recording) {
 		case int(e.Index) >= len(t.calls):
 		case e.Kind == recording.Owned:
 			t.members[t.events[e.Index].Note.Member] = e.Host
-		case e.Kind == recording.Asked && t.calls[e.Index] != nil && t.calls[e.Index].Member != 0 && t.calls[e.Index].Op < histories.Acquire:
+		case e.Kind == recording.Asked && t.calls[e.Index] != nil && t.calls[e.Index].Member != 0 && t.calls[e.Index].Op != histories.Acquire && t.calls[e.Index].Op != histories.Acknowledge:
 			t.members[t.calls[e.Index].Member] = e.Host
 		}
 	}

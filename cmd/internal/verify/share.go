@@ -97,14 +97,14 @@ func (r *Run) drainShares() error {
 	return cmp.Or(errs...)
 }
 
-// drain accepts records until those of the final read are finished, or none has come for longer than locks last.
+// drain accepts records until those of the final read are finished, or none has come for over twice the time of a lock.
 func (r *Run) drain(s *share) error {
 	if len(s.stored) == 0 {
 		return nil // the final read has failed
 	}
 	c := r.openSession(s)
 	defer c.hangUp()
-	for busy, idle := time.Now(), false; !idle || !s.isFinished() && time.Since(busy) < s.lockTime()+requestTimeout; {
+	for busy, idle := time.Now(), false; !idle || !s.isFinished() && time.Since(busy) < 2*s.lockTime()+requestTimeout; {
 		held, err := c.acquire()
 		if err = cmp.Or(err, c.acknowledge(held, always(histories.Accept))); err != nil {
 			return err

@@ -78,11 +78,11 @@ func (c *shareSession) fetch(ctx context.Context) ([]histories.Record, error) {
 	if err != nil {
 		return nil, err
 	}
+	c.share.noteLock(time.Duration(response.AcquisitionLockTimeoutMillis) * time.Millisecond)
 	if response.ErrorCode != 0 || len(response.Topics) == 0 || len(response.Topics[0].Partitions) == 0 {
 		return nil, kerr.ErrorForCode(response.ErrorCode) // a partition without news is left out
 	}
 	c.renews = response.Version >= firstWithRenew
-	c.share.noteLock(time.Duration(response.AcquisitionLockTimeoutMillis) * time.Millisecond)
 	got := &response.Topics[0].Partitions[0]
 	if err := kerr.ErrorForCode(got.ErrorCode); err != nil {
 		return nil, err

@@ -108,8 +108,8 @@ func TestCleanRunKeepsItsRateAndRemovesOnlyItsOwn(t *testing.T) {
 		k, err := kgo.NewClient(kgo.SeedBrokers(bootstrap...))
 		must(err)
 		defer k.Close()
-		r.client = k
-		return r.readNumber(t.Context(), kmsg.ConfigResourceTypeGroupConfig, r.shareGroup, lockConfig) == 30_000
+		later := Run{cluster: &cluster{client: k}}
+		return later.readNumber(t.Context(), kmsg.ConfigResourceTypeGroupConfig, r.shareGroup, lockConfig) == 30_000
 	})
 	await(t, "only the other topic and group are left", func() bool {
 		topics, _ := admin.ListTopics(t.Context()) // an error gives none
