@@ -123,7 +123,7 @@ func (j *injector) cutTimeoutsShort() {
 				j.ask(&api.LeaveGroupRequest{Shard: groupsTopic(), Group: m.group, Member: m.name.native})
 			}
 		case m.in.delays&beforeHeartbeat != 0, j.hasTimedOut(m.in):
-			j.ask(&api.RemoveMembersRequest{Shard: groupsTopic(), Group: m.group, Members: []*api.KafkaMember{{Id: m.name.kafka}}})
+			j.remove(m)
 		}
 	}
 	for _, t := range j.open {
@@ -132,6 +132,15 @@ func (j *injector) cutTimeoutsShort() {
 		if t.Phase == transaction.Ongoing && in != nil && j.isOverdue(in, shortSession) && (in.down.Load() || hasOffsets) {
 			j.ask(&api.AbortTransactionRequest{Shard: groupsTopic(), TransactionalId: t.Name, Number: uint64(t.Number)})
 		}
+	}
+}
+
+// remove ends the session of a Kafka client. A share group has no request for that, so it leaves in the member's name.
+func (j *injector) remove(m member) {
+	if j.run.Oracle.Shard(j.shard).IsShare(m.group) {
+		j.ask(&api.ConsumerBeatRequest{Shard: groupsTopic(), Group: m.group, Share: true, Member: &api.KafkaMember{Id: m.name.kafka, Generation: -1}})
+	} else {
+		j.ask(&api.RemoveMembersRequest{Shard: groupsTopic(), Group: m.group, Members: []*api.KafkaMember{{Id: m.name.kafka}}})
 	}
 }
 

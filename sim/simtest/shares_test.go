@@ -62,7 +62,7 @@ func (q queue) handle(ctx context.Context, k *kgo.Client, job *kgo.Record) {
 
 func TestShareConsumersPass(t *testing.T) {
 	t.Parallel()
-	const kinds = simtest.Backlog | simtest.KillAfterCommit | simtest.LoseCommitAnswer | simtest.RefuseCommit | simtest.PauseBeforeProduce | simtest.Rebalance
+	const kinds = simtest.Backlog | simtest.KillAfterCommit | simtest.LoseCommitAnswer | simtest.RefuseCommit | simtest.PauseBeforeProduce
 	for _, kind := range kinds.Kinds() {
 		if got := judged(t, kind, eachJob, queue{}.run); got != "" {
 			t.Errorf("%v: %s", kind, got)
@@ -71,6 +71,17 @@ func TestShareConsumersPass(t *testing.T) {
 	if got := judged(t, simtest.Slow, eachJob, queue{latest: true}.run); got != "" {
 		t.Errorf("from the latest offset: %s", got)
 	}
+}
+
+func TestShareSessionEndsEarly(t *testing.T) {
+	t.Parallel()
+	simtest.Run(t, withFault(simtest.Rebalance, "ann"), func(c *simtest.Cluster) {
+		const session = 45 * time.Second // of virtual time
+		begun := time.Now()
+		if (queue{}).run(c); time.Since(begun) > session {
+			c.Errorf("the run took %v", time.Since(begun))
+		}
+	})
 }
 
 func TestShareConsumersFail(t *testing.T) {

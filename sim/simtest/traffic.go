@@ -132,7 +132,9 @@ func (in *instance) requested(from env.Endpoint, q *api.Request) {
 	case *api.Request_ClassicJoin:
 		r.joiners[memberName{kafka: q.ClassicJoin.Member.GetId()}] = in
 	case *api.Request_ConsumerBeat:
-		r.joiners[memberName{kafka: q.ConsumerBeat.Member.GetId()}] = in
+		if q.ConsumerBeat.Member.GetGeneration() >= 0 { // a leave may come from injector.remove
+			r.joiners[memberName{kafka: q.ConsumerBeat.Member.GetId()}] = in
+		}
 	case *api.Request_InitTransactor:
 		r.transactors[q.InitTransactor.Transactor.GetTransactionalId()] = in
 		in.process.transacts = true

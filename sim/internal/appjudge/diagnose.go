@@ -125,7 +125,7 @@ func (m *matching) whyDouble(input, earlier, later *record) blame {
 		return blameWrite(retry, later)
 	}
 	if d := last(again); isShared(d) && (!sameDelivery || len(again) > 1) && (len(before) == 0 || last(before).Group == d.Group) {
-		return blame{sharedRedelivery, writer(earlier), d}
+		return blame{sharedRedelivery, first(input.Deliveries).By, later.Batch.Sent}
 	}
 	for _, r := range []*record{later, earlier} {
 		if why, found := m.afterLoss(input, r); found {

@@ -21,7 +21,7 @@ var (
 		"retry with a backoff before a release, and renew the locks of slow work; write a dead letter at the last delivery",
 	}
 	sharedRedelivery = cause{
-		"redelivery in a share group: {} wrote the result, but lost or released its lock before an accept took effect",
+		"redelivery in a share group: {} lost or released its lock before an accept took effect",
 		"a share group delivers at least once: expect 'at least once', and deduplicate downstream",
 	}
 )
