@@ -44,14 +44,15 @@ func (r *run) endFaults() {
 }
 
 // untilRecovered waits for the plan's time for recovery, plus what the rounds of compaction passes
-// and a pipeline's backlog cost. That ends, because only uncleaned records need rounds.
+// and the backlogs of a pipeline or a share group cost. That ends, because only uncleaned records need rounds.
 func (r *run) untilRecovered(done func() bool) bool {
 	began, inHistory := r.World.Agenda.Now(), r.Now()
 	for waited, limit := env.Time(0), r.Liveness(); waited < limit && !r.Over(); {
 		if r.Until(limit-waited, done) {
 			return true
 		}
-		waited, limit = limit, r.Liveness()+r.convergence.TimeForRounds(began)+r.clients.Pipeline.TimeForBacklog(inHistory)
+		backlog := max(r.clients.Pipeline.TimeForBacklog(inHistory), r.clients.Shares.TimeForBacklog(began))
+		waited, limit = limit, r.Liveness()+r.convergence.TimeForRounds(began)+backlog
 	}
 	return false
 }

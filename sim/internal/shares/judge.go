@@ -10,6 +10,7 @@ import (
 	"slices"
 
 	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/broker/partition"
 	"github.com/reprise-mq/reprise/sim/oracle"
 	"github.com/reprise-mq/reprise/sim/plan"
@@ -33,6 +34,8 @@ type Judge struct {
 
 	run    *testbed.Run
 	topics []string
+	// advanced is when a share last got further than ever before.
+	advanced env.Time
 	wire
 }
 
@@ -73,10 +76,20 @@ func (j *Judge) applied(id api.GroupID, index api.Index, data []byte, state *par
 	for _, g := range j.Groups {
 		s := g.In(testbed.TopicPartition{Topic: p.Topic.Name, Number: p.Number})
 		s.log = log{state.LogStart(), state.End(), func(at api.Offset) bool { return j.run.Oracle.Deliverable(id, at, g.InForce.ReadCommitted) }}
+		passed := s.passed
 		if err := s.follow(changes, state.DescribeShares(g.Name, true)); err != nil {
 			j.run.FailAbout(WrongShare, s.about().At(index), "entry %d of %v, in share group %q: %v", index, s.place, g.Name, err)
 		}
+		if s.passed > passed {
+			j.advanced = j.run.World.Agenda.Now()
+		}
 	}
+}
+
+// TimeForBacklog is for how long after a given time the groups have kept settling records. A group with few
+// records in flight can be slower than its producers all along. It gets at most as long again as they had.
+func (j *Judge) TimeForBacklog(since env.Time) env.Time {
+	return min(max(j.advanced-since, 0), env.Time(j.run.Plan.Safety)*env.Millisecond)
 }
 
 // In returns the group's share in a partition, which need not have begun.
