@@ -71,7 +71,7 @@ type sessionPartition struct {
 	cursor *cursor
 }
 
-// logBounds has the offsets of a log. The zero value equals those of no answer.
+// logBounds has the offsets of a log. They are not known before the first answer, nor after an error.
 type logBounds struct {
 	known                        bool
 	start, stable, highWatermark int64
@@ -233,7 +233,7 @@ func (s *fetchSession) finish(f *fetcher) {
 	slices.SortFunc(touched, byTurn)
 	f.cursors = touched[:0]
 	for _, c := range touched {
-		p, bounds := c.kept, logBounds{true, c.out.LogStartOffset, c.out.LastStableOffset, c.out.HighWatermark}
+		p, bounds := c.kept, logBounds{c.out.ErrorCode == codeNone, c.out.LogStartOffset, c.out.LastStableOffset, c.out.HighWatermark}
 		refused := c.out.ErrorCode != codeNone || c.out.PreferredReadReplica >= 0 || c.diverges()
 		if c.bytes > 0 || refused || bounds != p.shown {
 			f.show(c)

@@ -70,6 +70,23 @@ func TestRoundsDoNotMoveTheSession(t *testing.T) {
 	}
 }
 
+// A throttled read shows no offsets, just like the error before it.
+func TestSessionRepeatsAPartitionAfterItsError(t *testing.T) {
+	reader := newTestCluster(t).createTopic("orders", 2)
+	reader.openSession(1) // another node leads it
+	reader.filter = func(r *api.Response) *api.Response {
+		if r.Error != nil {
+			return &api.Response{Id: r.Id, Error: &api.Error{Code: api.Code_OVERLOADED}, ThrottleMs: 100}
+		}
+		return r
+	}
+	q := reader.inSession(fetchFrom(0))
+	q.MaxWaitMillis = 0
+	if r := roundTrip[*kmsg.FetchResponse](reader, q); len(r.Topics) != 1 || r.Topics[0].Partitions[0].ErrorCode != codeNone {
+		t.Errorf("the answer is %+v", r)
+	}
+}
+
 func TestSessionStaysWithinItsMemory(t *testing.T) {
 	c, reserved := newTestCluster(t), 0
 	k := c.connect(c.createTopic("orders", 7).node, Config{ReserveSession: func(bytes int) bool {
