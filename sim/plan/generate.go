@@ -35,9 +35,10 @@ func (p *Plan) ScrubBytes() int {
 		return 0
 	}
 	partitions := p.Workload.Partitions + len(p.Pipeline.Steps)*p.Pipeline.Width()
-	if p.Workload.Members > 0 || p.Kafka.Members > 0 || len(p.Kafka.Shares) > 0 || p.Pipeline.Used() {
+	if p.Workload.Members > 0 || p.Kafka.Members > 0 || p.Pipeline.Used() {
 		partitions += GroupShards
 	}
+	partitions += len(p.Kafka.Shares) * workloads.Standard.Partitions // their entries lengthen the logs
 	return 8 * kibi * max(1, partitions/workloads.Standard.Partitions)
 }
 

@@ -96,10 +96,13 @@ func (o *shareOperator) change() {
 	topic := pick(o.random, o.topics)
 	list, starts := o.Run.PartitionsOf(topic), map[place]api.Offset{}
 	var q kmsg.Request
-	switch o.random.Below(6) {
-	case 0:
+	// A deletion that is held up would also reach partitions that are added meanwhile, and the history could not name those.
+	w := &o.Run.Plan.Workload
+	complete := len(o.Run.PartitionsOf(w.Topic)) >= w.Partitions+w.Added
+	switch draw := o.random.Below(6); {
+	case draw == 0 && complete:
 		list, q = o.all(), &kmsg.DeleteGroupsRequest{Groups: []string{o.name}}
-	case 1:
+	case draw == 1 && complete:
 		q = &kmsg.DeleteShareGroupOffsetsRequest{GroupID: o.name, Topics: []kmsg.DeleteShareGroupOffsetsRequestTopic{{Topic: topic}}}
 	default:
 		list = slices.DeleteFunc(list, func(place) bool { return o.random.Chance(1, 3) })
