@@ -154,8 +154,8 @@ func (r *run) traced(n *cluster.Node, e trace.Event) {
 	if e.Name == testbed.BecameLeader {
 		r.election, r.elected = e, n.Host.Name
 		r.recordLeader(n, e)
-		r.clients.Shares.Elected(n.Host.Name, e.Group)
 	}
+	r.clients.Shares.Traced(n.Host.Name, e)
 	r.overload.Traced(n, e)
 	r.nemesis.Traced(n, e)
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/broker/trace"
 	"github.com/reprise-mq/reprise/sim/oracle"
 	"github.com/reprise-mq/reprise/sim/testbed"
 )
@@ -12,7 +13,7 @@ import (
 // wire follows the locks in the requests that gateways make of their nodes, because logs have no deadlines.
 type wire struct {
 	locks map[lockKey]*lock
-	// terms counts how often a node has become the leader of a partition.
+	// terms counts how often a node has begun to lead a partition.
 	terms map[seat]int
 	// acks counts the acknowledgements of a member at a leader, and releases those that give up all its records.
 	acks, releases map[tenant]int
@@ -48,8 +49,13 @@ func newWire() wire {
 	return wire{map[lockKey]*lock{}, map[seat]int{}, map[tenant]int{}, map[tenant]int{}, map[testbed.RequestKey]func(*api.Response){}}
 }
 
-// Elected is called when a node has become a leader. That ends the locks of its earlier terms.
-func (j *Judge) Elected(node env.Endpoint, partition api.GroupID) { j.terms[seat{node, partition}]++ }
+// Traced is called with each trace event of a node. A leader has no locks from before it last stepped down. It
+// also steps down when its disk hangs, and may then go on without an election.
+func (j *Judge) Traced(node env.Endpoint, e trace.Event) {
+	if e.Name == testbed.BecameLeader || e.Name == "journal sync stalled, group frozen" {
+		j.terms[seat{node, e.Group}]++
+	}
+}
 
 // Sent is called with each message.
 func (j *Judge) Sent(from, to env.Endpoint, m *api.Message) {
