@@ -249,6 +249,30 @@ func TestQueueIgnoresLateResetsAndDeletions(t *testing.T) {
 	c.expectLag(5, 0)
 }
 
+// join adds a member, and returns the function that removes it and deletes the group.
+func (c workQueue) join(member string) (deleteGroup func()) {
+	c.must(&api.MetadataRequest{Topics: []*api.TopicRef{topic(api.GroupsTopic)}})
+	beat := &api.ConsumerBeatRequest{Shard: topic(api.GroupsTopic), Group: "q", Share: true, Member: &api.KafkaMember{Id: member}, Names: &api.ConsumerBeatRequest_Names{Topics: []string{"t"}}}
+	c.must(beat)
+	c.Run(5 * env.Second)
+	return func() {
+		beat.Member.Generation = -1
+		c.must(beat)
+		c.must(&api.DeleteGroupRequest{Shard: topic(api.GroupsTopic), Group: "q"})
+	}
+}
+
+func TestQueueOfADeletedGroupStaysDeleted(t *testing.T) {
+	c := newWorkQueue(t, three...)
+	c.add(2)
+	deleteGroup := c.join("zombie")
+	c.expect(acquireFor("zombie", 9), "0-1:1")
+	deleteGroup()
+	c.expect(acquireFor("zombie", 9), "NOT_READY")
+	c.join("new")
+	c.expect(acquireFor("new", 9), "0-1:1")
+}
+
 func TestQueueOutlastsTheRebuildOfItsLog(t *testing.T) {
 	log := newCleaningCluster(t)
 	c := workQueue{log.cluster, three}

@@ -71,15 +71,34 @@ func (n *Node) tickShares() {
 // shareLog implements dispatch.Log.
 type shareLog struct{ *group }
 
-func (l shareLog) NotLeader() *api.Error                { return l.host.directory.notLeaderError(l.id) }
-func (l shareLog) TraceMark(name string)                { l.traceMark(name) }
-func (l shareLog) ConfirmConfigs(done func(*api.Error)) { l.host.meta.confirm(done) }
+func (l shareLog) NotLeader() *api.Error { return l.host.directory.notLeaderError(l.id) }
+func (l shareLog) TraceMark(name string) { l.traceMark(name) }
 
 // Propose implements dispatch.Log.
 func (l shareLog) Propose(changes []byte, done func(*api.Error)) {
 	l.propose(func(tag command.Tag, now api.Milliseconds) ([]byte, *api.Error) {
 		return partition.EncodeShares(tag, now, changes), nil
 	}, func(r *api.Response) { done(r.Error) })
+}
+
+// ConfirmGroup implements dispatch.Log.
+func (l shareLog) ConfirmGroup(q *api.AcquireRequest, askCoordinator bool, done func(*api.Error)) {
+	l.host.meta.confirm(func(e *api.Error) {
+		p, shards := l.host.meta.state.PartitionOf(l.id), l.host.meta.state.TopicByName(api.GroupsTopic)
+		if e != nil || !askCoordinator || p == nil || shards == nil {
+			done(e)
+			return
+		}
+		l.host.callLeader(shards.Partitions[api.GroupShard(q.Group, len(shards.Partitions))].Group, api.NewRequest(&api.FetchOffsetsRequest{
+			Shard: &api.TopicRef{Name: shards.Name, Id: uint64(shards.ID)}, Group: q.Group, Share: true, Kafka: &api.KafkaMember{Id: q.Member},
+			Partitions: []*api.GroupPartition{{Topic: p.Topic.Name, TopicId: uint64(p.Topic.ID), Partition: int32(p.Number)}},
+		}), func(r *api.Response) {
+			if r.Error != nil {
+				e = api.Errorf(api.Code_NOT_READY, "the group's coordinator has not confirmed that it uses the partition (%s); join the group, and retry", r.Error.Code)
+			}
+			done(e)
+		})
+	})
 }
 
 // CheckSpace implements dispatch.Log. Like a large pass of compaction, a queue may use a part of the reserve.

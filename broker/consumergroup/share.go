@@ -57,6 +57,12 @@ func (s *State) Shares(name string) []Partition {
 	return nil
 }
 
+// MayBeginShare reports whether a group uses a partition, and has no change under way for it.
+func (s *State) MayBeginShare(name string, p Partition) bool {
+	g, change := s.groups[name], s.ShareChange(name)
+	return g != nil && g.shares.used[p] && (change == nil || !slices.ContainsFunc(change.Starts, func(o Offset) bool { return o.Partition == p }))
+}
+
 func (h *shareState) partitions() []Partition {
 	return slices.SortedFunc(maps.Keys(h.used), comparePartitions)
 }

@@ -117,7 +117,7 @@ func (s *Shard) fetchOffsets(c client, q *api.FetchOffsetsRequest) {
 		return
 	}
 	if q.GetShare() {
-		s.fetchShares(c, q.GetGroup(), asked)
+		s.fetchShares(c, q, asked)
 		return
 	}
 	response := func(staged []consumergroup.Partition) *api.Response {

@@ -58,8 +58,16 @@ func (s *Shard) describing(group string, list []consumergroup.Partition, goesOn 
 }
 
 // fetchShares answers with the start offsets in the asked partitions, or else in all that the group has used.
-func (s *Shard) fetchShares(c client, group string, asked []consumergroup.Partition) {
+// A partition's leader asks in the name of a member, to learn whether a share may begin.
+func (s *Shard) fetchShares(c client, q *api.FetchOffsetsRequest, asked []consumergroup.Partition) {
+	group := q.GetGroup()
 	s.afterBarrier(c, func() {
+		for _, p := range asked {
+			if q.GetKafka() != nil && !s.state.MayBeginShare(group, p) {
+				c.refuse(api.Errorf(api.Code_UNKNOWN_MEMBER, "group %q has not assigned the partition; join again", group))
+				return
+			}
+		}
 		if len(asked) == 0 {
 			asked = s.state.Shares(group)
 		}

@@ -58,11 +58,12 @@ type record struct {
 	delivered, accepted bool
 }
 
-func (l *fakeLog) State() *partition.State              { return l.state }
-func (l *fakeLog) CheckSpace() *api.Error               { return nil }
-func (l *fakeLog) NotLeader() *api.Error                { return &api.Error{Code: api.Code_NOT_LEADER} }
-func (l *fakeLog) TraceMark(string)                     {}
-func (l *fakeLog) ConfirmConfigs(done func(*api.Error)) { done(nil) }
+func (l *fakeLog) State() *partition.State { return l.state }
+func (l *fakeLog) CheckSpace() *api.Error  { return nil }
+func (l *fakeLog) NotLeader() *api.Error   { return &api.Error{Code: api.Code_NOT_LEADER} }
+func (l *fakeLog) TraceMark(string)        {}
+
+func (l *fakeLog) ConfirmGroup(_ *api.AcquireRequest, _ bool, done func(*api.Error)) { done(nil) }
 
 func (l *fakeLog) Propose(changes []byte, done func(*api.Error)) {
 	if l.overloaded {
@@ -291,4 +292,22 @@ func TestQueuesDrain(t *testing.T) {
 			}
 		})
 	})
+}
+
+// The coordinator's consent is older than the deletion, so it must not serve a later request.
+func TestDeletionOvertakesABeginning(t *testing.T) {
+	w := &world{open: make(map[string]int)}
+	w.dispatcher = &Dispatcher{Clock: w, Timers: w, Limits: limits.DefaultNode(), Config: func(string) (c meta.GroupConfig) { return c }}
+	l := &fakeLog{world: w, state: partition.New(api.ShareLevel, 1<<20)}
+	w.logs = []*fakeLog{l}
+	q := &api.AcquireRequest{Group: "g", Member: "zombie", MaxRecords: 1}
+	w.acquire(q, []int{0}, true)
+	w.dispatcher.Flush()
+	l.advance(true)
+	w.dispatcher.Flush()
+	l.serving().Alter(&api.AlterShareRequest{Group: "g", Delete: true, Epoch: 1}, func(*api.Response) {})
+	w.acquire(q, []int{0}, true)
+	if !l.advance(false) || len(l.partition.draft.All()) > 0 {
+		t.Errorf("the shares are %v", l.partition.draft.All())
+	}
 }

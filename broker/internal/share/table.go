@@ -103,6 +103,15 @@ func (t *Table) Get(group string) (Share, bool) {
 	return Share{}, false
 }
 
+// LastEpoch returns the epoch of a group's last reset or deletion, or 0 if it has none that the table
+// remembers. ever is false if it certainly had none.
+func (t *Table) LastEpoch(group string) (epoch uint64, ever bool) {
+	if i := t.fenceOf(group); i >= 0 {
+		return t.fences[i].epoch, true
+	}
+	return 0, len(t.fences) == maxFences
+}
+
 // Bytes estimates the memory of the shares.
 func (t *Table) Bytes() (sum int) {
 	const perShare, perRun = 64, 96
@@ -140,9 +149,13 @@ func (t *Table) search(group string) (int, bool) {
 	return slices.BinarySearchFunc(t.shares, group, func(s Share, group string) int { return strings.Compare(s.Group, group) })
 }
 
+func (t *Table) fenceOf(group string) int {
+	return slices.IndexFunc(t.fences, func(f fence) bool { return f.group == group })
+}
+
 // passFence reports whether a reset or a deletion is new, and then remembers it.
 func (t *Table) passFence(c *Change) bool {
-	switch i := slices.IndexFunc(t.fences, func(f fence) bool { return f.group == c.Group }); {
+	switch i := t.fenceOf(c.Group); {
 	case c.Epoch == 0:
 		return true
 	case i >= 0 && c.Epoch <= t.fences[i].epoch:
