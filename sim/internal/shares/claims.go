@@ -52,11 +52,10 @@ func (s *Share) Describing() func(start api.Offset, lag int64) {
 // Resetting is called before an operator moves the start, or deletes the share with None. The result judges
 // a confirmation.
 func (s *Share) Resetting(to api.Offset) func() {
-	// A late fetch of a former member may begin a deleted share again, which the coordinator then does not know.
-	since, unlisted := len(s.views)-1, to == None && s.wasDeleted
+	since := len(s.views) - 1
 	s.ordered[to] = true
 	return func() {
-		s.claim(s.wasSeen(since, func(v view) bool { return unlisted || v.first == to && v.next == to }),
+		s.claim(s.wasSeen(since, func(v view) bool { return v.first == to && v.next == to }),
 			"an operator is told that the start is reset to %d", to)
 	}
 }

@@ -15,7 +15,7 @@ type model struct {
 	configs plan.ShareConfigs
 	log     log
 
-	exists, wasDeleted bool
+	exists bool
 	// records are those from the first unsettled offset up to the next new one.
 	first   api.Offset
 	records []record
@@ -110,7 +110,7 @@ func (m *model) change(c *partition.ShareChange) error {
 		added := !m.exists // the coordinator begins further partitions of a used topic at 0
 		m.epoch, m.exists, m.first, m.records = c.Epoch, true, c.Position.Next, nil
 		if c.Kind == partition.ShareDelete {
-			m.exists, m.wasDeleted, m.first = false, true, None
+			m.exists, m.first = false, None
 		}
 		if m.look(); !m.ordered[m.first] && (!added || m.first != 0) {
 			return fmt.Errorf("the start is reset to %d, which no operator has asked for", m.first)
