@@ -6,7 +6,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/consumergroup"
 	"github.com/reprise-mq/reprise/broker/env"
 )
@@ -45,12 +44,11 @@ func (c *Conn) Acquires() bool {
 }
 
 // enter checks a request's names and epoch, and counts it in the session. It returns false after a refusal.
+// It leaves the cluster level to the node, which confirms it with meta before it refuses anything.
 func (a *shareAnswer) enter(member string, epoch int32) bool {
 	c := a.x.conn
 	known := c.share != nil && c.share.group == a.group && c.share.member == member
 	switch {
-	case c.cfg.Level() < api.ShareLevel:
-		a.refuse(codeUnsupportedVersion, "share groups need cluster level 11; upgrade all nodes")
 	case a.group == "" || len(a.group) > consumergroup.MaxName || member == "" || len(member) > maxShareMemberBytes:
 		a.refuse(codeInvalidRequest, "the request needs a group of 1 to 249 bytes, and a member id of 1 to 36 bytes")
 	case epoch == initialEpoch && a.x.key != kmsg.ShareFetch:

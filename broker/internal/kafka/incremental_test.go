@@ -72,8 +72,8 @@ func TestRoundsDoNotMoveTheSession(t *testing.T) {
 
 // A throttled read shows no offsets, just like the error before it.
 func TestSessionRepeatsAPartitionAfterItsError(t *testing.T) {
-	reader := newTestCluster(t).createTopic("orders", 2)
-	reader.openSession(1) // another node leads it
+	reader := newTestCluster(t).createTopic("orders", 1)
+	reader.openSession(1) // it does not exist
 	reader.filter = func(r *api.Response) *api.Response {
 		if r.Error != nil {
 			return &api.Response{Id: r.Id, Error: &api.Error{Code: api.Code_OVERLOADED}, ThrottleMs: 100}

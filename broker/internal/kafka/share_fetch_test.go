@@ -164,6 +164,14 @@ func TestShareFetchKeepsToItsQuota(t *testing.T) {
 	w.expect("0:1-1/1")
 }
 
+// A node that has just started knows too low a level. Clients would give up for good after UNSUPPORTED_VERSION.
+func TestShareFetchIgnoresAStaleLevel(t *testing.T) {
+	w := newWorker(t, 1)
+	w.write(0, 1, 1)
+	w.conn.cfg.Level = func() api.Level { return api.ShareLevel - 1 }
+	w.expect("0:0-0/1")
+}
+
 func TestShareSessionNeedsMemory(t *testing.T) {
 	w, reserved := newWorker(t, 1), -1
 	w.conn.cfg.ReserveSession = func(bytes int) bool { reserved = bytes; return bytes <= sessionPartitionBytes }
