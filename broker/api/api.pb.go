@@ -10726,7 +10726,8 @@ type FetchOffsetsRequest struct {
 	// Do not wait for the transactions that have staged offsets, but list their partitions.
 	ListStaged bool `protobuf:"varint,170,opt,name=list_staged,json=listStaged,proto3" json:"list_staged,omitempty"`
 	// The group is a share group, and the answer has the start offsets of its shares. Send it only to a
-	// cluster of level 11 or higher: older releases ignore it.
+	// cluster of level 11 or higher: older releases ignore it. With `kafka` set too, a partition's leader asks
+	// only whether the group uses the partitions.
 	Share         bool `protobuf:"varint,730,opt,name=share,proto3" json:"share,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -166,13 +166,12 @@ func DefaultNode() *Node {
 		DetourTicks:      1,
 		Routes:           16,
 
-		Creations:     64,
-		Removals:      32,
-		Opening:       8,
-		Tombstones:    64,
-		RollTicks:     100,
-		ShardCommands: 4096,
-
+		Creations:         64,
+		Removals:          32,
+		Opening:           8,
+		Tombstones:        64,
+		RollTicks:         100,
+		ShardCommands:     4096,
 		TransactionEpochs: 32767,
 
 		IdleFlushes:     16,

@@ -132,7 +132,7 @@ func TestBadVariables(t *testing.T) {
 // flag of 'reprise serve'.
 func TestClientVariablesAreNotTheNodes(t *testing.T) {
 	list := clientVariables()
-	if len(list) != 10 {
+	if len(list) != 11 {
 		t.Errorf("the variables are %v", list)
 	}
 	for _, name := range list {

@@ -113,6 +113,9 @@ func (s *shardStep) changeMembers(r fields) {
 			s.remove(m)
 		}
 	case kindRemoveMembers:
+		if s.after.IsShare(s.group) {
+			break // it must refuse each member
+		}
 		for _, who := range listOf(r, r.sender) {
 			if s.remove(s.find(calling(who))); who.Id == "" {
 				s.remove(s.find(withInstance(who.Instance)))
