@@ -165,6 +165,17 @@ var (
 	forgetProducer = on(func(q *kmsg.ProduceRequest) { batch.ClearProducer(q.Topics[0].Partitions[0].Records) })
 )
 
+// repeatTransactional sends each batch of a transaction twice.
+var repeatTransactional = onFetch(func(p *fetched) {
+	var all []byte
+	for first, rest, err := batch.Next(p.RecordBatches); err == nil; first, rest, err = batch.Next(rest) {
+		if all = append(all, first...); batch.TransactorOf(first) != 0 {
+			all = append(all, first...)
+		}
+	}
+	p.RecordBatches = all
+})
+
 type shareFetched = kmsg.ShareFetchResponseTopicPartition
 
 func onDelivery(change func(*shareFetched)) edit {

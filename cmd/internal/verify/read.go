@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"sync"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -130,25 +131,26 @@ func (r *Run) fetch(p *partition, broker int32, next *api.Offset, final bool) (a
 }
 
 // decode turns a fetched partition into an answer, and advances *next. franz-go would hide a batch that is
-// repeated or out of order, so it gets them one by one, unless it needs them all to skip aborted ones.
+// repeated or out of order, so it gets them one by one.
 func (p *partition) decode(got kmsg.FetchResponseTopicPartition, next *api.Offset) histories.Answer {
 	answer := histories.Answer{HighWatermark: api.Offset(got.HighWatermark), LogStart: api.Offset(got.LogStartOffset)}
-	options := kgo.ProcessFetchPartitionOpts{Offset: int64(*next)}
-	committed, read := p.isolation == api.Isolation_READ_COMMITTED, *next
-	if committed {
-		options.IsolationLevel = kgo.ReadCommitted()
+	options := kgo.ProcessFetchPartitionOpts{Offset: int64(*next), KeepControlRecords: true}
+	read := *next
+	var aborted aborts
+	if p.isolation == api.Isolation_READ_COMMITTED {
+		aborted = abortsOf(&got)
 		if got.LastStableOffset >= 0 {
 			answer.Stable = new(api.Offset(got.LastStableOffset))
 		}
 	}
 	for rest := got.RecordBatches; len(rest) > 0; {
 		first, more, err := batch.Next(rest)
-		if committed || err != nil {
+		if err != nil {
 			first, more = rest, nil
 		}
 		got.RecordBatches, rest = first, more
 		decoded, end := kgo.ProcessFetchPartition(options, &got, decompressor, nil)
-		answer.Records, *next = append(answer.Records, recordsOf(decoded.Records)...), max(*next, api.Offset(end))
+		answer.Records, *next = append(answer.Records, recordsOf(aborted.filter(decoded.Records))...), max(*next, api.Offset(end))
 		if decoded.Err != nil {
 			answer.Records = append(answer.Records, histories.ParsePayload(*next, nil))
 			*next++
@@ -162,6 +164,35 @@ func (p *partition) decode(got kmsg.FetchResponseTopicPartition, next *api.Offse
 		answer.Next = *next
 	}
 	return answer
+}
+
+// aborts has, for each producer, the first offsets of the aborted transactions whose markers are still to come.
+// They are in ascending order.
+type aborts map[int64][]int64
+
+func abortsOf(got *kmsg.FetchResponseTopicPartition) aborts {
+	a := aborts{}
+	for _, t := range got.AbortedTransactions {
+		at, _ := slices.BinarySearch(a[t.ProducerID], t.FirstOffset)
+		a[t.ProducerID] = slices.Insert(a[t.ProducerID], at, t.FirstOffset)
+	}
+	return a
+}
+
+// filter takes the next records of an answer, and leaves out markers and aborted records.
+func (a aborts) filter(records []*kgo.Record) (visible []*kgo.Record) {
+	for _, r := range records {
+		firsts := a[r.ProducerID]
+		aborted := r.Attrs.IsTransactional() && len(firsts) > 0 && firsts[0] <= r.Offset
+		var marker kmsg.ControlRecordKey
+		switch control := r.Attrs.IsControl(); {
+		case !aborted && !control:
+			visible = append(visible, r)
+		case aborted && control && marker.ReadFrom(r.Key) == nil && marker.Type == kmsg.ControlRecordKeyTypeAbort:
+			a[r.ProducerID] = firsts[1:]
+		}
+	}
+	return visible
 }
 
 func recordsOf(fetched []*kgo.Record) []histories.Record {

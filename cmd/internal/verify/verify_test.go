@@ -51,6 +51,7 @@ func TestVerdicts(t *testing.T) {
 		"changed, CRC repaired": {proxy: proxy{rewrite}, want: corrupted},
 		"noise at every offset": {proxy: proxy{garble}, want: corrupted},
 		"aborted shown":         {proxy: proxy{showAborted}, workloads: []Workload{Transactions}, want: "G1a breaks atomic"},
+		"committed, repeated":   {proxy: proxy{repeatTransactional}, workloads: []Workload{Transactions}, want: "int-nonmonotonic-poll breaks ordered"},
 		"accepts forgotten":     {proxy: proxy{redeliver()}, workloads: []Workload{Shares}, fault: true, want: "redelivered breaks queued"},
 		"job skipped":           {proxy: proxy{skipJob}, workloads: []Workload{Shares}, want: "unsettled breaks queued"},
 		"miscounted":            {proxy: proxy{miscount}, workloads: []Workload{Shares}, want: "over-delivered breaks counted"},
