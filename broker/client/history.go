@@ -25,9 +25,9 @@ import (
 //     The History adds one by itself for topics that its clients find compacted, or alter so.
 //   - Do not reset the offsets of a consumer group, and do not delete the group.
 //
-// History records every call that reads records, including what Read and Consume fetch ahead. For consumer
-// groups, it records the messages that members receive, their commits, and the partitions that a call of
-// FetchOffsets names with their topics.
+// History records every call that reads records, including what Read and Consume fetch ahead, and the
+// offsets that they look up. For consumer groups, it records the messages that members receive, their commits,
+// and the partitions that a call of FetchOffsets names with their topics.
 type History struct {
 	mu       sync.Mutex
 	recorder *histories.Recorder
@@ -131,6 +131,13 @@ func (h *History) fetching(p core.TopicPartition) func(api.Offset) func(core.Res
 			e.end(r)
 		}
 	}
+}
+
+// listing records a reader's request for an offset. It returns the function that records the result.
+func (h *History) listing(p core.TopicPartition, spec api.OffsetSpec, at api.Milliseconds) func(core.Result) {
+	return h.invoke(func() histories.Call {
+		return histories.Call{Op: histories.ListOffsets, Topic: p.Topic, Partition: p.Partition, Spec: spec, Time: int64(at)}
+	}, nil).end
 }
 
 // fetchingOffsets records a read of each partition's committed offset. It returns the function that ends

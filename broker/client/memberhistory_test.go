@@ -148,6 +148,31 @@ func TestPollGivesNothingLost(t *testing.T) {
 	}
 }
 
+// A node that tells an old end makes Read stop without a fetch, so only the look-up can show it.
+func TestHistoryHasTheEndThatReadIsTold(t *testing.T) {
+	c, ctx := newCluster(t), within(t, time.Minute)
+	var h histories.History
+	cl := c.client(client.Config{History: client.NewHistory(h.Append)})
+	if _, err := cl.Produce(ctx, "t", 0, client.Record{Value: histories.Payload(1, 20)}); err != nil {
+		t.Fatal(err)
+	}
+	readAndJudge := func() string {
+		for _, err := range cl.Read(ctx, "t", client.ReadOptions{UntilEnd: true}) {
+			if err != nil {
+				t.Fatal(err)
+			}
+		}
+		return verdicts(&h)
+	}
+	if got := readAndJudge(); got != "" {
+		t.Errorf("the checker says %s", got)
+	}
+	c.change(func(*coretest.World) { c.log("t", 0).Log = nil })
+	if got := readAndJudge(); !strings.Contains(got, string(checker.EndOffsetRegress)) {
+		t.Errorf("of an end that went back the checker says %q", got)
+	}
+}
+
 // handed counts how often the members in a history receive records.
 func handed(h *histories.History) (n int) {
 	for _, e := range h.Events {

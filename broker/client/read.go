@@ -47,7 +47,7 @@ func (c *Client) Read(ctx context.Context, topic string, options ReadOptions) it
 			return
 		}
 		if h := c.config.History; h != nil {
-			request.Fetching = h.fetching
+			request.Fetching, request.Listing = h.fetching, h.listing
 		}
 		var reader *core.Reader
 		c.driver.Do(func() { reader = c.core.Read(request) })

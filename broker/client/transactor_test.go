@@ -107,7 +107,7 @@ func TestHistoryHasAllReads(t *testing.T) {
 			}
 		}
 	}
-	if !maps.Equal(reads, map[histories.Value]int{2: 1, 3: 5}) || calls[histories.ListOffsets] != 1 || calls[histories.FetchOffset] != 2 || verdicts(c.history) != "" {
+	if !maps.Equal(reads, map[histories.Value]int{2: 1, 3: 5}) || calls[histories.ListOffsets] != 3 || calls[histories.FetchOffset] != 2 || verdicts(c.history) != "" {
 		t.Errorf("reads by value %v, calls %v\n%s", reads, calls, verdicts(c.history))
 	}
 }

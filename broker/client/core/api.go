@@ -9,19 +9,17 @@ import (
 // ListOffsets asks for the first offset of a partition or for its end, depending on spec. The
 // answer is in Response.
 func (c *Client) ListOffsets(topic string, p api.Partition, spec api.OffsetSpec, timeout env.Time, done func(Result)) {
-	request := &api.ListOffsetsRequest{Topic: &api.TopicRef{Name: topic}, Partition: int32(p), Spec: spec}
-	c.start(&operation{
-		request: api.NewRequest(request),
-		effect:  readOnly, target: targetPartition, topicRef: request.Topic, partition: p, done: done,
-	}, timeout)
+	c.listOffsets(topic, p, &api.ListOffsetsRequest{Spec: spec}, timeout, done)
 }
 
 // OffsetAtTime asks for the offset of the first record whose timestamp is not before the given
 // time. If there is no such record, the answer is the end of the log. The answer is in Response.
 func (c *Client) OffsetAtTime(topic string, p api.Partition, time api.Milliseconds, timeout env.Time, done func(Result)) {
-	request := &api.ListOffsetsRequest{
-		Topic: &api.TopicRef{Name: topic}, Partition: int32(p), Spec: api.OffsetSpec_AT_TIME, Time: int64(time),
-	}
+	c.listOffsets(topic, p, &api.ListOffsetsRequest{Spec: api.OffsetSpec_AT_TIME, Time: int64(time)}, timeout, done)
+}
+
+func (c *Client) listOffsets(topic string, p api.Partition, request *api.ListOffsetsRequest, timeout env.Time, done func(Result)) {
+	request.Topic, request.Partition = &api.TopicRef{Name: topic}, int32(p)
 	c.start(&operation{
 		request: api.NewRequest(request),
 		effect:  readOnly, target: targetPartition, topicRef: request.Topic, partition: p, done: done,

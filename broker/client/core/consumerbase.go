@@ -19,6 +19,8 @@ type consumerBase struct {
 	resume func()
 	// fetchBatches is Client.fetchPartition, or a function around it.
 	fetchBatches func(p TopicPartition, from api.Offset, options FetchOptions, done func(Result))
+	// listing is ReadRequest.Listing. It may be nil.
+	listing func(TopicPartition, api.OffsetSpec, api.Milliseconds) func(Result)
 	// partitionFailed is called when a request to a partition has failed, and the client has
 	// stopped retrying it.
 	partitionFailed func(TopicPartition, *api.Error)

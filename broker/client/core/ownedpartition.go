@@ -253,14 +253,23 @@ func (p *ownedPartition) chooseStart() {
 // listOffset asks for the start or end of the log, and passes the offset to the callback. An answer
 // is ignored if the topic has been deleted and created again.
 func (p *ownedPartition) listOffset(spec api.OffsetSpec, then func(api.Offset)) {
-	p.askOffset(func(done func(Result)) {
-		p.client.ListOffsets(p.key.Topic, p.key.Partition, spec, 0, done)
-	}, then)
+	p.askOffset(spec, 0, then)
 }
 
-// askOffset runs a request for an offset: the first function starts it, and the second gets the
-// offset. If the request fails, askOffset only delays the partition's next request.
-func (p *ownedPartition) askOffset(ask func(done func(Result)), then func(api.Offset)) {
+// askOffset is listOffset with a time for OffsetSpec_AT_TIME. If the request fails, askOffset only
+// delays the partition's next request.
+func (p *ownedPartition) askOffset(spec api.OffsetSpec, time api.Milliseconds, then func(api.Offset)) {
+	observe := func(Result) {}
+	if p.listing != nil {
+		observe = p.listing(p.key, spec, time)
+	}
+	ask := func(done func(Result)) {
+		request := &api.ListOffsetsRequest{Spec: spec, Time: int64(time)}
+		p.client.listOffsets(p.key.Topic, p.key.Partition, request, 0, func(r Result) {
+			observe(r)
+			done(r)
+		})
+	}
 	p.request(ask, func(r Result) {
 		switch {
 		case p.revoked:

@@ -51,6 +51,9 @@ type ReadRequest struct {
 	BufferedBytes int
 	// Fetching may be nil. It returns a partition's PartitionRequest.Fetching, which sees one fetch at a time.
 	Fetching func(TopicPartition) func(from api.Offset) (ended func(Result))
+	// Listing may be nil. It is called just before each request for an offset, and returns the function that
+	// receives the result. The time is that of OffsetSpec_AT_TIME.
+	Listing func(p TopicPartition, spec api.OffsetSpec, time api.Milliseconds) (ended func(Result))
 }
 
 // Start says where to begin in every partition of a topic. The zero Start means the first record
@@ -125,7 +128,7 @@ func (r *Reader) observeFetches() {
 }
 
 func (c *Client) newReader(request ReadRequest) *Reader {
-	r := &Reader{request: request, consumerBase: consumerBase{client: c, fetchBatches: c.fetchPartition}}
+	r := &Reader{request: request, consumerBase: consumerBase{client: c, fetchBatches: c.fetchPartition, listing: request.Listing}}
 	// With ResetLatest, a Reader whose position is beyond the end of the log continues at the end.
 	r.options = ConsumerOptions{FetchWait: c.config.Limits.ReadWait, BufferedBytes: request.BufferedBytes, Reset: ResetLatest}.withDefaults()
 	r.events.Displaced = r.reportDisplaced

@@ -96,9 +96,7 @@ func (r *Reader) seekStart(p *ownedPartition, start Start, end api.Offset) {
 	case StartOffset:
 		p.seek(api.Offset(start.Value))
 	case StartTime:
-		p.askOffset(func(done func(Result)) {
-			r.client.OffsetAtTime(p.key.Topic, p.key.Partition, api.Milliseconds(start.Value), 0, done)
-		}, p.seek)
+		p.askOffset(api.OffsetSpec_AT_TIME, api.Milliseconds(start.Value), p.seek)
 	case StartLast:
 		p.listOffset(api.OffsetSpec_EARLIEST, func(first api.Offset) { p.seek(max(first, end-api.Offset(start.Value))) })
 	}
