@@ -58,7 +58,7 @@ func (bomb) Compress(dst, _ []byte) []byte {
 }
 
 func TestTenThousandBadConnections(t *testing.T) {
-	const messageTooLarge = 10
+	const messageTooLarge, linesPerMinute = 10, 256
 	packed, err := batch.Encode(make([]batch.Record, bombRecords), batch.NoProducer, bomb{})
 	if err != nil || len(packed) > 1e6 {
 		t.Fatalf("the bomb must be below max.message.bytes: %d bytes, error %v", len(packed), err)
@@ -66,7 +66,7 @@ func TestTenThousandBadConnections(t *testing.T) {
 	at, log := startNode(t, func(*server.Config) {})
 	good, random, noise := dial(t, at).createTopic(), prng.New(1), make([]byte, 200)
 	whole, huge := encode(produce(-1, noise)), produce(-1, packed)
-	measure, goroutines := limitGrowth(t, 64), runtime.NumGoroutine()
+	measure, goroutines, begun := limitGrowth(t, 64), runtime.NumGoroutine(), time.Now()
 	for i := range 10_000 {
 		random.Read(noise)
 		w := dial(t, at)
@@ -91,8 +91,9 @@ func TestTenThousandBadConnections(t *testing.T) {
 	}
 	await(t, "the end of the goroutines", func() bool { return runtime.NumGoroutine() < goroutines+50 })
 	measure()
-	if lines := log.count("a Kafka connection is closed"); lines < 4 || lines > 1000 {
-		t.Errorf("the log has %d lines about them", lines)
+	lines := log.count("a Kafka connection is closed")
+	if most := linesPerMinute * (1 + int(time.Since(begun).Minutes())); lines < 4 || lines > most {
+		t.Errorf("the log has %d lines about them, want 4 to %d", lines, most)
 	}
 }
 
