@@ -94,12 +94,12 @@ func installed(t *testing.T, name string) string {
 	return filepath.Join(*installFolder, name)
 }
 
-// newCluster starts three nodes, and waits until they serve Kafka's protocol.
+// newCluster starts three nodes, and waits until they serve all versions, because clients ask for those only once.
 func newCluster(t *testing.T, s processtest.Setup) *processtest.Cluster {
 	t.Helper()
 	c := processtest.NewCluster(t, 3, s)
-	c.Await("the cluster level of Kafka's protocol", func() error {
-		if level := api.Level(c.Metadata().Level); level < api.KafkaLevel {
+	c.Await("the highest cluster level", func() error {
+		if level := api.Level(c.Metadata().Level); level < api.HighestLevel {
 			return fmt.Errorf("the level is %d", level)
 		}
 		return nil

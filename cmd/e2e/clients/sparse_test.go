@@ -11,7 +11,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/cmd/internal/processtest"
 )
 
@@ -54,12 +53,6 @@ func readSparse(t *testing.T, d driver, codecs []kgo.CompressionCodec) {
 
 // compactSparsely creates the topic and the group's offsets. It returns the records that survive.
 func (s *scenario) compactSparsely(codecs []kgo.CompressionCodec) (survivors storedTopic) {
-	s.await("the cluster level of sparse batches", func() error {
-		if level := api.Level(s.Metadata().Level); level < api.IntegrityLevel {
-			return fmt.Errorf("the level is %d", level)
-		}
-		return nil
-	})
 	s.Command("topic", "create", topic, "--partitions", fmt.Sprint(partitions), "--config", "cleanup.policy=compact", "--config", "max.compaction.lag.ms=1000")
 	var cl *kgo.Client
 	for _, codec := range codecs {

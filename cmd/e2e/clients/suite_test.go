@@ -11,8 +11,8 @@ import (
 	"github.com/reprise-mq/reprise/cmd/internal/processtest"
 )
 
-// kgoTests are the tests of franz-go's package kgo that talk to a broker, without transactions. Left
-// out are those of share groups and OAUTHBEARER, and TestIssueProduceBrokerTooOldFailsRecords,
+// kgoTests are the tests of franz-go's package kgo that talk to a broker, without transactions and shares.
+// Left out are TestOAuthAuth, whose token is unsigned, and TestIssueProduceBrokerTooOldFailsRecords,
 // which skips itself on a broker that advertises Produce v0, as Kafka does.
 var kgoTests = strings.Fields(`
 	Test848RegexBrokerResolves TestAddRemovePartitions TestClient_Produce TestClient_ProduceLargeMessages
@@ -31,6 +31,11 @@ func TestFranzGoSuite(t *testing.T) { runKgoTests(t, kgoTests...) }
 
 // So does its chain of transactional steps, in six kinds of groups.
 func TestFranzGoSuiteOfTransactions(t *testing.T) { runKgoTests(t, "TestTxnEtl") }
+
+// So do its tests of share groups. They run apart, because their chain of steps has a deadline.
+func TestFranzGoSuiteOfShares(t *testing.T) {
+	runKgoTests(t, "TestConsumeRegexShareSkipsInternal", "TestShareGroup", "TestShareGroupAckOnClose", "TestShareGroupETL", "TestShareGroupOffsetsAdmin")
+}
 
 func runKgoTests(t *testing.T, names ...string) {
 	onlyByMakeClients(t)

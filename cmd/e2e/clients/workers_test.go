@@ -24,6 +24,26 @@ func TestShareConsumers(t *testing.T) {
 	t.Run("Java", func(t *testing.T) { runWorkers(t, newJava(t).driver("consumer", "lz4")) })
 }
 
+// Kafka's scripts take a share group from its first offsets to its deletion.
+func TestJavaShareTools(t *testing.T) {
+	t.Parallel()
+	j, c := newJava(t), newCluster(t, processtest.Setup{})
+	c.Command("topic", "create", "t", "--partitions", "1")
+	processtest.Must(t, c.CommandOf(processtest.Reprise, "produce", "--topic", "t"), "one\ntwo\nthree\n")
+	const groups = "consumer.group.ShareGroupCommand"
+	for _, step := range []struct{ class, args, want string }{
+		{groups, "--group g --reset-offsets --topic t --to-earliest --execute", "g t 0 0"},
+		{"consumer.ConsoleShareConsumer", "--group g --topic t --max-messages 3", "one two three"},
+		{groups, "--group g --describe", "LAG g t 0 3 0"},
+		{groups, "--list --state", "g Empty"},
+		{"GroupsCommand", "--list", "g Share share"},
+		{groups, "--group g --delete-offsets --topic t", "t Successful"},
+		{groups, "--group g --delete", "was successful"},
+	} {
+		j.expectTool(c, step.class, step.want, strings.Fields(step.args)...)
+	}
+}
+
 // runWorkers lets two members of a share group read one partition, and kills its leader. Then the first member
 // leaves. Each record from the group's start on must be delivered and settled.
 func runWorkers(t *testing.T, d driver) {
