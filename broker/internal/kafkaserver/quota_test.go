@@ -44,6 +44,28 @@ func TestQuotaOfAUser(t *testing.T) {
 	}
 }
 
+func TestUnenforcedQuotasAreRefusedAloneAndNeverShown(t *testing.T) {
+	t.Parallel()
+	type op = kmsg.AlterClientQuotasRequestEntryOp
+	at, _ := startNode(t, func(*server.Config) {})
+	w := dial(t, at).createTopic()
+	alter := func(ops ...op) kmsg.Request {
+		entity := []kmsg.AlterClientQuotasRequestEntryEntity{{Type: "user", Name: new("ann")}}
+		return &kmsg.AlterClientQuotasRequest{Entries: []kmsg.AlterClientQuotasRequestEntry{{Entity: entity, Ops: ops}}}
+	}
+	for _, key := range []string{"request_percentage", "controller_mutation_rate"} {
+		unenforced, rate := op{Key: key, Value: 50}, op{Key: "producer_byte_rate", Value: 1000}
+		succeed[kmsg.Response](w, alter(rate, unenforced))
+		if codesOf(w.ask(alter(unenforced))) == nil {
+			t.Errorf("%s is accepted alone", key)
+		}
+		shown := succeed[*kmsg.DescribeClientQuotasResponse](w, &kmsg.DescribeClientQuotasRequest{}).Entries
+		if len(shown) != 1 || len(shown[0].Values) != 1 || shown[0].Values[0].Key != rate.Key {
+			t.Errorf("the quotas are %+v, want only the byte rate", shown)
+		}
+	}
+}
+
 func TestProtocolsShareAQuota(t *testing.T) {
 	t.Parallel()
 	at, _ := startNode(t, func(*server.Config) {})
