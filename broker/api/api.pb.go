@@ -6714,8 +6714,8 @@ type AlterShareRequest struct {
 	// As in ShareInfo. Without ranges, next is the new start.
 	Next   int64         `protobuf:"varint,5,opt,name=next,proto3" json:"next,omitempty"`
 	Ranges []*ShareRange `protobuf:"bytes,6,rep,name=ranges,proto3" json:"ranges,omitempty"`
-	// Rises with each such change of a group. A request succeeds without effect if the partition has lately
-	// had this epoch or a higher one, so a late copy cannot undo what members have done. 0 always has effect.
+	// Rises with each such change of a group. A request succeeds without effect if the partition has lately had this
+	// epoch or a higher one. 0 is exempt, but its ranges get GROUP_NOT_EMPTY if they end a lock or unsettle a record.
 	Epoch         uint64 `protobuf:"varint,7,opt,name=epoch,proto3" json:"epoch,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

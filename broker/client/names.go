@@ -193,6 +193,10 @@ type (
 	RestoreRecordsRequest = api.RestoreRecordsRequest
 	// RestoreRecordsResponse says how far a partition is restored.
 	RestoreRecordsResponse = api.RestoreRecordsResponse
+	// ShareInfo is the progress of a share group in a partition.
+	ShareInfo = api.ShareInfo
+	// ShareRange has unfinished offsets of a share group, with their delivery count.
+	ShareRange = api.ShareRange
 	// TopicRef names a topic, and optionally its id.
 	TopicRef = api.TopicRef
 )

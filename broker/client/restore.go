@@ -71,6 +71,30 @@ func (c *Client) ImportOffsets(ctx context.Context, group string, offsets []*api
 	return err
 }
 
+// ExportShare returns the whole progress of a share group in a partition, or nil if the group has not begun
+// there. It needs a super user. What Bounds says of p applies here too.
+func (c *Client) ExportShare(ctx context.Context, p TopicPartition, group string) (*api.ShareInfo, error) {
+	r, err := c.do(ctx, request{
+		op:    fmt.Sprintf("read the progress of share group %q in %s/%d", group, p.Topic, p.Partition),
+		start: func(timeout env.Time, done func(core.Result)) { c.core.ExportShare(p, group, timeout, done) },
+	})
+	if shares := r.Response.GetDescribeShares().GetShares(); len(shares) > 0 {
+		return shares[0], err
+	}
+	return nil, err
+}
+
+// ImportShare writes what ExportShare has returned, without its locks. It needs a super user. First set the
+// start offset with ResetShares, which is all that a share without ranges needs. The error is ErrGroupNotEmpty
+// if the group holds records of the partition, or has finished one that s has not. s must not change afterwards.
+func (c *Client) ImportShare(ctx context.Context, p TopicPartition, s *api.ShareInfo) error {
+	_, err := c.do(ctx, request{
+		op:    fmt.Sprintf("restore the progress of share group %q in %s/%d", s.GetGroup(), p.Topic, p.Partition),
+		start: func(timeout env.Time, done func(core.Result)) { c.core.ImportShare(p, s, timeout, done) },
+	})
+	return err
+}
+
 // RestoreRecords begins to append records at given offsets, as `reprise restore` does. It needs a super
 // user. Several ranges of a partition may be under way at a time. q must not change afterwards.
 func (c *Client) RestoreRecords(ctx context.Context, q *api.RestoreRecordsRequest) (wait func() (*api.RestoreRecordsResponse, error)) {

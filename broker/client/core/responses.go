@@ -91,7 +91,7 @@ func answersTransactionRequest(request *api.Request, response *api.Response) boo
 }
 
 // answersGroupRequest does the same as hasExpectedBody, but only for requests about consumer
-// groups.
+// groups and share groups.
 func answersGroupRequest(request *api.Request, response *api.Response) bool {
 	switch body := request.Body.(type) {
 	case *api.Request_JoinGroup:
@@ -108,6 +108,10 @@ func answersGroupRequest(request *api.Request, response *api.Response) bool {
 		return told != nil && (asked == 0 || len(told.Offsets) == asked)
 	case *api.Request_ResetOffsets:
 		return response.GetResetOffsets() != nil
+	case *api.Request_DescribeShares:
+		return response.GetDescribeShares() != nil
+	case *api.Request_AlterShare:
+		return response.GetAlterShare() != nil
 	case *api.Request_DeleteGroup:
 		return response.GetDeleteGroup() != nil
 	case *api.Request_DescribeGroup:

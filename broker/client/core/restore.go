@@ -1,6 +1,8 @@
 package core
 
 import (
+	"unicode/utf8"
+
 	"github.com/reprise-mq/reprise/broker/access"
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/env"
@@ -49,4 +51,36 @@ func (c *Client) RestoreRecords(q *api.RestoreRecordsRequest, timeout env.Time, 
 		effect:  repeatable, target: targetPartition, topicRef: request.Topic, partition: api.Partition(request.Partition),
 		incarnation: api.TopicID(q.GetTopic().GetId()), done: done,
 	}, timeout)
+}
+
+// ExportShare asks a partition's leader for a group's share, with its ranges. The answer is in Response.
+func (c *Client) ExportShare(p TopicPartition, group string, timeout env.Time, done func(Result)) {
+	request := &api.DescribeSharesRequest{Topic: &api.TopicRef{Name: p.Topic}, Partition: int32(p.Partition), Group: group, WithRanges: true}
+	c.startChecked(checkShareGroup(group), &operation{
+		request: api.NewRequest(request),
+		effect:  readOnly, target: targetPartition, topicRef: request.Topic, partition: p.Partition, incarnation: p.ID, done: done,
+	}, timeout)
+}
+
+// ImportShare gives a partition's leader a share that has ranges.
+func (c *Client) ImportShare(p TopicPartition, s *api.ShareInfo, timeout env.Time, done func(Result)) {
+	request := &api.AlterShareRequest{Topic: &api.TopicRef{Name: p.Topic}, Partition: int32(p.Partition), Group: s.GetGroup(), Next: s.GetNext()}
+	for _, r := range s.GetRanges() {
+		request.Ranges = append(request.Ranges, &api.ShareRange{First: r.GetFirst(), Last: r.GetLast(), Deliveries: r.GetDeliveries()})
+	}
+	wrong := checkShareGroup(request.Group)
+	if len(request.Ranges) == 0 {
+		wrong = api.Errorf(api.Code_INVALID_REQUEST, "the share has no ranges; set its start offset with ResetShares")
+	}
+	c.startChecked(wrong, &operation{
+		request: api.NewRequest(request),
+		effect:  repeatable, target: targetPartition, topicRef: request.Topic, partition: p.Partition, incarnation: p.ID, done: done,
+	}, timeout)
+}
+
+func checkShareGroup(name string) *api.Error {
+	if name == "" || !utf8.ValidString(name) {
+		return api.Errorf(api.Code_INVALID_REQUEST, "%+q cannot name a group: it is empty, or not UTF-8", name)
+	}
+	return nil
 }

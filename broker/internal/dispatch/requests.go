@@ -138,7 +138,7 @@ func (p *Partition) Alter(q *api.AlterShareRequest, answer func(*api.Response)) 
 }
 
 func (p *Partition) alter(c *share.Change, done func(*api.Error)) {
-	var e *api.Error
+	e := p.checkImport(c)
 	if _, exists := p.draft.Get(c.Group); !exists && c.Kind == share.Reset {
 		e = p.dispatcher.checkNewShare()
 	}

@@ -19,7 +19,7 @@ func (s *Session) allow(q *api.Request) *api.Error {
 		return s.refused
 	case s.HasExpired():
 		return s.expire()
-	case s.grant() != nil && isBetweenNodes(q):
+	case s.grant() != nil && isBetweenNodes(q) && !s.copiesShares(q):
 		return api.Errorf(api.Code_CLUSTER_AUTHORIZATION_FAILED, "only nodes make this request, and no token stands for a node")
 	case !s.gate.Required:
 		return nil
@@ -44,6 +44,13 @@ func (s *Session) allow(q *api.Request) *api.Error {
 		return missing.Error(who.principal.Name)
 	}
 	return nil
+}
+
+// copiesShares reports whether a super user reads or writes a share, as backup and restore do. Epochs stay with
+// the coordinators, because a wrong one would make the partition ignore their resets.
+func (s *Session) copiesShares(q *api.Request) bool {
+	alter := q.GetAlterShare()
+	return s.who.Load().super && (q.GetDescribeShares() != nil || len(alter.GetRanges()) > 0 && alter.Epoch == 0 && !alter.Delete)
 }
 
 // allowFetchSession follows allow, which has checked only the positions that a request names. Those that

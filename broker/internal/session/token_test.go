@@ -56,6 +56,26 @@ func FuzzBearerMessage(f *testing.F) {
 	})
 }
 
+func TestTokenOfASuperUserCopiesShares(t *testing.T) {
+	s, ranges := tokenSession(Client{Secure: true}), []*api.ShareRange{{}}
+	s.Authenticate(OAuthBearer, BearerMessage("secret"))
+	for q, copies := range map[api.RequestBody]bool{
+		&api.DescribeSharesRequest{}:                         true,
+		&api.AlterShareRequest{Ranges: ranges}:               true,
+		&api.AlterShareRequest{Ranges: ranges, Epoch: 1}:     false,
+		&api.AlterShareRequest{Ranges: ranges, Delete: true}: false,
+		&api.AlterShareRequest{}:                             false,
+		&api.JoinRequest{}:                                   false,
+	} {
+		for _, super := range []bool{false, true} {
+			s.who.Load().super = super
+			if err := s.allow(api.NewRequest(q)); (err == nil) != (super && copies) {
+				t.Errorf("%T %v, super user %v: %v", q, q, super, err)
+			}
+		}
+	}
+}
+
 func TestTokensNeedTLS(t *testing.T) {
 	for _, allowed := range []bool{false, true} {
 		s := tokenSession(Client{})
