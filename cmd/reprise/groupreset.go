@@ -28,6 +28,8 @@ type resetFlags struct {
 	what string
 	// The field at is the value of --to-time, in milliseconds.
 	at int64
+	// The field share is set for a share group.
+	share bool
 }
 
 func newGroupReset() *cobra.Command {
@@ -35,7 +37,10 @@ func newGroupReset() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "reset NAME", Short: "Set the offsets of a group that has no members",
 		Long: `Set the offsets of a group that has no members, in all partitions of the topics
-given, or else wherever it has committed. Without --execute it only shows what it would do.`,
+given, or else wherever it has committed. Without --execute it only shows what it would do.
+
+A share group gets new start offsets, by default in all topics that it has used. All records
+from there on are delivered anew, also those that it has finished.`,
 		Example: `  reprise group reset billing --topic orders --to-time 90m
   reprise group reset billing --shift-by -100 --execute`,
 		Args: cli.Arguments(1, 1, "the name of a group"),
@@ -106,7 +111,7 @@ func (f *resetFlags) reset(ctx context.Context, cl *client.Client, group string,
 		return fmt.Errorf("reset offsets of group %q: it has %d members, which go on from where they are; stop them first", group, n)
 	}
 	read, write := cl.FetchOffsets, cl.ResetOffsets
-	if d.Mode.GetShare() {
+	if f.share = d.Mode.GetShare(); f.share {
 		read, write = cl.ShareOffsets, cl.ResetShares
 	}
 	current, err := read(ctx, group)
@@ -134,7 +139,11 @@ func (f *resetFlags) reset(ctx context.Context, cl *client.Client, group string,
 	return show(out, f.asJSON, plan, func(out io.Writer) error {
 		table := newTable(out, "TOPIC", "PARTITION", "FROM", "TO")
 		for _, v := range plan {
-			fmt.Fprintf(table, "%s\t%d\t%s\t%d\n", v.Topic, v.Partition, orUnknown(v.From), v.To)
+			from := orUnknown(v.From)
+			if f.share && v.From == nil {
+				from = notBegun
+			}
+			fmt.Fprintf(table, "%s\t%d\t%s\t%d\n", v.Topic, v.Partition, from, v.To)
 		}
 		if err := table.Flush(); err != nil || f.execute {
 			return err
@@ -155,6 +164,9 @@ func (f *resetFlags) plan(ctx context.Context, cl *client.Client, offsets []*api
 	}
 	plan := []resetView{}
 	for _, t := range m.Topics {
+		// A share group would ignore the reset in the partitions where it has not begun.
+		whole := len(f.topics) > 0 || f.share && f.what != "shift-by" &&
+			slices.ContainsFunc(offsets, func(o *api.GroupOffset) bool { return o.GetPartition().GetTopicId() == t.Id })
 		for _, p := range t.Partitions {
 			v := resetView{Topic: t.Name, Partition: p.Partition, id: t.Id}
 			at := slices.IndexFunc(offsets, func(o *api.GroupOffset) bool {
@@ -162,7 +174,7 @@ func (f *resetFlags) plan(ctx context.Context, cl *client.Client, offsets []*api
 			})
 			if at >= 0 {
 				v.From = &offsets[at].Offset
-			} else if len(f.topics) == 0 {
+			} else if !whole {
 				continue
 			}
 			if v.To, err = f.target(ctx, cl, v); err != nil {
@@ -176,11 +188,7 @@ func (f *resetFlags) plan(ctx context.Context, cl *client.Client, offsets []*api
 
 // target returns the new offset of a partition.
 func (f *resetFlags) target(ctx context.Context, cl *client.Client, v resetView) (int64, error) {
-	start, err := cl.ListOffsets(ctx, v.Topic, v.Partition, api.OffsetSpec_EARLIEST)
-	if err != nil {
-		return 0, err
-	}
-	end, err := cl.ListOffsets(ctx, v.Topic, v.Partition, api.OffsetSpec_LATEST)
+	start, end, err := f.bounds(ctx, cl, v)
 	if err != nil {
 		return 0, err
 	}
@@ -203,6 +211,19 @@ func (f *resetFlags) target(ctx context.Context, cl *client.Client, v resetView)
 		to = shifted(min(max(*v.From, start), end), f.shiftBy)
 	}
 	return min(max(to, start), end), nil
+}
+
+// bounds returns the lowest and the highest offset for a reset. A share group may get the records of open and
+// aborted transactions, so its end is that of the log.
+func (f *resetFlags) bounds(ctx context.Context, cl *client.Client, v resetView) (start, end int64, err error) {
+	if f.share {
+		b, err := cl.Bounds(ctx, client.TopicPartition{Topic: v.Topic, ID: api.TopicID(v.id), Partition: api.Partition(v.Partition)})
+		return b.GetStart(), b.GetEnd(), err
+	}
+	if start, err = cl.ListOffsets(ctx, v.Topic, v.Partition, api.OffsetSpec_EARLIEST); err == nil {
+		end, err = cl.ListOffsets(ctx, v.Topic, v.Partition, api.OffsetSpec_LATEST)
+	}
+	return start, end, err
 }
 
 // shifted returns from+by, or math.MaxInt64 if the sum would overflow.

@@ -9,6 +9,9 @@ import (
 	"github.com/reprise-mq/reprise/broker/client"
 )
 
+// notBegun stands for the start offset in a partition where a share group has not begun.
+const notBegun = "-"
+
 // viewShares lists the partitions of a share group. Their leaders count the lag, because records are
 // finished in any order.
 func viewShares(ctx context.Context, cl *client.Client, group string, names map[uint64]string) ([]groupOffsetView, error) {
@@ -30,7 +33,7 @@ func shareTable(out io.Writer, partitions []groupOffsetView) error {
 	for _, p := range partitions {
 		start, lag := orUnknown(p.Offset), orUnknown(p.Lag)
 		if p.Offset == nil && !p.Unavailable {
-			start, lag = "-", "-"
+			start, lag = notBegun, notBegun
 		}
 		fmt.Fprintf(table, "%s\t%d\t%s\t%s\n", p.Topic, p.Partition, start, lag)
 	}

@@ -28,9 +28,24 @@ func TestShareGroupIsManagedAndRestored(t *testing.T) {
 	}
 	run("produce --topic t --partition 0", "")
 	run("group list", "g 0 0 share")
-	run("group reset g --topic t --to-latest --execute", "t 0 ? 3 t 1 ? 0")
+	run("group reset g --topic t --to-latest --execute", "t 0 - 3 t 1 - 0")
 	run("group reset g --shift-by -2 --execute", "t 0 3 1")
 	run("backup --json "+folder, `"version": 4`)
+
+	// Partition 2 is new to the group, and has only a record of an open transaction.
+	run("topic add-partitions t --partitions 3", "")
+	transactor, err := cl.Transactor(ctx, "x")
+	if err == nil {
+		err = transactor.Transact(ctx, func(tx *client.Tx) error {
+			_, err := tx.ProduceTo("t", 2, client.Record{}).Wait(ctx)
+			run("group reset g --to-latest", "t 0 1 3 t 1 0 0 t 2 - 1")
+			return err
+		})
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	run("group reset g --shift-by 1", "t 0 1 2 t 1 0 0 nothing")
 	run("group delete g --yes", "")
 	run("group list --json", "[]")
 
