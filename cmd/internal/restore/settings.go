@@ -78,11 +78,28 @@ func (r *run) addGroupConfigs(ctx context.Context) error {
 		if len(missing) == 0 {
 			continue
 		}
-		if err := r.client.AlterGroupConfigs(ctx, group, client.GroupChange{Set: missing}); errors.Is(err, &client.Error{Code: api.Code_INVALID_CONFIG}) {
-			r.lacks("", "the configs of a group are left out: %v", err)
-		} else if err != nil {
+		if err := r.setGroupConfigs(ctx, group, missing); err != nil {
 			return err
 		}
+	}
+	return nil
+}
+
+// setGroupConfigs sets those configs that the cluster accepts. A refused value must not cost a group the
+// others, which may say where it begins, and whether it gets aborted records.
+func (r *run) setGroupConfigs(ctx context.Context, group string, configs map[string]string) error {
+	err := r.client.AlterGroupConfigs(ctx, group, client.GroupChange{Set: configs})
+	switch invalid := errors.Is(err, &client.Error{Code: api.Code_INVALID_CONFIG}); {
+	case invalid && len(configs) > 1:
+		for _, name := range slices.Sorted(maps.Keys(configs)) {
+			if err := r.setGroupConfigs(ctx, group, map[string]string{name: configs[name]}); err != nil {
+				return err
+			}
+		}
+	case invalid, errors.Is(err, &client.Error{Code: api.Code_INVALID_REQUEST}): // such as one group too many
+		r.lacks("", "the configs %q of a group are left out: %v", slices.Sorted(maps.Keys(configs)), err)
+	default:
+		return err
 	}
 	return nil
 }

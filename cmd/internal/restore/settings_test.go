@@ -60,3 +60,17 @@ func TestGroupsGetTheConfigsThatTheyLack(t *testing.T) {
 		t.Errorf("the group has %v", got)
 	}
 }
+
+func TestRefusedGroupConfigCostsNoOthers(t *testing.T) {
+	b := save(t, t.TempDir(), backupdir.Manifest{GroupConfigs: map[string]map[string]string{
+		"":  {"share.isolation.level": "read_committed"}, // its refusal has the code of one group too many
+		"g": {"share.delivery.count.limit": "20", "share.isolation.level": "read_committed"},
+	}})
+	x := newTarget(t)
+	sum := x.restores(b, quiet())
+	groups, _, err := x.GroupConfigs(t.Context(), "g")
+	check(t, err)
+	if got := groups[0].Configs; len(got) != 1 || got[0].Value != "read_committed" || len(sum.Incomplete) != 2 {
+		t.Errorf("the group has %v, and the restore lacks %v", got, sum.Incomplete)
+	}
+}
