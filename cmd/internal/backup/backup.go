@@ -46,6 +46,7 @@ type catalog interface {
 
 type logs interface {
 	Bounds(context.Context, client.TopicPartition) (*api.LogBounds, error)
+	ExportShare(context.Context, client.TopicPartition, string) (*api.ShareInfo, error)
 	FetchBatches(context.Context, client.TopicPartition, api.Offset, int32) (client.Batches, error)
 	FetchUncommitted(context.Context, client.TopicPartition, api.Offset, int32) (client.Batches, error)
 }
@@ -145,8 +146,10 @@ func (r *run) copyTopics(ctx context.Context) (*backupdir.Manifest, error) {
 	r.shardErrors = make([]error, len(shards.Topics[0].Partitions))
 	m := r.folder.Latest
 	for cuts := 1; ; cuts++ {
-		shares, errs := askShards(ctx, r, r.readShareGroups)
-		r.rememberShards(errs)
+		shares, err := r.readShares(ctx)
+		if err != nil {
+			return nil, err
+		}
 		c, err := r.takeCut(ctx, m)
 		if err != nil {
 			return nil, err
@@ -157,7 +160,7 @@ func (r *run) copyTopics(ctx context.Context) (*backupdir.Manifest, error) {
 			return nil, err
 		}
 		m = c.manifest
-		r.rememberDown(c)
+		r.rememberDown(c.sources)
 		// A deleted topic may have been created again. Each further cut has less to copy, so it outruns compaction.
 		if cuts == maxCuts || !slices.ContainsFunc(c.sources, func(s *source) bool { return s.gone || s.overtaken }) {
 			r.finish(c)

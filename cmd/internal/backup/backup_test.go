@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
+	"reflect"
 	"sync"
 	"testing"
 	"time"
@@ -260,7 +260,7 @@ func TestGroupOffsets(t *testing.T) {
 	// The first run has read the offset before the end. The second one clamps it.
 	for want := range api.Offset(2) {
 		got := f.wantRun(0, "t[0,1) 0:a=1").Groups
-		if len(got) != 1 || !slices.Equal(got[0].Offsets, []backupdir.Offset{{Topic: "t", Offset: want, Metadata: "m"}}) {
+		if len(got) != 1 || !reflect.DeepEqual(got[0].Offsets, []backupdir.Offset{{Topic: "t", Offset: want, Metadata: "m"}}) {
 			t.Errorf("the groups are %v, want offset %d", got, want)
 		}
 	}

@@ -152,14 +152,47 @@ func intendedReplicas(info *api.TopicInfo, configs map[string]string) (count int
 type group struct {
 	name    string
 	share   bool
-	offsets []*api.GroupOffset
+	offsets []*position
+}
+
+// position is how far a group is in a partition.
+type position struct {
+	topic api.TopicID
+	saved backupdir.Offset
+	// The rest is for a share. lags: it has unfinished records. unknown: not even its start offset was read.
+	lags, unknown bool
+	// failure says why its progress beyond the start offset was not read, or is nil.
+	failure error
+}
+
+func positionsOf(offsets []*api.GroupOffset) (list []*position) {
+	for _, o := range offsets {
+		p := o.GetPartition()
+		list = append(list, &position{
+			topic: api.TopicID(p.GetTopicId()), lags: o.Lag > 0, unknown: o.Unavailable,
+			saved: backupdir.Offset{Topic: p.GetTopic(), Partition: p.GetPartition(), Offset: api.Offset(o.Offset), Metadata: o.Metadata},
+		})
+	}
+	return list
+}
+
+func (o *position) partition() client.TopicPartition {
+	return client.TopicPartition{Topic: o.saved.Topic, ID: o.topic, Partition: api.Partition(o.saved.Partition)}
+}
+
+// topicIn returns the position's topic, or nil if m lacks the partition.
+func (o *position) topicIn(m *backupdir.Manifest) *backupdir.Topic {
+	if t := m.Topic(o.saved.Topic); t != nil && t.ID == o.topic && int(o.saved.Partition) < len(t.Partitions) {
+		return t
+	}
+	return nil
 }
 
 func (r *run) readGroups(ctx context.Context, shard int32) ([]*group, error) {
 	return r.readGroupsOf(ctx, shard, false, func(ctx context.Context, g *group) error {
 		// FetchOffsets would wait for the transactions that have staged offsets.
 		d, err := r.cluster.DescribeGroup(ctx, g.name)
-		if g.offsets = d.GetOffsets(); errors.Is(err, client.ErrUnknownGroup) {
+		if g.offsets = positionsOf(d.GetOffsets()); errors.Is(err, client.ErrUnknownGroup) {
 			return nil
 		}
 		return err
@@ -186,8 +219,7 @@ func groupsOf(m *backupdir.Manifest) (groups []*group) {
 	for _, saved := range m.Groups {
 		g := &group{name: saved.Name, share: saved.Share}
 		for _, o := range saved.Offsets {
-			p := &api.GroupPartition{Topic: o.Topic, TopicId: uint64(m.Topic(o.Topic).ID), Partition: o.Partition}
-			g.offsets = append(g.offsets, &api.GroupOffset{Partition: p, Offset: int64(o.Offset), Metadata: o.Metadata})
+			g.offsets = append(g.offsets, &position{topic: m.Topic(o.Topic).ID, saved: o})
 		}
 		groups = append(groups, g)
 	}
@@ -199,18 +231,15 @@ func clampGroups(groups []*group, m *backupdir.Manifest) (list []backupdir.Group
 	for _, g := range groups {
 		var offsets []backupdir.Offset
 		for _, o := range g.offsets {
-			p := o.GetPartition()
-			t := m.Topic(p.GetTopic())
-			if t == nil || t.ID != api.TopicID(p.TopicId) || int(p.Partition) >= len(t.Partitions) || o.Offset < 0 {
-				continue
+			if t := o.topicIn(m); t != nil && o.saved.Offset >= 0 {
+				offsets = append(offsets, o.saved.Below(t.Partitions[o.saved.Partition].End))
 			}
-			at := min(api.Offset(o.Offset), t.Partitions[p.Partition].End)
-			offsets = append(offsets, backupdir.Offset{Topic: t.Name, Partition: p.Partition, Offset: at, Metadata: o.Metadata})
 		}
 		if len(offsets) > 0 {
 			list = append(list, backupdir.Group{Name: g.name, Share: g.share, Offsets: offsets})
 		}
 	}
-	slices.SortFunc(list, func(a, b backupdir.Group) int { return cmp.Compare(a.Name, b.Name) })
-	return list
+	slices.SortStableFunc(list, func(a, b backupdir.Group) int { return cmp.Compare(a.Name, b.Name) })
+	// A consumer group may have taken the name of a share group during the run. No cluster can restore both.
+	return slices.CompactFunc(list, func(a, b backupdir.Group) bool { return a.Name == b.Name })
 }

@@ -77,8 +77,8 @@ func (r *run) readBounds(ctx context.Context, s *source) error {
 	})
 }
 
-func (r *run) rememberDown(c *cut) {
-	for _, s := range c.sources {
+func (r *run) rememberDown(sources []*source) {
+	for _, s := range sources {
 		if s.failure != nil {
 			r.down[s.TopicPartition] = s.failure
 		}

@@ -11,8 +11,9 @@ import (
 
 // keepEarlier gives m what the folder keeps of earlier runs: the topics that were lost within
 // KeepDeleted or are being restored, and the last complete run for as long as no later one is complete.
+// The ranges of shares have one limit for all runs, and the newest come first.
 func (r *run) keepEarlier(m *backupdir.Manifest) {
-	old := r.folder.Complete
+	old, ranges := r.folder.Complete, limitRanges(m, maxRanges)
 	last := backupdir.Earlier{Manifest: *old, Replaced: m.Time, Whole: len(old.Incomplete) == 0}
 	last.Earlier = nil
 	for _, t := range old.Topics {
@@ -32,6 +33,7 @@ func (r *run) keepEarlier(m *backupdir.Manifest) {
 			narrow(&e)
 		}
 		if len(e.Topics) > 0 {
+			ranges = limitRanges(&e.Manifest, ranges)
 			m.Earlier = append(m.Earlier, e)
 		}
 	}

@@ -30,7 +30,7 @@ func (r *run) takeCut(ctx context.Context, earlier *backupdir.Manifest) (*cut, e
 	if err != nil || first.torn == nil {
 		return first, err
 	}
-	r.rememberDown(first)
+	r.rememberDown(first.sources)
 	for began, limit := time.Now(), firstPause; ; limit = min(2*limit, lastPause) {
 		c, err := r.cutPaused(ctx, earlier, limit)
 		switch {

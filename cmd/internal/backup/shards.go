@@ -46,7 +46,7 @@ func (r *run) shardDown() error { return cmp.Or(r.shardErrors...) }
 // fallBackGroups gives the last run's offsets to the groups whose coordinator is down, or to all groups if an
 // offset may be ahead of its output. It says which groups those are.
 func (r *run) fallBackGroups(c *cut) string {
-	old := groupsOf(r.folder.Complete)
+	old := r.lastGroups(c)
 	if s := c.mayLackOutput(); s != nil {
 		c.groups = old
 		return fmt.Sprintf("all groups (%v may lack their output)", s)

@@ -11,8 +11,8 @@
 //	sha256 HEX                   of all bytes before this line
 //
 // Version 2 adds sparse batches, Partition.Tail, Manifest.Incomplete and Manifest.Earlier. Version 3 adds batches
-// with an append time, and version 4 share groups. A backup is written in the lowest version that holds it, so
-// that older releases read it.
+// with an append time, version 4 share groups, and version 5 their progress beyond the start offset. A backup is
+// written in the lowest version that holds it, so that older releases read it.
 //
 // Both are replaced by a rename, after the record files that they list are synced. A record file never
 // changes, and is removed only when neither lists it. So the last complete backup survives a crash at

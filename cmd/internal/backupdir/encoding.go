@@ -11,11 +11,14 @@ import (
 )
 
 // newestVersion is the highest version of the format that this release reads.
-const newestVersion = 4
+const newestVersion = 5
 
 // Version returns the lowest version of the format that can hold the manifest.
 func (m *Manifest) Version() int {
-	if m.hasShares() {
+	if m.hasGroup(Group.hasRanges) {
+		return 5
+	}
+	if m.hasGroup(func(g Group) bool { return g.Share }) { // an older release would restore it as a consumer group
 		return 4
 	}
 	hasTail := func(t Topic) bool {
@@ -36,10 +39,9 @@ func (m *Manifest) Version() int {
 	return version
 }
 
-// hasShares reports whether there is a share group. An older release would restore it as a consumer group.
-func (m *Manifest) hasShares() bool {
-	return slices.ContainsFunc(m.Groups, func(g Group) bool { return g.Share }) ||
-		slices.ContainsFunc(m.Earlier, func(e Earlier) bool { return e.hasShares() })
+// hasGroup reports whether a group of any run passes a test.
+func (m *Manifest) hasGroup(test func(Group) bool) bool {
+	return slices.ContainsFunc(m.Groups, test) || slices.ContainsFunc(m.Earlier, func(e Earlier) bool { return e.hasGroup(test) })
 }
 
 // maxManifestBytes is enough for about three million record files or group offsets.

@@ -202,6 +202,7 @@ func FuzzManifest(f *testing.F) {
 	data, err := os.ReadFile("testdata/version1/manifest")
 	must(f, err)
 	f.Add(data[:len(data)-len(trailer(nil))])
+	f.Add([]byte(version5))
 	f.Fuzz(func(t *testing.T, data []byte) {
 		m, err := decode(manifestName, slices.Concat(data, trailer(data)))
 		if err != nil {
@@ -237,14 +238,5 @@ func TestVersion2IsWrittenAsItWasRead(t *testing.T) {
 	must(t, err)
 	if got, err := encode(manifestName, m); string(got) != string(want) {
 		t.Errorf("got %s, %v; want %s", got, err, want)
-	}
-}
-
-func TestShareGroupNeedsVersion4(t *testing.T) {
-	data := []byte("reprise backup manifest 4\n" + `{"groups":[{"name":"g","share":true}]}` + "\n")
-	m, err := decode(manifestName, append(data, trailer(data)...))
-	must(t, err)
-	if later := (&Manifest{Earlier: []Earlier{{Manifest: *m}}}); m.Version() != 4 || later.Version() != 4 {
-		t.Errorf("the versions are %d and %d", m.Version(), later.Version())
 	}
 }

@@ -113,19 +113,23 @@ type File struct {
 	AppendTimes bool `json:"append_times,omitempty"`
 }
 
-// Group has the committed offsets of a consumer group, or the start offsets of a share group.
+// Group has the committed offsets of a consumer group, or the progress of a share group.
 type Group struct {
 	Name    string   `json:"name"`
 	Share   bool     `json:"share,omitempty"`
 	Offsets []Offset `json:"offsets"`
 }
 
-// Offset is committed in a partition of the backup, and is not above its End.
+// Offset is a committed offset or a start offset in a partition of the backup. No part of it is above that End.
 type Offset struct {
 	Topic     string     `json:"topic"`
 	Partition int32      `json:"partition"`
 	Offset    api.Offset `json:"offset"`
 	Metadata  string     `json:"metadata,omitempty"`
+	// Unfinished has the records below Next that a share group has yet to finish. The ranges ascend from Offset.
+	// Both fields are unset if the group has no progress beyond Offset.
+	Unfinished []Range    `json:"unfinished,omitempty"`
+	Next       api.Offset `json:"next,omitempty"`
 }
 
 // User has a user's SCRAM credentials. One of them may be nil.
@@ -186,6 +190,9 @@ func (m *Manifest) check() error {
 		if slices.ContainsFunc(g.Offsets, m.lacks) {
 			return fmt.Errorf("group %q has an offset beyond the records", g.Name)
 		}
+		if slices.ContainsFunc(g.Offsets, Offset.hasInvalidRanges) || !g.Share && g.hasRanges() {
+			return fmt.Errorf("group %q has invalid ranges of unfinished records", g.Name)
+		}
 	}
 	if slices.Contains(m.ACLs, nil) || slices.Contains(m.Quotas, nil) || slices.ContainsFunc(m.Users, func(u User) bool { return u.SHA256 == nil && u.SHA512 == nil }) {
 		return errors.New("a user or an ACL is empty")
@@ -206,5 +213,5 @@ func (p Partition) disordered() bool {
 
 func (m *Manifest) lacks(o Offset) bool {
 	t := m.Topic(o.Topic)
-	return t == nil || o.Partition < 0 || int(o.Partition) >= len(t.Partitions) || o.Offset < 0 || o.Offset > t.Partitions[o.Partition].End
+	return t == nil || o.Partition < 0 || int(o.Partition) >= len(t.Partitions) || o.Offset < 0 || o.next() > t.Partitions[o.Partition].End
 }

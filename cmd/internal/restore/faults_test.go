@@ -27,7 +27,8 @@ func TestUnderFaults(t *testing.T) {
 		s := prng.New(c.Seed())
 		logs := []sourceLog{drawLog(c, s, 250), drawLog(c, s, int(s.Below(3)))}
 		group := backupdir.Group{Name: "g", Offsets: []backupdir.Offset{{Topic: "plain", Offset: logs[0].end, Metadata: "m"}}}
-		b := save(t, t.TempDir(), backupdir.Manifest{Topics: topics, Groups: []backupdir.Group{group}}, logs...)
+		queue := backupdir.Group{Name: "q", Share: true, Offsets: []backupdir.Offset{slowRecords("plain", logs[0].end, logs[0].start, logs[0].end-2)}}
+		b := save(t, t.TempDir(), backupdir.Manifest{Topics: topics, Groups: []backupdir.Group{group, queue}}, logs...)
 		// Slow disks keep ranges in flight, so that other faults lose their answers.
 		for _, node := range []string{"n1", "n2", "n3"}[:s.Below(4)] {
 			c.Inject(simtest.Fault{Kind: simtest.SlowDisk, Target: node, For: config.FaultTime})
@@ -52,6 +53,7 @@ func TestUnderFaults(t *testing.T) {
 		if got, err := cl.FetchOffsets(ctx, "g"); len(got) != 1 || got[0].Offset != int64(logs[0].end) || got[0].Metadata != "m" {
 			c.Fatalf("the group has %v: %v", got, err)
 		}
+		wantShare(ctx, c, cl, "q", queue.Offsets[0])
 		use(c, logs[0], 1+s.Below(int64(len(logs[0].records)-1)))
 	})
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/reprise-mq/reprise/broker/api"
@@ -22,7 +23,11 @@ func (r *run) commitOffsets(ctx context.Context) error {
 	}
 	var busy []error
 	for _, g := range r.backup.Groups {
-		switch err := r.restoreGroup(ctx, g); {
+		restore := r.restoreGroup
+		if g.Share {
+			restore = r.restoreShares
+		}
+		switch err := restore(ctx, g); {
 		case errors.Is(err, client.ErrGroupNotEmpty):
 			busy = append(busy, fmt.Errorf("group %q has members, so its offsets cannot be restored; stop them", g.Name))
 		case errors.Is(err, client.ErrUnknownGroup): // a group of the other kind has the name
@@ -37,77 +42,71 @@ func (r *run) commitOffsets(ctx context.Context) error {
 // restoreGroup commits the offsets that a group has not reached. It commits no leader epochs, because
 // those of the old cluster mean nothing here.
 func (r *run) restoreGroup(ctx context.Context, g backupdir.Group) error {
-	offsets, read, write := r.offsetsOf(g), r.client.FetchOffsets, r.client.ImportOffsets
-	if g.Share {
-		read, write = r.readShares, r.client.ResetShares
-	}
-	if g.Share && len(offsets) > 0 && r.level < api.ShareLevel {
-		r.lacks("", "share group %q is left out, because it needs cluster level %d, and the cluster has %d; upgrade all nodes, and repeat the command", g.Name, api.ShareLevel, r.level)
-		return nil
-	}
 	var due []*api.GroupOffset
 	ahead := 0
-	for wanted := range slices.Chunk(offsets, offsetsPerRequest) {
-		var partitions []*api.GroupPartition
-		for _, o := range wanted {
-			partitions = append(partitions, o.Partition)
-		}
-		committed, err := read(ctx, g.Name, partitions...)
+	for wanted := range slices.Chunk(r.offsetsOf(g), offsetsPerRequest) {
+		committed, err := r.client.FetchOffsets(ctx, g.Name, r.groupPartitions(wanted)...)
 		if err != nil {
 			return err
 		}
 		for i, o := range wanted {
-			p := o.Partition
-			switch have := committed[i]; {
-			case have.Offset > max(o.Offset, r.find(p.Topic).logs[p.Partition].GetLogEnd()):
-				r.lacks(p.Topic, "group %q is beyond the end of topic %q partition %d, and may skip new records; see 'reprise group reset'", g.Name, p.Topic, p.Partition)
-			case have.Offset > o.Offset:
+			switch have := api.Offset(committed[i].Offset); {
+			case have < o.Offset:
+				due = append(due, r.groupOffset(o))
+			case have > o.Offset && r.checkEnd(g.Name, o, have):
 				ahead++
-			case have.Offset < o.Offset:
-				due = append(due, o)
 			}
 		}
 	}
-	if ahead > 0 {
-		r.notef("group %q is ahead of the backup in %d of its partitions, and keeps those offsets", g.Name, ahead)
-	}
 	for some := range slices.Chunk(due, offsetsPerRequest) {
-		if err := write(ctx, g.Name, some); err != nil {
+		if err := r.client.ImportOffsets(ctx, g.Name, some); err != nil {
 			return err
 		}
 	}
-	r.sum.Groups += min(len(due), 1)
+	r.countGroup(g.Name, ahead, len(due) > 0)
 	return nil
 }
 
-// readShares returns the start offsets that a share group may keep, and -1 for the others. A share that has
-// begun in an unfinished topic may have begun at its end, beyond records that nobody has finished.
-func (r *run) readShares(ctx context.Context, group string, partitions ...*api.GroupPartition) ([]*api.GroupOffset, error) {
-	offsets, err := r.client.ShareOffsets(ctx, group, partitions...)
-	for i, o := range offsets {
-		p := partitions[i]
-		if o.Unavailable {
-			return nil, fmt.Errorf("share group %q: topic %q partition %d has no leader that answers", group, p.Topic, p.Partition)
-		}
-		if o.Offset < 0 {
-			continue
-		}
-		if _, err := r.client.DescribeGroup(ctx, r.find(p.Topic).restoreGroup()); err == nil {
-			o.Offset = -1
-		} else if !errors.Is(err, client.ErrUnknownGroup) {
-			return nil, err
-		}
+// checkEnd reports whether the offset that a group has is within the partition of o. If not, that is a shortfall.
+func (r *run) checkEnd(group string, o backupdir.Offset, have api.Offset) bool {
+	within := have <= max(o.Offset, api.Offset(r.find(o.Topic).logs[o.Partition].GetLogEnd()))
+	if !within {
+		r.lacks(o.Topic, "group %q is beyond the end of topic %q partition %d, and may skip new records; see 'reprise group reset'", group, o.Topic, o.Partition)
 	}
-	return offsets, err
+	return within
 }
 
-// offsetsOf returns a group's offsets in the selected topics, with this cluster's topic ids.
-func (r *run) offsetsOf(g backupdir.Group) (offsets []*api.GroupOffset) {
-	for _, o := range g.Offsets {
-		if t := r.find(o.Topic); t != nil && !t.occupied(int(o.Partition)) {
-			at := &api.GroupPartition{Topic: t.Name, TopicId: t.existing.Id, Partition: o.Partition}
-			offsets = append(offsets, &api.GroupOffset{Partition: at, Offset: int64(o.Offset), Metadata: o.Metadata})
-		}
+// countGroup tells the operator of a restored group, which was ahead of the backup in so many partitions.
+func (r *run) countGroup(group string, ahead int, changed bool) {
+	if ahead > 0 {
+		r.notef("group %q is ahead of the backup in %d of its partitions, and keeps those offsets", group, ahead)
 	}
-	return offsets
+	if !changed {
+		return
+	}
+	r.sum.Groups++
+	if configs := r.backup.GroupConfigs[group]; len(r.Topics) > 0 && len(configs) > 0 {
+		r.notef("the configs %q of group %q are not restored with --topic; see 'reprise group config'", slices.Sorted(maps.Keys(configs)), group)
+	}
+}
+
+// offsetsOf returns a group's offsets in the partitions that this run restores.
+func (r *run) offsetsOf(g backupdir.Group) []backupdir.Offset {
+	return slices.DeleteFunc(slices.Clone(g.Offsets), func(o backupdir.Offset) bool {
+		t := r.find(o.Topic)
+		return t == nil || t.occupied(int(o.Partition))
+	})
+}
+
+// groupOffset returns an offset with this cluster's topic id.
+func (r *run) groupOffset(o backupdir.Offset) *api.GroupOffset {
+	at := &api.GroupPartition{Topic: o.Topic, TopicId: r.find(o.Topic).existing.Id, Partition: o.Partition}
+	return &api.GroupOffset{Partition: at, Offset: int64(o.Offset), Metadata: o.Metadata}
+}
+
+func (r *run) groupPartitions(offsets []backupdir.Offset) (list []*api.GroupPartition) {
+	for _, o := range offsets {
+		list = append(list, r.groupOffset(o).Partition)
+	}
+	return list
 }

@@ -1,9 +1,11 @@
 package restore
 
 import (
+	"context"
 	"testing"
 
 	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/client"
 	"github.com/reprise-mq/reprise/broker/prng"
 	"github.com/reprise-mq/reprise/cmd/internal/backupdir"
 )
@@ -33,4 +35,49 @@ func TestShareThatBeganDuringARestoreGoesBack(t *testing.T) {
 	check(t, x.DeleteGroup(ctx, "g"))
 	check(t, x.ImportOffsets(ctx, "g", atEnd))
 	x.refuses(b, quiet(), "is a consumer group")
+}
+
+// slowRecords returns the progress in partition 0 of a topic: all offsets below next are finished, except some.
+func slowRecords(topic string, next api.Offset, slow ...api.Offset) backupdir.Offset {
+	o := backupdir.Offset{Topic: topic, Offset: slow[0], Next: next}
+	for _, at := range slow {
+		o.Unfinished = append(o.Unfinished, backupdir.Range{First: at, End: at + 1, Deliveries: 2})
+	}
+	return o
+}
+
+func wantShare(ctx context.Context, t failer, cl *client.Client, group string, want backupdir.Offset) {
+	t.Helper()
+	got, err := cl.ExportShare(ctx, client.TopicPartition{Topic: want.Topic}, group)
+	if check(t, err); !want.WithShare(got).SameProgress(want) {
+		t.Fatalf("the share is %v, want %+v", got, want)
+	}
+}
+
+func TestRestoreAddsToTheProgressOfAShare(t *testing.T) {
+	x, ctx, m, saved := newTarget(t), t.Context(), twoTopics(), slowRecords("a", 7, 1, 3, 5)
+	m.Groups = []backupdir.Group{{Name: "g", Share: true, Offsets: []backupdir.Offset{saved, slowRecords("b", 4, 2)}}}
+	b, o := save(t, t.TempDir(), m, sourceLog{end: 9}), quiet()
+	o.Topics = []string{"a"}
+	x.restores(b, o)
+	wantShare(ctx, t, x.Client, "g", saved)
+	starts, err := x.ShareOffsets(ctx, "g")
+	if check(t, err); len(starts) != 1 {
+		t.Fatalf("the group has used %v", starts)
+	}
+	for _, c := range []struct{ have, want backupdir.Offset }{
+		{backupdir.Offset{Offset: 1}, saved}, // a run has ended between its two steps
+		{backupdir.Offset{Offset: 2}, slowRecords("a", 7, 3, 5)},
+		{slowRecords("a", 9, 0, 3, 8), slowRecords("a", 9, 3, 8)},
+		{slowRecords("a", 6, 2), backupdir.Offset{Topic: "a", Offset: 7}},
+	} {
+		starts[0].Offset = int64(c.have.Offset)
+		if check(t, x.ResetShares(ctx, "g", starts)); c.have.Unfinished != nil {
+			check(t, x.ImportShare(ctx, client.TopicPartition{Topic: "a"}, c.have.Share("g")))
+		}
+		if first, second := x.restores(b, o), x.restores(b, o); first.Groups != 1 || second.Groups != 0 {
+			t.Errorf("with %+v, two runs set %d and %d groups", c.have, first.Groups, second.Groups)
+		}
+		wantShare(ctx, t, x.Client, "g", c.want)
+	}
 }

@@ -13,8 +13,12 @@ func (t *topic) restoreGroup() string { return backupdir.RestoreGroup(api.TopicI
 
 // markUnfinished tells backups to leave a topic out. It commits an offset, because that creates the group.
 func (r *run) markUnfinished(ctx context.Context, t *topic) error {
-	if t.complete() {
-		return nil
+	if t.unfinished = true; t.complete() {
+		_, err := r.client.DescribeGroup(ctx, t.restoreGroup())
+		if errors.Is(err, client.ErrUnknownGroup) {
+			t.unfinished, err = false, nil
+		}
+		return err
 	}
 	first := &api.GroupPartition{Topic: t.Name, TopicId: t.existing.Id}
 	return r.client.ImportOffsets(ctx, t.restoreGroup(), []*api.GroupOffset{{Partition: first}})

@@ -32,6 +32,8 @@ type topic struct {
 	existing *api.TopicInfo
 	// logs has the latest answer of each partition, or nil.
 	logs []*api.RestoreRecordsResponse
+	// unfinished: this run or an interrupted one has marked the topic; see markUnfinished.
+	unfinished bool
 }
 
 // request returns a request for a partition, with an empty range.
