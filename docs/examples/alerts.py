@@ -19,10 +19,12 @@ def delivered(error, _):
 
 consumer.subscribe(["orders"])
 while True:
-    orders = [order for order in consumer.consume(50, 0.2) if not order.error()]
+    orders = consumer.consume(50, 0.2)
     if not orders:
         continue
     for order in orders:
+        if order.error():
+            raise KafkaException(order.error())
         if int(order.value().split()[0]) >= 5:
             alert = {"id": str(uuid.uuid4()), "at": time.time(), "order": order.key().decode()}
             producer.produce("alerts", json.dumps(alert), on_delivery=delivered)

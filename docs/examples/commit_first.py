@@ -35,8 +35,10 @@ while not stopping.is_set():
         commit()
         due = time.monotonic() + 1
     order = consumer.poll(0.1)
-    if order is None or order.error():
+    if order is None:
         continue
+    if order.error():
+        raise KafkaException(order.error())
     commit()  # BUG: if the worker dies now, nobody gets this order again.
     producer.produce("invoices", b"invoice for " + order.value(), order.key(), on_delivery=delivered)
 

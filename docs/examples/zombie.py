@@ -44,8 +44,11 @@ while not stopping.is_set():
     due = time.monotonic() + 1
     while time.monotonic() < due:
         order = consumer.poll(0.1)
-        if order is not None and not order.error():
-            orders.append(order)
+        if order is None:
+            continue
+        if order.error():
+            raise KafkaException(order.error())
+        orders.append(order)
     try:
         if orders:
             bill()

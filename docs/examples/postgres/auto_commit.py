@@ -3,7 +3,7 @@
 import os
 
 import psycopg2
-from confluent_kafka import Consumer
+from confluent_kafka import Consumer, KafkaException
 
 db = psycopg2.connect(f"postgresql://{os.environ['REPRISE_SERVICE_DB']}/{os.environ['REPRISE_RUN']}")
 brokers = {"bootstrap.servers": os.environ["KAFKA_BOOTSTRAP_SERVERS"]}
@@ -12,8 +12,10 @@ consumer = Consumer(brokers | {"group.id": "billing", "auto.offset.reset": "earl
 consumer.subscribe(["orders"])
 while True:
     order = consumer.poll(1)
-    if order is None or order.error():
+    if order is None:
         continue
+    if order.error():
+        raise KafkaException(order.error())
     with db, db.cursor() as sql:
         invoice = order.key().decode(), "invoice for " + order.value().decode()
         sql.execute("insert into invoices values (%s, %s) on conflict do nothing", invoice)

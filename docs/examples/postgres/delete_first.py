@@ -36,7 +36,8 @@ def delivered(error, _):
 consumer.subscribe(["orders"])
 while True:
     for order in consumer.consume(20, 0.3):
-        if not order.error():
-            save(order)
-            consumer.commit(order)
+        if order.error():
+            raise KafkaException(order.error())
+        save(order)
+        consumer.commit(order)
     relay()
