@@ -104,7 +104,9 @@
 //
 // Only such a batch may open the last free file. Because it frees the oldest file, the journal
 // never runs out of files. While there are other free files, the journal waits for those images to
-// become small. NeedCheckpoint lists the groups whose checkpoints would help.
+// become small. NeedCheckpoint lists the groups whose checkpoints would help. Each of them is written
+// again right after its checkpoint. Many busy groups are never small at the same time, and one batch
+// with all their entries would hold up every write of the node.
 //
 // # Conversion
 //

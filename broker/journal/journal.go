@@ -135,7 +135,7 @@ func (j *Journal) add(u *Update) (needsSync bool) {
 		j.holders = append(j.holders, u.Holder)
 	}
 	j.uncounted += totalBytes(u.Entries)
-	before := i.bytes
+	before, awaited := i.bytes, u.Checkpoint != nil && j.awaitsCheckpoints() && i.firstFile == j.live[0]
 	i.apply(u)
 	if i.firstFile != nil {
 		i.firstFile.bytes += i.bytes - before
@@ -146,6 +146,8 @@ func (j *Journal) add(u *Update) (needsSync bool) {
 	if u.Forget {
 		i.detach()
 		delete(j.images, u.Group)
+	} else if awaited && j.isCheap(i.bytes) {
+		j.rewriteImage(i) // before it grows again
 	}
 	return needsSync
 }

@@ -242,6 +242,13 @@ func TestRoomIsKept(t *testing.T) {
 	}
 	fx.room = 4096
 	fill()
+	if len(fx.disk.Names()) != 7 {
+		t.Fatalf("%d files where there is room, and checkpoints free the oldest", len(fx.disk.Names()))
+	}
+	for range 50 {
+		index++
+		fx.sync(Update{Group: 1, Entries: []*raftpb.Entry{entry(index, 1, string(make([]byte, 700)))}})
+	}
 	if len(fx.disk.Names()) != 8 {
 		t.Fatalf("%d files where there is room", len(fx.disk.Names()))
 	}

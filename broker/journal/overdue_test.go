@@ -33,3 +33,24 @@ func TestManyOldEntriesAreOverdue(t *testing.T) {
 		t.Fatalf("overdue were %v, want group 2 once", overdue)
 	}
 }
+
+// Many busy groups together hold more than half a file of entries at any time. If the journal copied them
+// all in one batch, every write of the node would wait for that batch.
+func TestBusyGroupsLeaveAFileOneByOne(t *testing.T) {
+	const fileBytes, groups = 64 << 10, 16
+	fx := newFixture(t, fileBytes, 4)
+	fx.mustOpen()
+	for g := range api.GroupID(groups) {
+		fx.sync(Update{Group: g, Install: &Install{Replica: 1}})
+	}
+	for n := api.GroupID(0); fx.j.rolls < 12; n++ {
+		i, rolls := fx.j.Image(n%groups), fx.j.rolls
+		fx.sync(Update{Group: i.Group, Entries: []*raftpb.Entry{entry(i.Last()+1, 1, string(make([]byte, 3000)))}})
+		for _, g := range fx.j.NeedCheckpoint() {
+			fx.j.Append(Update{Group: g, Checkpoint: &Checkpoint{Index: fx.j.Image(g).Last()}}, nil)
+		}
+		if fx.j.rolls > rolls && fx.j.position > fileBytes/2 {
+			t.Fatalf("file %d begins with a batch of %d bytes", fx.j.rolls, fx.j.position)
+		}
+	}
+}

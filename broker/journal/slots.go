@@ -179,7 +179,14 @@ func (j *Journal) runsShort(live int) bool {
 func (j *Journal) KeepShort() { j.shortUntil = j.rolls + 2 }
 
 func (j *Journal) cheapToRewrite(f *file) bool {
-	return int64(f.bytes+f.images*imageOverhead) <= j.opts.FileBytes/cheapShare
+	return j.isCheap(f.bytes + f.images*imageOverhead)
+}
+
+func (j *Journal) isCheap(bytes int) bool { return int64(bytes) <= j.opts.FileBytes/cheapShare }
+
+// awaitsCheckpoints reports whether the journal needs its oldest file, whose images are too large for one batch.
+func (j *Journal) awaitsCheckpoints() bool {
+	return j.runsShort(len(j.live)) && !j.cheapToRewrite(j.live[0])
 }
 
 func (j *Journal) rewriteImages(f *file) {
@@ -192,15 +199,20 @@ func (j *Journal) rewriteImages(f *file) {
 		if i.firstFile != f {
 			continue
 		}
-		for _, u := range i.asUpdates() {
-			j.gathering.add(&u)
-		}
+		j.rewriteImage(i)
 		if len(i.entries) >= j.opts.Limits.OverdueEntries {
 			j.overdue = append(j.overdue, g)
 		}
-		i.detach()
-		j.newImages = append(j.newImages, i)
 	}
+}
+
+// rewriteImage copies an image into the next batch, so that it needs no earlier file.
+func (j *Journal) rewriteImage(i *Image) {
+	for _, u := range i.asUpdates() {
+		j.gathering.add(&u)
+	}
+	i.detach()
+	j.newImages = append(j.newImages, i)
 }
 
 // oldestNeeded returns the sequence number of the oldest batch that is still needed.
@@ -283,7 +295,7 @@ func (j *Journal) createSlot(done func(error)) {
 // its oldest file. The list is sorted, and empty while there are enough files. After its
 // checkpoint, a group is not listed again until the journal opens another file.
 func (j *Journal) NeedCheckpoint() []api.GroupID {
-	if !j.runsShort(len(j.live)) || j.cheapToRewrite(j.live[0]) {
+	if !j.awaitsCheckpoints() {
 		return nil
 	}
 	helps := func(g api.GroupID) bool {

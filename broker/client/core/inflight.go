@@ -289,6 +289,7 @@ func (w *partitionWriter) completeBatch(b *inflightBatch, r *api.Response) {
 	w.removeInflight(b)
 	offset := api.Offset(r.GetProduce().BaseOffset)
 	w.failures, w.redirects = 0, 0
+	w.broken = w.broken && !w.closesGap(b)
 	if b.attempts == 1 && w.client.clock.Now()-b.sentAt < w.client.config.Limits.LinkTimeout {
 		w.oneWayBytes = 0
 	}
@@ -300,6 +301,17 @@ func (w *partitionWriter) completeBatch(b *inflightBatch, r *api.Response) {
 		p.finish(Result{Response: r, Definite: true, Attempts: b.attempts, Topic: w.topic, Offset: offset})
 		offset += api.Offset(len(p.records))
 	}
+}
+
+// noteGap breaks the writer, because a batch leaves it without an acknowledgement.
+func (w *partitionWriter) noteGap(b *inflightBatch) {
+	w.broken, w.lastMissing = true, max(w.lastMissing, b.number)
+}
+
+// closesGap reports whether an appended batch proves that a broken writer has no gap. A partition appends
+// a producer's batches in order, so it has those that the writer gave up before this one.
+func (w *partitionWriter) closesGap(b *inflightBatch) bool {
+	return b.number > w.lastMissing && len(w.requeue) == 0 && !w.needsNewID && w.transactor == nil
 }
 
 // failBatch ends a batch that was not appended, or whose outcome is unknown.
@@ -314,7 +326,7 @@ func (w *partitionWriter) failBatch(b *inflightBatch, err *api.Error) {
 	}
 	w.removeInflight(b)
 	if err.Code != api.Code_DUPLICATE_SEQUENCE && w.key.mode == Idempotent {
-		w.broken = true
+		w.noteGap(b)
 	}
 	w.needsNewID = w.needsNewID || err.Code == api.Code_PRODUCER_FENCED
 	reported, definite := finalError(err, b.doubt)
@@ -376,7 +388,7 @@ func (w *partitionWriter) returnToQueue(b *inflightBatch) {
 	}
 	w.removeInflight(b)
 	if w.broken || b.number != w.batches {
-		w.broken = true
+		w.noteGap(b)
 		w.requeue = append(w.requeue, b.calls...)
 		return
 	}

@@ -27,7 +27,8 @@ import (
 //  3. Once no batch is in flight, the writer gets the next epoch and starts at sequence 0. The new
 //     epoch also fences requests that are still on their way.
 //
-// A broken writer of a transaction fails its records instead, because it shares its epoch.
+// If a later batch is acknowledged meanwhile, the missing one was appended after all, and the writer goes on
+// as before. A broken writer of a transaction fails its records instead, because it shares its epoch.
 //
 // In the other modes one batch is in flight at a time, which keeps the order of the calls.
 type partitionWriter struct {
@@ -82,6 +83,8 @@ type partitionWriter struct {
 	// needsNewID: the writer needs a new producer id, not just a new epoch.
 	// topicGone: the topic was deleted, so a retry cannot reveal whether a batch was appended.
 	broken, needsNewID, topicGone bool
+	// lastMissing is the highest serial number of a batch that may have left a gap.
+	lastMissing uint64
 
 	// retryAt is the earliest time for the next attempt.
 	retryAt env.Time

@@ -34,3 +34,37 @@ func TestTopicThatWasJustFoundIsNotMissing(t *testing.T) {
 		t.Errorf("the produces end with %v", errs)
 	}
 }
+
+// The caller gives up one of two batches in flight. Only the acknowledgement of a later batch shows that the
+// partition has the first one, and saves the wait for a new epoch.
+func TestNewEpochOnlyAfterAGap(t *testing.T) {
+	for givenUp, wantEpochs := range []int{1, 2} {
+		l, epochs, acknowledged := newLab(t), 0, 0
+		l.cluster.Intercept = func(a *testcluster.Answer) {
+			if a.Response.GetInitProducer() != nil {
+				epochs++
+			} else if a.Response.GetProduce() != nil {
+				a.Delay = 400 * env.Millisecond
+			}
+		}
+		var calls []core.Operation
+		produce := func(pause env.Time) {
+			l.host.Do(func(env.Process) {
+				l.Produce("out", 0, []batch.Record{{}}, core.ProduceOptions{}, func(r core.Result) {
+					if r.Err == nil {
+						acknowledged++
+					}
+				})
+				calls = append(calls, l.Latest())
+			})
+			l.cluster.Run(pause)
+		}
+		produce(100 * env.Millisecond)
+		produce(100 * env.Millisecond)
+		l.host.Do(func(env.Process) { calls[givenUp].GiveUp() })
+		l.cluster.Run(env.Millisecond)
+		if produce(3 * env.Second); epochs != wantEpochs || acknowledged != 2 {
+			t.Errorf("batch %d is given up: %d epochs and %d acknowledgements, want %d and 2", givenUp, epochs, acknowledged, wantEpochs)
+		}
+	}
+}

@@ -33,8 +33,6 @@ type clients struct {
 	// served has each client's latest acknowledgement. excused is the latest time of a failover.
 	served  map[plan.Client]histories.Time
 	excused histories.Time
-	// initialized has the time at which each client last got a producer id or epoch, by its name.
-	initialized map[string]histories.Time
 	// useful counts the bytes of the flood that were acknowledged between warmUp and the end of the load.
 	useful int64
 	// slowest is the longest wait of a quiet client.
@@ -42,7 +40,7 @@ type clients struct {
 }
 
 func newClients(run *testbed.Run) clients {
-	return clients{run: run, served: make(map[plan.Client]histories.Time), initialized: make(map[string]histories.Time)}
+	return clients{run: run, served: make(map[plan.Client]histories.Time)}
 }
 
 // judgeProgress checks that no client has waited too long.
@@ -57,8 +55,6 @@ func (c *clients) judgeProgress() {
 			waited, bound = min(waited, env.Time(c.run.Now()-c.served[who])), floodWait
 		} else {
 			c.slowest = max(c.slowest, waited)
-			// A produce may first wait for its producer id, which is a write with a bound of its own.
-			bound += min(bound, env.Time(max(c.initialized[who.Name()]-max(e.Time, c.excused), 0)))
 		}
 		if waited > bound {
 			c.run.FailAbout(Starved, c.about(e), "%s has waited %d ms for an acknowledgement in topic %s; the bound is %d ms",

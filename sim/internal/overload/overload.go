@@ -12,7 +12,6 @@ import (
 	"github.com/reprise-mq/reprise/broker/trace"
 	"github.com/reprise-mq/reprise/sim/cluster"
 	"github.com/reprise-mq/reprise/sim/oracle"
-	"github.com/reprise-mq/reprise/sim/recording"
 	"github.com/reprise-mq/reprise/sim/testbed"
 )
 
@@ -89,12 +88,9 @@ func (j *Judge) Start(c *cluster.Cluster) {
 }
 
 // Sent is called with each message.
-func (j *Judge) Sent(to env.Endpoint, m *api.Message) {
+func (j *Judge) Sent(m *api.Message) {
 	if j == nil {
 		return
-	}
-	if m.GetResponse().GetInitProducer() != nil {
-		j.clients.initialized[recording.Name(to)] = j.run.Now()
 	}
 	for id, message := range peerbatch.Messages(&api.PeerBatch{Raft: m.GetPeer().GetRaft()}) {
 		if message.GetType() == raftpb.MsgTimeoutNow {

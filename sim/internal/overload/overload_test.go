@@ -130,7 +130,7 @@ func TestExcusesOfAnElection(t *testing.T) {
 	handOver := func(s script, id api.GroupID) {
 		b := &api.PeerBatch{}
 		new(peerbatch.Packer).Add(b, id, &raftpb.Message{Type: raftpb.MsgTimeoutNow.Enum()})
-		s.Sent("n1", &api.Message{Body: &api.Message_Peer{Peer: b}})
+		s.Sent(&api.Message{Body: &api.Message_Peer{Peer: b}})
 	}
 	for name, c := range map[string]struct {
 		before func(s script, leader *cluster.Node)
@@ -172,24 +172,5 @@ func TestTimeToDrain(t *testing.T) {
 		answer(histories.Ok)
 		s.runTo(end + 100)
 		s.expect("after the drain", want)
-	}
-}
-
-func TestWaitForAProducerIDHasItsOwnBound(t *testing.T) {
-	for _, c := range []struct {
-		to      env.Endpoint
-		answers []plan.Milliseconds
-		bound   plan.Milliseconds
-	}{{"c1", []plan.Milliseconds{400}, 1_500}, {"c2", []plan.Milliseconds{400}, 1_100}, {"c1", []plan.Milliseconds{1_000, 2_000}, 2_200}} {
-		s := newScript(t, nil)
-		s.produce(quiet)
-		for _, at := range c.answers {
-			s.runTo(at)
-			s.Sent(c.to, &api.Message{Body: &api.Message_Response{Response: api.NewResponse(&api.InitProducerResponse{})}})
-		}
-		s.runTo(c.bound)
-		s.expect("at the bound", "")
-		s.runTo(c.bound + 1)
-		s.expect("beyond it", Starved)
 	}
 }
