@@ -301,6 +301,8 @@ type ShareReport struct {
 	// Undelivered are those of them that no member got.
 	Unjudged    int `json:"unjudged"`
 	Undelivered int `json:"undelivered"`
+	// Suspect are the other unjudged ones that lost answers explain only if they had most of the record's deliveries.
+	Suspect int `json:"suspect"`
 }
 
 // String returns the counts.
@@ -318,6 +320,7 @@ func (r *Report) ShareTotals() (all ShareReport) {
 		all.Exhausted += s.Exhausted
 		all.Unjudged += s.Unjudged
 		all.Undelivered += s.Undelivered
+		all.Suspect += s.Suspect
 	}
 	return all
 }

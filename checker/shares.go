@@ -223,15 +223,17 @@ func (s *share) checkSettled() {
 		for _, d := range f.deliveries {
 			last = delivery{d.Operation, max(last.count, d.count)}
 		}
-		switch {
+		switch mayBeEnded := offset < kept || slices.ContainsFunc(f.acks, ack.settles); {
 		case !p.isDue(&p.slots[i]):
 		case slices.ContainsFunc(f.acks, func(a ack) bool { return a.settles() && a.Outcome == histories.Ok }):
 			s.report.Settled++
 		case s.leastLimit > 0 && last.count >= s.leastLimit:
 			s.report.Exhausted++
-		case offset < kept || slices.ContainsFunc(f.acks, ack.settles) || last.count+s.lostAnswers >= max(s.leastLimit, 1):
+		case mayBeEnded || last.count+s.lostAnswers >= max(s.leastLimit, 1):
 			if s.report.Unjudged++; last.Operation == nil {
 				s.report.Undelivered++
+			} else if !mayBeEnded && 2*last.count < s.leastLimit {
+				s.report.Suspect++
 			}
 		default:
 			p.add(Anomaly{

@@ -148,6 +148,17 @@ func TestSharesCountWhatIsNotJudged(t *testing.T) {
 	}
 }
 
+// A broker that drops a record after its first delivery must not hide behind the lost answers of a whole run.
+func TestSharesCountSuspectRecords(t *testing.T) {
+	for script, want := range map[string]int{"A:get": 1, "A:get A:release": 1, "A:get2": 0, "A:get A:accept?": 0, "A:get retention": 0} {
+		h := playQueue(script + " B:poll? C:poll? drained")
+		h.Events[0].Note.DeliveryLimit = 3
+		if got := checker.Check(h, nil, checker.Options{}).Shares[0]; got.Unjudged != 1 || got.Suspect != want {
+			t.Errorf("%s: got %#v, want %d suspect", script, got, want)
+		}
+	}
+}
+
 func TestShareHistoryInBothFormats(t *testing.T) {
 	h := playQueue("A:poll A:get A:renew A:release? B:poll? X:reset C:get2 C:accept drained")
 	var lines, edn bytes.Buffer

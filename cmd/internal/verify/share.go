@@ -153,5 +153,7 @@ func (r *Run) judgeShares(result *Result) {
 		result.Weaken("the share group settled no record")
 	case all.Undelivered > 0:
 		result.Weaken(fmt.Sprintf("the share group never got %d records, whose deliveries may all have been in lost answers", all.Undelivered))
+	case all.Suspect > 0:
+		result.Weaken(fmt.Sprintf("the share group dropped %d unfinished records, unless most of their deliveries were in lost answers", all.Suspect))
 	}
 }
