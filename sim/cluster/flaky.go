@@ -66,6 +66,22 @@ func (f *flaky) Receive(from env.Endpoint, m *api.Message) {
 	f.Process.Receive(from, m)
 }
 
+// Wake implements env.Process.
+func (f *flaky) Wake() {
+	f.Process.Wake()
+	if w := f.node.run.NodeWatcher; w != nil {
+		w.Woke(f.node.Host.Name)
+	}
+}
+
+// Lost implements env.Process.
+func (f *flaky) Lost(peer env.Endpoint) {
+	f.Process.Lost(peer)
+	if w := f.node.run.NodeWatcher; w != nil {
+		w.Lost(peer)
+	}
+}
+
 // Flush implements env.Process.
 func (f *flaky) Flush() {
 	f.fillQueues()
@@ -111,7 +127,7 @@ func (f *flaky) breakCall(to env.Endpoint, id uint64) {
 // changes names the answers that a leader gives when it has applied a proposal. Those to joins and
 // heartbeats are left out, because a new coordinator would also begin the members' sessions anew.
 var changes = []string{
-	"produce", "delete_records", "restore_records", "write_marker",
+	"produce", "delete_records", "restore_records", "write_marker", "acknowledge", "alter_share",
 	"create_topic", "delete_topic", "alter_topic", "alter_settings", "add_partitions", "init_producer",
 	"join", "move_replica", "reassign", "elect_leader", "remove_node", "drain_node", "demote_node", "update_node", "replica_changed",
 	"put_user", "delete_user", "alter_credential", "create_acls", "delete_acls",

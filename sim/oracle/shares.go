@@ -14,3 +14,9 @@ func (o *Oracle) Deliverable(id api.GroupID, offset api.Offset, readCommitted bo
 	hidden := status == control || status == aborted && (readCommitted || offset < g.clean.point)
 	return !hidden && offset >= o.LogStart(id) && !o.Cleaned(id, offset)
 }
+
+// BeginsBatch reports whether a record was the first of its batch, and compaction has not removed it.
+func (o *Oracle) BeginsBatch(id api.GroupID, offset api.Offset) bool {
+	batches := o.groups[id].batchesFrom(offset)
+	return len(batches) > 0 && batches[0].base == offset && !o.Cleaned(id, offset)
+}

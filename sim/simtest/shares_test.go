@@ -17,7 +17,7 @@ const eachJob = "jobs -> results: at least once"
 // queue has two members of a share group, who copy a feed of jobs to results.
 type queue struct {
 	acceptFirst bool
-	// seventh, if it is set, is all that they do with job 7.
+	// seventh, if it is set, is the acknowledgement for job 7. That job then gets no result.
 	seventh kgo.AckStatus
 	latest  bool
 }

@@ -37,6 +37,8 @@ type Run struct {
 	StopAt env.Time
 	// Program is nil unless a user's program takes the place of the plan's workload.
 	Program *Program
+	// NodeWatcher may be nil.
+	NodeWatcher NodeWatcher
 
 	Phases
 	*History
@@ -46,6 +48,12 @@ type Run struct {
 
 	failure *oracle.Violation
 	events  []Event
+}
+
+// NodeWatcher is told of those events of nodes that no message shows, once the node has handled them.
+type NodeWatcher interface {
+	Woke(node env.Endpoint)
+	Lost(connection env.Endpoint)
 }
 
 // Program is what the parts of a run know of a user's program.

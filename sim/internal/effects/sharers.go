@@ -1,6 +1,7 @@
 package effects
 
 import (
+	"maps"
 	"slices"
 
 	"github.com/reprise-mq/reprise/broker/api"
@@ -32,6 +33,25 @@ func (s *shardStep) checkSharers() {
 		if idle := first(subscribers, func(m memberInfo) bool { return len(m.Keeps) == 0 }); idle != nil && t.Partitions > 0 {
 			s.fail("member %d subscribes to %s, and has no partition", idle.ID, t.Name)
 		}
+	}
+	s.checkSharersEven()
+}
+
+// checkSharersEven judges the balance of a group whose members all have the same topics.
+func (s *shardStep) checkSharersEven() {
+	var loads []int
+	readers := make(map[consumergroup.Partition]int)
+	for _, m := range s.is.Members {
+		if !slices.Equal(m.Topics, s.is.Members[0].Topics) {
+			return
+		}
+		loads = append(loads, len(m.Keeps))
+		for _, p := range m.Keeps {
+			readers[p]++
+		}
+	}
+	if counts := slices.Sorted(maps.Values(readers)); len(counts) > 0 && (slices.Max(loads) > slices.Min(loads)+1 || counts[0] != slices.Max(counts)) {
+		s.fail("the assignment is uneven: the members have %v partitions, and the partitions have %v members", loads, counts)
 	}
 }
 

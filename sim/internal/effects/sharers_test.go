@@ -34,6 +34,7 @@ func TestOnlyAPartitionThatAwaitsItsShareIsUnassigned(t *testing.T) {
 	j := newJudgedShard()
 	j.accept(t, join, grow(consumergroup.Topic{Partitions: 2}), grow(consumergroup.Topic{Partitions: 3}))
 	j.expectSharerFault(t, "no subscriber has t/1", 0)
+	j.expectSharerFault(t, "uneven", 0, 0, 1)
 	j.expectSharerFault(t, "has t/2 before its share", 0, 1, 2)
 	j.accept(t, consumergroup.EncodeSharesChanged(tag, 0, "g", j.state.ShareChange("g").Epoch), grow(consumergroup.Topic{Partitions: 3}))
 	j.expectSharerFault(t, "no subscriber has t/2", 0, 1)

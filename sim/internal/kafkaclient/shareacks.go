@@ -107,9 +107,10 @@ func (s *shareSession) acknowledge(acks []heldRecord, epoch int32, done func()) 
 
 // beginAcks records acknowledgements. The result takes the error of the answer, and those of its partitions.
 func (s *shareSession) beginAcks(key kmsg.Key, acks []heldRecord) func(code, map[place]code) {
-	named, offsets := partitionsIn(acks), make(map[place][]histories.GroupOffset)
+	named, offsets, judges := partitionsIn(acks), make(map[place][]histories.GroupOffset), make(map[place][]func())
 	for _, h := range acks {
-		if s.group.In(h.partition).Acknowledging(s.id, h.offset, h.how); h.how != api.Acknowledgement_GAP {
+		judges[h.partition] = append(judges[h.partition], s.group.In(h.partition).Acknowledging(s.id, h.offset, h.how))
+		if h.how != api.Acknowledgement_GAP {
 			offsets[h.partition] = append(offsets[h.partition], histories.GroupOffset{Offset: h.offset, Ack: histories.Ack(h.how)})
 		}
 	}
@@ -126,9 +127,9 @@ func (s *shareSession) beginAcks(key kmsg.Key, acks []heldRecord) func(code, map
 				s.conn.reject("does not answer the acknowledgements of %v", p)
 			}
 			s.endAck(key, ops[i], p, cmp.Or(whole, codes[p]))
-			for _, h := range acks {
-				if h.partition == p && whole == none && codes[p] == none {
-					s.group.In(p).Acknowledged(s.id, h.offset, h.how)
+			if whole == none && codes[p] == none {
+				for _, confirmed := range judges[p] {
+					confirmed()
 				}
 			}
 		}

@@ -97,6 +97,9 @@ type shareMember struct {
 	// beating: a heartbeat is under way. nextBeat and awayUntil are by the client's clock.
 	beating             bool
 	nextBeat, awayUntil env.Time
+	// safeUntil is the true time until which its session lasts. hasLeft: a late copy of its leave may end that.
+	safeUntil env.Time
+	hasLeft   bool
 }
 
 // shareStep is the time between two looks of a share member or an operator at what is to do.
@@ -111,7 +114,7 @@ func (m *shareMember) step() {
 	switch {
 	case m.beating:
 	case away && m.epoch > 0:
-		m.assigned = nil
+		m.assigned, m.hasLeft = nil, true
 		m.beat(leaveEpoch)
 	case g.finished && len(m.sessions) == 0:
 		m.Done()
@@ -133,11 +136,10 @@ func (m *shareMember) beat(epoch int32) {
 	if m.beating = true; epoch == 0 {
 		q.SubscribedTopicNames = m.topics
 	}
+	sent := m.Run.World.Agenda.Now()
 	codeOf := func(a *kmsg.ShareGroupHeartbeatResponse) int16 { return a.ErrorCode }
 	askCoordinator(m.coordinator, q, codeOf, func(a *kmsg.ShareGroupHeartbeatResponse, e code) {
-		if e != none {
-			m.expect(kmsg.ShareGroupHeartbeat, e, []code{unknownMemberID, fencedMemberEpoch, groupIDNotFound})
-		}
+		m.checkSession(sent, e)
 		m.epoch, m.nextBeat = a.MemberEpoch, m.clock.Now()+env.Time(a.HeartbeatIntervalMillis)*env.Millisecond
 		switch {
 		case e != none || epoch == leaveEpoch:
@@ -148,6 +150,19 @@ func (m *shareMember) beat(epoch int32) {
 			m.adopt(a.Assignment)
 		}
 	})
+}
+
+// checkSession judges the outcome of a heartbeat. The default session is not judged, because its member id
+// is that of former processes, too.
+func (m *shareMember) checkSession(sent env.Time, e code) {
+	if e == none {
+		m.safeUntil = sent + min(env.Time(m.group.Configs.Session)*env.Millisecond, session)
+		return
+	}
+	m.expect(kmsg.ShareGroupHeartbeat, e, []code{unknownMemberID, fencedMemberEpoch, groupIDNotFound})
+	if left := m.safeUntil - m.Run.World.Agenda.Now(); left > 0 && e != fencedMemberEpoch && !m.hasLeft && !m.Run.Plan.Unrestricted && !mayTimeOutEarly(m.Run) {
+		m.fail(WrongAnswer, oracle.About(oracle.Clients), "it is removed from share group %q, although its session lasts for another %d ms", m.name, left/env.Millisecond)
+	}
 }
 
 func (m *shareMember) adopt(a *kmsg.ShareGroupHeartbeatResponseAssignment) {

@@ -139,6 +139,7 @@ func (o *shareOperator) beginReset(p place, to api.Offset) (end func(code)) {
 			confirmed()
 		case nonEmptyGroup:
 			o.history.fail(op, api.Code_GROUP_NOT_EMPTY)
+			o.group.In(p).ResetRefused(to)
 		default:
 			o.history.info(op, e.recorded())
 		}

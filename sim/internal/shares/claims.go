@@ -24,19 +24,17 @@ func (s *Share) Start() api.Offset { return s.latest().start }
 
 // Received judges a delivery, and its count.
 func (s *Share) Received(member string, offset api.Offset, count int32) {
-	s.claim(func() bool { return s.logged[deed{member, offset, deliver, count}] },
-		"%s gets offset %d as delivery %d", member, offset, count)
+	s.claim(s.tally(deed{member, offset, deliver, count}).tell, "%s gets offset %d as delivery %d", member, offset, count)
 }
 
-// Acknowledging is called before an acknowledgement is sent.
-func (s *Share) Acknowledging(member string, offset api.Offset, how api.Acknowledgement_Type) {
-	s.asked[deed{member, offset, action(how), 0}] = true
-}
-
-// Acknowledged judges a confirmation. As in Kafka, one below the share's start needs no effect.
-func (s *Share) Acknowledged(member string, offset api.Offset, how api.Acknowledgement_Type) {
-	s.claim(func() bool { return s.logged[deed{member, offset, action(how), 0}] || offset < s.passed },
-		"%s is told that its %v of offset %d has succeeded", member, how, offset)
+// Acknowledging is called before an acknowledgement is sent. The result judges a confirmation. As in Kafka,
+// one below the share's start needs no effect.
+func (s *Share) Acknowledging(member string, offset api.Offset, how api.Acknowledgement_Type) func() {
+	t, wasPassed := s.tally(deed{member, offset, action(how), 0}), s.wasSeen(len(s.views)-1, func(v view) bool { return offset < v.first })
+	t.sent++
+	return func() {
+		s.claim(func() bool { return t.tell() || wasPassed() }, "%s is told that its %v of offset %d has succeeded", member, how, offset)
+	}
 }
 
 // Describing is called before an operator asks for the share. The result judges the answer, which must have
@@ -53,11 +51,17 @@ func (s *Share) Describing() func(start api.Offset, lag int64) {
 // a confirmation.
 func (s *Share) Resetting(to api.Offset) func() {
 	since := len(s.views) - 1
-	s.ordered[to] = true
+	s.ordered[to]++
 	return func() {
 		s.claim(s.wasSeen(since, func(v view) bool { return v.first == to && v.next == to }),
 			"an operator is told that the start is reset to %d", to)
 	}
+}
+
+// ResetRefused is called when an operator is told that a reset has had no effect.
+func (s *Share) ResetRefused(to api.Offset) {
+	s.ordered[to]--
+	s.claim(func() bool { return s.ordered[to] >= 0 }, "an operator is told that the start is not reset to %d", to)
 }
 
 func (s *Share) wasSeen(since int, is func(view) bool) func() bool {

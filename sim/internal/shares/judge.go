@@ -25,6 +25,8 @@ const (
 	ShareNotLogged oracle.Name = "share-not-logged"
 	// LockBroken: a leader ends a lock early, although the member's connection and its own term go on.
 	LockBroken oracle.Name = "lock-broken"
+	// LockOverdue: a leader keeps a lock beyond its time, its connection or its session.
+	LockOverdue oracle.Name = "lock-overdue"
 )
 
 // Judge judges the share groups of a plan.
@@ -48,6 +50,8 @@ type Group struct {
 
 	run    *testbed.Run
 	shares map[testbed.TopicPartition]*Share
+	// widths has the number of partitions that each topic had when the group first had a share in it.
+	widths map[string]int
 }
 
 // New returns the judge of a run whose members have not begun. It judges nothing in an unrestricted plan.
@@ -56,10 +60,10 @@ func New(run *testbed.Run) *Judge {
 	for i, g := range run.Plan.ShareGroups() {
 		c := g.Configs
 		c.Lock, c.Deliveries, c.InFlight, c.Start = cmp.Or(c.Lock, 30_000), cmp.Or(c.Deliveries, 5), cmp.Or(c.InFlight, 2_000), cmp.Or(c.Start, plan.FromLatest)
-		j.Groups = append(j.Groups, &Group{g, plan.ShareGroupName(i), c, run, make(map[testbed.TopicPartition]*Share)})
+		j.Groups = append(j.Groups, &Group{g, plan.ShareGroupName(i), c, run, make(map[testbed.TopicPartition]*Share), make(map[string]int)})
 	}
 	if j.applies() {
-		run.Oracle.Applied = j.applied
+		run.Oracle.Applied, run.NodeWatcher = j.applied, j
 	}
 	return j
 }
@@ -75,10 +79,17 @@ func (j *Judge) applied(id api.GroupID, index api.Index, data []byte, state *par
 	changes := partition.ShareChanges(data)
 	for _, g := range j.Groups {
 		s := g.In(testbed.TopicPartition{Topic: p.Topic.Name, Number: p.Number})
-		s.log = log{state.LogStart(), state.End(), func(at api.Offset) bool { return j.run.Oracle.Deliverable(id, at, g.InForce.ReadCommitted) }}
+		s.log = log{
+			start: state.LogStart(), end: state.End(),
+			deliverable: func(at api.Offset) bool { return j.run.Oracle.Deliverable(id, at, g.InForce.ReadCommitted) },
+			beginsBatch: func(at api.Offset) bool { return j.run.Oracle.BeginsBatch(id, at) },
+		}
 		passed := s.passed
 		if err := s.follow(changes, state.DescribeShares(g.Name, true)); err != nil {
 			j.run.FailAbout(WrongShare, s.about().At(index), "entry %d of %v, in share group %q: %v", index, s.place, g.Name, err)
+		}
+		if s.exists && g.widths[p.Topic.Name] == 0 {
+			g.widths[p.Topic.Name] = len(p.Topic.Partitions)
 		}
 		if s.passed > passed {
 			j.advanced = j.run.World.Agenda.Now()
@@ -95,7 +106,11 @@ func (j *Judge) TimeForBacklog(since env.Time) env.Time {
 // In returns the group's share in a partition, which need not have begun.
 func (g *Group) In(p testbed.TopicPartition) *Share {
 	if g.shares[p] == nil {
-		g.shares[p] = &Share{newModel(g.Name, g.InForce), g.run, p}
+		configs := g.InForce
+		if width := g.widths[p.Topic]; width > 0 && int(p.Number) >= width && !g.Resets {
+			configs.Start = plan.FromEarliest // a group reads further partitions of a used topic from their start
+		}
+		g.shares[p] = &Share{newModel(g.Name, configs), g.run, p}
 	}
 	return g.shares[p]
 }

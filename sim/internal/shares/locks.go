@@ -1,6 +1,7 @@
 package shares
 
 import (
+	"fmt"
 	"slices"
 
 	"github.com/reprise-mq/reprise/broker/api"
@@ -17,6 +18,9 @@ type wire struct {
 	terms map[seat]int
 	// acks counts the acknowledgements of a member at a leader, and releases those that give up all its records.
 	acks, releases map[tenant]int
+	closed         map[tenant]closing
+	// ticked has arrival.ticked for each node, and lost the true time at which a node saw a connection end.
+	ticked, lost map[env.Endpoint]env.Time
 	// waiting judges the answer to each open request.
 	waiting map[testbed.RequestKey]func(*api.Response)
 }
@@ -40,13 +44,19 @@ type lockKey struct {
 type lock struct {
 	tenant
 	connection     env.Endpoint
+	delivery       deed
 	term, releases int
+	// renewals counts those that have not been confirmed.
+	renewals int
 	// until is by the node's own clock, so it is exact under faults of clocks, too.
 	until env.Time
 }
 
 func newWire() wire {
-	return wire{map[lockKey]*lock{}, map[seat]int{}, map[tenant]int{}, map[tenant]int{}, map[testbed.RequestKey]func(*api.Response){}}
+	return wire{
+		locks: map[lockKey]*lock{}, terms: map[seat]int{}, acks: map[tenant]int{}, releases: map[tenant]int{}, closed: map[tenant]closing{},
+		ticked: map[env.Endpoint]env.Time{}, lost: map[env.Endpoint]env.Time{}, waiting: map[testbed.RequestKey]func(*api.Response){},
+	}
 }
 
 // Traced is called with each trace event of a node. A leader has no locks from before it last stepped down. It
@@ -54,6 +64,7 @@ func newWire() wire {
 func (j *Judge) Traced(node env.Endpoint, e trace.Event) {
 	if e.Name == testbed.BecameLeader || e.Name == "journal sync stalled, group frozen" {
 		j.terms[seat{node, e.Group}]++
+		delete(j.ticked, node) // a restart sets its clock anew
 	}
 }
 
@@ -84,22 +95,46 @@ func (j *Judge) acquiring(g *Group, connection, node env.Endpoint, q *api.Acquir
 		t := tenant{j.seatOf(node, s.Topic, s.Partition), q.Member}
 		tenants, acks = append(tenants, t), append(acks, j.acks[t])
 	}
+	came := arrival{j.run.World.Agenda.Now(), j.ticked[node]}
 	return func(r *api.Response) {
 		got := r.GetFetch().GetAcquisition()
-		for _, some := range got.GetRanges() {
-			t := tenants[got.Source]
+		if len(got.GetRanges()) == 0 {
+			return
+		}
+		t, from := tenants[got.Source], q.Sources[got.Source]
+		s := g.In(testbed.TopicPartition{Topic: from.Topic.GetName(), Number: api.Partition(from.Partition)})
+		if err := checkPortion(got.Ranges, q.MaxRecords, int32(g.InForce.Deliveries)); err != nil {
+			j.run.FailAbout(WrongShare, s.about().On(node, connection), "in %v, member %s of share group %q %v", s.place, t.member, g.Name, err)
+		}
+		var d deed
+		for _, some := range got.Ranges {
 			for at := some.First; at <= some.Last; at++ {
 				key, maybeReset := lockKey{t.seat, g.Name, at}, g.Resets && some.Deliveries == 1
 				if old := j.locks[key]; j.lasts(old) && !maybeReset {
 					j.failLock(key, old, "delivers it to "+t.member)
 				}
-				j.locks[key] = &lock{t, connection, j.terms[t.seat], j.releases[t], j.deadline(g, node)}
+				d = deed{t.member, api.Offset(at), deliver, some.Deliveries}
+				s.tally(d).sent++
+				j.locks[key] = &lock{tenant: t, connection: connection, delivery: d, term: j.terms[t.seat], releases: j.releases[t], until: j.deadline(g, node)}
 				if j.acks[t] != acks[got.Source] { // a late acknowledgement may have ended the lock already
 					delete(j.locks, key)
 				}
 			}
 		}
+		j.run.World.Agenda.After(0, func() { j.checkOverdue(s, t.seat, d, came) }) // the node has yet to write the entry
 	}
+}
+
+// checkPortion checks that deliveries halve from half the limit on, and that the last has one record.
+func checkPortion(ranges []*api.ShareRange, asked, limit int32) error {
+	var records, count int32
+	for _, r := range ranges {
+		records, count = records+int32(r.Last-r.First+1), max(count, r.Deliveries)
+	}
+	if halvings := count - max(2, (limit+1)/2); halvings > 0 && records > 1 && (count == limit || records > asked>>halvings) {
+		return fmt.Errorf("asks for %d records and gets %d, although some are in delivery %d of %d", asked, records, count, limit)
+	}
+	return nil
 }
 
 func (j *Judge) acknowledging(g *Group, connection, node env.Endpoint, q *api.AcknowledgeRequest) func(*api.Response) {
@@ -107,6 +142,7 @@ func (j *Judge) acknowledging(g *Group, connection, node env.Endpoint, q *api.Ac
 	if j.acks[t]++; q.ReleaseRest {
 		j.releases[t]++
 	}
+	releases := j.releases[t]
 	var key lockKey
 	var held, renewed []*lock
 	for _, a := range q.Acknowledgements {
@@ -117,7 +153,7 @@ func (j *Judge) acknowledging(g *Group, connection, node env.Endpoint, q *api.Ac
 			case l == nil || l.member != t.member:
 				l = nil
 			case a.Type == api.Acknowledgement_RENEW && l.connection == connection:
-				renewed = append(renewed, l)
+				renewed, l.renewals = append(renewed, l), l.renewals+1
 			default:
 				delete(j.locks, key)
 			}
@@ -129,10 +165,14 @@ func (j *Judge) acknowledging(g *Group, connection, node env.Endpoint, q *api.Ac
 		if r.GetError().GetCode() == api.Code_INVALID_RECORD_STATE && allLast && !g.Resets {
 			j.failLock(key, held[len(held)-1], "refuses its acknowledgement")
 		}
+		if r.Error != nil {
+			return
+		}
+		if q.ReleaseRest {
+			j.closed[t] = closing{releases, j.run.World.Agenda.Now()}
+		}
 		for _, l := range renewed {
-			if r.Error == nil {
-				l.until = j.deadline(g, node)
-			}
+			l.until, l.renewals = j.deadline(g, node), l.renewals-1
 		}
 	}
 }

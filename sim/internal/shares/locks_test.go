@@ -3,9 +3,43 @@ package shares
 import (
 	"testing"
 
+	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/trace"
 	"github.com/reprise-mq/reprise/sim/testbed"
 )
+
+func TestWhenALockIsOver(t *testing.T) {
+	w, leaver := newWire(), tenant{member: "leaver"}
+	w.lost["gone"], w.closed[leaver] = 5, closing{1, 5}
+	for _, c := range []struct {
+		lock
+		came arrival
+		over bool
+	}{
+		{lock{until: 10}, arrival{99, 9}, false},
+		{lock{until: 10}, arrival{99, 10}, true},
+		{lock{until: 10, renewals: 1}, arrival{99, 10}, false},
+		{lock{until: 10, connection: "gone"}, arrival{5, 0}, false},
+		{lock{until: 10, connection: "gone"}, arrival{6, 0}, true},
+		{lock{until: 10, tenant: leaver}, arrival{5, 0}, false},
+		{lock{until: 10, tenant: leaver}, arrival{6, 0}, true},
+		{lock{until: 10, tenant: leaver, releases: 1}, arrival{6, 0}, false},
+	} {
+		if why := w.whyOver(&c.lock, c.came); (why != "") != c.over {
+			t.Errorf("%+v: %q", c, why)
+		}
+	}
+}
+
+func TestLateDeliveriesShrink(t *testing.T) {
+	for count, most := range map[int32]int64{5: 8, 6: 4, 7: 1} {
+		for _, records := range []int64{most, most + 1} {
+			if err := checkPortion([]*api.ShareRange{{First: 1, Last: records, Deliveries: count}}, 16, 7); (err == nil) != (records == most) {
+				t.Errorf("%d records in delivery %d: %v", records, count, err)
+			}
+		}
+	}
+}
 
 // Only two events excuse the end of a lock, and only at their node and partition. A revocation is no excuse for itself.
 func TestEventsThatEndLocks(t *testing.T) {

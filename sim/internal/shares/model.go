@@ -24,17 +24,17 @@ type model struct {
 	// opened is where the log ended when its leader began to serve shares. passed is the highest first so far.
 	opened, passed api.Offset
 
-	// asked has what members have sent, logged what the log has, and ordered the starts that operators have sent.
-	asked, logged map[deed]bool
-	ordered       map[api.Offset]bool
+	tallies map[deed]*tally
+	// ordered counts the resets to each start that operators have sent, and that may still take effect.
+	ordered map[api.Offset]int
 	// views has each state that the share has been in. It is never empty.
 	views []view
 }
 
 // log is the partition as of the last entry.
 type log struct {
-	start, end  api.Offset
-	deliverable func(api.Offset) bool
+	start, end               api.Offset
+	deliverable, beginsBatch func(api.Offset) bool
 }
 
 type record struct {
@@ -43,12 +43,32 @@ type record struct {
 	holder     string
 }
 
+// delivery returns the record's last delivery.
+func (r *record) delivery(at api.Offset) deed { return deed{r.holder, at, deliver, r.deliveries} }
+
 // deed is a step on one record. Only a delivery has a count.
 type deed struct {
 	member string
 	offset api.Offset
 	action action
 	count  int32
+}
+
+// tally counts a deed, because a member may do the same with a record many times.
+type tally struct {
+	// A member sends an acknowledgement, and a leader a delivery.
+	sent, logged int
+	// untold counts logged steps until the member is told, or the leader undoes them.
+	untold int
+}
+
+// tell uses up an untold deed, if there is one.
+func (t *tally) tell() bool {
+	if t.untold == 0 {
+		return false
+	}
+	t.untold--
+	return true
 }
 
 // action has the numbers of the log's format.
@@ -75,7 +95,14 @@ type view struct {
 var noShare = view{None, None, None, None}
 
 func newModel(group string, c plan.ShareConfigs) *model {
-	return &model{group: group, configs: c, asked: map[deed]bool{}, logged: map[deed]bool{}, ordered: map[api.Offset]bool{}, views: []view{noShare}}
+	return &model{group: group, configs: c, tallies: map[deed]*tally{}, ordered: map[api.Offset]int{}, views: []view{noShare}}
+}
+
+func (m *model) tally(d deed) *tally {
+	if m.tallies[d] == nil {
+		m.tallies[d] = &tally{}
+	}
+	return m.tallies[d]
 }
 
 // follow takes the changes of an entry, and compares the result with the partition's state. That must list only
@@ -107,12 +134,15 @@ func (m *model) change(c *partition.ShareChange) error {
 	case c.Epoch == 0:
 		return m.begin(c.Position.Next)
 	case c.Epoch > m.epoch:
-		added := !m.exists // the coordinator begins further partitions of a used topic at 0
+		added := m.look() == nil // the coordinator begins further partitions of a used topic at 0
 		m.epoch, m.exists, m.first, m.records = c.Epoch, true, c.Position.Next, nil
 		if c.Kind == partition.ShareDelete {
 			m.exists, m.first = false, None
 		}
-		if m.look(); !m.ordered[m.first] && (!added || m.first != 0) {
+		if m.look(); added && m.first == 0 {
+			return nil
+		}
+		if m.ordered[m.first]--; m.ordered[m.first] < 0 {
 			return fmt.Errorf("the start is reset to %d, which no operator has asked for", m.first)
 		}
 	}
@@ -133,20 +163,19 @@ func (m *model) begin(at api.Offset) error {
 	case m.exists:
 		return fmt.Errorf("the share begins a second time, at offset %d", at)
 	case at > m.log.end, start == plan.FromEarliest && at > m.log.start, start == plan.FromLatest && at < m.opened:
-		return fmt.Errorf("the share begins at offset %d of a log from %d to %d, and its config says %s", at, m.log.start, m.log.end, start)
+		return fmt.Errorf("the share begins at offset %d of a log from %d to %d, and should begin at %s", at, m.log.start, m.log.end, start)
 	}
 	m.exists, m.first = true, at
 	return nil
 }
 
 func (m *model) update(c *partition.ShareChange) error {
-	next, inFlight := m.next(), m.describe().GetInFlight()
+	if err := m.checkWindow(c); err != nil {
+		return err
+	}
 	for _, s := range c.Steps {
-		switch {
-		case !m.exists || s.To > m.log.end || s.From < m.first && action(s.Action) != skip:
+		if !m.exists || s.To > m.log.end || s.From < m.first && action(s.Action) != skip {
 			return fmt.Errorf("%v of the offsets %d to %d, which are settled or do not exist", s.Action, s.From, s.To-1)
-		case action(s.Action) == deliver && s.To > next && inFlight >= m.configs.InFlight:
-			return fmt.Errorf("the new offset %d is delivered with %d records in flight, and the limit is %d", s.To-1, inFlight, m.configs.InFlight)
 		}
 		m.records = append(m.records, make([]record, max(s.To-m.next(), 0))...)
 		for at := max(s.From, m.first); at < s.To; at++ {
@@ -159,6 +188,21 @@ func (m *model) update(c *partition.ShareChange) error {
 	}
 	for len(m.records) > 0 && m.records[0].settled {
 		m.first, m.records = m.first+1, m.records[1:]
+	}
+	return nil
+}
+
+// checkWindow lets new records exceed the limit of those in flight only to complete a batch.
+func (m *model) checkWindow(c *partition.ShareChange) error {
+	before := m.describe().GetInFlight()
+	inFlight := before
+	for _, s := range c.Steps {
+		for at := max(s.From, m.next()); at < min(s.To, m.log.end) && action(s.Action) == deliver; at++ {
+			if inFlight >= m.configs.InFlight && (inFlight == before || m.log.beginsBatch(at)) {
+				return fmt.Errorf("the new offset %d is delivered with %d records in flight, and the limit is %d", at, inFlight, m.configs.InFlight)
+			}
+			inFlight++
+		}
 	}
 	return nil
 }
@@ -176,8 +220,15 @@ func (m *model) objection(d deed, r *record) string {
 		return "nobody holds it"
 	case d.action == deliver, d.member != "" && d.member != r.holder:
 		return r.holder + " holds it"
-	case d.action == undo, d.action == expire, d.action == release && d.member == "":
-	case !m.asked[d]:
+	case d.action == undo:
+		if m.tally(r.delivery(d.offset)).untold == 0 {
+			return r.holder + " has got it, so the delivery counts"
+		}
+	case d.action == expire, d.action == release && d.member == "":
+		if m.tally(r.delivery(d.offset)).sent == 0 && m.tally(deed{r.holder, d.offset, renew, 0}).logged == 0 {
+			return "it was never sent, so the delivery does not count"
+		}
+	case m.tally(d).logged >= m.tally(d).sent:
 		return "no member has sent that"
 	}
 	return ""
@@ -189,6 +240,7 @@ func (m *model) act(d deed, r *record) {
 		r.deliveries++
 		r.holder, d.count = d.member, r.deliveries
 	case undo:
+		m.tally(r.delivery(d.offset)).untold--
 		r.holder, r.deliveries = "", r.deliveries-1
 	case release, expire:
 		r.holder, r.settled = "", int64(r.deliveries) >= m.configs.Deliveries
@@ -196,7 +248,8 @@ func (m *model) act(d deed, r *record) {
 		r.settled = true
 	case renew:
 	}
-	m.logged[d] = true
+	t := m.tally(d)
+	t.logged, t.untold = t.logged+1, t.untold+1
 }
 
 func (m *model) next() api.Offset { return m.first + api.Offset(len(m.records)) }
