@@ -18,31 +18,32 @@ func consumerGroupDescribe(x *exchange, q *kmsg.ConsumerGroupDescribeRequest, ou
 	for i, name := range names {
 		g := &out.Groups[i]
 		g.Group = name
-		x.askGroup(&api.DescribeGroupRequest{Shard: groupsRef, Group: name, WithoutOffsets: true}, func(r *api.Response, code int16) {
-			switch d := r.GetDescribeGroup(); {
-			case d == nil:
-				g.ErrorCode, g.ErrorMessage = code, groupMessage(r.GetError())
-			case d.Mode.GetClassic() || d.Mode.GetShare():
-				g.ErrorCode, g.ErrorMessage = codeGroupIDNotFound, new(fmt.Sprintf("group %q is a %s group", name, groupType(d.Mode)))
-			default:
-				x.describeConsumers(d, g)
-			}
-			if q.IncludeAuthorizedOperations && g.ErrorCode == codeNone {
+		refuse := func(code int16, message *string) { g.ErrorCode, g.ErrorMessage = code, message }
+		x.describeAssigned(name, "consumer", refuse, func(d *api.DescribeGroupResponse) {
+			epoch := consumergroup.Generation(d.Generation).Kafka()
+			g.State, g.Epoch, g.AssignmentEpoch = d.Mode.GetState(), epoch, epoch
+			g.AssignorName, g.Members = assignorNames[d.Assignor], mapped(d.Members, x.describeConsumer)
+			if q.IncludeAuthorizedOperations {
 				x.fillOperations(api.Acl_GROUP, name, &g.AuthorizedOperations)
 			}
 		})
 	}
 }
 
-// describeConsumers describes a group only to a client that may describe all its assigned topics.
-func (x *exchange) describeConsumers(d *api.DescribeGroupResponse, out *kmsg.ConsumerGroupDescribeResponseGroup) {
-	if slices.ContainsFunc(d.Members, access.HasHiddenPartitions) {
-		out.ErrorCode = codeTopicAuthorizationFailed
-		return
-	}
-	epoch := consumergroup.Generation(d.Generation).Kafka()
-	out.State, out.Epoch, out.AssignmentEpoch = d.Mode.GetState(), epoch, epoch
-	out.AssignorName, out.Members = assignorNames[d.Assignor], mapped(d.Members, x.describeConsumer)
+// describeAssigned calls then if a group has the wanted type, and the client may describe all its assigned topics.
+func (x *exchange) describeAssigned(name, wantedType string, refuse func(code int16, message *string), then func(*api.DescribeGroupResponse)) {
+	x.askGroup(&api.DescribeGroupRequest{Shard: groupsRef, Group: name, WithoutOffsets: true}, func(r *api.Response, code int16) {
+		switch d := r.GetDescribeGroup(); {
+		case d == nil:
+			refuse(code, groupMessage(r.GetError()))
+		case groupType(d.Mode) != wantedType:
+			refuse(codeGroupIDNotFound, new(fmt.Sprintf("group %q is a %s group", name, groupType(d.Mode))))
+		case slices.ContainsFunc(d.Members, access.HasHiddenPartitions):
+			refuse(codeTopicAuthorizationFailed, nil)
+		default:
+			then(d)
+		}
+	})
 }
 
 func (x *exchange) describeConsumer(m *api.GroupMember) kmsg.ConsumerGroupDescribeResponseGroupMember {

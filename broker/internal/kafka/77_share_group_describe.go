@@ -1,12 +1,8 @@
 package kafka
 
 import (
-	"fmt"
-	"slices"
-
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/reprise-mq/reprise/broker/access"
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/consumergroup"
 )
@@ -18,20 +14,12 @@ func shareGroupDescribe(x *exchange, q *kmsg.ShareGroupDescribeRequest, out *kms
 	for i, name := range names {
 		g := &out.Groups[i]
 		g.GroupID = name
-		x.askGroup(&api.DescribeGroupRequest{Shard: groupsRef, Group: name, WithoutOffsets: true}, func(r *api.Response, code int16) {
-			switch d := r.GetDescribeGroup(); {
-			case d == nil:
-				g.ErrorCode, g.ErrorMessage = code, groupMessage(r.GetError())
-			case !d.Mode.GetShare():
-				g.ErrorCode, g.ErrorMessage = codeGroupIDNotFound, new(fmt.Sprintf("group %q is a %s group", name, groupType(d.Mode)))
-			case slices.ContainsFunc(d.Members, access.HasHiddenPartitions):
-				g.ErrorCode = codeTopicAuthorizationFailed
-			default:
-				epoch := consumergroup.Generation(d.Generation).Kafka()
-				g.GroupState, g.GroupEpoch, g.AssignmentEpoch = d.Mode.State, epoch, epoch
-				g.Assignor, g.Members = "simple", mapped(d.Members, x.describeShareMember)
-			}
-			if q.IncludeAuthorizedOperations && g.ErrorCode == codeNone {
+		refuse := func(code int16, message *string) { g.ErrorCode, g.ErrorMessage = code, message }
+		x.describeAssigned(name, "share", refuse, func(d *api.DescribeGroupResponse) {
+			epoch := consumergroup.Generation(d.Generation).Kafka()
+			g.GroupState, g.GroupEpoch, g.AssignmentEpoch = d.Mode.GetState(), epoch, epoch
+			g.Assignor, g.Members = "simple", mapped(d.Members, x.describeShareMember)
+			if q.IncludeAuthorizedOperations {
 				x.fillOperations(api.Acl_GROUP, name, &g.AuthorizedOperations)
 			}
 		})

@@ -20,8 +20,8 @@ const (
 	minHolderWait = 2 * env.Millisecond
 )
 
-// shareFetcher acquires the records of a ShareFetch. It waits for those of any one partition, and then adds what
-// others have at that time. It does not wait for the client's minimum of bytes, because the locks are running.
+// shareFetcher acquires the records of a ShareFetch in two steps. First it waits until the node delivers records
+// from one partition. Then it fills the answer from the other partitions, without waiting for new records.
 type shareFetcher struct {
 	*shareAnswer
 	exact    bool

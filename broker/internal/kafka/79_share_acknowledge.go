@@ -8,7 +8,8 @@ import (
 	"github.com/reprise-mq/reprise/broker/api"
 )
 
-// ackBatch has one type for all its offsets, or one for each.
+// ackBatch acknowledges a range of offsets. Its AcknowledgeTypes (accept, release and so on) has either one entry
+// per offset, or a single entry for the whole range.
 type ackBatch = kmsg.ShareAcknowledgeRequestTopicPartitionAcknowledgementBatch
 
 // shareAcks is a partition that a request names. It may have no batches.

@@ -16,8 +16,9 @@ const produceHintsFrom, fetchHintsFrom = 10, 16
 type leaderHints struct {
 	// nodes has each leader that was named.
 	nodes []kmsg.MetadataResponseBroker
-	// Each topic is looked up once. It is in waiting until it is in answers.
+	// waiting has the callbacks that wait for a topic's metadata, by topic name.
 	waiting map[string][]func()
+	// answers caches that metadata, so that each topic is looked up only once.
 	answers map[string]*api.MetadataResponse
 }
 
