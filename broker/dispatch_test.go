@@ -20,10 +20,17 @@ type workQueue struct {
 }
 
 func newWorkQueue(t *testing.T, nodes ...env.Endpoint) workQueue {
-	c := workQueue{newCluster(t, 1, nodes...), nodes}
+	c := newCluster(t, 1, nodes...)
 	c.prepareTopic(nodes...)
-	c.configure("share.auto.offset.reset", "earliest")
-	return c
+	q := joinWorkQueue(c, nodes...)
+	q.configure("share.auto.offset.reset", "earliest")
+	return q
+}
+
+func joinWorkQueue(c *cluster, nodes ...env.Endpoint) workQueue {
+	q := workQueue{c, nodes}
+	q.join("a")
+	return q
 }
 
 func (c workQueue) must(q api.RequestBody) *api.Response {
@@ -154,7 +161,7 @@ func TestQueueServesWaitersInOrder(t *testing.T) {
 }
 
 func TestQueueIsQuietUntilALockExpires(t *testing.T) {
-	c := workQueue{newCleaningCluster(t).cluster, three}
+	c := joinWorkQueue(newCleaningCluster(t).cluster, three...)
 	c.expect(acquireFor("a", 9), "")
 	c.add(2)
 	c.expect(acquireFor("a", 9), "0-1:1")
@@ -219,7 +226,7 @@ func TestQueueSkipsMarkersAndAbortedRecords(t *testing.T) {
 
 func TestQueueSkipsCompactedRecords(t *testing.T) {
 	log := newCleaningCluster(t)
-	c := workQueue{log.cluster, three}
+	c := joinWorkQueue(log.cluster, three...)
 	c.expect(acquireFor("a", 9), "")
 	log.update("a=1 b=1")
 	c.expect(acquireFor("a", 9), "0-1:1")
@@ -262,20 +269,32 @@ func (c workQueue) join(member string) (deleteGroup func()) {
 	}
 }
 
+func TestQueueBeginsOnlyWhereItsGroupListsIt(t *testing.T) {
+	c := workQueue{newCluster(t, 1, lone), []env.Endpoint{lone}}
+	c.prepareTopic(lone)
+	unlisted := acquireFor("a", 9)
+	unlisted.Group = "other"
+	c.expect(unlisted, "NOT_READY") // there is no coordinator yet
+	c.join("a")
+	c.expect(unlisted, "NOT_READY")
+	c.expect(acquireFor("a", 9), "")
+	c.expectLag(0, 0)
+}
+
 func TestQueueOfADeletedGroupStaysDeleted(t *testing.T) {
 	c := newWorkQueue(t, three...)
 	c.add(2)
-	deleteGroup := c.join("zombie")
-	c.expect(acquireFor("zombie", 9), "0-1:1")
+	deleteGroup := c.join("a")
+	c.expect(acquireFor("a", 9), "0-1:1")
 	deleteGroup()
-	c.expect(acquireFor("zombie", 9), "NOT_READY")
+	c.expect(acquireFor("a", 9), "NOT_READY")
 	c.join("new")
 	c.expect(acquireFor("new", 9), "0-1:1")
 }
 
 func TestQueueOutlastsTheRebuildOfItsLog(t *testing.T) {
 	log := newCleaningCluster(t)
-	c := workQueue{log.cluster, three}
+	c := joinWorkQueue(log.cluster, three...)
 	log.fillTable()
 	c.expect(acquireFor("a", 9), "")
 	c.add(3)

@@ -82,11 +82,14 @@ func (l shareLog) Propose(changes []byte, done func(*api.Error)) {
 }
 
 // ConfirmGroup implements dispatch.Log.
-func (l shareLog) ConfirmGroup(q *api.AcquireRequest, askCoordinator bool, done func(*api.Error)) {
+func (l shareLog) ConfirmGroup(q *api.AcquireRequest, done func(*api.Error)) {
+	unconfirmed := func(why api.Code) *api.Error {
+		return api.Errorf(api.Code_NOT_READY, "the group's coordinator has not confirmed that it uses the partition (%s); join the group, and retry", why)
+	}
 	l.host.meta.confirm(func(e *api.Error) {
 		p, shards := l.host.meta.state.PartitionOf(l.id), l.host.meta.state.TopicByName(api.GroupsTopic)
-		if e != nil || !askCoordinator || p == nil || shards == nil {
-			done(e)
+		if e != nil || p == nil || shards == nil {
+			done(cmp.Or(e, unconfirmed(api.Code_UNKNOWN_GROUP)))
 			return
 		}
 		l.host.callLeader(shards.Partitions[api.GroupShard(q.Group, len(shards.Partitions))].Group, api.NewRequest(&api.FetchOffsetsRequest{
@@ -94,7 +97,7 @@ func (l shareLog) ConfirmGroup(q *api.AcquireRequest, askCoordinator bool, done 
 			Partitions: []*api.GroupPartition{{Topic: p.Topic.Name, TopicId: uint64(p.Topic.ID), Partition: int32(p.Number)}},
 		}), func(r *api.Response) {
 			if r.Error != nil {
-				e = api.Errorf(api.Code_NOT_READY, "the group's coordinator has not confirmed that it uses the partition (%s); join the group, and retry", r.Error.Code)
+				e = unconfirmed(r.Error.Code)
 			}
 			done(e)
 		})

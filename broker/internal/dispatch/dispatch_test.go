@@ -63,7 +63,7 @@ func (l *fakeLog) CheckSpace() *api.Error  { return nil }
 func (l *fakeLog) NotLeader() *api.Error   { return &api.Error{Code: api.Code_NOT_LEADER} }
 func (l *fakeLog) TraceMark(string)        {}
 
-func (l *fakeLog) ConfirmGroup(_ *api.AcquireRequest, _ bool, done func(*api.Error)) { done(nil) }
+func (l *fakeLog) ConfirmGroup(_ *api.AcquireRequest, done func(*api.Error)) { done(nil) }
 
 func (l *fakeLog) Propose(changes []byte, done func(*api.Error)) {
 	if l.overloaded {

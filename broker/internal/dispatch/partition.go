@@ -17,9 +17,9 @@ type Log interface {
 	Propose(changes []byte, done func(*api.Error))
 	// CheckSpace returns an error if disks are too full for further deliveries.
 	CheckSpace() *api.Error
-	// ConfirmGroup calls done when Dispatcher.Config has all changes from before the call. With askCoordinator,
-	// it fails unless the request's group uses the partition.
-	ConfirmGroup(q *api.AcquireRequest, askCoordinator bool, done func(*api.Error))
+	// ConfirmGroup calls done when Dispatcher.Config has all changes from before the call. It fails unless the
+	// coordinator lists the partition for the request's group.
+	ConfirmGroup(q *api.AcquireRequest, done func(*api.Error))
 	NotLeader() *api.Error
 	// TraceMark reports an event.
 	TraceMark(name string)

@@ -65,8 +65,8 @@ func (q *queue) serve() {
 	}
 }
 
-// begin creates the share, for the group's first request. After a deletion the coordinator must agree. Otherwise
-// a former member would leave a share for the next group of that name.
+// begin creates the share, for the group's first request. The coordinator must agree, because nobody could see or
+// delete a share that its group does not list.
 func (q *queue) begin() {
 	p := q.partition
 	done := func(e *api.Error) {
@@ -76,8 +76,8 @@ func (q *queue) begin() {
 		p.wake()
 	}
 	q.busy = true
-	epoch, wasDeleted := p.draft.LastEpoch(q.group)
-	q.findStart(wasDeleted, func(r *api.Response) {
+	epoch := p.draft.LastEpoch(q.group)
+	q.findStart(func(r *api.Response) {
 		if r.Error != nil || len(q.waiters) == 0 {
 			done(r.Error)
 		} else if q.alteredSince(epoch) {
@@ -92,15 +92,14 @@ func (q *queue) begin() {
 // alteredSince reports whether a reset or a deletion has overtaken begin, which must then start over.
 func (q *queue) alteredSince(epoch uint64) bool {
 	_, begun := q.partition.draft.Get(q.group)
-	last, _ := q.partition.draft.LastEpoch(q.group)
-	return begun || last != epoch
+	return begun || q.partition.draft.LastEpoch(q.group) != epoch
 }
 
 // findStart lists the offset of share.auto.offset.reset. It confirms the config first, because a stale one
 // would skip records for good.
-func (q *queue) findStart(askCoordinator bool, answer func(*api.Response)) {
+func (q *queue) findStart(answer func(*api.Response)) {
 	p := q.partition
-	p.log.ConfirmGroup(q.waiters[0].request, askCoordinator, func(e *api.Error) {
+	p.log.ConfirmGroup(q.waiters[0].request, func(e *api.Error) {
 		if e != nil || p.closed {
 			answer(&api.Response{Error: e})
 			return

@@ -38,7 +38,11 @@ func (w *worker) subscribe(name string, partitions int32) {
 	}
 	named.TopicID = roundTrip[*kmsg.CreateTopicsResponse](w.testClient, &kmsg.CreateTopicsRequest{Version: 7, Topics: []kmsg.CreateTopicsRequestTopic{topic}}).Topics[0].TopicID
 	w.next.Topics = append(w.next.Topics, named)
+	w.askNode(&api.MetadataRequest{Topics: []*api.TopicRef{groupsRef}})
 	w.cluster.Run(env.Second)
+	for _, node := range []api.NodeID{1, 2, 3} { // one of them is the coordinator
+		roundTrip[kmsg.Response](w.cluster.connect(node, Config{}), &kmsg.ShareGroupHeartbeatRequest{Version: 1, GroupID: "g", MemberID: "m", SubscribedTopicNames: []string{name}})
+	}
 }
 
 // write appends one batch to a partition of "orders".

@@ -29,6 +29,11 @@ func TestClosedConnectionEndsItsShareFetchAndItsLocks(t *testing.T) {
 	t.Parallel()
 	g := startGuarded(t)
 	g.permit([]string{"read topic", "read group"})
+	await(t, "the assignment", func() bool {
+		joined := g.ann.ask(&kmsg.ShareGroupHeartbeatRequest{Version: 1, GroupID: "g", MemberID: "m", SubscribedTopicNames: []string{"t"}})
+		assigned := joined.(*kmsg.ShareGroupHeartbeatResponse).Assignment
+		return assigned != nil && len(assigned.TopicPartitions) > 0
+	})
 	q := g.shareFetch()
 	succeed[kmsg.Response](g.ann, q)
 	g.admin.ask(produce(-1, batchOf(t, nil, batch.Plain{})))

@@ -104,12 +104,12 @@ func (t *Table) Get(group string) (Share, bool) {
 }
 
 // LastEpoch returns the epoch of a group's last reset or deletion, or 0 if it has none that the table
-// remembers. ever is false if it certainly had none.
-func (t *Table) LastEpoch(group string) (epoch uint64, ever bool) {
+// remembers.
+func (t *Table) LastEpoch(group string) uint64 {
 	if i := t.fenceOf(group); i >= 0 {
-		return t.fences[i].epoch, true
+		return t.fences[i].epoch
 	}
-	return 0, len(t.fences) == maxFences
+	return 0
 }
 
 // Bytes estimates the memory of the shares.
