@@ -10,6 +10,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/coordinator"
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/broker/meta"
+	"github.com/reprise-mq/reprise/broker/trace"
 )
 
 // shardLog implements coordinator.Log. A shard is a partition of the topic that stores the consumer
@@ -46,6 +47,10 @@ func (l *shardLog) Lost() *api.Error {
 }
 
 func (l *shardLog) Term() api.Term { return l.group.replica.Role().Term }
+
+func (l *shardLog) WarnBlocked(why string) {
+	l.group.host.trace(trace.Event{Level: trace.Warn, Name: "share group cannot begin a partition", Group: l.group.id, Detail: why})
+}
 
 // shardPeers implements coordinator.Peers.
 type shardPeers struct{ group *group }

@@ -1,12 +1,15 @@
 package broker_test
 
 import (
+	"fmt"
 	"slices"
 	"testing"
 
 	"github.com/reprise-mq/reprise/broker"
 	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/batch"
 	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/broker/internal/share"
 	"github.com/reprise-mq/reprise/sim/testcluster"
 )
 
@@ -137,5 +140,42 @@ func TestUnlistedShareKeepsItsProgress(t *testing.T) {
 	first := a.ok(func() *api.Request { return api.NewRequest(&api.DescribeSharesRequest{Topic: topic("t")}) }, three...)
 	if n := a.count(); n != len(all) || first.GetDescribeShares().GetShares()[0].GetStart() != 1 {
 		t.Errorf("there are %d shares, and the first is %v", n, first)
+	}
+}
+
+// newBlockedQueue adds the partition t/1, which has a record, and no room for a share of the group.
+func newBlockedQueue(t *testing.T) (c workQueue, deleteGroup func()) {
+	c = newWorkQueue(t, lone)
+	c.configure("share.auto.offset.reset", "latest")
+	c.Run(50 * env.Second) // the member's session ends
+	c.must(&api.AddPartitionsRequest{Topic: topic("t"), Partitions: 2})
+	c.must(&api.ProduceRequest{Topic: topic("t"), Partition: 1, Batch: records(t, batch.NoProducer, "first")})
+	for i := range share.MaxGroups {
+		c.must(&api.AlterShareRequest{Topic: topic("t"), Partition: 1, Group: fmt.Sprint(i)})
+	}
+	return c, c.join("a")
+}
+
+func TestAddedPartitionWaitsAtTheLimitOfShares(t *testing.T) {
+	c, _ := newBlockedQueue(t)
+	if !c.hasWarned(lone, `group "q" waits to begin an added partition`) {
+		t.Error("the operator is not warned")
+	}
+	c.expect(acquireFor("a", 9), "")
+	c.expectRefusal(&api.ResetOffsetsRequest{Shard: topic(api.GroupsTopic), Group: "q", Share: true}, api.Code_GROUPS_FULL)
+	c.expectRefusal(&api.DeleteGroupRequest{Shard: topic(api.GroupsTopic), Group: "q"}, api.Code_GROUP_NOT_EMPTY)
+	c.must(&api.AlterShareRequest{Topic: topic("t"), Partition: 1, Group: "0", Delete: true})
+	added := acquireFor("a", 9)
+	added.Sources[0].Partition = 1
+	c.expect(added, "0-0:1")
+}
+
+func TestGroupAtTheLimitOfSharesCanBeDeleted(t *testing.T) {
+	c, deleteGroup := newBlockedQueue(t)
+	deleteGroup()
+	c.must(&api.AlterShareRequest{Topic: topic("t"), Partition: 1, Group: "0", Delete: true})
+	c.Run(10 * env.Second)
+	if left := c.must(&api.DescribeSharesRequest{Topic: topic("t"), Partition: 1, Group: "q"}).GetDescribeShares().Shares; len(left) > 0 {
+		t.Errorf("the deleted group has %v", left)
 	}
 }

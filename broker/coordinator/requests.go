@@ -235,7 +235,7 @@ func (s *Shard) deleteGroup(c client, q *api.DeleteGroupRequest) {
 	c = c.onSuccess(func(r *api.Response) { r.Body = api.NewResponse(&api.DeleteGroupResponse{}).Body })
 	encode := func(tag command.Tag, now api.Milliseconds) []byte { return consumergroup.EncodeDelete(tag, now, name) }
 	if s.state.IsShare(name) {
-		s.changeShares(c, name, s.state.Shares(name), encode)
+		s.deleteShareGroup(c, name, encode)
 		return
 	}
 	s.proposeAndDeliver(c, name, encode) // it may be a share group by the time of the command

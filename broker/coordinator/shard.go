@@ -44,6 +44,8 @@ type Log interface {
 	Lost() *api.Error
 	// Term is the replica's raft term.
 	Term() api.Term
+	// WarnBlocked tells the operator why a share group cannot begin an added partition.
+	WarnBlocked(why string)
 }
 
 // Peers are the other raft groups of a transaction or a share group.

@@ -6,12 +6,16 @@ import (
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/command"
 	"github.com/reprise-mq/reprise/broker/consumergroup"
+	"github.com/reprise-mq/reprise/broker/env"
 )
 
 // This file reads, resets and deletes the shares of a share group, which are in the partitions' own logs.
 
 // readPatience is how long a read of shares waits for leaders. It outlasts most elections.
 const readPatience api.Milliseconds = 1500
+
+// fullPause is the time between two attempts to begin an added partition that is at a limit of shares.
+const fullPause = 5 * env.Second
 
 // checkShareLevel returns an error unless the shard may have share groups.
 func (s *Shard) checkShareLevel() *api.Error {
@@ -105,9 +109,42 @@ func partitionsIn(offsets []consumergroup.Offset) (list []consumergroup.Partitio
 	return list
 }
 
-// changeShares begins a change only if all its partitions answer, because the group takes no members until
-// the change has ended.
+// deleteShareGroup first ends a blocked change of an empty group. Otherwise the groups that have used up a limit
+// could all be blocked by it, and none could be deleted.
+func (s *Shard) deleteShareGroup(c client, group string, encode func(command.Tag, api.Milliseconds) []byte) {
+	s.withLeaders(c, group, s.state.Shares(group), func() {
+		if d := s.blockedChange(group); d != nil {
+			if members := len(s.state.Sessions(group)); members > 0 {
+				c.refuse(api.Errorf(api.Code_GROUP_NOT_EMPTY, "group %q has %d members; stop them first", group, members))
+				return
+			}
+			d.end()
+		}
+		s.proposeAndDeliver(c, group, encode)
+	})
+}
+
 func (s *Shard) changeShares(c client, group string, list []consumergroup.Partition, encode func(command.Tag, api.Milliseconds) []byte) {
+	if d := s.blockedChange(group); d != nil {
+		c.refuse(d.blocked)
+		return
+	}
+	s.withLeaders(c, group, list, func() { s.proposeAndDeliver(c, group, encode) })
+}
+
+// blockedChange returns a group's change if an added partition has refused it, or else nil.
+func (s *Shard) blockedChange(group string) *changeDelivery {
+	if change := s.state.ShareChange(group); change != nil {
+		if d := s.changing[change.Epoch]; d != nil && d.blocked != nil {
+			return d
+		}
+	}
+	return nil
+}
+
+// withLeaders calls then only if all partitions of a change answer, because the group takes no members until
+// the change has ended.
+func (s *Shard) withLeaders(c client, group string, list []consumergroup.Partition, then func()) {
 	s.withShares(c, group, list, func(offsets []*api.GroupOffset) {
 		for _, o := range offsets {
 			if o.Unavailable {
@@ -115,7 +152,7 @@ func (s *Shard) changeShares(c client, group string, list []consumergroup.Partit
 				return
 			}
 		}
-		s.proposeAndDeliver(c, group, encode)
+		then()
 	})
 }
 
@@ -146,8 +183,10 @@ type changeDelivery struct {
 	*consumergroup.ShareChange
 	shard *Shard
 	group string
-	// failure is the first error of a partition that no retry would cure.
+	// failure is the first error of a partition that no quick retry would cure.
 	failure *api.Error
+	// blocked is nil until an added partition has refused to begin.
+	blocked *api.Error
 }
 
 // deliverChange sends a group's change to its partitions, unless that is under way, and then logs its end.
@@ -164,6 +203,9 @@ func (s *Shard) deliverChange(group string) *changeDelivery {
 func (d *changeDelivery) goesOn() bool { return d.shard.changing[d.Epoch] == d }
 
 func (d *changeDelivery) begin() {
+	if !d.goesOn() {
+		return
+	}
 	if !d.KeepsShares() {
 		d.send(d.Starts)
 		return
@@ -180,7 +222,7 @@ func (d *changeDelivery) begin() {
 }
 
 func (d *changeDelivery) send(starts []consumergroup.Offset) {
-	r := round{shard: d.shard, partitions: partitionsIn(starts), goesOn: d.goesOn, done: d.end}
+	r := round{shard: d.shard, partitions: partitionsIn(starts), goesOn: d.goesOn, done: d.sent}
 	r.request = func(i int, topic *api.TopicRef) api.RequestBody {
 		o := starts[i]
 		return &api.AlterShareRequest{
@@ -192,6 +234,21 @@ func (d *changeDelivery) send(starts []consumergroup.Offset) {
 	r.advance()
 }
 
+// sent ends the change, unless an added partition has refused it. That partition must stay unassigned, because a
+// member's fetch could later begin its share at the end of the log.
+func (d *changeDelivery) sent() {
+	if d.failure == nil || !d.KeepsShares() || !d.goesOn() {
+		d.end()
+		return
+	}
+	if d.blocked == nil {
+		d.blocked = api.Errorf(d.failure.Code, "group %q waits to begin an added partition: %s", d.group, d.failure.Message)
+		d.shard.log.WarnBlocked(d.blocked.Message)
+	}
+	d.failure = nil
+	d.shard.connections.After(fullPause, d.begin)
+}
+
 func (d *changeDelivery) end() {
 	if !d.goesOn() {
 		return
@@ -201,10 +258,10 @@ func (d *changeDelivery) end() {
 	}, func(answer *api.Response) {
 		if answer.GetError() != nil {
 			d.shard.connections.After(roundPause, d.end)
-			return
+		} else if d.goesOn() { // a deletion of the group may have ended the change first
+			delete(d.shard.changing, d.Epoch)
+			d.shard.altering.release(d.group)
 		}
-		delete(d.shard.changing, d.Epoch)
-		d.shard.altering.release(d.group)
 	})
 }
 

@@ -62,6 +62,7 @@ var names = []string{
 	"replica took over without a majority",
 	"segment rolled by an entry",
 	"share begun",
+	"share group cannot begin a partition",
 	"share lock expired",
 	"share locks revoked",
 	"share record out of deliveries",
