@@ -160,6 +160,22 @@ func TestQueueServesWaitersInOrder(t *testing.T) {
 	}
 }
 
+func TestQueueLocksNothingBelowAMinimumOfBytes(t *testing.T) {
+	c := newWorkQueue(t, lone)
+	q := acquireFor("a", 9)
+	q.MinBytes, q.MaxWaitMs = 3000, 20_000
+	waiting := api.NewRequest(q)
+	c.post(lone, waiting)
+	c.fill(2, lone)
+	c.expect(acquireFor("b", 9), "0-1:1")
+	for _, want := range []string{"", "", "2-4:1"} {
+		c.fill(1, lone)
+		if c.Run(200 * env.Millisecond); acquired(c.client.answers[waiting.Id]) != want {
+			t.Fatalf("got %v, want %q", c.client.answers[waiting.Id], want)
+		}
+	}
+}
+
 func TestQueueIsQuietUntilALockExpires(t *testing.T) {
 	c := joinWorkQueue(newCleaningCluster(t).cluster, three...)
 	c.expect(acquireFor("a", 9), "")

@@ -6064,8 +6064,11 @@ type AcquireRequest struct {
 	MaxRecords int32 `protobuf:"varint,4,opt,name=max_records,json=maxRecords,proto3" json:"max_records,omitempty"`
 	Exact      bool  `protobuf:"varint,5,opt,name=exact,proto3" json:"exact,omitempty"`
 	// As in FetchRequest.
-	MaxBytes      int32 `protobuf:"varint,6,opt,name=max_bytes,json=maxBytes,proto3" json:"max_bytes,omitempty"`
-	MaxWaitMs     int32 `protobuf:"varint,7,opt,name=max_wait_ms,json=maxWaitMs,proto3" json:"max_wait_ms,omitempty"`
+	MaxBytes  int32 `protobuf:"varint,6,opt,name=max_bytes,json=maxBytes,proto3" json:"max_bytes,omitempty"`
+	MaxWaitMs int32 `protobuf:"varint,7,opt,name=max_wait_ms,json=maxWaitMs,proto3" json:"max_wait_ms,omitempty"`
+	// No record is locked until the sources together have so many bytes, or the wait is over. Older
+	// releases ignore it.
+	MinBytes      int32 `protobuf:"varint,8,opt,name=min_bytes,json=minBytes,proto3" json:"min_bytes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6145,6 +6148,13 @@ func (x *AcquireRequest) GetMaxBytes() int32 {
 func (x *AcquireRequest) GetMaxWaitMs() int32 {
 	if x != nil {
 		return x.MaxWaitMs
+	}
+	return 0
+}
+
+func (x *AcquireRequest) GetMinBytes() int32 {
+	if x != nil {
+		return x.MinBytes
 	}
 	return 0
 }
@@ -16804,7 +16814,7 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\aaborted\x18\xac\x01 \x03(\v2\".reprise.api.v1.AbortedTransactionR\aaborted\x122\n" +
 	"\x06bounds\x18\xf0\x01 \x01(\v2\x19.reprise.api.v1.LogBoundsR\x06bounds\x12>\n" +
 	"\vacquisition\x18\xbc\x05 \x01(\v2\x1b.reprise.api.v1.AcquisitionR\vacquisitionB\x10\n" +
-	"\x0e_stable_offset\"\xcb\x02\n" +
+	"\x0e_stable_offset\"\xe8\x02\n" +
 	"\x0eAcquireRequest\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x16\n" +
 	"\x06member\x18\x02 \x01(\tR\x06member\x12?\n" +
@@ -16813,7 +16823,8 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"maxRecords\x12\x14\n" +
 	"\x05exact\x18\x05 \x01(\bR\x05exact\x12\x1b\n" +
 	"\tmax_bytes\x18\x06 \x01(\x05R\bmaxBytes\x12\x1e\n" +
-	"\vmax_wait_ms\x18\a \x01(\x05R\tmaxWaitMs\x1aV\n" +
+	"\vmax_wait_ms\x18\a \x01(\x05R\tmaxWaitMs\x12\x1b\n" +
+	"\tmin_bytes\x18\b \x01(\x05R\bminBytes\x1aV\n" +
 	"\x06Source\x12.\n" +
 	"\x05topic\x18\x01 \x01(\v2\x18.reprise.api.v1.TopicRefR\x05topic\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\x05R\tpartition\"\x97\x02\n" +

@@ -59,6 +59,9 @@ func (p *Partition) Appended(bytes int) {
 	p.appended += int64(bytes)
 }
 
+// AppendedBytes returns a counter that grows by at least the size of the records that become readable.
+func (p *Partition) AppendedBytes() int64 { return p.appended }
+
 // Released tells the partition that records which an open transaction held back can be read now.
 // They may be enough for any fetch.
 func (p *Partition) Released() { p.Appended(p.reader.Limits.FetchBytes) }

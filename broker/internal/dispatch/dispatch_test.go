@@ -59,6 +59,7 @@ type record struct {
 }
 
 func (l *fakeLog) State() *partition.State { return l.state }
+func (l *fakeLog) AppendedBytes() int64    { return int64(len(slices.Concat(l.batches...))) }
 func (l *fakeLog) CheckSpace() *api.Error  { return nil }
 func (l *fakeLog) NotLeader() *api.Error   { return &api.Error{Code: api.Code_NOT_LEADER} }
 func (l *fakeLog) TraceMark(string)        {}
@@ -214,7 +215,7 @@ func (w *world) actions() map[string]func(*rapid.T) {
 		"acquire": func(t *rapid.T) {
 			w.acquire(&api.AcquireRequest{
 				Group: "g", Member: fmt.Sprint(upTo(2, "member")), MaxRecords: int32(1 + upTo(8, "records")), Exact: upTo(1, "exact") == 1,
-				MaxBytes: int32(400 - upTo(399, "bytes")), MaxWaitMs: int32(100 * upTo(1, "wait")),
+				MaxBytes: int32(400 - upTo(399, "bytes")), MaxWaitMs: int32(100 * upTo(1, "wait")), MinBytes: int32(150 * upTo(2, "minimum")),
 			}, rapid.SliceOfN(rapid.IntRange(0, 1), 1, 3).Draw(t, "sources"), upTo(7, "withheld") < 7)
 		},
 		"acknowledge": func(*rapid.T) {

@@ -19,6 +19,9 @@ type chunk struct {
 	offsets int64
 	// users counts the answers that have a part of data.
 	users int
+	// logEnd and appended are the readable end of the log and Readers.AppendedBytes, as of the start of the read.
+	logEnd   api.Offset
+	appended int64
 }
 
 // located has the offsets of a batch, and its place in the data.
@@ -41,6 +44,11 @@ func newChunk(from api.Offset, r *api.FetchResponse, memory []byte) *chunk {
 		c.to, at = max(c.to, b.to), b.end
 	}
 	return c
+}
+
+// batchesFrom leaves out the batches that end before an offset.
+func (c *chunk) batchesFrom(offset api.Offset) []located {
+	return c.batches[sort.Search(len(c.batches), func(i int) bool { return c.batches[i].to > offset }):]
 }
 
 // memoryFor returns the memory that an answer may take with it, or nil. Budgets count only the batches.
@@ -87,7 +95,7 @@ func (h *hand) fill(p *share.Position, c *chunk) {
 func (h *hand) takeRun(r share.Run, c *chunk, most api.Offset) bool {
 	wanted, extra := h.portion(r.Deliveries)
 	wanted = min(wanted, h.count+most)
-	for _, b := range c.batches[sort.Search(len(c.batches), func(i int) bool { return c.batches[i].to > r.From }):] {
+	for _, b := range c.batchesFrom(r.From) {
 		if b.from >= r.To {
 			break
 		}

@@ -28,6 +28,7 @@ type Log interface {
 // Readers reads that log, as fetch.Partition does.
 type Readers interface {
 	State() *partition.State
+	AppendedBytes() int64
 	Fetch(client env.Endpoint, q *api.FetchRequest, answer func(response *api.Response, memory []byte))
 	ListOffsets(q *api.ListOffsetsRequest, answer func(*api.Response))
 }

@@ -21,6 +21,8 @@ type queue struct {
 	waiters []*waiter
 	// busy: the share is being begun, or records are being read.
 	busy bool
+	// supply is measured only for waiters with a minimum of bytes.
+	supply supply
 }
 
 func (p *Partition) queueOf(group string) *queue {
@@ -58,7 +60,8 @@ func (q *queue) serve() {
 	}
 	q.skipDeleted()
 	config := p.dispatcher.Config(q.group)
-	if from, count := q.available(&config); count > 0 && p.dispatcher.hasMemory(p) {
+	from, count := q.available(&config)
+	if q.supply.update(from, count, p.readers.AppendedBytes()); count > 0 && p.dispatcher.hasMemory(p) {
 		if bytes := q.claim(count); bytes > 0 {
 			q.read(from, bytes, config.Isolation)
 		}
@@ -124,11 +127,7 @@ func (q *queue) available(config *meta.GroupConfig) (from, count api.Offset) {
 	if !begun {
 		return 0, 0
 	}
-	state := q.partition.readers.State()
-	end := state.End()
-	if config.Isolation != api.Isolation_READ_UNCOMMITTED {
-		end = state.Stable()
-	}
+	end := q.partition.readableEnd(config.Isolation)
 	from, count = s.Next, max(min(end-s.Next, q.window(&s, config)), 0)
 	for _, r := range s.Runs {
 		if r.Member == "" && r.From < end {
@@ -136,6 +135,13 @@ func (q *queue) available(config *meta.GroupConfig) (from, count api.Offset) {
 		}
 	}
 	return from, count
+}
+
+func (p *Partition) readableEnd(isolation api.Isolation) api.Offset {
+	if isolation == api.Isolation_READ_UNCOMMITTED {
+		return p.readers.State().End()
+	}
+	return p.readers.State().Stable()
 }
 
 // window returns how many more records a share may have in flight. It may be negative.
@@ -153,7 +159,7 @@ func (q *queue) claim(available api.Offset) (bytes int) {
 		if available == 0 || bytes >= limits.FetchBytes {
 			break
 		}
-		if w.claimant != nil {
+		if w.claimant != nil || q.supply.known && w.wantsMore() {
 			continue
 		}
 		count, estimate := min(available, api.Offset(w.request.MaxRecords)), int64(limits.ReadingBytes)
@@ -163,7 +169,7 @@ func (q *queue) claim(available api.Offset) (bytes int) {
 		if bytes == 0 {
 			estimate = max(estimate, int64(limits.MinLoadBytes)) // the next records may be larger
 		}
-		w.claimant, available, bytes = q, available-count, bytes+int(min(estimate, int64(w.maxBytes())))
+		w.claimant, available, bytes = q, available-count, bytes+max(int(min(estimate, int64(w.maxBytes()))), w.minBytes)
 	}
 	return min(bytes, limits.FetchBytes)
 }
@@ -176,6 +182,7 @@ func (q *queue) read(from api.Offset, bytes int, isolation api.Isolation) {
 	}
 	q.busy, p.lingers = true, !p.pending.lingered
 	d.held += bytes
+	end, appended := p.readableEnd(isolation), p.readers.AppendedBytes()
 	p.readers.Fetch(reader, &api.FetchRequest{
 		Offset: int64(from), MaxBytes: int32(bytes), Isolation: isolation, WithTerms: true, FollowsNext: true,
 		Codecs: math.MaxUint32, ReadsSparse: true, ReadsLarge: true, ReadsAppendTime: true,
@@ -187,7 +194,9 @@ func (q *queue) read(from api.Offset, bytes int, isolation api.Isolation) {
 			q.refuse(r.Error)
 		case d.held >= d.MaxBytes+d.Limits.FetchBytes: // other reads have found huge batches, so this one is repeated
 		default:
-			q.deal(newChunk(from, r.GetFetch(), memory))
+			c := newChunk(from, r.GetFetch(), memory)
+			c.logEnd, c.appended = end, appended
+			q.deal(c)
 		}
 		q.busy, p.lingers, p.pending.lingered = false, false, len(p.pending.changes) > 0
 		q.unclaim()
@@ -199,9 +208,7 @@ func (q *queue) unclaim() {
 	for _, w := range q.waiters {
 		if w.claimant == q {
 			w.claimant = nil
-			for _, other := range w.queues {
-				other.partition.wake()
-			}
+			w.wakeSources()
 		}
 	}
 }
@@ -216,7 +223,11 @@ func (q *queue) deal(c *chunk) {
 	config, dealt := d.Config(q.group), 0
 	for i := 0; i < len(q.waiters) && dealt < d.Limits.FetchBytes; {
 		w := q.waiters[i]
-		if w.claimant != nil && w.claimant != q {
+		if w.minBytes > 0 {
+			from, _ := q.available(&config)
+			q.supply = c.supplyFrom(from)
+		}
+		if w.claimant != nil && w.claimant != q || w.wantsMore() {
 			i++
 			continue
 		}

@@ -23,6 +23,8 @@ type waiter struct {
 	// claimant is the queue that reads records for it, or nil. The others pass it by meanwhile.
 	claimant *queue
 	timer    timers.Timer
+	// minBytes is the supply that the waiter needs. Late waiters and requests without a minimum have 0.
+	minBytes int
 	// left: it is in no queue any more.
 	left bool
 }
@@ -30,6 +32,9 @@ type waiter struct {
 // Acquire carries out a checked request. It takes the partition of each source.
 func (d *Dispatcher) Acquire(client env.Endpoint, request *api.AcquireRequest, sources []*Partition, answer Answer) {
 	w := &waiter{dispatcher: d, client: client, request: request, answer: answer}
+	if request.MinBytes > 1 {
+		w.minBytes = min(int(request.MinBytes), w.maxBytes())
+	}
 	wait := min(env.Time(request.MaxWaitMs)*env.Millisecond, d.Limits.FetchWait)
 	for _, p := range sources {
 		q := p.queueOf(request.Group)
@@ -42,11 +47,26 @@ func (d *Dispatcher) Acquire(client env.Endpoint, request *api.AcquireRequest, s
 		w.queues = append(w.queues, q)
 		p.wake()
 	}
-	if w.timer.Do = func() { d.late, d.timeUp = append(d.late, w), true }; wait == 0 {
+	if w.timer.Do = w.timeOut; wait == 0 {
 		w.timer.Do()
 		return
 	}
 	d.Timers.Start(&w.timer, wait)
+}
+
+// timeOut makes a waiter late. A waiter with a minimum of bytes now takes whatever records there are.
+func (w *waiter) timeOut() {
+	w.dispatcher.late, w.dispatcher.timeUp = append(w.dispatcher.late, w), true
+	if w.minBytes > 0 {
+		w.minBytes = 0
+		w.wakeSources()
+	}
+}
+
+func (w *waiter) wakeSources() {
+	for _, q := range w.queues {
+		q.partition.wake()
+	}
 }
 
 // giveUp answers a late waiter without records, and reports whether it has left. It stays during a read. It also

@@ -25,6 +25,7 @@ const (
 type shareFetcher struct {
 	*shareAnswer
 	exact    bool
+	minBytes int32
 	deadline env.Time
 	// room is what the answer can still take, and taken what it has.
 	room, taken portion
@@ -76,7 +77,7 @@ func namedShares(q *kmsg.ShareFetchRequest) (named []shareAcks) {
 func newShareFetcher(a *shareAnswer, q *kmsg.ShareFetchRequest) *shareFetcher {
 	now, wait := a.x.conn.now, env.Time(q.MaxWaitMillis)*env.Millisecond
 	switch s := a.session; {
-	case q.MaxRecords <= 0 || len(s.line) == 0:
+	case q.MaxRecords <= 0 || q.MinBytes <= 0 || len(s.line) == 0:
 		wait = 0
 	case s.latest != nil:
 		// A client that fetches ahead cannot acknowledge while its fetch waits, and its locks may be what the group
@@ -84,7 +85,7 @@ func newShareFetcher(a *shareAnswer, q *kmsg.ShareFetchRequest) *shareFetcher {
 		wait = min(wait, max(now-s.latest.at, minHolderWait))
 	}
 	return &shareFetcher{
-		shareAnswer: a, exact: q.ShareAcquireMode == recordLimit, deadline: now + wait,
+		shareAnswer: a, exact: q.ShareAcquireMode == recordLimit, minBytes: q.MinBytes, deadline: now + wait,
 		room: portion{int(q.MaxRecords), min(int(q.MaxBytes), maxFetchBytes)},
 	}
 }
@@ -106,7 +107,7 @@ func (f *shareFetcher) await() {
 		keys = slices.DeleteFunc(slices.Clone(f.session.line), func(key partitionKey) bool { return f.byKey[key] != nil && f.byKey[key].fetched.code != codeNone })
 	}
 	q := f.acquireRequest(keys, f.room)
-	q.MaxWaitMs = f.x.conn.millisUntil(f.deadline)
+	q.MinBytes, q.MaxWaitMs = f.minBytes, f.x.conn.millisUntil(f.deadline)
 	f.x.ask(q, func(r *api.Response) {
 		got := r.GetFetch().GetAcquisition()
 		switch f.take(keys, r); {

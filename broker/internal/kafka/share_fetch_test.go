@@ -23,7 +23,7 @@ type worker struct {
 // newWorker returns a member whose shares have begun, in a topic "orders" that node 1 leads.
 func newWorker(t *testing.T, partitions int32) *worker {
 	w := &worker{newTestCluster(t).connect(1, Config{}), kmsg.ShareFetchRequest{
-		Version: 2, GroupID: new("g"), MemberID: new("m"), MaxWaitMillis: 5000, MaxRecords: 500, MaxBytes: 1 << 20,
+		Version: 2, GroupID: new("g"), MemberID: new("m"), MaxWaitMillis: 5000, MaxRecords: 500, MinBytes: 1, MaxBytes: 1 << 20,
 	}}
 	w.subscribe("orders", partitions)
 	w.expect("")
@@ -40,7 +40,7 @@ func (w *worker) subscribe(name string, partitions int32) {
 	w.next.Topics = append(w.next.Topics, named)
 	w.askNode(&api.MetadataRequest{Topics: []*api.TopicRef{groupsRef}})
 	w.cluster.Run(env.Second)
-	for _, node := range []api.NodeID{1, 2, 3} { // one of them is the coordinator
+	for _, node := range []int32{1, 2, 3} { // one of them is the coordinator
 		roundTrip[kmsg.Response](w.cluster.connect(node, Config{}), &kmsg.ShareGroupHeartbeatRequest{Version: 1, GroupID: "g", MemberID: "m", SubscribedTopicNames: []string{name}})
 	}
 }
@@ -124,6 +124,22 @@ func TestHolderOfRecordsSoonGetsToAcknowledge(t *testing.T) {
 	w.next.Topics[0].Partitions[0].AcknowledgementBatches = []kmsg.ShareFetchRequestTopicPartitionAcknowledgementBatch{{LastOffset: 1, AcknowledgeTypes: []int8{1}}}
 	if _, took := w.expect(""); took < 4*env.Second {
 		t.Errorf("a member without records waits only %v", took)
+	}
+}
+
+func TestShareFetchWaitsForItsMinimumOfBytes(t *testing.T) {
+	for minBytes, waits := range map[int32]bool{2000: false, 2500: true} {
+		w := newWorker(t, 2)
+		w.next.MinBytes = 0
+		if _, took := w.expect(""); took > env.Second {
+			t.Errorf("a fetch without a minimum waits %v", took)
+		}
+		w.write(0, 1, 1000)
+		w.write(1, 1, 1000)
+		w.next.MinBytes = minBytes
+		if _, took := w.expect("0:0-0/1 1:0-0/1"); (took > 4*env.Second) != waits {
+			t.Errorf("a fetch of at least %d bytes takes %v", minBytes, took)
+		}
 	}
 }
 

@@ -12,7 +12,7 @@ import (
 
 // shareFetch begins a share session on topic t.
 func (g *guarded) shareFetch() *kmsg.ShareFetchRequest {
-	return &kmsg.ShareFetchRequest{Version: 2, GroupID: new("g"), MemberID: new("m"), MaxRecords: 1, MaxBytes: 1, Topics: []kmsg.ShareFetchRequestTopic{
+	return &kmsg.ShareFetchRequest{Version: 2, GroupID: new("g"), MemberID: new("m"), MaxRecords: 1, MinBytes: 1, MaxBytes: 1, Topics: []kmsg.ShareFetchRequestTopic{
 		{TopicID: g.topicID(), Partitions: []kmsg.ShareFetchRequestTopicPartition{{}}},
 	}}
 }

@@ -107,6 +107,9 @@ func (s *shareSession) drawFetch() *kmsg.ShareFetchRequest {
 	q := &kmsg.ShareFetchRequest{GroupID: &s.name, MemberID: &s.id, ShareSessionEpoch: s.sent, MaxWaitMillis: 500, MinBytes: 1, MaxBytes: 1 << 20, MaxRecords: 500}
 	if !s.Run.Healed() {
 		q.MaxWaitMillis, q.MaxBytes, q.MaxRecords = int32(r.Below(6)*100), 1<<r.Between(8, 18), 1<<r.Below(8)
+		if r.Below(4) == 0 {
+			q.MinBytes = 1 << r.Between(6, 14)
+		}
 		if s.modern {
 			q.ShareAcquireMode = int8(r.Below(2))
 		}
