@@ -32,6 +32,8 @@ type flaky struct {
 	random  *prng.Stream
 	// limits are those that the broker reads, and usual those of the plan.
 	limits, usual limits.Node
+	// tick is the broker's own, which differs from the plan's in a mixed cluster.
+	tick env.Time
 	// lookupFailed: the latest lookup has failed.
 	lookupFailed bool
 }
@@ -70,7 +72,7 @@ func (f *flaky) Receive(from env.Endpoint, m *api.Message) {
 func (f *flaky) Wake() {
 	f.Process.Wake()
 	if w := f.node.run.NodeWatcher; w != nil {
-		w.Woke(f.node.Host.Name)
+		w.Woke(f.node.Host.Name, f.tick)
 	}
 }
 

@@ -98,7 +98,7 @@ func (n *Node) startBroker(p world.Place) env.Process {
 	n.joinAt = config.Join
 	f := newFlaky(n, p)
 	n.broker = broker.New(config, broker.World{Clock: p.Clock, Disk: p.Disk, Network: f, Lender: p.Lender(f), Workers: p.Workers, Random: p.Random, Trace: n.traced, Limits: &f.limits})
-	f.Process = n.broker
+	f.Process, f.tick = n.broker, config.Tick
 	return f
 }
 

@@ -52,7 +52,7 @@ type Run struct {
 
 // NodeWatcher is told of those events of nodes that no message shows, once the node has handled them.
 type NodeWatcher interface {
-	Woke(node env.Endpoint)
+	Woke(node env.Endpoint, tick env.Time)
 	Lost(connection env.Endpoint)
 }
 

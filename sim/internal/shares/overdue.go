@@ -25,9 +25,7 @@ type closing struct {
 }
 
 // Woke implements testbed.NodeWatcher. A node that wakes has its tick, unless it had one within the interval.
-func (j *Judge) Woke(node env.Endpoint) {
-	j.ticked[node] = j.now(node) - env.Time(j.run.Plan.Config.TickMillis)*env.Millisecond
-}
+func (j *Judge) Woke(node env.Endpoint, tick env.Time) { j.ticked[node] = j.now(node) - tick }
 
 // Lost implements testbed.NodeWatcher.
 func (j *Judge) Lost(connection env.Endpoint) { j.lost[connection] = j.run.World.Agenda.Now() }
