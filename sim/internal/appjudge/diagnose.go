@@ -4,12 +4,16 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/sim/internal/applog"
 )
 
 // workTime is how long a process is taken to hold unfinished work. It affects causes, never verdicts.
 const workTime = 10 * env.Second
+
+// finalCodes are the errors of a produce after which no client library sends its records again.
+var finalCodes = []api.Code{api.Code_TOPIC_AUTHORIZATION_FAILED, api.Code_INVALID_RECORD, api.Code_INVALID_TIMESTAMP}
 
 // blame is a cause with its evidence. The instance and the culprit may be nil.
 type blame struct {
@@ -27,7 +31,9 @@ func crashed(in *applog.Instance) bool {
 }
 
 func (m *matching) whyEarly(input, result *record, commit *event) blame {
-	switch {
+	switch refused := m.refusedBefore(input, commit); {
+	case refused != nil && writer(result) != commit.By:
+		return whyUnstored(refused)
 	case commit.Transaction != nil:
 		return blameCommit(resultOutsideTransaction, commit)
 	case result.Batch.Transaction != nil:
@@ -40,6 +46,25 @@ func (m *matching) whyEarly(input, result *record, commit *event) blame {
 		return blameCommit(commitPastUnfinished, commit)
 	}
 	return blameCommit(commitFirst, commit)
+}
+
+// refusedBefore returns the committer's last attempt at an input's result, if that had failed for good before
+// the commit. Otherwise it returns nil. Attempts in a transaction have causes of their own.
+func (m *matching) refusedBefore(input *record, commit *event) *record {
+	s := m.subjectOf[input]
+	if len(s.inputs) > 1 {
+		return nil // an attempt may be that of another input
+	}
+	for _, r := range slices.Backward(s.attempts) {
+		if writer(r) != commit.By {
+			continue
+		}
+		if b := r.Batch; b.Transaction == nil && b.Refused.Before(decided(commit)) && slices.Contains(finalCodes, b.Refused.Code) {
+			return r
+		}
+		break
+	}
+	return nil
 }
 
 // overtaking returns the Sent event of a later input's result for which a commit has waited, or nil.
@@ -78,7 +103,7 @@ func (m *matching) whyLost(input, attempt *record, commit *event, habit cause) b
 	in := commit.By
 	cutShort := in.End != nil && in.End.At-commit.At < workTime
 	overtaken := m.overtaking(input, commit) != nil
-	switch {
+	switch refused := m.refusedBefore(input, commit); {
 	case len(input.Deliveries) == 0:
 		return blameCommit(commitUnread, commit)
 	case input.Value == nil && m.skipsTombstones:
@@ -87,6 +112,8 @@ func (m *matching) whyLost(input, attempt *record, commit *event, habit cause) b
 		return blameCommit(noAcks, commit)
 	case m.ViaOutbox:
 		return blameCommit(lostInOutbox, commit)
+	case refused != nil:
+		return whyUnstored(refused)
 	case attempt != nil && attempt.Batch.Transaction != nil && commit.Transaction == nil:
 		return blameCommit(commitOutsideTransaction, commit)
 	case attempt != nil && writer(attempt) == in && (attempt.Aborted() || m.wentOn(attempt) || habit == cause{} && commit.Before(in.Stopping)):

@@ -65,6 +65,12 @@ func (s *script) step(e event, verb string, argument rune) {
 		if s.originals[argument] = s.send(in, e.Partition, argument); verb == "writes" {
 			s.store(s.originals[argument])
 		}
+	case "is-denied", "is-redirected":
+		r := s.send(in, outTopic, argument)
+		if e.Records, e.Code = []*record{r}, api.Code_NOT_LEADER; verb == "is-denied" {
+			e.Code = api.Code_TOPIC_AUTHORIZATION_FAILED
+		}
+		r.Batch.Refused = s.add(applog.Refused, e)
 	case "retries":
 		r := s.send(in, outTopic, argument)
 		r.RetryOf = s.originals[argument]
