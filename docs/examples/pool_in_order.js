@@ -15,12 +15,18 @@ async function bill({ key, value }) {
 
 async function eachMessage({ topic, partition, message }) {
   const offset = String(BigInt(message.offset) + 1n)
-  const commit = () => consumer.commitOffsets([{ topic, partition, offset }]).catch(e => console.error(`commit failed: ${e}`))
+  const commit = () => consumer.commitOffsets([{ topic, partition, offset }]).catch(commitFailed)
   const task = Promise.all([bill(message), lastTask.get(partition)]).then(commit)
   lastTask.set(partition, task)
   pool.add(task)
   task.then(() => pool.delete(task), quit)
   if (pool.size >= 16) await Promise.race(pool)
+}
+
+// If its new join fails, a removed member of KafkaJS 2.2 stops its heartbeats, and never returns to the group.
+function commitFailed(error) {
+  console.error(`commit failed: ${error}`)
+  if (error.cause?.type === 'UNKNOWN_MEMBER_ID') quit(error)
 }
 
 function quit(error) {
