@@ -48,8 +48,14 @@ func (m *matching) whyEarly(input, result *record, commit *event) blame {
 	return blameCommit(commitFirst, commit)
 }
 
+// failsForGood reports whether an attempt gets a final error. Attempts in a transaction have causes of their own.
+func failsForGood(attempt *record) bool {
+	b := attempt.Batch
+	return b.Transaction == nil && b.Refused != nil && slices.Contains(finalCodes, b.Refused.Code)
+}
+
 // refusedBefore returns the committer's last attempt at an input's result, if that had failed for good before
-// the commit. Otherwise it returns nil. Attempts in a transaction have causes of their own.
+// the commit. Otherwise it returns nil.
 func (m *matching) refusedBefore(input *record, commit *event) *record {
 	s := m.subjectOf[input]
 	if len(s.inputs) > 1 {
@@ -59,7 +65,7 @@ func (m *matching) refusedBefore(input *record, commit *event) *record {
 		if writer(r) != commit.By {
 			continue
 		}
-		if b := r.Batch; b.Transaction == nil && b.Refused.Before(decided(commit)) && slices.Contains(finalCodes, b.Refused.Code) {
+		if failsForGood(r) && r.Batch.Refused.Before(decided(commit)) {
 			return r
 		}
 		break
@@ -116,6 +122,8 @@ func (m *matching) whyLost(input, attempt *record, commit *event, habit cause) b
 		return whyUnstored(refused)
 	case attempt != nil && attempt.Batch.Transaction != nil && commit.Transaction == nil:
 		return blameCommit(commitOutsideTransaction, commit)
+	case attempt != nil && writer(attempt) == in && failsForGood(attempt) && decided(commit).Before(attempt.Batch.Refused):
+		return m.whyEarly(input, attempt, commit) // no handling of the error could have prevented the commit
 	case attempt != nil && writer(attempt) == in && (attempt.Aborted() || m.wentOn(attempt) || habit == cause{} && commit.Before(in.Stopping)):
 		return whyUnstored(attempt)
 	case commit.Transaction != nil:

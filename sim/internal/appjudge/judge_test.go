@@ -64,6 +64,7 @@ var wrongPrograms = []struct{ rule, input, steps, name, says string }{
 	{atLeast, "a", "B gets 0; A gets 0; A is-denied a; A commits 1; B writes a", EarlyCommit, "ignored produce error"},
 	{atLeast, "a", "B gets 0; A gets 0; A commits 1; A is-denied a; B writes a", EarlyCommit, "commit before the work"},
 	{atLeast, "a", "B gets 0; A gets 0; A is-redirected a; A commits 1; B writes a", EarlyCommit, "commit before the work"},
+	{atLeast, "ab", "A gets 0; A commits 1; A is-denied a; A gets 1; A writes b; A commits 2", LostResult, "commit before the work"},
 	{atLeast, "ab", "A gets 01; A writes b; A commits 2; A idles; A dies", LostResult, "dropped record"},
 	{atLeast, "ab", "A forgoes-acks; A gets 01; A writes b; A commits 2", LostResult, "acks=0"},
 	{atLeast, "ab", "A gets 0; A dies; B jumps 1; B gets 1; B writes b; B commits 2", LostResult, "latest offset: B"},
