@@ -104,8 +104,8 @@
 //
 // Only such a batch may open the last free file. Because it frees the oldest file, the journal
 // never runs out of files. While there are other free files, the journal waits for those images to
-// become small. NeedCheckpoint lists the groups whose checkpoints would help. Each of them is written
-// again right after its checkpoint. Many busy groups are never small at the same time, and one batch
+// become small. NeedCheckpoint lists the groups whose checkpoints would help. The journal rewrites such a
+// group's image right after the checkpoint. Many busy groups are never small at the same time, and one batch
 // with all their entries would hold up every write of the node.
 //
 // # Conversion

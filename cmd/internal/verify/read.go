@@ -131,7 +131,7 @@ func (r *Run) fetch(p *partition, broker int32, next *api.Offset, final bool) (a
 }
 
 // decode turns a fetched partition into an answer, and advances *next. franz-go would hide a batch that is
-// repeated or out of order, so it gets them one by one.
+// repeated or out of order, so decode passes single batches to the library.
 func (p *partition) decode(got kmsg.FetchResponseTopicPartition, next *api.Offset) histories.Answer {
 	answer := histories.Answer{HighWatermark: api.Offset(got.HighWatermark), LogStart: api.Offset(got.LogStartOffset)}
 	options := kgo.ProcessFetchPartitionOpts{Offset: int64(*next), KeepControlRecords: true}

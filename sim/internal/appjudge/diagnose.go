@@ -48,7 +48,7 @@ func (m *matching) whyEarly(input, result *record, commit *event) blame {
 	return blameCommit(commitFirst, commit)
 }
 
-// failsForGood reports whether an attempt gets a final error. Attempts in a transaction have causes of their own.
+// failsForGood reports whether an attempt outside a transaction gets a final error.
 func failsForGood(attempt *record) bool {
 	b := attempt.Batch
 	return b.Transaction == nil && b.Refused != nil && slices.Contains(finalCodes, b.Refused.Code)
