@@ -93,6 +93,10 @@ var (
 		"stalled consumer: {} lost the partition and never came back, and nobody took over",
 		"when the consumer fails, start a new one, or exit with an error to be restarted",
 	}
+	holdsUpRebalance = cause{
+		"stalled consumer: {} does not join the rebalance, and the other members wait for it",
+		"look for a hang between two polls; if a call of the client hangs, give it a timeout and exit with an error",
+	}
 	exitedEarly = cause{
 		"early exit: {} ended without an error before its work was done, so it was not restarted",
 		"when the consumer fails, exit with an error",

@@ -108,6 +108,8 @@ func (s *script) step(e event, verb string, argument rune) {
 	case "rejoins":
 		s.add(applog.Revoked, e)
 		s.add(applog.Assigned, e)
+	case "waits-for":
+		in.Joining = append(in.Joining, &applog.Member{By: s.instances[string(argument)]})
 	case "owns":
 		e.Group.Committed[e.Partition] = -1
 		s.add(applog.Assigned, e)

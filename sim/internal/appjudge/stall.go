@@ -67,12 +67,24 @@ func (v *evidence) whyStalled(groups []*applog.Group, r *record) blame {
 	switch in := why.instance; {
 	case in.End != nil && in.Stopping == nil && !crashed(in):
 		why.cause = exitedEarly
+	case awaitedBy(in) != nil:
+		why = blame{cause: holdsUpRebalance, instance: awaitedBy(in)}
 	case in != holder.By || holder.Group != nil && v.owners.held[instancePartition{in, r.Partition}] <= 0:
 		why.cause = notBack
 	case slices.ContainsFunc(r.Deliveries, func(d *event) bool { return d.By == in }):
 		why.cause = stuck
 	}
 	return why
+}
+
+// awaitedBy returns a running member for which the join of an instance waits, or nil.
+func awaitedBy(in *applog.Instance) *applog.Instance {
+	for _, m := range in.Joining {
+		if len(m.By.Joining) == 0 && (m.By.End == nil || m.By.Stopping != nil) {
+			return m.By
+		}
+	}
+	return nil
 }
 
 // whyOpen blames the author of a request whose transaction has not ended.

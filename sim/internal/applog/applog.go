@@ -102,6 +102,9 @@ type Instance struct {
 	Stopping, End *Event
 	// LastLines has the last lines that it has logged before it was asked to stop.
 	LastLines []string
+	// Joining has the members of a classic group, while this instance waits for the answer to its join.
+	// Like LastLines, it does not change during a shutdown.
+	Joining []*Member
 }
 
 // Logged keeps a line among LastLines. A line that repeats is kept once, so that it displaces no other.

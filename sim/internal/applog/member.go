@@ -20,6 +20,8 @@ func (r *Recorder) membership(in *Instance, request *api.Request) func(*api.Resp
 		return r.consumerBeat(in, q.ConsumerBeat)
 	case *api.Request_ClassicJoin:
 		r.classicJoin(q.ClassicJoin)
+		in.setJoining(slices.Clone(r.group(q.ClassicJoin.Group).Members))
+		return func(*api.Response) { in.setJoining(nil) }
 	case *api.Request_ClassicSync:
 		return r.classicSync(in, q.ClassicSync)
 	case *api.Request_LeaveGroup:
@@ -30,6 +32,12 @@ func (r *Recorder) membership(in *Instance, request *api.Request) func(*api.Resp
 		}
 	}
 	return nil
+}
+
+func (in *Instance) setJoining(members []*Member) {
+	if in.Stopping == nil {
+		in.Joining = members
+	}
 }
 
 func (r *Recorder) nativeBeat(in *Instance, g *Group) func(*api.Response) {
