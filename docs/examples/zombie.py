@@ -7,6 +7,7 @@ import time
 
 from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition
 
+TIMEOUT = 10  # Seconds. A call that takes longer ends the worker, and its next start ends the transaction.
 brokers = {"bootstrap.servers": os.environ["KAFKA_BOOTSTRAP_SERVERS"]}
 producer = Producer(brokers | {
     "transactional.id": "billing-" + os.environ["REPRISE_INSTANCE"],
@@ -19,26 +20,17 @@ stopping = threading.Event()
 signal.signal(signal.SIGTERM, lambda *_: stopping.set())
 
 
-def retry(call, *arguments):
-    while True:
-        try:
-            return call(*arguments)
-        except KafkaException as e:
-            if not e.args[0].retriable():
-                raise
-
-
 def bill():
     producer.begin_transaction()
     for order in orders:
         producer.produce("invoices", b"invoice for " + order.value(), order.key())
     offsets = {o.partition(): TopicPartition("orders", o.partition(), o.offset() + 1) for o in orders}
-    retry(producer.send_offsets_to_transaction, list(offsets.values()), group)
-    retry(producer.commit_transaction)
+    producer.send_offsets_to_transaction(list(offsets.values()), group, TIMEOUT)
+    producer.commit_transaction(TIMEOUT)
     orders.clear()
 
 
-retry(producer.init_transactions)
+producer.init_transactions()
 consumer.subscribe(["orders"], on_revoke=lambda *_: orders.clear())
 while not stopping.is_set():
     due = time.monotonic() + 1
@@ -55,5 +47,5 @@ while not stopping.is_set():
     except KafkaException as e:
         if not e.args[0].txn_requires_abort():
             raise
-        retry(producer.abort_transaction)  # The orders go into the next transaction.
+        producer.abort_transaction(TIMEOUT)  # The orders go into the next transaction.
 consumer.close()
