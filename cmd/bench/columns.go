@@ -101,12 +101,13 @@ func (c column) clusterName() string {
 	return c.name
 }
 
-// obstacle returns why the column's system cannot run on this machine, or "" if it can.
-func (c column) obstacle() string {
+// obstacle returns why the column's system cannot run a row on this machine, or "" if it can.
+func (c column) obstacle(r row) string {
+	java := c.isKafka() || r.name == javaRow
 	switch {
-	case c.isKafka() && !onPath("java"):
+	case java && !onPath("java"):
 		return "needs Java"
-	case c.isKafka() && !onPath("mvn"):
+	case java && !onPath("mvn"):
 		return "needs Maven"
 	}
 	return ""

@@ -33,6 +33,15 @@ func TestUsageErrors(t *testing.T) {
 	}
 }
 
+func TestOnlyTheJavaRowNeedsJavaOnReprise(t *testing.T) {
+	t.Setenv("PATH", "")
+	for _, r := range allRows {
+		if got := (column{system: repriseFranz}).obstacle(r); (got == "needs Java") != (r.name == javaRow) {
+			t.Errorf("%s has the obstacle %q", r.name, got)
+		}
+	}
+}
+
 func TestWithReprise(t *testing.T) {
 	binary := filepath.Join(t.TempDir(), "reprise")
 	if out, err := exec.Command("go", "build", "-C", "../..", "-o", binary, "./cmd/reprise").CombinedOutput(); err != nil {
@@ -64,6 +73,7 @@ func TestWithReprise(t *testing.T) {
 		shape := load.Shape{Rate: 500, Partitions: 4, Hot: 2, Producers: 3, Readers: 2, Codec: cluster.LZ4}
 		for _, l := range []load.Load{
 			load.Transactions(2), load.CommitLatency(), load.CompressedStream(2, cluster.Zstd), load.Traffic(shape), load.Backlog(shape, 1000), load.Queue(3),
+			load.Traffic(load.Shape{Partitions: 4, Producers: 2, Readers: 1}),
 		} {
 			figures, err := l.Measure(t.Context(), load.Target{Cluster: servers, Duration: 100 * time.Millisecond})
 			if err != nil || figures[0].Value <= 0 {
@@ -79,7 +89,7 @@ func TestWithReprise(t *testing.T) {
 		}
 		table, code := bench(t.Context(), t.Output(), "--data", dataFolder(t), "--reprise", "old="+old,
 			"--systems=floor", "--rows=callers-1", "--rounds=1", "--each=100ms", "--warm-up=0")
-		if code != 0 || !strings.Contains(table, load.Rate) || strings.Contains(table, "longest step") {
+		if code != 0 || !strings.Contains(table, "median, ms") || strings.Contains(table, "longest step") {
 			t.Errorf("exit code %d:\n%s", code, table)
 		}
 	})

@@ -22,8 +22,9 @@ type row struct {
 const (
 	fullLoadRow = "stream-1" // latencyRow produces at half the rate that this row measures
 	latencyRow  = "latency"
-	tlsRow      = "stream-tls" // has clusters of its own
-	idleRow     = "idle"       // runs last: it kills all clusters, to measure memory on a fresh one
+	javaRow     = "java-defaults" // needs Java for each system
+	tlsRow      = "stream-tls"    // has clusters of its own
+	idleRow     = "idle"          // runs last: it kills all clusters, to measure memory on a fresh one
 )
 
 var (
@@ -32,8 +33,9 @@ var (
 	withFranz = []system{repriseFranz, kafka}
 )
 
-// The shapes of the rows with a fixed rate.
+// The shapes of the rows with many clients.
 var (
+	keyed      = load.Shape{Partitions: 100, Producers: 16, Readers: 1, Codec: cluster.LZ4}
 	steady     = load.Shape{Rate: 10_000, Partitions: 6, Producers: 4, Readers: 1, Codec: cluster.LZ4}
 	spread     = load.Shape{Rate: 5000, Partitions: 100, Producers: 16, Readers: 1, Codec: cluster.LZ4}
 	fanOut     = load.Shape{Rate: 2000, Partitions: 6, Producers: 4, Readers: 20}
@@ -60,6 +62,8 @@ var allRows = []row{
 	{tlsRow, "stream-4 with TLS, also between the nodes", load.Stream(4, 1<<10), withFranz},
 	{"size-100", "a stream of records of 100 bytes", load.Stream(1, 100), brokers},
 	{"size-64k", "a stream of records of 64 KiB", load.Stream(1, 64<<10), brokers},
+	{javaRow, "Kafka's ProducerPerformance with its defaults, on 12 partitions", load.JavaProducer(12), withFranz},
+	{"keyed", "16 producers at full speed in lz4 to 100 partitions, and a reader", load.Traffic(keyed), withFranz},
 	{latencyRow, "from produce to consume, at half of the system's own stream-1", load.Latency(), brokers},
 	{"steady", "10,000 records/s in lz4 from 4 producers to 6 partitions, and a reader", load.Traffic(steady), withFranz},
 	{"spread", "5,000 records/s in lz4 from 16 producers to 100 partitions, and a reader", load.Traffic(spread), withFranz},
@@ -110,7 +114,7 @@ func (f *flags) chooseRows() ([]row, error) {
 func describeRows() string {
 	var b strings.Builder
 	for _, r := range allRows {
-		fmt.Fprintf(&b, "\n  %-12s %s", r.name, r.about)
+		fmt.Fprintf(&b, "\n  %-13s %s", r.name, r.about)
 	}
 	return b.String()
 }

@@ -73,8 +73,10 @@ func (s *session) run(ctx context.Context, out io.Writer) (err error) {
 // prepare starts and warms up the clusters that the benchmarks share.
 func (s *session) prepare(ctx context.Context) error {
 	for _, c := range s.columns {
-		needed := slices.ContainsFunc(s.rows, func(r row) bool { return r.sharesClusters() && slices.Contains(r.systems, c.system) })
-		if !needed || c.system == floor || c.obstacle() != "" || s.clusters.of(c) != nil {
+		needed := slices.ContainsFunc(s.rows, func(r row) bool {
+			return r.sharesClusters() && slices.Contains(r.systems, c.system) && c.obstacle(r) == ""
+		})
+		if !needed || c.system == floor || s.clusters.of(c) != nil {
 			continue
 		}
 		if err := s.startWarm(ctx, c); err != nil {
@@ -123,7 +125,7 @@ func (s *session) runRow(ctx context.Context, r row) {
 
 // prepareRow gets a system ready for a row, and reports whether it can run it.
 func (s *session) prepareRow(ctx context.Context, r row, c column) bool {
-	if obstacle := c.obstacle(); obstacle != "" {
+	if obstacle := c.obstacle(r); obstacle != "" {
 		s.table.Note(r.name, c.name, obstacle)
 		return false
 	}

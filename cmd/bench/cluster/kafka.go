@@ -73,6 +73,9 @@ func StartKafka(ctx context.Context, setup Setup) (*Cluster, error) {
 func fetchKafka(ctx context.Context, folder string) (string, error) {
 	const goal = "org.apache.maven.plugins:maven-dependency-plugin:3.6.1:build-classpath"
 	pom, output := filepath.Join(folder, "pom.xml"), filepath.Join(folder, "classpath")
+	if classpath, err := os.ReadFile(output); err == nil {
+		return string(classpath), nil
+	}
 	if err := os.WriteFile(pom, kafkaPOM, 0o600); err != nil {
 		return "", err
 	}

@@ -1,4 +1,4 @@
-<!-- Kafka's server, and a logger for it. Maven finds what they need. -->
+<!-- Kafka's server and tools, and a logger for them. Maven finds what they need. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
   <groupId>reprise</groupId>
@@ -8,6 +8,11 @@
     <dependency>
       <groupId>org.apache.kafka</groupId>
       <artifactId>kafka_2.13</artifactId>
+      <version>4.4.0</version>
+    </dependency>
+    <dependency>
+      <groupId>org.apache.kafka</groupId>
+      <artifactId>kafka-tools</artifactId>
       <version>4.4.0</version>
     </dependency>
     <dependency>

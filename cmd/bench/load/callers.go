@@ -2,6 +2,7 @@ package load
 
 import (
 	"context"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -16,11 +17,15 @@ func Callers(callers int) Load {
 
 func (t *trial) callers(ctx context.Context, callers int) error {
 	var records atomic.Int64
+	latencies := make([][]time.Duration, callers)
 	c, err := t.costOfLoad(ctx, func() error {
 		var all errgroup.Group
 		end := time.Now().Add(t.Duration)
-		for range callers {
-			all.Go(func() error { return t.callUntil(ctx, end, &records) })
+		for i := range callers {
+			all.Go(func() (err error) {
+				latencies[i], err = t.callUntil(ctx, end, &records)
+				return err
+			})
 		}
 		return all.Wait()
 	})
@@ -28,6 +33,7 @@ func (t *trial) callers(ctx context.Context, callers int) error {
 		return err
 	}
 	t.reportProduced(int(records.Load()), c)
+	t.reportLatencies(slices.Concat(latencies...))
 	t.report(peakMemory, mebibytes(c.servers.PeakBytes))
 	_, err = t.readBack(ctx, int(records.Load()))
 	return err
@@ -35,15 +41,18 @@ func (t *trial) callers(ctx context.Context, callers int) error {
 
 // callUntil produces one record at a time, until end or until the topic holds maxTopicBytes.
 // records is a counter that all producing goroutines share.
-func (t *trial) callUntil(ctx context.Context, end time.Time, records *atomic.Int64) error {
+func (t *trial) callUntil(ctx context.Context, end time.Time, records *atomic.Int64) (latencies []time.Duration, err error) {
 	for {
 		n := int(records.Add(1))
 		partition, value := t.record(n)
+		begun := time.Now()
 		if err := t.topic.Produce(ctx, partition, value); err != nil {
-			return err
+			return nil, err
 		}
-		if time.Now().After(end) || n*len(value) >= maxTopicBytes {
-			return nil
+		now := time.Now()
+		latencies = append(latencies, now.Sub(begun))
+		if now.After(end) || n*len(value) >= maxTopicBytes {
+			return latencies, nil
 		}
 	}
 }

@@ -37,7 +37,7 @@ func failover(f fault) Load {
 }
 
 func (t *trial) failover(ctx context.Context, f fault) error {
-	if err := t.callUntil(ctx, time.Now().Add(leadIn), new(atomic.Int64)); err != nil {
+	if _, err := t.callUntil(ctx, time.Now().Add(leadIn), new(atomic.Int64)); err != nil {
 		return err
 	}
 	leader, err := t.topic.Leader(ctx)

@@ -50,8 +50,8 @@ func (t *trial) latency(ctx context.Context) error {
 
 func (t *trial) reportLatencies(latencies []time.Duration) {
 	slices.Sort(latencies)
-	t.report("median, ms", milliseconds(latencies[len(latencies)/2]))
-	t.report("p99, ms", milliseconds(latencies[len(latencies)*99/100]))
+	t.report(medianLatency, milliseconds(latencies[len(latencies)/2]))
+	t.report(p99Latency, milliseconds(latencies[len(latencies)*99/100]))
 }
 
 // producePaced produces records at even intervals, and then endMark, which stops the consumer. Each

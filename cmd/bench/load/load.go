@@ -20,6 +20,8 @@ const (
 	ServerCPU       = "CPU of servers, µs/record"
 	serverCores     = "CPU of servers, cores"
 	totalCPU        = "CPU in all, µs/record"
+	medianLatency   = "median, ms"
+	p99Latency      = "p99, ms"
 	peakMemory      = "peak of a node, MiB"
 )
 

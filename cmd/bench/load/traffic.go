@@ -22,7 +22,7 @@ const maxConnecting = 32
 // Shape describes traffic as a cluster in production has it: records arrive at random with a fixed
 // mean rate, and readers wait at the end of the log.
 type Shape struct {
-	// Rate is the records a second of all producers together.
+	// Rate is the records a second of all producers together; 0 means as many as the system takes.
 	Rate float64
 	// Of the Partitions, only the first Hot get records; 0 means all.
 	Partitions, Hot int32
@@ -119,20 +119,24 @@ func (f *flow) read(ctx context.Context, caughtUp func()) (latencies []time.Dura
 	return latencies, cmp.Or(err, checkCount(int(f.sent.Load()), records))
 }
 
-// produce sends all records and then endMark, and reports the cost. A lead-in does not count: in it,
-// queues reach their usual length, and partitions without traffic become idle.
+// produce sends all records and then endMark, and reports the cost.
 func (f *flow) produce(ctx context.Context, beside func(context.Context) error) error {
-	leadIn := min(f.Duration, idleAfter)
-	length := min(f.Duration, seconds(float64(maxTopicBytes/f.options.RecordBytes)/f.Rate))
-	begun := time.Now()
-	times := schedule{begun, begun.Add(leadIn), begun.Add(leadIn + length)}
+	times := f.plan(time.Now())
 	var sending, other errgroup.Group
-	for number, p := range f.producers {
-		sending.Go(func() error { return p.Stream(ctx, f.arrivals(ctx, number, times)) })
+	start := sync.OnceFunc(func() {
+		for number, p := range f.producers {
+			sending.Go(func() error { return p.Stream(ctx, f.arrivals(ctx, number, times)) })
+		}
+	})
+	if times.measure.After(times.begin) {
+		start()
+		_ = sleep(ctx, time.Until(times.measure)) // if ctx has ended, the producers say so
 	}
-	_ = sleep(ctx, leadIn) // if ctx has ended, the producers say so
 	other.Go(func() error { return beside(ctx) })
-	c, err := f.costOfLoad(ctx, sending.Wait)
+	c, err := f.costOfLoad(ctx, func() error {
+		start()
+		return sending.Wait()
+	})
 	if err := cmp.Or(err, sending.Wait(), other.Wait()); err != nil {
 		return err
 	}
@@ -150,10 +154,24 @@ func (f *flow) produce(ctx context.Context, beside func(context.Context) error) 
 // schedule says when producers begin, from when their records are measured, and when they end.
 type schedule struct{ begin, measure, end time.Time }
 
+// plan gives a fixed rate a lead-in, in which queues reach their usual length, and partitions without
+// traffic become idle. Full speed has none, because its backlog would be charged to the measured records.
+func (f *flow) plan(now time.Time) schedule {
+	if f.Rate == 0 {
+		return schedule{now, now, now.Add(f.Duration)}
+	}
+	leadIn := min(f.Duration, idleAfter)
+	length := min(f.Duration, seconds(float64(maxTopicBytes/f.options.RecordBytes)/f.Rate))
+	return schedule{now, now.Add(leadIn), now.Add(leadIn + length)}
+}
+
 // arrivals yields the records of one producer as a Poisson process, which is the same in each run. It
 // returns only at the schedule's end, because the client then sends its last batch without lingering.
 func (f *flow) arrivals(ctx context.Context, producer int, times schedule) cluster.Records {
 	random := rand.New(rand.NewPCG(uint64(producer), 0))
+	if f.Rate == 0 {
+		return f.flood(random, times.end)
+	}
 	pause := func() time.Duration { return seconds(random.ExpFloat64() * float64(f.Producers) / f.Rate) }
 	return func(yield func(int32, []byte) bool) {
 		for due := times.begin.Add(pause()); due.Before(times.end); due = due.Add(pause()) {
@@ -168,5 +186,19 @@ func (f *flow) arrivals(ctx context.Context, producer int, times schedule) clust
 			}
 		}
 		_ = sleep(ctx, time.Until(times.end)) // Stream reports the end of ctx
+	}
+}
+
+// flood yields records without a pause, until end or until the topic holds maxTopicBytes.
+func (f *flow) flood(random *rand.Rand, end time.Time) cluster.Records {
+	return func(yield func(int32, []byte) bool) {
+		for {
+			n, now := int(f.sent.Add(1)), time.Now()
+			f.measured.Add(1)
+			_, value := f.record(n)
+			if !yield(random.Int32N(f.Hot), stamped(value, now.Sub(f.epoch))) || now.After(end) || n*len(value) >= maxTopicBytes {
+				return
+			}
+		}
 	}
 }
