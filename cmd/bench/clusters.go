@@ -24,7 +24,7 @@ func (cs *clusters) start(ctx context.Context, c column) error {
 	if err != nil {
 		return err
 	}
-	setup := cluster.Setup{Folder: folder, TLS: c.tls}
+	setup := cluster.Setup{Folder: folder, Links: c.links}
 	var started *cluster.Cluster
 	switch {
 	case c.isKafka():
@@ -67,6 +67,6 @@ func (cs *clusters) remove(name string) error {
 		return nil
 	}
 	delete(cs.running, name)
-	c.Kill()
+	c.Close()
 	return os.RemoveAll(c.Folder)
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/reprise-mq/reprise/cmd/bench/cluster"
 	"github.com/reprise-mq/reprise/cmd/cli"
 )
 
@@ -27,8 +28,8 @@ var allSystems = []system{reprise, repriseFranz, kafka, kafkaSynced, nats, floor
 type column struct {
 	name   string
 	system system
-	binary string // path of the server program; only for Reprise and NATS
-	tls    bool   // set during tlsRow
+	binary string        // path of the server program; only for Reprise and NATS
+	links  cluster.Links // set during a row of ownLinks
 }
 
 // chooseColumns returns the columns of the result table: one for each system in --systems, and then
@@ -93,7 +94,9 @@ func (c column) isKafka() bool   { return c.system == kafka || c.system == kafka
 // share one cluster and one warm-up, because they differ only in a topic setting.
 func (c column) clusterName() string {
 	switch {
-	case c.tls:
+	case c.links.Delay > 0:
+		return c.name + " with delay"
+	case c.links.TLS:
 		return c.name + " with TLS"
 	case c.isKafka():
 		return string(kafka)

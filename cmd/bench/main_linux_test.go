@@ -65,11 +65,11 @@ func TestWithReprise(t *testing.T) {
 		}
 	})
 	t.Run("the loads of franz-go, with TLS", func(t *testing.T) {
-		servers, err := cluster.StartRepriseAsKafka(t.Context(), binary, cluster.Setup{Folder: t.TempDir(), TLS: true})
+		servers, err := cluster.StartRepriseAsKafka(t.Context(), binary, cluster.Setup{Folder: t.TempDir(), Links: ownLinks[tlsRow]})
 		if err != nil {
 			t.Fatal(err)
 		}
-		defer servers.Kill()
+		defer servers.Close()
 		shape := load.Shape{Rate: 500, Partitions: 4, Hot: 2, Producers: 3, Readers: 2, Codec: cluster.LZ4}
 		for _, l := range []load.Load{
 			load.Transactions(2), load.CommitLatency(), load.CompressedStream(2, cluster.Zstd), load.Traffic(shape), load.Backlog(shape, 1000), load.Queue(3),
@@ -81,6 +81,7 @@ func TestWithReprise(t *testing.T) {
 			}
 		}
 	})
+	t.Run("replication crosses the delayed links", func(t *testing.T) { testDelay(t, binary) })
 	t.Run("a release without profiles", func(t *testing.T) {
 		old := filepath.Join(t.TempDir(), "old")
 		script := "#!/bin/sh\ncase \"$*\" in *--help*|*--pprof*) exit;; esac\nexec '" + binary + "' \"$@\"\n"
@@ -102,6 +103,19 @@ func TestWithReprise(t *testing.T) {
 			t.Errorf("want only the first row:\n%s", table)
 		}
 	})
+}
+
+func testDelay(t *testing.T, binary string) {
+	links := cluster.Links{Delay: 10 * time.Millisecond}
+	servers, err := cluster.StartRepriseAsKafka(t.Context(), binary, cluster.Setup{Folder: t.TempDir(), Links: links})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer servers.Close()
+	figures, err := load.Callers(1).Measure(t.Context(), load.Target{Cluster: servers, Duration: 100 * time.Millisecond})
+	if err != nil || figures[0].Value > 1/(2*links.Delay.Seconds()) {
+		t.Errorf("want at most one record in a round trip: %v, %v", figures, err)
+	}
 }
 
 func bench(ctx context.Context, log io.Writer, args ...string) (table string, code int) {

@@ -5,6 +5,7 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/reprise-mq/reprise/cmd/bench/cluster"
 	"github.com/reprise-mq/reprise/cmd/bench/load"
@@ -23,9 +24,18 @@ const (
 	fullLoadRow = "stream-1" // latencyRow produces at half the rate that this row measures
 	latencyRow  = "latency"
 	javaRow     = "java-defaults" // needs Java for each system
-	tlsRow      = "stream-tls"    // has clusters of its own
-	idleRow     = "idle"          // runs last: it kills all clusters, to measure memory on a fresh one
+	tlsRow      = "stream-tls"
+	nearRow     = "delay-2ms"
+	farRow      = "delay-30ms"
+	idleRow     = "idle" // runs last: it kills all clusters, to measure memory on a fresh one
 )
+
+// ownLinks has the rows that start clusters of their own, because they need another network.
+var ownLinks = map[string]cluster.Links{
+	tlsRow:  {TLS: true},
+	nearRow: {Delay: 2 * time.Millisecond},
+	farRow:  {Delay: 30 * time.Millisecond},
+}
 
 var (
 	brokers   = []system{reprise, repriseFranz, kafka, kafkaSynced, nats}
@@ -60,6 +70,8 @@ var allRows = []row{
 	{"stream-zstd", "stream-4 with JSON in zstd", load.CompressedStream(4, cluster.Zstd), withFranz},
 	{"stream-gzip", "stream-4 with JSON in gzip", load.CompressedStream(4, cluster.Gzip), withFranz},
 	{tlsRow, "stream-4 with TLS, also between the nodes", load.Stream(4, 1<<10), withFranz},
+	{nearRow, "stream-1 with 2 ms of delay each way between the nodes", load.Stream(1, 1<<10), withFranz},
+	{farRow, "the same with 30 ms", load.Stream(1, 1<<10), withFranz},
 	{"size-100", "a stream of records of 100 bytes", load.Stream(1, 100), brokers},
 	{"size-64k", "a stream of records of 64 KiB", load.Stream(1, 64<<10), brokers},
 	{javaRow, "Kafka's ProducerPerformance with its defaults, on 12 partitions", load.JavaProducer(12), withFranz},
@@ -87,7 +99,8 @@ func (r row) injectsFault() bool {
 	return slices.Contains([]string{"freeze", "kill", "restart"}, r.name)
 }
 
-func (r row) sharesClusters() bool { return r.name != idleRow && r.name != tlsRow }
+func (r row) sharesClusters() bool { return r.name != idleRow && !r.hasOwnLinks() }
+func (r row) hasOwnLinks() bool    { return ownLinks[r.name] != cluster.Links{} }
 
 // chooseRows returns the benchmarks (table rows) that --rows selects. It adds fullLoadRow if the
 // latency benchmark is selected without --latency-rate, because the rate then comes from that row's

@@ -104,7 +104,7 @@ func (s *session) startWarm(ctx context.Context, c column) error {
 func (s *session) runRow(ctx context.Context, r row) {
 	var columns []column
 	for _, c := range s.columns {
-		if c.tls = r.name == tlsRow; c.tls {
+		if c.links = ownLinks[r.name]; r.hasOwnLinks() {
 			defer func() { s.check(ctx, r, c, s.clusters.remove(c.clusterName())) }()
 		}
 		if ctx.Err() == nil && slices.Contains(r.systems, c.system) && s.prepareRow(ctx, r, c) {
@@ -129,7 +129,7 @@ func (s *session) prepareRow(ctx context.Context, r row, c column) bool {
 		s.table.Note(r.name, c.name, obstacle)
 		return false
 	}
-	if c.tls && !s.check(ctx, r, c, s.startWarm(ctx, c)) {
+	if r.hasOwnLinks() && !s.check(ctx, r, c, s.startWarm(ctx, c)) {
 		return false
 	}
 	if c.isKafka() && !r.injectsFault() {

@@ -29,8 +29,7 @@ const (
 type Setup struct {
 	// Folder is an empty folder for data and logs.
 	Folder string
-	// TLS asks for mutual TLS, with clients and for replication.
-	TLS bool
+	Links
 }
 
 // Cluster is the servers of one system.
@@ -43,6 +42,7 @@ type Cluster struct {
 	Loops []loop.Node
 
 	addresses []string // for clients, in the order of Nodes
+	proxies   proxies
 	system    system
 	topics    int // number of topics created, used to name the next one
 }
@@ -72,6 +72,12 @@ func (c *Cluster) Kill() {
 	for _, node := range c.Nodes {
 		node.Kill()
 	}
+}
+
+// Close ends all nodes for good.
+func (c *Cluster) Close() {
+	c.Kill()
+	c.proxies.close()
 }
 
 // CreateTopic makes a topic with a new name, and a client for it.
@@ -106,7 +112,7 @@ func (c *Cluster) launch(ctx context.Context) (*Cluster, error) {
 		err = c.AwaitReady(ctx)
 	}
 	if err != nil {
-		c.Kill()
+		c.Close()
 		return nil, err
 	}
 	return c, nil

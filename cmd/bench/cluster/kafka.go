@@ -25,6 +25,7 @@ const kafkaProperties = `
 process.roles=broker,controller
 node.id=%d
 listeners=BROKER://%s,CONTROLLER://%s
+advertised.listeners=BROKER://%s
 inter.broker.listener.name=BROKER
 controller.listener.names=CONTROLLER
 controller.quorum.voters=%s
@@ -52,18 +53,23 @@ func StartKafka(ctx context.Context, setup Setup) (*Cluster, error) {
 		return nil, err
 	}
 	brokers, controllers := addresses[:Size], addresses[Size:]
-	c := &Cluster{Folder: setup.Folder, addresses: brokers, system: kafkaSystem{id.config}}
+	c := &Cluster{Folder: setup.Folder, addresses: brokers}
+	if c.proxies, err = setup.startProxies(c.addresses); err != nil {
+		return nil, err
+	}
+	c.system = kafkaSystem{id.config, c.proxies}
 	var formats errgroup.Group
 	for i := range Size {
 		data := filepath.Join(setup.Folder, fmt.Sprint(i))
 		file := data + ".properties"
-		properties := fmt.Appendf(nil, kafkaProperties, i, brokers[i], controllers[i], kafkaVoters(controllers), data)
+		properties := fmt.Appendf(nil, kafkaProperties, i, brokers[i], controllers[i], c.proxies.advertised(brokers[i]), kafkaVoters(controllers), data)
 		properties = append(properties, id.kafkaProperties()...)
 		formats.Go(func() error { return formatKafka(ctx, classpath, file, properties) })
 		command := slices.Concat(kafkaJVM, []string{"-cp", classpath, "kafka.Kafka", file})
 		c.Nodes = append(c.Nodes, machine.NewProcess(data+".log", command...))
 	}
 	if err := formats.Wait(); err != nil {
+		c.Close()
 		return nil, err
 	}
 	return c.launch(ctx)

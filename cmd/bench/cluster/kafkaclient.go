@@ -15,10 +15,14 @@ import (
 )
 
 type kafkaSystem struct {
-	tls *tls.Config // nil for plain text
+	tls     *tls.Config // nil for plain text
+	proxies proxies
 }
 
 func (s kafkaSystem) connect(addresses []string, opts ...kgo.Opt) (*kgo.Client, error) {
+	if s.proxies != nil {
+		opts = append(opts, kgo.Dialer(s.proxies.dialDirectly))
+	}
 	return kgo.NewClient(append(opts, kgo.SeedBrokers(addresses...), kgo.DialTLSConfig(s.tls))...)
 }
 

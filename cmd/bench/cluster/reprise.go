@@ -30,12 +30,15 @@ func StartReprise(ctx context.Context, binary string, setup Setup) (*Cluster, er
 		return nil, err
 	}
 	c := &Cluster{Folder: setup.Folder, addresses: addresses[:Size], system: repriseSystem{id}}
+	if c.proxies, err = setup.startProxies(c.addresses); err != nil {
+		return nil, err
+	}
 	for i, address := range c.addresses {
 		data, role := filepath.Join(setup.Folder, fmt.Sprint(i)), "--init"
 		if i > 0 {
-			role = "--join=" + addresses[0]
+			role = "--join=" + c.proxies.advertised(addresses[0])
 		}
-		command := append([]string{binary, "serve", "--data", data, "--listen", address, role}, id.repriseFlags()...)
+		command := append([]string{binary, "serve", "--data", data, "--listen", address, "--advertise", c.proxies.advertised(address), role}, id.repriseFlags()...)
 		if bytes.Contains(help, []byte("--pprof")) { // older releases lack it
 			node := loop.Node{Monitor: addresses[Size+i], Pprof: addresses[2*Size+i]}
 			c.Loops, command = append(c.Loops, node), append(command, "--monitor", node.Monitor, "--pprof", node.Pprof)
@@ -49,7 +52,7 @@ func StartReprise(ctx context.Context, binary string, setup Setup) (*Cluster, er
 func StartRepriseAsKafka(ctx context.Context, binary string, setup Setup) (*Cluster, error) {
 	c, err := StartReprise(ctx, binary, setup)
 	if err == nil {
-		c.system = kafkaSystem{c.system.(repriseSystem).config}
+		c.system = kafkaSystem{c.system.(repriseSystem).config, c.proxies}
 	}
 	return c, err
 }

@@ -1,5 +1,5 @@
 // Not a stable API:
-// package machine starts server processes, and reads from Linux what they use: CPU, memory and
+// package machine starts server processes, delays their links, and reads from Linux what they use: CPU, memory and
 // disk. Nothing in it is specific to a broker.
 package machine
 
