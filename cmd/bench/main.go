@@ -35,7 +35,7 @@ type flags struct {
 	rounds                  int
 	each, warmUp            time.Duration
 	latencyRate             uint
-	data                    string
+	data, chart             string
 	quick, profile          bool
 }
 
@@ -76,6 +76,7 @@ func (f *flags) register(set *pflag.FlagSet) {
 	set.DurationVar(&f.warmUp, "warm-up", 3*time.Minute, "how long Kafka is loaded after its start, and at most before each row, until it is steady; the others stop sooner")
 	set.UintVar(&f.latencyRate, "latency-rate", 0, "records a second that the row latency offers to all systems alike")
 	set.StringVar(&f.data, "data", os.TempDir(), "`folder` to make the data folder in; not on tmpfs")
+	set.StringVar(&f.chart, "chart", "", "SVG `file` to draw the rates in, relative to Kafka or else to the first column")
 	set.BoolVar(&f.profile, "profile", true, "run each row once more on Reprise, for its event loops' share of the CPU and their longest step")
 	set.BoolVar(&f.quick, "quick", false, "three short rows after a short warm-up: about 6 minutes")
 }
@@ -95,6 +96,12 @@ func (f *flags) check() error {
 		return cli.Usagef("--rounds and --each are above 0, and --warm-up is 0 or more")
 	case runtime.GOOS != "linux":
 		return errors.New("the benchmark runs only on Linux, because it reads /proc")
+	case f.chart != "": // a wrong path should fail now, and not after the run
+		file, err := os.OpenFile(f.chart, os.O_WRONLY|os.O_CREATE, 0o666)
+		if err != nil {
+			return cli.Usagef("--chart: %v", err)
+		}
+		return file.Close()
 	}
 	return nil
 }

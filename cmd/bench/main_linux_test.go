@@ -20,6 +20,7 @@ import (
 func TestUsageErrors(t *testing.T) {
 	for args, want := range map[string]string{
 		"--rows stream-5":                     `no row "stream-5"`,
+		"--chart absent/chart.svg":            "--chart: open",
 		"--rounds 0":                          "above 0",
 		"--systems pigeon":                    `"pigeon" is none of`,
 		"--systems floor,floor":               "two columns",
@@ -49,10 +50,11 @@ func TestWithReprise(t *testing.T) {
 	}
 	t.Run("a tiny run without Java", func(t *testing.T) {
 		t.Setenv("PATH", "")
+		chart := filepath.Join(t.TempDir(), "chart.svg")
 		table, code := bench(t.Context(), t.Output(), "--data", dataFolder(t), "--reprise", "new="+binary, "--systems=kafka,floor",
-			"--rows=callers-16,stream-4,latency,freeze,kill,restart", "--rounds=1", "--each=100ms", "--warm-up=10ms")
-		if code != 0 {
-			t.Errorf("exit code %d", code)
+			"--rows=callers-16,stream-4,latency,freeze,kill,restart", "--rounds=1", "--each=100ms", "--warm-up=10ms", "--chart", chart)
+		if svg, _ := os.ReadFile(chart); code != 0 || !strings.Contains(string(svg), ">stream-1<") {
+			t.Errorf("exit code %d, and the chart %s", code, svg)
 		}
 		for _, want := range []string{
 			`stream-1 +\| records/s +\| needs Java \| [1-9][\d,.]* +\| [1-9]`,

@@ -67,7 +67,15 @@ func (s *session) run(ctx context.Context, out io.Writer) (err error) {
 	if s.failures > 0 {
 		err = fmt.Errorf("%d of the measurements failed; the log says why", s.failures)
 	}
-	return errors.Join(s.table.Print(out), err, ctx.Err())
+	return errors.Join(s.table.Print(out), s.writeChart(), err, ctx.Err())
+}
+
+func (s *session) writeChart() error {
+	if s.flags.chart == "" {
+		return nil
+	}
+	rates := map[string]string{load.Rate: "", load.TransactionRate: "", load.ConsumedRate: ", consumed"}
+	return os.WriteFile(s.flags.chart, []byte(s.table.Chart(string(kafka), rates)), 0o666)
 }
 
 // prepare starts and warms up the clusters that the benchmarks share.

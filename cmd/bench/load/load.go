@@ -16,6 +16,7 @@ import (
 // Names of figures that several loads report.
 const (
 	Rate            = "records/s"
+	ConsumedRate    = "consumed, records/s"
 	TransactionRate = "transactions/s"
 	ServerCPU       = "CPU of servers, µs/record"
 	serverCores     = "CPU of servers, cores"

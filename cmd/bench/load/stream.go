@@ -54,7 +54,7 @@ func (t *trial) stream(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	t.report("consumed, records/s", float64(records)/consuming.elapsed.Seconds())
+	t.report(ConsumedRate, float64(records)/consuming.elapsed.Seconds())
 	t.report(peakMemory, mebibytes(max(producing.servers.PeakBytes, consuming.servers.PeakBytes)))
 	return nil
 }
