@@ -52,7 +52,7 @@ func jvmLoads(rows []row) (loads []load.Load) {
 func warmUpJVM(ctx context.Context, servers *cluster.Cluster, loads []load.Load, d time.Duration) error {
 	end := time.Now().Add(d)
 	for i := 0; time.Now().Before(end); i++ {
-		target := load.Target{Cluster: servers, Synced: i%4 == 3, Duration: min(warmUpTurn, time.Until(end))}
+		target := load.Target{Cluster: servers, WarmUp: true, Synced: i%4 == 3, Duration: min(warmUpTurn, time.Until(end))}
 		if _, err := loads[i%len(loads)].Measure(ctx, target); err != nil {
 			return err
 		}
@@ -64,7 +64,7 @@ func warmUpJVM(ctx context.Context, servers *cluster.Cluster, loads []load.Load,
 // to compile. If the time of --warm-up is not enough for that, the table says so.
 func (s *session) settle(ctx context.Context, r row, c column) error {
 	target := s.target(c)
-	target.Duration = min(target.Duration, warmUpTurn)
+	target.WarmUp, target.Duration = true, min(target.Duration, warmUpTurn)
 	var p progress
 	for end := time.Now().Add(s.flags.warmUp); !p.steady() && time.Now().Before(end); {
 		figures, err := r.load.Measure(ctx, target)

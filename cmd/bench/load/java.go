@@ -16,7 +16,7 @@ const (
 	// javaWarmUpRecords do not count, because the producer's JVM starts and compiles meanwhile.
 	javaWarmUpRecords = 60_000
 	// javaRate turns Target.Duration into a number of records, because the tool has no time limit.
-	javaRate = 50_000
+	javaRate = 40_000
 )
 
 // The lines of ProducerPerformance that matter, in their order.
@@ -44,6 +44,7 @@ func (t *trial) javaProducer(ctx context.Context) error {
 		return err
 	}
 	tool.Stderr = tool.Stdout
+	t.prefault()
 	if err := tool.Start(); err != nil {
 		return err
 	}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/reprise-mq/reprise/cmd/bench/cluster"
+	"github.com/reprise-mq/reprise/cmd/bench/machine"
 	"github.com/reprise-mq/reprise/cmd/bench/table"
 )
 
@@ -44,8 +45,18 @@ type Target struct {
 	Duration time.Duration
 	// LatencyRate is the produce rate while latency is measured, in records per second.
 	LatencyRate float64
+	// WarmUp says that the figures are not for the table.
+	WarmUp bool
 	// Profile asks for the figures of Cluster.Loops in place of all others, which profiling would distort.
 	Profile bool
+}
+
+// prefault prepares memory for the page cache that a load at full speed is about to fill.
+func (t Target) prefault() {
+	const bytesPerSecond, maxBytes = 512 << 20, 1 << 30
+	if !t.WarmUp {
+		machine.Prefault(int(min(bytesPerSecond*t.Duration.Seconds(), maxBytes)))
+	}
 }
 
 // Load is one kind of measurement.

@@ -30,6 +30,7 @@ func Fill(bytes int) Load {
 func (t *trial) stream(ctx context.Context) error {
 	var records int
 	before, _ := t.writtenBytes()
+	t.prefault()
 	producing, err := t.costOfLoad(ctx, func() (err error) {
 		records, err = t.streamUpTo(ctx, maxTopicBytes)
 		return err

@@ -6,3 +6,6 @@ import "errors"
 
 // Evict works only on Linux.
 func Evict(string) error { return errors.ErrUnsupported }
+
+// Prefault does nothing.
+func Prefault(int) {}
