@@ -28,10 +28,13 @@ func (s *session) warmUp(ctx context.Context, c column) error {
 	case c.isKafka():
 		return warmUpJVM(ctx, servers, jvmLoads(s.rows), d)
 	}
-	// A Reprise node zero-fills its 512 MiB of journal files on first use. Produce more than that,
-	// so that no zero-filling is left for the measurements.
-	const fillBytes = 640 << 20
-	_, err := load.Fill(fillBytes).Measure(ctx, load.Target{Cluster: servers, Duration: d})
+	// Large batches convert a Reprise node's journal. Small ones then make it zero-fill all its files, of 512 MiB,
+	// so that none of this is left for the measurements.
+	target := load.Target{Cluster: servers, Duration: d}
+	_, err := load.Fill(1, 256<<20).Measure(ctx, target)
+	if err == nil && c.isReprise() {
+		_, err = load.Fill(256, 512<<20).Measure(ctx, target)
+	}
 	return err
 }
 

@@ -29,7 +29,7 @@ func Floor(parent string, d time.Duration) ([]table.Figure, error) {
 		return nil, err
 	}
 	defer stream.Close()
-	Target{Duration: d}.prefault()
+	Target{Duration: d}.prefault()()
 	begun, cpu := time.Now(), machine.OwnCPU()
 	batchRate, err := stream.Run(d)
 	rate := batchRate * batchRecords

@@ -44,11 +44,12 @@ func (t *trial) javaProducer(ctx context.Context) error {
 		return err
 	}
 	tool.Stderr = tool.Stdout
-	t.prefault()
+	free := t.prefault()
+	defer free()
 	if err := tool.Start(); err != nil {
 		return err
 	}
-	err = t.followJava(ctx, bufio.NewScanner(output))
+	err = t.followJava(ctx, bufio.NewScanner(output), free)
 	_, _ = io.Copy(io.Discard, output) // so that a full pipe cannot keep the tool from ending
 	if err := cmp.Or(err, tool.Wait()); err != nil {
 		return fmt.Errorf("run ProducerPerformance: %w", err)
@@ -57,11 +58,12 @@ func (t *trial) javaProducer(ctx context.Context) error {
 	return err
 }
 
-// followJava measures from the tool's first report after its warm-up until its summary.
-func (t *trial) followJava(ctx context.Context, lines *bufio.Scanner) error {
+// followJava measures from the tool's first report after its warm-up until its summary. It calls warm first.
+func (t *trial) followJava(ctx context.Context, lines *bufio.Scanner, warm func()) error {
 	if _, err := awaitLine(lines, javaWarm); err != nil {
 		return err
 	}
+	warm()
 	early, err := awaitLine(lines, javaProgress)
 	if err != nil {
 		return err

@@ -51,12 +51,14 @@ type Target struct {
 	Profile bool
 }
 
-// prefault prepares memory for the page cache that a load at full speed is about to fill.
-func (t Target) prefault() {
+// prefault prepares memory for the page cache that a load at full speed will fill. Call free just before
+// the measurement.
+func (t Target) prefault() (free func()) {
 	const bytesPerSecond, maxBytes = 512 << 20, 1 << 30
-	if !t.WarmUp {
-		machine.Prefault(int(min(bytesPerSecond*t.Duration.Seconds(), maxBytes)))
+	if t.WarmUp {
+		return func() {}
 	}
+	return machine.Prefault(int(min(bytesPerSecond*t.Duration.Seconds(), maxBytes)))
 }
 
 // Load is one kind of measurement.

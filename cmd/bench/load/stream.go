@@ -20,8 +20,8 @@ func CompressedStream(partitions int32, codec cluster.Codec) Load {
 
 // Fill returns a load that produces the given number of bytes, or fewer if Target.Duration ends
 // first. It reports no figures.
-func Fill(bytes int) Load {
-	return Load{cluster.TopicOptions{RecordBytes: 16 << 10, Goal: cluster.Throughput}, func(t *trial, ctx context.Context) error {
+func Fill(partitions int32, bytes int) Load {
+	return Load{cluster.TopicOptions{Partitions: partitions, RecordBytes: 16 << 10, Goal: cluster.Throughput}, func(t *trial, ctx context.Context) error {
 		_, err := t.streamUpTo(ctx, bytes)
 		return err
 	}}
@@ -30,7 +30,7 @@ func Fill(bytes int) Load {
 func (t *trial) stream(ctx context.Context) error {
 	var records int
 	before, _ := t.writtenBytes()
-	t.prefault()
+	t.prefault()()
 	producing, err := t.costOfLoad(ctx, func() (err error) {
 		records, err = t.streamUpTo(ctx, maxTopicBytes)
 		return err

@@ -122,7 +122,7 @@ func (f *flow) read(ctx context.Context, caughtUp func()) (latencies []time.Dura
 // produce sends all records and then endMark, and reports the cost.
 func (f *flow) produce(ctx context.Context, beside func(context.Context) error) error {
 	if f.Rate == 0 {
-		f.prefault()
+		f.prefault()()
 	}
 	times := f.plan(time.Now())
 	var sending, other errgroup.Group

@@ -2,6 +2,7 @@ package machine
 
 import (
 	"os"
+	"sync"
 
 	"golang.org/x/sys/unix"
 )
@@ -16,14 +17,15 @@ func Evict(name string) error {
 	return unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_DONTNEED)
 }
 
-// Prefault touches and frees memory. The host of a virtual machine may take free pages back, and whoever
-// uses them next pays for the faults. Errors are ignored, because they only leave that noise in place.
-func Prefault(bytes int) {
+// Prefault touches memory, and returns the function that frees it.
+// The host of a virtual machine may take free pages back, and whoever uses them next pays for the faults.
+// Errors are ignored, because they only leave that noise in place.
+func Prefault(bytes int) (free func()) {
 	memory, err := unix.Mmap(-1, 0, bytes, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_PRIVATE|unix.MAP_ANONYMOUS)
 	if err != nil {
-		return
+		return func() {}
 	}
 	_ = unix.Madvise(memory, unix.MADV_HUGEPAGE)
 	_ = unix.Madvise(memory, unix.MADV_POPULATE_WRITE)
-	_ = unix.Munmap(memory)
+	return sync.OnceFunc(func() { _ = unix.Munmap(memory) })
 }

@@ -8,4 +8,4 @@ import "errors"
 func Evict(string) error { return errors.ErrUnsupported }
 
 // Prefault does nothing.
-func Prefault(int) {}
+func Prefault(int) (free func()) { return func() {} }
