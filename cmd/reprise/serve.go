@@ -150,9 +150,8 @@ func (f *serveFlags) declare(cmd *cobra.Command) {
 func (f *serveFlags) adaptToLoad(ctx context.Context, cfg *server.Config) {
 	paceCollector(ctx, server.GarbageBytes(f.memoryBytes))
 	if f.coalesce {
-		cfg.ShortOfCPU = followShortage(ctx, runtime.GOMAXPROCS(0)) // before spareCores lowers it
+		cfg.ShortOfCPU = followShortage(ctx, runtime.GOMAXPROCS(0))
 	}
-	go spareCores(ctx)
 }
 
 // outcome adds an exit code or advice to the error with which the node has stopped.
