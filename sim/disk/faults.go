@@ -1,6 +1,7 @@
 package disk
 
 import (
+	"bytes"
 	"maps"
 	"slices"
 	"strings"
@@ -464,5 +465,7 @@ func (d *Disk) readStale(f *file, data []byte) {
 	d.operations++
 	at := prng.Scale(prng.Hash(d.seed, d.operations, drawElsewhere), int64(len(data))) / sector * sector
 	end := min(at+sector, int64(len(data)))
-	clear(data[at+prng.Scale(prng.Hash(d.seed, d.operations, drawMissed), end-at) : end])
+	written := int64(len(bytes.TrimRight(data[at:end], "\x00"))) // zeroing zeros would be no fault
+	from := min(prng.Scale(prng.Hash(d.seed, d.operations, drawMissed), end-at), max(written-1, 0))
+	clear(data[at+from : end])
 }
