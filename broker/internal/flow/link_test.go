@@ -67,6 +67,23 @@ func TestWindowRecoversOnALongerRoute(t *testing.T) {
 	}
 }
 
+// On a fast and long link, a window leaves in one burst, and one echo acknowledges it.
+func TestWindowGrowsByBursts(t *testing.T) {
+	p, w := &wire{}, NewWindow(least, most, target, 0)
+	for range 15 {
+		var last Mark
+		for w.HasRoom() {
+			w.Add(w.Size() / turnsPerWindow)
+			last = w.Mark(p)
+		}
+		p.now += 60 * env.Millisecond
+		w.Acknowledge(last, p.now)
+	}
+	if w.Size() != most {
+		t.Errorf("the window has %d bytes, want %d", w.Size(), most)
+	}
+}
+
 type noLane struct{ Lane }
 
 func (noLane) Ready() bool  { return false }

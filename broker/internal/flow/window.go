@@ -92,7 +92,8 @@ func (w *Window) Mark(clock env.Clock) Mark {
 	if w.Unmarked()*marksPerWindow < w.size {
 		return 0
 	}
-	if w.marked = w.sent; w.timed.mark == 0 {
+	// On a long link, a window leaves in one burst. Its first mark has too little in flight to prove a larger size.
+	if w.marked = w.sent; w.timed.mark == 0 || w.base >= 0 && w.timed.inFlight < min(w.inFlight(), w.size*3/4) {
 		w.timed = sample{w.marked, clock.Now(), w.inFlight()}
 	}
 	return w.marked
