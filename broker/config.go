@@ -148,7 +148,7 @@ type World struct {
 	Network env.Network
 	// Workers check, convert and copy batches. Without them the node does that between its other events.
 	Workers env.Workers
-	// Lender sends large entries and answers. Without it they are copied, and Network sends them.
+	// Lender sends entries and answers. Without it they are copied, and Network sends them.
 	Lender env.Lender
 	// NewCodecs returns a set like Config.Codecs for one worker. It may be nil if workers do not really run
 	// in parallel.

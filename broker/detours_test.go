@@ -8,7 +8,6 @@ import (
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/env"
-	"github.com/reprise-mq/reprise/broker/limits"
 	"github.com/reprise-mq/reprise/netsim"
 )
 
@@ -38,7 +37,7 @@ func TestDeadLinkStopsNothing(t *testing.T) {
 			}
 			for i := range 6 {
 				w := c.newTxWriter(fmt.Sprint("id", i), three...)
-				w.write(strings.Repeat("x", i*limits.DefaultNode().LendBytes/4))
+				w.write(strings.Repeat("x", i*4<<10))
 				w.end(true)
 			}
 			c.Run(3 * env.Second)

@@ -192,7 +192,7 @@ func (k *replicaKeeper) replicaConfig(g *group, id api.ReplicaID) replica.Config
 		// need it at once, because they answer clients from their own state.
 		cfg.HoldCommits = k.cfg.HoldCommits
 		cfg.DirectBytes, cfg.OnlyAppends = k.cfg.DirectBytes, g.onlyAppends
-		cfg.Rolls, cfg.OldestEntry = g.rolls, g.oldestPiece
+		cfg.Rolls, cfg.OldestEntry, cfg.Sum = g.rolls, g.oldestPiece, g.sum
 		cfg.Leaps, cfg.Summarizes = g.leaps, g.summarizes
 	}
 	return cfg

@@ -68,8 +68,8 @@ func (o *outbox) queue(out *outgoingBatch, group api.GroupID, m *raftpb.Message)
 // add puts a raft message into a batch that is begun. It sends the batch when that has half of the window,
 // so that the other half is on its way when the acknowledgement comes.
 func (o *outbox) add(out *outgoingBatch, group api.GroupID, m *raftpb.Message) {
-	if o.lender != nil && peerbatch.IsWorthLending(m, o.limits.LendBytes) {
-		out.bytes += out.loan.Add(&out.batch, group, m)
+	if o.lender != nil && out.loan.Takes(m) {
+		out.bytes += out.loan.Add(group, m)
 	} else {
 		out.bytes += o.packer.Add(&out.batch, group, m)
 	}
@@ -103,11 +103,14 @@ func (o *outbox) send(out *outgoingBatch) { o.sendMarked(out, out.link.Mark(o.cl
 func (o *outbox) transmit(out *outgoingBatch) {
 	if address, ok := o.directory.addressOf(out.to); ok && o.proven {
 		out.batch.Session = uint64(o.sessions.NumberFor(out.to))
-		if out.loan == nil {
+		if out.loan.IsEmpty() {
 			o.network.Send(address, &out.message)
 		} else {
-			o.lender.Lend(address, out.loan.End(&out.batch))
+			pieces, sum := out.loan.End(&out.batch)
+			o.lender.SendPieces(address, pieces, sum)
 		}
+	} else {
+		out.loan = peerbatch.Loan{}
 	}
 	b := &out.batch
 	clear(b.Raft)
@@ -115,7 +118,7 @@ func (o *outbox) transmit(out *outgoingBatch) {
 	b.Raft, b.Leaders, b.Heartbeats, b.HeartbeatAnswers = b.Raft[:0], b.Leaders[:0], b.Heartbeats[:0], b.HeartbeatAnswers[:0]
 	b.Quiescent, b.Unreadable = b.Quiescent[:0], b.Unreadable[:0]
 	b.Parts, b.LastPart, b.Mark, b.Echo = nil, 0, 0, 0
-	out.begun, out.bytes, out.loan = false, 0, nil
+	out.begun, out.bytes = false, 0
 }
 
 // announceLeader tells every node that this node leads a raft group, and which replicas are behind.
@@ -134,7 +137,7 @@ func (o *outbox) announceLeader(g *group) {
 type outgoingBatch struct {
 	to    api.NodeID
 	batch api.PeerBatch
-	// loan has the raft messages that precede those of batch.
+	// loan has the raft messages that follow those of batch.
 	loan peerbatch.Loan
 	// message has batch as its body.
 	message api.Message

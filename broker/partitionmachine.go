@@ -203,6 +203,15 @@ func (g *group) oldestPiece() api.Index {
 	return g.partition().state.OldestPiece()
 }
 
+// sum implements replica.Config.Sum. A batch's own CRC has just been checked, so it covers the records from
+// their producer to the disks of all replicas.
+func (g *group) sum(data []byte) uint32 {
+	if b, ok := partition.Batch(data); ok && g.hasRecords() {
+		return batch.DeriveSum(data, len(data)-len(b))
+	}
+	return batch.Sum(data)
+}
+
 // rolls implements replica.Config.Rolls.
 func (g *group) rolls(data []byte) bool { return g.hasRecords() && g.partition().state.Rolls(data) }
 

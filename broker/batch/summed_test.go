@@ -11,7 +11,7 @@ import (
 func TestParseSummedAgreesWithParse(t *testing.T) {
 	random := prng.New(1)
 	for range 200 {
-		value := make([]byte, random.Between(minDerivedBytes-200, 20*minDerivedBytes))
+		value := make([]byte, random.Between(300, 300<<random.Between(0, 10)))
 		for i := 0; i < len(value); i += 97 {
 			value[i] = byte(random.Uint64())
 		}
@@ -24,6 +24,9 @@ func TestParseSummedAgreesWithParse(t *testing.T) {
 		want, _ := Parse(data)
 		if got, err := ParseSummed(whole, len(head), Sum(whole)); err != nil || got != want {
 			t.Fatalf("%d bytes after %d: %+v, %v, want %+v", len(data), len(head), got, err, want)
+		}
+		if got := DeriveSum(whole, len(head)); got != Sum(whole) {
+			t.Fatalf("%d bytes after %d: derived %x, want %x", len(data), len(head), got, Sum(whole))
 		}
 		at := random.Between(atCRC, int64(len(data)-1))
 		whole[len(head)+int(at)] ^= 1 << random.Between(0, 7)

@@ -79,10 +79,10 @@ type Disk interface {
 	// Create makes a new file of the given size, filled with zeros, and any missing parent folders.
 	// It fails with ErrExist if the file is there.
 	Create(name string, size int64)
-	// Append writes at the end of the file.
-	Append(name string, data []byte)
-	// WriteAt writes at a position, which may be beyond the end.
-	WriteAt(name string, position int64, data []byte)
+	// Append writes the joined pieces at the end of the file.
+	Append(name string, pieces ...[]byte)
+	// WriteAt writes them at a position, which may be beyond the end.
+	WriteAt(name string, position int64, pieces ...[]byte)
 	// Truncate cuts the file to size, or extends it with zeros.
 	Truncate(name string, size int64)
 	// Remove removes a file, or an empty folder.
@@ -144,9 +144,9 @@ type Network interface {
 
 // Lender sends messages without copying them first. A world need not have one.
 type Lender interface {
-	// Lend is Network.Send to a node, over the same link. The pieces, joined, are the protobuf encoding
-	// of an api.Message. Nobody may ever change them again.
-	Lend(to Endpoint, pieces [][]byte)
+	// SendPieces is Network.Send to a node, over the same link. The pieces, joined, are the protobuf encoding
+	// of an api.Message. Nobody may ever change them again. They arrive only if sum is their CRC-32C.
+	SendPieces(to Endpoint, pieces [][]byte, sum uint32)
 	// Give is Network.Send for the answer to a client's fetch, whose batches lie in memory. The process gives
 	// up both, and the memory may come back from Allocate or Disk.Load.
 	Give(to Endpoint, response *api.Response, memory []byte)

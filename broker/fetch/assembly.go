@@ -44,12 +44,16 @@ func (r *Reader) assemble(client env.Endpoint, a *assembly, answer Answer) {
 			r.Recycle(data)
 		}
 	}
-	switch out := a.response.GetFetch(); {
+	out := a.response.GetFetch()
+	copyBatches := func(*batch.Checker) {
+		a.memory = a.join(r.Allocate(a.bytes)[:0])
+		out.Batches = a.memory
+	}
+	switch {
 	case !a.isReadable():
 		r.transcodeLater(client, a, done)
 	case a.bytes < r.Limits.JobBytes:
-		r.joined = a.join(r.joined[:0])
-		out.Batches = r.joined
+		copyBatches(nil)
 		done()
 	case a.isInPlace():
 		out.Batches, a.memory, a.loads = a.frames[0].Data, a.loads[0], nil
@@ -57,10 +61,7 @@ func (r *Reader) assemble(client env.Endpoint, a *assembly, answer Answer) {
 		done()
 	default:
 		r.taken += a.bytes
-		r.Copies.Add(jobs.Owner(client), jobs.Job{Bytes: a.bytes, Work: func(*batch.Checker) {
-			a.memory = a.join(r.Allocate(a.bytes)[:0])
-			out.Batches = a.memory
-		}, Done: func() {
+		r.Copies.Add(jobs.Owner(client), jobs.Job{Bytes: a.bytes, Work: copyBatches, Done: func() {
 			r.taken -= a.bytes
 			done()
 		}})

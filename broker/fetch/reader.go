@@ -39,8 +39,6 @@ type Reader struct {
 	// probes counts the running reads for terms, at most Limits.Seeks. queuedProbes start the others.
 	probes       int
 	queuedProbes []func()
-	// joined is the memory in which the batches of a small answer are put together.
-	joined []byte
 	// outcomes has the results of the latest lookups, oldest first.
 	outcomes []segmentOutcomes
 	// sessions has the watches that outlast their requests. The Kafka gateway limits their size.

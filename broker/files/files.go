@@ -30,11 +30,11 @@ func New(disk env.Disk) *Files {
 func (f *Files) Create(name string, size int64) { f.disk.Create(name, size) }
 
 // Append writes at the end of a file; see env.Disk.
-func (f *Files) Append(name string, data []byte) { f.disk.Append(name, data) }
+func (f *Files) Append(name string, pieces ...[]byte) { f.disk.Append(name, pieces...) }
 
 // WriteAt writes at a position of a file; see env.Disk.
-func (f *Files) WriteAt(name string, position int64, data []byte) {
-	f.disk.WriteAt(name, position, data)
+func (f *Files) WriteAt(name string, position int64, pieces ...[]byte) {
+	f.disk.WriteAt(name, position, pieces...)
 }
 
 // Truncate sets a file's size; see env.Disk.

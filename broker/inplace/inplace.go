@@ -1,5 +1,5 @@
 // Not a stable API:
-// package inplace decodes and encodes protobuf messages without copying their large byte strings. Records
+// package inplace decodes protobuf messages without copying their large byte strings. Records
 // travel in messages within messages, and the protobuf library would copy them at each level.
 //
 // The package knows no type of message, and leaves all small fields to the library.

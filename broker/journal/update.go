@@ -5,6 +5,7 @@ import (
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/codec"
+	"github.com/reprise-mq/reprise/broker/internal/raftentry"
 )
 
 // HardState is raft's hard state: the term, the replica that got the vote in this term, and the
@@ -132,11 +133,11 @@ func (d *draft) appendEntries(b []byte, entries []*raftpb.Entry, extents []Exten
 	for _, e := range entries {
 		b = codec.AppendUvarint(b, e.GetTerm())
 		b = append(b, byte(e.GetType()))
-		data := e.GetData()
 		if len(extents) > 0 && extents[0].Index == api.Index(e.GetIndex()) {
-			data, extents = nil, extents[1:]
+			b, extents = codec.AppendUvarint(b, 0), extents[1:]
+		} else {
+			b = d.appendData(b, e)
 		}
-		b = d.appendData(b, data)
 	}
 	return b
 }
@@ -175,28 +176,16 @@ func decodeUpdate(r *codec.Reader) (u Update, ok bool) {
 	return u, u.fields() == fields
 }
 
-// decodeEntries decodes the entries of a record. It allocates them together, which is faster than
-// one by one.
+// decodeEntries decodes the entries of a record.
 func decodeEntries(r *codec.Reader) []*raftpb.Entry {
 	n := r.Count(minEntry)
 	index := r.Uvarint()
 	if r.Err() != nil || n == 0 {
 		return nil
 	}
-	cells := make([]struct {
-		entry       raftpb.Entry
-		index, term uint64
-		kind        raftpb.EntryType
-	}, n)
 	entries := make([]*raftpb.Entry, n)
-	for i := range cells {
-		c := &cells[i]
-		c.index, c.term, c.kind = index+uint64(i), r.Uvarint(), raftpb.EntryType(r.Byte())
-		c.entry.Index, c.entry.Term, c.entry.Type = &c.index, &c.term, &c.kind
-		if data := r.Bytes(); len(data) > 0 {
-			c.entry.Data = data
-		}
-		entries[i] = &c.entry
+	for i := range entries {
+		entries[i] = raftentry.New(r.Uvarint(), index+uint64(i), raftpb.EntryType(r.Byte()), r.Bytes()).WithoutSum()
 	}
 	return entries
 }

@@ -26,8 +26,6 @@ type Node struct {
 	// PeerBatchBytes is the size from which the messages for another node are sent at once. So a batch
 	// stays far smaller than what a link can carry.
 	PeerBatchBytes int
-	// LendBytes is the size from which an entry's data is passed to raft and to the network by reference.
-	LendBytes int
 	// LargeEntryBytes is the size above which an entry travels in parts, and waits for its turn to be read
 	// from the disk. It is at least 4.
 	LargeEntryBytes int
@@ -83,11 +81,6 @@ type Node struct {
 	// TailBytes limits the memory for a log's newest frames. Followers and consumers that keep up read
 	// these frames without the disk.
 	TailBytes int
-	// ChunkBytes limits the chunks of memory into which frames are encoded.
-	ChunkBytes int
-	// LargeDataBytes is the size from which an entry's header and data are appended to a segment
-	// separately, to avoid copying the data. For a smaller entry, the copy costs less than a second write.
-	LargeDataBytes int
 	// Each segment has a sparse index in memory. Its points are at first PointSpacingBytes apart. When
 	// there are Points of them, every other one is dropped, and the spacing doubles.
 	PointSpacingBytes, Points int
@@ -156,12 +149,11 @@ func DefaultNode() *Node {
 		EntriesAhead:     256,
 		CopyFailures:     8,
 		PeerBatchBytes:   4 << 20,
-		LendBytes:        16 << 10,
 		LargeEntryBytes:  2 << 20,
 		LaneBytes:        16 << 20,
 		WindowBytes:      64 << 10,
 		CheckBytes:       4 << 20,
-		JobBytes:         256 << 10,
+		JobBytes:         128 << 10,
 		UncheckedBytes:   128 << 20,
 		DetourTicks:      1,
 		Routes:           16,
@@ -182,8 +174,6 @@ func DefaultNode() *Node {
 		RecoveryBytes:   1 << 20,
 
 		TailBytes:         1 << 20,
-		ChunkBytes:        64 << 10,
-		LargeDataBytes:    32 << 10,
 		PointSpacingBytes: 4 << 10,
 		Points:            4096,
 		IndexedSegments:   8,

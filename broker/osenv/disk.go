@@ -27,7 +27,6 @@ type Disk struct {
 	fs      *waitingFS
 	driver  *Driver
 	syncs   atomic.Uint64
-	crew    *crew
 	workers sync.WaitGroup
 	askFree func() (int64, error)
 	free    atomic.Int64 // the last result of askFree
@@ -44,9 +43,9 @@ type Disk struct {
 	below  folderIndex           // the same queues, by the folders above them
 	made   map[string]bool       // folders that exist and are synced
 	unmade map[string]error      // by folder: the error of its last creation, if that failed
-	// lingering holds, for each file, the bytes of small appends that are delayed to be merged.
+	// lingering holds, for each file, the bytes of small writes that are delayed to be merged.
 	lingering map[*fileQueue]int
-	// lingerEnds is set while a timer runs that will release the delayed appends.
+	// lingerEnds is set while a timer runs that will release the delayed writes.
 	lingerEnds bool
 	// lingerTime is the longest delay.
 	lingerTime time.Duration
@@ -60,7 +59,6 @@ func NewDisk(fs FS, askFree func() (int64, error), d *Driver) *Disk {
 	disk := &Disk{
 		fs:           &waitingFS{FS: fs, done: make(chan struct{}), short: func(error) {}, denied: func(error) {}},
 		driver:       d,
-		crew:         newCrew(d.ended),
 		askFree:      askFree,
 		poolFiles:    filesOf(poolFiles, fileLimit()),
 		processFiles: filesOf(processFiles, fileLimit()),
@@ -115,13 +113,20 @@ func (d *Disk) Create(name string, size int64) {
 }
 
 // Append writes at the end of a file; see env.Disk.
-func (d *Disk) Append(name string, data []byte) {
-	d.enqueue(&call{kind: appendTo, name: name, data: data})
+func (d *Disk) Append(name string, pieces ...[]byte) {
+	d.enqueue(&call{kind: appendTo, name: name, pieces: pieces, length: lengthOf(pieces)})
 }
 
 // WriteAt writes at a position of a file; see env.Disk.
-func (d *Disk) WriteAt(name string, position int64, data []byte) {
-	d.enqueue(&call{kind: writeAt, name: name, position: position, data: data})
+func (d *Disk) WriteAt(name string, position int64, pieces ...[]byte) {
+	d.enqueue(&call{kind: writeAt, name: name, position: position, pieces: pieces, length: lengthOf(pieces)})
+}
+
+func lengthOf(pieces [][]byte) (n int) {
+	for _, b := range pieces {
+		n += len(b)
+	}
+	return n
 }
 
 // Truncate sets a file's size; see env.Disk.

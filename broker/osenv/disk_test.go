@@ -212,18 +212,19 @@ func TestAppendsAreMerged(t *testing.T) {
 	release := r.hold("write f")
 	first := r.begin(func(t env.Ticket) { r.disk.Append("f", []byte("0")); r.disk.Sync(t, "f") })
 	r.callDisk(func(d *Disk) {
-		for range 100 {
-			d.Append("f", []byte("x"))
+		for range 1000 { // more pieces than one system call takes
+			d.Append("f", []byte("x"), nil, []byte("y"))
 		}
-		d.Append("f", make([]byte, mergeMax))
+		d.Append("f", make([]byte, mergeBytes))
+		d.Append("f", []byte("z"))
 	})
 	release()
 	r.await(first)
 	r.wantSync("f", nil)
 	if n := r.fs.count("write f"); n != 3 {
-		t.Fatalf("102 appends took %d writes, want 3", n)
+		t.Fatalf("1,003 appends took %d writes, want 3", n)
 	}
-	r.wantFile("f", "0"+strings.Repeat("x", 100)+strings.Repeat("\x00", mergeMax))
+	r.wantFile("f", "0"+strings.Repeat("xy", 1000)+strings.Repeat("\x00", mergeBytes)+"z")
 }
 
 func TestOpenFilesAreBounded(t *testing.T) {

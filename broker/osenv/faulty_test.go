@@ -106,12 +106,13 @@ type faultyFile struct {
 }
 
 // WriteAt writes half of the bytes before it returns an injected error.
-func (f *faultyFile) WriteAt(data []byte, position int64) (int, error) {
+func (f *faultyFile) WriteAt(position int64, pieces ...[]byte) error {
 	if err := f.fs.logAndCheckFault("write", f.name); err != nil {
-		n, _ := f.File.WriteAt(data[:len(data)/2], position)
-		return n, err
+		data := slices.Concat(pieces...)
+		_ = f.File.WriteAt(position, data[:len(data)/2])
+		return err
 	}
-	return f.File.WriteAt(data, position)
+	return f.File.WriteAt(position, pieces...)
 }
 
 func (f *faultyFile) ReadAt(data []byte, position int64) (int, error) {

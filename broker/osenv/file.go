@@ -13,13 +13,13 @@ type osFile struct {
 	unsent unsentRange
 }
 
-// WriteAt implements io.WriterAt.
-func (f *osFile) WriteAt(data []byte, position int64) (int, error) {
-	n, err := f.File.WriteAt(data, position)
+// WriteAt implements File.
+func (f *osFile) WriteAt(position int64, pieces ...[]byte) error {
+	n, err := writePieces(f.File, position, pieces)
 	if from, to := f.unsent.add(position, int64(n)); from < to {
 		startWriteBack(f.File, from, to)
 	}
-	return n, err
+	return err
 }
 
 // Sync makes the file's data and size durable, but not its time stamps.

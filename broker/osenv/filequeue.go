@@ -11,9 +11,9 @@ import (
 // poolWorkers limits the concurrent disk calls within one top-level folder, such as journal/.
 const poolWorkers = 8
 
-// mergeMax limits the bytes of queued appends that are copied together, to be written in one call.
-// A larger copy would cost more than the calls that it saves.
-const mergeMax = 32 << 10
+// mergeBytes is the size up to which appends gather, to be written in one call. The kernel takes larger pages
+// for a large write, which makes each byte cheaper.
+const mergeBytes = 512 << 10
 
 type kind uint8
 
@@ -36,7 +36,7 @@ type call struct {
 	ticket   env.Ticket
 	position int64 // for create and truncate: the file's size
 	length   int
-	data     []byte
+	pieces   [][]byte
 
 	waits int     // calls of other queues to finish before this one begins
 	next  []*call // calls of other queues that wait for this one
@@ -183,8 +183,7 @@ func (d *Disk) schedule(l *fileQueue) {
 	p.ready = append(p.ready, l)
 	if p.workers < poolWorkers {
 		p.workers++
-		d.workers.Add(1)
-		d.crew.run(func() { d.work(p); d.workers.Done() })
+		d.workers.Go(func() { d.work(p) })
 	}
 }
 
@@ -207,14 +206,13 @@ func (d *Disk) work(p *pool) {
 
 // batch returns the calls to run next: one call, or several appends in a row.
 func (l *fileQueue) batch() []*call {
-	n, bytes := 1, len(l.calls[0].data)
-	for l.calls[0].kind == appendTo && n < len(l.calls) {
+	n, bytes := 1, l.calls[0].length
+	for l.calls[0].kind == appendTo && n < len(l.calls) && bytes < mergeBytes {
 		c := l.calls[n]
-		bytes += len(c.data)
-		if c.kind != appendTo || c.waits > 0 || bytes > mergeMax {
+		if c.kind != appendTo || c.waits > 0 {
 			break
 		}
-		n++
+		n, bytes = n+1, bytes+c.length
 	}
 	return l.calls[:n:n]
 }

@@ -32,8 +32,9 @@ type FS interface {
 // File is an open file of an FS.
 type File interface {
 	io.ReaderAt
-	io.WriterAt
 	io.Closer
+	// WriteAt writes the joined pieces at a position. It may change the list, but not the bytes.
+	WriteAt(position int64, pieces ...[]byte) error
 	// Truncate cuts the file, or extends it with zeros.
 	Truncate(size int64) error
 	// Sync makes contents and size durable.

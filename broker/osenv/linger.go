@@ -5,20 +5,20 @@ import (
 	"time"
 )
 
-// lingerTime is the longest time that a small append waits for further appends to its file. No
-// client waits for such an append, and a longer time also merges those of partitions with little traffic.
+// lingerTime is the longest time that a small write waits for further writes to its file. No
+// client waits for such a write, and a longer time also merges those of partitions with little traffic.
 const lingerTime = time.Second
 
-// linger delays the newly queued call c if it is a small append, and reports whether it did. This
-// merges many small appends into one write and one wake-up of a worker. The process cannot observe
-// the delay, because any call that could see the data releases the appends first. If the process
-// ends without Drain, the delayed appends are lost, like all calls that wait.
+// linger delays the newly queued call c if it is a small write, and reports whether it did. This
+// merges many small writes into one call and one wake-up of a worker. The process cannot observe
+// the delay, because any call that could see the data releases the writes first. If the process
+// ends without Drain, the delayed writes are lost, like all calls that wait.
 func (d *Disk) linger(l *fileQueue, c *call) bool {
 	bytes, waits := d.lingering[l]
-	if c.kind != appendTo || !waits && len(l.calls) > 1 || bytes+len(c.data) >= mergeMax {
+	if c.kind != appendTo && c.kind != writeAt || !waits && len(l.calls) > 1 || bytes+c.length >= mergeBytes {
 		return false
 	}
-	d.lingering[l] = bytes + len(c.data)
+	d.lingering[l] = bytes + c.length
 	if !d.lingerEnds {
 		d.lingerEnds = true
 		time.AfterFunc(d.lingerTime, d.endLinger)
@@ -26,7 +26,7 @@ func (d *Disk) linger(l *fileQueue, c *call) bool {
 	return true
 }
 
-// endLinger hands the workers all appends that were held back for merging.
+// endLinger hands the workers all writes that were held back for merging.
 func (d *Disk) endLinger() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -36,7 +36,7 @@ func (d *Disk) endLinger() {
 	}
 }
 
-// Drain waits until all queued calls have run, including delayed appends. The wait ends early if ctx ends.
+// Drain waits until all queued calls have run, including delayed writes. The wait ends early if ctx ends.
 // Drain adds no sync. Stop the driver first.
 func (d *Disk) Drain(ctx context.Context) {
 	d.endLinger()

@@ -10,7 +10,6 @@ import (
 	"strings"
 
 	"github.com/reprise-mq/reprise/broker/env"
-	"github.com/reprise-mq/reprise/broker/internal/bufferpool"
 )
 
 // zeros is the buffer that is written repeatedly to zero-fill a new file.
@@ -79,40 +78,28 @@ func (d *Disk) change(l *fileQueue, calls []*call) error {
 	}
 	switch c.kind {
 	case appendTo:
-		return l.append(calls)
+		return l.write(l.size, calls)
 	case writeAt:
-		return l.write(c.position, c.data)
+		return l.write(c.position, calls)
 	case truncate:
 		return l.truncate(c.position)
 	}
 	panic(fmt.Sprintf("osenv: no such call: %d", c.kind))
 }
 
-// append carries out several appends with one write.
-func (l *fileQueue) append(calls []*call) error {
-	if len(calls) == 1 {
-		return l.write(l.size, calls[0].data)
-	}
-	memory := bufferpool.Shared.Get(mergeMax)
-	defer bufferpool.Shared.Put(memory)
-	merged := (*memory)[:0]
+// write writes the data of some calls to the open file. If that fails, it tries to restore the file's size.
+func (l *fileQueue) write(position int64, calls []*call) error {
+	pieces, end := make([][]byte, 0, 2*len(calls)), position
 	for _, c := range calls {
-		merged = append(merged, c.data...)
+		pieces, end = append(pieces, c.pieces...), end+int64(c.length)
 	}
-	return l.write(l.size, merged)
-}
-
-// write writes to the open file. If that fails, it tries to restore the file's size.
-func (l *fileQueue) write(position int64, data []byte) error {
-	if len(data) == 0 {
+	if end == position {
 		return nil
 	}
-	_, err := l.file.WriteAt(data, position)
+	err := l.file.WriteAt(position, pieces...)
 	if err == nil {
-		l.size = max(l.size, position+int64(len(data)))
-		return nil
-	}
-	if position+int64(len(data)) > l.size {
+		l.size = max(l.size, end)
+	} else if end > l.size {
 		err = errors.Join(err, l.file.Truncate(l.size))
 	}
 	return explain(err, "write", l.name)
@@ -148,7 +135,7 @@ func (d *Disk) create(l *fileQueue, size int64) error {
 func (d *Disk) fill(file File, size int64) error {
 	for position := int64(0); position < size; {
 		n := min(size-position, int64(len(zeros)))
-		if _, err := file.WriteAt(zeros[:n], position); err != nil {
+		if err := file.WriteAt(position, zeros[:n]); err != nil {
 			return err
 		}
 		position += n

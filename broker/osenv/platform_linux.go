@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"syscall"
 
@@ -19,6 +20,29 @@ func syncData(f *os.File) error {
 			return os.NewSyscallError("fdatasync", err)
 		}
 	}
+}
+
+// writePieces calls pwritev until all is written.
+func writePieces(f *os.File, position int64, pieces [][]byte) (written int, _ error) {
+	const maxPieces = 1024 // IOV_MAX
+	for len(pieces) > 0 {
+		n, err := unix.Pwritev(int(f.Fd()), pieces[:min(len(pieces), maxPieces)], position+int64(written))
+		switch {
+		case errors.Is(err, syscall.EINTR):
+			continue
+		case err != nil:
+			return written, &os.PathError{Op: "write", Path: f.Name(), Err: err}
+		case n == 0 && len(pieces[0]) > 0:
+			return written, io.ErrShortWrite
+		}
+		for written += n; len(pieces) > 0 && n >= len(pieces[0]); pieces = pieces[1:] {
+			n -= len(pieces[0])
+		}
+		if n > 0 {
+			pieces[0] = pieces[0][n:]
+		}
+	}
+	return written, nil
 }
 
 // startWriteBack asks the kernel to begin to write a range of a file to the device, and does not

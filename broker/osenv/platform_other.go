@@ -5,10 +5,19 @@ package osenv
 import (
 	"fmt"
 	"os"
+	"slices"
 )
 
 // syncData syncs the file.
 func syncData(f *os.File) error { return f.Sync() }
+
+// writePieces joins the pieces, and writes them.
+func writePieces(f *os.File, position int64, pieces [][]byte) (int, error) {
+	if len(pieces) == 1 {
+		return f.WriteAt(pieces[0], position)
+	}
+	return f.WriteAt(slices.Concat(pieces...), position)
+}
 
 // startWriteBack does nothing, because only Linux has a call for it.
 func startWriteBack(*os.File, int64, int64) {}

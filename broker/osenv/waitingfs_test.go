@@ -49,7 +49,7 @@ func TestNoMoreFiles(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			f.WriteAt([]byte("abc"), 0)
+			f.WriteAt(0, []byte("abc"))
 			f.Close()
 
 			r.fail(what, syscall.EMFILE)

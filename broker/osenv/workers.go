@@ -10,26 +10,23 @@ import (
 // for its codecs, so a large machine does not get one for each core.
 const minWorkers, maxWorkers = 2, 8
 
-// workerCount is fixed at the start, because the process may lower GOMAXPROCS while it has little to do.
-var workerCount = min(max(runtime.GOMAXPROCS(0), minWorkers), maxWorkers)
-
 type workers struct {
 	inbox *inbox
-	crew  *crew
+	count int
 }
 
 // Workers returns the process's workers, which are goroutines. Stop does not wait for them.
 func (d *Driver) Workers() env.Workers {
-	return workers{d.inbox, newCrew(d.ended)}
+	return workers{d.inbox, min(max(runtime.GOMAXPROCS(0), minWorkers), maxWorkers)}
 }
 
 // Count implements env.Workers.
-func (workers) Count() int { return workerCount }
+func (w workers) Count() int { return w.count }
 
 // Run implements env.Workers.
 func (w workers) Run(work, done func()) {
-	w.crew.run(func() {
+	go func() {
 		work()
 		w.inbox.addNow(func(env.Process) { done() })
-	})
+	}()
 }

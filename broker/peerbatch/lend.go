@@ -1,66 +1,110 @@
 package peerbatch
 
 import (
-	"slices"
-
 	"go.etcd.io/raft/v3/raftpb"
+	"google.golang.org/protobuf/encoding/protowire"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/reprise-mq/reprise/broker/api"
-	"github.com/reprise-mq/reprise/broker/inplace"
+	"github.com/reprise-mq/reprise/broker/internal/crc"
+	"github.com/reprise-mq/reprise/broker/internal/raftentry"
 )
 
-// Numbers of the fields on the way from an api.Message to an entry's data.
+// Numbers of the fields on the way from an api.Message to a raft message.
 const (
-	fieldPeer    = 3 // of api.Message
-	fieldRaft    = 4 // of api.PeerBatch
-	fieldMessage = 2 // of api.RaftMessage
-	fieldEntries = 7 // of raftpb.Message
-	fieldData    = 4 // of raftpb.Entry
+	FieldPeer    = 3 // of api.Message
+	FieldRaft    = 4 // of api.PeerBatch
+	fieldGroup   = 1 // of api.RaftMessage
+	FieldMessage = 2 // of api.RaftMessage
 )
 
-// Loan has the first raft messages of a batch, encoded for an env.Lender. It points to the data of
-// their entries.
-type Loan []inplace.Pieces
+// A Loan takes memory in chunks of chunkBytes. The fields before an entry's data have at most headBytes.
+const chunkBytes, headBytes = 4 << 10, 256
 
-// IsWorthLending reports whether m is an append whose entries have an average size of at least lendBytes.
-func IsWorthLending(m *raftpb.Message, lendBytes int) bool {
-	bytes := 0
+// Loan has the last raft messages of a batch, encoded for an env.Lender. It points to the data of their
+// entries, and never reads it. The zero value is empty.
+type Loan struct {
+	// pieces have so many bytes, and the CRC sum.
+	pieces [][]byte
+	bytes  int
+	sum    uint32
+	// open has the bytes after the pieces. Earlier pieces lie before it in the same memory.
+	open []byte
+}
+
+// IsEmpty reports whether the loan has no message.
+func (l *Loan) IsEmpty() bool { return len(l.pieces) == 0 }
+
+// Takes reports whether a message belongs into the loan: it has entries to lend, or must follow such a one.
+func (l *Loan) Takes(m *raftpb.Message) bool {
+	return hasData(m) || !l.IsEmpty() && !IsHeartbeat(m) && !IsHeartbeatAnswer(m)
+}
+
+func hasData(m *raftpb.Message) bool { return m.GetType() == raftpb.MsgApp && len(m.Entries) > 0 }
+
+// Add is Packer.Add for a message that the loan takes.
+func (l *Loan) Add(group api.GroupID, m *raftpb.Message) (bytes int) {
+	if !hasData(m) {
+		bytes = proto.Size(m)
+		l.begin(group, bytes)
+		l.open = mustAppend(l.open, m)
+		return bytes
+	}
+	var scratch [headBytes]byte
 	for _, e := range m.Entries {
-		bytes += len(e.Data)
+		bytes += len(appendEntryHead(scratch[:0], e, 0)) + len(e.Data)
 	}
-	return m.GetType() == raftpb.MsgApp && bytes > 0 && bytes/len(m.Entries) >= lendBytes
+	numbers := appendNumbers(scratch[:0], m)
+	bytes += len(numbers)
+	l.begin(group, bytes)
+	l.open = append(l.open, numbers...)
+	for _, e := range m.Entries {
+		sum := raftentry.Sum(e)
+		l.open = appendEntryHead(l.open, e, sum)
+		l.close()
+		l.add(e.Data, crc.Join(l.sum, sum, len(e.Data)))
+	}
+	return bytes
 }
 
-// Add is Packer.Add without a copy of the entries' data. The batch's earlier raft messages move into the
-// loan, which keeps the order.
-func (l *Loan) Add(batch *api.PeerBatch, group api.GroupID, m *raftpb.Message) (bytes int) {
-	l.take(batch)
-	entries, encoded := m.Entries, make([]inplace.Pieces, len(m.Entries))
-	for i, e := range entries {
-		if len(e.Data) == 0 {
-			encoded[i] = inplace.Encode(e)
-		} else {
-			encoded[i] = inplace.Insert(&raftpb.Entry{Type: e.Type, Term: e.Term, Index: e.Index}, fieldData, inplace.Pieces{e.Data})
-		}
-	}
-	m.Entries = nil
-	message := inplace.Insert(m, fieldEntries, encoded...)
-	m.Entries = entries
-	*l = append(*l, inplace.Insert(&api.RaftMessage{Group: uint64(group)}, fieldMessage, message))
-	return message.Len()
+// begin adds the fields before a raft message of so many bytes.
+func (l *Loan) begin(group api.GroupID, bytes int) {
+	var scratch [headBytes]byte
+	head := appendLength(appendNumber(scratch[:0], fieldGroup, uint64(group)), FieldMessage, bytes)
+	l.open = append(appendLength(l.open, FieldRaft, len(head)+bytes), head...)
 }
 
-// End returns the encoded api.Message of a batch and its loan. Neither has raft messages afterwards.
-func (l *Loan) End(batch *api.PeerBatch) inplace.Pieces {
-	l.take(batch)
-	peer := inplace.Insert(batch, fieldRaft, *l...)
-	*l = nil
-	return inplace.Insert(&api.Message{}, fieldPeer, peer)
+// close makes a piece of the open bytes.
+func (l *Loan) close() {
+	l.add(l.open, crc.Update(l.sum, l.open))
+	if l.open = l.open[len(l.open):]; cap(l.open) < headBytes {
+		l.open = make([]byte, 0, chunkBytes)
+	}
 }
 
-func (l *Loan) take(batch *api.PeerBatch) {
-	for _, m := range batch.Raft {
-		*l = append(*l, inplace.Encode(m))
+// add appends a piece. sum is the CRC of all pieces.
+func (l *Loan) add(piece []byte, sum uint32) {
+	if len(piece) > 0 {
+		l.pieces, l.bytes, l.sum = append(l.pieces, piece), l.bytes+len(piece), sum
 	}
-	batch.Raft = slices.Delete(batch.Raft, 0, len(batch.Raft))
+}
+
+// End returns the encoded api.Message of a batch and its loan, and the CRC of that. It empties the loan.
+func (l *Loan) End(batch *api.PeerBatch) (pieces [][]byte, sum uint32) {
+	l.close()
+	pieces, sum = Enclose(FieldPeer, mustAppend(nil, batch), l.pieces, l.sum)
+	clear(l.pieces)
+	*l = Loan{pieces: l.pieces[:0], open: l.open}
+	return pieces, sum
+}
+
+// Enclose encodes a length-delimited field, whose value is a head and then pieces with a known CRC. It returns
+// the field's pieces and CRC.
+func Enclose(field protowire.Number, head []byte, pieces [][]byte, sum uint32) ([][]byte, uint32) {
+	bytes := 0
+	for _, b := range pieces {
+		bytes += len(b)
+	}
+	head = append(appendLength(nil, field, len(head)+bytes), head...)
+	return append([][]byte{head}, pieces...), crc.Join(crc.Sum(head), sum, bytes)
 }

@@ -7,12 +7,11 @@ package peerbatch
 
 import (
 	"iter"
+	"slices"
 
 	"go.etcd.io/raft/v3/raftpb"
-	"google.golang.org/protobuf/proto"
 
 	"github.com/reprise-mq/reprise/broker/api"
-	"github.com/reprise-mq/reprise/broker/inplace"
 )
 
 // maxNumberBytes is the maximum length of an encoded number, in bytes.
@@ -23,8 +22,7 @@ const maxKeptBytes = 8 << 20
 
 // Packer encodes raft messages into memory that it uses again. The zero value is ready for use.
 type Packer struct {
-	// buffer holds messages that were encoded since the last Reset. When it is full, a new buffer
-	// replaces it.
+	// buffer holds messages that were encoded since the last Reset.
 	buffer []byte
 }
 
@@ -70,17 +68,9 @@ func IsHeartbeatAnswer(m *raftpb.Message) bool {
 }
 
 func (p *Packer) encode(m *raftpb.Message) []byte {
-	if size := proto.Size(m); size > cap(p.buffer)-len(p.buffer) {
-		// Earlier messages need no copy, because their batches still point into the old buffer.
-		p.buffer = make([]byte, 0, max(size, min(2*cap(p.buffer), maxKeptBytes)))
-	}
 	start := len(p.buffer)
-	b, err := proto.MarshalOptions{Deterministic: true, UseCachedSize: true}.MarshalAppend(p.buffer, m)
-	if err != nil {
-		panic("peerbatch: raft message cannot be encoded")
-	}
-	p.buffer = b
-	return b[start:len(b):len(b)]
+	p.buffer = mustAppend(p.buffer, m)
+	return slices.Clip(p.buffer[start:])
 }
 
 // Messages yields the messages of a batch, each with its group. It skips messages that cannot be
@@ -89,11 +79,7 @@ func (p *Packer) encode(m *raftpb.Message) []byte {
 func Messages(batch *api.PeerBatch) iter.Seq2[api.GroupID, *raftpb.Message] {
 	return func(yield func(api.GroupID, *raftpb.Message) bool) {
 		for _, packed := range batch.GetRaft() {
-			m := &raftpb.Message{}
-			if inplace.Unmarshal(packed.GetMessage(), m) != nil {
-				continue
-			}
-			if !yield(api.GroupID(packed.GetGroup()), m) {
+			if m := decode(packed.GetMessage()); m != nil && !yield(api.GroupID(packed.GetGroup()), m) {
 				return
 			}
 		}

@@ -46,11 +46,11 @@ func Inspect(o Options, w broker.World, done func(*Folder, error)) env.Process {
 // syncs on, so that a power failure cannot take back what a survey has seen of the journal.
 type readOnly struct{ env.Disk }
 
-func (readOnly) Create(string, int64)          {}
-func (readOnly) Append(string, []byte)         {}
-func (readOnly) WriteAt(string, int64, []byte) {}
-func (readOnly) Truncate(string, int64)        {}
-func (readOnly) Remove(string)                 {}
+func (readOnly) Create(string, int64)             {}
+func (readOnly) Append(string, ...[]byte)         {}
+func (readOnly) WriteAt(string, int64, ...[]byte) {}
+func (readOnly) Truncate(string, int64)           {}
+func (readOnly) Remove(string)                    {}
 
 type inspector struct {
 	job

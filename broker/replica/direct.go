@@ -7,6 +7,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/internal/raftentry"
 	"github.com/reprise-mq/reprise/broker/journal"
 	"github.com/reprise-mq/reprise/broker/segment"
 	"github.com/reprise-mq/reprise/broker/trace"
@@ -46,7 +47,7 @@ func (d *directWrites) write(u *journal.Update) {
 			return
 		}
 		if index := api.Index(e.GetIndex()); index >= first && d.isLarge(e) && d.cfg.Journal.RequestExtents(d.store) {
-			u.Extents, u.Holder = append(u.Extents, journal.Extent(d.store.WriteAhead(index, gap, e.GetData()))), d.store
+			u.Extents, u.Holder = append(u.Extents, journal.Extent(d.store.WriteAhead(index, gap, e.GetData(), raftentry.Sum(e)))), d.store
 		}
 		gap += segment.FrameBytes(e.GetData())
 	}

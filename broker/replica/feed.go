@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"fmt"
 	"slices"
 
 	"go.etcd.io/raft/v3"
@@ -8,21 +9,25 @@ import (
 	"go.etcd.io/raft/v3/tracker"
 
 	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/internal/crc"
 	"github.com/reprise-mq/reprise/broker/internal/flow"
+	"github.com/reprise-mq/reprise/broker/internal/raftentry"
 	"github.com/reprise-mq/reprise/broker/peerbatch"
 )
 
 // feed sends a leader's log to a follower whose log is known to match (tracker.StateReplicate).
 //
-// raft sends appends whether or not the link has room. The feed passes one on if it has. Otherwise it drops
-// the append, waits for a turn, and then takes the entries from the log again, in memory or on disk. So a
-// slow follower costs no memory, and gets each entry once. This is safe because a leader's log only grows
-// during its term: raft could have sent each of these appends itself.
+// raft sends an append for each proposal, whether or not the link has room. The feed takes these only as
+// signals. It sends all new entries in one append, at once if the link has room, and otherwise in its turn. It takes
+// them from the log, in memory or on disk. So a slow follower costs no memory, and gets each entry once. This is
+// safe because a leader's log only grows during its term: raft could have sent each of these appends itself.
 type feed struct {
 	to, term uint64
 	link     *flow.Link
 	// sent is the last entry that was given to the link, or that the follower has.
 	sent uint64
+	// repeats is the last entry that an earlier feed may have sent; see verify.
+	repeats uint64
 	// inflight counts the real bytes, where raft counts stand-ins.
 	inflight *tracker.Inflights
 	// waiting: the feed waits for a turn, or for the load in its turn.
@@ -89,11 +94,11 @@ func (r *Replica) stepAnswer(m *raftpb.Message) {
 	case f != nil && answersAppend && !m.GetReject():
 		f.inflight.FreeLE(m.GetIndex())
 		f.sent = max(f.sent, m.GetIndex())
-		r.awaitTurn(f, uint64(r.image.Last()))
+		r.awaitTurn(f)
 	case r.misses != misses && (!answersAppend || m.GetReject()):
 		// raft wanted to probe the follower, but sends nothing if the entries are on disk.
 		if p, ok := r.progressOf(from, term); ok {
-			r.sendAppend(r.newAppend(from, p.Next-1, nil))
+			r.sendAppend(r.newAppend(from, p.Next-1, nil), nil)
 		}
 	}
 }
@@ -108,7 +113,7 @@ func (r *Replica) beginFeed(to, term uint64) *feed {
 	r.endOldFeeds()
 	limits := r.cfg.Limits
 	f := &feed{to: to, term: term, link: link, sent: p.Match, inflight: tracker.NewInflights(limits.InflightMessages, uint64(limits.InflightBytes))}
-	r.feeds = append(r.feeds, f)
+	f.repeats, r.feeds = uint64(r.image.Last()), append(r.feeds, f)
 	return f
 }
 
@@ -117,36 +122,64 @@ func (r *Replica) isCurrent(f *feed) bool {
 	return ok && r.feedOf(f.to, f.term) == f
 }
 
-// sendAppend sends an append of raft, or sees to it that its entries follow later.
-func (r *Replica) sendAppend(m *raftpb.Message) {
+// sendAppend acts on an append of raft, unless one of the later messages of its Ready makes that needless.
+func (r *Replica) sendAppend(m *raftpb.Message, later []*raftpb.Message) {
 	f := r.feedOf(m.GetTo(), m.GetTerm())
+	isNewer := func(l *raftpb.Message) bool { return l.GetType() == raftpb.MsgApp && l.GetTo() == m.GetTo() }
 	switch {
+	case api.Term(m.GetTerm()) != r.image.Hard.Term: // the journal may have another leader's entries by now
 	case f == nil:
 		r.sendProbe(m)
-	case f.waiting:
-	case m.GetIndex() == f.sent && r.mayPass(f, m):
+	case f.waiting || slices.ContainsFunc(later, isNewer):
+	default:
+		r.feedNow(f, m)
+	}
+}
+
+// feedNow sends what a follower lacks, or sees to it that this follows later. m is raft's latest append to it.
+func (r *Replica) feedNow(f *feed, m *raftpb.Message) {
+	entries := r.unsent(f, r.cfg.Limits.MessageBytes)
+	entries = entries[:r.fitMessage(entries)]
+	switch {
+	case len(entries) > 0 && !f.inflight.Full() && f.link.Admits(peerbatch.AppendBytes(entries)):
+		r.feed(f, r.newAppend(f.to, f.sent, entries))
+		r.awaitTurn(f)
+	case r.awaitTurn(f):
+	case len(m.Entries) == 0 && m.GetIndex() == f.sent:
 		r.feed(f, m)
-	case r.awaitTurn(f, max(m.GetIndex()+uint64(len(m.Entries)), uint64(r.image.Last()))):
 	case r.canFeed(f):
 		// An empty append tells the commit index, and is refused if an earlier one was lost.
 		r.feed(f, r.newAppend(f.to, f.sent, nil))
 	}
 }
 
+// unsent returns a feed's next entries. There are none if a checkpoint has taken them out of memory.
+func (r *Replica) unsent(f *feed, bytes int) []*raftpb.Entry {
+	return r.image.Entries(api.Index(f.sent+1), r.image.Last()+1, uint64(bytes))
+}
+
 // sendProbe sends an append that the follower may refuse. It goes without its entries unless they are small,
 // because raft repeats it after each heartbeat.
 func (r *Replica) sendProbe(m *raftpb.Message) {
-	link, bytes := r.cfg.Links.To(r.cfg.Group, api.ReplicaID(m.GetTo())), peerbatch.AppendBytes(m.Entries)
+	first := api.Index(m.GetIndex() + 1)
+	entries := r.image.Entries(first, first+api.Index(len(m.Entries)), uint64(r.cfg.Limits.MessageBytes))
+	link, bytes := r.cfg.Links.To(r.cfg.Group, api.ReplicaID(m.GetTo())), peerbatch.AppendBytes(entries)
 	if link == nil || !link.IsSmall(bytes) || !link.Admits(bytes) {
-		m = peerbatch.WithEntries(m, nil)
+		entries = nil
 	}
+	r.verify(entries)
 	r.dropHeldCommit(m.GetTo())
-	r.cfg.Host.Transmit(r.cfg.Group, m)
+	r.cfg.Host.Transmit(r.cfg.Group, peerbatch.WithEntries(m, entries))
 }
 
-func (r *Replica) mayPass(f *feed, m *raftpb.Message) bool {
-	return len(m.Entries) == 0 ||
-		!f.inflight.Full() && r.fitMessage(m.Entries) == len(m.Entries) && f.link.Admits(peerbatch.AppendBytes(m.Entries))
+// verify stops the node if an entry does not match its CRC. A leader reads only the entries that it sends
+// again. Followers drop a damaged one, so it would repeat that for ever.
+func (r *Replica) verify(entries []*raftpb.Entry) {
+	for _, e := range entries {
+		if crc.Sum(e.Data) != raftentry.Sum(e) {
+			r.cfg.Host.Fail(fmt.Errorf("entry %d of group %d has changed in memory; test the machine's memory", e.GetIndex(), r.cfg.Group))
+		}
+	}
 }
 
 // fitMessage returns how many entries go into the next append. A large one must travel alone.
@@ -163,6 +196,9 @@ func (r *Replica) fitMessage(entries []*raftpb.Entry) int {
 // feed gives the link the append that follows f.sent, and returns its size.
 func (r *Replica) feed(f *feed, m *raftpb.Message) int {
 	bytes := peerbatch.AppendBytes(m.Entries)
+	if mustBeReal(m.Entries); f.sent < f.repeats {
+		r.verify(m.Entries)
+	}
 	if len(m.Entries) > 0 {
 		f.sent += uint64(len(m.Entries))
 		f.inflight.Add(f.sent, uint64(bytes))
@@ -173,9 +209,9 @@ func (r *Replica) feed(f *feed, m *raftpb.Message) int {
 	return bytes
 }
 
-// awaitTurn queues a feed at its link if it can send entries up to last. It reports whether the feed waits.
-func (r *Replica) awaitTurn(f *feed, last uint64) bool {
-	if !f.waiting && f.sent < last && !f.inflight.Full() {
+// awaitTurn queues a feed at its link if it can send further entries. It reports whether the feed waits.
+func (r *Replica) awaitTurn(f *feed) bool {
+	if !f.waiting && f.sent < uint64(r.image.Last()) && !f.inflight.Full() {
 		class, urgent := r.classOf(f), r.cfg.Group == api.MetaGroup || r.raft.BasicStatus().LeadTransferee == f.to
 		f.waiting = true
 		f.link.Await(class, urgent, func(bytes int, done func(int)) { r.takeTurn(f, class, bytes, done) })
@@ -210,7 +246,7 @@ func (r *Replica) takeTurn(f *feed, class flow.Class, bytes int, done func(int))
 				n := r.fitMessage(entries)
 				sent, entries = sent+r.feed(f, r.newAppend(f.to, f.sent, entries[:n:n])), entries[n:]
 			}
-			r.awaitTurn(f, uint64(r.image.Last()))
+			r.awaitTurn(f)
 		}
 		done(sent)
 	}
@@ -220,20 +256,21 @@ func (r *Replica) takeTurn(f *feed, class flow.Class, bytes int, done func(int))
 	case class == flow.CatchUp && r.classOf(f) == flow.CatchUp:
 		declines := func() bool { return !r.isCurrent(f) || r.cfg.Links.Congested(r.cfg.Group, api.ReplicaID(f.to)) }
 		r.store.EntriesUnless(declines, next, min(bytes, loadedMessages*r.cfg.Limits.MessageBytes), send)
-	default: // the image has none if a checkpoint has taken them meanwhile
-		send(r.image.Entries(next, r.image.Last()+1, uint64(bytes)), nil)
+	default:
+		send(r.unsent(f, bytes), nil)
 	}
 }
 
 // newAppend returns a leader's append of the entries after an index of its log.
 func (r *Replica) newAppend(to, after uint64, entries []*raftpb.Entry) *raftpb.Message {
-	status := r.raft.BasicStatus()
+	hard := r.image.Hard
 	logTerm, err := storage{r}.Term(after)
-	if err != nil { // the entry is in the Ready that is being handled, so it is this leader's
-		logTerm = status.GetTerm()
+	if err != nil { // the entry is in no Ready yet, so it is this leader's
+		logTerm = uint64(hard.Term)
 	}
-	return &raftpb.Message{
-		Type: raftpb.MsgApp.Enum(), From: new(uint64(r.cfg.ID)), To: &to, Term: new(status.GetTerm()),
-		Index: &after, LogTerm: &logTerm, Commit: new(status.GetCommit()), Entries: entries,
-	}
+	v := &struct {
+		kind                                   raftpb.MessageType
+		from, to, term, index, logTerm, commit uint64
+	}{raftpb.MsgApp, uint64(r.cfg.ID), to, uint64(hard.Term), after, logTerm, uint64(hard.Commit)}
+	return &raftpb.Message{Type: &v.kind, From: &v.from, To: &v.to, Term: &v.term, Index: &v.index, LogTerm: &v.logTerm, Commit: &v.commit, Entries: entries}
 }

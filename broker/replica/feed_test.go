@@ -34,6 +34,52 @@ func TestFullLinkDelaysEntriesAndRepeatsNone(t *testing.T) {
 	}
 }
 
+func TestProposalsOfABurstShareAnAppend(t *testing.T) {
+	c := holdingCluster(t)
+	messages, entries := c.messages, c.entries
+	c.nodes[0].do(func(r *replica.Replica) {
+		for range 5 {
+			_ = r.Propose([]byte("r"))
+		}
+	})
+	if c.messages-messages != 2 || c.entries-entries != 2*5 {
+		t.Errorf("two followers are sent %d entries in %d messages", c.entries-entries, c.messages-messages)
+	}
+}
+
+// The entries in the journal are the new leader's by the time that the old one's append is sent.
+func TestLeaderThatIsDeposedInABurstSendsNothing(t *testing.T) {
+	c := holdingCluster(t)
+	before := c.entries
+	c.nodes[0].do(func(r *replica.Replica) {
+		term, last := uint64(r.Role().Term), uint64(r.Applied())
+		_ = r.Propose([]byte("replaced"))
+		r.Step(&raftpb.Message{
+			Type: raftpb.MsgApp.Enum(), From: new(uint64(2)), To: new(uint64(1)), Term: new(term + 1), Index: &last, LogTerm: &term,
+			Entries: []*raftpb.Entry{{Index: new(last + 1), Term: new(term + 1)}},
+		})
+	})
+	if sent := c.entries - before; sent != 0 {
+		t.Errorf("%d entries are sent", sent)
+	}
+}
+
+func TestLeaderStopsRatherThanRepeatAFlippedBit(t *testing.T) {
+	for _, size := range []int{10, 20_000} { // in a probe, and in a feed
+		c := holdingCluster(t)
+		leader, data := c.nodes[0], make([]byte, size)
+		c.nodes[1].cut, c.nodes[2].cut = true, true // as if they had dropped the message
+		leader.do(func(r *replica.Replica) { _ = r.Propose(data) })
+		c.workUntilIdle()
+		data[5] ^= 1
+		c.nodes[1].cut, c.nodes[2].cut = false, false
+		before := c.entries
+		if c.tickLeaders(2 * heartbeat); leader.life != nil || c.entries != before {
+			t.Errorf("%d bytes: the leader runs on, or has sent the entry %d times", size, c.entries-before)
+		}
+	}
+}
+
 func TestFollowerGetsEachOldEntryOnce(t *testing.T) {
 	c := holdingCluster(t)
 	leader, follower := c.nodes[0], c.nodes[2]

@@ -261,7 +261,6 @@ func (r *Replica) startRaft() {
 		AsyncStorageWrites:        true,
 		MaxSizePerMsg:             uint64(limits.MessageBytes),
 		MaxCommittedSizePerReady:  uint64(limits.ApplyBytes),
-		MaxUncommittedEntriesSize: uint64(limits.UncommittedBytes),
 		MaxInflightMsgs:           limits.InflightMessages,
 		MaxInflightBytes:          uint64(max(limits.InflightBytes, limits.MessageBytes)),
 		CheckQuorum:               true,

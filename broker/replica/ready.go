@@ -7,6 +7,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/internal/raftentry"
 	"github.com/reprise-mq/reprise/broker/journal"
 	"github.com/reprise-mq/reprise/broker/segment"
 	"github.com/reprise-mq/reprise/broker/trace"
@@ -23,7 +24,6 @@ func (r *Replica) Pump() {
 	changed := false
 	for more := r.raft.HasReady(); more; {
 		ready := r.raft.Ready()
-		r.replaceStandIns(ready.Messages)
 		changed = changed || ready.SoftState != nil || !raft.IsEmptyHardState(ready.HardState)
 		more = r.handleReady(ready) && r.raft.HasReady()
 	}
@@ -41,23 +41,28 @@ func (r *Replica) Pump() {
 // term. It could then win the same term again, and write other entries with the same indexes and
 // term.
 func (r *Replica) handleReady(ready raft.Ready) (more bool) {
+	// The journal comes first, because appends take their entries from it.
+	for _, m := range ready.Messages {
+		if m.GetType() == raftpb.MsgStorageAppend {
+			r.persist(m)
+		}
+	}
 	more = len(ready.ReadStates) > 0
 	for _, state := range ready.ReadStates {
 		r.reads.confirmRead(state)
 	}
 	var votes []*raftpb.Message
-	for _, m := range ready.Messages {
+	for i, m := range ready.Messages {
 		switch m.GetType() {
 		case raftpb.MsgVote:
 			votes = append(votes, m)
 		case raftpb.MsgStorageAppend:
-			r.persist(m)
 			more = true
 		case raftpb.MsgStorageApply:
 			r.apply(m)
 			more = true
 		case raftpb.MsgApp:
-			r.sendAppend(m)
+			r.sendAppend(m, ready.Messages[i+1:])
 		default:
 			r.transmit(m)
 		}
@@ -76,7 +81,7 @@ func (r *Replica) handleReady(ready raft.Ready) (more bool) {
 // The data of a large entry bypasses the journal: r.direct writes it to the segment. The callback
 // then runs after the syncs of both files.
 func (r *Replica) persist(m *raftpb.Message) {
-	update := journal.Update{Group: r.cfg.Group, Entries: m.GetEntries()}
+	update := journal.Update{Group: r.cfg.Group, Entries: r.withProposals(m.GetEntries())}
 	// raft sets the term, the vote and the commit index together, or none of them.
 	if m.Term != nil {
 		update.Hard = &journal.HardState{
@@ -140,9 +145,10 @@ func (r *Replica) transmit(m *raftpb.Message) {
 // not sync the segments: the journal keeps a small entry until a checkpoint, and the data of a
 // large one is synced already (see persist).
 func (r *Replica) apply(m *raftpb.Message) {
-	for _, entry := range m.GetEntries() {
-		r.standIns.unapplied = max(r.standIns.unapplied-len(entry.GetData()), 0)
-		r.applyEntry(entry)
+	mustBeReal(m.GetEntries())
+	for _, e := range m.GetEntries() {
+		r.standIns.unapplied = max(r.standIns.unapplied-len(e.GetData()), 0)
+		r.applyEntry(e)
 	}
 	r.reads.releaseReads()
 	for _, response := range m.GetResponses() {
@@ -150,17 +156,18 @@ func (r *Replica) apply(m *raftpb.Message) {
 	}
 }
 
-func (r *Replica) applyEntry(entry *raftpb.Entry) {
+func (r *Replica) applyEntry(e *raftpb.Entry) {
 	frame := segment.Frame{
 		Kind:  segment.KindEntry,
-		Type:  entry.GetType(),
-		Index: api.Index(entry.GetIndex()),
-		Term:  api.Term(entry.GetTerm()),
+		Type:  e.GetType(),
+		Index: api.Index(e.GetIndex()),
+		Term:  api.Term(e.GetTerm()),
 		Base:  r.store.Next(),
-		Data:  entry.GetData(),
+		Data:  e.GetData(),
 	}
+	frame.SetSum(raftentry.Sum(e))
 	if frame.Type == raftpb.EntryNormal {
-		frame.Count = r.machine.Apply(frame.Index, frame.Data, r.store.Sum(&frame))
+		frame.Count = r.machine.Apply(frame.Index, frame.Data, frame.Sum())
 		frame.Kind = r.cfg.kindOf(&frame)
 	} else {
 		r.applyingConf = true

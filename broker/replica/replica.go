@@ -118,6 +118,8 @@ type Config struct {
 	// return true only for commands that neither change Machine.SegmentBytes nor roll the segment.
 	// OnlyAppends is nil if the group never had and never will have direct writes.
 	OnlyAppends func(command []byte) bool
+	// Sum returns the CRC-32C of a command that is proposed. If it is nil, the replica reads the command.
+	Sum func(command []byte) uint32
 	// Rolls reports whether the command that was just applied ends its segment, however small that
 	// is. The answer must be the same on every replica. Rolls is nil if no command does so.
 	Rolls func(command []byte) bool

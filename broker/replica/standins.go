@@ -1,59 +1,70 @@
 package replica
 
 import (
-	"bytes"
-	"encoding/binary"
+	"fmt"
+	"slices"
 
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/reprise-mq/reprise/broker/internal/crc"
+	"github.com/reprise-mq/reprise/broker/internal/raftentry"
 )
 
-// standIns spares the event loop raft's copy of a large proposal. Where fresh pages are slow, as in many
-// virtual machines, a copy of 50 MiB takes longer than an election timeout.
-//
-// raft gets a few bytes instead, and the next Ready exchanges them for the data before anybody else sees
-// the entry. raft's log and its messages share their entries, so the log has the data from then on.
+// standIns spares the event loop raft's copy of each proposal. raft gets standIn instead, and keeps that
+// until the entry is durable. The journal gets an entry of our own, with the data. Followers and the state
+// machine get their entries from the journal. So nothing that belongs to raft is ever changed.
 type standIns struct {
-	// data has the replaced proposals since the last Ready. A stand-in is standInMark and a position in it.
-	data [][]byte
-	// unapplied is the size of the proposals of this term that are not applied yet. raft's count is too low.
+	// proposals has the data of the stand-ins since the last Ready, in their order.
+	proposals [][]byte
+	// unapplied is the size of the proposals of this term that are not applied yet, which raft cannot count.
 	unapplied int
 }
 
-// No command begins with standInMark, because there is no format version 0.
-const standInMark = "\x00stand-in"
+// standIn is no command, because there is no format version 0.
+const standIn = "\x00stand-in"
 
-// propose gives raft the data or a stand-in.
+func isStandIn(e *raftpb.Entry) bool { return string(e.Data) == standIn }
+
 func (r *Replica) propose(data []byte) error {
 	s := &r.standIns
 	if s.unapplied > 0 && s.unapplied+len(data) > r.cfg.Limits.UncommittedBytes {
 		return raft.ErrProposalDropped
 	}
-	proposal, replaced := data, len(data) >= r.cfg.Limits.LendBytes
-	if replaced {
-		proposal = binary.BigEndian.AppendUint32([]byte(standInMark), uint32(len(s.data)))
-	}
-	if err := r.raft.Propose(proposal); err != nil {
+	if err := r.raft.Propose([]byte(standIn)); err != nil {
 		return err
 	}
-	if s.unapplied += len(data); replaced {
-		s.data = append(s.data, data)
-	}
+	s.proposals, s.unapplied = append(s.proposals, data), s.unapplied+len(data)
 	return nil
 }
 
-// replaceStandIns completes the messages of a Ready.
-func (r *Replica) replaceStandIns(messages []*raftpb.Message) {
+// withProposals returns the new entries of a Ready, with the proposals in place of their stand-ins. The last
+// proposals have no stand-in if a new leader has replaced them already.
+func (r *Replica) withProposals(entries []*raftpb.Entry) []*raftpb.Entry {
 	s := &r.standIns
-	if len(s.data) == 0 {
-		return
-	}
-	for _, m := range messages {
-		for _, e := range m.GetEntries() {
-			if position, ok := bytes.CutPrefix(e.GetData(), []byte(standInMark)); ok {
-				e.Data = s.data[binary.BigEndian.Uint32(position)]
+	if next := s.proposals; len(next) > 0 {
+		entries = slices.Clone(entries)
+		for i, e := range entries {
+			if isStandIn(e) {
+				entries[i], next = raftentry.New(e.GetTerm(), e.GetIndex(), e.GetType(), next[0]).WithSum(r.cfg.sumOf(next[0])), next[1:]
 			}
 		}
+		s.proposals = nil
 	}
-	s.data = nil
+	mustBeReal(entries)
+	return entries
+}
+
+func (c *Config) sumOf(command []byte) uint32 {
+	if c.Sum == nil {
+		return crc.Sum(command)
+	}
+	return c.Sum(command)
+}
+
+// mustBeReal panics if a stand-in is about to reach a disk, a peer or the state machine.
+func mustBeReal(entries []*raftpb.Entry) {
+	if i := slices.IndexFunc(entries, isStandIn); i >= 0 {
+		panic(fmt.Sprintf("replica: entry %d is a stand-in", entries[i].GetIndex()))
+	}
 }

@@ -2,11 +2,11 @@ package replica
 
 import (
 	"bytes"
-	"slices"
 	"testing"
 
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/reprise-mq/reprise/broker/limits"
 )
@@ -21,7 +21,7 @@ func probingLeader(t *testing.T, log *raft.MemoryStorage) *Replica {
 	_ = node.Campaign()
 	node.Advance(node.Ready())
 	answer(node, raftpb.MsgVoteResp)
-	return &Replica{state: state{cfg: Config{Limits: &limits.Node{LendBytes: 100, LargeEntryBytes: 100, MessageBytes: 100, UncommittedBytes: 500}}, raft: node}}
+	return &Replica{state: state{cfg: Config{Limits: &limits.Node{LargeEntryBytes: 100, MessageBytes: 100, UncommittedBytes: 500}}, raft: node}}
 }
 
 func answer(node *raft.RawNode, kind raftpb.MessageType) {
@@ -35,18 +35,14 @@ func TestLargeProposalsAreNotCopiedAndTravelAlone(t *testing.T) {
 	}
 	answer(r.raft, raftpb.MsgHeartbeatResp)
 	ready := r.raft.Ready()
-	var sent []*byte
-	r.replaceStandIns(ready.Messages)
-	for _, m := range ready.Messages {
-		for i, e := range m.Entries {
-			if r.fitMessage(m.Entries[i:]) != 1 {
-				t.Fatalf("a follower gets %v", m.Entries[i:])
-			} else if len(e.Data) > 0 {
-				sent = append(sent, &e.Data[0])
-			}
+	original := proto.CloneOf(&raftpb.Message{Entries: ready.Entries})
+	entries := r.withProposals(ready.Entries)
+	for i, data := range [][]byte{a, b} {
+		if e := entries[1+i]; &e.Data[0] != &data[0] || e.GetIndex() != ready.Entries[1+i].GetIndex() || r.fitMessage(entries[1+i:]) != 1 {
+			t.Errorf("proposal %d has become %v", i, e)
 		}
 	}
-	if !slices.Equal(sent, []*byte{&a[0], &b[0]}) || !bytes.Equal(ready.Entries[2].Data, b) {
-		t.Errorf("%d entries are sent, and the log has %v", len(sent), ready.Entries)
+	if !proto.Equal(original, &raftpb.Message{Entries: ready.Entries}) {
+		t.Errorf("raft's entries have changed to %v", ready.Entries)
 	}
 }

@@ -1,11 +1,13 @@
 package rpc
 
 import (
+	"google.golang.org/grpc/mem"
+	"google.golang.org/protobuf/proto"
+
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/inplace"
 	"github.com/reprise-mq/reprise/broker/internal/bufferpool"
-	"google.golang.org/grpc/mem"
-	"google.golang.org/protobuf/proto"
+	"github.com/reprise-mq/reprise/broker/internal/pages"
 )
 
 // buffers is the buffer pool shared by all links of the process. Its buffers are reused, so a
@@ -36,23 +38,25 @@ func (codec) Marshal(v any) (mem.BufferSlice, error) {
 func (codec) Unmarshal(data mem.BufferSlice, v any) error {
 	switch m := v.(type) {
 	case *Requests, *api.Request:
-		return unmarshalLimited(piecesOf(data).Join(), m.(proto.Message))
-	case *borrowedFrames:
-		return m.unmarshal(data)
+		return unmarshalLimited(join(data), m.(proto.Message))
+	case *frameReader:
+		m.Reset(data)
+		return nil
 	case *Responses:
-		return inplace.Unmarshal(piecesOf(data).Join(), m)
+		return inplace.Unmarshal(join(data), m)
 	}
 	whole := data.MaterializeToBuffer(buffers)
 	defer whole.Free()
 	return proto.Unmarshal(whole.ReadOnlyData(), v.(proto.Message))
 }
 
-func piecesOf(data mem.BufferSlice) inplace.Pieces {
-	pieces := make(inplace.Pieces, len(data))
+// join copies a message into memory of its own.
+func join(data mem.BufferSlice) []byte {
+	pieces := make([][]byte, len(data))
 	for i, b := range data {
 		pieces[i] = b.ReadOnlyData()
 	}
-	return pieces
+	return pages.Join(pieces...)
 }
 
 // encode encodes a message into a pooled buffer.

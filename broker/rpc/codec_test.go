@@ -57,14 +57,8 @@ func TestMessagesOutliveTheirBuffers(t *testing.T) {
 
 func TestFramesOutliveTheirBuffers(t *testing.T) {
 	for _, size := range edgeSizes {
-		inbox, want := &notes{}, peerMessage(size)
-		s := &peerService{network: &Network{inbox: inbox}}
-		err := s.deliverNext("host:1", func(v any) error {
-			data := mem.BufferSlice{encodeFrames("host:1", want)}
-			defer data.Free()
-			return codec{}.Unmarshal(data, v)
-		})
-		if err != nil || len(inbox.received) != 1 || !proto.Equal(inbox.received[0], want) {
+		want := peerMessage(size)
+		if got, err := arrive(encodeFrames("host:1", want).ReadOnlyData()); err != nil || len(got) != 1 || !proto.Equal(got[0], want) {
 			t.Errorf("a frame of %d bytes has changed; error %v", size, err)
 		}
 	}

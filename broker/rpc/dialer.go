@@ -91,11 +91,11 @@ type dialState struct {
 // as lost. Pass last = true for an acks=0 request, so that closing the dialer waits for the message
 // to be delivered.
 func (d *dialer) send(to env.Endpoint, piece mem.Buffer, last bool) {
-	d.sendUnsealed(to, mem.BufferSlice{piece}, nil, last)
+	d.sendPieces(to, mem.BufferSlice{piece}, last)
 }
 
-// sendUnsealed is send for a message in pieces; see outbox.putUnsealed.
-func (d *dialer) sendUnsealed(to env.Endpoint, pieces mem.BufferSlice, seal func(), last bool) {
+// sendPieces is send for a message in pieces.
+func (d *dialer) sendPieces(to env.Endpoint, pieces mem.BufferSlice, last bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	l := d.links[to]
@@ -109,7 +109,7 @@ func (d *dialer) sendUnsealed(to env.Endpoint, pieces mem.BufferSlice, seal func
 	l.used.Store(true)
 	l.awaited = l.awaited || last
 	l.silence.noteSent(pieces.Len())
-	l.out.putUnsealed(pieces, seal)
+	l.out.put(pieces...)
 }
 
 // dial starts to open a link. It returns nil if no link may be opened now.

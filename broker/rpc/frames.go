@@ -1,14 +1,20 @@
 package rpc
 
 import (
+	"cmp"
 	"encoding/binary"
 	"hash/crc32"
+
+	"google.golang.org/grpc/mem"
+	"google.golang.org/protobuf/encoding/protowire"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/broker/inplace"
-	"google.golang.org/grpc/mem"
-	"google.golang.org/protobuf/encoding/protowire"
+	"github.com/reprise-mq/reprise/broker/internal/crc"
+	"github.com/reprise-mq/reprise/broker/internal/pages"
+	"github.com/reprise-mq/reprise/broker/peerbatch"
 )
 
 // This file encodes and decodes the messages between nodes. Package api defines a frame.
@@ -18,8 +24,6 @@ const (
 	fieldFrom   = 1
 	fieldFrames = 2
 )
-
-var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // encodeFrames is like encode, for a Frames message with m as its only frame. It writes the
 // protobuf fields by hand, so that m is encoded straight into the buffer, without a copy.
@@ -31,14 +35,14 @@ func encodeFrames(from env.Endpoint, m *api.Message) mem.Buffer {
 	return mem.NewBuffer(b, buffers)
 }
 
-// lendFrames is encodeFrames for an encoded message, which it does not read. seal fills in the CRC.
-func lendFrames(from env.Endpoint, m inplace.Pieces) (frames mem.BufferSlice, seal func()) {
-	head := append(beginFrames(nil, from, crc32.Size+m.Len()), make([]byte, crc32.Size)...)
-	frames = append(make(mem.BufferSlice, 0, 1+len(m)), mem.SliceBuffer(head))
-	for _, b := range m {
-		frames = append(frames, mem.SliceBuffer(b))
+// lendFrames is encodeFrames for an encoded message with its CRC. It does not read the pieces.
+func lendFrames(from env.Endpoint, pieces [][]byte, sum uint32) mem.BufferSlice {
+	frames := make(mem.BufferSlice, 1+len(pieces))
+	for i, b := range pieces {
+		frames[1+i] = mem.SliceBuffer(b)
 	}
-	return frames, func() { binary.LittleEndian.PutUint32(head[len(head)-crc32.Size:], checksum(m)) }
+	frames[0] = mem.SliceBuffer(binary.LittleEndian.AppendUint32(beginFrames(nil, from, crc32.Size+frames[1:].Len()), sum))
+	return frames
 }
 
 func beginFrames(b []byte, from env.Endpoint, frameBytes int) []byte {
@@ -46,73 +50,120 @@ func beginFrames(b []byte, from env.Endpoint, frameBytes int) []byte {
 	return protowire.AppendVarint(protowire.AppendTag(b, fieldFrames, protowire.BytesType), uint64(frameBytes))
 }
 
-func checksum(p inplace.Pieces) (sum uint32) {
-	for _, b := range p {
-		sum = crc32.Update(sum, castagnoli, b)
+// frameReader decodes Frames from gRPC's buffers. It copies each raft message once, into the memory that its
+// entries keep, and sums it while it is in the processor's cache.
+type frameReader struct {
+	mem.Reader
+	// sum is the CRC of the current frame so far.
+	sum   uint32
+	views [][]byte
+}
+
+// arrival is a message, and the size of its frame.
+type arrival struct {
+	message *api.Message
+	bytes   int
+}
+
+// frames returns the messages up to the first damaged frame, and frees the buffers.
+func (r *frameReader) frames() (from env.Endpoint, arrivals []arrival, ok bool) {
+	defer r.Close()
+	var others Frames
+	ok = r.decode(r.Remaining(), &others, fieldFrames, func(n int) bool {
+		m := &api.Message{}
+		if !r.frame(n, m) {
+			return false
+		}
+		arrivals = append(arrivals, arrival{m, n})
+		return true
+	})
+	return env.Endpoint(others.From), arrivals, ok && len(others.Frames) == 0
+}
+
+// frame is api.DecodeFrame for the next n bytes.
+func (r *frameReader) frame(n int, m *api.Message) bool {
+	if n < crc32.Size {
+		return false
 	}
-	return sum
+	want := binary.LittleEndian.Uint32(r.take(crc32.Size))
+	r.sum = 0
+	return r.decode(n-crc32.Size, m, peerbatch.FieldPeer, func(n int) bool {
+		if m.GetPeer() == nil {
+			m.Body = &api.Message_Peer{Peer: &api.PeerBatch{}}
+		}
+		return r.peerBatch(n, m.GetPeer())
+	}) && r.sum == want && m.GetPeer().IsWhole()
 }
 
-// borrowedFrames are Frames that point into gRPC's buffers, and are valid until those are freed.
-type borrowedFrames struct {
-	from    env.Endpoint
-	frames  []inplace.Pieces
-	buffers mem.BufferSlice
+func (r *frameReader) peerBatch(n int, b *api.PeerBatch) bool {
+	return r.decode(n, b, peerbatch.FieldRaft, func(n int) bool {
+		m := &api.RaftMessage{}
+		b.Raft = append(b.Raft, m)
+		return r.decode(n, m, peerbatch.FieldMessage, func(n int) bool { m.Message = r.take(n); return true })
+	})
 }
 
-func (f *borrowedFrames) unmarshal(data mem.BufferSlice) error {
-	var m Frames
-	for run := range piecesOf(data).Runs() {
-		if run.Number == fieldFrames {
-			f.frames = append(f.frames, run.Content())
-		} else if err := f.addFields(run.Bytes(), &m); err != nil {
-			return err
+// decode merges the next n bytes into m, except for one length-delimited field. read takes each value of that.
+func (r *frameReader) decode(n int, m proto.Message, field protowire.Number, read func(n int) bool) bool {
+	for n > 0 {
+		before, header, length := r.find(n, field)
+		if b := r.take(before + header); before > 0 && merge(b[:before], m) != nil {
+			return false
+		}
+		if n -= before + header + length; header > 0 && !read(length) {
+			return false
 		}
 	}
-	data.Ref()
-	f.from, f.buffers = env.Endpoint(m.From), data
-	return nil
+	return true
 }
 
-// addFields borrows the frames among some encoded fields, and decodes the other fields into m.
-func (f *borrowedFrames) addFields(b []byte, m *Frames) error {
-	for len(b) > 0 {
-		number, kind, size := protowire.ConsumeField(b)
-		if size < 0 {
-			return protowire.ParseError(size)
+// merge copies byte strings, or one small entry could keep all of b in memory. The parts in a batch need no copy,
+// because the node joins them at once.
+func merge(b []byte, m proto.Message) error {
+	if _, ok := m.(*api.PeerBatch); ok {
+		return inplace.Unmarshal(b, m)
+	}
+	return proto.UnmarshalOptions{Merge: true}.Unmarshal(b, m)
+}
+
+// lookahead covers the fields that precede a batch's raft messages.
+const lookahead = 256
+
+// find looks for a length-delimited field at the start of the next n bytes. It returns the sizes of some whole
+// fields before it, of its tag and length, and of its value. The last two are 0 if it has not come yet.
+func (r *frameReader) find(n int, field protowire.Number) (before, header, length int) {
+	b := make([]byte, 0, lookahead)
+	for _, view := range r.peek(min(n, lookahead)) {
+		b = append(b, view...)
+	}
+	for before < len(b) {
+		number, kind, tag := protowire.ConsumeTag(b[before:])
+		rest, value, size := b[before+max(tag, 0):], uint64(0), 0
+		if kind == protowire.BytesType {
+			value, size = protowire.ConsumeVarint(rest)
+		} else {
+			size = protowire.ConsumeFieldValue(number, kind, rest)
 		}
-		if number == fieldFrames && kind == protowire.BytesType {
-			_, _, tag := protowire.ConsumeTag(b)
-			frame, _ := protowire.ConsumeBytes(b[tag:])
-			f.frames = append(f.frames, inplace.Pieces{frame})
-		} else if err := inplace.Unmarshal(b[:size], m); err != nil {
-			return err
+		switch {
+		case tag < 0 || size < 0 || value > uint64(n-before-tag-size):
+			return cmp.Or(before, n), 0, 0 // the library judges what is still malformed at the next call
+		case number == field && kind == protowire.BytesType:
+			return before, tag + size, int(value)
 		}
-		b = b[size:]
+		before += tag + size + int(value)
 	}
-	return nil
+	return before, 0, 0
 }
 
-// appendWhole appends frames that are in one piece each.
-func appendWhole(frames []inplace.Pieces, whole [][]byte) []inplace.Pieces {
-	for i := range whole {
-		frames = append(frames, whole[i:i+1])
-	}
-	return frames
+// take copies the next n bytes into memory of their own.
+func (r *frameReader) take(n int) []byte {
+	b := pages.Join(r.peek(n)...)
+	_, _ = r.Discard(n) // there are that many
+	r.sum = crc.Update(r.sum, b)
+	return b
 }
 
-// decodeFrame is api.DecodeFrame for a frame in pieces.
-func decodeFrame(frame inplace.Pieces) (*api.Message, error) {
-	if len(frame) == 1 {
-		return api.DecodeFrame(frame[0])
-	}
-	if frame.Len() < crc32.Size {
-		return nil, api.ErrFrame
-	}
-	sum, body := frame.Cut(crc32.Size)
-	m := &api.Message{}
-	if checksum(body) != binary.LittleEndian.Uint32(sum.Join()) || inplace.Gather(body, m) != nil || !m.GetPeer().IsWhole() {
-		return nil, api.ErrFrame
-	}
-	return m, nil
+func (r *frameReader) peek(n int) [][]byte {
+	r.views, _ = r.Peek(n, r.views[:0]) // there are that many
+	return r.views
 }

@@ -2,23 +2,63 @@ package rpc
 
 import (
 	"bytes"
+	"cmp"
 	"slices"
 	"testing"
 
-	"github.com/reprise-mq/reprise/broker/api"
-	"github.com/reprise-mq/reprise/broker/inplace"
+	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/grpc/mem"
 	"google.golang.org/protobuf/proto"
+
+	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/internal/crc"
+	"github.com/reprise-mq/reprise/broker/internal/raftentry"
+	"github.com/reprise-mq/reprise/broker/peerbatch"
 )
 
-func chop(b []byte, size int) inplace.Pieces { return slices.Collect(slices.Chunk(b, size)) }
+func chop(b []byte, size int) [][]byte { return slices.Collect(slices.Chunk(b, size)) }
 
 // lent returns what a link writes for a lent message.
-func lent(m inplace.Pieces) []byte {
-	o := newOutbox()
-	o.putUnsealed(lendFrames("host:1", m))
-	write, _ := o.next()
-	return mem.BufferSlice(write).Materialize()
+func lent(m [][]byte) []byte { return lendFrames("host:1", m, crc.Sum(m...)).Materialize() }
+
+// arrive hands a node the pieces of a write, in pooled buffers. It returns the messages that reach the inbox.
+func arrive(pieces ...[]byte) ([]*api.Message, error) {
+	var data mem.BufferSlice
+	for _, b := range pieces {
+		data = append(data, mem.Copy(b, buffers))
+	}
+	r, inbox := &frameReader{}, &notes{}
+	err := codec{}.Unmarshal(data, r)
+	data.Free()
+	err = cmp.Or(err, (&peerService{network: &Network{inbox: inbox}}).deliver("host:1", r))
+	return inbox.received, err
+}
+
+// One CRC covers an entry from its leader's check to its follower.
+func TestFlippedBitsDoNotArrive(t *testing.T) {
+	data := bytes.Repeat([]byte("record"), 20)
+	e := raftentry.New(1, 1, raftpb.EntryNormal, data).WithSum(crc.Sum(data))
+	send := func() []byte {
+		var loan peerbatch.Loan
+		loan.Add(1, peerbatch.WithEntries(&raftpb.Message{}, []*raftpb.Entry{e}))
+		pieces, sum := loan.End(&api.PeerBatch{From: 1, Session: 7})
+		return lendFrames("host:1", pieces, sum).Materialize()
+	}
+	write := send()
+	if got, err := arrive(write); len(got) != 1 || err != nil {
+		t.Fatalf("got %v, %v", got, err)
+	}
+	flipEachBit := func(where string, b []byte, write func() []byte) {
+		for bit := range 8 * len(b) {
+			b[bit/8] ^= 1 << (bit % 8)
+			if got, _ := arrive(write()); len(got) > 0 {
+				t.Errorf("%v arrives with bit %d flipped %s", got, bit, where)
+			}
+			b[bit/8] ^= 1 << (bit % 8)
+		}
+	}
+	flipEachBit("in the leader's buffer", data, send)
+	flipEachBit("on the wire", write, func() []byte { return write })
 }
 
 func TestLentFramesAreThoseOfSend(t *testing.T) {
@@ -38,16 +78,8 @@ func TestFramesArriveInAnyPieces(t *testing.T) {
 		write = append(write, encodeFrames("host:1", peerMessage(size)).ReadOnlyData()...)
 	}
 	for _, size := range []int{1, 7, 2 << 10, 16 << 10} {
-		inbox := &notes{}
-		err := (&peerService{network: &Network{inbox: inbox}}).deliverNext("host:1", func(v any) error {
-			var data mem.BufferSlice
-			for _, b := range chop(write, size) {
-				data = append(data, mem.Copy(b, buffers))
-			}
-			defer data.Free()
-			return codec{}.Unmarshal(data, v)
-		})
-		if err != nil || !slices.EqualFunc(inbox.received, want, func(a, b *api.Message) bool { return proto.Equal(a, b) }) {
+		got, err := arrive(chop(write, size)...)
+		if err != nil || !slices.EqualFunc(got, want, func(a, b *api.Message) bool { return proto.Equal(a, b) }) {
 			t.Errorf("pieces of %d bytes give other messages; error %v", size, err)
 		}
 	}
@@ -65,12 +97,13 @@ func FuzzFrameInPieces(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, body []byte, size uint8) {
 		var sent Frames
-		if err := proto.Unmarshal(lent(inplace.Pieces{body}), &sent); err != nil {
+		if err := proto.Unmarshal(lent([][]byte{body}), &sent); err != nil {
 			t.Fatal(err)
 		}
 		for _, frame := range [][]byte{body, sent.Frames[0]} {
 			want, refusal := api.DecodeFrame(frame)
-			if got, err := decodeFrame(chop(frame, 1+int(size))); err != refusal || !proto.Equal(got, want) {
+			got, err := arrive(chop(append(beginFrames(nil, "host:1", len(frame)), frame...), 1+int(size))...)
+			if (err == nil) != (refusal == nil) || !proto.Equal(append(got, nil)[0], want) {
 				t.Errorf("got %v, %v; want %v, %v", got, err, want, refusal)
 			}
 		}

@@ -41,8 +41,6 @@ func FuzzExchange(f *testing.F) {
 	f.Add(mustEncode(proto.Marshal(&Frames{From: "host:1", Frames: [][]byte{[]byte("no frame")}})))
 	f.Add([]byte{})
 	f.Fuzz(func(t *testing.T, b []byte) {
-		inbox := &notes{}
-		s := &peerService{network: &Network{inbox: inbox}}
 		batch := &Frames{}
 		if proto.Unmarshal(b, batch) != nil {
 			return
@@ -54,9 +52,9 @@ func FuzzExchange(f *testing.F) {
 			}
 			whole++
 		}
-		err := s.deliver("host:1", appendWhole(nil, batch.Frames))
-		if len(inbox.received) != whole || (err == nil) != (whole == len(batch.Frames)) {
-			t.Fatalf("%d of %d whole frames came in, %v", len(inbox.received), whole, err)
+		got, err := arrive(mustEncode(proto.Marshal(&Frames{From: "host:1", Frames: batch.Frames})))
+		if len(got) != whole || (err == nil) != (whole == len(batch.Frames)) {
+			t.Fatalf("%d of %d whole frames came in, %v", len(got), whole, err)
 		}
 	})
 }

@@ -9,16 +9,18 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/reprise-mq/reprise/broker/access"
-	"github.com/reprise-mq/reprise/broker/api"
-	"github.com/reprise-mq/reprise/broker/env"
-	"github.com/reprise-mq/reprise/broker/internal/budget"
-	"github.com/reprise-mq/reprise/broker/internal/memory"
-	"github.com/reprise-mq/reprise/broker/internal/session"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 	"google.golang.org/grpc/tap"
+
+	"github.com/reprise-mq/reprise/broker/access"
+	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/broker/internal/budget"
+	"github.com/reprise-mq/reprise/broker/internal/crc"
+	"github.com/reprise-mq/reprise/broker/internal/memory"
+	"github.com/reprise-mq/reprise/broker/internal/session"
 )
 
 // Network is the network of a node: it serves clients and peers, and connects to peers.
@@ -151,10 +153,16 @@ func (n *Network) Send(to env.Endpoint, m *api.Message) {
 	n.peers.send(to, encodeFrames(n.address, m), false)
 }
 
-// Lend implements env.Lender. It never waits.
+// SendPieces implements env.Lender. It never waits.
+func (n *Network) SendPieces(to env.Endpoint, pieces [][]byte, sum uint32) {
+	n.peers.sendPieces(to, lendFrames(n.address, pieces, sum), false)
+}
+
+// Lend computes the CRC of the pieces, and sends them.
+//
+// Deprecated: Use SendPieces.
 func (n *Network) Lend(to env.Endpoint, pieces [][]byte) {
-	frames, seal := lendFrames(n.address, pieces)
-	n.peers.sendUnsealed(to, frames, seal, false)
+	n.SendPieces(to, pieces, crc.Sum(pieces...))
 }
 
 // Accepts reports whether something at an address accepted this node's latest connection, even if

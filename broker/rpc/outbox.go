@@ -25,10 +25,7 @@ type outbox struct {
 	done chan struct{}
 }
 
-type queuedMessage struct {
-	pieces, bytes int
-	seal          func()
-}
+type queuedMessage struct{ pieces, bytes int }
 
 func newOutbox() *outbox {
 	o := &outbox{done: make(chan struct{})}
@@ -39,13 +36,11 @@ func newOutbox() *outbox {
 // put queues a message, which is in one or more pieces. If it does not fit, the outbox drops its queue
 // and accepts no more messages. The caller must not use the buffers afterwards, because they are freed
 // as soon as they are sent.
-func (o *outbox) put(pieces ...mem.Buffer) { o.putUnsealed(pieces, nil) }
-
-// putUnsealed is put for a message that seal completes, in the goroutine that sends it. seal may be nil.
-func (o *outbox) putUnsealed(pieces mem.BufferSlice, seal func()) {
+func (o *outbox) put(buffers ...mem.Buffer) {
+	pieces := mem.BufferSlice(buffers)
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	m := queuedMessage{len(pieces), pieces.Len(), seal}
+	m := queuedMessage{len(pieces), pieces.Len()}
 	size := m.bytes + m.pieces*pieceOverhead
 	switch {
 	case o.finished:
@@ -63,15 +58,7 @@ func (o *outbox) putUnsealed(pieces mem.BufferSlice, seal func()) {
 
 // next waits for messages, and returns as many as fit into one write. It returns false if no more
 // will come. Send the messages before you call next again.
-func (o *outbox) next() (encoded, bool) {
-	pieces, seals := o.take()
-	for _, seal := range seals {
-		seal()
-	}
-	return pieces, len(pieces) > 0
-}
-
-func (o *outbox) take() (taken encoded, seals []func()) {
+func (o *outbox) next() (taken encoded, ok bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	for len(o.pieces) == 0 && !o.finished {
@@ -79,22 +66,19 @@ func (o *outbox) take() (taken encoded, seals []func()) {
 	}
 	if len(o.pieces) == 0 {
 		o.end()
-		return nil, nil
+		return nil, false
 	}
 	count, bytes := 0, 0
 	for len(o.messages) > 0 && (count == 0 || bytes+o.messages[0].bytes <= maxWrite) {
 		m := o.messages[0]
-		o.messages[0], o.messages = queuedMessage{}, o.messages[1:]
-		if count, bytes = count+m.pieces, bytes+m.bytes; m.seal != nil {
-			seals = append(seals, m.seal)
-		}
+		count, bytes, o.messages = count+m.pieces, bytes+m.bytes, o.messages[1:]
 	}
 	taken = append(taken, o.pieces[:count]...)
 	clear(o.pieces[:count])
 	o.pieces = o.pieces[count:]
 	o.bytes -= bytes + len(taken)*pieceOverhead
 	o.changed.Broadcast()
-	return taken, seals
+	return taken, true
 }
 
 // awaitRoom waits until at most the given number of bytes is queued.

@@ -6,13 +6,14 @@ import (
 	"sync"
 	"time"
 
-	"github.com/reprise-mq/reprise/broker/access"
-	"github.com/reprise-mq/reprise/broker/env"
-	"github.com/reprise-mq/reprise/broker/inplace"
-	"github.com/reprise-mq/reprise/broker/internal/session"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/mem"
 	"google.golang.org/grpc/status"
+
+	"github.com/reprise-mq/reprise/broker/access"
+	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/broker/internal/session"
 )
 
 // peerService implements the service for peers.
@@ -76,36 +77,30 @@ func (s *peerService) read(stream grpc.BidiStreamingServer[Frames, Sasl], heard 
 	s.network.peers.noteReachable(env.Endpoint(from))
 	s.network.replaceLink(env.Endpoint(from), heard)
 	defer s.network.removeLink(env.Endpoint(from), heard)
-	err = s.deliver(env.Endpoint(from), appendWhole(nil, batch.Frames))
-	for err == nil {
-		err = s.deliverNext(env.Endpoint(from), stream.RecvMsg)
+	var next frameReader
+	first := encode(batch)
+	next.Reset(mem.BufferSlice{first})
+	for first.Free(); err == nil; err = stream.RecvMsg(&next) {
+		if err := s.deliver(env.Endpoint(from), &next); err != nil {
+			return err
+		}
 	}
 	return err
 }
 
-// deliverNext waits for the next frames of a link, and delivers them.
-func (s *peerService) deliverNext(from env.Endpoint, receive func(any) error) error {
-	var next borrowedFrames
-	if err := receive(&next); err != nil {
-		return err
-	}
-	defer next.buffers.Free()
-	if next.from != from {
+// deliver passes the message of each frame to the inbox.
+func (s *peerService) deliver(from env.Endpoint, r *frameReader) error {
+	sender, arrivals, ok := r.frames()
+	if sender != from && len(arrivals) > 0 {
 		return errFrom
 	}
-	return s.deliver(from, next.frames)
-}
-
-// deliver passes a copy of each frame's message to the inbox.
-func (s *peerService) deliver(from env.Endpoint, frames []inplace.Pieces) error {
-	for _, frame := range frames {
-		m, err := decodeFrame(frame)
-		if err != nil {
-			return errFrame
-		}
-		if !s.network.inbox.Receive(from, m, frame.Len()) {
+	for _, a := range arrivals {
+		if !s.network.inbox.Receive(from, a.message, a.bytes) {
 			return errEnded
 		}
+	}
+	if !ok {
+		return errFrame
 	}
 	return nil
 }

@@ -98,7 +98,9 @@ func (h *node) begin(start envtest.Start) {
 
 func (h *node) Address() env.Endpoint { return env.Endpoint(h.address) }
 func (h *node) Workers() env.Workers  { return h.driver.Workers() }
-func (h *node) Do(f func())           { h.driver.Do(f) }
+
+func (h *node) Lender(env.Network) env.Lender { return h.network }
+func (h *node) Do(f func())                   { h.driver.Do(f) }
 
 func (h *node) Stop() {
 	if h.folder == nil {

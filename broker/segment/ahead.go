@@ -42,38 +42,26 @@ func FrameBytes(data []byte) int64 { return int64(headerBytes + len(data)) }
 
 // WriteAhead writes the data of an entry that is not committed yet to the place where Append will
 // need it. gap is the FrameBytes of the entries between the log's last entry and this one. These
-// entries must not fill the segment; see FullAfter.
+// entries must not fill the segment; see FullAfter. sum is the CRC-32C of the data.
 //
 // The frame's header stays empty until Append, because only the state machine knows the entry's
 // offsets. So the entry is no part of the log yet, also after a crash.
-func (s *Store) WriteAhead(index api.Index, gap int64, data []byte) Extent {
+func (s *Store) WriteAhead(index api.Index, gap int64, data []byte, sum uint32) Extent {
 	a := s.active()
-	x := Extent{
-		Index: index, Segment: a.index, Position: a.length + gap + headerBytes, Length: int64(len(data)),
-		Sum: crc32.Checksum(data, castagnoli),
-	}
+	x := Extent{Index: index, Segment: a.index, Position: a.length + gap + headerBytes, Length: int64(len(data)), Sum: sum}
 	s.f.WriteAt(a.name, x.Position, data)
 	s.ahead = append(s.ahead, x)
 	return x
 }
 
-// Sum is Frame.Sum for the frame that is appended next. If its data was written ahead, the store
-// knows the sum already.
-func (s *Store) Sum(fr *Frame) uint32 {
-	if len(s.ahead) > 0 && s.ahead[0].Index == fr.Index {
-		return s.ahead[0].Sum
-	}
-	return fr.Sum()
-}
-
 // appendBeforeEnd is Append for a file that has data written ahead.
-func (s *Store) appendBeforeEnd(fr *Frame) {
+func (s *Store) appendBeforeEnd(header []byte, fr *Frame) {
 	a, x := s.active(), s.ahead[0]
 	switch {
 	case fr.Index < x.Index && a.length+int64(fr.bytes())+headerBytes <= x.Position:
-		s.f.WriteAt(a.name, a.length, s.tail.encode(s.group, fr))
+		s.f.WriteAt(a.name, a.length, header, fr.Data)
 	case fr.Index == x.Index && a.length+headerBytes == x.Position && int64(len(fr.Data)) == x.Length:
-		s.f.WriteAt(a.name, a.length, appendHeader(s.group, make([]byte, 0, headerBytes), fr, x.Sum))
+		s.f.WriteAt(a.name, a.length, header)
 		s.ahead = s.ahead[1:]
 	default:
 		panic(fmt.Sprintf("segment: entry %d of %d bytes at %d collides with %+v", fr.Index, len(fr.Data), a.length, x))

@@ -16,8 +16,8 @@ import (
 type null struct{}
 
 func (null) Create(string, int64)                {}
-func (null) Append(string, []byte)               {}
-func (null) WriteAt(string, int64, []byte)       {}
+func (null) Append(string, ...[]byte)            {}
+func (null) WriteAt(string, int64, ...[]byte)    {}
 func (null) Truncate(string, int64)              {}
 func (null) Remove(string)                       {}
 func (null) Sync(env.Ticket, string)             {}

@@ -114,6 +114,9 @@ func (fr *Frame) Sum() uint32 {
 	return fr.sum
 }
 
+// SetSum spares Sum its work.
+func (fr *Frame) SetSum(sum uint32) { fr.sum = sum }
+
 // check panics if a frame is invalid. If such a frame were written, it would later look like
 // damage.
 func (fr *Frame) check() {

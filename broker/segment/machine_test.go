@@ -12,7 +12,6 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/reprise-mq/reprise/broker/api"
-	"github.com/reprise-mq/reprise/broker/limits"
 	"github.com/reprise-mq/reprise/broker/prng"
 	"github.com/reprise-mq/reprise/sim/disk/disktest"
 )
@@ -120,8 +119,8 @@ type machine struct {
 func newMachine(t *rapid.T) *machine {
 	small := rapid.Bool().Draw(t, "small")
 	m := &machine{log: newLog(2_000), maxData: 300, disk: disktest.New(rapid.Uint64().Draw(t, "disk")), goodDisk: disktest.New(1)}
-	if !small { // some entries then exceed Limits.LargeDataBytes, and a segment takes several reads
-		m.log.roll, m.maxData = 150_000, limits.DefaultNode().LargeDataBytes*5/4
+	if !small { // a segment then takes several reads
+		m.log.roll, m.maxData = 150_000, 40<<10
 	}
 	m.good = m.log.create(m.goodDisk)
 	m.store = m.log.create(m.disk)

@@ -9,6 +9,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/internal/raftentry"
 )
 
 // Entries reads raft entries starting at index lo, which must not exceed s.Last(). It reads at
@@ -203,22 +204,10 @@ func (r *logRead) recycle() {
 	}
 }
 
-// ownedEntry is a raftpb.Entry together with the storage for its pointer fields Term, Index and
-// Type. This saves three allocations per entry.
-type ownedEntry struct {
-	entry       raftpb.Entry
-	term, index uint64
-	kind        raftpb.EntryType
-}
-
 func entries(frames []Frame) []*raftpb.Entry {
 	es := make([]*raftpb.Entry, len(frames))
-	slots := make([]ownedEntry, len(frames))
 	for i, fr := range frames {
-		s := &slots[i]
-		s.term, s.index, s.kind = uint64(fr.Term), uint64(fr.Index), fr.Type
-		s.entry.Term, s.entry.Index, s.entry.Type, s.entry.Data = &s.term, &s.index, &s.kind, fr.Data
-		es[i] = &s.entry
+		es[i] = raftentry.New(uint64(fr.Term), uint64(fr.Index), fr.Type, fr.Data).WithSum(fr.Sum())
 	}
 	return es
 }

@@ -117,14 +117,11 @@ func (s *Store) Append(fr Frame) {
 		panic(fmt.Sprintf("segment: frame of kind %d, index %d, term %d, base %d does not follow index %d, term %d, next offset %d",
 			fr.Kind, fr.Index, fr.Term, fr.Base, s.last, s.lastTerm(), s.next))
 	}
-	switch name := s.active().name; {
-	case len(s.ahead) > 0:
-		s.appendBeforeEnd(&fr)
-	case len(fr.Data) < s.limits.LargeDataBytes:
-		s.f.Append(name, s.tail.encode(s.group, &fr))
-	default:
-		s.f.Append(name, appendHeader(s.group, make([]byte, 0, headerBytes), &fr, fr.Sum()))
-		s.f.Append(name, fr.Data)
+	header := appendHeader(s.group, make([]byte, 0, headerBytes), &fr, fr.Sum())
+	if len(s.ahead) > 0 {
+		s.appendBeforeEnd(header, &fr)
+	} else {
+		s.f.Append(s.active().name, header, fr.Data)
 	}
 	s.noteAppended(fr)
 }

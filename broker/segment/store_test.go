@@ -397,7 +397,7 @@ func TestIdleLogKeepsNothing(t *testing.T) {
 	if s.DropCaches(); !remembers() {
 		t.Error("a log in use has forgotten all")
 	}
-	if s.DropCaches(); remembers() || s.segments[0].points != nil || s.tail.chunk != nil {
+	if s.DropCaches(); remembers() || s.segments[0].points != nil || s.tail.frames != nil {
 		t.Error("an idle log remembers something")
 	}
 	d.Run()

@@ -7,13 +7,8 @@ import (
 	"github.com/reprise-mq/reprise/broker/limits"
 )
 
-const (
-	// tailFrameBytes is the memory that a frame takes in addition to its bytes.
-	tailFrameBytes = 64
-	// Frames are encoded into chunks of memory. The first chunk is small, because most raft groups
-	// are idle. Each further chunk is twice as large, up to Limits.ChunkBytes.
-	minChunkBytes = 512
-)
+// tailFrameBytes is the memory that a frame takes in addition to its bytes.
+const tailFrameBytes = 64
 
 // tail caches a log's newest frames (entries) in order. They are not copied: they share the buffers
 // from which they were written to the disk.
@@ -25,26 +20,6 @@ type tail struct {
 	frames []Frame
 	// size is the memory that the frames take, at most Limits.TailBytes.
 	size int
-	// chunk is the memory into which the next frame is encoded. It also holds earlier frames, so
-	// its used bytes must never change.
-	chunk []byte
-}
-
-// encode encodes a frame into the current chunk, and returns the encoded bytes. It repoints fr.Data
-// into the chunk, so that the cached frame and the disk write share one copy of the data.
-func (t *tail) encode(group api.GroupID, fr *Frame) []byte {
-	n := fr.bytes()
-	if cap(t.chunk)-len(t.chunk) < n {
-		size := min(max(2*cap(t.chunk), minChunkBytes), t.limits.ChunkBytes)
-		t.chunk = make([]byte, 0, max(size, n))
-	}
-	start := len(t.chunk)
-	t.chunk = appendFrame(group, t.chunk, fr)
-	b := t.chunk[start:len(t.chunk):len(t.chunk)]
-	if len(fr.Data) > 0 {
-		fr.Data = b[headerBytes:]
-	}
-	return b
 }
 
 // add adds a frame, whose data must not change later. It drops the oldest frames while the size is
@@ -65,7 +40,7 @@ func (t *tail) add(fr Frame) {
 // empty drops all frames.
 func (t *tail) empty() {
 	t.cache.bytes -= t.size
-	t.frames, t.size, t.chunk = nil, 0, nil
+	t.frames, t.size = nil, 0
 }
 
 func cost(fr *Frame) int { return fr.bytes() + tailFrameBytes }

@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"log/slog"
 	"path/filepath"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -113,15 +114,15 @@ type faultyFile struct {
 	size int64
 }
 
-func (f *faultyFile) WriteAt(data []byte, position int64) (int, error) {
+func (f *faultyFile) WriteAt(position int64, pieces ...[]byte) error {
+	data := slices.Concat(pieces...)
 	if end := position + int64(len(data)); end > f.size {
 		if err := f.disk.spaceError("write", f.name); err != nil {
-			n, writeErr := f.File.WriteAt(data[:max(0, f.size-position)], position)
-			return n, errors.Join(writeErr, err)
+			return errors.Join(f.File.WriteAt(position, data[:max(0, f.size-position)]), err)
 		}
 		f.size = end
 	}
-	return f.File.WriteAt(data, position)
+	return f.File.WriteAt(position, pieces...)
 }
 
 func (f *faultyFile) Truncate(size int64) error {

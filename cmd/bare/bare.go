@@ -174,7 +174,7 @@ func zeroFilled(folder *osenv.Folder, name string) (osenv.File, error) {
 	}
 	zeros := make([]byte, 1<<20)
 	for at := int64(0); at < fileBytes; at += int64(len(zeros)) {
-		if _, err := file.WriteAt(zeros, at); err != nil {
+		if err := file.WriteAt(at, zeros); err != nil {
 			return nil, err
 		}
 	}
@@ -182,7 +182,7 @@ func zeroFilled(folder *osenv.Folder, name string) (osenv.File, error) {
 }
 
 func writeSynced(file osenv.File, data []byte, at int64) error {
-	if _, err := file.WriteAt(data, at); err != nil {
+	if err := file.WriteAt(at, data); err != nil {
 		return err
 	}
 	return file.Sync()

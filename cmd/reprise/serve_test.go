@@ -40,11 +40,11 @@ type fullFile struct {
 	name string
 }
 
-func (f fullFile) WriteAt(data []byte, at int64) (int, error) {
+func (f fullFile) WriteAt(at int64, pieces ...[]byte) error {
 	if f.full.Load() {
-		return 0, &fs.PathError{Op: "write", Path: f.name, Err: syscall.ENOSPC}
+		return &fs.PathError{Op: "write", Path: f.name, Err: syscall.ENOSPC}
 	}
-	return f.File.WriteAt(data, at)
+	return f.File.WriteAt(at, pieces...)
 }
 
 // hears is an io.Writer that watches a log. It closes h.said at the first line containing h.what.

@@ -27,8 +27,17 @@ type file struct {
 type change struct {
 	position int64
 	data     []byte
-	sum      uint32 // checksum of data at the call, to detect a reuse of the buffer
-	call     *call
+	// pieces are the process's buffers, and sum is their checksum at the call, to detect a reuse.
+	pieces [][]byte
+	sum    uint32
+	call   *call
+}
+
+func checksum(pieces [][]byte) (sum uint32) {
+	for _, b := range pieces {
+		sum = crc32.Update(sum, castagnoli, b)
+	}
+	return sum
 }
 
 // changeCount counts the changes so far. This is also the number of the latest change.
@@ -37,7 +46,7 @@ func (f *file) changeCount() uint64 { return f.settled + uint64(len(f.pending)) 
 // addChange makes a change visible to the process.
 func (f *file) addChange(c change) {
 	f.own()
-	c.sum = crc32.Checksum(c.data, castagnoli)
+	c.sum = checksum(c.pieces)
 	f.pending = append(f.pending, c)
 	f.seen = c.apply(f.seen)
 }
@@ -50,7 +59,7 @@ func (f *file) settle(through uint64) []change {
 	n := through - f.settled
 	done := f.pending[:n:n]
 	for _, c := range done {
-		if crc32.Checksum(c.data, castagnoli) != c.sum {
+		if checksum(c.pieces) != c.sum {
 			panic(fmt.Sprintf("disk: data of a write to %s at %d was changed after the call", f.name, c.position))
 		}
 		f.durable = c.apply(f.durable)

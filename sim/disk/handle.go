@@ -56,16 +56,16 @@ func (h *Handle) Create(name string, size int64) {
 }
 
 // Append writes at the end of a file; see env.Disk.
-func (h *Handle) Append(name string, data []byte) {
+func (h *Handle) Append(name string, pieces ...[]byte) {
 	if f := h.file(name); f != nil {
-		h.write(f, int64(len(f.seen)), data)
+		h.write(f, int64(len(f.seen)), pieces)
 	}
 }
 
 // WriteAt writes at a position of a file; see env.Disk.
-func (h *Handle) WriteAt(name string, position int64, data []byte) {
+func (h *Handle) WriteAt(name string, position int64, pieces ...[]byte) {
 	if f := h.file(name); f != nil {
-		h.write(f, position, data)
+		h.write(f, position, pieces)
 	}
 }
 
@@ -266,7 +266,8 @@ func (h *Handle) refuse(name string) {
 	h.fail(name, env.ErrNoSpace)
 }
 
-func (h *Handle) write(f *file, position int64, data []byte) {
+func (h *Handle) write(f *file, position int64, pieces [][]byte) {
+	data := join(pieces)
 	if len(data) == 0 {
 		return
 	}
@@ -283,8 +284,15 @@ func (h *Handle) write(f *file, position int64, data []byte) {
 		}
 	}
 	f.unsynced += len(data)
-	f.addChange(change{position: position, data: data, call: h.disk.enqueue(f.name)})
+	f.addChange(change{position: position, data: data, pieces: pieces, call: h.disk.enqueue(f.name)})
 	h.disk.watcher.Called(Operation{Kind: Write, Name: f.name, Position: position, Data: data})
+}
+
+func join(pieces [][]byte) []byte {
+	if len(pieces) == 1 {
+		return pieces[0]
+	}
+	return slices.Concat(pieces...)
 }
 
 // reportDurable reports the durable writes to the watcher.

@@ -1,7 +1,6 @@
 package disk
 
 import (
-	"hash/crc32"
 	"maps"
 	"slices"
 	"strings"
@@ -149,6 +148,5 @@ func (d *Disk) cutShort(name string, c *change) {
 		c.position = end(-sector, c.position)
 	case c.data != nil:
 		c.data = c.data[:end(c.position, c.position+int64(len(c.data)))-c.position]
-		c.sum = crc32.Checksum(c.data, castagnoli)
 	}
 }

@@ -78,7 +78,6 @@ var thresholds = []threshold{
 	{"node.EntriesAhead", 1, 8},
 	{"node.CopyFailures", 1, 4},
 	{"node.PeerBatchBytes", 1, 8 * kibi},
-	{"node.LendBytes", 32, kibi},
 	{"node.LargeEntryBytes", 128, 4 * kibi},
 	{"node.LaneBytes", 2 * kibi, 64 * kibi},
 	{"node.WindowBytes", 2 * kibi, 16 * kibi},
@@ -101,8 +100,6 @@ var thresholds = []threshold{
 	{"node.OverdueEntries", 1, 16},
 	{"node.RecoveryBytes", 512, 64 * kibi},
 	{"node.TailBytes", 64, 64 * kibi},
-	{"node.ChunkBytes", 64, 16 * kibi},
-	{"node.LargeDataBytes", 1, 4 * kibi},
 	{"node.PointSpacingBytes", 1, 4 * kibi},
 	{"node.Points", 2, 16},
 	{"node.IndexedSegments", 1, 4},
@@ -161,8 +158,14 @@ var thresholds = []threshold{
 	{WithPattern, 200 * ms, 5_000 * ms},
 }
 
+// retired are thresholds that earlier plans may have. They change nothing.
+var retired = []string{"node.LendBytes", "node.ChunkBytes", "node.LargeDataBytes"}
+
 func (t Thresholds) check() error {
 	for _, name := range slices.Sorted(maps.Keys(t)) {
+		if slices.Contains(retired, name) {
+			continue
+		}
 		i := slices.IndexFunc(thresholds, func(known threshold) bool { return known.name == name })
 		if i < 0 {
 			var names []string
@@ -254,7 +257,7 @@ func logBetween(s *prng.Stream, low, high int64) int64 {
 }
 
 // enlargeRecords makes about one produce in a hundred a single record of up to 64 KiB, in a sixth of the
-// seeds. Such records cross the sizes that stay constants, such as that from which a CRC is derived.
+// seeds. Such records cross the sizes that stay constants.
 func (g *generator) enlargeRecords() {
 	s := g.seed.Split("large records")
 	if !s.Chance(1, 6) {

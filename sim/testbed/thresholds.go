@@ -35,8 +35,8 @@ func (r *Run) NodeLimits() *limits.Node {
 func scaleDown(l *limits.Node) {
 	const factor = 64
 	for _, size := range []*int{
-		&l.MessageBytes, &l.InflightBytes, &l.UncommittedBytes, &l.PeerBatchBytes, &l.LendBytes, &l.LargeEntryBytes, &l.LaneBytes,
-		&l.TailBytes, &l.ChunkBytes, &l.MinLoadBytes, &l.MaxLoadBytes, &l.SkippedBytes, &l.ReadingBytes,
+		&l.MessageBytes, &l.InflightBytes, &l.UncommittedBytes, &l.PeerBatchBytes, &l.LargeEntryBytes, &l.LaneBytes,
+		&l.TailBytes, &l.MinLoadBytes, &l.MaxLoadBytes, &l.SkippedBytes, &l.ReadingBytes,
 	} {
 		*size /= factor
 	}

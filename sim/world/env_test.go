@@ -65,6 +65,8 @@ func (h *testHost) Do(f func()) {
 	h.world.Until(func() bool { return done })
 }
 
+func (h *testHost) Lender(n env.Network) env.Lender { return &lender{h: h.Host, network: n} }
+
 func (h *testHost) Workers() env.Workers { return newWorkers(h.Host) }
 
 func (h *testHost) Stop() { h.Crash(disk.Crash{Lose: 30, Mix: 40, Tear: 50}) }

@@ -57,7 +57,7 @@ type Place struct {
 	Clock   env.Clock
 	Disk    env.Disk
 	Network env.Network
-	// Lender returns one that answers clients through Network, or a wrapper of it.
+	// Lender returns one that sends through Network, or a wrapper of it.
 	Lender  func(env.Network) env.Lender
 	Workers env.Workers
 	// Life is 1 for the host's first process, and rises with each restart.
@@ -103,7 +103,7 @@ func (h *Host) Start(boot func(Place) env.Process) {
 		Clock:   clock{h: h, life: life},
 		Disk:    h.Disk.Open(func(f func(env.Process)) { h.call(life, f) }),
 		Network: sender{h: h, life: life},
-		Lender:  func(n env.Network) env.Lender { return lender{sender{h: h, life: life}, n} },
+		Lender:  func(n env.Network) env.Lender { return &lender{h: h, network: n} },
 		Workers: newWorkers(h),
 		Life:    life,
 		Random:  prng.New(prng.Hash(h.seed, life)),

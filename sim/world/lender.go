@@ -11,41 +11,58 @@ import (
 	"github.com/reprise-mq/reprise/broker/env"
 )
 
-// loanTime is how long after Lend the world checks the pieces. A slow link would read them that late.
+// loanTime is how long after SendPieces the world may check the pieces again. A slow link would read them that late.
 const loanTime = env.Second
 
 type lender struct {
-	sender
-	answers env.Network
+	h       *Host
+	network env.Network
+	// loans are the messages that wait for their second check.
+	loans []loan
+}
+
+type loan struct {
+	pieces [][]byte
+	sum    uint32
 }
 
 // Give implements env.Lender. It overwrites the memory, as its next user would.
-func (s lender) Give(to env.Endpoint, r *api.Response, memory []byte) {
-	s.answers.Send(to, &api.Message{Body: &api.Message_Response{Response: r}})
+func (s *lender) Give(to env.Endpoint, r *api.Response, memory []byte) {
+	s.network.Send(to, &api.Message{Body: &api.Message_Response{Response: r}})
 	clear(memory[:cap(memory)])
 }
 
 // Allocate implements env.Lender.
-func (lender) Allocate(length int) []byte { return bytes.Repeat([]byte{0xa5}, length) }
+func (*lender) Allocate(length int) []byte { return bytes.Repeat([]byte{0xa5}, length) }
 
-// Lend implements env.Lender.
-func (s lender) Lend(to env.Endpoint, pieces [][]byte) {
+// SendPieces implements env.Lender.
+func (s *lender) SendPieces(to env.Endpoint, pieces [][]byte, sum uint32) {
 	sent, m := bytes.Join(pieces, nil), &api.Message{}
+	if crc32.Checksum(sent, castagnoli) != sum {
+		s.h.world.Failed(s.h, fmt.Sprintf("world: %s has lent %d bytes for %s that do not match their CRC", s.h.Name, len(sent), to))
+		return
+	}
 	if proto.Unmarshal(sent, m) != nil {
 		panic(fmt.Sprintf("world: %s has lent %d bytes that are no message", s.h.Name, len(sent)))
 	}
-	s.Send(to, m)
-	sum, length := checksum(pieces), len(sent)
-	s.h.world.Agenda.After(loanTime, func() {
-		if checksum(pieces) != sum {
-			s.h.world.Failed(s.h, fmt.Sprintf("world: %s has changed a message of %d bytes that it had lent for %s", s.h.Name, length, to))
-		}
-	})
+	s.network.Send(to, m)
+	if s.loans = append(s.loans, loan{pieces, sum}); len(s.loans) == 1 {
+		s.h.world.Agenda.After(loanTime, s.checkLoans)
+	}
 }
 
-func checksum(pieces [][]byte) (sum uint32) {
-	for _, piece := range pieces {
-		sum = crc32.Update(sum, crc32.IEEETable, piece)
+var castagnoli = crc32.MakeTable(crc32.Castagnoli)
+
+func (s *lender) checkLoans() {
+	for _, l := range s.loans {
+		sum := uint32(0)
+		for _, piece := range l.pieces {
+			sum = crc32.Update(sum, castagnoli, piece)
+		}
+		if sum != l.sum {
+			s.h.world.Failed(s.h, fmt.Sprintf("world: %s has changed a message that it had lent", s.h.Name))
+			break
+		}
 	}
-	return sum
+	s.loans = nil
 }

@@ -20,6 +20,7 @@ var diskTests = []test{
 	{"an error is told of its own file only", testErrorElsewhere},
 	{"load ends with the file", testLoadShort},
 	{"what was loaded belongs to the process", testLoadOwned},
+	{"recycled memory changes no other load", testRecycle},
 	{"list", testList},
 	{"list sees earlier calls", testListSees},
 	{"remove", testRemove},
@@ -56,8 +57,8 @@ func testWrites(t *testing.T, w World) {
 	b := newBench(t, w)
 	b.callDisk(func(d env.Disk) {
 		d.Create("f", 3)
-		d.Append("f", []byte("abc"))
-		d.WriteAt("f", 1, []byte("xy"))
+		d.Append("f", []byte("a"), nil, []byte("bc"))
+		d.WriteAt("f", 1, []byte("x"), []byte("y"))
 		d.Append("f", nil)
 	})
 	b.wantFile("f", "\x00xyabc")

@@ -48,7 +48,7 @@ type Host interface {
 // fresh instance for each test, and clean up after it with t.Cleanup.
 func Run(t *testing.T, newWorld func(t *testing.T) World) {
 	RunLocal(t, newWorld)
-	run(t, newWorld, networkTests)
+	run(t, newWorld, slices.Concat(networkTests, lenderTests))
 }
 
 // RunLocal runs only the tests of Disk, Clock and Workers, which send nothing. So the world's network may be

@@ -1,9 +1,11 @@
 package detour
 
 import (
+	"google.golang.org/protobuf/proto"
+
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/env"
-	"github.com/reprise-mq/reprise/broker/inplace"
+	"github.com/reprise-mq/reprise/broker/peerbatch"
 )
 
 // Send implements env.Network.
@@ -58,11 +60,16 @@ const (
 	fieldMessage = 4 // of api.Detour
 )
 
-// Lend implements env.Lender.
-func (l lender) Lend(to env.Endpoint, pieces [][]byte) {
+// SendPieces implements env.Lender.
+func (l lender) SendPieces(to env.Endpoint, pieces [][]byte, sum uint32) {
 	if via := l.router.Link(to).Via; via != "" {
-		d := inplace.Insert(&api.Detour{ClusterId: l.router.cluster, To: string(to)}, fieldMessage, pieces)
-		to, pieces = via, inplace.Insert(&api.Message{}, fieldDetour, d)
+		head, err := proto.MarshalOptions{Deterministic: true}.Marshal(&api.Detour{ClusterId: l.router.cluster, To: string(to)})
+		if err != nil {
+			panic("detour: message cannot be encoded")
+		}
+		pieces, sum = peerbatch.Enclose(fieldMessage, nil, pieces, sum)
+		pieces, sum = peerbatch.Enclose(fieldDetour, head, pieces, sum)
+		to = via
 	}
-	l.Lender.Lend(to, pieces)
+	l.Lender.SendPieces(to, pieces, sum)
 }

@@ -16,6 +16,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/internal/raftentry"
 	"github.com/reprise-mq/reprise/broker/limits"
 	"github.com/reprise-mq/reprise/broker/peerbatch"
 )
@@ -139,7 +140,7 @@ func (s *Sender) cut(bytes int) sentPart {
 		return sentPart{part: part}
 	}
 	a := s.pop()
-	a.Message.Entries[0] = &raftpb.Entry{Term: e.Term, Index: e.Index, Type: e.Type}
+	a.Message.Entries[0] = raftentry.New(e.GetTerm(), e.GetIndex(), e.GetType(), nil).WithSum(raftentry.Sum(e))
 	return sentPart{part, a}
 }
 

@@ -3,12 +3,15 @@ package lane
 import (
 	"bytes"
 	"math/rand/v2"
+	"slices"
 	"testing"
 
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/internal/crc"
+	"github.com/reprise-mq/reprise/broker/internal/raftentry"
 	"github.com/reprise-mq/reprise/broker/limits"
 	"github.com/reprise-mq/reprise/broker/peerbatch"
 )
@@ -20,7 +23,7 @@ func appendOf(index uint64, size int) *raftpb.Message {
 	for i := range data {
 		data[i] = byte(i) + byte(index)
 	}
-	return peerbatch.WithEntries(&raftpb.Message{Index: &index}, []*raftpb.Entry{{Index: new(index + 1), Data: data}})
+	return peerbatch.WithEntries(&raftpb.Message{Index: &index}, []*raftpb.Entry{raftentry.New(1, index+1, raftpb.EntryNormal, data).WithSum(crc.Sum(data))})
 }
 
 func TestWhatALaneTakes(t *testing.T) {
@@ -182,5 +185,21 @@ func TestPartsFollowTheLink(t *testing.T) {
 	}
 	if !proto.Equal(got.Message, appendOf(1, 400)) {
 		t.Errorf("got %v", got.Message)
+	}
+}
+
+func TestEntryWithAFlippedBitIsDropped(t *testing.T) {
+	s, r, damaged := newSender(), &Receiver{}, appendOf(1, 400)
+	damaged.Entries[0].Data[77] ^= 1
+	s.Take(1, damaged, false)
+	s.Take(2, appendOf(1, 400), false)
+	var groups []api.GroupID
+	for part, ends := s.Next(100); part != nil; part, ends = s.Next(100) {
+		if a := transfer(s, r, part, ends); a.Message != nil {
+			groups = append(groups, a.Group)
+		}
+	}
+	if !slices.Equal(groups, []api.GroupID{2}) {
+		t.Errorf("the entries of groups %v arrive", groups)
 	}
 }

@@ -5,7 +5,9 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/internal/crc"
 	"github.com/reprise-mq/reprise/broker/internal/pages"
+	"github.com/reprise-mq/reprise/broker/internal/raftentry"
 )
 
 const (
@@ -33,6 +35,8 @@ type entry struct {
 	// data has a capacity below size until Allocate has ended.
 	data       []byte
 	allocating bool
+	// sum is the CRC of data.
+	sum uint32
 }
 
 func (e *entry) lacksMemory() bool { return e != nil && cap(e.data) < e.size }
@@ -77,7 +81,7 @@ func (r *Receiver) Add(p *api.EntryPart) (_ Append, gap bool) {
 	return r.join(p), false
 }
 
-// join adds the next part to its entry. An entry that lacks its beginning is dropped.
+// join adds the next part to its entry. An entry is dropped if it lacks its beginning, or does not match its CRC.
 func (r *Receiver) join(p *api.EntryPart) Append {
 	e := r.entry
 	if size := p.GetSize(); size > 0 && size <= maxEntryBytes {
@@ -87,6 +91,7 @@ func (r *Receiver) join(p *api.EntryPart) Append {
 	if e == nil || len(p.GetData()) > cap(e.data)-len(e.data) {
 		return Append{}
 	}
+	e.sum = crc.Update(e.sum, p.GetData())
 	if e.data = append(e.data, p.GetData()...); len(e.data) < e.size {
 		r.entry = e
 		return Append{}
@@ -95,7 +100,9 @@ func (r *Receiver) join(p *api.EntryPart) Append {
 	if proto.Unmarshal(p.GetAppend().GetMessage(), m) != nil || len(m.Entries) != 1 {
 		return Append{}
 	}
-	m.Entries[0].Data = e.data
+	if m.Entries[0].Data = e.data; raftentry.Sum(m.Entries[0]) != e.sum {
+		return Append{}
+	}
 	return Append{api.GroupID(p.GetAppend().GetGroup()), m}
 }
 

@@ -19,6 +19,7 @@ var Floors = &analysis.Analyzer{
 // plan gives each package its floor (layer number). A package may import only packages on lower
 // floors.
 var plan = map[string]int{
+	"broker/internal/crc":   -1,
 	"broker/internal/pages": -1,
 
 	"broker/api":         0,
@@ -30,6 +31,7 @@ var plan = map[string]int{
 	"sim/statediff":      0,
 
 	"broker/internal/bufferpool": 0,
+	"broker/internal/raftentry":  0,
 	"broker/internal/memory":     0,
 
 	"broker/trace":     1,

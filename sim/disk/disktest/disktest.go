@@ -143,9 +143,9 @@ type process struct {
 	failing string
 }
 
-func (p *process) WriteAt(name string, position int64, data []byte) {
+func (p *process) WriteAt(name string, position int64, pieces ...[]byte) {
 	if p.disk.Writes++; !p.disk.Discard {
-		p.Handle.WriteAt(name, position, data)
+		p.Handle.WriteAt(name, position, pieces...)
 	}
 }
 
