@@ -10,7 +10,7 @@ import (
 const lingerTime = time.Second
 
 // linger delays the newly queued call c if it is a small write, and reports whether it did. This
-// merges many small writes into one call and one wake-up of a worker. The process cannot observe
+// lets writes share the wake-up of a worker, and appends a call. The process cannot observe
 // the delay, because any call that could see the data releases the writes first. If the process
 // ends without Drain, the delayed writes are lost, like all calls that wait.
 func (d *Disk) linger(l *fileQueue, c *call) bool {

@@ -1,6 +1,8 @@
 package peerbatch
 
 import (
+	"slices"
+
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
@@ -74,15 +76,20 @@ func mustAppend(b []byte, m proto.Message) []byte {
 }
 
 // decode returns a raft message, or nil if it is malformed. The data of its entries may point into b.
+//
+// Entries keep their CRCs only if a Loan has encoded them, because only then the CRC of the frame proves them.
 func decode(b []byte) *raftpb.Message {
 	if m := decodeUsual(b); m != nil {
 		return m
 	}
-	if m := new(raftpb.Message); proto.Unmarshal(b, m) == nil {
+	if m := new(raftpb.Message); (proto.UnmarshalOptions{DiscardUnknown: true}).Unmarshal(b, m) == nil {
 		return m
 	}
 	return nil
 }
+
+// An entry keeps at most maxPinned times its size in memory, because budgets count only the entry.
+const maxPinned = 32
 
 // decodeUsual returns nil unless a message has only the fields of an append.
 func decodeUsual(b []byte) *raftpb.Message {
@@ -91,13 +98,16 @@ func decodeUsual(b []byte) *raftpb.Message {
 		kind    raftpb.MessageType
 		numbers [fieldCommit + 1]uint64
 	}
-	m := &cell.message
+	m, size := &cell.message, len(b)
 	for numbers := numbersOf(m); len(b) > 0; {
 		switch f := cutField(&b); {
 		case f.number == fieldEntries && f.kind == protowire.BytesType:
 			e := decodeEntry(f.bytes)
 			if e == nil {
 				return nil
+			}
+			if len(e.Data) < size/maxPinned {
+				e.Data = slices.Clone(e.Data)
 			}
 			m.Entries = append(m.Entries, e)
 		case f.kind != protowire.VarintType || f.number > fieldCommit:
@@ -123,7 +133,7 @@ func decodeEntry(b []byte) *raftpb.Entry {
 			numbers[f.number] = f.value
 		case f.kind == protowire.BytesType && f.number == fieldData:
 			data = f
-		case f.kind == protowire.Fixed32Type && f.number == raftentry.SumField:
+		case f.kind == protowire.Fixed32Type && f.number == raftentry.SumField && data.number == 0: // the library puts it last
 			sum = f
 		default:
 			return nil

@@ -24,10 +24,9 @@ const chunkBytes, headBytes = 4 << 10, 256
 // Loan has the last raft messages of a batch, encoded for an env.Lender. It points to the data of their
 // entries, and never reads it. The zero value is empty.
 type Loan struct {
-	// pieces have so many bytes, and the CRC sum.
 	pieces [][]byte
-	bytes  int
-	sum    uint32
+	// sum is the CRC of the pieces.
+	sum uint32
 	// open has the bytes after the pieces. Earlier pieces lie before it in the same memory.
 	open []byte
 }
@@ -85,7 +84,7 @@ func (l *Loan) close() {
 // add appends a piece. sum is the CRC of all pieces.
 func (l *Loan) add(piece []byte, sum uint32) {
 	if len(piece) > 0 {
-		l.pieces, l.bytes, l.sum = append(l.pieces, piece), l.bytes+len(piece), sum
+		l.pieces, l.sum = append(l.pieces, piece), sum
 	}
 }
 
@@ -105,6 +104,6 @@ func Enclose(field protowire.Number, head []byte, pieces [][]byte, sum uint32) (
 	for _, b := range pieces {
 		bytes += len(b)
 	}
-	head = append(appendLength(nil, field, len(head)+bytes), head...)
+	head = append(appendLength(make([]byte, 0, maxNumberBytes+len(head)), field, len(head)+bytes), head...)
 	return append([][]byte{head}, pieces...), crc.Join(crc.Sum(head), sum, bytes)
 }

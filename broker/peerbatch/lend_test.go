@@ -1,6 +1,8 @@
 package peerbatch_test
 
 import (
+	"bytes"
+	"maps"
 	"slices"
 	"testing"
 
@@ -76,7 +78,12 @@ func decodeBothWays(t rapid.TB, b []byte) *raftpb.Message {
 		want = nil
 	}
 	values := func(m *raftpb.Message) *raftpb.Message {
-		m = proto.CloneOf(m)
+		if m == nil {
+			return nil
+		}
+		b, _ := proto.Marshal(m)
+		m = &raftpb.Message{}
+		_ = proto.UnmarshalOptions{DiscardUnknown: true}.Unmarshal(b, m)
 		for i, e := range m.GetEntries() {
 			m.Entries[i] = raftentry.New(e.GetTerm(), e.GetIndex(), e.GetType(), e.Data).WithoutSum()
 		}
@@ -88,9 +95,39 @@ func decodeBothWays(t rapid.TB, b []byte) *raftpb.Message {
 	return want
 }
 
+func lent(t testing.TB, entries ...*raftpb.Entry) *api.PeerBatch {
+	var loan peerbatch.Loan
+	loan.Add(1, peerbatch.WithEntries(&raftpb.Message{}, entries))
+	pieces, _ := loan.End(&api.PeerBatch{})
+	m := &api.Message{}
+	if err := proto.Unmarshal(slices.Concat(pieces...), m); err != nil {
+		t.Fatal(err)
+	}
+	return m.GetPeer()
+}
+
+func TestUnprovenCRCsAreNotBelieved(t *testing.T) {
+	damaged, copied := raftentry.New(1, 2, raftpb.EntryNormal, []byte("data")).WithSum(7), &api.PeerBatch{}
+	if peerbatch.IsIntact(lent(t, damaged)) || !peerbatch.IsIntact(lent(t, &raftpb.Entry{Data: damaged.Data})) {
+		t.Error("a damaged entry counts as intact, or the reverse")
+	}
+	new(peerbatch.Packer).Add(copied, 1, peerbatch.WithEntries(&raftpb.Message{}, []*raftpb.Entry{damaged}))
+	if e := maps.Collect(peerbatch.Messages(copied))[1].Entries[0]; raftentry.Sum(e) != crc.Sum(e.Data) {
+		t.Error("an entry keeps the CRC that an older node has passed on")
+	}
+}
+
+func TestSmallEntryKeepsNoLargeMessageInMemory(t *testing.T) {
+	b := lent(t, &raftpb.Entry{Data: bytes.Repeat([]byte("x"), 10_000)}, &raftpb.Entry{Data: []byte("small")})
+	entries := maps.Collect(peerbatch.Messages(b))[1].Entries
+	if clear(b.Raft[0].Message); entries[0].Data[0] != 0 || string(entries[1].Data) != "small" {
+		t.Error("the large entry is copied, or the small one is not")
+	}
+}
+
 func FuzzDecode(f *testing.F) {
 	e := raftentry.New(1, 2, raftpb.EntryNormal, []byte("data")).WithSum(7)
-	b := new(peerbatch.Packer).Pack(1, peerbatch.WithEntries(&raftpb.Message{}, []*raftpb.Entry{e, {}})).Message
+	b := lent(f, e, &raftpb.Entry{}).Raft[0].Message
 	for i := range b {
 		f.Add(b[:i])
 		f.Add(b[i:])

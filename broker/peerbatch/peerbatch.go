@@ -12,6 +12,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/internal/raftentry"
 )
 
 // maxNumberBytes is the maximum length of an encoded number, in bytes.
@@ -101,4 +102,15 @@ func Messages(batch *api.PeerBatch) iter.Seq2[api.GroupID, *raftpb.Message] {
 			}
 		}
 	}
+}
+
+// IsIntact reports whether all entries of a batch match their CRCs. The CRC of its frame proves that, unless
+// another node has passed the batch on.
+func IsIntact(batch *api.PeerBatch) bool {
+	for _, m := range Messages(batch) {
+		if slices.ContainsFunc(m.Entries, raftentry.IsDamaged) {
+			return false
+		}
+	}
+	return true
 }

@@ -9,7 +9,6 @@ import (
 	"go.etcd.io/raft/v3/tracker"
 
 	"github.com/reprise-mq/reprise/broker/api"
-	"github.com/reprise-mq/reprise/broker/internal/crc"
 	"github.com/reprise-mq/reprise/broker/internal/flow"
 	"github.com/reprise-mq/reprise/broker/internal/raftentry"
 	"github.com/reprise-mq/reprise/broker/peerbatch"
@@ -176,7 +175,7 @@ func (r *Replica) sendProbe(m *raftpb.Message) {
 // again. Followers drop a damaged one, so it would repeat that for ever.
 func (r *Replica) verify(entries []*raftpb.Entry) {
 	for _, e := range entries {
-		if crc.Sum(e.Data) != raftentry.Sum(e) {
+		if raftentry.IsDamaged(e) {
 			r.cfg.Host.Fail(fmt.Errorf("entry %d of group %d has changed in memory; test the machine's memory", e.GetIndex(), r.cfg.Group))
 		}
 	}

@@ -41,7 +41,7 @@ func lendFrames(from env.Endpoint, pieces [][]byte, sum uint32) mem.BufferSlice 
 	for i, b := range pieces {
 		frames[1+i] = mem.SliceBuffer(b)
 	}
-	frames[0] = mem.SliceBuffer(binary.LittleEndian.AppendUint32(beginFrames(nil, from, crc32.Size+frames[1:].Len()), sum))
+	frames[0] = mem.SliceBuffer(binary.LittleEndian.AppendUint32(beginFrames(make([]byte, 0, 64), from, crc32.Size+frames[1:].Len()), sum))
 	return frames
 }
 
@@ -55,8 +55,9 @@ func beginFrames(b []byte, from env.Endpoint, frameBytes int) []byte {
 type frameReader struct {
 	mem.Reader
 	// sum is the CRC of the current frame so far.
-	sum   uint32
-	views [][]byte
+	sum     uint32
+	views   [][]byte
+	scratch [lookahead]byte
 }
 
 // arrival is a message, and the size of its frame.
@@ -85,7 +86,7 @@ func (r *frameReader) frame(n int, m *api.Message) bool {
 	if n < crc32.Size {
 		return false
 	}
-	want := binary.LittleEndian.Uint32(r.take(crc32.Size))
+	want := binary.LittleEndian.Uint32(r.borrow(crc32.Size))
 	r.sum = 0
 	return r.decode(n-crc32.Size, m, peerbatch.FieldPeer, func(n int) bool {
 		if m.GetPeer() == nil {
@@ -107,7 +108,7 @@ func (r *frameReader) peerBatch(n int, b *api.PeerBatch) bool {
 func (r *frameReader) decode(n int, m proto.Message, field protowire.Number, read func(n int) bool) bool {
 	for n > 0 {
 		before, header, length := r.find(n, field)
-		if b := r.take(before + header); before > 0 && merge(b[:before], m) != nil {
+		if b := r.borrow(before + header); before > 0 && merge(b[:before], m) != nil {
 			return false
 		}
 		if n -= before + header + length; header > 0 && !read(length) {
@@ -120,7 +121,7 @@ func (r *frameReader) decode(n int, m proto.Message, field protowire.Number, rea
 // merge copies byte strings, or one small entry could keep all of b in memory. The parts in a batch need no copy,
 // because the node joins them at once.
 func merge(b []byte, m proto.Message) error {
-	if _, ok := m.(*api.PeerBatch); ok {
+	if _, ok := m.(*api.PeerBatch); ok && len(b) > lookahead {
 		return inplace.Unmarshal(b, m)
 	}
 	return proto.UnmarshalOptions{Merge: true}.Unmarshal(b, m)
@@ -132,10 +133,7 @@ const lookahead = 256
 // find looks for a length-delimited field at the start of the next n bytes. It returns the sizes of some whole
 // fields before it, of its tag and length, and of its value. The last two are 0 if it has not come yet.
 func (r *frameReader) find(n int, field protowire.Number) (before, header, length int) {
-	b := make([]byte, 0, lookahead)
-	for _, view := range r.peek(min(n, lookahead)) {
-		b = append(b, view...)
-	}
+	b := r.head(min(n, lookahead))
 	for before < len(b) {
 		number, kind, tag := protowire.ConsumeTag(b[before:])
 		rest, value, size := b[before+max(tag, 0):], uint64(0), 0
@@ -156,9 +154,28 @@ func (r *frameReader) find(n int, field protowire.Number) (before, header, lengt
 }
 
 // take copies the next n bytes into memory of their own.
-func (r *frameReader) take(n int) []byte {
-	b := pages.Join(r.peek(n)...)
-	_, _ = r.Discard(n) // there are that many
+func (r *frameReader) take(n int) []byte { return r.skip(pages.Join(r.peek(n)...)) }
+
+// borrow is take, but a few bytes are valid only until the reader is used again.
+func (r *frameReader) borrow(n int) []byte {
+	if n > lookahead {
+		return r.take(n)
+	}
+	return r.skip(r.head(n))
+}
+
+// head copies the next n bytes into r.scratch.
+func (r *frameReader) head(n int) []byte {
+	b := r.scratch[:0]
+	for _, view := range r.peek(n) {
+		b = append(b, view...)
+	}
+	return b
+}
+
+// skip moves past the next bytes, of which b is a copy, and sums them.
+func (r *frameReader) skip(b []byte) []byte {
+	_, _ = r.Discard(len(b)) // there are that many
 	r.sum = crc.Update(r.sum, b)
 	return b
 }

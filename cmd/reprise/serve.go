@@ -146,7 +146,7 @@ func (f *serveFlags) declare(cmd *cobra.Command) {
 	flags.BoolVar(&f.checkOnly, "check", false, "check the settings and their files, print them, and exit; opens no port and writes nothing")
 }
 
-// adaptToLoad makes the garbage collector, coalescing and GOMAXPROCS follow the load until ctx ends.
+// adaptToLoad makes the garbage collector and the coalescing of requests follow the load.
 func (f *serveFlags) adaptToLoad(ctx context.Context, cfg *server.Config) {
 	paceCollector(ctx, server.GarbageBytes(f.memoryBytes))
 	if f.coalesce {

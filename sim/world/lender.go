@@ -11,13 +11,13 @@ import (
 	"github.com/reprise-mq/reprise/broker/env"
 )
 
-// loanTime is how long after SendPieces the world may check the pieces again. A slow link would read them that late.
+// loanTime is the least time after which the world checks lent pieces again. A slow link would read them that late.
 const loanTime = env.Second
 
 type lender struct {
 	h       *Host
 	network env.Network
-	// loans are the messages that wait for their second check.
+	// loans gather for loanTime, so that they share the event of their second check.
 	loans []loan
 }
 
@@ -47,14 +47,18 @@ func (s *lender) SendPieces(to env.Endpoint, pieces [][]byte, sum uint32) {
 	}
 	s.network.Send(to, m)
 	if s.loans = append(s.loans, loan{pieces, sum}); len(s.loans) == 1 {
-		s.h.world.Agenda.After(loanTime, s.checkLoans)
+		s.h.world.Agenda.After(loanTime, func() {
+			loans := s.loans
+			s.loans = nil
+			s.h.world.Agenda.After(loanTime, func() { s.check(loans) })
+		})
 	}
 }
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-func (s *lender) checkLoans() {
-	for _, l := range s.loans {
+func (s *lender) check(loans []loan) {
+	for _, l := range loans {
 		sum := uint32(0)
 		for _, piece := range l.pieces {
 			sum = crc32.Update(sum, castagnoli, piece)
@@ -64,5 +68,4 @@ func (s *lender) checkLoans() {
 			break
 		}
 	}
-	s.loans = nil
 }

@@ -25,7 +25,7 @@ func TestLentBytesMustNotChange(t *testing.T) {
 	b[len(b)-1]++
 	var failure string
 	w.Failed = func(_ *Host, why string) { failure = why }
-	if w.pass(loanTime); !strings.Contains(failure, "n1 has changed a message") {
+	if w.pass(2 * loanTime); !strings.Contains(failure, "n1 has changed a message") {
 		t.Errorf("the world says %q", failure)
 	}
 	if hosts["n1"].Do(lend); !strings.Contains(failure, "do not match their CRC") {

@@ -30,6 +30,7 @@ func (r *Router) Receive(from env.Endpoint, m *api.Message) (env.Endpoint, *api.
 	case probe.GetClusterId() == r.cluster:
 		l.theirs = probe
 	case d.GetClusterId() != r.cluster || !d.GetMessage().GetPeer().IsWhole():
+	case d.GetFrom() != "" && !peerbatch.IsIntact(d.GetMessage().GetPeer()):
 	case d.GetFrom() != "":
 		return env.Endpoint(d.GetFrom()), d.GetMessage()
 	case r.byAddress[env.Endpoint(d.GetTo())].works():

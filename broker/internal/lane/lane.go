@@ -85,7 +85,7 @@ func (s *Sender) Take(group api.GroupID, m *raftpb.Message, slow bool) bool {
 		follows = follows || a.Group == group
 		repeats = repeats || a.Group == group && hasSameEntries(a.Message, m)
 	}
-	// raft sends an entry above limits.Node.MessageBytes alone.
+	// A feed sends an entry above limits.Node.MessageBytes alone.
 	inParts := len(m.Entries) == 1 && (slow || len(m.Entries[0].Data) > s.limits.LargeEntryBytes)
 	if !follows && !inParts {
 		return false

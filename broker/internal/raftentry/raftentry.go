@@ -58,3 +58,6 @@ func Sum(e *raftpb.Entry) uint32 {
 	}
 	return crc.Sum(e.Data)
 }
+
+// IsDamaged reads the data of an entry, and reports whether it differs from its CRC.
+func IsDamaged(e *raftpb.Entry) bool { return crc.Sum(e.Data) != Sum(e) }
