@@ -168,6 +168,11 @@ func (r *run) foundCluster() {
 	if r.bootNodes(); r.Over() {
 		return
 	}
+	// A node that has only just joined gets no replicas, and an overload's capacity counts all nodes.
+	if r.Plan.Overload.Used() && !r.Until(foundingLimit, r.convergence.Converged) {
+		r.failFounding("the meta group")
+		return
+	}
 	created := false
 	r.clients.Admin.CreateTopic(func() { created = true })
 	if !r.Until(foundingLimit, func() bool { return created && r.convergence.Converged() }) {
