@@ -117,8 +117,8 @@ func (r *Replica) resumeCopy(c *logCopy, m *raftpb.Message, manifest []segment.F
 	}
 }
 
-// expireCopy abandons a copy for which the leader offers no new snapshot. Time without a leader does
-// not count, so a copy survives an outage of any length.
+// expireCopy abandons a copy that appends have overtaken, or for which the leader offers no new snapshot.
+// Time without a leader does not count, so a copy survives an outage of any length.
 func (r *Replica) expireCopy() {
 	c := r.snapshots.copying
 	if c == nil || !c.awaitsOffer {
@@ -127,8 +127,10 @@ func (r *Replica) expireCopy() {
 	if c.silence++; c.silence <= snapshotPatienceTicks || r.Leads() {
 		c.ticks++
 	}
-	if c.ticks >= offerPatienceTicks {
+	overtaken := uint64(r.Applied()) >= c.message.GetSnapshot().GetMetadata().GetIndex()
+	if overtaken || c.ticks >= offerPatienceTicks {
 		r.abandonCopy()
+		r.NeedPump() // the copy has held back checkpoints
 	}
 }
 

@@ -53,3 +53,19 @@ func TestCopySurvivesAnOutageAndRetention(t *testing.T) {
 	c.run("start n1", "elect n2", "keep from 30", "heal n3")
 	c.expectOneCopy("n3: from 30 on: y z")
 }
+
+// The next leader still has the entries that the source of the copy had deleted.
+func TestOvertakenCopyHoldsBackNoCheckpoint(t *testing.T) {
+	c := newCluster(t)
+	c.run("cluster n1 n2 n3", "crash n3", "append a b c d e f g h i j k l")
+	c.node("n1").do(func(r *replica.Replica) { r.DropBefore(8); r.Checkpoint() })
+	c.node("n1").machine.start = 8
+	c.workUntilIdle()
+	c.run("crash n1 when n3 begins to copy the log", "start n3", "elect n2", "append m")
+	c.expectLine("n3 begins to copy the log")
+	n3 := c.node("n3")
+	n3.do(func(r *replica.Replica) { r.Tick(1); r.Checkpoint() })
+	if c.workUntilIdle(); len(n3.records()) != 13 || n3.journal.Image(group).Bytes() != 0 {
+		t.Errorf("n3 has %v, and %d bytes in its journal", n3.records(), n3.journal.Image(group).Bytes())
+	}
+}

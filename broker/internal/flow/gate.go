@@ -199,7 +199,11 @@ func (g *Gate) suits(p *Partition, w *Write) bool {
 // overtakes reports whether a write needs no turn, because its partition is quiet. Such writes have a limit of
 // their own, because an overload can consist of many quiet partitions.
 func (g *Gate) overtakes(p *Partition, w *Write) bool {
-	return p.bytes+w.Bytes <= g.Limits.WindowBytes/4 && g.quietBytes < min(g.MaxBytes/4, g.Disk.Size())
+	room := g.Limits.WindowBytes
+	if w.Bytes > room/smallPerWindow { // several small writes are under way when syncs are slow
+		room /= 4
+	}
+	return p.bytes+w.Bytes <= room && g.quietBytes < min(g.MaxBytes/4, g.Disk.Size())
 }
 
 func (g *Gate) start(p *Partition, w Write, quiet bool) {

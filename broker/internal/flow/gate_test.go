@@ -95,3 +95,18 @@ func TestRetryWaitsForItsFirstAttempt(t *testing.T) {
 		t.Error("the retry does not start")
 	}
 }
+
+func TestQuietPartitionHasRoomForSeveralSmallWrites(t *testing.T) {
+	l := limits.DefaultNode()
+	for bytes, want := range map[int]int{l.WindowBytes / 8: 8, l.WindowBytes / 4: 1} {
+		g := &Gate{MaxBytes: most, Disk: NewWindow(most, most, target, 0), Limits: l}
+		g.Disk.Add(most)
+		p, started := &Partition{Paused: func() bool { return false }}, 0
+		for range 10 {
+			g.Enter(p, Write{Bytes: bytes, Start: func(func()) { started++ }})
+		}
+		if started != want {
+			t.Errorf("%d writes of %d bytes pass a full disk, want %d", started, bytes, want)
+		}
+	}
+}

@@ -42,8 +42,8 @@ type Window struct {
 	// wanted: the size has held something back since the last sample. unused counts the ticks since it has.
 	wanted bool
 	unused int
-	// late: the last sample had too long a queue. full is the result of WasFull.
-	late, full bool
+	// late: the last sample had too long a queue. clear: it had hardly any. full is the result of WasFull.
+	late, clear, full bool
 }
 
 type sample struct {
@@ -63,7 +63,7 @@ func NewWindow(least, most int, target env.Time, nonce uint64) *Window {
 // Reset forgets the bytes in flight, and all measurements.
 func (w *Window) Reset() {
 	w.acknowledged, w.marked, w.size, w.timed, w.base = w.sent, w.sent, w.Least, sample{}, -1
-	w.lowest, w.doubt = math.MaxInt64, doubt{}
+	w.lowest, w.doubt, w.clear = math.MaxInt64, doubt{}, false
 }
 
 // Size returns the present limit.
@@ -93,7 +93,7 @@ func (w *Window) Mark(clock env.Clock) Mark {
 		return 0
 	}
 	// On a long link, a window leaves in one burst. Its first mark has too little in flight to prove a larger size.
-	if w.marked = w.sent; w.timed.mark == 0 || w.base >= 0 && w.timed.inFlight < min(w.inFlight(), w.size*3/4) {
+	if w.marked = w.sent; w.timed.mark == 0 || w.clear && w.timed.inFlight < min(w.inFlight(), w.size*3/4) {
 		w.timed = sample{w.marked, clock.Now(), w.inFlight()}
 	}
 	return w.marked
@@ -113,13 +113,15 @@ func (w *Window) Acknowledge(m Mark, now env.Time) bool {
 
 // resize changes the size by a factor of two at most.
 func (w *Window) resize(roundTrip env.Time, inFlight int) {
-	if w.base < 0 || roundTrip < w.base {
+	first := w.base < 0
+	if first || roundTrip < w.base {
 		w.base = roundTrip
 	}
 	w.lowest = min(w.lowest, roundTrip)
 	size, allowed := int64(w.size), w.allowedQueue()
 	queued, wasLate := roundTrip-w.base, w.late
 	w.late, w.full = queued > allowed, w.full || w.wanted && queued > w.Target/2
+	w.clear = !first && queued < w.Target/8
 	switch {
 	case w.doubt.halves(queued, w.Target):
 		w.size /= 2 // also below Least, for this one sample
