@@ -12,10 +12,10 @@ import (
 
 // Numbers of the fields on the way from an api.Message to a raft message.
 const (
-	FieldPeer    = 3 // of api.Message
-	FieldRaft    = 4 // of api.PeerBatch
+	fieldPeer    = 3 // of api.Message
+	fieldRaft    = 4 // of api.PeerBatch
 	fieldGroup   = 1 // of api.RaftMessage
-	FieldMessage = 2 // of api.RaftMessage
+	fieldMessage = 2 // of api.RaftMessage
 )
 
 // A Loan takes memory in chunks of chunkBytes. The fields before an entry's data have at most headBytes.
@@ -69,8 +69,8 @@ func (l *Loan) Add(group api.GroupID, m *raftpb.Message) (bytes int) {
 // begin adds the fields before a raft message of so many bytes.
 func (l *Loan) begin(group api.GroupID, bytes int) {
 	var scratch [headBytes]byte
-	head := appendLength(appendNumber(scratch[:0], fieldGroup, uint64(group)), FieldMessage, bytes)
-	l.open = append(appendLength(l.open, FieldRaft, len(head)+bytes), head...)
+	head := appendLength(appendNumber(scratch[:0], fieldGroup, uint64(group)), fieldMessage, bytes)
+	l.open = append(appendLength(l.open, fieldRaft, len(head)+bytes), head...)
 }
 
 // close makes a piece of the open bytes.
@@ -91,7 +91,7 @@ func (l *Loan) add(piece []byte, sum uint32) {
 // End returns the encoded api.Message of a batch and its loan, and the CRC of that. It empties the loan.
 func (l *Loan) End(batch *api.PeerBatch) (pieces [][]byte, sum uint32) {
 	l.close()
-	pieces, sum = Enclose(FieldPeer, mustAppend(nil, batch), l.pieces, l.sum)
+	pieces, sum = Enclose(fieldPeer, mustAppend(nil, batch), l.pieces, l.sum)
 	clear(l.pieces)
 	*l = Loan{pieces: l.pieces[:0], open: l.open}
 	return pieces, sum

@@ -14,15 +14,17 @@ import (
 	"github.com/reprise-mq/reprise/broker/inplace"
 	"github.com/reprise-mq/reprise/broker/internal/crc"
 	"github.com/reprise-mq/reprise/broker/internal/pages"
-	"github.com/reprise-mq/reprise/broker/peerbatch"
 )
 
 // This file encodes and decodes the messages between nodes. Package api defines a frame.
 
-// Numbers of the fields of Frames; see service.proto.
+// Numbers of the fields on the way from Frames to a raft message.
 const (
-	fieldFrom   = 1
-	fieldFrames = 2
+	fieldFrom    = 1 // of Frames
+	fieldFrames  = 2 // of Frames
+	fieldPeer    = 3 // of api.Message
+	fieldRaft    = 4 // of api.PeerBatch
+	fieldMessage = 2 // of api.RaftMessage
 )
 
 // encodeFrames is like encode, for a Frames message with m as its only frame. It writes the
@@ -88,7 +90,7 @@ func (r *frameReader) frame(n int, m *api.Message) bool {
 	}
 	want := binary.LittleEndian.Uint32(r.borrow(crc32.Size))
 	r.sum = 0
-	return r.decode(n-crc32.Size, m, peerbatch.FieldPeer, func(n int) bool {
+	return r.decode(n-crc32.Size, m, fieldPeer, func(n int) bool {
 		if m.GetPeer() == nil {
 			m.Body = &api.Message_Peer{Peer: &api.PeerBatch{}}
 		}
@@ -97,10 +99,10 @@ func (r *frameReader) frame(n int, m *api.Message) bool {
 }
 
 func (r *frameReader) peerBatch(n int, b *api.PeerBatch) bool {
-	return r.decode(n, b, peerbatch.FieldRaft, func(n int) bool {
+	return r.decode(n, b, fieldRaft, func(n int) bool {
 		m := &api.RaftMessage{}
 		b.Raft = append(b.Raft, m)
-		return r.decode(n, m, peerbatch.FieldMessage, func(n int) bool { m.Message = r.take(n); return true })
+		return r.decode(n, m, fieldMessage, func(n int) bool { m.Message = r.take(n); return true })
 	})
 }
 
