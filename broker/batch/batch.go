@@ -39,7 +39,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"math"
 
 	"github.com/reprise-mq/reprise/broker/api"
@@ -134,10 +133,7 @@ const (
 	controlBit       = 1 << 5
 )
 
-var (
-	castagnoli = crc32.MakeTable(crc32.Castagnoli)
-	order      = binary.BigEndian
-)
+var order = binary.BigEndian
 
 // Next splits off the first of several batches in a row, such as in the answer to a fetch. It looks
 // only at the batch's length; Parse checks the batch.
