@@ -4,8 +4,12 @@ import (
 	"testing"
 
 	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/broker/trace"
+	"github.com/reprise-mq/reprise/netsim"
 	"github.com/reprise-mq/reprise/sim/testbed"
+	"github.com/reprise-mq/reprise/sim/tracehash"
+	"github.com/reprise-mq/reprise/sim/world"
 )
 
 func TestWhenALockIsOver(t *testing.T) {
@@ -27,6 +31,18 @@ func TestWhenALockIsOver(t *testing.T) {
 	} {
 		if why := w.whyOver(&c.lock, c.came); (why != "") != c.over {
 			t.Errorf("%+v: %q", c, why)
+		}
+	}
+}
+
+func TestLockEndsByItsNodesOwnTick(t *testing.T) {
+	const tick = 71 * env.Millisecond
+	j := &Judge{wire: newWire(), run: &testbed.Run{World: world.New(1, netsim.Profile{}, tracehash.New(nil), nil)}}
+	now := j.run.World.Host("n1", world.Config{}).Now()
+	j.Woke("n1", tick)
+	for ago, over := range map[env.Time]bool{tick - 1: false, tick: true} {
+		if why := j.whyOver(&lock{until: now - ago}, arrival{ticked: j.ticked["n1"]}); (why != "") != over {
+			t.Errorf("%d ns after its time: %q", ago, why)
 		}
 	}
 }
