@@ -146,12 +146,13 @@ func (f *serveFlags) declare(cmd *cobra.Command) {
 	flags.BoolVar(&f.checkOnly, "check", false, "check the settings and their files, print them, and exit; opens no port and writes nothing")
 }
 
-// adaptToLoad makes the garbage collector and the coalescing of requests follow the load.
+// adaptToLoad makes the garbage collector, the coalescing of requests and GOMAXPROCS follow the load.
 func (f *serveFlags) adaptToLoad(ctx context.Context, cfg *server.Config) {
 	paceCollector(ctx, server.GarbageBytes(f.memoryBytes))
 	if f.coalesce {
-		cfg.ShortOfCPU = followShortage(ctx, runtime.GOMAXPROCS(0))
+		cfg.ShortOfCPU = followShortage(ctx, runtime.GOMAXPROCS(0)) // before spareCore lowers it
 	}
+	go spareCore(ctx)
 }
 
 // outcome adds an exit code or advice to the error with which the node has stopped.
