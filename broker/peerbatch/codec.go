@@ -154,7 +154,8 @@ type field struct {
 	bytes  []byte
 }
 
-// cutField takes the first field off b. Its number is 0 if it is malformed, or of a kind that appends lack.
+// cutField decodes the first protobuf field of b, and advances b past it. It returns the zero field if the
+// encoding is malformed, or if the wire type is not varint, bytes or fixed32.
 func cutField(b *[]byte) (f field) {
 	tag, size := 0, -1
 	switch f.number, f.kind, tag = protowire.ConsumeTag(*b); {

@@ -152,7 +152,8 @@ func (r *Replica) feedNow(f *feed, m *raftpb.Message) {
 	}
 }
 
-// unsent returns a feed's next entries. There are none if a checkpoint has taken them out of memory.
+// unsent returns the entries that the follower is to get next, up to about so many bytes. It returns none if
+// the first of them is only on disk.
 func (r *Replica) unsent(f *feed, bytes int) []*raftpb.Entry {
 	return r.image.Entries(api.Index(f.sent+1), r.image.Last()+1, uint64(bytes))
 }

@@ -28,8 +28,8 @@ func (s *session) warmUp(ctx context.Context, c column) error {
 	case c.isKafka():
 		return warmUpJVM(ctx, servers, jvmLoads(s.rows), d)
 	}
-	// Large batches convert a Reprise node's journal. Small ones then make it zero-fill all its files, of 512 MiB,
-	// so that none of this is left for the measurements.
+	// A new Reprise node has work that it does only once, and that no measurement should include. The first large
+	// batches make it change its journal's format. The first 512 MiB of small ones make it create the journal's files.
 	target := load.Target{Cluster: servers, Duration: d}
 	_, err := load.Fill(1, 256<<20).Measure(ctx, target)
 	if err == nil && c.isReprise() {

@@ -12,7 +12,8 @@ import (
 	"github.com/reprise-mq/reprise/broker/internal/crc"
 )
 
-// SumField is the number of the CRC's field, a fixed32. It is far from those that raft may add.
+// SumField is the protobuf field number under which an entry stores its CRC, as a fixed32. The number is high,
+// so that no later version of raftpb.Entry uses it.
 const SumField = 1000
 
 // sumTag is the encoded tag of that field.
