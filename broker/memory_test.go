@@ -7,6 +7,9 @@ import (
 	"github.com/reprise-mq/reprise/broker"
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/batch"
+	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/broker/trace"
+	"github.com/reprise-mq/reprise/sim/world"
 )
 
 // 32 partitions together get ten times MemoryBytes of records, but none reaches CheckpointBytes.
@@ -36,6 +39,61 @@ func TestPartitionsShareTheNodesMemory(t *testing.T) {
 		q.Partition = int32(i % partitions)
 		if got := c.ok(func() *api.Request { return fetching(q) }, lone).GetFetch(); len(got.GetBatches()) < len(data) {
 			t.Fatalf("%v is answered with %d bytes", q, len(got.GetBatches()))
+		}
+	}
+}
+
+// slowSegments is a disk whose syncs of segments wait for the test.
+type slowSegments struct {
+	env.Disk
+	holds bool
+	held  []func()
+}
+
+func (d *slowSegments) Sync(ticket env.Ticket, name string) {
+	if d.holds && strings.HasSuffix(name, ".seg") {
+		d.held = append(d.held, func() { d.Disk.Sync(ticket, name) })
+		return
+	}
+	d.Disk.Sync(ticket, name)
+}
+
+// The journal syncs at once, but no checkpoint ends. Writes must wait, whether or not their partitions
+// count as quiet.
+func TestSlowCheckpointsHoldBackWrites(t *testing.T) {
+	const memory, partitions = 1 << 20, 16
+	for _, size := range []int{12 << 10, 64 << 10} {
+		c, disk := newCluster(t, 1, lone), &slowSegments{}
+		c.ok(func() *api.Request { return createTopic("t", partitions) }, lone)
+		c.Hosts[lone].Kill()
+		c.Hosts[lone].Start(func(p world.Place) env.Process {
+			cfg := broker.DefaultConfig()
+			disk.Disk, cfg.Address, cfg.MemoryBytes = p.Disk, lone, memory
+			c.Nodes[lone] = broker.New(cfg, broker.World{Clock: p.Clock, Disk: disk, Network: p.Network, Random: p.Random, Trace: trace.Discard})
+			return c.Nodes[lone]
+		})
+		c.Run(3 * env.Second)
+		disk.holds = true
+		data, first := records(t, batch.NoProducer, strings.Repeat("x", size)), c.client.last+1
+		for i := range int32(8 * memory / size) {
+			c.client.last++
+			q := produce("t", i%partitions, data)
+			q.Id = c.client.last
+			c.client.network.Send(lone, &api.Message{Body: &api.Message_Request{Request: q}})
+			c.Run(env.Millisecond)
+		}
+		if held := c.Nodes[lone].EntryBytes(); held > 4*memory {
+			t.Errorf("batches of %d bytes: the node holds %d bytes of entries", size, held)
+		}
+		disk.holds = false
+		for _, sync := range disk.held {
+			sync()
+		}
+		c.Run(2 * env.Second)
+		for id := first; id <= c.client.last; id++ {
+			if r := c.client.answers[id]; r.GetProduce() == nil {
+				t.Fatalf("batches of %d bytes: write %d is answered with %v", size, id-first, r)
+			}
 		}
 	}
 }

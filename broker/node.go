@@ -52,6 +52,8 @@ type Node struct {
 
 	// sizesSeen is the entry of meta up to which expectLargeBatches has looked.
 	sizesSeen api.Index
+	// overLimit has the groups whose checkpoints are to bring the entries back into their share of memory.
+	overLimit []api.GroupID
 }
 
 // New starts a node on a disk. The node recovers its data, or founds or joins a cluster. Until that
@@ -206,9 +208,10 @@ func (n *Node) Flush() {
 		return
 	}
 	if n.journal != nil {
+		n.freeEntries()
+		n.host.gate.Disk.Hold(n.checkpointsLag())
 		n.checkpoint(n.journal.NeedCheckpoint())
 		n.checkpoint(n.journal.TakeOverdue())
-		n.checkpoint(n.journal.OverLimit(n.cfg.memoryShares().Entries))
 		n.markDisk()
 		n.journal.Flush()
 	}

@@ -414,6 +414,9 @@ func (r *Replica) Checkpoint() {
 	})
 }
 
+// Checkpointing reports whether a checkpoint of an open replica waits for the disk.
+func (r *Replica) Checkpointing() bool { return r.checkpointing && !r.closed }
+
 // dropSegments removes the segments with nothing to keep. A repair may have left partly copied
 // files that are older than the log's first segment. These go first, because otherwise a crash
 // could leave a gap between them and the rest of the log.

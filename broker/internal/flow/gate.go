@@ -197,13 +197,14 @@ func (g *Gate) suits(p *Partition, w *Write) bool {
 }
 
 // overtakes reports whether a write needs no turn, because its partition is quiet. Such writes have a limit of
-// their own, because an overload can consist of many quiet partitions.
+// their own, because an overload can consist of many quiet partitions. They also stop, a window later than
+// the others, while the disk's window is held.
 func (g *Gate) overtakes(p *Partition, w *Write) bool {
 	room := g.Limits.WindowBytes
 	if w.Bytes > room/smallPerWindow { // several small writes are under way when syncs are slow
 		room /= 4
 	}
-	return p.bytes+w.Bytes <= room && g.quietBytes < min(g.MaxBytes/4, g.Disk.Size())
+	return p.bytes+w.Bytes <= room && g.quietBytes < min(g.MaxBytes/4, g.Disk.Size()) && (!g.Disk.held || g.Disk.inFlight() < 2*g.Disk.Size())
 }
 
 func (g *Gate) start(p *Partition, w Write, quiet bool) {

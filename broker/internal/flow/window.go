@@ -44,6 +44,8 @@ type Window struct {
 	unused int
 	// late: the last sample had too long a queue. clear: it had hardly any. full is the result of WasFull.
 	late, clear, full bool
+	// held is set by Hold. untimed: the next mark was held, so its round trip says nothing about its bytes.
+	held, untimed bool
 }
 
 type sample struct {
@@ -87,10 +89,17 @@ func (w *Window) fits(bytes int) bool {
 // Unmarked returns the bytes since the last mark.
 func (w *Window) Unmarked() int { return int(w.sent - w.marked) }
 
+// Hold stops or resumes the marks. Without them the window fills up.
+func (w *Window) Hold(held bool) { w.held, w.untimed = held, w.untimed || held }
+
 // Mark returns the mark to send behind the bytes so far, or 0 if none is due.
 func (w *Window) Mark(clock env.Clock) Mark {
-	if w.Unmarked()*marksPerWindow < w.size {
+	if w.held || w.Unmarked()*marksPerWindow < w.size {
 		return 0
+	}
+	if w.untimed {
+		w.marked, w.untimed, w.wanted = w.sent, false, false
+		return w.marked
 	}
 	// On a long link, a window leaves in one burst. Its first mark has too little in flight to prove a larger size.
 	if w.marked = w.sent; w.timed.mark == 0 || w.clear && w.timed.inFlight < min(w.inFlight(), w.size*3/4) {
