@@ -58,12 +58,12 @@ func (t *trial) javaProducer(ctx context.Context) error {
 	return err
 }
 
-// followJava measures from the tool's first report after its warm-up until its summary. It calls warm first.
+// followJava measures from the tool's first report after its warm-up until its summary. It starts warm first.
 func (t *trial) followJava(ctx context.Context, lines *bufio.Scanner, warm func()) error {
 	if _, err := awaitLine(lines, javaWarm); err != nil {
 		return err
 	}
-	warm()
+	go warm() // a wait would let the next report grow stale
 	early, err := awaitLine(lines, javaProgress)
 	if err != nil {
 		return err
