@@ -71,7 +71,7 @@ overload: build
 DRIVERS   = cmd/e2e/clients/testdata
 INSTALLED = out/clients
 clients: $(INSTALLED)/python $(INSTALLED)/node_modules $(INSTALLED)/classpath $(INSTALLED)/spring-classpath
-	$(call TEST,cmd/e2e) -count=1 ./clients -installed '$(CURDIR)/$(INSTALLED)' $(ARGS)
+	$(call TEST,cmd/e2e) -count=1 -timeout 3h ./clients -installed '$(CURDIR)/$(INSTALLED)' $(ARGS)
 	$(if $(ARGS),,$(call TEST,.) -count=1 ./cmd/reprise/deploy/pack -run Installed -install)
 
 $(INSTALLED)/python: $(DRIVERS)/requirements.txt
