@@ -117,7 +117,7 @@ func (o *outbox) transmit(out *outgoingBatch) {
 	clear(b.Leaders)
 	b.Raft, b.Leaders, b.Heartbeats, b.HeartbeatAnswers = b.Raft[:0], b.Leaders[:0], b.Heartbeats[:0], b.HeartbeatAnswers[:0]
 	b.Quiescent, b.Unreadable = b.Quiescent[:0], b.Unreadable[:0]
-	b.Parts, b.LastPart, b.Mark, b.Echo = nil, 0, 0, 0
+	b.Parts, b.LastPart, b.Mark, b.Echo, b.LowestRoundTrip = nil, 0, 0, 0, 0
 	out.begun, out.bytes = false, 0
 }
 

@@ -85,6 +85,7 @@ func (o *outbox) receiveMarks(sender api.NodeID, in *api.PeerBatch) {
 	o.strain.hear(in)
 	if in.GetEcho() != 0 {
 		out.link.Acknowledge(flow.Mark(in.GetEcho()), o.clock.source.Now())
+		out.link.Agree(env.Time(in.GetLowestRoundTrip()))
 	}
 	if in.GetMark() != 0 {
 		out.toEcho = in.GetMark()
@@ -96,6 +97,7 @@ func (o *outbox) echoMarks(disk *flow.Window) {
 	for _, out := range o.batches {
 		if out.toEcho != 0 && disk.HasRoom() {
 			o.batchFor(out.to).batch.Echo, out.toEcho = out.toEcho, 0
+			out.batch.LowestRoundTrip = int64(out.link.Lowest())
 		}
 	}
 }

@@ -15283,9 +15283,11 @@ type PeerBatch struct {
 	Mark uint64 `protobuf:"varint,600,opt,name=mark,proto3" json:"mark,omitempty"`
 	Echo uint64 `protobuf:"varint,601,opt,name=echo,proto3" json:"echo,omitempty"`
 	// One of the sender's links has lately been full, so its messages may come late.
-	Strained      bool `protobuf:"varint,602,opt,name=strained,proto3" json:"strained,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Strained bool `protobuf:"varint,602,opt,name=strained,proto3" json:"strained,omitempty"`
+	// With an echo: the shortest round trip of the sender's own marks to the receiver, in nanoseconds, or 0.
+	LowestRoundTrip int64 `protobuf:"varint,603,opt,name=lowest_round_trip,json=lowestRoundTrip,proto3" json:"lowest_round_trip,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *PeerBatch) Reset() {
@@ -15456,6 +15458,13 @@ func (x *PeerBatch) GetStrained() bool {
 		return x.Strained
 	}
 	return false
+}
+
+func (x *PeerBatch) GetLowestRoundTrip() int64 {
+	if x != nil {
+		return x.LowestRoundTrip
+	}
+	return 0
 }
 
 // EntryPart is a part of the data of a large raft entry.
@@ -17615,7 +17624,7 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\x13DescribeAclsRequest\x12+\n" +
 	"\x06filter\x18\x01 \x01(\v2\x13.reprise.api.v1.AclR\x06filter\"?\n" +
 	"\x14DescribeAclsResponse\x12'\n" +
-	"\x04acls\x18\x01 \x03(\v2\x13.reprise.api.v1.AclR\x04acls\"\x86\x05\n" +
+	"\x04acls\x18\x01 \x03(\v2\x13.reprise.api.v1.AclR\x04acls\"\xb3\x05\n" +
 	"\tPeerBatch\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12\x12\n" +
@@ -17643,7 +17652,8 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"unreadable\x12\x13\n" +
 	"\x04mark\x18\xd8\x04 \x01(\x04R\x04mark\x12\x13\n" +
 	"\x04echo\x18\xd9\x04 \x01(\x04R\x04echo\x12\x1b\n" +
-	"\bstrained\x18\xda\x04 \x01(\bR\bstrained\"\x80\x01\n" +
+	"\bstrained\x18\xda\x04 \x01(\bR\bstrained\x12+\n" +
+	"\x11lowest_round_trip\x18\xdb\x04 \x01(\x03R\x0flowestRoundTrip\"\x80\x01\n" +
 	"\tEntryPart\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x04R\x06number\x12\x12\n" +
 	"\x04size\x18\x02 \x01(\x04R\x04size\x12\x12\n" +

@@ -80,6 +80,12 @@ var commands = map[string]func(c *cluster, words []string){
 		c.tickLeaders(ticks)
 	},
 
+	// timeout NODE...: the longest election timeout passes for these nodes.
+	"timeout": forEachNode(func(n *node) { n.do(func(r *replica.Replica) { r.Tick(2 * replica.ElectionTicks(0)) }) }),
+	// strain: the links count as full from now on.
+	"strain": forEachNode(func(n *node) { n.strained = true }),
+	// transfer NODE: the leader hands over to NODE.
+	"transfer": forEachNode(func(n *node) { n.leader().do(func(r *replica.Replica) { r.Transfer(n.id) }) }),
 	// stall NODE...: the disks of these nodes accept writes, but sync nothing until "resume".
 	"stall": forEachNode(func(n *node) { n.stalled = true }),
 	"resume": forEachNode(func(n *node) {

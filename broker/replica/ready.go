@@ -68,7 +68,11 @@ func (r *Replica) handleReady(ready raft.Ready) (more bool) {
 		}
 	}
 	if len(votes) > 0 {
-		r.cfg.Journal.Append(journal.Update{Group: r.cfg.Group}, func() { r.sendResponses(votes) })
+		r.election.unsent++
+		r.cfg.Journal.Append(journal.Update{Group: r.cfg.Group}, func() {
+			r.election.unsent--
+			r.sendResponses(votes)
+		})
 	}
 	return more
 }

@@ -18,6 +18,9 @@ type electionTimer struct {
 	elapsed int
 	// restarts counts the timeouts that were drawn before the current one.
 	restarts uint64
+	// unsent counts the elections whose requests for votes wait for the disk. The timer stands meanwhile, or
+	// a candidate with slow syncs would start over before anyone can answer.
+	unsent int
 }
 
 // ElectionTicks returns the election timeout that a setting stands for.
@@ -58,6 +61,9 @@ func (r *Replica) tickRaft() {
 		return
 	}
 	r.raft.TickQuiesced()
+	if r.election.unsent > 0 {
+		return
+	}
 	if r.election.elapsed++; r.election.elapsed >= electionTicks && r.election.elapsed >= r.electionTimeout()+r.grace() {
 		r.election.restart()
 		r.Campaign()

@@ -67,6 +67,19 @@ func TestWindowRecoversOnALongerRoute(t *testing.T) {
 	}
 }
 
+// A window whose first sample has waited in a queue takes that for the link's latency.
+func TestLateWindowLearnsFromTheOppositeOne(t *testing.T) {
+	p := &wire{rate: 12 << 20, latency: env.Millisecond}
+	early, late := NewWindow(least, most, target, 0), NewWindow(least, most, target, 0)
+	p.fill(5*env.Second, early)
+	p.fill(env.Second, early, late)
+	late.Agree(early.Lowest())
+	early.Agree(late.Lowest())
+	if sent, _ := p.fill(10*env.Second, early, late); min(sent[0], sent[1]) < 3*p.rate {
+		t.Errorf("%v bytes in 10 s at %d a second", sent, p.rate)
+	}
+}
+
 // On a fast and long link, a window leaves in one burst, and one echo acknowledges it.
 func TestWindowGrowsByBursts(t *testing.T) {
 	p, w := &wire{}, NewWindow(least, most, target, 0)

@@ -120,6 +120,22 @@ func (w *Window) Acknowledge(m Mark, now env.Time) bool {
 	return true
 }
 
+// Lowest returns the shortest round trip so far, or 0.
+func (w *Window) Lowest() env.Time {
+	if w.base < 0 {
+		return 0
+	}
+	return w.lowest
+}
+
+// Agree takes over the Lowest of the opposite direction, if that is shorter. A window that has never seen its
+// link idle would allow too long a queue. The other window's echoes wait in that queue, so it would starve.
+func (w *Window) Agree(lowest env.Time) {
+	if 0 < lowest && lowest < w.Lowest() {
+		w.base, w.lowest = lowest, lowest
+	}
+}
+
 // resize changes the size by a factor of two at most.
 func (w *Window) resize(roundTrip env.Time, inFlight int) {
 	first := w.base < 0
