@@ -43,8 +43,8 @@ func (r *run) endFaults() {
 	r.LogEvent("", recording.Healed)
 }
 
-// untilRecovered waits for the plan's time for recovery, plus what the rounds of compaction passes
-// and the backlogs of a pipeline or a share group cost. That ends, because only uncleaned records need rounds.
+// untilRecovered waits for the plan's time for recovery. That time begins anew while compaction, a pipeline or
+// a share group works off a backlog. Each of these has a bound.
 func (r *run) untilRecovered(done func() bool) bool {
 	began, inHistory := r.World.Agenda.Now(), r.Now()
 	for waited, limit := env.Time(0), r.Liveness(); waited < limit && !r.Over(); {
@@ -52,7 +52,7 @@ func (r *run) untilRecovered(done func() bool) bool {
 			return true
 		}
 		backlog := max(r.clients.Pipeline.TimeForBacklog(inHistory), r.clients.Shares.TimeForBacklog(began))
-		waited, limit = limit, r.Liveness()+r.convergence.TimeForRounds(began)+backlog
+		waited, limit = limit, r.Liveness()+max(r.Oracle.TimeForRounds(began), backlog)
 	}
 	return false
 }

@@ -155,6 +155,9 @@ func (r *run) traced(n *cluster.Node, e trace.Event) {
 		r.election, r.elected = e, n.Host.Name
 		r.recordLeader(n, e)
 	}
+	if e.Name == "compaction key map full" && r.Healed() {
+		r.Oracle.RoundBegun(e.Group, r.World.Agenda.Now())
+	}
 	r.clients.Shares.Traced(n.Host.Name, e)
 	r.overload.Traced(n, e)
 	r.nemesis.Traced(n, e)

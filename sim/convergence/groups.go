@@ -1,15 +1,12 @@
 package convergence
 
 import (
-	"cmp"
 	"maps"
 	"slices"
 
 	"go.etcd.io/raft/v3/raftpb"
 
-	"github.com/reprise-mq/reprise/broker"
 	"github.com/reprise-mq/reprise/broker/api"
-	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/sim/oracle"
 	"github.com/reprise-mq/reprise/sim/testbed"
 )
@@ -128,19 +125,4 @@ func numbers(ids []api.ReplicaID) []uint64 {
 	}
 	slices.Sort(out)
 	return out
-}
-
-// stepTime bounds one step of the cleaner on a good disk: a read, and a turn of the node's loop.
-const stepTime = 2 * env.Millisecond
-
-// TimeForRounds returns how much longer the compaction passes since a time take with the plan's key map,
-// than with one that holds all their keys.
-func (c *Check) TimeForRounds(since env.Time) env.Time {
-	p, limits, work := c.run.Plan, c.run.NodeLimits(), int64(0)
-	for _, id := range c.wantedGroups() {
-		work += c.run.Oracle.WorkOfRounds(id, limits.CleanKeys, since)
-	}
-	rate := cmp.Or(p.Thresholds["node.CleanRate"], broker.DefaultConfig().CleanRate)
-	steps := work / int64(limits.CleanStepBytes)
-	return env.Time(work/rate)*env.Second + env.Time(steps*max(p.Config.DiskFactor, 1))*stepTime
 }

@@ -50,10 +50,7 @@ func (l *logs) checkCompaction(g *group, f *segment.Frame, e effect, start api.O
 		if what := l.beginPass(g); what != "" {
 			l.fail(WrongPass, about, "entry %d of group %d begins pass %d over the offsets below %d, although %s", f.Index, g.id, pass.Number, pass.End, what)
 		}
-		g.clean.noteCost(start, pass.End)
-	}
-	if _, runs := p.Pass(); !runs {
-		g.clean.endCost(l.world.Now())
+		g.clean.allowRounds(start, pass.End)
 	}
 }
 

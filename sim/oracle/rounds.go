@@ -1,57 +1,27 @@
 package oracle
 
 import (
-	"math"
-
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/env"
 )
 
-// recordWork is what the cleaner's rate limit charges for a record, besides its bytes.
-const recordWork = 64
-
-// passCost is the work of a compaction pass. If its key map is too small, each further round reads the
-// uncleaned records, and then all records.
-type passCost struct {
-	uncleanedKeys int
-	roundBytes    int64
-	// ended is far in the future while the pass runs.
-	ended env.Time
-}
-
-// noteCost adds the cost of a pass over a range of offsets.
-func (c *cleanLog) noteCost(from, to api.Offset) {
-	keys, bytes := make(map[string]bool), int64(0)
-	for offset, r := range c.between(from, to) {
-		reads := int64(1)
-		if offset >= c.point {
-			keys[string(r.Key)], reads = true, 2
-		}
-		if r.status != removed {
-			bytes += reads * max(r.bytes, int64(len(r.Key)+len(r.Value)))
-		}
-		bytes += reads * recordWork
+// allowRounds bounds the rounds of a pass over a range of offsets. If its key map is too small, a pass reads the
+// log several times, and at least every second round settles an uncleaned key.
+func (c *cleanLog) allowRounds(from, to api.Offset) {
+	keys := make(map[string]bool)
+	for _, r := range c.between(max(from, c.point), to) {
+		keys[string(r.Key)] = true
 	}
-	c.costs = append(c.costs, passCost{len(keys), bytes, math.MaxInt64})
+	c.roundsLeft = 2 * len(keys)
 }
 
-// endCost notes that no pass runs.
-func (c *cleanLog) endCost(now env.Time) {
-	if last := len(c.costs) - 1; last >= 0 {
-		c.costs[last].ended = min(c.costs[last].ended, now)
+// RoundBegun notes a further round of a partition's pass. Only as many as its keys can need are progress.
+func (l *logs) RoundBegun(id api.GroupID, now env.Time) {
+	if g := l.groups[id]; g != nil && g.clean.roundsLeft > 0 {
+		g.clean.roundsLeft--
+		l.lastRound = now
 	}
 }
 
-// WorkOfRounds returns how many bytes the passes of a partition have to read again, because their key map
-// holds only so many keys. It leaves out those that ended before a time.
-func (l *logs) WorkOfRounds(id api.GroupID, mapKeys int, since env.Time) (bytes int64) {
-	if !l.Compacted(id) {
-		return 0
-	}
-	for _, cost := range l.groups[id].clean.costs {
-		if cost.ended >= since {
-			bytes += cost.roundBytes * int64(cost.uncleanedKeys/mapKeys)
-		}
-	}
-	return bytes
-}
+// TimeForRounds is for how long after a given time the rounds of compaction have made progress.
+func (l *logs) TimeForRounds(since env.Time) env.Time { return max(l.lastRound-since, 0) }
