@@ -45,7 +45,16 @@ def group():
         send(producer, batch)
 
 
+def exit_if_dropped(record):
+    """kafka-python 3.0 drops a request whose coordinator is unreachable, and lets its caller wait for ever."""
+    if "back off and retry: KafkaConnectionError: Node coordinator-" in record.getMessage():
+        print(record.getMessage(), file=sys.stderr)
+        os._exit(1)
+    return True
+
+
 def transactions():
+    logging.getLogger("kafka.producer.sender").addFilter(exit_if_dropped)
     producer = KafkaProducer(**COMMON, transactional_id=os.environ["REPRISE_PROCESS"])
     producer.init_transactions()
     consumer = KafkaConsumer("input", **MEMBER, enable_auto_commit=False, isolation_level="read_committed")
