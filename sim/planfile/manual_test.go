@@ -63,25 +63,41 @@ func TestManualListsEveryField(t *testing.T) {
 	visit("the plan", reflect.TypeFor[plan.Plan]())
 }
 
-var rewrite = flag.Bool("rewrite", false, "write the table of kinds in docs/plan-fields.md")
+var rewrite = flag.Bool("rewrite", false, "write the last column of the table of kinds in docs/faults.md")
 
+// Each kind has a row, whose last cell says what a fault of that kind takes.
 func TestManualListsEveryKind(t *testing.T) {
-	const head = "| kind | its target | further fields | strength: default (range) |\n|---|---|---|---|"
-	want := ""
-	for _, kind := range slices.Sorted(slices.Values(plan.Kinds)) {
-		row, strength := faultkind.Of(kind), ""
-		if s := row.Strength; row.HasStrength() {
-			strength = fmt.Sprintf("%s (%s to %s)", s.Text(s.Usual), s.Text(s.Low), s.Text(s.High))
+	const path = "../../docs/faults.md"
+	got := readPage(t, path)
+	want := got
+	for _, kind := range plan.Kinds {
+		row := regexp.MustCompile("(?m)^(\\| `" + string(kind) + "` \\|[^|\n]*\\|[^|\n]*\\|).*")
+		if !row.MatchString(want) {
+			t.Errorf("docs/faults.md has no row for %s", kind)
 		}
-		want += fmt.Sprintf("\n| `%s` | %s | %s | %s |", kind, row.Hits, strings.ReplaceAll(row.Fields, " ", ", "), strength)
+		want = row.ReplaceAllString(want, "$1 "+parametersOf(kind)+" |")
 	}
-	before, rest, found := strings.Cut(manual(t), head)
-	got, after, _ := strings.Cut(rest, "\n\n")
-	if found && *rewrite {
-		if err := os.WriteFile(manualPath, []byte(before+head+want+"\n\n"+after), 0o644); err != nil {
+	if *rewrite {
+		if err := os.WriteFile(path, []byte(want), 0o644); err != nil {
 			t.Fatal(err)
 		}
 	} else if got != want {
-		t.Error("the table of kinds in docs/plan-fields.md is out of date: go test ./sim/planfile -run ListsEveryKind -rewrite")
+		t.Error("the table of kinds in docs/faults.md is out of date: go test ./sim/planfile -run ListsEveryKind -rewrite")
 	}
+}
+
+// parametersOf describes the target, the further fields and the strength of a kind.
+func parametersOf(kind plan.Kind) string {
+	row := faultkind.Of(kind)
+	var parts []string
+	if row.Hits != "" {
+		parts = append(parts, string(row.Hits))
+	}
+	if row.Fields != "" {
+		parts = append(parts, "`"+strings.ReplaceAll(row.Fields, " ", "`, `")+"`")
+	}
+	if s := row.Strength; row.HasStrength() {
+		parts = append(parts, fmt.Sprintf("%s (%s–%s)", s.Text(s.Usual), s.Text(s.Low), s.Text(s.High)))
+	}
+	return strings.Join(parts, "; ")
 }

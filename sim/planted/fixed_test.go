@@ -9,8 +9,18 @@ import (
 )
 
 // Each bug of broker or client in the manual has an edit that undoes its fix, and each such edit has a row.
+// The edits for false alarms need none. All edits must fit the source.
 func TestFoundBugsHaveReverseEdits(t *testing.T) {
 	fixed, err := Read(path.Join(root, Fixed))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, b := range fixed {
+		if _, err := b.Apply(root); err != nil {
+			t.Error(err)
+		}
+	}
+	alarms, err := Read(path.Join(root, Fixed, "simulator.txt"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -29,12 +39,11 @@ func TestFoundBugsHaveReverseEdits(t *testing.T) {
 			}
 			continue
 		}
-		if _, err := fixed[at].Apply(root); err != nil {
-			t.Error(err)
-		}
 		fixed = slices.Delete(fixed, at, at+1)
 	}
 	for _, b := range fixed {
-		t.Errorf("docs/found-bugs.md has no row for %s", b.Name)
+		if !slices.ContainsFunc(alarms, func(alarm Bug) bool { return alarm.Name == b.Name }) {
+			t.Errorf("docs/found-bugs.md has no row for %s", b.Name)
+		}
 	}
 }
