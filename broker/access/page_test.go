@@ -1,8 +1,8 @@
 package access
 
 import (
-	"fmt"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -30,8 +30,8 @@ func TestPermissionsPage(t *testing.T) {
 		if strings.HasPrefix(needs, "CLUSTER_ACTION") {
 			continue // a request between nodes
 		}
-		row := fmt.Sprintf("| `%s` | %s |\n", name, kindsOf(name, needs))
-		if !strings.Contains(string(page), row) {
+		row := regexp.MustCompile("`" + name + "`[^|\n]*" + regexp.QuoteMeta("| "+kindsOf(name, needs)+" |\n"))
+		if !row.Match(page) {
 			t.Errorf("docs/permissions.md has no row\n%s", row)
 		}
 	}

@@ -61,7 +61,7 @@ var Traits = map[Code]Trait{
 	Code_REBALANCE_IN_PROGRESS:        {false, true, "the classic group is rebalancing; join again"},
 	Code_INCONSISTENT_PROTOCOL:        {false, true, "the group's members use another protocol; configure the client as they are, or use another group"},
 	Code_MEMBER_ID_REQUIRED:           {false, true, "the classic group has reserved the member id; join again with it"},
-	Code_INVALID_SESSION_TIMEOUT:      {false, true, "the session timeout in a classic group is from 6 seconds to 30 minutes"},
+	Code_INVALID_SESSION_TIMEOUT:      {false, true, "the session timeout in a classic group must be between the settings group.min.session.timeout.ms and group.max.session.timeout.ms"},
 	Code_UNRELEASED_INSTANCE:          {false, true, "a member that has not left has the instance name; stop it, or give each client a name of its own"},
 	Code_POLL_OVERDUE:                 {false, true, "the application has not polled within its poll interval, so its consumer gave its partitions up; poll again, more often or for fewer records"},
 	Code_INVALID_RECORD_STATE:         {false, true, "the member of a share group does not hold the record: its lock has ended, or the record is acknowledged already; go on fetching"},

@@ -23,19 +23,27 @@ programs compare codes with ` + "`errors.Is`" + `; the command line prints code 
   command line retry by themselves until their timeout.
 - **Definite**: the attempt did not happen and never will. Otherwise it may have happened, or may
   still.
-
-| code | retriable | definite | when it happens, and what to do |
-|---|---|---|---|
 `
 
 // The page docs/errors.md lists every code, and says the same about it as the table Traits.
 func TestErrorsPage(t *testing.T) {
-	said := map[bool]string{true: "yes", false: "no"}
 	var page strings.Builder
 	page.WriteString(errorsHead)
-	for _, code := range slices.Sorted(maps.Keys(Traits)) {
-		trait := Traits[code]
-		fmt.Fprintf(&page, "| `%s` | %s | %s | %s |\n", code, said[trait.Retriable], said[trait.Definite], trait.Meaning)
+	for _, class := range []struct {
+		heading             string
+		retriable, definite bool
+	}{
+		{"Retriable and definite", true, true},
+		{"Retriable, but not definite", true, false},
+		{"Neither retriable nor definite", false, false},
+		{"Definite, but not retriable", false, true},
+	} {
+		fmt.Fprintf(&page, "\n## %s\n\n| code | when it happens, and what to do |\n|---|---|\n", class.heading)
+		for _, code := range slices.Sorted(maps.Keys(Traits)) {
+			if trait := Traits[code]; trait.Retriable == class.retriable && trait.Definite == class.definite {
+				fmt.Fprintf(&page, "| `%s` | %s |\n", code, trait.Meaning)
+			}
+		}
 	}
 	if *rewrite {
 		if err := os.WriteFile(errorsPage, []byte(page.String()), 0o644); err != nil {

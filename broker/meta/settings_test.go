@@ -149,6 +149,10 @@ func TestSettingsPage(t *testing.T) {
 	for _, c := range AllGroupConfigs() {
 		tables[2] += fmt.Sprintf("| `%s` | %s | %s | %s | %s |\n", c.Name, cmp.Or(c.Default, "none"), c.Bounds, c.Values, c.Note)
 	}
+	ranges := map[string]string{}
+	for _, k := range kinds {
+		ranges[k.name] = k.describe()
+	}
 	for _, s := range AllSettings(nil) {
 		if s.OfGroups {
 			continue
@@ -158,8 +162,10 @@ func TestSettingsPage(t *testing.T) {
 		}
 		if s.Config == "" {
 			tables[0] += fmt.Sprintf("| `%s` | %s | %s | %s |\n", s.Name, cmp.Or(s.Default, "none"), s.Values, s.Note)
+		} else if s.Values == ranges[s.Config] {
+			tables[1] += fmt.Sprintf("| `%s` | `%s` |\n", s.Name, s.Config)
 		} else {
-			tables[1] += fmt.Sprintf("| `%s` | `%s` | %s |\n", s.Name, s.Config, s.Values)
+			tables[1] += fmt.Sprintf("| `%s` | `%s`: %s |\n", s.Name, s.Config, s.Values)
 		}
 	}
 	page, err := os.ReadFile(path)

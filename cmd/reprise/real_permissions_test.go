@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -72,8 +73,8 @@ var permissions = []permission{
 	{command: "bench", needs: []string{"create topic, write topic, delete topic, describe cluster"}, args: "bench --callers 1 --each 10ms"},
 }
 
-// row returns the line that docs/permissions.md must have for the command.
-func (p *permission) row() string {
+// row matches the line that docs/permissions.md must have for the command. Commands with equal needs share one.
+func (p *permission) row() *regexp.Regexp {
 	var all []string
 	for _, together := range p.needs {
 		var some []string
@@ -86,7 +87,7 @@ func (p *permission) row() string {
 	if len(all) == 0 {
 		all = []string{"nothing; it shows what may be described"}
 	}
-	return fmt.Sprintf("| `%s` | %s |\n", p.command, strings.Join(all, "; or "))
+	return regexp.MustCompile("`" + p.command + "`[^|\n]*" + regexp.QuoteMeta("| "+strings.Join(all, "; or ")+" |\n"))
 }
 
 // acls returns ACLs that allow a user a list of operations, such as "read topic, read group".
@@ -157,7 +158,7 @@ func TestRealPermissions(t *testing.T) {
 	defer admin.Close(t.Context())
 	number := 0
 	for _, p := range permissions {
-		if !strings.Contains(string(page), p.row()) {
+		if !p.row().Match(page) {
 			t.Errorf("docs/permissions.md has no row\n%s", p.row())
 		}
 		for _, together := range append(slices.Clone(p.needs), "")[:max(1, len(p.needs))] {
