@@ -19,7 +19,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/embed"
 )
 
-// The functions below are shown on the documentation pages about the Go client and consumer groups.
+// Parts of the functions below are shown on the documentation pages about the Go client and consumer groups.
 // TestGuide runs them, and TestPagesHaveTheGuide compares the pages with this file.
 
 func connectSecurely(bootstrap []string, password string) (*client.Client, error) {

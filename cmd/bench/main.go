@@ -1,7 +1,3 @@
-// Command bench measures Reprise beside Apache Kafka and NATS JetStream on this machine, and prints
-// one table of medians and ratios. "make bench" builds it with the servers, and runs it.
-//
-// It is a module of its own, so that Reprise does not depend on the other systems.
 package main
 
 import (
