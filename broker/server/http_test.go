@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/client"
 	"github.com/reprise-mq/reprise/broker/client/core"
 	"github.com/reprise-mq/reprise/broker/env"
@@ -131,6 +132,39 @@ func TestMetrics(t *testing.T) {
 	if w.log.has("slow request") {
 		t.Error("a request is logged as slow, though none was to be")
 	}
+}
+
+// An empty node has few series, and among them those whose first event an alert or the dashboard must see.
+func TestMetricsOfEmptyNode(t *testing.T) {
+	w := watch(t, 0)
+	w.awaitReadiness(http.StatusOK)
+	_, body := w.get("/metrics")
+	if series := strings.Count(body, "\n") - strings.Count("\n"+body, "\n#"); series >= 1500 {
+		t.Errorf("%d series, want fewer than 1,500", series)
+	}
+	zeros := []string{`reprise_request_duration_seconds_count{request="produce"} 0`}
+	for _, kind := range api.RequestKinds() {
+		zeros = append(zeros, fmt.Sprintf(`reprise_requests_total{code="OK",request=%q} 0`, kind),
+			fmt.Sprintf(`reprise_requests_total{code="STORAGE_FULL",request=%q} 0`, kind))
+	}
+	for _, code := range api.Code_name {
+		zeros = append(zeros, fmt.Sprintf(`reprise_requests_total{code=%q,request="produce"} 0`, code))
+		if code != "OK" {
+			zeros = append(zeros, fmt.Sprintf(`reprise_request_errors_total{code=%q} 0`, code))
+		}
+	}
+	w.want(zeros...)
+
+	w.use(0)
+	c, err := client.New(client.Config{Bootstrap: []string{w.s.Address()}})
+	succeed(t, err)
+	defer c.Close(t.Context())
+	if err := c.CreateTopic(t.Context(), "orders", client.TopicOptions{Partitions: 1}); err == nil {
+		t.Fatal("a topic is created twice")
+	}
+	w.want(`reprise_request_errors_total{code="TOPIC_ALREADY_EXISTS"} 1`,
+		`reprise_requests_total{code="TOPIC_ALREADY_EXISTS",request="create_topic"} 1`,
+		`reprise_request_duration_seconds_count{request="create_topic"} `)
 }
 
 // The metrics report the consumer groups that the node coordinates.

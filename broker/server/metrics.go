@@ -15,7 +15,8 @@ import (
 // metrics are the node's Prometheus metrics. Each scrape asks the node for its current state.
 type metrics struct {
 	registry *prometheus.Registry
-	requests *requestCounts
+	requests *prometheus.CounterVec
+	errors   *prometheus.CounterVec
 	took     *prometheus.HistogramVec
 	syncs    prometheus.Histogram
 	events   *prometheus.CounterVec
@@ -33,10 +34,18 @@ var stepSeconds = []float64{
 	.00001, .00003, .0001, .0003, .001, .002, .003, .005, .007, .01, .015, .02, .03, .05, .07, .1, .15, .2, .3, .5, 1, 2, 5, 10,
 }
 
+// mainRequests are the kinds of request on which operators are likely to have alerts of their own.
+var mainRequests = []string{"produce", "fetch", "metadata", "commit_offsets", "end_transaction"}
+
 func newMetrics(s *Server) *metrics {
 	m := &metrics{
 		registry: prometheus.NewRegistry(),
-		requests: &requestCounts{counts: make(map[requestLabels]uint64)},
+		requests: prometheus.NewCounterVec(prometheus.CounterOpts{
+			Name: "reprise_requests_total", Help: "Requests of clients that were answered, by kind and code of the answer.",
+		}, []string{"request", "code"}),
+		errors: prometheus.NewCounterVec(prometheus.CounterOpts{
+			Name: "reprise_request_errors_total", Help: "Requests of clients that were answered with an error, by its code. Every code starts at 0.",
+		}, []string{"code"}),
 		took: prometheus.NewHistogramVec(prometheus.HistogramOpts{
 			Name: "reprise_request_duration_seconds", Buckets: seconds,
 			Help: "Time from the arrival of a client's request to its answer, by kind. A fetch may have asked to wait.",
@@ -55,25 +64,42 @@ func newMetrics(s *Server) *metrics {
 			Help: "Time that the event loop takes to handle all events that were waiting. New events wait meanwhile.",
 		}),
 	}
-	m.registry.MustRegister(m.requests, m.took, m.syncs, m.events, m.busy, m.steps, &nodeCollector{s},
+	m.registry.MustRegister(m.requests, m.errors, m.took, m.syncs, m.events, m.busy, m.steps, &nodeCollector{s},
 		collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	m.startAtZero()
 	return m
 }
 
-// startAtZero creates every counter. Prometheus' increase() misses the first event of a counter that
-// appears with the value 1.
+// startAtZero creates the counters that alerts and dashboard need, because Prometheus' increase() misses
+// the first event of a counter that appears with the value 1. All pairs of a request and a code would
+// be thousands of series, so errors counts the codes alone.
 func (m *metrics) startAtZero() {
 	for _, name := range trace.Names() {
 		m.events.WithLabelValues(name)
 	}
 	for _, kind := range api.RequestKinds() {
+		m.requests.WithLabelValues(kind, api.Code_OK.String())
+		m.requests.WithLabelValues(kind, api.Code_STORAGE_FULL.String())
+	}
+	for _, kind := range mainRequests {
 		m.took.WithLabelValues(kind)
+		for _, code := range api.Code_name {
+			m.requests.WithLabelValues(kind, code)
+		}
+	}
+	for _, code := range api.Code_name {
+		if code != api.Code_OK.String() {
+			m.errors.WithLabelValues(code)
+		}
 	}
 }
 
 func (m *metrics) answered(a rpc.Answered) {
-	m.requests.add(a.Kind, a.Code)
+	code := a.Code.String()
+	m.requests.WithLabelValues(a.Kind, code).Inc()
+	if a.Code != api.Code_OK {
+		m.errors.WithLabelValues(code).Inc()
+	}
 	m.took.WithLabelValues(a.Kind).Observe(a.Took.Seconds())
 }
 
