@@ -86,7 +86,7 @@ $(INSTALLED)/classpath $(INSTALLED)/spring-classpath:
 	rm -f $@ && mvn --quiet --batch-mode --file $< -Dmdep.outputFile='$(CURDIR)/$@' \
 	  org.apache.maven.plugins:maven-dependency-plugin:3.6.1:build-classpath
 
-# The version is the revision, also where GOFLAGS keep Go from stamping it.
+# The commit that the commands show beside their version number, also where GOFLAGS keep Go from stamping it.
 VERSION  = $(shell git describe --always --dirty --abbrev=12 --exclude '*' 2>/dev/null)
 
 build:

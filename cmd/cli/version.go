@@ -3,27 +3,30 @@ package cli
 import (
 	"cmp"
 	"fmt"
+	"regexp"
 	"runtime/debug"
 
 	"github.com/spf13/cobra"
 )
 
-const (
-	// unknownVersion is the version of a binary without version information, such as one built with
-	// -buildvcs=false.
-	unknownVersion = "0.1.0-dev"
-	// revisionDigits is how many digits of a commit's hash are shown, as in Go's pseudo-versions.
-	revisionDigits = 12
-)
+// Release is the version number of this source tree. Commands, packages and the image take it from here.
+const Release = "0.5"
 
-// Version returns the program's version. This is the one set at link time, or else the one that Go
-// has written into the binary.
+// unknownVersion is the version of a binary that does not know its commit, such as one built with
+// -buildvcs=false.
+const unknownVersion = Release + ".0-dev"
+
+// commitStamp matches a commit's hash, alone or in one of Go's pseudo-versions. Its groups are the first
+// twelve digits, and the mark of uncommitted changes.
+var commitStamp = regexp.MustCompile(`^(?:v.*\d{14}-)?([0-9a-f]{12})[0-9a-f]*(-dirty)?$`)
+
+// Version returns the program's version, such as "0.5+831fe4d79858". It has no space, because scripts
+// read it from columns. linked is what was set at link time: a commit, a whole version, or "".
 func Version(linked string) string {
-	info, ok := debug.ReadBuildInfo()
-	if linked != "" || !ok {
-		return cmp.Or(linked, unknownVersion)
+	if info, ok := debug.ReadBuildInfo(); ok && linked == "" {
+		return versionOf(stampOf(info))
 	}
-	return versionOf(info)
+	return versionOf(linked)
 }
 
 // VersionCommand returns the subcommand that prints the same line as --version.
@@ -37,21 +40,24 @@ func VersionCommand() *cobra.Command {
 	}
 }
 
-// versionOf returns the revision if the program was built in a repository. After 'go install
-// MODULE@VERSION' it returns the module's version.
-func versionOf(info *debug.BuildInfo) string {
+// versionOf puts Release before a commit. Any other stamp is a version that the builder has chosen.
+func versionOf(stamp string) string {
+	return cmp.Or(commitStamp.ReplaceAllString(stamp, Release+"+$1$2"), unknownVersion)
+}
+
+// stampOf returns the commit if the program was built in a repository, the module's version after
+// 'go install MODULE@VERSION', and otherwise "".
+func stampOf(info *debug.BuildInfo) string {
 	settings := make(map[string]string)
 	for _, s := range info.Settings {
 		settings[s.Key] = s.Value
 	}
 	revision := settings["vcs.revision"]
 	switch {
-	case revision == "" && info.Main.Version == "(devel)":
-		return unknownVersion
-	case revision == "":
-		return cmp.Or(info.Main.Version, unknownVersion)
-	case settings["vcs.modified"] == "true":
-		return revision[:min(len(revision), revisionDigits)] + "-dirty"
+	case revision == "" && info.Main.Version != "(devel)":
+		return info.Main.Version
+	case revision != "" && settings["vcs.modified"] == "true":
+		return revision + "-dirty"
 	}
-	return revision[:min(len(revision), revisionDigits)]
+	return revision
 }

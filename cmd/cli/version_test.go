@@ -1,7 +1,9 @@
 package cli
 
 import (
+	"os"
 	"runtime/debug"
+	"strings"
 	"testing"
 )
 
@@ -21,17 +23,36 @@ func TestVersion(t *testing.T) {
 		want string
 	}{
 		{"go install MODULE@v1.2.3", build("v1.2.3"), "v1.2.3"},
-		{"a clean clone", build("v0.0.0-20261222075720-831fe4d79858", "vcs.revision", revision, "vcs.modified", "false"), "831fe4d79858"},
-		{"a changed clone", build("v0.0.0-20261222075720-831fe4d79858+dirty", "vcs.revision", revision, "vcs.modified", "true"), "831fe4d79858-dirty"},
-		{"an older Go", build("(devel)", "vcs.revision", revision), "831fe4d79858"},
+		{"go install MODULE@main", build("v0.0.0-20261222075720-831fe4d79858"), Release + "+831fe4d79858"},
+		{"a clean clone", build("v0.0.0-20261222075720-831fe4d79858", "vcs.revision", revision, "vcs.modified", "false"), Release + "+831fe4d79858"},
+		{"a changed clone", build("v0.0.0-20261222075720-831fe4d79858+dirty", "vcs.revision", revision, "vcs.modified", "true"), Release + "+831fe4d79858-dirty"},
+		{"an older Go", build("(devel)", "vcs.revision", revision), Release + "+831fe4d79858"},
 		{"a build without a stamp", build("(devel)"), unknownVersion},
 		{"a test", build(""), unknownVersion},
 	} {
-		if got := versionOf(c.info); got != c.want {
+		if got := versionOf(stampOf(c.info)); got != c.want {
 			t.Errorf("%s has version %q, want %q", c.what, got, c.want)
 		}
 	}
-	if got := Version("1.2.3"); got != "1.2.3" {
-		t.Errorf("a version set at link time becomes %q", got)
+	for linked, want := range map[string]string{
+		"831fe4d79858":       Release + "+831fe4d79858",
+		"831fe4d79858-dirty": Release + "+831fe4d79858-dirty",
+		"0.5.7+831fe4d79858": "0.5.7+831fe4d79858",
+		"1.2.3":              "1.2.3",
+		"20270101":           "20270101",
+	} {
+		if got := Version(linked); got != want {
+			t.Errorf("%q, set at link time, becomes %q, want %q", linked, got, want)
+		}
+	}
+}
+
+func TestReleaseHasUpgradeNotes(t *testing.T) {
+	page, err := os.ReadFile("../../docs/compatibility.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if heading := "\n### To " + Release + "\n"; !strings.Contains(string(page), heading) {
+		t.Errorf("docs/compatibility.md lacks the heading %q", heading)
 	}
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/reprise-mq/reprise/cmd/cli"
 )
 
-// version may be set at link time: -ldflags "-X main.version=1.2.3".
+// version may be set at link time, to a commit or a whole version: -ldflags "-X main.version=1.2.3".
 var version string
 
 func main() { cli.Main(newRoot()) }

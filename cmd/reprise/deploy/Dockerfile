@@ -9,11 +9,12 @@ RUN go mod download
 COPY . .
 ARG VERSION
 RUN CGO_ENABLED=0 go build -trimpath -buildvcs=false -ldflags "-s -X main.version=$VERSION" -o /out/reprise ./cmd/reprise \
+    && CGO_ENABLED=0 go run -trimpath ./cmd/reprise/deploy/pack --image-licenses /out \
     && mkdir -p /out/writable/data /out/writable/tmp
 
 FROM scratch
 COPY --from=build /etc/ssl/certs/ca-certificates.crt /etc/ssl/certs/
-COPY --from=build /src/LICENSE /
+COPY --from=build /src/LICENSE /out/THIRD_PARTY_LICENSES /
 COPY --from=build /out/reprise /usr/bin/
 # A new volume takes its owner from the image's folder.
 COPY --from=build --chown=10001:10001 /out/writable/ /

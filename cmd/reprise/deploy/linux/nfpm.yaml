@@ -15,7 +15,7 @@ description: |-
 
 # Modes are written out, because those of the sources depend on the umask.
 contents:
-  - src: ${BINARIES}/*
+  - src: ${BINARIES}/reprise*
     dst: /usr/bin/
     expand: true
     file_info: {mode: 0755}
@@ -31,6 +31,10 @@ contents:
     file_info: {mode: 0644}
   - src: LICENSE
     dst: /usr/share/doc/reprise/copyright
+    file_info: {mode: 0644}
+  - src: ${BINARIES}/THIRD_PARTY_LICENSES
+    dst: /usr/share/doc/reprise/THIRD_PARTY_LICENSES
+    expand: true
     file_info: {mode: 0644}
   - {type: dir, dst: /etc/reprise}
   - {type: dir, dst: /usr/share/doc/reprise}

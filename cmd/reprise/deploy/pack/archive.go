@@ -37,6 +37,7 @@ func commands(prefix, binaries string) (members []member) {
 func contents(system, binaries string) []member {
 	members := append(commands("", binaries),
 		copied("LICENSE", "LICENSE"),
+		copied(thirdParty, binaries+"/"+thirdParty),
 		copied("monitoring/alerts.yml", deploy+"monitoring/alerts.yml"),
 		copied("monitoring/dashboard.json", deploy+"monitoring/dashboard.json"))
 	if system == "linux" {

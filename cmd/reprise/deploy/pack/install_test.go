@@ -18,7 +18,7 @@ func TestInstalled(t *testing.T) {
 	binaries, folder := t.TempDir(), t.TempDir()
 	t.Chdir("../../../..")
 	err := cmp.Or(runGo(t.Context(), nil, "build", "-ldflags=-s", "-o", binaries, "./cmd/reprise", "./cmd/reprise-sim"),
-		r.writeWheel(target, binaries, folder), r.writeNPM(target, binaries, folder))
+		writeLicenses(t.Context(), binaries, target, programs...), r.writeWheel(target, binaries, folder), r.writeNPM(target, binaries, folder))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -10,6 +10,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 
@@ -29,12 +30,18 @@ const (
 
 var allTargets = []string{"linux/amd64", "linux/arm64", "darwin/amd64", "darwin/arm64"}
 
+// programs are the Go packages of the binaries.
+var programs = []string{"./cmd/reprise", "./cmd/reprise-sim"}
+
 func main() {
-	var version string
+	var version, licenses string
 	cmd := &cobra.Command{
 		Use:   "pack [OS/ARCH...]",
 		Short: "Build archives, packages and checksums in " + output,
 		RunE: func(cmd *cobra.Command, targets []string) error {
+			if licenses != "" {
+				return writeLicenses(cmd.Context(), licenses, runtime.GOOS+"/"+runtime.GOARCH, "./cmd/reprise")
+			}
 			for _, target := range targets {
 				if !slices.Contains(allTargets, target) {
 					return fmt.Errorf("target %q is none of %s", target, strings.Join(allTargets, " "))
@@ -51,6 +58,7 @@ func main() {
 		},
 	}
 	cmd.Flags().StringVar(&version, "release", "", "version, such as 1.2.3 (default: from the commit)")
+	cmd.Flags().StringVar(&licenses, "image-licenses", "", "only write the licenses that the image needs, into this folder")
 	cli.Main(cmd)
 }
 
@@ -71,10 +79,8 @@ func (r release) buildAll(ctx context.Context, targets []string) error {
 func (r release) build(ctx context.Context, target string) error {
 	const binaries = output + "/bin"
 	defer os.RemoveAll(binaries)
-	system, arch, _ := strings.Cut(target, "/")
-	err := runGo(ctx, []string{"CGO_ENABLED=0", "GOOS=" + system, "GOARCH=" + arch},
-		"build", "-trimpath", "-buildvcs=false", "-ldflags=-s -X main.version="+r.version, "-o", binaries+"/", "./cmd/reprise", "./cmd/reprise-sim")
-	if err != nil {
+	args := []string{"build", "-trimpath", "-buildvcs=false", "-ldflags=-s -X main.version=" + r.version, "-o", binaries + "/"}
+	if err := runGo(ctx, staticBuild(target), append(args, programs...)...); err != nil {
 		return err
 	}
 	return r.pack(ctx, target, binaries, output)
@@ -85,6 +91,7 @@ func (r release) pack(ctx context.Context, target, binaries, folder string) erro
 	system, arch, _ := strings.Cut(target, "/")
 	base := fmt.Sprintf("%s/reprise_%s_%s_%s", folder, r.version, system, arch)
 	err := cmp.Or(
+		writeLicenses(ctx, binaries, target, programs...),
 		writeArchive(base+".tar.gz", filepath.Base(base), r.time, contents(system, binaries)),
 		r.writeWheel(target, binaries, folder),
 		r.writeNPM(target, binaries, folder))
@@ -99,6 +106,12 @@ func (r release) pack(ctx context.Context, target, binaries, folder string) erro
 		}
 	}
 	return nil
+}
+
+// staticBuild returns the go command's variables for a static binary of a target.
+func staticBuild(target string) []string {
+	system, arch, _ := strings.Cut(target, "/")
+	return []string{"CGO_ENABLED=0", "GOOS=" + system, "GOARCH=" + arch}
 }
 
 // runGo runs the go command with additional environment variables.

@@ -22,6 +22,7 @@ func (r release) writeNPM(target, binaries, folder string) error {
 	system, cpu, _ := strings.Cut(strings.Replace(target, "amd64", "x64", 1), "/")
 	members := append(commands("bin/", binaries),
 		copied("LICENSE", "LICENSE"),
+		copied(thirdParty, binaries+"/"+thirdParty),
 		generated("package.json", fmt.Sprintf(npmManifest, r.npmVersion(), summary, system, cpu)))
 	return writeArchive(fmt.Sprintf("%s/reprise-mq-%s-%s-%s.tgz", folder, r.npmVersion(), system, cpu), "package", r.time, members)
 }

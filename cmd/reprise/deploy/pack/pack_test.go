@@ -9,6 +9,8 @@ import (
 	"regexp"
 	"testing"
 	"time"
+
+	"github.com/reprise-mq/reprise/cmd/cli"
 )
 
 var withNFPM = flag.Bool("nfpm", false, "build packages; this compiles nfpm, and needs dpkg-deb, tar and sha256sum")
@@ -38,9 +40,9 @@ func TestVersions(t *testing.T) {
 		{"git init", "", ""},
 		{"", "v1.2.3", ""},
 		{"", "1.2.3~rc1", `1\.2\.3~rc1`},
-		{commit, "", `0\.0\.1\+\w{12}`},
-		{commit, "", `0\.0\.2\+\w{12}`},
-		{"echo >>file", "", `0\.0\.2\+\w{12}\.dirty`},
+		{commit, "", cli.Release + `\.1\+\w{12}`},
+		{commit, "", cli.Release + `\.2\+\w{12}`},
+		{"echo >>file", "", cli.Release + `\.2\+\w{12}\.dirty`},
 	} {
 		wantOutput(t, step.command)
 		r, err := describe(step.given, io.Discard)
@@ -66,10 +68,8 @@ func TestVersionsForPythonAndNPM(t *testing.T) {
 	}
 }
 
-func TestPackages(t *testing.T) {
-	if !*withNFPM {
-		t.Skip("needs -nfpm")
-	}
+// enterPacked packs two small files in place of the binaries, and changes to the folder with the results.
+func enterPacked(t *testing.T, target string) {
 	binaries, folder := t.TempDir(), t.TempDir()
 	for _, name := range []string{"reprise", "reprise-sim"} {
 		if err := os.WriteFile(filepath.Join(binaries, name), []byte(name), 0o700); err != nil {
@@ -77,18 +77,25 @@ func TestPackages(t *testing.T) {
 		}
 	}
 	t.Chdir("../../../..")
-	if err := (release{"0.0.7+abc", time.Now()}).pack(t.Context(), "linux/arm64", binaries, folder); err != nil {
+	if err := (release{"0.0.7+abc", time.Now()}).pack(t.Context(), target, binaries, folder); err != nil {
 		t.Fatal(err)
 	}
 	if err := writeChecksums(folder); err != nil {
 		t.Fatal(err)
 	}
 	t.Chdir(folder)
+}
+
+func TestPackages(t *testing.T) {
+	if !*withNFPM {
+		t.Skip("needs -nfpm")
+	}
+	enterPacked(t, "linux/arm64")
 	t.Setenv("LC_ALL", "C")
 	wantOutput(t, "sha256sum -c SHA256SUMS", `\.deb: OK`, `\.rpm: OK`, `\.tar\.gz: OK`, `_aarch64\.whl: OK`, `-linux-arm64\.tgz: OK`)
 	wantOutput(t, "tar tvf *.tar.gz", `^-rwxr-xr-x .*_linux_arm64/reprise$`, `/monitoring/alerts.yml$`)
 	wantOutput(t, "dpkg-deb --info *.deb control conffiles", `^Version: 0\.0\.7\+abc-1$`, `^Architecture: arm64$`, `^/etc/reprise/reprise.yaml$`)
 	wantOutput(t, "dpkg-deb --contents *.deb", `^-rwxr-xr-x root/root .*/usr/bin/reprise$`, `^-rw-r--r-- .*/system/reprise.service$`,
-		`/reprise/monitoring/alerts.yml$`, `/reprise/monitoring/dashboard.json$`)
+		`/reprise/monitoring/alerts.yml$`, `/reprise/monitoring/dashboard.json$`, `/usr/bin/reprise-sim$`, `/doc/reprise/`+thirdParty)
 	wantOutput(t, "dpkg-deb --control *.deb; for script in postinst prerm postrm; do sh -n DEBIAN/$script; done")
 }

@@ -8,6 +8,8 @@ import (
 	"regexp"
 	"strings"
 	"time"
+
+	"github.com/reprise-mq/reprise/cmd/cli"
 )
 
 // validVersion matches versions that dpkg and rpm both accept. Both sort 1.0~rc1 before 1.0.
@@ -21,7 +23,8 @@ type release struct {
 }
 
 // describe returns the release of the working tree. Unless a version is given, it is
-// 0.0.COUNT+REVISION. The count of commits orders the versions, because commits may share a time.
+// NUMBER.COUNT+REVISION, with the number of cli.Release. The count of commits orders the versions,
+// because commits may share a time.
 func describe(version string, warnings io.Writer) (release, error) {
 	if version != "" && !validVersion.MatchString(version) {
 		return release{}, fmt.Errorf("%q is no version of a package; write it like 1.2.3 or 1.2.3~rc1", version)
@@ -33,7 +36,7 @@ func describe(version string, warnings io.Writer) (release, error) {
 	if version != "" {
 		return release{version, committed}, nil
 	}
-	version = "0.0." + git("rev-list", "--count", "HEAD") + "+" + git("describe", "--always", "--dirty=.dirty", "--abbrev=12", "--exclude=*")
+	version = cli.Release + "." + git("rev-list", "--count", "HEAD") + "+" + git("describe", "--always", "--dirty=.dirty", "--abbrev=12", "--exclude=*")
 	if !validVersion.MatchString(version) {
 		return release{}, fmt.Errorf("git finds no commit to take the version from; give one: make dist RELEASE=1.2.3")
 	}

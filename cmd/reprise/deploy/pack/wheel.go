@@ -40,6 +40,7 @@ func (r release) writeWheel(target, binaries, folder string) error {
 	members := append(commands(name+".data/scripts/", binaries),
 		copied("pytest_reprise.py", deploy+"python/pytest_reprise.py"),
 		copied(info+"LICENSE", "LICENSE"),
+		copied(info+thirdParty, binaries+"/"+thirdParty),
 		generated(info+"METADATA", fmt.Sprintf(wheelMetadata, r.pythonVersion(), summary)),
 		generated(info+"WHEEL", wheel),
 		generated(info+"entry_points.txt", "[pytest11]\nreprise = pytest_reprise\n"))
