@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strings"
 )
 
 // thirdParty is the name of the file with the licenses of all that the binaries link.
@@ -59,7 +60,7 @@ func writeLicenses(ctx context.Context, folder, target string, programs ...strin
 
 // linkedModules returns what programs link besides their own module, by name and version.
 func linkedModules(ctx context.Context, target string, programs []string) (map[string]module, error) {
-	cmd := exec.CommandContext(ctx, "go", append([]string{"list", "-deps", "-json=Dir,Root,Standard,Module"}, programs...)...)
+	cmd := exec.CommandContext(ctx, "go", append([]string{"list", "-deps", "-json=Dir,ImportPath,Standard,Module"}, programs...)...)
 	cmd.Env, cmd.Stderr = append(os.Environ(), staticBuild(target)...), os.Stderr
 	out, err := cmd.Output()
 	if err != nil {
@@ -68,9 +69,9 @@ func linkedModules(ctx context.Context, target string, programs []string) (map[s
 	modules := make(map[string]module)
 	for packages := json.NewDecoder(bytes.NewReader(out)); packages.More(); {
 		var p struct {
-			Dir, Root string
-			Standard  bool
-			Module    struct {
+			Dir, ImportPath string
+			Standard        bool
+			Module          struct {
 				Path, Version string
 				Main          bool
 			}
@@ -78,21 +79,17 @@ func linkedModules(ctx context.Context, target string, programs []string) (map[s
 		if err := packages.Decode(&p); err != nil {
 			return nil, err
 		}
-		name := p.Module.Path + " " + p.Module.Version
+		name, suffix := p.Module.Path+" "+p.Module.Version, strings.TrimPrefix(p.ImportPath, p.Module.Path)
 		switch {
 		case p.Module.Main:
 			continue
 		case p.Standard:
-			name = "Go"
-		}
-		folder, err := filepath.Rel(p.Root, p.Dir)
-		if err != nil {
-			return nil, err
+			name, suffix = "Go", "/src/"+p.ImportPath
 		}
 		if _, ok := modules[name]; !ok {
-			modules[name] = module{p.Root, make(map[string]bool)}
+			modules[name] = module{strings.TrimSuffix(filepath.ToSlash(p.Dir), suffix), make(map[string]bool)}
 		}
-		for f := filepath.ToSlash(folder); !modules[name].folders[f]; f = path.Dir(f) {
+		for f := path.Join(".", suffix); !modules[name].folders[f]; f = path.Dir(f) {
 			modules[name].folders[f] = true
 		}
 	}

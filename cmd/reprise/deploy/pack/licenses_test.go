@@ -55,6 +55,7 @@ func TestArchivesHaveLicenses(t *testing.T) {
 		wantOutput(t, command+thirdParty, `^==== Go: .*LICENSE ====\s+Copyright .* The Go Authors`,
 			`^==== go.etcd.io/raft/v3 v.*: LICENSE ====\s+Apache License`, `^==== github.com/anishathalye/porcupine `)
 	}
+	wantOutput(t, `! grep '^====.*\.\./' package/`+thirdParty) // no path of the building machine
 	wheel, err := zip.OpenReader("reprise_mq-0.0.7+abc-py3-none-macosx_12_0_arm64.whl")
 	if err != nil {
 		t.Fatal(err)
