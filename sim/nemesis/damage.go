@@ -22,15 +22,10 @@ type damage struct {
 	cluster *cluster.Cluster
 }
 
-// canDamage reports whether node n may be damaged. Only one node may be, and only while every raft
-// group has three voters or more. If only one of three replicas were undamaged, it could not tell
-// whether its last entries are committed.
-func (d damage) canDamage(n *cluster.Node) bool {
-	if d.run.Plan.Unrestricted {
-		return true
-	}
-	return !d.run.Plan.Fragile() && d.run.Oracle.FewestVoters() >= plan.SturdyVoters && !d.run.Oracle.HasSoleFounder() &&
-		!slices.ContainsFunc(d.cluster.Nodes, func(other *cluster.Node) bool { return other != n && other.HasLostData() })
+// mayTake reports whether the cluster can recover if a fault takes something from a node.
+func (d damage) mayTake(i *injection, n *cluster.Node, loss cluster.Loss) bool {
+	i.refusal = d.cluster.CanRecover(n, loss)
+	return i.refusal == nil
 }
 
 // randomSource returns a source of random numbers for one step of a fault. The label names the kind
@@ -45,8 +40,9 @@ func (d damage) randomSource(label string, parts ...uint64) func(purpose uint64,
 // damageSegments flips bits in a node's segments or makes sectors unreadable, and reports whether
 // it damaged anything. The node may be down. An edited or shrunk plan may name a node that must
 // stay undamaged; then damageSegments does nothing. If the target names a partition, only its segments are hit.
-func (d damage) damageSegments(f *plan.Fault) bool {
-	if f.Target.Node > len(d.cluster.Nodes) || !d.canDamage(d.cluster.Nodes[f.Target.Node-1]) {
+func (d damage) damageSegments(i *injection) bool {
+	f := i.fault
+	if f.Target.Node > len(d.cluster.Nodes) || !d.mayTake(i, d.cluster.Nodes[f.Target.Node-1], cluster.Loss{Data: true}) {
 		return false
 	}
 	n, number := d.cluster.Nodes[f.Target.Node-1], uint64(f.Number)
@@ -96,7 +92,7 @@ func groupOf(name string) api.GroupID {
 // any segment was affected.
 func (d damage) loseSegments(i *injection) bool {
 	f, n := i.fault, i.node
-	if n == nil || !n.Host.Up() || n.JournalDamaged || !d.canDamage(n) {
+	if n == nil || !n.Host.Up() || n.JournalDamaged || !d.mayTake(i, n, cluster.Loss{Data: true}) {
 		return false
 	}
 	n.Kill()

@@ -12,12 +12,14 @@ func (n *Nemesis) WhyMissed(index int) string {
 		return "its time did not come"
 	case i.fired:
 		return ""
+	case i.refusal != nil:
+		return "the cluster could not afford the loss: " + i.refusal.Error()
 	case f.Kind.HitsClient():
 		return "the client was down or had finished"
 	case i.node == nil:
 		return "its target was down or did not exist"
 	case f.Kind.Family() == "disk":
-		return "its target was down or had no such data yet, or the cluster could not afford the loss"
+		return "its target was down or had no such data yet"
 	case f.Kind.Family() == "membership":
 		return "the nodes and replicas of that time did not allow this change"
 	}

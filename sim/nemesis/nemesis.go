@@ -174,7 +174,7 @@ func (n *Nemesis) injectKind(i *injection) bool {
 	case plan.CrashClient, plan.PauseClient, plan.ClientClock:
 		return n.injectIntoClient(i)
 	case plan.BitFlip, plan.BadSector:
-		return n.damage.damageSegments(f)
+		return n.damage.damageSegments(i)
 	case plan.LostSegment:
 		return n.damage.loseSegments(i)
 	case plan.Malformed:
@@ -299,6 +299,8 @@ type injection struct {
 	triggered bool
 	// fired: the fault was carried out.
 	fired bool
+	// refusal is why the cluster could not have recovered from the fault, or nil.
+	refusal error
 	// seen counts the occurrences of the event at which the fault is aimed.
 	seen int
 }

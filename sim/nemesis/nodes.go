@@ -88,7 +88,7 @@ func (n *Nemesis) injectIntoDisk(i *injection) bool {
 		}
 		i.endLater(func() { d.LimitFree(cluster.Unlimited) })
 	case plan.Misdirect:
-		if !n.damage.canDamage(node) {
+		if !n.damage.mayTake(i, node, cluster.Loss{Data: true}) {
 			return false
 		}
 		d.Misdirect()

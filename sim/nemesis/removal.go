@@ -1,7 +1,7 @@
 package nemesis
 
 import (
-	"slices"
+	"errors"
 
 	"github.com/reprise-mq/reprise/histories"
 	"github.com/reprise-mq/reprise/sim/cluster"
@@ -9,26 +9,16 @@ import (
 )
 
 // removeNode removes a node from the cluster. Depending on the fault, the node loses data first.
-// Only one node leaves at a time: if two of three replicas were lost, acknowledged data could be
-// gone.
 func (n *Nemesis) removeNode(i *injection) bool {
 	f, node := i.fault, i.node
 	if node == nil || !node.Host.Up() || node.MemberID() == 0 || node.Decommissioning() {
 		return false
 	}
-	if (n.cluster.OneIsLeaving() || n.othersHaveMoved(node)) && !n.run.Plan.Unrestricted {
+	if !n.damage.mayTake(i, node, cluster.Loss{Node: true, Data: f.Kind != plan.Leave}) {
 		n.postpone(i)
 		return false
 	}
-	allowed := n.damage.canDamage(node)
-	switch f.Kind {
-	case plan.Leave:
-		allowed = n.mayLeave(node)
-	case plan.LostJournal:
-		// A node that has not stored its id yet has promised nothing, and may begin a new journal.
-		allowed = allowed && node.Joined
-	}
-	if !allowed {
+	if f.Kind == plan.LostJournal && !node.Joined { // it has promised nothing yet, and may begin a new journal
 		return false
 	}
 	n.run.LogFault(f, string(node.Host.Name), histories.Point)
@@ -53,19 +43,9 @@ func (n *Nemesis) removeNode(i *injection) bool {
 	return true
 }
 
-// mayLeave reports whether the cluster keeps its size without a node. A small cluster also keeps one of
-// its initial nodes. They could all be gone before an idle client has heard of any other.
-func (n *Nemesis) mayLeave(node *cluster.Node) bool {
-	stays := func(other *cluster.Node) bool { return other != node && !other.Decommissioning() }
-	initial := n.cluster.Nodes[:n.run.Plan.Nodes]
-	return n.cluster.Staying() > len(initial) && (len(initial) >= plan.SturdyVoters || slices.ContainsFunc(initial, stays))
-}
-
-// postpone handles a fault that would remove a node while another node is leaving. In workloads
-// where nodes come and go all the time, the fault is tried again later, unless it is a Leave.
-// Otherwise the fault is skipped.
+// postpone tries a refused loss of a node again later, in workloads where nodes come and go all the time.
 func (n *Nemesis) postpone(i *injection) {
-	if n.run.Plan.Workload.Moves() && i.fault.Kind != plan.Leave {
+	if errors.Is(i.refusal, cluster.ErrUnsettled) && n.run.Plan.Workload.Moves() && i.fault.Kind != plan.Leave {
 		i.node = nil
 		n.run.BeforeHeal(cluster.StepPause, func() { n.inject(i) })
 	}
@@ -80,16 +60,4 @@ func (n *Nemesis) reviveNode(f *plan.Fault) bool {
 	n.run.LogFault(f, string(node.Host.Name), histories.Point)
 	node.Revive(n.seconds.isAt(node.Host.Address))
 	return true
-}
-
-// othersHaveMoved reports whether meta lacks the addresses of several other nodes.
-// They may be able to find each other only through this node.
-func (n *Nemesis) othersHaveMoved(node *cluster.Node) bool {
-	moved := 0
-	for _, other := range n.cluster.Nodes {
-		if other != node && other.Unannounced() {
-			moved++
-		}
-	}
-	return moved > 1
 }
