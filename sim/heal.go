@@ -43,25 +43,19 @@ func (r *run) endFaults() {
 	r.LogEvent("", recording.Healed)
 }
 
-// untilRecovered waits for the plan's time for recovery. That time begins anew while compaction, a pipeline or
-// a share group works off a backlog. Each of these has a bound.
-func (r *run) untilRecovered(done func() bool) bool {
-	began, inHistory := r.World.Agenda.Now(), r.Now()
-	for waited, limit := env.Time(0), r.Liveness(); waited < limit && !r.Over(); {
-		if r.Until(limit-waited, done) {
-			return true
-		}
-		backlog := max(r.clients.Pipeline.TimeForBacklog(inHistory), r.clients.Shares.TimeForBacklog(began))
-		waited, limit = limit, r.Liveness()+max(r.Oracle.TimeForRounds(began), backlog)
-	}
-	return false
+// measure returns the positions in the backlogs of nodes and clients.
+func (r *run) measure() testbed.Positions {
+	p := testbed.Positions{}
+	r.convergence.Measure(p)
+	r.clients.Measure(p)
+	return p
 }
 
-// awaitRecovery waits until the cluster has recovered and all clients are done. If that takes
-// longer than the plan allows, the run fails.
+// awaitRecovery waits until the cluster has recovered and all clients are done. If they stop making
+// progress, the run fails.
 func (r *run) awaitRecovery(from string) {
 	began := r.World.Agenda.Now()
-	recovered := r.untilRecovered(func() bool { return r.clients.Answered() && r.convergence.Converged() })
+	recovered := r.Await(func() bool { return r.clients.Answered() && r.convergence.Converged() })
 	switch {
 	case r.Plan.Unrestricted:
 		r.clients.GiveUp() // without a majority, the pending operations may never finish
@@ -70,7 +64,7 @@ func (r *run) awaitRecovery(from string) {
 		if r.convergence.Damage().Exists() {
 			name = DamageLeft
 		}
-		r.FailUnmet(name, r.missing(), "%d ms after %s", r.Plan.Liveness, from)
+		r.FailUnmet(name, r.missing(), "no progress for %d ms after %s", r.Plan.Liveness, from)
 	default:
 		took := (r.World.Agenda.Now() - began) / env.Millisecond
 		r.Counts.HealMillis = max(r.Counts.HealMillis, int64(took))
@@ -172,8 +166,8 @@ func (r *run) endRetention() {
 	}
 	done := false
 	r.clients.Admin.EndRetention(func() { done = true })
-	if !r.untilRecovered(func() bool { return done && r.convergence.Converged() }) {
-		r.FailUnmet(testbed.Stuck, r.missing(), "%d ms after the request to turn retention off", r.Plan.Liveness)
+	if !r.Await(func() bool { return done && r.convergence.Converged() }) {
+		r.FailUnmet(testbed.Stuck, r.missing(), "no progress for %d ms after the request to turn retention off", r.Plan.Liveness)
 	}
 }
 

@@ -58,7 +58,7 @@ func TestSlowRoundsAreNotStuck(t *testing.T) {
 	p.Pipeline.Partitions, p.Pipeline.Bystander = 1, true
 	p.Pipeline.Compaction = plan.Compaction{Keys: 400, Policy: "compact", MinLag: 4_000, MaxLag: 4_000}
 	r := Run(p, Options{})
-	if report(t, r); r.Counts.HealMillis <= int64(p.Liveness) {
+	if report(t, r); r.Counts.HealMillis <= int64(p.Liveness) || r.Counts.LateMillis == 0 {
 		t.Errorf("the cluster recovered after %d ms, within the plan's %d", r.Counts.HealMillis, p.Liveness)
 	}
 }

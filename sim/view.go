@@ -156,7 +156,7 @@ func (r *run) traced(n *cluster.Node, e trace.Event) {
 		r.recordLeader(n, e)
 	}
 	if e.Name == "compaction key map full" && r.Healed() {
-		r.Oracle.RoundBegun(e.Group, r.World.Agenda.Now())
+		r.Oracle.RoundBegun(e.Group)
 	}
 	r.clients.Shares.Traced(n.Host.Name, e)
 	r.overload.Traced(n, e)

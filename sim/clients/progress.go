@@ -6,6 +6,7 @@ import (
 
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/histories"
+	"github.com/reprise-mq/reprise/sim/internal/kafkaclient"
 	"github.com/reprise-mq/reprise/sim/oracle"
 	"github.com/reprise-mq/reprise/sim/plan"
 	"github.com/reprise-mq/reprise/sim/testbed"
@@ -31,6 +32,28 @@ func (c *Clients) Missing() testbed.Unmet {
 		}
 	}
 	return c.Pipeline.Missing()
+}
+
+// Measure adds the backlogs of the clients to p: the plan's operations, and the records that groups have to process.
+func (c *Clients) Measure(p testbed.Positions) {
+	for _, one := range c.All {
+		operations := testbed.Backlog{What: "operations", Whose: one.Name()}
+		switch app := one.app.(type) {
+		case *worker:
+			p[operations] = -int64(app.runner.Left())
+		case *kafkaclient.Client:
+			p[operations] = -int64(app.Left())
+		}
+	}
+	// The group of a pipeline's step has the name of the topic that it writes.
+	for _, name := range append(c.run.Plan.Pipeline.Topics(), plan.GroupName, plan.KafkaGroupName) {
+		for _, o := range c.run.Oracle.CommittedOffsets(name) {
+			if t := c.run.Oracle.Meta().TopicByID(o.Partition.Topic); t != nil {
+				c.run.MeasureGroup(p, name, testbed.TopicPartition{Topic: t.Name, Number: o.Partition.Number}, o.Offset)
+			}
+		}
+	}
+	c.Shares.Measure(p)
 }
 
 // Unanswered describes the operation that has waited longest for its answer.

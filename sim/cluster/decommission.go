@@ -12,12 +12,8 @@ import (
 	"github.com/reprise-mq/reprise/sim/testbed"
 )
 
-// StepPause is the longest time between two steps of a decommission.
+// StepPause is the time between two steps of a decommission.
 const StepPause = 500 * env.Millisecond
-
-// slowMoves is how many of a node's replicas move at that pace. The others go five times as fast, or the
-// operator's pauses alone would use up the time for recovery.
-const slowMoves = 20
 
 // decommission removes a node from the cluster, as an administrator does: the node's replicas move
 // to other nodes, and then the cluster removes the node. If a step fails because of a fault, it is
@@ -190,23 +186,19 @@ func (n *Node) Revive(newAddress bool) {
 // step does the next step of the decommission, and schedules itself again.
 func (d *decommission) step() {
 	m := d.cluster.run.Oracle.Meta()
-	held, pause := m.ReplicasOn(d.id), StepPause
-	if len(held) > slowMoves {
-		pause /= 5
-	}
 	switch {
 	case d.node.removed:
 		return
 	case m.Node(d.id) == nil:
 		d.handleRemovedNode()
 	case d.busy, d.waitsForLostNode():
-	case len(held) > 0:
+	case len(m.ReplicasOn(d.id)) > 0:
 		d.drain()
 	case !m.Node(d.id).Removing:
 		d.asked = "asked to remove the node"
 		d.request(func(c *core.Client, done func(core.Result)) { c.RemoveNode(d.id, testbed.AdminTimeout, done) })
 	}
-	d.cluster.run.World.Agenda.After(pause, d.step)
+	d.cluster.run.World.Agenda.After(StepPause, d.step)
 }
 
 // waitsForLostNode reports whether another node is lost for good and has to be removed first. Two drains

@@ -26,8 +26,8 @@ type cleanLog struct {
 	pieces []livePiece
 	// copies has what each pass has written, until its files can be dropped.
 	copies []tableCopy
-	// roundsLeft is how many more rounds the latest pass can need.
-	roundsLeft int
+	// roundsLeft is how many more rounds the latest pass can need. rounds counts the needed ones of all passes.
+	roundsLeft, rounds int
 	// segmentBytes is the largest segment.bytes that a pass has begun with.
 	segmentBytes uint64
 }

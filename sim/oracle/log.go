@@ -40,8 +40,6 @@ type logs struct {
 	convertsFrom api.Index
 	// disturbed is the last time at which a node's clock or progress may have been held up.
 	disturbed env.Time
-	// lastRound is when a round of compaction last made progress.
-	lastRound env.Time
 	// recoveredIn is the term of the entries that a recovery has written, 0 without one.
 	recoveredIn api.Term
 	// ShardCommands is the limit of that name that the nodes have.

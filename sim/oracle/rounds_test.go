@@ -4,7 +4,6 @@ import (
 	"testing"
 
 	"github.com/reprise-mq/reprise/broker/api"
-	"github.com/reprise-mq/reprise/broker/env"
 )
 
 // A pass that keeps starting over must run out of time.
@@ -17,10 +16,10 @@ func TestEndlessRoundsAreNoProgress(t *testing.T) {
 	}
 	g.clean.allowRounds(0, 3)
 	l := &logs{groups: map[api.GroupID]*group{1: g}}
-	for round := range env.Time(100) {
-		l.RoundBegun(1, (round+1)*env.Second)
+	for range 100 {
+		l.RoundBegun(1)
 	}
-	if got := l.TimeForRounds(0); got != 4*env.Second {
-		t.Errorf("two keys get %d rounds, want 4", got/env.Second)
+	if g.clean.rounds != 4 {
+		t.Errorf("two keys get %d rounds, want 4", g.clean.rounds)
 	}
 }

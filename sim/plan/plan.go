@@ -33,7 +33,7 @@ type Plan struct {
 	// Thresholds are the settings and limits that differ from their usual values.
 	Thresholds Thresholds `json:"thresholds,omitempty"`
 	// Safety is the length of the phase with faults. Then all faults end, and the cluster must
-	// recover within Liveness.
+	// recover, and never be without progress for as long as Liveness.
 	Safety   Milliseconds `json:"safety_ms"`
 	Liveness Milliseconds `json:"liveness_ms"`
 	// Blackout: once the cluster has recovered, all nodes lose power at the same time, and all

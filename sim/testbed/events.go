@@ -45,6 +45,8 @@ type Counts struct {
 	// HealMillis is the longest time that the cluster took to recover. A run may wait for a
 	// recovery more than once, for example again after the blackout.
 	HealMillis int64 `json:"heal_ms"`
+	// LateMillis is by how much a recovery has outlasted the plan's time for it, while it made progress.
+	LateMillis int64 `json:"late_ms,omitempty"`
 	// GapMillis is the longest time that a client waited for an answer while it reached a healthy
 	// majority.
 	GapMillis int64 `json:"gap_ms"`

@@ -19,8 +19,8 @@ import (
 const (
 	// Panicked: a process panicked.
 	Panicked oracle.Name = "panic"
-	// Stuck: some time after all faults had ended, the cluster had not recovered, an operation had
-	// no answer, or a client did not find a partition.
+	// Stuck: all faults had ended, and nothing made progress, although the cluster had not recovered, an
+	// operation had no answer, or a client had not found a partition.
 	Stuck oracle.Name = "stuck"
 )
 
@@ -37,6 +37,8 @@ type Run struct {
 	StopAt env.Time
 	// Program is nil unless a user's program takes the place of the plan's workload.
 	Program *Program
+	// Measure returns the positions in all backlogs, for Await.
+	Measure func() Positions
 	// NodeWatcher may be nil.
 	NodeWatcher NodeWatcher
 
@@ -134,5 +136,5 @@ func (r *Run) Until(limit env.Time, done func() bool) bool {
 	return came && !r.Over()
 }
 
-// Liveness is the time within which the cluster must recover once all faults have ended.
+// Liveness is the time within which the cluster must recover or make progress, once all faults have ended.
 func (r *Run) Liveness() env.Time { return env.Time(r.Plan.Liveness) * env.Millisecond }

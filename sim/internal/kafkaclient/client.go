@@ -97,6 +97,14 @@ func (c *Client) Check(done func()) {
 	c.config.Host.Do(func(env.Process) { c.app.check(done) })
 }
 
+// Left counts the plan's operations that the client has not ended.
+func (c *Client) Left() int {
+	if w, ok := c.app.(*worker); ok {
+		return len(*w.left) + len(w.running)
+	}
+	return 0
+}
+
 // Missing describes what the client waits for.
 func (c *Client) Missing() testbed.Unmet {
 	u, name := c.app.missing(), c.config.Host.Name

@@ -29,25 +29,6 @@ func (p *Pipeline) Drain() {
 // Missing describes what Drain waits for, if anything.
 func (p *Pipeline) Missing() testbed.Unmet { return p.missing }
 
-// usualWork is for how long the first step may write without a backlog that needs extra time.
-const usualWork plan.Milliseconds = 15_000
-
-// TimeForBacklog is for how long after a given time transactions have kept ending. Later steps can be slower
-// all along, and process the rest after the heal. They get at most twice the time of the first step's extra work.
-func (p *Pipeline) TimeForBacklog(since histories.Time) env.Time {
-	l := &p.run.Plan.Pipeline
-	extra := p.run.Plan.Safety*plan.Milliseconds(max(l.Pace, 1)) - usualWork
-	if len(l.Steps) < 2 || extra <= 0 {
-		return 0
-	}
-	for _, e := range slices.Backward(p.run.Recorded.Events) {
-		if e.Op == histories.EndTxn && e.Kind == histories.Ok {
-			return min(env.Time(max(0, e.Time-since)), 2*env.Time(extra)*env.Millisecond)
-		}
-	}
-	return 0
-}
-
 func (p *Pipeline) await(missing testbed.Unmet) {
 	p.missing = missing
 	p.run.World.Agenda.After(drainEvery, func() { p.admin(p.look) })

@@ -31,8 +31,8 @@ func (j *Judge) FinishRebalance() bool {
 	}
 	j.finishing = true
 	j.start(int(j.run.Oracle.Meta().LastGroup()) + 1) // all at once, so that the bound fits any plan
-	if !j.run.Until(j.run.Liveness(), func() bool { return j.rebalance == nil }) {
-		j.run.FailAbout(testbed.Stuck, oracle.About(oracle.Replicas), "a rebalance of the healed cluster is not done after %d ms: %s", j.run.Plan.Liveness, j.progress)
+	if !j.run.Await(func() bool { return j.rebalance == nil }) {
+		j.run.FailAbout(testbed.Stuck, oracle.About(oracle.Replicas), "a rebalance of the healed cluster has made no progress for %d ms: %s", j.run.Plan.Liveness, j.progress)
 	}
 	return true
 }

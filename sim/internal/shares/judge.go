@@ -10,7 +10,6 @@ import (
 	"slices"
 
 	"github.com/reprise-mq/reprise/broker/api"
-	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/broker/partition"
 	"github.com/reprise-mq/reprise/sim/oracle"
 	"github.com/reprise-mq/reprise/sim/plan"
@@ -36,8 +35,6 @@ type Judge struct {
 
 	run    *testbed.Run
 	topics []string
-	// advanced is when a share last got further than ever before.
-	advanced env.Time
 	wire
 }
 
@@ -84,23 +81,24 @@ func (j *Judge) applied(id api.GroupID, index api.Index, data []byte, state *par
 			deliverable: func(at api.Offset) bool { return j.run.Oracle.Deliverable(id, at, g.InForce.ReadCommitted) },
 			beginsBatch: func(at api.Offset) bool { return j.run.Oracle.BeginsBatch(id, at) },
 		}
-		passed := s.passed
 		if err := s.follow(changes, state.DescribeShares(g.Name, true)); err != nil {
 			j.run.FailAbout(WrongShare, s.about().At(index), "entry %d of %v, in share group %q: %v", index, s.place, g.Name, err)
 		}
 		if s.exists && g.widths[p.Topic.Name] == 0 {
 			g.widths[p.Topic.Name] = len(p.Topic.Partitions)
 		}
-		if s.passed > passed {
-			j.advanced = j.run.World.Agenda.Now()
-		}
 	}
 }
 
-// TimeForBacklog is for how long after a given time the groups have kept settling records. A group with few
-// records in flight can be slower than its producers all along. It gets at most as long again as they had.
-func (j *Judge) TimeForBacklog(since env.Time) env.Time {
-	return min(max(j.advanced-since, 0), env.Time(j.run.Plan.Safety)*env.Millisecond)
+// Measure adds the backlog of each share to p.
+func (j *Judge) Measure(p testbed.Positions) {
+	for _, g := range j.Groups {
+		for _, in := range j.run.PartitionsOf(j.topics...) {
+			if s := g.shares[in]; s != nil {
+				j.run.MeasureGroup(p, g.Name, in, s.first)
+			}
+		}
+	}
 }
 
 // In returns the group's share in a partition, which need not have begun.

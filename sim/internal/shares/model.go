@@ -21,8 +21,8 @@ type model struct {
 	records []record
 	// epoch is that of the last reset or deletion.
 	epoch uint64
-	// opened is where the log ended when its leader began to serve shares. passed is the highest first so far.
-	opened, passed api.Offset
+	// opened is where the log ended when its leader began to serve shares.
+	opened api.Offset
 
 	tallies map[deed]*tally
 	// ordered counts the resets to each start that operators have sent, and that may still take effect.
@@ -112,7 +112,6 @@ func (m *model) follow(changes []partition.ShareChange, state []*api.ShareInfo) 
 		if err := m.change(&changes[i]); err != nil {
 			return err
 		}
-		m.passed = max(m.passed, m.first)
 	}
 	var got *api.ShareInfo
 	if len(state) > 0 {
