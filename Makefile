@@ -133,10 +133,20 @@ generate:
 
 # Searches for MINUTES, plus builds: 70 % fresh seeds, 20 % the broker's property tests, 10 % fuzzers.
 # A seed that fails is kept under out/.
+# With RANGE=A..B it runs only those seeds. It keeps a copy of the simulator, so that the same command
+# resumes after a stop, however the tree has changed. Delete out/campaign/A..B to start over.
 MINUTES ?= 10
+ifdef RANGE
+campaign: out/campaign/$(RANGE)/reprise-sim
+	$< campaign --seeds $(RANGE) --jobs $(JOBS) --save $(<D)
+
+out/campaign/$(RANGE)/reprise-sim:
+	$(GO) build -ldflags "-X main.version=$(VERSION)" -o $@ ./cmd/reprise-sim
+else
 campaign: build
 	bin/reprise-sim campaign --minutes $$(((7 * $(MINUTES) + 5) / 10)) --jobs $(JOBS) --save out/campaign
 	$(GO) run ./sim/planted/properties --jobs $(JOBS) --rapid-time $$((12 * $(MINUTES)))s --fuzzers $(MINUTES) --fuzz-time 6s
+endif
 
 # Plants each bug of the kill sheet, and prints by which seed and verdict it is found.
 planted:

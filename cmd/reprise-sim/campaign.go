@@ -2,6 +2,9 @@ package main
 
 import (
 	"context"
+	"errors"
+	"fmt"
+	"math"
 	"runtime"
 	"time"
 
@@ -10,45 +13,117 @@ import (
 	"github.com/reprise-mq/reprise/cmd/cli"
 )
 
+// maxMinutes bounds --minutes: about two years.
+const maxMinutes = 1_000_000
+
+// campaign holds the flags of the command "reprise-sim campaign".
+type campaign struct {
+	runFlags
+	minutes int
+}
+
 func newCampaign() *cobra.Command {
-	f := &runFlags{}
-	var minutes int
+	c := &campaign{}
 	cmd := &cobra.Command{
 		Use:   "campaign",
-		Short: "Run fresh seeds for a given time",
-		Long: `Run fresh seeds for a given time. They begin at a seed taken from the clock, so that
-no two campaigns run the same ones.`,
-		Example: "  reprise-sim campaign --minutes 10 --save out/campaign",
-		Args:    cli.NoArguments,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			if minutes < 1 || f.jobs < 1 {
-				return cli.Usagef("--minutes %d, --jobs %d: each is at least 1", minutes, f.jobs)
-			}
-			end := time.Now().Add(time.Duration(minutes) * time.Minute)
-			return campaign(cmd.Context(), newBoard(cmd.OutOrStdout(), cmd.ErrOrStderr(), f), end)
-		},
+		Short: "Run fresh seeds for a given time, or a range that can be resumed",
+		Long: `Run fresh seeds for a given time, or a range that can be resumed.
+
+Of 20 seeds, 16 run their standard plan, 3 a scenario at full length, and 1 is
+unrestricted. Without --seeds, they begin at a seed taken from the clock.
+
+With --seeds and --save, each outcome is logged in the folder. Stop the campaign at any
+time: the same command goes on, and sums up the whole range. Another build starts over.
+Give each machine a range of its own, and join their logs with 'merge'.`,
+		Example: `  reprise-sim campaign --minutes 10 --save out/campaign
+  reprise-sim campaign --seeds 1..10000 --save out/campaign`,
+		Args: cli.NoArguments,
+		RunE: func(cmd *cobra.Command, _ []string) error { return c.run(cmd) },
 	}
 	flags := cmd.Flags()
-	flags.IntVar(&minutes, "minutes", 10, "how long to go on")
-	flags.IntVar(&f.jobs, "jobs", runtime.NumCPU(), "how many to run at the same time")
-	flags.StringVar(&f.save, "save", "", "keep plan, history and account of each failure in this `folder`")
-	flags.BoolVar(&f.faultCounts, "fault-counts", false, faultCountsUsage)
-	flags.BoolVar(&f.json, "json", false, "print one JSON object per seed instead of text")
+	flags.IntVar(&c.minutes, "minutes", 10, "how long to go on; with --seeds, only if given")
+	flags.StringVar(&c.seeds, "seeds", "", "run the seeds `A..B`, both included")
+	flags.IntVar(&c.jobs, "jobs", runtime.NumCPU(), "how many to run at the same time")
+	flags.StringVar(&c.save, "save", "", "keep plan, history and account of each failure in this `folder`")
+	flags.BoolVar(&c.faultCounts, "fault-counts", false, faultCountsUsage)
+	flags.BoolVar(&c.json, "json", false, "print one JSON object per seed instead of text")
 	return cmd
 }
 
-// campaign runs seeds until the time is over.
-func campaign(ctx context.Context, b *board, end time.Time) error {
-	tasks := make(chan task)
+func (c *campaign) run(cmd *cobra.Command) error {
+	if c.minutes < 1 || c.minutes > maxMinutes || c.jobs < 1 {
+		return cli.Usagef("--minutes %d, --jobs %d: each is at least 1, and the minutes at most %d", c.minutes, c.jobs, maxMinutes)
+	}
+	ctx, stop := context.WithCancel(cmd.Context())
+	defer stop()
+	b := newBoard(cmd.OutOrStdout(), cmd.ErrOrStderr(), &c.runFlags)
+	if c.seeds == "" {
+		return b.play(ctx, c.tasks(ctx, uint64(time.Now().UnixMilli())*1000, math.MaxUint64, nil), false)
+	}
+	first, last, err := parseSeeds(c.seeds)
+	if err != nil {
+		return err
+	}
+	if b.of = fmt.Sprintf(" of %d", last-first+1); !cmd.Flags().Changed("minutes") {
+		c.minutes = maxMinutes
+	}
+	var logErr error
+	done := make(map[uint64]bool)
+	if c.save != "" {
+		log, err := openOutcomeLog(c.save, first, last, func(o *outcome) {
+			if !done[o.Seed] {
+				done[o.Seed] = true
+				b.tally.began = b.tally.began.Add(-time.Duration(o.WallMs) * time.Millisecond / time.Duration(c.jobs))
+				b.show(o.task(), o, false)
+			}
+		})
+		if err != nil {
+			return err
+		}
+		defer log.close()
+		b.keep = func(o *outcome) {
+			if logErr = errors.Join(logErr, log.add(o)); logErr != nil {
+				stop()
+			}
+		}
+	}
+	switch err := b.play(ctx, c.tasks(ctx, first, last, done), false); {
+	case logErr != nil:
+		return logErr
+	case err == nil && uint64(b.tally.seeds) <= last-first:
+		return fmt.Errorf("the time was over after %d%s seeds", b.tally.seeds, b.of)
+	default:
+		return err
+	}
+}
+
+// tasks supplies the seeds of a range that are not done, until the time is over.
+func (c *campaign) tasks(ctx context.Context, first, last uint64, done map[uint64]bool) chan task {
+	tasks, end := make(chan task), time.Now().Add(time.Duration(c.minutes)*time.Minute)
 	go func() {
 		defer close(tasks)
-		for seed := uint64(time.Now().UnixMilli()) * 1000; time.Now().Before(end); seed++ {
+		for i := uint64(0); i <= last-first && time.Now().Before(end); i++ {
+			if done[first+i] {
+				continue
+			}
 			select {
-			case tasks <- b.flags.task(seed):
+			case tasks <- vary(c.task(first + i)):
 			case <-ctx.Done():
 				return
 			}
 		}
 	}()
-	return b.play(ctx, tasks, false)
+	return tasks
+}
+
+// vary gives every fifth seed another plan than the standard one. The choice depends on the seed alone, so
+// it does not matter how a range is split.
+func vary(t task) task {
+	switch names := scenarioNames(); {
+	case t.Seed%20 == 0:
+		t.Unrestricted = true
+	case t.Seed%5 == 0:
+		t.Scenario = names[(t.Seed/5-t.Seed/20)%uint64(len(names))]
+	}
+	return t
 }

@@ -19,6 +19,7 @@ type ledger struct {
 	marks    map[string]int
 	variants int
 	stages   int // scenarios run
+	late     int // runs that recovered late
 	// finds has a line for each run that failed.
 	finds []string
 	// weak has a line for each run that neither passed nor failed.
@@ -80,6 +81,9 @@ func (l *ledger) add(p *plan.Plan, o *outcome) {
 func (l *ledger) count(t task, o *outcome) {
 	for name, n := range o.Marks {
 		l.marks[name] += n
+	}
+	if o.isLate() {
+		l.late++
 	}
 	if o.Verdict == checker.Fail {
 		l.finds = append(l.finds, fmt.Sprintf("%s: %s", commandToRepeat(t), strings.Join(o.Anomalies, ", ")))
@@ -163,6 +167,9 @@ func (l *ledger) zeros() (found []string) {
 	if weak, runs := len(l.weak), len(l.seeds)+l.stages; weak > 1 && weak*100 >= runs {
 		found = append(found, fmt.Sprintf("%d of %d runs are weak or unknown", weak, runs))
 	}
+	if tooManyLate(l.late, len(l.seeds)+l.stages) {
+		found = append(found, fmt.Sprintf("more than %d %% of the runs were late", maxLatePercent))
+	}
 	for _, pair := range l.unmet {
 		if pair.lacksReason() {
 			found = append(found, fmt.Sprintf("%s and %s never meet, and have no reason", pair[0], pair[1]))
@@ -184,6 +191,7 @@ func (l *ledger) report() string {
 		fmt.Fprintf(&b, "%9d  %s\n", l.marks[m], m)
 	}
 	b.WriteString("features that never meet\n" + describeApart(l.unmet))
+	fmt.Fprintf(&b, "late runs: %d\n", l.late)
 	b.WriteString(strings.Join(l.weak, ""))
 	zeros := l.zeros()
 	for _, z := range zeros {

@@ -98,7 +98,7 @@ func (m *merged) write(w io.Writer, faultCounts bool) error {
 		t.add(o)
 		t.took += time.Duration(o.WallMs) * time.Millisecond
 		if o.Verdict != checker.Pass {
-			fmt.Fprint(w, o.describe(commandToRepeat(task{Seed: seed})))
+			fmt.Fprint(w, o.describe(commandToRepeat(o.task())))
 		}
 	}
 	fmt.Fprint(w, t.summary(faultCounts))

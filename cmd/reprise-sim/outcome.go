@@ -19,6 +19,10 @@ import (
 type outcome struct {
 	Seed    uint64          `json:"seed"`
 	Verdict checker.Verdict `json:"verdict"`
+	// Scenario, Workload and Unrestricted are the flags of 'run' that give the seed's plan.
+	Scenario     string `json:"scenario,omitempty"`
+	Workload     string `json:"workload,omitempty"`
+	Unrestricted bool   `json:"unrestricted,omitempty"`
 	// Anomalies are the names of the problems found by oracles and checker, in the order of
 	// sim.Result.Findings.
 	Anomalies []string `json:"anomalies"`
@@ -64,6 +68,20 @@ func newOutcome(r *sim.Result, wall time.Duration) *outcome {
 	}
 	return o
 }
+
+// task returns the task that repeats the run, unless its plan came from a file.
+func (o *outcome) task() task {
+	return task{Seed: o.Seed, Scenario: o.Scenario, Workload: o.Workload, Unrestricted: o.Unrestricted}
+}
+
+// isLate reports whether the run has recovered only after its plan's time.
+func (o *outcome) isLate() bool { return o.Counts != nil && o.Counts.LateMillis > 0 }
+
+// maxLatePercent bounds the share of late runs among drawn plans. A broker that is slow in many of them has a
+// bug, even if it always makes progress.
+const maxLatePercent = 3
+
+func tooManyLate(late, runs int) bool { return late*100 > maxLatePercent*max(runs, 100) }
 
 // setFirst stores the description and the time of the run's main finding. The time is rounded up to
 // the next millisecond, so it is 0 only if unknown.
@@ -128,6 +146,7 @@ type tally struct {
 	took              time.Duration
 	verdicts          map[checker.Verdict]int
 	seeds, ops, acked int
+	late              int
 	events            uint64
 	virtual           time.Duration
 	fired, firedSeeds map[string]int
@@ -155,6 +174,9 @@ func (t *tally) add(o *outcome) {
 	t.virtual += time.Duration(o.VirtualMs) * time.Millisecond
 	if o.GapMs > t.gap || o.GapMs == t.gap && o.Seed < t.gapSeed {
 		t.gap, t.gapSeed = o.GapMs, o.Seed
+	}
+	if o.isLate() {
+		t.late++
 	}
 	if o.Counts != nil {
 		t.linkWaits += o.Counts.LinkWaits
@@ -208,6 +230,9 @@ func (t *tally) summary(faultCounts bool) string {
 	fmt.Fprintf(&b, "operations   %d, of which %d acknowledged\n", t.ops, t.acked)
 	if t.gap > 0 {
 		fmt.Fprintf(&b, "longest gap  %d ms without an answer from a healthy majority, in seed %d\n", t.gap, t.gapSeed)
+	}
+	if t.late > 0 {
+		fmt.Fprintf(&b, "late         %d of the runs worked off a backlog beyond the time for recovery\n", t.late)
 	}
 	if t.linkWaits > 0 {
 		fmt.Fprintf(&b, "dead links   %d waits of clients, of which %d not judged in full\n", t.linkWaits, t.unjudgedLinkWaits)

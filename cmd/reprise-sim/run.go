@@ -198,6 +198,8 @@ type board struct {
 	line  *liveLine
 	// failures collects the failed runs, so that tellStory can explain one of them to the user.
 	failures failures
+	// keep, if not nil, is called with each new outcome.
+	keep func(*outcome)
 }
 
 func newBoard(out, progress io.Writer, f *runFlags) *board {
@@ -221,6 +223,8 @@ func (b *board) play(ctx context.Context, tasks chan task, one bool) error {
 	switch {
 	case b.tally.failed():
 		return cli.ErrSilent
+	case b.flags.plan == "" && tooManyLate(b.tally.late, b.tally.seeds):
+		return fmt.Errorf("more than %d %% of the runs were late; with --json, these have counts.late_ms", maxLatePercent)
 	case ctx.Err() != nil:
 		return fmt.Errorf("interrupted after %d seeds", b.tally.seeds)
 	}
@@ -228,6 +232,9 @@ func (b *board) play(ctx context.Context, tasks chan task, one bool) error {
 }
 
 func (b *board) show(t task, o *outcome, one bool) {
+	if o.Scenario, o.Workload, o.Unrestricted = t.Scenario, t.Workload, t.Unrestricted; b.keep != nil {
+		b.keep(o)
+	}
 	b.tally.add(o)
 	b.failures.add(t, o)
 	b.line.clear()
