@@ -1,23 +1,18 @@
 package meta
 
 import (
-	"bufio"
-	"bytes"
-	"flag"
 	"fmt"
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/cockroachdb/datadriven"
 
 	"github.com/reprise-mq/reprise/broker/access"
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/logclock"
 )
 
-var rewrite = flag.Bool("rewrite", false, "write what the scripts in testdata answer into them")
-
-// TestScripts runs testdata/*.txt. Each line is a command; the answer stands below it, indented.
+// TestScripts runs testdata/*.txt. Each command is followed by ---- and its answer.
 // Every file begins with a cluster of node 1.
 //
 //	join token=T address=A [rack=R]
@@ -56,40 +51,10 @@ var rewrite = flag.Bool("rewrite", false, "write what the scripts in testdata an
 //
 // With silent=N,... a request that changes voters is first checked as the leader checks it.
 func TestScripts(t *testing.T) {
-	files, err := filepath.Glob("testdata/*.txt")
-	if err != nil || len(files) == 0 {
-		t.Fatal("no scripts", err)
-	}
-	for _, file := range files {
-		t.Run(filepath.Base(file), func(t *testing.T) { runFile(t, file) })
-	}
-}
-
-func runFile(t *testing.T, file string) {
-	want, err := os.ReadFile(file)
-	if err != nil {
-		t.Fatal(err)
-	}
-	got, story := &bytes.Buffer{}, &story{t: t, state: founded(t)}
-	lines := bufio.NewScanner(bytes.NewReader(want))
-	for lines.Scan() {
-		line := lines.Text()
-		if strings.HasPrefix(line, "  ") {
-			continue
-		}
-		fmt.Fprintln(got, line)
-		if line != "" && !strings.HasPrefix(line, "#") {
-			answer := strings.TrimSuffix(story.run(line), "\n")
-			fmt.Fprintf(got, "  %s\n", strings.ReplaceAll(answer, "\n", "\n  "))
-		}
-	}
-	if *rewrite {
-		if err := os.WriteFile(file, got.Bytes(), 0o644); err != nil {
-			t.Fatal(err)
-		}
-	} else if got.String() != string(want) {
-		t.Errorf("%s answers differently; see with go test -rewrite and git diff:\n%s", file, got)
-	}
+	datadriven.Walk(t, "testdata", func(t *testing.T, path string) {
+		s := &story{t: t, state: founded(t)}
+		datadriven.RunTest(t, path, func(_ *testing.T, d *datadriven.TestData) string { return s.run(d.Cmd, d.CmdArgs) })
+	})
 }
 
 type story struct {
@@ -98,12 +63,10 @@ type story struct {
 	now   api.Milliseconds
 }
 
-func (s *story) run(line string) string {
-	name, rest, _ := strings.Cut(line, " ")
+func (s *story) run(name string, given []datadriven.CmdArg) string {
 	args := arguments{s.t, map[string]string{}}
-	for _, field := range strings.Fields(rest) {
-		key, value, _ := strings.Cut(field, "=")
-		args.values[key] = value
+	for _, arg := range given {
+		args.values[arg.Key] = arg.Vals[0]
 	}
 	switch name {
 	case "wait":

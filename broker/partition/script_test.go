@@ -1,24 +1,18 @@
 package partition
 
 import (
-	"bufio"
-	"bytes"
-	"flag"
 	"fmt"
-	"os"
-	"path/filepath"
-	"strings"
 	"testing"
+
+	"github.com/cockroachdb/datadriven"
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/logclock"
 	"github.com/reprise-mq/reprise/sim/statediff"
 )
 
-var rewrite = flag.Bool("rewrite", false, "write what the scripts in testdata answer into them")
-
-// TestScripts runs the scripts in testdata/*.txt, each on an empty partition. Each line is a
-// command. Below it, indented, is the expected answer. The commands are:
+// TestScripts runs the scripts in testdata/*.txt, each on an empty partition. Each command is
+// followed by ---- and its answer. The commands are:
 //
 //	produce id=N epoch=N seq=N count=N
 //		appends a batch; without a producer id, the batch is not idempotent
@@ -35,39 +29,10 @@ var rewrite = flag.Bool("rewrite", false, "write what the scripts in testdata an
 //	restart
 //		saves the state, and restores it into a new State
 func TestScripts(t *testing.T) {
-	files, err := filepath.Glob("testdata/*.txt")
-	if err != nil || len(files) == 0 {
-		t.Fatal("no scripts", err)
-	}
-	for _, file := range files {
-		t.Run(filepath.Base(file), func(t *testing.T) { runFile(t, file) })
-	}
-}
-
-func runFile(t *testing.T, file string) {
-	want, err := os.ReadFile(file)
-	if err != nil {
-		t.Fatal(err)
-	}
-	got, story := &bytes.Buffer{}, &story{t: t, state: New(0, 0)}
-	lines := bufio.NewScanner(bytes.NewReader(want))
-	for lines.Scan() {
-		line := lines.Text()
-		if strings.HasPrefix(line, "  ") {
-			continue
-		}
-		fmt.Fprintln(got, line)
-		if line != "" && !strings.HasPrefix(line, "#") {
-			fmt.Fprintf(got, "  %s\n", story.run(line))
-		}
-	}
-	if *rewrite {
-		if err := os.WriteFile(file, got.Bytes(), 0o644); err != nil {
-			t.Fatal(err)
-		}
-	} else if got.String() != string(want) {
-		t.Errorf("%s answers differently; see with go test -rewrite and git diff:\n%s", file, got)
-	}
+	datadriven.Walk(t, "testdata", func(t *testing.T, path string) {
+		s := &story{t: t, state: New(0, 0)}
+		datadriven.RunTest(t, path, func(_ *testing.T, d *datadriven.TestData) string { return s.run(d.Cmd, d.CmdArgs) })
+	})
 }
 
 type story struct {
@@ -78,20 +43,18 @@ type story struct {
 	number uint64
 }
 
-func (s *story) run(line string) string {
-	name, args, _ := strings.Cut(line, " ")
+func (s *story) run(name string, given []datadriven.CmdArg) string {
 	var id, epoch, seq, count, before, minutes, version, segment, ms int64
 	var time, bytes int64 = NoLimit, NoLimit
-	for _, arg := range strings.Fields(args) {
-		key, value, _ := strings.Cut(arg, "=")
+	for _, arg := range given {
 		to := map[string]*int64{"id": &id, "epoch": &epoch, "seq": &seq, "count": &count,
 			"before": &before, "minutes": &minutes,
-			"version": &version, "segment": &segment, "time": &time, "bytes": &bytes, "ms": &ms}[key]
+			"version": &version, "segment": &segment, "time": &time, "bytes": &bytes, "ms": &ms}[arg.Key]
 		if to == nil {
-			s.t.Fatalf("no such argument: %s", line)
+			s.t.Fatalf("no such argument: %s", arg)
 		}
-		if _, err := fmt.Sscan(value, to); err != nil {
-			s.t.Fatalf("%s: %v", line, err)
+		if _, err := fmt.Sscan(arg.Vals[0], to); err != nil {
+			s.t.Fatalf("%s: %v", arg, err)
 		}
 	}
 	s.number++
@@ -122,7 +85,7 @@ func (s *story) run(line string) string {
 		}
 		s.state = restarted
 	default:
-		s.t.Fatalf("no such command: %s", line)
+		s.t.Fatalf("no such command: %s", name)
 	}
 	return fmt.Sprintf("start=%d end=%d producers=%d", s.state.LogStart(), s.state.End(), s.state.producers.Len())
 }
