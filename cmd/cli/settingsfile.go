@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
@@ -14,10 +13,12 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 	"go.yaml.in/yaml/v3"
+
+	"github.com/reprise-mq/reprise/histories/yamltext"
 )
 
-// maxSettingsBytes limits the size of a settings file.
-const maxSettingsBytes = 1 << 20
+// Limits of a settings file.
+const maxSettingsBytes, maxSettingsValues = 1 << 20, 200_000
 
 // plainTags are the YAML tags of values that mean what their text says. Any other tag, such as !env
 // or !!binary, asks for a conversion.
@@ -37,27 +38,29 @@ func readSettings(file string) (settings map[string]yaml.Node, err error) {
 	if len(data) > maxSettingsBytes {
 		return nil, fmt.Errorf("%s has more than %d bytes", file, maxSettingsBytes)
 	}
-	for documents := yaml.NewDecoder(bytes.NewReader(data)); ; {
+	documents, err := yamltext.Documents(data, maxSettingsValues)
+	for _, document := range documents {
 		var next map[string]yaml.Node
-		switch err := documents.Decode(&next); {
-		case errors.Is(err, io.EOF):
-			return settings, nil
-		case err != nil:
-			return nil, fmt.Errorf("%s is no YAML file of flags and values: %w", file, err)
-		case len(next) == 0: // templates leave empty documents
-		case settings != nil:
-			return nil, fmt.Errorf("%s has a second YAML document, with %.60q; remove the --- before it", file, slices.Sorted(maps.Keys(next)))
-		default:
+		if err = document.Decode(&next); err != nil {
+			break
+		}
+		if len(settings) == 0 {
 			settings = next
+		} else if len(next) > 0 { // templates leave empty documents
+			return nil, fmt.Errorf("%s has a second YAML document, with %.60q; remove the --- before it", file, slices.Sorted(maps.Keys(next)))
 		}
 	}
+	if err != nil {
+		return nil, fmt.Errorf("%s is no YAML file of flags and values: %w", file, err)
+	}
+	return settings, nil
 }
 
 // valueOf returns a YAML value as text for a flag. The elements of a list are joined by commas.
 // given is false for null, which leaves the flag unset.
 func valueOf(n *yaml.Node, f *pflag.Flag) (text string, given bool, err error) {
-	elements := []*yaml.Node{resolve(n)}
-	switch n := elements[0]; {
+	elements := []*yaml.Node{n}
+	switch {
 	case n.ShortTag() == "!!null" && f.Value.Type() == "bool":
 		// A template that has lost the value of "auth" must not start a node without authentication.
 		return "", false, errors.New("it has no value; write true or false")
@@ -68,7 +71,7 @@ func valueOf(n *yaml.Node, f *pflag.Flag) (text string, given bool, err error) {
 	}
 	var texts []string
 	for _, e := range elements {
-		switch e = resolve(e); {
+		switch {
 		case e.ShortTag() == "!!null":
 			return "", false, errors.New("an element of the list has no value")
 		case e.Kind != yaml.ScalarNode:
@@ -82,14 +85,6 @@ func valueOf(n *yaml.Node, f *pflag.Flag) (text string, given bool, err error) {
 		return "", false, errors.New("it takes one value, not a list")
 	}
 	return strings.Join(texts, ","), true, nil
-}
-
-// resolve returns the value that an alias stands for, and any other value as it is.
-func resolve(n *yaml.Node) *yaml.Node {
-	if n.Kind == yaml.AliasNode {
-		return n.Alias
-	}
-	return n
 }
 
 // findNestedFlag returns a flag that is set somewhere below n, where it has no effect, or "". It

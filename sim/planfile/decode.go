@@ -9,6 +9,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/reprise-mq/reprise/histories/yamltext"
 	"github.com/reprise-mq/reprise/sim/internal/faultkind"
 	"github.com/reprise-mq/reprise/sim/plan"
 	"github.com/reprise-mq/reprise/workloads"
@@ -57,10 +58,7 @@ func (d *decoder) errorf(at path, format string, args ...any) error {
 // value sets v, which belongs to the field f, from a node.
 func (d *decoder) value(n *yaml.Node, v reflect.Value, at path, f field) error {
 	d.lines[at] = n.Line
-	n = cmp.Or(n.Alias, n)
 	switch {
-	case len(d.lines) > maxValues:
-		return d.errorf(at, "a plan has at most %d values", maxValues)
 	case len(n.Value) > maxValueBytes:
 		return d.errorf(at, "a value has at most %d bytes", maxValueBytes)
 	case n.ShortTag() == "!!null" && v.Kind() == reflect.Slice: // all items are commented out
@@ -100,7 +98,14 @@ func (d *decoder) object(n *yaml.Node, v reflect.Value, at path) error {
 	if n.Kind == yaml.ScalarNode && slices.Contains(names, "kind") { // "group" is short for {kind: group}
 		n = &yaml.Node{Kind: yaml.MappingNode, Content: []*yaml.Node{{Value: "kind"}, n}}
 	}
-	values, err := d.entries(n, at, names)
+	values := make(map[string]*yaml.Node)
+	err := d.entries(n, at, func(key, value *yaml.Node) error {
+		if values[key.Value] = value; slices.Contains(names, key.Value) {
+			return nil
+		}
+		d.lines[at] = key.Line
+		return d.errorf(at, "there is no field %.60q; the fields are %s", key.Value, strings.Join(names, ", "))
+	})
 	if err != nil {
 		return err
 	}
@@ -121,25 +126,11 @@ func (d *decoder) object(n *yaml.Node, v reflect.Value, at path) error {
 	return nil
 }
 
-// entries returns the values of a mapping by their keys. Unless known is nil, it lists the valid keys.
-func (d *decoder) entries(n *yaml.Node, at path, known []string) (map[string]*yaml.Node, error) {
+func (d *decoder) entries(n *yaml.Node, at path, visit func(key, value *yaml.Node) error) error {
 	if n.Kind != yaml.MappingNode {
-		return nil, d.errorf(at, "fields are needed, as in {name: value}")
+		return d.errorf(at, "fields are needed, as in {name: value}")
 	}
-	values := make(map[string]*yaml.Node)
-	for pair := range slices.Chunk(n.Content, 2) {
-		key := pair[0]
-		switch {
-		case known != nil && !slices.Contains(known, key.Value):
-			d.lines[at] = key.Line
-			return nil, d.errorf(at, "there is no field %.60q; the fields are %s", key.Value, strings.Join(known, ", "))
-		case values[key.Value] != nil:
-			d.lines[at] = key.Line
-			return nil, d.errorf(at, "%.60q is given twice", key.Value)
-		}
-		values[key.Value] = pair[1]
-	}
-	return values, nil
+	return yamltext.Entries(n, visit)
 }
 
 func (d *decoder) list(n *yaml.Node, v reflect.Value, at path, f field) error {
@@ -157,22 +148,15 @@ func (d *decoder) list(n *yaml.Node, v reflect.Value, at path, f field) error {
 
 // table sets a map such as the thresholds. A value that is a duration becomes nanoseconds.
 func (d *decoder) table(n *yaml.Node, v reflect.Value, at path) error {
-	if _, err := d.entries(n, at, nil); err != nil {
-		return err
-	}
 	v.Set(reflect.MakeMap(v.Type()))
-	for pair := range slices.Chunk(n.Content, 2) {
-		key, value := pair[0].Value, reflect.New(v.Type().Elem()).Elem()
-		entry := at.field(fmt.Sprintf("%.60q", key))
-		if err := d.value(pair[1], value, entry, numberOrDuration(cmp.Or(pair[1].Alias, pair[1]).Value)); err != nil {
+	return d.entries(n, at, func(key, given *yaml.Node) error {
+		entry, value := at.field(fmt.Sprintf("%.60q", key.Value)), reflect.New(v.Type().Elem()).Elem()
+		if err := d.value(given, value, entry, numberOrDuration(given.Value)); err != nil {
 			return err
 		}
-		v.SetMapIndex(reflect.ValueOf(key), value)
-		if err := d.checkSetting(entry); err != nil {
-			return err
-		}
-	}
-	return nil
+		v.SetMapIndex(reflect.ValueOf(key.Value), value)
+		return d.checkSetting(entry)
+	})
 }
 
 // checkSetting checks the plan after a value was set. The plan was valid before, so this value is to

@@ -10,7 +10,6 @@ package planfile
 
 import (
 	"bytes"
-	"errors"
 	"fmt"
 	"io"
 	"regexp"
@@ -18,6 +17,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/reprise-mq/reprise/histories/textfile"
+	"github.com/reprise-mq/reprise/histories/yamltext"
 	"github.com/reprise-mq/reprise/sim/plan"
 )
 
@@ -71,7 +71,7 @@ func Read(from io.Reader) (*File, error) {
 	if len(text) > maxWritten {
 		return nil, notPlan(fmt.Errorf("a hand-written plan has at most %d MiB", maxWritten>>20))
 	}
-	root, err := parse(text)
+	root, err := yamltext.Parse(text, maxValues)
 	if err != nil {
 		return nil, notPlan(withTypo(err, text))
 	}
@@ -98,21 +98,4 @@ func (f *File) Plan(seed uint64) (p *plan.Plan) {
 	}
 	p.Seed = seed
 	return p
-}
-
-// parse returns the only document of a text. It does not expand aliases.
-func parse(text []byte) (*yaml.Node, error) {
-	var first, second yaml.Node
-	documents := yaml.NewDecoder(bytes.NewReader(text))
-	if err := documents.Decode(&first); errors.Is(err, io.EOF) {
-		return nil, errors.New("it is empty")
-	} else if err != nil {
-		return nil, err
-	}
-	if err := documents.Decode(&second); err == nil {
-		return nil, fmt.Errorf("line %d: a second document begins; a file has one plan", second.Line)
-	} else if !errors.Is(err, io.EOF) {
-		return nil, err
-	}
-	return first.Content[0], nil
 }

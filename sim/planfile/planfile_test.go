@@ -77,7 +77,7 @@ var refusals = [][2]string{
 	{"\x89PNG\x00", "not text"},
 	{"nodes: 3\nfaults: [", "line 2"},
 	{"nodes: 3\n---\nnodes: 5", "line 2: a second document"},
-	{"nodes: 3\nnodes: 5", `line 2: the plan: "nodes" is given twice`},
+	{"nodes: 3\nnodes: 5", `line 2: "nodes" is given twice`},
 	{"seed: 1\nknots: 3", `line 2: the plan: there is no field "knots"; the fields are seed, nodes`},
 	{"seed: 1\nnodes: 10", "line 2: nodes: 10 nodes; from 1 to 9"},
 	{"nodes:", "missing"},
@@ -93,7 +93,12 @@ var refusals = [][2]string{
 	{"config: {network: {loss: 5}}", "such as 2.5%"},
 	{"thresholds: {x: 1}", `no threshold "x"`},
 	{"operations: [{do: sing}]", `operations[0]: there is no action "sing"`},
-	{"faults: &a [*a]", "fields are needed"},
+	{"faults: [[kill]]", "fields are needed"},
+	{"faults: &a [*a]", "200000 values"},
+	{"&a {*a : 1}", "200000 values"},
+	{"seed: 1\n<<: 3", "line 2: expected NAME: VALUE"},
+	{"<<: {knots: 3}", `no field "knots"`},
+	{"seed: &a 10\nnodes: *a", "line 2: nodes"},
 	{"faults: [boom]", `faults[0].kind: there is no kind "boom"; the kinds are [crash`},
 	{"faults:\n- kind: kill\n  target: lead", `line 3: faults[0].target: there is no target "lead"; the targets are leader`},
 	{"faults:\n- kind: kill\n  moment: soon", `line 3: faults[0].moment: there is no moment "soon"; the moments are [syncing`},
@@ -147,6 +152,14 @@ func TestRefusals(t *testing.T) {
 		if _, err := Read(strings.NewReader(c[0])); !errors.Is(err, plan.ErrPlan) || !strings.Contains(err.Error(), c[1]) {
 			t.Errorf("%.80q: %v, want %q in it", c[0], err, c[1])
 		}
+	}
+}
+
+// A mapping's own fields win over merged ones, and an earlier merge wins over a later one.
+func TestMerges(t *testing.T) {
+	got := Sketch(mustRead(t, "faults: [&a {kind: kill, at: 1s}, {<<: [*a, {kind: crash, for: 3s}], at: 2s}]").Plan(1))
+	if want := Sketch(mustRead(t, "faults: [{kind: kill, at: 1s}, {kind: kill, at: 2s, for: 3s}]").Plan(1)); got != want {
+		t.Errorf("%s\nwant\n%s", got, want)
 	}
 }
 

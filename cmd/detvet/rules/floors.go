@@ -28,6 +28,7 @@ var plan = map[string]int{
 	"broker/prng":        0,
 	"histories/edn":      0,
 	"histories/textfile": 0,
+	"histories/yamltext": 0,
 	"sim/statediff":      0,
 
 	"broker/internal/bufferpool": 0,
@@ -225,7 +226,7 @@ var only = map[string][]string{
 	"github.com/pierrec/lz4/v4":           {"broker/batch"},
 	"github.com/prometheus/client_golang": {"broker/server", "broker/client/clientprom"},
 	"github.com/prometheus/procfs":        {"cmd/reprise"},
-	"go.yaml.in/yaml/v3":                  {"cmd/cli", "cmd/internal/faults", "cmd/internal/yamlfile", "cmd/reprise-sim/internal/trial", "sim/planfile"},
+	"go.yaml.in/yaml/v3":                  {"cmd/cli", "cmd/internal/faults", "cmd/internal/yamlfile", "cmd/reprise-sim/internal/trial", "histories/yamltext", "sim/planfile"},
 	"github.com/anishathalye/porcupine":   {"checker"},
 	"github.com/spf13/cobra":              {"cmd", "sim/planted"},
 	"github.com/spf13/pflag":              {"cmd"},

@@ -2,10 +2,8 @@
 package yamlfile
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
-	"io"
 	"maps"
 	"slices"
 	"strconv"
@@ -14,6 +12,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/reprise-mq/reprise/cmd/cli"
+	"github.com/reprise-mq/reprise/histories/yamltext"
 )
 
 // maxValues limits the values of a file. An alias counts as all that it stands for.
@@ -23,39 +22,7 @@ const maxValues = 20_000
 type Reader func(*yaml.Node) error
 
 // Parse returns the only document of a text, without aliases.
-func Parse(text []byte) (root *yaml.Node, err error) {
-	for documents := yaml.NewDecoder(bytes.NewReader(text)); ; {
-		var next yaml.Node
-		switch err := documents.Decode(&next); {
-		case errors.Is(err, io.EOF) && root == nil:
-			return nil, errors.New("it is empty")
-		case errors.Is(err, io.EOF):
-			return root, resolveAliases(root, new(maxValues))
-		case err != nil:
-			return nil, err
-		case len(next.Content) == 0 || next.Content[0].ShortTag() == "!!null":
-		case root != nil:
-			return nil, ErrorAt(&next, errors.New("a second document begins; remove the ---"))
-		default:
-			root = next.Content[0]
-		}
-	}
-}
-
-func resolveAliases(n *yaml.Node, budget *int) error {
-	if *budget--; *budget < 0 {
-		return fmt.Errorf("it has more than %d values", maxValues)
-	}
-	for i, child := range n.Content {
-		if child.Kind == yaml.AliasNode {
-			n.Content[i] = child.Alias
-		}
-		if err := resolveAliases(n.Content[i], budget); err != nil {
-			return err
-		}
-	}
-	return nil
-}
+func Parse(text []byte) (*yaml.Node, error) { return yamltext.Parse(text, maxValues) }
 
 // ErrorAt adds a value's line to an error, which may be nil.
 func ErrorAt(n *yaml.Node, err error) error {
@@ -74,7 +41,7 @@ func (f Fields) Read(n *yaml.Node) error {
 	if n.Kind != yaml.MappingNode {
 		return ErrorAt(n, fmt.Errorf("expected KEY: VALUE, with the keys %s", strings.Join(names, ", ")))
 	}
-	return entries(n, map[string]bool{}, func(key, value *yaml.Node) error {
+	return yamltext.Entries(n, func(key, value *yaml.Node) error {
 		if read := f[key.Value]; read != nil {
 			return read(value)
 		}
@@ -85,35 +52,10 @@ func (f Fields) Read(n *yaml.Node) error {
 	})
 }
 
-// entries visits the entries of a mapping, and then those that it merges with <<. It skips visited keys.
-func entries(n *yaml.Node, visited map[string]bool, visit func(key, value *yaml.Node) error) error {
-	if n.Kind != yaml.MappingNode {
-		return ErrorAt(n, errors.New("expected NAME: VALUE"))
-	}
-	own := map[string]*yaml.Node{}
-	for entry := range slices.Chunk(n.Content, 2) {
-		key, value := entry[0], entry[1]
-		if own[key.Value] != nil {
-			return ErrorAt(key, fmt.Errorf("%.60q is given twice", key.Value))
-		}
-		if own[key.Value] = value; key.Value == "<<" || visited[key.Value] {
-			continue
-		}
-		visited[key.Value] = true
-		if err := visit(key, value); err != nil {
-			return err
-		}
-	}
-	if merged := own["<<"]; merged != nil {
-		return List(func(n *yaml.Node) error { return entries(n, visited, visit) })(merged)
-	}
-	return nil
-}
-
 // Pairs reads a mapping from any names to texts.
 func Pairs(set func(name, value string) error) Reader {
 	return func(n *yaml.Node) error {
-		return entries(n, map[string]bool{}, func(key, value *yaml.Node) error {
+		return yamltext.Entries(n, func(key, value *yaml.Node) error {
 			return Scalar(func(text string) error { return set(key.Value, text) })(value)
 		})
 	}
