@@ -9,7 +9,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/client"
 )
 
-// BenchmarkProduce measures the client itself: the sockets are real, but the nodes are simulated.
+// BenchmarkProduce measures the client together with one node in its process.
 func BenchmarkProduce(b *testing.B) {
 	value := make([]byte, 1024)
 	for _, callers := range []int{1, 16, 256} {

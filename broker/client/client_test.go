@@ -12,7 +12,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/batch"
 	"github.com/reprise-mq/reprise/broker/client"
-	"github.com/reprise-mq/reprise/broker/client/core/coretest"
+	"github.com/reprise-mq/reprise/broker/embed"
 	"github.com/reprise-mq/reprise/histories"
 )
 
@@ -45,7 +45,7 @@ func TestProduceFetch(t *testing.T) {
 }
 
 func TestTopics(t *testing.T) {
-	c := newCluster(t).client(client.Config{})
+	c := connect(t, client.Config{Bootstrap: embed.Run(t, embed.Config{}).Bootstrap()})
 	ctx := within(t, time.Minute)
 	if err := c.CreateTopic(ctx, "new", client.TopicOptions{Partitions: 2}); err != nil {
 		t.Fatal(err)
@@ -90,11 +90,11 @@ func TestCallersMerge(t *testing.T) {
 		})
 	}
 	wg.Wait()
-	if n := len(k.log("t", 0).Log); n != callers*each {
+	if n := k.end("t", 0); n != callers*each {
 		t.Errorf("%d records", n)
 	}
-	if k.produced*5 > callers*each {
-		t.Errorf("%d records took %d requests", callers*each, k.produced)
+	if k.produced.Load()*5 > callers*each {
+		t.Errorf("%d records took %d requests", callers*each, k.produced.Load())
 	}
 }
 
@@ -130,23 +130,24 @@ func TestBuffers(t *testing.T) {
 }
 
 func TestLeaderDies(t *testing.T) {
-	k := newCluster(t)
-	c := k.client(client.Config{AttemptTimeout: 200 * time.Millisecond})
-	ctx := within(t, time.Minute)
+	k := embed.Run(t, embed.Config{Topics: map[string]int32{"t": 1}})
+	c := connect(t, client.Config{Bootstrap: k.Bootstrap(), AttemptTimeout: 200 * time.Millisecond})
+	ctx := within(t, 2*time.Minute)
+	var leader *embed.Node
 	for i := range 200 {
+		var err error
 		switch i {
+		case 49, 99:
+			leader, err = k.Leader(ctx, "t", 0)
 		case 50:
-			k.nodes[0].stop()
-			time.AfterFunc(100*time.Millisecond, func() {
-				k.change(func(w *coretest.World) { w.LeadMeta(2); w.Topic("t").Partitions[0].Lead(2) })
-			})
+			leader.Kill()
+		case 75:
+			err = leader.Start()
 		case 100:
-			k.mu.Lock()
-			k.mute[2] = true
-			k.mu.Unlock()
-			time.AfterFunc(100*time.Millisecond, func() {
-				k.change(func(w *coretest.World) { w.LeadMeta(3); w.Topic("t").Partitions[0].Lead(3) })
-			})
+			leader.Unplug()
+		}
+		if err != nil {
+			t.Fatal(err)
 		}
 		if offset, err := c.Produce(ctx, "t", 0, record(fmt.Sprint(i))); err != nil || offset != int64(i) {
 			t.Fatalf("record %d at offset %d, %v", i, offset, err)
@@ -160,11 +161,11 @@ func TestDeadline(t *testing.T) {
 	if _, err := c.Produce(within(t, time.Minute), "t", 0, record("first")); err != nil {
 		t.Fatal(err)
 	}
-	k.setMute(true)
+	k.mute.Store(true)
 	var err error
 	// On a busy machine, the deadline may pass before the record is sent. The test needs a record
 	// that was sent but not answered, so it tries again with a longer timeout.
-	for wait, before := 300*time.Millisecond, k.received(); k.received() == before && wait < time.Minute; wait *= 2 {
+	for wait, before := 300*time.Millisecond, k.produced.Load(); k.produced.Load() == before && wait < time.Minute; wait *= 2 {
 		_, err = c.Produce(within(t, wait), "t", 0, record("second"))
 	}
 	var e *client.Error
@@ -192,11 +193,11 @@ func TestTooLateToBegin(t *testing.T) {
 	cancel()
 	_, produced := c.Produce(ended, "t", 0, record("x"))
 	_, asked := c.Metadata(ended)
-	k.setMute(true)
+	k.mute.Store(true)
 	ctx := within(t, time.Minute)
 	first := c.ProduceAsync(ctx, client.Idempotent, "t", 0, client.Record{Value: make([]byte, 1<<10)})
 	_, crowded := c.Produce(within(t, 500*time.Millisecond), "t", 0, record("x"))
-	k.setMute(false)
+	k.mute.Store(false)
 	for _, one := range []struct {
 		err         error
 		code, cause error
@@ -323,15 +324,15 @@ func TestRecordsStay(t *testing.T) {
 	if records[0].Timestamp != 0 || records[1].Timestamp != 0 {
 		t.Errorf("the caller's records became %+v", records)
 	}
-	if at := k.log("t", 0).Log[1].Timestamp; at == 0 {
-		t.Error("a record has no time")
+	if m, err := c.Consume("t", 0, 1).Next(ctx); err != nil || m.Timestamp == 0 {
+		t.Errorf("a record has no time: %v", err)
 	}
 }
 
 func TestCloseInTime(t *testing.T) {
 	k := newCluster(t)
 	c := k.client(client.Config{})
-	k.setMute(true)
+	k.mute.Store(true)
 	p := c.ProduceAsync(context.Background(), client.Idempotent, "t", 0, record("stuck"))
 	if err := c.Close(within(t, 100*time.Millisecond)); !errors.Is(err, context.DeadlineExceeded) {
 		t.Errorf("%v", err)

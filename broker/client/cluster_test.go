@@ -2,129 +2,93 @@ package client_test
 
 import (
 	"context"
-	"net"
-	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/reprise-mq/reprise/broker"
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/client"
-	"github.com/reprise-mq/reprise/broker/client/core/coretest"
+	"github.com/reprise-mq/reprise/broker/embed"
 	"github.com/reprise-mq/reprise/broker/env"
-	"github.com/reprise-mq/reprise/broker/osenv"
-	"github.com/reprise-mq/reprise/broker/rpc"
 )
 
-// cluster is a simulated cluster behind real sockets.
+// cluster is a real node with the topic "t" of three partitions. The test can drop its clients' requests.
 type cluster struct {
+	*embed.Cluster
 	t testing.TB
-	// mu guards the world, which the nodes share.
-	mu    sync.Mutex
-	world *coretest.World
-	nodes []*node
-	// mute has the nodes that receive requests but do not answer.
-	mute map[api.NodeID]bool
-	// ignores, if set, is called for each request, and returns whether it stays unanswered.
-	ignores func(*api.Request) bool
-	// produced counts the received produce requests.
-	produced int
-}
-
-// node is one node of the cluster.
-type node struct {
-	cluster *cluster
-	id      api.NodeID
-	address string
-	driver  *osenv.Driver
-	network *rpc.Network
+	// admin is a client whose requests always pass.
+	admin *client.Client
+	// mute drops all requests.
+	mute    atomic.Bool
+	ignores atomic.Pointer[func(*api.Request) bool]
+	// produced counts the produce requests, dropped or not.
+	produced atomic.Int64
 }
 
 func newCluster(t testing.TB) *cluster {
-	c := &cluster{t: t, world: coretest.NewWorld(1, 3), mute: map[api.NodeID]bool{}}
-	for id := range api.NodeID(3) {
-		n := &node{cluster: c, id: id + 1, address: "127.0.0.1:0"}
-		c.nodes = append(c.nodes, n)
-		n.start()
-		c.world.Rename(n.id, env.Endpoint(n.address))
-		t.Cleanup(n.stop)
-	}
-	c.world.CreateTopic("t", 3)
+	c := &cluster{t: t, Cluster: embed.Run(t, embed.Config{Nodes: 1, Node: func(_ int, c *broker.Config) { c.MaxBatchBytes = 16 << 20 }})}
+	c.admin = connect(t, client.Config{Bootstrap: c.Bootstrap(), Timeout: time.Minute})
+	c.ignore(nil)
+	c.create("t", 3)
 	return c
 }
 
-func (n *node) start() {
-	listener, err := net.Listen("tcp", n.address)
-	if err != nil {
-		n.cluster.t.Fatal(err)
-	}
-	n.address = listener.Addr().String()
-	n.driver = osenv.NewDriver()
-	n.network = rpc.NewNetwork(env.Endpoint(n.address), n.driver, rpc.Credentials{})
-	n.driver.Start(n)
-	go n.network.Serve(listener)
-}
+// ignore sets the function that sees each request, and says whether to drop it. It may be nil.
+func (c *cluster) ignore(which func(*api.Request) bool) { c.ignores.Store(&which) }
 
-func (n *node) stop() {
-	n.network.Close()
-	n.driver.Stop()
-}
-
-// Receive implements env.Process.
-func (n *node) Receive(from env.Endpoint, m *api.Message) {
-	c := n.cluster
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if m.GetRequest().GetProduce() != nil {
-		c.produced++
-	}
-	if c.ignores != nil && c.ignores(m.GetRequest()) || c.mute[n.id] {
-		return
-	}
-	if response := c.world.Answer(n.id, m.GetRequest()); response != nil {
-		n.network.Send(from, &api.Message{Body: &api.Message_Response{Response: response}})
-	}
-}
-
-func (n *node) Wake()                                    {}
-func (n *node) Flush()                                   {}
-func (n *node) Lost(env.Endpoint)                        {}
-func (n *node) Synced(env.Ticket, error)                 {}
-func (n *node) Loaded(env.Ticket, []byte, error)         {}
-func (n *node) Listed(env.Ticket, []env.FileInfo, error) {}
-func (c *cluster) change(f func(w *coretest.World))      { c.mu.Lock(); defer c.mu.Unlock(); f(c.world) }
-func (c *cluster) log(topic string, p int) *coretest.Partition {
-	return c.world.Topic(topic).Partitions[p]
-}
-
-// ignore sets the function that chooses which requests get no answer.
-func (c *cluster) ignore(which func(*api.Request) bool) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.ignores = which
-}
-
-// received counts the received produce requests.
-func (c *cluster) received() int {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.produced
-}
-
-// setMute makes all nodes stop answering, or answer again.
-func (c *cluster) setMute(mute bool) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	for _, n := range c.nodes {
-		c.mute[n.id] = mute
-	}
-}
-
-// client makes a client for the cluster.
+// client makes a client whose requests the test can drop.
 func (c *cluster) client(config client.Config) *client.Client {
-	for _, n := range c.nodes {
-		config.Bootstrap = append(config.Bootstrap, n.address)
+	config.Bootstrap = c.Bootstrap()
+	made, err := client.NewOnNetwork(config, func(n env.Network) env.Network { return filter{n, c} })
+	c.must(err)
+	return closeLater(c.t, made)
+}
+
+type filter struct {
+	env.Network
+	*cluster
+}
+
+func (f filter) Send(to env.Endpoint, m *api.Message) {
+	if m.GetRequest().GetProduce() != nil {
+		f.produced.Add(1)
 	}
-	return connect(c.t, config)
+	if ignores := *f.ignores.Load(); (ignores == nil || !ignores(m.GetRequest())) && !f.mute.Load() {
+		f.Network.Send(to, m)
+	}
+}
+
+func (c *cluster) must(err error) {
+	c.t.Helper()
+	if err != nil {
+		c.t.Fatal(err)
+	}
+}
+
+// create returns when all partitions of the new topic serve.
+func (c *cluster) create(topic string, partitions int) {
+	c.must(c.admin.CreateTopic(c.t.Context(), topic, client.TopicOptions{Partitions: int32(partitions)}))
+	for p := range partitions {
+		c.end(topic, p)
+	}
+}
+
+func (c *cluster) recreate(topic string, partitions int) {
+	c.must(c.admin.DeleteTopic(c.t.Context(), topic))
+	c.create(topic, partitions)
+}
+
+func (c *cluster) end(topic string, p int) int {
+	end, err := c.admin.ListOffsets(c.t.Context(), topic, int32(p), api.OffsetSpec_LATEST)
+	c.must(err)
+	return int(end)
+}
+
+func (c *cluster) topicID(topic string) uint64 {
+	m, err := c.admin.Metadata(c.t.Context(), topic)
+	c.must(err)
+	return m.Topics[0].Id
 }
 
 // connect makes a client, and closes it when the test ends.
@@ -133,6 +97,10 @@ func connect(t testing.TB, config client.Config) *client.Client {
 	if err != nil {
 		t.Fatal(err)
 	}
+	return closeLater(t, made)
+}
+
+func closeLater(t testing.TB, made *client.Client) *client.Client {
 	t.Cleanup(func() {
 		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 		defer cancel()

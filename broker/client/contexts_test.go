@@ -22,7 +22,7 @@ func TestSharedContextGivesUpOnlyItsRecords(t *testing.T) {
 	if _, err := c.Produce(ends, "t", 1, client.Record{}); err != nil {
 		t.Fatal(err)
 	}
-	k.setMute(true) // the writer of partition 0 gets no producer id, so it sends nothing
+	k.mute.Store(true) // the writer of partition 0 gets no producer id, so it sends nothing
 	var givenUp, kept []*client.Produced
 	for range 100 {
 		givenUp = append(givenUp, c.ProduceAsync(ends, client.Idempotent, "t", 0, client.Record{}))
@@ -36,7 +36,7 @@ func TestSharedContextGivesUpOnlyItsRecords(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	k.setMute(false)
+	k.mute.Store(false)
 	for i, p := range kept {
 		if offset, err := p.Wait(stays); err != nil || offset != int64(i) {
 			t.Fatal(i, offset, err)

@@ -14,7 +14,7 @@ import (
 func TestGivenUpStaysAway(t *testing.T) {
 	k := newCluster(t)
 	c := k.client(client.Config{})
-	k.setMute(true)
+	k.mute.Store(true)
 	calls := map[string]func(context.Context) error{
 		"produce": func(ctx context.Context) error { _, err := c.Produce(ctx, "t", 0, record("x")); return err },
 		"async": func(ctx context.Context) error {
@@ -40,7 +40,7 @@ func TestGivenUpStaysAway(t *testing.T) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
-	k.setMute(false)
+	k.mute.Store(false)
 	if offset, err := c.Produce(within(t, time.Minute), "t", 0, record("y")); err != nil || offset != 0 {
 		t.Errorf("offset %d, %v", offset, err)
 	}

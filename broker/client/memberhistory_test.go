@@ -12,7 +12,6 @@ import (
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/client"
 	"github.com/reprise-mq/reprise/broker/client/core"
-	"github.com/reprise-mq/reprise/broker/client/core/coretest"
 	"github.com/reprise-mq/reprise/checker"
 	"github.com/reprise-mq/reprise/histories"
 )
@@ -46,8 +45,7 @@ func TestHistoryOfAGroup(t *testing.T) {
 	if err := s.Commit(ctx); err != nil {
 		t.Error(err)
 	}
-	var id uint64
-	c.change(func(w *coretest.World) { id = uint64(w.Topic("t").ID) })
+	id := c.topicID("t")
 	if o, err := cl.FetchOffsets(ctx, "g", &api.GroupPartition{TopicId: id, Topic: "t"}); err != nil || o[0].Offset != 5 {
 		t.Errorf("committed %v, error %v", o, err)
 	}
@@ -120,14 +118,14 @@ func TestPollGivesNothingLost(t *testing.T) {
 				case <-ctx.Done():
 					t.Error("the records were not fetched, or not lost")
 				}
-				c.setMute(true)
+				c.mute.Store(true)
 			}
 		},
 		Lost: func(list []core.TopicPartition) {
 			for _, p := range list {
 				delete(owned, p)
 			}
-			c.setMute(false)
+			c.mute.Store(false)
 		},
 	})
 	if err != nil {
@@ -167,7 +165,12 @@ func TestHistoryHasTheEndThatReadIsTold(t *testing.T) {
 	if got := readAndJudge(); got != "" {
 		t.Errorf("the checker says %s", got)
 	}
-	c.change(func(*coretest.World) { c.log("t", 0).Log = nil })
+	c.ignore(func(q *api.Request) bool {
+		if list := q.GetListOffsets(); list != nil {
+			list.Spec = api.OffsetSpec_EARLIEST
+		}
+		return false
+	})
 	if got := readAndJudge(); !strings.Contains(got, string(checker.EndOffsetRegress)) {
 		t.Errorf("of an end that went back the checker says %q", got)
 	}

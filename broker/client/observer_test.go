@@ -146,7 +146,7 @@ func TestHooks(t *testing.T) {
 	if _, err := c.Produce(ctx, "unknown", client.AnyPartition, record("1")); err == nil {
 		t.Error("a topic that does not exist took a record")
 	}
-	k.setMute(true)
+	k.mute.Store(true)
 	c.ProduceAsync(ctx, client.Idempotent, "t", 0, record("x"))
 	soon, stop := context.WithTimeout(ctx, 50*time.Millisecond)
 	defer stop()
@@ -173,7 +173,7 @@ func TestBadBootstrap(t *testing.T) {
 			t.Errorf("%q: %v, %v", bad, c, err)
 		}
 	}
-	good := newCluster(t).nodes[0].address
+	good := newCluster(t).Bootstrap()[0]
 	c := connect(t, client.Config{Bootstrap: []string{"localhost", " " + good + " "}})
 	if _, err := c.Produce(within(t, time.Minute), "t", 0, record("1")); err != nil {
 		t.Errorf("with one good address: %v", err)

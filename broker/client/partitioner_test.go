@@ -10,7 +10,6 @@ import (
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/client"
-	"github.com/reprise-mq/reprise/broker/client/core/coretest"
 )
 
 // A record with a key goes to the partition that Kafka's clients choose. The large numbers are the
@@ -20,11 +19,11 @@ func TestPartitioner(t *testing.T) {
 	c := k.client(client.Config{})
 	ctx := within(t, time.Minute)
 	for key, want := range map[string]int{"21": 0x7fffffff & -973932308 % 3, "foobar": 0x7fffffff & -790332482 % 3, "abc": 479470107 % 3} {
-		before := len(k.log("t", want).Log)
+		before := k.end("t", want)
 		if _, err := c.Produce(ctx, "t", client.AnyPartition, client.Record{Key: []byte(key), Value: []byte("v")}); err != nil {
 			t.Fatal(err)
 		}
-		if len(k.log("t", want).Log) != before+1 {
+		if k.end("t", want) != before+1 {
 			t.Errorf("key %q did not go to partition %d", key, want)
 		}
 	}
@@ -35,7 +34,7 @@ func TestPartitioner(t *testing.T) {
 		}
 	}
 	for p := range 3 {
-		if n := len(k.log("t", p).Log); n < 5 {
+		if n := k.end("t", p); n < 5 {
 			t.Errorf("partition %d has %d records", p, n)
 		}
 	}
@@ -45,7 +44,7 @@ func TestPartitioner(t *testing.T) {
 // error makes the client look up the partition count again.
 func TestPartitionsAreFewer(t *testing.T) {
 	k := newCluster(t)
-	k.change(func(w *coretest.World) { w.CreateTopic("orders", 8) })
+	k.create("orders", 8)
 	c := k.client(client.Config{})
 	produce := func(i int) error {
 		_, err := c.Produce(within(t, time.Minute), "orders", client.AnyPartition, client.Record{Key: fmt.Append(nil, i)})
@@ -54,10 +53,7 @@ func TestPartitionsAreFewer(t *testing.T) {
 	if err := produce(0); err != nil {
 		t.Fatal(err)
 	}
-	k.change(func(w *coretest.World) {
-		w.DeleteTopic("orders")
-		w.CreateTopic("orders", 1)
-	})
+	k.recreate("orders", 1)
 	failed := 0
 	for i := range 20 {
 		if produce(i) != nil {
@@ -74,7 +70,7 @@ func TestPartitionsAreFewer(t *testing.T) {
 func TestPartitionsUnknown(t *testing.T) {
 	k := newCluster(t)
 	c := k.client(client.Config{})
-	k.setMute(true)
+	k.mute.Store(true)
 	_, err := c.Produce(within(t, 200*time.Millisecond), "t", client.AnyPartition, record("x"))
 	var e *client.Error
 	if !errors.As(err, &e) || !e.Definite || e.Op != "produce to t" || !errors.Is(err, context.DeadlineExceeded) {
@@ -100,18 +96,15 @@ func TestPartitionsAge(t *testing.T) {
 		}
 	}
 	k.ignore(nil)
-	k.change(func(w *coretest.World) {
-		w.DeleteTopic("t")
-		w.CreateTopic("t", 6)
-	})
+	k.recreate("t", 6)
 	c.AgeSpreads()
 	for i, added := 0, 0; added == 0; i++ {
 		if _, err := c.Produce(ctx, "t", client.AnyPartition, keyed(i)); err != nil {
 			t.Fatal(err)
 		}
-		k.change(func(w *coretest.World) { added = len(w.Topic("t").Partitions[5].Log) })
+		added = k.end("t", 5)
 	}
-	k.change(func(w *coretest.World) { w.DeleteTopic("t") })
+	k.must(k.admin.DeleteTopic(ctx, "t"))
 	if _, err := c.Produce(ctx, "t", client.AnyPartition, keyed(0)); !errors.Is(err, client.ErrUnknownTopic) {
 		t.Errorf("to a topic that is no more: %v", err)
 	}

@@ -9,7 +9,6 @@ import (
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/client"
-	"github.com/reprise-mq/reprise/broker/client/core/coretest"
 	"github.com/reprise-mq/reprise/broker/embed"
 )
 
@@ -30,10 +29,7 @@ func readThenReplace(t *testing.T, read func(context.Context, *client.Client)) (
 	}
 	fill("old")
 	read(ctx, reader)
-	k.change(func(w *coretest.World) {
-		w.DeleteTopic("t")
-		w.CreateTopic("t", 3)
-	})
+	k.recreate("t", 3)
 	fill("new")
 	return ctx, reader
 }

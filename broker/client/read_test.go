@@ -11,7 +11,6 @@ import (
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/client"
-	"github.com/reprise-mq/reprise/broker/client/core/coretest"
 )
 
 // fill appends four records to each partition of topic t. Their timestamps are 1, 2, 3 and 4 s.
@@ -109,7 +108,7 @@ func TestReadGoesOn(t *testing.T) {
 	k := newCluster(t)
 	c := k.client(client.Config{Timeout: time.Second, AttemptTimeout: 200 * time.Millisecond})
 	ctx := within(t, time.Minute)
-	fill(ctx, t, c)
+	fill(ctx, t, k.admin)
 	var says []string
 	for r, err := range c.Read(ctx, "t", client.ReadOptions{Last: 1, Partitions: []int32{0}}) {
 		switch {
@@ -119,17 +118,14 @@ func TestReadGoesOn(t *testing.T) {
 		case errors.Is(err, client.ErrTimedOut) && len(says) != 1:
 		case errors.Is(err, client.ErrTimedOut):
 			says = append(says, "waits")
-			k.setMute(false)
-			k.change(func(w *coretest.World) {
-				w.DeleteTopic("t")
-				w.CreateTopic("t", 3)
-			})
-			fill(ctx, t, c)
+			k.recreate("t", 3)
+			fill(ctx, t, k.admin)
+			k.mute.Store(false)
 		case err != nil:
 			t.Fatal(err)
 		default:
 			says = append(says, string(r.Value))
-			k.setMute(len(says) == 1)
+			k.mute.Store(len(says) == 1)
 		}
 		if string(r.Value) == "a3" && len(says) > 1 {
 			break

@@ -11,12 +11,10 @@ import (
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/client"
 	"github.com/reprise-mq/reprise/broker/client/core"
-	"github.com/reprise-mq/reprise/broker/client/core/coretest"
 )
 
 func groupCluster(t *testing.T) (*cluster, *client.Client) {
 	c := newCluster(t)
-	c.change(func(w *coretest.World) { w.CreateTopic(api.GroupsTopic, 3) })
 	return c, c.client(client.Config{})
 }
 
@@ -75,8 +73,7 @@ func administer(ctx context.Context, t *testing.T, c *cluster, cl *client.Client
 	if err != nil || len(list) != 1 || list[0].Group != "g" {
 		t.Errorf("groups %v, error %v", list, err)
 	}
-	var id uint64
-	c.change(func(w *coretest.World) { id = uint64(w.Topic("t").ID) })
+	id := c.topicID("t")
 	if err := cl.ResetOffsets(ctx, "g", []*api.GroupOffset{{Partition: &api.GroupPartition{TopicId: id}, Offset: 1}}); err != nil {
 		t.Error(err)
 	}
@@ -190,7 +187,7 @@ func TestContextEndsWithTheLease(t *testing.T) {
 		}
 		last = records[0].Epoch
 		lease := s.Context()
-		c.setMute(true)
+		c.mute.Store(true)
 		select {
 		case <-lease.Done():
 		case <-ctx.Done():
@@ -199,7 +196,7 @@ func TestContextEndsWithTheLease(t *testing.T) {
 		if !errors.Is(context.Cause(lease), client.ErrLeaseOver) {
 			t.Errorf("it ends because of %v", context.Cause(lease))
 		}
-		c.setMute(false)
+		c.mute.Store(false)
 	}
 	if err := s.Close(ctx); err != nil || s.Context().Err() == nil {
 		t.Errorf("closed with %v, and the context says %v", err, s.Context().Err())
@@ -253,7 +250,7 @@ func TestCommitUnderWayAtClose(t *testing.T) {
 func TestSubscribeWithoutClient(t *testing.T) {
 	k, _ := groupCluster(t)
 	ctx := within(t, time.Minute)
-	config := client.Config{Bootstrap: []string{k.nodes[0].address}}
+	config := client.Config{Bootstrap: []string{k.Bootstrap()[0]}}
 	s, err := client.Subscribe(ctx, config, client.SubscribeOptions{Group: "g", Topics: []string{"t"}})
 	if err != nil {
 		t.Fatal(err)

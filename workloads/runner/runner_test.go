@@ -4,21 +4,26 @@ import (
 	"bytes"
 	"fmt"
 	"hash/fnv"
+	"slices"
 	"testing"
 
+	"github.com/reprise-mq/reprise/broker"
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/client/core"
-	"github.com/reprise-mq/reprise/broker/client/core/coretest"
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/broker/prng"
 	"github.com/reprise-mq/reprise/histories"
+	"github.com/reprise-mq/reprise/sim/testcluster"
+	"github.com/reprise-mq/reprise/sim/world"
 	"github.com/reprise-mq/reprise/workloads"
 	"github.com/reprise-mq/reprise/workloads/runner"
 )
 
-// run is a whole workload on a mock cluster.
+// run is a whole workload on three simulated nodes.
 type run struct {
-	world   *coretest.World
+	*testcluster.Cluster
+	// faulty: the links of clients have faults.
+	faulty  bool
 	history histories.History
 	log     runner.Log
 	runners []*runner.Runner
@@ -28,12 +33,21 @@ type run struct {
 
 var small = workloads.Config{Clients: 4, Ops: 200, Length: 20_000_000_000, Topic: "log", Partitions: 3}
 
-func start(seed uint64, ops []workloads.Op) *run {
-	r := &run{world: coretest.NewWorld(seed, 3)}
-	r.world.CreateTopic(small.Topic, small.Partitions)
+var nodes = []env.Endpoint{"n1:1", "n2:1", "n3:1"}
+
+func start(t *testing.T, seed uint64, ops []workloads.Op) *run {
+	r := &run{Cluster: testcluster.New(t, seed, world.Unwatched{})}
+	for i, name := range nodes {
+		r.Start(name, func(c *broker.Config) { c.Init, c.Join = i == 0, nodes[:i] })
+	}
+	r.Run(3 * env.Second)
+	r.connect("admin", func(c *core.Client) {
+		c.CreateTopic(&api.CreateTopicRequest{Name: small.Topic, Partitions: int32(small.Partitions)}, 0, func(core.Result) {})
+	})
+	r.Run(env.Second)
 	r.log = runner.Log{
 		Recorder: histories.NewRecorder(r.history.Append),
-		Now:      func() histories.Time { return histories.Time(r.world.Now()) },
+		Now:      func() histories.Time { return histories.Time(r.World.Agenda.Now()) },
 	}
 	for i := range small.Clients {
 		var mine []workloads.Op
@@ -54,18 +68,23 @@ func start(seed uint64, ops []workloads.Op) *run {
 // begin starts runner i on a new client core. life is 0 at first, and counts the restarts after
 // crashes.
 func (r *run) begin(i, life int) {
-	name := fmt.Sprint("client-", i, "-", life)
-	host := r.world.NewHost(env.Endpoint(name))
-	client := core.New(core.Config{Bootstrap: r.world.Endpoints()}, host, host, prng.New(prng.HashString(name)))
-	host.Attach(client)
-	r.runners[i].Start(client)
-	client.Flush()
+	r.connect(fmt.Sprint("client-", i, "-", life), func(c *core.Client) { r.runners[i].Start(c) })
+}
+
+func (r *run) connect(name string, use func(*core.Client)) {
+	host := r.World.Host(env.Endpoint(name), world.Config{Client: true})
+	host.Start(func(p world.Place) env.Process {
+		l := &link{run: r, network: p.Network, random: p.Random.Split("faults")}
+		l.Client = core.New(core.Config{Bootstrap: nodes}, p.Clock, l, p.Random)
+		use(l.Client)
+		return l
+	})
 }
 
 // end removes the faults, waits for the runners, and reads all topics.
 func (r *run) end(t *testing.T) {
-	r.world.Faults = coretest.Faults{Delay: env.Millisecond}
-	r.world.Run(r.world.Now() + 60*env.Second)
+	r.faulty = false
+	r.World.Run(r.World.Agenda.Now()+60*env.Second, func() bool { return r.running == 0 })
 	if r.running > 0 {
 		t.Fatalf("%d runners are still at work", r.running)
 	}
@@ -73,32 +92,63 @@ func (r *run) end(t *testing.T) {
 	for _, one := range r.runners {
 		topics = append(topics, one.Topics()...)
 	}
-	host := r.world.NewHost("reader")
-	client := core.New(core.Config{Bootstrap: r.world.Endpoints()}, host, host, prng.New(1))
-	host.Attach(client)
-	runner.NewReader(r.log, client, topics, func(complete bool) { r.read = complete }).Start()
-	client.Flush()
-	r.world.Run(r.world.Now() + 60*env.Second)
+	r.connect("reader", func(c *core.Client) {
+		runner.NewReader(r.log, c, topics, func(complete bool) { r.read = complete }).Start()
+	})
+	r.World.Run(r.World.Agenda.Now()+60*env.Second, func() bool { return r.read })
 	if !r.read {
 		t.Error("the final read is not complete")
 	}
 }
 
-func faulty() coretest.Faults {
-	return coretest.Faults{
-		LoseRequest: 10, LoseAnswer: 10, LateAnswer: 10, Twice: 10, Break: 10, Refuse: 30, Doubt: 50, NoHint: 300,
-		Delay: 5 * env.Millisecond,
+// link stands between a client and the network, and injects the faults.
+type link struct {
+	*core.Client
+	run     *run
+	network env.Network
+	random  *prng.Stream
+}
+
+func (l *link) chance(percent int64) bool { return l.run.faulty && l.random.Chance(percent, 100) }
+
+func (l *link) Send(to env.Endpoint, m *api.Message) {
+	switch {
+	case l.chance(1): // lost
+	case l.chance(3):
+		l.refuse(to, m.GetRequest().Id, api.Code_OVERLOADED)
+	case l.chance(2):
+		l.refuse(to, m.GetRequest().Id, api.Code_LEADERSHIP_LOST)
+	default:
+		l.network.Send(to, m)
 	}
+}
+
+func (l *link) Receive(from env.Endpoint, m *api.Message) {
+	if l.chance(1) { // a late copy
+		l.After(env.Time(l.random.Below(int64(5*env.Second))), func() { l.Client.Receive(from, m) })
+	}
+	switch {
+	case l.chance(2): // lost
+	case l.chance(1):
+		l.Lost(from)
+	case l.chance(3):
+		l.refuse(from, m.GetResponse().Id, api.Code_LEADERSHIP_LOST)
+	default:
+		l.Client.Receive(from, m)
+	}
+}
+
+func (l *link) refuse(from env.Endpoint, id uint64, code api.Code) {
+	r := &api.Response{Id: id, Error: api.Errorf(code, "injected")}
+	l.After(env.Millisecond, func() { l.Client.Receive(from, &api.Message{Body: &api.Message_Response{Response: r}}) })
 }
 
 func TestRun(t *testing.T) {
 	counts := map[histories.Op]map[histories.Kind]int{}
 	for seed := range uint64(10) {
-		r := start(seed, workloads.Generate(seed, small))
-		if seed%2 == 1 {
-			r.world.Faults = faulty()
-		}
-		r.world.Run(env.Second * env.Time(5+seed))
+		r := start(t, seed, workloads.Generate(seed, small))
+		r.faulty = seed%2 == 1
+		r.Run(env.Second * env.Time(5+seed))
 		if seed >= 5 {
 			r.runners[seed%4].Crash()
 			r.begin(int(seed%4), 1)
@@ -150,9 +200,8 @@ func (r *run) count(t *testing.T, counts map[histories.Op]map[histories.Kind]int
 		if o.Call.Op != histories.Produce || o.Call.Topic != small.Topic {
 			continue
 		}
-		log := r.world.Topic(small.Topic).Partitions[o.Call.Partition]
 		for i, v := range o.Call.Values {
-			trimmed := o.Outcome == histories.Ok && o.Answer.Offset+api.Offset(i) < log.Start
+			trimmed := o.Outcome == histories.Ok && o.Answer.Offset+api.Offset(i) < r.logStart(o.Call.Partition)
 			if o.Outcome == histories.Ok && seen[v] != 1 && !trimmed || o.Outcome == histories.Fail && seen[v] > 0 {
 				t.Errorf("value %d: %v, seen %d times", v, o.Outcome, seen[v])
 			}
@@ -160,12 +209,17 @@ func (r *run) count(t *testing.T, counts map[histories.Op]map[histories.Kind]int
 	}
 }
 
+func (r *run) logStart(p api.Partition) api.Offset {
+	all := r.Nodes[nodes[0]].Partitions()
+	return all[slices.IndexFunc(all, func(v broker.PartitionView) bool { return v.Topic == small.Topic && v.Partition == p })].LogStart
+}
+
 // The same seed leaves the same history, byte for byte.
 func TestDeterminism(t *testing.T) {
 	digest := func(seed uint64) uint64 {
-		r := start(seed, workloads.Generate(seed, small))
-		r.world.Faults = faulty()
-		r.world.Run(30 * env.Second)
+		r := start(t, seed, workloads.Generate(seed, small))
+		r.faulty = true
+		r.Run(30 * env.Second)
 		r.end(t)
 		var out bytes.Buffer
 		if err := r.history.Write(&out); err != nil {

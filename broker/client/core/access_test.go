@@ -36,11 +36,11 @@ func TestDenialsEndOperations(t *testing.T) {
 			s := newScene(t, core.Config{})
 			for round := range 2 { // in the second round the topic is known
 				denyTopicRequests(s, code)
-				begun := s.world.Now()
+				begun := s.world.now()
 				var took env.Time
 				r := s.await(func(done func(core.Result)) {
 					work(s, func(r core.Result) {
-						took = s.world.Now() - begun
+						took = s.world.now() - begun
 						done(r)
 					})
 				})
@@ -67,7 +67,7 @@ func TestDenialsEndOperations(t *testing.T) {
 // Requests about users and ACLs go to the meta leader. Invalid ones are not sent.
 func TestAccessRequests(t *testing.T) {
 	s := newScene(t, core.Config{})
-	s.world.LeadMeta(2)
+	s.world.meta = 2
 	answers := []*api.Response{
 		{Body: &api.Response_PutUser{PutUser: &api.PutUserResponse{}}},
 		{Body: &api.Response_DeleteUser{DeleteUser: &api.DeleteUserResponse{}}},
@@ -108,10 +108,10 @@ func TestAccessRequests(t *testing.T) {
 }
 
 // If the outcome of an attempt is unknown, a change of password is retried. The creation of a user
-// is not.
+// is not, in a cluster without idempotency tokens.
 func TestUserInDoubt(t *testing.T) {
 	for create, want := range map[bool]api.Code{true: api.Code_LEADERSHIP_LOST, false: api.Code_OK} {
-		s := newScene(t, core.Config{})
+		s := newOldScene(t, api.IdempotencyLevel)
 		asked := 0
 		s.script(func(api.NodeID, *api.Request) (*api.Response, bool) {
 			if asked++; asked == 1 {

@@ -23,9 +23,9 @@ func (s *scene) delayAnswers(delay func(bytes int) env.Time) {
 		if !isProduce(q) {
 			return nil, false
 		}
-		answer := &api.Message{Body: &api.Message_Response{Response: s.world.Answer(id, q)}}
-		s.world.At(s.world.Now()+delay(len(q.GetProduce().GetBatch())), func() {
-			s.client.Receive(s.world.Endpoints()[id-1], answer)
+		answer := responseMessage(s.world.answer(id, q))
+		s.world.at(s.world.now()+delay(len(q.GetProduce().GetBatch())), func() {
+			s.client.Receive(address(id), answer)
 			s.client.Flush()
 		})
 		return nil, true
@@ -39,7 +39,7 @@ func (s *scene) limitBatches(named, enforced int) {
 		if q.GetMetadata() == nil {
 			return errorResponse(api.Code_BATCH_TOO_LARGE), len(q.GetProduce().GetBatch()) > enforced
 		}
-		r := s.world.Answer(id, q)
+		r := s.world.answer(id, q)
 		r.GetMetadata().Topics[0].Configs = []*api.TopicConfig{{Name: "max.message.bytes", Value: fmt.Sprint(named)}}
 		return r, true
 	})
@@ -61,7 +61,7 @@ func (s *scene) batchCounts() (counts []int) {
 func (s *scene) stream(mode core.Mode, count, bytes int, want api.Code) {
 	s.Helper()
 	random, value := rand.NewChaCha8([32]byte{}), make([]byte, bytes)
-	first := len(s.world.Topic("t").Partitions[0].Log)
+	first := s.world.end("t", 0)
 	for i := range count {
 		random.Read(value)
 		s.send(mode, string(value), func(r core.Result) {

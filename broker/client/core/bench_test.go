@@ -8,7 +8,6 @@ import (
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/batch"
 	"github.com/reprise-mq/reprise/broker/client/core"
-	"github.com/reprise-mq/reprise/broker/client/core/coretest"
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/broker/prng"
 )
@@ -16,7 +15,7 @@ import (
 // instant is a network that answers produces and fetches without reading records. So a benchmark
 // measures only the core, and one copy of what is fetched.
 type instant struct {
-	world    *coretest.World
+	node     *backend
 	client   *core.Client
 	requests []*api.Request
 	// fetched is the one batch in the answer to every fetch, at whichever offset.
@@ -25,10 +24,10 @@ type instant struct {
 	produced func(*api.ProduceRequest)
 }
 
-func newInstant() *instant {
-	n := &instant{world: coretest.NewWorld(1, 1), produced: func(*api.ProduceRequest) {}}
-	n.world.CreateTopic("t", 1)
-	n.client = core.New(core.Config{Bootstrap: n.world.Endpoints()}, n.world.NewHost("client"), n, prng.New(1))
+func newInstant(t tester) *instant {
+	n := &instant{node: newBackend(t, 1), produced: func(*api.ProduceRequest) {}}
+	n.node.createTopic("t", 1)
+	n.client = core.New(core.Config{Bootstrap: []env.Endpoint{"n1:1"}}, &wire{}, n, prng.New(1))
 	return n
 }
 
@@ -43,7 +42,7 @@ func (n *instant) settle() {
 		n.requests = slices.Delete(n.requests, 0, 1)
 		r := n.answer(q)
 		r.Id = q.Id
-		n.client.Receive(n.world.Endpoints()[0], &api.Message{Body: &api.Message_Response{Response: r}})
+		n.client.Receive("n1:1", responseMessage(r))
 	}
 }
 
@@ -57,7 +56,7 @@ func (n *instant) answer(q *api.Request) *api.Response {
 		batch.SetBaseOffset(fetched, api.Offset(q.GetFetch().Offset))
 		return api.NewResponse(&api.FetchResponse{Batches: fetched})
 	}
-	return n.world.Answer(1, q)
+	return n.node.ask(q)
 }
 
 // BenchmarkProduce measures the cost per record of producing 1 KiB records, in bursts of several
@@ -66,7 +65,7 @@ func BenchmarkProduce(b *testing.B) {
 	records := []batch.Record{{Value: make([]byte, 1024)}}
 	for _, burst := range []int{1, 16, 4096} {
 		b.Run(fmt.Sprint("burst-", burst), func(b *testing.B) {
-			n := newInstant()
+			n := newInstant(b)
 			done := func(r core.Result) {
 				if r.Err != nil {
 					b.Fatal(r.Err)
@@ -85,7 +84,7 @@ func BenchmarkProduce(b *testing.B) {
 
 // BenchmarkFetch measures one fetch of 1,000 records of 1 KiB.
 func BenchmarkFetch(b *testing.B) {
-	n := newInstant()
+	n := newInstant(b)
 	n.fetched, _ = batch.Encode(slices.Repeat([]batch.Record{{Value: make([]byte, 1024)}}, 1000), batch.NoProducer, batch.Plain{})
 	b.ReportAllocs()
 	for b.Loop() {
@@ -101,7 +100,7 @@ func BenchmarkFetch(b *testing.B) {
 func BenchmarkRead(b *testing.B) {
 	for _, size := range []int{10, 100, 1024} {
 		b.Run(fmt.Sprint("bytes-", size), func(b *testing.B) {
-			n := newInstant()
+			n := newInstant(b)
 			n.fetched, _ = batch.Encode(slices.Repeat([]batch.Record{{Value: make([]byte, size)}}, 900_000/(size+10)), batch.NoProducer, batch.Plain{})
 			r := n.client.Read(core.ReadRequest{Topic: "t"})
 			b.ReportAllocs()

@@ -13,7 +13,7 @@ import (
 // answers. So a buffer that is used again too early shows as a record of another batch.
 func TestMemoryOfAcknowledgedBatchesIsUsedAgain(t *testing.T) {
 	const calls, valueBytes = 40, 600 << 10 // each call fills a batch
-	n := newInstant()
+	n := newInstant(t)
 	answered, buffers := 0, map[*byte]bool{}
 	n.produced = func(q *api.ProduceRequest) {
 		records, err := batch.Records(q.Batch, batch.NewCodecs())

@@ -7,7 +7,6 @@ import (
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/batch"
 	"github.com/reprise-mq/reprise/broker/client/core"
-	"github.com/reprise-mq/reprise/broker/client/core/coretest"
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/broker/prng"
 )
@@ -17,12 +16,12 @@ import (
 // every record is consumed.
 type groupStory struct {
 	testing.TB
-	world    *coretest.World
+	world    *stage
 	random   *prng.Stream
 	producer *core.Client
 	members  []*participant
 	// processing has, for each partition, the member that is processing its records now.
-	processing map[coretest.Key]*participant
+	processing map[partitionKey]*participant
 	consumed   map[string]int
 	produced   int
 	lost       int
@@ -37,45 +36,39 @@ type participant struct {
 	current *core.Consumer
 	// handed has, for each owned partition, the offset after the last record that was handed out.
 	// processed has the offset after the last processed record.
-	handed, processed map[coretest.Key]api.Offset
+	handed, processed map[partitionKey]api.Offset
 	closed            bool
 	polling           bool
 }
 
-func keyOf(p core.TopicPartition) coretest.Key {
-	return coretest.Key{Topic: p.ID, Partition: p.Partition}
+func keyOf(p core.TopicPartition) partitionKey {
+	return partitionKey{p.ID, p.Partition}
 }
 
 func newGroupStory(t testing.TB, seed uint64) *groupStory {
 	s := &groupStory{
-		TB: t, world: coretest.NewWorld(seed, 4), random: prng.New(seed).Split("groups"),
-		processing: map[coretest.Key]*participant{}, consumed: map[string]int{},
+		TB: t, world: newStage(t, seed, 4), random: prng.New(seed).Split("groups"),
+		processing: map[partitionKey]*participant{}, consumed: map[string]int{},
 	}
-	s.world.CreateTopic("t0", 3)
-	s.world.CreateTopic("t1", 2)
-	s.world.CreateTopic(api.GroupsTopic, 3)
-	s.world.Script = func(_ api.NodeID, q *api.Request) (*api.Response, bool) {
+	s.world.createTopic("t0", 3)
+	s.world.createTopic("t1", 2)
+	s.world.createGroupsTopic()
+	s.world.script = func(_ api.NodeID, q *api.Request) (*api.Response, bool) {
 		s.watch(q.GetCommitOffsets())
 		return nil, false
 	}
-	s.producer = s.client("producer")
+	config := core.Config{Bootstrap: s.world.endpoints()}
+	s.producer = s.world.connect(config)
 	for i := range 3 {
-		s.members = append(s.members, &participant{story: s, name: fmt.Sprint("member", i), client: s.client(fmt.Sprint("member", i)), closed: true})
+		s.members = append(s.members, &participant{story: s, name: fmt.Sprint("member", i), client: s.world.connect(config), closed: true})
 	}
 	return s
-}
-
-func (s *groupStory) client(name string) *core.Client {
-	host := s.world.NewHost(env.Endpoint(name))
-	c := core.New(core.Config{Bootstrap: s.world.Endpoints()}, host, host, s.random.Split(name))
-	host.Attach(c)
-	return c
 }
 
 // watch fails the test if a member commits an offset beyond the records that it has processed.
 func (s *groupStory) watch(q *api.CommitOffsetsRequest) {
 	for _, o := range q.GetOffsets() {
-		key := coretest.Key{Topic: api.TopicID(o.Partition.TopicId), Partition: api.Partition(o.Partition.Partition)}
+		key := partitionKey{api.TopicID(o.Partition.TopicId), api.Partition(o.Partition.Partition)}
 		for _, m := range s.members {
 			if m.current != nil && m.current.Member() == q.Member && m.processed[key] < api.Offset(o.Offset) {
 				s.Errorf("%s commits %d of %v, and has processed %d", m.name, o.Offset, key, m.processed[key])
@@ -91,7 +84,7 @@ func (m *participant) start() {
 		Rebalance: env.Time(r.Between(4, 12)) * env.Second, AutoCommit: env.Time(r.Below(3)) * env.Second,
 		BufferedBytes: int(r.Between(1000, 100_000)), FetchBytes: int32(r.Between(100, 10_000)),
 	}
-	m.handed, m.processed = map[coretest.Key]api.Offset{}, map[coretest.Key]api.Offset{}
+	m.handed, m.processed = map[partitionKey]api.Offset{}, map[partitionKey]api.Offset{}
 	k, err := m.client.Subscribe(options, core.ConsumerEvents{
 		Assigned: func(list []core.AssignedPartition) {
 			for _, p := range list {
@@ -126,7 +119,7 @@ func (m *participant) start() {
 	m.current, m.closed = k, false
 }
 
-func (m *participant) free(key coretest.Key) {
+func (m *participant) free(key partitionKey) {
 	if m.story.processing[key] == m {
 		delete(m.story.processing, key)
 	}
@@ -152,7 +145,7 @@ func (m *participant) poll() {
 		for _, record := range records {
 			m.take(record)
 		}
-		m.story.digest = prng.Hash(m.story.digest, uint64(m.story.world.Now()), uint64(len(records)), uint64(err.GetCode()))
+		m.story.digest = prng.Hash(m.story.digest, uint64(m.story.world.now()), uint64(len(records)), uint64(err.GetCode()))
 	})
 }
 
@@ -161,8 +154,8 @@ func (m *participant) take(r core.ConsumedRecord) {
 	if other := s.processing[key]; other != nil && other != m {
 		s.Errorf("%s is handed %v while %s processes records of it", m.name, key, other.name)
 	}
-	if owner := s.world.Group("g").Owners[key]; owner.Member != m.current.Member() {
-		s.Errorf("%s, member %d, is handed %v of member %d", m.name, m.current.Member(), key, owner.Member)
+	if owner := s.world.owner(key); owner != m.current.Member() {
+		s.Errorf("%s, member %d, is handed %v of member %d", m.name, m.current.Member(), key, owner)
 	}
 	if r.Offset != m.handed[key] {
 		s.Errorf("%s is handed offset %d of %v, want %d", m.name, r.Offset, key, m.handed[key])
@@ -202,43 +195,37 @@ func (s *groupStory) step() {
 	case n == 35 && s.random.Chance(1, 4):
 		m.close()
 	case n == 36:
-		p := s.world.Topic(api.GroupsTopic).Partitions
-		p[s.random.Below(int64(len(p)))].Lead(pick(s.random, append(s.world.Members(), 0)))
+		s.world.route(api.GroupsTopic, api.Partition(s.random.Below(groupShards))).lead(pick(s.random, append(s.world.members(), 0)))
 	case n == 37 && s.random.Chance(1, 3):
-		if id := pick(s.random, s.world.Members()); id != 1 {
-			s.world.Replace(id, s.random.Chance(1, 2))
+		if id := pick(s.random, s.world.members()); id != 1 {
+			s.world.replace(id, s.random.Chance(1, 2))
 		}
 	case n == 37:
-		s.world.SetUp(pick(s.random, s.world.Members()), s.random.Chance(2, 3))
+		s.world.setUp(pick(s.random, s.world.members()), s.random.Chance(2, 3))
 	case n == 38 && s.random.Chance(1, 6):
-		p := s.world.Topic("t0").Partitions
-		p[s.random.Below(int64(len(p)))].Lead(pick(s.random, s.world.Members()))
+		s.world.route("t0", api.Partition(s.random.Below(3))).lead(pick(s.random, s.world.members()))
 	case n == 39:
-		s.world.Cut(pick(s.random, s.world.Members()))
+		s.world.cut(pick(s.random, s.world.members()))
 	}
 }
 
 // run takes random steps under faults for 120 s, and then goes on without faults. By the end, every
 // record must have been consumed.
 func (s *groupStory) run() {
-	f := &s.world.Faults
-	f.Delay = env.Time(s.random.Between(1, 300)) * env.Millisecond
-	f.LoseRequest, f.LoseAnswer, f.Break = s.random.Below(40), s.random.Below(40), s.random.Below(10)
-	f.Refuse, f.Doubt, f.Twice, f.Behind = s.random.Below(40), s.random.Below(40), s.random.Below(40), s.random.Below(40)
-	for s.world.Now() < 120*env.Second {
+	f := &s.world.faults
+	s.world.setFaults(faults{}, env.Time(s.random.Between(1, 300))*env.Millisecond)
+	f.loseRequest, f.loseAnswer, f.cut = s.random.Below(40), s.random.Below(40), s.random.Below(10)
+	f.refuse, f.doubt, f.twice, f.behind = s.random.Below(40), s.random.Below(40), s.random.Below(40), s.random.Below(40)
+	for s.world.now() < 120*env.Second {
 		s.step()
 		s.flush()
-		s.world.Run(s.world.Now() + env.Time(1+s.random.Below(400))*env.Millisecond)
+		s.world.run(env.Time(1+s.random.Below(400)) * env.Millisecond)
 	}
-	*f = coretest.Faults{Delay: 2 * env.Millisecond}
-	for _, id := range s.world.Members() {
-		s.world.SetUp(id, true)
-	}
-	for _, p := range s.world.Topic(api.GroupsTopic).Partitions {
-		p.Lead(1)
-	}
+	s.world.setFaults(faults{}, 0)
+	s.world.setAllUp(true)
+	s.world.leadAll(api.GroupsTopic, 1)
 	if m := s.members[0]; m.closed {
-		s.world.Run(s.world.Now() + 30*env.Second)
+		s.world.run(30 * env.Second)
 		m.start()
 	}
 	for range 300 {
@@ -246,7 +233,7 @@ func (s *groupStory) run() {
 			m.poll()
 		}
 		s.flush()
-		s.world.Run(s.world.Now() + 200*env.Millisecond)
+		s.world.run(200 * env.Millisecond)
 	}
 	for n := 1; n <= s.produced; n++ {
 		if s.consumed[fmt.Sprint(n)] == 0 {
@@ -263,17 +250,17 @@ func (s *groupStory) flush() {
 }
 
 func TestGroupStories(t *testing.T) {
+	t.Parallel()
 	produced, consumed, lost := 0, 0, 0
 	for seed := range uint64(60) {
-		s := newGroupStory(t, seed)
-		s.run()
-		if t.Failed() {
-			t.Fatalf("seed %d", seed)
-		}
-		produced, lost = produced+s.produced, lost+s.lost
-		for _, times := range s.consumed {
-			consumed += times
-		}
+		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
+			s := newGroupStory(t, seed)
+			s.run()
+			produced, lost = produced+s.produced, lost+s.lost
+			for _, times := range s.consumed {
+				consumed += times
+			}
+		})
 	}
 	t.Logf("%d records produced, %d handed out, %d losses", produced, consumed, lost)
 	if lost == 0 || consumed <= produced {

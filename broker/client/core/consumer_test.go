@@ -10,7 +10,6 @@ import (
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/client/core"
-	"github.com/reprise-mq/reprise/broker/client/core/coretest"
 	"github.com/reprise-mq/reprise/broker/env"
 )
 
@@ -31,7 +30,7 @@ type reader struct {
 
 func withGroups(t *testing.T) *scene {
 	s := newScene(t, core.Config{})
-	s.world.CreateTopic(api.GroupsTopic, 4)
+	s.world.createGroupsTopic()
 	return s
 }
 
@@ -126,11 +125,12 @@ func (s *scene) fill(n int) {
 }
 
 func (s *scene) committed(p api.Partition) int64 {
-	at, there := s.world.Group("g").Offsets[coretest.Key{Topic: s.world.Topic("t").ID, Partition: p}]
-	if !there {
-		return -1
+	for _, o := range s.world.group().Offsets {
+		if (partitionKey{s.world.topicID("t"), p}).is(o.Partition) {
+			return o.Offset
+		}
 	}
-	return at
+	return -1
 }
 
 func TestConsumerReadsAndCommits(t *testing.T) {
@@ -155,8 +155,8 @@ func TestConsumerReadsAndCommits(t *testing.T) {
 	r.Done()
 	r.Close(func(err *api.Error) { closed = append(closed, err) })
 	s.run(env.Second)
-	if len(closed) != 1 || closed[0] != nil || s.committed(0) != 3 || len(s.world.Group("g").Members) != 0 {
-		t.Errorf("closed %v, committed %d, %d members", closed, s.committed(0), len(s.world.Group("g").Members))
+	if len(closed) != 1 || closed[0] != nil || s.committed(0) != 3 || len(s.world.group().Members) != 0 {
+		t.Errorf("closed %v, committed %d, %d members", closed, s.committed(0), len(s.world.group().Members))
 	}
 	r.expectStory("revoked t/0", "revoked t/1", "revoked t/2")
 	if r.poll(1, 0); r.err.GetCode() != api.Code_SHUTTING_DOWN {
@@ -201,7 +201,8 @@ func TestConsumerIsSoonGivenSomething(t *testing.T) {
 // A partition moves to another member only at a poll, after a commit.
 func TestConsumerGivesUpAtPoll(t *testing.T) {
 	s := withGroups(t)
-	s.fill(3)
+	const moved = 2 // the partition that the coordinator gives to a second member
+	s.put(moved, "a", "b", "c")
 	a := s.subscribe(core.ConsumerOptions{AutoCommit: 60 * env.Second})
 	if got := a.poll(2, env.Second); got != "a b" {
 		t.Fatalf("polled %q", got)
@@ -210,34 +211,19 @@ func TestConsumerGivesUpAtPoll(t *testing.T) {
 	b := s.subscribe(core.ConsumerOptions{AutoCommit: 60 * env.Second})
 	b.begin(10, 600*env.Second)
 	s.run(10 * env.Second)
-	owner := func() uint64 {
-		return s.world.Group("g").Owners[coretest.Key{Topic: s.world.Topic("t").ID, Partition: 0}].Member
-	}
+	owner := func() uint64 { return s.world.owner(partitionKey{s.world.topicID("t"), moved}) }
 	if owner() != a.Member() {
-		t.Fatal("partition 0 went away while records of it were being processed")
+		t.Fatal("the partition went away while records of it were being processed")
 	}
 	a.expectStory()
 	from := len(s.requests)
-	for range 5 {
-		if a.begin(10, 20*env.Second); owner() == a.Member() {
-			s.run(20 * env.Second)
-			// Member a may still own partition 0. The fake coordinator rotates the assignment at
-			// each rebalance, so force one to move the partition to member b.
-			s.world.Group("g").Rebalance()
-		}
-	}
+	a.poll(10, 20*env.Second)
 	kinds := requestLetters(s.requests[from:])
-	if commit, beat := strings.Index(kinds, "C"), strings.Index(kinds, "G"); commit < 0 || beat < 0 || s.committed(0) < 2 {
-		t.Errorf("requests %s, committed %d: want a commit (C) and a beat that gives (G)", kinds, s.committed(0))
+	if commit, beat := strings.Index(kinds, "C"), strings.Index(kinds, "G"); commit < 0 || beat < 0 || s.committed(moved) < 2 {
+		t.Errorf("requests %s, committed %d: want a commit (C) and a beat that gives (G)", kinds, s.committed(moved))
 	}
-	if len(a.story) == 0 || !strings.HasPrefix(a.story[0], "revoked") {
-		t.Errorf("told %q", a.story)
-	}
-	for _, told := range b.story {
-		if told == "assigned t/0@0" {
-			t.Errorf("the second begins before what was committed: %q", b.story)
-		}
-	}
+	a.expectStory("revoked t/2")
+	b.expectStory("assigned t/2@2")
 }
 
 // requestLetters describes requests by a letter each: C for a commit, G for a heartbeat that gives
@@ -261,10 +247,16 @@ func requestLetters(requests []*api.Request) string {
 	return all
 }
 
-// math.MaxInt64 in any duration of ConsumerOptions means "no limit", and must not overflow.
+// math.MaxInt64 in any duration of ConsumerOptions must not overflow in the client.
 func TestConsumerOfEndlessTimes(t *testing.T) {
 	s := withGroups(t)
 	s.fill(3)
+	s.script(func(_ api.NodeID, q *api.Request) (*api.Response, bool) {
+		if join := q.GetJoinGroup(); join != nil { // the coordinator refuses endless times
+			join.SessionMs, join.RebalanceMs = min(join.SessionMs, 60_000), min(join.RebalanceMs, 60_000)
+		}
+		return nil, false
+	})
 	r := s.subscribe(core.ConsumerOptions{
 		Session: math.MaxInt64, Rebalance: math.MaxInt64, PollInterval: math.MaxInt64,
 		AutoCommit: math.MaxInt64, FetchWait: math.MaxInt64, Refresh: math.MaxInt64,
@@ -294,13 +286,6 @@ func TestConsumerCommitsWhileRevoked(t *testing.T) {
 	s.run(5 * env.Second)
 	r.begin(10, env.Second)
 	s.run(2 * env.Second)
-	if r.release == nil {
-		// No partition was revoked from r yet, so force another rebalance.
-		s.world.Group("g").Rebalance()
-		s.run(5 * env.Second)
-		r.begin(10, env.Second)
-		s.run(2 * env.Second)
-	}
 	var result []*api.Error
 	r.Commit(func(err *api.Error) { result = append(result, err) })
 	s.run(env.Second)
@@ -370,7 +355,7 @@ func TestConsumerExpired(t *testing.T) {
 	r.poll(1, env.Second)
 	r.story = nil
 	old := r.Member()
-	s.world.Group("g").Expire(old)
+	s.world.must(&api.LeaveGroupRequest{Shard: named(api.GroupsTopic), Group: "g", Member: old})
 	s.run(5 * env.Second)
 	if r.Member() == old || r.Member() == 0 {
 		t.Errorf("member %d, was %d", r.Member(), old)
@@ -433,9 +418,7 @@ func TestConsumerFollowsCoordinator(t *testing.T) {
 	r.story = nil
 	member := r.Member()
 	for i := range 9 {
-		for _, p := range s.world.Topic(api.GroupsTopic).Partitions {
-			p.Lead(api.NodeID(1 + i%3))
-		}
+		s.world.leadAll(api.GroupsTopic, api.NodeID(1+i%3))
 		s.run(4 * env.Second)
 	}
 	if r.expectStory(); r.Member() != member {
@@ -449,7 +432,7 @@ func TestConsumerRepeatsItsToken(t *testing.T) {
 	s.script(func(id api.NodeID, q *api.Request) (*api.Response, bool) {
 		if q.GetJoinGroup() != nil && lost < 4 {
 			lost++
-			s.world.Answer(id, q)
+			s.world.act(id, q)
 			return nil, true
 		}
 		return nil, false
@@ -467,7 +450,7 @@ func TestConsumerRepeatsItsToken(t *testing.T) {
 			t.Errorf("tokens %x", tokens)
 		}
 	}
-	if members := s.world.Group("g").Members; len(members) != 1 || members[0].ID != r.Member() || lost != 4 {
+	if members := s.world.group().Members; len(members) != 1 || members[0].Member != r.Member() || lost != 4 {
 		t.Errorf("%d members, %d lost", len(members), lost)
 	}
 }

@@ -1,6 +1,7 @@
 package core_test
 
 import (
+	"cmp"
 	"fmt"
 	"regexp"
 	"strings"
@@ -9,8 +10,8 @@ import (
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/batch"
 	"github.com/reprise-mq/reprise/broker/client/core"
-	"github.com/reprise-mq/reprise/broker/client/core/coretest"
 	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/sim/testcluster"
 )
 
 // If the records at a group's position are deleted, the group continues at the log start and
@@ -54,7 +55,8 @@ func TestConsumerBeyondTheEnd(t *testing.T) {
 		r.poll(1, env.Second)
 		r.Close(func(*api.Error) {})
 		s.run(env.Second)
-		s.world.Group("g").Offsets[coretest.Key{Topic: s.world.Topic("t").ID}] = 9
+		at := &api.GroupOffset{Partition: &api.GroupPartition{TopicId: uint64(s.world.topicID("t")), Topic: "t"}, Offset: 9}
+		s.world.must(&api.ResetOffsetsRequest{Shard: named(api.GroupsTopic), Group: "g", Offsets: []*api.GroupOffset{at}})
 		if got := s.subscribe(core.ConsumerOptions{Reset: policy}).poll(10, 3*env.Second); got != want {
 			t.Errorf("policy %d: polled %q, want %q", policy, got, want)
 		}
@@ -74,7 +76,7 @@ func TestConsumerLatestIsWhenTheGroupBegan(t *testing.T) {
 	r.Close(func(*api.Error) {})
 	s.run(env.Second)
 	s.fill(1)
-	s.world.CreateTopic("later", 1)
+	s.world.createTopic("later", 1)
 	again := s.subscribe(options)
 	if got := again.poll(10, 3*env.Second); got != "a" {
 		t.Errorf("polled %q, and one record came since the group began", got)
@@ -96,13 +98,12 @@ func TestConsumerOfAnAddedPartition(t *testing.T) {
 		s := withGroups(t)
 		r := s.subscribe(core.ConsumerOptions{Topics: []string{"new"}, Reset: policy})
 		s.run(env.Second)
-		s.world.CreateTopic("new", 1)
+		s.world.createTopic("new", 1)
 		if got := s.await(func(done func(core.Result)) {
 			s.client.Produce("new", 0, []batch.Record{{Value: []byte("first")}}, core.ProduceOptions{}, done)
 		}); got.Err != nil {
 			t.Fatal(got.Err)
 		}
-		s.world.Group("g").Rebalance()
 		if got := r.poll(10, 20*env.Second); got != "first" {
 			t.Errorf("policy %d: polled %q, error %v", policy, got, r.err)
 		}
@@ -120,15 +121,24 @@ func TestConsumerOfATopicMadeAgain(t *testing.T) {
 	if got := r.poll(10, env.Second); got != "a b c" {
 		t.Fatalf("polled %q", got)
 	}
-	s.world.DeleteTopic("t")
-	s.world.CreateTopic("t", 3)
+	// Heartbeats keep the old assignment, as if the coordinator did not know of the new topic yet.
+	var assignment *api.Response
+	s.world.Intercept = func(a *testcluster.Answer) {
+		if a.Response.GetMembership() != nil {
+			assignment = cmp.Or(assignment, a.Response)
+			a.Response = assignment
+		}
+	}
+	s.run(5 * env.Second)
+	s.world.deleteTopic("t")
+	s.world.createTopic("t", 3)
 	s.fill(2)
 	for range 10 {
 		if r.poll(10, env.Second); r.err != nil || len(r.last) > 0 {
 			t.Errorf("before the coordinator knows, polled %q, error %v", values(r.last), r.err)
 		}
 	}
-	s.world.Group("g").Rebalance()
+	s.world.Intercept = nil
 	got := ""
 	for range 10 {
 		r.poll(10, env.Second)
@@ -141,25 +151,24 @@ func TestConsumerOfATopicMadeAgain(t *testing.T) {
 
 func TestConsumerTopicDeleted(t *testing.T) {
 	s := withGroups(t)
-	s.world.CreateTopic("other", 1)
+	s.world.createTopic("other", 1)
 	r := s.subscribe(core.ConsumerOptions{Topics: []string{"t", "other"}})
 	r.poll(1, env.Second)
 	r.story = nil
-	s.world.DeleteTopic("other")
-	s.world.CreateTopic("other", 1)
-	s.world.Group("g").Rebalance()
+	s.world.deleteTopic("other")
+	s.world.createTopic("other", 1)
 	r.begin(1, 8*env.Second)
 	s.run(8 * env.Second)
-	r.expectStory("revoked other/0", "assigned other/0@0")
+	r.expectStory("lost other/0", "assigned other/0@0")
 }
 
 func TestConsumerPattern(t *testing.T) {
 	s := withGroups(t)
-	s.world.CreateTopic("logs.a", 1)
+	s.world.createTopic("logs.a", 1)
 	r := s.subscribe(core.ConsumerOptions{Pattern: regexp.MustCompile("^(logs|__)"), Refresh: 5 * env.Second})
 	s.run(2 * env.Second)
 	r.expectStory("assigned logs.a/0@0")
-	s.world.CreateTopic("logs.b", 1)
+	s.world.createTopic("logs.b", 1)
 	s.run(10 * env.Second)
 	r.expectStory("assigned logs.b/0@0")
 }
@@ -170,20 +179,15 @@ func TestConsumerPatternBesideARemovedNode(t *testing.T) {
 	for removed := api.NodeID(1); removed <= 3; removed++ {
 		s := withGroups(t)
 		live := removed%3 + 1
-		s.world.LeadMeta(live)
-		for _, name := range []string{api.GroupsTopic, "logs.a"} {
-			if s.world.Topic(name) == nil {
-				s.world.CreateTopic(name, 1)
-			}
-			for _, p := range s.world.Topic(name).Partitions {
-				p.Lead(live)
-			}
-		}
+		s.world.meta = live
+		s.world.createTopic("logs.a", 1)
+		s.world.leadAll("logs.a", live)
+		s.world.leadAll(api.GroupsTopic, live)
 		r := s.subscribe(core.ConsumerOptions{Pattern: regexp.MustCompile("^logs"), Refresh: 5 * env.Second})
 		s.run(10 * env.Second)
 		r.expectStory("assigned logs.a/0@0")
-		s.world.Replace(removed, true)
-		s.world.CreateTopic("logs.b", 1)
+		s.world.replace(removed, true)
+		s.world.createTopic("logs.b", 1)
 		for range 3 {
 			r.poll(10, 10*env.Second)
 		}
@@ -196,11 +200,11 @@ func TestConsumerPatternBesideARemovedNode(t *testing.T) {
 func TestConsumerOfManyPartitions(t *testing.T) {
 	const many = 1200
 	s := withGroups(t)
-	s.world.CreateTopic("many", many)
+	s.world.createTopic("many", many)
 	most := 0
 	s.script(func(_ api.NodeID, q *api.Request) (*api.Response, bool) {
 		most = max(most, len(q.GetFetchOffsets().GetPartitions()))
-		return errorResponse(api.Code_INVALID_REQUEST), q.GetFetchOffsets() != nil && s.world.Now() < 10*env.Second
+		return errorResponse(api.Code_INVALID_REQUEST), q.GetFetchOffsets() != nil && s.world.now() < 10*env.Second
 	})
 	r := s.subscribe(core.ConsumerOptions{Topics: []string{"many"}})
 	if r.poll(10, 5*env.Second); r.err.GetCode() != api.Code_INVALID_REQUEST {
@@ -218,13 +222,13 @@ func TestConsumerStatic(t *testing.T) {
 	s.run(env.Second)
 	r.Close(func(*api.Error) {})
 	s.run(env.Second)
-	if g := s.world.Group("g"); len(g.Members) != 1 || len(g.Owners) != 3 {
-		t.Errorf("%d members, %d owned", len(g.Members), len(g.Owners))
+	if g := s.world.group(); len(g.Members) != 1 || len(g.Members[0].Keeps) != 3 {
+		t.Errorf("members %v", g.Members)
 	}
-	generation := s.world.Group("g").Generation
+	generation := s.world.group().Generation
 	again := s.subscribe(core.ConsumerOptions{Instance: "i"})
 	s.run(env.Second)
-	if again.expectStory("assigned t/0@0", "assigned t/1@0", "assigned t/2@0"); s.world.Group("g").Generation != generation {
+	if again.expectStory("assigned t/0@0", "assigned t/1@0", "assigned t/2@0"); s.world.group().Generation != generation {
 		t.Error("partitions were dealt out again")
 	}
 }
@@ -256,13 +260,9 @@ func TestConsumerOfATakenInstanceIsDone(t *testing.T) {
 		first := s.subscribe(core.ConsumerOptions{Instance: "i"})
 		first.poll(1, env.Second)
 		if silent {
-			for id := range api.NodeID(3) {
-				s.world.SetUp(id+1, false)
-			}
+			s.world.setAllUp(false)
 			s.run(15 * env.Second) // longer than the first consumer's lease of 10 s
-			for id := range api.NodeID(3) {
-				s.world.SetUp(id+1, true)
-			}
+			s.world.setAllUp(true)
 		}
 		second := s.subscribe(core.ConsumerOptions{Instance: "i"})
 		s.run(30 * env.Second)
@@ -274,7 +274,7 @@ func TestConsumerOfATakenInstanceIsDone(t *testing.T) {
 		}
 		second.begin(10, 60*env.Second)
 		s.run(60 * env.Second)
-		if g := s.world.Group("g"); len(g.Members) != 1 || g.Members[0].ID != second.Member() || second.err != nil {
+		if g := s.world.group(); len(g.Members) != 1 || g.Members[0].Member != second.Member() || second.err != nil {
 			t.Errorf("silent %t: members %v, and the second is %d and told %v", silent, g.Members, second.Member(), second.err)
 		}
 		closed := false
@@ -291,7 +291,7 @@ func TestConsumerIsToldWhatIsCommitted(t *testing.T) {
 	s.fill(2)
 	first := s.subscribe(core.ConsumerOptions{})
 	first.poll(10, env.Second)
-	at := core.TopicPartition{Topic: "t", ID: s.world.Topic("t").ID}
+	at := core.TopicPartition{Topic: "t", ID: s.world.topicID("t")}
 	first.CommitOffsets([]core.CommitPosition{{TopicPartition: at, Offset: 1}}, func(*api.Error) {})
 	s.run(env.Second)
 	first.Close(func(*api.Error) {})
@@ -323,7 +323,7 @@ func TestConsumerSaysThatItCannotCommit(t *testing.T) {
 		s.fill(2)
 		r := s.subscribe(core.ConsumerOptions{AutoCommit: env.Second})
 		r.poll(1, env.Second)
-		s.world.Script = func(_ api.NodeID, q *api.Request) (*api.Response, bool) {
+		s.world.script = func(_ api.NodeID, q *api.Request) (*api.Response, bool) {
 			if q.GetCommitOffsets() == nil {
 				return nil, false
 			}
@@ -352,7 +352,7 @@ func TestConsumerThatIsNotPolled(t *testing.T) {
 	}
 	s.run(3 * env.Second)
 	r.expectStory("lost t/0", "lost t/1", "lost t/2")
-	if n := len(s.world.Group("g").Members); n != 0 || r.Member() != 0 {
+	if n := len(s.world.group().Members); n != 0 || r.Member() != 0 {
 		t.Errorf("%d members, and it is %d", n, r.Member())
 	}
 	from := len(s.requests)
@@ -391,7 +391,7 @@ func TestGroupAdministration(t *testing.T) {
 	if want := "g0 g1 g2 g3 g4 g5 g6 g7 g8"; strings.Join(names, " ") != want {
 		t.Errorf("groups %q, error %v", names, list.Err)
 	}
-	at := &api.GroupOffset{Partition: &api.GroupPartition{TopicId: uint64(s.world.Topic("t").ID), Topic: "t"}, Offset: 7}
+	at := &api.GroupOffset{Partition: &api.GroupPartition{TopicId: uint64(s.world.topicID("t")), Topic: "t"}, Offset: 7}
 	reset := func(group string) core.Result {
 		return s.await(func(done func(core.Result)) { s.client.ResetOffsets(group, []*api.GroupOffset{at}, 0, done) })
 	}

@@ -9,7 +9,6 @@ import (
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/batch"
 	"github.com/reprise-mq/reprise/broker/client/core"
-	"github.com/reprise-mq/reprise/broker/client/core/coretest"
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/broker/prng"
 )
@@ -31,7 +30,7 @@ type sent struct {
 // story is a client in a simulated world with random faults, and everything that the client has
 // produced.
 type story struct {
-	world  *coretest.World
+	world  *stage
 	client *core.Client
 	random *prng.Stream
 	sent   []*sent
@@ -43,6 +42,8 @@ type story struct {
 	lost []string
 	// narrow: all records go to one partition.
 	narrow bool
+	// found has the places of each value in the topics that were read; see readTopic.
+	found map[uint64][]place
 }
 
 const (
@@ -52,21 +53,19 @@ const (
 	chaos      = 60 * env.Second
 )
 
-func newStory(seed uint64) *story {
-	s := &story{world: coretest.NewWorld(seed, nodes), random: prng.New(seed).Split("story")}
+func newStory(t tester, seed uint64) *story {
+	s := &story{world: newStage(t, seed, nodes), found: map[uint64][]place{}, random: prng.New(seed).Split("story")}
 	for i := range topics {
-		s.world.CreateTopic(fmt.Sprint("t", i), partitions)
+		s.world.createTopic(fmt.Sprint("t", i), partitions)
 	}
 	s.narrow = s.random.Chance(1, 2)
-	host := s.world.NewHost("client")
-	s.client = core.New(core.Config{
-		Bootstrap:  s.world.Endpoints()[2+s.random.Below(nodes-2):],
+	s.client = s.world.connect(core.Config{
+		Bootstrap:  s.world.endpoints()[2+s.random.Below(nodes-2):],
 		Codec:      codec(s.random),
 		Codecs:     batch.NewCodecs(batch.NewGzip()),
 		Linger:     env.Time(s.random.Below(3)) * 5 * env.Millisecond,
 		BatchBytes: int(s.random.Between(100, 2000)),
-	}, host, host, prng.New(seed).Split("client"))
-	host.Attach(s.client)
+	})
 	return s
 }
 
@@ -80,7 +79,7 @@ func codec(r *prng.Stream) batch.Codec {
 func (s *story) produce() {
 	p := &sent{
 		topic: fmt.Sprint("t", s.random.Below(topics)), partition: api.Partition(s.random.Below(partitions)),
-		called: s.world.Now(), timeout: env.Time(s.random.Between(1, 20)) * env.Second,
+		called: s.world.now(), timeout: env.Time(s.random.Between(1, 20)) * env.Second,
 	}
 	if s.narrow {
 		p.topic, p.partition = "t0", 0
@@ -98,11 +97,11 @@ func (s *story) produce() {
 	s.sent = append(s.sent, p)
 	s.client.Produce(p.topic, p.partition, records, core.ProduceOptions{Mode: p.mode, Timeout: p.timeout, Anywhere: p.anywhere}, func(r core.Result) {
 		p.results++
-		p.ended, p.result = s.world.Now(), r
+		p.ended, p.result = s.world.now(), r
 		s.digest = prng.Hash(s.digest, uint64(p.ended), p.values[0], uint64(r.Offset), uint64(r.Err.GetCode()), uint64(r.Attempts))
 	})
 	if o := s.client.Latest(); s.random.Chance(1, 8) {
-		s.world.At(s.world.Now()+env.Time(s.random.Below(3000))*env.Millisecond, o.GiveUp)
+		s.world.at(s.world.now()+env.Time(s.random.Below(3000))*env.Millisecond, o.GiveUp)
 	}
 }
 
@@ -126,8 +125,8 @@ func (s *story) startOtherOperation() {
 // useNewTopic uses a topic that is new to the client.
 func (s *story) useNewTopic() {
 	s.asked++
-	topic := fmt.Sprint("at ", s.world.Now())
-	s.world.CreateTopic(topic, 1)
+	topic := fmt.Sprint("new-", s.asked)
+	s.world.createTopic(topic, 1)
 	s.client.ListOffsets(topic, 0, api.OffsetSpec_LATEST, 0, func(core.Result) { s.answered++ })
 }
 
@@ -135,19 +134,18 @@ func (s *story) useNewTopic() {
 // re-creates a topic, or replaces nodes.
 func (s *story) changeWorld() {
 	w, r := s.world, s.random
-	topic := w.Topic(fmt.Sprint("t", r.Below(topics)))
+	topic := fmt.Sprint("t", r.Below(topics))
 	switch r.Below(6) {
 	case 0:
-		p := topic.Partitions[r.Below(partitions)]
-		p.Lead(pick(r, append([]api.NodeID{0}, p.Replicas...)))
+		p := w.route(topic, api.Partition(r.Below(partitions)))
+		p.lead(pick(r, append([]api.NodeID{0}, p.replicas...)))
 	case 1:
-		w.LeadMeta(pick(r, w.Members()))
+		w.meta = pick(r, w.members())
 	case 2, 3:
-		w.SetUp(pick(r, w.Members()), r.Chance(1, 2))
+		w.setUp(pick(r, w.members()), r.Chance(1, 2))
 	case 4:
 		if r.Chance(1, 4) {
-			w.DeleteTopic(topic.Name)
-			w.CreateTopic(topic.Name, partitions)
+			s.recreate(topic)
 		}
 	case 5:
 		for range r.Between(1, 4) {
@@ -161,20 +159,18 @@ func pick(r *prng.Stream, nodes []api.NodeID) api.NodeID { return nodes[r.Below(
 // replace replaces a random node by a new one. The last bootstrap node always stays, because
 // without any known node the client could not find the cluster.
 func (s *story) replace() {
-	if id := pick(s.random, s.world.Members()); id != nodes && len(s.world.Endpoints()) < 10*nodes {
-		s.world.Replace(id, s.random.Chance(1, 2))
+	if id := pick(s.random, s.world.members()); id != nodes && len(s.world.endpoints()) < 10*nodes {
+		s.world.replace(id, s.random.Chance(1, 2))
 	}
 }
 
 func (s *story) heal() {
-	s.world.Faults = coretest.Faults{Delay: env.Millisecond}
-	for _, id := range s.world.Members() {
-		s.world.SetUp(id, true)
-	}
+	s.world.setFaults(faults{}, 0)
+	s.world.setAllUp(true)
 	for i := range topics {
-		for _, p := range s.world.Topic(fmt.Sprint("t", i)).Partitions {
-			if p.Leader == 0 {
-				p.Lead(p.Replicas[0])
+		for n := range api.Partition(partitions) {
+			if p := s.world.route(fmt.Sprint("t", i), n); p.leader == 0 {
+				p.lead(p.replicas[0])
 			}
 		}
 	}
@@ -184,8 +180,8 @@ func (s *story) heal() {
 func (s *story) run() {
 	r := s.random
 	level := []int64{0, 5, 30, 120}[r.Below(4)]
-	f := &s.world.Faults
-	for _, chance := range []*int64{&f.LoseRequest, &f.LoseAnswer, &f.LateAnswer, &f.Twice, &f.Break, &f.Refuse, &f.Doubt, &f.NoHint, &f.Behind} {
+	f := &s.world.faults
+	for _, chance := range []*int64{&f.loseRequest, &f.loseAnswer, &f.lateAnswer, &f.twice, &f.cut, &f.refuse, &f.doubt, &f.noHint, &f.behind} {
 		if r.Chance(1, 2) {
 			*chance = r.Below(level + 1)
 		}
@@ -195,15 +191,15 @@ func (s *story) run() {
 	// quiet is the end of a phase in which the client leaves its usual topics alone, so that their
 	// cached metadata goes stale. In that phase it only uses a new topic now and then.
 	var quiet env.Time
-	for s.world.Now() < chaos {
-		s.world.Run(s.world.Now() + env.Time(r.Between(1, 2*pace))*env.Millisecond)
+	for s.world.now() < chaos {
+		s.world.run(env.Time(r.Between(1, 2*pace)) * env.Millisecond)
 		switch {
-		case quiet > s.world.Now():
+		case quiet > s.world.now():
 			if r.Chance(1, 10) {
 				s.useNewTopic()
 			}
 		case r.Chance(1, 200):
-			quiet = s.world.Now() + env.Time(r.Between(1, 20))*env.Second
+			quiet = s.world.now() + env.Time(r.Between(1, 20))*env.Second
 		default:
 			for range r.Between(0, 5) {
 				s.produce()
@@ -218,7 +214,7 @@ func (s *story) run() {
 		s.client.Flush()
 	}
 	s.heal()
-	s.world.Run(chaos + 60*env.Second)
+	s.world.run(60 * env.Second)
 	s.goOn()
 }
 
@@ -244,7 +240,7 @@ func (s *story) goOn() {
 			}
 		}
 		s.client.Flush()
-		s.world.Run(s.world.Now() + 30*env.Second)
+		s.world.run(30 * env.Second)
 	}
 	s.goOnBlindly()
 }
@@ -252,33 +248,33 @@ func (s *story) goOn() {
 // goOnBlindly produces one record a second in mode Unacknowledged. Early ones may go to a former
 // leader and be lost, but the last one must reach the log.
 func (s *story) goOnBlindly() {
-	p := s.world.Topic("t0").Partitions[0]
 	var last []byte
 	for n := range uint64(20) {
 		last = binary.BigEndian.AppendUint64(nil, n)
 		s.asked++
 		s.client.Produce("t0", 0, []batch.Record{{Value: last}}, core.ProduceOptions{Mode: core.Unacknowledged}, func(core.Result) { s.answered++ })
 		s.client.Flush()
-		s.world.Run(s.world.Now() + env.Second)
+		s.world.run(env.Second)
 	}
-	if got := p.Log[len(p.Log)-1].Value; !bytes.Equal(got, last) {
+	log := s.world.records("t0", 0)
+	if got := log[len(log)-1].Value; !bytes.Equal(got, last) {
 		s.lost = append(s.lost, fmt.Sprintf("the last of t0 is %x, not %x", got, last))
 	}
 }
 
 func TestStories(t *testing.T) {
+	t.Parallel()
 	count := uint64(60)
 	if testing.Short() {
 		count = 20
 	}
 	var total tally
 	for seed := range count {
-		s := newStory(seed)
-		s.run()
-		s.judge(t, &total)
-		if t.Failed() {
-			t.Fatalf("seed %d", seed)
-		}
+		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
+			s := newStory(t, seed)
+			s.run()
+			s.judge(t, &total)
+		})
 	}
 	t.Logf("%+v", total)
 	if total.ok < 1000 || total.failed < 100 || total.unknown < 100 || total.retried < 100 {
@@ -286,22 +282,20 @@ func TestStories(t *testing.T) {
 	}
 }
 
-// judged is the part of *testing.T and *rapid.T that judge needs to report failures.
-type judged interface {
-	Errorf(format string, args ...any)
-}
-
 type tally struct{ ok, failed, unknown, retried int }
 
 // judge checks the result of each Produce against the logs of all topics, deleted ones included.
-func (s *story) judge(t judged, total *tally) {
+func (s *story) judge(t tester, total *tally) {
 	if s.asked != s.answered || s.client.Pending() != 0 {
 		t.Errorf("%d asked, %d answered, %d pending", s.asked, s.answered, s.client.Pending())
 	}
 	for _, err := range s.lost {
 		t.Errorf("in peace: %s", err)
 	}
-	found := s.places()
+	for i := range topics {
+		s.readTopic(fmt.Sprint("t", i))
+	}
+	found := s.found
 	type stream struct {
 		topic     api.TopicID
 		partition api.Partition
@@ -365,28 +359,28 @@ type place struct {
 	offset    api.Offset
 }
 
-func (s *story) places() map[uint64][]place {
-	found := map[uint64][]place{}
-	all := s.world.Deleted
-	for i := range topics {
-		all = append(all, s.world.Topic(fmt.Sprint("t", i)))
-	}
-	for _, topic := range all {
-		for i, p := range topic.Partitions {
-			for offset, record := range p.Log {
-				v := binary.LittleEndian.Uint64(record.Value)
-				found[v] = append(found[v], place{topic.ID, api.Partition(i), api.Offset(offset)})
-			}
+// readTopic adds the records of a topic to s.found.
+func (s *story) readTopic(name string) {
+	s.world.Run(100 * env.Millisecond) // the node finishes the writes that it has
+	for p := range api.Partition(partitions) {
+		for offset, record := range s.world.records(name, p) {
+			v := binary.LittleEndian.Uint64(record.Value)
+			s.found[v] = append(s.found[v], place{s.world.topicID(name), p, api.Offset(offset)})
 		}
 	}
-	return found
+}
+
+func (s *story) recreate(topic string) {
+	s.readTopic(topic)
+	s.world.deleteTopic(topic)
+	s.world.createTopic(topic, partitions)
 }
 
 // The same seed gives the same run.
 func TestDeterminism(t *testing.T) {
 	seen := map[uint64]bool{}
 	for seed := range uint64(4) {
-		a, b := newStory(seed), newStory(seed)
+		a, b := newStory(t, seed), newStory(t, seed)
 		a.run()
 		b.run()
 		if a.digest != b.digest {

@@ -16,13 +16,11 @@ import (
 // request was never sent.
 func TestNobodyThere(t *testing.T) {
 	s := newScene(t, core.Config{})
-	for id := range api.NodeID(3) {
-		s.world.SetUp(id+1, false)
-	}
+	s.world.setAllUp(false)
 	ended := map[string]env.Time{}
 	note := func(name string, definite bool) func(core.Result) {
 		return func(r core.Result) {
-			ended[name] = s.world.Now()
+			ended[name] = s.world.now()
 			if r.Err == nil || r.Definite != definite {
 				t.Errorf("%s: %v, definite %v", name, r.Err, r.Definite)
 			}

@@ -34,7 +34,7 @@ const (
 func newBacklog(t *testing.T) (*scene, *countingCodec) {
 	codec := &countingCodec{Codec: batch.NewGzip()}
 	s := newScene(t, core.Config{Codec: codec, Codecs: batch.NewCodecs(codec)})
-	s.world.CreateTopic("logs", backlogPartitions)
+	s.world.createTopic("logs", backlogPartitions)
 	for p := range api.Partition(backlogPartitions) {
 		s.putBatches("logs", p, backlogRecords/10, slices.Repeat([]batch.Record{{Value: make([]byte, 3000)}}, 10))
 	}
@@ -87,7 +87,7 @@ func TestFetchIsBoundedUnpacked(t *testing.T) {
 	s, _ := newBacklog(t)
 	s.putBatches("t", 0, 8, make([]batch.Record, 1000))
 	for topic, want := range map[string]int{"logs": 20, "t": 2000} {
-		const limit = 70_000
+		const limit = 89_000 // nearly three batches, because the node's framing counts too
 		var sent []int
 		for range 2 {
 			r := s.await(func(done func(core.Result)) { s.client.Fetch(topic, 0, 0, core.FetchOptions{MaxBytes: limit}, done) })
@@ -122,7 +122,7 @@ func TestDamagedBatchInTheBuffer(t *testing.T) {
 		if q.GetFetch() == nil || q.GetFetch().Partition != 0 || !damages {
 			return nil, false
 		}
-		answer := s.world.Answer(id, q)
+		answer := s.world.answer(id, q)
 		if data := answer.GetFetch().GetBatches(); len(data) > 0 {
 			data[len(data)-1]++
 			damages = false

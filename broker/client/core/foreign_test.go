@@ -6,7 +6,6 @@ import (
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/client/core"
-	"github.com/reprise-mq/reprise/broker/client/core/coretest"
 	"github.com/reprise-mq/reprise/broker/env"
 )
 
@@ -15,11 +14,9 @@ import (
 func TestOtherClusterAtAnAddress(t *testing.T) {
 	s := newScene(t, core.Config{})
 	s.expect(s.produce(core.Idempotent, "0"), api.Code_OK, true)
-	s.world.SetCluster(1, "another", false)
-	s.world.LeadMeta(2)
-	for _, p := range s.world.Topic("t").Partitions {
-		p.Lead(3)
-	}
+	s.world.setForeign(1, newBackend(t, 2))
+	s.world.meta = 2
+	s.world.leadAll("t", 3)
 	s.expect(s.produce(core.Idempotent, "1"), api.Code_OK, true)
 	s.expect(s.produce(core.Plain, "2"), api.Code_OK, true)
 	s.expect(s.await(func(done func(core.Result)) {
@@ -29,7 +26,7 @@ func TestOtherClusterAtAnAddress(t *testing.T) {
 		t.Error(s.log())
 	}
 	for _, q := range s.requests[1:] {
-		if q.ClusterId != coretest.Cluster {
+		if q.ClusterId != s.world.clusterID() {
 			t.Errorf("a request names cluster %q: %v", q.ClusterId, q)
 		}
 	}
@@ -41,10 +38,11 @@ func TestMetadataOfAnotherCluster(t *testing.T) {
 	for _, old := range []bool{false, true} {
 		s := newScene(t, core.Config{})
 		s.expect(s.produce(core.Idempotent, "0"), api.Code_OK, true)
-		s.world.SetCluster(1, "another", old)
+		s.world.setForeign(1, newBackend(t, 2))
+		s.world.proxies[0].old = old
 		for range 5 {
 			r := s.await(func(done func(core.Result)) { s.client.Metadata(&api.MetadataRequest{}, 0, done) })
-			if m := r.Response.GetMetadata(); r.Err != nil || m.ClusterId != coretest.Cluster || len(m.Topics) != 1 {
+			if m := r.Response.GetMetadata(); r.Err != nil || m.ClusterId != s.world.clusterID() || len(m.Topics) != 1 {
 				t.Errorf("old %v: %v, %v", old, m, r.Err)
 			}
 		}
@@ -56,22 +54,23 @@ func TestMetadataOfAnotherCluster(t *testing.T) {
 func TestOnlyOtherClusters(t *testing.T) {
 	s := newScene(t, core.Config{})
 	s.expect(s.produce(core.Idempotent, "0"), api.Code_OK, true)
+	other := newBackend(t, 2)
 	for id := range api.NodeID(3) {
-		s.world.SetCluster(id+1, "another", false)
+		s.world.setForeign(id+1, other)
 	}
 	s.run(env.Second)
 	for name, change := range s.changes() {
 		if name == "unacknowledged" {
 			continue
 		}
-		began := s.world.Now()
+		began := s.world.now()
 		var ended env.Time
-		r := s.await(func(done func(core.Result)) { change(func(r core.Result) { ended = s.world.Now(); done(r) }) })
+		r := s.await(func(done func(core.Result)) { change(func(r core.Result) { ended = s.world.now(); done(r) }) })
 		s.expect(r, api.Code_WRONG_CLUSTER, true)
 		if ended-began > 5*env.Second {
 			t.Errorf("%s took %d ms", name, (ended-began)/env.Millisecond)
 		}
-		for _, part := range []string{coretest.Cluster, "another", "node-", "make a new client"} {
+		for _, part := range []string{s.world.clusterID(), other.clusterID(), "node-", "make a new client"} {
 			if !strings.Contains(r.Err.GetMessage(), part) {
 				t.Errorf("%s: %q does not name %q", name, r.Err.GetMessage(), part)
 			}
@@ -85,15 +84,15 @@ func TestOnlyOtherClusters(t *testing.T) {
 func TestOtherClusterBesideTheDead(t *testing.T) {
 	s := newScene(t, core.Config{})
 	s.expect(s.produce(core.Idempotent, "0"), api.Code_OK, true)
-	s.world.SetCluster(1, "another", false)
-	s.world.SetUp(2, false)
-	s.world.SetUp(3, false)
+	s.world.setForeign(1, newBackend(t, 2))
+	s.world.setUp(2, false)
+	s.world.setUp(3, false)
 	s.run(env.Second)
 	r := s.produce(core.Idempotent, "1")
-	if r.Err == nil || !r.Definite || !strings.Contains(r.Err.Message, "node-1:9000") || !strings.Contains(r.Err.Message, coretest.Cluster) {
+	if r.Err == nil || !r.Definite || !strings.Contains(r.Err.Message, "node-1:9000") || !strings.Contains(r.Err.Message, s.world.clusterID()) {
 		t.Errorf("%+v", r)
 	}
-	s.world.At(s.world.Now()+5*env.Second, func() { s.world.SetCluster(1, "", false) })
+	s.world.at(s.world.now()+5*env.Second, func() { s.world.setForeign(1, nil) })
 	s.expect(s.produce(core.Idempotent, "2"), api.Code_OK, true)
 }
 
@@ -108,13 +107,13 @@ func TestFirstAnswerBinds(t *testing.T) {
 		})
 	}
 	s.expect(create("a"), api.Code_OK, true)
-	s.world.SetCluster(1, "another", false)
-	s.world.LeadMeta(2)
+	s.world.setForeign(1, newBackend(t, 2))
+	s.world.meta = 2
 	s.run(env.Second)
 	before := len(s.requests)
 	s.expect(create("b"), api.Code_OK, true)
 	for _, q := range s.requests[before:] {
-		if q.ClusterId != coretest.Cluster {
+		if q.ClusterId != s.world.clusterID() {
 			t.Errorf("a request names cluster %q: %v", q.ClusterId, q)
 		}
 	}
@@ -122,7 +121,7 @@ func TestFirstAnswerBinds(t *testing.T) {
 
 func TestMetadataWithoutTheNamedTopicIsAskedForAgain(t *testing.T) {
 	s := newScene(t, core.Config{})
-	empty := api.NewResponse(&api.MetadataResponse{ClusterId: coretest.Cluster})
+	empty := api.NewResponse(&api.MetadataResponse{ClusterId: s.world.clusterID()})
 	s.script(answerFirst(func(q *api.Request) bool { return q.GetMetadata() != nil }, empty))
 	r := s.await(func(done func(core.Result)) {
 		s.client.Metadata(&api.MetadataRequest{Topics: []*api.TopicRef{{Name: "t"}}}, 0, done)

@@ -1,6 +1,7 @@
 package core_test
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/reprise-mq/reprise/broker/api"
@@ -46,15 +47,9 @@ func (s *scene) changes() map[string]func(func(core.Result)) {
 	}
 }
 
-func (s *scene) upAll(up bool) {
-	for id := range api.NodeID(3) {
-		s.world.SetUp(id+1, up)
-	}
-}
-
 // lookUpLeaders makes the client look up the topics and their leaders.
 func (s *scene) lookUpLeaders() {
-	s.world.CreateTopic(api.GroupsTopic, 1)
+	s.world.createGroupsTopic()
 	s.expect(s.produce(core.Idempotent, "0"), api.Code_OK, true)
 	s.expect(s.await(func(done func(core.Result)) { s.client.ListGroups(0, done) }), api.Code_OK, true)
 }
@@ -69,7 +64,7 @@ func TestGivenUpBeforeItWasSent(t *testing.T) {
 			if known {
 				s.lookUpLeaders()
 			}
-			s.upAll(false)
+			s.world.setAllUp(false)
 			s.run(env.Second)
 			var results []core.Result
 			s.changes()[name](func(r core.Result) { results = append(results, r) })
@@ -84,7 +79,7 @@ func TestGivenUpBeforeItWasSent(t *testing.T) {
 				t.Errorf("%s, known %v: %+v", name, known, results)
 			}
 			s.requests = nil
-			s.upAll(true)
+			s.world.setAllUp(true)
 			s.run(60 * env.Second)
 			for _, q := range s.requests {
 				if q.GetMetadata() == nil && q.GetInitProducer() == nil {
@@ -133,18 +128,25 @@ func TestGivenUpUnderWay(t *testing.T) {
 func TestGivenUpInABatch(t *testing.T) {
 	s := newScene(t, core.Config{})
 	s.expect(s.produce(core.Idempotent, "0"), api.Code_OK, true)
-	leader := s.world.Topic("t").Partitions[0].Leader
-	s.world.Topic("t").Partitions[0].Lead(0)
+	leader := s.world.route("t", 0).leader
+	s.world.route("t", 0).lead(0)
 	results := map[string]core.Result{}
+	var second core.Operation
 	for _, v := range []string{"1", "2", "3"} {
 		s.send(core.Idempotent, v, func(r core.Result) { results[v] = r })
 		if o := s.client.Latest(); v == "2" {
-			s.world.At(s.world.Now()+env.Second, o.GiveUp)
+			second = o
 		}
 	}
+	s.run(env.Second)
+	for s.requests = nil; !slices.ContainsFunc(s.requests, isProduce); {
+		s.run(env.Millisecond)
+	}
+	s.run(3 * env.Millisecond) // the refusal arrives, so no attempt is under way
+	second.GiveUp()
 	s.run(2 * env.Second)
 	s.expect(results["2"], api.Code_NOT_LEADER, true)
-	s.world.Topic("t").Partitions[0].Lead(leader)
+	s.world.route("t", 0).lead(leader)
 	s.run(10 * env.Second)
 	if s.log() != "0 1 3 " || len(results) != 3 {
 		t.Error(s.log(), results)

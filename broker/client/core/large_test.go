@@ -12,9 +12,7 @@ import (
 // A client's first produce is queued before it knows the cluster level.
 func TestOldClusterGetsNoLargeBatch(t *testing.T) {
 	for _, mode := range []core.Mode{core.Idempotent, core.Plain, core.Unacknowledged} {
-		s, old := newScene(t, core.Config{}), errorResponse(api.Code_NOT_READY)
-		old.Level = uint64(api.SettingsLevel - 1)
-		s.script(answerFirst(func(q *api.Request) bool { return q.GetMetadata() != nil }, old))
+		s := newOldScene(t, api.SettingsLevel)
 		s.expect(s.produce(mode, strings.Repeat("x", batch.MaxUnpackedBytes)), api.Code_BATCH_TOO_LARGE, true)
 		s.expect(s.produce(mode, "a"), api.Code_OK, mode != core.Unacknowledged)
 	}

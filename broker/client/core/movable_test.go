@@ -28,8 +28,8 @@ func (s *scene) produceAnywhere() core.Result {
 // another partition. A record that must go to the preferred partition waits.
 func TestAnywhere(t *testing.T) {
 	for name, trouble := range map[string]func(*scene){
-		"no leader":     func(s *scene) { s.world.Topic("t").Partitions[0].Lead(0) },
-		"a dead leader": func(s *scene) { s.world.SetUp(s.world.Topic("t").Partitions[0].Leader, false) },
+		"no leader":     func(s *scene) { s.world.route("t", 0).lead(0) },
+		"a dead leader": func(s *scene) { s.world.setUp(s.world.route("t", 0).leader, false) },
 		"a full disk": func(s *scene) {
 			s.script(func(_ api.NodeID, q *api.Request) (*api.Response, bool) {
 				return errorResponse(api.Code_STORAGE_FULL), isProduce(q) && q.GetProduce().Partition == 0
@@ -43,9 +43,9 @@ func TestAnywhere(t *testing.T) {
 			s.run(3 * env.Second)
 		},
 		"fewer partitions": func(s *scene) {
-			s.world.DeleteTopic("t")
-			s.world.CreateTopic("t", 3)
-			s.world.Topic("t").Partitions[0].Lead(0)
+			s.world.deleteTopic("t")
+			s.world.createTopic("t", 3)
+			s.world.route("t", 0).lead(0)
 		},
 	} {
 		for _, known := range []bool{false, true} {
@@ -53,7 +53,7 @@ func TestAnywhere(t *testing.T) {
 			if known {
 				s.expect(s.produceAnywhere(), api.Code_OK, true)
 			}
-			s.world.LeadMeta(3)
+			s.world.meta = 3
 			trouble(s)
 			s.run(env.Second)
 			for range 4 {

@@ -19,7 +19,7 @@ func TestNodesAreKept(t *testing.T) {
 		func(s *scene, done func(core.Result)) { s.client.Fetch("t", 0, 0, core.FetchOptions{}, done) },
 	} {
 		s := newScene(t, core.Config{})
-		s.world.Topic("t").Partitions[0].Lead(2)
+		s.world.route("t", 0).lead(2)
 		var asked []api.NodeID
 		s.script(func(id api.NodeID, q *api.Request) (*api.Response, bool) {
 			if isLookUp(q) {
@@ -50,12 +50,17 @@ func TestIdleClientKeepsUp(t *testing.T) {
 	for _, topics := range [][]string{{"t"}, {api.GroupsTopic}, {}} {
 		s := newScene(t, core.Config{})
 		for _, name := range topics {
-			s.world.CreateTopic(name, 1)
-			s.expect(s.await(func(done func(core.Result)) { s.client.ListOffsets(name, 0, api.OffsetSpec_LATEST, 0, done) }), api.Code_OK, true)
+			s.succeeds(s.await(func(done func(core.Result)) {
+				if name == api.GroupsTopic {
+					s.client.ListGroups(0, done)
+				} else {
+					s.client.ListOffsets(name, 0, api.OffsetSpec_LATEST, 0, done)
+				}
+			}))
 		}
-		for _, id := range s.world.Members() {
+		for _, id := range s.world.members() {
 			s.run(30 * env.Second)
-			s.world.Replace(id, false)
+			s.world.replace(id, false)
 		}
 		s.run(30 * env.Second)
 		s.expect(s.await(func(done func(core.Result)) {
@@ -70,10 +75,10 @@ func TestIdleClientAsksNotOneNodeAlone(t *testing.T) {
 	for removed := api.NodeID(1); removed <= 3; removed++ {
 		s := newScene(t, core.Config{})
 		s.expect(s.await(func(done func(core.Result)) { s.client.ListOffsets("t", 0, api.OffsetSpec_LATEST, 0, done) }), api.Code_OK, true)
-		s.world.Replace(removed, true)
+		s.world.replace(removed, true)
 		for _, id := range []api.NodeID{removed%3 + 1, (removed+1)%3 + 1} {
 			s.run(60 * env.Second)
-			s.world.Replace(id, false)
+			s.world.replace(id, false)
 		}
 		s.expect(s.await(func(done func(core.Result)) { s.client.ListOffsets("t", 0, api.OffsetSpec_LATEST, 0, done) }), api.Code_OK, true)
 	}
@@ -85,7 +90,7 @@ func TestDeletedTopicIsForgottenWithoutItsNodes(t *testing.T) {
 	s := newScene(t, core.Config{})
 	list := func(done func(core.Result)) { s.client.ListOffsets("t", 0, api.OffsetSpec_LATEST, 0, done) }
 	s.expect(s.await(list), api.Code_OK, true)
-	s.world.DeleteTopic("t")
+	s.world.deleteTopic("t")
 	s.script(func(_ api.NodeID, q *api.Request) (*api.Response, bool) {
 		return errorResponse(api.Code_DISCONNECTED), q.GetListOffsets() != nil
 	})
@@ -121,15 +126,15 @@ func TestPartitionThatMovedAwayIsFound(t *testing.T) {
 		func(s *scene, done func(core.Result)) { s.send(core.Idempotent, "a", done) },
 	} {
 		s := newScene(t, core.Config{})
-		s.world.CreateTopic("u", 1)
-		s.world.Topic("t").Partitions[0].Lead(2)
+		s.world.createTopic("u", 1)
+		s.world.route("t", 0).lead(2)
 		s.expect(s.await(func(done func(core.Result)) { work(s, done) }), api.Code_OK, true)
-		s.world.Replace(2, false)
+		s.world.replace(2, false)
 		s.expect(s.await(func(done func(core.Result)) {
 			s.client.ListOffsets("u", 0, api.OffsetSpec_LATEST, 0, done)
 		}), api.Code_OK, true)
-		s.world.Replace(1, false)
-		s.world.Replace(3, false)
+		s.world.replace(1, false)
+		s.world.replace(3, false)
 		s.expect(s.await(func(done func(core.Result)) { work(s, done) }), api.Code_OK, true)
 	}
 }
@@ -140,11 +145,11 @@ func TestUnacknowledgedFollowsItsLeader(t *testing.T) {
 	for removed := api.NodeID(1); removed <= 3; removed++ {
 		s := newScene(t, core.Config{})
 		leader := removed%3 + 1
-		s.world.Topic("t").Partitions[0].Lead(leader)
+		s.world.route("t", 0).lead(leader)
 		s.send(core.Unacknowledged, "before", func(core.Result) {})
 		s.run(env.Second)
-		s.world.Replace(removed, true)
-		s.world.Replace(leader, false)
+		s.world.replace(removed, true)
+		s.world.replace(leader, false)
 		for range 60 {
 			s.send(core.Unacknowledged, "lost", func(core.Result) {})
 			s.run(env.Second)
@@ -163,17 +168,17 @@ func TestAddressWithManyIDs(t *testing.T) {
 	for stale := api.NodeID(1); stale <= 3; stale++ {
 		s := newScene(t, core.Config{})
 		dead, live := stale%3+1, (stale+1)%3+1
-		s.world.LeadMeta(live)
-		s.world.Topic("t").Partitions[0].Lead(dead)
+		s.world.meta = live
+		s.world.route("t", 0).lead(dead)
 		list := func(done func(core.Result)) { s.client.ListOffsets("t", 0, api.OffsetSpec_LATEST, 0, done) }
 		s.expect(s.await(list), api.Code_OK, true)
-		s.world.Topic("t").Partitions[0].Lead(live)
-		s.world.SetUp(dead, false)
-		told := &api.MetadataResponse{Topics: []*api.TopicInfo{{Name: "t", Id: uint64(s.world.Topic("t").ID), Partitions: []*api.PartitionInfo{
+		s.world.route("t", 0).lead(live)
+		s.world.setUp(dead, false)
+		told := &api.MetadataResponse{Topics: []*api.TopicInfo{{Name: "t", Id: uint64(s.world.topicID("t")), Partitions: []*api.PartitionInfo{
 			{Replicas: []*api.ReplicaInfo{{Node: uint64(dead)}}},
 		}}}}
 		for id := range uint64(3) {
-			told.Nodes = append(told.Nodes, &api.NodeInfo{Id: id + 1, Address: string(s.world.Endpoints()[stale-1])})
+			told.Nodes = append(told.Nodes, &api.NodeInfo{Id: id + 1, Address: string(address(stale))})
 		}
 		s.script(func(id api.NodeID, q *api.Request) (*api.Response, bool) {
 			switch {
@@ -194,9 +199,9 @@ func TestAddressWithManyIDs(t *testing.T) {
 // not remember that address as the leader's.
 func TestAddressOfNobody(t *testing.T) {
 	s := newScene(t, core.Config{})
-	s.world.SetUp(3, false)
+	s.world.setUp(3, false)
 	s.script(func(_ api.NodeID, q *api.Request) (*api.Response, bool) {
-		return &api.Response{Error: &api.Error{Code: api.Code_NOT_LEADER, LeaderAddress: string(s.world.Endpoints()[2])}}, len(s.requests) == 1
+		return &api.Response{Error: &api.Error{Code: api.Code_NOT_LEADER, LeaderAddress: string(s.world.endpoints()[2])}}, len(s.requests) == 1
 	})
 	s.expect(s.await(func(done func(core.Result)) { s.client.InitProducer(0, 0, 0, done) }), api.Code_OK, true)
 	before := len(s.requests)
@@ -209,13 +214,11 @@ func TestAddressOfNobody(t *testing.T) {
 // strand sets up three nodes: "live" leads every raft group, "gone" is unreachable, and "removed"
 // answers from stale metadata that names "gone" as the leader.
 func (s *scene) strand(removed, gone, live api.NodeID) {
-	s.world.LeadMeta(live)
-	for _, p := range s.world.Topic("t").Partitions {
-		p.Lead(live)
-	}
+	s.world.meta = live
+	s.world.leadAll("t", live)
 	was := &api.PartitionInfo{Leader: uint64(gone), Replicas: []*api.ReplicaInfo{{Node: uint64(gone), Replica: 1}}}
 	stale := &api.MetadataResponse{MetaLeader: uint64(gone), Topics: []*api.TopicInfo{
-		{Name: "t", Id: uint64(s.world.Topic("t").ID), Partitions: []*api.PartitionInfo{was}},
+		{Name: "t", Id: uint64(s.world.topicID("t")), Partitions: []*api.PartitionInfo{was}},
 	}}
 	s.script(func(id api.NodeID, q *api.Request) (*api.Response, bool) {
 		switch {
@@ -226,7 +229,7 @@ func (s *scene) strand(removed, gone, live api.NodeID) {
 		case isLookUp(q):
 			return api.NewResponse(stale), true
 		}
-		return &api.Response{Error: &api.Error{Code: api.Code_NOT_LEADER, LeaderId: uint64(gone), LeaderAddress: string(s.world.Endpoints()[gone-1])}}, true
+		return &api.Response{Error: &api.Error{Code: api.Code_NOT_LEADER, LeaderId: uint64(gone), LeaderAddress: string(address(gone))}}, true
 	})
 }
 
@@ -234,7 +237,7 @@ func (s *scene) strand(removed, gone, live api.NodeID) {
 func TestSilentNodeIsNotAskedTwice(t *testing.T) {
 	s := newScene(t, core.Config{})
 	for round := range 30 {
-		s.world.LeadMeta(api.NodeID(round%3 + 1))
+		s.world.meta = api.NodeID(round%3 + 1)
 		s.expect(s.await(func(done func(core.Result)) { s.client.Metadata(&api.MetadataRequest{}, 0, done) }), api.Code_OK, true)
 		var asked []api.NodeID
 		s.script(func(id api.NodeID, q *api.Request) (*api.Response, bool) {

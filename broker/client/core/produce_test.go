@@ -16,7 +16,7 @@ func TestOrphansKeepTheirOrder(t *testing.T) {
 	s := newScene(t, core.Config{BatchBytes: 1})
 	s.expect(s.produce(core.Idempotent, "0"), api.Code_OK, true)
 	s.script(func(_ api.NodeID, q *api.Request) (*api.Response, bool) {
-		if !isProduce(q) || s.world.Now() > 61*env.Second {
+		if !isProduce(q) || s.world.now() > 61*env.Second {
 			return nil, false
 		}
 		switch records, _ := batch.Records(q.GetProduce().Batch, batch.NewCodecs()); string(records[0].Value) {
@@ -25,10 +25,10 @@ func TestOrphansKeepTheirOrder(t *testing.T) {
 		case "2":
 			// This batch fails, and is answered last.
 			id := q.Id
-			s.world.At(s.world.Now()+100*env.Millisecond, func() {
-				s.client.Receive(s.world.Endpoints()[0], &api.Message{Body: &api.Message_Response{Response: &api.Response{
+			s.world.at(s.world.now()+100*env.Millisecond, func() {
+				s.client.Receive(s.world.endpoints()[0], responseMessage(&api.Response{
 					Id: id, Error: api.Errorf(api.Code_OVERLOADED, "scripted"),
-				}}})
+				}))
 			})
 			return nil, true
 		}
@@ -49,17 +49,17 @@ func TestOrphansKeepTheirOrder(t *testing.T) {
 func TestRefusalFromBeforeIsNoGap(t *testing.T) {
 	s := newScene(t, core.Config{BatchBytes: 1})
 	s.expect(s.produce(core.Idempotent, "0"), api.Code_OK, true)
-	began := s.world.Now()
+	began := s.world.now()
 	s.script(func(_ api.NodeID, q *api.Request) (*api.Response, bool) {
-		if !isProduce(q) || s.world.Now() > began+1500*env.Millisecond {
+		if !isProduce(q) || s.world.now() > began+1500*env.Millisecond {
 			return nil, false
 		}
 		if records, _ := batch.Records(q.GetProduce().Batch, batch.NewCodecs()); string(records[0].Value) == "2" {
 			id := q.Id
-			s.world.At(began+2500*env.Millisecond, func() {
-				s.client.Receive(s.world.Endpoints()[0], &api.Message{Body: &api.Message_Response{Response: &api.Response{
+			s.world.at(began+2500*env.Millisecond, func() {
+				s.client.Receive(s.world.endpoints()[0], responseMessage(&api.Response{
 					Id: id, Error: api.Errorf(api.Code_OUT_OF_ORDER_SEQUENCE, "scripted"),
-				}}})
+				}))
 			})
 		}
 		return nil, true
@@ -81,15 +81,10 @@ func TestRefusalFromBeforeIsNoGap(t *testing.T) {
 func TestForgottenPartitionIsForgottenOnce(t *testing.T) {
 	const minute = 60 * env.Second
 	s := newScene(t, core.Config{})
-	up := func(up bool) {
-		for id := range api.NodeID(3) {
-			s.world.SetUp(id+1, up)
-		}
-	}
-	up(false)
+	s.world.setAllUp(false)
 	s.client.Produce("t", 0, []batch.Record{{Value: []byte("0")}}, core.ProduceOptions{Timeout: 30 * minute}, func(core.Result) {})
 	s.run(11 * minute)
-	up(true)
+	s.world.setAllUp(true)
 	s.run(19*minute - 500*env.Millisecond)
 	// Drop the first attempt of record "1", so that it is still pending at minute 30, when the
 	// first produce's timeout would expire.
@@ -152,7 +147,7 @@ func TestUnacknowledgedWaitsForASlowNode(t *testing.T) {
 				oneWay += len(q.GetProduce().GetBatch())
 			}
 		}
-		stored := len(s.world.Topic("t").Partitions[0].Log)
+		stored := s.world.end("t", 0)
 		if slow := delay > env.Millisecond; stored != records || slow && oneWay > window || !slow && oneWay < records*bytes*3/4 {
 			t.Errorf("with answers after %v, %d records are stored, and %d bytes awaited no answer", delay, stored, oneWay)
 		}
@@ -174,7 +169,7 @@ func TestUnacknowledgedUnderAQuota(t *testing.T) {
 		{errorResponse(api.Code_CORRUPT_BATCH), api.Code_CORRUPT_BATCH, ""},
 	} {
 		s := newScene(t, core.Config{})
-		s.world.ProduceRate = 1000
+		s.world.must(&api.AlterQuotasRequest{Quotas: []*api.Quota{{DefaultClientId: true, ProducerByteRate: new(int64(1 << 20))}}})
 		s.script(answerFirst(isProduce, one.answer))
 		s.expect(s.produce(core.Unacknowledged, "a"), one.code, one.code != api.Code_OK)
 		if s.log() != one.log {
@@ -286,7 +281,7 @@ func TestOldestStaysKnown(t *testing.T) {
 			return nil, false
 		}
 		lost = true
-		s.world.Answer(id, q)
+		s.world.act(id, q)
 		return nil, true
 	})
 	s.requests = nil
@@ -326,11 +321,11 @@ func TestCallersShareABatch(t *testing.T) {
 func TestTopicMadeAgain(t *testing.T) {
 	s := newScene(t, core.Config{})
 	s.expect(s.produce(core.Idempotent, "a"), api.Code_OK, true)
-	s.world.DeleteTopic("t")
-	again := s.world.CreateTopic("t", 3)
+	s.world.deleteTopic("t")
+	s.world.createTopic("t", 3)
 	r := s.produce(core.Idempotent, "b")
 	s.expect(r, api.Code_OK, true)
-	if r.Topic != again.ID || r.Offset != 0 || s.log() != "b " {
+	if r.Topic != s.world.topicID("t") || r.Offset != 0 || s.log() != "b " {
 		t.Errorf("%+v %s", r, s.log())
 	}
 }
@@ -355,16 +350,16 @@ func TestLost(t *testing.T) {
 	s.expect(s.produce(core.Idempotent, "a"), api.Code_OK, true)
 	s.script(func(id api.NodeID, q *api.Request) (*api.Response, bool) {
 		if isProduce(q) && len(s.requests) == 1 {
-			s.world.Answer(id, q)
-			s.world.Cut(id)
+			s.world.act(id, q)
+			s.world.cut(id)
 			return nil, true
 		}
 		return nil, false
 	})
 	s.requests = nil
-	start := s.world.Now()
+	start := s.world.now()
 	var ended env.Time
-	s.send(core.Idempotent, "b", func(r core.Result) { ended = s.world.Now(); s.expect(r, api.Code_OK, true) })
+	s.send(core.Idempotent, "b", func(r core.Result) { ended = s.world.now(); s.expect(r, api.Code_OK, true) })
 	s.run(10 * env.Second)
 	if ended == 0 || ended-start > 500*env.Millisecond || s.log() != "a b " {
 		t.Errorf("took %d ms: %s", (ended-start)/env.Millisecond, s.log())

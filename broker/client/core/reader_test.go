@@ -10,7 +10,6 @@ import (
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/batch"
 	"github.com/reprise-mq/reprise/broker/client/core"
-	"github.com/reprise-mq/reprise/broker/client/core/coretest"
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/broker/prng"
 )
@@ -19,7 +18,7 @@ import (
 func (s *scene) put(p api.Partition, values ...string) {
 	s.Helper()
 	for _, v := range values {
-		at := api.Milliseconds(1000 * (1 + len(s.world.Topic("t").Partitions[p].Log)))
+		at := api.Milliseconds(1000 * (1 + s.world.end("t", p)))
 		s.expect(s.await(func(done func(core.Result)) {
 			s.client.Produce("t", p, []batch.Record{{Value: []byte(v), Timestamp: at}}, core.ProduceOptions{}, done)
 		}), api.Code_OK, true)
@@ -80,7 +79,7 @@ func TestReaderStarts(t *testing.T) {
 			s := newScene(t, core.Config{})
 			s.put(0, "a0", "a1", "a2", "a3")
 			s.put(1, "b0", "b1")
-			s.world.Topic("t").Partitions[0].Start = 1
+			s.world.must(&api.DeleteRecordsRequest{Topic: named("t"), Before: 1})
 			follows := s.client.Read(core.ReadRequest{Topic: "t", Start: c.start})
 			ends := s.client.Read(core.ReadRequest{Topic: "t", Start: c.start, UntilEnd: true})
 			s.run(env.Second)
@@ -112,7 +111,7 @@ func TestReaderFindsAddedPartitions(t *testing.T) {
 	s := newScene(t, core.Config{})
 	r := s.client.Read(core.ReadRequest{Topic: "t", Start: core.Start{From: core.StartLatest}})
 	s.expectRead(r, "")
-	s.world.AddPartitions(s.world.Topic("t"), 1)
+	s.world.must(&api.AddPartitionsRequest{Topic: named("t"), Partitions: 4})
 	s.put(3, "new")
 	s.run(40 * env.Second)
 	s.expectRead(r, "new")
@@ -125,10 +124,10 @@ func TestReaderOfReplacedTopic(t *testing.T) {
 	s.put(0, "a", "b", "c")
 	r := s.client.Read(core.ReadRequest{Topic: "t", Start: core.Start{From: core.StartLast, Value: 1}})
 	s.expectRead(r, "c")
-	s.world.DeleteTopic("t")
+	s.world.deleteTopic("t")
 	s.run(20 * env.Second)
 	s.expectRead(r, "UNKNOWN_TOPIC_OR_PARTITION")
-	again := s.world.CreateTopic("t", 3)
+	s.world.createTopic("t", 3)
 	s.run(5 * env.Second)
 	s.put(0, "x", "y")
 	var results []core.ReadResult
@@ -136,7 +135,7 @@ func TestReaderOfReplacedTopic(t *testing.T) {
 		r.Poll(0, env.Second, func(result core.ReadResult) { results = append(results, result) })
 		s.run(2 * env.Second)
 	}
-	replaced := slices.IndexFunc(results, func(r core.ReadResult) bool { return r.Successor == again.ID })
+	replaced := slices.IndexFunc(results, func(r core.ReadResult) bool { return r.Successor == s.world.topicID("t") })
 	if replaced < 0 || len(results) < replaced+2 || values(results[replaced+1].Records) != "x y" {
 		t.Errorf("after the topic was made again: %+v", results)
 	}
@@ -146,7 +145,7 @@ func TestReaderOfReplacedTopic(t *testing.T) {
 func TestReaderIsOvertaken(t *testing.T) {
 	s := newScene(t, core.Config{})
 	s.put(0, "a", "b", "c")
-	s.world.Topic("t").Partitions[0].Start = 2
+	s.world.must(&api.DeleteRecordsRequest{Topic: named("t"), Before: 2})
 	r := s.client.Read(core.ReadRequest{Topic: "t", Start: core.Start{From: core.StartOffset, Value: 1}, Partitions: []api.Partition{0}})
 	s.expectRead(r, "OFFSET_OUT_OF_RANGE")
 	s.expectRead(r, "c")
@@ -163,9 +162,7 @@ func TestReaderInOutage(t *testing.T) {
 	s.put(0, "a")
 	r := s.client.Read(core.ReadRequest{Topic: "t"})
 	s.expectRead(r, "a")
-	for id := range api.NodeID(3) {
-		s.world.SetUp(id+1, false)
-	}
+	s.world.setAllUp(false)
 	s.run(20 * env.Second)
 	errors := 0
 	for range 3 {
@@ -176,9 +173,7 @@ func TestReaderInOutage(t *testing.T) {
 	if errors == 0 {
 		t.Error("no word of the outage")
 	}
-	for id := range api.NodeID(3) {
-		s.world.SetUp(id+1, true)
-	}
+	s.world.setAllUp(true)
 	s.run(5 * env.Second)
 	s.put(0, "b")
 	for range 5 {
@@ -192,10 +187,8 @@ func TestReaderInOutage(t *testing.T) {
 // Whatever the network does, a reader hands out each record once, in the order of its partition.
 func TestReaderUnderFaults(t *testing.T) {
 	for seed := range uint64(20) {
-		s := newStory(seed)
-		s.world.Faults = coretest.Faults{
-			LoseRequest: 50, LoseAnswer: 50, LateAnswer: 50, Twice: 50, Break: 20, Refuse: 50, Delay: 20 * env.Millisecond,
-		}
+		s := newStory(t, seed)
+		s.world.setFaults(faults{loseRequest: 50, loseAnswer: 50, lateAnswer: 50, twice: 50, cut: 20, refuse: 50}, 20*env.Millisecond)
 		s.narrow = false
 		random := prng.New(seed).Split("reader")
 		read := map[api.Partition][]uint64{}
@@ -213,17 +206,17 @@ func TestReaderUnderFaults(t *testing.T) {
 		for range 200 {
 			s.produce()
 			s.client.Flush()
-			s.world.Run(s.world.Now() + env.Time(random.Below(100))*env.Millisecond)
+			s.world.run(env.Time(random.Below(100)) * env.Millisecond)
 		}
-		s.world.Faults = coretest.Faults{Delay: env.Millisecond}
-		s.world.Run(s.world.Now() + 60*env.Second)
-		for i, p := range s.world.Topic("t0").Partitions {
+		s.world.setFaults(faults{}, 0)
+		s.world.run(60 * env.Second)
+		for i := range api.Partition(partitions) {
 			var log []uint64
-			for _, record := range p.Log {
+			for _, record := range s.world.records("t0", i) {
 				log = append(log, binary.LittleEndian.Uint64(record.Value))
 			}
-			if len(log) == 0 || !slices.Equal(log, read[api.Partition(i)]) {
-				t.Fatalf("seed %d, partition %d: read %d records, the log has %d, or others", seed, i, len(read[api.Partition(i)]), len(log))
+			if len(log) == 0 || !slices.Equal(log, read[i]) {
+				t.Fatalf("seed %d, partition %d: read %d records, the log has %d, or others", seed, i, len(read[i]), len(log))
 			}
 		}
 	}
@@ -237,7 +230,7 @@ func TestReaderEndsInAGap(t *testing.T) {
 		if q.GetFetch() == nil && q.GetListOffsets() == nil {
 			return nil, false
 		}
-		r := s.world.Answer(id, q)
+		r := s.world.answer(id, q)
 		if listed := r.GetListOffsets(); listed != nil {
 			listed.Offset = min(listed.Offset, 3)
 		}

@@ -6,51 +6,45 @@ import (
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/batch"
 	"github.com/reprise-mq/reprise/broker/client/core"
-	"github.com/reprise-mq/reprise/broker/client/core/coretest"
 	"github.com/reprise-mq/reprise/broker/env"
-	"github.com/reprise-mq/reprise/broker/prng"
 	"github.com/reprise-mq/reprise/broker/trace"
+	"github.com/reprise-mq/reprise/sim/testcluster"
 )
 
-// scene is the fixture of scripted tests: one client and a fake cluster without random faults.
+// scene is the fixture of scripted tests: one client and a stage without random faults.
 type scene struct {
 	*testing.T
-	world  *coretest.World
+	world  *stage
 	client *core.Client
 	marks  map[string]int
 	// requests has the requests that arrived at nodes, in order.
 	requests []*api.Request
-	network  leakyNetwork
-}
-
-// leakyNetwork drops all messages to the node cutOff. That includes the pings that open a link,
-// which World.Script cannot intercept.
-type leakyNetwork struct {
-	env.Network
-	cutOff env.Endpoint
-}
-
-func (n *leakyNetwork) Send(to env.Endpoint, m *api.Message) {
-	if to != n.cutOff {
-		n.Network.Send(to, m)
-	}
 }
 
 func newScene(t *testing.T, config core.Config) *scene {
-	s := &scene{T: t, world: coretest.NewWorld(1, 3), marks: map[string]int{}}
-	s.world.CreateTopic("t", 3)
+	s := &scene{T: t, world: newStage(t, 1, 3), marks: map[string]int{}}
+	s.world.createTopic("t", 3)
 	s.script(func(api.NodeID, *api.Request) (*api.Response, bool) { return nil, false })
-	host := s.world.NewHost("client")
-	config.Bootstrap = s.world.Endpoints()
+	config.Bootstrap = s.world.endpoints()
 	config.Trace = func(e trace.Event) { s.marks[e.Name]++ }
-	s.network.Network = host
-	s.client = core.New(config, host, &s.network, prng.New(1))
-	host.Attach(s.client)
+	s.client = s.world.connect(config)
+	return s
+}
+
+// newOldScene is a scene whose nodes tell a cluster level just below the given one.
+func newOldScene(t *testing.T, lacks api.Level) *scene {
+	s := newScene(t, core.Config{})
+	s.world.Intercept = func(a *testcluster.Answer) {
+		a.Response.Level = min(a.Response.Level, uint64(lacks-1))
+		if m := a.Response.GetMetadata(); m != nil {
+			m.Level = uint64(lacks - 1)
+		}
+	}
 	return s
 }
 
 func (s *scene) script(f func(api.NodeID, *api.Request) (*api.Response, bool)) {
-	s.world.Script = func(id api.NodeID, q *api.Request) (*api.Response, bool) {
+	s.world.script = func(id api.NodeID, q *api.Request) (*api.Response, bool) {
 		if !isLookUp(q) {
 			s.requests = append(s.requests, q)
 		}
@@ -60,7 +54,7 @@ func (s *scene) script(f func(api.NodeID, *api.Request) (*api.Response, bool)) {
 
 func (s *scene) run(d env.Time) {
 	s.client.Flush()
-	s.world.Run(s.world.Now() + d)
+	s.world.run(d)
 }
 
 // await runs an operation to its end.
@@ -86,7 +80,7 @@ func (s *scene) send(mode core.Mode, value string, done func(core.Result)) {
 
 func (s *scene) log() string {
 	all := ""
-	for _, r := range s.world.Topic("t").Partitions[0].Log {
+	for _, r := range s.world.records("t", 0) {
 		all += string(r.Value) + " "
 	}
 	return all
@@ -123,7 +117,7 @@ func isProduce(q *api.Request) bool { return q.GetProduce() != nil }
 func isLookUp(q *api.Request) bool { return q.GetMetadata() != nil && !q.GetMetadata().Linearizable }
 
 func TestCreateInDoubtIsNotRepeated(t *testing.T) {
-	s := newScene(t, core.Config{})
+	s := newOldScene(t, api.IdempotencyLevel)
 	create := func(done func(core.Result)) {
 		s.client.CreateTopic(&api.CreateTopicRequest{Name: "new", Partitions: 1}, 0, done)
 	}
@@ -140,7 +134,7 @@ func TestCreateInDoubtIsNotRepeated(t *testing.T) {
 // A topic is deleted, but the answer is lost. Then another client creates a topic of the same name.
 // The second attempt to delete the old topic must not delete the new one.
 func TestDeleteInDoubtSparesTheNextIncarnation(t *testing.T) {
-	s := newScene(t, core.Config{})
+	s := newOldScene(t, api.IdempotencyLevel)
 	attempts := 0
 	s.script(func(_ api.NodeID, q *api.Request) (*api.Response, bool) {
 		if q.GetDeleteTopic() == nil {
@@ -149,21 +143,21 @@ func TestDeleteInDoubtSparesTheNextIncarnation(t *testing.T) {
 		if attempts++; attempts > 1 {
 			return nil, false
 		}
-		s.world.DeleteTopic("t")
-		s.world.CreateTopic("t", 1)
+		s.world.deleteTopic("t")
+		s.world.createTopic("t", 1)
 		return errorResponse(api.Code_LEADERSHIP_LOST), true
 	})
 	r := s.await(func(done func(core.Result)) { s.client.DeleteTopic("t", 0, done) })
 	s.expect(r, api.Code_LEADERSHIP_LOST, false)
-	if attempts < 2 || s.world.Topic("t") == nil {
-		t.Errorf("%d attempts, topic %v", attempts, s.world.Topic("t"))
+	if attempts < 2 || s.world.topicID("t") == 0 {
+		t.Errorf("%d attempts, topic %v", attempts, s.world.topicID("t"))
 	}
 }
 
 // A topic is deleted, but the answer is lost. Then another client creates a topic of the same name.
 // The client sees the new topic before its second attempt, and must not delete the new topic.
 func TestDeleteInDoubtStays(t *testing.T) {
-	s := newScene(t, core.Config{})
+	s := newOldScene(t, api.IdempotencyLevel)
 	doubted := false
 	s.script(func(_ api.NodeID, q *api.Request) (*api.Response, bool) {
 		switch {
@@ -171,16 +165,16 @@ func TestDeleteInDoubtStays(t *testing.T) {
 			return nil, false
 		case !doubted:
 			doubted = true
-			s.world.DeleteTopic("t")
-			s.world.CreateTopic("t", 1)
+			s.world.deleteTopic("t")
+			s.world.createTopic("t", 1)
 			s.client.ListOffsets("t", 0, api.OffsetSpec_LATEST, 0, func(r core.Result) { s.expect(r, api.Code_OK, true) })
 			return errorResponse(api.Code_LEADERSHIP_LOST), true
 		}
-		return errorResponse(api.Code_META_UNAVAILABLE), s.world.Now() < env.Second
+		return errorResponse(api.Code_META_UNAVAILABLE), s.world.now() < env.Second
 	})
 	r := s.await(func(done func(core.Result)) { s.client.DeleteTopic("t", 0, done) })
 	s.expect(r, api.Code_LEADERSHIP_LOST, false)
-	if s.world.Topic("t") == nil {
+	if s.world.topicID("t") == 0 {
 		t.Error("the next incarnation was deleted")
 	}
 }
@@ -188,10 +182,10 @@ func TestDeleteInDoubtStays(t *testing.T) {
 func TestRedirectIsFollowedAtOnce(t *testing.T) {
 	s := newScene(t, core.Config{})
 	s.expect(s.produce(core.Idempotent, "a"), api.Code_OK, true)
-	s.world.Topic("t").Partitions[0].Lead(3)
-	start := s.world.Now()
+	s.world.route("t", 0).lead(3)
+	start := s.world.now()
 	var ended env.Time
-	s.send(core.Idempotent, "b", func(core.Result) { ended = s.world.Now() })
+	s.send(core.Idempotent, "b", func(core.Result) { ended = s.world.now() })
 	s.run(env.Second)
 	if took := ended - start; ended == 0 || took > 10*env.Millisecond {
 		t.Errorf("took %d us", took/env.Microsecond)
@@ -253,8 +247,8 @@ func TestTopicMadeDuringLookup(t *testing.T) {
 		}
 		if lookups++; lookups == 1 {
 			// While the first answer is on its way, the topic is created and written to.
-			s.world.At(s.world.Now(), func() {
-				s.world.CreateTopic("new", 1)
+			s.world.at(s.world.now(), func() {
+				s.world.createTopic("new", 1)
 				s.client.Produce("new", 0, []batch.Record{{}}, core.ProduceOptions{}, func(r core.Result) { s.expect(r, api.Code_OK, true) })
 				s.client.ListOffsets("new", 0, api.OffsetSpec_LATEST, 0, func(r core.Result) { s.expect(r, api.Code_OK, true) })
 			})
@@ -296,7 +290,7 @@ func TestFetch(t *testing.T) {
 
 func TestMetaRequests(t *testing.T) {
 	s := newScene(t, core.Config{})
-	s.world.LeadMeta(2)
+	s.world.meta = 2
 	r := s.await(func(done func(core.Result)) { s.client.InitProducer(0, 0, 0, done) })
 	if given := r.Response.GetInitProducer(); given.GetProducerId() != 1 || given.Epoch != 0 {
 		t.Errorf("%+v", r)
@@ -305,7 +299,7 @@ func TestMetaRequests(t *testing.T) {
 	if given := r.Response.GetInitProducer(); given.GetProducerId() != 1 || given.Epoch != 1 {
 		t.Errorf("%+v", r)
 	}
-	r = s.await(func(done func(core.Result)) { s.client.DescribeNode(s.world.Endpoints()[2], 0, done) })
+	r = s.await(func(done func(core.Result)) { s.client.DescribeNode(s.world.endpoints()[2], 0, done) })
 	if r.Response.GetDescribeNode().GetNodeId() != 3 {
 		t.Errorf("%+v", r)
 	}

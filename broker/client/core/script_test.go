@@ -3,10 +3,10 @@ package core_test
 import (
 	"testing"
 
-	"github.com/reprise-mq/reprise/broker/api"
-	"github.com/reprise-mq/reprise/broker/client/core/coretest"
-	"github.com/reprise-mq/reprise/broker/env"
 	"pgregory.net/rapid"
+
+	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/env"
 )
 
 // fates lists the ways in which a node may treat a request; see applyFate. "act" means that the
@@ -17,10 +17,10 @@ var fates = []string{"answer", "answer", "answer", "refuse", "lose", "act and lo
 // rapid looks for a shorter script that also fails.
 func TestScripts(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		s := newStory(1)
+		s := newStory(t, 1)
 		s.narrow = rapid.Bool().Draw(t, "narrow")
 		peace := false
-		s.world.Script = func(id api.NodeID, q *api.Request) (*api.Response, bool) {
+		s.world.script = func(id api.NodeID, q *api.Request) (*api.Response, bool) {
 			if peace {
 				return nil, false
 			}
@@ -31,22 +31,22 @@ func TestScripts(t *testing.T) {
 			"other":     func(*rapid.T) { s.startOtherOperation(); s.client.Flush() },
 			"elsewhere": func(*rapid.T) { s.useNewTopic(); s.client.Flush() },
 			"pass": func(t *rapid.T) {
-				s.world.Run(s.world.Now() + env.Time(rapid.IntRange(1, 3000).Draw(t, "ms"))*env.Millisecond)
+				s.world.run(env.Time(rapid.IntRange(1, 3000).Draw(t, "ms")) * env.Millisecond)
 			},
 			"lead": func(t *rapid.T) {
-				p := s.world.Topic("t0").Partitions[0]
-				p.Lead(rapid.SampledFrom(append([]api.NodeID{0}, p.Replicas...)).Draw(t, "node"))
+				p := s.world.route("t0", 0)
+				p.lead(rapid.SampledFrom(append([]api.NodeID{0}, p.replicas...)).Draw(t, "node"))
 			},
 			"node": func(t *rapid.T) {
-				s.world.SetUp(rapid.SampledFrom(s.world.Members()).Draw(t, "node"), rapid.Bool().Draw(t, "up"))
+				s.world.setUp(rapid.SampledFrom(s.world.members()).Draw(t, "node"), rapid.Bool().Draw(t, "up"))
 			},
 			"replace": func(*rapid.T) { s.replace() },
-			"again":   func(*rapid.T) { s.world.DeleteTopic("t0"); s.world.CreateTopic("t0", partitions) },
+			"again":   func(*rapid.T) { s.recreate("t0") },
 		})
 		peace = true
 		s.heal()
 		s.client.Flush()
-		s.world.Run(s.world.Now() + 60*env.Second)
+		s.world.run(60 * env.Second)
 		s.goOn()
 		s.judge(t, &tally{})
 	})
@@ -63,24 +63,24 @@ func (s *story) applyFate(fate string, id api.NodeID, q *api.Request) (*api.Resp
 	case "lose":
 		return nil, true
 	case "act and lose":
-		w.Answer(id, q)
+		w.act(id, q)
 		return nil, true
 	case "doubt":
 		return doubtful(q), true
 	case "act and doubt":
-		if r := w.Answer(id, q); r != nil && r.Error != nil {
+		if r := w.answer(id, q); r != nil && r.Error != nil {
 			return r, true
 		}
 		return doubtful(q), true
 	case "act late":
-		w.At(w.Now()+4*env.Second, func() { w.Answer(id, q) })
+		w.at(w.now()+4*env.Second, func() { w.act(id, q) })
 		return doubtful(q), true
 	case "cut":
-		w.Cut(id)
+		w.cut(id)
 		return nil, true
 	case "act and cut":
-		w.Answer(id, q)
-		w.Cut(id)
+		w.act(id, q)
+		w.cut(id)
 		return nil, true
 	}
 	return nil, false
@@ -89,7 +89,7 @@ func (s *story) applyFate(fate string, id api.NodeID, q *api.Request) (*api.Resp
 // doubtful returns an error response that leaves the client unsure whether q took effect. It
 // returns nil if q is read-only.
 func doubtful(q *api.Request) *api.Response {
-	if coretest.Changes(q) {
+	if isChange(q) {
 		return errorResponse(api.Code_LEADERSHIP_LOST)
 	}
 	return nil

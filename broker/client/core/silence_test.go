@@ -13,7 +13,7 @@ import (
 func newSilentScene(t *testing.T, mode core.Mode) *scene {
 	s := newScene(t, core.Config{BatchBytes: 1})
 	s.produce(mode, "a")
-	s.world.At(s.world.Now()+700*env.Millisecond, func() { s.world.Topic("t").Partitions[0].Lead(3) })
+	s.world.at(s.world.now()+700*env.Millisecond, func() { s.world.route("t", 0).lead(3) })
 	return s
 }
 
@@ -21,7 +21,7 @@ func newSilentScene(t *testing.T, mode core.Mode) *scene {
 func (s *scene) muteUpTo(last api.NodeID) {
 	s.script(func(id api.NodeID, q *api.Request) (*api.Response, bool) {
 		if id <= last {
-			s.world.Answer(id, q)
+			s.world.act(id, q)
 		}
 		return nil, id <= last
 	})
@@ -74,7 +74,12 @@ func TestPlainBatchWaitsForTheFormerLeader(t *testing.T) {
 
 func TestSilenceRepeatsNothingUnsafe(t *testing.T) {
 	s := newSilentScene(t, core.Plain)
-	s.muteUpTo(1)
+	s.script(func(id api.NodeID, q *api.Request) (*api.Response, bool) {
+		if id == 1 && isProduce(q) {
+			s.world.act(id, q)
+		}
+		return nil, id == 1
+	})
 	inDoubt := func(r core.Result) { s.expect(r, api.Code_TIMED_OUT, false) }
 	s.send(core.Plain, "b", inDoubt)
 	s.client.DeleteRecords("t", 0, -1, 2500*env.Millisecond, inDoubt)
@@ -85,8 +90,8 @@ func TestSilenceRepeatsNothingUnsafe(t *testing.T) {
 // leader even in mode Plain, which has no duplicate detection.
 func TestUnsentPlainBatchLeavesSilentLeader(t *testing.T) {
 	s := newSilentScene(t, core.Plain)
-	s.network.cutOff = s.world.Endpoints()[0]
-	s.client.Lost(s.network.cutOff)
+	s.world.proxies[0].host.Pause()
+	s.client.Lost(address(1))
 	s.send(core.Plain, "b", s.succeeds)
 	s.expectLog(850*env.Millisecond, "a b ")
 }
@@ -95,7 +100,7 @@ func TestWaitOfFetchIsNoSilence(t *testing.T) {
 	s := newScene(t, core.Config{})
 	s.script(func(_ api.NodeID, q *api.Request) (*api.Response, bool) {
 		if isLookUp(q) {
-			t.Errorf("asked who leads after %d ms", s.world.Now()/env.Millisecond)
+			t.Errorf("asked who leads after %d ms", s.world.now()/env.Millisecond)
 		}
 		return nil, q.GetFetch() != nil
 	})

@@ -79,7 +79,7 @@ func TestCore(t *testing.T) {
 		"cmd/reprise":                   false,
 		"broker/env/envtest":            false,
 		"broker/latest":                 true,
-		"broker/client/core/coretest":   false,
+		"sim/disk/disktest":             false,
 		"broker/journal_test":           false,
 		"broker/journal.test":           false,
 	} {
