@@ -11,6 +11,7 @@ import (
 	"github.com/reprise-mq/reprise/checker"
 	"github.com/reprise-mq/reprise/cmd/cli"
 	"github.com/reprise-mq/reprise/sim/plan"
+	"github.com/reprise-mq/reprise/sim/testbed"
 )
 
 // For each knob (a kind of fault, operation or setting), some seed has a plan that uses the knob,
@@ -134,5 +135,15 @@ func TestAuditUsage(t *testing.T) {
 		if code, _, stderr := call(strings.Fields(args)...); code != cli.Usage {
 			t.Errorf("%s: exit %d, %s", args, code, stderr)
 		}
+	}
+}
+
+func TestAuditCountsRunsWithAnExcuse(t *testing.T) {
+	l := newLedger()
+	for _, used := range []map[string]int{{"repairing": 5}, {"repairing": 1}, nil} {
+		l.count(task{}, &outcome{Verdict: checker.Pass, Counts: &testbed.Counts{Excuses: used}})
+	}
+	if got := l.report(); !strings.Contains(got, " 2  repairing\n") || !strings.Contains(got, " 0  copying\n") {
+		t.Error(got)
 	}
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/reprise-mq/reprise/checker"
 	"github.com/reprise-mq/reprise/sim/plan"
+	"github.com/reprise-mq/reprise/sim/testbed"
 )
 
 // ledger holds the statistics of 'reprise-sim audit', which checks that every kind of fault has an
@@ -20,6 +21,8 @@ type ledger struct {
 	variants int
 	stages   int // scenarios run
 	late     int // runs that recovered late
+	// excused counts the runs that have used each excuse.
+	excused map[string]int
 	// finds has a line for each run that failed.
 	finds []string
 	// weak has a line for each run that neither passed nor failed.
@@ -49,7 +52,7 @@ type variant struct {
 }
 
 func newLedger() *ledger {
-	l := &ledger{seeds: make(map[uint64]*outcome), marks: make(map[string]int), passed: make(map[string]bool)}
+	l := &ledger{seeds: make(map[uint64]*outcome), marks: make(map[string]int), excused: make(map[string]int), passed: make(map[string]bool)}
 	for _, k := range knobs() {
 		l.entries = append(l.entries, &entry{knob: k})
 	}
@@ -77,13 +80,18 @@ func (l *ledger) add(p *plan.Plan, o *outcome) {
 	l.count(task{Seed: o.Seed}, o)
 }
 
-// count notes a run's marks, and any verdict but a pass.
+// count notes a run's marks and excuses, and any verdict but a pass.
 func (l *ledger) count(t task, o *outcome) {
 	for name, n := range o.Marks {
 		l.marks[name] += n
 	}
 	if o.isLate() {
 		l.late++
+	}
+	if o.Counts != nil {
+		for name := range o.Counts.Excuses {
+			l.excused[name]++
+		}
 	}
 	if o.Verdict == checker.Fail {
 		l.finds = append(l.finds, fmt.Sprintf("%s: %s", commandToRepeat(t), strings.Join(o.Anomalies, ", ")))
@@ -189,6 +197,10 @@ func (l *ledger) report() string {
 	b.WriteString("marks\n")
 	for _, m := range marks() {
 		fmt.Fprintf(&b, "%9d  %s\n", l.marks[m], m)
+	}
+	b.WriteString("runs in which a judge has used an excuse\n")
+	for _, name := range testbed.ExcuseNames() {
+		fmt.Fprintf(&b, "%9d  %s\n", l.excused[name], name)
 	}
 	b.WriteString("features that never meet\n" + describeApart(l.unmet))
 	fmt.Fprintf(&b, "late runs: %d\n", l.late)

@@ -64,7 +64,7 @@ func New(run *testbed.Run, c Cluster, admin *Admin) *Clients {
 	all := &Clients{run: run, cluster: c, Admin: admin, Homes: newHomes(run), topics: newIncarnations(), promises: promises.New(run)}
 	all.Pipeline, all.Shares = pipeline.New(run, admin.Do), shares.New(run)
 	if run.Plan.Workload.Grouped() {
-		all.Group = ownership.New(run, all.isStatic)
+		all.Group = ownership.New(run)
 	}
 	return all
 }

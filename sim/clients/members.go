@@ -101,11 +101,6 @@ func (c *Clients) memberConfig(i int) runner.MemberConfig {
 	}
 }
 
-// isStatic reports whether a member of the group has an instance name.
-func (c *Clients) isStatic(id uint64) bool {
-	return slices.ContainsFunc(c.members, func(m *member) bool { return m.runner.IsStatic(id) })
-}
-
 // recordedTopic returns the name that the history uses for a partition's topic. Clients delete
 // topics and create them again under the same name, but the history gives each of these topics its
 // own name.

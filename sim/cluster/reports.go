@@ -3,12 +3,15 @@ package cluster
 import (
 	"fmt"
 	"maps"
+	"path"
 	"slices"
 
 	"github.com/reprise-mq/reprise/broker"
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/broker/trace"
+	"github.com/reprise-mq/reprise/sim/disk"
+	"github.com/reprise-mq/reprise/sim/internal/excuse"
 	"github.com/reprise-mq/reprise/sim/oracle"
 	"github.com/reprise-mq/reprise/sim/testbed"
 	"github.com/reprise-mq/reprise/sim/world"
@@ -17,7 +20,7 @@ import (
 const (
 	// NotRestored: a node reported that it had restored a file that is still damaged.
 	NotRestored oracle.Name = "not-restored"
-	// OwnDamage: a node found damage on a disk that no fault has touched. So the node itself has a
+	// OwnDamage: a node found damage in a log that no fault has touched. So the node itself has a
 	// bug in writing or reading, which a repair from other replicas would hide.
 	OwnDamage oracle.Name = "own-damage"
 	// CopyWentBack: a node that copies a replica's log reports fewer copied bytes than before.
@@ -32,7 +35,7 @@ const (
 type reports struct {
 	run  *testbed.Run
 	host *world.Host
-	// damaged has the files that the node found damaged, with the disk's DamageCount at that time.
+	// damaged has the files that the node found damaged, with their DamageCount at that time.
 	damaged map[string]int
 	// copied is how many bytes the node has copied since it last started, by raft group.
 	copied map[api.GroupID]int64
@@ -74,10 +77,10 @@ func (r *reports) traced(e trace.Event) {
 	case testbed.CopyBegun:
 		delete(r.copied, e.Group)
 	case testbed.DamageFound:
-		r.damaged[e.File] = r.host.Disk.DamageCount()
-		if r.host.Disk.Untouched() {
+		r.damaged[e.File] = r.host.Disk.DamageCount(e.File)
+		if !r.host.Disk.Had(disk.AnyHarm, path.Dir(e.File)+"/") {
 			r.run.FailAbout(OwnDamage, r.about().In(e.Group).File(e.File),
-				"%s finds %s damaged, but no fault has touched its disk", r.host.Name, e.File)
+				"%s finds %s damaged, but no fault has touched that log", r.host.Name, e.File)
 		}
 	case "damaged segment restored":
 		r.checkRestored(e)
@@ -93,9 +96,9 @@ func (r *reports) about(aspects ...oracle.Aspect) oracle.Subject {
 func (n *Node) Alarms() []string { return slices.Sorted(maps.Values(n.reports.alarms)) }
 
 // checkRestored checks on the disk that a node has really repaired a file. It skips the check if
-// the disk was damaged again meanwhile.
+// the file was damaged again meanwhile.
 func (r *reports) checkRestored(e trace.Event) {
-	if r.damaged[e.File] == r.host.Disk.DamageCount() && r.host.Disk.Damaged(e.File, e.Bytes) {
+	if d := r.host.Disk; d.Damaged(e.File, e.Bytes) && !r.run.Excuses().Use(excuse.FaultyFile, d.DamageCount(e.File) > r.damaged[e.File]) {
 		r.run.FailAbout(NotRestored, r.about().In(e.Group).File(e.File),
 			"%s says that it has restored %s, whose first %d bytes are not as they were written", r.host.Name, e.File, e.Bytes)
 	}

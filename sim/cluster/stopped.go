@@ -12,6 +12,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/broker/journal"
 	"github.com/reprise-mq/reprise/broker/segment"
+	"github.com/reprise-mq/reprise/sim/disk"
 	"github.com/reprise-mq/reprise/sim/oracle"
 	"github.com/reprise-mq/reprise/sim/plan"
 )
@@ -52,7 +53,7 @@ func (n *Node) handleStop(err error) {
 		n.run.LogEvent(string(n.Host.Name), "ends: %v", err)
 		n.Retire()
 	case n.JournalDamaged && (errors.Is(err, journal.ErrDamaged) || errors.Is(err, broker.ErrCopy)),
-		errors.Is(err, broker.ErrMetaLost) && n.Host.Disk.HadDamage() && n.run.Oracle.IsOvertaken(n.Host.Name):
+		errors.Is(err, broker.ErrMetaLost) && n.Host.Disk.Had(disk.Damage, oracle.FolderOf(api.MetaGroup)) && n.run.Oracle.IsOvertaken(n.Host.Name):
 		n.run.LogEvent(string(n.Host.Name), "does not start: %v", err)
 		n.Retire()
 		n.Replace()

@@ -73,7 +73,6 @@ type Disk struct {
 	loadedAt    env.Time // when the last load began
 	slow        int64    // factor of all delays, at least 1
 	limit       int64    // greatest sum of the sizes of all files; below 0 is unlimited
-	refused     bool     // a call failed because of the limit
 	hidden      bool     // Handle.Free ignores the limit; see HideLimit
 	// latest has the running process's last call on each file or folder that it has changed.
 	latest map[string]*call
@@ -108,6 +107,9 @@ func New(a *eventqueue.Agenda, seed uint64, speed Speed, watcher Watcher) *Disk 
 func (d *Disk) Open(answer func(func(env.Process))) *Handle {
 	d.endLife()
 	d.failed = false
+	for i := range d.hits {
+		d.hits[i].lacksWrites = false
+	}
 	return &Handle{disk: d, life: d.life, answer: answer, failed: make(map[string]error), broken: make(map[string]bool)}
 }
 

@@ -23,13 +23,10 @@ type faults struct {
 	failReads int64
 	// failed: a call has failed since the process started, other than the load of a segment.
 	failed bool
-	// These fields record what has ever happened to the disk:
-	//   - hadFault: data was damaged, or a fault made a write or sync fail;
-	//   - hadDamage: data on stable storage was damaged;
-	//   - hadBadRead: a read was made stale, or has failed. That changes no file.
-	hadFault, hadDamage, hadBadRead bool
-	// damages counts how often the disk was damaged.
-	damages int
+	// hadDamage: data on stable storage was damaged, or a write is about to go astray.
+	hadDamage bool
+	// hits has the files that faults have harmed.
+	hits []hit
 	// lengths has the old length of each file that a fault has deleted or truncated.
 	lengths map[string]int64
 }
@@ -93,13 +90,12 @@ func (d *Disk) damageAt(name string, position int64, do func(*file, *sectorDamag
 		return false // a write under way will replace the damage
 	}
 	d.addDamage(at, func(w *sectorDamage) { do(f, w) })
-	d.hadFault, d.hadDamage = true, true
 	return true
 }
 
 // addDamage adds damage to a sector.
 func (x *faults) addDamage(at sectorID, how func(*sectorDamage)) {
-	x.damages++
+	x.noteHarm(at.file.name, Damage)
 	if x.damaged == nil {
 		x.damaged = make(map[sectorID]sectorDamage)
 	}
@@ -119,12 +115,12 @@ func (x *faults) FailSync() { x.failSync++ }
 // write is synced.
 func (x *faults) Misdirect() {
 	x.misdirected++
-	x.hadFault, x.hadDamage = true, true
+	x.hadDamage = true
 }
 
 // ReadStale makes the next read of a segment miss an earlier write: a part of one sector is zero.
 // Later reads are right again.
-func (x *faults) ReadStale() { x.stale, x.hadBadRead = x.stale+1, true }
+func (x *faults) ReadStale() { x.stale++ }
 
 // FailReads makes a percentage of the loads of segments fail from now on, as a bad cable or a network
 // volume does. Other loads and listings fail a fiftieth as often. The files stay intact.
@@ -139,7 +135,8 @@ func (d *Disk) failsRead(name string) bool {
 	if d.failReads == 0 || prng.Scale(prng.Hash(d.seed, d.operations, drawFailure), among) >= d.failReads {
 		return false
 	}
-	d.hadBadRead, d.failed = true, d.failed || !ofSegment
+	d.noteHarm(name, BadRead)
+	d.failed = d.failed || !ofSegment
 	return true
 }
 
@@ -217,8 +214,8 @@ func (d *Disk) Swap(a, b string) {
 	f.durable, g.durable = g.durable, f.durable
 	f.reread()
 	g.reread()
-	d.damages++
-	d.hadFault, d.hadDamage = true, true
+	d.noteHarm(a, Damage)
+	d.noteHarm(b, Damage)
 }
 
 // noteLoss notes the length of a file that is about to be cut or deleted. It returns false if the
@@ -230,8 +227,7 @@ func (d *Disk) noteLoss(f *file) bool {
 	if d.lengths == nil {
 		d.lengths = make(map[string]int64)
 	}
-	d.damages++
-	d.hadFault, d.hadDamage = true, true
+	d.noteHarm(f.name, Damage)
 	d.lengths[f.name] = max(d.lengths[f.name], int64(len(f.durable)))
 	return true
 }
@@ -252,13 +248,6 @@ func (x *faults) CancelFaults() {
 // Failed reports whether an injected fault has failed a call since the process started. Loads of
 // segments do not count, because a node has to outlive their failure.
 func (x *faults) Failed() bool { return x.failed }
-
-// HadFault reports whether the disk ever had a fault or refused a write because it was full.
-func (d *Disk) HadFault() bool { return d.hadFault || d.refused }
-
-// Untouched reports whether the disk has always done what it was asked to, apart from power
-// failures.
-func (d *Disk) Untouched() bool { return !d.HadFault() && !d.hadBadRead }
 
 // HadDamage reports whether data on stable storage was ever damaged.
 func (x *faults) HadDamage() bool { return x.hadDamage }
@@ -294,9 +283,6 @@ func (d *Disk) Undamaged(name string) bool {
 	}
 	return true
 }
-
-// DamageCount returns how often the disk was damaged so far.
-func (x *faults) DamageCount() int { return x.damages }
 
 // Damaged reports whether a file has damage before a position. Damage that was overwritten does not
 // count, even if the new data is not synced yet.
@@ -370,8 +356,8 @@ func (at sectorID) hasPendingWrite() bool {
 
 // failsWrite reports whether the current write must fail, and failsSync whether the current sync
 // must. A sync of a file without unsynced changes does not fail.
-func (x *faults) failsWrite() bool       { return x.take(&x.failWrite) }
-func (x *faults) failsSync(f *file) bool { return len(f.pending) > 0 && x.take(&x.failSync) }
+func (x *faults) failsWrite(f *file) bool { return x.take(f, &x.failWrite) }
+func (x *faults) failsSync(f *file) bool  { return len(f.pending) > 0 && x.take(f, &x.failSync) }
 
 // drop loses the oldest unsynced changes of a file, up to the change with the given number. An
 // operating system does the same after a failed sync: it drops the dirty pages.
@@ -393,12 +379,13 @@ func (f *file) reread() {
 	}
 }
 
-func (x *faults) take(left *int) bool {
+func (x *faults) take(f *file, left *int) bool {
 	if *left == 0 {
 		return false
 	}
 	*left--
-	x.failed, x.hadFault = true, true
+	x.failed = true
+	x.noteHarm(f.name, FailedWrite)
 	return true
 }
 
@@ -429,7 +416,7 @@ func (d *Disk) divert(f *file, through uint64) (astray change, ok bool) {
 func (d *Disk) misplace(f *file, c change) {
 	// A write heals an unreadable sector, but this write misses its place. So count it as damage
 	// even if that place already holds the same bytes.
-	d.damages++
+	d.noteHarm(f.name, Damage)
 	// A later change of the same sync may have truncated the file.
 	c.data = c.data[:max(0, min(int64(len(c.data)), int64(len(f.durable))-c.position))]
 	d.markDifferences(f, c.position, c.data)
@@ -462,6 +449,7 @@ func (d *Disk) readStale(f *file, data []byte) {
 		return
 	}
 	d.stale--
+	d.noteHarm(f.name, BadRead)
 	d.operations++
 	at := prng.Scale(prng.Hash(d.seed, d.operations, drawElsewhere), int64(len(data))) / sector * sector
 	end := min(at+sector, int64(len(data)))

@@ -262,7 +262,7 @@ func (h *Handle) fail(name string, err error) {
 }
 
 func (h *Handle) refuse(name string) {
-	h.disk.refused = true
+	h.disk.noteHarm(name, FailedWrite)
 	h.fail(name, env.ErrNoSpace)
 }
 
@@ -271,7 +271,7 @@ func (h *Handle) write(f *file, position int64, pieces [][]byte) {
 	if len(data) == 0 {
 		return
 	}
-	if h.disk.failsWrite() {
+	if h.disk.failsWrite(f) {
 		h.fail(f.name, env.ErrIO)
 		return
 	}

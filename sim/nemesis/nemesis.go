@@ -204,7 +204,7 @@ func (n *Nemesis) startTool(f *plan.Fault) bool {
 	case plan.Restore:
 		return backups.Restore(n.run, n.clients.Admin, f)
 	case plan.PauseCommits:
-		return backups.PauseCommits(n.run, n.cluster, n.clients.Admin, f)
+		return backups.PauseCommits(n.run, n.clients.Admin, f)
 	}
 	a := kafkaclient.StartAdmin(n.run, n.cluster, f)
 	if a != nil {

@@ -1,9 +1,8 @@
 package oracle
 
 import (
-	"slices"
-
 	"bytes"
+	"slices"
 
 	"go.etcd.io/raft/v3/raftpb"
 
@@ -12,6 +11,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/broker/meta"
 	"github.com/reprise-mq/reprise/broker/partition"
+	"github.com/reprise-mq/reprise/sim/internal/excuse"
 )
 
 // callKey identifies a client's request by the connection and the request's number on it.
@@ -75,7 +75,7 @@ func (t *ackTracker) returned() {
 	t.postponed = nil
 	for _, a := range due {
 		_, known := t.group(a.group).find(a.offset)
-		unseen := !known && t.hosts.byName[a.from].disk.HadFault()
+		unseen := !known && t.excusesGap(t.hosts.byName[a.from], t.group(a.group))
 		switch {
 		case unseen && t.deleted(a.group):
 			t.unwritten = append(t.unwritten, a)
@@ -236,8 +236,8 @@ func (t *ackTracker) committedWithChange(g *group, index api.Index, leader env.E
 	for i := index; i > g.first.Index; i-- {
 		if before := g.conf(i - 1); before != g.conf(index) {
 			end, seen := g.endAtChange[application{leader, i}]
-			hidden := !seen && t.hosts.byName[leader].disk.HadFault()
-			return (index <= end || hidden) && t.durableUnder(g, index, before, 0)
+			return t.durableUnder(g, index, before, 0) &&
+				(index <= end || !seen && t.excuses.Use(excuse.UnseenEntries, t.hosts.byName[leader].noteUnseen(g.id) >= i))
 		}
 	}
 	return false

@@ -1,26 +1,22 @@
 package oracle_test
 
 import (
-	"fmt"
 	"slices"
 	"testing"
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/client/core"
 	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/sim/oracle"
 )
 
 // A leader with a faulty disk acknowledges a batch. Its topic is deleted before the batch is in any segment.
 func TestBatchOfADeletedTopicInNoSegment(t *testing.T) {
 	l := newLab(t, 1)
-	for _, name := range names {
-		l.Disk(name).FailWrite()
-		l.produce(1)
-		l.restart(name, env.Second)
-		l.run(3 * env.Second)
-	}
-	l.hidden = fmt.Sprintf("groups/%d/", l.group())
-	l.produce(1)
+	l.produce(3)
+	leader, _, _ := l.oracle.Leader(l.group())
+	l.hidden = oracle.FolderOf(l.group())
+	l.refuseWrites(leader, 1)
 	l.client.Do(func(p env.Process) { p.(*core.Client).DeleteTopic("t", 0, func(core.Result) {}) })
 	l.run(env.Second)
 	l.oracle.Ended()

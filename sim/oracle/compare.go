@@ -13,6 +13,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/broker/segment"
+	"github.com/reprise-mq/reprise/sim/internal/excuse"
 )
 
 // replicaState is what the oracle last saw of a replica's state in memory.
@@ -43,8 +44,7 @@ func (o *Oracle) compareState(h *host, v *broker.GroupView) {
 	switch {
 	case v.Applied == 0:
 		return // a new replica that has no snapshot yet
-	case v.Applied > g.last() && h.disk.HadFault():
-		return // a disk fault kept the last entries out of the segments that the oracle reads
+	case v.Applied > g.last() && o.excusesGap(h, g):
 	case v.Applied > g.last():
 		o.fail(LogMismatch, h.about(g.id, Segments).At(v.Applied),
 			"%s: replica %d of group %d has applied entry %d, but no segment on any node goes beyond entry %d",
@@ -69,15 +69,13 @@ func (o *Oracle) checkFirstFile(h *host, g *group, v *broker.GroupView) {
 	if g.machine.meta() != nil {
 		return
 	}
-	if slices.ContainsFunc(h.disk.Incomplete(), func(name string) bool { return strings.HasPrefix(name, v.Folder) }) {
-		return // the disk has lost some of the files
-	}
+	lost := slices.ContainsFunc(h.disk.Incomplete(), func(name string) bool { return strings.HasPrefix(name, v.Folder) })
 	for _, name := range segmentsOn(h.disk) {
 		if !strings.HasPrefix(name, v.Folder) {
 			continue
 		}
 		f, _, err := segment.DecodeFrame(v.Group, h.disk.Contents(name))
-		if what := o.lacks(g, &f); err == nil && what != "" {
+		if what := o.lacks(g, &f); err == nil && what != "" && !o.excuses.Use(excuse.FaultyFile, lost) {
 			about := h.about(g.id).File(v.Folder)
 			if g.clean.point > 0 {
 				about = about.With(Compaction)

@@ -2,6 +2,7 @@ package oracle
 
 import (
 	"fmt"
+	"slices"
 
 	"go.etcd.io/raft/v3/raftpb"
 
@@ -91,7 +92,7 @@ func (w witness) Completed(s transaction.Status) {
 }
 
 func (w witness) Interrupted(s transaction.Status) {
-	if !w.commands.aborts[abort{s.Name, s.Number}] {
+	if !slices.Contains(w.commands.aborts[s.Name], s.Number) {
 		w.fail(WrongEffect, w.about(), "entry %d of group %d aborts transaction %d of %q before its timeout of %d ms, and no operator has asked for that",
 			w.shard.last(), w.shard.id, s.Number, s.Name, s.Timeout)
 	}
@@ -102,17 +103,16 @@ type commands struct {
 	// waiting has the requests without an answer, and applied those that meta has carried out.
 	waiting map[callKey]string
 	applied map[string]bool
-	aborts  map[abort]bool
+	// aborts has the transactions that operators have asked to abort, by transactional id.
+	aborts map[string][]api.TransactionNumber
 }
 
-type abort struct {
-	name   string
-	number api.TransactionNumber
-}
+// AbortAsked reports whether an operator has asked to abort a transaction of a transactional id.
+func (l *logs) AbortAsked(name string) bool { return len(l.commands.aborts[name]) > 0 }
 
 func (c *commands) noteRequest(from env.Endpoint, q *api.Request) {
 	if a := q.GetAbortTransaction(); a != nil {
-		c.aborts[abort{a.TransactionalId, api.TransactionNumber(a.Number)}] = true
+		c.aborts[a.TransactionalId] = append(c.aborts[a.TransactionalId], api.TransactionNumber(a.Number))
 	}
 	if text := commandText(q); text != "" {
 		c.waiting[callKey{from, q.GetId()}] = text

@@ -27,10 +27,10 @@ func (o *Oracle) checkExtents(h *host, u *journal.Update) {
 	}
 	im := h.written.image(u.Group)
 	for _, x := range u.Extents {
-		if !im.refersTo(x) || h.disk.HadDamage() {
+		if !im.refersTo(x) {
 			continue
 		}
-		if name := im.fileOf(u.Group, x); !holds(h.disk.Platter(name), x) {
+		if name := im.fileOf(u.Group, x); !holds(h.disk.Platter(name), x) && !o.excusesFile(h, disk.Damage, name) {
 			o.fail(MarkNotDurable, h.about(u.Group, Syncs).At(x.Index).File(name),
 				"%s: the journal says that entry %d of group %d is durable from byte %d of its segment on, but %s",
 				h.name, x.Index, u.Group, x.Position, cmp.Or(unsynced(h.disk, name), name+" has other bytes there"))
@@ -42,7 +42,7 @@ func (o *Oracle) checkExtents(h *host, u *journal.Update) {
 // which the durable journal still refers.
 func (o *Oracle) checkExtentsKept(h *host, op disk.Operation) {
 	group, _ := segmentOf(op.Name)
-	if !h.writesAhead || h.disk.HadFault() {
+	if !h.writesAhead {
 		return
 	}
 	im := h.durable.image(group)
@@ -51,7 +51,7 @@ func (o *Oracle) checkExtentsKept(h *host, op disk.Operation) {
 	}
 	for _, x := range im.extents {
 		apart := op.Kind == disk.Write && (op.Position >= x.Position+x.Length || op.Position+int64(len(op.Data)) <= x.Position)
-		if !apart && im.fileOf(group, x) == op.Name && !holds(h.disk.Contents(op.Name), x) {
+		if !apart && im.fileOf(group, x) == op.Name && !holds(h.disk.Contents(op.Name), x) && !o.excusesFile(h, disk.Damage|disk.FailedWrite, op.Name) {
 			o.fail(PromiseBroken, h.about(group, DirectWrites).At(x.Index).File(op.Name),
 				"%s: a %v of %s destroys entry %d of group %d, which the journal on the disk still has there",
 				h.name, op.Kind, op.Name, x.Index, group)
@@ -65,7 +65,7 @@ func (o *Oracle) checkExtentsKept(h *host, op disk.Operation) {
 // bytes that a client has chosen.
 func (o *Oracle) checkNothingFollows(h *host, op disk.Operation) {
 	group, _ := segmentOf(op.Name)
-	if !h.writesAhead || h.disk.HadFault() {
+	if !h.writesAhead {
 		return
 	}
 	if _, _, err := segment.DecodeFrame(group, op.Data); err != nil {
@@ -73,13 +73,14 @@ func (o *Oracle) checkNothingFollows(h *host, op disk.Operation) {
 	}
 	old, _ := h.disk.SyncedParts(op.Name)
 	old = old[min(op.Position, int64(len(old))):]
+	replaced := false
 	for i := range min(len(old), len(op.Data)) {
-		if old[i] != 0 && old[i] != op.Data[i] {
-			o.fail(MarkNotDurable, h.about(group, DirectWrites).File(op.Name),
-				"%s writes a frame to %s at %d, where the disk still has the data of an entry that was replaced",
-				h.name, op.Name, op.Position)
-			return
-		}
+		replaced = replaced || old[i] != 0 && old[i] != op.Data[i]
+	}
+	if replaced && !o.excusesFile(h, disk.Damage|disk.FailedWrite, op.Name) {
+		o.fail(MarkNotDurable, h.about(group, DirectWrites).File(op.Name),
+			"%s writes a frame to %s at %d, where the disk still has the data of an entry that was replaced",
+			h.name, op.Name, op.Position)
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/sim/internal/effects"
+	"github.com/reprise-mq/reprise/sim/internal/excuse"
 )
 
 // MayBeDeposed reports whether a node may take itself for a group's leader without being it. That is
@@ -32,4 +33,21 @@ func (o *Oracle) checkReferrals(from env.Endpoint, r *api.Response) {
 	if values, mayBeUnset := o.possibleSetting(effects.Synonym{Name: replicaSelector, Scale: 1}, known); !mayBeUnset && !slices.Contains(values, 1) {
 		o.fail(ConfigLost, h.about(api.MetaGroup), "%s sends a reader to a follower, although the setting %s is empty", h.name, replicaSelector)
 	}
+}
+
+type nodeInRack struct {
+	node api.NodeID
+	rack string
+}
+
+func (l *logs) noteRacks() {
+	for _, n := range l.Meta().Nodes() {
+		l.racks[nodeInRack{n.ID, n.Rack}] = true
+	}
+}
+
+// ExcusesRack reports whether a leader may take a node to be in a rack, although a client knows of another.
+// The metadata of either may be of any age.
+func (o *Oracle) ExcusesRack(node api.NodeID, rack string) bool {
+	return o.excuses.Use(excuse.FormerRack, o.racks[nodeInRack{node, rack}]) || o.excusesLag(api.MetaGroup)
 }

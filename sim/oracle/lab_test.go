@@ -126,6 +126,12 @@ func (l *lab) run(d env.Time) {
 
 // produce appends a number of batches, and then lets the cluster run for a second.
 func (l *lab) produce(batches int) {
+	l.send(batches)
+	l.run(env.Second)
+}
+
+// send appends a batch every 10 ms.
+func (l *lab) send(batches int) {
 	for i := range batches {
 		l.client.Do(func(p env.Process) {
 			value := []byte(fmt.Sprintf("%d %s", i, strings.Repeat("x", 300)))
@@ -133,7 +139,6 @@ func (l *lab) produce(batches int) {
 		})
 		l.run(10 * env.Millisecond)
 	}
-	l.run(env.Second)
 }
 
 // work writes records, restarts the leader, and writes more records. Then it compares every node

@@ -32,6 +32,7 @@ type logs struct {
 	heard    map[env.Endpoint]env.Time
 	orders   orders
 	commands commands
+	racks    map[nodeInRack]bool // each rack that a node has ever had
 	// produced is when a client first sent each batch, by its checksum.
 	produced map[uint32]env.Time
 	// offers has the first attempt to produce a batch at each host.
@@ -215,7 +216,7 @@ func (l *logs) readSegment(h *host, name string, live bool) {
 		}
 		at := h.parsed[name]
 		if at.bytes == 0 && frame.Kind != segment.KindState {
-			if h.disk.HadFault() {
+			if l.excusesFile(h, disk.Damage|disk.FailedWrite, name) {
 				return // writing the first frame failed; the node learns of it at its next sync
 			}
 			l.fail(LogMismatch, h.about(id, Segments).File(name),
@@ -278,9 +279,7 @@ func (l *logs) checkFrame(h *host, g *group, f *segment.Frame, live bool) {
 			"%s has entry %d of group %d in a segment, but no replica has written the first state frame", h.name, f.Index, g.id)
 	case f.Index <= last:
 		l.compareEntry(h, g, f)
-	case f.Index > last+1 && h.disk.HadFault():
-		// The previous frame is missing because the disk failed to store it. This is no bug of the
-		// node, which learns of the failure at its next sync.
+	case f.Index > last+1 && l.skipsFrame(h, g, f.Index):
 	case f.Index > last+1 || !live:
 		l.fail(LogMismatch, h.about(g.id, Segments).At(f.Index),
 			"%s has entry %d of group %d in a segment, but the committed log ends at entry %d", h.name, f.Index, g.id, last)
@@ -362,6 +361,7 @@ func (l *logs) appendEntry(h *host, g *group, f *segment.Frame) {
 	if g.id == api.MetaGroup {
 		l.noteTopics()
 		l.noteChanges()
+		l.noteRacks()
 		l.checkDrains()
 	}
 	l.checkEffect(g, &kept, did)
@@ -390,8 +390,8 @@ func (l *logs) checkStateFrame(h *host, g *group, f *segment.Frame) {
 			return
 		}
 	}
-	if f.Index > g.last() && h.disk.HadFault() {
-		return // a disk fault has kept the oracle from seeing the preceding entry
+	if f.Index > g.last() && l.skipsFrame(h, g, f.Index) {
+		return
 	}
 	if f.Index > g.last() {
 		l.fail(LogMismatch, h.about(g.id, Segments).At(f.Index),

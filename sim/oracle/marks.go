@@ -12,14 +12,15 @@ import (
 	"github.com/reprise-mq/reprise/broker/journal"
 	"github.com/reprise-mq/reprise/broker/segment"
 	"github.com/reprise-mq/reprise/sim/disk"
+	"github.com/reprise-mq/reprise/sim/internal/excuse"
 )
 
 // checkMarks checks a durable update of the journal. If the update says that segments are synced,
 // they must really be durable.
 func (o *Oracle) checkMarks(h *host, u journal.Update) {
-	if in := u.Install; in != nil && in.Index > 0 && !h.disk.HadDamage() {
+	if in := u.Install; in != nil && in.Index > 0 {
 		folder := folderName(u.Group, in.Replica, in.Folder)
-		if last := lastOnPlatter(h, u.Group, folder); last < in.Index {
+		if last := lastOnPlatter(h, u.Group, folder); last < in.Index && !o.excusesFile(h, disk.Damage, folder) {
 			o.fail(MarkNotDurable, h.about(u.Group, Syncs).At(in.Index).File(folder),
 				"%s: the journal says that group %d is durable in its segments up to index %d, but %s",
 				h.name, u.Group, in.Index, unsyncedInFolder(h, folder, last))
@@ -29,13 +30,13 @@ func (o *Oracle) checkMarks(h *host, u journal.Update) {
 	if c := u.Checkpoint; c != nil && im != nil && im.checkpoint == *c {
 		folder := folderName(u.Group, im.replica, im.folder)
 		name := fmt.Sprintf("%s%020d.seg", folder, uint64(c.Segment))
-		if !isSynced(h.disk, name, c.Length) {
+		if !o.isSynced(h.disk, name, c.Length) {
 			o.fail(MarkNotDurable, h.about(u.Group, Syncs).File(folder),
 				"%s: the journal says that a segment of group %d is durable up to byte %d, but %s", h.name, u.Group,
 				c.Length, cmp.Or(unsynced(h.disk, name), fmt.Sprintf("%s has only %d bytes", name, len(h.disk.Contents(name)))))
 		}
 		for _, older := range segmentsOn(h.disk) {
-			if strings.HasPrefix(older, folder) && older < name && !isSynced(h.disk, older, int64(len(h.disk.Contents(older)))) {
+			if strings.HasPrefix(older, folder) && older < name && !o.isSynced(h.disk, older, int64(len(h.disk.Contents(older)))) {
 				o.fail(MarkNotDurable, h.about(u.Group, Syncs).File(folder),
 					"%s: a checkpoint of group %d has synced segment %d, but not an older segment that it covers too: %s",
 					h.name, u.Group, c.Segment, unsynced(h.disk, older))
@@ -46,12 +47,15 @@ func (o *Oracle) checkMarks(h *host, u journal.Update) {
 
 // isSynced reports whether the first length bytes of a file are durable. A file that a fault has
 // damaged counts as synced, because the node may be repairing it.
-func isSynced(d *disk.Disk, name string, length int64) bool {
-	if !d.Undamaged(name) {
-		return true
-	}
+func (o *Oracle) isSynced(d *disk.Disk, name string, length int64) bool {
 	seen, platter := d.Contents(name), d.Platter(name)
-	return int64(len(platter)) >= length && int64(len(seen)) >= length && bytes.Equal(seen[:length], platter[:length])
+	return int64(len(platter)) >= length && int64(len(seen)) >= length && bytes.Equal(seen[:length], platter[:length]) ||
+		o.excuses.Use(excuse.FaultyFile, !d.Undamaged(name))
+}
+
+// excusesFile reports whether a fault explains wrong bytes in a file, or in a folder.
+func (l *logs) excusesFile(h *host, harm disk.Harm, name string) bool {
+	return l.excuses.Use(excuse.FaultyFile, h.disk.Had(harm, name))
 }
 
 // unsyncedInFolder describes, for a failure message, the first file in a folder that is not fully

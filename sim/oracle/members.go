@@ -1,6 +1,7 @@
 package oracle
 
 import (
+	"fmt"
 	"slices"
 
 	"go.etcd.io/raft/v3/raftpb"
@@ -8,6 +9,8 @@ import (
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/broker/meta"
+	"github.com/reprise-mq/reprise/sim/disk"
+	"github.com/reprise-mq/reprise/sim/internal/excuse"
 )
 
 // change is a change of a raft group's voters that the meta group wants, and has not yet recorded as
@@ -101,9 +104,8 @@ func (l *logs) checkRenewal(r renewal) {
 }
 
 // checkDeletion checks that a node deletes a voter's log only when a majority has its committed entries.
-// After a fault of any disk the oracle cannot tell which copies are there.
 func (o *Oracle) checkDeletion(h *host, id api.GroupID, replica api.ReplicaID) {
-	if replica == 0 || o.deleted(id) || o.hosts.hadFault() {
+	if replica == 0 || o.deleted(id) {
 		return
 	}
 	g, im := o.group(id), h.durable.image(id)
@@ -115,10 +117,19 @@ func (o *Oracle) checkDeletion(h *host, id api.GroupID, replica api.ReplicaID) {
 	for index > g.first.Index && !im.holds(index, g.term(index)) {
 		index--
 	}
-	if index > g.first.Index && !o.acks.isDurable(g, index, replica) {
+	if index > g.first.Index && !o.acks.isDurable(g, index, replica) && !o.excusesLag(id, api.MetaGroup) &&
+		!o.excuses.Use(excuse.FaultyFile, o.mayHaveLostLog(id, conf)) {
 		o.fail(PromiseBroken, h.about(id, Replicas).At(index), "%s deletes replica %d of group %d, but entry %d needs it for a majority: it is synced on %v, and there are %s",
 			h.name, replica, id, index, o.acks.holders(g, index), g.confNames(conf))
 	}
+}
+
+// mayHaveLostLog reports whether a member of a group may have given its log up, because it could not read it.
+func (o *Oracle) mayHaveLostLog(id api.GroupID, conf *raftpb.ConfState) bool {
+	return slices.ContainsFunc(members(conf), func(replica uint64) bool {
+		folders := fmt.Sprintf("%s%d-", FolderOf(id), replica)
+		return slices.ContainsFunc(o.hosts.order, func(h *host) bool { return h.disk.Had(disk.Damage|disk.BadRead, folders) })
+	})
 }
 
 // checkMembers checks an entry that changes the configuration of a group.

@@ -35,6 +35,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/sim/disk"
+	"github.com/reprise-mq/reprise/sim/internal/excuse"
 )
 
 // Name is the name of a violation, such as "two-leaders".
@@ -147,16 +148,13 @@ type findings struct {
 	// watching: the oracle continues its checks after a violation, but reports only the first one.
 	watching bool
 	stats    Stats
+	excuses  excuse.Counts
 }
 
 // hosts are the hosts of nodes.
 type hosts struct {
 	byName map[env.Endpoint]*host
 	order  []*host // the hosts in the order in which they were added
-}
-
-func (all *hosts) hadFault() bool {
-	return slices.ContainsFunc(all.order, func(h *host) bool { return h.disk.HadFault() })
 }
 
 // Stats counts the oracle's checks and the leader changes. A run with few of them proves little.
@@ -186,6 +184,8 @@ type host struct {
 	lost map[api.GroupID]*image
 	// parsed is the part of each segment file that the oracle has read.
 	parsed map[string]extent
+	// unseen has, by group, the index up to which a fault may have kept applied entries from the oracle.
+	unseen map[api.GroupID]api.Index
 	// seen is the last observed state of each replica on the host, since the node's last start.
 	seen map[api.GroupID]replicaState
 	// lastHeard is when the node last received a message from another node.
@@ -215,10 +215,10 @@ type extent struct {
 // New makes an oracle without hosts.
 func New(w World) *Oracle {
 	l := &logs{
-		findings: &findings{world: w}, groups: make(map[api.GroupID]*group),
+		findings: &findings{world: w, excuses: make(excuse.Counts)}, groups: make(map[api.GroupID]*group),
 		changes: make(map[api.GroupID]change), heard: make(map[env.Endpoint]env.Time),
-		orders: newOrders(), transactions: newTransactions(), produced: make(map[uint32]env.Time),
-		commands: commands{make(map[callKey]string), make(map[string]bool), make(map[abort]bool)},
+		racks: make(map[nodeInRack]bool), orders: newOrders(), transactions: newTransactions(), produced: make(map[uint32]env.Time),
+		commands: commands{make(map[callKey]string), make(map[string]bool), make(map[string][]api.TransactionNumber)},
 	}
 	h := &hosts{byName: make(map[env.Endpoint]*host)}
 	return &Oracle{
@@ -237,17 +237,23 @@ func (f *findings) hasStoppedChecks() bool { return f.first != nil && !f.watchin
 
 // AddHost adds a node's host.
 func (o *Oracle) AddHost(name env.Endpoint) {
-	h := &host{name: name, disk: o.world.Disk(name), parsed: make(map[string]extent)}
+	h := &host{name: name, disk: o.world.Disk(name), unseen: make(map[api.GroupID]api.Index)}
 	o.hosts.byName[name] = h
 	o.hosts.order = append(o.hosts.order, h)
 	o.Restarting(name)
 }
+
+// HasHost reports whether a host is a node of the cluster.
+func (o *Oracle) HasHost(name env.Endpoint) bool { return o.hosts.byName[name] != nil }
 
 // Violation is the first violation, nil if there is none.
 func (f *findings) Violation() *Violation { return f.first }
 
 // Stats gives the counts so far.
 func (f *findings) Stats() Stats { return f.stats }
+
+// Excuses counts the excuses that were used so far.
+func (f *findings) Excuses() excuse.Counts { return f.excuses }
 
 // fail keeps the first violation.
 func (f *findings) fail(name Name, about Subject, format string, args ...any) {
@@ -259,6 +265,9 @@ func (f *findings) fail(name Name, about Subject, format string, args ...any) {
 // Restarting must be called before a node's process starts. The oracle rereads the node's disk.
 func (o *Oracle) Restarting(name env.Endpoint) {
 	h := o.hosts.byName[name]
+	for _, id := range o.Groups() {
+		h.noteUnseen(id) // the disk is about to forget which writes have failed
+	}
 	h.life++
 	files := h.disk.Names()
 	h.started, h.restarted, h.installed = o.world.Now(), len(files) > 0, make(map[api.GroupID]env.Time)

@@ -171,7 +171,7 @@ func (o *Oracle) checkClaims(final bool) {
 	for _, c := range o.due {
 		switch v := c(); {
 		case v == nil || o.first != nil:
-		case !final && o.hosts.hadFault():
+		case !final && o.excusesLag(o.Groups()...):
 			o.postponed = append(o.postponed, c)
 		default:
 			o.first = v

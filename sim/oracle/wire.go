@@ -214,8 +214,7 @@ func (p *promises) checkLeader(h *host, id api.GroupID, m *raftpb.Message) {
 func (p *promises) checkSnapshot(h *host, g *group, m *raftpb.SnapshotMetadata) {
 	index, term := api.Index(m.GetIndex()), api.Term(m.GetTerm())
 	switch {
-	case index > g.last() && h.disk.HadFault():
-		// The disk failed to write the last entries. The node learns of this only at its next sync.
+	case index > g.last() && p.excusesGap(h, g):
 	case index < g.first.Index || index > g.last():
 		p.fail(LogMismatch, h.about(g.id, Snapshots).At(index),
 			"%s offers a snapshot of group %d up to entry %d of term %d, and the log has %d entries",

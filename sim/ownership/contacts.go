@@ -8,6 +8,7 @@ import (
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/sim/plan"
 	"github.com/reprise-mq/reprise/sim/testbed"
 )
 
@@ -27,6 +28,9 @@ type Contacts struct {
 type contact struct {
 	connection             env.Endpoint
 	session, beat, renewed env.Time
+	// joiner is the client that has sent the join, and timeout the longer of the two in it.
+	joiner  env.Endpoint
+	timeout env.Time
 	// refusal is the error code of the coordinator's last response, or OK.
 	refusal api.Code
 	// instance is the name in the join. joinAnswered is 0 until the join has an answer.
@@ -42,12 +46,13 @@ func newContacts(run *testbed.Run) *Contacts {
 func (all *Contacts) Sent(from, to env.Endpoint, m *api.Message) {
 	var c *contact
 	switch q := m.GetRequest(); {
-	case q.GetJoinGroup() != nil:
+	case q.GetJoinGroup().GetGroup() == plan.GroupName:
 		c = &contact{session: env.Time(q.GetJoinGroup().GetSessionMs()) * env.Millisecond, joinSent: all.run.World.Agenda.Now()}
+		c.joiner, c.timeout = hostOf(from), max(c.session, env.Time(q.GetJoinGroup().GetRebalanceMs())*env.Millisecond)
 		if c.instance = q.GetJoinGroup().GetInstance(); c.instance != "" {
 			all.static = append(all.static, c)
 		}
-	case q.GetBeat() != nil:
+	case q.GetBeat().GetGroup() == plan.GroupName:
 		c = all.members[q.GetBeat().GetMember()]
 	case m.GetResponse().GetMembership() != nil || m.GetResponse().GetError() != nil:
 		all.answered(to, m.GetResponse())
@@ -79,11 +84,11 @@ func (all *Contacts) LastBeat(member uint64) (client env.Endpoint, at env.Time) 
 	if c == nil {
 		return "", 0
 	}
-	return c.client(), c.beat
+	return hostOf(c.connection), c.beat
 }
 
-func (c *contact) client() env.Endpoint {
-	host, _, _ := strings.Cut(string(c.connection), "#")
+func hostOf(connection env.Endpoint) env.Endpoint {
+	host, _, _ := strings.Cut(string(connection), "#")
 	return env.Endpoint(host)
 }
 
@@ -91,8 +96,26 @@ func (c *contact) client() env.Endpoint {
 func (all *Contacts) contested(member uint64) bool {
 	c := all.members[member]
 	return c != nil && slices.ContainsFunc(all.static, func(rival *contact) bool {
-		return rival.instance == c.instance && rival.client() != c.client() && (rival.joinAnswered == 0 || rival.joinAnswered >= c.joinSent)
+		return rival.instance == c.instance && rival.joiner != c.joiner && (rival.joinAnswered == 0 || rival.joinAnswered >= c.joinSent)
 	})
+}
+
+// mayHoldLease reports whether a member's last confirmed heartbeat is at most a session old.
+func (all *Contacts) mayHoldLease(member uint64) bool {
+	c := all.members[member]
+	return c != nil && all.run.World.Agenda.Now() <= c.renewed+c.session
+}
+
+// skewed reports whether a lease that a member holds by its own clock may be over by the coordinator's. That
+// takes a wrong clock since the lease began.
+func (all *Contacts) skewed(member uint64) bool {
+	const slowest = 2 // a clock runs at half the true rate at least
+	c, w := all.members[member], all.run.World
+	if c == nil {
+		return false
+	}
+	lease := c.timeout + w.ClockLost(c.joiner, slowest*c.timeout)
+	return w.NodesGained(lease)+w.ClockLost(c.joiner, lease) > 0
 }
 
 // Describe compares a member's session timeout with its last contact with the coordinator.

@@ -7,6 +7,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/histories"
+	"github.com/reprise-mq/reprise/sim/internal/excuse"
 	"github.com/reprise-mq/reprise/sim/oracle"
 	"github.com/reprise-mq/reprise/sim/plan"
 	"github.com/reprise-mq/reprise/sim/testbed"
@@ -93,7 +94,7 @@ func (m *Membership) Answered(sent env.Time, answer *api.MembershipResponse) {
 		m.rebalanceUntil = sent + atLeast(run.Plan, m.Rebalance)
 	}
 	for _, p := range m.Owned() {
-		m.judge.checkNewReader(m.ID, p)
+		m.judge.checkNewReader(m.ID, p, false)
 	}
 }
 
@@ -179,7 +180,7 @@ func (m *Membership) Unknown(what *api.Error) {
 // Fenced handles the answer that another client has joined with the member's instance name. That is
 // legitimate if one may have done so. Otherwise it fails the run, unless the member may have timed out.
 func (m *Membership) Fenced(what *api.Error) {
-	if !m.mayBeReplaced() {
+	if m.isSessionOpen() && !m.mayBeReplaced() {
 		m.Unknown(what)
 	}
 }
@@ -188,22 +189,14 @@ func (m *Membership) Fenced(what *api.Error) {
 // This fails the run, unless the old membership may have timed out, or a restarted static member
 // may have taken its place.
 func (m *Membership) JoinedAnew(id uint64) {
-	retaken := m.replaces && m.mayBeReplaced()
-	if m.isSessionOpen() && !retaken {
+	if m.isSessionOpen() && !(m.replaces && m.mayBeReplaced()) {
 		m.judge.run.FailAbout(LeaseBroken, oracle.About(oracle.Retries, oracle.Sessions, oracle.Consumers).Of(m.ID, id),
 			"member %d repeats its join with the same token and must keep its id, but becomes member %d", m.ID, id)
 	}
 }
 
 func (m *Membership) mayBeReplaced() bool {
-	return restartsMembers(m.judge.run.Plan) || m.judge.Contacts.contested(m.ID)
-}
-
-// restartsMembers reports whether members of the group may restart in this run. A static member
-// that restarts takes its place back from the member that replaced it.
-func restartsMembers(p *plan.Plan) bool {
-	return p.Workload.Failing || p.Workload.Churning ||
-		slices.ContainsFunc(p.Faults, func(f plan.Fault) bool { return f.Kind == plan.CrashClient })
+	return m.judge.run.Excuses().Use(excuse.RivalInstance, m.judge.Contacts.contested(m.ID))
 }
 
 // Reading are the partitions that the member reads.

@@ -6,9 +6,12 @@
 package ownership
 
 import (
+	"slices"
+
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/client/core"
 	"github.com/reprise-mq/reprise/histories"
+	"github.com/reprise-mq/reprise/sim/internal/excuse"
 	"github.com/reprise-mq/reprise/sim/oracle"
 	"github.com/reprise-mq/reprise/sim/plan"
 	"github.com/reprise-mq/reprise/sim/testbed"
@@ -36,12 +39,10 @@ type Judge struct {
 	Contacts *Contacts
 
 	run *testbed.Run
-	// isStatic reports whether a member has an instance name.
-	isStatic func(member uint64) bool
 	// memberships has an entry for each client that is currently a member of the consumer group.
 	memberships []*Membership
 	// latest maps each partition of the shared topic to the last member that started to read it.
-	latest map[int32]uint64
+	latest map[int32]reader
 	// owners maps each partition, of any topic, to its last owner and that owner's epoch.
 	owners map[core.TopicPartition]owner
 	// newestAtStart is the highest raft group id at the time when the consumer group began to read
@@ -50,34 +51,39 @@ type Judge struct {
 	newestAtStart api.GroupID
 }
 
+// reader is a member that has begun to read. skewed: its lease may have been over by then.
+type reader struct {
+	member uint64
+	skewed bool
+}
+
 // owner is a member with the epoch of its assignment.
 type owner struct{ member, epoch uint64 }
 
 // New returns a Judge that checks partition ownership in the run's consumer group.
-func New(run *testbed.Run, isStatic func(member uint64) bool) *Judge {
+func New(run *testbed.Run) *Judge {
 	return &Judge{
-		Contacts: newContacts(run), run: run, isStatic: isStatic,
-		latest: make(map[int32]uint64), owners: make(map[core.TopicPartition]owner),
+		Contacts: newContacts(run), run: run,
+		latest: make(map[int32]reader), owners: make(map[core.TopicPartition]owner),
 	}
 }
 
 // Observe checks an event of the clients' history.
 func (j *Judge) Observe(e histories.Event) {
 	switch topic := j.run.Plan.Workload.Topic; {
-	case !j.run.Plan.EqualClocks():
 	case e.Note != nil && e.Note.Topic == topic && e.Op == histories.Assigned && e.Note.Group == plan.GroupName:
-		j.checkNewReader(e.Note.Member, int32(e.Note.Partition))
+		j.checkNewReader(e.Note.Member, int32(e.Note.Partition), true)
 	case e.Call != nil && e.Call.Topic == topic && e.Op == histories.Fetch && e.Call.Group == plan.GroupName:
 		j.checkRecordReceiver(e.Call.Member, int32(e.Call.Partition))
 	}
 }
 
 // checkNewReader checks that a member does not start to read a partition that another member still
-// owns.
-func (j *Judge) checkNewReader(member uint64, p int32) {
-	j.latest[p] = member
+// owns. byLease says that the member goes by its own clock.
+func (j *Judge) checkNewReader(member uint64, p int32, byLease bool) {
+	j.latest[p] = reader{member, j.Contacts.skewed(member)}
 	for _, m := range j.memberships {
-		if m.ID != member && m.Owns(p) {
+		if m.ID != member && m.Owns(p) && !(byLease && j.excusesSkew(member, m.ID)) {
 			j.run.FailAbout(LeaseBroken, j.about(p).Of(member, m.ID),
 				"member %d begins to read partition %d of %s, which member %d still owns and has not given up: %s",
 				member, p, j.run.Plan.Workload.Topic, m.ID, j.Contacts.Describe(m.ID))
@@ -86,15 +92,25 @@ func (j *Judge) checkNewReader(member uint64, p int32) {
 }
 
 // checkRecordReceiver checks that a member gets no records of a partition after another member has
-// started to read it. Static members are exempt: another client may have taken such a member's
-// place without its knowledge.
+// started to read it.
 func (j *Judge) checkRecordReceiver(member uint64, p int32) {
-	latest, known := j.latest[p]
-	if known && latest != member && !j.isStatic(member) {
-		j.run.FailAbout(LeaseBroken, j.about(p).Of(member, latest),
+	switch latest, known := j.latest[p]; {
+	case !known:
+	case latest.member == member:
+		j.latest[p] = reader{member, latest.skewed && j.Contacts.skewed(member)}
+	case j.run.Excuses().Use(excuse.RivalInstance, j.Contacts.contested(member) && j.Contacts.mayHoldLease(member)):
+	case j.excusesSkew(member):
+	case j.run.Excuses().Use(excuse.SkewedLease, latest.skewed):
+		j.latest[p] = reader{member: member} // its lease is sound, so the other's was over
+	default:
+		j.run.FailAbout(LeaseBroken, j.about(p).Of(member, latest.member),
 			"member %d is still handed records of partition %d of %s, which member %d has begun to read: %s",
-			member, p, j.run.Plan.Workload.Topic, latest, j.Contacts.Describe(member))
+			member, p, j.run.Plan.Workload.Topic, latest.member, j.Contacts.Describe(member))
 	}
+}
+
+func (j *Judge) excusesSkew(members ...uint64) bool {
+	return j.run.Excuses().Use(excuse.SkewedLease, slices.ContainsFunc(members, j.Contacts.skewed))
 }
 
 // about returns the subject of a failure in a partition of the shared topic.
@@ -110,11 +126,10 @@ func (j *Judge) Assigned(member uint64, p core.AssignedPartition) {
 	}
 }
 
-// checkEpoch checks that a new owner of a partition has a higher epoch than the owner before. It
-// checks nothing if the plan changes the rate of clocks; see plan.Plan.EqualClocks.
+// checkEpoch checks that a new owner of a partition has a higher epoch than the owner before.
 func (j *Judge) checkEpoch(member uint64, p core.AssignedPartition) {
 	before := j.owners[p.TopicPartition]
-	if before.member != member && before.epoch != 0 && p.Epoch <= before.epoch && j.run.Plan.EqualClocks() {
+	if before.member != member && before.epoch != 0 && p.Epoch <= before.epoch && !j.excusesSkew(member) {
 		j.run.FailAbout(Unfenced, j.run.AboutPartition(p.Topic, p.Partition, oracle.Consumers).Of(member, before.member),
 			"member %d begins to read partition %d of %s in epoch %d, which must be higher than that of the owner before: member %d had epoch %d",
 			member, p.Partition, p.Topic, p.Epoch, before.member, before.epoch)

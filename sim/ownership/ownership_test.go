@@ -8,6 +8,8 @@ import (
 	"github.com/reprise-mq/reprise/broker/client/core"
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/histories"
+	"github.com/reprise-mq/reprise/sim/internal/excuse"
+	"github.com/reprise-mq/reprise/sim/internal/excuse/excusetest"
 	"github.com/reprise-mq/reprise/sim/oracle"
 	"github.com/reprise-mq/reprise/sim/plan"
 	"github.com/reprise-mq/reprise/sim/testbed"
@@ -22,12 +24,12 @@ type group struct {
 	first *Membership
 }
 
-func newGroup(t *testing.T, faults ...plan.Fault) *group {
+func newGroup(t *testing.T) *group {
 	t.Helper()
-	p := &plan.Plan{Faults: faults}
-	w := world.New(1, p.Config.Network, tracehash.New(nil), nil)
+	p := &plan.Plan{}
+	w := world.New(1, p.Config.Network, tracehash.New(nil), world.Unwatched{})
 	g := &group{Run: testbed.New(p, w, oracle.New(nil))}
-	g.judge = New(g.Run, func(uint64) bool { return false })
+	g.judge = New(g.Run)
 	g.first = g.judge.NewMembership(false, 10*env.Second, 10*env.Second)
 	g.first.Begin(1)
 	g.answer(1, []int32{0}, nil)
@@ -71,25 +73,22 @@ func (g *group) want(t *testing.T, name oracle.Name) {
 }
 
 // Member 2 begins to read the partition of member 1. This is a failure in the first 8 s of member
-// 1's 10 s session, when not even a fast clock can have expired it (see atLeast). If the plan has
-// clock drift, the check is skipped, because member 1 may not know that its session has ended.
+// 1's 10 s session, when not even a fast clock can have expired it (see atLeast).
 func TestSession(t *testing.T) {
 	for _, c := range []struct {
 		what   string
 		before func(*group)
-		faults []plan.Fault
 		want   oracle.Name
 	}{
-		{"at once", func(*group) {}, nil, LeaseBroken},
-		{"shortly before the end", func(g *group) { g.pass(7 * env.Second) }, nil, LeaseBroken},
-		{"after the end", func(g *group) { g.pass(8 * env.Second) }, nil, ""},
-		{"after a heartbeat", func(g *group) { g.pass(7 * env.Second); g.answer(1, []int32{0}, nil); g.pass(7 * env.Second) }, nil, LeaseBroken},
-		{"after the member gave the partition up", func(g *group) { g.first.GiveUp([]int32{0}, 1) }, nil, ""},
-		{"after the member left", func(g *group) { g.first.End() }, nil, ""},
-		{"with clocks that differ", func(*group) {}, []plan.Fault{{Kind: plan.Drift}}, ""},
+		{"at once", func(*group) {}, LeaseBroken},
+		{"shortly before the end", func(g *group) { g.pass(7 * env.Second) }, LeaseBroken},
+		{"after the end", func(g *group) { g.pass(8 * env.Second) }, ""},
+		{"after a heartbeat", func(g *group) { g.pass(7 * env.Second); g.answer(1, []int32{0}, nil); g.pass(7 * env.Second) }, LeaseBroken},
+		{"after the member gave the partition up", func(g *group) { g.first.GiveUp([]int32{0}, 1) }, ""},
+		{"after the member left", func(g *group) { g.first.End() }, ""},
 	} {
 		t.Run(c.what, func(t *testing.T) {
-			g := newGroup(t, c.faults...)
+			g := newGroup(t)
 			c.before(g)
 			g.beginReading()
 			g.want(t, c.want)
@@ -141,14 +140,9 @@ func TestEpochs(t *testing.T) {
 // timeout, and the times of the last sent and the last confirmed heartbeat.
 func TestLastContactIsNamed(t *testing.T) {
 	g := newGroup(t)
-	send := func(q *api.Request) {
-		g.judge.Contacts.Sent("m1#1", "n1", &api.Message{Body: &api.Message_Request{Request: q}})
-	}
-	send(api.NewRequest(&api.JoinGroupRequest{SessionMs: 10_000}))
-	joined := &api.Response{Body: &api.Response_Membership{Membership: &api.MembershipResponse{Member: 1}}}
-	g.judge.Contacts.Sent("n1", "m1#1", &api.Message{Body: &api.Message_Response{Response: joined}})
+	g.join("m1", 1, "")
 	g.pass(11 * env.Second)
-	send(api.NewRequest(&api.BeatRequest{Member: 1}))
+	g.send("m1", api.NewRequest(&api.BeatRequest{Group: plan.GroupName, Member: 1}))
 	g.pass(env.Second)
 	g.beginReading()
 	g.judge.checkRecordReceiver(1, 0)
@@ -156,4 +150,76 @@ func TestLastContactIsNamed(t *testing.T) {
 	if v := g.Violation(); v == nil || !strings.HasSuffix(v.Message, want) {
 		t.Errorf("%+v", v)
 	}
+}
+
+func (g *group) send(client env.Endpoint, q *api.Request) {
+	g.judge.Contacts.Sent(client+"#1", "n1", &api.Message{Body: &api.Message_Request{Request: q}})
+}
+
+func (g *group) join(client env.Endpoint, member uint64, instance string) {
+	g.send(client, api.NewRequest(&api.JoinGroupRequest{Group: plan.GroupName, Instance: instance, SessionMs: 10_000}))
+	g.judge.Contacts.Sent("n1", client+"#1", &api.Message{Body: &api.Message_Response{Response: api.NewResponse(&api.MembershipResponse{Member: member})}})
+}
+
+// readAfter hands member 1 a record of a partition that member 2 has begun to read.
+func (g *group) readAfter(millis env.Time) excusetest.Judged {
+	g.first.End()
+	g.pass(millis * env.Millisecond)
+	g.beginReading()
+	g.judge.checkRecordReceiver(1, 0)
+	return g.Run
+}
+
+// A clock is wrong for a second. Some time later, member 1 reads a partition that it has lost.
+func TestSkewedLease(t *testing.T) {
+	type drift struct {
+		host   env.Endpoint
+		rate   int64
+		millis env.Time
+	}
+	for name, c := range map[string]struct{ within, beyond drift }{
+		"after a node's drift": {drift{"n1", 1100, 9_999}, drift{"n1", 1100, 10_000}},
+		"after its own drift":  {drift{"m1", 800, 10_199}, drift{"m1", 800, 10_200}},
+		"a slow node":          {drift{"n1", 1001, 1}, drift{"n1", 999, 1}},
+		"a fast member":        {drift{"m1", 999, 1}, drift{"m1", 1001, 1}},
+		"another client":       {drift{"m1", 800, 1}, drift{"m3", 800, 1}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			excusetest.Bound(t, excuse.SkewedLease, LeaseBroken, func(beyond bool) excusetest.Judged {
+				g, d := newGroup(t), c.within
+				if g.join("m1", 1, ""); beyond {
+					d = c.beyond
+				}
+				h := g.World.Host(d.host, world.Config{Client: d.host != "n1"})
+				h.Drift(d.rate)
+				g.pass(env.Second)
+				h.SetClockRight()
+				return g.readAfter(d.millis)
+			})
+		})
+	}
+}
+
+func TestReplacedMemberReadsForOneSession(t *testing.T) {
+	excusetest.Bound(t, excuse.RivalInstance, LeaseBroken, func(beyond bool) excusetest.Judged {
+		g := newGroup(t)
+		g.join("m1", 1, "a")
+		if g.join("m2", 2, "a"); beyond {
+			return g.readAfter(10_001)
+		}
+		return g.readAfter(10_000)
+	})
+}
+
+func TestOnlyALaterJoinFences(t *testing.T) {
+	excusetest.Bound(t, excuse.RivalInstance, LeaseBroken, func(beyond bool) excusetest.Judged {
+		g := newGroup(t)
+		g.pass(env.Millisecond)
+		if g.join("m2", 2, "a"); beyond {
+			g.pass(env.Millisecond)
+		}
+		g.join("m1", 1, "a")
+		g.first.Fenced(api.Errorf(api.Code_FENCED_INSTANCE, "replaced"))
+		return g.Run
+	})
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/broker/trace"
 	"github.com/reprise-mq/reprise/histories"
+	"github.com/reprise-mq/reprise/sim/internal/excuse"
 	"github.com/reprise-mq/reprise/sim/oracle"
 	"github.com/reprise-mq/reprise/sim/plan"
 	"github.com/reprise-mq/reprise/sim/recording"
@@ -28,6 +29,8 @@ type Counts struct {
 	Faults map[string]int `json:"faults"`
 	// Marks counts the trace events of the code under test, by name.
 	Marks map[string]int `json:"marks"`
+	// Excuses counts what judges have accepted because of a fault, by the names of ExcuseNames.
+	Excuses map[string]int `json:"excuses,omitzero"`
 	// Events is the number of events that the simulator ran.
 	Events uint64 `json:"events"`
 	// LossyCrashes is the number of crashes that lost unsynced bytes.
@@ -60,6 +63,17 @@ type Counts struct {
 }
 
 func newCounts() Counts { return Counts{Faults: make(map[string]int), Marks: make(map[string]int)} }
+
+// ExcuseNames lists the excuses that judges have.
+func ExcuseNames() (names []string) {
+	for _, e := range excuse.Table {
+		names = append(names, string(e.Name))
+	}
+	return names
+}
+
+// Excuses returns the counts that all judges of the run share.
+func (r *Run) Excuses() excuse.Counts { return r.Oracle.Excuses() }
 
 // Mark counts a trace event of the code under test.
 func (r *Run) Mark(e trace.Event) { r.Counts.Marks[e.Name]++ }

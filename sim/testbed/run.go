@@ -75,6 +75,7 @@ func New(p *plan.Plan, w *world.World, o *oracle.Oracle) *Run {
 	r := &Run{Plan: p, World: w, Oracle: o, Counts: newCounts(), Phases: Phases{agenda: w.Agenda}}
 	r.History, r.StallsUntil = newHistory(w), make(map[env.Endpoint]env.Time)
 	o.ShardCommands, o.Codecs = r.NodeLimits().ShardCommands, NewCodecs()
+	r.Counts.Excuses = o.Excuses()
 	return r
 }
 

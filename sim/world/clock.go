@@ -43,6 +43,7 @@ func (h *Host) setHand(shows env.Time) {
 		h.hand.rate = TrueRate
 	}
 	h.hand = hand{since: h.world.Agenda.Now(), shows: shows, rate: h.hand.rate}
+	h.noteSkew()
 }
 
 // Drift sets the rate of the monotonic clock, in thousandths of true time and at least 1. TrueRate
@@ -53,6 +54,7 @@ func (h *Host) Drift(rate int64) {
 	}
 	now := h.world.Agenda.Now()
 	h.hand.shows, h.hand.since, h.hand.rate = h.hand.shownTime(now), now, rate
+	h.noteSkew()
 	h.resetAlarm()
 }
 
@@ -60,12 +62,14 @@ func (h *Host) Drift(rate int64) {
 func (h *Host) Freeze() {
 	if !h.hand.frozen {
 		h.hand.frozen, h.hand.stopped = true, h.hand.shownTime(h.world.Agenda.Now())
+		h.noteSkew()
 	}
 }
 
 // Thaw makes a frozen clock jump to the time that it would show without the freeze.
 func (h *Host) Thaw() {
 	h.hand.frozen = false
+	h.noteSkew()
 	h.resetAlarm()
 }
 

@@ -36,6 +36,7 @@ type Host struct {
 	process env.Process // nil: down
 	life    uint64
 	paused  bool
+	resumed env.Time            // when the last pause ended, 0 if none has
 	held    []func(env.Process) // calls deferred until the pause ends
 	slow    int64               // if above 0, each Flush is delayed by up to slow*config.LateMax
 
@@ -83,6 +84,11 @@ func (h *Host) Up() bool { return h.process != nil }
 
 // Paused reports whether the process is paused.
 func (h *Host) Paused() bool { return h.paused }
+
+// ResumedWithin reports whether a pause has ended within the last span.
+func (h *Host) ResumedWithin(span env.Time) bool {
+	return h.resumed > 0 && h.world.Agenda.Now() <= h.resumed+span
+}
 
 // Life returns how often the host has started a process.
 func (h *Host) Life() uint64 { return h.life }
@@ -135,7 +141,7 @@ func (h *Host) Resume() {
 	if !h.paused {
 		return
 	}
-	h.paused = false
+	h.paused, h.resumed = false, h.world.Agenda.Now()
 	held, life := h.held, h.life
 	h.held = nil
 	for _, f := range held {

@@ -40,6 +40,7 @@ type World struct {
 	hosts     map[env.Endpoint]*Host // by their names
 	at        map[env.Endpoint]*Host // by current address
 	network   *network
+	skews     []skew
 }
 
 // New makes an empty world.

@@ -155,11 +155,6 @@ func (m *Member) Start(client *core.Client) {
 	m.poll()
 }
 
-// IsStatic reports whether this is a static member with the given member id.
-func (m *Member) IsStatic(id uint64) bool {
-	return m.config.Options.Instance != "" && m.consumer != nil && m.consumer.Member() == id
-}
-
 // Crash ends the commits under way with an unknown outcome, because the member's client has
 // crashed.
 func (m *Member) Crash() {

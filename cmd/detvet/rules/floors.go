@@ -48,6 +48,7 @@ var plan = map[string]int{
 
 	"broker/internal/budget":    1,
 	"broker/internal/placement": 1,
+	"sim/internal/excuse":       1,
 	"sim/internal/faultkind":    1,
 
 	"broker/batch/zstd":    2,
@@ -118,6 +119,7 @@ var plan = map[string]int{
 	"sim/simtest/internal/tcpproxy": 7,
 	"sim/simtest/internal/watchdog": 7,
 
+	"sim/internal/excuse/excusetest": 8,
 	"sim/simtest/internal/authority": 7,
 	"sim/simtest/internal/login":     7,
 

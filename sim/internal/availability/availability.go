@@ -42,8 +42,6 @@ const (
 	searchTime = env.Second
 	// detourTime is what a Kafka client may lose at a node that cannot serve it: two request timeouts.
 	detourTime = 2 * kafkaclient.ConsoleTimeout
-	// catchUpPause is the longest time without progress of a replica that counts as catching up.
-	catchUpPause = 250 * env.Millisecond
 	// shortestTick is the least that a tick counts for, because shorter ones make no message faster.
 	shortestTick = 50 * env.Millisecond
 )
@@ -62,7 +60,8 @@ type Judge struct {
 	fetchWait env.Time
 	// vacancies has the groups whose last leader cannot lead any more.
 	vacancies map[api.GroupID]*wait
-	progress  map[replica]progress
+	voters    map[replica]*voter
+	copies    copies
 	// told has, by client, the nodes that answers with metadata have named.
 	told map[string]nodeSet
 	// throttled has, by client, the end of the pauses that quotas have asked for. Package quotas judges these.
@@ -97,8 +96,8 @@ type request struct {
 // New returns a judge that has not begun to look.
 func New(run *testbed.Run, c *cluster.Cluster, all *clients.Clients) *Judge {
 	j := &Judge{
-		run: run, cluster: c, clients: all, wire: newWire(), tick: shortestTick,
-		vacancies: make(map[api.GroupID]*wait), progress: make(map[replica]progress), told: make(map[string]nodeSet),
+		run: run, cluster: c, clients: all, wire: newWire(), copies: newCopies(), tick: shortestTick,
+		vacancies: make(map[api.GroupID]*wait), voters: make(map[replica]*voter), told: make(map[string]nodeSet),
 		throttled: make(map[string]env.Time),
 	}
 	j.link = linkJudge{Judge: j, applies: run.Plan.HasOnlyDeadLinks(), inVain: make(map[effort]env.Time)}
@@ -117,7 +116,9 @@ func (j *Judge) Watch() {
 	for _, n := range nodes[len(j.health.nodes):] {
 		j.tick = max(j.tick, stretchedTick(n.Config()))
 	}
-	j.health.update(j.run.World, nodes)
+	if j.health.update(j.run.World, nodes); j.health.changed == j.now() {
+		clear(j.copies.asks)
+	}
 	if !slices.Contains(j.health.cliques, j.health.up()) {
 		j.run.Oracle.Disturbed()
 	}
@@ -141,7 +142,7 @@ func stretchedTick(c broker.Config) env.Time {
 
 // Sent is called with each message. number is the one that Delivered gets.
 func (j *Judge) Sent(from, to env.Endpoint, m *api.Message, number uint64) {
-	j.wire.notePiece(from, m, j.now())
+	j.notePiece(from, to, m)
 	const longestPause = 5 * env.Second // after this time, a client that is still held back is told so again
 	if pause := min(env.Time(m.GetResponse().GetThrottleMs())*env.Millisecond, longestPause); pause > 0 {
 		j.throttled[recording.Name(to)] = max(j.throttled[recording.Name(to)], j.now()+pause+lookEvery)
@@ -158,7 +159,9 @@ func (j *Judge) Sent(from, to env.Endpoint, m *api.Message, number uint64) {
 		}
 		sender, receiver := j.health.index(from), j.health.index(to)
 		if message.GetType() == raftpb.MsgSnap {
-			j.wire.snapshots[replica{id, to}] = api.Index(message.GetSnapshot().GetMetadata().GetIndex())
+			if j.run.Oracle.HasHost(to) {
+				j.noteOffer(replica{id, to}, api.Index(message.GetSnapshot().GetMetadata().GetIndex()), message.GetTerm())
+			}
 		} else if sender >= 0 && (j.health.nodes[sender].good & j.health.running()).has(receiver) {
 			j.wire.noteBallot(id, message, ballot{at: j.now(), batch: number})
 		}
@@ -251,6 +254,7 @@ func (j *Judge) measure(w *wait, reached nodeSet, groups ...api.GroupID) (waited
 	standings := make([]standing, len(groups))
 	for i, id := range groups {
 		standings[i] = j.standingOf(id)
+		j.countExcuses(standings[i], reached)
 	}
 	at := slices.IndexFunc(j.health.cliques, func(clique nodeSet) bool {
 		return !slices.ContainsFunc(standings, func(s standing) bool { return !s.hasMajority(clique & reached) })

@@ -5,6 +5,7 @@ import (
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/sim/internal/excuse"
 )
 
 // The parts of the bound, in ticks of the slowest node. They repeat docs/guarantees.md and not the
@@ -25,8 +26,11 @@ const (
 // standing is the state of a raft group in the world.
 type standing struct {
 	// quorums are the sets of voters that each need a majority, as indexes of nodes. A voter that has
-	// no log, or is still catching up, is -1.
+	// no log, or has an excuse, is -1.
 	quorums [][]int
+	// unexcused is what quorums would be without the excuses.
+	unexcused [][]int
+	excuses   []excuse.Name
 	// leader is the node that led last, or -1.
 	leader int
 }
@@ -36,35 +40,19 @@ func (j *Judge) standingOf(id api.GroupID) standing {
 	leader, _, _ := o.Leader(id)
 	s := standing{leader: j.health.index(leader)}
 	for _, hosts := range o.Quorums(id, func(host env.Endpoint) bool { return running.has(j.health.index(host)) }) {
-		voters := make([]int, len(hosts))
+		voters, all := make([]int, len(hosts)), make([]int, len(hosts))
 		for i, host := range hosts {
-			voters[i] = j.health.index(host)
-			if host != "" && j.catchesUp(replica{id, host}) {
-				voters[i] = -1
+			all[i] = j.health.index(host)
+			if voters[i] = all[i]; host == "" {
+				continue
+			}
+			if name := j.excuseOf(replica{id, host}); name != "" {
+				voters[i], s.excuses = -1, append(s.excuses, name)
 			}
 		}
-		s.quorums = append(s.quorums, voters)
+		s.quorums, s.unexcused = append(s.quorums, voters), append(s.unexcused, all)
 	}
 	return s
-}
-
-// progress is how far a replica's log was synced at the last look, and when it was last seen to grow.
-type progress struct {
-	synced api.Index
-	grewAt env.Time
-}
-
-// catchesUp reports whether a replica has to copy segments, or lacks committed entries and is getting them.
-// How long that takes depends on how much it lacks, so it has no bound.
-func (j *Judge) catchesUp(r replica) bool {
-	_, synced := j.run.Oracle.LogEnds(r.host, r.group)
-	p, seen := j.progress[r]
-	if seen && synced > p.synced {
-		p.grewAt = j.now()
-	}
-	j.progress[r] = progress{synced, p.grewAt}
-	awaitsPiece := j.now() < j.wire.deadlines[j.wire.pieces[r]]
-	return awaitsPiece || synced < j.wire.snapshots[r] || synced < j.run.Oracle.LastCommitted(r.group) && j.now() < p.grewAt+catchUpPause
 }
 
 // count returns how many of the voters are in a set.

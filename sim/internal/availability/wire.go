@@ -10,23 +10,11 @@ import (
 	"github.com/reprise-mq/reprise/broker/env"
 )
 
-// wire has what the messages between nodes say about bad luck in elections, and about replicas that
-// have to copy a log.
+// wire has what the messages between nodes say about bad luck in elections.
 type wire struct {
 	ballots map[api.GroupID][]ballot
 	// undelivered has the numbers of the batches with a ballot that have not arrived.
 	undelivered map[uint64]bool
-	// snapshots has the index of the last snapshot that each replica was offered.
-	snapshots map[replica]api.Index
-	// pieces has the id of each replica's last request for a piece of a segment, and deadlines the end of
-	// each such request that has no answer.
-	pieces    map[replica]uint64
-	deadlines map[uint64]env.Time
-}
-
-type replica struct {
-	group api.GroupID
-	host  env.Endpoint
 }
 
 // ballot is a message of an election that was sent over a good link.
@@ -40,20 +28,7 @@ type ballot struct {
 type candidacy struct{ replica, term uint64 }
 
 func newWire() wire {
-	return wire{
-		ballots: make(map[api.GroupID][]ballot), undelivered: make(map[uint64]bool),
-		snapshots: make(map[replica]api.Index), pieces: make(map[replica]uint64), deadlines: make(map[uint64]env.Time),
-	}
-}
-
-// notePiece follows the requests with which replicas copy or repair segments.
-func (w *wire) notePiece(from env.Endpoint, m *api.Message, now env.Time) {
-	const timeout = 2 * env.Second
-	if q := m.GetRequest(); q.GetCopySegment() != nil {
-		w.pieces[replica{api.GroupID(q.GetCopySegment().GetGroup()), from}], w.deadlines[q.GetId()] = q.GetId(), now+timeout
-	} else if a := m.GetResponse(); a != nil {
-		delete(w.deadlines, a.GetId())
-	}
+	return wire{ballots: make(map[api.GroupID][]ballot), undelivered: make(map[uint64]bool)}
 }
 
 // watched are the types of the messages that wire looks at.

@@ -21,20 +21,19 @@ const pauseLimit api.Milliseconds = 300
 // cut pauses the commits of all shards, as a backup does while it reads the ends of partitions.
 type cut struct {
 	errand
-	cluster *cluster.Cluster
-	left    int64
+	left int64
 	// pauses has each shard's pause, or nil if it has none.
 	pauses []*api.CommitPause
 }
 
 // PauseCommits carries out a fault of that kind, if the cluster has shards that can pause.
-func PauseCommits(run *testbed.Run, nodes *cluster.Cluster, admin cluster.Admin, f *plan.Fault) bool {
+func PauseCommits(run *testbed.Run, admin cluster.Admin, f *plan.Fault) bool {
 	shards := run.Oracle.Meta().TopicByName(api.GroupsTopic)
 	if shards == nil || run.Oracle.Level(api.MetaGroup) < api.IntegrityLevel {
 		return false
 	}
 	run.LogFault(f, api.GroupsTopic, histories.Point)
-	admin.Do((&cut{newErrand(run, admin, f), nodes, f.Strength, make([]*api.CommitPause, len(shards.Partitions))}).pause)
+	admin.Do((&cut{newErrand(run, admin, f), f.Strength, make([]*api.CommitPause, len(shards.Partitions))}).pause)
 	return true
 }
 
@@ -44,8 +43,9 @@ func (k *cut) pause(c *core.Client) {
 	}
 	clear(k.pauses)
 	k.askAll(c, func(paused bool) {
-		if before := k.run.Oracle.CommitMarkers(); paused {
-			k.soon(func(c *core.Client) { k.resume(c, k.run.Oracle.CommitMarkers()-before) })
+		if paused {
+			commits := k.run.Oracle.WatchCommits()
+			k.soon(func(c *core.Client) { k.resume(c, commits()) })
 		} else {
 			k.soon(k.pause)
 		}
@@ -54,9 +54,7 @@ func (k *cut) pause(c *core.Client) {
 
 func (k *cut) resume(c *core.Client, commits int) {
 	k.askAll(c, func(held bool) {
-		// The oracle reads entries from segments, so it learns late of one whose write has failed.
-		late := slices.ContainsFunc(k.cluster.Nodes, func(n *cluster.Node) bool { return n.Host.Disk.HadFault() })
-		if held && commits > 0 && !late {
+		if held && commits > 0 {
 			k.run.Fail(BrokenPause, "partitions got %d commit markers while all shards paused, and no shard has reported that its pause had ended", commits)
 		}
 		k.soon(k.pause)

@@ -56,13 +56,13 @@ func describeTopic(m *meta.State, id api.TopicID) string {
 }
 
 // checkReplicas checks that the inherited partitions have got their replicas back, unless an operator
-// may have asked for fewer.
+// may have asked for fewer in their topic.
 func (d *Disaster) checkReplicas() {
 	lowers := []plan.Kind{plan.DropReplica, plan.SetReplicas, plan.Reassign, plan.CancelMove}
-	if slices.ContainsFunc(d.run.Plan.Faults, func(f plan.Fault) bool { return slices.Contains(lowers, f.Alias()) }) {
-		return
-	}
 	for _, p := range d.partitions() {
+		if slices.ContainsFunc(d.run.Plan.Faults, func(f plan.Fault) bool { return f.Target.Topic == p.Topic.Name && slices.Contains(lowers, f.Alias()) }) {
+			continue
+		}
 		want := min(len(p.Wanted()), d.run.Plan.ReplicationFactor())
 		if conf, _, _ := d.run.Oracle.Conf(p.Group); len(conf.GetVoters()) < want {
 			d.fail(NotRecovered, p.Group, "%s had %d replicas before the disaster, and has only %d although new nodes have joined", p, len(p.Wanted()), len(conf.GetVoters()))

@@ -9,6 +9,7 @@ import (
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/sim/internal/excuse"
 	"github.com/reprise-mq/reprise/sim/oracle"
 	"github.com/reprise-mq/reprise/sim/plan"
 )
@@ -32,8 +33,8 @@ type drill struct {
 	offsets    map[place]position
 	// deadline is the true time from which a timeout may have changed the group, or 0.
 	deadline env.Time
-	// abortable: an operator may abort the open transaction.
-	abortable bool
+	// transacts: the drill has a transaction open.
+	transacts bool
 	// requests has the names of those that were sent, for messages.
 	requests []string
 }
@@ -125,12 +126,17 @@ func (d *drill) compare(q kmsg.Request, got, want string) {
 		d.next()
 		return
 	}
-	late := d.deadline > 0 && (d.Run.World.Agenda.Now() >= d.deadline || mayTimeOutEarly(d.Run))
-	if d.done != nil && !late && !d.abortable && !d.Run.Plan.Unrestricted {
+	if d.done != nil && !d.Run.Plan.Unrestricted && !d.mayBeInterrupted() {
 		d.fail(WrongAnswer, oracle.About(oracle.Clients).On(d.address), "%s v%d for group %s is answered with %s, and not with %s; the group's requests were %s",
 			kmsg.NameForKey(q.Key()), q.GetVersion(), d.name, got, want, strings.Join(d.requests, ", "))
 	}
 	d.end()
+}
+
+// mayBeInterrupted reports whether a timeout or an operator may have changed the group.
+func (d *drill) mayBeInterrupted() bool {
+	return d.deadline > 0 && mayHaveExpired(d.Run, d.deadline) ||
+		d.Run.Excuses().Use(excuse.OperatorAbort, d.transacts && d.Run.Oracle.AbortAsked(d.name))
 }
 
 func words(values ...any) string { return strings.TrimSpace(fmt.Sprintln(values...)) }

@@ -149,7 +149,7 @@ func (d *drill) transaction() []func() {
 	begin := func() {
 		q := &kmsg.InitProducerIDRequest{TransactionalID: &d.name, TransactionTimeoutMillis: int32(patience / env.Millisecond), ProducerID: -1, ProducerEpoch: -1}
 		d.setDeadline()
-		d.abortable = slices.ContainsFunc(d.Run.Plan.Faults, func(f plan.Fault) bool { return f.Kind == plan.AbortTransactions })
+		d.transacts = true
 		once(d, q, func(_ *conn, a *kmsg.InitProducerIDResponse) { producer = a; d.expects(q, a.ErrorCode, none) })
 	}
 	stage := func() {
@@ -177,7 +177,7 @@ func (d *drill) transaction() []func() {
 		}
 		once(d, q, func(_ *conn, a *kmsg.EndTxnResponse) {
 			d.expects(q, a.ErrorCode, none)
-			d.deadline, d.abortable = 0, false
+			d.deadline, d.transacts = 0, false
 		})
 	}
 	return []func(){begin, stage, stage, pick(d.random, []func(){describe, d.checkOffsets}), func() { d.checkStability(staged) }, end}

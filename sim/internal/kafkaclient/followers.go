@@ -9,7 +9,6 @@ import (
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/sim/oracle"
-	"github.com/reprise-mq/reprise/sim/plan"
 )
 
 // StaleFollower is the violation of a follower that serves an outdated log, or that keeps its readers
@@ -93,11 +92,11 @@ func (r *consumer) referred(at reading, p *kmsg.FetchResponseTopicPartition) {
 		delete(r.leaders, at.partition)
 		return
 	}
-	b, racksChange := r.brokers[i], slices.ContainsFunc(r.Run.Plan.Faults, func(f plan.Fault) bool { return f.Kind == plan.SetRack })
+	b := r.brokers[i]
 	switch {
 	case len(p.RecordBatches) > 0:
 		at.conn.reject("sends a reader of %v to node %d, and gives it records, too", at.partition, b.NodeID)
-	case r.rack == "" || b.Rack != nil && *b.Rack != r.rack && !racksChange:
+	case r.rack == "" || b.Rack != nil && *b.Rack != r.rack && !r.Run.Oracle.ExcusesRack(api.NodeID(b.NodeID), r.rack):
 		at.conn.reject("sends a reader of %v to node %d, which is not in its rack %q", at.partition, b.NodeID, r.rack)
 	default:
 		r.sources[at.partition] = address(b.Host, b.Port)

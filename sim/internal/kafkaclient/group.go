@@ -2,11 +2,11 @@ package kafkaclient
 
 import (
 	"fmt"
-	"slices"
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/histories"
+	"github.com/reprise-mq/reprise/sim/internal/excuse"
 	"github.com/reprise-mq/reprise/sim/oracle"
 	"github.com/reprise-mq/reprise/sim/plan"
 	"github.com/reprise-mq/reprise/sim/testbed"
@@ -67,7 +67,7 @@ func (g *Group) admit(next *ownership) bool {
 		return false
 	case ordered && last.generation == next.generation:
 		g.failShared(last, next, "got it in the same generation")
-	case !last.ended && g.run.World.Agenda.Now() < last.member.safeUntil && !mayTimeOutEarly(g.run):
+	case !last.ended && !mayHaveExpired(g.run, last.member.safeUntil):
 		g.failShared(last, next, fmt.Sprintf("has read it since generation %d, and its timeouts allow it %d ms more",
 			last.generation, (last.member.safeUntil-g.run.World.Agenda.Now())/env.Millisecond))
 	}
@@ -75,14 +75,15 @@ func (g *Group) admit(next *ownership) bool {
 	return true
 }
 
-// mayTimeOutEarly reports whether the clock of some node may have run fast or leapt within the last
-// session. A fault that waits for a moment may strike at any later time.
-func mayTimeOutEarly(run *testbed.Run) bool {
-	now := run.World.Agenda.Now()
-	return slices.ContainsFunc(run.Plan.Faults, func(f plan.Fault) bool {
-		recent := now >= run.At(f.At) && (f.Moment != plan.AtOnce || now < run.At(f.At+f.Length)+session)
-		return recent && (f.Kind == plan.Drift || f.Kind == plan.Freeze)
-	})
+// mayHaveExpired reports whether a timeout may have run out by a node's clock. It is no longer than a
+// session, and due at a true time.
+func mayHaveExpired(run *testbed.Run, due env.Time) bool {
+	left := due - run.World.Agenda.Now()
+	if left <= 0 {
+		return true
+	}
+	gained := run.World.NodesGained(session)
+	return run.Excuses().Use(excuse.EarlyTimeout, gained > 0 && left < gained+env.Millisecond) // nodes round to milliseconds
 }
 
 func (g *Group) failShared(last, next *ownership, why string) {

@@ -160,7 +160,7 @@ func (m *shareMember) checkSession(sent env.Time, e code) {
 		return
 	}
 	m.expect(kmsg.ShareGroupHeartbeat, e, []code{unknownMemberID, fencedMemberEpoch, groupIDNotFound})
-	if left := m.safeUntil - m.Run.World.Agenda.Now(); left > 0 && e != fencedMemberEpoch && !m.hasLeft && !m.Run.Plan.Unrestricted && !mayTimeOutEarly(m.Run) {
+	if left := m.safeUntil - m.Run.World.Agenda.Now(); e != fencedMemberEpoch && !m.hasLeft && !m.Run.Plan.Unrestricted && !mayHaveExpired(m.Run, m.safeUntil) {
 		m.fail(WrongAnswer, oracle.About(oracle.Clients), "it is removed from share group %q, although its session lasts for another %d ms", m.name, left/env.Millisecond)
 	}
 }

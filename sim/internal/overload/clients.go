@@ -5,6 +5,7 @@ import (
 
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/histories"
+	"github.com/reprise-mq/reprise/sim/internal/excuse"
 	"github.com/reprise-mq/reprise/sim/oracle"
 	"github.com/reprise-mq/reprise/sim/plan"
 	"github.com/reprise-mq/reprise/sim/testbed"
@@ -50,13 +51,15 @@ func (c *clients) judgeProgress() {
 		c.excused = c.run.Now()
 	}
 	for _, e := range c.open {
-		who, waited, bound := c.senderOf(e), env.Time(c.run.Now()-max(e.Time, c.excused)), c.quietBound()
+		who, since, bound := c.senderOf(e), e.Time, c.quietBound()
 		if who.Kind == plan.Flooder {
-			waited, bound = min(waited, env.Time(c.run.Now()-c.served[who])), floodWait
-		} else {
+			since, bound = max(since, c.served[who]), floodWait
+		}
+		waited := env.Time(c.run.Now() - max(since, c.excused))
+		if who.Kind != plan.Flooder {
 			c.slowest = max(c.slowest, waited)
 		}
-		if waited > bound {
+		if env.Time(c.run.Now()-since) > bound && !c.run.Excuses().Use(excuse.Failover, waited <= bound) {
 			c.run.FailAbout(Starved, c.about(e), "%s has waited %d ms for an acknowledgement in topic %s; the bound is %d ms",
 				who.Name(), waited/env.Millisecond, e.Call.Topic, bound/env.Millisecond)
 		}

@@ -11,6 +11,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/peerbatch"
 	"github.com/reprise-mq/reprise/broker/trace"
 	"github.com/reprise-mq/reprise/sim/cluster"
+	"github.com/reprise-mq/reprise/sim/internal/excuse"
 	"github.com/reprise-mq/reprise/sim/oracle"
 	"github.com/reprise-mq/reprise/sim/testbed"
 )
@@ -112,7 +113,7 @@ func (j *Judge) Traced(n *cluster.Node, e trace.Event) {
 			n.Host.Disk.LimitRate(j.run.Plan.Overload.DiskRate)
 		}
 	case testbed.BecameLeader:
-		if former := j.leaders[e.Group]; j.run.Ready() && former.runs() && !j.handedOver[e.Group] && !isFailingOver(j.run) {
+		if former := j.leaders[e.Group]; j.run.Ready() && former.runs() && !j.handedOver[e.Group] && !j.run.Excuses().Use(excuse.Failover, isFailingOver(j.run)) {
 			j.run.FailAbout(NeedlessElection, oracle.About(oracle.Votes).On(n.Host.Name).In(e.Group),
 				"%s leads group %d after an election in term %d, although no fault has hit its leader %s, whose link has %d bytes queued for peers",
 				n.Host.Name, e.Group, e.Term, former.node.Host.Name, former.node.Host.QueuedForPeers())

@@ -12,6 +12,8 @@ import (
 	"github.com/reprise-mq/reprise/broker/trace"
 	"github.com/reprise-mq/reprise/histories"
 	"github.com/reprise-mq/reprise/sim/cluster"
+	"github.com/reprise-mq/reprise/sim/internal/excuse"
+	"github.com/reprise-mq/reprise/sim/internal/excuse/excusetest"
 	"github.com/reprise-mq/reprise/sim/oracle"
 	"github.com/reprise-mq/reprise/sim/plan"
 	"github.com/reprise-mq/reprise/sim/testbed"
@@ -173,4 +175,15 @@ func TestTimeToDrain(t *testing.T) {
 		s.runTo(end + 100)
 		s.expect("after the drain", want)
 	}
+}
+
+func TestFailoverIsCounted(t *testing.T) {
+	excusetest.Bound(t, excuse.Failover, Starved, func(beyond bool) excusetest.Judged {
+		s := newScript(t, outage)
+		s.produce(flooder)
+		if s.runTo(5_799); beyond {
+			s.runTo(5_800)
+		}
+		return s.run
+	})
 }

@@ -6,6 +6,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/prng"
 	"github.com/reprise-mq/reprise/histories"
 	"github.com/reprise-mq/reprise/sim/plan"
+	"github.com/reprise-mq/reprise/sim/world"
 	"github.com/reprise-mq/reprise/workloads"
 )
 
@@ -33,13 +34,17 @@ func (p *Pipeline) addKeys(s *prng.Stream, call *histories.Call, records []batch
 	}
 }
 
-// tombstoneTime returns the true time for which the plan's tombstones are sure to stay.
+// tombstoneTime returns the true time for which the plan's tombstones are sure to stay. A log ages by its
+// leader's clock, which may be fast, and counts at most a second of the leap after a freeze.
 func tombstoneTime(p *plan.Plan) histories.Time {
+	millis, fastest := p.Least(plan.DeleteRetention, int64(p.Pipeline.Compaction.DeleteRetention)), int64(world.TrueRate)
 	for _, f := range p.Faults {
-		if f.Kind == plan.Drift || f.Kind == plan.Freeze { // a log may age faster than the true time
-			return 0
+		switch f.Kind {
+		case plan.Drift:
+			fastest = max(fastest, f.Strength)
+		case plan.Freeze:
+			millis = max(millis-1_000, 0)
 		}
 	}
-	least := p.Least(plan.DeleteRetention, int64(p.Pipeline.Compaction.DeleteRetention))
-	return histories.Time(env.Time(least) * env.Millisecond)
+	return histories.Time(env.Time(millis*world.TrueRate/fastest) * env.Millisecond)
 }

@@ -9,7 +9,6 @@ import (
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/histories"
 	"github.com/reprise-mq/reprise/sim/oracle"
-	"github.com/reprise-mq/reprise/sim/plan"
 	"github.com/reprise-mq/reprise/workloads/runner"
 )
 
@@ -91,7 +90,7 @@ func (k *consumer) mayFailPoll(code api.Code, pause env.Time) bool {
 	case api.Code_FENCED_INSTANCE:
 		return k.options.Instance != "" && k.expulsions > 0
 	case api.Code_WRONG_CLUSTER:
-		return k.mayHave(plan.SecondCluster)
+		return k.excusesWrongCluster()
 	}
 	return k.run.Plan.Unrestricted
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/batch"
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/histories"
+	"github.com/reprise-mq/reprise/sim/internal/excuse"
 	"github.com/reprise-mq/reprise/sim/plan"
 	"github.com/reprise-mq/reprise/workloads"
 	"github.com/reprise-mq/reprise/workloads/runner"
@@ -19,25 +20,23 @@ type permit struct {
 	// ops is nil for all operations.
 	ops []histories.Op
 	// when is nil for always.
-	when func(*Judge, *call) bool
+	when func(*process, *call) bool
 }
 
 // permits lists the errors that are not retriable, and that an application may get although it keeps
 // the rules. Any other is a violation. The checker judges whether an offset was out of range.
 var permits = []permit{
-	{api.Code_WRONG_CLUSTER, nil, (*Judge).hasSecondCluster},
-	{api.Code_UNKNOWN_TOPIC_OR_PARTITION, nil, (*Judge).usesOwnTopic},
+	{api.Code_WRONG_CLUSTER, nil, func(p *process, _ *call) bool { return p.excusesWrongCluster() }},
+	{api.Code_UNKNOWN_TOPIC_OR_PARTITION, nil, (*process).usesOwnTopic},
 	{api.Code_OFFSET_OUT_OF_RANGE, []histories.Op{histories.Fetch, histories.DeleteRecords}, nil},
-	{api.Code_BATCH_TOO_LARGE, []histories.Op{histories.Produce}, (*Judge).mayBeTooLarge},
-	{api.Code_INVALID_TIMESTAMP, []histories.Op{histories.Produce}, (*Judge).boundsTimestamps},
-	{api.Code_INVALID_RECORD, []histories.Op{histories.Produce}, (*Judge).mayHaveLargeRecord},
-	{api.Code_PRODUCER_FENCED, []histories.Op{histories.InitProducer}, (*Judge).mayRenewTwice},
+	{api.Code_BATCH_TOO_LARGE, []histories.Op{histories.Produce}, (*process).mayBeTooLarge},
+	{api.Code_INVALID_TIMESTAMP, []histories.Op{histories.Produce}, (*process).boundsTimestamps},
+	{api.Code_INVALID_RECORD, []histories.Op{histories.Produce}, (*process).mayHaveLargeRecord},
+	{api.Code_PRODUCER_FENCED, []histories.Op{histories.InitProducer}, (*process).mayRenewTwice},
 	{api.Code_MEMBER_FENCED, []histories.Op{histories.Commit}, nil},
 	{api.Code_UNKNOWN_MEMBER, []histories.Op{histories.Commit}, nil},
 	{api.Code_FENCED_INSTANCE, []histories.Op{histories.Commit}, nil},
 }
-
-func (j *Judge) hasSecondCluster(*call) bool { return j.mayHave(plan.SecondCluster) }
 
 // boundsTimestamps reports whether the plan sets a bound at all. The oracle checks that one was in force.
 func (j *Judge) boundsTimestamps(*call) bool { return j.run.Plan.SetsConfig(".max.ms") }
@@ -49,8 +48,8 @@ func (j *Judge) usesOwnTopic(c *call) bool {
 }
 
 // mayRenewTwice reports whether a client may ask for an epoch that it got just before a crash.
-func (j *Judge) mayRenewTwice(c *call) bool {
-	return c.Call.Producer != 0 && j.mayHave(plan.CrashClient)
+func (p *process) mayRenewTwice(c *call) bool {
+	return p.run.Excuses().Use(excuse.RepeatedRenewal, c.Call.Producer != 0 && p.renewers[c.renews()] != p)
 }
 
 // mayBeTooLarge reports whether the records of a call alone may exceed their topic's limit. A batch
@@ -75,9 +74,9 @@ func (j *Judge) mayHaveLargeRecord(c *call) bool {
 }
 
 // isPermitted reports whether a call may end with a code, at least when its time is over.
-func (j *Judge) isPermitted(c *call, code api.Code) bool {
-	return code.Retriable() || j.run.Plan.Unrestricted || j.mayBreakRules(c) || slices.ContainsFunc(permits, func(p permit) bool {
-		return p.code == code && (p.ops == nil || slices.Contains(p.ops, c.Call.Op)) && (p.when == nil || p.when(j, c))
+func (p *process) isPermitted(c *call, code api.Code) bool {
+	return code.Retriable() || p.run.Plan.Unrestricted || p.mayBreakRules(c) || slices.ContainsFunc(permits, func(row permit) bool {
+		return row.code == code && (row.ops == nil || slices.Contains(row.ops, c.Call.Op)) && (row.when == nil || row.when(p, c))
 	})
 }
 
@@ -94,7 +93,7 @@ func (p *process) checkResult(c *call) {
 	err, took := c.result.Err, p.clock.Now()-c.begunAt
 	hidden := c.hiddenRefusal()
 	switch {
-	case c.Timeout > 0 && took > c.Timeout+p.lateness() && !p.mayHave(plan.PauseClient):
+	case c.Timeout > 0 && took > c.Timeout+p.lateness() && !p.run.Excuses().Use(excuse.PausedClient, p.run.World.Named(p.host).ResumedWithin(p.lateness())):
 		p.fail(WrongError, p.about(c), "%s has its result after %d ms, but its timeout is %d ms", c, took/env.Millisecond, c.Timeout/env.Millisecond)
 	case err == nil:
 	case !p.isPermitted(c, err.Code):

@@ -7,15 +7,15 @@
 package promises
 
 import (
-	"slices"
 	"strings"
 
 	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/batch"
 	"github.com/reprise-mq/reprise/broker/client/core"
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/histories"
+	"github.com/reprise-mq/reprise/sim/internal/excuse"
 	"github.com/reprise-mq/reprise/sim/oracle"
-	"github.com/reprise-mq/reprise/sim/plan"
 	"github.com/reprise-mq/reprise/sim/testbed"
 )
 
@@ -42,6 +42,8 @@ type Judge struct {
 	run *testbed.Run
 	// processes has the latest process of each client's host.
 	processes map[env.Endpoint]*process
+	// renewers has the first process that has asked to renew each epoch of a producer.
+	renewers map[batch.Producer]*process
 	// read has the records that readers were handed.
 	read map[core.TopicPartition]map[api.Offset]histories.Record
 }
@@ -49,7 +51,7 @@ type Judge struct {
 // New returns a Judge that knows no client yet.
 func New(run *testbed.Run) *Judge {
 	return &Judge{
-		run: run, processes: make(map[env.Endpoint]*process),
+		run: run, processes: make(map[env.Endpoint]*process), renewers: make(map[batch.Producer]*process),
 		read: make(map[core.TopicPartition]map[api.Offset]histories.Record),
 	}
 }
@@ -61,6 +63,8 @@ type process struct {
 	client *core.Client
 	// clock is the client's own. Its timeouts count by this clock, which may drift.
 	clock env.Clock
+	// metOtherCluster: a host that is no node of the cluster has answered.
+	metOtherCluster bool
 	wire
 }
 
@@ -81,6 +85,7 @@ func (j *Judge) Sent(from, to env.Endpoint, m *api.Message) {
 	} else if r := m.GetResponse(); r != nil {
 		if p := j.behind(to); p != nil {
 			p.answered(r)
+			p.metOtherCluster = p.metOtherCluster || !j.run.Oracle.HasHost(from)
 		}
 	}
 }
@@ -96,7 +101,7 @@ func (p *process) fail(name oracle.Name, about oracle.Subject, format string, ar
 	p.run.FailAbout(name, about.On(p.host), string(p.host)+": "+format, args...)
 }
 
-// mayHave reports whether the plan has a fault of a kind.
-func (j *Judge) mayHave(kind plan.Kind) bool {
-	return slices.ContainsFunc(j.run.Plan.Faults, func(f plan.Fault) bool { return f.Kind == kind })
+// excusesWrongCluster reports whether the process may get WRONG_CLUSTER. A client never forgets a foreign node.
+func (p *process) excusesWrongCluster() bool {
+	return p.run.Excuses().Use(excuse.OtherCluster, p.metOtherCluster)
 }

@@ -10,7 +10,6 @@ import (
 	"github.com/reprise-mq/reprise/broker/client/core"
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/sim/oracle"
-	"github.com/reprise-mq/reprise/sim/plan"
 )
 
 // Reader stands between a core.Reader and its application. It checks where the reader begins and
@@ -118,7 +117,7 @@ func (r *Reader) failed(result core.ReadResult) {
 		if result.Successor != 0 {
 			r.topic = result.Successor
 		}
-	case code.Retriable(), code == api.Code_WRONG_CLUSTER && r.mayHave(plan.SecondCluster):
+	case code.Retriable(), code == api.Code_WRONG_CLUSTER && r.excusesWrongCluster():
 	default:
 		r.fail(WrongError, oracle.About(), "a poll of %s fails with an error that the application has given no cause for: %v", r, result.Err)
 	}

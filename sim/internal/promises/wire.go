@@ -77,6 +77,9 @@ type place struct {
 func (j *Judge) Begin(host env.Endpoint, o runner.Operation) func(core.Result) {
 	p := j.processes[host]
 	c := &call{Operation: o, begunAt: p.clock.Now()}
+	if c.Call.Op == histories.InitProducer && j.renewers[c.renews()] == nil {
+		j.renewers[c.renews()] = p
+	}
 	if key, changes := c.change(); changes {
 		if earlier := p.calls[key]; earlier != nil && (earlier.result == nil || earlier.ambiguous) {
 			c.ambiguous, earlier.ambiguous = true, true
@@ -91,6 +94,10 @@ func (j *Judge) Begin(host env.Endpoint, o runner.Operation) func(core.Result) {
 				c, r.Err, a.to)
 		}
 	}
+}
+
+func (c *call) renews() batch.Producer {
+	return batch.Producer{ID: c.Call.Producer, Epoch: c.Call.Epoch}
 }
 
 // change returns false for a read, and for a request for a new producer id, which the client also

@@ -1,0 +1,74 @@
+// Package excuse names the cases in which a judge of the simulator accepts what would otherwise be a
+// violation, because a fault can cause it. The judge enforces the bound, and this package counts the uses.
+//
+// An excuse follows from what has happened to a host, and never from the kinds of fault in a plan. Each
+// needs a test with excusetest.Bound, and a row in docs/verdicts.md.
+package excuse
+
+// Name is the name of an excuse.
+type Name string
+
+// Table describes these excuses.
+const (
+	UnseenEntries   Name = "unseen-entries"
+	FaultyFile      Name = "faulty-file"
+	CatchingUp      Name = "catching-up"
+	Copying         Name = "copying"
+	Repairing       Name = "repairing"
+	Failover        Name = "failover"
+	EarlyTimeout    Name = "early-timeout"
+	SkewedLease     Name = "skewed-lease"
+	RivalInstance   Name = "rival-instance"
+	PausedClient    Name = "paused-client"
+	RepeatedRenewal Name = "repeated-renewal"
+	OtherCluster    Name = "other-cluster"
+	OperatorAbort   Name = "operator-abort"
+	FormerRack      Name = "former-rack"
+)
+
+// Table says of each excuse what a judge accepts, and where that ends.
+var Table = []struct {
+	Name           Name
+	Accepts, Bound string
+}{
+	{UnseenEntries, "the oracle misses entries, because it reads them from segments",
+		"those that one replica had when its segment was damaged or a write to it had failed, until any replica writes them"},
+	{FaultyFile, "a segment does not hold what the journal says",
+		"the file or log that a fault has hit, until it is repaired or replaced"},
+	{CatchingUp, "a voter lacks entries",
+		"250 ms after its log has grown"},
+	{Copying, "a voter has to copy a whole log",
+		"240 ticks after the offer or the last new piece, plus what the copy rate demands"},
+	{Repairing, "a voter waits for a piece of a segment",
+		"2 s for each request, and four requests to one node for one piece"},
+	{Failover, "a client waits in an overload",
+		"2 s and three syncs after a node's stop"},
+	{EarlyTimeout, "a Kafka client's session or transaction ends early",
+		"what the nodes' clocks have gained in the last 6 s"},
+	{SkewedLease, "two members read one partition",
+		"one timeout after a node's clock has gained, or the member's has lost"},
+	{RivalInstance, "a static member is fenced, or reads on",
+		"after another join with its instance name; reads for one session"},
+	{PausedClient, "a call outlasts its timeout",
+		"1 s after that client's pause"},
+	{RepeatedRenewal, "a producer is fenced",
+		"the one epoch whose renewal its crashed process has asked for"},
+	{OtherCluster, "a client gets `WRONG_CLUSTER`",
+		"a process that another cluster has answered"},
+	{OperatorAbort, "a drill gets another answer",
+		"during its transaction, once an operator has asked to abort it"},
+	{FormerRack, "a reader is sent to a node of another rack",
+		"a node that has been in the reader's rack"},
+}
+
+// Counts says how often a run has used each excuse, by name.
+type Counts map[string]int
+
+// Use counts an excuse if it applies, and reports whether it does. A judge calls it only after it has found
+// something wrong, so that the count shows what was spared.
+func (c Counts) Use(name Name, applies bool) bool {
+	if applies {
+		c[string(name)]++
+	}
+	return applies
+}

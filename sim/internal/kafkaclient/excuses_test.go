@@ -1,0 +1,81 @@
+package kafkaclient
+
+import (
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/reprise-mq/reprise/broker"
+	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/sim/internal/excuse"
+	"github.com/reprise-mq/reprise/sim/internal/excuse/excusetest"
+	"github.com/reprise-mq/reprise/sim/plan"
+	"github.com/reprise-mq/reprise/sim/testbed"
+	"github.com/reprise-mq/reprise/sim/testcluster"
+	"github.com/reprise-mq/reprise/sim/world"
+)
+
+const soleNode = "n1:1"
+
+// newDrill returns a drill that has not begun, and a cluster of one node in rack "a".
+func newDrill(t *testing.T) (*drill, *testcluster.Cluster) {
+	c, d := testcluster.New(t, 1, world.Unwatched{}), &drill{done: func() {}}
+	c.Start(soleNode, func(cfg *broker.Config) { cfg.Init, cfg.Rack = true, "a" })
+	c.Run(3 * env.Second)
+	host := c.StartClient(func(p world.Place) env.Process {
+		d.router = newRouter(newProcess(Config{Run: testbed.New(&plan.Plan{}, c.World, c.Oracle)}, p))
+		return d.process
+	})
+	d.Host, d.name = host, "drill"
+	return d, c
+}
+
+// The node's clock gains 100 ms, so a timeout of 4 s may end after 3.9 s.
+func TestEarlyTimeout(t *testing.T) {
+	for name, gain := range map[string]func(*testcluster.Cluster){
+		"drift":  func(c *testcluster.Cluster) { c.Hosts[soleNode].Drift(1100); c.Run(env.Second) },
+		"freeze": func(c *testcluster.Cluster) { c.Hosts[soleNode].Freeze(); c.Run(100 * env.Millisecond) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			excusetest.Bound(t, excuse.EarlyTimeout, WrongAnswer, func(beyond bool) excusetest.Judged {
+				d, c := newDrill(t)
+				d.setDeadline()
+				gain(c)
+				c.Hosts[soleNode].SetClockRight()
+				if c.Run(d.deadline - 101*env.Millisecond - c.World.Agenda.Now()); !beyond {
+					c.Run(env.Millisecond)
+				}
+				d.compare(&kmsg.HeartbeatRequest{}, "no member", "a member")
+				return d.Run
+			})
+		})
+	}
+}
+
+func TestOperatorAbortsOneTransaction(t *testing.T) {
+	excusetest.Bound(t, excuse.OperatorAbort, WrongAnswer, func(beyond bool) excusetest.Judged {
+		d, c := newDrill(t)
+		q := &api.AbortTransactionRequest{TransactionalId: d.name}
+		if d.transacts = true; beyond {
+			q.TransactionalId = "another"
+		}
+		c.Oracle.Sent("admin#1", soleNode, &api.Message{Body: &api.Message_Request{Request: api.NewRequest(q)}})
+		d.compare(&kmsg.EndTxnRequest{}, "fenced", "committed")
+		return d.Run
+	})
+}
+
+// The client's metadata has the node in rack "b".
+func TestReferralToAFormerRack(t *testing.T) {
+	excusetest.Bound(t, excuse.FormerRack, WrongAnswer, func(beyond bool) excusetest.Judged {
+		d, _ := newDrill(t)
+		r := newConsumer(d.router)
+		r.brokers, r.sources = []kmsg.MetadataResponseBroker{{NodeID: 1, Rack: new("b")}}, make(map[place]env.Endpoint)
+		if r.rack = "a"; beyond {
+			r.rack = "c"
+		}
+		r.referred(reading{cursor: &cursor{}, conn: r.connTo(soleNode, kmsg.Fetch)}, &kmsg.FetchResponseTopicPartition{PreferredReadReplica: 1})
+		return d.Run
+	})
+}

@@ -1,0 +1,89 @@
+package oracle_test
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/broker/segment"
+	"github.com/reprise-mq/reprise/sim/internal/excuse"
+	"github.com/reprise-mq/reprise/sim/internal/excuse/excusetest"
+	"github.com/reprise-mq/reprise/sim/oracle"
+)
+
+// flip damages the first frame of a group's oldest segment on a host, and returns the file.
+func (l *lab) flip(host env.Endpoint, id api.GroupID) string {
+	for _, name := range l.Disk(host).Names() {
+		if strings.HasPrefix(name, oracle.FolderOf(id)) && l.Disk(host).Flip(name, 5, 0) {
+			return name
+		}
+	}
+	l.t.Fatal("no file was damaged")
+	return ""
+}
+
+// refuseWrites lets a host apply batches that its full disk keeps out of the segment.
+func (l *lab) refuseWrites(host env.Endpoint, batches int) {
+	l.Disk(host).LimitFree(0)
+	l.Disk(host).HideLimit()
+	l.send(batches)
+	l.Disk(host).LimitFree(-1)
+}
+
+// A leader has applied an entry that the oracle has seen in no segment.
+func TestUnseenEntries(t *testing.T) {
+	leader := func(l *lab) env.Endpoint { name, _, _ := l.oracle.Leader(l.group()); return name }
+	for name, nearest := range map[string]func(*lab){
+		"other hosts": func(l *lab) {
+			for _, name := range names {
+				if name != leader(l) {
+					l.flip(name, l.group())
+				}
+			}
+		},
+		"former processes": func(l *lab) {
+			for _, name := range names {
+				l.refuseWrites(name, 20)
+				l.restart(name, env.Second)
+				l.run(3 * env.Second)
+				l.produce(1)
+			}
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			excusetest.Bound(t, excuse.UnseenEntries, oracle.LogMismatch, func(beyond bool) excusetest.Judged {
+				l := newLab(t, 1)
+				if l.produce(40); beyond {
+					nearest(l)
+				} else {
+					l.refuseWrites(leader(l), 1)
+				}
+				l.want("")
+				l.hidden, l.sent = oracle.FolderOf(l.group()), func(_, _ env.Endpoint, _ *api.Message, _ func(*api.Message)) {}
+				l.send(1)
+				l.compareNode(leader(l))
+				return l.oracle
+			})
+		})
+	}
+}
+
+// A segment lacks its first frame. A fault has hit that file, or only its neighbour.
+func TestFaultyFile(t *testing.T) {
+	excusetest.Bound(t, excuse.FaultyFile, oracle.LogMismatch, func(beyond bool) excusetest.Judged {
+		l := newLab(t, 1)
+		l.produce(40)
+		l.Hosts[names[1]].Kill()
+		d, file := l.Disk(names[1]), l.flip(names[1], l.group())
+		if beyond {
+			file = d.Names()[slices.Index(d.Names(), file)+1]
+		}
+		entry := encode(l.group(), &segment.Frame{Kind: segment.KindEntry, Index: 2, Term: 2})
+		handle := d.Open(func(func(env.Process)) {})
+		handle.Truncate(file, 0)
+		handle.Append(file, entry)
+		return l.oracle
+	})
+}
