@@ -30,7 +30,7 @@ func (s *shutdown) begin() {
 // isDone reports whether the node may stop. It waits until other replicas have taken over the
 // node's raft groups, but only for shutdownTicks.
 func (s *shutdown) isDone() bool {
-	return s.asked && (!s.serving || s.ticks >= shutdownTicks || len(s.transferable()) == 0)
+	return s.asked && (!s.serving || s.ticks >= shutdownTicks || !slices.ContainsFunc(s.local.order, (*group).mayHandOver))
 }
 
 func (s *shutdown) transferAll() {
@@ -52,6 +52,18 @@ func (s *shutdown) transferable() []*group {
 		}
 		_, ok := g.replica.Successor(anyReplica)
 		return !ok
+	})
+}
+
+// mayHandOver reports whether this node leads the group, and hears the node of another voter. That voter need not be
+// able to lead right now, because raft forgets every ten ticks which followers are active.
+func (g *group) mayHandOver() bool {
+	if g.replica == nil || !g.replica.Leads() {
+		return false
+	}
+	return slices.ContainsFunc(g.successors(g.replica.ID()), func(id api.ReplicaID) bool {
+		node, _ := g.host.directory.nodeOf(g.id, id)
+		return g.replica.CanLead(id) || g.host.clock.ticks-g.host.directory.sightings[node].tick < shutdownTicks
 	})
 }
 
