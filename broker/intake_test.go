@@ -113,6 +113,19 @@ func TestBoundsOnTimestamps(t *testing.T) {
 	}
 }
 
+func TestBoundsHoldInTransactions(t *testing.T) {
+	c := intakeCluster(t, "message.timestamp.difference.max.ms", "60000")
+	for off, refused := range map[api.Milliseconds]bool{-70_000: true, 0: false, 70_000: true} {
+		data, _ := batch.Encode([]batch.Record{{Timestamp: c.wallTime() + off}}, batch.Producer{ID: 1, Transactional: true}, batch.Plain{})
+		c.appendBatch(timed(0, -1))
+		q := produce("t", 0, data)
+		q.GetProduce().Transactor = &api.Transactor{TransactionalId: "x", ProducerId: 1}
+		if e := c.ask("n1:1", q).GetError(); (e.GetCode() == api.Code_INVALID_TIMESTAMP) != refused {
+			t.Errorf("a timestamp %+d ms from now gets %v", off, e)
+		}
+	}
+}
+
 func TestStoredBatchPassesNewBound(t *testing.T) {
 	c := intakeCluster(t)
 	data := timed(1, 1<<50)

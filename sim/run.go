@@ -92,6 +92,7 @@ func Run(p *plan.Plan, o Options) *Result {
 	r.watching.Watcher = watcher{r}
 	w := world.New(p.Seed, p.Config.Network, d, &r.watching)
 	r.setUp(p, w, o)
+	r.watchDuties()
 	if stopsBeforeReady {
 		r.stopAt(o.Until)
 	}

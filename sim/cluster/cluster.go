@@ -11,6 +11,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/reprise-mq/reprise/broker"
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/client/core"
 	"github.com/reprise-mq/reprise/broker/env"
@@ -30,6 +31,8 @@ type Admin interface {
 type Cluster struct {
 	// Nodes are the nodes in the order in which they were added. Nodes that left are among them.
 	Nodes []*Node
+	// Watch, if not nil, returns the watcher of each new broker process.
+	Watch func(*Node, broker.Config) Watcher
 
 	run   *testbed.Run
 	admin Admin

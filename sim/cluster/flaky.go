@@ -28,6 +28,7 @@ type flaky struct {
 	// Process is the broker.
 	env.Process
 	node    *Node
+	watcher Watcher
 	network env.Network
 	random  *prng.Stream
 	// limits are those that the broker reads, and usual those of the plan.
@@ -40,7 +41,7 @@ type flaky struct {
 
 func newFlaky(n *Node, p world.Place) *flaky {
 	usual := *n.run.NodeLimits()
-	return &flaky{node: n, network: p.Network, random: p.Random.Split("flaky"), limits: usual, usual: usual}
+	return &flaky{node: n, watcher: unwatched{}, network: p.Network, random: p.Random.Split("flaky"), limits: usual, usual: usual}
 }
 
 func (f *flaky) fails() bool { return f.node.FailsCalls() && f.random.Chance(f.node.failing, 100) }
@@ -65,12 +66,14 @@ func (f *flaky) Receive(from env.Endpoint, m *api.Message) {
 			return
 		}
 	}
+	f.watcher.Received(from, m)
 	f.Process.Receive(from, m)
 }
 
 // Wake implements env.Process.
 func (f *flaky) Wake() {
 	f.Process.Wake()
+	f.watcher.Woke()
 	if w := f.node.run.NodeWatcher; w != nil {
 		w.Woke(f.node.Host.Name, f.tick)
 	}
@@ -79,6 +82,7 @@ func (f *flaky) Wake() {
 // Lost implements env.Process.
 func (f *flaky) Lost(peer env.Endpoint) {
 	f.Process.Lost(peer)
+	f.watcher.Lost(peer)
 	if w := f.node.run.NodeWatcher; w != nil {
 		w.Lost(peer)
 	}
@@ -88,6 +92,7 @@ func (f *flaky) Lost(peer env.Endpoint) {
 func (f *flaky) Flush() {
 	f.fillQueues()
 	f.Process.Flush()
+	f.watcher.Flushed()
 }
 
 // fillQueues draws which queues are full until its next call.
@@ -104,6 +109,7 @@ func (f *flaky) fillQueues() {
 
 // Send implements env.Network.
 func (f *flaky) Send(to env.Endpoint, m *api.Message) {
+	f.watcher.Sent(to, m)
 	switch {
 	case m.GetPeer() != nil || !f.fails():
 	case m.GetRequest() != nil:

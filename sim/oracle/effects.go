@@ -17,7 +17,7 @@ import (
 // WrongEffect: a command has not done what it asks for, or has done more. All replicas agree on that.
 const WrongEffect Name = "wrong-effect"
 
-// firstRehearsal is the first entry of the meta group that a rehearsal follows. So does each later power of two.
+// firstRehearsal is the first entry of a log that a rehearsal follows. In the meta group, so does each later power of two.
 const firstRehearsal = 16
 
 // checkEffect judges a group's newest entry by rules that do not use Apply. It must precede checkRestored,
@@ -43,7 +43,9 @@ func (l *logs) checkEffect(g *group, f *segment.Frame, e effect) {
 		}
 		about, err = about.With(Consumers), g.shardRules.Check(before.State, g.machine.groups(), f.Data, e.outcome)
 	default:
-		err = g.checkLedger(f.Base, e)
+		if err = g.checkLedger(f.Base, e); err == nil && f.Index == firstRehearsal && e.count > 0 {
+			err = effects.RehearseIdleProducer(g.machine.partition(), f.Data)
+		}
 	}
 	if err != nil {
 		l.fail(WrongEffect, about, "entry %d of group %d: %v", f.Index, g.id, err)

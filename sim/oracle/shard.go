@@ -3,6 +3,7 @@ package oracle
 import (
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/consumergroup"
+	"github.com/reprise-mq/reprise/broker/partition"
 )
 
 // Shard returns the state of a coordinator according to its committed log, or nil if it has none yet. The
@@ -10,6 +11,14 @@ import (
 func (l *logs) Shard(id api.GroupID) *consumergroup.State {
 	if g := l.groups[id]; g != nil {
 		return g.machine.groups()
+	}
+	return nil
+}
+
+// Partition is Shard for a partition with records.
+func (l *logs) Partition(id api.GroupID) *partition.State {
+	if g := l.groups[id]; g != nil {
+		return g.machine.partition()
 	}
 	return nil
 }

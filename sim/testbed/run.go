@@ -41,6 +41,8 @@ type Run struct {
 	Measure func() Positions
 	// NodeWatcher may be nil.
 	NodeWatcher NodeWatcher
+	// RackRead, if not nil, is told when a node has served a reader with a rack, or has referred it to another.
+	RackRead func(node env.Endpoint, id api.GroupID, rack string, took env.Time, referred bool)
 
 	Phases
 	*History

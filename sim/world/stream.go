@@ -20,6 +20,7 @@ type Stream struct {
 
 	host     *Host
 	life     uint64
+	opened   env.Time
 	peer     *Stream // nil if nobody listened
 	receiver Receiver
 	writes   uint64 // counter, hashed into the places where a write is split
@@ -48,7 +49,7 @@ func (h *Host) Listen(accept func(*Stream) Receiver) { h.accept = accept }
 // Dial opens a stream from the running process to an address. The process may write at once.
 func (h *Host) Dial(address env.Endpoint, r Receiver) *Stream {
 	n := h.world.network
-	s := &Stream{Name: n.nextName(h), host: h, life: h.life, receiver: r}
+	s := &Stream{Name: n.nextName(h), host: h, life: h.life, opened: h.world.Agenda.Now(), receiver: r}
 	node := n.reach(h, address)
 	if node == nil || node.accept == nil {
 		at, _ := n.links.Break(n.now(), string(h.Name), string(address))
@@ -64,6 +65,14 @@ func (h *Host) Dial(address env.Endpoint, r Receiver) *Stream {
 // IsOpen reports whether the stream of a name is intact, and its accepting end has not closed it.
 func (w *World) IsOpen(name env.Endpoint) bool {
 	return slices.ContainsFunc(w.network.streams, func(s *Stream) bool { return s.Name == name && !s.broken && !s.peer.closed })
+}
+
+// OpenedAt returns when the stream of a name was dialled. It may return false once that is broken.
+func (w *World) OpenedAt(name env.Endpoint) (env.Time, bool) {
+	if i := slices.IndexFunc(w.network.streams, func(s *Stream) bool { return s.Name == name }); i >= 0 {
+		return w.network.streams[i].opened, true
+	}
+	return 0, false
 }
 
 // Peer returns the name of the host at the other end, or "" if nobody listened.

@@ -156,6 +156,7 @@ var plan = map[string]int{
 	"sim/internal/backups":  11,
 	"sim/internal/operator": 11,
 	"sim/internal/overload": 11,
+	"sim/internal/duties":   11,
 	"sim/internal/quotas":   11,
 
 	"sim/internal/takeover":     12,

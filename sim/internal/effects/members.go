@@ -191,6 +191,7 @@ func (s *shardStep) checkMembers() {
 		s.checkBarrier()
 	default:
 		s.checkOwners()
+		s.checkAssignor()
 		s.checkGuests()
 	}
 }

@@ -42,8 +42,8 @@ type Shard struct {
 	members map[consumergroup.MemberID]*member
 	// lastEnds has each transactional id's last accepted end that has closed an epoch.
 	lastEnds map[string]ending
-	// rehearsed has the kinds of entries that rehearseExpiry has judged.
-	rehearsed [256]bool
+	// rehearsed has the kinds of entries that rehearseExpiry has judged, and rehearsedIDs the actions of rehearseIdleID.
+	rehearsed, rehearsedIDs [256]bool
 }
 
 type stagedOffset struct {

@@ -42,6 +42,9 @@ func (s *shardStep) checkTransaction(c *transaction.Command, out *consumergroup.
 	default:
 		why = whyNotEnded(c, was, is)
 	}
+	if known && out.Code == api.Code_OK {
+		s.rehearseIdleID(c, is)
+	}
 	if why != "" {
 		s.fail("a command of producer %+v changes %+v to %+v, but %s", c.Sender, was, is, why)
 	}

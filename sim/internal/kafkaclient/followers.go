@@ -27,6 +27,13 @@ type following struct {
 	sources map[place]env.Endpoint
 	// starved has the partitions whose last answer lacked a committed record.
 	starved map[place]starvation
+	// served has the offset of each partition's last fetch that got records or a referral.
+	served map[servedAt]api.Offset
+}
+
+type servedAt struct {
+	place
+	conn *conn
 }
 
 // starvation says for how long a node has let a reader wait, although the log had reached the offset end.
@@ -43,7 +50,7 @@ type floor struct{ start, end api.Offset }
 func (r *consumer) drawRack() {
 	if p := r.Run.Plan; p.Habits.Followers && r.random.Chance(3, 4) {
 		rack := cmp.Or(p.RackOf(int(r.random.Between(1, int64(p.Nodes)))), "elsewhere")
-		r.following = following{rack, make(map[place]env.Endpoint), make(map[place]starvation)}
+		r.following = following{rack, make(map[place]env.Endpoint), make(map[place]starvation), make(map[servedAt]api.Offset)}
 		r.floors[kmsg.Fetch] = 11
 	}
 }
@@ -77,12 +84,27 @@ func (r *consumer) follow(at reading, p *kmsg.FetchResponseTopicPartition) {
 		delete(r.sources, at.partition)
 	case p.PreferredReadReplica >= 0:
 		r.referred(at, p)
+		r.noteRackRead(at, true)
 	case r.rack == "":
 	case len(p.RecordBatches) > 0:
 		r.checkFresh(at, p)
+		r.noteRackRead(at, false)
 	case api.Offset(p.HighWatermark) < at.floor.end:
 		r.starve(at, before, api.Offset(p.HighWatermark))
 	}
+}
+
+// noteRackRead reports the fetches at which a leader must have chosen the reader's replica. Within a session it
+// does so only for a new position, and one that has a minimum of bytes has often been awaited already.
+func (r *consumer) noteRackRead(at reading, referred bool) {
+	if r.Run.RackRead == nil || r.rack == "" {
+		return
+	}
+	key := servedAt{at.partition, at.conn}
+	if referred || !r.Run.Plan.Habits.FetchSessions || r.minBytes == 1 && r.served[key] != at.offset {
+		r.Run.RackRead(at.conn.stream.Peer(), r.Run.GroupOf(at.partition), r.rack, r.Run.World.Agenda.Now()-at.sent, referred)
+	}
+	r.served[key] = at.offset
 }
 
 // referred follows a leader's preferred read replica. If that node is unknown, the client asks for metadata.

@@ -20,6 +20,8 @@ const Starved oracle.Name = "starved-by-quota"
 const (
 	// CrowdName is the topic and the client id of a crowd.
 	CrowdName = "crowd"
+	// crowdHost begins the names of its hosts.
+	crowdHost = "task"
 	// A record has valueBytes, and its request at most requestBytes.
 	valueBytes, requestBytes = 1000, 1150
 	// usualTimeout is the shortest default of the common Kafka clients.
@@ -73,7 +75,7 @@ func (k *Quotas) RunCrowd() {
 	}
 	k.run.LogStep(fmt.Sprintf("%d clients share a quota of %d bytes a second, or one request each in %d s; Kafka's among them %s", clients, c.rate, seconds, c.says))
 	for i := range clients {
-		c.add(k.run.ClientHost(fmt.Sprint("task", i+1)), c.Obeys && s.Chance(1, 4))
+		c.add(k.run.ClientHost(fmt.Sprint(crowdHost, i+1)), c.Obeys && s.Chance(1, 4))
 	}
 	c.work("produce", requests, c.overdraft, func(t task, done func()) { t.Produce(make([]byte, valueBytes), done) })
 	c.work("fetch", 2, func(env.Time) int64 { return 1 }, task.Fetch)

@@ -33,6 +33,9 @@ type period struct {
 	served map[account][]transfer
 	// unpaid has the latest produce of each Kafka connection.
 	unpaid map[env.Endpoint]transfer
+	// began is a true time. credit has the bytes that each Kafka connection was charged since, and has not produced.
+	began  env.Time
+	credit map[env.Endpoint]int64
 }
 
 type account struct {
@@ -60,8 +63,10 @@ func (k *Quotas) Sent(from, to env.Endpoint, m *api.Message) {
 	if fetches := q.GetFetch() != nil || q.GetAcquire() != nil; fetches || q.GetAdmit() != nil || q.GetProduce() != nil && !q.Admitted {
 		if p := k.periodAt(to); p != nil {
 			bytes := int64(len(q.GetProduce().GetBatch())) + int64(q.GetAdmit().GetBytes())
-			k.asked[testbed.RequestKey{Client: from, ID: q.Id}] = transfer{account{q.ClientId, fetches, q.GetAdmit() != nil}, p, p.node.Host.Now(), bytes}
+			k.asked[testbed.RequestKey{Client: from, ID: q.Id}] = transfer{account{k.clientOf(from, q), fetches, q.GetAdmit() != nil}, p, p.node.Host.Now(), bytes}
 		}
+	} else if q.GetProduce() != nil {
+		k.checkAdmitted(from, to, q)
 	} else if r := m.GetResponse(); r != nil {
 		key := testbed.RequestKey{Client: to, ID: r.Id}
 		if t, ok := k.asked[key]; ok && t.period == k.periodAt(from) {
@@ -81,6 +86,7 @@ func (k *Quotas) periodAt(host env.Endpoint) *period {
 		process, table := n.Broker(), n.Broker().Quotas()
 		k.periods[host] = &period{
 			node: n, quotas: table.Messages(), served: make(map[account][]transfer), unpaid: make(map[env.Endpoint]transfer),
+			began: k.run.World.Agenda.Now(), credit: make(map[env.Endpoint]int64),
 			lasts: func() bool { return n.Broker() == process && slices.Equal(process.Quotas(), table) },
 		}
 	}
@@ -91,6 +97,9 @@ func (k *Quotas) periodAt(host env.Endpoint) *period {
 func (k *Quotas) judge(t transfer, r *api.Response, to env.Endpoint) {
 	host, rate, client := t.period.node.Host, t.period.rateOf(t.account), recording.Name(to)
 	about := oracle.About(oracle.Clients).On(host.Name)
+	if t.overdraws && (r.Error == nil || r.ThrottleMs == 0) { // any other error will be that of the produce, too
+		t.period.credit[to] += t.bytes
+	}
 	if rate == 0 || rate >= ampleRate {
 		if r.ThrottleMs > 0 {
 			k.run.FailAbout(WrongThrottle, about, "%s tells %s to pause for %d ms, although no quota limits it", host.Name, client, r.ThrottleMs)

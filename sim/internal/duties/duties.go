@@ -1,0 +1,152 @@
+// Package duties judges that nodes do the work whose absence breaks no invariant: they wake long polls, enforce
+// timeouts, send readers to followers, let idle groups quiesce, hand over at a shutdown, and report trouble.
+// docs/design/judges.md lists the promises.
+//
+// The judge stands beside each broker process, sees what it receives and sends, and counts time in its ticks.
+// So pauses and wrong clocks need no exception. It sends nothing, and changes no run.
+package duties
+
+import (
+	"fmt"
+
+	"github.com/reprise-mq/reprise/broker"
+	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/broker/limits"
+	"github.com/reprise-mq/reprise/sim/cluster"
+	"github.com/reprise-mq/reprise/sim/oracle"
+	"github.com/reprise-mq/reprise/sim/testbed"
+)
+
+// Judge watches the brokers of a run.
+type Judge struct {
+	run    *testbed.Run
+	limits *limits.Node
+	calm   func() bool
+	// processes has the latest process of each node that has served.
+	processes map[api.NodeID]*process
+	ids       map[env.Endpoint]api.NodeID
+}
+
+// New returns a judge. calm reports whether all running nodes are healthy and well connected.
+func New(run *testbed.Run, calm func() bool) *Judge {
+	return &Judge{run: run, limits: run.NodeLimits(), calm: calm, processes: make(map[api.NodeID]*process), ids: make(map[env.Endpoint]api.NodeID)}
+}
+
+// ticks is a time, or a duration, by the clock of one process.
+type ticks int
+
+// lookEvery is the time between two looks at a process.
+const lookEvery ticks = 2
+
+// process implements cluster.Watcher.
+type process struct {
+	*Judge
+	node   *cluster.Node
+	broker *broker.Node
+	config broker.Config
+	id     api.NodeID
+
+	now, looked ticks
+	nextTick    env.Time
+	// replicas are as of the last look.
+	replicas map[api.GroupID]replica
+	spells
+	peers
+	polls
+	contacts
+	// alarmed has the alarms that the process has raised.
+	alarmed map[string]bool
+}
+
+// Watch returns the watcher of a node's broker, which has just been created.
+func (j *Judge) Watch(n *cluster.Node, config broker.Config) cluster.Watcher {
+	return &process{
+		Judge: j, node: n, broker: n.Broker(), config: config, nextTick: n.Host.Now() + config.Tick,
+		replicas: make(map[api.GroupID]replica), alarmed: make(map[string]bool),
+		spells: newSpells(), peers: newPeers(), polls: newPolls(), contacts: newContacts(),
+	}
+}
+
+// Received implements cluster.Watcher.
+func (p *process) Received(from env.Endpoint, m *api.Message) {
+	if q := m.GetRequest(); q != nil {
+		key := testbed.RequestKey{Client: from, ID: q.Id}
+		p.beginPoll(key, q)
+		p.beginContact(key, q)
+	} else if in := batchOf(m); in != nil && m.GetDetour().GetTo() == "" {
+		p.receivedBatch(in)
+	}
+}
+
+// Sent implements cluster.Watcher.
+func (p *process) Sent(to env.Endpoint, m *api.Message) {
+	if r := m.GetResponse(); r != nil {
+		key := testbed.RequestKey{Client: to, ID: r.Id}
+		p.endPoll(key, r)
+		p.endContact(key, r)
+		p.checkDown(r.GetMetadata())
+	} else if out := batchOf(m); out != nil && m.GetDetour().GetFrom() == "" {
+		p.sentBatch(out)
+	}
+}
+
+// Woke implements cluster.Watcher. A node does not make up for the ticks that it has missed.
+func (p *process) Woke() {
+	if now := p.node.Host.Now(); now >= p.nextTick {
+		p.now, p.nextTick = p.now+1, now+p.config.Tick
+	}
+}
+
+// Flushed implements cluster.Watcher.
+func (p *process) Flushed() {
+	if p.node.Stopping() && p.broker.Done() && p.isJudged() {
+		p.checkShutdown()
+	}
+	if p.now < p.looked+lookEvery {
+		return
+	}
+	p.looked = p.now
+	if p.spells.turn(); !p.isJudged() {
+		return
+	}
+	_, p.id = p.broker.Identity()
+	p.processes[p.id], p.ids[p.node.Host.Name] = p, p.id
+	for _, r := range p.readReplicas() {
+		p.checkAlarm(r)
+		if partition := p.run.Oracle.Meta().PartitionOf(r.Group); p.noteReign(r) && partition != nil {
+			p.checkTimeouts(r, partition)
+			p.checkFollowers(r, partition)
+		}
+	}
+	p.checkPolls()
+	p.noteSilence()
+	p.checkLag()
+}
+
+// isJudged reports whether the process serves the cluster whose logs the oracle follows.
+func (p *process) isJudged() bool {
+	name, _ := p.broker.Identity()
+	return p.run.Ready() && p.broker.Serves() && p.broker.Failed() == nil && name == p.run.Oracle.Meta().Cluster()
+}
+
+// running returns the process of a node, or nil if that is down or shuts down.
+func (j *Judge) running(id api.NodeID) *process {
+	if p := j.processes[id]; p != nil && p.node.Broker() == p.broker && !p.node.Stopping() {
+		return p
+	}
+	return nil
+}
+
+// leaderOf is running for the node that has last led a group.
+func (j *Judge) leaderOf(id api.GroupID) *process {
+	host, _, _ := j.run.Oracle.Leader(id)
+	return j.running(j.ids[host])
+}
+
+// lowers reports whether the plan lowers a limit of the nodes.
+func (j *Judge) lowers(limit string) bool { return j.run.Plan.Thresholds["node."+limit] > 0 }
+
+func (p *process) fail(name oracle.Name, about oracle.Subject, format string, args ...any) {
+	p.run.FailAbout(name, about.On(p.node.Host.Name), "%s %s", p.node.Host.Name, fmt.Sprintf(format, args...))
+}

@@ -1,0 +1,139 @@
+package duties
+
+import (
+	"slices"
+
+	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/broker/meta"
+	"github.com/reprise-mq/reprise/sim/oracle"
+)
+
+// Failures of a leader whose followers are in sync.
+const (
+	// RackIgnored: a reader is not served by the replica in its rack.
+	RackIgnored oracle.Name = "rack-ignored"
+	// NeverQuiescent: an idle group keeps its heartbeats at full speed.
+	NeverQuiescent oracle.Name = "never-quiescent"
+	// NoHandover: a node ends its shutdown as a leader, and has asked no follower to take over.
+	NoHandover oracle.Name = "no-handover"
+)
+
+const (
+	// keepReadersTicks is how long a leader keeps its readers after a follower has refused one.
+	keepReadersTicks ticks = 100
+	// beatTicks is the longest time between two heartbeats of a group that is awake.
+	beatTicks ticks = 4
+	// quiesceTicks covers 20 idle ticks, five further attempts that are 6 apart, an announcement of 8, and a heartbeat.
+	quiesceTicks ticks = 20 + 5*6 + 8 + beatTicks
+)
+
+func (r replica) about(what string, node api.NodeID) fact {
+	return fact{what: what, group: r.Group, numbers: [2]uint64{uint64(r.Term), uint64(node)}}
+}
+
+func (r replica) allInSync() fact              { return r.about("has all followers in sync", 0) }
+func (r replica) readableAt(n api.NodeID) fact { return r.about("has a readable follower", n) }
+
+func (r replica) refers(rack string) fact {
+	return fact{what: "must refer readers", group: r.Group, name: rack, numbers: [2]uint64{uint64(r.Term)}}
+}
+
+// checkFollowers judges what a leader and its followers owe each other in a calm cluster.
+func (p *process) checkFollowers(r replica, partition *meta.Partition) {
+	if !p.calm() || partition.Changing() || partition.Recovery.Pending || partition.NodeOf(r.Replica) != p.id {
+		return
+	}
+	var inSync []*process
+	for _, other := range partition.Replicas {
+		if other.Node == p.id {
+			continue
+		}
+		f := p.followerInSync(r, other)
+		if p.checkBehind(r, other, f != nil); f != nil {
+			inSync = append(inSync, f)
+			p.checkReaders(r, partition, f)
+		}
+	}
+	if len(inSync) > 0 && len(inSync) == len(partition.Replicas)-1 {
+		p.holds(r.allInSync())
+		p.checkQuiescence(r, append(inSync, p))
+	}
+}
+
+// followerInSync returns the process of a follower that has what was committed at the last look, or else nil.
+func (p *process) followerInSync(r replica, other meta.Replica) *process {
+	f := p.running(other.Node)
+	if f == nil {
+		return nil
+	}
+	_, synced := p.run.Oracle.LogEnds(f.node.Host.Name, r.Group)
+	if its := f.replicas[r.Group]; !its.follows() || its.Replica != other.ID || its.Term != r.Term || synced < r.earlier {
+		return nil
+	}
+	return f
+}
+
+// checkReaders checks that a follower serves the readers that come, and that the leader sends it those of its rack.
+func (p *process) checkReaders(r replica, partition *meta.Partition, f *process) {
+	m, about := p.run.Oracle.Meta(), oracle.About(oracle.Clients).In(r.Group)
+	if on, _ := m.Setting(meta.FollowerReads); !p.run.Plan.Habits.Followers || on == 0 || m.Level() < api.SettingsLevel {
+		return
+	}
+	if p.metaLeader() == nil || f.metaLeader() == nil {
+		return
+	}
+	toldBehind := slices.Contains(f.of(r.Group).hint.GetBehind(), uint64(f.replicas[r.Group].Replica))
+	if !toldBehind && p.holds(r.readableAt(f.id)).isNeglected() {
+		f.fail(RackIgnored, about, "is in sync in %s, but has refused %d fetches in a row that any replica may answer", partition, maxMisses)
+	}
+	rack := m.Node(f.id).Rack
+	if rack == p.config.Rack || partition.HasSpare() || p.lowers("Routes") || p.now <= p.of(r.Group).keepsReadersUntil {
+		return
+	}
+	if p.holds(r.refers(rack)).isNeglected() {
+		p.fail(RackIgnored, about, "has served %d fetches of %s in a row to readers in rack %q, although %s is there and in sync", maxMisses, partition, rack, f.node.Host.Name)
+	}
+}
+
+// noteFollowerRead is called when the process serves a fetch that any replica may answer, or refuses it at once.
+func (p *process) noteFollowerRead(id api.GroupID, served bool) {
+	r := p.replicas[id]
+	if leader := p.leaderOf(id); leader != nil && leader.hasHeld(r.readableAt(p.id), settleTicks) {
+		leader.present[r.readableAt(p.id)].note(served)
+	}
+}
+
+// RackRead is testbed.Run.RackRead. It takes the client's view, so that the gateway is judged, too.
+func (j *Judge) RackRead(node env.Endpoint, id api.GroupID, rack string, took env.Time, referred bool) {
+	p := j.leaderOf(id)
+	if p == nil || p.node.Host.Name != node {
+		return
+	}
+	if duty := p.replicas[id].refers(rack); p.hasHeld(duty, settleTicks+ticks(took/p.config.Tick)) {
+		p.present[duty].note(referred)
+	}
+}
+
+// checkQuiescence needs equal ticks, because a node takes the heartbeats of a slower one for silence.
+func (p *process) checkQuiescence(r replica, all []*process) {
+	t, unable := p.of(r.Group), func(n *process) bool {
+		return n.config.QuiesceFrom == 0 || len(n.replicas) < n.config.QuiesceFrom || n.config.Tick != p.config.Tick || n.metaLeader() == nil
+	}
+	if slices.ContainsFunc(all, unable) || p.now-t.beatAt > beatTicks || !p.isAtRest(r) {
+		return
+	}
+	if s := p.holds(fact{what: "is idle and awake", group: r.Group, numbers: [2]uint64{uint64(t.busyAt)}}); s.age > quiesceTicks {
+		p.fail(NeverQuiescent, oracle.About().In(r.Group), "has sent nothing but heartbeats in group %d for %d ticks, and has not slowed them down", r.Group, s.age)
+	}
+}
+
+// checkShutdown is called when the broker is ready to exit.
+func (p *process) checkShutdown() {
+	for _, v := range p.broker.Replicas() {
+		r, partition := replica{ReplicaView: v}, p.run.Oracle.Meta().PartitionOf(v.Group)
+		if r.leads() && partition != nil && !partition.Changing() && p.hasHeld(r.allInSync(), settleTicks) && !p.of(r.Group).handedOver {
+			p.fail(NoHandover, oracle.About(oracle.Votes).In(r.Group), "ends its shutdown as the leader of %s, although all followers are in sync", partition)
+		}
+	}
+}

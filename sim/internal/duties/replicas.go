@@ -1,0 +1,136 @@
+package duties
+
+import (
+	"cmp"
+
+	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/reprise-mq/reprise/broker"
+	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/peerbatch"
+)
+
+// settleTicks is the time in which calm nodes learn of each other's state. That takes a heartbeat, a round of the
+// reconciler and an announcement, each within 4 ticks. The rest allows for a lost message and a slower peer.
+const settleTicks ticks = 20
+
+// replica is a process's replica at a look.
+type replica struct {
+	broker.ReplicaView
+	// committed is the end of the group's committed log, and earlier what that was a look before.
+	committed, earlier api.Index
+}
+
+func (r replica) leads() bool   { return r.Role == "leader" }
+func (r replica) follows() bool { return r.Role == "follower" }
+
+// isCurrent reports whether the replica's state is the one that the oracle has.
+func (r replica) isCurrent() bool { return r.Applied > 0 && r.Applied == r.committed }
+
+// reign is the fact that the replica serves as the leader, on a disk that gives it no cause to step down.
+func (r replica) reign() fact {
+	return fact{what: "reigns", group: r.Group, numbers: [2]uint64{uint64(r.Term)}}
+}
+
+// readReplicas updates p.replicas, and returns them by group.
+func (p *process) readReplicas() []replica {
+	views := p.broker.Replicas()
+	list := make([]replica, len(views))
+	for i, v := range views {
+		list[i] = replica{v, p.run.Oracle.LastCommitted(v.Group), p.replicas[v.Group].committed}
+	}
+	clear(p.replicas)
+	for _, r := range list {
+		p.replicas[r.Group] = r
+	}
+	return list
+}
+
+// noteReign reports whether a replica reigns. A new leader does once it has applied its whole log.
+func (p *process) noteReign(r replica) bool {
+	if d := p.node.Host.Disk; !r.leads() || d.Stalled() || d.Impaired() || p.past[r.reign()] == nil && !p.isAtRest(r) {
+		return false
+	}
+	p.holds(r.reign())
+	return true
+}
+
+func (p *process) isAtRest(r replica) bool {
+	written, _ := p.run.Oracle.LogEnds(p.node.Host.Name, r.Group)
+	return r.isCurrent() && r.Proposals == 0 && written == r.Applied
+}
+
+// metaLeader returns the process that reigns in the meta group, if the cluster is calm and this one keeps up. Otherwise
+// it returns nil.
+func (p *process) metaLeader() *process {
+	r := p.replicas[api.MetaGroup]
+	leader := p.leaderOf(api.MetaGroup)
+	if leader == nil || !p.calm() || !leader.hasHeld(r.reign(), 0) || r.Applied < r.earlier || p.run.Oracle.Meta().Node(p.id) == nil {
+		return nil
+	}
+	return leader
+}
+
+// peers is what a process has exchanged with other nodes.
+type peers struct {
+	heard  map[api.NodeID]ticks
+	groups map[api.GroupID]*traffic
+}
+
+// traffic is the part of that which concerns one group.
+type traffic struct {
+	// hint is the newest announcement of a leader, sent or received.
+	hint *api.LeaderHint
+	// beatAt is when the process last sent a plain heartbeat, and busyAt when it sent any other message.
+	beatAt, busyAt ticks
+	// keepsReadersUntil is the end of the time that follows a report of a refused fetch.
+	keepsReadersUntil ticks
+	// handedOver: the process has told a follower to take over, during its shutdown.
+	handedOver bool
+}
+
+func newPeers() peers { return peers{make(map[api.NodeID]ticks), make(map[api.GroupID]*traffic)} }
+
+func (p *peers) of(id api.GroupID) *traffic {
+	if p.groups[id] == nil {
+		p.groups[id] = &traffic{}
+	}
+	return p.groups[id]
+}
+
+func batchOf(m *api.Message) *api.PeerBatch {
+	return cmp.Or(m.GetPeer(), m.GetDetour().GetMessage().GetPeer())
+}
+
+func (p *process) receivedBatch(in *api.PeerBatch) {
+	p.heard[api.NodeID(in.From)] = p.now
+	p.noteHints(in)
+	for _, id := range in.Unreadable {
+		p.of(api.GroupID(id)).keepsReadersUntil = p.now + keepReadersTicks
+	}
+}
+
+func (p *process) sentBatch(out *api.PeerBatch) {
+	p.noteHints(out)
+	for _, m := range out.Raft {
+		p.of(api.GroupID(m.Group)).busyAt = p.now
+	}
+	if p.config.QuiesceFrom > 0 && len(out.Heartbeats) > 0 {
+		for id := range peerbatch.Messages(&api.PeerBatch{Heartbeats: out.Heartbeats}) {
+			p.of(id).beatAt = p.now
+		}
+	}
+	if p.node.Stopping() {
+		for id, m := range peerbatch.Messages(out) {
+			p.of(id).handedOver = p.of(id).handedOver || m.GetType() == raftpb.MsgTimeoutNow
+		}
+	}
+}
+
+func (p *peers) noteHints(b *api.PeerBatch) {
+	for _, hint := range b.Leaders {
+		if t := p.of(api.GroupID(hint.Group)); hint.Term >= t.hint.GetTerm() {
+			t.hint = hint
+		}
+	}
+}

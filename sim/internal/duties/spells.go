@@ -1,0 +1,68 @@
+package duties
+
+import "github.com/reprise-mq/reprise/broker/api"
+
+// fact is something that may be true of a process at a look.
+type fact struct {
+	what  string
+	group api.GroupID
+	// name and numbers tell facts of one kind apart. A change of them begins a new spell.
+	name    string
+	numbers [2]uint64
+}
+
+// spell is a series of looks at which a fact was true.
+type spell struct {
+	age ticks
+	// misses counts the failures of the duty that follows from the fact, since its last success. The latest
+	// one came at the age missedAt.
+	misses   int
+	missedAt ticks
+}
+
+// spells has the facts of the last look, and of the one before.
+type spells struct{ present, past map[fact]*spell }
+
+func newSpells() spells { return spells{make(map[fact]*spell), make(map[fact]*spell)} }
+
+// turn begins a look.
+func (s *spells) turn() {
+	s.present, s.past = s.past, s.present
+	clear(s.present)
+}
+
+// holds notes that a fact is true at this look.
+func (s *spells) holds(f fact) *spell {
+	switch {
+	case s.present[f] != nil:
+	case s.past[f] != nil:
+		s.present[f] = s.past[f]
+		s.present[f].age += lookEvery
+	default:
+		s.present[f] = &spell{}
+	}
+	return s.present[f]
+}
+
+// hasHeld reports whether a fact was true at the last look, and for some time before.
+func (s *spells) hasHeld(f fact, least ticks) bool {
+	return s.present[f] != nil && s.present[f].age >= least
+}
+
+const (
+	// maxMisses is how many failures in a row, with a look between them, no race explains.
+	maxMisses = 3
+	// hindsight is how long a fact must outlast them, because a fault may have struck just before.
+	hindsight ticks = 6
+)
+
+// note counts a success or a failure of the duty.
+func (s *spell) note(done bool) {
+	if done {
+		s.misses = 0
+	} else if s.misses < maxMisses && s.age > s.missedAt {
+		s.misses, s.missedAt = s.misses+1, s.age
+	}
+}
+
+func (s *spell) isNeglected() bool { return s.misses == maxMisses && s.age >= s.missedAt+hindsight }
