@@ -51,7 +51,7 @@ func newACLAdd() *cobra.Command {
 		Long: `Allow or deny principals operations. What no ACL allows is denied, and one that denies
 goes before all that allow. There are
   on a topic      read, write, create, delete, describe, alter, describe-configs, alter-configs
-  on a group      read, delete, describe
+  on a group      read, delete, describe, describe-configs, alter-configs
   on an id        write, describe (transactions need write on their transactional id)
   on the cluster  create, describe, alter, cluster-action, describe-configs, alter-configs,
                   idempotent-write
