@@ -13,6 +13,7 @@ import (
 	"github.com/reprise-mq/reprise/sim/clients"
 	"github.com/reprise-mq/reprise/sim/internal/backups"
 	"github.com/reprise-mq/reprise/sim/internal/quotas"
+	"github.com/reprise-mq/reprise/sim/nemesis"
 	"github.com/reprise-mq/reprise/sim/oracle"
 	"github.com/reprise-mq/reprise/sim/recording"
 	"github.com/reprise-mq/reprise/sim/testbed"
@@ -221,7 +222,7 @@ func (r *run) logs() *checker.Facts {
 	}
 	f := &checker.Facts{Logs: r.former.logs}
 	for _, t := range r.Oracle.Topics()[r.former.topics:] {
-		if strings.HasPrefix(t.Name, backups.TopicPrefix) || t.Name == quotas.CrowdName && r.Plan.Crowd > 0 {
+		if strings.HasPrefix(t.Name, backups.TopicPrefix) || strings.HasPrefix(t.Name, nemesis.DroppedPrefix) || t.Name == quotas.CrowdName && r.Plan.Crowd > 0 {
 			continue
 		}
 		var logs [][]histories.Record

@@ -61,6 +61,7 @@ func (w watcher) Sent(from, to env.Endpoint, m *api.Message, number uint64) {
 		w.program.Sent(from, to, m) // first, because it numbers the records that the recording names
 	}
 	w.details().Sent(from, to, m, number)
+	w.nemesis.Transmitted(from, to, m, number)
 	to, m = w.World.Unwrap(to, m)
 	if d := w.nemesis.Disaster; d == nil {
 		w.producers.Sent(m)
@@ -85,6 +86,7 @@ func (w watcher) Delivered(from, to env.Endpoint, frame []byte, number uint64) {
 		w.Oracle.Delivered(sender.Host.Name, to)
 	}
 	w.availability.Delivered(number)
+	w.nemesis.Arrived(number)
 	w.nemesis.Delivered(from, to, frame)
 	w.History.Delivered(from, to, frame)
 	w.noteFailure()

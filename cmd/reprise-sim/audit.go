@@ -36,15 +36,17 @@ The seeds are run. For each kind of fault, and everything else in a plan that go
 wrong, the report says how often it was planned and how often it fired. Then plans
 are run again without one of that kind: it was effective if what nodes and clients
 received is not the same. Last come the marks, which the broker sets on rare paths;
-for them each scenario is played too. The report ends with the pairs of features that
-no standard plan has, and the reasons.
+for them each scenario is played too. For each window, a time in which a node holds
+state and waits, it counts the seeds with a second event inside. The report ends with
+the pairs of features that no standard plan has, and the reasons.
 
-These fail the audit: a kind that was never planned, fired or effective, a mark never
-hit, a scenario that never passes, a pair without a reason, and any run that fails.
+These fail the audit: a kind that was never planned, fired or effective, a mark or a
+window never hit, a scenario that never passes, a pair without a reason, and any run
+that fails.
 Weak runs are listed. Two or more fail the audit if they are at least 1 % of the runs.
 
 With --quick the audit ends as soon as each scenario has passed, each kind has shown
-an effect and each mark was hit. --seeds and --staged are then only upper bounds.`,
+an effect and each mark and window was hit. --seeds and --staged are then upper bounds.`,
 		Example: "  reprise-sim audit --quick --seeds 1..4000",
 		Args:    cli.NoArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error {

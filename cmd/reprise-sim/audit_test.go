@@ -43,7 +43,7 @@ func TestKnobs(t *testing.T) {
 func audited() *ledger {
 	l := *good()
 	l.seeds, l.marks, l.entries = maps.Clone(l.seeds), maps.Clone(l.marks), slices.Clone(l.entries)
-	l.passed = maps.Clone(l.passed)
+	l.passed, l.windows = maps.Clone(l.passed), maps.Clone(l.windows)
 	for i, e := range l.entries {
 		own := *e
 		l.entries[i] = &own
@@ -63,6 +63,12 @@ var good = sync.OnceValue(func() *ledger {
 		}
 		for _, m := range marks() {
 			o.Marks[m] = 1
+		}
+		o.Counts = &testbed.Counts{}
+		for _, f := range p.Faults {
+			if f.Moment == plan.Waiting {
+				o.Counts.Hit(f.Event, f.Kind)
+			}
 		}
 		l.add(p, o)
 	}
@@ -88,6 +94,7 @@ func TestZeros(t *testing.T) {
 		"crash was never tried":     func(l *ledger) { l.entries[0].tried = 0 },
 		"crash has no effect, in 3": func(l *ledger) { l.entries[0].effective = 0 },
 		"was never hit":             func(l *ledger) { l.marks[marks()[0]] = 0 },
+		"into the window gate":      func(l *ledger) { delete(l.windows, "gate") },
 		"run --seed 9999":           func(l *ledger) { l.add(plan.Generate(9999), &outcome{Seed: 9999, Verdict: checker.Fail}) },
 		"no run of the scenario x":  func(l *ledger) { l.countScenario(task{Scenario: "x"}, &outcome{Verdict: checker.Weak}) },
 		"racks and moves never":     func(l *ledger) { l.unmet = []featurePair{{"racks", "moves"}} },
@@ -107,8 +114,12 @@ func TestZeros(t *testing.T) {
 	}
 }
 
-// A quick audit goes on while a kind of fault has shown no effect, or a mark is missing.
+// A quick audit goes on while a kind of fault has shown no effect, or a mark or a window is missing.
 func TestSeenAll(t *testing.T) {
+	window := audited()
+	if delete(window.windows, "gate"); window.hasSeenAll() {
+		t.Error("the audit ends without a hit of a window")
+	}
 	effect, mark := audited(), audited()
 	effect.entries[0].effective, mark.marks[marks()[0]] = 0, 0
 	if !audited().hasSeenAll() || effect.hasSeenAll() || mark.hasSeenAll() {

@@ -18,6 +18,7 @@ type ledger struct {
 	seeds    map[uint64]*outcome
 	entries  []*entry
 	marks    map[string]int
+	windows  windowHits
 	variants int
 	stages   int // scenarios run
 	late     int // runs that recovered late
@@ -52,7 +53,7 @@ type variant struct {
 }
 
 func newLedger() *ledger {
-	l := &ledger{seeds: make(map[uint64]*outcome), marks: make(map[string]int), excused: make(map[string]int), passed: make(map[string]bool)}
+	l := &ledger{seeds: make(map[uint64]*outcome), marks: make(map[string]int), excused: make(map[string]int), windows: windowHits{}, passed: make(map[string]bool)}
 	for _, k := range knobs() {
 		l.entries = append(l.entries, &entry{knob: k})
 	}
@@ -62,6 +63,7 @@ func newLedger() *ledger {
 // add counts the outcome of a seed.
 func (l *ledger) add(p *plan.Plan, o *outcome) {
 	l.seeds[o.Seed] = o
+	l.windows.add(o)
 	if p.Scenario != nil && o.Verdict == checker.Pass {
 		l.passed[p.Scenario.Name] = true
 	}
@@ -141,10 +143,10 @@ func (l *ledger) countVariant(t variant, o *outcome) {
 	}
 }
 
-// hasSeenAll reports whether every kind of fault has shown an effect, every mark was hit, and every
+// hasSeenAll reports whether every kind of fault has shown an effect, every mark and window was hit, and every
 // scenario has passed.
 func (l *ledger) hasSeenAll() bool {
-	return len(l.missingMarks())+len(l.inconclusive()) == 0 && !slices.ContainsFunc(l.entries, func(a *entry) bool { return a.effective == 0 })
+	return len(l.missingMarks())+len(l.windows.missing())+len(l.inconclusive()) == 0 && !slices.ContainsFunc(l.entries, func(a *entry) bool { return a.effective == 0 })
 }
 
 func (l *ledger) missingMarks() []string {
@@ -168,6 +170,9 @@ func (l *ledger) zeros() (found []string) {
 	}
 	for _, m := range l.missingMarks() {
 		found = append(found, fmt.Sprintf("mark %q was never hit", m))
+	}
+	for _, window := range l.windows.missing() {
+		found = append(found, "no second event fell into the window "+window)
 	}
 	for _, name := range l.inconclusive() {
 		found = append(found, fmt.Sprintf("no run of the scenario %s has passed", name))
@@ -202,6 +207,7 @@ func (l *ledger) report() string {
 	for _, name := range testbed.ExcuseNames() {
 		fmt.Fprintf(&b, "%9d  %s\n", l.excused[name], name)
 	}
+	b.WriteString(l.windows.report())
 	b.WriteString("features that never meet\n" + describeApart(l.unmet))
 	fmt.Fprintf(&b, "late runs: %d\n", l.late)
 	b.WriteString(strings.Join(l.weak, ""))

@@ -36,6 +36,8 @@ type Adversary struct {
 	// makes them unique in the run.
 	batches int
 	echo    echo
+	// memberships are those of Kafka's clients, by their names.
+	memberships map[string]membership
 }
 
 // New makes an adversary. group is nil if the run has no consumer group.
@@ -48,6 +50,7 @@ func New(run *testbed.Run, group *ownership.Judge) *Adversary {
 // transactions.
 func (a *Adversary) Sent(from, to env.Endpoint, m *api.Message) {
 	a.repeatLater(to, m.GetRequest())
+	a.noteMembership(from, to, m.GetRequest())
 	if a.group != nil {
 		a.commits.sent(from, to, m)
 	}

@@ -25,6 +25,7 @@ import (
 	"github.com/reprise-mq/reprise/sim/internal/operator"
 	"github.com/reprise-mq/reprise/sim/internal/quotas"
 	"github.com/reprise-mq/reprise/sim/internal/racks"
+	"github.com/reprise-mq/reprise/sim/internal/windows"
 	"github.com/reprise-mq/reprise/sim/plan"
 	"github.com/reprise-mq/reprise/sim/testbed"
 )
@@ -42,6 +43,8 @@ type Nemesis struct {
 	targets     targets
 	moments     moments
 	aims        aims
+	ambush      ambush
+	bouncer     bouncer
 	damage      damage
 	network     network
 	admin       administration
@@ -64,6 +67,14 @@ func New(run *testbed.Run, c *cluster.Cluster, all *clients.Clients, a *adversar
 	n.targets = targets{run: run, cluster: c}
 	n.moments = moments{run: run, cluster: c, inject: n.inject}
 	n.aims = aims{run: run, cluster: c, clients: all, inject: n.inject, waiting: make(map[event][]*injection)}
+	n.ambush = ambush{Nemesis: n, queues: make(map[string][]*injection)}
+	if slices.ContainsFunc(run.Plan.Faults, func(f plan.Fault) bool { return f.Moment == plan.Waiting }) {
+		n.ambush.watch = windows.New(run, c)
+	}
+	n.bouncer = bouncer{run: run, cluster: c}
+	if slices.ContainsFunc(run.Plan.Faults, func(f plan.Fault) bool { return f.Kind == plan.BounceLeader }) {
+		n.bouncer.headers = make(map[[2]env.Endpoint]*api.PeerBatch)
+	}
 	n.damage = damage{run: run, cluster: c}
 	n.network = network{run: run, cluster: c, clients: all}
 	n.admin = administration{run: run, cluster: c, admin: all.Admin}
@@ -94,6 +105,7 @@ func (n *Nemesis) Inject(f *plan.Fault) {
 // event.
 func (n *Nemesis) Heal() {
 	n.moments.waiting, n.aims.waiting, n.aims.raftWaiters = nil, nil, 0
+	n.ambush.watch, n.bouncer.headers = nil, nil
 	for i := range len(n.run.Plan.Faults) + n.unplanned {
 		n.run.World.HealFault(i)
 	}
@@ -106,6 +118,8 @@ func (n *Nemesis) begin(i *injection) {
 	case n.run.Healed():
 	case i.fault.Moment == plan.AtOnce:
 		n.inject(i)
+	case i.fault.Moment == plan.Waiting:
+		n.ambush.await(i)
 	case i.fault.Moment.Aimed():
 		i.group = n.targets.group(i.fault.Target)
 		n.aims.await(i)
@@ -118,6 +132,9 @@ func (n *Nemesis) begin(i *injection) {
 // inject tries to inject a fault. If this is not possible, for example because no node is up, the
 // fault is not counted.
 func (n *Nemesis) inject(i *injection) {
+	if until := i.fault.Until; until > 0 && n.run.World.Agenda.Now() > n.run.At(until) {
+		return
+	}
 	if i.node == nil {
 		i.node, i.group = n.targets.choose(i.fault)
 	}
@@ -143,6 +160,8 @@ func (n *Nemesis) injectKind(i *injection) bool {
 		return n.admin.demote(i)
 	case plan.Elect:
 		return n.admin.elect(f)
+	case plan.BounceLeader:
+		return n.bouncer.bounce(i)
 	case plan.Move, plan.AddReplica, plan.DropReplica, plan.RenewReplica, plan.CancelMove:
 		return n.admin.changeReplicas(f)
 	case plan.ClusterConfig:
@@ -151,12 +170,8 @@ func (n *Nemesis) injectKind(i *injection) bool {
 		return n.admin.reassign(f)
 	case plan.Quota:
 		return n.quotas.Set(f)
-	case plan.Permit:
-		return n.operator.Permit(f)
-	case plan.KafkaAdmin, plan.Restore, plan.PauseCommits:
+	case plan.KafkaAdmin, plan.Restore, plan.PauseCommits, plan.DropTopic, plan.Permit, plan.SetOffsets:
 		return n.startTool(f)
-	case plan.SetOffsets:
-		return n.operator.SetOffsets(f)
 	case plan.AbortTransactions, plan.DeleteGroup:
 		return n.clients.Pipeline.Interfere(f)
 	case plan.LateRequests:
@@ -201,6 +216,12 @@ func (n *Nemesis) injectKind(i *injection) bool {
 
 func (n *Nemesis) startTool(f *plan.Fault) bool {
 	switch f.Kind {
+	case plan.Permit:
+		return n.operator.Permit(f)
+	case plan.SetOffsets:
+		return n.operator.SetOffsets(f)
+	case plan.DropTopic:
+		return n.admin.dropTopic(f)
 	case plan.Restore:
 		return backups.Restore(n.run, n.clients.Admin, f)
 	case plan.PauseCommits:
@@ -236,6 +257,9 @@ func (n *Nemesis) CheckPermissions() {
 // Traced is called with each trace event of a node.
 func (n *Nemesis) Traced(node *cluster.Node, e trace.Event) {
 	n.aims.traced(node.Host.Name, e)
+	if w := n.ambush.watch; w != nil {
+		w.Traced(node, e)
+	}
 	switch e.Name {
 	case testbed.CopyBegun:
 		n.moments.copyBegun(node)
@@ -265,6 +289,7 @@ func (n *Nemesis) Sent(from, to env.Endpoint, m *api.Message) {
 	n.aims.sent(from, to, m)
 	if p := m.GetPeer(); p != nil {
 		n.moments.peerSent(from, p)
+		n.bouncer.peerSent(from, to, p)
 	}
 }
 

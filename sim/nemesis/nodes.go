@@ -216,7 +216,9 @@ func (n *Nemesis) injectIntoClient(i *injection) bool {
 	var end func()
 	switch f.Kind {
 	case plan.CrashClient:
-		c.Crash()
+		if c.Crash(); f.Strength == plan.LeavesGroup {
+			n.adversary.LeaveFor(c.Host.Name)
+		}
 		end = c.Restart
 	case plan.PauseClient:
 		c.Host.Pause()

@@ -166,7 +166,10 @@ func (g *generator) repeat(s *prng.Stream, samples []Fault) {
 	}
 }
 
-// turnOn turns on the family of one of the disturbances.
+// turnOn turns on the family of a kind, if it has a switch.
 func (f *Families) turnOn(k Kind) {
-	*map[string]*bool{"process": &f.Process, "disk": &f.Disk, "network": &f.Network, "membership": &f.Membership}[k.Family()] = true
+	switches := map[string]*bool{"process": &f.Process, "disk": &f.Disk, "network": &f.Network, "membership": &f.Membership, "load": &f.Load}
+	if on := switches[k.Family()]; on != nil {
+		*on = true
+	}
 }

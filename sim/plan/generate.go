@@ -441,6 +441,9 @@ func (g *generator) addMembershipFaults() {
 		})
 	}
 	g.maybeAddFaults(Elect, 1, 5, func(s *prng.Stream, f *Fault) { f.Target, f.Strength = g.partition(s), s.Below(4)/3 })
+	g.maybeAddFaults(BounceLeader, 4, 16, func(s *prng.Stream, f *Fault) {
+		f.Target, f.Length = g.partition(s), Milliseconds(logBetween(s, 2, 1_000))
+	})
 	g.maybeAddFaults(Demote, 1, 3, func(s *prng.Stream, f *Fault) {
 		f.Target, f.Length, f.Strength = g.target(s), between(s, 100, 15_000), s.Below(2)
 	})

@@ -108,7 +108,7 @@ func (f *Fault) Check() error {
 		return fmt.Errorf("there is no kind %q; the kinds are %v", f.Kind, Kinds)
 	case f.Target.Role != "" && !slices.Contains(roles, f.Target.Role):
 		return fmt.Errorf("there is no role %q; the roles are %v", f.Target.Role, roles)
-	case f.At < 0 || f.Length < 0 || f.Length > maxTime-f.At || f.Strength < 0 || f.Delay < 0 || f.Client < 0:
+	case f.At < 0 || f.Length < 0 || f.Length > maxTime-f.At || f.Strength < 0 || f.Delay < 0 || f.Until < 0 || f.Until > maxTime || f.Client < 0:
 		return errors.New("times, delays, strengths and clients are not negative, and a fault ends within a day")
 	case f.Replicas < 0 || f.Replicas > maxReplicas:
 		return fmt.Errorf("%d replicas; from 1 to %d are possible", f.Replicas, maxReplicas)

@@ -59,6 +59,10 @@ const (
 	// Recovering: the recovery after a LostMajority makes its Nth call to a disk, counted over all its
 	// attempts. There is no Event, and the fault's time does not matter.
 	Recovering Moment = "recovering"
+	// Waiting: a node holds state while it waits. Event names such a window, and there is no Nth. The fault
+	// strikes only while the window is open, and hits its node, partition or client. Faults that wait for the
+	// same window strike one after the other.
+	Waiting Moment = "waiting"
 )
 
 // LongWrite is the event of Calling at which a power failure can tear a batch of the journal: a write of
@@ -71,13 +75,15 @@ const SegmentSync = "segment-sync"
 // Aimed reports whether a fault never strikes without the moment's event.
 func (m Moment) Aimed() bool { return slices.Contains(aimed, m) }
 
-var aimed = []Moment{Tracing, Calling, Starting, Sending, Recovering}
+var aimed = []Moment{Tracing, Calling, Starting, Sending, Recovering, Waiting}
 
 // Events lists the values of Fault.Event for the moment. It is nil if the moment takes none.
 func (m Moment) Events() []string {
 	switch m {
 	case Tracing:
 		return trace.Names()
+	case Waiting:
+		return windowNames()
 	case Calling:
 		return []string{"create", "write", "truncate", "remove", "sync", LongWrite, SegmentSync}
 	case Sending:
@@ -104,11 +110,13 @@ func (f *Fault) checkMoment() error {
 	case f.Moment != AtOnce && !slices.Contains(moments, f.Moment):
 		return fmt.Errorf("there is no moment %q; the moments are %v", f.Moment, moments)
 	case events == nil && f.Event != "":
-		return fmt.Errorf("event %q needs the moment %s, %s or %s", f.Event, Tracing, Calling, Sending)
+		return fmt.Errorf("event %q needs the moment %s, %s, %s or %s", f.Event, Tracing, Calling, Sending, Waiting)
 	case events != nil && !slices.Contains(events, f.Event):
 		return fmt.Errorf("the moment %s has no event %q; its events are %q", f.Moment, f.Event, events)
 	case f.Nth < 0 || f.Nth > maxCount || f.Nth > 0 && !f.Moment.Aimed():
 		return fmt.Errorf("nth %d; from 0 to %d is possible, with the moments %v", f.Nth, maxCount, aimed)
+	case f.Moment == Waiting && f.Nth > 0:
+		return fmt.Errorf("the moment %s takes no nth; give the fault a later time", Waiting)
 	case f.Moment == Recovering && !slices.Contains(interruptions, f.Kind):
 		return fmt.Errorf("the moment %s is only for the kinds %v", Recovering, interruptions)
 	case f.Delay > int64(maxTime)*1000:
@@ -129,6 +137,8 @@ func (f *Fault) Trigger() string {
 		return fmt.Sprintf("disk call %d of a start", f.Nth)
 	case f.Moment == Recovering:
 		return fmt.Sprintf("disk call %d of the recovery", max(f.Nth, 1))
+	case f.Moment == Waiting:
+		return fmt.Sprintf("the window %s is open", f.Event)
 	case f.Moment.Aimed():
 		return fmt.Sprintf("%s %q, occurrence %d", f.Moment, f.Event, max(f.Nth, 1))
 	}

@@ -171,7 +171,7 @@ const (
 	// Upgrade: a node is shut down, and starts after Length with another release. Strength is the
 	// highest cluster level that this release knows.
 	Upgrade Kind = "upgrade"
-	// CrashClient: a client crashes with its operations under way.
+	// CrashClient: a client crashes with its operations under way. See also LeavesGroup.
 	CrashClient Kind = "crash-client"
 	// PauseClient: a client stops for Length, and then continues.
 	PauseClient Kind = "pause-client"
@@ -272,6 +272,9 @@ const (
 	// balancing leaves the leadership there. With a Strength above 0, the operator cancels an
 	// earlier election instead.
 	Elect Kind = "elect"
+	// BounceLeader: a follower takes a partition over without warning. After Length, the former leader takes it
+	// back. A target without a topic stands for the meta group.
+	BounceLeader Kind = "bounce-leader"
 	// RetainTime and RetainBytes: Strength becomes a topic's retention limit. 0 means no limit.
 	RetainTime  Kind = "retain-time"
 	RetainBytes Kind = "retain-bytes"
@@ -295,6 +298,9 @@ const (
 
 // NewestFileOnly is the Strength of a LostJournal that deletes only the journal's newest file.
 const NewestFileOnly = 2
+
+// LeavesGroup is the Strength of a CrashClient by which a Kafka client also leaves its consumer group.
+const LeavesGroup = 1
 
 // Kinds lists all kinds of faults and operator actions, including those declared in other files.
 var Kinds = faultkind.All[Kind]()
@@ -351,6 +357,8 @@ type Fault struct {
 	Nth   int    `json:"nth,omitempty"`
 	// Delay is the time from the triggering event (Moment) to the fault, in microseconds.
 	Delay int64 `json:"delay_us,omitempty"`
+	// Until, if above 0, is the time after which the fault no longer waits for its Moment, and does not strike.
+	Until Milliseconds `json:"until_ms,omitempty"`
 	// What Strength and Inward mean depends on the kind of the fault; see Kind.
 	Strength int64 `json:"strength,omitempty"`
 	Inward   bool  `json:"inward,omitempty"`

@@ -9,6 +9,9 @@ import (
 // Quota: an operator limits clients of the workload to one, two or three times Strength bytes a second.
 const Quota Kind = "quota"
 
+// RaisedQuota is the highest Strength of a Quota. At this rate, any debt of a run is paid at once.
+const RaisedQuota = 1 << 30
+
 // HasQuotas reports whether the plan has such a fault. Only then do its clients send their ids.
 func (p *Plan) HasQuotas() bool {
 	return slices.ContainsFunc(p.Faults, func(f Fault) bool { return f.Kind == Quota })

@@ -110,6 +110,7 @@ func generate(seed uint64, name string, faults schedule) *Plan {
 	g.scaleCopyRate()
 	g.drawReplicaSettings()
 	g.drawShareGroups()
+	g.addWindows()
 	g.finish()
 	g.gatherBurst()
 	g.gatherWaves()

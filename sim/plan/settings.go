@@ -68,6 +68,10 @@ const (
 	DefaultPolicy = "log.cleanup.policy"
 )
 
+func settingNamed(name string) simulatedSetting {
+	return simulatedSettings[slices.IndexFunc(simulatedSettings, func(s simulatedSetting) bool { return s.name == name })]
+}
+
 func among(values ...string) func(*prng.Stream) string {
 	return func(s *prng.Stream) string { return oneOf(s, values...) }
 }
@@ -150,8 +154,7 @@ func (g *generator) addSettings() {
 		case g.plan.Pipeline.Compacts() && s.Chance(1, 2):
 			one = harmless[retentionSettings+s.Below(compactionSettings)]
 		case s.Chance(1, 3):
-			name := oneOf(s, consumerSession, replicaSelector)
-			one = harmless[slices.IndexFunc(harmless, func(k simulatedSetting) bool { return k.name == name })]
+			one = settingNamed(oneOf(s, consumerSession, replicaSelector))
 		}
 		if f.Name = one.name; s.Chance(3, 4) {
 			f.Value = one.draw(s)

@@ -38,16 +38,16 @@ type share struct {
 }
 
 var shares = []share{
-	{budget{41, 280}, denseSchedules("")},
-	{budget{15, 400}, briefScenarios()},
-	{budget{6, 400}, briefScenarios("outage")}, // a dense plan is shorter than the bound on a failover
-	{budget{4, 400}, briefScenarios(DeadLink)},
-	{budget{3, 470}, []schedule{sharedQuota}},
-	{budget{7, 600}, []schedule{lostMajority}},
+	{budget{52, 440}, denseSchedules("")},
+	{budget{12, 400}, briefScenarios()},
+	{budget{5, 400}, briefScenarios("outage")}, // a dense plan is shorter than the bound on a failover
+	{budget{3, 400}, briefScenarios(DeadLink)},
+	{budget{2, 470}, []schedule{sharedQuota}},
+	{budget{6, 600}, []schedule{lostMajority}},
 	{budget{2, 450}, []schedule{lostPartitions}},
-	{budget{6, 700}, []schedule{overload}},
-	{budget{10, 570}, []schedule{swarm(shortLength)}},
-	{budget{6, 1700}, []schedule{swarm(FullLength / 2), swarm(FullLength)}},
+	{budget{5, 700}, []schedule{overload}},
+	{budget{8, 570}, []schedule{swarm(shortLength)}},
+	{budget{5, 1700}, []schedule{swarm(FullLength / 2), swarm(FullLength)}},
 }
 
 // spread maps seeds to points by multiples of the golden ratio. Unlike with a hash, any few hundred

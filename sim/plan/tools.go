@@ -12,8 +12,11 @@ const (
 	KafkaAdmin Kind = "kafka-admin"
 	// Restore: Strength ranges of a backup are restored into a new topic, and read back.
 	Restore Kind = "restore"
-	// PauseCommits: all shards pause the commits of transactions Strength times, as for a backup.
+	// PauseCommits: all shards pause the commits of transactions Strength times, as for a backup. Each
+	// pause lasts for Length, and up to a quarter of a second more.
 	PauseCommits Kind = "pause-commits"
+	// DropTopic: a new topic is deleted after Length, in the middle of writes, a long poll and a reassignment.
+	DropTopic Kind = "drop-topic"
 )
 
 // HasKafkaAdmin reports whether the plan has a fault of that kind.
@@ -21,7 +24,7 @@ func (p *Plan) HasKafkaAdmin() bool {
 	return slices.ContainsFunc(p.Faults, func(f Fault) bool { return f.Kind == KafkaAdmin })
 }
 
-// addTools starts each tool in a quarter of the seeds, and early, so that it meets the faults.
+// addTools starts most tools in a quarter of the seeds, and early, so that they meet the faults.
 func (g *generator) addTools() {
 	add := func(kind Kind, low, high int64) {
 		if s := g.seed.Split(string(kind)); s.Chance(1, 4) {
@@ -30,6 +33,9 @@ func (g *generator) addTools() {
 	}
 	add(KafkaAdmin, 50, 250)
 	add(Restore, 10, 60)
+	if s := g.seed.Split(string(DropTopic)); s.Chance(1, 12) {
+		g.addFaults(s, DropTopic, 1, func(s *prng.Stream, f *Fault) { f.Length = between(s, 300, 1_200) })
+	}
 	if g.plan.Pipeline.Used() {
 		add(PauseCommits, 5, 20)
 	}

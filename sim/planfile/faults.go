@@ -151,7 +151,7 @@ func fieldsTaken(f *plan.Fault) []string {
 		names = append(names, "strength")
 	}
 	if f.Moment != plan.AtOnce {
-		names = append(names, "event", "nth", "delay")
+		names = append(names, "event", "nth", "delay", "until")
 	}
 	return names
 }

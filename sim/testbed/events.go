@@ -31,6 +31,8 @@ type Counts struct {
 	Marks map[string]int `json:"marks"`
 	// Excuses counts what judges have accepted because of a fault, by the names of ExcuseNames.
 	Excuses map[string]int `json:"excuses,omitzero"`
+	// Windows counts, by window and kind, the faults that waited for a window and took effect inside it.
+	Windows map[string]map[plan.Kind]int `json:"windows,omitempty"`
 	// Events is the number of events that the simulator ran.
 	Events uint64 `json:"events"`
 	// LossyCrashes is the number of crashes that lost unsynced bytes.
@@ -74,6 +76,17 @@ func ExcuseNames() (names []string) {
 
 // Excuses returns the counts that all judges of the run share.
 func (r *Run) Excuses() excuse.Counts { return r.Oracle.Excuses() }
+
+// Hit counts a fault that took effect inside a window.
+func (c *Counts) Hit(window string, kind plan.Kind) {
+	if c.Windows == nil {
+		c.Windows = make(map[string]map[plan.Kind]int)
+	}
+	if c.Windows[window] == nil {
+		c.Windows[window] = make(map[plan.Kind]int)
+	}
+	c.Windows[window][kind]++
+}
 
 // Mark counts a trace event of the code under test.
 func (r *Run) Mark(e trace.Event) { r.Counts.Marks[e.Name]++ }

@@ -64,6 +64,9 @@ func (w *World) HealFault(id int) { w.network.links.Heal(id) }
 
 func (n *network) now() netsim.Time { return netsim.Time(n.world.Agenda.Now()) }
 
+// Send sends a message as if the host's process had done so.
+func (h *Host) Send(to env.Endpoint, m *api.Message) { h.world.network.send(h, to, m) }
+
 // send sends a message.
 func (n *network) send(h *Host, to env.Endpoint, m *api.Message) {
 	w := n.world

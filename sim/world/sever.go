@@ -13,3 +13,11 @@ func (w *World) Sever(name env.Endpoint) {
 		}
 	}
 }
+
+// IsIntact reports whether the connection or stream of such a name still carries messages.
+func (w *World) IsIntact(name env.Endpoint) bool {
+	if c := w.network.named[name]; c != nil {
+		return !c.broken
+	}
+	return w.IsOpen(name)
+}

@@ -157,6 +157,7 @@ var plan = map[string]int{
 	"sim/internal/operator": 11,
 	"sim/internal/overload": 11,
 	"sim/internal/duties":   11,
+	"sim/internal/windows":  11,
 	"sim/internal/quotas":   11,
 
 	"sim/internal/takeover":     12,

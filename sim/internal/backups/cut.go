@@ -5,6 +5,7 @@ import (
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/client/core"
+	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/histories"
 	"github.com/reprise-mq/reprise/sim/cluster"
 	"github.com/reprise-mq/reprise/sim/oracle"
@@ -18,10 +19,15 @@ const BrokenPause oracle.Name = "broken-pause"
 // pauseLimit is short, because a pause whose answer is lost stops all commits for that long.
 const pauseLimit api.Milliseconds = 300
 
+// maxHold keeps a pause within the limit of coordinators.
+const maxHold = 2_000
+
 // cut pauses the commits of all shards, as a backup does while it reads the ends of partitions.
 type cut struct {
 	errand
 	left int64
+	// hold is added to each pause, and to its limit.
+	hold api.Milliseconds
 	// pauses has each shard's pause, or nil if it has none.
 	pauses []*api.CommitPause
 }
@@ -33,7 +39,7 @@ func PauseCommits(run *testbed.Run, admin cluster.Admin, f *plan.Fault) bool {
 		return false
 	}
 	run.LogFault(f, api.GroupsTopic, histories.Point)
-	admin.Do((&cut{newErrand(run, admin, f), f.Strength, make([]*api.CommitPause, len(shards.Partitions))}).pause)
+	admin.Do((&cut{newErrand(run, admin, f), f.Strength, api.Milliseconds(min(f.Length, maxHold)), make([]*api.CommitPause, len(shards.Partitions))}).pause)
 	return true
 }
 
@@ -45,7 +51,7 @@ func (k *cut) pause(c *core.Client) {
 	k.askAll(c, func(paused bool) {
 		if paused {
 			commits := k.run.Oracle.WatchCommits()
-			k.soon(func(c *core.Client) { k.resume(c, commits()) })
+			k.after(env.Time(k.hold)*env.Millisecond, func(c *core.Client) { k.resume(c, commits()) })
 		} else {
 			k.soon(k.pause)
 		}
@@ -65,7 +71,7 @@ func (k *cut) resume(c *core.Client, commits int) {
 func (k *cut) askAll(c *core.Client, done func(all bool)) {
 	left := len(k.pauses)
 	for shard, pause := range k.pauses {
-		c.PauseCommits(api.Partition(shard), pauseLimit, pause, testbed.AdminTimeout, func(r core.Result) {
+		c.PauseCommits(api.Partition(shard), pauseLimit+k.hold, pause, testbed.AdminTimeout, func(r core.Result) {
 			k.pauses[shard] = r.Response.GetPauseCommits().GetPause()
 			if left--; left == 0 {
 				done(!slices.Contains(k.pauses, nil))

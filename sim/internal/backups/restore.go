@@ -39,8 +39,11 @@ func newErrand(run *testbed.Run, admin cluster.Admin, f *plan.Fault) errand {
 }
 
 // soon takes a step within about a quarter of a second, unless the faults are over by then.
-func (e errand) soon(step func(*core.Client)) {
-	e.run.BeforeHeal(env.Millisecond<<e.random.Between(0, 8), func() { e.admin.Do(step) })
+func (e errand) soon(step func(*core.Client)) { e.after(0, step) }
+
+// after is soon, once some time has passed.
+func (e errand) after(wait env.Time, step func(*core.Client)) {
+	e.run.BeforeHeal(wait+env.Millisecond<<e.random.Between(0, 8), func() { e.admin.Do(step) })
 }
 
 // restore writes ranges into a new partition, and reads them back as a backup would.

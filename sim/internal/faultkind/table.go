@@ -47,7 +47,8 @@ var table = []Row{
 	{Name: "slow-node", Family: process, Hits: Node, Fields: "for", Strength: number(10, 1, 1000), Limits: repeated,
 		Effect: "its process reacts late"},
 	{Name: "shutdown", Family: process, Hits: Node, Fields: "for", Traits: Restarts},
-	{Name: "crash-client", Family: process, Fields: "for client"},
+	{Name: "crash-client", Family: process, Fields: "for client", Strength: number(0, 0, 1),
+		Variants: variants{1: "as a member of Kafka's protocol, it also leaves its consumer group"}},
 	{Name: "slow-disk", Family: disk, Hits: Node, Fields: "for", Strength: number(20, 2, 1000), Limits: repeated, Traits: Slows,
 		Effect: "its disk takes # times as long"},
 	{Name: "stall-disk", Family: disk, Hits: Node, Fields: "for", Effect: "its disk does not respond"},
@@ -175,4 +176,7 @@ var table = []Row{
 		Effect: "an operator limits clients to a few times # bytes a second"},
 	{Name: "demote", Family: membership, Hits: Node, Fields: "for", Strength: number(0, 0, 1),
 		Effect: "an operator demotes it for good", Variants: variants{0: "an operator demotes it for a while"}},
+	{Name: "bounce-leader", Family: membership, Hits: Partition, Fields: "for", FewestNodes: 2,
+		Effect: "a follower takes over without warning, and later hands back"},
+	{Name: "drop-topic", Family: topics, Fields: "for", Effect: "an operator creates this topic, and deletes it while it is busy"},
 }

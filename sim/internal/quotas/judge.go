@@ -8,6 +8,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/sim/cluster"
 	"github.com/reprise-mq/reprise/sim/oracle"
+	"github.com/reprise-mq/reprise/sim/plan"
 	"github.com/reprise-mq/reprise/sim/recording"
 	"github.com/reprise-mq/reprise/sim/testbed"
 )
@@ -20,6 +21,8 @@ const (
 	savedTime = 500 * env.Millisecond
 	// mutedTime is how long a Kafka connection in debt is held back at least.
 	mutedTime = 5 * env.Second
+	// raisedPauseMs pays for over 50 MB at plan.RaisedQuota, which is more than a client's requests under way.
+	raisedPauseMs = 50
 	// maxTransfers limits how far the judge looks back in an account.
 	maxTransfers = 128
 )
@@ -105,6 +108,9 @@ func (k *Quotas) judge(t transfer, r *api.Response, to env.Endpoint) {
 			k.run.FailAbout(WrongThrottle, about, "%s tells %s to pause for %d ms, although no quota limits it", host.Name, client, r.ThrottleMs)
 		}
 		return
+	}
+	if rate >= plan.RaisedQuota && r.ThrottleMs > raisedPauseMs {
+		k.run.FailAbout(WrongThrottle, about, "%s tells %s to pause for %d ms, although its quota is now %d bytes a second", host.Name, client, r.ThrottleMs, rate)
 	}
 	if t.bytes += int64(len(r.GetFetch().GetBatches())); r.Error != nil || t.bytes == 0 {
 		return
