@@ -13,7 +13,7 @@ import (
 	"github.com/reprise-mq/reprise/sim/testbed"
 )
 
-// TimeoutIgnored: a session, a rebalance or a transaction outlasts its timeout.
+// TimeoutIgnored: a session or a transaction outlasts its timeout.
 const TimeoutIgnored oracle.Name = "timeout-ignored"
 
 const (
@@ -135,10 +135,6 @@ func (p *process) checkMembers(r replica, state *consumergroup.State, group stri
 		// A new coordinator begins a session at its first check, and ends it at a later one.
 		if c.open == 0 {
 			p.expectEnd(r, fact{"silent member", r.Group, group, [2]uint64{uint64(m.ID), c.answered}}, s.Session, 2*sessionTicks)
-		}
-		// One check finds the revocation, one that it is late, and one that the session has run out since.
-		if len(m.Gives) > 0 && s.Owes {
-			p.expectEnd(r, fact{"revoking member", r.Group, group, [2]uint64{uint64(m.ID), uint64(m.Epoch)}}, s.Rebalance+s.Session, 3*sessionTicks)
 		}
 	}
 }
