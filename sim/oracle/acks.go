@@ -74,8 +74,9 @@ func (t *ackTracker) returned() {
 	due := append(t.postponed, t.acks...)
 	t.postponed = nil
 	for _, a := range due {
-		_, known := t.group(a.group).find(a.offset)
-		unseen := !known && t.excusesGap(t.hosts.byName[a.from], t.group(a.group))
+		g := t.logOn(t.hosts.byName[a.from], a.group)
+		_, known := g.find(a.offset)
+		unseen := !known && t.excusesGap(t.hosts.byName[a.from], g)
 		switch {
 		case unseen && t.deleted(a.group):
 			t.unwritten = append(t.unwritten, a)
@@ -161,7 +162,7 @@ func (t *ackTracker) noteResponse(from, to env.Endpoint, r *api.Response) {
 // configuration since then.
 func (t *ackTracker) checkAck(a *ack) {
 	t.stats.Acks++
-	g := t.group(a.group)
+	g := t.logOn(t.hosts.byName[a.from], a.group)
 	index, ok := g.find(a.offset)
 	if !ok {
 		t.fail(AckNotCommitted, About().On(a.from).In(g.id),

@@ -33,7 +33,7 @@ func (o *Oracle) CompareState(name env.Endpoint, views []broker.GroupView) {
 
 func (o *Oracle) compareState(h *host, v *broker.GroupView) {
 	o.stats.States++
-	g := o.group(v.Group)
+	g := o.logOf(v.Group, v.Replica)
 	before := h.seen[v.Group]
 	if before.replica == v.Replica && (v.Commit < before.commit || v.Applied < before.applied) {
 		o.fail(CommitRegress, h.about(g.id),

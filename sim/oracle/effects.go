@@ -88,7 +88,7 @@ func (w witness) TopicGone(id api.TopicID) {
 func (w witness) Completed(s transaction.Status) {
 	id := transactionID{s.Marker.ID, s.Number}
 	for _, group := range s.Participants {
-		w.claim(func() bool { return w.markers[participation{id, group}] > 0 || w.deleted(group) }, w.about().In(group),
+		w.claim(func() bool { return w.hasMarker(group, id) || w.deleted(group) }, w.about().In(group),
 			"entry %d of group %d completes %v, but group %d has no marker of it", w.shard.last(), w.shard.id, id, group)
 	}
 }

@@ -21,7 +21,9 @@ type logs struct {
 	*findings
 	transactions
 	groups map[api.GroupID]*group
-	topics []Topic // all topics ever created, in order of creation
+	// branches has the logs of each recovered partition, oldest first. groups has the latest that has begun.
+	branches map[api.GroupID][]*branch
+	topics   []Topic // all topics ever created, in order of creation
 	// changes has the groups whose voters are changing.
 	changes map[api.GroupID]change
 	// renewals are those that an operator has asked for, and the meta group has not carried out.
@@ -49,7 +51,8 @@ type logs struct {
 	Codecs batch.Codecs
 	// RetriesRestamp says that a client may give the records of a retry new timestamps, as KafkaJS does.
 	RetriesRestamp bool
-	// Applied, if set, gets each new command of a partition with records, and the state after it. Rewind unsets it.
+	// Applied, if set, gets each new command of a partition with records, and the state after it. It ends
+	// with the partition's recovery, and Rewind unsets it.
 	Applied func(id api.GroupID, index api.Index, data []byte, after *partition.State)
 }
 
@@ -62,6 +65,8 @@ type group struct {
 	// has refounded the group.
 	first     segment.Frame
 	refounded bool
+	// takenOverIn is the term of the recovery from which this log goes on, 0 without one.
+	takenOverIn api.Term
 	// entries are the entries that some replica has applied. They begin after first.
 	entries []entry
 	machine machine
@@ -72,6 +77,8 @@ type group struct {
 	kept    retained
 	// commits says of each transaction with a marker in this log whether it committed.
 	commits map[transactionID]bool
+	// markers has the first marker of each transaction.
+	markers map[transactionID]api.Index
 	// open and aborted are a partition's transactions that readers must know of, oldest first.
 	open       []openTransaction
 	aborted    []partition.Aborted
@@ -132,7 +139,7 @@ func newGroup(id api.GroupID) *group {
 	return &group{
 		id: id, first: segment.Frame{Index: firstIndex, Term: 1}, ballots: make(map[ballot]api.ReplicaID), stateFrames: make(map[api.Index]stateFrame),
 		homes: make(map[api.ReplicaID]env.Endpoint), commits: make(map[transactionID]bool), metaRules: effects.NewMeta(),
-		endAtChange: make(map[application]api.Index),
+		endAtChange: make(map[application]api.Index), markers: make(map[transactionID]api.Index),
 	}
 }
 
@@ -207,7 +214,6 @@ func (g *group) find(offset api.Offset) (api.Index, bool) {
 // restart.
 func (l *logs) readSegment(h *host, name string, live bool) {
 	id, _ := segmentOf(name)
-	g := l.group(id)
 	data := h.disk.Contents(name)[h.parsed[name].bytes:]
 	for len(data) > 0 && !l.hasStoppedChecks() {
 		frame, rest, err := segment.DecodeFrame(id, data)
@@ -223,6 +229,7 @@ func (l *logs) readSegment(h *host, name string, live bool) {
 				"%s: %s does not begin with a state frame", h.name, name)
 			return
 		}
+		g := l.logFor(h, name, &frame)
 		l.checkFrame(h, g, &frame, live)
 		if at.entries && !l.hasStoppedChecks() && frame.Index <= g.last() {
 			l.noteSameSegment(h, g, frame.Index)
@@ -246,7 +253,7 @@ func (l *logs) rewrite(h *host, op disk.Operation) {
 				"%s: what is written over %s at %d is no frame: %v", h.name, op.Name, op.Position, err)
 			return
 		}
-		l.checkFrame(h, l.group(id), &frame, false)
+		l.checkFrame(h, l.logFor(h, op.Name, &frame), &frame, false)
 		data = rest
 	}
 }
@@ -334,7 +341,7 @@ func (l *logs) appendEntry(h *host, g *group, f *segment.Frame) {
 				"%s: entry %d of group %d changes the configuration in an impossible way: %v", h.name, f.Index, g.id, err)
 			return
 		}
-		if f.Term > l.recoveredIn { // a recovery removes voters by force
+		if l.followsMeta(g, f.Term) {
 			l.checkMembers(g, f.Index, conf, next)
 		}
 		conf = next
@@ -354,19 +361,21 @@ func (l *logs) appendEntry(h *host, g *group, f *segment.Frame) {
 	l.checkCompaction(g, &kept, did, start)
 	l.checkRetention(g, &kept)
 	l.checkTransactions(g, &kept, did)
+	l.checkClosed(g, f, did)
 	// Batch sizes are normally checked in append messages, but a group with one replica sends none.
 	if len(g.leaderships) == 0 {
 		l.checkBound(h, g, f.Index, kept.Data)
 	}
 	if g.id == api.MetaGroup {
 		l.noteTopics()
+		l.noteRecoveries()
 		l.noteChanges()
 		l.noteRacks()
 		l.checkDrains()
 	}
 	l.checkEffect(g, &kept, did)
 	l.checkRestored(g, did, len(saved))
-	if p := g.machine.partition(); p != nil && l.Applied != nil && f.Type == raftpb.EntryNormal {
+	if p := g.machine.partition(); p != nil && l.Applied != nil && l.branches[g.id] == nil && f.Type == raftpb.EntryNormal {
 		l.Applied(g.id, f.Index, kept.Data, p)
 	}
 }
@@ -456,37 +465,6 @@ func (g *group) nextAfter(index api.Index) api.Offset {
 		return g.first.Base
 	}
 	return nextOffset(&g.at(index).frame)
-}
-
-// Level returns the format version (api.Level) of the commands in a group's log.
-func (l *logs) Level(id api.GroupID) api.Level {
-	if g := l.groups[id]; g != nil && !g.machine.isNew() {
-		return g.machine.Level()
-	}
-	return 0
-}
-
-// LogStart is the lowest offset that a group must keep.
-func (l *logs) LogStart(id api.GroupID) api.Offset {
-	if g := l.groups[id]; g != nil {
-		start, _ := g.machine.bounds(l.ShardCommands)
-		return start
-	}
-	return 0
-}
-
-// Batches calls a function with every committed batch of records of a group, whatever became of its
-// transaction. It leaves out markers.
-func (l *logs) Batches(id api.GroupID, f func(base api.Offset, batch []byte)) {
-	g := l.groups[id]
-	if g == nil || g.machine.partition() == nil {
-		return
-	}
-	for _, l := range g.records {
-		if !batch.IsControl(l.batch) {
-			f(l.base, l.batch)
-		}
-	}
 }
 
 // fingerprint returns a short hash of bytes, for comparisons.

@@ -23,6 +23,7 @@
 //   - transactions: a marker follows the logged decision, no batch follows its marker, and an
 //     acknowledged end has all its markers;
 //   - compaction: each pass and piece fits the uncleaned log, and files keep every live piece;
+//   - recovered partitions: removed replicas never learn the new term, and no record precedes the end;
 //   - files: the segments of two replicas are equal, byte for byte.
 //
 // It never changes the cluster. Only the first violation is kept, because it ends the run.
@@ -215,7 +216,7 @@ type extent struct {
 // New makes an oracle without hosts.
 func New(w World) *Oracle {
 	l := &logs{
-		findings: &findings{world: w, excuses: make(excuse.Counts)}, groups: make(map[api.GroupID]*group),
+		findings: &findings{world: w, excuses: make(excuse.Counts)}, groups: make(map[api.GroupID]*group), branches: make(map[api.GroupID][]*branch),
 		changes: make(map[api.GroupID]change), heard: make(map[env.Endpoint]env.Time),
 		racks: make(map[nodeInRack]bool), orders: newOrders(), transactions: newTransactions(), produced: make(map[uint32]env.Time),
 		commands: commands{make(map[callKey]string), make(map[string]bool), make(map[string][]api.TransactionNumber)},
@@ -275,6 +276,7 @@ func (o *Oracle) Restarting(name env.Endpoint) {
 	h.durable = newView(h, (*disk.Disk).Platter)
 	h.seen = make(map[api.GroupID]replicaState)
 	h.parsed = make(map[string]extent)
+	o.followTakeovers(h)
 	for _, file := range files {
 		if id, ok := segmentOf(file); ok && !o.isDiscarded(h, id, file) {
 			o.readSegment(h, file, false)
@@ -342,6 +344,7 @@ func (o *Oracle) Durable(name env.Endpoint, op disk.Operation) {
 		}
 		o.checkMarks(h, u)
 	}
+	o.followTakeovers(h)
 }
 
 // Sent implements world.Watcher.

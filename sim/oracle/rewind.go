@@ -14,13 +14,13 @@ import (
 // A partition's log goes back to the last committed entry that has survived. The logs of the meta
 // group, of shards and of lost partitions begin anew, with the state that is on the disks.
 func (o *Oracle) Rewind(r *Remains, term api.Term) {
-	o.recoveredIn, o.markers, o.Applied = term, make(map[participation]api.Index), nil
+	o.recoveredIn, o.branches, o.Applied = term, make(map[api.GroupID][]*branch), nil
 	groups := map[api.GroupID]*group{api.MetaGroup: refounded(api.MetaGroup)}
 	for _, t := range r.Meta.Topics() {
 		for _, id := range groupsOf(t) {
 			groups[id] = refounded(id)
 			if log := r.Logs[id]; log != nil && log.Partition != nil {
-				groups[id] = o.rewound(o.groups[id], log)
+				groups[id] = o.rewound(o.hosts.byName[log.Host], o.groups[id], log.shared)
 			}
 		}
 	}
@@ -60,14 +60,15 @@ func refounded(id api.GroupID) *group {
 	return g
 }
 
-// rewound returns a group with the entries that a remnant shares with the committed log.
-func (o *Oracle) rewound(old *group, log *Remnant) *group {
+// rewound returns a group with the entries of a committed log up to the last one that a host has.
+func (l *logs) rewound(h *host, old *group, last api.Index) *group {
 	// These entries were judged when they were committed. Checks that depend on the time would now be wrong.
-	defer func(before findings) { *o.findings = before }(*o.findings)
-	g, h := newGroup(old.id), o.hosts.byName[log.Host]
-	o.checkStateFrame(h, g, &old.first)
-	for i := range old.entries[:log.shared-old.first.Index] {
-		o.appendEntry(h, g, &old.entries[i].frame)
+	defer func(before findings, due []claim) { *l.findings, l.due = before, due }(*l.findings, l.due)
+	g := newGroup(old.id)
+	g.refounded = old.refounded
+	l.checkStateFrame(h, g, &old.first)
+	for i := range old.entries[:last-old.first.Index] {
+		l.appendEntry(h, g, &old.entries[i].frame)
 	}
 	g.kept.began = old.kept.began
 	return g

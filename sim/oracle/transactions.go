@@ -12,13 +12,12 @@ import (
 	"github.com/reprise-mq/reprise/broker/partition"
 	"github.com/reprise-mq/reprise/broker/segment"
 	"github.com/reprise-mq/reprise/broker/transaction"
+	"github.com/reprise-mq/reprise/sim/internal/excuse"
 )
 
 // transactions is what the committed logs say of all transactions.
 type transactions struct {
 	decisions map[transactionID]decision
-	// markers has the first marker of a transaction in each participant's log.
-	markers map[participation]api.Index
 	// ending has the last transaction that each producer has asked to end, and ends the requests without an answer.
 	ending map[transaction.Producer]transactionID
 	ends   map[callKey]transactionID
@@ -39,6 +38,11 @@ func (t transactionID) String() string {
 	return fmt.Sprintf("transaction %d of producer %d", t.number, t.producer)
 }
 
+// isIn reports whether this is the latest transaction of a transactional id.
+func (t transactionID) isIn(s transaction.Status) bool {
+	return s.Number == t.number && (s.Holder.ID == t.producer || s.Marker.ID == t.producer)
+}
+
 type participation struct {
 	transactionID
 	group api.GroupID
@@ -50,26 +54,36 @@ type decision struct {
 	participants []api.GroupID
 	shard        api.GroupID
 	index        api.Index
+	// log has the decision. contested: another branch of a recovered shard has the opposite one.
+	log       *group
+	contested bool
 }
 
 func newTransactions() transactions {
 	return transactions{
-		decisions: make(map[transactionID]decision), markers: make(map[participation]api.Index),
-		ending: make(map[transaction.Producer]transactionID), ends: make(map[callKey]transactionID),
+		decisions: make(map[transactionID]decision),
+		ending:    make(map[transaction.Producer]transactionID), ends: make(map[callKey]transactionID),
 	}
 }
 
 // checkTransactions checks a group's newest entry.
 func (l *logs) checkTransactions(g *group, f *segment.Frame, e effect) {
 	if s := e.decided; s != nil {
-		l.decisions[transactionID{s.Marker.ID, s.Number}] = decision{s.Name, isCommit(s.Phase), slices.Clone(s.Participants), g.id, f.Index}
+		l.noteDecision(g, *s)
+	} else if before, isShard := g.machine.restored.(shardReference); isShard && len(l.branches) > 0 {
+		// The commands of a recovery abort several transactions, and name none. Package effects judges which.
+		for _, s := range g.machine.groups().Transactions().Active() {
+			if was, _ := before.Transactions().Get(s.Name); was.Phase == transaction.Ongoing && s.Phase.Prepared() {
+				l.noteDecision(g, s)
+			}
+		}
 	}
 	p := participation{e.transaction, g.id}
-	switch marker, ended := l.markers[p]; {
+	switch marker, ended := g.markers[e.transaction]; {
 	case e.marker:
 		l.due = append(l.due, func() *Violation { return l.checkMarker(p, f.Index, e.commit) })
 		if !ended {
-			l.markers[p] = f.Index
+			g.markers[e.transaction] = f.Index
 			l.checkFence(g, f, e.transaction)
 		}
 	case ended && e.count > 0:
@@ -77,6 +91,14 @@ func (l *logs) checkTransactions(g *group, f *segment.Frame, e effect) {
 			"entry %d of group %d appends a batch of %v at offset %d, although the marker in entry %d has ended that transaction",
 			f.Index, g.id, e.transaction, f.Base, marker)
 	}
+}
+
+// noteDecision notes a decision in a shard's newest entry.
+func (l *logs) noteDecision(g *group, s transaction.Status) {
+	id, commit := transactionID{s.Marker.ID, s.Number}, isCommit(s.Phase)
+	old := l.decisions[id]
+	contested := old.contested || old.log != nil && old.log != g && old.commit != commit
+	l.decisions[id] = decision{s.Name, commit, slices.Clone(s.Participants), g.id, g.last(), g, contested}
 }
 
 func isCommit(p transaction.Phase) bool {
@@ -87,10 +109,11 @@ func isCommit(p transaction.Phase) bool {
 func (l *logs) checkMarker(p participation, index api.Index, commit bool) *Violation {
 	about, verb := About().In(p.group).At(index), map[bool]string{true: "commits", false: "aborts"}
 	switch d, decided := l.decisions[p.transactionID]; {
+	case decided && d.commit == commit, l.excuses.Use(excuse.LostDecision, d.contested || !commit && l.isOrphan(p)):
 	case !decided:
 		return about.Violation(WrongMarker, l.world.Now(), "the marker in entry %d of group %d %s %v, but no coordinator has logged a decision on it",
 			index, p.group, verb[commit], p.transactionID)
-	case d.commit != commit:
+	default:
 		return about.In(d.shard).Violation(WrongMarker, l.world.Now(), "the marker in entry %d of group %d %s %v (%q), but the decision in entry %d of group %d %s it",
 			index, p.group, verb[commit], p.transactionID, d.name, d.index, d.shard, verb[d.commit])
 	}
@@ -158,7 +181,7 @@ func (l *logs) checkEnded(node env.Endpoint, id transactionID) *Violation {
 		return About().On(node).Violation(MarkerMissing, l.world.Now(), "%s acknowledges the end of %v, but no coordinator has logged a decision on it", node, id)
 	}
 	for _, group := range d.participants {
-		if l.markers[participation{id, group}] == 0 && !l.deleted(group) {
+		if !l.hasMarker(group, id) && !l.deleted(group) {
 			return About().On(node).In(group, d.shard).Violation(MarkerMissing, l.world.Now(),
 				"%s acknowledges the end of %v (%q), but no replica of group %d has applied its marker", node, id, d.name, group)
 		}

@@ -111,7 +111,7 @@ func (p *promises) checkAppendResponse(h *host, id api.GroupID, m *raftpb.Messag
 	if index == 0 || index <= im.lastInSegments() {
 		return
 	}
-	want := p.group(id).leaderEntryTerm(term, index)
+	want := p.logOf(id, api.ReplicaID(m.GetFrom())).leaderEntryTerm(term, index)
 	// Newer entries may have overwritten the acknowledged entry on the disk. That is not a
 	// violation: journal writes become durable in order, so the acknowledged entry was durable
 	// first.
@@ -143,7 +143,7 @@ func (g *group) leaderEntryTerm(term api.Term, index api.Index) api.Term {
 func (p *promises) checkVote(h *host, id api.GroupID, m *raftpb.Message) {
 	p.stats.Promises++
 	term, to := api.Term(m.GetTerm()), api.ReplicaID(m.GetTo())
-	g := p.group(id)
+	g := p.logOf(id, api.ReplicaID(m.GetFrom()))
 	key := ballot{api.ReplicaID(m.GetFrom()), term}
 	if other, ok := g.ballots[key]; ok && other != to {
 		p.fail(VotedTwice, g.about([]uint64{uint64(to), uint64(other)}, Votes).On(h.name),
@@ -178,7 +178,7 @@ func (p *promises) checkCandidate(h *host, id api.GroupID, m *raftpb.Message) {
 
 // checkLeader checks a message that only a leader sends.
 func (p *promises) checkLeader(h *host, id api.GroupID, m *raftpb.Message) {
-	g := p.group(id)
+	g := p.logOf(id, api.ReplicaID(m.GetFrom()))
 	r := g.leadershipIn(api.Term(m.GetTerm()))
 	replica := api.ReplicaID(m.GetFrom())
 	if r == nil {

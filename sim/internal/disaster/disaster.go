@@ -33,7 +33,7 @@ const (
 	// offset or a wrongly ended transaction.
 	NotRecovered oracle.Name = "not-recovered"
 	// NotFenced: the recovered cluster reuses an id of the former one, or serves one of its nodes.
-	NotFenced oracle.Name = "not-fenced"
+	NotFenced = oracle.NotFenced
 )
 
 // Disaster is the loss of a majority, and all that follows from it.

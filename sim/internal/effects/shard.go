@@ -171,8 +171,12 @@ func (s *shardStep) changeOffsets(r fields) {
 			s.version, s.retention = version, retention
 		}
 	case kindTruncation:
-		r.Uvarint() // raft group
+		participant := api.GroupID(r.Uvarint())
+		s.checkAborts(func(t transaction.Status) bool { return slices.Contains(t.Participants, participant) })
 		s.truncate(r.partition(), api.Offset(r.Uvarint()))
+	case kindReopen:
+		repeated := s.before.HasReopened(r.Uvarint())
+		s.checkAborts(func(transaction.Status) bool { return !repeated })
 	case kindReset:
 		s.reset(r)
 	case kindDelete:

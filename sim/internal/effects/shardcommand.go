@@ -29,6 +29,7 @@ const (
 	kindTransaction
 
 	kindTruncation = 30
+	kindReopen     = 31
 	kindSettings   = 45
 
 	kindShareBeat    = 50

@@ -53,6 +53,20 @@ func (s *shardStep) checkTransaction(c *transaction.Command, out *consumergroup.
 	}
 }
 
+// checkAborts judges a command of a recovery. It must abort the undecided transactions that are affected,
+// and leave all others as they are.
+func (s *shardStep) checkAborts(affected func(transaction.Status) bool) {
+	for _, was := range s.before.Transactions().Active() {
+		want := was.Phase
+		if want == transaction.Ongoing && affected(was) {
+			want = transaction.PrepareAbort
+		}
+		if is, _ := s.after.Transactions().Get(was.Name); is.Phase != want {
+			s.fail("a recovery changes %+v to %+v, but the phase must be %v", was, is, want)
+		}
+	}
+}
+
 func whyNotAdded(c *transaction.Command, was, is transaction.Status) string {
 	all := slices.Compact(slices.Sorted(slices.Values(slices.Concat(was.Participants, c.Participants))))
 	switch open := was.Phase == transaction.Ongoing; {

@@ -24,6 +24,7 @@ const (
 	OtherCluster    Name = "other-cluster"
 	OperatorAbort   Name = "operator-abort"
 	FormerRack      Name = "former-rack"
+	LostDecision    Name = "lost-decision"
 )
 
 // Table says of each excuse what a judge accepts, and where that ends.
@@ -59,6 +60,8 @@ var Table = []struct {
 		"during its transaction, once an operator has asked to abort it"},
 	{FormerRack, "a reader is sent to a node of another rack",
 		"a node that has been in the reader's rack"},
+	{LostDecision, "a marker lacks its decision, or contradicts it",
+		"after a recovery of its partition or coordinator: the abort of a transaction that no shard knows, or another branch's decision"},
 }
 
 // Counts says how often a run has used each excuse, by name.
