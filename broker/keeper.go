@@ -73,9 +73,9 @@ func (k *replicaKeeper) followMeta() {
 			g.renewal.begun = true
 			continue
 		}
-		if k.removals == k.limits.Removals {
+		if k.removals >= k.limits.Removals && !k.isExcluded(g) {
 			k.meta.replicasDue = true // remove the remaining replicas in the next tick
-			break
+			continue
 		}
 		k.removals++
 		k.removeReplica(g)
@@ -107,6 +107,14 @@ func (k *replicaKeeper) isUnwanted(g *group) bool {
 		return k.directory.isDeleted(g.id)
 	}
 	return mine <= p.LastReplica() && p.NodeOf(mine) == 0
+}
+
+// isExcluded reports whether a recovery has removed this node's replica. It must not wait for its turn,
+// because it may lead a majority of the old voters. It would acknowledge writes that are then lost, and give
+// its log to the partition's new replicas.
+func (k *replicaKeeper) isExcluded(g *group) bool {
+	p := k.meta.state.PartitionOf(g.id)
+	return p != nil && p.Recovery.Excludes(k.replicaID(g))
 }
 
 func (k *replicaKeeper) removeReplica(g *group) {

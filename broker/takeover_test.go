@@ -22,7 +22,6 @@ func (c *cluster) planOfRecovery(nodes ...env.Endpoint) *api.RecoveryPlan {
 // takeOver recovers t/0 on the given nodes.
 func (c *cluster) takeOver(nodes ...env.Endpoint) {
 	c.t.Helper()
-	c.StopOracle("a partition has lost its majority, and goes on without it")
 	c.ok(recovering(c.planOfRecovery(nodes...)), nodes...)
 }
 
@@ -158,4 +157,31 @@ func TestSettledTakeoverAsksNoShardAgain(t *testing.T) {
 	if !repeated {
 		t.Error("no survivor had to wait for meta")
 	}
+}
+
+// A node that hears of recoveries deletes all its old replicas at once, although it limits other removals.
+func TestOldReplicasGoAtOnce(t *testing.T) {
+	const partitions = 12
+	c, _ := growing(t, 1, 2, 2)
+	c.ok(func() *api.Request {
+		return api.NewRequest(&api.AddPartitionsRequest{Topic: topic("t"), Partitions: partitions})
+	}, three[:2]...)
+	c.join("n3:1", unchanged)
+	c.Run(5 * env.Second)
+	c.Hosts["n1:1"].Kill()
+	for p := range int32(partitions) {
+		q := &api.RecoverPartitionRequest{Topic: topic("t"), Partition: p}
+		request := func() *api.Request { return api.NewRequest(q) }
+		q.Plan = c.ok(request, three[1:]...).GetRecoverPartition().GetPlan()
+		c.ok(request, three[1:]...)
+	}
+	c.Run(5 * env.Second)
+	c.Limits = limits.DefaultNode()
+	c.Limits.Removals = 1
+	c.Start("n1:1", unchanged)
+	c.ok(func() *api.Request { return api.NewRequest(&api.MetadataRequest{Linearizable: true}) }, "n1:1")
+	if left := c.Nodes["n1:1"].Partitions(); len(left) > 0 {
+		t.Errorf("node 1 knows of the recoveries, and still runs %d old replicas", len(left))
+	}
+	c.expectFine()
 }
