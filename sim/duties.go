@@ -5,7 +5,7 @@ import "github.com/reprise-mq/reprise/sim/internal/duties"
 // watchDuties gives each broker its judge. That relies on the oracle's logs, which need not be those of the
 // nodes once majorities are lost at will.
 func (r *run) watchDuties() {
-	if r.Plan.Unrestricted || r.Plan.LostPartitions || r.BlackBox {
+	if r.Plan.Unrestricted || r.BlackBox {
 		return
 	}
 	j := duties.New(r.Run, func() bool { return r.availability.Calm() && !r.Plan.Overload.Used() })

@@ -26,6 +26,7 @@ import (
 	"github.com/reprise-mq/reprise/sim/internal/disaster"
 	"github.com/reprise-mq/reprise/sim/internal/overload"
 	"github.com/reprise-mq/reprise/sim/internal/program"
+	"github.com/reprise-mq/reprise/sim/internal/takeover"
 	"github.com/reprise-mq/reprise/sim/nemesis"
 	"github.com/reprise-mq/reprise/sim/oracle"
 	"github.com/reprise-mq/reprise/sim/plan"
@@ -74,9 +75,9 @@ type run struct {
 	elected env.Endpoint
 	// program is nil unless a user's program takes the place of the workload.
 	program program.Program
-	// watching passes the events of the world on. losePartitions turns that off.
-	watching struct{ world.Watcher }
-	// producers and former matter only after a plan.LostMajority.
+	// drill is nil until losePartitions.
+	drill *takeover.Drill
+	// producers and former matter only after a lost majority.
 	producers disaster.Producers
 	former    former
 }
@@ -89,8 +90,7 @@ func Run(p *plan.Plan, o Options) *Result {
 	stopsBeforeReady := o.Until > 0 && !becomesReady(p, o.BlackBox)
 	d := tracehash.New(o.Text)
 	r := &run{asked: o}
-	r.watching.Watcher = watcher{r}
-	w := world.New(p.Seed, p.Config.Network, d, &r.watching)
+	w := world.New(p.Seed, p.Config.Network, d, watcher{r})
 	r.setUp(p, w, o)
 	r.watchDuties()
 	if stopsBeforeReady {

@@ -24,12 +24,7 @@ func (r *run) recoverCluster() {
 	}
 	struck := r.Now()
 	r.nemesis.Devastate()
-	if r.StopAt > 0 {
-		r.stopAt(r.ReadyAt() + r.asked.Until) // all scheduled events are gone
-	}
-	if facts := r.logs(); facts != nil {
-		r.former.logs = facts.Logs
-	}
+	r.endHistory()
 	d.Recover(r.producers)
 	if r.former.topics = len(r.Oracle.Topics()); r.Over() {
 		return
@@ -37,6 +32,16 @@ func (r *run) recoverCluster() {
 	r.inspectRegularly()
 	if d.Reopen(); !r.Over() {
 		r.playSequel(r.Plan.Sequel(struck, r.Now()))
+	}
+}
+
+// endHistory is called when the world has halted. It keeps the logs that the history so far must agree with.
+func (r *run) endHistory() {
+	if r.StopAt > 0 {
+		r.stopAt(r.ReadyAt() + r.asked.Until) // all scheduled events are gone
+	}
+	if facts := r.logs(); facts != nil {
+		r.former.logs = facts.Logs
 	}
 }
 

@@ -4,11 +4,12 @@ import (
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/sim/internal/takeover"
 	"github.com/reprise-mq/reprise/sim/plan"
-	"github.com/reprise-mq/reprise/sim/world"
+	"github.com/reprise-mq/reprise/sim/recording"
+	"github.com/reprise-mq/reprise/sim/testbed"
 )
 
-// losePartitions is the last phase of a plan with LostPartitions. The oracles stop here, because this
-// phase has its own judge.
+// losePartitions is the last phase of a plan with LostPartitions. The workload's clients and their history
+// end here, because a history cannot express the loss of acknowledged records. The oracle goes on.
 func (r *run) losePartitions() {
 	if !r.Plan.LostPartitions || r.BlackBox {
 		return
@@ -18,6 +19,32 @@ func (r *run) losePartitions() {
 		r.Fail(InvalidPlan, "lost_partitions needs %d nodes at cluster level %d when the faults have ended", plan.LostPartitionsNodes, api.IntegrityLevel)
 		return
 	}
-	r.watching.Watcher = world.Unwatched{}
-	takeover.Run(r.Run, nodes)
+	r.cluster.Watch = nil // package duties would hold the leader of an old branch to the new log
+	r.drill = takeover.New(r.Run, nodes)
+	r.endHistory()
+	r.inspectRegularly()
+	r.availability.Watch()
+	r.drill.Run()
+	r.former.topics = len(r.Oracle.Topics())
+	if r.Plan.Unrestricted || !r.awaitAgreement("the return of the lost nodes") {
+		return
+	}
+	r.LogEvent("", recording.FinalCheck)
+	r.cluster.Blackout()
+	if r.awaitAgreement("the blackout") {
+		r.Oracle.Ended()
+		r.drill.CheckEnd()
+	}
+}
+
+// awaitAgreement waits until the cluster has converged, and compares the states and files of all replicas.
+// It reports whether the run goes on.
+func (r *run) awaitAgreement(from string) bool {
+	if r.Await(r.convergence.Converged) {
+		r.cluster.Inspect()
+		r.convergence.CompareFiles()
+	} else if !r.Over() {
+		r.FailUnmet(testbed.Stuck, r.convergence.Explain(), "no progress for %d ms after %s", r.Plan.Liveness, from)
+	}
+	return !r.Over()
 }

@@ -75,6 +75,7 @@ func (w watcher) Sent(from, to env.Endpoint, m *api.Message, number uint64) {
 	w.adversary.Sent(from, to, m)
 	w.availability.Sent(from, to, m, number)
 	w.overload.Sent(m)
+	w.drill.Sent(m)
 	w.nemesis.Sent(from, to, m)
 	w.noteFailure()
 }
@@ -162,6 +163,7 @@ func (r *run) traced(n *cluster.Node, e trace.Event) {
 	}
 	r.clients.Shares.Traced(n.Host.Name, e)
 	r.overload.Traced(n, e)
+	r.drill.Traced(e)
 	r.nemesis.Traced(n, e)
 }
 

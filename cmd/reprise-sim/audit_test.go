@@ -70,6 +70,11 @@ var good = sync.OnceValue(func() *ledger {
 				o.Counts.Hit(f.Event, f.Kind)
 			}
 		}
+		for _, window := range plan.RecoveryWindows() {
+			if p.RecoverySetbacks {
+				o.Counts.Hit(window, plan.Crash)
+			}
+		}
 		l.add(p, o)
 	}
 	for round := range 3 {

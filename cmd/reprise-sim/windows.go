@@ -20,14 +20,16 @@ func (h windowHits) add(o *outcome) {
 	}
 }
 
+func allWindows() []string { return slices.Concat(plan.Waiting.Events(), plan.RecoveryWindows()) }
+
 func (h windowHits) missing() []string {
-	return slices.DeleteFunc(plan.Waiting.Events(), func(window string) bool { return len(h[window]) > 0 })
+	return slices.DeleteFunc(allWindows(), func(window string) bool { return len(h[window]) > 0 })
 }
 
 func (h windowHits) report() string {
 	var b strings.Builder
 	b.WriteString("windows: the seeds with a second event inside, and those events\n")
-	for _, window := range plan.Waiting.Events() {
+	for _, window := range allWindows() {
 		sums := make(map[plan.Kind]int)
 		for _, kinds := range h[window] {
 			for kind, n := range kinds {

@@ -154,8 +154,15 @@ var lostPartitions = schedule{name: "lost-partitions", length: 4_000, draw: func
 	g.drawConfig()
 	p.Nodes, p.Small, p.LostPartitions = LostPartitionsNodes, true, true
 	g.schedule(Fault{Kind: Kill, At: between(s, 1_000, 3_000), Length: 500, Target: g.target(s)})
+	p.RecoverySetbacks = s.Chance(7, 8)
 	p.Scenario = &Staged{Name: "lost-partitions", Kinds: []Kind{Kill}}
 	g.addWorkloadActs()
 	g.addSettings()
 	g.addDenseQuota()
 }}
+
+// RecoveryWindows returns the names of the steps in which the recovery of a partition waits, in their order.
+// Plan.RecoverySetbacks aims at them.
+func RecoveryWindows() []string {
+	return []string{"recovery-census", "recovery-recorded", "recovery-takeover", "recovery-shards", "recovery-settled", "recovery-regrowth"}
+}

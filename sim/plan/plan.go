@@ -44,6 +44,8 @@ type Plan struct {
 	// LostPartitions: after all other checks, two nodes are lost, and an operator recovers the partitions
 	// without a majority while the cluster runs.
 	LostPartitions bool `json:"lost_partitions,omitempty"`
+	// RecoverySetbacks: second events hit those recoveries while they wait. The seed draws them.
+	RecoverySetbacks bool `json:"recovery_setbacks,omitempty"`
 	// Unrestricted: faults may damage any number of nodes and their journals, and lost nodes are
 	// not replaced. The cluster need not recover then, and nodes may refuse to serve. But every
 	// answer must be right.

@@ -33,25 +33,28 @@ type topic struct {
 }
 
 // losesNow reports whether a log of a layout may lose what is written to it now.
-func (d *drill) losesNow(l layout) bool { return d.lagging && l != untouched && l != bestOfTwo }
+func (d *Drill) losesNow(l layout) bool { return d.lagging && l != untouched && l != bestOfTwo }
+
+// mayKeepMajority reports whether a partition may turn out to need no recovery.
+func (l layout) mayKeepMajority() bool { return l == moving || l == last }
 
 func (t *topic) expect(value string, certain bool) {
 	if certain {
 		t.values = append(t.values, value)
-	} else if t.layout == moving {
+	} else if t.layout.mayKeepMajority() {
 		t.uncertain = append(t.uncertain, value)
 	}
 }
 
-func (d *drill) newValue(kind string) string { return fmt.Sprint(kind, "-", d.client.last) }
+func (d *Drill) newValue(kind string) string { return fmt.Sprint(kind, "-", d.client.last) }
 
 // encode puts the value into a record's key, and pads the record so that segments fill.
-func (d *drill) encode(value string, p batch.Producer) []byte {
+func (d *Drill) encode(value string, p batch.Producer) []byte {
 	data, _ := batch.Encode([]batch.Record{{Key: []byte(value), Value: make([]byte, d.random.Below(maxPadding))}}, p, batch.Plain{}) // the record is valid
 	return data
 }
 
-func (d *drill) writeTo(topics []*topic) {
+func (d *Drill) writeTo(topics []*topic) {
 	for _, t := range topics {
 		for range d.random.Between(1, 6) {
 			value := d.newValue("plain")
@@ -68,8 +71,7 @@ type transaction struct {
 	topics      []*topic
 }
 
-// begin also stages an offset of a group of its own, so that a shard takes part.
-func (d *drill) begin(name string, topics []*topic) *transaction {
+func (d *Drill) write(name string, topics []*topic) *transaction {
 	x := &transaction{name: name, value: d.newValue(name), holder: &api.Transactor{TransactionalId: name}, topics: topics}
 	r := d.must(&api.InitTransactorRequest{Shard: groupsTopic(), Transactor: x.holder, TimeoutMs: longTimeoutMs, Token: d.client.last}).GetInitTransactor()
 	x.holder.ProducerId, x.holder.Epoch = r.GetProducerId(), r.GetEpoch()
@@ -77,6 +79,12 @@ func (d *drill) begin(name string, topics []*topic) *transaction {
 	for _, t := range topics {
 		d.must(&api.ProduceRequest{Topic: t.ref, Batch: d.encode(x.value, producer), Transactor: x.holder})
 	}
+	return x
+}
+
+// begin is like write, but also stages an offset of a group of its own, so that a shard takes part.
+func (d *Drill) begin(name string, topics []*topic) *transaction {
+	x := d.write(name, topics)
 	if len(topics) > 1 {
 		d.must(&api.CommitOffsetsRequest{Shard: groupsTopic(), Group: stager, Transactor: x.holder, Offsets: []*api.GroupOffset{{Partition: topics[0].partition(), Metadata: x.value}}})
 	}
@@ -88,7 +96,7 @@ func (x *transaction) ending() *api.EndTransactionRequest {
 }
 
 // commit expects the values wherever the marker or the coordinator's decision survives.
-func (d *drill) commit(x *transaction) {
+func (d *Drill) commit(x *transaction) {
 	d.must(x.ending())
 	if len(x.topics) > 1 && (!d.losesNow(d.shardOf(stager)) || !d.losesNow(d.shardOf(x.name))) {
 		d.staged = x.value
@@ -102,12 +110,12 @@ func (t *topic) partition() *api.GroupPartition {
 	return &api.GroupPartition{TopicId: t.ref.Id, Topic: t.ref.Name}
 }
 
-func (d *drill) latest(t *topic, i api.Isolation) *api.ListOffsetsResponse {
+func (d *Drill) latest(t *topic, i api.Isolation) *api.ListOffsetsResponse {
 	return d.must(&api.ListOffsetsRequest{Topic: t.ref, Isolation: i, WithTerm: true}).GetListOffsets()
 }
 
 // commitPositions commits the end of each topic as the group's offset.
-func (d *drill) commitPositions(topics []*topic) {
+func (d *Drill) commitPositions(topics []*topic) {
 	for _, t := range topics {
 		end := d.latest(t, api.Isolation_READ_UNCOMMITTED)
 		d.must(&api.CommitOffsetsRequest{Shard: groupsTopic(), Group: group, Offsets: []*api.GroupOffset{{Partition: t.partition(), Offset: end.GetOffset()}}})
@@ -118,7 +126,7 @@ func (d *drill) commitPositions(topics []*topic) {
 }
 
 // checkPositions judges group offsets and terms, before anything is written to the recovered partitions.
-func (d *drill) checkPositions() {
+func (d *Drill) checkPositions() {
 	for _, t := range d.topics {
 		end, offset := d.latest(t, api.Isolation_READ_UNCOMMITTED), int64(-1)
 		q := &api.FetchOffsetsRequest{Shard: groupsTopic(), Group: group, Partitions: []*api.GroupPartition{t.partition()}}
@@ -128,7 +136,7 @@ func (d *drill) checkPositions() {
 		if offset > end.GetOffset() || offset < t.lowest && d.shardOf(group) != destroyed {
 			d.run.Fail(disaster.NotRecovered, "the group's offset in %s is %d, but must be from %d to %d", t.ref.Name, offset, t.lowest, end.GetOffset())
 		}
-		if t.layout == untouched || t.layout == moving {
+		if t.layout == untouched || t.layout.mayKeepMajority() {
 			continue
 		}
 		if t.recoveredEnd = new(end.GetOffset()); end.GetLeaderTerm() <= t.term {
@@ -139,7 +147,7 @@ func (d *drill) checkPositions() {
 
 // checkTruncations asks where the last term before the loss ends, as OffsetForLeaderEpoch does. The answer
 // must not include the records that have reused lost offsets.
-func (d *drill) checkTruncations() {
+func (d *Drill) checkTruncations() {
 	for _, t := range d.topics {
 		end := d.must(&api.ListOffsetsRequest{Topic: t.ref, Spec: api.OffsetSpec_END_OF_TERM, Term: t.term}).GetListOffsets().GetOffset()
 		if t.recoveredEnd != nil && (end < t.lowest || end > *t.recoveredEnd) {
@@ -149,7 +157,7 @@ func (d *drill) checkTruncations() {
 }
 
 // checkRecords waits until no transaction is open, and judges the committed records.
-func (d *drill) checkRecords() {
+func (d *Drill) checkRecords() {
 	d.await("end of the transactions with staged offsets", func() bool {
 		return len(d.must(&api.FetchOffsetsRequest{Shard: groupsTopic(), Group: stager, ListStaged: true}).GetFetchOffsets().GetStaged()) == 0
 	})
@@ -175,7 +183,7 @@ func (d *drill) checkRecords() {
 	}
 }
 
-func (d *drill) read(t *topic) (values []string) {
+func (d *Drill) read(t *topic) (values []string) {
 	q, end := &api.FetchRequest{Topic: t.ref}, d.latest(t, api.Isolation_COMMITTED_RECORDS).GetOffset()
 	d.await("last record of "+t.ref.Name, func() bool {
 		for data, rest, err := batch.Next(d.must(q).GetFetch().GetBatches()); err == nil; data, rest, err = batch.Next(rest) {

@@ -5,14 +5,11 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/reprise-mq/reprise/broker"
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/env"
-	"github.com/reprise-mq/reprise/broker/trace"
 	"github.com/reprise-mq/reprise/sim/cluster"
 	"github.com/reprise-mq/reprise/sim/disk"
 	"github.com/reprise-mq/reprise/sim/internal/disaster"
-	"github.com/reprise-mq/reprise/sim/oracle"
 	"github.com/reprise-mq/reprise/sim/recording"
 	"github.com/reprise-mq/reprise/sim/testbed"
 	"github.com/reprise-mq/reprise/sim/world"
@@ -23,17 +20,19 @@ const (
 	retryPause     = 100 * env.Millisecond
 )
 
-// stage runs nodes without the oracle, and sends them one request at a time. Once the run has failed, its
+// stage starts and stops nodes, and sends them one request at a time. Once the run has failed, its
 // methods return at once.
 type stage struct {
 	run *testbed.Run
 	// asked are the nodes that get requests, the next one first.
 	asked  []*cluster.Node
 	client *client
+	// stepped is called after each event.
+	stepped func()
 }
 
-func newStage(run *testbed.Run, nodes []*cluster.Node) *stage {
-	s := &stage{run: run, asked: slices.Clone(nodes)}
+func newStage(run *testbed.Run, nodes []*cluster.Node, stepped func()) *stage {
+	s := &stage{run: run, asked: slices.Clone(nodes), stepped: stepped}
 	run.World.Halt()
 	run.ClientHost("rescuer").Start(func(p world.Place) env.Process {
 		s.client = &client{network: p.Network}
@@ -48,23 +47,7 @@ func (s *stage) start(nodes ...*cluster.Node) {
 		return
 	}
 	for _, n := range nodes {
-		s.run.Recording.Process(n.Host.Name, recording.Started)
-		n.Host.Start(func(p world.Place) env.Process {
-			b := broker.New(n.Config(), broker.World{
-				Clock: p.Clock, Disk: p.Disk, Network: p.Network, Random: p.Random, Limits: s.run.NodeLimits(),
-				Trace: func(e trace.Event) {
-					s.run.Mark(e)
-					s.run.Recording.Traced(n.Host.Name, e)
-					s.run.LogTrace(n.Host.Name, e)
-				},
-			})
-			n.Host.After = func() {
-				if b.Failed() != nil {
-					s.run.FailAbout(disaster.RecoveryFailed, oracle.About().On(n.Host.Name), "%s stops: %v", n.Host.Name, b.Failed())
-				}
-			}
-			return b
-		})
+		n.Boot()
 	}
 }
 
@@ -74,14 +57,25 @@ func (s *stage) crash(nodes ...*cluster.Node) {
 	}
 	for _, n := range nodes {
 		s.run.LogEvent(string(n.Host.Name), recording.LosesPower)
-		s.run.Recording.Process(n.Host.Name, recording.Stopped)
-		n.Host.Crash(disk.Crash{Lose: 100})
+		n.Crash(disk.Crash{Lose: 100})
 	}
+}
+
+func (s *stage) restart(n *cluster.Node) {
+	s.crash(n)
+	s.start(n)
+}
+
+func (s *stage) until(limit env.Time, done func() bool) bool {
+	return s.run.Until(limit, func() bool {
+		s.stepped()
+		return done()
+	})
 }
 
 func (s *stage) sleep(d env.Time) {
 	s.run.World.Agenda.After(d, func() {})
-	s.run.Until(d, func() bool { return false })
+	s.until(d, func() bool { return false })
 }
 
 // await fails the run unless a condition comes true in time.
@@ -99,8 +93,8 @@ func (s *stage) ask(body api.RequestBody) *api.Response {
 	s.await("answer to "+q.Kind(), func() bool {
 		for range s.asked {
 			if host := s.asked[0].Host; host.Up() {
-				c.send(host.Address, q)
-				if s.run.Until(attemptTimeout, func() bool { return c.answer != nil }) && !c.answer.GetError().GetCode().Retriable() {
+				c.awaited, c.answer = c.send(host.Address, q), nil
+				if s.until(attemptTimeout, func() bool { return c.answer != nil }) && !c.answer.GetError().GetCode().Retriable() {
 					return true
 				}
 			}
@@ -121,6 +115,18 @@ func (s *stage) must(body api.RequestBody) *api.Response {
 	return r
 }
 
+// post sends a request once, and ignores the answer.
+func (s *stage) post(to *cluster.Node, body api.RequestBody) {
+	s.client.send(to.Host.Address, api.NewRequest(body))
+}
+
+func hostsOf(nodes ...*cluster.Node) (hosts []string) {
+	for _, n := range nodes {
+		hosts = append(hosts, string(n.Host.Name))
+	}
+	return hosts
+}
+
 func namesOf(nodes ...*cluster.Node) string {
 	var names []string
 	for _, n := range nodes {
@@ -129,21 +135,22 @@ func namesOf(nodes ...*cluster.Node) string {
 	return strings.Join(names, ", ")
 }
 
-// client is an env.Process that keeps the answer to its latest request.
+// client is an env.Process that keeps the answer to one request.
 type client struct {
-	network env.Network
-	last    uint64
-	answer  *api.Response
+	network       env.Network
+	last, awaited uint64
+	answer        *api.Response
 }
 
-func (c *client) send(to env.Endpoint, q *api.Request) {
+func (c *client) send(to env.Endpoint, q *api.Request) (id uint64) {
 	c.last++
-	q.Id, c.answer = c.last, nil
+	q.Id = c.last
 	c.network.Send(to, &api.Message{Body: &api.Message_Request{Request: q}})
+	return q.Id
 }
 
 func (c *client) Receive(_ env.Endpoint, m *api.Message) {
-	if m.GetResponse().GetId() == c.last {
+	if m.GetResponse().GetId() == c.awaited {
 		c.answer = m.GetResponse()
 	}
 }
