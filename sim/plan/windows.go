@@ -65,17 +65,17 @@ var windows = []window{
 	{"segment-repair", 18, isSturdy, script.damageSegments, []Kind{BitFlip, Move, SetConfig, Crash}},
 	{"snapshot-copy", 30, hasSpareNode, script.moveReplicas, toMoves},
 	{"joint-configuration", 40, hasSpareNode, script.moveReplicas, toMoves},
-	{"drain", 8, anyPlan, script.nodeLeaves, slices.Concat(toMoves, []Kind{Join, Demote})},
+	{"drain", 10, anyPlan, script.nodeLeaves, slices.Concat(toMoves, []Kind{Join, Demote})},
 	{"level-raise", 100, isOlder, script.upgradeAll, []Kind{Elect, Join, SetConfig}},
 
 	{"hand-over", 10, isReplicated, script.electLeaders, []Kind{CutClients, Shutdown, Crash}},
 	{"shutdown", 12, isReplicated, after(Shutdown, 300), []Kind{CutClients, StallDisk, Isolate}},
 	{"journal-recovery", 8, anyPlan, after(Kill, 50), []Kind{Shutdown, FullDisk, Crash}},
-	{"stall", 9, anyPlan, script.stallLeader, toNodes},
+	{"stall", 11, anyPlan, script.stallLeader, toNodes},
 	{"full-disk", 9, anyPlan, after(FullDisk, 1_200), slices.Concat(toNodes, []Kind{SetConfig})},
-	{"probation", 14, isSturdy, script.failTwice, toNodes},
+	{"probation", 18, isSturdy, script.failTwice, toNodes},
 	{"quiescence", 16, isCurrent, script.addIdlePartition, slices.Concat(toNodes, []Kind{SetConfig})},
-	{"detour", 20, bearsDeadLink, script.cutLink, []Kind{CutPair, Elect, Move, Crash}},
+	{"detour", 26, bearsDeadLink, script.cutLink, []Kind{CutPair, Elect, Move, Crash}},
 }
 
 func windowNames() (names []string) {
