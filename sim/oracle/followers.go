@@ -49,5 +49,5 @@ func (l *logs) noteRacks() {
 // ExcusesRack reports whether a leader may take a node to be in a rack, although a client knows of another.
 // The metadata of either may be of any age.
 func (o *Oracle) ExcusesRack(node api.NodeID, rack string) bool {
-	return o.excuses.Use(excuse.FormerRack, o.racks[nodeInRack{node, rack}]) || o.excusesLag(api.MetaGroup)
+	return o.excuses.Use(excuse.FormerRack, o.racks[nodeInRack{node, rack}])
 }

@@ -128,7 +128,7 @@ func (o *Oracle) checkDeletion(h *host, id api.GroupID, replica api.ReplicaID) {
 func (o *Oracle) mayHaveLostLog(id api.GroupID, conf *raftpb.ConfState) bool {
 	return slices.ContainsFunc(members(conf), func(replica uint64) bool {
 		folders := fmt.Sprintf("%s%d-", FolderOf(id), replica)
-		return slices.ContainsFunc(o.hosts.order, func(h *host) bool { return h.disk.Had(disk.Damage|disk.BadRead, folders) })
+		return slices.ContainsFunc(o.hosts.order, func(h *host) bool { return h.disk.Had(disk.Damage, folders) })
 	})
 }
 

@@ -1,6 +1,7 @@
 package oracle
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 
@@ -37,16 +38,16 @@ func (o *Oracle) checkRead(from, to env.Endpoint, r *api.Response) {
 // Unconfirmed reports whether no quorum can have confirmed a node as a partition's leader since a time.
 func (o *Oracle) Unconfirmed(node env.Endpoint, since env.Time) bool {
 	h := o.hosts.byName[node]
-	return h != nil && h.lastHeard < since && !o.hadSoleVoter()
+	return h != nil && h.lastHeard < since && !o.hadSoleVoter(node)
 }
 
-// hadSoleVoter reports whether any group but meta has ever had only one voter. Such a voter has
+// hadSoleVoter reports whether a node may have had the only voter of any group but meta. Such a voter has
 // nobody to ask.
-func (l *logs) hadSoleVoter() bool {
+func (l *logs) hadSoleVoter(node env.Endpoint) bool {
 	for _, id := range slices.Sorted(maps.Keys(l.groups)) {
 		g := l.groups[id]
 		for i := g.first.Index; id != api.MetaGroup && i <= g.last(); i++ {
-			if len(g.conf(i).GetVoters()) == 1 {
+			if voters := g.conf(i).GetVoters(); len(voters) == 1 && cmp.Or(g.homes[api.ReplicaID(voters[0])], node) == node {
 				return true
 			}
 		}
