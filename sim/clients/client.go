@@ -91,6 +91,8 @@ type worker struct {
 	runner *runner.Runner
 	// scanner is that of the current process, or nil.
 	scanner *scanner
+	// givesUp: an operation has timed out long after the heal, so that fewer operations are no sign of progress.
+	givesUp bool
 }
 
 func (c *Clients) newWorker(one *Client) application {
@@ -99,10 +101,11 @@ func (c *Clients) newWorker(one *Client) application {
 	if slices.Contains(p.Kafka.Clients, one.Index) {
 		return kafkaclient.NewWorker(one.kafkaConfig(), ops)
 	}
-	w := &worker{Client: one, runner: runner.New(runner.Config{
-		Log: c.logOf(one.Host), Ops: ops, Window: p.Workload.Window(one.Index), There: c.exists, Timeout: c.timeoutOf(one.Index), Done: one.finish,
+	w := &worker{Client: one}
+	w.runner = runner.New(runner.Config{
+		Log: w.watchTimeouts(c.logOf(one.Host)), Ops: ops, Window: p.Workload.Window(one.Index), There: c.exists, Timeout: c.timeoutOf(one.Index), Done: one.finish,
 		Keyed: p.NeedsKeys(), Headers: p.Habits.Headers, TopicConfigs: p.KeepAll(), MayStamp: p.SetsConfig("message.timestamp.type"),
-	})}
+	})
 	c.workers = append(c.workers, w)
 	return w
 }

@@ -4,12 +4,14 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/reprise-mq/reprise/broker/client/core"
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/histories"
 	"github.com/reprise-mq/reprise/sim/internal/kafkaclient"
 	"github.com/reprise-mq/reprise/sim/oracle"
 	"github.com/reprise-mq/reprise/sim/plan"
 	"github.com/reprise-mq/reprise/sim/testbed"
+	"github.com/reprise-mq/reprise/workloads/runner"
 )
 
 // Answered reports whether all clients are done, and no operation is under way.
@@ -40,7 +42,9 @@ func (c *Clients) Measure(p testbed.Positions) {
 		operations := testbed.Backlog{What: "operations", Whose: one.Name()}
 		switch app := one.app.(type) {
 		case *worker:
-			p[operations] = -int64(app.runner.Left())
+			if !app.givesUp {
+				p[operations] = -int64(app.runner.Left())
+			}
 		case *kafkaclient.Client:
 			p[operations] = -int64(app.Left())
 		}
@@ -54,6 +58,21 @@ func (c *Clients) Measure(p testbed.Positions) {
 		}
 	}
 	c.Shares.Measure(p)
+}
+
+// watchTimeouts returns a log that also sets givesUp. Kafka's clients need none, because they retry without end.
+func (w *worker) watchTimeouts(log runner.Log) runner.Log {
+	run, judge := w.clients.run, log.Watch
+	log.Watch = func(o runner.Operation) func(core.Result) {
+		ended := judge(o)
+		return func(r core.Result) {
+			if r.Err != nil && r.Err.Code.Retriable() && run.World.Agenda.Now() > run.At(run.Plan.Safety)+run.Liveness()/2 {
+				w.givesUp = true
+			}
+			ended(r)
+		}
+	}
+	return log
 }
 
 // Unanswered describes the operation that has waited longest for its answer.

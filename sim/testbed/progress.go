@@ -39,6 +39,9 @@ const measureEvery = env.Second
 // Await is Until for a condition that needs backlogs to be worked off. It gives up when nothing has made
 // progress for the time of Liveness. If it succeeds only after that time, the run counts as late.
 func (r *Run) Await(done func() bool) bool {
+	if r.Plan.Unrestricted { // it need not recover at all
+		return r.Until(r.Liveness(), done)
+	}
 	now := r.World.Agenda.Now
 	due := now() + r.Liveness()
 	end, next, furthest := due, now(), Positions{}
