@@ -9,6 +9,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/broker/meta"
 	"github.com/reprise-mq/reprise/broker/transaction"
+	"github.com/reprise-mq/reprise/sim/internal/excuse"
 	"github.com/reprise-mq/reprise/sim/oracle"
 	"github.com/reprise-mq/reprise/sim/testbed"
 )
@@ -27,6 +28,8 @@ const (
 type contacts struct {
 	members map[memberName]*contact
 	asking  map[testbed.RequestKey]memberName
+	// timed has the number of members and active transactions of each shard, at the last look.
+	timed map[api.GroupID]int
 }
 
 // memberName has the id of our own client, or that of a Kafka client.
@@ -43,7 +46,7 @@ type contact struct {
 }
 
 func newContacts() contacts {
-	return contacts{make(map[memberName]*contact), make(map[testbed.RequestKey]memberName)}
+	return contacts{make(map[memberName]*contact), make(map[testbed.RequestKey]memberName), make(map[api.GroupID]int)}
 }
 
 func (c *contacts) with(name memberName) *contact {
@@ -109,6 +112,11 @@ func (p *process) checkTimeouts(r replica, shard *meta.Partition) {
 	if preferred && p.node.Host.Disk.Free() >= 2*p.config.ReserveBytes && !p.node.FailsCalls() {
 		p.holds(r.stays())
 	}
+	count := len(state.Transactions().Active())
+	for _, g := range state.Groups() {
+		count += int(g.Members)
+	}
+	p.noteTimed(r, count)
 	for _, t := range state.Transactions().Active() {
 		if t.Phase == transaction.Ongoing {
 			p.expectEnd(r, fact{what: "transaction", name: t.Name, numbers: [2]uint64{uint64(t.Number)}}, t.Timeout, roundTicks)
@@ -119,6 +127,17 @@ func (p *process) checkTimeouts(r replica, shard *meta.Partition) {
 			p.checkMembers(r, state, g.Name)
 		}
 	}
+}
+
+// endsNone is the fact that a coordinator's members and transactions have not become fewer.
+func (r replica) endsNone() fact { return r.about("ends none", 0) }
+
+// noteTimed takes their number.
+func (p *process) noteTimed(r replica, count int) {
+	if count >= p.timed[r.Group] {
+		p.holds(r.endsNone())
+	}
+	p.timed[r.Group] = count
 }
 
 func (p *process) checkMembers(r replica, state *consumergroup.State, group string) {
@@ -145,8 +164,8 @@ func (p *process) expectEnd(r replica, f fact, timeout api.Milliseconds, checks 
 	f.group = r.Group
 	age := min(p.holds(f).age, p.present[r.reign()].age)
 	lasted := api.Milliseconds(env.Time(age) * min(p.config.Tick, env.Second) / env.Millisecond)
-	mayBeFull := r.Proposals > 0 && (p.lowers("Proposals") || p.lowers("UncommittedBytes"))
-	if lasted <= timeout || mayBeFull || !p.hasHeld(r.stays(), 0) && !p.calm() {
+	short := p.lowers("Proposals") || p.lowers("UncommittedBytes")
+	if lasted <= timeout || short && r.Proposals > 0 || !p.hasHeld(r.stays(), 0) && !p.calm() {
 		return
 	}
 	if checks += roundTicks; !p.hasHeld(r.stays(), checks+handoverTicks) {
@@ -154,7 +173,8 @@ func (p *process) expectEnd(r replica, f fact, timeout api.Milliseconds, checks 
 	}
 	overdue := fact{"overdue " + f.what, f.group, f.name, f.numbers}
 	// The checks count from a moment of rest, because they may wait for an earlier proposal.
-	if (p.past[overdue] != nil || p.isAtRest(r)) && p.holds(overdue).age > checks && p.isAtRest(r) {
+	if (p.past[overdue] != nil || p.isAtRest(r)) && p.holds(overdue).age > checks && p.isAtRest(r) &&
+		!p.run.Excuses().Use(excuse.ShortQueue, short && !p.hasHeld(r.endsNone(), checks)) {
 		p.fail(TimeoutIgnored, oracle.About(oracle.Consumers).In(r.Group), "has kept %s %d of %q for %d ms, with a timeout of %d ms", f.what, f.numbers[0], f.name, lasted, timeout)
 	}
 }

@@ -25,6 +25,7 @@ const (
 	OperatorAbort   Name = "operator-abort"
 	FormerRack      Name = "former-rack"
 	LostDecision    Name = "lost-decision"
+	ShortQueue      Name = "short-queue"
 )
 
 // Table says of each excuse what a judge accepts, and where that ends.
@@ -62,6 +63,8 @@ var Table = []struct {
 		"a node that has been in the reader's rack"},
 	{LostDecision, "a marker lacks its decision, or contradicts it",
 		"after a recovery of its partition or coordinator: the abort of a transaction that no shard knows, or another branch's decision"},
+	{ShortQueue, "a timeout is late, because a lowered limit on proposals lets each check end only a few",
+		"while the coordinator's members and transactions keep getting fewer"},
 }
 
 // Counts says how often a run has used each excuse, by name.
