@@ -32,7 +32,7 @@ func (a *Admin) Do(call func(*core.Client)) {
 
 // StartAdmin starts the administrator's client.
 func (c *Clients) StartAdmin() {
-	c.Admin.host = c.run.ClientHost("admin")
+	c.Admin.host = c.run.ClientHost(testbed.AdminHost)
 	c.startCore(c.Admin.host, longAttempt)
 }
 

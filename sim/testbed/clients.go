@@ -3,6 +3,7 @@ package testbed
 import (
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/sim/disk"
+	"github.com/reprise-mq/reprise/sim/internal/excuse"
 	"github.com/reprise-mq/reprise/sim/world"
 )
 
@@ -25,4 +26,13 @@ func (r *Run) ClientHost(name string) *world.Host {
 		Client: true, Disk: disk.Normal,
 		LateIn: r.Plan.Config.LateIn, LateMax: env.Time(r.Plan.Config.LateMicros) * env.Microsecond,
 	})
+}
+
+// AdminHost is the host of the administrator's client.
+const AdminHost = "admin"
+
+// ExcusesWrongCluster reports whether the client on a host may get WRONG_CLUSTER. That is also the error of a
+// call whose time runs out after an attempt at a foreign node.
+func (r *Run) ExcusesWrongCluster(host env.Endpoint) bool {
+	return r.Excuses().Use(excuse.OtherCluster, r.MetOtherCluster[host])
 }

@@ -49,6 +49,8 @@ type Run struct {
 	Counts Counts
 	// StallsUntil has, by host, the end of the latest pause that a worker makes on purpose while it stages offsets.
 	StallsUntil map[env.Endpoint]env.Time
+	// MetOtherCluster has the hosts of the clients whose current process got an answer from no node of the cluster.
+	MetOtherCluster map[env.Endpoint]bool
 
 	failure *oracle.Violation
 	events  []Event
@@ -76,6 +78,7 @@ type Program struct {
 func New(p *plan.Plan, w *world.World, o *oracle.Oracle) *Run {
 	r := &Run{Plan: p, World: w, Oracle: o, Counts: newCounts(), Phases: Phases{agenda: w.Agenda}}
 	r.History, r.StallsUntil = newHistory(w), make(map[env.Endpoint]env.Time)
+	r.MetOtherCluster = make(map[env.Endpoint]bool)
 	o.ShardCommands, o.Codecs = r.NodeLimits().ShardCommands, NewCodecs()
 	r.Counts.Excuses = o.Excuses()
 	return r

@@ -175,7 +175,10 @@ func (r *restore) read(c *core.Client) {
 
 // succeeded reports whether there is an answer. It fails the run for an error that no fault explains.
 func (r *restore) succeeded(result core.Result) bool {
-	if result.Err != nil && !result.Err.Code.Retriable() && !r.run.Plan.Unrestricted {
+	switch e := result.Err; {
+	case e == nil, e.Code.Retriable(), r.run.Plan.Unrestricted:
+	case e.Code == api.Code_WRONG_CLUSTER && r.run.ExcusesWrongCluster(testbed.AdminHost):
+	default:
 		r.fail("a valid request is refused: %v", result.Err)
 	}
 	return result.Err == nil

@@ -90,7 +90,7 @@ func (k *consumer) mayFailPoll(code api.Code, pause env.Time) bool {
 	case api.Code_FENCED_INSTANCE:
 		return k.options.Instance != "" && k.expulsions > 0
 	case api.Code_WRONG_CLUSTER:
-		return k.excusesWrongCluster()
+		return k.run.ExcusesWrongCluster(k.host)
 	}
 	return k.run.Plan.Unrestricted
 }

@@ -14,7 +14,6 @@ import (
 	"github.com/reprise-mq/reprise/broker/client/core"
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/histories"
-	"github.com/reprise-mq/reprise/sim/internal/excuse"
 	"github.com/reprise-mq/reprise/sim/oracle"
 	"github.com/reprise-mq/reprise/sim/testbed"
 )
@@ -63,14 +62,13 @@ type process struct {
 	client *core.Client
 	// clock is the client's own. Its timeouts count by this clock, which may drift.
 	clock env.Clock
-	// metOtherCluster: a host that is no node of the cluster has answered.
-	metOtherCluster bool
 	wire
 }
 
 // Started is called when a host starts a client core.
 func (j *Judge) Started(host env.Endpoint, client *core.Client, clock env.Clock) {
 	j.processes[host] = &process{Judge: j, host: host, client: client, clock: clock, wire: newWire()}
+	delete(j.run.MetOtherCluster, host)
 }
 
 // Wall returns the time of a client's wall clock, in milliseconds since 1970.
@@ -85,7 +83,9 @@ func (j *Judge) Sent(from, to env.Endpoint, m *api.Message) {
 	} else if r := m.GetResponse(); r != nil {
 		if p := j.behind(to); p != nil {
 			p.answered(r)
-			p.metOtherCluster = p.metOtherCluster || !j.run.Oracle.HasHost(from)
+			if !j.run.Oracle.HasHost(from) {
+				j.run.MetOtherCluster[p.host] = true
+			}
 		}
 	}
 }
@@ -99,9 +99,4 @@ func (j *Judge) behind(connection env.Endpoint) *process {
 // fail reports a violation by this client. The message begins with the name of its host.
 func (p *process) fail(name oracle.Name, about oracle.Subject, format string, args ...any) {
 	p.run.FailAbout(name, about.On(p.host), string(p.host)+": "+format, args...)
-}
-
-// excusesWrongCluster reports whether the process may get WRONG_CLUSTER. A client never forgets a foreign node.
-func (p *process) excusesWrongCluster() bool {
-	return p.run.Excuses().Use(excuse.OtherCluster, p.metOtherCluster)
 }

@@ -117,7 +117,7 @@ func (r *Reader) failed(result core.ReadResult) {
 		if result.Successor != 0 {
 			r.topic = result.Successor
 		}
-	case code.Retriable(), code == api.Code_WRONG_CLUSTER && r.excusesWrongCluster():
+	case code.Retriable(), code == api.Code_WRONG_CLUSTER && r.run.ExcusesWrongCluster(r.host):
 	default:
 		r.fail(WrongError, oracle.About(), "a poll of %s fails with an error that the application has given no cause for: %v", r, result.Err)
 	}
