@@ -30,7 +30,7 @@ type standing struct {
 	quorums [][]int
 	// unexcused is what quorums would be without the excuses.
 	unexcused [][]int
-	excuses   []excuse.Name
+	excuses   []excuse.Case
 	// leader is the node that led last, or -1.
 	leader int
 }

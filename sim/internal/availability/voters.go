@@ -123,7 +123,7 @@ func (j *Judge) copyTime(bytes int64) (longest env.Time) {
 }
 
 // excuseOf returns why a voter does not count, or "" if it does.
-func (j *Judge) excuseOf(r replica) excuse.Name {
+func (j *Judge) excuseOf(r replica) excuse.Case {
 	switch v, now := j.lookAt(r), j.now(); {
 	case v.synced < v.offered && now < max(v.offeredAt, j.copies.paidAt[r.host], j.health.changed)+copyPauseTicks*j.tick:
 		return excuse.Copying

@@ -5,32 +5,32 @@
 // needs a test with excusetest.Bound, and a row in docs/verdicts.md.
 package excuse
 
-// Name is the name of an excuse.
-type Name string
+// Case is the name of an excuse.
+type Case string
 
 // Table describes these excuses.
 const (
-	UnseenEntries   Name = "unseen-entries"
-	FaultyFile      Name = "faulty-file"
-	CatchingUp      Name = "catching-up"
-	Copying         Name = "copying"
-	Repairing       Name = "repairing"
-	Failover        Name = "failover"
-	EarlyTimeout    Name = "early-timeout"
-	SkewedLease     Name = "skewed-lease"
-	RivalInstance   Name = "rival-instance"
-	PausedClient    Name = "paused-client"
-	RepeatedRenewal Name = "repeated-renewal"
-	OtherCluster    Name = "other-cluster"
-	OperatorAbort   Name = "operator-abort"
-	FormerRack      Name = "former-rack"
-	LostDecision    Name = "lost-decision"
-	ShortQueue      Name = "short-queue"
+	UnseenEntries   Case = "unseen-entries"
+	FaultyFile      Case = "faulty-file"
+	CatchingUp      Case = "catching-up"
+	Copying         Case = "copying"
+	Repairing       Case = "repairing"
+	Failover        Case = "failover"
+	EarlyTimeout    Case = "early-timeout"
+	SkewedLease     Case = "skewed-lease"
+	RivalInstance   Case = "rival-instance"
+	PausedClient    Case = "paused-client"
+	RepeatedRenewal Case = "repeated-renewal"
+	OtherCluster    Case = "other-cluster"
+	OperatorAbort   Case = "operator-abort"
+	FormerRack      Case = "former-rack"
+	LostDecision    Case = "lost-decision"
+	ShortQueue      Case = "short-queue"
 )
 
 // Table says of each excuse what a judge accepts, and where that ends.
 var Table = []struct {
-	Name           Name
+	Name           Case
 	Accepts, Bound string
 }{
 	{UnseenEntries, "the oracle misses entries, because it reads them from segments",
@@ -72,7 +72,7 @@ type Counts map[string]int
 
 // Use counts an excuse if it applies, and reports whether it does. A judge calls it only after it has found
 // something wrong, so that the count shows what was spared.
-func (c Counts) Use(name Name, applies bool) bool {
+func (c Counts) Use(name Case, applies bool) bool {
 	if applies {
 		c[string(name)]++
 	}

@@ -26,7 +26,7 @@ func TestEachExcuseIsTestedAndDocumented(t *testing.T) {
 			tests.WriteString(read(t, name))
 		}
 	}
-	declared := regexp.MustCompile(`(\w+) +Name = "(.+)"`).FindAllStringSubmatch(read(t, "excuse.go"), -1)
+	declared := regexp.MustCompile(`(\w+) +Case = "(.+)"`).FindAllStringSubmatch(read(t, "excuse.go"), -1)
 	if len(declared) != len(Table) {
 		t.Fatalf("there are %d names and %d rows", len(declared), len(Table))
 	}

@@ -15,7 +15,7 @@ type Judged interface {
 }
 
 // Bound plays a case twice. Within the bound it must pass by the excuse, and just beyond it must fail.
-func Bound(t *testing.T, name excuse.Name, want oracle.Name, play func(beyond bool) Judged) {
+func Bound(t *testing.T, name excuse.Case, want oracle.Name, play func(beyond bool) Judged) {
 	t.Helper()
 	if j := play(false); j.Violation() != nil || j.Excuses()[string(name)] == 0 {
 		t.Errorf("within the bound of %s: the violation is %+v, and the excuses are %v", name, j.Violation(), j.Excuses())
