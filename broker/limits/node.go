@@ -48,6 +48,7 @@ type Node struct {
 
 	// Creations and Removals limit the replicas that are created and removed in a tick. A topic may have
 	// thousands, and the requests and elections of other groups must not wait for them.
+	// Replicas that a recovery has excluded are removed at once.
 	Creations, Removals int
 	// Opening limits how many replicas are opened at the same time. Each of them needs memory for a part
 	// of its newest segment.

@@ -63,7 +63,7 @@ func TestShareOfLateSeedsIsBounded(t *testing.T) {
 		for i := range 100 {
 			sum.add(&outcome{Verdict: checker.Pass, Counts: &testbed.Counts{LateMillis: int64(max(late-i, 0))}})
 		}
-		if tooManyLate(sum.late, sum.seeds) != fails || !strings.Contains(sum.summary(false), "\nlate ") {
+		if (sum.checkLate() != nil) != fails || !strings.Contains(sum.summary(false), "\nlate ") {
 			t.Errorf("%d late seeds must fail: %t\n%s", late, fails, sum.summary(false))
 		}
 	}

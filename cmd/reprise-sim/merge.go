@@ -105,7 +105,7 @@ func (m *merged) write(w io.Writer, faultCounts bool) error {
 	if t.failed() {
 		return cli.ErrSilent
 	}
-	return nil
+	return t.checkLate()
 }
 
 func (m *merged) writeJSON(w io.Writer) error {

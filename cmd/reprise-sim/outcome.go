@@ -23,6 +23,8 @@ type outcome struct {
 	Scenario     string `json:"scenario,omitempty"`
 	Workload     string `json:"workload,omitempty"`
 	Unrestricted bool   `json:"unrestricted,omitempty"`
+	// FromFile: the plan was read, and not drawn.
+	FromFile bool `json:"from_file,omitempty"`
 	// Anomalies are the names of the problems found by oracles and checker, in the order of
 	// sim.Result.Findings.
 	Anomalies []string `json:"anomalies"`
@@ -150,6 +152,7 @@ type tally struct {
 	events            uint64
 	virtual           time.Duration
 	fired, firedSeeds map[string]int
+	fromFile          bool
 	marks             map[string]int
 	// gap is the longest testbed.Counts.GapMillis, and gapSeed the lowest seed that has it.
 	gap     int64
@@ -167,6 +170,7 @@ func newTally() *tally {
 
 func (t *tally) add(o *outcome) {
 	t.seeds++
+	t.fromFile = t.fromFile || o.FromFile
 	t.verdicts[o.Verdict]++
 	t.ops += o.Ops
 	t.acked += o.Acked
@@ -196,6 +200,14 @@ func (t *tally) add(o *outcome) {
 func (t *tally) failed() bool {
 	weak := t.verdicts[checker.Weak] + t.verdicts[checker.Unknown]
 	return t.verdicts[checker.Fail] > 0 || t.seeds >= 100 && weak*100 >= t.seeds
+}
+
+// checkLate returns an error if too many runs were late. A plan from a file may ask for any backlog.
+func (t *tally) checkLate() error {
+	if !t.fromFile && tooManyLate(t.late, t.seeds) {
+		return fmt.Errorf("more than %d %% of the runs were late; with --json, these have counts.late_ms", maxLatePercent)
+	}
+	return nil
 }
 
 // progress returns the text of the progress line.

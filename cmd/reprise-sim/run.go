@@ -223,16 +223,15 @@ func (b *board) play(ctx context.Context, tasks chan task, one bool) error {
 	switch {
 	case b.tally.failed():
 		return cli.ErrSilent
-	case b.flags.plan == "" && tooManyLate(b.tally.late, b.tally.seeds):
-		return fmt.Errorf("more than %d %% of the runs were late; with --json, these have counts.late_ms", maxLatePercent)
 	case ctx.Err() != nil:
 		return fmt.Errorf("interrupted after %d seeds", b.tally.seeds)
 	}
-	return nil
+	return b.tally.checkLate()
 }
 
 func (b *board) show(t task, o *outcome, one bool) {
-	if o.Scenario, o.Workload, o.Unrestricted = t.Scenario, t.Workload, t.Unrestricted; b.keep != nil {
+	o.Scenario, o.Workload, o.Unrestricted, o.FromFile = t.Scenario, t.Workload, t.Unrestricted, t.Plan != ""
+	if b.keep != nil {
 		b.keep(o)
 	}
 	b.tally.add(o)
