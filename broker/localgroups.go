@@ -13,6 +13,8 @@ type localGroups struct {
 	// order has the same groups, ascending by id. Its elements are never overwritten in place, so a
 	// loop over order may add and remove groups.
 	order []*group
+	// overLimit has the groups whose checkpoints are to bring the entries back into their share of memory.
+	overLimit []api.GroupID
 }
 
 func (l *localGroups) add(g *group) {

@@ -14,7 +14,7 @@ func (c *Config) memoryShares() memory.Shares { return memory.Divide(c.MemoryByt
 // freeEntries starts checkpoints if the entries in memory exceed their share.
 func (n *Node) freeEntries() {
 	if groups := n.journal.OverLimit(n.cfg.memoryShares().Entries); groups != nil {
-		n.overLimit = groups
+		n.local.overLimit = groups
 		n.checkpoint(groups)
 	}
 }
@@ -24,7 +24,7 @@ func (n *Node) freeEntries() {
 // segments. They need only the node's own disk, so the wait ends.
 func (n *Node) checkpointsLag() bool {
 	held := 0
-	n.overLimit = slices.DeleteFunc(n.overLimit, func(id api.GroupID) bool {
+	n.local.overLimit = slices.DeleteFunc(n.local.overLimit, func(id api.GroupID) bool {
 		g := n.local.groups[id]
 		if g == nil || g.replica == nil || !g.replica.Checkpointing() {
 			return true

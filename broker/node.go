@@ -52,8 +52,6 @@ type Node struct {
 
 	// sizesSeen is the entry of meta up to which expectLargeBatches has looked.
 	sizesSeen api.Index
-	// overLimit has the groups whose checkpoints are to bring the entries back into their share of memory.
-	overLimit []api.GroupID
 }
 
 // New starts a node on a disk. The node recovers its data, or founds or joins a cluster. Until that
