@@ -1,9 +1,14 @@
-// Command bench measures Reprise beside Apache Kafka and NATS JetStream on this machine, and prints
-// one table of medians and ratios. "make bench" builds it with the servers, and runs it.
+// Command bench compares Reprise with Apache Kafka and NATS JetStream. It starts a cluster of each on this
+// machine, and gives them the same loads. "make bench" builds the command and the servers, and runs it.
 //
-// It is a module of its own, so that Reprise does not depend on the other systems.
+// The result is a table with one row for each load; --help describes the rows. The systems take turns: a turn is
+// one measurement of one system under one load. The table has the medians of the turns.
+//
+// The command is a Go module of its own, so that Reprise does not depend on the other systems.
 //
 // # Method
+//
+// Each item is about the rows, the system or the figure that it names.
 //
 //   - streams: a new topic for each turn; at most 16 MiB or 32,768 records in flight; consuming reads mostly from
 //     the page cache.
