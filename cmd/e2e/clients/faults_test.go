@@ -28,10 +28,13 @@ const seedSpacing = 1000
 func TestLibrariesUnderFaults(t *testing.T) {
 	onlyByMakeClients(t)
 	rows := runRelays(t, append(goRelayLibraries(t), installedRelayLibraries(t)...), *relaySeeds)
-	table := "| library | version | mode | rule | seeds passed | faults struck |\n|---|---|---|---|--:|--:|\n"
+	table := "| library | version | mode | rule | seeds passed | hung by a known bug | faults struck |\n|---|---|---|---|--:|--:|--:|\n"
 	for _, r := range rows {
 		if r.ran > 0 {
-			table += fmt.Sprintf("| %s | %s | %s | %s | %d of %d | %d |\n", r.name, r.version, r.mode, r.rule(), r.passed, r.ran, r.struck)
+			table += fmt.Sprintf("| %s | %s | %s | %s | %d of %d | %d | %d |\n", r.name, r.version, r.mode, r.rule(), r.passed, r.ran, r.hung, r.struck)
+		}
+		if r.hung >= 10 && r.passed == 0 {
+			t.Errorf("%s/%s hung in %d seeds and passed none, so the row proves nothing", r.name, r.mode, r.hung)
 		}
 	}
 	t.Log("\n" + table)
@@ -51,8 +54,15 @@ type row struct {
 	firstSeed uint64
 
 	mu sync.Mutex
-	// ran and passed count seeds, and struck counts faults.
-	ran, passed, struck int
+	// ran, passed and hung count seeds, and struck counts faults. For hung, see hungByDroppedRequest.
+	ran, passed, hung, struck int
+}
+
+// relayOutcome is a line of "reprise-sim exec --json".
+type relayOutcome struct {
+	Verdict, Name, Report, Output string
+	Struck                        int
+	Warnings                      []string
 }
 
 // runRelays runs a subtest LIBRARY/MODE/SEED for each seed. Runs mostly wait, so many share a core.
@@ -99,11 +109,7 @@ func (r *row) run(t *testing.T, seed uint64, feed string) {
 		args = append(args, "--expect", relayOutput+": at most once by header "+sendHeader)
 	}
 	out := simulate(t, slices.Concat(args, r.flags(seed), []string{"--"}, r.command, []string{string(r.mode)}))
-	var outcome struct {
-		Verdict  string
-		Struck   int
-		Warnings []string
-	}
+	var outcome relayOutcome
 	err := json.Unmarshal([]byte(out.Output), &outcome)
 	passed := err == nil && out.Code == 0 && outcome.Verdict == "pass" && !slices.ContainsFunc(outcome.Warnings, r.rulesOut)
 	t.Log(out.Errors)
@@ -112,6 +118,10 @@ func (r *row) run(t *testing.T, seed uint64, feed string) {
 	defer r.mu.Unlock()
 	r.ran++
 	r.struck += outcome.Struck
+	if outcome.hungByDroppedRequest(t, os.DirFS(outcome.Output)) {
+		r.hung++
+		t.Skip("known bug of kafka-python: it dropped a request and hung; no result is lost, doubled or reordered")
+	}
 	if !passed {
 		t.Fatalf("exit code %d, verdict %q, warnings %q", out.Code, outcome.Verdict, outcome.Warnings)
 	}

@@ -5,6 +5,7 @@ import os
 import signal
 import sys
 import threading
+import traceback
 import uuid
 
 from kafka import KafkaConsumer, KafkaProducer, OffsetAndMetadata, TopicPartition
@@ -45,16 +46,7 @@ def group():
         send(producer, batch)
 
 
-def exit_if_dropped(record):
-    """kafka-python 3.0 drops a request whose coordinator is unreachable, and lets its caller wait for ever."""
-    if "back off and retry: KafkaConnectionError: Node coordinator-" in record.getMessage():
-        print(record.getMessage(), file=sys.stderr)
-        os._exit(1)
-    return True
-
-
 def transactions():
-    logging.getLogger("kafka.producer.sender").addFilter(exit_if_dropped)
     producer = KafkaProducer(**COMMON, transactional_id=os.environ["REPRISE_PROCESS"])
     producer.init_transactions()
     consumer = KafkaConsumer("input", **MEMBER, enable_auto_commit=False, isolation_level="read_committed")
@@ -67,6 +59,13 @@ def transactions():
         producer.commit_transaction()
 
 
+def stop(_, frame):
+    """Logs the stack, which tells one hang from another; see dropped_test.go."""
+    sys.stderr.write("SIGTERM in:\n" + "".join(traceback.format_stack(frame)))
+    stopped.set()
+
+
+sys.stderr.write("The relay starts.\n")
 logging.basicConfig()
-signal.signal(signal.SIGTERM, lambda *_: stopped.set())
+signal.signal(signal.SIGTERM, stop)
 {"plain": plain, "group": group, "transactions": transactions}[sys.argv[1]]()
