@@ -103,3 +103,13 @@ func TestOutageRestartsTheTimeToDelete(t *testing.T) {
 		}
 	}
 }
+
+// At twice the true rate, 10 s of retention are over after 5 s, less a leap.
+func TestRetentionOnAFastClock(t *testing.T) {
+	const due = 5*env.Second - leap
+	for _, now := range []env.Time{due - env.Millisecond, due} {
+		if got := new(retained).tooEarly(retainedBatch{}, rule{10_000, unlimited}, now, 2_000); (got != "") != (now < due) {
+			t.Errorf("a deletion after %d ms: %q", millis(now), got)
+		}
+	}
+}

@@ -47,6 +47,8 @@ type logs struct {
 	recoveredIn api.Term
 	// ShardCommands is the limit of that name that the nodes have.
 	ShardCommands int
+	// FastestClock is Plan.FastestClock, or 0 without a plan.
+	FastestClock int64
 	// Codecs decode the batches of compacted partitions.
 	Codecs batch.Codecs
 	// RetriesRestamp says that a client may give the records of a retry new timestamps, as KafkaJS does.

@@ -47,8 +47,8 @@ type retainedBatch struct {
 type rule struct{ millis, bytes int64 }
 
 const (
-	// fastest and slowest are the extreme rates of a node's monotonic clock, in thousandths of the true
-	// rate.
+	// fastest and slowest are the extreme rates of a healthy node's monotonic clock, in thousandths of the
+	// true rate. FastestClock allows for a faster one, and Disturbed for a slower one.
 	fastest, slowest = 1100, 900
 	// leap is how much a record's age may gain when a frozen clock resumes and jumps forward.
 	leap = 1500 * env.Millisecond
@@ -131,7 +131,8 @@ func (l *logs) checkRetention(g *group, f *segment.Frame) {
 		k.batches = append(k.batches, retainedBatch{nextOffset(f), int64(len(data)), l.firstSent(data), now, segments})
 		k.bytes += int64(len(data))
 	}
-	if most := api.Milliseconds((now-k.began)/env.Millisecond)*fastest/1000 + ageSlack; p.Age() > most {
+	rate := max(fastest, l.FastestClock)
+	if most := api.Milliseconds(millis(now-k.began)*rate/1000) + ageSlack; p.Age() > most {
 		l.fail(AgeLeapt, about, "entry %d of group %d makes its log %d ms old, but the partition was created only %d ms ago. %s",
 			f.Index, g.id, p.Age(), (now-k.began)/env.Millisecond, g.clockReadings())
 	}
@@ -142,7 +143,7 @@ func (l *logs) checkRetention(g *group, f *segment.Frame) {
 			continue // compaction has removed its records
 		}
 		asked := func(before int64) bool { return before >= int64(b.end) }
-		if what := k.tooEarly(b, strictest, now); what != "" && !slices.ContainsFunc(l.possible(t, trimmed(number), noneKnown), asked) {
+		if what := k.tooEarly(b, strictest, now, rate); what != "" && !slices.ContainsFunc(l.possible(t, trimmed(number), noneKnown), asked) {
 			l.fail(GivenUp, about, "entry %d of group %d deletes the records below offset %d too early: %s", f.Index, g.id, b.end, what)
 		}
 	}
@@ -168,9 +169,10 @@ func (k *retained) above(offset api.Offset) []retainedBatch {
 	return k.batches[sort.Search(len(k.batches), func(i int) bool { return k.batches[i].end > offset }):]
 }
 
-// tooEarly returns the reason why a batch must still be kept, or "" if it may be deleted.
-func (k *retained) tooEarly(b retainedBatch, want rule, now env.Time) string {
-	if millis(now-b.sent+leap)*fastest/1000 >= want.millis || k.bytes >= want.bytes && len(k.batches) > 0 {
+// tooEarly returns the reason why a batch must still be kept, or "" if it may be deleted. rate is that
+// of the fastest clock.
+func (k *retained) tooEarly(b retainedBatch, want rule, now env.Time, rate int64) string {
+	if millis(now-b.sent+leap)*rate/1000 >= want.millis || k.bytes >= want.bytes && len(k.batches) > 0 {
 		return ""
 	}
 	byTime, bySize := "retention.ms sets no limit", "retention.bytes sets no limit"

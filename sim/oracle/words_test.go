@@ -29,7 +29,7 @@ func TestBrokenRetentionRuleComesFirst(t *testing.T) {
 		"retention.ms keeps records for 60000 ms, but":           {60_000, unlimited},
 	} {
 		k := retained{bytes: 100}
-		if got := k.tooEarly(retainedBatch{}, settings, env.Second); !strings.HasPrefix(got, want) || strings.Contains(got, "-1") {
+		if got := k.tooEarly(retainedBatch{}, settings, env.Second, fastest); !strings.HasPrefix(got, want) || strings.Contains(got, "-1") {
 			t.Errorf("%q, want %q", got, want)
 		}
 	}

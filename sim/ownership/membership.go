@@ -11,6 +11,7 @@ import (
 	"github.com/reprise-mq/reprise/sim/oracle"
 	"github.com/reprise-mq/reprise/sim/plan"
 	"github.com/reprise-mq/reprise/sim/testbed"
+	"github.com/reprise-mq/reprise/sim/world"
 )
 
 // Membership is one client's membership in the consumer group, from its join to its end. It follows
@@ -112,11 +113,11 @@ func SharedPartitions(run *testbed.Run, list []*api.GroupPartition) map[int32]bo
 }
 
 // atLeast returns the shortest true time in which a coordinator's timeout can expire. It takes off
-// a fifth, because the coordinator's clock may be fast. If the plan freezes clocks, it takes off
-// another second for the jump at the end of a freeze.
+// a fifth, because the coordinator's clock may be fast, or more if the plan has a faster one. If the
+// plan freezes clocks, it takes off another second for the jump at the end of a freeze.
 func atLeast(p *plan.Plan, timeout env.Time) env.Time {
 	const leap = env.Second // the largest clock jump that a node counts (broker.maxStep)
-	timeout = timeout * 4 / 5
+	timeout = min(timeout*4/5, timeout*world.TrueRate/env.Time(p.FastestClock()))
 	if slices.ContainsFunc(p.Faults, func(f plan.Fault) bool { return f.Kind == plan.Freeze }) {
 		timeout -= leap
 	}

@@ -223,3 +223,15 @@ func TestOnlyALaterJoinFences(t *testing.T) {
 		return g.Run
 	})
 }
+
+// A plan may double the rate of a node's clock. A session of 10 s may then end after 5 s, and no earlier.
+func TestSessionOnAFastClock(t *testing.T) {
+	for millis, want := range map[env.Time]oracle.Name{4_999: LeaseBroken, 5_000: ""} {
+		g := newGroup(t)
+		g.Plan.Faults = []plan.Fault{{Kind: plan.Drift, Strength: 2_000}}
+		g.answer(1, []int32{0}, nil)
+		g.pass(millis * env.Millisecond)
+		g.first.Unknown(api.Errorf(api.Code_UNKNOWN_MEMBER, "expired"))
+		g.want(t, want)
+	}
+}

@@ -29,6 +29,17 @@ func (p *Plan) EqualClocks() bool {
 	return !slices.ContainsFunc(p.Faults, func(f Fault) bool { return f.Kind == ClientClock || f.Kind == Drift || f.Kind == Freeze })
 }
 
+// FastestClock returns the highest rate of a node's monotonic clock, in thousandths of the true rate.
+func (p *Plan) FastestClock() int64 {
+	rate := int64(1000)
+	for i := range p.Faults {
+		if f := &p.Faults[i]; f.Kind == Drift {
+			rate = max(rate, f.Strength)
+		}
+	}
+	return rate
+}
+
 // addGroup adds a consumer group to the workload. In two of three seeds it also adds members that
 // break the group protocol; see RogueMember.
 func (g *generator) addGroup() {

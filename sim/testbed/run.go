@@ -79,7 +79,7 @@ func New(p *plan.Plan, w *world.World, o *oracle.Oracle) *Run {
 	r := &Run{Plan: p, World: w, Oracle: o, Counts: newCounts(), Phases: Phases{agenda: w.Agenda}}
 	r.History, r.StallsUntil = newHistory(w), make(map[env.Endpoint]env.Time)
 	r.MetOtherCluster = make(map[env.Endpoint]bool)
-	o.ShardCommands, o.Codecs = r.NodeLimits().ShardCommands, NewCodecs()
+	o.ShardCommands, o.Codecs, o.FastestClock = r.NodeLimits().ShardCommands, NewCodecs(), p.FastestClock()
 	r.Counts.Excuses = o.Excuses()
 	return r
 }

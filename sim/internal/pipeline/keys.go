@@ -37,14 +37,11 @@ func (p *Pipeline) addKeys(s *prng.Stream, call *histories.Call, records []batch
 // tombstoneTime returns the true time for which the plan's tombstones are sure to stay. A log ages by its
 // leader's clock, which may be fast, and counts at most a second of the leap after a freeze.
 func tombstoneTime(p *plan.Plan) histories.Time {
-	millis, fastest := p.Least(plan.DeleteRetention, int64(p.Pipeline.Compaction.DeleteRetention)), int64(world.TrueRate)
+	millis := p.Least(plan.DeleteRetention, int64(p.Pipeline.Compaction.DeleteRetention))
 	for _, f := range p.Faults {
-		switch f.Kind {
-		case plan.Drift:
-			fastest = max(fastest, f.Strength)
-		case plan.Freeze:
+		if f.Kind == plan.Freeze {
 			millis = max(millis-1_000, 0)
 		}
 	}
-	return histories.Time(env.Time(millis*world.TrueRate/fastest) * env.Millisecond)
+	return histories.Time(env.Time(millis*world.TrueRate/p.FastestClock()) * env.Millisecond)
 }
