@@ -10,7 +10,8 @@ import (
 	"github.com/reprise-mq/reprise/broker/segment"
 )
 
-// NotFenced: a recovery has not kept apart what was before it and what comes after.
+// NotFenced: a recovery lets a removed replica or node take part again, reuses an id or a term, or lets a
+// partition take records too early.
 const NotFenced Name = "not-fenced"
 
 // branch is one of the logs of a partition that was recovered in a running cluster. The survivor goes on

@@ -42,7 +42,8 @@ func TestMarkersFollowTheDecision(t *testing.T) {
 	}
 }
 
-// When a pause begins, a host may have applied entry 2 unseen. That excuses a marker there, and none after it.
+// A faulty disk hides entry 2 from the oracle when a backup's pause begins. A commit marker in that entry may be
+// older than the pause, so it does not count. One in entry 3 does.
 func TestCommitDuringAPause(t *testing.T) {
 	o := New(stoppedWorld{})
 	g := o.group(1)

@@ -87,7 +87,8 @@ func (p *process) beginPoll(key testbed.RequestKey, request *api.Request) {
 	}
 }
 
-// hasRoomForPolls is false if a partition's list of polls may be full. Further ones do not wait, or are not woken.
+// hasRoomForPolls reports whether the node is sure to stay below its limit on waiting fetches. Polls are judged only
+// then, because at the limit a node may answer a poll at once, or leave it until its time is over.
 func (p *process) hasRoomForPolls() bool { return !p.lowers("WaitingFetches") && !p.node.FailsCalls() }
 
 // awaited returns the positions of a request, and those that its session has kept.

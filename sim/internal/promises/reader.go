@@ -29,8 +29,8 @@ type Reader struct {
 	next map[core.TopicPartition]api.Offset
 	// topic is the id of the topic of which the application expects records, 0 for any.
 	topic api.TopicID
-	// excuses counts the OFFSET_OUT_OF_RANGE errors that no gap has followed yet.
-	excuses int
+	// jumps counts the OFFSET_OUT_OF_RANGE errors that no gap has followed yet.
+	jumps int
 }
 
 // Read makes a judged reader of a topic on a host's client.
@@ -112,7 +112,7 @@ func (r *Reader) reads(p core.TopicPartition) bool {
 func (r *Reader) failed(result core.ReadResult) {
 	switch code := result.Err.Code; {
 	case code == api.Code_OFFSET_OUT_OF_RANGE:
-		r.excuses++
+		r.jumps++
 	case code == api.Code_UNKNOWN_TOPIC_OR_PARTITION && r.request.Topic != r.run.Plan.Workload.Topic:
 		if result.Successor != 0 {
 			r.topic = result.Successor
@@ -139,16 +139,16 @@ func (r *Reader) handed(record *core.ConsumedRecord) {
 	case at < next:
 		r.fail(Misread, r.aboutLog(p), "%s is handed offset %d of partition %d after offset %d", r, at, p.Partition, next-1)
 	case at > next:
-		r.checkExcused(p, next, at)
+		r.checkJump(p, next, at)
 		r.checkSkipped(p, next, at)
 	}
 	r.topic, r.next[p] = p.ID, at+1
 	r.noteRead(record)
 }
 
-// checkExcused checks that an error has told the application of a jump of its position.
-func (r *Reader) checkExcused(p core.TopicPartition, from, to api.Offset) {
-	if r.excuses--; r.excuses < 0 {
+// checkJump checks that an error has told the application of a jump of its position.
+func (r *Reader) checkJump(p core.TopicPartition, from, to api.Offset) {
+	if r.jumps--; r.jumps < 0 {
 		r.fail(Misread, r.aboutLog(p), "%s goes from offset %d of partition %d to offset %d without an error", r, from, p.Partition, to)
 	}
 }
@@ -164,11 +164,11 @@ func (r *Reader) checkFirst(record *core.ConsumedRecord) {
 		least = then.end
 	case start.From == core.StartLast:
 		least = max(least, then.end-api.Offset(start.Value))
-	case start.From == core.StartTime && int64(record.Timestamp) < start.Value && r.excuses == 0:
+	case start.From == core.StartTime && int64(record.Timestamp) < start.Value && r.jumps == 0:
 		least = then.end // no record was as late, so the reader began at the end
 	case start.From == core.StartOffset && at != api.Offset(start.Value):
 		least = min(api.Offset(start.Value), then.end)
-		r.checkExcused(p, api.Offset(start.Value), at)
+		r.checkJump(p, api.Offset(start.Value), at)
 	}
 	if at < least {
 		r.fail(Misread, r.aboutLog(p), "%s begins at offset %d of partition %d, and must not begin below %d", r, at, p.Partition, least)
