@@ -62,22 +62,21 @@ func TestVerdictTables(t *testing.T) {
 // verdictTables returns the tables of the checker's names, of the simulator's, and of their cases.
 func verdictTables() []string {
 	seen := "| name | meaning | look at |\n|---|---|---|"
-	inside, cases := seen, "| name | aspect | meaning | look at |\n|---|---|---|---|"
+	inside, cases := "| name | meaning |\n|---|---|", "| name | aspect | meaning |\n|---|---|---|"
 	for _, name := range slices.Sorted(maps.Keys(story.Seen)) {
 		m := story.Seen[name]
 		if also, shared := story.Inside[name]; shared {
 			m.What += ". Found inside a node: " + also.What
-			m.LookAt += ". Inside a node: " + also.LookAt
 		}
 		seen += fmt.Sprintf("\n| `%s` | %s | %s |", name, m.What, m.LookAt)
 	}
 	for _, name := range slices.Sorted(maps.Keys(story.Inside)) {
 		if _, shared := story.Seen[name]; !shared {
-			inside += fmt.Sprintf("\n| `%s` | %s | %s |", name, story.Inside[name].What, story.Inside[name].LookAt)
+			inside += fmt.Sprintf("\n| `%s` | %s |", name, story.Inside[name].What)
 		}
 		for _, c := range story.Cases {
 			if string(c.Name) == name {
-				cases += fmt.Sprintf("\n| `%s` | `%s` | %s | %s |", name, c.Aspect, c.What, c.LookAt)
+				cases += fmt.Sprintf("\n| `%s` | `%s` | %s |", name, c.Aspect, c.What)
 			}
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/journal"
 	"github.com/reprise-mq/reprise/broker/segment"
 	"github.com/reprise-mq/reprise/sim/disk"
+	"github.com/reprise-mq/reprise/sim/internal/excuse"
 	"github.com/reprise-mq/reprise/sim/oracle"
 	"github.com/reprise-mq/reprise/sim/plan"
 )
@@ -45,7 +46,7 @@ func (n *Node) handleStop(err error) {
 		n.run.FailAbout(oracle.AboveLevel, oracle.About(oracle.Releases, oracle.Levels).On(n.Host.Name),
 			"%s stops: %s. Its error: %v", n.Host.Name, n.cluster.describeReleases(), err)
 		n.Kill()
-	case n.lowSpace && errors.Is(err, env.ErrNoSpace) || n.Host.Disk.Failed() && errors.Is(err, env.ErrIO):
+	case n.run.Excuses().Use(excuse.DiskError, n.lowSpace && errors.Is(err, env.ErrNoSpace) || n.Host.Disk.Failed() && errors.Is(err, env.ErrIO)):
 		n.run.LogEvent(string(n.Host.Name), "stops: %v", err)
 		n.Kill()
 		n.bootWhenSpace()

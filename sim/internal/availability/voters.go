@@ -135,7 +135,7 @@ func (j *Judge) excuseOf(r replica) excuse.Case {
 	return ""
 }
 
-// countExcuses counts the excuses without which a group would have a healthy majority among some nodes.
+// countExcuses counts the excuses without which a group would have to serve through some nodes.
 func (j *Judge) countExcuses(s standing, reached nodeSet) {
 	serves := func(s standing) bool {
 		return slices.ContainsFunc(j.health.cliques, func(clique nodeSet) bool { return s.hasMajority(clique & reached) })
@@ -143,4 +143,7 @@ func (j *Judge) countExcuses(s standing, reached nodeSet) {
 	for _, name := range s.excuses {
 		j.run.Excuses().Use(name, !serves(s) && serves(standing{quorums: s.unexcused}))
 	}
+	weak := j.health.where(func(m *machine) bool { return m.condition == impaired })
+	needed := !serves(s) && slices.ContainsFunc(j.health.cliques, func(clique nodeSet) bool { return s.hasMajority((clique | weak) & reached) })
+	j.run.Excuses().Use(excuse.ImpairedNode, needed || weak.has(s.leader) && serves(s))
 }

@@ -65,6 +65,21 @@ func TestVoterThatCatchesUp(t *testing.T) {
 	})
 }
 
+// The failover's time begins when the third node is healthy again.
+func TestImpairedVoter(t *testing.T) {
+	excusetest.Bound(t, excuse.ImpairedNode, Leaderless, func(beyond bool) excusetest.Judged {
+		j, _ := vacancy(t)
+		become := func(c condition) {
+			j.health.nodes[2].condition = c
+			j.health.cliques = cliques(j.health.nodes)
+		}
+		become(impaired)
+		j.lookFor(5 * env.Second)
+		become(healthy)
+		return j.outlast(0, beyond)
+	})
+}
+
 // A piece is progress, and takes a second of the rate. A repeated offer is none.
 func TestVoterThatCopies(t *testing.T) {
 	excusetest.Bound(t, excuse.Copying, Leaderless, func(beyond bool) excusetest.Judged {

@@ -26,6 +26,9 @@ const (
 	FormerRack      Case = "former-rack"
 	LostDecision    Case = "lost-decision"
 	ShortQueue      Case = "short-queue"
+	ImpairedNode    Case = "impaired-node"
+	DiskError       Case = "disk-error"
+	SecondFault     Case = "second-fault"
 )
 
 // Table says of each excuse what a judge accepts, and where that ends.
@@ -36,7 +39,7 @@ var Table = []struct {
 	{UnseenEntries, "the oracle misses entries, because it reads them from segments",
 		"those that one replica had when its segment was damaged or a write to it had failed, until any replica writes them"},
 	{FaultyFile, "a segment does not hold what the journal says",
-		"only the file that a fault has hit, or the log of that replica"},
+		"the file that a fault has hit, or that replica's log. No time, because the journal may refer to lost bytes after a restart, too"},
 	{CatchingUp, "a voter lacks entries",
 		"250 ms after its log has grown"},
 	{Copying, "a voter has to copy a whole log",
@@ -56,15 +59,21 @@ var Table = []struct {
 	{RepeatedRenewal, "a producer is fenced",
 		"the one epoch whose renewal its crashed process has asked for"},
 	{OtherCluster, "a client gets `WRONG_CLUSTER`",
-		"a process that another cluster has answered"},
+		"a process that another cluster has answered. No time, because the error may wait for the next poll"},
 	{OperatorAbort, "a drill gets another answer",
 		"during its transaction, once an operator has asked to abort it"},
 	{FormerRack, "a reader is sent to a node of another rack",
-		"a node that has been in the reader's rack"},
+		"a node that has been in the reader's rack. No time, because metadata may be of any age"},
 	{LostDecision, "a marker lacks its decision, or contradicts it",
-		"after a recovery of its partition or coordinator: the abort of a transaction that no shard knows, or another branch's decision"},
+		"one transaction, after a recovery of its partition or coordinator: an abort if no shard knows it, or another branch's decision"},
 	{ShortQueue, "a timeout is late, because a lowered limit on proposals lets each check end only a few",
 		"while the coordinator's members and transactions keep getting fewer"},
+	{ImpairedNode, "a group needs a node that is slow, has a faulty disk or clock, or has a new address",
+		"until that ends. After the heal, `damage-left` and `stuck` demand the repair and the announcement"},
+	{DiskError, "a node stops with an error of its disk",
+		"the process whose disk has failed a call, or has had less free space than a node needs"},
+	{SecondFault, "a group does not answer while a rack is away",
+		"another fault within the 180 ticks that the group has"},
 }
 
 // Counts says how often a run has used each excuse, by name.

@@ -14,6 +14,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/netsim"
 	"github.com/reprise-mq/reprise/sim/cluster"
+	"github.com/reprise-mq/reprise/sim/internal/excuse"
 	"github.com/reprise-mq/reprise/sim/internal/faultkind"
 	"github.com/reprise-mq/reprise/sim/oracle"
 	"github.com/reprise-mq/reprise/sim/plan"
@@ -111,16 +112,19 @@ func (j *Judge) Losing(f *plan.Fault) {
 			j.run.BeforeHeal(wait, func() { j.probe(id, answered) })
 		}
 	}
-	j.run.BeforeHeal(bound, func() {
-		at := slices.IndexFunc(groups, func(id api.GroupID) bool { return !answered[id] && !j.isDeleted(id) })
-		if at < 0 {
-			j.run.LogEvent("", "all %d groups that must survive the loss of the rack have answered", len(groups))
-		} else if id := groups[at]; j.faults == faults {
-			j.run.FailAbout(Stopped, oracle.About(oracle.Replicas, oracle.Nodes).In(id),
-				"group %d has not answered in the %d ms since one rack was lost, although the racks allow it to keep a majority: %s",
-				id, bound/env.Millisecond, j.run.Oracle.DescribeConf(id))
-		}
-	})
+	j.run.BeforeHeal(bound, func() { j.checkAnswers(groups, answered, faults) })
+}
+
+// checkAnswers is called when the groups' time is over. faults is what j.faults was just after the loss.
+func (j *Judge) checkAnswers(groups []api.GroupID, answered map[api.GroupID]bool, faults int) {
+	at := slices.IndexFunc(groups, func(id api.GroupID) bool { return !answered[id] && !j.isDeleted(id) })
+	if at < 0 {
+		j.run.LogEvent("", "all %d groups that must survive the loss of the rack have answered", len(groups))
+	} else if id := groups[at]; !j.run.Excuses().Use(excuse.SecondFault, j.faults != faults) {
+		j.run.FailAbout(Stopped, oracle.About(oracle.Replicas, oracle.Nodes).In(id),
+			"group %d has not answered in the %d ms since one rack was lost, although the racks allow it to keep a majority: %s",
+			id, j.ticks(answerTicks)/env.Millisecond, j.run.Oracle.DescribeConf(id))
+	}
 }
 
 // promised returns the groups that must survive the loss of any rack now.
