@@ -40,7 +40,7 @@ var (
 	// a cluster that already runs on this machine.
 	DefaultAddress = fmt.Sprintf("127.0.0.1:%d", 10000+rand.IntN(5000))
 	// Reprise is the command reprise of the working tree.
-	Reprise = &Program{Name: "current", Package: "./cmd/reprise", Flags: []string{"-ldflags=-X main.defaultAddress=" + DefaultAddress}}
+	Reprise = &Program{Name: "current", Package: "./cmd/reprise", Flags: []string{"-ldflags=-w -X main.defaultAddress=" + DefaultAddress}}
 	// Simulator is the command reprise-sim of the working tree.
 	Simulator = &Program{Name: "current", Package: "./cmd/reprise-sim"}
 )
