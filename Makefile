@@ -8,11 +8,13 @@ CHECK    = $(GO) run honnef.co/go/tools/cmd/staticcheck@v0.8.2
 
 # $(call TEST,MODULE) runs tests of the module in that folder, with progress and a summary. A package
 # may take long where other work slows the machine down. Vet is left to `make lint`.
-TEST     = $(GO) tool gotestsum --format-hide-empty-pkg --raw-command -- $(GO) test -C $(1) -json -vet=off -timeout 60m
+# SKIP=REGEXP leaves tests out.
+SKIP     =
+TEST     = $(GO) tool gotestsum --format-hide-empty-pkg --raw-command -- $(GO) test -C $(1) -json -vet=off -timeout 60m $(if $(SKIP),-skip '$(SKIP)')
 # Many tests mostly wait, so more of them run at a time than there are cores.
 CROWD    = -p $$((2 * $(JOBS))) -parallel $$((2 * $(JOBS)))
 
-.PHONY: sim test dev demo record-demo e2e verify verify-planted soak overload clients race lint generate campaign planted regressions mutants coverage fuzz build dist bench benchtest benchdiff
+.PHONY: sim test dev demo record-demo e2e verify verify-planted soak overload clients race race-broker race-simtest lint generate campaign planted regressions mutants coverage fuzz build dist bench benchtest benchdiff
 
 # 60 seeded clusters with faults, every history checked.
 sim:
@@ -98,15 +100,22 @@ dist:
 	$(GO) run ./cmd/reprise/deploy/pack $(if $(RELEASE),--release '$(RELEASE)') $(TARGETS)
 
 # The concurrent shells under the race detector. The client's core has no goroutines.
-race:
-	$(call TEST,.) $(CROWD) -race ./broker/rpc/... ./broker/internal/kafkaserver ./broker/internal/session ./broker/osenv/... ./broker/client ./broker/client/clientprom ./broker/server/... ./broker/embed/... ./sim/simtest ./sim/simtest/internal/... ./cmd/internal/backup
+race: race-broker race-simtest
+
+# The work of these two tests is done by the go command, which the detector does not see.
+race-broker: SKIP = TestFirstProgram|TestTypesHaveNames
+race-broker:
+	$(call TEST,.) $(CROWD) -race ./broker/rpc/... ./broker/internal/kafkaserver ./broker/internal/session ./broker/osenv/... ./broker/client ./broker/client/clientprom ./broker/server/... ./broker/embed/... ./cmd/internal/backup
+
+race-simtest:
+	$(call TEST,.) $(CROWD) -race ./sim/simtest ./sim/simtest/internal/...
 
 # Go's own checks and the rules of the house, cmd/detvet.
 lint:
 	test -z "$$(gofmt -l $$(git ls-files '*.go' | grep -v '\.pb\.go$$'))"
 	$(GO) vet ./...
 	$(CHECK) ./...
-	$(GO) test ./cmd/detvet
+	$(GO) test -vet=off -timeout 60m ./cmd/detvet
 	cd cmd/e2e && $(GO) vet ./... && $(CHECK) ./... && $(GO) tool detvet ./...
 	cd cmd/bench && $(GO) vet ./... && $(CHECK) ./... && $(GO) tool detvet ./...
 
