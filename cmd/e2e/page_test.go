@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/chromedp/cdproto/network"
+	tab "github.com/chromedp/cdproto/page"
 	"github.com/chromedp/cdproto/runtime"
 	"github.com/chromedp/chromedp"
 	"github.com/chromedp/chromedp/kb"
@@ -123,12 +124,16 @@ func (b *browser) open(p page.Page) {
 	if err := cmp.Or(page.Write(f, p), f.Close()); err != nil {
 		b.t.Fatal(err)
 	}
-	b.do(chromedp.Navigate("file://" + name))
-	b.ready()
+	b.load(chromedp.Navigate("file://" + name))
 }
 
-func (b *browser) ready() {
+// load navigates, and waits until the new page is drawn. The action alone may return earlier, because it
+// also ends when the old page saves its view in the URL.
+func (b *browser) load(navigation chromedp.Action[chromedp.Void]) {
 	b.t.Helper()
+	if _, err := chromedp.Run(b.ctx, chromedp.WaitEvent(tab.LoadEventFired, nil, navigation)); err != nil {
+		b.t.Fatal(err)
+	}
 	if b.number("+(typeof readRun == 'function')") == 0 {
 		b.t.Fatal("the page's script does not compile")
 	}
@@ -224,8 +229,7 @@ func TestPageOfRun(t *testing.T) {
 
 	b.do(chromedp.Poll[chromedp.Void]("location.hash.includes(`from=${Math.round(page.view.from)}&to=${Math.round(page.view.to)}&event=${page.view.event}`)"))
 	chosen, from := b.number("page.view.event"), b.number("Math.round(page.view.from)")
-	b.do(chromedp.Reload())
-	b.ready()
+	b.load(chromedp.Reload())
 	if b.number("page.view.event") != chosen || b.number("Math.round(page.view.from)") != from {
 		t.Errorf("the link leads to event %v, not %v", b.number("page.view.event"), chosen)
 	}

@@ -33,8 +33,7 @@ func TestPageOfALostRow(t *testing.T) {
 	if err := os.Rename(f.Page, name); err != nil {
 		t.Fatal(err)
 	}
-	b.do(chromedp.Navigate("file://" + name))
-	b.ready()
+	b.load(chromedp.Navigate("file://" + name))
 	has := func(id, want string) {
 		t.Helper()
 		if got := b.text(id); !strings.Contains(got, want) {
