@@ -34,7 +34,7 @@ unrestricted. Without --seeds, they begin at a seed taken from the clock.
 
 With --seeds and --save, each outcome is logged in the folder. Stop the campaign at any
 time: the same command goes on, and sums up the whole range. Another build starts over.
-To repeat a seed, such as one that hung on a suspended machine, delete its line.
+To repeat a seed, delete its line.
 Give each machine a range of its own, and join their logs with 'merge'.`,
 		Example: `  reprise-sim campaign --minutes 10 --save out/campaign
   reprise-sim campaign --seeds 1..10000 --save out/campaign`,

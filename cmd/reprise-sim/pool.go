@@ -13,9 +13,6 @@ import (
 	"time"
 )
 
-// hang is the run time after which a run counts as hung.
-const hang = 3 * time.Minute
-
 // pool runs tasks in child processes, a limited number at a time. Each process runs one simulation
 // at a time, so a crash or hang affects only one seed.
 type pool struct {
@@ -153,9 +150,9 @@ func startChild(ctx context.Context, program string, env []string) (*child, erro
 // do gives the child a task and waits for its outcome.
 func (c *child) do(t task, limit time.Duration) *outcome {
 	began := time.Now()
-	timer := time.AfterFunc(limit, func() { _ = c.cmd.Process.Kill() })
+	stop := watchForHang(limit, c.cpuTime, func() { _ = c.cmd.Process.Kill() })
 	line, err := c.ask(t)
-	if !timer.Stop() {
+	if killed := stop(); killed {
 		c.dead = true
 		return lostOutcome(t.Seed, hung, "the run did not end within "+limit.String(), time.Since(began))
 	}
