@@ -59,3 +59,6 @@ func (l *logs) TermAt(id api.GroupID, offset api.Offset) api.Term {
 	}
 	return g.term(g.records[i].index)
 }
+
+// TermOfEntry returns the term of a committed entry that the oracle has seen.
+func (l *logs) TermOfEntry(id api.GroupID, index api.Index) api.Term { return l.groups[id].term(index) }

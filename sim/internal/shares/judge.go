@@ -35,6 +35,8 @@ type Judge struct {
 
 	run    *testbed.Run
 	topics []string
+	// changedIn has the term of each partition's last change of shares.
+	changedIn map[api.GroupID]api.Term
 	wire
 }
 
@@ -53,7 +55,7 @@ type Group struct {
 
 // New returns the judge of a run whose members have not begun. It judges nothing in an unrestricted plan.
 func New(run *testbed.Run) *Judge {
-	j := &Judge{run: run, topics: run.Plan.Topics(), wire: newWire()}
+	j := &Judge{run: run, topics: run.Plan.Topics(), changedIn: make(map[api.GroupID]api.Term), wire: newWire()}
 	for i, g := range run.Plan.ShareGroups() {
 		c := g.Configs
 		c.Lock, c.Deliveries, c.InFlight, c.Start = cmp.Or(c.Lock, 30_000), cmp.Or(c.Deliveries, 5), cmp.Or(c.InFlight, 2_000), cmp.Or(c.Start, plan.FromLatest)
@@ -74,6 +76,13 @@ func (j *Judge) applied(id api.GroupID, index api.Index, data []byte, state *par
 		return
 	}
 	changes := partition.ShareChanges(data)
+	if term := j.run.Oracle.TermOfEntry(id, index); len(changes) > 0 && term != j.changedIn[id] {
+		j.changedIn[id] = term
+		if changes[0].Kind != partition.ShareRevoke {
+			j.run.FailAbout(WrongShare, j.run.AboutPartition(p.Topic.Name, p.Number).At(index),
+				"entry %d of %v is the first change of shares in term %d, but does not revoke the locks of earlier terms", index, p, term)
+		}
+	}
 	for _, g := range j.Groups {
 		s := g.In(testbed.TopicPartition{Topic: p.Topic.Name, Number: p.Number})
 		s.log = log{
