@@ -113,3 +113,12 @@ func TestRetentionOnAFastClock(t *testing.T) {
 		}
 	}
 }
+
+func TestAgeOnAFastClock(t *testing.T) {
+	const most = 20_000 + ageSlack
+	for _, age := range []api.Milliseconds{most, most + 1} {
+		if got := new(retained).tooOld(age, 10*env.Second, 2_000); got != (age > most) {
+			t.Errorf("an age of %d ms after 10 s at twice the true rate: too old is %v", age, got)
+		}
+	}
+}

@@ -132,7 +132,7 @@ func (l *logs) checkRetention(g *group, f *segment.Frame) {
 		k.bytes += int64(len(data))
 	}
 	rate := max(fastest, l.FastestClock)
-	if most := api.Milliseconds(millis(now-k.began)*rate/1000) + ageSlack; p.Age() > most {
+	if k.tooOld(p.Age(), now, rate) {
 		l.fail(AgeLeapt, about, "entry %d of group %d makes its log %d ms old, but the partition was created only %d ms ago. %s",
 			f.Index, g.id, p.Age(), (now-k.began)/env.Millisecond, g.clockReadings())
 	}
@@ -167,6 +167,11 @@ func (k *retained) resize(offset api.Offset, by int64) {
 // above returns the batches that end above an offset.
 func (k *retained) above(offset api.Offset) []retainedBatch {
 	return k.batches[sort.Search(len(k.batches), func(i int) bool { return k.batches[i].end > offset }):]
+}
+
+// tooOld reports whether a log is older than a clock of some rate can have made it.
+func (k *retained) tooOld(age api.Milliseconds, now env.Time, rate int64) bool {
+	return age > api.Milliseconds(millis(now-k.began)*rate/1000)+ageSlack
 }
 
 // tooEarly returns the reason why a batch must still be kept, or "" if it may be deleted. rate is that
