@@ -122,3 +122,17 @@ func TestAgeOnAFastClock(t *testing.T) {
 		}
 	}
 }
+
+// A change of voters may be committed right behind a command, before the voters have had anything to say.
+func TestVotersBetweenTwoHeartbeats(t *testing.T) {
+	for _, silence := range []env.Time{env.Millisecond, usualSilence, usualSilence + 1} {
+		o, now := New(stoppedWorld{}), stoppedWorld{}.Now()
+		g := o.group(1)
+		g.homes = map[api.ReplicaID]env.Endpoint{1: "n1", 2: "n2", 3: "n3"}
+		o.heard["n1"], o.heard["n2"], o.heard["n3"] = now, now-silence, now-silence
+		o.checkMajority(g, firstIndex, []uint64{1, 2, 3}, now)
+		if v := o.Violation(); (v != nil) != (silence > usualSilence) || v != nil && v.Name != MajorityLost {
+			t.Errorf("after a silence of %d ns, the oracle finds %v", silence, v)
+		}
+	}
+}

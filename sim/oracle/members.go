@@ -163,11 +163,15 @@ func (l *logs) checkMembers(g *group, at api.Index, before, after *raftpb.ConfSt
 	}
 }
 
+// usualSilence is two heartbeats. A healthy node may have had nothing to say for that long.
+const usualSilence = 100 * env.Millisecond
+
 // checkMajority checks that a change of voters does not stop its group. The group has just committed
 // the change, so it served until now. A voter that fails after the command is no fault of the
 // cluster. So only those count as away that were away before it, and have been ever since.
 func (l *logs) checkMajority(g *group, at api.Index, voters []uint64, since env.Time) {
-	if away := l.awaySince(g, voters, since); len(voters)-len(away) <= len(voters)/2 {
+	away := l.awaySince(g, voters, min(since, l.world.Now()-usualSilence))
+	if len(voters)-len(away) <= len(voters)/2 {
 		l.fail(MajorityLost, g.about(away, Replicas).At(at),
 			"entry %d of group %d changes the voters to %s, which have no majority: no node has heard from %s since before the command, %d ms ago",
 			at, g.id, g.replicaNames(voters), g.replicaNames(away), millis(l.world.Now()-since))
