@@ -163,7 +163,7 @@ func (l *logs) checkMembers(g *group, at api.Index, before, after *raftpb.ConfSt
 	}
 }
 
-// usualSilence is two heartbeats. A healthy node may have had nothing to say for that long.
+// usualSilence is how long a healthy node may send nothing to any peer. Only a longer silence shows that it is away.
 const usualSilence = 100 * env.Millisecond
 
 // checkMajority checks that a change of voters does not stop its group. The group has just committed
