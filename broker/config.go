@@ -62,7 +62,8 @@ type Config struct {
 	// QuiesceFrom is the number of replicas from which a node lets idle raft groups send fewer
 	// heartbeats. 0 turns this off.
 	QuiesceFrom int
-	// Tick is raft's unit of time. A leader sends a heartbeat every third tick.
+	// Tick is raft's unit of time. A leader sends a heartbeat every third tick. Below the default, give all
+	// nodes the same, or they share full links unequally.
 	Tick env.Time
 	// ElectionTicks is the election timeout. Followers call an election after one to two times as many ticks
 	// without a leader. Less than 10 means 10. Nodes may differ, because heartbeats do not depend on it.

@@ -161,7 +161,7 @@ type outgoingBatch struct {
 
 func (o *outbox) newBatch(to api.NodeID) *outgoingBatch {
 	out := &outgoingBatch{to: to, lane: lane.NewSender(o.limits, o.nonce)}
-	window := flow.NewWindow(o.limits.WindowBytes, o.mostWindowBytes(), o.cfg.Tick, o.nonce)
+	window := flow.NewWindow(o.limits.WindowBytes, o.mostWindowBytes(), min(o.cfg.Tick, linkQueue), o.nonce)
 	out.link = flow.NewLink(window, outgoingLane{out.lane, o, out})
 	out.message.Body = &api.Message_Peer{Peer: &out.batch}
 	return out

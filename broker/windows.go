@@ -12,6 +12,9 @@ import (
 const (
 	// A link's window has at most 1/fewestPeers of the memory for peers.
 	fewestPeers = 4
+	// linkQueue is the target of a link's window. It does not grow with the node's tick, because the peer's echoes
+	// wait in this queue: the end that allowed the longer one would starve the other.
+	linkQueue = 50 * env.Millisecond
 	// The disk's window has at least diskWindows times the least window of a link. It allows a queue of
 	// diskQueueTicks, because long syncs are efficient, and no heartbeat waits for one.
 	diskWindows, diskQueueTicks = 16, 3
