@@ -11,11 +11,11 @@ import (
 	"github.com/reprise-mq/reprise/cmd/internal/processtest"
 )
 
-// kgoTests are the tests of franz-go's package kgo that talk to a broker, without transactions and shares.
+// kgoTests are the tests of franz-go's package kgo that talk to a broker, and can share a cluster.
 // Left out are TestOAuthAuth, whose token is unsigned, and TestIssueProduceBrokerTooOldFailsRecords,
 // which skips itself on a broker that advertises Produce v0, as Kafka does.
 var kgoTests = strings.Fields(`
-	Test848RegexBrokerResolves TestAddRemovePartitions TestClient_Produce TestClient_ProduceLargeMessages
+	TestAddRemovePartitions TestClient_Produce TestClient_ProduceLargeMessages
 	TestConsumeMaxDecompressBatchBytes TestConsumeRegex TestConsumeTopicRetrieval TestConsumeTopicRetrieval_Many
 	TestDirectPartitionPurge TestGroupETL TestGroupSimple TestHookPollStart TestIssue325 TestIssue337 TestIssue434
 	TestIssue523 TestIssue648 TestIssue769 TestIssue810 TestIssue831 TestIssue865 TestIssue1034
@@ -28,6 +28,10 @@ var kgoSkip = regexp.MustCompile(`--- SKIP.*|.*skipping validation`)
 
 // franz-go's own tests pass, and none of them skips. KGO_TEST_RECORDS makes them shorter.
 func TestFranzGoSuite(t *testing.T) { runKgoTests(t, kgoTests...) }
+
+// So does its test of patterns. It stops reading once any two topics have delivered, and also subscribes to
+// __consumer_offsets. So it needs a cluster in which no other test commits.
+func TestFranzGoSuiteOfPatterns(t *testing.T) { runKgoTests(t, "Test848RegexBrokerResolves") }
 
 // So does its chain of transactional steps, in six kinds of groups.
 func TestFranzGoSuiteOfTransactions(t *testing.T) { runKgoTests(t, "TestTxnEtl") }
