@@ -64,3 +64,32 @@ func (b blackHole) Send(to env.Endpoint, m *api.Message) {
 		b.Network.Send(to, m)
 	}
 }
+
+// Four of five addresses swallow what is sent to them. The first may cost a timeout of 2 s, the second 600 ms,
+// and each turn of the search 100 ms.
+func TestSilentAddressesCostOneTimeout(t *testing.T) {
+	addresses := []env.Endpoint{"a:1", "b:1", "c:1", "d:1", "n1:1"}
+	for seed := range uint64(24) {
+		l := &lab{t: t, cluster: testcluster.New(t, seed, world.Unwatched{})}
+		l.cluster.Start("n1:1", func(c *broker.Config) { c.Init = true })
+		l.host = l.cluster.StartClient(func(p world.Place) env.Process {
+			l.network, l.Client = p.Network, core.New(core.Config{Bootstrap: addresses}, p.Clock, l, p.Random)
+			for _, at := range addresses[:4] {
+				l.network = blackHole{l.network, at}
+			}
+			return l
+		})
+		l.cluster.Run(env.Second)
+		begun := l.cluster.World.Agenda.Now()
+		l.must(func(done func(core.Result)) {
+			if seed%2 == 0 {
+				l.Metadata(&api.MetadataRequest{}, 0, done)
+			} else {
+				l.CreateTopic(&api.CreateTopicRequest{Name: "t", Partitions: 1}, 0, done)
+			}
+		})
+		if took := l.cluster.World.Agenda.Now() - begun; took > 3100*env.Millisecond {
+			t.Errorf("seed %d: the answer takes %d ms", seed, took/env.Millisecond)
+		}
+	}
+}

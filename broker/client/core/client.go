@@ -55,6 +55,7 @@ type Client struct {
 	network  networkClient
 	metadata metadata
 	silence  silence
+	search   search
 	producer producer
 
 	timers timers.Queue
@@ -93,6 +94,7 @@ func New(config Config, clock env.Clock, network env.Network, random *prng.Strea
 	}
 	c.silence = silence{clock: clock, timers: &c.timers, cluster: c.cluster, network: &c.network, checkAt: never}
 	c.silence.timer.Do = c.silence.check
+	c.search.network, c.search.timer.Do = &c.network, c.search.next
 	c.metadata = metadata{
 		limits: &c.config.Limits, clock: clock, timers: &c.timers, cluster: c.cluster, run: c.run, writtenTopics: c.producer.topics,
 	}
@@ -130,6 +132,7 @@ func (c *Client) Flush() {
 		c.producer.pump()
 		c.deliver()
 	}
+	c.search.prune()
 	if at := c.timers.Next(); at != timers.Never && at != c.nextWake {
 		c.nextWake = at
 		c.clock.WakeAt(at)

@@ -72,6 +72,10 @@ type link struct {
 	pinging bool
 }
 
+func (n *networkClient) isOpen(node env.Endpoint) bool {
+	return n.links[node] != nil && n.links[node].open
+}
+
 // send sends a request immediately, even if the link is not open. It is for requests that change
 // nothing, or whose effect does not matter. The request is encoded before send returns.
 func (n *networkClient) send(to env.Endpoint, request *api.Request, timeout env.Time, done func(*api.Response)) *attempt {
@@ -247,7 +251,7 @@ func (n *networkClient) removeHeld(a *attempt) {
 // disconnected ends the attempts in flight at a node, because the link to it broke or could not be
 // made. Requests that were already sent may have taken effect.
 func (n *networkClient) disconnected(node env.Endpoint) {
-	open := n.links[node] != nil && n.links[node].open
+	open := n.isOpen(node)
 	delete(n.links, node)
 	delete(n.cluster.foreign, node)
 	if n.config.Observer.Lost != nil {

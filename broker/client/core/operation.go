@@ -198,6 +198,8 @@ func (o *operation) sendNow() {
 	}
 	if o.target == targetPartition {
 		c.silence.watch(o.attempt, leaderWatch{topic: o.topicRef, partition: o.partition, maxWait: o.maxWait, repeatable: o.effect != notRepeatable})
+	} else if o.target != targetNode && o.failures > 0 {
+		c.search.watch(o.attempt)
 	}
 }
 
