@@ -1,6 +1,9 @@
 package sim
 
-import "github.com/reprise-mq/reprise/sim/internal/duties"
+import (
+	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/sim/internal/duties"
+)
 
 // watchDuties gives each broker its judge. That relies on the oracle's logs, which need not be those of the
 // nodes once majorities are lost at will.
@@ -8,6 +11,6 @@ func (r *run) watchDuties() {
 	if r.Plan.Unrestricted || r.BlackBox {
 		return
 	}
-	j := duties.New(r.Run, func() bool { return r.availability.Calm() && !r.Plan.Overload.Used() })
+	j := duties.New(r.Run, func(since env.Time) bool { return r.availability.CalmSince(since) && !r.Plan.Overload.Used() })
 	r.cluster.Watch, r.RackRead = j.Watch, j.RackRead
 }

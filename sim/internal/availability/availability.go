@@ -54,6 +54,8 @@ type Judge struct {
 	health  health
 	wire    wire
 	link    linkJudge
+	// calmFrom is the time of the first look of the present calm, or 0.
+	calmFrom env.Time
 	// tick is the longest tick of a node. It is stretched as much as the election timeout is.
 	tick env.Time
 	// fetchWait is the longest time for which a fetch of the plan asks to wait for records.
@@ -121,6 +123,9 @@ func (j *Judge) Watch() {
 	}
 	if !slices.Contains(j.health.cliques, j.health.up()) {
 		j.run.Oracle.Disturbed()
+		j.calmFrom = 0
+	} else if j.calmFrom == 0 {
+		j.calmFrom = j.now()
 	}
 	j.judgeGroup(api.MetaGroup)
 	for _, t := range j.run.Oracle.Meta().Topics() {

@@ -1,6 +1,7 @@
 package availability
 
-import "slices"
+import "github.com/reprise-mq/reprise/broker/env"
 
-// Calm reports whether, at the last look, all nodes that were up were healthy and had good links to each other.
-func (j *Judge) Calm() bool { return slices.Contains(j.health.cliques, j.health.up()) }
+// CalmSince reports whether, from the last look before some time on, all nodes that were up were healthy and had good
+// links to each other.
+func (j *Judge) CalmSince(at env.Time) bool { return j.calmFrom > 0 && j.calmFrom <= at }

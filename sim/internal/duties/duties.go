@@ -20,17 +20,17 @@ import (
 
 // Judge watches the brokers of a run.
 type Judge struct {
-	run    *testbed.Run
-	limits *limits.Node
-	calm   func() bool
+	run       *testbed.Run
+	limits    *limits.Node
+	calmSince func(env.Time) bool
 	// processes has the latest process of each node that has served.
 	processes map[api.NodeID]*process
 	ids       map[env.Endpoint]api.NodeID
 }
 
-// New returns a judge. calm reports whether all running nodes are healthy and well connected.
-func New(run *testbed.Run, calm func() bool) *Judge {
-	return &Judge{run: run, limits: run.NodeLimits(), calm: calm, processes: make(map[api.NodeID]*process), ids: make(map[env.Endpoint]api.NodeID)}
+// New returns a judge. calmSince reports whether all running nodes have been healthy and well connected since some time.
+func New(run *testbed.Run, calmSince func(env.Time) bool) *Judge {
+	return &Judge{run: run, limits: run.NodeLimits(), calmSince: calmSince, processes: make(map[api.NodeID]*process), ids: make(map[env.Endpoint]api.NodeID)}
 }
 
 // ticks is a time, or a duration, by the clock of one process.
@@ -49,6 +49,8 @@ type process struct {
 
 	now, looked ticks
 	nextTick    env.Time
+	// lastLook and lookBefore are by the world's clock.
+	lastLook, lookBefore env.Time
 	// replicas are as of the last look.
 	replicas map[api.GroupID]replica
 	spells
@@ -106,7 +108,7 @@ func (p *process) Flushed() {
 	if p.now < p.looked+lookEvery {
 		return
 	}
-	p.looked = p.now
+	p.looked, p.lastLook, p.lookBefore = p.now, p.run.World.Agenda.Now(), p.lastLook
 	if p.spells.turn(); !p.isJudged() {
 		return
 	}
@@ -123,6 +125,9 @@ func (p *process) Flushed() {
 	p.noteSilence()
 	p.checkLag()
 }
+
+// calm covers the time between the looks, too, because a process has none while it is paused.
+func (p *process) calm() bool { return p.calmSince(p.lookBefore) }
 
 // isJudged reports whether the process serves the cluster whose logs the oracle follows.
 func (p *process) isJudged() bool {

@@ -21,7 +21,7 @@ func TestLastOfManySilentMembers(t *testing.T) {
 		c.Start("n1:1", func(config *broker.Config) { config.Init = true })
 		c.Run(3 * env.Second)
 		run := testbed.New(&plan.Plan{Thresholds: plan.Thresholds{"node.Proposals": 1}}, c.World, c.Oracle)
-		p := New(run, func() bool { return true }).Watch(&cluster.Node{Host: c.Hosts["n1:1"]}, broker.DefaultConfig()).(*process)
+		p := New(run, func(env.Time) bool { return true }).Watch(&cluster.Node{Host: c.Hosts["n1:1"]}, broker.DefaultConfig()).(*process)
 		p.broker = c.Nodes["n1:1"]
 		r, pace := p.readReplicas()[0], sessionTicks
 		if beyond {
