@@ -88,15 +88,15 @@ func (h *groupHost) RetryLater(times int, then func()) {
 	h.clock.callAfter(min(env.Time(times)*repairPause, maxRepairPause), then)
 }
 
-// ErrMetaLost: the node's log of the meta group is damaged, and the other nodes have deleted the
-// damaged part. Replace the node.
+// ErrMetaLost: the node cannot read a part of its log of the meta group, and the other nodes have deleted
+// that part. Replace the node only if a restart does not help, because a disk's errors may pass.
 var ErrMetaLost = errors.New("the log of meta is damaged, and no other node has that part any more")
 
 // LogLost implements replica.Copier. It asks the meta group to replace this replica by a new one on
 // the same node. A node has only one replica of the meta group in its life, so it stops instead.
 func (h *groupHost) LogLost(id api.GroupID) {
 	if id == api.MetaGroup {
-		h.Fail(fmt.Errorf("%w; move this folder aside, start the node with --join on an empty folder, and remove node %d", ErrMetaLost, h.identity.Node))
+		h.Fail(fmt.Errorf("%w; check the disk, and start the node again. If it keeps stopping, move this folder aside, start the node with --join on an empty folder, and remove node %d", ErrMetaLost, h.identity.Node))
 		return
 	}
 	p := h.meta.state.PartitionOf(id)

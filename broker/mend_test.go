@@ -147,19 +147,25 @@ func TestLogThatIsGoneEverywhere(t *testing.T) {
 	c.expectFine()
 }
 
-// A node cannot get a new replica of the meta group. So if no node can repair that log, it stops.
-func TestMetaLogThatIsGoneEverywhere(t *testing.T) {
+// outrunMeta stops n2, and lets the other nodes delete the newest segment that it has of meta's log.
+func outrunMeta(t *testing.T) *cluster {
 	c := newCluster(t, 34, three...)
 	c.prepareTopic(three...)
 	c.Hosts["n2:1"].Kill()
 	lost := path.Base(newest(c.syncedSegments("n2:1", "0")))
-	c.loseLogOf("n2:1", api.MetaGroup)
 	c.waitFor("deletion of "+lost, func() bool {
 		for range 50 {
 			c.ok(func() *api.Request { return api.NewRequest(&api.InitProducerRequest{}) }, "n1:1", "n3:1")
 		}
 		return c.segments("n1:1", 0)[lost] == nil && c.segments("n3:1", 0)[lost] == nil
 	})
+	return c
+}
+
+// A node cannot get a new replica of the meta group. So if no node can repair that log, it stops.
+func TestMetaLogThatIsGoneEverywhere(t *testing.T) {
+	c := outrunMeta(t)
+	c.loseLogOf("n2:1", api.MetaGroup)
 	c.startAgain("n2:1")
 	c.waitFor("end of the node", func() bool { return c.Failed["n2:1"] != nil })
 	if err := c.Failed["n2:1"]; !errors.Is(err, broker.ErrMetaLost) {

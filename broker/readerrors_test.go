@@ -2,6 +2,7 @@ package broker_test
 
 import (
 	"errors"
+	"strings"
 	"testing"
 
 	"github.com/reprise-mq/reprise/broker"
@@ -43,3 +44,24 @@ func TestReadErrorsCostNoLog(t *testing.T) {
 }
 
 func TestSoleReplicaReturnsSoonAfterReadErrors(t *testing.T) { startWithReadErrors(t, 1, 100, 120) }
+
+// The node cannot tell passing errors from a lost log. It must not send the operator to discard an intact folder.
+func TestUnreadableMetaLogIsWorthARestart(t *testing.T) {
+	const node = "n2:1"
+	c := outrunMeta(t)
+	c.Hosts[node].Disk.FailReads(100)
+	c.waitFor("end of the node", func() bool {
+		lost := errors.Is(c.Failed[node], broker.ErrMetaLost)
+		if !lost && !c.Hosts[node].Up() { // a failed read of the journal stops it, too
+			c.Start(node, func(*broker.Config) {})
+		}
+		return lost
+	})
+	if first, _, _ := strings.Cut(c.Failed[node].Error(), "move this folder aside"); !strings.Contains(first, "start the node again") {
+		t.Errorf("the node ends with: %v", c.Failed[node])
+	}
+	c.Hosts[node].Disk.FailReads(0)
+	c.startAgain(node)
+	c.Hosts["n1:1"].Kill()
+	c.fill(1, node, "n3:1")
+}

@@ -41,12 +41,15 @@ func (n *Node) checkAfterStep() {
 
 // handleStop handles a node that stopped by itself. Either a fault explains this, or it is a bug.
 func (n *Node) handleStop(err error) {
+	metaFolder := oracle.FolderOf(api.MetaGroup)
+	lacksMeta := errors.Is(err, broker.ErrMetaLost) && n.run.Oracle.IsOvertaken(n.Host.Name)
 	switch {
 	case errors.Is(err, command.ErrNewer):
 		n.run.FailAbout(oracle.AboveLevel, oracle.About(oracle.Releases, oracle.Levels).On(n.Host.Name),
 			"%s stops: %s. Its error: %v", n.Host.Name, n.cluster.describeReleases(), err)
 		n.Kill()
-	case n.run.Excuses().Use(excuse.DiskError, n.lowSpace && errors.Is(err, env.ErrNoSpace) || n.Host.Disk.Failed() && errors.Is(err, env.ErrIO)):
+	case n.run.Excuses().Use(excuse.DiskError, n.lowSpace && errors.Is(err, env.ErrNoSpace) || n.Host.Disk.Failed() && errors.Is(err, env.ErrIO)),
+		n.run.Excuses().Use(excuse.DiskError, lacksMeta && n.Host.Disk.Misread(metaFolder)):
 		n.run.LogEvent(string(n.Host.Name), "stops: %v", err)
 		n.Kill()
 		n.bootWhenSpace()
@@ -54,7 +57,7 @@ func (n *Node) handleStop(err error) {
 		n.run.LogEvent(string(n.Host.Name), "ends: %v", err)
 		n.Retire()
 	case n.JournalDamaged && (errors.Is(err, journal.ErrDamaged) || errors.Is(err, broker.ErrCopy)),
-		errors.Is(err, broker.ErrMetaLost) && n.Host.Disk.Had(disk.Damage, oracle.FolderOf(api.MetaGroup)) && n.run.Oracle.IsOvertaken(n.Host.Name):
+		lacksMeta && n.Host.Disk.Had(disk.Damage, metaFolder):
 		n.run.LogEvent(string(n.Host.Name), "does not start: %v", err)
 		n.Retire()
 		n.Replace()

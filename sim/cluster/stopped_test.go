@@ -5,7 +5,9 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/reprise-mq/reprise/broker"
 	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/client/core"
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/broker/trace"
 	"github.com/reprise-mq/reprise/sim/disk"
@@ -63,5 +65,51 @@ func stopAfterShortage(t *testing.T, lacks int64, restart bool, err error) *test
 		n.Boot()
 	}
 	n.handleStop(err)
+	return n.run
+}
+
+// A node may give its log of meta up if it has failed to read it, and the others have deleted that part.
+func TestStopAfterReadErrors(t *testing.T) {
+	for name, c := range map[string]struct{ overtaken, restart bool }{
+		"another node has the log": {false, false},
+		"the next process":         {true, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			excusetest.Bound(t, excuse.DiskError, NodeFailed, func(beyond bool) excusetest.Judged {
+				return stopAfterReadErrors(t, c.overtaken || !beyond, c.restart && beyond)
+			})
+		})
+	}
+}
+
+func stopAfterReadErrors(t *testing.T, overtaken, restart bool) *testbed.Run {
+	c, others := testcluster.New(t, 1, world.Unwatched{}), []env.Endpoint{"n1:1", "n2:1"}
+	join := func(config *broker.Config) { config.Join = others }
+	c.Start("n1:1", func(config *broker.Config) { config.Init = true })
+	c.Start("n2:1", join)
+	c.Start("n3:1", join)
+	client := c.StartClient(func(p world.Place) env.Process {
+		return core.New(core.Config{Bootstrap: others}, p.Clock, p.Network, p.Random)
+	})
+	c.Run(10 * env.Second)
+	host := c.Hosts["n3:1"]
+	host.Kill()
+	for i := 0; i < 10_000 && overtaken && !c.Oracle.IsOvertaken(host.Name); i++ {
+		client.Do(func(p env.Process) { p.(*core.Client).InitProducer(0, 0, 0, func(core.Result) {}) })
+		c.Run(10 * env.Millisecond)
+	}
+	host.Disk.FailReads(100)
+	for range 20 {
+		if !host.Up() { // a failed read of the journal stops the node
+			c.Start(host.Name, join)
+		}
+		c.Run(50 * env.Millisecond)
+	}
+	if host.Disk.FailReads(0); restart {
+		host.Kill()
+		c.Start(host.Name, join)
+	}
+	n := &Node{run: testbed.New(&plan.Plan{}, c.World, c.Oracle), Host: host}
+	n.handleStop(broker.ErrMetaLost)
 	return n.run
 }

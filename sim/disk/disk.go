@@ -108,7 +108,7 @@ func (d *Disk) Open(answer func(func(env.Process))) *Handle {
 	d.endLife()
 	d.failed = false
 	for i := range d.hits {
-		d.hits[i].lacksWrites = false
+		d.hits[i].lacksWrites, d.hits[i].misread = false, false
 	}
 	return &Handle{disk: d, life: d.life, answer: answer, failed: make(map[string]error), broken: make(map[string]bool)}
 }

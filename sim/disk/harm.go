@@ -25,8 +25,8 @@ type hit struct {
 	harm Harm
 	// damages counts how often the file was damaged.
 	damages int
-	// lacksWrites: a write of the latest process has failed.
-	lacksWrites bool
+	// lacksWrites: a write of the latest process has failed. misread: that process has had a BadRead.
+	lacksWrites, misread bool
 }
 
 func (x *faults) noteHarm(name string, harm Harm) {
@@ -36,6 +36,7 @@ func (x *faults) noteHarm(name string, harm Harm) {
 	}
 	h := &x.hits[i]
 	h.harm, h.lacksWrites = h.harm|harm, h.lacksWrites || harm == FailedWrite
+	h.misread = h.misread || harm == BadRead
 	if harm == Damage {
 		h.damages++
 		x.hadDamage = true
@@ -45,6 +46,11 @@ func (x *faults) noteHarm(name string, harm Harm) {
 // Had reports whether a file, or any file below a folder, was ever harmed in one of some ways.
 func (x *faults) Had(harm Harm, name string) bool {
 	return slices.ContainsFunc(x.hits, func(h hit) bool { return h.harm&harm != 0 && strings.HasPrefix(h.name, name) })
+}
+
+// Misread reports whether the latest process has had a BadRead of a file below a folder.
+func (x *faults) Misread(folder string) bool {
+	return slices.ContainsFunc(x.hits, func(h hit) bool { return h.misread && strings.HasPrefix(h.name, folder) })
 }
 
 // Flawed reports whether a file below a folder is damaged now, or lacks a write of the latest process.
