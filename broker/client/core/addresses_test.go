@@ -2,6 +2,7 @@ package core_test
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 
 	"github.com/reprise-mq/reprise/broker"
@@ -91,5 +92,48 @@ func TestSilentAddressesCostOneTimeout(t *testing.T) {
 		if took := l.cluster.World.Agenda.Now() - begun; took > 3100*env.Millisecond {
 			t.Errorf("seed %d: the answer takes %d ms", seed, took/env.Millisecond)
 		}
+	}
+}
+
+// linkedLab returns a client with open links to five nodes.
+func linkedLab(t *testing.T) (*lab, []env.Endpoint) {
+	l, nodes := newLab(t), []env.Endpoint{"n1:1", "n2:1", "n3:1", "n4:1", "n5:1"}
+	for _, node := range nodes[1:] {
+		l.cluster.Start(node, func(c *broker.Config) { c.Join = nodes[:1] })
+		l.must(func(done func(core.Result)) { l.DescribeNode(node, 0, done) })
+	}
+	l.cluster.Run(env.Second)
+	l.must(l.describeCluster)
+	return l, nodes
+}
+
+func (l *lab) describeCluster(done func(core.Result)) { l.Metadata(&api.MetadataRequest{}, 0, done) }
+
+// A network partition breaks no link.
+func TestSilentLinksCostOneTimeout(t *testing.T) {
+	for reachable := range 5 {
+		l, nodes := linkedLab(t)
+		for _, at := range slices.Delete(nodes, reachable, reachable+1) {
+			l.network = blackHole{l.network, at}
+		}
+		begun := l.cluster.World.Agenda.Now()
+		l.must(l.describeCluster)
+		if took := l.cluster.World.Agenda.Now() - begun; took > 3200*env.Millisecond {
+			t.Errorf("the answer of node %d takes %d ms", reachable+1, took/env.Millisecond)
+		}
+	}
+}
+
+func TestRetryWaitsAtANodeThatAnswersPings(t *testing.T) {
+	l, _ := linkedLab(t)
+	attempts := 0
+	l.loses = func(m *api.Message) bool {
+		if m.GetRequest().GetMetadata() != nil {
+			attempts++
+		}
+		return m.GetResponse().GetMetadata() != nil
+	}
+	if l.call(func(done func(core.Result)) { l.Metadata(&api.MetadataRequest{}, 6*env.Second, done) }); attempts != 3 {
+		t.Errorf("%d attempts in three timeouts", attempts)
 	}
 }

@@ -76,6 +76,11 @@ func (n *networkClient) isOpen(node env.Endpoint) bool {
 	return n.links[node] != nil && n.links[node].open
 }
 
+// hasHeard reports whether a node has answered anything since some time.
+func (n *networkClient) hasHeard(node env.Endpoint, since env.Time) bool {
+	return n.isOpen(node) && n.links[node].heardAt >= since
+}
+
 // send sends a request immediately, even if the link is not open. It is for requests that change
 // nothing, or whose effect does not matter. The request is encoded before send returns.
 func (n *networkClient) send(to env.Endpoint, request *api.Request, timeout env.Time, done func(*api.Response)) *attempt {
@@ -277,6 +282,14 @@ func (n *networkClient) lostResponse(a *attempt, open bool) *api.Response {
 		return notSent("no link to %s could be made%s", a.to, n.linkError(a.to))
 	}
 	return localError(api.Code_DISCONNECTED, "no link to %s could be made%s", a.to, n.linkError(a.to))
+}
+
+// silentResponse makes the error response for an attempt that is given up before its timeout.
+func (n *networkClient) silentResponse(a *attempt) *api.Response {
+	if !n.isOpen(a.to) {
+		return n.lostResponse(a, false)
+	}
+	return localError(api.Code_TIMED_OUT, "no answer from %s in %d ms", a.to, (n.clock.Now()-a.begunAt)/env.Millisecond)
 }
 
 // isUnreachable reports whether further retries are useless: no node has ever answered, and every

@@ -198,7 +198,7 @@ func (o *operation) sendNow() {
 	}
 	if o.target == targetPartition {
 		c.silence.watch(o.attempt, leaderWatch{topic: o.topicRef, partition: o.partition, maxWait: o.maxWait, repeatable: o.effect != notRepeatable})
-	} else if o.target != targetNode && o.failures > 0 {
+	} else if o.target != targetNode && o.failures > 0 && (o.attempt.held || o.effect != notRepeatable) {
 		c.search.watch(o.attempt)
 	}
 }

@@ -9,10 +9,10 @@ import (
 )
 
 // search finds a node that answers, for retries that any node can serve or redirect. Without it, each
-// address at which nobody listens could cost them a timeout.
+// silent address could cost them a timeout.
 type search struct {
 	network *networkClient
-	// attempts are those retries that were begun without an open link, oldest first.
+	// attempts are those retries, oldest first.
 	attempts []*attempt
 	// timer calls next while there are attempts. turn selects the addresses to try.
 	timer timers.Timer
@@ -21,18 +21,15 @@ type search struct {
 	doubted *attempt
 }
 
-// watch takes an attempt that has just begun. Unless it changes nothing, it must wait for its link to open.
+// watch takes an attempt that has just begun. It must be repeatable, or wait for its link to open.
 func (s *search) watch(a *attempt) {
-	if s.isOver(a) {
-		return
-	}
 	if s.attempts = append(s.attempts, a); len(s.attempts) == 1 {
 		s.network.timers.Set(&s.timer, a.begunAt+silenceTime)
 	}
 }
 
 func (s *search) isOver(a *attempt) bool {
-	return s.network.inflight[a.id] != a || s.network.isOpen(a.to)
+	return s.network.inflight[a.id] != a || s.network.hasHeard(a.to, a.begunAt)
 }
 
 // prune drops the oldest attempts, up to one whose node has yet to answer.
@@ -71,12 +68,12 @@ func (s *search) next() {
 func (s *search) ping(to, silent env.Endpoint) {
 	n, sentAt := s.network, s.network.clock.Now()
 	n.send(to, &api.Request{}, n.config.AttemptTimeout, func(*api.Response) {
-		if !n.isOpen(to) || n.links[to].heardAt < sentAt {
+		if !n.hasHeard(to, sentAt) {
 			return
 		}
 		for _, a := range slices.Clone(s.attempts) {
 			if a.to == silent && !s.isOver(a) {
-				r := notSent("no link to %s could be made%s", silent, n.linkError(silent))
+				r := n.silentResponse(a)
 				r.Error.LeaderAddress = string(to)
 				n.end(a, r)
 			}
