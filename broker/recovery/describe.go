@@ -118,6 +118,8 @@ func (p *Plan) describeTransactions(out io.Writer) {
 		}
 		if t.Commit {
 			end = "commit (may lack lost records)"
+		} else if t.Forgotten {
+			end = "abort (MAY HAVE COMMITTED elsewhere)"
 		}
 		fmt.Fprintf(out, "%s\t%d\t%s\t%s\n", name, t.Producer, end, strings.Join(t.OpenIn, ", "))
 	}

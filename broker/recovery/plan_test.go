@@ -126,15 +126,18 @@ func TestOutcomeOfAnOpenTransaction(t *testing.T) {
 	commit, abort, other := outcomes{7: {{3, true}}}, outcomes{7: {{3, false}}}, outcomes{7: {{2, true}, {4, true}}, 8: {{3, true}}}
 	for _, c := range []struct {
 		markers, decisions outcomes
-		want               bool
-	}{{nil, nil, false}, {commit, nil, true}, {nil, commit, true}, {abort, commit, false}, {commit, abort, true}, {other, other, false}} {
+		want, forgotten    bool
+	}{
+		{}, {commit, nil, true, false}, {nil, commit, true, false}, {abort, commit, false, false}, {commit, abort, true, false},
+		{other, other, false, true}, {other, abort, false, false}, {outcomes{7: {{2, true}}, 8: {{4, true}}}, nil, false, false},
+	} {
 		open := []openTransaction{{Producer: 7, Number: 3}}
 		a := newSurvey(1, Log{Group: t0, Open: open}, Log{Group: t1, Open: open})
 		b := newSurvey(2, Log{Group: shard, State: consumergroup.New(api.HighestLevel, 1<<20).Save(), Decisions: c.decisions})
 		b.Markers = c.markers
-		want := []Transaction{{Producer: 7, Number: 3, Commit: c.want, OpenIn: []string{"t/0", "t/1"}}}
-		if plan, _ := mustPlan(t, a, b); !reflect.DeepEqual(plan.Transactions, want) {
-			t.Errorf("%+v: %+v", c, plan.Transactions)
+		want := []Transaction{{Producer: 7, Number: 3, Commit: c.want, Forgotten: c.forgotten, OpenIn: []string{"t/0", "t/1"}}}
+		if plan, text := mustPlan(t, a, b); !reflect.DeepEqual(plan.Transactions, want) || strings.Contains(text, "MAY HAVE COMMITTED") != c.forgotten {
+			t.Errorf("%+v: %+v\n%s", c, plan.Transactions, text)
 		}
 	}
 }

@@ -15,6 +15,9 @@ type Transaction struct {
 	Producer api.ProducerID
 	Number   uint64
 	Commit   bool
+	// Forgotten: it is aborted although it may have committed. The surveys have the outcome of a later
+	// transaction of its producer, but not its own.
+	Forgotten bool
 	// OpenIn names the partitions and shards in which the recovery ends it.
 	OpenIn []string
 }
@@ -87,18 +90,22 @@ func (a *arbiter) end(producer api.ProducerID, number uint64, participant string
 	key := openTransaction{Producer: producer, Number: number}
 	if _, known := a.places[key]; !known {
 		a.places[key] = len(a.ended)
-		a.ended = append(a.ended, Transaction{Name: a.names[producer], Producer: producer, Number: number, Commit: a.commits(producer, number)})
+		a.ended = append(a.ended, a.decide(producer, number))
 	}
 	t := &a.ended[a.places[key]]
 	t.OpenIn = append(t.OpenIn, participant)
 	return t.Commit
 }
 
-func (a *arbiter) commits(producer api.ProducerID, number uint64) bool {
+func (a *arbiter) decide(producer api.ProducerID, number uint64) Transaction {
+	t := Transaction{Name: a.names[producer], Producer: producer, Number: number}
 	for _, o := range a.evidence {
-		if i, known := o.search(producer, number); known {
-			return o[producer][i].Commit
+		i, known := o.search(producer, number)
+		if known {
+			t.Commit, t.Forgotten = o[producer][i].Commit, false
+			break
 		}
+		t.Forgotten = t.Forgotten || i < len(o[producer])
 	}
-	return false
+	return t
 }
