@@ -9,17 +9,19 @@ import (
 )
 
 // losePartitions is the last phase of a plan with LostPartitions. The workload's clients and their history
-// end here, because a history cannot express the loss of acknowledged records. The oracle goes on.
+// end here, because a history cannot express the loss of acknowledged records. The other judges go on.
 func (r *run) losePartitions() {
 	if !r.Plan.LostPartitions || r.BlackBox {
 		return
 	}
-	nodes := r.cluster.Members()
-	if len(nodes) != plan.LostPartitionsNodes || r.Oracle.Level(api.MetaGroup) < api.IntegrityLevel {
-		r.Fail(InvalidPlan, "lost_partitions needs %d nodes at cluster level %d when the faults have ended", plan.LostPartitionsNodes, api.IntegrityLevel)
+	nodes, level := r.cluster.Members(), api.IntegrityLevel
+	if r.Plan.RecoveryShares {
+		level = api.ShareLevel
+	}
+	if len(nodes) != plan.LostPartitionsNodes || r.Oracle.Level(api.MetaGroup) < level {
+		r.Fail(InvalidPlan, "lost_partitions needs %d nodes at cluster level %d when the faults have ended", plan.LostPartitionsNodes, level)
 		return
 	}
-	r.cluster.Watch = nil // package duties would hold the leader of an old branch to the new log
 	r.drill = takeover.New(r.Run, nodes)
 	r.endHistory()
 	r.inspectRegularly()

@@ -112,6 +112,12 @@ func (l *logs) logOf(id api.GroupID, replica api.ReplicaID) *group {
 	return l.group(id)
 }
 
+// IsSuperseded reports whether a replica follows a log that a recovery has replaced. The oracle's other
+// answers about its group are about the new log.
+func (o *Oracle) IsSuperseded(id api.GroupID, replica api.ReplicaID) bool {
+	return o.branches[id] != nil && o.logOf(id, replica) != o.groups[id]
+}
+
 // logOn is logOf for a host's replica.
 func (l *logs) logOn(h *host, id api.GroupID) *group {
 	if l.branches[id] != nil && h.written.image(id) != nil {

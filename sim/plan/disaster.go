@@ -154,7 +154,7 @@ var lostPartitions = schedule{name: "lost-partitions", length: 4_000, draw: func
 	g.drawConfig()
 	p.Nodes, p.Small, p.LostPartitions = LostPartitionsNodes, true, true
 	g.schedule(Fault{Kind: Kill, At: between(s, 1_000, 3_000), Length: 500, Target: g.target(s)})
-	p.RecoverySetbacks = s.Chance(7, 8)
+	p.RecoverySetbacks, p.RecoveryShares = s.Chance(7, 8), s.Chance(2, 3)
 	p.Scenario = &Staged{Name: "lost-partitions", Kinds: []Kind{Kill}}
 	g.addWorkloadActs()
 	g.addSettings()

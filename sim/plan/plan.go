@@ -46,6 +46,8 @@ type Plan struct {
 	LostPartitions bool `json:"lost_partitions,omitempty"`
 	// RecoverySetbacks: second events hit those recoveries while they wait. The seed draws them.
 	RecoverySetbacks bool `json:"recovery_setbacks,omitempty"`
+	// RecoveryShares: a share group works on the partitions before and after those recoveries.
+	RecoveryShares bool `json:"recovery_shares,omitempty"`
 	// Unrestricted: faults may damage any number of nodes and their journals, and lost nodes are
 	// not replaced. The cluster need not recover then, and nodes may refuse to serve. But every
 	// answer must be right.

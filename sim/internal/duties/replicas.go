@@ -2,6 +2,7 @@ package duties
 
 import (
 	"cmp"
+	"slices"
 
 	"go.etcd.io/raft/v3/raftpb"
 
@@ -32,9 +33,9 @@ func (r replica) reign() fact {
 	return fact{what: "reigns", group: r.Group, numbers: [2]uint64{uint64(r.Term)}}
 }
 
-// readReplicas updates p.replicas, and returns them by group.
+// readReplicas updates p.replicas, and returns them by group. One that a recovery has removed has no duties.
 func (p *process) readReplicas() []replica {
-	views := p.broker.Replicas()
+	views := slices.DeleteFunc(p.broker.Replicas(), func(v broker.ReplicaView) bool { return p.run.Oracle.IsSuperseded(v.Group, v.Replica) })
 	list := make([]replica, len(views))
 	for i, v := range views {
 		list[i] = replica{v, p.run.Oracle.LastCommitted(v.Group), p.replicas[v.Group].committed}

@@ -30,6 +30,7 @@ type topic struct {
 	term   uint64
 	// recoveredEnd is the end of the log right after its recovery, or nil if it had none.
 	recoveredEnd *int64
+	share
 }
 
 // losesNow reports whether a log of a layout may lose what is written to it now.

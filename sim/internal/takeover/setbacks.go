@@ -110,7 +110,7 @@ func (d *Drill) returnEarly(r *recovery) {
 // first recovery. Nodes a and b come back for meta's majority.
 func (d *Drill) loseSurvivor(r *recovery) {
 	t, cut := d.topicOn(last), len(d.run.Plan.Faults)
-	t.values, t.uncertain, t.lowest = nil, slices.Concat(t.values, t.uncertain), 0
+	t.values, t.uncertain, t.lowest, t.accepted = nil, slices.Concat(t.values, t.uncertain), 0, nil
 	d.asked = without(d.nodes, r.survivor)
 	d.run.World.StartFault(cut, netsim.Fault{Sides: [][]string{hostsOf(r.survivor), hostsOf(d.asked...)}, Cut: true})
 	if d.random.Chance(1, 2) {

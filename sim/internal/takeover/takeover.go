@@ -83,6 +83,7 @@ func (d *Drill) Run() {
 	d.run.LogStep("all recoveries have ended")
 	d.checkPositions()
 	d.checkRecovered(open, orphan)
+	d.workOn(d.topics)
 	d.bringBack()
 	d.writeTo(d.topics)
 }
@@ -92,6 +93,7 @@ func (d *Drill) CheckEnd() {
 	d.asked = slices.Clone(d.nodes)
 	d.checkRecords()
 	d.checkTruncations()
+	d.checkShares()
 }
 
 func (d *Drill) topicOn(l layout) *topic {
@@ -147,6 +149,7 @@ func (d *Drill) writeAndLose() (open, orphan *transaction) {
 		d.racer = d.write("racer", d.topics)
 	}
 	d.commitPositions(d.topics)
+	d.workOn(d.topics)
 	d.awaitCaughtUp(d.nodes[2])
 	d.run.LogStep(namesOf(d.nodes[2]) + " goes down, and misses the next records and commits")
 	d.crash(d.nodes[2])
@@ -154,6 +157,7 @@ func (d *Drill) writeAndLose() (open, orphan *transaction) {
 	d.commit(late)
 	d.writeTo(withoutC)
 	d.commitPositions(withoutC)
+	d.workOn(withoutC)
 	orphan = d.begin("orphan", d.topics[:1])
 	way := d.idsOf("ae")
 	d.ask(&api.MoveReplicaRequest{Topic: moving.topic(), From: way[0], To: way[1]})
@@ -164,7 +168,7 @@ func (d *Drill) writeAndLose() (open, orphan *transaction) {
 	d.lagging, d.asked = false, slices.Clone(d.nodes[2:])
 	for _, t := range d.topics {
 		if t.layout == destroyed {
-			t.values, t.lowest = nil, 0
+			t.values, t.lowest, t.share = nil, 0, share{}
 		}
 	}
 	if d.shardOf(stager) == destroyed {
