@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/reprise-mq/reprise/broker"
+	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/sim/testbed"
 	"github.com/reprise-mq/reprise/sim/testcluster"
@@ -22,5 +23,20 @@ func TestListedNodeIsAJoinerUntilItKnows(t *testing.T) {
 	}
 	if n.Joined = true; len(c.Joiners()) != 0 {
 		t.Error("a node that has its id is still a joiner")
+	}
+}
+
+func TestLostNodeBoundsTheLevelUntilItsRemoval(t *testing.T) {
+	const old = api.FlowLevel - 1
+	nodes := testcluster.New(t, 1, world.Unwatched{})
+	nodes.Start("n1:1", func(c *broker.Config) { c.Init, c.Level = true, old })
+	nodes.Run(env.Second)
+	c := &Cluster{run: &testbed.Run{World: nodes.World, Oracle: nodes.Oracle}}
+	lost := &Node{run: c.run, cluster: c, id: 1, level: old, retired: true}
+	if c.Nodes = []*Node{lost}; c.Level() != old || !c.heldDown(old, nil) {
+		t.Errorf("level %d is due while meta lists the node", c.Level())
+	}
+	if lost.id = 2; c.Level() != api.HighestLevel || c.heldDown(old, nil) {
+		t.Errorf("level %d is due although meta does not list the node", c.Level())
 	}
 }

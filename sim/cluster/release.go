@@ -36,18 +36,21 @@ func (n *Node) Install(level api.Level) {
 // from rising above a level.
 func (c *Cluster) heldDown(level api.Level, besides *Node) bool {
 	for _, n := range c.Nodes {
-		if n != besides && !n.Expelled() && n.level <= level {
+		if n != besides && n.boundsLevel() && n.level <= level {
 			return true
 		}
 	}
 	return false
 }
 
+// boundsLevel reports whether the node's release limits the cluster level. That of a lost node does until its removal.
+func (n *Node) boundsLevel() bool { return !n.removed && !n.retired || n.MemberID() != 0 }
+
 // Level returns the cluster level that must be reached: the highest one that all nodes support.
 func (c *Cluster) Level() api.Level {
 	level := api.HighestLevel
 	for _, n := range c.Nodes {
-		if !n.Expelled() {
+		if n.boundsLevel() {
 			level = min(level, n.level)
 		}
 	}
@@ -58,7 +61,7 @@ func (c *Cluster) Level() api.Level {
 func (c *Cluster) describeReleases() string {
 	var old []string
 	for _, n := range c.Nodes {
-		if !n.Expelled() && n.level < api.HighestLevel {
+		if n.boundsLevel() && n.level < api.HighestLevel {
 			old = append(old, fmt.Sprintf("%s (up to level %d)", n.Host.Name, n.level))
 		}
 	}
