@@ -54,7 +54,9 @@ func answerSoleGroup(out *kmsg.OffsetFetchResponse) {
 	for _, t := range out.Groups[0].Topics {
 		topic := kmsg.OffsetFetchResponseTopic{Topic: t.Topic}
 		for _, p := range t.Partitions {
-			p.ErrorCode = cmp.Or(out.ErrorCode, p.ErrorCode)
+			if out.Version <= 1 {
+				p.ErrorCode = cmp.Or(out.ErrorCode, p.ErrorCode)
+			}
 			topic.Partitions = append(topic.Partitions, kmsg.OffsetFetchResponseTopicPartition(p))
 		}
 		out.Topics = append(out.Topics, topic)
@@ -69,6 +71,8 @@ func (x *exchange) fetchOffsets(v *view, q kmsg.OffsetFetchRequestGroup, stable 
 	x.askGroup(request, func(r *api.Response, code int16) {
 		out.Group, out.ErrorCode = q.Group, cmp.Or(code, out.ErrorCode)
 		switch offsets := r.GetFetchOffsets().GetOffsets(); {
+		case x.strandsLibrdkafka(out.ErrorCode):
+			withhold(out.Topics, func(topicPartition) bool { return true })
 		case out.ErrorCode != codeNone && x.request.GetVersion() > 1:
 			out.Topics = nil
 		case q.Topics == nil:
@@ -82,15 +86,25 @@ func (x *exchange) fetchOffsets(v *view, q kmsg.OffsetFetchRequestGroup, stable 
 	})
 }
 
+// strandsLibrdkafka reports whether the client would look for the coordinator after a group's error, but
+// never ask it for the offsets. It does ask again for unstable ones, which exist from version 7 on.
+func (x *exchange) strandsLibrdkafka(code int16) bool {
+	return x.conn.librdkafka && x.request.GetVersion() >= 7 && (code == codeNotCoordinator || code == codeCoordinatorNotAvailable)
+}
+
 // markUnstable withholds the offsets that an open transaction may replace. The client asks again.
 func markUnstable(topics []kmsg.OffsetFetchResponseGroupTopic, staged []*api.GroupPartition) {
 	unstable := make(map[topicPartition]bool)
 	for _, p := range staged {
 		unstable[topicPartition{topicName(p.GetTopic()), p.GetPartition()}] = true
 	}
+	withhold(topics, func(p topicPartition) bool { return unstable[p] })
+}
+
+func withhold(topics []kmsg.OffsetFetchResponseGroupTopic, unstable func(topicPartition) bool) {
 	for _, t := range topics {
 		for i, p := range t.Partitions {
-			if unstable[topicPartition{t.Topic, p.Partition}] && p.ErrorCode == codeNone {
+			if unstable(topicPartition{t.Topic, p.Partition}) && p.ErrorCode == codeNone {
 				t.Partitions[i] = noOffset(p.Partition, codeUnstableOffsetCommit)
 			}
 		}

@@ -107,6 +107,26 @@ func TestLibrdkafkaIsToldOfALostNodeLater(t *testing.T) {
 	expect("confluent-kafka-python", 2)
 }
 
+func TestLibrdkafkaIsMadeToFetchOffsetsAgain(t *testing.T) {
+	c := newTestCluster(t)
+	k, find := c.createTopic("orders", 1), &kmsg.FindCoordinatorRequest{CoordinatorKey: "g"}
+	roundTrip[kmsg.Response](k, find)
+	c.Run(3 * env.Second)
+	other := roundTrip[*kmsg.FindCoordinatorResponse](k, find).NodeID%3 + 1
+	for software, want := range map[string][]int16{"kgo": {codeNotCoordinator}, "librdkafka": {codeNotCoordinator, codeUnstableOffsetCommit}} {
+		k := c.connect(other, Config{})
+		roundTrip[kmsg.Response](k, &kmsg.ApiVersionsRequest{Version: 3, ClientSoftwareName: software, ClientSoftwareVersion: "1"})
+		r := roundTrip[*kmsg.OffsetFetchResponse](k, &kmsg.OffsetFetchRequest{Version: 7, Group: "g", Topics: []kmsg.OffsetFetchRequestTopic{{Topic: "orders", Partitions: []int32{0}}}})
+		got := []int16{r.ErrorCode}
+		for _, topic := range r.Topics {
+			got = append(got, topic.Partitions[0].ErrorCode)
+		}
+		if !slices.Equal(got, want) {
+			t.Errorf("%s gets the codes %v, want %v", software, got, want)
+		}
+	}
+}
+
 func TestPartitionsStayUsableWithoutMeta(t *testing.T) {
 	c := newTestCluster(t)
 	k := c.connect(1, Config{})

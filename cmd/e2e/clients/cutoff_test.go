@@ -6,10 +6,12 @@ import (
 	"io"
 	"net"
 	"os/exec"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/client"
 	"github.com/reprise-mq/reprise/cmd/internal/processtest"
 )
@@ -28,6 +30,33 @@ func TestClientsLeaveALeaderThatIsCutOff(t *testing.T) {
 		}
 		t.Run("librdkafka-"+protocol, func(t *testing.T) { runCutOff(t, python) })
 		t.Run("Java-"+protocol, func(t *testing.T) { runCutOff(t, j.driver(protocol, "none")) })
+	}
+}
+
+func TestLibrdkafkaFetchesOffsetsFromANewCoordinator(t *testing.T) {
+	t.Parallel()
+	path, c := "PYTHONPATH="+installed(t, "python"), newCluster(t, processtest.Setup{})
+	check(t, c.Client.CreateTopic(t.Context(), topic, client.TopicOptions{Partitions: 1}))
+	command := exec.Command("env", path, "python3", "-u", "testdata/late_assignment.py", c.Bootstrap(), group)
+	input, err := command.StdinPipe()
+	check(t, err)
+	consumer := start(t, "consumer", command)
+	c.Await("a commit", func() error {
+		if printed := consumer.Printed(); !strings.Contains(printed, "committed") {
+			return errors.New(printed)
+		}
+		return nil
+	})
+	former := coordinator(c, group)
+	shard := api.GroupShard(group, len(c.Metadata(api.GroupsTopic).Topics[0].Partitions))
+	c.Await("a new coordinator", func() error {
+		if coordinator(c, group) != former {
+			return nil
+		}
+		return errors.Join(fmt.Errorf("%v still leads", former), c.Client.ElectLeader(t.Context(), api.GroupsTopic, int32(shard), former.ID%3+1))
+	})
+	if fmt.Fprintln(input); consumer.Wait() != 0 {
+		t.Error(consumer.Printed())
 	}
 }
 
