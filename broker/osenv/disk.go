@@ -27,6 +27,7 @@ type Disk struct {
 	fs      *waitingFS
 	driver  *Driver
 	syncs   atomic.Uint64
+	crew    *crew
 	workers sync.WaitGroup
 	askFree func() (int64, error)
 	free    atomic.Int64 // the last result of askFree
@@ -59,6 +60,7 @@ func NewDisk(fs FS, askFree func() (int64, error), d *Driver) *Disk {
 	disk := &Disk{
 		fs:           &waitingFS{FS: fs, done: make(chan struct{}), short: func(error) {}, denied: func(error) {}},
 		driver:       d,
+		crew:         newCrew(d.ended),
 		askFree:      askFree,
 		poolFiles:    filesOf(poolFiles, fileLimit()),
 		processFiles: filesOf(processFiles, fileLimit()),

@@ -183,7 +183,8 @@ func (d *Disk) schedule(l *fileQueue) {
 	p.ready = append(p.ready, l)
 	if p.workers < poolWorkers {
 		p.workers++
-		d.workers.Go(func() { d.work(p) })
+		d.workers.Add(1)
+		d.crew.run(func() { d.work(p); d.workers.Done() })
 	}
 }
 

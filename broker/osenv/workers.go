@@ -12,12 +12,13 @@ const minWorkers, maxWorkers = 2, 8
 
 type workers struct {
 	inbox *inbox
+	crew  *crew
 	count int
 }
 
 // Workers returns the process's workers, which are goroutines. Stop does not wait for them.
 func (d *Driver) Workers() env.Workers {
-	return workers{d.inbox, min(max(runtime.GOMAXPROCS(0), minWorkers), maxWorkers)}
+	return workers{d.inbox, newCrew(d.ended), min(max(runtime.GOMAXPROCS(0), minWorkers), maxWorkers)}
 }
 
 // Count implements env.Workers.
@@ -25,8 +26,8 @@ func (w workers) Count() int { return w.count }
 
 // Run implements env.Workers.
 func (w workers) Run(work, done func()) {
-	go func() {
+	w.crew.run(func() {
 		work()
 		w.inbox.addNow(func(env.Process) { done() })
-	}()
+	})
 }
