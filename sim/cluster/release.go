@@ -43,7 +43,7 @@ func (c *Cluster) heldDown(level api.Level, besides *Node) bool {
 	return false
 }
 
-// boundsLevel reports whether the node's release limits the cluster level. That of a lost node does until its removal.
+// boundsLevel reports whether the node's release limits the cluster level. A lost node counts until its removal.
 func (n *Node) boundsLevel() bool { return !n.removed && !n.retired || n.MemberID() != 0 }
 
 // Level returns the cluster level that must be reached: the highest one that all nodes support.

@@ -86,8 +86,8 @@ func (x *exchange) fetchOffsets(v *view, q kmsg.OffsetFetchRequestGroup, stable 
 	})
 }
 
-// strandsLibrdkafka reports whether the client would look for the coordinator after a group's error, but
-// never ask it for the offsets. It does ask again for unstable ones, which exist from version 7 on.
+// strandsLibrdkafka reports whether the client is librdkafka, and would never repeat the request after
+// this error. The library does retry after UNSTABLE_OFFSET_COMMIT, which exists from version 7 on.
 func (x *exchange) strandsLibrdkafka(code int16) bool {
 	return x.conn.librdkafka && x.request.GetVersion() >= 7 && (code == codeNotCoordinator || code == codeCoordinatorNotAvailable)
 }

@@ -33,7 +33,7 @@ func (r replica) reign() fact {
 	return fact{what: "reigns", group: r.Group, numbers: [2]uint64{uint64(r.Term)}}
 }
 
-// readReplicas updates p.replicas, and returns them by group. One that a recovery has removed has no duties.
+// readReplicas updates p.replicas, and returns them by group. Replicas that a recovery has removed have no duties.
 func (p *process) readReplicas() []replica {
 	views := slices.DeleteFunc(p.broker.Replicas(), func(v broker.ReplicaView) bool { return p.run.Oracle.IsSuperseded(v.Group, v.Replica) })
 	list := make([]replica, len(views))
