@@ -3,9 +3,11 @@ package main
 import (
 	"context"
 	"fmt"
+	"iter"
 	"os"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -46,7 +48,8 @@ that fails.
 Weak runs are listed. Two or more fail the audit if they are at least 1 % of the runs.
 
 With --quick the audit ends as soon as each scenario has passed, each kind has shown
-an effect and each mark and window was hit. --seeds and --staged are then upper bounds.`,
+an effect and each mark and window was hit. --seeds and --staged are then upper bounds,
+and the seeds whose plans have rare faults and windows run first.`,
 		Example: "  reprise-sim audit --quick --seeds 1..4000",
 		Args:    cli.NoArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -113,7 +116,7 @@ type auditor struct {
 // runAll runs all seeds, then all scenarios, and then the plans without a fault.
 func (a *auditor) runAll(ctx context.Context, f *auditFlags, first, last uint64) error {
 	began := time.Now()
-	if err := a.runSeeds(ctx, first, last, began.Add(f.budget/2)); err != nil {
+	if err := a.runSeeds(ctx, seedRange(first, last), began.Add(f.budget/2)); err != nil {
 		return err
 	}
 	if err := a.stage(ctx, scenarioNames(), first, uint64(f.staged), began.Add(f.budget)); err != nil {
@@ -123,23 +126,21 @@ func (a *auditor) runAll(ctx context.Context, f *auditFlags, first, last uint64)
 }
 
 // seedsPerRound is how many seeds a round of runQuickly runs.
-const seedsPerRound = 64
+const seedsPerRound = 32
 
 // runQuickly works in rounds, until the ledger has seen everything or nothing is left to run. A
-// round runs the next seeds, plays each scenario that has not passed yet, and tries the
+// round runs the most promising seeds, plays each scenario that has not passed yet, and tries the
 // kinds of fault that have shown no effect yet.
 func (a *auditor) runQuickly(ctx context.Context, f *auditFlags, first, last uint64) error {
 	end, due := time.Now().Add(f.budget), scenarioNames()
+	left := candidates{next: first, last: last}
 	for round := uint64(0); !a.ledger.hasSeenAll() && time.Now().Before(end) && ctx.Err() == nil; round++ {
-		seeds := round <= (last-first)/seedsPerRound
+		seeds := left.take(seedsPerRound, a.ledger)
 		scenarios := round < uint64(f.staged) && len(due) > 0
-		if !seeds && !scenarios {
+		if len(seeds) == 0 && !scenarios {
 			break
 		}
-		var err error
-		if from := first + round*seedsPerRound; seeds {
-			err = a.runSeeds(ctx, from, from+min(seedsPerRound-1, last-from), end)
-		}
+		err := a.runSeeds(ctx, slices.Values(seeds), end)
 		if err == nil && scenarios {
 			err = a.stage(ctx, due, first+round, 1, end)
 			due = a.ledger.inconclusive()
@@ -156,25 +157,19 @@ func (a *auditor) runQuickly(ctx context.Context, f *auditFlags, first, last uin
 
 // runSeeds runs the unchanged plan of each seed, as the baseline for tryWithoutFaults. It starts no
 // run after the deadline end.
-func (a *auditor) runSeeds(ctx context.Context, first, last uint64, end time.Time) error {
-	tasks := make(chan task)
-	go func() {
-		defer close(tasks)
-		for seed := first; time.Now().Before(end); seed++ {
-			select {
-			case tasks <- task{Seed: seed, Received: true}:
-			case <-ctx.Done():
-				return
-			}
-			if seed == last {
-				return
-			}
+func (a *auditor) runSeeds(ctx context.Context, seeds iter.Seq[uint64], end time.Time) error {
+	tasks := func(yield func(task) bool) {
+		seeds(func(seed uint64) bool { return yield(task{Seed: seed, Received: true}) })
+	}
+	return a.playUntil(ctx, tasks, end, func(_ task, o *outcome) { a.ledger.add(plan.Generate(o.Seed), o) })
+}
+
+// seedRange yields the seeds from first to last, which may be the largest uint64.
+func seedRange(first, last uint64) iter.Seq[uint64] {
+	return func(yield func(uint64) bool) {
+		for seed := first; yield(seed) && seed != last; seed++ {
 		}
-	}()
-	return a.play(ctx, tasks, func(_ task, o *outcome) {
-		a.ledger.add(plan.Generate(o.Seed), o)
-		a.line.show(a.progress)
-	})
+	}
 }
 
 func scenarioNames() (names []string) {
@@ -186,14 +181,13 @@ func scenarioNames() (names []string) {
 
 // stage runs scenarios with a number of seeds each.
 func (a *auditor) stage(ctx context.Context, scenarios []string, first, seeds uint64, end time.Time) error {
-	tasks := make(chan task, len(scenarios)*int(seeds))
+	var tasks []task
 	for i := range seeds {
 		for _, name := range scenarios {
-			tasks <- task{Seed: first + i, Scenario: name}
+			tasks = append(tasks, task{Seed: first + i, Scenario: name})
 		}
 	}
-	close(tasks)
-	return a.playUntil(ctx, tasks, end, func(t task, o *outcome) { a.ledger.countScenario(t, o) })
+	return a.playUntil(ctx, slices.Values(tasks), end, a.ledger.countScenario)
 }
 
 // patience gives a kind of fault more tries: while no fault of the kind has shown an effect,
@@ -205,7 +199,7 @@ const patience = 4
 func (a *auditor) tryWithoutFaults(ctx context.Context, samples int, end time.Time) error {
 	for range patience * samples {
 		byFile := make(map[string]variant)
-		tasks := make(chan task, len(a.ledger.entries))
+		var tasks []task
 		for i, acc := range a.ledger.entries {
 			if acc.tried >= samples && acc.effective > 0 {
 				continue
@@ -216,11 +210,10 @@ func (a *auditor) tryWithoutFaults(ctx context.Context, samples int, end time.Ti
 					return err
 				}
 				byFile[file] = t
-				tasks <- task{Seed: t.plan.Seed, Plan: file, Received: true}
+				tasks = append(tasks, task{Seed: t.plan.Seed, Plan: file, Received: true})
 			}
 		}
-		close(tasks)
-		if err := a.playUntil(ctx, tasks, end, func(t task, o *outcome) { a.ledger.countVariant(byFile[t.Plan], o) }); err != nil {
+		if err := a.playUntil(ctx, slices.Values(tasks), end, func(t task, o *outcome) { a.ledger.countVariant(byFile[t.Plan], o) }); err != nil {
 			return err
 		}
 		if time.Now().After(end) || ctx.Err() != nil {
@@ -232,7 +225,7 @@ func (a *auditor) tryWithoutFaults(ctx context.Context, samples int, end time.Ti
 
 // playUntil runs tasks until the time is over. Tasks that have begun by then still run to their
 // end.
-func (a *auditor) playUntil(ctx context.Context, tasks <-chan task, end time.Time, took func(task, *outcome)) error {
+func (a *auditor) playUntil(ctx context.Context, tasks iter.Seq[task], end time.Time, took func(task, *outcome)) error {
 	timely := make(chan task)
 	go func() {
 		defer close(timely)
@@ -247,20 +240,16 @@ func (a *auditor) playUntil(ctx context.Context, tasks <-chan task, end time.Tim
 			}
 		}
 	}()
-	return a.play(ctx, timely, func(t task, o *outcome) {
+	p := a.pool
+	p.tasks, p.took = timely, func(t task, o *outcome) {
 		took(t, o)
 		a.line.show(a.progress)
-	})
+	}
+	return p.run(ctx)
 }
 
 func (a *auditor) progress() string {
 	return fmt.Sprintf("%d seeds, %d scenarios, %d plans run again", len(a.ledger.seeds), a.ledger.stages, a.ledger.variants)
-}
-
-func (a *auditor) play(ctx context.Context, tasks chan task, took func(task, *outcome)) error {
-	p := a.pool
-	p.tasks, p.took = tasks, took
-	return p.run(ctx)
 }
 
 // isComparable reports whether a run can be compared with a run of the same plan without one fault.
