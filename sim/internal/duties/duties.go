@@ -26,6 +26,9 @@ type Judge struct {
 	// processes has the latest process of each node that has served.
 	processes map[api.NodeID]*process
 	ids       map[env.Endpoint]api.NodeID
+	// refusals has the readers that any follower has turned away. A leader then keeps the partition's
+	// readers for a while, so one spell rarely sees enough refusals.
+	refusals streak
 }
 
 // New returns a judge. calmSince reports whether all running nodes have been healthy and well connected since some time.

@@ -83,9 +83,10 @@ func (p *process) checkReaders(r replica, partition *meta.Partition, f *process)
 	if p.metaLeader() == nil || f.metaLeader() == nil {
 		return
 	}
-	toldBehind := slices.Contains(f.of(r.Group).hint.GetBehind(), uint64(f.replicas[r.Group].Replica))
-	if !toldBehind && p.holds(r.readableAt(f.id)).isNeglected() {
-		f.fail(RackIgnored, about, "is in sync in %s, but has refused %d fetches in a row that any replica may answer", partition, maxMisses)
+	if !slices.Contains(f.of(r.Group).hint.GetBehind(), uint64(f.replicas[r.Group].Replica)) {
+		if s := p.holds(r.readableAt(f.id)); s.isNeglected() || p.refusals.isNeglected(s, p.lastLook, env.Time(settleTicks)*p.config.Tick) {
+			f.fail(RackIgnored, about, "is in sync in %s, but has refused a fetch that any replica may answer; that makes %d refusals in a row", partition, maxMisses)
+		}
 	}
 	rack := m.Node(f.id).Rack
 	if rack == p.config.Rack || partition.HasSpare() || p.lowers("Routes") || p.now <= p.of(r.Group).keepsReadersUntil {
@@ -101,6 +102,7 @@ func (p *process) noteFollowerRead(id api.GroupID, served bool) {
 	r := p.replicas[id]
 	if leader := p.leaderOf(id); leader != nil && leader.hasHeld(r.readableAt(p.id), settleTicks) {
 		leader.present[r.readableAt(p.id)].note(served)
+		p.refusals.note(served)
 	}
 }
 

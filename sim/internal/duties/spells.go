@@ -1,6 +1,9 @@
 package duties
 
-import "github.com/reprise-mq/reprise/broker/api"
+import (
+	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/env"
+)
 
 // fact is something that may be true of a process at a look.
 type fact struct {
@@ -66,3 +69,23 @@ func (s *spell) note(done bool) {
 }
 
 func (s *spell) isNeglected() bool { return s.misses == maxMisses && s.age >= s.missedAt+hindsight }
+
+// streak counts failures of one duty over many spells, since its last success in any of them.
+type streak struct {
+	misses   int
+	missedAt env.Time
+}
+
+// isNeglected is called at each look of a spell. Misses less than gap apart may have one cause, and count once.
+func (k *streak) isNeglected(s *spell, now, gap env.Time) bool {
+	if s.misses > 0 && s.age == s.missedAt+hindsight && (k.misses == 0 || now >= k.missedAt+gap) {
+		k.misses, k.missedAt = k.misses+1, now
+	}
+	return k.misses >= maxMisses
+}
+
+func (k *streak) note(done bool) {
+	if done {
+		k.misses = 0
+	}
+}

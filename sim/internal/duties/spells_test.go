@@ -1,6 +1,10 @@
 package duties
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/reprise-mq/reprise/broker/env"
+)
 
 // Each character is a look: the fact is true (.), false (_), or true and followed by misses (x) or a success (o).
 func TestOnlyMissesInARowAreNeglect(t *testing.T) {
@@ -21,6 +25,35 @@ func TestOnlyMissesInARowAreNeglect(t *testing.T) {
 			if got = got || s.isNeglected(); look != '.' {
 				s.note(look == 'o')
 				s.note(look == 'o')
+			}
+		}
+		if got != want {
+			t.Errorf("%s: neglected is %t", looks, got)
+		}
+	}
+}
+
+// The looks are written as above, for two facts side by side.
+func TestStreakJoinsTheMissesOfSpells(t *testing.T) {
+	const gap = 3
+	for looks, want := range map[[2]string]bool{
+		{".x..._.x...", "....x......"}: true,
+		{".x..._.x.._", "....x......"}: false,
+		{".x..._.x...", "..x........"}: false,
+		{".x...o.x...", "....x......"}: false,
+	} {
+		all, joint, got := newSpells(), streak{}, false
+		for now := range looks[0] {
+			all.turn()
+			for _, row := range looks {
+				if row[now] == '_' {
+					continue
+				}
+				s := all.holds(fact{what: row})
+				if got = got || joint.isNeglected(s, env.Time(now), gap); row[now] != '.' {
+					s.note(row[now] == 'o')
+					joint.note(row[now] == 'o')
+				}
 			}
 		}
 		if got != want {
