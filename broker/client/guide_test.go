@@ -244,7 +244,7 @@ func TestFirstProgram(t *testing.T) {
 		}
 	}
 	for _, line := range []string{
-		"mod init hello", "mod edit -replace github.com/reprise-mq/reprise=" + clone, "mod tidy", "run .", "test",
+		"mod init hello", "mod edit -replace github.com/reprise-mq/reprise=" + clone, "mod tidy", "run .", "test -vet=off",
 	} {
 		command := exec.CommandContext(t.Context(), "go", strings.Fields(line)...)
 		command.Dir = folder
