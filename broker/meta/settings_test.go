@@ -181,3 +181,12 @@ func TestSettingsPage(t *testing.T) {
 		t.Errorf("the tables are out of date (%v); run go test ./broker/meta -run SettingsPage -rewrite", err)
 	}
 }
+
+func TestTopicOfGroupsTakesNoConfig(t *testing.T) {
+	l, configs := newSettingsLab(t, api.SettingsLevel), []*api.TopicConfig{config("retention.ms", "60000")}
+	plain := l.do(&api.CreateTopicRequest{Name: "t", Partitions: 1, Configs: configs})
+	groups := l.do(&api.CreateTopicRequest{Name: api.GroupsTopic, Partitions: 1, Configs: configs})
+	if plain != nil || groups.GetCode() != api.Code_INVALID_CONFIG {
+		t.Errorf("a topic gets %v, and that of the groups %v", plain, groups)
+	}
+}
