@@ -140,3 +140,14 @@ func TestHarmlessValuesWaitForTheirLevel(t *testing.T) {
 		}
 	}
 }
+
+// Several levels add fields to the saved state, and writer and reader must agree on where each begins.
+func TestStateIsRestoredAtEveryLevel(t *testing.T) {
+	s := example(t)
+	for level := api.Level(1); level <= api.HighestLevel; level++ {
+		if r := s.Apply(s.EncodeRaise(Tag{}, 0, level)).Response; s.Level() != level {
+			t.Fatalf("level %d is not reached: %v", level, r)
+		}
+		s = restarted(t, s)
+	}
+}

@@ -194,6 +194,24 @@ func TestLimitsOfTransactions(t *testing.T) {
 	}
 }
 
+func TestReadRefusesWhatCannotBe(t *testing.T) {
+	for name, spoil := range map[string]func(*transactor){
+		"no name":                    func(x *transactor) { x.Name = "" },
+		"unknown phase":              func(x *transactor) { x.Phase, x.Participants = CompleteAbort+1, nil },
+		"no producer":                func(x *transactor) { x.Holder.ID = 0 },
+		"no epoch left for a marker": func(x *transactor) { x.Holder.Epoch = math.MaxInt16 },
+		"open without participants":  func(x *transactor) { x.Participants = nil },
+		"number not given out":       func(x *transactor) { x.Number++ },
+	} {
+		l := &leader{State: New(), epochs: 4}
+		l.play(t, "take 0: 1/0\n add 1/0: #1")
+		spoil(l.ids["a"])
+		if _, ok := Read(codec.NewReader(l.Append(nil))); ok {
+			t.Errorf("%s: accepted", name)
+		}
+	}
+}
+
 // Any command turns any accepted state into one that can be saved and restored.
 func FuzzApply(f *testing.F) {
 	for _, story := range stories {
