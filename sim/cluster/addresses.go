@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/reprise-mq/reprise/broker"
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/sim/oracle"
@@ -12,8 +13,8 @@ import (
 	"github.com/reprise-mq/reprise/sim/world"
 )
 
-// StaleAddress: a node reverted to an outdated address of another node, or announced two different
-// addresses of its own under the same version number.
+// StaleAddress: a node reverted to an outdated address of another node, or announced its own under a
+// revision that it has used before, or could forget.
 const StaleAddress oracle.Name = "stale-address"
 
 // canChangeAddresses reports whether nodes restart at other addresses in this run.
@@ -166,6 +167,7 @@ func (a *addressRevisions) check(from *world.Host, m *api.Message) {
 		own := revision{api.NodeID(q.GetNodeId()), q.GetRevision()}
 		if a.addresses[own] == "" {
 			a.addresses[own] = q.GetAddress()
+			a.checkDurable(from, own)
 		}
 		if before := a.addresses[own]; before != q.GetAddress() {
 			a.run.FailAbout(StaleAddress, oracle.About(oracle.Revisions, oracle.Addresses).On(from.Name),
@@ -181,5 +183,13 @@ func (a *addressRevisions) check(from *world.Host, m *api.Message) {
 				from.Name, named.GetRevision(), by.node, named.GetAddress(), a.named[by])
 		}
 		a.named[by] = named.GetRevision()
+	}
+}
+
+// checkDurable verifies that a power failure cannot make a node forget a revision that it announces.
+func (a *addressRevisions) checkDurable(from *world.Host, own revision) {
+	if _, durable := broker.DecodeAddress(from.Disk.Platter(broker.AddressFile)); durable < own.number {
+		a.run.FailAbout(StaleAddress, oracle.About(oracle.Revisions, oracle.Addresses).On(from.Name),
+			"%s announces revision %d of its address, but has synced only revision %d", from.Name, own.number, durable)
 	}
 }

@@ -59,7 +59,7 @@ var Cases = []Case{
 	{"above-level", oracle.DirectWrites, Meaning{"a node wrote an entry directly to a segment before the cluster's level allows that", "the check of the level before a direct write"}},
 	{"above-level", oracle.Releases, Meaning{"a node stopped at a command that its release cannot read",
 		"a level that was raised before every node's release knew it, or a node that could join with an older release"}},
-	{"stale-address", oracle.Revisions, Meaning{"a node announced two addresses under one revision", "whether a node syncs the revision of its address before it announces it"}},
+	{"stale-address", oracle.Revisions, Meaning{"a node announced its address under a used or unsynced revision", "whether a node syncs the revision of its address before it announces it"}},
 	{"misled", oracle.Clusters, Meaning{"a node served a request that names another cluster", "the check of the cluster id in a request"}},
 	{"bad-input-taken", oracle.Retries, Meaning{"a batch that was sent again got another offset than the first time", "how the table of producers recognizes a retry and finds its offset"}},
 	{"good-input-refused", oracle.Retries, Meaning{"a node refused the retry of a batch that it had acknowledged", "how many batches the table of producers remembers, also after a restart or a snapshot"}},
