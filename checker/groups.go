@@ -59,6 +59,8 @@ type spell struct {
 	from, done api.Offset
 	// committed: the member started at the group's committed offset.
 	committed bool
+	// stale: the member began after its successor, so it has taken the partition from nobody.
+	stale bool
 }
 
 // gatherGroups collects the operations of consumer groups and their members' events (Assigned,
@@ -126,7 +128,10 @@ func (p *progress) begin(n *histories.Note, at histories.Index) {
 		s.ended, s.lost = at, true
 	}
 	p.spellsOf[n.Member] = append(p.spellsOf[n.Member], len(p.spells))
-	p.spells = append(p.spells, spell{member: n.Member, began: at, ended: histories.Never, from: n.Offset, committed: n.Committed})
+	p.spells = append(p.spells, spell{
+		member: n.Member, began: at, ended: histories.Never, from: n.Offset, committed: n.Committed,
+		stale: n.Stale && len(p.spells) > 0,
+	})
 }
 
 func (p *progress) end(n *histories.Note, at histories.Index) {
@@ -206,12 +211,12 @@ func (p *progress) judge() {
 func (p *progress) checkOwners() {
 	for i := range p.spells {
 		a := &p.spells[i]
-		if a.lost || a.ended == histories.Never {
+		if a.lost || a.stale || a.ended == histories.Never {
 			continue
 		}
 		for j := i + 1; j < len(p.spells) && p.spells[j].began < a.ended; j++ {
 			b := &p.spells[j]
-			if b.member == a.member {
+			if b.member == a.member || b.stale {
 				continue
 			}
 			p.add(TwoOwners, overlap(a, b), a.from, fmt.Sprintf(
@@ -237,7 +242,7 @@ func (p *progress) checkNeverEnded() {
 	reported := make(map[*spell]bool)
 	for _, o := range p.handed {
 		s := p.holder(o)
-		if s == nil || s.ended != histories.Never || reported[s] {
+		if s == nil || s.stale || s.ended != histories.Never || reported[s] {
 			continue
 		}
 		if next := p.successor(s.member, o.Invoked); next != nil {
@@ -265,8 +270,14 @@ func (p *progress) setsMemberStart(c *commit) bool {
 // next owner's period of ownership, or nil if nobody took over. If the member had never owned the
 // partition by then, the partition's first owner counts as its successor.
 func (p *progress) successor(member uint64, before histories.Index) *spell {
-	if next := p.latest(member, before) + 1; next < len(p.spells) && p.spells[next].began < before {
-		return &p.spells[next]
+	own := p.latest(member, before)
+	if own >= 0 && p.spells[own].stale {
+		return &p.spells[own-1]
+	}
+	for next := own + 1; next < len(p.spells) && p.spells[next].began < before; next++ {
+		if !p.spells[next].stale {
+			return &p.spells[next]
+		}
 	}
 	return nil
 }
@@ -352,6 +363,9 @@ func (p *progress) checkStarts() {
 	stood := histories.NoOffset // the highest start or processed offset of earlier members
 	for i := range p.spells {
 		s := &p.spells[i]
+		if s.stale {
+			continue // its successor may have committed since it asked for the offset
+		}
 		before := stood
 		stood = max(stood, s.from, s.done)
 		known, start := p.known.lastBefore(s.began), shownBy().began(s)

@@ -54,6 +54,12 @@ func (r *reading) assigned(member uint64, from api.Offset, committed bool) {
 	r.note(histories.Assigned, member, from, committed)
 }
 
+// assignedStale: a member begins at offset 0, although its lease is over.
+func (r *reading) assignedStale(member uint64) {
+	r.reader[member] = r.recorder.NewProcess()
+	r.recorder.Note(0, histories.Note{Op: histories.Assigned, Group: "g", Member: member, Topic: topicOfGroup, Stale: true})
+}
+
 // processed: a member says that it has processed all records that it was handed.
 func (r *reading) processed(member uint64) { r.note(histories.Processed, member, r.at[member], false) }
 
@@ -198,6 +204,35 @@ var groupRuns = map[string]struct {
 		r.assigned(2, 0, false)
 		r.takes(2, 2)
 	}, nil},
+	"a stale member begins after its successor": {func(r *reading) {
+		r.assigned(2, 0, false)
+		r.takes(2, 1)
+		r.commits(2, 1)
+		r.assignedStale(1)
+		r.takes(1, 2)
+		r.takes(2, 1)
+		r.commits(2, 2)
+		r.revoked(2)
+	}, nil},
+	"a stale member commits": {func(r *reading) {
+		r.assigned(2, 0, false)
+		r.assignedStale(1)
+		r.takes(1, 2)
+		r.commits(1, 2)
+	}, []checker.Name{checker.ZombieCommit}},
+	"a stale member hides no later takeover": {func(r *reading) {
+		r.assigned(2, 0, false)
+		r.takes(2, 2)
+		r.assignedStale(1)
+		r.assigned(3, 0, false)
+		r.commits(2, 2)
+		r.lost(2)
+	}, []checker.Name{checker.ZombieCommit}},
+	"the first member cannot be stale": {func(r *reading) {
+		r.assignedStale(1)
+		r.assigned(2, 0, false)
+		r.revoked(1)
+	}, []checker.Name{checker.TwoOwners}},
 	"a commit after another has begun": {func(r *reading) {
 		r.assigned(1, 0, false)
 		r.takes(1, 2)

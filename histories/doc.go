@@ -116,7 +116,8 @@
 // Consumer groups: a commit sets all of its offsets or none. It has no member if a client outside
 // the group commits. A fetch_offset reads a committed offset, or -1 if there is none. Notes say
 // what a member does with a partition:
-//   - assigned: it starts to read; "committed" says that it starts at the group's committed offset
+//   - assigned: it starts to read; "committed" says that it starts at the group's committed offset, and
+//     "stale" that a fault lets it start after its successor, so that it must not commit
 //   - processed: it has processed the records below the offset
 //   - revoked: it gives the partition up
 //   - lost: the partition was taken from it

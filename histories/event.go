@@ -288,6 +288,9 @@ type Note struct {
 	Offset api.Offset
 	// Committed is true if an Assigned member begins at the group's committed offset.
 	Committed bool
+	// Stale is true if an Assigned member begins after its successor, because a fault hides from it that
+	// its lease is over. Only the simulator knows that.
+	Stale bool
 	// DeleteRetention is how long Compaction keeps a tombstone at least.
 	DeleteRetention Time
 	// DeliveryLimit and Lock are the settings of a Share note: how often a record is delivered at most, and

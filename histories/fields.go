@@ -141,10 +141,11 @@ var (
 	notePartition = number("partition", 0, math.MaxInt32, func(e *Event) *api.Partition { return &e.Note.Partition })
 	noteOffset    = number("offset", 0, math.MaxInt64, func(e *Event) *api.Offset { return &e.Note.Offset })
 	wasCommitted  = flag("committed", func(e *Event) *bool { return &e.Note.Committed })
+	isStale       = flag("stale", func(e *Event) *bool { return &e.Note.Stale })
 	tombstoneTime = optional(number("delete_retention", 1, math.MaxInt64, func(e *Event) *Time { return &e.Note.DeleteRetention }))
 	notes         = map[Op][]field{
 		Fault: {faultName, target, phase}, Leader: {ledTopic, ledPartition, term, node},
-		Assigned:   {noteGroup, noteMember, noteTopic, notePartition, noteOffset, wasCommitted},
+		Assigned:   {noteGroup, noteMember, noteTopic, notePartition, noteOffset, wasCommitted, isStale},
 		Processed:  {noteGroup, noteMember, noteTopic, notePartition, noteOffset},
 		Revoked:    {noteGroup, noteMember, noteTopic, notePartition},
 		Lost:       {noteGroup, noteMember, noteTopic, notePartition},

@@ -48,11 +48,15 @@ func NewMember(r *Recorder, group string) *Member {
 // Assigned records that the member starts to read a partition at an offset. The argument committed
 // says whether the group had committed this offset.
 func (m *Member) Assigned(at Time, topic string, partition api.Partition, offset api.Offset, committed bool) {
-	here := place{topic, partition}
-	m.spells[here] = &Spell{process: m.recorder.NewProcess(), member: m.ID, place: here, next: offset, done: offset}
-	m.recorder.Note(at, Note{
-		Op: Assigned, Group: m.group, Member: m.ID, Topic: topic, Partition: partition, Offset: offset, Committed: committed,
-	})
+	m.Begin(at, Note{Topic: topic, Partition: partition, Offset: offset, Committed: committed})
+}
+
+// Begin is Assigned with all fields of the note. It sets Op, Group and Member.
+func (m *Member) Begin(at Time, n Note) {
+	here := place{n.Topic, n.Partition}
+	m.spells[here] = &Spell{process: m.recorder.NewProcess(), member: m.ID, place: here, next: n.Offset, done: n.Offset}
+	n.Op, n.Group, n.Member = Assigned, m.group, m.ID
+	m.recorder.Note(at, n)
 }
 
 // Reads returns the member's current period of ownership of a partition, or nil if the member does

@@ -191,6 +191,7 @@ func drawNote(t *rapid.T) histories.Note {
 		}
 		if n.Op == histories.Assigned {
 			n.Committed = rapid.Bool().Draw(t, "committed")
+			n.Stale = rapid.Bool().Draw(t, "stale")
 		}
 		if n.Op == histories.Assigned || n.Op == histories.Processed {
 			n.Offset = offsets.Draw(t, "offset")

@@ -71,7 +71,7 @@ func New(run *testbed.Run) *Judge {
 // Observe checks an event of the clients' history.
 func (j *Judge) Observe(e histories.Event) {
 	switch topic := j.run.Plan.Workload.Topic; {
-	case e.Note != nil && e.Note.Topic == topic && e.Op == histories.Assigned && e.Note.Group == plan.GroupName:
+	case e.Note != nil && e.Note.Topic == topic && e.Op == histories.Assigned && e.Note.Group == plan.GroupName && !e.Note.Stale:
 		j.checkNewReader(e.Note.Member, int32(e.Note.Partition), true)
 	case e.Call != nil && e.Call.Topic == topic && e.Op == histories.Fetch && e.Call.Group == plan.GroupName:
 		j.checkRecordReceiver(e.Call.Member, int32(e.Call.Partition))
@@ -98,8 +98,7 @@ func (j *Judge) checkRecordReceiver(member uint64, p int32) {
 	case !known:
 	case latest.member == member:
 		j.latest[p] = reader{member, latest.skewed && j.Contacts.skewed(member)}
-	case j.run.Excuses().Use(excuse.RivalInstance, j.Contacts.contested(member) && j.Contacts.mayHoldLease(member)):
-	case j.excusesSkew(member):
+	case j.excusesStaleLease(member):
 	case j.run.Excuses().Use(excuse.SkewedLease, latest.skewed):
 		j.latest[p] = reader{member: member} // its lease is sound, so the other's was over
 	default:
@@ -107,6 +106,27 @@ func (j *Judge) checkRecordReceiver(member uint64, p int32) {
 			"member %d is still handed records of partition %d of %s, which member %d has begun to read: %s",
 			member, p, j.run.Plan.Workload.Topic, latest.member, j.Contacts.Describe(member))
 	}
+}
+
+// Overtaken reports whether another member has begun to read a partition of this one, which has an
+// excuse for not knowing that.
+func (j *Judge) Overtaken(member uint64, p core.TopicPartition) bool {
+	last := j.owners[p].member
+	if p.Topic == j.run.Plan.Workload.Topic {
+		last = j.latest[int32(p.Partition)].member // includes the rogues
+	}
+	return last != member && j.excusesStaleLease(member)
+}
+
+// Stale reports whether a member begins to read after an owner with a later epoch, and has an excuse for it.
+func (j *Judge) Stale(member uint64, p core.AssignedPartition) bool {
+	last := j.owners[p.TopicPartition]
+	return last.member != member && p.Epoch < last.epoch && j.excusesStaleLease(member)
+}
+
+// excusesStaleLease reports whether a member may trust a lease that the coordinator has ended.
+func (j *Judge) excusesStaleLease(member uint64) bool {
+	return j.run.Excuses().Use(excuse.RivalInstance, j.Contacts.contested(member) && j.Contacts.mayHoldLease(member)) || j.excusesSkew(member)
 }
 
 func (j *Judge) excusesSkew(members ...uint64) bool {
@@ -128,8 +148,11 @@ func (j *Judge) Assigned(member uint64, p core.AssignedPartition) {
 
 // checkEpoch checks that a new owner of a partition has a higher epoch than the owner before.
 func (j *Judge) checkEpoch(member uint64, p core.AssignedPartition) {
+	if j.Stale(member, p) {
+		return
+	}
 	before := j.owners[p.TopicPartition]
-	if before.member != member && before.epoch != 0 && p.Epoch <= before.epoch && !j.excusesSkew(member) {
+	if before.member != member && before.epoch != 0 && p.Epoch <= before.epoch {
 		j.run.FailAbout(Unfenced, j.run.AboutPartition(p.Topic, p.Partition, oracle.Consumers).Of(member, before.member),
 			"member %d begins to read partition %d of %s in epoch %d, which must be higher than that of the owner before: member %d had epoch %d",
 			member, p.Partition, p.Topic, p.Epoch, before.member, before.epoch)

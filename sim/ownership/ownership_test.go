@@ -235,3 +235,63 @@ func TestSessionOnAFastClock(t *testing.T) {
 		g.want(t, want)
 	}
 }
+
+// Member 1 gives up a partition. Unless it counts as overtaken, the checker reports an overlap with member 2.
+func TestOvertaken(t *testing.T) {
+	for _, c := range []struct {
+		what, rival string
+		rate        int64
+		millis      env.Time
+		taken, want bool
+	}{
+		{"replaced", "a", 1000, 10_000, true, true},
+		{"replaced over a session ago", "a", 1000, 10_001, true, false},
+		{"replaced, and nobody else reads", "a", 1000, 1, false, false},
+		{"no fault", "b", 1000, 1, true, false},
+		{"a fast coordinator", "b", 1100, 9_999, true, true},
+		{"a fast coordinator a session ago", "b", 1100, 10_000, true, false},
+	} {
+		for _, p := range []core.TopicPartition{{}, {Topic: "not the shared one"}} {
+			g := newGroup(t)
+			g.first.End()
+			h := g.World.Host("n1", world.Config{})
+			h.Drift(c.rate)
+			g.pass(env.Second)
+			h.SetClockRight()
+			begin := func(member uint64) {
+				g.event(histories.Event{Op: histories.Assigned, Note: &histories.Note{Group: plan.GroupName, Topic: p.Topic, Member: member}})
+				g.judge.Assigned(member, core.AssignedPartition{TopicPartition: p})
+			}
+			g.join("m1", 1, "a")
+			begin(1)
+			if g.join("m2", 2, c.rival); c.taken {
+				begin(2)
+			}
+			if g.pass(c.millis * env.Millisecond); g.judge.Overtaken(1, p) != c.want {
+				t.Errorf("%s, topic %q: overtaken is %t", c.what, p.Topic, !c.want)
+			}
+		}
+	}
+}
+
+// Member 1 begins to read after member 2, which has replaced it and has epoch 4.
+func TestStaleStart(t *testing.T) {
+	type start struct {
+		rival  string
+		millis env.Time
+		epoch  uint64
+	}
+	for _, wrong := range []start{{"a", 10_001, 3}, {"b", 10_000, 3}, {"a", 10_000, 4}} {
+		excusetest.Bound(t, excuse.RivalInstance, Unfenced, func(beyond bool) excusetest.Judged {
+			g, s := newGroup(t), start{"a", 10_000, 3}
+			if g.join("m1", 1, "a"); beyond {
+				s = wrong
+			}
+			g.join("m2", 2, s.rival)
+			g.judge.checkEpoch(2, core.AssignedPartition{Epoch: 4})
+			g.pass(s.millis * env.Millisecond)
+			g.judge.checkEpoch(1, core.AssignedPartition{Epoch: s.epoch})
+			return g.Run
+		})
+	}
+}

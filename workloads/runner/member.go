@@ -58,6 +58,11 @@ type MemberConfig struct {
 	// Begins is called when the member starts to read a partition, with the member's id. It may be
 	// nil.
 	Begins func(member uint64, p core.AssignedPartition)
+	// Overtaken, if set, reports whether a fault has cost the member a partition without its knowledge.
+	// When the member gives that partition up or crashes, the history then records it as lost.
+	Overtaken func(member uint64, p core.TopicPartition) bool
+	// Stale, if set, reports whether that has happened before the member begins to read.
+	Stale func(member uint64, p core.AssignedPartition) bool
 	// Closes, if set, is called before the member closes its consumer.
 	Closes func(reason string)
 }
@@ -164,6 +169,7 @@ func (m *Member) Crash() {
 	}
 	clear(m.open)
 	m.waiting = 0
+	m.endOvertaken(m.currentSpells(m.partitions()))
 }
 
 // Stop makes the member close its consumer, which leaves the group, and then calls done.
@@ -225,7 +231,10 @@ func (m *Member) assigned(list []core.AssignedPartition) {
 	m.record.ID = m.consumer.Member()
 	for _, p := range list {
 		topic := m.config.name(p.TopicPartition)
-		m.record.Assigned(m.config.Log.Now(), topic, p.Partition, p.Offset, p.Committed)
+		m.record.Begin(m.config.Log.Now(), histories.Note{
+			Topic: topic, Partition: p.Partition, Offset: p.Offset, Committed: p.Committed,
+			Stale: m.config.Stale != nil && m.config.Stale(m.record.ID, p),
+		})
 		m.spells[p.TopicPartition] = &spell{
 			of: p.TopicPartition, record: m.record.Reads(topic, p.Partition),
 			next: p.Offset, done: p.Offset, committed: p.Offset,
@@ -242,6 +251,8 @@ func (m *Member) revoked(list []core.TopicPartition, release func()) {
 		op := histories.Revoked
 		if err != nil && !err.Code.Retriable() {
 			op = histories.Lost // the commit failed because the member no longer owns the partitions
+		} else {
+			m.endOvertaken(read)
 		}
 		m.end(op, read)
 		release()
@@ -267,6 +278,15 @@ func (m *Member) end(op histories.Op, list []*spell) {
 			delete(m.spells, s.of)
 		}
 		m.record.Ended(m.config.Log.Now(), op, s.record)
+	}
+}
+
+// endOvertaken ends, as lost, those of the spells that MemberConfig.Overtaken reports.
+func (m *Member) endOvertaken(list []*spell) {
+	for _, s := range list {
+		if m.spells[s.of] == s && m.config.Overtaken != nil && m.config.Overtaken(m.record.ID, s.of) {
+			m.end(histories.Lost, []*spell{s})
+		}
 	}
 }
 

@@ -35,7 +35,7 @@ func (c *scriptedConsumer) CommitOffsets(list []core.CommitPosition, done func(*
 	c.commits, c.committed = append(c.commits, list...), done
 }
 
-// startMember starts a member whose client reaches no node.
+// startMember starts a member whose client reaches no node. Another member has overtaken it in partition 1.
 func startMember(t *testing.T, record func(histories.Event)) (*runner.Member, *scriptedConsumer) {
 	consumer := &scriptedConsumer{}
 	member := runner.NewMember(runner.MemberConfig{
@@ -45,6 +45,7 @@ func startMember(t *testing.T, record func(histories.Event)) (*runner.Member, *s
 			return consumer, nil
 		},
 		Options: core.ConsumerOptions{Group: "g"}, CommitEvery: 1, CommitAll: true,
+		Overtaken: func(_ uint64, p core.TopicPartition) bool { return p.Partition == 1 },
 	})
 	testcluster.New(t, 1, world.Unwatched{}).StartClient(func(p world.Place) env.Process {
 		client := core.New(core.Config{Bootstrap: []env.Endpoint{"n1:1"}}, p.Clock, p.Network, p.Random)
@@ -87,5 +88,25 @@ func TestLateCommitEndsNoNewAssignment(t *testing.T) {
 	consumer.events.Assigned([]core.AssignedPartition{{TopicPartition: p}})
 	if consumer.committed(nil); last != histories.Assigned {
 		t.Errorf("the history ends with %v, but the member owns the partition", last)
+	}
+}
+
+func TestOnlyAnOvertakenPartitionIsLost(t *testing.T) {
+	for crash, want := range map[bool][2]histories.Op{
+		false: {histories.Revoked, histories.Lost},
+		true:  {histories.Assigned, histories.Lost},
+	} {
+		var last [2]histories.Op
+		member, consumer := startMember(t, func(e histories.Event) { last[e.Note.Partition] = e.Note.Op })
+		both := []core.TopicPartition{{Topic: "t"}, {Topic: "t", Partition: 1}}
+		consumer.events.Assigned([]core.AssignedPartition{{TopicPartition: both[0]}, {TopicPartition: both[1]}})
+		if crash {
+			member.Crash()
+		} else {
+			consumer.events.Revoked(both, func() {})
+		}
+		if last != want {
+			t.Errorf("crash %t: the partitions end with %v, want %v", crash, last, want)
+		}
 	}
 }
