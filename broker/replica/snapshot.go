@@ -31,6 +31,10 @@ type snapshots struct {
 	copied *copiedLog
 	// sent lists the followers that were sent a snapshot, and have not answered yet.
 	sent []sentSnapshot
+	// answered is the last snapshot message that raft has handled, until the leader shows that it has the
+	// answer. answerAge counts the ticks since.
+	answered  *raftpb.Message
+	answerAge int
 }
 
 // logCopy is an unfinished copy of another replica's log.
@@ -70,6 +74,8 @@ const (
 	// offerPatienceTicks is how long an interrupted copy waits for a new snapshot from a leader that
 	// it hears.
 	offerPatienceTicks = 4 * snapshotPatienceTicks
+	// repeatAnswerTicks is how long a follower waits before it answers a snapshot again.
+	repeatAnswerTicks = electionTicks / 2
 )
 
 // startCopy begins to copy the files that a snapshot message lists. It returns false if the message
@@ -81,7 +87,7 @@ func (r *Replica) startCopy(m *raftpb.Message) (kept bool) {
 	}
 	manifest, err := segment.DecodeManifest(m.GetSnapshot().GetData())
 	if err != nil {
-		r.traceEvent(trace.Warn, "snapshot with a malformed manifest", api.Index(m.GetSnapshot().GetMetadata().GetIndex()))
+		r.traceEvent(trace.Warn, "snapshot with a malformed manifest", offeredIndex(m))
 		return true
 	}
 	if current := r.snapshots.copying; current != nil {
@@ -96,14 +102,14 @@ func (r *Replica) startCopy(m *raftpb.Message) (kept bool) {
 		folder:  r.lastFolder,
 		files:   segment.NewImport(logIn(r.cfg, r.lastFolder), manifest),
 	}
-	r.traceEvent(trace.Mark, "snapshot copy begun", api.Index(m.GetSnapshot().GetMetadata().GetIndex()))
+	r.traceEvent(trace.Mark, "snapshot copy begun", offeredIndex(m))
 	r.copyNext(r.snapshots.copying)
 	return true
 }
 
 // resumeCopy continues a copy with the files of a new snapshot.
 func (r *Replica) resumeCopy(c *logCopy, m *raftpb.Message, manifest []segment.File) {
-	r.traceEvent(trace.Mark, "snapshot copy goes on", api.Index(m.GetSnapshot().GetMetadata().GetIndex()))
+	r.traceEvent(trace.Mark, "snapshot copy goes on", offeredIndex(m))
 	if c.complete {
 		// A snapshot has only committed entries, so the new leader could have sent the old one.
 		m = &raftpb.Message{Type: m.Type, From: m.From, To: m.To, Term: m.Term, Snapshot: c.message.Snapshot}
@@ -139,6 +145,28 @@ func (s *snapshots) noteMessage(m *raftpb.Message) {
 	if s.copying != nil && m.GetType() == raftpb.MsgHeartbeat {
 		s.copying.silence = 0
 	}
+}
+
+// repeatAnswer acknowledges a snapshot again if a heartbeat shows that the leader still waits. raft answers
+// only once. If that is lost, the leader times out, and has the whole log copied again. m is a message that
+// raft has just handled.
+func (r *Replica) repeatAnswer(m *raftpb.Message) {
+	switch s := &r.snapshots; {
+	case m.GetType() == raftpb.MsgSnap:
+		if m.GetTerm() >= s.answered.GetTerm() && offeredIndex(m) <= r.commitIndex() {
+			s.answered, s.answerAge = m, 0
+		}
+	case s.answered == nil || m.GetType() != raftpb.MsgHeartbeat || m.GetTerm() < s.answered.GetTerm():
+	case m.GetTerm() > s.answered.GetTerm() || api.Index(m.GetCommit()) >= offeredIndex(s.answered):
+		s.answered = nil
+	case s.answerAge >= repeatAnswerTicks:
+		r.step(s.answered) // a duplicate, as a network may deliver one
+	}
+}
+
+// offeredIndex returns the last index of the log that a snapshot message lists.
+func offeredIndex(m *raftpb.Message) api.Index {
+	return api.Index(m.GetSnapshot().GetMetadata().GetIndex())
 }
 
 // copyNext takes the next step of a copy. Only one is under way at a time.
@@ -181,7 +209,7 @@ func (r *Replica) copyRange(c *logCopy, file api.Index, at int64, length int) {
 // verifyCopy checks the copied files, and derives the state at their end.
 func (r *Replica) verifyCopy(c *logCopy) {
 	c.complete = true
-	index := api.Index(c.message.GetSnapshot().GetMetadata().GetIndex())
+	index := offeredIndex(c.message)
 	replay := &scratchReplay{machine: r.cfg.NewScratch()}
 	c.files.Finish(replay, func(store *segment.Store, err error) {
 		switch {

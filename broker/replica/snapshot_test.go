@@ -69,3 +69,18 @@ func TestOvertakenCopyHoldsBackNoCheckpoint(t *testing.T) {
 		t.Errorf("n3 has %v, and %d bytes in its journal", n3.records(), n3.journal.Image(group).Bytes())
 	}
 }
+
+// The link breaks just as n3 installs its copy, so the leader does not hear of it. The log grows meanwhile.
+func TestLostAnswerCostsNoSecondCopy(t *testing.T) {
+	c := copyOnStalledDisk(t)
+	c.run("cut n3", "resume n3", "heal n3", "append m")
+	for range 20 {
+		c.node("n3").do(func(r *replica.Replica) { r.Tick(1) })
+		c.tickLeaders(1)
+	}
+	if !c.leader().replica.InSync(3) {
+		t.Error("n3 is still behind after 20 ticks")
+	}
+	c.tickLeaders(60)
+	c.expectOneCopy("n3: from 8 on: i j k l m")
+}
