@@ -58,21 +58,26 @@ func (d *slowSegments) Sync(ticket env.Ticket, name string) {
 	d.Disk.Sync(ticket, name)
 }
 
+func newNodeWithSlowSegments(t *testing.T, memory int, partitions int32) (*cluster, *slowSegments) {
+	c, disk := newCluster(t, 1, lone), &slowSegments{}
+	c.ok(func() *api.Request { return createTopic("t", partitions) }, lone)
+	c.Hosts[lone].Kill()
+	c.Hosts[lone].Start(func(p world.Place) env.Process {
+		cfg := broker.DefaultConfig()
+		disk.Disk, cfg.Address, cfg.MemoryBytes = p.Disk, lone, memory
+		c.Nodes[lone] = broker.New(cfg, broker.World{Clock: p.Clock, Disk: disk, Network: p.Network, Random: p.Random, Trace: trace.Discard})
+		return c.Nodes[lone]
+	})
+	c.Run(3 * env.Second)
+	return c, disk
+}
+
 // The journal syncs at once, but no checkpoint ends. Writes must wait, whether or not their partitions
 // count as quiet.
 func TestSlowCheckpointsHoldBackWrites(t *testing.T) {
 	const memory, partitions = 1 << 20, 16
 	for _, size := range []int{12 << 10, 64 << 10} {
-		c, disk := newCluster(t, 1, lone), &slowSegments{}
-		c.ok(func() *api.Request { return createTopic("t", partitions) }, lone)
-		c.Hosts[lone].Kill()
-		c.Hosts[lone].Start(func(p world.Place) env.Process {
-			cfg := broker.DefaultConfig()
-			disk.Disk, cfg.Address, cfg.MemoryBytes = p.Disk, lone, memory
-			c.Nodes[lone] = broker.New(cfg, broker.World{Clock: p.Clock, Disk: disk, Network: p.Network, Random: p.Random, Trace: trace.Discard})
-			return c.Nodes[lone]
-		})
-		c.Run(3 * env.Second)
+		c, disk := newNodeWithSlowSegments(t, memory, partitions)
 		disk.holds = true
 		data, first := records(t, batch.NoProducer, strings.Repeat("x", size)), c.client.last+1
 		for i := range int32(8 * memory / size) {
@@ -95,5 +100,34 @@ func TestSlowCheckpointsHoldBackWrites(t *testing.T) {
 				t.Fatalf("batches of %d bytes: write %d is answered with %v", size, id-first, r)
 			}
 		}
+	}
+}
+
+func TestRetryOfAStoredBatchNeedsNoRoom(t *testing.T) {
+	const memory, partitions, size = 1 << 20, 16, 64 << 10
+	c, disk := newNodeWithSlowSegments(t, memory, partitions)
+	numbered := func(sequence api.Sequence) []byte {
+		return records(t, batch.Producer{ID: 7, Sequence: sequence}, strings.Repeat("x", size))
+	}
+	c.ok(func() *api.Request { return produce("t", 0, numbered(0)) }, lone)
+	disk.holds = true
+	for i := range int32(8 * memory / size) {
+		c.post(lone, produce("t", 1+i%(partitions-1), records(t, batch.NoProducer, strings.Repeat("x", size))))
+		c.Run(env.Millisecond)
+	}
+	retry, damaged, next := produce("t", 0, numbered(0)), produce("t", 0, numbered(0)), produce("t", 0, numbered(1))
+	damaged.GetProduce().Batch[size/2]++
+	for _, q := range []*api.Request{retry, damaged, next} {
+		c.post(lone, q)
+	}
+	c.Run(100 * env.Millisecond)
+	if r := c.client.answers[retry.Id]; r.GetProduce() == nil || r.GetProduce().GetBaseOffset() != 0 {
+		t.Errorf("the retry is answered with %v, want offset 0", r)
+	}
+	if r := c.client.answers[damaged.Id]; r.GetError().GetCode() != api.Code_CORRUPT_BATCH {
+		t.Errorf("a damaged retry is answered with %v", r)
+	}
+	if r := c.client.answers[next.Id]; r != nil {
+		t.Errorf("a new batch is answered with %v, although the node has no room", r)
 	}
 }

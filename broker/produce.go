@@ -32,6 +32,7 @@ func (h *handlers) produce(c caller, q *api.ProduceRequest) {
 			refuse(e)
 			return
 		}
+		w.Decided = w.Key != 0 && g.seemsDecided(q.GetBatch())
 		h.admitWrite(g, w, answer, func(g *group, answer responder) {
 			in := h.newIntake(g, q)
 			h.write(g, checkedWrite{
@@ -40,6 +41,16 @@ func (h *handlers) produce(c caller, q *api.ProduceRequest) {
 			})
 		})
 	})
+}
+
+// seemsDecided reports whether a batch will be answered without an entry, to judge by its unchecked header.
+func (g *group) seemsDecided(data []byte) bool {
+	info, err := batch.ParseHeader(data)
+	if err != nil || !g.replica.Serves() {
+		return false
+	}
+	_, certain := g.partition().state.Past(info)
+	return certain
 }
 
 // appendGrown is checkedWrite.decide for a produce. What a conversion has added counts until the answer.

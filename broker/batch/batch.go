@@ -152,6 +152,11 @@ func Next(data []byte) (first, rest []byte, err error) {
 // look at the records. It refuses a sparse batch; see ParseStored.
 func Parse(data []byte) (Info, error) { return parse(data, checksum, false) }
 
+// ParseHeader is Parse without the check of the CRC, so the result is only what the batch claims.
+func ParseHeader(data []byte) (Info, error) {
+	return parse(data, func(data []byte) uint32 { return order.Uint32(data[atCRC:]) }, false)
+}
+
 // parse is Parse with a function that finds the CRC which the batch should have.
 func parse(data []byte, checksum func([]byte) uint32, maybeSparse bool) (Info, error) {
 	if len(data) > LargestBytes {

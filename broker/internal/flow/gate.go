@@ -23,6 +23,9 @@ type Write struct {
 	Unanswered bool
 	// Key is equal for an idempotent batch and its retries, and 0 for any other.
 	Key uint64
+	// Decided: the write needs no entry, so it takes no turn. Otherwise a client that times out could spend
+	// all its turns on batches that are stored already. Its bytes count like those that wait.
+	Decided bool
 	// Either Start or Cancel is called, once. After Start, the write counts until it calls leave.
 	Start  func(leave func())
 	Cancel func()
@@ -92,6 +95,10 @@ func (g *Gate) Enter(p *Partition, w Write) bool {
 		g.start(p, w, g.overtakes(p, &w))
 	case g.waitingBytes >= g.Limits.UncheckedBytes+2*g.MaxBytes:
 		return false
+	case w.Decided && p.lines[w.Client] == nil:
+		bytes := w.Bytes + writeOverheadBytes
+		g.waitingBytes += bytes
+		w.Start(func() { g.waitingBytes -= bytes })
 	default:
 		g.entered++
 		w.number = g.entered

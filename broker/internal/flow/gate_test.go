@@ -96,6 +96,32 @@ func TestRetryWaitsForItsFirstAttempt(t *testing.T) {
 	}
 }
 
+func TestDecidedWritesPassAFullGateWithinItsBound(t *testing.T) {
+	g, p := newGate(), newPartition()
+	g.Pace(0)
+	var started []func()
+	enter := func(client env.Endpoint, decided bool) bool {
+		return g.Enter(p, Write{Client: client, Bytes: 1 << 20, Decided: decided, Cancel: func() {}, Start: func(leave func()) {
+			started = append(started, leave)
+		}})
+	}
+	enter("a", false)
+	if enter("a", true); len(started) > 0 {
+		t.Fatal("a write overtakes an earlier one of its client")
+	}
+	g.Forget("a")
+	want := (g.Limits.UncheckedBytes + 2*g.MaxBytes) >> 20
+	for range 2 * want {
+		enter("b", true)
+	}
+	for _, leave := range started {
+		leave()
+	}
+	if len(started) != want || g.Bytes() != 0 {
+		t.Errorf("%d writes have started, want %d; %d bytes are left", len(started), want, g.Bytes())
+	}
+}
+
 func TestQuietPartitionHasRoomForSeveralSmallWrites(t *testing.T) {
 	l := limits.DefaultNode()
 	for bytes, want := range map[int]int{l.WindowBytes / 8: 8, l.WindowBytes / 4: 1} {
