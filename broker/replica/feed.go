@@ -223,6 +223,10 @@ func (r *Replica) classOf(f *feed) flow.Class {
 	if api.Index(f.sent+1) < r.image.First() {
 		return flow.CatchUp
 	}
+	next := r.unsent(f, f.link.ShortBytes())
+	if f.sent+uint64(len(next)) == uint64(r.image.Last()) && peerbatch.AppendBytes(next) < f.link.ShortBytes() {
+		return flow.Short
+	}
 	return flow.Live
 }
 
@@ -256,6 +260,8 @@ func (r *Replica) takeTurn(f *feed, class flow.Class, bytes int, done func(int))
 	case class == flow.CatchUp && r.classOf(f) == flow.CatchUp:
 		declines := func() bool { return !r.isCurrent(f) || r.cfg.Links.Congested(r.cfg.Group, api.ReplicaID(f.to)) }
 		r.store.EntriesUnless(declines, next, min(bytes, loadedMessages*r.cfg.Limits.MessageBytes), send)
+	case class == flow.Short: // the log may have grown since
+		send(r.unsent(f, f.link.ShortBytes()), nil)
 	default:
 		send(r.unsent(f, bytes), nil)
 	}

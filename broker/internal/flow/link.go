@@ -28,11 +28,13 @@ const (
 	Live Class = iota
 	// CatchUp is for entries that have to be loaded.
 	CatchUp
+	// Short is Live for a group that has less than ShortBytes to send. A quiet group thus waits for no busy one.
+	Short
 	// Copy is for pieces of segments.
 	Copy
 )
 
-// Turn sends about so many bytes. Then it calls done with their number, at once if its class is Live.
+// Turn sends about so many bytes. Then it calls done with their number, at once if its class is Live or Short.
 type Turn func(bytes int, done func(sent int))
 
 // Lane has the entries that travel in parts.
@@ -52,8 +54,8 @@ type Link struct {
 	waiting [Copy + 1][]Turn
 	// loads counts the turns that are not done.
 	loads int
-	// sources shares the window among parts, pieces and appends. appends divides the last share between
-	// Live and CatchUp.
+	// sources shares the window among parts, pieces and appends. appends divides the last share among
+	// Live, CatchUp and Short.
 	sources, appends shares
 	// overtaken is the size of the small appends that have skipped their turn in this tick.
 	overtaken int
@@ -72,6 +74,9 @@ func (l *Link) Carries(bytes int) bool { return l.fits(2 * bytes) }
 
 // IsSmall reports whether an append is too small to hold anything up.
 func (l *Link) IsSmall(bytes int) bool { return bytes <= l.Least/smallPerWindow }
+
+// ShortBytes limits the appends of the class Short, so that they travel whole at the least window.
+func (l *Link) ShortBytes() int { return l.Least / 2 }
 
 // Admits reports whether an append may be sent without a turn. Small ones may overdraw a full window, by one
 // turn in each tick.
@@ -97,12 +102,12 @@ func (l *Link) Await(c Class, urgent bool, t Turn) {
 
 // Waiting counts the turns that have not begun.
 func (l *Link) Waiting() int {
-	return len(l.waiting[Live]) + len(l.waiting[CatchUp]) + len(l.waiting[Copy])
+	return len(l.waiting[Live]) + len(l.waiting[CatchUp]) + len(l.waiting[Short]) + len(l.waiting[Copy])
 }
 
 // IsBusy reports whether new entries wait for a link that works.
 func (l *Link) IsBusy() bool {
-	return (len(l.waiting[Live]) > 0 || l.lane.Ready()) && l.silent < deadTicks
+	return (len(l.waiting[Live])+len(l.waiting[Short]) > 0 || l.lane.Ready()) && l.silent < deadTicks
 }
 
 // Loads counts the turns that have begun, and are not done.
@@ -114,14 +119,14 @@ func (l *Link) hasRoom() bool { return l.fits(l.inFlight() + l.loads*l.Share()) 
 func (l *Link) Serve() {
 	const parts, pieces, appends = 0, 1, 2
 	for (l.Waiting() > 0 || l.lane.Ready()) && l.hasRoom() {
-		live, catchUp := l.isDue(Live), l.isDue(CatchUp)
-		switch l.sources.pick(l.lane.Ready(), l.isDue(Copy), live || catchUp) {
+		live, catchUp, short := l.isDue(Live), l.isDue(CatchUp), l.isDue(Short)
+		switch l.sources.pick(l.lane.Ready(), l.isDue(Copy), live || catchUp || short) {
 		case parts:
 			l.sources[parts] += int64(l.lane.Send())
 		case pieces:
 			l.begin(Copy, func(bytes int) { l.sources[pieces] += int64(bytes) })
 		case appends:
-			c := l.appends.pick(live, catchUp)
+			c := l.appends.pick(live, catchUp, short)
 			l.begin(Class(c), func(bytes int) {
 				l.appends[c] += int64(bytes)
 				l.sources[appends] += int64(min(bytes, l.Share())) // the rest counts as parts
@@ -133,7 +138,7 @@ func (l *Link) Serve() {
 }
 
 func (l *Link) isDue(c Class) bool {
-	return len(l.waiting[c]) > 0 && (c == Live || l.loads < maxLoads) && (c == Copy || l.lane.Waiting() < l.size)
+	return len(l.waiting[c]) > 0 && (c == Live || c == Short || l.loads < maxLoads) && (c == Copy || c == Short || l.lane.Waiting() < l.size)
 }
 
 // begin gives the next turn of a class. It charges a share at once, and the difference when the turn is done.

@@ -146,3 +146,26 @@ func TestFullLinkPassesSmallAppendsAndRepeatsItsMark(t *testing.T) {
 		t.Error("after two ticks, want the mark again, and room only for small appends")
 	}
 }
+
+// fullLane always has parts to send.
+type fullLane struct{ *Window }
+
+func (fullLane) Ready() bool  { return true }
+func (fullLane) Waiting() int { return most }
+func (l fullLane) Send() int {
+	l.Add(least / turnsPerWindow)
+	return least / turnsPerWindow
+}
+
+func TestShortAppendWaitsForNoBusyGroup(t *testing.T) {
+	w := NewWindow(least, most, target, 0)
+	l, turns := NewLink(w, fullLane{w}), map[Class]int{}
+	for range 10 {
+		for _, c := range []Class{Live, Short} {
+			l.Await(c, false, func(bytes int, done func(int)) { turns[c]++; l.Add(bytes); done(bytes) })
+		}
+	}
+	if l.Serve(); turns[Short] != turnsPerWindow/2 || turns[Live] != 0 {
+		t.Errorf("the classes get %v turns, want half of the window for Short, and half for the parts", turns)
+	}
+}
