@@ -74,7 +74,7 @@ func (w watcher) Sent(from, to env.Endpoint, m *api.Message, number uint64) {
 	w.clients.Sent(from, to, m)
 	w.adversary.Sent(from, to, m)
 	w.availability.Sent(from, to, m, number)
-	w.overload.Sent(m)
+	w.overload.Sent(from, to, m)
 	w.drill.Sent(m)
 	w.nemesis.Sent(from, to, m)
 	w.noteFailure()

@@ -10,7 +10,7 @@ import (
 func (c *Clients) newFlooder(one *Client) application {
 	o, ops := &c.run.Plan.Overload, c.run.Plan.Flood(one.Index)
 	lasts := func() bool { return c.run.World.Agenda.Now() < c.run.At(o.Length) && !c.run.Healed() }
-	if one.Index%2 == 1 {
+	if one.FloodsWithKafka() {
 		return kafkaclient.NewFlooder(one.kafkaConfig(), ops, lasts)
 	}
 	return &worker{Client: one, runner: runner.New(runner.Config{

@@ -35,6 +35,9 @@ type Overload struct {
 // Used reports whether the plan has an overload.
 func (o *Overload) Used() bool { return *o != Overload{} }
 
+// FloodsWithKafka reports whether a client is a producer of an Overload that speaks Kafka's protocol.
+func (c Client) FloodsWithKafka() bool { return c.Kind == Flooder && c.Index%2 == 1 }
+
 // Capacity is how many bytes of records a second the links and disks of an Overload allow. A record goes to
 // each follower once. Each replica writes it twice: to the journal, and to a segment.
 func (p *Plan) Capacity() int64 {

@@ -25,7 +25,7 @@ func KafkaClients(p *plan.Plan, r *recording.Recording) map[string]string {
 	}
 	for _, c := range p.Clients() {
 		switch {
-		case c.Kind == plan.KafkaConsole, c.Kind == plan.ShareOperator, c.Kind == plan.Flooder && c.Index%2 == 1,
+		case c.Kind == plan.KafkaConsole, c.Kind == plan.ShareOperator, c.FloodsWithKafka(),
 			c.Kind == plan.WorkloadClient && slices.Contains(p.Kafka.Clients, c.Index), c.Kind == plan.PipelineReader && c.Index >= p.Pipeline.Readers:
 			speaks[c.Name()] = kafka
 		case c.Kind == plan.ShareMember:

@@ -16,6 +16,8 @@ const (
 	Copying         Case = "copying"
 	Repairing       Case = "repairing"
 	Failover        Case = "failover"
+	ImpatientClient Case = "impatient-client"
+	NewProducer     Case = "new-producer"
 	EarlyTimeout    Case = "early-timeout"
 	SkewedLease     Case = "skewed-lease"
 	RivalInstance   Case = "rival-instance"
@@ -48,6 +50,10 @@ var Table = []struct {
 		"2 s for each request, and four requests to one node for one piece"},
 	{Failover, "a client waits or a leader changes in an overload",
 		"2 s and three syncs after a node's stop"},
+	{ImpatientClient, "a flooding producer waits over 3 s, because its timeouts cut off the answers",
+		"3 s after a node has finished a new batch of it, and 6 s in all"},
+	{NewProducer, "a quiet produce in an overload waits for a producer id first",
+		"one more checkpoint"},
 	{EarlyTimeout, "a Kafka client's session or transaction ends early",
 		"what the nodes' clocks have gained in the last 6 s"},
 	{SkewedLease, "two members read one partition",

@@ -3,11 +3,13 @@ package overload
 import (
 	"slices"
 
+	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/histories"
 	"github.com/reprise-mq/reprise/sim/internal/excuse"
 	"github.com/reprise-mq/reprise/sim/oracle"
 	"github.com/reprise-mq/reprise/sim/plan"
+	"github.com/reprise-mq/reprise/sim/recording"
 	"github.com/reprise-mq/reprise/sim/testbed"
 	"github.com/reprise-mq/reprise/workloads"
 )
@@ -26,7 +28,8 @@ const (
 
 // clients follows the produces in the history.
 type clients struct {
-	run *testbed.Run
+	run     *testbed.Run
+	batches map[string]*batches
 	// read is the number of events that have been seen.
 	read int
 	// open has the invocations of the produces under way, oldest first.
@@ -34,6 +37,8 @@ type clients struct {
 	// served has each client's latest acknowledgement. excused is the latest time of a failover.
 	served  map[plan.Client]histories.Time
 	excused histories.Time
+	// gaveUp has each client's latest produce that ended without an answer, and identified its latest producer id.
+	gaveUp, identified map[string]histories.Time
 	// useful counts the bytes of the flood that were acknowledged between warmUp and the end of the load.
 	useful int64
 	// slowest is the longest wait of a quiet client.
@@ -41,7 +46,22 @@ type clients struct {
 }
 
 func newClients(run *testbed.Run) clients {
-	return clients{run: run, served: make(map[plan.Client]histories.Time)}
+	return clients{
+		run: run, batches: newBatches(run), served: make(map[plan.Client]histories.Time),
+		gaveUp: make(map[string]histories.Time), identified: make(map[string]histories.Time),
+	}
+}
+
+func (c *clients) sent(from, to env.Endpoint, m *api.Message) {
+	if b := c.batches[recording.Name(from)]; b != nil {
+		b.asked(from, m.GetRequest())
+	}
+	if b := c.batches[recording.Name(to)]; b != nil {
+		b.answered(from, to, m.GetResponse())
+	}
+	if m.GetResponse().GetInitProducer() != nil {
+		c.identified[recording.Name(to)] = c.run.Now()
+	}
 }
 
 // judgeProgress checks that no client has waited too long.
@@ -59,11 +79,23 @@ func (c *clients) judgeProgress() {
 		if who.Kind != plan.Flooder {
 			c.slowest = max(c.slowest, waited)
 		}
-		if env.Time(c.run.Now()-since) > bound && !c.run.Excuses().Use(excuse.Failover, waited <= bound) {
+		if env.Time(c.run.Now()-since) > bound && !c.run.Excuses().Use(excuse.Failover, waited <= bound) && !c.excuses(who, since, waited) {
 			c.run.FailAbout(Starved, c.about(e), "%s has waited %d ms for an acknowledgement in topic %s; the bound is %d ms",
 				who.Name(), waited/env.Millisecond, e.Call.Topic, bound/env.Millisecond)
 		}
 	}
+}
+
+// excuses reports whether a client may wait beyond its bound, although no node has stopped.
+func (c *clients) excuses(who plan.Client, since histories.Time, waited env.Time) bool {
+	name := who.Name()
+	if who.Kind != plan.Flooder {
+		return c.run.Excuses().Use(excuse.NewProducer, c.identified[name] > since && waited <= c.quietBound()+checkpointTime(c.run.Plan))
+	}
+	// A Kafka client's timeout is at most floodWait. Each retry may pair a stored batch with a new one.
+	timedOut := who.FloodsWithKafka() || c.gaveUp[name] > since
+	advances := env.Time(c.run.Now()-c.batches[name].advanced) <= floodWait
+	return c.run.Excuses().Use(excuse.ImpatientClient, timedOut && advances && waited <= 2*floodWait)
 }
 
 // quietBound allows for a produce's own sync, and after an outage for the handover to the returned node.
@@ -118,7 +150,11 @@ func (c *clients) readHistory() {
 
 func (c *clients) end(e histories.Event) {
 	i := slices.IndexFunc(c.open, func(begun histories.Event) bool { return begun.Process == e.Process })
-	if who := c.senderOf(c.open[i]); e.Kind == histories.Ok && who.Kind == plan.Flooder {
+	who := c.senderOf(c.open[i])
+	if e.Kind == histories.Info {
+		c.gaveUp[who.Name()] = e.Time
+	}
+	if e.Kind == histories.Ok && who.Kind == plan.Flooder {
 		c.served[who] = e.Time
 		if at := env.Time(e.Time); warmUp <= at && at <= c.loadTime() {
 			c.useful += int64(c.run.Plan.Overload.RecordBytes)

@@ -89,9 +89,12 @@ func (j *Judge) Start(c *cluster.Cluster) {
 }
 
 // Sent is called with each message.
-func (j *Judge) Sent(m *api.Message) {
+func (j *Judge) Sent(from, to env.Endpoint, m *api.Message) {
 	if j == nil {
 		return
+	}
+	if !j.run.Healed() {
+		j.clients.sent(from, to, m)
 	}
 	for id, message := range peerbatch.Messages(&api.PeerBatch{Raft: m.GetPeer().GetRaft()}) {
 		if message.GetType() == raftpb.MsgTimeoutNow {

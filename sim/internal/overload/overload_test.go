@@ -132,7 +132,7 @@ func TestExcusesOfAnElection(t *testing.T) {
 	handOver := func(s script, id api.GroupID) {
 		b := &api.PeerBatch{}
 		new(peerbatch.Packer).Add(b, id, &raftpb.Message{Type: raftpb.MsgTimeoutNow.Enum()})
-		s.Sent(&api.Message{Body: &api.Message_Peer{Peer: b}})
+		s.Sent("n1:1", "n2:1", &api.Message{Body: &api.Message_Peer{Peer: b}})
 	}
 	for name, c := range map[string]struct {
 		before func(s script, leader *cluster.Node)
@@ -186,4 +186,78 @@ func TestFailoverIsCounted(t *testing.T) {
 		}
 		return s.run
 	})
+}
+
+// attempt hands a node a flooder's only batch for a partition, and returns the function that acknowledges it.
+func (s script) attempt(client int, partition int32) (acknowledge func()) {
+	name := env.Endpoint(plan.Client{Kind: plan.Flooder, Index: client - flooder}.Name() + "#1")
+	s.Sent(name, "n1:1", &api.Message{Body: &api.Message_Request{Request: api.NewRequest(&api.ProduceRequest{Partition: partition})}})
+	return func() {
+		s.Sent("n1:1", name, &api.Message{Body: &api.Message_Response{Response: api.NewResponse(&api.ProduceResponse{})}})
+	}
+}
+
+// Each second, a node acknowledges a batch that its client never hears of. Only the first few are new.
+func TestImpatientClient(t *testing.T) {
+	type wait struct {
+		client  int
+		fresh   int32
+		end     plan.Milliseconds
+		givesUp bool
+	}
+	const kafka = otherFlooder
+	for _, c := range []struct{ right, wrong wait }{
+		{wait{kafka, 2, 5_000, false}, wait{kafka, 2, 5_001, false}},
+		{wait{kafka, 6, 6_000, false}, wait{kafka, 6, 6_001, false}},
+		{wait{flooder, 3, 3_001, true}, wait{flooder, 3, 3_001, false}},
+	} {
+		excusetest.Bound(t, excuse.ImpatientClient, Starved, func(beyond bool) excusetest.Judged {
+			s, w := newScript(t, nil), c.right
+			if beyond {
+				w = c.wrong
+			}
+			s.produce(w.client)
+			for at := plan.Milliseconds(1_000); at <= w.end; at += 1_000 {
+				s.runTo(at)
+				s.attempt(w.client, min(int32(at/1_000), w.fresh))()
+				if w.givesUp {
+					s.produce(w.client)(histories.Info)
+				}
+			}
+			s.runTo(w.end)
+			return s.run
+		})
+	}
+}
+
+func TestStoredBatchIsAcknowledgedAgainAtOnce(t *testing.T) {
+	for took, want := range map[plan.Milliseconds]oracle.Name{100: "", 101: Starved} {
+		s := newScript(t, nil)
+		for _, end := range []plan.Milliseconds{1_000, 1_000 + took} {
+			acknowledge := s.attempt(otherFlooder, 0)
+			s.runTo(end)
+			acknowledge()
+		}
+		s.expect("after the retry", want)
+	}
+}
+
+func TestProducerIDCostsOneCheckpoint(t *testing.T) {
+	type wait struct {
+		identified env.Endpoint
+		end        plan.Milliseconds
+	}
+	for _, wrong := range []wait{{"c1#1", 1_201}, {"c2#1", 1_101}} {
+		excusetest.Bound(t, excuse.NewProducer, Starved, func(beyond bool) excusetest.Judged {
+			s, w := newScript(t, nil), wait{"c1#1", 1_200}
+			if beyond {
+				w = wrong
+			}
+			s.produce(quiet)
+			s.runTo(100)
+			s.Sent("n1:1", w.identified, &api.Message{Body: &api.Message_Response{Response: api.NewResponse(&api.InitProducerResponse{})}})
+			s.runTo(w.end)
+			return s.run
+		})
+	}
 }
