@@ -30,7 +30,7 @@ func (c *Cluster) CanRecover(n *Node, loss Loss) error {
 	case p.Unrestricted:
 	case loss.Node && (c.OneIsLeaving() || others(c.Nodes, (*Node).Unannounced) > 1): // these may find each other only through n
 		return ErrUnsettled
-	case loss.Data && (p.Fragile() || o.FewestVoters() < plan.SturdyVoters || o.HasSoleFounder()):
+	case loss.Data && (p.Fragile() || o.HasVitalVoter()):
 		return errors.New("a raft group could not do without one of its voters")
 	case loss.Data && others(c.Nodes, (*Node).HasLostData) > 0: // one intact replica cannot tell what is committed
 		return errors.New("another node had lost data")

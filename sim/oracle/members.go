@@ -186,21 +186,6 @@ func (l *logs) awaySince(g *group, replicas []uint64, since env.Time) []uint64 {
 	})
 }
 
-// FewestVoters is the lowest number of voters that any existing group has, or is about to have.
-func (l *logs) FewestVoters() int {
-	g := l.group(api.MetaGroup)
-	fewest := len(g.conf(g.last()).GetVoters())
-	for _, t := range l.Meta().Topics() {
-		for _, p := range t.Partitions {
-			fewest = min(fewest, len(p.Wanted()))
-			if g := l.groups[p.Group]; g != nil && g.last() > 0 {
-				fewest = min(fewest, len(g.conf(g.last()).GetVoters()))
-			}
-		}
-	}
-	return fewest
-}
-
 // about returns the subject of a violation that involves some replicas of the group.
 func (g *group) about(replicas []uint64, aspects ...Aspect) Subject {
 	s := About(aspects...).In(g.id)

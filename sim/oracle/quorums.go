@@ -47,20 +47,37 @@ func (o *Oracle) LastCommitted(id api.GroupID) api.Index {
 	return 0
 }
 
-// HasSoleFounder reports whether a voter of the meta group would need the founder's vote after a power
-// failure. That lasts until it has synced a commit index beyond the change that added it.
-func (o *Oracle) HasSoleFounder() bool {
-	g := o.group(api.MetaGroup)
-	return slices.ContainsFunc(g.conf(g.last()).GetVoters(), func(voter uint64) bool {
+// HasVitalVoter reports whether some group could not elect a leader without a certain voter, after a power
+// failure. A group that grows from one or two voters needs them until the others have synced a commit index
+// beyond the joint configuration.
+func (o *Oracle) HasVitalVoter() bool {
+	needs := o.hasVitalVoter(o.group(api.MetaGroup))
+	for _, t := range o.Meta().Topics() {
+		for _, p := range t.Partitions {
+			g := o.groups[p.Group]
+			needs = needs || isOwnMajority(len(p.Wanted())) || g != nil && g.last() > 0 && o.hasVitalVoter(g)
+		}
+	}
+	return needs
+}
+
+func (o *Oracle) hasVitalVoter(g *group) bool {
+	needsAt := func(index api.Index) bool {
+		conf := g.conf(index)
+		return isOwnMajority(len(conf.GetVoters())) || isOwnMajority(len(conf.GetVotersOutgoing()))
+	}
+	return needsAt(g.last()) || slices.ContainsFunc(g.conf(g.last()).GetVoters(), func(voter uint64) bool {
 		h := o.hosts.byName[o.holder(g, voter)]
 		if h == nil {
 			return false
 		}
 		im := h.durable.image(g.id)
-		conf := g.conf(max(im.hard.Commit, im.checkpoint.Index))
-		return len(conf.GetVoters()) == 1 || len(conf.GetVotersOutgoing()) == 1
+		return needsAt(max(im.hard.Commit, im.checkpoint.Index))
 	})
 }
+
+// isOwnMajority reports whether a majority of so many voters is all of them.
+func isOwnMajority(voters int) bool { return voters/2+1 == voters }
 
 // IsOvertaken reports whether another node has its checkpoint of the meta group in a later segment than
 // a host. That node has deleted the segment that the host needs, so it cannot give a copy.
