@@ -77,7 +77,7 @@ func (h *groupHost) Changed(r *replica.Replica) {
 func (h *groupHost) CopyFromAny(id api.GroupID, attempt int, segment api.Index, position int64, length int, done func([]byte, error)) {
 	peers := h.directory.holders(id)
 	if len(peers) == 0 {
-		done(nil, errNoRoute)
+		done(nil, replica.ErrAlone)
 		return
 	}
 	h.copyFrom(peers[attempt%len(peers)], id, segment, position, length, done)

@@ -30,6 +30,8 @@ type segmentRepair struct {
 	// failures counts the failed attempts since a file was last repaired, and sets the length of the
 	// next pause. countRefusal lowers it.
 	attempt, refusals, failures int
+	// alone: the last request found no other replica.
+	alone bool
 	// cancelled() reports whether the repair is no longer needed. dropped(i) reports whether the
 	// segment with index i has been removed from the log.
 	cancelled func() bool
@@ -50,6 +52,13 @@ const maxRefusals = 8
 
 // failuresPerTurn is the number of failed attempts after which another damaged file gets its turn.
 const failuresPerTurn = 8
+
+// eagerRereads is how often a sole replica reads its file again after every pause. That takes about a minute, after which
+// the damage is unlikely to pass, and not worth so much reading.
+const eagerRereads = 24
+
+// ErrAlone means that no other node has a replica of the group.
+var ErrAlone = errors.New("no other node has this log")
 
 func (s *segmentRepair) log() segment.Log {
 	return segment.Log{Files: s.cfg.Files, Folder: s.folder, Group: s.cfg.Group, Cache: s.cfg.Cache, Limits: s.cfg.Limits}
@@ -127,6 +136,7 @@ func (s *segmentRepair) request(index api.Index, position int64, length int, don
 		if s.cancelled() {
 			return
 		}
+		s.alone = errors.Is(err, ErrAlone)
 		if err == nil && len(data) == 0 {
 			err = segment.ErrGone
 		}
@@ -193,9 +203,10 @@ func (s *segmentRepair) retryLater() {
 
 // retry continues the repair after a failed attempt. Sometimes it first checks the file on this
 // disk again: at failure 1, 2, 4, 8, 12 and so on. The file may be intact after all, because a
-// disk may return wrong data on one read and the right data on the next.
+// disk may return wrong data on one read and the right data on the next. A sole replica has no other hope.
 func (s *segmentRepair) retry() {
-	if len(s.queue) == 0 || s.cancelled() || s.failures > 2 && s.failures%4 != 0 {
+	eager := s.alone && s.failures <= eagerRereads
+	if len(s.queue) == 0 || s.cancelled() || !eager && s.failures > 2 && s.failures%4 != 0 {
 		s.repairNext()
 		return
 	}

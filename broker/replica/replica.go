@@ -72,7 +72,7 @@ type Copier interface {
 	// CopyFrom requests a range of bytes of a segment from the node that holds the given replica.
 	CopyFrom(group api.GroupID, replica api.ReplicaID, segment api.Index, position int64, length int, done func([]byte, error))
 	// CopyFromAny requests bytes of a segment from another node that has the raft group. attempt
-	// selects the node, so that each new attempt asks another one.
+	// selects the node, so that each new attempt asks another one. Without any, the error is ErrAlone.
 	CopyFromAny(group api.GroupID, attempt int, segment api.Index, position int64, length int, done func([]byte, error))
 	// RetryLater calls a function after a pause. times is how many attempts have failed in a row.
 	// The more there are, the longer is the pause.
