@@ -363,18 +363,18 @@ func (p *progress) checkStarts() {
 	stood := histories.NoOffset // the highest start or processed offset of earlier members
 	for i := range p.spells {
 		s := &p.spells[i]
-		if s.stale {
-			continue // its successor may have committed since it asked for the offset
-		}
 		before := stood
-		stood = max(stood, s.from, s.done)
+		if !s.stale {
+			stood = max(stood, s.from, s.done)
+		}
 		known, start := p.known.lastBefore(s.began), shownBy().began(s)
 		began := fmt.Sprintf("member %d of group %q began at event %d at offset %d", s.member, p.group, s.began, s.from)
 		switch {
-		case s.from < known.offset:
+		case s.from < known.offset && !s.stale:
 			p.add(StartBehind, start.after(known), s.from, fmt.Sprintf("%s, though %s before", began, explainMark(known)))
 		case s.committed && !p.askedFor(s.from, s.began):
 			p.add(CommitPhantom, start, s.from, began+" as committed, which nobody had committed")
+		case s.stale: // its successor may have committed since it asked for the offset
 		case !s.committed && known.offset >= 0 && p.of.loses(known.offset, s.from, s.began) && !p.of.startMayExceed(known.offset, s.began):
 			p.add(StartAhead, start.after(known), s.from, fmt.Sprintf("%s, though %s before and nothing from there on was deleted", began, explainMark(known)))
 		case !s.committed && before >= 0 && p.of.loses(before, s.from, s.began) && !p.of.startMayExceed(before, s.began):

@@ -83,6 +83,11 @@ var groupRuns = map[string]struct {
 		r.commits(2, 2)
 		r.revoked(2)
 	}, nil},
+	"a stale member begins at an offset that nobody committed": {func(r *reading) {
+		r.assigned(2, 0, false)
+		r.takes(2, 2)
+		r.recorder.Note(0, histories.Note{Op: histories.Assigned, Group: "g", Member: 1, Topic: topicOfGroup, Offset: 1, Committed: true, Stale: true})
+	}, []checker.Name{checker.CommitPhantom}},
 	"a stale member commits": {func(r *reading) {
 		r.assigned(2, 0, false)
 		r.assignedStale(1)

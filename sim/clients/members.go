@@ -34,7 +34,7 @@ func (c *Clients) newMember(one *Client) *member {
 		c.Group.Assigned(member, p)
 		c.Assigned(one)
 	}
-	config.Overtaken, config.Stale = c.Group.Overtaken, c.Group.Stale
+	config.Overtaken, config.Stale = c.Group.Overtaken, c.Group.CheckEpoch
 	config.Closes = func(reason string) { c.run.Recording.NoteAs(recording.Closes, one.Host.Name, recording.Closes+reason) }
 	m := &member{one, runner.NewMember(config), config.Options.Instance}
 	c.members = append(c.members, m)

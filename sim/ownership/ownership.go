@@ -118,12 +118,6 @@ func (j *Judge) Overtaken(member uint64, p core.TopicPartition) bool {
 	return last != member && j.excusesStaleLease(member)
 }
 
-// Stale reports whether a member begins to read after an owner with a later epoch, and has an excuse for it.
-func (j *Judge) Stale(member uint64, p core.AssignedPartition) bool {
-	last := j.owners[p.TopicPartition]
-	return last.member != member && p.Epoch < last.epoch && j.excusesStaleLease(member)
-}
-
 // excusesStaleLease reports whether a member may trust a lease that the coordinator has ended.
 func (j *Judge) excusesStaleLease(member uint64) bool {
 	return j.run.Excuses().Use(excuse.RivalInstance, j.Contacts.contested(member) && j.Contacts.mayHoldLease(member)) || j.excusesSkew(member)
@@ -138,26 +132,27 @@ func (j *Judge) about(p int32, aspects ...oracle.Aspect) oracle.Subject {
 	return j.run.AboutPartition(j.run.Plan.Workload.Topic, api.Partition(p), append(aspects, oracle.Consumers)...)
 }
 
-// Assigned checks the epoch and the offset at which a member starts to read a partition.
+// Assigned checks the offset at which a member starts to read a partition.
 func (j *Judge) Assigned(member uint64, p core.AssignedPartition) {
-	j.checkEpoch(member, p)
 	if p.Epoch != 0 { // the oldest release sends no epoch, and does not track new partitions
 		j.checkStart(member, p)
 	}
 }
 
-// checkEpoch checks that a new owner of a partition has a higher epoch than the owner before.
-func (j *Judge) checkEpoch(member uint64, p core.AssignedPartition) {
-	if j.Stale(member, p) {
-		return
-	}
+// CheckEpoch checks that a new owner of a partition has a higher epoch than the owner before. A member with a
+// lower epoch and an excuse for it is stale, and does not become the owner.
+func (j *Judge) CheckEpoch(member uint64, p core.AssignedPartition) (stale bool) {
 	before := j.owners[p.TopicPartition]
+	if before.member != member && p.Epoch < before.epoch && j.excusesStaleLease(member) {
+		return true
+	}
 	if before.member != member && before.epoch != 0 && p.Epoch <= before.epoch {
 		j.run.FailAbout(Unfenced, j.run.AboutPartition(p.Topic, p.Partition, oracle.Consumers).Of(member, before.member),
 			"member %d begins to read partition %d of %s in epoch %d, which must be higher than that of the owner before: member %d had epoch %d",
 			member, p.Partition, p.Topic, p.Epoch, before.member, before.epoch)
 	}
 	j.owners[p.TopicPartition] = owner{member, p.Epoch}
+	return false
 }
 
 // checkStart checks that a partition created after the consumer group began reading is read from

@@ -131,7 +131,7 @@ func TestEpochs(t *testing.T) {
 	for member, epoch := range []uint64{3, 4, 4} {
 		g.want(t, "")
 		p.Epoch = epoch
-		g.judge.checkEpoch(uint64(member), p)
+		g.judge.CheckEpoch(uint64(member), p)
 	}
 	g.want(t, Unfenced)
 }
@@ -260,7 +260,7 @@ func TestOvertaken(t *testing.T) {
 			h.SetClockRight()
 			begin := func(member uint64) {
 				g.event(histories.Event{Op: histories.Assigned, Note: &histories.Note{Group: plan.GroupName, Topic: p.Topic, Member: member}})
-				g.judge.Assigned(member, core.AssignedPartition{TopicPartition: p})
+				g.judge.CheckEpoch(member, core.AssignedPartition{TopicPartition: p})
 			}
 			g.join("m1", 1, "a")
 			begin(1)
@@ -288,9 +288,9 @@ func TestStaleStart(t *testing.T) {
 				s = wrong
 			}
 			g.join("m2", 2, s.rival)
-			g.judge.checkEpoch(2, core.AssignedPartition{Epoch: 4})
+			g.judge.CheckEpoch(2, core.AssignedPartition{Epoch: 4})
 			g.pass(s.millis * env.Millisecond)
-			g.judge.checkEpoch(1, core.AssignedPartition{Epoch: s.epoch})
+			g.judge.CheckEpoch(1, core.AssignedPartition{Epoch: s.epoch})
 			return g.Run
 		})
 	}

@@ -61,7 +61,7 @@ type MemberConfig struct {
 	// Overtaken, if set, reports whether a fault has cost the member a partition without its knowledge.
 	// When the member gives that partition up or crashes, the history then records it as lost.
 	Overtaken func(member uint64, p core.TopicPartition) bool
-	// Stale, if set, reports whether that has happened before the member begins to read.
+	// Stale, if set, is asked once at each start whether that has happened before the member begins to read.
 	Stale func(member uint64, p core.AssignedPartition) bool
 	// Closes, if set, is called before the member closes its consumer.
 	Closes func(reason string)
