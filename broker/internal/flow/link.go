@@ -34,7 +34,7 @@ const (
 	Copy
 )
 
-// Turn sends about so many bytes. Then it calls done with their number, at once if its class is Live or Short.
+// Turn sends about so many bytes, and reports to done how many it has sent. A Live or Short turn does that before it returns.
 type Turn func(bytes int, done func(sent int))
 
 // Lane has the entries that travel in parts.
