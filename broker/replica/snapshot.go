@@ -31,10 +31,10 @@ type snapshots struct {
 	copied *copiedLog
 	// sent lists the followers that were sent a snapshot, and have not answered yet.
 	sent []sentSnapshot
-	// answered is the last snapshot message that raft has handled, until the leader shows that it has the
-	// answer. answerAge counts the ticks since.
-	answered  *raftpb.Message
-	answerAge int
+	// heardCommit is the commit index of the last heartbeat. answerAge counts the ticks for which heartbeats
+	// have stayed at it, below this replica's own commit index, without a repeated answer.
+	heardCommit api.Index
+	answerAge   int
 }
 
 // logCopy is an unfinished copy of another replica's log.
@@ -74,7 +74,7 @@ const (
 	// offerPatienceTicks is how long an interrupted copy waits for a new snapshot from a leader that
 	// it hears.
 	offerPatienceTicks = 4 * snapshotPatienceTicks
-	// repeatAnswerTicks is how long a follower waits before it answers a snapshot again.
+	// repeatAnswerTicks is how long a follower waits before it acknowledges its committed entries again.
 	repeatAnswerTicks = electionTicks / 2
 )
 
@@ -147,20 +147,20 @@ func (s *snapshots) noteMessage(m *raftpb.Message) {
 	}
 }
 
-// repeatAnswer acknowledges a snapshot again if a heartbeat shows that the leader still waits. raft answers
-// only once. If that is lost, the leader times out, and has the whole log copied again. m is a message that
-// raft has just handled.
+// repeatAnswer acknowledges the committed entries again if heartbeats show that the leader does not know of them.
+// A leader that has offered a snapshot sends no probes. If the offer or its answer is lost, the leader would
+// time out, and might have the whole log copied again. m is a message that raft has just handled.
 func (r *Replica) repeatAnswer(m *raftpb.Message) {
-	switch s := &r.snapshots; {
-	case m.GetType() == raftpb.MsgSnap:
-		if m.GetTerm() >= s.answered.GetTerm() && offeredIndex(m) <= r.commitIndex() {
-			s.answered, s.answerAge = m, 0
-		}
-	case s.answered == nil || m.GetType() != raftpb.MsgHeartbeat || m.GetTerm() < s.answered.GetTerm():
-	case m.GetTerm() > s.answered.GetTerm() || api.Index(m.GetCommit()) >= offeredIndex(s.answered):
-		s.answered = nil
+	if m.GetType() != raftpb.MsgHeartbeat || api.Term(m.GetTerm()) < r.role.Term {
+		return
+	}
+	switch s, commit := &r.snapshots, api.Index(m.GetCommit()); {
+	case commit != s.heardCommit || commit >= r.commitIndex():
+		s.heardCommit, s.answerAge = commit, 0
 	case s.answerAge >= repeatAnswerTicks:
-		r.step(s.answered) // a duplicate, as a network may deliver one
+		s.answerAge = 0
+		// raft answers an append below its commit index with that index, once the log is synced.
+		r.step(&raftpb.Message{Type: raftpb.MsgApp.Enum(), From: m.From, To: m.To, Term: m.Term})
 	}
 }
 

@@ -72,15 +72,21 @@ func TestOvertakenCopyHoldsBackNoCheckpoint(t *testing.T) {
 
 // The link breaks just as n3 installs its copy, so the leader does not hear of it. The log grows meanwhile.
 func TestLostAnswerCostsNoSecondCopy(t *testing.T) {
-	c := copyOnStalledDisk(t)
-	c.run("cut n3", "resume n3", "heal n3", "append m")
-	for range 20 {
-		c.node("n3").do(func(r *replica.Replica) { r.Tick(1) })
-		c.tickLeaders(1)
+	for name, meanwhile := range map[string][]string{"running": nil, "restarted": {"crash n3", "start n3"}} {
+		t.Run(name, func(t *testing.T) {
+			c := copyOnStalledDisk(t)
+			c.run("cut n3", "resume n3")
+			c.run(meanwhile...)
+			c.run("heal n3", "append m")
+			for range 20 {
+				c.node("n3").do(func(r *replica.Replica) { r.Tick(1) })
+				c.tickLeaders(1)
+			}
+			if !c.leader().replica.InSync(3) {
+				t.Error("n3 is still behind after 20 ticks")
+			}
+			c.tickLeaders(60)
+			c.expectOneCopy("n3: from 8 on: i j k l m")
+		})
 	}
-	if !c.leader().replica.InSync(3) {
-		t.Error("n3 is still behind after 20 ticks")
-	}
-	c.tickLeaders(60)
-	c.expectOneCopy("n3: from 8 on: i j k l m")
 }
