@@ -276,18 +276,23 @@ func (l *logs) checkTopics() {
 		moves := l.possible(t, moved, noneKnown)
 		if len(moves) == 0 || !slices.Contains(moves, 1) && len(l.possible(t, replicaCount, noneKnown)) == 1 {
 			for _, p := range have.Partitions {
-				l.checkOrdered(t, replicaCount, orderedReplicas(p))
+				l.checkOrdered(t, replicaCount, orderedReplicas(p, len(l.Meta().Nodes())))
 			}
 		}
 	}
 }
 
 // orderedReplicas does not count a spare. Package effects judges whether the partition should have one.
-func orderedReplicas(p *meta.Partition) int64 {
-	if p.HasSpare() {
-		return int64(len(p.Wanted()) - 1)
+// Replicas that a recovery has removed count only while no node is left to take one.
+func orderedReplicas(p *meta.Partition, nodes int) int64 {
+	count := len(p.Wanted())
+	switch {
+	case p.HasSpare():
+		count--
+	case count == nodes:
+		count += p.LostReplicas()
 	}
-	return int64(len(p.Wanted()))
+	return int64(count)
 }
 
 func (l *logs) checkOrdered(t *Topic, subject string, have int64) {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/broker/meta"
 )
 
 // steppingClock is a World whose time rises with each reading.
@@ -51,4 +52,25 @@ func TestPossibleValuesOfAConfig(t *testing.T) {
 	set(6, "60", "")
 	answer(6, nil)
 	expect("a success, and an earlier request without an answer", 50, 60)
+}
+
+// A topic was ordered with four replicas, and has three after a recovery.
+func TestLostReplicasCountOnlyWithoutANodeForThem(t *testing.T) {
+	for name, c := range map[string]struct {
+		nodes, regrow int
+		lost          bool
+	}{
+		"the fourth waits for a node": {nodes: 3, regrow: 4},
+		"a node is free":              {nodes: 4, regrow: 4, lost: true},
+		"the fourth is forgotten":     {nodes: 3, lost: true},
+		"a fifth is awaited too":      {nodes: 3, regrow: 5, lost: true},
+	} {
+		o := New(&steppingClock{})
+		o.noteOrder("c#1", api.NewRequest(&api.CreateTopicRequest{Name: "t", ReplicationFactor: 4}))
+		p := &meta.Partition{Topic: &meta.Topic{Regrow: c.regrow}, Replicas: []meta.Replica{{ID: 1, Node: 1}, {ID: 2, Node: 2}, {ID: 3, Node: 3}}}
+		o.checkOrdered(&Topic{ID: 1, Name: "t"}, replicaCount, orderedReplicas(p, c.nodes))
+		if lost := o.first != nil && o.first.Name == ConfigLost; lost != c.lost {
+			t.Errorf("%s: the oracle finds %v", name, o.first)
+		}
+	}
 }
