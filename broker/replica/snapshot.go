@@ -32,7 +32,7 @@ type snapshots struct {
 	// sent lists the followers that were sent a snapshot, and have not answered yet.
 	sent []sentSnapshot
 	// heardCommit is the commit index of the last heartbeat. answerAge counts the ticks for which heartbeats
-	// have stayed at it, below this replica's own commit index, without a repeated answer.
+	// have stayed at it, below this replica's own commit index, without an append to answer.
 	heardCommit api.Index
 	answerAge   int
 }
@@ -151,14 +151,14 @@ func (s *snapshots) noteMessage(m *raftpb.Message) {
 // A leader that has offered a snapshot sends no probes. If the offer or its answer is lost, the leader would
 // time out, and might have the whole log copied again. m is a message that raft has just handled.
 func (r *Replica) repeatAnswer(m *raftpb.Message) {
-	if m.GetType() != raftpb.MsgHeartbeat || api.Term(m.GetTerm()) < r.role.Term {
-		return
-	}
 	switch s, commit := &r.snapshots, api.Index(m.GetCommit()); {
+	case api.Term(m.GetTerm()) < r.role.Term:
+	case m.GetType() == raftpb.MsgApp:
+		s.answerAge = 0
+	case m.GetType() != raftpb.MsgHeartbeat:
 	case commit != s.heardCommit || commit >= r.commitIndex():
 		s.heardCommit, s.answerAge = commit, 0
 	case s.answerAge >= repeatAnswerTicks:
-		s.answerAge = 0
 		// raft answers an append below its commit index with that index, once the log is synced.
 		r.step(&raftpb.Message{Type: raftpb.MsgApp.Enum(), From: m.From, To: m.To, Term: m.Term})
 	}
