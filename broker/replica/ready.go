@@ -108,7 +108,11 @@ func (r *Replica) persist(m *raftpb.Message) {
 	case len(responses) > 0:
 		// The usual case, and that of a produce.
 		r.direct.write(&update)
-		r.cfg.Journal.Append(update, func() { r.sendResponses(responses) })
+		r.reminder.syncing++
+		r.cfg.Journal.Append(update, func() {
+			r.reminder.synced()
+			r.sendResponses(responses)
+		})
 	default:
 		r.cfg.Journal.Append(update, nil)
 	}

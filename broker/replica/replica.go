@@ -167,6 +167,7 @@ type Replica struct {
 	followers
 	reads
 	snapshots     snapshots
+	reminder      reminder
 	election      electionTimer
 	handover      handover
 	feeds         []*feed

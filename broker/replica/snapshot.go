@@ -31,10 +31,6 @@ type snapshots struct {
 	copied *copiedLog
 	// sent lists the followers that were sent a snapshot, and have not answered yet.
 	sent []sentSnapshot
-	// heardCommit is the commit index of the last heartbeat. answerAge counts the ticks for which heartbeats
-	// have stayed at it, below this replica's own commit index, without an append to answer.
-	heardCommit api.Index
-	answerAge   int
 }
 
 // logCopy is an unfinished copy of another replica's log.
@@ -70,13 +66,9 @@ type sentSnapshot struct {
 	copying bool
 }
 
-const (
-	// offerPatienceTicks is how long an interrupted copy waits for a new snapshot from a leader that
-	// it hears.
-	offerPatienceTicks = 4 * snapshotPatienceTicks
-	// repeatAnswerTicks is how long a follower waits before it acknowledges its committed entries again.
-	repeatAnswerTicks = electionTicks / 2
-)
+// offerPatienceTicks is how long an interrupted copy waits for a new snapshot from a leader that
+// it hears.
+const offerPatienceTicks = 4 * snapshotPatienceTicks
 
 // startCopy begins to copy the files that a snapshot message lists. It returns false if the message
 // has an old term or offers nothing beyond the commit index; the caller then passes it to raft.
@@ -144,23 +136,6 @@ func (r *Replica) expireCopy() {
 func (s *snapshots) noteMessage(m *raftpb.Message) {
 	if s.copying != nil && m.GetType() == raftpb.MsgHeartbeat {
 		s.copying.silence = 0
-	}
-}
-
-// repeatAnswer acknowledges the committed entries again if heartbeats show that the leader does not know of them.
-// A leader that has offered a snapshot sends no probes. If the offer or its answer is lost, the leader would
-// time out, and might have the whole log copied again. m is a message that raft has just handled.
-func (r *Replica) repeatAnswer(m *raftpb.Message) {
-	switch s, commit := &r.snapshots, api.Index(m.GetCommit()); {
-	case api.Term(m.GetTerm()) < r.role.Term:
-	case m.GetType() == raftpb.MsgApp:
-		s.answerAge = 0
-	case m.GetType() != raftpb.MsgHeartbeat:
-	case commit != s.heardCommit || commit >= r.commitIndex():
-		s.heardCommit, s.answerAge = commit, 0
-	case s.answerAge >= repeatAnswerTicks:
-		// raft answers an append below its commit index with that index, once the log is synced.
-		r.step(&raftpb.Message{Type: raftpb.MsgApp.Enum(), From: m.From, To: m.To, Term: m.Term})
 	}
 }
 

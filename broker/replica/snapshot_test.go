@@ -78,15 +78,31 @@ func TestLostAnswerCostsNoSecondCopy(t *testing.T) {
 			c.run("cut n3", "resume n3")
 			c.run(meanwhile...)
 			c.run("heal n3", "append m")
-			for range 20 {
-				c.node("n3").do(func(r *replica.Replica) { r.Tick(1) })
-				c.tickLeaders(1)
-			}
-			if !c.leader().replica.InSync(3) {
-				t.Error("n3 is still behind after 20 ticks")
-			}
+			c.expectN3InSyncSoon()
 			c.tickLeaders(60)
 			c.expectOneCopy("n3: from 8 on: i j k l m")
 		})
+	}
+}
+
+// n3 has all entries, but the leader does not hear of that, nor n3 of their commit. A crash loses the offer.
+func TestLostOfferKeepsNoFollowerBehind(t *testing.T) {
+	c := newCluster(t)
+	c.run("cluster n1 n2 n3", "stall n2", "stall n3", "append a b c d e f g h i j k l", "cut n3", "resume n2", "resume n3")
+	c.run("keep from 8", "crash n3 when n3 begins to copy the log", "heal n3")
+	c.expectLine("n3 begins to copy the log")
+	c.run("start n3", "append m")
+	c.expectN3InSyncSoon()
+	c.checkAfterPowerLoss()
+}
+
+func (c *cluster) expectN3InSyncSoon() {
+	c.t.Helper()
+	for range 20 {
+		c.node("n3").do(func(r *replica.Replica) { r.Tick(1) })
+		c.tickLeaders(1)
+	}
+	if !c.leader().replica.InSync(3) {
+		c.t.Errorf("n3 is still behind after 20 ticks:\n%s", c.story.tell(false))
 	}
 }

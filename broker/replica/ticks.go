@@ -32,7 +32,7 @@ func (t *electionTimer) restart() { t.elapsed, t.restarts = 0, t.restarts+1 }
 // Tick tells the replica that a number of ticks have passed.
 func (r *Replica) Tick(ticks int) {
 	r.handover.pause = max(r.handover.pause-ticks, 0)
-	r.snapshots.answerAge += ticks
+	r.reminder.ticks += ticks
 	if r.role.State == raft.StateLeader {
 		r.sampleCommit(ticks)
 		r.sendHeldCommits()
@@ -122,7 +122,7 @@ func (r *Replica) step(m *raftpb.Message) {
 	if r.delaysElection(m) {
 		r.election.elapsed = 0
 	}
-	r.repeatAnswer(m)
+	r.remindLeader(m)
 	r.pumpIfReady()
 }
 
