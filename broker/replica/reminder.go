@@ -29,7 +29,8 @@ func (r *Replica) remindLeader(m *raftpb.Message) {
 	if m.GetType() != raftpb.MsgHeartbeat || api.Term(m.GetTerm()) < r.role.Term || s.syncing > 0 {
 		return
 	}
-	// The leader has all entries of its own term, and all that are committed.
+	// This log matches the leader's up to the commit index. If its last entry is of the leader's term, the whole
+	// log matches.
 	var last api.Index
 	if term, known := r.image.Term(r.image.Last()); known && term == api.Term(m.GetTerm()) {
 		last = r.image.Last()
