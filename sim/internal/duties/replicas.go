@@ -82,8 +82,10 @@ type peers struct {
 type traffic struct {
 	// hint is the newest announcement of a leader, sent or received.
 	hint *api.LeaderHint
-	// beatAt is when the process last sent a plain heartbeat, and busyAt when it sent any other message.
-	beatAt, busyAt ticks
+	// beatAt is when the process last sent a plain heartbeat.
+	beatAt ticks
+	// busyAt is when the process last sent any other message, or received one from a removed replica.
+	busyAt ticks
 	// keepsReadersUntil is the end of the time that follows a report of a refused fetch.
 	keepsReadersUntil ticks
 	// handedOver: the process has told a follower to take over, during its shutdown.
@@ -108,6 +110,14 @@ func (p *process) receivedBatch(in *api.PeerBatch) {
 	p.noteHints(in)
 	for _, id := range in.Unreadable {
 		p.of(api.GroupID(id)).keepsReadersUntil = p.now + keepReadersTicks
+	}
+	// A removed replica may ask for votes. The leader wakes up, but sends no answer.
+	for _, m := range in.Raft {
+		if partition := p.run.Oracle.Meta().PartitionOf(api.GroupID(m.Group)); partition != nil {
+			if _, member := partition.ReplicaOn(api.NodeID(in.From)); !member {
+				p.of(partition.Group).busyAt = p.now
+			}
+		}
 	}
 }
 

@@ -1,0 +1,48 @@
+package duties
+
+import (
+	"testing"
+
+	"github.com/reprise-mq/reprise/broker"
+	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/client/core"
+	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/sim/cluster"
+	"github.com/reprise-mq/reprise/sim/plan"
+	"github.com/reprise-mq/reprise/sim/testbed"
+	"github.com/reprise-mq/reprise/sim/testcluster"
+	"github.com/reprise-mq/reprise/sim/world"
+)
+
+// A leader sends only heartbeats, at full speed. Meanwhile it receives a message that it does not answer.
+func TestOnlyARemovedReplicaDelaysQuiescence(t *testing.T) {
+	c := testcluster.New(t, 1, world.Unwatched{})
+	c.Start("n1:1", func(config *broker.Config) { config.Init = true })
+	c.StartClient(func(p world.Place) env.Process {
+		return core.New(core.Config{Bootstrap: []env.Endpoint{"n1:1"}}, p.Clock, p.Network, p.Random)
+	}).Do(func(p env.Process) {
+		p.(*core.Client).CreateTopic(&api.CreateTopicRequest{Name: "t", Partitions: 1}, 0, func(core.Result) {})
+	})
+	c.Run(5 * env.Second)
+	const member, removed, received = 1, 2, 30
+	for _, test := range []struct {
+		sender  uint64
+		allowed ticks
+	}{{member, quiesceTicks}, {removed, received + quiesceTicks}} {
+		run := testbed.New(&plan.Plan{}, c.World, c.Oracle)
+		p := New(run, func(env.Time) bool { return true }).Watch(&cluster.Node{Host: c.Hosts["n1:1"]}, broker.DefaultConfig()).(*process)
+		p.broker = c.Nodes["n1:1"]
+		r := p.readReplicas()[1]
+		for ; p.now <= test.allowed+lookEvery; p.now += lookEvery {
+			if p.now == received {
+				p.receivedBatch(&api.PeerBatch{From: test.sender, Raft: []*api.RaftMessage{{Group: uint64(r.Group)}}})
+			}
+			p.turn()
+			p.of(r.Group).beatAt = p.now
+			p.checkQuiescence(r, nil)
+			if v := run.Violation(); (v != nil && v.Name == NeverQuiescent) != (p.now > test.allowed) {
+				t.Fatalf("after a message from node %d, %d ticks are allowed, but the violation at tick %d is %+v", test.sender, test.allowed, p.now, v)
+			}
+		}
+	}
+}
