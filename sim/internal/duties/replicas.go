@@ -113,12 +113,20 @@ func (p *process) receivedBatch(in *api.PeerBatch) {
 	}
 	// A removed replica may ask for votes. The leader wakes up, but sends no answer.
 	for _, m := range in.Raft {
-		if partition := p.run.Oracle.Meta().PartitionOf(api.GroupID(m.Group)); partition != nil {
-			if _, member := partition.ReplicaOn(api.NodeID(in.From)); !member {
-				p.of(partition.Group).busyAt = p.now
-			}
+		if id := api.GroupID(m.Group); p.replicas[id].leads() && p.isOutsider(api.NodeID(in.From), id) {
+			p.of(id).busyAt = p.now
 		}
 	}
+}
+
+// isOutsider reports whether the group is a partition that has no replica on the node.
+func (j *Judge) isOutsider(node api.NodeID, id api.GroupID) bool {
+	partition := j.run.Oracle.Meta().PartitionOf(id)
+	if partition == nil {
+		return false
+	}
+	_, member := partition.ReplicaOn(node)
+	return !member
 }
 
 func (p *process) sentBatch(out *api.PeerBatch) {
