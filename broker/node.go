@@ -257,11 +257,13 @@ func (n *Node) tick() {
 	n.host.probation.watch()
 	n.quiescence.watch()
 	for _, g := range n.local.order {
-		if (n.clock.ticks+uint64(g.id))%tickEvery != 0 || g.replica == nil || n.stall.frozen[g.id] {
+		if (n.clock.ticks+uint64(g.id))%tickEvery != 0 || n.stall.frozen[g.id] {
 			continue
 		}
-		n.quiescence.tick(g)
-		n.reconciler.reconcile(g)
+		if g.replica != nil {
+			n.quiescence.tick(g)
+			n.reconciler.reconcile(g)
+		}
 		n.keeper.retire(g)
 	}
 	n.host.cleaner.Tick()

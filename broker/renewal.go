@@ -6,6 +6,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/journal"
 	"github.com/reprise-mq/reprise/broker/meta"
 )
 
@@ -16,6 +17,8 @@ import (
 // majority to it. So it goes on working until the other replicas are a majority for its whole log.
 type renewal struct {
 	begun bool
+	// logLost: the log does not open, and no other replica can repair it.
+	logLost bool
 	// askAt is the tick at which the other replicas are next asked how far they are.
 	askAt uint64
 	// Under load the others never have the newest entry. So once they have reached mark, an earlier
@@ -36,13 +39,12 @@ func (r *renewal) rejects(m *raftpb.Message, tick uint64) bool {
 	return tick < r.pausedUntil && m.GetType() == raftpb.MsgApp && len(m.GetEntries()) > 0
 }
 
-// isRenewed reports whether a replica has a readable log, and is to make way for a new one.
+// isRenewed reports whether a replica has a log, and is to make way for a new one. A log under repair
+// counts, because read errors may pass.
 func (k *replicaKeeper) isRenewed(g *group) bool {
 	p := k.meta.state.PartitionOf(g.id)
-	if p == nil || g.replica == nil || g.replica.Store() == nil {
-		return false
-	}
-	return k.isUnwanted(g) && p.MayHold(k.identity.Node, g.replica.ID())
+	hasLog := g.replica != nil && g.replica.Store() != nil || g.restoring && !g.renewal.logLost
+	return p != nil && hasLog && k.isUnwanted(g) && p.MayHold(k.identity.Node, k.replicaID(g))
 }
 
 // wakeIfLeaderRetires wakes a group whose leader meta does not list. A renewal deletes a leader while
@@ -86,6 +88,12 @@ func listedReplica(p *meta.Partition, node *api.DescribeNodeResponse) *api.Group
 }
 
 func (k *replicaKeeper) retireIfSpare(g *group, others []*api.GroupStatus) {
+	if g.restoring {
+		if majorityHasApplied(others, lastNeeded(k.journal.Image(g.id), others)) {
+			k.removeReplica(g)
+		}
+		return
+	}
 	last, term := g.replica.Last()
 	// A replica without a vote may have entries of a deposed leader, which the others will never reach.
 	leadsWithout := func(s *api.GroupStatus) bool {
@@ -104,6 +112,20 @@ func (k *replicaKeeper) retireIfSpare(g *group, others []*api.GroupStatus) {
 		}
 		g.renewal.mark = last
 	}
+}
+
+// lastNeeded returns an index beyond which a log has helped to commit nothing. No leader truncates a log
+// under repair, so it may end in entries that the others never reach. A log that ends in a later term
+// has all that was committed before.
+func lastNeeded(log *journal.Image, others []*api.GroupStatus) api.Index {
+	last := log.Last()
+	term, _ := log.Term(last) // always known
+	for _, s := range others {
+		if api.Term(s.GetLastTerm()) > term {
+			last = min(last, api.Index(s.GetLastIndex()))
+		}
+	}
+	return last
 }
 
 // majorityHasApplied reports whether the replicas that have applied an entry are a majority in the

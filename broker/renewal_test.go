@@ -1,11 +1,14 @@
 package broker_test
 
 import (
+	"slices"
 	"testing"
 
+	"github.com/reprise-mq/reprise/broker"
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/batch"
 	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/sim/testcluster"
 )
 
 // A record is on two of three replicas, because the third node answers but does not sync. One of the
@@ -77,6 +80,38 @@ func TestRenewalEndsUnderLoad(t *testing.T) {
 		}
 		c.awaitHomes([]uint64{1, 2, 3}, nodes...)
 	}
+}
+
+// The log of a deposed leader ends in entries that the others never reach, and its repair gets no answers.
+func TestRenewalEndsDuringARepair(t *testing.T) {
+	c, nodes := growing(t, 1, 3, 3)
+	c.elect(1, nodes...)
+	c.fill(1, "n1:1")
+	old := c.Nodes["n1:1"].Inspect()[1].Replica
+	c.Hosts["n2:1"].Kill()
+	c.Hosts["n3:1"].Kill()
+	for range 20 {
+		c.post("n1:1", produce("t", 0, records(t, batch.NoProducer, "x")))
+		c.Run(5 * env.Millisecond)
+	}
+	c.loseLog("n1:1")
+	c.Intercept = func(a *testcluster.Answer) {
+		if a.Response.GetCopySegment() != nil {
+			a.Response = nil
+		}
+	}
+	for _, node := range nodes {
+		c.startAgain(node)
+	}
+	c.Run(3 * env.Second)
+	c.ok(moving(1, 1), nodes...)
+	c.Run(2 * env.Second)
+	if !slices.ContainsFunc(c.Nodes["n1:1"].Replicas(), func(r broker.ReplicaView) bool { return r.Group == 1 && r.Replica > old }) {
+		t.Error("node 1 has no new replica after 2 s")
+	}
+	c.Intercept = nil
+	c.awaitHomes([]uint64{1, 2, 3}, nodes...)
+	c.expectFine()
 }
 
 // A reassignment waits for two new replicas. One of them loses its log, and the others delete the
