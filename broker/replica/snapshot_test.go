@@ -85,8 +85,8 @@ func TestLostAnswerCostsNoSecondCopy(t *testing.T) {
 	}
 }
 
-// n3 has all entries, but its acknowledgement is lost. n3 also misses their commit. The leader offers a
-// snapshot, and n3 loses the offer in a crash.
+// A follower has all entries. The network loses its acknowledgement and their commit. The leader then offers a
+// snapshot, and the follower loses the offer in a crash.
 func TestLostOfferKeepsNoFollowerBehind(t *testing.T) {
 	c := newCluster(t)
 	c.run("cluster n1 n2 n3", "stall n2", "stall n3", "append a b c d e f g h i j k l", "cut n3", "resume n2", "resume n3")
