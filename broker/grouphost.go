@@ -99,12 +99,8 @@ func (h *groupHost) LogLost(id api.GroupID) {
 		h.Fail(fmt.Errorf("%w; check the disk, and start the node again. If it keeps stopping, move this folder aside, start the node with --join on an empty folder, and remove node %d", ErrMetaLost, h.identity.Node))
 		return
 	}
-	if g := h.local.groups[id]; h.NeedsLog(id) {
-		g.renewal.logLost = true
-		if g.renewal.begun { // meta has replaced the replica already
-			h.meta.replicasDue = true
-			return
-		}
+	if h.NeedsLog(id) && h.local.groups[id].renewal.begun {
+		return // meta has replaced the replica already
 	}
 	p := h.meta.state.PartitionOf(id)
 	if p == nil || !h.meta.hasState() {

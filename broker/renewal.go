@@ -17,8 +17,6 @@ import (
 // majority to it. So it goes on working until the other replicas are a majority for its whole log.
 type renewal struct {
 	begun bool
-	// logLost: the log does not open, and no other replica can repair it.
-	logLost bool
 	// askAt is the tick at which the other replicas are next asked how far they are.
 	askAt uint64
 	// Under load the others never have the newest entry. So once they have reached mark, an earlier
@@ -43,7 +41,7 @@ func (r *renewal) rejects(m *raftpb.Message, tick uint64) bool {
 // counts, because read errors may pass.
 func (k *replicaKeeper) isRenewed(g *group) bool {
 	p := k.meta.state.PartitionOf(g.id)
-	hasLog := g.replica != nil && g.replica.Store() != nil || g.restoring && !g.renewal.logLost
+	hasLog := g.replica != nil && g.replica.Store() != nil || g.restoring
 	return p != nil && hasLog && k.isUnwanted(g) && p.MayHold(k.identity.Node, k.replicaID(g))
 }
 
@@ -88,22 +86,11 @@ func listedReplica(p *meta.Partition, node *api.DescribeNodeResponse) *api.Group
 }
 
 func (k *replicaKeeper) retireIfSpare(g *group, others []*api.GroupStatus) {
-	if g.restoring {
-		if majorityHasApplied(others, lastNeeded(k.journal.Image(g.id), others)) {
-			k.removeReplica(g)
-		}
-		return
-	}
-	last, term := g.replica.Last()
-	// A replica without a vote may have entries of a deposed leader, which the others will never reach.
-	leadsWithout := func(s *api.GroupStatus) bool {
-		return s.GetLeaderReplica() == s.GetReplica() && api.Term(s.GetTerm()) > term &&
-			!slices.Contains(slices.Concat(s.GetVoters(), s.GetVotersOutgoing()), uint64(g.replica.ID()))
-	}
+	last := lastNeeded(k.journal.Image(g.id), others)
 	switch {
-	case majorityHasApplied(others, last) || slices.ContainsFunc(others, leadsWithout):
+	case majorityHasApplied(others, last):
 		k.removeReplica(g)
-	case majorityHasApplied(others, max(g.renewal.mark, 1)):
+	case !g.restoring && majorityHasApplied(others, max(g.renewal.mark, 1)):
 		if g.renewal.mark > 0 {
 			g.renewal.pausedUntil = k.clock.ticks + renewalPauseTicks
 			if to, ok := g.successor(func(api.ReplicaID) bool { return g.leads }); ok {
@@ -114,12 +101,15 @@ func (k *replicaKeeper) retireIfSpare(g *group, others []*api.GroupStatus) {
 	}
 }
 
-// lastNeeded returns an index beyond which a log has helped to commit nothing. No leader truncates a log
-// under repair, so it may end in entries that the others never reach. A log that ends in a later term
+// lastNeeded returns an index beyond which a log has helped to commit nothing. No leader truncates a log that is
+// under repair or out of the group, so the others may never reach its end. A log that ends in a later term
 // has all that was committed before.
 func lastNeeded(log *journal.Image, others []*api.GroupStatus) api.Index {
 	last := log.Last()
-	term, _ := log.Term(last) // always known
+	term, inJournal := log.Term(last)
+	if !inJournal {
+		return last // a checkpoint covers only committed entries
+	}
 	for _, s := range others {
 		if api.Term(s.GetLastTerm()) > term {
 			last = min(last, api.Index(s.GetLastIndex()))

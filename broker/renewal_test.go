@@ -33,6 +33,52 @@ func TestRenewalKeepsACopyThatAMajorityNeeds(t *testing.T) {
 	}
 }
 
+// Records are on two of three replicas. One of the two misreads its log, gets no segments, and asks for its
+// renewal. Then the fault passes, and the other replica is lost. The records must still be there.
+func TestRenewalKeepsALogThatSeemsLost(t *testing.T) {
+	c, nodes := growing(t, 1, 3, 3)
+	checkpointAll := func(node env.Endpoint) {
+		c.Hosts[node].Kill()
+		c.Start(node, func(config *broker.Config) { config.CheckpointBytes = 1 })
+		c.Run(3 * env.Second)
+	}
+	checkpointAll("n3:1")
+	c.Hosts["n3:1"].Kill()
+	c.fill(1200, nodes[:2]...)
+	checkpointAll("n1:1")
+	c.ok(func() *api.Request { return trim("t", 400) }, nodes[:2]...)
+	c.Run(3 * env.Second)
+	c.Intercept = func(a *testcluster.Answer) {
+		if a.Response.GetCopySegment() != nil {
+			a.Response = &api.Response{Error: api.Errorf(api.Code_SEGMENT_GONE, "deleted")}
+		}
+	}
+	c.Hosts["n1:1"].Kill()
+	files := c.syncedSegments("n1:1", "1")
+	swap := func() { c.Hosts["n1:1"].Disk.Swap(files[0], newest(files)) }
+	swap()
+	c.startAgain("n1:1")
+	c.startAgain("n3:1")
+	c.waitFor("renewal", func() bool {
+		return slices.ContainsFunc(c.partition(nodes...).GetReplicas(), (*api.ReplicaInfo).GetAdding)
+	})
+	c.Run(3 * env.Second)
+	if !slices.Contains(c.Hosts["n1:1"].Disk.Names(), files[0]) {
+		t.Fatal("node 1 has deleted its log")
+	}
+	c.Hosts["n2:1"].Kill()
+	swap()
+	c.Intercept = nil
+	c.Run(20 * env.Second)
+	r := c.ok(func() *api.Request { return fetching(fetch("t", 1000)) }, "n1:1", "n3:1")
+	if end := r.GetFetch().GetHighWatermark(); end != 1201 {
+		t.Errorf("the partition ends at %d, want 1201", end)
+	}
+	c.startAgain("n2:1")
+	c.awaitHomes([]uint64{1, 2, 3}, nodes...)
+	c.expectFine()
+}
+
 func TestRenewedReplicaIsTheLastSurvivor(t *testing.T) {
 	c, nodes := growing(t, 1, 3, 5)
 	c.Hosts["n3:1"].Disk.Stall(c.World.Agenda.Now() + 2*env.Second)

@@ -1,7 +1,6 @@
 package oracle
 
 import (
-	"fmt"
 	"slices"
 
 	"go.etcd.io/raft/v3/raftpb"
@@ -9,8 +8,6 @@ import (
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/broker/meta"
-	"github.com/reprise-mq/reprise/sim/disk"
-	"github.com/reprise-mq/reprise/sim/internal/excuse"
 )
 
 // change is a change of a raft group's voters that the meta group wants, and has not yet recorded as
@@ -117,19 +114,10 @@ func (o *Oracle) checkDeletion(h *host, id api.GroupID, replica api.ReplicaID) {
 	for index > g.first.Index && !im.holds(index, g.term(index)) {
 		index--
 	}
-	if index > g.first.Index && !o.acks.isDurable(g, index, replica) && !o.excusesLag(id, api.MetaGroup) &&
-		!o.excuses.Use(excuse.FaultyFile, o.mayHaveLostLog(id, conf)) {
+	if index > g.first.Index && !o.acks.isDurable(g, index, replica) && !o.excusesLag(id, api.MetaGroup) {
 		o.fail(PromiseBroken, h.about(id, Replicas).At(index), "%s deletes replica %d of group %d, but entry %d needs it for a majority: it is synced on %v, and there are %s",
 			h.name, replica, id, index, o.acks.holders(g, index), g.confNames(conf))
 	}
-}
-
-// mayHaveLostLog reports whether a member of a group may have given its log up, because it could not read it.
-func (o *Oracle) mayHaveLostLog(id api.GroupID, conf *raftpb.ConfState) bool {
-	return slices.ContainsFunc(members(conf), func(replica uint64) bool {
-		folders := fmt.Sprintf("%s%d-", FolderOf(id), replica)
-		return slices.ContainsFunc(o.hosts.order, func(h *host) bool { return h.disk.Had(disk.Damage, folders) })
-	})
 }
 
 // checkMembers checks an entry that changes the configuration of a group.
