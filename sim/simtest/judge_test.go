@@ -2,12 +2,14 @@ package simtest_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/reprise-mq/reprise/broker/client"
 	"github.com/reprise-mq/reprise/sim/simtest"
@@ -139,6 +141,48 @@ func TestJudgePassesTransactions(t *testing.T) {
 		}
 		return err
 	}))
+}
+
+// A worker that names its member must not be advised to do so.
+func TestJudgeTellsStaleStateFromAZombie(t *testing.T) {
+	t.Parallel()
+	for namesMember, cause := range map[bool]string{false: "zombie writer", true: "state kept across a rebalance"} {
+		mustContain(t, judged(t, simtest.PauseBeforeProduce, "jobs -> results: once", func(c *simtest.Cluster) {
+			for _, name := range []string{"ann", "bob"} {
+				c.Go(name, func(ctx context.Context, _ *client.Client) (err error) {
+					k := franz(ctx, c, kgo.WithContext(ctx), kgo.ConsumerGroup("g"), kgo.ConsumeTopics("jobs"), kgo.TransactionalID(name))
+					defer k.Close()
+					for err == nil && ctx.Err() == nil {
+						for _, r := range k.PollRecords(ctx, 1).Records() {
+							err = errors.Join(k.BeginTransaction(), k.ProduceSync(ctx, &kgo.Record{Topic: "results", Key: r.Key}).FirstErr(),
+								insistOnOffset(ctx, k, name, r, namesMember), k.EndTransaction(ctx, kgo.TryCommit))
+						}
+					}
+					return err
+				})
+			}
+			c.Feed("jobs", feedOf(20))
+			c.Settle()
+		}), "double-result", "Cause: "+cause)
+	}
+}
+
+// insistOnOffset adds a record's offset to a transaction. It tries until the group accepts that.
+func insistOnOffset(ctx context.Context, k *kgo.Client, transactionalID string, r *kgo.Record, namesMember bool) (err error) {
+	q := kmsg.NewPtrTxnOffsetCommitRequest()
+	q.TransactionalID, q.Group = transactionalID, "g"
+	q.Topics = []kmsg.TxnOffsetCommitRequestTopic{{Topic: r.Topic, Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{{Partition: r.Partition, Offset: r.Offset + 1}}}}
+	if q.ProducerID, q.ProducerEpoch, err = k.ProducerID(ctx); err != nil {
+		return err
+	}
+	for ; ; time.Sleep(100 * time.Millisecond) {
+		if namesMember {
+			q.MemberID, q.Generation = k.GroupMetadata()
+		}
+		if a, err := q.RequestWith(ctx, k); err != nil || a.Topics[0].Partitions[0].ErrorCode == 0 {
+			return err
+		}
+	}
 }
 
 func TestJudgeNamesWrongSettings(t *testing.T) {

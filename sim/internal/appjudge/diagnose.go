@@ -206,21 +206,34 @@ func whyRedelivered(input *record, t *applog.Transaction) cause {
 	return unstableOffsets
 }
 
-// afterLoss blames a result whose writer had lost the input's partition since it received the input.
+// afterLoss blames a result whose writer had lost the input's partition, and had not received the input anew.
 func (m *matching) afterLoss(input, result *record) (_ blame, found bool) {
-	sent := result.Batch.Sent
+	sent, t := result.Batch.Sent, result.Batch.Transaction
 	delivery := last(received(input, sent))
 	expelled := func(e *event) bool { return m.expulsion(e) != nil && m.expulsion(e).Group == delivery.Group }
+	lost := func(e *event) bool { return m.owners.unowned[delivery] || m.revokedBetween(delivery, e) }
 	switch {
 	case delivery == nil, isShared(delivery):
+	case isFenceable(result) && len(t.Offsets) > 0 && !lost(last(t.Offsets)): // a successor has to wait for these offsets
 	case expelled(sent):
-		return blameWrite(zombie, result), true
-	case result.Batch.Transaction != nil && expelled(secured(result)):
-		return blame{zombie, sent.By, secured(result)}, true
-	case m.revokedBetween(delivery, sent), result.Batch.Transaction != nil && m.revokedBetween(delivery, secured(result)):
+		return blameWrite(whyUnfenced(result), result), true
+	case t != nil && expelled(t.End):
+		return blame{whyUnfenced(result), sent.By, t.End}, true
+	case lost(sent), t != nil && lost(t.End):
 		return blameWrite(staleState, result), true
 	}
 	return blame{}, false
+}
+
+func isFenceable(r *record) bool { return r.Batch.Transaction != nil && writer(r).Fenceable }
+
+// whyUnfenced explains a visible record of an expelled writer. A fenceable writer can commit once it has
+// joined again, even before it has any partition.
+func whyUnfenced(r *record) cause {
+	if isFenceable(r) {
+		return staleState
+	}
+	return zombie
 }
 
 func whyRepeated(earlier, later *record) blame {

@@ -100,6 +100,10 @@ func (s *script) step(e event, verb string, argument rune) {
 		s.add(applog.Reconnected, event{By: in, Service: "db"})
 	case "forgoes-acks":
 		in.NoAcks = true
+	case "names-member":
+		in.Fenceable = true
+	case "stages":
+		t.Offsets = append(t.Offsets, s.add(applog.CommitSent, e))
 	case "idles":
 		s.Now += 60 * env.Second
 	case "is-expelled":

@@ -17,7 +17,8 @@ type ownership struct {
 	held map[instancePartition]int
 	// latest has the last instance of each process.
 	latest map[string]*applog.Instance
-	// unowned has the Sent events of expelled instances that had no partition in any group.
+	// unowned has the Sent events of expelled instances that had no partition in any group, and the Delivered
+	// events of partitions that the receiver had lost.
 	unowned map[*event]bool
 }
 
@@ -39,7 +40,11 @@ func (v *evidence) findOwners() {
 		if owned[e.By] += change; !e.Before(e.By.Stopping) {
 			continue
 		}
-		if o.held[instancePartition{e.By, e.Partition}] += change; change > 0 || e.Kind == applog.Delivered && e.Group == nil {
+		own := instancePartition{e.By, e.Partition}
+		if e.Kind == applog.Delivered && o.held[own] <= 0 && first(v.revoked[own]).Before(e) {
+			o.unowned[e] = true
+		}
+		if o.held[own] += change; change > 0 || e.Kind == applog.Delivered && e.Group == nil {
 			o.holder[groupPartition{e.Group, e.Partition}] = e
 		}
 	}

@@ -53,7 +53,7 @@ func (v *evidence) warnOfDuplicates(t *tally, p applog.Partition) {
 		}
 		copies[cmp.Or(r.RetryOf, r)] = r
 		if e := v.expulsion(r.Batch.Sent); v.owners.unowned[r.Batch.Sent] && !holdsOffsets(r.Batch.Transaction, e) {
-			t.add(ZombieWrite, blameWrite(zombie, r), func() string {
+			t.add(ZombieWrite, blameWrite(whyUnfenced(r), r), func() string {
 				return fmt.Sprintf("%s was written after an expulsion from group %s", describe(r), quote([]byte(e.Group.Name)))
 			}, r)
 		}

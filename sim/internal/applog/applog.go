@@ -98,6 +98,8 @@ type Instance struct {
 	Harness bool
 	// NoAcks: it has produced with acks=0. Failed: it has exited with an error.
 	NoAcks, Failed bool
+	// Fenceable: the offsets of its latest transaction named a member, so the group could refuse them.
+	Fenceable bool
 	// Stopping and End are nil until they happen. End is Exited or Killed.
 	Stopping, End *Event
 	// LastLines has the last lines that it has logged before it was asked to stop.

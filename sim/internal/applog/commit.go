@@ -34,6 +34,7 @@ func (r *Recorder) commit(in *Instance, q *api.CommitOffsetsRequest) func(*api.R
 		}
 	}
 	if transactor != "" {
+		in.Fenceable = q.Member != 0 || q.Kafka != nil && q.Kafka.Generation >= 0
 		return func(a *api.Response) {
 			if a.Error == nil && len(sent) > 0 {
 				r.stage(transactor, sent)
