@@ -62,8 +62,10 @@ func newWire() wire {
 // Traced is called with each trace event of a node. A leader has no locks from before it last stepped down. It
 // also steps down when its disk hangs, and may then go on without an election.
 func (j *Judge) Traced(node env.Endpoint, e trace.Event) {
-	if e.Name == testbed.BecameLeader || e.Name == "journal sync stalled, group frozen" {
+	switch e.Name {
+	case testbed.BecameLeader, "journal sync stalled, group frozen":
 		j.terms[seat{node, e.Group}]++
+	case testbed.NodeServes:
 		delete(j.ticked, node) // a restart sets its clock anew
 	}
 }

@@ -47,6 +47,20 @@ func TestLockEndsByItsNodesOwnTick(t *testing.T) {
 	}
 }
 
+// A request may reach a restarted node before its first tick, and wait there for the election.
+func TestOnlyARestartVoidsATick(t *testing.T) {
+	for _, name := range trace.Names() {
+		j := &Judge{wire: newWire()}
+		j.ticked["n1"], j.ticked["n2"] = 10, 10
+		j.Traced("n1", trace.Event{Name: name})
+		for node, over := range map[env.Endpoint]bool{"n1": name != testbed.NodeServes, "n2": true} {
+			if why := j.whyOver(&lock{until: 10}, arrival{ticked: j.ticked[node]}); (why != "") != over {
+				t.Errorf("a lock of %s after %q of n1: %q", node, name, why)
+			}
+		}
+	}
+}
+
 func TestLateDeliveriesShrink(t *testing.T) {
 	for count, most := range map[int32]int64{5: 8, 6: 4, 7: 1} {
 		for _, records := range []int64{most, most + 1} {
