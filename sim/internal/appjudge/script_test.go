@@ -81,11 +81,21 @@ func (s *script) step(e event, verb string, argument rune) {
 	case "begins":
 		s.open[in] = &applog.Transaction{Begin: s.add(applog.CommitSent, e)}
 		s.Transactions = append(s.Transactions, s.open[in])
+	case "stages":
+		t.Offsets = append(t.Offsets, s.add(applog.CommitSent, e))
 	case "ends", "aborts":
 		if t.End, t.Committed, s.open[in] = s.add(applog.Ended, e), verb == "ends", nil; e.Offset > 0 {
 			e.Request = t.Begin
 			t.Offsets = append(t.Offsets, s.add(applog.Committed, e))
 		}
+	default:
+		s.processStep(e, verb, argument)
+	}
+}
+
+// processStep plays a step that involves no record or commit.
+func (s *script) processStep(e event, verb string, argument rune) {
+	switch in := e.By; verb {
 	case "stops":
 		in.Stopping = s.add(applog.Stopping, e)
 	case "exits":
@@ -102,8 +112,6 @@ func (s *script) step(e event, verb string, argument rune) {
 		in.NoAcks = true
 	case "names-member":
 		in.Fenceable = true
-	case "stages":
-		t.Offsets = append(t.Offsets, s.add(applog.CommitSent, e))
 	case "idles":
 		s.Now += 60 * env.Second
 	case "is-expelled":
