@@ -188,6 +188,31 @@ func TestRecoveryTakesTheBestLog(t *testing.T) {
 	c.expectRegrown(0, 43)
 }
 
+// Kafka's clients go on after a recovery, and name topics by id.
+func TestRecoveryGivesNoTopicTheIDOfAnother(t *testing.T) {
+	c := newFilledCluster(t, 1)
+	majority := []env.Endpoint{three[0], three[2]}
+	topicIDs := func(nodes ...env.Endpoint) map[string]uint64 {
+		ids := make(map[string]uint64)
+		for _, topic := range c.metadata(nodes...).GetTopics() {
+			ids[topic.GetName()] = topic.GetId()
+		}
+		return ids
+	}
+	c.createTopicOn("elsewhere", majority[0])
+	c.electInMeta(survivor)
+	c.Run(env.Second)
+	c.cut(survivor, majority...)
+	c.post(survivor, createTopic("unconfirmed", 1))
+	c.Run(5 * env.Second)
+	c.ok(func() *api.Request { return createTopic("lost", 1) }, majority...)
+	was := topicIDs(majority...)
+	c.recoverFrom(survivor)
+	if now := topicIDs(survivor); now["t"] != was["t"] || now["elsewhere"] != was["elsewhere"] || now["unconfirmed"] <= was["lost"] {
+		t.Errorf("the ids were %v, and are %v", was, now)
+	}
+}
+
 func TestRecoveryGoesOnAfterPowerFailures(t *testing.T) {
 	c := newFilledCluster(t, 40)
 	c.killThree()

@@ -93,6 +93,13 @@ func (s *State) Adopt(group api.GroupID, node api.NodeID) *Topic {
 	return t
 }
 
+// Renumber gives a topic of a recovered state an id that the former cluster has never used.
+func (s *State) Renumber(t *Topic) {
+	s.lastTopic++
+	t.ID = s.lastTopic
+	s.topics = append(slices.DeleteFunc(s.topics, func(other *Topic) bool { return other == t }), t)
+}
+
 // KeepOnly makes a replica the only one of a recovered partition. Later replicas get ids above used.
 func (p *Partition) KeepOnly(r Replica, used api.ReplicaID) {
 	p.Replicas, p.lastReplica, p.changed = []Replica{r}, max(p.lastReplica, used, r.ID), 0

@@ -115,7 +115,7 @@ func (in *inspector) surveyLog(group api.GroupID, next func()) {
 	}
 	salvage.Run(func(files segment.Salvaged, err error) {
 		finish := func() { in.lookBehindDamage(r, image, new(r.result(files)), add) }
-		r.Committed = r.End
+		r.confirm()
 		switch {
 		case errors.Is(err, segment.ErrDamaged):
 			in.lookBehindDamage(r, image, nil, add)
@@ -189,7 +189,7 @@ func (in *inspector) replayNext(r *replay, data []byte) bool {
 		return false
 	}
 	if r.Last <= image.Hard.Commit {
-		r.Committed = r.End
+		r.confirm()
 	}
 	return true
 }

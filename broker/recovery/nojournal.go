@@ -85,7 +85,8 @@ func (in *inspector) surveySegments(r *replay, then func(*Log)) {
 		case err != nil:
 			in.end(fmt.Errorf("read %s: %w", log.Folder, err))
 		default:
-			r.Committed, r.LostTail, r.Cut = r.End, true, segment.File{Segment: files.End.Segment, Length: files.End.Length}
+			r.confirm()
+			r.LostTail, r.Cut = true, segment.File{Segment: files.End.Segment, Length: files.End.Length}
 			in.replayRescued(r, log, func() {
 				in.syncFolder(log.Folder, func() { in.lookBehindDamage(r, nil, new(r.result(files)), then) })
 			})

@@ -108,6 +108,8 @@ type planner struct {
 	logs    map[api.GroupID]candidates
 	// lastGroup is the newest raft group that the former metadata knows.
 	lastGroup api.GroupID
+	// lastConfirmed is the newest topic whose creation is known to be committed.
+	lastConfirmed api.TopicID
 	// load counts the partitions that each node has got so far.
 	load map[api.NodeID]int
 	ends map[api.GroupID]api.Offset
@@ -132,6 +134,7 @@ func (p *planner) chooseMetadata() error {
 	}
 	err := p.state.Restore(p.source.State)
 	p.lastGroup, p.segmentBytes = p.state.LastGroup(), p.state.SegmentBytes()
+	p.lastConfirmed = p.state.LastTopic() - api.TopicID(p.source.UnconfirmedTopics)
 	return err
 }
 
@@ -157,6 +160,7 @@ func (p *planner) chooseNodes() error {
 }
 
 func (p *planner) choosePartitions() error {
+	p.renumberUnconfirmed()
 	p.adoptUnknownLogs()
 	for _, t := range p.state.Topics() {
 		applied := t.ConfigVersion
@@ -183,6 +187,18 @@ func (p *planner) choosePartitions() error {
 		}
 	}
 	return nil
+}
+
+// renumberUnconfirmed gives new ids to topics that may never have been created. The lost nodes may have
+// given their ids to other topics, which clients and shards still mean by them. A log proves a creation.
+func (p *planner) renumberUnconfirmed() {
+	hasLog := func(part *meta.Partition) bool { return len(p.logs[part.Group]) > 0 }
+	for _, t := range slices.Clone(p.state.Topics()) {
+		if t.ID > p.lastConfirmed && !slices.ContainsFunc(t.Partitions, hasLog) {
+			p.state.Renumber(t)
+			p.note("The creation of topic %s is unconfirmed, so the topic gets a new id.", t.Name)
+		}
+	}
 }
 
 // adoptUnknownLogs handles the logs that belong to no topic.

@@ -161,6 +161,14 @@ func TestPreview(t *testing.T) {
 	}
 }
 
+func TestLogConfirmsItsTopic(t *testing.T) {
+	s := newSurvey(1, Log{Group: t1})
+	s.Logs[0].UnconfirmedTopics = 2
+	if _, text := mustPlan(t, s); strings.Contains(text, "topic t is unconfirmed") || !strings.Contains(text, "topic __groups is unconfirmed") {
+		t.Error(text)
+	}
+}
+
 func TestRefusedSurveys(t *testing.T) {
 	a, b, stale, foreign, empty := newSurvey(1), newSurvey(2), newSurvey(1), newSurvey(2), newSurvey(1)
 	stale.Journal, foreign.Cluster, empty.Logs = "earlier", "other", nil

@@ -52,7 +52,9 @@ func (r *replay) ApplyFrame(fr segment.Frame) (err error) {
 		r.Conf, err = replica.ConfAfter(r.Conf, fr)
 		return err
 	case r.meta != nil:
+		before := r.meta.LastTopic()
 		r.meta.Apply(fr.Data)
+		r.UnconfirmedTopics += uint64(r.meta.LastTopic() - before)
 	case r.shard != nil:
 		r.applyToShard(fr.Data)
 	default:
@@ -60,6 +62,9 @@ func (r *replay) ApplyFrame(fr segment.Frame) (err error) {
 	}
 	return r.checkLevel()
 }
+
+// confirm notes that all entries so far are committed.
+func (r *replay) confirm() { r.Committed, r.UnconfirmedTopics = r.End, 0 }
 
 func (r *replay) checkLevel() error {
 	const highest = api.HighestLevel

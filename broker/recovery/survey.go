@@ -54,6 +54,8 @@ type Log struct {
 	// State is the saved state of the meta group or of a shard. Decisions are a shard's recent ones.
 	State     []byte   `json:",omitempty"`
 	Decisions outcomes `json:",omitempty"`
+	// UnconfirmedTopics is how many of meta's latest topic ids come from entries not known to be committed.
+	UnconfirmedTopics uint64 `json:",omitempty"`
 
 	// Folder is the number of the log's folder, if no journal has it or the log is Rebuilt.
 	Folder uint64 `json:",omitempty"`

@@ -23,6 +23,8 @@ import (
 type Remains struct {
 	// Meta is the state after the most up-to-date log of the meta group.
 	Meta *meta.State
+	// lastConfirmed is the newest topic whose creation that log's journal shows to be committed.
+	lastConfirmed api.TopicID
 	// Logs has the most up-to-date log of each group of which a survivor has one.
 	Logs map[api.GroupID]*Remnant
 	// Decided says whether a transaction commits, if the survivors' files still show it.
@@ -85,6 +87,11 @@ func (o *Oracle) Remains(survivors []env.Endpoint) *Remains {
 	return r
 }
 
+// Confirms reports whether the survivors can tell that the creation of one of Meta's topics was committed.
+func (r *Remains) Confirms(t *meta.Topic) bool {
+	return t.ID <= r.lastConfirmed || slices.ContainsFunc(t.Partitions, func(p *meta.Partition) bool { return r.Logs[p.Group] != nil })
+}
+
 // remnantOf returns the extent of a host's log of a group, or nil if it has none.
 func (h *host) remnantOf(g *group) *Remnant {
 	im := h.written.image(g.id)
@@ -104,12 +111,20 @@ func (r *Remains) replay(g *group, h *host) {
 	var m machine
 	_ = m.begin(g.id, &g.first) // it has succeeded before
 	log, markers := r.Logs[g.id], []Batch(nil)
+	confirm := func(index api.Index) {
+		if m.meta() != nil && index <= h.written.image(g.id).hard.Commit {
+			r.lastConfirmed = m.meta().LastTopic()
+		}
+	}
+	confirm(0)
 	for i, f := range h.entriesOf(g, log) {
 		if f.Type != raftpb.EntryNormal {
 			continue
 		}
 		_, base := m.bounds(0)
-		did := m.apply(g.first.Index+1+api.Index(i), f.Data)
+		index := g.first.Index + 1 + api.Index(i)
+		did := m.apply(index, f.Data)
+		confirm(index)
 		if s := did.decided; s != nil && isCommit(s.Phase) {
 			r.MayCommit[Transaction{s.Marker.ID, s.Number}] = true
 		}

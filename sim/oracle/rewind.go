@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/meta"
 )
 
 // Rewind makes the oracle follow a cluster that was recovered from some remains, before it starts. The
@@ -37,7 +38,11 @@ func (o *Oracle) Rewind(r *Remains, term api.Term) {
 		}
 	}
 	if o.Meta() != nil {
+		for i := range o.topics { // an uncommitted entry may have given the groups of a lost topic to another
+			o.topics[i].lost = o.Meta().TopicByID(o.topics[i].ID) == nil
+		}
 		o.noteTopics()
+		o.orders.renumber(r.Meta, o.Meta())
 	}
 }
 
@@ -80,6 +85,17 @@ func (s *orders) forgetAnswers() {
 	for _, name := range slices.Sorted(maps.Keys(s.byTopic)) {
 		for _, o := range s.byTopic[name] {
 			o.acked, o.settled = 0, false
+		}
+	}
+}
+
+// renumber makes orders follow the topics to which a recovery has given new ids.
+func (s *orders) renumber(was, now *meta.State) {
+	for _, t := range was.Topics() {
+		for _, o := range s.byTopic[t.Name] {
+			if kept := now.TopicByName(t.Name); kept != nil && o.topic == t.ID {
+				o.topic = kept.ID
+			}
 		}
 	}
 }

@@ -14,6 +14,8 @@ type Topic struct {
 	// Nth is 1 for the first topic that was created under this name, 2 for the second, and so on.
 	Nth    int
 	Groups []api.GroupID // by partition
+	// lost: the recovered cluster does not have the topic.
+	lost bool
 }
 
 // Topics are all topics that were ever created, in the order of their creation.
@@ -58,7 +60,7 @@ func (l *logs) topic(id api.TopicID) *Topic {
 // topicOf returns the topic and the partition of a group. The topic is nil if the group has none.
 func (l *logs) topicOf(id api.GroupID) (*Topic, int) {
 	for i := range l.topics {
-		if p := slices.Index(l.topics[i].Groups, id); p >= 0 {
+		if p := slices.Index(l.topics[i].Groups, id); p >= 0 && !l.topics[i].lost {
 			return &l.topics[i], p
 		}
 	}

@@ -18,6 +18,8 @@ import (
 // expectation is a recovered partition, with what a reader must find in it.
 type expectation struct {
 	*meta.Partition
+	// topicID is the topic's id in the recovered cluster.
+	topicID api.TopicID
 	// records has the records of the most up-to-date survivor's log, except those of aborted
 	// transactions. The verifier adds those that are acknowledged to it.
 	records map[api.Offset]histories.Record
@@ -29,6 +31,7 @@ type expectation struct {
 
 func (d *Disaster) expectationOf(p *meta.Partition) *expectation {
 	e := &expectation{Partition: p, records: make(map[api.Offset]histories.Record), end: d.previewOf(p.Group).End}
+	e.topicID = d.run.Oracle.Meta().TopicByName(p.Topic.Name).ID
 	log := cmp.Or(d.remains.Logs[p.Group], &oracle.Remnant{})
 	for _, b := range log.Batches {
 		commit, ended := log.Ended[b.Transaction]

@@ -35,16 +35,27 @@ func (d *Disaster) checkMetadata(former *meta.State) {
 			d.fail(NotRecovered, api.MetaGroup, "the survivor with node id %d has lost its rack, or may take no replicas", n.ID)
 		}
 	}
+	d.checkTopics(was, now)
+}
+
+func (d *Disaster) checkTopics(was, now *meta.State) {
 	for _, t := range was.Topics() {
-		if before, after := describeTopic(was, t.ID), describeTopic(now, t.ID); before != after {
+		if before, after := describeTopic(was, t.Name), describeTopic(now, t.Name); before != after {
 			d.fail(NotRecovered, api.MetaGroup, "the survivors had %s, but the recovered cluster has %s", before, after)
+		} else if d.remains.Confirms(t) && now.TopicByName(t.Name).ID != t.ID {
+			d.fail(NotRecovered, api.MetaGroup, "topic %s has a new id, although the survivors know that its creation was committed", t.Name)
+		}
+	}
+	for _, former := range d.run.Oracle.Topics() {
+		if t := now.TopicByID(former.ID); t != nil && t.Name != former.Name {
+			d.fail(NotFenced, api.MetaGroup, "topic %s has the id that the former cluster gave to topic %s", t.Name, former.Name)
 		}
 	}
 }
 
 // describeTopic lists what a recovery must not change of a topic.
-func describeTopic(m *meta.State, id api.TopicID) string {
-	t := m.TopicByID(id)
+func describeTopic(m *meta.State, name string) string {
+	t := m.TopicByName(name)
 	if t == nil {
 		return "no such topic"
 	}

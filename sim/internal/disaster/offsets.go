@@ -13,7 +13,7 @@ import (
 func (v *verifier) readOffsets() {
 	var asked []*api.GroupPartition
 	for _, e := range v.expectations {
-		asked = append(asked, &api.GroupPartition{TopicId: uint64(e.Topic.ID), Partition: int32(e.Number)})
+		asked = append(asked, &api.GroupPartition{TopicId: uint64(e.topicID), Partition: int32(e.Number)})
 	}
 	for _, p := range v.partitions() {
 		log := v.remains.Logs[p.Group]
@@ -37,7 +37,7 @@ func (v *verifier) readOffsets() {
 // An offset stays with its metadata and its leader epoch, unless it lies beyond the end of its partition.
 func (v *verifier) checkOffsets(shard *consumergroup.State, group string, offsets []*api.GroupOffset) {
 	for _, e := range v.expectations {
-		key := consumergroup.Partition{Topic: e.Topic.ID, Number: e.Number}
+		key := consumergroup.Partition{Topic: e.topicID, Number: e.Number}
 		got := consumergroup.Offset{Partition: key, Offset: histories.NoOffset}
 		want, committed := shard.Committed(group, key)
 		if !committed {
