@@ -83,7 +83,10 @@ func (m *shardMachine) stepDown() {
 }
 
 func (m *shardMachine) applied() {
-	m.shard.Applied()
+	// A sole voter leads as soon as its log is open, which may be before the node has its metadata.
+	if m.group.host.serving {
+		m.shard.Applied()
+	}
 	m.commits.Look()
 }
 
