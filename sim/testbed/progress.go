@@ -48,7 +48,7 @@ func (r *Run) Await(done func() bool) bool {
 	watch := func() bool {
 		if now() >= next {
 			if next = now() + measureEvery; furthest.advance(r.Measure()) {
-				end = now() + r.Liveness()
+				end, r.eventsAtProgress = now()+r.Liveness(), r.World.Agenda.Taken()
 			}
 		}
 		return done()

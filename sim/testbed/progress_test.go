@@ -39,3 +39,28 @@ func TestAwaitGoesOnOnlyWithProgress(t *testing.T) {
 		}
 	}
 }
+
+// Each second has 100,000 events, and the time for recovery never runs out.
+func TestOnlyProgressAllowsMoreEvents(t *testing.T) {
+	for _, c := range []struct {
+		name                        string
+		progressUntil, doneAt, ends int64
+	}{
+		{"steady", 35, 35, 35},
+		{"stops", 4, 35, 34},
+		{"has no end", 200, 200, 150},
+	} {
+		p := &plan.Plan{Liveness: 1000_000}
+		w := world.New(1, p.Config.Network, tracehash.New(nil), world.Unwatched{})
+		var repeat func()
+		repeat = func() { w.Agenda.After(10*env.Microsecond, repeat) }
+		repeat()
+		second := func() int64 { return int64(w.Agenda.Now() / env.Second) }
+		r := New(p, w, oracle.New(nil))
+		r.Measure = func() Positions { return Positions{{What: "work"}: min(second(), c.progressUntil)} }
+		done := r.Await(func() bool { return second() >= c.doneAt })
+		if v := r.Violation(); done != (c.ends == c.doneAt) || done != (v == nil) || second() != c.ends {
+			t.Errorf("%s: done is %t after %d s, with the violation %v; want %d s", c.name, done, second(), v, c.ends)
+		}
+	}
+}

@@ -53,7 +53,9 @@ type Run struct {
 	MetOtherCluster map[env.Endpoint]bool
 
 	failure *oracle.Violation
-	events  []Event
+	// eventsAtProgress is the number of events that had run when a backlog last shrank.
+	eventsAtProgress uint64
+	events           []Event
 }
 
 // NodeWatcher is told of those events of nodes that no message shows, once the node has handled them.
@@ -118,9 +120,13 @@ func (r *Run) Over() bool { return r.Violation() != nil || r.Stopped() }
 // Stopped reports whether the time StopAt has come.
 func (r *Run) Stopped() bool { return r.StopAt > 0 && r.World.Agenda.Now() >= r.StopAt }
 
-// maxEvents is far above the number of events in a normal run. A run that exceeds it is in an
-// endless loop, perhaps without any progress of time.
-const maxEvents = 3_000_000
+const (
+	// maxEvents is far above the number of events in a normal run. A run that exceeds it while no
+	// backlog shrinks is in an endless loop, perhaps without any progress of time.
+	maxEvents = 3_000_000
+	// maxEventsWithProgress ends a run whose backlog has no end.
+	maxEventsWithProgress = 5 * maxEvents
+)
 
 // Until runs events until a condition is true or the time limit is over. It reports whether the
 // condition became true.
@@ -131,9 +137,9 @@ func (r *Run) Until(limit env.Time, done func() bool) bool {
 		end = min(end, r.StopAt)
 	}
 	r.World.Run(end, func() bool {
-		if r.World.Agenda.Taken() >= maxEvents {
+		if events := r.World.Agenda.Taken(); events >= min(r.eventsAtProgress+maxEvents, maxEventsWithProgress) {
 			r.FailAbout(Stuck, oracle.About(oracle.Endless),
-				"the run has not ended after %d events, so something probably repeats without end", maxEvents)
+				"the run has not ended after %d events, so something probably repeats without end", events)
 			return true
 		}
 		came = came || done()
