@@ -5,6 +5,7 @@ import (
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/sim/testcluster"
 )
 
 // A pause hides a commit until it is resumed, expires, or loses its coordinator. Only the first is a cut.
@@ -63,4 +64,36 @@ func TestDeadBackupsFailNoCommit(t *testing.T) {
 		}
 	}
 	h.expectOutcome("CompleteCommit", 7)
+}
+
+// Two commits of one shard are under way when a pause begins. Either may be the slower one.
+func TestPauseAwaitsEveryCommit(t *testing.T) {
+	for _, delays := range [][2]env.Time{{300 * env.Millisecond, env.Second}, {env.Second, 300 * env.Millisecond}} {
+		h := newIDHolder(t, 60_000)
+		shards := len(h.expect(api.Code_OK, api.NewRequest(&api.MetadataRequest{Topics: []*api.TopicRef{topic(api.GroupsTopic)}})).GetMetadata().Topics[0].Partitions)
+		shard, id := api.GroupShard("x", shards), "y"
+		for api.GroupShard(id, shards) != shard {
+			id += "y"
+		}
+		r := h.expect(api.Code_OK, takingID(id, 60_000)).GetInitTransactor()
+		other := &idHolder{h.cluster, &api.Transactor{TransactionalId: id, ProducerId: r.GetProducerId(), Epoch: r.GetEpoch()}}
+		var last env.Time
+		for i, holder := range []*idHolder{h, other} {
+			h.expect(api.Code_OK, holder.writing("t"))
+			h.Intercept = func(a *testcluster.Answer) {
+				if a.Response.GetWriteMarker() != nil {
+					a.Delay, last = delays[i], max(last, h.World.Agenda.Now()+delays[i])
+				}
+			}
+			for _, name := range three {
+				h.post(name, holder.ending(true))
+			}
+			h.Run(50 * env.Millisecond)
+		}
+		asked := h.World.Agenda.Now()
+		h.expect(api.Code_OK, api.NewRequest(&api.PauseCommitsRequest{Shard: topic(api.GroupsTopic), Partition: int32(shard), LimitMs: 8000}))
+		if now := h.World.Agenda.Now(); last < asked || now < last {
+			t.Errorf("a pause is requested at %d and confirmed at %d, and the last marker at %d", asked, now, last)
+		}
+	}
 }

@@ -97,6 +97,23 @@ func TestTransactionKeepsRevokedPartitions(t *testing.T) {
 	l.wantOutput("ab")
 }
 
+// A filter may drop all that it reads. The next member must not get those records again.
+func TestTransactionWithoutRecordsCommitsItsOffsets(t *testing.T) {
+	l := newLab(t)
+	k := l.subscribe("g", "in")
+	l.cluster.Run(3 * env.Second)
+	tx := l.begin(l.transactor())
+	for range 2 { // one for each partition
+		l.must(func(done func(core.Result)) {
+			tx.Poll(k, 0, env.Second, func(_ []core.ConsumedRecord, err *api.Error) { done(core.Result{Err: err}) })
+		})
+	}
+	l.wantResult(l.commit(tx), api.Code_OK, true)
+	l.must(func(done func(core.Result)) { k.Close(errorTo(done)) })
+	l.wantResult(l.commit(l.copy(l.begin(l.transactor()), l.subscribe("g", "in"))), api.Code_OK, true)
+	l.wantOutput("")
+}
+
 func TestTransactionReadsGetNoPlainCommit(t *testing.T) {
 	l := newLab(t)
 	w, k := l.transactor(), l.subscribe("g", "in")

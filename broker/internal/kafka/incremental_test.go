@@ -2,6 +2,7 @@ package kafka
 
 import (
 	"math"
+	"slices"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -106,5 +107,26 @@ func TestSessionStaysWithinItsMemory(t *testing.T) {
 	}
 	if k.askNode(&api.AwaitRecordsRequest{Session: api.AwaitRecordsRequest_UPDATE}).Error == nil {
 		t.Error("the node still has the session")
+	}
+}
+
+// Both partitions always have a batch, and an answer has room for one.
+func TestPartitionsOfASessionTakeTurns(t *testing.T) {
+	k := newTestCluster(t).createTopic("orders", 4)
+	k.openSession(0, 3)
+	roundTrip[*kmsg.ProduceResponse](k, produceBytes(0, 1000))
+	roundTrip[*kmsg.ProduceResponse](k, produceBytes(3, 1000))
+	var served []int32
+	for range 4 {
+		q := k.inSession(fetchFrom(0))
+		q.MaxBytes = 1500
+		for _, p := range roundTrip[*kmsg.FetchResponse](k, q).Topics[0].Partitions {
+			if len(p.RecordBatches) > 0 {
+				served = append(served, p.Partition)
+			}
+		}
+	}
+	if !slices.Equal(served, []int32{0, 3, 0, 3}) {
+		t.Errorf("the partitions are served in the order %v", served)
 	}
 }
