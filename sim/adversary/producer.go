@@ -69,7 +69,7 @@ func (p *rogueProducer) step() {
 	switch kind := p.draw(drawStep, 10); {
 	case p.identity.ID == 0:
 		p.init()
-	case kind < 2 && len(p.sent) > 0:
+	case kind < 2 && (len(p.sent) > 0 || p.fenced.ID == p.identity.ID):
 		p.produce(p.identity, "leaves a gap", p.identity.Sequence+api.Sequence(1+p.draw(drawVariant, 1000)))
 	case kind == 2 && len(p.sent) > 0:
 		p.repeat(len(p.sent) - 1)
