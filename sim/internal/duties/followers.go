@@ -6,6 +6,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/broker/meta"
+	"github.com/reprise-mq/reprise/sim/internal/excuse"
 	"github.com/reprise-mq/reprise/sim/oracle"
 )
 
@@ -125,7 +126,9 @@ func (p *process) checkQuiescence(r replica, all []*process) {
 	if slices.ContainsFunc(all, unable) || p.now-t.beatAt > beatTicks || !p.isAtRest(r) {
 		return
 	}
-	if s := p.holds(fact{what: "is idle and awake", group: r.Group, numbers: [2]uint64{uint64(t.busyAt)}}); s.age > quiesceTicks {
+	s := p.holds(fact{what: "is idle and awake", group: r.Group, numbers: [2]uint64{uint64(t.busyAt)}})
+	alone := p.holds(fact{what: "hears no removed replica", group: r.Group, numbers: [2]uint64{uint64(t.wokenAt)}})
+	if s.age > quiesceTicks && !p.run.Excuses().Use(excuse.RemovedReplica, alone.age <= quiesceTicks) {
 		p.fail(NeverQuiescent, oracle.About().In(r.Group), "has sent nothing but heartbeats in group %d for %d ticks, and has not slowed them down", r.Group, s.age)
 	}
 }

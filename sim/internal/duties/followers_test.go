@@ -8,6 +8,8 @@ import (
 	"github.com/reprise-mq/reprise/broker/client/core"
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/sim/cluster"
+	"github.com/reprise-mq/reprise/sim/internal/excuse"
+	"github.com/reprise-mq/reprise/sim/internal/excuse/excusetest"
 	"github.com/reprise-mq/reprise/sim/plan"
 	"github.com/reprise-mq/reprise/sim/testbed"
 	"github.com/reprise-mq/reprise/sim/testcluster"
@@ -25,24 +27,31 @@ func TestOnlyARemovedReplicaDelaysQuiescence(t *testing.T) {
 	})
 	c.Run(5 * env.Second)
 	const member, removed, received = 1, 2, 30
-	for _, test := range []struct {
-		sender  uint64
-		allowed ticks
-	}{{member, quiesceTicks}, {removed, received + quiesceTicks}} {
+	idle := func(sender uint64, until ticks) *testbed.Run {
 		run := testbed.New(&plan.Plan{}, c.World, c.Oracle)
 		p := New(run, func(env.Time) bool { return true }).Watch(&cluster.Node{Host: c.Hosts["n1:1"]}, broker.DefaultConfig()).(*process)
 		p.broker = c.Nodes["n1:1"]
 		r := p.readReplicas()[1]
-		for ; p.now <= test.allowed+lookEvery; p.now += lookEvery {
+		for ; p.now <= until; p.now += lookEvery {
 			if p.now == received {
-				p.receivedBatch(&api.PeerBatch{From: test.sender, Raft: []*api.RaftMessage{{Group: uint64(r.Group)}}})
+				p.receivedBatch(&api.PeerBatch{From: sender, Raft: []*api.RaftMessage{{Group: uint64(r.Group)}}})
 			}
 			p.turn()
 			p.of(r.Group).beatAt = p.now
 			p.checkQuiescence(r, nil)
-			if v := run.Violation(); (v != nil && v.Name == NeverQuiescent) != (p.now > test.allowed) {
-				t.Fatalf("after a message from node %d, %d ticks are allowed, but the violation at tick %d is %+v", test.sender, test.allowed, p.now, v)
-			}
 		}
+		return run
 	}
+	if v := idle(member, quiesceTicks).Violation(); v != nil {
+		t.Errorf("within the time to quiesce: %+v", v)
+	}
+	if v := idle(member, quiesceTicks+lookEvery).Violation(); v == nil || v.Name != NeverQuiescent {
+		t.Errorf("one look later, after a member's message, the violation is %+v", v)
+	}
+	excusetest.Bound(t, excuse.RemovedReplica, NeverQuiescent, func(beyond bool) excusetest.Judged {
+		if beyond {
+			return idle(removed, received+quiesceTicks+lookEvery)
+		}
+		return idle(removed, received+quiesceTicks)
+	})
 }

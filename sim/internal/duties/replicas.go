@@ -84,8 +84,10 @@ type traffic struct {
 	hint *api.LeaderHint
 	// beatAt is when the process last sent a plain heartbeat.
 	beatAt ticks
-	// busyAt is when the process last sent any other message, or received one from a removed replica.
+	// busyAt is when the process last sent any other message.
 	busyAt ticks
+	// wokenAt is when the process last received a message from a removed replica.
+	wokenAt ticks
 	// keepsReadersUntil is the end of the time that follows a report of a refused fetch.
 	keepsReadersUntil ticks
 	// handedOver: the process has told a follower to take over, during its shutdown.
@@ -114,7 +116,7 @@ func (p *process) receivedBatch(in *api.PeerBatch) {
 	// A removed replica may ask for votes. The leader wakes up, but sends no answer.
 	for _, m := range in.Raft {
 		if id := api.GroupID(m.Group); p.replicas[id].leads() && p.isOutsider(api.NodeID(in.From), id) {
-			p.of(id).busyAt = p.now
+			p.of(id).wokenAt = p.now
 		}
 	}
 }

@@ -31,6 +31,7 @@ const (
 	ImpairedNode    Case = "impaired-node"
 	DiskError       Case = "disk-error"
 	SecondFault     Case = "second-fault"
+	RemovedReplica  Case = "removed-replica"
 )
 
 // Table says of each excuse what a judge accepts, and where that ends.
@@ -80,6 +81,8 @@ var Table = []struct {
 		"the process whose disk has failed a call, or has had less free space than a node needs"},
 	{SecondFault, "a group does not answer while a rack is away",
 		"another fault within the 180 ticks that the group has"},
+	{RemovedReplica, "an idle group does not quiesce",
+		"62 ticks after a removed replica's message has woken its leader"},
 }
 
 // Counts says how often a run has used each excuse, by name.
