@@ -40,14 +40,15 @@ type nodeInRack struct {
 	rack string
 }
 
-func (l *logs) noteRacks() {
+func (l *logs) noteRacks(index api.Index) {
 	for _, n := range l.Meta().Nodes() {
-		l.racks[nodeInRack{n.ID, n.Rack}] = true
+		l.racks[nodeInRack{n.ID, n.Rack}] = index
 	}
 }
 
 // ExcusesRack reports whether a leader may take a node to be in a rack, although a client knows of another.
-// The metadata of either may be of any age.
-func (o *Oracle) ExcusesRack(node api.NodeID, rack string) bool {
-	return o.excuses.Use(excuse.FormerRack, o.racks[nodeInRack{node, rack}])
+// The client's metadata may be of any age, but the leader had applied meta's log up to an index.
+func (o *Oracle) ExcusesRack(node api.NodeID, rack string, applied api.Index) bool {
+	until, had := o.racks[nodeInRack{node, rack}]
+	return o.excuses.Use(excuse.FormerRack, had && until >= min(applied, o.LastCommitted(api.MetaGroup)))
 }

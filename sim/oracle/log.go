@@ -34,7 +34,8 @@ type logs struct {
 	heard    map[env.Endpoint]env.Time
 	orders   orders
 	commands commands
-	racks    map[nodeInRack]bool // each rack that a node has ever had
+	// racks has each rack that a node has ever had, with the last index of meta at which it had it.
+	racks map[nodeInRack]api.Index
 	// produced is when a client first sent each batch, by its checksum.
 	produced map[uint32]env.Time
 	// offers has the first attempt to produce a batch at each host.
@@ -372,7 +373,7 @@ func (l *logs) appendEntry(h *host, g *group, f *segment.Frame) {
 		l.noteTopics()
 		l.noteRecoveries()
 		l.noteChanges()
-		l.noteRacks()
+		l.noteRacks(f.Index)
 		l.checkDrains()
 	}
 	l.checkEffect(g, &kept, did)

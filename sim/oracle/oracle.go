@@ -218,7 +218,7 @@ func New(w World) *Oracle {
 	l := &logs{
 		findings: &findings{world: w, excuses: make(excuse.Counts)}, groups: make(map[api.GroupID]*group), branches: make(map[api.GroupID][]*branch),
 		changes: make(map[api.GroupID]change), heard: make(map[env.Endpoint]env.Time),
-		racks: make(map[nodeInRack]bool), orders: newOrders(), transactions: newTransactions(), produced: make(map[uint32]env.Time),
+		racks: make(map[nodeInRack]api.Index), orders: newOrders(), transactions: newTransactions(), produced: make(map[uint32]env.Time),
 		commands: commands{make(map[callKey]string), make(map[string]bool), make(map[string][]api.TransactionNumber)},
 	}
 	h := &hosts{byName: make(map[env.Endpoint]*host)}

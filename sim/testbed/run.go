@@ -43,6 +43,8 @@ type Run struct {
 	NodeWatcher NodeWatcher
 	// RackRead, if not nil, is told when a node has served a reader with a rack, or has referred it to another.
 	RackRead func(node env.Endpoint, id api.GroupID, rack string, took env.Time, referred bool)
+	// MetaApplied returns an index of meta that a node's current process has applied, or 0.
+	MetaApplied func(node env.Endpoint) api.Index
 
 	Phases
 	*History
@@ -81,6 +83,7 @@ func New(p *plan.Plan, w *world.World, o *oracle.Oracle) *Run {
 	r := &Run{Plan: p, World: w, Oracle: o, Counts: newCounts(), Phases: Phases{agenda: w.Agenda}}
 	r.History, r.StallsUntil = newHistory(w), make(map[env.Endpoint]env.Time)
 	r.MetOtherCluster = make(map[env.Endpoint]bool)
+	r.MetaApplied = func(env.Endpoint) api.Index { return 0 }
 	o.ShardCommands, o.Codecs, o.FastestClock = r.NodeLimits().ShardCommands, NewCodecs(), p.FastestClock()
 	r.Counts.Excuses = o.Excuses()
 	return r

@@ -118,6 +118,14 @@ func (j *Judge) RackRead(node env.Endpoint, id api.GroupID, rack string, took en
 	}
 }
 
+// MetaApplied is testbed.Run.MetaApplied, as of the last look.
+func (j *Judge) MetaApplied(node env.Endpoint) api.Index {
+	if p := j.running(j.ids[node]); p != nil {
+		return p.replicas[api.MetaGroup].Applied
+	}
+	return 0
+}
+
 // checkQuiescence needs equal ticks, because a node takes the heartbeats of a slower one for silence.
 func (p *process) checkQuiescence(r replica, all []*process) {
 	t, unable := p.of(r.Group), func(n *process) bool {

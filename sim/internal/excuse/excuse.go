@@ -70,7 +70,7 @@ var Table = []struct {
 	{OperatorAbort, "a drill gets another answer",
 		"during its transaction, once an operator has asked to abort it"},
 	{FormerRack, "a reader is sent to a node of another rack",
-		"a node that has been in the reader's rack. No time, because metadata may be of any age"},
+		"until the leader has applied the node's move out of the reader's rack"},
 	{LostDecision, "a marker lacks its decision, or contradicts it",
 		"one transaction, after a recovery of its partition or coordinator: an abort if no shard knows it, or another branch's decision"},
 	{ShortQueue, "a timeout is late, because a lowered limit on proposals lets each check end only a few",

@@ -66,16 +66,24 @@ func TestOperatorAbortsOneTransaction(t *testing.T) {
 	})
 }
 
-// The client's metadata has the node in rack "b".
+// The node has moved from rack "a" to "b", and the client knows that.
 func TestReferralToAFormerRack(t *testing.T) {
-	excusetest.Bound(t, excuse.FormerRack, WrongAnswer, func(beyond bool) excusetest.Judged {
-		d, _ := newDrill(t)
+	refer := func(rack string, leaderKnows bool) *testbed.Run {
+		d, c := newDrill(t)
+		at := reading{cursor: &cursor{}, floor: floor{meta: c.Oracle.LastCommitted(api.MetaGroup)}}
+		c.Hosts[soleNode].Kill()
+		c.Start(soleNode, func(cfg *broker.Config) { cfg.Rack = "b" })
+		if c.Run(3 * env.Second); leaderKnows {
+			at.floor.meta = c.Oracle.LastCommitted(api.MetaGroup)
+		}
 		r := newConsumer(d.router)
 		r.brokers, r.sources = []kmsg.MetadataResponseBroker{{NodeID: 1, Rack: new("b")}}, make(map[place]env.Endpoint)
-		if r.rack = "a"; beyond {
-			r.rack = "c"
-		}
-		r.referred(reading{cursor: &cursor{}, conn: r.connTo(soleNode, kmsg.Fetch)}, &kmsg.FetchResponseTopicPartition{PreferredReadReplica: 1})
+		r.rack, at.conn = rack, r.connTo(soleNode, kmsg.Fetch)
+		r.referred(at, &kmsg.FetchResponseTopicPartition{PreferredReadReplica: 1})
 		return d.Run
-	})
+	}
+	excusetest.Bound(t, excuse.FormerRack, WrongAnswer, func(beyond bool) excusetest.Judged { return refer("a", beyond) })
+	if v := refer("c", false).Violation(); v == nil || v.Name != WrongAnswer {
+		t.Errorf("for a rack that the node never had, the violation is %+v", v)
+	}
 }

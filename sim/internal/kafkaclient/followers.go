@@ -43,8 +43,11 @@ type starvation struct {
 	waited env.Time
 }
 
-// floor has the lowest log start and end that an answer may show.
-type floor struct{ start, end api.Offset }
+// floor has the lowest log start and end that an answer may show, and the oldest metadata that it may follow from.
+type floor struct {
+	start, end api.Offset
+	meta       api.Index
+}
 
 // drawRack gives most consumers a rack, if the plan has the habit.
 func (r *consumer) drawRack() {
@@ -72,7 +75,7 @@ func (r *consumer) floorAt(c *conn, partition place) floor {
 	if r.rack == "" || r.Run.Plan.Unrestricted || o.MayBeDeposed(c.stream.Peer(), id) {
 		return floor{}
 	}
-	return floor{o.LogStart(id), o.LogEnd(id)}
+	return floor{o.LogStart(id), o.LogEnd(id), r.Run.MetaApplied(c.stream.Peer())}
 }
 
 // follow judges the answer to a fetch, and chooses the node for the next one.
@@ -118,7 +121,7 @@ func (r *consumer) referred(at reading, p *kmsg.FetchResponseTopicPartition) {
 	switch {
 	case len(p.RecordBatches) > 0:
 		at.conn.reject("sends a reader of %v to node %d, and gives it records, too", at.partition, b.NodeID)
-	case r.rack == "" || b.Rack != nil && *b.Rack != r.rack && !r.Run.Oracle.ExcusesRack(api.NodeID(b.NodeID), r.rack):
+	case r.rack == "" || b.Rack != nil && *b.Rack != r.rack && !r.Run.Oracle.ExcusesRack(api.NodeID(b.NodeID), r.rack, at.floor.meta):
 		at.conn.reject("sends a reader of %v to node %d, which is not in its rack %q", at.partition, b.NodeID, r.rack)
 	default:
 		r.sources[at.partition] = address(b.Host, b.Port)
