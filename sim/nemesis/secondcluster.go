@@ -134,8 +134,8 @@ func (c *secondClusters) checkAnswer(s *secondNode, request testbed.RequestKey, 
 	}
 }
 
-// onDelivered notes that the receiver of a frame has heard from the first cluster. It tracks this
-// for clients, and for the nodes of second clusters.
+// onDelivered notes from which cluster the receiver of a frame has heard. It tracks this for clients, and
+// for the nodes of second clusters.
 func (c *secondClusters) onDelivered(from, to env.Endpoint, frame []byte) {
 	for _, s := range c.nodes {
 		if s.host.Name != to || !s.broker.Serves() {
@@ -147,7 +147,9 @@ func (c *secondClusters) onDelivered(from, to env.Endpoint, frame []byte) {
 			c.run.World.Agenda.After(newClientPause, func() { c.startNewClient(s) })
 		}
 	}
-	if !c.isAt(from) {
+	if c.isAt(from) {
+		c.run.MetOtherCluster[to] = c.run.World.Agenda.Now()
+	} else {
 		c.clients.Homes.Served(to, frame)
 	}
 }

@@ -31,8 +31,14 @@ func (r *Run) ClientHost(name string) *world.Host {
 // AdminHost is the host of the administrator's client.
 const AdminHost = "admin"
 
-// ExcusesWrongCluster reports whether the client on a host may get WRONG_CLUSTER. That is also the error of a
-// call whose time runs out after an attempt at a foreign node.
-func (r *Run) ExcusesWrongCluster(host env.Endpoint) bool {
-	return r.Excuses().Use(excuse.OtherCluster, r.MetOtherCluster[host])
+// OtherClusterLingers is how long a look-up may keep the refusal of another cluster as its last error. That
+// covers a pause and one more attempt. The calls that wait for the look-up then get this error.
+const OtherClusterLingers = 5 * env.Second
+
+// ExcusesWrongCluster reports whether a call that a client began at some time may end with WRONG_CLUSTER.
+// A paused client reads its messages when it resumes.
+func (r *Run) ExcusesWrongCluster(host env.Endpoint, began env.Time) bool {
+	at, met := r.MetOtherCluster[host]
+	since := began - OtherClusterLingers
+	return r.Excuses().Use(excuse.OtherCluster, met && (at >= since || r.World.Named(host).ResumedWithin(r.World.Agenda.Now()-since)))
 }

@@ -177,7 +177,7 @@ func (r *restore) read(c *core.Client) {
 func (r *restore) succeeded(result core.Result) bool {
 	switch e := result.Err; {
 	case e == nil, e.Code.Retriable(), r.run.Plan.Unrestricted:
-	case e.Code == api.Code_WRONG_CLUSTER && r.run.ExcusesWrongCluster(testbed.AdminHost):
+	case e.Code == api.Code_WRONG_CLUSTER && r.run.ExcusesWrongCluster(testbed.AdminHost, r.run.World.Agenda.Now()-testbed.AdminTimeout):
 	default:
 		r.fail("a valid request is refused: %v", result.Err)
 	}

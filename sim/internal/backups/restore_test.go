@@ -21,7 +21,10 @@ func TestRestoreMeetsAnotherCluster(t *testing.T) {
 		c.Start("n1:1", func(config *broker.Config) { config.Init = true })
 		c.Run(env.Second)
 		r := &restore{errand: errand{run: testbed.New(&plan.Plan{}, c.World, c.Oracle)}}
-		r.run.MetOtherCluster = map[env.Endpoint]bool{"c1": true, testbed.AdminHost: !beyond}
+		r.run.MetOtherCluster[r.run.ClientHost(testbed.AdminHost).Name] = c.World.Agenda.Now()
+		if c.Run(testbed.AdminTimeout + testbed.OtherClusterLingers); beyond {
+			c.Run(env.Millisecond)
+		}
 		r.succeeded(core.Result{Err: api.Errorf(api.Code_WRONG_CLUSTER, "of another cluster")})
 		return r.run
 	})

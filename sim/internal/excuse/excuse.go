@@ -66,7 +66,7 @@ var Table = []struct {
 	{RepeatedRenewal, "a producer is fenced",
 		"the one epoch whose renewal its crashed process has asked for"},
 	{OtherCluster, "a client gets `WRONG_CLUSTER`",
-		"a process that another cluster has answered. No time, because the error may wait for the next poll"},
+		"the calls that begin within 5 s after another cluster's answer, and polls until a later one has no error"},
 	{OperatorAbort, "a drill gets another answer",
 		"during its transaction, once an operator has asked to abort it"},
 	{FormerRack, "a reader is sent to a node of another rack",

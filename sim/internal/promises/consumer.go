@@ -23,6 +23,8 @@ type consumer struct {
 	owned map[core.TopicPartition]*progress
 	// polledAt is when the last poll began. ownsUntil is the last time that Owns has named.
 	polledAt, ownsUntil env.Time
+	// drainedAt is as in Reader.
+	drainedAt env.Time
 	// expelled is wire.expulsions as of the last loss of the membership.
 	expelled int
 	closing  bool
@@ -46,7 +48,7 @@ func (j *Judge) Subscribe(host env.Endpoint, options core.ConsumerOptions, event
 	p.member = 0
 	k := &consumer{
 		process: p, options: options, app: events, owned: make(map[core.TopicPartition]*progress),
-		polledAt: p.clock.Now(), expelled: p.expulsions,
+		polledAt: p.clock.Now(), drainedAt: j.run.World.Agenda.Now(), expelled: p.expulsions,
 	}
 	var err *api.Error
 	k.Consumer, err = p.client.Subscribe(options, core.ConsumerEvents{
@@ -65,12 +67,15 @@ func (k *consumer) partitions() []core.TopicPartition {
 // Poll implements runner.Consumer.
 func (k *consumer) Poll(max int, wait env.Time, done func([]core.ConsumedRecord, *api.Error)) {
 	k.markProcessed()
-	pause := k.clock.Now() - k.polledAt
+	began, pause := k.run.World.Agenda.Now(), k.clock.Now()-k.polledAt
 	k.polledAt += pause
 	k.Consumer.Poll(max, wait, func(records []core.ConsumedRecord, err *api.Error) {
 		if err != nil && !k.mayFailPoll(err.Code, pause) {
 			k.fail(WrongError, k.about(), "a poll of member %d, %d ms after the one before, fails with an error that the application has given no cause for: %v",
 				k.member, pause/env.Millisecond, err)
+		}
+		if err == nil {
+			k.drainedAt = began
 		}
 		k.checkCount(len(records), max)
 		for i := range records {
@@ -90,7 +95,7 @@ func (k *consumer) mayFailPoll(code api.Code, pause env.Time) bool {
 	case api.Code_FENCED_INSTANCE:
 		return k.options.Instance != "" && k.expulsions > 0
 	case api.Code_WRONG_CLUSTER:
-		return k.run.ExcusesWrongCluster(k.host)
+		return k.run.ExcusesWrongCluster(k.host, k.drainedAt)
 	}
 	return k.run.Plan.Unrestricted
 }

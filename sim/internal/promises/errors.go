@@ -26,7 +26,7 @@ type permit struct {
 // permits lists the errors that are not retriable, and that an application may get although it keeps
 // the rules. Any other is a violation. The checker judges whether an offset was out of range.
 var permits = []permit{
-	{api.Code_WRONG_CLUSTER, nil, func(p *process, _ *call) bool { return p.run.ExcusesWrongCluster(p.host) }},
+	{api.Code_WRONG_CLUSTER, nil, func(p *process, c *call) bool { return p.run.ExcusesWrongCluster(p.host, c.trueBegin) }},
 	{api.Code_UNKNOWN_TOPIC_OR_PARTITION, nil, (*process).usesOwnTopic},
 	{api.Code_OFFSET_OUT_OF_RANGE, []histories.Op{histories.Fetch, histories.DeleteRecords}, nil},
 	{api.Code_BATCH_TOO_LARGE, []histories.Op{histories.Produce}, (*process).mayBeTooLarge},

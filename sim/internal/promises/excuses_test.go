@@ -81,13 +81,35 @@ func TestCrashExcusesOneEpoch(t *testing.T) {
 }
 
 func TestWrongClusterNeedsItsAnswer(t *testing.T) {
+	for name, nearest := range map[string]func(script){
+		"another client":  func(s script) { s.run.MetOtherCluster = map[env.Endpoint]env.Time{"c2": s.World.Agenda.Now()} },
+		"another process": func(s script) { s.start("c1") },
+		"a later call":    func(s script) { s.Run(env.Millisecond) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			excusetest.Bound(t, excuse.OtherCluster, WrongError, func(beyond bool) excusetest.Judged {
+				s := newScript(t)
+				s.run.MetOtherCluster["c1"] = s.World.Agenda.Now()
+				if s.Run(testbed.OtherClusterLingers); beyond {
+					nearest(s)
+				}
+				s.renew(1)(refusal(api.Code_WRONG_CLUSTER))
+				return s.run
+			})
+		})
+	}
+}
+
+func TestPausedClientMeetsAnotherClusterLate(t *testing.T) {
 	excusetest.Bound(t, excuse.OtherCluster, WrongError, func(beyond bool) excusetest.Judged {
-		s, answer := newScript(t), &api.Message{Body: &api.Message_Response{Response: &api.Response{}}}
-		if s.Sent("second1", "c1#1", answer); beyond {
-			s.start("c1")
+		s := newScript(t)
+		s.World.Named("c1").Pause()
+		s.run.MetOtherCluster["c1"] = s.World.Agenda.Now()
+		s.Run(env.Second)
+		s.World.Named("c1").Resume()
+		if s.Run(testbed.OtherClusterLingers); beyond {
+			s.Run(env.Millisecond)
 		}
-		s.Sent("second1", "c2#1", answer)
-		s.Sent("n1:1", "c1#1", answer)
 		s.renew(1)(refusal(api.Code_WRONG_CLUSTER))
 		return s.run
 	})

@@ -83,9 +83,6 @@ func (j *Judge) Sent(from, to env.Endpoint, m *api.Message) {
 	} else if r := m.GetResponse(); r != nil {
 		if p := j.behind(to); p != nil {
 			p.answered(r)
-			if !j.run.Oracle.HasHost(from) {
-				j.run.MetOtherCluster[p.host] = true
-			}
 		}
 	}
 }

@@ -31,6 +31,8 @@ type Reader struct {
 	topic api.TopicID
 	// jumps counts the OFFSET_OUT_OF_RANGE errors that no gap has followed yet.
 	jumps int
+	// drainedAt is when the last poll without an error began. Errors wait for polls, but none is older than that.
+	drainedAt env.Time
 }
 
 // Read makes a judged reader of a topic on a host's client.
@@ -53,13 +55,14 @@ func (j *Judge) ReadPartition(host env.Endpoint, request core.PartitionRequest) 
 
 func (j *Judge) newReader(host env.Endpoint, request core.ReadRequest) *Reader {
 	return &Reader{
-		process: j.processes[host], request: request, opened: j.partitionsOf(request.Topic),
+		process: j.processes[host], request: request, opened: j.partitionsOf(request.Topic), drainedAt: j.run.World.Agenda.Now(),
 		seenAt: make(map[core.TopicPartition]env.Time), next: make(map[core.TopicPartition]api.Offset),
 	}
 }
 
 // Poll does what core.Reader.Poll does.
 func (r *Reader) Poll(max int, wait env.Time, done func(core.ReadResult)) {
+	began := r.run.World.Agenda.Now()
 	r.Reader.Poll(max, wait, func(result core.ReadResult) {
 		r.notePartitions()
 		r.checkCount(len(result.Records), max)
@@ -68,6 +71,8 @@ func (r *Reader) Poll(max int, wait env.Time, done func(core.ReadResult)) {
 		}
 		if result.Err != nil {
 			r.failed(result)
+		} else {
+			r.drainedAt = began
 		}
 		if result.End {
 			r.ended()
@@ -117,7 +122,7 @@ func (r *Reader) failed(result core.ReadResult) {
 		if result.Successor != 0 {
 			r.topic = result.Successor
 		}
-	case code.Retriable(), code == api.Code_WRONG_CLUSTER && r.run.ExcusesWrongCluster(r.host):
+	case code.Retriable(), code == api.Code_WRONG_CLUSTER && r.run.ExcusesWrongCluster(r.host, r.drainedAt):
 	default:
 		r.fail(WrongError, oracle.About(), "a poll of %s fails with an error that the application has given no cause for: %v", r, result.Err)
 	}

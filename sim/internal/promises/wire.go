@@ -44,9 +44,9 @@ type change struct {
 // call is an operation of an application.
 type call struct {
 	runner.Operation
-	// begunAt is by the client's clock.
-	begunAt  env.Time
-	attempts []*attempt
+	// begunAt is by the client's clock, and trueBegin by the world's.
+	begunAt, trueBegin env.Time
+	attempts           []*attempt
 	// result is nil while the call is under way.
 	result *core.Result
 	// ambiguous: an equal call was under way, so the attempts may be that call's.
@@ -76,7 +76,7 @@ type place struct {
 // result.
 func (j *Judge) Begin(host env.Endpoint, o runner.Operation) func(core.Result) {
 	p := j.processes[host]
-	c := &call{Operation: o, begunAt: p.clock.Now()}
+	c := &call{Operation: o, begunAt: p.clock.Now(), trueBegin: j.run.World.Agenda.Now()}
 	if c.Call.Op == histories.InitProducer && j.renewers[c.renews()] == nil {
 		j.renewers[c.renews()] = p
 	}
