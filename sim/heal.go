@@ -69,6 +69,9 @@ func (r *run) awaitRecovery(from string) {
 		took := (r.World.Agenda.Now() - began) / env.Millisecond
 		r.Counts.HealMillis = max(r.Counts.HealMillis, int64(took))
 		r.LogEvent("", "all is well again %d ms after %s", took, from)
+		for _, n := range r.cluster.Members() {
+			n.Host.Disk.ForgetRepaired()
+		}
 	}
 }
 

@@ -43,7 +43,7 @@ func (x *faults) noteHarm(name string, harm Harm) {
 	}
 }
 
-// Had reports whether a file, or any file below a folder, was ever harmed in one of some ways.
+// Had reports whether a file, or any file below a folder, was harmed in one of some ways. ForgetRepaired ends that.
 func (x *faults) Had(harm Harm, name string) bool {
 	return slices.ContainsFunc(x.hits, func(h hit) bool { return h.harm&harm != 0 && strings.HasPrefix(h.name, name) })
 }
@@ -55,12 +55,18 @@ func (x *faults) Misread(folder string) bool {
 
 // Flawed reports whether a file below a folder is damaged now, or lacks a write of the latest process.
 func (d *Disk) Flawed(folder string) bool {
-	return slices.ContainsFunc(d.hits, func(h hit) bool {
-		return strings.HasPrefix(h.name, folder) && (h.lacksWrites || !d.Undamaged(h.name))
-	})
+	return slices.ContainsFunc(d.hits, func(h hit) bool { return strings.HasPrefix(h.name, folder) && d.isFlawed(h) })
 }
 
-// DamageCount returns how often a file was damaged so far.
+func (d *Disk) isFlawed(h hit) bool { return h.lacksWrites || !d.Undamaged(h.name) }
+
+// ForgetRepaired forgets the harm of the files that are neither Flawed nor Misread. Call it only when the node has
+// all its logs again, because until then its journal may refer to bytes that a repair has cut off.
+func (d *Disk) ForgetRepaired() {
+	d.hits = slices.DeleteFunc(d.hits, func(h hit) bool { return !d.isFlawed(h) && !h.misread })
+}
+
+// DamageCount returns how often a file was damaged so far, as Had counts it.
 func (x *faults) DamageCount(name string) int {
 	if i := slices.IndexFunc(x.hits, func(h hit) bool { return h.name == name }); i >= 0 {
 		return x.hits[i].damages

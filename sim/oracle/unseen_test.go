@@ -8,6 +8,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/broker/segment"
+	"github.com/reprise-mq/reprise/sim/disk"
 	"github.com/reprise-mq/reprise/sim/internal/excuse"
 	"github.com/reprise-mq/reprise/sim/internal/excuse/excusetest"
 	"github.com/reprise-mq/reprise/sim/oracle"
@@ -70,20 +71,36 @@ func TestUnseenEntries(t *testing.T) {
 	}
 }
 
-// A segment lacks its first frame. A fault has hit that file, or only its neighbour.
+// A segment lacks its first frame, after a fault has damaged a file.
 func TestFaultyFile(t *testing.T) {
-	excusetest.Bound(t, excuse.FaultyFile, oracle.LogMismatch, func(beyond bool) excusetest.Judged {
-		l := newLab(t, 1)
-		l.produce(40)
-		l.Hosts[names[1]].Kill()
-		d, file := l.Disk(names[1]), l.flip(names[1], l.group())
-		if beyond {
-			file = d.Names()[slices.Index(d.Names(), file)+1]
-		}
-		entry := encode(l.group(), &segment.Frame{Kind: segment.KindEntry, Index: 2, Term: 2})
-		handle := d.Open(func(func(env.Process)) {})
-		handle.Truncate(file, 0)
-		handle.Append(file, entry)
-		return l.oracle
-	})
+	for name, nearest := range map[string]func(d *disk.Disk, damaged string) string{
+		"its neighbour": func(d *disk.Disk, damaged string) string {
+			return d.Names()[slices.Index(d.Names(), damaged)+1]
+		},
+		"after the recovery": func(d *disk.Disk, damaged string) string {
+			d.ForgetRepaired()
+			return damaged
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			excusetest.Bound(t, excuse.FaultyFile, oracle.LogMismatch, func(beyond bool) excusetest.Judged {
+				l := newLab(t, 1)
+				l.produce(40)
+				d, file := l.Disk(names[1]), l.flip(names[1], l.group())
+				d.ForgetRepaired() // has no effect yet
+				l.restart(names[1], 0)
+				if l.run(10 * env.Second); !d.Undamaged(file) {
+					t.Fatalf("%s is not repaired", file)
+				}
+				if l.Hosts[names[1]].Kill(); beyond {
+					file = nearest(d, file)
+				}
+				entry := encode(l.group(), &segment.Frame{Kind: segment.KindEntry, Index: 2, Term: 2})
+				handle := d.Open(func(func(env.Process)) {})
+				handle.Truncate(file, 0)
+				handle.Append(file, entry)
+				return l.oracle
+			})
+		})
+	}
 }

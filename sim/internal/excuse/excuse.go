@@ -42,7 +42,7 @@ var Table = []struct {
 	{UnseenEntries, "the oracle misses entries, because it reads them from segments",
 		"those that one replica had when its segment was damaged or a write to it had failed, until any replica writes them"},
 	{FaultyFile, "a segment does not hold what the journal says",
-		"the file that a fault has hit, or that replica's log. No time, because the journal may refer to lost bytes after a restart, too"},
+		"the file that a fault has hit, or that replica's log, until it is repaired and the cluster has recovered"},
 	{CatchingUp, "a voter lacks entries",
 		"250 ms after its log has grown"},
 	{Copying, "a voter has to copy a whole log",
