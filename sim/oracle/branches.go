@@ -149,17 +149,37 @@ func (l *logs) hasMarker(id api.GroupID, t transactionID) bool {
 	return has(l.groups[id]) || slices.ContainsFunc(l.branches[id], func(b *branch) bool { return has(b.log) })
 }
 
+// noteSpanning is called with each entry. It notes the transactions that are open at a takeover, and those
+// that the removed replicas end.
+func (l *logs) noteSpanning(g *group, term api.Term, e effect) {
+	note := func(id api.ProducerID, _ api.Epoch, number uint64) {
+		l.spanning[participation{transactionID{id, api.TransactionNumber(number)}, g.id}] = true
+	}
+	switch {
+	case l.branches[g.id] == nil:
+	case e.marker && g != l.groups[g.id]:
+		l.spanning[participation{e.transaction, g.id}] = true
+	case term != g.takenOverIn:
+	case g.machine.partition() != nil:
+		g.machine.partition().Ledger().VisitOpen(note)
+	default:
+		for _, m := range g.machine.groups().Unsettled() {
+			note(api.ProducerID(m.ProducerId), 0, m.Number)
+		}
+	}
+}
+
 // isOrphan reports whether a recovery lets a participant abort a transaction by itself. No shard may know
-// the transaction any more, and the participant or the coordinator must have been recovered.
+// the transaction any more, and it must have begun before a recovery of the participant or the coordinator.
 func (l *logs) isOrphan(p participation) bool {
 	d, decided := l.decisions[p.transactionID] // only a decision tells which shard is the coordinator
-	recovered := l.branches[p.group] != nil
+	recovered := l.spanning[p]
 	for _, id := range l.Groups() {
 		shard := l.groups[id].machine.groups()
 		if shard != nil && slices.ContainsFunc(shard.Transactions().All(), p.isIn) {
 			return false
 		}
-		recovered = recovered || shard != nil && l.branches[id] != nil && (!decided || d.shard == id)
+		recovered = recovered || shard != nil && l.branches[id] != nil && (!decided || d.shard == id && d.log != l.groups[id])
 	}
 	return recovered
 }

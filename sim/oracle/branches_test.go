@@ -20,6 +20,8 @@ func TestMarkersAfterARecovery(t *testing.T) {
 		{"the coordinator has yet to decide", orphan, marker{Recovered: oracle.Coordinator, Open: true}},
 		{"another partition was recovered", marker{Recovered: oracle.Participant, Decided: true}, marker{Recovered: oracle.OtherPartition, Decided: true}},
 		{"another shard was recovered", marker{Recovered: oracle.Coordinator, Decided: true}, marker{Recovered: oracle.OtherShard, Decided: true}},
+		{"it began after the partition's recovery", marker{Recovered: oracle.Participant, Decided: true}, marker{Recovered: oracle.Participant, Decided: true, Later: true}},
+		{"it began after the shard's recovery", marker{Recovered: oracle.Coordinator, Decided: true}, marker{Recovered: oracle.Coordinator, Decided: true, Later: true}},
 		{"no branch has committed", marker{Recovered: oracle.Coordinator, Commit: true, Overruled: true, Decided: true},
 			marker{Recovered: oracle.Coordinator, Commit: true, Overruled: true}},
 	} {

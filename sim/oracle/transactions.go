@@ -18,6 +18,8 @@ import (
 // transactions is what the committed logs say of all transactions.
 type transactions struct {
 	decisions map[transactionID]decision
+	// spanning has the transactions that began before a recovery of their participant.
+	spanning map[participation]bool
 	// ending has the last transaction that each producer has asked to end, and ends the requests without an answer.
 	ending map[transaction.Producer]transactionID
 	ends   map[callKey]transactionID
@@ -61,8 +63,8 @@ type decision struct {
 
 func newTransactions() transactions {
 	return transactions{
-		decisions: make(map[transactionID]decision),
-		ending:    make(map[transaction.Producer]transactionID), ends: make(map[callKey]transactionID),
+		decisions: make(map[transactionID]decision), spanning: make(map[participation]bool),
+		ending: make(map[transaction.Producer]transactionID), ends: make(map[callKey]transactionID),
 	}
 }
 
@@ -78,6 +80,7 @@ func (l *logs) checkTransactions(g *group, f *segment.Frame, e effect) {
 			}
 		}
 	}
+	l.noteSpanning(g, f.Term, e)
 	p := participation{e.transaction, g.id}
 	switch marker, ended := g.markers[e.transaction]; {
 	case e.marker:

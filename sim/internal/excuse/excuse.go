@@ -72,7 +72,7 @@ var Table = []struct {
 	{FormerRack, "a reader is sent to a node of another rack",
 		"until the leader has applied the node's move out of the reader's rack"},
 	{LostDecision, "a marker lacks its decision, or contradicts it",
-		"one transaction, after a recovery of its partition or coordinator: an abort if no shard knows it, or another branch's decision"},
+		"a transaction that began before a recovery of its partition or coordinator: an abort if no shard knows it, or another branch's decision"},
 	{ShortQueue, "a timeout is late, because a lowered limit on proposals lets each check end only a few",
 		"while the coordinator's members and transactions keep getting fewer"},
 	{ImpairedNode, "a group needs a node that is slow, has a faulty disk or clock, or has a new address",
