@@ -128,8 +128,13 @@ func TestRenewalEndsUnderLoad(t *testing.T) {
 	}
 }
 
-// The log of a deposed leader ends in entries that the others never reach, and its repair gets no answers.
-func TestRenewalEndsDuringARepair(t *testing.T) {
+func TestRenewalEndsDuringARepair(t *testing.T) { renewDuringARepair(t, false) }
+
+// Before 0.4, nodes do not tell their last entry. The renewal then waits until their logs are as long.
+func TestRenewalBesideOlderNodes(t *testing.T) { renewDuringARepair(t, true) }
+
+// The log of a deposed leader ends in entries that the others do not reach, and its repair gets no answers.
+func renewDuringARepair(t *testing.T, older bool) {
 	c, nodes := growing(t, 1, 3, 3)
 	c.elect(1, nodes...)
 	c.fill(1, "n1:1")
@@ -145,14 +150,30 @@ func TestRenewalEndsDuringARepair(t *testing.T) {
 		if a.Response.GetCopySegment() != nil {
 			a.Response = nil
 		}
+		for _, g := range a.Response.GetDescribeNode().GetGroups() {
+			if older {
+				g.LastIndex, g.LastTerm = 0, 0
+			}
+		}
 	}
 	for _, node := range nodes {
 		c.startAgain(node)
 	}
 	c.Run(3 * env.Second)
 	c.ok(moving(1, 1), nodes...)
-	c.Run(2 * env.Second)
-	if !slices.ContainsFunc(c.Nodes["n1:1"].Replicas(), func(r broker.ReplicaView) bool { return r.Group == 1 && r.Replica > old }) {
+	isRenewed := func() bool {
+		c.Run(2 * env.Second)
+		return slices.ContainsFunc(c.Nodes["n1:1"].Replicas(), func(r broker.ReplicaView) bool { return r.Group == 1 && r.Replica > old })
+	}
+	if older {
+		if isRenewed() {
+			t.Error("node 1 has deleted entries that may be committed")
+		}
+		for range 20 {
+			c.ok(func() *api.Request { return produce("t", 0, records(t, batch.NoProducer, "y")) }, nodes[1:]...)
+		}
+	}
+	if !isRenewed() {
 		t.Error("node 1 has no new replica after 2 s")
 	}
 	c.Intercept = nil
