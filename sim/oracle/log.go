@@ -34,7 +34,7 @@ type logs struct {
 	heard    map[env.Endpoint]env.Time
 	orders   orders
 	commands commands
-	// racks has each rack that a node has ever had, with the last index of meta at which it had it.
+	// racks has each rack that a node has ever had, with the last index of meta at which the node was in that rack.
 	racks map[nodeInRack]api.Index
 	// produced is when a client first sent each batch, by its checksum.
 	produced map[uint32]env.Time

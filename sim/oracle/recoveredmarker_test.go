@@ -34,11 +34,8 @@ func (c RecoveredMarker) Judge() *Oracle {
 	}
 	o.group(Participant).machine.reference = withOpenTransaction(producer)
 	o.branches[c.Recovered], o.group(c.Recovered).takenOverIn = []*branch{{log: o.group(c.Recovered)}}, meta.TermJump
-	if c.Later {
-		o.noteSpanning(o.group(Participant), meta.TermJump+1, effect{})
-	} else {
-		o.noteSpanning(o.group(Participant), meta.TermJump, effect{})
-	}
+	openIn := map[bool]api.Term{false: meta.TermJump, true: meta.TermJump + 1}
+	o.noteSpanning(o.group(Participant), openIn[c.Later], effect{})
 	if c.Open {
 		shard.Transactions().Apply(&transaction.Command{Action: transaction.Init, Name: "a", Timeout: 1000, Epochs: 10, Spare: producer.ID}, 0)
 		shard.Transactions().Apply(&transaction.Command{Action: transaction.Add, Name: "a", Epochs: 10, Sender: producer, Participants: []api.GroupID{Participant}}, 0)

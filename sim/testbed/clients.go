@@ -32,7 +32,7 @@ func (r *Run) ClientHost(name string) *world.Host {
 const AdminHost = "admin"
 
 // OtherClusterLingers is how long a look-up may keep the refusal of another cluster as its last error. That
-// covers a pause and one more attempt. The calls that wait for the look-up then get this error.
+// covers the backoff and one more attempt. The calls that wait for the look-up then get this error.
 const OtherClusterLingers = 5 * env.Second
 
 // ExcusesWrongCluster reports whether a call that a client began at some time may end with WRONG_CLUSTER.

@@ -31,7 +31,7 @@ type Reader struct {
 	topic api.TopicID
 	// jumps counts the OFFSET_OUT_OF_RANGE errors that no gap has followed yet.
 	jumps int
-	// drainedAt is when the last poll without an error began. Errors wait for polls, but none is older than that.
+	// drainedAt is when the last poll without an error began. The error of a later poll must have arisen since.
 	drainedAt env.Time
 }
 
