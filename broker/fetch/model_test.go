@@ -29,6 +29,8 @@ type modelRecord struct {
 	committed, cleaned bool
 }
 
+type view struct{ start, end api.Offset }
+
 // modelLog is a partition on a slow disk, beside a list of its offsets. Passes drop records at
 // random, and reads are under way while the log changes.
 type modelLog struct {
@@ -43,6 +45,8 @@ type modelLog struct {
 	records []modelRecord
 	writers [2]batch.Producer
 	reads   int
+	// views has, after each entry, the offsets that a reader of each isolation could see.
+	views [3][]view
 	// turn ends the jobs that are under way, if there are any.
 	turn func()
 }
@@ -106,6 +110,9 @@ func (m *modelLog) apply(data []byte) partition.Outcome {
 	}
 	if m.store.Append(fr); m.state.Rolls(data) || m.draw(5) == 0 {
 		m.store.Roll(segment.State{Index: fr.Index, Term: m.term, Next: m.store.Next(), Machine: saved})
+	}
+	for i := range m.views {
+		m.views[i] = append(m.views[i], view{m.state.LogStart(), m.readers.latest(api.Isolation(i))})
 	}
 	return out
 }
@@ -263,12 +270,20 @@ func (m *modelLog) consume(i api.Isolation, at api.Offset, r *api.FetchResponse)
 
 func (m *modelLog) seek() {
 	time, i := timeAt(m.between(0, m.state.End())), api.Isolation(m.draw(3))
+	began := len(m.views[i]) - 1
+	matches := func(r modelRecord) bool { return r.time >= time && r.committed && !r.cleaned }
 	m.reads++
 	m.readers.ListOffsets(&api.ListOffsetsRequest{Spec: api.OffsetSpec_AT_TIME, Time: int64(time), Isolation: i}, func(r *api.Response) {
 		m.reads--
 		got := r.GetListOffsets()
 		if got == nil || got.Found && (m.records[got.Offset].time < time || i == api.Isolation_COMMITTED_RECORDS && !m.records[got.Offset].committed) {
 			m.t.Fatalf("a search of %v for time %d gets %v", i, time, r)
+		}
+		wasTrue := func(v view) bool {
+			return v.end == api.Offset(got.Offset) && !slices.ContainsFunc(m.records[v.start:v.end], matches)
+		}
+		if !got.Found && !slices.ContainsFunc(m.views[i][began:], wasTrue) {
+			m.t.Fatalf("a search of %v for time %d gets %v, which holds for none of %v", i, time, r, m.views[i][began:])
 		}
 		for at := range api.Offset(got.Offset) {
 			if m.records[at].time >= time {

@@ -66,7 +66,10 @@ type seek struct {
 	// end is the reader's end of the log when the search began. The search stops there. Otherwise it might
 	// never end in a log that grows all the time.
 	end api.Offset
-	// descends: if no record is found, the search is repeated for the next lower timestamp.
+	// stable is the last stable offset when the search began.
+	stable api.Offset
+	// descends: the search begins with the highest timestamp. If no record is found, it is repeated for
+	// the next lower one.
 	descends bool
 	// nextLower is the highest timestamp below time that the search has seen.
 	nextLower api.Milliseconds
@@ -78,13 +81,14 @@ type seek struct {
 // The state may name the timestamp of a removed record, in a span or piece that the log start or a
 // pass has cut. There are at most three of those, so the search descends only a few times.
 func (p *Partition) seekHighest(i api.Isolation, answer func(*api.Response)) {
-	stable := int64(p.State().Stable())
-	p.seek(&seek{isolation: api.Isolation_READ_UNCOMMITTED, time: p.State().HighestTime(math.MaxInt64), descends: true, answer: func(r *api.Response) {
-		if out := r.GetListOffsets(); out != nil && i != api.Isolation_READ_UNCOMMITTED && out.Offset >= stable {
+	s := &seek{isolation: api.Isolation_READ_UNCOMMITTED, descends: true}
+	s.answer = func(r *api.Response) {
+		if out, stable := r.GetListOffsets(), int64(s.stable); out != nil && i != api.Isolation_READ_UNCOMMITTED && out.Offset >= stable {
 			out.Offset, out.Found, out.Time = max(stable, out.LogStart), false, 0
 		}
 		answer(r)
-	}})
+	}
+	p.seek(s)
 }
 
 func (p *Partition) seek(s *seek) {
@@ -94,7 +98,18 @@ func (p *Partition) seek(s *seek) {
 		return
 	}
 	r.seeks++
-	s.partition, s.end = p, p.latest(s.isolation)
+	s.partition = p
+	s.begin()
+}
+
+// begin searches the log as it is now. If records are deleted while the search reads them, it begins
+// again: they may have matched, so it could no longer say that there is no match before s.end.
+func (s *seek) begin() {
+	state := s.partition.State()
+	s.end, s.stable = s.partition.latest(s.isolation), state.Stable()
+	if s.descends {
+		s.time, s.nextLower = state.HighestTime(math.MaxInt64), 0
+	}
 	s.searchFrom(0)
 }
 
@@ -124,20 +139,17 @@ func (s *seek) notFound() {
 		s.searchFrom(0)
 		return
 	}
-	s.finish(&api.ListOffsetsResponse{Offset: int64(max(s.end, state.LogStart())), LogStart: int64(state.LogStart())}, nil)
+	s.finish(&api.ListOffsetsResponse{Offset: int64(s.end), LogStart: int64(state.LogStart())}, nil)
 }
 
 func (s *seek) read(at api.Offset, store *segment.Store, c chunk, err error) {
-	start := s.partition.State().LogStart()
 	if lost := s.partition.Lost(store); err != nil && lost != nil {
 		s.finish(nil, lost)
 		return
 	}
 	switch {
-	case at < start:
-		// Retention deleted these records during the read, so its result cannot be trusted. Search
-		// again from the new log start.
-		s.searchFrom(start)
+	case at < s.partition.State().LogStart():
+		s.begin()
 	case err != nil:
 		s.finish(nil, s.partition.damaged(at))
 	default:
@@ -196,7 +208,7 @@ func (s *seek) searchRecords(at api.Offset, data []byte, shift api.Offset) {
 		case err != nil:
 			s.unreadable(at, err)
 		case at < start:
-			s.searchFrom(start)
+			s.begin()
 		case found == nil:
 			s.searchFrom(batch.End(data) + shift)
 		default:
