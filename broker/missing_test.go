@@ -14,6 +14,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/limits"
 	"github.com/reprise-mq/reprise/broker/segment"
 	"github.com/reprise-mq/reprise/netsim"
+	"github.com/reprise-mq/reprise/sim/disk"
 )
 
 // startAgain starts a node again, with what is on its disk.
@@ -119,6 +120,34 @@ func TestMissingSegmentThatIsGivenUp(t *testing.T) {
 	c.move(c.nodeAt("n3:1", three...), c.nodeAt("n4:1", three...), three...)
 	if base := files[0][strings.LastIndexByte(files[0], '/')+1:]; c.segments("n1:1", 1)[base] != nil {
 		t.Errorf("%s is there again", base)
+	}
+	c.expectFine()
+}
+
+// Exactly the records of a missing segment are deleted, so no other segment goes with them.
+func TestGivenUpSegmentIsNotMissedAfterARestart(t *testing.T) {
+	c, files := longLog(t, 43)
+	lost := bytes.Count(c.Hosts["n1:1"].Disk.Contents(files[0]), bytes.Repeat([]byte("x"), 1024))
+	restart := func(lose bool) (alarms int) {
+		since := len(c.Told["n1:1"])
+		for _, name := range three {
+			if c.Hosts[name].Crash(disk.Crash{Lose: 100}); lose {
+				c.Hosts[name].Disk.LoseFile(c.syncedSegments(name, "1")[0])
+			}
+		}
+		for _, name := range three {
+			c.startAgain(name)
+		}
+		c.elect(1, three...)
+		return len(c.says("n1:1", "damaged segment found", since))
+	}
+	if restart(true) == 0 {
+		t.Fatal("the segment is not missed: the test shows nothing")
+	}
+	c.ok(func() *api.Request { return trim("t", int64(lost)) }, three...)
+	c.Run(10 * env.Second)
+	if alarms := restart(false); alarms > 0 {
+		t.Errorf("the node reports %d damaged segments, although it needs none of them", alarms)
 	}
 	c.expectFine()
 }

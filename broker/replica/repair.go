@@ -286,6 +286,8 @@ func (r *Replica) repairOnDamage(store *segment.Store) {
 // instead.
 func (r *Replica) addOldest(repair *segmentRepair, store *segment.Store, file segment.DamagedFile) {
 	if _, lacks := r.missingFile(); !lacks {
+		r.gaveUpFile = true
+		r.NeedPump()
 		segment.RemoveUpTo(r.cfg.Files, repair.folder, file.Segment, func(err error) {
 			if err != nil && !repair.cancelled() {
 				r.cfg.Host.Fail(err)

@@ -187,6 +187,9 @@ type Replica struct {
 	// use, and lastFolder the highest number ever used.
 	folder, lastFolder uint64
 	checkpointing      bool
+	// gaveUpFile: the last checkpoint may need a missing file that the log no longer needs. After a
+	// crash, the replica would report that damage again.
+	gaveUpFile bool
 	// cacheAge is the number of ticks since the caches of an idle log were last dropped.
 	cacheAge int
 	// applyingConf is true while a configuration change is being applied. The log and the
@@ -389,7 +392,7 @@ func (r *Replica) Checkpoint() {
 	if r.checkpointing || r.closed || r.store == nil || r.snapshots.copying != nil {
 		return
 	}
-	r.checkpointing = true
+	r.checkpointing, r.gaveUpFile = true, false
 	store, keep := r.store, r.keep(r.dropBefore)
 	writeSummary := r.prepareSummary()
 	store.Checkpoint(func(at segment.Position, err error) {
@@ -440,7 +443,7 @@ func (r *Replica) dropSegments(store *segment.Store, keep segment.Keep, done fun
 }
 
 // checkpointIfDue makes a checkpoint if the journal holds too many entries of this raft group, if
-// segments can be removed, or if the last checkpoint lacks its summary.
+// segments can be removed or were given up, or if the last checkpoint lacks its summary.
 func (r *Replica) checkpointIfDue() {
 	if r.store == nil {
 		return
@@ -449,7 +452,7 @@ func (r *Replica) checkpointIfDue() {
 	// A log without records, such as meta's, keeps its old segments until the next checkpoint. A damaged
 	// one cannot wait for that, because the other replicas may have removed their copies.
 	urgent := r.dropBefore > 0 || r.repair.pending()
-	if held || urgent && r.store.Droppable(r.keep(r.dropBefore)) > 0 || r.summarizes() && r.store.SummaryOverdue() {
+	if held || r.gaveUpFile || urgent && r.store.Droppable(r.keep(r.dropBefore)) > 0 || r.summarizes() && r.store.SummaryOverdue() {
 		r.Checkpoint()
 	}
 }
