@@ -35,8 +35,10 @@ func (o *Oracle) checkMarks(h *host, u journal.Update) {
 				"%s: the journal says that a segment of group %d is durable up to byte %d, but %s", h.name, u.Group,
 				c.Length, cmp.Or(unsynced(h.disk, name), fmt.Sprintf("%s has only %d bytes", name, len(h.disk.Contents(name)))))
 		}
-		for _, older := range segmentsOn(h.disk) {
-			if strings.HasPrefix(older, folder) && older < name && !o.isSynced(h.disk, older, int64(len(h.disk.Contents(older)))) {
+		covered := slices.DeleteFunc(segmentsOn(h.disk), func(f string) bool { return !strings.HasPrefix(f, folder) || f >= name })
+		for i, older := range covered {
+			// A repair may have removed intact files with a damaged one. The oldest file is then a copy under way.
+			if !o.isSynced(h.disk, older, int64(len(h.disk.Contents(older)))) && (i > 0 || !o.excusesFile(h, disk.Damage, folder)) {
 				o.fail(MarkNotDurable, h.about(u.Group, Syncs).File(folder),
 					"%s: a checkpoint of group %d has synced segment %d, but not an older segment that it covers too: %s",
 					h.name, u.Group, c.Segment, unsynced(h.disk, older))

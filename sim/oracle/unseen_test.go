@@ -104,3 +104,39 @@ func TestFaultyFile(t *testing.T) {
 		})
 	}
 }
+
+// A checkpoint is made while a segment of a damaged log is copied again.
+func TestCheckpointDuringACopy(t *testing.T) {
+	for _, nearest := range []string{"not the oldest segment", "no damage"} {
+		t.Run(nearest, func(t *testing.T) {
+			excusetest.Bound(t, excuse.FaultyFile, oracle.MarkNotDurable, func(beyond bool) excusetest.Judged {
+				l := newLab(t, 1)
+				l.produce(40)
+				// The oracle sees the next checkpoints only at the end.
+				shown := len(l.journal[names[1]])
+				l.durable = func(env.Endpoint, disk.Operation, func(disk.Operation)) {}
+				l.hidden, l.sent = oracle.FolderOf(l.group()), func(_, _ env.Endpoint, _ *api.Message, _ func(*api.Message)) {}
+				l.produce(20)
+				l.Hosts[names[1]].Kill()
+				d := l.Disk(names[1])
+				files := slices.DeleteFunc(d.Names(), func(name string) bool { return !strings.HasPrefix(name, oracle.FolderOf(l.group())) })
+				copied := files[0]
+				if beyond && nearest == "not the oldest segment" {
+					copied = files[1]
+				}
+				data := d.Contents(copied)
+				if !beyond || nearest != "no damage" {
+					d.Flip(files[2], 5, 0)
+				}
+				d.Unlink(copied)
+				handle := d.Open(func(func(env.Process)) {})
+				handle.Create(copied, 0)
+				handle.Append(copied, data)
+				for _, op := range l.journal[names[1]][shown:] {
+					l.oracle.Durable(names[1], op)
+				}
+				return l.oracle
+			})
+		})
+	}
+}
