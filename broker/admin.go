@@ -60,7 +60,7 @@ func (h *handlers) changeMeta(c caller, q *api.Request) {
 		h.refuse(c, api.Errorf(api.Code_SHUTTING_DOWN, "node %d is leaving; ask another", h.identity.Node))
 		return
 	}
-	if e := h.space.checkRoom(h.meta.group); e != nil && q.GetCreateTopic() != nil {
+	if e := h.space.checkRoomForTopic(); e != nil && q.GetCreateTopic() != nil {
 		h.refuse(c, e)
 		return
 	}

@@ -129,7 +129,7 @@ func (h *handlers) lacksGroupsTopic(q *api.MetadataRequest) bool {
 // createGroupsTopic asks the meta group to create the topic that stores the consumer groups. It
 // answers the client with NOT_READY, so the client asks again after a pause.
 func (h *handlers) createGroupsTopic(c caller) {
-	if e := h.space.checkRoom(h.meta.group); e != nil {
+	if e := h.space.checkRoomForTopic(); e != nil {
 		h.refuse(c, e)
 		return
 	}

@@ -102,6 +102,15 @@ func (s *diskSpace) checkRoom(g *group) *api.Error {
 	return nil
 }
 
+// checkRoomForTopic returns an error if no majority of the meta group has room. This node's own disk
+// does not decide, because it goes on leading meta however full that is.
+func (s *diskSpace) checkRoomForTopic() *api.Error {
+	if low, _ := lackingMajority(s.meta.group, func(id api.ReplicaID) bool { return s.hasRoom(api.MetaGroup, id) }); low == 0 {
+		return nil
+	}
+	return s.checkRoom(s.meta.group)
+}
+
 // lackingMajority counts the voters without free space, if the others are no majority. Otherwise it
 // returns zeros.
 func lackingMajority(g *group, hasRoom func(api.ReplicaID) bool) (low, voters int) {

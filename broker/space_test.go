@@ -83,6 +83,19 @@ func TestFullDiskOfTheLeader(t *testing.T) {
 	c.expectFine()
 }
 
+// One full disk does not keep the cluster from creating topics, even that of meta's leader.
+func TestNewTopicNeedsAMajorityWithRoom(t *testing.T) {
+	c := newCluster(t, 22, three...)
+	c.prepareTopic(three...)
+	c.fillDisk("n1:1", 1<<20)
+	if r := c.ask("n1:1", createTopic("u", 1)); r.GetError() != nil {
+		t.Errorf("with one full disk, the answer is %v", r)
+	}
+	c.fillDisk("n2:1", 1<<20)
+	c.refusedAsFull("n1:1", createTopic("v", 1))
+	c.expectFine()
+}
+
 // Two of three disks fill up. The third node refuses records immediately, because they could not be
 // committed.
 func TestFullDisksOfAMajority(t *testing.T) {

@@ -83,6 +83,7 @@ func (n *Nemesis) injectIntoDisk(i *injection) bool {
 		i.endLater(func() {})
 	case plan.FullDisk:
 		node.LimitDisk(f.Strength * 1024)
+		n.run.FullUntil[node.Host.Name] = n.run.World.Agenda.Now() + env.Time(f.Length)*env.Millisecond
 		if f.Strength == 0 {
 			d.HideLimit()
 		}

@@ -53,6 +53,8 @@ type Run struct {
 	StallsUntil map[env.Endpoint]env.Time
 	// MetOtherCluster has, by host, when a message of another cluster last reached the current process.
 	MetOtherCluster map[env.Endpoint]env.Time
+	// FullUntil has, by host, the planned end of the latest fault that fills its disk.
+	FullUntil map[env.Endpoint]env.Time
 
 	failure *oracle.Violation
 	// eventsAtProgress is the number of events that had run when a backlog last shrank.
@@ -82,7 +84,7 @@ type Program struct {
 func New(p *plan.Plan, w *world.World, o *oracle.Oracle) *Run {
 	r := &Run{Plan: p, World: w, Oracle: o, Counts: newCounts(), Phases: Phases{agenda: w.Agenda}}
 	r.History, r.StallsUntil = newHistory(w), make(map[env.Endpoint]env.Time)
-	r.MetOtherCluster = make(map[env.Endpoint]env.Time)
+	r.MetOtherCluster, r.FullUntil = make(map[env.Endpoint]env.Time), make(map[env.Endpoint]env.Time)
 	r.MetaApplied = func(env.Endpoint) api.Index { return 0 }
 	o.ShardCommands, o.Codecs, o.FastestClock = r.NodeLimits().ShardCommands, NewCodecs(), p.FastestClock()
 	r.Counts.Excuses = o.Excuses()

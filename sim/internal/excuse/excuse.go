@@ -32,6 +32,7 @@ const (
 	DiskError       Case = "disk-error"
 	SecondFault     Case = "second-fault"
 	RemovedReplica  Case = "removed-replica"
+	FullDisks       Case = "full-disks"
 )
 
 // Table says of each excuse what a judge accepts, and where that ends.
@@ -83,6 +84,8 @@ var Table = []struct {
 		"another fault within the 180 ticks that the group has"},
 	{RemovedReplica, "an idle group does not quiesce",
 		"62 ticks after a removed replica's message has woken its leader"},
+	{FullDisks, "a Kafka client cannot create a topic",
+		"10 s after half of meta's voters had a full disk"},
 }
 
 // Counts says how often a run has used each excuse, by name.

@@ -13,6 +13,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/histories"
+	"github.com/reprise-mq/reprise/sim/internal/excuse"
 	"github.com/reprise-mq/reprise/sim/oracle"
 	"github.com/reprise-mq/reprise/sim/plan"
 	"github.com/reprise-mq/reprise/sim/testbed"
@@ -124,10 +125,26 @@ func (a *Admin) change(c *conn) {
 // succeeded reports whether an answer has no error. It fails the run for one that is neither transient nor fair.
 func (a *Admin) succeeded(q kmsg.Request, r kmsg.Response, fair ...code) bool {
 	first := firstError(reflect.ValueOf(r))
+	key := kmsg.Key(q.Key())
+	if key == kmsg.CreateTopics && first == kafkaStorageError && a.Run.Excuses().Use(excuse.FullDisks, a.metaLackedRoom()) {
+		return false
+	}
 	if first != none {
-		a.expect(kmsg.Key(q.Key()), first, slices.Concat(adminErrors, fair))
+		a.expect(key, first, slices.Concat(adminErrors, fair))
 	}
 	return r != nil && first == none
+}
+
+// metaLackedRoom reports whether half of meta's voters had a full disk within the timeout of a request.
+func (a *Admin) metaLackedRoom() bool {
+	hadRoom := func(host env.Endpoint) bool {
+		until, full := a.Run.FullUntil[host]
+		return !full || until+testbed.AdminTimeout < a.Run.World.Agenda.Now()
+	}
+	committed := a.Run.Oracle.Quorums(api.MetaGroup, func(env.Endpoint) bool { return false })
+	return slices.ContainsFunc(committed, func(voters []env.Endpoint) bool {
+		return len(slices.DeleteFunc(slices.Clone(voters), hadRoom))*2 >= len(voters)
+	})
 }
 
 // firstError returns the first error at any depth of an answer.

@@ -87,3 +87,29 @@ func TestReferralToAFormerRack(t *testing.T) {
 		t.Errorf("for a rack that the node never had, the violation is %+v", v)
 	}
 }
+
+func TestRefusedTopicNeedsFullDisks(t *testing.T) {
+	refuse := func(full []env.Endpoint, ago env.Time) *testbed.Run {
+		d, c := newDrill(t)
+		for _, name := range []env.Endpoint{"n2:1", "n3:1"} {
+			c.Start(name, func(cfg *broker.Config) { cfg.Join = []env.Endpoint{soleNode} })
+		}
+		c.Run(5 * env.Second)
+		for _, name := range full {
+			d.Run.FullUntil[name] = c.World.Agenda.Now() - ago
+		}
+		refusal := &kmsg.CreateTopicsResponse{Topics: []kmsg.CreateTopicsResponseTopic{{ErrorCode: int16(kafkaStorageError)}}}
+		(&Admin{process: d.process}).succeeded(&kmsg.CreateTopicsRequest{}, refusal)
+		return d.Run
+	}
+	two := []env.Endpoint{soleNode, "n2:1"}
+	excusetest.Bound(t, excuse.FullDisks, WrongAnswer, func(beyond bool) excusetest.Judged {
+		if beyond {
+			return refuse(two, testbed.AdminTimeout+1)
+		}
+		return refuse(two, testbed.AdminTimeout)
+	})
+	if v := refuse(two[:1], 0).Violation(); v == nil || v.Name != WrongAnswer {
+		t.Errorf("with one full disk of three, the violation is %+v", v)
+	}
+}
