@@ -60,9 +60,11 @@ func (h *handlers) changeMeta(c caller, q *api.Request) {
 		h.refuse(c, api.Errorf(api.Code_SHUTTING_DOWN, "node %d is leaving; ask another", h.identity.Node))
 		return
 	}
-	if e := h.space.checkRoomForTopic(); e != nil && q.GetCreateTopic() != nil {
-		h.refuse(c, e)
-		return
+	if q.GetCreateTopic() != nil {
+		if e := h.space.checkRoomForTopic(); e != nil {
+			h.refuse(c, e)
+			return
+		}
 	}
 	if e := h.checkJoinLevel(q.GetJoin()); e != nil {
 		h.refuse(c, e)

@@ -102,8 +102,8 @@ func (s *diskSpace) checkRoom(g *group) *api.Error {
 	return nil
 }
 
-// checkRoomForTopic returns an error if no majority of the meta group has room. This node's own disk
-// does not decide, because it goes on leading meta however full that is.
+// checkRoomForTopic returns an error if no majority of the meta group has room. This node counts like
+// any other voter, because a leader of meta does not hand over when its disk is nearly full.
 func (s *diskSpace) checkRoomForTopic() *api.Error {
 	if low, _ := lackingMajority(s.meta.group, func(id api.ReplicaID) bool { return s.hasRoom(api.MetaGroup, id) }); low == 0 {
 		return nil

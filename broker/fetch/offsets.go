@@ -102,8 +102,8 @@ func (p *Partition) seek(s *seek) {
 	s.begin()
 }
 
-// begin searches the log as it is now. If records are deleted while the search reads them, it begins
-// again: they may have matched, so it could no longer say that there is no match before s.end.
+// begin searches the log as it is now. The search begins again if records are deleted while it reads
+// them. A deleted record may have matched, so "no match before s.end" could be a wrong answer.
 func (s *seek) begin() {
 	state := s.partition.State()
 	s.end, s.stable = s.partition.latest(s.isolation), state.Stable()
