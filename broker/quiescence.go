@@ -59,7 +59,7 @@ const (
 	// RecentActive every ten ticks, and an attempt at that moment fails.
 	retryTicks = 6
 	// announceTicks is how long a leader announces that its group quiesces. The leader sends two
-	// heartbeats in this time, so the loss of one does no harm.
+	// heartbeats in this time, so the loss of one leaves no follower awake alone.
 	announceTicks = 8
 	// answerTicks is how long a leader that is not awake waits for the answers to a read. Then it wakes,
 	// either to repeat a lost heartbeat, or because a follower is awake and would soon call an election.
@@ -186,7 +186,13 @@ func (q *quiescence) sessionEnded(node api.NodeID) {
 		if g.leads {
 			watched = g.replica.Members()
 		}
-		if slices.ContainsFunc(watched, func(r api.ReplicaID) bool { return q.isOn(node, g, r) }) {
+		switch {
+		case !slices.ContainsFunc(watched, func(r api.ReplicaID) bool { return q.isOn(node, g, r) }):
+		case g.pace.phase == announcing:
+			// One lost heartbeat can end this session, because the follower's node sends no beats before it
+			// hears the announcement. The group is still idle, so only this attempt has failed.
+			g.pace = pace{calm: calmTicks}
+		default:
 			g.wake()
 		}
 	}

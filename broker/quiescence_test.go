@@ -196,6 +196,41 @@ func TestSingleQuiescentGroup(t *testing.T) {
 	}
 }
 
+// The first announcement of quiescence is lost between two nodes that exchange nothing else, which ends
+// their session. The leader must try again at once, and not wait for another idle second.
+func TestLostAnnouncementCostsOneAttempt(t *testing.T) {
+	leader, follower := three[1], three[2]
+	c := newCluster(t, 6, three...)
+	c.prepareTopic(three...)
+	for _, node := range three {
+		c.Hosts[node].Kill()
+		c.Start(node, func(cfg *broker.Config) { cfg.QuiesceFrom = 1 })
+	}
+	third := c.nodeAt(three[0], three...)
+	c.ok(func() *api.Request { return api.NewRequest(&api.ElectLeaderRequest{Node: third}) }, three...)
+	c.elect(c.nodeAt(leader, three...), three...)
+	for range 30 { // until no node relies on an earlier session
+		c.ok(func() *api.Request { return produce("t", 0, records(t, batch.NoProducer, "busy")) }, three...)
+		c.Run(500 * env.Millisecond)
+	}
+	lost, awakeBeats := false, 0
+	c.sent = func(from, to env.Endpoint, m *api.Message) {
+		switch announces := len(m.GetPeer().GetQuiescent()) > 0; {
+		case from != leader || to != follower:
+		case announces && !lost:
+			lost = true
+			c.World.StartFault(1, isolation(leader, follower))
+			c.World.Agenda.After(env.Millisecond, func() { c.World.HealFault(1) })
+		case lost && !announces && len(m.GetPeer().GetHeartbeats()) > 0:
+			awakeBeats++
+		}
+	}
+	c.Run(5 * env.Second)
+	if awakeBeats < 1 || awakeBeats > 4 {
+		t.Fatalf("the leader was awake for %d heartbeats after the loss, want 1 to 4", awakeBeats)
+	}
+}
+
 // Groups stay awake if one of their nodes keeps no sessions. The test turns sessions off on one
 // node, which then behaves like a node of an older release.
 func TestGroupsStayAwakeForANodeWithoutSessions(t *testing.T) {
