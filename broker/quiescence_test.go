@@ -25,6 +25,17 @@ func newIdleCluster(t *testing.T, seed uint64) *cluster {
 	return c
 }
 
+// newSingleGroupCluster returns three nodes that let their only partition quiesce.
+func newSingleGroupCluster(t *testing.T) *cluster {
+	c := newCluster(t, 6, three...)
+	c.prepareTopic(three...)
+	for _, node := range three {
+		c.Hosts[node].Kill()
+		c.Start(node, func(cfg *broker.Config) { cfg.QuiesceFrom = 1 })
+	}
+	return c
+}
+
 // heartbeatsIn runs the cluster for the given seconds, and returns the number of heartbeats per
 // partition and second. Those of the meta group do not count.
 func (c *cluster) heartbeatsIn(seconds int) float64 {
@@ -184,12 +195,7 @@ func TestCutBetweenFollowersLeavesTheirGroupsAlone(t *testing.T) {
 // A single group stays quiescent, although its heartbeats are too rare to keep a session alive. The
 // nodes must send beats of their own for that (see package liveness).
 func TestSingleQuiescentGroup(t *testing.T) {
-	c := newCluster(t, 6, three...)
-	c.prepareTopic(three...)
-	for _, node := range three {
-		c.Hosts[node].Kill()
-		c.Start(node, func(cfg *broker.Config) { cfg.QuiesceFrom = 1 })
-	}
+	c := newSingleGroupCluster(t)
 	c.Run(20 * env.Second)
 	if rate := c.heartbeatsIn(30) * float64(idlePartitions) / float64(len(c.terms(three...))); rate > 1 {
 		t.Fatalf("%.2f heartbeats a second, want about 0.7", rate)
@@ -200,12 +206,7 @@ func TestSingleQuiescentGroup(t *testing.T) {
 // their session. The leader must try again at once, and not wait for another idle second.
 func TestLostAnnouncementCostsOneAttempt(t *testing.T) {
 	leader, follower := three[1], three[2]
-	c := newCluster(t, 6, three...)
-	c.prepareTopic(three...)
-	for _, node := range three {
-		c.Hosts[node].Kill()
-		c.Start(node, func(cfg *broker.Config) { cfg.QuiesceFrom = 1 })
-	}
+	c := newSingleGroupCluster(t)
 	third := c.nodeAt(three[0], three...)
 	c.ok(func() *api.Request { return api.NewRequest(&api.ElectLeaderRequest{Node: third}) }, three...)
 	c.elect(c.nodeAt(leader, three...), three...)
