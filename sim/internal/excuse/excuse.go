@@ -18,6 +18,7 @@ const (
 	Failover        Case = "failover"
 	ImpatientClient Case = "impatient-client"
 	NewProducer     Case = "new-producer"
+	EarlierBatch    Case = "earlier-batch"
 	EarlyTimeout    Case = "early-timeout"
 	SkewedLease     Case = "skewed-lease"
 	RivalInstance   Case = "rival-instance"
@@ -56,6 +57,8 @@ var Table = []struct {
 		"3 s after a node has finished a new batch of it, and 6 s in all"},
 	{NewProducer, "a quiet produce in an overload waits for a producer id first",
 		"one more checkpoint"},
+	{EarlierBatch, "a quiet produce in an overload stays in its client, behind batches in flight",
+		"the usual bound, counted from the first acknowledgement of one of them"},
 	{EarlyTimeout, "a Kafka client's session or transaction ends early",
 		"what the nodes' clocks have gained in the last 6 s"},
 	{SkewedLease, "two members read one partition",

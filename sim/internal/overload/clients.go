@@ -30,6 +30,7 @@ const (
 type clients struct {
 	run     *testbed.Run
 	batches map[string]*batches
+	writers writers
 	// read is the number of events that have been seen.
 	read int
 	// open has the invocations of the produces under way, oldest first.
@@ -47,7 +48,7 @@ type clients struct {
 
 func newClients(run *testbed.Run) clients {
 	return clients{
-		run: run, batches: newBatches(run), served: make(map[plan.Client]histories.Time),
+		run: run, batches: newBatches(run), writers: newWriters(), served: make(map[plan.Client]histories.Time),
 		gaveUp: make(map[string]histories.Time), identified: make(map[string]histories.Time),
 	}
 }
@@ -55,9 +56,13 @@ func newClients(run *testbed.Run) clients {
 func (c *clients) sent(from, to env.Endpoint, m *api.Message) {
 	if b := c.batches[recording.Name(from)]; b != nil {
 		b.asked(from, m.GetRequest())
+	} else {
+		c.writers.asked(c.run.Now(), from, m.GetRequest())
 	}
 	if b := c.batches[recording.Name(to)]; b != nil {
 		b.answered(from, to, m.GetResponse())
+	} else {
+		c.writers.answered(c.run.Now(), to, m.GetResponse())
 	}
 	if m.GetResponse().GetInitProducer() != nil {
 		c.identified[recording.Name(to)] = c.run.Now()
@@ -79,7 +84,7 @@ func (c *clients) judgeProgress() {
 		if who.Kind != plan.Flooder {
 			c.slowest = max(c.slowest, waited)
 		}
-		if env.Time(c.run.Now()-since) > bound && !c.run.Excuses().Use(excuse.Failover, waited <= bound) && !c.excuses(who, since, waited) {
+		if env.Time(c.run.Now()-since) > bound && !c.run.Excuses().Use(excuse.Failover, waited <= bound) && !c.excuses(e, since, waited) {
 			c.run.FailAbout(Starved, c.about(e), "%s has waited %d ms for an acknowledgement in topic %s; the bound is %d ms",
 				who.Name(), waited/env.Millisecond, e.Call.Topic, bound/env.Millisecond)
 		}
@@ -87,10 +92,13 @@ func (c *clients) judgeProgress() {
 }
 
 // excuses reports whether a client may wait beyond its bound, although no node has stopped.
-func (c *clients) excuses(who plan.Client, since histories.Time, waited env.Time) bool {
+func (c *clients) excuses(invoke histories.Event, since histories.Time, waited env.Time) bool {
+	who := c.senderOf(invoke)
 	name := who.Name()
 	if who.Kind != plan.Flooder {
-		return c.run.Excuses().Use(excuse.NewProducer, c.identified[name] > since && waited <= c.quietBound()+checkpointTime(c.run.Plan))
+		freed, held := c.writers.heldUntil(name, invoke)
+		return c.run.Excuses().Use(excuse.NewProducer, c.identified[name] > since && waited <= c.quietBound()+checkpointTime(c.run.Plan)) ||
+			c.run.Excuses().Use(excuse.EarlierBatch, held && env.Time(c.run.Now()-freed) <= c.quietBound())
 	}
 	// A Kafka client's timeout is at most floodWait. Each retry may pair a stored batch with a new one.
 	timedOut := who.FloodsWithKafka() || c.gaveUp[name] > since

@@ -261,3 +261,34 @@ func TestProducerIDCostsOneCheckpoint(t *testing.T) {
 		})
 	}
 }
+
+// A quiet client has a batch in flight, and begins another produce at 50 ms. The batch is answered at 150 ms.
+func TestProduceWaitsBehindAnEarlierBatch(t *testing.T) {
+	type wait struct {
+		partition            int32
+		sendsAtOnce, refused bool
+		end                  plan.Milliseconds
+	}
+	for _, wrong := range []wait{{end: 1_251}, {partition: 1, end: 1_151}, {sendsAtOnce: true, end: 1_151}, {refused: true, end: 1_151}} {
+		excusetest.Bound(t, excuse.EarlierBatch, Starved, func(beyond bool) excusetest.Judged {
+			s, w := newScript(t, nil), wait{end: 1_250}
+			if beyond {
+				w = wrong
+			}
+			request := &api.Message{Body: &api.Message_Request{Request: api.NewRequest(&api.ProduceRequest{Topic: &api.TopicRef{Name: "quiet"}, Partition: w.partition})}}
+			answer := api.NewResponse(&api.ProduceResponse{})
+			if w.refused {
+				answer = &api.Response{Error: api.Errorf(api.Code_OVERLOADED, "")}
+			}
+			s.Sent("c1#1", "n1:1", request)
+			s.runTo(50)
+			if s.produce(quiet); w.sendsAtOnce {
+				s.Sent("c1#1", "n1:1", request)
+			}
+			s.runTo(150)
+			s.Sent("n1:1", "c1#1", &api.Message{Body: &api.Message_Response{Response: answer}})
+			s.runTo(w.end)
+			return s.run
+		})
+	}
+}
