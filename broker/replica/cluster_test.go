@@ -79,6 +79,9 @@ type node struct {
 	backup map[string][]byte
 	// cut: no message reaches the node or leaves it.
 	cut bool
+	// The request of a repair with the number heldRepairRequest waits for a call of sendHeld.
+	repairRequests, heldRepairRequest int
+	sendHeld                          func()
 	// stalled: the disk hangs. Meanwhile, its syncs are queued in the slice below.
 	stalled bool
 	held    []func()

@@ -56,7 +56,12 @@ func (n *node) CopyFrom(_ api.GroupID, from api.ReplicaID, file api.Index, posit
 func (n *node) CopyFromAny(id api.GroupID, attempt int, file api.Index, position int64, length int, done func([]byte, error)) {
 	others := len(n.nodes) - 1
 	from := (int(n.id)+attempt%others)%len(n.nodes) + 1
-	n.CopyFrom(id, api.ReplicaID(from), file, position, length, done)
+	send := func() { n.CopyFrom(id, api.ReplicaID(from), file, position, length, done) }
+	if n.repairRequests++; n.repairRequests == n.heldRepairRequest {
+		n.sendHeld = send
+		return
+	}
+	send()
 }
 
 // RetryLater implements replica.Copier.

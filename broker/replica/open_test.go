@@ -55,3 +55,21 @@ func TestOlderSegmentIsGoneEverywhere(t *testing.T) {
 	c.run("cluster n1 n2 n3", twenty, "checkpoint", "crash n3", twenty, "keep from 40", "lose n3 7.seg", "start n3")
 	c.expectLine("n3 finds the damage in 7.seg\nn3 finds its log nowhere")
 }
+
+// n1 is behind, so it lacks the segment that n3 has lost. It catches up between two of n3's requests.
+// n3 must not take the segment for expired, because it would delete the older ones, too.
+func TestPeerCatchesUpDuringARepair(t *testing.T) {
+	for _, request := range []int{2, 3} {
+		c := newCluster(t)
+		c.run("cluster n1 n2 n3", "crash n1", "elect n2", "append"+strings.Repeat(" x", 20), "checkpoint", "crash n2", "crash n3")
+		n3 := c.node("n3")
+		n3.heldRepairRequest = request
+		c.run("lose n3 7.seg", "start n1", "start n3", "start n2", "elect n2")
+		n3.sendHeld()
+		c.run("wait 20", "files")
+		c.expectLine("n3 has 1.seg 7.seg 14.seg 21.seg")
+		if told := c.story.tell(false); strings.Contains(told, "n3 finds the damage in 1.seg") {
+			t.Errorf("with request %d delayed, n3 has deleted an intact segment:\n%s", request, told)
+		}
+	}
+}

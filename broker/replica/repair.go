@@ -157,23 +157,22 @@ func (s *segmentRepair) copyFailed(index api.Index, err error) {
 	case index >= s.newest:
 		s.countRefusal()
 	default:
-		s.request(index, 0, 1, func(_ []byte, err error) { s.checkRetention(index, err) })
+		s.request(s.newest, 0, 1, func(_ []byte, err error) { s.checkRetention(index, err) })
 	}
 }
 
 // checkRetention finds out whether retention has deleted a damaged segment, which then needs no
-// repair. err is a peer's answer to a request for the segment's first byte. If the peer lacks this
-// segment but has a newer one (s.newest), retention has deleted it, so it is removed here, too.
-func (s *segmentRepair) checkRetention(index api.Index, err error) {
-	if !isGone(err) {
-		s.retryLater() // the peer has the file, but not all of it
-		return
-	}
-	s.request(s.newest, 0, 1, func(_ []byte, err error) {
+// repair. newestErr is a peer's answer to a request for the segment s.newest. If the peer had that
+// one and now lacks the damaged one, retention has deleted it, so it is removed here, too.
+//
+// The order of the two requests matters. A peer that is behind lacks both segments, and may catch
+// up between the requests.
+func (s *segmentRepair) checkRetention(index api.Index, newestErr error) {
+	s.request(index, 0, 1, func(_ []byte, err error) {
 		switch {
-		case err == nil:
+		case isGone(err) && newestErr == nil:
 			segment.RemoveUpTo(s.cfg.Files, s.folder, index, func(err error) { s.fileRepaired(s.queue[0], 0, err) })
-		case isGone(err):
+		case isGone(err) && isGone(newestErr):
 			s.countRefusal()
 		default:
 			s.retryLater()
