@@ -273,7 +273,7 @@ func (l *logs) noteSameSegment(h *host, g *group, index api.Index) {
 
 // checkFrame compares a frame that a replica has written with the reference log, or appends it if
 // it is the next entry. Only a newly written frame (live) may extend the log. Frames that are read
-// at a restart or rewritten by a repair must be known already.
+// at a restart or rewritten by a repair must be known already, unless a disk's fault has hidden them.
 func (l *logs) checkFrame(h *host, g *group, f *segment.Frame, live bool) {
 	l.stats.Frames++
 	if f.Kind == segment.KindState {
@@ -289,12 +289,11 @@ func (l *logs) checkFrame(h *host, g *group, f *segment.Frame, live bool) {
 			"%s has entry %d of group %d in a segment, but no replica has written the first state frame", h.name, f.Index, g.id)
 	case f.Index <= last:
 		l.compareEntry(h, g, f)
-	case f.Index > last+1 && l.skipsFrame(h, g, f.Index):
-	case f.Index > last+1 || !live:
+	case f.Index == last+1 && live:
+		l.appendEntry(h, g, f)
+	case !l.skipsFrame(h, g, f.Index):
 		l.fail(LogMismatch, h.about(g.id, Segments).At(f.Index),
 			"%s has entry %d of group %d in a segment, but the committed log ends at entry %d", h.name, f.Index, g.id, last)
-	default:
-		l.appendEntry(h, g, f)
 	}
 }
 

@@ -71,6 +71,25 @@ func TestUnseenEntries(t *testing.T) {
 	}
 }
 
+// A host restarts with the entry that follows the oracle's log. Only a fault of its own disk explains that.
+func TestUnseenEntryAtARestart(t *testing.T) {
+	excusetest.Bound(t, excuse.UnseenEntries, oracle.LogMismatch, func(beyond bool) excusetest.Judged {
+		l, restarted, flawed := newLab(t, 1), names[0], names[0]
+		if l.produce(3); beyond {
+			flawed = names[1]
+		}
+		l.hidden, l.sent = oracle.FolderOf(l.group()), func(_, _ env.Endpoint, _ *api.Message, _ func(*api.Message)) {}
+		l.produce(1)
+		l.Disk(flawed).LimitFree(0)
+		l.Disk(flawed).HideLimit()
+		l.produce(1)
+		l.want("")
+		l.Hosts[restarted].Kill()
+		l.oracle.Restarting(restarted)
+		return l.oracle
+	})
+}
+
 // A segment lacks its first frame, after a fault has damaged a file.
 func TestFaultyFile(t *testing.T) {
 	for name, nearest := range map[string]func(d *disk.Disk, damaged string) string{
