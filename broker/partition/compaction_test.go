@@ -176,6 +176,31 @@ func TestRetentionCountsWhatIsKept(t *testing.T) {
 	}
 }
 
+// The segments from the oldest piece on are kept. An abandoned pass leaves newer pieces in front of it.
+func TestOldestPieceAfterAnAbandonedPass(t *testing.T) {
+	l := newCompactedLog(t, nil)
+	l.add(0, 4)
+	pass := EncodePass(Tag{}, 0, 0, 4)
+	piece := func(number uint64, from api.Offset) []byte {
+		return EncodePiece(Tag{}, 0, 0, Piece{number, from, from + 2, NoOffset, batchesAt(from), nil})
+	}
+	for index, step := range []struct {
+		entry  []byte
+		oldest api.Index
+	}{
+		{pass, 0}, {piece(1, 0), 1}, {piece(1, 2), 1},
+		{pass, 1}, {piece(2, 0), 2},
+		{pass, 2}, {piece(3, 0), 2}, {piece(3, 2), 6},
+	} {
+		if out := l.ApplyAt(api.Index(index), step.entry); out.Code != api.Code_OK {
+			t.Fatalf("entry %d: %s", index, out.Message)
+		}
+		if live, saved := l.OldestPiece(), restored(t, l.State).OldestPiece(); live != step.oldest || saved != step.oldest {
+			t.Errorf("after entry %d the oldest piece is %d, and %d after a restart; want %d", index, live, saved, step.oldest)
+		}
+	}
+}
+
 func TestRefusedPiecesChangeNothing(t *testing.T) {
 	transactional, _ := Batch(write(1, batch.Producer{ID: 7}, 1))
 	batch.SetBaseOffset(transactional, 2)

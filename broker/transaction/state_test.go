@@ -150,6 +150,25 @@ func TestTimeoutAtTheHighestEpoch(t *testing.T) {
 	l.play(t, "add 1/32766: #1\n interrupt 1: OK PrepareAbort 1/32767\n renew 1/32766: 2/0")
 }
 
+// No marker would end a write to a partition or group that the transaction has not added.
+func TestOnlyParticipantsAreVerified(t *testing.T) {
+	l := &leader{State: New(), epochs: 4}
+	expect := func(participant api.GroupID, want api.Code) {
+		t.Helper()
+		if got := l.Verify("a", Producer{ID: 1}, participant).GetError().GetCode(); got != want {
+			t.Errorf("participant %d: %v, want %v", participant, got, want)
+		}
+	}
+	l.play(t, "take 0: 1/0")
+	expect(3, api.Code_INVALID_TRANSACTION_STATE)
+	l.play(t, "add 1/0: #1")
+	expect(3, api.Code_OK)
+	expect(4, api.Code_INVALID_TRANSACTION_STATE)
+	expect(5, api.Code_OK)
+	l.play(t, "commit1 1/0: 1/0 PrepareCommit 1/0")
+	expect(3, api.Code_INVALID_TRANSACTION_STATE)
+}
+
 func TestNothingPassesMissingMarkers(t *testing.T) {
 	l := &leader{State: New(), epochs: 4}
 	l.play(t, "take 0: 1/0\n add 1/0: #1\n commit 1/0: 1/1 PrepareCommit 1/1")
