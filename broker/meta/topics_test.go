@@ -39,3 +39,16 @@ func TestTopicChanges(t *testing.T) {
 		last = now
 	}
 }
+
+func TestValidationOfANewTopic(t *testing.T) {
+	s := cluster(t, 3)
+	validate := func(factor int32) *api.Response {
+		return s.Validate(api.NewRequest(&api.CreateTopicRequest{Name: "t", Partitions: 1, ReplicationFactor: factor, ValidateOnly: true}))
+	}
+	if r := validate(0); r.GetCreateTopic().GetReplicationFactor() != 3 {
+		t.Errorf("by default: %v, want 3 replicas", r)
+	}
+	if r := validate(4); r.GetError() == nil {
+		t.Errorf("4 replicas on 3 nodes: %v, want a refusal", r)
+	}
+}

@@ -326,6 +326,18 @@ func TestRemoveAll(t *testing.T) {
 	checkpointed(t, d, filled(d, 10, 10_000))
 }
 
+// Without that sync, a power failure could bring the log back.
+func TestRemoveAllReportsAFailedSync(t *testing.T) {
+	d := disktest.New(1)
+	checkpointed(t, d, filled(d, 10, 10_000))
+	d.FailSyncOf(parent(folder))
+	var err error
+	RemoveAll(d.Files, folder, func(e error) { err = e })
+	if d.Run(); !errors.Is(err, env.ErrIO) {
+		t.Errorf("%v, want the error of the sync", err)
+	}
+}
+
 func TestEntryThatDoesNotFollowPanics(t *testing.T) {
 	good := Frame{Kind: KindRecords, Index: 4, Term: 2, Base: 6, Count: 1}
 	for name, change := range map[string]func(*Frame){

@@ -93,10 +93,17 @@ func (d *Disk) Run() {
 }
 
 // FailSyncOf fails the sync of a file that completes next, as on Linux: the unsynced data can still
-// be read, but is not on the disk. Later syncs succeed, and do not write it either.
+// be read, but is not on the disk. Later syncs succeed, and do not write it either. The sync of a
+// folder only reports the error.
 func (d *Disk) FailSyncOf(name string) {
 	d.process.failing = name
-	d.MarkClean(name)
+	d.markFileClean(name)
+}
+
+func (d *Disk) markFileClean(name string) {
+	if slices.Contains(d.Names(), name) {
+		d.MarkClean(name)
+	}
 }
 
 // Restart ends the process. All its changes stay, synced or not.
@@ -151,7 +158,7 @@ func (p *process) WriteAt(name string, position int64, pieces ...[]byte) {
 
 func (p *process) Sync(ticket env.Ticket, name string) {
 	if p.syncs[ticket] = name; p.fails(name) {
-		p.disk.MarkClean(name)
+		p.disk.markFileClean(name)
 	}
 	p.Handle.Sync(ticket, name)
 }
