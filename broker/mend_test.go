@@ -173,6 +173,23 @@ func TestMetaLogThatIsGoneEverywhere(t *testing.T) {
 	}
 }
 
+// A node that is behind lacks a segment, too. That does not show that the one which is down has deleted it.
+func TestMetaLogWaitsBesideAPeerThatIsBehind(t *testing.T) {
+	c := outrunMeta(t)
+	c.Hosts["n3:1"].Kill()
+	file := newest(c.syncedSegments("n1:1", "0"))
+	c.loseLogOf("n1:1", api.MetaGroup)
+	c.startAgain("n1:1")
+	c.startAgain("n2:1")
+	c.Run(60 * env.Second)
+	c.expectFine()
+	c.startAgain("n3:1")
+	c.waitFor("whole log", func() bool { return c.segments("n1:1", 0)[path.Base(file)] != nil })
+	c.Hosts["n3:1"].Kill()
+	c.ok(func() *api.Request { return api.NewRequest(&api.InitProducerRequest{}) }, "n1:1", "n2:1")
+	c.expectFine()
+}
+
 // Each node removes meta's old segments at its own checkpoints. So the last copy of one may be damaged.
 func TestLastCopyOfAnOldMetaSegment(t *testing.T) {
 	c := newCluster(t, 34, three...)

@@ -62,6 +62,12 @@ func (h *handlers) sendPiece(c caller, q *api.CopySegmentRequest, nextLength int
 		done(0)
 		return
 	}
+	// A node stops if its peers say that a segment of meta is gone. One that is only behind must not say so.
+	if g.id == api.MetaGroup && api.Index(q.GetSegment()) > g.replica.Store().ActiveIndex() {
+		h.refuse(c, api.Errorf(api.Code_NOT_READY, "node %d does not have segment %d of meta yet", h.identity.Node, q.GetSegment()))
+		done(0)
+		return
+	}
 	g.replica.ReadSegment(api.Index(q.GetSegment()), q.GetPosition(), int(q.GetLength()), h.isCaller(c, g), func(data []byte, err error) {
 		defer done(len(data))
 		if err != nil {
