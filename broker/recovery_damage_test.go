@@ -170,3 +170,33 @@ func TestRebuildOnAFullDiskLosesNothing(t *testing.T) {
 		}
 	}
 }
+
+// Each write of the recovery fails in turn. The journal reports some errors while other calls are under way.
+func TestFailedRecoveryGoesNoFurther(t *testing.T) {
+	for fails, ended := 1, false; !ended; fails++ {
+		c := newFilledCluster(t, 3)
+		c.killThree()
+		plan, _ := c.planRecovery(survivor)
+		c.StopOracle("the majority is lost")
+		var failure error
+		calls := 0
+		c.called = func(op disk.Operation) {
+			if calls++; calls == fails {
+				c.Hosts[survivor].Disk.FailWrite()
+			}
+			if failure != nil {
+				t.Errorf("the recovery calls %v on %q after it has ended with: %v", op.Kind, op.Name, failure)
+			}
+		}
+		c.runOffline(survivor, -1, func(w broker.World, done func(error)) env.Process {
+			return recovery.Apply(recoveryOptions, w, plan, func(err error) {
+				failure = err
+				done(nil)
+			})
+		})
+		c.Run(env.Second)
+		if ended = calls < fails; fails == 1 && failure == nil {
+			t.Fatal("the recovery has ignored a failed write")
+		}
+	}
+}

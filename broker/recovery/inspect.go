@@ -62,7 +62,7 @@ func (in *inspector) Synced(t env.Ticket, err error) {
 	if errors.Is(err, env.ErrNotExist) {
 		err = nil
 	}
-	in.Files.Synced(t, err)
+	in.job.Synced(t, err)
 }
 
 func (in *inspector) takeSurvey(then func()) {

@@ -70,6 +70,26 @@ func (*job) Receive(env.Endpoint, *api.Message) {}
 func (*job) Lost(env.Endpoint)                  {}
 func (*job) Flush()                             {}
 
+// Synced, like Loaded and Listed, drops the result if the job has ended. The journal can fail while
+// other calls are under way, and their results must not begin the next step.
+func (j *job) Synced(t env.Ticket, err error) {
+	if j.done != nil {
+		j.Files.Synced(t, err)
+	}
+}
+
+func (j *job) Loaded(t env.Ticket, data []byte, err error) {
+	if j.done != nil {
+		j.Files.Loaded(t, data, err)
+	}
+}
+
+func (j *job) Listed(t env.Ticket, entries []env.FileInfo, err error) {
+	if j.done != nil {
+		j.Files.Listed(t, entries, err)
+	}
+}
+
 func (j *job) end(err error) {
 	if errors.Is(err, env.ErrNoSpace) {
 		err = fmt.Errorf("%w; nothing is lost: free some space outside the data folder, or move the folder to a larger disk", err)
