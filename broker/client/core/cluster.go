@@ -57,7 +57,7 @@ type topic struct {
 	refreshing, linearizable bool
 	// lookUp is the look-up in flight, or else the last one; nil before the first.
 	lookUp *operation
-	// denied is the error of the last linearizable look-up, if that error is not retriable, such as
+	// denied is the error of the last linearizable look-up, if that error is final, such as
 	// a failed authorization.
 	denied *api.Error
 	// waiters holds the callbacks to run when the look-up in flight ends.
@@ -148,12 +148,12 @@ func (k *cluster) update(m *api.MetadataResponse, linearizable bool) {
 	k.sortEndpoints()
 	for _, info := range m.Topics {
 		if t := k.topics[info.Name]; t != nil && (linearizable || api.TopicID(info.Id) >= t.id) {
-			t.update(info)
+			t.update(info, linearizable)
 		}
 	}
 }
 
-func (t *topic) update(info *api.TopicInfo) {
+func (t *topic) update(info *api.TopicInfo, linearizable bool) {
 	known := t.partitions
 	t.batchBytes = maxMessageBytes(info)
 	t.compacted = slices.ContainsFunc(info.Configs, func(c *api.TopicConfig) bool {
@@ -163,12 +163,14 @@ func (t *topic) update(info *api.TopicInfo) {
 		t.id = api.TopicID(info.Id)
 		known = nil
 	}
-	t.partitions = make([]partition, len(info.Partitions))
+	count := len(info.Partitions)
+	if !linearizable { // the node may not have heard of the latest partitions
+		count = max(count, len(known))
+	}
+	t.partitions = make([]partition, count)
+	copy(t.partitions, known)
 	for i, from := range info.Partitions {
 		p := &t.partitions[i]
-		if i < len(known) {
-			*p = known[i]
-		}
 		if api.Term(from.LeaderTerm) > p.term {
 			p.avoidUntil = 0
 		}

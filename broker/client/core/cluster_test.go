@@ -41,7 +41,7 @@ func TestPartitionOfARemovedLeaderIsLookedUp(t *testing.T) {
 	k, lookUps := newCluster([]env.Endpoint{"n3"}, prng.New(1)), 0
 	m := metadata{cluster: k, run: func(*operation, env.Time) { lookUps++ }}
 	cached := m.topic("t")
-	cached.update(&api.TopicInfo{Id: 1, Partitions: []*api.PartitionInfo{{Leader: 1, Replicas: []*api.ReplicaInfo{{Node: 1}, {Node: 2}}}}})
+	cached.update(&api.TopicInfo{Id: 1, Partitions: []*api.PartitionInfo{{Leader: 1, Replicas: []*api.ReplicaInfo{{Node: 1}, {Node: 2}}}}}, true)
 	k.update(&api.MetadataResponse{Nodes: []*api.NodeInfo{{Id: 2, Address: "n2"}, {Id: 3, Address: "n3"}}}, true)
 	asked := k.leaderNode(cached.partition(0))
 	if m.notePartitionError(&api.TopicRef{Name: "t", Id: 1}, 0, asked, &api.Error{Code: api.Code_DISCONNECTED}); lookUps != 1 {

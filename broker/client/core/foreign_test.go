@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/batch"
 	"github.com/reprise-mq/reprise/broker/client/core"
 	"github.com/reprise-mq/reprise/broker/env"
 )
@@ -94,6 +95,31 @@ func TestOtherClusterBesideTheDead(t *testing.T) {
 	}
 	s.world.at(s.world.now()+5*env.Second, func() { s.world.setForeign(1, nil) })
 	s.expect(s.produce(core.Idempotent, "2"), api.Code_OK, true)
+}
+
+// A look-up, or a request for a producer id, may run out of time just after an answer of another cluster.
+// Records with more time must still wait for their own cluster.
+func TestRecordsOutlastAnotherClustersAnswers(t *testing.T) {
+	for name, prepare := range map[string]func(*scene, func(core.Result)){
+		"look-up":     func(s *scene, done func(core.Result)) { s.client.Metadata(&api.MetadataRequest{}, 0, done) },
+		"producer id": func(s *scene, done func(core.Result)) { s.send(core.Plain, "0", done) },
+	} {
+		s := newScene(t, core.Config{OperationTimeout: 300 * env.Millisecond})
+		s.expect(s.await(func(done func(core.Result)) { prepare(s, done) }), api.Code_OK, true)
+		over := s.world.now() + 20*env.Second
+		s.script(func(id api.NodeID, _ *api.Request) (*api.Response, bool) {
+			if id == 1 {
+				return errorResponse(api.Code_WRONG_CLUSTER), s.world.now() < over
+			}
+			return errorResponse(api.Code_NOT_READY), s.world.now() < over
+		})
+		r := s.await(func(done func(core.Result)) {
+			s.client.Produce("t", 0, []batch.Record{{}}, core.ProduceOptions{Timeout: 50 * env.Second}, done)
+		})
+		if r.Err != nil {
+			t.Errorf("%s: %v", name, r.Err)
+		}
+	}
 }
 
 // The client learns its cluster id from the first successful response, even from one to

@@ -165,7 +165,7 @@ func (m *metadata) topicLookedUp(t *topic, r Result) {
 		if confirmed {
 			t.forget(t.id)
 		}
-	case !r.Err.Code.Retriable() && t.linearizable:
+	case m.cluster.isFinal(r.Err) && t.linearizable:
 		confirmed, t.denied = true, r.Err
 	}
 	t.refreshing = false

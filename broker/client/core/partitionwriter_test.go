@@ -68,3 +68,21 @@ func TestNewEpochOnlyAfterAGap(t *testing.T) {
 		}
 	}
 }
+
+// A node that is behind does not know a topic's latest partition. The client goes on writing to that one,
+// also while meta cannot confirm that it exists.
+func TestStaleMetadataTakesNoPartitionAway(t *testing.T) {
+	s := newScene(t, core.Config{})
+	produce := func(done func(core.Result)) { s.client.Produce("t", 2, []batch.Record{{}}, core.ProduceOptions{}, done) }
+	s.expect(s.await(produce), api.Code_OK, true)
+	s.world.Intercept = func(a *testcluster.Answer) {
+		for _, topic := range a.Response.GetMetadata().GetTopics() {
+			topic.Partitions = topic.Partitions[:2]
+		}
+	}
+	s.script(func(_ api.NodeID, q *api.Request) (*api.Response, bool) {
+		return errorResponse(api.Code_META_UNAVAILABLE), q.GetMetadata().GetLinearizable()
+	})
+	s.expect(s.await(func(done func(core.Result)) { s.client.Metadata(&api.MetadataRequest{}, 0, done) }), api.Code_OK, true)
+	s.expect(s.await(produce), api.Code_OK, true)
+}

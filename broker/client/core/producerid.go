@@ -50,7 +50,7 @@ func (w *partitionWriter) producerIDReceived(r Result) {
 		w.idState = idReady
 		return
 	}
-	if w.producer == batch.NoProducer && !r.Err.Code.Retriable() {
+	if w.producer == batch.NoProducer && w.client.cluster.isFinal(r.Err) {
 		w.failQueued(w.lastCall, r.Err)
 	}
 	w.producer = batch.NoProducer
