@@ -119,7 +119,7 @@ func (h *handlers) metadataNow(q *api.MetadataRequest) *api.Response {
 		}
 	}
 	out := &api.MetadataResponse{ClusterId: state.Cluster(), NodeId: uint64(h.identity.Node), Level: uint64(state.Level())}
-	out.DefaultSegmentBytes = state.SegmentBytes()
+	out.DefaultSegmentBytes, out.Recovered = state.SegmentBytes(), state.RetiredProducers() > 0
 	out.Settings = append(state.Settings(0), state.Settings(h.identity.Node)...)
 	if leader, ok := h.directory.leaderOf(api.MetaGroup); ok {
 		out.MetaLeader = uint64(leader)

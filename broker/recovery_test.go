@@ -11,6 +11,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/batch"
 	"github.com/reprise-mq/reprise/broker/bootstrap"
+	"github.com/reprise-mq/reprise/broker/client/core"
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/broker/recovery"
 	"github.com/reprise-mq/reprise/sim/disk"
@@ -239,6 +240,27 @@ func TestRecoveryGoesOnAfterPowerFailures(t *testing.T) {
 	}
 	resume(begun)
 	c.expectRegrown(0, 40)
+}
+
+// A drain must not end the return of the replicas that a recovery has removed.
+func TestDrainAfterARecoveryKeepsTheReplicas(t *testing.T) {
+	c := newFilledCluster(t, 40)
+	if c.metadata(survivor).GetRecovered() {
+		t.Error("a new cluster says that it was recovered")
+	}
+	c.recoverFrom(survivor)
+	var m *api.MetadataResponse
+	var newcomer uint64
+	c.waitFor("a third replica on its way", func() bool {
+		m = c.metadata(survivor)
+		if replicas := m.GetTopics()[0].GetPartitions()[0].GetReplicas(); len(replicas) == 3 && replicas[2].GetAdding() {
+			newcomer = replicas[2].GetNode()
+		}
+		return newcomer != 0
+	})
+	if moves, err := core.PlanDrain(m, newcomer, nil); err == nil {
+		t.Errorf("with no other node, the drain plans %v", moves)
+	}
 }
 
 func TestRecoveredNodeIgnoresTheOldMajority(t *testing.T) {

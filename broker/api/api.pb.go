@@ -3993,8 +3993,10 @@ type MetadataResponse struct {
 	CutOff bool `protobuf:"varint,280,opt,name=cut_off,json=cutOff,proto3" json:"cut_off,omitempty"`
 	// The quota that applies to the produces of the client that asks, or 0.
 	ProducerByteRate int64 `protobuf:"varint,350,opt,name=producer_byte_rate,json=producerByteRate,proto3" json:"producer_byte_rate,omitempty"`
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	// The cluster was recovered from the survivors of another. Older nodes do not say it.
+	Recovered     bool `protobuf:"varint,7,opt,name=recovered,proto3" json:"recovered,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *MetadataResponse) Reset() {
@@ -4095,6 +4097,13 @@ func (x *MetadataResponse) GetProducerByteRate() int64 {
 		return x.ProducerByteRate
 	}
 	return 0
+}
+
+func (x *MetadataResponse) GetRecovered() bool {
+	if x != nil {
+		return x.Recovered
+	}
+	return false
 }
 
 type NodeInfo struct {
@@ -16648,7 +16657,7 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\flinearizable\x18\x02 \x01(\bR\flinearizable\x12\x1d\n" +
 	"\n" +
 	"only_named\x18d \x01(\bR\tonlyNamed\x12\x1a\n" +
-	"\btopic_id\x18\x8c\x06 \x01(\x04R\atopicId\"\x98\x03\n" +
+	"\btopic_id\x18\x8c\x06 \x01(\x04R\atopicId\"\xb6\x03\n" +
 	"\x10MetadataResponse\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12\x17\n" +
@@ -16661,7 +16670,8 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"metaLeader\x12\x14\n" +
 	"\x05level\x18\x06 \x01(\x04R\x05level\x12\x18\n" +
 	"\acut_off\x18\x98\x02 \x01(\bR\x06cutOff\x12-\n" +
-	"\x12producer_byte_rate\x18\xde\x02 \x01(\x03R\x10producerByteRate\"\xef\x01\n" +
+	"\x12producer_byte_rate\x18\xde\x02 \x01(\x03R\x10producerByteRate\x12\x1c\n" +
+	"\trecovered\x18\a \x01(\bR\trecovered\"\xef\x01\n" +
 	"\bNodeInfo\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\tR\aaddress\x12\x1d\n" +

@@ -67,6 +67,22 @@ func TestPlanDrain(t *testing.T) {
 	}
 }
 
+// A new replica with nowhere to go is removed, unless it may stand for one that a recovery has removed.
+func TestDrainOfANewReplica(t *testing.T) {
+	for name, test := range map[string]struct {
+		cluster bool
+		term    uint64
+	}{"no recovery": {}, "of the cluster": {cluster: true}, "of another partition": {term: 7}} {
+		m := described(3, "1 2 +3", "1 2")
+		m.Level, m.Recovered, m.Topics[0].Partitions[1].RecoveryTerm = uint64(api.HighestLevel), test.cluster, test.term
+		moves, err := core.PlanDrain(m, 3, nil)
+		removes := slices.Equal(moves, []core.Move{{Topic: "t", From: 3}})
+		if removes != (name == "no recovery") || removes != (err == nil) {
+			t.Errorf("%s: %v, %v", name, moves, err)
+		}
+	}
+}
+
 // The function Moving lists the replicas that a node is giving up.
 func TestMoving(t *testing.T) {
 	m := described(4, "-1 +2 3 4", "1 2 3", "-1 2 3", "-1 -+2 3 +4")
