@@ -73,7 +73,9 @@ func TestNewEpochOnlyAfterAGap(t *testing.T) {
 // also while meta cannot confirm that it exists.
 func TestStaleMetadataTakesNoPartitionAway(t *testing.T) {
 	s := newScene(t, core.Config{})
-	produce := func(done func(core.Result)) { s.client.Produce("t", 2, []batch.Record{{}}, core.ProduceOptions{}, done) }
+	produce := func(done func(core.Result)) {
+		s.client.Produce("t", 2, []batch.Record{{}}, core.ProduceOptions{}, done)
+	}
 	s.expect(s.await(produce), api.Code_OK, true)
 	s.world.Intercept = func(a *testcluster.Answer) {
 		for _, topic := range a.Response.GetMetadata().GetTopics() {
