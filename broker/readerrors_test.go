@@ -10,9 +10,9 @@ import (
 	"github.com/reprise-mq/reprise/broker/segment"
 )
 
-// startWithReadErrors restarts a sole node on a disk whose reads fail for a while. Soon afterwards it
-// must serve its partition.
-func startWithReadErrors(t *testing.T, seed uint64, percent int64, seconds int) {
+// startWithReadErrors restarts a sole node on a disk whose reads fail for some seconds. It must serve
+// its partition grace seconds after the last error.
+func startWithReadErrors(t *testing.T, seed uint64, percent int64, seconds, grace int) {
 	const node = "n1:1"
 	c := newCluster(t, seed, node)
 	c.prepareTopic(node)
@@ -20,7 +20,7 @@ func startWithReadErrors(t *testing.T, seed uint64, percent int64, seconds int) 
 	host := c.Hosts[node]
 	host.Kill()
 	host.Disk.FailReads(percent)
-	for second := range seconds + 25 {
+	for second := range seconds + grace {
 		if second == seconds {
 			host.Disk.FailReads(0)
 		}
@@ -33,17 +33,24 @@ func startWithReadErrors(t *testing.T, seed uint64, percent int64, seconds int) 
 		c.Run(env.Second)
 	}
 	if r := c.ask(node, fetching(fetch("t", 0))); len(r.GetFetch().GetBatches()) == 0 {
-		t.Fatalf("seed %d: 25 s after the last error, a fetch gets %v", seed, r)
+		t.Fatalf("seed %d: %d s after errors of %d s, a fetch gets %v", seed, grace, seconds, r)
 	}
 }
 
 func TestReadErrorsCostNoLog(t *testing.T) {
 	for seed := range uint64(40) {
-		startWithReadErrors(t, seed, 35, 20)
+		startWithReadErrors(t, seed, 35, 20, 25)
 	}
 }
 
-func TestSoleReplicaReturnsSoonAfterReadErrors(t *testing.T) { startWithReadErrors(t, 1, 100, 120) }
+func TestSoleReplicaReturnsSoonAfterReadErrors(t *testing.T) { startWithReadErrors(t, 1, 100, 120, 25) }
+
+// A sole replica has no peer to ask, so it waits only for the pause of its repair: under 3 s here.
+func TestSoleReplicaRereadsAfterEveryPause(t *testing.T) {
+	for seconds := 1; seconds <= 16; seconds++ {
+		startWithReadErrors(t, 1, 100, seconds, 4)
+	}
+}
 
 // The node cannot tell passing errors from a lost log. It must not send the operator to discard an intact folder.
 func TestUnreadableMetaLogIsWorthARestart(t *testing.T) {
