@@ -218,10 +218,11 @@ func newCluster(t *testing.T, nodes int) *cluster {
 	c.client = cl
 	// t.Context is cancelled before cleanups run, so Close does not wait.
 	t.Cleanup(func() { _ = cl.Close(t.Context()) })
-	c.await("all nodes are members", func() error {
+	// A node joins as a learner of meta. Until it votes, the founder's death leaves meta without a majority.
+	c.await("all nodes vote in meta", func() error {
 		m, err := c.look(time.Second)
-		if err == nil && len(m.Nodes) != nodes {
-			err = fmt.Errorf("there are %d", len(m.Nodes))
+		if err == nil && (len(m.Nodes) != nodes || slices.ContainsFunc(m.Nodes, func(n *api.NodeInfo) bool { return !n.MetaVoter })) {
+			err = fmt.Errorf("the nodes are %v", m.Nodes)
 		}
 		return err
 	})
