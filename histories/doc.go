@@ -188,7 +188,7 @@
 // # Jepsen
 //
 // The function Read also accepts histories in EDN, from WriteEDN or from Jepsen's kafka workload.
-// docs/histories.md says how Jepsen's operations are converted, and testdata/jepsen.txt has an
+// docs/guides/histories.md says how Jepsen's operations are converted, and testdata/jepsen.txt has an
 // example of each. A translated history ends with this note. Its offsets may have gaps, its values
 // are unique only within a partition, and somebody must read every acknowledged record.
 //

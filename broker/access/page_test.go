@@ -9,7 +9,7 @@ import (
 )
 
 // The map "either" lists the requests for which any one of several permissions is enough. Its
-// values are the text that docs/permissions.md shows for them.
+// values are the text that docs/reference/permissions.md shows for them.
 var either = map[string]string{
 	"create_topic":    "CREATE CLUSTER, or CREATE TOPIC",
 	"metadata":        "DESCRIBE TOPIC, or DESCRIBE_CONFIGS TOPIC, or ALTER CLUSTER",
@@ -20,9 +20,9 @@ var either = map[string]string{
 	"authorize":       "the operation that it names, if any",
 }
 
-// The page docs/permissions.md lists the required permissions of every client request.
+// The page docs/reference/permissions.md lists the required permissions of every client request.
 func TestPermissionsPage(t *testing.T) {
-	page, err := os.ReadFile("../../docs/permissions.md")
+	page, err := os.ReadFile("../../docs/reference/permissions.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -32,12 +32,12 @@ func TestPermissionsPage(t *testing.T) {
 		}
 		row := regexp.MustCompile("`" + name + "`[^|\n]*" + regexp.QuoteMeta("| "+kindsOf(name, needs)+" |\n"))
 		if !row.Match(page) {
-			t.Errorf("docs/permissions.md has no row\n%s", row)
+			t.Errorf("docs/reference/permissions.md has no row\n%s", row)
 		}
 	}
 }
 
-// kindsOf formats a request's required permissions as docs/permissions.md shows them: operation and
+// kindsOf formats a request's required permissions as docs/reference/permissions.md shows them: operation and
 // resource type, without the names of topics and groups.
 func kindsOf(name, needs string) string {
 	if text, ok := either[name]; ok {

@@ -10,9 +10,9 @@ import (
 	"testing"
 )
 
-var rewrite = flag.Bool("rewrite", false, "write docs/errors.md anew")
+var rewrite = flag.Bool("rewrite", false, "write docs/reference/errors.md anew")
 
-const errorsPage = "../../docs/errors.md"
+const errorsPage = "../../docs/reference/errors.md"
 
 const errorsHead = `# Errors
 
@@ -25,7 +25,7 @@ programs compare codes with ` + "`errors.Is`" + `; the command line prints code 
   still.
 `
 
-// The page docs/errors.md lists every code, and says the same about it as the table Traits.
+// The page docs/reference/errors.md lists every code, and says the same about it as the table Traits.
 func TestErrorsPage(t *testing.T) {
 	var page strings.Builder
 	page.WriteString(errorsHead)
@@ -51,6 +51,6 @@ func TestErrorsPage(t *testing.T) {
 		}
 	}
 	if have, err := os.ReadFile(errorsPage); err != nil || string(have) != page.String() {
-		t.Errorf("docs/errors.md is not what the code says (%v); write it with: go test ./broker/api -run TestErrorsPage -rewrite", err)
+		t.Errorf("docs/reference/errors.md is not what the code says (%v); write it with: go test ./broker/api -run TestErrorsPage -rewrite", err)
 	}
 }

@@ -98,11 +98,11 @@ const (
 	// OperationsLevel is the cluster level from which logs may hold racks, restored records and
 	// the commands of a recovery.
 	OperationsLevel Level = 7
-	// IntegrityLevel is the cluster level of format 9; docs/compatibility.md lists what it adds.
+	// IntegrityLevel is the cluster level of format 9; docs/reference/compatibility.md lists what it adds.
 	IntegrityLevel Level = 8
 	// SettingsLevel is the cluster level of format 10, which brings the cluster's settings and quotas.
 	SettingsLevel Level = 9
-	// FlowLevel is the cluster level of format 11; docs/compatibility.md lists what it adds.
+	// FlowLevel is the cluster level of format 11; docs/reference/compatibility.md lists what it adds.
 	FlowLevel Level = 10
 	// ShareLevel is the cluster level of format 12, which brings share groups and the configs of groups.
 	ShareLevel Level = 11

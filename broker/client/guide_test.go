@@ -204,7 +204,7 @@ var goCode = regexp.MustCompile("(?s)```go\n(.*?)```")
 // codeOf returns the pieces of Go code on a page of docs.
 func codeOf(t *testing.T, page string) (code []string) {
 	t.Helper()
-	text, err := os.ReadFile(filepath.Join("..", "..", "docs", page))
+	text, err := os.ReadFile(filepath.Join("..", "..", "docs", "guides", page))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -7,9 +7,9 @@ import (
 	"testing"
 )
 
-// docs/configuration.md lists every topic config, with its default and its range.
+// docs/reference/configuration.md lists every topic config, with its default and its range.
 func TestConfigsPage(t *testing.T) {
-	page, err := os.ReadFile("../../docs/configuration.md")
+	page, err := os.ReadFile("../../docs/reference/configuration.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -23,7 +23,7 @@ func TestConfigsPage(t *testing.T) {
 		}
 		row := fmt.Sprintf("\n| `%s` | %s | %s | %s", kind.name, text, kind.describe(), kind.note)
 		if !strings.Contains(string(page), row) {
-			t.Errorf("docs/configuration.md has no line that begins%s", row)
+			t.Errorf("docs/reference/configuration.md has no line that begins%s", row)
 		}
 	}
 }

@@ -142,9 +142,9 @@ func TestEveryConfigHasADefault(t *testing.T) {
 	}
 }
 
-// The tables of docs/settings.md are those of settingKinds and groupKinds.
+// The tables of docs/reference/settings.md are those of settingKinds and groupKinds.
 func TestSettingsPage(t *testing.T) {
-	const path = "../../docs/settings.md"
+	const path = "../../docs/reference/settings.md"
 	tables := []string{"---|\n", "---|\n", "---|\n"}
 	for _, c := range AllGroupConfigs() {
 		tables[2] += fmt.Sprintf("| `%s` | %s | %s | %s | %s |\n", c.Name, cmp.Or(c.Default, "none"), c.Bounds, c.Values, c.Note)

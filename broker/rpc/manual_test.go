@@ -17,7 +17,7 @@ func TestCertificatesOfTheManual(t *testing.T) {
 	if version, _ := exec.Command("openssl", "version").Output(); !strings.HasPrefix(string(version), "OpenSSL 3") {
 		t.Skipf("the manual needs OpenSSL 3, and this machine has %q", version)
 	}
-	page, err := os.ReadFile("../../docs/security.md")
+	page, err := os.ReadFile("../../docs/guides/security.md")
 	if err != nil {
 		t.Fatal(err)
 	}

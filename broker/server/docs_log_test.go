@@ -15,7 +15,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/trace"
 )
 
-// TestLogIsDocumented checks the log lines in docs/metrics.md. The page must list every line
+// TestLogIsDocumented checks the log lines in docs/reference/metrics.md. The page must list every line
 // that a node can log, with its level, and no other line.
 func TestLogIsDocumented(t *testing.T) {
 	code := readLogLines(t)
@@ -65,7 +65,7 @@ type logLines struct {
 	// levels maps the text of a log line to its level. It has only lines whose text and level stand
 	// next to each other in the code.
 	levels map[string]string
-	// texts has all string literals in the code. A log line in docs/metrics.md must match one of
+	// texts has all string literals in the code. A log line in docs/reference/metrics.md must match one of
 	// them; this also covers the lines whose level the scan cannot find.
 	texts map[string]bool
 	// events has the names of a node's trace events, as far as the scan finds them.

@@ -12,7 +12,7 @@ import (
 )
 
 // metricsPage is the page that documents the metrics and log lines for operators.
-const metricsPage = "../../docs/metrics.md"
+const metricsPage = "../../docs/reference/metrics.md"
 
 // rows reads the tables under a heading of metricsPage. It maps the first cell of each row to
 // the second.
@@ -34,7 +34,7 @@ func rows(t *testing.T, heading string) map[string]string {
 	return cells
 }
 
-// checkSameList checks that docs/metrics.md and the code agree on a list, such as the list of
+// checkSameList checks that docs/reference/metrics.md and the code agree on a list, such as the list of
 // metrics. The first map is from the document, and the second is from the code.
 func checkSameList(t *testing.T, what string, listed, there map[string]string) {
 	t.Helper()
@@ -50,7 +50,7 @@ func checkSameList(t *testing.T, what string, listed, there map[string]string) {
 	}
 }
 
-// docs/metrics.md lists every metric of the node with its labels, and no other metric.
+// docs/reference/metrics.md lists every metric of the node with its labels, and no other metric.
 func TestMetricsAreDocumented(t *testing.T) {
 	descriptions := make(chan *prometheus.Desc, 1000)
 	newMetrics(&Server{}).registry.Describe(descriptions)
@@ -70,7 +70,7 @@ func TestMetricsAreDocumented(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	guide, err := os.ReadFile("../../docs/monitoring.md")
+	guide, err := os.ReadFile("../../docs/guides/monitoring.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -62,24 +62,48 @@ func TestTree(t *testing.T) {
 	}
 }
 
-// TestLinks: the links in documents lead to existing files.
+// TestLinks: the links in documents lead to existing files and headings.
 func TestLinks(t *testing.T) {
-	link := regexp.MustCompile(`\]\(([^)#\s]+)[^)]*\)`)
+	link := regexp.MustCompile(`\]\(([^)\s]+)\)`)
 	for _, document := range files(t, ".md") {
-		text, err := os.ReadFile(filepath.Join(root, document))
-		if err != nil {
-			t.Fatal(err)
-		}
-		for _, match := range link.FindAllStringSubmatch(string(text), -1) {
+		for _, match := range link.FindAllStringSubmatch(read(t, document), -1) {
 			to := match[1]
 			if strings.Contains(to, "://") || strings.HasPrefix(to, "mailto:") {
 				continue
 			}
-			if _, err := os.Stat(filepath.Join(root, filepath.Dir(document), to)); err != nil {
+			target := document
+			name, anchor, _ := strings.Cut(to, "#")
+			if name != "" {
+				target = filepath.Join(filepath.Dir(document), name)
+			}
+			if _, err := os.Stat(filepath.Join(root, target)); err != nil {
 				t.Errorf("%s: the link to %s leads nowhere", document, to)
+			} else if anchor != "" && !slices.Contains(anchors(read(t, target)), anchor) {
+				t.Errorf("%s: the link to %s names no heading", document, to)
 			}
 		}
 	}
+}
+
+// anchors returns the names under which GitHub lets links refer to the headings of a document.
+func anchors(document string) []string {
+	heading := regexp.MustCompile(`(?m)^#+ (.*)`)
+	punctuation := regexp.MustCompile(`[^\pL\pN _-]`)
+	var names []string
+	for _, match := range heading.FindAllStringSubmatch(document, -1) {
+		words := punctuation.ReplaceAllString(strings.ToLower(match[1]), "")
+		names = append(names, strings.ReplaceAll(words, " ", "-"))
+	}
+	return names
+}
+
+func read(t *testing.T, name string) string {
+	t.Helper()
+	text, err := os.ReadFile(filepath.Join(root, name))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(text)
 }
 
 // TestFolders: there are no top-level folders except the planned ones.

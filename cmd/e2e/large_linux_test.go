@@ -20,7 +20,7 @@ const (
 	// largeValueBytes leaves room for the headers in a batch of 50 MiB.
 	largeValueBytes = 50<<20 - 200
 	largeConfig     = "max.message.bytes=52428800"
-	// largeMemoryBytes is the bound of docs/sizing.md. The cap also counts what is mapped and not in use.
+	// largeMemoryBytes is the bound of docs/guides/sizing.md. The cap also counts what is mapped and not in use.
 	largeMemoryBytes, largeCapBytes = (160 + 7*64 + 6*50) << 20, 2 << 30
 	largePatience                   = 5 * time.Minute
 )

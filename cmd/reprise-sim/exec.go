@@ -28,7 +28,7 @@ WHAT is key, value, header NAME or field PATH. Without 'IN ->' the second rule i
 a producer's output alone. For results in a database, use --results and --service.
 
 The exit code is 0 if all seeds ran, none failed, and not all were weak. A seed is weak
-if it proves nothing, as when no fault struck. The manual is docs/exec.md.`
+if it proves nothing, as when no fault struck. The manual is docs/guides/exec.md.`
 
 const execExamples = `  reprise-sim exec --seeds 1..20 --instances 2 --feed orders=orders.jsonl \
       --expect 'orders -> invoices: once by key' -- python worker.py

@@ -55,7 +55,7 @@ func sameRows(t *testing.T, page, heading string, code map[string]string) {
 	}
 }
 
-// TestFaultsPage: docs/faults.md lists every kind of fault, with its family.
+// TestFaultsPage: docs/reference/faults.md lists every kind of fault, with its family.
 func TestFaultsPage(t *testing.T) {
 	families := make(map[string]string)
 	for _, kind := range plan.Kinds {
@@ -66,21 +66,21 @@ func TestFaultsPage(t *testing.T) {
 			t.Errorf("plan.Kinds lacks %q", name)
 		}
 	}
-	sameRows(t, "faults.md", "# Faults", families)
+	sameRows(t, "reference/faults.md", "# Faults", families)
 }
 
-// TestWorkloadsPage: docs/simulator.md lists every workload.
+// TestWorkloadsPage: docs/guides/simulator.md lists every workload.
 func TestWorkloadsPage(t *testing.T) {
 	kinds := make(map[string]string)
 	for _, kind := range plan.Workloads() {
 		kinds[kind] = ""
 	}
-	sameRows(t, "simulator.md", "## Choose what happens", kinds)
+	sameRows(t, "guides/simulator.md", "## Choose what happens", kinds)
 }
 
-// TestVerdictsPage: docs/simulator.md lists every verdict.
+// TestVerdictsPage: docs/guides/simulator.md lists every verdict.
 func TestVerdictsPage(t *testing.T) {
-	sameRows(t, "simulator.md", "# The simulator", constants(t, "checker", "Verdict"))
+	sameRows(t, "guides/simulator.md", "# The simulator", constants(t, "checker", "Verdict"))
 }
 
 // constants finds the string constants of a type in a folder and the folders below it. Their values

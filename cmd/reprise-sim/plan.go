@@ -19,7 +19,7 @@ func newPlan() *cobra.Command {
 		Use:   "plan {--seed N | FILE}",
 		Short: "Print a plan to edit, or check one",
 		Long: `Print a short plan in YAML, to edit and to run with 'run --plan'. It has the seed's cluster
-and workload, and some of its faults. docs/plan-fields.md lists every field.
+and workload, and some of its faults. docs/reference/plan-fields.md lists every field.
 
 With --full, print the whole plan as JSON instead, which repeats the seed's run exactly.
 With a FILE, check that plan, and print it in full, with all its defaults.`,
@@ -52,7 +52,7 @@ With a FILE, check that plan, and print it in full, with all its defaults.`,
 	return cmd
 }
 
-const starterHeading = `# A part of the plan of seed %d; --full prints all of it. docs/plan-fields.md lists the fields.
+const starterHeading = `# A part of the plan of seed %d; --full prints all of it. docs/reference/plan-fields.md lists the fields.
 # Run it: reprise-sim run --plan FILE --seeds 1..20
 `
 

@@ -33,9 +33,9 @@ func TestVerdictsAreExplained(t *testing.T) {
 	same(inside, story.Inside)
 }
 
-// The tables of docs/verdicts.md say what package story says. Each name has one row.
+// The tables of docs/reference/verdicts.md say what package story says. Each name has one row.
 func TestVerdictTables(t *testing.T) {
-	file := filepath.Join("..", "..", "docs", "verdicts.md")
+	file := filepath.Join("..", "..", "docs", "reference", "verdicts.md")
 	data, err := os.ReadFile(file)
 	if err != nil {
 		t.Fatal(err)

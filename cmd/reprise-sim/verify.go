@@ -23,7 +23,7 @@ starts Reprise nodes itself, injects its own faults, and demands all promises.
 Ctrl-C ends the load early, and a second one skips the final read. Faults are always undone.
 
 The exit code is 0 if all seeds ran in full and passed, and all is undone and cleaned up.
-The manual is docs/verify.md.`
+The manual is docs/guides/verify.md.`
 
 const verifyExamples = `  reprise-sim verify --bootstrap kafka-1:9092,kafka-2:9092 --for 30s
   reprise-sim verify --bootstrap kafka-1:9092 --faults faults.yaml --acks 1 --promise durable

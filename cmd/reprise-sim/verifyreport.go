@@ -16,7 +16,7 @@ import (
 	"github.com/reprise-mq/reprise/sim/story"
 )
 
-// verifyOutcome is the result of a seed of verify, and its line of JSON. docs/verify.md describes the fields.
+// verifyOutcome is the result of a seed of verify, and its line of JSON. docs/guides/verify.md describes the fields.
 type verifyOutcome struct {
 	trial.Outcome
 	Promises []verify.Judgement    `json:"promises"`

@@ -31,9 +31,9 @@ func wantRows(t *testing.T, page string, rows ...string) {
 	}
 }
 
-const configurationPage = "../../docs/configuration.md"
+const configurationPage = "../../docs/reference/configuration.md"
 
-// The page docs/configuration.md lists every flag of 'reprise serve', with the flag's environment
+// The page docs/reference/configuration.md lists every flag of 'reprise serve', with the flag's environment
 // variable and default.
 func TestConfigurationPage(t *testing.T) {
 	newServe().Flags().VisitAll(func(f *pflag.Flag) {
@@ -46,7 +46,7 @@ func TestConfigurationPage(t *testing.T) {
 	})
 }
 
-// The page docs/configuration.md lists every flag for the connection to a cluster, with its
+// The page docs/reference/configuration.md lists every flag for the connection to a cluster, with its
 // environment variable.
 func TestConnectionPage(t *testing.T) {
 	var c connection
@@ -56,7 +56,7 @@ func TestConnectionPage(t *testing.T) {
 	})
 }
 
-// The page docs/configuration.md has the same limits as the code.
+// The page docs/reference/configuration.md has the same limits as the code.
 func TestLimitsPage(t *testing.T) {
 	for what, limit := range map[string]int{
 		"nodes of a cluster":       meta.MaxNodes,
@@ -76,9 +76,9 @@ func TestLimitsPage(t *testing.T) {
 	}
 }
 
-// The page docs/consumer-groups.md has the same limits as the code.
+// The page docs/guides/consumer-groups.md has the same limits as the code.
 func TestGroupLimitsPage(t *testing.T) {
-	wantRows(t, "../../docs/consumer-groups.md",
+	wantRows(t, "../../docs/guides/consumer-groups.md",
 		fmt.Sprintf("| groups | %s and %d MiB in each shard |", grouped(consumergroup.MaxGroups), consumergroup.MaxBytes>>20),
 		fmt.Sprintf("| members of a group | %s |", grouped(consumergroup.MaxMembers)),
 		fmt.Sprintf("| offsets of a group | %s |", grouped(consumergroup.MaxOffsets)),

@@ -16,7 +16,7 @@ import (
 	"github.com/reprise-mq/reprise/cmd/internal/processtest"
 )
 
-// permission describes the permissions that a command needs according to docs/permissions.md.
+// permission describes the permissions that a command needs according to docs/reference/permissions.md.
 type permission struct {
 	command string
 	// needs lists alternatives, any one of which is enough. An alternative such as "read topic,
@@ -73,7 +73,7 @@ var permissions = []permission{
 	{command: "bench", needs: []string{"create topic, write topic, delete topic, describe cluster"}, args: "bench --callers 1 --each 10ms"},
 }
 
-// row matches the line that docs/permissions.md must have for the command. Commands with equal needs share one.
+// row matches the line that docs/reference/permissions.md must have for the command. Commands with equal needs share one.
 func (p *permission) row() *regexp.Regexp {
 	var all []string
 	for _, together := range p.needs {
@@ -119,11 +119,11 @@ func (p *permission) acls(user, together string, prefixed bool) []*api.Acl {
 	return list
 }
 
-// docs/permissions.md lists every command with the permission that it needs. Each command works
+// docs/reference/permissions.md lists every command with the permission that it needs. Each command works
 // with only this permission.
 func TestRealPermissions(t *testing.T) {
 	t.Parallel()
-	page, err := os.ReadFile("../../docs/permissions.md")
+	page, err := os.ReadFile("../../docs/reference/permissions.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -159,7 +159,7 @@ func TestRealPermissions(t *testing.T) {
 	number := 0
 	for _, p := range permissions {
 		if !p.row().Match(page) {
-			t.Errorf("docs/permissions.md has no row\n%s", p.row())
+			t.Errorf("docs/reference/permissions.md has no row\n%s", p.row())
 		}
 		for _, together := range append(slices.Clone(p.needs), "")[:max(1, len(p.needs))] {
 			number++

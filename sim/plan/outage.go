@@ -6,7 +6,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/prng"
 )
 
-// An outage outlasts the usual bounds on a failover; see docs/guarantees.md.
+// An outage outlasts the usual bounds on a failover; see docs/reference/guarantees.md.
 const shortestOutage, longestOutage = 6_000, 9_000
 
 // addOutage takes a leader away for long, in half of the plans. Time is judged only while the world

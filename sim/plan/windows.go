@@ -36,7 +36,7 @@ var (
 	toNodes        = []Kind{Elect, Demote, Move, Shutdown, CutClients}
 )
 
-// windows is the table of windows. docs/faults.md says what each of them is.
+// windows is the table of windows. docs/reference/faults.md says what each of them is.
 var windows = []window{
 	{"quota-debt", 16, isCurrent, script.limitClients, []Kind{Quota, Quota, Quota, CutClients, CutClients, CrashClient}},
 	{"long-poll", 12, anyPlan, nil, toReads},

@@ -14,7 +14,7 @@ import (
 	"github.com/reprise-mq/reprise/sim/plan"
 )
 
-const manualPath = "../../docs/plan-fields.md"
+const manualPath = "../../docs/reference/plan-fields.md"
 
 func manual(t testing.TB) string { return readPage(t, manualPath) }
 
@@ -28,7 +28,7 @@ func readPage(t testing.TB, path string) string {
 
 // examples returns the plans in the manual.
 func examples(t testing.TB) (all []string) {
-	for _, found := range regexp.MustCompile("(?s)```yaml\n(.*?)```").FindAllStringSubmatch(readPage(t, "../../docs/plans.md")+manual(t), -1) {
+	for _, found := range regexp.MustCompile("(?s)```yaml\n(.*?)```").FindAllStringSubmatch(readPage(t, "../../docs/guides/plans.md")+manual(t), -1) {
 		all = append(all, found[1])
 	}
 	return all
@@ -54,7 +54,7 @@ func TestManualListsEveryField(t *testing.T) {
 		}
 		slices.Sort(listed)
 		if want := slices.Sorted(slices.Values(namesOf(fieldsOf(of)))); !slices.Equal(listed, want) {
-			t.Errorf("section %q of docs/plan-fields.md lists\n%v, want\n%v", heading, listed, want)
+			t.Errorf("section %q of docs/reference/plan-fields.md lists\n%v, want\n%v", heading, listed, want)
 		}
 		for _, f := range fieldsOf(of) {
 			visit(f.name, of.Field(f.index).Type)
@@ -63,17 +63,17 @@ func TestManualListsEveryField(t *testing.T) {
 	visit("the plan", reflect.TypeFor[plan.Plan]())
 }
 
-var rewrite = flag.Bool("rewrite", false, "write the last column of the table of kinds in docs/faults.md")
+var rewrite = flag.Bool("rewrite", false, "write the last column of the table of kinds in docs/reference/faults.md")
 
 // Each kind has a row, whose last cell says what a fault of that kind takes.
 func TestManualListsEveryKind(t *testing.T) {
-	const path = "../../docs/faults.md"
+	const path = "../../docs/reference/faults.md"
 	got := readPage(t, path)
 	want := got
 	for _, kind := range plan.Kinds {
 		row := regexp.MustCompile("(?m)^(\\| `" + string(kind) + "` \\|[^|\n]*\\|[^|\n]*\\|).*")
 		if !row.MatchString(want) {
-			t.Errorf("docs/faults.md has no row for %s", kind)
+			t.Errorf("docs/reference/faults.md has no row for %s", kind)
 		}
 		want = row.ReplaceAllString(want, "$1 "+parametersOf(kind)+" |")
 	}
@@ -82,7 +82,7 @@ func TestManualListsEveryKind(t *testing.T) {
 			t.Fatal(err)
 		}
 	} else if got != want {
-		t.Error("the table of kinds in docs/faults.md is out of date: go test ./sim/planfile -run ListsEveryKind -rewrite")
+		t.Error("the table of kinds in docs/reference/faults.md is out of date: go test ./sim/planfile -run ListsEveryKind -rewrite")
 	}
 }
 

@@ -4,7 +4,7 @@
 //	faults:
 //	  - {kind: isolate, at: 5s, for: 10s, target: leader}
 //
-// The fields are those of plan.Plan, and docs/plan-fields.md lists them. Each has a default, and times are
+// The fields are those of plan.Plan, and docs/reference/plan-fields.md lists them. Each has a default, and times are
 // durations. An unknown name, or a fault that can never fire, is refused. The package runs nothing.
 package planfile
 

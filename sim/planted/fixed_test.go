@@ -24,7 +24,7 @@ func TestFoundBugsHaveReverseEdits(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	page, err := os.ReadFile(path.Join(root, "docs/found-bugs.md"))
+	page, err := os.ReadFile(path.Join(root, "docs/design/found-bugs.md"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -43,7 +43,7 @@ func TestFoundBugsHaveReverseEdits(t *testing.T) {
 	}
 	for _, b := range fixed {
 		if !slices.ContainsFunc(alarms, func(alarm Bug) bool { return alarm.Name == b.Name }) {
-			t.Errorf("docs/found-bugs.md has no row for %s", b.Name)
+			t.Errorf("docs/design/found-bugs.md has no row for %s", b.Name)
 		}
 	}
 }

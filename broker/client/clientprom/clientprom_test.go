@@ -78,9 +78,9 @@ func (d describer) Register(c prometheus.Collector) error {
 	return nil
 }
 
-// docs/go-client.md must list exactly the metrics that the client exports, with their labels.
+// docs/guides/go-client.md must list exactly the metrics that the client exports, with their labels.
 func TestMetricsAreDocumented(t *testing.T) {
-	page, err := os.ReadFile("../../../docs/go-client.md")
+	page, err := os.ReadFile("../../../docs/guides/go-client.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,4 +1,4 @@
-// Package memory has the table that divides a node's memory; docs/sizing.md has the resulting bound. It
+// Package memory has the table that divides a node's memory; docs/guides/sizing.md has the resulting bound. It
 // enforces nothing: the core counts its own shares, and package budget those of clients.
 package memory
 

@@ -23,9 +23,9 @@ func TestManualFollowsFromTheTable(t *testing.T) {
 		}
 	}
 	times, boundMiB := float64(totalMiB)/(DefaultBytes>>20), baseMiB+totalMiB+largeCopies*largestMiB
-	expect("docs/sizing.md", fmt.Sprintf("%d MiB + %g × --memory-bytes + %d × the largest batch", baseMiB, times, largeCopies))
-	expect("docs/sizing.md", fmt.Sprintf("%d MiB", boundMiB))
-	expect("docs/configuration.md", fmt.Sprintf("%g times as much", times))
+	expect("docs/guides/sizing.md", fmt.Sprintf("%d MiB + %g × --memory-bytes + %d × the largest batch", baseMiB, times, largeCopies))
+	expect("docs/guides/sizing.md", fmt.Sprintf("%d MiB", boundMiB))
+	expect("docs/reference/configuration.md", fmt.Sprintf("%g times as much", times))
 	expect("cmd/reprise/serve.go", fmt.Sprintf("%g times as much", times))
 	expect("cmd/reprise/deploy/kubernetes.yaml", fmt.Sprintf("limits: {memory: %dGi}", (boundMiB+1023)/1024))
 }

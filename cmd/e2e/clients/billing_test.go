@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// orderBook is the application of docs/moving-from-kafka.md. It numbers the orders of each partition.
+// orderBook is the application of docs/guides/moving-from-kafka.md. It numbers the orders of each partition.
 type orderBook struct {
 	t *testing.T
 	// sent counts the acknowledged orders of each partition.

@@ -24,7 +24,7 @@ var (
 // seedSpacing is the distance between the first seeds of two rows, so that each row has other faults.
 const seedSpacing = 1000
 
-// Each library's relay runs in each mode through "reprise-sim exec". The test logs a table, which docs/kafka.md sums up.
+// Each library's relay runs in each mode through "reprise-sim exec". The test logs a table, which docs/guides/kafka.md sums up.
 func TestLibrariesUnderFaults(t *testing.T) {
 	onlyByMakeClients(t)
 	rows := runRelays(t, append(goRelayLibraries(t), installedRelayLibraries(t)...), *relaySeeds)

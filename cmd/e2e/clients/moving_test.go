@@ -18,7 +18,7 @@ import (
 	"github.com/reprise-mq/reprise/cmd/internal/processtest"
 )
 
-// A live application follows docs/moving-from-kafka.md from Kafka to three nodes, and back.
+// A live application follows docs/guides/moving-from-kafka.md from Kafka to three nodes, and back.
 func TestMovingFromKafka(t *testing.T) {
 	t.Parallel()
 	m := newMove(t)
@@ -89,7 +89,7 @@ func newMove(t *testing.T) *move {
 	m.write("mirror.password", password)
 	m.write("admin.password", m.nodes.Setup.Password)
 
-	page, err := os.ReadFile("../../../docs/moving-from-kafka.md")
+	page, err := os.ReadFile("../../../docs/guides/moving-from-kafka.md")
 	check(t, err)
 	here := strings.NewReplacer("kafka1:9092", brokers[0], "node1:9092,node2:9092,node3:9092", m.nodes.Bootstrap(), "bin/reprise", `"$PROGRAM"`)
 	for _, block := range regexp.MustCompile("(?s)```\\w+\n(.*?)```").FindAllStringSubmatch(string(page), -1) {

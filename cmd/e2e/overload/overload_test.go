@@ -1,5 +1,5 @@
 // Package overload floods real nodes whose links have a rate, while one of them returns from an outage;
-// see docs/overload.md. It runs only with -mbits.
+// see docs/design/overload.md. It runs only with -mbits.
 package overload
 
 import (

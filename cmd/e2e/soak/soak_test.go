@@ -1,5 +1,5 @@
 // Package soak is a long-running test that looks for lost records and resource leaks in a cluster of
-// real nodes; see docs/measuring.md.
+// real nodes; see docs/design/measuring.md.
 //
 // The test runs in rounds. In each round, clients write and read while the test kills a node, moves a
 // replica or makes a backup. The test then checks what the clients wrote and read in that round, and

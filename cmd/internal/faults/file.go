@@ -21,7 +21,7 @@ const (
 	maxNodes     = 1000
 )
 
-// Load reads a YAML file of commands, which will run in the file's folder. docs/verify.md lists its keys.
+// Load reads a YAML file of commands, which will run in the file's folder. docs/guides/verify.md lists its keys.
 func Load(path string) (*Plan, error) {
 	text, err := cli.ReadText(path, maxFileBytes)
 	if err != nil {

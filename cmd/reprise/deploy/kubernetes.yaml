@@ -1,7 +1,7 @@
 # Three nodes on three machines. Set the image before you apply this file.
 #
 # There is neither TLS nor authentication: whoever reaches the pods can read and change everything.
-# docs/install.md says how to add both.
+# docs/guides/install.md says how to add both.
 apiVersion: v1
 kind: Service
 metadata:

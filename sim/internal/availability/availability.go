@@ -1,6 +1,6 @@
 // Package availability judges time while faults last. While a majority of a raft group's voters is
 // healthy and connected, the group must get a leader within a bound. If that holds for the meta group,
-// too, a client that reaches these nodes must get its answer within a bound. docs/guarantees.md gives
+// too, a client that reaches these nodes must get its answer within a bound. docs/reference/guarantees.md gives
 // the bounds and their reasons.
 //
 // The judge reads the state of the world's machines, disks and links, and knows no kind of fault. It

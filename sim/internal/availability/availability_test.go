@@ -36,7 +36,7 @@ func TestCliques(t *testing.T) {
 	})
 }
 
-// The bounds are those of docs/guarantees.md. Node 0 leads, and nodes 1 and 2 are healthy.
+// The bounds are those of docs/reference/guarantees.md. Node 0 leads, and nodes 1 and 2 are healthy.
 func TestBounds(t *testing.T) {
 	const all, others = 0b111, 0b110
 	connected := func(c condition) machine { return machine{condition: c, good: all, open: all, heard: all} }

@@ -8,7 +8,7 @@ import (
 	"github.com/reprise-mq/reprise/sim/internal/excuse"
 )
 
-// The parts of the bound, in ticks of the slowest node. They repeat docs/guarantees.md and not the
+// The parts of the bound, in ticks of the slowest node. They repeat docs/reference/guarantees.md and not the
 // broker's constants, so that a change of those is noticed.
 const (
 	// roundTicks is the longest election timeout.

@@ -8,7 +8,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/meta"
 )
 
-// The rules of this file are those of docs/placement.md. They do not repeat meta's choice of nodes. They
+// The rules of this file are those of docs/guides/placement.md. They do not repeat meta's choice of nodes. They
 // ask whether an exchange of one node would have been better.
 
 // shape is the number of replicas of a new partition, and whether one of them is a spare.

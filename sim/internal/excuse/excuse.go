@@ -2,7 +2,7 @@
 // violation, because a fault can cause it. The judge enforces the bound, and this package counts the uses.
 //
 // An excuse follows from what has happened to a host, and never from the kinds of fault in a plan. Each
-// needs a test with excusetest.Bound, and a row in docs/verdicts.md.
+// needs a test with excusetest.Bound, and a row in docs/reference/verdicts.md.
 package excuse
 
 // Case is the name of an excuse.

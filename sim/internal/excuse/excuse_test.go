@@ -30,7 +30,7 @@ func TestEachExcuseIsTestedAndDocumented(t *testing.T) {
 	if len(declared) != len(Table) {
 		t.Fatalf("there are %d names and %d rows", len(declared), len(Table))
 	}
-	manual := read(t, "../../../docs/verdicts.md")
+	manual := read(t, "../../../docs/reference/verdicts.md")
 	for i, e := range Table {
 		if string(e.Name) != declared[i][2] {
 			t.Errorf("row %d is %s, want %s", i, e.Name, declared[i][2])
@@ -39,7 +39,7 @@ func TestEachExcuseIsTestedAndDocumented(t *testing.T) {
 			t.Errorf("no test calls excusetest.Bound for %s", e.Name)
 		}
 		if row := fmt.Sprintf("| `%s` | %s | %s |", e.Name, e.Accepts, e.Bound); !strings.Contains(manual, row) {
-			t.Errorf("docs/verdicts.md lacks the row\n%s", row)
+			t.Errorf("docs/reference/verdicts.md lacks the row\n%s", row)
 		}
 	}
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/api"
 )
 
-// decider is the slow and obvious model of what a principal may do, as docs/permissions.md says it.
+// decider is the slow and obvious model of what a principal may do, as docs/reference/permissions.md says it.
 type decider struct {
 	rules     []access.Rule
 	principal string

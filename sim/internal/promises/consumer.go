@@ -13,7 +13,7 @@ import (
 )
 
 // consumer stands between a core.Consumer and its application. It passes every call and callback on,
-// and holds them to docs/consumer-groups.md.
+// and holds them to docs/guides/consumer-groups.md.
 type consumer struct {
 	*core.Consumer
 	*process

@@ -228,7 +228,7 @@ func (r *Reader) ended() {
 	}
 }
 
-// noticeTime is the time within which a reader finds an added partition; see docs/go-client.md.
+// noticeTime is the time within which a reader finds an added partition; see docs/guides/go-client.md.
 const noticeTime = 30 * env.Second
 
 // Behind describes records that the reader has yet to hand out, "" if there are none.

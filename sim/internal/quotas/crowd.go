@@ -126,7 +126,7 @@ func (c *crowd) add(h *world.Host, own bool) {
 	}))
 }
 
-// overdraft returns how many produces the crowd may be ahead of its rate after some time, by docs/quotas.md.
+// overdraft returns how many produces the crowd may be ahead of its rate after some time, by docs/guides/quotas.md.
 func (c *crowd) overdraft(after env.Time) int64 {
 	each := int64(1)
 	if held := min(mutedTime, c.Timeout/2); !c.Obeys && c.round > held {

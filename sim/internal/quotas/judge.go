@@ -17,7 +17,7 @@ import (
 const WrongThrottle oracle.Name = "wrong-throttle"
 
 const (
-	// savedTime is how much unused time an account may save, by docs/quotas.md.
+	// savedTime is how much unused time an account may save, by docs/guides/quotas.md.
 	savedTime = 500 * env.Millisecond
 	// mutedTime is how long a Kafka connection in debt is held back at least.
 	mutedTime = 5 * env.Second

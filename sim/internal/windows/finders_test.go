@@ -15,13 +15,13 @@ func TestEachWindowHasAFinderAndIsDocumented(t *testing.T) {
 	if got := slices.Sorted(maps.Keys(finders)); !slices.Equal(got, want) {
 		t.Errorf("there are finders for %v, and plans aim at %v", got, want)
 	}
-	manual, err := os.ReadFile("../../../docs/faults.md")
+	manual, err := os.ReadFile("../../../docs/reference/faults.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, name := range want {
 		if !strings.Contains(string(manual), "`"+name+"`") {
-			t.Errorf("docs/faults.md lacks the window %s", name)
+			t.Errorf("docs/reference/faults.md lacks the window %s", name)
 		}
 	}
 }

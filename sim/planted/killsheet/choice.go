@@ -76,7 +76,7 @@ func check(root string, b *planted.Bug) error {
 	var errs []error
 	for _, name := range b.Verdicts {
 		if story.Seen[name].What == "" && story.Inside[name].What == "" {
-			errs = append(errs, fmt.Errorf("%s: there is no verdict %q; docs/verdicts.md lists them", b.Name, name))
+			errs = append(errs, fmt.Errorf("%s: there is no verdict %q; docs/reference/verdicts.md lists them", b.Name, name))
 		}
 	}
 	hint := make(map[string]string)

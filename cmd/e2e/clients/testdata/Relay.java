@@ -81,7 +81,7 @@ public class Relay {
         poll(this::send);
     }
 
-    /** With KIP-848, automatic commits promise nothing; see "What to know about each library" in docs/kafka.md. */
+    /** With KIP-848, automatic commits promise nothing; see "What to know about each library" in docs/guides/kafka.md. */
     private void byHand() throws Exception {
         consumer.subscribe(List.of("input"));
         poll(records -> {

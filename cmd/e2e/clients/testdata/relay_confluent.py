@@ -71,7 +71,7 @@ def group(protocol="classic"):
 
 
 def transactions():
-    # The strategy is the one of "What to know about each library" in docs/kafka.md.
+    # The strategy is the one of "What to know about each library" in docs/guides/kafka.md.
     producer = Producer(COMMON | {"transactional.id": os.environ["REPRISE_PROCESS"], "metadata.recovery.strategy": "none"})
     producer.init_transactions()
     consumer = Consumer(READER | {"enable.auto.commit": False})

@@ -1,4 +1,4 @@
-# Prometheus alert rules for Reprise; see docs/monitoring.md. Test them with
+# Prometheus alert rules for Reprise; see docs/guides/monitoring.md. Test them with
 #
 #   promtool test rules alerts_test.yml
 #
