@@ -6,6 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/reprise-mq/reprise/checker"
 	"github.com/reprise-mq/reprise/cmd/cli"
 	"github.com/reprise-mq/reprise/sim"
 	"github.com/reprise-mq/reprise/sim/plan"
@@ -51,18 +52,34 @@ func (c *chosen) generate() (*plan.Plan, error) {
 
 // recordedRun returns a run with a recording of its events. If args names a saved run, recordedRun
 // reads it. Otherwise it runs the plan in the named file, or the seed's plan if args is empty.
-func (c *chosen) recordedRun(args []string, notes io.Writer) (p *plan.Plan, r *sim.Result, err error) {
-	if len(args) == 0 {
-		p, err = c.generate()
-	} else {
-		p, r, err = readRun(args[0])
-		if err == nil || strings.HasSuffix(args[0], saved.Suffix) {
-			return p, r, err
+func (c *chosen) recordedRun(args []string, notes io.Writer) (*account, error) {
+	if len(args) > 0 {
+		p, r, err := readRun(args[0])
+		if err == nil {
+			return newAccount(p, r), nil
 		}
-		p, err = readPlan(planOf(args[0]), notes)
+		if strings.HasSuffix(args[0], saved.Suffix) {
+			return nil, err
+		}
 	}
+	p, err := c.planOrFile(args, notes)
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
-	return p, sim.Run(p, sim.Options{Record: true, BlackBox: c.BlackBox}), nil
+	r := sim.Run(p, sim.Options{Record: true, BlackBox: c.BlackBox})
+	a := newAccount(withOrigin(p, r.Verdict, r.Trace), r)
+	if r.Verdict == checker.Fail {
+		plain := *c
+		plain.BlackBox = false // diff gives no verdict, and so lacks that flag
+		a.commands = compareCommands(p.Origin, r.Trace, plain.planArgs(args))
+	}
+	return a, nil
+}
+
+// planOrFile returns the plan in the file that args names, or the seed's plan if args is empty.
+func (c *chosen) planOrFile(args []string, notes io.Writer) (*plan.Plan, error) {
+	if len(args) == 0 {
+		return c.generate()
+	}
+	return readPlan(planOf(args[0]), notes)
 }

@@ -15,6 +15,7 @@ import (
 
 func newDiff() *cobra.Command {
 	var build string
+	var of chosen
 	cmd := &cobra.Command{
 		Use:   "diff (A B | --build OTHER FILE)",
 		Short: "Compare two traces or two builds, and show the first event that differs",
@@ -26,15 +27,9 @@ each did at the first event that differs, with the state of every replica. OTHER
 file of another reprise-sim, or a commit of the repository in this folder.`,
 		Example: `  reprise-sim diff small.json --build HEAD~1
   reprise-sim diff a.trace b.trace`,
-		Args: func(_ *cobra.Command, args []string) error {
-			if want := map[bool]int{true: 1, false: 2}[build != ""]; len(args) != want {
-				return cli.Usagef("diff takes two traces, or one plan with --build, but has %d files", len(args))
-			}
-			return nil
-		},
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if build != "" {
-				return diffBuilds(cmd, args[0], build)
+				return diffBuilds(cmd, &of, args, build)
 			}
 			parting, events, err := compareFiles(args[0], args[1])
 			switch {
@@ -49,6 +44,22 @@ file of another reprise-sim, or a commit of the repository in this folder.`,
 		},
 	}
 	cmd.Flags().StringVar(&build, "build", "", "run a plan on this `build`, too: a program or a commit")
+	of.addPlanFlags(cmd, "with --build: compare the runs of this seed")
+	onePlan := cmd.Args
+	cmd.Args = func(cmd *cobra.Command, args []string) error {
+		if build != "" {
+			return onePlan(cmd, args)
+		}
+		for _, name := range append([]string{"seed"}, kindsOfPlans...) {
+			if cmd.Flags().Changed(name) {
+				return cli.Usagef("--%s needs --build", name)
+			}
+		}
+		if len(args) != 2 {
+			return cli.Usagef("diff takes two traces, or one plan with --build, but has %d files", len(args))
+		}
+		return nil
+	}
 	return cmd
 }
 

@@ -27,9 +27,9 @@ type builds struct {
 	out    io.Writer
 }
 
-// diffBuilds compares this build with another one on the plan of a file.
-func diffBuilds(cmd *cobra.Command, file, other string) error {
-	p, err := readPlan(planOf(file), cmd.ErrOrStderr())
+// diffBuilds compares this build with another one on the chosen plan.
+func diffBuilds(cmd *cobra.Command, of *chosen, args []string, other string) error {
+	p, err := of.planOrFile(args, cmd.ErrOrStderr())
 	if err != nil {
 		return err
 	}

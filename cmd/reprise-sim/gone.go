@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/reprise-mq/reprise/checker"
+	"github.com/reprise-mq/reprise/cmd/cli"
 	"github.com/reprise-mq/reprise/sim/plan"
 	"github.com/reprise-mq/reprise/sim/saved"
 )
@@ -17,6 +18,7 @@ const whyGone = `
   - The bug has been fixed, or it was planted in the build that saved the file.
   - The bug is still there, but a change of the code or the plan has shifted the timing, so
     the faults miss it now. 'reprise-sim campaign' looks for it with fresh seeds.
+'reprise-sim diff' with --build shows the first event at which two builds differ.
 `
 
 // tellIfGone is called with a plan that did not fail, and the file that it came from. If that file
@@ -27,14 +29,20 @@ func tellIfGone(notes io.Writer, file string, p *plan.Plan) {
 		return
 	}
 	original := originalFailure(file)
-	if original == "" && !p.Minimal && !strings.HasSuffix(file, ".small.plan.json") {
+	failed := p.Origin != nil && p.Origin.Verdict == string(checker.Fail)
+	if original == "" && !failed && !p.Minimal && !strings.HasSuffix(file, ".small.plan.json") {
 		return
 	}
 	fmt.Fprintf(notes, whyGone, file)
 	if original != "" {
 		fmt.Fprintf(notes, "the failure as it was:   %s\n", original)
 	}
-	fmt.Fprintf(notes, "where two builds differ: reprise-sim diff %s --build COMMIT\n", file)
+	if p.Origin != nil {
+		fmt.Fprintf(notes, "saved by version:        %q\n", p.Origin.Build)
+	}
+	for _, c := range compareWithOrigin(p.Origin, cli.ShellWord(file)) {
+		fmt.Fprintf(notes, "%-24s %s\n", c.For+":", c.Line)
+	}
 }
 
 // originalFailure returns a command that shows the failure that was saved in a file, or beside it by
@@ -44,7 +52,7 @@ func originalFailure(file string) string {
 		if _, r, err := readRun(file); err != nil || r.Verdict != checker.Fail {
 			return ""
 		}
-		return "reprise-sim inspect " + file
+		return "reprise-sim inspect " + cli.ShellWord(file)
 	}
 	name := strings.TrimSuffix(file, ".plan.json") + ".txt"
 	account, err := os.Open(name)
@@ -56,5 +64,5 @@ func originalFailure(file string) string {
 	if _, err := fmt.Fscanf(account, "seed %d: fail", &seed); err != nil {
 		return ""
 	}
-	return "cat " + name
+	return "cat " + cli.ShellWord(name)
 }

@@ -140,10 +140,9 @@ func newAccount(p *plan.Plan, r *sim.Result) *account {
 
 // runOrRead runs the chosen plan, or reads the given file.
 func runOrRead(args []string, of *chosen, how *judging, notes io.Writer) (*account, error) {
-	p, r, err := of.recordedRun(args, notes)
+	a, err := of.recordedRun(args, notes)
 	if err == nil {
-		a := newAccount(p, r)
-		a.commands = of.commands(args)
+		a.commands = append(of.commands(args), a.commands...)
 		return a, nil
 	}
 	if len(args) == 0 {

@@ -44,6 +44,8 @@ type outcome struct {
 	Marks     map[string]int `json:"marks"`
 	VirtualMs int64          `json:"virtual_ms"`
 	WallMs    int64          `json:"wall_ms"`
+	// CPUMs is the CPU time of the run. Unlike WallMs, it does not grow on a busy machine.
+	CPUMs int64 `json:"cpu_ms,omitempty"`
 	// GapMs is the longest time that a client waited while it reached a healthy majority.
 	GapMs int64 `json:"gap_ms"`
 	// FailedMs is when the problem became visible, in simulated milliseconds since the cluster was

@@ -26,13 +26,8 @@ With a FILE, check that plan, and print it in full, with all its defaults.`,
 		Example: `  reprise-sim plan --seed 7 > plan.yaml
   reprise-sim run --plan plan.yaml --seeds 1..20
   reprise-sim plan --seed 7 --full > seed-7.plan.json`,
-		RunE: func(cmd *cobra.Command, args []string) (err error) {
-			var p *plan.Plan
-			if len(args) == 0 {
-				p, err = of.generate()
-			} else {
-				p, err = readPlan(planOf(args[0]), cmd.ErrOrStderr())
-			}
+		RunE: func(cmd *cobra.Command, args []string) error {
+			p, err := of.planOrFile(args, cmd.ErrOrStderr())
 			if err != nil {
 				return err
 			}

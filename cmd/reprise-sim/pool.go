@@ -129,6 +129,8 @@ type child struct {
 	out    *bufio.Reader
 	stderr *head
 	dead   bool
+	// reportedMs is the sum of the CPU times in the child's outcomes.
+	reportedMs int64
 }
 
 func startChild(ctx context.Context, program string, env []string) (*child, error) {
@@ -154,7 +156,9 @@ func (c *child) do(t task, limit time.Duration) *outcome {
 	line, err := c.ask(t)
 	if killed := stop(); killed {
 		c.dead = true
-		return lostOutcome(t.Seed, hung, "the run did not end within "+limit.String(), time.Since(began))
+		o := lostOutcome(t.Seed, hung, "the run did not end within "+limit.String(), time.Since(began))
+		o.CPUMs = limit.Milliseconds() // even if the run was blocked, so that such runs use up a budget
+		return o
 	}
 	o := &outcome{}
 	if err == nil {
@@ -168,8 +172,12 @@ func (c *child) do(t task, limit time.Duration) *outcome {
 		if len(line) > 0 {
 			why = fmt.Sprintf("answered %.200q: %s", line, c.stderr)
 		}
-		return lostOutcome(t.Seed, crashed, "the simulator itself "+why, time.Since(began))
+		o = lostOutcome(t.Seed, crashed, "the simulator itself "+why, time.Since(began))
+		if state := c.cmd.ProcessState; state != nil {
+			o.CPUMs = (state.UserTime() + state.SystemTime()).Milliseconds() - c.reportedMs
+		}
 	}
+	c.reportedMs += o.CPUMs
 	return o
 }
 

@@ -56,7 +56,7 @@ becomes a test: that the plan passes, and still reaches what it reached.`,
 	}
 	f.of.addPlanFlags(cmd, "reduce the plan of this seed")
 	flags := cmd.Flags()
-	flags.DurationVar(&f.budget, "budget", time.Minute, "how long to go on at most")
+	flags.DurationVar(&f.budget, "budget", time.Minute, "stop after this much CPU time, and keep the smallest plan so far")
 	flags.StringVar(&f.out, "out", "", "write the result to this JSON `file` (default: beside FILE, or here)")
 	flags.StringVar(&f.keep, "keep", "", "also keep the result as the test of this `name` under "+keptFolder)
 	flags.BoolVar(&f.json, "json", false, "say how far it came as one JSON object instead of text")
@@ -142,7 +142,10 @@ type reducer struct {
 	tries int
 	limit time.Duration // timeout for running one candidate plan
 	whole *plan.Plan
-	until time.Time
+	// spent is the CPU time of all runs so far. The wall clock would leave few tries to a busy machine.
+	spent time.Duration
+	// trace is that of the smallest failing plan so far.
+	trace string
 	began time.Time
 	line  *liveLine
 	err   error // no child could be started
@@ -177,7 +180,11 @@ func (r *reducer) play(p *plan.Plan) (*outcome, error) {
 	if r.ctx.Err() != nil {
 		return nil, errors.New("interrupted")
 	}
-	return o, err
+	if err != nil {
+		return nil, err
+	}
+	r.spent += time.Duration(o.CPUMs) * time.Millisecond
+	return o, nil
 }
 
 // The time limit of a candidate is limitFactor times the run time of the original plan, and at
@@ -187,9 +194,9 @@ const (
 	leastLimit  = 10 * time.Second
 )
 
-// reduce returns the smallest plan that it finds.
+// reduce returns the smallest plan that it finds within a budget of CPU time.
 func (r *reducer) reduce(p *plan.Plan, budget time.Duration) (*plan.Plan, error) {
-	r.whole, r.until = p, time.Now().Add(budget)
+	r.whole = p
 	o, err := r.play(p)
 	switch {
 	case err != nil:
@@ -198,17 +205,18 @@ func (r *reducer) reduce(p *plan.Plan, budget time.Duration) (*plan.Plan, error)
 		return nil, fmt.Errorf("seed %d: the verdict is %s: %w", p.Seed, o.Verdict, errNoFailure)
 	}
 	r.verdict, r.early = o.Anomalies[0], endedEarly(o)
+	r.trace = o.Trace
 	r.limit = max(leastLimit, limitFactor*time.Duration(o.WallMs)*time.Millisecond)
 	small := shrink.Shrink(p, plan.Milliseconds(o.FailedMs), shrink.Options{
 		Try:  r.try,
-		Over: func() bool { return r.err != nil || time.Now().After(r.until) },
+		Over: func() bool { return r.err != nil || r.spent >= budget },
 		Tell: func(now shrink.Progress) {
 			r.tries = now.Tries
 			r.line.show(func() string { return fmt.Sprintf("%s, %d tries: %s", now.Stage, now.Tries, size(now.Best)) })
 		},
 	})
 	r.line.clear()
-	return small, r.err
+	return withOrigin(small, checker.Fail, r.trace), r.err
 }
 
 func (r *reducer) try(p *plan.Plan) shrink.Outcome {
@@ -217,10 +225,11 @@ func (r *reducer) try(p *plan.Plan) shrink.Outcome {
 		r.err = err
 		return shrink.Outcome{}
 	}
-	return shrink.Outcome{
-		Fails: o.Verdict == checker.Fail && slices.Contains(o.Anomalies, r.verdict) && endedEarly(o) == r.early,
-		At:    plan.Milliseconds(o.FailedMs),
+	fails := o.Verdict == checker.Fail && slices.Contains(o.Anomalies, r.verdict) && endedEarly(o) == r.early
+	if fails {
+		r.trace = o.Trace
 	}
+	return shrink.Outcome{Fails: fails, At: plan.Milliseconds(o.FailedMs)}
 }
 
 // endedEarly reports whether a run ended before its cluster was ready. Such a run does not show the
@@ -245,6 +254,7 @@ type reduced struct {
 	SafetyMs   int64  `json:"safety_ms"`
 	Tries      int    `json:"tries"`
 	WallMs     int64  `json:"wall_ms"`
+	CPUMs      int64  `json:"cpu_ms"`
 	Plan       string `json:"plan"`
 }
 
@@ -254,7 +264,7 @@ func (r *reducer) report(p *plan.Plan, out string, asJSON bool) error {
 		return json.NewEncoder(w).Encode(reduced{
 			Seed: p.Seed, Verdict: r.verdict, Faults: len(p.Faults), Operations: len(p.Operations), Nodes: p.Nodes,
 			Clients: p.Workload.Clients, Partitions: p.Workload.Partitions, SafetyMs: int64(p.Safety),
-			Tries: r.tries, WallMs: took.Milliseconds(), Plan: out,
+			Tries: r.tries, WallMs: took.Milliseconds(), CPUMs: r.spent.Milliseconds(), Plan: out,
 		})
 	}
 	fmt.Fprintf(w, "seed %d fails: %s\n", p.Seed, r.verdict)

@@ -2,12 +2,14 @@ package main
 
 import (
 	"encoding/json"
+	"fmt"
 	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/reprise-mq/reprise/cmd/cli"
 	"github.com/reprise-mq/reprise/sim/plan"
@@ -67,8 +69,33 @@ func TestShrinkJSON(t *testing.T) {
 		t.Fatal(err)
 	}
 	var r reduced
-	if err := json.Unmarshal(text, &r); err != nil || r.Verdict != "stuck" || r.Seed != 5 || r.Nodes != 1 || r.Tries < 1 || r.Plan != out {
+	if err := json.Unmarshal(text, &r); err != nil || r.Verdict != "stuck" || r.Seed != 5 || r.Nodes != 1 || r.Tries < 1 || r.CPUMs < 1 || r.Plan != out {
 		t.Errorf("%v: %s", err, text)
+	}
+}
+
+// Only the CPU time of the runs counts against the budget. The fake worker answers at once that the plan fails.
+func TestBudgetIsCPUTime(t *testing.T) {
+	reduce := func(cpuPerRun, budget time.Duration) (tries int, minimal bool) {
+		t.Helper()
+		worker := filepath.Join(t.TempDir(), "worker")
+		answer := fmt.Sprintf(`{"verdict":"fail","anomalies":["stuck"],"cpu_ms":%d}`, cpuPerRun.Milliseconds())
+		if err := os.WriteFile(worker, []byte("#!/bin/sh\nwhile read task; do echo '"+answer+"'; done\n"), 0o755); err != nil {
+			t.Fatal(err)
+		}
+		r := &reducer{slot: slot{program: worker}, ctx: t.Context(), folder: t.TempDir(), limit: hang, line: newLiveLine(io.Discard)}
+		defer r.end()
+		small, err := r.reduce(plan.New(1), budget)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return r.tries, small.Minimal
+	}
+	if tries, minimal := reduce(0, time.Nanosecond); !minimal {
+		t.Errorf("runs that only wait have used up the budget after %d tries", tries)
+	}
+	if tries, minimal := reduce(time.Hour, 3*time.Hour); tries != 2 || minimal {
+		t.Errorf("three hours were enough for the whole plan and %d tries of an hour, want 2", tries)
 	}
 }
 

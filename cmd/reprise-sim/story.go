@@ -12,13 +12,14 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/reprise-mq/reprise/checker"
+	"github.com/reprise-mq/reprise/cmd/cli"
 	"github.com/reprise-mq/reprise/sim"
 	"github.com/reprise-mq/reprise/sim/plan"
 	"github.com/reprise-mq/reprise/sim/saved"
 	"github.com/reprise-mq/reprise/sim/story"
 )
 
-// storyBudget is how long 'run' may shrink a failed plan before it prints what happened in it.
+// storyBudget is the CPU time for which 'run' may shrink a failed plan before it prints what happened in it.
 const storyBudget = 20 * time.Second
 
 // failure is a task that failed.
@@ -56,7 +57,7 @@ func tellStory(cmd *cobra.Command, f *failure) error {
 	result := sim.Run(p, sim.Options{Record: true, BlackBox: f.task.BlackBox})
 	if f.task.Save != "" {
 		run := filepath.Join(f.task.Save, fmt.Sprintf("seed-%d%s", p.Seed, saved.Suffix))
-		if err := writeFile(run, func(w io.Writer) error { return saved.Write(w, p, result) }); err != nil {
+		if err := writeFile(run, func(w io.Writer) error { return saved.Write(w, withOrigin(p, result.Verdict, result.Trace), result) }); err != nil {
 			return err
 		}
 	}
@@ -64,7 +65,7 @@ func tellStory(cmd *cobra.Command, f *failure) error {
 	if shrunk {
 		s.Facts = append(s.Facts, fmt.Sprintf("shrunk from %d faults and %d operations to %d and %d", len(whole.Faults), len(whole.Operations), len(p.Faults), len(p.Operations)))
 	}
-	s.Commands = commandsFor(file)
+	s.Commands = append(commandsFor(file), compareCommands(p.Origin, result.Trace, cli.ShellWord(file))...)
 	fmt.Fprintln(cmd.OutOrStdout())
 	return s.Write(cmd.OutOrStdout())
 }
@@ -76,6 +77,7 @@ func commandsFor(file string) []story.Command {
 		// The run may have been saved by another build, so a replay need not be identical.
 		again = "its plan on this build"
 	}
+	file = cli.ShellWord(file)
 	return []story.Command{
 		{For: again, Line: "reprise-sim replay " + file},
 		{For: "all that happened", Line: "reprise-sim inspect --all " + file},
@@ -89,13 +91,20 @@ func (c *chosen) commands(args []string) []story.Command {
 	if len(args) > 0 {
 		return commandsFor(planOf(args[0]))
 	}
-	again := commandToRepeat(c.task)
-	seed := strings.TrimPrefix(again, "reprise-sim run ")
+	seed := c.planArgs(args)
 	return []story.Command{
-		{For: "again, bit for bit", Line: again},
+		{For: "again, bit for bit", Line: commandToRepeat(c.task)},
 		{For: "only what is needed", Line: "reprise-sim shrink " + seed},
 		{For: "the page of the run", Line: "reprise-sim inspect --out report.html " + seed, Page: true},
 	}
+}
+
+// planArgs returns the arguments that name the chosen plan in a suggested command.
+func (c *chosen) planArgs(args []string) string {
+	if len(args) > 0 {
+		return cli.ShellWord(planOf(args[0]))
+	}
+	return strings.TrimPrefix(commandToRepeat(c.task), "reprise-sim run ")
 }
 
 // failures counts failed runs by the name of their first problem.

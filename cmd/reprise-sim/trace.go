@@ -42,10 +42,11 @@ far its log is written, synced, committed and applied.`,
 			if f.until < f.from {
 				return cli.Usagef("--from %d is after --until %d", f.from, f.until)
 			}
-			_, r, err := f.of.recordedRun(args, cmd.ErrOrStderr())
+			a, err := f.of.recordedRun(args, cmd.ErrOrStderr())
 			if err != nil {
 				return err
 			}
+			r := a.result
 			if !slices.ContainsFunc(r.Recording.Events, func(e recording.Event) bool { return f.chooses(r.Recording, r.History, &e) }) {
 				fmt.Fprintln(cmd.ErrOrStderr(), "no event of this run matches --partition and --host; leave them out to see its names")
 			}

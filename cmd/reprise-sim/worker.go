@@ -86,10 +86,12 @@ func (w *worker) work(out *json.Encoder) error {
 		if err := json.Unmarshal(line, &t); err != nil {
 			return fmt.Errorf("task %q: %w", line, err)
 		}
+		before := ownCPUTime()
 		o, err := t.run()
 		if err != nil {
 			return err
 		}
+		o.CPUMs = (ownCPUTime() - before).Milliseconds()
 		w.busy.Store(false)
 		if err := out.Encode(o); err != nil {
 			return err
@@ -124,7 +126,9 @@ func (t *task) plan() (*plan.Plan, error) {
 		if err != nil {
 			return nil, err
 		}
-		return file.Plan(t.Seed), nil
+		p := file.Plan(t.Seed)
+		p.Origin = nil // it describes the run of another seed
+		return p, nil
 	case t.Plan != "":
 		return readPlan(t.Plan, io.Discard) // the parent process has reported unknown fields
 	}
@@ -202,7 +206,7 @@ func save(folder string, p *plan.Plan, r *sim.Result) error {
 		return err
 	}
 	stem := filepath.Join(folder, fmt.Sprintf("seed-%d", p.Seed))
-	if err := os.WriteFile(stem+".plan.json", plan.Encode(p), 0o644); err != nil {
+	if err := os.WriteFile(stem+".plan.json", plan.Encode(withOrigin(p, r.Verdict, r.Trace)), 0o644); err != nil {
 		return err
 	}
 	if err := writeFile(stem+".history.jsonl", r.History.Write); err != nil {

@@ -68,6 +68,9 @@ type Plan struct {
 	Scenario *Staged `json:"scenario,omitempty"`
 	// Kept says why the plan is kept in the repository, nil if it is not.
 	Kept *Kept `json:"kept,omitempty"`
+	// Origin says which build has saved the plan, and how the run ended there. It is nil in other plans, and
+	// does not change the run.
+	Origin *Origin `json:"origin,omitempty"`
 	// Families of faults that the plan may contain.
 	Families Families         `json:"families"`
 	Faults   []Fault          `json:"faults"`
@@ -82,6 +85,15 @@ type Plan struct {
 	Habits Habits `json:"habits,omitzero"`
 	// Operations of the clients, as generated from the seed and Workload.
 	Operations []workloads.Op `json:"operations"`
+}
+
+// Origin describes the run from which a plan was saved.
+type Origin struct {
+	// Build is the version of reprise-sim, such as "0.5+831fe4d79858".
+	Build   string `json:"build"`
+	Verdict string `json:"verdict"`
+	// Trace is the hash of everything that happened in the run.
+	Trace string `json:"trace"`
 }
 
 // Kept describes the past failure for which a plan is stored as a regression test.

@@ -27,7 +27,7 @@ var (
 	// renamed has the JSON names that change by more than losing their unit.
 	renamed = map[string]string{"safety_ms": "length", "liveness_ms": "recovery", "length_ms": "for"}
 	// bookkeeping lists the fields that only the simulator sets.
-	bookkeeping = []string{"format", "small", "short", "minimal", "scenario", "kept", "overload", "families", "number", "own", "only_client"}
+	bookkeeping = []string{"format", "small", "short", "minimal", "scenario", "kept", "origin", "overload", "families", "number", "own", "only_client"}
 )
 
 // fieldsOf lists the fields of a struct that can be written by hand.
