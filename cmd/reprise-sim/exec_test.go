@@ -226,7 +226,7 @@ func TestManualHasAllFlagsOfExec(t *testing.T) {
 	_, help, _ := call("exec", "--help")
 	for line := range strings.Lines(help) {
 		if strings.HasPrefix(line, "      --") {
-			requireInFile(t, "../../docs/guides/exec.md", "`"+strings.Fields(line)[0])
+			requireInFile(t, "../../docs/reference/exec.md", "`"+strings.Fields(line)[0])
 		}
 	}
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/reprise-mq/reprise/sim/simtest"
 )
 
-// Outcome is the result of a seed, and its line of JSON. docs/guides/exec.md describes the fields.
+// Outcome is the result of a seed, and its line of JSON. docs/reference/exec.md describes the fields.
 type Outcome struct {
 	Seed     uint64          `json:"seed"`
 	Verdict  checker.Verdict `json:"verdict"`
