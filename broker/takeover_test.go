@@ -44,6 +44,30 @@ func TestOutdatedPlanOfRecovery(t *testing.T) {
 	}
 }
 
+// A plan gives up only the nodes that it names, although the loss of a further one leaves the same best log.
+func TestPlanGivesUpNoFurtherNode(t *testing.T) {
+	c, nodes := growing(t, 1, 4, 7)
+	// Nodes 6 and 7 do not vote in meta, which therefore outlives three replicas.
+	c.ok(moving(1, 6), nodes...)
+	c.awaitHomes([]uint64{2, 3, 4, 6}, nodes...)
+	c.ok(moving(2, 7), nodes...)
+	c.awaitHomes([]uint64{3, 4, 6, 7}, nodes...)
+	c.Hosts["n6:1"].Kill()
+	c.Hosts["n7:1"].Kill()
+	c.Run(5 * env.Second)
+	plan := c.planOfRecovery(nodes[:2]...)
+	further := nodes[3]
+	if plan.GetNode() == 4 {
+		further = nodes[2]
+	}
+	c.Hosts[further].Kill()
+	c.Run(5 * env.Second)
+	e := c.askUntilFinal(recovering(plan), nodes[:2]...).GetError()
+	if !strings.Contains(e.GetMessage(), "ask for a new plan") {
+		t.Errorf("after the loss of %s, the plan %v gets %v", further, plan, e)
+	}
+}
+
 // The survivor loses power at every moment of a recovery. It keeps all records, although it may not know
 // that the last one is committed.
 func TestInterruptedTakeover(t *testing.T) {

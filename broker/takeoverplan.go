@@ -33,7 +33,7 @@ func (h *handlers) recoverPartition(c caller, q *api.Request) {
 				h.reply(c, api.NewResponse(&api.RecoverPartitionResponse{Plan: plan}))
 			case plan == nil:
 				refuse(api.Errorf(api.Code_INVALID_REQUEST, "a majority of the replicas of %s answers, so it needs no recovery; see cluster status", p))
-			case !isSamePlan(plan, r.GetPlan()):
+			case !isCoveredBy(plan, r.GetPlan()):
 				refuse(meta.OutdatedPlan(p))
 			default:
 				h.meta.propose(q, func(response *api.Response) { h.reply(c, response) })
@@ -42,8 +42,16 @@ func (h *handlers) recoverPartition(c caller, q *api.Request) {
 	})
 }
 
-func isSamePlan(a, b *api.RecoveryPlan) bool {
-	return a.Node == b.Node && a.Replica == b.Replica && a.Term == b.Term && a.Revision == b.Revision
+// isCoveredBy reports whether an operator who has accepted an earlier plan has agreed to the current one.
+func isCoveredBy(current, accepted *api.RecoveryPlan) bool {
+	for _, node := range current.Lost {
+		// A node that has fallen silent since may only be restarting, and its log may have grown.
+		if !slices.Contains(accepted.Lost, node) {
+			return false
+		}
+	}
+	sameLog := current.Node == accepted.Node && current.Replica == accepted.Replica
+	return sameLog && current.Term == accepted.Term && current.Revision == accepted.Revision
 }
 
 // census is what the replicas of a partition have said of themselves.

@@ -149,7 +149,8 @@ func hasPlainMajority(p *api.PartitionInfo, led []uint64) bool {
 
 // Recover carries out plans, and returns when no recovery is under way. What only the lost replicas
 // have is lost for good, even if it was acknowledged. A plan is refused if its partition has a majority
-// again, or a better log. If ctx ends first, the recoveries that have begun continue.
+// again or a better log, or misses a node that the plan does not give up. If ctx ends first, the recoveries
+// that have begun continue.
 func (c *Client) Recover(ctx context.Context, plans []Recovery) error {
 	if err := c.checkLost(ctx, plans); err != nil {
 		return err

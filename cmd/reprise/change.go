@@ -49,7 +49,7 @@ var errDeclined = errors.New("nothing was changed; only y or yes goes on")
 // not ask, because a script runs the command.
 func (c *connection) confirm(cmd *cobra.Command, what string) error {
 	in, out := cmd.InOrStdin(), cmd.ErrOrStderr()
-	if c.yes || !cli.IsTerminal(in) || !cli.IsTerminal(out) {
+	if c.yes || !canAsk(cmd) {
 		return nil
 	}
 	if _, err := c.check(); err != nil {
@@ -61,4 +61,9 @@ func (c *connection) confirm(cmd *cobra.Command, what string) error {
 		return errDeclined
 	}
 	return nil
+}
+
+// canAsk reports whether a person at a terminal can see a question and answer it.
+func canAsk(cmd *cobra.Command) bool {
+	return cli.IsTerminal(cmd.InOrStdin()) && cli.IsTerminal(cmd.ErrOrStderr())
 }

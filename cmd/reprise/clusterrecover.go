@@ -59,7 +59,7 @@ func (f *clusterRecoverFlags) run(cmd *cobra.Command) error {
 		if err := printRecoveries(cmd.OutOrStdout(), plans); err != nil || f.dryRun {
 			return err
 		}
-		if len(plans) > 0 && !f.yes && !(cli.IsTerminal(cmd.InOrStdin()) && cli.IsTerminal(cmd.ErrOrStderr())) {
+		if len(plans) > 0 && !f.yes && !canAsk(cmd) {
 			return errors.New("nothing was changed; to accept this plan and its losses, add --yes")
 		}
 		return f.recoverPartitions(cmd, cl, plans, f.allowEmpty)
@@ -95,7 +95,8 @@ func (c *connection) recoverPartitions(cmd *cobra.Command, cl *client.Client, pl
 		names = append(names, name)
 	}
 	if len(plans) > 0 {
-		if err := c.confirm(cmd, "give up the missing replicas of "+firstOf(names)); err != nil {
+		question := fmt.Sprintf("give up the replicas of %s on %s, with the records that only they have,", firstOf(names), nameNodes(lostNodes(plans)))
+		if err := c.confirm(cmd, question); err != nil {
 			return err
 		}
 	}
@@ -120,10 +121,61 @@ func (f *drainFlags) recoverLost(cmd *cobra.Command, cl *client.Client) (planned
 	if err != nil || len(plans) == 0 {
 		return false, err
 	}
-	if err := printRecoveries(cmd.OutOrStdout(), plans); err != nil || f.dryRun {
+	if err := printRecoveries(cmd.OutOrStdout(), plans); err != nil {
 		return true, err
 	}
+	refusal := f.checkOnlyNamedNode(plans)
+	switch {
+	case f.dryRun && refusal != nil:
+		fmt.Fprintf(cmd.ErrOrStderr(), "without --dry-run, this command would fail: %v\n", refusal)
+		return true, nil
+	case f.dryRun:
+		return true, nil
+	case refusal != nil:
+		return true, refusal
+	}
 	return true, f.recoverPartitions(cmd, cl, plans, false)
+}
+
+// checkOnlyNamedNode refuses plans that give up other nodes than --node, unless --yes is given. The operator
+// has declared only that node lost. Another one may just be restarting, with the last copy of acknowledged records.
+func (f *drainFlags) checkOnlyNamedNode(plans []client.Recovery) error {
+	isNamed := func(node uint64) bool { return node == f.node }
+	others := slices.DeleteFunc(lostNodes(plans), isNamed)
+	if f.yes || len(others) == 0 {
+		return nil
+	}
+	var affected []string
+	for _, r := range plans {
+		if len(r.Plan.GetLost()) > 1 { // each plan gives up the named node
+			affected = append(affected, fmt.Sprintf("%s/%d", r.Topic, r.Partition))
+		}
+	}
+	return fmt.Errorf("nothing was changed: you named only node %d, but recovering %s would also give up %s, and could lose acknowledged records; "+
+		"bring %[3]s back and run this command again, or add --yes if every missing node in the plan is lost for good",
+		f.node, firstOf(affected), nameNodes(others))
+}
+
+// lostNodes returns the nodes that any of the plans gives up, in order.
+func lostNodes(plans []client.Recovery) []uint64 {
+	var nodes []uint64
+	for _, r := range plans {
+		nodes = append(nodes, r.Plan.GetLost()...)
+	}
+	slices.Sort(nodes)
+	return slices.Compact(nodes)
+}
+
+// nameNodes returns "node 2" or "nodes 2, 3". It leaves no node out, because the user decides by it.
+func nameNodes(nodes []uint64) string {
+	var ids []string
+	for _, node := range nodes {
+		ids = append(ids, fmt.Sprint(node))
+	}
+	if len(ids) == 1 {
+		return "node " + ids[0]
+	}
+	return "nodes " + strings.Join(ids, ", ")
 }
 
 func printRecoveries(out io.Writer, plans []client.Recovery) error {

@@ -1,6 +1,8 @@
 package main
 
 import (
+	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"strings"
@@ -8,6 +10,7 @@ import (
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/embed"
+	"github.com/reprise-mq/reprise/cmd/cli"
 )
 
 // A node is lost with one of two replicas of a topic, and the only one of another. Nothing is given up
@@ -57,6 +60,69 @@ func TestClusterRecover(t *testing.T) {
 	want("produce --topic single", 0, "")
 	want("cluster remove --node 3", 0, "")
 	awaitStatus(t, 0, status)
+}
+
+// Node 2 is lost while node 3 restarts. Without --yes, a drain of node 2 gives up no replica of node 3.
+func TestForcedDrainGivesUpOnlyItsNode(t *testing.T) {
+	c := embed.Run(t, embed.Config{Nodes: 5})
+	line := func(command string) []string {
+		return append(strings.Fields(command), "--bootstrap", c.Node(1).Address())
+	}
+	want := func(command string, code int, text string) {
+		t.Helper()
+		got := call(t.Context(), strings.NewReader("kept\n"), line(command)...)
+		if got.code != code || !strings.Contains(got.stdout+got.says, text) {
+			t.Fatalf("%s: %+v, want exit code %d and %q", command, got, code, text)
+		}
+	}
+	// decline runs a command in a terminal, answers no, and returns what the terminal shows.
+	decline := func(command string) string {
+		t.Helper()
+		person, terminal := openTerminal(t)
+		root := newRoot()
+		root.SetIn(terminal)
+		root.SetErr(terminal)
+		root.SetOut(io.Discard)
+		fmt.Fprintln(person, "n")
+		if code := cli.Run(t.Context(), root, line(command)); code != cli.Failed {
+			t.Fatalf("%s: exit code %d in a terminal", command, code)
+		}
+		terminal.Close()
+		said, _ := io.ReadAll(person) // ends with an error, because the other end is closed
+		return string(said)
+	}
+	status := line("cluster status --exit-code --json")
+	awaitStatus(t, 0, status, `"voters_that_answer": 5`)
+	// The topics get their replicas on the first three nodes, because the others are drained meanwhile.
+	want("cluster drain --node 4", 0, "")
+	want("cluster drain --node 5", 0, "")
+	want("topic create triple --partitions 1 --replicas 3", 0, "")
+	want("topic create pair --partitions 1 --replicas 3", 0, "")
+	want("cluster move --topic pair --partition 0 --from 3", 0, "")
+	want("cluster drain --node 4 --undo", 0, "")
+	want("cluster drain --node 5 --undo", 0, "")
+	want("produce --topic triple", 0, "")
+	awaitStatus(t, 0, status, `"voters_that_answer": 5`) // the drained nodes have their votes back
+	for _, n := range c.Nodes() {
+		if n.ID() == 2 || n.ID() == 3 {
+			n.Kill()
+		}
+	}
+
+	const refusal = "recovering triple/0 would also give up node 3,"
+	want("cluster drain --node 2 --force --dry-run", 0, refusal)
+	want("cluster drain --node 2 --force", 1, refusal)
+	if said := decline("cluster drain --node 2 --force"); !strings.Contains(said, refusal) {
+		t.Errorf("in a terminal, the drain says %q", said)
+	}
+	// The drains have changed nothing, not even the partition that misses only node 2.
+	said := decline("cluster recover")
+	if !strings.Contains(said, "pair/0") || !strings.Contains(said, "triple/0") || !strings.Contains(said, "on nodes 2, 3") {
+		t.Errorf("the question %q does not name both partitions and both nodes", said)
+	}
+
+	want("cluster drain --node 2 --force --yes", 0, "recovered ")
+	want("consume --topic triple --until-end", 0, "kept")
 }
 
 func TestStatusNamesRemedies(t *testing.T) {
