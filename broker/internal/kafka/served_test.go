@@ -11,7 +11,7 @@ import (
 )
 
 func TestManualListsWhatIsServed(t *testing.T) {
-	page, err := os.ReadFile("../../../docs/guides/kafka.md")
+	page, err := os.ReadFile("../../../docs/reference/kafka-protocol.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -20,7 +20,7 @@ func TestManualListsWhatIsServed(t *testing.T) {
 		name := strings.Replace(key.Name(), "Assignments", "Reassignments", 1) // kmsg's name is not Kafka's
 		entry := strings.TrimSuffix(fmt.Sprintf("%s %d-%d", name, s.lowest, s.highest), "-0")
 		if ok && !regexp.MustCompile(`(?i) `+entry+`[, ]`).Match(page) {
-			t.Errorf("docs/guides/kafka.md lacks %q", entry)
+			t.Errorf("docs/reference/kafka-protocol.md lacks %q", entry)
 		}
 	}
 }

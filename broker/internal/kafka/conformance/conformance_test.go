@@ -24,7 +24,7 @@ var (
 	kafkaSASL = flag.String("kafka-sasl", "", "record testdata/sasl from the Kafka at this `address`")
 )
 
-const manual = "../../../../docs/guides/kafka.md"
+const manual = "../../../../docs/reference/kafka-protocol.md"
 
 func TestOpenCluster(t *testing.T) {
 	t.Parallel()
