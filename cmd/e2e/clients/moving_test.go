@@ -91,7 +91,7 @@ func newMove(t *testing.T) *move {
 
 	page, err := os.ReadFile("../../../docs/guides/moving-from-kafka.md")
 	check(t, err)
-	here := strings.NewReplacer("kafka1:9092", brokers[0], "node1:9092,node2:9092,node3:9092", m.nodes.Bootstrap(), "bin/reprise", `"$PROGRAM"`)
+	here := strings.NewReplacer("kafka1:9092", brokers[0], "node1:9092,node2:9092,node3:9092", m.nodes.Bootstrap())
 	for _, block := range regexp.MustCompile("(?s)```\\w+\n(.*?)```").FindAllStringSubmatch(string(page), -1) {
 		m.blocks = append(m.blocks, here.Replace(block[1]))
 	}
@@ -112,7 +112,7 @@ func (m *move) nextBlock() (block string) {
 
 // shell runs the next block as the super user.
 func (m *move) shell() string {
-	c := exec.Command("sh", "-ec", m.nextBlock())
+	c := exec.Command("sh", "-ec", `reprise() { "$PROGRAM" "$@"; }; `+m.nextBlock())
 	c.Dir, c.Env = m.folder, append(os.Environ(), "PROGRAM="+processtest.Reprise.Path(m.t),
 		"REPRISE_BOOTSTRAP="+m.nodes.Bootstrap(), "REPRISE_USER="+m.nodes.Setup.User, "REPRISE_PASSWORD_FILE=admin.password")
 	return processtest.Must(m.t, c, "")
