@@ -41,8 +41,11 @@ func align(shown, printed []string, varies []*regexp.Regexp) (edits []edit) {
 	for i, j := 0, 0; i < len(a) || j < len(b); {
 		m := best[i][j]
 		switch {
+		case m.shown == 1 && m.matches && m.printed == 0:
+			edits = append(edits, edit{kept, ellipsis})
 		case m.shown == 1 && m.matches:
-			edits = append(edits, edit{kept, shown[i]})
+			// The lines may differ under a mask. A rewritten block must show one run, and not a mix of two.
+			edits = append(edits, edit{kept, printed[j]})
 		case m.shown == 1:
 			edits = append(edits, edit{removed, shown[i]})
 		}

@@ -32,7 +32,7 @@ func TestAlign(t *testing.T) {
 		{name: "line after the last", shown: "...|a|", printed: "a|b|", rewritten: "...|b|"},
 		{name: "beside the mask", shown: "ok 3s|", printed: "bad 3s|", varies: `\d+s`, rewritten: "bad 3s|"},
 		{name: "nothing to mask", shown: "ok 3s|", printed: "ok |", varies: `\d+s`, rewritten: "ok|"},
-		{name: "masked line stays", shown: "3s|a|", printed: "4s|b|", varies: `\d+s`, rewritten: "3s|b|"},
+		{name: "masked line is renewed too", shown: "3s|a|", printed: "4s|b|", varies: `\d+s`, rewritten: "4s|b|"},
 		{name: "most similar line", shown: "...|lost 3 records|...|", printed: "a|lost 4 records|b|", rewritten: "...|lost 4 records|...|"},
 	} {
 		t.Run(c.name, func(t *testing.T) {

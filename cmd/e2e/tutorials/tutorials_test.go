@@ -6,8 +6,8 @@
 //	go test -C cmd/e2e ./tutorials -run TestTutorials/4-real-nodes
 //	go test -C cmd/e2e ./tutorials -rewrite
 //
-// The flag -rewrite replaces the lines of a page that differ by the real output, and keeps each line
-// "...". Read the text around them afterwards, because it may describe the old output.
+// The flag -rewrite replaces each output block that differs by the real output, and keeps the lines
+// "...". Read the text around the block afterwards, because it may describe the old output.
 //
 // # Commands
 //
