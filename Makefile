@@ -41,7 +41,7 @@ record-demo:
 
 # The tests that take minutes or need other builds: real clusters under faults, earlier releases (which
 # git must have), other systems and processors, and Kafka's clients in Go. Tests with kcat or Chromium run
-# if it is installed.
+# if it is installed. The tutorials need Python 3 with venv, and install a client from PyPI.
 e2e:
 	$(call TEST,cmd/e2e) -count=1 ./...
 
