@@ -39,3 +39,31 @@ Connection:
 		t.Errorf("%s", out.String())
 	}
 }
+
+// GroupFlags decides the order of headings and of flags. A long text is wrapped.
+func TestGroupFlags(t *testing.T) {
+	cmd := &cobra.Command{Use: "test", Run: func(*cobra.Command, []string) {}}
+	cmd.Flags().Bool("a", false, strings.Repeat("word ", 25)+"end")
+	cmd.Flags().Bool("b", false, "second")
+	cmd.Flags().Bool("c", false, "first")
+	cli.GroupFlags(cmd, []cli.FlagGroup{{Heading: "Usual", Flags: []string{"c", "b"}}, {Heading: "Rare", Flags: []string{"a"}}})
+	var out strings.Builder
+	cmd.SetOut(&out)
+	cli.Run(t.Context(), cmd, []string{"--help"})
+	const want = `Usage: test [flags]
+
+Flags:
+  -h, --help   help for test
+
+Usual:
+      --c   first
+      --b   second
+
+Rare:
+      --a   word word word word word word word word word word word word word word word word word word word word
+            word word word word word end
+`
+	if out.String() != want {
+		t.Errorf("%s", out.String())
+	}
+}

@@ -30,11 +30,11 @@ func isSetting(flag string) bool { return flag != "check" && flag != "help" }
 // then environment variables, then the file that --config names. With the prefix REPRISE_, the
 // variable for --log-level is REPRISE_LOG_LEVEL.
 func Settings(cmd *cobra.Command, prefix string) {
-	cmd.Flags().String(configFlag, "", "YAML `file` with flags of this command by name, such as \"log-level: warn\"")
+	cmd.Flags().String(configFlag, "", "YAML `file` that sets flags of this command by name, with lines such as \"log-level: warn\"")
 	cmd.Long += fmt.Sprintf(`
 
-A flag that is not given is taken from the environment (--log-level from %s),
-and what is not there from the file of --config.`, VariableName(prefix, "log-level"))
+You can also set flags in environment variables, such as %s for --log-level, or in
+the YAML file that --config names. The command line overrides the environment, which overrides the file.`, VariableName(prefix, "log-level"))
 	cmd.PreRunE = func(cmd *cobra.Command, _ []string) error {
 		return applySettings(cmd.Flags(), prefix, cmd.ErrOrStderr())
 	}

@@ -53,6 +53,8 @@ var (
 	fallback = regexp.MustCompile(`\(default ([^)]*)\)$`)
 	variable = regexp.MustCompile(`\bREPRISE_[A-Z_]+\b`)
 	listed   = regexp.MustCompile(`(?m)^  ([a-z-]+) +[A-Z]`)
+	// lineBreak matches the break in a flag's wrapped text, which is indented further than any flag.
+	lineBreak = regexp.MustCompile(`\n {7,}`)
 )
 
 // commands reads the help of a command and of its subcommands. For each of them, by name, it
@@ -61,7 +63,7 @@ func commands(t *testing.T, r *release, path []string) map[string]map[string]str
 	t.Helper()
 	help := processtest.Must(t, r.reprise.Command(t, append(path, "--help")...), "")
 	words := map[string]string{}
-	for _, m := range flagLine.FindAllStringSubmatch(help, -1) {
+	for _, m := range flagLine.FindAllStringSubmatch(lineBreak.ReplaceAllString(help, " "), -1) {
 		value := ""
 		if m[3] != "" {
 			value = "a value"

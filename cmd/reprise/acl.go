@@ -17,7 +17,11 @@ import (
 )
 
 func newACL() *cobra.Command {
-	return cli.Group("acl", "Add, remove and list ACLs: who may do what", newACLAdd(), newACLRemove(), newACLList())
+	cmd := cli.Group("acl", "Add, remove and list ACLs, which say who may do what", newACLAdd(), newACLRemove(), newACLList())
+	cmd.Long = `Manage access control lists (ACLs), as kafka-acls.sh does. An ACL allows or denies a principal, such
+as User:alice, an operation on a resource, such as reading a topic. Nodes enforce ACLs only if they
+run with 'reprise serve --auth'.`
+	return cmd
 }
 
 // aclFlags are the flags that describe ACLs. 'acl list' and 'acl remove' use them as a filter.
@@ -33,31 +37,37 @@ type aclFlags struct {
 func (f *aclFlags) register(cmd *cobra.Command) {
 	f.connection.register(cmd)
 	flags := cmd.Flags()
-	flags.StringArrayVar(&f.principals, "principal", nil, "User:NAME, User:SUBJECT of a certificate, or User:* for everyone")
-	flags.StringSliceVar(&f.operations, "operation", nil, "one or more operations, or all")
-	flags.StringArrayVar(&f.topics, "topic", nil, "name of a topic, or * for every one")
-	flags.StringArrayVar(&f.groups, "group", nil, "name of a consumer group, or * for every one")
-	flags.StringArrayVar(&f.transactionalIDs, "transactional-id", nil, "a transactional `ID`, or * for every one")
-	flags.StringArrayVar(&f.hosts, "host", nil, "IP address of the clients that the ACL applies to")
-	flags.BoolVar(&f.cluster, "cluster", false, "the cluster itself")
-	flags.BoolVar(&f.prefixed, "prefixed", false, "names are what the names of topics, groups or ids begin with")
+	flags.StringArrayVar(&f.principals, "principal", nil, "`principal` of the ACL: User:NAME, User:SUBJECT for a certificate's subject, or User:* for everyone; can be repeated")
+	flags.StringSliceVar(&f.operations, "operation", nil, "comma-separated `operations`, such as read,write, or the word all")
+	flags.StringArrayVar(&f.topics, "topic", nil, "`name` of a topic, or * for all topics; can be repeated")
+	flags.StringArrayVar(&f.groups, "group", nil, "`name` of a consumer group, or * for all groups; can be repeated")
+	flags.StringArrayVar(&f.transactionalIDs, "transactional-id", nil, "transactional `ID`, or * for all transactional ids; can be repeated")
+	flags.StringArrayVar(&f.hosts, "host", nil, "IP `address` of the clients that the ACL applies to; can be repeated")
+	flags.BoolVar(&f.cluster, "cluster", false, "the resource is the cluster itself")
+	flags.BoolVar(&f.prefixed, "prefixed", false, "treat the names in --topic, --group and --transactional-id as prefixes")
 }
 
 func newACLAdd() *cobra.Command {
 	var f aclFlags
 	cmd := &cobra.Command{
 		Use:   "add --principal User:NAME --operation OPERATION,... (--topic NAME | --group NAME | --transactional-id ID | --cluster)",
-		Short: "Allow or deny principals operations",
-		Long: `Allow or deny principals operations. What no ACL allows is denied, and one that denies
-goes before all that allow. There are
-  on a topic      read, write, create, delete, describe, alter, describe-configs, alter-configs
-  on a group      read, delete, describe, describe-configs, alter-configs
-  on an id        write, describe (transactions need write on their transactional id)
-  on the cluster  create, describe, alter, cluster-action, describe-configs, alter-configs,
-                  idempotent-write
-A consumer needs read on its topics and on its group, a producer write on its topics.`,
-		Example: `  reprise acl add --principal User:alice --operation read,write --topic orders
+		Short: "Add ACLs that allow or deny operations",
+		Long: `Add ACLs that allow principals to perform operations on a resource, or that deny it with --deny.
+An operation is denied unless an ACL allows it, and an ACL that denies it overrides all that allow it.
+
+A producer needs write on its topics, and on its transactional id if it uses transactions.
+A consumer needs read on its topics and on its group. Each kind of resource has these operations:
+
+  topic             read, write, create, delete, describe, alter, describe-configs, alter-configs
+  group             read, delete, describe, describe-configs, alter-configs
+  transactional id  write, describe
+  cluster           create, describe, alter, cluster-action, describe-configs, alter-configs,
+                    idempotent-write`,
+		Example: `  # Let alice read and write the topic orders, and use every group whose name begins with billing-.
+  reprise acl add --principal User:alice --operation read,write --topic orders
   reprise acl add --principal User:alice --operation read --group billing- --prefixed
+
+  # Keep bob away from a topic, whatever other ACLs allow.
   reprise acl add --principal User:bob --operation all --topic secret --deny`,
 		Args: cli.NoArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -71,7 +81,7 @@ A consumer needs read on its topics and on its group, a producer write on its to
 		},
 	}
 	f.register(cmd)
-	cmd.Flags().BoolVar(&f.deny, "deny", false, "deny it, whatever else allows it")
+	cmd.Flags().BoolVar(&f.deny, "deny", false, "deny the operations instead of allowing them")
 	return cmd
 }
 
@@ -79,9 +89,11 @@ func newACLRemove() *cobra.Command {
 	var f aclFlags
 	var all bool
 	cmd := &cobra.Command{
-		Use: "remove", Short: "Remove the ACLs that fit all that is given, and show them",
-		Long: `Remove the ACLs that fit all that is given, and show them. What is not given may be
-anything: with --topic orders alone, every ACL that names topic orders is removed.`,
+		Use:   "remove",
+		Short: "Remove the ACLs that match a filter",
+		Long: `Remove the ACLs that match all the flags that you give, and print the removed ACLs. A flag that you
+leave out matches anything. For example, --topic orders alone removes every ACL that names the topic
+orders, for all principals. To see first what would be removed, give the same flags to 'acl list'.`,
 		Example: `  reprise acl remove --principal User:alice --topic orders`,
 		Args:    cli.NoArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -106,14 +118,18 @@ anything: with --topic orders alone, every ACL that names topic orders is remove
 	}
 	f.registerFilter(cmd)
 	f.registerYes(cmd)
-	cmd.Flags().BoolVar(&all, "all", false, "remove every ACL there is")
+	cmd.Flags().BoolVar(&all, "all", false, "remove every ACL of the cluster")
 	return cmd
 }
 
 func newACLList() *cobra.Command {
 	var f aclFlags
 	cmd := &cobra.Command{
-		Use: "list", Short: "List the ACLs that fit all that is given",
+		Use:   "list",
+		Short: "List all ACLs, or those that match a filter",
+		Long:  `List the ACLs that match all the flags that you give. Without flags, list every ACL.`,
+		Example: `  reprise acl list
+  reprise acl list --principal User:alice`,
 		Args: cli.NoArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			filters, err := f.filters()
@@ -139,9 +155,9 @@ func newACLList() *cobra.Command {
 
 func (f *aclFlags) registerFilter(cmd *cobra.Command) {
 	f.register(cmd)
-	cmd.Flags().BoolVar(&f.literal, "literal", false, "only those that name a whole name, or *")
-	cmd.Flags().BoolVar(&f.allow, "allow", false, "only those that allow")
-	cmd.Flags().BoolVar(&f.deny, "deny", false, "only those that deny")
+	cmd.Flags().BoolVar(&f.literal, "literal", false, "match only ACLs for an exact name or *, and no prefixed ACLs")
+	cmd.Flags().BoolVar(&f.allow, "allow", false, "match only ACLs that allow")
+	cmd.Flags().BoolVar(&f.deny, "deny", false, "match only ACLs that deny")
 	registerJSON(cmd, &f.asJSON)
 }
 

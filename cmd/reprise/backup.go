@@ -27,30 +27,35 @@ const backupSpareBytes = 48 << 20
 func newBackup() *cobra.Command {
 	var f backupFlags
 	cmd := &cobra.Command{
-		Use: "backup FOLDER", Short: "Copy a running cluster to a folder, or verify such a backup",
-		Long: `Copy committed records with their offsets, topic configs, group offsets, users
-and ACLs to a folder. It needs a super user.
+		Use:   "backup FOLDER",
+		Short: "Back up a running cluster to a folder, or verify a backup",
+		Long: `Copy a running cluster to a folder, from which 'reprise restore' can fill another cluster. The backup
+has the committed records with their offsets, the topic configs, the groups' offsets, the users and
+the ACLs. If the cluster requires authentication, you must be a super user.
 
-A backup is one moment: each transaction is in it whole, with its group offsets,
-or not at all. If a run cannot achieve that, as when a partition is down, it
-saves the rest, keeps the last complete run too, and exits with 1.
+A backup is a consistent snapshot: it has either all records and group offsets of a transaction, or
+none of them. Sometimes that is impossible, for example because a partition is offline. The command
+then saves what it can, also keeps the last complete run, and exits with 1.
 
-A later run on the same folder copies only what is new. If a run is interrupted,
-the last backup stays usable, and the next run continues.`,
-		Example: `  reprise backup /srv/backups/prod
-  reprise backup /srv/backups/orders --topic orders,payments
-  reprise backup /srv/backups/prod --verify`,
+Run the command again on the same folder to update the backup. Each such run copies only what is new.
+If a run is interrupted, the previous backup stays usable, and the next run continues the work.`,
+		Example: `  # Back up the whole cluster, or only two topics.
+  reprise backup backups/prod
+  reprise backup backups/orders --topic orders,payments
+
+  # Check that a backup is intact.
+  reprise backup backups/prod --verify`,
 		Args: cli.Arguments(1, 1, "the folder of the backup"),
 		RunE: func(cmd *cobra.Command, args []string) error { return f.run(cmd, args[0]) },
 	}
 	f.register(cmd)
 	registerJSON(cmd, &f.asJSON)
 	flags := cmd.Flags()
-	flags.StringSliceVar(&f.options.Topics, "topic", nil, "topics to copy (all)")
-	flags.BoolVar(&f.options.Quick, "quick", false, "check only the sizes of earlier runs' files")
-	flags.DurationVar(&f.options.TransactionWait, "transaction-wait", 5*time.Second, "how long to retry for a consistent cut")
-	flags.DurationVar(&f.options.KeepDeleted, "keep-deleted", 7*24*time.Hour, "how long deleted topics stay; 0 drops them")
-	flags.BoolVar(&f.verify, "verify", false, "only check the folder; needs no cluster")
+	flags.StringSliceVar(&f.options.Topics, "topic", nil, "comma-separated `names` of the topics to back up (default: all topics)")
+	flags.BoolVar(&f.options.Quick, "quick", false, "check only the sizes of the files that earlier runs wrote, instead of reading them")
+	flags.DurationVar(&f.options.TransactionWait, "transaction-wait", 5*time.Second, "how long to keep trying to take a snapshot that splits no transaction")
+	flags.DurationVar(&f.options.KeepDeleted, "keep-deleted", 7*24*time.Hour, "how long the backup keeps a topic that was deleted from the cluster; 0 drops it at once")
+	flags.BoolVar(&f.verify, "verify", false, "check the backup in FOLDER instead of updating it; needs no cluster")
 	return cmd
 }
 

@@ -47,14 +47,23 @@ func newBench() *cobra.Command {
 	var f benchFlags
 	cmd := &cobra.Command{
 		Use:   "bench [--dev]",
-		Short: "Measure how fast a cluster takes records",
-		Long: `Measure how fast a cluster takes records, acknowledged by a synced majority:
-with a number of callers that each wait for every record, and with one caller that
-does not wait (pipelined). Records do not compress.
+		Short: "Measure the throughput and latency of producing",
+		Long: `Measure how fast a cluster accepts records. A record counts when it is acknowledged, which is after a
+majority of its replicas have written it with fsync. The command creates a topic of its own, fills it
+with records that do not compress, and deletes the topic at the end.
 
---dev measures a cluster in this process; beside it, the speed of the disk's syncs and
-of a bare synced stream (three copies, majority, no raft) is measured. A bench
-makes a topic of its own and deletes it at the end.`,
+It measures two kinds of load. In the first, a number of concurrent callers (--callers) each wait for
+the acknowledgement of a record before sending the next. In the second, called pipelined, a single
+caller sends records without waiting.
+
+With --dev, the command starts a cluster inside its own process, and measures that. For comparison,
+it then also measures the disk's fsync, and a bare stream that writes three copies and waits for the
+fsync of a majority, without raft.`,
+		Example: `  # Measure a running cluster, for two seconds with each load.
+  reprise bench --callers 1,64 --each 2s
+
+  # Measure what this machine can do, without setting up a cluster.
+  reprise bench --dev`,
 		Args: cli.NoArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if f.dev && cmd.Flags().Changed("bootstrap") {
@@ -74,14 +83,14 @@ makes a topic of its own and deletes it at the end.`,
 	}
 	f.register(cmd)
 	flags := cmd.Flags()
-	flags.BoolVar(&f.dev, "dev", false, "measure a cluster in this process")
-	flags.IntVar(&f.nodes, "nodes", 3, "with --dev: number of nodes")
-	flags.StringVar(&f.data, "data", os.TempDir(), "with --dev: `folder` to make the data folder in; not on tmpfs")
-	flags.IntVar(&f.size, "size", 1024, "bytes of a record's value")
-	flags.Int32Var(&f.partitions, "partitions", 4, "partitions of the topic")
-	flags.IntSliceVar(&f.callers, "callers", []int{1, 16, 64, 256}, "numbers of waiting callers to measure")
-	flags.IntVar(&f.pipeline, "pipeline", 8192, "records under way at once, pipelined")
-	flags.DurationVar(&f.each, "each", 10*time.Second, "how long to measure each")
+	flags.BoolVar(&f.dev, "dev", false, "start a cluster inside this process, and measure that")
+	flags.IntVar(&f.nodes, "nodes", 3, "with --dev: `number` of nodes")
+	flags.StringVar(&f.data, "data", os.TempDir(), "with --dev: `folder` in which the cluster keeps its data; choose a real disk, not tmpfs")
+	flags.IntVar(&f.size, "size", 1024, "size of each record's value in `bytes`")
+	flags.Int32Var(&f.partitions, "partitions", 4, "`number` of partitions of the topic")
+	flags.IntSliceVar(&f.callers, "callers", []int{1, 16, 64, 256}, "comma-separated `numbers` of concurrent callers; each number is measured separately")
+	flags.IntVar(&f.pipeline, "pipeline", 8192, "`number` of records that the pipelined caller keeps in flight")
+	flags.DurationVar(&f.each, "each", 10*time.Second, "how long each measurement takes")
 	return cmd
 }
 

@@ -39,7 +39,7 @@ func (c *connection) delete(cmd *cobra.Command, what string, f func(*client.Clie
 
 // registerYes adds the flag for commands that call confirm.
 func (c *connection) registerYes(cmd *cobra.Command) {
-	cmd.Flags().BoolVar(&c.yes, "yes", false, "do not ask, on a terminal, before it is done")
+	cmd.Flags().BoolVar(&c.yes, "yes", false, "do not ask for confirmation; the command asks only in a terminal")
 }
 
 // errDeclined is returned when the user does not answer a confirmation prompt with yes.

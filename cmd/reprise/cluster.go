@@ -17,8 +17,14 @@ import (
 const lookEvery = 100 * time.Millisecond
 
 func newCluster() *cobra.Command {
-	return cli.Group("cluster", "Show and change the settings, nodes, leaders and replicas",
+	cmd := cli.Group("cluster", "Check the cluster's health, and manage its settings, nodes, leaders and replicas",
 		newStatus(), newClusterConfig(), newElect(), newDemote(), newMove(), newDrain(), newRebalance(), newRemove(), newClusterRecover())
+	cmd.Long = `Check and manage a running cluster. Begin with 'reprise cluster status', which shows the cluster's
+health, and the node ids that the other commands take.
+
+Each partition is a raft group, and works while a majority of its replicas is up. One more raft group,
+the meta group, stores the cluster's metadata, like the controller quorum of Kafka's KRaft.`
+	return cmd
 }
 
 // target is a partition, given by flags, or the meta group.
@@ -30,8 +36,8 @@ type target struct {
 
 func (t *target) register(cmd *cobra.Command) {
 	t.connection.register(cmd)
-	cmd.Flags().StringVar(&t.topic, "topic", "", "name of the topic")
-	cmd.Flags().Int32Var(&t.partition, "partition", 0, "number of the partition")
+	cmd.Flags().StringVar(&t.topic, "topic", "", "`name` of the topic")
+	cmd.Flags().Int32Var(&t.partition, "partition", 0, "`number` of the partition")
 }
 
 // name returns the target's name for messages to the user.
@@ -48,11 +54,18 @@ func newElect() *cobra.Command {
 	var meta, nobody bool
 	cmd := &cobra.Command{
 		Use:   "elect (--topic T --partition P | --meta) (--node N | --nobody)",
-		Short: "Make a node the leader of a partition, or of the meta group, and wait until it is",
-		Long: `Make a node the leader of a partition, or of the meta group, and wait until it is.
-It leads from then on whenever it is there, caught up and has room, however many
-partitions the others lead, until another node is elected, or it gives its replica up.
-With --nobody, who leads is the cluster's affair again, which evens out what nodes lead.`,
+		Short: "Choose the leader of a partition, or of the meta group",
+		Long: `Make a node the leader of a partition, and wait until it leads. With --meta, choose the leader of the
+meta group instead, which is the raft group that stores the cluster's metadata.
+
+The cluster normally spreads the leaders evenly over the nodes, and this command overrides that. The
+chosen node leads whenever it is up, has caught up and has free disk space, however many partitions
+the other nodes lead. Your choice lasts until you elect another node, the node gives up its replica,
+or you undo the choice with --nobody.`,
+		Example: `  reprise cluster elect --topic orders --partition 0 --node 2
+
+  # Let the cluster choose the leader again.
+  reprise cluster elect --topic orders --partition 0 --nobody`,
 		Args: cli.NoArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if nobody == (node != 0) || meta == (t.topic != "") || meta == cmd.Flags().Changed("partition") {
@@ -78,9 +91,9 @@ With --nobody, who leads is the cluster's affair again, which evens out what nod
 		},
 	}
 	t.register(cmd)
-	cmd.Flags().Uint64Var(&node, "node", 0, "the node that is to lead")
-	cmd.Flags().BoolVar(&nobody, "nobody", false, "undo an election: nobody in particular is to lead")
-	cmd.Flags().BoolVar(&meta, "meta", false, "the leader of the meta group, not of a partition")
+	cmd.Flags().Uint64Var(&node, "node", 0, "`id` of the node that should lead")
+	cmd.Flags().BoolVar(&nobody, "nobody", false, "undo an earlier choice, so that the cluster chooses the leader again")
+	cmd.Flags().BoolVar(&meta, "meta", false, "choose the leader of the meta group instead of a partition")
 	return cmd
 }
 
@@ -104,18 +117,25 @@ func newMove() *cobra.Command {
 	var from, to uint64
 	cmd := &cobra.Command{
 		Use:   "move --topic T --partition P [--from N] [--to N]",
-		Short: "Move a replica of a partition from one node to another, and wait until it has",
-		Long: `Move a replica of a partition from one node to another. Without --from a replica
-is only added, without --to only removed. The new replica catches up before it
-votes; the move goes on if this command is stopped. It is refused if the new
-replicas would have no live majority.
+		Short: "Move, add or remove one replica of a partition",
+		Long: `Move a replica of a partition from one node to another, and wait until the move is complete. With
+only --to, add a replica. With only --from, remove a replica. To move all replicas off a node, use
+'reprise cluster drain' instead.
 
-To cancel a move, move its new replica back, or name only that one with --from.
-To cancel a removal, name the replica's node with --to.
+The new replica copies the log before it counts towards the majority. The move continues if you stop
+this command. A move is refused if a majority of the resulting replicas would not be up.
 
-With one node for both its replica is renewed: it gets the whole log from the others.
-The old log is deleted only once they have all of it.
-A node does that by itself when its disk has lost a log.`,
+To cancel a move that is in progress, move the new replica back, or give only --from with the new
+replica's node. To cancel a removal, give only --to with the node whose replica is being removed.
+
+To rebuild a replica, for example a damaged one, give the same node as --from and --to. The node then
+copies the whole log from the other replicas. It deletes its old log only once the other replicas have
+all of that log. A node whose disk has lost a log rebuilds the replica by itself.`,
+		Example: `  # Move the replica of orders/0 from node 2 to node 4.
+  reprise cluster move --topic orders --partition 0 --from 2 --to 4
+
+  # Rebuild the replica on node 3.
+  reprise cluster move --topic orders --partition 0 --from 3 --to 3`,
 		Args: cli.NoArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if t.topic == "" || !cmd.Flags().Changed("partition") || from == 0 && to == 0 {
@@ -138,8 +158,8 @@ A node does that by itself when its disk has lost a log.`,
 		},
 	}
 	t.register(cmd)
-	cmd.Flags().Uint64Var(&from, "from", 0, "the node that gives its replica up")
-	cmd.Flags().Uint64Var(&to, "to", 0, "the node that gets one")
+	cmd.Flags().Uint64Var(&from, "from", 0, "`id` of the node that gives up its replica")
+	cmd.Flags().Uint64Var(&to, "to", 0, "`id` of the node that gets a new replica")
 	return cmd
 }
 
@@ -198,11 +218,14 @@ func newRemove() *cobra.Command {
 	var node uint64
 	cmd := &cobra.Command{
 		Use:   "remove --node N",
-		Short: "Remove a node that holds no replicas, and wait until it is out",
-		Long: `Remove a node from the cluster, be it alive or dead. It is refused while the node
-holds replicas: drain it first. Its vote in the meta group goes before it does, so
-it is also refused if the other voters would have no live majority.`,
-		Args: cli.NoArguments,
+		Short: "Remove a drained node from the cluster",
+		Long: `Remove a node from the cluster for good, and wait until it is gone. The node may be running or dead.
+
+The command is refused while the node has replicas, so run 'reprise cluster drain' first. The node
+also loses its vote in the meta group, the raft group that stores the cluster's metadata. So the
+command is also refused if a majority of the remaining voters would not be up.`,
+		Example: `  reprise cluster drain --node 2 --timeout 1h && reprise cluster remove --node 2`,
+		Args:    cli.NoArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if node == 0 {
 				return cli.Usagef("remove needs --node")
@@ -225,7 +248,7 @@ it is also refused if the other voters would have no live majority.`,
 	}
 	c.register(cmd)
 	c.registerYes(cmd)
-	cmd.Flags().Uint64Var(&node, "node", 0, "the node to remove")
+	cmd.Flags().Uint64Var(&node, "node", 0, "`id` of the node to remove")
 	return cmd
 }
 

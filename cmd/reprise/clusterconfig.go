@@ -22,11 +22,13 @@ func newClusterConfig() *cobra.Command {
 	var set []string
 	var change client.SettingsChange
 	cmd := &cobra.Command{
-		Use: "config", Short: "Show or change the cluster's settings", Args: cli.NoArguments,
-		Long: settingsHelp(),
+		Use:   "config",
+		Short: "Show or change the cluster's settings",
+		Long:  settingsHelp(),
 		Example: `  reprise cluster config
   reprise cluster config --set log.retention.hours=168 --set num.partitions=6
   reprise cluster config --unset log.retention.hours`,
+		Args: cli.NoArguments,
 		RunE: func(cmd *cobra.Command, _ []string) (err error) {
 			if change.Set, err = parseConfigs("set", set); err != nil {
 				return err
@@ -56,10 +58,10 @@ func newClusterConfig() *cobra.Command {
 	c.register(cmd)
 	registerJSON(cmd, &asJSON)
 	flags := cmd.Flags()
-	flags.StringArrayVar(&set, "set", nil, "a setting to set, as NAME=VALUE; may be given several times")
-	flags.StringArrayVar(&change.Unset, "unset", nil, "a setting to put back to its default; may be given several times")
-	flags.Uint64Var(&change.Node, "node", 0, "change the values of this node only, where a setting allows that")
-	flags.BoolVar(&change.ValidateOnly, "dry-run", false, "change nothing; fail if what is asked for would be refused")
+	flags.StringArrayVar(&set, "set", nil, "change a setting, given as `NAME=VALUE`; can be repeated")
+	flags.StringArrayVar(&change.Unset, "unset", nil, "reset the setting with this `NAME` to its default; can be repeated")
+	flags.Uint64Var(&change.Node, "node", 0, "apply the change only to the node with this `id`, for settings that can differ between nodes")
+	flags.BoolVar(&change.ValidateOnly, "dry-run", false, "only check whether the cluster would accept the change, and fail if not")
 	return cmd
 }
 
@@ -103,14 +105,18 @@ func settingsHelp() string {
 		if s.Config == "" {
 			fmt.Fprintf(&own, "\n  %s\n      %s", s.Name, strings.ReplaceAll(s.Note, "; ", ";\n      "))
 		} else {
-			fmt.Fprintf(&defaults, "\n  %-38s%s", s.Name, s.Config)
+			fmt.Fprintf(&defaults, "\n  %-41s%s", s.Name, s.Config)
 		}
 	}
-	return "Show the settings of the cluster, after changing those that --set and --unset name:" + own.String() + `
+	return `Show the cluster's settings, or change them with --set and --unset. Settings are what Kafka calls
+broker configs, and have the same names. They apply to all nodes, and change without a restart.
+` + own.String() + `
 
-Each number in 'reprise group config', such as share.X, has the default group.share.X, and the
-bounds group.share.min.X and group.share.max.X.
+Further settings give the default and the range of each numeric config of 'reprise group config'. For
+the group config share.X, they are called group.share.X, group.share.min.X and group.share.max.X.
 
-The others are defaults of topic configs. They also reach existing topics that do not set the
-config, so a shorter retention deletes records. Of several that are set, the first counts.` + defaults.String()
+The remaining settings, on the left, are the defaults of the topic configs on the right. A change also
+applies to existing topics that do not set the config themselves, so a shorter retention deletes
+records. If you set several settings for the same topic config, the first in this list applies.
+` + defaults.String()
 }

@@ -25,25 +25,32 @@ func newClusterRecover() *cobra.Command {
 	var f clusterRecoverFlags
 	cmd := &cobra.Command{
 		Use:   "recover [--topic T [--partition P]] [--dry-run]",
-		Short: "Restart partitions that have lost their majority for good, from the best surviving replica",
-		Long: `Restart each partition that has no majority from its most up-to-date surviving replica, while
-the cluster runs. The partition then gets new replicas on live nodes.
+		Short: "Bring back partitions that have lost most replicas for good; can lose records",
+		Long: `Bring partitions back online when a majority of their replicas is lost for good, while the rest of
+the cluster keeps running. Like an unclean leader election in Kafka, this restarts each such partition
+from its most up-to-date surviving replica. The partition then gets new replicas on live nodes.
 
-WHAT ONLY THE MISSING REPLICAS HAVE IS LOST, even if it was acknowledged. A missing node that
-returns deletes its replica. So if the nodes can come back with their disks, start them instead.
+RECORDS THAT ONLY THE MISSING REPLICAS HAVE ARE LOST, even if they were acknowledged. A missing node
+that returns later deletes its replica. So if the missing nodes can come back with their disks, start
+them instead.
 
-The command refuses if a missing node answers it. Otherwise it prints its plan and asks.
-Without a terminal it needs --yes.
-If the meta group has no majority either, see 'reprise recover --help'.`,
-		Example: `  reprise cluster recover --dry-run
+The command refuses to give up a node that still answers. Otherwise it prints its plan, and asks you
+to confirm. Without a terminal, it changes nothing unless you give --yes.
+
+This command needs a majority in the meta group, the raft group that stores the cluster's metadata.
+If that majority is lost too, see 'reprise recover --help'.`,
+		Example: `  # See which partitions need a recovery, and what they would lose.
+  reprise cluster recover --dry-run
+
+  # Recover a single partition.
   reprise cluster recover --topic orders --partition 3`,
 		Args: cli.NoArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error { return f.run(cmd) },
 	}
 	f.register(cmd)
-	f.registerYes(cmd)
+	cmd.Flags().BoolVar(&f.yes, "yes", false, "accept the plan and its losses without asking; required without a terminal")
 	cmd.Flags().BoolVar(&f.dryRun, "dry-run", false, "print the plan, and change nothing")
-	cmd.Flags().BoolVar(&f.allowEmpty, "allow-empty", false, "let partitions of which no replica survives begin again, empty")
+	cmd.Flags().BoolVar(&f.allowEmpty, "allow-empty", false, "also recover partitions that have no surviving replica; they restart empty")
 	return cmd
 }
 

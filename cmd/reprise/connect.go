@@ -34,14 +34,14 @@ type connection struct {
 
 func (c *connection) register(cmd *cobra.Command) {
 	c.flags, c.says = pflag.NewFlagSet("connection", pflag.ContinueOnError), cmd.ErrOrStderr
-	c.flags.StringSliceVar(&c.bootstrap, "bootstrap", nil, "`HOST:PORT` of one or more nodes, else "+defaultAddress)
+	c.flags.StringSliceVar(&c.bootstrap, "bootstrap", nil, "comma-separated `HOST:PORT` addresses of one or more nodes; by default "+defaultAddress)
 	cli.Variable(c.flags, "bootstrap", bootstrapVariable)
-	c.flags.DurationVar(&c.timeout, "timeout", 30*time.Second, "for one operation")
+	c.flags.DurationVar(&c.timeout, "timeout", 30*time.Second, "how long one operation may take, with its retries")
 	cli.Variable(c.flags, "timeout", timeoutVariable)
-	c.flags.StringVar(&c.clientID, "client-id", "", "`id` by which quotas know this command")
+	c.flags.StringVar(&c.clientID, "client-id", "", "client `id` of this command, which decides what quota applies to it")
 	cli.Variable(c.flags, "client-id", "REPRISE_CLIENT_ID")
 	c.security.Register(c.flags)
-	cli.AddFlags(cmd, "Connection", c.flags)
+	cli.AddFlags(cmd, "Connection (shared by all commands that connect to a cluster)", c.flags)
 }
 
 // If a flag of a client command is not given, its value comes from one of these variables. 'reprise

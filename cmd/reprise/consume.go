@@ -29,21 +29,28 @@ func newConsume() *cobra.Command {
 	var f consumeFlags
 	cmd := &cobra.Command{
 		Use:   "consume --topic T",
-		Short: "Print records as they come",
-		Long: `Print the records of a topic, and wait for more. Within a partition they come in order.
-Records of transactions come when these have committed. Transactions and compaction leave
-gaps in the offsets.
+		Short: "Print the records of a topic",
+		Long: `Print the records of a topic, like kafka-console-consumer.sh. By default, the command prints only new
+records, and waits for more until you stop it. With --until-end, it prints the records that exist now
+and exits; it then begins at the earliest record, unless you give --from or --from-time.
 
---until-end ends with the last record that there is now, and begins with the first one
-unless told otherwise.
+The records of each partition come in order. Records of a transaction are printed only once the
+transaction has committed. Transactions and compaction leave gaps in the offsets.
 
---group shares the partitions with the other members of a consumer group, and goes on
-where the group has committed; --from then counts where it has committed nothing.
+With --group, the command joins a consumer group, shares the partitions with the other members, and
+continues at the group's committed offsets. --from then applies only to partitions in which the group
+has committed no offset.
 
---format is json, or a text with %v for the value, %k the key, %h the headers, %o the
-offset, %p the partition, %t the topic, %T the time in milliseconds, \n and \t.
-A tombstone's value is null in JSON. In a text it is empty, unless --null is given.`,
-		Example: `  reprise consume --topic orders --from -10
+--format is either the word json, or a template with these placeholders, and with \n and \t:
+
+  %v  value     %k  key         %h  headers
+  %o  offset    %p  partition   %t  topic     %T  timestamp in milliseconds
+
+A tombstone's value is null in JSON. With a template it is empty, unless you give --null.`,
+		Example: `  # Print the last ten records of each partition, and wait for more.
+  reprise consume --topic orders --from -10
+
+  # Print all records with their partitions, offsets and keys, and exit.
   reprise consume --topic orders --until-end --format '%p/%o %k=%v\n' --null DELETED`,
 		Args: cli.NoArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -74,14 +81,14 @@ A tombstone's value is null in JSON. In a text it is empty, unless --null is giv
 	}
 	f.register(cmd)
 	flags := cmd.Flags()
-	flags.StringVar(&f.topic, "topic", "", "name of the topic")
-	flags.StringVar(&f.group, "group", "", "read as a member of this consumer group")
-	flags.Int32Var(&f.partition, "partition", -1, "number of the partition (-1: all)")
+	flags.StringVar(&f.topic, "topic", "", "`name` of the topic")
+	flags.StringVar(&f.group, "group", "", "read as a member of the consumer group with this `name`")
+	flags.Int32Var(&f.partition, "partition", -1, "`number` of the only partition to read; -1 reads all partitions")
 	flags.StringVar(&f.from, "from", "latest", "`WHERE` to begin: earliest, latest, an offset, or -N for the last N offsets of each partition")
-	flags.StringVar(&f.fromTime, "from-time", "", "begin at a `TIME`: 2026-01-31T15:04:05Z, milliseconds since 1970, or an age like 90m")
-	flags.BoolVar(&f.untilEnd, "until-end", false, "end after the last record that there is now, or later if compaction replaces unread ones")
-	flags.Int64Var(&f.max, "max", 0, "stop after so many records (0: never)")
-	flags.StringVar(&f.format, "format", `%v\n`, "how to print a record, or json")
+	flags.StringVar(&f.fromTime, "from-time", "", "begin at this `TIME`, given as 2026-01-31T15:04:05Z, as milliseconds since 1970, or as an age such as 90m")
+	flags.BoolVar(&f.untilEnd, "until-end", false, "exit at the current end of the topic; if compaction meanwhile removes unread records, read on to the records that replace them")
+	flags.Int64Var(&f.max, "max", 0, "exit after this `number` of records; 0 means unlimited")
+	flags.StringVar(&f.format, "format", `%v\n`, "`template` for printing each record, or json")
 	flags.StringVar(&f.null, "null", "", "print this `TEXT` as the value of a tombstone")
 	return cmd
 }

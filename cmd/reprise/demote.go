@@ -22,20 +22,22 @@ func newDemote() *cobra.Command {
 	var f demoteFlags
 	cmd := &cobra.Command{
 		Use:   "demote --node N [--undo]",
-		Short: "Hand a node's leaderships to others, and wait until they have them",
-		Long: `Set a node aside, for maintenance or because it is slow. It keeps its replicas and its votes,
-but leads only what no other node can. That lasts, also over restarts, until --undo.
+		Short: "Move all leaderships off a node, which keeps its replicas",
+		Long: `Hand the leadership of a node's partitions over to other nodes, and wait until they lead. Use this
+before maintenance, or when a node is slow. No data is moved: the node keeps its replicas, which still
+count towards their majorities. The node leads a partition only if no other node can. It stays
+demoted, even after a restart, until you run this command with --undo.
 
-The command lists the partitions that have replicas only on demoted nodes, and waits for
-all others. If it fails after --timeout, the node stays demoted.`,
+The command lists the partitions that have replicas only on demoted nodes, and does not wait for
+those. If the command fails because --timeout has passed, the node still stays demoted.`,
 		Example: `  reprise cluster demote --node 2
   reprise cluster demote --node 2 --undo`,
 		Args: cli.NoArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error { return f.run(cmd) },
 	}
 	f.register(cmd)
-	cmd.Flags().Uint64Var(&f.node, "node", 0, "the node that gives its leaderships up")
-	cmd.Flags().BoolVar(&f.undo, "undo", false, "let the node lead its partitions again")
+	cmd.Flags().Uint64Var(&f.node, "node", 0, "`id` of the node to demote")
+	cmd.Flags().BoolVar(&f.undo, "undo", false, "let the node lead partitions again")
 	return cmd
 }
 

@@ -39,14 +39,19 @@ func newDev() *cobra.Command {
 	var logLevel string
 	cmd := &cobra.Command{
 		Use:   "dev [--nodes N]",
-		Short: "Run a whole cluster in this process, its data in a temporary folder",
-		Long: `Run a whole cluster in this process: real nodes on this machine, with their
-data in a temporary folder that is removed at the end. For trying things out.
+		Short: "Run a temporary cluster on this machine, for trying things out",
+		Long: `Run a whole cluster in one process, for trying Reprise out or for developing against it. The nodes
+are real, but their data is in a temporary folder that is deleted when you stop the command with
+Ctrl-C. For a cluster that keeps its data, use 'reprise serve'.
 
-The first node is at ` + defaultAddress + `, where the other commands look for a cluster, and the
-others are at the next free ports. If another program is there, the command says what to
-type so that the others find the cluster. Clients that connect during the start wait until
-all nodes have joined. Topics that Kafka clients ask for are created.`,
+The first node listens at ` + defaultAddress + `, where the other commands look for a cluster by default.
+The other nodes take the next free ports. If another program already has the first port, the command
+prints what to type so that the other commands find this cluster.
+
+Clients that connect during the start wait until all nodes have joined. A topic is created
+automatically when a Kafka client asks for it.`,
+		Example: `  reprise dev
+  reprise dev --nodes 5 --port 19092`,
 		Args: cli.NoArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			log, err := newLog(cmd.ErrOrStderr(), logLevel)
@@ -71,9 +76,9 @@ all nodes have joined. Topics that Kafka clients ask for are created.`,
 			return err
 		},
 	}
-	cmd.Flags().IntVar(&nodes, "nodes", 3, "number of nodes")
-	cmd.Flags().Uint16Var(&port, "port", uint16(defaultPort()), "the first port to try; with 0 the nodes take any free ports")
-	cmd.Flags().StringVar(&logLevel, "log-level", "warn", "least urgent lines to log: debug, info, warn, error")
+	cmd.Flags().IntVar(&nodes, "nodes", 3, "`number` of nodes, from 1 to 9")
+	cmd.Flags().Uint16Var(&port, "port", uint16(defaultPort()), "first `port` to try; 0 lets the nodes take any free ports")
+	cmd.Flags().StringVar(&logLevel, "log-level", "warn", "lowest `level` to log: debug, info, warn or error")
 	return cmd
 }
 

@@ -25,28 +25,34 @@ func newDrain() *cobra.Command {
 	var f drainFlags
 	cmd := &cobra.Command{
 		Use:   "drain --node N [--to N,...] [--dry-run] [--force] [--undo]",
-		Short: "Move all replicas of a node to others, and wait until they have",
-		Long: `Move all replicas of a node, be it alive or dead, to others: each to a node that answers and has
-none of its partition, chosen by rack and then by the fewest replicas.
-The node gets no new replicas from then on, until --undo. 'cluster remove' can remove it.
-A move to the node that is under way is cancelled.
-What has begun goes on if this command is stopped; started again, it goes on with the rest.
---timeout bounds the whole drain.
+		Short: "Move all replicas off a node, so that you can remove it",
+		Long: `Move all replicas off a node, and wait until they have moved. The node may be running or dead. Drain
+a node before you remove it with 'reprise cluster remove'.
 
-A partition without a majority cannot move. If the node is lost for good, --force first
-recovers such partitions, which may lose acknowledged records; see 'cluster recover --help'.`,
-		Example: `  reprise cluster drain --node 2 --dry-run
+Each replica goes to a node that answers and has no replica of that partition, chosen first by rack
+and then by the fewest replicas. The drained node gets no new replicas until you run this command with
+--undo, and moves to it that are in progress are cancelled.
+
+--timeout limits the whole drain, so raise it for a node with much data. If the command stops, the
+moves that have begun continue. Run the command again to move the rest.
+
+A partition cannot move while a majority of its replicas is down. If the node is lost for good,
+--force first recovers such partitions as 'reprise cluster recover' does, which CAN LOSE ACKNOWLEDGED
+RECORDS. In a terminal, the command asks first. Without --yes, it gives up only the node that you
+name: if one of these partitions misses another node too, the command changes nothing and fails.`,
+		Example: `  # See where the replicas would go. Then drain the node, and remove it.
+  reprise cluster drain --node 2 --dry-run
   reprise cluster drain --node 2 --timeout 1h && reprise cluster remove --node 2`,
 		Args: cli.NoArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error { return f.run(cmd) },
 	}
 	f.register(cmd)
 	flags := cmd.Flags()
-	flags.Uint64Var(&f.node, "node", 0, "the node that gives its replicas up")
-	flags.StringSliceVar(&f.to, "to", nil, "the nodes that may get them (default: all others that answer)")
-	flags.BoolVar(&f.undo, "undo", false, "let the node get replicas again; 'cluster rebalance' then moves some to it")
-	flags.BoolVar(&f.force, "force", false, "first recover the lost node's partitions that have no majority; may lose records")
-	f.registerYes(cmd)
+	flags.Uint64Var(&f.node, "node", 0, "`id` of the node to drain")
+	flags.StringSliceVar(&f.to, "to", nil, "comma-separated `ids` of the nodes that may receive the replicas (default: all other nodes that answer)")
+	flags.BoolVar(&f.undo, "undo", false, "let the node receive replicas again; run 'cluster rebalance' afterwards to move some back")
+	flags.BoolVar(&f.force, "force", false, "first recover the lost node's partitions that have no majority; can lose acknowledged records")
+	flags.BoolVar(&f.yes, "yes", false, "with --force: do not ask, and also give up the replicas of other missing nodes in the recovered partitions")
 	return cmd
 }
 
@@ -110,8 +116,8 @@ type moveFlags struct {
 
 func (f *moveFlags) register(cmd *cobra.Command) {
 	f.connection.register(cmd)
-	cmd.Flags().IntVar(&f.parallel, "parallel", 0, "how many replicas move at the same time (default: 128 MiB of logs, from 2 to 128 replicas)")
-	cmd.Flags().BoolVar(&f.dryRun, "dry-run", false, "print where each replica would go, and move none")
+	cmd.Flags().IntVar(&f.parallel, "parallel", 0, "`number` of replicas to move at the same time (default: as many as have 128 MiB of data together, from 2 to 128)")
+	cmd.Flags().BoolVar(&f.dryRun, "dry-run", false, "print where each replica would go, and move nothing")
 }
 
 func (f *moveFlags) checkParallel(cmd *cobra.Command) error {

@@ -18,8 +18,11 @@ import (
 )
 
 func newGroup() *cobra.Command {
-	return cli.Group("group", "List, describe, reset and delete consumer groups and share groups",
+	cmd := cli.Group("group", "List, describe, reset and delete consumer groups and share groups",
 		newGroupList(), newGroupDescribe(), newGroupConfig(), newGroupReset(), newGroupDelete())
+	cmd.Long = `Manage consumer groups and share groups (Kafka's queues), as kafka-consumer-groups.sh and
+kafka-share-groups.sh do. To see how far a group's consumers lag, use 'reprise group describe'.`
+	return cmd
 }
 
 // groupSummary is a group in the output of 'group list'. Its JSON is for scripts.
@@ -43,7 +46,11 @@ func newGroupList() *cobra.Command {
 	var c connection
 	var asJSON bool
 	cmd := &cobra.Command{
-		Use: "list", Short: "List the groups", Args: cli.NoArguments,
+		Use:     "list",
+		Short:   "List the consumer groups and share groups",
+		Long:    `List the consumer groups and share groups, each with its number of members and its generation.`,
+		Example: `  reprise group list`,
+		Args:    cli.NoArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return c.withClient(cmd.Context(), batch.None, func(cl *client.Client) error {
 				list, err := cl.ListGroups(cmd.Context())
@@ -129,8 +136,13 @@ func newGroupDescribe() *cobra.Command {
 	var c connection
 	var asJSON bool
 	cmd := &cobra.Command{
-		Use: "describe NAME", Short: "Show a group's members, what each owns, and how far the group is behind",
-		Args: cli.Arguments(1, 1, "the name of a group"),
+		Use:   "describe NAME",
+		Short: "Show a group's members, their partitions, and the group's lag",
+		Long: `Show a group's members, and the partitions that are assigned to each member. For each partition, also
+show the group's committed offset and its lag, which is how far that offset is behind the partition's
+end. A share group has a start offset in place of a committed offset.`,
+		Example: `  reprise group describe billing`,
+		Args:    cli.Arguments(1, 1, "the name of a group"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return c.withClient(cmd.Context(), batch.None, func(cl *client.Client) error {
 				v, err := describeGroup(cmd.Context(), cl, c.outlook, args[0])
@@ -334,7 +346,11 @@ func (v *groupView) table(out io.Writer) error {
 func newGroupDelete() *cobra.Command {
 	var c connection
 	cmd := &cobra.Command{
-		Use: "delete NAME", Short: "Delete a group that has no members, with its offsets", Args: cli.Arguments(1, 1, "the name of a group"),
+		Use:     "delete NAME",
+		Short:   "Delete a group and its committed offsets",
+		Long:    `Delete a group and its committed offsets. The group must have no members, so stop its consumers first.`,
+		Example: `  reprise group delete billing`,
+		Args:    cli.Arguments(1, 1, "the name of a group"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return c.delete(cmd, fmt.Sprintf("group %q with its offsets", args[0]), func(cl *client.Client) error {
 				return cl.DeleteGroup(cmd.Context(), args[0])

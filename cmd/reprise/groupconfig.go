@@ -22,11 +22,13 @@ func newGroupConfig() *cobra.Command {
 	var set []string
 	var change client.GroupChange
 	cmd := &cobra.Command{
-		Use: "config [NAME]", Short: "Show or change a group's configs", Args: cli.Arguments(0, 1, "the name of a group"),
-		Long: groupConfigHelp(),
+		Use:   "config [NAME]",
+		Short: "Show or change a group's configs",
+		Long:  groupConfigHelp(),
 		Example: `  reprise group config billing --set consumer.session.timeout.ms=60000
   reprise group config workers --set share.auto.offset.reset=earliest
   reprise group config`,
+		Args: cli.Arguments(0, 1, "the name of a group"),
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
 			change.Set, err = parseConfigs("set", set)
 			name, changes := strings.Join(args, ""), len(change.Set)+len(change.Unset) > 0
@@ -58,9 +60,9 @@ func newGroupConfig() *cobra.Command {
 	c.register(cmd)
 	registerJSON(cmd, &asJSON)
 	flags := cmd.Flags()
-	flags.StringArrayVar(&set, "set", nil, "a config to set, as NAME=VALUE; may be given several times")
-	flags.StringArrayVar(&change.Unset, "unset", nil, "a config to put back to its default; may be given several times")
-	flags.BoolVar(&change.ValidateOnly, "dry-run", false, "change nothing; fail if what is asked for would be refused")
+	flags.StringArrayVar(&set, "set", nil, "change a config, given as `NAME=VALUE`; can be repeated")
+	flags.StringArrayVar(&change.Unset, "unset", nil, "reset the config with this `NAME` to its default; can be repeated")
+	flags.BoolVar(&change.ValidateOnly, "dry-run", false, "only check whether the cluster would accept the change, and fail if not")
 	return cmd
 }
 
@@ -84,9 +86,10 @@ func groupConfigHelp() string {
 	for _, c := range meta.AllGroupConfigs() {
 		fmt.Fprintf(&list, "\n  %s\n      %s", c.Name, c.Note)
 	}
-	return `Show the configs of a group, after changing those that --set and --unset name. The group need
-not exist. Without a name, show what each group sets.
+	return `Show a group's configs, or change them with --set and --unset. You can configure a group before it
+exists. Without NAME, the command shows the configs that each group has set.
 
-consumer.* applies to Kafka's clients with group.protocol=consumer, and share.* to share groups.
-Defaults and bounds are settings; see 'reprise cluster config'.` + list.String()
+The configs consumer.* apply to Kafka clients with group.protocol=consumer, and the configs share.*
+apply to share groups. To change their defaults and allowed ranges, see 'reprise cluster config'.
+` + list.String()
 }

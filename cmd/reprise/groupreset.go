@@ -35,13 +35,21 @@ type resetFlags struct {
 func newGroupReset() *cobra.Command {
 	var f resetFlags
 	cmd := &cobra.Command{
-		Use: "reset NAME", Short: "Set the offsets of a group that has no members",
-		Long: `Set the offsets of a group that has no members, in all partitions of the topics
-given, or else wherever it has committed. Without --execute it only shows what it would do.
+		Use:   "reset NAME",
+		Short: "Change a group's offsets, to read records again or to skip them",
+		Long: `Change a group's committed offsets, so that its consumers read records again or skip them. The group
+must have no members, so stop its consumers first. Choose the new offsets with --shift-by or one of
+the --to flags. The command only prints the old and new offsets, unless you add --execute.
 
-A share group gets new start offsets, by default in all topics that it has used. All records
-from there on are delivered anew, also those that it has finished.`,
-		Example: `  reprise group reset billing --topic orders --to-time 90m
+With --topic, the command resets all partitions of those topics. Without --topic, it resets every
+partition in which the group has committed an offset.
+
+A share group gets new start offsets, by default in all topics that it has used. Every record from
+the new start offset on is delivered again, even if the group has already finished that record.`,
+		Example: `  # Preview going back by 90 minutes.
+  reprise group reset billing --topic orders --to-time 90m
+
+  # Go back by 100 offsets in each partition.
   reprise group reset billing --shift-by -100 --execute`,
 		Args: cli.Arguments(1, 1, "the name of a group"),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -56,13 +64,13 @@ from there on are delivered anew, also those that it has finished.`,
 	f.register(cmd)
 	registerJSON(cmd, &f.asJSON)
 	flags := cmd.Flags()
-	flags.StringSliceVar(&f.topics, "topic", nil, "topics to reset (wherever the group has committed)")
-	flags.BoolVar(&f.toEarliest, "to-earliest", false, "to the first record that was not deleted")
-	flags.BoolVar(&f.toLatest, "to-latest", false, "to the end")
-	flags.Int64Var(&f.toOffset, "to-offset", 0, "to an offset")
-	flags.StringVar(&f.toTime, "to-time", "", "to a time: RFC 3339, milliseconds since 1970, or a duration ago")
-	flags.Int64Var(&f.shiftBy, "shift-by", 0, "by so many records from where it is, forward or back")
-	flags.BoolVar(&f.execute, "execute", false, "do it")
+	flags.StringSliceVar(&f.topics, "topic", nil, "comma-separated `names` of the topics to reset (default: wherever the group has committed offsets)")
+	flags.BoolVar(&f.toEarliest, "to-earliest", false, "reset to the oldest record that still exists")
+	flags.BoolVar(&f.toLatest, "to-latest", false, "reset to the end of each partition, which skips all existing records")
+	flags.Int64Var(&f.toOffset, "to-offset", 0, "reset to this `offset` in each partition")
+	flags.StringVar(&f.toTime, "to-time", "", "reset to this `TIME`, given in RFC 3339 (2026-01-31T15:04:05Z), as milliseconds since 1970, or as an age such as 90m")
+	flags.Int64Var(&f.shiftBy, "shift-by", 0, "move each offset forward by this `number`, or back if the number is negative")
+	flags.BoolVar(&f.execute, "execute", false, "change the offsets, instead of only printing them")
 	return cmd
 }
 

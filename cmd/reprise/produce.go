@@ -30,29 +30,40 @@ type produceFlags struct {
 	transaction                           client.TransactorOptions
 }
 
+const produceHelp = `Write records to a topic, like kafka-console-producer.sh. The command writes VALUE as one record.
+Without VALUE, it writes one record for each line of standard input. It waits until a majority of the
+replicas have written each record with fsync. With --acks none, it does not wait, so you do not learn
+whether the records were stored.
+
+By default, a whole line is the record's value. To read more from each line, give --format a template
+with %k for the key, %v for the value, %h for the headers and %T for the timestamp in milliseconds.
+--format json reads what 'reprise consume --format json' prints.
+
+A tombstone is a record with a null value, which deletes its key from a compacted topic. Write
+tombstones with --tombstone or --null.
+
+During an outage, records wait and keep their order, but they fail after --timeout. Records that are
+throttled by a quota wait as long as it takes.
+
+With --transactional-id, the whole input is one transaction, so consumers of committed records see
+all of it or nothing. An invalid line, a failed record or a signal aborts the transaction.`
+
 func newProduce() *cobra.Command {
 	var f produceFlags
 	cmd := &cobra.Command{
 		Use:   "produce --topic T [VALUE]",
-		Short: "Append records: one value, or the lines of standard input",
-		Long: `Append a record, or one for each line of standard input. Each is synced on a majority
-before it counts as acknowledged; with --acks none nobody learns what became of it.
-
-A line is a value, unless --format says more: a text with %k for the key, %v the value,
-%h headers and %T the time in milliseconds; or json, as consume prints it.
-
-A tombstone is a record with a null value. It deletes its key from a compacted topic.
-
-Records wait in order for the end of an outage, but not longer than --timeout.
-Under a quota they wait as long as it takes.
-
-With --transactional-id readers get all of the input or none: an invalid line, a failed
-record or a signal aborts the transaction.`,
+		Short: "Write records to a topic",
+		Long:  produceHelp,
 		Example: `  reprise produce --topic orders --key customer-7 hello
+
+  # Delete the key pear from a compacted topic.
   reprise produce --topic prices --key pear --tombstone
-  reprise produce --topic orders --format '%k\t%v' < orders.tsv
-  reprise consume --topic orders --until-end --format json |
-    reprise produce --topic copy --format json`,
+
+  # Read a key and a value from each line, with a tab between them.
+  printf 'customer-7\thello\n' | reprise produce --topic orders --format '%k\t%v'
+
+  # Copy the records of one topic to another.
+  reprise consume --topic orders --until-end --format json | reprise produce --topic copy --format json`,
 		Args: cli.Arguments(0, 1, "at most one value"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			mode, compression, err := f.check()
@@ -95,17 +106,17 @@ record or a signal aborts the transaction.`,
 
 func (f *produceFlags) registerRecords(cmd *cobra.Command) {
 	flags := cmd.Flags()
-	flags.StringVar(&f.topic, "topic", "", "name of the topic")
-	flags.Int32Var(&f.partition, "partition", client.AnyPartition, "number of the partition (-1: by the key, or any)")
-	flags.StringVar(&f.key, "key", "", "key of the records")
-	flags.StringArrayVar(&f.headers, "header", nil, "`NAME=VALUE` of a header of the records; may be given again")
-	flags.StringVar(&f.format, "format", "%v", "what a line has of a record, or json")
-	flags.BoolVar(&f.tombstone, "tombstone", false, "write one tombstone for --key")
-	flags.StringVar(&f.null, "null", "", "write a tombstone where the value is this `TEXT`")
-	flags.StringVar(&f.acks, "acks", "all", "all, or none: do not wait and never know")
-	flags.StringVar(&f.compression, "compression", "none", "none, gzip, snappy, lz4 or zstd")
-	flags.StringVar(&f.transaction.ID, "transactional-id", "", "write one transaction under this `ID`, and fence its earlier holder")
-	flags.DurationVar(&f.transaction.Timeout, "transaction-timeout", time.Minute, "from the first record to the commit; at most transaction.max.timeout.ms")
+	flags.StringVar(&f.topic, "topic", "", "`name` of the topic")
+	flags.Int32Var(&f.partition, "partition", client.AnyPartition, "`number` of the partition; -1 chooses it by the record's key, or any partition without a key")
+	flags.StringVar(&f.key, "key", "", "`key` to give every record")
+	flags.StringArrayVar(&f.headers, "header", nil, "header to add to every record, as `NAME=VALUE`; can be repeated")
+	flags.StringVar(&f.format, "format", "%v", "`template` for reading a record from each line, or json")
+	flags.BoolVar(&f.tombstone, "tombstone", false, "write a single tombstone for --key")
+	flags.StringVar(&f.null, "null", "", "write a tombstone for each record whose value is this `TEXT`")
+	flags.StringVar(&f.acks, "acks", "all", "acknowledgement `mode`: all waits for a majority of the replicas, and none does not wait")
+	flags.StringVar(&f.compression, "compression", "none", "compression `codec`: none, gzip, snappy, lz4 or zstd")
+	flags.StringVar(&f.transaction.ID, "transactional-id", "", "write all records in one transaction with this transactional `ID`, which fences any earlier producer with that id")
+	flags.DurationVar(&f.transaction.Timeout, "transaction-timeout", time.Minute, "how long the transaction may take from its first record to its commit; at most the cluster's transaction.max.timeout.ms")
 }
 
 func (f *produceFlags) checkTombstone(cmd *cobra.Command, args []string) error {

@@ -13,7 +13,10 @@ import (
 )
 
 func newProducer() *cobra.Command {
-	return cli.Group("producer", "Describe the producers of a partition", newProducerDescribe())
+	cmd := cli.Group("producer", "Inspect the idempotent producers of a partition", newProducerDescribe())
+	cmd.Long = `Inspect the idempotent producers that have written to a partition. To write records, use
+'reprise produce' instead.`
+	return cmd
 }
 
 // producersView is the output of 'producer describe'. Its JSON is for scripts.
@@ -42,12 +45,15 @@ func newProducerDescribe() *cobra.Command {
 	var partition, most int32
 	var asJSON bool
 	cmd := &cobra.Command{
-		Use: "describe --topic T --partition P", Short: "Show which idempotent producers a partition knows, the latest used first",
-		Long: `Show which idempotent producers a partition knows, the latest used first: the epoch of
-each, and the sequence and the offset of its last record.
+		Use:   "describe --topic T --partition P",
+		Short: "Show the idempotent producers that a partition remembers",
+		Long: `Show the idempotent producers that a partition remembers, the most recently active first. For each
+producer, you see its epoch, and the sequence number and offset of its last record. This helps you to
+investigate duplicates and sequence errors.
 
-How long one has been idle is counted by the partition's log, of whose rest between two
-entries a minute counts at most; after a day a producer is forgotten.`,
+The idle time is measured by the partition's log, in which a pause between two writes counts as a
+minute at most. So in a quiet partition, the idle time is shorter than the real time. The partition
+forgets a producer whose idle time reaches a day.`,
 		Example: `  reprise producer describe --topic orders --partition 0`,
 		Args:    cli.NoArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -73,9 +79,9 @@ entries a minute counts at most; after a day a producer is forgotten.`,
 	c.register(cmd)
 	registerJSON(cmd, &asJSON)
 	flags := cmd.Flags()
-	flags.StringVar(&topic, "topic", "", "name of the topic")
-	flags.Int32Var(&partition, "partition", 0, "number of the partition")
-	flags.Int32Var(&most, "max", 1000, "show so many at most, up to 10000")
+	flags.StringVar(&topic, "topic", "", "`name` of the topic")
+	flags.Int32Var(&partition, "partition", 0, "`number` of the partition")
+	flags.Int32Var(&most, "max", 1000, "largest `number` of producers to show, up to 10000")
 	return cmd
 }
 

@@ -13,16 +13,19 @@ import (
 )
 
 func newQuota() *cobra.Command {
-	return cli.Group("quota", "Set, delete and list the byte rates of clients", newQuotaSet(), newQuotaDelete(), newQuotaList())
+	cmd := cli.Group("quota", "Limit how fast clients may produce and fetch", newQuotaSet(), newQuotaDelete(), newQuotaList())
+	cmd.Long = `Manage quotas, which limit how many bytes a second clients may produce to each node or fetch from it.
+They are Kafka's quotas producer_byte_rate and consumer_byte_rate.`
+	return cmd
 }
 
 // registerEntity adds the flags that say whom a quota is for. --user and --client-id name the command itself.
 func registerEntity(cmd *cobra.Command, q *client.Quota) {
 	flags := cmd.Flags()
-	flags.StringVar(&q.User, "for-user", "", "the clients of the user with this `name`")
-	flags.BoolVar(&q.DefaultUser, "default-user", false, "those of each user that has no quota of its own")
-	flags.StringVar(&q.ClientId, "for-client-id", "", "the clients with this `id`")
-	flags.BoolVar(&q.DefaultClientId, "default-client-id", false, "those with each id that has no quota of its own")
+	flags.StringVar(&q.User, "for-user", "", "select the quota of the user with this `name`")
+	flags.BoolVar(&q.DefaultUser, "default-user", false, "select the default quota, which applies to each user without a quota of its own")
+	flags.StringVar(&q.ClientId, "for-client-id", "", "select the quota of the clients with this client `id`")
+	flags.BoolVar(&q.DefaultClientId, "default-client-id", false, "select the default quota, which applies to each client id without a quota of its own")
 }
 
 func (c *connection) alterQuota(cmd *cobra.Command, done string, q *client.Quota) error {
@@ -42,9 +45,19 @@ func newQuotaSet() *cobra.Command {
 	var q client.Quota
 	var produce, fetch int64
 	cmd := &cobra.Command{
-		Use: "set", Short: "Limit what clients may produce to each node, and fetch from it", Args: cli.NoArguments,
-		Example: `  reprise quota set --for-user alice --producer-byte-rate 10000000
+		Use:   "set",
+		Short: "Set the byte rates of a user or client id",
+		Long: `Limit how many bytes a second some clients may produce to each node, or fetch from each node. Clients
+that exceed the quota are slowed down. Use a quota to keep one application from starving the others.
+
+A quota is for a user, for a client id, or for a combination of both. All connections of that user or
+id share the rate. Note that --user and --client-id select no quota: they identify this command itself.`,
+		Example: `  # Let alice produce 10 MB a second to each node.
+  reprise quota set --for-user alice --producer-byte-rate 10000000
+
+  # Let each client id without a quota of its own fetch 50 MB a second from each node.
   reprise quota set --default-client-id --consumer-byte-rate 50000000`,
+		Args: cli.NoArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if cmd.Flags().Changed("producer-byte-rate") {
 				q.ProducerByteRate = &produce
@@ -60,8 +73,8 @@ func newQuotaSet() *cobra.Command {
 	}
 	c.register(cmd)
 	registerEntity(cmd, &q)
-	cmd.Flags().Int64Var(&produce, "producer-byte-rate", 0, "bytes a second to produce; 0 removes the limit")
-	cmd.Flags().Int64Var(&fetch, "consumer-byte-rate", 0, "bytes a second to fetch; 0 removes the limit")
+	cmd.Flags().Int64Var(&produce, "producer-byte-rate", 0, "`bytes` a second that the clients may produce to each node; 0 removes the limit")
+	cmd.Flags().Int64Var(&fetch, "consumer-byte-rate", 0, "`bytes` a second that the clients may fetch from each node; 0 removes the limit")
 	return cmd
 }
 
@@ -69,7 +82,12 @@ func newQuotaDelete() *cobra.Command {
 	var c connection
 	q := &client.Quota{ProducerByteRate: new(int64(0)), ConsumerByteRate: new(int64(0))}
 	cmd := &cobra.Command{
-		Use: "delete", Short: "Remove both rates of a quota", Args: cli.NoArguments,
+		Use:   "delete",
+		Short: "Delete a quota",
+		Long: `Delete a quota, with both its producer rate and its consumer rate. Select the quota with the same
+flags with which you set it. To remove only one rate, set that rate to 0 with 'reprise quota set'.`,
+		Example: `  reprise quota delete --for-user alice`,
+		Args:    cli.NoArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return c.alterQuota(cmd, "deleted any such quota", q)
 		},
@@ -83,7 +101,11 @@ func newQuotaList() *cobra.Command {
 	var c connection
 	var asJSON bool
 	cmd := &cobra.Command{
-		Use: "list", Short: "List the quotas", Args: cli.NoArguments,
+		Use:     "list",
+		Short:   "List the quotas",
+		Long:    `List all quotas, each with its user, its client id, and its rates in bytes a second.`,
+		Example: `  reprise quota list`,
+		Args:    cli.NoArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return c.withClient(cmd.Context(), batch.None, func(cl *client.Client) error {
 				list, err := cl.DescribeQuotas(cmd.Context())

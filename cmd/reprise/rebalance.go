@@ -21,21 +21,22 @@ func newRebalance() *cobra.Command {
 	var f rebalanceFlags
 	cmd := &cobra.Command{
 		Use:   "rebalance [--exclude N,...] [--dry-run]",
-		Short: "Spread replicas evenly over racks and nodes, and wait until they have moved",
-		Long: `Spread each partition's replicas over the racks, and even out the nodes' numbers of replicas,
-in all and of each topic, as far as racks allow.
-Run it after nodes have joined or changed their racks.
+		Short: "Spread the replicas evenly over racks and nodes",
+		Long: `Move replicas until they are evenly spread, and wait for the moves. Run this command after you have
+added nodes or changed their racks. It spreads each partition's replicas over the racks. As far as
+the racks allow, it then gives all nodes the same number of replicas, in total and of each topic.
 
-All nodes must answer, except those in --exclude and the drained ones, which get no
-replicas. Moves that have begun go on if this command is stopped; run it again
-to do the rest. It takes as long as the moves do, unless --timeout is given.`,
+Every node must answer, except drained nodes and the nodes in --exclude, which receive no replicas.
+
+The command waits as long as the moves take, unless you give --timeout. If the command stops, the
+moves that have begun continue. Run the command again to do the rest.`,
 		Example: `  reprise cluster rebalance --dry-run
   reprise cluster rebalance --parallel 8`,
 		Args: cli.NoArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error { return f.run(cmd) },
 	}
 	f.register(cmd)
-	cmd.Flags().StringSliceVar(&f.exclude, "exclude", nil, "nodes that neither get nor lose replicas")
+	cmd.Flags().StringSliceVar(&f.exclude, "exclude", nil, "comma-separated `ids` of nodes that should neither receive nor lose replicas")
 	return cmd
 }
 

@@ -31,34 +31,41 @@ func newRecover() *cobra.Command {
 	var f recoverFlags
 	cmd := &cobra.Command{
 		Use:   "recover --data DIR [--data DIR]...",
-		Short: "Make a new cluster of the stopped survivors of a lost majority",
-		Long: `Make a new cluster of the data folders that survive, when a majority of the nodes is lost for good.
-Acknowledged records that only the lost nodes had are lost. If those nodes can come back, start them instead.
+		Short: "Rebuild a cluster that has lost most nodes for good; can lose records",
+		Long: `Build a new cluster from the data folders of the surviving nodes, when a majority of the nodes is lost
+for good. RECORDS THAT ONLY THE LOST NODES HAD ARE LOST, even if they were acknowledged. So if those
+nodes can come back with their disks, start them instead. If the cluster still runs, and only some
+partitions have lost their majority, use 'reprise cluster recover'.
 
-Stop all survivors first. The command prints what it would keep and what may be lost, and changes
-nothing until you confirm. It refuses if a lost node answers. If it is interrupted, run it again.
+Stop all surviving nodes first. The command prints what it would keep and what may be lost, and
+changes nothing until you confirm. It refuses to give up a node that still answers. If the command is
+interrupted, run it again. Afterwards, start the survivors with 'reprise serve'.
 
-If the survivors are on several machines, write a survey on each, copy all surveys to each, and
-recover each folder with the same surveys.`,
-		Example: `  reprise recover --data n1 --dry-run
+If the survivors are on several machines, they must all be recovered by the same plan. On each machine,
+write a survey, which is a file that describes the data folder. Copy all surveys to every machine.
+Then recover each folder with the same list of surveys.`,
+		Example: `  # With one survivor: look at the plan, then recover.
+  reprise recover --data n1 --dry-run
   reprise recover --data n1
+
+  # With survivors on two machines: do this on each, and exchange the surveys between the two steps.
   reprise recover --data n1 --write-survey n1.survey
   reprise recover --data n1 --surveys n1.survey,n2.survey`,
 		Args: cli.NoArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error { return f.run(cmd) },
 	}
 	flags := cmd.Flags()
-	flags.StringArrayVar(&f.data, "data", nil, "data `DIR` of a stopped survivor; repeat it for each survivor on this machine")
-	flags.BoolVar(&f.yes, "yes", false, "do not ask for confirmation")
+	flags.StringArrayVar(&f.data, "data", nil, "data folder `DIR` of a stopped surviving node; repeat the flag for each survivor on this machine")
+	flags.BoolVar(&f.yes, "yes", false, "accept the plan and its losses without asking; required without a terminal")
 	flags.BoolVar(&f.dryRun, "dry-run", false, "print the plan, and change nothing")
-	flags.BoolVar(&f.verify, "verify", true, "read every segment to find damage; with --verify=false, only the end of each log")
-	flags.BoolVar(&f.force, "force", false, "recover even if the survivors have a majority in every partition, a lost node answers, or a journal or identity is damaged")
-	flags.StringVar(&f.writeSurvey, "write-survey", "", "only describe the folder in this new `file`, for survivors on other machines; it holds credentials")
-	flags.StringSliceVar(&f.surveys, "surveys", nil, "survey `files` of all survivors, including those of --data")
+	flags.BoolVar(&f.verify, "verify", true, "read every segment file to find damage; --verify=false reads only the end of each log")
+	flags.BoolVar(&f.force, "force", false, "recover even if the survivors have a majority in every partition, a lost node still answers, or a folder's journal (its write-ahead log) or identity file is damaged")
+	flags.StringVar(&f.writeSurvey, "write-survey", "", "write a survey of the data folder to this new `file`, and recover nothing; keep the file private, because it has the users' credentials")
+	flags.StringSliceVar(&f.surveys, "surveys", nil, "comma-separated survey `files` of all survivors, including the survivors in --data")
 	registerJSON(cmd, &f.asJSON)
 	f.lost.flags = pflag.NewFlagSet("connection", pflag.ContinueOnError)
 	f.lost.security.Register(f.lost.flags)
-	cli.AddFlags(cmd, "Connection", f.lost.flags)
+	cli.AddFlags(cmd, "Connection (only to check whether the lost nodes still answer)", f.lost.flags)
 	return cmd
 }
 

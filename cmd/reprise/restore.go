@@ -29,28 +29,32 @@ const restoreProgressEvery = 5 * time.Second
 func newRestore() *cobra.Command {
 	var f restoreFlags
 	cmd := &cobra.Command{
-		Use: "restore FOLDER", Short: "Fill a cluster from a backup",
-		Long: `Fill a cluster of any size from a backup: topics, records at their offsets,
-group offsets, users and ACLs. It needs a super user.
+		Use:   "restore FOLDER",
+		Short: "Restore a backup into a running cluster",
+		Long: `Restore a folder that 'reprise backup' wrote into a running cluster, which may have any number of
+nodes. This restores the topics, the records at their original offsets, the groups' offsets, the users
+and the ACLs. Users that already exist keep their passwords. If the cluster requires authentication,
+you must be a super user. Start your applications only after the restore has finished.
 
-Nothing is changed if the backup is damaged, or if one of its topics holds other
-records in the cluster. --topic fills the empty partitions of such a topic.
-Existing users keep their passwords. If a restore is interrupted, the same
-command continues it. Start applications afterwards.
+The command changes nothing if the backup is damaged, or if one of its topics already has other
+records in the cluster. If you name such a topic with --topic, only its empty partitions are filled.
 
-It exits with 1, and says why, if the backup or the result is incomplete.`,
-		Example: `  reprise restore /srv/backups/prod
-  reprise restore /srv/backups/prod --topic orders --replicas 1
-  reprise restore /srv/backups/prod --topic orders --as old-orders`,
+If a restore is interrupted, run the same command again to continue. If the backup or the result is
+incomplete, the command says why and exits with 1.`,
+		Example: `  reprise restore backups/prod
+
+  # Restore one topic with a single replica, or under another name beside the original.
+  reprise restore backups/prod --topic orders --replicas 1
+  reprise restore backups/prod --topic orders --as old-orders`,
 		Args: cli.Arguments(1, 1, "the folder of the backup"),
 		RunE: func(cmd *cobra.Command, args []string) error { return f.run(cmd, args[0]) },
 	}
 	f.register(cmd)
 	registerJSON(cmd, &f.asJSON)
-	cmd.Flags().StringSliceVar(&f.options.Topics, "topic", nil, "only these topics, and no users or ACLs")
-	cmd.Flags().Int32Var(&f.options.Replicas, "replicas", 0, "replicas of each partition (0: as in the backup, if there are enough nodes)")
-	cmd.Flags().StringVar(&f.options.As, "as", "", "another name for the one --topic")
-	cmd.Flags().IntVar(&f.runNumber, "run", 0, "an earlier run that 'backup --verify' lists")
+	cmd.Flags().StringSliceVar(&f.options.Topics, "topic", nil, "comma-separated `names` of the only topics to restore; users and ACLs are then left out")
+	cmd.Flags().Int32Var(&f.options.Replicas, "replicas", 0, "`number` of replicas of each partition; 0 means as many as in the backup, if there are enough nodes")
+	cmd.Flags().StringVar(&f.options.As, "as", "", "restore the topic under this `name`; needs --topic with exactly one topic")
+	cmd.Flags().IntVar(&f.runNumber, "run", 0, "restore the earlier run with this `number`; 'reprise backup FOLDER --verify' lists the runs")
 	return cmd
 }
 

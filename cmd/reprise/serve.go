@@ -73,14 +73,20 @@ func newServe() *cobra.Command {
 	var f serveFlags
 	cmd := &cobra.Command{
 		Use:   "serve --data DIR --listen HOST:PORT [--init] [--join HOST:PORT,...]",
-		Short: "Run a node",
-		Long: `Run a node until it is told to stop, when it hands over the leadership of its partitions.
+		Short: "Run a node (a broker)",
+		Long: `Run a node, which is what Kafka calls a broker. There is no separate controller: the nodes store the
+cluster's metadata themselves. When you stop a node with SIGTERM or Ctrl-C, it first hands the
+leadership of its partitions over to other nodes.
 
-The first node of a new cluster takes --init, every further one --join with the address of any
-node. With both, a node joins the cluster of the others, and founds one only if there is none,
-so all nodes may have one command line. A node that has data needs neither.`,
-		Example: `  reprise serve --data n1 --listen 127.0.0.1:9001 --init
+To create a cluster, start the first node with --init. Start each further node with --join and the
+address of any node of the cluster. A node with both flags joins the other nodes' cluster, and creates
+a cluster only if it finds none, so all nodes can have the same command line. Once a node has data, it
+needs neither flag.`,
+		Example: `  # Create a cluster on this machine, and add a second node from another terminal.
+  reprise serve --data n1 --listen 127.0.0.1:9001 --init
   reprise serve --data n2 --listen 127.0.0.1:9002 --join 127.0.0.1:9001
+
+  # Check a settings file without starting the node.
   reprise serve --config /etc/reprise/reprise.yaml --check`,
 		Args: cli.NoArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -106,44 +112,62 @@ so all nodes may have one command line. A node that has data needs neither.`,
 	}
 	f.declare(cmd)
 	cli.Settings(cmd, "REPRISE_")
+	cli.GroupFlags(cmd, serveGroups)
 	return cmd
+}
+
+// serveGroups sorts the flags by subject. docs/reference/configuration.md has the same groups.
+var serveGroups = []cli.FlagGroup{
+	{Heading: "Data and addresses", Flags: []string{"data", "listen", "advertise", "rack"}},
+	{Heading: "Cluster membership and upgrades", Flags: []string{"init", "join", "max-level"}},
+	{Heading: "Settings file", Flags: []string{"config", "check"}},
+	{Heading: "Topics and leaders", Flags: []string{"auto-create-topics", "segment-bytes", "balance-leaders", "election-timeout"}},
+	{Heading: "Disk, memory and CPU", Flags: []string{"reserve-bytes", "copy-rate", "clean-rate", "memory-bytes", "coalesce"}},
+	{Heading: "TLS", Flags: []string{"tls-cert", "tls-key", "tls-ca", "tls-client-auth", "insecure"}},
+	{Heading: "Authentication", Flags: []string{
+		"auth", "super-users", "peer-secret-file", "first-user", "first-password-file", "sasl-plain-without-tls",
+	}},
+	{Heading: "OAuth", Flags: []string{
+		"oauth-issuer", "oauth-audience", "oauth-jwks-url", "oauth-jwks-ca", "oauth-keys-file", "oauth-principal-claim", "oauth-leeway",
+	}},
+	{Heading: "Metrics and logging", Flags: []string{"monitor", "pprof", "log-level", "slow"}},
 }
 
 func (f *serveFlags) declare(cmd *cobra.Command) {
 	flags := cmd.Flags()
-	flags.StringVar(&f.data, "data", "", "`folder` of the node's data, made if it is not there")
-	flags.StringSliceVar(&f.listen, "listen", nil, "`HOST:PORT` to take connections at, for gRPC and Kafka's protocol; further ones are for clients in other networks")
-	flags.StringSliceVar(&f.advertise, "advertise", nil, "`HOST:PORT` that others are told, one for each --listen (default: that of --listen, unless it is for all addresses of this machine)")
-	flags.StringVar(&f.rack, "rack", "", "`name` of the node's rack or availability zone; replicas are spread over racks (default: a rack of its own)")
-	flags.BoolVar(&f.init, "init", false, "found a new cluster, if the folder is empty; with --join only if no other node has one")
-	flags.StringSliceVar(&f.join, "join", nil, "nodes of the cluster: to join it if the folder is empty, and to find it again at new addresses")
-	flags.Uint64Var(&f.segmentBytes, "segment-bytes", meta.DefaultSegmentBytes, "with --init: size at which segments roll, where a topic does not say")
-	flags.Int64Var(&f.reserveBytes, "reserve-bytes", broker.DefaultConfig().ReserveBytes, "room on the disk below which new records are refused with STORAGE_FULL")
-	flags.Int64Var(&f.cleanRate, "clean-rate", broker.DefaultConfig().CleanRate, "bytes a second that compaction reads and writes at most; 0 is no bound")
-	flags.Int64Var(&f.copyRate, "copy-rate", broker.DefaultConfig().CopyRate, "bytes a second that are copied from other nodes at most, for replicas that are new or damaged; 0 is no bound")
-	flags.DurationVar(&f.electionTimeout, "election-timeout", minElectionTimeout, "followers call an election after one to two times this long without their leader; raise it where links or machines pause")
-	flags.IntVar(&f.memoryBytes, "memory-bytes", broker.DefaultConfig().MemoryBytes, "memory for records, over all partitions and fetches; with requests, answers and replication, records take up to 7 times as much")
-	flags.Uint64Var(&f.maxLevel, "max-level", uint64(api.HighestLevel), "hold the cluster at this `level`, so that a rollback stays possible after the last node is upgraded")
-	flags.BoolVar(&f.balanceLeaders, "balance-leaders", true, "even out over the nodes which partitions they are preferred to lead; the node that leads the meta group decides, so give all the same")
-	flags.BoolVar(&f.coalesce, "coalesce", true, "while the CPU is nearly full, let small requests of Kafka clients wait some milliseconds for others, which saves CPU")
-	flags.BoolVar(&f.autoCreateTopics, "auto-create-topics", false, "create a topic when a Kafka client asks for one that does not exist, and allows its creation")
-	flags.StringVar(&f.files.Cert, "tls-cert", "", "PEM `file` of the node's certificate, for clients and for peers; read again for every connection")
-	flags.StringVar(&f.files.Key, "tls-key", "", "PEM `file` of its key")
-	flags.StringVar(&f.files.CA, "tls-ca", "", "PEM `file` of a CA: only clients and peers with a certificate of it are let in")
-	flags.StringVar(&f.clientAuth, "tls-client-auth", clientAuthRequired, "with --tls-ca: required, or with --auth also requested, which lets clients in that show a password or token and no certificate")
-	flags.BoolVar(&f.insecure, "insecure", false, "listen to other machines without TLS and --auth: whoever reaches the port can read and change everything")
-	flags.BoolVar(&f.auth, "auth", false, "let in only clients that show a password, a token or, with --tls-ca, a certificate, and let them do what ACLs allow")
-	flags.StringVar(&f.superUsers, "super-users", "", "principals that may do everything, such as \"User:admin;User:CN=node\"")
-	flags.StringVar(&f.peerSecretFile, "peer-secret-file", "", "`file` whose first line is what the nodes of the cluster, and nobody else, know; while that changes, the second line has the other secret; without it --auth takes certificates of super users for nodes")
-	flags.BoolVar(&f.plainWithoutTLS, "sasl-plain-without-tls", false, "accept SASL PLAIN and OAuth tokens without TLS, as behind a proxy that ends TLS: whoever can read that traffic learns the passwords and tokens")
+	flags.StringVar(&f.data, "data", "", "`folder` for the node's data; it is created if it does not exist")
+	flags.StringSliceVar(&f.listen, "listen", nil, "`HOST:PORT` to listen on, for both Kafka's protocol and gRPC; give further addresses for clients in other networks")
+	flags.StringSliceVar(&f.advertise, "advertise", nil, "`HOST:PORT` at which clients and other nodes reach this node, one for each --listen (default: the address of --listen, unless that is a wildcard such as 0.0.0.0)")
+	flags.StringVar(&f.rack, "rack", "", "`name` of the node's rack or availability zone; a partition's replicas are spread over the racks (default: the node is a rack of its own)")
+	flags.BoolVar(&f.init, "init", false, "create a new cluster if the data folder is empty; with --join, only if none of those nodes has a cluster")
+	flags.StringSliceVar(&f.join, "join", nil, "comma-separated `HOST:PORT` addresses of the cluster's nodes; a node with an empty data folder joins their cluster, and a node with data uses them to find peers whose addresses have changed")
+	flags.Uint64Var(&f.segmentBytes, "segment-bytes", meta.DefaultSegmentBytes, "with --init: the cluster's default size of a segment file in `bytes`, for topics that do not set segment.bytes")
+	flags.Int64Var(&f.reserveBytes, "reserve-bytes", broker.DefaultConfig().ReserveBytes, "free disk space in `bytes` below which new records are refused with STORAGE_FULL")
+	flags.Int64Var(&f.cleanRate, "clean-rate", broker.DefaultConfig().CleanRate, "most `bytes` a second that compaction may read and write; 0 means unlimited")
+	flags.Int64Var(&f.copyRate, "copy-rate", broker.DefaultConfig().CopyRate, "most `bytes` a second that the node copies from other nodes, to fill new replicas or repair damaged ones; 0 means unlimited")
+	flags.DurationVar(&f.electionTimeout, "election-timeout", minElectionTimeout, "followers start an election when they have not heard from their leader for one to two times this long; from 500ms to 1m; raise it if your network or machines pause; it does not change the 2 s after which a leader with a stalled fsync hands over")
+	flags.IntVar(&f.memoryBytes, "memory-bytes", broker.DefaultConfig().MemoryBytes, "memory in `bytes` for records, shared by all partitions and fetches; at least 8 MiB; together with requests, responses and replication, records can take up to 7 times as much")
+	flags.Uint64Var(&f.maxLevel, "max-level", uint64(api.HighestLevel), "keep the cluster at this feature `level` (like Kafka's metadata.version), so that you can still roll back after upgrading the last node")
+	flags.BoolVar(&f.balanceLeaders, "balance-leaders", true, "spread the partitions' preferred leaders evenly over the nodes; give all nodes the same value, because whichever node leads the cluster's metadata decides")
+	flags.BoolVar(&f.coalesce, "coalesce", true, "when the CPU is nearly saturated, delay small requests of Kafka clients by some milliseconds to handle them together, which saves CPU")
+	flags.BoolVar(&f.autoCreateTopics, "auto-create-topics", false, "create a missing topic when a Kafka client asks for it and allows its creation; the cluster's setting auto.create.topics.enable overrides this flag")
+	flags.StringVar(&f.files.Cert, "tls-cert", "", "PEM `file` of the certificate that the node presents to clients and other nodes; it is read again for every connection")
+	flags.StringVar(&f.files.Key, "tls-key", "", "PEM `file` of the certificate's private key")
+	flags.StringVar(&f.files.CA, "tls-ca", "", "PEM `file` of a CA; clients and other nodes must present a certificate that this CA has signed")
+	flags.StringVar(&f.clientAuth, "tls-client-auth", clientAuthRequired, "`mode` for client certificates under --tls-ca: required, or requested, which needs --auth and also accepts clients with a password or token and no certificate")
+	flags.BoolVar(&f.insecure, "insecure", false, "allow listening beyond loopback without TLS or --auth; anyone who reaches the port can then read and change everything")
+	flags.BoolVar(&f.auth, "auth", false, "require clients to authenticate with a password, an OAuth token or (with --tls-ca) a certificate, and enforce ACLs")
+	flags.StringVar(&f.superUsers, "super-users", "", "`principals` that may do everything without ACLs, separated by semicolons, such as \"User:admin;User:CN=node\"")
+	flags.StringVar(&f.peerSecretFile, "peer-secret-file", "", "`file` whose first line is the shared secret that nodes use to authenticate to each other; while you change the secret, put the other secret on the second line; without this file, --auth requires each node to have the certificate of a super user")
+	flags.BoolVar(&f.plainWithoutTLS, "sasl-plain-without-tls", false, "accept SASL PLAIN and OAuth tokens without TLS, for example behind a proxy that terminates TLS; anyone who can read that traffic learns the passwords and tokens")
 	f.declareOAuth(flags)
-	flags.StringVar(&f.firstUser, "first-user", "", "user to make while the cluster has none")
+	flags.StringVar(&f.firstUser, "first-user", "", "`name` of a user to create if the cluster has no users yet")
 	flags.StringVar(&f.firstPasswordFile, "first-password-file", "", "`file` whose first line is the password of --first-user")
-	flags.StringVar(&f.monitor, "monitor", "", "HOST:PORT to serve /metrics (Prometheus), /healthz and /readyz at, over HTTP (default: nowhere)")
-	flags.StringVar(&f.pprof, "pprof", "", "loopback `HOST:PORT` to serve Go's profiles at, under /debug/pprof/ (default: nowhere)")
-	flags.DurationVar(&f.slow, "slow", time.Second, "log requests that take so long, beyond what a fetch asked to wait; 0 logs none")
-	flags.StringVar(&f.logLevel, "log-level", "info", "least urgent lines to log: debug, info, warn, error")
-	flags.BoolVar(&f.checkOnly, "check", false, "check the settings and their files, print them, and exit; opens no port and writes nothing")
+	flags.StringVar(&f.monitor, "monitor", "", "`HOST:PORT` at which to serve /metrics (Prometheus), /healthz and /readyz over HTTP (default: off)")
+	flags.StringVar(&f.pprof, "pprof", "", "loopback `HOST:PORT` at which to serve Go's profiles under /debug/pprof/ (default: off)")
+	flags.DurationVar(&f.slow, "slow", time.Second, "log requests that take at least this long, not counting the time that a fetch asked to wait; 0 turns this off")
+	flags.StringVar(&f.logLevel, "log-level", "info", "lowest `level` to log: debug, info, warn or error")
+	flags.BoolVar(&f.checkOnly, "check", false, "check the settings and the files that they name, print the settings, and exit; this opens no port and writes nothing")
 }
 
 // adaptToLoad makes the garbage collector, the coalescing of requests and GOMAXPROCS follow the load.

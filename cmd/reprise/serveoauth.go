@@ -13,13 +13,13 @@ import (
 const defaultLeeway, maxLeeway = 5 * time.Second, 5 * time.Minute
 
 func (f *serveFlags) declareOAuth(flags *pflag.FlagSet) {
-	flags.StringVar(&f.oauth.Issuer, "oauth-issuer", "", "with --auth: accept OAuth tokens whose claim iss is exactly this `text`")
-	flags.StringSliceVar(&f.oauth.Audiences, "oauth-audience", nil, "`names` of this cluster at the issuer; a token's claim aud must have one of them")
-	flags.StringVar(&f.oauth.Keys.URL, "oauth-jwks-url", "", "https `address` of the issuer's public keys; read every minute, and when a token has an unknown key")
-	flags.StringVar(&f.oauth.Keys.CA, "oauth-jwks-ca", "", "PEM `file` of the CA of --oauth-jwks-url, else the system's")
-	flags.StringVar(&f.oauth.Keys.File, "oauth-keys-file", "", "JWKS or PEM `file` of the issuer's public keys, in place of --oauth-jwks-url; read every 2 s")
-	flags.StringVar(&f.oauth.PrincipalClaim, "oauth-principal-claim", "sub", "`claim` of a token that has the NAME of its principal, User:NAME")
-	flags.DurationVar(&f.oauth.Leeway, "oauth-leeway", defaultLeeway, "how far the clocks of issuer and node may differ")
+	flags.StringVar(&f.oauth.Issuer, "oauth-issuer", "", "with --auth: accept OAuth tokens whose iss claim is exactly this `text`")
+	flags.StringSliceVar(&f.oauth.Audiences, "oauth-audience", nil, "comma-separated `names` that the issuer uses for this cluster; a token's aud claim must contain one of them")
+	flags.StringVar(&f.oauth.Keys.URL, "oauth-jwks-url", "", "HTTPS `address` of the issuer's public keys; they are fetched every minute, and when a token has an unknown key")
+	flags.StringVar(&f.oauth.Keys.CA, "oauth-jwks-ca", "", "PEM `file` of the CA to trust for --oauth-jwks-url (default: the system's CAs)")
+	flags.StringVar(&f.oauth.Keys.File, "oauth-keys-file", "", "JWKS or PEM `file` of the issuer's public keys, instead of --oauth-jwks-url; it is read every 2 s")
+	flags.StringVar(&f.oauth.PrincipalClaim, "oauth-principal-claim", "sub", "`claim` that names a token's user; the value NAME gives the principal User:NAME")
+	flags.DurationVar(&f.oauth.Leeway, "oauth-leeway", defaultLeeway, "how far the clocks of the issuer and the node may differ, up to 5m")
 }
 
 // tokens validates the flags for OAuth. It returns nil if the node accepts no tokens.

@@ -134,17 +134,25 @@ type statusFlags struct {
 func newStatus() *cobra.Command {
 	var f statusFlags
 	cmd := &cobra.Command{
-		Use: "status", Short: "Show which nodes answer, what has a majority, the leaders, and how far each replica is", Args: cli.NoArguments,
-		Long: `Show which nodes answer, what has a majority, who leads, and how far each replica is. The
-command answers within 2 seconds also when there is no majority.
+		Use:   "status",
+		Short: "Show the health of the nodes and partitions",
+		Long: `Show the cluster's health: which nodes answer, whether each partition has a majority of its replicas,
+which node leads it, and how far its replicas lag. Run this first when something is wrong. The command
+answers within 2 seconds, even if the cluster has lost its majority.
 
-The exit code is 0 if the meta group has a majority, else 1. With --exit-code it is 0 if all
-is well, 4 if no node answers or a majority is missing somewhere, and 3 if anything else is:
-a node, a link, a replica, or room on a disk. A replica that is behind, lasting damage and a stalled
-compaction give 3, too. Notes about replicas that are unevenly spread or share a rack do not
-change the exit code.`,
+By default, the exit code is 0 if the meta group has a majority, and otherwise 1. The meta group is
+the raft group that stores the cluster's metadata. For monitoring, --exit-code tells you more:
+
+  0  The cluster is healthy. Notes about replicas that are unevenly spread or share a rack do not
+     change that.
+  3  The cluster is degraded. A node, a link between nodes or a replica is missing, a disk is short
+     of space, a replica is behind, damage remains unrepaired, or a compaction has stalled.
+  4  No node answers, or a partition or the meta group has no majority.`,
 		Example: `  reprise cluster status
-  reprise cluster status --exit-code >status.txt || mail -s "orders: $?" ops <status.txt`,
+
+  # In a cron job: print the status only if something is wrong.
+  reprise cluster status --exit-code >status.txt || cat status.txt`,
+		Args: cli.NoArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			err := f.run(cmd)
 			if f.exitCode && noAnswer(err) {
@@ -156,10 +164,10 @@ change the exit code.`,
 	f.register(cmd)
 	registerJSON(cmd, &f.json)
 	flags := cmd.Flags()
-	flags.BoolVar(&f.watch, "watch", false, "go on, and show what changes, until the command is stopped")
-	flags.BoolVar(&f.exitCode, "exit-code", false, "have the exit code say how well the cluster is")
+	flags.BoolVar(&f.watch, "watch", false, "keep running, and print the status again whenever it changes")
+	flags.BoolVar(&f.exitCode, "exit-code", false, "report the cluster's health in the exit code: 0, 3 or 4")
 	timeout := flags.Lookup("timeout")
-	f.timeout, timeout.DefValue, timeout.Usage = surveyTime, surveyTime.String(), "for a first answer ($"+timeoutVariable+")"
+	f.timeout, timeout.DefValue, timeout.Usage = surveyTime, surveyTime.String(), "how long to wait for the first answer of a node ($"+timeoutVariable+")"
 	return cmd
 }
 
@@ -247,7 +255,7 @@ func (f *statusFlags) print(out io.Writer, terminal bool, v *clusterView, silent
 }
 
 func registerJSON(cmd *cobra.Command, asJSON *bool) {
-	cmd.Flags().BoolVar(asJSON, "json", false, "print JSON for scripts instead of tables")
+	cmd.Flags().BoolVar(asJSON, "json", false, "print JSON instead of tables, for scripts")
 }
 
 // show prints a value as JSON or as tables.

@@ -19,8 +19,11 @@ import (
 )
 
 func newTopic() *cobra.Command {
-	return cli.Group("topic", "Create, list, describe, alter and delete topics",
+	cmd := cli.Group("topic", "Create, list, describe, alter and delete topics",
 		newTopicCreate(), newTopicList(), newTopicDescribe(), newTopicConfig(), newAddPartitions(), newTopicDelete(), newDeleteRecords())
+	cmd.Long = `Manage topics, as kafka-topics.sh does. To write and read records, use 'reprise produce' and
+'reprise consume'.`
+	return cmd
 }
 
 func newTopicCreate() *cobra.Command {
@@ -28,8 +31,19 @@ func newTopicCreate() *cobra.Command {
 	var options client.TopicOptions
 	var set []string
 	cmd := &cobra.Command{
-		Use: "create NAME", Short: "Create a topic", Args: cli.Arguments(1, 1, "the name of a topic"),
-		Example: `  reprise topic create orders --partitions 4 --config retention.ms=604800000`,
+		Use:   "create NAME",
+		Short: "Create a topic",
+		Long: `Create a topic. By default, it has one partition with three replicas, or with one replica on each node
+of a smaller cluster. Unlike in Kafka, records are kept forever unless you configure a retention.
+
+A partition works while a majority of its replicas is up. So three replicas survive the loss of one
+node, but two replicas do not.`,
+		Example: `  # Four partitions that keep their records for seven days.
+  reprise topic create orders --partitions 4 --config retention.ms=604800000
+
+  # A compacted topic, which keeps the last value of each key.
+  reprise topic create prices --config cleanup.policy=compact`,
+		Args: cli.Arguments(1, 1, "the name of a topic"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			byName, err := parseConfigs("config", set)
 			if err != nil {
@@ -57,10 +71,10 @@ func newTopicCreate() *cobra.Command {
 		},
 	}
 	c.register(cmd)
-	cmd.Flags().Int32Var(&options.Partitions, "partitions", 1, "number of partitions; the setting num.partitions changes the default")
-	cmd.Flags().Int32Var(&options.Replicas, "replicas", 0, "replicas of each partition (0: the setting default.replication.factor, or one on each of up to 3 nodes)")
-	cmd.Flags().Uint64Var(&options.SegmentBytes, "segment-bytes", 0, "the same as --config segment.bytes=N")
-	cmd.Flags().StringArrayVar(&set, "config", nil, "a config as NAME=VALUE; 'topic config --help' lists them")
+	cmd.Flags().Int32Var(&options.Partitions, "partitions", 1, "`number` of partitions; the cluster's setting num.partitions changes the default")
+	cmd.Flags().Int32Var(&options.Replicas, "replicas", 0, "`number` of replicas of each partition; 0 means the cluster's default.replication.factor, or if that is not set, one on each of up to 3 nodes")
+	cmd.Flags().Uint64Var(&options.SegmentBytes, "segment-bytes", 0, "size of a segment file in `bytes`; the same as --config segment.bytes=N")
+	cmd.Flags().StringArrayVar(&set, "config", nil, "topic config as `NAME=VALUE`; can be repeated; see 'reprise topic config --help'")
 	return cmd
 }
 
@@ -87,7 +101,11 @@ func newTopicList() *cobra.Command {
 	var c connection
 	var asJSON bool
 	cmd := &cobra.Command{
-		Use: "list", Short: "List the topics", Args: cli.NoArguments,
+		Use:     "list",
+		Short:   "List the topics",
+		Long:    `List the topics, each with its number of partitions and replicas.`,
+		Example: `  reprise topic list`,
+		Args:    cli.NoArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return c.withClient(cmd.Context(), batch.None, func(cl *client.Client) error {
 				m, err := cl.Metadata(cmd.Context())
@@ -140,8 +158,12 @@ func newTopicDescribe() *cobra.Command {
 	var c connection
 	var asJSON bool
 	cmd := &cobra.Command{
-		Use: "describe NAME", Short: "Show a topic's partitions, their leaders, replicas, offsets and compaction",
-		Args: cli.Arguments(1, 1, "the name of a topic"),
+		Use:   "describe NAME",
+		Short: "Show a topic's partitions, with their leaders, replicas and offsets",
+		Long: `Show each partition of a topic: the node that leads it, the nodes that have its replicas, and its start
+and end offsets. For a compacted topic, also show how far compaction has got.`,
+		Example: `  reprise topic describe orders`,
+		Args:    cli.Arguments(1, 1, "the name of a topic"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return c.withClient(cmd.Context(), batch.None, func(cl *client.Client) error {
 				t, err := describeTopic(cmd.Context(), cl, c.outlook, args[0])
@@ -222,7 +244,12 @@ func (t *topicView) table(out io.Writer) error {
 func newTopicDelete() *cobra.Command {
 	var c connection
 	cmd := &cobra.Command{
-		Use: "delete NAME", Short: "Delete a topic with all its records", Args: cli.Arguments(1, 1, "the name of a topic"),
+		Use:   "delete NAME",
+		Short: "Delete a topic with all its records",
+		Long: `Delete a topic with all its records. You cannot undo this. In a terminal, the command asks you to
+confirm. In a script, it does not ask.`,
+		Example: `  reprise topic delete orders`,
+		Args:    cli.Arguments(1, 1, "the name of a topic"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return c.delete(cmd, fmt.Sprintf("topic %q with all its records", args[0]), func(cl *client.Client) error {
 				return cl.DeleteTopic(cmd.Context(), args[0])
@@ -241,8 +268,16 @@ func newDeleteRecords() *cobra.Command {
 	var before int64
 	cmd := &cobra.Command{
 		Use:   "delete-records --topic T --partition P --before OFFSET",
-		Short: "Delete the records of a partition below an offset",
-		Args:  cli.NoArguments,
+		Short: "Delete the oldest records of a partition",
+		Long: `Delete all records of a partition that are before an offset, like kafka-delete-records.sh, and print
+the partition's new start offset. The remaining records keep their offsets. You cannot undo this.
+In a terminal, the command asks you to confirm. In a script, it does not ask.`,
+		Example: `  # Delete the offsets 0 to 99.
+  reprise topic delete-records --topic orders --partition 0 --before 100
+
+  # Delete all records that the partition has now.
+  reprise topic delete-records --topic orders --partition 0 --before -1`,
+		Args: cli.NoArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			for _, name := range []string{"topic", "partition", "before"} {
 				if !cmd.Flags().Changed(name) {
@@ -264,9 +299,9 @@ func newDeleteRecords() *cobra.Command {
 	}
 	c.register(cmd)
 	c.registerYes(cmd)
-	cmd.Flags().StringVar(&topic, "topic", "", "name of the topic")
-	cmd.Flags().Int32Var(&partition, "partition", 0, "number of the partition")
-	cmd.Flags().Int64Var(&before, "before", 0, "first offset to keep; -1 deletes all that are there now")
+	cmd.Flags().StringVar(&topic, "topic", "", "`name` of the topic")
+	cmd.Flags().Int32Var(&partition, "partition", 0, "`number` of the partition")
+	cmd.Flags().Int64Var(&before, "before", 0, "first `offset` to keep; -1 deletes all records that exist now")
 	return cmd
 }
 

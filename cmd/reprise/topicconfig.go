@@ -64,34 +64,43 @@ func parseConfigs(flag string, list []string) (map[string]string, error) {
 	return byName, nil
 }
 
+const topicConfigHelp = `Show a topic's configs, or change them with --set and --unset. The configs have Kafka's names. These
+are the most important:
+
+  retention.ms        how long records are kept at least, in milliseconds; -1 means forever
+  retention.bytes     how many bytes of each partition are kept at least; -1 means unlimited
+  cleanup.policy      delete applies the retention, compact keeps the last value of each key,
+                      and compact,delete does both
+  segment.bytes       size at which a new segment file is begun
+  max.message.bytes   size of the largest record batch that the topic accepts
+  compression.type    how batches are stored: gzip, snappy, lz4, zstd, uncompressed, or producer,
+                      which keeps them as they were sent
+  replication.factor  number of replicas of each partition. Replicas are added or removed in the
+                      background. To undo a change, set the former number again
+
+To tune compaction, set delete.retention.ms, min.compaction.lag.ms, max.compaction.lag.ms and
+min.cleanable.dirty.ratio.
+
+With message.timestamp.type=LogAppendTime, the leader stamps each record with its own time. Otherwise
+message.timestamp.before.max.ms and message.timestamp.after.max.ms limit how far a producer's
+timestamps may be from the leader's clock.
+
+Kafka's other topic configs are shown only once you have set them. If you set a config that has no
+effect in Reprise, the command prints a warning.`
+
 func newTopicConfig() *cobra.Command {
 	var c connection
 	var asJSON bool
 	var set []string
 	var change client.TopicChange
 	cmd := &cobra.Command{
-		Use: "config NAME", Short: "Show or change a topic's configs", Args: cli.Arguments(1, 1, "the name of a topic"),
-		Long: `Show the configs of a topic, after changing those that --set and --unset name:
-  retention.ms        how long records are kept at least, in milliseconds; -1 for ever
-  retention.bytes     how much of each partition is kept at least; -1 all
-  cleanup.policy      delete applies retention, compact keeps the last value of each key,
-                      and compact,delete does both
-  segment.bytes       size at which a segment is rolled
-  max.message.bytes   bound of a record batch
-  compression.type    store batches as gzip, snappy, lz4, zstd or uncompressed; producer: as sent
-  replication.factor  replicas of each partition. They are added or removed in the background;
-                      setting the former number again takes that back
-
-Compaction follows delete.retention.ms, min.compaction.lag.ms, max.compaction.lag.ms and
-min.cleanable.dirty.ratio.
-
-message.timestamp.type=LogAppendTime gives records the leader's time. Otherwise
-message.timestamp.before.max.ms and message.timestamp.after.max.ms bound the producer's.
-
-Kafka's other topic configs are shown once they are set. One without an effect gets a warning.`,
+		Use:   "config NAME",
+		Short: "Show or change a topic's configs",
+		Long:  topicConfigHelp,
 		Example: `  reprise topic config orders
   reprise topic config orders --set retention.ms=86400000 --unset retention.bytes
   reprise topic config orders --set replication.factor=3`,
+		Args: cli.Arguments(1, 1, "the name of a topic"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			byName, err := parseConfigs("set", set)
 			if err != nil {
@@ -128,9 +137,9 @@ Kafka's other topic configs are shown once they are set. One without an effect g
 	c.register(cmd)
 	registerJSON(cmd, &asJSON)
 	flags := cmd.Flags()
-	flags.StringArrayVar(&set, "set", nil, "a config to set, as NAME=VALUE; may be given several times")
-	flags.StringArrayVar(&change.Unset, "unset", nil, "a config to put back to its default; may be given several times")
-	flags.BoolVar(&change.ValidateOnly, "dry-run", false, "change nothing; fail if what is asked for would be refused")
+	flags.StringArrayVar(&set, "set", nil, "change a config, given as `NAME=VALUE`; can be repeated")
+	flags.StringArrayVar(&change.Unset, "unset", nil, "reset the config with this `NAME` to its default; can be repeated")
+	flags.BoolVar(&change.ValidateOnly, "dry-run", false, "only check whether the cluster would accept the change, and fail if not")
 	return cmd
 }
 
@@ -174,11 +183,16 @@ func newAddPartitions() *cobra.Command {
 	var c connection
 	var partitions int32
 	cmd := &cobra.Command{
-		Use: "add-partitions NAME --partitions N", Short: "Give a topic more partitions", Args: cli.Arguments(1, 1, "the name of a topic"),
-		Long: `Give a topic more partitions: --partitions of them in all. There can never be fewer.
+		Use:   "add-partitions NAME --partitions N",
+		Short: "Increase the number of partitions of a topic",
+		Long: `Increase the number of partitions of a topic. --partitions is the new total, not the number to add.
+You can never reduce the number again.
 
-Equal keys go to one partition while their number stays as it is; afterwards a key may go
-to another one than before, and its order across the change is not kept.`,
+Producers choose a record's partition from its key and the number of partitions. So after this change,
+a key may go to another partition than before, and consumers may see its newer records before its
+older records.`,
+		Example: `  reprise topic add-partitions orders --partitions 8`,
+		Args:    cli.Arguments(1, 1, "the name of a topic"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if !cmd.Flags().Changed("partitions") {
 				return cli.Usagef("add-partitions needs --partitions")
@@ -189,6 +203,6 @@ to another one than before, and its order across the change is not kept.`,
 		},
 	}
 	c.register(cmd)
-	cmd.Flags().Int32Var(&partitions, "partitions", 0, "how many the topic is to have in the end")
+	cmd.Flags().Int32Var(&partitions, "partitions", 0, "total `number` of partitions that the topic should have")
 	return cmd
 }

@@ -15,8 +15,11 @@ import (
 )
 
 func newTransaction() *cobra.Command {
-	return cli.Group("transaction", "List, describe and abort transactions",
+	cmd := cli.Group("transaction", "List, describe and abort transactions",
 		newTransactionList(), newTransactionDescribe(), newTransactionBlocking(), newTransactionAbort())
+	cmd.Long = `Inspect and abort transactions, as kafka-transactions.sh does. If consumers with read_committed are
+stuck, begin with 'reprise transaction blocking', which finds the transaction that they wait for.`
+	return cmd
 }
 
 // transactionView is a transactional id with its latest transaction. Its JSON is for scripts.
@@ -74,7 +77,13 @@ func newTransactionList() *cobra.Command {
 	var c connection
 	var asJSON, onlyOpen bool
 	cmd := &cobra.Command{
-		Use: "list", Short: "List the transactional ids, each with its latest transaction", Args: cli.NoArguments,
+		Use:   "list",
+		Short: "List the transactional ids, each with its latest transaction",
+		Long: `List the transactional ids. For each id, show the state, number, age and timeout of its latest
+transaction, and its producer's id and epoch.`,
+		Example: `  reprise transaction list
+  reprise transaction list --open`,
+		Args: cli.NoArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return c.withClient(cmd.Context(), batch.None, func(cl *client.Client) error {
 				list, err := cl.ListTransactions(cmd.Context())
@@ -93,7 +102,7 @@ func newTransactionList() *cobra.Command {
 	}
 	c.register(cmd)
 	registerJSON(cmd, &asJSON)
-	cmd.Flags().BoolVar(&onlyOpen, "open", false, "only those whose transaction is not complete")
+	cmd.Flags().BoolVar(&onlyOpen, "open", false, "list only the ids whose transaction has not completed")
 	return cmd
 }
 
@@ -101,8 +110,12 @@ func newTransactionDescribe() *cobra.Command {
 	var c connection
 	var asJSON bool
 	cmd := &cobra.Command{
-		Use: "describe ID", Short: "Show the latest transaction of a transactional id, and its partitions",
-		Args: cli.Arguments(1, 1, "a transactional id"),
+		Use:   "describe ID",
+		Short: "Show the latest transaction of a transactional id, and its partitions",
+		Long: `Show the state of the latest transaction of a transactional id, and the partitions that take part in
+that transaction. 'reprise transaction list' shows the ids.`,
+		Example: `  reprise transaction describe billing-1`,
+		Args:    cli.Arguments(1, 1, "a transactional id"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return c.withClient(cmd.Context(), batch.None, func(cl *client.Client) error {
 				t, err := cl.DescribeTransaction(cmd.Context(), args[0])
@@ -132,9 +145,16 @@ func newTransactionAbort() *cobra.Command {
 	var asJSON bool
 	var number uint64
 	cmd := &cobra.Command{
-		Use: "abort ID", Short: "Abort the open transaction of a transactional id",
-		Long: `Abort the open transaction of a transactional id, as its timeout would, and show it. Its
-producer may begin another. A transaction whose commit is decided cannot be aborted.`,
+		Use:   "abort ID",
+		Short: "Abort the open transaction of a transactional id",
+		Long: `Abort the open transaction of a transactional id, and print the transaction. Use this when a hung
+producer blocks consumers, and you do not want to wait for the transaction's timeout. The effect is
+the same as that of the timeout, so the producer may begin another transaction afterwards. You cannot
+abort a transaction once its commit has been decided.`,
+		Example: `  reprise transaction abort billing-1
+
+  # Abort only transaction 1, and not a later one that the producer has begun meanwhile.
+  reprise transaction abort billing-1 --number 1`,
 		Args: cli.Arguments(1, 1, "a transactional id"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return c.change(cmd, fmt.Sprintf("aborted the transaction of %q", args[0]), func(cl *client.Client) error {
@@ -160,6 +180,6 @@ producer may begin another. A transaction whose commit is decided cannot be abor
 	c.register(cmd)
 	c.registerYes(cmd)
 	registerJSON(cmd, &asJSON)
-	cmd.Flags().Uint64Var(&number, "number", 0, "abort only the transaction that has this number in 'transaction list'")
+	cmd.Flags().Uint64Var(&number, "number", 0, "abort the transaction only if it has this `number`, as shown by 'transaction list'")
 	return cmd
 }

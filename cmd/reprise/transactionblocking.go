@@ -32,10 +32,13 @@ func newTransactionBlocking() *cobra.Command {
 	var asJSON bool
 	var topic string
 	cmd := &cobra.Command{
-		Use: "blocking --topic T", Short: "Show which transactions hold the readers of a topic back",
-		Long: `Show the oldest open transaction of each partition that has one. Its first record is at
-the stable offset, and committed reads end there.`,
-		Args: cli.NoArguments,
+		Use:   "blocking --topic T",
+		Short: "Find the open transactions that block a topic's consumers",
+		Long: `Show the oldest open transaction in each partition of a topic. Use this when consumers with
+read_committed make no progress. They cannot read past the first record of an open transaction, which
+is at the partition's last stable offset. To end such a transaction, use 'reprise transaction abort'.`,
+		Example: `  reprise transaction blocking --topic orders`,
+		Args:    cli.NoArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if topic == "" {
 				return cli.Usagef("transaction blocking needs --topic")
@@ -53,7 +56,7 @@ the stable offset, and committed reads end there.`,
 	}
 	c.register(cmd)
 	registerJSON(cmd, &asJSON)
-	cmd.Flags().StringVar(&topic, "topic", "", "name of the topic")
+	cmd.Flags().StringVar(&topic, "topic", "", "`name` of the topic")
 	return cmd
 }
 

@@ -16,10 +16,14 @@ import (
 )
 
 func newUser() *cobra.Command {
-	return cli.Group("user", "Create, alter, delete and list users",
-		newUserPut("create", "Make a user with a password", "created user %q", (*client.Client).CreateUser),
-		newUserPut("alter", "Give a user another password, and end its links", "changed the password of user %q", (*client.Client).AlterUser),
+	cmd := cli.Group("user", "Create, alter, delete and list users",
+		newUserPut("create", "Create a user with a password", "created user %q", (*client.Client).CreateUser),
+		newUserPut("alter", "Change a user's password, and close the user's connections", "changed the password of user %q", (*client.Client).AlterUser),
 		newUserDelete(), newUserList())
+	cmd.Long = `Manage the users that authenticate with a password, which Kafka calls SCRAM credentials. Nodes require
+authentication only if they run with 'reprise serve --auth'. To give a user permissions, use
+'reprise acl add'.`
+	return cmd
 }
 
 // newUserPut makes the command that creates a user, or changes a password.
@@ -30,9 +34,9 @@ func newUserPut(name, short, done string, put func(*client.Client, context.Conte
 		Use: name + " NAME", Short: short,
 		Long: short + `.
 
-The user's password is the first line of --new-password-file, or else of standard
-input. It stays here: nodes get salted hashes of it (SCRAM), with which it
-can be checked.`,
+The command reads the password from the first line of --new-password-file, or else from the first line
+of standard input. It does not send the password itself to the cluster. The nodes get only salted
+hashes (SCRAM), with which they can check the password.`,
 		Example: fmt.Sprintf(`  reprise user %s alice --new-password-file alice.password`, name),
 		Args:    cli.Arguments(1, 1, "the name of a user"),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -46,7 +50,7 @@ can be checked.`,
 		},
 	}
 	c.register(cmd)
-	cmd.Flags().StringVar(&file, "new-password-file", "", "`file` whose first line is the user's password (standard input)")
+	cmd.Flags().StringVar(&file, "new-password-file", "", "`file` whose first line is the user's new password (default: read it from standard input)")
 	return cmd
 }
 
@@ -67,8 +71,12 @@ func newPassword(file string, in io.Reader) (string, error) {
 func newUserDelete() *cobra.Command {
 	var c connection
 	cmd := &cobra.Command{
-		Use: "delete NAME", Short: "Delete a user, and end its links; its ACLs stay",
-		Args: cli.Arguments(1, 1, "the name of a user"),
+		Use:   "delete NAME",
+		Short: "Delete a user, and close the user's connections",
+		Long: `Delete a user, and close the user's connections. The user's ACLs stay, and would apply to a new user
+with the same name. To remove them, use 'reprise acl remove'.`,
+		Example: `  reprise user delete alice`,
+		Args:    cli.Arguments(1, 1, "the name of a user"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return c.delete(cmd, fmt.Sprintf("user %q", args[0]), func(cl *client.Client) error {
 				return cl.DeleteUser(cmd.Context(), args[0])
@@ -105,7 +113,11 @@ func newUserList() *cobra.Command {
 	var c connection
 	var asJSON bool
 	cmd := &cobra.Command{
-		Use: "list", Short: "List the users", Args: cli.NoArguments,
+		Use:     "list",
+		Short:   "List the users",
+		Long:    `List the users that have a password, each with its SCRAM mechanisms and the number of hash iterations.`,
+		Example: `  reprise user list`,
+		Args:    cli.NoArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return c.withClient(cmd.Context(), batch.None, func(cl *client.Client) error {
 				list, err := cl.DescribeUsers(cmd.Context())

@@ -35,17 +35,17 @@ var tlsFlags = []string{"tls", "tls-ca", "tls-cert", "tls-key"}
 // Register adds the flags, with their environment variables.
 func (s *Flags) Register(flags *pflag.FlagSet) {
 	s.set = flags
-	flags.BoolVar(&s.tls, "tls", false, "encrypt the connections")
-	flags.StringVar(&s.files.CA, "tls-ca", "", "PEM `file` of the nodes' CA, else the system's")
-	flags.StringVar(&s.files.Cert, "tls-cert", "", "PEM `file` to show to nodes")
-	flags.StringVar(&s.files.Key, "tls-key", "", "PEM `file` of its key")
+	flags.BoolVar(&s.tls, "tls", false, "connect with TLS")
+	flags.StringVar(&s.files.CA, "tls-ca", "", "PEM `file` of the CA that signed the nodes' certificates; implies --tls; by default the system's CAs are trusted")
+	flags.StringVar(&s.files.Cert, "tls-cert", "", "PEM `file` of the client certificate, for nodes that ask for one")
+	flags.StringVar(&s.files.Key, "tls-key", "", "PEM `file` of the client certificate's private key")
 	for _, name := range tlsFlags {
 		cli.Variable(flags, name, cli.VariableName("REPRISE_CLIENT_", name))
 	}
-	flags.StringVar(&s.user, "user", "", "`name` to log in with")
+	flags.StringVar(&s.user, "user", "", "`name` of the user to authenticate as")
 	cli.Variable(flags, "user", userVariable)
-	flags.StringVar(&s.passwordFile, "password-file", "", "`file` with the password ($"+passwordFileVariable+", $"+passwordVariable+")")
-	flags.StringVar(&s.tokenFile, "token-file", "", "`file` with an OAuth token")
+	flags.StringVar(&s.passwordFile, "password-file", "", "`file` whose first line is the user's password ($"+passwordFileVariable+", or the password itself in $"+passwordVariable+")")
+	flags.StringVar(&s.tokenFile, "token-file", "", "`file` with an OAuth token to authenticate with, instead of a user and password")
 	cli.Variable(flags, "token-file", "REPRISE_TOKEN_FILE")
 }
 
