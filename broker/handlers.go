@@ -54,13 +54,15 @@ func (h *handlers) send(c caller, response *api.Response) {
 	h.network.Send(c.endpoint, &api.Message{Body: &api.Message_Response{Response: response}})
 }
 
-// give is send for an answer with batches; see fetch.Answer.
-func (h *handlers) give(c caller, response *api.Response, memory []byte) {
-	if memory != nil && h.lender != nil {
-		h.lender.Give(c.endpoint, response, memory)
-	} else {
-		h.send(c, response)
+// give is send for an answer with batches; see fetch.Answer. It returns false if the client certainly does
+// not get them.
+func (h *handlers) give(c caller, response *api.Response, memory []byte) (sent bool) {
+	hasBatches := memory != nil || len(response.GetFetch().GetBatches()) > 0
+	if hasBatches && h.lender != nil {
+		return h.lender.Give(c.endpoint, response, memory)
 	}
+	h.send(c, response)
+	return true
 }
 
 func (h *handlers) refuse(c caller, e *api.Error) { h.reply(c, &api.Response{Error: e}) }

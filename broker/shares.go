@@ -198,11 +198,11 @@ func (h *handlers) acquire(c caller, q *api.AcquireRequest) {
 	}
 	h.dispatcher.Acquire(c.endpoint, q, sources, func(out *api.FetchResponse, memory []byte) bool {
 		response := h.complete(c, api.NewResponse(out))
-		sent := response.Error == nil
-		if sent && len(out.Batches) > 0 {
-			h.traffic.addFetched(q.Sources[out.Acquisition.Source].GetTopic(), len(out.Batches), false)
+		allowed, source, bytes := response.Error == nil, out.Acquisition.Source, len(out.Batches) // give takes out apart
+		sent := h.give(c, response, memory) && allowed
+		if sent && bytes > 0 {
+			h.traffic.addFetched(q.Sources[source].GetTopic(), bytes, false)
 		}
-		h.give(c, response, memory)
 		return sent
 	})
 }

@@ -123,7 +123,7 @@ func (n *Network) acceptLink(ctx context.Context) (c *clientLink, ok bool) {
 	client.CheckRoom, client.Take, client.Gone, client.Throttled = c.checkRoom, c.answerFrom, ctx.Done(), c.unanswered.submitted
 	client.Expire = func() {
 		c.expired.Store(true)
-		c.out.abort()
+		c.out.finish()
 	}
 	c.session, ok = n.gate.Open(client)
 	return c, ok
@@ -190,11 +190,11 @@ func (c *clientLink) take(q *api.Request) bool {
 }
 
 // endIfRefused ends the link if the client was rejected. It waits for refusalTime first, so that
-// the client gets the error.
+// the client gets the error, and then for the answers to earlier requests.
 func (c *clientLink) endIfRefused() {
 	if c.session.Refused() != nil && !c.refusing {
 		c.refusing = true
-		time.AfterFunc(refusalTime, c.out.finish)
+		time.AfterFunc(refusalTime, func() { c.session.End(c.out.finish) })
 	}
 }
 

@@ -15,12 +15,12 @@ import (
 func (n *Network) Allocate(length int) []byte { return *buffers.Get(length) }
 
 // Give implements env.Lender. It never waits.
-func (n *Network) Give(to env.Endpoint, r *api.Response, memory []byte) {
+func (n *Network) Give(to env.Endpoint, r *api.Response, memory []byte) (sent bool) {
 	if session.IsClient(to) {
-		n.gate.Give(to, r, memory)
-	} else {
-		n.Send(to, &api.Message{Body: &api.Message_Response{Response: r}})
+		return n.gate.Give(to, r, memory)
 	}
+	n.Send(to, &api.Message{Body: &api.Message_Response{Response: r}})
+	return true
 }
 
 // encodeAround encodes Responses with the answer to one fetch. The batches come last, as a piece of their

@@ -10,6 +10,8 @@ import (
 	"github.com/reprise-mq/reprise/broker/access"
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/internal/session"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 )
 
 // tokenAsker is a client whose source of tokens fails at the second call.
@@ -58,4 +60,48 @@ func TestLinkRenewsItsToken(t *testing.T) {
 		t.Logf("%d tokens of %v: %d broken links, errors %v and %v", a.verified.Load(), life, a.losses(), first, later)
 	}
 	t.Error("no link has outlasted its first token")
+}
+
+// The node answers a produce only after its client's login has ended. The link ends after that answer, and does
+// not wait for a fetch.
+func TestEndingLinkAnswersItsProduce(t *testing.T) {
+	t.Parallel()
+	for _, byToken := range []bool{true, false} {
+		d, revoked := &doorkeeper{}, new(atomic.Bool)
+		d.view.Store(&access.View{Users: users(t, "root")})
+		g := d.guard()
+		g.PlainWithoutTLS, g.VerifyToken = true, func(string) (session.Grant, *api.Error) {
+			return session.Grant{Name: "root", End: time.Now().Add(time.Hour), Revoked: revoked}, nil
+		}
+		s := serveGuarded(t, g)
+		link, login := s.link(), &Sasl{Mechanism: string(access.Plain), Data: []byte("\x00root\x00toor")}
+		if byToken {
+			login = &Sasl{Mechanism: session.OAuthBearer, Data: session.BearerMessage("token")}
+		}
+		exchange := func(m *Requests) []*api.Response {
+			if err := link.Send(m); err != nil {
+				t.Fatal(err)
+			}
+			got, err := link.Recv()
+			if err != nil {
+				t.Fatalf("token %v: %v", byToken, err)
+			}
+			return got.Responses
+		}
+		exchange(&Requests{Sasl: login, Requests: []*api.Request{read("t"), produce(1, api.Acks_ALL)}})
+		s.await("both requests", func() bool { return s.count() == 2 })
+		revoked.Store(true)
+		d.view.Store(&access.View{})
+		if got := exchange(&Requests{Requests: []*api.Request{produce(2, api.Acks_ALL)}}); got[0].Error == nil || s.count() != 2 {
+			t.Errorf("token %v: a later produce is admitted: %v", byToken, got)
+		}
+		time.Sleep(2 * refusalTime)
+		s.Send(s.sender(1), answer(1))
+		if got, err := link.Recv(); err != nil || got.Responses[0].Id != 1 || got.Responses[0].Error != nil {
+			t.Errorf("token %v: the produce gets %v, %v", byToken, got, err)
+		}
+		if got, err := link.Recv(); err == nil || status.Code(err) == codes.DeadlineExceeded {
+			t.Errorf("token %v: the link goes on: %v, %v", byToken, got, err)
+		}
+	}
 }

@@ -27,9 +27,10 @@ type loan struct {
 }
 
 // Give implements env.Lender. It overwrites the memory, as its next user would.
-func (s *lender) Give(to env.Endpoint, r *api.Response, memory []byte) {
+func (s *lender) Give(to env.Endpoint, r *api.Response, memory []byte) bool {
 	s.network.Send(to, &api.Message{Body: &api.Message_Response{Response: r}})
 	clear(memory[:cap(memory)])
+	return true
 }
 
 // Allocate implements env.Lender.

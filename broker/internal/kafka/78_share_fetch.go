@@ -182,9 +182,13 @@ func (f *shareFetcher) keep(p *sharePartition, batches []byte, ranges []*api.Sha
 // giveBack releases records for which the connection has no memory, or the answer no room. It ends the fetch.
 func (f *shareFetcher) giveBack(key partitionKey, ranges []*api.ShareRange) {
 	f.room.records = 0
-	f.x.ask(f.acknowledgeRequest(key, mapped(ranges, func(r *api.ShareRange) *api.Acknowledgement {
+	f.x.ask(f.acknowledgeRequest(key, undelivered(ranges)), func(*api.Response) {})
+}
+
+func undelivered(ranges []*api.ShareRange) []*api.Acknowledgement {
+	return mapped(ranges, func(r *api.ShareRange) *api.Acknowledgement {
 		return &api.Acknowledgement{First: r.First, Last: r.Last, Type: api.Acknowledgement_UNDELIVERED}
-	})), func(*api.Response) {})
+	})
 }
 
 func (f *shareFetcher) fail(key partitionKey, why outcome) {

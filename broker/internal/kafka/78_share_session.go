@@ -6,6 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/consumergroup"
 	"github.com/reprise-mq/reprise/broker/env"
 )
@@ -41,6 +42,27 @@ type delivery struct {
 // the connection, because it would use up deliveries of records that nobody gets.
 func (c *Conn) Acquires() bool {
 	return slices.ContainsFunc(c.exchanges, func(x *exchange) bool { return x.key == kmsg.ShareFetch })
+}
+
+// Undelivered returns the requests that take back the records of a ShareFetch which has got no answer. When the
+// connection has ended, the caller sends them before it tells the node, which would count the deliveries.
+func (c *Conn) Undelivered() []*api.Request {
+	requests := slices.Clone(c.undelivered)
+	for _, x := range c.exchanges {
+		requests = append(requests, x.undo...)
+	}
+	return requests
+}
+
+// noteAcquired prepares Undelivered for the records of an acquisition, if there are any.
+func (x *exchange) noteAcquired(q *api.AcquireRequest, got *api.Acquisition) {
+	if len(got.GetRanges()) == 0 {
+		return
+	}
+	source := q.Sources[got.Source]
+	x.undo = append(x.undo, api.NewRequest(&api.AcknowledgeRequest{
+		Topic: source.Topic, Partition: source.Partition, Group: q.Group, Member: q.Member, Acknowledgements: undelivered(got.Ranges),
+	}))
 }
 
 // enter checks a request's names and epoch, and counts it in the session. It returns false after a refusal.

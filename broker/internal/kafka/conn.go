@@ -31,8 +31,9 @@ type Config struct {
 	Mechanisms []string
 	// LoginRequired: the client has to authenticate by SASL before anything but ApiVersions.
 	LoginRequired bool
-	// LoginExpired, if not nil, reports whether the client has to authenticate again before anything else.
-	LoginExpired func() bool
+	// Begin, if not nil, admits each request but those of SASL. Its error says why the client had to
+	// authenticate again first.
+	Begin func() *api.Error
 	// EnforcesACLs: the node holds its clients to the ACLs. Otherwise requests about ACLs are refused.
 	EnforcesACLs bool
 	// AutoCreateTopics lets a Metadata request create the topics that it names.
@@ -75,6 +76,8 @@ type Conn struct {
 	fetchSessionBytes int
 	// share is nil unless the client has a share session.
 	share *shareSession
+	// undelivered is exchange.undo of the request at which the connection has hung up.
+	undelivered []*api.Request
 	// knownTopics has the topics that the client has named by id. Some may be deleted by now.
 	knownTopics map[[16]byte]*namedTopic
 	// used is the opposite of IsNew. waited is the time spent waiting for the node to start.
@@ -222,14 +225,14 @@ func (c *Conn) answerFirst() bool {
 		c.out.Writes = append(c.out.Writes, x.encode()...)
 		c.used = c.used || !x.isHandshake()
 		c.coalescer.sending = false
+	} else {
+		c.undelivered = append(c.undelivered, x.undo...)
 	}
 	c.out.Spent = append(c.out.Spent, x.lent...)
 	return true
 }
 
 var errNoLogin = errors.New("this node asks who you are: set the client's security protocol to SASL, or give it a certificate")
-
-var errLoginExpired = errors.New("its token has expired or has lost its key, and it has not authenticated again")
 
 func (c *Conn) startNext() bool {
 	if c.started == len(c.exchanges) {
@@ -244,10 +247,14 @@ func (c *Conn) startNext() bool {
 	case x.err != nil:
 	case c.cfg.LoginRequired && !x.isHandshake():
 		x.hangUp(errNoLogin)
-	case x.key != kmsg.SASLHandshake && x.key != kmsg.SASLAuthenticate && c.cfg.LoginExpired != nil && c.cfg.LoginExpired():
-		x.hangUp(errLoginExpired)
-	default:
+	case x.key == kmsg.SASLHandshake, x.key == kmsg.SASLAuthenticate, c.cfg.Begin == nil:
 		x.start()
+	default:
+		if err := c.cfg.Begin(); err != nil {
+			x.hangUp(err)
+		} else {
+			x.start()
+		}
 	}
 	return true
 }

@@ -47,6 +47,8 @@ type exchange struct {
 	lookups int
 	unfound map[[16]byte]int16
 	hints   leaderHints
+	// undo takes back the records that the exchange has acquired, in case that it is never answered.
+	undo []*api.Request
 }
 
 func (x *exchange) start() {
@@ -81,8 +83,9 @@ func (x *exchange) send(q *api.Request, done func(*api.Response)) {
 	x.outstanding++
 	x.conn.unsent = append(x.conn.unsent, call{q, func(r *api.Response) {
 		if e := r.GetError(); e.GetCode() == api.Code_SASL_AUTHENTICATION_FAILED && x.key != kmsg.SASLAuthenticate {
-			x.hangUp(e) // the user was deleted or has another password, or the token has expired
+			x.hangUp(e) // the login has ended during a fetch
 		}
+		x.noteAcquired(q.GetAcquire(), r.GetFetch().GetAcquisition())
 		if x.err == nil {
 			done(r)
 		}

@@ -37,8 +37,8 @@ type conn struct {
 	socket   session.Socket
 	session  *session.Session
 	reported sync.Once
-	// done is closed when the phase becomes closed.
-	done chan struct{}
+	// flushes and done are closed when the phase reaches flushing and closed.
+	flushes, done chan struct{}
 	// largest is the size of the largest frame so far. Only the reader uses it.
 	largest int
 	// narrowed: limitBacklog has set the size of the socket's buffer.
@@ -75,6 +75,7 @@ type conn struct {
 
 func newConn(s *Server, socket session.Socket) *conn {
 	c := &conn{server: s, socket: socket, done: make(chan struct{}), active: s.now(), wakeAt: timers.Never, closeAt: timers.Never}
+	c.flushes = make(chan struct{})
 	c.room.L, c.work.L = &c.mu, &c.mu
 	c.out.memory, c.fetchSession = s.cfg.Budgets.NewUnsent(c.evict), s.cfg.Budgets.Sessions.Pinned()
 	return c
@@ -90,6 +91,9 @@ func (c *conn) run() {
 	c.close()
 	reader.Wait()
 	c.alarm.Stop()
+	for _, q := range c.gateway.Undelivered() { // needs no mutex, because a closed connection leaves its gateway alone
+		c.session.Submit(q)
+	}
 	for _, f := range c.frames {
 		f.lease.Release() // the bytes stay out of the pool, because the node may still read them
 	}
@@ -204,6 +208,9 @@ func (c *conn) ring() {
 // windDown enters a later phase, and limits the time that the connection has left. The caller holds
 // the mutex.
 func (c *conn) windDown(to phase, within time.Duration) {
+	if c.phase < flushing && to >= flushing {
+		close(c.flushes)
+	}
 	c.phase, c.closeAt = max(c.phase, to), min(c.closeAt, c.server.now()+env.Time(within))
 	if c.phase >= flushing {
 		c.wakeAt = timers.Never

@@ -84,6 +84,7 @@ func (s *Server) Serve(gate *session.Gate, socket session.Socket) {
 	defer s.running.Done()
 	c := newConn(s, socket)
 	socket.Client.Answer, socket.Client.Take, socket.Client.Gateway = c.answer, c.take, true
+	socket.Client.Gone = c.flushes
 	var ok bool
 	if c.session, ok = gate.Open(socket.Client); !ok {
 		c.report(errFull)
@@ -128,7 +129,7 @@ func (s *Server) enter() bool {
 func (s *Server) gatewayConfig(c *conn) kafka.Config {
 	cfg := kafka.Config{
 		Mechanisms: c.session.Mechanisms(), LoginRequired: c.session.IsAnonymous(), EnforcesACLs: c.session.EnforcesACLs(),
-		LoginExpired:     c.session.HasExpired,
+		Begin:            c.session.Begin,
 		AutoCreateTopics: s.cfg.AutoCreateTopics, Random: prng.New(rand.Uint64()), Keep: c.keep, Level: s.cfg.Level,
 		HasQuotas: s.cfg.HasQuotas, ReserveSession: c.fetchSession.TryResize, Coalescing: s.Coalescing,
 	}

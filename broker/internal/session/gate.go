@@ -113,8 +113,9 @@ func (g *Gate) GuardBy(guard Guard) {
 // Answer passes a response of the node to a session. If that is closed, the node is told so.
 func (g *Gate) Answer(to env.Endpoint, r *api.Response) { g.Give(to, r, nil) }
 
-// Give is Answer with the memory of fetched batches; see env.Lender.
-func (g *Gate) Give(to env.Endpoint, r *api.Response, memory []byte) {
+// Give is Answer with the memory of fetched batches; see env.Lender. It returns false if the client does not
+// get the batches.
+func (g *Gate) Give(to env.Endpoint, r *api.Response, memory []byte) (sent bool) {
 	g.mu.Lock()
 	s := g.sessions[to]
 	g.mu.Unlock()
@@ -126,11 +127,10 @@ func (g *Gate) Give(to env.Endpoint, r *api.Response, memory []byte) {
 		case s.throttle.answers <- proto.CloneOf(r):
 		default: // the gate is closed, so the session has stopped waiting
 		}
-	case s.HasExpired():
-		s.answer(&api.Response{Id: r.GetId(), Error: s.expire()})
 	default:
-		s.give(r, memory)
+		return s.pass(r, memory)
 	}
+	return false
 }
 
 // Len returns the number of open sessions.

@@ -14,11 +14,13 @@ import (
 //
 // An allowed request costs no allocation.
 func (s *Session) allow(q *api.Request) *api.Error {
+	begun := s.begunFor(q)
+	if begun == nil {
+		if err := s.checkSession(); err != nil {
+			return err
+		}
+	}
 	switch {
-	case s.refused != nil:
-		return s.refused
-	case s.HasExpired():
-		return s.expire()
 	case s.grant() != nil && isBetweenNodes(q) && !s.copiesShares(q):
 		return api.Errorf(api.Code_CLUSTER_AUTHORIZATION_FAILED, "only nodes make this request, and no token stands for a node")
 	case !s.gate.Required:
@@ -34,8 +36,18 @@ func (s *Session) allow(q *api.Request) *api.Error {
 	if _, ok := access.Check(q, s.isAllowed); ok {
 		return nil
 	}
+	if begun != nil {
+		if _, ok := access.Check(q, func(n access.Need) bool { return begun.index.AllowsOwner(who.principal, n) }); ok {
+			return nil
+		}
+	}
 	if err := s.gate.Confirm(); err != nil {
 		return err
+	}
+	if begun == nil {
+		if err := s.checkSession(); err != nil {
+			return err
+		}
 	}
 	if err := s.refresh(); err != nil {
 		return err
@@ -44,6 +56,40 @@ func (s *Session) allow(q *api.Request) *api.Error {
 		return missing.Error(who.principal.Name)
 	}
 	return nil
+}
+
+// checkSession is checkLogin for the goroutine that submits. It also begins the end of the link.
+func (s *Session) checkSession() *api.Error {
+	if s.refused != nil {
+		return s.refused
+	}
+	if s.hasExpired() {
+		s.expire()
+		return s.expiredError()
+	}
+	s.refused = s.checkPassword()
+	return s.refused
+}
+
+// checkLogin returns an error if the token or password that the client has proven is no longer valid. Any
+// goroutine may call it.
+func (s *Session) checkLogin() *api.Error {
+	if s.hasExpired() {
+		return s.expiredError()
+	}
+	return s.checkPassword()
+}
+
+func (s *Session) checkPassword() *api.Error {
+	who := s.who.Load()
+	if !s.gate.Required || who == nil || who.user.Name == "" {
+		return nil
+	}
+	now := s.gate.currentView()
+	if now == nil || now.user(who.user.Name).CredentialFor(who.mechanism) == who.user.CredentialFor(who.mechanism) {
+		return nil
+	}
+	return api.Errorf(api.Code_SASL_AUTHENTICATION_FAILED, "user %+q was deleted, or has another password by now; authenticate again", who.user.Name)
 }
 
 // copiesShares reports whether a super user reads or writes a share, as backup and restore do. Epochs stay with
@@ -69,27 +115,23 @@ func (s *Session) allowFetchSession(use api.AwaitRecordsRequest_Session) *api.Er
 }
 
 // refresh switches to the users and ACLs that the node has applied by now. It returns an error if
-// they no longer let the client in.
+// there are none, or the client has not authenticated.
 func (s *Session) refresh() *api.Error {
 	now, who := s.gate.currentView(), s.who.Load()
 	switch {
 	case who == nil:
 		s.refused = api.Errorf(api.Code_SASL_AUTHENTICATION_FAILED,
 			"this node asks who you are: give a user and a password (--user and --password-file), or a token (--token-file) or certificate that it accepts")
+		return s.refused
 	case now == nil:
 		// The node has no users or ACLs yet, so fail only this request. Setting s.refused would end
 		// the link, and leave the client unsure whether its requests in flight were executed.
 		return noViewError()
-	case now == s.at:
-	default:
+	case now != s.at:
 		s.at = now
 		clear(s.granted)
-		if u, m := who.user, who.mechanism; u.Name != "" && now.user(u.Name).CredentialFor(m) != u.CredentialFor(m) {
-			s.refused = api.Errorf(api.Code_SASL_AUTHENTICATION_FAILED,
-				"user %+q was deleted, or has another password by now; authenticate again", who.user.Name)
-		}
 	}
-	return s.refused
+	return nil
 }
 
 func noViewError() *api.Error {
@@ -126,5 +168,8 @@ func (s *Session) filter(r *api.Response) *api.Response {
 	if who == nil || who.super || now == nil {
 		return r
 	}
-	return access.Filter(r, func(n access.Need) bool { return now.index.AllowsOwner(who.principal, n) })
+	begun := s.begun.Load()
+	return access.Filter(r, func(n access.Need) bool {
+		return now.index.AllowsOwner(who.principal, n) || begun != nil && begun != now && begun.index.AllowsOwner(who.principal, n)
+	})
 }

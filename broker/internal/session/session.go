@@ -31,7 +31,7 @@ type Client struct {
 	Single bool
 	// Gateway: the requests are made by the Kafka gateway, which applies quotas to produces itself.
 	Gateway bool
-	// Gone, if not nil, is closed when the link has ended.
+	// Gone, if not nil, is closed when the link takes no more answers.
 	Gone <-chan struct{}
 	// Throttled, if not nil, is called when Submit waits for a quota. The transport then gives back the memory
 	// that other clients may need.
@@ -39,8 +39,8 @@ type Client struct {
 	// Trust is called when the client has proven a password or token, so that the transport can lift its
 	// limits for unauthenticated connections.
 	Trust func()
-	// Expire, if not nil, ends the link when its token has expired. It may be called repeatedly and from any
-	// goroutine, and must not block. Kafka's clients may still authenticate again then, so the gateway has none.
+	// Expire, if not nil, ends the link after its token, and still sends the queued answers; see Session.End.
+	// Kafka's clients may still authenticate again then, so the gateway has none.
 	Expire func()
 	// Answer receives each response, from the node's goroutine or from within Submit. It must not
 	// block, and must not keep the response.
@@ -54,13 +54,14 @@ type Client struct {
 }
 
 // Session is the node's side of a client's link. Only one goroutine at a time may call its methods,
-// except IsAnonymous and HasExpired.
+// except IsAnonymous, Begin and End.
 type Session struct {
 	gate     *Gate
 	client   Client
 	name     env.Endpoint
 	watch    watch
 	throttle throttle
+	admitted admitted
 	// pending counts the unanswered requests; at most MaxPending of them reach the node.
 	pending atomic.Int64
 	// who is the authenticated client, nil before authentication.
@@ -74,6 +75,8 @@ type Session struct {
 	expiry *time.Timer
 	// at is the snapshot of users and ACLs from which the cached permissions were derived.
 	at *indexed
+	// begun is the snapshot at the latest Begin, or nil.
+	begun atomic.Pointer[indexed]
 	// watchedAt is the snapshot that has allowed all positions of the link's fetch session.
 	watchedAt *indexed
 	// granted caches the client's permissions.
@@ -138,6 +141,9 @@ func (s *Session) Submit(q *api.Request) (rejected *api.Error, running bool) {
 		if rejected = s.allow(q); rejected == nil {
 			rejected = s.allowFetchSession(q.GetAwaitRecords().GetSession())
 		}
+		if rejected == nil && WantsAnswer(q) && !s.admitted.add(q) {
+			rejected = api.Errorf(api.Code_DISCONNECTED, "this link is ending; open a new one")
+		}
 		if rejected == nil {
 			if s.needsAdmission(q) {
 				return s.deliverWithinQuota(q)
@@ -191,11 +197,14 @@ func (s *Session) deliver(q *api.Request) bool {
 
 func (s *Session) answer(r *api.Response) { s.give(r, nil) }
 
-func (s *Session) give(r *api.Response, memory []byte) {
+// give returns false if the link has no room for the response, and gets an error in its place.
+func (s *Session) give(r *api.Response, memory []byte) (fits bool) {
 	s.pending.Add(-1)
+	fits = true
 	if f := r.GetFetch(); f != nil && s.client.CheckRoom != nil {
 		if err := s.client.CheckRoom(len(f.Batches)); err != nil {
 			r = &api.Response{Id: r.Id, Error: err}
+			fits = false
 		}
 	}
 	s.watch.end(r)
@@ -204,6 +213,7 @@ func (s *Session) give(r *api.Response, memory []byte) {
 	} else {
 		s.client.Answer(r)
 	}
+	return fits
 }
 
 // WantsAnswer reports whether a request gets an answer.

@@ -86,7 +86,7 @@ func (s *Session) handleBearer(message []byte) *api.Error {
 	}
 	s.logIn(identity{principal: access.Principal{Name: access.UserPrefix + grant.Name}, grant: &grant})
 	if s.stopExpiry(); s.client.Expire != nil {
-		s.expiry = time.AfterFunc(time.Until(grant.End), s.client.Expire)
+		s.expiry = time.AfterFunc(time.Until(grant.End), s.expire)
 	}
 	return nil
 }
@@ -105,8 +105,8 @@ func (s *Session) grant() *Grant {
 	return nil
 }
 
-// HasExpired reports whether the client's token has expired, or its key was removed.
-func (s *Session) HasExpired() bool {
+// hasExpired reports whether the client's token has expired, or its key was removed.
+func (s *Session) hasExpired() bool {
 	g := s.grant()
 	return g != nil && (g.Revoked.Load() || !time.Now().Before(g.End))
 }
@@ -114,14 +114,17 @@ func (s *Session) HasExpired() bool {
 // WhyExpired says why an expired session gets nothing more.
 const WhyExpired = "the token has expired, or the issuer has removed its key; authenticate with a new one"
 
-// expire ends the link of an expired session, and returns the error that replaces an answer. The request may have
-// taken effect, so the client must see a broken link and not a refusal.
-func (s *Session) expire() *api.Error {
+// expire ends the link of an expired session, if its transport wants that.
+func (s *Session) expire() {
+	if s.client.Expire != nil {
+		s.End(s.client.Expire)
+	}
+}
+
+// expiredError looks like a broken link, because a client gives up after a refusal, and may have a new token.
+func (s *Session) expiredError() *api.Error {
 	if s.client.Gateway {
 		return tokenError(WhyExpired) // the gateway hangs up at this code
-	}
-	if s.client.Expire != nil {
-		s.client.Expire()
 	}
 	return api.Errorf(api.Code_DISCONNECTED, WhyExpired)
 }
