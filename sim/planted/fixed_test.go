@@ -31,7 +31,7 @@ func TestFoundBugsHaveReverseEdits(t *testing.T) {
 	for row := range strings.Lines(string(page)) {
 		needed := (strings.HasPrefix(row, "| broker |") || strings.HasPrefix(row, "| client |")) && !strings.Contains(row, "the code is gone")
 		at := slices.IndexFunc(fixed, func(b Bug) bool {
-			return strings.Contains(row, "[`"+b.Test.Name+"`](."+b.Test.Package+"/") || strings.Contains(row, "/"+path.Base(b.Test.Name)+".plan.json)")
+			return strings.Contains(row, "[`"+b.Test.Name+"`](../."+b.Test.Package+"/") || strings.Contains(row, "/"+path.Base(b.Test.Name)+".plan.json)")
 		})
 		if at < 0 {
 			if needed {
