@@ -98,6 +98,7 @@ func (s *Session) become(who identity) {
 	who.super = s.gate.Required && s.gate.IsSuperUser(who.principal, s.client.Address)
 	s.who.Store(&who)
 	s.at = nil
+	s.provenAt = nil
 }
 
 // failedLoginError returns the error of a failed authentication. The error does not show whether

@@ -67,7 +67,13 @@ func (s *Session) checkSession() *api.Error {
 		s.expire()
 		return s.expiredError()
 	}
-	s.refused = s.checkPassword()
+	if !s.gate.Required {
+		return nil
+	}
+	if now := s.gate.currentView(); now != s.provenAt {
+		s.provenAt = now
+		s.refused = s.checkPassword()
+	}
 	return s.refused
 }
 

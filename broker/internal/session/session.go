@@ -75,6 +75,8 @@ type Session struct {
 	expiry *time.Timer
 	// at is the snapshot of users and ACLs from which the cached permissions were derived.
 	at *indexed
+	// provenAt is the snapshot against which Submit has last checked the password.
+	provenAt *indexed
 	// begun is the snapshot at the latest Begin, or nil.
 	begun atomic.Pointer[indexed]
 	// watchedAt is the snapshot that has allowed all positions of the link's fetch session.
