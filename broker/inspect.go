@@ -61,6 +61,8 @@ type ReplicaView struct {
 	// Proposals is how many commands wait here to be applied, and Fetches how many requests wait here
 	// for new records.
 	Proposals, Fetches int
+	// Reads is how many requests wait here until a majority confirms the leader.
+	Reads int
 }
 
 // Replicas returns the state of every replica, ascending by group. It changes nothing and is cheap.
@@ -73,7 +75,7 @@ func (n *Node) Replicas() []ReplicaView {
 		s := g.replica.Status()
 		v := ReplicaView{
 			Group: g.id, Replica: g.replica.ID(), Role: s.Role, Term: s.Term, Commit: s.Commit, Applied: g.replica.Applied(),
-			Proposals: len(g.waiting),
+			Proposals: len(g.waiting), Reads: g.replica.WaitingReads(),
 		}
 		if g.hasRecords() {
 			v.Offset, v.Fetches = g.partition().state.End(), g.partition().readers.Waiting()

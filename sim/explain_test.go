@@ -42,5 +42,5 @@ func TestMissingIsExplained(t *testing.T) {
 	r.Until(700*env.Millisecond, func() bool { return false })
 	want(`partition \d+ of log ends at .* belongs to member \d+.* session timeout of \d+ ms; its client m\d is down`)
 	r.cluster.Nodes[2].Kill()
-	want(`runs nowhere. It has voters .*n3:9092 \(replica \d\).* Meta wants .* Entries applied: \d+ on n1`)
+	want(`runs nowhere. The group has voters .*n3:9092 \(replica \d\).* Meta wants .* Entries applied: \d+ on n1`)
 }

@@ -186,7 +186,7 @@ func (r *run) readAll() {
 		r.Counts.FinalRead = reads.Complete
 	case r.Plan.Unrestricted:
 	case reads.Missing().Exists():
-		r.FailUnmet(testbed.Stuck, reads.Missing(), "%d ms after the heal", r.Plan.Liveness)
+		r.FailUnmet(testbed.Stuck, r.convergence.Cause().WithSymptom(reads.Missing()), "%d ms after the heal", r.Plan.Liveness)
 	default:
 		r.FailUnmet(testbed.Stuck, r.missing(), "the final reads are not done %d ms after the heal", r.Plan.Liveness)
 	}

@@ -41,6 +41,8 @@ type ReplicaState struct {
 	// Proposals is how many commands wait here to be applied, and Fetches how many requests wait here
 	// for new records.
 	Proposals, Fetches int
+	// Reads is how many requests wait here until a majority confirms the leader.
+	Reads int
 }
 
 // nodeStates returns the state of every node, in the order in which the nodes were added.
@@ -78,7 +80,7 @@ func (r *run) replicaStates(n *cluster.Node) (states []ReplicaState) {
 		folders[v.Group] = v.Folder
 	}
 	for _, v := range n.Broker().Replicas() {
-		s := ReplicaState{State: r.stateOf(n.Host.Name, v), Proposals: v.Proposals, Fetches: v.Fetches}
+		s := ReplicaState{State: r.cluster.StateOf(n.Host.Name, v), Proposals: v.Proposals, Fetches: v.Fetches, Reads: v.Reads}
 		folder := folders[v.Group]
 		for _, name := range n.Host.Disk.Names() {
 			if folder != "" && strings.HasPrefix(name, folder) && strings.HasSuffix(name, ".seg") {

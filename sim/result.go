@@ -58,7 +58,7 @@ func (r *run) conclude() *Result {
 		Seed: r.Plan.Seed, Trace: r.World.Digest.String(), Counts: r.Counts,
 		VirtualMillis: int64(r.World.Agenda.Now() / env.Millisecond),
 		History:       &r.Recorded, Events: r.Events(), Received: r.Received(),
-		Recording: r.Recording.End(r.ReadyAt(), r.groupNames()),
+		Recording: r.Recording.End(r.ReadyAt(), r.GroupNames()),
 	}
 	r.countAdminOperations()
 	logs := r.logs()
@@ -77,18 +77,6 @@ func (r *run) conclude() *Result {
 		result.Verdict, result.Reasons = checker.Unknown, []string{"the run was stopped before its end"}
 	}
 	return result
-}
-
-// groupNames returns the names of all raft groups of the run. A partition has the same name as in
-// the history.
-func (r *run) groupNames() map[api.GroupID]string {
-	names := map[api.GroupID]string{api.MetaGroup: "meta"}
-	for _, t := range r.Oracle.Topics() {
-		for i, group := range t.Groups {
-			names[group] = fmt.Sprintf("%s/%d", r.RecordedTopic(t.Name, t.Nth), i)
-		}
-	}
-	return names
 }
 
 // topicName implements recording.TopicNames.

@@ -239,14 +239,17 @@ func (r *run) noteRetention() {
 func (r *run) inspectRegularly() {
 	r.cluster.Inspect()
 	r.nemesis.LiftQuotas()
+	if r.Healed() && !r.Plan.Unrestricted {
+		r.convergence.Look()
+	}
 	r.World.Agenda.After(env.Second, r.inspectRegularly)
 }
 
-// missing describes what the run still waits for.
+// missing describes what the run still waits for, the deepest cause first.
 func (r *run) missing() testbed.Unmet {
 	nodes, clients := r.convergence.Explain(), r.clients.Missing()
-	if nodes.Exists() && clients.Exists() {
-		nodes.Text += ". Also, " + clients.Text
+	if nodes.Exists() {
+		return nodes.WithSymptom(clients)
 	}
-	return nodes.Or(clients).Or(r.clients.Unanswered())
+	return r.convergence.AtNodes(clients.Or(r.clients.Unanswered()))
 }

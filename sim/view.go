@@ -3,7 +3,6 @@ package sim
 import (
 	"fmt"
 
-	"github.com/reprise-mq/reprise/broker"
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/broker/trace"
@@ -135,16 +134,7 @@ func (w watcher) recordStates(host env.Endpoint) {
 		return
 	}
 	for _, v := range node.Broker().Replicas() {
-		w.Recording.Replica(host, w.stateOf(host, v))
-	}
-}
-
-// stateOf joins what a node says of a replica with what the oracle knows of its log.
-func (r *run) stateOf(host env.Endpoint, v broker.ReplicaView) recording.State {
-	written, synced := r.Oracle.LogEnds(host, v.Group)
-	return recording.State{
-		Group: v.Group, Replica: v.Replica, Role: v.Role, Term: v.Term, Written: written, Synced: synced,
-		Committed: v.Commit, Applied: v.Applied, Offset: v.Offset,
+		w.Recording.Replica(host, w.cluster.StateOf(host, v))
 	}
 }
 

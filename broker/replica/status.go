@@ -46,6 +46,9 @@ func (r *Replica) Copying() (done, of int64) {
 	return 0, 0
 }
 
+// WaitingReads returns how many calls of Read have no answer yet.
+func (r *Replica) WaitingReads() int { return r.reads.waiting }
+
 // Votes reports whether the replica is a voter in the configuration that it has applied.
 func (r *Replica) Votes() bool { return slices.Contains(r.conf.GetVoters(), uint64(r.cfg.ID)) }
 

@@ -248,6 +248,9 @@ func writeNode(out io.Writer, r *recording.Recording, n *sim.NodeState) {
 		if s.Proposals > 0 {
 			fmt.Fprintf(out, "; commands that wait: %d", s.Proposals)
 		}
+		if s.Reads > 0 {
+			fmt.Fprintf(out, "; reads that wait for a majority: %d", s.Reads)
+		}
 		if s.Fetches > 0 {
 			fmt.Fprintf(out, "; fetches that wait for records: %d", s.Fetches)
 		}

@@ -21,7 +21,8 @@ type Check struct {
 	run     *testbed.Run
 	cluster *cluster.Cluster
 	// next is the earliest time at which Converged inspects the cluster again.
-	next env.Time
+	next  env.Time
+	looks looks
 }
 
 // New returns a Check of a cluster.

@@ -2,33 +2,128 @@ package convergence
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/broker/meta"
+	"github.com/reprise-mq/reprise/sim/oracle"
 	"github.com/reprise-mq/reprise/sim/testbed"
 )
 
-// Explain says why the cluster has not recovered. It returns c.Missing, followed by the state of the
-// first raft group that has not recovered. It is slower than c.Missing, so it is meant for a run
-// that has failed.
+// Look notes what the raft groups wait for, so that Explain can tell which waits last. Call it regularly
+// once the faults have ended.
+func (c *Check) Look() { c.looks = c.looks.with(c.waits()) }
+
+// Explain says why the cluster has not recovered. It returns the deepest cause that the state of the nodes
+// shows, and as its symptoms what else is missing. It is meant for a run that has failed.
 func (c *Check) Explain() testbed.Unmet {
-	missing, all := c.Missing(), c.replicas()
+	missing := c.Missing()
 	missing.Text += c.cluster.ExplainLeaving()
+	cause := c.Cause()
+	if !cause.Exists() {
+		return c.withGroup(missing)
+	}
+	if missing.About.Has(oracle.Addresses) && !cause.About.Has(oracle.Addresses) {
+		cause.About = cause.About.With(oracle.Addresses) // so the story tells who has announced which address
+	}
+	return cause.WithSymptom(missing)
+}
+
+// Cause returns the deepest cause of the waits that last, if there are any.
+func (c *Check) Cause() testbed.Unmet {
+	waits := c.looks.with(c.waits()).lasting()
+	if len(waits) == 0 {
+		return testbed.Unmet{}
+	}
+	// A fault of a whole node explains what its replicas wait for. But a node cannot join, or have its
+	// address recorded, while the meta group commits nothing.
+	cause := c.Damage()
+	if !waits[0].stopsMeta() {
+		cause = cause.Or(c.absentNode()).Or(c.cluster.Misplaced())
+	}
+	cause = c.withGroup(cause.Or(waits[0].Unmet))
+	const mostWaits = 4
+	for _, w := range waits[:min(len(waits), mostWaits)] {
+		cause = cause.WithSymptom(w.Unmet)
+	}
+	return cause
+}
+
+// AtNodes adds to something that a client waits for what its raft group waits for at this moment. That helps
+// if no wait lasts, as when each commit takes long but ends.
+func (c *Check) AtNodes(u testbed.Unmet) testbed.Unmet {
+	for _, w := range (looks{c.waits()}).lasting() {
+		if slices.Contains(u.About.Groups, w.key.group) {
+			u.Text += ". At this moment, " + w.Text
+			break
+		}
+	}
+	return c.withGroup(u)
+}
+
+// withGroup adds the state of the raft group that a condition is about, if there is one.
+func (c *Check) withGroup(u testbed.Unmet) testbed.Unmet {
+	if len(u.About.Groups) == 0 {
+		return u
+	}
+	id := u.About.Groups[0]
+	_, _, known := c.run.Oracle.Conf(id)
+	if !known || !slices.Contains(c.wantedGroups(), id) {
+		return u
+	}
+	for _, host := range c.hostsOf(id) {
+		if !slices.Contains(u.About.Hosts, host) {
+			u.About = u.About.On(host)
+		}
+	}
+	u.Text += fmt.Sprintf(". The group has %s. %s. %s", c.run.Oracle.DescribeConf(id), c.wanted(id), progress(c.replicas()[id]))
+	return u
+}
+
+// waits returns what all raft groups wait for at this moment.
+func (c *Check) waits() (all []wait) {
+	replicas, members := c.replicas(), c.members()
+	names := c.run.GroupNames()
 	for _, id := range c.wantedGroups() {
-		what := c.missingInGroup(id, all[id])
-		if _, _, known := c.run.Oracle.Conf(id); !what.Exists() || !known {
+		conf, _, known := c.run.Oracle.Conf(id)
+		if !known {
 			continue
 		}
-		if what.Text != missing.Text {
-			missing.Text += "; " + what.Text
-			missing.About = missing.About.With(what.About.Aspects...).In(id)
+		g := group{id: id, name: names[id]}
+		voters := slices.Compact(slices.Sorted(slices.Values(slices.Concat(conf.GetVoters(), conf.GetVotersOutgoing()))))
+		g.absentVoters = len(voters)
+		for _, m := range members[id] {
+			m.votes = slices.Contains(voters, uint64(m.Replica))
+			if m.votes {
+				g.absentVoters--
+			}
+			if m.votes || slices.Contains(conf.GetLearners(), uint64(m.Replica)) {
+				g.members = append(g.members, m)
+			}
 		}
-		return testbed.NotYet(missing.About.On(c.hostsOf(id)...),
-			"%s. It has %s. %s. %s", missing.Text, c.run.Oracle.DescribeConf(id), c.wanted(id), progress(all[id]))
+		all = append(all, g.waits()...)
+		if what := c.wrongMembers(id, conf, replicas[id]); what.Exists() {
+			all = append(all, g.unfinished(what))
+		}
 	}
-	return missing
+	return all
+}
+
+// members returns the state of the replicas on all nodes, by raft group.
+func (c *Check) members() map[api.GroupID][]member {
+	all := make(map[api.GroupID][]member)
+	for _, n := range c.cluster.Members() {
+		files := n.Broker().Inspect() // has the same replicas as Replicas, in the same order
+		for i, v := range n.Broker().Replicas() {
+			all[v.Group] = append(all[v.Group], member{
+				host: n.Host.Name, State: c.cluster.StateOf(n.Host.Name, v), proposals: v.Proposals, reads: v.Reads,
+				empty: files[i].Folder == "", copied: files[i].Copied, copyBytes: files[i].CopyBytes,
+			})
+		}
+	}
+	return all
 }
 
 // hostsOf returns the hosts on which replicas of a raft group run.

@@ -63,18 +63,15 @@ func (c *Check) missingInGroup(id api.GroupID, replicas []replica) testbed.Unmet
 	if !ok {
 		return testbed.NotYet(oracle.About(oracle.Replicas).In(id), "group %d has no log yet", id)
 	}
-	if what := c.wrongConf(id, conf); what != "" {
-		return testbed.NotYet(oracle.About(oracle.Replicas).In(id), "group %d: %s", id, what)
+	if what := c.wrongMembers(id, conf, replicas); what.Exists() {
+		return what
 	}
 	if have, want := c.run.Oracle.Level(id), c.cluster.Level(); have != want {
 		return testbed.NotYet(oracle.About(oracle.Levels).In(id), "group %d has level %d, although all nodes support level %d", id, have, want)
 	}
 	hasLeader := false
 	for _, member := range slices.Concat(conf.GetVoters(), conf.GetLearners()) {
-		at := slices.IndexFunc(replicas, func(r replica) bool { return r.Replica == api.ReplicaID(member) })
-		if at < 0 {
-			return testbed.NotYet(oracle.About(oracle.Replicas).In(id), "group %d: replica %d runs nowhere", id, member)
-		}
+		at := indexOf(replicas, member) // wrongMembers has found each
 		if r := replicas[at]; r.Applied != last {
 			return testbed.NotYet(oracle.About(oracle.Replicas).In(id).On(r.node.Host.Name), "group %d: replica %d on %s has applied %d of %d entries", id, member, r.node.Host.Name, r.Applied, last)
 		}
@@ -84,6 +81,24 @@ func (c *Check) missingInGroup(id api.GroupID, replicas []replica) testbed.Unmet
 		return testbed.NotYet(oracle.About(oracle.Votes).In(id), "group %d has no leader", id)
 	}
 	return testbed.Unmet{}
+}
+
+// wrongMembers describes a change of a group's replicas that has not ended, or a member that does not run.
+func (c *Check) wrongMembers(id api.GroupID, conf *raftpb.ConfState, replicas []replica) testbed.Unmet {
+	about := oracle.About(oracle.Replicas).In(id)
+	if what := c.wrongConf(id, conf); what != "" {
+		return testbed.NotYet(about, "group %d: %s", id, what)
+	}
+	for _, member := range slices.Concat(conf.GetVoters(), conf.GetLearners()) {
+		if indexOf(replicas, member) < 0 {
+			return testbed.NotYet(about, "group %d: replica %d runs nowhere", id, member)
+		}
+	}
+	return testbed.Unmet{}
+}
+
+func indexOf(replicas []replica, member uint64) int {
+	return slices.IndexFunc(replicas, func(r replica) bool { return r.Replica == api.ReplicaID(member) })
 }
 
 // wrongConf compares a raft configuration with the configuration that meta wants. It describes a

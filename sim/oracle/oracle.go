@@ -113,6 +113,8 @@ type Violation struct {
 	At      env.Time `json:"at"`
 	// About is nil in the saved runs of earlier releases.
 	About *Subject `json:"about,omitempty"`
+	// Symptoms are further findings for people, which probably follow from the one in Message.
+	Symptoms []string `json:"symptoms,omitempty"`
 	// Record is the record that the violation is about, nil if there is none.
 	Record *Record `json:"record,omitempty"`
 }

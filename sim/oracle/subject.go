@@ -48,6 +48,11 @@ const (
 	Snapshots    Aspect = "snapshots"     // the snapshots that leaders offer
 	SavedState   Aspect = "saved-state"   // the state frame with which a segment begins
 	Replicas     Aspect = "replicas"      // the voters and learners of a raft group
+	Commits      Aspect = "commits"       // an entry that is not committed yet
+	Applies      Aspect = "applies"       // a committed entry that is not applied yet
+	Followers    Aspect = "followers"     // a replica that lacks committed entries
+	Proposals    Aspect = "proposals"     // a write that waits at a node
+	Reads        Aspect = "reads"         // a read that waits at a node
 	Retention    Aspect = "retention"     // the deletion of old records
 	Compaction   Aspect = "compaction"    // passes and their pieces
 	Levels       Aspect = "levels"        // the cluster level

@@ -25,7 +25,7 @@ var causes = map[string][]string{
 	"granted-before-given-up": {"member 4 is m4", "No fault is needed.", "last renews its session", "grants log/3 to m2; m4 has not given it up", ">"},
 	"move-forgotten-half-way": {
 		"A node did not join, serve or leave", "the 6 of 90", "log/0: move", "node 10 is n10 -> done", "replica 9 becomes a learner",
-		"n10's state leaves it learner",
+		"last change on n10: log/0 is learner",
 	},
 	"older-address-wins": {"node 2 is n2", "revision 3)", "n2 is at 10.0.2.1:9092", ">", "another address: 10.0.2.2:9092"},
 	"read-without-quorum": {

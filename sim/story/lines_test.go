@@ -85,6 +85,7 @@ func TestLines(t *testing.T) {
 			oracle.About(oracle.Consumers), []step{asked("m1", api.NewRequest(&api.JoinGroupRequest{SessionMs: 50}), joined), crash},
 			"until 150.0 ms; it sends no more heartbeats", "in vain",
 		},
+		{oracle.About(oracle.Commits, oracle.Waiting), nil, "An entry of a raft log was never committed", "did not recover"},
 		{oracle.About(oracle.Retention, oracle.Waiting), nil, "Retention did not delete", "did not recover"},
 	} {
 		if text := stuckStory(t, c.about, c.steps); !strings.Contains(text, c.want) || strings.Contains(text, c.never) {

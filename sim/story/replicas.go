@@ -98,11 +98,13 @@ func (r *replicas) noteWrite(host string, p *recording.Part) {
 
 // lastStates describes the last known state of each running replica of the failure's partition.
 func (r *replicas) lastStates() (found []candidate) {
+	// A stuck group names all of its hosts. Any other has given up its replica, which the recording does not show.
+	namesAll := r.about.stuck() && len(r.about.Groups) > 0 && len(r.about.hosts) > 1
 	for i := range r.end {
-		if e := &r.recording.Events[i]; e.State != nil && e.State == r.states[e.Host] {
-			s := e.State
-			text := fmt.Sprintf("the last change of %s's state leaves it %s of %s in term %d: replica %d, with %d of %d entries applied", e.Host, s.Role, r.about.partition, s.Term, s.Replica, s.Applied, s.Written)
-			found = append(found, candidate{event: i, text: text, worth: aLot})
+		e := &r.recording.Events[i]
+		if e.State != nil && e.State == r.states[e.Host] && (!namesAll || r.about.names(e.Host)) {
+			text := fmt.Sprintf("last change on %s: %s", e.Host, Replica(r.recording, e.State))
+			found = append(found, candidate{event: i, text: text, worth: most})
 		}
 	}
 	return found

@@ -30,7 +30,7 @@ func Tell(p *plan.Plan, r *sim.Result) *Story {
 	}
 	first := findings[0]
 	about, until := subjectOf(r, first), failureTime(r, first)
-	s.Name, s.Legend, s.Also = first.Name, legend(r, first, about), others(findings[1:])
+	s.Name, s.Legend, s.Also = first.Name, legend(r, first, about), others(r, findings[1:])
 	s.Partition, s.Offset, s.Record = about.partition, about.offset, about.record
 	meaning := Seen[s.Name]
 	if s.Detail, s.Code = recording.SplitStack(first.Message); first.Anomaly == nil {
@@ -70,8 +70,11 @@ func failureTime(r *sim.Result, f sim.Finding) env.Time {
 
 // others returns a sentence that names a run's further findings. For an oracle's finding it also
 // gives the message, because the oracle sees more than the clients.
-func others(findings []sim.Finding) string {
+func others(r *sim.Result, findings []sim.Finding) string {
 	var all []string
+	if r.Violation != nil {
+		all = slices.Clone(r.Violation.Symptoms)
+	}
 	for _, f := range findings {
 		if message, _ := recording.SplitStack(f.Message); f.Anomaly == nil {
 			all = append(all, fmt.Sprintf("at %d ms %s (%s)", f.At/env.Millisecond, f.Name, shorten(message)))

@@ -74,3 +74,15 @@ func (r *Run) RecordedTopic(name string, nth int) string {
 func isPermanent(p *plan.Plan, topic string) bool {
 	return topic == p.Workload.Topic || slices.Contains(p.Topics(), topic)
 }
+
+// GroupNames returns the names of all raft groups of the run. A partition has the same name as in
+// the history.
+func (r *Run) GroupNames() map[api.GroupID]string {
+	names := map[api.GroupID]string{api.MetaGroup: "meta"}
+	for _, t := range r.Oracle.Topics() {
+		for i, group := range t.Groups {
+			names[group] = fmt.Sprintf("%s/%d", r.RecordedTopic(t.Name, t.Nth), i)
+		}
+	}
+	return names
+}

@@ -2,6 +2,8 @@ package testbed
 
 import (
 	"fmt"
+	"slices"
+	"strings"
 
 	"github.com/reprise-mq/reprise/sim/oracle"
 )
@@ -11,11 +13,13 @@ type Unmet struct {
 	About oracle.Subject
 	// Text says what is missing, for a failure message.
 	Text string
+	// Symptoms are further conditions that are not met, probably because of this one.
+	Symptoms []string
 }
 
 // NotYet returns an unmet condition.
 func NotYet(about oracle.Subject, format string, args ...any) Unmet {
-	return Unmet{about, fmt.Sprintf(format, args...)}
+	return Unmet{About: about, Text: fmt.Sprintf(format, args...)}
 }
 
 // Exists reports whether u is a condition, and not the zero value.
@@ -29,8 +33,21 @@ func (u Unmet) Or(other Unmet) Unmet {
 	return other
 }
 
+// WithSymptom adds the other condition to the symptoms, unless u says that already. If u does not exist,
+// it returns the other condition.
+func (u Unmet) WithSymptom(other Unmet) Unmet {
+	if u.Exists() && !strings.Contains(u.Text, other.Text) {
+		u.Symptoms = append(slices.Clone(u.Symptoms), other.Text)
+	}
+	return u.Or(other)
+}
+
 // FailUnmet fails the run because a condition was not met in time. The format says which time is
 // over.
 func (r *Run) FailUnmet(name oracle.Name, u Unmet, format string, args ...any) {
+	earlier := r.failure
 	r.FailAbout(name, u.About.With(oracle.Waiting), "%s: %s", fmt.Sprintf(format, args...), u.Text)
+	if r.failure != earlier {
+		r.failure.Symptoms = u.Symptoms
+	}
 }
