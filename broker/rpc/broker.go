@@ -43,7 +43,10 @@ func (s *brokerService) Call(ctx context.Context, q *api.Request) (*api.Response
 		default: // answered already
 		}
 	}
-	client := n.clientOf(ctx, func(r *api.Response) { take(proto.CloneOf(r), nil) })
+	client := n.clientOf(ctx, func(r *api.Response) {
+		r, _ = metered.queueListing(r)
+		take(proto.CloneOf(r), nil)
+	})
 	client.Single, client.Take, client.CheckRoom = true, take, metered.checkRoom
 	caller, ok := n.gate.Open(client)
 	if !ok {
@@ -60,17 +63,25 @@ func (s *brokerService) Call(ctx context.Context, q *api.Request) (*api.Response
 	}
 	select {
 	case r := <-answered:
-		return r, nil
+		return orBroken(r)
 	case <-n.closing:
 		select {
 		case r := <-answered:
-			return r, nil
+			return orBroken(r)
 		default:
 			return nil, errEnded
 		}
 	case <-ctx.Done():
 		return nil, status.FromContextError(ctx.Err()).Err()
 	}
+}
+
+// orBroken ends a call whose answer has found no memory; see queueListing.
+func orBroken(r *api.Response) (*api.Response, error) {
+	if r == nil {
+		return nil, errBroken
+	}
+	return r, nil
 }
 
 // Link serves a client's stream; see service.proto. gRPC unblocks a pending read or write only when
@@ -219,13 +230,20 @@ func (c *clientLink) answer(r *api.Response) { c.answerFrom(r, nil) }
 // answerFrom implements session.Client.Take.
 func (c *clientLink) answerFrom(r *api.Response, memory []byte) {
 	c.unanswered.end(r.GetId())
+	r, counted := c.metered.queueListing(r)
+	if r == nil {
+		c.out.overflow()
+		return
+	}
 	var pieces mem.BufferSlice
 	if memory != nil {
 		pieces = encodeAround(r, givenPool{buffers, memory})
 	} else {
 		pieces = mem.BufferSlice{encode(&Responses{Responses: []*api.Response{r}})}
 	}
-	c.metered.Queue(pieces.Len())
+	if !counted {
+		c.metered.Queue(pieces.Len())
+	}
 	c.out.put(pieces...)
 	if c.owed.Add(-1) == 0 && c.drains.Load() {
 		c.out.finish()

@@ -304,9 +304,10 @@ func TestSlowClientIsPaused(t *testing.T) {
 	send(1)
 	s.await("a request", func() bool { return s.count() == 1 })
 	large := answer(1)
-	// Fill the node's outbox with CopySegment answers. Fetch answers would not do, because the node
-	// replaces them by short errors when the outbox is half full.
-	large.GetResponse().Body = &api.Response_CopySegment{CopySegment: &api.CopySegmentResponse{Data: make([]byte, 16<<20)}}
+	// Fill the node's outbox with padded answers to produces. Those to fetches or listings would not do, because
+	// the node replaces them by short errors.
+	large.GetResponse().Body = &api.Response_Produce{Produce: &api.ProduceResponse{}}
+	large.GetResponse().ClusterId = string(make([]byte, 16<<20))
 	const many = 5 // gRPC buffers up to three answers; the others stay in the node's outbox
 	for range many {
 		s.Send(s.sender(0), large)

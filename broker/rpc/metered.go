@@ -7,6 +7,8 @@ import (
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/internal/budget"
 	"github.com/reprise-mq/reprise/broker/internal/credit"
+	"github.com/reprise-mq/reprise/broker/internal/listing"
+	"google.golang.org/protobuf/proto"
 )
 
 // BudgetBy derives the memory for clients from the node's memory for records. Call it before Serve.
@@ -55,6 +57,28 @@ func meterStream(ctx context.Context, method string) context.Context {
 		return ctx
 	}
 	return context.WithValue(ctx, meteredKey{}, s)
+}
+
+// shortBytes is the size up to which an answer is always sent, because a refusal would save nothing.
+const shortBytes = 1 << 10
+
+// queueListing counts an answer without records, and reports whether it has. If there is no memory for the answer, it
+// returns what to send instead. That is nil if the request has had an effect: its answer must not be replaced.
+func (s meteredStream) queueListing(r *api.Response) (send *api.Response, counted bool) {
+	if listing.IsRecordPath(r) {
+		return r, false
+	}
+	bytes, repeatable := proto.Size(r), listing.IsRepeatable(r)
+	switch {
+	case bytes <= shortBytes:
+		return r, false
+	case s.QueueListing(bytes, repeatable):
+		return r, true
+	case !repeatable:
+		return nil, false
+	}
+	return &api.Response{Id: r.GetId(), Error: api.Errorf(api.Code_OVERLOADED,
+		"the node is sending other large answers, and has no memory for %d bytes more; retry after a pause", bytes)}, false
 }
 
 // checkRoom implements session.Client.CheckRoom.

@@ -2,6 +2,7 @@ package rpc
 
 import (
 	"context"
+	"slices"
 	"testing"
 	"time"
 
@@ -99,4 +100,50 @@ func TestUnreadAnswersGiveWay(t *testing.T) {
 		r, _ := client.Call(t.Context(), fetch)
 		return len(r.GetFetch().GetBatches()) > 0
 	})
+}
+
+func TestUnreadListingsGiveWay(t *testing.T) {
+	t.Parallel() // it waits for a stall
+	const bytes = 1 << 20
+	s, list := serveWithin(t, bytes), api.NewRequest(&api.ListGroupsRequest{})
+	s.each = func(from env.Endpoint, m *api.Message) {
+		r := api.NewResponse(&api.ListGroupsResponse{Groups: []*api.GroupSummary{{Group: string(make([]byte, bytes))}}})
+		switch q := m.GetRequest(); {
+		case q.GetFetch() != nil:
+			r = api.NewResponse(&api.FetchResponse{Batches: make([]byte, bytes/8)})
+		case q.GetClassicSync() != nil:
+			r = api.NewResponse(&api.ClassicSyncResponse{Assignment: make([]byte, bytes)})
+		}
+		s.Send(from, &api.Message{Body: &api.Message_Response{Response: r}})
+	}
+	conn, err := grpc.NewClient("passthrough:///"+string(s.address), grpc.WithTransportCredentials(insecure.NewCredentials()),
+		grpc.WithNoProxy(), grpc.WithStaticStreamWindowSize(64<<10))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	stuck, err := NewBrokerClient(conn).Link(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	stuck.Send(&Requests{Requests: slices.Repeat([]*api.Request{list}, 20)})
+	s.await("the requests", func() bool { return s.count() == 20 })
+	s.await("an unsent answer", func() bool { return s.budgets.HeldBytes() > 0 })
+	if held := s.budgets.HeldBytes(); held > 2*bytes {
+		t.Fatalf("%d bytes are held for a client that does not read", held)
+	}
+	client := NewBrokerClient(s.conn())
+	for _, q := range []api.RequestBody{&api.FetchRequest{}, &api.ClassicSyncRequest{}} {
+		if r, err := client.Call(t.Context(), api.NewRequest(q)); err != nil || r.Error != nil {
+			t.Fatalf("%T behind listings: %v, %v", q, r.GetError(), err)
+		}
+	}
+	s.await("a listing", func() bool {
+		r, err := client.Call(t.Context(), list)
+		if e := r.GetError(); err != nil || e != nil && e.Code != api.Code_OVERLOADED {
+			t.Fatalf("a listing beyond the budget: %v, %v", e, err)
+		}
+		return r.GetListGroups() != nil
+	})
+	s.await("the eviction", func() bool { return s.hasLost(s.sender(0)) })
 }

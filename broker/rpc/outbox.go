@@ -112,6 +112,14 @@ func (o *outbox) abort() {
 	o.drop()
 }
 
+// overflow is abort for a message that has found no room.
+func (o *outbox) overflow() {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.overrun = true
+	o.drop()
+}
+
 // hadRoom reports whether there was room for every message so far.
 func (o *outbox) hadRoom() bool {
 	o.mu.Lock()

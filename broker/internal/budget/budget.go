@@ -42,6 +42,8 @@ type Budget struct {
 	turn    int
 	// overrun: a lease has grown since the budget was used up. sweeping: a call of sweep is due.
 	overrun, sweeping bool
+	// refused: since the last sweep, a client has found no room and has gone elsewhere.
+	refused bool
 }
 
 // Lease is one connection's part of a budget. The budget's mutex guards it.
@@ -101,6 +103,18 @@ func (b *Budget) Acquire(bytes int, evict func(), cancel <-chan struct{}) *Lease
 	return nil
 }
 
+// tryAcquire returns a pinned lease if Acquire would not have to wait, and otherwise nil.
+func (b *Budget) tryAcquire(bytes int) *Lease {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.used >= b.limit {
+		return nil
+	}
+	l := b.Pinned()
+	b.set(l, bytes)
+	return l
+}
+
 // Resize changes a lease without waiting, for memory that is already taken.
 func (l *Lease) Resize(bytes int) {
 	l.change(func(b *Budget) {
@@ -126,6 +140,14 @@ func (l *Lease) Release() { l.Resize(0) }
 
 // Pin says that the lease now waits for the node, and not for the client.
 func (l *Lease) Pin() { l.change(func(*Budget) { l.pinned = true }) }
+
+// Unpin undoes Pin. The client's time begins anew.
+func (l *Lease) Unpin() {
+	l.change(func(*Budget) {
+		l.pinned = false
+		l.stallsAt = time.Now().Add(stallTime)
+	})
+}
 
 // Extend gives a new lease all the time that a client can save up.
 func (l *Lease) Extend() {
@@ -183,7 +205,9 @@ func (b *Budget) settle() {
 }
 
 // isShort ignores the overrun of a sole holder. That keeps memory from nobody, and its connection has a limit.
-func (b *Budget) isShort() bool { return len(b.waiting) > 0 || b.overrun && len(b.holders) > 1 }
+func (b *Budget) isShort() bool {
+	return len(b.waiting) > 0 || b.refused || b.overrun && len(b.holders) > 1
+}
 
 // next returns the index of the waiter to serve: the newest, the smallest and the oldest take turns.
 // The first two let a client pass a crowd of others, each of which will stall for stallTime. The third
@@ -202,6 +226,7 @@ func (b *Budget) sweep() {
 	b.mu.Lock()
 	victims := b.victims()
 	b.sweeping = false
+	b.refused = false
 	b.settle()
 	b.mu.Unlock()
 	for _, l := range victims {

@@ -21,10 +21,11 @@ var ErrStalled = errors.New("it holds memory that other clients wait for, and ne
 
 // Set has the budgets of a node; see memory.Shares.
 type Set struct {
-	OtherRequests, ReadAhead, Sessions *Budget
+	OtherRequests, AdminRequests, LargeListings, ReadAhead, Sessions *Budget
 
 	produces, firstProduces, largeProduces *Budget
 	answers, firstAnswers, largeAnswers    *Budget
+	listings                               *Budget
 }
 
 // NewSet returns the budgets for a value of --memory-bytes.
@@ -34,6 +35,7 @@ func NewSet(memoryBytes int) *Set {
 		OtherRequests: newBudget(s.OtherRequests), ReadAhead: newBudget(s.ReadAhead), Sessions: newBudget(s.Sessions),
 		produces: newBudget(s.Produces), firstProduces: newBudget(s.FirstProduces), largeProduces: newBudget(s.LargeProduces),
 		answers: newBudget(s.Answers), firstAnswers: newBudget(s.FirstAnswers), largeAnswers: newBudget(s.LargeAnswers),
+		AdminRequests: newBudget(s.AdminRequests), listings: newBudget(s.Listings), LargeListings: newBudget(s.LargeListings),
 	}
 }
 
@@ -53,7 +55,10 @@ func IsUnproven(bytes, largest int) bool { return bytes > max(2*largest, FreeByt
 
 // HeldBytes returns how much is lent for requests and answers.
 func (s *Set) HeldBytes() (bytes int) {
-	for _, b := range []*Budget{s.OtherRequests, s.produces, s.firstProduces, s.largeProduces, s.answers, s.firstAnswers, s.largeAnswers} {
+	for _, b := range []*Budget{
+		s.OtherRequests, s.AdminRequests, s.produces, s.firstProduces, s.largeProduces,
+		s.answers, s.firstAnswers, s.largeAnswers, s.listings, s.LargeListings,
+	} {
 		bytes += b.inUse()
 	}
 	return bytes

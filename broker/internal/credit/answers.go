@@ -2,6 +2,9 @@ package credit
 
 import "github.com/reprise-mq/reprise/broker/internal/budget"
 
+// maxUnread is how much of listings a client may leave unread while the node is short of memory.
+const maxUnread = 1 << 20
+
 // HasRoom reports whether there is memory for an answer with so many bytes of records. If not, and the client
 // has taken its earlier answers, it queues for that memory. So one of its retries succeeds.
 func (s *Stream) HasRoom(bytes int) bool {
@@ -13,7 +16,7 @@ func (s *Stream) HasRoom(bytes int) bool {
 	}
 	if !c.awaitsTurn && c.unsent.Bytes() <= budget.FreeBytes {
 		c.awaitsTurn = true
-		go c.awaitTurn(c.unsent.BudgetFor(bytes), bytes)
+		go c.awaitTurn(c.unsent, &c.awaitsTurn, c.unsent.BudgetFor(bytes), bytes)
 	}
 	return false
 }
@@ -28,9 +31,38 @@ func (s *Stream) Queue(bytes int) {
 	}
 }
 
+// QueueListing is HasRoom and Queue for an answer without records. One that cannot be had again needs no room, unless
+// the client has left more than maxUnread of earlier ones.
+func (s *Stream) QueueListing(bytes int, repeatable bool) bool {
+	c := s.conn
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if s.ended {
+		return true
+	}
+	unread := c.listings.Bytes()
+	if (repeatable || unread > maxUnread) && !c.listings.Admits(bytes) {
+		if !c.awaitsListing && unread <= budget.FreeBytes {
+			c.awaitsListing = true
+			go c.awaitTurn(c.listings, &c.awaitsListing, c.cfg.Budgets.LargeListings, bytes)
+		}
+		return false
+	}
+	s.listed += bytes
+	c.listings.Add(bytes)
+	if c.listings.Bytes() > budget.FreeBytes {
+		c.listings.SetTurn(nil)
+	}
+	return true
+}
+
 func (s *Stream) sent(bytes int) {
 	s.conn.unsent.Progress(bytes, s.conn.unsent.Bytes())
-	s.addUnsent(-min(bytes, s.unsent)) // prefixes are not counted
+	s.conn.listings.Progress(bytes)
+	// The order of the answers is not known here. Records are taken off first, so that fetches never wait for a listing.
+	records := min(bytes, s.unsent)
+	s.addUnsent(-records)
+	s.dropListed(min(bytes-records, s.listed)) // prefixes are not counted
 }
 
 func (s *Stream) addUnsent(bytes int) {
@@ -40,12 +72,21 @@ func (s *Stream) addUnsent(bytes int) {
 	}
 }
 
-// awaitTurn reserves memory for the next records. A client that does not retry in time only loses its turn.
-func (c *Conn) awaitTurn(from *budget.Budget, bytes int) {
+func (s *Stream) dropListed(bytes int) {
+	s.listed -= bytes
+	s.conn.listings.Sent(bytes)
+}
+
+// account is memory for which a client may queue.
+type account interface{ SetTurn(*budget.Lease) }
+
+// awaitTurn reserves memory for the next answer, and then clears awaits. A client that does not retry in time only
+// loses its turn.
+func (c *Conn) awaitTurn(to account, awaits *bool, from *budget.Budget, bytes int) {
 	turn := from.Acquire(bytes, func() {
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		c.unsent.SetTurn(nil)
+		to.SetTurn(nil)
 	}, c.closed)
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -53,7 +94,7 @@ func (c *Conn) awaitTurn(from *budget.Budget, bytes int) {
 	case <-c.closed:
 		turn.Release()
 	default:
-		c.awaitsTurn = false
-		c.unsent.SetTurn(turn)
+		*awaits = false
+		to.SetTurn(turn)
 	}
 }

@@ -53,8 +53,10 @@ type Conn struct {
 	// largest is the size of the largest message that the client has completed.
 	largest int
 	unsent  *budget.Unsent
-	// awaitsTurn: a goroutine waits for the memory of an answer.
-	awaitsTurn bool
+	// listings has the answers that unsent does not: those without records.
+	listings *budget.Listings
+	// awaitsTurn: a goroutine waits for the memory of records. awaitsListing is the same for a listing.
+	awaitsTurn, awaitsListing bool
 }
 
 // incoming is the position in the client's frames.
@@ -72,6 +74,7 @@ func NewConn(conn net.Conn, cfg Config) *Conn {
 		Conn: conn, cfg: cfg, closed: make(chan struct{}), window: initialWindow,
 		in:      incoming{left: prefaceBytes, partial: make([]byte, 0, headerBytes)},
 		streams: make(map[uint32]*Stream), due: make(map[uint32]uint32), unsent: cfg.Budgets.NewUnsent(cfg.Evict),
+		listings: cfg.Budgets.NewListings(cfg.Evict),
 	}
 }
 
@@ -110,6 +113,7 @@ func (c *Conn) Close() error {
 			s.end()
 		}
 		c.unsent.Release()
+		c.listings.Release()
 	})
 	return c.Conn.Close()
 }

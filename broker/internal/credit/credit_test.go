@@ -158,8 +158,10 @@ func FuzzRead(f *testing.F) {
 		budgets := budget.NewSet(0)
 		c, s := open(budgets)
 		s.Queue(1 << 20)
+		s.QueueListing(1<<20, true)
 		c.Read(data)
 		c.Close()
+		s.QueueListing(1<<20, true)
 		s.Queue(1 << 20)
 		lease, _ := s.Admit(t.Context(), nothingFree)
 		if lease.Release(); budgets.HeldBytes() != 0 {

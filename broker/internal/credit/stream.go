@@ -39,8 +39,8 @@ type Stream struct {
 	// ahead has aheadBytes: the credit beyond the admitted message and initialWindow.
 	ahead      *budget.Lease
 	aheadBytes int
-	// unsent is the stream's part of Conn.unsent.
-	unsent int
+	// unsent and listed are the stream's parts of Conn.unsent and Conn.listings.
+	unsent, listed int
 }
 
 // Admit waits until the next message is declared and has memory, and lets the client send it. Call it once for
@@ -142,6 +142,7 @@ func (s *Stream) pinIfArrived() {
 
 func (s *Stream) end() {
 	s.addUnsent(-s.unsent)
+	s.dropListed(s.listed)
 	s.ahead.Release()
 	s.complete, s.ended = true, true
 	s.notify()

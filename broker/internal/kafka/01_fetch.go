@@ -93,7 +93,7 @@ func fetch(x *exchange, q *kmsg.FetchRequest, out *kmsg.FetchResponse) {
 
 func (x *exchange) beginFetch(q *kmsg.FetchRequest, out *kmsg.FetchResponse) {
 	f := &fetcher{
-		x: x, q: q, deadline: x.conn.now + env.Time(q.MaxWaitMillis)*env.Millisecond,
+		x: x, q: q, deadline: x.conn.now + x.patience(q.MaxWaitMillis),
 		room: min(max(int(q.MaxBytes), 1), maxFetchBytes), isolation: isolationOf(q.IsolationLevel),
 	}
 	if isFullFetch(q) {

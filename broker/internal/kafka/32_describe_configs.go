@@ -1,7 +1,9 @@
 package kafka
 
 import (
+	"bytes"
 	"cmp"
+	"encoding/binary"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -15,14 +17,18 @@ func describeConfigs(x *exchange, q *kmsg.DescribeConfigsRequest, out *kmsg.Desc
 	resources := mapped(q.Resources, func(r kmsg.DescribeConfigsRequestResource) configResource {
 		return configResource{r.ResourceType, r.ResourceName}
 	})
-	out.Resources = defaults[kmsg.DescribeConfigsResponseResource](len(resources))
+	// Each resource is encoded at once. Its structs take several times as much memory as its bytes, and the node's
+	// goroutine would need a long step to encode thousands of them.
+	encoded := make([][]byte, len(resources))
+	x.body = func(head []byte) [][]byte { return joinResources(head, out, encoded) }
 	x.latest(topicsAmong(resources), func(v *view) {
 		d := configDescriber{q, v, x.brokerConfigs(v)}
 		for i, r := range resources {
-			answer := &out.Resources[i]
 			done := func(all []describedConfig, e *api.Error) {
-				answer.Configs = d.asked(all, q.Resources[i].ConfigNames)
-				answer.ResourceType, answer.ResourceName, answer.ErrorCode, answer.ErrorMessage = r.kind, r.name, errorCode(e), errorMessage(e)
+				encoded[i] = encodeResource(q.Version, kmsg.DescribeConfigsResponseResource{
+					ResourceType: r.kind, ResourceName: r.name, ErrorCode: errorCode(e), ErrorMessage: errorMessage(e),
+					Configs: d.asked(all, q.Resources[i].ConfigNames),
+				})
 			}
 			x.checkConfigAccess(api.Acl_DESCRIBE_CONFIGS, r, func(denied *api.Error) {
 				switch e := cmp.Or(denied, r.check(v)); {
@@ -38,6 +44,27 @@ func describeConfigs(x *exchange, q *kmsg.DescribeConfigsRequest, out *kmsg.Desc
 			})
 		}
 	})
+}
+
+// encodeResource returns a resource as it stands in a response.
+func encodeResource(version int16, r kmsg.DescribeConfigsResponseResource) []byte {
+	one := &kmsg.DescribeConfigsResponse{Version: version, Resources: []kmsg.DescribeConfigsResponseResource{r}}
+	around := joinResources(nil, one, [][]byte{nil})
+	whole := one.AppendTo(nil)
+	return bytes.Clone(whole[len(around[0]) : len(whole)-len(around[2])])
+}
+
+// joinResources returns the pieces of a response: head and what precedes the resources, these, and what follows them.
+func joinResources(head []byte, out *kmsg.DescribeConfigsResponse, resources [][]byte) [][]byte {
+	head = order.AppendUint32(head, uint32(out.ThrottleMillis))
+	var tags []byte
+	if out.IsFlexible() {
+		head = binary.AppendUvarint(head, uint64(len(resources)+1))
+		tags = []byte{0}
+	} else {
+		head = order.AppendUint32(head, uint32(len(resources)))
+	}
+	return slices.Concat([][]byte{head}, resources, [][]byte{tags})
 }
 
 // configDescriber answers for the resources of one request.

@@ -75,7 +75,7 @@ func namedShares(q *kmsg.ShareFetchRequest) (named []shareAcks) {
 }
 
 func newShareFetcher(a *shareAnswer, q *kmsg.ShareFetchRequest) *shareFetcher {
-	now, wait := a.x.conn.now, env.Time(q.MaxWaitMillis)*env.Millisecond
+	now, wait := a.x.conn.now, a.x.patience(q.MaxWaitMillis)
 	switch s := a.session; {
 	case q.MaxRecords <= 0 || q.MinBytes <= 0 || len(s.line) == 0:
 		wait = 0

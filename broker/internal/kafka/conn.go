@@ -46,6 +46,8 @@ type Config struct {
 	// ReserveSession sets the memory of the connection's fetch and share sessions, and reports whether there is
 	// that much. If ReserveSession is nil, there always is.
 	ReserveSession func(bytes int) bool
+	// Memory is for the answers that carry no records. If it is nil, they have no limit.
+	Memory Memory
 	// Coalescing says how small requests are delayed at present. If it is nil, they never are.
 	Coalescing func() Coalescing
 	// Random gives tokens and member ids. No two connections may get the same numbers.
@@ -102,6 +104,10 @@ type Conn struct {
 type call struct {
 	request *api.Request
 	done    func(*api.Response)
+	// exchange is nil if the call is for no request of the client.
+	exchange *exchange
+	// charged: an earlier answer to the call is on the exchange's bill, and was dropped.
+	charged bool
 }
 
 // Output is what a connection wants done.
@@ -178,11 +184,15 @@ func (c *Conn) Answer(now env.Time, r *api.Response) {
 	if c.cluster == "" {
 		c.cluster = r.GetClusterId()
 	}
-	answered.done(r)
+	if x := answered.exchange; x != nil {
+		x.accept(answered, r)
+	} else {
+		answered.done(r)
+	}
 	c.advance()
 }
 
-// Wake is called at Output.WakeAt.
+// Wake is called at Output.WakeAt, and when there may be memory for a request that AwaitsMemory.
 func (c *Conn) Wake(now env.Time) {
 	c.now = now
 	for t := c.timers.PopDue(now); t != nil; t = c.timers.PopDue(now) {
@@ -201,10 +211,14 @@ func (c *Conn) Take() Output {
 
 // advance answers the requests that are done, and starts those whose turn has come.
 func (c *Conn) advance() {
+	c.resume()
 	for c.out.Err == nil && (c.answerFirst() || c.startNext()) {
 	}
 	if c.coalescer.expire(c.now); c.coalescer.until != 0 {
 		return
+	}
+	if c.started > 0 && c.AwaitsMemory() {
+		return // further answers would only be dropped
 	}
 	for c.out.Err == nil && len(c.unsent) > 0 && len(c.calls) < maxCalls {
 		next := shift(&c.unsent)
@@ -221,12 +235,18 @@ func (c *Conn) answerFirst() bool {
 	}
 	x := shift(&c.exchanges)
 	c.started--
-	if c.out.Err = x.err; x.response != nil {
-		c.out.Writes = append(c.out.Writes, x.encode()...)
+	c.out.Err = x.err
+	var pieces [][]byte
+	if x.response != nil {
+		pieces = x.encode()
+		c.out.Writes = append(c.out.Writes, pieces...)
 		c.used = c.used || !x.isHandshake()
 		c.coalescer.sending = false
 	} else {
 		c.undelivered = append(c.undelivered, x.undo...)
+	}
+	if x.bill.paid > 0 {
+		c.cfg.Memory.Complete(totalLength(pieces))
 	}
 	c.out.Spent = append(c.out.Spent, x.lent...)
 	return true
@@ -240,6 +260,9 @@ func (c *Conn) startNext() bool {
 	}
 	x := c.exchanges[c.started]
 	if c.started > 0 && !(x.overlaps() && c.exchanges[c.started-1].overlaps()) {
+		return false
+	}
+	if !x.pay() {
 		return false
 	}
 	c.started++

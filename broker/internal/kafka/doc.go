@@ -6,6 +6,7 @@
 // permissions: its api.Requests reach the local node like those of any client.
 //
 // Each request has a file that begins with its key, a row in served.go and a row in layouts.go.
+// The row in served.go names its tariff, by which cost.go charges it for the memory of its answer.
 // Package kmsg encodes and decodes the bodies. The frames around them are, in big-endian numbers:
 //
 //	request   size 4 | key 2 | version 2 | correlation id 4 | length 2, client id | tags | body

@@ -49,6 +49,7 @@ type exchange struct {
 	hints   leaderHints
 	// undo takes back the records that the exchange has acquired, in case that it is never answered.
 	undo []*api.Request
+	bill bill
 }
 
 func (x *exchange) start() {
@@ -81,7 +82,7 @@ func (x *exchange) send(q *api.Request, done func(*api.Response)) {
 		q.ClientId = x.clientID
 	}
 	x.outstanding++
-	x.conn.unsent = append(x.conn.unsent, call{q, func(r *api.Response) {
+	x.conn.unsent = append(x.conn.unsent, call{request: q, exchange: x, done: func(r *api.Response) {
 		if e := r.GetError(); e.GetCode() == api.Code_SASL_AUTHENTICATION_FAILED && x.key != kmsg.SASLAuthenticate {
 			x.hangUp(e) // the login has ended during a fetch
 		}

@@ -1,11 +1,15 @@
 package kafka
 
 import (
+	"bytes"
 	"encoding/binary"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/reprise-mq/reprise/broker/internal/listing"
 )
 
 const (
@@ -88,6 +92,7 @@ func (x *exchange) decode(frame []byte) error {
 	if s.err != nil {
 		return fmt.Errorf("%s v%d of client %+.64q is malformed: %w", x.key.Name(), s.version, x.clientID, s.err)
 	}
+	x.bill.cost = x.firstCost(&s, len(frame))
 	return nil
 }
 
@@ -105,12 +110,28 @@ func (x *exchange) encode() (pieces [][]byte) {
 	if x.body != nil {
 		pieces = x.body(head)
 	} else {
-		pieces = [][]byte{x.response.AppendTo(head)}
+		pieces = [][]byte{x.appendResponse(head)}
 	}
-	size := -sizeBytes
-	for _, piece := range pieces {
-		size += len(piece)
-	}
-	order.PutUint32(pieces[0], uint32(size))
+	order.PutUint32(pieces[0], uint32(totalLength(pieces)-sizeBytes))
 	return pieces
+}
+
+// appendResponse begins with room for what the request has gathered, because a buffer that grows to many megabytes
+// leaves five times as much garbage.
+func (x *exchange) appendResponse(head []byte) []byte {
+	if x.bill.gathered <= freeCost {
+		return x.response.AppendTo(head)
+	}
+	whole := x.response.AppendTo(slices.Grow(head, x.bill.gathered/listing.Copies))
+	if len(whole) < cap(whole)*3/4 {
+		return bytes.Clone(whole) // only the length is charged from now on
+	}
+	return whole
+}
+
+func totalLength(pieces [][]byte) (n int) {
+	for _, piece := range pieces {
+		n += len(piece)
+	}
+	return n
 }

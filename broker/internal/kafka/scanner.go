@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -30,6 +31,8 @@ type scanner struct {
 	flexible bool
 	// elements and tagged count what the scanner has passed.
 	elements, tagged int
+	// outer is the length of the first array that is not empty.
+	outer int
 	// err is the first error. After it, all numbers read as 0.
 	err error
 }
@@ -56,6 +59,7 @@ func array(element field) field {
 	return func(s *scanner) {
 		count := s.length(4)
 		s.count(&s.elements, count, maxElements)
+		s.outer = cmp.Or(s.outer, count)
 		for ; count > 0 && s.err == nil; count-- {
 			element(s)
 		}

@@ -13,82 +13,82 @@ func init() {
 
 func serveApplications() {
 	// Records.
-	serve(produce, 3, 13)
-	serve(fetch, 4, 18)
-	serve(listOffsets, 1, 11)
-	serve(initProducerID, 0, 5)
-	serve(offsetForLeaderEpoch, 2, 4)
-	serve(shareFetch, 1, 2)
-	serve(shareAcknowledge, 1, 2)
+	serve(produce, 3, 13, forProduce)
+	serve(fetch, 4, 18, forRecords)
+	serve(listOffsets, 1, 11, forLookup)
+	serve(initProducerID, 0, 5, forMember)
+	serve(offsetForLeaderEpoch, 2, 4, forLookup)
+	serve(shareFetch, 1, 2, forRecords)
+	serve(shareAcknowledge, 1, 2, forRecords)
 
 	// Consumer groups.
-	serve(findCoordinator, 0, 5)
-	serve(joinGroup, 0, 9)
-	serve(syncGroup, 0, 5)
-	serve(heartbeat, 0, 4)
-	serve(leaveGroup, 0, 5)
-	serve(consumerGroupHeartbeat, 0, 1)
-	serve(offsetCommit, 2, 9)
-	serve(offsetFetch, 1, 9)
-	serve(offsetDelete, 0, 0)
-	serve(listGroups, 0, 5)
-	serve(describeGroups, 0, 5)
-	serve(consumerGroupDescribe, 0, 1)
-	serve(deleteGroups, 0, 2)
+	serve(findCoordinator, 0, 5, forLookup)
+	serve(joinGroup, 0, 9, forRebalance)
+	serve(syncGroup, 0, 5, forRebalance)
+	serve(heartbeat, 0, 4, forMember)
+	serve(leaveGroup, 0, 5, forMember)
+	serve(consumerGroupHeartbeat, 0, 1, forMember)
+	serve(offsetCommit, 2, 9, forMember)
+	serve(offsetFetch, 1, 9, forLookup)
+	serve(offsetDelete, 0, 0, forAdmin)
+	serve(listGroups, 0, 5, forAdmin)
+	serve(describeGroups, 0, 5, forAdmin)
+	serve(consumerGroupDescribe, 0, 1, forAdmin)
+	serve(deleteGroups, 0, 2, forAdmin)
 
 	// Share groups.
-	serve(shareGroupHeartbeat, 1, 1)
-	serve(shareGroupDescribe, 1, 1)
-	serve(describeShareGroupOffsets, 0, 1)
-	serve(alterShareGroupOffsets, 0, 0)
-	serve(deleteShareGroupOffsets, 0, 0)
+	serve(shareGroupHeartbeat, 1, 1, forMember)
+	serve(shareGroupDescribe, 1, 1, forAdmin)
+	serve(describeShareGroupOffsets, 0, 1, forAdmin)
+	serve(alterShareGroupOffsets, 0, 0, forAdmin)
+	serve(deleteShareGroupOffsets, 0, 0, forAdmin)
 
 	// Transactions. Later versions of AddPartitionsToTxn are for Kafka's brokers.
-	serve(addPartitionsToTxn, 0, 3)
-	serve(addOffsetsToTxn, 0, 4)
-	serve(txnOffsetCommit, 0, 5)
-	serve(endTxn, 0, 5)
-	serve(listTransactions, 0, 2)
-	serve(describeTransactions, 0, 0)
-	serve(writeTxnMarkers, 1, 2)
+	serve(addPartitionsToTxn, 0, 3, forMember)
+	serve(addOffsetsToTxn, 0, 4, forMember)
+	serve(txnOffsetCommit, 0, 5, forMember)
+	serve(endTxn, 0, 5, forMember)
+	serve(listTransactions, 0, 2, forAdmin)
+	serve(describeTransactions, 0, 0, forAdmin)
+	serve(writeTxnMarkers, 1, 2, forAdmin)
 }
 
 func serveOperators() {
 	// The cluster and its topics.
-	serve(apiVersions, 0, 5)
-	serve(metadata, 0, 13)
-	serve(describeTopicPartitions, 0, 0)
-	serve(describeCluster, 0, 2)
-	serve(createTopics, 2, 7)
-	serve(deleteTopics, 1, 6)
-	serve(createPartitions, 0, 3)
-	serve(deleteRecords, 0, 2)
-	serve(describeConfigs, 1, 4)
-	serve(listConfigResources, 0, 1)
-	serve(alterConfigs, 0, 2)
-	serve(incrementalAlterConfigs, 0, 1)
-	serve(describeLogDirs, 1, 5)
-	serve(alterReplicaLogDirs, 1, 2)
-	serve(describeQuorum, 0, 2)
-	serve(describeClientQuotas, 0, 1)
-	serve(alterClientQuotas, 0, 1)
-	serve(describeProducers, 0, 0)
-	serve(electLeaders, 0, 2)
-	serve(alterPartitionReassignments, 0, 1)
-	serve(listPartitionReassignments, 0, 0)
+	serve(apiVersions, 0, 5, forLogin)
+	serve(metadata, 0, 13, forLookup)
+	serve(describeTopicPartitions, 0, 0, forAdmin)
+	serve(describeCluster, 0, 2, forAdmin)
+	serve(createTopics, 2, 7, forConfigs)
+	serve(deleteTopics, 1, 6, forAdmin)
+	serve(createPartitions, 0, 3, forAdmin)
+	serve(deleteRecords, 0, 2, forAdmin)
+	serve(describeConfigs, 1, 4, forConfigs)
+	serve(listConfigResources, 0, 1, forAdmin)
+	serve(alterConfigs, 0, 2, forAdmin)
+	serve(incrementalAlterConfigs, 0, 1, forAdmin)
+	serve(describeLogDirs, 1, 5, forAdmin)
+	serve(alterReplicaLogDirs, 1, 2, forAdmin)
+	serve(describeQuorum, 0, 2, forAdmin)
+	serve(describeClientQuotas, 0, 1, forAdmin)
+	serve(alterClientQuotas, 0, 1, forAdmin)
+	serve(describeProducers, 0, 0, forAdmin)
+	serve(electLeaders, 0, 2, forAdmin)
+	serve(alterPartitionReassignments, 0, 1, forAdmin)
+	serve(listPartitionReassignments, 0, 0, forAdmin)
 
 	// Security.
-	serve(saslHandshake, 0, 1)
-	serve(saslAuthenticate, 0, 2)
-	serve(describeACLs, 1, 3)
-	serve(createACLs, 1, 3)
-	serve(deleteACLs, 1, 3)
-	serve(describeCredentials, 0, 0)
-	serve(alterCredentials, 0, 0)
-	serve(createDelegationToken, 1, 3)
-	serve(renewDelegationToken, 1, 2)
-	serve(expireDelegationToken, 1, 2)
-	serve(describeDelegationToken, 1, 3)
+	serve(saslHandshake, 0, 1, forLogin)
+	serve(saslAuthenticate, 0, 2, forLogin)
+	serve(describeACLs, 1, 3, forAdmin)
+	serve(createACLs, 1, 3, forAdmin)
+	serve(deleteACLs, 1, 3, forAdmin)
+	serve(describeCredentials, 0, 0, forAdmin)
+	serve(alterCredentials, 0, 0, forAdmin)
+	serve(createDelegationToken, 1, 3, forAdmin)
+	serve(renewDelegationToken, 1, 2, forAdmin)
+	serve(expireDelegationToken, 1, 2, forAdmin)
+	serve(describeDelegationToken, 1, 3, forAdmin)
 }
 
 // beforeTransactions has the highest versions that are advertised below api.TransactionLevel, so that
@@ -108,15 +108,16 @@ var beforeShares = map[kmsg.Key]int16{
 	kmsg.DescribeShareGroupOffsets: -1, kmsg.AlterShareGroupOffsets: -1, kmsg.DeleteShareGroupOffsets: -1,
 }
 
-// service is the handler of a request, and the versions that it answers.
+// service is the handler of a request, the versions that it answers, and what it costs.
 type service struct {
 	lowest, highest int16
 	handle          func(*exchange)
+	tariff
 }
 
 func (s service) has(version int16) bool { return s.lowest <= version && version <= s.highest }
 
-func serve[Q kmsg.Request, R kmsg.Response](handle func(*exchange, Q, R), lowest, highest int16) {
+func serve[Q kmsg.Request, R kmsg.Response](handle func(*exchange, Q, R), lowest, highest int16, t tariff) {
 	var request Q
-	served[kmsg.Key(request.Key())] = service{lowest, highest, func(x *exchange) { handle(x, x.request.(Q), x.response.(R)) }}
+	served[kmsg.Key(request.Key())] = service{lowest, highest, func(x *exchange) { handle(x, x.request.(Q), x.response.(R)) }, t}
 }

@@ -60,7 +60,7 @@ func (c *Conn) Admit(now env.Time, head []byte, size int) bool {
 func (c *Conn) askAdmission(size int, timeout env.Time) {
 	q, a := api.NewRequest(&api.AdmitRequest{Bytes: uint32(size)}), &c.admission
 	q.ClientId, q.Admitted = a.clientID, true
-	c.unsent = append(c.unsent, call{q, func(r *api.Response) {
+	c.unsent = append(c.unsent, call{request: q, done: func(r *api.Response) {
 		pause := pauseOf(r)
 		if isThrottled(r) {
 			c.timers.Call(c.now+pause, func() { c.askAdmission(size, timeout) })

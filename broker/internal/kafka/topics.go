@@ -59,7 +59,9 @@ func (v *view) topic(name string) (*api.TopicInfo, *api.Error) {
 	if t, e := v.byName[name], v.failed[name]; t != nil || e != nil {
 		return t, e
 	}
-	return nil, api.Errorf(api.Code_UNKNOWN_TOPIC_OR_PARTITION, "there is no topic %+.249q; create it, or check the name", name)
+	// An answer may have this message for each partition, so the quote must stay short although escapes lengthen it.
+	quoted := fmt.Sprintf("%+.249q", name)
+	return nil, api.Errorf(api.Code_UNKNOWN_TOPIC_OR_PARTITION, "there is no topic %.251s; create it, or check the name", quoted)
 }
 
 // isUp reports whether clients are told of a node.

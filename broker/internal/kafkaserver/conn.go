@@ -78,6 +78,7 @@ func newConn(s *Server, socket session.Socket) *conn {
 	c.flushes = make(chan struct{})
 	c.room.L, c.work.L = &c.mu, &c.mu
 	c.out.memory, c.fetchSession = s.cfg.Budgets.NewUnsent(c.evict), s.cfg.Budgets.Sessions.Pinned()
+	c.out.listings = s.cfg.Budgets.NewListings(c.evict)
 	return c
 }
 
@@ -99,6 +100,7 @@ func (c *conn) run() {
 	}
 	c.locked(func() {
 		c.out.memory.Release()
+		c.out.listings.Release()
 		c.fetchSession.Release()
 		c.setTailing(false)
 	})

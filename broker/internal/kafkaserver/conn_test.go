@@ -26,7 +26,7 @@ type bench struct {
 	gate    *session.Gate
 	log     logged
 	records []byte
-	// syncTime is how long a produce or the end of a transaction takes.
+	// syncTime is how long a produce, the end of a transaction or the description of a group takes.
 	syncTime   time.Duration
 	shortOfCPU bool
 	// If hasQuotas is set, the node admits each produce, and asks for a pause of throttleMs.
@@ -66,6 +66,11 @@ func (b *bench) Receive(from env.Endpoint, m *api.Message, _ int) bool {
 		r.ThrottleMs = b.throttleMs
 	case q.GetEndTransaction() != nil:
 		wait = b.syncTime
+	case q.GetDescribeGroup() != nil:
+		member := &api.GroupMember{Kafka: &api.KafkaMemberInfo{Assignment: b.records}}
+		r, wait = api.NewResponse(&api.DescribeGroupResponse{Mode: &api.GroupMode{Classic: true}, Members: []*api.GroupMember{member}}), b.syncTime
+	case q.GetClassicBeat() != nil, q.GetClassicSync() != nil:
+		r = &api.Response{}
 	case await != nil:
 		log := &api.AwaitRecordsResponse_Log{HighWatermark: 1, AtEnd: await.Positions[0].Offset == 1}
 		r, wait = api.NewResponse(&api.AwaitRecordsResponse{Logs: []*api.AwaitRecordsResponse_Log{log}}), time.Duration(await.MaxWaitMs)*time.Millisecond

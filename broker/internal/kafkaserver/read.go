@@ -144,6 +144,8 @@ func (c *conn) readFrame(prefix []byte, size int) (frame, error) {
 	if f.produce {
 		from, cost = c.server.cfg.Budgets.ForProduce(size, c.largest), size
 		c.locked(func() { held = c.gateway.Held() })
+	} else if kafka.IsAdmin(prefix, size) {
+		from = c.server.cfg.Budgets.AdminRequests
 	}
 	unproven := budget.IsUnproven(size, c.largest)
 	if unproven && !f.extend(make([]byte, budget.FreeBytes), c.socket.Reader) {
@@ -199,7 +201,7 @@ func (c *conn) receive(f frame) {
 	}
 	c.frames = append(c.frames, f)
 	// Behind another kind of request, a produce waits for as long as the client likes.
-	if f.produce && c.frames[0].produce {
+	if f.produce && c.frames[0].produce || c.out.building {
 		f.lease.Pin()
 	}
 	if c.active = c.server.now(); f.produce {

@@ -131,7 +131,7 @@ func (s *Server) gatewayConfig(c *conn) kafka.Config {
 		Mechanisms: c.session.Mechanisms(), LoginRequired: c.session.IsAnonymous(), EnforcesACLs: c.session.EnforcesACLs(),
 		Begin:            c.session.Begin,
 		AutoCreateTopics: s.cfg.AutoCreateTopics, Random: prng.New(rand.Uint64()), Keep: c.keep, Level: s.cfg.Level,
-		HasQuotas: s.cfg.HasQuotas, ReserveSession: c.fetchSession.TryResize, Coalescing: s.Coalescing,
+		HasQuotas: s.cfg.HasQuotas, ReserveSession: c.fetchSession.TryResize, Coalescing: s.Coalescing, Memory: listingMemory{c},
 	}
 	cfg.TLS = c.socket.Client.Secure
 	cfg.Host, _, _ = net.SplitHostPort(c.socket.Client.Address) // empty if the network is not IP

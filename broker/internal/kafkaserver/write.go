@@ -20,8 +20,13 @@ type outgoing struct {
 	// unwritten counts the bytes of writes, and of those that the writer has taken and not finished.
 	// gathered counts the records that the gateway keeps for an incomplete answer.
 	unwritten, gathered int
-	// memory is charged with both counts.
-	memory *budget.Unsent
+	// memory is charged with both counts, except for what listings has.
+	memory   *budget.Unsent
+	listings *budget.Listings
+	// listed is the part of writes that listings has.
+	listed int
+	// building: see setBuilding. awaitsListing: awaitListing is running.
+	building, awaitsListing bool
 	// broken: a write has failed.
 	broken bool
 	// withheld is the size of the largest records that found no memory. Before the next request, the
@@ -39,7 +44,7 @@ func (o *outgoing) add(out kafka.Output) {
 	}
 }
 
-func (o *outgoing) charge() { o.memory.Resize(o.unwritten + o.gathered) }
+func (o *outgoing) charge() { o.memory.Resize(o.unwritten + o.gathered - o.listings.Bytes()) }
 
 // keep implements kafka.Config.Keep.
 func (c *conn) keep(batches []byte) (kept, memory []byte) {
@@ -90,7 +95,8 @@ func (c *conn) write() {
 		}
 		c.submit()
 		writes, spent, size := c.out.writes, c.out.spent, c.out.unwritten
-		c.out.writes, c.out.spent = nil, nil
+		listed := c.out.listed
+		c.out.writes, c.out.spent, c.out.listed = nil, nil, 0
 		c.mu.Unlock()
 		c.send(writes, size)
 		for _, b := range spent {
@@ -98,7 +104,9 @@ func (c *conn) write() {
 		}
 		c.mu.Lock()
 		c.out.unwritten -= size
+		c.out.listings.Sent(listed)
 		c.out.charge()
+		c.resume()
 		c.notify()
 	}
 }
@@ -126,6 +134,7 @@ func (c *conn) send(pieces [][]byte, size int) {
 		c.locked(func() {
 			c.active = c.server.now()
 			c.out.memory.Progress(n, size)
+			c.out.listings.Progress(n)
 		})
 	}
 }

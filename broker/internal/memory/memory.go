@@ -42,6 +42,13 @@ type Shares struct {
 	// Garbage is for the records that wait for Go's collector.
 	Garbage int
 
+	// AdminRequests is like OtherRequests, for those that producers and consumers do not send. Together with the
+	// next two, it adds up to --memory-bytes.
+	AdminRequests int
+	// Listings is for answers without records, while they are built and until they are sent. LargeListings is for
+	// those that find no room there.
+	Listings, LargeListings int
+
 	// Recovery limits one read of the journal at startup. It borrows Fetches, which is unused then.
 	Recovery int
 	// Held limits the writes that wait for the coordinators of their transactions. They are unanswered, so
@@ -69,6 +76,9 @@ func Divide(memoryBytes int) Shares {
 		LargeAnswers:  whole,
 		Sessions:      half,
 		Garbage:       half,
+		AdminRequests: quarter,
+		Listings:      quarter,
+		LargeListings: half,
 		Recovery:      whole / 8,
 		Held:          half,
 	}

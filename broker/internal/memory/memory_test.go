@@ -17,10 +17,14 @@ func TestManualFollowsFromTheTable(t *testing.T) {
 	}
 	totalMiB := 0
 	for field, bytes := range reflect.ValueOf(Divide(0)).Fields() {
-		if field.Name != "Recovery" && field.Name != "Held" {
+		switch field.Name {
+		case "Recovery", "Held":
+			continue
+		case "AdminRequests", "Listings", "LargeListings": // the manual adds them to the formula
+		default:
 			totalMiB += int(bytes.Int() >> 20)
-			expect("docs/design/memory.md", fmt.Sprintf("| `%s` | %d |", field.Name, bytes.Int()>>20))
 		}
+		expect("docs/design/memory.md", fmt.Sprintf("| `%s` | %d |", field.Name, bytes.Int()>>20))
 	}
 	times, boundMiB := float64(totalMiB)/(DefaultBytes>>20), baseMiB+totalMiB+largeCopies*largestMiB
 	expect("docs/guides/sizing.md", fmt.Sprintf("%d MiB + %g × --memory-bytes + %d × the largest batch", baseMiB, times, largeCopies))

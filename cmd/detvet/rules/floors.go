@@ -35,6 +35,8 @@ var plan = map[string]int{
 	"broker/internal/raftentry":  0,
 	"broker/internal/memory":     0,
 
+	"broker/internal/listing": 1,
+
 	"broker/trace":     1,
 	"broker/env":       1,
 	"broker/access":    1,
