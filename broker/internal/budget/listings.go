@@ -8,7 +8,7 @@ const sharedParts = 4
 //
 // Nobody knows the size of a listing before it is complete, so its memory grows step by step. If all connections
 // waited for each step, they could block each other with half-built answers. So none ever waits for the shared budget.
-// One that finds no room there queues for a turn in the large budget, and with a turn it never waits again.
+// One that finds no room there queues for a turn in the large budget, and never waits while it has the turn.
 type Listings struct {
 	set   *Set
 	evict func()
@@ -29,10 +29,11 @@ func (s *Set) NewListings(evict func()) *Listings {
 // Build sets the memory of an incomplete answer, and reports whether there is that much. If not, wait for a turn of
 // the size SoleBytes.
 func (l *Listings) Build(bytes int) bool {
+	if l.building.share(bytes) {
+		l.SetTurn(nil) // otherwise the small answers that have queued in a burst would be built one by one
+		return true
+	}
 	if l.turn == nil {
-		if l.building.share(bytes) {
-			return true
-		}
 		l.turn = l.set.LargeListings.tryAcquire(l.SoleBytes(bytes))
 	}
 	if l.turn == nil {

@@ -73,3 +73,22 @@ func TestUnreadListingsGiveWay(t *testing.T) {
 		}
 	})
 }
+
+// Commits to a topic with many partitions are such requests. They must not run one by one after a burst.
+func TestSmallListingsPassTheTurnOn(t *testing.T) {
+	onBench(t, func(t *testing.T, b *bench) {
+		const clients, atOnce = 60, 5
+		b.syncTime, b.records = time.Second, nil
+		q := &kmsg.DescribeGroupsRequest{Groups: append(make([]string, 300), "g")}
+		begun := time.Now()
+		var all sync.WaitGroup
+		for range clients {
+			w := b.dial(encode(q))
+			all.Go(func() { w.receive(q) })
+		}
+		all.Wait()
+		if rounds := time.Since(begun) / b.syncTime; rounds > clients/atOnce {
+			t.Errorf("%d requests take %d rounds", clients, rounds)
+		}
+	})
+}
