@@ -117,7 +117,8 @@ func linkCheckout(t *testing.T, home string) string {
 func environment(t *testing.T, home string, programs []string) []string {
 	env := slices.DeleteFunc(os.Environ(), func(variable string) bool {
 		// CI sets RAPID_SEED, which would change what a page's property test prints.
-		return strings.HasPrefix(variable, "REPRISE_") || strings.HasPrefix(variable, "SIMTEST_") || strings.HasPrefix(variable, "RAPID_")
+		prefix, _, _ := strings.Cut(variable, "_")
+		return prefix == "REPRISE" || prefix == "SIMTEST" || prefix == "RAPID"
 	})
 	// By default, all of these are under the real HOME.
 	for _, name := range []string{"GOCACHE", "GOMODCACHE", "GOPATH"} {
