@@ -108,8 +108,8 @@ func (c *Client) lookUp(ctx context.Context, topic string) (*partitioner, error)
 func (c *Client) partitionCount(ctx context.Context, topic string) (int32, error) {
 	m, err := c.Metadata(ctx, topic)
 	op := "produce to " + topic
-	if e := (*Error)(nil); errors.As(err, &e) {
-		return 0, &Error{Op: op, Code: e.Code, Definite: true, Message: "how many partitions there are could not be asked: " + e.Message, cause: e.cause}
+	if e := (*Error)(nil); errors.As(err, &e) && e.Code != api.Code_UNKNOWN_TOPIC_OR_PARTITION {
+		return 0, &Error{Op: op, Code: e.Code, Definite: true, Message: "cannot look up the topic's partitions: " + e.Message, cause: e.cause}
 	}
 	for _, t := range m.GetTopics() {
 		if t.Name == topic && len(t.Partitions) > 0 {

@@ -135,8 +135,8 @@ func TestProduceGivesUp(t *testing.T) {
 		args []string
 		says string
 	}{
-		{append(flags, "--topic", "nowhere"), "UNKNOWN_TOPIC_OR_PARTITION"},
-		{[]string{"--topic", "t", "--bootstrap", nobody, "--timeout", "100ms"}, `how many partitions there are could not be asked: `},
+		{append(flags, "--topic", "nowhere"), "UNKNOWN_TOPIC_OR_PARTITION: there is no such topic; create it"},
+		{[]string{"--topic", "t", "--bootstrap", nobody, "--timeout", "100ms"}, `cannot look up the topic's partitions: `},
 	} {
 		in, lines := io.Pipe()
 		done := startCall(t.Context(), in, append([]string{"produce"}, test.args...)...)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/client"
 	"github.com/reprise-mq/reprise/cmd/cli"
 )
@@ -62,7 +63,22 @@ func (p *producer) produceTransaction(cmd *cobra.Command, args []string) error {
 	if err == nil {
 		fmt.Fprintf(cmd.OutOrStdout(), "%d records committed\n", count)
 	}
-	return err
+	return p.explainAbort(err)
+}
+
+// explainAbort rewords the error of a transaction that the cluster has aborted, because the node's
+// advice is for the authors of clients. It returns other errors unchanged.
+func (p *producer) explainAbort(err error) error {
+	var e *client.Error
+	// An invalid line and a signal have the same code, but are not transient.
+	byCluster := errors.As(err, &e) && e.Code == api.Code_TRANSACTION_ABORTED && e.Definite && client.IsTransient(err)
+	if !byCluster {
+		return err
+	}
+	reworded := *e
+	reworded.Message = fmt.Sprintf("the transaction exceeded --transaction-timeout %v, or an operator aborted it; "+
+		"no record was committed, so run the command again", p.transaction.Timeout)
+	return &reworded
 }
 
 // addLines adds each line to a transaction, and waits for the acknowledgements. It stops at the first

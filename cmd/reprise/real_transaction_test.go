@@ -39,6 +39,9 @@ func TestRealTransactions(t *testing.T) {
 	if input.Close(); p.Wait() != failed || !strings.Contains(p.Printed(), "TRANSACTION_ABORTED") {
 		t.Errorf("after an operator's abort: %s", p.Printed())
 	}
+	if !strings.Contains(p.Printed(), "run the command again") {
+		t.Errorf("no advice after an operator's abort: %s", p.Printed())
+	}
 	if got := c.Command("consume", "--topic", "t", "--until-end"); got != "1\n2\n5\n" {
 		t.Errorf("consumed %q", got)
 	}
