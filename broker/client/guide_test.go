@@ -229,30 +229,75 @@ func TestFirstProgram(t *testing.T) {
 	if len(programs) != 2 {
 		t.Fatalf("go-client.md has %d files", len(programs))
 	}
+	cluster := embed.Run(t, embed.Config{Nodes: 1, Topics: map[string]int32{"orders": 4}})
+	folder := newModule(t, map[string]string{
+		"main.go":      strings.ReplaceAll(programs[0], "127.0.0.1:9092", cluster.Bootstrap()[0]),
+		"main_test.go": programs[1],
+	})
+	if out := runGo(t, folder, "run", "."); !strings.HasSuffix(out, ": hello\n") {
+		t.Errorf("the program prints\n%s", out)
+	}
+	runGo(t, folder, "test", "-vet=off")
+}
+
+// The worker on the page transactions.md, built unchanged in a new module, books a transfer.
+func TestTransactionalProgram(t *testing.T) {
+	cluster := embed.Run(t, embed.Config{Nodes: 1, Topics: map[string]int32{"transfers": 1, "debits": 1, "credits": 1}})
+	program := strings.ReplaceAll(codeOf(t, "transactions.md")[0], "127.0.0.1:9092", cluster.Bootstrap()[0])
+	folder := newModule(t, map[string]string{"main.go": program})
+	runGo(t, folder, "build", "-o", "clerk")
+	worker := exec.CommandContext(t.Context(), filepath.Join(folder, "clerk"))
+	worker.Stderr = os.Stderr
+	if err := worker.Start(); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = worker.Wait() }) // the end of the test's context kills the worker
+
+	c, err := client.New(client.Config{Bootstrap: cluster.Bootstrap()})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close(t.Context())
+	if _, err := c.Produce(t.Context(), "transfers", 0, record("7")); err != nil {
+		t.Fatal(err)
+	}
+	for _, topic := range []string{"debits", "credits"} {
+		m, err := c.Consume(topic, 0, client.Earliest).Next(within(t, time.Minute))
+		if err != nil || string(m.Value) != "7" {
+			t.Errorf("%s has %q, %v", topic, m.Value, err)
+		}
+	}
+}
+
+// newModule makes a Go module of the files, with the commands that the pages give, and returns its folder.
+func newModule(t *testing.T, files map[string]string) string {
+	t.Helper()
 	clone, err := filepath.Abs(filepath.Join("..", ".."))
 	if err != nil {
 		t.Fatal(err)
 	}
-	cluster := embed.Run(t, embed.Config{Nodes: 1, Topics: map[string]int32{"orders": 4}})
 	folder := t.TempDir()
-	for name, text := range map[string]string{
-		"main.go":      strings.ReplaceAll(programs[0], "127.0.0.1:9092", cluster.Bootstrap()[0]),
-		"main_test.go": programs[1],
-	} {
+	for name, text := range files {
 		if err := os.WriteFile(filepath.Join(folder, name), []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
 	}
-	for _, line := range []string{
-		"mod init hello", "mod edit -replace github.com/reprise-mq/reprise=" + clone, "mod tidy", "run .", "test -vet=off",
-	} {
-		command := exec.CommandContext(t.Context(), "go", strings.Fields(line)...)
-		command.Dir = folder
-		out, err := command.CombinedOutput()
-		if err != nil || line == "run ." && !strings.HasSuffix(string(out), ": hello\n") {
-			t.Fatalf("go %s ends with %v, and prints\n%s", line, err, out)
-		}
+	runGo(t, folder, "mod", "init", "hello")
+	runGo(t, folder, "mod", "edit", "-replace", "github.com/reprise-mq/reprise="+clone)
+	runGo(t, folder, "mod", "tidy")
+	return folder
+}
+
+// runGo runs the go command in a folder, and returns what it prints.
+func runGo(t *testing.T, folder string, args ...string) string {
+	t.Helper()
+	command := exec.CommandContext(t.Context(), "go", args...)
+	command.Dir = folder
+	out, err := command.CombinedOutput()
+	if err != nil {
+		t.Fatalf("go %v ends with %v, and prints\n%s", args, err, out)
 	}
+	return string(out)
 }
 
 // Apart from whole programs, all code on the documentation pages must also appear in this file or
