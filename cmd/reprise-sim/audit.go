@@ -31,25 +31,28 @@ func newAudit() *cobra.Command {
 	f := &auditFlags{}
 	cmd := &cobra.Command{
 		Use:   "audit",
-		Short: "Show that every kind of fault has an effect, and every rare path is taken",
-		Long: `Show that every kind of fault has an effect, and every rare path is taken.
+		Short: "Test the simulator itself: does each kind of fault happen and have an effect?",
+		Long: `Test the simulator itself. A seed that passes proves little if its faults never happen, or change
+nothing. You need audit only if you work on Reprise.
 
-The seeds are run. For each kind of fault, and everything else in a plan that goes
-wrong, the report says how often it was planned and how often it fired. Then plans
-are run again without one of that kind: it was effective if what nodes and clients
-received is not the same. Last come the marks, which the broker sets on rare paths;
-for them each scenario is played too. For each window, a time in which a node holds
-state and waits, it counts the seeds with a second event inside. The report ends with
-the pairs of features that no standard plan has, and the reasons.
+audit runs the seeds, and each scenario, and then reports on:
 
-These fail the audit: a kind that was never planned, fired or effective, a mark or a
-window never hit, a scenario that never passes, a pair without a reason, and any run
-that fails.
-Weak runs are listed. Two or more fail the audit if they are at least 1 % of the runs.
+  faults     how often each kind of fault or other trouble in a plan was planned, and how often it
+             happened. A kind is effective if a plan without one such fault changes what nodes and
+             clients receive.
+  marks      which of the rare code paths that the broker marks were taken.
+  windows    for each period in which a node holds state and waits, the number of seeds in which a
+             second event fell into that period.
+  pairs      the pairs of features that no standard plan combines, with the reasons.
 
-With --quick the audit ends as soon as each scenario has passed, each kind has shown
-an effect and each mark and window was hit. --seeds and --staged are then upper bounds,
-and the seeds whose plans have rare faults and windows run first.`,
+The audit fails if a run fails, if a kind was never planned, never happened or was never effective,
+if a mark or a window was never hit, if a scenario never passes, or if a pair has no reason. It lists
+weak runs, in which too little happened. Two or more weak runs fail the audit if they are at least
+1 % of all runs.
+
+With --quick, the audit ends as soon as each scenario has passed, each kind has had an effect, and
+each mark and window was hit. --seeds and --staged are then upper limits, and the seeds whose plans
+have rare faults and windows run first.`,
 		Example: "  reprise-sim audit --quick --seeds 1..4000",
 		Args:    cli.NoArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -65,11 +68,11 @@ and the seeds whose plans have rare faults and windows run first.`,
 	}
 	flags := cmd.Flags()
 	flags.StringVar(&f.seeds, "seeds", "", "run the seeds `A..B`, both included")
-	flags.IntVar(&f.jobs, "jobs", runtime.NumCPU(), "how many to run at the same time")
-	flags.IntVar(&f.samples, "samples", 2, "plans to run again for each kind; more, if they have shown no effect")
-	flags.IntVar(&f.staged, "staged", 30, "seeds to play each scenario with, from the first of --seeds on")
-	flags.DurationVar(&f.budget, "budget", 10*time.Minute, "how long to go on at most; half of it is for the seeds")
-	flags.BoolVar(&f.quick, "quick", false, "end as soon as everything was seen once")
+	flags.IntVar(&f.jobs, "jobs", runtime.NumCPU(), "number of simulations to run at the same time")
+	flags.IntVar(&f.samples, "samples", 2, "number of plans to run again without a fault, for each kind; more are run if these show no effect")
+	flags.IntVar(&f.staged, "staged", 30, "number of seeds to run with each scenario, beginning with the first of --seeds")
+	flags.DurationVar(&f.budget, "budget", 10*time.Minute, "time limit of the audit; the seeds get half of it")
+	flags.BoolVar(&f.quick, "quick", false, "end as soon as everything has been seen once")
 	return cmd
 }
 

@@ -26,26 +26,29 @@ func newCampaign() *cobra.Command {
 	c := &campaign{}
 	cmd := &cobra.Command{
 		Use:   "campaign",
-		Short: "Run fresh seeds for a given time, or a range that can be resumed",
-		Long: `Run fresh seeds for a given time, or a range that can be resumed.
+		Short: "Search for bugs with new seeds for a given time, or with a range that you can resume",
+		Long: `Search for bugs with many seeds. Without --seeds, the first seed is taken from the clock, so each
+campaign tries new seeds until --minutes are over.
 
-Of 20 seeds, 16 run their standard plan, 3 a scenario at full length, and 1 is
-unrestricted. Without --seeds, they begin at a seed taken from the clock.
+A campaign varies the plans more than 'run' does. Of every 20 seeds, 16 run their standard plan,
+3 run a scenario at full length, and 1 runs as with 'run --unrestricted'. For each failure, the
+campaign prints the 'run' command that repeats, shrinks and explains it.
 
-With --seeds and --save, each outcome is logged in the folder. Stop the campaign at any
-time: the same command goes on, and sums up the whole range. Another build starts over.
-To repeat a seed, delete its line.
-Give each machine a range of its own, and join their logs with 'merge'.`,
+With both --seeds and --save, the campaign logs the result of each seed in the folder. You can then
+stop it at any time: the same command continues with the remaining seeds, and its summary covers
+the whole range. Another build of reprise-sim starts the range again. To repeat one seed, delete its
+line from the log. To use several machines, give each its own range, and join their logs with
+'reprise-sim merge'.`,
 		Example: `  reprise-sim campaign --minutes 10 --save out/campaign
   reprise-sim campaign --seeds 1..10000 --save out/campaign`,
 		Args: cli.NoArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error { return c.run(cmd) },
 	}
 	flags := cmd.Flags()
-	flags.IntVar(&c.minutes, "minutes", 10, "how long to go on; with --seeds, only if given")
+	flags.IntVar(&c.minutes, "minutes", 10, "start no new seed after this many minutes; with --seeds, there is no time limit unless you give this flag")
 	flags.StringVar(&c.seeds, "seeds", "", "run the seeds `A..B`, both included")
-	flags.IntVar(&c.jobs, "jobs", runtime.NumCPU(), "how many to run at the same time")
-	flags.StringVar(&c.save, "save", "", "keep plan, history and account of each failure in this `folder`")
+	flags.IntVar(&c.jobs, "jobs", runtime.NumCPU(), "number of simulations to run at the same time")
+	flags.StringVar(&c.save, "save", "", "for each failed seed, save its plan, its clients' history and a text report in this `folder`")
 	flags.BoolVar(&c.faultCounts, "fault-counts", false, faultCountsUsage)
 	flags.BoolVar(&c.json, "json", false, "print one JSON object per seed instead of text")
 	return cmd

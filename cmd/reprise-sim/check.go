@@ -16,23 +16,34 @@ func newCheck() *cobra.Command {
 	var all bool
 	cmd := &cobra.Command{
 		Use:   "check FILE...",
-		Short: "Judge recorded histories again",
-		Long: `Judge recorded histories again, from what the clients saw alone.
+		Short: "Check a recorded history of clients for broken guarantees",
+		Long: `Check a history for lost, duplicated or reordered records and other broken guarantees. A history
+lists the requests of all clients and their answers. It may come from the simulator, or from a real
+Kafka or Reprise cluster.
 
-FILE is a history, or - for standard input. gzip or zstd may have compressed it. It is in EDN, as
-the kafka workload of Jepsen has it, or in JSON Lines, with one event a line. A client invokes
-an operation and completes it: ok with the answer, fail if it did not happen, or info if nobody
-knows:
+FILE is a history, or - for standard input, and may be compressed with gzip or zstd. Its format is
+the EDN of Jepsen's kafka workload, or JSON Lines with one event on each line. Each operation has
+two events. The first has the kind invoke. The second has the kind ok with the answer, fail if the
+operation certainly had no effect, or info if the client does not know:
 
 ` + historyExample + `
-The documentation of package histories has all operations. Every record needs a value of its own.
+Every record needs a unique value, because the check tells records apart by their values. The Go
+documentation of the package histories describes all operations.
 
-A history in which nothing is wrong passes if something was acknowledged in it and all
-that was has been read, by a final read or by anybody; otherwise it proves too little and
-is weak. Where a judge ran out of its budget it is unknown. The exit code is 0 only if all
-FILEs pass.`,
-		Example: `  reprise-sim check failures/seed-7.history.jsonl
-  zcat history.jsonl.gz | reprise-sim check -`,
+A history without a broken guarantee gets one of these verdicts:
+
+  pass      records were acknowledged, and each of them was read, by a final read or by any client
+  weak      nothing was acknowledged, or an acknowledged record was never read, so it proves too little
+  unknown   a check reached its search limit before it had a result
+
+The exit code is 0 only if all FILEs pass.`,
+		Example: `  # The demo's history has a lost record.
+  reprise-sim demo --out history.jsonl
+  reprise-sim check history.jsonl
+
+  # Seed 7 passes.
+  reprise-sim inspect --seed 7 --out seed-7.jsonl.gz
+  reprise-sim check - < seed-7.jsonl.gz`,
 		Args: files(1 << 20),
 		RunE: func(cmd *cobra.Command, names []string) error {
 			explain := checker.Explain
@@ -61,7 +72,7 @@ FILEs pass.`,
 		},
 	}
 	how.addJudgingFlags(cmd)
-	cmd.Flags().BoolVar(&all, "all", false, "print all that was found, however long it is")
+	cmd.Flags().BoolVar(&all, "all", false, "print all findings in full, instead of at most two screens")
 	return cmd
 }
 

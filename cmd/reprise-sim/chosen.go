@@ -25,9 +25,9 @@ var kindsOfPlans = []string{"scenario", "workload", "unrestricted"}
 func (c *chosen) addPlanFlags(cmd *cobra.Command, seed string) {
 	flags := cmd.Flags()
 	flags.Uint64Var(&c.Seed, "seed", 0, seed)
-	flags.StringVar(&c.Scenario, "scenario", "", "with --seed: the plan with the faults of the scenario of this `name`")
-	flags.StringVar(&c.Workload, "workload", "", "with --seed: the plan with the workload of this `name`")
-	flags.BoolVar(&c.Unrestricted, "unrestricted", false, "with --seed: the plan that keeps no majority from damage")
+	flags.StringVar(&c.Scenario, "scenario", "", "with --seed: aim the faults at the situation of this `name`, as in 'run'")
+	flags.StringVar(&c.Workload, "workload", "", "with --seed: `name` of what the clients do, as in 'run'")
+	flags.BoolVar(&c.Unrestricted, "unrestricted", false, "with --seed: let disk damage hit any number of nodes, as in 'run'")
 	cmd.Args = func(cmd *cobra.Command, args []string) error {
 		if len(args) > 1 || (len(args) == 1) == flags.Changed("seed") {
 			return cli.Usagef("%s what? Give one FILE or --seed N", cmd.Name())

@@ -21,21 +21,25 @@ func newConvert() *cobra.Command {
 	var format string
 	cmd := &cobra.Command{
 		Use:   "convert IN OUT",
-		Short: "Write a recorded history as JSON Lines, or as EDN for Jepsen",
-		Long: `Write a recorded history in another format: JSON Lines, or EDN as the kafka workload of
-Jepsen has it. IN may have either. OUT becomes EDN if its name ends in .edn, and
-otherwise JSON Lines. - is the standard input or output.
+		Short: "Convert a history between JSON Lines and Jepsen's EDN",
+		Long: `Convert a history, the list of all clients' requests and answers, between JSON Lines and the EDN of
+Jepsen's kafka workload. IN may have either format. OUT is written as EDN if its name ends in .edn,
+and otherwise as JSON Lines. Give - for standard input or output.
 
-'check' and 'inspect' read both formats. What they say of a history from Jepsen has the
-file's own offsets and values, and the numbers of operations that 'convert' writes.
+'check' and 'inspect' read both formats without a conversion. For a history from Jepsen, they report
+the file's own offsets and values, but number the operations as 'convert' does.
 
-Jepsen knows no deletions, so a record that was deleted unread is written as :info. It
-cannot judge what the workloads retention, group and transactions add: deletions, consumer
-groups, and whether a transaction counts as a whole. It takes a read_uncommitted fetch of
-an aborted record for G1a. It knows no compaction either: it cannot tell whether the last
-record of a key stayed, and reports a reader that passes removed records as a skip.`,
-		Example: `  reprise-sim convert store/latest/history.edn history.jsonl
-  reprise-sim convert --to edn failures/seed-7.history.jsonl - | head`,
+Jepsen's checker knows less than 'check', so take care when you give it a converted history:
+
+  - It knows no deletions. A record that was deleted before anybody read it is written as :info.
+  - It cannot check what the workloads retention, group and transactions add: deletions, consumer
+    groups, and whether a transaction is atomic.
+  - It reports a read_uncommitted fetch of an aborted record as G1a (an aborted read).
+  - It knows no compaction. It cannot tell whether the last record of a key was kept, and it reports
+    a skip when a reader passes records that compaction has removed.`,
+		Example: `  reprise-sim demo --out history.jsonl
+  reprise-sim convert history.jsonl history.edn
+  reprise-sim convert --to jsonl history.edn -`,
 		Args: cli.Arguments(2, 2, "IN and OUT"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if format == "" {
@@ -58,6 +62,6 @@ record of a key stayed, and reports a reader that passes removed records as a sk
 			return writeFile(args[1], func(to io.Writer) error { return write(h, to) })
 		},
 	}
-	cmd.Flags().StringVar(&format, "to", "", "the `format` of OUT: edn or jsonl")
+	cmd.Flags().StringVar(&format, "to", "", "write OUT in this `format`, edn or jsonl, whatever its name")
 	return cmd
 }

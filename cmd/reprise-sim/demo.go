@@ -35,16 +35,18 @@ func newDemo() *cobra.Command {
 	var out string
 	cmd := &cobra.Command{
 		Use:   "demo",
-		Short: "Show what a failure looks like: the recorded run of a planted bug",
-		Long: `Show what a failure looks like: print the story of a failed run, and write its page
-for a browser. The run was recorded from a broker with a planted bug, so it says
-nothing about this build, and the exit code is 0.`,
+		Short: "Show what a failure looks like, with a recorded run of a broker that had a bug",
+		Long: `Show what a failure looks like. demo prints the story of a failed run, which is the few events that
+led to the failure, and writes a page of the run for your browser.
+
+The run was recorded from a broker into which a bug had been put on purpose. So it says nothing
+about this build, and the exit code is 0.`,
 		Example: `  reprise-sim demo
   reprise-sim demo --out demo.run.gz && reprise-sim trace demo.run.gz`,
 		Args: cli.NoArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error { return showDemo(cmd.OutOrStdout(), out) },
 	}
-	cmd.Flags().StringVar(&out, "out", "reprise-demo.html", "write the page to this HTML `file`, or the run to *.run.gz, or its history to *.jsonl")
+	cmd.Flags().StringVar(&out, "out", "reprise-demo.html", "write the page (*.html), the run (*.run.gz) or the clients' history (*.jsonl) to this `file`")
 	return cmd
 }
 

@@ -17,15 +17,26 @@ func newDiff() *cobra.Command {
 	var build string
 	var of chosen
 	cmd := &cobra.Command{
-		Use:   "diff (A B | --build OTHER FILE)",
-		Short: "Compare two traces or two builds, and show the first event that differs",
-		Long: `Compare two traces as 'run --trace FILE' writes them, and show the first event that
-differs, with what came before and after it in each.
+		Use:   "diff {A B | --build OTHER FILE | --build OTHER --seed N}",
+		Short: "Show the first event at which two builds, or two traces, differ",
+		Long: `Show the first event at which two runs differ. Use diff when a seed behaves differently after a
+change of Reprise's code.
 
---build runs the plan FILE on this build and on another one, and shows in plain words what
-each did at the first event that differs, with the state of every replica. OTHER is the
-file of another reprise-sim, or a commit of the repository in this folder.`,
-		Example: `  reprise-sim diff small.json --build HEAD~1
+With --build, diff runs one plan on this build and on another one. It prints what each build did at
+the first event that differs, with the state of the replicas. OTHER is the path of another
+reprise-sim, or a git commit. To build a commit, diff needs git and Go, and you must run it inside a
+clone of Reprise. Name the plan by FILE or by --seed.
+
+Without --build, diff compares the files A and B, which 'run --trace' has written. It prints the
+first event that differs, with the events before and after it.
+
+The exit code is 0 if the runs are equal, and 1 if they differ.`,
+		Example: `  # In a clone of Reprise: do your uncommitted edits change the run of seed 7?
+  go run ./cmd/reprise-sim diff --seed 7 --build HEAD
+
+  # Two runs of one seed are equal.
+  reprise-sim run --seed 7 --trace a.trace
+  reprise-sim run --seed 7 --trace b.trace
   reprise-sim diff a.trace b.trace`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if build != "" {
@@ -43,7 +54,7 @@ file of another reprise-sim, or a commit of the repository in this folder.`,
 			return cli.ErrSilent
 		},
 	}
-	cmd.Flags().StringVar(&build, "build", "", "run a plan on this `build`, too: a program or a commit")
+	cmd.Flags().StringVar(&build, "build", "", "compare with the build `OTHER`: the path of a reprise-sim, or a git commit")
 	of.addPlanFlags(cmd, "with --build: compare the runs of this seed")
 	onePlan := cmd.Args
 	cmd.Args = func(cmd *cobra.Command, args []string) error {

@@ -12,29 +12,39 @@ import (
 	"github.com/reprise-mq/reprise/cmd/reprise-sim/internal/trial"
 )
 
-const execHelp = `Run any Kafka program against a simulated cluster, under faults, and judge it.
+const execHelp = `Test your Kafka program, in any language, against a simulated cluster under faults.
 
-The program finds the brokers in KAFKA_BOOTSTRAP_SERVERS, or where an argument has
-{brokers}. Each seed kills, freezes and redeploys it, loses answers, forces rebalances
-and crashes brokers. A seed has the same faults each time, but not the same timing.
+For each seed, exec starts a new cluster and runs COMMAND. Your program finds the brokers in the variable
+KAFKA_BOOTSTRAP_SERVERS, or in an argument in which you write {brokers}. During a run, exec kills,
+freezes and redeploys your program, drops responses, forces rebalances and crashes brokers. A seed
+is a number that chooses these faults. It gives the same faults each time, but not the same timing.
 
-A feed has a record on each line, such as {"key": "order-1", "value": "3 pears"}.
-A rule says what the results must be:
+--feed gives your program its input. A feed is a file with one record on each line, such as
+{"key": "order-1", "value": "3 pears"}. --expect gives a rule for the output, in one of two forms:
 
   'OUT: as without faults[, at least once|, last value][, ignoring FIELD...]'
   'IN -> OUT: once|at least once|at most once [by WHAT][, in order][, via outbox]'
 
-WHAT is key, value, header NAME or field PATH. Without 'IN ->' the second rule is about
-a producer's output alone. For results in a database, use --results and --service.
+IN and OUT are topics. The first form compares OUT with the output of a run without faults. The
+second form says how often each record of IN must have a result in OUT. WHAT says how to match a
+result with its input: key, value, header NAME or field PATH. Leave out 'IN ->' for a program that
+only produces. If the results go to a database, use --results and --service.
 
-The exit code is 0 if all seeds ran, none failed, and not all were weak. A seed is weak
-if it proves nothing, as when no fault struck. The manual is docs/guides/exec.md.`
+The exit code is 0 if all seeds ran, none failed, and not all were weak. A seed is weak if it proves
+nothing, for example because no fault hit. docs/guides/exec.md is the guide.`
 
-const execExamples = `  reprise-sim exec --seeds 1..20 --instances 2 --feed orders=orders.jsonl \
+const execExamples = `  # Two instances of your worker must write exactly one invoice for each order.
+  reprise-sim exec --seeds 1..20 --instances 2 --feed orders=orders.jsonl \
       --expect 'orders -> invoices: once by key' -- python worker.py
+
+  # Your producer must write each value exactly once.
   reprise-sim exec --expect 'clicks: once by value' -- node send.js --brokers {brokers}
+
+  # Your own scripts reset and check a database.
   reprise-sim exec --feed orders=orders.jsonl --before ./reset.sh --check ./audit.sh \
       -- java -jar ledger.jar
+
+  # In CI, with the programs and settings in a file.
   reprise-sim exec --file shop.yaml --keep-going --junit report.xml --out failures`
 
 // execHeadings groups the flags in the help text.
@@ -55,7 +65,7 @@ func newExec() *cobra.Command {
 	f := &execFlags{}
 	cmd := &cobra.Command{
 		Use:   "exec [flags] -- COMMAND...",
-		Short: "Run your Kafka program, in any language, under faults, and judge it",
+		Short: "Test your Kafka program, in any language, under faults",
 		Long:  execHelp, Example: execExamples,
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) > 0 && cmd.ArgsLenAtDash() != 0 {
@@ -68,7 +78,7 @@ func newExec() *cobra.Command {
 	flags := cmd.Flags()
 	flags.SetInterspersed(false) // if -- is missing, say that, and not that the program's flags are unknown
 	f.settings = trial.NewSettings(flags)
-	flags.Int32Var(&f.memoryMiB, "memory-mib", 0, "`MiB` for all feeds and simulated clusters (default half of the machine or container)")
+	flags.Int32Var(&f.memoryMiB, "memory-mib", 0, "memory limit in `MiB` for all feeds and simulated clusters (default half of the machine's or container's memory)")
 	f.register(cmd, execHeadings)
 	return cmd
 }

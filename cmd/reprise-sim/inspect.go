@@ -30,7 +30,7 @@ type judging struct{ retention bool }
 // addJudgingFlags gives a command the flags for judging a history.
 func (j *judging) addJudgingFlags(cmd *cobra.Command) {
 	cmd.Flags().BoolVar(&j.retention, "retention", false,
-		"topics give old records up by themselves, which a history from elsewhere may not say")
+		"for a history: assume that retention may delete old records, even if the history does not say so")
 }
 
 func (j *judging) options() checker.Options {
@@ -72,20 +72,27 @@ func newInspect() *cobra.Command {
 	var text, all bool
 	cmd := &cobra.Command{
 		Use:   "inspect [FILE]",
-		Short: "Show what happened in a run: the verdict, the faults, the life of a record",
-		Long: `Show what happened in a run: the verdict in a sentence, and the few events that led
-there. --all shows the faults and changes of leader in order, the life of the record
-concerned, and what the clients saw.
+		Short: "Explain a run, as text or as a page for your browser",
+		Long: `Explain a run. For a failed run, inspect prints the story: what went wrong, and the few events that
+led there. For a run that passes, it prints how much was tested. docs/guides/stories.md shows how
+to read a story.
 
-FILE is a plan, or any file of a run that 'run --save' has kept, or a recorded
-history (JSON Lines). With --out, a page for browsers is written: the story, every message
-as an arrow between clients and nodes, the logs of the replicas, and their state at each
-moment. It is one file that needs no network. If its name ends in .run.gz, the run itself
-is written, which 'inspect' and 'trace' can show again after the code has changed. If it
-ends in .jsonl or .jsonl.gz, the history is written, also of a run that passes.`,
-		Example: `  reprise-sim inspect --seed 7
-  reprise-sim inspect --workload group --seed 7
-  reprise-sim inspect failures/seed-7.plan.json --out report.html`,
+Name the run by --seed or by FILE. FILE is a plan, a saved run (*.run.gz), any of the files that
+'run --save' has written for a seed, or a history in JSON Lines. A history lists the requests of
+all clients and their answers, and may come from a real cluster.
+
+--out writes a file, whose name chooses the content:
+
+  *.html                a page with the story, every message as an arrow between clients and nodes,
+                        and the log and state of each replica at each moment; it needs no network
+  *.run.gz              the whole run, which 'inspect' and 'trace' can show even after the code has changed
+  *.jsonl, *.jsonl.gz   the history, for 'check'; this also works for a run that passes`,
+		Example: `  # A run that passes.
+  reprise-sim inspect --seed 7 --workload group --all
+
+  # A run that fails, because its disks lie about fsync.
+  reprise-sim inspect --lying-disks --seed 1
+  reprise-sim inspect --lying-disks --seed 1 --out report.html`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := checkOut(out, accountExtensions...); err != nil {
 				return err
@@ -109,13 +116,13 @@ ends in .jsonl or .jsonl.gz, the history is written, also of a run that passes.`
 			return a.story().Write(cmd.OutOrStdout())
 		},
 	}
-	of.addPlanFlags(cmd, "run this seed and show it")
+	of.addPlanFlags(cmd, "run this seed and explain it")
 	how.addJudgingFlags(cmd)
 	flags := cmd.Flags()
-	flags.StringVar(&out, "out", "", "write the page of the run to this `file`, *.html, or the run to *.run.gz, or its history to *.jsonl")
-	flags.BoolVar(&text, "text", false, "print the account (the default without --out)")
-	flags.BoolVar(&all, "all", false, "print all that happened: every fault and change of leader, and what the clients saw")
-	flags.BoolVar(&of.BlackBox, "black-box", false, "judge a seed or plan by what the clients saw alone")
+	flags.StringVar(&out, "out", "", "write the page (*.html), the run (*.run.gz) or the history (*.jsonl) to this `file`")
+	flags.BoolVar(&text, "text", false, "print the story even with --out")
+	flags.BoolVar(&all, "all", false, "instead of the story, print every fault and change of leader, all that happened to the failure's record, and what clients saw")
+	flags.BoolVar(&of.BlackBox, "black-box", false, "base the verdict of a seed or plan only on what clients saw, as in 'run'")
 	return cmd
 }
 

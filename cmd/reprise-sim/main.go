@@ -19,17 +19,21 @@ func main() { cli.Main(newRoot()) }
 func newRoot() *cobra.Command {
 	root := &cobra.Command{
 		Use:   "reprise-sim",
-		Short: "Runs whole Reprise clusters from seeds, with faults, and judges them",
-		Long: `reprise-sim runs a cluster of real Reprise nodes and clients in one process, with a
-clock, disks and a network that a seed determines, lets faults happen, and judges
-what the clients saw and what the nodes did.
+		Short: "Test Reprise, your Kafka program or a real cluster under faults",
+		Long: `reprise-sim tests Reprise, or your own Kafka program, under faults such as power failures and
+network partitions. It runs real Reprise nodes and their clients in one process, on a simulated
+clock, disks and network. Then it checks the run for lost, duplicated or reordered records and
+other broken guarantees.
 
-  reprise-sim demo                   what a failure looks like
-  reprise-sim run --seeds 1..200     200 clusters, a verdict for each
-  reprise-sim run --seed 7           one of them again: the same, bit for bit
-  reprise-sim inspect --seed 7       what happened in it, in plain words
-  reprise-sim exec --help            your own Kafka program under faults
-  reprise-sim verify --help          a real cluster, of Kafka or Reprise, under faults`,
+A seed is a number that determines a whole run, so the same seed repeats a failure exactly.
+
+  reprise-sim demo                          see what a failure looks like
+  reprise-sim run --seeds 1..20             test 20 simulated clusters
+  reprise-sim run --lying-disks --seed 1    cause a real failure, with disks that lie about fsync
+  reprise-sim exec --help                   test your own Kafka program
+  reprise-sim verify --help                 test a real Kafka or Reprise cluster
+
+The tutorials are in docs/tutorials.`,
 		Version: cli.Version(version),
 		Args:    cli.NoArguments,
 		RunE:    func(cmd *cobra.Command, _ []string) error { return cmd.Help() },

@@ -21,12 +21,16 @@ func newMerge() *cobra.Command {
 	var asJSON, faultCounts bool
 	cmd := &cobra.Command{
 		Use:   "merge FILE...",
-		Short: "Join what several 'run --json' have printed, and sum up",
-		Long: `Join what several 'run --json' have printed, and sum up as one run of all their seeds
-would. A seed that stands in several files counts once; if its traces differ, that
-is a failure.`,
-		Example: `  reprise-sim run --seeds 1..9000 --shard 0/3 --json > 0.jsonl
-  reprise-sim merge 0.jsonl 1.jsonl 2.jsonl`,
+		Short: "Join the results of several 'run --json', and print one summary",
+		Long: `Join the results of seeds that ran separately, for example on several machines, and print the summary
+that a single run of all those seeds would print. Each FILE is the output of 'run --json', or the log
+of a campaign.
+
+A seed that is in several files counts once. If its trace hashes differ between the files, merge
+fails, because one seed must always give the same run.`,
+		Example: `  reprise-sim run --seeds 1..20 --shard 0/2 --json > 0.jsonl
+  reprise-sim run --seeds 1..20 --shard 1/2 --json > 1.jsonl
+  reprise-sim merge 0.jsonl 1.jsonl`,
 		Args: files(maxShards),
 		RunE: func(cmd *cobra.Command, names []string) error {
 			m := &merged{bySeed: make(map[uint64]*outcome)}
@@ -41,7 +45,7 @@ is a failure.`,
 			return m.write(cmd.OutOrStdout(), faultCounts)
 		},
 	}
-	cmd.Flags().BoolVar(&asJSON, "json", false, "print the joined lines, by seed, instead of text")
+	cmd.Flags().BoolVar(&asJSON, "json", false, "print the JSON lines of all files, sorted by seed, instead of the summary")
 	cmd.Flags().BoolVar(&faultCounts, "fault-counts", false, faultCountsUsage)
 	return cmd
 }

@@ -221,7 +221,7 @@ func (t *tally) progress(of string) string {
 }
 
 // faultCountsUsage describes the flag --fault-counts.
-const faultCountsUsage = "also print how often each kind of fault fired"
+const faultCountsUsage = "also print how often each kind of fault was injected"
 
 // summary returns the text that is printed after the last seed. It ends with the verdicts.
 func (t *tally) summary(faultCounts bool) string {

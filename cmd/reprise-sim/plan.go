@@ -17,12 +17,14 @@ func newPlan() *cobra.Command {
 	var full bool
 	cmd := &cobra.Command{
 		Use:   "plan {--seed N | FILE}",
-		Short: "Print a plan to edit, or check one",
-		Long: `Print a short plan in YAML, to edit and to run with 'run --plan'. It has the seed's cluster
-and workload, and some of its faults. docs/reference/plan-fields.md lists every field.
+		Short: "Print a plan to edit, or validate a plan file",
+		Long: `Print a plan that you can edit and then run with 'run --plan'. A plan describes a run: the cluster,
+what the clients do, and which faults happen when. docs/reference/plan-fields.md lists every field.
 
-With --full, print the whole plan as JSON instead, which repeats the seed's run exactly.
-With a FILE, check that plan, and print it in full, with all its defaults.`,
+With --seed, you get a short plan in YAML, with the seed's cluster and workload and some of its
+faults. Add --full to get the whole plan as JSON, which repeats the seed's run exactly.
+
+With FILE, plan validates that file, and prints it as JSON with all defaults filled in.`,
 		Example: `  reprise-sim plan --seed 7 > plan.yaml
   reprise-sim run --plan plan.yaml --seeds 1..20
   reprise-sim plan --seed 7 --full > seed-7.plan.json`,

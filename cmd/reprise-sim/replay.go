@@ -37,16 +37,21 @@ func newReplay() *cobra.Command {
 	f := &replayFlags{runFlags: runFlags{jobs: 1}}
 	cmd := &cobra.Command{
 		Use:   "replay FILE",
-		Short: "Run a saved plan or failing run again",
-		Long: `Run a saved plan or failing run again. FILE is a plan, or any file of a run that
-'run --save' has kept.
+		Short: "Run a saved plan again, stop it at a moment, or print a node's log",
+		Long: `Run a saved plan again on this build, and print its verdict. On the build that saved the plan, the
+run repeats exactly. FILE is a plan, a saved run (*.run.gz), or any of the files that 'run --save'
+has written for a seed.
 
---until stops at a time, and prints what each node was doing and who waited for what.
---log prints the log of a node, as the node would have written it on a real machine.
-Times are milliseconds since the cluster was ready, as 'trace' prints them.`,
-		Example: `  reprise-sim replay failures/seed-7.plan.json
-  reprise-sim replay small.json --until 1207.354
-  reprise-sim replay small.json --log n2:debug --log n3`,
+--until stops the run at a moment, and prints the state of each node and the requests that wait.
+--log prints the log that a node would have written on a real machine. With either flag the
+simulation runs in this process, so you can follow it in a debugger.
+
+Times are simulated milliseconds since the cluster was ready, as in a story and in 'trace'.`,
+		Example: `  # Disks that lie about fsync give you a failure to replay.
+  reprise-sim run --lying-disks --seed 1 --save failures
+  reprise-sim replay failures/seed-1.plan.json
+  reprise-sim replay failures/seed-1.plan.json --until 207.354
+  reprise-sim replay failures/seed-1.plan.json --log n1:debug`,
 		Args: files(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			f.plan = planOf(args[0])
@@ -59,9 +64,9 @@ Times are milliseconds since the cluster was ready, as 'trace' prints them.`,
 	flags := cmd.Flags()
 	flags.BoolVar(&f.faultCounts, "fault-counts", false, faultCountsUsage)
 	flags.BoolVar(&f.json, "json", false, "print one JSON object instead of text")
-	flags.StringVar(&f.trace, "trace", "", "write everything that happens to this `file`, one line each")
+	flags.StringVar(&f.trace, "trace", "", "write every event of the run to this `file`, one on each line")
 	flags.StringVar(&f.until, "until", "", "stop at this `millisecond`, and print the state of every node")
-	flags.StringSliceVar(&f.logs, "log", nil, "print the log of this `node`; n2:debug has its debug lines, too")
+	flags.StringSliceVar(&f.logs, "log", nil, "print the log of this `node`, such as n2, or n2:debug to include debug lines; you may repeat the flag")
 	for _, other := range []string{"json", "trace"} {
 		cmd.MarkFlagsMutuallyExclusive(other, "until")
 		cmd.MarkFlagsMutuallyExclusive(other, "log")

@@ -49,40 +49,56 @@ func newRun() *cobra.Command {
 	f := &runFlags{}
 	cmd := &cobra.Command{
 		Use:   "run",
-		Short: "Run seeds, or a plan, and give a verdict on each",
-		Long: `Run seeds, or a plan, and give a verdict on each.
+		Short: "Simulate a cluster under faults for each seed, and check the result",
+		Long: `Simulate a cluster under faults for each seed, and check that no guarantee was broken.
 
-A seed determines a plan: the nodes, what the clients do, what goes wrong and when.
-The same seed gives the same run, bit for bit, and the same trace hash.`,
-		Example: `  reprise-sim run --seeds 1..200 --jobs 2
-  reprise-sim run --seed 7 --trace seed-7.trace
-  reprise-sim run --seeds 1..1000 --save failures --json > outcomes.jsonl
-  reprise-sim run --seeds 1..1000 --shard 2/10 --json > part-2.jsonl
-  reprise-sim run --seeds 1..50 --twice
-  reprise-sim run --scenario double-failover --seeds 1..20
-  reprise-sim run --workload retention --seeds 1..20
-  reprise-sim run --workload transactions --scenario dense --seeds 1..100
-  reprise-sim run --unrestricted --seeds 1..20
-  reprise-sim run --plan plan.yaml --seeds 1..20
-  reprise-sim run --plan failures/seed-7.plan.json`,
+A seed determines a plan: the number of nodes, what the clients do, and which faults happen when.
+The same seed on the same build gives exactly the same run. Equal runs have the same trace hash,
+which is a checksum of all their events.
+
+Each run gets one of these verdicts:
+
+  pass      no guarantee was broken
+  fail      a guarantee was broken; docs/reference/verdicts.md explains the failure's name
+  weak      nothing went wrong, but too little happened to prove much
+  unknown   a check reached its search limit before it had a result
+
+If seeds fail, run shrinks one failed plan for up to 20 s of CPU time, which means that it removes
+what the failure does not need. It then prints the story: the few events that led to the failure.
+
+The exit code is 1 if a seed fails. With 100 seeds or more, it is also 1 if at least 1 % are weak
+or unknown. It is 1, too, if more than three seeds, and more than 3 %, recover late from their faults.`,
+		Example: `  # Test 20 clusters, then 20 whose clients use transactions.
+  reprise-sim run --seeds 1..20
+  reprise-sim run --seeds 1..20 --workload transactions
+
+  # Aim the faults at one situation.
+  reprise-sim run --seeds 1..20 --scenario double-failover
+
+  # Cause a failure, save it, and run it again.
+  reprise-sim run --lying-disks --seed 1 --save failures
+  reprise-sim run --plan failures/seed-1.plan.json
+
+  # Run one tenth of a range on this machine, for 'reprise-sim merge'.
+  reprise-sim run --seeds 1..1000 --shard 2/10 --json > part-2.jsonl`,
 		Args: cli.NoArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error { return f.run(cmd) },
 	}
 	flags := cmd.Flags()
 	flags.Uint64Var(&f.seed, "seed", 0, "run this seed")
 	flags.StringVar(&f.seeds, "seeds", "", "run the seeds `A..B`, both included")
-	flags.StringVar(&f.scenario, "scenario", "", "run plans with the faults of the scenario of this `name`; 'scenarios' lists them")
-	flags.StringVar(&f.workload, "workload", "", "run plans with the workload of this `name`: log, retention, group, membership, mixed, transactions, compaction, idle or direct; otherwise each seed draws one")
-	flags.BoolVar(&f.unrestricted, "unrestricted", false, "let damage hit any number of nodes: they may refuse to serve, but what they serve must be right")
-	flags.IntVar(&f.jobs, "jobs", runtime.NumCPU(), "how many to run at the same time")
-	flags.StringVar(&f.plan, "plan", "", "run the plan in this `file`, YAML or JSON, under its own seed or those given; 'plan' prints one to edit")
-	flags.StringVar(&f.save, "save", "", "keep plan, history and account of each failure in this `folder`")
+	flags.StringVar(&f.scenario, "scenario", "", "aim the faults at the situation of this `name`; 'reprise-sim scenarios' lists the names")
+	flags.StringVar(&f.workload, "workload", "", "`name` of what the clients do: log, retention, group, membership, mixed, transactions, compaction, idle or direct (default: each seed chooses)")
+	flags.BoolVar(&f.unrestricted, "unrestricted", false, "let disk damage hit any number of nodes, even a majority; nodes may then refuse requests, but must never answer wrongly")
+	flags.IntVar(&f.jobs, "jobs", runtime.NumCPU(), "number of simulations to run at the same time")
+	flags.StringVar(&f.plan, "plan", "", "run the plan in this YAML or JSON `file`, with its own seed unless you give --seed or --seeds; 'reprise-sim plan' prints a plan to edit")
+	flags.StringVar(&f.save, "save", "", "for each failed seed, save its plan, its clients' history and a text report in this `folder`")
 	flags.BoolVar(&f.faultCounts, "fault-counts", false, faultCountsUsage)
 	flags.BoolVar(&f.json, "json", false, "print one JSON object per seed instead of text")
-	flags.StringVar(&f.trace, "trace", "", "write everything that happens to this `file`, one line each (one seed only)")
-	flags.BoolVar(&f.blackBox, "black-box", false, "judge by what the clients saw alone, and let a run go on whatever the oracles find")
-	flags.BoolVar(&f.twice, "twice", false, "run each seed in two processes that are scheduled and collected otherwise, and compare the traces")
-	flags.StringVar(&f.shard, "shard", "", "run only part `I/N` of the seeds, from 0/N to N-1/N; 'merge' joins what --json prints")
+	flags.StringVar(&f.trace, "trace", "", "write every event of the run to this `file`, one on each line (for a single seed only)")
+	flags.BoolVar(&f.blackBox, "black-box", false, "base the verdict only on what clients saw, and go on when a check of the nodes' disks, messages or state fails")
+	flags.BoolVar(&f.twice, "twice", false, "test that the simulator is deterministic: run each seed in two processes with different Go runtime settings, and compare the traces")
+	flags.StringVar(&f.shard, "shard", "", "run only part `I/N` of the seeds, where I is 0 to N-1; 'reprise-sim merge' joins the --json output of the parts")
 	cmd.MarkFlagsMutuallyExclusive("seed", "seeds")
 	for _, name := range kindsOfPlans {
 		cmd.MarkFlagsMutuallyExclusive("plan", name)

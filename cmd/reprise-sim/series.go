@@ -27,8 +27,8 @@ type seriesFlags struct {
 func (f *seriesFlags) register(cmd *cobra.Command, headings map[string][]string) {
 	flags := cmd.Flags()
 	flags.Uint64Var(&f.seed, "seed", 0, "run this seed")
-	flags.BoolVar(&f.json, "json", false, "print one JSON object per seed; the text goes to standard error")
-	flags.StringVar(&f.junit, "junit", "", "write JUnit XML to this `file`")
+	flags.BoolVar(&f.json, "json", false, "print one JSON object per seed, and send the text to standard error")
+	flags.StringVar(&f.junit, "junit", "", "write a JUnit XML report to this `file`")
 	cmd.MarkFlagsMutuallyExclusive("seed", "seeds")
 	for heading, names := range headings {
 		group := pflag.NewFlagSet(heading, pflag.ContinueOnError)

@@ -42,25 +42,31 @@ func newShrink() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "shrink [FILE]",
 		Short: "Reduce a failing plan to a small one that fails in the same way",
-		Long: `Reduce a failing plan to a small one that fails in the same way: fewer faults,
-clients, operations, nodes and partitions, less time. Each candidate runs in a child
-process; it counts if it fails with the first verdict that the whole plan has.
+		Long: `Reduce a failing plan to a small one that fails in the same way, so that the cause is easier to see.
+A plan lists the nodes, the clients' operations and the faults of a run.
 
-FILE is a plan, or any file of a run that 'run --save' has kept. The result is a
-plan, for 'replay' and 'inspect'. With --keep, in the root of the project, it also
-becomes a test: that the plan passes, and still reaches what it reached.`,
-		Example: `  reprise-sim shrink --seed 7 --budget 60s
-  reprise-sim shrink failures/seed-7.plan.json --out small.plan.json
-  reprise-sim shrink --seed 7 --keep torn-batch`,
+shrink tries smaller plans, with fewer faults, clients, operations, nodes and partitions, and less
+time. It runs each in a child process, and keeps it if it still has the failure that the original
+plan reports first, such as lost-write. The result is a plan file for 'replay' and 'inspect'.
+
+Name the plan by --seed or by FILE. FILE is a plan, or any of the files that 'run --save' has
+written for a seed.
+
+If you work on Reprise itself, --keep also saves the result as a regression test. That test demands
+that the plan passes, and that it still injects the same kinds of faults and reaches the same rare
+code paths. Use --keep in the root of the repository.`,
+		Example: `  # Disks that lie about fsync make seed 1 fail.
+  reprise-sim shrink --lying-disks --seed 1 --out small.plan.json
+  reprise-sim inspect small.plan.json`,
 		RunE: func(cmd *cobra.Command, args []string) error { return f.run(cmd, args) },
 	}
-	f.of.addPlanFlags(cmd, "reduce the plan of this seed")
+	f.of.addPlanFlags(cmd, "shrink the plan of this seed")
 	flags := cmd.Flags()
-	flags.DurationVar(&f.budget, "budget", time.Minute, "stop after this much CPU time, and keep the smallest plan so far")
-	flags.StringVar(&f.out, "out", "", "write the result to this JSON `file` (default: beside FILE, or here)")
-	flags.StringVar(&f.keep, "keep", "", "also keep the result as the test of this `name` under "+keptFolder)
-	flags.BoolVar(&f.json, "json", false, "say how far it came as one JSON object instead of text")
-	flags.BoolVar(&f.blackBox, "black-box", false, "judge by what the clients saw alone")
+	flags.DurationVar(&f.budget, "budget", time.Minute, "stop after this much CPU time, and write the smallest failing plan found so far")
+	flags.StringVar(&f.out, "out", "", "write the small plan to this JSON `file` (default: *.small.plan.json beside FILE, or in the current folder)")
+	flags.StringVar(&f.keep, "keep", "", "also save the result as a regression test of this `name` in "+keptFolder)
+	flags.BoolVar(&f.json, "json", false, "print the size of the result as one JSON object instead of text")
+	flags.BoolVar(&f.blackBox, "black-box", false, "count only failures that clients can see, as in 'run'")
 	return cmd
 }
 

@@ -19,14 +19,18 @@ import (
 func newTest() *cobra.Command {
 	return &cobra.Command{
 		Use:   "test [ARGUMENTS OF GO TEST]",
-		Short: "Run go test so that tests with simtest repeat exactly, on any Kafka client",
-		Long: `test runs go test with an edited copy of a few files of Go's standard library.
-In a run of sim/simtest, a wait for a mutex then lets virtual time pass, and the
-order of goroutines, selects, timers and maps follows the seed, as random numbers do.
+		Short: "Run go test so that your simtest tests repeat exactly, with any Kafka client",
+		Long: `Run go test so that tests that use the package sim/simtest repeat exactly, whichever Kafka client
+for Go they use. docs/guides/testing.md shows how to write such a test.
 
-The arguments, the output and the exit code are those of go test. The toolchain is
-not changed. The first call compiles all packages again; later ones use Go's cache.`,
-		Example: `  reprise-sim test ./...
+The tests are built with an edited copy of a few files of Go's standard library. Inside a simulated
+run, the seed then determines random numbers and the order of goroutines, select cases, timers and
+map iteration. Simulated time also passes while a goroutine waits for a mutex.
+
+The arguments, the output and the exit code are those of go test. Your Go installation is not
+changed. The first call compiles all packages again, and later calls use Go's build cache.`,
+		Example: `  # In your own module, where the package billing has a test that uses simtest.
+  reprise-sim test ./...
   reprise-sim test -race ./billing -run TestBilling -simtest.seeds=200`,
 		DisableFlagParsing: true,
 		RunE:               runGoTest,

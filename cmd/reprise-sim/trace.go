@@ -29,15 +29,17 @@ func newTrace() *cobra.Command {
 	var f traceFlags
 	cmd := &cobra.Command{
 		Use:   "trace [FILE]",
-		Short: "Print the events of a run in plain words",
-		Long: `Print the events of a run in plain words: messages, disk writes and syncs, the state of
-replicas, faults, and what clients asked and learned. FILE is a plan, or any file of a
-run that 'run --save' has kept. Times are milliseconds since the cluster was ready.
+		Short: "Print the events of a run, filtered by partition, host or time",
+		Long: `Print the events of a run: messages, disk writes and fsyncs, changes of replicas, faults, and the
+requests and answers of clients. A run has many thousands of events, so filter them with the flags.
+Times are simulated milliseconds since the cluster was ready.
 
---states ends with the state of every replica at that moment: its role and term, and how
-far its log is written, synced, committed and applied.`,
-		Example: `  reprise-sim trace small.json --partition log/1 --from 18000
-  reprise-sim trace small.json --host n2 --until 1207 --states`,
+Name the run by --seed or by FILE. FILE is a plan, a saved run (*.run.gz), or any of the files that
+'run --save' has written for a seed.`,
+		Example: `  # Save the demo's failed run, and look at the moment of its power failure.
+  reprise-sim demo --out demo.run.gz
+  reprise-sim trace demo.run.gz --partition log/0 --from 100 --until 310
+  reprise-sim trace demo.run.gz --host n1 --until 299 --states`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if f.until < f.from {
 				return cli.Usagef("--from %d is after --until %d", f.from, f.until)
@@ -53,13 +55,13 @@ far its log is written, synced, committed and applied.`,
 			return f.print(cmd.OutOrStdout(), r)
 		},
 	}
-	f.of.addPlanFlags(cmd, "run this seed")
+	f.of.addPlanFlags(cmd, "run this seed and print its events")
 	flags := cmd.Flags()
-	flags.StringVar(&f.partition, "partition", "", "only events about this `partition`, such as log/1 or meta")
-	flags.StringVar(&f.host, "host", "", "only events of this `host`, such as n2 or c1")
-	flags.Int64Var(&f.from, "from", -1<<40, "only events from this `millisecond` on")
-	flags.Int64Var(&f.until, "until", 1<<40, "only events up to this `millisecond`")
-	flags.BoolVar(&f.states, "states", false, "end with the state of every replica")
+	flags.StringVar(&f.partition, "partition", "", "print only events of this `partition`, such as log/1 (topic log, partition 1) or meta (the cluster's metadata)")
+	flags.StringVar(&f.host, "host", "", "print only events of this `host`, such as the node n2 or the client c1")
+	flags.Int64Var(&f.from, "from", -1<<40, "print only events from this `millisecond` on")
+	flags.Int64Var(&f.until, "until", 1<<40, "print only events up to this `millisecond`")
+	flags.BoolVar(&f.states, "states", false, "after the events, print each replica's role and term, and how far its log is written, synced, committed and applied")
 	return cmd
 }
 

@@ -13,27 +13,39 @@ import (
 	"github.com/reprise-mq/reprise/cmd/internal/verify"
 )
 
-const verifyHelp = `Test whether a real cluster that speaks Kafka's protocol keeps its promises.
+const verifyHelp = `Test whether a real cluster that speaks Kafka's protocol loses, duplicates or reorders records, or
+breaks another guarantee.
 
-Producers, readers, groups and transactions run on new topics, under the faults of
---faults, if any. Then all is read again, and the history is judged by what the settings
-promise. The topics are deleted, unless something was found. With --local, the command
-starts Reprise nodes itself, injects its own faults, and demands all promises.
+verify creates new topics, and runs producers, consumers, groups and transactions on them. Meanwhile
+it injects faults with your commands from --faults, if you give that file. At the end it reads all
+records again, and checks every answer against the guarantees that the settings promise. For
+example, acks=1 promises less than acks=all. verify deletes its topics unless it has found a problem.
 
-Ctrl-C ends the load early, and a second one skips the final read. Faults are always undone.
+With --local, verify starts Reprise nodes on this machine instead, injects its own faults, and
+requires all guarantees.
 
-The exit code is 0 if all seeds ran in full and passed, and all is undone and cleaned up.
-The manual is docs/guides/verify.md.`
+Ctrl-C ends the load early, and a second Ctrl-C skips the final read. Faults are always undone.
 
-const verifyExamples = `  reprise-sim verify --bootstrap kafka-1:9092,kafka-2:9092 --for 30s
+The exit code is 0 if all seeds ran to their end and passed, all faults were undone, and the cleanup
+succeeded. docs/guides/verify.md is the guide.`
+
+const verifyExamples = `  # Start three Reprise nodes on this machine, and test them under faults.
+  reprise-sim verify --local 3 --for 30s
+
+  # Test your own cluster without faults.
+  reprise-sim verify --bootstrap kafka-1:9092,kafka-2:9092 --for 30s
+
+  # See whether your faults make acks=1 lose acknowledged records.
   reprise-sim verify --bootstrap kafka-1:9092 --faults faults.yaml --acks 1 --promise durable
+
+  # In CI.
   reprise-sim verify --local 3 --seeds 1..20 --keep-going --junit report.xml --out runs`
 
 var verifyHeadings = map[string][]string{
-	"Load":          {"acks", "no-idempotence", "config", "workloads", "prefix", "partitions", "replicas", "rate", "record-bytes"},
-	"Seeds":         {"seed", "seeds", "keep-going"},
-	"Reports":       {"json", "junit", "out"},
-	"TLS and login": loginFlagNames,
+	"Load":                   {"acks", "no-idempotence", "config", "workloads", "prefix", "partitions", "replicas", "rate", "record-bytes"},
+	"Seeds":                  {"seed", "seeds", "keep-going"},
+	"Reports":                {"json", "junit", "out"},
+	"TLS and authentication": loginFlagNames,
 }
 
 type verifyFlags struct {
@@ -52,30 +64,30 @@ type verifyFlags struct {
 func newVerify() *cobra.Command {
 	f := &verifyFlags{config: verify.Defaults()}
 	cmd := &cobra.Command{
-		Use: "verify", Short: "Test a real cluster, of Kafka or Reprise, under faults, and judge it",
+		Use: "verify", Short: "Test a real Kafka or Reprise cluster under faults",
 		Long: verifyHelp, Example: verifyExamples, Args: cli.NoArguments, RunE: f.run,
 	}
 	flags, c := cmd.Flags(), &f.config
-	flags.StringSliceVar(&c.Bootstrap, "bootstrap", nil, "`HOST:PORT` of one or more brokers")
-	flags.IntVar(&f.local, "local", 0, "start `N` Reprise nodes on this machine")
-	flags.StringVar(&f.reprise, "reprise", "", "the `file` that --local runs (default reprise beside this program, or on the PATH)")
-	flags.DurationVar(&f.length, "for", time.Minute, "length of each seed's load")
+	flags.StringSliceVar(&c.Bootstrap, "bootstrap", nil, "test the cluster of these brokers: `HOST:PORT`, or several separated by commas")
+	flags.IntVar(&f.local, "local", 0, "start `N` Reprise nodes on this machine, and test those")
+	flags.StringVar(&f.reprise, "reprise", "", "the reprise `file` that --local starts (default reprise beside this program, or on the PATH)")
+	flags.DurationVar(&f.length, "for", time.Minute, "how long the clients run for each seed")
 	flags.StringVar(&f.faultsFile, "faults", "", "YAML `file` with the commands that inject and undo faults")
-	flags.StringSliceVar(&c.Demands, "promise", nil, "demand this `NAME` whatever the settings; the last includes all:\n"+strings.Join(verify.PromiseNames(), ", "))
-	flags.DurationVar(&c.Timeout, "timeout", c.Timeout, "for each step of setting up and cleaning up")
-	flags.DurationVar(&c.RecoveryTime, "recovery-time", c.RecoveryTime, "for the cluster to recover and serve the final read")
-	flags.StringVar(&f.acks, "acks", "all", "`all|1` for the workload log; 1 turns idempotence off")
-	flags.BoolVar(&c.NoIdempotence, "no-idempotence", false, "turn idempotence off for the workload log")
-	flags.StringArrayVar(&f.topicConfigs, "config", nil, "a `KEY=VALUE` of the topics, such as min.insync.replicas=2")
-	flags.StringSliceVar(&f.workloads, "workloads", nil, "`list` of log, groups, transactions, shares; log always runs (default all)")
-	flags.StringVar(&c.Prefix, "prefix", c.Prefix, "of topics, groups and transactional ids")
-	flags.IntVar(&c.Partitions, "partitions", c.Partitions, "of each topic")
-	flags.IntVar(&c.Replicas, "replicas", 0, "of each partition (default 3, or as many as there are brokers)")
-	flags.IntVar(&c.Rate, "rate", c.Rate, "most `records` a second; a long --for lowers the default")
-	flags.IntVar(&c.RecordBytes, "record-bytes", c.RecordBytes, "size of a record")
-	flags.StringVar(&f.seeds, "seeds", "1..1", "run the seeds `A..B` in turn; a seed draws the faults")
+	flags.StringSliceVar(&c.Demands, "promise", nil, "require the guarantee `NAME` even if the settings do not promise it; the last includes all others:\n"+strings.Join(verify.PromiseNames(), ", "))
+	flags.DurationVar(&c.Timeout, "timeout", c.Timeout, "timeout for each step of setting up and cleaning up")
+	flags.DurationVar(&c.RecoveryTime, "recovery-time", c.RecoveryTime, "how long the cluster may take after the faults to recover and serve the final read")
+	flags.StringVar(&f.acks, "acks", "all", "acks of the producers in the workload log, `all|1`; 1 also turns idempotence off")
+	flags.BoolVar(&c.NoIdempotence, "no-idempotence", false, "turn idempotence off for the producers in the workload log")
+	flags.StringArrayVar(&f.topicConfigs, "config", nil, "create the topics with the config `KEY=VALUE`, such as min.insync.replicas=2")
+	flags.StringSliceVar(&f.workloads, "workloads", nil, "what the clients do: a `list` of log, groups, transactions and shares; log (plain produce and fetch) always runs (default all)")
+	flags.StringVar(&c.Prefix, "prefix", c.Prefix, "prefix for the names of topics, groups and transactional ids")
+	flags.IntVar(&c.Partitions, "partitions", c.Partitions, "number of partitions of each topic")
+	flags.IntVar(&c.Replicas, "replicas", 0, "replication factor (default 3, or the number of brokers if there are fewer)")
+	flags.IntVar(&c.Rate, "rate", c.Rate, "produce at most this many `records` a second; a long --for lowers the default")
+	flags.IntVar(&c.RecordBytes, "record-bytes", c.RecordBytes, "size of each record in bytes")
+	flags.StringVar(&f.seeds, "seeds", "1..1", "run the seeds `A..B` one after another; a seed is a number that chooses the faults")
 	flags.BoolVar(&f.keepGoing, "keep-going", false, "go on after a seed that does not pass")
-	flags.StringVar(&f.out, "out", "", "keep pages and histories in this `folder` (default a temporary one)")
+	flags.StringVar(&f.out, "out", "", "save the HTML page and the clients' history of each seed in this `folder` (default a temporary one)")
 	f.login.register(flags)
 	f.register(cmd, verifyHeadings)
 	return cmd

@@ -34,7 +34,7 @@ type loginFlags struct {
 
 func (f *loginFlags) register(flags *pflag.FlagSet) {
 	f.Register(flags)
-	flags.StringVar(&f.mechanism, "sasl-mechanism", "", "`name`: SCRAM-SHA-256, SCRAM-SHA-512, PLAIN or OAUTHBEARER\n(default the first that the broker offers; the last two only with TLS)")
+	flags.StringVar(&f.mechanism, "sasl-mechanism", "", "`name` of the SASL mechanism: SCRAM-SHA-256, SCRAM-SHA-512, PLAIN or OAUTHBEARER\n(default the first of these that the broker offers, but PLAIN and OAUTHBEARER only with TLS)")
 }
 
 func (f *loginFlags) options() ([]kgo.Opt, error) {

@@ -34,8 +34,8 @@ type schemas struct {
 
 func (s *schemas) addFlags(flags *pflag.FlagSet) {
 	s.files = map[string]string{}
-	flags.StringArrayVar(&s.valueFlags, "schema", nil, "register an .avsc or .proto file, and encode the feed's values: `TOPIC=FILE`")
-	flags.StringArrayVar(&s.keyFlags, "key-schema", nil, "the same as --schema for keys: `TOPIC=FILE`")
+	flags.StringArrayVar(&s.valueFlags, "schema", nil, "register an .avsc or .proto file as the schema of a topic's values, and encode its feed with it: `TOPIC=FILE`")
+	flags.StringArrayVar(&s.keyFlags, "key-schema", nil, "like --schema, but for the keys: `TOPIC=FILE`")
 }
 
 func (s *Settings) readSchemas(n *yaml.Node) error {
