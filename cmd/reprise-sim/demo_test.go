@@ -3,6 +3,7 @@ package main
 import (
 	"bytes"
 	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -27,5 +28,14 @@ func TestDemoTellsItsStoryIfThePageCannotBeWritten(t *testing.T) {
 	code, stdout, stderr := call("demo", "--out", t.TempDir()+"/missing/demo.html")
 	if code != cli.Failed || !strings.Contains(stdout, "fail: lost-write") || !strings.Contains(stderr, "--out") {
 		t.Errorf("exit %d\n%s%s", code, stdout, stderr)
+	}
+}
+
+func TestGuideQuotesTheDemo(t *testing.T) {
+	_, stdout, _ := call("demo", "--out", filepath.Join(t.TempDir(), "demo.html"))
+	_, rest, _ := strings.Cut(projectFile(t, "docs/guides/stories.md"), "```text\n")
+	quoted, _, found := strings.Cut(rest, "```")
+	if !found || !strings.Contains(stdout, quoted) {
+		t.Errorf("the first story of docs/guides/stories.md is not that of the demo:\n%s", stdout)
 	}
 }
