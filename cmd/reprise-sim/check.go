@@ -40,10 +40,7 @@ The exit code is 0 only if all FILEs pass.`,
 		Example: `  # The demo's history has a lost record.
   reprise-sim demo --out history.jsonl
   reprise-sim check history.jsonl
-
-  # Seed 7 passes.
-  reprise-sim inspect --seed 7 --out seed-7.jsonl.gz
-  reprise-sim check - < seed-7.jsonl.gz`,
+  gzip < history.jsonl | reprise-sim check --all -`,
 		Args: files(1 << 20),
 		RunE: func(cmd *cobra.Command, names []string) error {
 			explain := checker.Explain

@@ -59,8 +59,11 @@ Name the run by --seed or by FILE. FILE is a plan, a saved run (*.run.gz), or an
 	flags := cmd.Flags()
 	flags.StringVar(&f.partition, "partition", "", "print only events of this `partition`, such as log/1 (topic log, partition 1) or meta (the cluster's metadata)")
 	flags.StringVar(&f.host, "host", "", "print only events of this `host`, such as the node n2 or the client c1")
-	flags.Int64Var(&f.from, "from", -1<<40, "print only events from this `millisecond` on")
-	flags.Int64Var(&f.until, "until", 1<<40, "print only events up to this `millisecond`")
+	flags.Int64Var(&f.from, "from", -1<<40, "print only events from this `millisecond` on (default the start of the run)")
+	flags.Int64Var(&f.until, "until", 1<<40, "print only events up to this `millisecond` (default the end of the run)")
+	for _, name := range []string{"from", "until"} {
+		flags.Lookup(name).DefValue = "0" // so that the help does not show the huge numbers
+	}
 	flags.BoolVar(&f.states, "states", false, "after the events, print each replica's role and term, and how far its log is written, synced, committed and applied")
 	return cmd
 }
