@@ -117,7 +117,8 @@ func Run(p *plan.Plan, o Options) *Result {
 // setUp makes the parts of the run. None of them has started anything yet.
 func (r *run) setUp(p *plan.Plan, w *world.World, o Options) {
 	r.Run = testbed.New(p, w, oracle.New(view{r}))
-	r.BlackBox, r.Measure = o.BlackBox, r.measure
+	r.BlackBox = o.BlackBox || p.LyingDisks
+	r.Measure = r.measure
 	r.Oracle.FoundedWith(p.Config.SegmentBytes)
 	w.Failed = func(h *world.Host, what string) {
 		r.FailAbout(testbed.Panicked, oracle.About().On(h.Name), "%s: %s", h.Name, what)

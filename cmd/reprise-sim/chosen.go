@@ -18,7 +18,10 @@ import (
 type chosen struct{ task }
 
 // kindsOfPlans are the flags that determine the plan of a seed.
-var kindsOfPlans = []string{"scenario", "workload", "unrestricted"}
+var kindsOfPlans = []string{"scenario", "workload", "unrestricted", "lying-disks"}
+
+// lyingDisksUsage describes the flag --lying-disks.
+const lyingDisksUsage = "cut the power of nodes whose disks lie about fsync; this is outside the fault model, so most runs really lose records"
 
 // addPlanFlags gives a command the flags that choose a plan. The command then needs either a FILE
 // or --seed.
@@ -28,6 +31,7 @@ func (c *chosen) addPlanFlags(cmd *cobra.Command, seed string) {
 	flags.StringVar(&c.Scenario, "scenario", "", "with --seed: aim the faults at the situation of this `name`, as in 'run'")
 	flags.StringVar(&c.Workload, "workload", "", "with --seed: `name` of what the clients do, as in 'run'")
 	flags.BoolVar(&c.Unrestricted, "unrestricted", false, "with --seed: let disk damage hit any number of nodes, as in 'run'")
+	flags.BoolVar(&c.LyingDisks, "lying-disks", false, "with --seed: "+lyingDisksUsage)
 	cmd.Args = func(cmd *cobra.Command, args []string) error {
 		if len(args) > 1 || (len(args) == 1) == flags.Changed("seed") {
 			return cli.Usagef("%s what? Give one FILE or --seed N", cmd.Name())

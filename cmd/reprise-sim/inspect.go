@@ -185,6 +185,9 @@ func (a *account) write(w io.Writer) error {
 	var b strings.Builder
 	if a.result != nil {
 		fmt.Fprintf(&b, "seed %d: %s, trace %s\n", a.plan.Seed, a.result.Verdict, a.result.Trace)
+		if caveat := story.Caveat(a.plan); caveat != "" {
+			fmt.Fprintln(&b, caveat)
+		}
 		if v := a.result.Violation; v != nil {
 			at := int64(v.At/env.Millisecond) - a.result.Counts.ReadyMillis
 			fmt.Fprintf(&b, "%s at %d ms: %s\n", v.Name, at, v.Message)

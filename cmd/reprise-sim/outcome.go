@@ -23,6 +23,8 @@ type outcome struct {
 	Scenario     string `json:"scenario,omitempty"`
 	Workload     string `json:"workload,omitempty"`
 	Unrestricted bool   `json:"unrestricted,omitempty"`
+	// LyingDisks: the run was outside the fault model; see plan.Plan.LyingDisks.
+	LyingDisks bool `json:"lying_disks,omitempty"`
 	// FromFile: the plan was read, and not drawn.
 	FromFile bool `json:"from_file,omitempty"`
 	// Anomalies are the names of the problems found by oracles and checker, in the order of
@@ -75,7 +77,7 @@ func newOutcome(r *sim.Result, wall time.Duration) *outcome {
 
 // task returns the task that repeats the run, unless its plan came from a file.
 func (o *outcome) task() task {
-	return task{Seed: o.Seed, Scenario: o.Scenario, Workload: o.Workload, Unrestricted: o.Unrestricted}
+	return task{Seed: o.Seed, Scenario: o.Scenario, Workload: o.Workload, Unrestricted: o.Unrestricted, LyingDisks: o.LyingDisks && !o.FromFile}
 }
 
 // isLate reports whether the run has recovered only after its plan's time.
@@ -151,6 +153,7 @@ type tally struct {
 	verdicts          map[checker.Verdict]int
 	seeds, ops, acked int
 	late              int
+	lying             int // runs with lying disks
 	events            uint64
 	virtual           time.Duration
 	fired, firedSeeds map[string]int
@@ -180,6 +183,9 @@ func (t *tally) add(o *outcome) {
 	t.virtual += time.Duration(o.VirtualMs) * time.Millisecond
 	if o.GapMs > t.gap || o.GapMs == t.gap && o.Seed < t.gapSeed {
 		t.gap, t.gapSeed = o.GapMs, o.Seed
+	}
+	if o.LyingDisks {
+		t.lying++
 	}
 	if o.isLate() {
 		t.late++
@@ -250,6 +256,9 @@ func (t *tally) summary(faultCounts bool) string {
 	}
 	if t.linkWaits > 0 {
 		fmt.Fprintf(&b, "dead links   %d waits of clients, of which %d not judged in full\n", t.linkWaits, t.unjudgedLinkWaits)
+	}
+	if t.lying > 0 {
+		fmt.Fprintf(&b, "lying disks  in %d of the runs, which are outside the fault model\n", t.lying)
 	}
 	fmt.Fprintf(&b, "verdicts     %d pass, %d weak, %d unknown, %d fail\n", t.verdicts[checker.Pass],
 		t.verdicts[checker.Weak], t.verdicts[checker.Unknown], t.verdicts[checker.Fail])

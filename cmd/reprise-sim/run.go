@@ -29,6 +29,7 @@ type runFlags struct {
 	workload string
 	// unrestricted: disk damage may hit any number of nodes, even a majority.
 	unrestricted bool
+	lyingDisks   bool
 	jobs         int
 	plan         string
 	save         string
@@ -90,6 +91,7 @@ or unknown. It is 1, too, if more than three seeds, and more than 3 %, recover l
 	flags.StringVar(&f.scenario, "scenario", "", "aim the faults at the situation of this `name`; 'reprise-sim scenarios' lists the names")
 	flags.StringVar(&f.workload, "workload", "", "`name` of what the clients do: log, retention, group, membership, mixed, transactions, compaction, idle or direct (default: each seed chooses)")
 	flags.BoolVar(&f.unrestricted, "unrestricted", false, "let disk damage hit any number of nodes, even a majority; nodes may then refuse requests, but must never answer wrongly")
+	flags.BoolVar(&f.lyingDisks, "lying-disks", false, lyingDisksUsage)
 	flags.IntVar(&f.jobs, "jobs", runtime.NumCPU(), "number of simulations to run at the same time")
 	flags.StringVar(&f.plan, "plan", "", "run the plan in this YAML or JSON `file`, with its own seed unless you give --seed or --seeds; 'reprise-sim plan' prints a plan to edit")
 	flags.StringVar(&f.save, "save", "", "for each failed seed, save its plan, its clients' history and a text report in this `folder`")
@@ -192,7 +194,10 @@ func parseSeeds(text string) (first, last uint64, err error) {
 }
 
 func (f *runFlags) task(seed uint64) task {
-	return task{Seed: seed, Scenario: f.scenario, Workload: f.workload, Unrestricted: f.unrestricted, Plan: absolute(f.plan), Reseed: f.reseed, Save: absolute(f.save), Trace: absolute(f.trace), BlackBox: f.blackBox}
+	return task{
+		Seed: seed, Scenario: f.scenario, Workload: f.workload, Unrestricted: f.unrestricted, LyingDisks: f.lyingDisks,
+		Plan: absolute(f.plan), Reseed: f.reseed, Save: absolute(f.save), Trace: absolute(f.trace), BlackBox: f.blackBox,
+	}
 }
 
 func absolute(name string) string {
@@ -284,6 +289,9 @@ func commandToRepeat(t task) string {
 		command += " --unrestricted"
 	case t.Scenario != "":
 		command += " --scenario " + t.Scenario
+	}
+	if t.LyingDisks {
+		command += " --lying-disks"
 	}
 	if t.Workload != "" {
 		command += " --workload " + t.Workload

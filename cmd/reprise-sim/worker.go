@@ -31,6 +31,8 @@ type task struct {
 	Workload string `json:"workload,omitempty"`
 	// Unrestricted: disk damage may hit any number of nodes, even a majority.
 	Unrestricted bool `json:"unrestricted,omitempty"`
+	// LyingDisks: the nodes' disks lie about fsync.
+	LyingDisks bool `json:"lying_disks,omitempty"`
 	// Plan is the file with the plan to run; "" to run the plan of the seed.
 	Plan string `json:"plan,omitempty"`
 	// Reseed: the file's plan runs under Seed instead of its own seed.
@@ -111,6 +113,7 @@ func (t *task) run() (*outcome, error) {
 		return nil, err
 	}
 	o := newOutcome(result, time.Since(began))
+	o.LyingDisks = p.LyingDisks
 	if t.Save != "" && result.Verdict == checker.Fail {
 		if err := save(t.Save, p, result); err != nil {
 			return nil, err
@@ -132,7 +135,7 @@ func (t *task) plan() (*plan.Plan, error) {
 	case t.Plan != "":
 		return readPlan(t.Plan, io.Discard) // the parent process has reported unknown fields
 	}
-	return plan.Recipe{Workload: t.Workload, Scenario: t.Scenario, Unrestricted: t.Unrestricted}.Plan(t.Seed)
+	return plan.Recipe{Workload: t.Workload, Scenario: t.Scenario, Unrestricted: t.Unrestricted, LyingDisks: t.LyingDisks}.Plan(t.Seed)
 }
 
 // readPlan reads a plan from a file, and writes the names of ignored fields to notes.

@@ -60,6 +60,9 @@ func (c *Cluster) Add() *Node {
 		LateIn:  config.LateIn,
 		LateMax: env.Time(config.LateMicros) * env.Microsecond,
 	})
+	if c.run.Plan.LyingDisks {
+		n.Host.Disk.Lie()
+	}
 	n.Host.After, n.reports = n.checkAfterStep, newReports(c.run, n.Host)
 	if c.canChangeAddresses() {
 		n.Host.MoveTo(n.newAddress()) // so that addresses differ from machine names

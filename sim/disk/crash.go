@@ -73,6 +73,9 @@ func (d *Disk) MarkClean(name string) {
 func (d *Disk) PowerOff(c Crash) Loss {
 	d.endLife()
 	d.crashes++
+	if d.lying {
+		c = Crash{Lose: 100} // the cache is lost, and no later change can have overtaken it
+	}
 	var loss Loss
 	p := power{disk: d, crash: c, loss: &loss, files: make(map[string]*file), folders: make(map[string]*folder)}
 	root := d.folders[""]

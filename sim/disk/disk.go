@@ -74,6 +74,7 @@ type Disk struct {
 	slow        int64    // factor of all delays, at least 1
 	limit       int64    // greatest sum of the sizes of all files; below 0 is unlimited
 	hidden      bool     // Handle.Free ignores the limit; see HideLimit
+	lying       bool     // see Lie
 	// latest has the running process's last call on each file or folder that it has changed.
 	latest map[string]*call
 	bandwidth

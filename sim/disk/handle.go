@@ -126,11 +126,10 @@ func (h *Handle) Sync(ticket env.Ticket, name string) {
 				h.broken[name] = true
 				err = cmp.Or(err, env.ErrIO)
 			case err == nil:
-				astray, led := d.divert(f, through)
-				d.reportDurable(f, f.settle(through))
-				if led {
-					d.misplace(f, astray)
+				if d.lying {
+					f.detach(through)
 				}
+				d.persist(func() { d.settleFile(f, through) })
 			}
 			if err != nil {
 				d.watcher.SyncFailed(name, err)
@@ -142,7 +141,10 @@ func (h *Handle) Sync(ticket env.Ticket, name string) {
 	if f := d.folders[name]; f != nil {
 		through := f.changeCount()
 		h.scheduleEnd(&f.queue, d.syncDelay(nil), func() {
-			f.settle(through)
+			if d.lying {
+				f.finishCalls(through)
+			}
+			d.persist(func() { f.settle(through) })
 			answer(func(p env.Process) { p.Synced(ticket, err) })
 		})
 		return
@@ -153,6 +155,15 @@ func (h *Handle) Sync(ticket env.Ticket, name string) {
 	h.scheduleEnd(&queue{}, d.syncDelay(nil), func() {
 		answer(func(p env.Process) { p.Synced(ticket, err) })
 	})
+}
+
+// settleFile puts a file's changes up to the given number on stable storage. A fault may misdirect one of them.
+func (d *Disk) settleFile(f *file, through uint64) {
+	astray, led := d.divert(f, through)
+	d.reportDurable(f, f.settle(through))
+	if led {
+		d.misplace(f, astray)
+	}
 }
 
 // Load reads a range of a file; see env.Disk.

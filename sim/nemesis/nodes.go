@@ -118,6 +118,10 @@ func (n *Nemesis) cutPower(node *cluster.Node, f *plan.Fault) {
 	}
 	n.run.Counts.LostBytes += loss.Bytes
 	n.run.Counts.TornWrites += loss.Torn
+	if node.Host.Disk.Lies() {
+		n.run.LogEventAs(recording.LosesPower, string(node.Host.Name), "loses power, and with it the %d bytes in its disk's cache", loss.Bytes)
+		return
+	}
 	n.run.LogEventAs(recording.LosesPower, string(node.Host.Name),
 		"loses power, and with it %d unsynced bytes of %d writes (%d torn) and %d creations or removals of files", loss.Bytes, loss.Writes, loss.Torn, loss.Names)
 }

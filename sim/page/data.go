@@ -109,6 +109,7 @@ type account struct {
 	Name        string    `json:"name"`
 	Headline    string    `json:"headline"`
 	Detail      string    `json:"detail"`
+	Caveat      string    `json:"caveat,omitempty"`
 	Legend      string    `json:"legend"`
 	LookAt      string    `json:"lookAt"`
 	Cause       string    `json:"cause,omitempty"`
@@ -213,7 +214,8 @@ func encodePlan(p *plan.Plan) string {
 // of that event in data.Events.
 func newAccount(s *story.Story, moved []int, name recording.Naming) account {
 	a := account{
-		Verdict: string(s.Verdict), Name: s.Name, Headline: s.Headline, Detail: s.Detail, Legend: s.Legend, LookAt: s.LookAt, Facts: s.Facts, Code: s.Code,
+		Verdict: string(s.Verdict), Name: s.Name, Headline: s.Headline, Caveat: s.Caveat,
+		Detail: s.Detail, Legend: s.Legend, LookAt: s.LookAt, Facts: s.Facts, Code: s.Code,
 		Partition: s.Partition, Offset: int64(s.Offset), Record: recordName(s.Record, name), Replicas: s.Replicas,
 		Lines: newLines(s.Lines, moved), FaultsTitle: s.FaultsTitle, Faults: newLines(s.Faults, moved), Also: s.Also,
 		Cause: s.Cause, Fix: s.Fix, LossLines: story.LossLines(s.Losses),

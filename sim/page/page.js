@@ -71,6 +71,7 @@ class Page {
     document.title = `Reprise: ${story.name || story.verdict || "a history"}`;
     $("headline").replaceChildren(...(story.name ? [make("b", {}, story.name), " · "] : []), story.headline);
     $("detail").textContent = [story.detail, story.legend].filter(Boolean).join(". ");
+    if (story.caveat) $("detail").prepend(make("b", {}, story.caveat), " ");
     $("facts").textContent = [
       ...(story.facts ?? []),
       ...(story.lookAt && !story.cause ? [`look at: ${story.lookAt}`] : []),

@@ -54,6 +54,9 @@ func (p *Plan) checkDisaster() error {
 	if disasters > 1 || disasters > 0 && p.Unrestricted {
 		return fmt.Errorf("a plan has at most one %s, and none if it is unrestricted", LostMajority)
 	}
+	if p.LyingDisks && disasters > 0 {
+		return fmt.Errorf("a plan with lying disks has no %s, because the recovery is judged by what the disks have synced", LostMajority)
+	}
 	return nil
 }
 

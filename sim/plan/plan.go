@@ -52,6 +52,10 @@ type Plan struct {
 	// not replaced. The cluster need not recover then, and nodes may refuse to serve. But every
 	// answer must be right.
 	Unrestricted bool `json:"unrestricted,omitempty"`
+	// LyingDisks: the nodes' disks confirm each fsync while its data is still in a volatile cache, so a
+	// power failure loses the last second of synced writes. That is outside the fault model: the broker
+	// cannot keep its promises then. The run is judged only by what clients saw, because the oracles rely on fsync.
+	LyingDisks bool `json:"lying_disks,omitempty"`
 	// Strict: a fault fires only on its target and at its moment, and a run in which one does not fire
 	// is weak. Otherwise a fault whose target is down hits another node.
 	Strict bool `json:"strict,omitempty"`

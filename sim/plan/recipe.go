@@ -19,6 +19,9 @@ type Recipe struct {
 	Scenario string
 	// Unrestricted: faults may damage the data of a majority of the nodes.
 	Unrestricted bool
+	// LyingDisks: the plan is short, has Plan.LyingDisks, and cuts the power of all nodes. Most such runs lose
+	// records. It cannot be combined with the other fields.
+	LyingDisks bool
 }
 
 // Plan makes the plan of a seed. It returns an error for an unknown name, and for parts that cannot meet.
@@ -29,6 +32,10 @@ func (r Recipe) Plan(seed uint64) (*Plan, error) {
 	switch {
 	case r.Unrestricted && r.Scenario != "":
 		return nil, errors.New("a scenario cannot be unrestricted: it tests a recovery, and an unrestricted run need not recover")
+	case r.LyingDisks && r != Recipe{LyingDisks: true}:
+		return nil, errors.New(`lying disks come with their own workload and faults; for others, write a plan with "lying_disks: true"`)
+	case r.LyingDisks:
+		return generateLying(seed), nil
 	case r.Unrestricted:
 		return generate(seed, r.Workload, unrestricted), nil
 	case r.Scenario != "":
@@ -69,12 +76,19 @@ func GenerateUnrestricted(seed uint64) *Plan { return generate(seed, "", unrestr
 // New makes a plan to which a program adds its own faults: three nodes, and 15 s of the standard
 // workload. The seed draws the operations and the settings of the machines.
 func New(seed uint64) *Plan {
+	g := newPlainGenerator(seed)
+	g.finish()
+	return g.plan
+}
+
+// newPlainGenerator starts a short plan with three nodes, the standard workload and no faults.
+func newPlainGenerator(seed uint64) *generator {
 	g := newGenerator(seed)
 	g.setLength(shortLength)
 	g.drawConfig()
-	g.plan.Nodes, g.plan.Small = 3, true
-	g.finish()
-	return g.plan
+	g.plan.Nodes = 3
+	g.plan.Small = true
+	return g
 }
 
 // schedule is what goes wrong in a plan, and when.

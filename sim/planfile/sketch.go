@@ -26,6 +26,9 @@ func Sketch(p *plan.Plan) string {
 	if p.Unrestricted {
 		text += "unrestricted: true\n"
 	}
+	if p.LyingDisks {
+		text += "lying_disks: true\n"
+	}
 	text += fmt.Sprintf("workload: {kind: %s, clients: %d, partitions: %d}\nfaults:\n", cmp.Or(w.Kind, logWorkload), w.Clients, w.Partitions)
 	var kinds []plan.Kind
 	for _, f := range p.Faults {

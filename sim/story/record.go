@@ -56,6 +56,9 @@ func (r *recordPath) nameIn(e *recording.Event, p *recording.Part) (name string)
 func (r *recordPath) step(e *recording.Event, p *recording.Part, name string) (string, int) {
 	switch e.Kind {
 	case recording.Wrote:
+		if r.about.lyingDisks {
+			return r.told.once(most, fmt.Sprintf("%s writes %s; its disk will confirm the fsync, but only caches the data", e.Host, name))
+		}
 		return r.told.lowerIfRepeated(r.diskWorth(), fmt.Sprintf("%s writes %s to its disk", e.Host, name))
 	case recording.Synced:
 		return r.told.lowerIfRepeated(r.diskWorth(), fmt.Sprintf("%s has synced %s", e.Host, name))

@@ -55,6 +55,8 @@ type Story struct {
 	// Headline says in one sentence what went wrong, or that nothing did. Detail names the record,
 	// the nodes and the operations that show it. LookAt says where the cause often is.
 	Headline, Detail, LookAt string
+	// Caveat says why the run is outside the fault model, or is "".
+	Caveat string
 	// Legend translates the numbers in Detail into the names that the lines use. It also names the
 	// transaction of the failure's record, and the protocol of each client. It may be "".
 	Legend string

@@ -28,6 +28,8 @@ type subject struct {
 	// anomaly is nil for a violation. culprit is the event of the history that the anomaly blames.
 	anomaly *checker.Anomaly
 	culprit histories.Index
+	// lyingDisks is plan.Plan.LyingDisks.
+	lyingDisks bool
 }
 
 // rogue is the client that breaks rules on purpose.

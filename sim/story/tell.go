@@ -23,6 +23,7 @@ const MaxLines = 15
 func Tell(p *plan.Plan, r *sim.Result) *Story {
 	s := &Story{Verdict: r.Verdict, Offset: histories.NoOffset, Record: histories.Unreadable}
 	s.Facts = []string{fmt.Sprintf("seed %d", p.Seed), "workload " + cmp.Or(p.Workload.Kind, "log")}
+	s.Caveat = Caveat(p)
 	findings := r.Findings()
 	if len(findings) == 0 {
 		s.Headline = passedHeadline(&r.Report, r.Reasons)
@@ -30,6 +31,7 @@ func Tell(p *plan.Plan, r *sim.Result) *Story {
 	}
 	first := findings[0]
 	about, until := subjectOf(r, first), failureTime(r, first)
+	about.lyingDisks = p.LyingDisks
 	s.Name, s.Legend, s.Also = first.Name, legend(r, first, about), others(r, findings[1:])
 	s.Partition, s.Offset, s.Record = about.partition, about.offset, about.record
 	meaning := Seen[s.Name]
@@ -55,6 +57,14 @@ func Tell(p *plan.Plan, r *sim.Result) *Story {
 		s.Code = r.Recording.CodeOf(&r.Recording.Events[f.doubtful])
 	}
 	return s
+}
+
+// Caveat says why the runs of a plan are outside the fault model. It returns "" if they are not.
+func Caveat(p *plan.Plan) string {
+	if !p.LyingDisks {
+		return ""
+	}
+	return "This run is outside the fault model: its disks lie about fsync. No broker can keep its promises on such disks."
 }
 
 // failureTime returns the time at which a finding showed, counted from the start of the run.

@@ -20,6 +20,9 @@ func (s *Story) Write(w io.Writer) error {
 		verdict += ": " + s.Name
 	}
 	fmt.Fprintf(&b, "%s\n%s\n", verdict, s.Headline)
+	if s.Caveat != "" {
+		fmt.Fprintf(&b, "%s\n", wrap(s.Caveat, columns))
+	}
 	if s.Detail != "" {
 		fmt.Fprintf(&b, "%s\n", wrap(s.Detail, columns))
 	}
