@@ -43,6 +43,8 @@ type Result struct {
 
 	History *histories.History `json:"-"`
 	Events  []testbed.Event    `json:"-"`
+	// LeaderChanges are the notes in History at which another node than before became a partition's leader.
+	LeaderChanges []histories.Index `json:"-"`
 	// Recording is nil unless requested.
 	Recording *recording.Recording `json:"-"`
 	// Nodes says what each node was doing at the end. It is set only with Options.Until.
@@ -58,7 +60,8 @@ func (r *run) conclude() *Result {
 		Seed: r.Plan.Seed, Trace: r.World.Digest.String(), Counts: r.Counts,
 		VirtualMillis: int64(r.World.Agenda.Now() / env.Millisecond),
 		History:       &r.Recorded, Events: r.Events(), Received: r.Received(),
-		Recording: r.Recording.End(r.ReadyAt(), r.GroupNames()),
+		Recording:     r.Recording.End(r.ReadyAt(), r.GroupNames()),
+		LeaderChanges: r.leaderChanges,
 	}
 	r.countAdminOperations()
 	logs := r.logs()
@@ -107,6 +110,9 @@ func (r *run) reportMissed(result *Result) {
 
 // InvalidPlan: Run was given a plan that plan.Plan.Check refuses, and ran nothing.
 const InvalidPlan oracle.Name = "invalid-plan"
+
+// PropertyBroken: a property of a user's test does not hold; see package proptest. Run never reports it.
+const PropertyBroken oracle.Name = "property"
 
 // refusal is the result of an invalid plan.
 func refusal(seed uint64, why error) *Result {
@@ -165,14 +171,14 @@ func (r *run) countAdminOperations() {
 }
 
 // options returns the checker's options. To pass, a run normally needs a minimum number of
-// operations, faults and leader changes. Plans marked Small are exempt, and so are Unrestricted
-// ones, whose faults may damage a majority of the nodes, and those that have lost their majority.
+// operations, faults and leader changes. Plans marked Small are exempt, and so are those
+// whose faults may damage a majority of the nodes, and those that have lost their majority.
 func (r *run) options() checker.Options {
 	var o checker.Options
 	// Retention and the deletions in a pipeline do not wait for readers, and an unrestricted run has
 	// no logs that stand in for them.
 	o.Thresholds.AllowUnjudged = r.Plan.Unrestricted && (len(r.Plan.RetainingTopics()) > 0 || r.Plan.Pipeline.Used())
-	if r.Plan.Small || r.Plan.Unrestricted || r.Former != nil {
+	if r.Plan.Small || r.Plan.Unrestricted || r.Plan.LyingDisks || r.Former != nil {
 		return o
 	}
 	o.Thresholds = checker.Standard()

@@ -15,6 +15,7 @@ import (
 	"io"
 	"slices"
 
+	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/broker/trace"
 	"github.com/reprise-mq/reprise/histories"
@@ -73,6 +74,10 @@ type run struct {
 	election trace.Event
 	// elected is the node that reported that event.
 	elected env.Endpoint
+	// leaders has the latest leader of each raft group.
+	leaders map[api.GroupID]*cluster.Node
+	// leaderChanges becomes Result.LeaderChanges.
+	leaderChanges []histories.Index
 	// program is nil unless a user's program takes the place of the workload.
 	program program.Program
 	// drill is nil until losePartitions.
@@ -119,6 +124,7 @@ func (r *run) setUp(p *plan.Plan, w *world.World, o Options) {
 	r.Run = testbed.New(p, w, oracle.New(view{r}))
 	r.BlackBox = o.BlackBox || p.LyingDisks
 	r.Measure = r.measure
+	r.leaders = make(map[api.GroupID]*cluster.Node)
 	r.Oracle.FoundedWith(p.Config.SegmentBytes)
 	w.Failed = func(h *world.Host, what string) {
 		r.FailAbout(testbed.Panicked, oracle.About().On(h.Name), "%s: %s", h.Name, what)

@@ -68,7 +68,9 @@ func (w watcher) Sent(from, to env.Endpoint, m *api.Message, number uint64) {
 		w.noteFailure()
 		return
 	}
-	w.Oracle.Sent(from, to, m)
+	if !w.Plan.LyingDisks { // on such disks, every message promises more than is durable
+		w.Oracle.Sent(from, to, m)
+	}
 	w.cluster.Sent(from, to, m)
 	w.clients.Sent(from, to, m)
 	w.adversary.Sent(from, to, m)
@@ -159,6 +161,8 @@ func (r *run) traced(n *cluster.Node, e trace.Event) {
 
 // recordLeader notes in the history that a node has become the leader of a raft group.
 func (r *run) recordLeader(n *cluster.Node, e trace.Event) {
+	before := r.leaders[e.Group]
+	r.leaders[e.Group] = n
 	if !r.Ready() {
 		return
 	}
@@ -172,6 +176,9 @@ func (r *run) recordLeader(n *cluster.Node, e trace.Event) {
 	}
 	if note.Topic == "" && e.Group != api.MetaGroup {
 		return
+	}
+	if note.Topic != "" && before != nil && before != n {
+		r.leaderChanges = append(r.leaderChanges, r.Recorder.Len())
 	}
 	r.Recorder.Note(r.Now(), note)
 }

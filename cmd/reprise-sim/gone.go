@@ -8,6 +8,7 @@ import (
 
 	"github.com/reprise-mq/reprise/checker"
 	"github.com/reprise-mq/reprise/cmd/cli"
+	"github.com/reprise-mq/reprise/sim"
 	"github.com/reprise-mq/reprise/sim/plan"
 	"github.com/reprise-mq/reprise/sim/saved"
 )
@@ -21,11 +22,31 @@ const whyGone = `
 'reprise-sim diff' with --build shows the first event at which two builds differ.
 `
 
+// brokenProperty takes the name of a file.
+const brokenProperty = `
+This run broke a property of a Go test, and only that test knows the property.
+the failure as it was:   reprise-sim inspect %[1]s
+the property again:      go test -run NAME_OF_THE_TEST -proptest.replay=%[1]s
+`
+
+// isBrokenProperty reports whether a file is a run that package proptest has saved for its test's own property.
+func isBrokenProperty(file string) bool {
+	if !strings.HasSuffix(file, saved.Suffix) {
+		return false
+	}
+	_, r, err := readRun(file)
+	return err == nil && r.Violation != nil && r.Violation.Name == sim.PropertyBroken
+}
+
 // tellIfGone is called with a plan that did not fail, and the file that it came from. If that file
 // is a saved failure, it writes to notes why the failure may be gone.
 func tellIfGone(notes io.Writer, file string, p *plan.Plan) {
 	if p.Kept != nil {
 		fmt.Fprintf(notes, "\n%s once failed with %q. It does not fail on this build: it is kept as the test of the fix.\n", file, p.Kept.Was)
+		return
+	}
+	if isBrokenProperty(file) {
+		fmt.Fprintf(notes, brokenProperty, cli.ShellWord(file))
 		return
 	}
 	original := originalFailure(file)

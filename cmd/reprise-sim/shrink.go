@@ -244,8 +244,16 @@ func endedEarly(o *outcome) bool { return o.Counts != nil && o.Counts.ReadyMilli
 
 // size describes the size of a plan in a line.
 func size(p *plan.Plan) string {
-	return fmt.Sprintf("%d faults, %d operations, %d nodes, %d clients, %d partitions, %.1f s",
-		len(p.Faults), len(p.Operations), p.Nodes, p.Workload.Clients, p.Workload.Partitions, float64(p.Safety)/1000)
+	return fmt.Sprintf("%s, %s, %s, %s, %s, %.1f s",
+		counted(len(p.Faults), "fault"), counted(len(p.Operations), "operation"), counted(p.Nodes, "node"),
+		counted(p.Workload.Clients, "client"), counted(p.Workload.Partitions, "partition"), float64(p.Safety)/1000)
+}
+
+func counted(n int, noun string) string {
+	if n == 1 {
+		return "1 " + noun
+	}
+	return fmt.Sprintf("%d %ss", n, noun)
 }
 
 // reduced is the result of shrink in JSON.

@@ -16,7 +16,7 @@ const falseAlarm = "False alarm: "
 // The manual's table of found bugs has a row for each kept plan that is no false alarm, with its
 // verdict, and no other row.
 func TestManualListsKept(t *testing.T) {
-	const page, folder = "docs/design/found-bugs.md", "](../histories/kept/"
+	const page, folder = "docs/design/found-bugs.md", "](../../histories/kept/"
 	text, err := os.ReadFile("../../" + page)
 	if err != nil {
 		t.Fatal(err)

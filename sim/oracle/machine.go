@@ -151,7 +151,8 @@ func (r partitionReference) apply(index api.Index, data []byte) effect {
 	if piece, ok := partition.PieceOf(data); ok && out.Code == api.Code_OK {
 		e.piece = &piece
 	}
-	if number := partition.TransactionNumber(data); number != 0 {
+	// After lying disks have lost meta's last entries, a group's id may come to name another kind of log.
+	if number := partition.TransactionNumber(data); number != 0 && len(records) > 0 {
 		marker, ok := batch.ParseMarker(records)
 		e.transaction, e.marker, e.commit = transactionID{batch.TransactorOf(records), api.TransactionNumber(number)}, ok, marker.Commit
 	}

@@ -5,16 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
-	"regexp"
 	"strings"
-	"sync"
 
 	"github.com/reprise-mq/reprise/broker/env"
-	"github.com/reprise-mq/reprise/broker/prng"
 	"github.com/reprise-mq/reprise/checker"
 	"github.com/reprise-mq/reprise/sim"
 	"github.com/reprise-mq/reprise/sim/internal/appstory"
+	"github.com/reprise-mq/reprise/sim/internal/gotest"
 	"github.com/reprise-mq/reprise/sim/page"
 	"github.com/reprise-mq/reprise/sim/recording"
 	"github.com/reprise-mq/reprise/sim/story"
@@ -76,29 +73,28 @@ func programLog(r *sim.Result) (ready env.Time, notes []appstory.Note) {
 	return r.Recording.Ready, notes
 }
 
-var (
-	temporaryFolder = sync.OnceValues(func() (string, error) { return os.MkdirTemp("", "simtest-") })
-	unsafeInPath    = regexp.MustCompile(`[^\w-]+`)
-)
+// command returns the shell command that runs the current seed.
+func (s *search) command() string {
+	launcher := []string{"go", "test"}
+	if given := gotest.LinesOf("SIMTEST_COMMAND"); overlay != nil && len(given) > 0 {
+		launcher = given
+	} else if overlay != nil {
+		launcher[0] = "reprise-sim"
+	}
+	return gotest.Command(launcher, s.t, fmt.Sprint("-simtest.seed=", s.seed))
+}
 
 // writePage writes the page of a run, and returns its path. Under rapid, each failure replaces the page
 // of the one before, so the page of the smallest case remains.
 func (s *search) writePage(o *outcome, told *story.Story) (path string, err error) {
-	folder := cmp.Or(s.label.Folder, setting("out"))
-	if folder == "" {
-		folder, err = temporaryFolder()
-	} else if folder, err = filepath.Abs(folder); err == nil {
-		err = os.MkdirAll(folder, 0o777)
-	}
+	name, err := gotest.Stem(cmp.Or(s.label.Folder, setting("out")), s.label.Name)
 	if err != nil {
 		return "", err
 	}
-	// The hash tells apart the tests of different packages, and names that differ in unsafe characters.
-	name := fmt.Sprintf("%.100s-%04x", unsafeInPath.ReplaceAllString(s.label.Name, "_"), uint16(prng.HashString(testedPackage()+s.label.Name)))
 	if !s.underRapid {
 		name += fmt.Sprint("-seed-", s.seed)
 	}
-	file, err := os.Create(filepath.Join(folder, name+".html"))
+	file, err := os.Create(name + ".html")
 	if err != nil {
 		return "", err
 	}

@@ -165,6 +165,7 @@ var Inside = map[string]Meaning{
 	"unconfirmed-read":   {"a leader answered a read without asking whether it still leads", "which reads wait for a quorum, and any lease or shortcut that lets one pass"},
 	"stuck":              {"the cluster did not recover in time, or an operation had no answer", "the step that should follow the last one shown, and who has to take it"},
 	"panic":              {"a node or a client panicked", "the stack in the witness"},
+	"property":           {"a property that the test asserts does not hold", "the faults and elections above; the property may also ask for more than Reprise promises"},
 	"invalid-plan":       {"a program gave the simulator an invalid plan, so nothing ran", "the field that the witness names"},
 	"hang":               {"the simulation did not end", "a loop that does not end"},
 	"crash":              {"the simulator itself crashed", "the stack in the witness"},

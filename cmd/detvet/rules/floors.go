@@ -52,6 +52,7 @@ var plan = map[string]int{
 	"broker/internal/placement": 1,
 	"sim/internal/excuse":       1,
 	"sim/internal/faultkind":    1,
+	"sim/internal/gotest":       1,
 
 	"broker/batch/zstd":    2,
 	"broker/env/envtest":   2,
@@ -173,7 +174,8 @@ var plan = map[string]int{
 	"sim/page":  15,
 	"sim/saved": 15,
 
-	"sim/simtest": 16,
+	"sim/simtest":  16,
+	"sim/proptest": 16,
 
 	"cmd/reprise-sim/internal/memory":  8,
 	"cmd/reprise-sim/internal/overlay": 8,
@@ -252,7 +254,7 @@ var only = map[string][]string{
 	// Libraries for tests. Imports in _test.go files are not checked, so these entries restrict
 	// only other files. No package is named "tests", so that value confines a library to _test.go
 	// files.
-	"pgregory.net/rapid":                {"broker/env/envtest"},
+	"pgregory.net/rapid":                {"broker/env/envtest", "sim/proptest"},
 	"github.com/cockroachdb/datadriven": {"tests"},
 }
 

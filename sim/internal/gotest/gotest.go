@@ -1,4 +1,6 @@
-package simtest
+// Package gotest knows how "go test" has started the current test: which command runs the test again, and
+// where the files of its failure go. It runs nothing.
+package gotest
 
 import (
 	"flag"
@@ -12,6 +14,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"github.com/reprise-mq/reprise/broker/prng"
 )
 
 // testFolder is where the test binary has started, which is the folder of the test's files.
@@ -24,25 +28,42 @@ var buildInfo = sync.OnceValue(func() *debug.BuildInfo {
 	return &debug.BuildInfo{}
 })
 
-// command returns the shell command that runs the current seed.
-func (s *search) command() string {
-	words := []string{"go", "test"}
-	if given := linesOf("SIMTEST_COMMAND"); overlay != nil && len(given) > 0 {
-		words = given
-	} else if overlay != nil {
-		words[0] = "reprise-sim"
-	}
-	words = slices.Concat(words, []string{"-v"}, testFlags(), testTargets(), []string{"-run"})
-	if _, ok := s.t.(*testing.B); ok {
+// Command returns the shell command that runs a test again. The command begins with the launcher, such as
+// "go test", and ends with the given flag.
+func Command(launcher []string, t interface{ Name() string }, last string) string {
+	words := slices.Concat(launcher, []string{"-v"}, testFlags(), testTargets(), []string{"-run"})
+	if _, ok := t.(*testing.B); ok {
 		words = append(words, "^$", "-bench")
 	}
-	pattern := "^" + strings.ReplaceAll(regexp.QuoteMeta(s.t.Name()), "/", "$/^") + "$"
-	return shellLine(append(words, pattern, fmt.Sprint("-simtest.seed=", s.seed)))
+	pattern := "^" + strings.ReplaceAll(regexp.QuoteMeta(t.Name()), "/", "$/^") + "$"
+	return ShellLine(append(words, pattern, last)...)
 }
 
-// linesOf returns the words in a variable that reprise-sim test sets.
-func linesOf(variable string) []string {
+// LinesOf returns the words in a variable that reprise-sim test sets.
+func LinesOf(variable string) []string {
 	return strings.FieldsFunc(os.Getenv(variable), func(r rune) bool { return r == '\n' })
+}
+
+var (
+	temporaryFolder = sync.OnceValues(func() (string, error) { return os.MkdirTemp("", "simtest-") })
+	unsafeInPath    = regexp.MustCompile(`[^\w-]+`)
+)
+
+// Stem returns the absolute path, without an extension, for the files of the test with the given name. It
+// creates their folder. If folder is "", they go to a temporary one that outlasts the test.
+func Stem(folder, test string) (string, error) {
+	var err error
+	if folder == "" {
+		folder, err = temporaryFolder()
+	} else if folder, err = filepath.Abs(folder); err == nil {
+		err = os.MkdirAll(folder, 0o777)
+	}
+	if err != nil {
+		return "", err
+	}
+	// The hash tells apart the tests of different packages, and names that differ in unsafe characters.
+	name := fmt.Sprintf("%.100s-%04x", unsafeInPath.ReplaceAllString(test, "_"), uint16(prng.HashString(testedPackage()+test)))
+	return filepath.Join(folder, name), nil
 }
 
 // testFlags returns the flags of go test that change what the test does.
@@ -74,7 +95,7 @@ func testTargets() []string {
 	if testedPackage() != "." {
 		return []string{testedPackage()}
 	}
-	files := linesOf("SIMTEST_FILES")
+	files := LinesOf("SIMTEST_FILES")
 	if len(files) == 0 {
 		context := build.Default
 		context.BuildTags = strings.Split(buildSetting("-tags"), ",")
@@ -100,7 +121,9 @@ func testedPackage() string {
 
 var plainWord = regexp.MustCompile(`^[\w./=,:@+-]+$`)
 
-func shellLine(words []string) string {
+// ShellLine joins the words of a command, and quotes those that a shell would change.
+func ShellLine(words ...string) string {
+	words = slices.Clone(words)
 	for i, word := range words {
 		if !plainWord.MatchString(word) {
 			words[i] = "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
