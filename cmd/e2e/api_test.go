@@ -19,7 +19,7 @@ const module = "github.com/reprise-mq/reprise"
 
 // A program written for an earlier release compiles with the current one: every frozen name exists
 // with a compatible type.
-func TestProgramsCompile(t *testing.T) { withEachEarlier(t, programsCompile, third, latest) }
+func TestProgramsCompile(t *testing.T) { withEachEarlier(t, programsCompile, third, fourth, latest) }
 
 func programsCompile(t *testing.T, old *release) {
 	var published []string

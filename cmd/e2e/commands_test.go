@@ -13,7 +13,7 @@ import (
 // Scripts for an earlier release's command line work with the current one: every command, flag and
 // environment variable in its help still exists, with the same default. (TestStoredData compares
 // the JSON output.)
-func TestScriptsWork(t *testing.T) { withEachEarlier(t, scriptsWork, latest) }
+func TestScriptsWork(t *testing.T) { withEachEarlier(t, scriptsWork, fourth, latest) }
 
 func scriptsWork(t *testing.T, old *release) {
 	before, now := commands(t, old, nil), commands(t, today, nil)

@@ -28,7 +28,7 @@ var gatedChanges = []gatedChange{
 // Clients of both releases run throughout.
 func TestRollbackWithAHeldLevel(t *testing.T) {
 	t.Parallel()
-	for _, old := range []*release{third, latest} {
+	for _, old := range []*release{third, fourth} {
 		t.Run(old.name, func(t *testing.T) { rollBackWithAHeldLevel(t, old) })
 	}
 }

@@ -14,7 +14,7 @@ import (
 // release stored. Two nodes are stopped by SIGKILL and one by SIGTERM, while clients keep running.
 // Topics, records, consumer groups, users, ACLs and producers must all survive. Old records can then
 // be compacted.
-func TestStoredData(t *testing.T) { withEachEarlier(t, storedData, latest) }
+func TestStoredData(t *testing.T) { withEachEarlier(t, storedData, fourth, latest) }
 
 func storedData(t *testing.T, old *release) {
 	setup := processtest.PasswordSetup(t)

@@ -28,13 +28,18 @@ func readmeBlock(t *testing.T, language string) []string {
 	return strings.Split(block, "\n")
 }
 
-func TestReadmeQuotesTheDemo(t *testing.T) {
-	_, stdout, stderr := call("demo", "--out", filepath.Join(t.TempDir(), "demo.html"))
-	rest := stdout
+// The README quotes the failure of the second tutorial, whose outputs a test in cmd/e2e compares with real ones.
+func TestReadmeQuotesTheTutorial(t *testing.T) {
+	const command = "reprise-sim run --lying-disks --seed 3\n"
+	tutorial := projectFile(t, "docs/tutorials/2-find-a-failure.md")
+	if !strings.Contains(tutorial, command) || !strings.Contains(projectFile(t, "README.md"), command) {
+		t.Errorf("the README and the tutorial must both have the command %s", command)
+	}
+	rest := tutorial
 	for _, line := range readmeBlock(t, "text") {
 		var found bool
-		if _, rest, found = strings.Cut(rest, "\n"+strings.TrimSuffix(line, "...")); !found {
-			t.Fatalf("the README's line %q is missing or out of order in\n%s%s", line, stdout, stderr)
+		if _, rest, found = strings.Cut(rest, "\n"+line); !found {
+			t.Fatalf("the README's line %q is missing or out of order in the tutorial", line)
 		}
 	}
 }
