@@ -123,7 +123,8 @@ func (n *Nemesis) cutPower(node *cluster.Node, f *plan.Fault) {
 		return
 	}
 	n.run.LogEventAs(recording.LosesPower, string(node.Host.Name),
-		"loses power, and with it %d unsynced bytes of %d writes (%d torn) and %d creations or removals of files", loss.Bytes, loss.Writes, loss.Torn, loss.Names)
+		"loses power, and with it %d unsynced bytes (%d writes lost, %d torn) and %d creations or removals of files",
+		loss.Bytes, loss.Writes, loss.Torn, loss.Names)
 }
 
 // crashAll cuts the power of all nodes. They restart one after the other.
