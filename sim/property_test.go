@@ -12,7 +12,7 @@ import (
 	"github.com/reprise-mq/reprise/workloads"
 )
 
-// An example of a property test of the broker: whatever faults rapid draws, no acknowledged record is
+// A property test needs no more than sim.Run: whatever faults rapid draws, no acknowledged record is
 // lost and the cluster recovers. A plan always gives the same run, so rapid can shrink a failure.
 func TestBrokerSurvivesAnyFaults(t *testing.T) {
 	t.Parallel()

@@ -66,7 +66,7 @@ var usualFaults = []plan.Kind{
 
 // Faults draws one fault of the given kinds. By default these are crashes, kills and pauses, network partitions,
 // lossy links, and slow disks. A fault begins within the first 3 s, and lasts for up to 2 s. If it hits a node, that is
-// the leader or a follower of partition 0 at that time.
+// the leader or a follower of partition 0 at that time. Damage to stored data hits one of the first three nodes.
 //
 // Faults panics for a kind that needs more than a time and a target, such as [plan.Upgrade] or [plan.SetConfig].
 // To draw such a fault, build a [plan.Fault] with [rapid.Custom].
@@ -85,12 +85,16 @@ func Faults(kinds ...plan.Kind) *rapid.Generator[plan.Fault] {
 	return rapid.Custom(func(t *rapid.T) plan.Fault {
 		f := rapid.SampledFrom(templates).Draw(t, "kind")
 		row := faultkind.Of(f.Kind)
-		// Rapid prefers small numbers. With steps of 1 ms, most faults would be over before any timeout.
-		f.At = plan.Milliseconds(10 * rapid.IntRange(0, 300).Draw(t, "at"))
+		// Rapid shrinks towards 0. That stands for 1 s here, so that a shrunk fault hits clients at work,
+		// and not their first connection.
+		f.At = plan.Milliseconds((1_000 + 10*rapid.IntRange(0, 299).Draw(t, "at")) % 3_000)
 		if row.Takes("for") {
+			// Rapid also prefers small numbers. With steps of 1 ms, most faults would end before any timeout.
 			f.Length = plan.Milliseconds(250 * rapid.IntRange(1, 8).Draw(t, "length"))
 		}
-		if row.Hits == faultkind.Node {
+		if f.Target.Node != 0 { // the kind needs a node's number
+			f.Target.Node = rapid.IntRange(1, 3).Draw(t, "node")
+		} else if row.Hits == faultkind.Node {
 			f.Target = plan.Target{Topic: Topic, Role: rapid.SampledFrom([]plan.Role{plan.Leader, plan.Follower}).Draw(t, "role")}
 		}
 		if row.Takes("lose") && rapid.Bool().Draw(t, "torn") {
@@ -125,7 +129,7 @@ func defaultsOf(kind plan.Kind) (plan.Fault, error) {
 // Plan.Nodes, use [rapid.Map].
 func Plans(workloads *rapid.Generator[Workload], faults *rapid.Generator[[]plan.Fault]) *rapid.Generator[*plan.Plan] {
 	return rapid.Custom(func(t *rapid.T) *plan.Plan {
-		seed := rapid.Uint64Range(0, 1<<32).Draw(t, "seed")
+		seed := uint64(rapid.Uint16().Draw(t, "seed")) // each further bit would cost runs while shrinking
 		w := workloads.Draw(t, "workload")
 		p, err := newPlan(seed, w, faults.Draw(t, "faults"))
 		if err != nil {
