@@ -138,7 +138,13 @@ func parseNodes(flag string, texts []string) (nodes []uint64, err error) {
 	return nodes, nil
 }
 
+const nothingToMove = "nothing to move"
+
 func printMoves(out io.Writer, moves []client.Move) error {
+	if len(moves) == 0 {
+		_, err := fmt.Fprintln(out, nothingToMove)
+		return err
+	}
 	table := newTable(out, "PARTITION", "FROM", "TO")
 	for _, m := range moves {
 		fmt.Fprintf(table, "%s/%d\t%d\t%s\n", m.Topic, m.Partition, m.From, nodeOrNone(m.To))

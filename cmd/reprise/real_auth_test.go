@@ -326,7 +326,8 @@ func TestRealAuthFlags(t *testing.T) {
 		"is empty":                   {"--auth", "--peer-secret-file", empty},
 		"belong together":            {"--auth", "--peer-secret-file", secret, "--first-user", "a"},
 		"cannot name a user":         {"--auth", "--peer-secret-file", secret, "--first-user", "a b", "--first-password-file", secret},
-		"neither required nor":       {"--tls-client-auth", "requested"},
+		"needs --auth and --tls-ca":  {"--tls-client-auth", "requested"},
+		"is not a mode":              {"--tls-client-auth", "optional"},
 		"and do everything":          {"--listen", "0.0.0.0:1"},
 		"give --tls-cert and --tls-": {"--listen", "0.0.0.0:1", "--peer-secret-file", secret},
 	} {

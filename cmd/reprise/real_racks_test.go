@@ -41,6 +41,9 @@ func TestRealRacks(t *testing.T) {
 	if out := c.Command("cluster", "rebalance"); !strings.Contains(out, "nothing to move") {
 		t.Errorf("the second rebalance says\n%s", out)
 	}
+	if out := c.Command("cluster", "rebalance", "--dry-run"); !strings.Contains(out, "nothing to move") {
+		t.Errorf("the second rebalance is planned as\n%s", out)
+	}
 	awaitKafkaRacks(c, "a", "a", "b", "c")
 
 	c.Nodes[0].Process.Kill()

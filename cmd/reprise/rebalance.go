@@ -50,7 +50,7 @@ func (f *rebalanceFlags) run(cmd *cobra.Command) error {
 		if moved = moved || left > 0; moved {
 			fmt.Fprintf(out, "moves left: %d\n", left)
 		} else {
-			fmt.Fprintln(out, "nothing to move")
+			fmt.Fprintln(out, nothingToMove)
 		}
 	}}
 	ctx := cmd.Context()

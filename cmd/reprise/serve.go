@@ -301,8 +301,10 @@ func (f *serveFlags) credentials() (rpc.Credentials, error) {
 	switch {
 	case f.clientAuth == clientAuthRequested && f.auth && f.files.CA != "":
 		f.files.Requested = true
+	case f.clientAuth == clientAuthRequested:
+		return rpc.Credentials{}, cli.Usagef("--tls-client-auth requested needs --auth and --tls-ca; give both, or leave --tls-client-auth out")
 	case f.clientAuth != clientAuthRequired:
-		return rpc.Credentials{}, cli.Usagef("--tls-client-auth %q is neither required nor, with --auth and --tls-ca, requested", f.clientAuth)
+		return rpc.Credentials{}, cli.Usagef("--tls-client-auth %q is not a mode; write required or requested", f.clientAuth)
 	}
 	switch {
 	case f.files.Given():
