@@ -9,6 +9,8 @@ import (
 )
 
 func TestManualFollowsFromTheTable(t *testing.T) {
+	// baseMiB is an estimate for the program, its journal and eight worker threads. largeCopies is one for large
+	// batches, which may briefly exceed a limit.
 	const baseMiB, largeCopies, largestMiB = 160, 6, 64
 	expect := func(file, text string) {
 		if page, err := os.ReadFile("../../../" + file); !strings.Contains(string(page), text) {

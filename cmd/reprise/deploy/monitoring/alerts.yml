@@ -38,6 +38,8 @@ groups:
           description: >-
             Look for `node failed` in its log. Check its memory limit and its liveness probe.
 
+      # This also fires if all nodes of a cluster vanish from service discovery. But if the job still has another
+      # cluster, the rule assumes that you have retired the vanished one.
       - alert: RepriseClusterDown
         expr: |
           count by (job, cluster_id) (
