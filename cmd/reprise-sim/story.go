@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"fmt"
 	"io"
 	"os"
@@ -49,7 +48,14 @@ func tellStory(cmd *cobra.Command, f *failure) error {
 		if p, err = r.reduce(whole, storyBudget); err != nil {
 			return nil // the failure did not repeat; its outcome is printed already
 		}
-		file = filepath.Join(cmp.Or(f.task.Save, os.TempDir()), fmt.Sprintf("seed-%d.small.plan.json", p.Seed))
+		folder := f.task.Save
+		if folder == "" {
+			// A folder of its own, because other users of the machine may run the same seed.
+			if folder, err = os.MkdirTemp("", "reprise-sim-"); err != nil {
+				return err
+			}
+		}
+		file = filepath.Join(folder, fmt.Sprintf("seed-%d.small.plan.json", p.Seed))
 		if err := os.WriteFile(file, plan.Encode(p), 0o644); err != nil {
 			return err
 		}

@@ -47,6 +47,9 @@ func Tell(p *plan.Plan, r *sim.Result) *Story {
 		s.Replicas = slices.DeleteFunc(slices.Clone(about.hosts), func(host string) bool { return !recording.IsNode(host) })
 	}
 	s.Headline, s.LookAt = sentence(cmp.Or(meaning.What, s.Name, "something went wrong")), meaning.LookAt
+	if p.LyingDisks {
+		s.LookAt = "what the disks still had in their caches when the power failed"
+	}
 	s.Facts = append(s.Facts, fmt.Sprintf("%s at %d ms", s.Name, (until-r.Recording.Ready)/env.Millisecond))
 	f := newFacts(r, about, first.Proof, until)
 	d := newDispatcher(f)
