@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"fmt"
 	"io"
+	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"unicode"
 
@@ -100,10 +102,25 @@ func describePromise(j verify.Judgement, weak bool) string {
 	return fmt.Sprintf("%-13s %-13s %s%s", j.Name, state, j.Says, details)
 }
 
-// save writes the page and the history.
+// The endings of the names of a seed's files.
+const (
+	historyEnding = ".history.jsonl.gz"
+	pageEnding    = ".html"
+)
+
+// save writes the page and the history. It keeps those of an earlier run of the seed, because they may be the
+// only evidence of a failure that does not repeat.
 func (v *verifier) save(o *verifyOutcome, result *verify.Result, told *story.Story) error {
 	stem := filepath.Join(v.out, fmt.Sprint("seed-", o.Seed))
-	history, html := stem+".history.jsonl.gz", stem+".html"
+	moved, err := moveAside(stem, historyEnding, pageEnding)
+	for _, name := range moved {
+		v.print("A file of an earlier run is now " + name + "\n")
+	}
+	if err != nil {
+		return fmt.Errorf("--out: keeping the files of an earlier run: %w", err)
+	}
+	history := stem + historyEnding
+	html := stem + pageEnding
 	if err := (&account{history: result.History}).page(history); err != nil {
 		return err
 	}
@@ -116,6 +133,31 @@ func (v *verifier) save(o *verifyOutcome, result *verify.Result, told *story.Sto
 	o.Page = html
 	v.print("The page:    " + html + "\n")
 	return nil
+}
+
+// moveAside renames each file STEM+ENDING that exists to STEM.earlier-N+ENDING, and returns the new names.
+// N is the lowest number that is free for all endings, so that the files of one run share their number.
+func moveAside(stem string, endings ...string) (moved []string, err error) {
+	aside := stem
+	taken := func(ending string) bool { return exists(aside + ending) }
+	for n := 1; slices.ContainsFunc(endings, taken); n++ {
+		aside = fmt.Sprint(stem, ".earlier-", n)
+	}
+	for _, ending := range endings {
+		if !exists(stem + ending) {
+			continue
+		}
+		if err := os.Rename(stem+ending, aside+ending); err != nil {
+			return moved, err
+		}
+		moved = append(moved, aside+ending)
+	}
+	return moved, nil
+}
+
+func exists(name string) bool {
+	_, err := os.Lstat(name)
+	return err == nil
 }
 
 // section lists the first items under a heading. It returns "" if there are none.
