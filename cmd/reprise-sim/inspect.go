@@ -204,7 +204,7 @@ func (a *account) write(w io.Writer) error {
 			fmt.Fprintf(&b, "%10d  %-9s %s\n", e.At, e.Who, e.What)
 		}
 		a.biography(&b)
-		b.WriteString("\nWhat the clients saw:\n")
+		b.WriteString("\nWhat the clients saw, with the verdict of the checker alone:\n")
 	}
 	if err := checker.Explain(&b, a.history, &a.report); err != nil {
 		return err
