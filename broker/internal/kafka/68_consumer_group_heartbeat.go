@@ -75,6 +75,7 @@ func (b consumerBeat) matchAndSend(text string) {
 		b.out.ErrorCode, b.out.ErrorMessage = codeInvalidRegularExpression, errorMessage(&api.Error{Message: err.Error()})
 		return
 	}
+	b.x.countsPartitions = true
 	b.x.allTopics(func(v *view) {
 		var matching []string
 		for _, t := range v.Topics {

@@ -166,7 +166,7 @@ func (x *exchange) charge(r *api.Response) *api.Response {
 	b := &x.bill
 	switch {
 	case r.GetMetadata() != nil:
-		b.chargeTopics(r.GetMetadata().GetTopics())
+		x.chargeTopics(r.GetMetadata().GetTopics())
 	case r.GetBody() == nil, r.GetAuthorize() != nil, r.GetListOffsets() != nil:
 		// These are short, and part of the price of an element.
 	default:
@@ -181,14 +181,19 @@ func (x *exchange) charge(r *api.Response) *api.Response {
 }
 
 // chargeTopics counts a topic once, because a request that waits for leaders looks it up again and again.
-func (b *bill) chargeTopics(topics []*api.TopicInfo) {
+func (x *exchange) chargeTopics(topics []*api.TopicInfo) {
+	b := &x.bill
 	if b.topics == nil && len(topics) > 0 {
 		b.topics = make(map[uint64]bool)
 	}
 	for _, t := range topics {
-		if !b.topics[t.Id] {
-			b.topics[t.Id] = true
-			b.cost += listing.TopicCost(t)
+		if b.topics[t.Id] {
+			continue
+		}
+		b.topics[t.Id] = true
+		b.cost += listing.TopicCost(t)
+		if !x.countsPartitions {
+			b.cost += listing.PartitionsCost(t)
 		}
 	}
 }

@@ -11,7 +11,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/batch"
 	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/broker/meta"
 )
 
 // ledger is a Memory that lends up to a limit.
@@ -271,5 +273,59 @@ func TestGroupsBeyondTheLimitAreRefused(t *testing.T) {
 	first, last := out.Groups[0], out.Groups[len(q.Groups)-1]
 	if len(first.Members) != 1 || last.ErrorCode != errorCode(errTooMuch) || memory.most > maxGatheredCost+1<<20 {
 		t.Errorf("the first group has %d members, the last has code %d, and all cost %d bytes", len(first.Members), last.ErrorCode, memory.most)
+	}
+}
+
+// largeTopic is the metadata of a topic with the most partitions that a topic can have.
+func largeTopic() *api.MetadataResponse {
+	topic := &api.TopicInfo{Name: "orders", Id: 1}
+	for range meta.MaxPartitionsOfTopic {
+		topic.Partitions = append(topic.Partitions, &api.PartitionInfo{Leader: 2, Replicas: []*api.ReplicaInfo{{}, {}, {}}})
+	}
+	return &api.MetadataResponse{Level: uint64(api.ShareLevel), Nodes: []*api.NodeInfo{{Id: 2}}, Topics: []*api.TopicInfo{topic}}
+}
+
+// awaitBehindLookup answers lookups with largeTopic, allows everything, and refuses a produce to partition 0. It returns
+// the requests that then still wait, and the memory that the connection holds meanwhile.
+func awaitBehindLookup(q kmsg.Request) (waiting []*api.Request, held int) {
+	c := NewConn(Config{Memory: &ledger{}})
+	c.Receive(0, frameOf(q, 0))
+	for asked := c.Take().Requests; len(asked) > 0; asked = append(asked[1:], c.Take().Requests...) {
+		r := &api.Response{}
+		switch q := asked[0]; {
+		case q.GetMetadata() != nil:
+			r = api.NewResponse(largeTopic())
+		case q.GetProduce() != nil && q.GetProduce().Partition == 0:
+			r.Error = &api.Error{Code: api.Code_NOT_LEADER, LeaderId: 2}
+		case q.GetAuthorize() == nil:
+			waiting = append(waiting, q)
+			continue
+		}
+		r.Id = asked[0].Id
+		c.Answer(0, r)
+	}
+	with := liveBytes()
+	runtime.KeepAlive(c)
+	return waiting, with - liveBytes()
+}
+
+// The members of a large group send these requests all the time, so they must not need the turn for large answers.
+func TestMembersNeedNoMemoryForALargeTopic(t *testing.T) {
+	const last = meta.MaxPartitionsOfTopic - 1
+	records := produceRecord(0, batch.NoProducer, batch.Record{}).Topics[0].Partitions[0].Records
+	for _, q := range []kmsg.Request{
+		&kmsg.OffsetCommitRequest{Version: 8, Group: "g", Topics: []kmsg.OffsetCommitRequestTopic{
+			{Topic: "orders", Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Partition: last}}},
+		}},
+		&kmsg.OffsetFetchRequest{Version: 7, Group: "g", Topics: []kmsg.OffsetFetchRequestTopic{{Topic: "orders", Partitions: []int32{last}}}},
+		&kmsg.AddPartitionsToTxnRequest{TransactionalID: "x", Topics: []kmsg.AddPartitionsToTxnRequestTopic{{Topic: "orders", Partitions: []int32{last}}}},
+		&kmsg.ConsumerGroupHeartbeatRequest{Version: 1, Group: "g", MemberID: "m", MemberEpoch: 1, SubscribedTopicRegex: new(".*")},
+		&kmsg.ProduceRequest{Version: produceHintsFrom, Acks: -1, Topics: []kmsg.ProduceRequestTopic{
+			{Topic: "orders", Partitions: []kmsg.ProduceRequestTopicPartition{{Records: records}, {Partition: last, Records: records}}},
+		}},
+	} {
+		if waiting, held := awaitBehindLookup(q); len(waiting) != 1 || held > 2*freeCost {
+			t.Errorf("%T has %d requests at the node, and holds %d bytes; want 1, and at most %d", q, len(waiting), held, 2*freeCost)
+		}
 	}
 }

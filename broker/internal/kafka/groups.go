@@ -108,8 +108,10 @@ func shardLeaders(v *view) (leaders []*api.NodeInfo) {
 }
 
 // withAllowedTopics prepares a request to a coordinator. The callback gets a view in which the
-// topics fail that the client may not use for the operation.
+// topics fail that the client may not use for the operation. Its topics list no partitions, or the commits
+// to a large topic would wait for each other's memory, and so for each other's fsync.
 func (x *exchange) withAllowedTopics(operation api.Acl_Operation, names []string, done func(*view)) {
+	x.countsPartitions = true
 	x.topics(names, func(v *view) {
 		for _, name := range distinct(names) {
 			x.retry(&api.AuthorizeRequest{Resource: api.Acl_TOPIC, Names: []string{topicRef(name).Name}, Operation: operation}, func(r *api.Response) {
@@ -127,7 +129,7 @@ func (v *view) groupPartition(topic string, number int32) (*api.GroupPartition, 
 	switch t, e := v.topic(topic); {
 	case e.GetCode().Retriable() || e.GetCode() == api.Code_TOPIC_AUTHORIZATION_FAILED:
 		return nil, groupCode(e)
-	case number >= 0 && int(number) < len(t.GetPartitions()):
+	case number >= 0 && int(number) < v.partitions[t.GetId()]:
 		return &api.GroupPartition{TopicId: t.GetId(), Topic: t.GetName(), Partition: number}, codeNone
 	}
 	return nil, codeUnknownTopicOrPartition

@@ -52,6 +52,8 @@ type view struct {
 	failed map[string]*api.Error
 	byUUID map[[16]byte]*api.TopicInfo
 	up     map[uint64]bool
+	// partitions has the number of partitions of Topics, by their ids.
+	partitions map[uint64]int
 }
 
 // topic returns a topic, or the reason why the view lacks it.
@@ -125,7 +127,7 @@ func (x *exchange) withView(r *api.Response, done func(*view)) {
 	}
 	v := &view{
 		MetadataResponse: m, byName: make(map[string]*api.TopicInfo), failed: make(map[string]*api.Error),
-		byUUID: make(map[[16]byte]*api.TopicInfo), up: make(map[uint64]bool),
+		byUUID: make(map[[16]byte]*api.TopicInfo), up: make(map[uint64]bool), partitions: make(map[uint64]int),
 	}
 	for _, node := range m.GetNodes() {
 		v.up[node.GetId()] = !node.GetDown()
@@ -137,5 +139,9 @@ func (x *exchange) withView(r *api.Response, done func(*view)) {
 func (x *exchange) index(v *view, topics []*api.TopicInfo) {
 	for _, t := range topics {
 		v.byName[topicName(t.GetName())], v.byUUID[x.topicUUID(t.GetId())] = t, t
+		v.partitions[t.Id] = len(t.Partitions)
+		if x.countsPartitions {
+			t.Partitions = nil
+		}
 	}
 }

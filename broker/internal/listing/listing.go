@@ -44,10 +44,16 @@ func IsRepeatable(r *api.Response) bool {
 // Cost estimates the bytes of memory that Kafka's gateway needs to pass a message on to its client.
 func Cost(m proto.Message) int { return Copies*proto.Size(m) + partsCost(m.ProtoReflect()) }
 
-// TopicCost is like Cost, without the time for reflection, because every commit of offsets looks its topics up.
+// TopicCost is like Cost for a topic without its partitions. It needs no reflection, because every commit of offsets
+// looks its topics up.
 func TopicCost(t *api.TopicInfo) int {
-	const topicBytes, partitionBytes, replicaBytes = 1024, 400, 128
-	cost := topicBytes + Copies*len(t.GetName()) + messageBytes*len(t.GetConfigs())
+	const topicBytes = 1024
+	return topicBytes + Copies*len(t.GetName()) + messageBytes*len(t.GetConfigs())
+}
+
+// PartitionsCost is what TopicCost leaves out.
+func PartitionsCost(t *api.TopicInfo) (cost int) {
+	const partitionBytes, replicaBytes = 400, 128
 	for _, p := range t.GetPartitions() {
 		cost += partitionBytes + replicaBytes*len(p.GetReplicas())
 	}

@@ -49,7 +49,7 @@ func TestCostCoversADecodedAnswer(t *testing.T) {
 		offsets.Offsets = append(offsets.Offsets, &api.GroupOffset{Partition: &api.GroupPartition{}})
 	}
 	member := &api.GroupMember{Topics: make([]string, 1000)}
-	for m, cost := range map[proto.Message]int{topic: TopicCost(topic), offsets: Cost(offsets), member: Cost(member)} {
+	for m, cost := range map[proto.Message]int{topic: TopicCost(topic) + PartitionsCost(topic), offsets: Cost(offsets), member: Cost(member)} {
 		var before, after runtime.MemStats
 		proto.Clone(m) // the first use builds tables
 		runtime.ReadMemStats(&before)
