@@ -2,7 +2,7 @@ package credit
 
 import "github.com/reprise-mq/reprise/broker/internal/budget"
 
-// maxUnread is how much of listings a client may leave unread while the node is short of memory.
+// maxUnread is how much a client may leave unread of the listings for which there was no memory.
 const maxUnread = 1 << 20
 
 // HasRoom reports whether there is memory for an answer with so many bytes of records. If not, and the client
@@ -32,7 +32,7 @@ func (s *Stream) Queue(bytes int) {
 }
 
 // QueueListing is HasRoom and Queue for an answer without records. One that cannot be had again needs no room, unless
-// the client has left more than maxUnread of earlier ones.
+// the client has left more than maxUnread of such answers.
 func (s *Stream) QueueListing(bytes int, repeatable bool) bool {
 	c := s.conn
 	c.mu.Lock()
@@ -40,9 +40,12 @@ func (s *Stream) QueueListing(bytes int, repeatable bool) bool {
 	if s.ended {
 		return true
 	}
-	unread := c.listings.Bytes()
-	if (repeatable || unread > maxUnread) && !c.listings.Admits(bytes) {
-		if !c.awaitsListing && unread <= budget.FreeBytes {
+	switch {
+	case c.listings.Admits(bytes):
+	case !repeatable && c.overdrawn <= maxUnread:
+		c.overdrawn += bytes
+	default:
+		if !c.awaitsListing && c.listings.Bytes() <= budget.FreeBytes {
 			c.awaitsListing = true
 			go c.awaitTurn(c.listings, &c.awaitsListing, c.cfg.Budgets.LargeListings, bytes)
 		}
@@ -75,6 +78,7 @@ func (s *Stream) addUnsent(bytes int) {
 func (s *Stream) dropListed(bytes int) {
 	s.listed -= bytes
 	s.conn.listings.Sent(bytes)
+	s.conn.overdrawn = min(s.conn.overdrawn, s.conn.listings.Bytes())
 }
 
 // account is memory for which a client may queue.

@@ -55,6 +55,8 @@ type Conn struct {
 	unsent  *budget.Unsent
 	// listings has the answers that unsent does not: those without records.
 	listings *budget.Listings
+	// overdrawn is the part of listings that was queued without room.
+	overdrawn int
 	// awaitsTurn: a goroutine waits for the memory of records. awaitsListing is the same for a listing.
 	awaitsTurn, awaitsListing bool
 }

@@ -169,3 +169,23 @@ func FuzzRead(f *testing.F) {
 		}
 	})
 }
+
+// A client that reads at once still has its large listing unsent when the node gives the next answer.
+func TestAnAnswerWithAnEffectPassesBehindALargeListing(t *testing.T) {
+	const bytes = maxUnread / 2
+	c, s := open(budget.NewSet(8 << 20))
+	defer c.Close()
+	for range 2 {
+		if !s.QueueListing(5<<20, true) {
+			t.Fatal("an idle node has no room for a listing")
+		}
+		for i, want := range []bool{true, true, true, false} {
+			if got := s.QueueListing(bytes, false); got != want {
+				t.Fatalf("answer %d with an effect is queued: %v, want %v", i, got, want)
+			}
+		}
+		c.mu.Lock()
+		s.sent(s.listed)
+		c.mu.Unlock()
+	}
+}
