@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"time"
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/env"
@@ -9,7 +10,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/rpc"
 )
 
-// directCalls sends a request once, to one given node, so that the caller learns whether that node
+// directCalls sends a request to one given node, so that the caller learns whether that node
 // answers. A client.Client would hide a failure by retrying on other nodes.
 type directCalls struct {
 	driver  *osenv.Driver
@@ -31,8 +32,28 @@ func (q *directCalls) close() {
 	q.network.Close()
 }
 
+// overloadPause is the pause before a node is asked again that had no memory for its answer.
+const overloadPause = 50 * time.Millisecond
+
 // ask sends a request to a node and waits for the answer. It fails if the link breaks or ctx ends.
+// It repeats the request after OVERLOADED, because a busy node must not pass for a dead one.
 func (q *directCalls) ask(ctx context.Context, to string, request *api.Request) (*api.Response, *api.Error) {
+	r, err := q.askOnce(ctx, to, request)
+	for err.GetCode() == api.Code_OVERLOADED {
+		select {
+		case <-ctx.Done():
+			return r, err
+		case <-time.After(overloadPause):
+		}
+		again, e := q.askOnce(ctx, to, request)
+		if e.GetCode() != api.Code_TIMED_OUT {
+			r, err = again, e
+		}
+	}
+	return r, err
+}
+
+func (q *directCalls) askOnce(ctx context.Context, to string, request *api.Request) (*api.Response, *api.Error) {
 	answer := make(chan *api.Response, 1)
 	q.driver.Post(func() {
 		q.asker.last++

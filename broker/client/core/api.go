@@ -223,6 +223,9 @@ const ProbeTime = 3 * env.Second
 // IsSignOfLife reports whether the error of a probe may come from a running node of the cluster. A node that
 // is cut off has old users and ACLs. It answers META_UNAVAILABLE to a client that they do not admit.
 func IsSignOfLife(e *api.Error) bool {
+	if e.Code == api.Code_OVERLOADED {
+		return true // the node has no memory for its description
+	}
 	return e.Code == api.Code_META_UNAVAILABLE || !e.Code.Retriable() && e.Code != api.Code_WRONG_CLUSTER
 }
 
