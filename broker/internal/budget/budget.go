@@ -155,10 +155,13 @@ func (l *Lease) Extend() {
 }
 
 // Progress notes that the client has sent or taken some bytes, out of a total.
-func (l *Lease) Progress(bytes, total int) {
+func (l *Lease) Progress(bytes, total int) { l.gain(bytes, min(total/stallParts+1, SteadyBytes)) }
+
+// gain gives the client one stallTime for each part that it has moved.
+func (l *Lease) gain(bytes, part int) {
 	l.change(func(*Budget) {
 		now := time.Now()
-		gained := stallTime * time.Duration(bytes) / time.Duration(min(total/stallParts+1, SteadyBytes))
+		gained := stallTime * time.Duration(bytes) / time.Duration(part)
 		// A new lease saves nothing, because its first bytes only fill buffers.
 		most := stallTime + min(now.Sub(l.begun), maxSaved)
 		// A client that is behind stays so by a little, or each single byte would end its stall.

@@ -73,7 +73,14 @@ func (l *Listings) Add(bytes int) {
 func (l *Listings) Bytes() int { return l.unsent }
 
 // Progress notes that the client has taken some bytes.
-func (l *Listings) Progress(bytes int) { l.lease.Progress(bytes, l.unsent) }
+func (l *Listings) Progress(bytes int) {
+	if l.lease != nil && l.lease.budget == l.set.LargeListings {
+		// At SteadyBytes, one client could keep all others from their turn for a quarter of an hour.
+		l.lease.gain(bytes, l.unsent/stallParts+1)
+		return
+	}
+	l.lease.Progress(bytes, l.unsent)
+}
 
 // Sent gives back the memory of some bytes of complete answers.
 func (l *Listings) Sent(bytes int) {

@@ -2,12 +2,15 @@ package kafkaserver_test
 
 import (
 	"fmt"
+	"io"
 	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/reprise-mq/reprise/broker/internal/budget"
 )
 
 // describeGroups asks for groups of 1 MiB each. Its padding makes the frame need a lease.
@@ -74,7 +77,7 @@ func TestUnreadListingsGiveWay(t *testing.T) {
 	})
 }
 
-// Commits to a topic with many partitions are such requests. They must not run one by one after a burst.
+// Small listings must not run one by one after a burst.
 func TestSmallListingsPassTheTurnOn(t *testing.T) {
 	onBench(t, func(t *testing.T, b *bench) {
 		const clients, atOnce = 60, 5
@@ -90,5 +93,24 @@ func TestSmallListingsPassTheTurnOn(t *testing.T) {
 		if rounds := time.Since(begun) / b.syncTime; rounds > clients/atOnce {
 			t.Errorf("%d requests take %d rounds", clients, rounds)
 		}
+	})
+}
+
+func TestASlowReaderOfAHugeListingGivesWay(t *testing.T) {
+	onBench(t, func(t *testing.T, b *bench) {
+		slow := b.dial(encode(describeGroups(20)))
+		var reading sync.WaitGroup
+		reading.Go(func() {
+			for err := error(nil); err == nil; time.Sleep(time.Second / 2) {
+				_, err = io.CopyN(io.Discard, slow, budget.SteadyBytes)
+			}
+		})
+		begun := time.Now()
+		b.dial(nil).ask(describeGroups(2))
+		if waited := time.Since(begun); waited > 20*time.Second {
+			t.Errorf("a listing waits %v behind a slow reader", waited)
+		}
+		slow.Close()
+		reading.Wait()
 	})
 }
