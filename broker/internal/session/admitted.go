@@ -89,6 +89,7 @@ func (s *Session) Begin() *api.Error {
 	}
 	if !s.IsAnonymous() {
 		s.begun.Store(s.gate.currentView())
+		s.confirmed.Store(false)
 	}
 	return nil
 }

@@ -211,3 +211,31 @@ func TestEndingLinkWaitsForNoReadAndAdmitsNothing(t *testing.T) {
 		t.Error("the link waits for its fetch")
 	}
 }
+
+// A request with thousands of denied topics would otherwise keep the turn for large answers for as many barriers.
+func TestAKafkaRequestConfirmsItsDenialsOnce(t *testing.T) {
+	v := newVisit(Client{Gateway: true}, byPassword, false)
+	v.view.Rules = nil
+	v.apply()
+	barriers := 0
+	v.gate.Confirm = func() *api.Error {
+		barriers++
+		if barriers == 1 {
+			return api.Errorf(api.Code_META_UNAVAILABLE, "no leader")
+		}
+		return nil
+	}
+	// The first barrier fails, and so confirms nothing.
+	for _, want := range []int{2, 3} {
+		if err := v.Begin(); err != nil {
+			t.Fatal(err)
+		}
+		var rejected *api.Error
+		for range 100 {
+			rejected, _ = v.Submit(api.NewRequest(&api.DeleteTopicRequest{Topic: &api.TopicRef{Name: "t"}}))
+		}
+		if rejected.GetCode() != api.Code_TOPIC_AUTHORIZATION_FAILED || barriers != want {
+			t.Errorf("the last step gets %v, after %d barriers; want a denial after %d", rejected, barriers, want)
+		}
+	}
+}

@@ -41,7 +41,7 @@ func (s *Session) allow(q *api.Request) *api.Error {
 			return nil
 		}
 	}
-	if err := s.gate.Confirm(); err != nil {
+	if err := s.confirm(begun != nil); err != nil {
 		return err
 	}
 	if begun == nil {
@@ -56,6 +56,20 @@ func (s *Session) allow(q *api.Request) *api.Error {
 		return missing.Error(who.principal.Name)
 	}
 	return nil
+}
+
+// confirm waits for the latest ACLs. The steps of a Kafka request share one such barrier, because there may be
+// thousands, and others may wait for the request's memory.
+func (s *Session) confirm(isStep bool) *api.Error {
+	// Set the mark first, so that a request which begins during the barrier gets one of its own.
+	if isStep && s.confirmed.Swap(true) {
+		return nil
+	}
+	err := s.gate.Confirm()
+	if err != nil {
+		s.confirmed.Store(false)
+	}
+	return err
 }
 
 // checkSession is checkLogin for the goroutine that submits. It also begins the end of the link.

@@ -79,6 +79,8 @@ type Session struct {
 	provenAt *indexed
 	// begun is the snapshot at the latest Begin, or nil.
 	begun atomic.Pointer[indexed]
+	// confirmed: a barrier on meta has been started since the latest Begin.
+	confirmed atomic.Bool
 	// watchedAt is the snapshot that has allowed all positions of the link's fetch session.
 	watchedAt *indexed
 	// granted caches the client's permissions.
