@@ -15,7 +15,9 @@ import (
 // releases. That node repairs a lost segment. Later it falls behind the log start, and copies the
 // log. The cluster has enough partitions for nodes of the current release to make idle ones
 // quiescent.
-func TestRepairAndCopyBetweenReleases(t *testing.T) { withEachEarlier(t, repairAndCopy, fourth, latest) }
+func TestRepairAndCopyBetweenReleases(t *testing.T) {
+	withEachEarlier(t, repairAndCopy, fourth, latest)
+}
 
 func repairAndCopy(t *testing.T, old *release) {
 	for _, pair := range [][2]*release{{old, today}, {today, old}} {
