@@ -59,7 +59,7 @@ func (h *handlers) send(c caller, response *api.Response) {
 func (h *handlers) give(c caller, response *api.Response, memory []byte) (sent bool) {
 	hasBatches := memory != nil || len(response.GetFetch().GetBatches()) > 0
 	if hasBatches && h.lender != nil {
-		return h.lender.Give(c.endpoint, response, memory)
+		return h.lender.Deliver(c.endpoint, response, memory)
 	}
 	h.send(c, response)
 	return true

@@ -63,10 +63,10 @@ func TestStuckNamesTheCause(t *testing.T) {
 			if v == nil || v.Name != testbed.Stuck {
 				t.Fatalf("got %+v", v)
 			}
-			if v.About.Aspects[0] != c.aspect || !regexp.MustCompile(c.message).MatchString(v.Message) || len(v.Symptoms) == 0 {
-				t.Errorf("want %s, %q and symptoms; got %s: %s\n%q", c.aspect, c.message, v.About.Aspects, v.Message, v.Symptoms)
+			if v.About.Aspects[0] != c.aspect || !regexp.MustCompile(c.message).MatchString(v.Message) || len(v.Symptoms()) == 0 {
+				t.Errorf("want %s, %q and symptoms; got %s: %s\n%q", c.aspect, c.message, v.About.Aspects, v.Message, v.Symptoms())
 			}
-			t.Log(v.Message, v.Symptoms)
+			t.Log(v.Message, v.Symptoms())
 		})
 	}
 }

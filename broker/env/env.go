@@ -147,10 +147,10 @@ type Lender interface {
 	// SendPieces is Network.Send to a node, over the same link. The pieces, joined, are the protobuf encoding
 	// of an api.Message. Nobody may ever change them again. They arrive only if sum is their CRC-32C.
 	SendPieces(to Endpoint, pieces [][]byte, sum uint32)
-	// Give is Network.Send for the answer to a client's fetch, whose batches lie in memory. The process gives
+	// Deliver is Network.Send for the answer to a client's fetch, whose batches lie in memory. The process gives
 	// up both, and the memory may come back from Allocate or Disk.Load. If memory is nil, it gives up nothing.
-	// Give returns false if the client certainly does not get the batches.
-	Give(to Endpoint, response *api.Response, memory []byte) (sent bool)
+	// Deliver returns false if the client certainly does not get the batches.
+	Deliver(to Endpoint, response *api.Response, memory []byte) (sent bool)
 	// Allocate returns memory with any contents. Workers may call it, too.
 	Allocate(length int) []byte
 }

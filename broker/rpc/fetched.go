@@ -14,8 +14,11 @@ import (
 // Allocate implements env.Lender.
 func (n *Network) Allocate(length int) []byte { return *buffers.Get(length) }
 
-// Give implements env.Lender. It never waits.
-func (n *Network) Give(to env.Endpoint, r *api.Response, memory []byte) (sent bool) {
+// Give is Deliver without its result, for programs of earlier releases.
+func (n *Network) Give(to env.Endpoint, r *api.Response, memory []byte) { n.Deliver(to, r, memory) }
+
+// Deliver implements env.Lender. It never waits.
+func (n *Network) Deliver(to env.Endpoint, r *api.Response, memory []byte) (sent bool) {
 	if session.IsClient(to) {
 		return n.gate.Give(to, r, memory)
 	}

@@ -101,7 +101,8 @@ func need(t *testing.T, old *release) {
 // that it is built with the old client.
 func (r *release) extract() error {
 	r.source = filepath.Join(processtest.Scratch(), r.name)
-	r.reprise = &processtest.Program{Name: r.name, Folder: r.source, Package: "./cmd/reprise"}
+	// The flags give all releases the same default address, which is not that of a developer's own cluster.
+	r.reprise = &processtest.Program{Name: r.name, Folder: r.source, Package: "./cmd/reprise", Flags: processtest.Reprise.Flags}
 	r.worker = &processtest.Program{Name: r.name, Folder: r.source, Package: "./cmd/worker"}
 	if err := extract(r.commit, r.source); err != nil {
 		return err

@@ -191,7 +191,7 @@ func (a *account) write(w io.Writer) error {
 		if v := a.result.Violation; v != nil {
 			at := int64(v.At/env.Millisecond) - a.result.Counts.ReadyMillis
 			fmt.Fprintf(&b, "%s at %d ms: %s\n", v.Name, at, v.Message)
-			for _, symptom := range v.Symptoms {
+			for _, symptom := range v.Symptoms() {
 				fmt.Fprintf(&b, "also: %s\n", symptom)
 			}
 		}

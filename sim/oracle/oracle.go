@@ -113,10 +113,16 @@ type Violation struct {
 	At      env.Time `json:"at"`
 	// About is nil in the saved runs of earlier releases.
 	About *Subject `json:"about,omitempty"`
-	// Symptoms are further findings for people, which probably follow from the one in Message.
-	Symptoms []string `json:"symptoms,omitempty"`
 	// Record is the record that the violation is about, nil if there is none.
 	Record *Record `json:"record,omitempty"`
+}
+
+// Symptoms returns those of About, which the saved runs of earlier releases lack.
+func (v *Violation) Symptoms() []string {
+	if v.About == nil {
+		return nil
+	}
+	return v.About.Symptoms
 }
 
 // Record is the first record of a batch, at the offset where it was acknowledged.

@@ -32,6 +32,8 @@ type Subject struct {
 	User string `json:"user,omitempty"`
 	// Events are the events of the clients' history that show the violation.
 	Events []histories.Index `json:"events,omitempty"`
+	// Symptoms are further findings for people, which probably follow from the violation.
+	Symptoms []string `json:"symptoms,omitempty"`
 }
 
 // Aspect is a part of the system that a violation involves. It decides which events explain the

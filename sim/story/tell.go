@@ -86,7 +86,7 @@ func failureTime(r *sim.Result, f sim.Finding) env.Time {
 func others(r *sim.Result, findings []sim.Finding) string {
 	var all []string
 	if r.Violation != nil {
-		all = slices.Clone(r.Violation.Symptoms)
+		all = slices.Clone(r.Violation.Symptoms())
 	}
 	for _, f := range findings {
 		if message, _ := recording.SplitStack(f.Message); f.Anomaly == nil {

@@ -45,9 +45,7 @@ func (u Unmet) WithSymptom(other Unmet) Unmet {
 // FailUnmet fails the run because a condition was not met in time. The format says which time is
 // over.
 func (r *Run) FailUnmet(name oracle.Name, u Unmet, format string, args ...any) {
-	earlier := r.failure
-	r.FailAbout(name, u.About.With(oracle.Waiting), "%s: %s", fmt.Sprintf(format, args...), u.Text)
-	if r.failure != earlier {
-		r.failure.Symptoms = u.Symptoms
-	}
+	about := u.About.With(oracle.Waiting)
+	about.Symptoms = u.Symptoms
+	r.FailAbout(name, about, "%s: %s", fmt.Sprintf(format, args...), u.Text)
 }

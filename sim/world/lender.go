@@ -26,8 +26,8 @@ type loan struct {
 	sum    uint32
 }
 
-// Give implements env.Lender. It overwrites the memory, as its next user would.
-func (s *lender) Give(to env.Endpoint, r *api.Response, memory []byte) bool {
+// Deliver implements env.Lender. It overwrites the memory, as its next user would.
+func (s *lender) Deliver(to env.Endpoint, r *api.Response, memory []byte) bool {
 	s.network.Send(to, &api.Message{Body: &api.Message_Response{Response: r}})
 	clear(memory[:cap(memory)])
 	return true

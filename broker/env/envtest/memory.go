@@ -60,7 +60,7 @@ func testGive(t *testing.T, w World) {
 			memory := append(lender.Allocate(sizes[i])[:0], batches(i)...)
 			r := api.NewResponse(&api.FetchResponse{Batches: memory})
 			r.Id = q.Id
-			lender.Give(from, r, memory)
+			lender.Deliver(from, r, memory)
 			clear(lender.Allocate(sizes[i]))
 		})
 	}
