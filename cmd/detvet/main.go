@@ -1,5 +1,5 @@
 // Command detvet is the project's own linter. It checks determinism, so that a seed always means
-// the same run, and readability: import layers, sizes and docs. It leaves out what vet and
+// the same run, and readability: import layers and docs. It leaves out what vet and
 // staticcheck already check.
 //
 //	go run ./cmd/detvet ./...

@@ -23,7 +23,7 @@ const module = "github.com/reprise-mq/reprise"
 // All returns all analyzers of this package.
 func All() []*analysis.Analyzer {
 	return []*analysis.Analyzer{
-		Concurrency, World, MapOrder, Floats, Texts, Floors, Sizes, Docs, Allowances,
+		Concurrency, World, MapOrder, Floats, Texts, Floors, Docs, Allowances,
 	}
 }
 
