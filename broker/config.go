@@ -5,6 +5,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/batch"
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/broker/internal/jobs"
+	"github.com/reprise-mq/reprise/broker/internal/memory"
 	"github.com/reprise-mq/reprise/broker/limits"
 	"github.com/reprise-mq/reprise/broker/meta"
 	"github.com/reprise-mq/reprise/broker/prng"
@@ -190,3 +191,7 @@ func (w World) newPools(me *self) (coding, copying *jobs.Pool) {
 	coding.MaxGrowth = me.cfg.memoryShares().Uncommitted / 2
 	return coding, jobs.New(w.Workers, none, me.limits.CheckBytes)
 }
+
+const defaultMemoryBytes = memory.DefaultBytes
+
+func (c *Config) memoryShares() memory.Shares { return memory.Divide(c.MemoryBytes) }

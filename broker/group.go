@@ -2,14 +2,21 @@ package broker
 
 import (
 	"cmp"
+	"fmt"
 	"maps"
 	"slices"
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/command"
+	"github.com/reprise-mq/reprise/broker/consumergroup"
+	"github.com/reprise-mq/reprise/broker/coordinator"
+	"github.com/reprise-mq/reprise/broker/fetch"
 	"github.com/reprise-mq/reprise/broker/internal/flow"
+	"github.com/reprise-mq/reprise/broker/meta"
 	"github.com/reprise-mq/reprise/broker/notices"
+	"github.com/reprise-mq/reprise/broker/partition"
 	"github.com/reprise-mq/reprise/broker/replica"
+	"github.com/reprise-mq/reprise/broker/trace"
 )
 
 // group is a raft group with a replica on this node: the replica, its state machine, and the
@@ -121,3 +128,271 @@ func (g *group) stepDown() {
 	g.host.gate.Close(&g.writes)
 	g.machine.stepDown()
 }
+
+// localGroups are the raft groups with a replica on this node.
+type localGroups struct {
+	groups map[api.GroupID]*group
+	// order has the same groups, ascending by id. Its elements are never overwritten in place, so a
+	// loop over order may add and remove groups.
+	order []*group
+	// overLimit has the groups whose checkpoints are to bring the entries back into their share of memory.
+	overLimit []api.GroupID
+}
+
+func (l *localGroups) add(g *group) {
+	l.groups[g.id] = g
+	if at := l.place(g.id); at == len(l.order) {
+		l.order = append(l.order, g)
+	} else {
+		l.order = slices.Insert(slices.Clone(l.order), at, g)
+	}
+}
+
+func (l *localGroups) remove(g *group) {
+	delete(l.groups, g.id)
+	at := l.place(g.id)
+	l.order = slices.Delete(slices.Clone(l.order), at, at+1)
+}
+
+// place returns a group's index in l.order, or the index at which to insert the group.
+func (l *localGroups) place(id api.GroupID) int {
+	at, _ := slices.BinarySearchFunc(l.order, id, func(g *group, id api.GroupID) int { return cmp.Compare(g.id, id) })
+	return at
+}
+
+// machine is the state machine of a raft group, with the work that its leader does for it:
+// metaGroup, partitionMachine or shardMachine.
+type machine interface {
+	replica.Machine
+	// logEnd returns the offset after the log's last one.
+	logEnd() api.Offset
+	// level returns the cluster level that the group has adopted. Its log may contain only commands
+	// that exist at that level.
+	level() api.Level
+	// lead is called when the replica begins to act as leader, and stepDown when it stops.
+	lead()
+	stepDown()
+	// applied is called after a burst of entries.
+	applied()
+	// tick does the regular work of a leader that serves.
+	tick(*reconciler)
+	// backlog is the machine's part of Node.Backlog.
+	backlog(note func(string, int))
+}
+
+// hasRecords reports whether the group is a partition of an ordinary topic.
+func (g *group) hasRecords() bool {
+	_, ok := g.machine.(*partitionMachine)
+	return ok
+}
+
+// partition returns the machine of a group that has records.
+func (g *group) partition() *partitionMachine { return g.machine.(*partitionMachine) }
+
+// shard returns the coordinator of a group that is a partition of api.GroupsTopic.
+func (g *group) shard() *coordinator.Shard { return g.machine.(*shardMachine).shard }
+
+// bounds returns the first offset of the log, and the offset after its last one.
+func (g *group) bounds() (start, end api.Offset) { return g.machine.LogStart(), g.machine.logEnd() }
+
+// groupMachine passes a replica's calls to the machine that its group has now: a partition or a
+// shard. A new replica learns from the metadata which of the two it is. A replica that restarts
+// learns this from its saved state, because recovery cannot wait for the metadata.
+type groupMachine struct{ *group }
+
+// Apply implements replica.Machine.
+func (g groupMachine) Apply(index api.Index, data []byte, sum uint32) int32 {
+	defer g.checkLevel()
+	return g.machine.Apply(index, data, sum)
+}
+
+// Restore implements replica.Machine.
+func (g groupMachine) Restore(data []byte) error {
+	defer g.checkLevel()
+	if g.hasRecords() && consumergroup.IsState(data) {
+		g.machine = newShardMachine(g.group, consumergroup.New(0, 0))
+	}
+	return g.machine.Restore(data)
+}
+
+// Save implements replica.Machine.
+func (g groupMachine) Save() []byte { return g.machine.Save() }
+
+// SegmentBytes implements replica.Machine.
+func (g groupMachine) SegmentBytes() uint64 { return g.machine.SegmentBytes() }
+
+// LogStart implements replica.Machine. A partition needs only pieces below its clean point.
+func (g groupMachine) LogStart() api.Offset {
+	if g.hasRecords() {
+		return g.partition().state.CleanPoint()
+	}
+	return g.machine.LogStart()
+}
+
+// scratchMachine implements replica.Scratch. Like groupMachine, it learns its kind from the saved state.
+type scratchMachine struct {
+	group api.GroupID
+	apply func(index api.Index, data []byte, sum uint32) int32
+	save  func() []byte
+}
+
+// newScratch implements replica.Config.NewScratch.
+func (g *group) newScratch() replica.Scratch { return &scratchMachine{group: g.id} }
+
+// Restore implements replica.Scratch.
+func (m *scratchMachine) Restore(saved []byte) error {
+	switch {
+	case m.group == api.MetaGroup:
+		s := meta.New()
+		m.save, m.apply = s.Save, func(_ api.Index, data []byte, _ uint32) int32 { s.Apply(data); return 0 }
+		return s.Restore(saved)
+	case consumergroup.IsState(saved):
+		s := consumergroup.New(0, 0)
+		m.save, m.apply = s.Save, func(_ api.Index, data []byte, _ uint32) int32 { return s.Apply(data).Count }
+		return s.Restore(saved)
+	default:
+		s := partition.New(0, 0)
+		m.save, m.apply = s.Save, func(i api.Index, data []byte, sum uint32) int32 { return s.ApplySummed(i, data, sum).Count }
+		return s.Restore(saved)
+	}
+}
+
+// Apply implements replica.Scratch.
+func (m *scratchMachine) Apply(index api.Index, data []byte, sum uint32) int32 {
+	return m.apply(index, data, sum)
+}
+
+// Save implements replica.Scratch.
+func (m *scratchMachine) Save() []byte { return m.save() }
+
+// route names the node from which a replica's last message came.
+type route struct {
+	replica api.ReplicaID
+	node    api.NodeID
+	// unreadableUntil is the tick before which a leader sends the replica no readers.
+	unreadableUntil uint64
+}
+
+// noteRoute notes on which node a replica is.
+func (g *group) noteRoute(r api.ReplicaID, node api.NodeID) {
+	for i := range g.routes {
+		if g.routes[i].replica == r {
+			g.routes[i].node = node
+			return
+		}
+	}
+	if len(g.routes) == g.host.limits.Routes {
+		g.routes = slices.Delete(g.routes, 0, 1)
+	}
+	g.routes = append(g.routes, route{replica: r, node: node})
+}
+
+func (g *group) routeTo(r api.ReplicaID) (api.NodeID, bool) {
+	if g.replica != nil && g.replica.ID() == r {
+		return g.host.identity.Node, true
+	}
+	for _, known := range g.routes {
+		if known.replica == r {
+			return known.node, true
+		}
+	}
+	return 0, false
+}
+
+// checkLevel stops the node if a log has a higher cluster level than this release supports. The
+// node could not understand all commands in that log, and would get a wrong state.
+func (g *group) checkLevel() {
+	if h, level := g.host, g.machine.level(); level > h.cfg.Level {
+		h.Fail(fmt.Errorf("the log of %s has level %d, and this release knows %d: %w", h.directory.groupName(g.id), level, h.cfg.Level, command.ErrNewer))
+	}
+}
+
+func (g *group) backlog(note func(string, int)) {
+	note("waiting proposals", len(g.waiting))
+	note("steps of the reconciler under way", countTrue(g.levelProposed, g.retentionProposed, g.metaConfirming))
+	note("replicas that are not open", countTrue(g.replica == nil, g.restoring))
+	if g.replica == nil {
+		return
+	}
+	g.replica.Backlog(note)
+	g.machine.backlog(note)
+}
+
+// diskBytes is the size of the replica's log, and of what has arrived of a log that it copies.
+func (g *group) diskBytes() int64 {
+	if g.replica == nil {
+		return 0
+	}
+	size, _ := g.replica.Copying()
+	if store := g.replica.Store(); store != nil {
+		size += store.Bytes()
+	}
+	return size
+}
+
+// describe returns the state of an open replica.
+func (g *group) describe() *api.GroupStatus {
+	s := g.replica.Status()
+	conf, _ := g.replica.Conf()
+	status := &api.GroupStatus{
+		Group: uint64(g.id), Replica: uint64(g.replica.ID()), Role: s.Role, Term: uint64(s.Term),
+		LeaderReplica: uint64(s.Leader), Commit: uint64(s.Commit), Applied: uint64(g.replica.Applied()),
+		Voters: conf.GetVoters(), VotersOutgoing: conf.GetVotersOutgoing(), Learners: conf.GetLearners(),
+		Progress: s.Progress,
+	}
+	if store := g.replica.Store(); store != nil {
+		status.FirstIndex = uint64(store.First()) + 1
+		status.LogBytes = store.Bytes()
+	}
+	last, lastTerm := g.replica.Last()
+	status.LastIndex, status.LastTerm = uint64(last), uint64(lastTerm)
+	if end, damaged := g.replica.DamagedBelow(); damaged {
+		status.DamagedBelow = new(int64(end))
+	}
+	status.CopiedBytes, status.CopyBytes = g.replica.Copying()
+	if g.id != api.MetaGroup {
+		start, end := g.bounds()
+		status.LogStart, status.LogEnd = int64(start), int64(end)
+		status.Compaction = g.compactionStatus()
+	}
+	return status
+}
+
+// Only a leader knows which replicas are in sync, but every node answers Metadata. So a leader's
+// announcement names the replicas that are behind.
+
+// firstAnswerTicks is how long a new leader waits for its followers before it calls them behind.
+const firstAnswerTicks = 20
+
+// behind lists the replicas that lag in a group that this node leads. A new leader has yet to hear
+// from its followers, so at first it names only those that its predecessor has named.
+func (g *group) behind() []uint64 {
+	list := g.replica.Behind()
+	if g.host.clock.ticks-g.ledSince < firstAnswerTicks {
+		before := g.host.directory.hints[g.id].GetBehind()
+		list = slices.DeleteFunc(list, func(id uint64) bool { return !slices.Contains(before, id) })
+	}
+	return list
+}
+
+// syncChanged reports whether the last announcement of a group that this node leads is out of date.
+func (g *group) syncChanged() bool {
+	return g.pace.phase != quiescent && !slices.Equal(g.behind(), g.host.directory.hints[g.id].GetBehind())
+}
+
+func (g *group) wake() { g.pace = pace{} }
+
+// wakeIfLeaderRetires wakes a group whose leader meta does not list. A renewal deletes a leader while
+// its node stays up, so no session ends that would wake the followers.
+func (g *group) wakeIfLeaderRetires(p *meta.Partition) {
+	if g.pace.phase != awake && p.NodeOf(g.replica.Role().Leader) == 0 {
+		g.wake()
+	}
+}
+
+func (g *group) traceMark(name string) {
+	g.host.trace(trace.Event{Level: trace.Mark, Name: name, Group: g.id})
+}
+
+// commits returns the view of a group that is a partition of api.GroupsTopic.
+func (g *group) commits() *fetch.Commits { return g.machine.(*shardMachine).commits }

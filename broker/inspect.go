@@ -1,13 +1,19 @@
 package broker
 
 import (
+	"fmt"
 	"maps"
 	"slices"
 
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/consumergroup"
+	"github.com/reprise-mq/reprise/broker/coordinator"
 	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/broker/meta"
+	"github.com/reprise-mq/reprise/broker/replica"
+	"github.com/reprise-mq/reprise/broker/trace"
 )
 
 // GroupView is the internal state of one replica, for checks by other packages.
@@ -200,3 +206,263 @@ func (n *Node) Meta() (led bool, level api.Level) {
 
 // Identity returns the cluster and the node's id; "" and 0 while the node has none.
 func (n *Node) Identity() (cluster string, id api.NodeID) { return n.identity.Cluster, n.identity.Node }
+
+// ClusterView is the health of the cluster as one node sees it, for monitoring.
+type ClusterView struct {
+	// Nodes and Partitions count those of the whole cluster.
+	Nodes, Partitions int
+	// Leaderless counts the partitions of the whole cluster for which this node knows no live leader.
+	Leaderless int
+	// UnderReplicated counts the partitions that this node leads, and that have fewer replicas in sync
+	// than they should have. Only a leader can tell.
+	UnderReplicated int
+	// Members is empty unless this node leads the meta group, because only that node hears all others.
+	Members []MemberView
+}
+
+// MemberView is a node of the cluster.
+type MemberView struct {
+	Node api.NodeID
+	Down bool
+}
+
+// Cluster returns the health of the cluster. It changes nothing and needs no majority. Its cost is
+// linear in the partitions of the cluster.
+func (n *Node) Cluster() ClusterView {
+	v := ClusterView{Nodes: len(n.meta.state.Nodes())}
+	if n.meta.group.leads {
+		for _, node := range n.meta.state.Nodes() {
+			v.Members = append(v.Members, MemberView{node.ID, n.roster.isDown(node.ID)})
+		}
+	}
+	for _, t := range n.meta.state.Topics() {
+		v.Partitions += len(t.Partitions)
+		for _, p := range t.Partitions {
+			switch g := n.local.groups[p.Group]; {
+			case !n.hasLiveLeader(p.Group):
+				v.Leaderless++
+			case g != nil && g.leads && n.replicasInSync(g, p) < p.ExpectedReplicas():
+				v.UnderReplicated++
+			}
+		}
+	}
+	return v
+}
+
+// hasLiveLeader reports whether a partition has a leader. If the local replica knows none, the leader's
+// announcements decide, because that replica may be new, removed or frozen.
+func (n *Node) hasLiveLeader(id api.GroupID) bool {
+	if g := n.local.groups[id]; g != nil && g.replica != nil && !n.stall.frozen[id] {
+		// A learner never forgets a leader, because it starts no election.
+		if g.replica.Role().Leader != 0 && g.replica.Votes() {
+			return true
+		}
+	}
+	return n.directory.isAnnounced(id)
+}
+
+// replicasInSync counts the leader of g, which is on this node, and the followers that keep up with
+// it. The old replica of a move counts until it is gone.
+func (n *Node) replicasInSync(g *group, p *meta.Partition) int {
+	count := 1
+	for _, r := range p.Replicas {
+		if r.ID != g.replica.ID() && g.replica.InSync(r.ID) && n.clock.ticks-n.directory.sightings[r.Node].tick < n.cfg.stretch(silentTicks) {
+			count++
+		}
+	}
+	return count
+}
+
+// Lag counts only records that can still be read. Deleted records do not count, nor does anything
+// after the last committed record below the stable offset.
+
+// logPlace says where a partition's log is: on this node, on other nodes, or deleted with its
+// topic.
+type logPlace uint8
+
+const (
+	logElsewhere logPlace = iota
+	logHere
+	logDeleted // the topic is gone
+)
+
+// followerLag counts the committed entries that the leader's slowest follower still lacks. Entries
+// that the leader has dropped do not count, because no follower will get them.
+func followerLag(r *replica.Replica, s replica.Status) uint64 {
+	dropped := uint64(0)
+	if log := r.Store(); log != nil {
+		dropped = uint64(log.First())
+	}
+	most := uint64(0)
+	for _, follower := range s.Progress {
+		most = max(most, uint64(s.Commit)-min(max(follower.Match, dropped), uint64(s.Commit)))
+	}
+	return most
+}
+
+// lagOf returns how many records a consumer group has yet to read. unknown is the number of
+// partitions for which this node cannot tell: it has no replica of the partition, or the group has
+// committed no offset there.
+func (n *Node) lagOf(shard *coordinator.Shard, name string) (lag uint64, unknown int) {
+	d, _ := shard.Describe(name)
+	committed := make(map[consumergroup.Partition]bool, len(d.Offsets))
+	for _, o := range d.Offsets {
+		if o.Offset < 0 {
+			continue // a Kafka client may commit that it has no position
+		}
+		committed[o.Partition] = true
+		switch start, end, place := n.logOf(o.Partition); place {
+		case logHere:
+			lag += uint64(max(0, end-max(start, o.Offset)))
+		case logElsewhere:
+			unknown++
+		}
+	}
+	for _, m := range d.Members {
+		for _, p := range slices.Concat(m.Keeps, m.Gives) {
+			if committed[p] {
+				continue
+			}
+			// The group has committed no offset here, so its lag is unknown. But if the log is
+			// empty or deleted, nothing is left to read.
+			if start, end, place := n.logOf(p); place == logElsewhere || place == logHere && start < end {
+				unknown++
+			}
+		}
+	}
+	return lag, unknown
+}
+
+// logOf returns the start and end offsets of a partition's log. The third result says whether the
+// log is on this node, only on others, or deleted; the offsets are valid only in the first case.
+func (n *Node) logOf(p consumergroup.Partition) (start, end api.Offset, place logPlace) {
+	t := n.meta.state.TopicByID(p.Topic)
+	if t == nil && p.Topic <= n.meta.state.LastTopic() {
+		return 0, 0, logDeleted
+	}
+	if t == nil || int(p.Number) >= len(t.Partitions) {
+		return 0, 0, logElsewhere
+	}
+	g := n.local.groups[t.Partitions[p.Number].Group]
+	if g == nil || g.replica == nil || !g.hasRecords() {
+		return 0, 0, logElsewhere
+	}
+	state := g.partition().state
+	return state.LogStart(), state.CommittedEnd(), logHere
+}
+
+// A cluster is upgraded node by node. Meanwhile old and new nodes must derive the same state from
+// the same logs. So each new kind of command requires a cluster level, a version number like
+// Kafka's metadata.version. A log may contain the command only when the cluster has reached this
+// level:
+//
+//	each node sends the highest level that its release supports, in each batch of messages
+//	   | the meta group's leader sees that all nodes support a higher level
+//	   v
+//	an entry of the meta group's log raises the cluster's level
+//	   | the leader of another group sees it
+//	   v
+//	an entry of that group's log raises the group's level
+//
+// Until the level is raised, nodes can go back to the earlier release.
+
+// Level returns the cluster level as this node knows it. After a start it is too low for a moment.
+func (n *Node) Level() api.Level { return n.meta.state.Level() }
+
+const (
+	// maxCatchUp is how long a CatchUp waits for replicas that make no progress.
+	maxCatchUp api.Milliseconds = 5 * 60_000
+	// maxLeaderless is how long a CatchUp waits for a partition without a leader. There is nobody to
+	// catch up with, and the nodes that the partition lacks may be waiting for this one to be ready.
+	maxLeaderless api.Milliseconds = 10_000
+)
+
+// CatchUp finds out when the replicas of a node have caught up after its start. Before that, stopping
+// another node could leave a partition without a majority that has its records.
+//
+// A replica has caught up once a linearizable read on it has succeeded, because such a read waits
+// until the replica has applied all that the leader had committed.
+//
+// The zero CatchUp is ready for use. It belongs to one run of one node, and to the node's driver.
+type CatchUp struct {
+	// replicas is nil before the first call of Check, and after the wait is over.
+	replicas map[api.GroupID]*replicaCatchUp
+	// giveUpAt is the node's uptime at which the wait ends.
+	giveUpAt api.Milliseconds
+	// progress is the sum of what the replicas that are behind have applied and copied.
+	progress int64
+	over     bool
+}
+
+type replicaCatchUp struct {
+	reading, done bool
+	// skipAt is the uptime from which the replica is not waited for; 0 while it knows a leader.
+	skipAt api.Milliseconds
+}
+
+// Check returns an error while replicas are behind, and asks their leaders for the next call. Once
+// it has returned nil, it always does. Call it only after AskMeta has succeeded, because the node
+// may not know all of its replicas before.
+func (c *CatchUp) Check(n *Node) error {
+	if c.over {
+		return nil
+	}
+	if c.replicas == nil {
+		c.replicas, c.giveUpAt = make(map[api.GroupID]*replicaCatchUp), n.clock.uptime()+maxCatchUp
+	}
+	var behind []api.GroupID
+	for _, p := range n.meta.state.ReplicasOn(n.identity.Node) {
+		if c.replicas[p.Group] == nil {
+			c.replicas[p.Group] = &replicaCatchUp{}
+		}
+		if c.replicas[p.Group].isBehind(n, n.local.groups[p.Group]) {
+			behind = append(behind, p.Group)
+		}
+	}
+	if len(behind) > 0 {
+		c.noteProgress(n, behind)
+		err := fmt.Errorf("%d of the node's replicas have yet to catch up, among them %s", len(behind), n.directory.partitionName(behind[0]))
+		if n.clock.uptime() < c.giveUpAt {
+			return err
+		}
+		n.trace(trace.Event{Level: trace.Warn, Name: "the node is ready although replicas are behind", Detail: err.Error()})
+	}
+	c.replicas, c.over = nil, true
+	return nil
+}
+
+// noteProgress extends the wait for as long as the replicas advance.
+func (c *CatchUp) noteProgress(n *Node, behind []api.GroupID) {
+	var sum int64
+	for _, id := range behind {
+		if g := n.local.groups[id]; g != nil && g.replica != nil {
+			copied, _ := g.replica.Copying()
+			sum += copied + int64(g.replica.Applied())
+		}
+	}
+	if sum != c.progress {
+		c.progress, c.giveUpAt = sum, n.clock.uptime()+maxCatchUp
+	}
+}
+
+// isBehind reports whether the node has to wait for its replica of g, and starts a read if so. g is
+// nil for a replica that has yet to be created.
+func (r *replicaCatchUp) isBehind(n *Node, g *group) bool {
+	switch {
+	case r.done:
+		return false
+	case g == nil || g.replica == nil:
+		return true
+	case n.observer.notices.Led(n.observer.replicaOf(g)):
+		r.skipAt = 0
+	case r.skipAt == 0:
+		r.skipAt = n.clock.uptime() + maxLeaderless
+	case n.clock.uptime() >= r.skipAt:
+		return false
+	}
+	if !r.reading {
+		r.reading = true
+		g.replica.Read(func(err error) { r.reading, r.done = false, err == nil })
+	}
+	return true
+}

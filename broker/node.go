@@ -1,26 +1,30 @@
-// Not a stable API:
-// package broker is one node of a cluster. It passes each event, such as a message, the result of a
-// disk call, or a timer, to the raft group that it concerns. After a burst of events, Flush lets
-// the groups do their work. Then it writes the journal once, and sends the messages of all groups
-// together.
-//
-// The node also answers clients, and creates and removes replicas as the meta group decides. It
-// uses clock, disk and network only through broker/env. If all replicas must agree on something, it
-// is decided when a log entry is applied, never by one node alone.
 package broker
 
 import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"go.etcd.io/raft/v3/raftpb"
+
 	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/bootstrap"
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/broker/fetch"
 	"github.com/reprise-mq/reprise/broker/files"
 	"github.com/reprise-mq/reprise/broker/internal/cleaner"
 	"github.com/reprise-mq/reprise/broker/internal/detour"
+	"github.com/reprise-mq/reprise/broker/internal/dispatch"
 	"github.com/reprise-mq/reprise/broker/internal/jobs"
 	"github.com/reprise-mq/reprise/broker/internal/quota"
+	"github.com/reprise-mq/reprise/broker/journal"
+	"github.com/reprise-mq/reprise/broker/limits"
 	"github.com/reprise-mq/reprise/broker/liveness"
 	"github.com/reprise-mq/reprise/broker/meta"
 	"github.com/reprise-mq/reprise/broker/notices"
+	"github.com/reprise-mq/reprise/broker/peerbatch"
+	"github.com/reprise-mq/reprise/broker/timers"
+	"github.com/reprise-mq/reprise/broker/trace"
 )
 
 // Node is one broker. It implements env.Process. Its parts are in files of their own, and the
@@ -293,5 +297,383 @@ func (n *Node) maintain() {
 	n.reconciler.createFirstUser()
 	if n.clock.ticks%tombstoneEvery == 0 && n.meta.hasState() {
 		n.meta.dropTombstones()
+	}
+}
+
+// self has the data that all parts of a node share.
+type self struct {
+	cfg    Config
+	limits *limits.Node
+	clock  *nodeClock
+	trace  trace.Sink
+	// identity and journal are set once the node has found out which node of which cluster it is.
+	identity bootstrap.Identity
+	journal  *journal.Journal
+	// proven: the node may act at its configured address (see claim). Until then it sends no raft
+	// message, and does not announce the address.
+	proven bool
+	// serving: the node belongs to a cluster, and its replicas are open.
+	serving bool
+	// failed is the reason why the node cannot continue. It is nil while the node can continue.
+	failed error
+}
+
+// Fail stops the node. From then on, the node sends and acknowledges nothing. Only the first error
+// is kept.
+func (s *self) Fail(err error) {
+	if s.failed == nil {
+		s.failed = err
+		s.trace(trace.Event{Level: trace.Fatal, Name: "node failed", Detail: err.Error()})
+	}
+}
+
+// nodeClock is time as the node sees it: ticks, timers, and how long the node has been up.
+type nodeClock struct {
+	source env.Clock
+	// tick is the time between two ticks. nextTick is when the next one is due.
+	tick, nextTick env.Time
+	// ticks counts the ticks so far.
+	ticks  uint64
+	upFor  uptimeClock
+	timers timers.Queue
+}
+
+func newNodeClock(source env.Clock, tick env.Time) *nodeClock {
+	now := source.Now()
+	return &nodeClock{source: source, tick: tick, nextTick: now + tick, upFor: uptimeClock{at: now}}
+}
+
+// wake calls onTick if a tick is due, and then runs the timers that are due. A timer that is added
+// by another timer waits for the next wake, even if it is due. After a pause, the node gets only
+// one of the ticks that it missed. If it got all at once, a follower might call an election before
+// it reads the messages of its leader.
+func (c *nodeClock) wake(onTick func()) {
+	now := c.source.Now()
+	c.upFor.advance(now)
+	if now >= c.nextTick {
+		c.nextTick = now + c.tick
+		c.ticks++
+		onTick()
+	}
+	for range c.timers.Len() {
+		t := c.timers.PopDue(now)
+		if t == nil {
+			return
+		}
+		t.Do()
+	}
+}
+
+// setWakeTime asks to be woken when the next tick or timer is due.
+func (c *nodeClock) setWakeTime() { c.source.WakeAt(min(c.nextTick, c.timers.Next())) }
+
+// callAfter runs a function when the given time has passed, during a Wake.
+func (c *nodeClock) callAfter(wait env.Time, do func()) { c.timers.Call(c.source.Now()+wait, do) }
+
+// Start implements fetch.Timers.
+func (c *nodeClock) Start(t *timers.Timer, wait env.Time) { c.timers.Set(t, c.source.Now()+wait) }
+
+// Stop implements fetch.Timers.
+func (c *nodeClock) Stop(t *timers.Timer) { c.timers.Stop(t) }
+
+// now is the time of the wall clock. The node writes it into log entries.
+func (c *nodeClock) now() api.Milliseconds { return api.Milliseconds(c.source.Wall()) }
+
+// uptime is how long the node has been up. A pause of the process counts as at most maxStep.
+func (c *nodeClock) uptime() api.Milliseconds {
+	return api.Milliseconds(c.upFor.until(c.source.Now()) / env.Millisecond)
+}
+
+// uptimeClock measures how long the node has been up. It adds up the intervals between readings of
+// the monotonic clock, each capped at maxStep. Without the cap, a clock that stood still and then
+// leapt ahead would make recent events seem old.
+type uptimeClock struct {
+	sum, at env.Time
+}
+
+// maxStep caps the uptime that is added between two readings of the clock. The node reads the clock
+// at every tick, so the cap applies only after the process was paused.
+const maxStep = env.Second
+
+func (u *uptimeClock) advance(now env.Time) { u.sum, u.at = u.until(now), now }
+
+func (u *uptimeClock) until(now env.Time) env.Time { return u.sum + min(now-u.at, maxStep) }
+
+// Errors that keep a node from starting.
+var (
+	// ErrNoCluster: the disk is empty, and the node was not told to found or join a cluster.
+	ErrNoCluster = bootstrap.ErrNoCluster
+	// ErrWrongCluster: the node was told to join a cluster, but its disk belongs to another one.
+	// Start the node without --join, or with another folder.
+	ErrWrongCluster = errors.New("the data folder belongs to another cluster")
+	// ErrIdentity: there is a journal, but the node's identity is missing or damaged. Move the
+	// folder away and join again; the node gets a new identity.
+	ErrIdentity = bootstrap.ErrIdentity
+	// ErrMixed: the identity and the journal do not belong together. Perhaps one of the two was
+	// copied from another node, or restored from an old backup. Restore files that belong together,
+	// or move the data folder away and join again.
+	ErrMixed = errors.New("the data folder has the identity of one node and the journal of another: put back what belongs together, or move the data folder away and join the cluster again")
+)
+
+// open loads the node's identity and journal, or founds or joins a cluster if the disk is empty.
+// Then it calls openData.
+func (n *Node) open(world World) {
+	cfg := bootstrap.Config{
+		Address: n.cfg.Address, Rack: n.cfg.Rack, Init: n.cfg.Init, Join: n.cfg.Join, SegmentBytes: n.cfg.SegmentBytes, Level: n.cfg.Level,
+		Journal: journal.Options{
+			FileBytes: n.cfg.JournalFileBytes,
+			Files:     n.cfg.JournalFiles,
+			ReadBytes: int64(min(n.cfg.memoryShares().Recovery, n.limits.RecoveryBytes)),
+			Limits:    n.limits,
+			HasSpace:  func(bytes int64) bool { return world.Disk.Free()-bytes >= n.cfg.ReserveBytes },
+			Compute:   n.jobs.RunNow,
+			Salt:      world.Random.Uint64,
+			Fail:      n.Fail,
+			Trace:     n.trace,
+		},
+	}
+	bootstrap.Start(cfg, bootstrapHost{n}, bootstrap.World{
+		Files: n.disk, Clock: world.Clock, Random: world.Random, Trace: n.trace, Accepts: world.accepts,
+	}, n.openData)
+}
+
+// bootstrapHost implements bootstrap.Host.
+type bootstrapHost struct{ node *Node }
+
+func (s bootstrapHost) Call(to env.Endpoint, q *api.Request, done func(*api.Response)) {
+	s.node.calls.ask(to, q, done)
+}
+func (s bootstrapHost) After(wait env.Time, do func()) { s.node.clock.callAfter(wait, do) }
+func (s bootstrapHost) Fail(err error)                 { s.node.Fail(err) }
+func (s bootstrapHost) Opened(j *journal.Journal)      { s.node.journal = j }
+
+func (s bootstrapHost) Belongs(who bootstrap.Identity, joined bool) {
+	s.node.identity, s.node.reader.Node = who, who.Node
+	if !joined {
+		s.node.strangers.askJoinTargets()
+	}
+}
+
+// openData opens every replica whose state is recorded in the journal.
+func (n *Node) openData() {
+	if image := n.journal.Image(api.MetaGroup); image != nil && image.Replica != n.identity.Replica {
+		n.Fail(fmt.Errorf("%w: replica %d of the meta group is this node's, and the journal is of replica %d",
+			ErrMixed, n.identity.Replica, image.Replica))
+		return
+	}
+	n.announcer.load(func() {
+		n.clock.callAfter(announcePause, n.announcer.watch)
+		n.keeper.removeLeftovers(n.keeper.openReplicas)
+	})
+}
+
+// serve is called once all replicas are open. A node at a new address first has to prove it.
+func (n *Node) serve() {
+	if n.proven {
+		n.beginServing()
+		return
+	}
+	n.announcer.whenProven = n.beginServing
+	n.announcer.proveAddress()
+}
+
+// beginServing begins normal operation. It also rebuilds metaGroup.tombstones, the list of deleted
+// raft groups that the journal still remembers.
+func (n *Node) beginServing() {
+	n.serving = true
+	for _, id := range n.journal.Groups() {
+		if n.journal.Image(id).Replica == 0 && n.directory.isDeleted(id) {
+			n.meta.addTombstone(id)
+		}
+	}
+	n.trace(trace.Event{Level: trace.Info, Name: "node serves", Detail: fmt.Sprintf("node %d of cluster %s", n.identity.Node, n.identity.Cluster)})
+	n.meta.replicasDue = true
+	n.meta.group.replica.NeedPump()
+	n.announcer.announceNewRack()
+}
+
+// receivePeer handles a batch of messages from another node. The batch may be meant for another
+// cluster, or for a node that had this address before. It may also come from a process that is not
+// known to be its sender (see claim). Then it is dropped.
+func (n *Node) receivePeer(from env.Endpoint, in *api.PeerBatch) {
+	if n.identity.Cluster == "" || n.failed != nil {
+		return
+	}
+	if in.GetClusterId() != n.identity.Cluster {
+		n.strangers.noteStranger(from, in.GetClusterId())
+		return
+	}
+	if in.GetTo() != uint64(n.identity.Node) { // meant for a node that had this address before
+		n.trace(trace.Event{Level: trace.Mark, Name: "message for another node dropped", Detail: string(from)})
+		return
+	}
+	sender := api.NodeID(in.GetFrom())
+	if n.announcer.isDisplaced(sender, from) {
+		n.announcer.ask(from)
+		return
+	}
+	n.directory.noteSighting(sender, from, api.Level(in.GetLevel()))
+	n.space.heard(sender, in.GetLowSpace(), in.GetSpareBytes())
+	n.announcer.checkSender(sender, from)
+	if !n.serving {
+		return
+	}
+	n.quiescence.sessions.Heard(sender, liveness.Number(in.GetSession()))
+	n.roster.heard(sender, in)
+	for _, hint := range in.GetLeaders() {
+		n.directory.noteHint(hint)
+	}
+	n.handlers.heardOfReaders(sender, in)
+	n.outbox.receiveMarks(sender, in)
+	n.receiveParts(sender, in)
+	for id, m := range peerbatch.Messages(in) {
+		n.receiveRaft(sender, id, m)
+	}
+	n.quiescence.follow(sender, in.GetQuiescent())
+}
+
+func (n *Node) receiveRaft(sender api.NodeID, id api.GroupID, m *raftpb.Message) {
+	g := n.local.groups[id]
+	if g == nil || g.replica == nil || n.stall.frozen[id] || g.excludes(api.ReplicaID(m.GetFrom())) {
+		return
+	}
+	g.noteRoute(api.ReplicaID(m.GetFrom()), sender)
+	n.quiescence.received(g, m)
+	if !n.space.rejects(id, m) && !g.renewal.rejects(m, n.clock.ticks) {
+		n.host.gate.Disk.Add(peerbatch.AppendBytes(m.Entries))
+		g.replica.Step(m)
+	}
+}
+
+// freeEntries starts checkpoints if the entries in memory exceed their share.
+func (n *Node) freeEntries() {
+	if groups := n.journal.OverLimit(n.cfg.memoryShares().Entries); groups != nil {
+		n.local.overLimit = groups
+		n.checkpoint(groups)
+	}
+}
+
+// checkpointsLag reports whether the unfinished checkpoints of freeEntries hold more than Config.MemoryBytes.
+// The disk's window then has to wait for them, because the journal can be much faster than the syncs of many
+// segments. They need only the node's own disk, so the wait ends.
+func (n *Node) checkpointsLag() bool {
+	held := 0
+	n.local.overLimit = slices.DeleteFunc(n.local.overLimit, func(id api.GroupID) bool {
+		g := n.local.groups[id]
+		if g == nil || g.replica == nil || !g.replica.Checkpointing() {
+			return true
+		}
+		held += n.journal.Image(id).Bytes()
+		return false
+	})
+	return held > 2*n.cfg.memoryShares().Entries
+}
+
+// Backlog reports the work that the node has begun and not finished, and bytes that its budgets count
+// wrongly. Each amount is 0 in a healthy cluster without requests, except during regular work such as
+// a scrub. A phrase may be reported once for each replica. Backlog changes nothing.
+func (n *Node) Backlog(note func(what string, amount int)) {
+	// A node in --join may be gone for good, and is asked for minutes. announcer.watch always has a timer.
+	note("requests to other nodes", max(0, len(n.calls.waiting)-n.strangers.asking))
+	note("timers", n.clock.timers.Len()-n.strangers.asking-1)
+	note("requests for pieces of segments", len(n.host.pieces.sentOnce)+len(n.host.pieces.held)+len(n.host.pieces.limit.queue))
+	note("groups that wait for the disk", len(n.stall.frozen))
+	note("claims to its address under way", countTrue(n.announcer.claiming))
+	note("bytes of writes that wait for a coordinator", n.host.heldBytes)
+	note("bytes of jobs", n.jobs.Bytes())
+	for _, out := range n.outbox.batches {
+		note("bytes of large entries for other nodes", out.lane.Bytes())
+		note("loads for other nodes", out.link.Loads())
+	}
+	note("bytes of writes under way", n.host.gate.Bytes())
+	n.disk.Backlog(note)
+	n.reader.Backlog(note)
+	n.host.dispatcher.Backlog(note)
+	n.keeper.cache.Backlog(note)
+	if n.journal != nil {
+		n.journal.Backlog(note)
+	}
+	for _, g := range n.local.order {
+		g.backlog(note)
+	}
+}
+
+func countTrue(flags ...bool) (n int) {
+	for _, set := range flags {
+		if set {
+			n++
+		}
+	}
+	return n
+}
+
+// receiveParts handles what a batch has for the lanes to and from its sender.
+func (n *Node) receiveParts(sender api.NodeID, in *api.PeerBatch) {
+	if in.GetLastPart() != 0 {
+		n.outbox.find(sender).lane.Acknowledge(in.GetLastPart())
+	}
+	for _, part := range in.GetParts() {
+		if part.GetNumber() == 0 { // a gap report
+			n.outbox.find(sender).lane.Repeat()
+			continue
+		}
+		out := n.outbox.batchFor(sender)
+		a, gap := out.arriving.Add(part)
+		out.arriving.Allocate(n.jobs.RunNow, func() { n.outbox.batchFor(sender).batch.LastPart = out.arriving.Last() })
+		out.batch.LastPart = out.arriving.Last()
+		if gap {
+			out.batch.Parts = append(out.batch.Parts, &api.EntryPart{})
+		}
+		if a.Message != nil {
+			n.receiveRaft(sender, a.Group, a.Message)
+		}
+	}
+}
+
+// markDisk lets the next sync acknowledge the entries so far.
+func (n *Node) markDisk() {
+	disk := n.host.gate.Disk
+	if mark := disk.Mark(n.clock.source); mark != 0 {
+		n.journal.Append(journal.Update{}, func() { disk.Acknowledge(mark, n.clock.source.Now()) })
+	}
+}
+
+// expectLargeBatches readies the journal for direct writes as soon as a topic allows large batches. Later,
+// the first of them would pass the journal, and its conversion would copy them all again.
+func (n *Node) expectLargeBatches() {
+	applied, state := n.meta.group.replica.Applied(), n.meta.state
+	if applied == n.sizesSeen || n.journal.ExpectsExtents() || n.cfg.DirectBytes == 0 || state.Level() < api.SettingsLevel {
+		return
+	}
+	n.sizesSeen = applied
+	for _, t := range state.Topics() {
+		if limit, set := state.Config(t, meta.MaxMessageBytes); set && limit > int64(n.limits.LargeEntryBytes) {
+			n.journal.ExpectExtents()
+			return
+		}
+	}
+}
+
+func (n *Node) newDispatcher() *dispatch.Dispatcher {
+	return &dispatch.Dispatcher{
+		Clock: n.clock.source, Timers: n.clock, Limits: n.limits, MaxBytes: n.reader.MaxBytes,
+		Config: func(group string) meta.GroupConfig { return n.meta.state.GroupConfig(group) },
+	}
+}
+
+// measureSharesEvery is the number of ticks between two measurements of the node's shares.
+const measureSharesEvery = 10
+
+func (n *Node) tickShares() {
+	d := n.host.dispatcher
+	if d.Tick(); n.clock.ticks%measureSharesEvery != 0 {
+		return
+	}
+	d.Shares, d.StateBytes = 0, 0
+	for _, g := range n.local.order {
+		if g.hasRecords() {
+			table := g.partition().state.Shares()
+			d.Shares, d.StateBytes = d.Shares+len(table.All()), d.StateBytes+table.Bytes()
+		}
 	}
 }

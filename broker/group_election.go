@@ -1,0 +1,201 @@
+package broker
+
+import (
+	"slices"
+
+	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/broker/replica"
+)
+
+// turnPause is the time between the turns of two followers to call an election. It is a few round
+// trips in a data center. On a slower network two elections may overlap, which can split the votes.
+const turnPause = 5 * env.Millisecond
+
+// standInPause is how long a follower waits for each one before it, which may have died unnoticed. It
+// is longer than a round trip between data centers, so that the votes are not split.
+// strainedStandInPause replaces it while messages wait in queues.
+const standInPause, strainedStandInPause = 60 * env.Millisecond, 400 * env.Millisecond
+
+// succession is a replica's part in replacing a leader without waiting for raft's election timeout.
+// The followers call elections one at a time, so that the votes are not split.
+type succession struct {
+	// leader is the last leader that the replica knew, and term is that leader's term. After a
+	// restart, leader is 0 and term is the stored term.
+	leader api.ReplicaID
+	term   api.Term
+	// awaitsTurn: the replica will call an election when its turn comes; see campaignAfter.
+	awaitsTurn bool
+	// asked: a candidate has asked for a pre-vote since the link to the leader broke.
+	asked bool
+}
+
+// note remembers the leader of a role, or the term of the first role.
+func (s *succession) note(role replica.Role) {
+	if role.Leader != 0 || s.term == 0 {
+		*s = succession{leader: role.Leader, term: role.Term}
+	}
+}
+
+// vacant reports whether the group has lost its leader, and no candidate has passed the pre-vote.
+func (g *group) vacant() bool {
+	role := g.replica.Role()
+	return role.Leader == 0 && role.Term == g.succession.term
+}
+
+// successors returns the voters in the order of their turns, without the given replicas and those on
+// nodes that are known to be down.
+func (g *group) successors(except ...api.ReplicaID) (ids []api.ReplicaID) {
+	conf, _ := g.replica.Conf()
+	for _, id := range slices.Sorted(slices.Values(conf.GetVoters())) {
+		node, _ := g.host.directory.nodeOf(g.id, api.ReplicaID(id))
+		if !slices.Contains(except, api.ReplicaID(id)) && !g.host.outbox.roster.isDown(node) {
+			ids = append(ids, api.ReplicaID(id))
+		}
+	}
+	return g.demotedLast(ids)
+}
+
+// leaderLost is called when the link to a group's leader breaks. Usually the leader's process has
+// ended, so the first follower calls an election immediately. The other followers refuse their votes
+// while they still hear the leader. They may learn of its end a moment later, so the first follower
+// asks again after their turns. If no candidate asks, the next follower stands in for the first.
+func (h *groupHost) leaderLost(g *group) {
+	order := g.successors(g.replica.Role().Leader)
+	g.replica.ForgetLeader()
+	g.succession.asked = false
+	stand := func() {
+		g.campaigns = lossCampaigns
+		g.replica.Campaign()
+		h.campaignAfter(g, len(order))
+	}
+	switch place := slices.Index(order, g.replica.ID()); {
+	case place == 0:
+		stand()
+	case place > 0:
+		pause := standInPause
+		if h.outbox.Strained() {
+			pause = strainedStandInPause
+		}
+		h.clock.callAfter(env.Time(place)*pause, func() {
+			if h.local.groups[g.id] == g && g.vacant() && !g.succession.asked {
+				stand()
+			}
+		})
+	}
+}
+
+// preVoteAnswered is called with a replica's answer to a pre-vote. A replica without a leader refuses
+// only if it is ahead of the candidate, so it is the better candidate. It calls an election at once
+// if no other voter is left. Otherwise it waits for its turn, because the candidate may win without
+// it, and others may have refused, too. A replica that grants a pre-vote gives its turn up.
+func (h *groupHost) preVoteAnswered(g *group, answer *raftpb.Message) {
+	g.succession.asked = true
+	if !answer.GetReject() {
+		g.succession.awaitsTurn = false
+		return
+	}
+	g.succession.note(g.replica.Role()) // the role may not have changed since a restart
+	order := g.successors(g.succession.leader, api.ReplicaID(answer.GetTo()))
+	switch place := slices.Index(order, g.replica.ID()); {
+	case place < 0:
+	case len(order) == 1:
+		h.campaignAfter(g, 0)
+	default:
+		h.campaignAfter(g, place+1)
+	}
+}
+
+// campaignAfter calls an election after some turns, if the group still needs one then.
+func (h *groupHost) campaignAfter(g *group, turns int) {
+	if g.succession.awaitsTurn {
+		return
+	}
+	g.succession.awaitsTurn = true
+	h.clock.callAfter(env.Time(turns)*turnPause, func() {
+		due := g.succession.awaitsTurn
+		g.succession.awaitsTurn = false
+		if due && h.local.groups[g.id] == g && g.vacant() {
+			g.replica.Campaign()
+		}
+	})
+}
+
+// prefer notes which replica should lead. Followers note it, too, because each of them may become
+// the leader.
+func (g *group) prefer(to api.ReplicaID) {
+	if g.preferred != to {
+		g.transferNow = g.preferred != 0
+		g.preferred, g.preferredLed = to, false
+	}
+	if g.replica.Role().Leader == to {
+		g.transferNow = false
+	}
+}
+
+// successor returns the best suitable voter that can take over leadership now, if there is one.
+func (g *group) successor(suitable func(api.ReplicaID) bool) (api.ReplicaID, bool) {
+	for rank := range ranks {
+		if to, ok := g.replica.Successor(func(id api.ReplicaID) bool { return g.rankOf(id) == rank && suitable(id) }); ok {
+			return to, true
+		}
+	}
+	return 0, false
+}
+
+// withSuccessors keeps a leader that loses its vote from handing over to a demoted or flapping node,
+// while another can lead.
+func (g *group) withSuccessors(want replica.Membership) replica.Membership {
+	if !slices.Contains(want.Voters, g.replica.ID()) {
+		want.Successors = slices.DeleteFunc(slices.Clone(want.Voters), func(id api.ReplicaID) bool { return g.rankOf(id) > ordinaryRank })
+	}
+	return want
+}
+
+// rank orders the successors of a leader, the best first.
+type rank int
+
+const (
+	preferredRank rank = iota
+	ordinaryRank
+	probationRank
+	demotedRank
+	ranks
+)
+
+func (g *group) rankOf(id api.ReplicaID) rank {
+	switch node, _ := g.host.directory.nodeOf(g.id, id); {
+	case g.isDemoted(id):
+		return demotedRank
+	case g.host.probation.holds(node):
+		return probationRank
+	case id == g.preferred:
+		return preferredRank
+	}
+	return ordinaryRank
+}
+
+func (g *group) isDemoted(id api.ReplicaID) bool {
+	node, _ := g.host.directory.nodeOf(g.id, id)
+	return g.host.meta.state.Demotions().Has(node)
+}
+
+// demotedLast moves the replicas of demoted nodes to the end of a list.
+func (g *group) demotedLast(ids []api.ReplicaID) []api.ReplicaID {
+	others := slices.DeleteFunc(slices.Clone(ids), g.isDemoted)
+	return append(others, slices.DeleteFunc(ids, func(id api.ReplicaID) bool { return !g.isDemoted(id) })...)
+}
+
+// mayHandOver reports whether this node leads the group, and hears the node of another voter. That voter need not be
+// able to lead right now, because raft forgets every ten ticks which followers are active.
+func (g *group) mayHandOver() bool {
+	if g.replica == nil || !g.replica.Leads() {
+		return false
+	}
+	return slices.ContainsFunc(g.successors(g.replica.ID()), func(id api.ReplicaID) bool {
+		node, _ := g.host.directory.nodeOf(g.id, id)
+		return g.replica.CanLead(id) || g.host.clock.ticks-g.host.directory.sightings[node].tick < shutdownTicks
+	})
+}

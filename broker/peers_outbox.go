@@ -1,0 +1,422 @@
+package broker
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/broker/internal/flow"
+	"github.com/reprise-mq/reprise/broker/internal/lane"
+	"github.com/reprise-mq/reprise/broker/liveness"
+	"github.com/reprise-mq/reprise/broker/peerbatch"
+	"github.com/reprise-mq/reprise/broker/prng"
+	"github.com/reprise-mq/reprise/broker/timers"
+)
+
+// outbox collects the messages to other nodes until the end of a flush. Then it sends each node one
+// frame, with the messages of all groups.
+type outbox struct {
+	*self
+	network   env.Network
+	lender    env.Lender // may be nil
+	calls     *calls
+	directory *directory
+	meta      *metaGroup
+	roster    *roster
+	space     *diskSpace
+	sessions  *liveness.Sessions
+	strain    strain
+	// batches holds one batch per destination node, sorted by node id.
+	batches []*outgoingBatch
+	// packer encodes the raft messages of all batches, and owns their buffer.
+	packer peerbatch.Packer
+	// nonce differs from one start of the node to the next.
+	nonce uint64
+}
+
+// find returns the batch for a node, which may not be begun.
+func (o *outbox) find(to api.NodeID) *outgoingBatch {
+	at, there := slices.BinarySearchFunc(o.batches, to, func(o *outgoingBatch, to api.NodeID) int { return cmp.Compare(o.to, to) })
+	if !there {
+		o.batches = slices.Insert(o.batches, at, o.newBatch(to))
+	}
+	return o.batches[at]
+}
+
+// batchFor returns the batch that is being collected for a node.
+func (o *outbox) batchFor(to api.NodeID) *outgoingBatch {
+	out := o.find(to)
+	if !out.begun {
+		out.begun = true
+		out.batch.ClusterId, out.batch.From, out.batch.To = o.identity.Cluster, uint64(o.identity.Node), uint64(to)
+		out.batch.LowSpace, out.batch.Level = o.space.low, uint64(o.cfg.Level)
+		out.batch.SpareBytes = o.space.spareBytes()
+		o.roster.tell(&out.batch)
+		o.strain.tell(&out.batch)
+	}
+	return out
+}
+
+// queue passes a raft message to its lane if it belongs there, and otherwise to add.
+func (o *outbox) queue(out *outgoingBatch, group api.GroupID, m *raftpb.Message) {
+	if o.meta.state.Level() < api.SettingsLevel || !out.lane.Take(group, m, !out.link.Carries(peerbatch.AppendBytes(m.Entries))) {
+		o.add(out, group, m)
+	}
+}
+
+// add puts a raft message into a batch that is begun. It sends the batch when that has half of the window,
+// so that the other half is on its way when the acknowledgement comes.
+func (o *outbox) add(out *outgoingBatch, group api.GroupID, m *raftpb.Message) {
+	if o.lender != nil && out.loan.Takes(m) {
+		out.bytes += out.loan.Add(group, m)
+	} else {
+		out.bytes += o.packer.Add(&out.batch, group, m)
+	}
+	out.link.Add(peerbatch.AppendBytes(m.Entries))
+	if out.bytes >= o.limits.PeerBatchBytes || out.link.Unmarked() >= out.link.Size()/2 {
+		o.send(out)
+	}
+}
+
+// greetAll makes sure that every other node gets a batch, if only an empty one.
+func (o *outbox) greetAll() {
+	for _, node := range o.meta.state.Nodes() {
+		if node.ID != o.identity.Node {
+			o.batchFor(node.ID)
+		}
+	}
+}
+
+// sendAll sends all batches.
+func (o *outbox) sendAll() {
+	for _, out := range o.batches {
+		out.link.Serve()
+		o.send(out)
+	}
+	o.packer.Reset()
+}
+
+// send sends a batch if it is begun, and a mark if one is due.
+func (o *outbox) send(out *outgoingBatch) { o.sendMarked(out, out.link.Mark(o.clock.source)) }
+
+func (o *outbox) transmit(out *outgoingBatch) {
+	if address, ok := o.directory.addressOf(out.to); ok && o.proven {
+		out.batch.Session = uint64(o.sessions.NumberFor(out.to))
+		if out.loan.IsEmpty() {
+			o.network.Send(address, &out.message)
+		} else {
+			pieces, sum := out.loan.End(&out.batch)
+			o.lender.SendPieces(address, pieces, sum)
+		}
+	} else {
+		out.loan = peerbatch.Loan{}
+	}
+	b := &out.batch
+	clear(b.Raft)
+	clear(b.Leaders)
+	b.Raft, b.Leaders, b.Heartbeats, b.HeartbeatAnswers = b.Raft[:0], b.Leaders[:0], b.Heartbeats[:0], b.HeartbeatAnswers[:0]
+	b.Quiescent, b.Unreadable = b.Quiescent[:0], b.Unreadable[:0]
+	b.Parts, b.LastPart, b.Mark, b.Echo, b.LowestRoundTrip = nil, 0, 0, 0, 0
+	out.begun, out.bytes = false, 0
+}
+
+// announceLeader tells every node that this node leads a raft group, and which replicas are behind.
+func (o *outbox) announceLeader(g *group) {
+	hint := &api.LeaderHint{Group: uint64(g.id), Term: uint64(g.replica.Role().Term), Node: uint64(o.identity.Node), Behind: g.behind()}
+	o.directory.noteHint(hint)
+	for _, node := range o.meta.state.Nodes() {
+		if node.ID != o.identity.Node {
+			out := o.batchFor(node.ID)
+			out.batch.Leaders = append(out.batch.Leaders, hint)
+		}
+	}
+}
+
+// outgoingBatch is the batch for one node. Its memory is reused.
+type outgoingBatch struct {
+	to    api.NodeID
+	batch api.PeerBatch
+	// loan has the raft messages that follow those of batch.
+	loan peerbatch.Loan
+	// message has batch as its body.
+	message api.Message
+	// begun is set once the batch's header is filled in. sendAll sends only such batches.
+	begun bool
+	// bytes is the approximate size of the batch's raft messages.
+	bytes int
+	// lane has the large entries for the node, and arriving the one from it.
+	lane     *lane.Sender
+	arriving lane.Receiver
+	// link has the window to the node. toEcho is the node's last mark, until it is returned.
+	link   *flow.Link
+	toEcho uint64
+	// heardAt is the tick of the node's last batch. onlyAsks: the node asks for pieces, but sends no batches and so
+	// no echoes. It does so while it repairs the log of meta at its start.
+	heardAt  uint64
+	onlyAsks bool
+	// pieceBytes is the size of the pieces of segments that wait for a turn at link.
+	pieceBytes int
+}
+
+func (o *outbox) newBatch(to api.NodeID) *outgoingBatch {
+	out := &outgoingBatch{to: to, lane: lane.NewSender(o.limits, o.nonce)}
+	window := flow.NewWindow(o.limits.WindowBytes, o.mostWindowBytes(), min(o.cfg.Tick, linkQueue), o.nonce)
+	out.link = flow.NewLink(window, outgoingLane{out.lane, o, out})
+	out.message.Body = &api.Message_Peer{Peer: &out.batch}
+	return out
+}
+
+// This file connects the node's links and its disk with package flow.
+
+const (
+	// A link's window has at most 1/fewestPeers of the memory for peers.
+	fewestPeers = 4
+	// linkQueue is the target of a link's window. It does not grow with the node's tick, because the peer's echoes
+	// wait in this queue: the end that allowed the longer one would starve the other.
+	linkQueue = 50 * env.Millisecond
+	// The disk's window has at least diskWindows times the least window of a link. It allows a queue of
+	// diskQueueTicks, because long syncs are efficient, and no heartbeat waits for one.
+	diskWindows, diskQueueTicks = 16, 3
+	// A node that takes appends sends a batch at least every heardTicks, because it answers heartbeats.
+	heardTicks = 6
+)
+
+func newGate(me *self) *flow.Gate {
+	most := me.cfg.memoryShares().Uncommitted
+	disk := flow.NewWindow(diskWindows*me.limits.WindowBytes, most, diskQueueTicks*me.cfg.Tick, 0)
+	return &flow.Gate{MaxBytes: most, Disk: disk, Limits: me.limits}
+}
+
+func (o *outbox) mostWindowBytes() int {
+	return o.cfg.memoryShares().Peers / max(fewestPeers, len(o.meta.state.Nodes())-1)
+}
+
+// To implements replica.Links.
+func (o *outbox) To(group api.GroupID, r api.ReplicaID) *flow.Link {
+	if node, ok := o.directory.nodeOf(group, r); ok {
+		return o.find(node).link
+	}
+	return nil
+}
+
+// echoes reports whether marks travel in the batches to a node.
+func (o *outbox) echoes(out *outgoingBatch) bool {
+	return !out.onlyAsks && min(o.cfg.Level, o.directory.sightings[out.to].level) >= api.FlowLevel
+}
+
+// asker returns the batch for a node that asks for a piece, or nil if the address is no node's.
+func (o *outbox) asker(peer env.Endpoint) *outgoingBatch {
+	for _, out := range o.batches {
+		if at, _ := o.directory.addressOf(out.to); at == peer {
+			out.onlyAsks = o.clock.ticks > out.heardAt+heardTicks
+			return out
+		}
+	}
+	return nil
+}
+
+// sendMarked sends a batch if it is begun, and a mark unless that is 0.
+func (o *outbox) sendMarked(out *outgoingBatch, mark flow.Mark) {
+	if mark != 0 && o.echoes(out) {
+		o.batchFor(out.to).batch.Mark, mark = uint64(mark), 0
+	}
+	if out.begun {
+		o.transmit(out)
+	}
+	if mark == 0 {
+		return
+	}
+	// Every node answers an empty request, which takes the same link.
+	if address, ok := o.directory.addressOf(out.to); ok && o.proven {
+		o.calls.send(address, &api.Request{}, func(*api.Response) { out.link.Acknowledge(mark, o.clock.source.Now()) })
+	}
+}
+
+// receiveMarks handles what a batch has for the windows to and from its sender.
+func (o *outbox) receiveMarks(sender api.NodeID, in *api.PeerBatch) {
+	out := o.find(sender)
+	out.heardAt, out.onlyAsks = o.clock.ticks, false
+	o.strain.hear(in)
+	if in.GetEcho() != 0 {
+		out.link.Acknowledge(flow.Mark(in.GetEcho()), o.clock.source.Now())
+		out.link.Agree(env.Time(in.GetLowestRoundTrip()))
+	}
+	if in.GetMark() != 0 {
+		out.toEcho = in.GetMark()
+	}
+}
+
+// echoMarks lets other nodes send more, unless the disk has yet to take what they have sent.
+func (o *outbox) echoMarks(disk *flow.Window) {
+	for _, out := range o.batches {
+		if out.toEcho != 0 && disk.HasRoom() {
+			o.batchFor(out.to).batch.Echo, out.toEcho = out.toEcho, 0
+			out.batch.LowestRoundTrip = int64(out.link.Lowest())
+		}
+	}
+}
+
+// pace slows the gate down if a link is the bottleneck of new entries.
+func (o *outbox) pace(gate *flow.Gate) {
+	windows, busy := 0, false
+	for _, out := range o.batches {
+		windows, busy = windows+out.link.Size(), busy || out.link.IsBusy()
+	}
+	if busy {
+		gate.Pace(windows)
+	}
+}
+
+func (o *outbox) tickLinks() {
+	most, full := o.mostWindowBytes(), false
+	for _, out := range o.batches {
+		out.lane.Tick()
+		out.arriving.Tick()
+		out.link.Most, full = most, full || out.link.WasFull()
+		if mark := out.link.Tick(); mark != 0 {
+			o.sendMarked(out, mark)
+		}
+	}
+	o.strain.tick(full)
+}
+
+// linkLost forgets what was on its way to a node.
+func (o *outbox) linkLost(peer env.Endpoint) {
+	for _, out := range o.batches {
+		if at, _ := o.directory.addressOf(out.to); at == peer {
+			out.lane.Drop()
+			out.link.Reset()
+		}
+	}
+}
+
+// This file connects the outbox with package lane.
+
+// outgoingLane implements flow.Lane.
+type outgoingLane struct {
+	*lane.Sender
+	outbox *outbox
+	out    *outgoingBatch
+}
+
+// Send adds the lane's next part or append to the batch. Each part begins a message of its own, so no
+// append overtakes another.
+func (l outgoingLane) Send() int {
+	o, out := l.outbox, l.out
+	part, a := l.Next(out.link.Share())
+	if part == nil {
+		o.add(o.batchFor(out.to), a.Group, a.Message)
+		return peerbatch.AppendBytes(a.Message.Entries)
+	}
+	o.send(out)
+	b := &o.batchFor(out.to).batch
+	if b.Parts = append(b.Parts, part); a.Message != nil {
+		part.Append = o.packer.Pack(a.Group, a.Message)
+	}
+	out.link.Add(len(part.Data))
+	return len(part.Data)
+}
+
+// Congested implements replica.Links.
+func (o *outbox) Congested(group api.GroupID, to api.ReplicaID) bool {
+	node, ok := o.directory.nodeOf(group, to)
+	return ok && o.find(node).lane.Bytes() >= o.limits.LaneBytes
+}
+
+// strainTicks is how long one sign of a full link counts.
+const strainTicks = 100
+
+// strain tells whether a link of this node or of a peer has lately been full. A full link drops packets, and
+// TCP then pauses for 200 ms or more, whatever the window. So replicas wait longer for each other meanwhile.
+type strain struct {
+	// own and heard count the ticks down since the last sign.
+	own, heard int
+}
+
+func (s *strain) lasts() bool { return s.own > 0 || s.heard > 0 }
+
+func (s *strain) tick(full bool) {
+	if s.own, s.heard = max(s.own-1, 0), max(s.heard-1, 0); full {
+		s.own = strainTicks
+	}
+}
+
+func (s *strain) tell(out *api.PeerBatch) { out.Strained = s.own > 0 }
+
+func (s *strain) hear(in *api.PeerBatch) {
+	if in.GetStrained() {
+		s.heard = strainTicks
+	}
+}
+
+// Strained implements replica.Links.
+func (o *outbox) Strained() bool { return o.strain.lasts() }
+
+// calls tracks this node's unanswered requests to other nodes.
+type calls struct {
+	*self
+	network env.Network
+	last    uint64
+	waiting map[uint64]call
+}
+
+type call struct {
+	to   env.Endpoint
+	done func(*api.Response)
+	// timeout ends the call if no answer comes.
+	timeout *timers.Timer
+}
+
+// callPatience is how long a node waits for the answer of another.
+const callPatience = 2 * env.Second
+
+func newCalls(me *self, network env.Network, random *prng.Stream) *calls {
+	// The ids begin at a random number. So a late response to a request from before a restart
+	// matches no call.
+	return &calls{self: me, network: network, last: random.Uint64() >> 16, waiting: make(map[uint64]call)}
+}
+
+// send sends a request to another node of the cluster. It calls done() exactly once, with the
+// answer or with an error of the link. A node of another cluster answers WRONG_CLUSTER.
+func (c *calls) send(to env.Endpoint, request *api.Request, done func(*api.Response)) {
+	request.ClusterId = c.identity.Cluster
+	c.ask(to, request, done)
+}
+
+// ask is like send, but the other node may belong to any cluster.
+func (c *calls) ask(to env.Endpoint, request *api.Request, done func(*api.Response)) {
+	c.last++
+	id := c.last
+	request.Id = id
+	timeout := &timers.Timer{Do: func() {
+		c.finish(id, &api.Response{Error: api.Errorf(api.Code_TIMED_OUT, "no answer from %s", to)})
+	}}
+	c.waiting[id] = call{to, done, timeout}
+	c.clock.timers.Set(timeout, c.clock.source.Now()+callPatience)
+	c.network.Send(to, &api.Message{Body: &api.Message_Request{Request: request}})
+}
+
+// answered passes a response to the call that waits for it, or drops it if no call waits. Only the
+// id identifies the call, because a node may answer from another address.
+func (c *calls) answered(response *api.Response) { c.finish(response.GetId(), response) }
+
+// lost fails all calls to an endpoint.
+func (c *calls) lost(peer env.Endpoint) {
+	for _, id := range slices.Sorted(maps.Keys(c.waiting)) {
+		if c.waiting[id].to == peer {
+			c.finish(id, &api.Response{Error: api.Errorf(api.Code_DISCONNECTED, "link to %s broke", peer)})
+		}
+	}
+}
+
+func (c *calls) finish(id uint64, response *api.Response) {
+	if waiting, ok := c.waiting[id]; ok {
+		delete(c.waiting, id)
+		c.clock.timers.Stop(waiting.timeout)
+		waiting.done(response)
+	}
+}

@@ -1,0 +1,203 @@
+package broker
+
+import (
+	"cmp"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/broker/meta"
+)
+
+// roster knows what clients are told about the nodes, beyond the metadata: which nodes are down, and
+// the addresses of their extra listeners. Both travel in the header of every PeerBatch and are never
+// stored, because they matter only while their sender runs.
+type roster struct {
+	*self
+	directory *directory
+	meta      *metaGroup
+	outbox    *outbox
+	// down lists the nodes that the leader of the meta group has not heard lately. Only that node
+	// can tell, because it is the only one to which all nodes send messages.
+	down []uint64
+	// downSince has the time at which each node got on that list.
+	downSince map[api.NodeID]env.Time
+	// outOfTouch counts the ticks since this node and that leader last heard each other.
+	outOfTouch uint64
+	// extra has the Config.ExtraAddresses of the other nodes.
+	extra map[api.NodeID][]string
+	// inSyncAt has the tick at which this node, as the leader of the meta group, last heard each node in sync.
+	inSyncAt map[api.NodeID]uint64
+}
+
+// greetEvery is the interval, in ticks, at which a node with extra listeners sends every node a batch.
+const greetEvery = 10
+
+// watch is called at every tick.
+func (r *roster) watch() {
+	if r.meta.group.leads {
+		r.findDown()
+		r.noteInSync()
+	}
+	r.watchContact()
+	r.timeOutages()
+	if len(r.cfg.ExtraAddresses) > 0 && r.clock.ticks%greetEvery == 0 {
+		r.outbox.greetAll()
+	}
+}
+
+// findDown lists the nodes that are down. A new leader knows no silent nodes at first, so it keeps
+// those of its predecessor until it hears them.
+func (r *roster) findDown() {
+	var down []uint64
+	silent := r.directory.silentNodes()
+	for _, node := range r.meta.state.Nodes() {
+		if r.isDown(node.ID) || slices.Contains(silent, node.ID) {
+			down = append(down, uint64(node.ID))
+		}
+	}
+	r.down = down
+}
+
+// justDownTime and the silence before it add up to Kafka's default broker.session.timeout.ms.
+const justDownTime = 7500 * env.Millisecond
+
+func (r *roster) timeOutages() {
+	before := r.downSince
+	r.downSince = nil
+	for _, node := range r.down {
+		if r.downSince == nil {
+			r.downSince = make(map[api.NodeID]env.Time)
+		}
+		r.downSince[api.NodeID(node)] = cmp.Or(before[api.NodeID(node)], r.clock.source.Now())
+	}
+}
+
+func (r *roster) isJustDown(id api.NodeID) bool {
+	since, timed := r.downSince[id]
+	return r.isDown(id) && (!timed || r.clock.source.Now()-since < justDownTime)
+}
+
+// isDown reports whether neither the leader of the meta group nor this node has heard a node lately.
+func (r *roster) isDown(id api.NodeID) bool {
+	if id == r.identity.Node || !slices.Contains(r.down, uint64(id)) {
+		return false
+	}
+	last, seen := r.directory.sightings[id]
+	return !seen || r.clock.ticks-last.tick >= r.cfg.stretch(silentTicks)
+}
+
+// tell fills in the roster's part of a batch for another node.
+func (r *roster) tell(out *api.PeerBatch) {
+	out.ExtraAddresses, out.Down = r.cfg.ExtraAddresses, nil
+	if r.meta.group.leads {
+		out.Down = r.down
+		if r.meta.state.Node(api.NodeID(out.To)) == nil {
+			// A removed node still gets the beats of its session, but hears of no new leaders.
+			out.Down = []uint64{out.To}
+		}
+	}
+}
+
+// heard takes the roster's part of a batch from another node.
+func (r *roster) heard(from api.NodeID, in *api.PeerBatch) {
+	r.extra[from] = in.GetExtraAddresses()
+	if slices.Equal(r.down, in.GetDown()) {
+		return
+	}
+	if leader, ok := r.directory.leaderOf(api.MetaGroup); ok && leader == from {
+		r.down = in.GetDown()
+	}
+}
+
+// describe returns a node's entry in the metadata, with the address of its first listener.
+func (r *roster) describe(node *meta.Node) *api.NodeInfo {
+	return &api.NodeInfo{
+		Id: uint64(node.ID), Address: string(r.directory.locationOf(node).at), Rack: node.Rack,
+		MetaVoter: node.Voter, Removing: node.Removing, Draining: node.Draining, Demoted: r.meta.state.Demotions().Has(node.ID),
+		Down: r.isDown(node.ID), JustDown: r.isJustDown(node.ID),
+	}
+}
+
+// forListener returns a response in which the nodes have their addresses for the given listener. It
+// leaves the original unchanged, because several callers may share it.
+func (r *roster) forListener(listener uint32, response *api.Response) *api.Response {
+	if listener == 0 || response.GetMetadata() == nil && response.GetError().GetLeaderAddress() == "" && response.GetFetch().GetAcquisition().GetRefusals() == nil {
+		return response
+	}
+	response = proto.CloneOf(response)
+	if e := response.GetError(); e != nil {
+		e.LeaderAddress = r.extraAddress(api.NodeID(e.LeaderId), listener)
+	}
+	for _, refusal := range response.GetFetch().GetAcquisition().GetRefusals() {
+		refusal.Error.LeaderAddress = r.extraAddress(api.NodeID(refusal.Error.LeaderId), listener)
+	}
+	for _, node := range response.GetMetadata().GetNodes() {
+		if at := r.extraAddress(api.NodeID(node.Id), listener); at != "" {
+			node.Address = at
+		} else {
+			node.Down, node.JustDown = true, false
+		}
+	}
+	return response
+}
+
+// extraAddress returns a node's address for a listener above 0, or "" if none is known.
+func (r *roster) extraAddress(id api.NodeID, listener uint32) string {
+	list := r.extra[id]
+	if id == r.identity.Node {
+		list = r.cfg.ExtraAddresses
+	}
+	if listener > uint32(len(list)) {
+		return ""
+	}
+	return list[listener-1]
+}
+
+// cutOffTicks is how long a node must be out of touch with the leader of the meta group before it
+// counts as cut off. It is the longest election timeout, so that an ordinary failover is over sooner.
+const cutOffTicks = 20
+
+// isInTouch reports whether the node hears the leader of the meta group, and that leader does not list it
+// as down. So a link that works only one way does not count, nor does the session of a removed node.
+func (r *roster) isInTouch() bool {
+	return r.directory.reachesMetaLeader() && !slices.Contains(r.down, uint64(r.identity.Node))
+}
+
+// watchContact is called at every tick.
+func (r *roster) watchContact() {
+	r.outOfTouch++
+	if r.isInTouch() {
+		r.outOfTouch = 0
+	}
+}
+
+// markDoubts notes in a node's metadata that the node is cut off, and which leaders it has lost sight of.
+func (r *roster) markDoubts(m *api.MetadataResponse) {
+	if m.CutOff = r.outOfTouch >= r.cfg.stretch(cutOffTicks); !m.CutOff {
+		return
+	}
+	for _, t := range m.Topics {
+		for _, p := range t.Partitions {
+			p.LeaderInDoubt = !r.stillLeads(api.NodeID(p.Leader), api.GroupID(p.Group))
+		}
+	}
+}
+
+// stillLeads reports whether there is recent evidence for the leader that the directory names.
+func (r *roster) stillLeads(leader api.NodeID, id api.GroupID) bool {
+	last, seen := r.directory.sightings[leader]
+	return leader == r.identity.Node || seen && r.clock.ticks-last.tick < r.cfg.stretch(silentTicks) && r.directory.isAnnounced(id)
+}
+
+// noteInSync updates inSyncAt. This node must lead the meta group.
+func (r *roster) noteInSync() {
+	behind := r.meta.group.replica.Behind()
+	for _, node := range r.meta.state.Nodes() {
+		if !slices.Contains(behind, uint64(node.ID)) {
+			r.inSyncAt[node.ID] = r.directory.sightings[node.ID].tick
+		}
+	}
+}

@@ -1,0 +1,289 @@
+package broker
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/batch"
+	"github.com/reprise-mq/reprise/broker/command"
+	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/broker/internal/flow"
+	"github.com/reprise-mq/reprise/broker/internal/jobs"
+	"github.com/reprise-mq/reprise/broker/meta"
+	"github.com/reprise-mq/reprise/broker/partition"
+	"github.com/reprise-mq/reprise/broker/trace"
+)
+
+// produce appends a batch to a partition that this node leads. It answers when the entry is applied
+// here. By then, a majority has synced the entry. A duplicate, or a batch of an old producer epoch,
+// is answered at once and gets no entry.
+func (h *handlers) produce(c caller, q *api.ProduceRequest) {
+	answer := func(response *api.Response) { h.reply(c, response) }
+	w := flow.Write{Bytes: len(q.GetBatch()), Client: c.endpoint, Key: batch.RetryKey(q.GetBatch())}
+	switch q.GetAcks() {
+	case api.Acks_ALL:
+	case api.Acks_NONE:
+		answer, w.Unanswered = func(*api.Response) {}, true
+	default:
+		h.refuse(c, api.Errorf(api.Code_INVALID_REQUEST, "produce with acks %d: ask for ALL (0) or NONE (1)", q.GetAcks()))
+		return
+	}
+	refuse := func(e *api.Error) { answer(&api.Response{Error: e}) }
+	h.withPartitionLeader(q.GetTopic(), q.GetPartition(), refuse, func(g *group) {
+		if e := h.quotas.charge(c.metered, uint32(len(q.GetBatch()))); e != nil {
+			refuse(e)
+			return
+		}
+		w.Decided = w.Key != 0 && g.seemsDecided(q.GetBatch())
+		h.admitWrite(g, w, answer, func(g *group, answer responder) {
+			in := h.newIntake(g, q)
+			h.write(g, checkedWrite{
+				client: c.endpoint, bytes: len(q.GetBatch()), plain: in.isPlain(), grows: in.grows(), check: in.check,
+				decide: func(g *group) { h.appendGrown(g, in, answer) }, refuse: answer.refuse,
+			})
+		})
+	})
+}
+
+// appendGrown is checkedWrite.decide for a produce. What a conversion has added counts until the answer.
+func (h *handlers) appendGrown(g *group, in *intake, answer responder) {
+	end := answer
+	if growth := len(in.write.Batch) - len(in.request.GetBatch()); growth > 0 {
+		h.jobs.Grow(growth)
+		end = func(r *api.Response) { h.jobs.Grow(-growth); answer(r) }
+	}
+	h.appendBatch(g, in, end, end.refuse)
+}
+
+// appendBatch proposes a checked batch, or refuses it.
+func (h *handlers) appendBatch(g *group, in *intake, answer func(*api.Response), refuse func(*api.Error)) {
+	q, info := in.request, in.info
+	if e := h.judgeBatch(g, in); e != nil {
+		refuse(e)
+		return
+	}
+	if g.machine.level() < info.Compression.Level() {
+		h.refuseCompression(info.Compression, refuse)
+		return
+	}
+	if out, certain := g.partition().state.Past(info); certain && g.replica.Serves() {
+		answer(partitionResponse(out))
+		return
+	}
+	if e := h.space.checkRoom(g); e != nil {
+		refuse(e)
+		return
+	}
+	write, e := h.conform(g, in)
+	if e != nil {
+		g.refuseUnlessStored(info, e, answer)
+		return
+	}
+	h.traffic.addProduced(q.GetTopic(), len(q.GetBatch()))
+	if !info.Transactional {
+		g.proposeBatch(q, info, write, answer)
+		return
+	}
+	g.enlist(q.GetTransactor(), max(len(q.GetBatch()), len(write.Batch)), func(number uint64, e *api.Error) {
+		if e != nil {
+			refuse(e)
+			return
+		}
+		write.Number = number
+		g.proposeBatch(q, info, write, answer)
+	})
+}
+
+// isFrom reports whether a batch is a transaction's of exactly this transactor, or is plain and has
+// none.
+func isFrom(info batch.Info, t *api.Transactor) bool {
+	if !info.Transactional {
+		return t == nil
+	}
+	return t.GetProducerId() == int64(info.Producer) && t.GetEpoch() == int32(info.Epoch)
+}
+
+// judgeBatch returns the error for a batch that is not valid.
+func (h *handlers) judgeBatch(g *group, in *intake) *api.Error {
+	q, info, err, limit := in.request, in.info, in.err, in.maxBytes
+	code := api.Code_CORRUPT_BATCH
+	switch {
+	case err == nil && !isFrom(info, q.GetTransactor()):
+		code, err = api.Code_INVALID_REQUEST, errors.New("a transactional batch needs a transactor with its producer id and epoch, and a plain batch must have none")
+	case err == nil && in.keyless && h.needsKeys(g, q, info):
+		return in.blame(batchError(api.Code_INVALID_RECORD, q, "a record has no key, and the topic's cleanup.policy has compact; give each record a key"))
+	case err == nil:
+		return nil
+	case len(q.GetBatch()) > batch.LargestBytes:
+		code, err = api.Code_BATCH_TOO_LARGE, fmt.Errorf("nodes carry at most %d, whatever max.message.bytes allows; send smaller batches", batch.LargestBytes)
+	case len(q.GetBatch()) > limit:
+		code, err = api.Code_BATCH_TOO_LARGE, fmt.Errorf("it is over the limit of %d; send smaller batches, or raise max.message.bytes", limit)
+	case errors.Is(err, batch.ErrTooLarge):
+		code = api.Code_BATCH_TOO_LARGE
+	case errors.Is(err, batch.ErrUnsupportedCompression):
+		code = api.Code_UNSUPPORTED_COMPRESSION
+	case errors.Is(err, batch.ErrInvalid) && q.GetKafkaRules():
+		code = api.Code_INVALID_RECORD
+	}
+	return batchError(code, q, "%v", err)
+}
+
+func batchError(code api.Code, q *api.ProduceRequest, format string, args ...any) *api.Error {
+	return api.Errorf(code, "batch of %d bytes for %s/%d: %s", len(q.GetBatch()), q.GetTopic().GetName(), q.GetPartition(), fmt.Sprintf(format, args...))
+}
+
+// needsKeys reports whether each record of a batch must have a key. The retry of a batch that was
+// appended before the topic became compacted still gets its offset.
+func (h *handlers) needsKeys(g *group, q *api.ProduceRequest, info batch.Info) bool {
+	if p := h.meta.state.PartitionOf(g.id); p == nil || !h.meta.state.Compacted(p.Topic) {
+		return false
+	}
+	_, decided := g.partition().state.Past(info)
+	return !decided && (q.GetKafkaRules() || h.meta.state.Level() >= api.CompactionLevel)
+}
+
+// refuseCompression refuses a batch whose compression needs a higher level than its partition has.
+func (h *handlers) refuseCompression(c batch.Compression, refuse func(*api.Error)) {
+	h.refuseLevel(c.String(), c.Level(), refuse, func(level api.Level) *api.Error {
+		return api.Errorf(api.Code_UNSUPPORTED_COMPRESSION, "%s needs cluster level %d, and the cluster has %d; upgrade all nodes, or use gzip or zstd", c, c.Level(), level)
+	})
+}
+
+// refuseLevel refuses what needs a higher level than its partition has. The refusal is final only if
+// the cluster lacks that level, too: a client may hear of a new level before the partition does.
+func (h *handlers) refuseLevel(what string, needed api.Level, refuse func(*api.Error), final func(api.Level) *api.Error) {
+	h.meta.confirm(func(e *api.Error) {
+		switch level := h.meta.state.Level(); {
+		case e != nil:
+			refuse(e)
+		case level >= needed:
+			refuse(api.Errorf(api.Code_NOT_READY, "the partition has yet to adopt cluster level %d, which %s needs; retry after a pause", needed, what))
+		default:
+			refuse(final(level))
+		}
+	})
+}
+
+// deleteRecords raises the log start with a command in the partition's log.
+func (h *handlers) deleteRecords(c caller, q *api.DeleteRecordsRequest) {
+	refuse := func(e *api.Error) { h.refuse(c, e) }
+	if q.GetBefore() < -1 {
+		refuse(api.Errorf(api.Code_INVALID_REQUEST, "delete records before offset %d: offsets begin at 0; -1 means all that are there now", q.GetBefore()))
+		return
+	}
+	h.withPartitionLeader(q.GetTopic(), q.GetPartition(), refuse, func(g *group) {
+		g.propose(func(tag command.Tag, now api.Milliseconds) ([]byte, *api.Error) {
+			return partition.EncodeTrim(tag, now, api.Offset(q.GetBefore())), nil
+		}, func(response *api.Response) { h.reply(c, response) })
+	})
+}
+
+// maxBatchBytes is the limit for a batch: the topic's, or else the node's.
+func (h *handlers) maxBatchBytes(g *group, q *api.ProduceRequest) int {
+	if p := h.meta.state.PartitionOf(g.id); p != nil {
+		if limit, set := h.meta.state.Config(p.Topic, meta.MaxMessageBytes); set {
+			return int(min(limit, batch.LargestBytes))
+		}
+	}
+	if q.GetKafkaRules() {
+		return h.cfg.MaxBatchBytes + meta.KafkaExtraBytes
+	}
+	return h.cfg.MaxBatchBytes
+}
+
+// partitionResponse converts the outcome of a partition's entry to a response.
+func partitionResponse(out partition.Outcome) *api.Response {
+	if out.Code != api.Code_OK {
+		return &api.Response{Error: &api.Error{Code: out.Code, Message: out.Message}}
+	}
+	if out.Base == partition.NoOffset {
+		return api.NewResponse(&api.DeleteRecordsResponse{
+			LogStart: int64(out.LogStart),
+		})
+	}
+	return api.NewResponse(&api.ProduceResponse{
+		BaseOffset: int64(out.Base), LogStart: int64(out.LogStart), AppendTime: int64(out.AppendTime),
+	})
+}
+
+// checkedWrite is a request with batches.
+type checkedWrite struct {
+	client env.Endpoint
+	bytes  int
+	// plain: check needs no codec.
+	plain bool
+	// grows is jobs.Job.Grows.
+	grows bool
+	// check does all the work on the bytes. It may run beside the loop, so it must not touch the node.
+	check func(*batch.Checker)
+	// Either decide or refuse ends the write.
+	decide func(*group)
+	refuse func(*api.Error)
+}
+
+// entryHeadBytes covers what an entry adds to its batch. The gate counts it because raft does. Otherwise the
+// gate would start writes that raft refuses.
+const entryHeadBytes = 64
+
+// admitWrite calls start when the node has room for a write, if it still leads the partition then. start gets
+// the function that answers in place of the given one.
+func (h *handlers) admitWrite(g *group, w flow.Write, answer responder, start func(*group, responder)) {
+	waited := false
+	w.Bytes += entryHeadBytes
+	w.Cancel = func() { answer.refuse(h.directory.notLeaderError(g.id)) }
+	w.Start = func(leave func()) {
+		end := responder(func(r *api.Response) { leave(); answer(r) })
+		if !waited {
+			start(g, end)
+			return
+		}
+		h.trace(trace.Event{Level: trace.Mark, Name: "write has waited for room", Group: g.id})
+		h.decideLater(g.id, checkedWrite{refuse: end.refuse, decide: func(g *group) { start(g, end) }})
+	}
+	if !g.host.gate.Enter(&g.writes, w) {
+		answer.refuse(api.Errorf(api.Code_OVERLOADED, "node %d has too many writes waiting; retry after a pause", h.identity.Node))
+	}
+	waited = true
+}
+
+// responder ends a request.
+type responder func(*api.Response)
+
+func (answer responder) refuse(e *api.Error) { answer(&api.Response{Error: e}) }
+
+// write checks and decides a write to a partition that this node leads. The writes of a client are
+// decided in their order.
+func (h *handlers) write(g *group, w checkedWrite) {
+	owner, stepBytes := jobs.Owner(w.client), 0
+	if h.carriesLarge(g) {
+		stepBytes = h.limits.CheckBytes
+	}
+	switch {
+	case h.jobs.BytesOf(owner) == 0 && w.plain && w.bytes < h.limits.JobBytes:
+		w.check(&h.checker)
+		w.decide(g)
+	default:
+		h.jobs.Add(owner, jobs.Job{
+			Bytes: w.bytes,
+			Grows: w.grows,
+			Large: !w.plain && w.bytes > h.limits.CheckBytes,
+			Work:  func(c *batch.Checker) { c.StepBytes = stepBytes; w.check(c) },
+			Done:  func() { h.decideLater(g.id, w) },
+		})
+	}
+}
+
+// carriesLarge reports whether all nodes read batches of batch.LargestBytes. Either log may know it first.
+func (h *handlers) carriesLarge(g *group) bool {
+	return max(g.machine.level(), h.meta.state.Level()) >= api.SettingsLevel
+}
+
+// decideLater decides a write after a wait, during which the partition may have lost its leader.
+func (h *handlers) decideLater(id api.GroupID, w checkedWrite) {
+	if p := h.meta.state.PartitionOf(id); p != nil {
+		h.withLeader(p, w.refuse, w.decide)
+	} else {
+		w.refuse(h.directory.notLeaderError(id))
+	}
+}
