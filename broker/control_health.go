@@ -53,7 +53,7 @@ func (s *diskSpace) watch() {
 	was := s.low
 	s.low = free < reserve || was && free < reserve+reserve/4
 	// No replicas are created while disk space is critically low. Keep replicasDue set, which makes
-	// replicaKeeper try again, so that they are created once there is room.
+	// replicaManager try again, so that they are created once there is room.
 	s.meta.replicasDue = s.meta.replicasDue || s.critical
 	s.critical = free < reserve/2
 	switch {

@@ -103,7 +103,7 @@ func (r *reconciler) reconcile(g *group) {
 	if p == nil {
 		return
 	}
-	g.takeOver(p.Recovery)
+	g.applyRecovery(p.Recovery)
 	g.wakeIfLeaderRetires(p)
 	preferred := r.meta.preferredLeader(p)
 	g.prefer(preferred.ID)
@@ -228,7 +228,7 @@ func (r *reconciler) campaign(g *group) {
 		return
 	}
 	g.campaigns--
-	// Under strain a vote takes longer than campaignEvery, and another campaign would end it.
+	// Under saturation a vote takes longer than campaignEvery, and another campaign would end it.
 	if g.replica.Role().Leader != 0 || r.outbox.Strained() && !g.vacant() {
 		g.campaigns = 0
 		return

@@ -16,8 +16,8 @@ const turnPause = 5 * env.Millisecond
 
 // standInPause is how long a follower waits for each one before it, which may have died unnoticed. It
 // is longer than a round trip between data centers, so that the votes are not split.
-// strainedStandInPause replaces it while messages wait in queues.
-const standInPause, strainedStandInPause = 60 * env.Millisecond, 400 * env.Millisecond
+// saturatedStandInPause replaces it while messages wait in queues.
+const standInPause, saturatedStandInPause = 60 * env.Millisecond, 400 * env.Millisecond
 
 // succession is a replica's part in replacing a leader without waiting for raft's election timeout.
 // The followers call elections one at a time, so that the votes are not split.
@@ -77,7 +77,7 @@ func (h *groupHost) leaderLost(g *group) {
 	case place > 0:
 		pause := standInPause
 		if h.outbox.Strained() {
-			pause = strainedStandInPause
+			pause = saturatedStandInPause
 		}
 		h.clock.callAfter(env.Time(place)*pause, func() {
 			if h.local.groups[g.id] == g && g.vacant() && !g.succession.asked {

@@ -16,7 +16,7 @@ type metaGroup struct {
 	calls     *calls
 	directory *directory
 	group     *group
-	keeper    *replicaKeeper
+	manager   *replicaManager
 	state     *meta.State
 	// replicasDue: nodes or topics have changed, so replicas may have to be created or removed.
 	replicasDue bool
@@ -71,7 +71,7 @@ func (m *metaGroup) logEnd() api.Offset        { return 0 }
 func (m *metaGroup) level() api.Level          { return m.state.Level() }
 func (m *metaGroup) lead()                     {}
 func (m *metaGroup) stepDown()                 {}
-func (m *metaGroup) applied()                  { m.keeper.followMeta() }
+func (m *metaGroup) applied()                  { m.manager.followMeta() }
 func (m *metaGroup) backlog(func(string, int)) {}
 
 func (m *metaGroup) tick(r *reconciler) {

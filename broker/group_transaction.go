@@ -195,8 +195,8 @@ type transactionKey struct {
 
 func keyOf(m *api.WriteMarkerRequest) transactionKey { return transactionKey{m.ProducerId, m.Number} }
 
-// takeOver makes the survivor of a recovery its group's only voter.
-func (g *group) takeOver(r meta.Recovery) {
+// applyRecovery makes the survivor of a recovery its group's only voter.
+func (g *group) applyRecovery(r meta.Recovery) {
 	if r.Survivor == g.replica.ID() && g.replica.TakeOver(r.Term) {
 		g.routes, g.campaigns = nil, maxCampaigns
 	}

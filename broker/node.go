@@ -36,23 +36,23 @@ type Node struct {
 	local *localGroups
 	meta  *metaGroup
 
-	announcer  *announcer
-	directory  *directory
-	handlers   *handlers
-	host       *groupHost
-	jobs       *jobs.Pool
-	keeper     *replicaKeeper
-	loopback   *loopback
-	observer   *observer
-	outbox     *outbox
-	quiescence *quiescence
-	reader     *fetch.Reader
-	reconciler *reconciler
-	roster     *roster
-	shutdown   *shutdown
-	space      *diskSpace
-	stall      *diskStall
-	strangers  *strangers
+	announcer       *announcer
+	directory       *directory
+	handlers        *handlers
+	host            *groupHost
+	jobs            *jobs.Pool
+	manager         *replicaManager
+	loopback        *loopback
+	observer        *observer
+	outbox          *outbox
+	quiescence      *quiescence
+	reader          *fetch.Reader
+	reconciler      *reconciler
+	roster          *roster
+	shutdown        *shutdown
+	space           *diskSpace
+	stall           *diskStall
+	foreignClusters *foreignClusters
 
 	// sizesSeen is the entry of meta up to which expectLargeBatches has looked.
 	sizesSeen api.Index
@@ -62,7 +62,7 @@ type Node struct {
 // is done, it answers requests with NOT_READY.
 func New(cfg Config, world World) *Node {
 	n := assemble(&self{cfg: cfg, clock: newNodeClock(world.Clock, cfg.Tick)}, world)
-	n.meta.group = n.keeper.newGroup(api.MetaGroup)
+	n.meta.group = n.manager.newGroup(api.MetaGroup)
 	n.open(world)
 	return n
 }
@@ -102,10 +102,10 @@ func assemble(me *self, world World) *Node {
 	n.quiescence = &quiescence{self: me, directory: directory, local: local, outbox: n.outbox, stall: n.stall}
 	n.quiescence.sessions = liveness.New(n.host.nonce, n.quiescence.sessionEnded)
 	n.outbox.sessions, n.host.quiescence = n.quiescence.sessions, n.quiescence
-	n.strangers = &strangers{self: me, calls: calls, directory: directory, local: local, meta: meta}
+	n.foreignClusters = &foreignClusters{self: me, calls: calls, directory: directory, local: local, meta: meta}
 	n.announcer = &announcer{
 		self: me, accepts: world.accepts, calls: calls, directory: directory, files: n.disk, meta: meta, outbox: n.outbox,
-		roster: n.roster, strangers: n.strangers,
+		roster: n.roster, foreignClusters: n.foreignClusters,
 	}
 	n.host.probation = &probation{self: me, directory: directory, meta: meta, roster: n.roster, outages: make(map[api.NodeID]outage)}
 	n.reconciler = &reconciler{self: me, directory: directory, local: local, meta: meta, outbox: n.outbox, probation: n.host.probation, shutdown: n.shutdown, space: n.space}
@@ -118,17 +118,17 @@ func assemble(me *self, world World) *Node {
 	h.cleaner = &cleaner.Cleaner{Jobs: pool, Limits: me.limits, Rate: me.cfg.CleanRate, After: me.clock.callAfter, Trace: me.trace, Salt: h.nonce}
 	h.pieces = newPieceRequests(me, calls, meta)
 	h.directory, h.local, h.meta, h.outbox, h.reader, h.stall = directory, local, meta, n.outbox, n.reader, n.stall
-	n.keeper = &replicaKeeper{self: me, files: n.disk, directory: directory, host: h, local: local, meta: meta, space: n.space, serve: n.serve}
-	meta.keeper = n.keeper
-	n.keeper.cache.MaxBytes, n.keeper.cache.Compute = me.cfg.memoryShares().Tails, pool.RunNow
-	n.keeper.cache.PauseCopies = h.pieces.limit.pause
+	n.manager = &replicaManager{self: me, files: n.disk, directory: directory, host: h, local: local, meta: meta, space: n.space, serve: n.serve}
+	meta.manager = n.manager
+	n.manager.cache.MaxBytes, n.manager.cache.Compute = me.cfg.memoryShares().Tails, pool.RunNow
+	n.manager.cache.PauseCopies = h.pieces.limit.pause
 	n.handlers = &handlers{
 		self: me, network: network, lender: world.Lender, announcer: n.announcer, directory: directory, jobs: pool, local: local, meta: meta,
-		reader: n.reader, roster: n.roster, shutdown: n.shutdown, space: n.space, stall: n.stall, strangers: n.strangers, dispatcher: h.dispatcher,
+		reader: n.reader, roster: n.roster, shutdown: n.shutdown, space: n.space, stall: n.stall, foreignClusters: n.foreignClusters, dispatcher: h.dispatcher,
 	}
 	n.handlers.traffic = &traffic{meta: meta, topics: make(map[api.TopicID]topicTraffic)}
 	n.handlers.quotas = &quotas{self: me, meta: meta, meter: quota.NewMeter()}
-	n.keeper.traffic = n.handlers.traffic
+	n.manager.traffic = n.handlers.traffic
 	return n
 }
 
@@ -140,7 +140,7 @@ func (n *Node) Failed() error { return n.failed }
 // linearizable read. done gets an error if the node is cut off or was removed. Call it only when
 // the node's replicas are open (see Serves).
 func (n *Node) AskMeta(done func(error)) {
-	if n.strangers.aside != "" {
+	if n.foreignClusters.aside != "" {
 		done(errAside)
 		return
 	}
@@ -268,11 +268,11 @@ func (n *Node) tick() {
 			n.quiescence.tick(g)
 			n.reconciler.reconcile(g)
 		}
-		n.keeper.retire(g)
+		n.manager.retire(g)
 	}
 	n.host.cleaner.Tick()
 	n.tickShares()
-	n.keeper.tick()
+	n.manager.tick()
 	n.maintain()
 	n.observer.report()
 	if n.cfg.ScrubBytes > 0 {
@@ -450,7 +450,7 @@ func (s bootstrapHost) Opened(j *journal.Journal)      { s.node.journal = j }
 func (s bootstrapHost) Belongs(who bootstrap.Identity, joined bool) {
 	s.node.identity, s.node.reader.Node = who, who.Node
 	if !joined {
-		s.node.strangers.askJoinTargets()
+		s.node.foreignClusters.askJoinTargets()
 	}
 }
 
@@ -463,7 +463,7 @@ func (n *Node) openData() {
 	}
 	n.announcer.load(func() {
 		n.clock.callAfter(announcePause, n.announcer.watch)
-		n.keeper.removeLeftovers(n.keeper.openReplicas)
+		n.manager.removeLeftovers(n.manager.openReplicas)
 	})
 }
 
@@ -500,7 +500,7 @@ func (n *Node) receivePeer(from env.Endpoint, in *api.PeerBatch) {
 		return
 	}
 	if in.GetClusterId() != n.identity.Cluster {
-		n.strangers.noteStranger(from, in.GetClusterId())
+		n.foreignClusters.noteForeignCluster(from, in.GetClusterId())
 		return
 	}
 	if in.GetTo() != uint64(n.identity.Node) { // meant for a node that had this address before
@@ -574,8 +574,8 @@ func (n *Node) checkpointsLag() bool {
 // a scrub. A phrase may be reported once for each replica. Backlog changes nothing.
 func (n *Node) Backlog(note func(what string, amount int)) {
 	// A node in --join may be gone for good, and is asked for minutes. announcer.watch always has a timer.
-	note("requests to other nodes", max(0, len(n.calls.waiting)-n.strangers.asking))
-	note("timers", n.clock.timers.Len()-n.strangers.asking-1)
+	note("requests to other nodes", max(0, len(n.calls.waiting)-n.foreignClusters.asking))
+	note("timers", n.clock.timers.Len()-n.foreignClusters.asking-1)
 	note("requests for pieces of segments", len(n.host.pieces.sentOnce)+len(n.host.pieces.held)+len(n.host.pieces.limit.queue))
 	note("groups that wait for the disk", len(n.stall.frozen))
 	note("claims to its address under way", countTrue(n.announcer.claiming))
@@ -589,7 +589,7 @@ func (n *Node) Backlog(note func(what string, amount int)) {
 	n.disk.Backlog(note)
 	n.reader.Backlog(note)
 	n.host.dispatcher.Backlog(note)
-	n.keeper.cache.Backlog(note)
+	n.manager.cache.Backlog(note)
 	if n.journal != nil {
 		n.journal.Backlog(note)
 	}

@@ -20,14 +20,14 @@ import (
 // each other before there is a quorum.
 type announcer struct {
 	*self
-	accepts   func(env.Endpoint) bool // see World.Accepts
-	calls     *calls
-	directory *directory
-	files     *files.Files
-	meta      *metaGroup
-	outbox    *outbox
-	roster    *roster
-	strangers *strangers
+	accepts         func(env.Endpoint) bool // see World.Accepts
+	calls           *calls
+	directory       *directory
+	files           *files.Files
+	meta            *metaGroup
+	outbox          *outbox
+	roster          *roster
+	foreignClusters *foreignClusters
 	// stored is what the address file said when the node started.
 	stored     location
 	fileExists bool
@@ -76,7 +76,7 @@ func (a *announcer) announceNewRack() {
 // announce sends this node's address to every node that it knows. It also sends each node of the
 // cluster an empty PeerBatch, which names the cluster and the receiver. A receiver that has lost
 // its disk and founded a second cluster by mistake learns from this batch that its old cluster
-// still exists (see noteStranger).
+// still exists (see noteForeignCluster).
 func (a *announcer) announce() {
 	a.proposeAddress(a.request())
 	a.outbox.greetAll()
@@ -93,7 +93,7 @@ func (a *announcer) announceTo(to env.Endpoint) {
 	}
 	a.calls.send(to, a.request(), func(response *api.Response) {
 		if response.GetError().GetCode() == api.Code_UNKNOWN_NODE {
-			a.strangers.checkMembership(to)
+			a.foreignClusters.checkMembership(to)
 		}
 		for _, known := range response.GetUpdateNode().GetAddresses() {
 			a.noteAddress(api.NodeID(known.GetNodeId()), env.Endpoint(known.GetAddress()), known.GetRevision())

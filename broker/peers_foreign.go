@@ -20,18 +20,18 @@ var ErrRemoved = errors.New("the node was removed from its cluster")
 const maxClusterChecks = 60
 
 // errAside is the error of a node that refuses all requests, because it has founded a second
-// cluster by mistake (see noteStranger).
+// cluster by mistake (see noteForeignCluster).
 var errAside = errors.New("the node founded a cluster at an address that another cluster knows, and stands aside; its log says what to do")
 
-// strangers handles nodes and clients of other clusters.
-type strangers struct {
+// foreignClusters handles nodes and clients of other clusters.
+type foreignClusters struct {
 	*self
 	calls     *calls
 	directory *directory
 	local     *localGroups
 	meta      *metaGroup
 	// aside is normally "". If this node has founded a second cluster by mistake, aside is the id
-	// of the first cluster, and the node refuses all requests (see noteStranger).
+	// of the first cluster, and the node refuses all requests (see noteForeignCluster).
 	aside string
 	// reported lists other clusters that expect a node at this address. The log has a warning about
 	// each of them.
@@ -42,7 +42,7 @@ type strangers struct {
 }
 
 // checkRequest returns an error if the node cannot handle a request in its present state.
-func (x *strangers) checkRequest(q *api.Request) *api.Error {
+func (x *foreignClusters) checkRequest(q *api.Request) *api.Error {
 	_, joins := q.GetBody().(*api.Request_Join)
 	_, tells := q.GetBody().(*api.Request_UpdateNode)
 	mine, theirs := x.identity.Cluster, q.GetClusterId()
@@ -68,7 +68,7 @@ func (x *strangers) checkRequest(q *api.Request) *api.Error {
 }
 
 // askJoinTargets finds out whether the nodes listed in --join belong to this node's cluster.
-func (x *strangers) askJoinTargets() {
+func (x *foreignClusters) askJoinTargets() {
 	for _, to := range x.cfg.Join {
 		x.asking++
 		x.askCluster(to, maxClusterChecks)
@@ -76,7 +76,7 @@ func (x *strangers) askJoinTargets() {
 }
 
 // askCluster asks a node to which cluster it belongs. It tries again while the node is not ready.
-func (x *strangers) askCluster(to env.Endpoint, tries int) {
+func (x *foreignClusters) askCluster(to env.Endpoint, tries int) {
 	q := api.NewRequest(&api.MetadataRequest{})
 	x.calls.ask(to, q, func(response *api.Response) {
 		theirs := response.GetMetadata()
@@ -95,7 +95,7 @@ func (x *strangers) askCluster(to env.Endpoint, tries int) {
 // have lost its disk and founded a new cluster. A recovered node only warns, too. Otherwise this node
 // may be the one in the wrong cluster, and may have to refuse all requests or stop with
 // ErrWrongCluster.
-func (x *strangers) noteCluster(to env.Endpoint, theirs *api.MetadataResponse, tries int) bool {
+func (x *foreignClusters) noteCluster(to env.Endpoint, theirs *api.MetadataResponse, tries int) bool {
 	if !x.serving || !x.meta.hasState() {
 		return false
 	}
@@ -125,34 +125,34 @@ func (x *strangers) noteCluster(to env.Endpoint, theirs *api.MetadataResponse, t
 // isUnused reports whether the node has founded a cluster that is still empty: without other nodes,
 // and without records. Empty topics do not count, because they may be accidental: a node that has
 // lost its disk may found a new cluster, and its old clients then create their topics there.
-func (x *strangers) isUnused() bool {
+func (x *foreignClusters) isUnused() bool {
 	records := func(g *group) bool { return g.hasRecords() && g.partition().state.End() > 0 }
 	return x.identity.Founded != "" && x.meta.hasState() && len(x.meta.state.Nodes()) == 1 && !slices.ContainsFunc(x.local.order, records)
 }
 
-// noteStranger handles a message from another cluster, which expects one of its own nodes at this
+// noteForeignCluster handles a message from another cluster, which expects one of its own nodes at this
 // address. Probably this node was in that cluster, and lost its disk. When it was started again
 // with its old command line, it founded a second cluster. Clients of the first cluster must not use
 // the second.
-func (x *strangers) noteStranger(from env.Endpoint, cluster string) {
+func (x *foreignClusters) noteForeignCluster(from env.Endpoint, cluster string) {
 	switch {
 	case x.aside != "" || slices.Contains(x.reported, cluster):
 	case !x.serving || !x.meta.hasState(): // too early to decide; the sender will try again
 	case x.isUnused():
 		x.stepAside(from, cluster)
-	case len(x.reported) < maxStrangers:
+	case len(x.reported) < maxForeignClusters:
 		x.reported = append(x.reported, cluster)
 		x.trace(trace.Event{Level: trace.Warn, Name: "another cluster expects a node at this address", Detail: fmt.Sprintf(
 			"this node is of cluster %s, and %s of %s; remove the node that was here from there", x.identity.Cluster, from, cluster)})
 	}
 }
 
-// maxStrangers limits the number of other clusters that the node warns about.
-const maxStrangers = 16
+// maxForeignClusters limits the number of other clusters that the node warns about.
+const maxForeignClusters = 16
 
 // stepAside makes a node that founded a second cluster by mistake refuse all requests from now on.
 // Clients then try their next address.
-func (x *strangers) stepAside(from env.Endpoint, cluster string) {
+func (x *foreignClusters) stepAside(from env.Endpoint, cluster string) {
 	x.aside = cluster
 	x.trace(trace.Event{Level: trace.Warn, Name: "the node has founded a second cluster and stands aside", Detail: fmt.Sprintf(
 		"%s is of cluster %s, which has a node at %s, and this node has just founded cluster %s there, which is empty. "+
@@ -164,7 +164,7 @@ func (x *strangers) stepAside(from env.Endpoint, cluster string) {
 // checkMembership is called when another node does not know this one. Either that node is behind,
 // or this one was removed from the cluster. To find out, this node reads the list of nodes
 // linearizably, and stops with ErrRemoved if it is not listed.
-func (x *strangers) checkMembership(to env.Endpoint) {
+func (x *foreignClusters) checkMembership(to env.Endpoint) {
 	q := api.NewRequest(&api.MetadataRequest{Linearizable: true})
 	x.calls.send(to, q, func(response *api.Response) {
 		m := response.GetMetadata()

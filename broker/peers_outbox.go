@@ -21,15 +21,15 @@ import (
 // frame, with the messages of all groups.
 type outbox struct {
 	*self
-	network   env.Network
-	lender    env.Lender // may be nil
-	calls     *calls
-	directory *directory
-	meta      *metaGroup
-	roster    *roster
-	space     *diskSpace
-	sessions  *liveness.Sessions
-	strain    strain
+	network    env.Network
+	lender     env.Lender // may be nil
+	calls      *calls
+	directory  *directory
+	meta       *metaGroup
+	roster     *roster
+	space      *diskSpace
+	sessions   *liveness.Sessions
+	saturation saturation
 	// batches holds one batch per destination node, sorted by node id.
 	batches []*outgoingBatch
 	// packer encodes the raft messages of all batches, and owns their buffer.
@@ -56,7 +56,7 @@ func (o *outbox) batchFor(to api.NodeID) *outgoingBatch {
 		out.batch.LowSpace, out.batch.Level = o.space.low, uint64(o.cfg.Level)
 		out.batch.SpareBytes = o.space.spareBytes()
 		o.roster.tell(&out.batch)
-		o.strain.tell(&out.batch)
+		o.saturation.tell(&out.batch)
 	}
 	return out
 }
@@ -165,7 +165,7 @@ type outgoingBatch struct {
 func (o *outbox) newBatch(to api.NodeID) *outgoingBatch {
 	out := &outgoingBatch{to: to, lane: lane.NewSender(o.limits, o.nonce)}
 	window := flow.NewWindow(o.limits.WindowBytes, o.mostWindowBytes(), min(o.cfg.Tick, linkQueue), o.nonce)
-	out.link = flow.NewLink(window, outgoingLane{out.lane, o, out})
+	out.link = flow.NewLink(window, largeEntrySender{out.lane, o, out})
 	out.message.Body = &api.Message_Peer{Peer: &out.batch}
 	return out
 }
@@ -240,7 +240,7 @@ func (o *outbox) sendMarked(out *outgoingBatch, mark flow.Mark) {
 func (o *outbox) receiveMarks(sender api.NodeID, in *api.PeerBatch) {
 	out := o.find(sender)
 	out.heardAt, out.onlyAsks = o.clock.ticks, false
-	o.strain.hear(in)
+	o.saturation.hear(in)
 	if in.GetEcho() != 0 {
 		out.link.Acknowledge(flow.Mark(in.GetEcho()), o.clock.source.Now())
 		out.link.Agree(env.Time(in.GetLowestRoundTrip()))
@@ -281,7 +281,7 @@ func (o *outbox) tickLinks() {
 			o.sendMarked(out, mark)
 		}
 	}
-	o.strain.tick(full)
+	o.saturation.tick(full)
 }
 
 // linkLost forgets what was on its way to a node.
@@ -296,8 +296,8 @@ func (o *outbox) linkLost(peer env.Endpoint) {
 
 // This file connects the outbox with package lane.
 
-// outgoingLane implements flow.Lane.
-type outgoingLane struct {
+// largeEntrySender implements flow.Lane.
+type largeEntrySender struct {
 	*lane.Sender
 	outbox *outbox
 	out    *outgoingBatch
@@ -305,7 +305,7 @@ type outgoingLane struct {
 
 // Send adds the lane's next part or append to the batch. Each part begins a message of its own, so no
 // append overtakes another.
-func (l outgoingLane) Send() int {
+func (l largeEntrySender) Send() int {
 	o, out := l.outbox, l.out
 	part, a := l.Next(out.link.Share())
 	if part == nil {
@@ -327,34 +327,34 @@ func (o *outbox) Congested(group api.GroupID, to api.ReplicaID) bool {
 	return ok && o.find(node).lane.Bytes() >= o.limits.LaneBytes
 }
 
-// strainTicks is how long one sign of a full link counts.
-const strainTicks = 100
+// saturationTicks is how long one sign of a full link counts.
+const saturationTicks = 100
 
-// strain tells whether a link of this node or of a peer has lately been full. A full link drops packets, and
+// saturation tells whether a link of this node or of a peer has lately been full. A full link drops packets, and
 // TCP then pauses for 200 ms or more, whatever the window. So replicas wait longer for each other meanwhile.
-type strain struct {
+type saturation struct {
 	// own and heard count the ticks down since the last sign.
 	own, heard int
 }
 
-func (s *strain) lasts() bool { return s.own > 0 || s.heard > 0 }
+func (s *saturation) lasts() bool { return s.own > 0 || s.heard > 0 }
 
-func (s *strain) tick(full bool) {
+func (s *saturation) tick(full bool) {
 	if s.own, s.heard = max(s.own-1, 0), max(s.heard-1, 0); full {
-		s.own = strainTicks
+		s.own = saturationTicks
 	}
 }
 
-func (s *strain) tell(out *api.PeerBatch) { out.Strained = s.own > 0 }
+func (s *saturation) tell(out *api.PeerBatch) { out.Strained = s.own > 0 }
 
-func (s *strain) hear(in *api.PeerBatch) {
+func (s *saturation) hear(in *api.PeerBatch) {
 	if in.GetStrained() {
-		s.heard = strainTicks
+		s.heard = saturationTicks
 	}
 }
 
 // Strained implements replica.Links.
-func (o *outbox) Strained() bool { return o.strain.lasts() }
+func (o *outbox) Strained() bool { return o.saturation.lasts() }
 
 // calls tracks this node's unanswered requests to other nodes.
 type calls struct {

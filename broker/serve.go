@@ -16,23 +16,23 @@ import (
 // NONE, which is never answered.
 type handlers struct {
 	*self
-	network    env.Network
-	lender     env.Lender // or nil
-	announcer  *announcer
-	checker    batch.Checker // without codecs
-	directory  *directory
-	dispatcher *dispatch.Dispatcher
-	jobs       *jobs.Pool
-	local      *localGroups
-	meta       *metaGroup
-	quotas     *quotas
-	reader     *fetch.Reader
-	roster     *roster
-	shutdown   *shutdown
-	space      *diskSpace
-	stall      *diskStall
-	strangers  *strangers
-	traffic    *traffic
+	network         env.Network
+	lender          env.Lender // or nil
+	announcer       *announcer
+	checker         batch.Checker // without codecs
+	directory       *directory
+	dispatcher      *dispatch.Dispatcher
+	jobs            *jobs.Pool
+	local           *localGroups
+	meta            *metaGroup
+	quotas          *quotas
+	reader          *fetch.Reader
+	roster          *roster
+	shutdown        *shutdown
+	space           *diskSpace
+	stall           *diskStall
+	foreignClusters *foreignClusters
+	traffic         *traffic
 }
 
 func (h *handlers) reply(c caller, response *api.Response) { h.send(c, h.complete(c, response)) }
@@ -142,7 +142,7 @@ func callerOf(from env.Endpoint, q *api.Request) caller {
 
 // handle passes a request to its handler.
 func (h *handlers) handle(c caller, q *api.Request) {
-	if e := h.strangers.checkRequest(q); e != nil {
+	if e := h.foreignClusters.checkRequest(q); e != nil {
 		if q.GetProduce().GetAcks() != api.Acks_NONE || q.GetProduce() == nil {
 			h.refuse(c, e)
 		}

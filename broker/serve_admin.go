@@ -52,7 +52,7 @@ func (h *handlers) changeMeta(c caller, q *api.Request) {
 		return
 	}
 	if meta.OnlyValidates(q) {
-		h.rollCall(c, q, func([]api.NodeID) { h.validate(c, q) })
+		h.pingVoters(c, q, func([]api.NodeID) { h.validate(c, q) })
 		return
 	}
 	if first := h.meta.state.Answer(q); first != nil {
@@ -81,7 +81,7 @@ func (h *handlers) changeMeta(c caller, q *api.Request) {
 		}
 		h.reply(c, response)
 	}
-	h.rollCall(c, q, func(silent []api.NodeID) { h.meta.proposeWithout(silent, q, done) })
+	h.pingVoters(c, q, func(silent []api.NodeID) { h.meta.proposeWithout(silent, q, done) })
 }
 
 // validate answers whether a change of a topic would be accepted now.

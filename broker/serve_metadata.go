@@ -163,17 +163,17 @@ func (h *handlers) timeOf(tick uint64, now int64) int64 {
 	return now - int64(env.Time(h.clock.ticks-tick)*h.cfg.Tick/env.Millisecond)
 }
 
-// rollCallTicks is how long a roll call waits for nodes. A node that is up answers several
+// pingTicks is how long a roll call waits for nodes. A node that is up answers several
 // heartbeats of the meta group in this time.
-const rollCallTicks = 20
+const pingTicks = 20
 
-// rollCall finds out which nodes are live, for a request that may change the voters of a raft group.
+// pingVoters finds out which nodes are live, for a request that may change the voters of a raft group.
 // A node counts only if the leader of the meta group hears from it after the request has arrived. It
 // is not enough that the node was heard lately, because operators act right after a failure.
 //
-// rollCall refuses the request if the new voters would have no live majority. Otherwise it calls the
+// pingVoters refuses the request if the new voters would have no live majority. Otherwise it calls the
 // function then with the nodes that are silent.
-func (h *handlers) rollCall(c caller, q *api.Request, then func(silent []api.NodeID)) {
+func (h *handlers) pingVoters(c caller, q *api.Request, then func(silent []api.NodeID)) {
 	if !meta.ChangesVoters(q) || h.renewsItself(c, q.GetMoveReplica()) {
 		then(h.directory.silentNodes())
 		return
@@ -191,7 +191,7 @@ func (h *handlers) rollCall(c caller, q *api.Request, then func(silent []api.Nod
 		// other requests wait for all, because meta chooses their voters by who is silent.
 		wantsMore := e != nil || q.GetMoveReplica() == nil && q.GetReassign() == nil
 		switch {
-		case wantsMore && len(silent) > 0 && h.clock.ticks-began < rollCallTicks:
+		case wantsMore && len(silent) > 0 && h.clock.ticks-began < pingTicks:
 			h.clock.callAfter(h.cfg.Tick, look)
 		case e != nil:
 			h.refuse(c, e)

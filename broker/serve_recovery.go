@@ -24,7 +24,7 @@ func (h *handlers) recoverPartition(c caller, q *api.Request) {
 		return
 	}
 	h.withPartition(r.GetTopic(), r.GetPartition(), refuse, func(p *meta.Partition) {
-		h.askReplicas(p, func(s *census) {
+		h.askReplicas(p, func(s *replicaReports) {
 			switch plan, e := h.planRecovery(p, s); {
 			case h.meta.state.Answer(q) != nil:
 				h.reply(c, h.meta.state.Answer(q))
@@ -55,8 +55,8 @@ func isCoveredBy(current, accepted *api.RecoveryPlan) bool {
 	return sameLog && current.Term == accepted.Term && current.Revision == accepted.Revision
 }
 
-// census is what the replicas of a partition have said of themselves.
-type census struct {
+// replicaReports is what the replicas of a partition have said of themselves.
+type replicaReports struct {
 	revision uint64
 	// logs are the replicas that have answered, and have a log.
 	logs []*api.GroupStatus
@@ -68,9 +68,9 @@ type census struct {
 	unclear api.NodeID
 }
 
-// askReplicas takes the census of a partition. This node must lead the meta group.
-func (h *handlers) askReplicas(p *meta.Partition, then func(*census)) {
-	s, silent, left := &census{revision: p.Revision(), homes: make(map[uint64]api.NodeID)}, h.directory.silentNodes(), len(p.Replicas)
+// askReplicas takes the replicaReports of a partition. This node must lead the meta group.
+func (h *handlers) askReplicas(p *meta.Partition, then func(*replicaReports)) {
+	s, silent, left := &replicaReports{revision: p.Revision(), homes: make(map[uint64]api.NodeID)}, h.directory.silentNodes(), len(p.Replicas)
 	done := func() {
 		if left--; left == 0 {
 			then(s)
@@ -94,7 +94,7 @@ func (h *handlers) askReplicas(p *meta.Partition, then func(*census)) {
 	}
 }
 
-func (s *census) note(p *meta.Partition, r meta.Replica, node *api.DescribeNodeResponse) {
+func (s *replicaReports) note(p *meta.Partition, r meta.Replica, node *api.DescribeNodeResponse) {
 	switch groups := node.GetGroups(); {
 	case node.GetNodeId() != uint64(r.Node):
 		s.unclear = r.Node
@@ -108,7 +108,7 @@ func (s *census) note(p *meta.Partition, r meta.Replica, node *api.DescribeNodeR
 }
 
 // noteWitness keeps a replica from counting as lost while another node still hears its node.
-func (s *census) noteWitness(p *meta.Partition, silent []api.NodeID, witness *api.DescribeNodeResponse) {
+func (s *replicaReports) noteWitness(p *meta.Partition, silent []api.NodeID, witness *api.DescribeNodeResponse) {
 	for _, heard := range witness.GetHeard() {
 		node := api.NodeID(heard.GetNodeId())
 		if _, holds := p.ReplicaOn(node); holds && slices.Contains(silent, node) {
@@ -117,19 +117,19 @@ func (s *census) noteWitness(p *meta.Partition, silent []api.NodeID, witness *ap
 	}
 }
 
-func (s *census) lacks(replica uint64) bool {
+func (s *replicaReports) lacks(replica uint64) bool {
 	return !slices.ContainsFunc(s.logs, func(g *api.GroupStatus) bool { return g.Replica == replica })
 }
 
 // best returns the most up-to-date log, as an election would.
-func (s *census) best() *api.GroupStatus {
+func (s *replicaReports) best() *api.GroupStatus {
 	return slices.MaxFunc(s.logs, func(a, b *api.GroupStatus) int {
 		return cmp.Or(cmp.Compare(a.LastTerm, b.LastTerm), cmp.Compare(a.LastIndex, b.LastIndex), cmp.Compare(b.Replica, a.Replica))
 	})
 }
 
 // hasMajority reports whether the logs are a majority of the latest voters that any of them has applied.
-func (s *census) hasMajority() bool {
+func (s *replicaReports) hasMajority() bool {
 	if len(s.logs) == 0 {
 		return false
 	}
@@ -141,7 +141,7 @@ func (s *census) hasMajority() bool {
 }
 
 // planRecovery returns nil if the partition needs no recovery, or if its survivor is about to take over.
-func (h *handlers) planRecovery(p *meta.Partition, s *census) (*api.RecoveryPlan, *api.Error) {
+func (h *handlers) planRecovery(p *meta.Partition, s *replicaReports) (*api.RecoveryPlan, *api.Error) {
 	switch {
 	case s.hasMajority(), p.Recovery.Pending && len(s.lost) == 0 && s.unclear == 0:
 		return nil, nil

@@ -19,9 +19,9 @@ import (
 	"github.com/reprise-mq/reprise/broker/segment"
 )
 
-// replicaKeeper opens this node's replicas when the node starts. Later it creates and removes
+// replicaManager opens this node's replicas when the node starts. Later it creates and removes
 // replicas as the meta group decides.
-type replicaKeeper struct {
+type replicaManager struct {
 	*self
 	cache     segment.Cache
 	files     *files.Files
@@ -38,14 +38,14 @@ type replicaKeeper struct {
 }
 
 // tick continues the creations and removals that the last tick had to leave.
-func (k *replicaKeeper) tick() {
+func (k *replicaManager) tick() {
 	k.creations, k.removals = 0, 0
 	k.followMeta()
 }
 
 // replicaID returns the id of the group's replica on this node, 0 if there is none. A replica
 // counts even while its log is being repaired.
-func (k *replicaKeeper) replicaID(g *group) api.ReplicaID {
+func (k *replicaManager) replicaID(g *group) api.ReplicaID {
 	switch {
 	case g.replica != nil:
 		return g.replica.ID()
@@ -56,13 +56,13 @@ func (k *replicaKeeper) replicaID(g *group) api.ReplicaID {
 }
 
 // discard removes a replica that is not open yet because its damaged log is still being repaired.
-func (k *replicaKeeper) discard(g *group, done func()) {
+func (k *replicaManager) discard(g *group, done func()) {
 	replica.Discard(k.replicaConfig(g, k.replicaID(g)), done)
 }
 
 // followMeta creates and removes replicas until this node has the ones that the meta group wants
 // here.
-func (k *replicaKeeper) followMeta() {
+func (k *replicaManager) followMeta() {
 	if !k.meta.replicasDue || !k.serving {
 		return
 	}
@@ -99,7 +99,7 @@ func (k *replicaKeeper) followMeta() {
 // isUnwanted reports whether this node must destroy its replica of a group, because the meta group
 // has removed the replica or deleted the topic. A replica that is newer than this node's metadata
 // stays.
-func (k *replicaKeeper) isUnwanted(g *group) bool {
+func (k *replicaManager) isUnwanted(g *group) bool {
 	mine := k.replicaID(g)
 	if mine == 0 {
 		return false
@@ -114,12 +114,12 @@ func (k *replicaKeeper) isUnwanted(g *group) bool {
 // isExcluded reports whether a recovery has removed this node's replica. It must not wait for its turn,
 // because it may lead a majority of the old voters. It would acknowledge writes that are then lost, and give
 // its log to the partition's new replicas.
-func (k *replicaKeeper) isExcluded(g *group) bool {
+func (k *replicaManager) isExcluded(g *group) bool {
 	p := k.meta.state.PartitionOf(g.id)
 	return p != nil && p.Recovery.Excludes(k.replicaID(g))
 }
 
-func (k *replicaKeeper) removeReplica(g *group) {
+func (k *replicaManager) removeReplica(g *group) {
 	k.local.remove(g)
 	gone := func() {
 		// Keep the folder if the group has a newer replica here, because that one uses it, too.
@@ -141,7 +141,7 @@ func (k *replicaKeeper) removeReplica(g *group) {
 }
 
 // checkRemoval stops the node if files could not be removed.
-func (k *replicaKeeper) checkRemoval(err error) {
+func (k *replicaManager) checkRemoval(err error) {
 	if err != nil {
 		k.Fail(err)
 	}
@@ -150,7 +150,7 @@ func (k *replicaKeeper) checkRemoval(err error) {
 // createReplica creates this node's replica of a partition. The first replicas of a partition, its
 // founders, all begin with the same state. A later replica waits for a snapshot. A replica that was
 // destroyed here is never created again.
-func (k *replicaKeeper) createReplica(p *meta.Partition) {
+func (k *replicaManager) createReplica(p *meta.Partition) {
 	mine, _ := p.ReplicaOn(k.identity.Node)
 	if image := k.journal.Image(p.Group); image != nil && image.Destroyed >= mine.ID {
 		return
@@ -178,7 +178,7 @@ func (k *replicaKeeper) createReplica(p *meta.Partition) {
 
 // start attaches a newly opened or created replica to its group g, and schedules its first raft
 // work.
-func (k *replicaKeeper) start(g *group, r *replica.Replica) {
+func (k *replicaManager) start(g *group, r *replica.Replica) {
 	g.replica, g.writes.Paused = r, r.Transfers
 	if g.campaigns > 0 {
 		r.Campaign()
@@ -187,7 +187,7 @@ func (k *replicaKeeper) start(g *group, r *replica.Replica) {
 	k.meta.replicasDue = true
 }
 
-func (k *replicaKeeper) replicaConfig(g *group, id api.ReplicaID) replica.Config {
+func (k *replicaManager) replicaConfig(g *group, id api.ReplicaID) replica.Config {
 	cfg := replica.Config{
 		Group: g.id, ID: id, Folder: GroupFolder(g.id), NewScratch: g.newScratch,
 		Host: k.host, Copier: k.host, Files: k.files, Journal: k.journal, Cache: &k.cache, Trace: k.trace,
@@ -210,7 +210,7 @@ func (k *replicaKeeper) replicaConfig(g *group, id api.ReplicaID) replica.Config
 
 // removeLeftovers removes the files of groups that the journal does not know. Such files stay
 // behind if the node crashes while it removes a replica.
-func (k *replicaKeeper) removeLeftovers(then func()) {
+func (k *replicaManager) removeLeftovers(then func()) {
 	k.files.List(groupsFolder, func(folders []env.FileInfo, err error) {
 		if err != nil {
 			k.Fail(err)
@@ -249,7 +249,7 @@ func (k *replicaKeeper) removeLeftovers(then func()) {
 // It neither lists nor syncs the parent folder, groups/. The cost of both grows with the number of
 // groups, and a deleted topic may have thousands. So a crash may bring the empty folder back; then
 // removeLeftovers removes it.
-func (k *replicaKeeper) removeGroupFolder(name string, done func(error)) {
+func (k *replicaManager) removeGroupFolder(name string, done func(error)) {
 	k.files.List(name, func(logs []env.FileInfo, err error) {
 		left := 1
 		one := func(e error) {
@@ -275,7 +275,7 @@ func (k *replicaKeeper) removeGroupFolder(name string, done func(error)) {
 }
 
 // openReplicas opens all replicas in the journal, a few at a time, and then calls serve.
-func (k *replicaKeeper) openReplicas() {
+func (k *replicaManager) openReplicas() {
 	var left []*group
 	for _, id := range k.journal.Groups() {
 		switch {
@@ -310,7 +310,7 @@ func (k *replicaKeeper) openReplicas() {
 // recover opens a replica and then calls ready(). If the replica's log is damaged, it calls ready()
 // without waiting for the repair, which runs in the background. Only for the meta group does it
 // wait, because the node can do nothing without that group.
-func (k *replicaKeeper) recover(g *group, id api.ReplicaID, ready func()) {
+func (k *replicaManager) recover(g *group, id api.ReplicaID, ready func()) {
 	restoring := func() {
 		g.restoring = true
 		if g.id != api.MetaGroup {
@@ -338,7 +338,7 @@ func (k *replicaKeeper) recover(g *group, id api.ReplicaID, ready func()) {
 
 // createMeta creates the node's replica of the meta group. On the node that founds the cluster, it
 // begins with the cluster's first state. On any other node, it waits for a snapshot.
-func (k *replicaKeeper) createMeta(done func()) {
+func (k *replicaManager) createMeta(done func()) {
 	made := func(r *replica.Replica) {
 		k.start(k.meta.group, r)
 		done()
@@ -359,7 +359,7 @@ func (k *replicaKeeper) createMeta(done func()) {
 	replica.Bootstrap(cfg, []api.ReplicaID{k.identity.Replica}, made)
 }
 
-func (k *replicaKeeper) newGroup(id api.GroupID) *group {
+func (k *replicaManager) newGroup(id api.GroupID) *group {
 	g := &group{host: k.host, id: id, waiting: make(map[command.Tag]func(*api.Response))}
 	if id == api.MetaGroup {
 		g.machine = k.meta
@@ -417,7 +417,7 @@ func (r *renewal) rejects(m *raftpb.Message, tick uint64) bool {
 
 // isRenewed reports whether a replica has a log, and is to make way for a new one. A log under repair
 // counts, because read errors may pass.
-func (k *replicaKeeper) isRenewed(g *group) bool {
+func (k *replicaManager) isRenewed(g *group) bool {
 	p := k.meta.state.PartitionOf(g.id)
 	hasLog := g.replica != nil && g.replica.Store() != nil || g.restoring
 	return p != nil && hasLog && k.isUnwanted(g) && p.MayHold(k.identity.Node, k.replicaID(g))
@@ -425,7 +425,7 @@ func (k *replicaKeeper) isRenewed(g *group) bool {
 
 // retire asks the other replicas how far they are, and removes a renewed replica once they can do
 // without it. Earlier answers do not count, because their nodes may be gone by now.
-func (k *replicaKeeper) retire(g *group) {
+func (k *replicaManager) retire(g *group) {
 	if !g.renewal.begun || k.clock.ticks < g.renewal.askAt {
 		return
 	}
@@ -455,7 +455,7 @@ func listedReplica(p *meta.Partition, node *api.DescribeNodeResponse) *api.Group
 	return nil
 }
 
-func (k *replicaKeeper) retireIfSpare(g *group, others []*api.GroupStatus) {
+func (k *replicaManager) retireIfSpare(g *group, others []*api.GroupStatus) {
 	last := lastNeeded(k.journal.Image(g.id), others)
 	switch {
 	case majorityHasApplied(others, last):
