@@ -1,5 +1,4 @@
-// Not a stable API:
-// package netsim decides what happens to messages on simulated links: when each one arrives, if at
+// Package netsim decides what happens to messages on simulated links: when each one arrives, if at
 // all, and whether it was duplicated or damaged on the way. It has no clock and holds no messages:
 // the caller passes the time and the size, and gets arrival times.
 //
@@ -17,6 +16,8 @@
 //	too long a queue                drops        only delays
 //	a cut                           drops        breaks the connection
 //	a break                         -            by chance
+//
+// This package is not a stable API.
 package netsim
 
 import "github.com/reprise-mq/reprise/broker/prng"

@@ -1,7 +1,8 @@
-// Not a stable API:
-// package workloads decides what clients do in a run: it makes their operations from a seed, as
+// Package workloads decides what clients do in a run: it makes their operations from a seed, as
 // data. Package runner carries them out, in simulated and in real runs alike. Package workloads
 // never sees a client or a node.
+//
+// This package is not a stable API.
 package workloads
 
 import (

@@ -1,10 +1,11 @@
-// Not a stable API:
-// package bootstrap reads a node's identity from its disk. It opens the journal of an existing
+// Package bootstrap reads a node's identity from its disk. It opens the journal of an existing
 // node, founds a cluster, or asks a cluster to let the node join.
 //
 // The order in which it creates files distinguishes a new disk from a damaged one: the journal
 // first, then the identity. So a node with an identity had a journal. If the journal is missing, it
 // was lost, and with it the votes and log entries that the node has promised to keep.
+//
+// This package is not a stable API.
 package bootstrap
 
 import (

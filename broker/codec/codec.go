@@ -1,5 +1,4 @@
-// Not a stable API:
-// package codec has the building blocks of the project's own byte formats: commands in raft logs,
+// Package codec has the building blocks of the project's own byte formats: commands in raft logs,
 // saved states, and records of the journal. The same value always gives the same bytes, on every
 // machine and in every version. Protobuf does not promise that, so these formats do not use it.
 //
@@ -8,6 +7,8 @@
 //	bytes    uvarint length, then the bytes
 //
 // The formats themselves are described in the packages that write them.
+//
+// This package is not a stable API.
 package codec
 
 import (

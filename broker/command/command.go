@@ -1,5 +1,4 @@
-// Not a stable API:
-// package command encodes the head with which every command in a raft log begins. The fields after
+// Package command encodes the head with which every command in a raft log begins. The fields after
 // the head depend on the state machine.
 //
 //	byte     format version, 1
@@ -15,6 +14,8 @@
 // to the level of its cluster (api.Level). Its head is followed by
 //
 //	uvarint  level
+//
+// This package is not a stable API.
 package command
 
 import (

@@ -1,5 +1,4 @@
-// Not a stable API:
-// package consumergroup is the replicated state machine of a group coordinator: consumer groups,
+// Package consumergroup is the replicated state machine of a group coordinator: consumer groups,
 // their members, the partitions that each member may read, and the committed offsets. All its
 // decisions follow from the commands and the state alone, so all replicas decide the same.
 //
@@ -234,4 +233,6 @@
 //	settings as in command 45
 //
 // Package codec has the encoding of uvarint and bytes. Equal states give equal bytes.
+//
+// This package is not a stable API.
 package consumergroup

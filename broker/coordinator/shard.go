@@ -1,5 +1,4 @@
-// Not a stable API:
-// package coordinator leads the consumer groups of one shard, on the node that leads the shard. A
+// Package coordinator leads the consumer groups of one shard, on the node that leads the shard. A
 // shard is one partition of the internal topic that stores the consumer groups.
 //
 // Package consumergroup decides everything that is replicated. The coordinator adds what only a
@@ -18,6 +17,8 @@
 //
 // The leader also coordinates the shard's transactional ids. Package transaction decides, and the
 // leader delivers the markers (markers.go) and watches the timeouts (timeouts.go).
+//
+// This package is not a stable API.
 package coordinator
 
 import (

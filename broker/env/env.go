@@ -1,5 +1,4 @@
-// Not a stable API:
-// package env is the boundary between a node and the world. It has four interfaces through which a
+// Package env is the boundary between a node and the world. It has four interfaces through which a
 // process acts, and one, Process, through which the world answers.
 //
 // A process (a broker node, a client) is a state machine without goroutines, locks or clocks. A
@@ -8,6 +7,8 @@
 // interfaces and pass the same conformance suite, envtest.
 //
 // Package env itself has no implementation.
+//
+// This package is not a stable API.
 package env
 
 import (

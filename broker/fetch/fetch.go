@@ -1,11 +1,12 @@
-// Not a stable API:
-// package fetch answers the requests of consumers on a replica of a partition: fetches, offsets of
+// Package fetch answers the requests of consumers on a replica of a partition: fetches, offsets of
 // the log's ends, and searches by time.
 //
 // All answers are linearizable, except that of Reader.Await. Only entries that raft has committed
 // are returned, and of transactions only what the request's api.Isolation allows.
 // Before the leader answers that there are none, a quorum confirms that it still leads. A follower
 // has every answer confirmed.
+//
+// This package is not a stable API.
 package fetch
 
 import (

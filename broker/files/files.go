@@ -1,7 +1,8 @@
-// Not a stable API:
-// package files wraps an env.Disk so that asynchronous operations take a completion callback. An
+// Package files wraps an env.Disk so that asynchronous operations take a completion callback. An
 // env.Disk matches results to requests by an id (env.Ticket). This package assigns those ids, so a
 // process must make all its disk calls through it.
+//
+// This package is not a stable API.
 package files
 
 import "github.com/reprise-mq/reprise/broker/env"

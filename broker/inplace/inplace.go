@@ -1,8 +1,9 @@
-// Not a stable API:
-// package inplace decodes protobuf messages without copying their large byte strings. Records
+// Package inplace decodes protobuf messages without copying their large byte strings. Records
 // travel in messages within messages, and the protobuf library would copy them at each level.
 //
 // The package knows no type of message, and leaves all small fields to the library.
+//
+// This package is not a stable API.
 package inplace
 
 import (

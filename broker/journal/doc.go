@@ -1,5 +1,4 @@
-// Not a stable API:
-// package journal is the node's write-ahead log: everything that raft asks to make durable, for all
+// Package journal is the node's write-ahead log: everything that raft asks to make durable, for all
 // groups together. While one batch is written and synced, updates gather for the next one. So many
 // updates share the price of one sync.
 //
@@ -114,4 +113,6 @@
 // version 2 says "another version" if it finds no batch of its own. If it finds some, it takes the
 // newer batches for a torn end or for damage. So before the first extent, the journal replaces every
 // file that has a batch of version 2; see convert.go.
+//
+// This package is not a stable API.
 package journal

@@ -1,7 +1,8 @@
-// Not a stable API:
-// package kafkaport runs the gateway for Kafka's protocol inside a node's own process, without
+// Package kafkaport runs the gateway for Kafka's protocol inside a node's own process, without
 // goroutines or sockets. It does for simulated nodes what package rpc does for real ones, except that it
 // authenticates nobody.
+//
+// This package is not a stable API.
 package kafkaport
 
 import (

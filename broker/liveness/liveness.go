@@ -1,5 +1,4 @@
-// Not a stable API:
-// package liveness watches the other nodes, so that idle raft groups need not watch each other.
+// Package liveness watches the other nodes, so that idle raft groups need not watch each other.
 //
 // Two nodes have a session while each hears the other. Every batch carries the sender's number for
 // the session. A node takes a new number when it starts, and when it gives a session up. So both
@@ -7,6 +6,8 @@
 //
 // The package knows no raft group and sends nothing. No promise of the broker rests on it: a wrong
 // answer only makes an election come early or late.
+//
+// This package is not a stable API.
 package liveness
 
 import (

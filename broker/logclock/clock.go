@@ -1,8 +1,9 @@
-// Not a stable API:
-// package logclock lets a replicated state machine forget idle entries, such as producers that are
+// Package logclock lets a replicated state machine forget idle entries, such as producers that are
 // no longer used. It has a clock that runs by the time stamps in the log, and a table that orders
 // its entries by last use. It never reads a real clock, so all replicas forget the same entries at
 // the same command.
+//
+// This package is not a stable API.
 package logclock
 
 import (

@@ -1,5 +1,4 @@
-// Not a stable API:
-// package meta is the replicated state machine of group 0. It knows the nodes, the topics, the
+// Package meta is the replicated state machine of group 0. It knows the nodes, the topics, the
 // nodes of each partition's replicas, the producer ids and epochs given out, and the users and
 // ACLs.
 //
@@ -175,4 +174,6 @@
 //	    uvarint  value + 1, as for a config
 //
 // Equal states give equal bytes.
+//
+// This package is not a stable API.
 package meta

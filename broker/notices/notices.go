@@ -1,9 +1,10 @@
-// Not a stable API:
-// package notices tells a node's operator which other nodes are lost, which groups have no leader,
+// Package notices tells a node's operator which other nodes are lost, which groups have no leader,
 // and which groups the node leads.
 //
 // A notice comes when a change has lasted for a while, and again when it is over. There may be
 // thousands of partitions, so a notice gives their number and names only a few.
+//
+// This package is not a stable API.
 package notices
 
 import (

@@ -1,8 +1,9 @@
-// Not a stable API:
-// package osenv connects a process with the real machine. It has the clock, the disk (a folder of
+// Package osenv connects a process with the real machine. It has the clock, the disk (a folder of
 // the file system), and the driver, which is the one goroutine that calls the process.
 //
 // The package has no network: package rpc hands messages to the driver.
+//
+// This package is not a stable API.
 package osenv
 
 import (

@@ -1,5 +1,4 @@
-// Not a stable API:
-// package partition is the replicated state machine of a partition. It knows where the partition's
+// Package partition is the replicated state machine of a partition. It knows where the partition's
 // records begin and end, and what each idempotent producer has appended. For each command it
 // decides which offset a batch gets, whether the batch is a duplicate or its producer is fenced,
 // which transactions are open or aborted, which records retention drops, and which pieces of
@@ -110,6 +109,8 @@
 //
 // A span is a run of consecutive batches. "Level" is the cluster level (api.Level). Package codec
 // defines the encodings. Equal states give equal bytes.
+//
+// This package is not a stable API.
 package partition
 
 import (

@@ -1,8 +1,9 @@
-// Not a stable API:
-// package peerbatch packs the raft messages from one node to another, of all groups together, into
+// Package peerbatch packs the raft messages from one node to another, of all groups together, into
 // an api.PeerBatch. It also unpacks them.
 //
 // Frequent messages, such as heartbeats, travel as a few numbers instead of as a raftpb.Message.
+//
+// This package is not a stable API.
 package peerbatch
 
 import (

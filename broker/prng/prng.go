@@ -1,10 +1,11 @@
-// Not a stable API:
-// package prng gives streams of pseudo-random numbers that depend only on a 64-bit seed. It
+// Package prng gives streams of pseudo-random numbers that depend only on a 64-bit seed. It
 // contains the algorithms itself, so a new version of Go cannot change the numbers. There are no
 // floats: chances are ratios.
 //
 // The stream is xoshiro256** (Blackman and Vigna, 2018), seeded by splitmix64 (Steele, Lea and
 // Flood, 2014). It is not cryptographic.
+//
+// This package is not a stable API.
 package prng
 
 import (

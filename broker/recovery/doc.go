@@ -1,5 +1,4 @@
-// Not a stable API:
-// package recovery makes a new cluster of the stopped survivors of one that has lost its majority.
+// Package recovery makes a new cluster of the stopped survivors of one that has lost its majority.
 // It never uses the network. docs/design/recovery.md gives the reasons.
 //
 //	Inspect   reads one data folder, and changes nothing
@@ -16,4 +15,6 @@
 // of all survivors. If the node's journal is damaged, its "Tails" has the entries that are kept of that.
 // The checksum is that of the compact encoding without a checksum, so white space does not matter.
 // Format changes whenever the same surveys would give another plan.
+//
+// This package is not a stable API.
 package recovery

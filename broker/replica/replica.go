@@ -1,5 +1,4 @@
-// Not a stable API:
-// package replica implements one replica of a raft group. It connects four parts: raft (a RawNode
+// Package replica implements one replica of a raft group. It connects four parts: raft (a RawNode
 // with asynchronous storage writes), the node's journal, the segments, and a state machine. It
 // decides in which order they act:
 //
@@ -10,6 +9,8 @@
 //
 // The package does not know what an entry means, who the clients are, or where the other replicas
 // are.
+//
+// This package is not a stable API.
 package replica
 
 import (

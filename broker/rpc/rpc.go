@@ -1,5 +1,4 @@
-// Not a stable API:
-// package rpc implements env.Network over gRPC: Network for a node, and ClientNetwork for a client.
+// Package rpc implements env.Network over gRPC: Network for a node, and ClientNetwork for a client.
 //
 // Between a client and a node there is one stream. It is the link of env.Network: messages arrive
 // in order, or the link breaks. The node gives the client a generated name.
@@ -19,6 +18,8 @@
 //
 // A link may begin with an authentication (see Guard). Then each request is checked against the
 // ACLs. The package retries nothing.
+//
+// This package is not a stable API.
 package rpc
 
 import (

@@ -1,5 +1,4 @@
-// Not a stable API:
-// package segment keeps the committed log of one raft group on one node. Its segments are the same,
+// Package segment keeps the committed log of one raft group on one node. Its segments are the same,
 // byte for byte, on every replica of the group.
 //
 // The package reads and writes the segment files of one folder, recovers them after a crash, and
@@ -105,4 +104,6 @@
 //  2. segmentRepair, in broker/replica/repair.go, requests the bytes from another replica.
 //  3. Store.Copy reads the bytes there.
 //  4. Repair checks the bytes, and writes them to the file.
+//
+// This package is not a stable API.
 package segment

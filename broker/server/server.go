@@ -1,8 +1,9 @@
-// Not a stable API:
-// package server runs one node on a real machine. It connects the broker to the machine's disk,
+// Package server runs one node on a real machine. It connects the broker to the machine's disk,
 // clock and network, and writes the node's events to the log.
 //
 // The package decides nothing about records or replicas, and parses no flags.
+//
+// This package is not a stable API.
 package server
 
 import (

@@ -1,6 +1,7 @@
-// Not a stable API:
-// package timers is a queue of functions, each to be called at its time. It has no clock. Its owner
+// Package timers is a queue of functions, each to be called at its time. It has no clock. Its owner
 // asks which timers are due, and calls them.
+//
+// This package is not a stable API.
 package timers
 
 import (

@@ -1,9 +1,10 @@
-// Not a stable API:
-// package trace lets the core report events, without a clock or a file. The core passes each Event
+// Package trace lets the core report events, without a clock or a file. The core passes each Event
 // to a Sink. A real node writes events to its log. The simulator counts them, and shows leader
 // changes beside a history.
 //
 // An event never changes what the core does next.
+//
+// This package is not a stable API.
 package trace
 
 import "github.com/reprise-mq/reprise/broker/api"

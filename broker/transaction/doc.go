@@ -1,5 +1,4 @@
-// Not a stable API:
-// package transaction is the replicated state of a transaction coordinator: who holds each
+// Package transaction is the replicated state of a transaction coordinator: who holds each
 // transactional id, and the participants and the decision of its transaction. It is part of a shard's
 // state. It sends nothing: package coordinator delivers the markers.
 //
@@ -38,4 +37,6 @@
 //	  uvarint  when the transaction began, by the wall clock and by the clock
 //	  uvarint  last use, by the clock
 //	  list     of participants, ascending
+//
+// This package is not a stable API.
 package transaction

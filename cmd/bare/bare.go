@@ -1,8 +1,9 @@
-// Not a stable API:
-// package bare is the baseline for benchmarks: it measures how fast this machine can replicate data
+// Package bare is the baseline for benchmarks: it measures how fast this machine can replicate data
 // with no broker involved. A sender streams batches over loopback TCP to three receivers, called
 // copies. Each receiver writes the batches to its own file and syncs the file. A batch is done once
 // two of the three have synced it.
+//
+// This package is not a stable API.
 package bare
 
 import (

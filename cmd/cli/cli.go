@@ -1,5 +1,6 @@
-// Not a stable API:
-// package cli has what the commands share: usage errors, exit codes, signals, settings, output and logs.
+// Package cli has what the commands share: usage errors, exit codes, signals, settings, output and logs.
+//
+// This package is not a stable API.
 package cli
 
 import (

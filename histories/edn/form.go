@@ -1,10 +1,11 @@
-// Not a stable API:
-// package edn reads EDN, the notation in which Clojure programs such as Jepsen save data. In EDN, a
+// Package edn reads EDN, the notation in which Clojure programs such as Jepsen save data. In EDN, a
 // value is called a form. The package reads one form at a time, so a file may be larger than
 // memory.
 //
 // Lists, vectors and sets are all Lists here. Comments are skipped, and so are tags: #inst "2026"
 // is read as the String "2026".
+//
+// This package is not a stable API.
 package edn
 
 import (

@@ -1,7 +1,8 @@
-// Not a stable API:
-// package textfile reads text files as people save them: in UTF-8 or UTF-16, with a byte-order mark
+// Package textfile reads text files as people save them: in UTF-8 or UTF-16, with a byte-order mark
 // or without, with whole numbers written as 1000.0, and with fields that other programs have added.
 // It opens no files, and does not know what their contents mean.
+//
+// This package is not a stable API.
 package textfile
 
 import (

@@ -1,6 +1,7 @@
-// Not a stable API:
-// package yamltext handles the documents, aliases and merges of hand-written YAML. It opens no files,
+// Package yamltext handles the documents, aliases and merges of hand-written YAML. It opens no files,
 // and does not know what their values mean.
+//
+// This package is not a stable API.
 package yamltext
 
 import (

@@ -1,9 +1,10 @@
-// Not a stable API:
-// package adversary simulates clients that misbehave. They break rules that our own client follows,
+// Package adversary simulates clients that misbehave. They break rules that our own client follows,
 // and send requests that no node may accept.
 //
 // The package checks that every answer follows the protocol. Its valid operations are part of the
 // clients' history. It harms no node and no connection.
+//
+// This package is not a stable API.
 package adversary
 
 import (

@@ -1,9 +1,10 @@
-// Not a stable API:
-// package clients has the clients of a run that behave well: the clients of the workload, the
+// Package clients has the clients of a run that behave well: the clients of the workload, the
 // members of the consumer group, the administrator, and the readers at the end.
 //
 // It owns their machines and client cores, and records their operations. It does not decide when a
 // client crashes. Package promises and the checker judge the answers.
+//
+// This package is not a stable API.
 package clients
 
 import (

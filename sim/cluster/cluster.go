@@ -1,10 +1,11 @@
-// Not a stable API:
-// package cluster is the simulated cluster: its machines, the brokers on them, and the ways in
+// Package cluster is the simulated cluster: its machines, the brokers on them, and the ways in
 // which nodes join, move and leave.
 //
 // It owns each node's life, config, disk, address and release. It does the work of an operator: it
 // restarts nodes that stopped, replaces lost ones, and drains nodes before they leave. It checks
 // what nodes report about themselves. It never decides when a fault happens.
+//
+// This package is not a stable API.
 package cluster
 
 import (

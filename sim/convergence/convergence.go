@@ -1,8 +1,9 @@
-// Not a stable API:
-// package convergence tells whether a cluster has recovered from its faults, and if not, what is
+// Package convergence tells whether a cluster has recovered from its faults, and if not, what is
 // missing.
 //
 // It reads the state of nodes and of the oracle. It changes nothing, and it sets no time limit.
+//
+// This package is not a stable API.
 package convergence
 
 import (

@@ -1,5 +1,4 @@
-// Not a stable API:
-// package disk is a simulated disk that can lose power. It keeps every file twice: as the process
+// Package disk is a simulated disk that can lose power. It keeps every file twice: as the process
 // sees it, and as it is on stable storage (see Disk.Platter). Stable storage lacks the changes that
 // were not synced yet. A crash decides which of them reach stable storage, change by change and
 // sector by sector. A kill of the process loses the calls that were not carried out yet.
@@ -8,6 +7,8 @@
 // a fault is removed from a plan, the other faults still draw the same numbers.
 //
 // A disk holds the files of one node, across restarts. It does not know their formats.
+//
+// This package is not a stable API.
 package disk
 
 import (

@@ -1,9 +1,10 @@
-// Not a stable API:
-// package eventqueue is virtual time. It runs events in order of their time; events of the same
+// Package eventqueue is virtual time. It runs events in order of their time; events of the same
 // time run in the order in which they were scheduled. Time jumps from one event to the next, so
 // waiting costs nothing.
 //
 // It owns the clock and the queue. Its callers decide which events happen.
+//
+// This package is not a stable API.
 package eventqueue
 
 import "github.com/reprise-mq/reprise/broker/env"

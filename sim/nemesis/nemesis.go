@@ -1,10 +1,11 @@
-// Not a stable API:
-// package nemesis injects the faults of a plan into a run: it waits for each fault's time or
+// Package nemesis injects the faults of a plan into a run: it waits for each fault's time or
 // triggering event, picks the target, and later ends the fault.
 //
 // It damages disks, partitions the network, and starts unrelated clusters at the addresses of lost
 // nodes. A majority keeps intact copies of all data, unless Plan.Unrestricted is set. The package
 // never checks whether the cluster has recovered.
+//
+// This package is not a stable API.
 package nemesis
 
 import (

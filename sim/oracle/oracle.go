@@ -1,5 +1,4 @@
-// Not a stable API:
-// package oracle judges a running cluster from inside, by the contents of its disks and the
+// Package oracle judges a running cluster from inside, by the contents of its disks and the
 // messages between its nodes. It reads the formats of the journal, the segments and raft messages.
 // Of a node's methods it calls only Inspect.
 //
@@ -27,6 +26,8 @@
 //   - files: the segments of two replicas are equal, byte for byte.
 //
 // It never changes the cluster. Only the first violation is kept, because it ends the run.
+//
+// This package is not a stable API.
 package oracle
 
 import (

@@ -1,8 +1,9 @@
-// Not a stable API:
-// package ownership checks that a member of the consumer group reads a partition only when it may.
+// Package ownership checks that a member of the consumer group reads a partition only when it may.
 //
 // The package learns from the coordinator's answers which member owns a partition. As long as that
 // member surely owns it, no other member may start to read it. The package sends no messages.
+//
+// This package is not a stable API.
 package ownership
 
 import (

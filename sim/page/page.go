@@ -1,9 +1,10 @@
-// Not a stable API:
-// package page renders a run as an HTML page: a summary of what went wrong, a diagram of the
+// Package page renders a run as an HTML page: a summary of what went wrong, a diagram of the
 // messages, the logs of the replicas, and the state at every moment.
 //
 // The page is one file that needs nothing else. Go only selects and packs the data; the scripts
 // beside this file draw it.
+//
+// This package is not a stable API.
 package page
 
 import (

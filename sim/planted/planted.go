@@ -1,9 +1,10 @@
-// Not a stable API:
-// package planted is a list of bugs for the broker. The simulator must find each of them, which
+// Package planted is a list of bugs for the broker. The simulator must find each of them, which
 // shows how good it is. A bug is a small edit, described as data in the folder bugs. It is built
 // with go build -overlay, so the broker's code needs no flag to turn it on.
 //
 // This package never runs a build. Command killsheet does, and prints which seed finds each bug.
+//
+// This package is not a stable API.
 package planted
 
 import (

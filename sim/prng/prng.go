@@ -1,7 +1,8 @@
-// Not a stable API:
-// package prng gives access to broker/prng under another import path.
+// Package prng gives access to broker/prng under another import path.
 //
 // Deprecated: import broker/prng.
+//
+// This package is not a stable API.
 package prng
 
 import "github.com/reprise-mq/reprise/broker/prng"

@@ -1,11 +1,12 @@
-// Not a stable API:
-// package recording keeps a run as typed events: messages, disk writes, the state of replicas,
+// Package recording keeps a run as typed events: messages, disk writes, the state of replicas,
 // faults, and what nodes report. The run's story and page show these events, and 'reprise-sim
 // trace' prints them.
 //
 // Tools decide by the fields of an event. Its texts are for people, and their wording may change.
 //
 // A recording does not change the run: everything happens as it would without one.
+//
+// This package is not a stable API.
 package recording
 
 import (

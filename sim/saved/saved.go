@@ -1,10 +1,11 @@
-// Not a stable API:
-// package saved stores a run in a file: the plan, the verdict, what the clients saw, and the
+// Package saved stores a run in a file: the plan, the verdict, what the clients saw, and the
 // recording of all events. The run can then be looked at with any later build. The plan alone would
 // not do, because it gives a different run once the broker has changed.
 //
 // The file is compressed by gzip. It begins with one JSON object, which has everything except the
 // clients' history. The history follows as JSON Lines, in the format of package histories.
+//
+// This package is not a stable API.
 package saved
 
 import (

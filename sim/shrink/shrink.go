@@ -1,5 +1,4 @@
-// Not a stable API:
-// package shrink makes a failing plan smaller, as long as it still fails: fewer faults, clients,
+// Package shrink makes a failing plan smaller, as long as it still fails: fewer faults, clients,
 // operations, nodes and partitions, less time, simpler settings.
 //
 // It uses delta debugging (Zeller and Hildebrandt, "Simplifying and Isolating Failure-Inducing
@@ -9,6 +8,8 @@
 //
 // It only chooses which plans to try. Its caller runs them, and says when time has run out. If
 // the runs have the same results, the choices are the same too.
+//
+// This package is not a stable API.
 package shrink
 
 import (

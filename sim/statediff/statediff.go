@@ -1,10 +1,11 @@
-// Not a stable API:
-// package statediff compares two states in memory field by field, unexported fields and derived indexes
+// Package statediff compares two states in memory field by field, unexported fields and derived indexes
 // included. It serves the simulator and tests, which hold a state machine against its restored copy.
 // Comparing saved bytes cannot do that, because both sides lack what Save leaves out.
 //
 // Unlike reflect.DeepEqual it names what differs, takes nil and empty as equal, and requires that
 // pointers which are identical on one side are identical on the other.
+//
+// This package is not a stable API.
 package statediff
 
 import (

@@ -1,5 +1,4 @@
-// Not a stable API:
-// package story tells in a few lines what went wrong in a run: the verdict in one sentence, the
+// Package story tells in a few lines what went wrong in a run: the verdict in one sentence, the
 // events that led to it, and commands with which the reader can find out more. People read it on a
 // terminal and at the top of a run's page.
 //
@@ -39,6 +38,8 @@
 //     dispatcher.hindsight.
 //   - A line for certain failures only: test an oracle.Aspect of the subject in the narrator.
 //   - Other words: package faultkind has those for faults, meanings.go and cases.go those for failures.
+//
+// This package is not a stable API.
 package story
 
 import (

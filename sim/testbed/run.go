@@ -1,9 +1,10 @@
-// Not a stable API:
-// package testbed has what all parts of a run share: its plan, its world and its oracle, the phases
+// Package testbed has what all parts of a run share: its plan, its world and its oracle, the phases
 // of the run, and what the run records.
 //
 // It owns the clients' history, the log of events for people, the counts and the first failure. It
 // never starts a process and never causes a fault.
+//
+// This package is not a stable API.
 package testbed
 
 import (

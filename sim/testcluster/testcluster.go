@@ -1,6 +1,7 @@
-// Not a stable API:
-// package testcluster runs simulated nodes for Go tests that script each step themselves. It has no
+// Package testcluster runs simulated nodes for Go tests that script each step themselves. It has no
 // plan and injects no fault. A panic of a node fails the test, and so does what package oracle finds.
+//
+// This package is not a stable API.
 package testcluster
 
 import (

@@ -1,10 +1,11 @@
-// Not a stable API:
-// package tracehash computes the fingerprint of a run: a 128-bit hash over all its events, in
+// Package tracehash computes the fingerprint of a run: a 128-bit hash over all its events, in
 // order. Two runs with the same digest had the same events. If two digests differ, the text form
 // shows the first event that differs.
 //
 // The hash depends only on the events, not on the process, the machine or the version of Go. It is
 // not cryptographic.
+//
+// This package is not a stable API.
 package tracehash
 
 import (

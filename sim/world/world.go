@@ -1,10 +1,11 @@
-// Not a stable API:
-// package world is the environment of simulated processes: machines with a clock, a disk and a
+// Package world is the environment of simulated processes: machines with a clock, a disk and a
 // network, which start, pause, lose power and are cut off. It calls each process as env.Process
 // requires: one call at a time, and a Flush after a number of calls, at a random time.
 //
 // It owns time, order and delivery. It does not know the purpose of a process, and its caller
 // decides about faults.
+//
+// This package is not a stable API.
 package world
 
 import (

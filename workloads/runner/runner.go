@@ -1,7 +1,8 @@
-// Not a stable API:
-// package runner carries out the operations of a workload on a client core (package core), and
+// Package runner carries out the operations of a workload on a client core (package core), and
 // records their results. It acts only in the core's callbacks, so the driver that runs the core
 // also runs the runner. It does not judge results.
+//
+// This package is not a stable API.
 package runner
 
 import (

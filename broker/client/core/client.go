@@ -1,5 +1,4 @@
-// Not a stable API:
-// package core is the client of a Reprise cluster as a state machine. It finds leaders, retries
+// Package core is the client of a Reprise cluster as a state machine. It finds leaders, retries
 // requests and collects records into batches. It uses only env.Clock and env.Network, never a
 // goroutine, a socket or a file. So the blocking client (broker/client) and the simulator can run
 // the same code.
@@ -36,6 +35,8 @@
 // A Consumer is a member of a group. It joins, sends heartbeats, fetches from its partitions, hands
 // out records and commits. Requests about a group go to the partition of api.GroupsTopic that
 // coordinates the group (api.GroupShard).
+//
+// This package is not a stable API.
 package core
 
 import (

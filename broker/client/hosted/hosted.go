@@ -1,6 +1,7 @@
-// Not a stable API:
-// package hosted is the seam through which sim/simtest runs a client.Client on a simulated machine.
+// Package hosted is the seam through which sim/simtest runs a client.Client on a simulated machine.
 // It keeps that seam out of the API of package client.
+//
+// This package is not a stable API.
 package hosted
 
 import (

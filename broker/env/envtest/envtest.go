@@ -1,9 +1,10 @@
-// Not a stable API:
-// package envtest has the tests that every implementation of broker/env must pass: the simulated
+// Package envtest has the tests that every implementation of broker/env must pass: the simulated
 // disk, clock, network and workers, and the real ones. So a process can rely on the same behaviour of both.
 //
 // The tests check the contract of package env, and nothing that the contract leaves open. They
 // never inject a fault: failing disks are covered by the tests of each implementation.
+//
+// This package is not a stable API.
 package envtest
 
 import (

@@ -1,6 +1,7 @@
-// Not a stable API:
-// package tlstest makes certificates for tests of TLS. A test authority signs them. They are valid
+// Package tlstest makes certificates for tests of TLS. A test authority signs them. They are valid
 // for 127.0.0.1.
+//
+// This package is not a stable API.
 package tlstest
 
 import (

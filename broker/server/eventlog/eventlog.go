@@ -1,6 +1,7 @@
-// Not a stable API:
-// package eventlog writes what a node reports in its trace as lines of a log. Real nodes and the
+// Package eventlog writes what a node reports in its trace as lines of a log. Real nodes and the
 // simulator's 'replay --log' use it.
+//
+// This package is not a stable API.
 package eventlog
 
 import (

@@ -1,7 +1,8 @@
-// Not a stable API:
-// package cluster runs three servers of Reprise, Kafka or NATS on this machine, and gives their
+// Package cluster runs three servers of Reprise, Kafka or NATS on this machine, and gives their
 // clients one interface. It has every setting that differs from a system's defaults. It measures
 // nothing.
+//
+// This package is not a stable API.
 package cluster
 
 import (

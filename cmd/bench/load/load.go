@@ -1,6 +1,7 @@
-// Not a stable API:
-// package load has the measurements. Each puts one kind of load on a new topic, and reports
+// Package load has the measurements. Each puts one kind of load on a new topic, and reports
 // figures. No load knows which system it measures.
+//
+// This package is not a stable API.
 package load
 
 import (

@@ -1,6 +1,7 @@
-// Not a stable API:
-// package machine starts server processes, delays their links, and reads from Linux what they use: CPU, memory and
+// Package machine starts server processes, delays their links, and reads from Linux what they use: CPU, memory and
 // disk. Nothing in it is specific to a broker.
+//
+// This package is not a stable API.
 package machine
 
 import (

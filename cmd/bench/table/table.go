@@ -1,5 +1,6 @@
-// Not a stable API:
-// package table collects the figures of all rounds, and prints their medians and ratios.
+// Package table collects the figures of all rounds, and prints their medians and ratios.
+//
+// This package is not a stable API.
 package table
 
 import (

@@ -1,5 +1,4 @@
-// Not a stable API:
-// package rules holds the analyzers of detvet, one per rule. A rule examines one package at a time;
+// Package rules holds the analyzers of detvet, one per rule. A rule examines one package at a time;
 // each finding names a replacement. No rule changes code.
 //
 // A comment on the line of a finding, or on the line above, allows the finding. It must give a
@@ -8,6 +7,8 @@
 //	//detvet:allow maporder the sum is the same in any order
 //
 // If there is no finding to allow, the comment itself is a finding.
+//
+// This package is not a stable API.
 package rules
 
 import (

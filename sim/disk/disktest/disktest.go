@@ -1,7 +1,8 @@
-// Not a stable API:
-// package disktest gives the test of a storage package one simulated disk, and a process on it that
+// Package disktest gives the test of a storage package one simulated disk, and a process on it that
 // the test advances step by step. The disk answers in the order of the calls. What survives a crash
 // is decided by package disk, as in a simulation.
+//
+// This package is not a stable API.
 package disktest
 
 import (

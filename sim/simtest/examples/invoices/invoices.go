@@ -1,9 +1,10 @@
-// Not a stable API:
-// package invoices is an example for simtest, on the Kafka client franz-go. Its bug is a write whose
+// Package invoices is an example for simtest, on the Kafka client franz-go. Its bug is a write whose
 // result nobody waits for.
 //
 // A biller reads orders and writes an invoice for each. The package imports nothing of Reprise: its
 // test only passes it a dialer.
+//
+// This package is not a stable API.
 package invoices
 
 import (

@@ -1,9 +1,10 @@
-// Not a stable API:
-// package pageviews is an example for simtest. Its bug is state that is kept across a rebalance.
+// Package pageviews is an example for simtest. Its bug is state that is kept across a rebalance.
 //
 // The members of a group count page views in a store. Each caches the tallies of its partitions.
 // If a partition goes to another member and comes back, the cached tally is stale, and overwrites
 // what the other member has counted.
+//
+// This package is not a stable API.
 package pageviews
 
 import (

@@ -1,8 +1,9 @@
-// Not a stable API:
-// package payments is an example for simtest. Its bug is a retry without deduplication.
+// Package payments is an example for simtest. Its bug is a retry without deduplication.
 //
 // A till sends payments, and a ledger books them. The ledger books each record once. But the till
 // sends a payment again if it got no answer, so one payment can be in two records.
+//
+// This package is not a stable API.
 package payments
 
 import (

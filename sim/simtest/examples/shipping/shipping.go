@@ -1,8 +1,9 @@
-// Not a stable API:
-// package shipping is an example for simtest. Its bug is a commit before the work is done.
+// Package shipping is an example for simtest. Its bug is a commit before the work is done.
 //
 // A worker reads orders and books a parcel for each. If it commits first and then dies, its
 // successor starts after orders that nobody has shipped.
+//
+// This package is not a stable API.
 package shipping
 
 import (

@@ -1,8 +1,9 @@
-// Not a stable API:
-// package transfers is an example for simtest, on transactions. Its bug is a write outside the
+// Package transfers is an example for simtest, on transactions. Its bug is a write outside the
 // transaction.
 //
 // A clerk reads transfers, and writes a debit and a credit for each.
+//
+// This package is not a stable API.
 package transfers
 
 import (
