@@ -19,8 +19,9 @@ var Floors = &analysis.Analyzer{
 // plan gives each package its floor (layer number). A package may import only packages on lower
 // floors.
 var plan = map[string]int{
-	"broker/internal/crc":   -1,
-	"broker/internal/pages": -1,
+	"broker/internal/crc":       -1,
+	"broker/internal/invariant": -1,
+	"broker/internal/pages":     -1,
 
 	"broker/api":         0,
 	"broker/codec":       0,
