@@ -12,6 +12,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/consumergroup"
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/broker/files"
+	"github.com/reprise-mq/reprise/broker/internal/invariant"
 	"github.com/reprise-mq/reprise/broker/journal"
 	"github.com/reprise-mq/reprise/broker/meta"
 	"github.com/reprise-mq/reprise/broker/partition"
@@ -120,11 +121,12 @@ func (k *replicaManager) isExcluded(g *group) bool {
 }
 
 func (k *replicaManager) removeReplica(g *group) {
+	k.assertRemovable(g)
 	k.local.remove(g)
 	gone := func() {
 		// Keep the folder if the group has a newer replica here, because that one uses it, too.
 		if k.directory.isDeleted(g.id) && k.local.groups[g.id] == nil {
-			k.removeGroupFolder(GroupFolder(g.id), k.checkRemoval)
+			k.removeGroupFolder(g.id, GroupFolder(g.id), k.checkRemoval)
 		}
 	}
 	if g.restoring {
@@ -138,6 +140,44 @@ func (k *replicaManager) removeReplica(g *group) {
 	}
 	// The meta group may already want a new replica of this group on this node.
 	k.meta.replicasDue = true
+}
+
+// assertRemovable checks that the replica to be deleted is the one that the journal has, and that the
+// metadata does not list it for this node.
+func (k *replicaManager) assertRemovable(g *group) {
+	mine := k.replicaID(g)
+	if g.id == api.MetaGroup {
+		invariant.Broken("replica %d of the meta group is about to be deleted", mine)
+	}
+
+	var recorded api.ReplicaID
+	if image := k.journal.Image(g.id); image != nil {
+		recorded = image.Replica
+	}
+	if recorded != mine {
+		invariant.Broken("group %d: replica %d is about to be deleted, but the journal has replica %d",
+			g.id, mine, recorded)
+	}
+
+	p := k.meta.state.PartitionOf(g.id)
+	if p == nil {
+		return
+	}
+	if listed, ok := p.ReplicaOn(k.identity.Node); ok && listed.ID == mine {
+		invariant.Broken("group %d: replica %d is about to be deleted, but the metadata lists it for node %d",
+			g.id, mine, k.identity.Node)
+	}
+}
+
+// assertFolderUnused checks that neither an open replica nor the journal needs a log in a group's folder.
+func (k *replicaManager) assertFolderUnused(id api.GroupID) {
+	if g := k.local.groups[id]; g != nil && g.replica != nil {
+		invariant.Broken("group %d: its folder is about to be deleted, but replica %d is open", id, g.replica.ID())
+	}
+	if image := k.journal.Image(id); image != nil && image.Folder != 0 {
+		invariant.Broken("group %d: its folder is about to be deleted, but the journal names log %d of replica %d",
+			id, image.Folder, image.Replica)
+	}
 }
 
 // checkRemoval stops the node if files could not be removed.
@@ -236,7 +276,7 @@ func (k *replicaManager) removeLeftovers(then func()) {
 			}
 			if image := k.journal.Image(id); image == nil || image.Folder == 0 {
 				left++
-				k.removeGroupFolder(folder.Name, done)
+				k.removeGroupFolder(id, folder.Name, done)
 			}
 		}
 		done(nil)
@@ -249,7 +289,8 @@ func (k *replicaManager) removeLeftovers(then func()) {
 // It neither lists nor syncs the parent folder, groups/. The cost of both grows with the number of
 // groups, and a deleted topic may have thousands. So a crash may bring the empty folder back; then
 // removeLeftovers removes it.
-func (k *replicaManager) removeGroupFolder(name string, done func(error)) {
+func (k *replicaManager) removeGroupFolder(id api.GroupID, name string, done func(error)) {
+	k.assertFolderUnused(id)
 	k.files.List(name, func(logs []env.FileInfo, err error) {
 		left := 1
 		one := func(e error) {
