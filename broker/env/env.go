@@ -1,5 +1,6 @@
-// Package env is the boundary between a node and the world. It has four interfaces through which a
-// process acts, and one, Process, through which the world answers.
+// Package env is the boundary between a node and the world. A process acts through five interfaces,
+// Clock, Disk, Network, Lender and Workers, and may give memory back through a Recycler. The world answers
+// through Process.
 //
 // A process (a broker node, a client) is a state machine without goroutines, locks or clocks. A
 // driver calls one method of Process at a time, and after a burst of events calls Flush once. The

@@ -84,12 +84,19 @@ func (b *Bug) Apply(root string) (Texts, error) {
 }
 
 // Overlay writes the texts into a folder. It also writes the list of these files that go build
-// -overlay needs, and returns the name of the list.
+// -overlay needs, and returns the name of the list. In such a build, the broker's assertions are off unless
+// AssertionsVariable is set.
 func (t Texts) Overlay(root, folder string) (string, error) {
+	texts, err := assertionSwitch.Apply(root)
+	if err != nil {
+		return "", err
+	}
+	maps.Copy(texts, t)
+
 	overlay := struct{ Replace map[string]string }{make(map[string]string)}
-	for _, file := range slices.Sorted(maps.Keys(t)) {
+	for _, file := range slices.Sorted(maps.Keys(texts)) {
 		edited := filepath.Join(folder, strings.ReplaceAll(file, "/", "_"))
-		if err := os.WriteFile(edited, []byte(t[file]), 0o644); err != nil {
+		if err := os.WriteFile(edited, []byte(texts[file]), 0o644); err != nil {
 			return "", err
 		}
 		overlay.Replace[filepath.Join(root, file)] = edited

@@ -43,6 +43,7 @@ func newCommand() *cobra.Command {
 				return cli.Usagef("--jobs %d: give at least 1", s.jobs)
 			}
 			s.out, s.search.Budget = cmd.OutOrStdout(), time.Duration(budget)*time.Second
+			s.search.BlackBox = s.search.Assertions
 			s.hintAfter = time.Duration(hintAfter) * time.Second
 			return s.run(cmd.Context(), c)
 		},
@@ -55,9 +56,11 @@ func newCommand() *cobra.Command {
 	flags.Uint32Var(&budget, "budget", 0, "begin no further seed for a bug after so many CPU `seconds`; 0 for no limit")
 	flags.Uint32Var(&hintAfter, "hint-after", 20, "use a bug's hint if standard seeds have not found it in so many CPU `seconds`")
 	flags.Uint16Var(&s.sample, "sample", 0, "plant only this `number` of bugs, drawn by the first seed, and none that is listed as rare or missed")
+	flags.BoolVar(&s.search.Assertions, "assertions", false, "turn the oracles off, and count a bug only if an assertion of the broker stops it before a client sees it")
 	flags.IntVar(&s.jobs, "jobs", 1, "how many bugs to look for at the same time")
 	flags.DurationVar(&s.shrink, "shrink", 0, "also shrink the plan that found each bug, for at most this `time`")
 	flags.StringVar(&s.keep, "keep", "", "with --shrink: keep the run of each small plan in this `folder`, for 'reprise-sim inspect'")
+	cmd.MarkFlagsMutuallyExclusive("assertions", "shrink")
 	return cmd
 }
 
@@ -143,7 +146,7 @@ func (s *sheet) hunt(ctx context.Context, sim *lab.Simulator, b *planted.Bug, r 
 			return err
 		}
 	}
-	if b.Loses {
+	if b.Loses && !s.search.Assertions {
 		search := s.search
 		if search.BlackBox = true; slices.Equal(sought.Plans, b.Plans) {
 			search.Skip = r.all.Tried

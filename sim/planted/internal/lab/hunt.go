@@ -19,6 +19,9 @@ type Search struct {
 	// BlackBox: the clients' history alone must reveal the bug. Any failure then finds it, except
 	// those that do not say what was wrong.
 	BlackBox bool
+	// Assertions: only an assertion of the broker finds the bug, and only before a client has seen it. It
+	// needs BlackBox, which turns the oracles off.
+	Assertions bool
 	// Skip has the outcomes of an earlier search with all judges. A seed that passed them all is not
 	// run again.
 	Skip map[uint64]*Outcome
@@ -48,6 +51,7 @@ func (l *Lab) Hunt(ctx context.Context, s *Simulator, b *planted.Bug, search Sea
 			continue
 		}
 		t := TrialOf(b, seed, search.BlackBox)
+		t.Assertions = search.Assertions
 		o, err := s.Run(ctx, t)
 		if err != nil {
 			return nil, err
@@ -70,6 +74,9 @@ func (l *Lab) Hunt(ctx context.Context, s *Simulator, b *planted.Bug, search Sea
 // verdicts, and in a black box, any failure counts, unless the seed fails without the bug, too.
 func (l *Lab) evidence(ctx context.Context, b *planted.Bug, t Trial, o *Outcome) (string, error) {
 	at := slices.IndexFunc(o.Anomalies, func(name string) bool {
+		if t.Assertions {
+			return o.stoppedByAssertion()
+		}
 		if t.BlackBox {
 			return !slices.Contains(nameless, name)
 		}

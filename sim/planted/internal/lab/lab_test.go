@@ -35,15 +35,29 @@ func (j *judge[T]) print(seed int) {
 func main() { new(judge[int]).print(int(os.Args[6][0] - '0')) }
 `
 
-func TestHunt(t *testing.T) {
-	const file = "cmd/reprise-sim/main.go"
+// checkout returns a module with the given files, and the broker's real package invariant.
+func checkout(t *testing.T, files map[string]string) string {
+	const assertions = "broker/internal/invariant/invariant.go"
+	source, err := os.ReadFile("../../../../" + assertions)
+	if err != nil {
+		t.Fatal(err)
+	}
+	files[assertions] = string(source)
+	files["go.mod"] = "module m\ngo 1.22\n"
+
 	root := t.TempDir()
-	for name, text := range map[string]string{"go.mod": "module m\ngo 1.22\n", file: standIn} {
+	for name, text := range files {
 		name = filepath.Join(root, name)
 		if os.MkdirAll(filepath.Dir(name), 0o755) != nil || os.WriteFile(name, []byte(text), 0o644) != nil {
 			t.Fatal("cannot write", name)
 		}
 	}
+	return root
+}
+
+func TestHunt(t *testing.T) {
+	const file = "cmd/reprise-sim/main.go"
+	root := checkout(t, map[string]string{file: standIn})
 	cases := []struct {
 		old, new, verdict string
 		seed              uint64
@@ -71,6 +85,61 @@ func TestHunt(t *testing.T) {
 			h, err := l.Hunt(t.Context(), s, &bugs[i], Search{First: 1, Last: 6})
 			if err == nil && (h.Verdict != c.verdict || h.Seed != c.seed) {
 				t.Errorf("%s: %v", c.new, h)
+			}
+			return err
+		})
+		if err != nil {
+			t.Error(err)
+		}
+	}
+}
+
+// assertingStandIn reports what broker.Run panics with. In seed 1, a client has seen a loss before that.
+const assertingStandIn = `package main
+
+import ("fmt"; "os"; "m/broker")
+
+func main() {
+	defer func() {
+		verdict, anomalies, what := "pass", "", recover()
+		if what != nil {
+			verdict, anomalies = "fail", "\"panic\""
+		}
+		if what != nil && os.Args[6] == "1" {
+			anomalies += ",\"lost-write\""
+		}
+		fmt.Printf("{\"verdict\":%q,\"anomalies\":[%s],\"witness\":%q}", verdict, anomalies, fmt.Sprint(what))
+	}()
+	broker.Run()
+}
+`
+
+// Assertions are off unless a search is for them. Such a search counts neither other panics, nor a run in which
+// a client has already seen the bug.
+func TestHuntByAssertions(t *testing.T) {
+	const file = "broker/broker.go"
+	root := checkout(t, map[string]string{
+		"cmd/reprise-sim/main.go": assertingStandIn,
+		file:                      "package broker\nimport \"m/broker/internal/invariant\"\nfunc Run() { if false { invariant.Broken(\"wrong\") } }\n",
+	})
+	bugs := []planted.Bug{
+		{Name: "asserted", Edits: []planted.Edit{{File: file, Old: "false", New: "true"}}},
+		{Name: "other panic", Edits: []planted.Edit{{File: file, Old: "if false", New: "panic(1); if false"}}},
+	}
+	l, err := Open(t.Context(), root, bugs)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = l.Close() }()
+	for _, c := range []struct {
+		bug        *planted.Bug
+		assertions bool
+		seed       uint64 // 0 if the search must find nothing
+	}{{&bugs[0], true, 2}, {&bugs[0], false, 0}, {&bugs[1], true, 0}} {
+		err := l.With(t.Context(), c.bug, func(s *Simulator) error {
+			h, err := l.Hunt(t.Context(), s, c.bug, Search{First: 1, Last: 3, BlackBox: c.assertions, Assertions: c.assertions})
+			if err == nil && h.Seed != c.seed {
+				t.Errorf("%s, with assertions %t: %v", c.bug.Name, c.assertions, h)
 			}
 			return err
 		})

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"slices"
 	"strings"
 	"time"
 
@@ -38,6 +39,8 @@ type Trial struct {
 	Plans string
 	// BlackBox: only the clients' history is judged.
 	BlackBox bool
+	// Assertions: the broker's assertions are on.
+	Assertions bool
 }
 
 // TrialOf returns the trial of a seed in the plans of a bug.
@@ -58,12 +61,18 @@ func (t Trial) flags() []string {
 type Outcome struct {
 	Verdict   string        `json:"verdict"`
 	Anomalies []string      `json:"anomalies"`
+	Witness   string        `json:"witness"`
 	Trace     string        `json:"trace"`
 	CPU       time.Duration `json:"-"`
 }
 
 // Failed reports whether a judge found something, or the run crashed or hung.
 func (o *Outcome) Failed() bool { return o.Verdict == "fail" }
+
+// stoppedByAssertion reports whether an assertion ended the run before any client had seen something wrong.
+func (o *Outcome) stoppedByAssertion() bool {
+	return slices.Equal(o.Anomalies, []string{"panic"}) && strings.Contains(o.Witness, planted.BrokenInvariant)
+}
 
 // Command returns a command of the simulator that may take the given CPU time.
 func (s *Simulator) Command(ctx context.Context, cpu time.Duration, args ...string) *exec.Cmd {
@@ -99,6 +108,9 @@ func limited(ctx context.Context, cpu time.Duration, program string, args ...str
 func (s *Simulator) Run(ctx context.Context, t Trial) (*Outcome, error) {
 	args := append([]string{"run", "--json", "--jobs", "1"}, t.flags()...)
 	cmd := s.Command(ctx, seedLimit, args...)
+	if t.Assertions {
+		cmd.Env = append(cmd.Env, planted.AssertionsVariable+"=1")
+	}
 	var stderr bytes.Buffer
 	cmd.Stderr = &stderr
 	line, err := cmd.Output()
