@@ -52,6 +52,7 @@ func (j *Journal) convert() {
 // removeSlot removes the file j.free[k] from the disk. It then lists the folder to check that the
 // file is gone, because the sync of a folder does not report a failed removal.
 func (j *Journal) removeSlot(k int) {
+	j.assertNotLive(j.free[k])
 	name := j.free[k].name
 	j.free = slices.Delete(j.free, k, k+1)
 	j.count--

@@ -8,6 +8,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/internal/invariant"
 )
 
 // Image is the state of one group in the journal, as of the last Append. Callers only read its
@@ -159,6 +160,7 @@ func (i *Image) apply(u *Update) {
 	if len(u.Entries) > 0 {
 		i.replace(u.Entries)
 		i.extents = append(i.extents[:extentsBelow(i.extents, api.Index(u.Entries[0].GetIndex()))], u.Extents...)
+		i.assertEndsWith(u)
 	}
 	if u.Checkpoint != nil {
 		i.checkpoint(*u.Checkpoint)
@@ -232,4 +234,71 @@ func totalBytes(entries []*raftpb.Entry) int {
 		n += entryBytes(e)
 	}
 	return n
+}
+
+// assertVoteStays checks that an update does not change or withdraw a vote within its term. The method
+// check has already refused a term that falls.
+func (i *Image) assertVoteStays(u *Update) {
+	// An Install may bring another replica, which has its own vote.
+	if u.Hard == nil || u.Install != nil {
+		return
+	}
+	voted := u.Hard.Term == i.Hard.Term && i.Hard.Vote != 0
+	if voted && u.Hard.Vote != i.Hard.Vote {
+		invariant.Broken("journal: group %d: the vote of term %d changes from replica %d to %d",
+			i.Group, i.Hard.Term, i.Hard.Vote, u.Hard.Vote)
+	}
+}
+
+// assertCheckpointWithinLog checks that the segments claim only entries that the log has. Otherwise the
+// checkpoint would drop all entries, and move the end of the log past entries that raft never stored.
+func (i *Image) assertCheckpointWithinLog(u *Update) {
+	// An Install brings a log that has not passed through the journal.
+	if u.Checkpoint == nil || u.Install != nil {
+		return
+	}
+	last := i.Last()
+	if n := len(u.Entries); n > 0 {
+		last = api.Index(u.Entries[n-1].GetIndex())
+	}
+	if u.Checkpoint.Index > last {
+		invariant.Broken("journal: group %d: checkpoint at %d, but the log ends at %d", i.Group, u.Checkpoint.Index, last)
+	}
+}
+
+// assertEndsWith checks that an update's entries have replaced all older entries and extents from their
+// first index on.
+func (i *Image) assertEndsWith(u *Update) {
+	first := api.Index(u.Entries[0].GetIndex())
+	last := api.Index(u.Entries[len(u.Entries)-1].GetIndex())
+	if i.Last() != last {
+		invariant.Broken("journal: group %d: the log ends at %d after entries %d to %d", i.Group, i.Last(), first, last)
+	}
+	if term, _ := i.Term(first); uint64(term) != u.Entries[0].GetTerm() {
+		invariant.Broken("journal: group %d: entry %d has term %d after it was written with term %d",
+			i.Group, first, term, u.Entries[0].GetTerm())
+	}
+	if held := len(i.extents) - extentsBelow(i.extents, first); held != len(u.Extents) {
+		invariant.Broken("journal: group %d: %d extents from entry %d on, but the update has %d",
+			i.Group, held, first, len(u.Extents))
+	}
+}
+
+// assertCopiedBy checks that a full copy has the image's hard state and entries. Once the copy is synced,
+// the journal may reuse the files with the originals.
+func (i *Image) assertCopiedBy(updates []Update) {
+	var hard HardState
+	entries := 0
+	for k := range updates {
+		if updates[k].Hard != nil {
+			hard = *updates[k].Hard
+		}
+		entries += len(updates[k].Entries)
+	}
+	if hard != i.Hard {
+		invariant.Broken("journal: group %d: hard state %+v is copied as %+v", i.Group, i.Hard, hard)
+	}
+	if entries != len(i.entries) {
+		invariant.Broken("journal: group %d: the copy has %d of %d entries", i.Group, entries, len(i.entries))
+	}
 }

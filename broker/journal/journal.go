@@ -7,6 +7,7 @@ import (
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/files"
+	"github.com/reprise-mq/reprise/broker/internal/invariant"
 	"github.com/reprise-mq/reprise/broker/limits"
 	"github.com/reprise-mq/reprise/broker/trace"
 )
@@ -56,7 +57,9 @@ type Journal struct {
 	// mustSync is set once an update of the next batch changes more than a commit index.
 	mustSync bool
 	// waiting has the callbacks to run after the next batch's sync.
-	waiting []func()
+	waiting []waiter
+	// mustSyncThrough is the number of the last batch that got an update which needs a sync.
+	mustSyncThrough uint64
 	// newImages lists the images whose first update, or a full copy, is in the next batch.
 	newImages []*Image
 	// holders own the segments that must be synced before the next batch is written.
@@ -70,7 +73,7 @@ type Journal struct {
 	// The batch that is being written, or else the last one.
 	inFlight        bool
 	sealed          []byte
-	inFlightWaiters []func()
+	inFlightWaiters []waiter
 	header          Header
 
 	salt, start  uint64
@@ -85,6 +88,13 @@ type Journal struct {
 	// removing is set while the conversion waits for the removal of a file.
 	withExtents, rewriteDue, removing bool
 	conversion                        conversion
+}
+
+// waiter is a caller of Append that waits for a sync.
+type waiter struct {
+	done func()
+	// batch must be synced before done runs. Only assertSynced reads it.
+	batch uint64
 }
 
 const (
@@ -102,14 +112,18 @@ const (
 func (j *Journal) Append(u Update, done func()) {
 	if j.add(&u) {
 		j.mustSync = true
+		j.mustSyncThrough = j.next
 	}
+
+	w := waiter{done: done, batch: j.mustSyncThrough}
 	switch {
 	case done == nil:
 	case j.mustSync:
-		j.waiting = append(j.waiting, done)
+		j.waiting = append(j.waiting, w)
 	case j.inFlight:
-		j.inFlightWaiters = append(j.inFlightWaiters, done)
+		j.inFlightWaiters = append(j.inFlightWaiters, w)
 	default:
+		j.assertSynced(w)
 		done()
 	}
 }
@@ -129,6 +143,8 @@ func (j *Journal) add(u *Update) (needsSync bool) {
 	if err := i.check(u); err != nil {
 		panic(fmt.Sprintf("journal: group %d: %v: %s", u.Group, err, i.describeMisfit(u)))
 	}
+	i.assertVoteStays(u)
+	i.assertCheckpointWithinLog(u)
 	needsSync = i.mustSync(u)
 	j.gathering.add(u)
 	if u.Holder != nil && !slices.Contains(j.holders, u.Holder) {
@@ -251,12 +267,20 @@ func (j *Journal) endBatch() {
 	waiters := j.inFlightWaiters
 	j.inFlightWaiters, j.inFlight = nil, false
 	j.convert()
-	for _, done := range waiters {
-		done()
+	for _, w := range waiters {
+		j.assertSynced(w)
+		w.done()
 	}
 	if j.inFlightWaiters == nil {
 		clear(waiters)
 		j.inFlightWaiters = waiters[:0]
+	}
+}
+
+// assertSynced checks that a caller is told of a sync only when all updates up to its own are durable.
+func (j *Journal) assertSynced(w waiter) {
+	if w.batch > j.synced {
+		invariant.Broken("journal: acknowledging updates of batch %d, but the last synced batch is %d", w.batch, j.synced)
 	}
 }
 

@@ -246,6 +246,9 @@ func (m *machine) extend(t *rapid.T) {
 	u := Update{Group: id, Entries: m.entries(t, g.last()+1)}
 	if rapid.Bool().Draw(t, "hard too") {
 		u.Hard = &HardState{Term: m.term, Commit: g.last()}
+		if m.term == g.hard.Term {
+			u.Hard.Vote = g.hard.Vote
+		}
 	}
 	m.append(t, u)
 }

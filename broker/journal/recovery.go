@@ -405,6 +405,6 @@ func (r *recovery) ensureSlots() {
 // writeFirstBatch writes an empty first batch, because a journal without any batch counts as lost.
 func (r *recovery) writeFirstBatch() {
 	j := r.journal
-	j.waiting = append(j.waiting, func() { r.done(j, nil) })
+	j.waiting = append(j.waiting, waiter{done: func() { r.done(j, nil) }, batch: j.next})
 	j.Flush()
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/broker/internal/invariant"
 	"github.com/reprise-mq/reprise/broker/trace"
 )
 
@@ -93,6 +94,7 @@ func (j *Journal) needsRoll(size int64) bool {
 // roll opens the next file.
 func (j *Journal) roll() {
 	s := j.free[0]
+	j.assertNotLive(s)
 	j.free = slices.Delete(j.free, 0, 1)
 	j.rewriteOldImages(len(j.free) == 0)
 	if j.rewriteDue {
@@ -208,7 +210,9 @@ func (j *Journal) rewriteImages(f *file) {
 
 // rewriteImage copies an image into the next batch, so that it needs no earlier file.
 func (j *Journal) rewriteImage(i *Image) {
-	for _, u := range i.asUpdates() {
+	updates := i.asUpdates()
+	i.assertCopiedBy(updates)
+	for _, u := range updates {
 		j.gathering.add(&u)
 	}
 	i.detach()
@@ -230,8 +234,26 @@ func (j *Journal) oldestNeeded() uint64 {
 // given one.
 func (j *Journal) releaseFiles(oldest uint64) {
 	for j.live[0].last < oldest {
+		j.live[0].assertUnneeded()
 		j.free = append(j.free, j.live[0].slot)
 		j.live = slices.Delete(j.live, 0, 1)
+	}
+}
+
+// assertUnneeded checks that no image depends on a file that is about to be freed.
+func (f *file) assertUnneeded() {
+	if f.images != 0 {
+		invariant.Broken("journal: freeing %s with batches %d to %d, but %d images need it",
+			f.slot.name, f.first, f.last, f.images)
+	}
+}
+
+// assertNotLive checks that a slot that is about to be overwritten or removed has no batch that recovery needs.
+func (j *Journal) assertNotLive(s *slot) {
+	for _, f := range j.live {
+		if f.slot == s {
+			invariant.Broken("journal: %s counts as free, but its batches %d to %d are needed", s.name, f.first, f.last)
+		}
 	}
 }
 
