@@ -24,7 +24,7 @@ sim:
 # The tests that take seconds. The packages that take longest come first. Most tests have
 # small heaps, and would spend much of their time in garbage collections.
 test:
-	GOGC=400 $(call TEST,.) $(CROWD) ./broker/rpc ./cmd/reprise ./broker ./sim ./broker/server ./...
+	GOGC=400 $(call TEST,.) $(CROWD) ./broker/rpc ./cmd/reprise ./broker/internal/nodetest ./sim ./broker/server ./...
 
 # A cluster in one process, to try things. It prints how.
 dev: build

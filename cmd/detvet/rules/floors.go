@@ -138,6 +138,7 @@ var plan = map[string]int{
 
 	"broker/client/clientprom": 9,
 	"broker/embed":             9,
+	"broker/internal/nodetest": 9,
 
 	"sim/cluster":              9,
 	"sim/internal/applog":      9,

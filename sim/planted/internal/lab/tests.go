@@ -23,7 +23,21 @@ const testLimit = 10 * time.Minute
 // Test runs a bug's regression test, or else the tests of the package of its first edit. It returns their
 // output if they fail, and nil if they pass. It returns an error if they fail without the bug, too.
 func (l *Lab) Test(ctx context.Context, b *planted.Bug) (failure []byte, err error) {
-	test := cmp.Or(b.Test, planted.Test{Package: "./" + path.Dir(b.Edits[0].File)})
+	tests := []planted.Test{cmp.Or(b.Test, planted.Test{Package: "./" + path.Dir(b.Edits[0].File)})}
+	if tests[0] == (planted.Test{Package: "./broker"}) {
+		// Most tests of package broker are in a package of their own.
+		tests = append(tests, planted.Test{Package: "./broker/internal/nodetest"})
+	}
+	for _, test := range tests {
+		failure, err = l.test(ctx, b, test)
+		if failure != nil || err != nil {
+			break
+		}
+	}
+	return failure, err
+}
+
+func (l *Lab) test(ctx context.Context, b *planted.Bug, test planted.Test) (failure []byte, err error) {
 	shared, err := l.sharedTests(ctx, test.Package)
 	if err != nil {
 		return nil, err
