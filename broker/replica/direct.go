@@ -85,7 +85,9 @@ func persistAndCut(r *Replica, u journal.Update, responses []*raftpb.Message) {
 			r.sendResponses(held)
 		}
 	}
+	written := r.journalAfter(&u)
 	r.cfg.Journal.Append(u, func() {
+		r.synced.advance(written)
 		r.sendResponses(responses)
 		if r.closed || r.store != store {
 			cut(nil) // the whole folder is about to go

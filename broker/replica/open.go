@@ -274,6 +274,7 @@ func (r *Replica) startRaft() {
 		panic(fmt.Sprintf("replica: raft refuses its configuration: %v", err))
 	}
 	r.raft = node
+	r.synced = r.journalAfter(&journal.Update{})
 	if r.store != nil {
 		r.repairOnDamage(r.store)
 	}
@@ -304,10 +305,13 @@ func clearFolder(cfg Config, number uint64, done func()) {
 	})
 }
 
-func removeFolder(cfg Config, number uint64) {
-	if number != 0 {
-		clearFolder(cfg, number, func() {})
+// removeFolder removes a log that the replica does not use. The number 0 stands for no log.
+func (r *Replica) removeFolder(number uint64) {
+	if number == 0 {
+		return
 	}
+	r.assertFolderIsUnused(number)
+	clearFolder(r.cfg, number, func() {})
 }
 
 // removeLeftovers removes the group's old logs on this node. They are copies that a crash cut

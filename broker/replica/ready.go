@@ -94,13 +94,18 @@ func (r *Replica) persist(m *raftpb.Message) {
 			Commit: api.Index(m.GetCommit()),
 		}
 	}
+	if len(update.Entries) > 0 {
+		r.assertKeepsCommitted("entries are written", api.Index(update.Entries[0].GetIndex()))
+	}
 	responses := m.GetResponses()
 	switch snapshot := m.GetSnapshot(); {
 	case !raft.IsEmptySnap(snapshot):
 		replaced := r.install(snapshot, &update)
+		written := r.journalAfter(&update)
 		r.cfg.Journal.Append(update, func() {
+			r.synced.advance(written)
 			r.sendResponses(responses)
-			removeFolder(r.cfg, replaced)
+			r.removeFolder(replaced)
 		})
 	case r.direct.replacedBy(update.Entries):
 		// A new leader's entries replace entries whose data is in the segment already.
@@ -109,7 +114,9 @@ func (r *Replica) persist(m *raftpb.Message) {
 		// The usual case, and that of a produce.
 		r.direct.write(&update)
 		r.reminder.syncing++
+		written := r.journalAfter(&update)
 		r.cfg.Journal.Append(update, func() {
+			r.synced.advance(written)
 			r.reminder.synced()
 			r.sendResponses(responses)
 		})
@@ -129,6 +136,7 @@ func (r *Replica) sendResponses(responses []*raftpb.Message) {
 		return
 	}
 	for _, m := range responses {
+		r.assertPromiseIsSynced(m)
 		if m.GetTo() == uint64(r.cfg.ID) {
 			r.step(m)
 		} else {
@@ -156,6 +164,7 @@ func (r *Replica) apply(m *raftpb.Message) {
 	mustBeReal(m.GetEntries())
 	for _, e := range m.GetEntries() {
 		r.standIns.unapplied = max(r.standIns.unapplied-len(e.GetData()), 0)
+		r.assertCanApply(e)
 		r.applyEntry(e)
 	}
 	r.reads.releaseReads()

@@ -171,6 +171,7 @@ func (s *segmentRepair) checkRetention(index api.Index, newestErr error) {
 	s.request(index, 0, 1, func(_ []byte, err error) {
 		switch {
 		case isGone(err) && newestErr == nil:
+			assertSegmentsPrecede(s.cfg.Group, index, s.newest)
 			segment.RemoveUpTo(s.cfg.Files, s.folder, index, func(err error) { s.fileRepaired(s.queue[0], 0, err) })
 		case isGone(err) && isGone(newestErr):
 			s.countRefusal()
@@ -287,6 +288,7 @@ func (r *Replica) addOldest(repair *segmentRepair, store *segment.Store, file se
 	if _, lacks := r.missingFile(); !lacks {
 		r.gaveUpFile = true
 		r.NeedPump()
+		assertSegmentsPrecede(r.cfg.Group, file.Segment, store.First())
 		segment.RemoveUpTo(r.cfg.Files, repair.folder, file.Segment, func(err error) {
 			if err != nil && !repair.cancelled() {
 				r.cfg.Host.Fail(err)
@@ -406,6 +408,7 @@ func Discard(cfg Config, done func()) {
 			done()
 			return
 		}
+		assertReplicaIsDestroyed(&cfg, folder)
 		clearFolder(cfg, folder, done)
 	})
 }

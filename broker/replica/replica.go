@@ -177,6 +177,8 @@ type Replica struct {
 	direct        directWrites
 	standIns      standIns
 	probe         probe
+	// synced is what the journal is known to have synced. It is for the assertions.
+	synced journalState
 	// misses counts the calls of storage.Entries for entries that are only on disk. missed: the last call was
 	// one, so raft asks for a snapshot next.
 	misses uint64
@@ -409,6 +411,7 @@ func (r *Replica) Checkpoint() {
 			store.EvictUnread(segment.Position(r.image.Checkpoint), at)
 		}
 		mark := journal.Checkpoint(at)
+		r.assertCheckpointFits(mark)
 		r.cfg.Journal.Append(journal.Update{Group: r.cfg.Group, Checkpoint: &mark}, func() {
 			writeSummary()
 			r.dropSegments(store, keep, func() {
@@ -430,6 +433,7 @@ func (r *Replica) dropSegments(store *segment.Store, keep segment.Keep, done fun
 		done()
 		return
 	}
+	assertSegmentsPrecede(r.cfg.Group, store.First()-1, r.image.Checkpoint.Segment)
 	segment.RemoveUpTo(r.cfg.Files, folderName(r.cfg, r.folder), store.First()-1, func(err error) {
 		switch {
 		case r.closed || r.store != store:

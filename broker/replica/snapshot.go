@@ -207,14 +207,14 @@ func (r *Replica) finishCopy(c *logCopy) {
 	if unused := r.snapshots.copied; unused != nil {
 		r.snapshots.copied = nil
 		r.traceEvent(trace.Info, "copied snapshot not needed any more", unused.index)
-		removeFolder(r.cfg, unused.folder)
+		r.removeFolder(unused.folder)
 	}
 }
 
 func (r *Replica) abandonCopy() {
 	c := r.snapshots.copying
 	r.snapshots.copying = nil
-	removeFolder(r.cfg, c.folder)
+	r.removeFolder(c.folder)
 }
 
 // install replaces the replica's log by the copied one, and records that in the journal update. It
@@ -226,6 +226,7 @@ func (r *Replica) install(snapshot *raftpb.Snapshot, update *journal.Update) (re
 	if copied == nil || copied.index != index {
 		panic(fmt.Sprintf("replica: group %d: raft installs a snapshot at %d that was not copied", r.cfg.Group, index))
 	}
+	r.assertKeepsCommitted("a snapshot is installed", index)
 	r.snapshots.copied = nil
 	replaced = r.folder
 	r.folder, r.store = copied.folder, copied.store

@@ -91,14 +91,16 @@ func (s storage) Snapshot() (*raftpb.Snapshot, error) {
 		r.missed = false
 		return nil, raft.ErrSnapshotTemporarilyUnavailable
 	}
-	return &raftpb.Snapshot{
+	snapshot := &raftpb.Snapshot{
 		Data: segment.EncodeManifest(r.store.Manifest()),
 		Metadata: &raftpb.SnapshotMetadata{
 			Index:     new(uint64(r.store.Last())),
 			Term:      new(uint64(r.appliedTerm)),
 			ConfState: r.conf,
 		},
-	}, nil
+	}
+	r.assertSnapshotMatchesLog(snapshot.Metadata)
+	return snapshot, nil
 }
 
 func unmarshal(data []byte, m proto.Message) error {
