@@ -25,6 +25,7 @@ import (
 type replicaManager struct {
 	*self
 	cache     segment.Cache
+	warnings  replica.Warnings
 	files     *files.Files
 	directory *directory
 	host      *groupHost
@@ -234,6 +235,8 @@ func (k *replicaManager) replicaConfig(g *group, id api.ReplicaID) replica.Confi
 		Nonce: k.host.nonce, CheckpointBytes: k.cfg.CheckpointBytes, CopyBytes: func() int { return k.host.pieces.length(k.directory.holders(g.id)) }, Limits: k.limits,
 		Links: k.host.outbox, ElectionTicks: k.cfg.ElectionTicks,
 	}
+	cfg.Warnings = &k.warnings
+	cfg.Ticks = func() uint64 { return k.clock.ticks }
 	if g.id == api.MetaGroup {
 		cfg.Machine = k.meta
 	} else {

@@ -268,7 +268,7 @@ func (r *Replica) startRaft() {
 		ReadOnlyOption:            raft.ReadOnlySafe,
 		DisableProposalForwarding: true,
 		StepDownOnRemoval:         true,
-		Logger:                    logger{},
+		Logger:                    logger{&r.state},
 	})
 	if err != nil {
 		panic(fmt.Sprintf("replica: raft refuses its configuration: %v", err))

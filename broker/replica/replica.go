@@ -99,6 +99,10 @@ type Config struct {
 	Cache   *segment.Cache
 	Limits  *limits.Node
 	Trace   trace.Sink
+	// Warnings limits how many of raft's warnings go to Trace. If it is nil, none does.
+	Warnings *Warnings
+	// Ticks returns how many ticks the node has counted. Only Warnings needs it.
+	Ticks func() uint64
 	// Nonce is different each time the node starts. It marks the node's reads, so that a late answer
 	// to a read from before a restart is ignored. It also seeds the election timeouts.
 	Nonce uint64

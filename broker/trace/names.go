@@ -3,7 +3,7 @@ package trace
 import "slices"
 
 // Names lists the events of a node. The metric reprise_events_total has a counter for each from the
-// start, and the simulator aims faults at each. A test compares the list with the code.
+// start, and the simulator aims faults at each but "raft warns". A test compares the list with the code.
 func Names() []string { return slices.Clone(names) }
 
 var names = []string{
@@ -58,6 +58,7 @@ var names = []string{
 	"piece requested again",
 	"preferred leader spread",
 	"producer epochs ran out",
+	"raft warns",
 	"replica renewed",
 	"replica took over without a majority",
 	"segment rolled by an entry",

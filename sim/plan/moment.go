@@ -81,7 +81,8 @@ var aimed = []Moment{Tracing, Calling, Starting, Sending, Recovering, Waiting}
 func (m Moment) Events() []string {
 	switch m {
 	case Tracing:
-		return trace.Names()
+		// "raft warns" is no step of a node: it stands for whichever warning a rate limit lets through.
+		return slices.DeleteFunc(trace.Names(), func(name string) bool { return name == "raft warns" })
 	case Waiting:
 		return windowNames()
 	case Calling:

@@ -97,6 +97,8 @@ func (h *hosts) note(e *recording.Event) (string, int) {
 		if e.At < h.endTime() {
 			worth = 0 // the node's Started event covers this
 		}
+	case "raft warns":
+		worth = 0 // a rate limit picks these events, so they say little about a failure
 	case newAddress:
 		if worth /= routine; named && h.about.Has(oracle.Addresses) {
 			worth = aLot
