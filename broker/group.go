@@ -12,6 +12,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/coordinator"
 	"github.com/reprise-mq/reprise/broker/fetch"
 	"github.com/reprise-mq/reprise/broker/internal/flow"
+	"github.com/reprise-mq/reprise/broker/internal/invariant"
 	"github.com/reprise-mq/reprise/broker/meta"
 	"github.com/reprise-mq/reprise/broker/notices"
 	"github.com/reprise-mq/reprise/broker/partition"
@@ -36,6 +37,8 @@ type group struct {
 	// waiting has this node's proposals that are not applied yet, by tag. They fail when the replica
 	// loses leadership.
 	waiting map[command.Tag]func(*api.Response)
+	// lastAnswered is the number of the last proposal that got the outcome of an entry. It only rises.
+	lastAnswered uint64
 	// writes is the partition's account at the node's gate.
 	writes flow.Partition
 	// enlisting has the writes that wait for the number of their transaction. It may be nil.
@@ -71,8 +74,27 @@ type encoder func(command.Tag, api.Milliseconds) ([]byte, *api.Error)
 // start.
 func (g *group) finish(tag command.Tag, response func() *api.Response) {
 	if done, ok := g.waiting[tag]; ok {
+		g.assertAnsweredInOrder(tag)
+		g.lastAnswered = tag.Number
 		delete(g.waiting, tag)
 		done(response())
+	}
+}
+
+// assertAnsweredInOrder checks an entry's tag against the entry's place in the log. A node appends its
+// proposals in the order of their numbers, and raft may drop entries but never reorders them. So an entry
+// that comes after that of a later proposal is not the one that this node has appended.
+func (g *group) assertAnsweredInOrder(tag command.Tag) {
+	if tag.Number <= g.lastAnswered {
+		invariant.Broken("group %d answers proposal %d after proposal %d", g.id, tag.Number, g.lastAnswered)
+	}
+}
+
+// assertTagUnused checks that no other proposal waits for an entry with this tag. The entry of that
+// proposal would answer the new one.
+func (g *group) assertTagUnused(tag command.Tag) {
+	if _, used := g.waiting[tag]; used {
+		invariant.Broken("group %d has two proposals with number %d of run %d", g.id, tag.Number, tag.Origin)
 	}
 }
 
@@ -104,6 +126,7 @@ func (g *group) propose(encode encoder, done func(*api.Response)) {
 		fail(e)
 		return
 	}
+	g.assertTagUnused(tag)
 	switch err := g.replica.Propose(data); {
 	case err == nil && done != nil:
 		g.waiting[tag] = done

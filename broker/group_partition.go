@@ -9,8 +9,10 @@ import (
 	"github.com/reprise-mq/reprise/broker/fetch"
 	"github.com/reprise-mq/reprise/broker/internal/cleaner"
 	"github.com/reprise-mq/reprise/broker/internal/dispatch"
+	"github.com/reprise-mq/reprise/broker/internal/invariant"
 	"github.com/reprise-mq/reprise/broker/meta"
 	"github.com/reprise-mq/reprise/broker/partition"
+	"github.com/reprise-mq/reprise/broker/segment"
 )
 
 // partitionMachine is the state machine of a partition. While this node leads, it also counts the
@@ -64,8 +66,12 @@ func (m *partitionMachine) noteAge() {
 
 // Apply implements replica.Machine.
 func (m *partitionMachine) Apply(index api.Index, data []byte, sum uint32) int32 {
-	stable, end := m.state.Stable(), m.state.End()
+	stable := m.state.Stable()
+	start, end := m.state.LogStart(), m.state.End()
 	out := m.state.ApplySummed(index, data, sum)
+	m.assertEndAdvanced(index, data, end, out.Count)
+	m.assertAppendedAtEnd(index, end, &out)
+	m.assertStartInRange(index, start)
 	m.noteAge()
 	if out.Count > 0 {
 		m.readers.Appended(len(data))
@@ -81,6 +87,40 @@ func (m *partitionMachine) Apply(index api.Index, data []byte, sum uint32) int32
 	}
 	m.group.finish(out.Tag, func() *api.Response { return partitionResponse(out) })
 	return out.Count
+}
+
+// assertEndAdvanced checks that an entry has moved the end of the log by the count that its frame gets.
+// Producers learn their offsets from the state, and consumers from the frames.
+func (m *partitionMachine) assertEndAdvanced(index api.Index, data []byte, before api.Offset, count int32) {
+	offsets := api.Offset(count)
+	if count > 0 && partition.Leaps(data) {
+		offsets *= segment.LeapOffsets
+	}
+	if end := m.state.End(); end != before+offsets {
+		invariant.Broken("entry %d of group %d moves the log end from %d to %d, but its frame takes %d offsets",
+			index, m.group.id, before, end, offsets)
+	}
+}
+
+// assertAppendedAtEnd checks the offset with which new records are acknowledged.
+func (m *partitionMachine) assertAppendedAtEnd(index api.Index, end api.Offset, out *partition.Outcome) {
+	if out.Count > 0 && out.Base != end {
+		invariant.Broken("entry %d of group %d is acknowledged at offset %d, but was appended at %d",
+			index, m.group.id, out.Base, end)
+	}
+}
+
+// assertStartInRange checks the log start after an entry, before the segments below it are deleted.
+func (m *partitionMachine) assertStartInRange(index api.Index, before api.Offset) {
+	start, end := m.state.LogStart(), m.state.End()
+	if start < before {
+		invariant.Broken("entry %d of group %d moves the log start back from %d to %d",
+			index, m.group.id, before, start)
+	}
+	if start > end {
+		invariant.Broken("entry %d of group %d moves the log start to %d, beyond the end at %d",
+			index, m.group.id, start, end)
+	}
 }
 
 // Restore implements replica.Machine.

@@ -6,6 +6,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/consumergroup"
 	"github.com/reprise-mq/reprise/broker/coordinator"
 	"github.com/reprise-mq/reprise/broker/fetch"
+	"github.com/reprise-mq/reprise/broker/internal/invariant"
 	"github.com/reprise-mq/reprise/broker/transaction"
 )
 
@@ -28,13 +29,24 @@ func newShardMachine(g *group, state *consumergroup.State) *shardMachine {
 }
 
 // Apply implements replica.Machine.
-func (m *shardMachine) Apply(_ api.Index, data []byte, _ uint32) int32 {
+func (m *shardMachine) Apply(index api.Index, data []byte, _ uint32) int32 {
+	end := m.logEnd()
 	tag, answer, count := m.shard.Apply(data)
+	m.assertEndAdvanced(index, end, count)
 	if r := m.group.replica; r != nil {
 		r.DropBefore(m.LogStart())
 	}
 	m.group.finish(tag, answer)
 	return count
+}
+
+// assertEndAdvanced checks that an entry has moved the end of the log by the count that its frame gets.
+// Otherwise the log start of the state would name other commands in the segments, and delete them.
+func (m *shardMachine) assertEndAdvanced(index api.Index, before api.Offset, count int32) {
+	if end := m.logEnd(); end != before+api.Offset(count) {
+		invariant.Broken("entry %d of group %d moves the log end from %d to %d, but its frame takes %d offsets",
+			index, m.group.id, before, end, count)
+	}
 }
 
 // Restore implements replica.Machine. The restored state gets a new coordinator.
