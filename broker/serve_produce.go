@@ -9,6 +9,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/command"
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/broker/internal/flow"
+	"github.com/reprise-mq/reprise/broker/internal/invariant"
 	"github.com/reprise-mq/reprise/broker/internal/jobs"
 	"github.com/reprise-mq/reprise/broker/meta"
 	"github.com/reprise-mq/reprise/broker/partition"
@@ -48,23 +49,47 @@ func (h *handlers) produce(c caller, q *api.ProduceRequest) {
 
 // appendGrown is checkedWrite.decide for a produce. What a conversion has added counts until the answer.
 func (h *handlers) appendGrown(g *group, in *intake, answer responder) {
-	end := answer
-	if growth := len(in.write.Batch) - len(in.request.GetBatch()); growth > 0 {
-		h.jobs.Grow(growth)
-		end = func(r *api.Response) { h.jobs.Grow(-growth); answer(r) }
+	growth := max(0, len(in.write.Batch)-len(in.request.GetBatch()))
+	h.jobs.Grow(growth)
+	h.appendBatch(g, in, func(response *api.Response) {
+		h.jobs.Grow(-growth)
+		if ack := response.GetProduce(); ack != nil {
+			g.assertAppended(in.info, api.Offset(ack.GetBaseOffset()))
+		}
+		answer(response)
+	})
+}
+
+// assertAppended checks the offsets with which a batch is about to be acknowledged against what this replica has
+// applied.
+func (g *group) assertAppended(info batch.Info, base api.Offset) {
+	_, end := g.bounds()
+	if base < 0 {
+		invariant.Broken("group %d acknowledges a batch at offset %d", g.id, base)
 	}
-	h.appendBatch(g, in, end, end.refuse)
+	batchEnd := base + api.Offset(info.Count)
+	if batchEnd > end {
+		invariant.Broken("group %d acknowledges %d records from offset %d on, but its applied log ends at %d",
+			g.id, info.Count, base, end)
+	}
+
+	// Only the batch of an idempotent producer can be a duplicate. Any other batch is answered while its own
+	// entry is applied, so its records are the last in the log.
+	if info.Producer == 0 && batchEnd < end {
+		invariant.Broken("group %d acknowledges %d new records from offset %d on, but its applied log goes on to %d",
+			g.id, info.Count, base, end)
+	}
 }
 
 // appendBatch proposes a checked batch, or refuses it.
-func (h *handlers) appendBatch(g *group, in *intake, answer func(*api.Response), refuse func(*api.Error)) {
+func (h *handlers) appendBatch(g *group, in *intake, answer responder) {
 	q, info := in.request, in.info
 	if e := h.judgeBatch(g, in); e != nil {
-		refuse(e)
+		answer.refuse(e)
 		return
 	}
 	if g.machine.level() < info.Compression.Level() {
-		h.refuseCompression(info.Compression, refuse)
+		h.refuseCompression(info.Compression, answer.refuse)
 		return
 	}
 	if out, certain := g.partition().state.Past(info); certain && g.replica.Serves() {
@@ -72,7 +97,7 @@ func (h *handlers) appendBatch(g *group, in *intake, answer func(*api.Response),
 		return
 	}
 	if e := h.space.checkRoom(g); e != nil {
-		refuse(e)
+		answer.refuse(e)
 		return
 	}
 	write, e := h.conform(g, in)
@@ -87,7 +112,7 @@ func (h *handlers) appendBatch(g *group, in *intake, answer func(*api.Response),
 	}
 	g.enlist(q.GetTransactor(), max(len(q.GetBatch()), len(write.Batch)), func(number uint64, e *api.Error) {
 		if e != nil {
-			refuse(e)
+			answer.refuse(e)
 			return
 		}
 		write.Number = number
@@ -173,10 +198,41 @@ func (h *handlers) deleteRecords(c caller, q *api.DeleteRecordsRequest) {
 		return
 	}
 	h.withPartitionLeader(q.GetTopic(), q.GetPartition(), refuse, func(g *group) {
-		g.propose(func(tag command.Tag, now api.Milliseconds) ([]byte, *api.Error) {
-			return partition.EncodeTrim(tag, now, api.Offset(q.GetBefore())), nil
-		}, func(response *api.Response) { h.reply(c, response) })
+		before := api.Offset(q.GetBefore())
+		oldStart, _ := g.bounds()
+		encode := func(tag command.Tag, now api.Milliseconds) ([]byte, *api.Error) {
+			return partition.EncodeTrim(tag, now, before), nil
+		}
+		g.propose(encode, func(response *api.Response) {
+			if deleted := response.GetDeleteRecords(); deleted != nil {
+				g.assertDeleted(before, oldStart, api.Offset(deleted.GetLogStart()))
+			}
+			h.reply(c, response)
+		})
 	})
+}
+
+// assertDeleted checks the log start with which a deletion of records is about to be answered. oldStart is the
+// log start at the time of the proposal.
+func (g *group) assertDeleted(before, oldStart, answered api.Offset) {
+	start, end := g.bounds()
+	if answered != start {
+		invariant.Broken("group %d answers a deletion with log start %d, but has applied %d", g.id, answered, start)
+	}
+	if start < oldStart {
+		invariant.Broken("group %d has lowered its log start from %d to %d in a deletion", g.id, oldStart, start)
+	}
+	if start > end {
+		invariant.Broken("group %d has deleted up to offset %d, beyond its log end %d", g.id, start, end)
+	}
+
+	// The answer is made while the entry is applied, so -1 still means the present end.
+	if before == -1 {
+		before = end
+	}
+	if start < before {
+		invariant.Broken("group %d confirms a deletion before offset %d, but its log starts at %d", g.id, before, start)
+	}
 }
 
 // maxBatchBytes is the limit for a batch: the topic's, or else the node's.
