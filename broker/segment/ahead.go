@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/internal/invariant"
 )
 
 // Extent says where the data of entry Index was written ahead of the log's end.
@@ -87,8 +88,19 @@ func (s *Store) CutAhead(from api.Index, done func(error)) {
 	if n := len(s.ahead); n > 0 {
 		end = s.ahead[n-1].Position + s.ahead[n-1].Length
 	}
+	s.assertCutsNoEntry(end)
 	s.f.Truncate(a.name, end)
 	s.SyncAhead(done)
+}
+
+// assertCutsNoEntry checks that the active segment keeps all applied entries if it is truncated to size bytes.
+func (s *Store) assertCutsNoEntry(size int64) {
+	a := s.active()
+	if size < a.length {
+		invariant.Broken("%s is about to be cut at byte %d, but entry %d ends at byte %d", a.name, size, s.last, a.length)
+	}
+	end := Position{s.last, a.index, size}
+	end.assertReaches(s.checkpointed, s.folder)
 }
 
 // SyncAhead makes what was written ahead durable: it syncs the active segment, and its folder if

@@ -9,6 +9,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/broker/files"
+	"github.com/reprise-mq/reprise/broker/internal/invariant"
 )
 
 // MaxCopyBytes is the largest number of bytes that one call of Copy returns.
@@ -22,7 +23,9 @@ const MaxCopyBytes = 1 << 20
 // journal.
 func (s *Store) Checkpoint(done func(Position, error)) {
 	a := s.active()
-	c := s.newCheckpoint(Position{s.last, a.index, a.length}, done)
+	at := Position{s.last, a.index, a.length}
+	at.assertReaches(s.checkpointed, s.folder)
+	c := s.newCheckpoint(at, done)
 	for _, g := range s.segments {
 		if g.synced < g.length {
 			c.sync(g)
@@ -34,8 +37,16 @@ func (s *Store) Checkpoint(done func(Position, error)) {
 // newCheckpoint begins a checkpoint. The caller requests the syncs of files, and then calls
 // syncNames.
 func (s *Store) newCheckpoint(at Position, done func(Position, error)) *checkpoint {
-	// The checkpoint ends when waiting is 0. This extra 1 keeps it open until syncNames.
-	return &checkpoint{s: s, done: done, nameChanges: s.nameChanges, position: at, waiting: 1}
+	return &checkpoint{
+		s:            s,
+		position:     at,
+		nameChanges:  s.nameChanges,
+		active:       s.active(),
+		activeLength: s.active().length,
+		// The checkpoint ends when waiting is 0. This extra 1 keeps it open until syncNames.
+		waiting: 1,
+		done:    done,
+	}
 }
 
 // syncNames syncs the folder if files were created or removed. It must come after all other syncs
@@ -44,7 +55,10 @@ func (c *checkpoint) syncNames() {
 	s := c.s
 	if s.syncedNameChanges < s.nameChanges {
 		c.waiting++
-		s.f.Sync(s.folder, func(err error) { c.synced(s.folder, err) })
+		s.f.Sync(s.folder, func(err error) {
+			c.folderSynced = err == nil
+			c.synced(s.folder, err)
+		})
 	}
 	c.synced("", s.syncError)
 }
@@ -56,6 +70,11 @@ type checkpoint struct {
 	// nameChanges is the store's count of file creations and removals when the checkpoint began.
 	// The checkpoint makes these durable by syncing the folder.
 	nameChanges uint64
+	// active is the segment that was active when the checkpoint began, and activeLength was its length.
+	// folderSynced is set when the checkpoint has synced the folder. Only assertDurable reads these three.
+	active       *segment
+	activeLength int64
+	folderSynced bool
 	// waiting counts the syncs that have yet to complete.
 	waiting int
 	err     error
@@ -92,11 +111,35 @@ func (c *checkpoint) synced(name string, err error) {
 		c.done(Position{}, c.err)
 		return
 	}
+	c.assertDurable()
 	c.s.syncedNameChanges = max(c.s.syncedNameChanges, c.nameChanges)
 	if c.position.newer(c.s.checkpointed) {
 		c.s.checkpointed = c.position
 	}
 	c.done(c.position, nil)
+}
+
+// assertDurable compares what the checkpoint is about to report with the syncs that have succeeded.
+func (c *checkpoint) assertDurable() {
+	s := c.s
+	if !c.active.repaired && c.active.synced < c.activeLength {
+		invariant.Broken("%s is reported durable up to byte %d, but is synced up to byte %d",
+			c.active.name, c.activeLength, c.active.synced)
+	}
+	if !c.folderSynced && c.active.nameChange > s.syncedNameChanges {
+		invariant.Broken("%s is reported durable, but its name is change %d of the folder, and %d changes are synced",
+			c.active.name, c.active.nameChange, s.syncedNameChanges)
+	}
+	for _, g := range s.segments {
+		if g.index >= c.position.Segment {
+			break
+		}
+		// A repair may have changed the segment's length since the checkpoint began.
+		if !g.repaired && g.synced < g.length {
+			invariant.Broken("checkpoint %+v is reported durable, but %s is synced up to byte %d of %d",
+				c.position, g.name, g.synced, g.length)
+		}
+	}
 }
 
 func (s *Store) fail(err error) {
@@ -132,6 +175,7 @@ func (s *Store) Drop(keep Keep) {
 	if n == 0 {
 		return
 	}
+	s.assertReleased(n, keep)
 	idle := len(s.toRemove) == 0
 	for _, g := range s.segments[:n] {
 		s.toRemove = append(s.toRemove, g.name)
@@ -142,6 +186,29 @@ func (s *Store) Drop(keep Keep) {
 	s.terms = append([]termStart{first}, s.startsAbove(first.index)...)
 	if idle {
 		s.removeNext()
+	}
+}
+
+// assertReleased checks that neither recovery nor a reader needs the n oldest segments.
+func (s *Store) assertReleased(n int, keep Keep) {
+	if n >= len(s.segments) {
+		invariant.Broken("the active segment %s is about to be removed", s.active().name)
+		return
+	}
+
+	// The first segment that stays is named after the last entry that goes.
+	name := s.segments[n-1].name
+	last := s.segments[n].index
+	end := s.segments[n].base
+	if last > s.checkpointed.Segment {
+		invariant.Broken("%s is about to be removed with entry %d, but the checkpoint is %+v", name, last, s.checkpointed)
+	}
+	if end > keep.Offset {
+		invariant.Broken("%s is about to be removed with the offsets below %d, but offset %d must be kept",
+			name, end, keep.Offset)
+	}
+	if keep.Index != 0 && last >= keep.Index {
+		invariant.Broken("%s is about to be removed with entry %d, but entry %d must be kept", name, last, keep.Index)
 	}
 }
 

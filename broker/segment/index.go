@@ -32,6 +32,10 @@ type segment struct {
 	// length is the length of the whole file.
 	// synced is how many bytes of the file are known to be synced.
 	state, length, synced int64
+	// nameChange is the value of Store.nameChanges just after the store created the file, or 0 if the store
+	// found the file. repaired is set once a repair has set length. Only assertions read these two.
+	nameChange uint64
+	repaired   bool
 	// points are a sparse index, like Kafka's offset index. Two points are
 	// about pointSpacing bytes apart. In an old segment, points are added when the file is read.
 	points       []place

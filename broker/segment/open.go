@@ -324,6 +324,8 @@ func (r *recovery) badStateFrame() {
 // cutTail cuts the log off after the last entry in the store, and removes the files r.found[from:].
 func (r *recovery) cutTail(from int) {
 	g := r.s.active()
+	end := Position{r.s.last, g.index, g.length}
+	end.assertReaches(r.synced, r.s.folder)
 	if r.found[from-1].Length > g.length {
 		r.s.f.Truncate(g.name, g.length)
 		r.torn.Any = true

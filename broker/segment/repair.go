@@ -46,6 +46,7 @@ func (s *Store) Repaired(file DamagedFile) {
 	if i, held := s.find(file.Segment); held && file.Last > 0 {
 		g := s.segments[i]
 		g.length, g.synced = file.Length, min(g.synced, file.Length)
+		g.repaired = true
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/files"
+	"github.com/reprise-mq/reprise/broker/internal/invariant"
 	"github.com/reprise-mq/reprise/broker/limits"
 )
 
@@ -38,6 +39,17 @@ type Position struct {
 
 func (p Position) newer(than Position) bool {
 	return p.Segment > than.Segment || p.Segment == than.Segment && p.Length > than.Length
+}
+
+// assertReaches checks that the log in a folder, which is about to end at p, has all that a checkpoint has synced.
+func (p Position) assertReaches(checkpoint Position, folder string) {
+	if p.Index < checkpoint.Index {
+		invariant.Broken("the log in %s ends with entry %d, before its checkpoint %+v", folder, p.Index, checkpoint)
+	}
+	if checkpoint.newer(p) {
+		invariant.Broken("the log in %s ends at byte %d of segment %d, before its checkpoint %+v",
+			folder, p.Length, p.Segment, checkpoint)
+	}
 }
 
 // Log says in which folder a log is, and to which raft group it belongs.
@@ -194,6 +206,7 @@ func (s *Store) beginSegment(fr Frame) {
 	s.f.Create(g.name, 0)
 	s.f.Append(g.name, b)
 	s.nameChanges++
+	g.nameChange = s.nameChanges
 	s.push(g)
 }
 
