@@ -49,7 +49,8 @@ const (
 	tagSyncMark = 'W' // of a sync mark, which records that a batch in another file was synced
 
 	// A batch's header begins with its version: 2, or 3, which may have extents.
-	magic, magicWithExtents = "rpj2", "rpj3"
+	magic            = "rpj2"
+	magicWithExtents = "rpj3"
 
 	// headerBytes is the size of a batch's header. The CRC covers the batch from checkedFrom on.
 	headerBytes = 4 + 4 + 7*8
@@ -57,6 +58,20 @@ const (
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
+
+// DecodeBatch reads the batch at the start of data, and also returns the bytes after its last
+// sector. The error is codec.ErrMalformed if no whole batch is there.
+func DecodeBatch(data []byte) (Batch, []byte, error) {
+	h, size := readHeader(data)
+	if size == 0 {
+		return Batch{}, data, codec.ErrMalformed
+	}
+	updates, err := decodeUpdates(appendUntagged(nil, data[:size]))
+	if err != nil {
+		return Batch{}, data, err
+	}
+	return Batch{Header: h, Updates: updates}, data[size:], nil
+}
 
 // sectors returns the size on disk, in bytes, of a batch whose header and records total n bytes.
 // The size is rounded up to whole sectors.
@@ -71,12 +86,20 @@ func readHeader(data []byte) (h Header, size int64) {
 	if !beginsBatch(data) {
 		return Header{}, 0
 	}
+
 	r := codec.NewReader(data[1+checkedFrom : 1+headerBytes])
 	records := r.Fixed()
 	h = Header{
-		Number: r.Fixed(), Salt: r.Fixed(), Start: r.Fixed(), Synced: r.Fixed(), Oldest: r.Fixed(), Size: r.Fixed(),
+		Number:      r.Fixed(),
+		Salt:        r.Fixed(),
+		Start:       r.Fixed(),
+		Synced:      r.Fixed(),
+		Oldest:      r.Fixed(),
+		Size:        r.Fixed(),
 		WithExtents: hasMagic(data, magicWithExtents),
 	}
+
+	// The length is not verified yet. The first comparison keeps the second from overflowing.
 	if records > uint64(len(data)) || sectors(headerBytes+int(records)) > int64(len(data)) {
 		return h, 0
 	}
@@ -88,7 +111,11 @@ func readHeader(data []byte) (h Header, size int64) {
 }
 
 func beginsBatch(data []byte) bool {
-	return len(data) >= sector && data[0] == tagHead && (hasMagic(data, magic) || hasMagic(data, magicWithExtents))
+	// Without the tag, bytes of a client's record could pass for the start of a batch.
+	if len(data) < sector || data[0] != tagHead {
+		return false
+	}
+	return hasMagic(data, magic) || hasMagic(data, magicWithExtents)
 }
 
 func hasMagic(data []byte, want string) bool { return string(data[1:1+len(want)]) == want }
@@ -115,10 +142,13 @@ func claimedSize(data []byte) int64 {
 	return sectors(headerBytes + int(records))
 }
 
-// syncMark makes the sector which records that a batch was synced. The sector is always of version
-// 2, so that an earlier release can read it and learn that later batches exist.
+// syncMark makes the sector which records that a batch was synced.
 func syncMark(h Header) []byte {
-	h.Synced, h.WithExtents = h.Number, false
+	h.Synced = h.Number
+	// The sector is always of version 2, so that an earlier release can read it and learn that later
+	// batches exist.
+	h.WithExtents = false
+
 	empty := draft{plain: emptyBatch(nil)}
 	out := empty.seal(nil, h)
 	out[0] = tagSyncMark
@@ -141,35 +171,22 @@ func decodeSyncMark(data []byte) (Header, bool) {
 // format.
 func otherVersion(data []byte) bool {
 	const name = len(magic) - 1
-	return len(data) >= sector && data[0] == tagHead && hasMagic(data, magic[:name]) && !beginsBatch(data)
+	isFirstSector := len(data) >= sector && data[0] == tagHead
+	return isFirstSector && hasMagic(data, magic[:name]) && !beginsBatch(data)
 }
 
-// checksum is the CRC of a batch of n bytes that is spread over sectors. If a sector has the wrong
-// tag, the result is wrong on purpose, so that the batch is refused.
+// checksum is the CRC of a batch of n bytes that is spread over sectors.
 func checksum(sum uint32, data []byte, n int) uint32 {
 	sum = crc32.Update(sum, castagnoli, data[1+checkedFrom:1+min(n, chunk)])
 	for n -= chunk; n > 0; n -= chunk {
 		data = data[sector:]
 		if data[0] != tagRest {
+			// The result is wrong on purpose, so that the batch is refused.
 			return ^sum
 		}
 		sum = crc32.Update(sum, castagnoli, data[1:1+min(n, chunk)])
 	}
 	return sum
-}
-
-// DecodeBatch reads the batch at the start of data, and also returns the bytes after its last
-// sector. The error is codec.ErrMalformed if no whole batch is there.
-func DecodeBatch(data []byte) (Batch, []byte, error) {
-	h, size := readHeader(data)
-	if size == 0 {
-		return Batch{}, data, codec.ErrMalformed
-	}
-	updates, err := decodeUpdates(appendUntagged(nil, data[:size]))
-	if err != nil {
-		return Batch{}, data, err
-	}
-	return Batch{Header: h, Updates: updates}, data[size:], nil
 }
 
 // appendUntagged appends the sectors of a batch to plain, without their tags.

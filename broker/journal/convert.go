@@ -32,9 +32,12 @@ func (j *Journal) convert() {
 	if j.conversion != converting || j.creating || j.removing {
 		return
 	}
+
 	old := slices.IndexFunc(j.free, func(s *slot) bool { return s.hasVersion2 })
+	// The journal must keep a free file for its next roll, so it may have to create a file before it removes one.
+	canSpareFile := len(j.free) > 1 && j.count > minFiles
 	switch {
-	case old >= 0 && len(j.free) > 1 && j.count > minFiles:
+	case old >= 0 && canSpareFile:
 		j.removeSlot(old)
 	case old >= 0 && j.opts.HasSpace(j.opts.FileBytes):
 		j.createSlot(j.stepEnded)
@@ -49,16 +52,17 @@ func (j *Journal) convert() {
 	}
 }
 
-// removeSlot removes the file j.free[k] from the disk. It then lists the folder to check that the
-// file is gone, because the sync of a folder does not report a failed removal.
+// removeSlot removes the file j.free[k] from the disk.
 func (j *Journal) removeSlot(k int) {
 	j.assertNotLive(j.free[k])
 	name := j.free[k].name
 	j.free = slices.Delete(j.free, k, k+1)
 	j.count--
 	j.removing = true
+
 	j.disk.Remove(name)
 	j.disk.Sync(j.opts.Folder, func(syncErr error) {
+		// The sync of a folder does not report a failed removal, so a listing must show that the file is gone.
 		j.disk.List(j.opts.Folder, func(left []env.FileInfo, err error) {
 			j.removing = false
 			err = errors.Join(syncErr, err)

@@ -42,7 +42,7 @@ func (d *draft) size() int { return len(d.plain) + d.insertedBytes }
 // the bytes belong.
 func (d *draft) appendData(b []byte, e *raftpb.Entry) []byte {
 	b = codec.AppendUvarint(b, uint64(len(e.Data)))
-	d.inserts = append(d.inserts, insert{len(b), e.Data, raftentry.Sum(e)})
+	d.inserts = append(d.inserts, insert{at: len(b), data: e.Data, sum: raftentry.Sum(e)})
 	d.insertedBytes += len(e.Data)
 	return b
 }
@@ -55,14 +55,23 @@ func (d *draft) seal(buffer []byte, h Header) []byte {
 	if size > cap(buffer) {
 		buffer = pages.Make(size + min(size/2, maxKeptBuffer)) // batches grow with the load
 	}
-	out := append(append(buffer[:0], tagHead), d.plain[:checkedFrom]...)
-	sum, from := h.firstSum(), checkedFrom
+
+	out := append(buffer[:0], tagHead)
+	out = append(out, d.plain[:checkedFrom]...)
+	sum := h.firstSum()
+	from := checkedFrom
 	for _, in := range d.inserts {
 		before := d.plain[from:in.at]
-		out = appendToSectors(appendToSectors(out, before), in.data)
-		sum, from = crc.Join(crc.Update(sum, before), in.sum, len(in.data)), in.at
+		out = appendToSectors(out, before)
+		out = appendToSectors(out, in.data)
+		sum = crc.Update(sum, before)
+		// The entry's checksum is known, so its data need not be read a second time.
+		sum = crc.Join(sum, in.sum, len(in.data))
+		from = in.at
 	}
-	out, sum = appendToSectors(out, d.plain[from:]), crc.Update(sum, d.plain[from:])
+	out = appendToSectors(out, d.plain[from:])
+	sum = crc.Update(sum, d.plain[from:])
+
 	binary.LittleEndian.PutUint32(out[1+len(magic):], sum)
 	return append(out, zeros[:size-len(out)]...)
 }
@@ -74,7 +83,8 @@ func appendToSectors(out, data []byte) []byte {
 			out = append(out, tagRest)
 		}
 		n := min(len(data), sector-len(out)%sector)
-		out, data = append(out, data[:n]...), data[n:]
+		out = append(out, data[:n]...)
+		data = data[n:]
 	}
 	return out
 }
@@ -86,7 +96,17 @@ func (d *draft) writeHeader(h Header) {
 		copy(b, magicWithExtents)
 	}
 	b = append(b, 0, 0, 0, 0)
-	for _, v := range [...]uint64{uint64(d.size() - headerBytes), h.Number, h.Salt, h.Start, h.Synced, h.Oldest, h.Size} {
+	records := uint64(d.size() - headerBytes)
+	for _, v := range [...]uint64{records, h.Number, h.Salt, h.Start, h.Synced, h.Oldest, h.Size} {
 		b = codec.AppendFixed(b, v)
 	}
+}
+
+// emptyBatch returns a buffer with only the space for a batch header. It reuses the given buffer
+// unless its capacity exceeds maxKeptBuffer.
+func emptyBatch(plain []byte) []byte {
+	if cap(plain) > maxKeptBuffer {
+		plain = nil
+	}
+	return append(plain[:0], zeros[:headerBytes]...)
 }

@@ -33,7 +33,11 @@ type Holder interface {
 // is done. Earlier releases cannot open a converted journal.
 func (j *Journal) RequestExtents(h Holder) bool {
 	j.ExpectExtents()
-	return j.conversion == converted && (len(j.holders) < j.opts.Limits.Holders || slices.Contains(j.holders, h))
+	if j.conversion != converted {
+		return false
+	}
+	// Each holder costs a sync, and many syncs take longer than writing the data twice.
+	return len(j.holders) < j.opts.Limits.Holders || slices.Contains(j.holders, h)
 }
 
 // ExpectExtents starts that conversion early, so that a node's first large entry need not pass the journal.
@@ -51,22 +55,25 @@ func (j *Journal) ExpectsExtents() bool { return j.conversion != unconverted }
 func (j *Journal) MayHaveExtents() bool { return j.withExtents }
 
 // syncHolders makes the data of the next batch's extents durable, and then calls write.
-//
-// The batch waits for these syncs, although it could be synced in parallel. So an extent in the
-// journal proves that its data was durable, and missing data always means damage. Otherwise
-// recovery could not tell damage from a write that a crash cut short, and would have to drop entries
-// that the node may have acknowledged.
 func (j *Journal) syncHolders(write func()) {
+	// The batch waits for these syncs, although it could be synced in parallel. So an extent in the
+	// journal proves that its data was durable, and missing data always means damage. Otherwise
+	// recovery could not tell damage from a write that a crash cut short, and would have to drop entries
+	// that the node may have acknowledged.
+	//
+	// The extra 1 is for the call at the end, which starts the write if there is no holder to wait for.
 	left := len(j.holders) + 1
 	synced := func(err error) {
 		if err != nil {
 			j.opts.Fail(fmt.Errorf("journal: entries written directly: %w", err))
 			return
 		}
-		if left--; left == 0 {
+		left--
+		if left == 0 {
 			write()
 		}
 	}
+
 	holders := j.holders
 	j.holders = nil
 	for _, h := range holders {
@@ -74,10 +81,6 @@ func (j *Journal) syncHolders(write func()) {
 	}
 	synced(nil)
 }
-
-// Extents returns the extents of the image's directly written entries, in order. After a restart,
-// the image holds these entries without their data.
-func (i *Image) Extents() []Extent { return i.extents }
 
 // extentsBelow counts the extents of the entries before an index.
 func extentsBelow(extents []Extent, index api.Index) int {
@@ -92,9 +95,13 @@ func extentsFit(extents []Extent, entries []*raftpb.Entry) bool {
 	if len(entries) == 0 {
 		return len(extents) == 0
 	}
-	next, last := api.Index(entries[0].GetIndex()), api.Index(entries[len(entries)-1].GetIndex())
+
+	next := api.Index(entries[0].GetIndex())
+	last := api.Index(entries[len(entries)-1].GetIndex())
 	for _, x := range extents {
-		if x.Index < next || x.Index > last || x.Position < 0 || x.Length <= 0 || x.Length > maxExtentBytes {
+		inOrder := x.Index >= next && x.Index <= last
+		validRange := x.Position >= 0 && x.Length > 0 && x.Length <= maxExtentBytes
+		if !inOrder || !validRange {
 			return false
 		}
 		next = x.Index + 1
@@ -108,9 +115,11 @@ const minExtent = 5
 func appendExtents(b []byte, extents []Extent) []byte {
 	b = codec.AppendUvarint(b, uint64(len(extents)))
 	for _, x := range extents {
-		for _, v := range [...]uint64{uint64(x.Index), uint64(x.Segment), uint64(x.Position), uint64(x.Length), uint64(x.Sum)} {
-			b = codec.AppendUvarint(b, v)
-		}
+		b = codec.AppendUvarint(b, uint64(x.Index))
+		b = codec.AppendUvarint(b, uint64(x.Segment))
+		b = codec.AppendUvarint(b, uint64(x.Position))
+		b = codec.AppendUvarint(b, uint64(x.Length))
+		b = codec.AppendUvarint(b, uint64(x.Sum))
 	}
 	return b
 }
@@ -118,8 +127,11 @@ func appendExtents(b []byte, extents []Extent) []byte {
 func decodeExtents(r *codec.Reader) (extents []Extent) {
 	for range r.Count(minExtent) {
 		extents = append(extents, Extent{
-			Index: api.Index(r.Uvarint()), Segment: api.Index(r.Uvarint()),
-			Position: int64(r.Uvarint()), Length: int64(r.Uvarint()), Sum: uint32(r.Uvarint()),
+			Index:    api.Index(r.Uvarint()),
+			Segment:  api.Index(r.Uvarint()),
+			Position: int64(r.Uvarint()),
+			Length:   int64(r.Uvarint()),
+			Sum:      uint32(r.Uvarint()),
 		})
 	}
 	return extents

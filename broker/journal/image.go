@@ -67,7 +67,8 @@ func (i *Image) Entries(lo, hi api.Index, maxBytes uint64) []*raftpb.Entry {
 		return nil
 	}
 	from := i.entries[lo-i.First() : min(hi, i.Last()+1)-i.First()]
-	size, n := uint64(0), 0
+	var size uint64
+	n := 0
 	for _, e := range from {
 		size += uint64(entryBytes(e))
 		if n > 0 && size > maxBytes {
@@ -75,6 +76,7 @@ func (i *Image) Entries(lo, hi api.Index, maxBytes uint64) []*raftpb.Entry {
 		}
 		n++
 	}
+	// The capacity is clipped, so that a caller who appends does not overwrite the image's entries.
 	return from[:n:n]
 }
 
@@ -87,6 +89,10 @@ func (i *Image) Term(index api.Index) (api.Term, bool) {
 	return i.Base.Term, index == i.Base.Index
 }
 
+// Extents returns the extents of the image's directly written entries, in order. After a restart,
+// the image holds these entries without their data.
+func (i *Image) Extents() []Extent { return i.extents }
+
 // errMisfit means that an update contradicts the group's current state: for example, it leaves a
 // gap in the log or lowers the term.
 var errMisfit = errors.New("impossible update")
@@ -96,22 +102,29 @@ const maxIndex = 1 << 62
 
 // check returns errMisfit if an update contradicts the group's current state.
 func (i *Image) check(u *Update) error {
-	first, last, term := i.First(), i.Last(), i.Hard.Term
+	first := i.First()
+	last := i.Last()
+	term := i.Hard.Term
 	if in := u.Install; in != nil {
-		if in.Index > maxIndex || in.Replica != 0 && in.Replica == i.Destroyed {
+		revives := in.Replica != 0 && in.Replica == i.Destroyed
+		if in.Index > maxIndex || revives {
 			return errMisfit
 		}
-		first, last = in.Index+1, in.Index
+		first = in.Index + 1
+		last = in.Index
 		if in.Replica != i.Replica {
 			term = 0
 		}
 	}
+
 	if u.Hard != nil && u.Hard.Term < term {
 		return errMisfit
 	}
 	for k, e := range u.Entries {
 		index := api.Index(e.GetIndex())
-		if k == 0 && (index < first || index > last+1) || k > 0 && index != last+1 {
+		// Only the first entry may go back, and so replace the end of the log.
+		replaces := k == 0 && index >= first && index <= last
+		if !replaces && index != last+1 {
 			return errMisfit
 		}
 		last = index
@@ -133,7 +146,8 @@ func (i *Image) mustSync(u *Update) bool {
 
 // describeMisfit formats the group's state and an update that contradicts it, for an error message.
 func (i *Image) describeMisfit(u *Update) string {
-	s := fmt.Sprintf("replica %d (%d destroyed), first %d, last %d, term %d", i.Replica, i.Destroyed, i.First(), i.Last(), i.Hard.Term)
+	s := fmt.Sprintf("replica %d (%d destroyed), first %d, last %d, term %d",
+		i.Replica, i.Destroyed, i.First(), i.Last(), i.Hard.Term)
 	if u.Install != nil {
 		s += fmt.Sprintf("; install %+v", *u.Install)
 	}
@@ -159,7 +173,10 @@ func (i *Image) apply(u *Update) {
 	}
 	if len(u.Entries) > 0 {
 		i.replace(u.Entries)
-		i.extents = append(i.extents[:extentsBelow(i.extents, api.Index(u.Entries[0].GetIndex()))], u.Extents...)
+		// The extents of replaced entries go even if the update has none. Otherwise recovery would take
+		// their missing data for damage.
+		kept := extentsBelow(i.extents, api.Index(u.Entries[0].GetIndex()))
+		i.extents = append(i.extents[:kept], u.Extents...)
 		i.assertEndsWith(u)
 	}
 	if u.Checkpoint != nil {
@@ -174,14 +191,18 @@ func (i *Image) install(in Install) {
 	if in.Replica != i.Replica {
 		i.Hard = HardState{}
 	}
-	i.Replica, i.Folder, i.Base = in.Replica, in.Folder, Base{Index: in.Index, Term: in.Term}
-	i.Checkpoint, i.Hard.Commit = Checkpoint{}, 0
-	i.entries, i.extents, i.bytes = nil, nil, 0
+	i.Replica = in.Replica
+	i.Folder = in.Folder
+	i.Base = Base{Index: in.Index, Term: in.Term}
+	i.Checkpoint = Checkpoint{}
+	i.Hard.Commit = 0
+	i.dropEntries()
 }
 
 // replace appends entries, after dropping any existing ones at or above the index of entries[0].
 func (i *Image) replace(entries []*raftpb.Entry) {
 	keep := int(api.Index(entries[0].GetIndex()) - i.First())
+	// raft may still hold slices with the replaced entries. Clip makes the append copy, and not overwrite them.
 	if keep < len(i.entries) {
 		i.bytes -= totalBytes(i.entries[keep:])
 		i.entries = slices.Clip(i.entries[:keep])
@@ -193,6 +214,8 @@ func (i *Image) replace(entries []*raftpb.Entry) {
 func (i *Image) checkpoint(c Checkpoint) {
 	first := i.First()
 	i.Checkpoint = c
+
+	// The checkpoint of an installed log may lie beyond the entries held.
 	drop := min(i.First()-first, api.Index(len(i.entries)))
 	i.bytes -= totalBytes(i.entries[:drop])
 	i.entries = slices.Clone(i.entries[drop:])
@@ -202,10 +225,21 @@ func (i *Image) checkpoint(c Checkpoint) {
 func (i *Image) destroy(id api.ReplicaID) {
 	i.Destroyed = id
 	if i.Replica != 0 && i.Replica != id {
-		return
+		return // the state belongs to a newer replica of the group
 	}
-	i.Replica, i.Folder, i.Base, i.Checkpoint, i.Hard = 0, 0, Base{}, Checkpoint{}, HardState{}
-	i.entries, i.extents, i.bytes = nil, nil, 0
+
+	i.Replica = 0
+	i.Folder = 0
+	i.Base = Base{}
+	i.Checkpoint = Checkpoint{}
+	i.Hard = HardState{}
+	i.dropEntries()
+}
+
+func (i *Image) dropEntries() {
+	i.entries = nil
+	i.extents = nil
+	i.bytes = 0
 }
 
 // asUpdates returns the journal updates that rebuild the group's current state from scratch.
@@ -220,20 +254,32 @@ func (i *Image) asUpdates() []Update {
 		state.Checkpoint = &i.Checkpoint
 	}
 	updates = append(updates, state)
+
+	// The entries need an update of their own. They continue the checkpoint, which takes effect after the
+	// entries of its update.
 	if len(i.entries) > 0 {
 		updates = append(updates, Update{Group: i.Group, Entries: i.entries, Extents: i.extents})
 	}
 	return updates
 }
 
-func entryBytes(e *raftpb.Entry) int { return len(e.GetData()) + entryOverhead }
+// attach records that f holds the oldest update needed to recover this raft group's state, which
+// keeps f from being reused.
+func (i *Image) attach(f *file) {
+	i.firstFile = f
+	f.images++
+	f.bytes += i.bytes
+}
 
-func totalBytes(entries []*raftpb.Entry) int {
-	n := 0
-	for _, e := range entries {
-		n += entryBytes(e)
+// detach undoes attach, so that this raft group's state no longer keeps i.firstFile from being
+// reused.
+func (i *Image) detach() {
+	if i.firstFile == nil {
+		return
 	}
-	return n
+	i.firstFile.images--
+	i.firstFile.bytes -= i.bytes
+	i.firstFile = nil
 }
 
 // assertVoteStays checks that an update does not change or withdraw a vote within its term. The method
@@ -262,7 +308,8 @@ func (i *Image) assertCheckpointWithinLog(u *Update) {
 		last = api.Index(u.Entries[n-1].GetIndex())
 	}
 	if u.Checkpoint.Index > last {
-		invariant.Broken("journal: group %d: checkpoint at %d, but the log ends at %d", i.Group, u.Checkpoint.Index, last)
+		invariant.Broken("journal: group %d: checkpoint at %d, but the log ends at %d",
+			i.Group, u.Checkpoint.Index, last)
 	}
 }
 
@@ -301,4 +348,14 @@ func (i *Image) assertCopiedBy(updates []Update) {
 	if entries != len(i.entries) {
 		invariant.Broken("journal: group %d: the copy has %d of %d entries", i.Group, entries, len(i.entries))
 	}
+}
+
+func entryBytes(e *raftpb.Entry) int { return len(e.GetData()) + entryOverhead }
+
+func totalBytes(entries []*raftpb.Entry) int {
+	n := 0
+	for _, e := range entries {
+		n += entryBytes(e)
+	}
+	return n
 }

@@ -1,6 +1,7 @@
 package journal
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -76,18 +77,18 @@ type Journal struct {
 	inFlightWaiters []waiter
 	header          Header
 
-	salt, start  uint64
+	salt, start  uint64 // Header.Salt and Header.Start of this run
 	next, synced uint64 // sequence numbers of the next batch and of the last synced batch
 	slots
 
 	// withExtents is set once the journal writes batches of version 3. These batches get extents
 	// only after the conversion is done.
-	//
+	withExtents bool
 	// rewriteDue is set if the conversion needs the next batch to open a file and copy all images.
-	//
+	rewriteDue bool
 	// removing is set while the conversion waits for the removal of a file.
-	withExtents, rewriteDue, removing bool
-	conversion                        conversion
+	removing   bool
+	conversion conversion
 }
 
 // waiter is a caller of Append that waits for a sync.
@@ -115,6 +116,9 @@ func (j *Journal) Append(u Update, done func()) {
 		j.mustSyncThrough = j.next
 	}
 
+	// The order of the cases matters. The batch in flight is sealed, so it cannot answer for updates that
+	// are still gathering. And a caller with nothing new must still wait for the batch in flight: otherwise a
+	// follower would acknowledge a repeated append before the first one is synced.
 	w := waiter{done: done, batch: j.mustSyncThrough}
 	switch {
 	case done == nil:
@@ -128,46 +132,6 @@ func (j *Journal) Append(u Update, done func()) {
 	}
 }
 
-// add encodes an update into the next batch and applies it to the raft group's Image. It returns
-// false if the update needs no sync, because it holds only a commit index.
-func (j *Journal) add(u *Update) (needsSync bool) {
-	i := j.images[u.Group]
-	if u.fields() == 0 || i == nil && u.Forget {
-		return false
-	}
-	if i == nil {
-		i, u.reset = &Image{Group: u.Group}, true
-		j.images[u.Group] = i
-		j.newImages = append(j.newImages, i)
-	}
-	if err := i.check(u); err != nil {
-		panic(fmt.Sprintf("journal: group %d: %v: %s", u.Group, err, i.describeMisfit(u)))
-	}
-	i.assertVoteStays(u)
-	i.assertCheckpointWithinLog(u)
-	needsSync = i.mustSync(u)
-	j.gathering.add(u)
-	if u.Holder != nil && !slices.Contains(j.holders, u.Holder) {
-		j.holders = append(j.holders, u.Holder)
-	}
-	j.uncounted += totalBytes(u.Entries)
-	before, awaited := i.bytes, u.Checkpoint != nil && j.awaitsCheckpoints() && i.firstFile == j.live[0]
-	i.apply(u)
-	if i.firstFile != nil {
-		i.firstFile.bytes += i.bytes - before
-	}
-	if u.Checkpoint != nil {
-		i.checkpointRoll = j.rolls
-	}
-	if u.Forget {
-		i.detach()
-		delete(j.images, u.Group)
-	} else if awaited && j.isCheap(i.bytes) {
-		j.rewriteImage(i) // before it grows again
-	}
-	return needsSync
-}
-
 // Flush writes and syncs the next batch, unless the disk is still writing the one before. The node
 // calls Flush after every burst of events. If no caller waits for the batch, Flush puts it off for
 // up to Limits.IdleFlushes calls, to save syncs.
@@ -179,109 +143,6 @@ func (j *Journal) Flush() {
 		j.roll()
 	}
 	j.write()
-}
-
-func (j *Journal) due() bool {
-	records := j.gathering.size() - headerBytes
-	if len(j.waiting) > 0 || records >= j.opts.Limits.IdleBytes {
-		return true
-	}
-	if records == 0 && !j.syncUnrecorded {
-		return false
-	}
-	j.idleFlushes++
-	return j.idleFlushes >= j.opts.Limits.IdleFlushes
-}
-
-// write seals the updates gathered so far into a batch, and starts its write and sync.
-func (j *Journal) write() {
-	f := j.live[len(j.live)-1]
-	for _, i := range j.newImages {
-		if j.images[i.Group] == i {
-			i.attach(f)
-		}
-	}
-	j.newImages = j.newImages[:0]
-	j.header = Header{
-		Number: j.next, Salt: j.salt, Start: j.start, Synced: j.synced, Oldest: j.oldestNeeded(),
-		// The extra sector is for the marker that writeSyncMark appends to this file once the
-		// journal has moved on to the next one.
-		Size: uint64(max(f.slot.size, j.position+sectors(j.gathering.size())+sector)),
-
-		WithExtents: j.withExtents,
-	}
-	f.slot.hasVersion2 = f.slot.hasVersion2 || !j.withExtents
-	j.syncUnrecorded = j.gathering.size() > headerBytes
-	write := j.seal(func() { j.writeAndSync(j.sealed, j.batchSynced) })
-	j.waiting, j.inFlightWaiters = j.inFlightWaiters[:0], j.waiting
-	j.mustSync, j.idleFlushes = false, 0
-	f.last = j.next
-	j.next++
-	j.inFlight = true
-	j.syncHolders(write)
-}
-
-// seal turns the gathered updates into j.sealed, and returns write. If that needs fresh memory, which may be
-// slow, the result first lets a worker do it.
-func (j *Journal) seal(write func()) func() {
-	defer j.gathering.reset()
-	if j.opts.Compute == nil || j.gathering.size() <= max(j.opts.Limits.KeptBufferBytes, cap(j.sealed)) {
-		j.sealed = j.gathering.seal(j.sealed, j.header)
-		return write
-	}
-	var sealed []byte
-	taken, header := j.gathering, j.header
-	j.gathering = draft{}
-	return func() {
-		j.opts.Compute(func() { sealed = taken.seal(nil, header) }, func() { j.sealed = sealed; write() })
-	}
-}
-
-// batchSynced gets the result of a batch's sync. After an error the batch stays in flight for ever.
-// So nothing else is written, and no callback is called.
-func (j *Journal) batchSynced(err error) {
-	if err != nil {
-		j.opts.Fail(fmt.Errorf("journal: write %s: %w", j.live[len(j.live)-1].slot.name, err))
-		return
-	}
-	j.synced = j.next - 1
-	if f := j.previous; f != nil && f.slot.hasVersion2 && j.withExtents {
-		// An earlier release cannot read this batch of version 3, and learns of it only from the
-		// sync mark in the previous file. So the batch is acknowledged after the mark's sync.
-		j.writeSyncMark(j.endBatch)
-		return
-	}
-	j.writeSyncMark(func() {})
-	j.endBatch()
-}
-
-// endBatch runs after a batch is synced. It frees the files that are no longer needed, and runs
-// the callbacks that wait for the batch.
-func (j *Journal) endBatch() {
-	j.releaseFiles(j.header.Oldest)
-	if cap(j.sealed) > j.opts.Limits.KeptBufferBytes && len(j.sealed) == sector {
-		j.sealed = nil // batches are small again, so free the large buffer
-	}
-	// The callbacks may call Append and Flush, so the journal must be ready for the next batch
-	// first.
-	waiters := j.inFlightWaiters
-	j.inFlightWaiters, j.inFlight = nil, false
-	j.convert()
-	for _, w := range waiters {
-		j.assertSynced(w)
-		w.done()
-	}
-	if j.inFlightWaiters == nil {
-		clear(waiters)
-		j.inFlightWaiters = waiters[:0]
-	}
-}
-
-// assertSynced checks that a caller is told of a sync only when all updates up to its own are durable.
-func (j *Journal) assertSynced(w waiter) {
-	if w.batch > j.synced {
-		invariant.Broken("journal: acknowledging updates of batch %d, but the last synced batch is %d", w.batch, j.synced)
-	}
 }
 
 // Groups lists the raft groups that have state in the journal, sorted.
@@ -300,11 +161,228 @@ func (j *Journal) Oldest() (batch uint64, awaited bool) {
 	return j.synced + 1, j.inFlight || len(j.waiting) > 0
 }
 
-// emptyBatch returns a buffer with only the space for a batch header. It reuses the given buffer
-// unless its capacity exceeds maxKeptBuffer.
-func emptyBatch(plain []byte) []byte {
-	if cap(plain) > maxKeptBuffer {
-		plain = nil
+// countsPerLimit makes OverLimit cheap to call often: OverLimit recomputes the memory use of all
+// raft groups only after another limit/countsPerLimit bytes of entries were appended.
+const countsPerLimit = 8
+
+// OverLimit lists the raft groups that should make a checkpoint, so that the entries of all other
+// groups fit into limit bytes of memory. Each checkpoint costs a sync, so it picks as few groups as
+// possible: those that use the most memory.
+func (j *Journal) OverLimit(limit int) (groups []api.GroupID) {
+	if j.uncounted <= limit/countsPerLimit {
+		return nil
 	}
-	return append(plain[:0], zeros[:headerBytes]...)
+	j.uncounted = 0
+
+	groups = j.Groups()
+	groups = slices.DeleteFunc(groups, func(g api.GroupID) bool { return j.images[g].bytes == 0 })
+	slices.SortFunc(groups, func(a, b api.GroupID) int {
+		return cmp.Or(cmp.Compare(j.images[a].bytes, j.images[b].bytes), cmp.Compare(a, b))
+	})
+	for k, g := range groups {
+		limit -= j.images[g].bytes
+		if limit < 0 {
+			j.traceMark("journal: images over the memory limit")
+			return groups[k:]
+		}
+	}
+	return nil
+}
+
+// Backlog reports the callers that wait for a sync, and by how much the journal's accounts of its
+// images are wrong.
+func (j *Journal) Backlog(note func(what string, amount int)) {
+	note("callers that wait for the journal", len(j.waiting)+len(j.inFlightWaiters)+len(j.holders))
+
+	var images, bytes int
+	for _, f := range j.live {
+		images += f.images
+		bytes += f.bytes
+	}
+	for _, group := range j.Groups() {
+		i := j.images[group]
+		note("miscounted bytes of entries", i.bytes-totalBytes(i.entries))
+		if i.firstFile != nil {
+			images--
+			bytes -= i.bytes
+		}
+	}
+	note("miscounted images in journal files", images)
+	note("miscounted bytes in journal files", bytes)
+}
+
+// add encodes an update into the next batch and applies it to the raft group's Image. It returns
+// false if the update needs no sync, because it holds only a commit index.
+func (j *Journal) add(u *Update) (needsSync bool) {
+	i := j.images[u.Group]
+	alreadyForgotten := i == nil && u.Forget
+	if u.fields() == 0 || alreadyForgotten {
+		return false
+	}
+	if i == nil {
+		i = &Image{Group: u.Group}
+		// Recovery skips a group's updates until it finds one that begins the group's whole state.
+		u.reset = true
+		j.images[u.Group] = i
+		j.newImages = append(j.newImages, i)
+	}
+
+	if err := i.check(u); err != nil {
+		panic(fmt.Sprintf("journal: group %d: %v: %s", u.Group, err, i.describeMisfit(u)))
+	}
+	i.assertVoteStays(u)
+	i.assertCheckpointWithinLog(u)
+
+	needsSync = i.mustSync(u)
+	j.gathering.add(u)
+	if u.Holder != nil && !slices.Contains(j.holders, u.Holder) {
+		j.holders = append(j.holders, u.Holder)
+	}
+	j.uncounted += totalBytes(u.Entries)
+
+	before := i.bytes
+	awaited := u.Checkpoint != nil && j.awaitsCheckpoints() && i.firstFile == j.live[0]
+	i.apply(u)
+	if i.firstFile != nil {
+		i.firstFile.bytes += i.bytes - before
+	}
+	if u.Checkpoint != nil {
+		i.checkpointRoll = j.rolls
+	}
+
+	if u.Forget {
+		i.detach()
+		delete(j.images, u.Group)
+	} else if awaited && j.isCheap(i.bytes) {
+		// The image is copied now, before it grows again. Many busy groups are never small at the same
+		// time, and one batch with all their entries would hold up every write of the node.
+		j.rewriteImage(i)
+	}
+	return needsSync
+}
+
+// due reports whether Flush should write the next batch. It counts the calls that put a write off.
+func (j *Journal) due() bool {
+	records := j.gathering.size() - headerBytes
+	if len(j.waiting) > 0 || records >= j.opts.Limits.IdleBytes {
+		return true
+	}
+	if records == 0 && !j.syncUnrecorded {
+		return false
+	}
+	j.idleFlushes++
+	return j.idleFlushes >= j.opts.Limits.IdleFlushes
+}
+
+// write seals the updates gathered so far into a batch, and starts its write and sync.
+func (j *Journal) write() {
+	f := j.live[len(j.live)-1]
+	for _, i := range j.newImages {
+		// The group may have been forgotten since its image was listed.
+		if j.images[i.Group] == i {
+			i.attach(f)
+		}
+	}
+	j.newImages = j.newImages[:0]
+
+	j.header = Header{
+		Number: j.next,
+		Salt:   j.salt,
+		Start:  j.start,
+		Synced: j.synced,
+		Oldest: j.oldestNeeded(),
+		// The extra sector is for the marker that writeSyncMark appends to this file once the
+		// journal has moved on to the next one.
+		Size:        uint64(max(f.slot.size, j.position+sectors(j.gathering.size())+sector)),
+		WithExtents: j.withExtents,
+	}
+	f.slot.hasVersion2 = f.slot.hasVersion2 || !j.withExtents
+	j.syncUnrecorded = j.gathering.size() > headerBytes
+	write := j.seal(func() { j.writeAndSync(j.sealed, j.batchSynced) })
+
+	j.waiting, j.inFlightWaiters = j.inFlightWaiters[:0], j.waiting
+	j.mustSync = false
+	j.idleFlushes = 0
+	f.last = j.next
+	j.next++
+	j.inFlight = true
+	j.syncHolders(write)
+}
+
+// seal turns the gathered updates into j.sealed, and returns write. If that needs fresh memory, which may be
+// slow, the result first lets a worker do it.
+func (j *Journal) seal(write func()) func() {
+	defer j.gathering.reset()
+	if j.opts.Compute == nil || j.gathering.size() <= max(j.opts.Limits.KeptBufferBytes, cap(j.sealed)) {
+		j.sealed = j.gathering.seal(j.sealed, j.header)
+		return write
+	}
+
+	// The worker gets the draft for itself, because updates go on gathering while the worker runs.
+	var sealed []byte
+	taken := j.gathering
+	header := j.header
+	j.gathering = draft{}
+	return func() {
+		work := func() { sealed = taken.seal(nil, header) }
+		j.opts.Compute(work, func() {
+			j.sealed = sealed
+			write()
+		})
+	}
+}
+
+// batchSynced gets the result of a batch's sync.
+func (j *Journal) batchSynced(err error) {
+	// After an error the batch stays in flight for ever. So nothing else is written, and no callback
+	// is called.
+	if err != nil {
+		j.opts.Fail(fmt.Errorf("journal: write %s: %w", j.live[len(j.live)-1].slot.name, err))
+		return
+	}
+	j.synced = j.next - 1
+
+	followsVersion2 := j.previous != nil && j.previous.slot.hasVersion2
+	if followsVersion2 && j.withExtents {
+		// An earlier release cannot read this batch of version 3, and learns of it only from the
+		// sync mark in the previous file. So the batch is acknowledged after the mark's sync.
+		j.writeSyncMark(j.endBatch)
+		return
+	}
+	j.writeSyncMark(func() {})
+	j.endBatch()
+}
+
+// endBatch runs after a batch is synced. It frees the files that are no longer needed, and runs
+// the callbacks that wait for the batch.
+func (j *Journal) endBatch() {
+	j.releaseFiles(j.header.Oldest)
+	if cap(j.sealed) > j.opts.Limits.KeptBufferBytes && len(j.sealed) == sector {
+		j.sealed = nil // batches are small again, so free the large buffer
+	}
+
+	// The callbacks may call Append and Flush, so the journal must be ready for the next batch
+	// first.
+	waiters := j.inFlightWaiters
+	j.inFlightWaiters = nil
+	j.inFlight = false
+	j.convert()
+	for _, w := range waiters {
+		j.assertSynced(w)
+		w.done()
+	}
+
+	// The slice is reused, unless a callback has started a batch that has its own.
+	if j.inFlightWaiters == nil {
+		clear(waiters)
+		j.inFlightWaiters = waiters[:0]
+	}
+}
+
+// assertSynced checks that a caller is told of a sync only when all updates up to its own are durable.
+func (j *Journal) assertSynced(w waiter) {
+	if w.batch > j.synced {
+		invariant.Broken("journal: acknowledging updates of batch %d, but the last synced batch is %d",
+			w.batch, j.synced)
+	}
 }

@@ -31,13 +31,15 @@ func Open(f *files.Files, opts Options, done func(*Journal, error)) {
 		panic(fmt.Sprintf("journal: %d files of %d bytes", opts.Files, opts.FileBytes))
 	}
 	opts.Limits = opts.Limits.OrDefault()
-	r := &recovery{
-		disk: f, opts: opts, done: done,
-		journal: &Journal{
-			disk: f, opts: opts, images: make(map[api.GroupID]*Image), gathering: draft{plain: emptyBatch(nil)},
-			slots: slots{limit: opts.Files},
-		},
+
+	j := &Journal{
+		disk:      f,
+		opts:      opts,
+		images:    make(map[api.GroupID]*Image),
+		gathering: draft{plain: emptyBatch(nil)},
+		slots:     slots{limit: opts.Files},
 	}
+	r := &recovery{disk: f, opts: opts, done: done, journal: j}
 	r.scanned = r.checkBatches
 	f.List(opts.Folder, r.listed)
 }
@@ -102,9 +104,7 @@ type firstHeader struct {
 	slot *slot
 }
 
-// readFirstHeaders reads the first sector of each file, and then starts the scan. The headers
-// there suggest the order of the files, and the oldest batch that is needed. They only decide
-// where the replay begins, so a wrong header costs no more than a second reading.
+// readFirstHeaders reads the first sector of each file, and then starts the scan.
 func (r *recovery) readFirstHeaders(headers []firstHeader) {
 	if n := len(headers); n < len(r.slots) {
 		r.load(r.slots[n], 0, min(sector, r.slots[n].size), func(data []byte) {
@@ -113,12 +113,16 @@ func (r *recovery) readFirstHeaders(headers []firstHeader) {
 		})
 		return
 	}
+
+	// The headers suggest the order of the files, and the oldest batch that is needed. They only decide
+	// where the replay begins, so a wrong header costs no more than a second reading.
 	slices.SortStableFunc(headers, func(a, b firstHeader) int {
 		return cmp.Or(cmp.Compare(a.Salt, b.Salt), cmp.Compare(a.Number, b.Number))
 	})
 	var oldest uint64
 	for n, h := range headers {
-		r.slots[n], oldest = h.slot, h.Oldest
+		r.slots[n] = h.slot
+		oldest = h.Oldest
 	}
 	r.replay = newReplayer(oldest)
 	r.scan(0, 0, 0)
@@ -132,7 +136,8 @@ func (r *recovery) scan(n int, at, need int64) {
 		return
 	}
 	s := r.slots[n]
-	r.load(s, at, min(max(need, r.pieceBytes()), s.size-at), func(data []byte) {
+	length := min(max(need, r.pieceBytes()), s.size-at)
+	r.load(s, at, length, func(data []byte) {
 		if next, need := r.scanPiece(n, at, data); next < s.size {
 			r.scan(n, next, need)
 			return
@@ -152,9 +157,12 @@ func (r *recovery) pieceBytes() int64 {
 func (r *recovery) scanPiece(n int, position int64, data []byte) (at, need int64) {
 	for at = position; at < position+int64(len(data)); {
 		rest := data[at-position:]
-		if claimed := claimedSize(rest); claimed > int64(len(rest)) && claimed <= r.slots[n].size-at {
+		// A batch that reaches beyond this piece is not torn, unless it also reaches beyond the file.
+		claimed := claimedSize(rest)
+		if claimed > int64(len(rest)) && claimed <= r.slots[n].size-at {
 			return at, claimed
 		}
+
 		h, size := readHeader(rest)
 		seen, marked := decodeSyncMark(rest)
 		switch {
@@ -188,27 +196,34 @@ func (r *recovery) load(s *slot, at, length int64, done func([]byte)) {
 	})
 }
 
+// checkBatches decides which batches are valid, once all files are read, and begins the new run after them.
 func (r *recovery) checkBatches() {
 	j := r.journal
 	var salt uint64
 	for _, l := range r.found {
 		s := r.slots[l.slot]
-		s.used, s.hasVersion2 = true, s.hasVersion2 || !l.WithExtents
+		s.used = true
+		s.hasVersion2 = s.hasVersion2 || !l.WithExtents
 		salt = max(salt, l.Salt)
 	}
+
 	var ok bool
 	r.chain, ok = validBatches(r.found, r.syncMarks)
+	// A new journal begins with an empty batch, so a journal without any batch was lost.
+	lost := len(r.chain) == 0 && r.opts.MustExist
 	switch {
 	case len(r.found) == 0 && r.otherVersion:
 		r.fail(ErrVersion)
 		return
-	case !ok, len(r.chain) == 0 && r.opts.MustExist, r.fileTruncated():
+	case !ok, lost, r.fileTruncated():
 		r.fail(ErrDamaged)
 		return
 	}
+
 	if n := len(r.chain); n > 0 {
 		j.synced = r.chain[n-1].Number
-		j.syncUnrecorded, j.withExtents = true, r.chain[n-1].WithExtents
+		j.syncUnrecorded = true
+		j.withExtents = r.chain[n-1].WithExtents
 	}
 	j.next = j.synced + 1
 	j.start = j.next
@@ -216,6 +231,7 @@ func (r *recovery) checkBatches() {
 	if slices.ContainsFunc(r.torn, func(h Header) bool { return h.Number == j.next }) {
 		j.traceMark("journal: torn end cut")
 	}
+
 	switch {
 	case len(r.chain) == 0:
 		r.findFreeSlots()
@@ -233,10 +249,124 @@ func (r *recovery) fileTruncated() bool {
 	if len(r.chain) == 0 {
 		return false
 	}
+	// Only synced batches count, because a crash may have undone the growth of the file for a later one.
 	synced := r.chain[len(r.chain)-1].Synced
 	return slices.ContainsFunc(r.chain, func(l location) bool {
 		return l.Number <= synced && l.Size > uint64(r.slots[l.slot].size)
 	})
+}
+
+// readAgain replays the valid batches r.chain[n:]. It loads consecutive batches of one file
+// together, up to pieceBytes.
+func (r *recovery) readAgain(n int) {
+	if n == len(r.chain) {
+		r.replayed()
+		return
+	}
+	first := r.chain[n]
+	end := n + 1
+	inPiece := func(l location) bool { return l.slot == first.slot && l.end()-first.at <= r.pieceBytes() }
+	for end < len(r.chain) && inPiece(r.chain[end]) {
+		end++
+	}
+
+	s := r.slots[first.slot]
+	r.load(s, first.at, r.chain[end-1].end()-first.at, func(data []byte) {
+		for _, l := range r.chain[n:end] {
+			batch := data[l.at-first.at : l.end()-first.at]
+			if h, size := readHeader(batch); h == l.Header && size == l.size {
+				r.replay.offer(l, s, batch)
+			}
+		}
+		if len(r.replay.applied) < end {
+			r.fail(ErrDamaged)
+			return
+		}
+		r.readAgain(end)
+	})
+}
+
+// replayed gives the journal the result of the replay, once all valid batches are applied.
+func (r *recovery) replayed() {
+	r.journal.images = r.replay.images
+	r.journal.live = r.replay.live
+
+	// Perhaps the last batch's sync failed or never ended. Then recovery has read the batch from the page
+	// cache, and it is not on the disk.
+	r.resyncLastBatch(r.chain[len(r.chain)-1], r.replay.last)
+}
+
+// resyncLastBatch writes the last batch again, and syncs it.
+func (r *recovery) resyncLastBatch(l location, data []byte) {
+	s := r.slots[l.slot]
+	name := s.name
+	s.size = max(s.size, int64(l.Size))
+	r.disk.Truncate(name, s.size)
+	r.disk.WriteAt(name, l.at, data)
+	r.disk.Sync(name, func(err error) {
+		if err != nil {
+			r.fail(fmt.Errorf("write %s: %w", name, err))
+			return
+		}
+		r.findFreeSlots()
+	})
+}
+
+// findFreeSlots marks as free the slots (journal files) that hold no needed batch.
+func (r *recovery) findFreeSlots() {
+	j := r.journal
+	live := make(map[*slot]bool)
+	for _, f := range j.live {
+		live[f.slot] = true
+	}
+	for _, s := range r.slots {
+		if !live[s] {
+			j.free = append(j.free, s)
+		}
+	}
+	j.count = len(r.slots)
+	if j.count == 0 {
+		r.ensureSlots()
+		return
+	}
+
+	// The previous process may have died before the files' names were durable.
+	r.disk.Sync(r.opts.Folder, func(err error) {
+		if err != nil {
+			r.fail(err)
+			return
+		}
+		r.ensureSlots()
+	})
+}
+
+// ensureSlots creates journal files until there are at least minFiles and one is free. Then it
+// completes the recovery.
+func (r *recovery) ensureSlots() {
+	j := r.journal
+	enoughFiles := j.count >= minFiles && len(j.free) > 0
+	switch {
+	case enoughFiles && len(r.chain) == 0:
+		r.writeFirstBatch()
+		return
+	case enoughFiles:
+		r.done(j, nil)
+		return
+	}
+	j.createSlot(func(err error) {
+		if err != nil {
+			r.fail(err)
+			return
+		}
+		r.ensureSlots()
+	})
+}
+
+// writeFirstBatch writes an empty first batch, because a journal without any batch counts as lost.
+func (r *recovery) writeFirstBatch() {
+	j := r.journal
+	j.waiting = append(j.waiting, waiter{done: func() { r.done(j, nil) }, batch: j.next})
+	j.Flush()
 }
 
 // saltShift divides Header.Salt into two halves. The upper half counts how often the journal was
@@ -262,6 +392,9 @@ func validBatches(found []location, syncMarks []Header) ([]location, bool) {
 	for valid[last+1].Number != 0 {
 		last++
 	}
+
+	// The last batch says how far back recovery must go. A batch that is missing there was synced, so the
+	// gap is damage and not a torn end.
 	var chain []location
 	for n := last; n > 0 && (n == last || n >= valid[last].Oldest); n-- {
 		if valid[n].Number == 0 {
@@ -284,10 +417,12 @@ func unvoided(found []location, syncMarks []Header) (map[uint64]location, uint64
 		return cmp.Or(cmp.Compare(b.Salt, a.Salt), cmp.Compare(a.Number, b.Number),
 			cmp.Compare(a.slot, b.slot), cmp.Compare(a.at, b.at))
 	})
+
 	// The batches are sorted by run (salt), newest run first. A run voids the batches of older runs
 	// whose number is its Header.Start or higher. floor is the lowest Start among the newer runs.
 	valid := make(map[uint64]location)
-	floor, synced := uint64(math.MaxUint64), uint64(0)
+	floor := uint64(math.MaxUint64)
+	var synced uint64
 	for k, l := range found {
 		if k > 0 && found[k-1].Salt != l.Salt {
 			floor = min(floor, found[k-1].Start)
@@ -301,110 +436,4 @@ func unvoided(found []location, syncMarks []Header) (map[uint64]location, uint64
 		}
 	}
 	return valid, synced
-}
-
-// readAgain replays the valid batches r.chain[n:]. It loads consecutive batches of one file
-// together, up to pieceBytes.
-func (r *recovery) readAgain(n int) {
-	if n == len(r.chain) {
-		r.replayed()
-		return
-	}
-	first := r.chain[n]
-	end := n + 1
-	for end < len(r.chain) && r.chain[end].slot == first.slot && r.chain[end].end()-first.at <= r.pieceBytes() {
-		end++
-	}
-	s := r.slots[first.slot]
-	r.load(s, first.at, r.chain[end-1].end()-first.at, func(data []byte) {
-		for _, l := range r.chain[n:end] {
-			batch := data[l.at-first.at : l.end()-first.at]
-			if h, size := readHeader(batch); h == l.Header && size == l.size {
-				r.replay.offer(l, s, batch)
-			}
-		}
-		if len(r.replay.applied) < end {
-			r.fail(ErrDamaged)
-			return
-		}
-		r.readAgain(end)
-	})
-}
-
-// replayed gives the journal the result of the replay, once all valid batches are applied.
-func (r *recovery) replayed() {
-	r.journal.images, r.journal.live = r.replay.images, r.replay.live
-	r.resyncLastBatch(r.chain[len(r.chain)-1], r.replay.last)
-}
-
-// resyncLastBatch writes the last batch again, and syncs it. Perhaps its first sync failed: then
-// recovery has read it from the page cache, and it is not on the disk.
-func (r *recovery) resyncLastBatch(l location, data []byte) {
-	s := r.slots[l.slot]
-	name := s.name
-	s.size = max(s.size, int64(l.Size))
-	r.disk.Truncate(name, s.size)
-	r.disk.WriteAt(name, l.at, data)
-	r.disk.Sync(name, func(err error) {
-		if err != nil {
-			r.fail(fmt.Errorf("write %s: %w", name, err))
-			return
-		}
-		r.findFreeSlots()
-	})
-}
-
-// findFreeSlots marks as free the slots (journal files) that hold no needed batch. It also syncs
-// the folder, because the previous process may have died before the files' names were durable.
-func (r *recovery) findFreeSlots() {
-	j := r.journal
-	live := make(map[*slot]bool)
-	for _, f := range j.live {
-		live[f.slot] = true
-	}
-	for _, s := range r.slots {
-		if !live[s] {
-			j.free = append(j.free, s)
-		}
-	}
-	j.count = len(r.slots)
-	if j.count == 0 {
-		r.ensureSlots()
-		return
-	}
-	r.disk.Sync(r.opts.Folder, func(err error) {
-		if err != nil {
-			r.fail(err)
-			return
-		}
-		r.ensureSlots()
-	})
-}
-
-// ensureSlots creates journal files until there are at least minFiles and one is free. Then it
-// completes the recovery.
-func (r *recovery) ensureSlots() {
-	j := r.journal
-	switch {
-	case j.count >= minFiles && len(j.free) > 0 && len(r.chain) == 0:
-		r.writeFirstBatch()
-		return
-	case j.count >= minFiles && len(j.free) > 0:
-		r.done(j, nil)
-		return
-	}
-	j.createSlot(func(err error) {
-		if err != nil {
-			r.fail(err)
-			return
-		}
-		r.ensureSlots()
-	})
-}
-
-// writeFirstBatch writes an empty first batch, because a journal without any batch counts as lost.
-func (r *recovery) writeFirstBatch() {
-	j := r.journal
-	j.waiting = append(j.waiting, waiter{done: func() { r.done(j, nil) }, batch: j.next})
-	j.Flush()
 }

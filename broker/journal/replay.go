@@ -34,23 +34,27 @@ func (p *replayer) offer(l location, s *slot, data []byte) {
 	if l.Number != p.next {
 		return
 	}
+
 	if n := len(p.live); n == 0 || p.live[n-1].slot != s {
 		p.live = append(p.live, &file{slot: s, first: l.Number})
 	}
 	f := p.live[len(p.live)-1]
-	f.last, f.end = l.Number, l.end()
+	f.last = l.Number
+	f.end = l.end()
+
 	p.plain = appendUntagged(p.plain[:0], data)
 	updates, err := decodeUpdates(p.plain)
 	if err != nil || !p.apply(updates, f) {
 		p.next = 0
 		return
 	}
-	p.next, p.applied, p.last = p.next+1, append(p.applied, l), data
+	p.next++
+	p.applied = append(p.applied, l)
+	p.last = data
 }
 
 // apply applies the updates of a batch to the raft groups' states, and returns false if one is
-// invalid. It skips the updates of a group that has no state yet: a later batch either holds a full
-// copy of that state, or deletes the group.
+// invalid.
 func (p *replayer) apply(updates []Update, f *file) bool {
 	for k := range updates {
 		u := &updates[k]
@@ -64,14 +68,18 @@ func (p *replayer) apply(updates []Update, f *file) bool {
 			p.images[u.Group] = i
 		}
 		if i == nil {
+			// The group's state began in a file that was freed. A later batch either holds a full copy of
+			// that state, or deletes the group.
 			continue
 		}
 		if i.check(u) != nil {
 			return false
 		}
+
 		for _, e := range u.Entries {
 			e.Data = slices.Clone(e.Data) // the next batch overwrites p.plain
 		}
+		// Detaching and attaching again keeps the file's count of bytes in step with the image.
 		home := i.firstFile
 		i.detach()
 		i.apply(u)

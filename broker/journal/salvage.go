@@ -28,7 +28,8 @@ type SalvagedEntry struct {
 
 // Salvage reads a journal that Open refuses with ErrDamaged. It writes nothing.
 func Salvage(f *files.Files, opts Options, done func(Salvaged, error)) {
-	r := &recovery{disk: f, opts: opts, journal: &Journal{}, done: func(_ *Journal, err error) { done(nil, err) }}
+	failed := func(_ *Journal, err error) { done(nil, err) }
+	r := &recovery{disk: f, opts: opts, journal: &Journal{}, done: failed}
 	r.scanned = func() {
 		r.replay = replayer{} // frees its entries
 		s := &salvager{recovery: r, found: Salvaged{}, finish: done}
@@ -41,13 +42,17 @@ func Salvage(f *files.Files, opts Options, done func(Salvaged, error)) {
 // After returns the entries that provably continue a log with the given last entry. By raft's log
 // matching, an entry does so if it has the same term, or was appended to an entry of that term.
 func (s Salvaged) After(group api.GroupID, last Base) []SalvagedEntry {
-	index, term := uint64(last.Index), uint64(last.Term)
+	index := uint64(last.Index)
+	term := uint64(last.Term)
 	entries := s[group][entriesBelow(s[group], index+1):]
 	for n, e := range entries {
-		if e.GetIndex() != index+1 || e.GetTerm() != term && (e.previous == 0 || e.previous != term) {
+		appendedToTerm := e.previous != 0 && e.previous == term
+		matches := e.GetTerm() == term || appendedToTerm
+		if e.GetIndex() != index+1 || !matches {
 			return entries[:n]
 		}
-		index, term = e.GetIndex(), e.GetTerm()
+		index = e.GetIndex()
+		term = e.GetTerm()
 	}
 	return entries
 }
@@ -56,6 +61,7 @@ func entriesBelow(entries []SalvagedEntry, index uint64) int {
 	return sort.Search(len(entries), func(i int) bool { return entries[i].GetIndex() >= index })
 }
 
+// salvager collects the entries of the batches that a recovery has found.
 type salvager struct {
 	*recovery
 	batches map[uint64]location
@@ -73,14 +79,17 @@ func (s *salvager) read(numbers []uint64) {
 		return
 	}
 	first := s.batches[numbers[0]]
-	n, end := 1, first.end()
+	end := first.end()
+	n := 1
 	for ; n < len(numbers); n++ {
 		l := s.batches[numbers[n]]
-		if l.slot != first.slot || l.at != end || l.end()-first.at > s.pieceBytes() {
+		adjacent := l.slot == first.slot && l.at == end
+		if !adjacent || l.end()-first.at > s.pieceBytes() {
 			break
 		}
 		end = l.end()
 	}
+
 	s.load(s.slots[first.slot], first.at, end-first.at, func(data []byte) {
 		for _, number := range numbers[:n] {
 			if b, _, err := DecodeBatch(data[s.batches[number].at-first.at:]); err == nil {
@@ -93,9 +102,12 @@ func (s *salvager) read(numbers []uint64) {
 
 func (s *salvager) takeBatch(b Batch) {
 	if s.last == 0 || b.Number != s.last+1 {
-		s.first, s.bases = b.Number, make(map[api.GroupID]Base)
+		// A lost batch may have installed other logs, so the known bases no longer prove anything.
+		s.first = b.Number
+		s.bases = make(map[api.GroupID]Base)
 	}
 	s.last = b.Number
+
 	for _, u := range b.Updates {
 		if u.Install != nil {
 			s.bases[u.Group] = Base{Index: u.Install.Index, Term: u.Install.Term}
@@ -103,7 +115,8 @@ func (s *salvager) takeBatch(b Batch) {
 		for _, e := range u.Entries {
 			s.takeEntry(&u, e)
 		}
-		if held := s.found[u.Group]; u.Checkpoint != nil {
+		if u.Checkpoint != nil {
+			held := s.found[u.Group]
 			s.found[u.Group] = slices.Delete(held, 0, entriesBelow(held, uint64(u.Checkpoint.Index)))
 		}
 	}
@@ -111,14 +124,21 @@ func (s *salvager) takeBatch(b Batch) {
 
 func (s *salvager) takeEntry(u *Update, e *raftpb.Entry) {
 	e.Data = slices.Clone(e.Data) // or it would keep its whole batch in memory
-	held, index, taken := s.found[u.Group], api.Index(e.GetIndex()), SalvagedEntry{Entry: e, batch: s.last}
+	taken := SalvagedEntry{Entry: e, batch: s.last}
+	index := api.Index(e.GetIndex())
+	held := s.found[u.Group]
 	n := entriesBelow(held, e.GetIndex())
-	switch base := s.bases[u.Group]; {
+
+	base := s.bases[u.Group]
+	followsHeld := n > 0 && held[n-1].GetIndex()+1 == e.GetIndex()
+	switch {
 	case base.Index+1 == index:
 		taken.previous = uint64(base.Term)
-	case n > 0 && held[n-1].GetIndex()+1 == e.GetIndex() && held[n-1].batch >= s.first: // no lost batch has replaced it
+	case followsHeld && held[n-1].batch >= s.first:
+		// An entry from before a gap would not do, because a lost batch may have replaced it.
 		taken.previous = held[n-1].GetTerm()
 	}
+
 	if i := extentsBelow(u.Extents, index); i < len(u.Extents) && u.Extents[i].Index == index {
 		taken.Extent = &u.Extents[i]
 	}

@@ -84,11 +84,48 @@ func (j *Journal) Bytes() (sum int64) {
 	return sum
 }
 
+// KeepShort makes the journal work as if it might have only minFiles, while this file and the next
+// are written. That costs some rewriting, and leaves less for a start to read.
+func (j *Journal) KeepShort() { j.shortUntil = j.rolls + 2 }
+
+// NeedCheckpoint lists the groups that should make a checkpoint, so that the journal can release
+// its oldest file. The list is sorted, and empty while there are enough files. After its
+// checkpoint, a group is not listed again until the journal opens another file.
+func (j *Journal) NeedCheckpoint() []api.GroupID {
+	if !j.awaitsCheckpoints() {
+		return nil
+	}
+	helps := func(g api.GroupID) bool {
+		i := j.images[g]
+		needsOldestFile := i != nil && i.firstFile == j.live[0]
+		return needsOldestFile && i.bytes > 0 && i.checkpointRoll < j.rolls
+	}
+	if j.needCheckpointAt != j.rolls {
+		j.needCheckpoint = j.Groups()
+		j.needCheckpointAt = j.rolls
+	}
+	j.needCheckpoint = slices.DeleteFunc(j.needCheckpoint, func(g api.GroupID) bool { return !helps(g) })
+	return slices.Clone(j.needCheckpoint)
+}
+
+// TakeOverdue lists the groups whose images were rewritten with many entries since the last call. They
+// should make a checkpoint. A trickle of small entries, such as a coordinator's, takes hours to reach
+// a limit in bytes. Meanwhile the node's memory would grow, and each rewrite would copy more.
+func (j *Journal) TakeOverdue() (groups []api.GroupID) {
+	groups = j.overdue
+	j.overdue = nil
+	return groups
+}
+
 // needsRoll reports whether a batch of this size needs another file. An empty file takes a batch of
 // any size.
 func (j *Journal) needsRoll(size int64) bool {
+	// Each run of the journal begins in a new file.
+	if !j.hasCurrent {
+		return true
+	}
 	// The extra sector is for writeSyncMark, which appends one after the file's last batch.
-	return !j.hasCurrent || j.position > 0 && j.position+size+sector > j.opts.FileBytes
+	return j.position > 0 && j.position+size+sector > j.opts.FileBytes
 }
 
 // roll opens the next file.
@@ -96,13 +133,17 @@ func (j *Journal) roll() {
 	s := j.free[0]
 	j.assertNotLive(s)
 	j.free = slices.Delete(j.free, 0, 1)
+
+	// The batch that opens the last free file must free the oldest one, or the journal would run out of files.
 	j.rewriteOldImages(len(j.free) == 0)
 	if j.rewriteDue {
 		for _, f := range j.live {
 			j.rewriteImages(f)
 		}
-		j.rewriteDue, j.withExtents = false, true
+		j.rewriteDue = false
+		j.withExtents = true
 	}
+
 	if s.size != j.opts.FileBytes {
 		j.disk.Truncate(s.name, j.opts.FileBytes)
 		s.size = j.opts.FileBytes
@@ -111,14 +152,18 @@ func (j *Journal) roll() {
 		j.traceMark("journal: file recycled")
 	}
 	s.used = true
+
 	if n := len(j.live); n > 0 {
 		j.previous = j.live[n-1]
 	}
 	j.live = append(j.live, &file{slot: s, first: j.next, last: j.next})
-	j.hasCurrent, j.position = true, 0
+	j.hasCurrent = true
+	j.position = 0
 	j.rolls++
+
 	j.noSpace = !j.opts.HasSpace(j.opts.FileBytes)
-	j.spareDue = len(j.free) < 2 && (j.rolls >= j.shortUntil || j.count < minFiles)
+	mayGrow := j.rolls >= j.shortUntil || j.count < minFiles
+	j.spareDue = len(j.free) < 2 && mayGrow
 }
 
 // writeAndSync writes a batch at the current position and syncs it.
@@ -136,14 +181,16 @@ func (j *Journal) writeAndSync(data []byte, done func(error)) {
 }
 
 // writeSyncMark appends a sync mark to the previous file, to record that the current file has a
-// synced batch. Without the mark, recovery could not notice the loss of the current file. The
-// callback runs when the mark is durable. Without a previous file, writeSyncMark does nothing.
+// synced batch. The callback runs when the mark is durable. Without a previous file, writeSyncMark
+// does nothing.
 func (j *Journal) writeSyncMark(synced func()) {
 	f := j.previous
 	if f == nil {
 		return
 	}
 	j.previous = nil
+
+	// Without the mark, recovery could not notice the loss of the current file.
 	j.disk.WriteAt(f.slot.name, f.end, syncMark(j.header))
 	j.disk.Sync(f.slot.name, func(err error) {
 		if err != nil {
@@ -159,13 +206,16 @@ func (j *Journal) writeSyncMark(synced func()) {
 // are in use and the states are small. If must is true, it always handles the oldest file.
 func (j *Journal) rewriteOldImages(must bool) {
 	for n, f := range j.live {
-		if !(must && n == 0) && !(j.runsShort(len(j.live)-n) && j.cheapToRewrite(f)) {
+		forced := must && n == 0
+		worthwhile := j.runsShort(len(j.live)-n) && j.cheapToRewrite(f)
+		if !forced && !worthwhile {
 			return
 		}
 		j.rewriteImages(f)
 	}
 }
 
+// runsShort reports whether this many live files are more than half of those that the journal can have.
 func (j *Journal) runsShort(live int) bool {
 	if j.rolls < j.shortUntil {
 		return live > minFiles/2
@@ -175,10 +225,6 @@ func (j *Journal) runsShort(live int) bool {
 	}
 	return live > j.limit/2
 }
-
-// KeepShort makes the journal work as if it might have only minFiles, while this file and the next
-// are written. That costs some rewriting, and leaves less for a start to read.
-func (j *Journal) KeepShort() { j.shortUntil = j.rolls + 2 }
 
 func (j *Journal) cheapToRewrite(f *file) bool {
 	return j.isCheap(f.bytes + f.images*imageOverhead)
@@ -264,11 +310,15 @@ const spareShare = 8
 // growIfDue creates a spare journal file in the background, if one is due. If that fails, the
 // journal stops growing and makes do with the files that it has.
 func (j *Journal) growIfDue() {
-	if !j.spareDue || j.position < j.opts.FileBytes/spareShare || j.count >= j.limit || j.creating {
+	due := j.spareDue && j.position >= j.opts.FileBytes/spareShare
+	possible := j.count < j.limit && !j.creating
+	if !due || !possible {
 		return
 	}
+
 	j.spareDue = false
-	if j.noSpace = !j.opts.HasSpace(j.opts.FileBytes); j.noSpace {
+	j.noSpace = !j.opts.HasSpace(j.opts.FileBytes)
+	if j.noSpace {
 		return
 	}
 	j.createSlot(func(err error) {
@@ -290,6 +340,7 @@ func (j *Journal) createSlot(done func(error)) {
 	j.creating = true
 	s := &slot{name: slotName(j.opts.Folder, j.nextName), size: j.opts.FileBytes}
 	j.nextName++
+
 	made := func(err error) {
 		j.creating = false
 		if err != nil {
@@ -303,6 +354,9 @@ func (j *Journal) createSlot(done func(error)) {
 		j.free = append(j.free, s)
 		done(nil)
 	}
+
+	// The file is filled with zeros now, because syncing a file that grows would also write the file
+	// system's metadata.
 	j.disk.Create(s.name, s.size)
 	j.disk.Sync(s.name, func(err error) {
 		if err != nil {
@@ -311,51 +365,6 @@ func (j *Journal) createSlot(done func(error)) {
 		}
 		j.disk.Sync(j.opts.Folder, made)
 	})
-}
-
-// NeedCheckpoint lists the groups that should make a checkpoint, so that the journal can release
-// its oldest file. The list is sorted, and empty while there are enough files. After its
-// checkpoint, a group is not listed again until the journal opens another file.
-func (j *Journal) NeedCheckpoint() []api.GroupID {
-	if !j.awaitsCheckpoints() {
-		return nil
-	}
-	helps := func(g api.GroupID) bool {
-		i := j.images[g]
-		return i != nil && i.firstFile == j.live[0] && i.bytes > 0 && i.checkpointRoll < j.rolls
-	}
-	if j.needCheckpointAt != j.rolls {
-		j.needCheckpoint, j.needCheckpointAt = j.Groups(), j.rolls
-	}
-	j.needCheckpoint = slices.DeleteFunc(j.needCheckpoint, func(g api.GroupID) bool { return !helps(g) })
-	return slices.Clone(j.needCheckpoint)
-}
-
-// TakeOverdue lists the groups whose images were rewritten with many entries since the last call. They
-// should make a checkpoint. A trickle of small entries, such as a coordinator's, takes hours to reach
-// a limit in bytes. Meanwhile the node's memory would grow, and each rewrite would copy more.
-func (j *Journal) TakeOverdue() (groups []api.GroupID) {
-	groups, j.overdue = j.overdue, nil
-	return groups
-}
-
-// attach records that f holds the oldest update needed to recover this raft group's state, which
-// keeps f from being reused.
-func (i *Image) attach(f *file) {
-	i.firstFile = f
-	f.images++
-	f.bytes += i.bytes
-}
-
-// detach undoes attach, so that this raft group's state no longer keeps i.firstFile from being
-// reused.
-func (i *Image) detach() {
-	if i.firstFile == nil {
-		return
-	}
-	i.firstFile.images--
-	i.firstFile.bytes -= i.bytes
-	i.firstFile = nil
 }
 
 func (j *Journal) traceMark(name string) {

@@ -134,7 +134,8 @@ func (d *draft) appendEntries(b []byte, entries []*raftpb.Entry, extents []Exten
 		b = codec.AppendUvarint(b, e.GetTerm())
 		b = append(b, byte(e.GetType()))
 		if len(extents) > 0 && extents[0].Index == api.Index(e.GetIndex()) {
-			b, extents = codec.AppendUvarint(b, 0), extents[1:]
+			b = codec.AppendUvarint(b, 0)
+			extents = extents[1:]
 		} else {
 			b = d.appendData(b, e)
 		}
@@ -149,13 +150,17 @@ func decodeUpdate(r *codec.Reader) (u Update, ok bool) {
 	u.reset = fields&hasReset != 0
 	if fields&hasInstall != 0 {
 		u.Install = &Install{
-			Replica: api.ReplicaID(r.Uvarint()), Folder: r.Uvarint(),
-			Index: api.Index(r.Uvarint()), Term: api.Term(r.Uvarint()),
+			Replica: api.ReplicaID(r.Uvarint()),
+			Folder:  r.Uvarint(),
+			Index:   api.Index(r.Uvarint()),
+			Term:    api.Term(r.Uvarint()),
 		}
 	}
 	if fields&hasHard != 0 {
 		u.Hard = &HardState{
-			Term: api.Term(r.Uvarint()), Vote: api.ReplicaID(r.Uvarint()), Commit: api.Index(r.Uvarint()),
+			Term:   api.Term(r.Uvarint()),
+			Vote:   api.ReplicaID(r.Uvarint()),
+			Commit: api.Index(r.Uvarint()),
 		}
 	}
 	if fields&hasEntries != 0 {
@@ -166,13 +171,17 @@ func decodeUpdate(r *codec.Reader) (u Update, ok bool) {
 	}
 	if fields&hasCheckpoint != 0 {
 		u.Checkpoint = &Checkpoint{
-			Index: api.Index(r.Uvarint()), Segment: api.Index(r.Uvarint()), Length: int64(r.Uvarint()),
+			Index:   api.Index(r.Uvarint()),
+			Segment: api.Index(r.Uvarint()),
+			Length:  int64(r.Uvarint()),
 		}
 	}
 	if fields&hasDestroyed != 0 {
 		u.Destroyed = api.ReplicaID(r.Uvarint())
 	}
 	u.Forget = fields&hasForget != 0
+
+	// The flags differ if a field is announced but empty, which the encoder never writes.
 	return u, u.fields() == fields
 }
 
@@ -185,7 +194,10 @@ func decodeEntries(r *codec.Reader) []*raftpb.Entry {
 	}
 	entries := make([]*raftpb.Entry, n)
 	for i := range entries {
-		entries[i] = raftentry.New(r.Uvarint(), index+uint64(i), raftpb.EntryType(r.Byte()), r.Bytes()).WithoutSum()
+		term := r.Uvarint()
+		kind := raftpb.EntryType(r.Byte())
+		data := r.Bytes()
+		entries[i] = raftentry.New(term, index+uint64(i), kind, data).WithoutSum()
 	}
 	return entries
 }
