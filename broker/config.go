@@ -13,6 +13,8 @@ import (
 	"github.com/reprise-mq/reprise/broker/trace"
 )
 
+// This file has what a driver gives to New: the node's settings (Config) and its access to the outside (World).
+
 // Config has the settings of one node. Settings that all nodes must agree on are in the cluster's
 // metadata instead.
 type Config struct {
@@ -143,6 +145,10 @@ func (c *Config) stretch(ticks int) uint64 {
 	return uint64(ticks * replica.ElectionTicks(c.ElectionTicks) / replica.ElectionTicks(0))
 }
 
+const defaultMemoryBytes = memory.DefaultBytes
+
+func (c *Config) memoryShares() memory.Shares { return memory.Divide(c.MemoryBytes) }
+
 // World is a node's only access to the outside: clock, disk, network, randomness and tracing.
 type World struct {
 	Clock   env.Clock
@@ -175,23 +181,22 @@ func (w World) allocate(length int) []byte {
 	return w.Lender.Allocate(length)
 }
 
-// newPools returns a pool with the node's codecs, and one without any. It takes the codecs out of the
-// node's Config, so that the loop cannot reach one.
+// newPools returns a pool with the node's codecs, and one without any.
 func (w World) newPools(me *self) (coding, copying *jobs.Pool) {
+	// The codecs leave the node's Config, so that the loop cannot reach one.
 	codecs := me.cfg.Codecs
 	me.cfg.Codecs = batch.Codecs{}
+
 	if w.Workers == nil {
 		w.Workers = jobs.InLoop(me.clock.callAfter)
 	}
 	if w.NewCodecs == nil {
 		w.NewCodecs = func() batch.Codecs { return codecs }
 	}
-	none := func() batch.Codecs { return batch.Codecs{} }
+
 	coding = jobs.New(w.Workers, w.NewCodecs, me.limits.CheckBytes)
 	coding.MaxGrowth = me.cfg.memoryShares().Uncommitted / 2
-	return coding, jobs.New(w.Workers, none, me.limits.CheckBytes)
+	none := func() batch.Codecs { return batch.Codecs{} }
+	copying = jobs.New(w.Workers, none, me.limits.CheckBytes)
+	return coding, copying
 }
-
-const defaultMemoryBytes = memory.DefaultBytes
-
-func (c *Config) memoryShares() memory.Shares { return memory.Divide(c.MemoryBytes) }

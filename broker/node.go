@@ -27,6 +27,9 @@ import (
 	"github.com/reprise-mq/reprise/broker/trace"
 )
 
+// This file has Node, which assembles the parts of a broker, opens its data, and passes each event to its part.
+// It also has what all parts share: self and the node's clock.
+
 // Node is one broker. It implements env.Process. Its parts are in files of their own, and the
 // fields of each part show which other parts it uses.
 type Node struct {
@@ -58,77 +61,29 @@ type Node struct {
 	sizesSeen api.Index
 }
 
+// Errors that keep a node from starting.
+var (
+	// ErrNoCluster: the disk is empty, and the node was not told to found or join a cluster.
+	ErrNoCluster = bootstrap.ErrNoCluster
+	// ErrWrongCluster: the node was told to join a cluster, but its disk belongs to another one.
+	// Start the node without --join, or with another folder.
+	ErrWrongCluster = errors.New("the data folder belongs to another cluster")
+	// ErrIdentity: there is a journal, but the node's identity is missing or damaged. Move the
+	// folder away and join again; the node gets a new identity.
+	ErrIdentity = bootstrap.ErrIdentity
+	// ErrMixed: the identity and the journal do not belong together. Perhaps one of the two was
+	// copied from another node, or restored from an old backup. Restore files that belong together,
+	// or move the data folder away and join again.
+	ErrMixed = errors.New("the data folder has the identity of one node and the journal of another:" +
+		" put back what belongs together, or move the data folder away and join the cluster again")
+)
+
 // New starts a node on a disk. The node recovers its data, or founds or joins a cluster. Until that
 // is done, it answers requests with NOT_READY.
 func New(cfg Config, world World) *Node {
 	n := assemble(&self{cfg: cfg, clock: newNodeClock(world.Clock, cfg.Tick)}, world)
 	n.meta.group = n.manager.newGroup(api.MetaGroup)
 	n.open(world)
-	return n
-}
-
-// assemble creates the parts of a node, and gives each the other parts that it needs.
-func assemble(me *self, world World) *Node {
-	me.limits = world.Limits.OrDefault()
-	router := detour.New(world.Network, me.limits, world.Trace)
-	world.Network, world.Lender = router, router.Lender(world.Lender)
-	network := &loopback{Network: world.Network}
-	pool, copies := world.newPools(me)
-	n := &Node{
-		jobs:      pool,
-		loopback:  network,
-		self:      me,
-		disk:      files.New(world.Disk),
-		local:     &localGroups{groups: make(map[api.GroupID]*group)},
-		meta:      &metaGroup{self: me, state: meta.New()},
-		host:      &groupHost{self: me, nonce: world.Random.Uint64(), shardClients: make(map[env.Endpoint]bool)},
-		directory: newDirectory(me),
-		calls:     newCalls(me, network, world.Random),
-	}
-	n.reader = &fetch.Reader{
-		Jobs: pool, Copies: copies, Allocate: world.allocate, Recycle: n.disk.Recycle,
-		After: me.clock.callAfter, Timers: me.clock, MaxBytes: me.cfg.memoryShares().Fetches, Limits: me.limits,
-	}
-	calls, directory, local, meta := n.calls, n.directory, n.local, n.meta
-	directory.local, directory.meta, directory.router = local, meta, router
-	meta.calls, meta.directory = calls, directory
-	me.trace = directory.namingSink(world.Trace)
-	n.shutdown = &shutdown{self: me, local: local}
-	n.stall = &diskStall{self: me, local: local}
-	n.space = &diskSpace{self: me, disk: world.Disk, directory: directory, local: local, meta: meta, spares: make(map[api.NodeID]int64), others: make(map[api.NodeID]bool)}
-	n.outbox = &outbox{self: me, network: world.Network, lender: world.Lender, calls: calls, directory: directory, meta: meta, space: n.space}
-	n.roster = &roster{self: me, directory: directory, meta: meta, outbox: n.outbox, extra: make(map[api.NodeID][]string), inSyncAt: make(map[api.NodeID]uint64)}
-	n.outbox.roster, n.outbox.nonce = n.roster, n.host.nonce
-	n.quiescence = &quiescence{self: me, directory: directory, local: local, outbox: n.outbox, stall: n.stall}
-	n.quiescence.sessions = liveness.New(n.host.nonce, n.quiescence.sessionEnded)
-	n.outbox.sessions, n.host.quiescence = n.quiescence.sessions, n.quiescence
-	n.foreignClusters = &foreignClusters{self: me, calls: calls, directory: directory, local: local, meta: meta}
-	n.announcer = &announcer{
-		self: me, accepts: world.accepts, calls: calls, directory: directory, files: n.disk, meta: meta, outbox: n.outbox,
-		roster: n.roster, foreignClusters: n.foreignClusters,
-	}
-	n.host.probation = &probation{self: me, directory: directory, meta: meta, roster: n.roster, outages: make(map[api.NodeID]outage)}
-	n.reconciler = &reconciler{self: me, directory: directory, local: local, meta: meta, outbox: n.outbox, probation: n.host.probation, shutdown: n.shutdown, space: n.space}
-	n.observer = &observer{
-		self: me, directory: directory, local: local, meta: meta,
-		notices: notices.Notices{Tick: me.cfg.Tick, Tell: me.trace, Name: directory.partitionName},
-	}
-	h := n.host
-	h.space, h.gate, h.dispatcher = n.space, newGate(me), n.newDispatcher()
-	h.cleaner = &cleaner.Cleaner{Jobs: pool, Limits: me.limits, Rate: me.cfg.CleanRate, After: me.clock.callAfter, Trace: me.trace, Salt: h.nonce}
-	h.pieces = newPieceRequests(me, calls, meta)
-	h.directory, h.local, h.meta, h.outbox, h.reader, h.stall = directory, local, meta, n.outbox, n.reader, n.stall
-	n.manager = &replicaManager{self: me, files: n.disk, directory: directory, host: h, local: local, meta: meta, space: n.space, serve: n.serve}
-	meta.manager = n.manager
-	n.manager.cache.MaxBytes, n.manager.cache.Compute = me.cfg.memoryShares().Tails, pool.RunNow
-	n.manager.cache.PauseCopies = h.pieces.limit.pause
-	n.handlers = &handlers{
-		self: me, network: network, lender: world.Lender, announcer: n.announcer, directory: directory, jobs: pool, local: local, meta: meta,
-		reader: n.reader, roster: n.roster, shutdown: n.shutdown, space: n.space, stall: n.stall, foreignClusters: n.foreignClusters, dispatcher: h.dispatcher,
-	}
-	n.handlers.traffic = &traffic{meta: meta, topics: make(map[api.TopicID]topicTraffic)}
-	n.handlers.quotas = &quotas{self: me, meta: meta, meter: quota.NewMeter()}
-	n.manager.traffic = n.handlers.traffic
 	return n
 }
 
@@ -209,14 +164,19 @@ func (n *Node) Flush() {
 	if n.failed != nil {
 		return
 	}
+
+	// The journal is written after the groups have done their work, so that all their updates share one sync.
 	if n.journal != nil {
 		n.freeEntries()
+		// The journal can be much faster than the syncs of many segments. If only the journal held back
+		// writes, entries would pile up in memory.
 		n.host.gate.Disk.Hold(n.checkpointsLag())
 		n.checkpoint(n.journal.NeedCheckpoint())
 		n.checkpoint(n.journal.TakeOverdue())
 		n.markDisk()
 		n.journal.Flush()
 	}
+
 	n.outbox.sendAll()
 	n.outbox.pace(n.host.gate)
 	n.jobs.Flush()
@@ -224,9 +184,385 @@ func (n *Node) Flush() {
 	n.clock.setWakeTime()
 }
 
+// Backlog reports the work that the node has begun and not finished, and bytes that its budgets count
+// wrongly. Each amount is 0 in a healthy cluster without requests, except during regular work such as
+// a scrub. A phrase may be reported once for each replica. Backlog changes nothing.
+func (n *Node) Backlog(note func(what string, amount int)) {
+	// A node in --join may be gone for good, and is asked for minutes. announcer.watch always has a timer.
+	note("requests to other nodes", max(0, len(n.calls.waiting)-n.foreignClusters.asking))
+	note("timers", n.clock.timers.Len()-n.foreignClusters.asking-1)
+	pieces := n.host.pieces
+	note("requests for pieces of segments", len(pieces.sentOnce)+len(pieces.held)+len(pieces.limit.queue))
+	note("groups that wait for the disk", len(n.stall.frozen))
+	note("claims to its address under way", countTrue(n.announcer.claiming))
+	note("bytes of writes that wait for a coordinator", n.host.heldBytes)
+	note("bytes of jobs", n.jobs.Bytes())
+	for _, out := range n.outbox.batches {
+		note("bytes of large entries for other nodes", out.lane.Bytes())
+		note("loads for other nodes", out.link.Loads())
+	}
+	note("bytes of writes under way", n.host.gate.Bytes())
+
+	n.disk.Backlog(note)
+	n.reader.Backlog(note)
+	n.host.dispatcher.Backlog(note)
+	n.manager.cache.Backlog(note)
+	if n.journal != nil {
+		n.journal.Backlog(note)
+	}
+	for _, g := range n.local.order {
+		g.backlog(note)
+	}
+}
+
+// assemble creates the parts of a node, and gives each the other parts that it needs.
+func assemble(me *self, world World) *Node {
+	me.limits = world.Limits.OrDefault()
+	router := detour.New(world.Network, me.limits, world.Trace)
+	world.Network = router
+	world.Lender = router.Lender(world.Lender)
+	network := &loopback{Network: world.Network}
+	pool, copies := world.newPools(me)
+
+	n := &Node{
+		jobs:      pool,
+		loopback:  network,
+		self:      me,
+		disk:      files.New(world.Disk),
+		local:     &localGroups{groups: make(map[api.GroupID]*group)},
+		meta:      &metaGroup{self: me, state: meta.New()},
+		host:      &groupHost{self: me, nonce: world.Random.Uint64(), shardClients: make(map[env.Endpoint]bool)},
+		directory: newDirectory(me),
+		calls:     newCalls(me, network, world.Random),
+	}
+	n.reader = &fetch.Reader{
+		Jobs:     pool,
+		Copies:   copies,
+		Allocate: world.allocate,
+		Recycle:  n.disk.Recycle,
+		After:    me.clock.callAfter,
+		Timers:   me.clock,
+		MaxBytes: me.cfg.memoryShares().Fetches,
+		Limits:   me.limits,
+	}
+
+	calls := n.calls
+	directory := n.directory
+	local := n.local
+	meta := n.meta
+	directory.local = local
+	directory.meta = meta
+	directory.router = router
+	meta.calls = calls
+	meta.directory = directory
+	me.trace = directory.namingSink(world.Trace)
+
+	n.shutdown = &shutdown{self: me, local: local}
+	n.stall = &diskStall{self: me, local: local}
+	n.space = &diskSpace{
+		self:      me,
+		disk:      world.Disk,
+		directory: directory,
+		local:     local,
+		meta:      meta,
+		spares:    make(map[api.NodeID]int64),
+		others:    make(map[api.NodeID]bool),
+	}
+
+	n.outbox = &outbox{
+		self:      me,
+		network:   world.Network,
+		lender:    world.Lender,
+		calls:     calls,
+		directory: directory,
+		meta:      meta,
+		space:     n.space,
+	}
+	n.roster = &roster{
+		self:      me,
+		directory: directory,
+		meta:      meta,
+		outbox:    n.outbox,
+		extra:     make(map[api.NodeID][]string),
+		inSyncAt:  make(map[api.NodeID]uint64),
+	}
+	n.outbox.roster = n.roster
+	n.outbox.nonce = n.host.nonce
+
+	n.quiescence = &quiescence{self: me, directory: directory, local: local, outbox: n.outbox, stall: n.stall}
+	n.quiescence.sessions = liveness.New(n.host.nonce, n.quiescence.sessionEnded)
+	n.outbox.sessions = n.quiescence.sessions
+	n.host.quiescence = n.quiescence
+
+	n.foreignClusters = &foreignClusters{self: me, calls: calls, directory: directory, local: local, meta: meta}
+	n.announcer = &announcer{
+		self:            me,
+		accepts:         world.accepts,
+		calls:           calls,
+		directory:       directory,
+		files:           n.disk,
+		meta:            meta,
+		outbox:          n.outbox,
+		roster:          n.roster,
+		foreignClusters: n.foreignClusters,
+	}
+
+	n.host.probation = &probation{
+		self:      me,
+		directory: directory,
+		meta:      meta,
+		roster:    n.roster,
+		outages:   make(map[api.NodeID]outage),
+	}
+	n.reconciler = &reconciler{
+		self:      me,
+		directory: directory,
+		local:     local,
+		meta:      meta,
+		outbox:    n.outbox,
+		probation: n.host.probation,
+		shutdown:  n.shutdown,
+		space:     n.space,
+	}
+	n.observer = &observer{
+		self:      me,
+		directory: directory,
+		local:     local,
+		meta:      meta,
+		notices:   notices.Notices{Tick: me.cfg.Tick, Tell: me.trace, Name: directory.partitionName},
+	}
+
+	h := n.host
+	h.space = n.space
+	h.gate = newGate(me)
+	h.dispatcher = n.newDispatcher()
+	h.cleaner = &cleaner.Cleaner{
+		Jobs:   pool,
+		Limits: me.limits,
+		Rate:   me.cfg.CleanRate,
+		After:  me.clock.callAfter,
+		Trace:  me.trace,
+		Salt:   h.nonce,
+	}
+	h.pieces = newPieceRequests(me, calls, meta)
+	h.directory = directory
+	h.local = local
+	h.meta = meta
+	h.outbox = n.outbox
+	h.reader = n.reader
+	h.stall = n.stall
+
+	n.manager = &replicaManager{
+		self:      me,
+		files:     n.disk,
+		directory: directory,
+		host:      h,
+		local:     local,
+		meta:      meta,
+		space:     n.space,
+		serve:     n.serve,
+	}
+	meta.manager = n.manager
+	n.manager.cache.MaxBytes = me.cfg.memoryShares().Tails
+	n.manager.cache.Compute = pool.RunNow
+	n.manager.cache.PauseCopies = h.pieces.limit.pause
+
+	n.handlers = &handlers{
+		self:            me,
+		network:         network,
+		lender:          world.Lender,
+		announcer:       n.announcer,
+		directory:       directory,
+		jobs:            pool,
+		local:           local,
+		meta:            meta,
+		reader:          n.reader,
+		roster:          n.roster,
+		shutdown:        n.shutdown,
+		space:           n.space,
+		stall:           n.stall,
+		foreignClusters: n.foreignClusters,
+		dispatcher:      h.dispatcher,
+	}
+	n.handlers.traffic = &traffic{meta: meta, topics: make(map[api.TopicID]topicTraffic)}
+	n.handlers.quotas = &quotas{self: me, meta: meta, meter: quota.NewMeter()}
+	n.manager.traffic = n.handlers.traffic
+	return n
+}
+
+func (n *Node) newDispatcher() *dispatch.Dispatcher {
+	return &dispatch.Dispatcher{
+		Clock:    n.clock.source,
+		Timers:   n.clock,
+		Limits:   n.limits,
+		MaxBytes: n.reader.MaxBytes,
+		Config:   func(group string) meta.GroupConfig { return n.meta.state.GroupConfig(group) },
+	}
+}
+
+// open loads the node's identity and journal, or founds or joins a cluster if the disk is empty.
+// Then it calls openData.
+func (n *Node) open(world World) {
+	cfg := bootstrap.Config{
+		Address:      n.cfg.Address,
+		Rack:         n.cfg.Rack,
+		Init:         n.cfg.Init,
+		Join:         n.cfg.Join,
+		SegmentBytes: n.cfg.SegmentBytes,
+		Level:        n.cfg.Level,
+		Journal: journal.Options{
+			FileBytes: n.cfg.JournalFileBytes,
+			Files:     n.cfg.JournalFiles,
+			ReadBytes: int64(min(n.cfg.memoryShares().Recovery, n.limits.RecoveryBytes)),
+			Limits:    n.limits,
+			HasSpace:  func(bytes int64) bool { return world.Disk.Free()-bytes >= n.cfg.ReserveBytes },
+			Compute:   n.jobs.RunNow,
+			Salt:      world.Random.Uint64,
+			Fail:      n.Fail,
+			Trace:     n.trace,
+		},
+	}
+	outside := bootstrap.World{
+		Files:   n.disk,
+		Clock:   world.Clock,
+		Random:  world.Random,
+		Trace:   n.trace,
+		Accepts: world.accepts,
+	}
+	bootstrap.Start(cfg, bootstrapHost{n}, outside, n.openData)
+}
+
+// openData opens every replica whose state is recorded in the journal.
+func (n *Node) openData() {
+	if image := n.journal.Image(api.MetaGroup); image != nil && image.Replica != n.identity.Replica {
+		n.Fail(fmt.Errorf("%w: replica %d of the meta group is this node's, and the journal is of replica %d",
+			ErrMixed, n.identity.Replica, image.Replica))
+		return
+	}
+	n.announcer.load(func() {
+		n.clock.callAfter(announcePause, n.announcer.watch)
+		n.manager.removeLeftovers(n.manager.openReplicas)
+	})
+}
+
+// serve is called once all replicas are open. A node at a new address first has to prove it.
+func (n *Node) serve() {
+	if n.proven {
+		n.beginServing()
+		return
+	}
+	n.announcer.whenProven = n.beginServing
+	n.announcer.proveAddress()
+}
+
+// beginServing begins normal operation. It also rebuilds metaGroup.tombstones, the list of deleted
+// raft groups that the journal still remembers.
+func (n *Node) beginServing() {
+	n.serving = true
+	for _, id := range n.journal.Groups() {
+		if n.journal.Image(id).Replica == 0 && n.directory.isDeleted(id) {
+			n.meta.addTombstone(id)
+		}
+	}
+
+	who := fmt.Sprintf("node %d of cluster %s", n.identity.Node, n.identity.Cluster)
+	n.trace(trace.Event{Level: trace.Info, Name: "node serves", Detail: who})
+	n.meta.replicasDue = true
+	n.meta.group.replica.NeedPump()
+	n.announcer.announceNewRack()
+}
+
+// receivePeer handles a batch of messages from another node.
+func (n *Node) receivePeer(from env.Endpoint, in *api.PeerBatch) {
+	if n.identity.Cluster == "" || n.failed != nil {
+		return
+	}
+	if in.GetClusterId() != n.identity.Cluster {
+		n.foreignClusters.noteForeignCluster(from, in.GetClusterId())
+		return
+	}
+	if in.GetTo() != uint64(n.identity.Node) {
+		// The batch is meant for a node that had this address before.
+		n.trace(trace.Event{Level: trace.Mark, Name: "message for another node dropped", Detail: string(from)})
+		return
+	}
+	sender := api.NodeID(in.GetFrom())
+	if n.announcer.isDisplaced(sender, from) {
+		// The batch comes from a process that is not known to be its sender (see claim).
+		n.announcer.ask(from)
+		return
+	}
+
+	n.directory.noteSighting(sender, from, api.Level(in.GetLevel()))
+	n.space.heard(sender, in.GetLowSpace(), in.GetSpareBytes())
+	n.announcer.checkSender(sender, from)
+	if !n.serving {
+		return
+	}
+
+	n.quiescence.sessions.Heard(sender, liveness.Number(in.GetSession()))
+	n.roster.heard(sender, in)
+	for _, hint := range in.GetLeaders() {
+		n.directory.noteHint(hint)
+	}
+	n.handlers.heardOfReaders(sender, in)
+	n.outbox.receiveMarks(sender, in)
+	n.receiveParts(sender, in)
+	for id, m := range peerbatch.Messages(in) {
+		n.receiveRaft(sender, id, m)
+	}
+	n.quiescence.follow(sender, in.GetQuiescent())
+}
+
+// receiveParts handles what a batch has for the lanes to and from its sender.
+func (n *Node) receiveParts(sender api.NodeID, in *api.PeerBatch) {
+	if in.GetLastPart() != 0 {
+		n.outbox.find(sender).lane.Acknowledge(in.GetLastPart())
+	}
+	for _, part := range in.GetParts() {
+		if part.GetNumber() == 0 { // a gap report
+			n.outbox.find(sender).lane.Repeat()
+			continue
+		}
+		out := n.outbox.batchFor(sender)
+		a, gap := out.arriving.Add(part)
+		// A worker gets the memory, because clearing it for a large entry can take longer than an election timeout.
+		out.arriving.Allocate(n.jobs.RunNow, func() {
+			n.outbox.batchFor(sender).batch.LastPart = out.arriving.Last()
+		})
+		out.batch.LastPart = out.arriving.Last()
+		if gap {
+			out.batch.Parts = append(out.batch.Parts, &api.EntryPart{})
+		}
+		if a.Message != nil {
+			n.receiveRaft(sender, a.Group, a.Message)
+		}
+	}
+}
+
+func (n *Node) receiveRaft(sender api.NodeID, id api.GroupID, m *raftpb.Message) {
+	g := n.local.groups[id]
+	if g == nil || g.replica == nil || n.stall.frozen[id] {
+		return
+	}
+	// Replicas that a recovery has removed could otherwise elect a leader that overwrites the recovered log.
+	from := api.ReplicaID(m.GetFrom())
+	if g.excludes(from) {
+		return
+	}
+
+	g.noteRoute(from, sender)
+	n.quiescence.received(g, m)
+	if !n.space.rejects(id, m) && !g.renewal.rejects(m, n.clock.ticks) {
+		n.host.gate.Disk.Add(peerbatch.AppendBytes(m.Entries))
+		g.replica.Step(m)
+	}
+}
+
 // pump lets the groups do their work.
 func (n *Node) pump() {
 	n.handOut()
+	// The list may grow during the loop, because one group's work can give work to another.
 	for i := 0; i < len(n.host.dirty) && n.failed == nil; i++ {
 		n.host.dirty[i].Pump()
 		if g := n.local.groups[n.host.dirty[i].Group()]; g != nil {
@@ -238,11 +574,55 @@ func (n *Node) pump() {
 	n.host.dirty = n.host.dirty[:0]
 }
 
-// handOut delivers the node's messages to itself, and records to share groups. Each may cause the other.
+// handOut delivers the node's messages to itself, and records to share groups.
 func (n *Node) handOut() {
-	for more := true; more; more = len(n.loopback.queue) > 0 {
+	// Each kind of delivery may cause the other.
+	for {
 		n.loopback.deliver(n)
 		n.host.dispatcher.Flush()
+		if len(n.loopback.queue) == 0 {
+			return
+		}
+	}
+}
+
+// freeEntries starts checkpoints if the entries in memory exceed their share.
+func (n *Node) freeEntries() {
+	if groups := n.journal.OverLimit(n.cfg.memoryShares().Entries); groups != nil {
+		n.local.overLimit = groups
+		n.checkpoint(groups)
+	}
+}
+
+// checkpointsLag reports whether the unfinished checkpoints of freeEntries hold more than Config.MemoryBytes.
+// The disk's window then has to wait for them. They need only the node's own disk, so the wait ends.
+func (n *Node) checkpointsLag() bool {
+	held := 0
+	n.local.overLimit = slices.DeleteFunc(n.local.overLimit, func(id api.GroupID) bool {
+		g := n.local.groups[id]
+		if g == nil || g.replica == nil || !g.replica.Checkpointing() {
+			return true
+		}
+		held += n.journal.Image(id).Bytes()
+		return false
+	})
+	return held > 2*n.cfg.memoryShares().Entries
+}
+
+// checkpoint makes checkpoints of groups, so that the journal can release files or memory.
+func (n *Node) checkpoint(groups []api.GroupID) {
+	for _, id := range groups {
+		if g := n.local.groups[id]; g != nil && g.replica != nil {
+			g.replica.Checkpoint()
+		}
+	}
+}
+
+// markDisk lets the next sync acknowledge the entries so far.
+func (n *Node) markDisk() {
+	disk := n.host.gate.Disk
+	if mark := disk.Mark(n.clock.source); mark != 0 {
+		n.journal.Append(journal.Update{}, func() { disk.Acknowledge(mark, n.clock.source.Now()) })
 	}
 }
 
@@ -252,6 +632,7 @@ func (n *Node) tick() {
 	if !n.serving || n.failed != nil {
 		return
 	}
+
 	n.outbox.tickLinks()
 	n.host.gate.Tick()
 	n.stall.watch()
@@ -260,8 +641,10 @@ func (n *Node) tick() {
 	n.roster.watch()
 	n.host.probation.watch()
 	n.quiescence.watch()
+
 	for _, g := range n.local.order {
-		if (n.clock.ticks+uint64(g.id))%tickEvery != 0 || n.stall.frozen[g.id] {
+		hasTurn := (n.clock.ticks+uint64(g.id))%tickEvery == 0
+		if !hasTurn || n.stall.frozen[g.id] {
 			continue
 		}
 		if g.replica != nil {
@@ -270,6 +653,7 @@ func (n *Node) tick() {
 		}
 		n.manager.retire(g)
 	}
+
 	n.host.cleaner.Tick()
 	n.tickShares()
 	n.manager.tick()
@@ -280,11 +664,23 @@ func (n *Node) tick() {
 	}
 }
 
-// checkpoint makes checkpoints of groups, so that the journal can release files or memory.
-func (n *Node) checkpoint(groups []api.GroupID) {
-	for _, id := range groups {
-		if g := n.local.groups[id]; g != nil && g.replica != nil {
-			g.replica.Checkpoint()
+// measureSharesEvery is the number of ticks between two measurements of the node's shares.
+const measureSharesEvery = 10
+
+func (n *Node) tickShares() {
+	d := n.host.dispatcher
+	d.Tick()
+	if n.clock.ticks%measureSharesEvery != 0 {
+		return
+	}
+
+	d.Shares = 0
+	d.StateBytes = 0
+	for _, g := range n.local.order {
+		if g.hasRecords() {
+			table := g.partition().state.Shares()
+			d.Shares += len(table.All())
+			d.StateBytes += table.Bytes()
 		}
 	}
 }
@@ -297,6 +693,27 @@ func (n *Node) maintain() {
 	n.reconciler.createFirstUser()
 	if n.clock.ticks%tombstoneEvery == 0 && n.meta.hasState() {
 		n.meta.dropTombstones()
+	}
+}
+
+// expectLargeBatches readies the journal for direct writes as soon as a topic allows large batches. Later,
+// the first of them would pass the journal, and its conversion would copy them all again.
+func (n *Node) expectLargeBatches() {
+	applied := n.meta.group.replica.Applied()
+	if applied == n.sizesSeen || n.journal.ExpectsExtents() {
+		return
+	}
+	state := n.meta.state
+	if n.cfg.DirectBytes == 0 || state.Level() < api.SettingsLevel {
+		return
+	}
+
+	n.sizesSeen = applied
+	for _, t := range state.Topics() {
+		if limit, set := state.Config(t, meta.MaxMessageBytes); set && limit > int64(n.limits.LargeEntryBytes) {
+			n.journal.ExpectExtents()
+			return
+		}
 	}
 }
 
@@ -343,18 +760,19 @@ func newNodeClock(source env.Clock, tick env.Time) *nodeClock {
 	return &nodeClock{source: source, tick: tick, nextTick: now + tick, upFor: uptimeClock{at: now}}
 }
 
-// wake calls onTick if a tick is due, and then runs the timers that are due. A timer that is added
-// by another timer waits for the next wake, even if it is due. After a pause, the node gets only
-// one of the ticks that it missed. If it got all at once, a follower might call an election before
-// it reads the messages of its leader.
+// wake calls onTick if a tick is due, and then runs the timers that are due.
 func (c *nodeClock) wake(onTick func()) {
 	now := c.source.Now()
 	c.upFor.advance(now)
 	if now >= c.nextTick {
+		// After a pause, the node gets only one of the ticks that it missed. If it got all at once, a
+		// follower might call an election before it reads the messages of its leader.
 		c.nextTick = now + c.tick
 		c.ticks++
 		onTick()
 	}
+
+	// The count is fixed first, so that timers which add timers that are due cannot keep the loop going.
 	for range c.timers.Len() {
 		t := c.timers.PopDue(now)
 		if t == nil {
@@ -395,47 +813,12 @@ type uptimeClock struct {
 // at every tick, so the cap applies only after the process was paused.
 const maxStep = env.Second
 
-func (u *uptimeClock) advance(now env.Time) { u.sum, u.at = u.until(now), now }
+func (u *uptimeClock) advance(now env.Time) {
+	u.sum = u.until(now)
+	u.at = now
+}
 
 func (u *uptimeClock) until(now env.Time) env.Time { return u.sum + min(now-u.at, maxStep) }
-
-// Errors that keep a node from starting.
-var (
-	// ErrNoCluster: the disk is empty, and the node was not told to found or join a cluster.
-	ErrNoCluster = bootstrap.ErrNoCluster
-	// ErrWrongCluster: the node was told to join a cluster, but its disk belongs to another one.
-	// Start the node without --join, or with another folder.
-	ErrWrongCluster = errors.New("the data folder belongs to another cluster")
-	// ErrIdentity: there is a journal, but the node's identity is missing or damaged. Move the
-	// folder away and join again; the node gets a new identity.
-	ErrIdentity = bootstrap.ErrIdentity
-	// ErrMixed: the identity and the journal do not belong together. Perhaps one of the two was
-	// copied from another node, or restored from an old backup. Restore files that belong together,
-	// or move the data folder away and join again.
-	ErrMixed = errors.New("the data folder has the identity of one node and the journal of another: put back what belongs together, or move the data folder away and join the cluster again")
-)
-
-// open loads the node's identity and journal, or founds or joins a cluster if the disk is empty.
-// Then it calls openData.
-func (n *Node) open(world World) {
-	cfg := bootstrap.Config{
-		Address: n.cfg.Address, Rack: n.cfg.Rack, Init: n.cfg.Init, Join: n.cfg.Join, SegmentBytes: n.cfg.SegmentBytes, Level: n.cfg.Level,
-		Journal: journal.Options{
-			FileBytes: n.cfg.JournalFileBytes,
-			Files:     n.cfg.JournalFiles,
-			ReadBytes: int64(min(n.cfg.memoryShares().Recovery, n.limits.RecoveryBytes)),
-			Limits:    n.limits,
-			HasSpace:  func(bytes int64) bool { return world.Disk.Free()-bytes >= n.cfg.ReserveBytes },
-			Compute:   n.jobs.RunNow,
-			Salt:      world.Random.Uint64,
-			Fail:      n.Fail,
-			Trace:     n.trace,
-		},
-	}
-	bootstrap.Start(cfg, bootstrapHost{n}, bootstrap.World{
-		Files: n.disk, Clock: world.Clock, Random: world.Random, Trace: n.trace, Accepts: world.accepts,
-	}, n.openData)
-}
 
 // bootstrapHost implements bootstrap.Host.
 type bootstrapHost struct{ node *Node }
@@ -448,153 +831,10 @@ func (s bootstrapHost) Fail(err error)                 { s.node.Fail(err) }
 func (s bootstrapHost) Opened(j *journal.Journal)      { s.node.journal = j }
 
 func (s bootstrapHost) Belongs(who bootstrap.Identity, joined bool) {
-	s.node.identity, s.node.reader.Node = who, who.Node
+	s.node.identity = who
+	s.node.reader.Node = who.Node
 	if !joined {
 		s.node.foreignClusters.askJoinTargets()
-	}
-}
-
-// openData opens every replica whose state is recorded in the journal.
-func (n *Node) openData() {
-	if image := n.journal.Image(api.MetaGroup); image != nil && image.Replica != n.identity.Replica {
-		n.Fail(fmt.Errorf("%w: replica %d of the meta group is this node's, and the journal is of replica %d",
-			ErrMixed, n.identity.Replica, image.Replica))
-		return
-	}
-	n.announcer.load(func() {
-		n.clock.callAfter(announcePause, n.announcer.watch)
-		n.manager.removeLeftovers(n.manager.openReplicas)
-	})
-}
-
-// serve is called once all replicas are open. A node at a new address first has to prove it.
-func (n *Node) serve() {
-	if n.proven {
-		n.beginServing()
-		return
-	}
-	n.announcer.whenProven = n.beginServing
-	n.announcer.proveAddress()
-}
-
-// beginServing begins normal operation. It also rebuilds metaGroup.tombstones, the list of deleted
-// raft groups that the journal still remembers.
-func (n *Node) beginServing() {
-	n.serving = true
-	for _, id := range n.journal.Groups() {
-		if n.journal.Image(id).Replica == 0 && n.directory.isDeleted(id) {
-			n.meta.addTombstone(id)
-		}
-	}
-	n.trace(trace.Event{Level: trace.Info, Name: "node serves", Detail: fmt.Sprintf("node %d of cluster %s", n.identity.Node, n.identity.Cluster)})
-	n.meta.replicasDue = true
-	n.meta.group.replica.NeedPump()
-	n.announcer.announceNewRack()
-}
-
-// receivePeer handles a batch of messages from another node. The batch may be meant for another
-// cluster, or for a node that had this address before. It may also come from a process that is not
-// known to be its sender (see claim). Then it is dropped.
-func (n *Node) receivePeer(from env.Endpoint, in *api.PeerBatch) {
-	if n.identity.Cluster == "" || n.failed != nil {
-		return
-	}
-	if in.GetClusterId() != n.identity.Cluster {
-		n.foreignClusters.noteForeignCluster(from, in.GetClusterId())
-		return
-	}
-	if in.GetTo() != uint64(n.identity.Node) { // meant for a node that had this address before
-		n.trace(trace.Event{Level: trace.Mark, Name: "message for another node dropped", Detail: string(from)})
-		return
-	}
-	sender := api.NodeID(in.GetFrom())
-	if n.announcer.isDisplaced(sender, from) {
-		n.announcer.ask(from)
-		return
-	}
-	n.directory.noteSighting(sender, from, api.Level(in.GetLevel()))
-	n.space.heard(sender, in.GetLowSpace(), in.GetSpareBytes())
-	n.announcer.checkSender(sender, from)
-	if !n.serving {
-		return
-	}
-	n.quiescence.sessions.Heard(sender, liveness.Number(in.GetSession()))
-	n.roster.heard(sender, in)
-	for _, hint := range in.GetLeaders() {
-		n.directory.noteHint(hint)
-	}
-	n.handlers.heardOfReaders(sender, in)
-	n.outbox.receiveMarks(sender, in)
-	n.receiveParts(sender, in)
-	for id, m := range peerbatch.Messages(in) {
-		n.receiveRaft(sender, id, m)
-	}
-	n.quiescence.follow(sender, in.GetQuiescent())
-}
-
-func (n *Node) receiveRaft(sender api.NodeID, id api.GroupID, m *raftpb.Message) {
-	g := n.local.groups[id]
-	if g == nil || g.replica == nil || n.stall.frozen[id] || g.excludes(api.ReplicaID(m.GetFrom())) {
-		return
-	}
-	g.noteRoute(api.ReplicaID(m.GetFrom()), sender)
-	n.quiescence.received(g, m)
-	if !n.space.rejects(id, m) && !g.renewal.rejects(m, n.clock.ticks) {
-		n.host.gate.Disk.Add(peerbatch.AppendBytes(m.Entries))
-		g.replica.Step(m)
-	}
-}
-
-// freeEntries starts checkpoints if the entries in memory exceed their share.
-func (n *Node) freeEntries() {
-	if groups := n.journal.OverLimit(n.cfg.memoryShares().Entries); groups != nil {
-		n.local.overLimit = groups
-		n.checkpoint(groups)
-	}
-}
-
-// checkpointsLag reports whether the unfinished checkpoints of freeEntries hold more than Config.MemoryBytes.
-// The disk's window then has to wait for them, because the journal can be much faster than the syncs of many
-// segments. They need only the node's own disk, so the wait ends.
-func (n *Node) checkpointsLag() bool {
-	held := 0
-	n.local.overLimit = slices.DeleteFunc(n.local.overLimit, func(id api.GroupID) bool {
-		g := n.local.groups[id]
-		if g == nil || g.replica == nil || !g.replica.Checkpointing() {
-			return true
-		}
-		held += n.journal.Image(id).Bytes()
-		return false
-	})
-	return held > 2*n.cfg.memoryShares().Entries
-}
-
-// Backlog reports the work that the node has begun and not finished, and bytes that its budgets count
-// wrongly. Each amount is 0 in a healthy cluster without requests, except during regular work such as
-// a scrub. A phrase may be reported once for each replica. Backlog changes nothing.
-func (n *Node) Backlog(note func(what string, amount int)) {
-	// A node in --join may be gone for good, and is asked for minutes. announcer.watch always has a timer.
-	note("requests to other nodes", max(0, len(n.calls.waiting)-n.foreignClusters.asking))
-	note("timers", n.clock.timers.Len()-n.foreignClusters.asking-1)
-	note("requests for pieces of segments", len(n.host.pieces.sentOnce)+len(n.host.pieces.held)+len(n.host.pieces.limit.queue))
-	note("groups that wait for the disk", len(n.stall.frozen))
-	note("claims to its address under way", countTrue(n.announcer.claiming))
-	note("bytes of writes that wait for a coordinator", n.host.heldBytes)
-	note("bytes of jobs", n.jobs.Bytes())
-	for _, out := range n.outbox.batches {
-		note("bytes of large entries for other nodes", out.lane.Bytes())
-		note("loads for other nodes", out.link.Loads())
-	}
-	note("bytes of writes under way", n.host.gate.Bytes())
-	n.disk.Backlog(note)
-	n.reader.Backlog(note)
-	n.host.dispatcher.Backlog(note)
-	n.manager.cache.Backlog(note)
-	if n.journal != nil {
-		n.journal.Backlog(note)
-	}
-	for _, g := range n.local.order {
-		g.backlog(note)
 	}
 }
 
@@ -605,75 +845,4 @@ func countTrue(flags ...bool) (n int) {
 		}
 	}
 	return n
-}
-
-// receiveParts handles what a batch has for the lanes to and from its sender.
-func (n *Node) receiveParts(sender api.NodeID, in *api.PeerBatch) {
-	if in.GetLastPart() != 0 {
-		n.outbox.find(sender).lane.Acknowledge(in.GetLastPart())
-	}
-	for _, part := range in.GetParts() {
-		if part.GetNumber() == 0 { // a gap report
-			n.outbox.find(sender).lane.Repeat()
-			continue
-		}
-		out := n.outbox.batchFor(sender)
-		a, gap := out.arriving.Add(part)
-		out.arriving.Allocate(n.jobs.RunNow, func() { n.outbox.batchFor(sender).batch.LastPart = out.arriving.Last() })
-		out.batch.LastPart = out.arriving.Last()
-		if gap {
-			out.batch.Parts = append(out.batch.Parts, &api.EntryPart{})
-		}
-		if a.Message != nil {
-			n.receiveRaft(sender, a.Group, a.Message)
-		}
-	}
-}
-
-// markDisk lets the next sync acknowledge the entries so far.
-func (n *Node) markDisk() {
-	disk := n.host.gate.Disk
-	if mark := disk.Mark(n.clock.source); mark != 0 {
-		n.journal.Append(journal.Update{}, func() { disk.Acknowledge(mark, n.clock.source.Now()) })
-	}
-}
-
-// expectLargeBatches readies the journal for direct writes as soon as a topic allows large batches. Later,
-// the first of them would pass the journal, and its conversion would copy them all again.
-func (n *Node) expectLargeBatches() {
-	applied, state := n.meta.group.replica.Applied(), n.meta.state
-	if applied == n.sizesSeen || n.journal.ExpectsExtents() || n.cfg.DirectBytes == 0 || state.Level() < api.SettingsLevel {
-		return
-	}
-	n.sizesSeen = applied
-	for _, t := range state.Topics() {
-		if limit, set := state.Config(t, meta.MaxMessageBytes); set && limit > int64(n.limits.LargeEntryBytes) {
-			n.journal.ExpectExtents()
-			return
-		}
-	}
-}
-
-func (n *Node) newDispatcher() *dispatch.Dispatcher {
-	return &dispatch.Dispatcher{
-		Clock: n.clock.source, Timers: n.clock, Limits: n.limits, MaxBytes: n.reader.MaxBytes,
-		Config: func(group string) meta.GroupConfig { return n.meta.state.GroupConfig(group) },
-	}
-}
-
-// measureSharesEvery is the number of ticks between two measurements of the node's shares.
-const measureSharesEvery = 10
-
-func (n *Node) tickShares() {
-	d := n.host.dispatcher
-	if d.Tick(); n.clock.ticks%measureSharesEvery != 0 {
-		return
-	}
-	d.Shares, d.StateBytes = 0, 0
-	for _, g := range n.local.order {
-		if g.hasRecords() {
-			table := g.partition().state.Shares()
-			d.Shares, d.StateBytes = d.Shares+len(table.All()), d.StateBytes+table.Bytes()
-		}
-	}
 }
