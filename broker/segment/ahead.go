@@ -49,24 +49,16 @@ func FrameBytes(data []byte) int64 { return int64(headerBytes + len(data)) }
 // offsets. So the entry is no part of the log yet, also after a crash.
 func (s *Store) WriteAhead(index api.Index, gap int64, data []byte, sum uint32) Extent {
 	a := s.active()
-	x := Extent{Index: index, Segment: a.index, Position: a.length + gap + headerBytes, Length: int64(len(data)), Sum: sum}
+	x := Extent{
+		Index:    index,
+		Segment:  a.index,
+		Position: a.length + gap + headerBytes,
+		Length:   int64(len(data)),
+		Sum:      sum,
+	}
 	s.f.WriteAt(a.name, x.Position, data)
 	s.ahead = append(s.ahead, x)
 	return x
-}
-
-// appendBeforeEnd is Append for a file that has data written ahead.
-func (s *Store) appendBeforeEnd(header []byte, fr *Frame) {
-	a, x := s.active(), s.ahead[0]
-	switch {
-	case fr.Index < x.Index && a.length+int64(fr.bytes())+headerBytes <= x.Position:
-		s.f.WriteAt(a.name, a.length, header, fr.Data)
-	case fr.Index == x.Index && a.length+headerBytes == x.Position && int64(len(fr.Data)) == x.Length:
-		s.f.WriteAt(a.name, a.length, header)
-		s.ahead = s.ahead[1:]
-	default:
-		panic(fmt.Sprintf("segment: entry %d of %d bytes at %d collides with %+v", fr.Index, len(fr.Data), a.length, x))
-	}
 }
 
 // LastAhead is the index of the last entry that was written ahead and is not appended yet, 0 if
@@ -88,19 +80,10 @@ func (s *Store) CutAhead(from api.Index, done func(error)) {
 	if n := len(s.ahead); n > 0 {
 		end = s.ahead[n-1].Position + s.ahead[n-1].Length
 	}
+
 	s.assertCutsNoEntry(end)
 	s.f.Truncate(a.name, end)
 	s.SyncAhead(done)
-}
-
-// assertCutsNoEntry checks that the active segment keeps all applied entries if it is truncated to size bytes.
-func (s *Store) assertCutsNoEntry(size int64) {
-	a := s.active()
-	if size < a.length {
-		invariant.Broken("%s is about to be cut at byte %d, but entry %d ends at byte %d", a.name, size, s.last, a.length)
-	}
-	end := Position{s.last, a.index, size}
-	end.assertReaches(s.checkpointed, s.folder)
 }
 
 // SyncAhead makes what was written ahead durable: it syncs the active segment, and its folder if
@@ -108,5 +91,34 @@ func (s *Store) assertCutsNoEntry(size int64) {
 func (s *Store) SyncAhead(done func(error)) {
 	c := s.newCheckpoint(Position{}, func(_ Position, err error) { done(err) })
 	c.sync(s.active())
+	// The journal is about to refer to the file. If a crash undid the file's name, the data would be lost.
 	c.syncNames()
+}
+
+// appendBeforeEnd is Append for a file that has data written ahead.
+func (s *Store) appendBeforeEnd(header []byte, fr *Frame) {
+	a := s.active()
+	x := s.ahead[0]
+	fitsInGap := fr.Index < x.Index && a.length+int64(fr.bytes())+headerBytes <= x.Position
+	dataInPlace := fr.Index == x.Index && a.length+headerBytes == x.Position && int64(len(fr.Data)) == x.Length
+	switch {
+	case fitsInGap:
+		s.f.WriteAt(a.name, a.length, header, fr.Data)
+	case dataInPlace:
+		s.f.WriteAt(a.name, a.length, header)
+		s.ahead = s.ahead[1:]
+	default:
+		panic(fmt.Sprintf("segment: entry %d of %d bytes at %d collides with %+v", fr.Index, len(fr.Data), a.length, x))
+	}
+}
+
+// assertCutsNoEntry checks that the active segment keeps all applied entries if it is truncated to size bytes.
+func (s *Store) assertCutsNoEntry(size int64) {
+	a := s.active()
+	if size < a.length {
+		invariant.Broken("%s is about to be cut at byte %d, but entry %d ends at byte %d",
+			a.name, size, s.last, a.length)
+	}
+	end := Position{s.last, a.index, size}
+	end.assertReaches(s.checkpointed, s.folder)
 }

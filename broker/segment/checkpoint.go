@@ -12,9 +12,6 @@ import (
 	"github.com/reprise-mq/reprise/broker/internal/invariant"
 )
 
-// MaxCopyBytes is the largest number of bytes that one call of Copy returns.
-const MaxCopyBytes = 1 << 20
-
 // Checkpoint syncs everything that was appended before the call. done gets the position up to which
 // the log is synced. It may run before Checkpoint returns.
 //
@@ -25,7 +22,9 @@ func (s *Store) Checkpoint(done func(Position, error)) {
 	a := s.active()
 	at := Position{s.last, a.index, a.length}
 	at.assertReaches(s.checkpointed, s.folder)
+
 	c := s.newCheckpoint(at, done)
+	// Roll does not sync the segment that it ends, so older segments may need a sync, too.
 	for _, g := range s.segments {
 		if g.synced < g.length {
 			c.sync(g)
@@ -34,33 +33,34 @@ func (s *Store) Checkpoint(done func(Position, error)) {
 	c.syncNames()
 }
 
-// newCheckpoint begins a checkpoint. The caller requests the syncs of files, and then calls
-// syncNames.
-func (s *Store) newCheckpoint(at Position, done func(Position, error)) *checkpoint {
-	return &checkpoint{
-		s:            s,
-		position:     at,
-		nameChanges:  s.nameChanges,
-		active:       s.active(),
-		activeLength: s.active().length,
-		// The checkpoint ends when waiting is 0. This extra 1 keeps it open until syncNames.
-		waiting: 1,
-		done:    done,
+// EvictUnread drops the part of the log between two checkpoints from the disk's cache. It does nothing
+// if records were read since its last call.
+func (s *Store) EvictUnread(from, to Position) {
+	if s.hasReader {
+		// The reader of the earlier records will need this part, too.
+		s.hasReader = false
+		return
+	}
+
+	first, _ := s.find(from.Segment)
+	for i := first; i < len(s.segments) && s.segments[i].index <= to.Segment; i++ {
+		g := s.segments[i]
+		start := int64(0)
+		end := g.length
+		if g.index == from.Segment {
+			start = from.Length
+		}
+		if g.index == to.Segment {
+			end = to.Length
+		}
+		s.f.Evict(g.name, start, end)
 	}
 }
 
-// syncNames syncs the folder if files were created or removed. It must come after all other syncs
-// of the checkpoint have been requested, because it allows the checkpoint to end.
-func (c *checkpoint) syncNames() {
-	s := c.s
-	if s.syncedNameChanges < s.nameChanges {
-		c.waiting++
-		s.f.Sync(s.folder, func(err error) {
-			c.folderSynced = err == nil
-			c.synced(s.folder, err)
-		})
+func (s *Store) fail(err error) {
+	if s.syncError == nil {
+		s.syncError = err
 	}
-	c.synced("", s.syncError)
 }
 
 // checkpoint is an unfinished call of Checkpoint. Several calls may be unfinished at the same time.
@@ -81,8 +81,24 @@ type checkpoint struct {
 	done    func(Position, error)
 }
 
+// newCheckpoint begins a checkpoint. The caller requests the syncs of files, and then calls
+// syncNames.
+func (s *Store) newCheckpoint(at Position, done func(Position, error)) *checkpoint {
+	return &checkpoint{
+		s:            s,
+		position:     at,
+		nameChanges:  s.nameChanges,
+		active:       s.active(),
+		activeLength: s.active().length,
+		// The checkpoint ends when waiting is 0. This extra 1 keeps it open until syncNames.
+		waiting: 1,
+		done:    done,
+	}
+}
+
 func (c *checkpoint) sync(g *segment) {
 	c.waiting++
+	// The sync covers only what was written before it, and the segment may grow meanwhile.
 	length := g.length
 	c.s.f.Sync(g.name, func(err error) {
 		if err == nil {
@@ -90,6 +106,21 @@ func (c *checkpoint) sync(g *segment) {
 		}
 		c.synced(g.name, err)
 	})
+}
+
+// syncNames syncs the folder if files were created or removed. It must come after all other syncs
+// of the checkpoint have been requested, because it allows the checkpoint to end.
+func (c *checkpoint) syncNames() {
+	s := c.s
+	if s.syncedNameChanges < s.nameChanges {
+		c.waiting++
+		s.f.Sync(s.folder, func(err error) {
+			c.folderSynced = err == nil
+			c.synced(s.folder, err)
+		})
+	}
+	// This call takes away the 1 with which waiting began, and passes on an earlier failure.
+	c.synced("", s.syncError)
 }
 
 func (c *checkpoint) synced(name string, err error) {
@@ -100,18 +131,24 @@ func (c *checkpoint) synced(name string, err error) {
 		}
 		c.s.fail(c.err)
 	}
+
 	c.waiting--
 	if c.waiting > 0 {
 		return
 	}
+
 	if c.err == nil {
-		c.err = c.s.syncError // a sync outside this checkpoint may have failed meanwhile
+		// A sync outside this checkpoint may have failed meanwhile. Nobody then knows what the disk has
+		// written, even if later syncs succeed.
+		c.err = c.s.syncError
 	}
 	if c.err != nil {
 		c.done(Position{}, c.err)
 		return
 	}
+
 	c.assertDurable()
+	// A later checkpoint may have ended first, and SyncAhead has no position. Neither may move the store back.
 	c.s.syncedNameChanges = max(c.s.syncedNameChanges, c.nameChanges)
 	if c.position.newer(c.s.checkpointed) {
 		c.s.checkpointed = c.position
@@ -142,12 +179,6 @@ func (c *checkpoint) assertDurable() {
 	}
 }
 
-func (s *Store) fail(err error) {
-	if s.syncError == nil {
-		s.syncError = err
-	}
-}
-
 // Keep says what a log must keep: the records from Offset on, and the entries from Index on. Index
 // is 0 if only records are needed.
 type Keep struct {
@@ -157,7 +188,9 @@ type Keep struct {
 
 // reachesBefore reports whether anything before a segment must be kept.
 func (k Keep) reachesBefore(g *segment) bool {
-	return g.base > k.Offset || k.Index != 0 && g.index >= k.Index
+	keepsRecords := g.base > k.Offset
+	keepsEntries := k.Index != 0 && g.index >= k.Index
+	return keepsRecords || keepsEntries
 }
 
 // Droppable returns how many of the oldest segments have nothing to keep. The active segment never
@@ -166,24 +199,29 @@ func (s *Store) Droppable(keep Keep) int {
 	return sort.Search(len(s.segments)-1, func(i int) bool { return keep.reachesBefore(s.segments[i+1]) })
 }
 
-// Drop removes old segments that have nothing to keep. It keeps the segment in which
-// the last checkpoint ended, and all newer ones, because recovery starts there. Call it only after
-// the journal has synced that checkpoint.
+// Drop removes old segments that have nothing to keep, and that lie before the segment in which the last
+// checkpoint ended. Call it only after the journal has synced that checkpoint.
 func (s *Store) Drop(keep Keep) {
 	n := s.Droppable(keep)
-	n = min(n, sort.Search(len(s.segments), func(i int) bool { return s.segments[i].index >= s.checkpointed.Segment }))
+	// Recovery starts in the segment of the last checkpoint, so that segment and all newer ones stay.
+	beforeCheckpoint, _ := s.find(s.checkpointed.Segment)
+	n = min(n, beforeCheckpoint)
 	if n == 0 {
 		return
 	}
+
 	s.assertReleased(n, keep)
 	idle := len(s.toRemove) == 0
 	for _, g := range s.segments[:n] {
 		s.toRemove = append(s.toRemove, g.name)
 	}
+
 	s.segments = append([]*segment(nil), s.segments[n:]...)
 	s.indexed = slices.DeleteFunc(s.indexed, func(g *segment) bool { return g.index < s.First() })
 	first := s.termStartAt(s.First())
 	s.terms = append([]termStart{first}, s.startsAbove(first.index)...)
+
+	// If a removal is under way, its callback goes on with the new files.
 	if idle {
 		s.removeNext()
 	}
@@ -201,7 +239,8 @@ func (s *Store) assertReleased(n int, keep Keep) {
 	last := s.segments[n].index
 	end := s.segments[n].base
 	if last > s.checkpointed.Segment {
-		invariant.Broken("%s is about to be removed with entry %d, but the checkpoint is %+v", name, last, s.checkpointed)
+		invariant.Broken("%s is about to be removed with entry %d, but the checkpoint is %+v",
+			name, last, s.checkpointed)
 	}
 	if end > keep.Offset {
 		invariant.Broken("%s is about to be removed with the offsets below %d, but offset %d must be kept",
@@ -212,13 +251,13 @@ func (s *Store) assertReleased(n int, keep Keep) {
 	}
 }
 
-// removeNext removes the files in toRemove, the oldest first. It syncs each removal before the
-// next. So a crash never leaves a gap in the log.
+// removeNext removes the files in toRemove, the oldest first.
 func (s *Store) removeNext() {
 	if len(s.toRemove) == 0 {
 		return
 	}
 	s.f.Remove(s.toRemove[0])
+	// Each removal is synced before the next, so that a crash never leaves a gap in the log.
 	s.f.Sync(s.folder, func(err error) {
 		if err != nil {
 			s.fail(fmt.Errorf("sync %s: %w", s.folder, err))
@@ -258,23 +297,30 @@ func (s *Store) Bytes() (sum int64) {
 	return sum
 }
 
+// MaxCopyBytes is the largest number of bytes that one call of Copy returns.
+const MaxCopyBytes = 1 << 20
+
 // Copy reads a part of a segment's file for another replica: at least one byte, and at most length
 // bytes. The error is ErrGone if the log does not have the segment, or the segment has no bytes at
 // this position.
 func (s *Store) Copy(index api.Index, position int64, length int, done func([]byte, error)) {
 	i, held := s.find(index)
-	if !held || position < 0 || position >= s.segments[i].length || length <= 0 {
+	inSegment := held && position >= 0 && position < s.segments[i].length
+	if !inSegment || length <= 0 {
 		done(nil, ErrGone)
 		return
 	}
+
 	g := s.segments[i]
 	n := int(min(int64(length), MaxCopyBytes, g.length-position))
 	s.f.Load(g.name, position, n, func(data []byte, err error) {
 		_, held := s.find(index)
 		switch {
 		case !held:
+			// Retention has dropped the segment during the load, so a failure is no damage.
 			err = ErrGone
 		case err != nil || len(data) < n:
+			// The error must not be ErrGone, because other replicas would believe that, and remove their copies.
 			s.reportDamage(g)
 			err = fmt.Errorf("%w: %s at %d", ErrDamaged, g.name, position)
 		}
@@ -299,6 +345,7 @@ func RemoveAll(f *files.Files, folder string, done func(error)) {
 				done(wrap("list", folder, err))
 				return
 			}
+
 			for _, e := range entries {
 				f.Remove(e.Name)
 			}

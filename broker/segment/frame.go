@@ -64,17 +64,6 @@ const (
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// headerSum returns the checksum of a frame's header. It includes the id of the raft group. So a
-// frame from another group's log is invalid here.
-func headerSum(group api.GroupID, header []byte) uint32 {
-	// This is crc32.Checksum of the id's 8 bytes, little-endian. That call would move them to the heap.
-	sum := ^uint32(0)
-	for shift := 0; shift < 64; shift += 8 {
-		sum = castagnoli[byte(sum)^byte(group>>shift)] ^ sum>>8
-	}
-	return crc32.Update(^sum, castagnoli, header)
-}
-
 // DecodeFrame returns the first frame in b, and the bytes after it. b is from the log of the given
 // raft group. The frame's Data is a part of b, not a copy.
 func DecodeFrame(group api.GroupID, b []byte) (fr Frame, rest []byte, err error) {
@@ -92,6 +81,17 @@ func DecodeFrame(group api.GroupID, b []byte) (fr Frame, rest []byte, err error)
 	return fr, b[h.bytes():], nil
 }
 
+// Sum returns the CRC-32C of the frame's data, and remembers it.
+func (fr *Frame) Sum() uint32 {
+	if fr.sum == 0 {
+		fr.sum = crc32.Checksum(fr.Data, castagnoli)
+	}
+	return fr.sum
+}
+
+// SetSum spares Sum its work.
+func (fr *Frame) SetSum(sum uint32) { fr.sum = sum }
+
 // nextOffset returns the offset that the first record after the frame takes.
 func (fr *Frame) nextOffset() api.Offset {
 	switch fr.Kind {
@@ -106,39 +106,46 @@ func (fr *Frame) nextOffset() api.Offset {
 // bytes returns the frame's length in a file.
 func (fr *Frame) bytes() int { return headerBytes + len(fr.Data) }
 
-// Sum returns the CRC-32C of the frame's data, and remembers it.
-func (fr *Frame) Sum() uint32 {
-	if fr.sum == 0 {
-		fr.sum = crc32.Checksum(fr.Data, castagnoli)
-	}
-	return fr.sum
-}
-
-// SetSum spares Sum its work.
-func (fr *Frame) SetSum(sum uint32) { fr.sum = sum }
-
 // check panics if a frame is invalid. If such a frame were written, it would later look like
 // damage.
 func (fr *Frame) check() {
 	if !fr.valid() || len(fr.Data) > maxDataBytes {
-		panic(fmt.Sprintf("segment: frame makes no sense: kind %d, type %d, index %d, term %d, base %d, count %d, %d bytes",
+		panic(fmt.Sprintf(
+			"segment: frame makes no sense: kind %d, type %d, index %d, term %d, base %d, count %d, %d bytes",
 			fr.Kind, fr.Type, fr.Index, fr.Term, fr.Base, fr.Count, len(fr.Data)))
 	}
 }
 
 func (fr *Frame) valid() bool {
-	if fr.Index == 0 || fr.Term == 0 || fr.Base < 0 || fr.Count < 0 || fr.Base > math.MaxInt64-math.MaxInt32 {
+	if fr.Index == 0 || fr.Term == 0 {
 		return false
 	}
+	offsetsInRange := fr.Base >= 0 && fr.Count >= 0 && fr.Base <= math.MaxInt64-math.MaxInt32
+	if !offsetsInRange {
+		return false
+	}
+
 	switch fr.Kind {
 	case KindState:
 		return fr.Type == raftpb.EntryNormal && api.Index(fr.Count) < fr.Index
 	case KindEntry:
-		return fr.Count == 0 && fr.Type >= raftpb.EntryNormal && fr.Type <= raftpb.EntryConfChangeV2
+		knownType := fr.Type >= raftpb.EntryNormal && fr.Type <= raftpb.EntryConfChangeV2
+		return fr.Count == 0 && knownType
 	case KindRecords, KindLeap:
 		return fr.nextOffset() > fr.Base && fr.Type == raftpb.EntryNormal
 	}
 	return false
+}
+
+// headerSum returns the checksum of a frame's header. It includes the id of the raft group. So a
+// frame from another group's log is invalid here.
+func headerSum(group api.GroupID, header []byte) uint32 {
+	// This is crc32.Checksum of the id's 8 bytes, little-endian. That call would move them to the heap.
+	sum := ^uint32(0)
+	for shift := 0; shift < 64; shift += 8 {
+		sum = castagnoli[byte(sum)^byte(group>>shift)] ^ sum>>8
+	}
+	return crc32.Update(^sum, castagnoli, header)
 }
 
 // appendFrame appends the encoded frame to b.
@@ -149,7 +156,9 @@ func appendFrame(group api.GroupID, b []byte, fr *Frame) []byte {
 // appendHeader appends the bytes that stand before the frame's data.
 func appendHeader(group api.GroupID, b []byte, fr *Frame, dataSum uint32) []byte {
 	fr.check()
+
 	start := len(b)
+	// The header's checksum comes first, but covers the other fields, so it is filled in last.
 	b = append(b, 0, 0, 0, 0)
 	b = binary.LittleEndian.AppendUint32(b, dataSum)
 	b = binary.LittleEndian.AppendUint32(b, uint32(len(fr.Data)))
@@ -196,6 +205,12 @@ func decodeHeader(group api.GroupID, b []byte) (header, error) {
 
 // bytes returns the frame's length in a file.
 func (h *header) bytes() int { return headerBytes + h.data }
+
+// begins reports whether h can be the first header of a file: that of a state frame which matches the file's
+// name, and ends within the file.
+func (h *header) begins(file File) bool {
+	return h.frame.Kind == KindState && h.frame.Index == file.Segment && int64(h.bytes()) <= file.Length
+}
 
 // withData returns the frame with its data, if the data matches the header.
 func (h *header) withData(data []byte) (Frame, error) {

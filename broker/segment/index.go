@@ -8,15 +8,6 @@ import (
 	"github.com/reprise-mq/reprise/broker/limits"
 )
 
-// place is the beginning of a frame in a file.
-type place struct {
-	position int64
-	// index and offset are the raft index and base offset that the frame at this position must
-	// have.
-	index  api.Index
-	offset api.Offset
-}
-
 // segment is one file of the log.
 type segment struct {
 	name   string
@@ -48,8 +39,13 @@ type segment struct {
 // frame's encoded length.
 func (s *Store) newSegment(state *Frame, bytes int64) *segment {
 	g := &segment{
-		name: fileName(s.folder, state.Index), index: state.Index, base: state.Base, previous: previousSegment(state),
-		state: bytes, length: bytes, limits: s.limits,
+		name:     fileName(s.folder, state.Index),
+		limits:   s.limits,
+		index:    state.Index,
+		base:     state.Base,
+		previous: previousSegment(state),
+		state:    bytes,
+		length:   bytes,
 	}
 	g.dropPoints()
 	return g
@@ -57,7 +53,8 @@ func (s *Store) newSegment(state *Frame, bytes int64) *segment {
 
 // dropPoints empties the segment's sparse index, so that indexing starts again at the first entry.
 func (g *segment) dropPoints() {
-	g.points, g.pointSpacing = nil, int64(g.limits.PointSpacingBytes)
+	g.points = nil
+	g.pointSpacing = int64(g.limits.PointSpacingBytes)
 	g.edge = place{g.state, g.index + 1, g.base}
 }
 
@@ -68,7 +65,8 @@ func (g *segment) noteFrame(at, next place) {
 	if at.position != g.edge.position {
 		return
 	}
-	if n := len(g.points); n == 0 || at.position-g.points[n-1].position >= g.pointSpacing {
+	n := len(g.points)
+	if n == 0 || at.position-g.points[n-1].position >= g.pointSpacing {
 		g.addPoint(at)
 	}
 	g.edge = next
@@ -76,6 +74,7 @@ func (g *segment) noteFrame(at, next place) {
 
 func (g *segment) addPoint(at place) {
 	if n := len(g.points); n >= g.limits.Points {
+		// A full index keeps every second point, so that its memory is bounded for a segment of any size.
 		for i := range n / 2 {
 			g.points[i] = g.points[2*i]
 		}
@@ -83,16 +82,6 @@ func (g *segment) addPoint(at place) {
 		g.pointSpacing *= 2
 	}
 	g.points = append(g.points, at)
-}
-
-// fits reports whether fr has the kind, index and offset of the entry that belongs at p.
-func (p place) fits(fr *Frame) bool {
-	return fr.Kind != KindState && fr.Index == p.index && fr.Base == p.offset
-}
-
-// after returns the place of the frame that follows fr. The frame fr begins at p.
-func (p place) after(fr *Frame) place {
-	return place{p.position + int64(fr.bytes()), p.index + 1, fr.nextOffset()}
 }
 
 // nearest returns the last indexed place that is not beyond the target.
@@ -107,22 +96,6 @@ func (g *segment) nearest(to target) place {
 	return g.points[n-1]
 }
 
-// touch marks an old segment as recently used. Only the most recently used segments keep their
-// sparse index in memory.
-func (s *Store) touch(g *segment) {
-	if g == s.active() {
-		return
-	}
-	if i := slices.Index(s.indexed, g); i >= 0 {
-		s.indexed = slices.Delete(s.indexed, i, i+1)
-	}
-	s.indexed = append(s.indexed, g)
-	if len(s.indexed) > s.limits.IndexedSegments {
-		s.indexed[0].dropPoints()
-		s.indexed = slices.Delete(s.indexed, 0, 1)
-	}
-}
-
 // DropCaches frees memory if nothing was read or appended since the last call. It drops the cached
 // copies of the newest frames, and the sparse indexes of old segments.
 func (s *Store) DropCaches() {
@@ -134,4 +107,41 @@ func (s *Store) DropCaches() {
 		s.indexed = nil
 	}
 	s.used = false
+}
+
+// touch marks an old segment as recently used. Only the most recently used segments keep their
+// sparse index in memory.
+func (s *Store) touch(g *segment) {
+	// The active segment always keeps its index, which appends extend and summaries save.
+	if g == s.active() {
+		return
+	}
+
+	if i := slices.Index(s.indexed, g); i >= 0 {
+		s.indexed = slices.Delete(s.indexed, i, i+1)
+	}
+	s.indexed = append(s.indexed, g)
+	if len(s.indexed) > s.limits.IndexedSegments {
+		s.indexed[0].dropPoints()
+		s.indexed = slices.Delete(s.indexed, 0, 1)
+	}
+}
+
+// place is the beginning of a frame in a file.
+type place struct {
+	position int64
+	// index and offset are the raft index and base offset that the frame at this position must
+	// have.
+	index  api.Index
+	offset api.Offset
+}
+
+// fits reports whether fr has the kind, index and offset of the entry that belongs at p.
+func (p place) fits(fr *Frame) bool {
+	return fr.Kind != KindState && fr.Index == p.index && fr.Base == p.offset
+}
+
+// after returns the place of the frame that follows fr. The frame fr begins at p.
+func (p place) after(fr *Frame) place {
+	return place{p.position + int64(fr.bytes()), p.index + 1, fr.nextOffset()}
 }

@@ -67,7 +67,13 @@ type recovery struct {
 }
 
 func newRecovery(log Log, synced Position, replayer Replayer, done func(*Store, Torn, error)) *recovery {
-	return &recovery{s: newStore(log), synced: synced, readWholeFrom: synced.Segment, replayer: replayer, done: done}
+	return &recovery{
+		s:             newStore(log),
+		synced:        synced,
+		readWholeFrom: synced.Segment,
+		replayer:      replayer,
+		done:          done,
+	}
 }
 
 func (r *recovery) start() {
@@ -77,13 +83,18 @@ func (r *recovery) start() {
 			r.failAsDamaged("%v", wrap("list", s.folder, err))
 			return
 		}
+
 		size, exists := findSummary(s.folder, entries)
-		if r.found, s.summary.exists = segmentsIn(s.folder, entries), exists; !exists {
+		r.found = segmentsIn(s.folder, entries)
+		s.summary.exists = exists
+		if !exists {
 			r.listed()
 			return
 		}
+
 		// A summary that is longer than its segment saves nothing.
 		s.f.Load(s.folder+summaryName, 0, int(min(size, r.synced.Length)), func(data []byte, err error) {
+			// The summary is only a cache. If it is unreadable, recovery replays the whole segment.
 			if err == nil {
 				r.summary = data
 			}
@@ -100,7 +111,8 @@ func (r *recovery) listed() {
 	if r.synced == (Position{}) {
 		// There is no synced position, so only the first frame of the first segment has to be
 		// valid.
-		r.readWholeFrom, r.foundSyncedEnd = r.found[0].Segment, true
+		r.readWholeFrom = r.found[0].Segment
+		r.foundSyncedEnd = true
 	} else if !slices.ContainsFunc(r.found, func(f File) bool { return f.Segment == r.synced.Segment }) {
 		r.failAsDamaged("segment %d is missing", r.synced.Segment)
 		return
@@ -114,22 +126,28 @@ func (r *recovery) fileSynced() bool {
 	return r.at == 0 || r.found[r.at].Segment <= r.synced.Segment
 }
 
-// readHeader reads the header of the current file's first frame, the state snapshot. The frame's
-// data is loaded only if it is needed: to replay this file, or to learn at which indexes new raft
-// terms began in the previous file.
+// readHeader reads the header of the current file's first frame, the state snapshot.
 func (r *recovery) readHeader() {
 	name := r.name()
 	r.s.f.Load(name, 0, headerBytes, func(data []byte, err error) {
 		h, bad := decodeHeader(r.s.group, data)
-		switch r.readError = err; {
-		case err != nil || bad != nil || !r.continuesLog(&h):
+		r.readError = err
+		valid := err == nil && bad == nil && r.continuesLog(&h)
+		if !valid {
 			r.badStateFrame()
-		case r.found[r.at].Segment >= r.readWholeFrom || r.at > 0 && h.frame.Term > r.s.lastTerm():
-			r.readStateFrame(h)
-		default:
-			r.addSegment(h, nil)
-			r.segmentRead()
+			return
 		}
+
+		// The frame's data is needed only to replay this file, or to learn at which indexes new raft terms
+		// began in the previous file. The header has its own checksum, so it can be trusted without the data.
+		replays := r.found[r.at].Segment >= r.readWholeFrom
+		hasNewTerms := r.at > 0 && h.frame.Term > r.s.lastTerm()
+		if replays || hasNewTerms {
+			r.readStateFrame(h)
+			return
+		}
+		r.addSegment(h, nil)
+		r.segmentRead()
 	})
 }
 
@@ -138,15 +156,20 @@ func (r *recovery) readHeader() {
 // file ends.
 func (r *recovery) continuesLog(h *header) bool {
 	file := r.found[r.at]
-	if h.frame.Kind != KindState || h.frame.Index != file.Segment || int64(h.bytes()) > file.Length {
+	if !h.begins(file) {
 		return false
 	}
 	if r.at == 0 {
 		return true
 	}
+
+	// The count in a state frame shows whether a file is missing between this one and the one before.
 	before := r.s.active()
-	return h.frame.Index-api.Index(h.frame.Count) == before.index &&
-		h.frame.Base >= r.s.next && h.frame.Term >= r.s.lastTerm()
+	if h.frame.Index-api.Index(h.frame.Count) != before.index {
+		return false
+	}
+	// Recovery may have skipped the entries of the previous file, so the offset and the term may be higher.
+	return h.frame.Base >= r.s.next && h.frame.Term >= r.s.lastTerm()
 }
 
 // readStateFrame loads and decodes the state snapshot at the start of the current file.
@@ -154,10 +177,12 @@ func (r *recovery) readStateFrame(h header) {
 	name := r.name()
 	r.s.f.Load(name, headerBytes, h.data, func(data []byte, err error) {
 		fr, bad := h.withData(data)
-		if r.readError = err; err != nil || bad != nil {
+		r.readError = err
+		if err != nil || bad != nil {
 			r.badStateFrame()
 			return
 		}
+
 		var before termStart
 		if r.at > 0 {
 			before = r.s.termStartAt(r.s.active().index)
@@ -167,17 +192,23 @@ func (r *recovery) readStateFrame(h header) {
 			r.badStateFrame()
 			return
 		}
+
 		r.addSegment(h, starts)
 		if r.found[r.at].Segment < r.readWholeFrom {
 			r.segmentRead()
 			return
 		}
-		if file := r.found[r.at]; file.Segment == r.synced.Segment {
+
+		file := r.found[r.at]
+		if file.Segment == r.synced.Segment {
+			// A summary may cover only synced bytes, because later ones may be torn. It must also end within
+			// the file, so that recovery still notices a truncated segment.
 			if later, ok := r.s.skipSummarized(r.summary, min(file.Length, r.synced.Length)); ok {
 				st = later
 			}
 		}
-		if r.replayError = r.replayer.RestoreState(st); r.replayError != nil {
+		r.replayError = r.replayer.RestoreState(st)
+		if r.replayError != nil {
 			r.segmentRead()
 			return
 		}
@@ -192,34 +223,47 @@ func (r *recovery) matchesPrevious(fr *Frame, starts []termStart) bool {
 		return true
 	}
 	before := r.s.active()
-	return fr.Index == r.s.last && fr.Base == r.s.next && fr.Term == r.s.lastTerm() &&
-		slices.Equal(starts, r.s.startsAbove(before.index))
+	atEnd := fr.Index == r.s.last && fr.Base == r.s.next && fr.Term == r.s.lastTerm()
+	return atEnd && slices.Equal(starts, r.s.startsAbove(before.index))
 }
 
 // addSegment adds a segment to the store. The parameter starts lists the raft terms that began in
-// the previous segment. They are needed only if recovery skipped that segment's entries.
+// the previous segment.
 func (r *recovery) addSegment(h header, starts []termStart) {
-	s, fr := r.s, &h.frame
+	s := r.s
+	fr := &h.frame
 	if r.at == 0 {
 		s.terms = []termStart{{fr.Index, fr.Term}}
 	} else if r.found[r.at-1].Segment < r.readWholeFrom {
+		// Recovery has skipped the previous segment's entries, which would have added these terms.
 		s.terms = append(s.terms, starts...)
 	}
+
 	s.push(s.newSegment(fr, int64(h.bytes())))
-	s.last, s.next = fr.Index, fr.Base
+	s.last = fr.Index
+	s.next = fr.Base
 }
 
 // readEntries reads the current file's log entries, which follow its state snapshot or its summary.
 func (r *recovery) readEntries(state *Frame) {
 	g := r.s.active()
 	if r.beyondSynced(g.state) {
+		// After a failed sync, the frame may exist only in the page cache.
 		r.s.f.WriteAt(g.name, 0, appendFrame(r.s.group, nil, state))
 	}
 	r.noteEnd(g.length, r.s.last)
+
 	w := &walk{
-		f: r.s.f, group: r.s.group, name: g.name, at: g.edge, end: r.found[r.at].Length, term: r.s.lastTerm(),
-		load:  r.s.limits.MaxLoadBytes,
-		visit: r.addFrames, store: r.s, verifiesCopy: r.verifiesCopy,
+		f:            r.s.f,
+		group:        r.s.group,
+		name:         g.name,
+		at:           g.edge,
+		end:          r.found[r.at].Length,
+		term:         r.s.lastTerm(),
+		load:         r.s.limits.MaxLoadBytes,
+		visit:        r.addFrames,
+		store:        r.s,
+		verifiesCopy: r.verifiesCopy,
 		done: func(err error) {
 			r.readError = err
 			r.segmentRead()
@@ -231,70 +275,84 @@ func (r *recovery) readEntries(state *Frame) {
 // beyondSynced reports whether a frame of the current file ends after the synced position. The
 // argument is the byte position at which the frame ends.
 func (r *recovery) beyondSynced(end int64) bool {
-	segment := r.found[r.at].Segment
-	return segment > r.synced.Segment || segment == r.synced.Segment && end > r.synced.Length
+	at := Position{Segment: r.found[r.at].Segment, Length: end}
+	return at.newer(r.synced)
 }
 
 // noteEnd is called with the end of each frame, and sets foundSyncedEnd if that is exactly the
 // synced position.
 func (r *recovery) noteEnd(end int64, index api.Index) {
 	at := Position{index, r.found[r.at].Segment, end}
-	if r.synced.Index == 0 { // Import knows only the file and its length, so ignore the index
+	if r.synced.Index == 0 {
+		// An Import knows only the file and its length, so the index cannot be compared.
 		at.Index = 0
 	}
-	r.foundSyncedEnd = r.foundSyncedEnd || at == r.synced
+	if at == r.synced {
+		r.foundSyncedEnd = true
+	}
 }
 
-// addFrames replays frames and adds them to the store. It rewrites those after the synced position,
-// because after a failed sync they may exist only in the page cache.
+// addFrames replays frames and adds them to the store. It rewrites those after the synced position.
 func (r *recovery) addFrames(at place, raw []byte, frames []Frame) bool {
-	start, again := at.position, at.position
+	start := at.position
+	rewriteFrom := at.position
 	for i := range frames {
 		fr := &frames[i]
-		if r.replayError = r.replayer.ApplyFrame(*fr); r.replayError != nil {
+		r.replayError = r.replayer.ApplyFrame(*fr)
+		if r.replayError != nil {
 			return false
 		}
 		r.s.noteAppended(*fr)
 		at = at.after(fr)
 		if !r.beyondSynced(at.position) {
-			again = at.position
+			rewriteFrom = at.position
 		}
 		r.noteEnd(at.position, fr.Index)
 	}
-	if again < at.position {
-		r.s.f.WriteAt(r.name(), again, raw[again-start:at.position-start])
+
+	// A sync may have failed in an earlier run. The operating system then still shows the unsynced bytes, but
+	// may never write them to the disk, even if a later sync succeeds.
+	if rewriteFrom < at.position {
+		r.s.f.WriteAt(r.name(), rewriteFrom, raw[rewriteFrom-start:at.position-start])
 	}
 	return true
 }
 
 // segmentRead is called when a file has been read. It goes on to the next file, ends the log here,
-// or fails if synced data is invalid or missing. If reading stopped at a bad frame, the segment's
-// length (g.length) is less than the file's size.
+// or fails if synced data is invalid or missing.
 func (r *recovery) segmentRead() {
 	if r.replayError != nil {
 		r.done(nil, Torn{}, r.replayError)
 		return
 	}
-	g, file := r.s.active(), r.found[r.at]
+
+	g := r.s.active()
+	file := r.found[r.at]
 	if file.Segment < r.readWholeFrom {
-		g.length, g.synced = file.Length, file.Length
+		// Recovery trusts the length of an old file. Reads and the scrub find any damage in it.
+		g.length = file.Length
+		g.synced = file.Length
 		r.at++
 		r.readHeader()
 		return
 	}
+
 	g.synced = r.syncedLength(g)
+	// If reading stopped at a bad frame, the segment is shorter than its file.
 	whole := g.length == file.Length
 	last := r.at == len(r.found)-1
 	follows := !last && r.found[r.at+1].Segment == r.s.last
+	continues := whole && follows
 	switch {
-	case file.Segment < r.synced.Segment && !(whole && follows):
+	case file.Segment < r.synced.Segment && !continues:
 		r.failAsDamaged("%s at %d", g.name, g.length)
 	case file.Segment == r.synced.Segment && !r.foundSyncedEnd:
 		r.failAsDamaged("%s at %d, synced to %d", g.name, g.length, r.synced.Length)
-	case whole && follows:
+	case continues:
 		r.at++
 		r.readHeader()
 	default:
+		// All that was synced has been read. The journal has the entries that the cut may remove.
 		r.cutTail(r.at + 1)
 	}
 }
@@ -309,14 +367,13 @@ func (r *recovery) syncedLength(g *segment) int64 {
 	return 0
 }
 
-// badStateFrame handles a segment whose first frame is invalid. If that frame is known to have been
-// synced, the log is damaged. Otherwise it is a torn write, and the log ends with the previous
-// segment.
+// badStateFrame handles a segment whose first frame is invalid.
 func (r *recovery) badStateFrame() {
 	if r.fileSynced() {
 		r.failAsDamaged("state frame of %s", r.name())
 		return
 	}
+	// A frame that was not known to be synced is a torn write, so the log ends with the previous segment.
 	r.torn.State = true
 	r.cutTail(r.at)
 }
@@ -326,6 +383,7 @@ func (r *recovery) cutTail(from int) {
 	g := r.s.active()
 	end := Position{r.s.last, g.index, g.length}
 	end.assertReaches(r.synced, r.s.folder)
+
 	if r.found[from-1].Length > g.length {
 		r.s.f.Truncate(g.name, g.length)
 		r.torn.Any = true
@@ -334,8 +392,12 @@ func (r *recovery) cutTail(from int) {
 		r.s.f.Remove(fileName(r.s.folder, file.Segment))
 		r.torn.Any = true
 	}
+
 	r.s.checkpointed = r.synced
-	if g.index > r.synced.Segment || from < len(r.found) {
+	// No checkpoint has synced the names of newer files, or the removals above, so the next one must.
+	hasNewerFiles := g.index > r.synced.Segment
+	removedFiles := from < len(r.found)
+	if hasNewerFiles || removedFiles {
 		r.s.nameChanges++
 	}
 	r.done(r.s, r.torn, nil)
@@ -346,6 +408,7 @@ func (r *recovery) name() string { return fileName(r.s.folder, r.found[r.at].Seg
 func (r *recovery) failAsDamaged(format string, args ...any) {
 	err := fmt.Errorf("%w: %s", ErrDamaged, fmt.Sprintf(format, args...))
 	if r.readError != nil && !errors.Is(r.readError, ErrFrame) {
+		// A failed load says nothing about the file's bytes. ErrIO tells the caller that a retry may succeed.
 		err = fmt.Errorf("%w: %w: %w", err, env.ErrIO, r.readError)
 	}
 	r.done(nil, Torn{}, err)

@@ -12,6 +12,9 @@ import (
 	"github.com/reprise-mq/reprise/broker/internal/raftentry"
 )
 
+// ErrDeclined means that the caller of Store.EntriesUnless had no room for a large entry. Ask again later.
+var ErrDeclined = errors.New("segment: no room for a large entry")
+
 // Entries reads raft entries starting at index lo, which must not exceed s.Last(). It reads at
 // least one entry, and stops at maxBytes or at the end of a segment. If retention has dropped the
 // first entry, the error is ErrGone. The callback may run before Entries returns.
@@ -28,10 +31,13 @@ func (s *Store) EntriesUnless(declines func() bool, lo api.Index, maxBytes int, 
 		done(nil, ErrGone)
 		return
 	}
+
 	r := &logRead{
-		s: s, max: maxBytes, declines: declines,
-		wanted: func(fr *Frame) bool { return fr.Index >= lo },
-		done:   func(frames []Frame, _ *Loan, err error) { done(entries(frames), err) },
+		s:        s,
+		max:      maxBytes,
+		declines: declines,
+		wanted:   func(fr *Frame) bool { return fr.Index >= lo },
+		done:     func(frames []Frame, _ *Loan, err error) { done(entries(frames), err) },
 	}
 	s.used = true
 	if cached := s.tail.fromIndex(lo); cached != nil {
@@ -39,6 +45,8 @@ func (s *Store) EntriesUnless(declines func() bool, lo api.Index, maxBytes int, 
 		r.done(r.frames, nil, nil)
 		return
 	}
+
+	// A segment is named after the last entry before it, so the entry lo is in the segment before the nth.
 	n := sort.Search(len(s.segments), func(i int) bool { return s.segments[i].index >= lo })
 	r.start(s.segments[n-1], func(p place) int { return cmp.Compare(p.index, lo) })
 }
@@ -51,18 +59,6 @@ func (s *Store) Read(from api.Offset, maxBytes int, done func([]Frame, error)) {
 	s.Borrow(from, maxBytes, func(frames []Frame, _ *Loan, err error) { done(frames, err) })
 }
 
-// Loan is the memory of frames that were read from the disk.
-type Loan struct{ loads [][]byte }
-
-// Keep makes the frames outlast the read's callback, and returns their memory. The caller may change and
-// recycle it. There is none if the Loan is nil: then the frames are cached, and never change.
-func (l *Loan) Keep() (loads [][]byte) {
-	if l != nil {
-		loads, l.loads = l.loads, nil
-	}
-	return loads
-}
-
 // Borrow is Read for a caller that may want to keep the frames.
 func (s *Store) Borrow(from api.Offset, maxBytes int, done func([]Frame, *Loan, error)) {
 	if from >= s.next {
@@ -72,11 +68,17 @@ func (s *Store) Borrow(from api.Offset, maxBytes int, done func([]Frame, *Loan, 
 		done(nil, nil, ErrGone)
 		return
 	}
+
 	r := &logRead{
-		s: s, max: maxBytes, done: done, lends: true,
+		s:     s,
+		max:   maxBytes,
+		done:  done,
+		lends: true,
+		// A frame without records ends at its base, so the read never wants it.
 		wanted: func(fr *Frame) bool { return fr.nextOffset() > max(from, fr.Base) },
 	}
-	s.used, s.hasReader = true, true
+	s.used = true
+	s.hasReader = true
 	if cached := s.tail.fromOffset(from); cached != nil {
 		r.addWanted(cached)
 		r.done(r.frames, nil, nil)
@@ -87,6 +89,54 @@ func (s *Store) Borrow(from api.Offset, maxBytes int, done func([]Frame, *Loan, 
 
 // Recent reports whether the record at an offset is in memory, so that Read needs no disk.
 func (s *Store) Recent(from api.Offset) bool { return s.tail.fromOffset(from) != nil }
+
+// Locate returns the first offset of the segment that has an offset, which must not be below Start,
+// and the number of later segments.
+func (s *Store) Locate(offset api.Offset) (base api.Offset, later int) {
+	n := s.firstAbove(offset)
+	return s.segments[n-1].base, len(s.segments) - n
+}
+
+// ReadState reads the state frame of one of the later segments that Locate counts; n is 0 for the
+// next one. The error is ErrGone or ErrDamaged.
+func (s *Store) ReadState(offset api.Offset, n int, done func(State, error)) {
+	g := s.segments[s.firstAbove(offset)+n]
+	s.f.Load(g.name, 0, int(g.state), func(data []byte, err error) {
+		if _, held := s.find(g.index); !held {
+			done(State{}, ErrGone)
+			return
+		}
+
+		fr, _, badFrame := DecodeFrame(s.group, data)
+		st, _, badState := decodeState(&fr, termStart{})
+		decodes := err == nil && badFrame == nil && badState == nil
+		beginsSegment := fr.Kind == KindState && fr.Index == g.index
+		if !decodes || !beginsSegment {
+			s.reportDamage(g)
+			done(State{}, fmt.Errorf("%w: state frame of %s", ErrDamaged, g.name))
+			return
+		}
+		done(st, nil)
+	})
+}
+
+// firstAbove returns the position in s.segments of the first segment that begins above an offset.
+func (s *Store) firstAbove(offset api.Offset) int {
+	return sort.Search(len(s.segments), func(i int) bool { return s.segments[i].base > offset })
+}
+
+// Loan is the memory of frames that were read from the disk.
+type Loan struct{ loads [][]byte }
+
+// Keep makes the frames outlast the read's callback, and returns their memory. The caller may change and
+// recycle it. There is none if the Loan is nil: then the frames are cached, and never change.
+func (l *Loan) Keep() (loads [][]byte) {
+	if l != nil {
+		loads = l.loads
+		l.loads = nil
+	}
+	return loads
+}
 
 // logRead holds the state of a Store.Entries or Store.Read call in progress.
 type logRead struct {
@@ -124,7 +174,12 @@ func (r *logRead) addWanted(frames []Frame) bool {
 		r.frames = append(r.frames, *fr)
 		r.size += fr.bytes()
 	}
-	return len(r.frames) == 0 || r.size < r.max && r.skipped < max(r.max, r.s.limits.MinLoadBytes)
+
+	if len(r.frames) == 0 {
+		return true
+	}
+	skippedTooMuch := r.skipped >= max(r.max, r.s.limits.MinLoadBytes)
+	return r.size < r.max && !skippedTooMuch
 }
 
 // fits reports whether the read has room for another frame. The first frame always fits.
@@ -140,24 +195,35 @@ func (r *logRead) start(g *segment, to target) {
 func (r *logRead) readFrom(at place) {
 	g := r.segment
 	w := &walk{
-		f: r.s.f, group: r.s.group, name: g.name, at: at, end: g.length,
-		load: r.loadBytes(at),
-		fits: r.fits, done: r.ended, store: r.s, declines: r.declines,
+		f:        r.s.f,
+		group:    r.s.group,
+		name:     g.name,
+		at:       at,
+		end:      g.length,
+		load:     r.loadBytes(at),
+		fits:     r.fits,
+		done:     r.ended,
+		store:    r.s,
+		declines: r.declines,
 	}
 	w.visit = func(at place, raw []byte, frames []Frame) bool {
 		if len(r.frames) == 0 {
 			r.recycle() // the earlier loads had nothing for this read
 		}
+		// The memory of raft's entries is never recycled, because raft sends or applies them after the read.
 		if r.lends {
 			r.loan.loads = append(r.loan.loads, raw)
 		}
+
 		for i := range frames {
 			next := at.after(&frames[i])
 			g.noteFrame(at, next)
 			at = next
 		}
+
 		more := r.addWanted(frames)
-		if w.load > headerBytes { // otherwise a load has failed, and the walk goes frame by frame
+		// After a failed load, the walk goes frame by frame, and must keep its small loads.
+		if w.load > headerBytes {
 			w.load = r.loadBytes(at)
 		}
 		return more
@@ -169,8 +235,12 @@ func (r *logRead) readFrom(at place) {
 // a frame that the load would cut.
 func (r *logRead) loadBytes(at place) int {
 	g := r.segment
-	end := at.position + min(int64(max(r.max-r.size, g.limits.MinLoadBytes))+g.pointSpacing, int64(g.limits.MaxLoadBytes))
-	if end < g.edge.position && g.pointSpacing == int64(g.limits.PointSpacingBytes) {
+	room := int64(max(r.max-r.size, g.limits.MinLoadBytes))
+	end := at.position + min(room+g.pointSpacing, int64(g.limits.MaxLoadBytes))
+
+	indexed := end < g.edge.position
+	thinned := g.pointSpacing != int64(g.limits.PointSpacingBytes)
+	if indexed && !thinned {
 		// The index is not thinned, so no frame begins more than pointSpacing after its point.
 		last := g.nearest(func(p place) int { return cmp.Compare(p.position, end) })
 		end = min(end, max(last.position, at.position)+g.pointSpacing+headerBytes)
@@ -178,18 +248,20 @@ func (r *logRead) loadBytes(at place) int {
 	return int(end - at.position)
 }
 
-// ended completes the read. If no frame was read, either retention has dropped the segment
-// meanwhile, or it is damaged. The error argument cannot distinguish the two.
+// ended completes the read.
 func (r *logRead) ended(err error) {
 	defer r.recycle()
 	if len(r.frames) > 0 {
-		r.done(r.frames, &r.loan, nil) // these frames are valid; the next read finds any damage after them
+		// These frames are valid whatever the error is. The next read finds any damage after them.
+		r.done(r.frames, &r.loan, nil)
 		return
 	}
 	if errors.Is(err, ErrDeclined) {
 		r.done(nil, nil, err)
 		return
 	}
+
+	// Either retention has dropped the segment meanwhile, or it is damaged. The error cannot tell which.
 	if _, held := r.s.find(r.segment.index); !held {
 		r.done(nil, nil, ErrGone)
 		return
@@ -210,4 +282,54 @@ func entries(frames []Frame) []*raftpb.Entry {
 		es[i] = raftentry.New(uint64(fr.Term), uint64(fr.Index), fr.Type, fr.Data).WithSum(fr.Sum())
 	}
 	return es
+}
+
+// target compares a place with the raft index or the offset that a read wants. The result is
+// negative if the place lies before it, and positive if the place lies beyond it.
+type target func(place) int
+
+// seek finds the place in g from which to read for a target. Beyond the indexed part of the file, it
+// goes from header to header, and extends the index. It does not read the data of large frames.
+func (s *Store) seek(g *segment, to target, done func(place)) {
+	at := g.nearest(to)
+	indexed := at != g.edge || to(at) == 0
+	if indexed {
+		done(at)
+		return
+	}
+	s.skipFrames(g, g.edge, s.limits.MinLoadBytes, to, done)
+}
+
+// skipFrames loads the given number of bytes at a place, and skips the frames whose headers are in
+// them. The search continues with further loads, up to the frame that holds the target.
+func (s *Store) skipFrames(g *segment, at place, load int, to target, done func(place)) {
+	start := at.position
+	s.f.Load(g.name, start, int(min(int64(load), g.length-start)), func(data []byte, err error) {
+		// The search just stops at anything that it cannot read. The read that follows then finds the damage.
+		if err != nil || len(data) < headerBytes {
+			done(at)
+			return
+		}
+
+		var h header
+		for at.position-start+headerBytes <= int64(len(data)) {
+			h, err = decodeHeader(s.group, data[at.position-start:])
+			next := place{at.position + int64(h.bytes()), at.index + 1, h.frame.nextOffset()}
+			valid := err == nil && at.fits(&h.frame)
+			isLast := next.position >= g.length
+			if !valid || isLast || to(next) > 0 {
+				done(at)
+				return
+			}
+			g.noteFrame(at, next)
+			at = next
+		}
+
+		// The next frames are probably about as large as the last one.
+		if h.bytes() >= s.limits.SkippedBytes {
+			s.skipFrames(g, at, headerBytes, to, done)
+		} else {
+			s.skipFrames(g, at, min(4*max(load, s.limits.MinLoadBytes), s.limits.MaxLoadBytes), to, done)
+		}
+	})
 }

@@ -26,6 +26,7 @@ func (s *Store) FileToRepair(index api.Index) (DamagedFile, bool) {
 	case i == len(s.segments)-1:
 		return DamagedFile{File: File{index, s.segments[i].length}}, true
 	}
+	// The damage may be that the file is too short, so only the next segment can say where the file ends.
 	return DamagedFile{File: File{index, s.segments[i].length}, Last: s.segments[i+1].index}, true
 }
 
@@ -40,14 +41,71 @@ func (s *Store) EndOf(index api.Index) api.Offset {
 }
 
 // Repaired updates a segment's length, because a repair cuts the file off after its last entry.
-// Repaired does nothing for a file that was the active segment (file.Last is 0), because that file
-// may have grown meanwhile.
+// Repaired does nothing for a file that was the active segment.
 func (s *Store) Repaired(file DamagedFile) {
-	if i, held := s.find(file.Segment); held && file.Last > 0 {
+	i, held := s.find(file.Segment)
+	// If Last is 0, the file was the active segment, and may have grown during its repair.
+	if held && file.Last > 0 {
 		g := s.segments[i]
-		g.length, g.synced = file.Length, min(g.synced, file.Length)
+		g.length = file.Length
+		g.synced = min(g.synced, file.Length)
 		g.repaired = true
 	}
+}
+
+// Missing reports whether the log's oldest file has been lost, that is, whether the remaining files
+// lack something that must be kept. If so, it returns the file that belongs just before them.
+func (s *Store) Missing(keep Keep) (DamagedFile, bool) {
+	first := s.segments[0]
+	// The other files do not show the loss, because retention removes the oldest files, too. So the caller has
+	// to say what the log must still have.
+	if !keep.reachesBefore(first) || first.previous == 0 {
+		return DamagedFile{}, false
+	}
+	return DamagedFile{File: File{Segment: first.previous}, Last: first.index}, true
+}
+
+// Prepend adds a repaired file at the beginning of the log. done gets false if this fails: a file
+// may be unreadable, or retention may meanwhile have dropped the file that follows.
+func (s *Store) Prepend(file DamagedFile, done func(bool)) {
+	first := s.segments[0]
+	readState(s.log(), file.File, func(older *Frame, err error) {
+		if err != nil {
+			done(false)
+			return
+		}
+		readState(s.log(), File{first.index, first.length}, func(newer *Frame, err error) {
+			if err != nil {
+				s.reportDamage(first)
+				done(false)
+				return
+			}
+			// Retention may have dropped the first segment during the loads. The file would then leave a gap.
+			stillFirst := first == s.segments[0]
+			done(stillFirst && s.prepend(file, older, newer))
+		})
+	})
+}
+
+// prepend adds a file at the beginning of the log. It takes two state frames: older is that of the
+// added file, and newer is that of the next file. The newer frame lists the raft terms that began
+// in the added file. prepend returns false if the two frames are inconsistent.
+func (s *Store) prepend(file DamagedFile, older, newer *Frame) bool {
+	begin := termStart{older.Index, older.Term}
+	_, starts, err := decodeState(newer, begin)
+	precedes := previousSegment(newer) == older.Index && older.Base <= newer.Base && older.Term <= newer.Term
+	if err != nil || !precedes {
+		return false
+	}
+
+	g := s.newSegment(older, int64(older.bytes()))
+	g.length = file.Length
+	g.synced = file.Length
+	s.segments = append([]*segment{g}, s.segments...)
+	// The first element of terms marked where the log began, which need not be where a term began.
+	s.terms = append(append([]termStart{begin}, starts...), s.terms[1:]...)
+	s.touch(g)
+	return true
 }
 
 // Repair repairs one file of a log with bytes from other replicas, which have the same file. The
@@ -75,8 +133,15 @@ type Repair struct {
 // NewRepair starts to repair a file of a folder. If the file is missing, it is created as soon as a
 // peer has sent the first whole frame.
 func NewRepair(log Log, file DamagedFile, done func(*Repair, error)) {
-	r := &Repair{group: log.Group, f: log.Files, folder: log.Folder, name: fileName(log.Folder, file.Segment), file: file, size: -1}
-	r.noteCopied = log.noteCopied
+	r := &Repair{
+		group:      log.Group,
+		f:          log.Files,
+		folder:     log.Folder,
+		name:       fileName(log.Folder, file.Segment),
+		file:       file,
+		size:       -1,
+		noteCopied: log.noteCopied,
+	}
 	r.f.List(r.folder, func(entries []env.FileInfo, err error) {
 		for _, e := range entries {
 			if e.Name == r.name {
@@ -105,15 +170,12 @@ func (r *Repair) Next(max int) (position int64, length int, ok bool) {
 	return position, length, length > 0
 }
 
-// complete reports whether the repair has written the entry r.file.Last. It is always false for the
-// log's newest file, whose end is given by a length instead.
-func (r *Repair) complete() bool { return r.file.Last > 0 && r.at.index > r.file.Last }
-
 // Write takes a peer's answer, and writes the complete frames in it. ErrDamaged means that the peer
 // has sent wrong bytes. The caller must then ask another peer for the whole file.
 func (r *Repair) Write(data []byte) error {
 	written := 0
 	defer func() { r.noteCopied(r.name, written) }()
+
 	r.partial = append(r.partial, data...)
 	for len(r.partial) >= headerBytes && !r.complete() {
 		h, err := decodeHeader(r.group, r.partial)
@@ -128,20 +190,41 @@ func (r *Repair) Write(data []byte) error {
 		if err != nil {
 			return r.reject()
 		}
+
+		// Only a whole and valid frame is written, so a crash or a damaged copy makes nothing worse.
 		r.create()
 		r.f.WriteAt(r.name, r.at.position, r.partial[:n:n])
 		r.partial = r.partial[n:]
 		written += n
 		r.advance(&fr)
 	}
+
 	if r.complete() {
 		r.partial = nil // ignore any bytes that the peer has sent after the last frame
 	}
-	if _, _, more := r.Next(1); !more && len(r.partial) > 0 {
+	_, _, more := r.Next(1)
+	if !more && len(r.partial) > 0 {
+		// The peer's bytes end inside a frame, where the file must end with a whole one.
 		return r.reject()
 	}
 	return nil
 }
+
+// Finish truncates the repaired file after its last entry, and syncs it. The callback gets the file
+// with its new length, and the raft index that names the preceding segment.
+func (r *Repair) Finish(done func(file DamagedFile, before api.Index, err error)) {
+	if r.complete() {
+		r.file.Length = r.at.position
+		if r.size > r.file.Length {
+			r.f.Truncate(r.name, r.file.Length)
+		}
+	}
+	SyncFile(r.f, r.folder, r.file.Segment, func(err error) { done(r.file, r.previous, err) })
+}
+
+// complete reports whether the repair has written the entry r.file.Last. It is always false for the
+// log's newest file, whose end is given by a length instead.
+func (r *Repair) complete() bool { return r.file.Last > 0 && r.at.index > r.file.Last }
 
 // create creates the file if it is missing.
 func (r *Repair) create() {
@@ -160,7 +243,7 @@ func (r *Repair) belongs(h *header) bool {
 	if r.at.position == 0 {
 		return fr.Kind == KindState && fr.Index == r.file.Segment
 	}
-	return fr.Kind != KindState && fr.Index == r.at.index && fr.Base == r.at.offset && fr.Term >= r.term
+	return r.at.fits(fr) && fr.Term >= r.term
 }
 
 // advance moves r.at to the end of a frame.
@@ -168,29 +251,20 @@ func (r *Repair) advance(fr *Frame) {
 	if fr.Kind == KindState {
 		r.previous = previousSegment(fr)
 	}
-	r.at, r.term = place{r.at.position + int64(fr.bytes()), fr.Index + 1, fr.nextOffset()}, fr.Term
+	r.at = place{r.at.position + int64(fr.bytes()), fr.Index + 1, fr.nextOffset()}
+	r.term = fr.Term
 }
 
 // reject makes the repair begin again, because a peer has sent wrong bytes.
 func (r *Repair) reject() error {
 	at := r.at.position
-	r.at, r.term, r.partial = place{}, 0, nil
+	r.at = place{}
+	r.term = 0
+	r.partial = nil
 	return fmt.Errorf("%w: a peer's copy of %s at %d", ErrDamaged, r.name, at)
 }
 
-// Finish truncates the repaired file after its last entry, and syncs it. The callback gets the file
-// with its new length, and the raft index that names the preceding segment.
-func (r *Repair) Finish(done func(file DamagedFile, before api.Index, err error)) {
-	if r.complete() {
-		r.file.Length = r.at.position
-		if r.size > r.file.Length {
-			r.f.Truncate(r.name, r.file.Length)
-		}
-	}
-	SyncFile(r.f, r.folder, r.file.Segment, func(err error) { done(r.file, r.previous, err) })
-}
-
-// SyncFile syncs a file of a log, and then the folder, because a repair may have created the file.
+// SyncFile syncs a file of a log, and then the folder.
 func SyncFile(f *files.Files, folder string, index api.Index, done func(error)) {
 	name := fileName(folder, index)
 	f.Sync(name, func(err error) {
@@ -198,17 +272,9 @@ func SyncFile(f *files.Files, folder string, index api.Index, done func(error)) 
 			done(wrap("sync", name, err))
 			return
 		}
+		// A repair may have created the file, whose name is then not durable yet.
 		f.Sync(folder, func(err error) { done(wrap("sync", folder, err)) })
 	})
-}
-
-// previousSegment takes the first frame of a segment, which holds the saved state, and returns the
-// raft index that names the preceding segment. It returns 0 if the log began with this segment.
-func previousSegment(state *Frame) api.Index {
-	if state.Count == 0 {
-		return 0
-	}
-	return state.Index - api.Index(state.Count)
 }
 
 // List returns the files of a log, oldest first. The log need not be open.
@@ -218,19 +284,9 @@ func List(f *files.Files, folder string, done func([]File, error)) {
 	})
 }
 
-func segmentsIn(folder string, entries []env.FileInfo) (found []File) {
-	for _, e := range entries {
-		if index, ok := parseName(folder, e.Name); ok {
-			found = append(found, File{index, e.Size})
-		}
-	}
-	return found
-}
-
 // RemoveUpTo removes the files of a log up to the index last. It is for damaged files that need no
 // repair any more, because retention has dropped them. No open store may use these files.
-// RemoveUpTo removes the oldest file first, and syncs each removal before the next. So a crash
-// leaves no gap.
+// A crash during the removal leaves no gap in the log.
 func RemoveUpTo(f *files.Files, folder string, last api.Index, done func(error)) {
 	f.List(folder, func(entries []env.FileInfo, err error) {
 		i := slices.IndexFunc(entries, func(e env.FileInfo) bool {
@@ -241,6 +297,9 @@ func RemoveUpTo(f *files.Files, folder string, last api.Index, done func(error))
 			done(wrap("list", folder, err))
 			return
 		}
+
+		// The oldest file goes first, and each removal is synced before the next. Otherwise a crash could
+		// leave a gap.
 		f.Remove(entries[i].Name)
 		f.Sync(folder, func(err error) {
 			if err != nil {
@@ -278,12 +337,19 @@ func checkFile(log Log, file DamagedFile, done func(file DamagedFile, before api
 			return
 		}
 		w := &walk{
-			f: log.Files, group: log.Group, name: file.Name(log.Folder), at: place{int64(fr.bytes()), fr.Index + 1, fr.Base}, end: file.Length, term: fr.Term,
+			f:     log.Files,
+			group: log.Group,
+			name:  file.Name(log.Folder),
+			at:    place{int64(fr.bytes()), fr.Index + 1, fr.Base},
+			end:   file.Length,
+			term:  fr.Term,
 			load:  log.Limits.OrDefault().MaxLoadBytes,
 			visit: func(place, []byte, []Frame) bool { return true },
 		}
 		w.done = func(err error) {
-			done(file, previousSegment(fr), err == nil && (file.Last == 0 || w.at.index == file.Last+1))
+			// A file that was cut between two frames has only valid frames, but lacks its last entry.
+			endsRight := file.Last == 0 || w.at.index == file.Last+1
+			done(file, previousSegment(fr), err == nil && endsRight)
 		}
 		w.loadNext(0)
 	})
@@ -291,17 +357,19 @@ func checkFile(log Log, file DamagedFile, done func(file DamagedFile, before api
 
 // readState reads the first frame of a segment file, which holds the state machine's saved state.
 func readState(log Log, file File, done func(*Frame, error)) {
-	f, name := log.Files, file.Name(log.Folder)
+	f := log.Files
+	name := file.Name(log.Folder)
 	f.Load(name, 0, headerBytes, func(data []byte, err error) {
 		if err != nil {
 			done(nil, fmt.Errorf("load %s: %w", name, err))
 			return
 		}
 		h, err := decodeHeader(log.Group, data)
-		if err != nil || h.frame.Kind != KindState || h.frame.Index != file.Segment || int64(h.bytes()) > file.Length {
+		if err != nil || !h.begins(file) {
 			done(nil, ErrFrame)
 			return
 		}
+
 		f.Load(name, headerBytes, h.data, func(data []byte, err error) {
 			if err != nil {
 				done(nil, fmt.Errorf("load %s: %w", name, err))
@@ -311,4 +379,22 @@ func readState(log Log, file File, done func(*Frame, error)) {
 			done(&fr, err)
 		})
 	})
+}
+
+// previousSegment takes the first frame of a segment, which holds the saved state, and returns the
+// raft index that names the preceding segment. It returns 0 if the log began with this segment.
+func previousSegment(state *Frame) api.Index {
+	if state.Count == 0 {
+		return 0
+	}
+	return state.Index - api.Index(state.Count)
+}
+
+func segmentsIn(folder string, entries []env.FileInfo) (found []File) {
+	for _, e := range entries {
+		if index, ok := parseName(folder, e.Name); ok {
+			found = append(found, File{index, e.Size})
+		}
+	}
+	return found
 }

@@ -70,12 +70,16 @@ func (v *salvager) findAnchor(n int) {
 			v.findAnchor(n - 1)
 			return
 		}
+
 		v.anchor = Position{fr.Index, fr.Index, int64(fr.bytes())}
 		if fr.Index != v.Synced.Segment {
 			v.trusted = v.anchor
 		}
-		for bytes := v.found[n].Length; n > 0 && bytes < v.HistoryBytes; n-- {
-			bytes += v.found[n-1].Length
+
+		bytes := v.found[n].Length
+		for n > 0 && bytes < v.HistoryBytes {
+			n--
+			bytes += v.found[n].Length
 		}
 		v.replayFrom = v.found[n].Segment
 		v.open()
@@ -85,28 +89,36 @@ func (v *salvager) findAnchor(n int) {
 func (v *salvager) open() {
 	var r *recovery
 	r = newRecovery(v.Log, v.trusted, v.Replayer, func(s *Store, _ Torn, err error) {
+		inEntries := len(r.s.segments) > r.at
 		switch {
 		case err == nil:
 			v.done(v.result(s), nil)
-		case errors.Is(err, ErrDamaged) && v.avoid(r.at, len(r.s.segments) > r.at):
+		case errors.Is(err, ErrDamaged) && v.avoid(r.at, inEntries):
 			v.open()
 		default:
 			v.done(Salvaged{}, err)
 		}
 	})
-	r.found, r.readWholeFrom = v.found, v.replayFrom
+	r.found = v.found
+	r.readWholeFrom = v.replayFrom
 	r.listed()
 }
 
 // avoid prepares the next attempt after a failure in found[n]. inEntries says that the file's state
 // frame was accepted. avoid returns false if there is nothing left to give up.
 func (v *salvager) avoid(n int, inEntries bool) bool {
-	switch segment := v.found[n].Segment; {
-	case segment < v.anchor.Segment && segment >= v.replayFrom:
-		v.damaged, v.replayFrom = append(v.damaged, segment), v.found[n+1].Segment
+	segment := v.found[n].Segment
+	inHistory := segment < v.anchor.Segment && segment >= v.replayFrom
+	switch {
+	case inHistory:
+		// The next state frame supersedes this file's entries, so the log opens without replaying them.
+		v.damaged = append(v.damaged, segment)
+		v.replayFrom = v.found[n+1].Segment
 	case inEntries && v.trusted != v.anchor:
+		// Recovery cuts the log at damage beyond the trusted position, instead of failing.
 		v.trusted = v.anchor
-	case n > 0: // the file may be intact, and its predecessor missing
+	case n > 0:
+		// The file may be intact, and its predecessor missing. So only the older files are given up.
 		v.found = v.found[n:]
 	case segment < v.anchor.Segment:
 		v.found = v.found[1:]
@@ -131,8 +143,10 @@ func CutAfter(log Log, end File, done func(error)) {
 			done(wrap("list", log.Folder, err))
 			return
 		}
+
 		if _, exists := findSummary(log.Folder, entries); exists {
-			log.Files.Remove(log.Folder + summaryName) // other entries may take the place of those that it covers
+			// Other entries may take the place of those that the summary covers.
+			log.Files.Remove(log.Folder + summaryName)
 		}
 		found := segmentsIn(log.Folder, entries)
 		for _, file := range found {
@@ -140,11 +154,13 @@ func CutAfter(log Log, end File, done func(error)) {
 				log.Files.Remove(file.Name(log.Folder))
 			}
 		}
+
 		i := slices.IndexFunc(found, func(f File) bool { return f.Segment == end.Segment })
 		if i < 0 {
 			log.Files.Sync(log.Folder, done)
 			return
 		}
+		// Truncate would extend a shorter file with zeros.
 		log.Files.Truncate(end.Name(log.Folder), min(end.Length, found[i].Length))
 		SyncFile(log.Files, log.Folder, end.Segment, done)
 	})

@@ -1,6 +1,8 @@
 package segment
 
-import "github.com/reprise-mq/reprise/broker/api"
+import (
+	"github.com/reprise-mq/reprise/broker/api"
+)
 
 // scrub is the progress of the search for damage in files that nobody reads. At the end of the log,
 // the search begins again.
@@ -22,17 +24,11 @@ type scrub struct {
 // gets the raft index by which the segment file is named.
 func (s *Store) OnDamage(found func(api.Index)) { s.onDamage = found }
 
-// reportDamage calls onDamage for a damaged file, if the log still has it.
-func (s *Store) reportDamage(g *segment) {
-	if _, held := s.find(g.index); held && s.onDamage != nil {
-		s.onDamage(g.index)
-	}
-}
-
 // Scrub checks the next part of the log, about as many bytes as given. It reports a damaged file to
 // the function that OnDamage has set, and continues with the next file. If the previous call is
 // unfinished, Scrub does nothing.
 func (s *Store) Scrub(bytes int) {
+	// A large frame is read whole. The calls after it pause, so that the scrub keeps its rate.
 	if s.scrub.ahead >= int64(bytes) {
 		s.scrub.ahead -= int64(bytes)
 		return
@@ -53,6 +49,7 @@ func (s *Store) scrubNext() {
 	}
 	g := s.segments[i]
 	s.scrub.segment = g.index
+
 	if s.scrub.at.position == 0 {
 		readState(s.log(), File{g.index, g.length}, func(fr *Frame, err error) {
 			if err != nil {
@@ -64,9 +61,16 @@ func (s *Store) scrubNext() {
 		})
 		return
 	}
+
 	w := &walk{
-		f: s.f, group: s.group, name: g.name, at: s.scrub.at, end: g.length, term: s.scrub.term,
-		load: int(min(s.scrub.left, int64(s.limits.MaxLoadBytes))), store: s,
+		f:     s.f,
+		group: s.group,
+		name:  g.name,
+		at:    s.scrub.at,
+		end:   g.length,
+		term:  s.scrub.term,
+		load:  int(min(s.scrub.left, int64(s.limits.MaxLoadBytes))),
+		store: s,
 	}
 	w.done = func(err error) {
 		if err == nil {
@@ -81,10 +85,14 @@ func (s *Store) scrubNext() {
 // place is not the end of g.
 func (s *Store) checkEnd(g *segment, at place) error {
 	i, held := s.find(g.index)
-	if !held || i == len(s.segments)-1 || at.position < g.length {
+	hasNext := held && i < len(s.segments)-1
+	if !hasNext || at.position < g.length {
 		return nil
 	}
-	if next := s.segments[i+1]; at.index != next.index+1 || at.offset != next.base {
+
+	// A file that was cut between two frames has only valid frames. Only the next state frame shows the loss.
+	next := s.segments[i+1]
+	if at.index != next.index+1 || at.offset != next.base {
 		return ErrFrame
 	}
 	return nil
@@ -96,16 +104,29 @@ func (s *Store) scrubbedTo(g *segment, at place, term api.Term, err error) {
 	if err != nil {
 		s.reportDamage(g)
 	}
+
 	s.scrub.left -= max(at.position-s.scrub.at.position, headerBytes)
 	s.scrub.ahead = -s.scrub.left - int64(s.limits.MinLoadBytes) // less costs the disk next to nothing
-	s.scrub.at, s.scrub.term = at, term
+	s.scrub.at = at
+	s.scrub.term = term
+
+	// The scrub goes on after a damaged file, because that file's repair may take long, and others may be damaged.
 	if err != nil || at.position >= g.length {
-		s.scrub.segment, s.scrub.at = g.index+1, place{}
+		// This index need not name a file. scrubNext takes the first segment from there on.
+		s.scrub.segment = g.index + 1
+		s.scrub.at = place{}
 		if g == s.active() {
 			s.scrub.left = 0
 		}
 	}
 	if s.scrub.left > 0 {
 		s.scrubNext()
+	}
+}
+
+// reportDamage calls onDamage for a damaged file, if the log still has it.
+func (s *Store) reportDamage(g *segment) {
+	if _, held := s.find(g.index); held && s.onDamage != nil {
+		s.onDamage(g.index)
 	}
 }

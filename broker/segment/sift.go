@@ -29,16 +29,18 @@ func Sift(log Log, synced api.Index, visit func(Found), done func(error)) {
 			done(err)
 			return
 		}
-		(&sifter{log: log, synced: synced, files: found, visit: visit, done: done}).run()
+		s := &sifter{log: log, synced: synced, files: found, visit: visit, done: done}
+		s.run()
 	})
 }
 
+// sifter is an unfinished call of Sift.
 type sifter struct {
 	log    Log
 	synced api.Index
-	// window has bytes of files[0] from position on. skipped counts those since its last frame.
+	// buffer has bytes of files[0] from position on. skipped counts those since its last frame.
 	files             []File
-	window            []byte
+	buffer            []byte
 	position, skipped int64
 	last              Frame
 	visit             func(Found)
@@ -49,22 +51,34 @@ func (s *sifter) run() {
 	for len(s.files) > 0 {
 		file := s.files[0]
 		left := file.Length - s.position
-		h, err := decodeHeader(s.log.Group, s.window)
-		valid, need := err == nil && s.follows(&h.frame), int64(headerBytes)
+		h, err := decodeHeader(s.log.Group, s.buffer)
+		valid := err == nil && s.follows(&h.frame)
+		need := int64(headerBytes)
 		if valid {
 			need = min(left, int64(h.bytes()))
 		}
+
+		// After the synced entry, a file may have data that was written ahead, in which a client may have
+		// forged a frame. So the search for a header must not go there.
+		searchesUnsynced := s.skipped > 0 && s.last.Index >= s.synced
 		switch {
-		case left < headerBytes || s.skipped > 0 && s.last.Index >= s.synced:
-			s.files, s.window, s.position, s.skipped = s.files[1:], nil, 0, 0
-		case int64(len(s.window)) < need:
+		case left < headerBytes || searchesUnsynced:
+			s.files = s.files[1:]
+			s.buffer = nil
+			s.position = 0
+			s.skipped = 0
+		case int64(len(s.buffer)) < need:
 			s.loadUpTo(s.position+min(left, max(need, MaxCopyBytes)), s.run)
 			return
 		case valid:
-			s.take(h, s.window[headerBytes:need])
-			s.window, s.position, s.skipped = s.window[need:], s.position+need, 0
+			s.take(h, s.buffer[headerBytes:need])
+			s.buffer = s.buffer[need:]
+			s.position += need
+			s.skipped = 0
 		default:
-			s.window, s.position, s.skipped = s.window[1:], s.position+1, s.skipped+1
+			s.buffer = s.buffer[1:]
+			s.position++
+			s.skipped++
 		}
 	}
 	s.done(nil)
@@ -72,24 +86,32 @@ func (s *sifter) run() {
 
 // follows reports whether a frame can be the next, given how many fit into the skipped bytes.
 func (s *sifter) follows(fr *Frame) bool {
-	if fr.Base < s.last.nextOffset() || fr.Term < s.last.Term || (fr.Kind == KindState) != (s.position == 0) {
+	goesBack := fr.Base < s.last.nextOffset() || fr.Term < s.last.Term
+	misplaced := (fr.Kind == KindState) != (s.position == 0)
+	if goesBack || misplaced {
 		return false
 	}
-	previous, limit := max(s.last.Index, s.files[0].Segment), api.Index(math.MaxUint64)
+
+	previous := max(s.last.Index, s.files[0].Segment)
 	if fr.Kind == KindState {
 		return fr.Index == previous
 	}
+
+	limit := api.Index(math.MaxUint64)
 	if len(s.files) > 1 {
 		limit = s.files[1].Segment
 	}
-	return previous < fr.Index && fr.Index <= min(limit, previous+1+api.Index(s.skipped/headerBytes))
+	// Each entry in the skipped bytes took at least a header.
+	mostSkipped := api.Index(s.skipped / headerBytes)
+	return previous < fr.Index && fr.Index <= min(limit, previous+1+mostSkipped)
 }
 
 func (s *sifter) take(h header, data []byte) {
 	s.last = h.frame
 	found := Found{Frame: h.frame, Next: h.frame.nextOffset()}
 	if fr, err := h.withData(data); err == nil {
-		found.Frame, found.Intact = fr, true
+		found.Frame = fr
+		found.Intact = true
 		found.Place = Extent{fr.Index, s.files[0].Segment, s.position + headerBytes, int64(h.data), h.crc}
 	}
 	if found.Intact && found.Kind == KindState {
@@ -100,18 +122,21 @@ func (s *sifter) take(h header, data []byte) {
 	s.visit(found)
 }
 
-// loadUpTo extends the window. It halves a read that fails, and takes zeros for an unreadable sector.
+// loadUpTo extends the buffer. It halves a read that fails, and takes zeros for an unreadable sector.
 func (s *sifter) loadUpTo(end int64, then func()) {
-	from := s.position + int64(len(s.window))
+	from := s.position + int64(len(s.buffer))
 	s.log.Files.Load(s.files[0].Name(s.log.Folder), from, int(end-from), func(data []byte, err error) {
 		if err != nil || int64(len(data)) < end-from {
-			if first, last := from/sectorBytes, (end-1)/sectorBytes; first < last {
-				s.loadUpTo((first+last+1)/2*sectorBytes, func() { s.loadUpTo(end, then) })
+			firstSector := from / sectorBytes
+			lastSector := (end - 1) / sectorBytes
+			if firstSector < lastSector {
+				middle := (firstSector + lastSector + 1) / 2 * sectorBytes
+				s.loadUpTo(middle, func() { s.loadUpTo(end, then) })
 				return
 			}
 			data = make([]byte, end-from)
 		}
-		s.window = append(s.window, data...)
+		s.buffer = append(s.buffer, data...)
 		then()
 	})
 }

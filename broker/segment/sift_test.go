@@ -26,7 +26,7 @@ func FuzzSift(f *testing.F) {
 		copy(file[at%uint(len(file)):], damage)
 		intact := map[api.Index]bool{}
 		s := sifter{
-			log: Log{Group: testGroup}, synced: state.Index + frames, window: file,
+			log: Log{Group: testGroup}, synced: state.Index + frames, buffer: file,
 			files: []File{{Segment: state.Index, Length: int64(len(file))}},
 			visit: func(found Found) { intact[found.Index] = found.Intact }, done: func(error) {},
 		}

@@ -57,12 +57,14 @@ func decodeState(fr *Frame, before termStart) (State, []termStart, error) {
 	starts, ok := readStarts(r, before)
 	conf, sorted := readConf(r)
 	st := State{Index: fr.Index, Term: fr.Term, Next: fr.Base, Conf: conf, Machine: r.Bytes()}
-	if r.Close() != nil || !ok || !sorted {
+	ordered := ok && sorted
+	if r.Close() != nil || !ordered {
 		return State{}, nil, ErrFrame
 	}
 	if before.index == 0 {
 		return st, nil, nil
 	}
+
 	newest := before
 	if len(starts) > 0 {
 		newest = starts[len(starts)-1]
@@ -79,8 +81,9 @@ func readStarts(r *codec.Reader, before termStart) ([]termStart, bool) {
 	n := r.Count(2)
 	starts := make([]termStart, 0, n)
 	for range n {
-		index, term := r.Uvarint(), r.Uvarint()
-		if index == 0 || term == 0 || index > math.MaxUint64-uint64(before.index) || term > math.MaxUint64-uint64(before.term) {
+		index := r.Uvarint()
+		term := r.Uvarint()
+		if !ascends(uint64(before.index), index) || !ascends(uint64(before.term), term) {
 			return nil, false
 		}
 		before = termStart{before.index + api.Index(index), before.term + api.Term(term)}
@@ -93,6 +96,7 @@ func appendConf(b []byte, c *raftpb.ConfState) []byte {
 	for _, ids := range [][]uint64{c.GetVoters(), c.GetLearners(), c.GetVotersOutgoing(), c.GetLearnersNext()} {
 		b = codec.AppendUvarint(b, uint64(len(ids)))
 		last := uint64(0)
+		// All replicas must write the same bytes, in whichever order they have the ids.
 		for _, id := range slices.Sorted(slices.Values(ids)) {
 			if id <= last {
 				panic(fmt.Sprintf("segment: raft id %d twice or zero in a configuration", id))
@@ -111,7 +115,7 @@ func readConf(r *codec.Reader) (*raftpb.ConfState, bool) {
 		last := uint64(0)
 		for range r.Count(1) {
 			step := r.Uvarint()
-			if step == 0 || step > math.MaxUint64-last {
+			if !ascends(last, step) {
 				return nil, false
 			}
 			last += step
@@ -121,3 +125,6 @@ func readConf(r *codec.Reader) (*raftpb.ConfState, bool) {
 	c.AutoLeave = new(r.Bool())
 	return c, true
 }
+
+// ascends reports whether adding a decoded difference to last gives a higher number, without an overflow.
+func ascends(last, step uint64) bool { return step > 0 && step <= math.MaxUint64-last }

@@ -38,7 +38,10 @@ type Position struct {
 }
 
 func (p Position) newer(than Position) bool {
-	return p.Segment > than.Segment || p.Segment == than.Segment && p.Length > than.Length
+	if p.Segment != than.Segment {
+		return p.Segment > than.Segment
+	}
+	return p.Length > than.Length
 }
 
 // assertReaches checks that the log in a folder, which is about to end at p, has all that a checkpoint has synced.
@@ -111,7 +114,8 @@ type Store struct {
 // Checkpoint.
 func Create(log Log, first State) *Store {
 	s := newStore(log)
-	s.last, s.next = first.Index, first.Next
+	s.last = first.Index
+	s.next = first.Next
 	s.terms = []termStart{{first.Index, first.Term}}
 	s.beginSegment(encodeState(&first, 0, termStart{}, nil))
 	return s
@@ -125,12 +129,16 @@ func newStore(log Log) *Store {
 // Append writes the next entry, whose data must not change afterwards. If the disk fails, the next
 // Checkpoint returns the error.
 func (s *Store) Append(fr Frame) {
-	if fr.Kind == KindState || fr.Index != s.last+1 || fr.Base != s.next || fr.Term < s.lastTerm() {
-		panic(fmt.Sprintf("segment: frame of kind %d, index %d, term %d, base %d does not follow index %d, term %d, next offset %d",
+	follows := fr.Index == s.last+1 && fr.Base == s.next && fr.Term >= s.lastTerm()
+	if fr.Kind == KindState || !follows {
+		panic(fmt.Sprintf(
+			"segment: frame of kind %d, index %d, term %d, base %d does not follow index %d, term %d, next offset %d",
 			fr.Kind, fr.Index, fr.Term, fr.Base, s.last, s.lastTerm(), s.next))
 	}
+
 	header := appendHeader(s.group, make([]byte, 0, headerBytes), &fr, fr.Sum())
 	if len(s.ahead) > 0 {
+		// The file ends with data that was written ahead, so the frame does not belong at the file's end.
 		s.appendBeforeEnd(header, &fr)
 	} else {
 		s.f.Append(s.active().name, header, fr.Data)
@@ -146,12 +154,14 @@ func (s *Store) Full(segmentBytes uint64) bool { return s.FullAfter(0, segmentBy
 // full.
 func (s *Store) FullAfter(bytes int64, segmentBytes uint64) bool {
 	a := s.active()
-	return uint64(a.length+bytes-a.state) >= max(segmentBytes, stateFactor*uint64(a.state))
+	entryBytes := uint64(a.length + bytes - a.state)
+	return entryBytes >= max(segmentBytes, stateFactor*uint64(a.state))
 }
 
 // Roll starts the next segment. st is the state after the last entry.
 func (s *Store) Roll(st State) {
-	if st.Index != s.last || st.Term != s.lastTerm() || st.Next != s.next {
+	atEnd := st.Index == s.last && st.Term == s.lastTerm() && st.Next == s.next
+	if !atEnd {
 		panic(fmt.Sprintf("segment: state of index %d, term %d, next %d where the log has index %d, term %d, next %d",
 			st.Index, st.Term, st.Next, s.last, s.lastTerm(), s.next))
 	}
@@ -162,6 +172,7 @@ func (s *Store) Roll(st State) {
 	if s.last == before {
 		panic(fmt.Sprintf("segment: rolled at index %d, with no entry in the segment", before))
 	}
+
 	s.beginSegment(encodeState(&st, int32(s.last-before), s.termStartAt(before), s.startsAbove(before)))
 }
 
@@ -191,6 +202,14 @@ func (s *Store) Term(i api.Index) (api.Term, bool) {
 		return 0, false
 	}
 	return s.termStartAt(i).term, true
+}
+
+// Backlog reports the store's unfinished work, and frames that its cache does not know of.
+func (s *Store) Backlog(note func(what string, amount int)) {
+	note("segments to remove", len(s.toRemove))
+	if !s.tail.listed {
+		note("cached frames outside the budget", len(s.tail.frames))
+	}
 }
 
 func (s *Store) log() Log { return Log{s.f, s.folder, s.group, s.tail.cache, s.limits} }
@@ -224,10 +243,13 @@ func (s *Store) noteAppended(fr Frame) {
 	at := place{a.length, fr.Index, fr.Base}
 	a.noteFrame(at, at.after(&fr))
 	a.length += int64(fr.bytes())
+
 	if fr.Term > s.lastTerm() {
 		s.terms = append(s.terms, termStart{fr.Index, fr.Term})
 	}
-	s.last, s.next = fr.Index, fr.nextOffset()
+	s.last = fr.Index
+	s.next = fr.nextOffset()
+
 	s.tail.add(fr)
 	s.used = true
 }
@@ -273,7 +295,11 @@ func fileName(folder string, index api.Index) string {
 func parseName(folder, name string) (api.Index, bool) {
 	digits, ok := strings.CutSuffix(strings.TrimPrefix(name, folder), suffix)
 	n, err := strconv.ParseUint(digits, 10, 64)
-	if !ok || err != nil || fileName(folder, api.Index(n)) != name {
+	if !ok || err != nil {
+		return 0, false
+	}
+	// ParseUint takes any number of digits, but the name of a segment has exactly 20.
+	if fileName(folder, api.Index(n)) != name {
 		return 0, false
 	}
 	return api.Index(n), true

@@ -37,18 +37,11 @@ func (s *Store) SummaryOverdue() bool {
 	return s.checkpointed.Segment == s.active().index && s.worthSummary(s.checkpointed.Length)
 }
 
-func (s *Store) worthSummary(length int64) bool {
-	covered := s.active().state
-	if s.summary.covers.Segment == s.active().index {
-		covered = s.summary.covers.Length
-	}
-	return length-covered >= max(int64(s.limits.SummaryBytes), summaryFactor*s.summary.bytes)
-}
-
 // Summarize returns the summary of the log as it is now. st is the state after the last entry.
 func (s *Store) Summarize(st State) *Summary {
 	a := s.active()
 	fr := encodeState(&st, int32(s.last-a.index), s.termStartAt(a.index), s.startsAbove(a.index))
+
 	b := codec.AppendBytes(nil, fr.Data)
 	b = codec.AppendUvarint(b, uint64(st.ConfIndex))
 	b = codec.AppendUvarint(b, uint64(a.length))
@@ -58,11 +51,12 @@ func (s *Store) Summarize(st State) *Summary {
 }
 
 // WriteSummary replaces the summary on the disk. Call it when the journal has synced a checkpoint that
-// covers it, because Open ignores it until then. The file is never synced: its loss only costs time.
+// covers it, because Open ignores it until then.
 func (s *Store) WriteSummary(m *Summary) {
 	if !s.summary.exists {
 		s.f.Create(s.folder+summaryName, 0)
 	}
+	// The file is never synced, because its loss only costs time at the next start.
 	s.f.WriteAt(s.folder+summaryName, 0, m.frame)
 	s.summary = summaryFile{exists: true, covers: m.covers, bytes: int64(len(m.frame))}
 }
@@ -70,13 +64,12 @@ func (s *Store) WriteSummary(m *Summary) {
 // Summarized returns the length of the segment that the last summary covers, or 0.
 func (s *Store) Summarized() int64 { return s.summary.covers.Length }
 
-// findSummary returns the size of the summary among the entries of a folder.
-func findSummary(folder string, entries []env.FileInfo) (size int64, exists bool) {
-	i := slices.IndexFunc(entries, func(e env.FileInfo) bool { return e.Name == folder+summaryName })
-	if i < 0 {
-		return 0, false
+func (s *Store) worthSummary(length int64) bool {
+	covered := s.active().state
+	if s.summary.covers.Segment == s.active().index {
+		covered = s.summary.covers.Length
 	}
-	return entries[i].Size, true
+	return length-covered >= max(int64(s.limits.SummaryBytes), summaryFactor*s.summary.bytes)
 }
 
 // skipSummarized moves a store that has read only the state frame of its active segment to the end of a
@@ -85,21 +78,46 @@ func findSummary(folder string, entries []env.FileInfo) (size int64, exists bool
 func (s *Store) skipSummarized(data []byte, limit int64) (State, bool) {
 	a := s.active()
 	fr, _, err := DecodeFrame(s.group, data)
-	if err != nil || fr.Kind != KindState || previousSegment(&fr) != a.index {
+	// A roll leaves the summary of the previous segment on the disk.
+	ofActiveSegment := fr.Kind == KindState && previousSegment(&fr) == a.index
+	if err != nil || !ofActiveSegment {
 		return State{}, false
 	}
-	size, r := int64(fr.bytes()), codec.NewReader(fr.Data)
+
+	size := int64(fr.bytes())
+	r := codec.NewReader(fr.Data)
 	fr.Data = r.Bytes()
 	st, starts, err := decodeState(&fr, s.termStartAt(a.index))
 	st.ConfIndex = api.Index(r.Uvarint())
-	length, spacing, points := int64(r.Uvarint()), int64(r.Uvarint()), readPoints(r)
-	if err != nil || r.Close() != nil || length <= a.state || length > limit || spacing <= 0 {
+	length := int64(r.Uvarint())
+	spacing := int64(r.Uvarint())
+	points := readPoints(r)
+	wellFormed := err == nil && r.Close() == nil && spacing > 0
+	inSegment := length > a.state && length <= limit
+	if !wellFormed || !inSegment {
 		return State{}, false
 	}
-	a.length, a.points, a.pointSpacing, a.edge = length, points, spacing, place{length, st.Index + 1, st.Next}
-	s.last, s.next, s.terms = st.Index, st.Next, append(s.terms, starts...)
-	s.summary.covers, s.summary.bytes = File{a.index, length}, size
+
+	a.length = length
+	a.points = points
+	a.pointSpacing = spacing
+	a.edge = place{length, st.Index + 1, st.Next}
+
+	s.last = st.Index
+	s.next = st.Next
+	s.terms = append(s.terms, starts...)
+	s.summary.covers = File{a.index, length}
+	s.summary.bytes = size
 	return st, true
+}
+
+// findSummary returns the size of the summary among the entries of a folder.
+func findSummary(folder string, entries []env.FileInfo) (size int64, exists bool) {
+	i := slices.IndexFunc(entries, func(e env.FileInfo) bool { return e.Name == folder+summaryName })
+	if i < 0 {
+		return 0, false
+	}
+	return entries[i].Size, true
 }
 
 func appendPoints(b []byte, points []place) []byte {
@@ -118,7 +136,9 @@ func readPoints(r *codec.Reader) []place {
 	points := make([]place, r.Count(3))
 	var p place
 	for i := range points {
-		p = place{p.position + int64(r.Uvarint()), p.index + api.Index(r.Uvarint()), p.offset + api.Offset(r.Uvarint())}
+		p.position += int64(r.Uvarint())
+		p.index += api.Index(r.Uvarint())
+		p.offset += api.Offset(r.Uvarint())
 		points[i] = p
 	}
 	return points

@@ -40,11 +40,13 @@ type walk struct {
 // bytes, unless the file ends sooner.
 func (w *walk) loadNext(need int) {
 	length := min(int64(max(need, w.load)), w.end-w.at.position)
-	if length == 0 || w.fits != nil && !w.fits(need) {
+	if length == 0 || !w.hasRoom(need) {
 		w.done(nil)
 		return
 	}
-	if w.store == nil || need <= w.store.limits.LargeEntryBytes {
+
+	large := w.store != nil && need > w.store.limits.LargeEntryBytes
+	if !large {
 		if w.verifiesCopy {
 			w.store.tail.cache.verifying.inTurn(copyLoads, func(ended func()) { w.loadRange(need, length, ended) })
 		} else {
@@ -52,6 +54,9 @@ func (w *walk) loadNext(need int) {
 		}
 		return
 	}
+
+	// A reader learns a frame's size only from its header, and so could not reserve memory for it. The logs
+	// of a node therefore load one large frame at a time.
 	w.store.tail.cache.large.inTurn(1, func(ended func()) {
 		if w.declines != nil && w.declines() {
 			w.done(ErrDeclined)
@@ -62,6 +67,9 @@ func (w *walk) loadNext(need int) {
 	})
 }
 
+// hasRoom reports whether the caller has room for a frame of this length.
+func (w *walk) hasRoom(bytes int) bool { return w.fits == nil || w.fits(bytes) }
+
 // loadRange does the read of loadNext, and calls ended when its data is handled.
 func (w *walk) loadRange(need int, length int64, ended func()) {
 	w.f.Load(w.name, w.at.position, int(length), func(data []byte, err error) {
@@ -69,6 +77,7 @@ func (w *walk) loadRange(need int, length int64, ended func()) {
 			w.check(data, length, ended)
 			return
 		}
+
 		defer ended()
 		if length > int64(max(need, headerBytes)) {
 			// Part of the range may be readable. So continue with single frames, up to the damage.
@@ -93,8 +102,14 @@ type decoded struct {
 func (w *walk) check(data []byte, asked int64, ended func()) {
 	d := decoded{start: w.at, data: data}
 	work := func() { d.frames, d.need, d.err = w.frames(data) }
-	done := func() { w.loaded(d, asked); ended() }
-	if s := w.store; s != nil && s.tail.cache.Compute != nil && len(data) >= s.limits.JobBytes {
+	done := func() {
+		w.loaded(d, asked)
+		ended()
+	}
+
+	s := w.store
+	hasWorkers := s != nil && s.tail.cache.Compute != nil
+	if hasWorkers && len(data) >= s.limits.JobBytes {
 		s.tail.cache.Compute(work, done)
 		return
 	}
@@ -109,11 +124,19 @@ func (w *walk) loaded(d decoded, asked int64) {
 	if w.visit == nil {
 		w.f.Recycle(d.data)
 	}
-	if whole > 0 && (w.visit == nil || !w.visit(d.start, d.data[:whole], d.frames)) {
-		w.done(nil)
-		return
+
+	// The valid frames are passed on before any damage behind them is reported.
+	if whole > 0 {
+		wantsMore := w.visit != nil && w.visit(d.start, d.data[:whole], d.frames)
+		if !wantsMore {
+			w.done(nil)
+			return
+		}
 	}
-	if d.err != nil || int64(len(d.data)) < asked || w.at.position+int64(d.need) > w.end {
+
+	fileTooShort := int64(len(d.data)) < asked
+	frameTooLong := w.at.position+int64(d.need) > w.end
+	if d.err != nil || fileTooShort || frameTooLong {
 		w.done(ErrFrame)
 		return
 	}
@@ -138,11 +161,13 @@ func (w *walk) frames(data []byte) (frames []Frame, need int, err error) {
 		if err != nil {
 			return frames, 0, err
 		}
+
 		if w.visit != nil {
 			frames = append(frames, fr)
 		}
 		data = data[h.bytes():]
-		w.at, w.term = w.at.after(&fr), fr.Term
+		w.at = w.at.after(&fr)
+		w.term = fr.Term
 	}
 	return frames, 0, nil
 }
