@@ -11,9 +11,9 @@ import (
 	"github.com/reprise-mq/reprise/broker/segment"
 )
 
-// Retention deletes records only when a replica applies an entry; see package partition. Applying
-// reads no clock. So the leader proposes entries with the topic's settings, and with the log's age:
-// the time since the partition was created.
+// This file holds the leader's part of retention and compaction. Records are deleted only when a replica
+// applies an entry, and applying reads no clock (see package partition). So the leader proposes entries
+// with the topic's settings, and with the log's age: the time since the partition was created.
 
 // proposeRetention proposes an entry with the topic's settings, if the partition has older ones.
 // Otherwise, when State.Due asks for it, it proposes an entry that advances the log's age, the
@@ -23,6 +23,7 @@ func (r *reconciler) proposeRetention(g *group) {
 	if g.retentionProposed {
 		return
 	}
+
 	var encode encoder
 	age := g.partition().age()
 	if want, due := r.newSettings(g); due {
@@ -40,6 +41,7 @@ func (r *reconciler) proposeRetention(g *group) {
 	} else {
 		return
 	}
+
 	g.retentionProposed = true
 	g.propose(encode, func(*api.Response) { g.retentionProposed = false })
 }
@@ -47,17 +49,22 @@ func (r *reconciler) proposeRetention(g *group) {
 // proposeRoll proposes to end the active segment if it holds records below the log start. Only
 // whole segments leave the disk, and never the active one. The next segment begins at the log's
 // end, so an idle partition is rolled once.
-//
-// A roll costs each replica a file and several syncs. So each partition gets a turn only every
-// Limits.RollTicks, or less often on a node with many replicas. The turns are spread over the ticks.
 func (r *reconciler) proposeRoll(g *group) {
+	// A roll costs each replica a file and several syncs. So each partition gets a turn only every
+	// Limits.RollTicks, or less often on a node with many replicas. The group's id spreads the turns over the
+	// ticks.
 	rounds := max(r.limits.RollTicks, len(r.local.order)/rollsPerTick, reconcileEvery) / reconcileEvery
-	if (r.clock.ticks+uint64(g.id))/reconcileEvery%uint64(rounds) != 0 {
+	round := (r.clock.ticks + uint64(g.id)) / reconcileEvery
+	if round%uint64(rounds) != 0 {
 		return
 	}
-	state, store := g.partition().state, g.replica.Store()
+
+	state := g.partition().state
+	store := g.replica.Store()
 	deletedPieces := state.NewestPiece() > store.ActiveIndex() && state.LogStart() == state.CleanPoint()
-	if g.machine.level() >= partition.RollLevel && (state.LogStart() > store.ActiveStart() || deletedPieces) {
+	holdsDeleted := state.LogStart() > store.ActiveStart() || deletedPieces
+	// Below RollLevel, a node may still run a release that does not know the entry.
+	if g.machine.level() >= partition.RollLevel && holdsDeleted {
 		g.propose(func(tag command.Tag, now api.Milliseconds) ([]byte, *api.Error) {
 			return partition.EncodeRoll(tag, now), nil
 		}, nil)
@@ -67,13 +74,18 @@ func (r *reconciler) proposeRoll(g *group) {
 // rollsPerTick is how many of a node's replicas get their turn in a tick, at most, on average.
 const rollsPerTick = 4
 
-// newSettings returns the settings that a partition should have, and whether it lacks them. Those of
-// compaction also arrive without a new version: at a topic's creation, and when the level rises.
+// newSettings returns the settings that a partition should have, and whether it lacks them.
 func (r *reconciler) newSettings(g *group) (partition.Settings, bool) {
 	t := r.meta.state.PartitionOf(g.id).Topic
-	want, have := r.settingsOf(t), g.partition().state.Settings()
+	want := r.settingsOf(t)
+	have := g.partition().state.Settings()
 	want.Compaction = r.compactionOf(t, g.machine.level())
-	return want, want.Version > have.Version || want.Version == have.Version && want.Compaction.On && !have.Compaction.On
+
+	// The settings of compaction also arrive without a new version: at a topic's creation, and when the
+	// level rises.
+	beginsCompaction := want.Version == have.Version && want.Compaction.On && !have.Compaction.On
+	// The versions keep a leader with old metadata from bringing old values back.
+	return want, want.Version > have.Version || beginsCompaction
 }
 
 // settingsOf returns the settings that a topic gives its partitions at every cluster level.
@@ -85,8 +97,31 @@ func (r *reconciler) settingsOf(t *meta.Topic) partition.Settings {
 		retentionTime = 1
 	}
 	return partition.Settings{
-		Version: t.ConfigVersion, SegmentBytes: uint64(min(segmentBytes, meta.MaxSegmentBytes)),
-		RetentionTime: api.Milliseconds(retentionTime), RetentionBytes: retentionBytes,
+		Version:        t.ConfigVersion,
+		SegmentBytes:   uint64(min(segmentBytes, meta.MaxSegmentBytes)),
+		RetentionTime:  api.Milliseconds(retentionTime),
+		RetentionBytes: retentionBytes,
+	}
+}
+
+// compactionOf returns the settings of compaction that a topic gives a partition at a cluster level.
+func (r *reconciler) compactionOf(t *meta.Topic, level api.Level) partition.Compaction {
+	state := r.meta.state
+	if level < api.CompactionLevel || !state.Compacted(t) {
+		return partition.Compaction{}
+	}
+
+	time := func(c meta.Config) api.Milliseconds {
+		value, _ := state.Config(t, c)
+		return api.Milliseconds(value)
+	}
+	return partition.Compaction{
+		On:              true,
+		DeleteRetention: time(meta.TombstoneTime),
+		MinLag:          time(meta.MinLag),
+		MaxLag:          time(meta.MaxLag),
+		SegmentTime:     time(meta.SegmentTime),
+		DirtyRatio:      state.DirtyRatio(t, partition.RatioScale),
 	}
 }
 
@@ -98,30 +133,30 @@ func (l cleanerLog) Plan() (cleaner.Plan, bool) {
 	if !l.serves() {
 		return cleaner.Plan{}, false
 	}
+
 	pass, begun := l.state.Pass()
 	due := begun
 	if !begun {
 		pass.End, due = l.state.PassDue(l.age())
 		due = due && !l.wouldPileUp(pass.End)
 	}
+
 	pass.Cursor = max(pass.Cursor, l.state.LogStart())
 	return cleaner.Plan{Pass: pass, Begun: begun, Dirty: l.state.CleanPoint(), Level: l.state.Level()}, due
 }
 
-// wouldPileUp reports whether a pass would add a copy of the survivors to files that have more than a
-// segment of dead data, and cannot go yet.
-func (l cleanerLog) wouldPileUp(end api.Offset) bool {
-	clean, dirty := l.state.Sizes()
-	return l.state.EndsEarly(end) && l.group.replica.Store().Bytes()-clean-dirty > int64(l.SegmentBytes())
-}
-
 // Obstacle implements cleaner.Log.
 func (l cleanerLog) Obstacle(bytes int) error {
-	if space := l.group.host.space; space.checkRoom(l.group) != nil && !space.canClean(l.group, int64(bytes), l.state.BytesAhead()) {
+	space := l.group.host.space
+	nearlyFull := space.checkRoom(l.group) != nil
+	if nearlyFull && !space.canClean(l.group, int64(bytes), l.state.BytesAhead()) {
 		// The advice for producers includes deleting records, which here would lose keys.
-		return errors.New("the disk of the leader or of too many replicas is nearly full, and a pass writes before it frees; free some space, or lower --reserve-bytes")
+		return errors.New("the disk of the leader or of too many replicas is nearly full, " +
+			"and a pass writes before it frees; free some space, or lower --reserve-bytes")
 	}
-	if _, begun := l.state.Pass(); !begun && l.group.replica.SendsSnapshot() {
+
+	_, begun := l.state.Pass()
+	if !begun && l.group.replica.SendsSnapshot() {
 		return errors.New("a replica is copying the files that the pass would remove; it begins after the copy")
 	}
 	return nil
@@ -146,18 +181,9 @@ func (l cleanerLog) Replace(piece partition.Piece, done func(*api.Response)) {
 	}, done)
 }
 
-// compactionOf returns the settings of compaction that a topic gives a partition at a cluster level.
-func (r *reconciler) compactionOf(t *meta.Topic, level api.Level) partition.Compaction {
-	state := r.meta.state
-	if level < api.CompactionLevel || !state.Compacted(t) {
-		return partition.Compaction{}
-	}
-	time := func(c meta.Config) api.Milliseconds {
-		value, _ := state.Config(t, c)
-		return api.Milliseconds(value)
-	}
-	return partition.Compaction{
-		On: true, DeleteRetention: time(meta.TombstoneTime), MinLag: time(meta.MinLag), MaxLag: time(meta.MaxLag),
-		SegmentTime: time(meta.SegmentTime), DirtyRatio: state.DirtyRatio(t, partition.RatioScale),
-	}
+// wouldPileUp reports whether a pass would add a copy of the survivors to files that have more than a
+// segment of dead data, and cannot go yet.
+func (l cleanerLog) wouldPileUp(end api.Offset) bool {
+	clean, dirty := l.state.Sizes()
+	return l.state.EndsEarly(end) && l.group.replica.Store().Bytes()-clean-dirty > int64(l.SegmentBytes())
 }

@@ -15,6 +15,9 @@ import (
 	"github.com/reprise-mq/reprise/broker/trace"
 )
 
+// This file holds what watches the node's health: its free disk space, a stalled disk and a shutdown, each of
+// which hands leadership over, and the observer that logs changes in the cluster.
+
 // diskSpace keeps a reserve on this node's disk, because committed entries must be applied and need
 // room. It also knows which other nodes are short of room. Free space has three limits:
 //
@@ -39,27 +42,33 @@ type diskSpace struct {
 // heard notes what another node says of its disk.
 func (s *diskSpace) heard(from api.NodeID, low bool, spare int64) {
 	if low {
-		s.others[from], s.spares[from] = true, spare
+		s.others[from] = true
+		s.spares[from] = spare
 	} else {
 		delete(s.others, from)
 		delete(s.spares, from)
 	}
 }
 
-// watch runs once a tick, and sets s.low and s.critical from the free disk space. s.low is cleared
-// only when 1.25 times ReserveBytes is free, so that it does not flap.
+// watch runs once a tick, and sets s.low and s.critical from the free disk space.
 func (s *diskSpace) watch() {
-	free, reserve := s.disk.Free(), s.cfg.ReserveBytes
+	free := s.disk.Free()
+	reserve := s.cfg.ReserveBytes
 	was := s.low
-	s.low = free < reserve || was && free < reserve+reserve/4
-	// No replicas are created while disk space is critically low. Keep replicasDue set, which makes
-	// replicaManager try again, so that they are created once there is room.
+	// The state ends only when 1.25 times the reserve is free, so that it does not flap.
+	staysLow := was && free < reserve+reserve/4
+	s.low = free < reserve || staysLow
+
+	// The replica manager creates no replicas while disk space is critically low. Keeping replicasDue set
+	// makes it try again, so that the replicas are created once there is room.
 	s.meta.replicasDue = s.meta.replicasDue || s.critical
 	s.critical = free < reserve/2
+
 	switch {
 	case s.low && !was:
 		s.trace(trace.Event{Level: trace.Warn, Name: "disk is nearly full, produces are refused",
-			Detail: fmt.Sprintf("%d bytes are free, and the reserve is %d; free some space, delete records or move replicas away", free, reserve)})
+			Detail: fmt.Sprintf("%d bytes are free, and the reserve is %d; "+
+				"free some space, delete records or move replicas away", free, reserve)})
 	case was && !s.low:
 		s.trace(trace.Event{Level: trace.Info, Name: "disk has room again"})
 	}
@@ -94,44 +103,32 @@ func (s *diskSpace) hasRoom(group api.GroupID, r api.ReplicaID) bool {
 func (s *diskSpace) checkRoom(g *group) *api.Error {
 	if s.low {
 		return api.Errorf(api.Code_STORAGE_FULL,
-			"node %d has %d bytes free on its disk and keeps %d in reserve; free some space, delete records or move replicas away, then retry",
+			"node %d has %d bytes free on its disk and keeps %d in reserve; "+
+				"free some space, delete records or move replicas away, then retry",
 			s.identity.Node, s.disk.Free(), s.cfg.ReserveBytes)
 	}
 	if len(s.others) == 0 {
 		return nil
 	}
-	if low, voters := lackingMajority(g, func(id api.ReplicaID) bool { return s.hasRoom(g.id, id) }); low > 0 {
+
+	low, voters := lackingMajority(g, func(id api.ReplicaID) bool { return s.hasRoom(g.id, id) })
+	if low > 0 {
 		return api.Errorf(api.Code_STORAGE_FULL,
-			"the disks of %d of %d replicas are nearly full; free some space, delete records or move replicas away, then retry", low, voters)
+			"the disks of %d of %d replicas are nearly full; "+
+				"free some space, delete records or move replicas away, then retry", low, voters)
 	}
 	return nil
 }
 
-// checkRoomForTopic returns an error if no majority of the meta group has room. This node counts like
-// any other voter, because a leader of meta does not hand over when its disk is nearly full.
+// checkRoomForTopic returns an error if no majority of the meta group has room.
 func (s *diskSpace) checkRoomForTopic() *api.Error {
-	if low, _ := lackingMajority(s.meta.group, func(id api.ReplicaID) bool { return s.hasRoom(api.MetaGroup, id) }); low == 0 {
+	// This node counts like any other voter, because a leader of meta does not hand over when its disk is
+	// nearly full.
+	low, _ := lackingMajority(s.meta.group, func(id api.ReplicaID) bool { return s.hasRoom(api.MetaGroup, id) })
+	if low == 0 {
 		return nil
 	}
 	return s.checkRoom(s.meta.group)
-}
-
-// lackingMajority counts the voters without free space, if the others are no majority. Otherwise it
-// returns zeros.
-func lackingMajority(g *group, hasRoom func(api.ReplicaID) bool) (low, voters int) {
-	conf, _ := g.replica.Conf()
-	for _, half := range [][]uint64{conf.GetVoters(), conf.GetVotersOutgoing()} {
-		low := 0
-		for _, id := range half {
-			if !hasRoom(api.ReplicaID(id)) {
-				low++
-			}
-		}
-		if len(half) > 0 && len(half)-low <= len(half)/2 {
-			return low, len(half)
-		}
-	}
-	return 0, 0
 }
 
 // spareBytes returns how much of the reserve compaction may still use. It is 0 unless space is low.
@@ -142,16 +139,20 @@ func (s *diskSpace) spareBytes() int64 {
 	return max(s.disk.Free()-s.cfg.ReserveBytes/8*5, 0)
 }
 
-// canClean reports whether this node and a majority have space for a piece, in the journal and in a
-// segment. Its pass may have to write so many bytes ahead before it frees any. If those do not fit, it
-// leaves an eighth of the reserve to smaller partitions.
+// canClean reports whether this node and a majority have space for a piece of compaction. The piece's
+// pass may have to write ahead bytes before it frees any.
 func (s *diskSpace) canClean(g *group, piece, ahead int64) bool {
+	// The piece is written twice, to the journal and to a segment. A pass whose bytes do not all fit leaves an
+	// eighth of the reserve to smaller partitions.
 	need := 2*piece + min(ahead, s.cfg.ReserveBytes/8)
 	low, _ := lackingMajority(g, func(id api.ReplicaID) bool {
 		node, _ := s.directory.nodeOf(g.id, id)
 		return !s.others[node] || s.spares[node] > need
 	})
-	return low == 0 && (!s.low || s.spareBytes() > need)
+	if low > 0 {
+		return false
+	}
+	return !s.low || s.spareBytes() > need
 }
 
 // rejects reports whether the node must drop a raft message, because it has no room for the entries
@@ -169,6 +170,25 @@ func (s *diskSpace) rejects(group api.GroupID, m *raftpb.Message) bool {
 	return false
 }
 
+// lackingMajority counts the voters without free space, if the others are no majority. Otherwise it
+// returns zeros.
+func lackingMajority(g *group, hasRoom func(api.ReplicaID) bool) (low, voters int) {
+	conf, _ := g.replica.Conf()
+	// A joint configuration needs a majority in both halves.
+	for _, half := range [][]uint64{conf.GetVoters(), conf.GetVotersOutgoing()} {
+		low := 0
+		for _, id := range half {
+			if !hasRoom(api.ReplicaID(id)) {
+				low++
+			}
+		}
+		if len(half) > 0 && len(half)-low <= len(half)/2 {
+			return low, len(half)
+		}
+	}
+	return 0, 0
+}
+
 // diskStall gives up the leadership of raft groups when the node's disk hangs. Otherwise these
 // groups would be blocked: the leader could make no new entry durable, but its heartbeats would
 // continue, so no other leader would be elected.
@@ -184,8 +204,7 @@ type diskStall struct {
 	frozen map[api.GroupID]bool
 }
 
-// handoverTicks is how long the node looks for a successor. One look is not enough, because raft regularly
-// takes all followers for inactive until they answer its next heartbeat.
+// handoverTicks is how long the node looks for a successor.
 const handoverTicks = 2 * tickEvery
 
 // watch is called once a tick. When a sync has taken StallTicks, the node hands over the leadership
@@ -194,20 +213,26 @@ const handoverTicks = 2 * tickEvery
 func (s *diskStall) watch() {
 	batch, waiting := s.journal.Oldest()
 	if !waiting || batch != s.batch {
-		s.batch, s.ticks = batch, 0
+		s.batch = batch
+		s.ticks = 0
 		s.thaw()
 		return
 	}
+
 	s.ticks++
 	if s.ticks < s.cfg.StallTicks {
 		return
 	}
+
+	// One look for a successor is not enough, because raft regularly takes all followers for inactive until
+	// they answer its next heartbeat.
 	handsOver := s.ticks < s.cfg.StallTicks+handoverTicks
 	for _, g := range s.local.order {
 		if g.replica == nil || !g.replica.Leads() {
 			continue
 		}
-		if to, ok := g.successor(anyReplica); handsOver && ok {
+		to, ok := g.successor(anyReplica)
+		if handsOver && ok {
 			g.replica.Transfer(to)
 		}
 		if s.ticks == 2*s.cfg.StallTicks {
@@ -229,13 +254,14 @@ func (s *diskStall) freeze(g *group) {
 	s.trace(trace.Event{Level: trace.Warn, Name: "journal sync stalled, group frozen", Group: g.id})
 }
 
-// thaw lets the frozen groups run again. A replica may still lead in the same term, as a sole voter
-// always does. No change of role tells its coordinator so, which freeze has made step down.
+// thaw lets the frozen groups run again.
 func (s *diskStall) thaw() {
 	if s.frozen == nil {
 		return
 	}
 	for _, id := range slices.Sorted(maps.Keys(s.frozen)) {
+		// A replica may still lead in the same term, as a sole voter always does. Its state machine stepped
+		// down in freeze, and no change of role would tell it to lead again.
 		if g := s.local.groups[id]; g != nil && g.leads {
 			g.machine.lead()
 		}
@@ -266,7 +292,15 @@ func (s *shutdown) begin() {
 // isDone reports whether the node may stop. It waits until other replicas have taken over the
 // node's raft groups, but only for shutdownTicks.
 func (s *shutdown) isDone() bool {
-	return s.asked && (!s.serving || s.ticks >= shutdownTicks || !slices.ContainsFunc(s.local.order, (*group).mayHandOver))
+	if !s.asked {
+		return false
+	}
+	if !s.serving || s.ticks >= shutdownTicks {
+		return true
+	}
+	// An empty list from transferable would prove nothing, because raft forgets every ten ticks which
+	// followers are active.
+	return !slices.ContainsFunc(s.local.order, (*group).mayHandOver)
 }
 
 func (s *shutdown) transferAll() {
@@ -307,12 +341,18 @@ func (o *observer) report() {
 	if o.clock.ticks%noticeEvery != 0 || !o.meta.hasState() {
 		return
 	}
+
 	expected := o.expectedNodes()
 	var nodes []notices.Node
 	for _, node := range o.meta.state.Nodes() {
 		if node.ID != o.identity.Node {
 			at, _ := o.directory.addressOf(node.ID)
-			nodes = append(nodes, notices.Node{ID: node.ID, At: at, Heard: o.directory.sightings[node.ID].tick, Expected: expected[node.ID]})
+			nodes = append(nodes, notices.Node{
+				ID:       node.ID,
+				At:       at,
+				Heard:    o.directory.sightings[node.ID].tick,
+				Expected: expected[node.ID],
+			})
 		}
 	}
 	o.notices.Look(o.clock.ticks, nodes, o.replicas())
@@ -333,7 +373,13 @@ func (o *observer) replicaOf(g *group) notices.Replica {
 	role := g.replica.Role()
 	leader, _ := o.directory.nodeOf(g.id, role.Leader)
 	return notices.Replica{
-		Group: g.id, Told: &g.notices, Replica: g.replica.ID(), Term: role.Term, Leads: g.leads, Led: role.Leader != 0, Leader: leader,
+		Group:   g.id,
+		Told:    &g.notices,
+		Replica: g.replica.ID(),
+		Term:    role.Term,
+		Leads:   g.leads,
+		Led:     role.Leader != 0,
+		Leader:  leader,
 	}
 }
 
@@ -346,6 +392,7 @@ func (o *observer) expectedNodes() map[api.NodeID]bool {
 			nodes[node] = true
 		}
 	}
+
 	for _, g := range o.local.order {
 		if len(nodes) >= len(o.meta.state.Nodes())-1 {
 			break
@@ -355,7 +402,8 @@ func (o *observer) expectedNodes() map[api.NodeID]bool {
 		}
 		role := g.replica.Role()
 		conf, _ := g.replica.Conf()
-		switch voters := conf.GetVoters(); {
+		voters := conf.GetVoters()
+		switch {
 		case role.State == raft.StateLeader:
 			for _, r := range g.replica.Members() {
 				add(g, r)

@@ -15,6 +15,9 @@ import (
 	"github.com/reprise-mq/reprise/broker/trace"
 )
 
+// This file holds the announcer, through which nodes learn each other's addresses, the file that stores this
+// node's address, and the claim by which a node at a new address proves that it is no copy.
+
 // announcer tells the other nodes this node's address, and learns theirs. Meta records addresses
 // too, but only while it has a quorum. If all nodes restart at new addresses, they have to find
 // each other before there is a quorum.
@@ -45,8 +48,6 @@ const announcePause = env.Second
 const checkEvery = 10
 
 // watch checks regularly whether the cluster knows the node's address and rack, and announces them if not.
-// A node that is out of touch does so too, and learns from the answers if it was removed.
-// watch also asks at each disputed address, because a node there answers with its latest revision.
 func (a *announcer) watch() {
 	a.clock.callAfter(announcePause, a.watch)
 	if a.meta.group.restoring && a.failed == nil { // the repair needs peers that know the address
@@ -55,13 +56,19 @@ func (a *announcer) watch() {
 	if a.failed != nil || !a.proven {
 		return
 	}
+
+	// A node at a disputed address answers with its latest revision, which ends the dispute.
 	for _, at := range a.directory.disputedAddresses() {
 		a.announceTo(at)
 	}
-	switch me := a.meta.state.Node(a.identity.Node); {
-	case me != nil && env.Endpoint(me.Address) != a.cfg.Address && me.Revision >= a.directory.revision:
+
+	me := a.meta.state.Node(a.identity.Node)
+	recordedElsewhere := me != nil && env.Endpoint(me.Address) != a.cfg.Address
+	switch {
+	case recordedElsewhere && me.Revision >= a.directory.revision:
 		a.noteOwnAddress(location{at: env.Endpoint(me.Address), revision: me.Revision})
 	case me == nil || !a.isRecorded(me, a.request().GetUpdateNode()) || !a.roster.isInTouch():
+		// A node that is out of touch announces itself, too, because the answers tell it if it was removed.
 		a.announce()
 	}
 }
@@ -73,12 +80,11 @@ func (a *announcer) announceNewRack() {
 	}
 }
 
-// announce sends this node's address to every node that it knows. It also sends each node of the
-// cluster an empty PeerBatch, which names the cluster and the receiver. A receiver that has lost
-// its disk and founded a second cluster by mistake learns from this batch that its old cluster
-// still exists (see noteForeignCluster).
+// announce sends this node's address to every node that it knows.
 func (a *announcer) announce() {
 	a.proposeAddress(a.request())
+	// Even an empty batch names the cluster and the receiver. A receiver that has lost its disk and founded a
+	// second cluster by mistake learns from it that its old cluster still exists (see noteForeignCluster).
 	a.outbox.greetAll()
 	for _, to := range a.targets() {
 		a.announceTo(to)
@@ -103,8 +109,11 @@ func (a *announcer) announceTo(to env.Endpoint) {
 
 func (a *announcer) request() *api.Request {
 	return api.NewRequest(&api.UpdateNodeRequest{
-		NodeId: uint64(a.identity.Node), Token: a.identity.Token, Address: string(a.cfg.Address), Revision: a.directory.revision,
-		Rack: a.cfg.Rack,
+		NodeId:   uint64(a.identity.Node),
+		Token:    a.identity.Token,
+		Address:  string(a.cfg.Address),
+		Revision: a.directory.revision,
+		Rack:     a.cfg.Rack,
 	})
 }
 
@@ -144,11 +153,13 @@ func (a *announcer) targets() []env.Endpoint {
 			list = append(list, at)
 		}
 	}
+	// A node that has joined since the local metadata was written may lead the meta group by now.
 	for _, id := range slices.Sorted(maps.Keys(a.directory.newer)) {
 		if a.directory.joinedLater(id) {
 			list = append(list, a.directory.newer[id].at)
 		}
 	}
+
 	slices.Sort(list)
 	return slices.DeleteFunc(slices.Compact(list), func(at env.Endpoint) bool { return at == a.cfg.Address })
 }
@@ -183,10 +194,11 @@ func (a *announcer) noteAddress(id api.NodeID, at env.Endpoint, revision uint64)
 func (a *announcer) proposeAddress(q *api.Request) {
 	r := q.GetUpdateNode()
 	node := a.meta.state.Node(api.NodeID(r.GetNodeId()))
-	if !a.serving || !a.meta.group.replica.Leads() || node == nil || a.directory.locationOf(node).revision > r.GetRevision() {
+	if !a.serving || !a.meta.group.replica.Leads() || node == nil {
 		return
 	}
-	if !a.isRecorded(node, r) {
+	outdated := a.directory.locationOf(node).revision > r.GetRevision()
+	if !outdated && !a.isRecorded(node, r) {
 		a.meta.propose(q, nil)
 	}
 }
@@ -195,53 +207,9 @@ func (a *announcer) proposeAddress(q *api.Request) {
 // level lets it store that: the address, at least its revision (version number), and the rack.
 func (a *announcer) isRecorded(node *meta.Node, r *api.UpdateNodeRequest) bool {
 	level := a.meta.state.Level()
-	return node.Address == r.GetAddress() && (node.Revision >= r.GetRevision() || level == 0) &&
-		(node.Rack == r.GetRack() || level < api.OperationsLevel)
-}
-
-// The file "address" has the node's last address. A node creates the file when it joins a cluster.
-// The node that founded the cluster creates it when its address first changes. The file has two
-// slots of 512 bytes; each change overwrites the older slot:
-//
-//	bytes    magic "reprise address 1"
-//	uvarint  revision: the number of address changes
-//	bytes    address
-//	fixed    CRC-32C of the above
-const (
-	AddressFile  = "address"
-	addressMagic = "reprise address 1"
-	addressSlot  = 512
-)
-
-func (l location) encode() []byte {
-	b := codec.AppendBytes(nil, addressMagic)
-	b = codec.AppendUvarint(b, l.revision)
-	b = codec.AppendBytes(b, string(l.at))
-	return codec.AppendFixed(b, bootstrap.Sum(b))
-}
-
-// decodeLocation returns the latest address in the file, or the zero value. It skips a slot that a
-// crash left half written. That loses nothing, because the node never announced the address in that
-// slot.
-func decodeLocation(file []byte) (latest location) {
-	for len(file) > 0 {
-		slot := file[:min(addressSlot, len(file))]
-		file = file[len(slot):]
-		r := codec.NewReader(slot)
-		magic := r.String()
-		l := location{revision: r.Uvarint(), at: env.Endpoint(r.String())}
-		body := len(slot) - r.Len()
-		if sum := r.Fixed(); r.Err() == nil && magic == addressMagic && sum == bootstrap.Sum(slot[:body]) && l.revision >= latest.revision {
-			latest = l
-		}
-	}
-	return latest
-}
-
-// DecodeAddress returns the latest address in the contents of AddressFile, or "".
-func DecodeAddress(file []byte) (at env.Endpoint, revision uint64) {
-	latest := decodeLocation(file)
-	return latest.at, latest.revision
+	hasRevision := node.Revision >= r.GetRevision() || level == 0
+	hasRack := node.Rack == r.GetRack() || level < api.OperationsLevel
+	return node.Address == r.GetAddress() && hasRevision && hasRack
 }
 
 // load reads the node's last address from the disk. If that is the configured address, the node may
@@ -249,11 +217,13 @@ func DecodeAddress(file []byte) (at env.Endpoint, revision uint64) {
 func (a *announcer) load(then func()) {
 	a.files.Load(AddressFile, 0, 2*addressSlot, func(data []byte, err error) {
 		last := decodeLocation(data)
-		a.stored, a.fileExists = last, err == nil
+		a.stored = last
+		a.fileExists = err == nil
 		settle := func() {
 			a.settle()
 			then()
 		}
+
 		switch {
 		case err != nil && !errors.Is(err, env.ErrNotExist):
 			a.Fail(fmt.Errorf("read %s: %w", AddressFile, err))
@@ -271,14 +241,16 @@ func (a *announcer) load(then func()) {
 }
 
 // store writes the node's address and revision to the disk, and then calls the given function.
-// The node announces a new address only after that. Otherwise it could crash, forget the address,
-// and later announce another one with the same revision.
 func (a *announcer) store(revision uint64, then func()) {
 	if !a.fileExists {
 		a.files.Create(AddressFile, 2*addressSlot)
 		a.fileExists = true
 	}
-	a.files.WriteAt(AddressFile, int64(revision%2)*addressSlot, location{at: a.cfg.Address, revision: revision}.encode())
+	slot := location{at: a.cfg.Address, revision: revision}.encode()
+	a.files.WriteAt(AddressFile, int64(revision%2)*addressSlot, slot)
+
+	// The node announces a new address only after the sync. Otherwise it could crash, forget the address,
+	// and later announce another one with the same revision.
 	bootstrap.Sync(a.files, AddressFile, a.Fail, func() {
 		a.directory.revision = revision
 		then()
@@ -297,6 +269,80 @@ func (a *announcer) store(revision uint64, then func()) {
 // ErrCopy: another copy of the data folder is in use, or is newer. Move this folder aside. To add a
 // node, start it with --join on an empty folder.
 var ErrCopy = errors.New("the data folder is a copy, or has been copied")
+
+// proveAddress makes a claim if the node has started at a new address. Call it when the meta group's
+// log is open, because that names the peers, or when that log waits for a repair.
+func (a *announcer) proveAddress() {
+	if a.proven || a.claiming {
+		return
+	}
+
+	previous := a.stored
+	if me := a.meta.state.Node(a.identity.Node); me != nil {
+		if previous.at == "" || me.Revision > previous.revision {
+			previous = location{at: env.Endpoint(me.Address), revision: me.Revision}
+		}
+	}
+	if previous.at == "" {
+		previous.at = env.Endpoint(a.identity.Founded)
+	}
+
+	if previous.at == "" || previous.at == a.cfg.Address {
+		a.directory.revision = previous.revision
+		a.settle()
+		return
+	}
+	a.beginClaim(previous)
+}
+
+// settle lets the node act at its address.
+func (a *announcer) settle() {
+	a.proven = true
+	a.claiming = false
+	if then := a.whenProven; then != nil {
+		a.whenProven = nil
+		then()
+	}
+}
+
+// noteOwnAddress handles a report that this node is at another address.
+func (a *announcer) noteOwnAddress(told location) {
+	switch {
+	case !a.proven || told.at == a.cfg.Address || told.revision < a.directory.revision:
+	case told.revision > a.directory.revision:
+		// Only a copy of this folder can have announced a later address.
+		a.failAsCopy("another process has taken over as node %d at %s, on a copy of this folder",
+			a.identity.Node, told.at)
+	default:
+		// An equal revision proves no copy: level 0 has no revisions, and a late request to join
+		// changes the recorded address without one.
+		a.beginClaim(told)
+	}
+}
+
+func (a *announcer) failAsCopy(format string, args ...any) {
+	a.Fail(fmt.Errorf("%w: %s; move this folder aside, and to add a node, start it with --join on an empty folder",
+		ErrCopy, fmt.Sprintf(format, args...)))
+}
+
+// isDisplaced reports whether a node's message comes from another address than its latest.
+func (a *announcer) isDisplaced(id api.NodeID, from env.Endpoint) bool {
+	node := a.meta.state.Node(id)
+	if node == nil || !a.meta.hasState() {
+		return false
+	}
+	// At cluster level 0 there are no revisions, so no address is known to be the latest.
+	return a.meta.state.Level() > 0 && a.directory.locationOf(node).at != from
+}
+
+func (a *announcer) beginClaim(previous location) {
+	a.proven = false
+	a.claiming = true
+
+	now := a.clock.source.Now()
+	c := &claim{announcer: a, previous: previous, since: now, warnAt: now + claimPatience/2}
+	c.beginRound()
+}
 
 const (
 	// claimPause is the time between two rounds of a claim.
@@ -332,67 +378,6 @@ type claimRound struct {
 	behind string
 }
 
-// proveAddress makes a claim if the node has started at a new address. Call it when the meta group's
-// log is open, because that names the peers, or when that log waits for a repair.
-func (a *announcer) proveAddress() {
-	if a.proven || a.claiming {
-		return
-	}
-	previous := a.stored
-	if me := a.meta.state.Node(a.identity.Node); me != nil && (previous.at == "" || me.Revision > previous.revision) {
-		previous = location{at: env.Endpoint(me.Address), revision: me.Revision}
-	}
-	if previous.at == "" {
-		previous.at = env.Endpoint(a.identity.Founded)
-	}
-	if previous.at == "" || previous.at == a.cfg.Address {
-		a.directory.revision = previous.revision
-		a.settle()
-		return
-	}
-	a.beginClaim(previous)
-}
-
-// settle lets the node act at its address.
-func (a *announcer) settle() {
-	a.proven, a.claiming = true, false
-	if then := a.whenProven; then != nil {
-		a.whenProven = nil
-		then()
-	}
-}
-
-// noteOwnAddress handles a report that this node is at another address.
-func (a *announcer) noteOwnAddress(told location) {
-	switch {
-	case !a.proven || told.at == a.cfg.Address || told.revision < a.directory.revision:
-	case told.revision > a.directory.revision:
-		a.failAsCopy("another process has taken over as node %d at %s, on a copy of this folder", a.identity.Node, told.at)
-	default:
-		// An equal revision proves no copy: level 0 has no revisions, and a late request to join
-		// changes the recorded address without one.
-		a.beginClaim(told)
-	}
-}
-
-func (a *announcer) failAsCopy(format string, args ...any) {
-	a.Fail(fmt.Errorf("%w: %s; move this folder aside, and to add a node, start it with --join on an empty folder", ErrCopy, fmt.Sprintf(format, args...)))
-}
-
-// isDisplaced reports whether a node's message comes from another address than its latest. At
-// cluster level 0 there are no revisions, so no address is known to be the latest.
-func (a *announcer) isDisplaced(id api.NodeID, from env.Endpoint) bool {
-	node := a.meta.state.Node(id)
-	return node != nil && a.meta.hasState() && a.meta.state.Level() > 0 && a.directory.locationOf(node).at != from
-}
-
-func (a *announcer) beginClaim(previous location) {
-	a.proven, a.claiming = false, true
-	now := a.clock.source.Now()
-	c := &claim{announcer: a, previous: previous, since: now, warnAt: now + claimPatience/2}
-	c.beginRound()
-}
-
 // beginRound asks every address at which this node or a peer may be.
 func (c *claim) beginRound() {
 	targets := append(c.targets(), c.previous.at)
@@ -401,11 +386,14 @@ func (c *claim) beginRound() {
 	}
 	slices.Sort(targets)
 	targets = slices.Compact(targets)
+
 	c.round = claimRound{waiting: len(targets)}
 	for _, to := range targets {
-		c.calls.send(to, api.NewRequest(&api.DescribeNodeRequest{EvenIfRecovering: true}), func(response *api.Response) {
+		q := api.NewRequest(&api.DescribeNodeRequest{EvenIfRecovering: true})
+		c.calls.send(to, q, func(response *api.Response) {
 			c.noteResponse(to, response)
-			if c.round.waiting--; c.round.waiting == 0 && c.failed == nil {
+			c.round.waiting--
+			if c.round.waiting == 0 && c.failed == nil {
 				c.endRound()
 			}
 		})
@@ -420,6 +408,8 @@ func (c *claim) noteResponse(from env.Endpoint, response *api.Response) {
 		c.checkNode(from, response.GetDescribeNode())
 	case !c.accepts(from):
 	case from == c.previous.at:
+		// The node may be paused there, or another program may have the port now. So the claim waits, but only
+		// for claimPatience.
 		if c.clock.source.Now()-c.since < claimPatience {
 			c.round.doubt = fmt.Sprintf("something accepts connections at %s", from)
 		}
@@ -435,11 +425,15 @@ func (c *claim) checkNode(at env.Endpoint, node *api.DescribeNodeResponse) {
 	if node.GetNodeId() == me && env.Endpoint(node.GetAddress()) != c.cfg.Address {
 		c.failAsCopy("another process is running as node %d at %s", me, at)
 	}
+
 	for _, heard := range node.GetHeard() {
-		if there := env.Endpoint(heard.GetAddress()); heard.GetNodeId() == me && there != c.cfg.Address {
-			c.rival, c.round.doubt = there, fmt.Sprintf("node %d still hears node %d at %s", node.GetNodeId(), me, there)
+		there := env.Endpoint(heard.GetAddress())
+		if heard.GetNodeId() == me && there != c.cfg.Address {
+			c.rival = there
+			c.round.doubt = fmt.Sprintf("node %d still hears node %d at %s", node.GetNodeId(), me, there)
 		}
 	}
+
 	for _, g := range node.GetGroups() {
 		if c.isBehind(g) {
 			c.round.behind = c.directory.groupName(api.GroupID(g.GetGroup()))
@@ -448,23 +442,33 @@ func (c *claim) checkNode(at env.Endpoint, node *api.DescribeNodeResponse) {
 }
 
 // isBehind reports whether a group's leader counts on entries here that the journal does not have.
-// A leader of an earlier term does not count, because a later one may have replaced its entries.
 func (c *claim) isBehind(g *api.GroupStatus) bool {
 	image := c.journal.Image(api.GroupID(g.GetGroup()))
-	return image != nil && api.Term(g.GetTerm()) >= image.Hard.Term && slices.ContainsFunc(g.GetProgress(), func(p *api.PeerProgress) bool {
-		return api.ReplicaID(p.GetReplica()) == image.Replica && api.Index(min(p.GetMatch(), g.GetCommit())) > image.Last()
+	if image == nil {
+		return false
+	}
+	// A leader of an earlier term does not count, because a later one may have replaced its entries.
+	if api.Term(g.GetTerm()) < image.Hard.Term {
+		return false
+	}
+	return slices.ContainsFunc(g.GetProgress(), func(p *api.PeerProgress) bool {
+		countedOn := api.Index(min(p.GetMatch(), g.GetCommit()))
+		return api.ReplicaID(p.GetReplica()) == image.Replica && countedOn > image.Last()
 	})
 }
 
 // endRound takes the new address, ends the node, or schedules another round.
 func (c *claim) endRound() {
 	if c.round.behind != "" {
-		c.failAsCopy("node %d has acknowledged entries of %s that this folder lacks, as an older copy does", c.identity.Node, c.round.behind)
+		c.failAsCopy("node %d has acknowledged entries of %s that this folder lacks, as an older copy does",
+			c.identity.Node, c.round.behind)
 		return
 	}
+
 	doubt := c.round.doubt
 	if !c.round.answered && c.round.mute != "" {
-		doubt = fmt.Sprintf("no answer of %s arrives: does the advertised address %s lead to this node?", c.round.mute, c.cfg.Address)
+		doubt = fmt.Sprintf("no answer of %s arrives: does the advertised address %s lead to this node?",
+			c.round.mute, c.cfg.Address)
 	}
 	if doubt == "" {
 		c.store(c.previous.revision+1, func() {
@@ -473,10 +477,61 @@ func (c *claim) endRound() {
 		})
 		return
 	}
+
 	if now := c.clock.source.Now(); now >= c.warnAt {
 		c.warnAt = now + claimWarnPause
-		c.trace(trace.Event{Level: trace.Warn, Name: "the node waits to take its new address", Detail: fmt.Sprintf(
-			"node %d was at %s, and this may be a copy of its folder; %s", c.identity.Node, c.previous.at, doubt)})
+		c.trace(trace.Event{Level: trace.Warn, Name: "the node waits to take its new address",
+			Detail: fmt.Sprintf("node %d was at %s, and this may be a copy of its folder; %s",
+				c.identity.Node, c.previous.at, doubt)})
 	}
 	c.clock.callAfter(claimPause, c.beginRound)
+}
+
+// The file "address" has the node's last address. A node creates the file when it joins a cluster.
+// The node that founded the cluster creates it when its address first changes. The file has two
+// slots of 512 bytes; each change overwrites the older slot:
+//
+//	bytes    magic "reprise address 1"
+//	uvarint  revision: the number of address changes
+//	bytes    address
+//	fixed    CRC-32C of the above
+const (
+	AddressFile  = "address"
+	addressMagic = "reprise address 1"
+	addressSlot  = 512
+)
+
+// DecodeAddress returns the latest address in the contents of AddressFile, or "".
+func DecodeAddress(file []byte) (at env.Endpoint, revision uint64) {
+	latest := decodeLocation(file)
+	return latest.at, latest.revision
+}
+
+func (l location) encode() []byte {
+	b := codec.AppendBytes(nil, addressMagic)
+	b = codec.AppendUvarint(b, l.revision)
+	b = codec.AppendBytes(b, string(l.at))
+	return codec.AppendFixed(b, bootstrap.Sum(b))
+}
+
+// decodeLocation returns the latest address in the file, or the zero value.
+func decodeLocation(file []byte) (latest location) {
+	for len(file) > 0 {
+		slot := file[:min(addressSlot, len(file))]
+		file = file[len(slot):]
+
+		r := codec.NewReader(slot)
+		magic := r.String()
+		l := location{revision: r.Uvarint(), at: env.Endpoint(r.String())}
+		body := len(slot) - r.Len()
+		sum := r.Fixed()
+
+		// A crash may leave a slot half written. Skipping that slot loses nothing, because the node never
+		// announced the address in it.
+		intact := r.Err() == nil && magic == addressMagic && sum == bootstrap.Sum(slot[:body])
+		if intact && l.revision >= latest.revision {
+			latest = l
+		}
+	}
+	return latest
 }

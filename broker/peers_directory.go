@@ -14,6 +14,9 @@ import (
 	"github.com/reprise-mq/reprise/broker/trace"
 )
 
+// This file holds the directory: where the nodes are, when each was last heard, who leads which group, and which
+// links are dead.
+
 // directory knows the addresses of the nodes, the nodes of the replicas, and the leaders of the
 // raft groups. It learns them from the metadata, and from newer messages of other nodes.
 type directory struct {
@@ -33,9 +36,37 @@ type directory struct {
 	hints map[api.GroupID]heardHint
 }
 
+// heardHint is a leader's announcement, and the tick at which it last arrived.
+type heardHint struct {
+	*api.LeaderHint
+	tick uint64
+}
+
+// location is a node's address, and its revision: the number of times that the address has changed.
+type location struct {
+	at       env.Endpoint
+	revision uint64
+}
+
+// sighting says when and where a node was last heard, and the highest cluster level that the node
+// supports.
+type sighting struct {
+	at    env.Endpoint
+	tick  uint64
+	level api.Level
+}
+
+// silentTicks is how long a node may be silent before it counts as down. It is longer than an
+// election timeout. Nodes that are up are heard more often, because they answer the heartbeats of
+// the meta group.
+const silentTicks = 30
+
 func newDirectory(me *self) *directory {
 	return &directory{
-		self: me, sightings: make(map[api.NodeID]sighting), newer: make(map[api.NodeID]location), hints: make(map[api.GroupID]heardHint),
+		self:      me,
+		sightings: make(map[api.NodeID]sighting),
+		newer:     make(map[api.NodeID]location),
+		hints:     make(map[api.GroupID]heardHint),
 	}
 }
 
@@ -46,7 +77,8 @@ func (d *directory) reachesMetaLeader() bool {
 		return false
 	}
 	node, ok := d.nodeOf(api.MetaGroup, r.Role().Leader)
-	return r.Leads() || ok && d.clock.ticks-d.sightings[node].tick < d.cfg.stretch(silentTicks)
+	heardLately := ok && d.clock.ticks-d.sightings[node].tick < d.cfg.stretch(silentTicks)
+	return r.Leads() || heardLately
 }
 
 // locationOf is the latest known address of a node.
@@ -62,11 +94,11 @@ func (d *directory) locationOf(node *meta.Node) location {
 }
 
 // noteSighting records a message from another node.
-//
-// A node may go back to a release of level 0, which can move without a new revision. So if such a
-// node is heard away from the address that it once announced, that address no longer counts.
 func (d *directory) noteSighting(id api.NodeID, from env.Endpoint, level api.Level) {
-	d.sightings[id] = sighting{from, d.clock.ticks, level}
+	d.sightings[id] = sighting{at: from, tick: d.clock.ticks, level: level}
+
+	// A node may go back to a release of level 0, which can move without a new revision. So if such a node is
+	// heard away from the address that it once announced, that address no longer counts.
 	if level == 0 && d.newer[id].at != from {
 		delete(d.newer, id)
 	}
@@ -80,7 +112,9 @@ func (d *directory) disputedAddresses() (list []env.Endpoint) {
 		return nil
 	}
 	for _, node := range d.meta.state.Nodes() {
-		if at := env.Endpoint(node.Address); at != d.locationOf(node).at && at != d.cfg.Address && node.ID != d.identity.Node {
+		at := env.Endpoint(node.Address)
+		isOwn := at == d.cfg.Address || node.ID == d.identity.Node
+		if at != d.locationOf(node).at && !isOwn {
 			list = append(list, at)
 		}
 	}
@@ -98,6 +132,9 @@ func (d *directory) addresses() (list []*api.NodeAddress) {
 			add(node.ID, d.locationOf(node))
 		}
 	}
+
+	// After all nodes have moved, this node may be the only one that the others can reach. So it also passes
+	// on the addresses of nodes that its metadata lacks.
 	for _, id := range slices.Sorted(maps.Keys(d.newer)) {
 		if !d.meta.hasState() || d.joinedLater(id) {
 			add(id, d.newer[id])
@@ -128,7 +165,9 @@ func (d *directory) holders(id api.GroupID) []env.Endpoint {
 			list = append(list, address)
 		}
 	}
-	switch p := d.meta.state.PartitionOf(id); {
+
+	p := d.meta.state.PartitionOf(id)
+	switch {
 	case id == api.MetaGroup && !d.meta.hasState():
 		for _, node := range d.seenNodes() {
 			list = append(list, d.sightings[node].at)
@@ -155,9 +194,11 @@ func (d *directory) isDeleted(id api.GroupID) bool {
 func (d *directory) seenNodes() []api.NodeID { return slices.Sorted(maps.Keys(d.sightings)) }
 
 // silentNodes lists the nodes from which the leader of the meta group has heard nothing for
-// silentTicks. A new leader lists no node before it has led for silentTicks.
+// silentTicks.
 func (d *directory) silentNodes() (nodes []api.NodeID) {
 	for _, node := range d.meta.state.Nodes() {
+		// A new leader lists no node before it has led for silentTicks, because only the leader hears from all
+		// nodes.
 		last := max(d.sightings[node.ID].tick, d.meta.group.ledSince)
 		if node.ID != d.identity.Node && d.clock.ticks-last >= d.cfg.stretch(silentTicks) {
 			nodes = append(nodes, node.ID)
@@ -166,8 +207,10 @@ func (d *directory) silentNodes() (nodes []api.NodeID) {
 	return nodes
 }
 
+// noteHint records a leader's announcement, unless one of a later term is known.
 func (d *directory) noteHint(hint *api.LeaderHint) {
-	if id := api.GroupID(hint.GetGroup()); d.hints[id].GetTerm() <= hint.GetTerm() {
+	id := api.GroupID(hint.GetGroup())
+	if d.hints[id].GetTerm() <= hint.GetTerm() {
 		d.hints[id] = heardHint{hint, d.clock.ticks}
 	}
 }
@@ -204,7 +247,8 @@ func (d *directory) addressOf(id api.NodeID) (env.Endpoint, bool) {
 	if node := d.meta.state.Node(id); node != nil {
 		at = d.locationOf(node).at
 	}
-	return at, at != "" && (at != d.cfg.Address || id == d.identity.Node)
+	takenOver := at == d.cfg.Address && id != d.identity.Node
+	return at, at != "" && !takenOver
 }
 
 // isNode reports whether an endpoint is the known address of a node. Other endpoints are clients,
@@ -214,7 +258,8 @@ func (d *directory) isNode(peer env.Endpoint) bool {
 		address, ok := d.addressOf(id)
 		return ok && address == peer
 	}
-	return slices.ContainsFunc(d.meta.state.Nodes(), func(node *meta.Node) bool { return at(node.ID) }) || slices.ContainsFunc(d.seenNodes(), at)
+	return slices.ContainsFunc(d.meta.state.Nodes(), func(node *meta.Node) bool { return at(node.ID) }) ||
+		slices.ContainsFunc(d.seenNodes(), at)
 }
 
 // isAt reports whether an endpoint is the address of a replica's node.
@@ -228,9 +273,11 @@ func (d *directory) isAt(id api.GroupID, r api.ReplicaID, peer env.Endpoint) boo
 func (d *directory) readError(id api.GroupID, err error) *api.Error {
 	switch {
 	case errors.Is(err, replica.ErrReadsFull):
-		return api.Errorf(api.Code_OVERLOADED, "node %d has too many reads of %s waiting; retry after a pause", d.identity.Node, d.groupName(id))
+		return api.Errorf(api.Code_OVERLOADED, "node %d has too many reads of %s waiting; retry after a pause",
+			d.identity.Node, d.groupName(id))
 	case id == api.MetaGroup:
-		return api.Errorf(api.Code_META_UNAVAILABLE, "node %d reaches no leader of the meta group; retry after a pause", d.identity.Node)
+		return api.Errorf(api.Code_META_UNAVAILABLE, "node %d reaches no leader of the meta group; retry after a pause",
+			d.identity.Node)
 	}
 	return d.notLeaderError(id)
 }
@@ -243,7 +290,8 @@ func (d *directory) notLeaderError(id api.GroupID) *api.Error {
 		return e
 	}
 	if address, known := d.addressOf(node); known {
-		e.LeaderId, e.LeaderAddress = uint64(node), string(address)
+		e.LeaderId = uint64(node)
+		e.LeaderAddress = string(address)
 	}
 	return e
 }
@@ -254,10 +302,12 @@ func (d *directory) leaderOf(id api.GroupID) (api.NodeID, bool) {
 	hint := d.hints[id].LeaderHint
 	if g := d.local.groups[id]; g != nil && g.replica != nil {
 		role := g.replica.Role()
-		if role.Leader != 0 && (hint == nil || role.Term >= api.Term(hint.GetTerm())) {
+		hintIsNewer := hint != nil && api.Term(hint.GetTerm()) > role.Term
+		if role.Leader != 0 && !hintIsNewer {
 			return d.nodeOf(id, role.Leader)
 		}
 	}
+
 	// A hint that names this node is outdated, because this node has no replica that leads.
 	if hint == nil || api.NodeID(hint.GetNode()) == d.identity.Node {
 		return 0, false
@@ -287,31 +337,6 @@ func (d *directory) groupName(id api.GroupID) string {
 	return fmt.Sprintf("group %d", id)
 }
 
-// heardHint is a leader's announcement, and the tick at which it last arrived.
-type heardHint struct {
-	*api.LeaderHint
-	tick uint64
-}
-
-// location is a node's address, and its revision: the number of times that the address has changed.
-type location struct {
-	at       env.Endpoint
-	revision uint64
-}
-
-// sighting says when and where a node was last heard, and the highest cluster level that the node
-// supports.
-type sighting struct {
-	at    env.Endpoint
-	tick  uint64
-	level api.Level
-}
-
-// silentTicks is how long a node may be silent before it counts as down. It is longer than an
-// election timeout. Nodes that are up are heard more often, because they answer the heartbeats of
-// the meta group.
-const silentTicks = 30
-
 // namingSink returns a sink that adds the partition's name to the events of its raft group.
 func (d *directory) namingSink(sink trace.Sink) trace.Sink {
 	return func(e trace.Event) {
@@ -322,9 +347,7 @@ func (d *directory) namingSink(sink trace.Sink) trace.Sink {
 	}
 }
 
-// This file connects the directory with package detour.
-
-// watchLinks is called at every tick.
+// watchLinks gives the router the addresses of the other nodes, and lets it probe them. It is called at every tick.
 func (d *directory) watchLinks() {
 	var peers []env.Endpoint
 	if d.proven && d.meta.state.Level() >= api.FlowLevel {
@@ -341,7 +364,8 @@ func (d *directory) watchLinks() {
 
 // deadLinks lists this node's links that do not work, including those to nodes that are down.
 func (d *directory) deadLinks() (list []*api.DeadLink) {
-	nodes, idAt := d.addresses(), make(map[env.Endpoint]uint64)
+	nodes := d.addresses()
+	idAt := make(map[env.Endpoint]uint64)
 	for _, node := range nodes {
 		idAt[env.Endpoint(node.Address)] = node.NodeId
 	}
@@ -354,10 +378,14 @@ func (d *directory) deadLinks() (list []*api.DeadLink) {
 }
 
 // isBehind reports whether a replica is not known to be in sync with the leader on the given node.
-// After its start, this node cannot tell until the leader repeats its announcement.
 func (d *directory) isBehind(id api.GroupID, r meta.Replica, leader api.NodeID) bool {
+	if r.Node == leader {
+		return false
+	}
 	hint, announced := d.hints[id]
-	return r.Node != leader && (!announced && leader != 0 || slices.Contains(hint.GetBehind(), uint64(r.ID)))
+	// After its start, this node cannot tell until the leader repeats its announcement.
+	unknown := !announced && leader != 0
+	return unknown || slices.Contains(hint.GetBehind(), uint64(r.ID))
 }
 
 // unheardSince lists the other nodes from which no message has come after a tick.

@@ -17,6 +17,9 @@ import (
 	"github.com/reprise-mq/reprise/broker/timers"
 )
 
+// This file holds what a node sends to other nodes: the outbox with its batches, its windows (package flow) and
+// its lanes for large entries (package lane), and the calls that wait for an answer.
+
 // outbox collects the messages to other nodes until the end of a flush. Then it sends each node one
 // frame, with the messages of all groups.
 type outbox struct {
@@ -36,104 +39,6 @@ type outbox struct {
 	packer peerbatch.Packer
 	// nonce differs from one start of the node to the next.
 	nonce uint64
-}
-
-// find returns the batch for a node, which may not be begun.
-func (o *outbox) find(to api.NodeID) *outgoingBatch {
-	at, there := slices.BinarySearchFunc(o.batches, to, func(o *outgoingBatch, to api.NodeID) int { return cmp.Compare(o.to, to) })
-	if !there {
-		o.batches = slices.Insert(o.batches, at, o.newBatch(to))
-	}
-	return o.batches[at]
-}
-
-// batchFor returns the batch that is being collected for a node.
-func (o *outbox) batchFor(to api.NodeID) *outgoingBatch {
-	out := o.find(to)
-	if !out.begun {
-		out.begun = true
-		out.batch.ClusterId, out.batch.From, out.batch.To = o.identity.Cluster, uint64(o.identity.Node), uint64(to)
-		out.batch.LowSpace, out.batch.Level = o.space.low, uint64(o.cfg.Level)
-		out.batch.SpareBytes = o.space.spareBytes()
-		o.roster.tell(&out.batch)
-		o.saturation.tell(&out.batch)
-	}
-	return out
-}
-
-// queue passes a raft message to its lane if it belongs there, and otherwise to add.
-func (o *outbox) queue(out *outgoingBatch, group api.GroupID, m *raftpb.Message) {
-	if o.meta.state.Level() < api.SettingsLevel || !out.lane.Take(group, m, !out.link.Carries(peerbatch.AppendBytes(m.Entries))) {
-		o.add(out, group, m)
-	}
-}
-
-// add puts a raft message into a batch that is begun. It sends the batch when that has half of the window,
-// so that the other half is on its way when the acknowledgement comes.
-func (o *outbox) add(out *outgoingBatch, group api.GroupID, m *raftpb.Message) {
-	if o.lender != nil && out.loan.Takes(m) {
-		out.bytes += out.loan.Add(group, m)
-	} else {
-		out.bytes += o.packer.Add(&out.batch, group, m)
-	}
-	out.link.Add(peerbatch.AppendBytes(m.Entries))
-	if out.bytes >= o.limits.PeerBatchBytes || out.link.Unmarked() >= out.link.Size()/2 {
-		o.send(out)
-	}
-}
-
-// greetAll makes sure that every other node gets a batch, if only an empty one.
-func (o *outbox) greetAll() {
-	for _, node := range o.meta.state.Nodes() {
-		if node.ID != o.identity.Node {
-			o.batchFor(node.ID)
-		}
-	}
-}
-
-// sendAll sends all batches.
-func (o *outbox) sendAll() {
-	for _, out := range o.batches {
-		out.link.Serve()
-		o.send(out)
-	}
-	o.packer.Reset()
-}
-
-// send sends a batch if it is begun, and a mark if one is due.
-func (o *outbox) send(out *outgoingBatch) { o.sendMarked(out, out.link.Mark(o.clock.source)) }
-
-func (o *outbox) transmit(out *outgoingBatch) {
-	if address, ok := o.directory.addressOf(out.to); ok && o.proven {
-		out.batch.Session = uint64(o.sessions.NumberFor(out.to))
-		if out.loan.IsEmpty() {
-			o.network.Send(address, &out.message)
-		} else {
-			pieces, sum := out.loan.End(&out.batch)
-			o.lender.SendPieces(address, pieces, sum)
-		}
-	} else {
-		out.loan = peerbatch.Loan{}
-	}
-	b := &out.batch
-	clear(b.Raft)
-	clear(b.Leaders)
-	b.Raft, b.Leaders, b.Heartbeats, b.HeartbeatAnswers = b.Raft[:0], b.Leaders[:0], b.Heartbeats[:0], b.HeartbeatAnswers[:0]
-	b.Quiescent, b.Unreadable = b.Quiescent[:0], b.Unreadable[:0]
-	b.Parts, b.LastPart, b.Mark, b.Echo, b.LowestRoundTrip = nil, 0, 0, 0, 0
-	out.begun, out.bytes = false, 0
-}
-
-// announceLeader tells every node that this node leads a raft group, and which replicas are behind.
-func (o *outbox) announceLeader(g *group) {
-	hint := &api.LeaderHint{Group: uint64(g.id), Term: uint64(g.replica.Role().Term), Node: uint64(o.identity.Node), Behind: g.behind()}
-	o.directory.noteHint(hint)
-	for _, node := range o.meta.state.Nodes() {
-		if node.ID != o.identity.Node {
-			out := o.batchFor(node.ID)
-			out.batch.Leaders = append(out.batch.Leaders, hint)
-		}
-	}
 }
 
 // outgoingBatch is the batch for one node. Its memory is reused.
@@ -162,16 +67,6 @@ type outgoingBatch struct {
 	pieceBytes int
 }
 
-func (o *outbox) newBatch(to api.NodeID) *outgoingBatch {
-	out := &outgoingBatch{to: to, lane: lane.NewSender(o.limits, o.nonce)}
-	window := flow.NewWindow(o.limits.WindowBytes, o.mostWindowBytes(), min(o.cfg.Tick, linkQueue), o.nonce)
-	out.link = flow.NewLink(window, largeEntrySender{out.lane, o, out})
-	out.message.Body = &api.Message_Peer{Peer: &out.batch}
-	return out
-}
-
-// This file connects the node's links and its disk with package flow.
-
 const (
 	// A link's window has at most 1/fewestPeers of the memory for peers.
 	fewestPeers = 4
@@ -180,20 +75,11 @@ const (
 	linkQueue = 50 * env.Millisecond
 	// The disk's window has at least diskWindows times the least window of a link. It allows a queue of
 	// diskQueueTicks, because long syncs are efficient, and no heartbeat waits for one.
-	diskWindows, diskQueueTicks = 16, 3
+	diskWindows    = 16
+	diskQueueTicks = 3
 	// A node that takes appends sends a batch at least every heardTicks, because it answers heartbeats.
 	heardTicks = 6
 )
-
-func newGate(me *self) *flow.Gate {
-	most := me.cfg.memoryShares().Uncommitted
-	disk := flow.NewWindow(diskWindows*me.limits.WindowBytes, most, diskQueueTicks*me.cfg.Tick, 0)
-	return &flow.Gate{MaxBytes: most, Disk: disk, Limits: me.limits}
-}
-
-func (o *outbox) mostWindowBytes() int {
-	return o.cfg.memoryShares().Peers / max(fewestPeers, len(o.meta.state.Nodes())-1)
-}
 
 // To implements replica.Links.
 func (o *outbox) To(group api.GroupID, r api.ReplicaID) *flow.Link {
@@ -203,8 +89,157 @@ func (o *outbox) To(group api.GroupID, r api.ReplicaID) *flow.Link {
 	return nil
 }
 
+// Congested implements replica.Links.
+func (o *outbox) Congested(group api.GroupID, to api.ReplicaID) bool {
+	node, ok := o.directory.nodeOf(group, to)
+	return ok && o.find(node).lane.Bytes() >= o.limits.LaneBytes
+}
+
+// Strained implements replica.Links.
+func (o *outbox) Strained() bool { return o.saturation.lasts() }
+
+// find returns the batch for a node, which may not be begun.
+func (o *outbox) find(to api.NodeID) *outgoingBatch {
+	at, there := slices.BinarySearchFunc(o.batches, to, func(out *outgoingBatch, to api.NodeID) int {
+		return cmp.Compare(out.to, to)
+	})
+	if !there {
+		o.batches = slices.Insert(o.batches, at, o.newBatch(to))
+	}
+	return o.batches[at]
+}
+
+func (o *outbox) newBatch(to api.NodeID) *outgoingBatch {
+	out := &outgoingBatch{to: to, lane: lane.NewSender(o.limits, o.nonce)}
+	window := flow.NewWindow(o.limits.WindowBytes, o.mostWindowBytes(), min(o.cfg.Tick, linkQueue), o.nonce)
+	out.link = flow.NewLink(window, largeEntrySender{Sender: out.lane, outbox: o, out: out})
+	out.message.Body = &api.Message_Peer{Peer: &out.batch}
+	return out
+}
+
+// batchFor returns the batch that is being collected for a node.
+func (o *outbox) batchFor(to api.NodeID) *outgoingBatch {
+	out := o.find(to)
+	if !out.begun {
+		out.begun = true
+		out.batch.ClusterId = o.identity.Cluster
+		out.batch.From = uint64(o.identity.Node)
+		out.batch.To = uint64(to)
+		out.batch.LowSpace = o.space.low
+		out.batch.Level = uint64(o.cfg.Level)
+		out.batch.SpareBytes = o.space.spareBytes()
+		o.roster.tell(&out.batch)
+		o.saturation.tell(&out.batch)
+	}
+	return out
+}
+
+// queue passes a raft message to its lane if it belongs there, and otherwise to add.
+func (o *outbox) queue(out *outgoingBatch, group api.GroupID, m *raftpb.Message) {
+	if o.meta.state.Level() >= api.SettingsLevel {
+		tooLarge := !out.link.Carries(peerbatch.AppendBytes(m.Entries))
+		if out.lane.Take(group, m, tooLarge) {
+			return
+		}
+	}
+	o.add(out, group, m)
+}
+
+// add puts a raft message into a batch that is begun, and sends the batch if it is full.
+func (o *outbox) add(out *outgoingBatch, group api.GroupID, m *raftpb.Message) {
+	if o.lender != nil && out.loan.Takes(m) {
+		out.bytes += out.loan.Add(group, m)
+	} else {
+		out.bytes += o.packer.Add(&out.batch, group, m)
+	}
+	out.link.Add(peerbatch.AppendBytes(m.Entries))
+
+	// A batch leaves when it has half of the window, so that the other half is on its way when the
+	// acknowledgement comes.
+	if out.bytes >= o.limits.PeerBatchBytes || out.link.Unmarked() >= out.link.Size()/2 {
+		o.send(out)
+	}
+}
+
+// greetAll makes sure that every other node gets a batch, if only an empty one.
+func (o *outbox) greetAll() {
+	for _, node := range o.meta.state.Nodes() {
+		if node.ID != o.identity.Node {
+			o.batchFor(node.ID)
+		}
+	}
+}
+
+// sendAll sends all batches.
+func (o *outbox) sendAll() {
+	for _, out := range o.batches {
+		out.link.Serve()
+		o.send(out)
+	}
+	// The batches for all nodes point into the packer's buffer, so it is freed only after the last one.
+	o.packer.Reset()
+}
+
+// send sends a batch if it is begun, and a mark if one is due.
+func (o *outbox) send(out *outgoingBatch) { o.sendMarked(out, out.link.Mark(o.clock.source)) }
+
+// transmit hands a batch to the network, and empties it for reuse. It drops the batch if the receiver's
+// address is unknown, or if this node has not proven its own.
+func (o *outbox) transmit(out *outgoingBatch) {
+	if address, ok := o.directory.addressOf(out.to); ok && o.proven {
+		out.batch.Session = uint64(o.sessions.NumberFor(out.to))
+		if out.loan.IsEmpty() {
+			o.network.Send(address, &out.message)
+		} else {
+			pieces, sum := out.loan.End(&out.batch)
+			o.lender.SendPieces(address, pieces, sum)
+		}
+	} else {
+		out.loan = peerbatch.Loan{}
+	}
+
+	b := &out.batch
+	clear(b.Raft)
+	clear(b.Leaders)
+	b.Raft = b.Raft[:0]
+	b.Leaders = b.Leaders[:0]
+	b.Heartbeats = b.Heartbeats[:0]
+	b.HeartbeatAnswers = b.HeartbeatAnswers[:0]
+	b.Quiescent = b.Quiescent[:0]
+	b.Unreadable = b.Unreadable[:0]
+	b.Parts = nil
+	b.LastPart = 0
+	b.Mark = 0
+	b.Echo = 0
+	b.LowestRoundTrip = 0
+	out.begun = false
+	out.bytes = 0
+}
+
+// announceLeader tells every node that this node leads a raft group, and which replicas are behind.
+func (o *outbox) announceLeader(g *group) {
+	hint := &api.LeaderHint{
+		Group:  uint64(g.id),
+		Term:   uint64(g.replica.Role().Term),
+		Node:   uint64(o.identity.Node),
+		Behind: g.behind(),
+	}
+	o.directory.noteHint(hint)
+	for _, node := range o.meta.state.Nodes() {
+		if node.ID != o.identity.Node {
+			out := o.batchFor(node.ID)
+			out.batch.Leaders = append(out.batch.Leaders, hint)
+		}
+	}
+}
+
+func (o *outbox) mostWindowBytes() int {
+	return o.cfg.memoryShares().Peers / max(fewestPeers, len(o.meta.state.Nodes())-1)
+}
+
 // echoes reports whether marks travel in the batches to a node.
 func (o *outbox) echoes(out *outgoingBatch) bool {
+	// A node that only asks for pieces sends no batches, so the window would wait in vain for its echoes.
 	return !out.onlyAsks && min(o.cfg.Level, o.directory.sightings[out.to].level) >= api.FlowLevel
 }
 
@@ -222,7 +257,8 @@ func (o *outbox) asker(peer env.Endpoint) *outgoingBatch {
 // sendMarked sends a batch if it is begun, and a mark unless that is 0.
 func (o *outbox) sendMarked(out *outgoingBatch, mark flow.Mark) {
 	if mark != 0 && o.echoes(out) {
-		o.batchFor(out.to).batch.Mark, mark = uint64(mark), 0
+		o.batchFor(out.to).batch.Mark = uint64(mark)
+		mark = 0
 	}
 	if out.begun {
 		o.transmit(out)
@@ -230,17 +266,22 @@ func (o *outbox) sendMarked(out *outgoingBatch, mark flow.Mark) {
 	if mark == 0 {
 		return
 	}
-	// Every node answers an empty request, which takes the same link.
+
+	// The mark cannot travel in a batch. But every node answers an empty request, which takes the same link.
 	if address, ok := o.directory.addressOf(out.to); ok && o.proven {
-		o.calls.send(address, &api.Request{}, func(*api.Response) { out.link.Acknowledge(mark, o.clock.source.Now()) })
+		o.calls.send(address, &api.Request{}, func(*api.Response) {
+			out.link.Acknowledge(mark, o.clock.source.Now())
+		})
 	}
 }
 
 // receiveMarks handles what a batch has for the windows to and from its sender.
 func (o *outbox) receiveMarks(sender api.NodeID, in *api.PeerBatch) {
 	out := o.find(sender)
-	out.heardAt, out.onlyAsks = o.clock.ticks, false
+	out.heardAt = o.clock.ticks
+	out.onlyAsks = false
 	o.saturation.hear(in)
+
 	if in.GetEcho() != 0 {
 		out.link.Acknowledge(flow.Mark(in.GetEcho()), o.clock.source.Now())
 		out.link.Agree(env.Time(in.GetLowestRoundTrip()))
@@ -254,7 +295,8 @@ func (o *outbox) receiveMarks(sender api.NodeID, in *api.PeerBatch) {
 func (o *outbox) echoMarks(disk *flow.Window) {
 	for _, out := range o.batches {
 		if out.toEcho != 0 && disk.HasRoom() {
-			o.batchFor(out.to).batch.Echo, out.toEcho = out.toEcho, 0
+			o.batchFor(out.to).batch.Echo = out.toEcho
+			out.toEcho = 0
 			out.batch.LowestRoundTrip = int64(out.link.Lowest())
 		}
 	}
@@ -262,9 +304,11 @@ func (o *outbox) echoMarks(disk *flow.Window) {
 
 // pace slows the gate down if a link is the bottleneck of new entries.
 func (o *outbox) pace(gate *flow.Gate) {
-	windows, busy := 0, false
+	windows := 0
+	busy := false
 	for _, out := range o.batches {
-		windows, busy = windows+out.link.Size(), busy || out.link.IsBusy()
+		windows += out.link.Size()
+		busy = busy || out.link.IsBusy()
 	}
 	if busy {
 		gate.Pace(windows)
@@ -272,11 +316,13 @@ func (o *outbox) pace(gate *flow.Gate) {
 }
 
 func (o *outbox) tickLinks() {
-	most, full := o.mostWindowBytes(), false
+	most := o.mostWindowBytes()
+	full := false
 	for _, out := range o.batches {
 		out.lane.Tick()
 		out.arriving.Tick()
-		out.link.Most, full = most, full || out.link.WasFull()
+		full = full || out.link.WasFull()
+		out.link.Most = most
 		if mark := out.link.Tick(); mark != 0 {
 			o.sendMarked(out, mark)
 		}
@@ -294,53 +340,56 @@ func (o *outbox) linkLost(peer env.Endpoint) {
 	}
 }
 
-// This file connects the outbox with package lane.
+func newGate(me *self) *flow.Gate {
+	most := me.cfg.memoryShares().Uncommitted
+	disk := flow.NewWindow(diskWindows*me.limits.WindowBytes, most, diskQueueTicks*me.cfg.Tick, 0)
+	return &flow.Gate{MaxBytes: most, Disk: disk, Limits: me.limits}
+}
 
-// largeEntrySender implements flow.Lane.
+// largeEntrySender implements flow.Lane. It sends the large entries that wait in the lane to one node.
 type largeEntrySender struct {
 	*lane.Sender
 	outbox *outbox
 	out    *outgoingBatch
 }
 
-// Send adds the lane's next part or append to the batch. Each part begins a message of its own, so no
-// append overtakes another.
+// Send adds the lane's next part or append to the batch.
 func (l largeEntrySender) Send() int {
-	o, out := l.outbox, l.out
+	o := l.outbox
+	out := l.out
 	part, a := l.Next(out.link.Share())
 	if part == nil {
 		o.add(o.batchFor(out.to), a.Group, a.Message)
 		return peerbatch.AppendBytes(a.Message.Entries)
 	}
+
+	// Each part begins a message of its own, so that no append overtakes another.
 	o.send(out)
 	b := &o.batchFor(out.to).batch
-	if b.Parts = append(b.Parts, part); a.Message != nil {
+	b.Parts = append(b.Parts, part)
+	if a.Message != nil {
 		part.Append = o.packer.Pack(a.Group, a.Message)
 	}
 	out.link.Add(len(part.Data))
 	return len(part.Data)
 }
 
-// Congested implements replica.Links.
-func (o *outbox) Congested(group api.GroupID, to api.ReplicaID) bool {
-	node, ok := o.directory.nodeOf(group, to)
-	return ok && o.find(node).lane.Bytes() >= o.limits.LaneBytes
-}
-
-// saturationTicks is how long one sign of a full link counts.
+// saturationTicks is how long the links count as saturated after one of them was full.
 const saturationTicks = 100
 
-// saturation tells whether a link of this node or of a peer has lately been full. A full link drops packets, and
+// saturation records whether a link of this node or of a peer has lately been full. A full link drops packets, and
 // TCP then pauses for 200 ms or more, whatever the window. So replicas wait longer for each other meanwhile.
 type saturation struct {
-	// own and heard count the ticks down since the last sign.
+	// own and heard are the ticks of saturation that remain, for this node's links and for those of its peers.
 	own, heard int
 }
 
 func (s *saturation) lasts() bool { return s.own > 0 || s.heard > 0 }
 
 func (s *saturation) tick(full bool) {
-	if s.own, s.heard = max(s.own-1, 0), max(s.heard-1, 0); full {
+	s.own = max(s.own-1, 0)
+	s.heard = max(s.heard-1, 0)
+	if full {
 		s.own = saturationTicks
 	}
 }
@@ -352,9 +401,6 @@ func (s *saturation) hear(in *api.PeerBatch) {
 		s.heard = saturationTicks
 	}
 }
-
-// Strained implements replica.Links.
-func (o *outbox) Strained() bool { return o.saturation.lasts() }
 
 // calls tracks this node's unanswered requests to other nodes.
 type calls struct {
@@ -395,7 +441,7 @@ func (c *calls) ask(to env.Endpoint, request *api.Request, done func(*api.Respon
 	timeout := &timers.Timer{Do: func() {
 		c.finish(id, &api.Response{Error: api.Errorf(api.Code_TIMED_OUT, "no answer from %s", to)})
 	}}
-	c.waiting[id] = call{to, done, timeout}
+	c.waiting[id] = call{to: to, done: done, timeout: timeout}
 	c.clock.timers.Set(timeout, c.clock.source.Now()+callPatience)
 	c.network.Send(to, &api.Message{Body: &api.Message_Request{Request: request}})
 }

@@ -11,6 +11,8 @@ import (
 	"github.com/reprise-mq/reprise/broker/meta"
 )
 
+// This file holds the roster: which nodes are down, whether this node is cut off, and the nodes' extra addresses.
+
 // roster knows what clients are told about the nodes, beyond the metadata: which nodes are down, and
 // the addresses of their extra listeners. Both travel in the header of every PeerBatch and are never
 // stored, because they matter only while their sender runs.
@@ -48,12 +50,13 @@ func (r *roster) watch() {
 	}
 }
 
-// findDown lists the nodes that are down. A new leader knows no silent nodes at first, so it keeps
-// those of its predecessor until it hears them.
+// findDown lists the nodes that are down.
 func (r *roster) findDown() {
 	var down []uint64
 	silent := r.directory.silentNodes()
 	for _, node := range r.meta.state.Nodes() {
+		// A new leader knows no silent nodes at first, so it keeps those of its predecessor until it hears
+		// them.
 		if r.isDown(node.ID) || slices.Contains(silent, node.ID) {
 			down = append(down, uint64(node.ID))
 		}
@@ -64,6 +67,7 @@ func (r *roster) findDown() {
 // justDownTime and the silence before it add up to Kafka's default broker.session.timeout.ms.
 const justDownTime = 7500 * env.Millisecond
 
+// timeOutages brings downSince into line with down.
 func (r *roster) timeOutages() {
 	before := r.downSince
 	r.downSince = nil
@@ -75,9 +79,13 @@ func (r *roster) timeOutages() {
 	}
 }
 
+// isJustDown reports whether a node has been down for less than justDownTime.
 func (r *roster) isJustDown(id api.NodeID) bool {
+	if !r.isDown(id) {
+		return false
+	}
 	since, timed := r.downSince[id]
-	return r.isDown(id) && (!timed || r.clock.source.Now()-since < justDownTime)
+	return !timed || r.clock.source.Now()-since < justDownTime
 }
 
 // isDown reports whether neither the leader of the meta group nor this node has heard a node lately.
@@ -91,7 +99,8 @@ func (r *roster) isDown(id api.NodeID) bool {
 
 // tell fills in the roster's part of a batch for another node.
 func (r *roster) tell(out *api.PeerBatch) {
-	out.ExtraAddresses, out.Down = r.cfg.ExtraAddresses, nil
+	out.ExtraAddresses = r.cfg.ExtraAddresses
+	out.Down = nil
 	if r.meta.group.leads {
 		out.Down = r.down
 		if r.meta.state.Node(api.NodeID(out.To)) == nil {
@@ -107,6 +116,7 @@ func (r *roster) heard(from api.NodeID, in *api.PeerBatch) {
 	if slices.Equal(r.down, in.GetDown()) {
 		return
 	}
+	// Only the list of the meta group's leader counts, because no other node hears from all nodes.
 	if leader, ok := r.directory.leaderOf(api.MetaGroup); ok && leader == from {
 		r.down = in.GetDown()
 	}
@@ -115,18 +125,25 @@ func (r *roster) heard(from api.NodeID, in *api.PeerBatch) {
 // describe returns a node's entry in the metadata, with the address of its first listener.
 func (r *roster) describe(node *meta.Node) *api.NodeInfo {
 	return &api.NodeInfo{
-		Id: uint64(node.ID), Address: string(r.directory.locationOf(node).at), Rack: node.Rack,
-		MetaVoter: node.Voter, Removing: node.Removing, Draining: node.Draining, Demoted: r.meta.state.Demotions().Has(node.ID),
-		Down: r.isDown(node.ID), JustDown: r.isJustDown(node.ID),
+		Id:        uint64(node.ID),
+		Address:   string(r.directory.locationOf(node).at),
+		Rack:      node.Rack,
+		MetaVoter: node.Voter,
+		Removing:  node.Removing,
+		Draining:  node.Draining,
+		Demoted:   r.meta.state.Demotions().Has(node.ID),
+		Down:      r.isDown(node.ID),
+		JustDown:  r.isJustDown(node.ID),
 	}
 }
 
-// forListener returns a response in which the nodes have their addresses for the given listener. It
-// leaves the original unchanged, because several callers may share it.
+// forListener returns a response in which the nodes have their addresses for the given listener.
 func (r *roster) forListener(listener uint32, response *api.Response) *api.Response {
-	if listener == 0 || response.GetMetadata() == nil && response.GetError().GetLeaderAddress() == "" && response.GetFetch().GetAcquisition().GetRefusals() == nil {
+	if listener == 0 || !hasAddresses(response) {
 		return response
 	}
+
+	// The original must stay unchanged, because several callers may share it.
 	response = proto.CloneOf(response)
 	if e := response.GetError(); e != nil {
 		e.LeaderAddress = r.extraAddress(api.NodeID(e.LeaderId), listener)
@@ -138,7 +155,8 @@ func (r *roster) forListener(listener uint32, response *api.Response) *api.Respo
 		if at := r.extraAddress(api.NodeID(node.Id), listener); at != "" {
 			node.Address = at
 		} else {
-			node.Down, node.JustDown = true, false
+			node.Down = true
+			node.JustDown = false
 		}
 	}
 	return response
@@ -176,9 +194,11 @@ func (r *roster) watchContact() {
 
 // markDoubts notes in a node's metadata that the node is cut off, and which leaders it has lost sight of.
 func (r *roster) markDoubts(m *api.MetadataResponse) {
-	if m.CutOff = r.outOfTouch >= r.cfg.stretch(cutOffTicks); !m.CutOff {
+	m.CutOff = r.outOfTouch >= r.cfg.stretch(cutOffTicks)
+	if !m.CutOff {
 		return
 	}
+
 	for _, t := range m.Topics {
 		for _, p := range t.Partitions {
 			p.LeaderInDoubt = !r.stillLeads(api.NodeID(p.Leader), api.GroupID(p.Group))
@@ -188,8 +208,12 @@ func (r *roster) markDoubts(m *api.MetadataResponse) {
 
 // stillLeads reports whether there is recent evidence for the leader that the directory names.
 func (r *roster) stillLeads(leader api.NodeID, id api.GroupID) bool {
+	if leader == r.identity.Node {
+		return true
+	}
 	last, seen := r.directory.sightings[leader]
-	return leader == r.identity.Node || seen && r.clock.ticks-last.tick < r.cfg.stretch(silentTicks) && r.directory.isAnnounced(id)
+	heardLately := seen && r.clock.ticks-last.tick < r.cfg.stretch(silentTicks)
+	return heardLately && r.directory.isAnnounced(id)
 }
 
 // noteInSync updates inSyncAt. This node must lead the meta group.
@@ -200,4 +224,11 @@ func (r *roster) noteInSync() {
 			r.inSyncAt[node.ID] = r.directory.sightings[node.ID].tick
 		}
 	}
+}
+
+// hasAddresses reports whether a response may name the address of a node.
+func hasAddresses(response *api.Response) bool {
+	return response.GetMetadata() != nil ||
+		response.GetError().GetLeaderAddress() != "" ||
+		response.GetFetch().GetAcquisition().GetRefusals() != nil
 }
