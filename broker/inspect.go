@@ -16,6 +16,9 @@ import (
 	"github.com/reprise-mq/reprise/broker/trace"
 )
 
+// This file shows the state of a node to monitoring and to checks: its replicas, its consumer groups, the
+// health of the cluster, and whether the node has caught up after its start.
+
 // GroupView is the internal state of one replica, for checks by other packages.
 type GroupView struct {
 	Group   api.GroupID
@@ -45,8 +48,14 @@ func (n *Node) Inspect() []GroupView {
 		conf, _ := g.replica.Conf()
 		status := g.replica.Status()
 		view := GroupView{
-			Group: g.id, Replica: g.replica.ID(), Term: status.Term, Leads: g.replica.Leads(),
-			Commit: status.Commit, Applied: g.replica.Applied(), Conf: conf, Folder: g.replica.Folder(),
+			Group:   g.id,
+			Replica: g.replica.ID(),
+			Term:    status.Term,
+			Leads:   g.replica.Leads(),
+			Commit:  status.Commit,
+			Applied: g.replica.Applied(),
+			Conf:    conf,
+			Folder:  g.replica.Folder(),
 		}
 		view.Copied, view.CopyBytes = g.replica.Copying()
 		view.State = g.machine.Save()
@@ -80,11 +89,18 @@ func (n *Node) Replicas() []ReplicaView {
 		}
 		s := g.replica.Status()
 		v := ReplicaView{
-			Group: g.id, Replica: g.replica.ID(), Role: s.Role, Term: s.Term, Commit: s.Commit, Applied: g.replica.Applied(),
-			Proposals: len(g.waiting), Reads: g.replica.WaitingReads(),
+			Group:     g.id,
+			Replica:   g.replica.ID(),
+			Role:      s.Role,
+			Term:      s.Term,
+			Commit:    s.Commit,
+			Applied:   g.replica.Applied(),
+			Proposals: len(g.waiting),
+			Reads:     g.replica.WaitingReads(),
 		}
 		if g.hasRecords() {
-			v.Offset, v.Fetches = g.partition().state.End(), g.partition().readers.Waiting()
+			v.Offset = g.partition().state.End()
+			v.Fetches = g.partition().readers.Waiting()
 		}
 		views = append(views, v)
 	}
@@ -121,13 +137,15 @@ func (n *Node) Partitions() []PartitionView {
 	var views []PartitionView
 	for _, g := range n.local.order {
 		p := n.meta.state.PartitionOf(g.id)
-		if p == nil || g.replica == nil && !g.restoring {
+		hasLog := g.replica != nil || g.restoring
+		if p == nil || !hasLog {
 			continue
 		}
 		v := PartitionView{Topic: p.Topic.Name, Partition: p.Number, Restoring: g.restoring}
 		if g.replica != nil {
 			s := g.replica.Status()
-			v.Leads, v.Unapplied = g.replica.Leads(), uint64(s.Commit-g.replica.Applied())
+			v.Leads = g.replica.Leads()
+			v.Unapplied = uint64(s.Commit - g.replica.Applied())
 			v.LogStart, v.LogEnd = g.bounds()
 			v.Compaction = g.compactionStatus()
 			v.Behind = followerLag(g.replica, s)
@@ -169,14 +187,20 @@ func (n *Node) ConsumerGroups() []ConsumerGroupView {
 		}
 		state := m.shard.State()
 		for _, s := range state.Groups() {
-			v := ConsumerGroupView{Group: s.Name, State: GroupStable, Members: s.Members, Generation: uint64(s.Generation)}
+			v := ConsumerGroupView{
+				Group:      s.Name,
+				State:      GroupStable,
+				Members:    s.Members,
+				Generation: uint64(s.Generation),
+			}
 			switch {
 			case s.Members == 0:
 				v.State = GroupEmpty
 			case state.Rebalancing(s.Name):
 				v.State = GroupRebalancing
 			}
-			if v.Share = state.IsShare(s.Name); !v.Share {
+			v.Share = state.IsShare(s.Name)
+			if !v.Share {
 				v.Lag, v.Unknown = n.lagOf(g.shard(), s.Name)
 			}
 			views = append(views, v)
@@ -189,10 +213,13 @@ func (n *Node) ConsumerGroups() []ConsumerGroupView {
 // and the age of the oldest. It changes nothing.
 func (n *Node) OpenTransactions() (count int, oldest api.Milliseconds) {
 	for _, g := range n.local.order {
-		if m, isShard := g.machine.(*shardMachine); isShard && g.replica != nil && g.replica.Serves() {
-			open, age := m.shard.OpenTransactions()
-			count, oldest = count+open, max(oldest, age)
+		m, isShard := g.machine.(*shardMachine)
+		if !isShard || g.replica == nil || !g.replica.Serves() {
+			continue
 		}
+		open, age := m.shard.OpenTransactions()
+		count += open
+		oldest = max(oldest, age)
 	}
 	return count, oldest
 }
@@ -201,7 +228,8 @@ func (n *Node) OpenTransactions() (count int, oldest api.Milliseconds) {
 // opened its replica of the group, and knows a leader. The result level is the cluster level: the
 // highest version of commands that the logs may contain.
 func (n *Node) Meta() (led bool, level api.Level) {
-	return n.meta.group.replica != nil && n.observer.notices.Led(n.observer.replicaOf(n.meta.group)), n.meta.state.Level()
+	led = n.meta.group.replica != nil && n.observer.notices.Led(n.observer.replicaOf(n.meta.group))
+	return led, n.meta.state.Level()
 }
 
 // Identity returns the cluster and the node's id; "" and 0 while the node has none.
@@ -235,10 +263,12 @@ func (n *Node) Cluster() ClusterView {
 			v.Members = append(v.Members, MemberView{node.ID, n.roster.isDown(node.ID)})
 		}
 	}
+
 	for _, t := range n.meta.state.Topics() {
 		v.Partitions += len(t.Partitions)
 		for _, p := range t.Partitions {
-			switch g := n.local.groups[p.Group]; {
+			g := n.local.groups[p.Group]
+			switch {
 			case !n.hasLiveLeader(p.Group):
 				v.Leaderless++
 			case g != nil && g.leads && n.replicasInSync(g, p) < p.ExpectedReplicas():
@@ -249,15 +279,19 @@ func (n *Node) Cluster() ClusterView {
 	return v
 }
 
-// hasLiveLeader reports whether a partition has a leader. If the local replica knows none, the leader's
-// announcements decide, because that replica may be new, removed or frozen.
+// hasLiveLeader reports whether a partition has a leader.
 func (n *Node) hasLiveLeader(id api.GroupID) bool {
-	if g := n.local.groups[id]; g != nil && g.replica != nil && !n.stall.frozen[id] {
+	g := n.local.groups[id]
+	runsHere := g != nil && g.replica != nil && !n.stall.frozen[id]
+	if runsHere {
 		// A learner never forgets a leader, because it starts no election.
 		if g.replica.Role().Leader != 0 && g.replica.Votes() {
 			return true
 		}
 	}
+
+	// The local replica may know no leader because it is new, removed or frozen. So the leader's
+	// announcements decide.
 	return n.directory.isAnnounced(id)
 }
 
@@ -266,15 +300,16 @@ func (n *Node) hasLiveLeader(id api.GroupID) bool {
 func (n *Node) replicasInSync(g *group, p *meta.Partition) int {
 	count := 1
 	for _, r := range p.Replicas {
-		if r.ID != g.replica.ID() && g.replica.InSync(r.ID) && n.clock.ticks-n.directory.sightings[r.Node].tick < n.cfg.stretch(silentTicks) {
+		if r.ID == g.replica.ID() || !g.replica.InSync(r.ID) {
+			continue
+		}
+		heardLately := n.clock.ticks-n.directory.sightings[r.Node].tick < n.cfg.stretch(silentTicks)
+		if heardLately {
 			count++
 		}
 	}
 	return count
 }
-
-// Lag counts only records that can still be read. Deleted records do not count, nor does anything
-// after the last committed record below the stable offset.
 
 // logPlace says where a partition's log is: on this node, on other nodes, or deleted with its
 // topic.
@@ -286,16 +321,19 @@ const (
 	logDeleted // the topic is gone
 )
 
-// followerLag counts the committed entries that the leader's slowest follower still lacks. Entries
-// that the leader has dropped do not count, because no follower will get them.
+// followerLag counts the committed entries that the leader's slowest follower still lacks.
 func followerLag(r *replica.Replica, s replica.Status) uint64 {
+	// Entries that the leader has dropped do not count, because no follower will get them.
 	dropped := uint64(0)
 	if log := r.Store(); log != nil {
 		dropped = uint64(log.First())
 	}
+
+	commit := uint64(s.Commit)
 	most := uint64(0)
 	for _, follower := range s.Progress {
-		most = max(most, uint64(s.Commit)-min(max(follower.Match, dropped), uint64(s.Commit)))
+		reached := min(max(follower.Match, dropped), commit)
+		most = max(most, commit-reached)
 	}
 	return most
 }
@@ -311,13 +349,17 @@ func (n *Node) lagOf(shard *coordinator.Shard, name string) (lag uint64, unknown
 			continue // a Kafka client may commit that it has no position
 		}
 		committed[o.Partition] = true
-		switch start, end, place := n.logOf(o.Partition); place {
+		start, end, place := n.logOf(o.Partition)
+		switch place {
 		case logHere:
+			// Lag counts only records that can still be read. Deleted records do not count, nor does anything
+			// after the last committed record below the stable offset.
 			lag += uint64(max(0, end-max(start, o.Offset)))
 		case logElsewhere:
 			unknown++
 		}
 	}
+
 	for _, m := range d.Members {
 		for _, p := range slices.Concat(m.Keeps, m.Gives) {
 			if committed[p] {
@@ -325,7 +367,9 @@ func (n *Node) lagOf(shard *coordinator.Shard, name string) (lag uint64, unknown
 			}
 			// The group has committed no offset here, so its lag is unknown. But if the log is
 			// empty or deleted, nothing is left to read.
-			if start, end, place := n.logOf(p); place == logElsewhere || place == logHere && start < end {
+			start, end, place := n.logOf(p)
+			hasRecords := place == logHere && start < end
+			if place == logElsewhere || hasRecords {
 				unknown++
 			}
 		}
@@ -408,8 +452,10 @@ func (c *CatchUp) Check(n *Node) error {
 		return nil
 	}
 	if c.replicas == nil {
-		c.replicas, c.giveUpAt = make(map[api.GroupID]*replicaCatchUp), n.clock.uptime()+maxCatchUp
+		c.replicas = make(map[api.GroupID]*replicaCatchUp)
+		c.giveUpAt = n.clock.uptime() + maxCatchUp
 	}
+
 	var behind []api.GroupID
 	for _, p := range n.meta.state.ReplicasOn(n.identity.Node) {
 		if c.replicas[p.Group] == nil {
@@ -419,15 +465,23 @@ func (c *CatchUp) Check(n *Node) error {
 			behind = append(behind, p.Group)
 		}
 	}
+
 	if len(behind) > 0 {
 		c.noteProgress(n, behind)
-		err := fmt.Errorf("%d of the node's replicas have yet to catch up, among them %s", len(behind), n.directory.partitionName(behind[0]))
+		err := fmt.Errorf("%d of the node's replicas have yet to catch up, among them %s",
+			len(behind), n.directory.partitionName(behind[0]))
 		if n.clock.uptime() < c.giveUpAt {
 			return err
 		}
-		n.trace(trace.Event{Level: trace.Warn, Name: "the node is ready although replicas are behind", Detail: err.Error()})
+		n.trace(trace.Event{
+			Level:  trace.Warn,
+			Name:   "the node is ready although replicas are behind",
+			Detail: err.Error(),
+		})
 	}
-	c.replicas, c.over = nil, true
+
+	c.replicas = nil
+	c.over = true
 	return nil
 }
 
@@ -441,7 +495,8 @@ func (c *CatchUp) noteProgress(n *Node, behind []api.GroupID) {
 		}
 	}
 	if sum != c.progress {
-		c.progress, c.giveUpAt = sum, n.clock.uptime()+maxCatchUp
+		c.progress = sum
+		c.giveUpAt = n.clock.uptime() + maxCatchUp
 	}
 }
 
@@ -460,9 +515,13 @@ func (r *replicaCatchUp) isBehind(n *Node, g *group) bool {
 	case n.clock.uptime() >= r.skipAt:
 		return false
 	}
+
 	if !r.reading {
 		r.reading = true
-		g.replica.Read(func(err error) { r.reading, r.done = false, err == nil })
+		g.replica.Read(func(err error) {
+			r.reading = false
+			r.done = err == nil
+		})
 	}
 	return true
 }

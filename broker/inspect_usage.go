@@ -9,6 +9,9 @@ import (
 	"github.com/reprise-mq/reprise/broker/internal/share"
 )
 
+// This file shows how clients use a node: traffic and disk space by topic, quotas, share groups, and the
+// users and ACLs.
+
 // TopicView is a topic's traffic and size on this node, for monitoring.
 type TopicView struct {
 	Topic string
@@ -30,11 +33,19 @@ func (n *Node) Topics() []TopicView {
 			sizes[p.Topic.ID] += g.diskBytes()
 		}
 	}
+
 	var views []TopicView
 	for _, t := range n.meta.state.Topics() {
 		bytes, used := n.handlers.traffic.topics[t.ID]
-		if size, held := sizes[t.ID]; held || used {
-			views = append(views, TopicView{t.Name, bytes.produced, bytes.fetched, size, bytes.followed})
+		size, held := sizes[t.ID]
+		if held || used {
+			views = append(views, TopicView{
+				Topic:         t.Name,
+				ProducedBytes: bytes.produced,
+				FetchedBytes:  bytes.fetched,
+				DiskBytes:     size,
+				FollowerBytes: bytes.followed,
+			})
 		}
 	}
 	return views
@@ -47,6 +58,83 @@ func (n *Node) DiskBytes() int64 {
 		sum += g.diskBytes()
 	}
 	return sum
+}
+
+// QuotaView is the use of one rate on this node, for monitoring.
+type QuotaView struct {
+	quota.Rule
+	quota.Usage
+}
+
+// QuotaUsage returns the rates that clients have used on this node. It changes nothing.
+func (n *Node) QuotaUsage() (views []QuotaView) {
+	for _, q := range n.meta.state.Quotas() {
+		for _, d := range quota.Directions {
+			rule := quota.Rule{Entity: q.Entity, Direction: d}
+			if used := n.handlers.quotas.meter.Usage(rule); used != (quota.Usage{}) {
+				views = append(views, QuotaView{rule, used})
+			}
+		}
+	}
+	return views
+}
+
+// Quotas returns the quotas as this node knows them.
+func (n *Node) Quotas() quota.Table { return n.meta.state.Quotas() }
+
+// HasQuotas reports whether the node knows of any quota.
+func (n *Node) HasQuotas() bool { return len(n.meta.state.Quotas()) > 0 }
+
+// ShareView is the progress of a share group in a partition, for monitoring.
+type ShareView struct {
+	Topic     string
+	Partition api.Partition
+	Info      *api.ShareInfo
+}
+
+// ShareCount says to how many records of share groups something has happened, such as "accept".
+type ShareCount struct {
+	Action  string
+	Records uint64
+}
+
+// Shares returns the shares of the partitions that this node leads. It changes nothing.
+func (n *Node) Shares() (views []ShareView) {
+	for _, g := range n.local.order {
+		p := n.meta.state.PartitionOf(g.id)
+		leadsPartition := p != nil && g.hasRecords() && g.partition().serves()
+		if leadsPartition {
+			for _, info := range g.partition().state.DescribeShares("", false) {
+				views = append(views, ShareView{p.Topic.Name, p.Number, info})
+			}
+		}
+	}
+	return views
+}
+
+// ShareCounts returns what this node has done as a leader since its start, for every action.
+func (n *Node) ShareCounts() (counts []ShareCount) {
+	for action, records := range n.host.dispatcher.Counts() {
+		counts = append(counts, ShareCount{share.Action(action).String(), records})
+	}
+	return counts
+}
+
+// AccessVersion returns the version of the users and ACLs that this node knows. ok is false while
+// this node has no state of its cluster.
+func (n *Node) AccessVersion() (version uint64, ok bool) {
+	return n.meta.state.Access().Version, n.Serves() && n.meta.hasState()
+}
+
+// Access returns the users and ACLs as this node knows them. A returned view never changes.
+// The node itself checks no permissions: package session does that, with this view.
+func (n *Node) Access() access.View { return n.meta.state.Access() }
+
+// ConfirmAccess waits until this node knows every change of users and ACLs that was committed
+// before the call. Then it calls done(nil). If it cannot find out what was committed, done gets an
+// error.
+func (n *Node) ConfirmAccess(done func(*api.Error)) {
+	n.meta.confirm(done)
 }
 
 // traffic counts the bytes that clients produce and fetch. The counts are not kept with the replicas,
@@ -73,7 +161,10 @@ func (t *traffic) addFetched(ref *api.TopicRef, bytes int, follower bool) {
 func (t *traffic) add(ref *api.TopicRef, more topicTraffic) {
 	if topic, e := t.meta.state.ResolveTopic(ref); e == nil {
 		sum := t.topics[topic.ID]
-		t.topics[topic.ID] = topicTraffic{sum.produced + more.produced, sum.fetched + more.fetched, sum.followed + more.followed}
+		sum.produced += more.produced
+		sum.fetched += more.fetched
+		sum.followed += more.followed
+		t.topics[topic.ID] = sum
 	}
 }
 
@@ -81,81 +172,4 @@ func (t *traffic) add(ref *api.TopicRef, more topicTraffic) {
 func (t *traffic) dropDeleted() {
 	//detvet:allow maporder the same topics are dropped in any order
 	maps.DeleteFunc(t.topics, func(id api.TopicID, _ topicTraffic) bool { return t.meta.state.TopicByID(id) == nil })
-}
-
-// QuotaUsage returns the rates that clients have used on this node. It changes nothing.
-func (n *Node) QuotaUsage() (views []QuotaView) {
-	for _, q := range n.meta.state.Quotas() {
-		for _, d := range quota.Directions {
-			rule := quota.Rule{Entity: q.Entity, Direction: d}
-			if used := n.handlers.quotas.meter.Usage(rule); used != (quota.Usage{}) {
-				views = append(views, QuotaView{rule, used})
-			}
-		}
-	}
-	return views
-}
-
-// Quotas returns the quotas as this node knows them.
-func (n *Node) Quotas() quota.Table { return n.meta.state.Quotas() }
-
-// HasQuotas reports whether the node knows of any quota.
-func (n *Node) HasQuotas() bool { return len(n.meta.state.Quotas()) > 0 }
-
-// QuotaView is the use of one rate on this node, for monitoring.
-type QuotaView struct {
-	quota.Rule
-	quota.Usage
-}
-
-// ShareView is the progress of a share group in a partition, for monitoring.
-type ShareView struct {
-	Topic     string
-	Partition api.Partition
-	Info      *api.ShareInfo
-}
-
-// ShareCount says to how many records of share groups something has happened, such as "accept".
-type ShareCount struct {
-	Action  string
-	Records uint64
-}
-
-// Shares returns the shares of the partitions that this node leads. It changes nothing.
-func (n *Node) Shares() (views []ShareView) {
-	for _, g := range n.local.order {
-		if p := n.meta.state.PartitionOf(g.id); p != nil && g.hasRecords() && g.partition().serves() {
-			for _, info := range g.partition().state.DescribeShares("", false) {
-				views = append(views, ShareView{p.Topic.Name, p.Number, info})
-			}
-		}
-	}
-	return views
-}
-
-// ShareCounts returns what this node has done as a leader since its start, for every action.
-func (n *Node) ShareCounts() (counts []ShareCount) {
-	for action, records := range n.host.dispatcher.Counts() {
-		counts = append(counts, ShareCount{share.Action(action).String(), records})
-	}
-	return counts
-}
-
-// Users and ACLs are part of meta's state. The node itself checks no permissions: package session
-// does that, with the view that Access returns.
-
-// AccessVersion returns the version of the users and ACLs that this node knows. ok is false while
-// this node has no state of its cluster.
-func (n *Node) AccessVersion() (version uint64, ok bool) {
-	return n.meta.state.Access().Version, n.Serves() && n.meta.hasState()
-}
-
-// Access returns the users and ACLs as this node knows them. A returned view never changes.
-func (n *Node) Access() access.View { return n.meta.state.Access() }
-
-// ConfirmAccess waits until this node knows every change of users and ACLs that was committed
-// before the call. Then it calls done(nil). If it cannot find out what was committed, done gets an
-// error.
-func (n *Node) ConfirmAccess(done func(*api.Error)) {
-	n.meta.confirm(done)
 }

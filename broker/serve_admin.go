@@ -10,6 +10,9 @@ import (
 	"github.com/reprise-mq/reprise/broker/meta"
 )
 
+// This file handles the requests that change the metadata, and those that describe settings, users
+// and ACLs.
+
 // updateNode handles the request by which another node announces its address. The token in the
 // request proves who sent it. If this node leads the meta group, it proposes the address to meta,
 // but answers without waiting for the commit.
@@ -19,6 +22,7 @@ func (h *handlers) updateNode(c caller, q *api.Request) {
 		h.refuse(c, e)
 		return
 	}
+
 	if !h.meta.hasState() || h.directory.joinedLater(api.NodeID(r.GetNodeId())) {
 		// The local metadata does not have the sender yet, so its token cannot be verified. The sender
 		// still gets the addresses of the nodes, because this may be the only node that it can reach.
@@ -26,11 +30,14 @@ func (h *handlers) updateNode(c caller, q *api.Request) {
 		h.reply(c, api.NewResponse(&api.UpdateNodeResponse{Addresses: h.directory.addresses()}))
 		return
 	}
+
 	node := h.meta.state.NodeByToken(r.GetToken())
 	if node == nil || node.ID != api.NodeID(r.GetNodeId()) {
-		h.refuse(c, api.Errorf(api.Code_UNKNOWN_NODE, "node %d with this token is not in the cluster, as far as node %d knows", r.GetNodeId(), h.identity.Node))
+		h.refuse(c, api.Errorf(api.Code_UNKNOWN_NODE,
+			"node %d with this token is not in the cluster, as far as node %d knows", r.GetNodeId(), h.identity.Node))
 		return
 	}
+
 	h.announcer.noteAddress(node.ID, env.Endpoint(r.GetAddress()), r.GetRevision())
 	h.announcer.proposeAddress(q)
 	h.reply(c, api.NewResponse(&api.UpdateNodeResponse{Addresses: h.directory.addresses()}))
@@ -40,7 +47,8 @@ func (h *handlers) updateNode(c caller, q *api.Request) {
 func (h *handlers) checkJoinLevel(q *api.JoinRequest) *api.Error {
 	if level := h.meta.state.Level(); q != nil && api.Level(q.GetLevel()) < level {
 		return api.Errorf(api.Code_INVALID_REQUEST,
-			"the cluster is at level %d, and the release of the node that asks to join knows level %d; start a newer release on it, without a lower --max-level", level, q.GetLevel())
+			"the cluster is at level %d, and the release of the node that asks to join knows level %d; "+
+				"start a newer release on it, without a lower --max-level", level, q.GetLevel())
 	}
 	return nil
 }
@@ -59,6 +67,7 @@ func (h *handlers) changeMeta(c caller, q *api.Request) {
 		h.reply(c, first)
 		return
 	}
+
 	if h.shutdown.asked {
 		h.refuse(c, api.Errorf(api.Code_SHUTTING_DOWN, "node %d is leaving; ask another", h.identity.Node))
 		return
@@ -73,6 +82,7 @@ func (h *handlers) changeMeta(c caller, q *api.Request) {
 		h.refuse(c, e)
 		return
 	}
+
 	done := func(response *api.Response) {
 		if q.GetJoin() != nil {
 			// Set the cluster id on errors, too: a joiner that is redirected to the leader sends
@@ -102,9 +112,12 @@ func (h *handlers) describeSettings(c caller) {
 			h.refuse(c, e)
 			return
 		}
-		state, out := h.meta.state, &api.DescribeSettingsResponse{}
+
+		state := h.meta.state
+		out := &api.DescribeSettingsResponse{}
 		set := state.Settings(0)
-		for _, info := range meta.AllSettings(h.metadataNow(&api.MetadataRequest{OnlyNamed: true}).GetMetadata()) {
+		cluster := h.metadataNow(&api.MetadataRequest{OnlyNamed: true}).GetMetadata()
+		for _, info := range meta.AllSettings(cluster) {
 			out.Settings = append(out.Settings, describeSetting(info, set))
 		}
 		for _, n := range state.Nodes() {
@@ -115,7 +128,8 @@ func (h *handlers) describeSettings(c caller) {
 }
 
 func describeSetting(info meta.SettingInfo, set []*api.Setting) *api.Setting {
-	switch i := slices.IndexFunc(set, func(s *api.Setting) bool { return s.Name == info.Name }); {
+	i := slices.IndexFunc(set, func(s *api.Setting) bool { return s.Name == info.Name })
+	switch {
 	case i >= 0:
 		return set[i]
 	case info.Replaced, info.Name == string(meta.AutoCreate):
@@ -132,40 +146,6 @@ func (h *handlers) describeGroupConfigs(c caller, q *api.DescribeGroupConfigsReq
 		}
 		h.reply(c, api.NewResponse(h.meta.state.DescribeGroupConfigs(q.GetGroup())))
 	})
-}
-
-func describeUsers(v access.View, q *api.DescribeUsersRequest) *api.Response {
-	out := &api.DescribeUsersResponse{}
-	for _, u := range v.Users {
-		info := &api.UserInfo{Name: u.Name, Iterations: int32(u.Iterations), IterationsSha512: int32(u.SHA512.Iterations)}
-		if q.GetWithCredentials() {
-			info.Credential, info.CredentialSha512 = u.Message(), u.SHA512.Message()
-		}
-		out.Users = append(out.Users, info)
-	}
-	return api.NewResponse(out)
-}
-
-func describeAcls(v access.View, filter access.Rule) *api.Response {
-	out := &api.DescribeAclsResponse{}
-	for _, r := range v.Rules {
-		if filter.Fits(r) {
-			out.Acls = append(out.Acls, r.Acl())
-		}
-	}
-	return api.NewResponse(out)
-}
-
-// authorize allows every operation. The client's session removes what its ACLs do not allow.
-func authorize(q *api.AuthorizeRequest) *api.Response {
-	if n := len(q.GetNames()); n > access.MaxAtOnce {
-		return &api.Response{Error: api.Errorf(api.Code_INVALID_REQUEST, "a request asks about at most %d resources, not %d", access.MaxAtOnce, n)}
-	}
-	out, operations := &api.AuthorizeResponse{}, access.OperationsOn(q.GetResource())
-	for _, name := range q.GetNames() {
-		out.Resources = append(out.Resources, &api.Authorized{Resource: q.Resource, Name: name, Operations: operations})
-	}
-	return api.NewResponse(out)
 }
 
 // describeAccess answers a request that lists permissions, users or ACLs. A list of users or ACLs
@@ -197,4 +177,46 @@ func (h *handlers) describeAccess(c caller, q *api.Request) bool {
 		h.reply(c, answer(h.meta.state.Access()))
 	})
 	return true
+}
+
+func describeUsers(v access.View, q *api.DescribeUsersRequest) *api.Response {
+	out := &api.DescribeUsersResponse{}
+	for _, u := range v.Users {
+		info := &api.UserInfo{
+			Name:             u.Name,
+			Iterations:       int32(u.Iterations),
+			IterationsSha512: int32(u.SHA512.Iterations),
+		}
+		if q.GetWithCredentials() {
+			info.Credential = u.Message()
+			info.CredentialSha512 = u.SHA512.Message()
+		}
+		out.Users = append(out.Users, info)
+	}
+	return api.NewResponse(out)
+}
+
+func describeAcls(v access.View, filter access.Rule) *api.Response {
+	out := &api.DescribeAclsResponse{}
+	for _, r := range v.Rules {
+		if filter.Fits(r) {
+			out.Acls = append(out.Acls, r.Acl())
+		}
+	}
+	return api.NewResponse(out)
+}
+
+// authorize allows every operation. The client's session removes what its ACLs do not allow.
+func authorize(q *api.AuthorizeRequest) *api.Response {
+	if n := len(q.GetNames()); n > access.MaxAtOnce {
+		return &api.Response{Error: api.Errorf(api.Code_INVALID_REQUEST,
+			"a request asks about at most %d resources, not %d", access.MaxAtOnce, n)}
+	}
+
+	out := &api.AuthorizeResponse{}
+	operations := access.OperationsOn(q.GetResource())
+	for _, name := range q.GetNames() {
+		out.Resources = append(out.Resources, &api.Authorized{Resource: q.Resource, Name: name, Operations: operations})
+	}
+	return api.NewResponse(out)
 }

@@ -9,26 +9,9 @@ import (
 	"github.com/reprise-mq/reprise/broker/segment"
 )
 
-// partitionLog implements fetch.Log. Through it the package fetch reads a partition's log.
-type partitionLog struct{ group *group }
-
-func (r partitionLog) Confirm(done func(*api.Error)) { r.group.confirm(done) }
-func (r partitionLog) Serves() bool                  { return r.group.replica.Serves() }
-func (r partitionLog) Follows() bool                 { return r.group.replica.Follows() }
-func (r partitionLog) Term() api.Term                { return r.group.replica.Role().Term }
-func (r partitionLog) State() *partition.State       { return r.group.partition().state }
-func (r partitionLog) Store() *segment.Store         { return r.group.replica.Store() }
-
-// Lost implements fetch.Log. It returns NOT_LEADER if the given log is no longer in use: the topic
-// was deleted, the replica has moved, or a snapshot has replaced the log. A failed read of such a
-// log is not disk damage, because its files were removed on purpose.
-func (r partitionLog) Lost(log *segment.Store) *api.Error {
-	g := r.group
-	if g.host.local.groups[g.id] == g && g.replica.Store() == log {
-		return nil
-	}
-	return g.host.directory.notLeaderError(g.id)
-}
+// This file handles the requests that read records, and decides which replica serves a reader (KIP-392).
+// That choice never matters for safety, because a quorum confirms each read of a follower.
+// docs/design/followers.md has the reasons.
 
 // fetch passes a fetch to its partition, if this node serves it.
 func (h *handlers) fetch(c caller, q *api.FetchRequest) {
@@ -37,9 +20,12 @@ func (h *handlers) fetch(c caller, q *api.FetchRequest) {
 		return
 	}
 	if readsCommits(q.GetTopic(), q.GetWithTerms()) {
-		h.withCommits(c, q.GetPartition(), fetch.Check(q), func(v *fetch.Commits, answer func(*api.Response)) { v.Fetch(q, answer) })
+		h.withCommits(c, q.GetPartition(), fetch.Check(q), func(v *fetch.Commits, answer func(*api.Response)) {
+			v.Fetch(q, answer)
+		})
 		return
 	}
+
 	answer := func(response *api.Response) {
 		if response.Error != nil && q.GetAnyReplica() {
 			h.sendBack(q, response.Error)
@@ -52,7 +38,8 @@ func (h *handlers) fetch(c caller, q *api.FetchRequest) {
 				answer(response)
 				return
 			}
-			response = h.complete(c, response) // first, because a quota may withhold the records
+			// The response is completed before its bytes are counted, because a quota may withhold the records.
+			response = h.complete(c, response)
 			h.traffic.addFetched(q.GetTopic(), len(response.GetFetch().GetBatches()), p.Follows())
 			h.give(c, response, memory)
 		})
@@ -61,13 +48,22 @@ func (h *handlers) fetch(c caller, q *api.FetchRequest) {
 
 // awaitRecords waits for records in any of several partitions, unless it sends the reader to a follower.
 func (h *handlers) awaitRecords(c caller, q *api.AwaitRecordsRequest) {
-	find, preferred := h.readersOf, h.refer(c, q)
+	find := h.readersOf
 	if q.GetAnyReplica() {
 		find = h.anyReadersOf
 	}
+
+	preferred := h.refer(c, q)
 	if preferred != nil {
-		q = &api.AwaitRecordsRequest{Positions: q.Positions, Isolation: q.Isolation, Session: q.Session, Forgotten: q.Forgotten}
+		// The copy has no time to wait, so the reader learns at once where it should fetch.
+		q = &api.AwaitRecordsRequest{
+			Positions: q.Positions,
+			Isolation: q.Isolation,
+			Session:   q.Session,
+			Forgotten: q.Forgotten,
+		}
 	}
+
 	h.reader.Await(c.endpoint, q, find, func(response *api.Response) {
 		for i, log := range response.GetAwaitRecords().GetLogs() {
 			if i < len(preferred) && log.HighWatermark >= 0 {
@@ -80,25 +76,35 @@ func (h *handlers) awaitRecords(c caller, q *api.AwaitRecordsRequest) {
 
 // readersOf returns the readers of a partition, or nil if this node would refuse a fetch from it.
 func (h *handlers) readersOf(topic *api.TopicRef, partition int32) (readers fetch.Watched) {
-	if p, e := h.meta.state.Resolve(topic, partition); e == nil && p.Topic.Name != api.GroupsTopic {
-		h.withLeader(p, func(*api.Error) {}, func(g *group) { readers = g.partition().readers })
-	} else if e == nil {
-		h.withLeader(p, func(*api.Error) {}, func(g *group) { readers = g.commits() })
+	p, e := h.meta.state.Resolve(topic, partition)
+	if e != nil {
+		return nil
 	}
+	h.withLeader(p, func(*api.Error) {}, func(g *group) {
+		if p.Topic.Name == api.GroupsTopic {
+			readers = g.commits()
+		} else {
+			readers = g.partition().readers
+		}
+	})
 	return readers
 }
 
 // listOffsets passes a request for an offset to its partition, if this node serves it.
 func (h *handlers) listOffsets(c caller, q *api.ListOffsetsRequest) {
 	if readsCommits(q.GetTopic(), q.GetWithTerm()) {
-		h.withCommits(c, q.GetPartition(), fetch.CheckSpec(q), func(v *fetch.Commits, answer func(*api.Response)) { v.ListOffsets(q, answer) })
+		h.withCommits(c, q.GetPartition(), fetch.CheckSpec(q), func(v *fetch.Commits, answer func(*api.Response)) {
+			v.ListOffsets(q, answer)
+		})
 		return
 	}
 	answer := func(response *api.Response) { h.reply(c, response) }
 	h.withReaders(q, fetch.CheckSpec(q), answer, func(p *fetch.Partition) { p.ListOffsets(q, answer) })
 }
 
-func (h *handlers) withReaders(q readRequest, wrong *api.Error, answer func(*api.Response), then func(*fetch.Partition)) {
+func (h *handlers) withReaders(
+	q readRequest, wrong *api.Error, answer func(*api.Response), then func(*fetch.Partition),
+) {
 	refuse := func(e *api.Error) { answer(&api.Response{Error: e}) }
 	if wrong != nil {
 		refuse(wrong)
@@ -119,9 +125,6 @@ func (h *handlers) dropReaders(client env.Endpoint) {
 	h.reader.Drop(client)
 	h.dispatcher.Drop(client)
 }
-
-// This file decides which replica serves a reader (KIP-392). No decision here matters for safety,
-// because a quorum confirms each read of a follower. docs/design/followers.md has the reasons.
 
 const (
 	// referralTicks is how lately a leader must have heard a node to send it readers. It is the shortest
@@ -163,7 +166,12 @@ func (h *handlers) anyReadersOf(topic *api.TopicRef, partition int32) fetch.Watc
 // follower returns a partition's group if this node serves its readers as a follower, or else nil.
 func (h *handlers) follower(topic *api.TopicRef, partition int32) *group {
 	p, g := h.sharedLog(topic, partition)
-	if g == nil || !g.followsInSync() || p.NodeOf(g.replica.ID()) == 0 || h.shutdown.asked || h.stall.ticks >= h.cfg.StallTicks {
+	if g == nil || !g.followsInSync() {
+		return nil
+	}
+	removed := p.NodeOf(g.replica.ID()) == 0
+	stalled := h.stall.ticks >= h.cfg.StallTicks
+	if removed || h.shutdown.asked || stalled {
 		return nil
 	}
 	return g
@@ -174,9 +182,14 @@ func (h *handlers) follower(topic *api.TopicRef, partition int32) *group {
 func (h *handlers) sharedLog(topic *api.TopicRef, partition int32) (*meta.Partition, *group) {
 	p, e := h.meta.state.Resolve(topic, partition)
 	on, _ := h.meta.state.Setting(meta.FollowerReads)
-	if e != nil || on == 0 || p.Topic.Name == api.GroupsTopic || p.Recovery.Pending || h.meta.state.Level() < api.SettingsLevel {
+	enabled := on != 0 && h.meta.state.Level() >= api.SettingsLevel
+	if e != nil || !enabled {
 		return nil, nil
 	}
+	if p.Topic.Name == api.GroupsTopic || p.Recovery.Pending {
+		return nil, nil
+	}
+
 	if g := h.local.groups[p.Group]; g != nil && g.replica != nil {
 		return p, g
 	}
@@ -184,18 +197,24 @@ func (h *handlers) sharedLog(topic *api.TopicRef, partition int32) (*meta.Partit
 }
 
 // sendBack names the leader in the error of a fetch. If this node's replica is the cause, it also tells the
-// leader, which would otherwise return the reader at once. It tells all replicas, because it may
-// not know which one leads.
+// leader.
 func (h *handlers) sendBack(q *api.FetchRequest, e *api.Error) {
 	p, g := h.sharedLog(q.GetTopic(), q.GetPartition())
-	if p == nil || g != nil && g.leads {
+	leads := g != nil && g.leads
+	if p == nil || leads {
 		return
 	}
+
+	// After the error alone, franz-go would stay with this follower for up to 30 minutes.
 	leader := h.directory.notLeaderError(p.Group)
-	e.LeaderId, e.LeaderAddress = leader.LeaderId, leader.LeaderAddress
+	e.LeaderId = leader.LeaderId
+	e.LeaderAddress = leader.LeaderAddress
+
 	if _, here := p.ReplicaOn(h.identity.Node); !here || !e.GetCode().Retriable() {
 		return
 	}
+	// The leader would return the reader at once unless it hears of the refusal. All replicas are told,
+	// because this node may not know which one leads.
 	for _, r := range p.Replicas {
 		if r.Node != h.identity.Node {
 			out := &h.roster.outbox.batchFor(r.Node).batch
@@ -211,6 +230,7 @@ func (h *handlers) heardOfReaders(sender api.NodeID, in *api.PeerBatch) {
 			g.dismissReaders()
 		}
 	}
+
 	for _, id := range in.GetUnreadable() {
 		if g := h.local.groups[api.GroupID(id)]; g != nil && g.leads {
 			for i := range g.routes {
@@ -238,6 +258,7 @@ func (h *handlers) refer(c caller, q *api.AwaitRecordsRequest) (nodes []api.Node
 				nodes = make([]api.NodeID, len(q.GetPositions()))
 			}
 			nodes[i] = r.Node
+			// A leader usually delays the news of a commit, for which the follower's readers would have to wait.
 			g.replica.ExpectReaders(r.ID)
 		}
 	}
@@ -248,9 +269,35 @@ func (h *handlers) refer(c caller, q *api.AwaitRecordsRequest) (nodes []api.Node
 func (h *handlers) replicaIn(rack string, listener uint32, p *meta.Partition, g *group) (meta.Replica, bool) {
 	for _, r := range g.listedReplicas(p) {
 		node := h.meta.state.Node(r.Node)
-		if node != nil && node.Rack == rack && g.takesReaders(r) && (listener == 0 || h.roster.extraAddress(r.Node, listener) != "") {
+		suits := node != nil && node.Rack == rack && g.takesReaders(r)
+		if !suits {
+			continue
+		}
+		reachable := listener == 0 || h.roster.extraAddress(r.Node, listener) != ""
+		if reachable {
 			return r, true
 		}
 	}
 	return meta.Replica{}, false
+}
+
+// partitionLog implements fetch.Log. Through it the package fetch reads a partition's log.
+type partitionLog struct{ group *group }
+
+func (r partitionLog) Confirm(done func(*api.Error)) { r.group.confirm(done) }
+func (r partitionLog) Serves() bool                  { return r.group.replica.Serves() }
+func (r partitionLog) Follows() bool                 { return r.group.replica.Follows() }
+func (r partitionLog) Term() api.Term                { return r.group.replica.Role().Term }
+func (r partitionLog) State() *partition.State       { return r.group.partition().state }
+func (r partitionLog) Store() *segment.Store         { return r.group.replica.Store() }
+
+// Lost implements fetch.Log. It returns NOT_LEADER if the given log is no longer in use: the topic
+// was deleted, the replica has moved, or a snapshot has replaced the log. A failed read of such a
+// log is not disk damage, because its files were removed on purpose.
+func (r partitionLog) Lost(log *segment.Store) *api.Error {
+	g := r.group
+	if g.host.local.groups[g.id] == g && g.replica.Store() == log {
+		return nil
+	}
+	return g.host.directory.notLeaderError(g.id)
 }

@@ -17,72 +17,8 @@ import (
 	"github.com/reprise-mq/reprise/broker/trace"
 )
 
-// shardLog implements coordinator.Log. A shard is a partition of the topic that stores the consumer
-// groups.
-type shardLog struct {
-	group *group
-	// shard is the coordinator that uses this shardLog. Installing a snapshot replaces the group's,
-	// so Lost compares the two to detect that this coordinator is obsolete.
-	shard *coordinator.Shard
-}
-
-func (l *shardLog) Propose(encode func(command.Tag, api.Milliseconds) ([]byte, *api.Error), done func(*api.Response)) {
-	l.group.propose(encode, done)
-}
-
-func (l *shardLog) Barrier(done func(*api.Error)) {
-	g := l.group
-	term := g.replica.Role().Term
-	g.confirm(func(e *api.Error) {
-		if e == nil && (!g.replica.Serves() || g.replica.Role().Term != term) {
-			e = g.host.directory.notLeaderError(g.id)
-		}
-		done(e)
-	})
-}
-
-func (l *shardLog) Serves() bool { return l.group.replica.Serves() }
-
-func (l *shardLog) Lost() *api.Error {
-	if g := l.group; g.shard() != l.shard || !g.replica.Leads() {
-		return g.host.directory.notLeaderError(g.id)
-	}
-	return nil
-}
-
-func (l *shardLog) Term() api.Term { return l.group.replica.Role().Term }
-
-func (l *shardLog) WarnBlocked(why string) {
-	l.group.host.trace(trace.Event{Level: trace.Warn, Name: "share group cannot begin a partition", Group: l.group.id, Detail: why})
-}
-
-// shardPeers implements coordinator.Peers.
-type shardPeers struct{ group *group }
-
-func (p shardPeers) Call(id api.GroupID, q *api.Request, done func(*api.Response)) {
-	p.group.host.callLeader(id, q, done)
-}
-
-func (p shardPeers) Deleted(id api.GroupID) bool { return p.group.host.directory.isDeleted(id) }
-
-func (p shardPeers) Enlist(q *api.CommitOffsetsRequest, done func(api.TransactionNumber, *api.Error)) {
-	p.group.enlist(q.GetTransactor(), proto.Size(q), func(number uint64, e *api.Error) { done(api.TransactionNumber(number), e) })
-}
-
-// shardConnections implements coordinator.Connections.
-type shardConnections struct{ host *groupHost }
-
-func (s shardConnections) IsOpen(at env.Endpoint) bool    { return s.host.shardClients[at] }
-func (s shardConnections) After(wait env.Time, do func()) { s.host.clock.callAfter(wait, do) }
-
-// clusterView implements coordinator.Cluster: it tells coordinators what this node knows of the
-// cluster.
-type clusterView struct{ host *groupHost }
-
-func (s clusterView) Uptime() api.Milliseconds          { return s.host.clock.uptime() }
-func (s clusterView) Meta() *meta.State                 { return s.host.meta.state }
-func (s clusterView) MetaIndex() api.Index              { return s.host.meta.group.replica.Applied() }
-func (s clusterView) ConfirmMeta(done func(*api.Error)) { s.host.meta.group.confirm(done) }
+// This file handles the requests of consumer groups, share groups and transactions. Below the handlers are
+// the adapters through which the packages coordinator, fetch and dispatch use a raft group.
 
 // consumerGroups handles a request about consumer groups or transactions: if this node leads its shard, the
 // shard answers. It returns false if the request is about something else.
@@ -96,12 +32,15 @@ func (h *handlers) consumerGroups(c caller, q *api.Request) bool {
 		refuse(e)
 		return true
 	}
+
 	h.withPartition(r.Topic, r.Partition, refuse, func(p *meta.Partition) {
 		if p.Topic.Name != api.GroupsTopic {
-			refuse(api.Errorf(api.Code_INVALID_REQUEST, "consumer groups are in topic %s, not in %s; name that as the shard", api.GroupsTopic, p.Topic.Name))
+			refuse(api.Errorf(api.Code_INVALID_REQUEST,
+				"consumer groups are in topic %s, not in %s; name that as the shard", api.GroupsTopic, p.Topic.Name))
 			return
 		}
-		if shards := p.Topic.Partitions; r.Named {
+		if r.Named {
+			shards := p.Topic.Partitions
 			p = shards[api.GroupShard(r.Group, len(shards))]
 		}
 		h.withLeader(p, func(e *api.Error) { h.relayToCoordinator(c, q, e) }, func(g *group) {
@@ -116,7 +55,12 @@ func (h *handlers) consumerGroups(c caller, q *api.Request) bool {
 
 // isVersion1 reports whether a request is a producer's, in version 1 of the transaction protocol.
 func isVersion1(q *api.Request) bool {
-	return cmp.Or(q.GetAddToTransaction().GetTransactor(), q.GetCommitOffsets().GetTransactor(), q.GetEndTransaction().GetTransactor()).GetVersion1()
+	transactor := cmp.Or(
+		q.GetAddToTransaction().GetTransactor(),
+		q.GetCommitOffsets().GetTransactor(),
+		q.GetEndTransaction().GetTransactor(),
+	)
+	return transactor.GetVersion1()
 }
 
 // lacksGroupsTopic reports whether a request asks for the topic that stores the consumer groups,
@@ -138,17 +82,12 @@ func (h *handlers) createGroupsTopic(c caller) {
 		return
 	}
 	h.meta.forward(api.NewRequest(&api.CreateTopicRequest{
-		Name: api.GroupsTopic, Partitions: int32(h.cfg.GroupShards), SegmentBytes: h.cfg.GroupSegmentBytes,
+		Name:         api.GroupsTopic,
+		Partitions:   int32(h.cfg.GroupShards),
+		SegmentBytes: h.cfg.GroupSegmentBytes,
 	}))
 	h.refuse(c, api.Errorf(api.Code_NOT_READY, "topic %s is being made; retry after a pause", api.GroupsTopic))
 }
-
-// commitSource implements fetch.Shard.
-type commitSource struct{ *shardLog }
-
-func (s commitSource) Confirm(done func(*api.Error)) { s.Barrier(done) }
-func (s commitSource) Groups() *consumergroup.State  { return s.shard.State() }
-func (s commitSource) Meta() *meta.State             { return s.group.host.meta.state }
 
 // readsCommits reports whether a read is one of api.OffsetsTopic by Kafka's gateway, which asks for terms.
 // For other clients, api.GroupsTopic has no records.
@@ -157,60 +96,19 @@ func readsCommits(topic *api.TopicRef, withTerms bool) bool {
 }
 
 // withCommits is withReaders for a shard.
-func (h *handlers) withCommits(c caller, shard int32, wrong *api.Error, then func(*fetch.Commits, func(*api.Response))) {
+func (h *handlers) withCommits(
+	c caller, shard int32, wrong *api.Error, then func(*fetch.Commits, func(*api.Response)),
+) {
 	refuse := func(e *api.Error) { h.refuse(c, e) }
 	if wrong != nil {
 		refuse(wrong)
 		return
 	}
 	h.withPartition(&api.TopicRef{Name: api.GroupsTopic}, shard, refuse, func(p *meta.Partition) {
-		h.withLeader(p, refuse, func(g *group) { then(g.commits(), func(r *api.Response) { h.reply(c, r) }) })
-	})
-}
-
-// shareLog implements dispatch.Log.
-type shareLog struct{ *group }
-
-func (l shareLog) NotLeader() *api.Error { return l.host.directory.notLeaderError(l.id) }
-func (l shareLog) TraceMark(name string) { l.traceMark(name) }
-
-// Propose implements dispatch.Log.
-func (l shareLog) Propose(changes []byte, done func(*api.Error)) {
-	l.propose(func(tag command.Tag, now api.Milliseconds) ([]byte, *api.Error) {
-		return partition.EncodeShares(tag, now, changes), nil
-	}, func(r *api.Response) { done(r.Error) })
-}
-
-// ConfirmGroup implements dispatch.Log.
-func (l shareLog) ConfirmGroup(q *api.AcquireRequest, done func(*api.Error)) {
-	unconfirmed := func(why api.Code) *api.Error {
-		return api.Errorf(api.Code_NOT_READY, "the group's coordinator has not confirmed that it uses the partition (%s); join the group, and retry", why)
-	}
-	l.host.meta.confirm(func(e *api.Error) {
-		p, shards := l.host.meta.state.PartitionOf(l.id), l.host.meta.state.TopicByName(api.GroupsTopic)
-		if e != nil || p == nil || shards == nil {
-			done(cmp.Or(e, unconfirmed(api.Code_UNKNOWN_GROUP)))
-			return
-		}
-		l.host.callLeader(shards.Partitions[api.GroupShard(q.Group, len(shards.Partitions))].Group, api.NewRequest(&api.FetchOffsetsRequest{
-			Shard: &api.TopicRef{Name: shards.Name, Id: uint64(shards.ID)}, Group: q.Group, Share: true, Kafka: &api.KafkaMember{Id: q.Member},
-			Partitions: []*api.GroupPartition{{Topic: p.Topic.Name, TopicId: uint64(p.Topic.ID), Partition: int32(p.Number)}},
-		}), func(r *api.Response) {
-			if r.Error != nil {
-				e = unconfirmed(r.Error.Code)
-			}
-			done(e)
+		h.withLeader(p, refuse, func(g *group) {
+			then(g.commits(), func(r *api.Response) { h.reply(c, r) })
 		})
 	})
-}
-
-// CheckSpace implements dispatch.Log. Like a large pass of compaction, a queue may use a part of the reserve.
-// So it can be drained before its records are deleted.
-func (l shareLog) CheckSpace() *api.Error {
-	if e := l.host.space.checkRoom(l.group); e != nil && !l.host.space.canClean(l.group, 0, l.host.cfg.ReserveBytes) {
-		return e
-	}
-	return nil
 }
 
 // shares handles a request about the shares of partitions. It returns false for any other.
@@ -221,13 +119,19 @@ func (h *handlers) shares(c caller, request *api.Request) bool {
 		h.acquire(c, body.Acquire)
 	case *api.Request_Acknowledge:
 		q := body.Acknowledge
-		h.withShares(q, dispatch.CheckAcknowledge(q), answer.refuse, func(g *group) { g.partition().dispatching().Acknowledge(c.endpoint, q, answer) })
+		h.withShares(q, dispatch.CheckAcknowledge(q), answer.refuse, func(g *group) {
+			g.partition().dispatching().Acknowledge(c.endpoint, q, answer)
+		})
 	case *api.Request_AlterShare:
 		q := body.AlterShare
-		h.withShares(q, dispatch.CheckAlter(q), answer.refuse, func(g *group) { g.partition().dispatching().Alter(q, answer) })
+		h.withShares(q, dispatch.CheckAlter(q), answer.refuse, func(g *group) {
+			g.partition().dispatching().Alter(q, answer)
+		})
 	case *api.Request_DescribeShares:
 		q := body.DescribeShares
-		h.withPartitionLeader(q.GetTopic(), q.GetPartition(), answer.refuse, func(g *group) { g.describeShares(q, answer) })
+		h.withPartitionLeader(q.GetTopic(), q.GetPartition(), answer.refuse, func(g *group) {
+			g.describeShares(q, answer)
+		})
 	default:
 		return false
 	}
@@ -251,22 +155,26 @@ func (h *handlers) withShares(q shareRequest, wrong *api.Error, refuse func(*api
 			return
 		}
 		h.refuseLevel("a share group", api.ShareLevel, refuse, func(level api.Level) *api.Error {
-			return api.Errorf(api.Code_INVALID_REQUEST, "share groups need cluster level %d, and the cluster has %d; upgrade all nodes", api.ShareLevel, level)
+			return api.Errorf(api.Code_INVALID_REQUEST,
+				"share groups need cluster level %d, and the cluster has %d; upgrade all nodes", api.ShareLevel, level)
 		})
 	})
 }
 
-// acquire passes a request to the dispatcher, if this node can serve all its sources at once. If one has to wait
-// for meta, the answer has no records, because the others may lose their leader meanwhile.
+// acquire passes a request to the dispatcher, if this node can serve all its sources at once.
 func (h *handlers) acquire(c caller, q *api.AcquireRequest) {
 	if e := cmp.Or(dispatch.CheckAcquire(q), h.quotas.beginFetch(c.metered, &q.MaxBytes)); e != nil {
 		h.refuse(c, e)
 		return
 	}
+
 	var sources []*dispatch.Partition
-	out, open := &api.Acquisition{LockMs: int32(h.dispatcher.Config(q.Group).LockDuration)}, len(q.Sources)+1
+	out := &api.Acquisition{LockMs: int32(h.dispatcher.Config(q.Group).LockDuration)}
+	// The extra count keeps looked from answering while the dispatcher may still get the request.
+	open := len(q.Sources) + 1
 	looked := func() {
-		if open--; open == 0 {
+		open--
+		if open == 0 {
 			h.reply(c, api.NewResponse(&api.FetchResponse{Acquisition: out}))
 		}
 	}
@@ -285,12 +193,22 @@ func (h *handlers) acquire(c caller, q *api.AcquireRequest) {
 		})
 	}
 	if len(sources) < len(q.Sources) {
+		// A source was refused, or has to wait for meta. The answer has no records, because the other
+		// sources may lose their leader during that wait.
 		looked()
 		return
 	}
+
 	h.dispatcher.Acquire(c.endpoint, q, sources, func(out *api.FetchResponse, memory []byte) bool {
 		response := h.complete(c, api.NewResponse(out))
-		allowed, source, bytes := response.Error == nil, out.Acquisition.Source, len(out.Batches) // give takes out apart
+
+		// These values are read first, because give takes the response apart.
+		allowed := response.Error == nil
+		source := out.Acquisition.Source
+		bytes := len(out.Batches)
+
+		// Withheld records must not count as delivered, or the group would finish records that no worker
+		// has seen.
 		sent := h.give(c, response, memory) && allowed
 		if sent && bytes > 0 {
 			h.traffic.addFetched(q.Sources[source].GetTopic(), bytes, false)
@@ -304,8 +222,10 @@ func (h *handlers) acquire(c caller, q *api.AcquireRequest) {
 func (h *handlers) writeMarker(c caller, q *api.WriteMarkerRequest) {
 	refuse := func(e *api.Error) { h.refuse(c, e) }
 	id := api.GroupID(q.GetGroup())
-	if id == api.MetaGroup || q.GetNumber() == 0 || !isProducer(q.GetProducerId(), q.GetEpoch()) {
-		refuse(api.Errorf(api.Code_INVALID_REQUEST, "a marker needs a partition, a producer id, an epoch and the number of a transaction"))
+	valid := id != api.MetaGroup && q.GetNumber() != 0 && isProducer(q.GetProducerId(), q.GetEpoch())
+	if !valid {
+		refuse(api.Errorf(api.Code_INVALID_REQUEST,
+			"a marker needs a partition, a producer id, an epoch and the number of a transaction"))
 		return
 	}
 	p := h.meta.state.PartitionOf(id)
@@ -313,6 +233,8 @@ func (h *handlers) writeMarker(c caller, q *api.WriteMarkerRequest) {
 		refuse(h.directory.notLeaderError(id))
 		return
 	}
+
+	// A partition in recovery refuses clients, but needs its markers for the recovery to end.
 	h.withOwnLeader(p, refuse, func(g *group) {
 		m, ok := g.machine.(participant)
 		if !ok || g.machine.level() < api.TransactionLevel {
@@ -326,4 +248,154 @@ func (h *handlers) writeMarker(c caller, q *api.WriteMarkerRequest) {
 			h.reply(c, response)
 		})
 	})
+}
+
+// shardLog implements coordinator.Log. A shard is a partition of the topic that stores the consumer
+// groups.
+type shardLog struct {
+	group *group
+	// shard is the coordinator that uses this shardLog. Installing a snapshot replaces the group's,
+	// so Lost compares the two to detect that this coordinator is obsolete.
+	shard *coordinator.Shard
+}
+
+func (l *shardLog) Propose(
+	encode func(command.Tag, api.Milliseconds) ([]byte, *api.Error), done func(*api.Response),
+) {
+	l.group.propose(encode, done)
+}
+
+func (l *shardLog) Barrier(done func(*api.Error)) {
+	g := l.group
+	term := g.replica.Role().Term
+	g.confirm(func(e *api.Error) {
+		if e != nil {
+			done(e)
+			return
+		}
+		stillLeads := g.replica.Serves() && g.replica.Role().Term == term
+		if !stillLeads {
+			done(g.host.directory.notLeaderError(g.id))
+			return
+		}
+		done(nil)
+	})
+}
+
+func (l *shardLog) Serves() bool { return l.group.replica.Serves() }
+
+func (l *shardLog) Lost() *api.Error {
+	g := l.group
+	if g.shard() != l.shard || !g.replica.Leads() {
+		return g.host.directory.notLeaderError(g.id)
+	}
+	return nil
+}
+
+func (l *shardLog) Term() api.Term { return l.group.replica.Role().Term }
+
+func (l *shardLog) WarnBlocked(why string) {
+	l.group.host.trace(trace.Event{
+		Level:  trace.Warn,
+		Name:   "share group cannot begin a partition",
+		Group:  l.group.id,
+		Detail: why,
+	})
+}
+
+// shardPeers implements coordinator.Peers.
+type shardPeers struct{ group *group }
+
+func (p shardPeers) Call(id api.GroupID, q *api.Request, done func(*api.Response)) {
+	p.group.host.callLeader(id, q, done)
+}
+
+func (p shardPeers) Deleted(id api.GroupID) bool { return p.group.host.directory.isDeleted(id) }
+
+func (p shardPeers) Enlist(q *api.CommitOffsetsRequest, done func(api.TransactionNumber, *api.Error)) {
+	p.group.enlist(q.GetTransactor(), proto.Size(q), func(number uint64, e *api.Error) {
+		done(api.TransactionNumber(number), e)
+	})
+}
+
+// shardConnections implements coordinator.Connections.
+type shardConnections struct{ host *groupHost }
+
+func (s shardConnections) IsOpen(at env.Endpoint) bool    { return s.host.shardClients[at] }
+func (s shardConnections) After(wait env.Time, do func()) { s.host.clock.callAfter(wait, do) }
+
+// clusterView implements coordinator.Cluster: it tells coordinators what this node knows of the
+// cluster.
+type clusterView struct{ host *groupHost }
+
+func (s clusterView) Uptime() api.Milliseconds          { return s.host.clock.uptime() }
+func (s clusterView) Meta() *meta.State                 { return s.host.meta.state }
+func (s clusterView) MetaIndex() api.Index              { return s.host.meta.group.replica.Applied() }
+func (s clusterView) ConfirmMeta(done func(*api.Error)) { s.host.meta.group.confirm(done) }
+
+// commitSource implements fetch.Shard.
+type commitSource struct{ *shardLog }
+
+func (s commitSource) Confirm(done func(*api.Error)) { s.Barrier(done) }
+func (s commitSource) Groups() *consumergroup.State  { return s.shard.State() }
+func (s commitSource) Meta() *meta.State             { return s.group.host.meta.state }
+
+// shareLog implements dispatch.Log.
+type shareLog struct{ *group }
+
+func (l shareLog) NotLeader() *api.Error { return l.host.directory.notLeaderError(l.id) }
+func (l shareLog) TraceMark(name string) { l.traceMark(name) }
+
+// Propose implements dispatch.Log.
+func (l shareLog) Propose(changes []byte, done func(*api.Error)) {
+	l.propose(func(tag command.Tag, now api.Milliseconds) ([]byte, *api.Error) {
+		return partition.EncodeShares(tag, now, changes), nil
+	}, func(r *api.Response) { done(r.Error) })
+}
+
+// ConfirmGroup implements dispatch.Log.
+func (l shareLog) ConfirmGroup(q *api.AcquireRequest, done func(*api.Error)) {
+	unconfirmed := func(why api.Code) *api.Error {
+		return api.Errorf(api.Code_NOT_READY,
+			"the group's coordinator has not confirmed that it uses the partition (%s); join the group, and retry", why)
+	}
+	l.host.meta.confirm(func(e *api.Error) {
+		p := l.host.meta.state.PartitionOf(l.id)
+		shards := l.host.meta.state.TopicByName(api.GroupsTopic)
+		if e != nil || p == nil || shards == nil {
+			done(cmp.Or(e, unconfirmed(api.Code_UNKNOWN_GROUP)))
+			return
+		}
+
+		shard := shards.Partitions[api.GroupShard(q.Group, len(shards.Partitions))]
+		request := api.NewRequest(&api.FetchOffsetsRequest{
+			Shard: &api.TopicRef{Name: shards.Name, Id: uint64(shards.ID)},
+			Group: q.Group,
+			Share: true,
+			Kafka: &api.KafkaMember{Id: q.Member},
+			Partitions: []*api.GroupPartition{
+				{Topic: p.Topic.Name, TopicId: uint64(p.Topic.ID), Partition: int32(p.Number)},
+			},
+		})
+		l.host.callLeader(shard.Group, request, func(r *api.Response) {
+			if r.Error != nil {
+				e = unconfirmed(r.Error.Code)
+			}
+			done(e)
+		})
+	})
+}
+
+// CheckSpace implements dispatch.Log.
+func (l shareLog) CheckSpace() *api.Error {
+	e := l.host.space.checkRoom(l.group)
+	if e == nil {
+		return nil
+	}
+	// Like a large pass of compaction, a queue may use a part of the reserve. So the queue can be drained
+	// before its records are deleted.
+	if l.host.space.canClean(l.group, 0, l.host.cfg.ReserveBytes) {
+		return nil
+	}
+	return e
 }

@@ -13,6 +13,9 @@ import (
 	"github.com/reprise-mq/reprise/broker/partition"
 )
 
+// This file applies a topic's configs of timestamps and compression to produced batches. It also
+// handles the restore of records from a backup.
+
 // packingCost is how many decompressed bytes a compressed one counts for in a worker's turn.
 const packingCost = 8
 
@@ -39,7 +42,12 @@ type intake struct {
 }
 
 func (h *handlers) newIntake(g *group, q *api.ProduceRequest) *intake {
-	in := &intake{request: q, maxBytes: h.maxBatchBytes(g, q), maxRecord: batch.LargestBytes, arrival: h.clock.now()}
+	in := &intake{
+		request:   q,
+		maxBytes:  h.maxBatchBytes(g, q),
+		maxRecord: batch.LargestBytes,
+		arrival:   h.clock.now(),
+	}
 	if p := h.meta.state.PartitionOf(g.id); p != nil {
 		in.Intake = h.meta.state.Intake(p.Topic, q.GetKafkaRules())
 		in.maxRecord, _ = h.meta.state.Config(p.Topic, meta.MaxRecordBytes)
@@ -68,13 +76,19 @@ func (in *intake) check(c *batch.Checker) {
 		check = c.CheckKafka
 	}
 	in.info, in.err = c.Complete(check, in.request.GetBatch(), in.maxBytes)
-	in.keyless, in.oldest, in.largestRecord = c.Keyless(), c.Oldest(), c.LargestRecord()
+	in.keyless = c.Keyless()
+	in.oldest = c.Oldest()
+	in.largestRecord = c.LargestRecord()
 	if in.err != nil {
 		return
 	}
-	if in.refuses(in.info.MaxTimestamp, in.keyless) || !in.Behind.Allows(in.oldest, in.arrival) {
+
+	// Find reads the batch again, so it runs only if the extremes show that some record is refused.
+	anyRefused := in.refuses(in.info.MaxTimestamp, in.keyless) || !in.Behind.Allows(in.oldest, in.arrival)
+	if anyRefused {
 		in.refused = c.Find(in.request.GetBatch(), in.info, in.refuses)
 	}
+
 	write := partition.Write{Batch: in.request.GetBatch(), AppendTime: in.AppendTime}
 	if in.converts(in.info.Compression) {
 		write.Batch, in.unconverted = in.convert(c)
@@ -85,7 +99,10 @@ func (in *intake) check(c *batch.Checker) {
 // refuses is a batch.RecordTest. It only explains a refusal, which the loop decides later.
 func (in *intake) refuses(timestamp api.Milliseconds, keyless bool) bool {
 	const none = -1
-	return keyless && in.compacted || !in.Ahead.Allows(in.arrival, timestamp) || timestamp != none && !in.Behind.Allows(timestamp, in.arrival)
+	lacksKey := keyless && in.compacted
+	tooNew := !in.Ahead.Allows(in.arrival, timestamp)
+	tooOld := timestamp != none && !in.Behind.Allows(timestamp, in.arrival)
+	return lacksKey || tooNew || tooOld
 }
 
 // blame adds the refused records to an error about keys or timestamps.
@@ -97,15 +114,19 @@ func (in *intake) blame(e *api.Error) *api.Error {
 // convert returns the batch with the topic's compression. As in Kafka, the topic's limit holds for the
 // result, too.
 func (in *intake) convert(c *batch.Checker) ([]byte, *api.Error) {
-	q, most := in.request, batch.LargestBytes
+	q := in.request
+	most := batch.LargestBytes
 	if in.Packing.Compression == batch.None {
 		most = in.maxBytes
 	}
+
 	data, unpacked, err := batch.Recompress(q.GetBatch(), c.Codecs, in.Packing, most)
 	c.Charge(packingCost * unpacked)
 	switch {
 	case len(data) > in.maxBytes, errors.Is(err, batch.ErrTooLarge):
-		return nil, batchError(api.Code_BATCH_TOO_LARGE, q, "with the topic's compression.type it is over the limit of %d; send smaller batches, or raise max.message.bytes", in.maxBytes)
+		return nil, batchError(api.Code_BATCH_TOO_LARGE, q,
+			"with the topic's compression.type it is over the limit of %d; "+
+				"send smaller batches, or raise max.message.bytes", in.maxBytes)
 	case err != nil:
 		return nil, batchError(api.Code_UNSUPPORTED_COMPRESSION, q, "the topic's compression.type: %v", err)
 	}
@@ -115,12 +136,19 @@ func (in *intake) convert(c *batch.Checker) ([]byte, *api.Error) {
 // conform applies a topic's configs of timestamps and compression to a valid batch. It returns what the
 // log gets.
 func (h *handlers) conform(g *group, in *intake) (partition.Write, *api.Error) {
-	q, e := in.request, in.unconverted
-	switch now := h.clock.now(); {
-	case (in.AppendTime || in.Packs) && g.machine.level() < api.SettingsLevel:
-		e = batchError(api.Code_NOT_READY, q, "the partition has yet to adopt cluster level %d, which the topic's configs need; retry after a pause", api.SettingsLevel)
+	q := in.request
+	e := in.unconverted
+	now := h.clock.now()
+	changesBatch := in.AppendTime || in.Packs
+
+	switch {
+	case changesBatch && g.machine.level() < api.SettingsLevel:
+		e = batchError(api.Code_NOT_READY, q,
+			"the partition has yet to adopt cluster level %d, which the topic's configs need; retry after a pause",
+			api.SettingsLevel)
 	case in.info.Compression != batch.None && int64(in.largestRecord) > in.maxRecord:
-		e = batchError(api.Code_INVALID_RECORD, q, "a record takes %d bytes, more than %s=%d allows", in.largestRecord, meta.MaxRecordBytes, in.maxRecord)
+		e = batchError(api.Code_INVALID_RECORD, q,
+			"a record takes %d bytes, more than %s=%d allows", in.largestRecord, meta.MaxRecordBytes, in.maxRecord)
 	case !in.Ahead.Allows(now, in.info.MaxTimestamp):
 		e = in.blame(timestampError(q, in.info.MaxTimestamp, now, in.Ahead))
 	case !in.Behind.Allows(in.oldest, now):
@@ -130,7 +158,9 @@ func (h *handlers) conform(g *group, in *intake) (partition.Write, *api.Error) {
 }
 
 func timestampError(q *api.ProduceRequest, timestamp, now api.Milliseconds, bound meta.TimeBound) *api.Error {
-	return batchError(api.Code_INVALID_TIMESTAMP, q, "timestamp %d is further from the node's clock, %d, than %s=%d allows", timestamp, now, bound.Config, bound.Most)
+	return batchError(api.Code_INVALID_TIMESTAMP, q,
+		"timestamp %d is further from the node's clock, %d, than %s=%d allows",
+		timestamp, now, bound.Config, bound.Most)
 }
 
 // restoreRecords appends a range of a backup to a partition that this node leads, and answers with
@@ -138,8 +168,11 @@ func timestampError(q *api.ProduceRequest, timestamp, now api.Milliseconds, boun
 func (h *handlers) restoreRecords(c caller, q *api.RestoreRecordsRequest) {
 	refuse := func(e *api.Error) { h.refuse(c, e) }
 	r := partition.Range{
-		Source: q.GetSource(), From: api.Offset(q.GetFrom()), To: api.Offset(q.GetTo()),
-		LogStart: api.Offset(q.GetLogStart()), Batches: q.GetBatches(),
+		Source:   q.GetSource(),
+		From:     api.Offset(q.GetFrom()),
+		To:       api.Offset(q.GetTo()),
+		LogStart: api.Offset(q.GetLogStart()),
+		Batches:  q.GetBatches(),
 	}
 	h.withPartitionLeader(q.GetTopic(), q.GetPartition(), refuse, func(g *group) {
 		done := func(e *api.Error) {
@@ -149,15 +182,21 @@ func (h *handlers) restoreRecords(c caller, q *api.RestoreRecordsRequest) {
 			}
 			state := g.partition().state
 			h.reply(c, api.NewResponse(&api.RestoreRecordsResponse{
-				RestoredEnd: int64(state.RestoredEnd(r.Source)), LogStart: int64(state.LogStart()), LogEnd: int64(state.End()),
+				RestoredEnd: int64(state.RestoredEnd(r.Source)),
+				LogStart:    int64(state.LogStart()),
+				LogEnd:      int64(state.End()),
 			}))
 		}
+
 		switch {
 		case g.machine.level() < api.OperationsLevel:
 			h.refuseLevel("a restore", api.OperationsLevel, refuse, func(level api.Level) *api.Error {
-				return api.Errorf(api.Code_INVALID_REQUEST, "a restore needs cluster level %d, and the cluster has %d; upgrade all nodes", api.OperationsLevel, level)
+				return api.Errorf(api.Code_INVALID_REQUEST,
+					"a restore needs cluster level %d, and the cluster has %d; upgrade all nodes",
+					api.OperationsLevel, level)
 			})
 		case r.From == r.To && len(r.Batches) == 0:
+			// An empty range only asks for the progress.
 			partitionLog{g}.Confirm(done)
 		default:
 			h.traffic.addProduced(q.GetTopic(), len(r.Batches))
@@ -174,13 +213,14 @@ func (h *handlers) writeRange(client env.Endpoint, g *group, r partition.Range, 
 	var err error
 	level := g.machine.level()
 	check := func(c *batch.Checker) { err = prepareRange(c, &r, level) }
-	h.write(g, checkedWrite{client: client, bytes: len(r.Batches), check: check, refuse: done, decide: func(g *group) {
+	decide := func(g *group) {
 		if err != nil {
 			done(api.Errorf(api.Code_INVALID_REQUEST, "restore of the offsets from %d to %d: %v", r.From, r.To, err))
 			return
 		}
 		h.proposeRange(g, r, done)
-	}})
+	}
+	h.write(g, checkedWrite{client: client, bytes: len(r.Batches), check: check, decide: decide, refuse: done})
 }
 
 // proposeRange proposes a checked range. Like a batch, one that can never be appended gets no entry.
@@ -208,12 +248,18 @@ func prepareRange(c *batch.Checker, r *partition.Range, level api.Level) error {
 	if err := r.Check(); err != nil {
 		return err
 	}
+
 	limit := batch.LargestBytes
-	if _, others, _ := batch.Next(r.Batches); len(others) > 0 || c.StepBytes == 0 {
+	_, others, _ := batch.Next(r.Batches)
+	if len(others) > 0 || c.StepBytes == 0 {
 		// Several batches are checked at once.
-		limit, c.StepBytes = batch.MaxUnpackedBytes, 0
+		limit = batch.MaxUnpackedBytes
+		c.StepBytes = 0
 	}
-	for rest, before := r.Batches, c.Unpacked(); len(rest) > 0; {
+
+	before := c.Unpacked()
+	rest := r.Batches
+	for len(rest) > 0 {
 		var data []byte
 		data, rest, _ = batch.Next(rest) // Check has parsed it
 		if _, err := c.Complete(c.CheckStored, data, limit); err != nil {
@@ -224,6 +270,7 @@ func prepareRange(c *batch.Checker, r *partition.Range, level api.Level) error {
 		}
 		batch.ClearProducer(data)
 	}
+
 	if level < api.SettingsLevel {
 		return adaptRange(c.Codecs, r, level)
 	}
@@ -233,10 +280,21 @@ func prepareRange(c *batch.Checker, r *partition.Range, level api.Level) error {
 // adaptRange adapts a checked range to a log that cannot mark append times yet, or have sparse batches.
 func adaptRange(codecs batch.Codecs, r *partition.Range, level api.Level) error {
 	var dense []byte
-	for data, rest, err := batch.Next(r.Batches); err == nil; data, rest, err = batch.Next(rest) {
-		if !batch.HasAppendTime(data) && (!batch.IsSparse(data) || level >= api.IntegrityLevel) {
+	rest := r.Batches
+	for {
+		data, others, err := batch.Next(rest)
+		if err != nil {
+			break // the range has been checked, so this is its end
+		}
+		rest = others
+
+		tooSparse := batch.IsSparse(data) && level < api.IntegrityLevel
+		if !batch.HasAppendTime(data) && !tooSparse {
 			dense = append(dense, data...)
-		} else if dense, err = batch.AppendDense(dense, data, codecs, r.From, batch.MaxUnpackedBytes); err != nil {
+			continue
+		}
+		dense, err = batch.AppendDense(dense, data, codecs, r.From, batch.MaxUnpackedBytes)
+		if err != nil {
 			return fmt.Errorf("its batches need a cluster level above %d: %w", level, err)
 		}
 	}

@@ -8,15 +8,8 @@ import (
 	"github.com/reprise-mq/reprise/broker/meta"
 )
 
-// boundedResponse returns a response, or an error if the response is too large to be sent.
-func (h *handlers) boundedResponse(r *api.Response) *api.Response {
-	size, most := proto.Size(r), maxAnswerBatches*h.cfg.MaxBatchBytes
-	if size <= most {
-		return r
-	}
-	return &api.Response{Error: api.Errorf(api.Code_INVALID_REQUEST,
-		"the answer has %d bytes, and %d is the most; name some of the partitions, or topics, at a time", size, most)}
-}
+// This file handles the requests that describe the cluster, a node or the producers of a partition. It
+// also has the roll call that precedes a change of voters (pingVoters).
 
 // describeNode answers with the state of every replica on this node, or of the one that is asked for.
 func (h *handlers) describeNode(c caller, q *api.Request) {
@@ -24,17 +17,26 @@ func (h *handlers) describeNode(c caller, q *api.Request) {
 		h.describeMetaLeader(c, q)
 		return
 	}
+
 	only := api.GroupID(q.GetDescribeNode().GetGroup())
 	out := &api.DescribeNodeResponse{
-		NodeId: uint64(h.identity.Node), ClusterId: h.identity.Cluster, Version: h.cfg.Version,
-		Level: uint64(h.meta.state.Level()), HighestLevel: uint64(h.cfg.Level), LowSpace: h.space.low,
-		Address: string(h.cfg.Address), FreeBytes: h.space.disk.Free(), DeadLinks: h.directory.deadLinks(),
+		NodeId:       uint64(h.identity.Node),
+		ClusterId:    h.identity.Cluster,
+		Version:      h.cfg.Version,
+		Level:        uint64(h.meta.state.Level()),
+		HighestLevel: uint64(h.cfg.Level),
+		LowSpace:     h.space.low,
+		Address:      string(h.cfg.Address),
+		FreeBytes:    h.space.disk.Free(),
+		DeadLinks:    h.directory.deadLinks(),
 	}
 	for _, id := range h.directory.seenNodes() {
-		if last := h.directory.sightings[id]; h.clock.ticks-last.tick < h.cfg.stretch(silentTicks) {
+		last := h.directory.sightings[id]
+		if h.clock.ticks-last.tick < h.cfg.stretch(silentTicks) {
 			out.Heard = append(out.Heard, &api.NodeAddress{NodeId: uint64(id), Address: string(last.at)})
 		}
 	}
+
 	for _, g := range h.local.order {
 		if only != 0 && g.id != only {
 			continue
@@ -54,10 +56,13 @@ func (h *handlers) describeNode(c caller, q *api.Request) {
 // topic that the request names twice is answered once.
 func (h *handlers) metadata(c caller, q *api.MetadataRequest) {
 	lacksID := q.GetTopicId() > uint64(h.meta.state.LastTopic())
-	if response := h.metadataNow(q); response.GetError() == nil && !q.GetLinearizable() && !lacksID {
+	response := h.metadataNow(q)
+	needsLatest := response.GetError() != nil || q.GetLinearizable() || lacksID
+	if !needsLatest {
 		h.reply(c, h.boundedResponse(response))
 		return
 	}
+
 	h.meta.group.replica.Read(func(err error) {
 		if err != nil {
 			h.refuse(c, h.directory.readError(api.MetaGroup, err))
@@ -92,9 +97,15 @@ func (h *handlers) metadataNow(q *api.MetadataRequest) *api.Response {
 			topics = append(topics, t)
 		}
 	}
-	out := &api.MetadataResponse{ClusterId: state.Cluster(), NodeId: uint64(h.identity.Node), Level: uint64(state.Level())}
-	out.DefaultSegmentBytes, out.Recovered = state.SegmentBytes(), state.RetiredProducers() > 0
-	out.Settings = append(state.Settings(0), state.Settings(h.identity.Node)...)
+
+	out := &api.MetadataResponse{
+		ClusterId:           state.Cluster(),
+		NodeId:              uint64(h.identity.Node),
+		Level:               uint64(state.Level()),
+		DefaultSegmentBytes: state.SegmentBytes(),
+		Recovered:           state.RetiredProducers() > 0,
+		Settings:            append(state.Settings(0), state.Settings(h.identity.Node)...),
+	}
 	if leader, ok := h.directory.leaderOf(api.MetaGroup); ok {
 		out.MetaLeader = uint64(leader)
 	}
@@ -111,18 +122,32 @@ func (h *handlers) metadataNow(q *api.MetadataRequest) *api.Response {
 func (h *handlers) topicInfo(t *meta.Topic) *api.TopicInfo {
 	segmentBytes, _ := h.meta.state.Config(t, meta.SegmentBytes)
 	info := &api.TopicInfo{
-		Name: t.Name, Id: uint64(t.ID), SegmentBytes: uint64(segmentBytes), Configs: h.meta.state.Configs(t),
+		Name:         t.Name,
+		Id:           uint64(t.ID),
+		SegmentBytes: uint64(segmentBytes),
+		Configs:      h.meta.state.Configs(t),
 	}
 	for _, p := range t.Partitions {
-		part := &api.PartitionInfo{Partition: int32(p.Number), Group: uint64(p.Group), LostReplicas: int32(p.LostReplicas()), Recovering: p.Recovery.Pending}
-		part.RecoveryTerm, part.Spare = uint64(p.Recovery.Term), p.HasSpare()
+		part := &api.PartitionInfo{
+			Partition:    int32(p.Number),
+			Group:        uint64(p.Group),
+			LostReplicas: int32(p.LostReplicas()),
+			Recovering:   p.Recovery.Pending,
+			RecoveryTerm: uint64(p.Recovery.Term),
+			Spare:        p.HasSpare(),
+		}
 		if leader, ok := h.directory.leaderOf(p.Group); ok {
-			part.Leader, part.LeaderTerm = uint64(leader), uint64(h.directory.leaderTerm(p.Group))
+			part.Leader = uint64(leader)
+			part.LeaderTerm = uint64(h.directory.leaderTerm(p.Group))
 		}
 		for _, r := range p.Replicas {
 			part.Replicas = append(part.Replicas, &api.ReplicaInfo{
-				Node: uint64(r.Node), Replica: uint64(r.ID), Adding: r.Adding, Removing: r.Removing, Elected: r.Elected,
-				Behind: h.directory.isBehind(p.Group, r, api.NodeID(part.Leader)),
+				Node:     uint64(r.Node),
+				Replica:  uint64(r.ID),
+				Adding:   r.Adding,
+				Removing: r.Removing,
+				Elected:  r.Elected,
+				Behind:   h.directory.isBehind(p.Group, r, api.NodeID(part.Leader)),
 			})
 		}
 		info.Partitions = append(info.Partitions, part)
@@ -134,24 +159,44 @@ func (h *handlers) topicInfo(t *meta.Topic) *api.TopicInfo {
 // network does not carry larger messages.
 const maxAnswerBatches = 16
 
+// boundedResponse returns a response, or an error if the response is too large to be sent.
+func (h *handlers) boundedResponse(r *api.Response) *api.Response {
+	size := proto.Size(r)
+	most := maxAnswerBatches * h.cfg.MaxBatchBytes
+	if size <= most {
+		return r
+	}
+	return &api.Response{Error: api.Errorf(api.Code_INVALID_REQUEST,
+		"the answer has %d bytes, and %d is the most; name some of the partitions, or topics, at a time", size, most)}
+}
+
 // describeMetaLeader answers with the leader's view of the meta group, in which a replica has the id of its node.
 func (h *handlers) describeMetaLeader(c caller, q *api.Request) {
-	switch level := h.meta.state.Level(); {
+	level := h.meta.state.Level()
+	switch {
 	case !h.serving || !h.meta.hasState():
 		h.refuse(c, api.Errorf(api.Code_NOT_READY, "node %d is starting; retry after a pause", h.identity.Node))
 	case level < api.SettingsLevel:
-		h.refuse(c, api.Errorf(api.Code_INVALID_REQUEST, "the cluster is at level %d, and describes its quorum from level %d on; upgrade all nodes", level, api.SettingsLevel))
+		h.refuse(c, api.Errorf(api.Code_INVALID_REQUEST,
+			"the cluster is at level %d, and describes its quorum from level %d on; upgrade all nodes",
+			level, api.SettingsLevel))
 	case h.relays(q):
 		h.relay(c, q)
 	case !h.meta.group.replica.Leads():
 		h.refuse(c, h.directory.notLeaderError(api.MetaGroup))
 	default:
-		status, now := h.meta.group.describe(), int64(h.clock.now())
+		status := h.meta.group.describe()
+		now := int64(h.clock.now())
 		for _, p := range status.Progress {
 			node := api.NodeID(p.Replica)
-			p.HeardAt, p.InSyncAt = h.timeOf(h.directory.sightings[node].tick, now), h.timeOf(h.roster.inSyncAt[node], now)
+			p.HeardAt = h.timeOf(h.directory.sightings[node].tick, now)
+			p.InSyncAt = h.timeOf(h.roster.inSyncAt[node], now)
 		}
-		h.reply(c, api.NewResponse(&api.DescribeNodeResponse{NodeId: uint64(h.identity.Node), Groups: []*api.GroupStatus{status}, Now: now}))
+		h.reply(c, api.NewResponse(&api.DescribeNodeResponse{
+			NodeId: uint64(h.identity.Node),
+			Groups: []*api.GroupStatus{status},
+			Now:    now,
+		}))
 	}
 }
 
@@ -168,8 +213,6 @@ func (h *handlers) timeOf(tick uint64, now int64) int64 {
 const pingTicks = 20
 
 // pingVoters finds out which nodes are live, for a request that may change the voters of a raft group.
-// A node counts only if the leader of the meta group hears from it after the request has arrived. It
-// is not enough that the node was heard lately, because operators act right after a failure.
 //
 // pingVoters refuses the request if the new voters would have no live majority. Otherwise it calls the
 // function then with the nodes that are silent.
@@ -178,6 +221,9 @@ func (h *handlers) pingVoters(c caller, q *api.Request, then func(silent []api.N
 		then(h.directory.silentNodes())
 		return
 	}
+
+	// A node counts only if the leader of the meta group hears from it after the request has arrived. It
+	// is not enough that the node was heard lately, because operators act right after a failure.
 	began := h.clock.ticks
 	var look func()
 	look = func() {
@@ -187,11 +233,14 @@ func (h *handlers) pingVoters(c caller, q *api.Request, then func(silent []api.N
 		}
 		silent := h.directory.unheardSince(began)
 		e := h.meta.state.CheckMajority(q, silent)
+
 		// A move goes ahead as soon as enough nodes have answered, because a drain makes many. The
 		// other requests wait for all, because meta chooses their voters by who is silent.
-		wantsMore := e != nil || q.GetMoveReplica() == nil && q.GetReassign() == nil
+		isMove := q.GetMoveReplica() != nil || q.GetReassign() != nil
+		wantsMore := e != nil || !isMove
+		mayHearMore := len(silent) > 0 && h.clock.ticks-began < pingTicks
 		switch {
-		case wantsMore && len(silent) > 0 && h.clock.ticks-began < pingTicks:
+		case wantsMore && mayHearMore:
 			h.clock.callAfter(h.cfg.Tick, look)
 		case e != nil:
 			h.refuse(c, e)
@@ -228,6 +277,7 @@ func (h *handlers) describeProducers(c caller, q *api.DescribeProducersRequest) 
 	if limit == 0 {
 		limit = defaultProducers
 	}
+
 	h.withReplica(q, refuse, func(g *group) {
 		g.replica.Read(func(err error) {
 			if err != nil {
@@ -238,8 +288,12 @@ func (h *handlers) describeProducers(c caller, q *api.DescribeProducersRequest) 
 			out := &api.DescribeProducersResponse{Known: int32(state.KnownProducers())}
 			for _, p := range state.Producers(limit, h.clock.now()) {
 				out.Producers = append(out.Producers, &api.ProducerState{
-					ProducerId: int64(p.ID), Epoch: int32(p.Epoch), LastSequence: int32(p.LastSequence),
-					LastOffset: int64(p.LastOffset), IdleMs: int64(p.Idle), LastUsed: int64(h.clock.now() - p.Idle),
+					ProducerId:       int64(p.ID),
+					Epoch:            int32(p.Epoch),
+					LastSequence:     int32(p.LastSequence),
+					LastOffset:       int64(p.LastOffset),
+					IdleMs:           int64(p.Idle),
+					LastUsed:         int64(h.clock.now() - p.Idle),
 					TransactionStart: p.TransactionStart,
 				})
 			}

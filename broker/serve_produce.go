@@ -16,6 +16,9 @@ import (
 	"github.com/reprise-mq/reprise/broker/trace"
 )
 
+// This file handles produces and deletions of records. A write waits for room at the gate (admitWrite),
+// has its bytes checked (write), and is then proposed or refused (appendBatch).
+
 // produce appends a batch to a partition that this node leads. It answers when the entry is applied
 // here. By then, a majority has synced the entry. A duplicate, or a batch of an old producer epoch,
 // is answered at once and gets no entry.
@@ -25,23 +28,34 @@ func (h *handlers) produce(c caller, q *api.ProduceRequest) {
 	switch q.GetAcks() {
 	case api.Acks_ALL:
 	case api.Acks_NONE:
-		answer, w.Unanswered = func(*api.Response) {}, true
+		answer = func(*api.Response) {}
+		w.Unanswered = true
 	default:
-		h.refuse(c, api.Errorf(api.Code_INVALID_REQUEST, "produce with acks %d: ask for ALL (0) or NONE (1)", q.GetAcks()))
+		h.refuse(c, api.Errorf(api.Code_INVALID_REQUEST,
+			"produce with acks %d: ask for ALL (0) or NONE (1)", q.GetAcks()))
 		return
 	}
+
 	refuse := func(e *api.Error) { answer(&api.Response{Error: e}) }
 	h.withPartitionLeader(q.GetTopic(), q.GetPartition(), refuse, func(g *group) {
 		if e := h.quotas.charge(c.metered, uint32(len(q.GetBatch()))); e != nil {
 			refuse(e)
 			return
 		}
+
+		// The retry of a stored batch must not use up its client's turn at the gate. Otherwise a client that
+		// times out in an overload would get no further.
 		w.Decided = w.Key != 0 && g.seemsDecided(q.GetBatch())
 		h.admitWrite(g, w, answer, func(g *group, answer responder) {
 			in := h.newIntake(g, q)
 			h.write(g, checkedWrite{
-				client: c.endpoint, bytes: len(q.GetBatch()), plain: in.isPlain(), grows: in.grows(), check: in.check,
-				decide: func(g *group) { h.appendGrown(g, in, answer) }, refuse: answer.refuse,
+				client: c.endpoint,
+				bytes:  len(q.GetBatch()),
+				plain:  in.isPlain(),
+				grows:  in.grows(),
+				check:  in.check,
+				decide: func(g *group) { h.appendGrown(g, in, answer) },
+				refuse: answer.refuse,
 			})
 		})
 	})
@@ -60,30 +74,10 @@ func (h *handlers) appendGrown(g *group, in *intake, answer responder) {
 	})
 }
 
-// assertAppended checks the offsets with which a batch is about to be acknowledged against what this replica has
-// applied.
-func (g *group) assertAppended(info batch.Info, base api.Offset) {
-	_, end := g.bounds()
-	if base < 0 {
-		invariant.Broken("group %d acknowledges a batch at offset %d", g.id, base)
-	}
-	batchEnd := base + api.Offset(info.Count)
-	if batchEnd > end {
-		invariant.Broken("group %d acknowledges %d records from offset %d on, but its applied log ends at %d",
-			g.id, info.Count, base, end)
-	}
-
-	// Only the batch of an idempotent producer can be a duplicate. Any other batch is answered while its own
-	// entry is applied, so its records are the last in the log.
-	if info.Producer == 0 && batchEnd < end {
-		invariant.Broken("group %d acknowledges %d new records from offset %d on, but its applied log goes on to %d",
-			g.id, info.Count, base, end)
-	}
-}
-
 // appendBatch proposes a checked batch, or refuses it.
 func (h *handlers) appendBatch(g *group, in *intake, answer responder) {
-	q, info := in.request, in.info
+	q := in.request
+	info := in.info
 	if e := h.judgeBatch(g, in); e != nil {
 		answer.refuse(e)
 		return
@@ -92,10 +86,15 @@ func (h *handlers) appendBatch(g *group, in *intake, answer responder) {
 		h.refuseCompression(info.Compression, answer.refuse)
 		return
 	}
+
+	// A duplicate is recognized before the disk space and the topic's configs are checked, because a stored
+	// batch must get its offset whatever has changed since. Past is valid only on a leader that has applied
+	// everything that was acknowledged before its election.
 	if out, certain := g.partition().state.Past(info); certain && g.replica.Serves() {
 		answer(partitionResponse(out))
 		return
 	}
+
 	if e := h.space.checkRoom(g); e != nil {
 		answer.refuse(e)
 		return
@@ -105,6 +104,7 @@ func (h *handlers) appendBatch(g *group, in *intake, answer responder) {
 		g.refuseUnlessStored(info, e, answer)
 		return
 	}
+
 	h.traffic.addProduced(q.GetTopic(), len(q.GetBatch()))
 	if !info.Transactional {
 		g.proposeBatch(q, info, write, answer)
@@ -131,19 +131,29 @@ func isFrom(info batch.Info, t *api.Transactor) bool {
 
 // judgeBatch returns the error for a batch that is not valid.
 func (h *handlers) judgeBatch(g *group, in *intake) *api.Error {
-	q, info, err, limit := in.request, in.info, in.err, in.maxBytes
+	q := in.request
+	info := in.info
+	err := in.err
+	limit := in.maxBytes
+
 	code := api.Code_CORRUPT_BATCH
 	switch {
 	case err == nil && !isFrom(info, q.GetTransactor()):
-		code, err = api.Code_INVALID_REQUEST, errors.New("a transactional batch needs a transactor with its producer id and epoch, and a plain batch must have none")
+		code = api.Code_INVALID_REQUEST
+		err = errors.New("a transactional batch needs a transactor with its producer id and epoch, " +
+			"and a plain batch must have none")
 	case err == nil && in.keyless && h.needsKeys(g, q, info):
-		return in.blame(batchError(api.Code_INVALID_RECORD, q, "a record has no key, and the topic's cleanup.policy has compact; give each record a key"))
+		return in.blame(batchError(api.Code_INVALID_RECORD, q,
+			"a record has no key, and the topic's cleanup.policy has compact; give each record a key"))
 	case err == nil:
 		return nil
 	case len(q.GetBatch()) > batch.LargestBytes:
-		code, err = api.Code_BATCH_TOO_LARGE, fmt.Errorf("nodes carry at most %d, whatever max.message.bytes allows; send smaller batches", batch.LargestBytes)
+		code = api.Code_BATCH_TOO_LARGE
+		err = fmt.Errorf("nodes carry at most %d, whatever max.message.bytes allows; send smaller batches",
+			batch.LargestBytes)
 	case len(q.GetBatch()) > limit:
-		code, err = api.Code_BATCH_TOO_LARGE, fmt.Errorf("it is over the limit of %d; send smaller batches, or raise max.message.bytes", limit)
+		code = api.Code_BATCH_TOO_LARGE
+		err = fmt.Errorf("it is over the limit of %d; send smaller batches, or raise max.message.bytes", limit)
 	case errors.Is(err, batch.ErrTooLarge):
 		code = api.Code_BATCH_TOO_LARGE
 	case errors.Is(err, batch.ErrUnsupportedCompression):
@@ -155,35 +165,46 @@ func (h *handlers) judgeBatch(g *group, in *intake) *api.Error {
 }
 
 func batchError(code api.Code, q *api.ProduceRequest, format string, args ...any) *api.Error {
-	return api.Errorf(code, "batch of %d bytes for %s/%d: %s", len(q.GetBatch()), q.GetTopic().GetName(), q.GetPartition(), fmt.Sprintf(format, args...))
+	return api.Errorf(code, "batch of %d bytes for %s/%d: %s",
+		len(q.GetBatch()), q.GetTopic().GetName(), q.GetPartition(), fmt.Sprintf(format, args...))
 }
 
-// needsKeys reports whether each record of a batch must have a key. The retry of a batch that was
-// appended before the topic became compacted still gets its offset.
+// needsKeys reports whether each record of a batch must have a key.
 func (h *handlers) needsKeys(g *group, q *api.ProduceRequest, info batch.Info) bool {
 	if p := h.meta.state.PartitionOf(g.id); p == nil || !h.meta.state.Compacted(p.Topic) {
 		return false
 	}
-	_, decided := g.partition().state.Past(info)
-	return !decided && (q.GetKafkaRules() || h.meta.state.Level() >= api.CompactionLevel)
+
+	// The retry of a batch that was appended before the topic became compacted still gets its offset.
+	if _, decided := g.partition().state.Past(info); decided {
+		return false
+	}
+	return q.GetKafkaRules() || h.meta.state.Level() >= api.CompactionLevel
 }
 
 // refuseCompression refuses a batch whose compression needs a higher level than its partition has.
 func (h *handlers) refuseCompression(c batch.Compression, refuse func(*api.Error)) {
 	h.refuseLevel(c.String(), c.Level(), refuse, func(level api.Level) *api.Error {
-		return api.Errorf(api.Code_UNSUPPORTED_COMPRESSION, "%s needs cluster level %d, and the cluster has %d; upgrade all nodes, or use gzip or zstd", c, c.Level(), level)
+		return api.Errorf(api.Code_UNSUPPORTED_COMPRESSION,
+			"%s needs cluster level %d, and the cluster has %d; upgrade all nodes, or use gzip or zstd",
+			c, c.Level(), level)
 	})
 }
 
 // refuseLevel refuses what needs a higher level than its partition has. The refusal is final only if
-// the cluster lacks that level, too: a client may hear of a new level before the partition does.
-func (h *handlers) refuseLevel(what string, needed api.Level, refuse func(*api.Error), final func(api.Level) *api.Error) {
+// the cluster lacks that level, too.
+func (h *handlers) refuseLevel(
+	what string, needed api.Level, refuse func(*api.Error), final func(api.Level) *api.Error,
+) {
 	h.meta.confirm(func(e *api.Error) {
-		switch level := h.meta.state.Level(); {
+		level := h.meta.state.Level()
+		switch {
 		case e != nil:
 			refuse(e)
 		case level >= needed:
-			refuse(api.Errorf(api.Code_NOT_READY, "the partition has yet to adopt cluster level %d, which %s needs; retry after a pause", needed, what))
+			// A client may hear of a new level before the partition does.
+			refuse(api.Errorf(api.Code_NOT_READY,
+				"the partition has yet to adopt cluster level %d, which %s needs; retry after a pause", needed, what))
 		default:
 			refuse(final(level))
 		}
@@ -194,9 +215,11 @@ func (h *handlers) refuseLevel(what string, needed api.Level, refuse func(*api.E
 func (h *handlers) deleteRecords(c caller, q *api.DeleteRecordsRequest) {
 	refuse := func(e *api.Error) { h.refuse(c, e) }
 	if q.GetBefore() < -1 {
-		refuse(api.Errorf(api.Code_INVALID_REQUEST, "delete records before offset %d: offsets begin at 0; -1 means all that are there now", q.GetBefore()))
+		refuse(api.Errorf(api.Code_INVALID_REQUEST,
+			"delete records before offset %d: offsets begin at 0; -1 means all that are there now", q.GetBefore()))
 		return
 	}
+
 	h.withPartitionLeader(q.GetTopic(), q.GetPartition(), refuse, func(g *group) {
 		before := api.Offset(q.GetBefore())
 		oldStart, _ := g.bounds()
@@ -210,29 +233,6 @@ func (h *handlers) deleteRecords(c caller, q *api.DeleteRecordsRequest) {
 			h.reply(c, response)
 		})
 	})
-}
-
-// assertDeleted checks the log start with which a deletion of records is about to be answered. oldStart is the
-// log start at the time of the proposal.
-func (g *group) assertDeleted(before, oldStart, answered api.Offset) {
-	start, end := g.bounds()
-	if answered != start {
-		invariant.Broken("group %d answers a deletion with log start %d, but has applied %d", g.id, answered, start)
-	}
-	if start < oldStart {
-		invariant.Broken("group %d has lowered its log start from %d to %d in a deletion", g.id, oldStart, start)
-	}
-	if start > end {
-		invariant.Broken("group %d has deleted up to offset %d, beyond its log end %d", g.id, start, end)
-	}
-
-	// The answer is made while the entry is applied, so -1 still means the present end.
-	if before == -1 {
-		before = end
-	}
-	if start < before {
-		invariant.Broken("group %d confirms a deletion before offset %d, but its log starts at %d", g.id, before, start)
-	}
 }
 
 // maxBatchBytes is the limit for a batch: the topic's, or else the node's.
@@ -259,7 +259,9 @@ func partitionResponse(out partition.Outcome) *api.Response {
 		})
 	}
 	return api.NewResponse(&api.ProduceResponse{
-		BaseOffset: int64(out.Base), LogStart: int64(out.LogStart), AppendTime: int64(out.AppendTime),
+		BaseOffset: int64(out.Base),
+		LogStart:   int64(out.LogStart),
+		AppendTime: int64(out.AppendTime),
 	})
 }
 
@@ -289,7 +291,10 @@ func (h *handlers) admitWrite(g *group, w flow.Write, answer responder, start fu
 	w.Bytes += entryHeadBytes
 	w.Cancel = func() { answer.refuse(h.directory.notLeaderError(g.id)) }
 	w.Start = func(leave func()) {
-		end := responder(func(r *api.Response) { leave(); answer(r) })
+		end := responder(func(r *api.Response) {
+			leave()
+			answer(r)
+		})
 		if !waited {
 			start(g, end)
 			return
@@ -297,9 +302,12 @@ func (h *handlers) admitWrite(g *group, w flow.Write, answer responder, start fu
 		h.trace(trace.Event{Level: trace.Mark, Name: "write has waited for room", Group: g.id})
 		h.decideLater(g.id, checkedWrite{refuse: end.refuse, decide: func(g *group) { start(g, end) }})
 	}
+
 	if !g.host.gate.Enter(&g.writes, w) {
-		answer.refuse(api.Errorf(api.Code_OVERLOADED, "node %d has too many writes waiting; retry after a pause", h.identity.Node))
+		answer.refuse(api.Errorf(api.Code_OVERLOADED,
+			"node %d has too many writes waiting; retry after a pause", h.identity.Node))
 	}
+	// Enter has called w.Start already if there was room. Any later call follows a wait.
 	waited = true
 }
 
@@ -311,23 +319,30 @@ func (answer responder) refuse(e *api.Error) { answer(&api.Response{Error: e}) }
 // write checks and decides a write to a partition that this node leads. The writes of a client are
 // decided in their order.
 func (h *handlers) write(g *group, w checkedWrite) {
-	owner, stepBytes := jobs.Owner(w.client), 0
+	owner := jobs.Owner(w.client)
+	stepBytes := 0
 	if h.carriesLarge(g) {
 		stepBytes = h.limits.CheckBytes
 	}
-	switch {
-	case h.jobs.BytesOf(owner) == 0 && w.plain && w.bytes < h.limits.JobBytes:
+
+	// Even a cheap write must become a job while its client has other jobs, or it would overtake them.
+	cheap := w.plain && w.bytes < h.limits.JobBytes
+	if h.jobs.BytesOf(owner) == 0 && cheap {
 		w.check(&h.checker)
 		w.decide(g)
-	default:
-		h.jobs.Add(owner, jobs.Job{
-			Bytes: w.bytes,
-			Grows: w.grows,
-			Large: !w.plain && w.bytes > h.limits.CheckBytes,
-			Work:  func(c *batch.Checker) { c.StepBytes = stepBytes; w.check(c) },
-			Done:  func() { h.decideLater(g.id, w) },
-		})
+		return
 	}
+
+	h.jobs.Add(owner, jobs.Job{
+		Bytes: w.bytes,
+		Grows: w.grows,
+		Large: !w.plain && w.bytes > h.limits.CheckBytes,
+		Work: func(c *batch.Checker) {
+			c.StepBytes = stepBytes
+			w.check(c)
+		},
+		Done: func() { h.decideLater(g.id, w) },
+	})
 }
 
 // carriesLarge reports whether all nodes read batches of batch.LargestBytes. Either log may know it first.
@@ -337,9 +352,55 @@ func (h *handlers) carriesLarge(g *group) bool {
 
 // decideLater decides a write after a wait, during which the partition may have lost its leader.
 func (h *handlers) decideLater(id api.GroupID, w checkedWrite) {
-	if p := h.meta.state.PartitionOf(id); p != nil {
-		h.withLeader(p, w.refuse, w.decide)
-	} else {
+	p := h.meta.state.PartitionOf(id)
+	if p == nil {
+		// The topic was deleted meanwhile. The write keeps its place at the gate until it is answered.
 		w.refuse(h.directory.notLeaderError(id))
+		return
+	}
+	h.withLeader(p, w.refuse, w.decide)
+}
+
+// assertAppended checks the offsets with which a batch is about to be acknowledged against what this replica has
+// applied.
+func (g *group) assertAppended(info batch.Info, base api.Offset) {
+	_, end := g.bounds()
+	if base < 0 {
+		invariant.Broken("group %d acknowledges a batch at offset %d", g.id, base)
+	}
+	batchEnd := base + api.Offset(info.Count)
+	if batchEnd > end {
+		invariant.Broken("group %d acknowledges %d records from offset %d on, but its applied log ends at %d",
+			g.id, info.Count, base, end)
+	}
+
+	// Only the batch of an idempotent producer can be a duplicate. Any other batch is answered while its own
+	// entry is applied, so its records are the last in the log.
+	if info.Producer == 0 && batchEnd < end {
+		invariant.Broken("group %d acknowledges %d new records from offset %d on, but its applied log goes on to %d",
+			g.id, info.Count, base, end)
+	}
+}
+
+// assertDeleted checks the log start with which a deletion of records is about to be answered. oldStart is the
+// log start at the time of the proposal.
+func (g *group) assertDeleted(before, oldStart, answered api.Offset) {
+	start, end := g.bounds()
+	if answered != start {
+		invariant.Broken("group %d answers a deletion with log start %d, but has applied %d", g.id, answered, start)
+	}
+	if start < oldStart {
+		invariant.Broken("group %d has lowered its log start from %d to %d in a deletion", g.id, oldStart, start)
+	}
+	if start > end {
+		invariant.Broken("group %d has deleted up to offset %d, beyond its log end %d", g.id, start, end)
+	}
+
+	// The answer is made while the entry is applied, so -1 still means the present end.
+	if before == -1 {
+		before = end
+	}
+	if start < before {
+		invariant.Broken("group %d confirms a deletion before offset %d, but its log starts at %d", g.id, before, start)
 	}
 }
