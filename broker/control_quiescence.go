@@ -13,6 +13,8 @@ import (
 	"github.com/reprise-mq/reprise/broker/trace"
 )
 
+// This file lets idle raft groups quiesce, and wakes them again. See docs/design/replication.md.
+
 // quiescence slows down the clocks of idle raft groups, on the leader and its followers alike. Such
 // a group sends few heartbeats, and relies on the sessions between its nodes to notice a failure.
 // Any other message of the group, a change of role, or the end of a session wakes it. A read at the
@@ -71,13 +73,13 @@ const (
 )
 
 // watch turns the node's sessions on or off, and ticks them. It is called once a tick.
-//
-// Sessions are off on a node with few replicas, because the heartbeats of a few groups cost next to
-// nothing. They are also off while a hanging disk has frozen groups (see diskStall), so that the
-// followers of these groups wake up and elect new leaders.
 func (q *quiescence) watch() {
+	// The heartbeats of a few groups cost next to nothing, so a node with few replicas keeps no sessions.
 	from := q.cfg.QuiesceFrom
-	q.sessions.Switch(from > 0 && len(q.local.order) >= from && len(q.stall.frozen) == 0)
+	manyGroups := from > 0 && len(q.local.order) >= from
+	// Sessions are also off while a hanging disk has frozen groups (see diskStall), so that the followers
+	// of these groups wake up and elect new leaders.
+	q.sessions.Switch(manyGroups && len(q.stall.frozen) == 0)
 	q.sessions.Tick(func(node api.NodeID) { q.outbox.batchFor(node) })
 }
 
@@ -88,6 +90,7 @@ func (q *quiescence) tick(g *group) {
 	if p.owed > 0 {
 		p.owedFor += tickEvery
 	}
+
 	switch {
 	case p.owedFor >= answerTicks:
 		g.wake()
@@ -98,7 +101,8 @@ func (q *quiescence) tick(g *group) {
 		return
 	case p.phase == announcing && p.calm >= announceTicks:
 		q.trace(trace.Event{Level: trace.Mark, Name: "group quiesced", Group: g.id})
-		p.phase, p.calm = quiescent, 0
+		p.phase = quiescent
+		p.calm = 0
 		g.replica.TickSlowly(tickEvery)
 		return
 	case p.phase == awake && p.calm >= calmTicks:
@@ -111,10 +115,13 @@ func (q *quiescence) tick(g *group) {
 }
 
 // mayQuiesce reports whether this node leads a group that has nothing to do, and has sessions with
-// the nodes of all its replicas. The meta group never quiesces, because its heartbeats tell which
-// nodes are up.
+// the nodes of all its replicas.
 func (q *quiescence) mayQuiesce(g *group) bool {
-	if !q.sessions.On() || !g.leads || g.id == api.MetaGroup || !g.replica.Settled() {
+	if !q.sessions.On() || !g.leads {
+		return false
+	}
+	// The meta group never quiesces, because its heartbeats tell which nodes are up.
+	if g.id == api.MetaGroup || !g.replica.Settled() {
 		return false
 	}
 	return !slices.ContainsFunc(g.replica.Members(), func(r api.ReplicaID) bool {
@@ -133,7 +140,9 @@ func (q *quiescence) sending(g *group, m *raftpb.Message, out *outgoingBatch) {
 	if g.pace.phase == awake || peerbatch.IsHeartbeatAnswer(m) {
 		return
 	}
-	if m.GetType() == raftpb.MsgHeartbeat && len(m.GetContext()) > 0 {
+
+	confirmsRead := m.GetType() == raftpb.MsgHeartbeat && len(m.GetContext()) > 0
+	if confirmsRead {
 		g.pace.owed++
 	}
 	if q.sessions.Rely(out.to) {
@@ -152,18 +161,19 @@ func (q *quiescence) received(g *group, m *raftpb.Message) {
 
 // follow handles the groups that a received batch lists as quiescent. It slows down this node's
 // follower of each, if the sender leads that group and has a session with this node.
-//
-// For a leader, the listing is a follower's answer to a read. raft's answer alone does not count,
-// because a read wakes the followers of older releases.
 func (q *quiescence) follow(sender api.NodeID, groups []uint64) {
 	if len(groups) == 0 || !q.sessions.Rely(sender) {
 		return
 	}
 	for _, id := range groups {
-		switch g := q.local.groups[api.GroupID(id)]; {
+		g := q.local.groups[api.GroupID(id)]
+		switch {
 		case g == nil || g.replica == nil:
 		case g.pace.owed > 0:
-			if g.pace.owed--; g.pace.owed == 0 {
+			// For a leader, the listing is a follower's answer to a read. raft's answer alone does not count,
+			// because a read wakes the followers of older releases.
+			g.pace.owed--
+			if g.pace.owed == 0 {
 				g.pace.owedFor = 0
 			}
 		case g.replica.Role().State == raft.StateFollower && q.isOn(sender, g, g.replica.Role().Leader):
@@ -173,19 +183,22 @@ func (q *quiescence) follow(sender api.NodeID, groups []uint64) {
 }
 
 // sessionEnded wakes each local replica whose leader is on the given node, and each local leader
-// with a follower there. Other followers stay quiescent. Awake, they would time out, because their
-// leaders still send heartbeats slowly.
+// with a follower there.
 func (q *quiescence) sessionEnded(node api.NodeID) {
 	for _, g := range q.local.order {
 		if g.pace.phase == awake {
 			continue
 		}
+
+		// A follower watches only its leader. If it woke for another follower's node, it would time out,
+		// because its leader may still send heartbeats slowly.
 		watched := []api.ReplicaID{g.replica.Role().Leader}
 		if g.leads {
 			watched = g.replica.Members()
 		}
+		affected := slices.ContainsFunc(watched, func(r api.ReplicaID) bool { return q.isOn(node, g, r) })
 		switch {
-		case !slices.ContainsFunc(watched, func(r api.ReplicaID) bool { return q.isOn(node, g, r) }):
+		case !affected:
 		case g.pace.phase == announcing:
 			// One lost heartbeat can end this session, because the follower's node sends no beats before it
 			// hears the announcement. The group is still idle, so only this attempt has failed.

@@ -20,6 +20,9 @@ import (
 	"github.com/reprise-mq/reprise/broker/trace"
 )
 
+// This file has a raft group as this node holds it: its proposals, its routes and its status. It also has
+// the adapters between a replica and the group's state machine, and the node's set of groups.
+
 // group is a raft group with a replica on this node: the replica, its state machine, and the
 // proposals that are not applied yet.
 type group struct {
@@ -70,6 +73,62 @@ func (g *group) confirm(done func(*api.Error)) {
 // encoder encodes a command with the given tag and time.
 type encoder func(command.Tag, api.Milliseconds) ([]byte, *api.Error)
 
+// propose appends a command to the group's log. It calls the function done when the command is
+// applied here, or when its outcome can no longer be known. done may be nil.
+func (g *group) propose(encode encoder, done func(*api.Response)) {
+	h := g.host
+	fail := func(e *api.Error) {
+		if done != nil {
+			done(&api.Response{Error: e})
+		}
+	}
+
+	if !g.replica.Leads() {
+		fail(h.directory.notLeaderError(g.id))
+		return
+	}
+	if h.stall.frozen[g.id] {
+		fail(api.Errorf(api.Code_OVERLOADED, "%s waits for the disk of node %d; retry after a pause",
+			h.directory.groupName(g.id), h.identity.Node))
+		return
+	}
+	if len(g.waiting) >= h.limits.Proposals {
+		fail(api.Errorf(api.Code_OVERLOADED, "%s has %d proposals under way; retry after a pause",
+			h.directory.groupName(g.id), len(g.waiting)))
+		return
+	}
+
+	// The nonce keeps an entry from before a restart, which may have the same number, from answering
+	// this proposal.
+	h.proposals++
+	tag := command.Tag{Origin: h.nonce, Number: h.proposals}
+	data, e := encode(tag, h.clock.now())
+	if e != nil {
+		fail(e)
+		return
+	}
+
+	g.assertTagUnused(tag)
+	if err := g.replica.Propose(data); err != nil {
+		// raft has refused the proposal before it appended anything, because too many bytes are
+		// uncommitted or leadership is being transferred.
+		fail(api.Errorf(api.Code_OVERLOADED, "%s takes no proposals now: %v; retry after a pause",
+			h.directory.groupName(g.id), err))
+		return
+	}
+	if done != nil {
+		g.waiting[tag] = done
+	}
+}
+
+// assertTagUnused checks that no other proposal waits for an entry with this tag. The entry of that
+// proposal would answer the new one.
+func (g *group) assertTagUnused(tag command.Tag) {
+	if _, used := g.waiting[tag]; used {
+		invariant.Broken("group %d has two proposals with number %d of run %d", g.id, tag.Number, tag.Origin)
+	}
+}
+
 // finish answers the proposal with this tag, if this node has made the proposal since its last
 // start.
 func (g *group) finish(tag command.Tag, response func() *api.Response) {
@@ -90,117 +149,21 @@ func (g *group) assertAnsweredInOrder(tag command.Tag) {
 	}
 }
 
-// assertTagUnused checks that no other proposal waits for an entry with this tag. The entry of that
-// proposal would answer the new one.
-func (g *group) assertTagUnused(tag command.Tag) {
-	if _, used := g.waiting[tag]; used {
-		invariant.Broken("group %d has two proposals with number %d of run %d", g.id, tag.Number, tag.Origin)
-	}
-}
-
-// propose appends a command to the group's log. It calls the function done when the command is
-// applied here, or when its outcome can no longer be known. done may be nil.
-func (g *group) propose(encode encoder, done func(*api.Response)) {
-	n := g.host
-	fail := func(e *api.Error) {
-		if done != nil {
-			done(&api.Response{Error: e})
-		}
-	}
-	if !g.replica.Leads() {
-		fail(n.directory.notLeaderError(g.id))
-		return
-	}
-	if n.stall.frozen[g.id] {
-		fail(api.Errorf(api.Code_OVERLOADED, "%s waits for the disk of node %d; retry after a pause", n.directory.groupName(g.id), n.identity.Node))
-		return
-	}
-	if len(g.waiting) >= n.limits.Proposals {
-		fail(api.Errorf(api.Code_OVERLOADED, "%s has %d proposals under way; retry after a pause", n.directory.groupName(g.id), len(g.waiting)))
-		return
-	}
-	n.proposals++
-	tag := command.Tag{Origin: n.nonce, Number: n.proposals}
-	data, e := encode(tag, n.clock.now())
-	if e != nil {
-		fail(e)
-		return
-	}
-	g.assertTagUnused(tag)
-	switch err := g.replica.Propose(data); {
-	case err == nil && done != nil:
-		g.waiting[tag] = done
-	case err != nil:
-		// raft has refused the proposal before it appended anything, because too many bytes are
-		// uncommitted or leadership is being transferred.
-		fail(api.Errorf(api.Code_OVERLOADED, "%s takes no proposals now: %v; retry after a pause", n.directory.groupName(g.id), err))
-	}
-}
-
 // stepDown fails the waiting proposals with LEADERSHIP_LOST when the replica is no longer leader.
-// The next leader may or may not commit them.
 func (g *group) stepDown() {
 	waiting := g.waiting
 	g.waiting = make(map[command.Tag]func(*api.Response))
 	inOrder := func(a, b command.Tag) int { return cmp.Compare(a.Number, b.Number) }
 	for _, tag := range slices.SortedFunc(maps.Keys(waiting), inOrder) {
+		// The next leader may still commit the entry. NOT_LEADER would tell the client that it never will.
 		waiting[tag](&api.Response{Error: api.Errorf(api.Code_LEADERSHIP_LOST,
-			"the leadership of %s changed before the request was committed; it may still be", g.host.directory.groupName(g.id))})
+			"the leadership of %s changed before the request was committed; it may still be",
+			g.host.directory.groupName(g.id))})
 	}
+
 	g.failEnlisting()
 	g.host.gate.Close(&g.writes)
 	g.machine.stepDown()
-}
-
-// localGroups are the raft groups with a replica on this node.
-type localGroups struct {
-	groups map[api.GroupID]*group
-	// order has the same groups, ascending by id. Its elements are never overwritten in place, so a
-	// loop over order may add and remove groups.
-	order []*group
-	// overLimit has the groups whose checkpoints are to bring the entries back into their share of memory.
-	overLimit []api.GroupID
-}
-
-func (l *localGroups) add(g *group) {
-	l.groups[g.id] = g
-	if at := l.place(g.id); at == len(l.order) {
-		l.order = append(l.order, g)
-	} else {
-		l.order = slices.Insert(slices.Clone(l.order), at, g)
-	}
-}
-
-func (l *localGroups) remove(g *group) {
-	delete(l.groups, g.id)
-	at := l.place(g.id)
-	l.order = slices.Delete(slices.Clone(l.order), at, at+1)
-}
-
-// place returns a group's index in l.order, or the index at which to insert the group.
-func (l *localGroups) place(id api.GroupID) int {
-	at, _ := slices.BinarySearchFunc(l.order, id, func(g *group, id api.GroupID) int { return cmp.Compare(g.id, id) })
-	return at
-}
-
-// machine is the state machine of a raft group, with the work that its leader does for it:
-// metaGroup, partitionMachine or shardMachine.
-type machine interface {
-	replica.Machine
-	// logEnd returns the offset after the log's last one.
-	logEnd() api.Offset
-	// level returns the cluster level that the group has adopted. Its log may contain only commands
-	// that exist at that level.
-	level() api.Level
-	// lead is called when the replica begins to act as leader, and stepDown when it stops.
-	lead()
-	stepDown()
-	// applied is called after a burst of entries.
-	applied()
-	// tick does the regular work of a leader that serves.
-	tick(*reconciler)
-	// backlog is the machine's part of Node.Backlog.
-	backlog(note func(string, int))
 }
 
 // hasRecords reports whether the group is a partition of an ordinary topic.
@@ -215,78 +178,11 @@ func (g *group) partition() *partitionMachine { return g.machine.(*partitionMach
 // shard returns the coordinator of a group that is a partition of api.GroupsTopic.
 func (g *group) shard() *coordinator.Shard { return g.machine.(*shardMachine).shard }
 
+// commits returns the view of a group that is a partition of api.GroupsTopic.
+func (g *group) commits() *fetch.Commits { return g.machine.(*shardMachine).commits }
+
 // bounds returns the first offset of the log, and the offset after its last one.
 func (g *group) bounds() (start, end api.Offset) { return g.machine.LogStart(), g.machine.logEnd() }
-
-// groupMachine passes a replica's calls to the machine that its group has now: a partition or a
-// shard. A new replica learns from the metadata which of the two it is. A replica that restarts
-// learns this from its saved state, because recovery cannot wait for the metadata.
-type groupMachine struct{ *group }
-
-// Apply implements replica.Machine.
-func (g groupMachine) Apply(index api.Index, data []byte, sum uint32) int32 {
-	defer g.checkLevel()
-	return g.machine.Apply(index, data, sum)
-}
-
-// Restore implements replica.Machine.
-func (g groupMachine) Restore(data []byte) error {
-	defer g.checkLevel()
-	if g.hasRecords() && consumergroup.IsState(data) {
-		g.machine = newShardMachine(g.group, consumergroup.New(0, 0))
-	}
-	return g.machine.Restore(data)
-}
-
-// Save implements replica.Machine.
-func (g groupMachine) Save() []byte { return g.machine.Save() }
-
-// SegmentBytes implements replica.Machine.
-func (g groupMachine) SegmentBytes() uint64 { return g.machine.SegmentBytes() }
-
-// LogStart implements replica.Machine. A partition needs only pieces below its clean point.
-func (g groupMachine) LogStart() api.Offset {
-	if g.hasRecords() {
-		return g.partition().state.CleanPoint()
-	}
-	return g.machine.LogStart()
-}
-
-// scratchMachine implements replica.Scratch. Like groupMachine, it learns its kind from the saved state.
-type scratchMachine struct {
-	group api.GroupID
-	apply func(index api.Index, data []byte, sum uint32) int32
-	save  func() []byte
-}
-
-// newScratch implements replica.Config.NewScratch.
-func (g *group) newScratch() replica.Scratch { return &scratchMachine{group: g.id} }
-
-// Restore implements replica.Scratch.
-func (m *scratchMachine) Restore(saved []byte) error {
-	switch {
-	case m.group == api.MetaGroup:
-		s := meta.New()
-		m.save, m.apply = s.Save, func(_ api.Index, data []byte, _ uint32) int32 { s.Apply(data); return 0 }
-		return s.Restore(saved)
-	case consumergroup.IsState(saved):
-		s := consumergroup.New(0, 0)
-		m.save, m.apply = s.Save, func(_ api.Index, data []byte, _ uint32) int32 { return s.Apply(data).Count }
-		return s.Restore(saved)
-	default:
-		s := partition.New(0, 0)
-		m.save, m.apply = s.Save, func(i api.Index, data []byte, sum uint32) int32 { return s.ApplySummed(i, data, sum).Count }
-		return s.Restore(saved)
-	}
-}
-
-// Apply implements replica.Scratch.
-func (m *scratchMachine) Apply(index api.Index, data []byte, sum uint32) int32 {
-	return m.apply(index, data, sum)
-}
-
-// Save implements replica.Scratch.
-func (m *scratchMachine) Save() []byte { return m.save() }
 
 // route names the node from which a replica's last message came.
 type route struct {
@@ -325,8 +221,11 @@ func (g *group) routeTo(r api.ReplicaID) (api.NodeID, bool) {
 // checkLevel stops the node if a log has a higher cluster level than this release supports. The
 // node could not understand all commands in that log, and would get a wrong state.
 func (g *group) checkLevel() {
-	if h, level := g.host, g.machine.level(); level > h.cfg.Level {
-		h.Fail(fmt.Errorf("the log of %s has level %d, and this release knows %d: %w", h.directory.groupName(g.id), level, h.cfg.Level, command.ErrNewer))
+	h := g.host
+	level := g.machine.level()
+	if level > h.cfg.Level {
+		h.Fail(fmt.Errorf("the log of %s has level %d, and this release knows %d: %w",
+			h.directory.groupName(g.id), level, h.cfg.Level, command.ErrNewer))
 	}
 }
 
@@ -358,40 +257,50 @@ func (g *group) describe() *api.GroupStatus {
 	s := g.replica.Status()
 	conf, _ := g.replica.Conf()
 	status := &api.GroupStatus{
-		Group: uint64(g.id), Replica: uint64(g.replica.ID()), Role: s.Role, Term: uint64(s.Term),
-		LeaderReplica: uint64(s.Leader), Commit: uint64(s.Commit), Applied: uint64(g.replica.Applied()),
-		Voters: conf.GetVoters(), VotersOutgoing: conf.GetVotersOutgoing(), Learners: conf.GetLearners(),
-		Progress: s.Progress,
+		Group:          uint64(g.id),
+		Replica:        uint64(g.replica.ID()),
+		Role:           s.Role,
+		Term:           uint64(s.Term),
+		LeaderReplica:  uint64(s.Leader),
+		Commit:         uint64(s.Commit),
+		Applied:        uint64(g.replica.Applied()),
+		Voters:         conf.GetVoters(),
+		VotersOutgoing: conf.GetVotersOutgoing(),
+		Learners:       conf.GetLearners(),
+		Progress:       s.Progress,
 	}
+
 	if store := g.replica.Store(); store != nil {
 		status.FirstIndex = uint64(store.First()) + 1
 		status.LogBytes = store.Bytes()
 	}
 	last, lastTerm := g.replica.Last()
-	status.LastIndex, status.LastTerm = uint64(last), uint64(lastTerm)
+	status.LastIndex = uint64(last)
+	status.LastTerm = uint64(lastTerm)
 	if end, damaged := g.replica.DamagedBelow(); damaged {
 		status.DamagedBelow = new(int64(end))
 	}
 	status.CopiedBytes, status.CopyBytes = g.replica.Copying()
+
 	if g.id != api.MetaGroup {
 		start, end := g.bounds()
-		status.LogStart, status.LogEnd = int64(start), int64(end)
+		status.LogStart = int64(start)
+		status.LogEnd = int64(end)
 		status.Compaction = g.compactionStatus()
 	}
 	return status
 }
 
-// Only a leader knows which replicas are in sync, but every node answers Metadata. So a leader's
-// announcement names the replicas that are behind.
-
 // firstAnswerTicks is how long a new leader waits for its followers before it calls them behind.
 const firstAnswerTicks = 20
 
-// behind lists the replicas that lag in a group that this node leads. A new leader has yet to hear
-// from its followers, so at first it names only those that its predecessor has named.
+// behind lists the replicas that lag in a group that this node leads. Only a leader knows them, but
+// every node answers Metadata, so the leader's announcement carries this list.
 func (g *group) behind() []uint64 {
 	list := g.replica.Behind()
 	if g.host.clock.ticks-g.ledSince < firstAnswerTicks {
+		// A new leader has yet to hear from its followers, so it names only those that its predecessor
+		// has named.
 		before := g.host.directory.hints[g.id].GetBehind()
 		list = slices.DeleteFunc(list, func(id uint64) bool { return !slices.Contains(before, id) })
 	}
@@ -405,9 +314,9 @@ func (g *group) syncChanged() bool {
 
 func (g *group) wake() { g.pace = pace{} }
 
-// wakeIfLeaderRetires wakes a group whose leader meta does not list. A renewal deletes a leader while
-// its node stays up, so no session ends that would wake the followers.
+// wakeIfLeaderRetires wakes a group whose leader meta does not list.
 func (g *group) wakeIfLeaderRetires(p *meta.Partition) {
+	// A renewal deletes a leader while its node stays up, so no session ends that would wake the followers.
 	if g.pace.phase != awake && p.NodeOf(g.replica.Role().Leader) == 0 {
 		g.wake()
 	}
@@ -417,5 +326,133 @@ func (g *group) traceMark(name string) {
 	g.host.trace(trace.Event{Level: trace.Mark, Name: name, Group: g.id})
 }
 
-// commits returns the view of a group that is a partition of api.GroupsTopic.
-func (g *group) commits() *fetch.Commits { return g.machine.(*shardMachine).commits }
+// machine is the state machine of a raft group, with the work that its leader does for it:
+// metaGroup, partitionMachine or shardMachine.
+type machine interface {
+	replica.Machine
+	// logEnd returns the offset after the log's last one.
+	logEnd() api.Offset
+	// level returns the cluster level that the group has adopted. Its log may contain only commands
+	// that exist at that level.
+	level() api.Level
+	// lead is called when the replica begins to act as leader, and stepDown when it stops.
+	lead()
+	stepDown()
+	// applied is called after a burst of entries.
+	applied()
+	// tick does the regular work of a leader that serves.
+	tick(*reconciler)
+	// backlog is the machine's part of Node.Backlog.
+	backlog(note func(string, int))
+}
+
+// groupMachine passes a replica's calls to the machine that its group has now: a partition or a
+// shard. A new replica learns from the metadata which of the two it is. A replica that restarts
+// learns this from its saved state, because recovery cannot wait for the metadata.
+type groupMachine struct{ *group }
+
+// Apply implements replica.Machine.
+func (g groupMachine) Apply(index api.Index, data []byte, sum uint32) int32 {
+	defer g.checkLevel()
+	return g.machine.Apply(index, data, sum)
+}
+
+// Restore implements replica.Machine.
+func (g groupMachine) Restore(data []byte) error {
+	defer g.checkLevel()
+	if g.hasRecords() && consumergroup.IsState(data) {
+		g.machine = newShardMachine(g.group, consumergroup.New(0, 0))
+	}
+	return g.machine.Restore(data)
+}
+
+// Save implements replica.Machine.
+func (g groupMachine) Save() []byte { return g.machine.Save() }
+
+// SegmentBytes implements replica.Machine.
+func (g groupMachine) SegmentBytes() uint64 { return g.machine.SegmentBytes() }
+
+// LogStart implements replica.Machine.
+func (g groupMachine) LogStart() api.Offset {
+	if g.hasRecords() {
+		// Below its clean point, a partition needs only the pieces that compaction has written.
+		return g.partition().state.CleanPoint()
+	}
+	return g.machine.LogStart()
+}
+
+// scratchMachine implements replica.Scratch. Like groupMachine, it learns its kind from the saved state.
+type scratchMachine struct {
+	group api.GroupID
+	apply func(index api.Index, data []byte, sum uint32) int32
+	save  func() []byte
+}
+
+// newScratch implements replica.Config.NewScratch.
+func (g *group) newScratch() replica.Scratch { return &scratchMachine{group: g.id} }
+
+// Restore implements replica.Scratch.
+func (m *scratchMachine) Restore(saved []byte) error {
+	switch {
+	case m.group == api.MetaGroup:
+		s := meta.New()
+		m.save = s.Save
+		m.apply = func(_ api.Index, data []byte, _ uint32) int32 {
+			s.Apply(data)
+			return 0
+		}
+		return s.Restore(saved)
+	case consumergroup.IsState(saved):
+		s := consumergroup.New(0, 0)
+		m.save = s.Save
+		m.apply = func(_ api.Index, data []byte, _ uint32) int32 { return s.Apply(data).Count }
+		return s.Restore(saved)
+	default:
+		s := partition.New(0, 0)
+		m.save = s.Save
+		m.apply = func(i api.Index, data []byte, sum uint32) int32 { return s.ApplySummed(i, data, sum).Count }
+		return s.Restore(saved)
+	}
+}
+
+// Apply implements replica.Scratch.
+func (m *scratchMachine) Apply(index api.Index, data []byte, sum uint32) int32 {
+	return m.apply(index, data, sum)
+}
+
+// Save implements replica.Scratch.
+func (m *scratchMachine) Save() []byte { return m.save() }
+
+// localGroups are the raft groups with a replica on this node.
+type localGroups struct {
+	groups map[api.GroupID]*group
+	// order has the same groups, ascending by id. Its elements are never overwritten in place, so a
+	// loop over order may add and remove groups.
+	order []*group
+	// overLimit has the groups whose checkpoints are to bring the entries back into their share of memory.
+	overLimit []api.GroupID
+}
+
+func (l *localGroups) add(g *group) {
+	l.groups[g.id] = g
+	at := l.place(g.id)
+	if at == len(l.order) {
+		l.order = append(l.order, g)
+	} else {
+		// A loop over the old slice may be under way, so its elements must stay in place.
+		l.order = slices.Insert(slices.Clone(l.order), at, g)
+	}
+}
+
+func (l *localGroups) remove(g *group) {
+	delete(l.groups, g.id)
+	at := l.place(g.id)
+	l.order = slices.Delete(slices.Clone(l.order), at, at+1)
+}
+
+// place returns a group's index in l.order, or the index at which to insert the group.
+func (l *localGroups) place(id api.GroupID) int {
+	byID := func(g *group, id api.GroupID) int { return cmp.Compare(g.id, id) }
+	at, _ := slices.BinarySearchFunc(l.order, id, byID)
+	return at
+}

@@ -13,6 +13,9 @@ import (
 	"github.com/reprise-mq/reprise/broker/trace"
 )
 
+// This file copies segments between nodes: the requests for pieces, the handler that answers them, and the
+// limits on their rate.
+
 // pieceRequests requests pieces of segments from other nodes, for snapshots and repairs.
 //
 // A copy waits for each piece before it requests the next. One lost message would therefore stop
@@ -65,10 +68,13 @@ const throttledPause api.Milliseconds = 1000 / burstsPerSecond / 2
 
 func newPieceRequests(me *self, calls *calls, m *metaGroup) *pieceRequests {
 	return &pieceRequests{
-		self: me, calls: calls, limit: copyLimiter{rate: me.cfg.CopyRate},
+		self:       me,
+		calls:      calls,
+		limit:      copyLimiter{rate: me.cfg.CopyRate},
 		asTarget:   throttle{self: me, meta: m, kind: meta.FollowerThrottle},
 		asSource:   throttle{self: me, meta: m, kind: meta.LeaderThrottle},
-		roundTrips: make(map[env.Endpoint]api.Milliseconds), advice: make(map[env.Endpoint]pieceAdvice),
+		roundTrips: make(map[env.Endpoint]api.Milliseconds),
+		advice:     make(map[env.Endpoint]pieceAdvice),
 	}
 }
 
@@ -111,15 +117,21 @@ func (p *pieceRequests) admit(r *pieceRequest) {
 func (p *pieceRequests) tick() {
 	now := p.clock.uptime()
 	p.limit.refill(now)
+
+	// admit puts the requests that must wait longer back into p.held.
 	held := p.held
 	p.held = nil
 	for _, r := range held {
 		p.admit(r)
 	}
+
 	for _, r := range slices.Clone(p.sentOnce) {
-		if now-r.sentAt >= max(overdueRoundTrips*p.roundTrips[r.to], minOverdue) && p.limit.hasRoom() && p.asTarget.take(r.piece) {
+		overdue := now-r.sentAt >= max(overdueRoundTrips*p.roundTrips[r.to], minOverdue)
+		// take comes last, because it counts the bytes against the throttle.
+		if overdue && p.limit.hasRoom() && p.asTarget.take(r.piece) {
 			p.forget(r)
-			p.trace(trace.Event{Level: trace.Mark, Name: "piece requested again", Group: api.GroupID(r.piece.GetGroup())})
+			id := api.GroupID(r.piece.GetGroup())
+			p.trace(trace.Event{Level: trace.Mark, Name: "piece requested again", Group: id})
 			p.limit.queuePiece(int(r.piece.GetLength()), func() { p.send(r) })
 		}
 	}
@@ -137,42 +149,52 @@ func (p *pieceRequests) send(r *pieceRequest) {
 		if r.answered {
 			return
 		}
+
 		throttled := response.GetCopySegment().GetThrottled()
 		if throttled {
 			p.asTarget.refund(r.piece)
-			if r.open--; r.open > 0 {
+			r.open--
+			if r.open > 0 {
 				return // the other send may have used up the rate, and bring the piece
 			}
 		}
+
 		r.answered = true
 		p.forget(r)
 		if throttled {
 			// The node's own limit gets no refund, so it bounds how often all groups ask again.
-			p.admit(&pieceRequest{to: r.to, piece: r.piece, done: r.done, heldUntil: p.clock.uptime() + throttledPause})
+			retryAt := p.clock.uptime() + throttledPause
+			p.admit(&pieceRequest{to: r.to, piece: r.piece, done: r.done, heldUntil: retryAt})
 			return
 		}
+
 		p.roundTrips[r.to] = p.clock.uptime() - began
 		if response.GetError() != nil {
 			r.done(nil, response.GetError())
 			return
 		}
-		p.advice[r.to] = pieceAdvice{cmp.Or(max(int(response.GetCopySegment().GetNextLength()), 0), p.cfg.CopyBytes), p.clock.uptime()}
+		advised := max(int(response.GetCopySegment().GetNextLength()), 0)
+		p.advice[r.to] = pieceAdvice{length: cmp.Or(advised, p.cfg.CopyBytes), at: p.clock.uptime()}
 		r.done(response.GetCopySegment().GetData(), nil)
 	})
 }
 
 // copySegment sends a piece of a segment to a node that copies or repairs its log. The piece is loaded in
-// its turn at the link. At most a window of pieces waits there, because a longer wait may outlast the call.
+// its turn at the link.
 func (h *handlers) copySegment(c caller, q *api.CopySegmentRequest) {
 	if q.GetPosition() < 0 || q.GetLength() <= 0 {
-		h.refuse(c, api.Errorf(api.Code_INVALID_REQUEST, "%d bytes at %d are no range of a segment", q.GetLength(), q.GetPosition()))
+		h.refuse(c, api.Errorf(api.Code_INVALID_REQUEST, "%d bytes at %d are no range of a segment",
+			q.GetLength(), q.GetPosition()))
 		return
 	}
 	g := h.sourceOf(c, q)
 	if g == nil {
 		return
 	}
-	out, length := g.host.outbox.asker(c.endpoint), min(int(q.GetLength()), segment.MaxCopyBytes)
+
+	out := g.host.outbox.asker(c.endpoint)
+	length := min(int(q.GetLength()), segment.MaxCopyBytes)
+	// At most a window of pieces waits at the link, because a longer wait may outlast the call.
 	crowded := out != nil && out.pieceBytes >= out.link.Size() && h.meta.state.Level() >= api.SettingsLevel
 	switch {
 	case crowded || !g.host.pieces.asSource.take(q):
@@ -184,12 +206,17 @@ func (h *handlers) copySegment(c caller, q *api.CopySegmentRequest) {
 		deadline := h.clock.source.Now() + callPatience
 		out.pieceBytes += length
 		out.link.Await(flow.Copy, g.id == api.MetaGroup, func(share int, done func(int)) {
-			if out.pieceBytes -= length; h.clock.source.Now() >= deadline {
-				h.refuse(c, api.Errorf(api.Code_OVERLOADED, "the link from node %d had no room in time; retry after a pause", h.identity.Node))
+			out.pieceBytes -= length
+			if h.clock.source.Now() >= deadline {
+				h.refuse(c, api.Errorf(api.Code_OVERLOADED,
+					"the link from node %d had no room in time; retry after a pause", h.identity.Node))
 				done(0)
 				return
 			}
-			h.sendPiece(c, q, share, func(sent int) { out.link.Add(sent); done(sent) })
+			h.sendPiece(c, q, share, func(sent int) {
+				out.link.Add(sent)
+				done(sent)
+			})
 		})
 	}
 }
@@ -198,7 +225,8 @@ func (h *handlers) copySegment(c caller, q *api.CopySegmentRequest) {
 func (h *handlers) sourceOf(c caller, q *api.CopySegmentRequest) *group {
 	g := h.local.groups[api.GroupID(q.GetGroup())]
 	if g == nil || g.replica == nil || g.replica.Store() == nil {
-		h.refuse(c, api.Errorf(api.Code_NOT_READY, "node %d has no log of %s, or not yet", h.identity.Node, h.directory.groupName(api.GroupID(q.GetGroup()))))
+		h.refuse(c, api.Errorf(api.Code_NOT_READY, "node %d has no log of %s, or not yet",
+			h.identity.Node, h.directory.groupName(api.GroupID(q.GetGroup()))))
 		return nil
 	}
 	return g
@@ -215,13 +243,16 @@ func (h *handlers) sendPiece(c caller, q *api.CopySegmentRequest, nextLength int
 		done(0)
 		return
 	}
+
 	// A node stops if its peers say that a segment of meta is gone. One that is only behind must not say so.
 	if g.id == api.MetaGroup && api.Index(q.GetSegment()) > g.replica.Store().ActiveIndex() {
-		h.refuse(c, api.Errorf(api.Code_NOT_READY, "node %d does not have segment %d of meta yet", h.identity.Node, q.GetSegment()))
+		h.refuse(c, api.Errorf(api.Code_NOT_READY, "node %d does not have segment %d of meta yet",
+			h.identity.Node, q.GetSegment()))
 		done(0)
 		return
 	}
-	g.replica.ReadSegment(api.Index(q.GetSegment()), q.GetPosition(), int(q.GetLength()), h.isCaller(c, g), func(data []byte, err error) {
+
+	answer := func(data []byte, err error) {
 		defer done(len(data))
 		if err != nil {
 			// ErrGone means that retention has deleted the segment. Any other error comes from this
@@ -233,8 +264,10 @@ func (h *handlers) sendPiece(c caller, q *api.CopySegmentRequest, nextLength int
 			h.refuse(c, api.Errorf(code, "segment %d of %s: %v", q.GetSegment(), h.directory.groupName(g.id), err))
 			return
 		}
-		h.reply(c, api.NewResponse(&api.CopySegmentResponse{Data: data, NextLength: int32(min(nextLength, segment.MaxCopyBytes))}))
-	})
+		advised := int32(min(nextLength, segment.MaxCopyBytes))
+		h.reply(c, api.NewResponse(&api.CopySegmentResponse{Data: data, NextLength: advised}))
+	}
+	g.replica.ReadSegment(api.Index(q.GetSegment()), q.GetPosition(), int(q.GetLength()), h.isCaller(c, g), answer)
 }
 
 // copyLimiter limits how fast a node copies segments from other nodes, so that disks and network
@@ -277,7 +310,11 @@ func (c *copyLimiter) queuePiece(bytes int, ask func()) {
 
 // refill adds the bytes that the rate allows since the last call, and sends queued requests.
 func (c *copyLimiter) refill(now api.Milliseconds) {
-	const second, hour = 1000, 3_600_000 // the bytes of an hour at MaxCopyRate do not overflow
+	const (
+		second = 1000
+		hour   = 3600 * second
+	)
+	// The bytes of an hour do not overflow, even at MaxCopyRate.
 	earned := c.thousandths + c.rate*int64(min(now-c.filledAt, hour))
 	c.thousandths = earned % second
 	c.left = min(c.left+earned/second, max(c.rate/burstsPerSecond, 1))
@@ -320,9 +357,11 @@ func (t *throttle) take(piece *api.CopySegmentRequest) bool {
 	if !t.covers(piece) {
 		return true
 	}
+
 	rate, _ := t.meta.state.NodeSetting(t.identity.Node, t.kind.Rate())
 	t.bucket.rate = min(rate, MaxCopyRate)
-	if t.bucket.refill(t.clock.uptime()); rate == 0 || !t.bucket.hasRoom() {
+	t.bucket.refill(t.clock.uptime())
+	if rate == 0 || !t.bucket.hasRoom() {
 		return false // unlike a copy rate, a throttle of 0 allows nothing
 	}
 	t.bucket.left -= int64(piece.GetLength())

@@ -10,6 +10,9 @@ import (
 	"github.com/reprise-mq/reprise/broker/replica"
 )
 
+// This file decides who leads next: which follower calls an election when a leader is lost, and to which
+// replica a leader hands over.
+
 // turnPause is the time between the turns of two followers to call an election. It is a few round
 // trips in a data center. On a slower network two elections may overlap, which can split the votes.
 const turnPause = 5 * env.Millisecond
@@ -17,7 +20,10 @@ const turnPause = 5 * env.Millisecond
 // standInPause is how long a follower waits for each one before it, which may have died unnoticed. It
 // is longer than a round trip between data centers, so that the votes are not split.
 // saturatedStandInPause replaces it while messages wait in queues.
-const standInPause, saturatedStandInPause = 60 * env.Millisecond, 400 * env.Millisecond
+const (
+	standInPause          = 60 * env.Millisecond
+	saturatedStandInPause = 400 * env.Millisecond
+)
 
 // succession is a replica's part in replacing a leader without waiting for raft's election timeout.
 // The followers call elections one at a time, so that the votes are not split.
@@ -39,6 +45,81 @@ func (s *succession) note(role replica.Role) {
 	}
 }
 
+// leaderLost is called when the link to a group's leader breaks. Usually the leader's process has
+// ended, so the first follower calls an election immediately. If no candidate asks, the next follower
+// stands in for the first.
+func (h *groupHost) leaderLost(g *group) {
+	order := g.successors(g.replica.Role().Leader)
+	g.replica.ForgetLeader()
+	g.succession.asked = false
+
+	campaign := func() {
+		g.campaigns = lossCampaigns
+		g.replica.Campaign()
+		// The other followers refuse their votes while they still hear the leader. They may learn of its
+		// end a moment later, so this replica asks again after their turns.
+		h.campaignAfter(g, len(order))
+	}
+
+	place := slices.Index(order, g.replica.ID())
+	switch {
+	case place == 0:
+		campaign()
+	case place > 0:
+		pause := standInPause
+		if h.outbox.Strained() {
+			pause = saturatedStandInPause
+		}
+		h.clock.callAfter(env.Time(place)*pause, func() {
+			if h.needsLeader(g) && !g.succession.asked {
+				campaign()
+			}
+		})
+	}
+}
+
+// preVoteAnswered is called with a replica's answer to a pre-vote. A replica that grants the pre-vote gives
+// its turn up, and one that refuses it prepares an election of its own.
+func (h *groupHost) preVoteAnswered(g *group, answer *raftpb.Message) {
+	g.succession.asked = true
+	if !answer.GetReject() {
+		g.succession.awaitsTurn = false
+		return
+	}
+
+	// A replica without a leader refuses only if it is ahead of the candidate, so it is the better candidate.
+	g.succession.note(g.replica.Role()) // the role may not have changed since a restart
+	order := g.successors(g.succession.leader, api.ReplicaID(answer.GetTo()))
+	place := slices.Index(order, g.replica.ID())
+	switch {
+	case place < 0:
+	case len(order) == 1:
+		h.campaignAfter(g, 0)
+	default:
+		// The replica waits for its turn, because the candidate may win without it, and other voters may
+		// have refused, too.
+		h.campaignAfter(g, place+1)
+	}
+}
+
+// campaignAfter calls an election after some turns, if the group still needs one then.
+func (h *groupHost) campaignAfter(g *group, turns int) {
+	if g.succession.awaitsTurn {
+		return
+	}
+	g.succession.awaitsTurn = true
+	h.clock.callAfter(env.Time(turns)*turnPause, func() {
+		due := g.succession.awaitsTurn
+		g.succession.awaitsTurn = false
+		if due && h.needsLeader(g) {
+			g.replica.Campaign()
+		}
+	})
+}
+
+// needsLeader reports whether a group is still on this node after a pause, and still has no leader.
+func (h *groupHost) needsLeader(g *group) bool { return h.local.groups[g.id] == g && g.vacant() }
+
 // vacant reports whether the group has lost its leader, and no candidate has passed the pre-vote.
 func (g *group) vacant() bool {
 	role := g.replica.Role()
@@ -58,77 +139,13 @@ func (g *group) successors(except ...api.ReplicaID) (ids []api.ReplicaID) {
 	return g.demotedLast(ids)
 }
 
-// leaderLost is called when the link to a group's leader breaks. Usually the leader's process has
-// ended, so the first follower calls an election immediately. The other followers refuse their votes
-// while they still hear the leader. They may learn of its end a moment later, so the first follower
-// asks again after their turns. If no candidate asks, the next follower stands in for the first.
-func (h *groupHost) leaderLost(g *group) {
-	order := g.successors(g.replica.Role().Leader)
-	g.replica.ForgetLeader()
-	g.succession.asked = false
-	stand := func() {
-		g.campaigns = lossCampaigns
-		g.replica.Campaign()
-		h.campaignAfter(g, len(order))
-	}
-	switch place := slices.Index(order, g.replica.ID()); {
-	case place == 0:
-		stand()
-	case place > 0:
-		pause := standInPause
-		if h.outbox.Strained() {
-			pause = saturatedStandInPause
-		}
-		h.clock.callAfter(env.Time(place)*pause, func() {
-			if h.local.groups[g.id] == g && g.vacant() && !g.succession.asked {
-				stand()
-			}
-		})
-	}
-}
-
-// preVoteAnswered is called with a replica's answer to a pre-vote. A replica without a leader refuses
-// only if it is ahead of the candidate, so it is the better candidate. It calls an election at once
-// if no other voter is left. Otherwise it waits for its turn, because the candidate may win without
-// it, and others may have refused, too. A replica that grants a pre-vote gives its turn up.
-func (h *groupHost) preVoteAnswered(g *group, answer *raftpb.Message) {
-	g.succession.asked = true
-	if !answer.GetReject() {
-		g.succession.awaitsTurn = false
-		return
-	}
-	g.succession.note(g.replica.Role()) // the role may not have changed since a restart
-	order := g.successors(g.succession.leader, api.ReplicaID(answer.GetTo()))
-	switch place := slices.Index(order, g.replica.ID()); {
-	case place < 0:
-	case len(order) == 1:
-		h.campaignAfter(g, 0)
-	default:
-		h.campaignAfter(g, place+1)
-	}
-}
-
-// campaignAfter calls an election after some turns, if the group still needs one then.
-func (h *groupHost) campaignAfter(g *group, turns int) {
-	if g.succession.awaitsTurn {
-		return
-	}
-	g.succession.awaitsTurn = true
-	h.clock.callAfter(env.Time(turns)*turnPause, func() {
-		due := g.succession.awaitsTurn
-		g.succession.awaitsTurn = false
-		if due && h.local.groups[g.id] == g && g.vacant() {
-			g.replica.Campaign()
-		}
-	})
-}
-
 // prefer notes which replica should lead. Followers note it, too, because each of them may become
 // the leader.
 func (g *group) prefer(to api.ReplicaID) {
 	if g.preferred != to {
 		g.transferNow = g.preferred != 0
-		g.preferred, g.preferredLed = to, false
+		g.preferred = to
+		g.preferredLed = false
 	}
 	if g.replica.Role().Leader == to {
 		g.transferNow = false
@@ -138,7 +155,8 @@ func (g *group) prefer(to api.ReplicaID) {
 // successor returns the best suitable voter that can take over leadership now, if there is one.
 func (g *group) successor(suitable func(api.ReplicaID) bool) (api.ReplicaID, bool) {
 	for rank := range ranks {
-		if to, ok := g.replica.Successor(func(id api.ReplicaID) bool { return g.rankOf(id) == rank && suitable(id) }); ok {
+		fits := func(id api.ReplicaID) bool { return g.rankOf(id) == rank && suitable(id) }
+		if to, ok := g.replica.Successor(fits); ok {
 			return to, true
 		}
 	}
@@ -149,7 +167,8 @@ func (g *group) successor(suitable func(api.ReplicaID) bool) (api.ReplicaID, boo
 // while another can lead.
 func (g *group) withSuccessors(want replica.Membership) replica.Membership {
 	if !slices.Contains(want.Voters, g.replica.ID()) {
-		want.Successors = slices.DeleteFunc(slices.Clone(want.Voters), func(id api.ReplicaID) bool { return g.rankOf(id) > ordinaryRank })
+		avoided := func(id api.ReplicaID) bool { return g.rankOf(id) > ordinaryRank }
+		want.Successors = slices.DeleteFunc(slices.Clone(want.Voters), avoided)
 	}
 	return want
 }
@@ -166,7 +185,8 @@ const (
 )
 
 func (g *group) rankOf(id api.ReplicaID) rank {
-	switch node, _ := g.host.directory.nodeOf(g.id, id); {
+	node, _ := g.host.directory.nodeOf(g.id, id)
+	switch {
 	case g.isDemoted(id):
 		return demotedRank
 	case g.host.probation.holds(node):
@@ -188,14 +208,15 @@ func (g *group) demotedLast(ids []api.ReplicaID) []api.ReplicaID {
 	return append(others, slices.DeleteFunc(ids, func(id api.ReplicaID) bool { return !g.isDemoted(id) })...)
 }
 
-// mayHandOver reports whether this node leads the group, and hears the node of another voter. That voter need not be
-// able to lead right now, because raft forgets every ten ticks which followers are active.
+// mayHandOver reports whether this node leads the group, and hears the node of another voter.
 func (g *group) mayHandOver() bool {
 	if g.replica == nil || !g.replica.Leads() {
 		return false
 	}
 	return slices.ContainsFunc(g.successors(g.replica.ID()), func(id api.ReplicaID) bool {
 		node, _ := g.host.directory.nodeOf(g.id, id)
+		// The voter need not be able to lead right now, because raft forgets every ten ticks which
+		// followers are active.
 		return g.replica.CanLead(id) || g.host.clock.ticks-g.host.directory.sightings[node].tick < shutdownTicks
 	})
 }

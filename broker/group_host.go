@@ -17,6 +17,9 @@ import (
 	"github.com/reprise-mq/reprise/broker/trace"
 )
 
+// This file has what raft groups ask of their node: sending messages, copying segments, and calling the
+// leaders of other groups. Calls to the node itself go through a loopback.
+
 // groupHost gives raft groups what they need from their node. It implements replica.Host and
 // replica.Copier.
 type groupHost struct {
@@ -55,71 +58,27 @@ func (h *groupHost) Changed(r *replica.Replica) {
 	if g == nil || g.replica != r {
 		return
 	}
+
 	g.wake()
 	g.succession.note(r.Role())
+
 	leads := r.Role().State == raft.StateLeader
 	// Proposals may wait even though g.leads is false: the replica may have won and lost leadership
 	// between two calls of Changed. These proposals must fail, too.
-	if g.leads || !leads && len(g.waiting)+len(g.enlisting) > 0 {
+	ledUnnoticed := !leads && len(g.waiting)+len(g.enlisting) > 0
+	if g.leads || ledUnnoticed {
 		g.leads = false
 		g.stepDown()
 	}
 	g.dismissReaders()
+
 	if leads {
-		g.leads, g.ledSince = true, h.clock.ticks
+		g.leads = true
+		g.ledSince = h.clock.ticks
 		g.balanceAt = h.clock.ticks + uint64(h.cfg.BalanceTicks)
 		g.machine.lead()
 		h.outbox.announceLeader(g)
 	}
-}
-
-// CopyFromAny implements replica.Copier. It requests a range of a segment from another node that
-// may have the log. Each attempt goes to the next such node.
-func (h *groupHost) CopyFromAny(id api.GroupID, attempt int, segment api.Index, position int64, length int, done func([]byte, error)) {
-	peers := h.directory.holders(id)
-	if len(peers) == 0 {
-		done(nil, replica.ErrAlone)
-		return
-	}
-	h.copyFrom(peers[attempt%len(peers)], id, segment, position, length, done)
-}
-
-// RetryLater implements replica.Copier.
-func (h *groupHost) RetryLater(times int, then func()) {
-	h.clock.callAfter(min(env.Time(times)*repairPause, maxRepairPause), then)
-}
-
-// ErrMetaLost: the node cannot read a part of its log of the meta group, and the other nodes have deleted
-// that part. Replace the node only if a restart does not help, because a disk's errors may pass.
-var ErrMetaLost = errors.New("the log of meta is damaged, and no other node has that part any more")
-
-// LogLost implements replica.Copier. It asks the meta group to replace this replica by a new one on
-// the same node. A node has only one replica of the meta group in its life, so it stops instead.
-func (h *groupHost) LogLost(id api.GroupID) {
-	if id == api.MetaGroup {
-		h.Fail(fmt.Errorf("%w; check the disk, and start the node again. If it keeps stopping, move this folder aside, start the node with --join on an empty folder, and remove node %d", ErrMetaLost, h.identity.Node))
-		return
-	}
-	if h.NeedsLog(id) && h.local.groups[id].renewal.begun {
-		return // meta has replaced the replica already
-	}
-	p := h.meta.state.PartitionOf(id)
-	if p == nil || !h.meta.hasState() {
-		return // no metadata yet: the meta group's log is still being opened or restored
-	}
-	me := uint64(h.identity.Node)
-	h.trace(trace.Event{Level: trace.Mark, Name: "replica renewed", Group: id})
-	renew := &api.MoveReplicaRequest{Topic: &api.TopicRef{Id: uint64(p.Topic.ID)}, Partition: int32(p.Number), From: me, To: me}
-	if r, _ := p.ReplicaOn(h.identity.Node); r.Adding && h.NeedsLog(id) {
-		renew.LostReplica = uint64(r.ID)
-	}
-	h.meta.forward(api.NewRequest(renew))
-}
-
-// NeedsLog implements replica.Copier. It is true while the node waits for the repair of the raft
-// group's log, and false once the node has failed or has dropped its replica of the group.
-func (h *groupHost) NeedsLog(id api.GroupID) bool {
-	return h.failed == nil && h.local.groups[id] != nil && h.local.groups[id].restoring
 }
 
 // Dirty implements replica.Host.
@@ -133,6 +92,7 @@ func (h *groupHost) Transmit(group api.GroupID, m *raftpb.Message) {
 	if !ok || h.stall.frozen[group] {
 		return
 	}
+
 	out := h.outbox.batchFor(to)
 	if g := h.local.groups[group]; g != nil {
 		h.quiescence.sending(g, m, out)
@@ -143,12 +103,98 @@ func (h *groupHost) Transmit(group api.GroupID, m *raftpb.Message) {
 	h.outbox.queue(out, group, m)
 }
 
+// CopyFrom implements replica.Copier.
+func (h *groupHost) CopyFrom(
+	group api.GroupID, from api.ReplicaID, file api.Index, position int64, length int, done func([]byte, error),
+) {
+	var address env.Endpoint
+	node, ok := h.directory.nodeOf(group, from)
+	if ok {
+		address, ok = h.directory.addressOf(node)
+	}
+	if !ok {
+		done(nil, errNoRoute)
+		return
+	}
+	h.copyFrom(address, group, file, position, length, done)
+}
+
+// CopyFromAny implements replica.Copier. It requests a range of a segment from another node that
+// may have the log. Each attempt goes to the next such node.
+func (h *groupHost) CopyFromAny(
+	id api.GroupID, attempt int, segment api.Index, position int64, length int, done func([]byte, error),
+) {
+	peers := h.directory.holders(id)
+	if len(peers) == 0 {
+		done(nil, replica.ErrAlone)
+		return
+	}
+	h.copyFrom(peers[attempt%len(peers)], id, segment, position, length, done)
+}
+
+// A replica gets damaged pieces of its log from other replicas. After a failure it waits for
+// repairPause before it asks again. The wait grows by repairPause each time, up to maxRepairPause.
+const (
+	repairPause    = 200 * env.Millisecond
+	maxRepairPause = 5 * env.Second
+)
+
+// RetryLater implements replica.Copier.
+func (h *groupHost) RetryLater(times int, then func()) {
+	h.clock.callAfter(min(env.Time(times)*repairPause, maxRepairPause), then)
+}
+
+// ErrMetaLost: the node cannot read a part of its log of the meta group, and the other nodes have deleted
+// that part. Replace the node only if a restart does not help, because a disk's errors may pass.
+var ErrMetaLost = errors.New("the log of meta is damaged, and no other node has that part any more")
+
+// LogLost implements replica.Copier. It asks the meta group to replace this replica by a new one on
+// the same node.
+func (h *groupHost) LogLost(id api.GroupID) {
+	if id == api.MetaGroup {
+		// A node has only one replica of the meta group in its life, so that replica cannot be replaced.
+		// The read errors may pass, so the advice begins with a restart and not with discarding the folder.
+		h.Fail(fmt.Errorf("%w; check the disk, and start the node again. If it keeps stopping, move this folder "+
+			"aside, start the node with --join on an empty folder, and remove node %d", ErrMetaLost, h.identity.Node))
+		return
+	}
+	if h.NeedsLog(id) && h.local.groups[id].renewal.begun {
+		return // meta has replaced the replica already
+	}
+	p := h.meta.state.PartitionOf(id)
+	if p == nil || !h.meta.hasState() {
+		return // no metadata yet: the meta group's log is still being opened or restored
+	}
+
+	me := uint64(h.identity.Node)
+	h.trace(trace.Event{Level: trace.Mark, Name: "replica renewed", Group: id})
+	renew := &api.MoveReplicaRequest{
+		Topic:     &api.TopicRef{Id: uint64(p.Topic.ID)},
+		Partition: int32(p.Number),
+		From:      me,
+		To:        me,
+	}
+	r, _ := p.ReplicaOn(h.identity.Node)
+	if r.Adding && h.NeedsLog(id) {
+		// A reassignment waits for this replica, so its renewal must not wait for the end of the reassignment.
+		renew.LostReplica = uint64(r.ID)
+	}
+	h.meta.forward(api.NewRequest(renew))
+}
+
+// NeedsLog implements replica.Copier. It is true while the node waits for the repair of the raft
+// group's log, and false once the node has failed or has dropped its replica of the group.
+func (h *groupHost) NeedsLog(id api.GroupID) bool {
+	return h.failed == nil && h.local.groups[id] != nil && h.local.groups[id].restoring
+}
+
 // unreachable is called when the link to another node breaks. This node's raft groups learn that
 // messages to that node may be lost. If that node led a group, the group may need a new leader.
 func (h *groupHost) unreachable(peer env.Endpoint) {
 	if !h.serving || !h.directory.isNode(peer) {
 		return
 	}
+
 	h.outbox.linkLost(peer)
 	h.quiescence.linkLost(peer)
 	for _, g := range h.local.order {
@@ -166,32 +212,39 @@ func (h *groupHost) unreachable(peer env.Endpoint) {
 	}
 }
 
-// CopyFrom implements replica.Copier.
-func (h *groupHost) CopyFrom(group api.GroupID, from api.ReplicaID, file api.Index, position int64, length int, done func([]byte, error)) {
-	var address env.Endpoint
-	node, ok := h.directory.nodeOf(group, from)
-	if ok {
-		address, ok = h.directory.addressOf(node)
-	}
-	if !ok {
-		done(nil, errNoRoute)
-		return
-	}
-	h.copyFrom(address, group, file, position, length, done)
-}
-
-func (h *groupHost) copyFrom(to env.Endpoint, group api.GroupID, file api.Index, position int64, length int, done func([]byte, error)) {
+func (h *groupHost) copyFrom(
+	to env.Endpoint, group api.GroupID, file api.Index, position int64, length int, done func([]byte, error),
+) {
 	h.pieces.request(to, &api.CopySegmentRequest{
-		Group: uint64(group), Segment: uint64(file), Position: position, Length: int32(length),
+		Group:    uint64(group),
+		Segment:  uint64(file),
+		Position: position,
+		Length:   int32(length),
 	}, done)
 }
 
-// A replica gets damaged pieces of its log from other replicas. After a failure it waits for
-// repairPause before it asks again. The wait grows by repairPause each time, up to maxRepairPause.
-const (
-	repairPause    = 200 * env.Millisecond
-	maxRepairPause = 5 * env.Second
-)
+// callLeader sends a request to the leader of a raft group, which may be this node. It calls done
+// exactly once, and at once if it knows of no leader. It does not retry.
+func (h *groupHost) callLeader(id api.GroupID, q *api.Request, done func(*api.Response)) {
+	g := h.local.groups[id]
+	leadsHere := g != nil && g.replica != nil && g.replica.Leads()
+	if leadsHere {
+		h.meta.calls.send(ownEndpoint, q, done)
+		return
+	}
+
+	redirect := h.directory.notLeaderError(id)
+	if redirect.GetLeaderAddress() == "" {
+		done(&api.Response{Error: redirect})
+		return
+	}
+	h.meta.calls.send(env.Endpoint(redirect.GetLeaderAddress()), q, done)
+}
+
+// isTransient reports whether a call between nodes may succeed later, or at another node.
+func isTransient(e *api.Error) bool {
+	return e.GetCode().Retriable() || !e.GetCode().Definite() || e.GetCode() == api.Code_WRONG_CLUSTER
+}
 
 // ownEndpoint is where a node sends its requests to itself. It is no valid address.
 const ownEndpoint env.Endpoint = "this node"
@@ -214,28 +267,9 @@ func (l *loopback) Send(to env.Endpoint, m *api.Message) {
 
 // deliver passes the kept messages to the node, and those that they cause.
 func (l *loopback) deliver(n *Node) {
+	// Receive may add to the queue, and a range loop would miss those messages.
 	for i := 0; i < len(l.queue); i++ {
 		n.Receive(ownEndpoint, l.queue[i])
 	}
 	l.queue = nil
-}
-
-// callLeader sends a request to the leader of a raft group, which may be this node. It calls done
-// exactly once, and at once if it knows of no leader. It does not retry.
-func (h *groupHost) callLeader(id api.GroupID, q *api.Request, done func(*api.Response)) {
-	if g := h.local.groups[id]; g != nil && g.replica != nil && g.replica.Leads() {
-		h.meta.calls.send(ownEndpoint, q, done)
-		return
-	}
-	redirect := h.directory.notLeaderError(id)
-	if redirect.GetLeaderAddress() == "" {
-		done(&api.Response{Error: redirect})
-		return
-	}
-	h.meta.calls.send(env.Endpoint(redirect.GetLeaderAddress()), q, done)
-}
-
-// isTransient reports whether a call between nodes may succeed later, or at another node.
-func isTransient(e *api.Error) bool {
-	return e.GetCode().Retriable() || !e.GetCode().Definite() || e.GetCode() == api.Code_WRONG_CLUSTER
 }

@@ -9,6 +9,8 @@ import (
 	"github.com/reprise-mq/reprise/broker/meta"
 )
 
+// This file has the meta group's state machine, and the ways in which a node reads and changes the metadata.
+
 // metaGroup is this node's replica of the meta group, with its state: the cluster's metadata. Every
 // node has such a replica, as a voter or as a learner.
 type metaGroup struct {
@@ -40,7 +42,8 @@ func (m *metaGroup) Apply(_ api.Index, data []byte, _ uint32) int32 {
 	out := m.state.Apply(data)
 	m.group.checkLevel()
 	if out.Response != nil {
-		if out.Response.GetInitProducer() == nil && out.Response.GetError() == nil {
+		mayChangeReplicas := out.Response.GetInitProducer() == nil && out.Response.GetError() == nil
+		if mayChangeReplicas {
 			m.replicasDue = true
 		}
 		m.group.finish(out.Tag, func() *api.Response { return out.Response })
@@ -86,7 +89,8 @@ func (m *metaGroup) hasState() bool { return m.group.replica != nil && m.state.C
 // confirm calls done when this node knows all metadata that was committed before the call. If the
 // node cannot find out what was committed, done gets an error.
 func (m *metaGroup) confirm(done func(*api.Error)) {
-	if m.failed != nil || !m.serving || !m.hasState() {
+	ready := m.failed == nil && m.serving && m.hasState()
+	if !ready {
 		done(api.Errorf(api.Code_NOT_READY, "the node is still recovering or joining; retry after a pause"))
 		return
 	}
@@ -113,6 +117,7 @@ func (m *metaGroup) propose(q *api.Request, done func(*api.Response)) {
 // proposeWithout proposes a request. The silent nodes are the last choice for new replicas.
 func (m *metaGroup) proposeWithout(silent []api.NodeID, q *api.Request, done func(*api.Response)) {
 	m.group.propose(func(tag command.Tag, now api.Milliseconds) ([]byte, *api.Error) {
+		// The level is the cluster's and not this release's, because older nodes must read the command, too.
 		return meta.Encode(m.state.Level(), tag, now, q, silent...)
 	}, done)
 }
@@ -124,18 +129,21 @@ func (m *metaGroup) forward(q *api.Request) {
 		m.propose(q, nil)
 		return
 	}
+
 	node, ok := m.directory.leaderOf(api.MetaGroup)
 	if !ok {
 		return
 	}
-	if address, known := m.directory.addressOf(node); known && node != m.identity.Node {
+	address, known := m.directory.addressOf(node)
+	if known && node != m.identity.Node {
 		m.calls.send(address, q, func(*api.Response) {})
 	}
 }
 
 func (m *metaGroup) addTombstone(id api.GroupID) {
-	m.tombstones = append(m.tombstones, tombstone{id, m.group.replica.Applied()})
+	m.tombstones = append(m.tombstones, tombstone{group: id, index: m.group.replica.Applied()})
 	if len(m.tombstones) > m.limits.Tombstones {
+		// The checkpoint syncs the deletions into the segments, after which dropTombstones can forget them.
 		m.group.replica.Checkpoint()
 	}
 }

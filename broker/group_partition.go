@@ -15,6 +15,9 @@ import (
 	"github.com/reprise-mq/reprise/broker/segment"
 )
 
+// This file has the state machine of a partition with records, and what its group does only for such a
+// partition: proposing batches, choosing followers for readers, and describing entries to the replica.
+
 // partitionMachine is the state machine of a partition. While this node leads, it also counts the
 // log's age: the time since the log began. Retention uses it to delete old records.
 //
@@ -45,6 +48,56 @@ func newPartitionMachine(g *group, state *partition.State) *partitionMachine {
 	return m
 }
 
+// Apply implements replica.Machine.
+func (m *partitionMachine) Apply(index api.Index, data []byte, sum uint32) int32 {
+	stable := m.state.Stable()
+	start, end := m.state.LogStart(), m.state.End()
+	out := m.state.ApplySummed(index, data, sum)
+	m.assertEndAdvanced(index, data, end, out.Count)
+	m.assertAppendedAtEnd(index, end, &out)
+	m.assertStartInRange(index, start)
+
+	m.noteAge()
+	if out.Count > 0 {
+		m.readers.Appended(len(data))
+	}
+	releasesRecords := stable < end && m.state.Stable() > stable
+	if releasesRecords {
+		m.readers.Released()
+	}
+	if r := m.group.replica; r != nil {
+		r.DropBefore(m.state.CleanPoint())
+	}
+	if m.shares != nil {
+		m.shares.Look()
+	}
+
+	m.group.finish(out.Tag, func() *api.Response { return partitionResponse(out) })
+	return out.Count
+}
+
+// Restore implements replica.Machine.
+func (m *partitionMachine) Restore(data []byte) error {
+	if err := m.state.Restore(data); err != nil {
+		return err
+	}
+	m.noteAge()
+	return nil
+}
+
+// Save implements replica.Machine.
+func (m *partitionMachine) Save() []byte { return m.state.Save() }
+
+// SegmentBytes implements replica.Machine.
+func (m *partitionMachine) SegmentBytes() uint64 { return m.state.Settings().SegmentBytes }
+
+// LogStart implements replica.Machine.
+func (m *partitionMachine) LogStart() api.Offset { return m.state.LogStart() }
+
+func (m *partitionMachine) logEnd() api.Offset { return m.state.End() }
+func (m *partitionMachine) level() api.Level   { return m.state.Level() }
+func (m *partitionMachine) lead()              {}
+
 func (m *partitionMachine) serves() bool { return m.group.replica != nil && m.group.replica.Serves() }
 
 // age returns the time since the log began, which retention uses as its clock. A leader derives it
@@ -64,29 +117,152 @@ func (m *partitionMachine) noteAge() {
 	}
 }
 
-// Apply implements replica.Machine.
-func (m *partitionMachine) Apply(index api.Index, data []byte, sum uint32) int32 {
-	stable := m.state.Stable()
-	start, end := m.state.LogStart(), m.state.End()
-	out := m.state.ApplySummed(index, data, sum)
-	m.assertEndAdvanced(index, data, end, out.Count)
-	m.assertAppendedAtEnd(index, end, &out)
-	m.assertStartInRange(index, start)
-	m.noteAge()
-	if out.Count > 0 {
-		m.readers.Appended(len(data))
+func (m *partitionMachine) tick(r *reconciler) {
+	r.proposeRetention(m.group)
+	m.cleaning.Look()
+}
+
+func (m *partitionMachine) applied() {
+	m.readers.Look()
+
+	g := m.group
+	end := m.state.Ledger().ArchivedEnd()
+	if end != m.archivedEnd && g.replica != nil {
+		// Many aborts are many small entries, which take much memory and are slow to replay.
+		m.archivedEnd = end
+		g.replica.Checkpoint()
+		g.host.journal.KeepShort()
 	}
-	if stable < end && m.state.Stable() > stable {
-		m.readers.Released()
-	}
-	if r := m.group.replica; r != nil {
-		r.DropBefore(m.state.CleanPoint())
-	}
+}
+
+func (m *partitionMachine) stepDown() {
 	if m.shares != nil {
-		m.shares.Look()
+		m.shares.Close()
+		m.shares = nil
 	}
-	m.group.finish(out.Tag, func() *api.Response { return partitionResponse(out) })
-	return out.Count
+	m.cleaning.StepDown()
+	m.endReaders()
+}
+
+func (m *partitionMachine) endReaders() {
+	m.readers.End(func() *api.Error { return m.group.host.directory.notLeaderError(m.group.id) })
+}
+
+func (m *partitionMachine) backlog(note func(string, int)) {
+	note("waiting fetches", m.readers.Waiting())
+}
+
+func (m *partitionMachine) openTransaction(id api.ProducerID, epoch api.Epoch) uint64 {
+	return m.state.OpenTransaction(id, epoch)
+}
+
+func (m *partitionMachine) unsettled() (markers []*api.WriteMarkerRequest) {
+	m.state.Ledger().VisitOpen(func(id api.ProducerID, epoch api.Epoch, number uint64) {
+		markers = append(markers, &api.WriteMarkerRequest{
+			ProducerId: int64(id),
+			Epoch:      int32(epoch),
+			Number:     number,
+		})
+	})
+	return markers
+}
+
+func (m *partitionMachine) writeMarker(q *api.WriteMarkerRequest, done func(*api.Response)) {
+	needsRoll := m.hasManyAborts() || (!q.GetCommit() && m.markerPinsRecords())
+	if needsRoll {
+		m.archiveAborted()
+	}
+
+	marker := batch.Marker{
+		Producer:        api.ProducerID(q.GetProducerId()),
+		Epoch:           api.Epoch(q.GetEpoch()),
+		Commit:          q.GetCommit(),
+		CoordinatorTerm: api.Term(q.GetCoordinatorTerm()),
+	}
+	m.group.propose(func(tag command.Tag, now api.Milliseconds) ([]byte, *api.Error) {
+		age := m.age()
+		write := partition.Write{Number: q.GetNumber(), Batch: batch.EncodeMarker(marker, now)}
+		return partition.EncodeTransactional(tag, now, age, write), nil
+	}, done)
+}
+
+// hasManyAborts reports whether the aborted transactions in memory call for a roll; see partition.Ledger.
+func (m *partitionMachine) hasManyAborts() bool {
+	// A roll saves all producers, so it also waits for one abort for every four of them.
+	return len(m.state.Ledger().Aborted()) >= max(m.group.host.limits.RecentAborts, m.state.KnownProducers()/4)
+}
+
+// An abort marker may keep 1/pinnedShare of a segment on the disk.
+const pinnedShare = 64
+
+// markerPinsRecords reports whether an abort marker should begin a new segment. Compaction leaves a
+// marker at the end of the log, and with it the aborted records in its file.
+func (m *partitionMachine) markerPinsRecords() bool {
+	s := m.state
+	mayPin := s.Settings().Compaction.On && s.Level() >= api.FlowLevel && s.Stable() < s.End()
+	return mayPin && m.group.replica.Store().Full(m.SegmentBytes()/pinnedShare)
+}
+
+// archiveAborted rolls the segment, which moves the aborted transactions to the disk.
+func (m *partitionMachine) archiveAborted() {
+	if m.archiving {
+		return
+	}
+	m.archiving = true
+	m.group.propose(func(tag command.Tag, now api.Milliseconds) ([]byte, *api.Error) {
+		return partition.EncodeRoll(tag, now), nil
+	}, func(*api.Response) { m.archiving = false })
+}
+
+// resumes reports whether a batch is appended at whatever sequence it has.
+//
+// A batch whose sequence does not follow from the partition's state has one of two causes. Either the
+// partition has forgotten the earlier batches, and the producer must go on. Or the producer has yet to
+// repeat them, and the batch must not overtake them. The batch's api.Precedence tells the two apart, or
+// else the sequence at which the producer was forgotten.
+func (m *partitionMachine) resumes(info batch.Info, precedence api.Precedence) bool {
+	if precedence == api.Precedence_UNSTATED || info.Sequence == 0 {
+		return false
+	}
+	if !m.mayHaveForgotten(info.Producer) || !m.serves() {
+		return false
+	}
+
+	// To be first on its connection is not enough, because an earlier batch may have gone to another node.
+	return precedence == api.Precedence_REPEATED || m.state.FollowsForgotten(info)
+}
+
+// mayHaveForgotten reports whether the log may lack batches that were acknowledged to a producer, at a
+// level at which the producer can resume.
+func (m *partitionMachine) mayHaveForgotten(id api.ProducerID) bool {
+	if m.level() < api.IntegrityLevel {
+		return false
+	}
+	cluster := m.group.host.meta.state
+	p := cluster.PartitionOf(m.group.id)
+	recovered := p != nil && p.Recovery.Term != 0
+	return !m.state.Knows(id) || id <= cluster.RetiredProducers() || recovered
+}
+
+// askingToRepeat makes a sequence error retriable if the repeated batch would be appended.
+func (m *partitionMachine) askingToRepeat(id api.ProducerID, answer func(*api.Response)) func(*api.Response) {
+	return func(r *api.Response) {
+		code := r.GetError().GetCode()
+		sequenceError := code == api.Code_UNKNOWN_PRODUCER || code == api.Code_OUT_OF_ORDER_SEQUENCE
+		if sequenceError && m.mayHaveForgotten(id) {
+			r.Error = api.Errorf(api.Code_NOT_READY, "the partition lacks the previous batch of producer %d; "+
+				"repeat the unacknowledged batches, from the oldest on", id)
+		}
+		answer(r)
+	}
+}
+
+// dispatching returns what serves the share groups of a partition that this node leads.
+func (m *partitionMachine) dispatching() *dispatch.Partition {
+	if m.shares == nil || m.shares.Closed() {
+		m.shares = m.group.host.dispatcher.Open(shareLog{m.group}, m.readers)
+	}
+	return m.shares
 }
 
 // assertEndAdvanced checks that an entry has moved the end of the log by the count that its frame gets.
@@ -123,112 +299,6 @@ func (m *partitionMachine) assertStartInRange(index api.Index, before api.Offset
 	}
 }
 
-// Restore implements replica.Machine.
-func (m *partitionMachine) Restore(data []byte) error {
-	if err := m.state.Restore(data); err != nil {
-		return err
-	}
-	m.noteAge()
-	return nil
-}
-
-// Save implements replica.Machine.
-func (m *partitionMachine) Save() []byte { return m.state.Save() }
-
-// SegmentBytes implements replica.Machine.
-func (m *partitionMachine) SegmentBytes() uint64 { return m.state.Settings().SegmentBytes }
-
-// LogStart implements replica.Machine.
-func (m *partitionMachine) LogStart() api.Offset { return m.state.LogStart() }
-
-func (m *partitionMachine) logEnd() api.Offset { return m.state.End() }
-func (m *partitionMachine) level() api.Level   { return m.state.Level() }
-func (m *partitionMachine) lead()              {}
-
-func (m *partitionMachine) tick(r *reconciler) {
-	r.proposeRetention(m.group)
-	m.cleaning.Look()
-}
-
-func (m *partitionMachine) applied() {
-	m.readers.Look()
-	// Many aborts are many small entries, which take much memory and are slow to replay.
-	if g, end := m.group, m.state.Ledger().ArchivedEnd(); end != m.archivedEnd && g.replica != nil {
-		m.archivedEnd = end
-		g.replica.Checkpoint()
-		g.host.journal.KeepShort()
-	}
-}
-
-func (m *partitionMachine) stepDown() {
-	if m.shares != nil {
-		m.shares.Close()
-		m.shares = nil
-	}
-	m.cleaning.StepDown()
-	m.endReaders()
-}
-
-func (m *partitionMachine) endReaders() {
-	m.readers.End(func() *api.Error { return m.group.host.directory.notLeaderError(m.group.id) })
-}
-
-func (m *partitionMachine) backlog(note func(string, int)) {
-	note("waiting fetches", m.readers.Waiting())
-}
-
-func (m *partitionMachine) openTransaction(id api.ProducerID, epoch api.Epoch) uint64 {
-	return m.state.OpenTransaction(id, epoch)
-}
-
-func (m *partitionMachine) unsettled() (markers []*api.WriteMarkerRequest) {
-	m.state.Ledger().VisitOpen(func(id api.ProducerID, epoch api.Epoch, number uint64) {
-		markers = append(markers, &api.WriteMarkerRequest{ProducerId: int64(id), Epoch: int32(epoch), Number: number})
-	})
-	return markers
-}
-
-func (m *partitionMachine) writeMarker(q *api.WriteMarkerRequest, done func(*api.Response)) {
-	if m.hasManyAborts() || !q.GetCommit() && m.markerPinsRecords() {
-		m.archiveAborted()
-	}
-	marker := batch.Marker{
-		Producer: api.ProducerID(q.GetProducerId()), Epoch: api.Epoch(q.GetEpoch()),
-		Commit: q.GetCommit(), CoordinatorTerm: api.Term(q.GetCoordinatorTerm()),
-	}
-	m.group.propose(func(tag command.Tag, now api.Milliseconds) ([]byte, *api.Error) {
-		return partition.EncodeTransactional(tag, now, m.age(), partition.Write{Number: q.GetNumber(), Batch: batch.EncodeMarker(marker, now)}), nil
-	}, done)
-}
-
-// hasManyAborts reports whether the aborted transactions in memory call for a roll; see partition.Ledger.
-// A roll saves all producers, so it also waits for one abort for every four of them.
-func (m *partitionMachine) hasManyAborts() bool {
-	return len(m.state.Ledger().Aborted()) >= max(m.group.host.limits.RecentAborts, m.state.KnownProducers()/4)
-}
-
-// An abort marker may keep 1/pinnedShare of a segment on the disk.
-const pinnedShare = 64
-
-// markerPinsRecords reports whether an abort marker should begin a new segment. Compaction leaves a
-// marker at the end of the log, and with it the aborted records in its file.
-func (m *partitionMachine) markerPinsRecords() bool {
-	s := m.state
-	return s.Settings().Compaction.On && s.Level() >= api.FlowLevel && s.Stable() < s.End() &&
-		m.group.replica.Store().Full(m.SegmentBytes()/pinnedShare)
-}
-
-// archiveAborted rolls the segment, which moves the aborted transactions to the disk.
-func (m *partitionMachine) archiveAborted() {
-	if m.archiving {
-		return
-	}
-	m.archiving = true
-	m.group.propose(func(tag command.Tag, now api.Milliseconds) ([]byte, *api.Error) {
-		return partition.EncodeRoll(tag, now), nil
-	}, func(*api.Response) { m.archiving = false })
-}
-
 // directLevel is the cluster level from which entries may be written directly. Below it, a node may
 // still go back to a release that cannot read them.
 const directLevel api.Level = 2
@@ -246,10 +316,11 @@ func (g *group) oldestPiece() api.Index {
 	return g.partition().state.OldestPiece()
 }
 
-// sum implements replica.Config.Sum. A batch's own CRC has just been checked, so it covers the records from
-// their producer to the disks of all replicas.
+// sum implements replica.Config.Sum.
 func (g *group) sum(data []byte) uint32 {
 	if b, ok := partition.Batch(data); ok && g.hasRecords() {
+		// The batch's own CRC has just been checked. A sum that is derived from that CRC covers the records
+		// all the way from their producer to the disks of all replicas.
 		return batch.DeriveSum(data, len(data)-len(b))
 	}
 	return batch.Sum(data)
@@ -264,41 +335,6 @@ func (g *group) leaps(data []byte) bool { return g.hasRecords() && partition.Lea
 // summarizes implements replica.Config.Summarizes. Meta and the shards are few, so they are replayed.
 func (g *group) summarizes() bool { return g.hasRecords() && g.machine.level() >= api.FlowLevel }
 
-// A batch whose sequence does not follow from the partition's state has one of two causes. Either the
-// partition has forgotten the earlier batches, and the producer must go on. Or the producer has yet to
-// repeat them, and the batch must not overtake them. This file tells the two apart by the batch's
-// api.Precedence, or by the sequence at which the producer was forgotten.
-
-// resumes reports whether a batch is appended at whatever sequence it has.
-func (m *partitionMachine) resumes(info batch.Info, precedence api.Precedence) bool {
-	if precedence == api.Precedence_UNSTATED || info.Sequence == 0 || !m.mayHaveForgotten(info.Producer) || !m.serves() {
-		return false
-	}
-	// To be first on its connection is not enough, because an earlier batch may have gone to another node.
-	return precedence == api.Precedence_REPEATED || m.state.FollowsForgotten(info)
-}
-
-// mayHaveForgotten reports whether the log may lack batches that were acknowledged to a producer, at a
-// level at which the producer can resume.
-func (m *partitionMachine) mayHaveForgotten(id api.ProducerID) bool {
-	if m.level() < api.IntegrityLevel {
-		return false
-	}
-	cluster := m.group.host.meta.state
-	p := cluster.PartitionOf(m.group.id)
-	return !m.state.Knows(id) || id <= cluster.RetiredProducers() || p != nil && p.Recovery.Term != 0
-}
-
-// askingToRepeat makes a sequence error retriable if the repeated batch would be appended.
-func (m *partitionMachine) askingToRepeat(id api.ProducerID, answer func(*api.Response)) func(*api.Response) {
-	return func(r *api.Response) {
-		if code := r.GetError().GetCode(); (code == api.Code_UNKNOWN_PRODUCER || code == api.Code_OUT_OF_ORDER_SEQUENCE) && m.mayHaveForgotten(id) {
-			r.Error = api.Errorf(api.Code_NOT_READY, "the partition lacks the previous batch of producer %d; repeat the unacknowledged batches, from the oldest on", id)
-		}
-		answer(r)
-	}
-}
-
 // seemsDecided reports whether a batch will be answered without an entry, to judge by its unchecked header.
 func (g *group) seemsDecided(data []byte) bool {
 	info, err := batch.ParseHeader(data)
@@ -310,11 +346,14 @@ func (g *group) seemsDecided(data []byte) bool {
 }
 
 // proposeBatch proposes the batch of a request.
-func (g *group) proposeBatch(q *api.ProduceRequest, info batch.Info, write partition.Write, answer func(*api.Response)) {
+func (g *group) proposeBatch(
+	q *api.ProduceRequest, info batch.Info, write partition.Write, answer func(*api.Response),
+) {
 	m := g.partition()
 	if q.GetPrecedence() != api.Precedence_UNSTATED {
 		answer = m.askingToRepeat(info.Producer, answer)
 	}
+
 	encode := func(tag command.Tag, now api.Milliseconds) ([]byte, *api.Error) {
 		if m.resumes(info, q.GetPrecedence()) {
 			g.traceMark("forgotten producer resumed")
@@ -325,19 +364,22 @@ func (g *group) proposeBatch(q *api.ProduceRequest, info batch.Info, write parti
 	g.propose(encode, answer)
 }
 
-// refuseUnlessStored answers a batch that conform has refused. An earlier attempt may have passed, when
-// the clock or the configs were different, and may not be applied yet. So a final refusal of an idempotent
-// batch waits for an entry without records, which is applied after all earlier ones.
+// refuseUnlessStored answers a batch that conform has refused.
 func (g *group) refuseUnlessStored(info batch.Info, e *api.Error, answer func(*api.Response)) {
 	if info.Producer == 0 || e.Code.Retriable() {
 		answer(&api.Response{Error: e})
 		return
 	}
+
+	// An earlier attempt may have passed, when the clock or the configs were different, and may not be
+	// applied yet. So the final refusal of an idempotent batch waits for an entry without records, which
+	// is applied after all earlier entries.
 	m := g.partition()
 	g.propose(func(tag command.Tag, now api.Milliseconds) ([]byte, *api.Error) {
 		return partition.EncodeAge(tag, now, m.age()), nil
 	}, func(r *api.Response) {
-		switch out, certain := m.state.Past(info); {
+		out, certain := m.state.Past(info)
+		switch {
 		case r.Error != nil:
 			answer(r)
 		case certain:
@@ -354,7 +396,8 @@ func (g *group) followsInSync() bool {
 		return false
 	}
 	hint := g.host.directory.hints[g.id]
-	return api.Term(hint.GetTerm()) <= g.replica.Role().Term && !slices.Contains(hint.GetBehind(), uint64(g.replica.ID()))
+	followsNewest := api.Term(hint.GetTerm()) <= g.replica.Role().Term
+	return followsNewest && !slices.Contains(hint.GetBehind(), uint64(g.replica.ID()))
 }
 
 // dismissReaders ends the reads that wait at a partition's follower.
@@ -369,7 +412,8 @@ func (g *group) dismissReaders() {
 func (g *group) accepts(at *api.AwaitRecordsRequest_Position) bool {
 	start, end := g.bounds()
 	sameTerm := at.LeaderTerm == nil || api.Term(at.GetLeaderTerm()) == g.replica.Role().Term
-	return g.replica.Serves() && sameTerm && int64(start) <= at.GetOffset() && at.GetOffset() <= int64(end)
+	inLog := int64(start) <= at.GetOffset() && at.GetOffset() <= int64(end)
+	return g.replica.Serves() && sameTerm && inLog
 }
 
 // listedReplicas returns replicas that Kafka's clients are sure to know, because Java's fetches from no
@@ -387,12 +431,19 @@ func (g *group) listedReplicas(p *meta.Partition) []meta.Replica {
 }
 
 // takesReaders reports whether a follower of this leader is alive and in sync, and has not turned readers
-// away lately. A node that meta's leader lists as down does not count, because clients may lack its address.
+// away lately.
 func (g *group) takesReaders(r meta.Replica) bool {
 	h := g.host
-	willing := slices.ContainsFunc(g.routes, func(to route) bool { return to.replica == r.ID && to.unreadableUntil <= h.clock.ticks })
-	alive := h.clock.ticks-h.directory.sightings[r.Node].tick < referralTicks && !slices.Contains(h.outbox.roster.down, uint64(r.Node))
-	return willing && alive && !r.Adding && g.replica.InSync(r.ID) && !h.directory.isBehind(g.id, r, h.identity.Node)
+	willing := slices.ContainsFunc(g.routes, func(to route) bool {
+		return to.replica == r.ID && to.unreadableUntil <= h.clock.ticks
+	})
+	heard := h.clock.ticks-h.directory.sightings[r.Node].tick < referralTicks
+	// Clients may lack the address of a node that meta's leader lists as down.
+	alive := heard && !slices.Contains(h.outbox.roster.down, uint64(r.Node))
+	if !willing || !alive || r.Adding {
+		return false
+	}
+	return g.replica.InSync(r.ID) && !h.directory.isBehind(g.id, r, h.identity.Node)
 }
 
 func (g *group) describeShares(q *api.DescribeSharesRequest, answer responder) {
@@ -402,17 +453,10 @@ func (g *group) describeShares(q *api.DescribeSharesRequest, answer responder) {
 			return
 		}
 		answer(api.NewResponse(&api.DescribeSharesResponse{
-			Shares: g.partition().state.DescribeShares(q.GetGroup(), q.GetWithRanges()), LeaderTerm: uint64(g.replica.Role().Term),
+			Shares:     g.partition().state.DescribeShares(q.GetGroup(), q.GetWithRanges()),
+			LeaderTerm: uint64(g.replica.Role().Term),
 		}))
 	})
-}
-
-// dispatching returns what serves the share groups of a partition that this node leads.
-func (m *partitionMachine) dispatching() *dispatch.Partition {
-	if m.shares == nil || m.shares.Closed() {
-		m.shares = m.group.host.dispatcher.Open(shareLog{m.group}, m.readers)
-	}
-	return m.shares
 }
 
 // compactionStatus returns nil unless the group is a partition that is compacted, or has cleaned
@@ -425,10 +469,12 @@ func (g *group) compactionStatus() *api.CompactionStatus {
 	if !state.Compacted() {
 		return nil
 	}
+
 	status := &api.CompactionStatus{CleanOffset: int64(state.CleanPoint()), Stalled: g.partition().cleaning.Stalled()}
 	status.CleanBytes, status.DirtyBytes = state.Sizes()
 	if pass, begun := state.Pass(); begun {
-		status.PassOffset, status.PassEnd = int64(pass.Cursor), int64(pass.End)
+		status.PassOffset = int64(pass.Cursor)
+		status.PassEnd = int64(pass.End)
 	}
 	return status
 }

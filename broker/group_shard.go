@@ -10,6 +10,8 @@ import (
 	"github.com/reprise-mq/reprise/broker/transaction"
 )
 
+// This file connects a raft group of api.GroupsTopic to its coordinator.
+
 // shardMachine is the state machine of a shard, which holds some of the consumer groups and
 // transactional ids.
 type shardMachine struct {
@@ -21,9 +23,13 @@ type shardMachine struct {
 func newShardMachine(g *group, state *consumergroup.State) *shardMachine {
 	log := &shardLog{group: g}
 	log.shard = coordinator.New(state, coordinator.Config{
-		Log: log, Cluster: clusterView{g.host}, Peers: shardPeers{g}, Connections: shardConnections{g.host},
-		MaxCommand: g.host.cfg.MaxBatchBytes, Epochs: api.Epoch(g.host.limits.TransactionEpochs),
-		Mark: g.traceMark,
+		Log:         log,
+		Cluster:     clusterView{g.host},
+		Peers:       shardPeers{g},
+		Connections: shardConnections{g.host},
+		MaxCommand:  g.host.cfg.MaxBatchBytes,
+		Epochs:      api.Epoch(g.host.limits.TransactionEpochs),
+		Mark:        g.traceMark,
 	})
 	return &shardMachine{group: g, shard: log.shard, commits: fetch.NewCommits(commitSource{log})}
 }
@@ -33,20 +39,12 @@ func (m *shardMachine) Apply(index api.Index, data []byte, _ uint32) int32 {
 	end := m.logEnd()
 	tag, answer, count := m.shard.Apply(data)
 	m.assertEndAdvanced(index, end, count)
+
 	if r := m.group.replica; r != nil {
 		r.DropBefore(m.LogStart())
 	}
 	m.group.finish(tag, answer)
 	return count
-}
-
-// assertEndAdvanced checks that an entry has moved the end of the log by the count that its frame gets.
-// Otherwise the log start of the state would name other commands in the segments, and delete them.
-func (m *shardMachine) assertEndAdvanced(index api.Index, before api.Offset, count int32) {
-	if end := m.logEnd(); end != before+api.Offset(count) {
-		invariant.Broken("entry %d of group %d moves the log end from %d to %d, but its frame takes %d offsets",
-			index, m.group.id, before, end, count)
-	}
 }
 
 // Restore implements replica.Machine. The restored state gets a new coordinator.
@@ -99,4 +97,13 @@ func (m *shardMachine) applied() {
 		m.shard.Applied()
 	}
 	m.commits.Look()
+}
+
+// assertEndAdvanced checks that an entry has moved the end of the log by the count that its frame gets.
+// Otherwise the log start of the state would name other commands in the segments, and delete them.
+func (m *shardMachine) assertEndAdvanced(index api.Index, before api.Offset, count int32) {
+	if end := m.logEnd(); end != before+api.Offset(count) {
+		invariant.Broken("entry %d of group %d moves the log end from %d to %d, but its frame takes %d offsets",
+			index, m.group.id, before, end, count)
+	}
 }

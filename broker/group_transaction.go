@@ -11,6 +11,9 @@ import (
 	"github.com/reprise-mq/reprise/broker/meta"
 )
 
+// This file has a group's part in transactions. A write first gets the number of its transaction from the
+// coordinator. After a recovery, the leader ends the transactions that were left open.
+
 // participant is a state machine that transactions write to: a partition or a shard.
 type participant interface {
 	// openTransaction returns the number of the transaction that a producer has open in the applied
@@ -40,24 +43,30 @@ const heldWriteBytes = 1024
 
 // enlist finds the number of the transaction to which a write of so many bytes belongs. It calls
 // then in the order of a producer's writes. This node must lead the group.
-//
-// The applied state is the only cache of numbers. A producer begins its next transaction only after
-// the marker is applied, so a leader that serves never has a stale one.
 func (g *group) enlist(t *api.Transactor, bytes int, then func(number uint64, e *api.Error)) {
-	h, id := g.host, api.ProducerID(t.GetProducerId())
-	queue, number := g.enlisting[id], g.knownTransaction(t)
+	h := g.host
+	id := api.ProducerID(t.GetProducerId())
+	queue := g.enlisting[id]
+	// The applied state is the only cache of numbers. A producer begins its next transaction only after
+	// the marker is applied, so a leader that serves never has a stale number.
+	number := g.knownTransaction(t)
 	bytes += heldWriteBytes + len(t.GetTransactionalId())
+
 	switch {
 	case t.GetTransactionalId() == "" || !isProducer(t.GetProducerId(), t.GetEpoch()):
-		then(0, api.Errorf(api.Code_INVALID_REQUEST, "a transaction's write needs a transactional id, with the producer id and the epoch that its coordinator gave out"))
+		then(0, api.Errorf(api.Code_INVALID_REQUEST, "a transaction's write needs a transactional id, "+
+			"with the producer id and the epoch that its coordinator gave out"))
 	case g.machine.level() < api.TransactionLevel:
 		g.refuseTransactions(func(e *api.Error) { then(0, e) })
 	case queue == nil && number != 0:
+		// Even with a known number, a write must not overtake those of its producer that wait.
 		then(number, nil)
 	case h.heldBytes > 0 && h.heldBytes+bytes > h.cfg.memoryShares().Held:
-		then(0, api.Errorf(api.Code_OVERLOADED, "node %d has %d bytes that wait for coordinators of transactions; retry after a pause", h.identity.Node, h.heldBytes))
+		then(0, api.Errorf(api.Code_OVERLOADED,
+			"node %d has %d bytes that wait for coordinators of transactions; retry after a pause",
+			h.identity.Node, h.heldBytes))
 	default:
-		g.hold(id, heldWrite{t, bytes, then})
+		g.hold(id, heldWrite{transactor: t, bytes: bytes, then: then})
 	}
 }
 
@@ -74,13 +83,18 @@ func (g *group) knownTransaction(t *api.Transactor) uint64 {
 // cluster is below it, too.
 func (g *group) refuseTransactions(refuse func(*api.Error)) {
 	g.host.meta.confirm(func(e *api.Error) {
-		switch level := g.host.meta.state.Level(); {
+		level := g.host.meta.state.Level()
+		switch {
 		case e != nil:
 			refuse(e)
 		case level >= api.TransactionLevel:
-			refuse(api.Errorf(api.Code_NOT_READY, "%s has yet to adopt cluster level %d, which transactions need; retry after a pause", g.host.directory.groupName(g.id), api.TransactionLevel))
+			refuse(api.Errorf(api.Code_NOT_READY,
+				"%s has yet to adopt cluster level %d, which transactions need; retry after a pause",
+				g.host.directory.groupName(g.id), api.TransactionLevel))
 		default:
-			refuse(api.Errorf(api.Code_INVALID_REQUEST, "transactions need cluster level %d, and the cluster has %d; upgrade all nodes", api.TransactionLevel, level))
+			refuse(api.Errorf(api.Code_INVALID_REQUEST,
+				"transactions need cluster level %d, and the cluster has %d; upgrade all nodes",
+				api.TransactionLevel, level))
 		}
 	})
 }
@@ -91,6 +105,7 @@ func (g *group) hold(id api.ProducerID, w heldWrite) {
 		queue.writes = append(queue.writes, w)
 		return
 	}
+
 	if g.enlisting == nil {
 		g.enlisting = make(map[api.ProducerID]*enlistment)
 	}
@@ -101,14 +116,20 @@ func (g *group) hold(id api.ProducerID, w heldWrite) {
 // enlistNext asks the coordinator about a producer's oldest waiting write.
 func (g *group) enlistNext(id api.ProducerID) {
 	queue := g.enlisting[id]
-	t, earlier := queue.writes[0].transactor, len(queue.writes)
+	t := queue.writes[0].transactor
+	earlier := len(queue.writes)
 	g.askCoordinator(t, func(number uint64, e *api.Error) {
 		// In version 1, the next transaction has the same epoch. So a verdict is not for the writes that
 		// came after the question.
-		forLater := !t.GetVersion1() || e != nil && isTransient(e)
-		for i := 0; len(queue.writes) > 0 && (i < earlier || forLater) && isSameTransactor(t, queue.writes[0].transactor); i++ {
+		forLater := !t.GetVersion1() || (e != nil && isTransient(e))
+		for i := 0; len(queue.writes) > 0; i++ {
+			covered := (i < earlier || forLater) && isSameTransactor(t, queue.writes[0].transactor)
+			if !covered {
+				break
+			}
 			g.release(queue, number, e)
 		}
+
 		switch {
 		case g.enlisting[id] != queue: // the leader has stepped down meanwhile
 		case len(queue.writes) > 0:
@@ -120,13 +141,16 @@ func (g *group) enlistNext(id api.ProducerID) {
 }
 
 func isSameTransactor(a, b *api.Transactor) bool {
-	return a.GetTransactionalId() == b.GetTransactionalId() && a.GetEpoch() == b.GetEpoch() && a.GetVersion1() == b.GetVersion1()
+	return a.GetTransactionalId() == b.GetTransactionalId() &&
+		a.GetEpoch() == b.GetEpoch() &&
+		a.GetVersion1() == b.GetVersion1()
 }
 
 // release lets the oldest write of a queue go on, or fail.
 func (g *group) release(queue *enlistment, number uint64, e *api.Error) {
 	w := queue.writes[0]
-	queue.writes[0], queue.writes = heldWrite{}, queue.writes[1:]
+	queue.writes[0] = heldWrite{} // otherwise the array would keep the write's records in memory
+	queue.writes = queue.writes[1:]
 	g.host.heldBytes -= w.bytes
 	w.then(number, e)
 }
@@ -147,36 +171,42 @@ func (g *group) askCoordinator(t *api.Transactor, done func(number uint64, e *ap
 	answered := func(response *api.Response) {
 		e := response.GetError()
 		if e != nil && isTransient(e) {
-			e = api.Errorf(api.Code_COORDINATOR_UNAVAILABLE, "node %d got no decision from the transaction's coordinator (%s); retry after a pause", h.identity.Node, e.GetCode())
+			e = api.Errorf(api.Code_COORDINATOR_UNAVAILABLE,
+				"node %d got no decision from the transaction's coordinator (%s); retry after a pause",
+				h.identity.Node, e.GetCode())
 		}
 		done(response.GetEnlist().GetNumber(), e)
 	}
+
 	ask := func(e *api.Error) {
-		switch topic := h.meta.state.TopicByName(api.GroupsTopic); {
+		topic := h.meta.state.TopicByName(api.GroupsTopic)
+		switch {
 		case e != nil:
 			answered(&api.Response{Error: e})
 		case topic == nil:
-			done(0, api.Errorf(api.Code_UNKNOWN_TRANSACTIONAL_ID, "no producer has taken a transactional id yet; take the id first"))
+			done(0, api.Errorf(api.Code_UNKNOWN_TRANSACTIONAL_ID,
+				"no producer has taken a transactional id yet; take the id first"))
 		default:
 			shard := topic.Partitions[api.GroupShard(t.GetTransactionalId(), len(topic.Partitions))]
 			h.callLeader(shard.Group, api.NewRequest(&api.EnlistRequest{Transactor: t, Group: uint64(g.id)}), answered)
 		}
 	}
+
 	if h.meta.state.TopicByName(api.GroupsTopic) == nil {
+		// This node's metadata may be behind, and the refusal for a missing topic is final.
 		h.meta.confirm(ask)
 		return
 	}
 	ask(nil)
 }
 
-// This file carries out the recovery of one partition, once meta has recorded it. Every step may be
-// repeated, so the recovery continues after any interruption. See docs/design/recovery.md.
-
 // orphanTicks is the time between two searches of a leader for transactions that a recovered shard has
 // forgotten.
 const orphanTicks = 40
 
 // resolution is a leader's progress with the transactions and group offsets that a recovery has left.
+// The recovery of a partition begins once meta has recorded it. Every step may be repeated, so the
+// recovery continues after any interruption. See docs/design/recovery.md.
 type resolution struct {
 	// busy: a proposal, or a round of requests to the shards, is under way.
 	busy bool
@@ -198,7 +228,8 @@ func keyOf(m *api.WriteMarkerRequest) transactionKey { return transactionKey{m.P
 // applyRecovery makes the survivor of a recovery its group's only voter.
 func (g *group) applyRecovery(r meta.Recovery) {
 	if r.Survivor == g.replica.ID() && g.replica.TakeOver(r.Term) {
-		g.routes, g.campaigns = nil, maxCampaigns
+		g.routes = nil
+		g.campaigns = maxCampaigns
 	}
 }
 
@@ -214,28 +245,39 @@ func (g *group) excludes(id api.ReplicaID) bool {
 
 // resolve takes the next step after a recovery of the group, or of any shard. This node must lead the group.
 func (g *group) resolve(p *meta.Partition) {
-	h, r := g.host, &g.resolution
+	h := g.host
+	r := &g.resolution
+	tooEarly := g.machine.level() < api.IntegrityLevel || g.replica.Role().Term < p.Recovery.Term
+
 	switch {
-	case r.busy || g.machine.level() < api.IntegrityLevel || g.replica.Role().Term < p.Recovery.Term:
-	case p.Recovery.Pending && !g.hasRecords() && !g.shard().State().HasReopened(h.meta.state.EpochFloor(p)):
+	case r.busy || tooEarly:
+	case p.Recovery.Pending && g.mustReopen(p):
 		r.busy = true
 		g.propose(func(tag command.Tag, now api.Milliseconds) ([]byte, *api.Error) {
 			return consumergroup.EncodeReopen(tag, now, h.meta.state.EpochFloor(p)), nil
 		}, func(*api.Response) { r.busy = false })
 	case p.Recovery.Pending && r.settled == uint64(p.Recovery.Term):
+		// The request is repeated until meta shows the end, because a change of meta's leader may lose it.
 		h.meta.forward(api.NewRequest(&api.EndRecoveryRequest{Group: uint64(g.id), Term: r.settled}))
 	case p.Recovery.Pending:
-		open, term := g.participant().unsettled(), uint64(p.Recovery.Term)
+		open := g.participant().unsettled()
+		term := uint64(p.Recovery.Term)
 		g.askShards(open, term, func() {
 			if len(open) == 0 {
 				r.settled = term
 			}
 		})
 	case h.clock.ticks-r.searched >= orphanTicks:
-		if r.searched = h.clock.ticks; h.meta.state.HasRecoveredShard() {
+		r.searched = h.clock.ticks
+		if h.meta.state.HasRecoveredShard() {
 			g.endOrphans()
 		}
 	}
+}
+
+// mustReopen reports whether the group is a shard that has yet to reopen after its recovery.
+func (g *group) mustReopen(p *meta.Partition) bool {
+	return !g.hasRecords() && !g.shard().State().HasReopened(g.host.meta.state.EpochFloor(p))
 }
 
 // endOrphans asks about the transactions that have been open since the last search. It does not hold up
@@ -247,7 +289,9 @@ func (g *group) endOrphans() {
 			old = append(old, m)
 		}
 	}
-	if g.resolution.open = g.openTransactions(); len(old) > 0 {
+
+	g.resolution.open = g.openTransactions()
+	if len(old) > 0 {
 		g.askShards(old, 0, func() {})
 	}
 }
@@ -265,16 +309,23 @@ func (g *group) openTransactions() map[transactionKey]bool {
 func (g *group) askShards(open []*api.WriteMarkerRequest, recoveryTerm uint64, then func()) {
 	all := &api.ResolveResponse{}
 	ask := func(shard *meta.Partition, done func(ok bool)) {
-		g.host.callLeader(shard.Group, api.NewRequest(&api.ResolveRequest{
-			Shard: uint64(shard.Group), Participant: uint64(g.id), Open: open, RecoveryTerm: recoveryTerm, LogEnd: int64(g.machine.logEnd()),
-		}), func(r *api.Response) {
+		q := api.NewRequest(&api.ResolveRequest{
+			Shard:        uint64(shard.Group),
+			Participant:  uint64(g.id),
+			Open:         open,
+			RecoveryTerm: recoveryTerm,
+			LogEnd:       int64(g.machine.logEnd()),
+		})
+		g.host.callLeader(shard.Group, q, func(r *api.Response) {
 			all.Ongoing = append(all.Ongoing, r.GetResolve().GetOngoing()...)
 			all.Committed = append(all.Committed, r.GetResolve().GetCommitted()...)
 			done(r.GetError() == nil)
 		})
 	}
+
 	g.askEach(g.host.meta.state.Shards(), ask, func() {
-		if recoveryTerm == 0 { // the coordinator sends these markers, and a backup may have paused it
+		if recoveryTerm == 0 {
+			// The coordinator sends the markers of these commits, and a backup may have paused it.
 			all.Ongoing = append(all.Ongoing, all.Committed...)
 		}
 		g.endTransactions(open, all)
@@ -282,21 +333,29 @@ func (g *group) askShards(open []*api.WriteMarkerRequest, recoveryTerm uint64, t
 	})
 }
 
-// askEach calls then once each shard has answered. While some answer, it asks only the others again,
-// because a busy node may never admit the requests for all its shards at once.
+// askEach calls then once each shard has answered. It gives up after a round in which no shard answers.
 func (g *group) askEach(shards []*meta.Partition, ask func(*meta.Partition, func(ok bool)), then func()) {
 	var failed []*meta.Partition
 	left := len(shards) + 1
 	ended := func() {
 		left--
-		switch g.resolution.busy = left > 0; {
-		case left > 0 || g.host.local.groups[g.id] != g || !g.replica.Serves():
+		g.resolution.busy = left > 0
+		if left > 0 {
+			return
+		}
+
+		stillServes := g.host.local.groups[g.id] == g && g.replica.Serves()
+		switch {
+		case !stillServes:
 		case len(failed) == 0:
 			then()
 		case len(failed) < len(shards):
+			// Only the shards that failed are asked again, because a busy node may never admit the requests
+			// for all its shards at once.
 			g.askEach(failed, ask, then)
 		}
 	}
+
 	for _, shard := range shards {
 		ask(shard, func(ok bool) {
 			if !ok {
@@ -308,12 +367,13 @@ func (g *group) askEach(shards []*meta.Partition, ask func(*meta.Partition, func
 	ended() // there may be no shard
 }
 
-// endTransactions aborts the transactions that no coordinator knows. That is safe at any time, because a
-// coordinator logs a transaction before its first write, and keeps it until all markers are applied.
+// endTransactions aborts the transactions that no coordinator knows.
 func (g *group) endTransactions(asked []*api.WriteMarkerRequest, known *api.ResolveResponse) {
 	open := g.openTransactions()
 	for _, m := range asked {
 		if open[keyOf(m)] && !slices.Contains(known.Ongoing, m.ProducerId) {
+			// To abort an unknown transaction is safe at any time, because a coordinator logs a transaction
+			// before its first write, and keeps it until all markers are applied.
 			m.Commit = slices.Contains(known.Committed, m.ProducerId)
 			g.participant().writeMarker(m, nil)
 		}
