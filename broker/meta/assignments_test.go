@@ -58,6 +58,28 @@ func TestGoldenAssignments(t *testing.T) {
 	}
 }
 
+// A node of an older release refuses a config that it does not know. If a newer node applied the same command,
+// their metadata would differ. So a new row must not copy the level of its neighbours.
+func TestEveryConfigStatesItsLevel(t *testing.T) {
+	const lastReleasedRow, lastReleasedLevel = timestampDistance, api.ShareLevel
+	for c := range configCount {
+		k := &kinds[c]
+		if k.level == nil {
+			t.Errorf("row %d (%s) states no cluster level", c, k.name)
+			continue
+		}
+		for _, value := range []int64{k.low, k.standard, k.high} {
+			level := levelOfValue(c, value)
+			if level > api.HighestLevel {
+				t.Errorf("%s=%d needs level %d, which no cluster reaches", k.name, value, level)
+			}
+			if c > lastReleasedRow && level <= lastReleasedLevel {
+				t.Errorf("%s is new, but is allowed at level %d, whose releases do not know it", k.name, level)
+			}
+		}
+	}
+}
+
 // Saved states have the numbers of configs and of their words.
 func TestConfigsKeepTheirNumbers(t *testing.T) {
 	var text []byte

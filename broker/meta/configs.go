@@ -249,22 +249,7 @@ func checkConfigLevels(level api.Level, request *api.Request) *api.Error {
 
 // levelOfValue returns the lowest cluster level at which a config may have a value of its domain.
 func levelOfValue(c Config, value int64) api.Level {
-	switch {
-	case c == timestampDistance, (c == timestampType || c == timestampBehind) && value != kinds[c].standard:
-		return api.SettingsLevel
-	case c.listsReplicas() && value != 0:
-		return api.SettingsLevel
-	case c == MaxMessageBytes && (value < SmallestBatchLimit || value > LargestBatchLimit),
-		c == SegmentBytes && value > MaxSegmentBytes, c == MaxRecordBytes && value != kinds[c].standard:
-		return api.SettingsLevel
-	case c >= cleanupPolicy, c == MaxMessageBytes && (value < MinMessageBytes || value > HighestMessageBytes):
-		return api.KafkaLevel
-	case c == ReplicationFactor:
-		return api.ReplicaChangesLevel
-	case c == RetentionTime && value == 0:
-		return 1
-	}
-	return 0
+	return kinds[c].level(value, kinds[c].standard)
 }
 
 func configNamed(name string) (Config, bool) {
