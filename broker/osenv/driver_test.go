@@ -107,9 +107,26 @@ func TestInboxIsBounded(t *testing.T) {
 }
 
 func TestLargeMessageComesAlone(t *testing.T) {
-	d := NewDriver()
-	d.Receive("peer", &api.Message{}, 4*maxArrivalBytes) // an empty inbox takes any size
-	d.Stop()
+	const small, large = 1, 4 * maxArrivalBytes
+	for name, sizes := range map[string][2]int{"first": {large, small}, "second": {small, large}} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				d := NewDriver()
+				defer d.Stop()
+				for _, size := range sizes {
+					go d.Receive("peer", &api.Message{}, size)
+					synctest.Wait()
+				}
+
+				for _, size := range sizes {
+					if events, _ := d.inbox.take(nil); len(events) != 1 {
+						t.Fatalf("the inbox has %d messages, want only that of %d bytes", len(events), size)
+					}
+					synctest.Wait()
+				}
+			})
+		})
+	}
 }
 
 func TestStop(t *testing.T) {
