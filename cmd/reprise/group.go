@@ -133,9 +133,7 @@ type groupOffsetView struct {
 }
 
 func newGroupDescribe() *cobra.Command {
-	var c connection
-	var asJSON bool
-	cmd := &cobra.Command{
+	return describing(describeGroup, &cobra.Command{
 		Use:   "describe NAME",
 		Short: "Show a group's members, their partitions, and the group's lag",
 		Long: `Show a group's members, and the partitions that are assigned to each member. For each partition, also
@@ -143,19 +141,7 @@ show the group's committed offset and its lag, which is how far that offset is b
 end. A share group has a start offset in place of a committed offset.`,
 		Example: `  reprise group describe billing`,
 		Args:    cli.Arguments(1, 1, "the name of a group"),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			return c.withClient(cmd.Context(), batch.None, func(cl *client.Client) error {
-				v, err := describeGroup(cmd.Context(), cl, c.outlook, args[0])
-				if err != nil {
-					return err
-				}
-				return show(cmd.OutOrStdout(), asJSON, v, v.table)
-			})
-		},
-	}
-	c.register(cmd)
-	registerJSON(cmd, &asJSON)
-	return cmd
+	})
 }
 
 // describeGroup fetches a consumer group's members and committed offsets, and each partition's end

@@ -10,6 +10,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/batch"
+	"github.com/reprise-mq/reprise/broker/client"
 	"github.com/reprise-mq/reprise/cmd/cli"
 )
 
@@ -252,6 +254,26 @@ func (f *statusFlags) print(out io.Writer, terminal bool, v *clusterView, silent
 	}
 	_, err := fmt.Fprintln(out, silent)
 	return err
+}
+
+// describing completes a command that shows what describe finds out about the command's one argument.
+func describing[View interface{ table(io.Writer) error }](
+	describe func(context.Context, *client.Client, *explanation, string) (View, error), cmd *cobra.Command,
+) *cobra.Command {
+	var c connection
+	var asJSON bool
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		return c.withClient(cmd.Context(), batch.None, func(cl *client.Client) error {
+			v, err := describe(cmd.Context(), cl, c.outlook, args[0])
+			if err != nil {
+				return err
+			}
+			return show(cmd.OutOrStdout(), asJSON, v, v.table)
+		})
+	}
+	c.register(cmd)
+	registerJSON(cmd, &asJSON)
+	return cmd
 }
 
 func registerJSON(cmd *cobra.Command, asJSON *bool) {

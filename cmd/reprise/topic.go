@@ -155,28 +155,14 @@ func (p *partitionView) adding() (n int) {
 }
 
 func newTopicDescribe() *cobra.Command {
-	var c connection
-	var asJSON bool
-	cmd := &cobra.Command{
+	return describing(describeTopic, &cobra.Command{
 		Use:   "describe NAME",
 		Short: "Show a topic's partitions, with their leaders, replicas and offsets",
 		Long: `Show each partition of a topic: the node that leads it, the nodes that have its replicas, and its start
 and end offsets. For a compacted topic, also show how far compaction has got.`,
 		Example: `  reprise topic describe orders`,
 		Args:    cli.Arguments(1, 1, "the name of a topic"),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			return c.withClient(cmd.Context(), batch.None, func(cl *client.Client) error {
-				t, err := describeTopic(cmd.Context(), cl, c.outlook, args[0])
-				if err != nil {
-					return err
-				}
-				return show(cmd.OutOrStdout(), asJSON, t, t.table)
-			})
-		},
-	}
-	c.register(cmd)
-	registerJSON(cmd, &asJSON)
-	return cmd
+	})
 }
 
 // describeTopic asks for a topic, and for the offsets of its partitions. It asks for all partitions

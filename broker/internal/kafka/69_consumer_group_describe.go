@@ -18,30 +18,48 @@ func consumerGroupDescribe(x *exchange, q *kmsg.ConsumerGroupDescribeRequest, ou
 	for i, name := range names {
 		g := &out.Groups[i]
 		g.Group = name
-		refuse := func(code int16, message *string) { g.ErrorCode, g.ErrorMessage = code, message }
-		x.describeAssigned(name, "consumer", refuse, func(d *api.DescribeGroupResponse) {
-			epoch := consumergroup.Generation(d.Generation).Kafka()
-			g.State, g.Epoch, g.AssignmentEpoch = d.Mode.GetState(), epoch, epoch
-			g.AssignorName, g.Members = assignorNames[d.Assignor], mapped(d.Members, x.describeConsumer)
-			if q.IncludeAuthorizedOperations {
-				x.fillOperations(api.Acl_GROUP, name, &g.AuthorizedOperations)
-			}
+		fields := assignedFields{
+			code: &g.ErrorCode, message: &g.ErrorMessage, state: &g.State,
+			epoch: &g.Epoch, assignmentEpoch: &g.AssignmentEpoch, operations: &g.AuthorizedOperations,
+		}
+		x.describeAssigned(name, "consumer", q.IncludeAuthorizedOperations, fields, func(d *api.DescribeGroupResponse) {
+			g.AssignorName = assignorNames[d.Assignor]
+			g.Members = mapped(d.Members, x.describeConsumer)
 		})
 	}
 }
 
-// describeAssigned calls then if a group has the wanted type, and the client may describe all its assigned topics.
-func (x *exchange) describeAssigned(name, wantedType string, refuse func(code int16, message *string), then func(*api.DescribeGroupResponse)) {
+// assignedFields points to the fields that the descriptions of a consumer group and of a share group both have.
+type assignedFields struct {
+	code                               *int16
+	message                            **string
+	state                              *string
+	epoch, assignmentEpoch, operations *int32
+}
+
+// describeAssigned fills in the common fields of a group's description. It calls fillRest if the group has the
+// wanted type, and the client may describe all its assigned topics.
+func (x *exchange) describeAssigned(
+	name, wantedType string, withOperations bool, out assignedFields, fillRest func(*api.DescribeGroupResponse),
+) {
 	x.askGroup(&api.DescribeGroupRequest{Shard: groupsRef, Group: name, WithoutOffsets: true}, func(r *api.Response, code int16) {
 		switch d := r.GetDescribeGroup(); {
 		case d == nil:
-			refuse(code, groupMessage(r.GetError()))
+			*out.code = code
+			*out.message = groupMessage(r.GetError())
 		case groupType(d.Mode) != wantedType:
-			refuse(codeGroupIDNotFound, new(fmt.Sprintf("group %q is a %s group", name, groupType(d.Mode))))
+			*out.code = codeGroupIDNotFound
+			*out.message = new(fmt.Sprintf("group %q is a %s group", name, groupType(d.Mode)))
 		case slices.ContainsFunc(d.Members, access.HasHiddenPartitions):
-			refuse(codeTopicAuthorizationFailed, nil)
+			*out.code = codeTopicAuthorizationFailed
 		default:
-			then(d)
+			*out.state = d.Mode.GetState()
+			*out.epoch = consumergroup.Generation(d.Generation).Kafka()
+			*out.assignmentEpoch = *out.epoch
+			fillRest(d)
+			if withOperations {
+				x.fillOperations(api.Acl_GROUP, name, out.operations)
+			}
 		}
 	})
 }

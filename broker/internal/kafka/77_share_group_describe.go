@@ -4,7 +4,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/reprise-mq/reprise/broker/api"
-	"github.com/reprise-mq/reprise/broker/consumergroup"
 )
 
 // shareGroupDescribe describes a share group to a client that may describe all its assigned topics.
@@ -14,14 +13,13 @@ func shareGroupDescribe(x *exchange, q *kmsg.ShareGroupDescribeRequest, out *kms
 	for i, name := range names {
 		g := &out.Groups[i]
 		g.GroupID = name
-		refuse := func(code int16, message *string) { g.ErrorCode, g.ErrorMessage = code, message }
-		x.describeAssigned(name, "share", refuse, func(d *api.DescribeGroupResponse) {
-			epoch := consumergroup.Generation(d.Generation).Kafka()
-			g.GroupState, g.GroupEpoch, g.AssignmentEpoch = d.Mode.GetState(), epoch, epoch
-			g.Assignor, g.Members = "simple", mapped(d.Members, x.describeShareMember)
-			if q.IncludeAuthorizedOperations {
-				x.fillOperations(api.Acl_GROUP, name, &g.AuthorizedOperations)
-			}
+		fields := assignedFields{
+			code: &g.ErrorCode, message: &g.ErrorMessage, state: &g.GroupState,
+			epoch: &g.GroupEpoch, assignmentEpoch: &g.AssignmentEpoch, operations: &g.AuthorizedOperations,
+		}
+		x.describeAssigned(name, "share", q.IncludeAuthorizedOperations, fields, func(d *api.DescribeGroupResponse) {
+			g.Assignor = "simple"
+			g.Members = mapped(d.Members, x.describeShareMember)
 		})
 	}
 }
