@@ -16,6 +16,7 @@ import (
 
 	"github.com/reprise-mq/reprise/cmd/bench/internal/loop"
 	"github.com/reprise-mq/reprise/cmd/bench/machine"
+	"github.com/reprise-mq/reprise/cmd/internal/launch"
 )
 
 // Size is the number of nodes of a cluster, and of copies of a record.
@@ -147,15 +148,24 @@ func listening(ctx context.Context, addresses []string) error {
 
 var errNodeMissing = errors.New("not all nodes have joined the cluster")
 
-// retry repeats an attempt until it succeeds. When ctx ends, it returns the last attempt's error.
+// retry is launch.Retry with a time limit for each attempt.
 func retry(ctx context.Context, attempt func(context.Context) error) error {
-	for {
+	return launch.Retry(ctx, func() error {
 		limited, cancel := context.WithTimeout(ctx, attemptTimeout)
-		err := attempt(limited)
-		cancel()
-		if err == nil || ctx.Err() != nil {
-			return err
+		defer cancel()
+		return attempt(limited)
+	})
+}
+
+// freeAddresses returns n different loopback addresses at which nobody listens.
+func freeAddresses(n int) (free []string, err error) {
+	for range n {
+		address, release, err := launch.ClaimAddress()
+		if err != nil {
+			return nil, err
 		}
-		time.Sleep(retryPause)
+		defer release() // not before the last claim, or an address could come twice
+		free = append(free, address)
 	}
+	return free, nil
 }

@@ -48,7 +48,7 @@ func StartKafka(ctx context.Context, setup Setup) (*Cluster, error) {
 	if err != nil {
 		return nil, err
 	}
-	addresses, err := machine.FreeAddresses(2 * Size)
+	addresses, err := freeAddresses(2 * Size)
 	if err != nil {
 		return nil, err
 	}

@@ -11,7 +11,7 @@ import (
 
 // StartNATS starts a JetStream cluster in an empty folder. binary is the path of nats-server.
 func StartNATS(ctx context.Context, binary, folder string) (*Cluster, error) {
-	addresses, err := machine.FreeAddresses(2 * Size)
+	addresses, err := freeAddresses(2 * Size)
 	if err != nil {
 		return nil, err
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/client"
 	"github.com/reprise-mq/reprise/cmd/bench/internal/loop"
 	"github.com/reprise-mq/reprise/cmd/bench/machine"
+	"github.com/reprise-mq/reprise/cmd/internal/launch"
 )
 
 // StartReprise starts a cluster of the given binary.
@@ -25,7 +26,7 @@ func StartReprise(ctx context.Context, binary string, setup Setup) (*Cluster, er
 	if err != nil {
 		return nil, fmt.Errorf("%s serve --help: %w", binary, err)
 	}
-	addresses, err := machine.FreeAddresses(3 * Size)
+	addresses, err := freeAddresses(3 * Size)
 	if err != nil {
 		return nil, err
 	}
@@ -38,7 +39,8 @@ func StartReprise(ctx context.Context, binary string, setup Setup) (*Cluster, er
 		if i > 0 {
 			role = "--join=" + c.proxies.advertised(addresses[0])
 		}
-		command := append([]string{binary, "serve", "--data", data, "--listen", address, "--advertise", c.proxies.advertised(address), role}, id.repriseFlags()...)
+		args := launch.ServeArgs(data, address, "--advertise", c.proxies.advertised(address), role)
+		command := slices.Concat([]string{binary}, args, id.repriseFlags())
 		if bytes.Contains(help, []byte("--pprof")) { // older releases lack it
 			node := loop.Node{Monitor: addresses[Size+i], Pprof: addresses[2*Size+i]}
 			c.Loops, command = append(c.Loops, node), append(command, "--monitor", node.Monitor, "--pprof", node.Pprof)

@@ -45,7 +45,7 @@ func OwnCPU() time.Duration {
 }
 
 func (p *Process) procFile(name string) string {
-	return fmt.Sprintf("/proc/%d/%s", p.running.Pid, name)
+	return fmt.Sprintf("/proc/%d/%s", p.running.Command.Process.Pid, name)
 }
 
 // parseUsage reads the formats of proc_pid_stat(5) and proc_pid_status(5).

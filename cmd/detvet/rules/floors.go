@@ -216,6 +216,7 @@ var plan = map[string]int{
 	"cmd/internal/yamlfile":   9,
 	"cmd/internal/security":   9,
 
+	"cmd/internal/launch":       7,
 	"cmd/internal/verify":       10,
 	"cmd/internal/faults":       11,
 	"cmd/internal/localcluster": 12,

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/reprise-mq/reprise/cmd/internal/faults"
+	"github.com/reprise-mq/reprise/cmd/internal/launch"
 )
 
 // With these, a minute has all kinds of faults.
@@ -34,7 +35,7 @@ func (c *Cluster) addProcessFaults() {
 	c.add(faults.Fault{Name: "kill", Aim: faults.Leader}, stop(syscall.SIGKILL), restart)
 	c.add(faults.Fault{Name: "kill-all", Count: len(c.nodes)}, stop(syscall.SIGKILL), restart)
 	c.add(faults.Fault{Name: "restart"}, stop(syscall.SIGTERM), restart)
-	c.add(faults.Fault{Name: "freeze", Aim: faults.Leader}, signal(freezeSignal), signal(thawSignal))
+	c.add(faults.Fault{Name: "freeze", Aim: faults.Leader}, signal(launch.Freeze), signal(launch.Thaw))
 }
 
 // addNetworkFaults tries loss and rates once, because they need more of the kernel and its tools.

@@ -10,6 +10,8 @@ import (
 	"os/exec"
 	"strings"
 	"time"
+
+	"github.com/reprise-mq/reprise/cmd/internal/launch"
 )
 
 // subnet is reserved for documentation and tests.
@@ -114,7 +116,7 @@ func (h *Host) run(lines ...string) error {
 func (h *Host) output(c *exec.Cmd) ([]byte, error) {
 	var out, errs bytes.Buffer
 	c.Stdout, c.Stderr = &out, &errs
-	if err := h.Do(func() error { return startInGroup(c, 0) }); err != nil {
+	if err := h.Do(func() error { return launch.StartInGroup(c, 0) }); err != nil {
 		return nil, err
 	}
 	if err := c.Wait(); err != nil {

@@ -8,17 +8,15 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
-	"strings"
 	"syscall"
 	"time"
 
 	"github.com/reprise-mq/reprise/cmd/internal/faults"
+	"github.com/reprise-mq/reprise/cmd/internal/launch"
 )
 
 const (
@@ -41,9 +39,7 @@ type Config struct {
 
 // Cluster is a set of running nodes.
 type Cluster struct {
-	binary string
-	// guard leads the process group of the nodes.
-	guard    *exec.Cmd
+	binary   string
 	hub      *Host
 	nodes    []*node
 	plan     faults.Plan
@@ -114,9 +110,6 @@ func findBinary(given string) (string, error) {
 }
 
 func (c *Cluster) start(ctx context.Context, config Config) error {
-	if err := c.startGuard(); err != nil {
-		return err
-	}
 	if err := os.MkdirAll(config.Folder, 0o777); err != nil {
 		return err
 	}
@@ -147,19 +140,6 @@ func (c *Cluster) start(ctx context.Context, config Config) error {
 	return nil
 }
 
-// startGuard starts a shell that kills its process group when its input ends, as it does even after kill -9 of
-// this process. Unlike Pdeathsig, that needs neither Linux nor a thread that lasts. The shell ignores SIGHUP,
-// which an orphaned group gets if a member is frozen.
-func (c *Cluster) startGuard() error {
-	c.guard = exec.Command("/bin/sh", "-c", "trap '' HUP INT TERM; read line; kill -9 0")
-	input, err := c.guard.StdinPipe()
-	if err == nil {
-		c.cleanups = append(c.cleanups, func() { _, _ = input.Close(), c.guard.Wait() })
-		err = startInGroup(c.guard, 0)
-	}
-	return err
-}
-
 func (c *Cluster) useNamespaces() (err error) {
 	if c.hub, err = NewHub(); err != nil {
 		return err
@@ -177,36 +157,11 @@ func (c *Cluster) useNamespaces() (err error) {
 func (c *Cluster) useLoopback() error {
 	c.hub = &Host{}
 	for _, n := range c.nodes {
-		address, release, err := ClaimAddress()
+		address, release, err := launch.ClaimAddress()
 		if err != nil {
 			return err
 		}
 		n.Host, n.address, c.cleanups = c.hub, address, append(c.cleanups, release)
 	}
 	return nil
-}
-
-// ClaimAddress returns a free TCP address on loopback. The UDP port of the same number is a lock against other
-// callers. The port is below the ephemeral range, so no outgoing connection takes it while a node restarts.
-func ClaimAddress() (address string, release func(), err error) {
-	const first, last, tries = 15000, 30000, 1000
-	for range tries {
-		address := fmt.Sprintf("127.0.0.1:%d", first+rand.IntN(last-first))
-		claim, err := net.ListenPacket("udp", address)
-		if err != nil {
-			continue
-		}
-		if l, err := net.Listen("tcp", address); err == nil {
-			return address, func() { _ = claim.Close() }, l.Close()
-		}
-		_ = claim.Close()
-	}
-	return "", nil, fmt.Errorf("no free port between %d and %d", first, last)
-}
-
-// command returns one of reprise, without the variables that are meant for the user's own cluster.
-func (c *Cluster) command(ctx context.Context, args ...string) *exec.Cmd {
-	command := exec.CommandContext(ctx, c.binary, args...)
-	command.Env = slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "REPRISE_") })
-	return command
 }

@@ -6,13 +6,11 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
-	"os/exec"
-	"slices"
-	"strings"
 	"syscall"
 	"time"
 
 	"github.com/reprise-mq/reprise/broker/meta"
+	"github.com/reprise-mq/reprise/cmd/internal/launch"
 )
 
 // node is one "reprise serve", over all its restarts. One goroutine at a time may use it.
@@ -22,9 +20,8 @@ type node struct {
 	id            int
 	address, data string
 
-	// process is nil while the node is meant to be down. ended is closed when it has ended.
-	process *exec.Cmd
-	ended   chan struct{}
+	// process is nil while the node is meant to be down.
+	process *launch.Process
 	// failure is the first end that no fault explains. The node stays down after it.
 	failure error
 }
@@ -34,22 +31,14 @@ func (n *node) start(ctx context.Context, flags ...string) error {
 	if n.failure != nil {
 		return nil // Close reports it
 	}
-	log, err := os.OpenFile(n.data+".log", os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o666)
+	args := launch.ServeArgs(n.data, n.address, append([]string{"--insecure"}, flags...)...)
+	err := n.Do(func() (err error) {
+		n.process, err = launch.Start(launch.Command(context.Background(), n.cluster.binary, args...), n.data+".log")
+		return err
+	})
 	if err != nil {
 		return err
 	}
-	defer log.Close()
-	process := n.cluster.command(context.Background(), slices.Concat([]string{"serve", "--data", n.data, "--listen", n.address, "--insecure"}, flags)...)
-	process.Stdout, process.Stderr = log, log
-	if err := n.Do(func() error { return startInGroup(process, n.cluster.guard.Process.Pid) }); err != nil {
-		return err
-	}
-	ended := make(chan struct{})
-	n.process, n.ended = process, ended
-	go func() {
-		_ = process.Wait() // ProcessState has the exit status
-		close(ended)
-	}()
 	return n.await(ctx, "listen", func(ctx context.Context) error {
 		conn, err := n.dial(ctx, "tcp", n.address)
 		if err == nil {
@@ -63,19 +52,17 @@ func (n *node) start(ctx context.Context, flags ...string) error {
 func (n *node) await(ctx context.Context, what string, try func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	for {
+	return launch.Retry(ctx, func() error {
 		err := try(ctx)
 		if err == nil {
 			return nil
 		}
-		select {
-		case <-time.After(50 * time.Millisecond):
-		case <-n.ended:
+		if !n.process.Running() {
+			cancel()
 			return fmt.Errorf("node %d has ended before it could %s", n.id, what)
-		case <-ctx.Done():
-			return fmt.Errorf("wait for node %d to %s: %w", n.id, what, err)
 		}
-	}
+		return fmt.Errorf("wait for node %d to %s: %w", n.id, what, err)
+	})
 }
 
 // checkJoined returns an error until the node is a member, with a vote if the meta group needs one.
@@ -84,7 +71,8 @@ func (n *node) checkJoined(ctx context.Context) error {
 		Nodes []struct{}
 		Meta  struct{ Voters int } `json:"meta_group"`
 	}
-	out, err := n.cluster.hub.output(n.cluster.command(ctx, "cluster", "status", "--json", "--bootstrap", n.address))
+	ask := launch.Command(ctx, n.cluster.binary, "cluster", "status", "--json", "--bootstrap", n.address)
+	out, err := n.cluster.hub.output(ask)
 	if err := cmp.Or(err, json.Unmarshal(out, &status)); err != nil {
 		return err
 	}
@@ -97,7 +85,7 @@ func (n *node) checkJoined(ctx context.Context) error {
 // signal does nothing to a node that has ended. The next stop finds that out.
 func (n *node) signal(s os.Signal) {
 	if n.process != nil {
-		_ = n.process.Process.Signal(s)
+		_ = n.process.Command.Process.Signal(s)
 	}
 }
 
@@ -106,11 +94,11 @@ func (n *node) stop(s syscall.Signal) {
 	if n.process == nil {
 		return
 	}
-	process := n.process
-	n.process = nil
+	process := n.process.Command
+	defer func() { n.process = nil }()
 	missed := process.Process.Signal(s) != nil
 	late := time.AfterFunc(patience, func() { _ = process.Process.Kill() })
-	<-n.ended
+	<-n.process.Ended
 	switch state := process.ProcessState; {
 	case !late.Stop():
 		n.fail(fmt.Sprintf("did not stop within %v", patience))
@@ -123,7 +111,5 @@ func (n *node) stop(s syscall.Signal) {
 
 func (n *node) fail(how string) {
 	const shown = 30
-	log, _ := os.ReadFile(n.data + ".log") // the failure counts without it
-	lines := strings.Split(strings.TrimSpace(string(log)), "\n")
-	n.failure = fmt.Errorf("node %d %s; %s.log ends with:\n%s", n.id, how, n.data, strings.Join(lines[max(0, len(lines)-shown):], "\n"))
+	n.failure = fmt.Errorf("node %d %s; %s.log ends with:\n%s", n.id, how, n.data, n.process.LastLines(shown))
 }

@@ -3,6 +3,7 @@
 package processtest
 
 import (
+	"context"
 	"fmt"
 	"io"
 	"net/http"
@@ -10,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/reprise-mq/reprise/cmd/internal/localcluster"
+	"github.com/reprise-mq/reprise/cmd/internal/launch"
 )
 
 // Patience is how long a test waits for a condition before it fails. It only prevents hangs, and
@@ -21,22 +22,18 @@ const Patience = time.Minute
 // than Patience.
 func Await(t *testing.T, what string, done func() error) {
 	t.Helper()
-	const pause = 20 * time.Millisecond
-	for begun := time.Now(); ; time.Sleep(pause) {
-		err := done()
-		if err == nil {
-			return
-		}
-		if time.Since(begun) > Patience {
-			t.Fatalf("after %v still not: %s: %v", Patience, what, err)
-		}
+	// Not t.Context, which has ended when a cleanup waits.
+	ctx, cancel := context.WithTimeout(context.Background(), Patience)
+	defer cancel()
+	if err := launch.Retry(ctx, done); err != nil {
+		t.Fatalf("after %v still not: %s: %v", Patience, what, err)
 	}
 }
 
 // FreeAddress returns a TCP address that no other test uses until this test ends.
 func FreeAddress(t *testing.T) string {
 	t.Helper()
-	address, release, err := localcluster.ClaimAddress()
+	address, release, err := launch.ClaimAddress()
 	if err != nil {
 		t.Fatal(err)
 	}

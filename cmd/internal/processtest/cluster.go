@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/reprise-mq/reprise/broker/client"
+	"github.com/reprise-mq/reprise/cmd/internal/launch"
 )
 
 // Cluster is a set of nodes, each in its own process.
@@ -123,7 +124,7 @@ func (c *Cluster) explain() {
 // Serve starts a node's process, and does not wait for it.
 func (c *Cluster) Serve(n *Node, flags ...string) {
 	c.T.Helper()
-	args := slices.Concat([]string{"serve", "--data", n.Data, "--listen", n.Address}, c.Setup.Every, flags)
+	args := launch.ServeArgs(n.Data, n.Address, slices.Concat(c.Setup.Every, flags)...)
 	n.Process = n.Program.Start(c.T, n.Data+".log", args...)
 }
 

@@ -11,7 +11,7 @@ import (
 // CapMemory limits the writable memory that the process may map. A Go program that needs more crashes.
 func (p *Process) CapMemory(bytes uint64) {
 	p.t.Helper()
-	if err := unix.Prlimit(p.command.Process.Pid, unix.RLIMIT_DATA, &unix.Rlimit{Cur: bytes, Max: bytes}, nil); err != nil {
+	if err := unix.Prlimit(p.Command.Process.Pid, unix.RLIMIT_DATA, &unix.Rlimit{Cur: bytes, Max: bytes}, nil); err != nil {
 		p.t.Fatal(err)
 	}
 }
@@ -19,7 +19,7 @@ func (p *Process) CapMemory(bytes uint64) {
 // PeakMemory returns the most resident memory that the running process has had, in bytes.
 func (p *Process) PeakMemory() uint64 {
 	p.t.Helper()
-	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", p.command.Process.Pid))
+	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", p.Command.Process.Pid))
 	var kibibytes uint64
 	if _, peak, _ := strings.Cut(string(status), "VmHWM:"); err == nil {
 		_, err = fmt.Sscan(peak, &kibibytes)

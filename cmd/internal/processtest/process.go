@@ -3,25 +3,20 @@
 package processtest
 
 import (
-	"cmp"
 	"errors"
-	"io"
-	"os"
 	"os/exec"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/reprise-mq/reprise/cmd/internal/launch"
 )
 
 // Process is a command that runs in the background.
 type Process struct {
-	t       *testing.T
-	command *exec.Cmd
-	// log is the file with the process's output and errors.
-	log string
-	// exited is closed when the process has ended.
-	exited chan struct{}
+	*launch.Process
+	t *testing.T
 	// awaited: the test has ended the process, or has waited for its end.
 	awaited bool
 }
@@ -31,29 +26,18 @@ type Process struct {
 // is killed.
 func Launch(t *testing.T, log string, command *exec.Cmd) *Process {
 	t.Helper()
-	out, err := os.OpenFile(log, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
+	command.SysProcAttr = ownGroup
+	started, err := launch.Start(command, log)
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer out.Close()
-	command.Stdout, command.Stderr = cmp.Or[io.Writer](command.Stdout, out), out
-	start(t, command)
-	p := &Process{t: t, command: command, log: log, exited: make(chan struct{})}
-	go func() {
-		_ = command.Wait() // ProcessState has the exit status
-		close(p.exited)
-	}()
+	p := &Process{Process: started, t: t}
 	t.Cleanup(p.Kill)
 	return p
 }
 
-func start(t *testing.T, command *exec.Cmd) {
-	t.Helper()
-	command.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
-	if err := command.Start(); err != nil {
-		t.Fatal(err)
-	}
-}
+// ownGroup replaces the guard of package launch. Each command leads a process group, so that Kill reaches its children.
+var ownGroup = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
 
 // Kill sends SIGKILL to the process and its children, and returns when the process is gone.
 func (p *Process) Kill() {
@@ -61,10 +45,10 @@ func (p *Process) Kill() {
 	if !p.Running() {
 		return
 	}
-	if err := syscall.Kill(-p.command.Process.Pid, syscall.SIGKILL); err != nil && !errors.Is(err, syscall.ESRCH) {
-		p.t.Errorf("kill -9 %d: %v", p.command.Process.Pid, err)
+	if err := syscall.Kill(-p.Command.Process.Pid, syscall.SIGKILL); err != nil && !errors.Is(err, syscall.ESRCH) {
+		p.t.Errorf("kill -9 %d: %v", p.Command.Process.Pid, err)
 	}
-	<-p.exited
+	<-p.Ended
 }
 
 // Terminate sends SIGTERM, like a service manager, and returns the exit code.
@@ -83,7 +67,7 @@ func (p *Process) End(s syscall.Signal) int {
 // Signal sends a signal. The test fails if the process has ended before.
 func (p *Process) Signal(s syscall.Signal) {
 	p.t.Helper()
-	if err := p.command.Process.Signal(s); err != nil {
+	if err := p.Command.Process.Signal(s); err != nil {
 		p.t.Errorf("%v: %v", s, err)
 	}
 }
@@ -93,37 +77,12 @@ func (p *Process) Wait() int {
 	p.t.Helper()
 	p.awaited = true
 	select {
-	case <-p.exited:
-		return p.command.ProcessState.ExitCode()
+	case <-p.Ended:
+		return p.Command.ProcessState.ExitCode()
 	case <-time.After(Patience):
-		p.t.Fatalf("%q still runs after %v; it printed:\n%s", p.command.Args, Patience, p.Printed())
+		p.t.Fatalf("%q still runs after %v; it printed:\n%s", p.Command.Args, Patience, p.Printed())
 		return -1
 	}
-}
-
-// Running reports whether the process has not ended yet.
-func (p *Process) Running() bool {
-	select {
-	case <-p.exited:
-		return false
-	default:
-		return true
-	}
-}
-
-// Printed returns the process's log so far.
-func (p *Process) Printed() string {
-	data, err := os.ReadFile(p.log)
-	if err != nil {
-		return err.Error()
-	}
-	return string(data)
-}
-
-// LastLines returns the last n lines of the process's log.
-func (p *Process) LastLines(n int) string {
-	all := strings.Split(strings.TrimSpace(p.Printed()), "\n")
-	return strings.Join(all[max(0, len(all)-n):], "\n")
 }
 
 // Outcome is the exit code, standard output and standard error of a command that has ended.
@@ -138,7 +97,10 @@ func Run(t *testing.T, command *exec.Cmd, input string) Outcome {
 	const limit = 5 * Patience // longer than any wait of a command, and than 20 seeds on a busy machine
 	var out, errs strings.Builder
 	command.Stdin, command.Stdout, command.Stderr = strings.NewReader(input), &out, &errs
-	start(t, command)
+	command.SysProcAttr = ownGroup
+	if err := command.Start(); err != nil {
+		t.Fatal(err)
+	}
 	late := time.AfterFunc(limit, func() { _ = command.Process.Kill() })
 	_ = command.Wait() // ProcessState has the exit status
 	if !late.Stop() {
