@@ -44,11 +44,14 @@ func (r *Replica) holdCommit(m *raftpb.Message) bool {
 	if !r.cfg.HoldCommits {
 		return false
 	}
+
 	r.dropHeldCommit(m.GetTo())
 	if len(m.GetEntries()) > 0 || !r.isCommand(api.Index(m.GetCommit())) {
 		return false
 	}
-	if to := api.ReplicaID(m.GetTo()); r.promptCommits[to] > 0 {
+
+	to := api.ReplicaID(m.GetTo())
+	if r.promptCommits[to] > 0 {
 		r.promptCommits[to]--
 		return false
 	}

@@ -34,20 +34,28 @@ type directWrites struct {
 // stops at the first entry that belongs in the next segment, or may end this one
 // earlier.
 func (d *directWrites) write(u *journal.Update) {
-	if d.cfg.DirectBytes == 0 || d.cuts > 0 || d.store == nil || !slices.ContainsFunc(u.Entries, d.isLarge) {
+	possible := d.cfg.DirectBytes != 0 && d.cuts == 0 && d.store != nil
+	if !possible || !slices.ContainsFunc(u.Entries, d.isLarge) {
 		return
 	}
 	first := api.Index(u.Entries[0].GetIndex())
 	if first > d.store.Last()+api.Index(d.cfg.Limits.EntriesAhead) {
 		return
 	}
+
+	// An entry's place in the segment depends on all entries before it that are not applied yet.
+	unapplied := d.image.Entries(d.store.Last()+1, first, math.MaxUint64)
 	gap := int64(0)
-	for _, e := range append(d.image.Entries(d.store.Last()+1, first, math.MaxUint64), u.Entries...) {
+	for _, e := range append(unapplied, u.Entries...) {
 		if d.store.FullAfter(gap, d.machine.SegmentBytes()) || !d.keepsSegmentBytes(e) {
 			return
 		}
-		if index := api.Index(e.GetIndex()); index >= first && d.isLarge(e) && d.cfg.Journal.RequestExtents(d.store) {
-			u.Extents, u.Holder = append(u.Extents, journal.Extent(d.store.WriteAhead(index, gap, e.GetData(), raftentry.Sum(e)))), d.store
+		index := api.Index(e.GetIndex())
+		isNewAndLarge := index >= first && d.isLarge(e)
+		if isNewAndLarge && d.cfg.Journal.RequestExtents(d.store) {
+			extent := d.store.WriteAhead(index, gap, e.GetData(), raftentry.Sum(e))
+			u.Extents = append(u.Extents, journal.Extent(extent))
+			u.Holder = d.store
 		}
 		gap += segment.FrameBytes(e.GetData())
 	}
@@ -68,23 +76,29 @@ func (d *directWrites) replacedBy(entries []*raftpb.Entry) bool {
 	return len(entries) > 0 && d.store != nil && api.Index(entries[0].GetIndex()) <= d.store.LastAhead()
 }
 
-// persistAndCut gives the journal an update that replaces directly written entries. After the
-// update is synced, no extent refers to the old data, and persistAndCut cuts it off the segment.
+// persistAndCut gives the journal an update that replaces directly written entries. It then cuts
+// their data off the segment.
 func persistAndCut(r *Replica, u journal.Update, responses []*raftpb.Message) {
-	d, store, from := &r.direct, r.store, api.Index(u.Entries[0].GetIndex())
+	d := &r.direct
+	store := r.store
+	from := api.Index(u.Entries[0].GetIndex())
 	r.traceEvent(trace.Mark, "direct write replaced", from)
+
 	d.cuts++
 	cut := func(err error) {
 		if err != nil {
 			r.cfg.Host.Fail(err)
 			return
 		}
-		if d.cuts--; d.cuts == 0 {
+		d.cuts--
+		if d.cuts == 0 {
 			held := d.held
 			d.held = nil
 			r.sendResponses(held)
 		}
 	}
+
+	// The cut waits for the sync, because until then the journal on the disk still refers to the old data.
 	written := r.journalAfter(&u)
 	r.cfg.Journal.Append(u, func() {
 		r.synced.advance(written)

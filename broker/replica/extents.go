@@ -44,8 +44,12 @@ func recoverExtents(cfg Config, image *journal.Image, onRepair, done func()) {
 		return
 	}
 	x := &extentRecovery{
-		cfg: cfg, log: logIn(cfg, image.Folder), extents: slices.Clone(extents), onRepair: onRepair, done: done,
-		entries: slices.Clone(image.Entries(extents[0].Index, image.Last()+1, math.MaxUint64)),
+		cfg:      cfg,
+		log:      logIn(cfg, image.Folder),
+		extents:  slices.Clone(extents),
+		onRepair: onRepair,
+		done:     done,
+		entries:  slices.Clone(image.Entries(extents[0].Index, image.Last()+1, math.MaxUint64)),
 	}
 	x.load()
 }
@@ -82,7 +86,8 @@ func (x *extentRecovery) load() {
 func (x *extentRecovery) copy(have []byte) {
 	extent := segment.Extent(x.extents[0])
 	length := int(min(extent.Length-int64(len(have)), int64(x.cfg.CopyBytes())))
-	x.cfg.Copier.CopyFromAny(x.cfg.Group, x.attempt, extent.Segment, extent.Position+int64(len(have)), length, func(data []byte, err error) {
+	at := extent.Position + int64(len(have))
+	x.cfg.Copier.CopyFromAny(x.cfg.Group, x.attempt, extent.Segment, at, length, func(data []byte, err error) {
 		have = append(have, data...)
 		switch {
 		case x.cancelled():
@@ -113,14 +118,18 @@ func (x *extentRecovery) retryLater(refused bool) {
 // entries, now with their data, to the journal.
 func (x *extentRecovery) found(data []byte) {
 	at := x.extents[0].Index - api.Index(x.entries[0].GetIndex())
+	// The entry belongs to the journal's image, whose entries must not be changed.
 	x.entries[at] = proto.CloneOf(x.entries[at])
 	x.entries[at].Data = data
-	x.failures, x.refusals = 0, 0
+	x.failures = 0
+	x.refusals = 0
 	if len(x.extents) > 1 {
 		x.extents = x.extents[1:]
 		x.load()
 		return
 	}
+
+	// Opening the log cuts the data off the segment, so that must wait until the journal has synced its copy.
 	x.cfg.Trace(trace.Event{Level: trace.Mark, Name: "direct writes recovered", Group: x.cfg.Group})
 	x.cfg.Journal.Append(journal.Update{Group: x.cfg.Group, Entries: x.entries}, func() {
 		if !x.cancelled() {
@@ -132,7 +141,11 @@ func (x *extentRecovery) found(data []byte) {
 func (x *extentRecovery) warn(name string) {
 	extent := x.extents[0]
 	x.cfg.Trace(trace.Event{
-		Level: trace.Warn, Name: name, Group: x.cfg.Group, Replica: x.cfg.ID,
-		Index: extent.Segment, File: segment.File{Segment: extent.Segment}.Name(x.log.Folder),
+		Level:   trace.Warn,
+		Name:    name,
+		Group:   x.cfg.Group,
+		Replica: x.cfg.ID,
+		Index:   extent.Segment,
+		File:    segment.File{Segment: extent.Segment}.Name(x.log.Folder),
 	})
 }

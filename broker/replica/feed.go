@@ -62,12 +62,15 @@ func (r *Replica) endOldFeeds() {
 
 // progressOf returns what this replica knows of a member, if it leads in the given term.
 func (r *Replica) progressOf(id, term uint64) (progress tracker.Progress, ok bool) {
-	if s := r.raft.BasicStatus(); r.closed || s.RaftState != raft.StateLeader || s.GetTerm() != term {
+	status := r.raft.BasicStatus()
+	leadsInTerm := status.RaftState == raft.StateLeader && status.GetTerm() == term
+	if r.closed || !leadsInTerm {
 		return progress, false
 	}
 	r.raft.WithProgress(func(peer uint64, _ raft.ProgressType, p tracker.Progress) {
 		if peer == id {
-			progress, ok = p, true
+			progress = p
+			ok = true
 		}
 	})
 	return progress, ok
@@ -77,7 +80,10 @@ func (r *Replica) progressOf(id, term uint64) (progress tracker.Progress, ok boo
 func (r *Replica) stepAnswer(m *raftpb.Message) {
 	misses := r.misses
 	r.step(m)
-	from, term, answersAppend := m.GetFrom(), m.GetTerm(), m.GetType() == raftpb.MsgAppResp
+
+	from := m.GetFrom()
+	term := m.GetTerm()
+	answersAppend := m.GetType() == raftpb.MsgAppResp
 	f := r.feedOf(from, term)
 	if f != nil && m.GetReject() {
 		r.endFeed(from)
@@ -89,12 +95,14 @@ func (r *Replica) stepAnswer(m *raftpb.Message) {
 	if f != nil {
 		f.silent = 0
 	}
+
+	acknowledges := answersAppend && !m.GetReject()
 	switch {
-	case f != nil && answersAppend && !m.GetReject():
+	case f != nil && acknowledges:
 		f.inflight.FreeLE(m.GetIndex())
 		f.sent = max(f.sent, m.GetIndex())
 		r.awaitTurn(f)
-	case r.misses != misses && (!answersAppend || m.GetReject()):
+	case r.misses != misses && !acknowledges:
 		// raft wanted to probe the follower, but sends nothing if the entries are on disk.
 		if p, ok := r.progressOf(from, term); ok {
 			r.sendAppend(r.newAppend(from, p.Next-1, nil), nil)
@@ -109,10 +117,18 @@ func (r *Replica) beginFeed(to, term uint64) *feed {
 	if !ok || p.State != tracker.StateReplicate || link == nil {
 		return nil
 	}
+
 	r.endOldFeeds()
 	limits := r.cfg.Limits
-	f := &feed{to: to, term: term, link: link, sent: p.Match, inflight: tracker.NewInflights(limits.InflightMessages, uint64(limits.InflightBytes))}
-	f.repeats, r.feeds = uint64(r.image.Last()), append(r.feeds, f)
+	f := &feed{
+		to:       to,
+		term:     term,
+		link:     link,
+		sent:     p.Match,
+		repeats:  uint64(r.image.Last()),
+		inflight: tracker.NewInflights(limits.InflightMessages, uint64(limits.InflightBytes)),
+	}
+	r.feeds = append(r.feeds, f)
 	return f
 }
 
@@ -126,10 +142,12 @@ func (r *Replica) sendAppend(m *raftpb.Message, later []*raftpb.Message) {
 	f := r.feedOf(m.GetTo(), m.GetTerm())
 	isNewer := func(l *raftpb.Message) bool { return l.GetType() == raftpb.MsgApp && l.GetTo() == m.GetTo() }
 	switch {
-	case api.Term(m.GetTerm()) != r.image.Hard.Term: // the journal may have another leader's entries by now
+	case api.Term(m.GetTerm()) != r.image.Hard.Term:
+		// The append is of an earlier term, and the journal may have another leader's entries by now.
 	case f == nil:
 		r.sendProbe(m)
 	case f.waiting || slices.ContainsFunc(later, isNewer):
+		// The feed's turn, or the later append, sends these entries too.
 	default:
 		r.feedNow(f, m)
 	}
@@ -144,6 +162,7 @@ func (r *Replica) feedNow(f *feed, m *raftpb.Message) {
 		r.feed(f, r.newAppend(f.to, f.sent, entries))
 		r.awaitTurn(f)
 	case r.awaitTurn(f):
+		// The entries follow in the feed's turn.
 	case len(m.Entries) == 0 && m.GetIndex() == f.sent:
 		r.feed(f, m)
 	case r.canFeed(f):
@@ -163,7 +182,8 @@ func (r *Replica) unsent(f *feed, bytes int) []*raftpb.Entry {
 func (r *Replica) sendProbe(m *raftpb.Message) {
 	first := api.Index(m.GetIndex() + 1)
 	entries := r.image.Entries(first, first+api.Index(len(m.Entries)), uint64(r.cfg.Limits.MessageBytes))
-	link, bytes := r.cfg.Links.To(r.cfg.Group, api.ReplicaID(m.GetTo())), peerbatch.AppendBytes(entries)
+	link := r.cfg.Links.To(r.cfg.Group, api.ReplicaID(m.GetTo()))
+	bytes := peerbatch.AppendBytes(entries)
 	if link == nil || !link.IsSmall(bytes) || !link.Admits(bytes) {
 		entries = nil
 	}
@@ -177,7 +197,8 @@ func (r *Replica) sendProbe(m *raftpb.Message) {
 func (r *Replica) verify(entries []*raftpb.Entry) {
 	for _, e := range entries {
 		if raftentry.IsDamaged(e) {
-			r.cfg.Host.Fail(fmt.Errorf("entry %d of group %d has changed in memory; test the machine's memory", e.GetIndex(), r.cfg.Group))
+			r.cfg.Host.Fail(fmt.Errorf("entry %d of group %d has changed in memory; test the machine's memory",
+				e.GetIndex(), r.cfg.Group))
 		}
 	}
 }
@@ -186,7 +207,8 @@ func (r *Replica) verify(entries []*raftpb.Entry) {
 func (r *Replica) fitMessage(entries []*raftpb.Entry) int {
 	room := min(r.cfg.Limits.MessageBytes, r.cfg.Limits.LargeEntryBytes)
 	for i, e := range entries {
-		if room -= len(e.Data); room < 0 {
+		room -= len(e.Data)
+		if room < 0 {
 			return max(i, 1)
 		}
 	}
@@ -196,7 +218,8 @@ func (r *Replica) fitMessage(entries []*raftpb.Entry) int {
 // feed gives the link the append that follows f.sent, and returns its size.
 func (r *Replica) feed(f *feed, m *raftpb.Message) int {
 	bytes := peerbatch.AppendBytes(m.Entries)
-	if mustBeReal(m.Entries); f.sent < f.repeats {
+	mustBeReal(m.Entries)
+	if f.sent < f.repeats {
 		r.verify(m.Entries)
 	}
 	if len(m.Entries) > 0 {
@@ -212,7 +235,8 @@ func (r *Replica) feed(f *feed, m *raftpb.Message) int {
 // awaitTurn queues a feed at its link if it can send further entries. It reports whether the feed waits.
 func (r *Replica) awaitTurn(f *feed) bool {
 	if !f.waiting && f.sent < uint64(r.image.Last()) && !f.inflight.Full() {
-		class, urgent := r.classOf(f), r.cfg.Group == api.MetaGroup || r.raft.BasicStatus().LeadTransferee == f.to
+		class := r.classOf(f)
+		urgent := r.cfg.Group == api.MetaGroup || r.raft.BasicStatus().LeadTransferee == f.to
 		f.waiting = true
 		f.link.Await(class, urgent, func(bytes int, done func(int)) { r.takeTurn(f, class, bytes, done) })
 	}
@@ -224,7 +248,8 @@ func (r *Replica) classOf(f *feed) flow.Class {
 		return flow.CatchUp
 	}
 	next := r.unsent(f, f.link.ShortBytes())
-	if f.sent+uint64(len(next)) == uint64(r.image.Last()) && peerbatch.AppendBytes(next) < f.link.ShortBytes() {
+	reachesEnd := f.sent+uint64(len(next)) == uint64(r.image.Last())
+	if reachesEnd && peerbatch.AppendBytes(next) < f.link.ShortBytes() {
 		return flow.Short
 	}
 	return flow.Live
@@ -245,15 +270,18 @@ func (r *Replica) takeTurn(f *feed, class flow.Class, bytes int, done func(int))
 	send := func(entries []*raftpb.Entry, err error) {
 		sent := 0
 		// After an error, the answer to the next heartbeat brings another turn.
-		if f.waiting = false; r.canFeed(f) && err == nil {
+		f.waiting = false
+		if r.canFeed(f) && err == nil {
 			for len(entries) > 0 && entries[0].GetIndex() == f.sent+1 && !f.inflight.Full() {
 				n := r.fitMessage(entries)
-				sent, entries = sent+r.feed(f, r.newAppend(f.to, f.sent, entries[:n:n])), entries[n:]
+				sent += r.feed(f, r.newAppend(f.to, f.sent, entries[:n:n]))
+				entries = entries[n:]
 			}
 			r.awaitTurn(f)
 		}
 		done(sent)
 	}
+
 	switch {
 	case !r.canFeed(f):
 		done(0)
@@ -274,9 +302,20 @@ func (r *Replica) newAppend(to, after uint64, entries []*raftpb.Entry) *raftpb.M
 	if err != nil { // the entry is in no Ready yet, so it is this leader's
 		logTerm = uint64(hard.Term)
 	}
+
+	// The message's fields are pointers. One struct holds all their values, which takes a single allocation.
 	v := &struct {
 		kind                                   raftpb.MessageType
 		from, to, term, index, logTerm, commit uint64
 	}{raftpb.MsgApp, uint64(r.cfg.ID), to, uint64(hard.Term), after, logTerm, uint64(hard.Commit)}
-	return &raftpb.Message{Type: &v.kind, From: &v.from, To: &v.to, Term: &v.term, Index: &v.index, LogTerm: &v.logTerm, Commit: &v.commit, Entries: entries}
+	return &raftpb.Message{
+		Type:    &v.kind,
+		From:    &v.from,
+		To:      &v.to,
+		Term:    &v.term,
+		Index:   &v.index,
+		LogTerm: &v.logTerm,
+		Commit:  &v.commit,
+		Entries: entries,
+	}
 }

@@ -37,6 +37,7 @@ func (r *Replica) Reconcile(want Membership) (settled bool) {
 		r.leaveJoint()
 		return false
 	}
+
 	changes := r.nextChange(want)
 	if len(changes) == 0 {
 		return sameMembers(r.conf, want)
@@ -44,6 +45,7 @@ func (r *Replica) Reconcile(want Membership) (settled bool) {
 	if r.changesVoters(changes) && !r.provesMajority(want) {
 		return false
 	}
+
 	if removesVoter(changes, r.cfg.ID) {
 		// This replica is to be removed, so another replica must lead first. If no other replica
 		// can lead yet, the change only adds the wanted voters, and one of them can lead
@@ -52,11 +54,14 @@ func (r *Replica) Reconcile(want Membership) (settled bool) {
 			r.Transfer(to)
 			return false
 		}
-		changes = slices.DeleteFunc(changes, func(c *raftpb.ConfChangeSingle) bool { return c.GetType() != raftpb.ConfChangeAddNode })
+		changes = slices.DeleteFunc(changes, func(c *raftpb.ConfChangeSingle) bool {
+			return c.GetType() != raftpb.ConfChangeAddNode
+		})
 		if len(changes) == 0 {
 			return false
 		}
 	}
+
 	_ = r.raft.ProposeConfChange(&raftpb.ConfChangeV2{
 		Transition: raftpb.ConfChangeTransitionAuto.Enum(),
 		Changes:    changes,
@@ -98,12 +103,14 @@ func (r *followers) HasMembers(m Membership) bool {
 
 // nextChange returns the configuration change to propose next, or nil if there is none.
 func (r *followers) nextChange(want Membership) []*raftpb.ConfChangeSingle {
-	voters, learners := ids(r.conf.GetVoters()), ids(r.conf.GetLearners())
+	voters := ids(r.conf.GetVoters())
+	learners := ids(r.conf.GetLearners())
 	for _, id := range slices.Concat(want.Voters, want.Learners) {
 		if !slices.Contains(voters, id) && !slices.Contains(learners, id) {
 			return singleChange(raftpb.ConfChangeAddLearnerNode, id)
 		}
 	}
+
 	var changes []*raftpb.ConfChangeSingle
 	for _, id := range want.Voters {
 		if !slices.Contains(voters, id) {
@@ -169,7 +176,8 @@ func (r *followers) Settled() bool {
 	last := r.image.Last()
 	settled := r.Serves() && r.Applied() == last && r.raft.BasicStatus().LeadTransferee == raft.None
 	r.raft.WithProgress(func(_ uint64, _ raft.ProgressType, p tracker.Progress) {
-		settled = settled && p.State == tracker.StateReplicate && p.RecentActive && api.Index(p.Match) == last
+		upToDate := p.State == tracker.StateReplicate && p.RecentActive && api.Index(p.Match) == last
+		settled = settled && upToDate
 	})
 	return settled
 }
@@ -181,8 +189,11 @@ const commitSampleTicks = electionTicks / 2
 
 // sampleCommit notes the commit index every commitSampleTicks.
 func (r *followers) sampleCommit(ticks int) {
-	if r.sampleAge += ticks; r.sampleAge >= commitSampleTicks {
-		r.earlier, r.latest, r.sampleAge = r.latest, r.commitIndex(), 0
+	r.sampleAge += ticks
+	if r.sampleAge >= commitSampleTicks {
+		r.earlier = r.latest
+		r.latest = r.commitIndex()
+		r.sampleAge = 0
 	}
 }
 
@@ -243,7 +254,9 @@ func applyConfChange(conf *raftpb.ConfState, change raftpb.ConfChangeI) (*raftpb
 	if err != nil {
 		return nil, err
 	}
-	changer.Tracker.Config, changer.Tracker.Progress = cfg, progress
+	changer.Tracker.Config = cfg
+	changer.Tracker.Progress = progress
+
 	v2 := change.AsV2()
 	if v2.LeaveJoint() {
 		cfg, progress, err = changer.LeaveJoint()
@@ -255,6 +268,51 @@ func applyConfChange(conf *raftpb.ConfState, change raftpb.ConfChangeI) (*raftpb
 	if err != nil {
 		return nil, err
 	}
-	changer.Tracker.Config, changer.Tracker.Progress = cfg, progress
+	changer.Tracker.Config = cfg
+	changer.Tracker.Progress = progress
 	return changer.Tracker.ConfState(), nil
+}
+
+// A candidate may not know that the removal of a voter is committed, for example because it lost its
+// commit index in a power failure. It then needs that voter. If the removed voter has the longer log, it
+// refuses, and it may not campaign itself, so the group would never have a leader again.
+//
+// So a replica without a vote says in its refusals which entry took the vote away. raft does not use
+// Commit and LogTerm in these messages, and older releases ignore them.
+
+func isRefusedVote(m *raftpb.Message) bool {
+	return m.GetReject() && (m.GetType() == raftpb.MsgPreVoteResp || m.GetType() == raftpb.MsgVoteResp)
+}
+
+// tellRemoval adds the last change of the configuration to a refusal, if this replica has no vote.
+func (r *Replica) tellRemoval(refusal *raftpb.Message) {
+	id := uint64(r.cfg.ID)
+	if slices.Contains(r.conf.GetVoters(), id) || slices.Contains(r.conf.GetVotersOutgoing(), id) {
+		return
+	}
+	if term, err := (storage{r}).Term(uint64(r.confIndex)); err == nil {
+		refusal.Commit = new(uint64(r.confIndex))
+		refusal.LogTerm = &term
+	}
+}
+
+// learnRemoval commits the entry that a refusal names, if this replica has it.
+func (r *Replica) learnRemoval(refusal *raftpb.Message) {
+	status := r.raft.BasicStatus()
+	leaderlessInTerm := status.Lead == raft.None && status.GetTerm() == refusal.GetTerm()
+	if !leaderlessInTerm || status.GetCommit() >= refusal.GetCommit() {
+		return
+	}
+
+	// raft takes a commit index only from a leader, so the sender counts as one for an empty append.
+	_ = r.raft.Step(&raftpb.Message{
+		Type:    raftpb.MsgApp.Enum(),
+		From:    refusal.From,
+		To:      refusal.To,
+		Term:    refusal.Term,
+		Index:   refusal.Commit,
+		LogTerm: refusal.LogTerm,
+		Commit:  refusal.Commit,
+	})
+	_ = r.raft.ForgetLeader()
 }

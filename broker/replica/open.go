@@ -34,8 +34,13 @@ func Bootstrap(cfg Config, founders []api.ReplicaID, done func(*Replica)) {
 			conf.Voters = append(conf.Voters, uint64(id))
 		}
 		store := segment.Create(logIn(cfg, folder), segment.State{
-			Index: firstIndex, Term: firstTerm, Conf: conf, Machine: cfg.Machine.Save(),
+			Index:   firstIndex,
+			Term:    firstTerm,
+			Conf:    conf,
+			Machine: cfg.Machine.Save(),
 		})
+
+		// The segment is synced before the journal refers to it, or a crash could leave a replica without its log.
 		store.Checkpoint(func(at segment.Position, err error) {
 			if err != nil {
 				cfg.Host.Fail(err)
@@ -71,6 +76,7 @@ func Join(cfg Config, done func(*Replica)) {
 // replica has a copy. If done gets an error, the node must stop.
 func Recover(cfg Config, onRepair func(), done func(*Replica, error)) {
 	o := &logOpener{cfg: cfg, attemptsLeft: openAttempts, onRepair: onRepair, done: done}
+	// Opening the log may cut off all that follows the checkpoint, so the direct writes are rescued first.
 	recoverExtents(cfg, cfg.Journal.Image(cfg.Group), o.beginRepair, o.open)
 }
 
@@ -91,12 +97,16 @@ func (o *logOpener) open() {
 	image := o.cfg.Journal.Image(o.cfg.Group)
 	removeLeftovers(o.cfg, image.Folder, func() {
 		if image.Folder == 0 {
+			// The replica has joined, and has had no snapshot yet.
 			o.done(startReplica(o.cfg, nil, 0, &raftpb.ConfState{}, 0), nil)
 			return
 		}
+
 		name := folderName(o.cfg, image.Folder)
 		r := newReplica(o.cfg, nil, image.Folder)
-		segment.Open(logIn(o.cfg, image.Folder), position(image.Checkpoint), replayer{r}, func(store *segment.Store, _ segment.Torn, err error) {
+		log := logIn(o.cfg, image.Folder)
+		checkpoint := position(image.Checkpoint)
+		segment.Open(log, checkpoint, replayer{r}, func(store *segment.Store, _ segment.Torn, err error) {
 			switch {
 			case o.cancelled():
 			case errors.Is(err, segment.ErrDamaged):
@@ -118,15 +128,19 @@ func (o *logOpener) open() {
 }
 
 // cancelled reports whether the replica was removed while its log was being repaired.
-func (o *logOpener) cancelled() bool { return o.onRepair == nil && !o.cfg.Copier.NeedsLog(o.cfg.Group) }
+func (o *logOpener) cancelled() bool {
+	repairHasBegun := o.onRepair == nil
+	return repairHasBegun && !o.cfg.Copier.NeedsLog(o.cfg.Group)
+}
 
-// syncCut syncs the truncation of the active segment; segment.Store.CutAhead says why. It syncs even
-// if Open has cut nothing, because an earlier process may have cut and died before its sync.
+// syncCut syncs the truncation of the active segment; segment.Store.CutAhead says why.
 func (o *logOpener) syncCut(store *segment.Store, then func()) {
 	if o.cfg.OnlyAppends == nil || !o.cfg.Journal.MayHaveExtents() {
 		then()
 		return
 	}
+
+	// The sync is needed even if Open has cut nothing: an earlier process may have cut and died before its sync.
 	store.SyncAhead(func(err error) {
 		switch {
 		case o.cancelled():
@@ -153,10 +167,13 @@ func (o *logOpener) repair(image *journal.Image, err error) {
 			o.cfg.Copier.RetryLater(1, o.reopen)
 			return
 		}
-		if o.attemptsLeft--; o.attemptsLeft > 0 {
+
+		o.attemptsLeft--
+		if o.attemptsLeft > 0 {
 			o.open()
 			return
 		}
+
 		if o.cfg.Group == api.MetaGroup {
 			o.done(nil, err)
 			return
@@ -171,10 +188,10 @@ func (o *logOpener) reopen() {
 	}
 }
 
-// run starts raft for a replica whose state machine has applied its whole log. Every applied entry
-// was first synced in the journal. So if the last applied entry is missing there, the journal is
-// damaged.
+// run starts raft for a replica whose state machine has applied its whole log.
 func (o *logOpener) run(r *Replica, image *journal.Image) {
+	// Every applied entry was first synced in the journal. So if the last applied entry is missing there, the
+	// journal is damaged.
 	if r.Applied() > image.Last() || r.appliedTerm > image.Hard.Term {
 		o.done(nil, fmt.Errorf("group %d: %d of term %d is applied, and the journal ends with %d of term %d: %w",
 			o.cfg.Group, r.Applied(), r.appliedTerm, image.Last(), image.Hard.Term, journal.ErrDamaged))
@@ -196,7 +213,8 @@ func (o *logOpener) reportLost(times int) {
 // startReplica creates and starts a replica whose state machine has already applied the whole log.
 func startReplica(cfg Config, store *segment.Store, folder uint64, conf *raftpb.ConfState, term api.Term) *Replica {
 	r := newReplica(cfg, store, folder)
-	r.conf, r.appliedTerm = conf, term
+	r.conf = conf
+	r.appliedTerm = term
 	r.startRaft()
 	return r
 }
@@ -204,10 +222,16 @@ func startReplica(cfg Config, store *segment.Store, folder uint64, conf *raftpb.
 func newReplica(cfg Config, store *segment.Store, folder uint64) *Replica {
 	r := &Replica{folder: folder, lastFolder: folder}
 	r.state = state{
-		cfg: cfg, machine: cfg.Machine, image: cfg.Journal.Image(cfg.Group), store: store, conf: &raftpb.ConfState{},
+		cfg:      cfg,
+		machine:  cfg.Machine,
+		image:    cfg.Journal.Image(cfg.Group),
+		store:    store,
+		conf:     &raftpb.ConfState{},
 		needPump: r.NeedPump,
 	}
-	r.followers.state, r.reads.state, r.direct.state = &r.state, &r.state, &r.state
+	r.followers.state = &r.state
+	r.reads.state = &r.state
+	r.direct.state = &r.state
 	return r
 }
 
@@ -221,7 +245,9 @@ func (p replayer) RestoreState(st segment.State) error {
 	if err := r.machine.Restore(st.Machine); err != nil {
 		return err
 	}
-	r.conf, r.confIndex, r.appliedTerm = st.Conf, cmp.Or(st.ConfIndex, st.Index), st.Term
+	r.conf = st.Conf
+	r.confIndex = cmp.Or(st.ConfIndex, st.Index)
+	r.appliedTerm = st.Term
 	r.rollDue = false
 	return nil
 }
@@ -233,11 +259,14 @@ func (p replayer) ApplyFrame(frame segment.Frame) error {
 	if frame.Type == raftpb.EntryNormal {
 		return reapply(r.machine, &frame)
 	}
+
+	// raft does not run yet, so the replica computes the configuration itself.
 	conf, err := applyConfChange(r.conf, decodeConfChange(frame))
 	if err != nil {
 		return err
 	}
-	r.conf, r.confIndex = conf, frame.Index
+	r.conf = conf
+	r.confIndex = frame.Index
 	return nil
 }
 
@@ -252,6 +281,9 @@ func (r *Replica) replayed() {
 // startRaft starts raft with what the journal and the segments hold.
 func (r *Replica) startRaft() {
 	limits := r.cfg.Limits
+	// Three settings guard against faults. Applied keeps raft from applying entries again that the replay has
+	// applied. ReadOnlySafe uses no lease, because a lease does not expire while the process is paused. Proposals
+	// are not forwarded, because the network may deliver a forwarded one twice.
 	node, err := raft.NewRawNode(&raft.Config{
 		ID:                        uint64(r.cfg.ID),
 		ElectionTick:              ElectionTicks(r.cfg.ElectionTicks),
@@ -273,11 +305,13 @@ func (r *Replica) startRaft() {
 	if err != nil {
 		panic(fmt.Sprintf("replica: raft refuses its configuration: %v", err))
 	}
+
 	r.raft = node
 	r.synced = r.journalAfter(&journal.Update{})
 	if r.store != nil {
 		r.repairOnDamage(r.store)
 	}
+
 	status := node.BasicStatus()
 	r.role = Role{State: status.RaftState, Term: api.Term(status.GetTerm())}
 	r.NeedPump()
@@ -291,7 +325,13 @@ func folderName(cfg Config, number uint64) string {
 
 // logIn returns the segment.Log for one of the replica's numbered log folders.
 func logIn(cfg Config, number uint64) segment.Log {
-	return segment.Log{Files: cfg.Files, Folder: folderName(cfg, number), Group: cfg.Group, Cache: cfg.Cache, Limits: cfg.Limits}
+	return segment.Log{
+		Files:  cfg.Files,
+		Folder: folderName(cfg, number),
+		Group:  cfg.Group,
+		Cache:  cfg.Cache,
+		Limits: cfg.Limits,
+	}
 }
 
 // clearFolder removes all files of the log with the given number, and then calls done.
@@ -328,18 +368,20 @@ func removeLeftovers(cfg Config, live uint64, done func()) {
 				done()
 				return
 			}
-			if name := entries[i].Name; name != folderName(cfg, live) {
-				cfg.Trace(trace.Event{Level: trace.Mark, Name: "leftover folder removed", Group: cfg.Group})
-				segment.RemoveAll(cfg.Files, name, func(err error) {
-					if err != nil {
-						cfg.Host.Fail(err)
-						return
-					}
-					next(i + 1)
-				})
+			name := entries[i].Name
+			if name == folderName(cfg, live) {
+				next(i + 1)
 				return
 			}
-			next(i + 1)
+
+			cfg.Trace(trace.Event{Level: trace.Mark, Name: "leftover folder removed", Group: cfg.Group})
+			segment.RemoveAll(cfg.Files, name, func(err error) {
+				if err != nil {
+					cfg.Host.Fail(err)
+					return
+				}
+				next(i + 1)
+			})
 		}
 		next(0)
 	})

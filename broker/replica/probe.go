@@ -52,9 +52,12 @@ func (r *Replica) canTakeOver(want Membership, isLive func(api.ReplicaID) bool) 
 // such probe yet, it appends one.
 func (r *Replica) probed(want Membership) bool {
 	p := &r.probe
-	if p.term == r.role.Term && p.conf == r.confIndex && p.want.Revision == want.Revision && slices.Equal(p.want.Voters, want.Voters) {
+	isCurrent := p.term == r.role.Term && p.conf == r.confIndex
+	isForWanted := p.want.Revision == want.Revision && slices.Equal(p.want.Voters, want.Voters)
+	if isCurrent && isForWanted {
 		return r.Applied() >= p.index
 	}
+
 	// The next index may go to another entry that was proposed since the last Pump. That entry has
 	// not been sent yet either, so it serves as well.
 	if r.Propose(nil) == nil {
@@ -65,7 +68,9 @@ func (r *Replica) probed(want Membership) bool {
 
 func (r *Replica) hasProbe(id api.ReplicaID) (ok bool) {
 	r.raft.WithProgress(func(peer uint64, _ raft.ProgressType, p tracker.Progress) {
-		ok = ok || peer == uint64(id) && api.Index(p.Match) >= r.probe.index
+		if peer == uint64(id) {
+			ok = api.Index(p.Match) >= r.probe.index
+		}
 	})
 	return ok
 }

@@ -67,6 +67,7 @@ func (r *reads) startReads() {
 		}
 		r.held = nil
 	}
+
 	if len(r.unsent) == 0 || !r.canConfirm() {
 		return
 	}
@@ -104,9 +105,11 @@ func (r *reads) holdRead(m *raftpb.Message) bool {
 // confirmRead handles raft's answer to a ReadIndex request. It ignores the answer if the request
 // was made before the node restarted, or has already failed.
 func (r *reads) confirmRead(state raft.ReadState) {
-	if len(state.RequestCtx) != 16 || binary.LittleEndian.Uint64(state.RequestCtx) != r.cfg.Nonce {
+	isOfThisProcess := len(state.RequestCtx) == 16 && binary.LittleEndian.Uint64(state.RequestCtx) == r.cfg.Nonce
+	if !isOfThisProcess {
 		return
 	}
+
 	number := binary.LittleEndian.Uint64(state.RequestCtx[8:])
 	for i, round := range r.unconfirmed {
 		if round.number == number {
@@ -122,6 +125,7 @@ func (r *reads) confirmRead(state raft.ReadState) {
 // releaseReads completes the reads whose read index is known and has been applied.
 func (r *reads) releaseReads() {
 	r.startReads() // a sole voter may just have applied its first entry
+
 	var late []readRound
 	ready := r.confirmed
 	r.confirmed = nil
@@ -144,6 +148,7 @@ func (r *reads) expireReads() {
 		r.unconfirmed = append(r.unconfirmed, readRound{number: r.lastRound, waiting: r.unsent})
 		r.unsent = nil
 	}
+
 	var expired []func(error)
 	r.unconfirmed, expired = r.ageRounds(r.unconfirmed, expired)
 	r.confirmed, expired = r.ageRounds(r.confirmed, expired)
@@ -168,7 +173,9 @@ func (r *reads) ageRounds(rounds []readRound, expired []func(error)) (kept []rea
 func (r *reads) FailReads() {
 	rounds := append(r.unconfirmed, r.confirmed...)
 	unsent := r.unsent
-	r.unconfirmed, r.confirmed, r.unsent = nil, nil, nil
+	r.unconfirmed = nil
+	r.confirmed = nil
+	r.unsent = nil
 	for _, round := range rounds {
 		r.answerReads(round.waiting, ErrReadLost)
 	}

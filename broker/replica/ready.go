@@ -21,12 +21,19 @@ func (r *Replica) Pump() {
 	}
 	r.dirty = false
 	r.reads.startReads()
+
 	changed := false
-	for more := r.raft.HasReady(); more; {
+	for r.raft.HasReady() {
 		ready := r.raft.Ready()
-		changed = changed || ready.SoftState != nil || !raft.IsEmptyHardState(ready.HardState)
-		more = r.handleReady(ready) && r.raft.HasReady()
+		if ready.SoftState != nil || !raft.IsEmptyHardState(ready.HardState) {
+			changed = true
+		}
+		more := r.handleReady(ready)
+		if !more {
+			break
+		}
 	}
+
 	if changed {
 		r.updateRole()
 	}
@@ -35,11 +42,6 @@ func (r *Replica) Pump() {
 
 // handleReady carries out one Ready. It returns false if the Ready held only messages for other
 // replicas, because raft then has nothing more to do.
-//
-// Vote requests wait until the candidate's own vote is durable, though raft would allow the replica
-// to send them earlier. Otherwise a candidate could win, lose power, and forget that it led in this
-// term. It could then win the same term again, and write other entries with the same indexes and
-// term.
 func (r *Replica) handleReady(ready raft.Ready) (more bool) {
 	// The journal comes first, because appends take their entries from it.
 	for _, m := range ready.Messages {
@@ -47,10 +49,12 @@ func (r *Replica) handleReady(ready raft.Ready) (more bool) {
 			r.persist(m)
 		}
 	}
+
 	more = len(ready.ReadStates) > 0
 	for _, state := range ready.ReadStates {
 		r.reads.confirmRead(state)
 	}
+
 	var votes []*raftpb.Message
 	for i, m := range ready.Messages {
 		switch m.GetType() {
@@ -67,7 +71,12 @@ func (r *Replica) handleReady(ready raft.Ready) (more bool) {
 			r.transmit(m)
 		}
 	}
+
 	if len(votes) > 0 {
+		// Vote requests wait until the candidate's own vote is durable, though raft would allow the replica to
+		// send them earlier. Otherwise a candidate could win, lose power, and forget that it led in this term.
+		// It could then win the same term again, and write other entries with the same indexes and term.
+		// The empty update writes nothing: its callback runs once all earlier updates are synced.
 		r.election.unsent++
 		r.cfg.Journal.Append(journal.Update{Group: r.cfg.Group}, func() {
 			r.election.unsent--
@@ -97,9 +106,13 @@ func (r *Replica) persist(m *raftpb.Message) {
 	if len(update.Entries) > 0 {
 		r.assertKeepsCommitted("entries are written", api.Index(update.Entries[0].GetIndex()))
 	}
+
 	responses := m.GetResponses()
-	switch snapshot := m.GetSnapshot(); {
+	snapshot := m.GetSnapshot()
+	switch {
 	case !raft.IsEmptySnap(snapshot):
+		// Until the update is synced, a crash brings the old log back. So the acknowledgement and the
+		// removal of the old log both wait for the sync.
 		replaced := r.install(snapshot, &update)
 		written := r.journalAfter(&update)
 		r.cfg.Journal.Append(update, func() {
@@ -121,20 +134,23 @@ func (r *Replica) persist(m *raftpb.Message) {
 			r.sendResponses(responses)
 		})
 	default:
+		// No response waits for this update, so the journal may put its write off.
 		r.cfg.Journal.Append(update, nil)
 	}
 }
 
-// sendResponses sends raft's acknowledgements of an update that is durable now. While persistAndCut
-// removes replaced data from a segment, the acknowledgements wait for that, too.
+// sendResponses sends raft's acknowledgements of an update that is durable now.
 func (r *Replica) sendResponses(responses []*raftpb.Message) {
 	if r.closed {
 		return
 	}
 	if r.direct.cuts > 0 {
+		// The responses would let raft apply new entries while the data that they replace is still in the
+		// segment, where a crash would bring it back. persistAndCut sends them after the cut.
 		r.direct.held = append(r.direct.held, responses...)
 		return
 	}
+
 	for _, m := range responses {
 		r.assertPromiseIsSynced(m)
 		if m.GetTo() == uint64(r.cfg.ID) {
@@ -167,6 +183,7 @@ func (r *Replica) apply(m *raftpb.Message) {
 		r.assertCanApply(e)
 		r.applyEntry(e)
 	}
+
 	r.reads.releaseReads()
 	for _, response := range m.GetResponses() {
 		r.step(response)
@@ -183,16 +200,20 @@ func (r *Replica) applyEntry(e *raftpb.Entry) {
 		Data:  e.GetData(),
 	}
 	frame.SetSum(raftentry.Sum(e))
+
 	if frame.Type == raftpb.EntryNormal {
 		frame.Count = r.machine.Apply(frame.Index, frame.Data, frame.Sum())
 		frame.Kind = r.cfg.kindOf(&frame)
 	} else {
+		// ApplyConfChange may ask for a snapshot. The log does not have this entry yet, so the log and the
+		// configuration of that snapshot would not match.
 		r.applyingConf = true
 		r.conf = r.raft.ApplyConfChange(decodeConfChange(frame))
 		r.applyingConf = false
 		r.confIndex = frame.Index
 		r.endOldFeeds()
 	}
+
 	r.noteApplied(&frame)
 	r.store.Append(frame)
 	r.rollIfFull()
@@ -225,6 +246,7 @@ func (r *Replica) rollIfFull() {
 	case !r.store.Full(r.machine.SegmentBytes()):
 		return
 	}
+
 	r.store.Roll(segment.State{
 		Index:   r.store.Last(),
 		Term:    r.appliedTerm,
@@ -238,32 +260,48 @@ func (r *Replica) rollIfFull() {
 // the waiting reads fail.
 func (r *Replica) updateRole() {
 	status := r.raft.BasicStatus()
-	now := Role{status.RaftState, api.Term(status.GetTerm()), api.ReplicaID(status.Lead)}
+	now := Role{State: status.RaftState, Term: api.Term(status.GetTerm()), Leader: api.ReplicaID(status.Lead)}
 	if now == r.role {
 		return
 	}
 	was := r.role
 	r.role = now
 	r.standIns.unapplied = 0
-	if now.Term != was.Term || now.State != was.State && now.State != raft.StatePreCandidate {
+
+	newTerm := now.Term != was.Term
+	newState := now.State != was.State
+	restartsTimer := newTerm || newState && now.State != raft.StatePreCandidate
+	if restartsTimer {
 		r.election.restart()
 	}
-	if was.State == raft.StateLeader && (now.State != raft.StateLeader || now.Term != was.Term) {
+
+	// A replica can lose its leadership and win a later term between two calls. Then both steps apply.
+	lostLeadership := was.State == raft.StateLeader && (newState || newTerm)
+	if lostLeadership {
 		r.reads.FailReads()
 		r.snapshots.sent = nil
-		r.heldCommits, r.promptCommits = nil, nil
+		r.heldCommits = nil
+		r.promptCommits = nil
 	}
-	if now.State == raft.StateLeader && (was.State != raft.StateLeader || now.Term != was.Term) {
+	wonLeadership := now.State == raft.StateLeader && (newState || newTerm)
+	if wonLeadership {
 		r.traceEvent(trace.Info, "became leader", api.Index(0))
-		r.earlier, r.latest, r.sampleAge = r.commitIndex(), r.commitIndex(), 0
+		r.earlier = r.commitIndex()
+		r.latest = r.commitIndex()
+		r.sampleAge = 0
 	}
+
 	r.cfg.Host.Changed(r)
 }
 
 func (r *state) traceEvent(level trace.Level, name string, index api.Index) {
 	r.cfg.Trace(trace.Event{
-		Level: level, Name: name, Group: r.cfg.Group, Replica: r.cfg.ID,
-		Term: r.role.Term, Index: index,
+		Level:   level,
+		Name:    name,
+		Group:   r.cfg.Group,
+		Replica: r.cfg.ID,
+		Term:    r.role.Term,
+		Index:   index,
 	})
 }
 
@@ -273,10 +311,12 @@ func decodeConfChange(frame segment.Frame) raftpb.ConfChangeI {
 	var err error
 	if frame.Type == raftpb.EntryConfChange {
 		v1 := &raftpb.ConfChange{}
-		change, err = v1, unmarshal(frame.Data, v1)
+		change = v1
+		err = unmarshal(frame.Data, v1)
 	} else {
 		v2 := &raftpb.ConfChangeV2{}
-		change, err = v2, unmarshal(frame.Data, v2)
+		change = v2
+		err = unmarshal(frame.Data, v2)
 	}
 	if err != nil {
 		panic(fmt.Sprintf("replica: committed configuration change %d cannot be decoded", frame.Index))

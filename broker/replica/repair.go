@@ -53,15 +53,21 @@ const maxRefusals = 8
 // failuresPerTurn is the number of failed attempts after which another damaged file gets its turn.
 const failuresPerTurn = 8
 
-// eagerRereads is how often a sole replica reads its file again after every pause. That takes about a minute, after which
-// the damage is unlikely to pass, and not worth so much reading.
+// eagerRereads is how often a sole replica reads its file again after every pause. That takes about a minute,
+// after which the damage is unlikely to pass, and not worth so much reading.
 const eagerRereads = 24
 
 // ErrAlone means that no other node has a replica of the group.
 var ErrAlone = errors.New("no other node has this log")
 
 func (s *segmentRepair) log() segment.Log {
-	return segment.Log{Files: s.cfg.Files, Folder: s.folder, Group: s.cfg.Group, Cache: s.cfg.Cache, Limits: s.cfg.Limits}
+	return segment.Log{
+		Files:  s.cfg.Files,
+		Folder: s.folder,
+		Group:  s.cfg.Group,
+		Cache:  s.cfg.Cache,
+		Limits: s.cfg.Limits,
+	}
 }
 
 // pending reports whether a file waits for its repair. s may be nil.
@@ -81,8 +87,13 @@ func (s *segmentRepair) enqueue(file segment.DamagedFile) {
 
 func (s *segmentRepair) traceFile(what string, file segment.DamagedFile) {
 	s.cfg.Trace(trace.Event{
-		Level: trace.Warn, Name: what, Group: s.cfg.Group, Replica: s.cfg.ID,
-		Index: file.Segment, File: file.Name(s.folder), Bytes: file.Length,
+		Level:   trace.Warn,
+		Name:    what,
+		Group:   s.cfg.Group,
+		Replica: s.cfg.ID,
+		Index:   file.Segment,
+		File:    file.Name(s.folder),
+		Bytes:   file.Length,
 	})
 }
 
@@ -164,10 +175,9 @@ func (s *segmentRepair) copyFailed(index api.Index, err error) {
 // checkRetention finds out whether retention has deleted a damaged segment, which then needs no
 // repair. newestErr is a peer's answer to a request for the segment s.newest. If the peer had that
 // one and now lacks the damaged one, retention has deleted it, so it is removed here, too.
-//
-// The order of the two requests matters. A peer that is behind lacks both segments, and may catch
-// up between the requests.
 func (s *segmentRepair) checkRetention(index api.Index, newestErr error) {
+	// The damaged segment is requested again, after the newest one. A peer that is behind lacks both segments,
+	// and may catch up between two requests. So its earlier lack of the damaged one proves nothing.
 	s.request(index, 0, 1, func(_ []byte, err error) {
 		switch {
 		case isGone(err) && newestErr == nil:
@@ -182,34 +192,40 @@ func (s *segmentRepair) checkRetention(index api.Index, newestErr error) {
 }
 
 // countRefusal handles a peer's answer that it has none of the segments needed to repair this log.
-// After maxRefusals such answers in a row, the log is reported lost. The peer did answer, so a long
-// backoff is not needed; lowering s.failures shortens it.
+// After maxRefusals such answers in a row, the log is reported lost.
 func (s *segmentRepair) countRefusal() {
-	if s.refusals++; s.refusals >= maxRefusals {
+	s.refusals++
+	if s.refusals >= maxRefusals {
 		s.cfg.Copier.LogLost(s.cfg.Group)
 	}
+
+	// The peer did answer, so a long backoff is not needed. Lowering s.failures shortens the pause.
 	s.failures = min(s.failures, s.refusals-1)
 	s.retryLater()
 }
 
 func (s *segmentRepair) retryLater() {
 	s.attempt++
-	if s.failures++; s.failures%failuresPerTurn == 0 {
+	s.failures++
+	if s.failures%failuresPerTurn == 0 {
 		// Perhaps no reachable replica has this file, so another file gets its turn.
 		s.queue = append(s.queue[1:], s.queue[0])
 	}
 	s.cfg.Copier.RetryLater(s.failures, s.retry)
 }
 
-// retry continues the repair after a failed attempt. Sometimes it first checks the file on this
-// disk again: at failure 1, 2, 4, 8, 12 and so on. The file may be intact after all, because a
-// disk may return wrong data on one read and the right data on the next. A sole replica has no other hope.
+// retry continues the repair after a failed attempt.
 func (s *segmentRepair) retry() {
+	// The file may be intact after all, because a disk may return wrong data on one read and the right data on
+	// the next. So the file is checked again at failure 1, 2, 4, 8, 12 and so on. A sole replica has no other
+	// hope, and checks more often.
 	eager := s.alone && s.failures <= eagerRereads
-	if len(s.queue) == 0 || s.cancelled() || !eager && s.failures > 2 && s.failures%4 != 0 {
+	skipsCheck := !eager && s.failures > 2 && s.failures%4 != 0
+	if len(s.queue) == 0 || s.cancelled() || skipsCheck {
 		s.repairNext()
 		return
 	}
+
 	segment.CheckFile(s.log(), s.queue[0], func(file segment.DamagedFile, before api.Index, whole bool) {
 		if whole {
 			s.fileIntact(file, before)
@@ -219,9 +235,9 @@ func (s *segmentRepair) retry() {
 	})
 }
 
-// fileIntact ends the repair of a file that turned out to be intact when checked again. It first
-// syncs the file, because an interrupted copy may have fixed the damage with unsynced writes.
+// fileIntact ends the repair of a file that turned out to be intact when checked again.
 func (s *segmentRepair) fileIntact(file segment.DamagedFile, before api.Index) {
+	// An interrupted copy may have fixed the damage with writes that are not synced.
 	segment.SyncFile(s.cfg.Files, s.folder, file.Segment, func(err error) { s.fileRepaired(file, before, err) })
 }
 
@@ -254,15 +270,18 @@ func (s *segmentRepair) removeFirst(before api.Index) {
 // reads and scrubs find.
 func (r *Replica) repairOnDamage(store *segment.Store) {
 	repair := &segmentRepair{
-		cfg: r.cfg, folder: folderName(r.cfg, r.folder),
+		cfg:       r.cfg,
+		folder:    folderName(r.cfg, r.folder),
 		cancelled: func() bool { return r.closed || r.store != store },
 		dropped: func(index api.Index) bool {
 			_, held := store.FileToRepair(index)
 			missing, lacks := store.Missing(r.keep(r.machine.LogStart()))
-			return !held && !(lacks && missing.Segment == index)
+			isMissing := lacks && missing.Segment == index
+			return !held && !isMissing
 		},
 	}
 	r.repair = repair
+
 	repair.repaired = func(file segment.DamagedFile, _ api.Index) {
 		if _, held := store.FileToRepair(file.Segment); held {
 			store.Repaired(file)
@@ -296,6 +315,7 @@ func (r *Replica) addOldest(repair *segmentRepair, store *segment.Store, file se
 		})
 		return
 	}
+
 	again := func() {
 		if next, lacks := r.missingFile(); lacks && !repair.cancelled() {
 			repair.enqueue(next)
@@ -344,7 +364,8 @@ func (r *Replica) Scrub(bytes int) {
 // file is damaged, it calls whenIntact instead.
 func repairLog(cfg Config, image *journal.Image, whenRepaired, whenIntact func()) {
 	repair := &segmentRepair{
-		cfg: cfg, folder: folderName(cfg, image.Folder),
+		cfg:       cfg,
+		folder:    folderName(cfg, image.Folder),
 		cancelled: func() bool { return !cfg.Copier.NeedsLog(cfg.Group) },
 		dropped:   func(api.Index) bool { return false },
 		newest:    image.Checkpoint.Segment,
@@ -389,8 +410,9 @@ func (l *logScan) check(file segment.DamagedFile) {
 // checkPrevious continues the scan with the file that precedes the given file. If no file precedes
 // it, the scan ends.
 func (l *logScan) checkPrevious(file segment.DamagedFile, before api.Index) {
-	switch promised := before > 0 && len(l.files) > 0 && l.files[0].Segment <= before; {
-	case promised:
+	hasPrevious := before > 0 && len(l.files) > 0 && l.files[0].Segment <= before
+	switch {
+	case hasPrevious:
 		l.check(segment.DamagedFile{File: segment.File{Segment: before}, Last: file.Segment})
 	case l.damaged:
 		l.whenRepaired()
@@ -403,6 +425,8 @@ func (l *logScan) checkPrevious(file segment.DamagedFile, before api.Index) {
 // others there is Replica.Destroy.
 func Discard(cfg Config, done func()) {
 	folder := cfg.Journal.Image(cfg.Group).Folder
+	// The files go only after the journal has synced the removal. Otherwise the replica could come back after a
+	// crash, without the entries and votes that it has promised to keep.
 	cfg.Journal.Append(journal.Update{Group: cfg.Group, Destroyed: cfg.ID}, func() {
 		if folder == 0 {
 			done()
@@ -416,12 +440,15 @@ func Discard(cfg Config, done func()) {
 // isInconclusive reports whether an error, such as a timeout, leaves open whether the peer has the
 // segment.
 func isInconclusive(err error) bool {
-	e := (*api.Error)(nil)
+	var e *api.Error
 	return errors.As(err, &e) && e.GetCode() != api.Code_LOG_DAMAGED
 }
 
 // isGone reports whether a peer has said that it does not have a segment.
 func isGone(err error) bool {
-	e := (*api.Error)(nil)
-	return errors.Is(err, segment.ErrGone) || errors.As(err, &e) && e.GetCode() == api.Code_SEGMENT_GONE
+	if errors.Is(err, segment.ErrGone) {
+		return true
+	}
+	var e *api.Error
+	return errors.As(err, &e) && e.GetCode() == api.Code_SEGMENT_GONE
 }

@@ -71,10 +71,12 @@ type Links interface {
 // Copier gets segments from other nodes, for snapshots and repairs.
 type Copier interface {
 	// CopyFrom requests a range of bytes of a segment from the node that holds the given replica.
-	CopyFrom(group api.GroupID, replica api.ReplicaID, segment api.Index, position int64, length int, done func([]byte, error))
+	CopyFrom(group api.GroupID, replica api.ReplicaID, segment api.Index, position int64, length int,
+		done func([]byte, error))
 	// CopyFromAny requests bytes of a segment from another node that has the raft group. attempt
 	// selects the node, so that each new attempt asks another one. Without any, the error is ErrAlone.
-	CopyFromAny(group api.GroupID, attempt int, segment api.Index, position int64, length int, done func([]byte, error))
+	CopyFromAny(group api.GroupID, attempt int, segment api.Index, position int64, length int,
+		done func([]byte, error))
 	// RetryLater calls a function after a pause. times is how many attempts have failed in a row.
 	// The more there are, the longer is the pause.
 	RetryLater(times int, then func())
@@ -286,9 +288,20 @@ func (r *Replica) Step(m *raftpb.Message) {
 	}
 	r.noteHandover(m)
 	r.snapshots.noteMessage(m)
-	if m.GetType() == raftpb.MsgSnap && r.startCopy(m) || r.isStaleReject(m) || r.holdRead(m) {
+
+	if m.GetType() == raftpb.MsgSnap && r.startCopy(m) {
+		// The message only lists files. raft gets it from finishCopy, once the files are here.
 		return
 	}
+	if r.isStaleReject(m) {
+		// raft would send the same append again, and the two nodes would exchange these messages without
+		// end. Without the reject, raft asks again at the next heartbeat.
+		return
+	}
+	if r.holdRead(m) {
+		return
+	}
+
 	switch m.GetType() {
 	case raftpb.MsgAppResp, raftpb.MsgHeartbeatResp:
 		r.stepAnswer(m)
@@ -301,12 +314,12 @@ func (r *Replica) Step(m *raftpb.Message) {
 
 // isStaleReject reports whether a follower says that it lacks entries which it has acknowledged in
 // this term. Either this message was delayed by the network, or the follower has lost the entries.
-// raft would send the same append again, and the two nodes would exchange these messages without
-// end. So the replica drops the reject, and raft asks again at the next heartbeat.
 func (r *Replica) isStaleReject(m *raftpb.Message) bool {
-	if m.GetType() != raftpb.MsgAppResp || !m.GetReject() || m.GetTerm() != r.raft.BasicStatus().GetTerm() {
+	isReject := m.GetType() == raftpb.MsgAppResp && m.GetReject()
+	if !isReject || m.GetTerm() != r.raft.BasicStatus().GetTerm() {
 		return false
 	}
+
 	match := uint64(0)
 	r.raft.WithProgress(func(peer uint64, _ raft.ProgressType, p tracker.Progress) {
 		if peer == m.GetFrom() {
@@ -382,86 +395,11 @@ func (r *Replica) Close() {
 	r.reads.FailReads()
 }
 
-// Destroy removes the replica for good, and calls done when the files are gone. Before that, the
-// journal syncs a record of the removal. Otherwise the replica could come back after a crash,
-// without the entries and votes that it has promised to keep.
+// Destroy removes the replica for good, and calls done when the files are gone.
 func (r *Replica) Destroy(done func()) {
 	r.Close()
 	if r.snapshots.copying != nil {
 		r.abandonCopy()
 	}
 	Discard(r.cfg, done)
-}
-
-// Checkpoint syncs the replica's segments, so that the journal need not keep their entries. It also
-// removes the segments that retention has dropped.
-func (r *Replica) Checkpoint() {
-	if r.checkpointing || r.closed || r.store == nil || r.snapshots.copying != nil {
-		return
-	}
-	r.checkpointing, r.gaveUpFile = true, false
-	store, keep := r.store, r.keep(r.dropBefore)
-	writeSummary := r.prepareSummary()
-	store.Checkpoint(func(at segment.Position, err error) {
-		if err != nil {
-			r.cfg.Host.Fail(err)
-			return
-		}
-		if r.closed || r.store != store {
-			r.checkpointing = false
-			return
-		}
-		if !r.Leads() { // a leader keeps its pages for consumers and followers that lag
-			store.EvictUnread(segment.Position(r.image.Checkpoint), at)
-		}
-		mark := journal.Checkpoint(at)
-		r.assertCheckpointFits(mark)
-		r.cfg.Journal.Append(journal.Update{Group: r.cfg.Group, Checkpoint: &mark}, func() {
-			writeSummary()
-			r.dropSegments(store, keep, func() {
-				r.checkpointing = false
-				r.NeedPump() // another checkpoint may be due already
-			})
-		})
-	})
-}
-
-// Checkpointing reports whether a checkpoint of an open replica waits for the disk.
-func (r *Replica) Checkpointing() bool { return r.checkpointing && !r.closed }
-
-// dropSegments removes the segments with nothing to keep. A repair may have left partly copied
-// files that are older than the log's first segment. These go first, because otherwise a crash
-// could leave a gap between them and the rest of the log.
-func (r *Replica) dropSegments(store *segment.Store, keep segment.Keep, done func()) {
-	if r.closed || r.store != store || store.Droppable(keep) == 0 {
-		done()
-		return
-	}
-	assertSegmentsPrecede(r.cfg.Group, store.First()-1, r.image.Checkpoint.Segment)
-	segment.RemoveUpTo(r.cfg.Files, folderName(r.cfg, r.folder), store.First()-1, func(err error) {
-		switch {
-		case r.closed || r.store != store:
-		case err != nil:
-			r.cfg.Host.Fail(err)
-			return
-		default:
-			store.Drop(keep)
-		}
-		done()
-	})
-}
-
-// checkpointIfDue makes a checkpoint if the journal holds too many entries of this raft group, if
-// segments can be removed or were given up, or if the last checkpoint lacks its summary.
-func (r *Replica) checkpointIfDue() {
-	if r.store == nil {
-		return
-	}
-	held := r.image.Bytes() >= r.cfg.CheckpointBytes && r.store.Last() >= r.image.First()
-	// A log without records, such as meta's, keeps its old segments until the next checkpoint. A damaged
-	// one cannot wait for that, because the other replicas may have removed their copies.
-	urgent := r.dropBefore > 0 || r.repair.pending()
-	if held || r.gaveUpFile || urgent && r.store.Droppable(r.keep(r.dropBefore)) > 0 || r.summarizes() && r.store.SummaryOverdue() {
-		r.Checkpoint()
-	}
 }

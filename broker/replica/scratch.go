@@ -27,7 +27,8 @@ type scratchReplay struct {
 
 // RestoreState implements segment.Replayer.
 func (s *scratchReplay) RestoreState(st segment.State) error {
-	s.confIndex, s.err = st.Index, s.machine.Restore(st.Machine)
+	s.confIndex = st.Index
+	s.err = s.machine.Restore(st.Machine)
 	return nil
 }
 
@@ -43,7 +44,8 @@ func (s *scratchReplay) ApplyFrame(frame segment.Frame) error {
 
 // reapply applies a stored command, which must take as many offsets as it did at first.
 func reapply(m Scratch, frame *segment.Frame) error {
-	if n := m.Apply(frame.Index, frame.Data, frame.Sum()); n != frame.Count {
+	n := m.Apply(frame.Index, frame.Data, frame.Sum())
+	if n != frame.Count {
 		return fmt.Errorf("entry %d gives %d records, its frame has %d", frame.Index, n, frame.Count)
 	}
 	return nil
@@ -55,7 +57,10 @@ func (r *Replica) adopt(s *scratchReplay, end *raftpb.SnapshotMetadata) error {
 		return s.err
 	}
 	err := replayer{r}.RestoreState(segment.State{
-		Term: api.Term(end.GetTerm()), Conf: end.GetConfState(), ConfIndex: s.confIndex, Machine: s.machine.Save(),
+		Term:      api.Term(end.GetTerm()),
+		Conf:      end.GetConfState(),
+		ConfIndex: s.confIndex,
+		Machine:   s.machine.Save(),
 	})
 	if err == nil {
 		r.replayed()

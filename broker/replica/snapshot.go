@@ -74,20 +74,26 @@ const offerPatienceTicks = 4 * snapshotPatienceTicks
 // has an old term or offers nothing beyond the commit index; the caller then passes it to raft.
 func (r *Replica) startCopy(m *raftpb.Message) (kept bool) {
 	status := r.raft.BasicStatus()
-	if m.GetTerm() < status.GetTerm() || m.GetSnapshot().GetMetadata().GetIndex() <= status.GetCommit() {
+	isStale := m.GetTerm() < status.GetTerm()
+	isNeedless := offeredIndex(m) <= api.Index(status.GetCommit())
+	if isStale || isNeedless {
 		return false
 	}
+
 	manifest, err := segment.DecodeManifest(m.GetSnapshot().GetData())
 	if err != nil {
 		r.traceEvent(trace.Warn, "snapshot with a malformed manifest", offeredIndex(m))
 		return true
 	}
-	if current := r.snapshots.copying; current != nil {
+
+	current := r.snapshots.copying
+	if current != nil {
 		if current.awaitsOffer || m.GetTerm() > current.message.GetTerm() {
 			r.resumeCopy(current, m, manifest)
 		}
 		return true
 	}
+
 	r.lastFolder++
 	r.snapshots.copying = &logCopy{
 		message: m,
@@ -108,24 +114,33 @@ func (r *Replica) resumeCopy(c *logCopy, m *raftpb.Message, manifest []segment.F
 	} else {
 		c.files.Continue(manifest)
 	}
+
 	waited := c.awaitsOffer
-	c.message, c.failures, c.awaitsOffer, c.ticks = m, 0, false, 0
+	c.message = m
+	c.failures = 0
+	c.awaitsOffer = false
+	c.ticks = 0
+
+	// A copy that did not wait has a step under way, and the end of that step calls copyNext.
 	if waited {
 		r.copyNext(c)
 	}
 }
 
 // expireCopy abandons a copy that appends have overtaken, or for which the leader offers no new snapshot.
-// Time without a leader does not count, so a copy survives an outage of any length.
 func (r *Replica) expireCopy() {
 	c := r.snapshots.copying
 	if c == nil || !c.awaitsOffer {
 		return
 	}
-	if c.silence++; c.silence <= snapshotPatienceTicks || r.Leads() {
+
+	// Time without a leader does not count, so a copy survives an outage of any length.
+	c.silence++
+	if c.silence <= snapshotPatienceTicks || r.Leads() {
 		c.ticks++
 	}
-	overtaken := uint64(r.Applied()) >= c.message.GetSnapshot().GetMetadata().GetIndex()
+
+	overtaken := r.Applied() >= offeredIndex(c.message)
 	if overtaken || c.ticks >= offerPatienceTicks {
 		r.abandonCopy()
 		r.NeedPump() // the copy has held back checkpoints
@@ -146,7 +161,8 @@ func offeredIndex(m *raftpb.Message) api.Index {
 
 // copyNext takes the next step of a copy. Only one is under way at a time.
 func (r *Replica) copyNext(c *logCopy) {
-	switch file, at, length, more := c.files.Next(r.cfg.CopyBytes()); {
+	file, at, length, more := c.files.Next(r.cfg.CopyBytes())
+	switch {
 	case more:
 		r.copyRange(c, file, at, length)
 	case c.verified == nil:
@@ -164,6 +180,7 @@ func (r *Replica) copyRange(c *logCopy, file api.Index, at int64, length int) {
 		if r.closed || r.snapshots.copying != c {
 			return
 		}
+
 		if err == nil && len(data) != length {
 			err = fmt.Errorf("copied %d bytes of segment %d at %d, wanted %d", len(data), file, at, length)
 		}
@@ -201,10 +218,14 @@ func (r *Replica) verifyCopy(c *logCopy) {
 
 // finishCopy gives raft the snapshot message, which was held back until the copy was complete.
 func (r *Replica) finishCopy(c *logCopy) {
-	r.snapshots.copying, r.snapshots.copied = nil, c.verified
+	r.snapshots.copying = nil
+	r.snapshots.copied = c.verified
 	r.step(c.message)
 	r.Pump()
-	if unused := r.snapshots.copied; unused != nil {
+
+	// If raft has accepted the snapshot, install has taken the copy during Pump.
+	unused := r.snapshots.copied
+	if unused != nil {
 		r.snapshots.copied = nil
 		r.traceEvent(trace.Info, "copied snapshot not needed any more", unused.index)
 		r.removeFolder(unused.folder)
@@ -227,20 +248,27 @@ func (r *Replica) install(snapshot *raftpb.Snapshot, update *journal.Update) (re
 		panic(fmt.Sprintf("replica: group %d: raft installs a snapshot at %d that was not copied", r.cfg.Group, index))
 	}
 	r.assertKeepsCommitted("a snapshot is installed", index)
+
 	r.snapshots.copied = nil
 	replaced = r.folder
-	r.folder, r.store = copied.folder, copied.store
+	r.folder = copied.folder
+	r.store = copied.store
 	if err := r.adopt(copied.replay, snapshot.GetMetadata()); err != nil {
 		// The copy has been verified, so this is not damage: this release cannot read what the
 		// other replica has written.
 		r.cfg.Host.Fail(fmt.Errorf("group %d: snapshot at %d: %w", r.cfg.Group, index, err))
 	}
 	r.repairOnDamage(r.store)
+
 	update.Install = &journal.Install{
-		Replica: r.cfg.ID, Folder: copied.folder, Index: index, Term: api.Term(snapshot.GetMetadata().GetTerm()),
+		Replica: r.cfg.ID,
+		Folder:  copied.folder,
+		Index:   index,
+		Term:    api.Term(snapshot.GetMetadata().GetTerm()),
 	}
 	mark := journal.Checkpoint(syncedEnd(copied.store))
 	update.Checkpoint = &mark
+
 	r.traceEvent(trace.Info, "snapshot installed", index)
 	r.cfg.Host.Changed(r)
 	return replaced
@@ -268,19 +296,25 @@ func (r *Replica) snapshotDone(to api.ReplicaID) {
 // reports whether replica id is the requester.
 func (r *Replica) NoteCopying(asks func(api.ReplicaID) bool) {
 	for i := range r.snapshots.sent {
-		if s := &r.snapshots.sent[i]; asks(s.to) {
-			s.ticks, s.copying = 0, true
+		s := &r.snapshots.sent[i]
+		if asks(s.to) {
+			s.ticks = 0
+			s.copying = true
 		}
 	}
 }
 
 // ReadSegment reads a part of a segment for another replica, which copies or repairs its log. It
 // passes asks to NoteCopying.
-func (r *Replica) ReadSegment(file api.Index, at int64, length int, asks func(api.ReplicaID) bool, done func([]byte, error)) {
+func (r *Replica) ReadSegment(
+	file api.Index, at int64, length int, asks func(api.ReplicaID) bool, done func([]byte, error),
+) {
 	r.NoteCopying(asks)
 	r.store.Copy(file, at, length, func(data []byte, err error) {
 		if _, lacks := r.missingFile(); lacks && errors.Is(err, segment.ErrGone) {
-			err = fmt.Errorf("%w: the oldest files of the log are missing, and segment %d with them, or given up", segment.ErrDamaged, file)
+			// The other replica would take ErrGone as proof that retention has dropped the segment.
+			err = fmt.Errorf("%w: the oldest files of the log are missing, and segment %d with them, or given up",
+				segment.ErrDamaged, file)
 		}
 		done(data, err)
 	})
@@ -292,10 +326,12 @@ func (r *Replica) expireSnapshots() {
 	var late []api.ReplicaID
 	for i := range r.snapshots.sent {
 		s := &r.snapshots.sent[i]
-		if s.ticks++; s.ticks >= snapshotPatienceTicks {
+		s.ticks++
+		if s.ticks >= snapshotPatienceTicks {
 			late = append(late, s.to)
 		}
 	}
+
 	for _, to := range late {
 		r.snapshotDone(to)
 		if r.awaitsSnapshot(to) {
@@ -307,7 +343,9 @@ func (r *Replica) expireSnapshots() {
 
 // SendsSnapshot reports whether a follower is copying this replica's log.
 func (r *Replica) SendsSnapshot() bool {
-	return slices.ContainsFunc(r.snapshots.sent, func(s sentSnapshot) bool { return s.copying && r.awaitsSnapshot(s.to) })
+	return slices.ContainsFunc(r.snapshots.sent, func(s sentSnapshot) bool {
+		return s.copying && r.awaitsSnapshot(s.to)
+	})
 }
 
 // awaitsSnapshot reports whether raft waits until a follower has installed a snapshot.
@@ -318,4 +356,57 @@ func (r *Replica) awaitsSnapshot(id api.ReplicaID) (waits bool) {
 		}
 	})
 	return waits
+}
+
+// remindTicks is how long a follower waits before it acknowledges its entries again.
+const remindTicks = electionTicks / 2
+
+// reminder lets a follower acknowledge its entries again, if its leader seems not to know of them. A leader
+// that has offered a snapshot sends no probes. If the offer or its answer is lost, the follower would get
+// no entries until the offer expires, and might then copy a log that it has already.
+type reminder struct {
+	// heard is the commit index of the last heartbeat, which never exceeds what the leader knows to be here.
+	heard api.Index
+	// ticks counts how long heartbeats have stayed at that index, since the last answer.
+	ticks int
+	// syncing counts the journal updates for which answers wait.
+	syncing int
+}
+
+func (s *reminder) synced() {
+	s.syncing--
+	s.ticks = 0
+}
+
+// remindLeader takes a message that raft has just handled.
+func (r *Replica) remindLeader(m *raftpb.Message) {
+	s := &r.reminder
+	isLeadersHeartbeat := m.GetType() == raftpb.MsgHeartbeat && api.Term(m.GetTerm()) >= r.role.Term
+	if !isLeadersHeartbeat || s.syncing > 0 {
+		return
+	}
+
+	// This log matches the leader's up to the commit index. If its last entry is of the leader's term, the whole
+	// log matches.
+	var last api.Index
+	if term, known := r.image.Term(r.image.Last()); known && term == api.Term(m.GetTerm()) {
+		last = r.image.Last()
+	}
+
+	heard := api.Index(m.GetCommit())
+	if heard != s.heard || heard >= max(last, r.commitIndex()) {
+		s.heard = heard
+		s.ticks = 0
+	} else if s.ticks >= remindTicks {
+		s.ticks = 0
+		// raft answers this probe with the higher of last and its commit index, once the log is synced.
+		r.step(&raftpb.Message{
+			Type:    raftpb.MsgApp.Enum(),
+			From:    m.From,
+			To:      m.To,
+			Term:    m.Term,
+			Index:   new(uint64(last)),
+			LogTerm: m.Term,
+		})
+	}
 }

@@ -34,7 +34,8 @@ func (r *Replica) propose(data []byte) error {
 	if err := r.raft.Propose([]byte(standIn)); err != nil {
 		return err
 	}
-	s.proposals, s.unapplied = append(s.proposals, data), s.unapplied+len(data)
+	s.proposals = append(s.proposals, data)
+	s.unapplied = s.unapplied + len(data)
 	return nil
 }
 
@@ -42,11 +43,15 @@ func (r *Replica) propose(data []byte) error {
 // proposals have no stand-in if a new leader has replaced them already.
 func (r *Replica) withProposals(entries []*raftpb.Entry) []*raftpb.Entry {
 	s := &r.standIns
-	if next := s.proposals; len(next) > 0 {
+	next := s.proposals
+	if len(next) > 0 {
+		// The slice belongs to raft, which keeps its stand-ins.
 		entries = slices.Clone(entries)
 		for i, e := range entries {
 			if isStandIn(e) {
-				entries[i], next = raftentry.New(e.GetTerm(), e.GetIndex(), e.GetType(), next[0]).WithSum(r.cfg.sumOf(next[0])), next[1:]
+				data := next[0]
+				next = next[1:]
+				entries[i] = raftentry.New(e.GetTerm(), e.GetIndex(), e.GetType(), data).WithSum(r.cfg.sumOf(data))
 			}
 		}
 		s.proposals = nil
@@ -64,7 +69,8 @@ func (c *Config) sumOf(command []byte) uint32 {
 
 // mustBeReal panics if a stand-in is about to reach a disk, a peer or the state machine.
 func mustBeReal(entries []*raftpb.Entry) {
-	if i := slices.IndexFunc(entries, isStandIn); i >= 0 {
+	i := slices.IndexFunc(entries, isStandIn)
+	if i >= 0 {
 		panic(fmt.Sprintf("replica: entry %d is a stand-in", entries[i].GetIndex()))
 	}
 }

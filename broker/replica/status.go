@@ -23,15 +23,22 @@ type Status struct {
 func (r *Replica) Status() Status {
 	basic := r.raft.BasicStatus()
 	s := Status{
-		Role: r.roleName(basic.RaftState), Term: api.Term(basic.GetTerm()),
-		Leader: api.ReplicaID(basic.Lead), Commit: api.Index(basic.GetCommit()),
+		Role:   r.roleName(basic.RaftState),
+		Term:   api.Term(basic.GetTerm()),
+		Leader: api.ReplicaID(basic.Lead),
+		Commit: api.Index(basic.GetCommit()),
 	}
 	if basic.RaftState != raft.StateLeader {
 		return s
 	}
 	r.raft.WithProgress(func(id uint64, _ raft.ProgressType, p tracker.Progress) {
 		if id != uint64(r.cfg.ID) {
-			s.Progress = append(s.Progress, &api.PeerProgress{Replica: id, Match: p.Match, State: stateName(p.State), InSync: new(r.keepsUp(p))})
+			s.Progress = append(s.Progress, &api.PeerProgress{
+				Replica: id,
+				Match:   p.Match,
+				State:   stateName(p.State),
+				InSync:  new(r.keepsUp(p)),
+			})
 		}
 	})
 	return s
@@ -40,7 +47,8 @@ func (r *Replica) Status() Status {
 // Copying returns how much of another replica's log this replica has copied: the bytes so far, and
 // the bytes in total. Both are 0 if there is no copy under way.
 func (r *Replica) Copying() (done, of int64) {
-	if c := r.snapshots.copying; c != nil {
+	c := r.snapshots.copying
+	if c != nil {
 		return c.files.Progress()
 	}
 	return 0, 0
@@ -96,4 +104,24 @@ func (r *Replica) Folder() string {
 		return ""
 	}
 	return folderName(r.cfg, r.folder)
+}
+
+// Backlog reports the replica's unfinished work.
+func (r *Replica) Backlog(note func(what string, amount int)) {
+	noteIf := func(what string, underWay bool) {
+		if underWay {
+			note(what, 1)
+		}
+	}
+	note("reads that count against the limit", r.reads.waiting)
+	note("reads that wait for a quorum", len(r.reads.unsent)+len(r.reads.unconfirmed)+len(r.reads.confirmed))
+	for _, s := range r.snapshots.sent {
+		noteIf("snapshots that wait for an answer", r.awaitsSnapshot(s.to))
+	}
+	note("responses that wait for a cut of a segment", r.direct.cuts+len(r.direct.held))
+	noteIf("copies of logs", r.snapshots.copying != nil || r.snapshots.copied != nil)
+	noteIf("checkpoints under way", r.checkpointing)
+	if r.store != nil {
+		r.store.Backlog(note)
+	}
 }

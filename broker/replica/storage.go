@@ -24,6 +24,7 @@ type storage struct{ r *Replica }
 // InitialState returns the state with which raft starts.
 func (s storage) InitialState() (*raftpb.HardState, *raftpb.ConfState, error) {
 	hard := s.r.image.Hard
+	// The journal does not sync a commit index for its own sake, so the segments may be ahead of it.
 	commit := max(hard.Commit, s.r.Applied())
 	state := &raftpb.HardState{
 		Term:   new(uint64(hard.Term)),
@@ -77,7 +78,10 @@ func (s storage) Entries(lo, hi, maxSize uint64) ([]*raftpb.Entry, error) {
 	if r.store == nil || api.Index(lo) <= r.store.First() {
 		return nil, raft.ErrCompacted
 	}
-	r.missed, r.misses = true, r.misses+1
+
+	// The entries are on disk. raft asks for a snapshot next, which Snapshot then refuses.
+	r.missed = true
+	r.misses++
 	return nil, raft.ErrCompacted
 }
 
@@ -87,10 +91,12 @@ func (s storage) Entries(lo, hi, maxSize uint64) ([]*raftpb.Entry, error) {
 func (s storage) Snapshot() (*raftpb.Snapshot, error) {
 	r := s.r
 	_, lacks := r.missingFile()
-	if r.missed || r.store == nil || r.applyingConf || lacks {
+	canOffer := r.store != nil && !r.applyingConf && !lacks
+	if r.missed || !canOffer {
 		r.missed = false
 		return nil, raft.ErrSnapshotTemporarilyUnavailable
 	}
+
 	snapshot := &raftpb.Snapshot{
 		Data: segment.EncodeManifest(r.store.Manifest()),
 		Metadata: &raftpb.SnapshotMetadata{

@@ -3,6 +3,7 @@ package replica
 import (
 	"fmt"
 	"math"
+	"slices"
 
 	"go.etcd.io/raft/v3/raftpb"
 
@@ -23,9 +24,6 @@ func (r *Replica) Last() (api.Index, api.Term) {
 // TakeOver commits the replica's whole log, and makes the replica its group's only member, without a
 // majority. It reports whether it did so; it does nothing once the replica has reached the term. No other
 // replica may have reached that term, and the caller must drop their messages from now on.
-//
-// raft gets the changes as an append from a leader of that term. So they are stored like any entries, in
-// one update of the journal, and a crash leaves all of them or none.
 func (r *Replica) TakeOver(term api.Term) bool {
 	if r.store == nil || r.image.Hard.Term >= term {
 		return false
@@ -39,10 +37,19 @@ func (r *Replica) TakeOver(term api.Term) bool {
 		r.cfg.Host.Fail(fmt.Errorf("group %d: take over: %w", r.cfg.Group, err))
 		return false
 	}
+
+	// raft gets the changes as an append from a leader of that term. So they are stored like any entries, in
+	// one update of the journal, and a crash leaves all of them or none.
 	last, lastTerm := r.Last()
 	r.step(&raftpb.Message{
-		Type: raftpb.MsgApp.Enum(), From: new(nobody), To: new(uint64(r.cfg.ID)), Term: new(uint64(term)),
-		Index: new(uint64(last)), LogTerm: new(uint64(lastTerm)), Entries: entries, Commit: entries[len(entries)-1].Index,
+		Type:    raftpb.MsgApp.Enum(),
+		From:    new(nobody),
+		To:      new(uint64(r.cfg.ID)),
+		Term:    new(uint64(term)),
+		Index:   new(uint64(last)),
+		LogTerm: new(uint64(lastTerm)),
+		Entries: entries,
+		Commit:  entries[len(entries)-1].Index,
 	})
 	r.ForgetLeader()
 	r.Pump()
@@ -51,22 +58,57 @@ func (r *Replica) TakeOver(term api.Term) bool {
 }
 
 func (r *Replica) entriesToSoleVoter(term api.Term) (entries []*raftpb.Entry, err error) {
-	conf, last := r.conf, r.image.Last()
+	conf := r.conf
+	last := r.image.Last()
 	for _, e := range r.image.Entries(r.Applied()+1, last+1, math.MaxUint64) {
 		if e.GetType() == raftpb.EntryNormal {
 			continue
 		}
-		if conf, err = ConfAfter(conf, segment.Frame{Type: e.GetType(), Data: e.GetData()}); err != nil {
+		conf, err = ConfAfter(conf, segment.Frame{Type: e.GetType(), Data: e.GetData()})
+		if err != nil {
 			return nil, err
 		}
 	}
+
 	for _, change := range ChangesToSoleVoter(conf, r.cfg.ID) {
 		kind, data, err := raftpb.MarshalConfChange(change)
 		if err != nil {
 			return nil, err
 		}
 		last++
-		entries = append(entries, &raftpb.Entry{Index: new(uint64(last)), Term: new(uint64(term)), Type: &kind, Data: data})
+		entries = append(entries, &raftpb.Entry{
+			Index: new(uint64(last)),
+			Term:  new(uint64(term)),
+			Type:  &kind,
+			Data:  data,
+		})
 	}
 	return entries, nil
+}
+
+// The functions below serve package recovery, which works on the logs of a stopped node.
+
+// LogFolder returns the folder of a replica's log with the given number, below the group's folder.
+func LogFolder(groupFolder string, id api.ReplicaID, number uint64) string {
+	return folderName(Config{Folder: groupFolder, ID: id}, number)
+}
+
+// ConfAfter returns the configuration after an entry that changes it.
+func ConfAfter(conf *raftpb.ConfState, change segment.Frame) (*raftpb.ConfState, error) {
+	return applyConfChange(conf, decodeConfChange(change))
+}
+
+// ChangesToSoleVoter returns the changes, at least one, after which a replica is the only member of
+// its group. The replica need not be a member before.
+func ChangesToSoleVoter(conf *raftpb.ConfState, id api.ReplicaID) (changes []*raftpb.ConfChangeV2) {
+	if len(conf.GetVotersOutgoing()) > 0 {
+		changes = append(changes, &raftpb.ConfChangeV2{}) // leaves the joint configuration
+	}
+	changes = append(changes, &raftpb.ConfChangeV2{Changes: singleChange(raftpb.ConfChangeAddNode, id)})
+	for _, other := range ids(slices.Concat(conf.GetVoters(), conf.GetLearners(), conf.GetLearnersNext())) {
+		if other != id {
+			changes = append(changes, &raftpb.ConfChangeV2{Changes: singleChange(raftpb.ConfChangeRemoveNode, other)})
+		}
+	}
+	return changes
 }

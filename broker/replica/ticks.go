@@ -27,7 +27,10 @@ type electionTimer struct {
 func ElectionTicks(setting int) int { return max(setting, electionTicks) }
 
 // restart begins a new timeout.
-func (t *electionTimer) restart() { t.elapsed, t.restarts = 0, t.restarts+1 }
+func (t *electionTimer) restart() {
+	t.elapsed = 0
+	t.restarts++
+}
 
 // Tick tells the replica that a number of ticks have passed.
 func (r *Replica) Tick(ticks int) {
@@ -38,6 +41,7 @@ func (r *Replica) Tick(ticks int) {
 		r.sendHeldCommits()
 		r.excuseFollowers(ticks)
 	}
+
 	for range ticks {
 		r.tickRaft()
 		r.reads.expireReads()
@@ -47,7 +51,9 @@ func (r *Replica) Tick(ticks int) {
 	if r.role.State == raft.StateLeader {
 		r.pumpIfReady()
 	}
-	if r.cacheAge += ticks; r.cacheAge >= r.cfg.Limits.CacheTicks && r.store != nil {
+
+	r.cacheAge += ticks
+	if r.cacheAge >= r.cfg.Limits.CacheTicks && r.store != nil {
 		r.cacheAge = 0
 		r.store.DropCaches()
 	}
@@ -65,7 +71,12 @@ func (r *Replica) tickRaft() {
 	if r.election.unsent > 0 {
 		return
 	}
-	if r.election.elapsed++; r.election.elapsed >= electionTicks && r.election.elapsed >= r.electionTimeout()+r.grace() {
+
+	r.election.elapsed++
+	if r.election.elapsed < electionTicks {
+		return // no timeout is shorter, so this tick need not draw one
+	}
+	if r.election.elapsed >= r.electionTimeout()+r.grace() {
 		r.election.restart()
 		r.Campaign()
 	}
@@ -82,7 +93,8 @@ func (r *Replica) electionTimeout() int {
 // grace returns the ticks that a replica waits beyond its timeout before it gives up its leader, or that
 // leader's successor.
 func (r *Replica) grace() int {
-	if (r.role.Leader != 0 || r.role.Term == r.handover.term) && r.cfg.Links.Strained() {
+	expectsLeader := r.role.Leader != 0 || r.role.Term == r.handover.term
+	if expectsLeader && r.cfg.Links.Strained() {
 		return graceTicks
 	}
 	return 0
@@ -92,8 +104,14 @@ func (r *Replica) grace() int {
 // heartbeat, as a network may. Such an answer confirms no read.
 func (r *Replica) excuseFollowers(ticks int) {
 	for _, f := range r.feeds {
-		if f.silent += ticks; f.silent > 2*heartbeatTicks && f.silent <= r.grace() {
-			r.step(&raftpb.Message{Type: raftpb.MsgHeartbeatResp.Enum(), From: new(f.to), To: new(uint64(r.cfg.ID)), Term: new(f.term)})
+		f.silent += ticks
+		if f.silent > 2*heartbeatTicks && f.silent <= r.grace() {
+			r.step(&raftpb.Message{
+				Type: raftpb.MsgHeartbeatResp.Enum(),
+				From: new(f.to),
+				To:   new(uint64(r.cfg.ID)),
+				Term: new(f.term),
+			})
 		}
 	}
 }
@@ -108,13 +126,16 @@ func (r *Replica) TickSlowly(ticks int) {
 // step hands a message to raft. It ignores raft's errors: they only say that raft dropped the
 // message.
 func (r *Replica) step(m *raftpb.Message) {
-	if m.GetType() == raftpb.MsgHeartbeat && api.Index(m.GetCommit()) > r.image.Last() && api.Term(m.GetTerm()) >= r.image.Hard.Term {
+	isLeadersHeartbeat := m.GetType() == raftpb.MsgHeartbeat && api.Term(m.GetTerm()) >= r.image.Hard.Term
+	if isLeadersHeartbeat && api.Index(m.GetCommit()) > r.image.Last() {
 		// A heartbeat's commit index never exceeds what this follower has acknowledged. So a
 		// journal that ends before that index has lost data.
-		r.cfg.Host.Fail(fmt.Errorf("group %d: its leader counts on entry %d here, and the journal ends with %d: an older copy of the data folder? %w",
+		r.cfg.Host.Fail(fmt.Errorf("group %d: its leader counts on entry %d here, and the journal ends with %d: "+
+			"an older copy of the data folder? %w",
 			r.cfg.Group, m.GetCommit(), r.image.Last(), journal.ErrDamaged))
 		return
 	}
+
 	_ = r.raft.Step(m)
 	if isRefusedVote(m) {
 		r.learnRemoval(m)
@@ -137,4 +158,49 @@ func (r *Replica) delaysElection(m *raftpb.Message) bool {
 		return status.GetTerm() == m.GetTerm() && status.GetVote() == m.GetFrom()
 	}
 	return false
+}
+
+// handover is the election of a successor that its leader has named. Under strain it can take longer than raft
+// allows. It is lost if the leader appends again meanwhile, or if another replica calls an election.
+type handover struct {
+	// term is the one in which the successor stands, or 0.
+	term api.Term
+	// successor is known only to the leader.
+	successor api.ReplicaID
+	// pause counts the ticks down for which the leader takes no writes.
+	pause int
+}
+
+// Transfer hands leadership to another replica, if this replica leads and the other is able to take
+// over. It names no second successor while the first one stands, because they would split the votes.
+func (r *Replica) Transfer(to api.ReplicaID) {
+	if r.awaitsSuccessor() && to != r.handover.successor {
+		return
+	}
+	r.raft.TransferLeader(uint64(to))
+	r.NeedPump()
+}
+
+// Transfers reports whether the replica is handing its leadership over. Writes should wait meanwhile.
+func (r *Replica) Transfers() bool {
+	return r.raft.BasicStatus().LeadTransferee != raft.None || r.awaitsSuccessor()
+}
+
+func (r *Replica) awaitsSuccessor() bool {
+	return r.handover.pause > 0 && r.role.Term < r.handover.term
+}
+
+// noteHandover looks for a handover in a message that the replica sends or receives.
+func (r *Replica) noteHandover(m *raftpb.Message) {
+	term := api.Term(m.GetTerm())
+	switch {
+	case m.GetType() == raftpb.MsgTimeoutNow && r.cfg.Links.Strained():
+		r.handover = handover{
+			term:      term + 1,
+			successor: api.ReplicaID(m.GetTo()),
+			pause:     ElectionTicks(r.cfg.ElectionTicks) + graceTicks,
+		}
+	case m.GetType() == raftpb.MsgVote && len(m.GetContext()) > 0: // raft marks a successor's request in this way
+		r.handover.term = term
+	}
 }
