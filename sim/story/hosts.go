@@ -35,6 +35,7 @@ const (
 	leadershipChanged = "leadership of partitions changed"
 	newAddress        = "node has another address"
 	nodeBack          = "node back"
+	raftWarns         = "raft warns"
 )
 
 // start describes the start of a process, and returns the event's relevance score.
@@ -62,6 +63,8 @@ func (h *hosts) start(e *recording.Event) (string, int) {
 func (h *hosts) note(e *recording.Event) (string, int) {
 	text, worth := noteWords(e), h.replicas.hostWorth(e.Host)
 	switch {
+	case e.Name == raftWarns:
+		return "", 0 // a rate limit picks these events, so they say little about a failure
 	case len(e.Parts) > 0:
 		return h.partitionNote(e, &e.Parts[0])
 	case e.At < h.recording.Ready:
@@ -97,8 +100,6 @@ func (h *hosts) note(e *recording.Event) (string, int) {
 		if e.At < h.endTime() {
 			worth = 0 // the node's Started event covers this
 		}
-	case "raft warns":
-		worth = 0 // a rate limit picks these events, so they say little about a failure
 	case newAddress:
 		if worth /= routine; named && h.about.Has(oracle.Addresses) {
 			worth = aLot
