@@ -98,3 +98,14 @@ func receiverExported(d *ast.FuncDecl) bool {
 	name, ok := t.(*ast.Ident)
 	return !ok || name.IsExported()
 }
+
+// handwrittenFiles returns the files that are not generated.
+func handwrittenFiles(pass *analysis.Pass) []*ast.File {
+	var files []*ast.File
+	for _, f := range pass.Files {
+		if !ast.IsGenerated(f) {
+			files = append(files, f)
+		}
+	}
+	return files
+}
