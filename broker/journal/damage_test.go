@@ -142,6 +142,35 @@ func (fx *fixture) openWithFlip(p place, want model, wantErr error) {
 	}
 }
 
+// The needed batches can alternate between a file and a damaged copy of it. Such a journal must not open,
+// because it would free one of the two files too early.
+func TestDamagedCopyOfAFile(t *testing.T) {
+	fx, _, after := newWrittenJournal(t, 60)
+	whole, refused := fx.disk, 0
+	for _, places := range fx.chain() {
+		files := whole.Snapshot()
+		damaged := slices.Clone(files[places[0].name])
+		damaged[places[len(places)-1].at] ^= 1
+		files[slotName(fx.opts.Folder, len(files))] = damaged
+		fx.disk = disktest.Of(files)
+
+		err := fx.open()
+		if errors.Is(err, ErrDamaged) {
+			refused++
+			continue
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		if d := after.findDifference(fx.j); d != "" {
+			t.Errorf("with a copy of %s: %s", places[0].name, d)
+		}
+	}
+	if refused == 0 {
+		t.Error("no journal was refused")
+	}
+}
+
 // If a read fails, or returns too few bytes, Open fails with an I/O error. It does not call the
 // journal damaged.
 func TestReadsFail(t *testing.T) {

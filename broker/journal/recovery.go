@@ -317,6 +317,12 @@ func (r *recovery) findFreeSlots() {
 	j := r.journal
 	live := make(map[*slot]bool)
 	for _, f := range j.live {
+		// A journal never returns to a file. Its batches seem to if somebody has copied a file, and the copy
+		// is damaged. The file would then be freed with its first batches, while its later ones are needed.
+		if live[f.slot] {
+			r.fail(fmt.Errorf("another file has some of the batches of %s: %w", f.slot.name, ErrDamaged))
+			return
+		}
 		live[f.slot] = true
 	}
 	for _, s := range r.slots {
