@@ -198,7 +198,7 @@ func (n *Node) Backlog(note func(what string, amount int)) {
 	note("bytes of writes that wait for a coordinator", n.host.heldBytes)
 	note("bytes of jobs", n.jobs.Bytes())
 	for _, out := range n.outbox.batches {
-		note("bytes of large entries for other nodes", out.lane.Bytes())
+		note("bytes of large entries for other nodes", out.entryLane.Bytes())
 		note("loads for other nodes", out.link.Loads())
 	}
 	note("bytes of writes under way", n.host.gate.Bytes())
@@ -517,11 +517,11 @@ func (n *Node) receivePeer(from env.Endpoint, in *api.PeerBatch) {
 // receiveParts handles what a batch has for the lanes to and from its sender.
 func (n *Node) receiveParts(sender api.NodeID, in *api.PeerBatch) {
 	if in.GetLastPart() != 0 {
-		n.outbox.find(sender).lane.Acknowledge(in.GetLastPart())
+		n.outbox.find(sender).entryLane.Acknowledge(in.GetLastPart())
 	}
 	for _, part := range in.GetParts() {
 		if part.GetNumber() == 0 { // a gap report
-			n.outbox.find(sender).lane.Repeat()
+			n.outbox.find(sender).entryLane.Repeat()
 			continue
 		}
 		out := n.outbox.batchFor(sender)

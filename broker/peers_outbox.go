@@ -9,8 +9,8 @@ import (
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/broker/internal/entrylane"
 	"github.com/reprise-mq/reprise/broker/internal/flow"
-	"github.com/reprise-mq/reprise/broker/internal/lane"
 	"github.com/reprise-mq/reprise/broker/liveness"
 	"github.com/reprise-mq/reprise/broker/peerbatch"
 	"github.com/reprise-mq/reprise/broker/prng"
@@ -18,7 +18,7 @@ import (
 )
 
 // This file holds what a node sends to other nodes: the outbox with its batches, its windows (package flow) and
-// its lanes for large entries (package lane), and the calls that wait for an answer.
+// its lanes for large entries (package entrylane), and the calls that wait for an answer.
 
 // outbox collects the messages to other nodes until the end of a flush. Then it sends each node one
 // frame, with the messages of all groups.
@@ -54,8 +54,8 @@ type outgoingBatch struct {
 	// bytes is the approximate size of the batch's raft messages.
 	bytes int
 	// lane has the large entries for the node, and arriving the one from it.
-	lane     *lane.Sender
-	arriving lane.Receiver
+	entryLane *entrylane.Sender
+	arriving  entrylane.Receiver
 	// link has the window to the node. toEcho is the node's last mark, until it is returned.
 	link   *flow.Link
 	toEcho uint64
@@ -92,7 +92,7 @@ func (o *outbox) To(group api.GroupID, r api.ReplicaID) *flow.Link {
 // Congested implements replica.Links.
 func (o *outbox) Congested(group api.GroupID, to api.ReplicaID) bool {
 	node, ok := o.directory.nodeOf(group, to)
-	return ok && o.find(node).lane.Bytes() >= o.limits.LaneBytes
+	return ok && o.find(node).entryLane.Bytes() >= o.limits.LaneBytes
 }
 
 // Strained implements replica.Links.
@@ -110,9 +110,9 @@ func (o *outbox) find(to api.NodeID) *outgoingBatch {
 }
 
 func (o *outbox) newBatch(to api.NodeID) *outgoingBatch {
-	out := &outgoingBatch{to: to, lane: lane.NewSender(o.limits, o.nonce)}
+	out := &outgoingBatch{to: to, entryLane: entrylane.NewSender(o.limits, o.nonce)}
 	window := flow.NewWindow(o.limits.WindowBytes, o.mostWindowBytes(), min(o.cfg.Tick, linkQueue), o.nonce)
-	out.link = flow.NewLink(window, largeEntrySender{Sender: out.lane, outbox: o, out: out})
+	out.link = flow.NewLink(window, largeEntrySender{Sender: out.entryLane, outbox: o, out: out})
 	out.message.Body = &api.Message_Peer{Peer: &out.batch}
 	return out
 }
@@ -138,7 +138,7 @@ func (o *outbox) batchFor(to api.NodeID) *outgoingBatch {
 func (o *outbox) queue(out *outgoingBatch, group api.GroupID, m *raftpb.Message) {
 	if o.meta.state.Level() >= api.SettingsLevel {
 		tooLarge := !out.link.Carries(peerbatch.AppendBytes(m.Entries))
-		if out.lane.Take(group, m, tooLarge) {
+		if out.entryLane.Take(group, m, tooLarge) {
 			return
 		}
 	}
@@ -319,7 +319,7 @@ func (o *outbox) tickLinks() {
 	most := o.mostWindowBytes()
 	full := false
 	for _, out := range o.batches {
-		out.lane.Tick()
+		out.entryLane.Tick()
 		out.arriving.Tick()
 		full = full || out.link.WasFull()
 		out.link.Most = most
@@ -334,7 +334,7 @@ func (o *outbox) tickLinks() {
 func (o *outbox) linkLost(peer env.Endpoint) {
 	for _, out := range o.batches {
 		if at, _ := o.directory.addressOf(out.to); at == peer {
-			out.lane.Drop()
+			out.entryLane.Drop()
 			out.link.Reset()
 		}
 	}
@@ -348,7 +348,7 @@ func newGate(me *self) *flow.Gate {
 
 // largeEntrySender implements flow.Lane. It sends the large entries that wait in the lane to one node.
 type largeEntrySender struct {
-	*lane.Sender
+	*entrylane.Sender
 	outbox *outbox
 	out    *outgoingBatch
 }

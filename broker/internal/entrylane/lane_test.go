@@ -1,4 +1,4 @@
-package lane
+package entrylane
 
 import (
 	"bytes"

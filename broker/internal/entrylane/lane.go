@@ -1,4 +1,4 @@
-// Package lane carries large raft entries from one node to another in parts, a few at a time. As one
+// Package entrylane carries large raft entries from one node to another in parts, a few at a time. As one
 // message, 50 MiB would hold up the heartbeats of all groups on its link for longer than an election
 // timeout, and be copied twice for each follower. On a slow link, smaller entries count as large too.
 //
@@ -8,7 +8,7 @@
 //
 // Two kinds of parts have no data. A query has the number of the last part sent, and asks for an
 // acknowledgement. A gap report has no number, and asks for all parts after the acknowledged one.
-package lane
+package entrylane
 
 import (
 	"slices"

@@ -1,4 +1,4 @@
-package lane
+package entrylane
 
 import (
 	"go.etcd.io/raft/v3/raftpb"
