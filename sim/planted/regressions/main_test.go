@@ -36,8 +36,14 @@ func TestOnlyTestsWithTeethCount(t *testing.T) {
 		b := planted.Bug{Name: c.bug, Test: planted.Test{Package: "./p", Name: c.test}, Edits: []planted.Edit{{File: "p/p.go", Old: c.old, New: "7"}}}
 		list = append(list, b.String()...)
 	}
+	const assertions = "broker/internal/invariant/invariant.go" // every build with planted bugs edits it
+	source, err := os.ReadFile("../../../" + assertions)
+	if err != nil {
+		t.Fatal(err)
+	}
 	root := t.TempDir()
-	err := os.CopyFS(root, fstest.MapFS{
+	err = os.CopyFS(root, fstest.MapFS{
+		assertions:               {Data: source},
 		"go.mod":                 {Data: []byte("module m\ngo 1.22\n")},
 		"p/p.go":                 {Data: []byte("package p\nconst one = 1\nfunc sum() int { return one + 2 }\n")},
 		"p/p_test.go":            {Data: []byte(standInTests)},
