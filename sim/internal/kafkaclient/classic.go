@@ -87,7 +87,7 @@ func (m *classic) join(done func()) {
 }
 
 func (m *classic) sync(joined *kmsg.JoinGroupResponse, done func()) {
-	if joined.Generation > m.generation+1 {
+	if m.mayHaveMissedGeneration(joined) {
 		m.owner.lose() // in the generations that the member has missed, others may have had its partitions
 	}
 	m.identify(joined.MemberID)
@@ -120,6 +120,19 @@ func (m *classic) sync(joined *kmsg.JoinGroupResponse, done func()) {
 		}
 		m.owner.adopt(share, done)
 	})
+}
+
+// mayHaveMissedGeneration reports whether a generation may have begun without the member since its last one.
+//
+// In a classic group each join begins a generation, so the numbers tell. A guest of a group that uses KIP-848
+// has no leader, and is told the present generation, which may be the very one that it has missed. So a guest
+// goes by its timeouts.
+func (m *classic) mayHaveMissedGeneration(joined *kmsg.JoinGroupResponse) bool {
+	if joined.Generation != m.generation+1 {
+		return joined.Generation > m.generation
+	}
+	isGuest := joined.LeaderID == ""
+	return isGuest && len(m.owner.partitions()) > 0 && mayHaveExpired(m.Run, m.safeUntil)
 }
 
 // assign deals the partitions out in turn. Among eager members they move in each generation. A partition
