@@ -156,7 +156,7 @@ func (l cleanerLog) Obstacle(bytes int) error {
 	}
 
 	_, begun := l.state.Pass()
-	if !begun && l.group.replica.SendsSnapshot() {
+	if !begun && l.group.replica.HasNewcomer() {
 		return errors.New("a replica is copying the files that the pass would remove; it begins after the copy")
 	}
 	return nil

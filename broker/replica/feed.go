@@ -84,6 +84,7 @@ func (r *Replica) stepAnswer(m *raftpb.Message) {
 	from := m.GetFrom()
 	term := m.GetTerm()
 	answersAppend := m.GetType() == raftpb.MsgAppResp
+	r.noteAnswer(api.ReplicaID(from))
 	f := r.feedOf(from, term)
 	if f != nil && m.GetReject() {
 		r.endFeed(from)

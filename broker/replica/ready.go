@@ -280,6 +280,7 @@ func (r *Replica) updateRole() {
 	if lostLeadership {
 		r.reads.FailReads()
 		r.snapshots.sent = nil
+		r.snapshots.newcomers = nil
 		r.heldCommits = nil
 		r.promptCommits = nil
 	}

@@ -31,6 +31,8 @@ type snapshots struct {
 	copied *copiedLog
 	// sent lists the followers that were sent a snapshot, and have not answered yet.
 	sent []sentSnapshot
+	// newcomers lists those that have begun to copy one. A follower with a full disk never does.
+	newcomers []*newcomer
 }
 
 // logCopy is an unfinished copy of another replica's log.
@@ -62,8 +64,6 @@ type copiedLog struct {
 type sentSnapshot struct {
 	to    api.ReplicaID
 	ticks int
-	// copying: the follower has asked for a file. One with a full disk never does.
-	copying bool
 }
 
 // offerPatienceTicks is how long an interrupted copy waits for a new snapshot from a leader that
@@ -299,7 +299,7 @@ func (r *Replica) NoteCopying(asks func(api.ReplicaID) bool) {
 		s := &r.snapshots.sent[i]
 		if asks(s.to) {
 			s.ticks = 0
-			s.copying = true
+			r.noteFileRequest(s.to)
 		}
 	}
 }
@@ -323,6 +323,8 @@ func (r *Replica) ReadSegment(
 // expireSnapshots looks for followers that do not copy the snapshot that they were sent. It tells
 // raft that these snapshots have failed. Otherwise raft would wait for ever.
 func (r *Replica) expireSnapshots() {
+	r.tickNewcomers()
+
 	var late []api.ReplicaID
 	for i := range r.snapshots.sent {
 		s := &r.snapshots.sent[i]
@@ -339,13 +341,6 @@ func (r *Replica) expireSnapshots() {
 			r.traceEvent(trace.Mark, "snapshot offered again", 0)
 		}
 	}
-}
-
-// SendsSnapshot reports whether a follower is copying this replica's log.
-func (r *Replica) SendsSnapshot() bool {
-	return slices.ContainsFunc(r.snapshots.sent, func(s sentSnapshot) bool {
-		return s.copying && r.awaitsSnapshot(s.to)
-	})
 }
 
 // awaitsSnapshot reports whether raft waits until a follower has installed a snapshot.
