@@ -739,8 +739,8 @@ type self struct {
 // is kept.
 func (s *self) Fail(err error) {
 	if s.failed == nil {
-		s.failed = err
-		s.trace(trace.Event{Level: trace.Fatal, Name: "node failed", Detail: err.Error()})
+		s.failed = cautioned(err)
+		s.trace(trace.Event{Level: trace.Fatal, Name: "node failed", Detail: s.failed.Error()})
 	}
 }
 

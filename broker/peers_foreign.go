@@ -192,7 +192,7 @@ func (x *foreignClusters) stepAside(from env.Endpoint, cluster string) {
 		Detail: fmt.Sprintf(
 			"%s is of cluster %s, which has a node at %s, "+
 				"and this node has just founded cluster %s there, which is empty. "+
-				"Has it lost its disk? Then stop it, move its data folder aside, "+
+				"Is its disk mounted? If the disk is lost, stop the node, move this empty cluster's data folder aside, "+
 				"and start it with --join %s instead of --init. "+
 				"If a new cluster is meant, remove the old node from cluster %s, and start this one again",
 			from, cluster, x.cfg.Address, x.identity.Cluster, from, cluster)})

@@ -5,6 +5,8 @@
 //	NewPlan   decides everything, from the surveys of all survivors alone
 //	Apply     rewrites one data folder
 //
+// ReadHoldings is no step of a recovery. It tells which partitions only one data folder has.
+//
 // # Formats
 //
 // A survey file, and the file "recovery" of a data folder, are JSON:

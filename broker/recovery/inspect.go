@@ -55,6 +55,8 @@ func (readOnly) Remove(string)                    {}
 type inspector struct {
 	job
 	survey *Survey
+	// onlyMeta limits the survey to the log of the meta group.
+	onlyMeta bool
 }
 
 // Synced ignores that a file is missing, because readOnly has dropped its creation.
@@ -83,12 +85,23 @@ func (in *inspector) takeSurvey(then func()) {
 				return
 			}
 			if image := in.journal.Image(api.MetaGroup); image != nil && !in.lostIdentity() && image.Replica != who.Replica {
-				in.end(broker.ErrMixed)
+				in.end(errMixed)
 				return
 			}
-			inTurn(in.journal.Groups(), in.surveyLog, then)
+			inTurn(in.toSurvey(in.journal.Groups()), in.surveyLog, then)
 		})
 	})
+}
+
+// toSurvey returns the groups of an ascending list that belong in the survey.
+func (in *inspector) toSurvey(groups []api.GroupID) []api.GroupID {
+	switch {
+	case !in.onlyMeta:
+		return groups
+	case len(groups) > 0 && groups[0] == api.MetaGroup:
+		return groups[:1]
+	}
+	return nil
 }
 
 func (in *inspector) surveyLog(group api.GroupID, next func()) {

@@ -196,6 +196,9 @@ func (j *job) journalOptions(mustExist bool) journal.Options {
 // ErrJournal: the journal opens, but a log has entries beyond it.
 var ErrJournal = errors.New("the journal is older than the segments; check that the folder is complete, or move the folder journal out of it and recover from the segments with --force")
 
+// errMixed replaces the advice of broker.ErrMixed, which is to give the folder up.
+var errMixed = errors.New("the folder has the identity of one node and the journal of another; move the one that does not belong there out of it, and recover with --force")
+
 // fingerprint sums up where each log ends. By raft's log matching, that fixes all entries.
 func (j *job) fingerprint() string {
 	if j.journal == nil {

@@ -20,11 +20,22 @@ func (j *job) journalNode() api.NodeID {
 // inferIdentity completes the survey of a folder without an identity, and reports whether it could.
 // The token is new, because the recovered metadata takes the tokens from the surveys.
 func (in *inspector) inferIdentity() bool {
-	s, state, random := in.survey, meta.New(), in.world.Random
-	if len(s.Logs) == 0 || s.Logs[0].Group != api.MetaGroup || state.Restore(s.Logs[0].State) != nil {
+	state, ok := in.surveyedMetadata()
+	if !ok {
 		return false
 	}
+	s, random := in.survey, in.world.Random
 	s.Cluster, s.Node.ID = state.Cluster(), in.journalNode()
 	s.Node.Token = codec.AppendFixed(codec.AppendFixed(nil, random.Uint64()), random.Uint64())
 	return s.Cluster != "" && s.Node.ID != 0
+}
+
+// surveyedMetadata returns the state of the meta group, if the survey has found a readable log of it.
+func (in *inspector) surveyedMetadata() (state *meta.State, ok bool) {
+	logs := in.survey.Logs
+	if len(logs) == 0 || logs[0].Group != api.MetaGroup {
+		return nil, false
+	}
+	state = meta.New()
+	return state, state.Restore(logs[0].State) == nil
 }

@@ -29,6 +29,11 @@ func (j *job) list(folder string, then func([]env.FileInfo)) {
 
 // surveyFolders finds the logs by the names of their folders.
 func (in *inspector) surveyFolders(then func()) {
+	in.listGroups(func(groups []api.GroupID) { inTurn(in.toSurvey(groups), in.surveyGroup, then) })
+}
+
+// listGroups passes on the raft groups that have a folder, ascending.
+func (in *inspector) listGroups(then func([]api.GroupID)) {
 	parent := path.Join(broker.GroupFolder(api.MetaGroup), "..") + "/"
 	in.list(parent, func(entries []env.FileInfo) {
 		var groups []api.GroupID
@@ -39,7 +44,7 @@ func (in *inspector) surveyFolders(then func()) {
 			}
 		}
 		slices.Sort(groups)
-		inTurn(groups, in.surveyGroup, then)
+		then(groups)
 	})
 }
 

@@ -59,6 +59,18 @@ func (s *Stopped) Inspect(ctx context.Context, verify bool) (found *recovery.Fol
 	return found, err
 }
 
+// Holdings runs recovery.ReadHoldings.
+func (s *Stopped) Holdings(ctx context.Context) (recovery.Holdings, error) {
+	var found recovery.Holdings
+	err := s.run(ctx, func(w broker.World, done func(error)) env.Process {
+		return recovery.ReadHoldings(recovery.Options{Node: broker.DefaultConfig()}, w, func(h recovery.Holdings, err error) {
+			found = h
+			done(err)
+		})
+	})
+	return found, err
+}
+
 // Apply runs recovery.Apply.
 func (s *Stopped) Apply(ctx context.Context, plan *recovery.Plan) error {
 	return s.run(ctx, func(w broker.World, done func(error)) env.Process {

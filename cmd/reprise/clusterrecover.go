@@ -32,7 +32,8 @@ from its most up-to-date surviving replica. The partition then gets new replicas
 
 RECORDS THAT ONLY THE MISSING REPLICAS HAVE ARE LOST, even if they were acknowledged. A missing node
 that returns later deletes its replica. So if the missing nodes can come back with their disks, start
-them instead.
+them instead. If a node cannot start, but its data folder has the only replica of a partition, first
+save the records as 'reprise recover --help' shows.
 
 The command refuses to give up a node that still answers. Otherwise it prints its plan, and asks you
 to confirm. Without a terminal, it changes nothing unless you give --yes.
@@ -96,8 +97,9 @@ func (c *connection) recoverPartitions(cmd *cobra.Command, cl *client.Client, pl
 	var names []string
 	for _, r := range plans {
 		name := fmt.Sprintf("%s/%d", r.Topic, r.Partition)
-		if r.Plan.GetReplica() == 0 && !allowEmpty {
-			return fmt.Errorf("nothing was changed, because no replica of %s survives; to lose all that it held, run 'reprise cluster recover --allow-empty'", name)
+		if losesEverything(r) && !allowEmpty {
+			return fmt.Errorf("nothing was changed, because no replica of %s survives; if the data folder of %s still exists, save the records as 'reprise recover --help' shows; "+
+				"to let the partition begin empty, run 'reprise cluster recover --allow-empty'", name, nameNodes(r.Plan.GetLost()))
 		}
 		names = append(names, name)
 	}
@@ -195,7 +197,7 @@ func printRecoveries(out io.Writer, plans []client.Recovery) error {
 		p := r.Plan
 		from, keeps, loses := p.GetNode(), "no records", fmt.Sprintf("offsets from %d", p.GetLogEnd())
 		switch {
-		case p.GetReplica() == 0:
+		case losesEverything(r):
 			from, keeps, loses = 0, "nothing", "EVERYTHING: no replica survives"
 		case r.Topic == api.GroupsTopic:
 			keeps, loses = "group offsets", "later commits"
@@ -208,5 +210,11 @@ func printRecoveries(out io.Writer, plans []client.Recovery) error {
 		}
 		fmt.Fprintf(table, "%s/%d\t%s\t%s\t%s\t%s\n", r.Topic, r.Partition, strings.Join(missing, ","), nodeOrNone(from), keeps, loses)
 	}
-	return table.Flush()
+	if err := table.Flush(); err != nil || !slices.ContainsFunc(plans, losesEverything) {
+		return err
+	}
+	_, err := fmt.Fprintln(out, "If a missing node's data folder still exists, 'reprise recover --help' shows how to save the records that only it has.")
+	return err
 }
+
+func losesEverything(r client.Recovery) bool { return r.Plan.GetReplica() == 0 }

@@ -109,7 +109,7 @@ func runNodeOnce(ctx context.Context, cfg server.Config, m *server.Monitor) (bel
 	select {
 	case <-s.Failed():
 		s.Kill()
-		return s.Belongs(), explainStop(cfg.Data, s.Err())
+		return s.Belongs(), explainStop(cfg.Data, nameHoldings(ctx, cfg.Data, s.Err()))
 	case <-ctx.Done():
 	}
 	limit, cancel := context.WithTimeout(context.Background(), leaveTime)

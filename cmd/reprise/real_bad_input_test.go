@@ -248,6 +248,9 @@ func TestRealFolderOfAnotherCluster(t *testing.T) {
 	if code := n.Process.Wait(); code != failed || !strings.Contains(n.Process.Printed(), "the data folder belongs to another cluster") {
 		t.Errorf("exit code %d, want %d; the node said:\n%s", code, failed, n.Process.Printed())
 	}
+	if !strings.Contains(n.Process.Printed(), "this is the only node of its cluster") {
+		t.Errorf("the node does not say what only its folder has:\n%s", n.Process.Printed())
+	}
 	mine.Serve(n)
 	mine.WantServing("first")
 	if m := theirs.Metadata(); len(m.Nodes) != 1 {

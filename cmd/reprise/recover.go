@@ -43,14 +43,29 @@ interrupted, run it again. Afterwards, start the survivors with 'reprise serve'.
 
 If the survivors are on several machines, they must all be recovered by the same plan. On each machine,
 write a survey, which is a file that describes the data folder. Copy all surveys to every machine.
-Then recover each folder with the same list of surveys.`,
+Then recover each folder with the same list of surveys.
+
+This command also saves records from the folder of a node that cannot return to its running cluster,
+for example because its journal is damaged. You need that only for partitions that had no other
+replica, which 'reprise cluster recover --dry-run' lists as losing EVERYTHING. The last example makes
+a temporary cluster of a copy of the folder, and restores a backup of it into the running cluster.
+Stop the topic's clients first: a restore fills only partitions that are still empty.`,
 		Example: `  # With one survivor: look at the plan, then recover.
   reprise recover --data n1 --dry-run
   reprise recover --data n1
 
   # With survivors on two machines: do this on each, and exchange the surveys between the two steps.
   reprise recover --data n1 --write-survey n1.survey
-  reprise recover --data n1 --surveys n1.survey,n2.survey`,
+  reprise recover --data n1 --surveys n1.survey,n2.survey
+
+  # Save the partitions of the topic logs that only the folder n3 has.
+  cp -a n3 rescue
+  reprise recover --data rescue --force
+  reprise serve --data rescue --listen 127.0.0.1:9099 &
+  reprise backup saved --topic logs --bootstrap 127.0.0.1:9099
+  reprise cluster recover --topic logs --allow-empty
+  reprise restore saved --topic logs
+  kill $!`,
 		Args: cli.NoArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error { return f.run(cmd) },
 	}
@@ -205,7 +220,9 @@ func losesJournal(f *recovery.Folder) bool {
 
 func losesIdentity(f *recovery.Folder) bool { return f.LostIdentity }
 
-var errLostIdentity = errors.New("nothing was changed: the file identity is damaged or missing; if the other nodes have a majority, replace that node; otherwise recover with --force")
+var errLostIdentity = errors.New("nothing was changed: the file identity is damaged or missing; " +
+	"if the other nodes have a majority, replace that node, but first save the partitions that only it has, as 'reprise recover --help' shows; " +
+	"otherwise recover with --force")
 
 const afterRecovery = "Start each survivor with 'reprise serve'. Then add new nodes on empty folders, with --join naming only survivors.\n"
 

@@ -110,7 +110,8 @@ groups:
         annotations:
           summary: Node {{ $labels.instance }} has found a damaged log.
           description: >-
-            The node repairs the log from other replicas, if there are any. Check the disk, and replace it.
+            The node repairs the log from other replicas, if there are any. Drain the node before you replace
+            its disk, which may have the only replica of a partition.
 
       # The forecast counts only once the node uses more space than is left, because a new node fills quickly
       # at first.

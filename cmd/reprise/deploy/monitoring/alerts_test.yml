@@ -237,8 +237,8 @@ tests:
             exp_annotations:
               summary: Node a1 has found a damaged log.
               description: &LogDamaged >-
-                The node repairs the log from other replicas, if there are any. Check the disk, and replace
-                it.
+                The node repairs the log from other replicas, if there are any. Drain the node before you
+                replace its disk, which may have the only replica of a partition.
           - exp_labels: {severity: warning, job: mq, instance: a2}
             exp_annotations:
               summary: Node a2 has found a damaged log.
