@@ -54,6 +54,7 @@ type Node struct {
 	roster          *roster
 	shutdown        *shutdown
 	space           *diskSpace
+	speeds          *diskSpeeds
 	stall           *diskStall
 	foreignClusters *foreignClusters
 
@@ -120,7 +121,10 @@ func (n *Node) Wake() {
 func (n *Node) Synced(t env.Ticket, err error) { n.disk.Synced(t, err) }
 
 // Loaded implements env.Process.
-func (n *Node) Loaded(t env.Ticket, data []byte, err error) { n.disk.Loaded(t, data, err) }
+func (n *Node) Loaded(t env.Ticket, data []byte, err error) {
+	n.speeds.readEnded(t)
+	n.disk.Loaded(t, data, err)
+}
 
 // Listed implements env.Process.
 func (n *Node) Listed(t env.Ticket, entries []env.FileInfo, err error) {
@@ -175,6 +179,7 @@ func (n *Node) Flush() {
 		n.checkpoint(n.journal.TakeOverdue())
 		n.markDisk()
 		n.journal.Flush()
+		n.speeds.journalFlushed()
 	}
 
 	n.outbox.sendAll()
@@ -258,6 +263,7 @@ func assemble(me *self, world World) *Node {
 	me.trace = directory.namingSink(world.Trace)
 
 	n.shutdown = &shutdown{self: me, local: local}
+	n.speeds = newDiskSpeeds(me, n.disk)
 	n.stall = &diskStall{self: me, local: local}
 	n.space = &diskSpace{
 		self:      me,
@@ -277,6 +283,7 @@ func assemble(me *self, world World) *Node {
 		directory: directory,
 		meta:      meta,
 		space:     n.space,
+		speeds:    n.speeds,
 	}
 	n.roster = &roster{
 		self:      me,
@@ -380,6 +387,7 @@ func assemble(me *self, world World) *Node {
 		roster:          n.roster,
 		shutdown:        n.shutdown,
 		space:           n.space,
+		speeds:          n.speeds,
 		stall:           n.stall,
 		foreignClusters: n.foreignClusters,
 		dispatcher:      h.dispatcher,
@@ -495,6 +503,7 @@ func (n *Node) receivePeer(from env.Endpoint, in *api.PeerBatch) {
 
 	n.directory.noteSighting(sender, from, api.Level(in.GetLevel()))
 	n.space.heard(sender, in.GetLowSpace(), in.GetSpareBytes())
+	n.speeds.heard(sender, in.GetDisk())
 	n.announcer.checkSender(sender, from)
 	if !n.serving {
 		return
@@ -635,6 +644,7 @@ func (n *Node) tick() {
 
 	n.outbox.tickLinks()
 	n.host.gate.Tick()
+	n.speeds.watch()
 	n.stall.watch()
 	n.space.watch()
 	n.directory.watchLinks()
@@ -757,7 +767,7 @@ type nodeClock struct {
 
 func newNodeClock(source env.Clock, tick env.Time) *nodeClock {
 	now := source.Now()
-	return &nodeClock{source: source, tick: tick, nextTick: now + tick, upFor: uptimeClock{at: now}}
+	return &nodeClock{source: source, tick: tick, nextTick: now + tick, upFor: uptimeClock{at: now, maxStep: maxStep}}
 }
 
 // wake calls onTick if a tick is due, and then runs the timers that are due.
@@ -806,7 +816,7 @@ func (c *nodeClock) uptime() api.Milliseconds {
 // the monotonic clock, each capped at maxStep. Without the cap, a clock that stood still and then
 // leapt ahead would make recent events seem old.
 type uptimeClock struct {
-	sum, at env.Time
+	sum, at, maxStep env.Time
 }
 
 // maxStep caps the uptime that is added between two readings of the clock. The node reads the clock
@@ -818,7 +828,7 @@ func (u *uptimeClock) advance(now env.Time) {
 	u.at = now
 }
 
-func (u *uptimeClock) until(now env.Time) env.Time { return u.sum + min(now-u.at, maxStep) }
+func (u *uptimeClock) until(now env.Time) env.Time { return u.sum + min(now-u.at, u.maxStep) }
 
 // bootstrapHost implements bootstrap.Host.
 type bootstrapHost struct{ node *Node }

@@ -31,6 +31,7 @@ type outbox struct {
 	meta       *metaGroup
 	roster     *roster
 	space      *diskSpace
+	speeds     *diskSpeeds
 	sessions   *liveness.Sessions
 	saturation saturation
 	// batches holds one batch per destination node, sorted by node id.
@@ -128,6 +129,7 @@ func (o *outbox) batchFor(to api.NodeID) *outgoingBatch {
 		out.batch.LowSpace = o.space.low
 		out.batch.Level = uint64(o.cfg.Level)
 		out.batch.SpareBytes = o.space.spareBytes()
+		out.batch.Disk = &o.speeds.told
 		o.roster.tell(&out.batch)
 		o.saturation.tell(&out.batch)
 	}

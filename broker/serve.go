@@ -33,6 +33,7 @@ type handlers struct {
 	roster          *roster
 	shutdown        *shutdown
 	space           *diskSpace
+	speeds          *diskSpeeds
 	stall           *diskStall
 	foreignClusters *foreignClusters
 	traffic         *traffic

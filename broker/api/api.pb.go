@@ -15295,8 +15295,10 @@ type PeerBatch struct {
 	Strained bool `protobuf:"varint,602,opt,name=strained,proto3" json:"strained,omitempty"`
 	// With an echo: the shortest round trip of the sender's own marks to the receiver, in nanoseconds, or 0.
 	LowestRoundTrip int64 `protobuf:"varint,603,opt,name=lowest_round_trip,json=lowestRoundTrip,proto3" json:"lowest_round_trip,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// How the sender's disk has worked lately. Releases before 0.6 leave it out.
+	Disk          *DiskSpeed `protobuf:"bytes,700,opt,name=disk,proto3" json:"disk,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *PeerBatch) Reset() {
@@ -15476,6 +15478,93 @@ func (x *PeerBatch) GetLowestRoundTrip() int64 {
 	return 0
 }
 
+func (x *PeerBatch) GetDisk() *DiskSpeed {
+	if x != nil {
+		return x.Disk
+	}
+	return nil
+}
+
+// DiskSpeed says how long the calls of a node's disk take, in milliseconds.
+type DiskSpeed struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Recent syncs of the journal, and recent reads.
+	SyncMs uint32 `protobuf:"varint,1,opt,name=sync_ms,json=syncMs,proto3" json:"sync_ms,omitempty"`
+	ReadMs uint32 `protobuf:"varint,2,opt,name=read_ms,json=readMs,proto3" json:"read_ms,omitempty"`
+	// The ages of the oldest such calls that have not returned, or 0.
+	SyncWaitMs uint32 `protobuf:"varint,3,opt,name=sync_wait_ms,json=syncWaitMs,proto3" json:"sync_wait_ms,omitempty"`
+	ReadWaitMs uint32 `protobuf:"varint,4,opt,name=read_wait_ms,json=readWaitMs,proto3" json:"read_wait_ms,omitempty"`
+	// One of these ages has reached the node's stall limit.
+	Stalled       bool `protobuf:"varint,5,opt,name=stalled,proto3" json:"stalled,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DiskSpeed) Reset() {
+	*x = DiskSpeed{}
+	mi := &file_broker_api_api_proto_msgTypes[179]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DiskSpeed) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DiskSpeed) ProtoMessage() {}
+
+func (x *DiskSpeed) ProtoReflect() protoreflect.Message {
+	mi := &file_broker_api_api_proto_msgTypes[179]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DiskSpeed.ProtoReflect.Descriptor instead.
+func (*DiskSpeed) Descriptor() ([]byte, []int) {
+	return file_broker_api_api_proto_rawDescGZIP(), []int{179}
+}
+
+func (x *DiskSpeed) GetSyncMs() uint32 {
+	if x != nil {
+		return x.SyncMs
+	}
+	return 0
+}
+
+func (x *DiskSpeed) GetReadMs() uint32 {
+	if x != nil {
+		return x.ReadMs
+	}
+	return 0
+}
+
+func (x *DiskSpeed) GetSyncWaitMs() uint32 {
+	if x != nil {
+		return x.SyncWaitMs
+	}
+	return 0
+}
+
+func (x *DiskSpeed) GetReadWaitMs() uint32 {
+	if x != nil {
+		return x.ReadWaitMs
+	}
+	return 0
+}
+
+func (x *DiskSpeed) GetStalled() bool {
+	if x != nil {
+		return x.Stalled
+	}
+	return false
+}
+
 // EntryPart is a part of the data of a large raft entry.
 //
 // Two kinds of parts have no data. A query has the number of the last part sent, and asks for
@@ -15495,7 +15584,7 @@ type EntryPart struct {
 
 func (x *EntryPart) Reset() {
 	*x = EntryPart{}
-	mi := &file_broker_api_api_proto_msgTypes[179]
+	mi := &file_broker_api_api_proto_msgTypes[180]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15507,7 +15596,7 @@ func (x *EntryPart) String() string {
 func (*EntryPart) ProtoMessage() {}
 
 func (x *EntryPart) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[179]
+	mi := &file_broker_api_api_proto_msgTypes[180]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15520,7 +15609,7 @@ func (x *EntryPart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EntryPart.ProtoReflect.Descriptor instead.
 func (*EntryPart) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{179}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{180}
 }
 
 func (x *EntryPart) GetNumber() uint64 {
@@ -15562,7 +15651,7 @@ type RaftMessage struct {
 
 func (x *RaftMessage) Reset() {
 	*x = RaftMessage{}
-	mi := &file_broker_api_api_proto_msgTypes[180]
+	mi := &file_broker_api_api_proto_msgTypes[181]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15574,7 +15663,7 @@ func (x *RaftMessage) String() string {
 func (*RaftMessage) ProtoMessage() {}
 
 func (x *RaftMessage) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[180]
+	mi := &file_broker_api_api_proto_msgTypes[181]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15587,7 +15676,7 @@ func (x *RaftMessage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RaftMessage.ProtoReflect.Descriptor instead.
 func (*RaftMessage) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{180}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{181}
 }
 
 func (x *RaftMessage) GetGroup() uint64 {
@@ -15618,7 +15707,7 @@ type LeaderHint struct {
 
 func (x *LeaderHint) Reset() {
 	*x = LeaderHint{}
-	mi := &file_broker_api_api_proto_msgTypes[181]
+	mi := &file_broker_api_api_proto_msgTypes[182]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15630,7 +15719,7 @@ func (x *LeaderHint) String() string {
 func (*LeaderHint) ProtoMessage() {}
 
 func (x *LeaderHint) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[181]
+	mi := &file_broker_api_api_proto_msgTypes[182]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15643,7 +15732,7 @@ func (x *LeaderHint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaderHint.ProtoReflect.Descriptor instead.
 func (*LeaderHint) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{181}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{182}
 }
 
 func (x *LeaderHint) GetGroup() uint64 {
@@ -15691,7 +15780,7 @@ type Quota struct {
 
 func (x *Quota) Reset() {
 	*x = Quota{}
-	mi := &file_broker_api_api_proto_msgTypes[182]
+	mi := &file_broker_api_api_proto_msgTypes[183]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15703,7 +15792,7 @@ func (x *Quota) String() string {
 func (*Quota) ProtoMessage() {}
 
 func (x *Quota) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[182]
+	mi := &file_broker_api_api_proto_msgTypes[183]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15716,7 +15805,7 @@ func (x *Quota) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Quota.ProtoReflect.Descriptor instead.
 func (*Quota) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{182}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{183}
 }
 
 func (x *Quota) GetUser() string {
@@ -15771,7 +15860,7 @@ type AlterQuotasRequest struct {
 
 func (x *AlterQuotasRequest) Reset() {
 	*x = AlterQuotasRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[183]
+	mi := &file_broker_api_api_proto_msgTypes[184]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15783,7 +15872,7 @@ func (x *AlterQuotasRequest) String() string {
 func (*AlterQuotasRequest) ProtoMessage() {}
 
 func (x *AlterQuotasRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[183]
+	mi := &file_broker_api_api_proto_msgTypes[184]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15796,7 +15885,7 @@ func (x *AlterQuotasRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterQuotasRequest.ProtoReflect.Descriptor instead.
 func (*AlterQuotasRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{183}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{184}
 }
 
 func (x *AlterQuotasRequest) GetQuotas() []*Quota {
@@ -15814,7 +15903,7 @@ type AlterQuotasResponse struct {
 
 func (x *AlterQuotasResponse) Reset() {
 	*x = AlterQuotasResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[184]
+	mi := &file_broker_api_api_proto_msgTypes[185]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15826,7 +15915,7 @@ func (x *AlterQuotasResponse) String() string {
 func (*AlterQuotasResponse) ProtoMessage() {}
 
 func (x *AlterQuotasResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[184]
+	mi := &file_broker_api_api_proto_msgTypes[185]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15839,7 +15928,7 @@ func (x *AlterQuotasResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterQuotasResponse.ProtoReflect.Descriptor instead.
 func (*AlterQuotasResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{184}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{185}
 }
 
 // DescribeQuotasRequest asks for all quotas, with every change that was committed before it.
@@ -15851,7 +15940,7 @@ type DescribeQuotasRequest struct {
 
 func (x *DescribeQuotasRequest) Reset() {
 	*x = DescribeQuotasRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[185]
+	mi := &file_broker_api_api_proto_msgTypes[186]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15863,7 +15952,7 @@ func (x *DescribeQuotasRequest) String() string {
 func (*DescribeQuotasRequest) ProtoMessage() {}
 
 func (x *DescribeQuotasRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[185]
+	mi := &file_broker_api_api_proto_msgTypes[186]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15876,7 +15965,7 @@ func (x *DescribeQuotasRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeQuotasRequest.ProtoReflect.Descriptor instead.
 func (*DescribeQuotasRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{185}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{186}
 }
 
 type DescribeQuotasResponse struct {
@@ -15888,7 +15977,7 @@ type DescribeQuotasResponse struct {
 
 func (x *DescribeQuotasResponse) Reset() {
 	*x = DescribeQuotasResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[186]
+	mi := &file_broker_api_api_proto_msgTypes[187]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15900,7 +15989,7 @@ func (x *DescribeQuotasResponse) String() string {
 func (*DescribeQuotasResponse) ProtoMessage() {}
 
 func (x *DescribeQuotasResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[186]
+	mi := &file_broker_api_api_proto_msgTypes[187]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15913,7 +16002,7 @@ func (x *DescribeQuotasResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeQuotasResponse.ProtoReflect.Descriptor instead.
 func (*DescribeQuotasResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{186}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{187}
 }
 
 func (x *DescribeQuotasResponse) GetQuotas() []*Quota {
@@ -15934,7 +16023,7 @@ type AdmitRequest struct {
 
 func (x *AdmitRequest) Reset() {
 	*x = AdmitRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[187]
+	mi := &file_broker_api_api_proto_msgTypes[188]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15946,7 +16035,7 @@ func (x *AdmitRequest) String() string {
 func (*AdmitRequest) ProtoMessage() {}
 
 func (x *AdmitRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[187]
+	mi := &file_broker_api_api_proto_msgTypes[188]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15959,7 +16048,7 @@ func (x *AdmitRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdmitRequest.ProtoReflect.Descriptor instead.
 func (*AdmitRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{187}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{188}
 }
 
 func (x *AdmitRequest) GetBytes() uint32 {
@@ -15979,7 +16068,7 @@ type AdmitResponse struct {
 
 func (x *AdmitResponse) Reset() {
 	*x = AdmitResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[188]
+	mi := &file_broker_api_api_proto_msgTypes[189]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15991,7 +16080,7 @@ func (x *AdmitResponse) String() string {
 func (*AdmitResponse) ProtoMessage() {}
 
 func (x *AdmitResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[188]
+	mi := &file_broker_api_api_proto_msgTypes[189]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16004,7 +16093,7 @@ func (x *AdmitResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdmitResponse.ProtoReflect.Descriptor instead.
 func (*AdmitResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{188}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{189}
 }
 
 func (x *AdmitResponse) GetUnlimited() bool {
@@ -16024,7 +16113,7 @@ type AcquireRequest_Source struct {
 
 func (x *AcquireRequest_Source) Reset() {
 	*x = AcquireRequest_Source{}
-	mi := &file_broker_api_api_proto_msgTypes[189]
+	mi := &file_broker_api_api_proto_msgTypes[190]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16036,7 +16125,7 @@ func (x *AcquireRequest_Source) String() string {
 func (*AcquireRequest_Source) ProtoMessage() {}
 
 func (x *AcquireRequest_Source) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[189]
+	mi := &file_broker_api_api_proto_msgTypes[190]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16076,7 +16165,7 @@ type Acquisition_Refusal struct {
 
 func (x *Acquisition_Refusal) Reset() {
 	*x = Acquisition_Refusal{}
-	mi := &file_broker_api_api_proto_msgTypes[190]
+	mi := &file_broker_api_api_proto_msgTypes[191]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16088,7 +16177,7 @@ func (x *Acquisition_Refusal) String() string {
 func (*Acquisition_Refusal) ProtoMessage() {}
 
 func (x *Acquisition_Refusal) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[190]
+	mi := &file_broker_api_api_proto_msgTypes[191]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16133,7 +16222,7 @@ type AwaitRecordsRequest_Position struct {
 
 func (x *AwaitRecordsRequest_Position) Reset() {
 	*x = AwaitRecordsRequest_Position{}
-	mi := &file_broker_api_api_proto_msgTypes[191]
+	mi := &file_broker_api_api_proto_msgTypes[192]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16145,7 +16234,7 @@ func (x *AwaitRecordsRequest_Position) String() string {
 func (*AwaitRecordsRequest_Position) ProtoMessage() {}
 
 func (x *AwaitRecordsRequest_Position) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[191]
+	mi := &file_broker_api_api_proto_msgTypes[192]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16215,7 +16304,7 @@ type AwaitRecordsResponse_Log struct {
 
 func (x *AwaitRecordsResponse_Log) Reset() {
 	*x = AwaitRecordsResponse_Log{}
-	mi := &file_broker_api_api_proto_msgTypes[192]
+	mi := &file_broker_api_api_proto_msgTypes[193]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16227,7 +16316,7 @@ func (x *AwaitRecordsResponse_Log) String() string {
 func (*AwaitRecordsResponse_Log) ProtoMessage() {}
 
 func (x *AwaitRecordsResponse_Log) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[192]
+	mi := &file_broker_api_api_proto_msgTypes[193]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16294,7 +16383,7 @@ type ConsumerBeatRequest_Names struct {
 
 func (x *ConsumerBeatRequest_Names) Reset() {
 	*x = ConsumerBeatRequest_Names{}
-	mi := &file_broker_api_api_proto_msgTypes[193]
+	mi := &file_broker_api_api_proto_msgTypes[194]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16306,7 +16395,7 @@ func (x *ConsumerBeatRequest_Names) String() string {
 func (*ConsumerBeatRequest_Names) ProtoMessage() {}
 
 func (x *ConsumerBeatRequest_Names) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[193]
+	mi := &file_broker_api_api_proto_msgTypes[194]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16341,7 +16430,7 @@ type ConsumerBeatRequest_Pattern struct {
 
 func (x *ConsumerBeatRequest_Pattern) Reset() {
 	*x = ConsumerBeatRequest_Pattern{}
-	mi := &file_broker_api_api_proto_msgTypes[194]
+	mi := &file_broker_api_api_proto_msgTypes[195]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16353,7 +16442,7 @@ func (x *ConsumerBeatRequest_Pattern) String() string {
 func (*ConsumerBeatRequest_Pattern) ProtoMessage() {}
 
 func (x *ConsumerBeatRequest_Pattern) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[194]
+	mi := &file_broker_api_api_proto_msgTypes[195]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16392,7 +16481,7 @@ type ConsumerBeatRequest_Owned struct {
 
 func (x *ConsumerBeatRequest_Owned) Reset() {
 	*x = ConsumerBeatRequest_Owned{}
-	mi := &file_broker_api_api_proto_msgTypes[195]
+	mi := &file_broker_api_api_proto_msgTypes[196]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16404,7 +16493,7 @@ func (x *ConsumerBeatRequest_Owned) String() string {
 func (*ConsumerBeatRequest_Owned) ProtoMessage() {}
 
 func (x *ConsumerBeatRequest_Owned) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[195]
+	mi := &file_broker_api_api_proto_msgTypes[196]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17634,7 +17723,7 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\x13DescribeAclsRequest\x12+\n" +
 	"\x06filter\x18\x01 \x01(\v2\x13.reprise.api.v1.AclR\x06filter\"?\n" +
 	"\x14DescribeAclsResponse\x12'\n" +
-	"\x04acls\x18\x01 \x03(\v2\x13.reprise.api.v1.AclR\x04acls\"\xb3\x05\n" +
+	"\x04acls\x18\x01 \x03(\v2\x13.reprise.api.v1.AclR\x04acls\"\xe3\x05\n" +
 	"\tPeerBatch\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12\x12\n" +
@@ -17663,7 +17752,16 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\x04mark\x18\xd8\x04 \x01(\x04R\x04mark\x12\x13\n" +
 	"\x04echo\x18\xd9\x04 \x01(\x04R\x04echo\x12\x1b\n" +
 	"\bstrained\x18\xda\x04 \x01(\bR\bstrained\x12+\n" +
-	"\x11lowest_round_trip\x18\xdb\x04 \x01(\x03R\x0flowestRoundTrip\"\x80\x01\n" +
+	"\x11lowest_round_trip\x18\xdb\x04 \x01(\x03R\x0flowestRoundTrip\x12.\n" +
+	"\x04disk\x18\xbc\x05 \x01(\v2\x19.reprise.api.v1.DiskSpeedR\x04disk\"\x9b\x01\n" +
+	"\tDiskSpeed\x12\x17\n" +
+	"\async_ms\x18\x01 \x01(\rR\x06syncMs\x12\x17\n" +
+	"\aread_ms\x18\x02 \x01(\rR\x06readMs\x12 \n" +
+	"\fsync_wait_ms\x18\x03 \x01(\rR\n" +
+	"syncWaitMs\x12 \n" +
+	"\fread_wait_ms\x18\x04 \x01(\rR\n" +
+	"readWaitMs\x12\x18\n" +
+	"\astalled\x18\x05 \x01(\bR\astalled\"\x80\x01\n" +
 	"\tEntryPart\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x04R\x06number\x12\x12\n" +
 	"\x04size\x18\x02 \x01(\x04R\x04size\x12\x12\n" +
@@ -17807,7 +17905,7 @@ func file_broker_api_api_proto_rawDescGZIP() []byte {
 }
 
 var file_broker_api_api_proto_enumTypes = make([]protoimpl.EnumInfo, 13)
-var file_broker_api_api_proto_msgTypes = make([]protoimpl.MessageInfo, 196)
+var file_broker_api_api_proto_msgTypes = make([]protoimpl.MessageInfo, 197)
 var file_broker_api_api_proto_goTypes = []any{
 	(Code)(0),                            // 0: reprise.api.v1.Code
 	(Acks)(0),                            // 1: reprise.api.v1.Acks
@@ -18001,23 +18099,24 @@ var file_broker_api_api_proto_goTypes = []any{
 	(*DescribeAclsRequest)(nil),          // 189: reprise.api.v1.DescribeAclsRequest
 	(*DescribeAclsResponse)(nil),         // 190: reprise.api.v1.DescribeAclsResponse
 	(*PeerBatch)(nil),                    // 191: reprise.api.v1.PeerBatch
-	(*EntryPart)(nil),                    // 192: reprise.api.v1.EntryPart
-	(*RaftMessage)(nil),                  // 193: reprise.api.v1.RaftMessage
-	(*LeaderHint)(nil),                   // 194: reprise.api.v1.LeaderHint
-	(*Quota)(nil),                        // 195: reprise.api.v1.Quota
-	(*AlterQuotasRequest)(nil),           // 196: reprise.api.v1.AlterQuotasRequest
-	(*AlterQuotasResponse)(nil),          // 197: reprise.api.v1.AlterQuotasResponse
-	(*DescribeQuotasRequest)(nil),        // 198: reprise.api.v1.DescribeQuotasRequest
-	(*DescribeQuotasResponse)(nil),       // 199: reprise.api.v1.DescribeQuotasResponse
-	(*AdmitRequest)(nil),                 // 200: reprise.api.v1.AdmitRequest
-	(*AdmitResponse)(nil),                // 201: reprise.api.v1.AdmitResponse
-	(*AcquireRequest_Source)(nil),        // 202: reprise.api.v1.AcquireRequest.Source
-	(*Acquisition_Refusal)(nil),          // 203: reprise.api.v1.Acquisition.Refusal
-	(*AwaitRecordsRequest_Position)(nil), // 204: reprise.api.v1.AwaitRecordsRequest.Position
-	(*AwaitRecordsResponse_Log)(nil),     // 205: reprise.api.v1.AwaitRecordsResponse.Log
-	(*ConsumerBeatRequest_Names)(nil),    // 206: reprise.api.v1.ConsumerBeatRequest.Names
-	(*ConsumerBeatRequest_Pattern)(nil),  // 207: reprise.api.v1.ConsumerBeatRequest.Pattern
-	(*ConsumerBeatRequest_Owned)(nil),    // 208: reprise.api.v1.ConsumerBeatRequest.Owned
+	(*DiskSpeed)(nil),                    // 192: reprise.api.v1.DiskSpeed
+	(*EntryPart)(nil),                    // 193: reprise.api.v1.EntryPart
+	(*RaftMessage)(nil),                  // 194: reprise.api.v1.RaftMessage
+	(*LeaderHint)(nil),                   // 195: reprise.api.v1.LeaderHint
+	(*Quota)(nil),                        // 196: reprise.api.v1.Quota
+	(*AlterQuotasRequest)(nil),           // 197: reprise.api.v1.AlterQuotasRequest
+	(*AlterQuotasResponse)(nil),          // 198: reprise.api.v1.AlterQuotasResponse
+	(*DescribeQuotasRequest)(nil),        // 199: reprise.api.v1.DescribeQuotasRequest
+	(*DescribeQuotasResponse)(nil),       // 200: reprise.api.v1.DescribeQuotasResponse
+	(*AdmitRequest)(nil),                 // 201: reprise.api.v1.AdmitRequest
+	(*AdmitResponse)(nil),                // 202: reprise.api.v1.AdmitResponse
+	(*AcquireRequest_Source)(nil),        // 203: reprise.api.v1.AcquireRequest.Source
+	(*Acquisition_Refusal)(nil),          // 204: reprise.api.v1.Acquisition.Refusal
+	(*AwaitRecordsRequest_Position)(nil), // 205: reprise.api.v1.AwaitRecordsRequest.Position
+	(*AwaitRecordsResponse_Log)(nil),     // 206: reprise.api.v1.AwaitRecordsResponse.Log
+	(*ConsumerBeatRequest_Names)(nil),    // 207: reprise.api.v1.ConsumerBeatRequest.Names
+	(*ConsumerBeatRequest_Pattern)(nil),  // 208: reprise.api.v1.ConsumerBeatRequest.Pattern
+	(*ConsumerBeatRequest_Owned)(nil),    // 209: reprise.api.v1.ConsumerBeatRequest.Owned
 }
 var file_broker_api_api_proto_depIdxs = []int32{
 	17,  // 0: reprise.api.v1.Message.request:type_name -> reprise.api.v1.Request
@@ -18094,9 +18193,9 @@ var file_broker_api_api_proto_depIdxs = []int32{
 	163, // 71: reprise.api.v1.Request.describe_transaction:type_name -> reprise.api.v1.DescribeTransactionRequest
 	165, // 72: reprise.api.v1.Request.abort_transaction:type_name -> reprise.api.v1.AbortTransactionRequest
 	158, // 73: reprise.api.v1.Request.pause_commits:type_name -> reprise.api.v1.PauseCommitsRequest
-	196, // 74: reprise.api.v1.Request.alter_quotas:type_name -> reprise.api.v1.AlterQuotasRequest
-	198, // 75: reprise.api.v1.Request.describe_quotas:type_name -> reprise.api.v1.DescribeQuotasRequest
-	200, // 76: reprise.api.v1.Request.admit:type_name -> reprise.api.v1.AdmitRequest
+	197, // 74: reprise.api.v1.Request.alter_quotas:type_name -> reprise.api.v1.AlterQuotasRequest
+	199, // 75: reprise.api.v1.Request.describe_quotas:type_name -> reprise.api.v1.DescribeQuotasRequest
+	201, // 76: reprise.api.v1.Request.admit:type_name -> reprise.api.v1.AdmitRequest
 	19,  // 77: reprise.api.v1.Response.error:type_name -> reprise.api.v1.Error
 	22,  // 78: reprise.api.v1.Response.metadata:type_name -> reprise.api.v1.MetadataResponse
 	30,  // 79: reprise.api.v1.Response.create_topic:type_name -> reprise.api.v1.CreateTopicResponse
@@ -18164,9 +18263,9 @@ var file_broker_api_api_proto_depIdxs = []int32{
 	164, // 141: reprise.api.v1.Response.describe_transaction:type_name -> reprise.api.v1.DescribeTransactionResponse
 	166, // 142: reprise.api.v1.Response.abort_transaction:type_name -> reprise.api.v1.AbortTransactionResponse
 	159, // 143: reprise.api.v1.Response.pause_commits:type_name -> reprise.api.v1.PauseCommitsResponse
-	197, // 144: reprise.api.v1.Response.alter_quotas:type_name -> reprise.api.v1.AlterQuotasResponse
-	199, // 145: reprise.api.v1.Response.describe_quotas:type_name -> reprise.api.v1.DescribeQuotasResponse
-	201, // 146: reprise.api.v1.Response.admit:type_name -> reprise.api.v1.AdmitResponse
+	198, // 144: reprise.api.v1.Response.alter_quotas:type_name -> reprise.api.v1.AlterQuotasResponse
+	200, // 145: reprise.api.v1.Response.describe_quotas:type_name -> reprise.api.v1.DescribeQuotasResponse
+	202, // 146: reprise.api.v1.Response.admit:type_name -> reprise.api.v1.AdmitResponse
 	0,   // 147: reprise.api.v1.Error.code:type_name -> reprise.api.v1.Code
 	20,  // 148: reprise.api.v1.MetadataRequest.topics:type_name -> reprise.api.v1.TopicRef
 	23,  // 149: reprise.api.v1.MetadataResponse.nodes:type_name -> reprise.api.v1.NodeInfo
@@ -18198,9 +18297,9 @@ var file_broker_api_api_proto_depIdxs = []int32{
 	63,  // 175: reprise.api.v1.FetchResponse.aborted:type_name -> reprise.api.v1.AbortedTransaction
 	62,  // 176: reprise.api.v1.FetchResponse.bounds:type_name -> reprise.api.v1.LogBounds
 	52,  // 177: reprise.api.v1.FetchResponse.acquisition:type_name -> reprise.api.v1.Acquisition
-	202, // 178: reprise.api.v1.AcquireRequest.sources:type_name -> reprise.api.v1.AcquireRequest.Source
+	203, // 178: reprise.api.v1.AcquireRequest.sources:type_name -> reprise.api.v1.AcquireRequest.Source
 	53,  // 179: reprise.api.v1.Acquisition.ranges:type_name -> reprise.api.v1.ShareRange
-	203, // 180: reprise.api.v1.Acquisition.refusals:type_name -> reprise.api.v1.Acquisition.Refusal
+	204, // 180: reprise.api.v1.Acquisition.refusals:type_name -> reprise.api.v1.Acquisition.Refusal
 	20,  // 181: reprise.api.v1.AcknowledgeRequest.topic:type_name -> reprise.api.v1.TopicRef
 	55,  // 182: reprise.api.v1.AcknowledgeRequest.acknowledgements:type_name -> reprise.api.v1.Acknowledgement
 	6,   // 183: reprise.api.v1.Acknowledgement.type:type_name -> reprise.api.v1.Acknowledgement.Type
@@ -18209,10 +18308,10 @@ var file_broker_api_api_proto_depIdxs = []int32{
 	53,  // 186: reprise.api.v1.ShareInfo.ranges:type_name -> reprise.api.v1.ShareRange
 	20,  // 187: reprise.api.v1.AlterShareRequest.topic:type_name -> reprise.api.v1.TopicRef
 	53,  // 188: reprise.api.v1.AlterShareRequest.ranges:type_name -> reprise.api.v1.ShareRange
-	204, // 189: reprise.api.v1.AwaitRecordsRequest.positions:type_name -> reprise.api.v1.AwaitRecordsRequest.Position
+	205, // 189: reprise.api.v1.AwaitRecordsRequest.positions:type_name -> reprise.api.v1.AwaitRecordsRequest.Position
 	3,   // 190: reprise.api.v1.AwaitRecordsRequest.isolation:type_name -> reprise.api.v1.Isolation
 	7,   // 191: reprise.api.v1.AwaitRecordsRequest.session:type_name -> reprise.api.v1.AwaitRecordsRequest.Session
-	205, // 192: reprise.api.v1.AwaitRecordsResponse.logs:type_name -> reprise.api.v1.AwaitRecordsResponse.Log
+	206, // 192: reprise.api.v1.AwaitRecordsResponse.logs:type_name -> reprise.api.v1.AwaitRecordsResponse.Log
 	20,  // 193: reprise.api.v1.ListOffsetsRequest.topic:type_name -> reprise.api.v1.TopicRef
 	4,   // 194: reprise.api.v1.ListOffsetsRequest.spec:type_name -> reprise.api.v1.OffsetSpec
 	3,   // 195: reprise.api.v1.ListOffsetsRequest.isolation:type_name -> reprise.api.v1.Isolation
@@ -18284,9 +18383,9 @@ var file_broker_api_api_proto_depIdxs = []int32{
 	130, // 261: reprise.api.v1.ConsumerBeatRequest.member:type_name -> reprise.api.v1.KafkaMember
 	131, // 262: reprise.api.v1.ConsumerBeatRequest.client:type_name -> reprise.api.v1.KafkaClient
 	5,   // 263: reprise.api.v1.ConsumerBeatRequest.assignor:type_name -> reprise.api.v1.Assignor
-	206, // 264: reprise.api.v1.ConsumerBeatRequest.names:type_name -> reprise.api.v1.ConsumerBeatRequest.Names
-	207, // 265: reprise.api.v1.ConsumerBeatRequest.pattern:type_name -> reprise.api.v1.ConsumerBeatRequest.Pattern
-	208, // 266: reprise.api.v1.ConsumerBeatRequest.owned:type_name -> reprise.api.v1.ConsumerBeatRequest.Owned
+	207, // 264: reprise.api.v1.ConsumerBeatRequest.names:type_name -> reprise.api.v1.ConsumerBeatRequest.Names
+	208, // 265: reprise.api.v1.ConsumerBeatRequest.pattern:type_name -> reprise.api.v1.ConsumerBeatRequest.Pattern
+	209, // 266: reprise.api.v1.ConsumerBeatRequest.owned:type_name -> reprise.api.v1.ConsumerBeatRequest.Owned
 	108, // 267: reprise.api.v1.ConsumerBeatResponse.keeps:type_name -> reprise.api.v1.GroupPartition
 	20,  // 268: reprise.api.v1.RemoveMembersRequest.shard:type_name -> reprise.api.v1.TopicRef
 	130, // 269: reprise.api.v1.RemoveMembersRequest.members:type_name -> reprise.api.v1.KafkaMember
@@ -18330,21 +18429,22 @@ var file_broker_api_api_proto_depIdxs = []int32{
 	184, // 307: reprise.api.v1.DeleteAclsResponse.deleted:type_name -> reprise.api.v1.Acl
 	184, // 308: reprise.api.v1.DescribeAclsRequest.filter:type_name -> reprise.api.v1.Acl
 	184, // 309: reprise.api.v1.DescribeAclsResponse.acls:type_name -> reprise.api.v1.Acl
-	193, // 310: reprise.api.v1.PeerBatch.raft:type_name -> reprise.api.v1.RaftMessage
-	194, // 311: reprise.api.v1.PeerBatch.leaders:type_name -> reprise.api.v1.LeaderHint
-	192, // 312: reprise.api.v1.PeerBatch.parts:type_name -> reprise.api.v1.EntryPart
-	193, // 313: reprise.api.v1.EntryPart.append:type_name -> reprise.api.v1.RaftMessage
-	195, // 314: reprise.api.v1.AlterQuotasRequest.quotas:type_name -> reprise.api.v1.Quota
-	195, // 315: reprise.api.v1.DescribeQuotasResponse.quotas:type_name -> reprise.api.v1.Quota
-	20,  // 316: reprise.api.v1.AcquireRequest.Source.topic:type_name -> reprise.api.v1.TopicRef
-	19,  // 317: reprise.api.v1.Acquisition.Refusal.error:type_name -> reprise.api.v1.Error
-	20,  // 318: reprise.api.v1.AwaitRecordsRequest.Position.topic:type_name -> reprise.api.v1.TopicRef
-	108, // 319: reprise.api.v1.ConsumerBeatRequest.Owned.partitions:type_name -> reprise.api.v1.GroupPartition
-	320, // [320:320] is the sub-list for method output_type
-	320, // [320:320] is the sub-list for method input_type
-	320, // [320:320] is the sub-list for extension type_name
-	320, // [320:320] is the sub-list for extension extendee
-	0,   // [0:320] is the sub-list for field type_name
+	194, // 310: reprise.api.v1.PeerBatch.raft:type_name -> reprise.api.v1.RaftMessage
+	195, // 311: reprise.api.v1.PeerBatch.leaders:type_name -> reprise.api.v1.LeaderHint
+	193, // 312: reprise.api.v1.PeerBatch.parts:type_name -> reprise.api.v1.EntryPart
+	192, // 313: reprise.api.v1.PeerBatch.disk:type_name -> reprise.api.v1.DiskSpeed
+	194, // 314: reprise.api.v1.EntryPart.append:type_name -> reprise.api.v1.RaftMessage
+	196, // 315: reprise.api.v1.AlterQuotasRequest.quotas:type_name -> reprise.api.v1.Quota
+	196, // 316: reprise.api.v1.DescribeQuotasResponse.quotas:type_name -> reprise.api.v1.Quota
+	20,  // 317: reprise.api.v1.AcquireRequest.Source.topic:type_name -> reprise.api.v1.TopicRef
+	19,  // 318: reprise.api.v1.Acquisition.Refusal.error:type_name -> reprise.api.v1.Error
+	20,  // 319: reprise.api.v1.AwaitRecordsRequest.Position.topic:type_name -> reprise.api.v1.TopicRef
+	108, // 320: reprise.api.v1.ConsumerBeatRequest.Owned.partitions:type_name -> reprise.api.v1.GroupPartition
+	321, // [321:321] is the sub-list for method output_type
+	321, // [321:321] is the sub-list for method input_type
+	321, // [321:321] is the sub-list for extension type_name
+	321, // [321:321] is the sub-list for extension extendee
+	0,   // [0:321] is the sub-list for field type_name
 }
 
 func init() { file_broker_api_api_proto_init() }
@@ -18509,16 +18609,16 @@ func file_broker_api_api_proto_init() {
 	file_broker_api_api_proto_msgTypes[92].OneofWrappers = []any{}
 	file_broker_api_api_proto_msgTypes[101].OneofWrappers = []any{}
 	file_broker_api_api_proto_msgTypes[127].OneofWrappers = []any{}
-	file_broker_api_api_proto_msgTypes[182].OneofWrappers = []any{}
-	file_broker_api_api_proto_msgTypes[191].OneofWrappers = []any{}
+	file_broker_api_api_proto_msgTypes[183].OneofWrappers = []any{}
 	file_broker_api_api_proto_msgTypes[192].OneofWrappers = []any{}
+	file_broker_api_api_proto_msgTypes[193].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_broker_api_api_proto_rawDesc), len(file_broker_api_api_proto_rawDesc)),
 			NumEnums:      13,
-			NumMessages:   196,
+			NumMessages:   197,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -9,6 +9,9 @@ import "github.com/reprise-mq/reprise/broker/env"
 
 // Files wraps an env.Disk, and passes the result of each Sync, Load and List to its callback.
 type Files struct {
+	// OnLoad is called when a Load is passed to the disk, unless it is nil.
+	OnLoad func(env.Ticket)
+
 	disk env.Disk
 	last env.Ticket
 	// The callbacks of pending disk requests, by request id. Each id is in exactly one map.
@@ -55,6 +58,9 @@ func (f *Files) Sync(name string, done func(error)) {
 func (f *Files) Load(name string, position int64, length int, done func([]byte, error)) {
 	t := f.ticket()
 	f.loads[t] = done
+	if f.OnLoad != nil {
+		f.OnLoad(t)
+	}
 	f.disk.Load(t, name, position, length)
 }
 

@@ -145,6 +145,12 @@ func (j *Journal) Flush() {
 	j.write()
 }
 
+// Probe makes the next Flush write and sync a batch, even an empty one, so that the caller can time the disk.
+func (j *Journal) Probe() {
+	j.syncUnrecorded = true
+	j.idleFlushes = j.opts.Limits.IdleFlushes
+}
+
 // Groups lists the raft groups that have state in the journal, sorted.
 func (j *Journal) Groups() []api.GroupID { return slices.Sorted(maps.Keys(j.images)) }
 

@@ -72,6 +72,7 @@ var plan = map[string]int{
 
 	"broker/internal/jobs":      3,
 	"broker/internal/detour":    3,
+	"broker/internal/diskspeed": 3,
 	"broker/internal/flow":      3,
 	"broker/internal/entrylane": 3,
 	"broker/journal":            3,
