@@ -88,9 +88,10 @@ func (r *run) awaitDemotions() {
 const quietTime = 8 * env.Second
 
 // awaitBalance waits until leadership is balanced, and then checks that no leader changes for a
-// while. It runs only in workloads in which nodes join and leave, and replicas move.
+// while. It runs only in workloads in which nodes join and leave, and replicas move. If disks differ for good,
+// leaders follow the disks and not the balance, which package availability judges.
 func (r *run) awaitBalance() {
-	if !r.Plan.Workload.Moves() || r.Plan.Unrestricted {
+	if !r.Plan.Workload.Moves() || r.Plan.Unrestricted || r.cluster.DisksDiffer() {
 		return
 	}
 	r.Until(testbed.AdminTimeout, func() bool { return !r.nemesis.Commanding() })

@@ -184,6 +184,10 @@ func (r *run) options() checker.Options {
 	o.Thresholds = checker.Standard()
 	t, scale := &o.Thresholds, r.Plan.Scale
 	t.Operations, t.Acknowledged, t.LeaderChanges = scale(t.Operations), scale(t.Acknowledged), scale(t.LeaderChanges)
+	if r.Plan.DiskDelay() > 0 { // each operation waits for a sync or two
+		t.Operations /= 4
+		t.Acknowledged /= 4
+	}
 	if r.Plan.Pipeline.Used() { // a transaction takes many rounds, and waits for each fault of a participant
 		t.Operations, t.Acknowledged = t.Operations/8, t.Acknowledged/8
 		return o // the plan has too few faults to be sure of any kind

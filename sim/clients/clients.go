@@ -73,6 +73,8 @@ func New(run *testbed.Run, c Cluster, admin *Admin) *Clients {
 const (
 	// timeout is how long an operation of the workload may take.
 	timeout = 8 * env.Second
+	// patienceSyncs is what slow disks add to that. It exceeds the bound on a failover, which a timeout would hide.
+	patienceSyncs = 30
 	// How long a client waits for an answer before it retries. Half of the clients use the short
 	// timeout, so that after a failover some clients already write to the new leader while others
 	// still talk to the old one.
@@ -88,7 +90,7 @@ func (c *Clients) timeoutOf(client int) env.Time {
 	if p := c.run.Plan; p.Habits.Restless && client%3 == 0 {
 		return env.Time(prng.New(p.Seed+uint64(client)).Split("timeout").Between(150, 900)) * env.Millisecond
 	}
-	return timeout
+	return timeout + patienceSyncs*env.Time(c.run.Plan.DiskDelay())*env.Millisecond
 }
 
 // startCore starts or restarts a client core on h, with the cluster's bootstrap addresses.

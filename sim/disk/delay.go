@@ -42,6 +42,7 @@ const (
 	drawMissed
 	drawKill
 	drawFailure
+	drawLag
 )
 
 func (d *Disk) syncDelay(f *file) env.Time {
@@ -52,12 +53,14 @@ func (d *Disk) syncDelay(f *file) env.Time {
 		}
 		fresh, f.unsynced = f.unsynced, 0
 	}
-	return d.delay(d.speed.SyncMin, d.speed.SyncMax, bytes) + d.transferTime(fresh)
+	usual := d.delay(d.speed.SyncMin, d.speed.SyncMax, bytes) + d.transferTime(fresh)
+	return usual + d.lagOf(func(l Lag) env.Time { return l.Syncs })
 }
 
 func (d *Disk) loadDelay(bytes int) env.Time {
 	d.loaded += int64(bytes)
-	return d.delay(d.speed.LoadMin, d.speed.LoadMax, bytes) + d.transferTime(bytes)
+	usual := d.delay(d.speed.LoadMin, d.speed.LoadMax, bytes) + d.transferTime(bytes)
+	return usual + d.lagOf(func(l Lag) env.Time { return l.Reads })
 }
 
 func (d *Disk) delay(low, high env.Time, bytes int) env.Time {

@@ -79,6 +79,7 @@ type Disk struct {
 	// latest has the running process's last call on each file or folder that it has changed.
 	latest map[string]*call
 	bandwidth
+	lagging
 	tree
 	faults
 }

@@ -15,7 +15,7 @@ func (d *Disk) Stalled() bool { return d.agenda.Now() < d.stalledTill }
 func (d *Disk) Loading() bool { return d.agenda.Now() < d.loadedAt+2*briskDelay }
 
 // Impaired reports whether the disk is slow, has failed a call of the running process, or may
-// return other data than was written.
+// return other data than was written. A Lag does not count, because judges allow for it.
 func (d *Disk) Impaired() bool {
 	slow := max(d.speed.SyncMax, d.speed.LoadMax)*env.Time(d.slow) > briskDelay || d.busyTill > d.agenda.Now()+briskQueue
 	return slow || d.failed || d.stale > 0 || d.failReads > 0 || len(d.damaged) > 0 && d.DamagedFile() != "" || len(d.lengths) > 0 && len(d.Incomplete()) > 0

@@ -181,6 +181,8 @@ func (n *Nemesis) injectKind(i *injection) bool {
 		return n.racks.Rebalance(f)
 	case plan.RackLoss:
 		return n.loseRack(i)
+	case plan.SlowSyncs, plan.SlowReads:
+		return n.delayDisks(i)
 	case plan.CrashAll:
 		return n.crashAll(i)
 	case plan.RollingRestart:

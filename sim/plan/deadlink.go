@@ -16,6 +16,9 @@ var harmlessActs = []Kind{
 	RetainTime, RetainBytes, CleanupPolicy, DeleteRetention, MinLag, MaxLag, DirtyRatio,
 }
 
+// Troubles reports whether a kind of fault can change a leader in other ways than by slowing disks down.
+func (k Kind) Troubles() bool { return !k.DelaysDisks() && !slices.Contains(harmlessActs, k) }
+
 // HasOnlyDeadLinks reports whether the plan cuts single links, its nodes take detours at once, and nothing
 // else in it can keep a client waiting.
 func (p *Plan) HasOnlyDeadLinks() bool {

@@ -16,7 +16,9 @@ const denseName = "dense"
 func denseSchedules(workload string) (all []schedule) {
 	for _, kind := range Kinds {
 		// These three cannot be repeated, and have scenarios of their own.
-		if kind != Upgrade && kind != OldImage && kind != LostMajority && WhyApart(workload, string(kind)) == "" {
+		once := kind == Upgrade || kind == OldImage || kind == LostMajority
+		// A dense plan is over after a few slow syncs.
+		if !once && !kind.DelaysDisks() && WhyApart(workload, string(kind)) == "" {
 			all = append(all, schedule{
 				name: denseName, length: FullLength / 2, draw: (*generator).swarm, needs: kind,
 				edit: func(g *generator) { g.condense(kind); g.diversifyClients() },

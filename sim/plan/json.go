@@ -119,7 +119,7 @@ func (f *Fault) Check() error {
 	case limits != faultkind.Range{} && !limits.Has(f.Strength):
 		return fmt.Errorf("strength %d; from %d to %d is possible", f.Strength, limits.Low, limits.High)
 	}
-	return errors.Join(f.Worse.Check(), f.checkMoment(), f.checkSetting(), CheckRacks(f.Rack))
+	return errors.Join(f.Worse.Check(), f.checkMoment(), f.checkSetting(), f.checkLasting(), CheckRacks(f.Rack))
 }
 
 // actions are all actions of clients.

@@ -384,6 +384,10 @@ type Fault struct {
 	Inward   bool  `json:"inward,omitempty"`
 	// OneWay makes a fault of kind CutPair, Bridge or Ring drop messages in only one direction.
 	OneWay bool `json:"one_way,omitempty"`
+	// All makes a SlowSyncs or a SlowReads hit every node that there is by then. Lasting makes it stay to the
+	// end of the run, also after the heal.
+	All     bool `json:"all,omitempty"`
+	Lasting bool `json:"lasting,omitempty"`
 	// BetweenEntries makes a LostSegment fault cut segments exactly between two entries, so that no
 	// checksum shows the loss.
 	BetweenEntries bool `json:"between_entries,omitempty"`

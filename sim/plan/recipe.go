@@ -120,6 +120,7 @@ func generate(seed uint64, name string, faults schedule) *Plan {
 	if faults.edit != nil {
 		faults.edit(g)
 	}
+	g.maybeAddDelays()
 	g.fitFaultsToShape()
 	g.scaleCopyRate()
 	g.drawReplicaSettings()

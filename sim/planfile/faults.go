@@ -52,7 +52,7 @@ func (d *decoder) fillFault(f *plan.Fault, at path) {
 	if f.Moment == plan.AtOnce {
 		fill(d, at.field("at"), &f.At, 5_000)
 	}
-	if row.Takes("for") {
+	if row.Takes("for") && !f.Lasting {
 		fill(d, at.field("for"), &f.Length, 5_000)
 	}
 	if row.Takes("lose") {
@@ -70,6 +70,7 @@ func (d *decoder) fillTarget(f *plan.Fault, at path) {
 	t, hits := &f.Target, faultkind.Of(f.Kind).Hits
 	partition := d.given(at.field("partition")) || d.given(at.field("topic"))
 	switch {
+	case f.All && f.Moment == plan.AtOnce:
 	case t.Node != 0 || t.Role != "" || d.given(at) && !partition:
 	case f.Kind == plan.BitFlip || f.Kind == plan.BadSector:
 		t.Node = 1
@@ -117,7 +118,7 @@ func (d *decoder) checkFields(f *plan.Fault, at path) error {
 		return d.blame(at.field("target.role"), role.Check())
 	case !s.Has(f.Strength):
 		return d.errorf(at.field("strength"), "for %s it is from %s to %s", f.Kind, s.Text(s.Low), s.Text(s.High))
-	case row.Takes("for") && f.Length == 0:
+	case row.Takes("for") && f.Length == 0 && !f.Lasting:
 		return d.errorf(at.field("for"), "it must be above 0")
 	case row.Takes("worse") && f.Worse == netsim.Profile{}:
 		return d.errorf(at.field("worse"), "nothing gets worse; try {loss: 5%%}")
@@ -144,7 +145,10 @@ func checkConfig(f *plan.Fault) error {
 func fieldsTaken(f *plan.Fault) []string {
 	row := faultkind.Of(f.Kind)
 	names := append([]string{"kind", "at", "moment"}, strings.Fields(row.Fields)...)
-	if row.Hits != faultkind.Nothing || f.Moment != plan.AtOnce {
+	if f.Lasting {
+		names = slices.DeleteFunc(names, func(name string) bool { return name == "for" })
+	}
+	if row.Hits != faultkind.Nothing && !f.All || f.Moment != plan.AtOnce {
 		names = append(names, "target")
 	}
 	if row.HasStrength() {

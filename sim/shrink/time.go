@@ -36,12 +36,21 @@ func (s *shrinker) shorten() {
 		}
 	}
 	for i := range s.best.Faults {
+		if s.best.Faults[i].Lasting {
+			s.try(func(p *plan.Plan) { endAtHeal(p, &p.Faults[i]) })
+		}
 		for range halvings {
 			if s.best.Faults[i].Length < 2*gap || !s.try(func(p *plan.Plan) { p.Faults[i].Length /= 2; endAfterLastEvent(p) }) {
 				break
 			}
 		}
 	}
+}
+
+// endAtHeal lets a lasting fault end with the others.
+func endAtHeal(p *plan.Plan, f *plan.Fault) {
+	f.Lasting = false
+	f.Length = max(p.Safety-f.At, 0)
 }
 
 // span is a time interval in which no fault or operation begins or ends.

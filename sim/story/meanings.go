@@ -143,6 +143,8 @@ var Inside = map[string]Meaning{
 	"damage-ignored":     {"a node serves with a journal that lacks what was synced", "how damage is told from a torn end"},
 	"node-failed":        {"a node ended, and no fault explains it", "the code that makes the node's last error, and what wrote the data that the error names"},
 	"leaderless":         {"a group with a healthy majority did not replace its leader within the bound", "what starts an election, what wakes a quiescent group, and who refuses a vote"},
+	"deposed":            {"a leader lost its place, although the only fault was that all disks were equally slow", "when a node takes its disk for stalled, and how it compares the disk with its successor's"},
+	"slow-leader":        {"the only node with a slow disk kept leading a group, or got it back", "how nodes time their syncs and reads, and whether the balancing of leaders heeds that"},
 	"stopped-by-link":    {"a client made no progress, although only one link between two nodes was dead", "the requests between the two ends of the link, and whether they take the detour"},
 	"unavailable":        {"a client that reached a healthy majority got no answer within the bound", "a leader that should hand over, and where the client sends its attempts"},
 	"wrong-kafka-answer": {"a Kafka client got an answer that is false, out of order or malformed, or an error for which it gave no cause", "when the gateway writes an answer, and how it translates the node's errors for this request"},

@@ -174,7 +174,9 @@ func (r *Run) describe(f *plan.Fault) string {
 		all := r.Plan.Clients()
 		text += " " + all[f.Client%len(all)].Name()
 	}
-	if f.Length > 0 {
+	if f.Lasting {
+		text += " for good"
+	} else if f.Length > 0 {
 		text += fmt.Sprintf(" for %d ms", f.Length)
 	}
 	if f.Moment != plan.AtOnce {

@@ -11,6 +11,7 @@ import (
 	"github.com/reprise-mq/reprise/broker"
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/sim/disk"
 	"github.com/reprise-mq/reprise/sim/oracle"
 	"github.com/reprise-mq/reprise/sim/plan"
 	"github.com/reprise-mq/reprise/sim/world"
@@ -58,6 +59,8 @@ type Run struct {
 	FullUntil map[env.Endpoint]env.Time
 
 	failure *oracle.Violation
+	// lags are those that any disk has had.
+	lags []disk.Lag
 	// eventsAtProgress is the number of events that had run when a backlog last shrank.
 	eventsAtProgress uint64
 	events           []Event
@@ -153,6 +156,3 @@ func (r *Run) Until(limit env.Time, done func() bool) bool {
 	})
 	return came && !r.Over()
 }
-
-// Liveness is the time within which the cluster must recover or make progress, once all faults have ended.
-func (r *Run) Liveness() env.Time { return env.Time(r.Plan.Liveness) * env.Millisecond }

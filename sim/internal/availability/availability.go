@@ -1,7 +1,7 @@
 // Package availability judges time while faults last. While a majority of a raft group's voters is
 // healthy and connected, the group must get a leader within a bound. If that holds for the meta group,
 // too, a client that reaches these nodes must get its answer within a bound. docs/reference/guarantees.md gives
-// the bounds and their reasons.
+// the bounds and their reasons. Slow disks let the bounds grow, and have rules of their own for who leads.
 //
 // The judge reads the state of the world's machines, disks and links, and knows no kind of fault. It
 // judges the workload's own operations and sends nothing, so it changes no run and wakes no group.
@@ -54,6 +54,7 @@ type Judge struct {
 	health  health
 	wire    wire
 	link    linkJudge
+	disks   diskJudge
 	// calmFrom is the time of the first look of the present calm, or 0.
 	calmFrom env.Time
 	// tick is the longest tick of a node. It is stretched as much as the election timeout is.
@@ -77,8 +78,8 @@ type Judge struct {
 // wait is a time in which the world has not changed, and has given no excuse.
 type wait struct {
 	since env.Time
-	// ticks is the highest bound in that time. It does not fall when a stalled leader is replaced.
-	ticks int
+	// bound is the highest bound in that time. It does not fall when a stalled leader is replaced.
+	bound env.Time
 	// clique has the nodes that could serve.
 	clique nodeSet
 }
@@ -103,6 +104,7 @@ func New(run *testbed.Run, c *cluster.Cluster, all *clients.Clients) *Judge {
 		throttled: make(map[string]env.Time),
 	}
 	j.link = linkJudge{Judge: j, applies: run.Plan.HasOnlyDeadLinks(), inVain: make(map[effort]env.Time)}
+	j.disks = diskJudge{Judge: j, seats: make(map[api.GroupID]*seat), troubled: run.Plan.Overload.Used()}
 	for i := range run.Plan.Operations {
 		j.fetchWait = max(j.fetchWait, env.Time(run.Plan.Operations[i].Wait)*env.Millisecond)
 	}
@@ -127,11 +129,17 @@ func (j *Judge) Watch() {
 	} else if j.calmFrom == 0 {
 		j.calmFrom = j.now()
 	}
-	j.judgeGroup(api.MetaGroup)
+	groups := []api.GroupID{api.MetaGroup}
 	for _, t := range j.run.Oracle.Meta().Topics() {
 		for _, p := range t.Partitions {
-			j.judgeGroup(p.Group)
+			groups = append(groups, p.Group)
 		}
+	}
+	for _, id := range groups {
+		j.judgeGroup(id)
+	}
+	if j.run.Plan.DiskDelay() > 0 {
+		j.disks.look(groups)
 	}
 	for _, r := range j.requests {
 		j.judgeRequest(r)
@@ -231,7 +239,7 @@ func (j *Judge) judgeRequest(r *request) {
 		if !bounded {
 			return
 		}
-		waited -= env.Time(detours) * detourTime
+		waited -= env.Time(detours) * j.run.Allow(detourTime, 2*kafkaclient.PatienceSyncs)
 	}
 	if r.call.Op == histories.Fetch {
 		waited -= j.fetchWait
@@ -266,17 +274,18 @@ func (j *Judge) measure(w *wait, reached nodeSet, groups ...api.GroupID) (waited
 	})
 	for i, id := range groups {
 		ticks, bounded := 0, false
+		setbacks := j.wire.setbacks(id, w.since-lookEvery)
 		if at >= 0 {
 			w.clique = j.health.cliques[at]
-			ticks, bounded = standings[i].ticks(&j.health, w.clique, reached, j.wire.setbacks(id, w.since-lookEvery))
+			ticks, bounded = standings[i].ticks(&j.health, w.clique, reached, setbacks)
 		}
 		if !bounded {
 			*w = wait{since: j.now()}
 			return 0, 0
 		}
-		w.ticks = max(w.ticks, ticks)
+		w.bound = max(w.bound, j.run.Allow(env.Time(ticks)*j.tick, standings[i].syncs(&j.health, setbacks)))
 	}
-	return j.now() - w.since, env.Time(w.ticks) * j.tick
+	return j.now() - w.since, w.bound
 }
 
 // groupOf returns the raft group that has to answer a call. It returns false for a call that is not

@@ -23,6 +23,18 @@ const (
 	maxSetbacks = 3
 )
 
+// What slow disks add to the bound, in syncs of the slowest disk. A write may wait for a sync that is under way
+// before its own begins, so each step takes two.
+const (
+	// failoverSyncs covers five steps: the votes of the candidate and of a voter, the new leader's first entry, a
+	// client's record, and one to spare.
+	failoverSyncs = 10
+	// roundSyncs is what a further round of an election takes: two votes, and the pause that backs off.
+	roundSyncs = 6
+	// stallSyncs is how long a leader may take its stalled disk for one that is as slow as the others.
+	stallSyncs = 10
+)
+
 // standing is the state of a raft group in the world.
 type standing struct {
 	// quorums are the sets of voters that each need a majority, as indexes of nodes. A voter that has
@@ -89,7 +101,7 @@ func (s *standing) ticks(h *health, clique, reached nodeSet, setbacks int) (int,
 	}
 	leader := &h.nodes[s.leader]
 	switch kept := s.keepsLeader(h); {
-	case leader.condition == impaired:
+	case leader.condition == impaired || leader.condition == hanging:
 		return 0, false
 	case kept && (!reached.has(s.leader) || !s.hasMajority(leader.good&(clique|1<<s.leader))):
 		return 0, false
@@ -101,4 +113,13 @@ func (s *standing) ticks(h *health, clique, reached nodeSet, setbacks int) (int,
 		return ticks + roundTicks, true // its heartbeats delay the election until it steps down
 	}
 	return ticks, true
+}
+
+// syncs returns how many syncs the group may wait for, beside its ticks.
+func (s *standing) syncs(h *health, setbacks int) int {
+	syncs := failoverSyncs + min(setbacks, maxSetbacks)*roundSyncs
+	if s.leader >= 0 && h.nodes[s.leader].condition == stalled {
+		syncs += stallSyncs
+	}
+	return syncs
 }

@@ -8,7 +8,9 @@ import (
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/netsim"
 	"github.com/reprise-mq/reprise/sim/cluster"
+	"github.com/reprise-mq/reprise/sim/disk"
 	"github.com/reprise-mq/reprise/sim/plan"
+	"github.com/reprise-mq/reprise/sim/testbed"
 	"github.com/reprise-mq/reprise/sim/world"
 )
 
@@ -21,6 +23,8 @@ const (
 	paused  condition = "paused"
 	stalled condition = "stalled on its disk"
 	full    condition = "out of disk space"
+	// hanging: the lag of its disk is beyond what bounds allow for.
+	hanging condition = "waiting for a disk that hangs"
 	// impaired: the machine works, but badly, or the cluster does not know its new address yet. A
 	// leader keeps its place then, so its group has no bound.
 	impaired condition = "impaired"
@@ -41,6 +45,8 @@ func conditionOf(h *world.Host) condition {
 		return stalled
 	case h.Disk.Free() < ampleSpace:
 		return full
+	case max(h.Disk.Lag().Syncs, h.Disk.Lag().Reads) > testbed.SlowestDisk:
+		return hanging
 	}
 	return healthy
 }
@@ -58,13 +64,14 @@ type machine struct {
 	name      env.Endpoint
 	life      uint64
 	condition condition
+	lag       disk.Lag
 	// good has the nodes to which the link is good in both directions. open has those to which it
 	// carries something in both directions, and heard those that get something from this machine.
 	good, open, heard nodeSet
 }
 
 func inspect(w *world.World, h *world.Host, nodes []*cluster.Node) machine {
-	m := machine{name: h.Name, life: h.Life(), condition: conditionOf(h)}
+	m := machine{name: h.Name, life: h.Life(), condition: conditionOf(h), lag: h.Disk.Lag()}
 	for i, n := range nodes {
 		var out, in netsim.Quality
 		if n.Host != h {
@@ -151,6 +158,12 @@ func (h *health) index(host env.Endpoint) int {
 
 // running returns the nodes that are neither down nor paused.
 func (h *health) running() nodeSet { return h.where((*machine).runs) }
+
+// all returns all nodes.
+func (h *health) all() nodeSet { return 1<<len(h.nodes) - 1 }
+
+// isWhole reports whether all nodes are healthy, and have good links with each other.
+func (h *health) isWhole() bool { return slices.Contains(h.cliques, h.all()) }
 
 // up returns the nodes that have a process.
 func (h *health) up() nodeSet { return h.where(func(m *machine) bool { return m.condition != down }) }

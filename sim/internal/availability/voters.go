@@ -18,6 +18,8 @@ const (
 	copyPauseTicks = 240
 	// pieceTimeout is when a node gives a request for a piece up.
 	pieceTimeout = 2 * env.Second
+	// stepSyncs is what slow disks add to each of these: the source reads, and the voter syncs, each after a call under way.
+	stepSyncs = 4
 	// maxAsks is how often a voter may ask one node for one piece: two attempts, each sent twice. A repair
 	// turns to the next node after each attempt, and after four it reads its own file again.
 	maxAsks = 4
@@ -107,7 +109,7 @@ func (j *Judge) notePiece(from, to env.Endpoint, m *api.Message) {
 	p := piece{replica{api.GroupID(q.GetGroup()), from}, to, q.GetSegment(), q.GetPosition()}
 	j.lookAt(p.replica).request = id
 	if c.asks[p]++; c.asks[p] <= maxAsks {
-		c.open[id] = pieceRequest{p, j.now() + pieceTimeout}
+		c.open[id] = pieceRequest{p, j.now() + j.run.Allow(pieceTimeout, stepSyncs)}
 		c.paidAt[from] = max(c.paidAt[from], j.now()+j.copyTime(int64(q.GetLength())))
 	}
 }
@@ -125,11 +127,11 @@ func (j *Judge) copyTime(bytes int64) (longest env.Time) {
 // excuseOf returns why a voter does not count, or "" if it does.
 func (j *Judge) excuseOf(r replica) excuse.Case {
 	switch v, now := j.lookAt(r), j.now(); {
-	case v.synced < v.offered && now < max(v.offeredAt, j.copies.paidAt[r.host], j.health.changed)+copyPauseTicks*j.tick:
+	case v.synced < v.offered && now < max(v.offeredAt, j.copies.paidAt[r.host], j.health.changed)+j.run.Allow(copyPauseTicks*j.tick, stepSyncs):
 		return excuse.Copying
 	case now < j.copies.open[v.request].deadline:
 		return excuse.Repairing
-	case v.synced < j.run.Oracle.LastCommitted(r.group) && now < v.grewAt+catchUpPause:
+	case v.synced < j.run.Oracle.LastCommitted(r.group) && now < v.grewAt+j.run.Allow(catchUpPause, stepSyncs):
 		return excuse.CatchingUp
 	}
 	return ""
@@ -143,7 +145,7 @@ func (j *Judge) countExcuses(s standing, reached nodeSet) {
 	for _, name := range s.excuses {
 		j.run.Excuses().Use(name, !serves(s) && serves(standing{quorums: s.unexcused}))
 	}
-	weak := j.health.where(func(m *machine) bool { return m.condition == impaired })
+	weak := j.health.where(func(m *machine) bool { return m.condition == impaired || m.condition == hanging })
 	needed := !serves(s) && slices.ContainsFunc(j.health.cliques, func(clique nodeSet) bool { return s.hasMajority((clique | weak) & reached) })
 	j.run.Excuses().Use(excuse.ImpairedNode, needed || weak.has(s.leader) && serves(s))
 }

@@ -112,6 +112,7 @@ func (p *process) Flushed() {
 		return
 	}
 	p.looked, p.lastLook, p.lookBefore = p.now, p.run.World.Agenda.Now(), p.lastLook
+	p.spells.allow(ticks(p.run.Allow(0, graceSyncs) / p.config.Tick))
 	if p.spells.turn(); !p.isJudged() {
 		return
 	}

@@ -16,7 +16,8 @@ type fact struct {
 
 // spell is a series of looks at which a fact was true.
 type spell struct {
-	age ticks
+	// age is how long it has lasted, without the grace for slow disks.
+	age, lasted ticks
 	// misses counts the failures of the duty that follows from the fact, since its last success. The latest
 	// one came at the age missedAt.
 	misses   int
@@ -24,9 +25,24 @@ type spell struct {
 }
 
 // spells has the facts of the last look, and of the one before.
-type spells struct{ present, past map[fact]*spell }
+type spells struct {
+	present, past map[fact]*spell
+	// grace is the time for which a new spell does not age, because disks are slow.
+	grace ticks
+}
 
-func newSpells() spells { return spells{make(map[fact]*spell), make(map[fact]*spell)} }
+func newSpells() spells { return spells{present: make(map[fact]*spell), past: make(map[fact]*spell)} }
+
+// graceSyncs is how many slow syncs each duty may take longer.
+const graceSyncs = 10
+
+// allow sets the grace. All spells begin again if it changes, so that no age jumps.
+func (s *spells) allow(grace ticks) {
+	if grace != s.grace {
+		s.grace = grace
+		clear(s.present)
+	}
+}
 
 // turn begins a look.
 func (s *spells) turn() {
@@ -40,7 +56,8 @@ func (s *spells) holds(f fact) *spell {
 	case s.present[f] != nil:
 	case s.past[f] != nil:
 		s.present[f] = s.past[f]
-		s.present[f].age += lookEvery
+		s.present[f].lasted += lookEvery
+		s.present[f].age = max(s.present[f].lasted-s.grace, 0)
 	default:
 		s.present[f] = &spell{}
 	}

@@ -30,6 +30,7 @@ var (
 	repeated, looped = Range{0, 1_000_000}, Range{0, 100}
 	// clockRate counts thousandths of the true rate.
 	clockRate = number(1100, 500, 2000)
+	diskDelay = millis(500, 1, 60_000)
 	unset     = variants{0: "back to the default"}
 )
 
@@ -179,4 +180,8 @@ var table = []Row{
 	{Name: "bounce-leader", Family: membership, Hits: Partition, Fields: "for", FewestNodes: 2,
 		Effect: "a follower takes over without warning, and later hands back"},
 	{Name: "drop-topic", Family: topics, Fields: "for", Effect: "an operator creates this topic, and deletes it while it is busy"},
+	{Name: "slow-syncs", Family: disk, Hits: Node, Fields: "for all lasting", Strength: diskDelay, Limits: Range{0, diskDelay.High}, Traits: Slows,
+		Effect: "each sync takes # ms"},
+	{Name: "slow-reads", Family: disk, Hits: Node, Fields: "for all lasting", Strength: diskDelay, Limits: Range{0, diskDelay.High}, Traits: Slows,
+		Effect: "each read takes # ms"},
 }

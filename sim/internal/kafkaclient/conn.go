@@ -136,12 +136,15 @@ func (c *conn) write(one call) {
 	}
 }
 
+// PatienceSyncs is how many slow syncs a client adds to the timeout of a request, as its user would.
+const PatienceSyncs = 6
+
 func (c *conn) setDeadline() {
 	if len(c.inflight) == 0 {
 		c.timers.Stop(&c.deadline)
 		return
 	}
-	wait := c.timeout
+	wait := c.Run.Allow(c.timeout, PatienceSyncs)
 	switch q := c.inflight[0].request.(type) {
 	case *kmsg.FetchRequest:
 		wait += env.Time(q.MaxWaitMillis) * env.Millisecond

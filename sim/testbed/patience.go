@@ -1,0 +1,43 @@
+package testbed
+
+import (
+	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/sim/disk"
+)
+
+// SlowestDisk is the longest delay with which a disk still works. A slower disk hangs, and no bound waits for it.
+const SlowestDisk = 2 * env.Second
+
+const (
+	// afterSyncs is for how many of its own syncs a lag still counts when it has ended. Queues have to drain,
+	// and nodes have to notice that their disks are quick again.
+	afterSyncs = 20
+	// recoverySyncs is what slow disks add to Liveness. The longest step that shows no progress is the start of a
+	// node, which reads and syncs its files one after the other.
+	recoverySyncs = 300
+)
+
+// DelayDisk gives a disk a lag, and lets the bounds of the run grow with it.
+func (r *Run) DelayDisk(d *disk.Disk, l disk.Lag) {
+	d.Delay(l)
+	r.lags = append(r.lags, l)
+}
+
+// Allow returns how long something may take with the present disks, if it takes usual on quick disks and
+// waits for so many syncs or reads, one after the other. Every bound on time and every client's patience
+// that depends on disks comes from here.
+func (r *Run) Allow(usual env.Time, syncs int) env.Time {
+	slowest := env.Time(0)
+	for _, l := range r.lags {
+		delay := min(max(l.Syncs, l.Reads), SlowestDisk)
+		if r.World.Agenda.Now()-afterSyncs*delay < l.Until {
+			slowest = max(slowest, delay)
+		}
+	}
+	return usual + env.Time(syncs)*slowest
+}
+
+// Liveness is the time within which the cluster must recover or make progress, once all faults have ended.
+func (r *Run) Liveness() env.Time {
+	return r.Allow(env.Time(r.Plan.Liveness)*env.Millisecond, recoverySyncs)
+}
