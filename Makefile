@@ -45,7 +45,7 @@ record-demo:
 e2e:
 	$(call TEST,cmd/e2e) -count=1 ./...
 
-# Three real nodes for a minute under kills, freezes and, with root, network faults. The page goes to out/verify.
+# Three real nodes for a minute under kills, freezes and, with root, network and disk faults. The page goes to out/verify.
 verify: build
 	bin/reprise-sim verify --local 3 --out out/verify $(ARGS)
 

@@ -33,7 +33,9 @@ func TestVerifyFindsPlantedBugs(t *testing.T) {
 				t.Fatal(stale, err)
 			}
 			broken := &processtest.Program{Name: name, Package: "./cmd/reprise", Flags: []string{"-overlay", overlay}}
-			out := processtest.Simulator.Run(t, "", "verify", "--local", "3", "--reprise", broken.Path(t), "--seeds", "1..3", "--out", t.ArtifactDir())
+			// These bugs need kills and cuts, for which disk faults would leave less time.
+			out := processtest.Simulator.Run(t, "", "verify", "--local", "3", "--disk-faults", "off", "--reprise", broken.Path(t),
+				"--seeds", "1..3", "--out", t.ArtifactDir())
 			t.Log(out.Output, out.Errors)
 			_, found, _ := strings.Cut(out.Output, "All anomalies:")
 			found, _, _ = strings.Cut(found, "Allowed")

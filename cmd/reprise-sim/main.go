@@ -38,7 +38,7 @@ The tutorials are in docs/tutorials.`,
 		Args:    cli.NoArguments,
 		RunE:    func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
-	root.AddCommand(newRun(), newExec(), newVerify(), newScenarios(), newCampaign(), newShrink(), newDiff(), newAudit(), newTest(), newWorker(), cli.VersionCommand())
+	root.AddCommand(newRun(), newExec(), newVerify(), newScenarios(), newCampaign(), newShrink(), newDiff(), newAudit(), newTest(), newWorker(), newDiskServer(), cli.VersionCommand())
 	for _, cmd := range []*cobra.Command{newDemo(), newPlan(), newReplay(), newCheck(), newInspect(), newTrace(), newConvert(), newMerge()} {
 		root.AddCommand(cli.Abandonable(cmd))
 	}

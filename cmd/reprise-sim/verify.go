@@ -10,6 +10,8 @@ import (
 	"github.com/reprise-mq/reprise/broker/rpc"
 	"github.com/reprise-mq/reprise/cmd/cli"
 	"github.com/reprise-mq/reprise/cmd/internal/faults"
+	"github.com/reprise-mq/reprise/cmd/internal/faultydisk"
+	"github.com/reprise-mq/reprise/cmd/internal/localcluster"
 	"github.com/reprise-mq/reprise/cmd/internal/verify"
 )
 
@@ -22,7 +24,9 @@ records again, and checks every answer against the guarantees that the settings 
 example, acks=1 promises less than acks=all. verify deletes its topics unless it has found a problem.
 
 With --local, verify starts Reprise nodes on this machine instead, injects its own faults, and
-requires all guarantees.
+requires all guarantees. As root on Linux, the faults include network faults, power failures, and
+slow, stalled and failing disks. For those, each node gets a disk of its own, which needs FUSE, loop
+devices and mkfs.ext4. The report names the faults that this machine does not allow.
 
 Ctrl-C ends the load early, and a second Ctrl-C skips the final read. Faults are always undone.
 
@@ -31,6 +35,9 @@ succeeded. docs/guides/verify.md is the guide.`
 
 const verifyExamples = `  # Start three Reprise nodes on this machine, and test them under faults.
   reprise-sim verify --local 3 --for 30s
+
+  # See a failure: disks that ignore flushes lose records at a power failure. This needs root.
+  reprise-sim verify --local 3 --for 15s --lying-disks
 
   # Test your own cluster without faults.
   reprise-sim verify --bootstrap kafka-1:9092,kafka-2:9092 --for 30s
@@ -41,8 +48,17 @@ const verifyExamples = `  # Start three Reprise nodes on this machine, and test 
   # In CI.
   reprise-sim verify --local 3 --seeds 1..20 --keep-going --junit report.xml --out runs`
 
+// localFlagNames are the flags that apply only with --local.
+var localFlagNames = []string{"reprise", "disk-faults", "lying-disks"}
+
+// diskModes has the values of --disk-faults.
+var diskModes = map[string]localcluster.DiskMode{
+	"auto": localcluster.DisksIfPossible, "on": localcluster.HonestDisks, "off": localcluster.NoDisks,
+}
+
 var verifyHeadings = map[string][]string{
 	"Load":                   {"acks", "no-idempotence", "config", "workloads", "prefix", "partitions", "replicas", "rate", "record-bytes"},
+	"Local nodes":            localFlagNames,
 	"Seeds":                  {"seed", "seeds", "keep-going"},
 	"Reports":                {"json", "junit", "out"},
 	"TLS and authentication": loginFlagNames,
@@ -56,7 +72,10 @@ type verifyFlags struct {
 	length                                time.Duration
 	reprise, faultsFile, acks, seeds, out string
 	workloads, topicConfigs               []string
-	keepGoing                             bool
+	keepGoing, lyingDisks                 bool
+	diskFaults                            string
+	// disks is what diskFaults and lyingDisks ask for.
+	disks localcluster.DiskMode
 	// plan is what faultsFile has, or nil.
 	plan *faults.Plan
 }
@@ -71,6 +90,8 @@ func newVerify() *cobra.Command {
 	flags.StringSliceVar(&c.Bootstrap, "bootstrap", nil, "test the cluster of these brokers: `HOST:PORT`, or several separated by commas")
 	flags.IntVar(&f.local, "local", 0, "start `N` Reprise nodes on this machine, and test those")
 	flags.StringVar(&f.reprise, "reprise", "", "the reprise `file` that --local starts (default reprise beside this program, or on the PATH)")
+	flags.StringVar(&f.diskFaults, "disk-faults", "auto", "whether to inject power failures and disk faults, `auto|on|off`; auto leaves them out where this machine does not allow them, and on fails there")
+	flags.BoolVar(&f.lyingDisks, "lying-disks", false, "make the nodes' disks ignore flushes, so that a power failure loses records and the run fails; implies --disk-faults on")
 	flags.DurationVar(&f.length, "for", time.Minute, "how long the clients run for each seed")
 	flags.StringVar(&f.faultsFile, "faults", "", "YAML `file` with the commands that inject and undo faults")
 	flags.StringSliceVar(&c.Demands, "promise", nil, "require the guarantee `NAME` even if the settings do not promise it; the last includes all others:\n"+strings.Join(verify.PromiseNames(), ", "))
@@ -93,6 +114,14 @@ func newVerify() *cobra.Command {
 	return cmd
 }
 
+func newDiskServer() *cobra.Command {
+	return &cobra.Command{
+		Use: faultydisk.ServerCommand, Hidden: true, Args: cli.NoArguments,
+		Short: "Serves the disk of a node of verify --local",
+		RunE:  func(*cobra.Command, []string) error { return faultydisk.Serve() },
+	}
+}
+
 // prepare checks the flags, reads their files, and completes the configuration.
 func (f *verifyFlags) prepare(cmd *cobra.Command) (err error) {
 	given := cmd.Flags().Changed
@@ -101,12 +130,15 @@ func (f *verifyFlags) prepare(cmd *cobra.Command) (err error) {
 		return cli.Usagef("which cluster? Give either --bootstrap HOST:PORT or --local 3")
 	case given("local") && f.local < 1:
 		return cli.Usagef("--local is %d; give a number of nodes, such as 3", f.local)
-	case given("reprise") && !given("local"):
-		return cli.Usagef("--reprise is for --local")
 	case f.length < time.Second:
 		return cli.Usagef("--for is %v; give at least 1s", f.length)
 	case f.acks != "all" && f.acks != "1":
 		return cli.Usagef("--acks is %q; give all or 1", f.acks)
+	}
+	for _, name := range localFlagNames {
+		if given(name) && !given("local") {
+			return cli.Usagef("--%s is for --local", name)
+		}
 	}
 	if !given("rate") {
 		const operationsPerRecord = 2.5 // about two, and a margin
@@ -124,6 +156,20 @@ func (f *verifyFlags) prepare(cmd *cobra.Command) (err error) {
 		}
 	}
 	f.config.Demands = append(f.config.Demands, verify.Linearizable)
+	return f.prepareDisks()
+}
+
+func (f *verifyFlags) prepareDisks() error {
+	mode, known := diskModes[f.diskFaults]
+	switch {
+	case !known:
+		return cli.Usagef("--disk-faults is %q; give auto, on or off", f.diskFaults)
+	case f.lyingDisks && mode == localcluster.NoDisks:
+		return cli.Usagef("--lying-disks needs the disk faults; leave out --disk-faults off")
+	case f.lyingDisks:
+		mode = localcluster.LyingDisks
+	}
+	f.disks = mode
 	return nil
 }
 

@@ -12,6 +12,7 @@ import (
 
 	"github.com/reprise-mq/reprise/checker"
 	"github.com/reprise-mq/reprise/cmd/internal/faults"
+	"github.com/reprise-mq/reprise/cmd/internal/localcluster"
 	"github.com/reprise-mq/reprise/cmd/internal/verify"
 	"github.com/reprise-mq/reprise/cmd/reprise-sim/internal/trial"
 	"github.com/reprise-mq/reprise/sim/page"
@@ -21,15 +22,19 @@ import (
 // verifyOutcome is the result of a seed of verify, and its line of JSON. docs/guides/verify.md describes the fields.
 type verifyOutcome struct {
 	trial.Outcome
-	Promises []verify.Judgement    `json:"promises"`
-	Counts   checker.Counts        `json:"counts"`
-	Shares   []checker.ShareReport `json:"shares,omitempty"`
-	Injected faults.Outcome        `json:"injected"`
-	LeftOut  []string              `json:"left_out,omitempty"`
-	Losses   []story.Loss          `json:"losses,omitempty"`
-	History  string                `json:"history,omitempty"`
-	Kept     string                `json:"kept,omitempty"`
-	Error    string                `json:"error,omitempty"`
+	Promises []verify.Judgement       `json:"promises"`
+	Counts   checker.Counts           `json:"counts"`
+	Shares   []checker.ShareReport    `json:"shares,omitempty"`
+	Injected faults.Outcome           `json:"injected"`
+	Disks    *localcluster.DiskReport `json:"disks,omitempty"`
+	LeftOut  []string                 `json:"left_out,omitempty"`
+	Losses   []story.Loss             `json:"losses,omitempty"`
+	History  string                   `json:"history,omitempty"`
+	Kept     string                   `json:"kept,omitempty"`
+	Error    string                   `json:"error,omitempty"`
+
+	// knownCause, if set, replaces the usual cause of an anomaly.
+	knownCause string
 }
 
 // judge fills in the verdict and its report, and returns the story. crashed is about a local node, or nil.
@@ -39,7 +44,7 @@ func (o *verifyOutcome) judge(result *verify.Result, cluster string, crashed err
 	told.Facts = []string{cluster, fmt.Sprint("seed ", o.Seed)}
 	switch {
 	case len(r.Anomalies) > 0:
-		told.Cause = verify.PromiseOf(&r.Anomalies[0]).Cause
+		told.Cause = cmp.Or(o.knownCause, verify.PromiseOf(&r.Anomalies[0]).Cause)
 	case crashed != nil:
 		told.Verdict, told.Name, told.Headline = checker.Fail, "node-ended", "A node ended by itself, or did not stop cleanly."
 	case r.Verdict == checker.Unknown:
@@ -72,7 +77,8 @@ func (o *verifyOutcome) describe(told *story.Story, crashed error) string {
 		promises = append(promises, describePromise(j, len(o.Missed) > 0))
 	}
 	var b strings.Builder
-	b.WriteString(section("Promises", promises) + section("Left out", o.LeftOut) + section("Faults that failed", o.Injected.Failed))
+	b.WriteString(section("Promises", promises) + section("Nodes hit by each fault", o.tally()))
+	b.WriteString(section("Left out", o.LeftOut) + section("Faults that failed", o.Injected.Failed))
 	if r := (checker.Report{Shares: o.Shares}); len(r.Shares) > 0 {
 		b.WriteString(section("Share group", []string{r.ShareTotals().String()}))
 	}
@@ -84,6 +90,17 @@ func (o *verifyOutcome) describe(told *story.Story, crashed error) string {
 	}
 	_ = told.Write(&b) // a Builder never fails
 	return printable(b.String())
+}
+
+func (o *verifyOutcome) tally() (lines []string) {
+	if len(o.Injected.Struck) == 0 {
+		return nil
+	}
+	lines = append(lines, o.Injected.Tally())
+	if o.Disks != nil {
+		lines = append(lines, o.Disks.String())
+	}
+	return lines
 }
 
 func describePromise(j verify.Judgement, weak bool) string {

@@ -109,15 +109,26 @@ func (v *verifier) runSeed(ctx context.Context, o *verifyOutcome) error {
 	if err != nil {
 		return err
 	}
-	nodes, err := localcluster.Start(ctx, localcluster.Config{Nodes: v.local, Binary: v.reprise, Folder: folder, Seed: o.Seed})
+	nodes, err := localcluster.Start(ctx, localcluster.Config{Nodes: v.local, Binary: v.reprise, Folder: folder, Seed: o.Seed, Disks: v.disks})
 	if err != nil {
 		_ = os.Remove(folder) // only if it has no logs
 		return err
 	}
-	s := subject{v.config, nodes.Faults(), nodes.Close}
+	s := subject{v.config, nodes.Faults(), func() error {
+		o.Disks = nodes.Disks()
+		return nodes.Stop()
+	}}
 	s.plan.Warmup = min(v.length/5, 4*time.Second) // groups form first, because these faults leave little calm
 	s.config.Bootstrap, s.config.Options, o.LeftOut = nodes.Bootstrap(), []kgo.Opt{kgo.Dialer(nodes.Dial)}, nodes.Lacks()
-	if err = v.test(ctx, o, s); err == nil && o.Verdict == checker.Pass {
+	if v.lyingDisks {
+		o.knownCause = "disks that ignore flushes, as --lying-disks has asked for"
+	}
+	err = v.test(ctx, o, s)
+	if err != nil || o.Verdict != checker.Pass {
+		v.await(o, saying("saving the nodes' data"), func() { err = errors.Join(err, nodes.SaveData()) })
+	}
+	err = errors.Join(err, nodes.Close())
+	if err == nil && o.Verdict == checker.Pass {
 		return os.RemoveAll(folder)
 	}
 	o.Output = folder

@@ -57,3 +57,19 @@ func TestVerifyCommand(t *testing.T) {
 		t.Errorf("topics are left:\n%s", topics)
 	}
 }
+
+// If this run passed, the power failures of --local would test nothing.
+func TestVerifyFindsLyingDisks(t *testing.T) {
+	folder := t.TempDir()
+	got := processtest.Simulator.Run(t, "", "verify", "--local", "3", "--reprise", processtest.Reprise.Path(t),
+		"--lying-disks", "--for", "10s", "--workloads", "log", "--seeds", "1..3", "--out", folder)
+	if strings.Contains(got.Output+got.Errors, "impossible here") {
+		t.Skip(got.Output, got.Errors)
+	}
+	if got.Code != 1 || !strings.Contains(got.Output, "Records lost to power-all") {
+		t.Errorf("exit %d, want 1 and lost records:\n%s%s", got.Code, got.Output, got.Errors)
+	}
+	if saved, _ := filepath.Glob(filepath.Join(folder, "seed-*", "nodes-*", "node-?", "identity")); len(saved) < 3 {
+		t.Errorf("--out has the data of %d nodes, want 3", len(saved))
+	}
+}

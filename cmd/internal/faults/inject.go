@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -39,6 +40,22 @@ type Outcome struct {
 	Missed []string `json:"missed,omitempty"`
 	// Err says what is not undone.
 	Err error `json:"-"`
+}
+
+// Tally says how many nodes each fault has struck, as in "kill 1, kill-all 3", in the order of their first strikes.
+func (o *Outcome) Tally() string {
+	var names []string
+	counts := map[string]int{}
+	for _, s := range o.Struck {
+		if counts[s.Name] == 0 {
+			names = append(names, s.Name)
+		}
+		counts[s.Name]++
+	}
+	for i, name := range names {
+		names[i] = fmt.Sprint(name, " ", counts[name])
+	}
+	return strings.Join(names, ", ")
 }
 
 // Strike is a try of a fault on one node.

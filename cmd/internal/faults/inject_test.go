@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -97,4 +98,30 @@ func TestSeedDecidesAndKindsTakeTurns(t *testing.T) {
 			t.Errorf("seed %d does not decide the run: %s", seed, got)
 		}
 	}
+}
+
+func TestRoundsBeginWithAnOpener(t *testing.T) {
+	p := Plan{Faults: []Fault{{Name: "a"}, {Name: "b", Opens: true}, {Name: "c"}, {Name: "d", Opens: true}}}
+	openers := map[string]bool{}
+	var round []string
+	turns := 0
+	for turn := range p.turns(1) {
+		round = append(round, turn.Name)
+		if len(round) == len(p.Faults) {
+			openers[round[0]] = true
+			slices.Sort(round)
+			match(t, strings.Join(round, ""), "^abcd$")
+			round = nil
+		}
+		turns++
+		if turns == 200 {
+			break
+		}
+	}
+	match(t, fmt.Sprint(openers), `^map\[b:true d:true\]$`)
+}
+
+func TestTally(t *testing.T) {
+	o := Outcome{Struck: []Strike{{Name: "power"}, {Name: "kill"}, {Name: "power"}}}
+	match(t, o.Tally(), "^power 2, kill 1$")
 }

@@ -43,6 +43,8 @@ type Fault struct {
 	Count int
 	// Length is the time between Do and Undo. The default is 2 to 8 s.
 	Length Span
+	// Opens makes each round begin with this fault, or with another that has it too. So even a short run has one.
+	Opens bool
 }
 
 // Aim is the role of the nodes that a fault hits.
@@ -83,7 +85,10 @@ type turn struct {
 func (p *Plan) turns(seed uint64) iter.Seq[turn] {
 	return func(yield func(turn) bool) {
 		for random := rand.New(rand.NewPCG(seed, 0)); len(p.Faults) > 0; {
-			for _, i := range random.Perm(len(p.Faults)) {
+			round := random.Perm(len(p.Faults))
+			opener := max(slices.IndexFunc(round, func(i int) bool { return p.Faults[i].Opens }), 0)
+			round[0], round[opener] = round[opener], round[0]
+			for _, i := range round {
 				pause := cmp.Or(p.Pause, Span{time.Second, 3 * time.Second})
 				length := cmp.Or(p.Faults[i].Length, Span{2 * time.Second, 8 * time.Second})
 				if !yield(turn{&p.Faults[i], pause.draw(random), length.draw(random), random.Uint64()}) {

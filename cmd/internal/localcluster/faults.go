@@ -12,7 +12,7 @@ import (
 	"github.com/reprise-mq/reprise/cmd/internal/launch"
 )
 
-// With these, a minute has all kinds of faults.
+// With these, a minute has about a dozen faults. The longest is shorter than faultydisk.MaxDelay.
 var (
 	faultLength = faults.Span{Min: time.Second, Max: 5 * time.Second}
 	faultPause  = faults.Span{Min: time.Second, Max: 2 * time.Second}

@@ -2,6 +2,7 @@
 //
 // Where Linux allows it, each node has a network namespace, and the clients' sockets are in another that joins
 // them. Elsewhere the nodes listen on loopback ports. The machine's own network is never changed.
+// Where the machine allows it, each node also has a disk of its own, of package faultydisk.
 package localcluster
 
 import (
@@ -35,6 +36,8 @@ type Config struct {
 	Folder string
 	// Seed chooses the size of segments, and whether faults overlap.
 	Seed uint64
+	// Disks other than NoDisks need a program that can be their server; see faultydisk.New.
+	Disks DiskMode
 }
 
 // Cluster is a set of running nodes.
@@ -47,7 +50,7 @@ type Cluster struct {
 	cleanups []func()
 }
 
-// Start returns when all nodes are members. They run until Close, or until this process ends in any way.
+// Start returns when all nodes are members. They run until Stop or Close, or until this process ends in any way.
 func Start(ctx context.Context, config Config) (_ *Cluster, err error) {
 	if config.Nodes < 1 || config.Nodes > MaxNodes {
 		return nil, fmt.Errorf("the number of nodes is %d; give 1 to %d", config.Nodes, MaxNodes)
@@ -61,7 +64,7 @@ func Start(ctx context.Context, config Config) (_ *Cluster, err error) {
 		return nil, fmt.Errorf("find the program reprise: %w; give its path, or put it beside this program or on the PATH", err)
 	}
 	if err := c.start(ctx, config); err != nil {
-		return nil, errors.Join(err, c.Close())
+		return nil, errors.Join(err, c.Stop(), c.SaveData(), c.Close())
 	}
 	return c, nil
 }
@@ -85,16 +88,22 @@ func (c *Cluster) Faults() *faults.Plan { return &c.plan }
 // Lacks names the other faults, with the reason.
 func (c *Cluster) Lacks() []string { return c.lacks }
 
-// Close kills the nodes. It returns an error if one has ended by itself, or has failed to stop cleanly.
-func (c *Cluster) Close() (err error) {
+// Stop kills the nodes. It returns an error if one has ended by itself, or has failed to stop cleanly.
+func (c *Cluster) Stop() (err error) {
 	for _, n := range c.nodes {
 		n.stop(syscall.SIGKILL)
 		err = errors.Join(err, n.failure)
 	}
+	return err
+}
+
+// Close kills the nodes, and removes their networks and disks. It returns an error if a disk has broken by itself.
+func (c *Cluster) Close() error {
+	_ = c.Stop() // a caller that judges the nodes has called it before
 	for _, cleanup := range c.cleanups {
 		cleanup()
 	}
-	return err
+	return c.closeDisks()
 }
 
 func findBinary(given string) (string, error) {
@@ -124,6 +133,10 @@ func (c *Cluster) start(ctx context.Context, config Config) error {
 	if c.has("cuts, packet loss and rate limits", c.useNamespaces()) {
 		c.addNetworkFaults()
 	} else if err := c.useLoopback(); err != nil {
+		return err
+	}
+	if err := c.addDisks(config.Disks); err != nil {
+		_ = os.Remove(folder) // only if it has no logs
 		return err
 	}
 	// Segments have 64 KiB to 4 MiB, so that they roll within a short run.

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/reprise-mq/reprise/broker/meta"
+	"github.com/reprise-mq/reprise/cmd/internal/faultydisk"
 	"github.com/reprise-mq/reprise/cmd/internal/launch"
 )
 
@@ -24,6 +25,12 @@ type node struct {
 	process *launch.Process
 	// failure is the first end that no fault explains. The node stays down after it.
 	failure error
+
+	// disk has the node's data in place of the folder named data, or is nil.
+	disk *faultydisk.Disk
+	// diskFailing: the disk answers with I/O errors, so the node may stop.
+	diskFailing bool
+	diskReport  DiskReport
 }
 
 // start returns when the node listens.
@@ -31,9 +38,14 @@ func (n *node) start(ctx context.Context, flags ...string) error {
 	if n.failure != nil {
 		return nil // Close reports it
 	}
-	args := launch.ServeArgs(n.data, n.address, append([]string{"--insecure"}, flags...)...)
+	command := launch.Command(context.Background(), n.cluster.binary)
+	data := n.data
+	if n.disk != nil {
+		data = n.dataOn(n.disk.Share(command))
+	}
+	command.Args = append(command.Args, launch.ServeArgs(data, n.address, append([]string{"--insecure"}, flags...)...)...)
 	err := n.Do(func() (err error) {
-		n.process, err = launch.Start(launch.Command(context.Background(), n.cluster.binary, args...), n.data+".log")
+		n.process, err = launch.Start(command, n.data+".log")
 		return err
 	})
 	if err != nil {
@@ -91,17 +103,24 @@ func (n *node) signal(s os.Signal) {
 
 // stop ends the node with SIGKILL or SIGTERM, and notes a failure if it ends in any other way.
 func (n *node) stop(s syscall.Signal) {
-	if n.process == nil {
-		return
+	if n.process != nil {
+		n.stopDuring(s, func() {})
 	}
+}
+
+// stopDuring is stop for a node that has a process. It calls a function between the signal and the wait for the end.
+func (n *node) stopDuring(s syscall.Signal, meanwhile func()) {
 	process := n.process.Command
 	defer func() { n.process = nil }()
 	missed := process.Process.Signal(s) != nil
+	meanwhile()
 	late := time.AfterFunc(patience, func() { _ = process.Process.Kill() })
 	<-n.process.Ended
 	switch state := process.ProcessState; {
 	case !late.Stop():
 		n.fail(fmt.Sprintf("did not stop within %v", patience))
+	case n.stoppedAtIOError(state):
+		n.diskReport.Stops++
 	case missed || s == syscall.SIGKILL && state.Exited():
 		n.fail(fmt.Sprintf("ended by itself (%v)", state))
 	case s == syscall.SIGTERM && !state.Success():
