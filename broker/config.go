@@ -165,6 +165,9 @@ type World struct {
 	// opened to it. So the node can tell an absent peer from one that gives no answer, for example
 	// because the handshake fails. It is nil in a world whose nodes have no connections.
 	Accepts func(env.Endpoint) bool
+	// OldestCall returns the call of Disk that has waited longest for the machine, or the zero value. Without
+	// it, the operator is told only of the journal's syncs and of reads.
+	OldestCall func() DiskCall
 	// Random is the node's stream of random numbers. Each start of a node gets a different stream.
 	Random *prng.Stream
 	Trace  trace.Sink

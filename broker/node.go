@@ -55,6 +55,7 @@ type Node struct {
 	shutdown        *shutdown
 	space           *diskSpace
 	speeds          *diskSpeeds
+	diskReporter    *diskReporter
 	stall           *diskStall
 	foreignClusters *foreignClusters
 
@@ -264,6 +265,7 @@ func assemble(me *self, world World) *Node {
 
 	n.shutdown = &shutdown{self: me, local: local}
 	n.speeds = newDiskSpeeds(me, n.disk)
+	n.diskReporter = &diskReporter{self: me, speeds: n.speeds, askOldest: world.OldestCall}
 	n.stall = &diskStall{self: me, local: local}
 	n.space = &diskSpace{
 		self:      me,
@@ -301,7 +303,7 @@ func assemble(me *self, world World) *Node {
 	n.outbox.sessions = n.quiescence.sessions
 	n.host.quiescence = n.quiescence
 
-	n.foreignClusters = &foreignClusters{self: me, calls: calls, directory: directory, local: local, meta: meta}
+	n.foreignClusters = &foreignClusters{self: me, calls: calls, directory: directory, local: local, meta: meta, disk: n.diskReporter}
 	n.announcer = &announcer{
 		self:            me,
 		accepts:         world.accepts,
@@ -387,7 +389,7 @@ func assemble(me *self, world World) *Node {
 		roster:          n.roster,
 		shutdown:        n.shutdown,
 		space:           n.space,
-		speeds:          n.speeds,
+		diskReporter:    n.diskReporter,
 		stall:           n.stall,
 		foreignClusters: n.foreignClusters,
 		dispatcher:      h.dispatcher,
@@ -638,6 +640,7 @@ func (n *Node) markDisk() {
 // tick advances the groups' clocks and does the regular work.
 func (n *Node) tick() {
 	n.host.pieces.tick()
+	n.diskReporter.watch()
 	if !n.serving || n.failed != nil {
 		return
 	}

@@ -34,6 +34,7 @@ type foreignClusters struct {
 	directory *directory
 	local     *localGroups
 	meta      *metaGroup
+	disk      *diskReporter
 	// aside is normally "". If this node has founded a second cluster by mistake, aside is the id
 	// of the first cluster, and the node refuses all requests (see noteForeignCluster).
 	aside string
@@ -74,6 +75,9 @@ func (x *foreignClusters) checkRequest(q *api.Request) *api.Error {
 	}
 
 	e := api.Errorf(api.Code_NOT_READY, "the node is still recovering or joining; retry after a pause")
+	if x.disk.slow {
+		e.Message = fmt.Sprintf("the node is still recovering or joining, and its disk is slow: %s; retry after a pause", x.disk.trouble())
+	}
 	if joins && x.cfg.Init {
 		// The asking node may have --init, too. It compares this address with its own to decide
 		// which of the two founds the cluster.

@@ -33,7 +33,7 @@ type handlers struct {
 	roster          *roster
 	shutdown        *shutdown
 	space           *diskSpace
-	speeds          *diskSpeeds
+	diskReporter    *diskReporter
 	stall           *diskStall
 	foreignClusters *foreignClusters
 	traffic         *traffic

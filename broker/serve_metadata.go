@@ -29,6 +29,7 @@ func (h *handlers) describeNode(c caller, q *api.Request) {
 		Address:      string(h.cfg.Address),
 		FreeBytes:    h.space.disk.Free(),
 		DeadLinks:    h.directory.deadLinks(),
+		Disk:         h.diskReporter.health(),
 	}
 	for _, id := range h.directory.seenNodes() {
 		last := h.directory.sightings[id]

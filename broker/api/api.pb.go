@@ -655,6 +655,57 @@ func (AwaitRecordsRequest_Session) EnumDescriptor() ([]byte, []int) {
 	return file_broker_api_api_proto_rawDescGZIP(), []int{51, 0}
 }
 
+type DiskHealth_State int32
+
+const (
+	DiskHealth_WELL DiskHealth_State = 0
+	// Syncs, reads or a single call have been slow for seconds.
+	DiskHealth_SLOW DiskHealth_State = 1
+	// A call has not returned for 10 s.
+	DiskHealth_HANGS DiskHealth_State = 2
+)
+
+// Enum value maps for DiskHealth_State.
+var (
+	DiskHealth_State_name = map[int32]string{
+		0: "WELL",
+		1: "SLOW",
+		2: "HANGS",
+	}
+	DiskHealth_State_value = map[string]int32{
+		"WELL":  0,
+		"SLOW":  1,
+		"HANGS": 2,
+	}
+)
+
+func (x DiskHealth_State) Enum() *DiskHealth_State {
+	p := new(DiskHealth_State)
+	*p = x
+	return p
+}
+
+func (x DiskHealth_State) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (DiskHealth_State) Descriptor() protoreflect.EnumDescriptor {
+	return file_broker_api_api_proto_enumTypes[8].Descriptor()
+}
+
+func (DiskHealth_State) Type() protoreflect.EnumType {
+	return &file_broker_api_api_proto_enumTypes[8]
+}
+
+func (x DiskHealth_State) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use DiskHealth_State.Descriptor instead.
+func (DiskHealth_State) EnumDescriptor() ([]byte, []int) {
+	return file_broker_api_api_proto_rawDescGZIP(), []int{90, 0}
+}
+
 type ClassicJoinRequest_Admission int32
 
 const (
@@ -691,11 +742,11 @@ func (x ClassicJoinRequest_Admission) String() string {
 }
 
 func (ClassicJoinRequest_Admission) Descriptor() protoreflect.EnumDescriptor {
-	return file_broker_api_api_proto_enumTypes[8].Descriptor()
+	return file_broker_api_api_proto_enumTypes[9].Descriptor()
 }
 
 func (ClassicJoinRequest_Admission) Type() protoreflect.EnumType {
-	return &file_broker_api_api_proto_enumTypes[8]
+	return &file_broker_api_api_proto_enumTypes[9]
 }
 
 func (x ClassicJoinRequest_Admission) Number() protoreflect.EnumNumber {
@@ -704,7 +755,7 @@ func (x ClassicJoinRequest_Admission) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ClassicJoinRequest_Admission.Descriptor instead.
 func (ClassicJoinRequest_Admission) EnumDescriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{121, 0}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{122, 0}
 }
 
 type Acl_Operation int32
@@ -770,11 +821,11 @@ func (x Acl_Operation) String() string {
 }
 
 func (Acl_Operation) Descriptor() protoreflect.EnumDescriptor {
-	return file_broker_api_api_proto_enumTypes[9].Descriptor()
+	return file_broker_api_api_proto_enumTypes[10].Descriptor()
 }
 
 func (Acl_Operation) Type() protoreflect.EnumType {
-	return &file_broker_api_api_proto_enumTypes[9]
+	return &file_broker_api_api_proto_enumTypes[10]
 }
 
 func (x Acl_Operation) Number() protoreflect.EnumNumber {
@@ -783,7 +834,7 @@ func (x Acl_Operation) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Acl_Operation.Descriptor instead.
 func (Acl_Operation) EnumDescriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{171, 0}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{172, 0}
 }
 
 type Acl_Resource int32
@@ -826,11 +877,11 @@ func (x Acl_Resource) String() string {
 }
 
 func (Acl_Resource) Descriptor() protoreflect.EnumDescriptor {
-	return file_broker_api_api_proto_enumTypes[10].Descriptor()
+	return file_broker_api_api_proto_enumTypes[11].Descriptor()
 }
 
 func (Acl_Resource) Type() protoreflect.EnumType {
-	return &file_broker_api_api_proto_enumTypes[10]
+	return &file_broker_api_api_proto_enumTypes[11]
 }
 
 func (x Acl_Resource) Number() protoreflect.EnumNumber {
@@ -839,7 +890,7 @@ func (x Acl_Resource) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Acl_Resource.Descriptor instead.
 func (Acl_Resource) EnumDescriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{171, 1}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{172, 1}
 }
 
 type Acl_Pattern int32
@@ -881,11 +932,11 @@ func (x Acl_Pattern) String() string {
 }
 
 func (Acl_Pattern) Descriptor() protoreflect.EnumDescriptor {
-	return file_broker_api_api_proto_enumTypes[11].Descriptor()
+	return file_broker_api_api_proto_enumTypes[12].Descriptor()
 }
 
 func (Acl_Pattern) Type() protoreflect.EnumType {
-	return &file_broker_api_api_proto_enumTypes[11]
+	return &file_broker_api_api_proto_enumTypes[12]
 }
 
 func (x Acl_Pattern) Number() protoreflect.EnumNumber {
@@ -894,7 +945,7 @@ func (x Acl_Pattern) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Acl_Pattern.Descriptor instead.
 func (Acl_Pattern) EnumDescriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{171, 2}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{172, 2}
 }
 
 type Acl_Permission int32
@@ -930,11 +981,11 @@ func (x Acl_Permission) String() string {
 }
 
 func (Acl_Permission) Descriptor() protoreflect.EnumDescriptor {
-	return file_broker_api_api_proto_enumTypes[12].Descriptor()
+	return file_broker_api_api_proto_enumTypes[13].Descriptor()
 }
 
 func (Acl_Permission) Type() protoreflect.EnumType {
-	return &file_broker_api_api_proto_enumTypes[12]
+	return &file_broker_api_api_proto_enumTypes[13]
 }
 
 func (x Acl_Permission) Number() protoreflect.EnumNumber {
@@ -943,7 +994,7 @@ func (x Acl_Permission) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Acl_Permission.Descriptor instead.
 func (Acl_Permission) EnumDescriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{171, 3}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{172, 3}
 }
 
 // Message is one unit on a link. Requests and responses are matched by their
@@ -9395,7 +9446,9 @@ type DescribeNodeResponse struct {
 	// From cluster level 10 on.
 	DeadLinks []*DeadLink `protobuf:"bytes,650,rep,name=dead_links,json=deadLinks,proto3" json:"dead_links,omitempty"`
 	// Only for meta_leader: the node's wall clock, in milliseconds since 1970.
-	Now           int64 `protobuf:"varint,310,opt,name=now,proto3" json:"now,omitempty"`
+	Now int64 `protobuf:"varint,310,opt,name=now,proto3" json:"now,omitempty"`
+	// Releases before 0.6 leave it out.
+	Disk          *DiskHealth `protobuf:"bytes,710,opt,name=disk,proto3" json:"disk,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -9521,6 +9574,102 @@ func (x *DescribeNodeResponse) GetNow() int64 {
 	return 0
 }
 
+func (x *DescribeNodeResponse) GetDisk() *DiskHealth {
+	if x != nil {
+		return x.Disk
+	}
+	return nil
+}
+
+// DiskHealth is what a node tells the operator of its disk.
+type DiskHealth struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	State DiskHealth_State       `protobuf:"varint,1,opt,name=state,proto3,enum=reprise.api.v1.DiskHealth_State" json:"state,omitempty"`
+	// The symptoms in words, unless the disk is well.
+	Trouble string `protobuf:"bytes,2,opt,name=trouble,proto3" json:"trouble,omitempty"`
+	// How long a sync of the journal and a read take now, in milliseconds.
+	SyncMs int64 `protobuf:"varint,3,opt,name=sync_ms,json=syncMs,proto3" json:"sync_ms,omitempty"`
+	ReadMs int64 `protobuf:"varint,4,opt,name=read_ms,json=readMs,proto3" json:"read_ms,omitempty"`
+	// The age of the oldest call of any kind that has not returned.
+	WaitMs int64 `protobuf:"varint,5,opt,name=wait_ms,json=waitMs,proto3" json:"wait_ms,omitempty"`
+	// The journal hangs, so the node acknowledges nothing.
+	BlocksWrites  bool `protobuf:"varint,6,opt,name=blocks_writes,json=blocksWrites,proto3" json:"blocks_writes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DiskHealth) Reset() {
+	*x = DiskHealth{}
+	mi := &file_broker_api_api_proto_msgTypes[90]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DiskHealth) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DiskHealth) ProtoMessage() {}
+
+func (x *DiskHealth) ProtoReflect() protoreflect.Message {
+	mi := &file_broker_api_api_proto_msgTypes[90]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DiskHealth.ProtoReflect.Descriptor instead.
+func (*DiskHealth) Descriptor() ([]byte, []int) {
+	return file_broker_api_api_proto_rawDescGZIP(), []int{90}
+}
+
+func (x *DiskHealth) GetState() DiskHealth_State {
+	if x != nil {
+		return x.State
+	}
+	return DiskHealth_WELL
+}
+
+func (x *DiskHealth) GetTrouble() string {
+	if x != nil {
+		return x.Trouble
+	}
+	return ""
+}
+
+func (x *DiskHealth) GetSyncMs() int64 {
+	if x != nil {
+		return x.SyncMs
+	}
+	return 0
+}
+
+func (x *DiskHealth) GetReadMs() int64 {
+	if x != nil {
+		return x.ReadMs
+	}
+	return 0
+}
+
+func (x *DiskHealth) GetWaitMs() int64 {
+	if x != nil {
+		return x.WaitMs
+	}
+	return 0
+}
+
+func (x *DiskHealth) GetBlocksWrites() bool {
+	if x != nil {
+		return x.BlocksWrites
+	}
+	return false
+}
+
 // GroupStatus is one replica as its node sees it.
 type GroupStatus struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -9559,7 +9708,7 @@ type GroupStatus struct {
 
 func (x *GroupStatus) Reset() {
 	*x = GroupStatus{}
-	mi := &file_broker_api_api_proto_msgTypes[90]
+	mi := &file_broker_api_api_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9571,7 +9720,7 @@ func (x *GroupStatus) String() string {
 func (*GroupStatus) ProtoMessage() {}
 
 func (x *GroupStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[90]
+	mi := &file_broker_api_api_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9584,7 +9733,7 @@ func (x *GroupStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupStatus.ProtoReflect.Descriptor instead.
 func (*GroupStatus) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{90}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *GroupStatus) GetGroup() uint64 {
@@ -9753,7 +9902,7 @@ type CompactionStatus struct {
 
 func (x *CompactionStatus) Reset() {
 	*x = CompactionStatus{}
-	mi := &file_broker_api_api_proto_msgTypes[91]
+	mi := &file_broker_api_api_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9765,7 +9914,7 @@ func (x *CompactionStatus) String() string {
 func (*CompactionStatus) ProtoMessage() {}
 
 func (x *CompactionStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[91]
+	mi := &file_broker_api_api_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9778,7 +9927,7 @@ func (x *CompactionStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompactionStatus.ProtoReflect.Descriptor instead.
 func (*CompactionStatus) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{91}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *CompactionStatus) GetCleanOffset() int64 {
@@ -9840,7 +9989,7 @@ type PeerProgress struct {
 
 func (x *PeerProgress) Reset() {
 	*x = PeerProgress{}
-	mi := &file_broker_api_api_proto_msgTypes[92]
+	mi := &file_broker_api_api_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9852,7 +10001,7 @@ func (x *PeerProgress) String() string {
 func (*PeerProgress) ProtoMessage() {}
 
 func (x *PeerProgress) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[92]
+	mi := &file_broker_api_api_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9865,7 +10014,7 @@ func (x *PeerProgress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerProgress.ProtoReflect.Descriptor instead.
 func (*PeerProgress) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{92}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *PeerProgress) GetReplica() uint64 {
@@ -9928,7 +10077,7 @@ type ReplicaChangedRequest struct {
 
 func (x *ReplicaChangedRequest) Reset() {
 	*x = ReplicaChangedRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[93]
+	mi := &file_broker_api_api_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9940,7 +10089,7 @@ func (x *ReplicaChangedRequest) String() string {
 func (*ReplicaChangedRequest) ProtoMessage() {}
 
 func (x *ReplicaChangedRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[93]
+	mi := &file_broker_api_api_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9953,7 +10102,7 @@ func (x *ReplicaChangedRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaChangedRequest.ProtoReflect.Descriptor instead.
 func (*ReplicaChangedRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{93}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *ReplicaChangedRequest) GetGroup() uint64 {
@@ -9999,7 +10148,7 @@ type ReplicaChangedResponse struct {
 
 func (x *ReplicaChangedResponse) Reset() {
 	*x = ReplicaChangedResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[94]
+	mi := &file_broker_api_api_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10011,7 +10160,7 @@ func (x *ReplicaChangedResponse) String() string {
 func (*ReplicaChangedResponse) ProtoMessage() {}
 
 func (x *ReplicaChangedResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[94]
+	mi := &file_broker_api_api_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10024,7 +10173,7 @@ func (x *ReplicaChangedResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaChangedResponse.ProtoReflect.Descriptor instead.
 func (*ReplicaChangedResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{94}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{95}
 }
 
 // GroupPartition is one partition of one incarnation of a topic.
@@ -10043,7 +10192,7 @@ type GroupPartition struct {
 
 func (x *GroupPartition) Reset() {
 	*x = GroupPartition{}
-	mi := &file_broker_api_api_proto_msgTypes[95]
+	mi := &file_broker_api_api_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10055,7 +10204,7 @@ func (x *GroupPartition) String() string {
 func (*GroupPartition) ProtoMessage() {}
 
 func (x *GroupPartition) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[95]
+	mi := &file_broker_api_api_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10068,7 +10217,7 @@ func (x *GroupPartition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupPartition.ProtoReflect.Descriptor instead.
 func (*GroupPartition) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{95}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *GroupPartition) GetTopicId() uint64 {
@@ -10127,7 +10276,7 @@ type JoinGroupRequest struct {
 
 func (x *JoinGroupRequest) Reset() {
 	*x = JoinGroupRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[96]
+	mi := &file_broker_api_api_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10139,7 +10288,7 @@ func (x *JoinGroupRequest) String() string {
 func (*JoinGroupRequest) ProtoMessage() {}
 
 func (x *JoinGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[96]
+	mi := &file_broker_api_api_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10152,7 +10301,7 @@ func (x *JoinGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinGroupRequest.ProtoReflect.Descriptor instead.
 func (*JoinGroupRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{96}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *JoinGroupRequest) GetShard() *TopicRef {
@@ -10244,7 +10393,7 @@ type BeatRequest struct {
 
 func (x *BeatRequest) Reset() {
 	*x = BeatRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[97]
+	mi := &file_broker_api_api_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10256,7 +10405,7 @@ func (x *BeatRequest) String() string {
 func (*BeatRequest) ProtoMessage() {}
 
 func (x *BeatRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[97]
+	mi := &file_broker_api_api_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10269,7 +10418,7 @@ func (x *BeatRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeatRequest.ProtoReflect.Descriptor instead.
 func (*BeatRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{97}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *BeatRequest) GetShard() *TopicRef {
@@ -10330,7 +10479,7 @@ type MembershipResponse struct {
 
 func (x *MembershipResponse) Reset() {
 	*x = MembershipResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[98]
+	mi := &file_broker_api_api_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10342,7 +10491,7 @@ func (x *MembershipResponse) String() string {
 func (*MembershipResponse) ProtoMessage() {}
 
 func (x *MembershipResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[98]
+	mi := &file_broker_api_api_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10355,7 +10504,7 @@ func (x *MembershipResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MembershipResponse.ProtoReflect.Descriptor instead.
 func (*MembershipResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{98}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *MembershipResponse) GetMember() uint64 {
@@ -10404,7 +10553,7 @@ type LeaveGroupRequest struct {
 
 func (x *LeaveGroupRequest) Reset() {
 	*x = LeaveGroupRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[99]
+	mi := &file_broker_api_api_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10416,7 +10565,7 @@ func (x *LeaveGroupRequest) String() string {
 func (*LeaveGroupRequest) ProtoMessage() {}
 
 func (x *LeaveGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[99]
+	mi := &file_broker_api_api_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10429,7 +10578,7 @@ func (x *LeaveGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaveGroupRequest.ProtoReflect.Descriptor instead.
 func (*LeaveGroupRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{99}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *LeaveGroupRequest) GetShard() *TopicRef {
@@ -10461,7 +10610,7 @@ type LeaveGroupResponse struct {
 
 func (x *LeaveGroupResponse) Reset() {
 	*x = LeaveGroupResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[100]
+	mi := &file_broker_api_api_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10473,7 +10622,7 @@ func (x *LeaveGroupResponse) String() string {
 func (*LeaveGroupResponse) ProtoMessage() {}
 
 func (x *LeaveGroupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[100]
+	mi := &file_broker_api_api_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10486,7 +10635,7 @@ func (x *LeaveGroupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaveGroupResponse.ProtoReflect.Descriptor instead.
 func (*LeaveGroupResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{100}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{101}
 }
 
 // GroupOffset is how far a group has come in a partition.
@@ -10508,7 +10657,7 @@ type GroupOffset struct {
 
 func (x *GroupOffset) Reset() {
 	*x = GroupOffset{}
-	mi := &file_broker_api_api_proto_msgTypes[101]
+	mi := &file_broker_api_api_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10520,7 +10669,7 @@ func (x *GroupOffset) String() string {
 func (*GroupOffset) ProtoMessage() {}
 
 func (x *GroupOffset) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[101]
+	mi := &file_broker_api_api_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10533,7 +10682,7 @@ func (x *GroupOffset) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupOffset.ProtoReflect.Descriptor instead.
 func (*GroupOffset) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{101}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *GroupOffset) GetPartition() *GroupPartition {
@@ -10607,7 +10756,7 @@ type CommitOffsetsRequest struct {
 
 func (x *CommitOffsetsRequest) Reset() {
 	*x = CommitOffsetsRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[102]
+	mi := &file_broker_api_api_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10619,7 +10768,7 @@ func (x *CommitOffsetsRequest) String() string {
 func (*CommitOffsetsRequest) ProtoMessage() {}
 
 func (x *CommitOffsetsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[102]
+	mi := &file_broker_api_api_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10632,7 +10781,7 @@ func (x *CommitOffsetsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitOffsetsRequest.ProtoReflect.Descriptor instead.
 func (*CommitOffsetsRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{102}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *CommitOffsetsRequest) GetShard() *TopicRef {
@@ -10706,7 +10855,7 @@ type CommitOffsetsResponse struct {
 
 func (x *CommitOffsetsResponse) Reset() {
 	*x = CommitOffsetsResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[103]
+	mi := &file_broker_api_api_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10718,7 +10867,7 @@ func (x *CommitOffsetsResponse) String() string {
 func (*CommitOffsetsResponse) ProtoMessage() {}
 
 func (x *CommitOffsetsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[103]
+	mi := &file_broker_api_api_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10731,7 +10880,7 @@ func (x *CommitOffsetsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitOffsetsResponse.ProtoReflect.Descriptor instead.
 func (*CommitOffsetsResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{103}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{104}
 }
 
 type FetchOffsetsRequest struct {
@@ -10754,7 +10903,7 @@ type FetchOffsetsRequest struct {
 
 func (x *FetchOffsetsRequest) Reset() {
 	*x = FetchOffsetsRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[104]
+	mi := &file_broker_api_api_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10766,7 +10915,7 @@ func (x *FetchOffsetsRequest) String() string {
 func (*FetchOffsetsRequest) ProtoMessage() {}
 
 func (x *FetchOffsetsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[104]
+	mi := &file_broker_api_api_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10779,7 +10928,7 @@ func (x *FetchOffsetsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FetchOffsetsRequest.ProtoReflect.Descriptor instead.
 func (*FetchOffsetsRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{104}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *FetchOffsetsRequest) GetShard() *TopicRef {
@@ -10835,7 +10984,7 @@ type FetchOffsetsResponse struct {
 
 func (x *FetchOffsetsResponse) Reset() {
 	*x = FetchOffsetsResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[105]
+	mi := &file_broker_api_api_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10847,7 +10996,7 @@ func (x *FetchOffsetsResponse) String() string {
 func (*FetchOffsetsResponse) ProtoMessage() {}
 
 func (x *FetchOffsetsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[105]
+	mi := &file_broker_api_api_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10860,7 +11009,7 @@ func (x *FetchOffsetsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FetchOffsetsResponse.ProtoReflect.Descriptor instead.
 func (*FetchOffsetsResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{105}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *FetchOffsetsResponse) GetOffsets() []*GroupOffset {
@@ -10892,7 +11041,7 @@ type ResetOffsetsRequest struct {
 
 func (x *ResetOffsetsRequest) Reset() {
 	*x = ResetOffsetsRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[106]
+	mi := &file_broker_api_api_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10904,7 +11053,7 @@ func (x *ResetOffsetsRequest) String() string {
 func (*ResetOffsetsRequest) ProtoMessage() {}
 
 func (x *ResetOffsetsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[106]
+	mi := &file_broker_api_api_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10917,7 +11066,7 @@ func (x *ResetOffsetsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetOffsetsRequest.ProtoReflect.Descriptor instead.
 func (*ResetOffsetsRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{106}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *ResetOffsetsRequest) GetShard() *TopicRef {
@@ -10956,7 +11105,7 @@ type ResetOffsetsResponse struct {
 
 func (x *ResetOffsetsResponse) Reset() {
 	*x = ResetOffsetsResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[107]
+	mi := &file_broker_api_api_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10968,7 +11117,7 @@ func (x *ResetOffsetsResponse) String() string {
 func (*ResetOffsetsResponse) ProtoMessage() {}
 
 func (x *ResetOffsetsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[107]
+	mi := &file_broker_api_api_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10981,7 +11130,7 @@ func (x *ResetOffsetsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetOffsetsResponse.ProtoReflect.Descriptor instead.
 func (*ResetOffsetsResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{107}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{108}
 }
 
 type DeleteGroupRequest struct {
@@ -10994,7 +11143,7 @@ type DeleteGroupRequest struct {
 
 func (x *DeleteGroupRequest) Reset() {
 	*x = DeleteGroupRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[108]
+	mi := &file_broker_api_api_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11006,7 +11155,7 @@ func (x *DeleteGroupRequest) String() string {
 func (*DeleteGroupRequest) ProtoMessage() {}
 
 func (x *DeleteGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[108]
+	mi := &file_broker_api_api_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11019,7 +11168,7 @@ func (x *DeleteGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteGroupRequest.ProtoReflect.Descriptor instead.
 func (*DeleteGroupRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{108}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *DeleteGroupRequest) GetShard() *TopicRef {
@@ -11044,7 +11193,7 @@ type DeleteGroupResponse struct {
 
 func (x *DeleteGroupResponse) Reset() {
 	*x = DeleteGroupResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[109]
+	mi := &file_broker_api_api_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11056,7 +11205,7 @@ func (x *DeleteGroupResponse) String() string {
 func (*DeleteGroupResponse) ProtoMessage() {}
 
 func (x *DeleteGroupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[109]
+	mi := &file_broker_api_api_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11069,7 +11218,7 @@ func (x *DeleteGroupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteGroupResponse.ProtoReflect.Descriptor instead.
 func (*DeleteGroupResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{109}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{110}
 }
 
 type DescribeGroupRequest struct {
@@ -11083,7 +11232,7 @@ type DescribeGroupRequest struct {
 
 func (x *DescribeGroupRequest) Reset() {
 	*x = DescribeGroupRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[110]
+	mi := &file_broker_api_api_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11095,7 +11244,7 @@ func (x *DescribeGroupRequest) String() string {
 func (*DescribeGroupRequest) ProtoMessage() {}
 
 func (x *DescribeGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[110]
+	mi := &file_broker_api_api_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11108,7 +11257,7 @@ func (x *DescribeGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeGroupRequest.ProtoReflect.Descriptor instead.
 func (*DescribeGroupRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{110}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *DescribeGroupRequest) GetShard() *TopicRef {
@@ -11145,7 +11294,7 @@ type DescribeGroupResponse struct {
 
 func (x *DescribeGroupResponse) Reset() {
 	*x = DescribeGroupResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[111]
+	mi := &file_broker_api_api_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11157,7 +11306,7 @@ func (x *DescribeGroupResponse) String() string {
 func (*DescribeGroupResponse) ProtoMessage() {}
 
 func (x *DescribeGroupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[111]
+	mi := &file_broker_api_api_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11170,7 +11319,7 @@ func (x *DescribeGroupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeGroupResponse.ProtoReflect.Descriptor instead.
 func (*DescribeGroupResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{111}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *DescribeGroupResponse) GetGeneration() uint64 {
@@ -11228,7 +11377,7 @@ type GroupMember struct {
 
 func (x *GroupMember) Reset() {
 	*x = GroupMember{}
-	mi := &file_broker_api_api_proto_msgTypes[112]
+	mi := &file_broker_api_api_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11240,7 +11389,7 @@ func (x *GroupMember) String() string {
 func (*GroupMember) ProtoMessage() {}
 
 func (x *GroupMember) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[112]
+	mi := &file_broker_api_api_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11253,7 +11402,7 @@ func (x *GroupMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupMember.ProtoReflect.Descriptor instead.
 func (*GroupMember) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{112}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *GroupMember) GetMember() uint64 {
@@ -11330,7 +11479,7 @@ type ListGroupsRequest struct {
 
 func (x *ListGroupsRequest) Reset() {
 	*x = ListGroupsRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[113]
+	mi := &file_broker_api_api_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11342,7 +11491,7 @@ func (x *ListGroupsRequest) String() string {
 func (*ListGroupsRequest) ProtoMessage() {}
 
 func (x *ListGroupsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[113]
+	mi := &file_broker_api_api_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11355,7 +11504,7 @@ func (x *ListGroupsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListGroupsRequest.ProtoReflect.Descriptor instead.
 func (*ListGroupsRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{113}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *ListGroupsRequest) GetShard() *TopicRef {
@@ -11381,7 +11530,7 @@ type ListGroupsResponse struct {
 
 func (x *ListGroupsResponse) Reset() {
 	*x = ListGroupsResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[114]
+	mi := &file_broker_api_api_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11393,7 +11542,7 @@ func (x *ListGroupsResponse) String() string {
 func (*ListGroupsResponse) ProtoMessage() {}
 
 func (x *ListGroupsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[114]
+	mi := &file_broker_api_api_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11406,7 +11555,7 @@ func (x *ListGroupsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListGroupsResponse.ProtoReflect.Descriptor instead.
 func (*ListGroupsResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{114}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *ListGroupsResponse) GetGroups() []*GroupSummary {
@@ -11428,7 +11577,7 @@ type GroupSummary struct {
 
 func (x *GroupSummary) Reset() {
 	*x = GroupSummary{}
-	mi := &file_broker_api_api_proto_msgTypes[115]
+	mi := &file_broker_api_api_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11440,7 +11589,7 @@ func (x *GroupSummary) String() string {
 func (*GroupSummary) ProtoMessage() {}
 
 func (x *GroupSummary) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[115]
+	mi := &file_broker_api_api_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11453,7 +11602,7 @@ func (x *GroupSummary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupSummary.ProtoReflect.Descriptor instead.
 func (*GroupSummary) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{115}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *GroupSummary) GetGroup() string {
@@ -11504,7 +11653,7 @@ type GroupMode struct {
 
 func (x *GroupMode) Reset() {
 	*x = GroupMode{}
-	mi := &file_broker_api_api_proto_msgTypes[116]
+	mi := &file_broker_api_api_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11516,7 +11665,7 @@ func (x *GroupMode) String() string {
 func (*GroupMode) ProtoMessage() {}
 
 func (x *GroupMode) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[116]
+	mi := &file_broker_api_api_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11529,7 +11678,7 @@ func (x *GroupMode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupMode.ProtoReflect.Descriptor instead.
 func (*GroupMode) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{116}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *GroupMode) GetClassic() bool {
@@ -11581,7 +11730,7 @@ type KafkaMember struct {
 
 func (x *KafkaMember) Reset() {
 	*x = KafkaMember{}
-	mi := &file_broker_api_api_proto_msgTypes[117]
+	mi := &file_broker_api_api_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11593,7 +11742,7 @@ func (x *KafkaMember) String() string {
 func (*KafkaMember) ProtoMessage() {}
 
 func (x *KafkaMember) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[117]
+	mi := &file_broker_api_api_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11606,7 +11755,7 @@ func (x *KafkaMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KafkaMember.ProtoReflect.Descriptor instead.
 func (*KafkaMember) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{117}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *KafkaMember) GetId() string {
@@ -11642,7 +11791,7 @@ type KafkaClient struct {
 
 func (x *KafkaClient) Reset() {
 	*x = KafkaClient{}
-	mi := &file_broker_api_api_proto_msgTypes[118]
+	mi := &file_broker_api_api_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11654,7 +11803,7 @@ func (x *KafkaClient) String() string {
 func (*KafkaClient) ProtoMessage() {}
 
 func (x *KafkaClient) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[118]
+	mi := &file_broker_api_api_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11667,7 +11816,7 @@ func (x *KafkaClient) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KafkaClient.ProtoReflect.Descriptor instead.
 func (*KafkaClient) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{118}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *KafkaClient) GetId() string {
@@ -11707,7 +11856,7 @@ type KafkaMemberInfo struct {
 
 func (x *KafkaMemberInfo) Reset() {
 	*x = KafkaMemberInfo{}
-	mi := &file_broker_api_api_proto_msgTypes[119]
+	mi := &file_broker_api_api_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11719,7 +11868,7 @@ func (x *KafkaMemberInfo) String() string {
 func (*KafkaMemberInfo) ProtoMessage() {}
 
 func (x *KafkaMemberInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[119]
+	mi := &file_broker_api_api_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11732,7 +11881,7 @@ func (x *KafkaMemberInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KafkaMemberInfo.ProtoReflect.Descriptor instead.
 func (*KafkaMemberInfo) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{119}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *KafkaMemberInfo) GetMember() *KafkaMember {
@@ -11788,7 +11937,7 @@ type NamedBytes struct {
 
 func (x *NamedBytes) Reset() {
 	*x = NamedBytes{}
-	mi := &file_broker_api_api_proto_msgTypes[120]
+	mi := &file_broker_api_api_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11800,7 +11949,7 @@ func (x *NamedBytes) String() string {
 func (*NamedBytes) ProtoMessage() {}
 
 func (x *NamedBytes) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[120]
+	mi := &file_broker_api_api_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11813,7 +11962,7 @@ func (x *NamedBytes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NamedBytes.ProtoReflect.Descriptor instead.
 func (*NamedBytes) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{120}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *NamedBytes) GetName() string {
@@ -11849,7 +11998,7 @@ type ClassicJoinRequest struct {
 
 func (x *ClassicJoinRequest) Reset() {
 	*x = ClassicJoinRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[121]
+	mi := &file_broker_api_api_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11861,7 +12010,7 @@ func (x *ClassicJoinRequest) String() string {
 func (*ClassicJoinRequest) ProtoMessage() {}
 
 func (x *ClassicJoinRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[121]
+	mi := &file_broker_api_api_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11874,7 +12023,7 @@ func (x *ClassicJoinRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClassicJoinRequest.ProtoReflect.Descriptor instead.
 func (*ClassicJoinRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{121}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *ClassicJoinRequest) GetShard() *TopicRef {
@@ -11956,7 +12105,7 @@ type ClassicJoinResponse struct {
 
 func (x *ClassicJoinResponse) Reset() {
 	*x = ClassicJoinResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[122]
+	mi := &file_broker_api_api_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11968,7 +12117,7 @@ func (x *ClassicJoinResponse) String() string {
 func (*ClassicJoinResponse) ProtoMessage() {}
 
 func (x *ClassicJoinResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[122]
+	mi := &file_broker_api_api_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11981,7 +12130,7 @@ func (x *ClassicJoinResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClassicJoinResponse.ProtoReflect.Descriptor instead.
 func (*ClassicJoinResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{122}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{123}
 }
 
 func (x *ClassicJoinResponse) GetGeneration() int32 {
@@ -12035,7 +12184,7 @@ type ClassicSyncRequest struct {
 
 func (x *ClassicSyncRequest) Reset() {
 	*x = ClassicSyncRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[123]
+	mi := &file_broker_api_api_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12047,7 +12196,7 @@ func (x *ClassicSyncRequest) String() string {
 func (*ClassicSyncRequest) ProtoMessage() {}
 
 func (x *ClassicSyncRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[123]
+	mi := &file_broker_api_api_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12060,7 +12209,7 @@ func (x *ClassicSyncRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClassicSyncRequest.ProtoReflect.Descriptor instead.
 func (*ClassicSyncRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{123}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *ClassicSyncRequest) GetShard() *TopicRef {
@@ -12116,7 +12265,7 @@ type ClassicSyncResponse struct {
 
 func (x *ClassicSyncResponse) Reset() {
 	*x = ClassicSyncResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[124]
+	mi := &file_broker_api_api_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12128,7 +12277,7 @@ func (x *ClassicSyncResponse) String() string {
 func (*ClassicSyncResponse) ProtoMessage() {}
 
 func (x *ClassicSyncResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[124]
+	mi := &file_broker_api_api_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12141,7 +12290,7 @@ func (x *ClassicSyncResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClassicSyncResponse.ProtoReflect.Descriptor instead.
 func (*ClassicSyncResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{124}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{125}
 }
 
 func (x *ClassicSyncResponse) GetProtocolType() string {
@@ -12177,7 +12326,7 @@ type ClassicBeatRequest struct {
 
 func (x *ClassicBeatRequest) Reset() {
 	*x = ClassicBeatRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[125]
+	mi := &file_broker_api_api_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12189,7 +12338,7 @@ func (x *ClassicBeatRequest) String() string {
 func (*ClassicBeatRequest) ProtoMessage() {}
 
 func (x *ClassicBeatRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[125]
+	mi := &file_broker_api_api_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12202,7 +12351,7 @@ func (x *ClassicBeatRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClassicBeatRequest.ProtoReflect.Descriptor instead.
 func (*ClassicBeatRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{125}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{126}
 }
 
 func (x *ClassicBeatRequest) GetShard() *TopicRef {
@@ -12234,7 +12383,7 @@ type ClassicBeatResponse struct {
 
 func (x *ClassicBeatResponse) Reset() {
 	*x = ClassicBeatResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[126]
+	mi := &file_broker_api_api_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12246,7 +12395,7 @@ func (x *ClassicBeatResponse) String() string {
 func (*ClassicBeatResponse) ProtoMessage() {}
 
 func (x *ClassicBeatResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[126]
+	mi := &file_broker_api_api_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12259,7 +12408,7 @@ func (x *ClassicBeatResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClassicBeatResponse.ProtoReflect.Descriptor instead.
 func (*ClassicBeatResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{126}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{127}
 }
 
 // ConsumerBeatRequest is Kafka's ConsumerGroupHeartbeat (KIP-848). What is not set is unchanged.
@@ -12285,7 +12434,7 @@ type ConsumerBeatRequest struct {
 
 func (x *ConsumerBeatRequest) Reset() {
 	*x = ConsumerBeatRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[127]
+	mi := &file_broker_api_api_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12297,7 +12446,7 @@ func (x *ConsumerBeatRequest) String() string {
 func (*ConsumerBeatRequest) ProtoMessage() {}
 
 func (x *ConsumerBeatRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[127]
+	mi := &file_broker_api_api_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12310,7 +12459,7 @@ func (x *ConsumerBeatRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConsumerBeatRequest.ProtoReflect.Descriptor instead.
 func (*ConsumerBeatRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{127}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *ConsumerBeatRequest) GetShard() *TopicRef {
@@ -12400,7 +12549,7 @@ type ConsumerBeatResponse struct {
 
 func (x *ConsumerBeatResponse) Reset() {
 	*x = ConsumerBeatResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[128]
+	mi := &file_broker_api_api_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12412,7 +12561,7 @@ func (x *ConsumerBeatResponse) String() string {
 func (*ConsumerBeatResponse) ProtoMessage() {}
 
 func (x *ConsumerBeatResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[128]
+	mi := &file_broker_api_api_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12425,7 +12574,7 @@ func (x *ConsumerBeatResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConsumerBeatResponse.ProtoReflect.Descriptor instead.
 func (*ConsumerBeatResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{128}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{129}
 }
 
 func (x *ConsumerBeatResponse) GetEpoch() int32 {
@@ -12475,7 +12624,7 @@ type RemoveMembersRequest struct {
 
 func (x *RemoveMembersRequest) Reset() {
 	*x = RemoveMembersRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[129]
+	mi := &file_broker_api_api_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12487,7 +12636,7 @@ func (x *RemoveMembersRequest) String() string {
 func (*RemoveMembersRequest) ProtoMessage() {}
 
 func (x *RemoveMembersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[129]
+	mi := &file_broker_api_api_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12500,7 +12649,7 @@ func (x *RemoveMembersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveMembersRequest.ProtoReflect.Descriptor instead.
 func (*RemoveMembersRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{129}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{130}
 }
 
 func (x *RemoveMembersRequest) GetShard() *TopicRef {
@@ -12534,7 +12683,7 @@ type RemoveMembersResponse struct {
 
 func (x *RemoveMembersResponse) Reset() {
 	*x = RemoveMembersResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[130]
+	mi := &file_broker_api_api_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12546,7 +12695,7 @@ func (x *RemoveMembersResponse) String() string {
 func (*RemoveMembersResponse) ProtoMessage() {}
 
 func (x *RemoveMembersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[130]
+	mi := &file_broker_api_api_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12559,7 +12708,7 @@ func (x *RemoveMembersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveMembersResponse.ProtoReflect.Descriptor instead.
 func (*RemoveMembersResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{130}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{131}
 }
 
 func (x *RemoveMembersResponse) GetCodes() []Code {
@@ -12585,7 +12734,7 @@ type DeleteOffsetsRequest struct {
 
 func (x *DeleteOffsetsRequest) Reset() {
 	*x = DeleteOffsetsRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[131]
+	mi := &file_broker_api_api_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12597,7 +12746,7 @@ func (x *DeleteOffsetsRequest) String() string {
 func (*DeleteOffsetsRequest) ProtoMessage() {}
 
 func (x *DeleteOffsetsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[131]
+	mi := &file_broker_api_api_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12610,7 +12759,7 @@ func (x *DeleteOffsetsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteOffsetsRequest.ProtoReflect.Descriptor instead.
 func (*DeleteOffsetsRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{131}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{132}
 }
 
 func (x *DeleteOffsetsRequest) GetShard() *TopicRef {
@@ -12653,7 +12802,7 @@ type DeleteOffsetsResponse struct {
 
 func (x *DeleteOffsetsResponse) Reset() {
 	*x = DeleteOffsetsResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[132]
+	mi := &file_broker_api_api_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12665,7 +12814,7 @@ func (x *DeleteOffsetsResponse) String() string {
 func (*DeleteOffsetsResponse) ProtoMessage() {}
 
 func (x *DeleteOffsetsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[132]
+	mi := &file_broker_api_api_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12678,7 +12827,7 @@ func (x *DeleteOffsetsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteOffsetsResponse.ProtoReflect.Descriptor instead.
 func (*DeleteOffsetsResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{132}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{133}
 }
 
 func (x *DeleteOffsetsResponse) GetSubscribed() []uint64 {
@@ -12711,7 +12860,7 @@ type Transactor struct {
 
 func (x *Transactor) Reset() {
 	*x = Transactor{}
-	mi := &file_broker_api_api_proto_msgTypes[133]
+	mi := &file_broker_api_api_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12723,7 +12872,7 @@ func (x *Transactor) String() string {
 func (*Transactor) ProtoMessage() {}
 
 func (x *Transactor) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[133]
+	mi := &file_broker_api_api_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12736,7 +12885,7 @@ func (x *Transactor) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Transactor.ProtoReflect.Descriptor instead.
 func (*Transactor) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{133}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{134}
 }
 
 func (x *Transactor) GetTransactionalId() string {
@@ -12785,7 +12934,7 @@ type InitTransactorRequest struct {
 
 func (x *InitTransactorRequest) Reset() {
 	*x = InitTransactorRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[134]
+	mi := &file_broker_api_api_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12797,7 +12946,7 @@ func (x *InitTransactorRequest) String() string {
 func (*InitTransactorRequest) ProtoMessage() {}
 
 func (x *InitTransactorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[134]
+	mi := &file_broker_api_api_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12810,7 +12959,7 @@ func (x *InitTransactorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InitTransactorRequest.ProtoReflect.Descriptor instead.
 func (*InitTransactorRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{134}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{135}
 }
 
 func (x *InitTransactorRequest) GetShard() *TopicRef {
@@ -12851,7 +13000,7 @@ type InitTransactorResponse struct {
 
 func (x *InitTransactorResponse) Reset() {
 	*x = InitTransactorResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[135]
+	mi := &file_broker_api_api_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12863,7 +13012,7 @@ func (x *InitTransactorResponse) String() string {
 func (*InitTransactorResponse) ProtoMessage() {}
 
 func (x *InitTransactorResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[135]
+	mi := &file_broker_api_api_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12876,7 +13025,7 @@ func (x *InitTransactorResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InitTransactorResponse.ProtoReflect.Descriptor instead.
 func (*InitTransactorResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{135}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{136}
 }
 
 func (x *InitTransactorResponse) GetProducerId() int64 {
@@ -12908,7 +13057,7 @@ type AddToTransactionRequest struct {
 
 func (x *AddToTransactionRequest) Reset() {
 	*x = AddToTransactionRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[136]
+	mi := &file_broker_api_api_proto_msgTypes[137]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12920,7 +13069,7 @@ func (x *AddToTransactionRequest) String() string {
 func (*AddToTransactionRequest) ProtoMessage() {}
 
 func (x *AddToTransactionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[136]
+	mi := &file_broker_api_api_proto_msgTypes[137]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12933,7 +13082,7 @@ func (x *AddToTransactionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddToTransactionRequest.ProtoReflect.Descriptor instead.
 func (*AddToTransactionRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{136}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{137}
 }
 
 func (x *AddToTransactionRequest) GetShard() *TopicRef {
@@ -12972,7 +13121,7 @@ type AddToTransactionResponse struct {
 
 func (x *AddToTransactionResponse) Reset() {
 	*x = AddToTransactionResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[137]
+	mi := &file_broker_api_api_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12984,7 +13133,7 @@ func (x *AddToTransactionResponse) String() string {
 func (*AddToTransactionResponse) ProtoMessage() {}
 
 func (x *AddToTransactionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[137]
+	mi := &file_broker_api_api_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12997,7 +13146,7 @@ func (x *AddToTransactionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddToTransactionResponse.ProtoReflect.Descriptor instead.
 func (*AddToTransactionResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{137}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{138}
 }
 
 // EndTransactionRequest commits or aborts. It is answered when every participant has applied its
@@ -13013,7 +13162,7 @@ type EndTransactionRequest struct {
 
 func (x *EndTransactionRequest) Reset() {
 	*x = EndTransactionRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[138]
+	mi := &file_broker_api_api_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13025,7 +13174,7 @@ func (x *EndTransactionRequest) String() string {
 func (*EndTransactionRequest) ProtoMessage() {}
 
 func (x *EndTransactionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[138]
+	mi := &file_broker_api_api_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13038,7 +13187,7 @@ func (x *EndTransactionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndTransactionRequest.ProtoReflect.Descriptor instead.
 func (*EndTransactionRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{138}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{139}
 }
 
 func (x *EndTransactionRequest) GetShard() *TopicRef {
@@ -13073,7 +13222,7 @@ type EndTransactionResponse struct {
 
 func (x *EndTransactionResponse) Reset() {
 	*x = EndTransactionResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[139]
+	mi := &file_broker_api_api_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13085,7 +13234,7 @@ func (x *EndTransactionResponse) String() string {
 func (*EndTransactionResponse) ProtoMessage() {}
 
 func (x *EndTransactionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[139]
+	mi := &file_broker_api_api_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13098,7 +13247,7 @@ func (x *EndTransactionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndTransactionResponse.ProtoReflect.Descriptor instead.
 func (*EndTransactionResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{139}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{140}
 }
 
 func (x *EndTransactionResponse) GetProducerId() int64 {
@@ -13128,7 +13277,7 @@ type EnlistRequest struct {
 
 func (x *EnlistRequest) Reset() {
 	*x = EnlistRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[140]
+	mi := &file_broker_api_api_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13140,7 +13289,7 @@ func (x *EnlistRequest) String() string {
 func (*EnlistRequest) ProtoMessage() {}
 
 func (x *EnlistRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[140]
+	mi := &file_broker_api_api_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13153,7 +13302,7 @@ func (x *EnlistRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EnlistRequest.ProtoReflect.Descriptor instead.
 func (*EnlistRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{140}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{141}
 }
 
 func (x *EnlistRequest) GetTransactor() *Transactor {
@@ -13180,7 +13329,7 @@ type EnlistResponse struct {
 
 func (x *EnlistResponse) Reset() {
 	*x = EnlistResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[141]
+	mi := &file_broker_api_api_proto_msgTypes[142]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13192,7 +13341,7 @@ func (x *EnlistResponse) String() string {
 func (*EnlistResponse) ProtoMessage() {}
 
 func (x *EnlistResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[141]
+	mi := &file_broker_api_api_proto_msgTypes[142]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13205,7 +13354,7 @@ func (x *EnlistResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EnlistResponse.ProtoReflect.Descriptor instead.
 func (*EnlistResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{141}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{142}
 }
 
 func (x *EnlistResponse) GetNumber() uint64 {
@@ -13232,7 +13381,7 @@ type WriteMarkerRequest struct {
 
 func (x *WriteMarkerRequest) Reset() {
 	*x = WriteMarkerRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[142]
+	mi := &file_broker_api_api_proto_msgTypes[143]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13244,7 +13393,7 @@ func (x *WriteMarkerRequest) String() string {
 func (*WriteMarkerRequest) ProtoMessage() {}
 
 func (x *WriteMarkerRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[142]
+	mi := &file_broker_api_api_proto_msgTypes[143]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13257,7 +13406,7 @@ func (x *WriteMarkerRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WriteMarkerRequest.ProtoReflect.Descriptor instead.
 func (*WriteMarkerRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{142}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{143}
 }
 
 func (x *WriteMarkerRequest) GetGroup() uint64 {
@@ -13310,7 +13459,7 @@ type WriteMarkerResponse struct {
 
 func (x *WriteMarkerResponse) Reset() {
 	*x = WriteMarkerResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[143]
+	mi := &file_broker_api_api_proto_msgTypes[144]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13322,7 +13471,7 @@ func (x *WriteMarkerResponse) String() string {
 func (*WriteMarkerResponse) ProtoMessage() {}
 
 func (x *WriteMarkerResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[143]
+	mi := &file_broker_api_api_proto_msgTypes[144]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13335,7 +13484,7 @@ func (x *WriteMarkerResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WriteMarkerResponse.ProtoReflect.Descriptor instead.
 func (*WriteMarkerResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{143}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{144}
 }
 
 // TransactionInfo describes a transactional id and its latest transaction.
@@ -13359,7 +13508,7 @@ type TransactionInfo struct {
 
 func (x *TransactionInfo) Reset() {
 	*x = TransactionInfo{}
-	mi := &file_broker_api_api_proto_msgTypes[144]
+	mi := &file_broker_api_api_proto_msgTypes[145]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13371,7 +13520,7 @@ func (x *TransactionInfo) String() string {
 func (*TransactionInfo) ProtoMessage() {}
 
 func (x *TransactionInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[144]
+	mi := &file_broker_api_api_proto_msgTypes[145]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13384,7 +13533,7 @@ func (x *TransactionInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransactionInfo.ProtoReflect.Descriptor instead.
 func (*TransactionInfo) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{144}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{145}
 }
 
 func (x *TransactionInfo) GetTransactionalId() string {
@@ -13467,7 +13616,7 @@ type PauseCommitsRequest struct {
 
 func (x *PauseCommitsRequest) Reset() {
 	*x = PauseCommitsRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[145]
+	mi := &file_broker_api_api_proto_msgTypes[146]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13479,7 +13628,7 @@ func (x *PauseCommitsRequest) String() string {
 func (*PauseCommitsRequest) ProtoMessage() {}
 
 func (x *PauseCommitsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[145]
+	mi := &file_broker_api_api_proto_msgTypes[146]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13492,7 +13641,7 @@ func (x *PauseCommitsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PauseCommitsRequest.ProtoReflect.Descriptor instead.
 func (*PauseCommitsRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{145}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{146}
 }
 
 func (x *PauseCommitsRequest) GetShard() *TopicRef {
@@ -13532,7 +13681,7 @@ type PauseCommitsResponse struct {
 
 func (x *PauseCommitsResponse) Reset() {
 	*x = PauseCommitsResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[146]
+	mi := &file_broker_api_api_proto_msgTypes[147]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13544,7 +13693,7 @@ func (x *PauseCommitsResponse) String() string {
 func (*PauseCommitsResponse) ProtoMessage() {}
 
 func (x *PauseCommitsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[146]
+	mi := &file_broker_api_api_proto_msgTypes[147]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13557,7 +13706,7 @@ func (x *PauseCommitsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PauseCommitsResponse.ProtoReflect.Descriptor instead.
 func (*PauseCommitsResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{146}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{147}
 }
 
 func (x *PauseCommitsResponse) GetPause() *CommitPause {
@@ -13578,7 +13727,7 @@ type CommitPause struct {
 
 func (x *CommitPause) Reset() {
 	*x = CommitPause{}
-	mi := &file_broker_api_api_proto_msgTypes[147]
+	mi := &file_broker_api_api_proto_msgTypes[148]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13590,7 +13739,7 @@ func (x *CommitPause) String() string {
 func (*CommitPause) ProtoMessage() {}
 
 func (x *CommitPause) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[147]
+	mi := &file_broker_api_api_proto_msgTypes[148]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13603,7 +13752,7 @@ func (x *CommitPause) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitPause.ProtoReflect.Descriptor instead.
 func (*CommitPause) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{147}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{148}
 }
 
 func (x *CommitPause) GetTerm() uint64 {
@@ -13631,7 +13780,7 @@ type ListTransactionsRequest struct {
 
 func (x *ListTransactionsRequest) Reset() {
 	*x = ListTransactionsRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[148]
+	mi := &file_broker_api_api_proto_msgTypes[149]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13643,7 +13792,7 @@ func (x *ListTransactionsRequest) String() string {
 func (*ListTransactionsRequest) ProtoMessage() {}
 
 func (x *ListTransactionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[148]
+	mi := &file_broker_api_api_proto_msgTypes[149]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13656,7 +13805,7 @@ func (x *ListTransactionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTransactionsRequest.ProtoReflect.Descriptor instead.
 func (*ListTransactionsRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{148}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{149}
 }
 
 func (x *ListTransactionsRequest) GetShard() *TopicRef {
@@ -13682,7 +13831,7 @@ type ListTransactionsResponse struct {
 
 func (x *ListTransactionsResponse) Reset() {
 	*x = ListTransactionsResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[149]
+	mi := &file_broker_api_api_proto_msgTypes[150]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13694,7 +13843,7 @@ func (x *ListTransactionsResponse) String() string {
 func (*ListTransactionsResponse) ProtoMessage() {}
 
 func (x *ListTransactionsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[149]
+	mi := &file_broker_api_api_proto_msgTypes[150]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13707,7 +13856,7 @@ func (x *ListTransactionsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTransactionsResponse.ProtoReflect.Descriptor instead.
 func (*ListTransactionsResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{149}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{150}
 }
 
 func (x *ListTransactionsResponse) GetTransactions() []*TransactionInfo {
@@ -13727,7 +13876,7 @@ type DescribeTransactionRequest struct {
 
 func (x *DescribeTransactionRequest) Reset() {
 	*x = DescribeTransactionRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[150]
+	mi := &file_broker_api_api_proto_msgTypes[151]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13739,7 +13888,7 @@ func (x *DescribeTransactionRequest) String() string {
 func (*DescribeTransactionRequest) ProtoMessage() {}
 
 func (x *DescribeTransactionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[150]
+	mi := &file_broker_api_api_proto_msgTypes[151]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13752,7 +13901,7 @@ func (x *DescribeTransactionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeTransactionRequest.ProtoReflect.Descriptor instead.
 func (*DescribeTransactionRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{150}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{151}
 }
 
 func (x *DescribeTransactionRequest) GetShard() *TopicRef {
@@ -13778,7 +13927,7 @@ type DescribeTransactionResponse struct {
 
 func (x *DescribeTransactionResponse) Reset() {
 	*x = DescribeTransactionResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[151]
+	mi := &file_broker_api_api_proto_msgTypes[152]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13790,7 +13939,7 @@ func (x *DescribeTransactionResponse) String() string {
 func (*DescribeTransactionResponse) ProtoMessage() {}
 
 func (x *DescribeTransactionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[151]
+	mi := &file_broker_api_api_proto_msgTypes[152]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13803,7 +13952,7 @@ func (x *DescribeTransactionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeTransactionResponse.ProtoReflect.Descriptor instead.
 func (*DescribeTransactionResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{151}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{152}
 }
 
 func (x *DescribeTransactionResponse) GetTransaction() *TransactionInfo {
@@ -13826,7 +13975,7 @@ type AbortTransactionRequest struct {
 
 func (x *AbortTransactionRequest) Reset() {
 	*x = AbortTransactionRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[152]
+	mi := &file_broker_api_api_proto_msgTypes[153]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13838,7 +13987,7 @@ func (x *AbortTransactionRequest) String() string {
 func (*AbortTransactionRequest) ProtoMessage() {}
 
 func (x *AbortTransactionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[152]
+	mi := &file_broker_api_api_proto_msgTypes[153]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13851,7 +14000,7 @@ func (x *AbortTransactionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AbortTransactionRequest.ProtoReflect.Descriptor instead.
 func (*AbortTransactionRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{152}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{153}
 }
 
 func (x *AbortTransactionRequest) GetShard() *TopicRef {
@@ -13883,7 +14032,7 @@ type AbortTransactionResponse struct {
 
 func (x *AbortTransactionResponse) Reset() {
 	*x = AbortTransactionResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[153]
+	mi := &file_broker_api_api_proto_msgTypes[154]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13895,7 +14044,7 @@ func (x *AbortTransactionResponse) String() string {
 func (*AbortTransactionResponse) ProtoMessage() {}
 
 func (x *AbortTransactionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[153]
+	mi := &file_broker_api_api_proto_msgTypes[154]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13908,7 +14057,7 @@ func (x *AbortTransactionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AbortTransactionResponse.ProtoReflect.Descriptor instead.
 func (*AbortTransactionResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{153}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{154}
 }
 
 // CopySegmentRequest asks a replica for a range of a segment file.
@@ -13925,7 +14074,7 @@ type CopySegmentRequest struct {
 
 func (x *CopySegmentRequest) Reset() {
 	*x = CopySegmentRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[154]
+	mi := &file_broker_api_api_proto_msgTypes[155]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13937,7 +14086,7 @@ func (x *CopySegmentRequest) String() string {
 func (*CopySegmentRequest) ProtoMessage() {}
 
 func (x *CopySegmentRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[154]
+	mi := &file_broker_api_api_proto_msgTypes[155]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13950,7 +14099,7 @@ func (x *CopySegmentRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CopySegmentRequest.ProtoReflect.Descriptor instead.
 func (*CopySegmentRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{154}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{155}
 }
 
 func (x *CopySegmentRequest) GetGroup() uint64 {
@@ -13995,7 +14144,7 @@ type CopySegmentResponse struct {
 
 func (x *CopySegmentResponse) Reset() {
 	*x = CopySegmentResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[155]
+	mi := &file_broker_api_api_proto_msgTypes[156]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14007,7 +14156,7 @@ func (x *CopySegmentResponse) String() string {
 func (*CopySegmentResponse) ProtoMessage() {}
 
 func (x *CopySegmentResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[155]
+	mi := &file_broker_api_api_proto_msgTypes[156]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14020,7 +14169,7 @@ func (x *CopySegmentResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CopySegmentResponse.ProtoReflect.Descriptor instead.
 func (*CopySegmentResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{155}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{156}
 }
 
 func (x *CopySegmentResponse) GetData() []byte {
@@ -14060,7 +14209,7 @@ type ScramCredential struct {
 
 func (x *ScramCredential) Reset() {
 	*x = ScramCredential{}
-	mi := &file_broker_api_api_proto_msgTypes[156]
+	mi := &file_broker_api_api_proto_msgTypes[157]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14072,7 +14221,7 @@ func (x *ScramCredential) String() string {
 func (*ScramCredential) ProtoMessage() {}
 
 func (x *ScramCredential) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[156]
+	mi := &file_broker_api_api_proto_msgTypes[157]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14085,7 +14234,7 @@ func (x *ScramCredential) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScramCredential.ProtoReflect.Descriptor instead.
 func (*ScramCredential) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{156}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{157}
 }
 
 func (x *ScramCredential) GetSalt() []byte {
@@ -14136,7 +14285,7 @@ type PutUserRequest struct {
 
 func (x *PutUserRequest) Reset() {
 	*x = PutUserRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[157]
+	mi := &file_broker_api_api_proto_msgTypes[158]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14148,7 +14297,7 @@ func (x *PutUserRequest) String() string {
 func (*PutUserRequest) ProtoMessage() {}
 
 func (x *PutUserRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[157]
+	mi := &file_broker_api_api_proto_msgTypes[158]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14161,7 +14310,7 @@ func (x *PutUserRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutUserRequest.ProtoReflect.Descriptor instead.
 func (*PutUserRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{157}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{158}
 }
 
 func (x *PutUserRequest) GetName() string {
@@ -14207,7 +14356,7 @@ type PutUserResponse struct {
 
 func (x *PutUserResponse) Reset() {
 	*x = PutUserResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[158]
+	mi := &file_broker_api_api_proto_msgTypes[159]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14219,7 +14368,7 @@ func (x *PutUserResponse) String() string {
 func (*PutUserResponse) ProtoMessage() {}
 
 func (x *PutUserResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[158]
+	mi := &file_broker_api_api_proto_msgTypes[159]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14232,7 +14381,7 @@ func (x *PutUserResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutUserResponse.ProtoReflect.Descriptor instead.
 func (*PutUserResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{158}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{159}
 }
 
 // AlterCredentialRequest sets or deletes one of a user's two credentials, as Kafka's tools do. The
@@ -14252,7 +14401,7 @@ type AlterCredentialRequest struct {
 
 func (x *AlterCredentialRequest) Reset() {
 	*x = AlterCredentialRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[159]
+	mi := &file_broker_api_api_proto_msgTypes[160]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14264,7 +14413,7 @@ func (x *AlterCredentialRequest) String() string {
 func (*AlterCredentialRequest) ProtoMessage() {}
 
 func (x *AlterCredentialRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[159]
+	mi := &file_broker_api_api_proto_msgTypes[160]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14277,7 +14426,7 @@ func (x *AlterCredentialRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterCredentialRequest.ProtoReflect.Descriptor instead.
 func (*AlterCredentialRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{159}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{160}
 }
 
 func (x *AlterCredentialRequest) GetName() string {
@@ -14316,7 +14465,7 @@ type AlterCredentialResponse struct {
 
 func (x *AlterCredentialResponse) Reset() {
 	*x = AlterCredentialResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[160]
+	mi := &file_broker_api_api_proto_msgTypes[161]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14328,7 +14477,7 @@ func (x *AlterCredentialResponse) String() string {
 func (*AlterCredentialResponse) ProtoMessage() {}
 
 func (x *AlterCredentialResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[160]
+	mi := &file_broker_api_api_proto_msgTypes[161]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14341,7 +14490,7 @@ func (x *AlterCredentialResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterCredentialResponse.ProtoReflect.Descriptor instead.
 func (*AlterCredentialResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{160}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{161}
 }
 
 // SaslRequest is one step of a login on the link that it comes by.
@@ -14356,7 +14505,7 @@ type SaslRequest struct {
 
 func (x *SaslRequest) Reset() {
 	*x = SaslRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[161]
+	mi := &file_broker_api_api_proto_msgTypes[162]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14368,7 +14517,7 @@ func (x *SaslRequest) String() string {
 func (*SaslRequest) ProtoMessage() {}
 
 func (x *SaslRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[161]
+	mi := &file_broker_api_api_proto_msgTypes[162]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14381,7 +14530,7 @@ func (x *SaslRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SaslRequest.ProtoReflect.Descriptor instead.
 func (*SaslRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{161}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{162}
 }
 
 func (x *SaslRequest) GetMechanism() string {
@@ -14411,7 +14560,7 @@ type SaslResponse struct {
 
 func (x *SaslResponse) Reset() {
 	*x = SaslResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[162]
+	mi := &file_broker_api_api_proto_msgTypes[163]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14423,7 +14572,7 @@ func (x *SaslResponse) String() string {
 func (*SaslResponse) ProtoMessage() {}
 
 func (x *SaslResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[162]
+	mi := &file_broker_api_api_proto_msgTypes[163]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14436,7 +14585,7 @@ func (x *SaslResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SaslResponse.ProtoReflect.Descriptor instead.
 func (*SaslResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{162}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{163}
 }
 
 func (x *SaslResponse) GetData() []byte {
@@ -14474,7 +14623,7 @@ type AuthorizeRequest struct {
 
 func (x *AuthorizeRequest) Reset() {
 	*x = AuthorizeRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[163]
+	mi := &file_broker_api_api_proto_msgTypes[164]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14486,7 +14635,7 @@ func (x *AuthorizeRequest) String() string {
 func (*AuthorizeRequest) ProtoMessage() {}
 
 func (x *AuthorizeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[163]
+	mi := &file_broker_api_api_proto_msgTypes[164]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14499,7 +14648,7 @@ func (x *AuthorizeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuthorizeRequest.ProtoReflect.Descriptor instead.
 func (*AuthorizeRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{163}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{164}
 }
 
 func (x *AuthorizeRequest) GetResource() Acl_Resource {
@@ -14533,7 +14682,7 @@ type AuthorizeResponse struct {
 
 func (x *AuthorizeResponse) Reset() {
 	*x = AuthorizeResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[164]
+	mi := &file_broker_api_api_proto_msgTypes[165]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14545,7 +14694,7 @@ func (x *AuthorizeResponse) String() string {
 func (*AuthorizeResponse) ProtoMessage() {}
 
 func (x *AuthorizeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[164]
+	mi := &file_broker_api_api_proto_msgTypes[165]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14558,7 +14707,7 @@ func (x *AuthorizeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuthorizeResponse.ProtoReflect.Descriptor instead.
 func (*AuthorizeResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{164}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{165}
 }
 
 func (x *AuthorizeResponse) GetResources() []*Authorized {
@@ -14580,7 +14729,7 @@ type Authorized struct {
 
 func (x *Authorized) Reset() {
 	*x = Authorized{}
-	mi := &file_broker_api_api_proto_msgTypes[165]
+	mi := &file_broker_api_api_proto_msgTypes[166]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14592,7 +14741,7 @@ func (x *Authorized) String() string {
 func (*Authorized) ProtoMessage() {}
 
 func (x *Authorized) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[165]
+	mi := &file_broker_api_api_proto_msgTypes[166]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14605,7 +14754,7 @@ func (x *Authorized) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Authorized.ProtoReflect.Descriptor instead.
 func (*Authorized) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{165}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{166}
 }
 
 func (x *Authorized) GetResource() Acl_Resource {
@@ -14638,7 +14787,7 @@ type DeleteUserRequest struct {
 
 func (x *DeleteUserRequest) Reset() {
 	*x = DeleteUserRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[166]
+	mi := &file_broker_api_api_proto_msgTypes[167]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14650,7 +14799,7 @@ func (x *DeleteUserRequest) String() string {
 func (*DeleteUserRequest) ProtoMessage() {}
 
 func (x *DeleteUserRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[166]
+	mi := &file_broker_api_api_proto_msgTypes[167]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14663,7 +14812,7 @@ func (x *DeleteUserRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteUserRequest.ProtoReflect.Descriptor instead.
 func (*DeleteUserRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{166}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{167}
 }
 
 func (x *DeleteUserRequest) GetName() string {
@@ -14681,7 +14830,7 @@ type DeleteUserResponse struct {
 
 func (x *DeleteUserResponse) Reset() {
 	*x = DeleteUserResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[167]
+	mi := &file_broker_api_api_proto_msgTypes[168]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14693,7 +14842,7 @@ func (x *DeleteUserResponse) String() string {
 func (*DeleteUserResponse) ProtoMessage() {}
 
 func (x *DeleteUserResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[167]
+	mi := &file_broker_api_api_proto_msgTypes[168]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14706,7 +14855,7 @@ func (x *DeleteUserResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteUserResponse.ProtoReflect.Descriptor instead.
 func (*DeleteUserResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{167}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{168}
 }
 
 type DescribeUsersRequest struct {
@@ -14719,7 +14868,7 @@ type DescribeUsersRequest struct {
 
 func (x *DescribeUsersRequest) Reset() {
 	*x = DescribeUsersRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[168]
+	mi := &file_broker_api_api_proto_msgTypes[169]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14731,7 +14880,7 @@ func (x *DescribeUsersRequest) String() string {
 func (*DescribeUsersRequest) ProtoMessage() {}
 
 func (x *DescribeUsersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[168]
+	mi := &file_broker_api_api_proto_msgTypes[169]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14744,7 +14893,7 @@ func (x *DescribeUsersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeUsersRequest.ProtoReflect.Descriptor instead.
 func (*DescribeUsersRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{168}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{169}
 }
 
 func (x *DescribeUsersRequest) GetWithCredentials() bool {
@@ -14764,7 +14913,7 @@ type DescribeUsersResponse struct {
 
 func (x *DescribeUsersResponse) Reset() {
 	*x = DescribeUsersResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[169]
+	mi := &file_broker_api_api_proto_msgTypes[170]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14776,7 +14925,7 @@ func (x *DescribeUsersResponse) String() string {
 func (*DescribeUsersResponse) ProtoMessage() {}
 
 func (x *DescribeUsersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[169]
+	mi := &file_broker_api_api_proto_msgTypes[170]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14789,7 +14938,7 @@ func (x *DescribeUsersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeUsersResponse.ProtoReflect.Descriptor instead.
 func (*DescribeUsersResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{169}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{170}
 }
 
 func (x *DescribeUsersResponse) GetUsers() []*UserInfo {
@@ -14814,7 +14963,7 @@ type UserInfo struct {
 
 func (x *UserInfo) Reset() {
 	*x = UserInfo{}
-	mi := &file_broker_api_api_proto_msgTypes[170]
+	mi := &file_broker_api_api_proto_msgTypes[171]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14826,7 +14975,7 @@ func (x *UserInfo) String() string {
 func (*UserInfo) ProtoMessage() {}
 
 func (x *UserInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[170]
+	mi := &file_broker_api_api_proto_msgTypes[171]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14839,7 +14988,7 @@ func (x *UserInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UserInfo.ProtoReflect.Descriptor instead.
 func (*UserInfo) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{170}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{171}
 }
 
 func (x *UserInfo) GetName() string {
@@ -14899,7 +15048,7 @@ type Acl struct {
 
 func (x *Acl) Reset() {
 	*x = Acl{}
-	mi := &file_broker_api_api_proto_msgTypes[171]
+	mi := &file_broker_api_api_proto_msgTypes[172]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14911,7 +15060,7 @@ func (x *Acl) String() string {
 func (*Acl) ProtoMessage() {}
 
 func (x *Acl) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[171]
+	mi := &file_broker_api_api_proto_msgTypes[172]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14924,7 +15073,7 @@ func (x *Acl) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Acl.ProtoReflect.Descriptor instead.
 func (*Acl) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{171}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{172}
 }
 
 func (x *Acl) GetPrincipal() string {
@@ -14988,7 +15137,7 @@ type CreateAclsRequest struct {
 
 func (x *CreateAclsRequest) Reset() {
 	*x = CreateAclsRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[172]
+	mi := &file_broker_api_api_proto_msgTypes[173]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15000,7 +15149,7 @@ func (x *CreateAclsRequest) String() string {
 func (*CreateAclsRequest) ProtoMessage() {}
 
 func (x *CreateAclsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[172]
+	mi := &file_broker_api_api_proto_msgTypes[173]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15013,7 +15162,7 @@ func (x *CreateAclsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateAclsRequest.ProtoReflect.Descriptor instead.
 func (*CreateAclsRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{172}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{173}
 }
 
 func (x *CreateAclsRequest) GetAcls() []*Acl {
@@ -15038,7 +15187,7 @@ type CreateAclsResponse struct {
 
 func (x *CreateAclsResponse) Reset() {
 	*x = CreateAclsResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[173]
+	mi := &file_broker_api_api_proto_msgTypes[174]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15050,7 +15199,7 @@ func (x *CreateAclsResponse) String() string {
 func (*CreateAclsResponse) ProtoMessage() {}
 
 func (x *CreateAclsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[173]
+	mi := &file_broker_api_api_proto_msgTypes[174]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15063,7 +15212,7 @@ func (x *CreateAclsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateAclsResponse.ProtoReflect.Descriptor instead.
 func (*CreateAclsResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{173}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{174}
 }
 
 // DeleteAclsRequest deletes every ACL that a filter fits.
@@ -15076,7 +15225,7 @@ type DeleteAclsRequest struct {
 
 func (x *DeleteAclsRequest) Reset() {
 	*x = DeleteAclsRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[174]
+	mi := &file_broker_api_api_proto_msgTypes[175]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15088,7 +15237,7 @@ func (x *DeleteAclsRequest) String() string {
 func (*DeleteAclsRequest) ProtoMessage() {}
 
 func (x *DeleteAclsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[174]
+	mi := &file_broker_api_api_proto_msgTypes[175]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15101,7 +15250,7 @@ func (x *DeleteAclsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteAclsRequest.ProtoReflect.Descriptor instead.
 func (*DeleteAclsRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{174}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{175}
 }
 
 func (x *DeleteAclsRequest) GetFilters() []*Acl {
@@ -15120,7 +15269,7 @@ type DeleteAclsResponse struct {
 
 func (x *DeleteAclsResponse) Reset() {
 	*x = DeleteAclsResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[175]
+	mi := &file_broker_api_api_proto_msgTypes[176]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15132,7 +15281,7 @@ func (x *DeleteAclsResponse) String() string {
 func (*DeleteAclsResponse) ProtoMessage() {}
 
 func (x *DeleteAclsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[175]
+	mi := &file_broker_api_api_proto_msgTypes[176]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15145,7 +15294,7 @@ func (x *DeleteAclsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteAclsResponse.ProtoReflect.Descriptor instead.
 func (*DeleteAclsResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{175}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{176}
 }
 
 func (x *DeleteAclsResponse) GetDeleted() []*Acl {
@@ -15164,7 +15313,7 @@ type DescribeAclsRequest struct {
 
 func (x *DescribeAclsRequest) Reset() {
 	*x = DescribeAclsRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[176]
+	mi := &file_broker_api_api_proto_msgTypes[177]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15176,7 +15325,7 @@ func (x *DescribeAclsRequest) String() string {
 func (*DescribeAclsRequest) ProtoMessage() {}
 
 func (x *DescribeAclsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[176]
+	mi := &file_broker_api_api_proto_msgTypes[177]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15189,7 +15338,7 @@ func (x *DescribeAclsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeAclsRequest.ProtoReflect.Descriptor instead.
 func (*DescribeAclsRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{176}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{177}
 }
 
 func (x *DescribeAclsRequest) GetFilter() *Acl {
@@ -15208,7 +15357,7 @@ type DescribeAclsResponse struct {
 
 func (x *DescribeAclsResponse) Reset() {
 	*x = DescribeAclsResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[177]
+	mi := &file_broker_api_api_proto_msgTypes[178]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15220,7 +15369,7 @@ func (x *DescribeAclsResponse) String() string {
 func (*DescribeAclsResponse) ProtoMessage() {}
 
 func (x *DescribeAclsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[177]
+	mi := &file_broker_api_api_proto_msgTypes[178]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15233,7 +15382,7 @@ func (x *DescribeAclsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeAclsResponse.ProtoReflect.Descriptor instead.
 func (*DescribeAclsResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{177}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{178}
 }
 
 func (x *DescribeAclsResponse) GetAcls() []*Acl {
@@ -15303,7 +15452,7 @@ type PeerBatch struct {
 
 func (x *PeerBatch) Reset() {
 	*x = PeerBatch{}
-	mi := &file_broker_api_api_proto_msgTypes[178]
+	mi := &file_broker_api_api_proto_msgTypes[179]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15315,7 +15464,7 @@ func (x *PeerBatch) String() string {
 func (*PeerBatch) ProtoMessage() {}
 
 func (x *PeerBatch) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[178]
+	mi := &file_broker_api_api_proto_msgTypes[179]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15328,7 +15477,7 @@ func (x *PeerBatch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerBatch.ProtoReflect.Descriptor instead.
 func (*PeerBatch) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{178}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{179}
 }
 
 func (x *PeerBatch) GetClusterId() string {
@@ -15502,7 +15651,7 @@ type DiskSpeed struct {
 
 func (x *DiskSpeed) Reset() {
 	*x = DiskSpeed{}
-	mi := &file_broker_api_api_proto_msgTypes[179]
+	mi := &file_broker_api_api_proto_msgTypes[180]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15514,7 +15663,7 @@ func (x *DiskSpeed) String() string {
 func (*DiskSpeed) ProtoMessage() {}
 
 func (x *DiskSpeed) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[179]
+	mi := &file_broker_api_api_proto_msgTypes[180]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15527,7 +15676,7 @@ func (x *DiskSpeed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskSpeed.ProtoReflect.Descriptor instead.
 func (*DiskSpeed) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{179}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{180}
 }
 
 func (x *DiskSpeed) GetSyncMs() uint32 {
@@ -15584,7 +15733,7 @@ type EntryPart struct {
 
 func (x *EntryPart) Reset() {
 	*x = EntryPart{}
-	mi := &file_broker_api_api_proto_msgTypes[180]
+	mi := &file_broker_api_api_proto_msgTypes[181]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15596,7 +15745,7 @@ func (x *EntryPart) String() string {
 func (*EntryPart) ProtoMessage() {}
 
 func (x *EntryPart) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[180]
+	mi := &file_broker_api_api_proto_msgTypes[181]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15609,7 +15758,7 @@ func (x *EntryPart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EntryPart.ProtoReflect.Descriptor instead.
 func (*EntryPart) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{180}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{181}
 }
 
 func (x *EntryPart) GetNumber() uint64 {
@@ -15651,7 +15800,7 @@ type RaftMessage struct {
 
 func (x *RaftMessage) Reset() {
 	*x = RaftMessage{}
-	mi := &file_broker_api_api_proto_msgTypes[181]
+	mi := &file_broker_api_api_proto_msgTypes[182]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15663,7 +15812,7 @@ func (x *RaftMessage) String() string {
 func (*RaftMessage) ProtoMessage() {}
 
 func (x *RaftMessage) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[181]
+	mi := &file_broker_api_api_proto_msgTypes[182]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15676,7 +15825,7 @@ func (x *RaftMessage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RaftMessage.ProtoReflect.Descriptor instead.
 func (*RaftMessage) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{181}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{182}
 }
 
 func (x *RaftMessage) GetGroup() uint64 {
@@ -15707,7 +15856,7 @@ type LeaderHint struct {
 
 func (x *LeaderHint) Reset() {
 	*x = LeaderHint{}
-	mi := &file_broker_api_api_proto_msgTypes[182]
+	mi := &file_broker_api_api_proto_msgTypes[183]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15719,7 +15868,7 @@ func (x *LeaderHint) String() string {
 func (*LeaderHint) ProtoMessage() {}
 
 func (x *LeaderHint) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[182]
+	mi := &file_broker_api_api_proto_msgTypes[183]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15732,7 +15881,7 @@ func (x *LeaderHint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaderHint.ProtoReflect.Descriptor instead.
 func (*LeaderHint) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{182}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{183}
 }
 
 func (x *LeaderHint) GetGroup() uint64 {
@@ -15780,7 +15929,7 @@ type Quota struct {
 
 func (x *Quota) Reset() {
 	*x = Quota{}
-	mi := &file_broker_api_api_proto_msgTypes[183]
+	mi := &file_broker_api_api_proto_msgTypes[184]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15792,7 +15941,7 @@ func (x *Quota) String() string {
 func (*Quota) ProtoMessage() {}
 
 func (x *Quota) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[183]
+	mi := &file_broker_api_api_proto_msgTypes[184]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15805,7 +15954,7 @@ func (x *Quota) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Quota.ProtoReflect.Descriptor instead.
 func (*Quota) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{183}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{184}
 }
 
 func (x *Quota) GetUser() string {
@@ -15860,7 +16009,7 @@ type AlterQuotasRequest struct {
 
 func (x *AlterQuotasRequest) Reset() {
 	*x = AlterQuotasRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[184]
+	mi := &file_broker_api_api_proto_msgTypes[185]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15872,7 +16021,7 @@ func (x *AlterQuotasRequest) String() string {
 func (*AlterQuotasRequest) ProtoMessage() {}
 
 func (x *AlterQuotasRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[184]
+	mi := &file_broker_api_api_proto_msgTypes[185]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15885,7 +16034,7 @@ func (x *AlterQuotasRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterQuotasRequest.ProtoReflect.Descriptor instead.
 func (*AlterQuotasRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{184}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{185}
 }
 
 func (x *AlterQuotasRequest) GetQuotas() []*Quota {
@@ -15903,7 +16052,7 @@ type AlterQuotasResponse struct {
 
 func (x *AlterQuotasResponse) Reset() {
 	*x = AlterQuotasResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[185]
+	mi := &file_broker_api_api_proto_msgTypes[186]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15915,7 +16064,7 @@ func (x *AlterQuotasResponse) String() string {
 func (*AlterQuotasResponse) ProtoMessage() {}
 
 func (x *AlterQuotasResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[185]
+	mi := &file_broker_api_api_proto_msgTypes[186]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15928,7 +16077,7 @@ func (x *AlterQuotasResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterQuotasResponse.ProtoReflect.Descriptor instead.
 func (*AlterQuotasResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{185}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{186}
 }
 
 // DescribeQuotasRequest asks for all quotas, with every change that was committed before it.
@@ -15940,7 +16089,7 @@ type DescribeQuotasRequest struct {
 
 func (x *DescribeQuotasRequest) Reset() {
 	*x = DescribeQuotasRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[186]
+	mi := &file_broker_api_api_proto_msgTypes[187]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15952,7 +16101,7 @@ func (x *DescribeQuotasRequest) String() string {
 func (*DescribeQuotasRequest) ProtoMessage() {}
 
 func (x *DescribeQuotasRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[186]
+	mi := &file_broker_api_api_proto_msgTypes[187]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15965,7 +16114,7 @@ func (x *DescribeQuotasRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeQuotasRequest.ProtoReflect.Descriptor instead.
 func (*DescribeQuotasRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{186}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{187}
 }
 
 type DescribeQuotasResponse struct {
@@ -15977,7 +16126,7 @@ type DescribeQuotasResponse struct {
 
 func (x *DescribeQuotasResponse) Reset() {
 	*x = DescribeQuotasResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[187]
+	mi := &file_broker_api_api_proto_msgTypes[188]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15989,7 +16138,7 @@ func (x *DescribeQuotasResponse) String() string {
 func (*DescribeQuotasResponse) ProtoMessage() {}
 
 func (x *DescribeQuotasResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[187]
+	mi := &file_broker_api_api_proto_msgTypes[188]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16002,7 +16151,7 @@ func (x *DescribeQuotasResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeQuotasResponse.ProtoReflect.Descriptor instead.
 func (*DescribeQuotasResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{187}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{188}
 }
 
 func (x *DescribeQuotasResponse) GetQuotas() []*Quota {
@@ -16023,7 +16172,7 @@ type AdmitRequest struct {
 
 func (x *AdmitRequest) Reset() {
 	*x = AdmitRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[188]
+	mi := &file_broker_api_api_proto_msgTypes[189]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16035,7 +16184,7 @@ func (x *AdmitRequest) String() string {
 func (*AdmitRequest) ProtoMessage() {}
 
 func (x *AdmitRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[188]
+	mi := &file_broker_api_api_proto_msgTypes[189]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16048,7 +16197,7 @@ func (x *AdmitRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdmitRequest.ProtoReflect.Descriptor instead.
 func (*AdmitRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{188}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{189}
 }
 
 func (x *AdmitRequest) GetBytes() uint32 {
@@ -16068,7 +16217,7 @@ type AdmitResponse struct {
 
 func (x *AdmitResponse) Reset() {
 	*x = AdmitResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[189]
+	mi := &file_broker_api_api_proto_msgTypes[190]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16080,7 +16229,7 @@ func (x *AdmitResponse) String() string {
 func (*AdmitResponse) ProtoMessage() {}
 
 func (x *AdmitResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[189]
+	mi := &file_broker_api_api_proto_msgTypes[190]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16093,7 +16242,7 @@ func (x *AdmitResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdmitResponse.ProtoReflect.Descriptor instead.
 func (*AdmitResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{189}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{190}
 }
 
 func (x *AdmitResponse) GetUnlimited() bool {
@@ -16113,7 +16262,7 @@ type AcquireRequest_Source struct {
 
 func (x *AcquireRequest_Source) Reset() {
 	*x = AcquireRequest_Source{}
-	mi := &file_broker_api_api_proto_msgTypes[190]
+	mi := &file_broker_api_api_proto_msgTypes[191]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16125,7 +16274,7 @@ func (x *AcquireRequest_Source) String() string {
 func (*AcquireRequest_Source) ProtoMessage() {}
 
 func (x *AcquireRequest_Source) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[190]
+	mi := &file_broker_api_api_proto_msgTypes[191]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16165,7 +16314,7 @@ type Acquisition_Refusal struct {
 
 func (x *Acquisition_Refusal) Reset() {
 	*x = Acquisition_Refusal{}
-	mi := &file_broker_api_api_proto_msgTypes[191]
+	mi := &file_broker_api_api_proto_msgTypes[192]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16177,7 +16326,7 @@ func (x *Acquisition_Refusal) String() string {
 func (*Acquisition_Refusal) ProtoMessage() {}
 
 func (x *Acquisition_Refusal) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[191]
+	mi := &file_broker_api_api_proto_msgTypes[192]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16222,7 +16371,7 @@ type AwaitRecordsRequest_Position struct {
 
 func (x *AwaitRecordsRequest_Position) Reset() {
 	*x = AwaitRecordsRequest_Position{}
-	mi := &file_broker_api_api_proto_msgTypes[192]
+	mi := &file_broker_api_api_proto_msgTypes[193]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16234,7 +16383,7 @@ func (x *AwaitRecordsRequest_Position) String() string {
 func (*AwaitRecordsRequest_Position) ProtoMessage() {}
 
 func (x *AwaitRecordsRequest_Position) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[192]
+	mi := &file_broker_api_api_proto_msgTypes[193]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16304,7 +16453,7 @@ type AwaitRecordsResponse_Log struct {
 
 func (x *AwaitRecordsResponse_Log) Reset() {
 	*x = AwaitRecordsResponse_Log{}
-	mi := &file_broker_api_api_proto_msgTypes[193]
+	mi := &file_broker_api_api_proto_msgTypes[194]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16316,7 +16465,7 @@ func (x *AwaitRecordsResponse_Log) String() string {
 func (*AwaitRecordsResponse_Log) ProtoMessage() {}
 
 func (x *AwaitRecordsResponse_Log) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[193]
+	mi := &file_broker_api_api_proto_msgTypes[194]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16383,7 +16532,7 @@ type ConsumerBeatRequest_Names struct {
 
 func (x *ConsumerBeatRequest_Names) Reset() {
 	*x = ConsumerBeatRequest_Names{}
-	mi := &file_broker_api_api_proto_msgTypes[194]
+	mi := &file_broker_api_api_proto_msgTypes[195]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16395,7 +16544,7 @@ func (x *ConsumerBeatRequest_Names) String() string {
 func (*ConsumerBeatRequest_Names) ProtoMessage() {}
 
 func (x *ConsumerBeatRequest_Names) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[194]
+	mi := &file_broker_api_api_proto_msgTypes[195]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16408,7 +16557,7 @@ func (x *ConsumerBeatRequest_Names) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConsumerBeatRequest_Names.ProtoReflect.Descriptor instead.
 func (*ConsumerBeatRequest_Names) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{127, 0}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{128, 0}
 }
 
 func (x *ConsumerBeatRequest_Names) GetTopics() []string {
@@ -16430,7 +16579,7 @@ type ConsumerBeatRequest_Pattern struct {
 
 func (x *ConsumerBeatRequest_Pattern) Reset() {
 	*x = ConsumerBeatRequest_Pattern{}
-	mi := &file_broker_api_api_proto_msgTypes[195]
+	mi := &file_broker_api_api_proto_msgTypes[196]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16442,7 +16591,7 @@ func (x *ConsumerBeatRequest_Pattern) String() string {
 func (*ConsumerBeatRequest_Pattern) ProtoMessage() {}
 
 func (x *ConsumerBeatRequest_Pattern) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[195]
+	mi := &file_broker_api_api_proto_msgTypes[196]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16455,7 +16604,7 @@ func (x *ConsumerBeatRequest_Pattern) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConsumerBeatRequest_Pattern.ProtoReflect.Descriptor instead.
 func (*ConsumerBeatRequest_Pattern) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{127, 1}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{128, 1}
 }
 
 func (x *ConsumerBeatRequest_Pattern) GetText() string {
@@ -16481,7 +16630,7 @@ type ConsumerBeatRequest_Owned struct {
 
 func (x *ConsumerBeatRequest_Owned) Reset() {
 	*x = ConsumerBeatRequest_Owned{}
-	mi := &file_broker_api_api_proto_msgTypes[196]
+	mi := &file_broker_api_api_proto_msgTypes[197]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16493,7 +16642,7 @@ func (x *ConsumerBeatRequest_Owned) String() string {
 func (*ConsumerBeatRequest_Owned) ProtoMessage() {}
 
 func (x *ConsumerBeatRequest_Owned) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[196]
+	mi := &file_broker_api_api_proto_msgTypes[197]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16506,7 +16655,7 @@ func (x *ConsumerBeatRequest_Owned) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConsumerBeatRequest_Owned.ProtoReflect.Descriptor instead.
 func (*ConsumerBeatRequest_Owned) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{127, 2}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{128, 2}
 }
 
 func (x *ConsumerBeatRequest_Owned) GetPartitions() []*GroupPartition {
@@ -17198,7 +17347,7 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\x12even_if_recovering\x18\x01 \x01(\bR\x10evenIfRecovering\x12\x15\n" +
 	"\x05group\x18\xca\x02 \x01(\x04R\x05group\x12 \n" +
 	"\vmeta_leader\x18\xb6\x02 \x01(\bR\n" +
-	"metaLeader\"\xcc\x03\n" +
+	"metaLeader\"\xfd\x03\n" +
 	"\x14DescribeNodeResponse\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\x04R\x06nodeId\x12\x1d\n" +
 	"\n" +
@@ -17215,7 +17364,20 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\x05heard\x18\x15 \x03(\v2\x1b.reprise.api.v1.NodeAddressR\x05heard\x128\n" +
 	"\n" +
 	"dead_links\x18\x8a\x05 \x03(\v2\x18.reprise.api.v1.DeadLinkR\tdeadLinks\x12\x11\n" +
-	"\x03now\x18\xb6\x02 \x01(\x03R\x03now\"\xca\x05\n" +
+	"\x03now\x18\xb6\x02 \x01(\x03R\x03now\x12/\n" +
+	"\x04disk\x18\xc6\x05 \x01(\v2\x1a.reprise.api.v1.DiskHealthR\x04disk\"\xf6\x01\n" +
+	"\n" +
+	"DiskHealth\x126\n" +
+	"\x05state\x18\x01 \x01(\x0e2 .reprise.api.v1.DiskHealth.StateR\x05state\x12\x18\n" +
+	"\atrouble\x18\x02 \x01(\tR\atrouble\x12\x17\n" +
+	"\async_ms\x18\x03 \x01(\x03R\x06syncMs\x12\x17\n" +
+	"\aread_ms\x18\x04 \x01(\x03R\x06readMs\x12\x17\n" +
+	"\await_ms\x18\x05 \x01(\x03R\x06waitMs\x12#\n" +
+	"\rblocks_writes\x18\x06 \x01(\bR\fblocksWrites\"&\n" +
+	"\x05State\x12\b\n" +
+	"\x04WELL\x10\x00\x12\b\n" +
+	"\x04SLOW\x10\x01\x12\t\n" +
+	"\x05HANGS\x10\x02\"\xca\x05\n" +
 	"\vGroupStatus\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\x04R\x05group\x12\x18\n" +
 	"\areplica\x18\x02 \x01(\x04R\areplica\x12\x12\n" +
@@ -17904,8 +18066,8 @@ func file_broker_api_api_proto_rawDescGZIP() []byte {
 	return file_broker_api_api_proto_rawDescData
 }
 
-var file_broker_api_api_proto_enumTypes = make([]protoimpl.EnumInfo, 13)
-var file_broker_api_api_proto_msgTypes = make([]protoimpl.MessageInfo, 197)
+var file_broker_api_api_proto_enumTypes = make([]protoimpl.EnumInfo, 14)
+var file_broker_api_api_proto_msgTypes = make([]protoimpl.MessageInfo, 198)
 var file_broker_api_api_proto_goTypes = []any{
 	(Code)(0),                            // 0: reprise.api.v1.Code
 	(Acks)(0),                            // 1: reprise.api.v1.Acks
@@ -17915,536 +18077,540 @@ var file_broker_api_api_proto_goTypes = []any{
 	(Assignor)(0),                        // 5: reprise.api.v1.Assignor
 	(Acknowledgement_Type)(0),            // 6: reprise.api.v1.Acknowledgement.Type
 	(AwaitRecordsRequest_Session)(0),     // 7: reprise.api.v1.AwaitRecordsRequest.Session
-	(ClassicJoinRequest_Admission)(0),    // 8: reprise.api.v1.ClassicJoinRequest.Admission
-	(Acl_Operation)(0),                   // 9: reprise.api.v1.Acl.Operation
-	(Acl_Resource)(0),                    // 10: reprise.api.v1.Acl.Resource
-	(Acl_Pattern)(0),                     // 11: reprise.api.v1.Acl.Pattern
-	(Acl_Permission)(0),                  // 12: reprise.api.v1.Acl.Permission
-	(*Message)(nil),                      // 13: reprise.api.v1.Message
-	(*LinkProbe)(nil),                    // 14: reprise.api.v1.LinkProbe
-	(*Detour)(nil),                       // 15: reprise.api.v1.Detour
-	(*DeadLink)(nil),                     // 16: reprise.api.v1.DeadLink
-	(*Request)(nil),                      // 17: reprise.api.v1.Request
-	(*Response)(nil),                     // 18: reprise.api.v1.Response
-	(*Error)(nil),                        // 19: reprise.api.v1.Error
-	(*TopicRef)(nil),                     // 20: reprise.api.v1.TopicRef
-	(*MetadataRequest)(nil),              // 21: reprise.api.v1.MetadataRequest
-	(*MetadataResponse)(nil),             // 22: reprise.api.v1.MetadataResponse
-	(*NodeInfo)(nil),                     // 23: reprise.api.v1.NodeInfo
-	(*TopicInfo)(nil),                    // 24: reprise.api.v1.TopicInfo
-	(*TopicConfig)(nil),                  // 25: reprise.api.v1.TopicConfig
-	(*PartitionInfo)(nil),                // 26: reprise.api.v1.PartitionInfo
-	(*ReplicaInfo)(nil),                  // 27: reprise.api.v1.ReplicaInfo
-	(*CreateTopicRequest)(nil),           // 28: reprise.api.v1.CreateTopicRequest
-	(*Assignment)(nil),                   // 29: reprise.api.v1.Assignment
-	(*CreateTopicResponse)(nil),          // 30: reprise.api.v1.CreateTopicResponse
-	(*DeleteTopicRequest)(nil),           // 31: reprise.api.v1.DeleteTopicRequest
-	(*DeleteTopicResponse)(nil),          // 32: reprise.api.v1.DeleteTopicResponse
-	(*AlterTopicRequest)(nil),            // 33: reprise.api.v1.AlterTopicRequest
-	(*AlterTopicResponse)(nil),           // 34: reprise.api.v1.AlterTopicResponse
-	(*Setting)(nil),                      // 35: reprise.api.v1.Setting
-	(*AlterSettingsRequest)(nil),         // 36: reprise.api.v1.AlterSettingsRequest
-	(*AlterSettingsResponse)(nil),        // 37: reprise.api.v1.AlterSettingsResponse
-	(*AlterGroupConfigsRequest)(nil),     // 38: reprise.api.v1.AlterGroupConfigsRequest
-	(*AlterGroupConfigsResponse)(nil),    // 39: reprise.api.v1.AlterGroupConfigsResponse
-	(*DescribeGroupConfigsRequest)(nil),  // 40: reprise.api.v1.DescribeGroupConfigsRequest
-	(*DescribeGroupConfigsResponse)(nil), // 41: reprise.api.v1.DescribeGroupConfigsResponse
-	(*GroupConfigs)(nil),                 // 42: reprise.api.v1.GroupConfigs
-	(*DescribeSettingsRequest)(nil),      // 43: reprise.api.v1.DescribeSettingsRequest
-	(*DescribeSettingsResponse)(nil),     // 44: reprise.api.v1.DescribeSettingsResponse
-	(*AddPartitionsRequest)(nil),         // 45: reprise.api.v1.AddPartitionsRequest
-	(*AddPartitionsResponse)(nil),        // 46: reprise.api.v1.AddPartitionsResponse
-	(*ProduceRequest)(nil),               // 47: reprise.api.v1.ProduceRequest
-	(*ProduceResponse)(nil),              // 48: reprise.api.v1.ProduceResponse
-	(*FetchRequest)(nil),                 // 49: reprise.api.v1.FetchRequest
-	(*FetchResponse)(nil),                // 50: reprise.api.v1.FetchResponse
-	(*AcquireRequest)(nil),               // 51: reprise.api.v1.AcquireRequest
-	(*Acquisition)(nil),                  // 52: reprise.api.v1.Acquisition
-	(*ShareRange)(nil),                   // 53: reprise.api.v1.ShareRange
-	(*AcknowledgeRequest)(nil),           // 54: reprise.api.v1.AcknowledgeRequest
-	(*Acknowledgement)(nil),              // 55: reprise.api.v1.Acknowledgement
-	(*AcknowledgeResponse)(nil),          // 56: reprise.api.v1.AcknowledgeResponse
-	(*DescribeSharesRequest)(nil),        // 57: reprise.api.v1.DescribeSharesRequest
-	(*DescribeSharesResponse)(nil),       // 58: reprise.api.v1.DescribeSharesResponse
-	(*ShareInfo)(nil),                    // 59: reprise.api.v1.ShareInfo
-	(*AlterShareRequest)(nil),            // 60: reprise.api.v1.AlterShareRequest
-	(*AlterShareResponse)(nil),           // 61: reprise.api.v1.AlterShareResponse
-	(*LogBounds)(nil),                    // 62: reprise.api.v1.LogBounds
-	(*AbortedTransaction)(nil),           // 63: reprise.api.v1.AbortedTransaction
-	(*AwaitRecordsRequest)(nil),          // 64: reprise.api.v1.AwaitRecordsRequest
-	(*AwaitRecordsResponse)(nil),         // 65: reprise.api.v1.AwaitRecordsResponse
-	(*ListOffsetsRequest)(nil),           // 66: reprise.api.v1.ListOffsetsRequest
-	(*ListOffsetsResponse)(nil),          // 67: reprise.api.v1.ListOffsetsResponse
-	(*DeleteRecordsRequest)(nil),         // 68: reprise.api.v1.DeleteRecordsRequest
-	(*DeleteRecordsResponse)(nil),        // 69: reprise.api.v1.DeleteRecordsResponse
-	(*RestoreRecordsRequest)(nil),        // 70: reprise.api.v1.RestoreRecordsRequest
-	(*RestoreRecordsResponse)(nil),       // 71: reprise.api.v1.RestoreRecordsResponse
-	(*DescribeProducersRequest)(nil),     // 72: reprise.api.v1.DescribeProducersRequest
-	(*DescribeProducersResponse)(nil),    // 73: reprise.api.v1.DescribeProducersResponse
-	(*ProducerState)(nil),                // 74: reprise.api.v1.ProducerState
-	(*InitProducerRequest)(nil),          // 75: reprise.api.v1.InitProducerRequest
-	(*InitProducerResponse)(nil),         // 76: reprise.api.v1.InitProducerResponse
-	(*JoinRequest)(nil),                  // 77: reprise.api.v1.JoinRequest
-	(*JoinResponse)(nil),                 // 78: reprise.api.v1.JoinResponse
-	(*UpdateNodeRequest)(nil),            // 79: reprise.api.v1.UpdateNodeRequest
-	(*UpdateNodeResponse)(nil),           // 80: reprise.api.v1.UpdateNodeResponse
-	(*NodeAddress)(nil),                  // 81: reprise.api.v1.NodeAddress
-	(*MoveReplicaRequest)(nil),           // 82: reprise.api.v1.MoveReplicaRequest
-	(*MoveReplicaResponse)(nil),          // 83: reprise.api.v1.MoveReplicaResponse
-	(*ReassignRequest)(nil),              // 84: reprise.api.v1.ReassignRequest
-	(*ReassignResponse)(nil),             // 85: reprise.api.v1.ReassignResponse
-	(*ElectLeaderRequest)(nil),           // 86: reprise.api.v1.ElectLeaderRequest
-	(*ElectLeaderResponse)(nil),          // 87: reprise.api.v1.ElectLeaderResponse
-	(*RemoveNodeRequest)(nil),            // 88: reprise.api.v1.RemoveNodeRequest
-	(*RemoveNodeResponse)(nil),           // 89: reprise.api.v1.RemoveNodeResponse
-	(*DrainNodeRequest)(nil),             // 90: reprise.api.v1.DrainNodeRequest
-	(*DrainNodeResponse)(nil),            // 91: reprise.api.v1.DrainNodeResponse
-	(*DemoteNodeRequest)(nil),            // 92: reprise.api.v1.DemoteNodeRequest
-	(*DemoteNodeResponse)(nil),           // 93: reprise.api.v1.DemoteNodeResponse
-	(*RecoverPartitionRequest)(nil),      // 94: reprise.api.v1.RecoverPartitionRequest
-	(*RecoverPartitionResponse)(nil),     // 95: reprise.api.v1.RecoverPartitionResponse
-	(*RecoveryPlan)(nil),                 // 96: reprise.api.v1.RecoveryPlan
-	(*EndRecoveryRequest)(nil),           // 97: reprise.api.v1.EndRecoveryRequest
-	(*EndRecoveryResponse)(nil),          // 98: reprise.api.v1.EndRecoveryResponse
-	(*ResolveRequest)(nil),               // 99: reprise.api.v1.ResolveRequest
-	(*ResolveResponse)(nil),              // 100: reprise.api.v1.ResolveResponse
-	(*DescribeNodeRequest)(nil),          // 101: reprise.api.v1.DescribeNodeRequest
-	(*DescribeNodeResponse)(nil),         // 102: reprise.api.v1.DescribeNodeResponse
-	(*GroupStatus)(nil),                  // 103: reprise.api.v1.GroupStatus
-	(*CompactionStatus)(nil),             // 104: reprise.api.v1.CompactionStatus
-	(*PeerProgress)(nil),                 // 105: reprise.api.v1.PeerProgress
-	(*ReplicaChangedRequest)(nil),        // 106: reprise.api.v1.ReplicaChangedRequest
-	(*ReplicaChangedResponse)(nil),       // 107: reprise.api.v1.ReplicaChangedResponse
-	(*GroupPartition)(nil),               // 108: reprise.api.v1.GroupPartition
-	(*JoinGroupRequest)(nil),             // 109: reprise.api.v1.JoinGroupRequest
-	(*BeatRequest)(nil),                  // 110: reprise.api.v1.BeatRequest
-	(*MembershipResponse)(nil),           // 111: reprise.api.v1.MembershipResponse
-	(*LeaveGroupRequest)(nil),            // 112: reprise.api.v1.LeaveGroupRequest
-	(*LeaveGroupResponse)(nil),           // 113: reprise.api.v1.LeaveGroupResponse
-	(*GroupOffset)(nil),                  // 114: reprise.api.v1.GroupOffset
-	(*CommitOffsetsRequest)(nil),         // 115: reprise.api.v1.CommitOffsetsRequest
-	(*CommitOffsetsResponse)(nil),        // 116: reprise.api.v1.CommitOffsetsResponse
-	(*FetchOffsetsRequest)(nil),          // 117: reprise.api.v1.FetchOffsetsRequest
-	(*FetchOffsetsResponse)(nil),         // 118: reprise.api.v1.FetchOffsetsResponse
-	(*ResetOffsetsRequest)(nil),          // 119: reprise.api.v1.ResetOffsetsRequest
-	(*ResetOffsetsResponse)(nil),         // 120: reprise.api.v1.ResetOffsetsResponse
-	(*DeleteGroupRequest)(nil),           // 121: reprise.api.v1.DeleteGroupRequest
-	(*DeleteGroupResponse)(nil),          // 122: reprise.api.v1.DeleteGroupResponse
-	(*DescribeGroupRequest)(nil),         // 123: reprise.api.v1.DescribeGroupRequest
-	(*DescribeGroupResponse)(nil),        // 124: reprise.api.v1.DescribeGroupResponse
-	(*GroupMember)(nil),                  // 125: reprise.api.v1.GroupMember
-	(*ListGroupsRequest)(nil),            // 126: reprise.api.v1.ListGroupsRequest
-	(*ListGroupsResponse)(nil),           // 127: reprise.api.v1.ListGroupsResponse
-	(*GroupSummary)(nil),                 // 128: reprise.api.v1.GroupSummary
-	(*GroupMode)(nil),                    // 129: reprise.api.v1.GroupMode
-	(*KafkaMember)(nil),                  // 130: reprise.api.v1.KafkaMember
-	(*KafkaClient)(nil),                  // 131: reprise.api.v1.KafkaClient
-	(*KafkaMemberInfo)(nil),              // 132: reprise.api.v1.KafkaMemberInfo
-	(*NamedBytes)(nil),                   // 133: reprise.api.v1.NamedBytes
-	(*ClassicJoinRequest)(nil),           // 134: reprise.api.v1.ClassicJoinRequest
-	(*ClassicJoinResponse)(nil),          // 135: reprise.api.v1.ClassicJoinResponse
-	(*ClassicSyncRequest)(nil),           // 136: reprise.api.v1.ClassicSyncRequest
-	(*ClassicSyncResponse)(nil),          // 137: reprise.api.v1.ClassicSyncResponse
-	(*ClassicBeatRequest)(nil),           // 138: reprise.api.v1.ClassicBeatRequest
-	(*ClassicBeatResponse)(nil),          // 139: reprise.api.v1.ClassicBeatResponse
-	(*ConsumerBeatRequest)(nil),          // 140: reprise.api.v1.ConsumerBeatRequest
-	(*ConsumerBeatResponse)(nil),         // 141: reprise.api.v1.ConsumerBeatResponse
-	(*RemoveMembersRequest)(nil),         // 142: reprise.api.v1.RemoveMembersRequest
-	(*RemoveMembersResponse)(nil),        // 143: reprise.api.v1.RemoveMembersResponse
-	(*DeleteOffsetsRequest)(nil),         // 144: reprise.api.v1.DeleteOffsetsRequest
-	(*DeleteOffsetsResponse)(nil),        // 145: reprise.api.v1.DeleteOffsetsResponse
-	(*Transactor)(nil),                   // 146: reprise.api.v1.Transactor
-	(*InitTransactorRequest)(nil),        // 147: reprise.api.v1.InitTransactorRequest
-	(*InitTransactorResponse)(nil),       // 148: reprise.api.v1.InitTransactorResponse
-	(*AddToTransactionRequest)(nil),      // 149: reprise.api.v1.AddToTransactionRequest
-	(*AddToTransactionResponse)(nil),     // 150: reprise.api.v1.AddToTransactionResponse
-	(*EndTransactionRequest)(nil),        // 151: reprise.api.v1.EndTransactionRequest
-	(*EndTransactionResponse)(nil),       // 152: reprise.api.v1.EndTransactionResponse
-	(*EnlistRequest)(nil),                // 153: reprise.api.v1.EnlistRequest
-	(*EnlistResponse)(nil),               // 154: reprise.api.v1.EnlistResponse
-	(*WriteMarkerRequest)(nil),           // 155: reprise.api.v1.WriteMarkerRequest
-	(*WriteMarkerResponse)(nil),          // 156: reprise.api.v1.WriteMarkerResponse
-	(*TransactionInfo)(nil),              // 157: reprise.api.v1.TransactionInfo
-	(*PauseCommitsRequest)(nil),          // 158: reprise.api.v1.PauseCommitsRequest
-	(*PauseCommitsResponse)(nil),         // 159: reprise.api.v1.PauseCommitsResponse
-	(*CommitPause)(nil),                  // 160: reprise.api.v1.CommitPause
-	(*ListTransactionsRequest)(nil),      // 161: reprise.api.v1.ListTransactionsRequest
-	(*ListTransactionsResponse)(nil),     // 162: reprise.api.v1.ListTransactionsResponse
-	(*DescribeTransactionRequest)(nil),   // 163: reprise.api.v1.DescribeTransactionRequest
-	(*DescribeTransactionResponse)(nil),  // 164: reprise.api.v1.DescribeTransactionResponse
-	(*AbortTransactionRequest)(nil),      // 165: reprise.api.v1.AbortTransactionRequest
-	(*AbortTransactionResponse)(nil),     // 166: reprise.api.v1.AbortTransactionResponse
-	(*CopySegmentRequest)(nil),           // 167: reprise.api.v1.CopySegmentRequest
-	(*CopySegmentResponse)(nil),          // 168: reprise.api.v1.CopySegmentResponse
-	(*ScramCredential)(nil),              // 169: reprise.api.v1.ScramCredential
-	(*PutUserRequest)(nil),               // 170: reprise.api.v1.PutUserRequest
-	(*PutUserResponse)(nil),              // 171: reprise.api.v1.PutUserResponse
-	(*AlterCredentialRequest)(nil),       // 172: reprise.api.v1.AlterCredentialRequest
-	(*AlterCredentialResponse)(nil),      // 173: reprise.api.v1.AlterCredentialResponse
-	(*SaslRequest)(nil),                  // 174: reprise.api.v1.SaslRequest
-	(*SaslResponse)(nil),                 // 175: reprise.api.v1.SaslResponse
-	(*AuthorizeRequest)(nil),             // 176: reprise.api.v1.AuthorizeRequest
-	(*AuthorizeResponse)(nil),            // 177: reprise.api.v1.AuthorizeResponse
-	(*Authorized)(nil),                   // 178: reprise.api.v1.Authorized
-	(*DeleteUserRequest)(nil),            // 179: reprise.api.v1.DeleteUserRequest
-	(*DeleteUserResponse)(nil),           // 180: reprise.api.v1.DeleteUserResponse
-	(*DescribeUsersRequest)(nil),         // 181: reprise.api.v1.DescribeUsersRequest
-	(*DescribeUsersResponse)(nil),        // 182: reprise.api.v1.DescribeUsersResponse
-	(*UserInfo)(nil),                     // 183: reprise.api.v1.UserInfo
-	(*Acl)(nil),                          // 184: reprise.api.v1.Acl
-	(*CreateAclsRequest)(nil),            // 185: reprise.api.v1.CreateAclsRequest
-	(*CreateAclsResponse)(nil),           // 186: reprise.api.v1.CreateAclsResponse
-	(*DeleteAclsRequest)(nil),            // 187: reprise.api.v1.DeleteAclsRequest
-	(*DeleteAclsResponse)(nil),           // 188: reprise.api.v1.DeleteAclsResponse
-	(*DescribeAclsRequest)(nil),          // 189: reprise.api.v1.DescribeAclsRequest
-	(*DescribeAclsResponse)(nil),         // 190: reprise.api.v1.DescribeAclsResponse
-	(*PeerBatch)(nil),                    // 191: reprise.api.v1.PeerBatch
-	(*DiskSpeed)(nil),                    // 192: reprise.api.v1.DiskSpeed
-	(*EntryPart)(nil),                    // 193: reprise.api.v1.EntryPart
-	(*RaftMessage)(nil),                  // 194: reprise.api.v1.RaftMessage
-	(*LeaderHint)(nil),                   // 195: reprise.api.v1.LeaderHint
-	(*Quota)(nil),                        // 196: reprise.api.v1.Quota
-	(*AlterQuotasRequest)(nil),           // 197: reprise.api.v1.AlterQuotasRequest
-	(*AlterQuotasResponse)(nil),          // 198: reprise.api.v1.AlterQuotasResponse
-	(*DescribeQuotasRequest)(nil),        // 199: reprise.api.v1.DescribeQuotasRequest
-	(*DescribeQuotasResponse)(nil),       // 200: reprise.api.v1.DescribeQuotasResponse
-	(*AdmitRequest)(nil),                 // 201: reprise.api.v1.AdmitRequest
-	(*AdmitResponse)(nil),                // 202: reprise.api.v1.AdmitResponse
-	(*AcquireRequest_Source)(nil),        // 203: reprise.api.v1.AcquireRequest.Source
-	(*Acquisition_Refusal)(nil),          // 204: reprise.api.v1.Acquisition.Refusal
-	(*AwaitRecordsRequest_Position)(nil), // 205: reprise.api.v1.AwaitRecordsRequest.Position
-	(*AwaitRecordsResponse_Log)(nil),     // 206: reprise.api.v1.AwaitRecordsResponse.Log
-	(*ConsumerBeatRequest_Names)(nil),    // 207: reprise.api.v1.ConsumerBeatRequest.Names
-	(*ConsumerBeatRequest_Pattern)(nil),  // 208: reprise.api.v1.ConsumerBeatRequest.Pattern
-	(*ConsumerBeatRequest_Owned)(nil),    // 209: reprise.api.v1.ConsumerBeatRequest.Owned
+	(DiskHealth_State)(0),                // 8: reprise.api.v1.DiskHealth.State
+	(ClassicJoinRequest_Admission)(0),    // 9: reprise.api.v1.ClassicJoinRequest.Admission
+	(Acl_Operation)(0),                   // 10: reprise.api.v1.Acl.Operation
+	(Acl_Resource)(0),                    // 11: reprise.api.v1.Acl.Resource
+	(Acl_Pattern)(0),                     // 12: reprise.api.v1.Acl.Pattern
+	(Acl_Permission)(0),                  // 13: reprise.api.v1.Acl.Permission
+	(*Message)(nil),                      // 14: reprise.api.v1.Message
+	(*LinkProbe)(nil),                    // 15: reprise.api.v1.LinkProbe
+	(*Detour)(nil),                       // 16: reprise.api.v1.Detour
+	(*DeadLink)(nil),                     // 17: reprise.api.v1.DeadLink
+	(*Request)(nil),                      // 18: reprise.api.v1.Request
+	(*Response)(nil),                     // 19: reprise.api.v1.Response
+	(*Error)(nil),                        // 20: reprise.api.v1.Error
+	(*TopicRef)(nil),                     // 21: reprise.api.v1.TopicRef
+	(*MetadataRequest)(nil),              // 22: reprise.api.v1.MetadataRequest
+	(*MetadataResponse)(nil),             // 23: reprise.api.v1.MetadataResponse
+	(*NodeInfo)(nil),                     // 24: reprise.api.v1.NodeInfo
+	(*TopicInfo)(nil),                    // 25: reprise.api.v1.TopicInfo
+	(*TopicConfig)(nil),                  // 26: reprise.api.v1.TopicConfig
+	(*PartitionInfo)(nil),                // 27: reprise.api.v1.PartitionInfo
+	(*ReplicaInfo)(nil),                  // 28: reprise.api.v1.ReplicaInfo
+	(*CreateTopicRequest)(nil),           // 29: reprise.api.v1.CreateTopicRequest
+	(*Assignment)(nil),                   // 30: reprise.api.v1.Assignment
+	(*CreateTopicResponse)(nil),          // 31: reprise.api.v1.CreateTopicResponse
+	(*DeleteTopicRequest)(nil),           // 32: reprise.api.v1.DeleteTopicRequest
+	(*DeleteTopicResponse)(nil),          // 33: reprise.api.v1.DeleteTopicResponse
+	(*AlterTopicRequest)(nil),            // 34: reprise.api.v1.AlterTopicRequest
+	(*AlterTopicResponse)(nil),           // 35: reprise.api.v1.AlterTopicResponse
+	(*Setting)(nil),                      // 36: reprise.api.v1.Setting
+	(*AlterSettingsRequest)(nil),         // 37: reprise.api.v1.AlterSettingsRequest
+	(*AlterSettingsResponse)(nil),        // 38: reprise.api.v1.AlterSettingsResponse
+	(*AlterGroupConfigsRequest)(nil),     // 39: reprise.api.v1.AlterGroupConfigsRequest
+	(*AlterGroupConfigsResponse)(nil),    // 40: reprise.api.v1.AlterGroupConfigsResponse
+	(*DescribeGroupConfigsRequest)(nil),  // 41: reprise.api.v1.DescribeGroupConfigsRequest
+	(*DescribeGroupConfigsResponse)(nil), // 42: reprise.api.v1.DescribeGroupConfigsResponse
+	(*GroupConfigs)(nil),                 // 43: reprise.api.v1.GroupConfigs
+	(*DescribeSettingsRequest)(nil),      // 44: reprise.api.v1.DescribeSettingsRequest
+	(*DescribeSettingsResponse)(nil),     // 45: reprise.api.v1.DescribeSettingsResponse
+	(*AddPartitionsRequest)(nil),         // 46: reprise.api.v1.AddPartitionsRequest
+	(*AddPartitionsResponse)(nil),        // 47: reprise.api.v1.AddPartitionsResponse
+	(*ProduceRequest)(nil),               // 48: reprise.api.v1.ProduceRequest
+	(*ProduceResponse)(nil),              // 49: reprise.api.v1.ProduceResponse
+	(*FetchRequest)(nil),                 // 50: reprise.api.v1.FetchRequest
+	(*FetchResponse)(nil),                // 51: reprise.api.v1.FetchResponse
+	(*AcquireRequest)(nil),               // 52: reprise.api.v1.AcquireRequest
+	(*Acquisition)(nil),                  // 53: reprise.api.v1.Acquisition
+	(*ShareRange)(nil),                   // 54: reprise.api.v1.ShareRange
+	(*AcknowledgeRequest)(nil),           // 55: reprise.api.v1.AcknowledgeRequest
+	(*Acknowledgement)(nil),              // 56: reprise.api.v1.Acknowledgement
+	(*AcknowledgeResponse)(nil),          // 57: reprise.api.v1.AcknowledgeResponse
+	(*DescribeSharesRequest)(nil),        // 58: reprise.api.v1.DescribeSharesRequest
+	(*DescribeSharesResponse)(nil),       // 59: reprise.api.v1.DescribeSharesResponse
+	(*ShareInfo)(nil),                    // 60: reprise.api.v1.ShareInfo
+	(*AlterShareRequest)(nil),            // 61: reprise.api.v1.AlterShareRequest
+	(*AlterShareResponse)(nil),           // 62: reprise.api.v1.AlterShareResponse
+	(*LogBounds)(nil),                    // 63: reprise.api.v1.LogBounds
+	(*AbortedTransaction)(nil),           // 64: reprise.api.v1.AbortedTransaction
+	(*AwaitRecordsRequest)(nil),          // 65: reprise.api.v1.AwaitRecordsRequest
+	(*AwaitRecordsResponse)(nil),         // 66: reprise.api.v1.AwaitRecordsResponse
+	(*ListOffsetsRequest)(nil),           // 67: reprise.api.v1.ListOffsetsRequest
+	(*ListOffsetsResponse)(nil),          // 68: reprise.api.v1.ListOffsetsResponse
+	(*DeleteRecordsRequest)(nil),         // 69: reprise.api.v1.DeleteRecordsRequest
+	(*DeleteRecordsResponse)(nil),        // 70: reprise.api.v1.DeleteRecordsResponse
+	(*RestoreRecordsRequest)(nil),        // 71: reprise.api.v1.RestoreRecordsRequest
+	(*RestoreRecordsResponse)(nil),       // 72: reprise.api.v1.RestoreRecordsResponse
+	(*DescribeProducersRequest)(nil),     // 73: reprise.api.v1.DescribeProducersRequest
+	(*DescribeProducersResponse)(nil),    // 74: reprise.api.v1.DescribeProducersResponse
+	(*ProducerState)(nil),                // 75: reprise.api.v1.ProducerState
+	(*InitProducerRequest)(nil),          // 76: reprise.api.v1.InitProducerRequest
+	(*InitProducerResponse)(nil),         // 77: reprise.api.v1.InitProducerResponse
+	(*JoinRequest)(nil),                  // 78: reprise.api.v1.JoinRequest
+	(*JoinResponse)(nil),                 // 79: reprise.api.v1.JoinResponse
+	(*UpdateNodeRequest)(nil),            // 80: reprise.api.v1.UpdateNodeRequest
+	(*UpdateNodeResponse)(nil),           // 81: reprise.api.v1.UpdateNodeResponse
+	(*NodeAddress)(nil),                  // 82: reprise.api.v1.NodeAddress
+	(*MoveReplicaRequest)(nil),           // 83: reprise.api.v1.MoveReplicaRequest
+	(*MoveReplicaResponse)(nil),          // 84: reprise.api.v1.MoveReplicaResponse
+	(*ReassignRequest)(nil),              // 85: reprise.api.v1.ReassignRequest
+	(*ReassignResponse)(nil),             // 86: reprise.api.v1.ReassignResponse
+	(*ElectLeaderRequest)(nil),           // 87: reprise.api.v1.ElectLeaderRequest
+	(*ElectLeaderResponse)(nil),          // 88: reprise.api.v1.ElectLeaderResponse
+	(*RemoveNodeRequest)(nil),            // 89: reprise.api.v1.RemoveNodeRequest
+	(*RemoveNodeResponse)(nil),           // 90: reprise.api.v1.RemoveNodeResponse
+	(*DrainNodeRequest)(nil),             // 91: reprise.api.v1.DrainNodeRequest
+	(*DrainNodeResponse)(nil),            // 92: reprise.api.v1.DrainNodeResponse
+	(*DemoteNodeRequest)(nil),            // 93: reprise.api.v1.DemoteNodeRequest
+	(*DemoteNodeResponse)(nil),           // 94: reprise.api.v1.DemoteNodeResponse
+	(*RecoverPartitionRequest)(nil),      // 95: reprise.api.v1.RecoverPartitionRequest
+	(*RecoverPartitionResponse)(nil),     // 96: reprise.api.v1.RecoverPartitionResponse
+	(*RecoveryPlan)(nil),                 // 97: reprise.api.v1.RecoveryPlan
+	(*EndRecoveryRequest)(nil),           // 98: reprise.api.v1.EndRecoveryRequest
+	(*EndRecoveryResponse)(nil),          // 99: reprise.api.v1.EndRecoveryResponse
+	(*ResolveRequest)(nil),               // 100: reprise.api.v1.ResolveRequest
+	(*ResolveResponse)(nil),              // 101: reprise.api.v1.ResolveResponse
+	(*DescribeNodeRequest)(nil),          // 102: reprise.api.v1.DescribeNodeRequest
+	(*DescribeNodeResponse)(nil),         // 103: reprise.api.v1.DescribeNodeResponse
+	(*DiskHealth)(nil),                   // 104: reprise.api.v1.DiskHealth
+	(*GroupStatus)(nil),                  // 105: reprise.api.v1.GroupStatus
+	(*CompactionStatus)(nil),             // 106: reprise.api.v1.CompactionStatus
+	(*PeerProgress)(nil),                 // 107: reprise.api.v1.PeerProgress
+	(*ReplicaChangedRequest)(nil),        // 108: reprise.api.v1.ReplicaChangedRequest
+	(*ReplicaChangedResponse)(nil),       // 109: reprise.api.v1.ReplicaChangedResponse
+	(*GroupPartition)(nil),               // 110: reprise.api.v1.GroupPartition
+	(*JoinGroupRequest)(nil),             // 111: reprise.api.v1.JoinGroupRequest
+	(*BeatRequest)(nil),                  // 112: reprise.api.v1.BeatRequest
+	(*MembershipResponse)(nil),           // 113: reprise.api.v1.MembershipResponse
+	(*LeaveGroupRequest)(nil),            // 114: reprise.api.v1.LeaveGroupRequest
+	(*LeaveGroupResponse)(nil),           // 115: reprise.api.v1.LeaveGroupResponse
+	(*GroupOffset)(nil),                  // 116: reprise.api.v1.GroupOffset
+	(*CommitOffsetsRequest)(nil),         // 117: reprise.api.v1.CommitOffsetsRequest
+	(*CommitOffsetsResponse)(nil),        // 118: reprise.api.v1.CommitOffsetsResponse
+	(*FetchOffsetsRequest)(nil),          // 119: reprise.api.v1.FetchOffsetsRequest
+	(*FetchOffsetsResponse)(nil),         // 120: reprise.api.v1.FetchOffsetsResponse
+	(*ResetOffsetsRequest)(nil),          // 121: reprise.api.v1.ResetOffsetsRequest
+	(*ResetOffsetsResponse)(nil),         // 122: reprise.api.v1.ResetOffsetsResponse
+	(*DeleteGroupRequest)(nil),           // 123: reprise.api.v1.DeleteGroupRequest
+	(*DeleteGroupResponse)(nil),          // 124: reprise.api.v1.DeleteGroupResponse
+	(*DescribeGroupRequest)(nil),         // 125: reprise.api.v1.DescribeGroupRequest
+	(*DescribeGroupResponse)(nil),        // 126: reprise.api.v1.DescribeGroupResponse
+	(*GroupMember)(nil),                  // 127: reprise.api.v1.GroupMember
+	(*ListGroupsRequest)(nil),            // 128: reprise.api.v1.ListGroupsRequest
+	(*ListGroupsResponse)(nil),           // 129: reprise.api.v1.ListGroupsResponse
+	(*GroupSummary)(nil),                 // 130: reprise.api.v1.GroupSummary
+	(*GroupMode)(nil),                    // 131: reprise.api.v1.GroupMode
+	(*KafkaMember)(nil),                  // 132: reprise.api.v1.KafkaMember
+	(*KafkaClient)(nil),                  // 133: reprise.api.v1.KafkaClient
+	(*KafkaMemberInfo)(nil),              // 134: reprise.api.v1.KafkaMemberInfo
+	(*NamedBytes)(nil),                   // 135: reprise.api.v1.NamedBytes
+	(*ClassicJoinRequest)(nil),           // 136: reprise.api.v1.ClassicJoinRequest
+	(*ClassicJoinResponse)(nil),          // 137: reprise.api.v1.ClassicJoinResponse
+	(*ClassicSyncRequest)(nil),           // 138: reprise.api.v1.ClassicSyncRequest
+	(*ClassicSyncResponse)(nil),          // 139: reprise.api.v1.ClassicSyncResponse
+	(*ClassicBeatRequest)(nil),           // 140: reprise.api.v1.ClassicBeatRequest
+	(*ClassicBeatResponse)(nil),          // 141: reprise.api.v1.ClassicBeatResponse
+	(*ConsumerBeatRequest)(nil),          // 142: reprise.api.v1.ConsumerBeatRequest
+	(*ConsumerBeatResponse)(nil),         // 143: reprise.api.v1.ConsumerBeatResponse
+	(*RemoveMembersRequest)(nil),         // 144: reprise.api.v1.RemoveMembersRequest
+	(*RemoveMembersResponse)(nil),        // 145: reprise.api.v1.RemoveMembersResponse
+	(*DeleteOffsetsRequest)(nil),         // 146: reprise.api.v1.DeleteOffsetsRequest
+	(*DeleteOffsetsResponse)(nil),        // 147: reprise.api.v1.DeleteOffsetsResponse
+	(*Transactor)(nil),                   // 148: reprise.api.v1.Transactor
+	(*InitTransactorRequest)(nil),        // 149: reprise.api.v1.InitTransactorRequest
+	(*InitTransactorResponse)(nil),       // 150: reprise.api.v1.InitTransactorResponse
+	(*AddToTransactionRequest)(nil),      // 151: reprise.api.v1.AddToTransactionRequest
+	(*AddToTransactionResponse)(nil),     // 152: reprise.api.v1.AddToTransactionResponse
+	(*EndTransactionRequest)(nil),        // 153: reprise.api.v1.EndTransactionRequest
+	(*EndTransactionResponse)(nil),       // 154: reprise.api.v1.EndTransactionResponse
+	(*EnlistRequest)(nil),                // 155: reprise.api.v1.EnlistRequest
+	(*EnlistResponse)(nil),               // 156: reprise.api.v1.EnlistResponse
+	(*WriteMarkerRequest)(nil),           // 157: reprise.api.v1.WriteMarkerRequest
+	(*WriteMarkerResponse)(nil),          // 158: reprise.api.v1.WriteMarkerResponse
+	(*TransactionInfo)(nil),              // 159: reprise.api.v1.TransactionInfo
+	(*PauseCommitsRequest)(nil),          // 160: reprise.api.v1.PauseCommitsRequest
+	(*PauseCommitsResponse)(nil),         // 161: reprise.api.v1.PauseCommitsResponse
+	(*CommitPause)(nil),                  // 162: reprise.api.v1.CommitPause
+	(*ListTransactionsRequest)(nil),      // 163: reprise.api.v1.ListTransactionsRequest
+	(*ListTransactionsResponse)(nil),     // 164: reprise.api.v1.ListTransactionsResponse
+	(*DescribeTransactionRequest)(nil),   // 165: reprise.api.v1.DescribeTransactionRequest
+	(*DescribeTransactionResponse)(nil),  // 166: reprise.api.v1.DescribeTransactionResponse
+	(*AbortTransactionRequest)(nil),      // 167: reprise.api.v1.AbortTransactionRequest
+	(*AbortTransactionResponse)(nil),     // 168: reprise.api.v1.AbortTransactionResponse
+	(*CopySegmentRequest)(nil),           // 169: reprise.api.v1.CopySegmentRequest
+	(*CopySegmentResponse)(nil),          // 170: reprise.api.v1.CopySegmentResponse
+	(*ScramCredential)(nil),              // 171: reprise.api.v1.ScramCredential
+	(*PutUserRequest)(nil),               // 172: reprise.api.v1.PutUserRequest
+	(*PutUserResponse)(nil),              // 173: reprise.api.v1.PutUserResponse
+	(*AlterCredentialRequest)(nil),       // 174: reprise.api.v1.AlterCredentialRequest
+	(*AlterCredentialResponse)(nil),      // 175: reprise.api.v1.AlterCredentialResponse
+	(*SaslRequest)(nil),                  // 176: reprise.api.v1.SaslRequest
+	(*SaslResponse)(nil),                 // 177: reprise.api.v1.SaslResponse
+	(*AuthorizeRequest)(nil),             // 178: reprise.api.v1.AuthorizeRequest
+	(*AuthorizeResponse)(nil),            // 179: reprise.api.v1.AuthorizeResponse
+	(*Authorized)(nil),                   // 180: reprise.api.v1.Authorized
+	(*DeleteUserRequest)(nil),            // 181: reprise.api.v1.DeleteUserRequest
+	(*DeleteUserResponse)(nil),           // 182: reprise.api.v1.DeleteUserResponse
+	(*DescribeUsersRequest)(nil),         // 183: reprise.api.v1.DescribeUsersRequest
+	(*DescribeUsersResponse)(nil),        // 184: reprise.api.v1.DescribeUsersResponse
+	(*UserInfo)(nil),                     // 185: reprise.api.v1.UserInfo
+	(*Acl)(nil),                          // 186: reprise.api.v1.Acl
+	(*CreateAclsRequest)(nil),            // 187: reprise.api.v1.CreateAclsRequest
+	(*CreateAclsResponse)(nil),           // 188: reprise.api.v1.CreateAclsResponse
+	(*DeleteAclsRequest)(nil),            // 189: reprise.api.v1.DeleteAclsRequest
+	(*DeleteAclsResponse)(nil),           // 190: reprise.api.v1.DeleteAclsResponse
+	(*DescribeAclsRequest)(nil),          // 191: reprise.api.v1.DescribeAclsRequest
+	(*DescribeAclsResponse)(nil),         // 192: reprise.api.v1.DescribeAclsResponse
+	(*PeerBatch)(nil),                    // 193: reprise.api.v1.PeerBatch
+	(*DiskSpeed)(nil),                    // 194: reprise.api.v1.DiskSpeed
+	(*EntryPart)(nil),                    // 195: reprise.api.v1.EntryPart
+	(*RaftMessage)(nil),                  // 196: reprise.api.v1.RaftMessage
+	(*LeaderHint)(nil),                   // 197: reprise.api.v1.LeaderHint
+	(*Quota)(nil),                        // 198: reprise.api.v1.Quota
+	(*AlterQuotasRequest)(nil),           // 199: reprise.api.v1.AlterQuotasRequest
+	(*AlterQuotasResponse)(nil),          // 200: reprise.api.v1.AlterQuotasResponse
+	(*DescribeQuotasRequest)(nil),        // 201: reprise.api.v1.DescribeQuotasRequest
+	(*DescribeQuotasResponse)(nil),       // 202: reprise.api.v1.DescribeQuotasResponse
+	(*AdmitRequest)(nil),                 // 203: reprise.api.v1.AdmitRequest
+	(*AdmitResponse)(nil),                // 204: reprise.api.v1.AdmitResponse
+	(*AcquireRequest_Source)(nil),        // 205: reprise.api.v1.AcquireRequest.Source
+	(*Acquisition_Refusal)(nil),          // 206: reprise.api.v1.Acquisition.Refusal
+	(*AwaitRecordsRequest_Position)(nil), // 207: reprise.api.v1.AwaitRecordsRequest.Position
+	(*AwaitRecordsResponse_Log)(nil),     // 208: reprise.api.v1.AwaitRecordsResponse.Log
+	(*ConsumerBeatRequest_Names)(nil),    // 209: reprise.api.v1.ConsumerBeatRequest.Names
+	(*ConsumerBeatRequest_Pattern)(nil),  // 210: reprise.api.v1.ConsumerBeatRequest.Pattern
+	(*ConsumerBeatRequest_Owned)(nil),    // 211: reprise.api.v1.ConsumerBeatRequest.Owned
 }
 var file_broker_api_api_proto_depIdxs = []int32{
-	17,  // 0: reprise.api.v1.Message.request:type_name -> reprise.api.v1.Request
-	18,  // 1: reprise.api.v1.Message.response:type_name -> reprise.api.v1.Response
-	191, // 2: reprise.api.v1.Message.peer:type_name -> reprise.api.v1.PeerBatch
-	14,  // 3: reprise.api.v1.Message.probe:type_name -> reprise.api.v1.LinkProbe
-	15,  // 4: reprise.api.v1.Message.detour:type_name -> reprise.api.v1.Detour
-	13,  // 5: reprise.api.v1.Detour.message:type_name -> reprise.api.v1.Message
-	21,  // 6: reprise.api.v1.Request.metadata:type_name -> reprise.api.v1.MetadataRequest
-	28,  // 7: reprise.api.v1.Request.create_topic:type_name -> reprise.api.v1.CreateTopicRequest
-	31,  // 8: reprise.api.v1.Request.delete_topic:type_name -> reprise.api.v1.DeleteTopicRequest
-	47,  // 9: reprise.api.v1.Request.produce:type_name -> reprise.api.v1.ProduceRequest
-	49,  // 10: reprise.api.v1.Request.fetch:type_name -> reprise.api.v1.FetchRequest
-	64,  // 11: reprise.api.v1.Request.await_records:type_name -> reprise.api.v1.AwaitRecordsRequest
-	66,  // 12: reprise.api.v1.Request.list_offsets:type_name -> reprise.api.v1.ListOffsetsRequest
-	68,  // 13: reprise.api.v1.Request.delete_records:type_name -> reprise.api.v1.DeleteRecordsRequest
-	70,  // 14: reprise.api.v1.Request.restore_records:type_name -> reprise.api.v1.RestoreRecordsRequest
-	51,  // 15: reprise.api.v1.Request.acquire:type_name -> reprise.api.v1.AcquireRequest
-	54,  // 16: reprise.api.v1.Request.acknowledge:type_name -> reprise.api.v1.AcknowledgeRequest
-	57,  // 17: reprise.api.v1.Request.describe_shares:type_name -> reprise.api.v1.DescribeSharesRequest
-	60,  // 18: reprise.api.v1.Request.alter_share:type_name -> reprise.api.v1.AlterShareRequest
-	75,  // 19: reprise.api.v1.Request.init_producer:type_name -> reprise.api.v1.InitProducerRequest
-	77,  // 20: reprise.api.v1.Request.join:type_name -> reprise.api.v1.JoinRequest
-	82,  // 21: reprise.api.v1.Request.move_replica:type_name -> reprise.api.v1.MoveReplicaRequest
-	84,  // 22: reprise.api.v1.Request.reassign:type_name -> reprise.api.v1.ReassignRequest
-	86,  // 23: reprise.api.v1.Request.elect_leader:type_name -> reprise.api.v1.ElectLeaderRequest
-	88,  // 24: reprise.api.v1.Request.remove_node:type_name -> reprise.api.v1.RemoveNodeRequest
-	90,  // 25: reprise.api.v1.Request.drain_node:type_name -> reprise.api.v1.DrainNodeRequest
-	92,  // 26: reprise.api.v1.Request.demote_node:type_name -> reprise.api.v1.DemoteNodeRequest
-	94,  // 27: reprise.api.v1.Request.recover_partition:type_name -> reprise.api.v1.RecoverPartitionRequest
-	97,  // 28: reprise.api.v1.Request.end_recovery:type_name -> reprise.api.v1.EndRecoveryRequest
-	99,  // 29: reprise.api.v1.Request.resolve:type_name -> reprise.api.v1.ResolveRequest
-	101, // 30: reprise.api.v1.Request.describe_node:type_name -> reprise.api.v1.DescribeNodeRequest
-	167, // 31: reprise.api.v1.Request.copy_segment:type_name -> reprise.api.v1.CopySegmentRequest
-	106, // 32: reprise.api.v1.Request.replica_changed:type_name -> reprise.api.v1.ReplicaChangedRequest
-	79,  // 33: reprise.api.v1.Request.update_node:type_name -> reprise.api.v1.UpdateNodeRequest
-	109, // 34: reprise.api.v1.Request.join_group:type_name -> reprise.api.v1.JoinGroupRequest
-	110, // 35: reprise.api.v1.Request.beat:type_name -> reprise.api.v1.BeatRequest
-	112, // 36: reprise.api.v1.Request.leave_group:type_name -> reprise.api.v1.LeaveGroupRequest
-	115, // 37: reprise.api.v1.Request.commit_offsets:type_name -> reprise.api.v1.CommitOffsetsRequest
-	117, // 38: reprise.api.v1.Request.fetch_offsets:type_name -> reprise.api.v1.FetchOffsetsRequest
-	119, // 39: reprise.api.v1.Request.reset_offsets:type_name -> reprise.api.v1.ResetOffsetsRequest
-	121, // 40: reprise.api.v1.Request.delete_group:type_name -> reprise.api.v1.DeleteGroupRequest
-	134, // 41: reprise.api.v1.Request.classic_join:type_name -> reprise.api.v1.ClassicJoinRequest
-	136, // 42: reprise.api.v1.Request.classic_sync:type_name -> reprise.api.v1.ClassicSyncRequest
-	138, // 43: reprise.api.v1.Request.classic_beat:type_name -> reprise.api.v1.ClassicBeatRequest
-	140, // 44: reprise.api.v1.Request.consumer_beat:type_name -> reprise.api.v1.ConsumerBeatRequest
-	142, // 45: reprise.api.v1.Request.remove_members:type_name -> reprise.api.v1.RemoveMembersRequest
-	144, // 46: reprise.api.v1.Request.delete_offsets:type_name -> reprise.api.v1.DeleteOffsetsRequest
-	123, // 47: reprise.api.v1.Request.describe_group:type_name -> reprise.api.v1.DescribeGroupRequest
-	126, // 48: reprise.api.v1.Request.list_groups:type_name -> reprise.api.v1.ListGroupsRequest
-	33,  // 49: reprise.api.v1.Request.alter_topic:type_name -> reprise.api.v1.AlterTopicRequest
-	36,  // 50: reprise.api.v1.Request.alter_settings:type_name -> reprise.api.v1.AlterSettingsRequest
-	43,  // 51: reprise.api.v1.Request.describe_settings:type_name -> reprise.api.v1.DescribeSettingsRequest
-	38,  // 52: reprise.api.v1.Request.alter_group_configs:type_name -> reprise.api.v1.AlterGroupConfigsRequest
-	40,  // 53: reprise.api.v1.Request.describe_group_configs:type_name -> reprise.api.v1.DescribeGroupConfigsRequest
-	45,  // 54: reprise.api.v1.Request.add_partitions:type_name -> reprise.api.v1.AddPartitionsRequest
-	170, // 55: reprise.api.v1.Request.put_user:type_name -> reprise.api.v1.PutUserRequest
-	179, // 56: reprise.api.v1.Request.delete_user:type_name -> reprise.api.v1.DeleteUserRequest
-	181, // 57: reprise.api.v1.Request.describe_users:type_name -> reprise.api.v1.DescribeUsersRequest
-	185, // 58: reprise.api.v1.Request.create_acls:type_name -> reprise.api.v1.CreateAclsRequest
-	187, // 59: reprise.api.v1.Request.delete_acls:type_name -> reprise.api.v1.DeleteAclsRequest
-	189, // 60: reprise.api.v1.Request.describe_acls:type_name -> reprise.api.v1.DescribeAclsRequest
-	174, // 61: reprise.api.v1.Request.sasl:type_name -> reprise.api.v1.SaslRequest
-	176, // 62: reprise.api.v1.Request.authorize:type_name -> reprise.api.v1.AuthorizeRequest
-	172, // 63: reprise.api.v1.Request.alter_credential:type_name -> reprise.api.v1.AlterCredentialRequest
-	72,  // 64: reprise.api.v1.Request.describe_producers:type_name -> reprise.api.v1.DescribeProducersRequest
-	147, // 65: reprise.api.v1.Request.init_transactor:type_name -> reprise.api.v1.InitTransactorRequest
-	149, // 66: reprise.api.v1.Request.add_to_transaction:type_name -> reprise.api.v1.AddToTransactionRequest
-	151, // 67: reprise.api.v1.Request.end_transaction:type_name -> reprise.api.v1.EndTransactionRequest
-	153, // 68: reprise.api.v1.Request.enlist:type_name -> reprise.api.v1.EnlistRequest
-	155, // 69: reprise.api.v1.Request.write_marker:type_name -> reprise.api.v1.WriteMarkerRequest
-	161, // 70: reprise.api.v1.Request.list_transactions:type_name -> reprise.api.v1.ListTransactionsRequest
-	163, // 71: reprise.api.v1.Request.describe_transaction:type_name -> reprise.api.v1.DescribeTransactionRequest
-	165, // 72: reprise.api.v1.Request.abort_transaction:type_name -> reprise.api.v1.AbortTransactionRequest
-	158, // 73: reprise.api.v1.Request.pause_commits:type_name -> reprise.api.v1.PauseCommitsRequest
-	197, // 74: reprise.api.v1.Request.alter_quotas:type_name -> reprise.api.v1.AlterQuotasRequest
-	199, // 75: reprise.api.v1.Request.describe_quotas:type_name -> reprise.api.v1.DescribeQuotasRequest
-	201, // 76: reprise.api.v1.Request.admit:type_name -> reprise.api.v1.AdmitRequest
-	19,  // 77: reprise.api.v1.Response.error:type_name -> reprise.api.v1.Error
-	22,  // 78: reprise.api.v1.Response.metadata:type_name -> reprise.api.v1.MetadataResponse
-	30,  // 79: reprise.api.v1.Response.create_topic:type_name -> reprise.api.v1.CreateTopicResponse
-	32,  // 80: reprise.api.v1.Response.delete_topic:type_name -> reprise.api.v1.DeleteTopicResponse
-	48,  // 81: reprise.api.v1.Response.produce:type_name -> reprise.api.v1.ProduceResponse
-	50,  // 82: reprise.api.v1.Response.fetch:type_name -> reprise.api.v1.FetchResponse
-	65,  // 83: reprise.api.v1.Response.await_records:type_name -> reprise.api.v1.AwaitRecordsResponse
-	67,  // 84: reprise.api.v1.Response.list_offsets:type_name -> reprise.api.v1.ListOffsetsResponse
-	69,  // 85: reprise.api.v1.Response.delete_records:type_name -> reprise.api.v1.DeleteRecordsResponse
-	71,  // 86: reprise.api.v1.Response.restore_records:type_name -> reprise.api.v1.RestoreRecordsResponse
-	56,  // 87: reprise.api.v1.Response.acknowledge:type_name -> reprise.api.v1.AcknowledgeResponse
-	58,  // 88: reprise.api.v1.Response.describe_shares:type_name -> reprise.api.v1.DescribeSharesResponse
-	61,  // 89: reprise.api.v1.Response.alter_share:type_name -> reprise.api.v1.AlterShareResponse
-	76,  // 90: reprise.api.v1.Response.init_producer:type_name -> reprise.api.v1.InitProducerResponse
-	78,  // 91: reprise.api.v1.Response.join:type_name -> reprise.api.v1.JoinResponse
-	83,  // 92: reprise.api.v1.Response.move_replica:type_name -> reprise.api.v1.MoveReplicaResponse
-	85,  // 93: reprise.api.v1.Response.reassign:type_name -> reprise.api.v1.ReassignResponse
-	87,  // 94: reprise.api.v1.Response.elect_leader:type_name -> reprise.api.v1.ElectLeaderResponse
-	89,  // 95: reprise.api.v1.Response.remove_node:type_name -> reprise.api.v1.RemoveNodeResponse
-	91,  // 96: reprise.api.v1.Response.drain_node:type_name -> reprise.api.v1.DrainNodeResponse
-	93,  // 97: reprise.api.v1.Response.demote_node:type_name -> reprise.api.v1.DemoteNodeResponse
-	95,  // 98: reprise.api.v1.Response.recover_partition:type_name -> reprise.api.v1.RecoverPartitionResponse
-	98,  // 99: reprise.api.v1.Response.end_recovery:type_name -> reprise.api.v1.EndRecoveryResponse
-	100, // 100: reprise.api.v1.Response.resolve:type_name -> reprise.api.v1.ResolveResponse
-	102, // 101: reprise.api.v1.Response.describe_node:type_name -> reprise.api.v1.DescribeNodeResponse
-	168, // 102: reprise.api.v1.Response.copy_segment:type_name -> reprise.api.v1.CopySegmentResponse
-	107, // 103: reprise.api.v1.Response.replica_changed:type_name -> reprise.api.v1.ReplicaChangedResponse
-	80,  // 104: reprise.api.v1.Response.update_node:type_name -> reprise.api.v1.UpdateNodeResponse
-	111, // 105: reprise.api.v1.Response.membership:type_name -> reprise.api.v1.MembershipResponse
-	113, // 106: reprise.api.v1.Response.leave_group:type_name -> reprise.api.v1.LeaveGroupResponse
-	116, // 107: reprise.api.v1.Response.commit_offsets:type_name -> reprise.api.v1.CommitOffsetsResponse
-	118, // 108: reprise.api.v1.Response.fetch_offsets:type_name -> reprise.api.v1.FetchOffsetsResponse
-	120, // 109: reprise.api.v1.Response.reset_offsets:type_name -> reprise.api.v1.ResetOffsetsResponse
-	122, // 110: reprise.api.v1.Response.delete_group:type_name -> reprise.api.v1.DeleteGroupResponse
-	135, // 111: reprise.api.v1.Response.classic_join:type_name -> reprise.api.v1.ClassicJoinResponse
-	137, // 112: reprise.api.v1.Response.classic_sync:type_name -> reprise.api.v1.ClassicSyncResponse
-	139, // 113: reprise.api.v1.Response.classic_beat:type_name -> reprise.api.v1.ClassicBeatResponse
-	141, // 114: reprise.api.v1.Response.consumer_beat:type_name -> reprise.api.v1.ConsumerBeatResponse
-	143, // 115: reprise.api.v1.Response.remove_members:type_name -> reprise.api.v1.RemoveMembersResponse
-	145, // 116: reprise.api.v1.Response.delete_offsets:type_name -> reprise.api.v1.DeleteOffsetsResponse
-	124, // 117: reprise.api.v1.Response.describe_group:type_name -> reprise.api.v1.DescribeGroupResponse
-	127, // 118: reprise.api.v1.Response.list_groups:type_name -> reprise.api.v1.ListGroupsResponse
-	34,  // 119: reprise.api.v1.Response.alter_topic:type_name -> reprise.api.v1.AlterTopicResponse
-	37,  // 120: reprise.api.v1.Response.alter_settings:type_name -> reprise.api.v1.AlterSettingsResponse
-	44,  // 121: reprise.api.v1.Response.describe_settings:type_name -> reprise.api.v1.DescribeSettingsResponse
-	39,  // 122: reprise.api.v1.Response.alter_group_configs:type_name -> reprise.api.v1.AlterGroupConfigsResponse
-	41,  // 123: reprise.api.v1.Response.describe_group_configs:type_name -> reprise.api.v1.DescribeGroupConfigsResponse
-	46,  // 124: reprise.api.v1.Response.add_partitions:type_name -> reprise.api.v1.AddPartitionsResponse
-	171, // 125: reprise.api.v1.Response.put_user:type_name -> reprise.api.v1.PutUserResponse
-	180, // 126: reprise.api.v1.Response.delete_user:type_name -> reprise.api.v1.DeleteUserResponse
-	182, // 127: reprise.api.v1.Response.describe_users:type_name -> reprise.api.v1.DescribeUsersResponse
-	186, // 128: reprise.api.v1.Response.create_acls:type_name -> reprise.api.v1.CreateAclsResponse
-	188, // 129: reprise.api.v1.Response.delete_acls:type_name -> reprise.api.v1.DeleteAclsResponse
-	190, // 130: reprise.api.v1.Response.describe_acls:type_name -> reprise.api.v1.DescribeAclsResponse
-	175, // 131: reprise.api.v1.Response.sasl:type_name -> reprise.api.v1.SaslResponse
-	177, // 132: reprise.api.v1.Response.authorize:type_name -> reprise.api.v1.AuthorizeResponse
-	173, // 133: reprise.api.v1.Response.alter_credential:type_name -> reprise.api.v1.AlterCredentialResponse
-	73,  // 134: reprise.api.v1.Response.describe_producers:type_name -> reprise.api.v1.DescribeProducersResponse
-	148, // 135: reprise.api.v1.Response.init_transactor:type_name -> reprise.api.v1.InitTransactorResponse
-	150, // 136: reprise.api.v1.Response.add_to_transaction:type_name -> reprise.api.v1.AddToTransactionResponse
-	152, // 137: reprise.api.v1.Response.end_transaction:type_name -> reprise.api.v1.EndTransactionResponse
-	154, // 138: reprise.api.v1.Response.enlist:type_name -> reprise.api.v1.EnlistResponse
-	156, // 139: reprise.api.v1.Response.write_marker:type_name -> reprise.api.v1.WriteMarkerResponse
-	162, // 140: reprise.api.v1.Response.list_transactions:type_name -> reprise.api.v1.ListTransactionsResponse
-	164, // 141: reprise.api.v1.Response.describe_transaction:type_name -> reprise.api.v1.DescribeTransactionResponse
-	166, // 142: reprise.api.v1.Response.abort_transaction:type_name -> reprise.api.v1.AbortTransactionResponse
-	159, // 143: reprise.api.v1.Response.pause_commits:type_name -> reprise.api.v1.PauseCommitsResponse
-	198, // 144: reprise.api.v1.Response.alter_quotas:type_name -> reprise.api.v1.AlterQuotasResponse
-	200, // 145: reprise.api.v1.Response.describe_quotas:type_name -> reprise.api.v1.DescribeQuotasResponse
-	202, // 146: reprise.api.v1.Response.admit:type_name -> reprise.api.v1.AdmitResponse
+	18,  // 0: reprise.api.v1.Message.request:type_name -> reprise.api.v1.Request
+	19,  // 1: reprise.api.v1.Message.response:type_name -> reprise.api.v1.Response
+	193, // 2: reprise.api.v1.Message.peer:type_name -> reprise.api.v1.PeerBatch
+	15,  // 3: reprise.api.v1.Message.probe:type_name -> reprise.api.v1.LinkProbe
+	16,  // 4: reprise.api.v1.Message.detour:type_name -> reprise.api.v1.Detour
+	14,  // 5: reprise.api.v1.Detour.message:type_name -> reprise.api.v1.Message
+	22,  // 6: reprise.api.v1.Request.metadata:type_name -> reprise.api.v1.MetadataRequest
+	29,  // 7: reprise.api.v1.Request.create_topic:type_name -> reprise.api.v1.CreateTopicRequest
+	32,  // 8: reprise.api.v1.Request.delete_topic:type_name -> reprise.api.v1.DeleteTopicRequest
+	48,  // 9: reprise.api.v1.Request.produce:type_name -> reprise.api.v1.ProduceRequest
+	50,  // 10: reprise.api.v1.Request.fetch:type_name -> reprise.api.v1.FetchRequest
+	65,  // 11: reprise.api.v1.Request.await_records:type_name -> reprise.api.v1.AwaitRecordsRequest
+	67,  // 12: reprise.api.v1.Request.list_offsets:type_name -> reprise.api.v1.ListOffsetsRequest
+	69,  // 13: reprise.api.v1.Request.delete_records:type_name -> reprise.api.v1.DeleteRecordsRequest
+	71,  // 14: reprise.api.v1.Request.restore_records:type_name -> reprise.api.v1.RestoreRecordsRequest
+	52,  // 15: reprise.api.v1.Request.acquire:type_name -> reprise.api.v1.AcquireRequest
+	55,  // 16: reprise.api.v1.Request.acknowledge:type_name -> reprise.api.v1.AcknowledgeRequest
+	58,  // 17: reprise.api.v1.Request.describe_shares:type_name -> reprise.api.v1.DescribeSharesRequest
+	61,  // 18: reprise.api.v1.Request.alter_share:type_name -> reprise.api.v1.AlterShareRequest
+	76,  // 19: reprise.api.v1.Request.init_producer:type_name -> reprise.api.v1.InitProducerRequest
+	78,  // 20: reprise.api.v1.Request.join:type_name -> reprise.api.v1.JoinRequest
+	83,  // 21: reprise.api.v1.Request.move_replica:type_name -> reprise.api.v1.MoveReplicaRequest
+	85,  // 22: reprise.api.v1.Request.reassign:type_name -> reprise.api.v1.ReassignRequest
+	87,  // 23: reprise.api.v1.Request.elect_leader:type_name -> reprise.api.v1.ElectLeaderRequest
+	89,  // 24: reprise.api.v1.Request.remove_node:type_name -> reprise.api.v1.RemoveNodeRequest
+	91,  // 25: reprise.api.v1.Request.drain_node:type_name -> reprise.api.v1.DrainNodeRequest
+	93,  // 26: reprise.api.v1.Request.demote_node:type_name -> reprise.api.v1.DemoteNodeRequest
+	95,  // 27: reprise.api.v1.Request.recover_partition:type_name -> reprise.api.v1.RecoverPartitionRequest
+	98,  // 28: reprise.api.v1.Request.end_recovery:type_name -> reprise.api.v1.EndRecoveryRequest
+	100, // 29: reprise.api.v1.Request.resolve:type_name -> reprise.api.v1.ResolveRequest
+	102, // 30: reprise.api.v1.Request.describe_node:type_name -> reprise.api.v1.DescribeNodeRequest
+	169, // 31: reprise.api.v1.Request.copy_segment:type_name -> reprise.api.v1.CopySegmentRequest
+	108, // 32: reprise.api.v1.Request.replica_changed:type_name -> reprise.api.v1.ReplicaChangedRequest
+	80,  // 33: reprise.api.v1.Request.update_node:type_name -> reprise.api.v1.UpdateNodeRequest
+	111, // 34: reprise.api.v1.Request.join_group:type_name -> reprise.api.v1.JoinGroupRequest
+	112, // 35: reprise.api.v1.Request.beat:type_name -> reprise.api.v1.BeatRequest
+	114, // 36: reprise.api.v1.Request.leave_group:type_name -> reprise.api.v1.LeaveGroupRequest
+	117, // 37: reprise.api.v1.Request.commit_offsets:type_name -> reprise.api.v1.CommitOffsetsRequest
+	119, // 38: reprise.api.v1.Request.fetch_offsets:type_name -> reprise.api.v1.FetchOffsetsRequest
+	121, // 39: reprise.api.v1.Request.reset_offsets:type_name -> reprise.api.v1.ResetOffsetsRequest
+	123, // 40: reprise.api.v1.Request.delete_group:type_name -> reprise.api.v1.DeleteGroupRequest
+	136, // 41: reprise.api.v1.Request.classic_join:type_name -> reprise.api.v1.ClassicJoinRequest
+	138, // 42: reprise.api.v1.Request.classic_sync:type_name -> reprise.api.v1.ClassicSyncRequest
+	140, // 43: reprise.api.v1.Request.classic_beat:type_name -> reprise.api.v1.ClassicBeatRequest
+	142, // 44: reprise.api.v1.Request.consumer_beat:type_name -> reprise.api.v1.ConsumerBeatRequest
+	144, // 45: reprise.api.v1.Request.remove_members:type_name -> reprise.api.v1.RemoveMembersRequest
+	146, // 46: reprise.api.v1.Request.delete_offsets:type_name -> reprise.api.v1.DeleteOffsetsRequest
+	125, // 47: reprise.api.v1.Request.describe_group:type_name -> reprise.api.v1.DescribeGroupRequest
+	128, // 48: reprise.api.v1.Request.list_groups:type_name -> reprise.api.v1.ListGroupsRequest
+	34,  // 49: reprise.api.v1.Request.alter_topic:type_name -> reprise.api.v1.AlterTopicRequest
+	37,  // 50: reprise.api.v1.Request.alter_settings:type_name -> reprise.api.v1.AlterSettingsRequest
+	44,  // 51: reprise.api.v1.Request.describe_settings:type_name -> reprise.api.v1.DescribeSettingsRequest
+	39,  // 52: reprise.api.v1.Request.alter_group_configs:type_name -> reprise.api.v1.AlterGroupConfigsRequest
+	41,  // 53: reprise.api.v1.Request.describe_group_configs:type_name -> reprise.api.v1.DescribeGroupConfigsRequest
+	46,  // 54: reprise.api.v1.Request.add_partitions:type_name -> reprise.api.v1.AddPartitionsRequest
+	172, // 55: reprise.api.v1.Request.put_user:type_name -> reprise.api.v1.PutUserRequest
+	181, // 56: reprise.api.v1.Request.delete_user:type_name -> reprise.api.v1.DeleteUserRequest
+	183, // 57: reprise.api.v1.Request.describe_users:type_name -> reprise.api.v1.DescribeUsersRequest
+	187, // 58: reprise.api.v1.Request.create_acls:type_name -> reprise.api.v1.CreateAclsRequest
+	189, // 59: reprise.api.v1.Request.delete_acls:type_name -> reprise.api.v1.DeleteAclsRequest
+	191, // 60: reprise.api.v1.Request.describe_acls:type_name -> reprise.api.v1.DescribeAclsRequest
+	176, // 61: reprise.api.v1.Request.sasl:type_name -> reprise.api.v1.SaslRequest
+	178, // 62: reprise.api.v1.Request.authorize:type_name -> reprise.api.v1.AuthorizeRequest
+	174, // 63: reprise.api.v1.Request.alter_credential:type_name -> reprise.api.v1.AlterCredentialRequest
+	73,  // 64: reprise.api.v1.Request.describe_producers:type_name -> reprise.api.v1.DescribeProducersRequest
+	149, // 65: reprise.api.v1.Request.init_transactor:type_name -> reprise.api.v1.InitTransactorRequest
+	151, // 66: reprise.api.v1.Request.add_to_transaction:type_name -> reprise.api.v1.AddToTransactionRequest
+	153, // 67: reprise.api.v1.Request.end_transaction:type_name -> reprise.api.v1.EndTransactionRequest
+	155, // 68: reprise.api.v1.Request.enlist:type_name -> reprise.api.v1.EnlistRequest
+	157, // 69: reprise.api.v1.Request.write_marker:type_name -> reprise.api.v1.WriteMarkerRequest
+	163, // 70: reprise.api.v1.Request.list_transactions:type_name -> reprise.api.v1.ListTransactionsRequest
+	165, // 71: reprise.api.v1.Request.describe_transaction:type_name -> reprise.api.v1.DescribeTransactionRequest
+	167, // 72: reprise.api.v1.Request.abort_transaction:type_name -> reprise.api.v1.AbortTransactionRequest
+	160, // 73: reprise.api.v1.Request.pause_commits:type_name -> reprise.api.v1.PauseCommitsRequest
+	199, // 74: reprise.api.v1.Request.alter_quotas:type_name -> reprise.api.v1.AlterQuotasRequest
+	201, // 75: reprise.api.v1.Request.describe_quotas:type_name -> reprise.api.v1.DescribeQuotasRequest
+	203, // 76: reprise.api.v1.Request.admit:type_name -> reprise.api.v1.AdmitRequest
+	20,  // 77: reprise.api.v1.Response.error:type_name -> reprise.api.v1.Error
+	23,  // 78: reprise.api.v1.Response.metadata:type_name -> reprise.api.v1.MetadataResponse
+	31,  // 79: reprise.api.v1.Response.create_topic:type_name -> reprise.api.v1.CreateTopicResponse
+	33,  // 80: reprise.api.v1.Response.delete_topic:type_name -> reprise.api.v1.DeleteTopicResponse
+	49,  // 81: reprise.api.v1.Response.produce:type_name -> reprise.api.v1.ProduceResponse
+	51,  // 82: reprise.api.v1.Response.fetch:type_name -> reprise.api.v1.FetchResponse
+	66,  // 83: reprise.api.v1.Response.await_records:type_name -> reprise.api.v1.AwaitRecordsResponse
+	68,  // 84: reprise.api.v1.Response.list_offsets:type_name -> reprise.api.v1.ListOffsetsResponse
+	70,  // 85: reprise.api.v1.Response.delete_records:type_name -> reprise.api.v1.DeleteRecordsResponse
+	72,  // 86: reprise.api.v1.Response.restore_records:type_name -> reprise.api.v1.RestoreRecordsResponse
+	57,  // 87: reprise.api.v1.Response.acknowledge:type_name -> reprise.api.v1.AcknowledgeResponse
+	59,  // 88: reprise.api.v1.Response.describe_shares:type_name -> reprise.api.v1.DescribeSharesResponse
+	62,  // 89: reprise.api.v1.Response.alter_share:type_name -> reprise.api.v1.AlterShareResponse
+	77,  // 90: reprise.api.v1.Response.init_producer:type_name -> reprise.api.v1.InitProducerResponse
+	79,  // 91: reprise.api.v1.Response.join:type_name -> reprise.api.v1.JoinResponse
+	84,  // 92: reprise.api.v1.Response.move_replica:type_name -> reprise.api.v1.MoveReplicaResponse
+	86,  // 93: reprise.api.v1.Response.reassign:type_name -> reprise.api.v1.ReassignResponse
+	88,  // 94: reprise.api.v1.Response.elect_leader:type_name -> reprise.api.v1.ElectLeaderResponse
+	90,  // 95: reprise.api.v1.Response.remove_node:type_name -> reprise.api.v1.RemoveNodeResponse
+	92,  // 96: reprise.api.v1.Response.drain_node:type_name -> reprise.api.v1.DrainNodeResponse
+	94,  // 97: reprise.api.v1.Response.demote_node:type_name -> reprise.api.v1.DemoteNodeResponse
+	96,  // 98: reprise.api.v1.Response.recover_partition:type_name -> reprise.api.v1.RecoverPartitionResponse
+	99,  // 99: reprise.api.v1.Response.end_recovery:type_name -> reprise.api.v1.EndRecoveryResponse
+	101, // 100: reprise.api.v1.Response.resolve:type_name -> reprise.api.v1.ResolveResponse
+	103, // 101: reprise.api.v1.Response.describe_node:type_name -> reprise.api.v1.DescribeNodeResponse
+	170, // 102: reprise.api.v1.Response.copy_segment:type_name -> reprise.api.v1.CopySegmentResponse
+	109, // 103: reprise.api.v1.Response.replica_changed:type_name -> reprise.api.v1.ReplicaChangedResponse
+	81,  // 104: reprise.api.v1.Response.update_node:type_name -> reprise.api.v1.UpdateNodeResponse
+	113, // 105: reprise.api.v1.Response.membership:type_name -> reprise.api.v1.MembershipResponse
+	115, // 106: reprise.api.v1.Response.leave_group:type_name -> reprise.api.v1.LeaveGroupResponse
+	118, // 107: reprise.api.v1.Response.commit_offsets:type_name -> reprise.api.v1.CommitOffsetsResponse
+	120, // 108: reprise.api.v1.Response.fetch_offsets:type_name -> reprise.api.v1.FetchOffsetsResponse
+	122, // 109: reprise.api.v1.Response.reset_offsets:type_name -> reprise.api.v1.ResetOffsetsResponse
+	124, // 110: reprise.api.v1.Response.delete_group:type_name -> reprise.api.v1.DeleteGroupResponse
+	137, // 111: reprise.api.v1.Response.classic_join:type_name -> reprise.api.v1.ClassicJoinResponse
+	139, // 112: reprise.api.v1.Response.classic_sync:type_name -> reprise.api.v1.ClassicSyncResponse
+	141, // 113: reprise.api.v1.Response.classic_beat:type_name -> reprise.api.v1.ClassicBeatResponse
+	143, // 114: reprise.api.v1.Response.consumer_beat:type_name -> reprise.api.v1.ConsumerBeatResponse
+	145, // 115: reprise.api.v1.Response.remove_members:type_name -> reprise.api.v1.RemoveMembersResponse
+	147, // 116: reprise.api.v1.Response.delete_offsets:type_name -> reprise.api.v1.DeleteOffsetsResponse
+	126, // 117: reprise.api.v1.Response.describe_group:type_name -> reprise.api.v1.DescribeGroupResponse
+	129, // 118: reprise.api.v1.Response.list_groups:type_name -> reprise.api.v1.ListGroupsResponse
+	35,  // 119: reprise.api.v1.Response.alter_topic:type_name -> reprise.api.v1.AlterTopicResponse
+	38,  // 120: reprise.api.v1.Response.alter_settings:type_name -> reprise.api.v1.AlterSettingsResponse
+	45,  // 121: reprise.api.v1.Response.describe_settings:type_name -> reprise.api.v1.DescribeSettingsResponse
+	40,  // 122: reprise.api.v1.Response.alter_group_configs:type_name -> reprise.api.v1.AlterGroupConfigsResponse
+	42,  // 123: reprise.api.v1.Response.describe_group_configs:type_name -> reprise.api.v1.DescribeGroupConfigsResponse
+	47,  // 124: reprise.api.v1.Response.add_partitions:type_name -> reprise.api.v1.AddPartitionsResponse
+	173, // 125: reprise.api.v1.Response.put_user:type_name -> reprise.api.v1.PutUserResponse
+	182, // 126: reprise.api.v1.Response.delete_user:type_name -> reprise.api.v1.DeleteUserResponse
+	184, // 127: reprise.api.v1.Response.describe_users:type_name -> reprise.api.v1.DescribeUsersResponse
+	188, // 128: reprise.api.v1.Response.create_acls:type_name -> reprise.api.v1.CreateAclsResponse
+	190, // 129: reprise.api.v1.Response.delete_acls:type_name -> reprise.api.v1.DeleteAclsResponse
+	192, // 130: reprise.api.v1.Response.describe_acls:type_name -> reprise.api.v1.DescribeAclsResponse
+	177, // 131: reprise.api.v1.Response.sasl:type_name -> reprise.api.v1.SaslResponse
+	179, // 132: reprise.api.v1.Response.authorize:type_name -> reprise.api.v1.AuthorizeResponse
+	175, // 133: reprise.api.v1.Response.alter_credential:type_name -> reprise.api.v1.AlterCredentialResponse
+	74,  // 134: reprise.api.v1.Response.describe_producers:type_name -> reprise.api.v1.DescribeProducersResponse
+	150, // 135: reprise.api.v1.Response.init_transactor:type_name -> reprise.api.v1.InitTransactorResponse
+	152, // 136: reprise.api.v1.Response.add_to_transaction:type_name -> reprise.api.v1.AddToTransactionResponse
+	154, // 137: reprise.api.v1.Response.end_transaction:type_name -> reprise.api.v1.EndTransactionResponse
+	156, // 138: reprise.api.v1.Response.enlist:type_name -> reprise.api.v1.EnlistResponse
+	158, // 139: reprise.api.v1.Response.write_marker:type_name -> reprise.api.v1.WriteMarkerResponse
+	164, // 140: reprise.api.v1.Response.list_transactions:type_name -> reprise.api.v1.ListTransactionsResponse
+	166, // 141: reprise.api.v1.Response.describe_transaction:type_name -> reprise.api.v1.DescribeTransactionResponse
+	168, // 142: reprise.api.v1.Response.abort_transaction:type_name -> reprise.api.v1.AbortTransactionResponse
+	161, // 143: reprise.api.v1.Response.pause_commits:type_name -> reprise.api.v1.PauseCommitsResponse
+	200, // 144: reprise.api.v1.Response.alter_quotas:type_name -> reprise.api.v1.AlterQuotasResponse
+	202, // 145: reprise.api.v1.Response.describe_quotas:type_name -> reprise.api.v1.DescribeQuotasResponse
+	204, // 146: reprise.api.v1.Response.admit:type_name -> reprise.api.v1.AdmitResponse
 	0,   // 147: reprise.api.v1.Error.code:type_name -> reprise.api.v1.Code
-	20,  // 148: reprise.api.v1.MetadataRequest.topics:type_name -> reprise.api.v1.TopicRef
-	23,  // 149: reprise.api.v1.MetadataResponse.nodes:type_name -> reprise.api.v1.NodeInfo
-	24,  // 150: reprise.api.v1.MetadataResponse.topics:type_name -> reprise.api.v1.TopicInfo
-	35,  // 151: reprise.api.v1.MetadataResponse.settings:type_name -> reprise.api.v1.Setting
-	26,  // 152: reprise.api.v1.TopicInfo.partitions:type_name -> reprise.api.v1.PartitionInfo
-	25,  // 153: reprise.api.v1.TopicInfo.configs:type_name -> reprise.api.v1.TopicConfig
-	27,  // 154: reprise.api.v1.PartitionInfo.replicas:type_name -> reprise.api.v1.ReplicaInfo
-	25,  // 155: reprise.api.v1.CreateTopicRequest.configs:type_name -> reprise.api.v1.TopicConfig
-	29,  // 156: reprise.api.v1.CreateTopicRequest.assignments:type_name -> reprise.api.v1.Assignment
-	25,  // 157: reprise.api.v1.CreateTopicResponse.configs:type_name -> reprise.api.v1.TopicConfig
-	20,  // 158: reprise.api.v1.DeleteTopicRequest.topic:type_name -> reprise.api.v1.TopicRef
-	20,  // 159: reprise.api.v1.AlterTopicRequest.topic:type_name -> reprise.api.v1.TopicRef
-	25,  // 160: reprise.api.v1.AlterTopicRequest.set:type_name -> reprise.api.v1.TopicConfig
-	25,  // 161: reprise.api.v1.AlterSettingsRequest.set:type_name -> reprise.api.v1.TopicConfig
-	25,  // 162: reprise.api.v1.AlterGroupConfigsRequest.set:type_name -> reprise.api.v1.TopicConfig
-	42,  // 163: reprise.api.v1.DescribeGroupConfigsResponse.groups:type_name -> reprise.api.v1.GroupConfigs
-	25,  // 164: reprise.api.v1.DescribeGroupConfigsResponse.defaults:type_name -> reprise.api.v1.TopicConfig
-	25,  // 165: reprise.api.v1.GroupConfigs.configs:type_name -> reprise.api.v1.TopicConfig
-	35,  // 166: reprise.api.v1.DescribeSettingsResponse.settings:type_name -> reprise.api.v1.Setting
-	20,  // 167: reprise.api.v1.AddPartitionsRequest.topic:type_name -> reprise.api.v1.TopicRef
-	29,  // 168: reprise.api.v1.AddPartitionsRequest.assignments:type_name -> reprise.api.v1.Assignment
-	20,  // 169: reprise.api.v1.ProduceRequest.topic:type_name -> reprise.api.v1.TopicRef
+	21,  // 148: reprise.api.v1.MetadataRequest.topics:type_name -> reprise.api.v1.TopicRef
+	24,  // 149: reprise.api.v1.MetadataResponse.nodes:type_name -> reprise.api.v1.NodeInfo
+	25,  // 150: reprise.api.v1.MetadataResponse.topics:type_name -> reprise.api.v1.TopicInfo
+	36,  // 151: reprise.api.v1.MetadataResponse.settings:type_name -> reprise.api.v1.Setting
+	27,  // 152: reprise.api.v1.TopicInfo.partitions:type_name -> reprise.api.v1.PartitionInfo
+	26,  // 153: reprise.api.v1.TopicInfo.configs:type_name -> reprise.api.v1.TopicConfig
+	28,  // 154: reprise.api.v1.PartitionInfo.replicas:type_name -> reprise.api.v1.ReplicaInfo
+	26,  // 155: reprise.api.v1.CreateTopicRequest.configs:type_name -> reprise.api.v1.TopicConfig
+	30,  // 156: reprise.api.v1.CreateTopicRequest.assignments:type_name -> reprise.api.v1.Assignment
+	26,  // 157: reprise.api.v1.CreateTopicResponse.configs:type_name -> reprise.api.v1.TopicConfig
+	21,  // 158: reprise.api.v1.DeleteTopicRequest.topic:type_name -> reprise.api.v1.TopicRef
+	21,  // 159: reprise.api.v1.AlterTopicRequest.topic:type_name -> reprise.api.v1.TopicRef
+	26,  // 160: reprise.api.v1.AlterTopicRequest.set:type_name -> reprise.api.v1.TopicConfig
+	26,  // 161: reprise.api.v1.AlterSettingsRequest.set:type_name -> reprise.api.v1.TopicConfig
+	26,  // 162: reprise.api.v1.AlterGroupConfigsRequest.set:type_name -> reprise.api.v1.TopicConfig
+	43,  // 163: reprise.api.v1.DescribeGroupConfigsResponse.groups:type_name -> reprise.api.v1.GroupConfigs
+	26,  // 164: reprise.api.v1.DescribeGroupConfigsResponse.defaults:type_name -> reprise.api.v1.TopicConfig
+	26,  // 165: reprise.api.v1.GroupConfigs.configs:type_name -> reprise.api.v1.TopicConfig
+	36,  // 166: reprise.api.v1.DescribeSettingsResponse.settings:type_name -> reprise.api.v1.Setting
+	21,  // 167: reprise.api.v1.AddPartitionsRequest.topic:type_name -> reprise.api.v1.TopicRef
+	30,  // 168: reprise.api.v1.AddPartitionsRequest.assignments:type_name -> reprise.api.v1.Assignment
+	21,  // 169: reprise.api.v1.ProduceRequest.topic:type_name -> reprise.api.v1.TopicRef
 	1,   // 170: reprise.api.v1.ProduceRequest.acks:type_name -> reprise.api.v1.Acks
-	146, // 171: reprise.api.v1.ProduceRequest.transactor:type_name -> reprise.api.v1.Transactor
+	148, // 171: reprise.api.v1.ProduceRequest.transactor:type_name -> reprise.api.v1.Transactor
 	2,   // 172: reprise.api.v1.ProduceRequest.precedence:type_name -> reprise.api.v1.Precedence
-	20,  // 173: reprise.api.v1.FetchRequest.topic:type_name -> reprise.api.v1.TopicRef
+	21,  // 173: reprise.api.v1.FetchRequest.topic:type_name -> reprise.api.v1.TopicRef
 	3,   // 174: reprise.api.v1.FetchRequest.isolation:type_name -> reprise.api.v1.Isolation
-	63,  // 175: reprise.api.v1.FetchResponse.aborted:type_name -> reprise.api.v1.AbortedTransaction
-	62,  // 176: reprise.api.v1.FetchResponse.bounds:type_name -> reprise.api.v1.LogBounds
-	52,  // 177: reprise.api.v1.FetchResponse.acquisition:type_name -> reprise.api.v1.Acquisition
-	203, // 178: reprise.api.v1.AcquireRequest.sources:type_name -> reprise.api.v1.AcquireRequest.Source
-	53,  // 179: reprise.api.v1.Acquisition.ranges:type_name -> reprise.api.v1.ShareRange
-	204, // 180: reprise.api.v1.Acquisition.refusals:type_name -> reprise.api.v1.Acquisition.Refusal
-	20,  // 181: reprise.api.v1.AcknowledgeRequest.topic:type_name -> reprise.api.v1.TopicRef
-	55,  // 182: reprise.api.v1.AcknowledgeRequest.acknowledgements:type_name -> reprise.api.v1.Acknowledgement
+	64,  // 175: reprise.api.v1.FetchResponse.aborted:type_name -> reprise.api.v1.AbortedTransaction
+	63,  // 176: reprise.api.v1.FetchResponse.bounds:type_name -> reprise.api.v1.LogBounds
+	53,  // 177: reprise.api.v1.FetchResponse.acquisition:type_name -> reprise.api.v1.Acquisition
+	205, // 178: reprise.api.v1.AcquireRequest.sources:type_name -> reprise.api.v1.AcquireRequest.Source
+	54,  // 179: reprise.api.v1.Acquisition.ranges:type_name -> reprise.api.v1.ShareRange
+	206, // 180: reprise.api.v1.Acquisition.refusals:type_name -> reprise.api.v1.Acquisition.Refusal
+	21,  // 181: reprise.api.v1.AcknowledgeRequest.topic:type_name -> reprise.api.v1.TopicRef
+	56,  // 182: reprise.api.v1.AcknowledgeRequest.acknowledgements:type_name -> reprise.api.v1.Acknowledgement
 	6,   // 183: reprise.api.v1.Acknowledgement.type:type_name -> reprise.api.v1.Acknowledgement.Type
-	20,  // 184: reprise.api.v1.DescribeSharesRequest.topic:type_name -> reprise.api.v1.TopicRef
-	59,  // 185: reprise.api.v1.DescribeSharesResponse.shares:type_name -> reprise.api.v1.ShareInfo
-	53,  // 186: reprise.api.v1.ShareInfo.ranges:type_name -> reprise.api.v1.ShareRange
-	20,  // 187: reprise.api.v1.AlterShareRequest.topic:type_name -> reprise.api.v1.TopicRef
-	53,  // 188: reprise.api.v1.AlterShareRequest.ranges:type_name -> reprise.api.v1.ShareRange
-	205, // 189: reprise.api.v1.AwaitRecordsRequest.positions:type_name -> reprise.api.v1.AwaitRecordsRequest.Position
+	21,  // 184: reprise.api.v1.DescribeSharesRequest.topic:type_name -> reprise.api.v1.TopicRef
+	60,  // 185: reprise.api.v1.DescribeSharesResponse.shares:type_name -> reprise.api.v1.ShareInfo
+	54,  // 186: reprise.api.v1.ShareInfo.ranges:type_name -> reprise.api.v1.ShareRange
+	21,  // 187: reprise.api.v1.AlterShareRequest.topic:type_name -> reprise.api.v1.TopicRef
+	54,  // 188: reprise.api.v1.AlterShareRequest.ranges:type_name -> reprise.api.v1.ShareRange
+	207, // 189: reprise.api.v1.AwaitRecordsRequest.positions:type_name -> reprise.api.v1.AwaitRecordsRequest.Position
 	3,   // 190: reprise.api.v1.AwaitRecordsRequest.isolation:type_name -> reprise.api.v1.Isolation
 	7,   // 191: reprise.api.v1.AwaitRecordsRequest.session:type_name -> reprise.api.v1.AwaitRecordsRequest.Session
-	206, // 192: reprise.api.v1.AwaitRecordsResponse.logs:type_name -> reprise.api.v1.AwaitRecordsResponse.Log
-	20,  // 193: reprise.api.v1.ListOffsetsRequest.topic:type_name -> reprise.api.v1.TopicRef
+	208, // 192: reprise.api.v1.AwaitRecordsResponse.logs:type_name -> reprise.api.v1.AwaitRecordsResponse.Log
+	21,  // 193: reprise.api.v1.ListOffsetsRequest.topic:type_name -> reprise.api.v1.TopicRef
 	4,   // 194: reprise.api.v1.ListOffsetsRequest.spec:type_name -> reprise.api.v1.OffsetSpec
 	3,   // 195: reprise.api.v1.ListOffsetsRequest.isolation:type_name -> reprise.api.v1.Isolation
-	62,  // 196: reprise.api.v1.ListOffsetsResponse.bounds:type_name -> reprise.api.v1.LogBounds
-	20,  // 197: reprise.api.v1.DeleteRecordsRequest.topic:type_name -> reprise.api.v1.TopicRef
-	20,  // 198: reprise.api.v1.RestoreRecordsRequest.topic:type_name -> reprise.api.v1.TopicRef
-	20,  // 199: reprise.api.v1.DescribeProducersRequest.topic:type_name -> reprise.api.v1.TopicRef
-	74,  // 200: reprise.api.v1.DescribeProducersResponse.producers:type_name -> reprise.api.v1.ProducerState
-	81,  // 201: reprise.api.v1.UpdateNodeResponse.addresses:type_name -> reprise.api.v1.NodeAddress
-	20,  // 202: reprise.api.v1.MoveReplicaRequest.topic:type_name -> reprise.api.v1.TopicRef
-	20,  // 203: reprise.api.v1.ReassignRequest.topic:type_name -> reprise.api.v1.TopicRef
-	29,  // 204: reprise.api.v1.ReassignRequest.target:type_name -> reprise.api.v1.Assignment
-	20,  // 205: reprise.api.v1.ElectLeaderRequest.topic:type_name -> reprise.api.v1.TopicRef
-	20,  // 206: reprise.api.v1.RecoverPartitionRequest.topic:type_name -> reprise.api.v1.TopicRef
-	96,  // 207: reprise.api.v1.RecoverPartitionRequest.plan:type_name -> reprise.api.v1.RecoveryPlan
-	96,  // 208: reprise.api.v1.RecoverPartitionResponse.plan:type_name -> reprise.api.v1.RecoveryPlan
-	155, // 209: reprise.api.v1.ResolveRequest.open:type_name -> reprise.api.v1.WriteMarkerRequest
-	103, // 210: reprise.api.v1.DescribeNodeResponse.groups:type_name -> reprise.api.v1.GroupStatus
-	81,  // 211: reprise.api.v1.DescribeNodeResponse.heard:type_name -> reprise.api.v1.NodeAddress
-	16,  // 212: reprise.api.v1.DescribeNodeResponse.dead_links:type_name -> reprise.api.v1.DeadLink
-	105, // 213: reprise.api.v1.GroupStatus.progress:type_name -> reprise.api.v1.PeerProgress
-	104, // 214: reprise.api.v1.GroupStatus.compaction:type_name -> reprise.api.v1.CompactionStatus
-	20,  // 215: reprise.api.v1.JoinGroupRequest.shard:type_name -> reprise.api.v1.TopicRef
-	5,   // 216: reprise.api.v1.JoinGroupRequest.assignor:type_name -> reprise.api.v1.Assignor
-	20,  // 217: reprise.api.v1.BeatRequest.shard:type_name -> reprise.api.v1.TopicRef
-	108, // 218: reprise.api.v1.BeatRequest.given:type_name -> reprise.api.v1.GroupPartition
-	108, // 219: reprise.api.v1.MembershipResponse.keeps:type_name -> reprise.api.v1.GroupPartition
-	108, // 220: reprise.api.v1.MembershipResponse.gives:type_name -> reprise.api.v1.GroupPartition
-	20,  // 221: reprise.api.v1.LeaveGroupRequest.shard:type_name -> reprise.api.v1.TopicRef
-	108, // 222: reprise.api.v1.GroupOffset.partition:type_name -> reprise.api.v1.GroupPartition
-	20,  // 223: reprise.api.v1.CommitOffsetsRequest.shard:type_name -> reprise.api.v1.TopicRef
-	114, // 224: reprise.api.v1.CommitOffsetsRequest.offsets:type_name -> reprise.api.v1.GroupOffset
-	130, // 225: reprise.api.v1.CommitOffsetsRequest.kafka:type_name -> reprise.api.v1.KafkaMember
-	146, // 226: reprise.api.v1.CommitOffsetsRequest.transactor:type_name -> reprise.api.v1.Transactor
-	20,  // 227: reprise.api.v1.FetchOffsetsRequest.shard:type_name -> reprise.api.v1.TopicRef
-	108, // 228: reprise.api.v1.FetchOffsetsRequest.partitions:type_name -> reprise.api.v1.GroupPartition
-	130, // 229: reprise.api.v1.FetchOffsetsRequest.kafka:type_name -> reprise.api.v1.KafkaMember
-	114, // 230: reprise.api.v1.FetchOffsetsResponse.offsets:type_name -> reprise.api.v1.GroupOffset
-	108, // 231: reprise.api.v1.FetchOffsetsResponse.staged:type_name -> reprise.api.v1.GroupPartition
-	20,  // 232: reprise.api.v1.ResetOffsetsRequest.shard:type_name -> reprise.api.v1.TopicRef
-	114, // 233: reprise.api.v1.ResetOffsetsRequest.offsets:type_name -> reprise.api.v1.GroupOffset
-	20,  // 234: reprise.api.v1.DeleteGroupRequest.shard:type_name -> reprise.api.v1.TopicRef
-	20,  // 235: reprise.api.v1.DescribeGroupRequest.shard:type_name -> reprise.api.v1.TopicRef
-	5,   // 236: reprise.api.v1.DescribeGroupResponse.assignor:type_name -> reprise.api.v1.Assignor
-	125, // 237: reprise.api.v1.DescribeGroupResponse.members:type_name -> reprise.api.v1.GroupMember
-	114, // 238: reprise.api.v1.DescribeGroupResponse.offsets:type_name -> reprise.api.v1.GroupOffset
-	129, // 239: reprise.api.v1.DescribeGroupResponse.mode:type_name -> reprise.api.v1.GroupMode
-	108, // 240: reprise.api.v1.GroupMember.keeps:type_name -> reprise.api.v1.GroupPartition
-	108, // 241: reprise.api.v1.GroupMember.gives:type_name -> reprise.api.v1.GroupPartition
-	108, // 242: reprise.api.v1.GroupMember.target:type_name -> reprise.api.v1.GroupPartition
-	132, // 243: reprise.api.v1.GroupMember.kafka:type_name -> reprise.api.v1.KafkaMemberInfo
-	20,  // 244: reprise.api.v1.ListGroupsRequest.shard:type_name -> reprise.api.v1.TopicRef
-	128, // 245: reprise.api.v1.ListGroupsResponse.groups:type_name -> reprise.api.v1.GroupSummary
-	129, // 246: reprise.api.v1.GroupSummary.mode:type_name -> reprise.api.v1.GroupMode
-	130, // 247: reprise.api.v1.KafkaMemberInfo.member:type_name -> reprise.api.v1.KafkaMember
-	131, // 248: reprise.api.v1.KafkaMemberInfo.client:type_name -> reprise.api.v1.KafkaClient
-	20,  // 249: reprise.api.v1.ClassicJoinRequest.shard:type_name -> reprise.api.v1.TopicRef
-	130, // 250: reprise.api.v1.ClassicJoinRequest.member:type_name -> reprise.api.v1.KafkaMember
-	8,   // 251: reprise.api.v1.ClassicJoinRequest.admission:type_name -> reprise.api.v1.ClassicJoinRequest.Admission
-	131, // 252: reprise.api.v1.ClassicJoinRequest.client:type_name -> reprise.api.v1.KafkaClient
-	133, // 253: reprise.api.v1.ClassicJoinRequest.protocols:type_name -> reprise.api.v1.NamedBytes
-	132, // 254: reprise.api.v1.ClassicJoinResponse.members:type_name -> reprise.api.v1.KafkaMemberInfo
-	20,  // 255: reprise.api.v1.ClassicSyncRequest.shard:type_name -> reprise.api.v1.TopicRef
-	130, // 256: reprise.api.v1.ClassicSyncRequest.member:type_name -> reprise.api.v1.KafkaMember
-	133, // 257: reprise.api.v1.ClassicSyncRequest.assignments:type_name -> reprise.api.v1.NamedBytes
-	20,  // 258: reprise.api.v1.ClassicBeatRequest.shard:type_name -> reprise.api.v1.TopicRef
-	130, // 259: reprise.api.v1.ClassicBeatRequest.member:type_name -> reprise.api.v1.KafkaMember
-	20,  // 260: reprise.api.v1.ConsumerBeatRequest.shard:type_name -> reprise.api.v1.TopicRef
-	130, // 261: reprise.api.v1.ConsumerBeatRequest.member:type_name -> reprise.api.v1.KafkaMember
-	131, // 262: reprise.api.v1.ConsumerBeatRequest.client:type_name -> reprise.api.v1.KafkaClient
-	5,   // 263: reprise.api.v1.ConsumerBeatRequest.assignor:type_name -> reprise.api.v1.Assignor
-	207, // 264: reprise.api.v1.ConsumerBeatRequest.names:type_name -> reprise.api.v1.ConsumerBeatRequest.Names
-	208, // 265: reprise.api.v1.ConsumerBeatRequest.pattern:type_name -> reprise.api.v1.ConsumerBeatRequest.Pattern
-	209, // 266: reprise.api.v1.ConsumerBeatRequest.owned:type_name -> reprise.api.v1.ConsumerBeatRequest.Owned
-	108, // 267: reprise.api.v1.ConsumerBeatResponse.keeps:type_name -> reprise.api.v1.GroupPartition
-	20,  // 268: reprise.api.v1.RemoveMembersRequest.shard:type_name -> reprise.api.v1.TopicRef
-	130, // 269: reprise.api.v1.RemoveMembersRequest.members:type_name -> reprise.api.v1.KafkaMember
-	0,   // 270: reprise.api.v1.RemoveMembersResponse.codes:type_name -> reprise.api.v1.Code
-	20,  // 271: reprise.api.v1.DeleteOffsetsRequest.shard:type_name -> reprise.api.v1.TopicRef
-	108, // 272: reprise.api.v1.DeleteOffsetsRequest.partitions:type_name -> reprise.api.v1.GroupPartition
-	20,  // 273: reprise.api.v1.InitTransactorRequest.shard:type_name -> reprise.api.v1.TopicRef
-	146, // 274: reprise.api.v1.InitTransactorRequest.transactor:type_name -> reprise.api.v1.Transactor
-	20,  // 275: reprise.api.v1.AddToTransactionRequest.shard:type_name -> reprise.api.v1.TopicRef
-	146, // 276: reprise.api.v1.AddToTransactionRequest.transactor:type_name -> reprise.api.v1.Transactor
-	108, // 277: reprise.api.v1.AddToTransactionRequest.partitions:type_name -> reprise.api.v1.GroupPartition
-	20,  // 278: reprise.api.v1.EndTransactionRequest.shard:type_name -> reprise.api.v1.TopicRef
-	146, // 279: reprise.api.v1.EndTransactionRequest.transactor:type_name -> reprise.api.v1.Transactor
-	146, // 280: reprise.api.v1.EnlistRequest.transactor:type_name -> reprise.api.v1.Transactor
-	108, // 281: reprise.api.v1.TransactionInfo.partitions:type_name -> reprise.api.v1.GroupPartition
-	20,  // 282: reprise.api.v1.PauseCommitsRequest.shard:type_name -> reprise.api.v1.TopicRef
-	160, // 283: reprise.api.v1.PauseCommitsRequest.resume:type_name -> reprise.api.v1.CommitPause
-	160, // 284: reprise.api.v1.PauseCommitsResponse.pause:type_name -> reprise.api.v1.CommitPause
-	20,  // 285: reprise.api.v1.ListTransactionsRequest.shard:type_name -> reprise.api.v1.TopicRef
-	157, // 286: reprise.api.v1.ListTransactionsResponse.transactions:type_name -> reprise.api.v1.TransactionInfo
-	20,  // 287: reprise.api.v1.DescribeTransactionRequest.shard:type_name -> reprise.api.v1.TopicRef
-	157, // 288: reprise.api.v1.DescribeTransactionResponse.transaction:type_name -> reprise.api.v1.TransactionInfo
-	20,  // 289: reprise.api.v1.AbortTransactionRequest.shard:type_name -> reprise.api.v1.TopicRef
-	169, // 290: reprise.api.v1.PutUserRequest.credential:type_name -> reprise.api.v1.ScramCredential
-	169, // 291: reprise.api.v1.PutUserRequest.credential_sha512:type_name -> reprise.api.v1.ScramCredential
-	169, // 292: reprise.api.v1.AlterCredentialRequest.credential:type_name -> reprise.api.v1.ScramCredential
-	10,  // 293: reprise.api.v1.AuthorizeRequest.resource:type_name -> reprise.api.v1.Acl.Resource
-	9,   // 294: reprise.api.v1.AuthorizeRequest.operation:type_name -> reprise.api.v1.Acl.Operation
-	178, // 295: reprise.api.v1.AuthorizeResponse.resources:type_name -> reprise.api.v1.Authorized
-	10,  // 296: reprise.api.v1.Authorized.resource:type_name -> reprise.api.v1.Acl.Resource
-	9,   // 297: reprise.api.v1.Authorized.operations:type_name -> reprise.api.v1.Acl.Operation
-	183, // 298: reprise.api.v1.DescribeUsersResponse.users:type_name -> reprise.api.v1.UserInfo
-	169, // 299: reprise.api.v1.UserInfo.credential:type_name -> reprise.api.v1.ScramCredential
-	169, // 300: reprise.api.v1.UserInfo.credential_sha512:type_name -> reprise.api.v1.ScramCredential
-	9,   // 301: reprise.api.v1.Acl.operation:type_name -> reprise.api.v1.Acl.Operation
-	10,  // 302: reprise.api.v1.Acl.resource:type_name -> reprise.api.v1.Acl.Resource
-	11,  // 303: reprise.api.v1.Acl.pattern:type_name -> reprise.api.v1.Acl.Pattern
-	12,  // 304: reprise.api.v1.Acl.permission:type_name -> reprise.api.v1.Acl.Permission
-	184, // 305: reprise.api.v1.CreateAclsRequest.acls:type_name -> reprise.api.v1.Acl
-	184, // 306: reprise.api.v1.DeleteAclsRequest.filters:type_name -> reprise.api.v1.Acl
-	184, // 307: reprise.api.v1.DeleteAclsResponse.deleted:type_name -> reprise.api.v1.Acl
-	184, // 308: reprise.api.v1.DescribeAclsRequest.filter:type_name -> reprise.api.v1.Acl
-	184, // 309: reprise.api.v1.DescribeAclsResponse.acls:type_name -> reprise.api.v1.Acl
-	194, // 310: reprise.api.v1.PeerBatch.raft:type_name -> reprise.api.v1.RaftMessage
-	195, // 311: reprise.api.v1.PeerBatch.leaders:type_name -> reprise.api.v1.LeaderHint
-	193, // 312: reprise.api.v1.PeerBatch.parts:type_name -> reprise.api.v1.EntryPart
-	192, // 313: reprise.api.v1.PeerBatch.disk:type_name -> reprise.api.v1.DiskSpeed
-	194, // 314: reprise.api.v1.EntryPart.append:type_name -> reprise.api.v1.RaftMessage
-	196, // 315: reprise.api.v1.AlterQuotasRequest.quotas:type_name -> reprise.api.v1.Quota
-	196, // 316: reprise.api.v1.DescribeQuotasResponse.quotas:type_name -> reprise.api.v1.Quota
-	20,  // 317: reprise.api.v1.AcquireRequest.Source.topic:type_name -> reprise.api.v1.TopicRef
-	19,  // 318: reprise.api.v1.Acquisition.Refusal.error:type_name -> reprise.api.v1.Error
-	20,  // 319: reprise.api.v1.AwaitRecordsRequest.Position.topic:type_name -> reprise.api.v1.TopicRef
-	108, // 320: reprise.api.v1.ConsumerBeatRequest.Owned.partitions:type_name -> reprise.api.v1.GroupPartition
-	321, // [321:321] is the sub-list for method output_type
-	321, // [321:321] is the sub-list for method input_type
-	321, // [321:321] is the sub-list for extension type_name
-	321, // [321:321] is the sub-list for extension extendee
-	0,   // [0:321] is the sub-list for field type_name
+	63,  // 196: reprise.api.v1.ListOffsetsResponse.bounds:type_name -> reprise.api.v1.LogBounds
+	21,  // 197: reprise.api.v1.DeleteRecordsRequest.topic:type_name -> reprise.api.v1.TopicRef
+	21,  // 198: reprise.api.v1.RestoreRecordsRequest.topic:type_name -> reprise.api.v1.TopicRef
+	21,  // 199: reprise.api.v1.DescribeProducersRequest.topic:type_name -> reprise.api.v1.TopicRef
+	75,  // 200: reprise.api.v1.DescribeProducersResponse.producers:type_name -> reprise.api.v1.ProducerState
+	82,  // 201: reprise.api.v1.UpdateNodeResponse.addresses:type_name -> reprise.api.v1.NodeAddress
+	21,  // 202: reprise.api.v1.MoveReplicaRequest.topic:type_name -> reprise.api.v1.TopicRef
+	21,  // 203: reprise.api.v1.ReassignRequest.topic:type_name -> reprise.api.v1.TopicRef
+	30,  // 204: reprise.api.v1.ReassignRequest.target:type_name -> reprise.api.v1.Assignment
+	21,  // 205: reprise.api.v1.ElectLeaderRequest.topic:type_name -> reprise.api.v1.TopicRef
+	21,  // 206: reprise.api.v1.RecoverPartitionRequest.topic:type_name -> reprise.api.v1.TopicRef
+	97,  // 207: reprise.api.v1.RecoverPartitionRequest.plan:type_name -> reprise.api.v1.RecoveryPlan
+	97,  // 208: reprise.api.v1.RecoverPartitionResponse.plan:type_name -> reprise.api.v1.RecoveryPlan
+	157, // 209: reprise.api.v1.ResolveRequest.open:type_name -> reprise.api.v1.WriteMarkerRequest
+	105, // 210: reprise.api.v1.DescribeNodeResponse.groups:type_name -> reprise.api.v1.GroupStatus
+	82,  // 211: reprise.api.v1.DescribeNodeResponse.heard:type_name -> reprise.api.v1.NodeAddress
+	17,  // 212: reprise.api.v1.DescribeNodeResponse.dead_links:type_name -> reprise.api.v1.DeadLink
+	104, // 213: reprise.api.v1.DescribeNodeResponse.disk:type_name -> reprise.api.v1.DiskHealth
+	8,   // 214: reprise.api.v1.DiskHealth.state:type_name -> reprise.api.v1.DiskHealth.State
+	107, // 215: reprise.api.v1.GroupStatus.progress:type_name -> reprise.api.v1.PeerProgress
+	106, // 216: reprise.api.v1.GroupStatus.compaction:type_name -> reprise.api.v1.CompactionStatus
+	21,  // 217: reprise.api.v1.JoinGroupRequest.shard:type_name -> reprise.api.v1.TopicRef
+	5,   // 218: reprise.api.v1.JoinGroupRequest.assignor:type_name -> reprise.api.v1.Assignor
+	21,  // 219: reprise.api.v1.BeatRequest.shard:type_name -> reprise.api.v1.TopicRef
+	110, // 220: reprise.api.v1.BeatRequest.given:type_name -> reprise.api.v1.GroupPartition
+	110, // 221: reprise.api.v1.MembershipResponse.keeps:type_name -> reprise.api.v1.GroupPartition
+	110, // 222: reprise.api.v1.MembershipResponse.gives:type_name -> reprise.api.v1.GroupPartition
+	21,  // 223: reprise.api.v1.LeaveGroupRequest.shard:type_name -> reprise.api.v1.TopicRef
+	110, // 224: reprise.api.v1.GroupOffset.partition:type_name -> reprise.api.v1.GroupPartition
+	21,  // 225: reprise.api.v1.CommitOffsetsRequest.shard:type_name -> reprise.api.v1.TopicRef
+	116, // 226: reprise.api.v1.CommitOffsetsRequest.offsets:type_name -> reprise.api.v1.GroupOffset
+	132, // 227: reprise.api.v1.CommitOffsetsRequest.kafka:type_name -> reprise.api.v1.KafkaMember
+	148, // 228: reprise.api.v1.CommitOffsetsRequest.transactor:type_name -> reprise.api.v1.Transactor
+	21,  // 229: reprise.api.v1.FetchOffsetsRequest.shard:type_name -> reprise.api.v1.TopicRef
+	110, // 230: reprise.api.v1.FetchOffsetsRequest.partitions:type_name -> reprise.api.v1.GroupPartition
+	132, // 231: reprise.api.v1.FetchOffsetsRequest.kafka:type_name -> reprise.api.v1.KafkaMember
+	116, // 232: reprise.api.v1.FetchOffsetsResponse.offsets:type_name -> reprise.api.v1.GroupOffset
+	110, // 233: reprise.api.v1.FetchOffsetsResponse.staged:type_name -> reprise.api.v1.GroupPartition
+	21,  // 234: reprise.api.v1.ResetOffsetsRequest.shard:type_name -> reprise.api.v1.TopicRef
+	116, // 235: reprise.api.v1.ResetOffsetsRequest.offsets:type_name -> reprise.api.v1.GroupOffset
+	21,  // 236: reprise.api.v1.DeleteGroupRequest.shard:type_name -> reprise.api.v1.TopicRef
+	21,  // 237: reprise.api.v1.DescribeGroupRequest.shard:type_name -> reprise.api.v1.TopicRef
+	5,   // 238: reprise.api.v1.DescribeGroupResponse.assignor:type_name -> reprise.api.v1.Assignor
+	127, // 239: reprise.api.v1.DescribeGroupResponse.members:type_name -> reprise.api.v1.GroupMember
+	116, // 240: reprise.api.v1.DescribeGroupResponse.offsets:type_name -> reprise.api.v1.GroupOffset
+	131, // 241: reprise.api.v1.DescribeGroupResponse.mode:type_name -> reprise.api.v1.GroupMode
+	110, // 242: reprise.api.v1.GroupMember.keeps:type_name -> reprise.api.v1.GroupPartition
+	110, // 243: reprise.api.v1.GroupMember.gives:type_name -> reprise.api.v1.GroupPartition
+	110, // 244: reprise.api.v1.GroupMember.target:type_name -> reprise.api.v1.GroupPartition
+	134, // 245: reprise.api.v1.GroupMember.kafka:type_name -> reprise.api.v1.KafkaMemberInfo
+	21,  // 246: reprise.api.v1.ListGroupsRequest.shard:type_name -> reprise.api.v1.TopicRef
+	130, // 247: reprise.api.v1.ListGroupsResponse.groups:type_name -> reprise.api.v1.GroupSummary
+	131, // 248: reprise.api.v1.GroupSummary.mode:type_name -> reprise.api.v1.GroupMode
+	132, // 249: reprise.api.v1.KafkaMemberInfo.member:type_name -> reprise.api.v1.KafkaMember
+	133, // 250: reprise.api.v1.KafkaMemberInfo.client:type_name -> reprise.api.v1.KafkaClient
+	21,  // 251: reprise.api.v1.ClassicJoinRequest.shard:type_name -> reprise.api.v1.TopicRef
+	132, // 252: reprise.api.v1.ClassicJoinRequest.member:type_name -> reprise.api.v1.KafkaMember
+	9,   // 253: reprise.api.v1.ClassicJoinRequest.admission:type_name -> reprise.api.v1.ClassicJoinRequest.Admission
+	133, // 254: reprise.api.v1.ClassicJoinRequest.client:type_name -> reprise.api.v1.KafkaClient
+	135, // 255: reprise.api.v1.ClassicJoinRequest.protocols:type_name -> reprise.api.v1.NamedBytes
+	134, // 256: reprise.api.v1.ClassicJoinResponse.members:type_name -> reprise.api.v1.KafkaMemberInfo
+	21,  // 257: reprise.api.v1.ClassicSyncRequest.shard:type_name -> reprise.api.v1.TopicRef
+	132, // 258: reprise.api.v1.ClassicSyncRequest.member:type_name -> reprise.api.v1.KafkaMember
+	135, // 259: reprise.api.v1.ClassicSyncRequest.assignments:type_name -> reprise.api.v1.NamedBytes
+	21,  // 260: reprise.api.v1.ClassicBeatRequest.shard:type_name -> reprise.api.v1.TopicRef
+	132, // 261: reprise.api.v1.ClassicBeatRequest.member:type_name -> reprise.api.v1.KafkaMember
+	21,  // 262: reprise.api.v1.ConsumerBeatRequest.shard:type_name -> reprise.api.v1.TopicRef
+	132, // 263: reprise.api.v1.ConsumerBeatRequest.member:type_name -> reprise.api.v1.KafkaMember
+	133, // 264: reprise.api.v1.ConsumerBeatRequest.client:type_name -> reprise.api.v1.KafkaClient
+	5,   // 265: reprise.api.v1.ConsumerBeatRequest.assignor:type_name -> reprise.api.v1.Assignor
+	209, // 266: reprise.api.v1.ConsumerBeatRequest.names:type_name -> reprise.api.v1.ConsumerBeatRequest.Names
+	210, // 267: reprise.api.v1.ConsumerBeatRequest.pattern:type_name -> reprise.api.v1.ConsumerBeatRequest.Pattern
+	211, // 268: reprise.api.v1.ConsumerBeatRequest.owned:type_name -> reprise.api.v1.ConsumerBeatRequest.Owned
+	110, // 269: reprise.api.v1.ConsumerBeatResponse.keeps:type_name -> reprise.api.v1.GroupPartition
+	21,  // 270: reprise.api.v1.RemoveMembersRequest.shard:type_name -> reprise.api.v1.TopicRef
+	132, // 271: reprise.api.v1.RemoveMembersRequest.members:type_name -> reprise.api.v1.KafkaMember
+	0,   // 272: reprise.api.v1.RemoveMembersResponse.codes:type_name -> reprise.api.v1.Code
+	21,  // 273: reprise.api.v1.DeleteOffsetsRequest.shard:type_name -> reprise.api.v1.TopicRef
+	110, // 274: reprise.api.v1.DeleteOffsetsRequest.partitions:type_name -> reprise.api.v1.GroupPartition
+	21,  // 275: reprise.api.v1.InitTransactorRequest.shard:type_name -> reprise.api.v1.TopicRef
+	148, // 276: reprise.api.v1.InitTransactorRequest.transactor:type_name -> reprise.api.v1.Transactor
+	21,  // 277: reprise.api.v1.AddToTransactionRequest.shard:type_name -> reprise.api.v1.TopicRef
+	148, // 278: reprise.api.v1.AddToTransactionRequest.transactor:type_name -> reprise.api.v1.Transactor
+	110, // 279: reprise.api.v1.AddToTransactionRequest.partitions:type_name -> reprise.api.v1.GroupPartition
+	21,  // 280: reprise.api.v1.EndTransactionRequest.shard:type_name -> reprise.api.v1.TopicRef
+	148, // 281: reprise.api.v1.EndTransactionRequest.transactor:type_name -> reprise.api.v1.Transactor
+	148, // 282: reprise.api.v1.EnlistRequest.transactor:type_name -> reprise.api.v1.Transactor
+	110, // 283: reprise.api.v1.TransactionInfo.partitions:type_name -> reprise.api.v1.GroupPartition
+	21,  // 284: reprise.api.v1.PauseCommitsRequest.shard:type_name -> reprise.api.v1.TopicRef
+	162, // 285: reprise.api.v1.PauseCommitsRequest.resume:type_name -> reprise.api.v1.CommitPause
+	162, // 286: reprise.api.v1.PauseCommitsResponse.pause:type_name -> reprise.api.v1.CommitPause
+	21,  // 287: reprise.api.v1.ListTransactionsRequest.shard:type_name -> reprise.api.v1.TopicRef
+	159, // 288: reprise.api.v1.ListTransactionsResponse.transactions:type_name -> reprise.api.v1.TransactionInfo
+	21,  // 289: reprise.api.v1.DescribeTransactionRequest.shard:type_name -> reprise.api.v1.TopicRef
+	159, // 290: reprise.api.v1.DescribeTransactionResponse.transaction:type_name -> reprise.api.v1.TransactionInfo
+	21,  // 291: reprise.api.v1.AbortTransactionRequest.shard:type_name -> reprise.api.v1.TopicRef
+	171, // 292: reprise.api.v1.PutUserRequest.credential:type_name -> reprise.api.v1.ScramCredential
+	171, // 293: reprise.api.v1.PutUserRequest.credential_sha512:type_name -> reprise.api.v1.ScramCredential
+	171, // 294: reprise.api.v1.AlterCredentialRequest.credential:type_name -> reprise.api.v1.ScramCredential
+	11,  // 295: reprise.api.v1.AuthorizeRequest.resource:type_name -> reprise.api.v1.Acl.Resource
+	10,  // 296: reprise.api.v1.AuthorizeRequest.operation:type_name -> reprise.api.v1.Acl.Operation
+	180, // 297: reprise.api.v1.AuthorizeResponse.resources:type_name -> reprise.api.v1.Authorized
+	11,  // 298: reprise.api.v1.Authorized.resource:type_name -> reprise.api.v1.Acl.Resource
+	10,  // 299: reprise.api.v1.Authorized.operations:type_name -> reprise.api.v1.Acl.Operation
+	185, // 300: reprise.api.v1.DescribeUsersResponse.users:type_name -> reprise.api.v1.UserInfo
+	171, // 301: reprise.api.v1.UserInfo.credential:type_name -> reprise.api.v1.ScramCredential
+	171, // 302: reprise.api.v1.UserInfo.credential_sha512:type_name -> reprise.api.v1.ScramCredential
+	10,  // 303: reprise.api.v1.Acl.operation:type_name -> reprise.api.v1.Acl.Operation
+	11,  // 304: reprise.api.v1.Acl.resource:type_name -> reprise.api.v1.Acl.Resource
+	12,  // 305: reprise.api.v1.Acl.pattern:type_name -> reprise.api.v1.Acl.Pattern
+	13,  // 306: reprise.api.v1.Acl.permission:type_name -> reprise.api.v1.Acl.Permission
+	186, // 307: reprise.api.v1.CreateAclsRequest.acls:type_name -> reprise.api.v1.Acl
+	186, // 308: reprise.api.v1.DeleteAclsRequest.filters:type_name -> reprise.api.v1.Acl
+	186, // 309: reprise.api.v1.DeleteAclsResponse.deleted:type_name -> reprise.api.v1.Acl
+	186, // 310: reprise.api.v1.DescribeAclsRequest.filter:type_name -> reprise.api.v1.Acl
+	186, // 311: reprise.api.v1.DescribeAclsResponse.acls:type_name -> reprise.api.v1.Acl
+	196, // 312: reprise.api.v1.PeerBatch.raft:type_name -> reprise.api.v1.RaftMessage
+	197, // 313: reprise.api.v1.PeerBatch.leaders:type_name -> reprise.api.v1.LeaderHint
+	195, // 314: reprise.api.v1.PeerBatch.parts:type_name -> reprise.api.v1.EntryPart
+	194, // 315: reprise.api.v1.PeerBatch.disk:type_name -> reprise.api.v1.DiskSpeed
+	196, // 316: reprise.api.v1.EntryPart.append:type_name -> reprise.api.v1.RaftMessage
+	198, // 317: reprise.api.v1.AlterQuotasRequest.quotas:type_name -> reprise.api.v1.Quota
+	198, // 318: reprise.api.v1.DescribeQuotasResponse.quotas:type_name -> reprise.api.v1.Quota
+	21,  // 319: reprise.api.v1.AcquireRequest.Source.topic:type_name -> reprise.api.v1.TopicRef
+	20,  // 320: reprise.api.v1.Acquisition.Refusal.error:type_name -> reprise.api.v1.Error
+	21,  // 321: reprise.api.v1.AwaitRecordsRequest.Position.topic:type_name -> reprise.api.v1.TopicRef
+	110, // 322: reprise.api.v1.ConsumerBeatRequest.Owned.partitions:type_name -> reprise.api.v1.GroupPartition
+	323, // [323:323] is the sub-list for method output_type
+	323, // [323:323] is the sub-list for method input_type
+	323, // [323:323] is the sub-list for extension type_name
+	323, // [323:323] is the sub-list for extension extendee
+	0,   // [0:323] is the sub-list for field type_name
 }
 
 func init() { file_broker_api_api_proto_init() }
@@ -18605,20 +18771,20 @@ func file_broker_api_api_proto_init() {
 	}
 	file_broker_api_api_proto_msgTypes[37].OneofWrappers = []any{}
 	file_broker_api_api_proto_msgTypes[61].OneofWrappers = []any{}
-	file_broker_api_api_proto_msgTypes[90].OneofWrappers = []any{}
-	file_broker_api_api_proto_msgTypes[92].OneofWrappers = []any{}
-	file_broker_api_api_proto_msgTypes[101].OneofWrappers = []any{}
-	file_broker_api_api_proto_msgTypes[127].OneofWrappers = []any{}
-	file_broker_api_api_proto_msgTypes[183].OneofWrappers = []any{}
-	file_broker_api_api_proto_msgTypes[192].OneofWrappers = []any{}
+	file_broker_api_api_proto_msgTypes[91].OneofWrappers = []any{}
+	file_broker_api_api_proto_msgTypes[93].OneofWrappers = []any{}
+	file_broker_api_api_proto_msgTypes[102].OneofWrappers = []any{}
+	file_broker_api_api_proto_msgTypes[128].OneofWrappers = []any{}
+	file_broker_api_api_proto_msgTypes[184].OneofWrappers = []any{}
 	file_broker_api_api_proto_msgTypes[193].OneofWrappers = []any{}
+	file_broker_api_api_proto_msgTypes[194].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_broker_api_api_proto_rawDesc), len(file_broker_api_api_proto_rawDesc)),
-			NumEnums:      13,
-			NumMessages:   197,
+			NumEnums:      14,
+			NumMessages:   198,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -19,24 +20,69 @@ import (
 // long-lived connections would report a failed renewal only at the next connection.
 const renewalPause = 2 * time.Second
 
+// renewalPatience is how long a connection waits for the TLS files to be read.
+const renewalPatience = time.Second
+
 // renewed provides credentials from TLS files. It reads the files again for each connection.
 type renewed struct {
 	files TLS
-	mu    sync.Mutex
-	log   *slog.Logger
+	// reading is held while the files are read, and mu never is, because their disk may hang.
+	reading sync.Mutex
+	// overdue counts the readings that have outlasted renewalPatience, and have not ended.
+	overdue atomic.Int32
+
+	mu  sync.Mutex
+	log *slog.Logger
 	// last is the configuration in effect.
 	last *loadedTLS
 	// said is the trouble that was logged last, "" if there is none.
 	said string
 }
 
-// currentConfig reads the files, and returns the configuration in effect. Files with a flaw take
-// effect only if the former ones have a flaw too. Each change is logged once.
+// currentConfig reads the files, and returns the configuration in effect. While their disk hangs, the
+// former configuration stays in effect, so that the operator can still ask the node what is wrong.
 func (r *renewed) currentConfig() *tls.Config {
+	if r.overdue.Load() == 0 {
+		r.awaitRenewal()
+	}
+	return r.inEffect().Config
+}
+
+func (r *renewed) inEffect() *loadedTLS {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	former, now := r.last, time.Now()
+	return r.last
+}
+
+// awaitRenewal runs renew, and waits for it for at most renewalPatience.
+func (r *renewed) awaitRenewal() {
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		r.renew()
+	}()
+	select {
+	case <-done:
+	case <-time.After(renewalPatience):
+		r.overdue.Add(1)
+		go func() {
+			<-done
+			r.overdue.Add(-1)
+		}()
+	}
+}
+
+// renew reads the files. Files with a flaw take effect only if the former ones have a flaw too. Each
+// change is logged once.
+func (r *renewed) renew() {
+	r.reading.Lock()
+	defer r.reading.Unlock()
+	former := r.inEffect()
 	next, err := r.files.load(former)
+
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	now := time.Now()
 	if err == nil {
 		if err = r.files.flaw(next, now); err == nil || r.files.flaw(former, now) != nil {
 			r.last = next
@@ -55,7 +101,6 @@ func (r *renewed) currentConfig() *tls.Config {
 	default:
 		r.log.Warn("new TLS files cannot be used, so the former ones stay in use", "error", err)
 	}
-	return r.last.Config
 }
 
 // LogRenewalsTo logs when the client's TLS files are replaced, and when they cannot be used. A nil

@@ -22,6 +22,8 @@ var (
 	freeDesc    = prometheus.NewDesc("reprise_disk_free_bytes", "Free space on the disk of the node's data.", nil, nil)
 	usedDesc    = prometheus.NewDesc("reprise_disk_used_bytes", "Size of the node's journal and segments.", nil, nil)
 	reserveDesc = prometheus.NewDesc("reprise_disk_reserve_bytes", "Free space below which the node refuses new records.", nil, nil)
+	slowDesc    = prometheus.NewDesc("reprise_disk_slow", "1 while the node finds its disk slow or hanging, as 'cluster status' shows.", nil, nil)
+	waitDesc    = prometheus.NewDesc("reprise_disk_wait_seconds", "Age of the oldest call to the file system that has not returned, by kind; 0 without one.", []string{"call"}, nil)
 
 	// The label is not named cluster, because many Prometheus setups give their targets one of that name.
 	perCluster          = []string{"cluster_id"}
@@ -85,7 +87,7 @@ func (c *nodeCollector) Describe(out chan<- *prometheus.Desc) {
 		groupsDesc, membersDesc, generationDesc, groupLagDesc, groupUnseenDesc, kafkaConnectionsDesc, kafkaHeldDesc, kafkaCoalescingDesc,
 		transactionsDesc, oldestDesc, cleanDesc, dirtyDesc, stalledDesc, usedDesc, reserveDesc, connectionsDesc, expiryDesc,
 		nodesDesc, downDesc, partitionsDesc, leaderlessDesc, underReplicatedDesc, producedDesc, fetchedDesc, followerDesc, sizeDesc,
-		quotaBytesDesc, throttledDesc, shareLagDesc, shareFlightDesc, shareRecordsDesc,
+		quotaBytesDesc, throttledDesc, shareLagDesc, shareFlightDesc, shareRecordsDesc, slowDesc, waitDesc,
 	} {
 		out <- d
 	}
@@ -101,6 +103,11 @@ func (c *nodeCollector) Collect(out chan<- prometheus.Metric) {
 	gauge(infoDesc, 1, c.server.version, v.cluster, v.node)
 	gauge(freeDesc, float64(c.server.disk.Free()))
 	gauge(reserveDesc, float64(c.server.reserve))
+	gauge(slowDesc, boolValue(v.diskSlow))
+	waits := c.server.calls.waits()
+	for _, kind := range callKinds {
+		gauge(waitDesc, waits[kind].Seconds(), kind)
+	}
 	c.collectNetwork(gauge)
 	if v.serves {
 		collectCluster(gauge, v.cluster, v.health)
@@ -234,6 +241,7 @@ type view struct {
 	level         api.Level
 	health        broker.ClusterView
 	diskBytes     int64
+	diskSlow      bool
 	topics        []broker.TopicView
 	quotas        []broker.QuotaView
 	partitions    []broker.PartitionView

@@ -8,6 +8,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
+	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/rpc"
 )
 
@@ -97,6 +98,7 @@ func (s *Server) view() (v view) {
 	s.driver.Do(func() {
 		cluster, id := s.node.Identity()
 		v.serves, v.cluster, v.node = s.node.Node.Serves(), cluster, strconv.FormatUint(uint64(id), 10)
+		v.diskSlow = s.node.DiskHealth().GetState() != api.DiskHealth_WELL
 		if v.serves {
 			v.partitions, v.groups = s.node.Partitions(), s.node.ConsumerGroups()
 			v.transactions, v.oldestTransaction = s.node.OpenTransactions()

@@ -7,7 +7,6 @@ import (
 	"github.com/prometheus/client_golang/prometheus/collectors"
 
 	"github.com/reprise-mq/reprise/broker/api"
-	"github.com/reprise-mq/reprise/broker/osenv"
 	"github.com/reprise-mq/reprise/broker/rpc"
 	"github.com/reprise-mq/reprise/broker/trace"
 )
@@ -19,6 +18,7 @@ type metrics struct {
 	errors   *prometheus.CounterVec
 	took     *prometheus.HistogramVec
 	syncs    prometheus.Histogram
+	reads    prometheus.Histogram
 	events   *prometheus.CounterVec
 	busy     prometheus.Counter
 	steps    prometheus.Histogram
@@ -53,6 +53,9 @@ func newMetrics(s *Server) *metrics {
 		syncs: prometheus.NewHistogram(prometheus.HistogramOpts{
 			Name: "reprise_disk_sync_duration_seconds", Buckets: seconds, Help: "Time that the disk takes for a sync of a file or folder.",
 		}),
+		reads: prometheus.NewHistogram(prometheus.HistogramOpts{
+			Name: "reprise_disk_read_duration_seconds", Buckets: seconds, Help: "Time that a read of a file takes, from the page cache or the disk.",
+		}),
 		events: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "reprise_events_total", Help: "Events of the node, by name: those of its log, and rare paths taken.",
 		}, []string{"event"}),
@@ -64,7 +67,7 @@ func newMetrics(s *Server) *metrics {
 			Help: "Time that the event loop takes to handle all events that were waiting. New events wait meanwhile.",
 		}),
 	}
-	m.registry.MustRegister(m.requests, m.errors, m.took, m.syncs, m.events, m.busy, m.steps, &nodeCollector{s},
+	m.registry.MustRegister(m.requests, m.errors, m.took, m.syncs, m.reads, m.events, m.busy, m.steps, &nodeCollector{s},
 		collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	m.startAtZero()
 	return m
@@ -114,37 +117,3 @@ func (m *metrics) count(sink trace.Sink) trace.Sink {
 		sink(e)
 	}
 }
-
-// timedFS is a file system that measures how long syncs take.
-type timedFS struct {
-	osenv.FS
-	syncs prometheus.Observer
-}
-
-// Open implements osenv.FS.
-func (t timedFS) Open(name string, create bool) (osenv.File, int64, error) {
-	f, size, err := t.FS.Open(name, create)
-	if err != nil {
-		return nil, 0, err
-	}
-	return timedFile{f, t.syncs}, size, nil
-}
-
-// SyncFolder implements osenv.FS.
-func (t timedFS) SyncFolder(name string) error {
-	defer observe(t.syncs, time.Now())
-	return t.FS.SyncFolder(name)
-}
-
-type timedFile struct {
-	osenv.File
-	syncs prometheus.Observer
-}
-
-// Sync implements osenv.File.
-func (t timedFile) Sync() error {
-	defer observe(t.syncs, time.Now())
-	return t.File.Sync()
-}
-
-func observe(o prometheus.Observer, since time.Time) { o.Observe(time.Since(since).Seconds()) }

@@ -92,6 +92,7 @@ type Server struct {
 	address string
 	folder  *osenv.Folder
 	disk    *osenv.Disk
+	calls   *diskCalls
 	driver  *osenv.Driver
 	network *rpc.Network
 	kafka   *kafkaserver.Server
@@ -174,6 +175,7 @@ func Start(cfg Config) (*Server, error) {
 		Node: broker.New(cfg.Node, broker.World{
 			Clock: s.driver.Clock(), Disk: s.disk, Network: publishing{s.network, s}, Lender: s.network, Accepts: s.network.Accepts,
 			Workers: s.driver.Workers(), NewCodecs: allCodecs, Random: prng.New(seed()), Trace: s.metrics.count(eventlog.New(cfg.Log)),
+			OldestCall: s.calls.oldest,
 		}),
 		failed: make(chan struct{}), done: make(chan struct{}), access: &s.access,
 	}
@@ -211,7 +213,8 @@ func (s *Server) failOn(err error) {
 
 // openDisk sets up s.disk, through which the node accesses its data folder.
 func (s *Server) openDisk(cfg *Config) {
-	var fs osenv.FS = timedFS{s.folder, s.metrics.syncs}
+	s.calls = &diskCalls{syncs: s.metrics.syncs, reads: s.metrics.reads}
+	var fs osenv.FS = s.folder
 	if cfg.Disk != nil {
 		fs = cfg.Disk(fs)
 	}
@@ -219,7 +222,7 @@ func (s *Server) openDisk(cfg *Config) {
 	if free == nil {
 		free = s.folder.Free
 	}
-	s.disk = osenv.NewDisk(fs, free, s.driver)
+	s.disk = osenv.NewDisk(timedFS{below: fs, calls: s.calls}, s.calls.timedFree(free), s.driver)
 	s.disk.TellShortage(s.shortOfFiles)
 	s.disk.TellDenied(s.failOn)
 	if _, err := free(); err != nil && cfg.Node.ReserveBytes > 0 {

@@ -243,13 +243,16 @@ func (w *nodeReports) viewMeta(m *api.MetadataResponse, confirmed bool) metaView
 	}
 	q := w.group(uint64(api.MetaGroup), nodeOf)
 	v := metaView{Voters: q.voters, Answer: q.answer, behind: q.behind}
-	if confirmed {
+	switch {
+	case confirmed:
 		q.leader = cmp.Or(q.leader, m.MetaLeader)
-		v.Leader, v.State = q.leader, q.health()
-	} else {
+	case q.majority && w.nodes[q.leader] != nil && w.anyDiskLags():
+		// A quorum read waits for syncs, so its absence is no reason to doubt a leader that answers.
+	default:
 		q.leader = 0
-		v.State = q.health()
 	}
+	v.Leader = q.leader
+	v.State = q.health()
 	if confirmed && !v.State.serves() {
 		v.State = degraded
 	}
@@ -266,6 +269,7 @@ func (w *nodeReports) viewNode(node *api.NodeInfo, metaLeader uint64) nodeView {
 	}
 	n.Answers, n.Version, n.HighestLevel, n.LowSpace = true, t.node.Version, t.node.HighestLevel, t.node.LowSpace
 	n.CutOff = t.known.GetCutOff()
+	n.Disk = viewDisk(t.node.Disk)
 	if other := w.at(node.Address); other == nil || other.node.GetNodeId() != node.Id || other.node.GetClusterId() != w.cluster {
 		n.AnswersAt = t.address
 	}

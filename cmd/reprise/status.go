@@ -43,6 +43,8 @@ type clusterView struct {
 	// (see missingMajority). It has every problem about a missing majority or leader. It also has
 	// Problems[0], which usually names the unreachable nodes.
 	blocking []string
+	// diskProblems is the subset of Problems that names slow or hanging disks.
+	diskProblems []string
 }
 
 // metaView is the meta group, which manages topics, nodes, users and ACLs.
@@ -80,6 +82,8 @@ type nodeView struct {
 	CutOff bool `json:"cut_off,omitempty"`
 	// LowSpace: the node takes no new records, because its disk has less room than its reserve.
 	LowSpace bool `json:"low_space,omitempty"`
+	// Disk is left out if the node's release does not report it.
+	Disk diskView `json:"disk,omitzero"`
 }
 
 type strangerView struct {
@@ -147,9 +151,11 @@ the raft group that stores the cluster's metadata. For monitoring, --exit-code t
 
   0  The cluster is healthy. Notes about replicas that are unevenly spread or share a rack do not
      change that.
-  3  The cluster is degraded. A node, a link between nodes or a replica is missing, a disk is short
-     of space, a replica is behind, damage remains unrepaired, or a compaction has stalled.
-  4  No node answers, or a partition or the meta group has no majority.`,
+  3  The cluster is degraded. A node, a link between nodes or a replica is missing, a disk is slow,
+     hangs or is short of space, a replica is behind, damage remains unrepaired, or a compaction has
+     stalled.
+  4  No node answers, or a partition or the meta group has no majority. A replica does not count
+     while its node's disk has held up all writes for over 10 seconds.`,
 		Example: `  reprise cluster status
 
   # In a cron job: print the status only if something is wrong.

@@ -37,6 +37,7 @@ func (v *clusterView) judge() {
 	if len(silent) > 0 {
 		worsen(degraded, "%d of %d nodes do not answer: %s", len(silent), len(v.Nodes), firstOf(silent))
 	}
+	v.judgeDisks(worsen)
 	for _, s := range v.Strangers {
 		if s.Cluster == v.Cluster {
 			worsen(degraded, "at %s answers node %d, which was removed from the cluster", s.At, s.Node)
@@ -54,6 +55,7 @@ func (v *clusterView) judge() {
 		worsen(degraded, "a voter of the meta group has yet to catch up")
 	}
 	v.judgePartitions(worsen)
+	v.judgeBlockedWrites(worsen)
 	v.judgeSpace(worsen)
 	v.judgeCompaction(worsen)
 	v.judgeFailures(worsen)
@@ -143,13 +145,22 @@ func firstOf(list []string) string {
 }
 
 // shape returns a fingerprint of the cluster's status, by which --watch detects changes. It leaves
-// out offsets and lags, which change all the time. silent is the error if no node has answered.
+// out offsets, lags and the times of disks, which change all the time. silent is the error if no node has answered.
 func (v *clusterView) shape(silent error) string {
 	if silent != nil {
 		return silent.Error()
 	}
 	var b strings.Builder
-	fmt.Fprint(&b, v.Cluster, v.State, v.Level, v.Meta, v.Nodes, v.Strangers, v.Problems)
+	fmt.Fprint(&b, v.Cluster, v.State, v.Level, v.Meta, v.Strangers)
+	for _, n := range v.Nodes {
+		n.Disk = diskView{State: n.Disk.State}
+		fmt.Fprint(&b, n)
+	}
+	for _, problem := range v.Problems {
+		if !slices.Contains(v.diskProblems, problem) {
+			fmt.Fprint(&b, problem)
+		}
+	}
 	for _, p := range v.Partitions {
 		fmt.Fprint(&b, p.Topic, p.Partition, p.Leader, p.State, p.names())
 	}

@@ -46,8 +46,8 @@ func (c *connection) explain(ctx context.Context, credentials rpc.Credentials) (
 	return func() { cancel(); <-ended }
 }
 
-// missingMajority looks for a reason why the cluster cannot serve everything: no node answers, or
-// raft groups have no majority. If it finds no reason, why is "".
+// missingMajority looks for a reason why the cluster cannot serve everything: no node answers, raft
+// groups have no majority, or disks are slow. If it finds no reason, why is "".
 func (c *connection) missingMajority(ctx context.Context, credentials rpc.Credentials) (v *clusterView, why string) {
 	s := &survey{inquiry: newInquiry(credentials), bootstrap: c.bootstrap, timeout: surveyTime}
 	defer s.inquiry.close()
@@ -55,14 +55,16 @@ func (c *connection) missingMajority(ctx context.Context, credentials rpc.Creden
 	switch {
 	case noAnswer(err):
 		return nil, err.Error()
-	case err != nil || v.State != noMajority:
+	case err != nil:
 		return nil, ""
+	case v.State != noMajority:
+		return nil, strings.Join(v.diskProblems, "; ")
 	}
 	return v, strings.Join(v.blocking, "; ")
 }
 
-// describeMissing describes an outage for the user: no node answers, or raft groups have no
-// majority. It returns "" if it finds neither.
+// describeMissing describes an outage for the user, as missingMajority finds it. It returns "" if
+// there is none.
 func (c *connection) describeMissing(ctx context.Context) string {
 	credentials, err := c.check()
 	if err != nil {

@@ -141,6 +141,27 @@ groups:
             `reprise cluster status` names the full disks. Enlarge them, delete records, or move replicas
             away.
 
+      # The histograms count a call only when it has returned, so they miss a disk that hangs.
+      - alert: RepriseDiskHanging
+        expr: max without (call) (reprise_disk_wait_seconds) > 10
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: The disk of {{ $labels.instance }} hangs.
+          description: >-
+            `reprise cluster status` names the call, and says what still works. Read the kernel's log on that
+            machine, and check its storage. A restart of the node does not help.
+
+      - alert: RepriseDiskVerySlow
+        expr: reprise_disk_slow == 1 unless max without (call) (reprise_disk_wait_seconds) > 10
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: Syncs on {{ $labels.instance }} take over 250 ms, or reads over 500 ms.
+          description: >-
+            `reprise cluster status` shows the times, and whether other nodes are slow too. Check the limits of
+            the volume, and what else uses the disk.
+
       - alert: RepriseDiskSlow
         expr: histogram_quantile(0.99, rate(reprise_disk_sync_duration_seconds_bucket[5m])) > 0.1
         for: 10m

@@ -307,6 +307,47 @@ tests:
               description: *DiskFull
       - {alertname: RepriseDiskFull, eval_time: 12m, exp_alerts: []}
 
+  - name: a read hangs for 5 minutes, a disk is very slow for as long, and one has a single late sync
+    interval: 1m
+    input_series:
+      - series: 'reprise_disk_wait_seconds{job="mq", instance="a1", call="read"}'
+        values: 0 20+60x4 0x3
+      - series: 'reprise_disk_wait_seconds{job="mq", instance="a1", call="sync"}'
+        values: 0x9
+      - series: 'reprise_disk_slow{job="mq", instance="a1"}'
+        values: 0 1x4 0x3
+      - series: 'reprise_disk_wait_seconds{job="mq", instance="a2", call="sync"}'
+        values: 0 1.5x4 0x3
+      - series: 'reprise_disk_slow{job="mq", instance="a2"}'
+        values: 0 1x4 0x3
+      - series: 'reprise_disk_wait_seconds{job="mq", instance="b1", call="sync"}'
+        values: 0 0 12 0x6
+      - series: 'reprise_disk_slow{job="mq", instance="b1"}'
+        values: 0 0 1 0x6
+    alert_rule_test:
+      - {alertname: RepriseDiskHanging, eval_time: 1m, exp_alerts: []}
+      - alertname: RepriseDiskHanging
+        eval_time: 2m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: mq, instance: a1}
+            exp_annotations:
+              summary: The disk of a1 hangs.
+              description: >-
+                `reprise cluster status` names the call, and says what still works. Read the kernel's log on
+                that machine, and check its storage. A restart of the node does not help.
+      - {alertname: RepriseDiskHanging, eval_time: 6m, exp_alerts: []}
+      - {alertname: RepriseDiskVerySlow, eval_time: 2m, exp_alerts: []}
+      - alertname: RepriseDiskVerySlow
+        eval_time: 4m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: mq, instance: a2}
+            exp_annotations:
+              summary: Syncs on a2 take over 250 ms, or reads over 500 ms.
+              description: >-
+                `reprise cluster status` shows the times, and whether other nodes are slow too. Check the
+                limits of the volume, and what else uses the disk.
+      - {alertname: RepriseDiskVerySlow, eval_time: 6m, exp_alerts: []}
+
   - name: a slow disk, a fast one and an idle one
     interval: 1m
     input_series:
