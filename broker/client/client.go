@@ -55,8 +55,8 @@ type Config struct {
 	// acknowledged. So a slow cluster makes records wait, and only one that stands still makes them fail.
 	Timeout time.Duration
 	// AttemptTimeout is how long a node may take to answer before the client tries again (default
-	// 2 s). The client stops waiting for a leader sooner if other nodes report a new leader. A produce
-	// waits longer for a node that is slow, or that keeps acknowledging other batches. An
+	// 2 s). The client stops waiting for a leader sooner if other nodes report a new leader. It waits longer
+	// for a node that has proved slow, and a produce also for one that keeps acknowledging other batches. An
 	// administrative request that cannot be repeated waits for its answer as long as the call may take.
 	AttemptTimeout time.Duration
 	// Buffer limits the bytes of records that are produced and not yet answered (default 64 MiB). When

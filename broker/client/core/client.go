@@ -88,6 +88,7 @@ func New(config Config, clock env.Clock, network env.Network, random *prng.Strea
 	c.network = networkClient{
 		config: &c.config, clock: clock, network: network, timers: &c.timers, cluster: c.cluster,
 		inflight: map[uint64]*attempt{},
+		overdue:  map[uint64]func(){},
 		links:    map[env.Endpoint]*link{},
 		// The request ids begin at a random number, so that a late answer to a request from before
 		// a restart matches no request.

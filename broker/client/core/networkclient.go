@@ -21,6 +21,8 @@ type networkClient struct {
 	// inflight holds the attempts that have no answer yet, by request id.
 	inflight    map[uint64]*attempt
 	lastRequest uint64
+	// overdue has what to call if an attempt that has timed out succeeds after all, by request id.
+	overdue map[uint64]func()
 	// links holds the links to nodes that have answered, and to nodes for which a request waits.
 	links map[env.Endpoint]*link
 	// produceRate is the client's quota in the latest metadata, or 0. Writers that have met a quota ask for
@@ -156,6 +158,9 @@ func (n *networkClient) handleResponse(from env.Endpoint, response *api.Response
 		if n.linkOpened(from); response.GetProduce() != nil {
 			n.links[from].line.move(a, n.clock.Now())
 		}
+	}
+	if late := n.overdue[response.Id]; late != nil && response.Error == nil {
+		late()
 	}
 	if a != nil {
 		a.answered = true

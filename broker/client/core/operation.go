@@ -98,8 +98,11 @@ type operation struct {
 	redirects int
 	failures  int
 	attempts  int
-	// patience is the timeout of a change of meta after one of its attempts has timed out.
+	// patience is the least timeout of an attempt. It is set when a change of meta has timed out, and when an
+	// answer has come too late.
 	patience env.Time
+	// overdue has the ids of the attempts that have timed out. The deadline bounds their number.
+	overdue []uint64
 	// successor is the id of the new topic, if the operation's topic was deleted and created again.
 	successor api.TopicID
 	// last is the error of the last attempt. doubt is the error of the last attempt whose outcome
@@ -188,6 +191,9 @@ func (o *operation) sendNow() {
 		q.MaxWaitMs = milliseconds(o.serverWait(o.deadline - now))
 	}
 	timeout := min(o.deadline-now, c.config.AttemptTimeout+o.maxWait+transferTime(o.batchBytes()))
+	if o.effect == readOnly { // prepareChange does this for the others, once their link is open
+		timeout = min(o.deadline-now, max(timeout, o.patience))
+	}
 	o.attempt = c.network.newAttempt(to, o.request, timeout, func(r *api.Response) { o.handleResponse(to, r) })
 	o.attempt.retry = o.attempts > 1
 	if o.effect == readOnly {
@@ -334,6 +340,9 @@ func (o *operation) handleResponse(from env.Endpoint, r *api.Response) {
 		// Each attempt waits twice as long as the last, or a slow cluster would answer none in time.
 		o.patience = 2 * o.attempt.timeout
 	}
+	if code == api.Code_TIMED_OUT && !o.attempt.answered {
+		o.awaitLateAnswer(o.attempt)
+	}
 	if r.Recorded {
 		o.doubt = nil // the refusal holds for the earlier attempts, too
 	}
@@ -358,6 +367,21 @@ func (o *operation) handleResponse(from env.Endpoint, r *api.Response) {
 		return
 	}
 	o.retry(from, r.Error)
+}
+
+// awaitLateAnswer makes the operation more patient if an attempt that has timed out is answered after all. Otherwise
+// a cluster on slow disks would answer no attempt in time. A timeout alone is no reason, because the request may have
+// been lost, and a longer wait would then only prolong a failover.
+func (o *operation) awaitLateAnswer(late *attempt) {
+	c := o.client
+	o.overdue = append(o.overdue, late.id)
+	c.network.overdue[late.id] = func() {
+		o.patience = max(o.patience, 2*(c.clock.Now()-late.begunAt))
+		a := o.attempt
+		if a != nil && !a.held && a.to == late.to && a.timeout < o.patience {
+			c.network.setTimeout(a, min(o.deadline-a.begunAt, o.patience))
+		}
+	}
 }
 
 // isFinal reports whether an error ends the operation.
@@ -421,6 +445,9 @@ func (o *operation) expire() {
 func (o *operation) end(r *api.Response) {
 	o.ended = true
 	o.client.timers.Stop(&o.timer)
+	for _, id := range o.overdue {
+		delete(o.client.network.overdue, id)
+	}
 	result := Result{Attempts: o.attempts, Definite: true, Successor: o.successor}
 	if o.topicRef != nil {
 		result.Topic = api.TopicID(o.topicRef.Id)

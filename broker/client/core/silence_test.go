@@ -107,3 +107,26 @@ func TestWaitOfFetchIsNoSilence(t *testing.T) {
 	s.client.Fetch("t", 0, 0, core.FetchOptions{MaxWait: 5 * env.Second}, func(core.Result) {})
 	s.run(5400 * env.Millisecond)
 }
+
+// Each answer takes longer than AttemptTimeout, as on disks whose syncs take seconds.
+func TestRetriesOutwaitASlowCluster(t *testing.T) {
+	s := newScene(t, core.Config{})
+	s.script(func(id api.NodeID, q *api.Request) (*api.Response, bool) {
+		if q.GetInitProducer() == nil && q.GetFetch() == nil {
+			return nil, false
+		}
+		answer := responseMessage(s.world.answer(id, q))
+		s.world.at(s.world.now()+3*env.Second, func() {
+			s.client.Receive(address(id), answer)
+			s.client.Flush()
+		})
+		return nil, true
+	})
+	if r := s.produce(core.Idempotent, "a"); r.Err != nil {
+		t.Fatalf("the produce gets no producer id: %v", r.Err)
+	}
+	r := s.await(func(done func(core.Result)) { s.client.Fetch("t", 0, 0, core.FetchOptions{}, done) })
+	if len(r.Records) != 1 || r.Attempts != 2 {
+		t.Errorf("the fetch: %+v; want the record at the second attempt", r)
+	}
+}
