@@ -74,7 +74,7 @@ const (
 	// timeout is how long an operation of the workload may take.
 	timeout = 8 * env.Second
 	// patienceSyncs is what slow disks add to that. It exceeds the bound on a failover, which a timeout would hide.
-	patienceSyncs = 30
+	patienceSyncs = 50
 	// How long a client waits for an answer before it retries. Half of the clients use the short
 	// timeout, so that after a failover some clients already write to the new leader while others
 	// still talk to the old one.
@@ -90,6 +90,12 @@ func (c *Clients) timeoutOf(client int) env.Time {
 	if p := c.run.Plan; p.Habits.Restless && client%3 == 0 {
 		return env.Time(prng.New(p.Seed+uint64(client)).Split("timeout").Between(150, 900)) * env.Millisecond
 	}
+	return c.patient(timeout)
+}
+
+// patient stretches a timeout for the slowest disks of the plan. Run.Allow would not do, because a client keeps
+// its settings while disks change.
+func (c *Clients) patient(timeout env.Time) env.Time {
 	return timeout + patienceSyncs*env.Time(c.run.Plan.DiskDelay())*env.Millisecond
 }
 
@@ -110,6 +116,9 @@ func (c *Clients) startCoreAt(h *world.Host, nodes []env.Endpoint, attempt env.T
 		}
 		if h != c.Admin.host { // the administrator acts for the simulator, so it must not be refused
 			tuneClient(c.run.Plan.Thresholds, &config)
+			if config.OperationTimeout > 0 {
+				config.OperationTimeout = c.patient(config.OperationTimeout)
+			}
 		}
 		client := core.New(config, p.Clock, p.Network, p.Random)
 		c.promises.Started(h.Name, client, p.Clock)

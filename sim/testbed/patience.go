@@ -24,8 +24,7 @@ func (r *Run) DelayDisk(d *disk.Disk, l disk.Lag) {
 }
 
 // Allow returns how long something may take with the present disks, if it takes usual on quick disks and
-// waits for so many syncs or reads, one after the other. Every bound on time and every client's patience
-// that depends on disks comes from here.
+// waits for so many syncs or reads, one after the other. Every bound on time that depends on disks comes from here.
 func (r *Run) Allow(usual env.Time, syncs int) env.Time {
 	slowest := env.Time(0)
 	for _, l := range r.lags {

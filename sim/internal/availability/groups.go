@@ -29,8 +29,8 @@ const (
 	// failoverSyncs covers five steps: the votes of the candidate and of a voter, the new leader's first entry, a
 	// client's record, and one to spare.
 	failoverSyncs = 10
-	// roundSyncs is what a further round of an election takes: two votes, and the pause that backs off.
-	roundSyncs = 6
+	// roundSyncs is what a further round of an election takes: two votes, and a timeout that has backed off.
+	roundSyncs = 12
 	// stallSyncs is how long a leader may take its stalled disk for one that is as slow as the others.
 	stallSyncs = 10
 )
