@@ -30,8 +30,8 @@ type Options struct {
 	// HasSpace reports whether the disk has space for another file of this size. If not, the
 	// journal makes do with its present files.
 	HasSpace func(bytes int64) bool
-	// Compute is env.Workers.Run, or nil.
-	Compute func(work, done func())
+	// Compute is env.Workers.Run for work on so many bytes, or nil.
+	Compute func(bytes int, work, done func())
 	// Salt returns a random number. The journal uses it for Header.Salt, which distinguishes the
 	// batches written after this Open from older ones.
 	Salt func() uint64
@@ -331,7 +331,7 @@ func (j *Journal) seal(write func()) func() {
 	j.gathering = draft{}
 	return func() {
 		work := func() { sealed = taken.seal(nil, header) }
-		j.opts.Compute(work, func() {
+		j.opts.Compute(taken.size(), work, func() {
 			j.sealed = sealed
 			write()
 		})

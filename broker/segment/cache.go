@@ -13,7 +13,7 @@ type Cache struct {
 	// MaxBytes is the limit. Set it before the Cache is used.
 	MaxBytes int
 	// Compute, unless it is nil, checks the frames of long reads beside the loop; see env.Workers.Run.
-	Compute func(work, done func())
+	Compute func(bytes int, work, done func())
 	// PauseCopies, unless it is nil, is told whether copies and repairs have outrun the disk, whose calls wait
 	// in memory. The node requests no pieces meanwhile.
 	PauseCopies func(paused bool)

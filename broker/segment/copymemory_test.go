@@ -33,7 +33,7 @@ func TestCopiesAreVerifiedInTurn(t *testing.T) {
 	whole, _ := smallLog(t)
 	d, verified := disktest.New(1), 0
 	var loaded []func() // each holds the memory of a load
-	c := &Cache{MaxBytes: 1 << 20, Compute: func(work, done func()) { work(); loaded = append(loaded, done) }}
+	c := &Cache{MaxBytes: 1 << 20, Compute: func(_ int, work, done func()) { work(); loaded = append(loaded, done) }}
 	for i := range copies {
 		im := importInto(d, c, i, manifestOf(whole))
 		im.log.Limits = new(*im.log.Limits.OrDefault())

@@ -110,7 +110,7 @@ func (w *walk) check(data []byte, asked int64, ended func()) {
 	s := w.store
 	hasWorkers := s != nil && s.tail.cache.Compute != nil
 	if hasWorkers && len(data) >= s.limits.JobBytes {
-		s.tail.cache.Compute(work, done)
+		s.tail.cache.Compute(len(data), work, done)
 		return
 	}
 	work()

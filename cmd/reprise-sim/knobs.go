@@ -34,6 +34,7 @@ func knobs() []knob {
 		setting("blackout", func(p *plan.Plan) bool { return p.Blackout }, func(p *plan.Plan) { p.Blackout = false }),
 		setting("late flush", func(p *plan.Plan) bool { return p.Config.LateIn > 0 }, func(p *plan.Plan) { p.Config.LateIn = 0 }),
 		setting("slower disks", func(p *plan.Plan) bool { return p.Config.DiskFactor > 1 }, func(p *plan.Plan) { p.Config.DiskFactor = 1 }),
+		setting("slow workers", func(p *plan.Plan) bool { return p.Config.WorkRate > 0 }, func(p *plan.Plan) { p.Config.WorkRate = 0 }),
 	)
 	for _, part := range usual {
 		all = append(all, linkKnob(part))

@@ -57,9 +57,10 @@ func (c *Cluster) Add() *Node {
 	config := &c.run.Plan.Config
 	n := &Node{cluster: c, run: c.run, Number: len(c.Nodes) + 1, level: c.firstLevel()}
 	n.Host = c.run.World.Host(NodeName(n.Number), world.Config{
-		Disk:    diskSpeed(config.DiskFactor),
-		LateIn:  config.LateIn,
-		LateMax: env.Time(config.LateMicros) * env.Microsecond,
+		Disk:     diskSpeed(config.DiskFactor),
+		LateIn:   config.LateIn,
+		LateMax:  env.Time(config.LateMicros) * env.Microsecond,
+		WorkRate: config.WorkRate,
 	})
 	if c.run.Plan.LyingDisks {
 		n.Host.Disk.Lie()

@@ -177,6 +177,8 @@ func (g *generator) drawConfig() {
 	if memory := g.seed.Split("memory"); memory.Chance(1, 3) {
 		c.MemoryBytes = int(memory.Between(1, 8) * 32 * kibi)
 	}
+	// Records and buffers are a hundred times smaller than in production, and so are the lowest rates.
+	c.WorkRate = logBetween(g.seed.Split("work rate"), 4, 1024) * kibi * kibi
 	g.plan.Config = c
 }
 

@@ -186,6 +186,8 @@ func (c *Config) check() error {
 		return fmt.Errorf("tick_ms %d, late_in %d, late_us %d: out of range", c.TickMillis, c.LateIn, c.LateMicros)
 	case c.OlderLevel < 0 || c.OlderLevel > int(api.HighestLevel):
 		return fmt.Errorf("older_level %d: it is from 0 to %d", c.OlderLevel, api.HighestLevel)
+	case c.WorkRate != 0 && c.WorkRate < kibi:
+		return fmt.Errorf("work_rate %d: it is at least %d, or 0 for jobs whose size costs no time", c.WorkRate, kibi)
 	case c.DiskFactor < 0 || c.DiskFactor > maxMillis:
 		return fmt.Errorf("disk_factor %d: it is from 0 to %d", c.DiskFactor, maxMillis)
 	}

@@ -149,6 +149,8 @@ type Config struct {
 	// Older: the initial nodes run an older release, which supports cluster levels up to OlderLevel.
 	Older      bool `json:"older,omitempty"`
 	OlderLevel int  `json:"older_level,omitempty"`
+	// WorkRate is how many bytes a node's worker checks or copies in a second. With 0, the size of a job costs no time.
+	WorkRate int64 `json:"work_rate,omitempty"`
 	// DiskFactor multiplies the delays of a good disk.
 	DiskFactor int64          `json:"disk_factor"`
 	Network    netsim.Profile `json:"network"`

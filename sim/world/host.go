@@ -17,6 +17,8 @@ type Config struct {
 	LateIn int64
 	// LateMax is the longest delay of a late Flush, unless the host is slow; see Host.Slow.
 	LateMax env.Time
+	// WorkRate is how many bytes a worker handles in a second. With 0, the size of a job costs no time.
+	WorkRate int64
 }
 
 // Host is a machine. It runs one process at a time.

@@ -62,7 +62,7 @@ func transfer(s *Sender, r *Receiver, part *api.EntryPart, ends Append) Append {
 		part.Append = new(peerbatch.Packer).Pack(ends.Group, ends.Message)
 	}
 	a, gap := r.Add(part)
-	r.Allocate(func(work, done func()) { work(); done() }, func() {})
+	r.Allocate(func(_ int, work, done func()) { work(); done() }, func() {})
 	if s.Acknowledge(r.Last()); gap {
 		s.Repeat()
 	}
@@ -96,7 +96,7 @@ func TestSenderWaitsForTheReceiversMemory(t *testing.T) {
 	var jobs []func()
 	for part, _ := s.Next(100); part != nil; part, _ = s.Next(100) {
 		r.Add(part)
-		r.Allocate(func(work, done func()) { jobs = append(jobs, func() { work(); done() }) }, func() { s.Acknowledge(r.Last()) })
+		r.Allocate(func(_ int, work, done func()) { jobs = append(jobs, func() { work(); done() }) }, func() { s.Acknowledge(r.Last()) })
 		s.Acknowledge(r.Last())
 		sent++
 	}

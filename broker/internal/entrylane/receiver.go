@@ -53,14 +53,14 @@ func (r *Receiver) Last() uint64 {
 // Allocate gets the memory for an entry of more than one window, if that is due. Call it after Add.
 // run is env.Workers.Run, because clearing 50 MiB can take longer than an election timeout. done should
 // acknowledge Last.
-func (r *Receiver) Allocate(run func(work, done func()), done func()) {
+func (r *Receiver) Allocate(run func(bytes int, work, done func()), done func()) {
 	e := r.entry
 	if !e.lacksMemory() || e.allocating {
 		return
 	}
 	e.allocating = true
 	var memory []byte
-	run(func() { memory = pages.Make(e.size) }, func() {
+	run(e.size, func() { memory = pages.Make(e.size) }, func() {
 		e.data = append(memory[:0], e.data...)
 		done()
 	})

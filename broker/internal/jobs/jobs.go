@@ -78,8 +78,25 @@ func (p *Pool) Add(owner Owner, job Job) {
 	q.jobs, q.bytes, p.bytes = append(q.jobs, job), q.bytes+job.Bytes, p.bytes+job.Bytes
 }
 
-// RunNow runs work that must not wait for any owner's turn, and that needs no codec.
-func (p *Pool) RunNow(work, done func()) { p.workers.Run(work, done) }
+// RunNow runs work on so many bytes that must not wait for any owner's turn, and that needs no codec.
+func (p *Pool) RunNow(bytes int, work, done func()) {
+	p.workers.Run(func() {
+		work()
+		p.report(bytes)
+	}, done)
+}
+
+// Meter is what workers may implement beside env.Workers, if their jobs take no time by themselves.
+type Meter interface {
+	// Worked is called within a job, with the bytes that the job has handled.
+	Worked(bytes int)
+}
+
+func (p *Pool) report(bytes int) {
+	if m, ok := p.workers.(Meter); ok {
+		m.Worked(bytes)
+	}
+}
 
 // Grow counts the bytes by which a result exceeds its input, because budgets know only the input. The caller
 // subtracts them again when it no longer holds the result.
@@ -124,7 +141,13 @@ func (p *Pool) beginTurn(q *queue) {
 	checker, jobs, large, count := p.idle[len(p.idle)-1], q.jobs, q.jobs[0].Large, 0
 	p.idle, p.running, p.runsLarge = p.idle[:len(p.idle)-1], p.running+1, p.runsLarge || large
 	checker.OneStep = !large
-	p.workers.Run(func() { count = work(checker, jobs, p.turnBytes) }, func() {
+	turn := func() {
+		count = work(checker, jobs, p.turnBytes)
+		for i := range count {
+			p.report(jobs[i].Bytes)
+		}
+	}
+	p.workers.Run(turn, func() {
 		if checker.Unfinished() != nil {
 			q.jobs[count].Large = true
 			checker.Resume(nil)

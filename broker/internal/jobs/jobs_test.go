@@ -97,3 +97,24 @@ func TestHardJobsTakeTurns(t *testing.T) {
 		t.Errorf("they end in the order %s", order)
 	}
 }
+
+// meteredWorkers notes the sizes that it is told.
+type meteredWorkers struct {
+	twoWorkers
+	sizes []int
+}
+
+func (w *meteredWorkers) Worked(bytes int) { w.sizes = append(w.sizes, bytes) }
+
+func TestMeterLearnsTheSizesOfJobs(t *testing.T) {
+	w, nothing := &meteredWorkers{}, func() {}
+	p := New(w, noCodecs, 2000)
+	p.RunNow(70, nothing, nothing)
+	p.Add("a", Job{Bytes: 300, Work: func(*batch.Checker) {}, Done: nothing})
+	p.Flush()
+	w.end(0)
+	w.end(0)
+	if want := []int{70, 300 + overheadBytes}; !slices.Equal(w.sizes, want) {
+		t.Errorf("sizes %v, want %v", w.sizes, want)
+	}
+}
