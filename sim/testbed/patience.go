@@ -26,14 +26,22 @@ func (r *Run) DelayDisk(d *disk.Disk, l disk.Lag) {
 // Allow returns how long something may take with the present disks, if it takes usual on quick disks and
 // waits for so many syncs or reads, one after the other. Every bound on time that depends on disks comes from here.
 func (r *Run) Allow(usual env.Time, syncs int) env.Time {
-	slowest := env.Time(0)
+	return usual + env.Time(syncs)*r.slowest(func(l disk.Lag) env.Time { return max(l.Syncs, l.Reads) })
+}
+
+// ReadDelay is what a read takes for Allow.
+func (r *Run) ReadDelay() env.Time {
+	return r.slowest(func(l disk.Lag) env.Time { return l.Reads })
+}
+
+func (r *Run) slowest(part func(disk.Lag) env.Time) (slowest env.Time) {
 	for _, l := range r.lags {
-		delay := min(max(l.Syncs, l.Reads), SlowestDisk)
+		delay := min(part(l), SlowestDisk)
 		if r.World.Agenda.Now()-afterSyncs*delay < l.Until {
 			slowest = max(slowest, delay)
 		}
 	}
-	return usual + env.Time(syncs)*slowest
+	return slowest
 }
 
 // Liveness is the time within which the cluster must recover or make progress, once all faults have ended.

@@ -42,6 +42,8 @@ const (
 	searchTime = env.Second
 	// detourTime is what a Kafka client may lose at a node that cannot serve it: two request timeouts.
 	detourTime = 2 * kafkaclient.ConsoleTimeout
+	// loadsOfARead is how many slow loads a read may wait for: those of an index, of its records, and of earlier reads.
+	loadsOfARead = 30
 	// shortestTick is the least that a tick counts for, because shorter ones make no message faster.
 	shortestTick = 50 * env.Millisecond
 )
@@ -234,6 +236,9 @@ func (j *Judge) judgeRequest(r *request) {
 	}
 	waited, bound := j.measure(&r.wait, r.client.good, id, api.MetaGroup)
 	bound += searchTime
+	if r.call.Op == histories.Fetch || r.call.Op == histories.ListOffsets {
+		bound += loadsOfARead * j.run.ReadDelay()
+	}
 	if r.kafka {
 		detours, bounded := j.health.detours(&r.client, r.clique)
 		if !bounded {

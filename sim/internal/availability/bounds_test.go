@@ -7,6 +7,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/histories"
+	"github.com/reprise-mq/reprise/sim/disk"
 	"github.com/reprise-mq/reprise/sim/oracle"
 	"github.com/reprise-mq/reprise/sim/plan"
 	"github.com/reprise-mq/reprise/sim/testbed"
@@ -50,6 +51,25 @@ func TestFailoverBoundFollowsTheElectionTimeout(t *testing.T) {
 	}{{0, 50, 2_000}, {10, 50, 2_000}, {11, 50, 2_200}, {14, 50, 2_800}, {14, 20, 2_800}, {14, 100, 5_600}} {
 		j, _ := judgeOfThree(t)
 		j.tick = stretchedTick(broker.Config{Tick: c.tickMillis * env.Millisecond, ElectionTicks: c.electionTicks})
+		j.health.nodes[0].condition = down
+		j.health.cliques = cliques(j.health.nodes)
+		expectBound(t, j, func() { j.judgeGroup(api.MetaGroup) }, Leaderless, c.boundMillis*env.Millisecond)
+	}
+}
+
+// The bound grows by ten syncs, but not for a lag that is long over, and no further for a disk that hangs.
+func TestFailoverBoundGrowsWithTheDisks(t *testing.T) {
+	for _, c := range []struct {
+		lag         disk.Lag
+		boundMillis env.Time
+	}{
+		{disk.Lag{Syncs: 600 * env.Millisecond, Until: disk.Forever}, 8_000},
+		{disk.Lag{Reads: 60 * env.Second, Until: disk.Forever}, 22_000},
+		{disk.Lag{Syncs: 100 * env.Millisecond, Until: 2 * env.Second}, 3_000},
+		{disk.Lag{Syncs: 100 * env.Millisecond, Until: env.Second / 2}, 2_000},
+	} {
+		j, _ := judgeOfThree(t)
+		j.run.DelayDisk(j.run.ClientHost("elsewhere").Disk, c.lag)
 		j.health.nodes[0].condition = down
 		j.health.cliques = cliques(j.health.nodes)
 		expectBound(t, j, func() { j.judgeGroup(api.MetaGroup) }, Leaderless, c.boundMillis*env.Millisecond)

@@ -61,3 +61,21 @@ func TestStreakJoinsTheMissesOfSpells(t *testing.T) {
 		}
 	}
 }
+
+func TestSpellAgesAfterItsGrace(t *testing.T) {
+	s, f := newSpells(), fact{what: "is due"}
+	look := func(grace ticks, times int) (age ticks) {
+		for range times {
+			s.allow(grace)
+			s.turn()
+			age = s.holds(f).age
+		}
+		return age
+	}
+	if age := look(0, 6); age != 5*lookEvery {
+		t.Errorf("on quick disks, the age after six looks is %d", age)
+	}
+	if age := look(3*lookEvery, 6); age != 2*lookEvery {
+		t.Errorf("with a grace of three looks, the age after six further ones is %d", age)
+	}
+}
