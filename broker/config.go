@@ -79,8 +79,9 @@ type Config struct {
 	// SpreadTicks is the time between two steps that spread the leadership of partitions evenly over
 	// the nodes. Each step changes one preferred leader. 0 turns this off.
 	SpreadTicks int
-	// StallTicks is the number of ticks that a sync may take. If it takes longer, the node hands
-	// over its leadership.
+	// StallTicks is the number of ticks that a sync or a read may take. If it takes longer, the node hands
+	// its leadership to nodes with better disks. A disk that is merely slow must be clearly worse than theirs
+	// for 1.5 times as long. Both times grow in proportion to ElectionTicks.
 	StallTicks int
 	// ScrubBytes is the approximate number of bytes that the node reads in each tick to look for
 	// damage. 0 turns this off.

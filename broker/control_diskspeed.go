@@ -1,6 +1,9 @@
 package broker
 
 import (
+	"cmp"
+	"slices"
+
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/bootstrap"
 	"github.com/reprise-mq/reprise/broker/env"
@@ -14,27 +17,43 @@ import (
 type diskSpeeds struct {
 	*self
 	files *files.Files
-	meter diskspeed.Meter
+	// greetAll sends every other node a batch.
+	greetAll func()
+	meter    diskspeed.Meter
 	// running is the meter's clock. It leaves out pauses of the process, for which the disk is not to blame.
 	running uptimeClock
 	// own is the speed of this node's disk as of the last tick. told is the same, for the batches to other nodes.
 	own  diskspeed.Speed
 	told api.DiskSpeed
-	// others has the latest report of each node whose release makes any.
-	others map[api.NodeID]diskReport
+	// peers has the nodes that were ever heard, ascending by id.
+	peers []peerDisk
 	// slowSyncsAt and slowReadsAt are the last ticks at which any disk was known to have these, or 0.
 	slowSyncsAt, slowReadsAt uint64
 }
 
-// diskReport is what another node has said of its disk, and the tick at which it did.
-type diskReport struct {
-	speed diskspeed.Speed
-	tick  uint64
+// peerDisk is what a node knows of the disk of another one.
+type peerDisk struct {
+	node api.NodeID
+	// speed is from the node's last batch, which came at the tick heardAt. reports is false if the node's
+	// release says nothing of its disk.
+	speed   diskspeed.Speed
+	reports bool
+	heardAt uint64
+	// better rises in each tick in which the disk beats that of this node, and falls in each other one.
+	// worse does the same for the ticks in which it trails.
+	better, worse int
 }
 
 const (
 	// reportTicks is how long a report of another node counts.
 	reportTicks = 40
+	// While a disk is slow, all nodes send each other a batch every compareEvery ticks. So a node that has sent
+	// none for presentTicks is missing, and its disk is no help.
+	compareEvery = 4
+	presentTicks = 14
+	// maxSyncTicks limits the time of a sync from which timeouts are computed, so that they end although
+	// disks hang.
+	maxSyncTicks = 100
 	// A step of the meter's clock is at most meterStepTicks long.
 	meterStepTicks = 2
 	// probeEvictBytes covers the file that a probe reads, in any unit in which a cache drops it.
@@ -46,7 +65,6 @@ func newDiskSpeeds(me *self, disk *files.Files) *diskSpeeds {
 		self:    me,
 		files:   disk,
 		running: uptimeClock{maxStep: meterStepTicks * me.cfg.Tick},
-		others:  make(map[api.NodeID]diskReport),
 	}
 	disk.OnLoad = s.readBegins
 	return s
@@ -55,47 +73,117 @@ func newDiskSpeeds(me *self, disk *files.Files) *diskSpeeds {
 // of returns the speed of a node's disk. It is unknown if the node has not been heard lately, or if its
 // release does not report it.
 func (s *diskSpeeds) of(node api.NodeID) (speed diskspeed.Speed, known bool) {
+	return s.within(node, reportTicks)
+}
+
+// present is like of, but knows no node that may have failed.
+func (s *diskSpeeds) present(node api.NodeID) (speed diskspeed.Speed, known bool) {
+	return s.within(node, presentTicks)
+}
+
+func (s *diskSpeeds) within(node api.NodeID, ticks uint64) (speed diskspeed.Speed, known bool) {
 	if node == s.identity.Node {
 		return s.own, true
 	}
-	report, ok := s.others[node]
-	if !ok || s.clock.ticks-report.tick > reportTicks {
+	p := s.peer(node)
+	if !p.reports || s.clock.ticks-p.heardAt > ticks {
 		return diskspeed.Speed{}, false
 	}
-	return report.speed, true
+	return p.speed, true
+}
+
+// isBetter reports whether a node's disk has beaten that of this node for so long that no outlier is the reason.
+func (s *diskSpeeds) isBetter(node api.NodeID) bool { return s.peer(node).better >= s.proofTicks() }
+
+// isWorse reports whether a node's disk trails that of this node, or has lately done so.
+func (s *diskSpeeds) isWorse(node api.NodeID) bool { return s.peer(node).worse > 0 }
+
+// syncHangs reports whether a sync of this node has stalled, and does not merely take as long as the earlier ones.
+func (s *diskSpeeds) syncHangs() bool { return s.own.SyncWait >= max(s.stallLimit(), 2*s.own.Sync) }
+
+// hangs reports the same of a sync or a read.
+func (s *diskSpeeds) hangs() bool {
+	return s.syncHangs() || s.own.ReadWait >= max(s.stallLimit(), 2*s.own.Read)
+}
+
+// anySlow reports whether this node knows of a slow disk.
+func (s *diskSpeeds) anySlow() bool { return s.isRecent(s.slowSyncsAt) || s.isRecent(s.slowReadsAt) }
+
+func (s *diskSpeeds) peer(node api.NodeID) peerDisk {
+	at, there := s.place(node)
+	if !there {
+		return peerDisk{}
+	}
+	return s.peers[at]
+}
+
+func (s *diskSpeeds) place(node api.NodeID) (at int, there bool) {
+	return slices.BinarySearchFunc(s.peers, node, func(p peerDisk, id api.NodeID) int { return cmp.Compare(p.node, id) })
 }
 
 // heard notes what a batch says of its sender's disk. told is nil if the sender's release says nothing.
 func (s *diskSpeeds) heard(from api.NodeID, told *api.DiskSpeed) {
-	if told == nil {
-		delete(s.others, from)
-		return
+	at, there := s.place(from)
+	if !there {
+		s.peers = slices.Insert(s.peers, at, peerDisk{node: from})
 	}
-	speed := diskspeed.Decode(told)
-	s.others[from] = diskReport{speed: speed, tick: s.clock.ticks}
-	s.noteSlowness(speed)
+	p := &s.peers[at]
+	p.speed = diskspeed.Decode(told)
+	p.reports = told != nil
+	p.heardAt = s.clock.ticks
+	s.noteSlowness(p.speed)
 }
 
 // watch is called once a tick.
 func (s *diskSpeeds) watch() {
 	now := s.now()
-	s.own = s.meter.Speed(now, env.Time(s.stallTicks())*s.cfg.Tick)
+	s.own = s.meter.Speed(now, s.stallLimit())
 	s.own.Encode(&s.told)
 	s.noteSlowness(s.own)
+	urgent := s.compare()
+	if s.anySlow() && s.clock.ticks%compareEvery == 0 {
+		s.greetAll()
+	}
 
 	// While any disk is slow, an idle node tries its own. Otherwise it would look quick although it has
 	// the same trouble, or slow although it has recovered.
-	if s.isRecent(s.slowSyncsAt) && s.meter.NeedsSync(now) {
+	if s.isRecent(s.slowSyncsAt) && s.meter.NeedsSync(now, urgent && s.own.SlowSyncs()) {
 		s.journal.Probe()
 	}
-	if s.isRecent(s.slowReadsAt) && s.meter.NeedsRead(now) {
+	if s.isRecent(s.slowReadsAt) && s.meter.NeedsRead(now, urgent && s.own.SlowReads()) {
 		s.files.Evict(bootstrap.IdentityFile, 0, probeEvictBytes)
 		s.files.Load(bootstrap.IdentityFile, 0, 1, func([]byte, error) {}) // only its time matters
 	}
 }
 
-// stallTicks is how long a call may take before the disk counts as stalled.
-func (s *diskSpeeds) stallTicks() uint64 { return s.cfg.stretch(s.cfg.StallTicks) }
+// compare updates better and worse of all peers. It reports whether one of them is about to count as better.
+func (s *diskSpeeds) compare() (undecided bool) {
+	count := func(n int, rises bool, most int) int {
+		if rises {
+			return min(n+1, most)
+		}
+		return max(n-1, 0)
+	}
+	for i := range s.peers {
+		p := &s.peers[i]
+		speed, known := s.of(p.node)
+		beats := known && speed.Beats(s.own)
+		p.better = count(p.better, beats, s.proofTicks())
+		p.worse = count(p.worse, known && speed.Trails(s.own), s.cfg.BalanceTicks)
+		undecided = undecided || beats && p.better < s.proofTicks()
+	}
+	return undecided
+}
+
+// stallTicks is how long a call may take before the disk counts as stalled. stallLimit is the same as a time.
+func (s *diskSpeeds) stallTicks() uint64   { return s.cfg.stretch(s.cfg.StallTicks) }
+func (s *diskSpeeds) stallLimit() env.Time { return env.Time(s.stallTicks()) * s.cfg.Tick }
+
+// proofTicks is how long another disk must be better. It is longer than any one call that does not stall.
+func (s *diskSpeeds) proofTicks() int { return int(max(s.stallTicks()*3/2, 1)) }
+
+// ticksOf converts the time of a disk's call for use in a timeout.
+func (s *diskSpeeds) ticksOf(t env.Time) int { return int(min(t/s.cfg.Tick, maxSyncTicks)) }
 
 func (s *diskSpeeds) noteSlowness(speed diskspeed.Speed) {
 	if speed.SlowSyncs() {
@@ -106,7 +194,9 @@ func (s *diskSpeeds) noteSlowness(speed diskspeed.Speed) {
 	}
 }
 
-func (s *diskSpeeds) isRecent(tick uint64) bool { return tick != 0 && s.clock.ticks-tick <= tickEvery }
+func (s *diskSpeeds) isRecent(tick uint64) bool {
+	return tick != 0 && s.clock.ticks-tick <= presentTicks
+}
 
 // journalFlushed is called after each Flush of the journal.
 func (s *diskSpeeds) journalFlushed() {
@@ -126,4 +216,42 @@ func (s *diskSpeeds) readEnded(t env.Ticket) { s.meter.EndRead(s.now(), t) }
 func (s *diskSpeeds) now() env.Time {
 	s.running.advance(s.clock.source.Now())
 	return s.running.sum
+}
+
+// majoritySync returns the time of a sync on the quickest majority of a group's voters, by what speedOf knows of
+// their disks. If it knows no majority, the slowest disk that it knows stands in for the missing ones.
+func (g *group) majoritySync(speedOf func(api.NodeID) (diskspeed.Speed, bool)) (sync env.Time) {
+	conf, _ := g.replica.Conf()
+	// A joint configuration needs a majority in both halves.
+	for _, half := range [][]uint64{conf.GetVoters(), conf.GetVotersOutgoing()} {
+		var times []env.Time
+		for _, id := range half {
+			node, _ := g.host.directory.nodeOf(g.id, api.ReplicaID(id))
+			if speed, known := speedOf(node); known {
+				times = append(times, speed.SyncTime())
+			}
+		}
+		if len(times) > 0 {
+			slices.Sort(times)
+			sync = max(sync, times[min(len(half)/2, len(times)-1)])
+		}
+	}
+	return sync
+}
+
+// syncTicks implements replica.Config.SyncTicks.
+func (g *group) syncTicks() int {
+	s := g.host.speeds
+	if !s.anySlow() || g.replica == nil {
+		return 0
+	}
+	return s.ticksOf(g.majoritySync(s.present))
+}
+
+// stepTicks returns how long a majority of the group's voters may need to make something durable.
+func (g *group) stepTicks() uint64 {
+	if g.replica == nil {
+		return 0
+	}
+	return uint64(g.replica.StepTicks())
 }

@@ -3,7 +3,6 @@ package broker
 import (
 	"fmt"
 	"iter"
-	"maps"
 	"slices"
 
 	"go.etcd.io/raft/v3"
@@ -15,7 +14,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/trace"
 )
 
-// This file holds what watches the node's health: its free disk space, a stalled disk and a shutdown, each of
+// This file holds what watches the node's health: its free disk space and a shutdown, each of
 // which hands leadership over, and the observer that logs changes in the cluster.
 
 // diskSpace keeps a reserve on this node's disk, because committed entries must be applied and need
@@ -189,88 +188,12 @@ func lackingMajority(g *group, hasRoom func(api.ReplicaID) bool) (low, voters in
 	return 0, 0
 }
 
-// diskStall gives up the leadership of raft groups when the node's disk hangs. Otherwise these
-// groups would be blocked: the leader could make no new entry durable, but its heartbeats would
-// continue, so no other leader would be elected.
-type diskStall struct {
-	*self
-	local *localGroups
-	// batch is the journal's oldest batch that is not synced yet.
-	batch uint64
-	// ticks is how long that batch has waited for its sync.
-	ticks int
-	// frozen are the raft groups that this node led and could not hand over. For them the node acts as
-	// if it were dead: no ticks and no messages. So the other replicas elect a leader.
-	frozen map[api.GroupID]bool
-}
-
-// handoverTicks is how long the node looks for a successor.
-const handoverTicks = 2 * tickEvery
-
-// watch is called once a tick. When a sync has taken StallTicks, the node hands over the leadership
-// of all its groups. After twice that time it stops the ticks and messages of the groups that it
-// still leads, so that the other replicas elect a new leader.
-func (s *diskStall) watch() {
-	batch, waiting := s.journal.Oldest()
-	if !waiting || batch != s.batch {
-		s.batch = batch
-		s.ticks = 0
-		s.thaw()
-		return
-	}
-
-	s.ticks++
-	if s.ticks < s.cfg.StallTicks {
-		return
-	}
-
-	// One look for a successor is not enough, because raft regularly takes all followers for inactive until
-	// they answer its next heartbeat.
-	handsOver := s.ticks < s.cfg.StallTicks+handoverTicks
-	for _, g := range s.local.order {
-		if g.replica == nil || !g.replica.Leads() {
-			continue
-		}
-		to, ok := g.successor(anyReplica)
-		if handsOver && ok {
-			g.replica.Transfer(to)
-		}
-		if s.ticks == 2*s.cfg.StallTicks {
-			s.freeze(g)
-		}
-	}
-	if s.ticks == s.cfg.StallTicks {
-		s.trace(trace.Event{Level: trace.Warn, Name: "journal sync stalled, leadership handed over"})
-	}
-}
-
-func (s *diskStall) freeze(g *group) {
-	if s.frozen == nil {
-		s.frozen = make(map[api.GroupID]bool)
-	}
-	s.frozen[g.id] = true
-	g.replica.FailReads()
-	g.stepDown()
-	s.trace(trace.Event{Level: trace.Warn, Name: "journal sync stalled, group frozen", Group: g.id})
-}
-
-// thaw lets the frozen groups run again.
-func (s *diskStall) thaw() {
-	if s.frozen == nil {
-		return
-	}
-	for _, id := range slices.Sorted(maps.Keys(s.frozen)) {
-		// A replica may still lead in the same term, as a sole voter always does. Its state machine stepped
-		// down in freeze, and no change of role would tell it to lead again.
-		if g := s.local.groups[id]; g != nil && g.leads {
-			g.machine.lead()
-		}
-	}
-	s.frozen = nil
-}
-
-// shutdownTicks is how long a node that shuts down waits for other nodes to take over leadership.
-const shutdownTicks = 20
+// shutdownTicks is how long a node that shuts down waits for other nodes to take over leadership. On slow
+// disks it waits longer, but at most slowShutdownTicks.
+const (
+	shutdownTicks     = 20
+	slowShutdownTicks = 200
+)
 
 // shutdown hands leadership to other nodes before the node stops.
 type shutdown struct {
@@ -290,17 +213,31 @@ func (s *shutdown) begin() {
 }
 
 // isDone reports whether the node may stop. It waits until other replicas have taken over the
-// node's raft groups, but only for shutdownTicks.
+// node's raft groups, but not for long.
 func (s *shutdown) isDone() bool {
 	if !s.asked {
 		return false
 	}
-	if !s.serving || s.ticks >= shutdownTicks {
+	if !s.serving || s.ticks >= s.patience() {
 		return true
 	}
 	// An empty list from transferable would prove nothing, because raft forgets every ten ticks which
 	// followers are active.
 	return !slices.ContainsFunc(s.local.order, (*group).mayHandOver)
+}
+
+// patience returns how many ticks the node waits for its successors.
+func (s *shutdown) patience() int {
+	if s.ticks < shutdownTicks {
+		return shutdownTicks // no disk makes it shorter, so the groups need not be visited
+	}
+	longest := 0
+	for _, g := range s.local.order {
+		if g.leads {
+			longest = max(longest, g.replica.HandoverTicks())
+		}
+	}
+	return min(shutdownTicks+longest, slowShutdownTicks)
 }
 
 func (s *shutdown) transferAll() {

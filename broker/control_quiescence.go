@@ -27,7 +27,7 @@ type quiescence struct {
 	directory *directory
 	local     *localGroups
 	outbox    *outbox
-	stall     *diskStall
+	slowDisk  *slowDisk
 	sessions  *liveness.Sessions
 }
 
@@ -77,9 +77,9 @@ func (q *quiescence) watch() {
 	// The heartbeats of a few groups cost next to nothing, so a node with few replicas keeps no sessions.
 	from := q.cfg.QuiesceFrom
 	manyGroups := from > 0 && len(q.local.order) >= from
-	// Sessions are also off while a hanging disk has frozen groups (see diskStall), so that the followers
+	// Sessions are also off while a hanging disk has frozen groups (see slowDisk), so that the followers
 	// of these groups wake up and elect new leaders.
-	q.sessions.Switch(manyGroups && len(q.stall.frozen) == 0)
+	q.sessions.Switch(manyGroups && len(q.slowDisk.frozen) == 0)
 	q.sessions.Tick(func(node api.NodeID) { q.outbox.batchFor(node) })
 }
 

@@ -27,6 +27,7 @@ type reconciler struct {
 	probation *probation
 	shutdown  *shutdown
 	space     *diskSpace
+	speeds    *diskSpeeds
 	// scrubbed is the group whose log was scrubbed last.
 	scrubbed api.GroupID
 	// growing: the command of growGroups is proposed and not applied yet.
@@ -45,6 +46,8 @@ type reconciliation struct {
 	preferredLed bool
 	// yieldAt is the earliest tick at which a demoted node tries again to give up leadership.
 	yieldAt uint64
+	// handOverAt is the same for a node whose disk is slow.
+	handOverAt uint64
 	// levelProposed: an entry that raises the group's cluster level is proposed and not applied
 	// yet.
 	levelProposed bool
@@ -288,7 +291,7 @@ func (r *reconciler) transferToPreferred(g *group) {
 	if !due {
 		return
 	}
-	if !g.replica.CanLead(to) || !r.space.hasRoom(g.id, to) {
+	if !g.replica.CanLead(to) || !r.space.hasRoom(g.id, to) || g.hasWorseDisk(to) {
 		return
 	}
 

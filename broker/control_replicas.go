@@ -459,6 +459,7 @@ func (k *replicaManager) replicaConfig(g *group, id api.ReplicaID) replica.Confi
 		Limits:          k.limits,
 		Links:           k.host.outbox,
 		ElectionTicks:   k.cfg.ElectionTicks,
+		SyncTicks:       g.syncTicks,
 		Warnings:        &k.warnings,
 		Ticks:           func() uint64 { return k.clock.ticks },
 	}

@@ -87,7 +87,7 @@ func (g *group) propose(encode encoder, done func(*api.Response)) {
 		fail(h.directory.notLeaderError(g.id))
 		return
 	}
-	if h.stall.frozen[g.id] {
+	if h.slowDisk.frozen[g.id] {
 		fail(api.Errorf(api.Code_OVERLOADED, "%s waits for the disk of node %d; retry after a pause",
 			h.directory.groupName(g.id), h.identity.Node))
 		return
@@ -298,7 +298,7 @@ const firstAnswerTicks = 20
 // every node answers Metadata, so the leader's announcement carries this list.
 func (g *group) behind() []uint64 {
 	list := g.replica.Behind()
-	if g.host.clock.ticks-g.ledSince < firstAnswerTicks {
+	if g.host.clock.ticks-g.ledSince < firstAnswerTicks+g.stepTicks() {
 		// A new leader has yet to hear from its followers, so it names only those that its predecessor
 		// has named.
 		before := g.host.directory.hints[g.id].GetBehind()

@@ -7,6 +7,7 @@ import (
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/broker/internal/diskspeed"
 	"github.com/reprise-mq/reprise/broker/replica"
 )
 
@@ -136,7 +137,7 @@ func (g *group) successors(except ...api.ReplicaID) (ids []api.ReplicaID) {
 			ids = append(ids, api.ReplicaID(id))
 		}
 	}
-	return g.demotedLast(ids)
+	return moveLast(moveLast(ids, g.isOutclassed), g.isDemoted)
 }
 
 // prefer notes which replica should lead. Followers note it, too, because each of them may become
@@ -163,7 +164,7 @@ func (g *group) successor(suitable func(api.ReplicaID) bool) (api.ReplicaID, boo
 	return 0, false
 }
 
-// withSuccessors keeps a leader that loses its vote from handing over to a demoted or flapping node,
+// withSuccessors keeps a leader that loses its vote from handing over to a demoted, slow or flapping node,
 // while another can lead.
 func (g *group) withSuccessors(want replica.Membership) replica.Membership {
 	if !slices.Contains(want.Voters, g.replica.ID()) {
@@ -180,6 +181,7 @@ const (
 	preferredRank rank = iota
 	ordinaryRank
 	probationRank
+	slowRank
 	demotedRank
 	ranks
 )
@@ -189,6 +191,8 @@ func (g *group) rankOf(id api.ReplicaID) rank {
 	switch {
 	case g.isDemoted(id):
 		return demotedRank
+	case g.hasWorseDisk(id):
+		return slowRank
 	case g.host.probation.holds(node):
 		return probationRank
 	case id == g.preferred:
@@ -202,10 +206,24 @@ func (g *group) isDemoted(id api.ReplicaID) bool {
 	return g.host.meta.state.Demotions().Has(node)
 }
 
-// demotedLast moves the replicas of demoted nodes to the end of a list.
-func (g *group) demotedLast(ids []api.ReplicaID) []api.ReplicaID {
-	others := slices.DeleteFunc(slices.Clone(ids), g.isDemoted)
-	return append(others, slices.DeleteFunc(ids, func(id api.ReplicaID) bool { return !g.isDemoted(id) })...)
+// hasWorseDisk reports whether a replica is on a disk that is worse than this node's, or lately was.
+func (g *group) hasWorseDisk(id api.ReplicaID) bool {
+	node, _ := g.host.directory.nodeOf(g.id, id)
+	return g.host.speeds.isWorse(node)
+}
+
+// isOutclassed reports whether a majority of the voters syncs clearly quicker than a replica. Unlike with
+// hasWorseDisk, all nodes come to the same answer, as they must for their turns.
+func (g *group) isOutclassed(id api.ReplicaID) bool {
+	node, _ := g.host.directory.nodeOf(g.id, id)
+	speed, _ := g.host.speeds.present(node)
+	return speed.Slow() && diskspeed.Speed{Sync: g.majoritySync(g.host.speeds.present)}.Beats(speed)
+}
+
+// moveLast moves some replicas to the end of a list.
+func moveLast(ids []api.ReplicaID, isLast func(api.ReplicaID) bool) []api.ReplicaID {
+	others := slices.DeleteFunc(slices.Clone(ids), isLast)
+	return append(others, slices.DeleteFunc(ids, func(id api.ReplicaID) bool { return !isLast(id) })...)
 }
 
 // mayHandOver reports whether this node leads the group, and hears the node of another voter.

@@ -28,7 +28,8 @@ type groupHost struct {
 	local      *localGroups
 	meta       *metaGroup
 	outbox     *outbox
-	stall      *diskStall
+	slowDisk   *slowDisk
+	speeds     *diskSpeeds
 	quiescence *quiescence
 	probation  *probation
 	space      *diskSpace
@@ -86,10 +87,10 @@ func (h *groupHost) Dirty(r *replica.Replica) { h.dirty = append(h.dirty, r) }
 
 // Transmit implements replica.Host. The message leaves together with the others for the same node,
 // at the end of the flush at the latest. It is dropped if the receiver's node is unknown, or if the
-// group is frozen because this node's disk hangs (see diskStall).
+// group is frozen because this node's disk hangs (see slowDisk).
 func (h *groupHost) Transmit(group api.GroupID, m *raftpb.Message) {
 	to, ok := h.directory.nodeOf(group, api.ReplicaID(m.GetTo()))
-	if !ok || h.stall.frozen[group] {
+	if !ok || h.slowDisk.frozen[group] {
 		return
 	}
 

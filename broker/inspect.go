@@ -282,7 +282,7 @@ func (n *Node) Cluster() ClusterView {
 // hasLiveLeader reports whether a partition has a leader.
 func (n *Node) hasLiveLeader(id api.GroupID) bool {
 	g := n.local.groups[id]
-	runsHere := g != nil && g.replica != nil && !n.stall.frozen[id]
+	runsHere := g != nil && g.replica != nil && !n.slowDisk.frozen[id]
 	if runsHere {
 		// A learner never forgets a leader, because it starts no election.
 		if g.replica.Role().Leader != 0 && g.replica.Votes() {

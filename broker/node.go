@@ -56,7 +56,7 @@ type Node struct {
 	space           *diskSpace
 	speeds          *diskSpeeds
 	diskReporter    *diskReporter
-	stall           *diskStall
+	slowDisk        *slowDisk
 	foreignClusters *foreignClusters
 
 	// sizesSeen is the entry of meta up to which expectLargeBatches has looked.
@@ -199,7 +199,7 @@ func (n *Node) Backlog(note func(what string, amount int)) {
 	note("timers", n.clock.timers.Len()-n.foreignClusters.asking-1)
 	pieces := n.host.pieces
 	note("requests for pieces of segments", len(pieces.sentOnce)+len(pieces.held)+len(pieces.limit.queue))
-	note("groups that wait for the disk", len(n.stall.frozen))
+	note("groups that wait for the disk", len(n.slowDisk.frozen))
 	note("claims to its address under way", countTrue(n.announcer.claiming))
 	note("bytes of writes that wait for a coordinator", n.host.heldBytes)
 	note("bytes of jobs", n.jobs.Bytes())
@@ -266,7 +266,6 @@ func assemble(me *self, world World) *Node {
 	n.shutdown = &shutdown{self: me, local: local}
 	n.speeds = newDiskSpeeds(me, n.disk)
 	n.diskReporter = &diskReporter{self: me, speeds: n.speeds, askOldest: world.OldestCall}
-	n.stall = &diskStall{self: me, local: local}
 	n.space = &diskSpace{
 		self:      me,
 		disk:      world.Disk,
@@ -275,6 +274,17 @@ func assemble(me *self, world World) *Node {
 		meta:      meta,
 		spares:    make(map[api.NodeID]int64),
 		others:    make(map[api.NodeID]bool),
+	}
+
+	n.slowDisk = &slowDisk{
+		self:      me,
+		directory: directory,
+		local:     local,
+		space:     n.space,
+		speeds:    n.speeds,
+		frozen:    make(map[api.GroupID]bool),
+		blocked:   make(map[api.GroupID]uint64),
+		warned:    make(map[string]uint64),
 	}
 
 	n.outbox = &outbox{
@@ -297,8 +307,10 @@ func assemble(me *self, world World) *Node {
 	}
 	n.outbox.roster = n.roster
 	n.outbox.nonce = n.host.nonce
+	n.speeds.greetAll = n.outbox.greetAll
+	calls.extraTime = n.outbox.answerTime
 
-	n.quiescence = &quiescence{self: me, directory: directory, local: local, outbox: n.outbox, stall: n.stall}
+	n.quiescence = &quiescence{self: me, directory: directory, local: local, outbox: n.outbox, slowDisk: n.slowDisk}
 	n.quiescence.sessions = liveness.New(n.host.nonce, n.quiescence.sessionEnded)
 	n.outbox.sessions = n.quiescence.sessions
 	n.host.quiescence = n.quiescence
@@ -332,6 +344,7 @@ func assemble(me *self, world World) *Node {
 		probation: n.host.probation,
 		shutdown:  n.shutdown,
 		space:     n.space,
+		speeds:    n.speeds,
 	}
 	n.observer = &observer{
 		self:      me,
@@ -359,7 +372,8 @@ func assemble(me *self, world World) *Node {
 	h.meta = meta
 	h.outbox = n.outbox
 	h.reader = n.reader
-	h.stall = n.stall
+	h.speeds = n.speeds
+	h.slowDisk = n.slowDisk
 
 	n.manager = &replicaManager{
 		self:      me,
@@ -390,7 +404,8 @@ func assemble(me *self, world World) *Node {
 		shutdown:        n.shutdown,
 		space:           n.space,
 		diskReporter:    n.diskReporter,
-		stall:           n.stall,
+		speeds:          n.speeds,
+		slowDisk:        n.slowDisk,
 		foreignClusters: n.foreignClusters,
 		dispatcher:      h.dispatcher,
 	}
@@ -553,7 +568,7 @@ func (n *Node) receiveParts(sender api.NodeID, in *api.PeerBatch) {
 
 func (n *Node) receiveRaft(sender api.NodeID, id api.GroupID, m *raftpb.Message) {
 	g := n.local.groups[id]
-	if g == nil || g.replica == nil || n.stall.frozen[id] {
+	if g == nil || g.replica == nil || n.slowDisk.frozen[id] {
 		return
 	}
 	// Replicas that a recovery has removed could otherwise elect a leader that overwrites the recovered log.
@@ -648,7 +663,7 @@ func (n *Node) tick() {
 	n.outbox.tickLinks()
 	n.host.gate.Tick()
 	n.speeds.watch()
-	n.stall.watch()
+	n.slowDisk.watch()
 	n.space.watch()
 	n.directory.watchLinks()
 	n.roster.watch()
@@ -657,7 +672,7 @@ func (n *Node) tick() {
 
 	for _, g := range n.local.order {
 		hasTurn := (n.clock.ticks+uint64(g.id))%tickEvery == 0
-		if !hasTurn || n.stall.frozen[g.id] {
+		if !hasTurn || n.slowDisk.frozen[g.id] {
 			continue
 		}
 		if g.replica != nil {

@@ -256,6 +256,27 @@ func (o *outbox) asker(peer env.Endpoint) *outgoingBatch {
 	return nil
 }
 
+// callSyncs is for how many calls of a disk the answer to a request may wait.
+const callSyncs = 4
+
+// answerTime returns how long disks may delay the answer of the node at an address. A call that hangs there
+// does not count, because another node may be able to answer.
+func (o *outbox) answerTime(peer env.Endpoint) env.Time {
+	if !o.speeds.anySlow() {
+		return 0
+	}
+	for _, node := range o.meta.state.Nodes() {
+		at, _ := o.directory.addressOf(node.ID)
+		isPeer := at == peer || peer == ownEndpoint && node.ID == o.identity.Node
+		if speed, known := o.speeds.present(node.ID); isPeer && known {
+			// The node may wait for its followers. The voters of meta stand for them, because the group is unknown here.
+			ticks := max(o.speeds.ticksOf(max(speed.Sync, speed.Read)), o.meta.group.syncTicks())
+			return callSyncs * env.Time(ticks) * o.cfg.Tick
+		}
+	}
+	return 0
+}
+
 // sendMarked sends a batch if it is begun, and a mark unless that is 0.
 func (o *outbox) sendMarked(out *outgoingBatch, mark flow.Mark) {
 	if mark != 0 && o.echoes(out) {
@@ -410,6 +431,8 @@ type calls struct {
 	network env.Network
 	last    uint64
 	waiting map[uint64]call
+	// extraTime returns how much longer than callPatience the node at an address may need, because disks are slow.
+	extraTime func(env.Endpoint) env.Time
 }
 
 type call struct {
@@ -440,11 +463,18 @@ func (c *calls) ask(to env.Endpoint, request *api.Request, done func(*api.Respon
 	c.last++
 	id := c.last
 	request.Id = id
-	timeout := &timers.Timer{Do: func() {
+	due := c.clock.source.Now() + callPatience
+	timeout := &timers.Timer{}
+	timeout.Do = func() {
+		// The extra time is looked up again and again, because it ends if the node fails or its disk recovers.
+		if now := c.clock.source.Now(); now < due+c.extraTime(to) {
+			c.clock.timers.Set(timeout, now+compareEvery*c.cfg.Tick)
+			return
+		}
 		c.finish(id, &api.Response{Error: api.Errorf(api.Code_TIMED_OUT, "no answer from %s", to)})
-	}}
+	}
 	c.waiting[id] = call{to: to, done: done, timeout: timeout}
-	c.clock.timers.Set(timeout, c.clock.source.Now()+callPatience)
+	c.clock.timers.Set(timeout, due)
 	c.network.Send(to, &api.Message{Body: &api.Message_Request{Request: request}})
 }
 

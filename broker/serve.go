@@ -34,7 +34,8 @@ type handlers struct {
 	shutdown        *shutdown
 	space           *diskSpace
 	diskReporter    *diskReporter
-	stall           *diskStall
+	speeds          *diskSpeeds
+	slowDisk        *slowDisk
 	foreignClusters *foreignClusters
 	traffic         *traffic
 }
@@ -191,7 +192,7 @@ func (h *handlers) withLeader(p *meta.Partition, refuse func(*api.Error), then f
 func (h *handlers) withOwnLeader(p *meta.Partition, refuse func(*api.Error), then func(*group)) {
 	g := h.local.groups[p.Group]
 	leads := g != nil && g.replica != nil && g.replica.Leads()
-	if !leads || h.stall.frozen[g.id] {
+	if !leads || h.slowDisk.frozen[g.id] {
 		refuse(h.directory.notLeaderError(p.Group))
 		return
 	}

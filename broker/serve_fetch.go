@@ -170,8 +170,7 @@ func (h *handlers) follower(topic *api.TopicRef, partition int32) *group {
 		return nil
 	}
 	removed := p.NodeOf(g.replica.ID()) == 0
-	stalled := h.stall.ticks >= h.cfg.StallTicks
-	if removed || h.shutdown.asked || stalled {
+	if removed || h.shutdown.asked || h.speeds.hangs() {
 		return nil
 	}
 	return g

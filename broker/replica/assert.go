@@ -13,7 +13,7 @@ import (
 // This file has the checks that a replica makes before a step that it cannot take back. Most of them compare
 // what raft asks for with what the journal or the segments hold. See package invariant.
 
-// journalState is what the journal holds of a replica at one point. Only the assertions read it.
+// journalState is what the journal holds of a replica at one point.
 type journalState struct {
 	term   api.Term
 	vote   api.ReplicaID

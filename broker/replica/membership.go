@@ -190,7 +190,8 @@ const commitSampleTicks = electionTicks / 2
 // sampleCommit notes the commit index every commitSampleTicks.
 func (r *followers) sampleCommit(ticks int) {
 	r.sampleAge += ticks
-	if r.sampleAge >= commitSampleTicks {
+	// On slow disks, a follower that is as quick as the majority still lags by a sync or two.
+	if r.sampleAge >= commitSampleTicks && r.sampleAge >= r.StepTicks() {
 		r.earlier = r.latest
 		r.latest = r.commitIndex()
 		r.sampleAge = 0

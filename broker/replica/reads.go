@@ -160,13 +160,23 @@ func (r *reads) expireReads() {
 func (r *reads) ageRounds(rounds []readRound, expired []func(error)) (kept []readRound, _ []func(error)) {
 	for _, round := range rounds {
 		round.ticks++
-		if round.ticks < readPatience*ElectionTicks(r.cfg.ElectionTicks) {
+		if round.ticks < r.readTicks() {
 			kept = append(kept, round)
 		} else {
 			expired = append(expired, round.waiting...)
 		}
 	}
 	return kept, expired
+}
+
+// readTicks returns how long a read may wait.
+func (r *reads) readTicks() int {
+	ticks := readPatience * ElectionTicks(r.cfg.ElectionTicks)
+	if r.role.Leader == 0 {
+		return ticks
+	}
+	// A read waits for a new leader's first entry, and until this replica has synced what is committed.
+	return ticks + r.StepTicks()
 }
 
 // FailReads fails every waiting read.

@@ -107,7 +107,7 @@ func (r *Replica) persist(m *raftpb.Message) {
 		r.assertKeepsCommitted("entries are written", api.Index(update.Entries[0].GetIndex()))
 	}
 
-	responses := m.GetResponses()
+	responses := r.answerPreVotes(m.GetResponses())
 	snapshot := m.GetSnapshot()
 	switch {
 	case !raft.IsEmptySnap(snapshot):
@@ -169,6 +169,8 @@ func (r *Replica) transmit(m *raftpb.Message) {
 	}
 	if isRefusedVote(m) {
 		r.tellRemoval(m)
+	} else if m.GetType() == raftpb.MsgPreVoteResp {
+		r.notePreVote()
 	}
 	r.cfg.Host.Transmit(r.cfg.Group, m)
 }
@@ -274,6 +276,7 @@ func (r *Replica) updateRole() {
 	if restartsTimer {
 		r.election.restart()
 	}
+	r.election.noteRole(was, now)
 
 	// A replica can lose its leadership and win a later term between two calls. Then both steps apply.
 	lostLeadership := was.State == raft.StateLeader && (newState || newTerm)
@@ -281,6 +284,7 @@ func (r *Replica) updateRole() {
 		r.reads.FailReads()
 		r.snapshots.sent = nil
 		r.snapshots.newcomers = nil
+		r.handover.insist = 0
 		r.heldCommits = nil
 		r.promptCommits = nil
 	}

@@ -115,6 +115,9 @@ type Config struct {
 	CopyBytes func() int
 	// ElectionTicks is the election timeout; see the function of that name.
 	ElectionTicks int
+	// SyncTicks returns how many whole ticks a sync takes on the quickest majority of the voters. If it is
+	// nil, the disks count as quick.
+	SyncTicks func() int
 	// HoldCommits saves messages: the leader announces a new commit index with its next append or
 	// at its next tick, instead of at once.
 	HoldCommits bool
@@ -183,7 +186,7 @@ type Replica struct {
 	direct        directWrites
 	standIns      standIns
 	probe         probe
-	// synced is what the journal is known to have synced. It is for the assertions.
+	// synced is what the journal is known to have synced.
 	synced journalState
 	// misses counts the calls of storage.Entries for entries that are only on disk. missed: the last call was
 	// one, so raft asks for a snapshot next.
@@ -355,8 +358,11 @@ func (r *Replica) Propose(data []byte) error {
 	return r.propose(data)
 }
 
-// Campaign starts an election without waiting for a timeout.
+// Campaign starts an election without waiting for a timeout, unless one is under way and waits for disks.
 func (r *Replica) Campaign() {
+	if r.awaitsVotes() {
+		return
+	}
 	_ = r.raft.Campaign()
 	r.NeedPump()
 }

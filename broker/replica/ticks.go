@@ -2,6 +2,7 @@ package replica
 
 import (
 	"fmt"
+	"slices"
 
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
@@ -21,7 +22,23 @@ type electionTimer struct {
 	// unsent counts the elections whose requests for votes wait for the disk. The timer stands meanwhile, or
 	// a candidate with slow syncs would start over before anyone can answer.
 	unsent int
+	// underWay: since its last timeout, the replica has seen a candidate that may still win.
+	underWay bool
+	// ballots counts the terms that have begun since the replica last knew a leader.
+	ballots int
+	// lateVote: in one of these terms, a vote came after the replica had given up.
+	lateVote bool
 }
+
+const (
+	// stepSyncs is for how many syncs a replica waits while another one makes something durable: for the
+	// batch that is in flight there, for the next one, and for one more because syncs vary.
+	stepSyncs = 3
+	// After patientBallots ballots without a winner, each further one doubles the timeout, at most
+	// maxDoublings times. So a single split vote costs no longer wait.
+	patientBallots = 2
+	maxDoublings   = 3
+)
 
 // ElectionTicks returns the election timeout that a setting stands for.
 func ElectionTicks(setting int) int { return max(setting, electionTicks) }
@@ -65,6 +82,7 @@ func (r *Replica) Tick(ticks int) {
 func (r *Replica) tickRaft() {
 	if r.role.State == raft.StateLeader && r.Leads() {
 		r.raft.Tick()
+		r.insistOnHandover()
 		return
 	}
 	r.raft.TickQuiesced()
@@ -76,8 +94,9 @@ func (r *Replica) tickRaft() {
 	if r.election.elapsed < electionTicks {
 		return // no timeout is shorter, so this tick need not draw one
 	}
-	if r.election.elapsed >= r.electionTimeout()+r.grace() {
+	if r.election.elapsed >= r.backOff(r.electionTimeout()+r.voteTicks())+r.grace() {
 		r.election.restart()
+		r.election.underWay = false
 		r.Campaign()
 	}
 }
@@ -88,6 +107,86 @@ func (r *Replica) electionTimeout() int {
 	draw := prng.Hash(r.cfg.Nonce, uint64(r.cfg.Group), uint64(r.cfg.ID), r.election.restarts)
 	least := ElectionTicks(r.cfg.ElectionTicks)
 	return least + int(prng.Scale(draw, int64(least)))
+}
+
+// voteTicks returns how much longer the timeout is because votes must be synced. Heartbeats wait for no disk,
+// so a leader is missed as soon on slow disks as on quick ones.
+func (r *Replica) voteTicks() int {
+	if !r.election.underWay {
+		return 0
+	}
+	return r.StepTicks()
+}
+
+// StepTicks returns how long a majority of the voters may need to make something durable. It is 0 on quick disks.
+func (r *state) StepTicks() int {
+	if r.cfg.SyncTicks == nil {
+		return 0
+	}
+	return stepSyncs * r.cfg.SyncTicks()
+}
+
+// backOff lengthens the timeout of an election that follows failed ones, if those may have been too short.
+// Lost messages are no reason, because a longer wait would only delay the recovery after a partition.
+func (r *Replica) backOff(ticks int) int {
+	t := &r.election
+	mayBeTooShort := t.underWay && (t.lateVote || r.StepTicks() > 0)
+	if !mayBeTooShort {
+		return ticks
+	}
+	return ticks << min(max(t.ballots-patientBallots, 0), maxDoublings)
+}
+
+// awaitsVotes reports whether an election waits for disks. Another one would only end it.
+func (r *Replica) awaitsVotes() bool { return r.election.unsent > 0 || r.voteTicks() > 0 }
+
+// noteRole is called when the replica's role has changed.
+func (t *electionTimer) noteRole(was, now Role) {
+	switch {
+	case now.Leader != 0:
+		t.underWay = false
+		t.ballots = 0
+		t.lateVote = false
+	case now.Term != was.Term:
+		t.underWay = true
+		t.ballots++
+	}
+}
+
+// notePreVote is called when the replica grants a pre-vote to another one, which will now sync its own vote.
+func (r *Replica) notePreVote() {
+	// Only the first pre-vote counts. Otherwise a candidate that gets no answers could keep all others waiting.
+	if !r.election.underWay && r.role.Leader == 0 && r.StepTicks() > 0 {
+		r.election.underWay = true
+		r.election.elapsed = 0
+	}
+}
+
+// answerPreVotes sends the answers to pre-votes among raft's responses, and returns the other responses. raft
+// would let these answers wait for the journal, although they promise nothing. On a slow disk that would cost
+// a sync or two, in which the next follower would call an election as well.
+func (r *Replica) answerPreVotes(responses []*raftpb.Message) []*raftpb.Message {
+	isAnswer := func(m *raftpb.Message) bool { return m.GetType() == raftpb.MsgPreVoteResp }
+	// A candidate whose disk hangs must not spread its term by refusals.
+	if !slices.ContainsFunc(responses, isAnswer) || api.Term(r.raft.BasicStatus().GetTerm()) > r.synced.term {
+		return responses
+	}
+
+	var others []*raftpb.Message
+	for _, m := range responses {
+		switch {
+		case !isAnswer(m):
+			others = append(others, m)
+		case m.GetTo() != uint64(r.cfg.ID):
+			r.transmit(m)
+		case r.StepTicks() > 0:
+			r.step(m)
+		default:
+			// The majority is quick. If this replica's disk is not, the wait lets another one win.
+			others = append(others, m)
+		}
+	}
+	return others
 }
 
 // grace returns the ticks that a replica waits beyond its timeout before it gives up its leader, or that
@@ -136,6 +235,9 @@ func (r *Replica) step(m *raftpb.Message) {
 		return
 	}
 
+	if r.isLateVote(m) {
+		r.election.lateVote = true
+	}
 	_ = r.raft.Step(m)
 	if isRefusedVote(m) {
 		r.learnRemoval(m)
@@ -145,6 +247,16 @@ func (r *Replica) step(m *raftpb.Message) {
 	}
 	r.remindLeader(m)
 	r.pumpIfReady()
+}
+
+// isLateVote reports whether a message grants a vote in an election that the replica has given up.
+func (r *Replica) isLateVote(m *raftpb.Message) bool {
+	if m.GetType() != raftpb.MsgVoteResp || m.GetReject() {
+		return false
+	}
+	status := r.raft.BasicStatus()
+	stands := status.RaftState == raft.StateCandidate && status.GetTerm() == m.GetTerm()
+	return status.Lead == raft.None && !stands
 }
 
 // delaysElection reports whether a message that raft has just handled came from the leader, or from
@@ -158,49 +270,4 @@ func (r *Replica) delaysElection(m *raftpb.Message) bool {
 		return status.GetTerm() == m.GetTerm() && status.GetVote() == m.GetFrom()
 	}
 	return false
-}
-
-// handover is the election of a successor that its leader has named. Under strain it can take longer than raft
-// allows. It is lost if the leader appends again meanwhile, or if another replica calls an election.
-type handover struct {
-	// term is the one in which the successor stands, or 0.
-	term api.Term
-	// successor is known only to the leader.
-	successor api.ReplicaID
-	// pause counts the ticks down for which the leader takes no writes.
-	pause int
-}
-
-// Transfer hands leadership to another replica, if this replica leads and the other is able to take
-// over. It names no second successor while the first one stands, because they would split the votes.
-func (r *Replica) Transfer(to api.ReplicaID) {
-	if r.awaitsSuccessor() && to != r.handover.successor {
-		return
-	}
-	r.raft.TransferLeader(uint64(to))
-	r.NeedPump()
-}
-
-// Transfers reports whether the replica is handing its leadership over. Writes should wait meanwhile.
-func (r *Replica) Transfers() bool {
-	return r.raft.BasicStatus().LeadTransferee != raft.None || r.awaitsSuccessor()
-}
-
-func (r *Replica) awaitsSuccessor() bool {
-	return r.handover.pause > 0 && r.role.Term < r.handover.term
-}
-
-// noteHandover looks for a handover in a message that the replica sends or receives.
-func (r *Replica) noteHandover(m *raftpb.Message) {
-	term := api.Term(m.GetTerm())
-	switch {
-	case m.GetType() == raftpb.MsgTimeoutNow && r.cfg.Links.Strained():
-		r.handover = handover{
-			term:      term + 1,
-			successor: api.ReplicaID(m.GetTo()),
-			pause:     ElectionTicks(r.cfg.ElectionTicks) + graceTicks,
-		}
-	case m.GetType() == raftpb.MsgVote && len(m.GetContext()) > 0: // raft marks a successor's request in this way
-		r.handover.term = term
-	}
 }

@@ -27,9 +27,9 @@ const (
 	// clearFactor is how many times slower a clearly worse disk is. Equal disks differ by up to half of
 	// that, because a batch takes one flush of the device or two.
 	clearFactor = 4
-	// A read counts for 1/readDiscount of its time. Reads are large and queue behind each other, so they
-	// take longer than syncs on any busy disk. And the readers would follow the leader to its successor.
-	readDiscount = 10
+	// A read counts for 1/readDiscount of its time. Reads are large, so they take longer than syncs on any
+	// busy disk. And the readers would follow the leader to its successor.
+	readDiscount = 4
 )
 
 // SyncTime is how long the next sync will probably take.
@@ -49,6 +49,10 @@ func (s Speed) Slow() bool { return s.SlowSyncs() || s.SlowReads() }
 
 // Beats reports whether this disk is clearly better than another one.
 func (s Speed) Beats(other Speed) bool { return other.delay() >= clearFactor*s.delay()+noticeable }
+
+// Trails reports whether this disk is worse than another one by half of what Beats asks for. The gap between
+// the two keeps leadership from going back and forth.
+func (s Speed) Trails(other Speed) bool { return 2*s.delay() >= clearFactor*other.delay()+noticeable }
 
 // delay is the figure by which disks are compared.
 func (s Speed) delay() env.Time { return max(s.SyncTime(), s.ReadTime()/readDiscount) }

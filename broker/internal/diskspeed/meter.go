@@ -64,11 +64,16 @@ func (m *Meter) Speed(now, stallLimit env.Time) Speed {
 	return s
 }
 
-// NeedsSync reports whether the journal has been idle for so long that only a probe tells its speed.
-func (m *Meter) NeedsSync(now env.Time) bool { return !m.syncing && m.syncs.isOld(now) }
+// NeedsSync reports whether the journal has been idle for so long that only a probe tells its speed. If a
+// decision is urgent, any idle moment is too long.
+func (m *Meter) NeedsSync(now env.Time, urgent bool) bool {
+	return !m.syncing && (urgent || m.syncs.isOld(now))
+}
 
 // NeedsRead is the same for reads.
-func (m *Meter) NeedsRead(now env.Time) bool { return len(m.reading) == 0 && m.reads.isOld(now) }
+func (m *Meter) NeedsRead(now env.Time, urgent bool) bool {
+	return len(m.reading) == 0 && (urgent || m.reads.isOld(now))
+}
 
 const (
 	// samples is the number of calls that a history keeps.

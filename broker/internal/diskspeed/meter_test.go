@@ -67,11 +67,11 @@ func TestCallsCountBeforeTheyReturn(t *testing.T) {
 func TestProbesAreRareOnASlowDisk(t *testing.T) {
 	var m timed
 	m.sync(ms, 400*ms)
-	if !m.NeedsSync(m.now + leastIdle) {
+	if !m.NeedsSync(m.now+leastIdle, false) {
 		t.Error("no probe tells whether the slow sync was an outlier")
 	}
 	m.sync(400 * ms)
-	if m.NeedsSync(m.now+3000*ms) || !m.NeedsSync(m.now+3200*ms) {
+	if m.NeedsSync(m.now+3000*ms, false) || !m.NeedsSync(m.now+3200*ms, false) {
 		t.Error("the pause is not eight syncs long")
 	}
 }
@@ -87,7 +87,7 @@ func TestBeats(t *testing.T) {
 		{"one flush and two", Speed{Sync: 1000 * ms}, Speed{Sync: 2000 * ms}, false},
 		{"a sync hangs", Speed{Sync: 1000 * ms}, Speed{SyncWait: 5000 * ms}, true},
 		{"both hang", Speed{SyncWait: 4000 * ms}, Speed{SyncWait: 5000 * ms}, false},
-		{"busy with reads", Speed{}, Speed{Read: 300 * ms}, false},
+		{"busy with reads", Speed{}, Speed{Read: 150 * ms}, false},
 		{"a read hangs", Speed{Sync: 5 * ms}, Speed{ReadWait: 2000 * ms}, true},
 	} {
 		if got := c.this.Beats(c.other); got != c.want {

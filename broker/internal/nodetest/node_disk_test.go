@@ -1,7 +1,11 @@
 package nodetest
 
 import (
+	"slices"
 	"testing"
+
+	"go.etcd.io/raft/v3/raftpb"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/reprise-mq/reprise/broker"
 	"github.com/reprise-mq/reprise/broker/api"
@@ -176,22 +180,44 @@ func TestStalledLeaderHandsOver(t *testing.T) {
 	}
 }
 
-// A long stall makes a coordinator step down. A sole voter keeps its term, so no election follows.
-func TestSoleCoordinatorLeadsAgainAfterAStall(t *testing.T) {
-	c := newCluster(t, 1, lone)
-	c.prepareTopic(lone)
+// freezeLeader stalls a node's disk until it has frozen its groups, but not until their followers elect
+// other leaders. The node's requests to take over are lost.
+func (c *cluster) freezeLeader(name env.Endpoint) {
+	c.t.Helper()
+	c.ChangeBatch = func(_ env.Endpoint, b *api.PeerBatch) {
+		b.Raft = slices.DeleteFunc(b.Raft, func(packed *api.RaftMessage) bool {
+			var m raftpb.Message
+			return proto.Unmarshal(packed.GetMessage(), &m) == nil && m.GetType() == raftpb.MsgTimeoutNow
+		})
+	}
+	before := c.terms(three...)
+	for _, node := range three {
+		c.post(node, api.NewRequest(&api.InitProducerRequest{}))
+	}
+	c.stallMetaLeader(name, 2*broker.DefaultConfig().StallTicks+4)
+	c.Run(env.Second)
+	c.ChangeBatch = nil
+	if len(c.says(name, "journal sync stalled, group frozen", 0)) == 0 {
+		c.t.Fatal("no group was frozen: the test shows nothing")
+	}
+	c.expectTerms(before)
+}
+
+// A long stall makes a coordinator step down. Its replica keeps its term, so no election follows.
+func TestCoordinatorLeadsAgainAfterAStall(t *testing.T) {
+	c := newCluster(t, 1, three...)
+	c.prepareTopic(three...)
 	c.ok(func() *api.Request {
 		return api.NewRequest(&api.MetadataRequest{Topics: []*api.TopicRef{topic(api.GroupsTopic)}})
-	}, lone)
-	c.askUntilFinal(describing, lone) // waits until the coordinator leads
-	c.stallMetaLeader(lone, 3*broker.DefaultConfig().StallTicks)
-	if len(c.says(lone, "journal sync stalled, group frozen", 0)) == 0 {
-		t.Fatal("no group was frozen: the test shows nothing")
-	}
+	}, three...)
+	c.askUntilFinal(describing, three...) // waits until the coordinator leads
 	c.Run(env.Second)
-	member := c.ok(joining("a"), lone).GetMembership()
+	at := slices.IndexFunc(three, func(n env.Endpoint) bool { return !c.ask(n, describing()).GetError().GetCode().Retriable() })
+	leader := three[at]
+	c.freezeLeader(leader)
+	member := c.ok(joining("a"), leader).GetMembership()
 	c.waitFor("assigned partition", func() bool {
-		member = c.ok(beating(member), lone).GetMembership()
+		member = c.ok(beating(member), leader).GetMembership()
 		return len(member.GetKeeps()) == 1
 	})
 	c.expectFine()

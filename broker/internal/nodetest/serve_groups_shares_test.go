@@ -215,13 +215,14 @@ func TestQueueOfADeposedLeaderDeliversNothing(t *testing.T) {
 	c.expect(acquireFor("b", 9), "0-0:2 2-3:1")
 }
 
-// A sole voter steps down in a long stall, and then commits its old proposals in the same term.
+// A leader steps down in a long stall, and then commits its old proposals in the same term.
 func TestQueueOutlastsAStall(t *testing.T) {
-	c := newWorkQueue(t, lone)
+	c := newWorkQueue(t, three...)
+	c.elect(1, three...)
 	c.add(1, 1)
 	c.expect(acquireFor("a", 1), "0-0:1")
-	c.post(lone, api.NewRequest(acquireFor("a", 1)))
-	c.stallMetaLeader(lone, 3*broker.DefaultConfig().StallTicks)
+	c.post("n1:1", api.NewRequest(acquireFor("a", 1)))
+	c.freezeLeader("n1:1")
 	c.expect(acquireFor("b", 9), "0-1:2")
 }
 

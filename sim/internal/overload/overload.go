@@ -109,8 +109,8 @@ func (j *Judge) Traced(n *cluster.Node, e trace.Event) {
 		return
 	}
 	switch e.Name {
-	case "journal sync stalled, leadership handed over":
-		j.run.FailAbout(NeedlessElection, oracle.About().On(n.Host.Name), "%s takes its disk for stalled and gives up its leadership, although the disk is only busy", n.Host.Name)
+	case "journal sync stalled":
+		j.run.FailAbout(NeedlessElection, oracle.About().On(n.Host.Name), "%s takes its disk for stalled, although the disk is only busy", n.Host.Name)
 	case testbed.NodeServes:
 		if j.run.Ready() {
 			n.Host.Disk.LimitRate(j.run.Plan.Overload.DiskRate)

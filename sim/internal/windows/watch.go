@@ -76,7 +76,7 @@ func (w *Watch) Traced(n *cluster.Node, e trace.Event) {
 		w.end("snapshot-copy", group)
 	case "leadership is handed over":
 		w.begin("shutdown", node, forever)
-	case "journal sync stalled, leadership handed over":
+	case "journal sync stalled":
 		w.begin("stall", node, n.Host.Disk.Stalled)
 	case "disk is nearly full, produces are refused":
 		w.begin("full-disk", node, forever)
