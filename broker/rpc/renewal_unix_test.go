@@ -7,9 +7,10 @@ import (
 	"os"
 	"syscall"
 	"testing"
+	"time"
 )
 
-// While the disk of its TLS files hangs, a node takes connections and shows its certificates. A named pipe
+// While the disk of its TLS files hangs, a node takes connections. A named pipe
 // without a writer stands for that disk.
 func TestTLSFilesThatHang(t *testing.T) {
 	a := newAuthority(t)
@@ -38,8 +39,18 @@ func TestTLSFilesThatHang(t *testing.T) {
 	for range 3 {
 		ours, theirs := net.Pipe()
 		go client.Client.ClientHandshake(t.Context(), "127.0.0.1:1", theirs)
-		if _, _, err := credentials.Server.ServerHandshake(ours); err != nil {
-			t.Fatal(err)
+		ended := make(chan error, 1)
+		go func() {
+			_, _, err := credentials.Server.ServerHandshake(ours)
+			ended <- err
+		}()
+		select {
+		case err := <-ended:
+			if err != nil {
+				t.Fatal(err)
+			}
+		case <-time.After(30 * time.Second):
+			t.Fatal("the handshake waits for the files")
 		}
 		ours.Close()
 	}
