@@ -25,7 +25,7 @@ type diskSpeeds struct {
 	// own is the speed of this node's disk as of the last tick. told is the same, for the batches to other nodes.
 	own  diskspeed.Speed
 	told api.DiskSpeed
-	// peers has the nodes that were ever heard, ascending by id.
+	// peers has the nodes that have ever reported, ascending by id.
 	peers []peerDisk
 	// slowSyncsAt and slowReadsAt are the last ticks at which any disk was known to have these, or 0.
 	slowSyncsAt, slowReadsAt uint64
@@ -34,10 +34,8 @@ type diskSpeeds struct {
 // peerDisk is what a node knows of the disk of another one.
 type peerDisk struct {
 	node api.NodeID
-	// speed is from the node's last batch, which came at the tick heardAt. reports is false if the node's
-	// release says nothing of its disk.
+	// speed is the node's last report, which came at the tick heardAt.
 	speed   diskspeed.Speed
-	reports bool
 	heardAt uint64
 	// better rises in each tick in which the disk beats that of this node, and falls in each other one.
 	// worse does the same for the ticks in which it trails.
@@ -85,15 +83,20 @@ func (s *diskSpeeds) within(node api.NodeID, ticks uint64) (speed diskspeed.Spee
 	if node == s.identity.Node {
 		return s.own, true
 	}
-	p := s.peer(node)
-	if !p.reports || s.clock.ticks-p.heardAt > ticks {
+	at, there := s.place(node)
+	if !there || s.clock.ticks-s.peers[at].heardAt > ticks {
 		return diskspeed.Speed{}, false
 	}
-	return p.speed, true
+	return s.peers[at].speed, true
 }
 
 // isBetter reports whether a node's disk has beaten that of this node for so long that no outlier is the reason.
 func (s *diskSpeeds) isBetter(node api.NodeID) bool { return s.peer(node).better >= s.proofTicks() }
+
+// anyBetter reports whether isBetter is true of any node.
+func (s *diskSpeeds) anyBetter() bool {
+	return slices.ContainsFunc(s.peers, func(p peerDisk) bool { return p.better >= s.proofTicks() })
+}
 
 // isWorse reports whether a node's disk trails that of this node, or has lately done so.
 func (s *diskSpeeds) isWorse(node api.NodeID) bool { return s.peer(node).worse > 0 }
@@ -121,15 +124,17 @@ func (s *diskSpeeds) place(node api.NodeID) (at int, there bool) {
 	return slices.BinarySearchFunc(s.peers, node, func(p peerDisk, id api.NodeID) int { return cmp.Compare(p.node, id) })
 }
 
-// heard notes what a batch says of its sender's disk. told is nil if the sender's release says nothing.
+// heard notes what a batch says of its sender's disk. told is nil if the batch says nothing.
 func (s *diskSpeeds) heard(from api.NodeID, told *api.DiskSpeed) {
+	if told == nil {
+		return
+	}
 	at, there := s.place(from)
 	if !there {
 		s.peers = slices.Insert(s.peers, at, peerDisk{node: from})
 	}
 	p := &s.peers[at]
 	p.speed = diskspeed.Decode(told)
-	p.reports = told != nil
 	p.heardAt = s.clock.ticks
 	s.noteSlowness(p.speed)
 }
@@ -255,3 +260,7 @@ func (g *group) stepTicks() uint64 {
 	}
 	return uint64(g.replica.StepTicks())
 }
+
+// electionSyncTicks returns how much longer an election may take on slow disks: first the candidate syncs its
+// vote, and then the voters sync theirs.
+func (g *group) electionSyncTicks() uint64 { return 2 * g.stepTicks() }

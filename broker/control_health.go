@@ -310,13 +310,14 @@ func (o *observer) replicaOf(g *group) notices.Replica {
 	role := g.replica.Role()
 	leader, _ := o.directory.nodeOf(g.id, role.Leader)
 	return notices.Replica{
-		Group:   g.id,
-		Told:    &g.notices,
-		Replica: g.replica.ID(),
-		Term:    role.Term,
-		Leads:   g.leads,
-		Led:     role.Leader != 0,
-		Leader:  leader,
+		Group:     g.id,
+		Told:      &g.notices,
+		Replica:   g.replica.ID(),
+		Term:      role.Term,
+		Leads:     g.leads,
+		Led:       role.Leader != 0,
+		Leader:    leader,
+		DiskTicks: g.electionSyncTicks(),
 	}
 }
 

@@ -46,6 +46,9 @@ func (s *slowDisk) watch() {
 	if own.SyncWait >= s.speeds.stallLimit() {
 		s.warn(trace.Event{Level: trace.Warn, Name: "journal sync stalled"})
 	}
+	if !s.speeds.hangs() && !s.speeds.anyBetter() {
+		return
+	}
 
 	for _, g := range s.local.order {
 		if !g.leads || s.frozen[g.id] {

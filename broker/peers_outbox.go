@@ -64,6 +64,8 @@ type outgoingBatch struct {
 	// no echoes. It does so while it repairs the log of meta at its start.
 	heardAt  uint64
 	onlyAsks bool
+	// diskToldAt is the tick of the last batch that had the speed of the disk.
+	diskToldAt uint64
 	// pieceBytes is the size of the pieces of segments that wait for a turn at link.
 	pieceBytes int
 }
@@ -129,11 +131,20 @@ func (o *outbox) batchFor(to api.NodeID) *outgoingBatch {
 		out.batch.LowSpace = o.space.low
 		out.batch.Level = uint64(o.cfg.Level)
 		out.batch.SpareBytes = o.space.spareBytes()
-		out.batch.Disk = &o.speeds.told
+		o.tellDiskSpeed(out)
 		o.roster.tell(&out.batch)
 		o.saturation.tell(&out.batch)
 	}
 	return out
+}
+
+// tellDiskSpeed adds the speed of the disk to the first batch of each tick. It changes no more often.
+func (o *outbox) tellDiskSpeed(out *outgoingBatch) {
+	out.batch.Disk = nil
+	if out.diskToldAt != o.clock.ticks {
+		out.diskToldAt = o.clock.ticks
+		out.batch.Disk = &o.speeds.told
+	}
 }
 
 // queue passes a raft message to its lane if it belongs there, and otherwise to add.

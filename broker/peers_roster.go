@@ -176,11 +176,7 @@ func (r *roster) extraAddress(id api.NodeID, listener uint32) string {
 
 // cutOffTicks is how long a node must be out of touch with the leader of the meta group before it
 // counts as cut off. It is the longest election timeout, so that an ordinary failover is over sooner.
-// On slow disks a failover also waits for electionSteps syncs in a row: the candidate's and the voters'.
-const (
-	cutOffTicks   = 20
-	electionSteps = 2
-)
+const cutOffTicks = 20
 
 // isInTouch reports whether the node hears the leader of the meta group, and that leader does not list it
 // as down. So a link that works only one way does not count, nor does the session of a removed node.
@@ -198,7 +194,7 @@ func (r *roster) watchContact() {
 
 // markDoubts notes in a node's metadata that the node is cut off, and which leaders it has lost sight of.
 func (r *roster) markDoubts(m *api.MetadataResponse) {
-	m.CutOff = r.outOfTouch >= r.cfg.stretch(cutOffTicks)+electionSteps*r.meta.group.stepTicks()
+	m.CutOff = r.outOfTouch >= r.cfg.stretch(cutOffTicks)+r.meta.group.electionSyncTicks()
 	if !m.CutOff {
 		return
 	}

@@ -170,7 +170,8 @@ func (h *handlers) follower(topic *api.TopicRef, partition int32) *group {
 		return nil
 	}
 	removed := p.NodeOf(g.replica.ID()) == 0
-	if removed || h.shutdown.asked || h.speeds.hangs() {
+	slower := h.speeds.hangs() || h.speeds.isBetter(p.NodeOf(g.replica.Role().Leader))
+	if removed || h.shutdown.asked || slower {
 		return nil
 	}
 	return g

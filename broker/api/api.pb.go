@@ -15444,7 +15444,7 @@ type PeerBatch struct {
 	Strained bool `protobuf:"varint,602,opt,name=strained,proto3" json:"strained,omitempty"`
 	// With an echo: the shortest round trip of the sender's own marks to the receiver, in nanoseconds, or 0.
 	LowestRoundTrip int64 `protobuf:"varint,603,opt,name=lowest_round_trip,json=lowestRoundTrip,proto3" json:"lowest_round_trip,omitempty"`
-	// How the sender's disk has worked lately. Releases before 0.6 leave it out.
+	// How the sender's disk has worked lately. At most one batch in a tick has it, and none before 0.6.
 	Disk          *DiskSpeed `protobuf:"bytes,700,opt,name=disk,proto3" json:"disk,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -77,6 +77,8 @@ type Replica struct {
 	Led bool
 	// Leader is the leader's node, 0 if that is unknown.
 	Leader api.NodeID
+	// DiskTicks is how much longer an election may take because disks are slow.
+	DiskTicks uint64
 }
 
 // notice tracks one condition, such as a lost node, whose start and end are logged.
@@ -140,7 +142,7 @@ func (n *Notices) Look(now uint64, nodes []Node, replicas iter.Seq[Replica]) {
 		} else if r.Told.leaderless == 0 {
 			r.Told.leaderless = now
 		}
-		gone := r.Told.leaderless != 0 && now-r.Told.leaderless >= leaderlessTicks
+		gone := r.Told.leaderless != 0 && now-r.Told.leaderless >= leaderlessTicks+r.DiskTicks
 		if r.Group == api.MetaGroup {
 			n.tellOfMeta(r, gone)
 			continue

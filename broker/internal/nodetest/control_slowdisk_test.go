@@ -147,11 +147,13 @@ func (c *diskCluster) leadsNothing(node env.Endpoint) func() bool {
 	return func() bool { return len(c.terms(node)) == 0 && !c.leadsMeta(node) }
 }
 
-func (c *diskCluster) expectNoFreeze() {
+const frozen = "journal sync stalled, group frozen"
+
+func (c *diskCluster) expectNoWarning(name string) {
 	c.t.Helper()
 	for _, node := range c.nodes {
-		if len(c.says(node, "journal sync stalled, group frozen", 0)) > 0 {
-			c.t.Errorf("%s has frozen a group", node)
+		if len(c.says(node, name, 0)) > 0 {
+			c.t.Errorf("%s logs %q", node, name)
 		}
 	}
 }
@@ -189,7 +191,7 @@ func TestEqualDisksChangeNoLeader(t *testing.T) {
 			c.work(30 * env.Second)
 			c.expectRecordsWithin(env.Second)
 			c.expectElections(0, before)
-			c.expectNoFreeze()
+			c.expectNoWarning(frozen)
 		})
 	}
 }
@@ -231,6 +233,7 @@ func TestFailoverOnSlowDisks(t *testing.T) {
 					}
 					c.expectRecordsWithin(2*env.Second + 10*sync*env.Millisecond)
 					c.expectElections(1, before)
+					c.expectNoWarning("partitions have no majority")
 				})
 			}
 		}
@@ -295,7 +298,7 @@ func TestLeadersLeaveAWorseDisk(t *testing.T) {
 				t.Error("the node does not lead again")
 			}
 			c.expectElections(2, before)
-			c.expectNoFreeze()
+			c.expectNoWarning(frozen)
 		})
 	}
 }
@@ -329,7 +332,7 @@ func TestNoHandoverWithoutAQuickMajority(t *testing.T) {
 		c.delay(disk.Lag{Syncs: sync}, hang, "n1:1", "n2:1")
 		c.work(15 * env.Second)
 		c.expectElections(0, before)
-		c.expectNoFreeze()
+		c.expectNoWarning(frozen)
 	}
 }
 
@@ -354,7 +357,7 @@ func TestHandoverAmongSlowDisks(t *testing.T) {
 			}
 			c.expectRecordsWithin(6 * env.Second)
 			c.expectElections(1, before)
-			c.expectNoFreeze()
+			c.expectNoWarning(frozen)
 		})
 	}
 }
@@ -422,4 +425,22 @@ func TestCallsOutlastSlowSyncs(t *testing.T) {
 		}
 	}
 	t.Error("no node gives the transactional id a producer id")
+}
+
+func TestFollowerWithAWorseDiskTurnsReadersAway(t *testing.T) {
+	c := newZonedCluster(t, api.HighestLevel)
+	const follower = "n2:1"
+	serves := func() bool { return c.ask(follower, fetchingAnywhere(0)).GetFetch() != nil }
+	if !serves() {
+		t.Fatal("the follower serves no readers: the test shows nothing")
+	}
+	c.Hosts[follower].Disk.Delay(disk.Lag{Reads: env.Second, Until: c.World.Agenda.Now() + 10*env.Second})
+	c.Run(6 * env.Second)
+	if serves() {
+		t.Error("the follower serves readers from its slow disk")
+	}
+	c.Run(10 * env.Second)
+	if !serves() {
+		t.Error("the follower does not serve readers after its recovery")
+	}
 }
