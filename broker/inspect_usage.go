@@ -60,6 +60,9 @@ func (n *Node) DiskBytes() int64 {
 	return sum
 }
 
+// WaitingBackgroundWork returns how many reads and writes wait for the disk's budget. It changes nothing.
+func (n *Node) WaitingBackgroundWork() int { return n.disk.Waiting() }
+
 // QuotaView is the use of one rate on this node, for monitoring.
 type QuotaView struct {
 	quota.Rule

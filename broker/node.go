@@ -241,6 +241,12 @@ func assemble(me *self, world World) *Node {
 		directory: newDirectory(me),
 		calls:     newCalls(me, network, world.Random),
 	}
+	n.disk.SetBudget(world.Clock, files.BudgetLimits{
+		Delay:      me.limits.BackgroundDelay,
+		PieceBytes: me.limits.BackgroundBytes,
+		LoadBytes:  me.limits.MaxLoadBytes,
+		Calls:      me.limits.BackgroundCalls,
+	})
 	n.reader = &fetch.Reader{
 		Jobs:     pool,
 		Copies:   copies,
@@ -654,6 +660,7 @@ func (n *Node) markDisk() {
 
 // tick advances the groups' clocks and does the regular work.
 func (n *Node) tick() {
+	n.disk.Tick()
 	n.host.pieces.tick()
 	n.diskReporter.watch()
 	if !n.serving || n.failed != nil {

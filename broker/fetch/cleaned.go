@@ -7,6 +7,7 @@ import (
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/batch"
+	"github.com/reprise-mq/reprise/broker/files"
 	"github.com/reprise-mq/reprise/broker/partition"
 	"github.com/reprise-mq/reprise/broker/segment"
 )
@@ -22,7 +23,8 @@ func (p *Partition) ReadCommitted(from api.Offset, maxBytes int, done func(batch
 		done(nil, next, nil)
 		return
 	}
-	p.readChunk(api.Isolation_COMMITTED_RECORDS, from, maxBytes, func(c chunk, err error) {
+	work := files.Work{Class: files.Compaction}
+	p.readChunk(work, api.Isolation_COMMITTED_RECORDS, from, maxBytes, func(c chunk, err error) {
 		c.loan.Keep()
 		done(c.frames, c.next, err)
 	})
@@ -33,12 +35,12 @@ func (p *Partition) ReadCommitted(from api.Offset, maxBytes int, done func(batch
 //
 // A chunk never mixes cleaned batches with others. So an aborted transaction is listed only where
 // its marker is sure to come before the producer's next transaction.
-func (p *Partition) readChunk(i api.Isolation, from api.Offset, maxBytes int, done func(chunk, error)) {
+func (p *Partition) readChunk(work files.Work, i api.Isolation, from api.Offset, maxBytes int, done func(chunk, error)) {
 	store := p.Store()
 	at, piece := p.State().Locate(from)
 	finish := func(c chunk, err error) {
 		if err != nil && p.Lost(store) == nil && p.replaced(from, piece) {
-			p.readChunk(i, from, maxBytes, done)
+			p.readChunk(work, i, from, maxBytes, done)
 			return
 		}
 		done(c, err)
@@ -47,9 +49,9 @@ func (p *Partition) readChunk(i api.Isolation, from api.Offset, maxBytes int, do
 	case at > from:
 		done(chunk{next: at}, nil)
 	case piece == 0:
-		p.readDirty(i, from, maxBytes, finish)
+		p.readDirty(work, i, from, maxBytes, finish)
 	default:
-		p.readPiece(piece, from, finish)
+		p.readPiece(work, piece, from, finish)
 	}
 }
 
@@ -60,8 +62,8 @@ func (p *Partition) replaced(offset api.Offset, was api.Index) bool {
 }
 
 // readPiece reads the batches of a piece from an offset on. They are the same in every isolation.
-func (p *Partition) readPiece(index api.Index, from api.Offset, done func(chunk, error)) {
-	p.Store().Entries(index, 1, func(entries []*raftpb.Entry, err error) {
+func (p *Partition) readPiece(work files.Work, index api.Index, from api.Offset, done func(chunk, error)) {
+	p.Store().EntriesFor(work, index, 1, func(entries []*raftpb.Entry, err error) {
 		if err != nil {
 			done(chunk{}, err)
 			return

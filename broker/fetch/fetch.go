@@ -14,6 +14,7 @@ import (
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/broker/files"
 	"github.com/reprise-mq/reprise/broker/partition"
 	"github.com/reprise-mq/reprise/broker/segment"
 )
@@ -243,7 +244,8 @@ func (f *fetch) read(over func()) {
 		f.failed(store) // the log has changed while the fetch waited for its turn
 		return
 	}
-	p.readChunk(f.isolation, f.offset, f.readBytes, func(c chunk, err error) {
+	work := files.Work{Class: files.Reads, Left: func() bool { return f.done }}
+	p.readChunk(work, f.isolation, f.offset, f.readBytes, func(c chunk, err error) {
 		over()
 		f.reading = false
 		if err != nil {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/batch"
+	"github.com/reprise-mq/reprise/broker/files"
 	"github.com/reprise-mq/reprise/broker/partition"
 	"github.com/reprise-mq/reprise/broker/segment"
 )
@@ -60,14 +61,14 @@ type chunk struct {
 }
 
 // readDirty is readChunk for the batches as they were produced or restored.
-func (p *Partition) readDirty(i api.Isolation, from api.Offset, maxBytes int, done func(chunk, error)) {
+func (p *Partition) readDirty(work files.Work, i api.Isolation, from api.Offset, maxBytes int, done func(chunk, error)) {
 	store := p.Store()
 	read := func(known outcomes, err error) {
 		if err != nil {
 			done(chunk{}, err)
 			return
 		}
-		store.Borrow(from, maxBytes, func(frames []segment.Frame, loan *segment.Loan, err error) {
+		store.Borrow(work, from, maxBytes, func(frames []segment.Frame, loan *segment.Loan, err error) {
 			out := chunk{frames: batchesOf(frames, from), loan: loan}
 			if err == nil {
 				out.isolate(i, known)

@@ -5,6 +5,7 @@ import (
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/batch"
+	"github.com/reprise-mq/reprise/broker/files"
 	"github.com/reprise-mq/reprise/broker/internal/jobs"
 	"github.com/reprise-mq/reprise/broker/segment"
 )
@@ -129,7 +130,8 @@ func (s *seek) searchFrom(searchFrom api.Offset) {
 		return
 	}
 	store := s.partition.Store()
-	s.partition.readChunk(s.isolation, at, s.partition.reader.Limits.SeekBytes, func(c chunk, err error) { s.read(at, store, c, err) })
+	read := func(c chunk, err error) { s.read(at, store, c, err) }
+	s.partition.readChunk(files.Work{Class: files.Reads}, s.isolation, at, s.partition.reader.Limits.SeekBytes, read)
 }
 
 func (s *seek) notFound() {

@@ -33,6 +33,8 @@ type Reader struct {
 	taken int
 	// queue has the fetches that wait for their turn, oldest first. Some may be answered already.
 	queue []*fetch
+	// reading has the fetches that have reserved memory.
+	reading []*fetch
 	// seeks is the number of running searches by time.
 	seeks int
 	times timeIndex
@@ -71,7 +73,12 @@ func (r *Reader) admit(f *fetch) {
 
 func (r *Reader) read(f *fetch) {
 	r.taken += f.reservedBytes()
-	f.read(func() { r.taken -= f.reservedBytes() })
+	r.reading = append(r.reading, f)
+	f.read(func() {
+		r.taken -= f.reservedBytes()
+		i := slices.Index(r.reading, f)
+		r.reading = slices.Delete(r.reading, i, i+1)
+	})
 }
 
 // Continue starts the queued fetches for which there is memory now. The node calls it after each
@@ -87,8 +94,11 @@ func (r *Reader) Continue() {
 }
 
 // Drop removes the given client's fetches from the queue of those waiting for memory, and ends its
-// session. The node calls it when that client is gone.
+// session and its reads. The node calls it when that client is gone.
 func (r *Reader) Drop(client env.Endpoint) {
 	r.endSession(client)
 	r.queue = slices.DeleteFunc(r.queue, func(f *fetch) bool { return f.client == client })
+	for _, f := range r.reading {
+		f.done = f.done || f.client == client
+	}
 }

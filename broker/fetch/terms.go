@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/files"
 	"github.com/reprise-mq/reprise/broker/segment"
 )
 
@@ -138,7 +139,8 @@ func (p *Partition) readFirst(store *segment.Store, offset api.Offset, done func
 		done(chunk{next: offset}, lost)
 		return
 	}
-	p.readChunk(api.Isolation_READ_UNCOMMITTED, offset, 1, func(c chunk, err error) {
+	work := files.Work{Class: files.Lookups}
+	p.readChunk(work, api.Isolation_READ_UNCOMMITTED, offset, 1, func(c chunk, err error) {
 		switch {
 		case p.Lost(store) != nil || offset < p.State().LogStart():
 			done(chunk{next: offset}, p.Lost(store))

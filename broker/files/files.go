@@ -2,6 +2,9 @@
 // env.Disk matches results to requests by an id (env.Ticket). This package assigns those ids, so a
 // process must make all its disk calls through it.
 //
+// It also keeps background work from filling the device's queue ahead of the journal: LoadFor and WriteBack
+// share one budget. See docs/design/storage.md.
+//
 // This package is not a stable API.
 package files
 
@@ -9,7 +12,7 @@ import "github.com/reprise-mq/reprise/broker/env"
 
 // Files wraps an env.Disk, and passes the result of each Sync, Load and List to its callback.
 type Files struct {
-	// OnLoad is called when a Load is passed to the disk, unless it is nil.
+	// OnLoad is called when a Load is passed to the disk, or a piece of one to the device, unless it is nil.
 	OnLoad func(env.Ticket)
 
 	disk env.Disk
@@ -18,6 +21,8 @@ type Files struct {
 	syncs map[env.Ticket]func(error)
 	loads map[env.Ticket]func([]byte, error)
 	lists map[env.Ticket]func([]env.FileInfo, error)
+	// budget is nil until SetBudget.
+	budget *budget
 }
 
 // New wraps a disk that nobody else uses.

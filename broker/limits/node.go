@@ -99,6 +99,14 @@ type Node struct {
 	// replays what the summary does not cover.
 	SummaryBytes int
 
+	// BackgroundDelay is how long background work may keep a quick disk busy ahead of the journal's sync.
+	BackgroundDelay env.Time
+	// BackgroundBytes is how much background work may always be at the disk. A longer call may be split into
+	// pieces of that size.
+	BackgroundBytes int
+	// BackgroundCalls limits the calls of background work at the disk.
+	BackgroundCalls int
+
 	// FetchBytes and FetchWait limit what a fetch may ask for.
 	FetchBytes int
 	FetchWait  env.Time
@@ -183,6 +191,10 @@ func DefaultNode() *Node {
 		MaxLoadBytes:      1 << 20,
 		SummaryBytes:      256 << 10,
 		SkippedBytes:      32 << 10,
+
+		BackgroundDelay: 10 * env.Millisecond,
+		BackgroundBytes: 64 << 10,
+		BackgroundCalls: 32,
 
 		FetchBytes:     8 << 20,
 		FetchWait:      30 * env.Second,

@@ -17,7 +17,7 @@ import (
 //     folder. Later calls there wait for the removal, and for a List whose result they could change.
 //
 // Each folder directly under the root has its own workers. So the journal's calls do not queue
-// behind those on segments.
+// behind those on segments. Background work has further workers.
 //
 // After a failed sync, nobody knows which writes were lost, and the next sync may succeed without
 // them. So every later sync of that file fails, too, until the file is removed or the process ends.
@@ -44,6 +44,8 @@ type Disk struct {
 	below  folderIndex           // the same queues, by the folders above them
 	made   map[string]bool       // folders that exist and are synced
 	unmade map[string]error      // by folder: the error of its last creation, if that failed
+	// background has the workers of background work. It has no files of its own.
+	background pool
 	// lingering holds, for each file, the bytes of small writes that are delayed to be merged.
 	lingering map[*fileQueue]int
 	// lingerEnds is set while a timer runs that will release the delayed writes.

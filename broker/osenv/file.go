@@ -1,6 +1,9 @@
 package osenv
 
-import "os"
+import (
+	"os"
+	"slices"
+)
 
 // writeBackBytes is how much of a file gathers in the page cache before it is sent to the device.
 const writeBackBytes = 1 << 20
@@ -30,6 +33,32 @@ func (f *osFile) Sync() error {
 
 // Evict drops a range from the page cache; see File.
 func (f *osFile) Evict(position, length int64) { dropPages(f.File, position, length) }
+
+// Cached implements File.
+func (f *osFile) Cached(position int64, length int) int { return cachedBytes(f.File, position, length) }
+
+// ReadAhead implements File.
+func (f *osFile) ReadAhead(position, length int64) { readAhead(f.File, position, length) }
+
+// cachedWriteBytes limits one write of WriteCached. Linux may cache a write in one folio, and sends a folio to
+// the device whole, even if WriteBack asks for less.
+const cachedWriteBytes = 64 << 10
+
+// WriteCached implements File.
+func (f *osFile) WriteCached(position int64, data []byte) error {
+	for chunk := range slices.Chunk(data, cachedWriteBytes) {
+		if _, err := f.File.WriteAt(chunk, position); err != nil {
+			return err
+		}
+		position += int64(len(chunk))
+	}
+	return nil
+}
+
+// WriteBack implements File.
+func (f *osFile) WriteBack(position, length int64) error {
+	return awaitWriteBack(f.File, position, length)
+}
 
 // unsentRange is the last run of consecutive writes that was not sent to the device.
 type unsentRange struct{ from, to int64 }

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/broker/files"
 )
 
 // poolWorkers limits the concurrent disk calls within one top-level folder, such as journal/.
@@ -27,6 +28,9 @@ const (
 	load
 	list
 	evict
+	loadPiece
+	writeCached
+	writeBack
 )
 
 // call is one call that the process has made to the disk.
@@ -37,6 +41,7 @@ type call struct {
 	position int64 // for create and truncate: the file's size
 	length   int
 	pieces   [][]byte
+	piece    *files.Piece // for loadPiece
 
 	waits int     // calls of other queues to finish before this one begins
 	next  []*call // calls of other queues that wait for this one
@@ -71,7 +76,7 @@ type fileQueue struct {
 // pool holds the workers and open files of one top-level folder, such as journal/ or groups/.
 type pool struct {
 	ready   []*fileQueue // to be served, in turn
-	workers int          // at most poolWorkers
+	workers int          // at most poolWorkers, or backgroundWorkers
 	// open lists the queues whose file is open. The file that was used longest ago is at the front.
 	open linked.List
 }
@@ -180,8 +185,13 @@ func (d *Disk) schedule(l *fileQueue) {
 	}
 	l.owned = true
 	p := l.pool
+	most := poolWorkers
+	if l.calls[0].isBackground() {
+		p = &d.background
+		most = backgroundWorkers
+	}
 	p.ready = append(p.ready, l)
-	if p.workers < poolWorkers {
+	if p.workers < most {
 		p.workers++
 		d.workers.Add(1)
 		d.crew.run(func() { d.work(p); d.workers.Done() })

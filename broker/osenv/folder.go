@@ -131,6 +131,7 @@ func (f *Folder) Open(name string, create bool) (File, int64, error) {
 	if err != nil {
 		return nil, 0, errors.Join(err, file.Close())
 	}
+	stopReadAhead(file)
 	return &osFile{File: file}, info.Size(), nil
 }
 

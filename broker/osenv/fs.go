@@ -41,6 +41,14 @@ type File interface {
 	Sync() error
 	// Evict drops a synced range from the page cache, if it can.
 	Evict(position, length int64)
+	// Cached returns how many bytes at the start of a range are in the page cache, or 0 if it cannot tell.
+	Cached(position int64, length int) int
+	// ReadAhead begins to read a range into the page cache, if it can. ReadAt reads no more than it is asked for.
+	ReadAhead(position, length int64)
+	// WriteCached is WriteAt, but sends nothing to the device.
+	WriteCached(position int64, data []byte) error
+	// WriteBack sends a range to the device and waits for that, if it can. A later Sync does not repeat its error.
+	WriteBack(position, length int64) error
 }
 
 var (

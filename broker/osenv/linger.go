@@ -53,5 +53,5 @@ func (d *Disk) isWorking() bool {
 			return true
 		}
 	}
-	return false
+	return d.background.workers > 0
 }

@@ -18,6 +18,13 @@ var zeros [256 << 10]byte
 // fillSync is how many bytes of zeros are written between two syncs.
 const fillSync = 4 << 20
 
+// The kernel's own readahead is off, because it would read for background work beyond its budget. Instead, a
+// Load of at least minReadAhead bytes reads as much again ahead, up to maxReadAhead.
+const (
+	minReadAhead = 64 << 10
+	maxReadAhead = 1 << 20
+)
+
 // errRange: a size, position or length is negative.
 var errRange = errors.New("negative size or position")
 
@@ -29,6 +36,12 @@ func (d *Disk) perform(l *fileQueue, calls []*call) {
 	switch c.kind {
 	case load:
 		d.load(l, c, err)
+		return
+	case loadPiece:
+		d.loadPiece(l, c, err)
+		return
+	case writeBack:
+		d.writeBack(l, c, err)
 		return
 	case list:
 		d.list(c, err)
@@ -79,7 +92,7 @@ func (d *Disk) change(l *fileQueue, calls []*call) error {
 	switch c.kind {
 	case appendTo:
 		return l.write(l.size, calls)
-	case writeAt:
+	case writeAt, writeCached:
 		return l.write(c.position, calls)
 	case truncate:
 		return l.truncate(c.position)
@@ -96,7 +109,12 @@ func (l *fileQueue) write(position int64, calls []*call) error {
 	if end == position {
 		return nil
 	}
-	err := l.file.WriteAt(position, pieces...)
+	var err error
+	if calls[0].kind == writeCached {
+		err = l.file.WriteCached(position, pieces[0])
+	} else {
+		err = l.file.WriteAt(position, pieces...)
+	}
 	if err == nil {
 		l.size = max(l.size, end)
 	} else if end > l.size {
@@ -276,6 +294,11 @@ func (d *Disk) load(l *fileQueue, c *call, err error) {
 		data = nil
 	}
 	d.driver.inbox.addNow(func(p env.Process) { p.Loaded(c.ticket, data, err) })
+
+	// A start and the catch-up of a follower read on where a long load has ended.
+	if len(data) >= minReadAhead {
+		l.file.ReadAhead(c.position+int64(len(data)), int64(min(len(data), maxReadAhead)))
+	}
 }
 
 func (d *Disk) list(c *call, err error) {

@@ -6,7 +6,9 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"syscall"
+	"unsafe"
 
 	"golang.org/x/sys/unix"
 )
@@ -50,6 +52,51 @@ func writePieces(f *os.File, position int64, pieces [][]byte) (written int, _ er
 // the SYNC_FILE_RANGE_WAIT flags: the call would consume the error, and the sync would succeed.
 func startWriteBack(f *os.File, from, to int64) {
 	_ = unix.SyncFileRange(int(f.Fd()), from, to-from, unix.SYNC_FILE_RANGE_WRITE)
+}
+
+// awaitWriteBack writes a range of a file to the device, without a flush of the device's cache.
+func awaitWriteBack(f *os.File, position, length int64) error {
+	const flags = unix.SYNC_FILE_RANGE_WAIT_BEFORE | unix.SYNC_FILE_RANGE_WRITE | unix.SYNC_FILE_RANGE_WAIT_AFTER
+	err := unix.SyncFileRange(int(f.Fd()), position, length, flags)
+	switch err {
+	case syscall.ENOSYS, syscall.EOPNOTSUPP, syscall.EPERM, syscall.EINVAL, syscall.EINTR:
+		// No write has failed. A sandbox may refuse the call, and then the next sync does the work.
+		return nil
+	}
+	return os.NewSyscallError("sync_file_range", err)
+}
+
+// cachedBytes returns how many bytes at the start of a range are in the page cache. It uses mincore, because
+// a read with RWF_NOWAIT may start to read from the device, and cachestat needs Linux 6.5.
+func cachedBytes(f *os.File, position int64, length int) int {
+	pageBytes := os.Getpagesize()
+	before := int(position % int64(pageBytes))
+	mapped, err := unix.Mmap(int(f.Fd()), position-int64(before), before+length, unix.PROT_READ, unix.MAP_SHARED)
+	if err != nil {
+		return 0
+	}
+	defer unix.Munmap(mapped)
+
+	pages := make([]byte, (len(mapped)+pageBytes-1)/pageBytes)
+	_, _, errno := unix.Syscall(unix.SYS_MINCORE,
+		uintptr(unsafe.Pointer(&mapped[0])), uintptr(len(mapped)), uintptr(unsafe.Pointer(&pages[0])))
+	if errno != 0 {
+		return 0
+	}
+	missing := slices.IndexFunc(pages, func(page byte) bool { return page&1 == 0 })
+	if missing < 0 {
+		return length
+	}
+	return max(missing*pageBytes-before, 0)
+}
+
+// stopReadAhead makes the kernel read no more of a file than it is asked for. Like readAhead, it is only
+// advice, and ignores errors.
+func stopReadAhead(f *os.File) { _ = unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_RANDOM) }
+
+// readAhead begins to read a range of a file into the page cache.
+func readAhead(f *os.File, position, length int64) {
+	_ = unix.Fadvise(int(f.Fd()), position, length, unix.FADV_WILLNEED)
 }
 
 // dropPages frees the clean pages of a range of a file. It ignores errors, because the pages may as

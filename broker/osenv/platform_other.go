@@ -22,6 +22,18 @@ func writePieces(f *os.File, position int64, pieces [][]byte) (int, error) {
 // startWriteBack does nothing, because only Linux has a call for it.
 func startWriteBack(*os.File, int64, int64) {}
 
+// awaitWriteBack does nothing either.
+func awaitWriteBack(*os.File, int64, int64) error { return nil }
+
+// cachedBytes cannot tell on this operating system.
+func cachedBytes(*os.File, int64, int) int { return 0 }
+
+// stopReadAhead leaves readahead to this operating system.
+func stopReadAhead(*os.File) {}
+
+// readAhead leaves it to this operating system, too.
+func readAhead(*os.File, int64, int64) {}
+
 // dropPages does nothing on this operating system.
 func dropPages(*os.File, int64, int64) {}
 

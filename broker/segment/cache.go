@@ -25,8 +25,9 @@ type Cache struct {
 	bytes int
 
 	// large lets the logs load one large frame at a time. Readers cannot reserve memory for it, because they
-	// learn a frame's size only from its header.
-	large loadQueue
+	// learn a frame's size only from its header. Urgent loads have a queue of their own, so that they never
+	// wait for the budget of background work.
+	large, largeUrgent loadQueue
 	// verifying has the other loads of finished copies.
 	verifying loadQueue
 	// unwritten counts the bytes of copies and repairs that wait for the disk.
@@ -158,26 +159,4 @@ func (q *loadQueue) ended() {
 	q.waiting = q.waiting[1:]
 	// The next load takes the place of the one that has ended, so running stays the same.
 	load(q.ended)
-}
-
-// copyLoads bounds the memory of all copies of a node, in units of MaxLoadBytes. So much may wait for the
-// disk, and as much is read at a time to verify copies.
-const copyLoads = 8
-
-// noteCopied counts bytes that a copy or a repair has just written to a file, until the disk has taken them.
-func (log Log) noteCopied(name string, bytes int) {
-	c := log.Cache
-	most := copyLoads * log.Limits.OrDefault().MaxLoadBytes
-	canPause := c != nil && c.PauseCopies != nil
-	if !canPause || bytes == 0 {
-		return
-	}
-
-	c.unwritten += bytes
-	c.PauseCopies(c.unwritten >= most)
-	// A load waits for the file's earlier calls, and costs no sync. The final sync reports their errors.
-	log.Files.Load(name, 0, 0, func([]byte, error) {
-		c.unwritten -= bytes
-		c.PauseCopies(c.unwritten >= most)
-	})
 }

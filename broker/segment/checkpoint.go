@@ -313,7 +313,7 @@ func (s *Store) Copy(index api.Index, position int64, length int, done func([]by
 
 	g := s.segments[i]
 	n := int(min(int64(length), MaxCopyBytes, g.length-position))
-	s.f.Load(g.name, position, n, func(data []byte, err error) {
+	s.f.LoadFor(files.Work{Class: files.Copies}, g.name, position, n, func(data []byte, err error) {
 		_, held := s.find(index)
 		switch {
 		case !held:

@@ -17,6 +17,7 @@ type Import struct {
 	log      Log
 	f        *files.Files
 	folder   string
+	writer   copyWriter
 	manifest []File
 	// written has the length of each file in the folder. All of them are in the manifest.
 	written map[api.Index]int64
@@ -33,6 +34,7 @@ func NewImport(log Log, manifest []File) *Import {
 		log:      log,
 		f:        log.Files,
 		folder:   log.Folder,
+		writer:   copyWriter{log: log},
 		manifest: manifest,
 		written:  make(map[api.Index]int64),
 	}
@@ -76,8 +78,7 @@ func (i *Import) Write(segment api.Index, position int64, data []byte) {
 
 	name := fileName(i.folder, segment)
 	data = data[:min(int64(len(data)), i.manifest[i.at].Length-position)]
-	i.f.Append(name, data)
-	i.log.noteCopied(name, len(data))
+	i.writer.write(name, position, data)
 	i.written[segment] += int64(len(data))
 	i.skipComplete()
 }
@@ -114,7 +115,10 @@ func (i *Import) Finish(replayer Replayer, done func(*Store, error)) {
 	if i.at < len(i.manifest) {
 		panic(fmt.Sprintf("segment: import finished at %d of %d files", i.at, len(i.manifest)))
 	}
+	i.writer.flush(func() { i.syncAndOpen(replayer, done) })
+}
 
+func (i *Import) syncAndOpen(replayer Replayer, done func(*Store, error)) {
 	// Nothing was synced during the copy, so every file needs a sync, and so does the folder.
 	waiting := len(i.manifest) + 1
 	var failed error

@@ -7,6 +7,7 @@ import (
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/broker/files"
 )
 
 // Replayer receives the contents of a log while the log is read. An error from it ends the reading.
@@ -268,6 +269,9 @@ func (r *recovery) readEntries(state *Frame) {
 			r.readError = err
 			r.segmentRead()
 		},
+	}
+	if r.verifiesCopy {
+		w.work.Class = files.Copies
 	}
 	w.loadNext(0)
 }

@@ -9,6 +9,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/files"
 	"github.com/reprise-mq/reprise/broker/internal/raftentry"
 )
 
@@ -19,11 +20,20 @@ var ErrDeclined = errors.New("segment: no room for a large entry")
 // least one entry, and stops at maxBytes or at the end of a segment. If retention has dropped the
 // first entry, the error is ErrGone. The callback may run before Entries returns.
 func (s *Store) Entries(lo api.Index, maxBytes int, done func([]*raftpb.Entry, error)) {
-	s.EntriesUnless(nil, lo, maxBytes, done)
+	s.EntriesFor(files.Work{}, lo, maxBytes, done)
+}
+
+// EntriesFor is Entries for background work. The error may also be files.ErrDropped.
+func (s *Store) EntriesFor(work files.Work, lo api.Index, maxBytes int, done func([]*raftpb.Entry, error)) {
+	s.readEntries(&logRead{s: s, work: work, max: maxBytes}, lo, done)
 }
 
 // EntriesUnless is Entries, but asks declines just before it loads a large entry; see ErrDeclined.
 func (s *Store) EntriesUnless(declines func() bool, lo api.Index, maxBytes int, done func([]*raftpb.Entry, error)) {
+	s.readEntries(&logRead{s: s, max: maxBytes, declines: declines}, lo, done)
+}
+
+func (s *Store) readEntries(r *logRead, lo api.Index, done func([]*raftpb.Entry, error)) {
 	if lo > s.last {
 		panic(fmt.Sprintf("segment: entry %d asked for, the last is %d", lo, s.last))
 	}
@@ -32,13 +42,8 @@ func (s *Store) EntriesUnless(declines func() bool, lo api.Index, maxBytes int, 
 		return
 	}
 
-	r := &logRead{
-		s:        s,
-		max:      maxBytes,
-		declines: declines,
-		wanted:   func(fr *Frame) bool { return fr.Index >= lo },
-		done:     func(frames []Frame, _ *Loan, err error) { done(entries(frames), err) },
-	}
+	r.wanted = func(fr *Frame) bool { return fr.Index >= lo }
+	r.done = func(frames []Frame, _ *Loan, err error) { done(entries(frames), err) }
 	s.used = true
 	if cached := s.tail.fromIndex(lo); cached != nil {
 		r.addWanted(cached)
@@ -56,11 +61,11 @@ func (s *Store) EntriesUnless(declines func() bool, lo api.Index, maxBytes int, 
 // a segment. If retention has dropped the offset, the error is ErrGone. The callback may run before
 // Read returns. The data of the frames is valid only until the callback returns.
 func (s *Store) Read(from api.Offset, maxBytes int, done func([]Frame, error)) {
-	s.Borrow(from, maxBytes, func(frames []Frame, _ *Loan, err error) { done(frames, err) })
+	s.Borrow(files.Work{}, from, maxBytes, func(frames []Frame, _ *Loan, err error) { done(frames, err) })
 }
 
-// Borrow is Read for a caller that may want to keep the frames.
-func (s *Store) Borrow(from api.Offset, maxBytes int, done func([]Frame, *Loan, error)) {
+// Borrow is Read for a caller that may want to keep the frames. The error may also be files.ErrDropped.
+func (s *Store) Borrow(work files.Work, from api.Offset, maxBytes int, done func([]Frame, *Loan, error)) {
 	if from >= s.next {
 		panic(fmt.Sprintf("segment: offset %d asked for, the next is %d", from, s.next))
 	}
@@ -71,6 +76,7 @@ func (s *Store) Borrow(from api.Offset, maxBytes int, done func([]Frame, *Loan, 
 
 	r := &logRead{
 		s:     s,
+		work:  work,
 		max:   maxBytes,
 		done:  done,
 		lends: true,
@@ -101,7 +107,7 @@ func (s *Store) Locate(offset api.Offset) (base api.Offset, later int) {
 // next one. The error is ErrGone or ErrDamaged.
 func (s *Store) ReadState(offset api.Offset, n int, done func(State, error)) {
 	g := s.segments[s.firstAbove(offset)+n]
-	s.f.Load(g.name, 0, int(g.state), func(data []byte, err error) {
+	s.f.LoadFor(files.Work{Class: files.Lookups}, g.name, 0, int(g.state), func(data []byte, err error) {
 		if _, held := s.find(g.index); !held {
 			done(State{}, ErrGone)
 			return
@@ -140,7 +146,8 @@ func (l *Loan) Keep() (loads [][]byte) {
 
 // logRead holds the state of a Store.Entries or Store.Read call in progress.
 type logRead struct {
-	s *Store
+	s    *Store
+	work files.Work
 	// segment is the segment that is being read.
 	segment  *segment
 	wanted   func(*Frame) bool
@@ -189,7 +196,7 @@ func (r *logRead) fits(bytes int) bool { return len(r.frames) == 0 || r.size+byt
 func (r *logRead) start(g *segment, to target) {
 	r.segment = g
 	r.s.touch(g)
-	r.s.seek(g, to, r.readFrom)
+	r.s.seek(r.work, g, to, r.readFrom)
 }
 
 func (r *logRead) readFrom(at place) {
@@ -198,6 +205,7 @@ func (r *logRead) readFrom(at place) {
 		f:        r.s.f,
 		group:    r.s.group,
 		name:     g.name,
+		work:     r.work,
 		at:       at,
 		end:      g.length,
 		load:     r.loadBytes(at),
@@ -256,7 +264,7 @@ func (r *logRead) ended(err error) {
 		r.done(r.frames, &r.loan, nil)
 		return
 	}
-	if errors.Is(err, ErrDeclined) {
+	if errors.Is(err, ErrDeclined) || errors.Is(err, files.ErrDropped) {
 		r.done(nil, nil, err)
 		return
 	}
@@ -290,21 +298,24 @@ type target func(place) int
 
 // seek finds the place in g from which to read for a target. Beyond the indexed part of the file, it
 // goes from header to header, and extends the index. It does not read the data of large frames.
-func (s *Store) seek(g *segment, to target, done func(place)) {
+func (s *Store) seek(work files.Work, g *segment, to target, done func(place)) {
 	at := g.nearest(to)
 	indexed := at != g.edge || to(at) == 0
 	if indexed {
 		done(at)
 		return
 	}
-	s.skipFrames(g, g.edge, s.limits.MinLoadBytes, to, done)
+	if work.Class == files.Reads {
+		work.Class = files.Lookups
+	}
+	s.skipFrames(work, g, g.edge, s.limits.MinLoadBytes, to, done)
 }
 
 // skipFrames loads the given number of bytes at a place, and skips the frames whose headers are in
 // them. The search continues with further loads, up to the frame that holds the target.
-func (s *Store) skipFrames(g *segment, at place, load int, to target, done func(place)) {
+func (s *Store) skipFrames(work files.Work, g *segment, at place, load int, to target, done func(place)) {
 	start := at.position
-	s.f.Load(g.name, start, int(min(int64(load), g.length-start)), func(data []byte, err error) {
+	s.f.LoadFor(work, g.name, start, int(min(int64(load), g.length-start)), func(data []byte, err error) {
 		// The search just stops at anything that it cannot read. The read that follows then finds the damage.
 		if err != nil || len(data) < headerBytes {
 			done(at)
@@ -327,9 +338,9 @@ func (s *Store) skipFrames(g *segment, at place, load int, to target, done func(
 
 		// The next frames are probably about as large as the last one.
 		if h.bytes() >= s.limits.SkippedBytes {
-			s.skipFrames(g, at, headerBytes, to, done)
+			s.skipFrames(work, g, at, headerBytes, to, done)
 		} else {
-			s.skipFrames(g, at, min(4*max(load, s.limits.MinLoadBytes), s.limits.MaxLoadBytes), to, done)
+			s.skipFrames(work, g, at, min(4*max(load, s.limits.MinLoadBytes), s.limits.MaxLoadBytes), to, done)
 		}
 	})
 }

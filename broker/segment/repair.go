@@ -126,21 +126,20 @@ type Repair struct {
 	// previous is the raft index that names the preceding segment. It is known once the first frame
 	// of this file has arrived.
 	previous api.Index
-	// noteCopied is Log.noteCopied.
-	noteCopied func(name string, bytes int)
+	writer   copyWriter
 }
 
 // NewRepair starts to repair a file of a folder. If the file is missing, it is created as soon as a
 // peer has sent the first whole frame.
 func NewRepair(log Log, file DamagedFile, done func(*Repair, error)) {
 	r := &Repair{
-		group:      log.Group,
-		f:          log.Files,
-		folder:     log.Folder,
-		name:       fileName(log.Folder, file.Segment),
-		file:       file,
-		size:       -1,
-		noteCopied: log.noteCopied,
+		group:  log.Group,
+		f:      log.Files,
+		folder: log.Folder,
+		name:   fileName(log.Folder, file.Segment),
+		file:   file,
+		size:   -1,
+		writer: copyWriter{log: log},
 	}
 	r.f.List(r.folder, func(entries []env.FileInfo, err error) {
 		for _, e := range entries {
@@ -173,9 +172,6 @@ func (r *Repair) Next(max int) (position int64, length int, ok bool) {
 // Write takes a peer's answer, and writes the complete frames in it. ErrDamaged means that the peer
 // has sent wrong bytes. The caller must then ask another peer for the whole file.
 func (r *Repair) Write(data []byte) error {
-	written := 0
-	defer func() { r.noteCopied(r.name, written) }()
-
 	r.partial = append(r.partial, data...)
 	for len(r.partial) >= headerBytes && !r.complete() {
 		h, err := decodeHeader(r.group, r.partial)
@@ -193,9 +189,8 @@ func (r *Repair) Write(data []byte) error {
 
 		// Only a whole and valid frame is written, so a crash or a damaged copy makes nothing worse.
 		r.create()
-		r.f.WriteAt(r.name, r.at.position, r.partial[:n:n])
+		r.writer.write(r.name, r.at.position, r.partial[:n:n])
 		r.partial = r.partial[n:]
-		written += n
 		r.advance(&fr)
 	}
 
@@ -219,7 +214,9 @@ func (r *Repair) Finish(done func(file DamagedFile, before api.Index, err error)
 			r.f.Truncate(r.name, r.file.Length)
 		}
 	}
-	SyncFile(r.f, r.folder, r.file.Segment, func(err error) { done(r.file, r.previous, err) })
+	r.writer.flush(func() {
+		SyncFile(r.f, r.folder, r.file.Segment, func(err error) { done(r.file, r.previous, err) })
+	})
 }
 
 // complete reports whether the repair has written the entry r.file.Last. It is always false for the
@@ -340,6 +337,7 @@ func checkFile(log Log, file DamagedFile, done func(file DamagedFile, before api
 			f:     log.Files,
 			group: log.Group,
 			name:  file.Name(log.Folder),
+			work:  files.Work{Class: files.Copies},
 			at:    place{int64(fr.bytes()), fr.Index + 1, fr.Base},
 			end:   file.Length,
 			term:  fr.Term,
@@ -357,9 +355,14 @@ func checkFile(log Log, file DamagedFile, done func(file DamagedFile, before api
 
 // readState reads the first frame of a segment file, which holds the state machine's saved state.
 func readState(log Log, file File, done func(*Frame, error)) {
+	readStateFor(files.Work{}, log, file, done)
+}
+
+// readStateFor is readState for background work.
+func readStateFor(work files.Work, log Log, file File, done func(*Frame, error)) {
 	f := log.Files
 	name := file.Name(log.Folder)
-	f.Load(name, 0, headerBytes, func(data []byte, err error) {
+	f.LoadFor(work, name, 0, headerBytes, func(data []byte, err error) {
 		if err != nil {
 			done(nil, fmt.Errorf("load %s: %w", name, err))
 			return
@@ -370,7 +373,7 @@ func readState(log Log, file File, done func(*Frame, error)) {
 			return
 		}
 
-		f.Load(name, headerBytes, h.data, func(data []byte, err error) {
+		f.LoadFor(work, name, headerBytes, h.data, func(data []byte, err error) {
 			if err != nil {
 				done(nil, fmt.Errorf("load %s: %w", name, err))
 				return

@@ -2,6 +2,7 @@ package segment
 
 import (
 	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/files"
 )
 
 // scrub is the progress of the search for damage in files that nobody reads. At the end of the log,
@@ -50,8 +51,9 @@ func (s *Store) scrubNext() {
 	g := s.segments[i]
 	s.scrub.segment = g.index
 
+	work := files.Work{Class: files.Scrub}
 	if s.scrub.at.position == 0 {
-		readState(s.log(), File{g.index, g.length}, func(fr *Frame, err error) {
+		readStateFor(work, s.log(), File{g.index, g.length}, func(fr *Frame, err error) {
 			if err != nil {
 				s.scrubbedTo(g, s.scrub.at, 0, err)
 				return
@@ -66,6 +68,7 @@ func (s *Store) scrubNext() {
 		f:     s.f,
 		group: s.group,
 		name:  g.name,
+		work:  work,
 		at:    s.scrub.at,
 		end:   g.length,
 		term:  s.scrub.term,

@@ -1,6 +1,7 @@
 package segment
 
 import (
+	"errors"
 	"fmt"
 
 	"github.com/reprise-mq/reprise/broker/api"
@@ -12,6 +13,7 @@ type walk struct {
 	f     *files.Files
 	group api.GroupID
 	name  string
+	work  files.Work
 	// at is the place of the next frame, and end is where the last frame ends.
 	at  place
 	end int64
@@ -31,8 +33,8 @@ type walk struct {
 	declines func() bool
 	// verifiesCopy: small loads take turns, too. It needs store.
 	verifiesCopy bool
-	// done is called once, at the end of the walk. Another error means damage: the frame at w.at cannot
-	// be read, or is not the expected one.
+	// done is called once, at the end of the walk. An error other than ErrDeclined and files.ErrDropped means
+	// damage: the frame at w.at cannot be read, or is not the expected one.
 	done func(error)
 }
 
@@ -57,7 +59,11 @@ func (w *walk) loadNext(need int) {
 
 	// A reader learns a frame's size only from its header, and so could not reserve memory for it. The logs
 	// of a node therefore load one large frame at a time.
-	w.store.tail.cache.large.inTurn(1, func(ended func()) {
+	queue := &w.store.tail.cache.large
+	if w.work.Class == files.Urgent {
+		queue = &w.store.tail.cache.largeUrgent
+	}
+	queue.inTurn(1, func(ended func()) {
 		if w.declines != nil && w.declines() {
 			w.done(ErrDeclined)
 			ended()
@@ -72,14 +78,14 @@ func (w *walk) hasRoom(bytes int) bool { return w.fits == nil || w.fits(bytes) }
 
 // loadRange does the read of loadNext, and calls ended when its data is handled.
 func (w *walk) loadRange(need int, length int64, ended func()) {
-	w.f.Load(w.name, w.at.position, int(length), func(data []byte, err error) {
+	w.f.LoadFor(w.work, w.name, w.at.position, int(length), func(data []byte, err error) {
 		if err == nil {
 			w.check(data, length, ended)
 			return
 		}
 
 		defer ended()
-		if length > int64(max(need, headerBytes)) {
+		if length > int64(max(need, headerBytes)) && !errors.Is(err, files.ErrDropped) {
 			// Part of the range may be readable. So continue with single frames, up to the damage.
 			w.load = headerBytes
 			w.loadNext(need)

@@ -22,6 +22,7 @@ var (
 	freeDesc    = prometheus.NewDesc("reprise_disk_free_bytes", "Free space on the disk of the node's data.", nil, nil)
 	usedDesc    = prometheus.NewDesc("reprise_disk_used_bytes", "Size of the node's journal and segments.", nil, nil)
 	reserveDesc = prometheus.NewDesc("reprise_disk_reserve_bytes", "Free space below which the node refuses new records.", nil, nil)
+	yieldDesc   = prometheus.NewDesc("reprise_disk_background_waiting", "Reads of old records, and steps of copies, compaction and the scrub, that wait for their turn at the disk.", nil, nil)
 	slowDesc    = prometheus.NewDesc("reprise_disk_slow", "1 while the node finds its disk slow or hanging, as 'cluster status' shows.", nil, nil)
 	waitDesc    = prometheus.NewDesc("reprise_disk_wait_seconds", "Age of the oldest call to the file system that has not returned, by kind; 0 without one.", []string{"call"}, nil)
 
@@ -87,7 +88,7 @@ func (c *nodeCollector) Describe(out chan<- *prometheus.Desc) {
 		groupsDesc, membersDesc, generationDesc, groupLagDesc, groupUnseenDesc, kafkaConnectionsDesc, kafkaHeldDesc, kafkaCoalescingDesc,
 		transactionsDesc, oldestDesc, cleanDesc, dirtyDesc, stalledDesc, usedDesc, reserveDesc, connectionsDesc, expiryDesc,
 		nodesDesc, downDesc, partitionsDesc, leaderlessDesc, underReplicatedDesc, producedDesc, fetchedDesc, followerDesc, sizeDesc,
-		quotaBytesDesc, throttledDesc, shareLagDesc, shareFlightDesc, shareRecordsDesc, slowDesc, waitDesc,
+		quotaBytesDesc, throttledDesc, shareLagDesc, shareFlightDesc, shareRecordsDesc, slowDesc, waitDesc, yieldDesc,
 	} {
 		out <- d
 	}
@@ -112,6 +113,7 @@ func (c *nodeCollector) Collect(out chan<- prometheus.Metric) {
 	if v.serves {
 		collectCluster(gauge, v.cluster, v.health)
 		gauge(usedDesc, float64(v.diskBytes))
+		gauge(yieldDesc, float64(v.backgroundWaiting))
 		gauge(metaDesc, boolValue(v.metaLed))
 		gauge(levelDesc, float64(v.level))
 		gauge(transactionsDesc, float64(v.transactions))
@@ -241,13 +243,15 @@ type view struct {
 	level         api.Level
 	health        broker.ClusterView
 	diskBytes     int64
-	diskSlow      bool
-	topics        []broker.TopicView
-	quotas        []broker.QuotaView
-	partitions    []broker.PartitionView
-	groups        []broker.ConsumerGroupView
-	shares        []broker.ShareView
-	shareCounts   []broker.ShareCount
+	// backgroundWaiting counts the reads and writes that wait for the budget of the disk.
+	backgroundWaiting int
+	diskSlow          bool
+	topics            []broker.TopicView
+	quotas            []broker.QuotaView
+	partitions        []broker.PartitionView
+	groups            []broker.ConsumerGroupView
+	shares            []broker.ShareView
+	shareCounts       []broker.ShareCount
 
 	transactions      int
 	oldestTransaction api.Milliseconds

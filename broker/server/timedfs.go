@@ -155,6 +155,18 @@ func (t timedFile) WriteAt(position int64, pieces ...[]byte) error {
 	return t.File.WriteAt(position, pieces...)
 }
 
+// WriteCached implements osenv.File.
+func (t timedFile) WriteCached(position int64, data []byte) error {
+	defer t.calls.end(t.calls.begin(callWrite, t.name))
+	return t.File.WriteCached(position, data)
+}
+
+// WriteBack implements osenv.File.
+func (t timedFile) WriteBack(position, length int64) error {
+	defer t.calls.end(t.calls.begin(callWrite, t.name))
+	return t.File.WriteBack(position, length)
+}
+
 // Truncate implements osenv.File.
 func (t timedFile) Truncate(size int64) error {
 	defer t.calls.end(t.calls.begin(callWrite, t.name))

@@ -78,6 +78,7 @@ type Disk struct {
 	lying       bool     // see Lie
 	// latest has the running process's last call on each file or folder that it has changed.
 	latest map[string]*call
+	paging
 	bandwidth
 	lagging
 	tree
@@ -109,6 +110,7 @@ func New(a *eventqueue.Agenda, seed uint64, speed Speed, watcher Watcher) *Disk 
 // answer(f), which must run f on the process to deliver the result.
 func (d *Disk) Open(answer func(func(env.Process))) *Handle {
 	d.endLife()
+	d.pieceBegins = nil
 	d.failed = false
 	for i := range d.hits {
 		d.hits[i].lacksWrites, d.hits[i].misread = false, false

@@ -168,6 +168,16 @@ func (d *Disk) settleFile(f *file, through uint64) {
 
 // Load reads a range of a file; see env.Disk.
 func (h *Handle) Load(ticket env.Ticket, name string, position int64, length int) {
+	h.disk.plainLoads++
+	h.load(name, position, length, h.disk.loadDelay, func(p env.Process, data []byte, err error) {
+		p.Loaded(ticket, data, err)
+	})
+}
+
+// load reads a range of a file, and calls done after the delay for so many bytes.
+func (h *Handle) load(
+	name string, position int64, length int, delay func(bytes int) env.Time, done func(env.Process, []byte, error),
+) {
 	if h.dead() {
 		return
 	}
@@ -175,8 +185,8 @@ func (h *Handle) Load(ticket env.Ticket, name string, position int64, length int
 	answer := h.answerAfter(h.disk.latest[name])
 	f := h.disk.files[name]
 	if f == nil {
-		h.scheduleEnd(&queue{}, h.disk.loadDelay(0), func() {
-			answer(func(p env.Process) { p.Loaded(ticket, nil, env.ErrNotExist) })
+		h.scheduleEnd(&queue{}, delay(0), func() {
+			answer(func(p env.Process) { done(p, nil, env.ErrNotExist) })
 		})
 		return
 	}
@@ -188,8 +198,8 @@ func (h *Handle) Load(ticket env.Ticket, name string, position int64, length int
 	if h.disk.unreadable(f, from, len(data)) || h.disk.failsRead(name) {
 		data, err = nil, env.ErrIO
 	}
-	h.scheduleEnd(&f.queue, h.disk.loadDelay(len(data)), func() {
-		answer(func(p env.Process) { p.Loaded(ticket, data, err) })
+	h.scheduleEnd(&f.queue, delay(len(data)), func() {
+		answer(func(p env.Process) { done(p, data, err) })
 	})
 }
 

@@ -21,6 +21,7 @@ var diskTests = []test{
 	{"load ends with the file", testLoadShort},
 	{"what was loaded belongs to the process", testLoadOwned},
 	{"recycled memory changes no other load", testRecycle},
+	{"background work goes in pieces", testPager},
 	{"list", testList},
 	{"list sees earlier calls", testListSees},
 	{"remove", testRemove},

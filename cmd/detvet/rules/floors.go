@@ -56,7 +56,6 @@ var plan = map[string]int{
 	"sim/internal/gotest":       1,
 
 	"broker/batch/zstd":    2,
-	"broker/env/envtest":   2,
 	"broker/client/hosted": 2,
 	"broker/files":         2,
 	"broker/limits":        2,
@@ -75,6 +74,7 @@ var plan = map[string]int{
 	"broker/internal/diskspeed": 3,
 	"broker/internal/flow":      3,
 	"broker/internal/entrylane": 3,
+	"broker/env/envtest":        3,
 	"broker/journal":            3,
 	"broker/segment":            3,
 	"broker/transaction":        3,
