@@ -68,6 +68,7 @@ func (f *flaky) Receive(from env.Endpoint, m *api.Message) {
 	}
 	f.watcher.Received(from, m)
 	f.Process.Receive(from, m)
+	f.watcher.Handled()
 }
 
 // Wake implements env.Process.

@@ -11,7 +11,8 @@ type Watcher interface {
 	// Received is called before the broker handles a message.
 	Received(from env.Endpoint, m *api.Message)
 	Sent(to env.Endpoint, m *api.Message)
-	// Lost, Woke and Flushed are called after the event.
+	// Handled follows Received. It, Lost, Woke and Flushed are called after the event.
+	Handled()
 	Lost(peer env.Endpoint)
 	Woke()
 	Flushed()
@@ -21,6 +22,7 @@ type unwatched struct{}
 
 func (unwatched) Received(env.Endpoint, *api.Message) {}
 func (unwatched) Sent(env.Endpoint, *api.Message)     {}
+func (unwatched) Handled()                            {}
 func (unwatched) Lost(env.Endpoint)                   {}
 func (unwatched) Woke()                               {}
 func (unwatched) Flushed()                            {}

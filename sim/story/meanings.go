@@ -131,6 +131,7 @@ var Inside = map[string]Meaning{
 	"never-quiescent":    {"an idle group did not slow its heartbeats down", "what wakes the group, and the sessions between its nodes"},
 	"no-handover":        {"a node ended its shutdown as a leader, although its followers were in sync", "what the shutdown waits for"},
 	"wrong-health":       {"a node misreported a lost majority, a silent node, a replica's sync or a group's lag", "where the node notes that, and how it tells the others"},
+	"crowded-disk":       {"background work took more of a disk than its budget allows", "the class of the read, and how the budget gives turns"},
 	"wrong-throttle":     {"a client got more than its quota, or was throttled without one", "which quota the node finds for the client, and what it charges to the account"},
 	"access-lost":        {"users or ACLs are not as they were acknowledged", "how the meta group applies the request, and whether its saved state has the result"},
 	"wrong-permission":   {"a request is allowed or denied against the ACLs", "what the request needs, and which ACLs the index takes into account"},

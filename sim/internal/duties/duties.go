@@ -1,6 +1,6 @@
 // Package duties judges that nodes do the work whose absence breaks no invariant: they wake long polls, enforce
-// timeouts, send readers to followers, let idle groups quiesce, hand over at a shutdown, and report trouble.
-// docs/design/judges.md lists the promises.
+// timeouts, send readers to followers, let idle groups quiesce, hand over at a shutdown, keep background work
+// to its budget, and report trouble. docs/design/judges.md lists the promises.
 //
 // The judge stands beside each broker process, sees what it receives and sends, and counts time in its ticks.
 // So pauses and wrong clocks need no exception. It sends nothing, and changes no run.
@@ -60,21 +60,26 @@ type process struct {
 	peers
 	polls
 	contacts
+	background
 	// alarmed has the alarms that the process has raised.
 	alarmed map[string]bool
 }
 
 // Watch returns the watcher of a node's broker, which has just been created.
 func (j *Judge) Watch(n *cluster.Node, config broker.Config) cluster.Watcher {
-	return &process{
+	p := &process{
 		Judge: j, node: n, broker: n.Broker(), config: config, nextTick: n.Host.Now() + config.Tick,
 		replicas: make(map[api.GroupID]replica), alarmed: make(map[string]bool),
 		spells: newSpells(), peers: newPeers(), polls: newPolls(), contacts: newContacts(),
 	}
+	n.Host.Disk.WatchPieces(p.pieceBegins)
+	return p
 }
 
 // Received implements cluster.Watcher.
 func (p *process) Received(from env.Endpoint, m *api.Message) {
+	p.fetching = m.GetRequest().GetFetch() != nil
+	p.plainLoads = p.node.Host.Disk.PlainLoads()
 	if q := m.GetRequest(); q != nil {
 		key := testbed.RequestKey{Client: from, ID: q.Id}
 		p.beginPoll(key, q)
