@@ -11,7 +11,8 @@ import (
 	"github.com/reprise-mq/reprise/broker/internal/diskspeed"
 )
 
-// This file holds what a node knows of the speed of its own disk, and of the disks of its peers.
+// This file holds what a node knows of the speed of its own disk, and of the disks of its peers. It also
+// derives from that how long a raft group's majority needs for a sync.
 
 // diskSpeeds measures this node's disk, and keeps what other nodes report of theirs.
 type diskSpeeds struct {
@@ -43,8 +44,6 @@ type peerDisk struct {
 }
 
 const (
-	// reportTicks is how long a report of another node counts.
-	reportTicks = 40
 	// While a disk is slow, all nodes send each other a batch every compareEvery ticks. So a node that has sent
 	// none for presentTicks is missing, and its disk is no help.
 	compareEvery = 4
@@ -68,23 +67,14 @@ func newDiskSpeeds(me *self, disk *files.Files) *diskSpeeds {
 	return s
 }
 
-// of returns the speed of a node's disk. It is unknown if the node has not been heard lately, or if its
+// present returns the speed of a node's disk. It is unknown if the node has not been heard lately, or if its
 // release does not report it.
-func (s *diskSpeeds) of(node api.NodeID) (speed diskspeed.Speed, known bool) {
-	return s.within(node, reportTicks)
-}
-
-// present is like of, but knows no node that may have failed.
 func (s *diskSpeeds) present(node api.NodeID) (speed diskspeed.Speed, known bool) {
-	return s.within(node, presentTicks)
-}
-
-func (s *diskSpeeds) within(node api.NodeID, ticks uint64) (speed diskspeed.Speed, known bool) {
 	if node == s.identity.Node {
 		return s.own, true
 	}
 	at, there := s.place(node)
-	if !there || s.clock.ticks-s.peers[at].heardAt > ticks {
+	if !there || s.clock.ticks-s.peers[at].heardAt > presentTicks {
 		return diskspeed.Speed{}, false
 	}
 	return s.peers[at].speed, true
@@ -171,7 +161,7 @@ func (s *diskSpeeds) compare() (undecided bool) {
 	}
 	for i := range s.peers {
 		p := &s.peers[i]
-		speed, known := s.of(p.node)
+		speed, known := s.present(p.node)
 		beats := known && speed.Beats(s.own)
 		p.better = count(p.better, beats, s.proofTicks())
 		p.worse = count(p.worse, known && speed.Trails(s.own), s.cfg.BalanceTicks)
