@@ -86,3 +86,22 @@ func TestOneLateSyncIsNotReported(t *testing.T) {
 	}
 	c.expectFine()
 }
+
+// Reads are slow, and then hang, while syncs work. The scrub is the only reader.
+func TestSlowReadsAreReported(t *testing.T) {
+	c := newCluster(t, 44, "n1:1")
+	c.prepareTopic("n1:1")
+	c.fill(40, "n1:1")
+	only := c.Hosts["n1:1"].Disk
+	only.Delay(disk.Lag{Reads: env.Second, Until: c.World.Agenda.Now() + 20*env.Second})
+	c.Run(20 * env.Second)
+	c.wantDisk("n1:1", api.DiskHealth_SLOW, "reads take")
+	only.Delay(disk.Lag{Reads: 60 * env.Second, Until: c.World.Agenda.Now() + 25*env.Second})
+	c.Run(20 * env.Second)
+	if c.wantDisk("n1:1", api.DiskHealth_HANGS, "the read of a file has not returned").GetBlocksWrites() {
+		t.Error("a read counts as blocking writes")
+	}
+	c.Run(20 * env.Second)
+	c.wantDisk("n1:1", api.DiskHealth_WELL, "")
+	c.expectFine()
+}
