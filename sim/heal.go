@@ -64,7 +64,7 @@ func (r *run) awaitRecovery(from string) {
 		if r.convergence.Damage().Exists() {
 			name = DamageLeft
 		}
-		r.FailUnmet(name, r.missing(), "no progress for %d ms after %s", r.Plan.Liveness, from)
+		r.FailUnmet(name, r.missing(), "no progress for %d ms after %s", r.LivenessMillis(), from)
 	default:
 		took := (r.World.Agenda.Now() - began) / env.Millisecond
 		r.Counts.HealMillis = max(r.Counts.HealMillis, int64(took))
@@ -80,7 +80,7 @@ func (r *run) awaitDemotions() {
 	done := func() bool { return !r.convergence.LedByDemoted().Exists() }
 	if !r.Plan.Unrestricted && r.Counts.Faults[string(plan.Demote)] > 0 && !r.Until(r.Liveness(), done) && !r.Over() {
 		why := r.convergence.LedByDemoted()
-		r.FailAbout(Unbalanced, why.About, "%d ms after all was well: %s", r.Plan.Liveness, why.Text)
+		r.FailAbout(Unbalanced, why.About, "%d ms after all was well: %s", r.LivenessMillis(), why.Text)
 	}
 }
 
@@ -119,9 +119,9 @@ func (r *run) awaitBalance() {
 // cluster has fallen back into a state from which it does not recover.
 func (r *run) failUnbalanced() {
 	if why := r.convergence.Unbalanced(); why.Exists() {
-		r.FailAbout(Unbalanced, why.About, "%d ms after all was well: %s. %s", r.Plan.Liveness, why.Text, r.convergence.Leaders())
+		r.FailAbout(Unbalanced, why.About, "%d ms after all was well: %s. %s", r.LivenessMillis(), why.Text, r.convergence.Leaders())
 	} else {
-		r.FailUnmet(testbed.Stuck, r.missing(), "%d ms after all was well", r.Plan.Liveness)
+		r.FailUnmet(testbed.Stuck, r.missing(), "%d ms after all was well", r.LivenessMillis())
 	}
 }
 
@@ -171,7 +171,7 @@ func (r *run) endRetention() {
 	done := false
 	r.clients.Admin.EndRetention(func() { done = true })
 	if !r.Await(func() bool { return done && r.convergence.Converged() }) {
-		r.FailUnmet(testbed.Stuck, r.missing(), "no progress for %d ms after the request to turn retention off", r.Plan.Liveness)
+		r.FailUnmet(testbed.Stuck, r.missing(), "no progress for %d ms after the request to turn retention off", r.LivenessMillis())
 	}
 }
 
@@ -187,9 +187,9 @@ func (r *run) readAll() {
 		r.Counts.FinalRead = reads.Complete
 	case r.Plan.Unrestricted:
 	case reads.Missing().Exists():
-		r.FailUnmet(testbed.Stuck, r.convergence.Cause().WithSymptom(reads.Missing()), "%d ms after the heal", r.Plan.Liveness)
+		r.FailUnmet(testbed.Stuck, r.convergence.Cause().WithSymptom(reads.Missing()), "%d ms after the heal", r.LivenessMillis())
 	default:
-		r.FailUnmet(testbed.Stuck, r.missing(), "the final reads are not done %d ms after the heal", r.Plan.Liveness)
+		r.FailUnmet(testbed.Stuck, r.missing(), "the final reads are not done %d ms after the heal", r.LivenessMillis())
 	}
 }
 

@@ -46,7 +46,7 @@ func (r *run) awaitAgreement(from string) bool {
 		r.cluster.Inspect()
 		r.convergence.CompareFiles()
 	} else if !r.Over() {
-		r.FailUnmet(testbed.Stuck, r.convergence.Explain(), "no progress for %d ms after %s", r.Plan.Liveness, from)
+		r.FailUnmet(testbed.Stuck, r.convergence.Explain(), "no progress for %d ms after %s", r.LivenessMillis(), from)
 	}
 	return !r.Over()
 }

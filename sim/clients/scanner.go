@@ -161,7 +161,7 @@ func (c *Clients) AwaitRest(nodes func() map[env.Endpoint]promises.Holder) {
 	})
 	if !done && !c.run.Over() {
 		c.run.FailAbout(promises.Misread, oracle.About().On(late.Host.Name), "%s: %d ms after all was well, %s",
-			late.Host.Name, c.run.Plan.Liveness, cmp.Or(late.scanner.reader.Behind(), "a poll of a reader does not end"))
+			late.Host.Name, c.run.LivenessMillis(), cmp.Or(late.scanner.reader.Behind(), "a poll of a reader does not end"))
 	}
 	c.promises.CheckRead()
 	c.promises.AwaitRest(nodes)

@@ -29,9 +29,9 @@ func (r *Run) Allow(usual env.Time, syncs int) env.Time {
 	return usual + env.Time(syncs)*r.slowest(func(l disk.Lag) env.Time { return max(l.Syncs, l.Reads) })
 }
 
-// ReadDelay is what a read takes for Allow.
-func (r *Run) ReadDelay() env.Time {
-	return r.slowest(func(l disk.Lag) env.Time { return l.Reads })
+// ReadsAreSlow reports whether Allow counts a lag of reads.
+func (r *Run) ReadsAreSlow() bool {
+	return r.slowest(func(l disk.Lag) env.Time { return l.Reads }) > 0
 }
 
 func (r *Run) slowest(part func(disk.Lag) env.Time) (slowest env.Time) {
@@ -48,3 +48,6 @@ func (r *Run) slowest(part func(disk.Lag) env.Time) (slowest env.Time) {
 func (r *Run) Liveness() env.Time {
 	return r.Allow(env.Time(r.Plan.Liveness)*env.Millisecond, recoverySyncs)
 }
+
+// LivenessMillis is Liveness for messages.
+func (r *Run) LivenessMillis() int64 { return int64(r.Liveness() / env.Millisecond) }

@@ -42,8 +42,10 @@ const (
 	searchTime = env.Second
 	// detourTime is what a Kafka client may lose at a node that cannot serve it: two request timeouts.
 	detourTime = 2 * kafkaclient.ConsoleTimeout
-	// loadsOfARead is how many slow loads a read may wait for: those of an index, of its records, and of earlier reads.
-	loadsOfARead = 30
+	// clientSyncs is what a client may need beside a failover: it gets a producer id, and learns to wait longer.
+	clientSyncs = 10
+	// turnSyncs is what a request may lose each time that others are served before it.
+	turnSyncs = 4
 	// shortestTick is the least that a tick counts for, because shorter ones make no message faster.
 	shortestTick = 50 * env.Millisecond
 )
@@ -64,7 +66,7 @@ type Judge struct {
 	// fetchWait is the longest time for which a fetch of the plan asks to wait for records.
 	fetchWait env.Time
 	// vacancies has the groups whose last leader cannot lead any more.
-	vacancies map[api.GroupID]*wait
+	vacancies map[api.GroupID]*vacancy
 	voters    map[replica]*voter
 	copies    copies
 	// told has, by client, the nodes that answers with metadata have named.
@@ -86,6 +88,14 @@ type wait struct {
 	clique nodeSet
 }
 
+// vacancy is the wait of a group whose leader cannot lead any more.
+type vacancy struct {
+	wait
+	// term and committed are the group's when the wait began.
+	term      api.Term
+	committed api.Index
+}
+
 // request is a client's operation on a partition, or on the coordinator of a consumer group.
 type request struct {
 	wait
@@ -96,13 +106,17 @@ type request struct {
 	event   histories.Index
 	call    *histories.Call
 	began   env.Time
+	// committed is the sum of the commit indexes of its group and of meta, at the last look.
+	committed api.Index
+	// queued is the time that it may have lost behind others, because disks are slow.
+	queued env.Time
 }
 
 // New returns a judge that has not begun to look.
 func New(run *testbed.Run, c *cluster.Cluster, all *clients.Clients) *Judge {
 	j := &Judge{
 		run: run, cluster: c, clients: all, wire: newWire(), copies: newCopies(), tick: shortestTick,
-		vacancies: make(map[api.GroupID]*wait), voters: make(map[replica]*voter), told: make(map[string]nodeSet),
+		vacancies: make(map[api.GroupID]*vacancy), voters: make(map[replica]*voter), told: make(map[string]nodeSet),
 		throttled: make(map[string]env.Time),
 	}
 	j.link = linkJudge{Judge: j, applies: run.Plan.HasOnlyDeadLinks(), inVain: make(map[effort]env.Time)}
@@ -205,23 +219,30 @@ func (j *Judge) Returned(host env.Endpoint) {
 
 func (j *Judge) now() env.Time { return j.run.World.Agenda.Now() }
 
-// judgeGroup checks that a group replaces a leader that is down, paused or cut off.
+// judgeGroup checks that a group replaces a leader that is down, paused or cut off. On slow disks, where
+// requests may rightly wait for long, the successor must also commit an entry within the bound.
 func (j *Judge) judgeGroup(id api.GroupID) {
-	host, _, _ := j.run.Oracle.Leader(id)
+	host, term, _ := j.run.Oracle.Leader(id)
+	w, committed := j.vacancies[id], j.run.Oracle.LastCommitted(id)
+	takesOver := w != nil && term > w.term && committed == w.committed && j.run.Allow(0, 1) > 0
 	leader, running := j.health.index(host), j.health.running()
-	if leader < 0 || running.has(leader) && j.health.nodes[leader].open&running == running {
+	inTouch := running.has(leader) && j.health.nodes[leader].open&running == running
+	if leader < 0 || inTouch && !takesOver {
 		delete(j.vacancies, id)
 		return
 	}
-	w := j.vacancies[id]
-	if s := j.standingOf(id); w == nil || s.keepsLeader(&j.health) {
-		j.vacancies[id] = &wait{since: j.now()}
+	if s := j.standingOf(id); w == nil || s.keepsLeader(&j.health) && !takesOver {
+		j.vacancies[id] = &vacancy{wait{since: j.now()}, term, committed}
 		return
 	}
-	if waited, bound := j.measure(w, ^nodeSet(0), id); waited > bound {
+	if waited, bound := j.measure(&w.wait, ^nodeSet(0), id); waited > bound {
+		lacks := "no leader in place of"
+		if takesOver {
+			lacks = "no committed entry of its new leader"
+		}
 		j.run.FailAbout(Leaderless, oracle.About(oracle.Votes).On(host).In(id),
-			"group %d has had a healthy majority for %d ms, but no leader in place of %s; the bound is %d ms. %s",
-			id, waited/env.Millisecond, host, bound/env.Millisecond, j.health.describe(w.clique))
+			"group %d has had a healthy majority for %d ms, but %s %s; the bound is %d ms. %s",
+			id, waited/env.Millisecond, lacks, host, bound/env.Millisecond, j.health.describe(w.clique))
 	}
 }
 
@@ -234,11 +255,20 @@ func (j *Judge) judgeRequest(r *request) {
 		r.wait = wait{since: j.now()}
 		return
 	}
+	if j.loadsSlowly(r.call) {
+		r.wait = wait{since: j.now()}
+		return
+	}
+	// Slow disks let little through, so a request may wait for many turns of others.
+	committed := j.run.Oracle.LastCommitted(id) + j.run.Oracle.LastCommitted(api.MetaGroup)
+	if r.committed > 0 && committed > r.committed {
+		r.queued += j.run.Allow(0, turnSyncs)
+	}
+	r.committed = committed
+
 	waited, bound := j.measure(&r.wait, r.client.good, id, api.MetaGroup)
 	bound += searchTime
-	if r.call.Op == histories.Fetch || r.call.Op == histories.ListOffsets {
-		bound += loadsOfARead * j.run.ReadDelay()
-	}
+	bound += j.run.Allow(0, clientSyncs) + r.queued
 	if r.kafka {
 		detours, bounded := j.health.detours(&r.client, r.clique)
 		if !bounded {
@@ -255,6 +285,12 @@ func (j *Judge) judgeRequest(r *request) {
 			"%s began a %s in group %d %d ms ago, and has no answer. It has reached a healthy majority of that group and of meta for %d ms; the bound is %d ms. %s",
 			r.host.Name, r.call.Op, id, (j.now()-r.began)/env.Millisecond, waited/env.Millisecond, bound/env.Millisecond, j.health.describe(r.clique))
 	}
+}
+
+// loadsSlowly reports whether a call may have to read a log from a slow disk. The number of these loads depends on
+// the log's size, so it has no bound.
+func (j *Judge) loadsSlowly(call *histories.Call) bool {
+	return (call.Op == histories.Fetch || call.Op == histories.ListOffsets) && j.run.ReadsAreSlow()
 }
 
 // knowsLiveNode reports whether a client has the address of a running node that it reaches. It begins

@@ -43,7 +43,7 @@ func (j *Judge) AwaitRest(nodes func() map[env.Endpoint]Holder) {
 	}
 	first := sortedAmounts(left)[0]
 	j.run.FailAbout(Leak, oracle.About().On(first.host), "%s has been at rest for %d ms, and still has %s: %d",
-		first.host, j.run.Plan.Liveness, first.what, left[first])
+		first.host, j.run.LivenessMillis(), first.what, left[first])
 }
 
 // backlog returns the amounts of nodes and clients that are not 0.
@@ -54,7 +54,9 @@ func (j *Judge) backlog(holders map[env.Endpoint]Holder) map[amount]int {
 	all := make(map[amount]int)
 	for _, host := range slices.Sorted(maps.Keys(holders)) {
 		holders[host].Backlog(func(what string, n int) {
-			if n != 0 {
+			// On a disk whose reads are slow for good, the scrub never pauses.
+			scrubs := what == "reads of the disk under way" && j.run.ReadsAreSlow()
+			if n != 0 && !scrubs {
 				all[amount{host, what}] += n
 			}
 		})
