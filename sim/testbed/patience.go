@@ -24,9 +24,15 @@ func (r *Run) DelayDisk(d *disk.Disk, l disk.Lag) {
 }
 
 // Allow returns how long something may take with the present disks, if it takes usual on quick disks and
-// waits for so many syncs or reads, one after the other. Every bound on time that depends on disks comes from here.
+// waits for so many syncs, one after the other. Every bound on time that depends on disks comes from here.
 func (r *Run) Allow(usual env.Time, syncs int) env.Time {
-	return usual + env.Time(syncs)*r.slowest(func(l disk.Lag) env.Time { return max(l.Syncs, l.Reads) })
+	sync := r.slowest(func(l disk.Lag) env.Time { return l.Syncs })
+	if r.Plan.Config.DirectBytes > 0 {
+		sync *= 2 // a batch of the journal first syncs the segments that were written directly
+	}
+	// What a replica syncs, its leader may first have to read.
+	read := r.slowest(func(l disk.Lag) env.Time { return l.Reads })
+	return usual + env.Time(syncs)*(sync+read)
 }
 
 // ReadsAreSlow reports whether Allow counts a lag of reads.

@@ -108,13 +108,13 @@ func (j *diskJudge) judgeSteadiness(id api.GroupID, s *seat, present reign) {
 	}
 
 	about := oracle.About(oracle.Votes).On(s.host).In(id)
-	lag := j.run.Allow(0, 1) / env.Millisecond
+	lag := j.run.Plan.DiskDelay()
 	switch {
 	case present != s.reign:
-		j.run.FailAbout(Deposed, about, "%s has replaced %s as the leader of group %d in term %d, although the only fault is that all disks take %d ms",
+		j.run.FailAbout(Deposed, about, "%s has replaced %s as the leader of group %d in term %d, although the only fault is that all disks take up to %d ms",
 			present.host, s.host, id, present.term, lag)
 	case !j.leads(s.host, id):
-		j.run.FailAbout(Deposed, about, "%s has stopped leading group %d, although the only fault is that all disks take %d ms", s.host, id, lag)
+		j.run.FailAbout(Deposed, about, "%s has stopped leading group %d, although the only fault is that all disks take up to %d ms", s.host, id, lag)
 	}
 }
 
