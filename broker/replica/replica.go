@@ -363,6 +363,7 @@ func (r *Replica) Campaign() {
 	if r.awaitsVotes() {
 		return
 	}
+	r.election.yielded = false
 	_ = r.raft.Campaign()
 	r.NeedPump()
 }

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -28,6 +29,8 @@ type electionTimer struct {
 	ballots int
 	// lateVote: in one of these terms, a vote came after the replica had given up.
 	lateVote bool
+	// yielded: the replica has left its present attempt to another candidate; see yieldsTo.
+	yielded bool
 }
 
 const (
@@ -235,6 +238,12 @@ func (r *Replica) step(m *raftpb.Message) {
 		return
 	}
 
+	if r.election.yielded && m.GetType() == raftpb.MsgPreVoteResp && !m.GetReject() {
+		return
+	}
+	if r.yieldsTo(m) {
+		r.election.yielded = true
+	}
 	if r.isLateVote(m) {
 		r.election.lateVote = true
 	}
@@ -247,6 +256,21 @@ func (r *Replica) step(m *raftpb.Message) {
 	}
 	r.remindLeader(m)
 	r.pumpIfReady()
+}
+
+// yieldsTo reports whether a message asks for a pre-vote while this replica does so, too, and its sender
+// should go first. Both would win their pre-votes and then split the votes, which on slow disks costs many syncs.
+func (r *Replica) yieldsTo(m *raftpb.Message) bool {
+	if m.GetType() != raftpb.MsgPreVote || m.GetFrom() > uint64(r.cfg.ID) || r.StepTicks() == 0 {
+		return false
+	}
+	status := r.raft.BasicStatus()
+	if status.RaftState != raft.StatePreCandidate || m.GetTerm() <= status.GetTerm() {
+		return false
+	}
+	// A sender with a shorter log gets no pre-vote, and may be unable to win.
+	last, lastTerm := r.Last()
+	return cmp.Or(cmp.Compare(api.Term(m.GetLogTerm()), lastTerm), cmp.Compare(api.Index(m.GetIndex()), last)) >= 0
 }
 
 // isLateVote reports whether a message grants a vote in an election that the replica has given up.

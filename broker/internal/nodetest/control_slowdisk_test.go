@@ -10,6 +10,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/batch"
 	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/netsim"
 	"github.com/reprise-mq/reprise/sim/disk"
 )
 
@@ -250,6 +251,21 @@ func TestFailoverOnDisksThatHaveJustGotSlow(t *testing.T) {
 	c.kill(c.nodes[0])
 	c.idle = false
 	c.expectRecordsWithin(22 * env.Second)
+	c.expectElections(1, before)
+}
+
+// The first follower's pre-vote comes so late that the second one calls an election, too.
+func TestCrossingPreVotesSplitNoVote(t *testing.T) {
+	c := newDiskCluster(t, 14, 3, unchanged)
+	c.delay(disk.Lag{Syncs: env.Second}, hang, c.nodes...)
+	c.World.StartFault(0, netsim.Fault{
+		Sides: netsim.Isolate("n2:1", []string{"n3:1"}),
+		Worse: netsim.Profile{Latency: netsim.Time(80 * env.Millisecond)},
+	})
+	c.work(3 * env.Second)
+	before := c.highestTerms()
+	c.kill("n1:1")
+	c.expectRecordsWithin(12 * env.Second)
 	c.expectElections(1, before)
 }
 
