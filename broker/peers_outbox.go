@@ -357,7 +357,8 @@ func (o *outbox) tickLinks() {
 		out.arriving.Tick()
 		full = full || out.link.WasFull()
 		out.link.Most = most
-		if mark := out.link.Tick(); mark != 0 {
+		heard := o.clock.ticks < out.heardAt+o.cfg.stretch(silentTicks)
+		if mark := out.link.Tick(heard); mark != 0 {
 			o.sendMarked(out, mark)
 		}
 	}

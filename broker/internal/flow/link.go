@@ -162,13 +162,16 @@ func (l *Link) Acknowledge(m Mark, now env.Time) {
 }
 
 // Tick returns a mark to send again, or 0. The last mark or its acknowledgement may be lost.
-func (l *Link) Tick() Mark {
+//
+// heard says that the peer still sends messages. Then it holds the mark back for its disk, and the mark is never
+// given up. Otherwise a peer whose disk hangs would get one window after another.
+func (l *Link) Tick(heard bool) Mark {
 	l.Window.Tick()
 	l.overtaken = 0
 	switch l.silent++; {
 	case l.acknowledged == l.marked:
 		l.silent = 0
-	case l.silent >= silentTicks:
+	case l.silent >= silentTicks && !heard:
 		l.Reset()
 		l.silent = 0
 	case l.silent%repeatTicks == 0:

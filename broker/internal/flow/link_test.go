@@ -142,7 +142,7 @@ func TestFullLinkPassesSmallAppendsAndRepeatsItsMark(t *testing.T) {
 	if passed != l.Share() {
 		t.Errorf("%d bytes overtake in one tick", passed)
 	}
-	if l.Tick(); l.Tick() != mark || l.Admits(least/4) || !l.Admits(1<<10) {
+	if l.Tick(false); l.Tick(false) != mark || l.Admits(least/4) || !l.Admits(1<<10) {
 		t.Error("after two ticks, want the mark again, and room only for small appends")
 	}
 }

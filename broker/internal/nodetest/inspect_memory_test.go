@@ -131,3 +131,28 @@ func TestRetryOfAStoredBatchNeedsNoRoom(t *testing.T) {
 		t.Errorf("a new batch is answered with %v, although the node has no room", r)
 	}
 }
+
+// The leader and the other follower go on, for several times the silence after which a link forgets its window.
+func TestFollowerWhoseDiskHangsTakesNoMoreEntries(t *testing.T) {
+	c := newCluster(t, 1, three...)
+	c.prepareTopic(three...)
+	stalled := three[2]
+	if c.partition(three...).GetLeader() == c.nodeAt(stalled, three[0]) {
+		stalled = three[1]
+	}
+	data := records(t, batch.NoProducer, strings.Repeat("x", 64<<10))
+	held := func(batches int) int {
+		for range batches {
+			c.ok(func() *api.Request { return produce("t", 0, data) }, three...)
+		}
+		c.Run(11 * env.Second)
+		return c.Nodes[stalled].Memory().EntryBytes
+	}
+	c.Hosts[stalled].Disk.Stall(c.World.Agenda.Now() + 120*env.Second)
+	first := held(64)
+	for range 3 {
+		if later := held(4); later > first {
+			t.Fatalf("the follower held %d bytes of entries when its windows were full, and holds %d now", first, later)
+		}
+	}
+}
