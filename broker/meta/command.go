@@ -69,6 +69,9 @@ const (
 	kindAlterGroupConfigs = 230
 )
 
+// ownCommands names the commands that the leader proposes by itself, and that have no request.
+var ownCommands = map[byte]string{kindRaise: "raise", kindGrowGroups: "grow_groups"}
+
 // levelOf returns the lowest cluster level (log format version) that allows commands of a kind.
 func levelOf(kind byte) api.Level {
 	switch kind {
@@ -244,7 +247,7 @@ type decoded struct {
 func decode(level api.Level, data []byte) (decoded, *api.Error) {
 	r := fields{codec.NewReader(data)}
 	head, ok := command.Read(r.Reader)
-	if ok && (head.Kind == kindRaise || head.Kind == kindGrowGroups) {
+	if ok && ownCommands[head.Kind] != "" {
 		return decodeOwn(level, head, r)
 	}
 	kind, token := head.Kind, []byte(nil)

@@ -23,11 +23,13 @@ type catalog struct {
 	// partitions has keys such as orders/2.
 	partitions map[string]*placed
 	// rates has the quotas of clients.
-	rates map[string]int64
+	rates   map[string]int64
+	clients clients
+	level   api.Level
 }
 
 type node struct {
-	rack                        string
+	address, rack               string
 	draining, removing, demoted bool
 }
 
@@ -44,6 +46,8 @@ type placed struct {
 	replicas  map[api.NodeID]role
 	preferred api.NodeID
 	elected   bool
+	// recovering: the partition serves no client until its recovery has ended.
+	recovering bool
 }
 
 // role is the state of a replica.
@@ -56,10 +60,10 @@ const (
 )
 
 func catalogOf(s *meta.State) *catalog {
-	c := &catalog{map[api.NodeID]*node{}, s.PreferredMeta(), map[string]*topic{}, map[string]*placed{}, map[string]int64{}}
+	c := &catalog{map[api.NodeID]*node{}, s.PreferredMeta(), map[string]*topic{}, map[string]*placed{}, map[string]int64{}, clientsOf(s), s.Level()}
 	c.setRates(s.Quotas().Messages())
 	for _, n := range s.Nodes() {
-		c.nodes[n.ID] = &node{n.Rack, n.Draining, n.Removing, s.Demotions().Has(n.ID)}
+		c.nodes[n.ID] = &node{n.Address, n.Rack, n.Draining, n.Removing, s.Demotions().Has(n.ID)}
 	}
 	for _, t := range s.Topics() {
 		c.topics[t.Name] = newTopic(t.ID, s.Configs(t))
@@ -113,7 +117,7 @@ func (t *topic) number(config string) int {
 }
 
 func placeOf(p *meta.Partition) *placed {
-	at := &placed{make(map[api.NodeID]role), p.Replicas[0].Node, p.Replicas[0].Elected}
+	at := &placed{make(map[api.NodeID]role), p.Replicas[0].Node, p.Replicas[0].Elected, p.Recovery.Pending}
 	for _, r := range p.Replicas {
 		switch {
 		case r.Removing:

@@ -20,10 +20,14 @@ import (
 type Meta struct {
 	// origins has the nodes to which each reassignment that is under way goes back if it is cancelled.
 	origins map[api.GroupID][]api.NodeID
+	// epochs has the latest epoch that each producer id was given.
+	epochs map[int64]int32
 }
 
 // NewMeta returns the judge of a log that begins without reassignments.
-func NewMeta() *Meta { return &Meta{origins: make(map[api.GroupID][]api.NodeID)} }
+func NewMeta() *Meta {
+	return &Meta{origins: make(map[api.GroupID][]api.NodeID), epochs: make(map[int64]int32)}
+}
 
 // metaStep is one entry. want begins as the catalog before it. The methods put the command's effect into
 // it, and copy from got whatever meta may choose.
@@ -59,15 +63,19 @@ func (m *Meta) Check(before, after *meta.State, data []byte, response *api.Respo
 	case response == nil || response.Error != nil || before.Answer(q) != nil:
 	case q == nil:
 		s.grow()
+		s.want.level = max(s.want.level, s.got.level)
 	default:
 		settings = q.GetAlterSettings()
 		s.changeNodes(q)
 		s.changeTopics(q)
 		s.changeReplicas(q)
+		s.changeClients(q)
+		s.checkProducer(response.GetInitProducer())
 		s.want.setRates(q.GetAlterQuotas().GetQuotas())
 	}
 	s.expect("the metadata", statediff.Compare(s.got, s.want))
 	s.checkMetaVoters()
+	s.checkAccessVersion()
 	s.checkSettings(settings)
 	for _, id := range slices.Sorted(maps.Keys(m.origins)) {
 		if p := after.PartitionOf(id); p == nil || !p.Changing() {
@@ -83,13 +91,13 @@ func (m *Meta) Check(before, after *meta.State, data []byte, response *api.Respo
 func (s *metaStep) changeNodes(q *api.Request) {
 	switch body := q.Body.(type) {
 	case *api.Request_Join:
-		if s.before.NodeByToken(body.Join.Token) == nil {
-			s.want.nodes[s.before.LastNode()+1] = &node{rack: body.Join.Rack}
+		if n := s.before.NodeByToken(body.Join.Token); n != nil {
+			s.want.nodes[n.ID].address = body.Join.Address
+		} else {
+			s.want.nodes[s.before.LastNode()+1] = &node{address: body.Join.Address, rack: body.Join.Rack}
 		}
 	case *api.Request_UpdateNode:
-		if r := body.UpdateNode; s.node(r.NodeId) != nil && r.Revision >= s.before.Node(api.NodeID(r.NodeId)).Revision {
-			s.node(r.NodeId).rack = r.Rack
-		}
+		s.updateNode(body.UpdateNode)
 	case *api.Request_RemoveNode:
 		if n := s.node(body.RemoveNode.Node); n != nil {
 			n.removing = true
@@ -114,6 +122,21 @@ func (s *metaStep) node(id uint64) *node {
 		s.fail("the unknown node %d is accepted", id)
 	}
 	return n
+}
+
+// updateNode ignores an update that a later one has overtaken. Nodes of the first release send no revision.
+func (s *metaStep) updateNode(r *api.UpdateNodeRequest) {
+	n := s.node(r.NodeId)
+	if n == nil {
+		return
+	}
+	known := s.before.Node(api.NodeID(r.NodeId)).Revision
+	if r.Revision > known || r.Revision == 0 {
+		n.address = r.Address
+	}
+	if r.Revision >= known {
+		n.rack = r.Rack
+	}
 }
 
 // retire takes its leaderships from a node that is drained or removed.

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
-	"slices"
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/command"
@@ -14,69 +13,40 @@ import (
 	"github.com/reprise-mq/reprise/broker/prng"
 )
 
-// The bounds of a rehearsal. Each command costs time for every partition of the cluster.
-const rehearsedCommands, rehearsedGroups = 32, 24
+// rehearsedGroups bounds a rehearsal, because each command costs time for every partition of the cluster.
+const rehearsedGroups = 24
 
-// Rehearse gives a copy of the state a burst of an operator's commands, and judges them. No move ends
+// Rehearse gives a copy of the state a burst with all of meta's commands, and judges them. Hardly a move ends
 // meanwhile, so they meet each other half done. In a run, a move is over before the next command comes.
 func (m *Meta) Rehearse(state *meta.State, random *prng.Stream) error {
+	_, err := m.rehearse(state, random)
+	return err
+}
+
+// rehearse also returns the entries that the copy has accepted.
+func (m *Meta) rehearse(state *meta.State, random *prng.Stream) (accepted [][]byte, _ error) {
 	if len(state.Topics()) == 0 || state.LastGroup() > rehearsedGroups {
-		return nil
+		return nil, nil
 	}
-	rules, before, after := &Meta{origins: maps.Clone(m.origins)}, meta.New(), meta.New()
+	rules := &Meta{origins: maps.Clone(m.origins), epochs: maps.Clone(m.epochs)}
+	before, after := meta.New(), meta.New()
 	if err := after.Restore(state.Save()); err != nil {
-		return err
+		return nil, err
 	}
-	var accepted []string
-	for _, body := range drawBurst(state, random) {
-		q := api.NewRequest(body)
-		data, refusal := meta.Encode(state.Level(), meta.Tag{}, 0, q)
-		if refusal != nil {
-			continue
-		}
+	var names []string
+	for name, data := range newBurst(after, random).entries {
 		err := before.Restore(after.Save())
 		response := after.Apply(data).Response
 		if response.GetError() == nil {
-			accepted = append(accepted, q.Kind())
+			accepted = append(accepted, data)
+			names = append(names, name)
 		}
-		if err = cmp.Or(err, rules.Check(before, after, data, response)); err != nil {
-			return fmt.Errorf("in a copy of the state that has then accepted %v, %w", accepted, err)
-		}
-	}
-	return nil
-}
-
-// drawBurst draws commands that are all about one topic or one node, so that they affect each other.
-func drawBurst(s *meta.State, random *prng.Stream) (burst []api.RequestBody) {
-	anyNode := func() uint64 { return uint64(oneOf(random, s.Nodes()...).ID) }
-	topic, node := oneOf(random, s.Topics()...), anyNode()
-	ref := &api.TopicRef{Name: topic.Name}
-	for len(burst) < rehearsedCommands {
-		other, number := oneOf(random, anyNode(), 0), int32(oneOf(random, topic.Partitions...).Number)
-		factor := []*api.TopicConfig{{Name: factorConfig, Value: fmt.Sprint(len(s.Nodes()) + oneOf(random, -2, -1, 0, 0, 1))}}
-		target := &api.Assignment{Nodes: slices.Compact([]uint64{anyNode(), anyNode(), anyNode()})}
-		switch random.Below(6) {
-		case 0:
-			burst = append(burst, &api.DrainNodeRequest{Node: node, Undo: random.Chance(1, 4)})
-		case 1:
-			burst = append(burst, &api.AlterTopicRequest{Topic: ref, Set: factor})
-		case 2:
-			for _, p := range topic.Partitions {
-				burst = append(burst, &api.MoveReplicaRequest{Topic: ref, Partition: int32(p.Number), From: node, To: other})
-			}
-		default:
-			burst = append(burst, oneOf[api.RequestBody](random,
-				&api.MoveReplicaRequest{Topic: ref, Partition: number, From: other, To: anyNode()},
-				&api.ReassignRequest{Topic: ref, Partition: number, Target: oneOf(random, target, nil), Spare: random.Chance(1, 2)},
-				&api.ElectLeaderRequest{Topic: ref, Partition: number, Node: other},
-				&api.AddPartitionsRequest{Topic: ref, Partitions: int32(len(topic.Partitions) + 1)},
-				&api.RemoveNodeRequest{Node: node},
-				&api.CreateTopicRequest{Name: fmt.Sprint("pair", len(burst)), Partitions: 1, ReplicationFactor: 2, Spare: true},
-				&api.AlterSettingsRequest{Set: []*api.TopicConfig{{Name: string(meta.SpareReplica), Value: oneOf(random, "true", "false")}}},
-			))
+		err = cmp.Or(err, rules.Check(before, after, data, response))
+		if err != nil {
+			return nil, fmt.Errorf("in a copy of the state that has then accepted %v, %w", names, err)
 		}
 	}
-	return append(burst, drawSettings(ref, random)...)
+	return accepted, nil
 }
 
 func oneOf[T any](random *prng.Stream, items ...T) T { return items[random.Below(int64(len(items)))] }

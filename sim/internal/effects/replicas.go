@@ -16,6 +16,11 @@ func (s *metaStep) changeReplicas(q *api.Request) {
 		inPartition(s, body.Reassign, s.reassign)
 	case *api.Request_RecoverPartition:
 		inPartition(s, body.RecoverPartition, s.recover)
+	case *api.Request_EndRecovery:
+		r := body.EndRecovery
+		if p := s.before.PartitionOf(api.GroupID(r.Group)); p != nil && uint64(p.Recovery.Term) == r.Term {
+			s.want.partitions[p.String()].recovering = false
+		}
 	case *api.Request_ReplicaChanged:
 		s.report(body.ReplicaChanged)
 	case *api.Request_ElectLeader:
@@ -130,7 +135,7 @@ func (s *metaStep) recover(r *api.RecoverPartitionRequest, p *meta.Partition, wa
 		s.want.topics[p.Topic.Name].regrow = factor
 	}
 	id := api.NodeID(r.Plan.Node)
-	*want = placed{replicas: map[api.NodeID]role{id: voting}, preferred: id}
+	*want = placed{replicas: map[api.NodeID]role{id: voting}, preferred: id, recovering: true}
 }
 
 // report lets a change end only if its group has reported exactly the present target. Meta may ignore
