@@ -1,5 +1,13 @@
 package broker
 
+import (
+	"math"
+
+	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/reprise-mq/reprise/broker/api"
+)
+
 // MemoryView is what a node holds in memory for its raft groups and fetches, for checks by other
 // packages.
 type MemoryView struct {
@@ -28,4 +36,14 @@ func (n *Node) Memory() MemoryView {
 		v.EntryBytes += n.journal.Image(id).Bytes()
 	}
 	return v
+}
+
+// EntriesAfter returns the entries of a group that the node holds in memory and that follow an index. The caller
+// must not change them. Call it only while the node serves.
+func (n *Node) EntriesAfter(group api.GroupID, index api.Index) []*raftpb.Entry {
+	image := n.journal.Image(group)
+	if image == nil {
+		return nil
+	}
+	return image.Entries(max(index+1, image.First()), image.Last()+1, math.MaxUint64)
 }

@@ -12,5 +12,6 @@ func (r *run) watchDuties() {
 		return
 	}
 	j := duties.New(r.Run, func(since env.Time) bool { return r.availability.CalmSince(since) && !r.Plan.Overload.Used() })
+	r.duties = j
 	r.cluster.Watch, r.RackRead, r.MetaApplied = j.Watch, j.RackRead, j.MetaApplied
 }

@@ -4,6 +4,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/histories"
 	"github.com/reprise-mq/reprise/sim/cluster"
+	"github.com/reprise-mq/reprise/sim/internal/duties"
 	"github.com/reprise-mq/reprise/sim/oracle"
 	"github.com/reprise-mq/reprise/sim/plan"
 	"github.com/reprise-mq/reprise/sim/recording"
@@ -19,8 +20,8 @@ const (
 	// Unbalanced: some time after the recovery, a partition was not led by its preferred leader, or
 	// some nodes were the preferred leader of more partitions than others.
 	Unbalanced oracle.Name = "unbalanced"
-	// Restless: a leader changed in a cluster that had recovered and was balanced.
-	Restless oracle.Name = "restless"
+	// Restless: a leader changed in a cluster that had recovered and was balanced, or a group did not come to rest.
+	Restless oracle.Name = duties.Restless
 )
 
 // heal ends every fault and waits until the cluster has recovered.

@@ -18,4 +18,7 @@ func (r *run) awaitRest() {
 		}
 		return nodes
 	})
+	if answered := r.duties.AllAnswered(); !r.Over() && !answered() {
+		r.Until(r.Liveness(), answered) // the judge fails the run when a request's own time is up
+	}
 }

@@ -25,6 +25,7 @@ import (
 	"github.com/reprise-mq/reprise/sim/convergence"
 	"github.com/reprise-mq/reprise/sim/internal/availability"
 	"github.com/reprise-mq/reprise/sim/internal/disaster"
+	"github.com/reprise-mq/reprise/sim/internal/duties"
 	"github.com/reprise-mq/reprise/sim/internal/overload"
 	"github.com/reprise-mq/reprise/sim/internal/program"
 	"github.com/reprise-mq/reprise/sim/internal/takeover"
@@ -68,6 +69,8 @@ type run struct {
 	convergence *convergence.Check
 	// availability judges how long groups and clients wait.
 	availability *availability.Judge
+	// duties is nil if the run does not judge them.
+	duties *duties.Judge
 	// overload is nil unless the plan has one.
 	overload *overload.Judge
 	// election is the latest trace event in which a node became a leader.

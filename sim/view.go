@@ -61,6 +61,7 @@ func (w watcher) Sent(from, to env.Endpoint, m *api.Message, number uint64) {
 	}
 	w.details().Sent(from, to, m, number)
 	w.nemesis.Transmitted(from, to, m, number)
+	w.availability.Transmitted(from, to, m, number)
 	to, m = w.World.Unwrap(to, m)
 	if d := w.nemesis.Disaster; d == nil {
 		w.producers.Sent(m)

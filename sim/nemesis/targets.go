@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/broker/prng"
 	"github.com/reprise-mq/reprise/sim/cluster"
 	"github.com/reprise-mq/reprise/sim/plan"
@@ -14,6 +15,8 @@ import (
 type targets struct {
 	run     *testbed.Run
 	cluster *cluster.Cluster
+	// forwarder has last forwarded a message between two other nodes.
+	forwarder env.Endpoint
 }
 
 // choose returns the node and the raft group that a fault hits. If no node has the wanted role, or
@@ -31,6 +34,8 @@ func (t targets) choose(f *plan.Fault) (*cluster.Node, api.GroupID) {
 		if host, _, ok := t.run.Oracle.Leader(group); ok {
 			n = t.cluster.Named(host)
 		}
+	case plan.Forwarder:
+		n = t.cluster.Named(t.forwarder)
 	case plan.Follower:
 		n = t.follower(group, f.Target.Nth)
 	default:

@@ -203,6 +203,9 @@ func (a *ambush) land(s *shot) {
 
 // Transmitted is called with each message as it goes on the wire. number is the one that Arrived gets.
 func (n *Nemesis) Transmitted(from, to env.Endpoint, m *api.Message, number uint64) {
+	if m.GetDetour().GetFrom() != "" {
+		n.targets.forwarder = from
+	}
 	if a := &n.ambush; a.watch != nil && !n.bouncer.sending {
 		a.watch.Sent(from, to, m, number)
 		a.sent(from, to, m, number)

@@ -97,7 +97,7 @@ func (p *Plan) checkFaults() error {
 	return nil
 }
 
-var roles = []Role{Leader, Follower, MetaLeader}
+var roles = []Role{Leader, Follower, MetaLeader, Forwarder}
 
 // Check returns an error if the fault has an unknown name, or a number that is out of range.
 func (f *Fault) Check() error {

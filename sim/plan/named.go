@@ -47,7 +47,7 @@ var scenarios = []Scenario{
 	{Name: "cut-segment", families: Families{Disk: true}, play: script.cutSegment,
 		Says: "A segment of a node is cut short exactly between two entries, as the repair of a file system may leave it."},
 	{Name: DeadLink, families: network, play: script.deadLink,
-		Says: "The link between two nodes stays dead, in one direction or in both, and every client has to go on."},
+		Says: "The link between two nodes stays dead, in one direction or in both, and the node that forwards around it may fail too. Every client has to go on."},
 	{Name: "deaf-sleeper", families: both, play: script.deafSleeper,
 		Says: "A leader sleeps in the middle of a read and wakes up cut off from the leader that there is by then."},
 	{Name: denseName,

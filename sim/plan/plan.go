@@ -341,12 +341,14 @@ var (
 // Role selects the node that a fault hits, at the time of the fault.
 type Role string
 
-// The raft roles by which a fault can select its target node.
+// The roles by which a fault can select its target node.
 const (
 	// Leader and Follower are roles in a partition, MetaLeader in the meta group.
 	Leader     Role = "leader"
 	Follower   Role = "follower"
 	MetaLeader Role = "meta-leader"
+	// Forwarder is the node that has last forwarded a message around a dead link.
+	Forwarder Role = "forwarder"
 )
 
 // Target selects a node, either by its number, which counts from 1, or by its role.

@@ -126,11 +126,13 @@ func generate(seed uint64, name string, faults schedule) *Plan {
 	g.drawReplicaSettings()
 	g.drawShareGroups()
 	g.addWindows()
+	stall := g.stallFollower()
 	g.finish()
 	g.gatherBurst()
 	g.gatherWaves()
 	g.silencePartitions()
 	g.enlargeRecords()
+	g.pressFollower(stall)
 	g.stretchDeletions()
 	g.quietenWorkload()
 	return g.plan

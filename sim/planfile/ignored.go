@@ -17,8 +17,8 @@ func (f planned) checkTargetFits() error {
 	switch {
 	case t.Nth > 0 && t.Role != plan.Follower:
 		return errors.New("nth is for the role follower")
-	case t.Role == plan.MetaLeader && t.Topic != "":
-		return errors.New("meta-leader has no topic or partition")
+	case (t.Role == plan.MetaLeader || t.Role == plan.Forwarder) && t.Topic != "":
+		return fmt.Errorf("%s has no topic or partition", t.Role)
 	case !onNode && m == plan.AtOnce && (t.Node != 0 || t.Role != "") || hits == faultkind.Topic && t.Partition != 0:
 		return fmt.Errorf("%s acts on a whole %s; leave the target out, or give only its field %s", f.Kind, hits, hits)
 	case raft && (t.Node != 0 || t.Role == plan.Follower), m == plan.Voting && t.Role == plan.Leader:

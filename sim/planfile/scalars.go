@@ -87,14 +87,14 @@ func numberOrDuration(text string) field {
 // setTarget reads a target that is one word.
 func setTarget(t *plan.Target, word string) error {
 	switch role := plan.Role(word); role {
-	case plan.Leader, plan.Follower, plan.MetaLeader:
+	case plan.Leader, plan.Follower, plan.MetaLeader, plan.Forwarder:
 		t.Role = role
 	case "coordinator":
 		t.Role, t.Topic = plan.Leader, api.GroupsTopic
 	case "any":
 	default:
 		if (field{name: "node"}).set(reflect.ValueOf(&t.Node).Elem(), word) != nil {
-			return fmt.Errorf("there is no target %q; the targets are leader, follower, meta-leader, coordinator, any, and nodes such as n1", word)
+			return fmt.Errorf("there is no target %q; the targets are leader, follower, meta-leader, forwarder, coordinator, any, and nodes such as n1", word)
 		}
 	}
 	return nil

@@ -94,6 +94,17 @@ func (d *Dispatcher) Backlog(note func(what string, amount int)) {
 	}
 }
 
+// VisitWaiting calls visit with the client of each waiter in each queue.
+func (d *Dispatcher) VisitWaiting(visit func(client env.Endpoint)) {
+	for _, p := range d.partitions {
+		for _, q := range p.queues {
+			for _, w := range q.waiters {
+				visit(w.client)
+			}
+		}
+	}
+}
+
 // hasMemory reports whether a partition may begin a read. If not, it is woken when memory is freed.
 func (d *Dispatcher) hasMemory(p *Partition) bool {
 	if d.held < d.MaxBytes {

@@ -78,6 +78,21 @@ type line struct {
 // Bytes returns the size of the writes that have started or wait.
 func (g *Gate) Bytes() int { return g.bytes + g.quietBytes + g.waitingBytes }
 
+// VisitWaiting calls visit with the client of each waiting write. It leaves out a line with a write that expects
+// no answer, because such a line outlasts its client.
+func (g *Gate) VisitWaiting(visit func(client env.Endpoint)) {
+	for _, c := range g.clients {
+		for _, l := range c.lines {
+			if slices.ContainsFunc(l.writes, func(w Write) bool { return w.Unanswered }) {
+				continue
+			}
+			for range l.writes {
+				visit(c.name)
+			}
+		}
+	}
+}
+
 // Pace says that entries wait for links, whose windows add up to so many bytes. The gate then admits only
 // what the links carry soon, so that a started write is answered soon at any rate.
 func (g *Gate) Pace(windows int) { g.pace, g.pacedFor = pacedWindows*windows, pacedTicks }

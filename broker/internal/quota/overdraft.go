@@ -1,6 +1,11 @@
 package quota
 
-import "github.com/reprise-mq/reprise/broker/env"
+import (
+	"maps"
+	"slices"
+
+	"github.com/reprise-mq/reprise/broker/env"
+)
 
 const (
 	// Kafka sums a client's bytes in 11 samples of a second, and mutes it for what exceeds 10 s of its rate.
@@ -39,6 +44,13 @@ func (m *Meter) Overdraw(now env.Time, l Limit, lane Lane, bytes uint32) (pause 
 
 // Disconnected forgets a connection. Its account keeps the debt.
 func (m *Meter) Disconnected(connection env.Endpoint) { delete(m.mutes, connection) }
+
+// VisitMuted calls visit with each connection whose last pause the meter remembers.
+func (m *Meter) VisitMuted(visit func(connection env.Endpoint)) {
+	for _, connection := range slices.Sorted(maps.Keys(m.mutes)) {
+		visit(connection)
+	}
+}
 
 // samples has the costs of an account's overdrafts in each of the latest seconds.
 type samples [kafkaSamples]struct{ second, cost env.Time }

@@ -6,7 +6,7 @@
 // The judge reads the state of the world's machines, disks and links, and knows no kind of fault. It
 // judges the workload's own operations and sends nothing, so it changes no run and wakes no group.
 // Of Kafka's clients it judges the console's probes. The others' requests also wait for other partitions.
-// If a dead link is the only trouble of a plan, it judges all clients.
+// In a plan with few troubles beside dead links, it judges all clients. In any plan it judges the nodes' detours.
 package availability
 
 import (
@@ -59,6 +59,7 @@ type Judge struct {
 	wire    wire
 	link    linkJudge
 	disks   diskJudge
+	routes  routeJudge
 	// calmFrom is the time of the first look of the present calm, or 0.
 	calmFrom env.Time
 	// tick is the longest tick of a node. It is stretched as much as the election timeout is.
@@ -119,8 +120,9 @@ func New(run *testbed.Run, c *cluster.Cluster, all *clients.Clients) *Judge {
 		vacancies: make(map[api.GroupID]*vacancy), voters: make(map[replica]*voter), told: make(map[string]nodeSet),
 		throttled: make(map[string]env.Time),
 	}
-	j.link = linkJudge{Judge: j, applies: run.Plan.HasOnlyDeadLinks(), inVain: make(map[effort]env.Time)}
+	j.link = linkJudge{Judge: j, applies: run.Plan.HasOnlyDeadLinksAndOutages(), inVain: make(map[effort]env.Time)}
 	j.disks = diskJudge{Judge: j, seats: make(map[api.GroupID]*seat), troubled: run.Plan.Overload.Used()}
+	j.routes = newRouteJudge(j)
 	for i := range run.Plan.Operations {
 		j.fetchWait = max(j.fetchWait, env.Time(run.Plan.Operations[i].Wait)*env.Millisecond)
 	}
@@ -161,6 +163,7 @@ func (j *Judge) Watch() {
 		j.judgeRequest(r)
 	}
 	j.link.look()
+	j.routes.look()
 	j.run.World.Agenda.After(lookEvery, j.Watch)
 }
 
@@ -189,7 +192,7 @@ func (j *Judge) Sent(from, to env.Endpoint, m *api.Message, number uint64) {
 		sender, receiver := j.health.index(from), j.health.index(to)
 		if message.GetType() == raftpb.MsgSnap {
 			if j.run.Oracle.HasHost(to) {
-				j.noteOffer(replica{id, to}, api.Index(message.GetSnapshot().GetMetadata().GetIndex()), message.GetTerm())
+				j.noteOffer(replica{id, to}, api.Index(message.GetSnapshot().GetMetadata().GetIndex()))
 			}
 		} else if sender >= 0 && (j.health.nodes[sender].good & j.health.running()).has(receiver) {
 			j.wire.noteBallot(id, message, ballot{at: j.now(), batch: number})
@@ -198,7 +201,10 @@ func (j *Judge) Sent(from, to env.Endpoint, m *api.Message, number uint64) {
 }
 
 // Delivered is called with each message that reaches a host.
-func (j *Judge) Delivered(number uint64) { delete(j.wire.undelivered, number) }
+func (j *Judge) Delivered(number uint64) {
+	delete(j.wire.undelivered, number)
+	j.routes.delivered(number)
+}
 
 // Returned is called when a process has handled an event. The operations that the history has got
 // meanwhile are those of this process.

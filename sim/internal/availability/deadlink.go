@@ -1,14 +1,17 @@
 package availability
 
 import (
+	"math/bits"
 	"slices"
 
+	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/broker/meta"
 	"github.com/reprise-mq/reprise/histories"
 	"github.com/reprise-mq/reprise/sim/oracle"
 )
 
-// StoppedByLink: a client made no progress, although only one link between two nodes was dead.
+// StoppedByLink: a client made no progress, although each dead link between two nodes had a detour.
 const StoppedByLink oracle.Name = "stopped-by-link"
 
 const (
@@ -19,7 +22,7 @@ const (
 )
 
 // linkJudge judges the progress of every client and transaction, whatever the protocol, in a plan that
-// has only dead links.
+// has only dead links and outages of nodes.
 type linkJudge struct {
 	*Judge
 	applies bool
@@ -101,16 +104,20 @@ func (j *linkJudge) look() {
 	if len(j.attempts) == 0 {
 		return
 	}
-	ends := j.health.onlyDeadLink()
-	if ends == nil {
+	ends := j.health.bridgedLink()
+	if ends == nil || !j.allHaveMajorities() {
 		return
+	}
+	settled := j.health.changed + rerouteTime
+	if bits.OnesCount64(uint64(j.health.up())) < len(j.health.nodes) {
+		settled += failoverTicks * j.tick // the elections may have had to wait for the detour
 	}
 	for _, a := range j.attempts {
 		if !a.seen {
 			a.seen = true
 			j.run.Counts.LinkWaits++
 		}
-		if j.now() < j.health.changed+rerouteTime || !j.isTimed(a) {
+		if j.now() < settled || !j.isTimed(a) {
 			j.excuse(a)
 			continue
 		}
@@ -120,24 +127,40 @@ func (j *linkJudge) look() {
 		}
 		if a.waited += lookEvery; a.waited > bound {
 			j.run.FailAbout(StoppedByLink, oracle.About(oracle.Clients).On(a.client).On(ends...).ShownBy(a.invoked.Index),
-				"%s has waited in vain for its %s for more than %d ms. All nodes are healthy, and only the link between %s and %s is dead, for %d ms now",
+				"%s has waited in vain for its %s for more than %d ms. The link between %s and %s is dead. But for %d ms, all running nodes have been healthy, and have reached each other directly or through a third",
 				a.client, a.op, bound/env.Millisecond, ends[0], ends[1], (j.now()-j.health.changed)/env.Millisecond)
 		}
 	}
 }
 
-// onlyDeadLink returns the two ends of a dead link if there is a third node, and nothing else is wrong.
-func (h *health) onlyDeadLink() (ends []env.Endpoint) {
-	for _, n := range h.nodes {
-		if n.condition != healthy || n.good != n.open {
-			return nil
-		}
-		if n.open != h.up() {
-			ends = append(ends, n.name)
+// allHaveMajorities reports whether the nodes that are up suffice for every raft group.
+func (j *linkJudge) allHaveMajorities() bool {
+	serves := func(id api.GroupID) bool {
+		s := j.standingOf(id)
+		return s.hasMajority(j.health.up())
+	}
+	for _, t := range j.run.Oracle.Meta().Topics() {
+		if slices.ContainsFunc(t.Partitions, func(p *meta.Partition) bool { return !serves(p.Group) }) {
+			return false
 		}
 	}
-	if len(ends) != 2 || len(h.nodes) == 2 {
-		return nil
+	return serves(api.MetaGroup)
+}
+
+// bridgedLink returns the two ends of a dead link, if each dead link has a detour, and nothing else is wrong with
+// the nodes that are up.
+func (h *health) bridgedLink() (ends []env.Endpoint) {
+	up := h.up()
+	for i, n := range h.nodes {
+		if !up.has(i) {
+			continue
+		}
+		if n.condition != healthy || n.good != n.open || h.reach(i) != up {
+			return nil
+		}
+		if dead := up &^ n.open; dead != 0 && ends == nil {
+			ends = []env.Endpoint{n.name, h.nodes[bits.TrailingZeros64(uint64(dead))].name}
+		}
 	}
 	return ends
 }

@@ -32,14 +32,18 @@ type replica struct {
 
 // voter is the progress of a replica.
 type voter struct {
-	// synced is how far its log was synced at the last look, and grewAt when that was last seen to grow.
+	// synced is how far its log was synced at the last look.
 	synced api.Index
-	grewAt env.Time
-	// offered is the index of the last snapshot that it was offered, and offeredIn the term. offeredAt is the
-	// first such offer in that term, because a repeated one is no progress.
+	// furthest is the highest such index since the change of the world at the time since, and grewAt is when it
+	// last grew. A log that starts over makes no progress until it is past that index.
+	furthest      api.Index
+	since, grewAt env.Time
+	// offered is the index of the last snapshot that it was offered. offeredAt is the first offer since it last
+	// got what was offered, because further ones are no progress, even if they come from new leaders.
 	offered   api.Index
-	offeredIn uint64
 	offeredAt env.Time
+	// askedAt is when it last asked for a new piece.
+	askedAt env.Time
 	// request is the id of its last request for a piece.
 	request uint64
 }
@@ -65,39 +69,49 @@ type copies struct {
 	open map[uint64]pieceRequest
 	// paidAt is when each host's rate allows its next request. Its replicas share that rate.
 	paidAt map[env.Endpoint]env.Time
+	// spentUntil is how long each source may blame its throttle or its link on the pieces that it has sent.
+	spentUntil map[env.Endpoint]env.Time
 }
 
 func newCopies() copies {
-	return copies{make(map[piece]int), make(map[uint64]pieceRequest), make(map[env.Endpoint]env.Time)}
+	return copies{make(map[piece]int), make(map[uint64]pieceRequest), make(map[env.Endpoint]env.Time), make(map[env.Endpoint]env.Time)}
 }
 
 // lookAt brings the progress of a replica's log up to date.
 func (j *Judge) lookAt(r replica) *voter {
 	_, synced := j.run.Oracle.LogEnds(r.host, r.group)
 	if j.voters[r] == nil {
-		j.voters[r] = &voter{synced: synced}
+		j.voters[r] = &voter{synced: synced, furthest: synced}
 	}
 	v := j.voters[r]
-	if synced > v.synced {
+	if v.since < j.health.changed {
+		v.since = j.health.changed
+		v.furthest = min(v.synced, synced)
+	}
+	if synced > v.furthest {
+		v.furthest = synced
 		v.grewAt = j.now()
 	}
 	v.synced = synced
 	return v
 }
 
-func (j *Judge) noteOffer(to replica, index api.Index, term uint64) {
+func (j *Judge) noteOffer(to replica, index api.Index) {
 	v := j.lookAt(to)
-	if v.synced >= v.offered || term != v.offeredIn {
+	if v.synced >= v.offered && index > v.furthest {
 		v.offeredAt = j.now()
 	}
-	v.offered, v.offeredIn = index, term
+	v.offered = index
 }
 
 // notePiece follows the requests with which replicas copy or repair segments.
 func (j *Judge) notePiece(from, to env.Endpoint, m *api.Message) {
 	c := &j.copies
 	if a := m.GetResponse(); a != nil {
-		if a.GetCopySegment().GetThrottled() {
+		if bytes := len(a.GetCopySegment().GetData()); bytes > 0 {
+			c.spentUntil[from] = j.now() + j.throttleTime(int64(bytes)) + j.run.Allow(pieceTimeout, stepSyncs)
+		}
+		if a.GetCopySegment().GetThrottled() && j.now() < c.spentUntil[from] {
 			delete(c.asks, c.open[a.GetId()].piece) // the source has told the voter to ask again
 		}
 		delete(c.open, a.GetId())
@@ -110,8 +124,19 @@ func (j *Judge) notePiece(from, to env.Endpoint, m *api.Message) {
 	j.lookAt(p.replica).request = id
 	if c.asks[p]++; c.asks[p] <= maxAsks {
 		c.open[id] = pieceRequest{p, j.now() + j.run.Allow(pieceTimeout, stepSyncs)}
-		c.paidAt[from] = max(c.paidAt[from], j.now()+j.copyTime(int64(q.GetLength())))
+		j.lookAt(p.replica).askedAt = j.now()
+		if wait := j.copyTime(int64(q.GetLength())); wait > 0 {
+			c.paidAt[from] = max(c.paidAt[from], j.now()+wait)
+		}
 	}
+}
+
+// throttleTime is how long a source's throttle holds it up after it has sent so many bytes.
+func (j *Judge) throttleTime(bytes int64) env.Time {
+	if rate := j.run.Plan.Config.LeaderThrottle; rate > 0 {
+		return env.Time(bytes) * env.Second / env.Time(rate)
+	}
+	return 0
 }
 
 // copyTime is how long a node's own limits hold it up after a request for so many bytes.
@@ -127,7 +152,7 @@ func (j *Judge) copyTime(bytes int64) (longest env.Time) {
 // excuseOf returns why a voter does not count, or "" if it does.
 func (j *Judge) excuseOf(r replica) excuse.Case {
 	switch v, now := j.lookAt(r), j.now(); {
-	case v.synced < v.offered && now < max(v.offeredAt, j.copies.paidAt[r.host], j.health.changed)+j.run.Allow(copyPauseTicks*j.tick, stepSyncs):
+	case v.synced < v.offered && now < max(v.offeredAt, v.askedAt, j.copies.paidAt[r.host], j.health.changed)+j.run.Allow(copyPauseTicks*j.tick, stepSyncs):
 		return excuse.Copying
 	case now < j.copies.open[v.request].deadline:
 		return excuse.Repairing

@@ -14,8 +14,8 @@ import (
 
 var needed = replica{api.MetaGroup, "n3:1"}
 
-// vacancy returns a judge that takes meta's leader for down, so that a majority needs the third node.
-func vacancy(t *testing.T) (*Judge, *testcluster.Cluster) {
+// lostLeader returns a judge that takes meta's leader for down, so that a majority needs the third node.
+func lostLeader(t *testing.T) (*Judge, *testcluster.Cluster) {
 	j, c := judgeOfThree(t)
 	j.health.nodes[0].condition = down
 	j.health.cliques = cliques(j.health.nodes)
@@ -51,7 +51,7 @@ func (j *Judge) ask(source env.Endpoint, position int64) func(throttled bool) {
 // The voter gets some entries, and then no more.
 func TestVoterThatCatchesUp(t *testing.T) {
 	excusetest.Bound(t, excuse.CatchingUp, Leaderless, func(beyond bool) excusetest.Judged {
-		j, c := vacancy(t)
+		j, c := lostLeader(t)
 		client := c.StartClient(func(p world.Place) env.Process {
 			return core.New(core.Config{Bootstrap: []env.Endpoint{"n1:1"}}, p.Clock, p.Network, p.Random)
 		})
@@ -68,7 +68,7 @@ func TestVoterThatCatchesUp(t *testing.T) {
 // The failover's time begins when the third node is healthy again.
 func TestImpairedVoter(t *testing.T) {
 	excusetest.Bound(t, excuse.ImpairedNode, Leaderless, func(beyond bool) excusetest.Judged {
-		j, _ := vacancy(t)
+		j, _ := lostLeader(t)
 		become := func(c condition) {
 			j.health.nodes[2].condition = c
 			j.health.cliques = cliques(j.health.nodes)
@@ -83,13 +83,13 @@ func TestImpairedVoter(t *testing.T) {
 // A piece is progress, and takes a second of the rate. A repeated offer is none.
 func TestVoterThatCopies(t *testing.T) {
 	excusetest.Bound(t, excuse.Copying, Leaderless, func(beyond bool) excusetest.Judged {
-		j, _ := vacancy(t)
+		j, _ := lostLeader(t)
 		j.run.Plan.Config.CopyRate = 1_000
-		j.noteOffer(needed, 100, 2)
+		j.noteOffer(needed, 100)
 		j.lookFor(5 * env.Second)
 		j.ask("n2:1", 0)(false)
 		j.lookFor(5 * env.Second)
-		j.noteOffer(needed, 101, 2)
+		j.noteOffer(needed, 101)
 		return j.outlast(8*env.Second, beyond)
 	})
 }
@@ -100,16 +100,17 @@ func TestVoterUnderRepair(t *testing.T) {
 		next    func(j *Judge, answer func(bool))
 		seconds env.Time
 	}{
-		"nothing":         {func(*Judge, func(bool)) {}, 1},
-		"an answer":       {func(_ *Judge, answer func(bool)) { answer(false) }, 0},
-		"a fifth request": {func(j *Judge, _ func(bool)) { j.ask("n1:1", 0) }, 0},
-		"another node":    {func(j *Judge, _ func(bool)) { j.ask("n2:1", 0) }, 2},
-		"another piece":   {func(j *Judge, _ func(bool)) { j.ask("n1:1", 1) }, 2},
-		"a throttle":      {func(j *Judge, answer func(bool)) { answer(true); j.ask("n1:1", 0) }, 2},
+		"nothing":                   {func(*Judge, func(bool)) {}, 1},
+		"an answer":                 {func(_ *Judge, answer func(bool)) { answer(false) }, 0},
+		"a fifth request":           {func(j *Judge, _ func(bool)) { j.ask("n1:1", 0) }, 0},
+		"another node":              {func(j *Judge, _ func(bool)) { j.ask("n2:1", 0) }, 2},
+		"another piece":             {func(j *Judge, _ func(bool)) { j.ask("n1:1", 1) }, 2},
+		"a throttle":                {func(j *Judge, answer func(bool)) { j.servePiece("n1:1"); answer(true); j.ask("n1:1", 0) }, 2},
+		"an idle source's throttle": {func(j *Judge, answer func(bool)) { answer(true); j.ask("n1:1", 0) }, 0},
 	} {
 		t.Run(name, func(t *testing.T) {
 			excusetest.Bound(t, excuse.Repairing, Leaderless, func(beyond bool) excusetest.Judged {
-				j, _ := vacancy(t)
+				j, _ := lostLeader(t)
 				var answer func(bool)
 				for range 4 {
 					answer = j.ask("n1:1", 0)
@@ -120,4 +121,52 @@ func TestVoterUnderRepair(t *testing.T) {
 			})
 		})
 	}
+}
+
+// servePiece lets a source send a piece to some other replica.
+func (j *Judge) servePiece(source env.Endpoint) {
+	j.Sent(source, "n2:1", &api.Message{Body: &api.Message_Response{Response: api.NewResponse(&api.CopySegmentResponse{Data: []byte{1}})}}, 0)
+}
+
+// repeat calls a function at each look, for a minute.
+func (j *Judge) repeat(renew func()) excusetest.Judged {
+	for range 60 * env.Second / lookEvery {
+		renew()
+		j.lookFor(lookEvery)
+	}
+	return j.run
+}
+
+// Leaders keep offering new snapshots, the copy keeps starting over, and its source keeps putting it off.
+// Meanwhile another replica of the node does get pieces.
+func TestCopyThatNeverEnds(t *testing.T) {
+	j, _ := lostLeader(t)
+	index := api.Index(100)
+	excusetest.Repeated(t, excuse.Copying, Leaderless, j.repeat(func() {
+		index++
+		j.noteOffer(needed, index)
+		j.ask("n2:1", 0)(true)
+		other := api.NewRequest(&api.CopySegmentRequest{Group: 1, Position: int64(index), Length: 1})
+		other.Id = uint64(index)
+		j.Sent(needed.host, "n2:1", &api.Message{Body: &api.Message_Request{Request: other}}, 0)
+	}))
+}
+
+func TestRepairThatKeepsAskingForOnePiece(t *testing.T) {
+	j, _ := lostLeader(t)
+	excusetest.Repeated(t, excuse.Repairing, Leaderless, j.repeat(func() { j.ask("n2:1", 0) }))
+}
+
+// The voter's log keeps growing from nothing to the same length.
+func TestLogThatKeepsStartingOver(t *testing.T) {
+	j, c := lostLeader(t)
+	v := j.lookAt(needed)
+	v.furthest = 0
+	c.Hosts[needed.host].Kill()
+	v.since = j.health.changed
+	c.StartClient(func(p world.Place) env.Process {
+		return core.New(core.Config{Bootstrap: []env.Endpoint{"n1:1"}}, p.Clock, p.Network, p.Random)
+	}).Do(func(p env.Process) { p.(*core.Client).InitProducer(0, 0, 0, func(core.Result) {}) })
+	c.Run(env.Second)
+	excusetest.Repeated(t, excuse.CatchingUp, Leaderless, j.repeat(func() { v.synced = 0 }))
 }

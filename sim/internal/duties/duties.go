@@ -1,6 +1,7 @@
 // Package duties judges that nodes do the work whose absence breaks no invariant: they wake long polls, enforce
-// timeouts, send readers to followers, let idle groups quiesce, hand over at a shutdown, keep background work
-// to its budget, and report trouble. docs/design/judges.md lists the promises.
+// timeouts, release waiters, bound what is unsynced, send readers to followers, let idle groups quiesce, come to
+// rest, hand over at a shutdown, keep background work to its budget, and report trouble. docs/design/judges.md
+// lists the promises.
 //
 // The judge stands beside each broker process, sees what it receives and sends, and counts time in its ticks.
 // So pauses and wrong clocks need no exception. It sends nothing, and changes no run.
@@ -8,6 +9,7 @@ package duties
 
 import (
 	"fmt"
+	"strings"
 
 	"github.com/reprise-mq/reprise/broker"
 	"github.com/reprise-mq/reprise/broker/api"
@@ -29,11 +31,20 @@ type Judge struct {
 	// refusals has the readers that any follower has turned away. A leader then keeps the partition's
 	// readers for a while, so one spell rarely sees enough refusals.
 	refusals streak
+	// brokenAt is when a node has last started, or has lost its link to another. askedAt is when a client has last
+	// asked for a change of the cluster.
+	brokenAt, askedAt env.Time
+	unrest            map[api.GroupID]*unrest
+	// longestRebalance is the longest timeout in any classic join.
+	longestRebalance env.Time
 }
 
 // New returns a judge. calmSince reports whether all running nodes have been healthy and well connected since some time.
 func New(run *testbed.Run, calmSince func(env.Time) bool) *Judge {
-	return &Judge{run: run, limits: run.NodeLimits(), calmSince: calmSince, processes: make(map[api.NodeID]*process), ids: make(map[env.Endpoint]api.NodeID)}
+	return &Judge{
+		run: run, limits: run.NodeLimits(), calmSince: calmSince,
+		processes: make(map[api.NodeID]*process), ids: make(map[env.Endpoint]api.NodeID), unrest: make(map[api.GroupID]*unrest),
+	}
 }
 
 // ticks is a time, or a duration, by the clock of one process.
@@ -61,16 +72,19 @@ type process struct {
 	polls
 	contacts
 	background
+	waiters
+	unsynced unsynced
 	// alarmed has the alarms that the process has raised.
 	alarmed map[string]bool
 }
 
 // Watch returns the watcher of a node's broker, which has just been created.
 func (j *Judge) Watch(n *cluster.Node, config broker.Config) cluster.Watcher {
+	j.brokenAt = j.run.World.Agenda.Now()
 	p := &process{
 		Judge: j, node: n, broker: n.Broker(), config: config, nextTick: n.Host.Now() + config.Tick,
 		replicas: make(map[api.GroupID]replica), alarmed: make(map[string]bool),
-		spells: newSpells(), peers: newPeers(), polls: newPolls(), contacts: newContacts(),
+		spells: newSpells(), peers: newPeers(), polls: newPolls(), contacts: newContacts(), waiters: newWaiters(),
 	}
 	n.Host.Disk.WatchPieces(p.pieceBegins)
 	return p
@@ -84,6 +98,8 @@ func (p *process) Received(from env.Endpoint, m *api.Message) {
 		key := testbed.RequestKey{Client: from, ID: q.Id}
 		p.beginPoll(key, q)
 		p.beginContact(key, q)
+		p.beginWait(key, q)
+		p.noteCause(from, q)
 	} else if in := batchOf(m); in != nil && m.GetDetour().GetTo() == "" {
 		p.receivedBatch(in)
 	}
@@ -91,8 +107,12 @@ func (p *process) Received(from env.Endpoint, m *api.Message) {
 
 // Sent implements cluster.Watcher.
 func (p *process) Sent(to env.Endpoint, m *api.Message) {
+	if d := m.GetDetour(); d.GetTo() != "" && d.GetMessage().GetResponse() != nil {
+		to, m = env.Endpoint(d.GetTo()), d.GetMessage()
+	}
 	if r := m.GetResponse(); r != nil {
 		key := testbed.RequestKey{Client: to, ID: r.Id}
+		p.endWait(key)
 		p.endPoll(key, r)
 		p.endContact(key, r)
 		p.checkDown(r.GetMetadata())
@@ -100,6 +120,18 @@ func (p *process) Sent(to env.Endpoint, m *api.Message) {
 		p.sentBatch(out)
 	}
 }
+
+// Lost implements cluster.Watcher.
+func (p *process) Lost(peer env.Endpoint) {
+	if isClient(peer) {
+		p.noteGone(peer)
+	} else {
+		p.brokenAt = p.run.World.Agenda.Now()
+	}
+}
+
+// isClient tells the connection of a client, such as c1#7, from the address of a node.
+func isClient(peer env.Endpoint) bool { return strings.Contains(string(peer), "#") }
 
 // Woke implements cluster.Watcher. A node does not make up for the ticks that it has missed.
 func (p *process) Woke() {
@@ -125,12 +157,18 @@ func (p *process) Flushed() {
 	p.processes[p.id], p.ids[p.node.Host.Name] = p, p.id
 	for _, r := range p.readReplicas() {
 		p.checkAlarm(r)
+		p.checkUnrest(r)
 		if partition := p.run.Oracle.Meta().PartitionOf(r.Group); p.noteReign(r) && partition != nil {
 			p.checkTimeouts(r, partition)
 			p.checkFollowers(r, partition)
 		}
 	}
 	p.checkPolls()
+	p.checkWaiters()
+	p.checkUnsynced()
+	if p.metaLeader() != nil {
+		p.holds(followsMeta)
+	}
 	p.noteSilence()
 	p.checkLag()
 }

@@ -55,3 +55,23 @@ func TestOnlyARemovedReplicaDelaysQuiescence(t *testing.T) {
 		return idle(removed, received+quiesceTicks)
 	})
 }
+
+// A removed replica asks for votes every second, although its node follows meta.
+func TestRemovedReplicaThatNeverGoes(t *testing.T) {
+	const removed = 2
+	s := newScene(t)
+	r := s.readReplicas()[1]
+	outsider := &process{node: &cluster.Node{}, spells: newSpells()}
+	s.processes[removed] = outsider
+	s.look(100, func() {
+		outsider.turn()
+		outsider.holds(followsMeta)
+		s.holds(r.allInSync())
+		if s.now%20 == 0 {
+			s.receivedBatch(&api.PeerBatch{From: removed, Raft: []*api.RaftMessage{{Group: uint64(r.Group)}}})
+		}
+		s.of(r.Group).beatAt = s.now
+		s.checkQuiescence(r, nil)
+	})
+	excusetest.Repeated(t, excuse.RemovedReplica, NeverQuiescent, s.run)
+}

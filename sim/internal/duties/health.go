@@ -9,7 +9,7 @@ import (
 	"github.com/reprise-mq/reprise/sim/oracle"
 )
 
-// WrongHealth: a node does not report a lost majority, a silent node, a lagging replica or a group's lag as it is.
+// WrongHealth: a node does not report a lost majority, a node that is up or down, a lagging replica or a group's lag as it is.
 const WrongHealth oracle.Name = "wrong-health"
 
 const (
@@ -64,7 +64,12 @@ func (p *process) silence(node api.NodeID) fact {
 	return p.replicas[api.MetaGroup].about("misses a node", node)
 }
 
-// noteSilence notes the nodes that neither this process nor the leader of the meta group hears.
+func (p *process) presence(node api.NodeID) fact {
+	return p.replicas[api.MetaGroup].about("knows a node that runs", node)
+}
+
+// noteSilence notes the nodes that neither this process nor the leader of the meta group hears, and those that
+// the leader does hear. Meta places replicas around a node that counts as down, so that must be true, too.
 func (p *process) noteSilence() {
 	leader := p.metaLeader()
 	if leader == nil || !leader.hasHeld(p.replicas[api.MetaGroup].reign(), leader.silentTicks()) || p.misses(leader.id) {
@@ -74,6 +79,10 @@ func (p *process) noteSilence() {
 		if p.misses(n.ID) && leader.misses(n.ID) && p.holds(p.silence(n.ID)).isNeglected() {
 			p.fail(WrongHealth, oracle.About(oracle.Nodes), "keeps telling clients that node %d is up, which has been silent for %d ticks", n.ID, p.now-p.heard[n.ID])
 		}
+		heard := n.ID == leader.id || leader.now-leader.heard[n.ID] <= settleTicks
+		if heard && p.running(n.ID) != nil && p.running(n.ID).hasHeld(followsMeta, 0) && p.holds(p.presence(n.ID)).isNeglected() {
+			p.fail(WrongHealth, oracle.About(oracle.Nodes), "keeps telling clients that node %d is down, although it runs and the leader of meta hears it", n.ID)
+		}
 	}
 }
 
@@ -82,6 +91,9 @@ func (p *process) checkDown(m *api.MetadataResponse) {
 	for _, n := range m.GetNodes() {
 		if silent := p.silence(api.NodeID(n.Id)); p.hasHeld(silent, settleTicks) {
 			p.present[silent].note(n.Down)
+		}
+		if runs := p.presence(api.NodeID(n.Id)); p.hasHeld(runs, settleTicks) {
+			p.present[runs].note(!n.Down)
 		}
 	}
 }

@@ -2,6 +2,7 @@ package duties
 
 import (
 	"cmp"
+	"math"
 	"slices"
 
 	"github.com/reprise-mq/reprise/broker/api"
@@ -41,6 +42,12 @@ type poll struct {
 	anyReplica bool
 	// began is by the node's clock.
 	began, wait env.Time
+	// places is at how many places the node may park it.
+	places int
+	// due is when its time is up at the latest, or 0 while the node may still be busy with its beginning.
+	due env.Time
+	// hasRoom is what hasRoomForPolls said when it came. gone: its connection is lost.
+	hasRoom, gone bool
 }
 
 type position struct {
@@ -69,11 +76,12 @@ func (p *process) beginPoll(key testbed.RequestKey, request *api.Request) {
 	case *api.Request_Fetch:
 		q := body.Fetch
 		at := position{group: p.groupOf(q.Topic, q.Partition), offset: api.Offset(q.Offset)}
-		w = &poll{positions: []position{at}, isolation: q.Isolation, minBytes: q.MinBytes, anyReplica: q.AnyReplica}
+		w = &poll{positions: []position{at}, isolation: q.Isolation, minBytes: q.MinBytes, anyReplica: q.AnyReplica, places: 1}
 	case *api.Request_AwaitRecords:
 		w = &poll{positions: p.awaited(key.Client, body.AwaitRecords), isolation: body.AwaitRecords.Isolation}
+		w.places = math.MaxInt32 // only the node knows what its session has kept after a refusal
 	case *api.Request_Acquire:
-		w = &poll{share: body.Acquire.Group, minBytes: body.Acquire.MinBytes}
+		w = &poll{share: body.Acquire.Group, minBytes: body.Acquire.MinBytes, places: len(body.Acquire.Sources)}
 		for _, s := range body.Acquire.Sources {
 			w.positions = append(w.positions, position{group: p.groupOf(s.Topic, s.Partition)})
 		}
@@ -82,9 +90,8 @@ func (p *process) beginPoll(key testbed.RequestKey, request *api.Request) {
 	}
 	millis := cmp.Or(request.GetFetch().GetMaxWaitMs(), request.GetAwaitRecords().GetMaxWaitMs(), request.GetAcquire().GetMaxWaitMs())
 	w.RequestKey, w.began, w.wait = key, p.node.Host.Now(), min(env.Time(millis)*env.Millisecond, p.limits.FetchWait)
-	if p.hasRoomForPolls() {
-		p.open = append(p.open, w)
-	}
+	w.hasRoom = p.hasRoomForPolls()
+	p.open = append(p.open, w)
 }
 
 // hasRoomForPolls reports whether the node is sure to stay below its limit on waiting fetches. Polls are judged only
@@ -108,12 +115,6 @@ func (p *process) awaited(client env.Endpoint, q *api.AwaitRecordsRequest) (all 
 	return all
 }
 
-// Lost implements cluster.Watcher.
-func (p *process) Lost(client env.Endpoint) {
-	p.open = slices.DeleteFunc(p.open, func(w *poll) bool { return w.Client == client })
-	delete(p.sessions, client)
-}
-
 func (p *process) endPoll(key testbed.RequestKey, r *api.Response) {
 	i := slices.IndexFunc(p.open, func(w *poll) bool { return w.RequestKey == key })
 	if i < 0 {
@@ -121,6 +122,9 @@ func (p *process) endPoll(key testbed.RequestKey, r *api.Response) {
 	}
 	w, took := p.open[i], p.node.Host.Now()-p.open[i].began
 	p.open = slices.Delete(p.open, i, i+1)
+	if !w.hasRoom || w.gone {
+		return
+	}
 	if w.anyReplica && (r.Error == nil || r.Error.Code == api.Code_NOT_LEADER && took == 0) {
 		p.noteFollowerRead(w.positions[0].group, r.Error == nil)
 	}
@@ -146,6 +150,9 @@ func isEmpty(r *api.Response) bool {
 // checkPolls needs no bound on time: a node that has a poll's records, and is not busy, has forgotten the poll.
 func (p *process) checkPolls() {
 	for _, w := range p.open {
+		if !w.hasRoom || w.gone {
+			continue
+		}
 		bytes, about := 0, oracle.About(oracle.Clients)
 		for _, at := range w.positions {
 			if n := p.supply(w, at); n > 0 {

@@ -76,6 +76,8 @@ func (p *process) metaLeader() *process {
 type peers struct {
 	heard  map[api.NodeID]ticks
 	groups map[api.GroupID]*traffic
+	// otherRequests counts the requests that are neither reads nor produces. Any of them may cause an entry.
+	otherRequests uint64
 }
 
 // traffic is the part of that which concerns one group.
@@ -90,11 +92,15 @@ type traffic struct {
 	wokenAt ticks
 	// keepsReadersUntil is the end of the time that follows a report of a refused fetch.
 	keepsReadersUntil ticks
+	// writes counts the produces that the process has received.
+	writes uint64
 	// handedOver: the process has told a follower to take over, during its shutdown.
 	handedOver bool
 }
 
-func newPeers() peers { return peers{make(map[api.NodeID]ticks), make(map[api.GroupID]*traffic)} }
+func newPeers() peers {
+	return peers{heard: make(map[api.NodeID]ticks), groups: make(map[api.GroupID]*traffic)}
+}
 
 func (p *peers) of(id api.GroupID) *traffic {
 	if p.groups[id] == nil {
@@ -115,10 +121,20 @@ func (p *process) receivedBatch(in *api.PeerBatch) {
 	}
 	// A removed replica may ask for votes. The leader wakes up, but sends no answer.
 	for _, m := range in.Raft {
-		if id := api.GroupID(m.Group); p.replicas[id].leads() && p.isOutsider(api.NodeID(in.From), id) {
-			p.of(id).wokenAt = p.now
+		r, sender := p.replicas[api.GroupID(m.Group)], api.NodeID(in.From)
+		if r.leads() && p.isOutsider(sender, r.Group) && !p.hasHadTimeToRemove(sender, r) {
+			p.of(r.Group).wokenAt = p.now
 		}
 	}
+}
+
+// followsMeta is the fact that a process keeps up with meta in a calm cluster.
+var followsMeta = fact{what: "follows meta"}
+
+// hasHadTimeToRemove reports whether a node has long known that it has no replica in the group of the leader r.
+func (p *process) hasHadTimeToRemove(node api.NodeID, r replica) bool {
+	outsider := p.running(node)
+	return outsider != nil && outsider.hasHeld(followsMeta, 2*settleTicks) && p.hasHeld(r.allInSync(), 2*settleTicks)
 }
 
 // isOutsider reports whether the group is a partition that has no replica on the node.

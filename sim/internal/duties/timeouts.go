@@ -29,7 +29,8 @@ type contacts struct {
 	members map[memberName]*contact
 	asking  map[testbed.RequestKey]memberName
 	// timed has the number of members and active transactions of each shard, at the last look.
-	timed map[api.GroupID]int
+	// mostTimed has the highest such number.
+	timed, mostTimed map[api.GroupID]int
 }
 
 // memberName has the id of our own client, or that of a Kafka client.
@@ -46,7 +47,7 @@ type contact struct {
 }
 
 func newContacts() contacts {
-	return contacts{make(map[memberName]*contact), make(map[testbed.RequestKey]memberName), make(map[api.GroupID]int)}
+	return contacts{make(map[memberName]*contact), make(map[testbed.RequestKey]memberName), make(map[api.GroupID]int), make(map[api.GroupID]int)}
 }
 
 func (c *contacts) with(name memberName) *contact {
@@ -138,6 +139,7 @@ func (p *process) noteTimed(r replica, count int) {
 		p.holds(r.endsNone())
 	}
 	p.timed[r.Group] = count
+	p.mostTimed[r.Group] = max(p.mostTimed[r.Group], count)
 }
 
 func (p *process) checkMembers(r replica, state *consumergroup.State, group string) {
@@ -173,8 +175,13 @@ func (p *process) expectEnd(r replica, f fact, timeout api.Milliseconds, checks 
 	}
 	overdue := fact{"overdue " + f.what, f.group, f.name, f.numbers}
 	// The checks count from a moment of rest, because they may wait for an earlier proposal.
-	if (p.past[overdue] != nil || p.isAtRest(r)) && p.holds(overdue).age > checks && p.isAtRest(r) &&
-		!p.run.Excuses().Use(excuse.ShortQueue, short && !p.hasHeld(r.endsNone(), checks)) {
+	if p.past[overdue] == nil && !p.isAtRest(r) {
+		return
+	}
+	late := p.holds(overdue).age
+	// Others may come and go for ever, so their ends excuse only as many checks as can have been ahead.
+	queued := short && !p.hasHeld(r.endsNone(), checks) && late <= checks*ticks(1+p.mostTimed[r.Group])
+	if late > checks && p.isAtRest(r) && !p.run.Excuses().Use(excuse.ShortQueue, queued) {
 		p.fail(TimeoutIgnored, oracle.About(oracle.Consumers).In(r.Group), "has kept %s %d of %q for %d ms, with a timeout of %d ms", f.what, f.numbers[0], f.name, lasted, timeout)
 	}
 }

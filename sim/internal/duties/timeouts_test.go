@@ -37,3 +37,17 @@ func TestLastOfManySilentMembers(t *testing.T) {
 		return run
 	})
 }
+
+// One silent member is never removed. Meanwhile transactions begin and end, so the count keeps falling.
+func TestSilentMemberBesideOthersThatComeAndGo(t *testing.T) {
+	s := newScene(t)
+	s.run.Plan.Thresholds = plan.Thresholds{"node.Proposals": 1}
+	r := s.readReplicas()[0]
+	s.look(150, func() {
+		s.holds(r.reign())
+		s.holds(r.stays())
+		s.noteTimed(r, 1+int(s.now/lookEvery%2))
+		s.expectEnd(r, fact{what: "silent member"}, 1_000, 2*sessionTicks)
+	})
+	excusetest.Repeated(t, excuse.ShortQueue, TimeoutIgnored, s.run)
+}

@@ -38,7 +38,10 @@ func TestEachExcuseIsTestedAndDocumented(t *testing.T) {
 		if !strings.Contains(tests.String(), "excusetest.Bound(t, excuse."+declared[i][1]+",") {
 			t.Errorf("no test calls excusetest.Bound for %s", e.Name)
 		}
-		if row := fmt.Sprintf("| `%s` | %s | %s |", e.Name, e.Accepts, e.Bound); !strings.Contains(manual, row) {
+		if e.End == Progress && !strings.Contains(tests.String(), "excusetest.Repeated(t, excuse."+declared[i][1]+",") {
+			t.Errorf("nodes can renew %s, but no test calls excusetest.Repeated for it", e.Name)
+		}
+		if row := fmt.Sprintf("| `%s` | %s | %s | %s |", e.Name, e.Accepts, e.Bound, e.End); !strings.Contains(manual, row) {
 			t.Errorf("docs/reference/verdicts.md lacks the row\n%s", row)
 		}
 	}

@@ -24,3 +24,15 @@ func Bound(t *testing.T, name excuse.Case, want oracle.Name, play func(beyond bo
 		t.Errorf("beyond the bound of %s: the violation is %+v, want %s", name, v, want)
 	}
 }
+
+// Repeated plays a run without faults in which the nodes repeat what renews an excuse, and get nowhere. The excuse
+// must apply at first, and the run must fail all the same.
+func Repeated(t *testing.T, name excuse.Case, want oracle.Name, j Judged) {
+	t.Helper()
+	if j.Excuses()[string(name)] == 0 {
+		t.Errorf("%s has never applied; the excuses are %v", name, j.Excuses())
+	}
+	if v := j.Violation(); v == nil || v.Name != want {
+		t.Errorf("the nodes keep renewing %s, and the violation is %+v, want %s", name, v, want)
+	}
+}
