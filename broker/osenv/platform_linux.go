@@ -66,18 +66,27 @@ func awaitWriteBack(f *os.File, position, length int64) error {
 	return os.NewSyscallError("sync_file_range", err)
 }
 
-// cachedBytes returns how many bytes at the start of a range are in the page cache. It uses mincore, because
-// a read with RWF_NOWAIT may start to read from the device, and cachestat needs Linux 6.5.
+// cachedBytes returns how many bytes at the start of a range are in the page cache. A read with RWF_NOWAIT
+// would tell that, too, but may start to read from the device.
 func cachedBytes(f *os.File, position int64, length int) int {
 	pageBytes := os.Getpagesize()
 	before := int(position % int64(pageBytes))
+	count := (before + length + pageBytes - 1) / pageBytes
+
+	// cachestat is far cheaper than mincore. But it needs Linux 6.5, and does not say which pages are missing.
+	var stat unix.Cachestat_t
+	err := unix.Cachestat(uint(f.Fd()), &unix.CachestatRange{Off: uint64(position), Len: uint64(length)}, &stat, 0)
+	if err == nil && stat.Cache == uint64(count) {
+		return length
+	}
+
 	mapped, err := unix.Mmap(int(f.Fd()), position-int64(before), before+length, unix.PROT_READ, unix.MAP_SHARED)
 	if err != nil {
 		return 0
 	}
 	defer unix.Munmap(mapped)
 
-	pages := make([]byte, (len(mapped)+pageBytes-1)/pageBytes)
+	pages := make([]byte, count)
 	_, _, errno := unix.Syscall(unix.SYS_MINCORE,
 		uintptr(unsafe.Pointer(&mapped[0])), uintptr(len(mapped)), uintptr(unsafe.Pointer(&pages[0])))
 	if errno != 0 {
