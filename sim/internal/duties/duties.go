@@ -74,6 +74,8 @@ type process struct {
 	background
 	waiters
 	unsynced unsynced
+	// shunnedUntil is the end of the time in which readers may be kept off its slow disk.
+	shunnedUntil ticks
 	// alarmed has the alarms that the process has raised.
 	alarmed map[string]bool
 }
@@ -155,6 +157,7 @@ func (p *process) Flushed() {
 	}
 	_, p.id = p.broker.Identity()
 	p.processes[p.id], p.ids[p.node.Host.Name] = p, p.id
+	p.noteWorseDisk()
 	for _, r := range p.readReplicas() {
 		p.checkAlarm(r)
 		p.checkUnrest(r)

@@ -81,7 +81,7 @@ func (p *process) checkReaders(r replica, partition *meta.Partition, f *process)
 	if on, _ := m.Setting(meta.FollowerReads); !p.run.Plan.Habits.Followers || on == 0 || m.Level() < api.SettingsLevel {
 		return
 	}
-	if p.metaLeader() == nil || f.metaLeader() == nil {
+	if p.metaLeader() == nil || f.metaLeader() == nil || f.now < f.shunnedUntil {
 		return
 	}
 	if !slices.Contains(f.of(r.Group).hint.GetBehind(), uint64(f.replicas[r.Group].Replica)) {
@@ -95,6 +95,19 @@ func (p *process) checkReaders(r replica, partition *meta.Partition, f *process)
 	}
 	if p.holds(r.refers(rack)).isNeglected() {
 		p.fail(RackIgnored, about, "has served %d fetches of %s in a row to readers in rack %q, although %s is there and in sync", maxMisses, partition, rack, f.node.Host.Name)
+	}
+}
+
+// shunTicks is how long nodes may take to notice that a slow disk is as good as the others again.
+const shunTicks ticks = 200
+
+// noteWorseDisk exempts a process from serving readers as a follower, if another node's disk has less lag.
+func (p *process) noteWorseDisk() {
+	own := p.node.Host.Disk.Lag()
+	for _, other := range p.processes { //detvet:allow maporder the result is the same in any order
+		if its := other.node.Host.Disk.Lag(); its.Syncs < own.Syncs || its.Reads < own.Reads {
+			p.shunnedUntil = p.now + shunTicks
+		}
 	}
 }
 
