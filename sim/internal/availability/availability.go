@@ -147,6 +147,9 @@ func (j *Judge) Watch() {
 	} else if j.calmFrom == 0 {
 		j.calmFrom = j.now()
 	}
+	if j.run.Allow(0, 1) > 0 {
+		j.run.Oracle.Disturbed() // entries wait in queues of any length, and know nothing of what expires meanwhile
+	}
 	groups := []api.GroupID{api.MetaGroup}
 	for _, t := range j.run.Oracle.Meta().Topics() {
 		for _, p := range t.Partitions {
