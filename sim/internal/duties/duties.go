@@ -73,9 +73,11 @@ type process struct {
 	contacts
 	background
 	waiters
-	unsynced unsynced
 	// shunnedUntil is the end of the time in which readers may be kept off its slow disk.
 	shunnedUntil ticks
+	// forgivenBytes is the least that the process has held unsynced since a link last broke. A leader forgets what
+	// was under way on such a link, and may then send another window.
+	forgivenBytes int
 	// alarmed has the alarms that the process has raised.
 	alarmed map[string]bool
 }

@@ -23,45 +23,43 @@ const (
 	fewestPeers = 4
 )
 
-// unsynced is what the judge remembers of a process's entries that wait for the disk.
-type unsynced struct {
-	// forgiven is the least that it has held since a link last broke. A leader forgets what was under way on such
-	// a link, and may then send another window.
-	forgiven int
-	// largest is the size of its largest entry. One entry may overdraw each window.
-	largest int
-}
-
 // checkUnsynced holds however slow the disk is, because a slow disk must only slow the producers down.
 func (p *process) checkUnsynced() {
-	held, u := 0, &p.unsynced
+	var sizes []int
 	for _, id := range slices.Sorted(maps.Keys(p.replicas)) {
 		_, synced := p.run.Oracle.LogEnds(p.node.Host.Name, id)
 		for _, e := range p.broker.EntriesAfter(id, synced) {
-			held += len(e.GetData())
-			u.largest = max(u.largest, len(e.GetData()))
+			sizes = append(sizes, len(e.GetData()))
 		}
 	}
-	p.judgeUnsynced(held, held > 0 && p.mayGetNewWindows())
+	p.judgeUnsynced(sizes, len(sizes) > 0 && p.mayGetNewWindows())
 }
 
-func (p *process) judgeUnsynced(held int, newWindows bool) {
-	u := &p.unsynced
-	if newWindows || held < u.forgiven {
-		u.forgiven = held
+// judgeUnsynced takes the sizes of the entries that wait for the disk.
+func (p *process) judgeUnsynced(sizes []int, newWindows bool) {
+	// One entry of any size may overdraw the disk's window, and one the window of each link.
+	peers := len(p.run.Oracle.Meta().Nodes()) - 1
+	slices.Sort(sizes)
+	held := 0
+	for _, size := range sizes[:max(len(sizes)-1-peers, 0)] {
+		held += size
 	}
-	if bound := u.forgiven + p.unsyncedBound(); held > bound {
-		p.fail(TooMuchUnsynced, oracle.About(oracle.Replicas), "holds %d KiB of entries that its disk has not synced. With %d KiB of memory for records, its windows allow %d KiB",
-			held>>10, p.config.MemoryBytes>>10, bound>>10)
+	if newWindows || held < p.forgivenBytes {
+		p.forgivenBytes = held
+	}
+	if bound := p.forgivenBytes + p.windowBytes(peers); held > bound {
+		p.fail(TooMuchUnsynced, oracle.About(oracle.Replicas),
+			"holds %d KiB of entries that its disk has not synced, without the %d largest. With %d KiB of memory for records, its windows allow %d KiB",
+			held>>10, 1+peers, p.config.MemoryBytes>>10, bound>>10)
 	}
 }
 
-// unsyncedBound adds up the largest windows of the disk and of the links from all peers.
-func (p *process) unsyncedBound() int {
-	share, least, peers := p.config.MemoryBytes/2, p.limits.WindowBytes, len(p.run.Oracle.Meta().Nodes())-1
+// windowBytes adds up the largest windows of the disk and of the links from all peers.
+func (p *process) windowBytes(peers int) int {
+	share, least := p.config.MemoryBytes/2, p.limits.WindowBytes
 	disk := max(share, leastDiskWindow*least) + share/4 // a quarter more for the writes of quiet partitions
 	link := max(share/max(peers, fewestPeers), least)
-	return disk + peers*overdraft*link + (peers+1)*p.unsynced.largest
+	return disk + peers*overdraft*link
 }
 
 // mayGetNewWindows reports whether a leader may have forgotten what it has sent to the process. Below

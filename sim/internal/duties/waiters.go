@@ -1,6 +1,7 @@
 package duties
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 
@@ -41,8 +42,8 @@ func newWaiters() waiters { return waiters{gone: make(map[env.Endpoint]bool)} }
 type waiter struct {
 	testbed.RequestKey
 	kind string
-	// rebalances: it is a classic join or sync, which waits for the other members.
-	rebalances bool
+	// group is set in a classic join or sync, which waits for the other members.
+	group string
 	// since is when it came or the cluster was last disturbed, by the node's clock.
 	since env.Time
 }
@@ -55,8 +56,8 @@ func (p *process) beginWait(key testbed.RequestKey, q *api.Request) {
 	}
 	join := q.GetClassicJoin()
 	p.longestRebalance = max(p.longestRebalance, env.Time(max(join.GetRebalanceMs(), join.GetSessionMs()))*env.Millisecond)
-	rebalances := join != nil || q.GetClassicSync() != nil
-	p.unanswered = append(p.unanswered, &waiter{RequestKey: key, kind: q.Kind(), rebalances: rebalances, since: p.node.Host.Now()})
+	group := cmp.Or(join.GetGroup(), q.GetClassicSync().GetGroup())
+	p.unanswered = append(p.unanswered, &waiter{RequestKey: key, kind: q.Kind(), group: group, since: p.node.Host.Now()})
 }
 
 func (p *process) endWait(key testbed.RequestKey) {
@@ -134,13 +135,29 @@ func (p *process) checkAnswers() {
 			w.since = now
 		}
 		bound := p.run.Allow(answerTime/shortestTick*max(p.config.Tick, shortestTick), answerSyncs)
-		if w.rebalances {
+		if w.group != "" {
 			bound += p.longestRebalance
+			p.checkCoordinator(w)
 		}
 		if now-w.since > bound {
 			p.fail(WaiterKept, oracle.About(oracle.Clients).On(w.Client), "has not answered the request %s of %s in %d ms without a fault; the bound is %d ms",
 				w.kind, w.Client, (now-w.since)/env.Millisecond, bound/env.Millisecond)
 		}
+	}
+}
+
+// checkCoordinator needs no long bound, because only the leader of a group's shard can end a rebalance.
+func (p *process) checkCoordinator(w *waiter) {
+	shards := p.run.Oracle.Meta().Shards()
+	if len(shards) == 0 {
+		return
+	}
+	r, here := p.replicas[shards[api.GroupShard(w.group, len(shards))].Group]
+	deposed := fact{what: "keeps a rebalance without leading", name: string(w.Client), numbers: [2]uint64{w.ID}}
+	// A node that is behind in meta may first have to ask whether the shards exist.
+	if here && !r.leads() && p.replicas[api.MetaGroup].isCurrent() && !p.isBusy() && p.holds(deposed).age > lateTicks {
+		p.fail(WaiterKept, oracle.About(oracle.Consumers).In(r.Group).On(w.Client),
+			"has not answered the request %s of %s, although it no longer coordinates group %q", w.kind, w.Client, w.group)
 	}
 }
 

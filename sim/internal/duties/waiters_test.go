@@ -22,13 +22,15 @@ type scene struct {
 	cluster *testcluster.Cluster
 }
 
-func newScene(t *testing.T) scene {
+func newScene(t *testing.T) scene { return sceneWith(t, "t") }
+
+func sceneWith(t *testing.T, topic string) scene {
 	c := testcluster.New(t, 1, world.Unwatched{})
 	c.Start("n1:1", func(config *broker.Config) { config.Init = true })
 	c.StartClient(func(p world.Place) env.Process {
 		return core.New(core.Config{Bootstrap: []env.Endpoint{"n1:1"}}, p.Clock, p.Network, p.Random)
 	}).Do(func(p env.Process) {
-		p.(*core.Client).CreateTopic(&api.CreateTopicRequest{Name: "t", Partitions: 1}, 0, func(core.Result) {})
+		p.(*core.Client).CreateTopic(&api.CreateTopicRequest{Name: topic, Partitions: 1}, 0, func(core.Result) {})
 	})
 	c.Run(5 * env.Second)
 	j := New(testbed.New(&plan.Plan{}, c.World, c.Oracle), func(env.Time) bool { return true })
@@ -77,7 +79,7 @@ func TestRequestWithoutAnAnswer(t *testing.T) {
 		seconds int
 	}{
 		"a commit": {&api.CommitOffsetsRequest{}, 8},
-		"a join":   {&api.ClassicJoinRequest{RebalanceMs: 3_000}, 11},
+		"a join":   {&api.ClassicJoinRequest{Group: "g", RebalanceMs: 3_000}, 11},
 	} {
 		s := newScene(t)
 		s.ask(c.request)
@@ -123,4 +125,17 @@ func TestWhatIsKeptForAClientThatHasLeft(t *testing.T) {
 	s.expect("while the fetch has its time", "")
 	s.look(1, s.parks(broker.Parked{Sessions: 1}, false))
 	s.expect("with a session", WaiterKept)
+}
+
+func TestJoinAtAFormerCoordinator(t *testing.T) {
+	s := sceneWith(t, api.GroupsTopic)
+	shard := s.readReplicas()[1]
+	s.ask(&api.ClassicJoinRequest{Group: "g"})
+	s.look(20, s.checkAnswers)
+	shard.Role = "follower"
+	s.replicas[shard.Group] = shard
+	s.look(6, s.checkAnswers)
+	s.expect("ten ticks after it has stepped down", "")
+	s.look(1, s.checkAnswers)
+	s.expect("one look later", WaiterKept)
 }
