@@ -35,6 +35,8 @@ type Judge struct {
 	// asked for a change of the cluster.
 	brokenAt, askedAt env.Time
 	unrest            map[api.GroupID]*unrest
+	// slowDiskUntil is how long nodes may still take a disk for slow.
+	slowDiskUntil env.Time
 	// longestRebalance is the longest timeout in any classic join.
 	longestRebalance env.Time
 }
@@ -160,6 +162,7 @@ func (p *process) Flushed() {
 	_, p.id = p.broker.Identity()
 	p.processes[p.id], p.ids[p.node.Host.Name] = p, p.id
 	p.noteWorseDisk()
+	p.noteSlowDisk()
 	for _, r := range p.readReplicas() {
 		p.checkAlarm(r)
 		p.checkUnrest(r)

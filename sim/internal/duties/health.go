@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/broker/meta"
 	"github.com/reprise-mq/reprise/sim/oracle"
 )
@@ -15,9 +16,18 @@ const WrongHealth oracle.Name = "wrong-health"
 const (
 	// alarmTicks is the 60 ticks after which a group counts as leaderless, and the 20 between two of the node's checks.
 	alarmTicks ticks = 60 + 20
+	// diskMemory is how long the nodes' measurements may show a disk as slow after its fault has ended.
+	diskMemory = 10 * env.Second
 	// lagEvery is the time between two checks of the lag of consumer groups.
 	lagEvery ticks = 10
 )
+
+// noteSlowDisk notes the faults that slow a disk down without a lag. The grace of spells covers only lags.
+func (p *process) noteSlowDisk() {
+	if d := p.node.Host.Disk; d.Stalled() || d.Impaired() {
+		p.slowDiskUntil = p.lastLook + diskMemory
+	}
+}
 
 // checkAlarm judges only a process's first alarm of each kind, because a rate limit may hold later ones back.
 func (p *process) checkAlarm(r replica) {
@@ -28,7 +38,12 @@ func (p *process) checkAlarm(r replica) {
 			p.alarmed[raised] = true
 		}
 	}
-	if strings.HasSuffix(r.Role, "candidate") && p.holds(r.about("campaigns", 0)).age > alarmTicks && !p.alarmed[alarm] {
+	if !strings.HasSuffix(r.Role, "candidate") {
+		return
+	}
+	// Nodes give elections more time while they remember that a disk was slow.
+	patient := p.lastLook < p.slowDiskUntil
+	if p.holds(r.about("campaigns", 0)).age > alarmTicks && !p.alarmed[alarm] && !patient {
 		p.fail(WrongHealth, oracle.About(oracle.Votes).In(r.Group), "has had no leader in group %d for %d ticks, and has not warned that %s", r.Group, alarmTicks, alarm)
 	}
 }
