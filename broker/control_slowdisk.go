@@ -26,6 +26,8 @@ type slowDisk struct {
 	frozen map[api.GroupID]bool
 	// blocked has the tick since which the sync that hangs has blocked each group that could do without this node.
 	blocked map[api.GroupID]uint64
+	// hung: a call of the disk hung at the last tick.
+	hung bool
 	// warned has the tick of the last warning of each name, until the disk is quick again.
 	warned map[string]uint64
 }
@@ -39,6 +41,7 @@ func (s *slowDisk) watch() {
 	if !s.speeds.syncHangs() {
 		s.thaw()
 	}
+	s.dismissReaders()
 	if !own.Slow() && !own.Stalled {
 		clear(s.warned)
 		return
@@ -58,6 +61,18 @@ func (s *slowDisk) watch() {
 		if s.speeds.syncHangs() {
 			s.freezeIfBlocked(g)
 		}
+	}
+}
+
+// dismissReaders sends the readers of followers to the leaders, when the disk begins to hang.
+func (s *slowDisk) dismissReaders() {
+	hungBefore := s.hung
+	s.hung = s.speeds.hangs()
+	if !s.hung || hungBefore {
+		return
+	}
+	for _, g := range s.local.order {
+		g.dismissReaders()
 	}
 }
 

@@ -43,6 +43,8 @@ type Partition struct {
 	reader *Reader
 	// waiting are the fetches that wait for records.
 	waiting []*fetch
+	// offsetRequests are the confirmed requests for offsets that have no answer yet.
+	offsetRequests []*offsetRequest
 	watchList
 	// appended counts the bytes of commands with records that were applied since the node started.
 	appended int64
@@ -84,15 +86,19 @@ func (p *Partition) Look() {
 // Waiting returns how many fetches wait for records.
 func (p *Partition) Waiting() int { return len(p.waiting) + p.waitingWatches() }
 
-// End answers all waiting fetches with an error, because the node no longer serves the partition.
+// End answers all waiting requests with an error, because the node no longer serves the partition.
 func (p *Partition) End(reason func() *api.Error) {
 	p.endWatches()
 	p.reader.times.drop(p)
 	p.reader.outcomes = slices.DeleteFunc(p.reader.outcomes, func(o segmentOutcomes) bool { return o.partition == p })
 	waiting := p.waiting
 	p.waiting = nil
-	for _, f := range waiting {
+	// The requests that wait for the disk end as well, because a disk that hangs may be the reason.
+	for _, f := range append(waiting, p.reader.fetchesOf(p)...) {
 		f.refuse(reason())
+	}
+	for _, o := range slices.Clone(p.offsetRequests) {
+		o.finish(&api.Response{Error: reason()})
 	}
 }
 

@@ -2,6 +2,7 @@ package fetch
 
 import (
 	"math"
+	"slices"
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/batch"
@@ -19,9 +20,30 @@ func CheckSpec(q *api.ListOffsetsRequest) *api.Error {
 	return api.Errorf(api.Code_INVALID_REQUEST, "list offsets of spec %d: ask for LATEST (0), EARLIEST (1), AT_TIME (2), HIGHEST_TIME (100) or END_OF_TERM (260)", q.GetSpec())
 }
 
+// offsetRequest is a request for an offset, which may have to read the disk.
+type offsetRequest struct {
+	partition *Partition
+	// answer is nil once it has been called.
+	answer func(*api.Response)
+}
+
+// finish answers the request, unless Partition.End has done so while the disk was being read.
+func (o *offsetRequest) finish(r *api.Response) {
+	answer := o.answer
+	if answer == nil {
+		return
+	}
+	o.answer = nil
+	p := o.partition
+	p.offsetRequests = slices.DeleteFunc(p.offsetRequests, func(other *offsetRequest) bool { return other == o })
+	answer(r)
+}
+
 // ListOffsets answers with the start of the log, its end, the end of a term, or the first offset from
 // a given time on. It answers after a quorum has confirmed that this node still leads.
 func (p *Partition) ListOffsets(q *api.ListOffsetsRequest, answer func(*api.Response)) {
+	o := &offsetRequest{partition: p, answer: answer}
+	answer = o.finish
 	if q.GetWithTerm() {
 		answer = p.withTerms(q.GetSpec(), answer)
 	}
@@ -30,6 +52,7 @@ func (p *Partition) ListOffsets(q *api.ListOffsetsRequest, answer func(*api.Resp
 			answer(&api.Response{Error: e})
 			return
 		}
+		p.offsetRequests = append(p.offsetRequests, o)
 		offset := p.latest(q.GetIsolation())
 		switch q.GetSpec() {
 		case api.OffsetSpec_AT_TIME:

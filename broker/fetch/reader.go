@@ -81,6 +81,11 @@ func (r *Reader) read(f *fetch) {
 	})
 }
 
+// fetchesOf returns the fetches of a partition that read, or wait for their turn.
+func (r *Reader) fetchesOf(p *Partition) []*fetch {
+	return slices.DeleteFunc(slices.Concat(r.reading, r.queue), func(f *fetch) bool { return f.partition != p })
+}
+
 // Continue starts the queued fetches for which there is memory now. The node calls it after each
 // burst of events, because a disk read or a job may have released memory.
 func (r *Reader) Continue() {

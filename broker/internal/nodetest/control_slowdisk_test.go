@@ -460,3 +460,26 @@ func TestFollowerWithAWorseDiskTurnsReadersAway(t *testing.T) {
 		t.Error("the follower does not serve readers after its recovery")
 	}
 }
+
+// A reader whose fetch hangs in the disk would wait for its own timeout, although other replicas have the records.
+func TestFetchesLeaveAHangingDisk(t *testing.T) {
+	for _, node := range []env.Endpoint{far, "n2:1"} {
+		c := newZonedCluster(t, api.HighestLevel)
+		c.Limits.CacheTicks = 20
+		c.Run(7 * env.Second) // the records leave the memory
+		c.Hosts[node].Disk.Delay(disk.Lag{Reads: hang, Until: disk.Forever})
+		requests := []*api.Request{
+			fetchingAnywhere(0),
+			api.NewRequest(&api.ListOffsetsRequest{Topic: topic("t"), Spec: api.OffsetSpec_EARLIEST, WithTerm: true, AnyReplica: true}),
+		}
+		for _, q := range requests {
+			c.post(node, q)
+		}
+		c.Run(3 * env.Second)
+		for _, q := range requests {
+			if r := c.client.answers[q.Id]; r.GetError().GetCode() != api.Code_NOT_LEADER {
+				t.Errorf("%s answers %v with %.80v", node, q, r)
+			}
+		}
+	}
+}
