@@ -126,13 +126,9 @@ func (h *handlers) dropReaders(client env.Endpoint) {
 	h.dispatcher.Drop(client)
 }
 
-const (
-	// referralTicks is how lately a leader must have heard a node to send it readers. It is the shortest
-	// election timeout, so the leader stops before a follower that is cut off sends them back.
-	referralTicks = 10
-	// unreadableTicks is how long a leader keeps the readers that a follower has turned away.
-	unreadableTicks = 100
-)
+// referralTicks is how lately a leader must have heard a node to send it readers. It is the shortest
+// election timeout, so the leader stops before a follower that is cut off sends them back.
+const referralTicks = 10
 
 // readRequest is a request that a follower may be allowed to answer.
 type readRequest interface {
@@ -235,7 +231,7 @@ func (h *handlers) heardOfReaders(sender api.NodeID, in *api.PeerBatch) {
 		if g := h.local.groups[api.GroupID(id)]; g != nil && g.leads {
 			for i := range g.routes {
 				if g.routes[i].node == sender {
-					g.routes[i].unreadableUntil = h.clock.ticks + unreadableTicks
+					g.routes[i].unreadableUntil = h.clock.ticks + uint64(h.limits.UnreadableTicks)
 				}
 			}
 		}

@@ -86,12 +86,22 @@ func (p *Port) Accept(name env.Endpoint, s Socket) *Conn {
 	return c
 }
 
+// smallProduceBytes is about the size of three produces of a simulated client.
+const smallProduceBytes = 768
+
 func (p *Port) coalescing() kafka.Coalescing {
 	second := p.Now() / env.Second % 4
 	if second == 0 {
 		return kafka.Coalescing{}
 	}
-	return kafka.NewCoalescing(env.Time(p.Wall())*env.Millisecond, second != 2)
+	how := kafka.NewCoalescing(env.Time(p.Wall())*env.Millisecond, second != 2)
+	if second != 1 {
+		// Simulated clients send small batches, and get their answers fast. With the usual thresholds they would
+		// seldom be delayed, and never end a delay by the size of their batches.
+		how.ProduceBytes = int(second-1) * smallProduceBytes
+		how.ReplyTime = 0
+	}
+	return how
 }
 
 // Send implements env.Network.

@@ -112,6 +112,8 @@ type Node struct {
 	FetchWait  env.Time
 	// WaitingFetches limits the fetches of one partition that wait for records.
 	WaitingFetches int
+	// UnreadableTicks is how long a leader keeps the readers that a follower has turned away.
+	UnreadableTicks int
 	// ReadingBytes is the least memory that a fetch reserves, because a batch is read whole.
 	ReadingBytes int
 	// QueuedFetches limits the fetches that wait for such memory.
@@ -196,16 +198,17 @@ func DefaultNode() *Node {
 		BackgroundBytes: 64 << 10,
 		BackgroundCalls: 32,
 
-		FetchBytes:     8 << 20,
-		FetchWait:      30 * env.Second,
-		WaitingFetches: 16384,
-		ReadingBytes:   1 << 20,
-		QueuedFetches:  16384,
-		Seeks:          64,
-		SeekBytes:      1 << 20,
-		TimeRanges:     1 << 17,
-		RecentAborts:   4096,
-		CachedOutcomes: 32,
+		FetchBytes:      8 << 20,
+		FetchWait:       30 * env.Second,
+		WaitingFetches:  16384,
+		UnreadableTicks: 100,
+		ReadingBytes:    1 << 20,
+		QueuedFetches:   16384,
+		Seeks:           64,
+		SeekBytes:       1 << 20,
+		TimeRanges:      1 << 17,
+		RecentAborts:    4096,
+		CachedOutcomes:  32,
 
 		ShareEntryBytes: 256 << 10,
 		ShareStateBytes: 16 << 20,

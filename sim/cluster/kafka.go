@@ -1,8 +1,11 @@
 package cluster
 
 import (
+	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/broker/kafkaport"
+	"github.com/reprise-mq/reprise/sim/internal/kafkaorder"
+	"github.com/reprise-mq/reprise/sim/oracle"
 	"github.com/reprise-mq/reprise/sim/recording"
 	"github.com/reprise-mq/reprise/sim/world"
 )
@@ -17,7 +20,13 @@ func (n *Node) serveKafka(p world.Place) env.Process {
 	n.Host.Listen(func(s *world.Stream) world.Receiver {
 		n.run.Recording.SpeaksKafka(s.Name)
 		port.CreatesTopics = n.run.Program != nil && n.run.Program.CreatesTopics
-		return port.Accept(s.Name, socket{s, n})
+		if n.run.Program != nil || n.run.BlackBox {
+			return port.Accept(s.Name, socket{s, n})
+		}
+		judged := &judgedConn{socket: socket{s, n}}
+		judged.order = kafkaorder.New(judged.fail)
+		judged.gateway = port.Accept(s.Name, judged)
+		return judged
 	})
 	return port
 }
@@ -35,4 +44,33 @@ func (s socket) Close(reason error) {
 		s.node.HungUp(s.Name, reason)
 	}
 	s.Stream.Close()
+}
+
+// judgedConn shows a judge what the gateway gets and does. It implements kafkaport.Socket and world.Receiver.
+type judgedConn struct {
+	socket
+	gateway *kafkaport.Conn
+	order   *kafkaorder.Judge
+}
+
+func (c *judgedConn) Received(data []byte) {
+	c.order.Received(data)
+	c.gateway.Received(data)
+}
+
+func (c *judgedConn) Closed() { c.gateway.Closed() }
+
+func (c *judgedConn) Write(data []byte) {
+	c.order.Written(data)
+	c.socket.Write(data)
+}
+
+func (c *judgedConn) Show(m *api.Message) {
+	c.socket.Show(m)
+	c.order.Passed(m)
+}
+
+func (c *judgedConn) fail(problem string) {
+	host := c.node.Host.Name
+	c.node.run.FailAbout(kafkaorder.Overtaken, oracle.About(oracle.Clients).On(host), "on connection %s of %s, %s", c.Name, host, problem)
 }

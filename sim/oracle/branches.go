@@ -22,6 +22,9 @@ type branch struct {
 	meta.Recovery
 	// log is nil until the survivor has taken over.
 	log *group
+	// unsettled has the shards that have yet to lower their offsets in the partition, and to abort their
+	// transactions with it.
+	unsettled []api.GroupID
 }
 
 // noteRecoveries is called after each entry of the meta group.
@@ -29,7 +32,7 @@ func (l *logs) noteRecoveries() {
 	for _, t := range l.Meta().Topics() {
 		for _, p := range t.Partitions {
 			if r := p.Recovery; r.Term > l.lastRecovery(p.Group) {
-				l.addBranch(l.group(p.Group), &branch{Recovery: r})
+				l.addBranch(l.group(p.Group), &branch{Recovery: r, unsettled: l.shardGroups()})
 			}
 		}
 	}
@@ -152,19 +155,13 @@ func (l *logs) hasMarker(id api.GroupID, t transactionID) bool {
 // noteSpanning is called with each entry. It notes the transactions that are open at a takeover, and those
 // that the removed replicas end.
 func (l *logs) noteSpanning(g *group, term api.Term, e effect) {
-	note := func(id api.ProducerID, _ api.Epoch, number uint64) {
-		l.spanning[participation{transactionID{id, api.TransactionNumber(number)}, g.id}] = true
-	}
 	switch {
 	case l.branches[g.id] == nil:
 	case e.marker && g != l.groups[g.id]:
 		l.spanning[participation{e.transaction, g.id}] = true
-	case term != g.takenOverIn:
-	case g.machine.partition() != nil:
-		g.machine.partition().Ledger().VisitOpen(note)
-	default:
-		for _, m := range g.machine.groups().Unsettled() {
-			note(api.ProducerID(m.ProducerId), 0, m.Number)
+	case term == g.takenOverIn:
+		for _, t := range g.openTransactions() {
+			l.spanning[participation{t, g.id}] = true
 		}
 	}
 }

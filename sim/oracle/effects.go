@@ -1,6 +1,7 @@
 package oracle
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 
@@ -16,6 +17,9 @@ import (
 
 // WrongEffect: a command has not done what it asks for, or has done more. All replicas agree on that.
 const WrongEffect Name = "wrong-effect"
+
+// DrainIgnored: a node got a replica of another partition while it was drained.
+const DrainIgnored Name = "drain-ignored"
 
 // firstRehearsal is the first entry of a log that a rehearsal follows. In the meta group, so does each later power of two.
 const firstRehearsal = 16
@@ -42,12 +46,17 @@ func (l *logs) checkEffect(g *group, f *segment.Frame, e effect) {
 			g.shardRules = effects.NewShard(witness{l, g})
 		}
 		about, err = about.With(Consumers), g.shardRules.Check(before.State, g.machine.groups(), f.Data, e.outcome)
+		if err == nil && f.Index == firstRehearsal {
+			err = effects.RehearseMigration(before.Level(), prng.New(prng.HashString(string(f.Data))))
+		}
 	default:
 		if err = g.checkLedger(f.Base, e); err == nil && f.Index == firstRehearsal && e.count > 0 {
 			err = effects.RehearseIdleProducer(g.machine.partition(), f.Data)
 		}
 	}
-	if err != nil {
+	if errors.Is(err, effects.ErrDrained) {
+		l.fail(DrainIgnored, about, "entry %d of group %d: %v", f.Index, g.id, err)
+	} else if err != nil {
 		l.fail(WrongEffect, about, "entry %d of group %d: %v", f.Index, g.id, err)
 	}
 }

@@ -28,8 +28,7 @@ type logs struct {
 	changes map[api.GroupID]change
 	// renewals are those that an operator has asked for, and the meta group has not carried out.
 	renewals []renewal
-	// drained has the draining nodes, each with the groups of its replicas.
-	drained map[api.NodeID][]api.GroupID
+	pauses   pauses
 	// heard is when another node last received a message from each node.
 	heard    map[env.Endpoint]env.Time
 	orders   orders
@@ -371,9 +370,9 @@ func (l *logs) appendEntry(h *host, g *group, f *segment.Frame) {
 	if g.id == api.MetaGroup {
 		l.noteTopics()
 		l.noteRecoveries()
+		l.checkEndedRecoveries()
 		l.noteChanges()
 		l.noteRacks(f.Index)
-		l.checkDrains()
 	}
 	l.checkEffect(g, &kept, did)
 	l.checkRestored(g, did, len(saved))

@@ -1,13 +1,10 @@
 package oracle
 
 import (
-	"math"
-
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/batch"
 	"github.com/reprise-mq/reprise/broker/partition"
 	"github.com/reprise-mq/reprise/broker/segment"
-	"github.com/reprise-mq/reprise/sim/internal/excuse"
 )
 
 // nextOffset returns the offset after those that a frame takes.
@@ -44,32 +41,4 @@ func (g *group) locate(command []byte, at located) {
 		at.count = int32(batch.End(at.batch) - at.base)
 		g.records = append(g.records, at)
 	}
-}
-
-// WatchCommits returns a function that counts the commit markers which partitions have applied since this call.
-func (o *Oracle) WatchCommits() (count func() int) {
-	seen, applied := make(map[api.GroupID]api.Index), make(map[api.GroupID]api.Index)
-	for _, id := range o.Groups() {
-		seen[id], applied[id] = o.LastCommitted(id), o.mayBeApplied(id)
-	}
-	return func() (n int) {
-		for _, id := range o.Groups() {
-			g := o.groups[id]
-			for _, at := range g.records {
-				if at.index > seen[id] && g.isCommitMarker(at) && !o.excuses.Use(excuse.UnseenEntries, at.index <= applied[id]) {
-					n++
-				}
-			}
-		}
-		return n
-	}
-}
-
-// isCommitMarker ignores the markers that fill the gaps of a restore, which have the highest producer id.
-func (g *group) isCommitMarker(at located) bool {
-	if g.machine.partition() == nil {
-		return false
-	}
-	m, ok := batch.ParseMarker(at.batch)
-	return ok && m.Commit && m.Producer != math.MaxInt64
 }

@@ -21,8 +21,10 @@
 //   - topics: their configs, partitions and replicas are as clients have asked;
 //   - transactions: a marker follows the logged decision, no batch follows its marker, and an
 //     acknowledged end has all its markers;
+//   - backups: while a shard pauses, each of its commits is visible everywhere or nowhere;
 //   - compaction: each pass and piece fits the uncleaned log, and files keep every live piece;
-//   - recovered partitions: removed replicas never learn the new term, and no record precedes the end;
+//   - recovered partitions: removed replicas never learn the new term, no record precedes the end, and the
+//     end waits for every shard and every open transaction;
 //   - files: the segments of two replicas are equal, byte for byte.
 //
 // It never changes the cluster. Only the first violation is kept, because it ends the run.
@@ -228,6 +230,7 @@ func New(w World) *Oracle {
 		findings: &findings{world: w, excuses: make(excuse.Counts)}, groups: make(map[api.GroupID]*group), branches: make(map[api.GroupID][]*branch),
 		changes: make(map[api.GroupID]change), heard: make(map[env.Endpoint]env.Time),
 		racks: make(map[nodeInRack]api.Index), orders: newOrders(), transactions: newTransactions(), produced: make(map[uint32]env.Time),
+		pauses:   newPauses(),
 		commands: commands{make(map[callKey]string), make(map[string]bool), make(map[string][]api.TransactionNumber)},
 	}
 	h := &hosts{byName: make(map[env.Endpoint]*host)}
@@ -368,6 +371,7 @@ func (o *Oracle) Sent(from, to env.Endpoint, m *api.Message) {
 			o.commands.noteRequest(from, body.Request)
 			o.noteOrder(from, body.Request)
 			o.noteEnd(from, body.Request)
+			o.notePauseRequest(from, body.Request)
 			o.noteRead(from, body.Request)
 			o.noteProduce(body.Request.GetProduce().GetBatch())
 		}
@@ -376,6 +380,7 @@ func (o *Oracle) Sent(from, to env.Endpoint, m *api.Message) {
 		o.checkCommand(from, to, body.Response)
 		o.noteOutcome(to, body.Response)
 		o.noteEnded(from, to, body.Response)
+		o.checkPauseResponse(from, to, body.Response)
 		o.checkRead(from, to, body.Response)
 		o.checkReferrals(from, body.Response)
 	}

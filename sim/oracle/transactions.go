@@ -89,6 +89,9 @@ func (l *logs) checkTransactions(g *group, f *segment.Frame, e effect) {
 			g.markers[e.transaction] = f.Index
 			l.checkFence(g, f, e.transaction)
 		}
+		if !ended && e.commit {
+			l.noteCommitInPauses(p, f.Index)
+		}
 	case ended && e.count > 0:
 		l.fail(WriteAfterMarker, About().In(g.id).At(f.Index),
 			"entry %d of group %d appends a batch of %v at offset %d, although the marker in entry %d has ended that transaction",

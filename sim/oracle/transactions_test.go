@@ -4,12 +4,9 @@ import (
 	"testing"
 
 	"github.com/reprise-mq/reprise/broker/api"
-	"github.com/reprise-mq/reprise/broker/batch"
 	"github.com/reprise-mq/reprise/broker/env"
-	"github.com/reprise-mq/reprise/broker/partition"
 	"github.com/reprise-mq/reprise/broker/segment"
 	"github.com/reprise-mq/reprise/broker/transaction"
-	"github.com/reprise-mq/reprise/sim/disk"
 )
 
 type stoppedWorld struct{ World }
@@ -38,22 +35,6 @@ func TestMarkersFollowTheDecision(t *testing.T) {
 		}
 		if v := o.Violation(); v == nil && c.want != "" || v != nil && v.Name != c.want {
 			t.Errorf("%s: got %+v, want %q", c.what, v, c.want)
-		}
-	}
-}
-
-// A faulty disk hides entry 2 from the oracle when a backup's pause begins. A commit marker in that entry may be
-// older than the pause, so it does not count. One in entry 3 does.
-func TestCommitDuringAPause(t *testing.T) {
-	o := New(stoppedWorld{})
-	g := o.group(1)
-	g.machine.reference = partitionReference{partition.New(0, 0)}
-	o.hosts.order = []*host{{disk: &disk.Disk{}, unseen: map[api.GroupID]api.Index{g.id: 2}}}
-	commits := o.WatchCommits()
-	for want, index := range []api.Index{2, 3} {
-		g.records = append(g.records, located{index: index, batch: batch.EncodeMarker(batch.Marker{Producer: 7, Commit: true}, 0)})
-		if got := commits(); got != want {
-			t.Errorf("with a marker in entry %d, the pause has %d commits, want %d", index, got, want)
 		}
 	}
 }

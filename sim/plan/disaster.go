@@ -162,6 +162,10 @@ var lostPartitions = schedule{name: "lost-partitions", length: 4_000, draw: func
 	g.addWorkloadActs()
 	g.addSettings()
 	g.addDenseQuota()
+}, edit: func(g *generator) {
+	if g.plan.Thresholds[groupShards] == 1 {
+		g.plan.Thresholds[groupShards] = 2 // so that a recovery can get the answers of only some shards
+	}
 }}
 
 // RecoveryWindows returns the names of the steps in which the recovery of a partition waits, in their order.

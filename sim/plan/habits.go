@@ -62,6 +62,9 @@ func (g *generator) drawHabits() {
 	if h.Followers && p.Racks == nil && p.Scenario == nil {
 		p.Racks = racksOf("abcdefghijkl") // a rack for each node restricts no placement
 	}
+	if s := s.Split("unreadable"); h.Followers && s.Chance(3, 4) {
+		p.Thresholds = p.Thresholds.with(unreadableTicks, s.Between(4, 10)) // most plans end before the usual time does
+	}
 	if h.Console && !grouped && !p.Pipeline.Used() { // idle shards would only cost time
 		p.Thresholds = p.Thresholds.with(groupShards, s.Between(1, 2))
 	}

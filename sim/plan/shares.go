@@ -38,13 +38,13 @@ type share struct {
 }
 
 var shares = []share{
-	{budget{52, 440}, denseSchedules("")},
+	{budget{50, 440}, denseSchedules("")},
 	{budget{12, 400}, briefScenarios()},
 	{budget{5, 400}, briefScenarios("outage")}, // a dense plan is shorter than the bound on a failover
 	{budget{3, 400}, briefScenarios(DeadLink)},
 	{budget{2, 470}, []schedule{sharedQuota}},
 	{budget{6, 600}, []schedule{lostMajority}},
-	{budget{2, 450}, []schedule{lostPartitions}},
+	{budget{4, 450}, []schedule{lostPartitions}},
 	{budget{5, 700}, []schedule{overload}},
 	{budget{8, 570}, []schedule{swarm(shortLength)}},
 	{budget{5, 1700}, []schedule{swarm(FullLength / 2), swarm(FullLength)}},

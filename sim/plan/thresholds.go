@@ -34,8 +34,9 @@ const (
 	// LateDetours delays the detours around dead links, so that raft still meets partial partitions.
 	LateDetours = "node.DetourTicks"
 
-	groupShards = "node.GroupShards"
-	waiting     = "client.Waiting"
+	groupShards     = "node.GroupShards"
+	unreadableTicks = "node.UnreadableTicks"
+	waiting         = "client.Waiting"
 )
 
 // ProbationTicks is the longest wait of a simulated node that keeps failing. A real node's would outlast a run.
@@ -116,6 +117,7 @@ var thresholds = []threshold{
 	{"node.FetchBytes", 512, 32 * kibi},
 	{"node.FetchWait", 50 * ms, 500 * ms},
 	{"node.WaitingFetches", 1, 4},
+	{unreadableTicks, 4, 40},
 	{"node.ReadingBytes", 1, 64 * kibi},
 	{"node.QueuedFetches", 1, 4},
 	{"node.Seeks", 1, 2},

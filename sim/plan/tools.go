@@ -13,7 +13,8 @@ const (
 	// Restore: Strength ranges of a backup are restored into a new topic, and read back.
 	Restore Kind = "restore"
 	// PauseCommits: all shards pause the commits of transactions Strength times, as for a backup. Each
-	// pause lasts for Length, and up to a quarter of a second more.
+	// pause lasts for Length, and up to a quarter of a second more. From five pauses on, three transactions in
+	// a new topic commit during each.
 	PauseCommits Kind = "pause-commits"
 	// DropTopic: a new topic is deleted after Length, in the middle of writes, a long poll and a reassignment.
 	DropTopic Kind = "drop-topic"
@@ -36,7 +37,10 @@ func (g *generator) addTools() {
 	if s := g.seed.Split(string(DropTopic)); s.Chance(1, 12) {
 		g.addFaults(s, DropTopic, 1, func(s *prng.Stream, f *Fault) { f.Length = between(s, 300, 1_200) })
 	}
-	if g.plan.Pipeline.Used() {
-		add(PauseCommits, 5, 20)
+	if s := g.seed.Split(string(PauseCommits)); g.plan.Pipeline.Used() && s.Chance(1, 3) {
+		g.addFaults(s, PauseCommits, 1, func(s *prng.Stream, f *Fault) {
+			f.At, f.Strength = (quiet+f.At)/2, s.Between(8, 16)
+			f.Length = between(s, 20, 60) // long enough for a commit to be decided
+		})
 	}
 }

@@ -31,6 +31,10 @@ const (
 // messages and syncs. The zero value delays nothing.
 type Coalescing struct {
 	Interval env.Time
+	// ProduceBytes is the size of a connection's unanswered produces from which they are no longer delayed.
+	ProduceBytes int
+	// ReplyTime is how long after an unanswered produce the next one counts as late.
+	ReplyTime env.Time
 	// wall is the current time of the wall clock.
 	wall env.Time
 	// fetches are delayed as well as produces.
@@ -40,10 +44,11 @@ type Coalescing struct {
 // NewCoalescing returns what a node does at a time of its wall clock. If fetches are delayed too, the interval
 // is exactly twice as long, so that it stays in step with that of other nodes.
 func NewCoalescing(wall env.Time, fetches bool) Coalescing {
+	c := Coalescing{Interval: coalescingInterval, ProduceBytes: maxCoalescedBytes, ReplyTime: replyTime, wall: wall, fetches: fetches}
 	if fetches {
-		return Coalescing{Interval: 2 * coalescingInterval, wall: wall, fetches: true}
+		c.Interval *= 2
 	}
-	return Coalescing{Interval: coalescingInterval, wall: wall}
+	return c
 }
 
 // delay returns the time until the wall clock is phase past a multiple of the interval.
@@ -77,8 +82,8 @@ func (c *Conn) coalesce(x *exchange) {
 	}
 	k, how := &c.coalescer, c.cfg.Coalescing()
 	switch {
-	case how.Interval > 0 && c.isSmallProduce(x):
-		if k.noteProduce(c.now); k.until == 0 && k.credit > 0 {
+	case how.Interval > 0 && c.isSmallProduce(x, how.ProduceBytes):
+		if k.noteProduce(c.now, how.ReplyTime); k.until == 0 && k.credit > 0 {
 			k.until, k.credit = c.now+how.delay(0), k.credit-1
 		}
 	case how.fetches && c.isTailingFetch(x, how.Interval):
@@ -89,9 +94,9 @@ func (c *Conn) coalesce(x *exchange) {
 }
 
 // isSmallProduce is false in a transaction, whose commit waits for its produces.
-func (c *Conn) isSmallProduce(x *exchange) bool {
+func (c *Conn) isSmallProduce(x *exchange, limit int) bool {
 	q, ok := x.request.(*kmsg.ProduceRequest)
-	return ok && q.TransactionID == nil && len(c.exchanges) < maxExchanges && c.Held() < maxCoalescedBytes
+	return ok && q.TransactionID == nil && len(c.exchanges) < maxExchanges && c.Held() < limit
 }
 
 // isTailingFetch is false unless the fetch allows a wait of that length.
@@ -100,11 +105,11 @@ func (c *Conn) isTailingFetch(x *exchange, wait env.Time) bool {
 	return ok && c.IsTailing() && len(c.exchanges) == 1 && q.MinBytes > 0 && env.Time(q.MaxWaitMillis)*env.Millisecond >= wait
 }
 
-func (k *coalescer) noteProduce(now env.Time) {
+func (k *coalescer) noteProduce(now, reply env.Time) {
 	switch {
 	case !k.sending:
 		k.sending, k.since = true, now
-	case now-k.since >= replyTime:
+	case now-k.since >= reply:
 		k.since, k.credit = now, min(k.credit+lateCredit, maxCredit)
 	}
 }

@@ -75,6 +75,7 @@ type process struct {
 	contacts
 	background
 	waiters
+	news
 	// shunnedUntil is the end of the time in which readers may be kept off its slow disk.
 	shunnedUntil ticks
 	// forgivenBytes is the least that the process has held unsynced since a link last broke. A leader forgets what
@@ -90,7 +91,7 @@ func (j *Judge) Watch(n *cluster.Node, config broker.Config) cluster.Watcher {
 	p := &process{
 		Judge: j, node: n, broker: n.Broker(), config: config, nextTick: n.Host.Now() + config.Tick,
 		replicas: make(map[api.GroupID]replica), alarmed: make(map[string]bool),
-		spells: newSpells(), peers: newPeers(), polls: newPolls(), contacts: newContacts(), waiters: newWaiters(),
+		spells: newSpells(), peers: newPeers(), polls: newPolls(), contacts: newContacts(), waiters: newWaiters(), news: newNews(),
 	}
 	n.Host.Disk.WatchPieces(p.pieceBegins)
 	return p
@@ -106,6 +107,7 @@ func (p *process) Received(from env.Endpoint, m *api.Message) {
 		p.beginContact(key, q)
 		p.beginWait(key, q)
 		p.noteCause(from, q)
+		p.beginRead(key, q)
 	} else if in := batchOf(m); in != nil && m.GetDetour().GetTo() == "" {
 		p.receivedBatch(in)
 	}
@@ -121,6 +123,7 @@ func (p *process) Sent(to env.Endpoint, m *api.Message) {
 		p.endWait(key)
 		p.endPoll(key, r)
 		p.endContact(key, r)
+		p.endRead(key, r)
 		p.checkDown(r.GetMetadata())
 	} else if out := batchOf(m); out != nil && m.GetDetour().GetFrom() == "" {
 		p.sentBatch(out)

@@ -21,8 +21,6 @@ const (
 )
 
 const (
-	// keepReadersTicks is how long a leader keeps its readers after a follower has refused one.
-	keepReadersTicks ticks = 100
 	// beatTicks is the longest time between two heartbeats of a group that is awake.
 	beatTicks ticks = 4
 	// quiesceTicks covers 20 idle ticks, five further attempts that are 6 apart, an announcement of 8, and a heartbeat.

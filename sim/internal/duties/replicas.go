@@ -117,7 +117,7 @@ func (p *process) receivedBatch(in *api.PeerBatch) {
 	p.heard[api.NodeID(in.From)] = p.now
 	p.noteHints(in)
 	for _, id := range in.Unreadable {
-		p.of(api.GroupID(id)).keepsReadersUntil = p.now + keepReadersTicks
+		p.of(api.GroupID(id)).keepsReadersUntil = p.now + ticks(p.limits.UnreadableTicks)
 	}
 	// A removed replica may ask for votes. The leader wakes up, but sends no answer.
 	for _, m := range in.Raft {
@@ -149,6 +149,7 @@ func (j *Judge) isOutsider(node api.NodeID, id api.GroupID) bool {
 
 func (p *process) sentBatch(out *api.PeerBatch) {
 	p.noteHints(out)
+	p.checkNews(out)
 	for _, m := range out.Raft {
 		p.of(api.GroupID(m.Group)).busyAt = p.now
 	}

@@ -73,6 +73,7 @@ func (m *Meta) Check(before, after *meta.State, data []byte, response *api.Respo
 		s.checkProducer(response.GetInitProducer())
 		s.want.setRates(q.GetAlterQuotas().GetQuotas())
 	}
+	s.checkDrained()
 	s.expect("the metadata", statediff.Compare(s.got, s.want))
 	s.checkMetaVoters()
 	s.checkAccessVersion()

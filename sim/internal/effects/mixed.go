@@ -49,8 +49,22 @@ func (s *shardStep) checkConverted(old, now *memberInfo) {
 	if was, is := old.Kafka.GetMember(), now.Kafka.GetMember(); was.GetGeneration() != is.GetGeneration() && !known.joined && (s.wasMixed() || isGuest(*now)) {
 		s.fail("the conversion takes member %d from generation %d to %d", now.ID, was.GetGeneration(), is.GetGeneration())
 	}
-	if !s.wasMixed() && isGuest(*now) && !slices.Equal(old.Kafka.Assignment, now.Kafka.Assignment) {
+	if !s.wasMixed() && isGuest(*now) {
+		s.checkNewGuest(old, now)
+	}
+}
+
+// checkNewGuest checks that a classic member keeps what it has joined with, and what it was assigned.
+func (s *shardStep) checkNewGuest(old, now *memberInfo) {
+	// A classic group shows no metadata until it has chosen a protocol.
+	sameMetadata := len(old.Kafka.Metadata) == 0 || slices.Equal(old.Kafka.Metadata, now.Kafka.Metadata)
+	switch {
+	case !slices.Equal(old.Kafka.Assignment, now.Kafka.Assignment):
 		s.fail("the conversion forgets what the leader has assigned to member %d", now.ID)
+	case !sameMetadata || len(without(old.Topics, now.Topics...)) > 0:
+		s.fail("the conversion forgets what member %d subscribes to, or what it claims", now.ID)
+	case old.Instance != now.Instance || old.Session != now.Session || old.Rebalance != now.Rebalance:
+		s.fail("the conversion changes the instance name or a timeout of member %d", now.ID)
 	}
 }
 

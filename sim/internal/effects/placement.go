@@ -1,6 +1,7 @@
 package effects
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 
@@ -10,6 +11,23 @@ import (
 
 // The rules of this file are those of docs/guides/placement.md. They do not repeat meta's choice of nodes. They
 // ask whether an exchange of one node would have been better.
+
+// ErrDrained is wrapped by the error of a command that puts a replica on a node that is drained or being removed.
+var ErrDrained = errors.New("the node is drained, or is being removed")
+
+// checkDrained judges every command, whoever has chosen the nodes.
+func (s *metaStep) checkDrained() {
+	for _, n := range s.before.Nodes() {
+		if s.want.takesReplicas(n.ID) {
+			continue
+		}
+		for _, p := range s.after.ReplicasOn(n.ID) {
+			if !slices.ContainsFunc(s.before.ReplicasOn(n.ID), func(old *meta.Partition) bool { return old.Group == p.Group }) {
+				s.fail("%s gets a replica on node %d, but %w", p, n.ID, ErrDrained)
+			}
+		}
+	}
+}
 
 // shape is the number of replicas of a new partition, and whether one of them is a spare.
 type shape struct {
@@ -56,6 +74,10 @@ func (s *metaStep) addPartitions(topic string, count int, each shape, assigned [
 func (s *metaStep) resize(p *meta.Partition, factor int) {
 	want := s.want.partitions[p.String()]
 	had, has := want.nodes(), s.got.partitions[p.String()].nodes()
+	// Only an operator who names a drained node may take back the removal of its replica.
+	for _, id := range without(without(has, had...), s.want.takers()...) {
+		s.fail("%s is to have %d replicas, and gets one on node %d, but %w", p, factor, id, ErrDrained)
+	}
 	switch {
 	case len(has) != factor || len(without(had, has...)) > 0 && len(without(has, had...)) > 0:
 		s.fail("%s goes from nodes %v to %v, to have %d replicas", p, had, has, factor)

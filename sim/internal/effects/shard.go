@@ -25,6 +25,8 @@ type Witness interface {
 	Completed(transaction.Status)
 	// Interrupted: the transaction is aborted without its producer, and before its timeout.
 	Interrupted(transaction.Status)
+	// Truncated: the shard has done its part in the recovery of a partition.
+	Truncated(api.GroupID)
 }
 
 // Shard judges the entries of a shard.
@@ -174,6 +176,7 @@ func (s *shardStep) changeOffsets(r fields) {
 		participant := api.GroupID(r.Uvarint())
 		s.checkAborts(func(t transaction.Status) bool { return slices.Contains(t.Participants, participant) })
 		s.truncate(r.partition(), api.Offset(r.Uvarint()))
+		s.witness.Truncated(participant)
 	case kindReopen:
 		repeated := s.before.HasReopened(r.Uvarint())
 		s.checkAborts(func(transaction.Status) bool { return !repeated })

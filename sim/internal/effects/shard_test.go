@@ -15,12 +15,6 @@ import (
 	"github.com/reprise-mq/reprise/sim/statediff"
 )
 
-type credulous struct{}
-
-func (credulous) TopicGone(api.TopicID)          {}
-func (credulous) Completed(transaction.Status)   {}
-func (credulous) Interrupted(transaction.Status) {}
-
 var tag command.Tag
 
 func drawTransaction(t *rapid.T, s *consumergroup.State, step int) []byte {

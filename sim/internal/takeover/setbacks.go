@@ -7,7 +7,9 @@ import (
 	"github.com/reprise-mq/reprise/broker/batch"
 	"github.com/reprise-mq/reprise/netsim"
 	"github.com/reprise-mq/reprise/sim/cluster"
+	"github.com/reprise-mq/reprise/sim/internal/disaster"
 	"github.com/reprise-mq/reprise/sim/plan"
+	"github.com/reprise-mq/reprise/sim/testbed"
 )
 
 // setback is a second event during a recovery.
@@ -81,6 +83,27 @@ func (d *Drill) commitRacer(*recovery) {
 	}
 	for _, n := range d.nodes[2:] {
 		d.post(n, d.racer.ending())
+	}
+}
+
+// planWithoutAnswer asks for a plan right after a survivor has gone down, so before it counts as lost.
+func (d *Drill) planWithoutAnswer() {
+	q := d.planFor(bestOfTwo.topic().Name, 0) // waits until a and b count as lost
+	q.Plan = nil
+	leader := d.leaderOf(api.MetaGroup)
+	absent := oneOf(d, without(d.nodes[2:4], leader))
+	id := uint64(absent.MemberID())
+	d.crash(absent)
+	if d.attempt(leader, api.NewRequest(q)) {
+		checkCensus(d.run, d.client.answer.GetRecoverPartition().GetPlan(), id)
+	}
+	d.start(absent)
+}
+
+// checkCensus judges a plan, or nil, for a partition that has a replica on a node that cannot have answered.
+func checkCensus(run *testbed.Run, p *api.RecoveryPlan, absent uint64) {
+	if p != nil && !slices.Contains(p.Lost, absent) {
+		run.Fail(disaster.FalsePreview, "a plan keeps the log of node %d without having seen that of node %d, which it does not list as lost", p.Node, absent)
 	}
 }
 

@@ -92,17 +92,24 @@ func (s *stage) ask(body api.RequestBody) *api.Response {
 	q, c := api.NewRequest(body), s.client
 	s.await("answer to "+q.Kind(), func() bool {
 		for range s.asked {
-			if host := s.asked[0].Host; host.Up() {
-				c.awaited, c.answer = c.send(host.Address, q), nil
-				if s.until(attemptTimeout, func() bool { return c.answer != nil }) && !c.answer.GetError().GetCode().Retriable() {
-					return true
-				}
+			if s.attempt(s.asked[0], q) && !c.answer.GetError().GetCode().Retriable() {
+				return true
 			}
 			s.asked = append(s.asked[1:], s.asked[0])
 		}
 		return false
 	})
 	return c.answer
+}
+
+// attempt sends a request once, and reports whether an answer has come.
+func (s *stage) attempt(to *cluster.Node, q *api.Request) bool {
+	if !to.Host.Up() {
+		return false
+	}
+	c := s.client
+	c.awaited, c.answer = c.send(to.Host.Address, q), nil
+	return s.until(attemptTimeout, func() bool { return c.answer != nil })
 }
 
 // must is like ask, but an error fails the run.

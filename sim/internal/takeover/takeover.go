@@ -37,6 +37,9 @@ const (
 
 func (l layout) topic() *api.TopicRef { return &api.TopicRef{Name: "on-" + string(l)} }
 
+// shardWait lets a survivor take over, and ask the shards several times.
+const shardWait = env.Second
+
 // Drill is the operator and the only client.
 type Drill struct {
 	*stage
@@ -76,6 +79,8 @@ func (d *Drill) Run() {
 	open, orphan := d.writeAndLose()
 	d.run.LogStep("an operator begins to recover the partitions without a majority")
 	if d.run.Plan.RecoverySetbacks {
+		d.planWithoutAnswer()
+		d.recoverBeforeShards()
 		d.recoverAll(last.topic().Name)
 		d.recoverLast()
 	}
@@ -132,6 +137,12 @@ func (d *Drill) place() {
 	}
 	for _, p := range d.describe(groupsTopic()).GetPartitions() {
 		l := []layout{untouched, untouched, behind, behind, destroyed}[d.random.Below(5)]
+		if len(d.shards) == 1 && d.random.Chance(7, 8) { // so that one shard answers while another is lost
+			l = untouched
+			if d.shards[0] == untouched {
+				l = oneOf(d, []layout{behind, behind, destroyed})
+			}
+		}
 		d.shards = append(d.shards, l)
 		d.must(&api.ReassignRequest{Topic: groupsTopic(), Partition: p.GetPartition(), Target: &api.Assignment{Nodes: d.idsOf(l)}})
 	}
@@ -219,6 +230,15 @@ func (d *Drill) recoverAll(except string) {
 	})
 	d.awaitAll("end of the recoveries", func(p *api.PartitionInfo) bool { return !p.GetRecovering() })
 	d.recoveries = nil
+}
+
+// recoverBeforeShards begins one recovery, and lets it wait for the shards that are lost.
+func (d *Drill) recoverBeforeShards() {
+	for _, p := range d.describe(behind.topic()).GetPartitions() {
+		if d.recoverOne(behind.topic().Name, p) {
+			d.sleep(shardWait)
+		}
+	}
 }
 
 // recoverOne reports whether a partition had a plan.

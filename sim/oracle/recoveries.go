@@ -1,0 +1,69 @@
+package oracle
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/reprise-mq/reprise/broker/api"
+)
+
+// EndedEarly: the recovery of a partition has ended before a shard had done its part, or with a transaction
+// left open.
+const EndedEarly Name = "recovery-ended-early"
+
+func (l *logs) shardGroups() (groups []api.GroupID) {
+	for _, p := range l.Meta().Shards() {
+		groups = append(groups, p.Group)
+	}
+	return groups
+}
+
+// Truncated implements effects.Witness.
+func (w witness) Truncated(id api.GroupID) {
+	if all := w.branches[id]; all != nil {
+		b := all[len(all)-1]
+		b.unsettled = slices.DeleteFunc(b.unsettled, func(shard api.GroupID) bool { return shard == w.shard.id })
+	}
+}
+
+// checkEndedRecoveries is called after each entry of the meta group.
+func (l *logs) checkEndedRecoveries() {
+	for _, id := range slices.Sorted(maps.Keys(l.branches)) {
+		b := l.branches[id][len(l.branches[id])-1]
+		if p := l.Meta().PartitionOf(id); b.Pending && p != nil && !p.Recovery.Pending {
+			b.Pending = false
+			l.checkResolved(id, b)
+		}
+	}
+}
+
+// checkResolved judges a recovery that has just ended. From now on the partition reuses the offsets that it has lost.
+func (l *logs) checkResolved(id api.GroupID, b *branch) {
+	about := About(Consumers).In(id)
+	for _, shard := range slices.Clone(b.unsettled) {
+		l.Claim(func() bool { return !slices.Contains(b.unsettled, shard) }, about.In(shard).Violation(EndedEarly, l.world.Now(),
+			"the recovery of group %d has ended, but the shard in group %d has not lowered its offsets, nor aborted its transactions", id, shard))
+	}
+	if b.log == nil {
+		return // a faulty disk has hidden the takeover
+	}
+	for _, t := range b.log.openTransactions() {
+		l.Claim(func() bool { return l.hasMarker(id, t) }, about.Violation(EndedEarly, l.world.Now(),
+			"the recovery of group %d has ended, but %v is still open there", id, t))
+	}
+}
+
+// openTransactions returns those that have records in a partition, or staged offsets in a shard, and no marker.
+func (g *group) openTransactions() (open []transactionID) {
+	note := func(id api.ProducerID, _ api.Epoch, number uint64) {
+		open = append(open, transactionID{id, api.TransactionNumber(number)})
+	}
+	if p := g.machine.partition(); p != nil {
+		p.Ledger().VisitOpen(note)
+	} else if shard := g.machine.groups(); shard != nil {
+		for _, m := range shard.Unsettled() {
+			note(api.ProducerID(m.ProducerId), 0, m.Number)
+		}
+	}
+	return open
+}
