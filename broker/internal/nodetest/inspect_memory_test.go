@@ -140,7 +140,7 @@ func TestFollowerWhoseDiskHangsTakesNoMoreEntries(t *testing.T) {
 	if c.partition(three...).GetLeader() == c.nodeAt(stalled, three[0]) {
 		stalled = three[1]
 	}
-	data := records(t, batch.NoProducer, strings.Repeat("x", 64<<10))
+	data := records(t, batch.NoProducer, strings.Repeat("x", 16<<10)) // several fit into the least window
 	held := func(batches int) int {
 		for range batches {
 			c.ok(func() *api.Request { return produce("t", 0, data) }, three...)
@@ -149,7 +149,7 @@ func TestFollowerWhoseDiskHangsTakesNoMoreEntries(t *testing.T) {
 		return c.Nodes[stalled].Memory().EntryBytes
 	}
 	c.Hosts[stalled].Disk.Stall(c.World.Agenda.Now() + 120*env.Second)
-	first := held(64)
+	first := held(128)
 	for range 3 {
 		if later := held(4); later > first {
 			t.Fatalf("the follower held %d bytes of entries when its windows were full, and holds %d now", first, later)
