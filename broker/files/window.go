@@ -9,7 +9,7 @@ import "github.com/reprise-mq/reprise/broker/env"
 // It does not look at the journal. So the device's queue is short already when a rare produce arrives.
 type window struct {
 	limits BudgetLimits
-	// size is from PieceBytes to Calls times LoadBytes.
+	// size is at least PieceBytes, and at most what Calls large loads take.
 	size int
 	// base is the time of the latest lone piece. It includes the wait for urgent work, so background work keeps
 	// its part of a device that produces saturate.
@@ -70,7 +70,8 @@ func (w *window) learn(f *flight, now env.Time) {
 		step := int64(fitting-w.size) * int64(min(weight, w.size)) / int64(w.size)
 		w.size += int(step)
 	}
-	w.size = max(min(w.size, w.limits.Calls*w.limits.LoadBytes), w.limits.PieceBytes)
+	most := w.limits.Calls * max(w.limits.LoadBytes, w.limits.PieceBytes)
+	w.size = max(min(w.size, most), w.limits.PieceBytes)
 }
 
 // scale returns bytes*a/b, or maxScaled if that is less.

@@ -104,7 +104,8 @@ type Node struct {
 	// BackgroundBytes is how much background work may always be at the disk. A longer call may be split into
 	// pieces of that size.
 	BackgroundBytes int
-	// BackgroundCalls limits the calls of background work at the disk.
+	// BackgroundCalls limits the calls of background work at the disk. It is high, because a disk with a long
+	// latency must still answer short reads faster than clients repeat them.
 	BackgroundCalls int
 
 	// FetchBytes and FetchWait limit what a fetch may ask for.
@@ -196,7 +197,7 @@ func DefaultNode() *Node {
 
 		BackgroundDelay: 10 * env.Millisecond,
 		BackgroundBytes: 64 << 10,
-		BackgroundCalls: 32,
+		BackgroundCalls: 256,
 
 		FetchBytes:      8 << 20,
 		FetchWait:       30 * env.Second,

@@ -113,7 +113,7 @@ var thresholds = []threshold{
 	{"node.SummaryBytes", 1, 4 * kibi},
 	{"node.BackgroundDelay", ms / 10, 5 * ms},
 	{"node.BackgroundBytes", 512, 16 * kibi},
-	{"node.BackgroundCalls", 8, 32},
+	{"node.BackgroundCalls", 64, 128},
 	{"node.FetchBytes", 512, 32 * kibi},
 	{"node.FetchWait", 50 * ms, 500 * ms},
 	{"node.WaitingFetches", 1, 4},
