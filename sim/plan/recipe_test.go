@@ -32,7 +32,7 @@ func features(t *testing.T, p *Plan) (names []string) {
 	return names
 }
 
-// Any 600 consecutive seeds have each scenario, and each kind of fault several times. Most plans are dense.
+// Any 600 consecutive seeds have each scenario, and each kind of fault several times. About half of the plans are dense.
 func TestStandardSeedsDrawEverything(t *testing.T) {
 	const seeds = 600
 	for _, first := range []uint64{0, 1 << 40, math.MaxUint64 - seeds} {
@@ -48,7 +48,7 @@ func TestStandardSeedsDrawEverything(t *testing.T) {
 			}
 		}
 		for _, c := range Scenarios() {
-			if n := plans["scenario "+c.Name]; n == 0 || c.Name == denseName && n < seeds/2 {
+			if n := plans["scenario "+c.Name]; n == 0 || c.Name == denseName && n < seeds*45/100 {
 				t.Errorf("from seed %d on, %d plans have the scenario %s", first, n, c.Name)
 			}
 		}

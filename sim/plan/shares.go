@@ -50,11 +50,20 @@ var shares = []share{
 	{budget{5, 1700}, []schedule{swarm(FullLength / 2), swarm(FullLength)}},
 }
 
+// slowShares each take one in a hundred seeds, evenly from all shares.
+var slowShares = []schedule{allSlow, allSlow, allSlow, allSlow, allSlow, oneSlow, oneSlow, slowSwarm, slowSwarm}
+
+// slowSpread is the fraction of the square root of 2. Its multiples spread as evenly as those of spread, and independently.
+const slowSpread = 0x6a09e667f3bcc909
+
 // spread maps seeds to points by multiples of the golden ratio. Unlike with a hash, any few hundred
 // consecutive seeds cover the range evenly, so they leave out no scenario and no kind of fault.
 func spread(seed uint64) uint64 { return seed * 0x9e3779b97f4a7c15 }
 
 func standardSchedule(seed uint64) schedule {
+	if place := prng.Scale(seed*slowSpread, 100); place < int64(len(slowShares)) {
+		return slowShares[place]
+	}
 	s, point := divide(shares, spread(seed))
 	return itemAt(s.schedules, point)
 }

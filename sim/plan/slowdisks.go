@@ -51,7 +51,7 @@ func (g *generator) addDelays() {
 	p.Families.Disk = true
 	for range s.Between(1, 3) {
 		// A short plan gets shorter delays, so that clients still get something done.
-		longest := min(20, p.Safety/7)
+		longest := min(slowestDisk, p.Safety/7)
 		f := Fault{At: between(s, 0, int64(p.Safety/2)), Length: between(s, int64(p.Safety/10), int64(p.Safety/2)), All: s.Chance(1, 3)}
 		if s.Chance(1, 5) {
 			// The rest of a run takes thousands of syncs, and their time costs CPU.
@@ -70,4 +70,4 @@ func (g *generator) addDelays() {
 }
 
 // longestLasting is the longest delay that seeds draw for good.
-const longestLasting Milliseconds = 300
+const longestLasting Milliseconds = 64

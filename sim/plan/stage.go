@@ -28,6 +28,10 @@ func (c Scenario) inFull(seed uint64, workload string) schedule {
 	switch c.Name {
 	case denseName:
 		return itemAt(denseSchedules(workload), spread(seed))
+	case allSlowName:
+		return allSlow
+	case oneSlowName:
+		return oneSlow
 	case overloadName:
 		return overload
 	case sharedQuota.name:

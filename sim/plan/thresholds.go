@@ -50,6 +50,8 @@ type threshold struct {
 
 const ms = int64(env.Millisecond)
 
+const stallTicks, fewestStallTicks = "node.StallTicks", 8
+
 // latestDetour, in ticks, outlasts every drawn cut.
 const latestDetour = 1_023
 
@@ -66,7 +68,7 @@ var thresholds = []threshold{
 	{"node.ProbationTicks", 20, ProbationTicks},
 	{"node.QuiesceFrom", 1, 16},
 	{"node.SpreadTicks", 1, 20},
-	{"node.StallTicks", 8, 40},
+	{stallTicks, fewestStallTicks, 40},
 
 	{"node.Proposals", 2, 32},
 	{"node.Reads", 2, 16},

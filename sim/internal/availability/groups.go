@@ -30,7 +30,7 @@ const (
 	// client's record, and one to spare.
 	failoverSyncs = 10
 	// roundSyncs is what a further round of an election takes: two votes, and a timeout that has backed off.
-	roundSyncs = 12
+	roundSyncs = 8
 	// stallSyncs is how long a leader may take its stalled disk for one that is as slow as the others.
 	stallSyncs = 10
 )
