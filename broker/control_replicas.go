@@ -5,8 +5,6 @@ import (
 	"fmt"
 	"slices"
 
-	"go.etcd.io/raft/v3/raftpb"
-
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/command"
 	"github.com/reprise-mq/reprise/broker/consumergroup"
@@ -18,9 +16,10 @@ import (
 	"github.com/reprise-mq/reprise/broker/partition"
 	"github.com/reprise-mq/reprise/broker/replica"
 	"github.com/reprise-mq/reprise/broker/segment"
+	"github.com/reprise-mq/reprise/broker/trace"
 )
 
-// This file holds the life of a node's replicas: how they are opened, created, renewed and deleted.
+// This file holds the life of a node's replicas: how they are opened, created and removed.
 
 // replicaManager opens this node's replicas when the node starts. Later it creates and removes
 // replicas as the meta group decides.
@@ -78,7 +77,7 @@ func (k *replicaManager) removeLeftovers(then func()) {
 				k.Fail(fmt.Errorf("there is %s, of which it has nothing: %w", folder.Name, journal.ErrDamaged))
 				return
 			}
-			if image := k.journal.Image(id); image == nil || image.Folder == 0 {
+			if len(k.journal.Logs(id)) == 0 {
 				left++
 				k.removeGroupFolder(id, folder.Name, done)
 			}
@@ -205,29 +204,35 @@ func (k *replicaManager) followMeta() {
 	}
 	k.meta.replicasDue = false
 
-	for _, g := range k.local.order {
-		if g.id == api.MetaGroup || !k.isUnwanted(g) {
-			continue
+	for _, log := range k.journal.AllAside() {
+		if release, ok := k.releaseOf(log.Group, log.Replica); ok {
+			k.removeReplica(release)
 		}
-		// A renewed replica still votes, and a record may owe its majority to it. retire removes the
-		// replica once the others can do without it.
-		if k.isRenewed(g) {
-			g.renewal.begun = true
+	}
+
+	for _, g := range k.local.order {
+		release, ok := k.releaseOf(g.id, k.replicaID(g))
+		if !ok {
+			g.renewal.begun = g.renewal.begun || k.isRenewed(g)
 			continue
 		}
 		// A replica that a recovery has removed must not wait for its turn, because it may lead a majority of
 		// the old voters. It would acknowledge writes that are then lost, and give its log to the partition's
 		// new replicas.
-		if k.removals >= k.limits.Removals && !k.isExcluded(g) {
+		if k.removals >= k.limits.Removals && release.Reason != meta.ExcludedByPlan {
 			k.meta.replicasDue = true // remove the remaining replicas in the next tick
 			continue
 		}
 		k.removals++
-		k.removeReplica(g)
+		k.removeReplica(release)
 	}
 
 	for _, p := range k.meta.state.ReplicasOn(k.identity.Node) {
-		if k.local.groups[p.Group] != nil || k.space.critical {
+		if k.local.groups[p.Group] != nil {
+			continue
+		}
+		// A log that is set aside comes back only if its group runs here, so a full disk must not prevent that.
+		if k.space.critical && len(k.journal.Aside(p.Group)) == 0 {
 			continue
 		}
 		if k.creations == k.limits.Creations {
@@ -241,57 +246,61 @@ func (k *replicaManager) followMeta() {
 	k.traffic.dropDeleted()
 }
 
-// isUnwanted reports whether this node must destroy its replica of a group, because the meta group
-// has removed the replica or deleted the topic.
-func (k *replicaManager) isUnwanted(g *group) bool {
-	mine := k.replicaID(g)
+// releaseOf returns the evidence that this node may remove a replica, if its metadata has any.
+func (k *replicaManager) releaseOf(id api.GroupID, mine api.ReplicaID) (meta.Release, bool) {
 	if mine == 0 {
-		return false
+		return meta.Release{}, false
 	}
-	p := k.meta.state.PartitionOf(g.id)
-	if p == nil {
-		return k.directory.isDeleted(g.id)
-	}
-	// A replica with a higher id than the last one is newer than this node's metadata, so it stays.
-	return mine <= p.LastReplica() && p.NodeOf(mine) == 0
+	image := k.journal.Image(id)
+	isEmpty := image != nil && image.Replica == mine && image.Folder == 0
+	return k.meta.state.ReleaseOf(k.identity.Node, id, mine, !isEmpty)
 }
 
-// isExcluded reports whether a recovery has removed this node's replica.
-func (k *replicaManager) isExcluded(g *group) bool {
-	p := k.meta.state.PartitionOf(g.id)
-	return p != nil && p.Recovery.Excludes(k.replicaID(g))
-}
-
-// removeReplica deletes this node's replica of a group for good.
-func (k *replicaManager) removeReplica(g *group) {
-	k.assertRemovable(g)
-	k.local.remove(g)
-
-	gone := func() {
-		// Keep the folder if the group has a newer replica here, because that one uses it, too.
-		if k.directory.isDeleted(g.id) && k.local.groups[g.id] == nil {
-			k.removeGroupFolder(g.id, GroupFolder(g.id), k.checkRemoval)
-		}
-	}
-	if g.restoring {
-		k.discard(g, gone)
+// removeReplica deletes a replica for good, whether it is open, under repair or set aside. No other function
+// does that, so a log goes only when the meta group has committed that nobody needs it.
+func (k *replicaManager) removeReplica(release meta.Release) {
+	k.assertRemovable(release)
+	id := release.Group
+	if g := k.local.groups[id]; g != nil && k.replicaID(g) == release.Replica {
+		k.closeGroup(g)
 	} else {
-		g.replica.Destroy(gone)
+		k.traceLog(trace.Info, "set-aside log removed", id, release.Replica, string(release.Reason))
 	}
-	g.stepDown()
 
-	if k.directory.isDeleted(g.id) {
+	isLast := release.Reason == meta.TopicDeleted && k.local.groups[id] == nil && len(k.journal.Logs(id)) <= 1
+	cfg := replica.Config{
+		Group:   id,
+		ID:      release.Replica,
+		Folder:  GroupFolder(id),
+		Host:    k.host,
+		Files:   k.files,
+		Journal: k.journal,
+	}
+	replica.Discard(cfg, func() {
+		if isLast {
+			k.removeGroupFolder(id, GroupFolder(id), k.checkRemoval)
+		}
+	})
+	if isLast {
 		// The journal must remember the group until the topic's deletion is in the meta group's synced
 		// segments. Until then, a restart could bring the topic back.
-		k.meta.addTombstone(g.id)
+		k.meta.addTombstone(id)
 	}
+}
+
+// closeGroup stops a group's replica on this node. Its files and its part of the journal stay.
+func (k *replicaManager) closeGroup(g *group) {
+	k.local.remove(g)
+	if g.replica != nil {
+		g.replica.Close()
+	}
+	g.stepDown()
 	// The meta group may already want a new replica of this group on this node.
 	k.meta.replicasDue = true
 }
 
-// discard removes a replica that is not open yet because its damaged log is still being repaired.
-func (k *replicaManager) discard(g *group, done func()) {
-	replica.Discard(k.replicaConfig(g, k.replicaID(g)), done)
+func (k *replicaManager) traceLog(level trace.Level, name string, id api.GroupID, r api.ReplicaID, detail string) {
+	k.trace(trace.Event{Level: level, Name: name, Group: id, Replica: r, Detail: detail})
 }
 
 // removeGroupFolder removes a raft group's folder with all logs in it. The group must have no
@@ -335,30 +344,37 @@ func (k *replicaManager) checkRemoval(err error) {
 	}
 }
 
-// assertRemovable checks that the replica to be deleted is the one that the journal has, and that the
-// metadata does not list it for this node.
-func (k *replicaManager) assertRemovable(g *group) {
-	mine := k.replicaID(g)
-	if g.id == api.MetaGroup {
+// assertRemovable checks that the journal has the replica to be deleted, and that the metadata needs neither
+// that replica nor, for an incomplete successor, its log.
+func (k *replicaManager) assertRemovable(release meta.Release) {
+	id := release.Group
+	mine := release.Replica
+	if id == api.MetaGroup {
 		invariant.Broken("replica %d of the meta group is about to be deleted", mine)
 	}
 
+	hasLog := k.journal.Log(id, mine) != nil
 	var recorded api.ReplicaID
-	if image := k.journal.Image(g.id); image != nil {
+	if image := k.journal.Image(id); image != nil {
 		recorded = image.Replica
 	}
-	if recorded != mine {
+	if recorded != mine && !hasLog {
 		invariant.Broken("group %d: replica %d is about to be deleted, but the journal has replica %d",
-			g.id, mine, recorded)
+			id, mine, recorded)
 	}
 
-	p := k.meta.state.PartitionOf(g.id)
+	p := k.meta.state.PartitionOf(id)
 	if p == nil {
 		return
 	}
-	if listed, ok := p.ReplicaOn(k.identity.Node); ok && listed.ID == mine {
+	listed, _ := p.ReplicaOn(k.identity.Node)
+	if listed.ID == mine {
 		invariant.Broken("group %d: replica %d is about to be deleted, but the metadata lists it for node %d",
-			g.id, mine, k.identity.Node)
+			id, mine, k.identity.Node)
+	}
+	if hasLog && listed.Adding && listed.ID > mine && !p.Recovery.Excludes(mine) {
+		invariant.Broken("group %d: the log of replica %d is about to be deleted, but its successor %d is incomplete",
+			id, mine, listed.ID)
 	}
 }
 
@@ -367,9 +383,9 @@ func (k *replicaManager) assertFolderUnused(id api.GroupID) {
 	if g := k.local.groups[id]; g != nil && g.replica != nil {
 		invariant.Broken("group %d: its folder is about to be deleted, but replica %d is open", id, g.replica.ID())
 	}
-	if image := k.journal.Image(id); image != nil && image.Folder != 0 {
+	if logs := k.journal.Logs(id); len(logs) > 0 {
 		invariant.Broken("group %d: its folder is about to be deleted, but the journal names log %d of replica %d",
-			id, image.Folder, image.Replica)
+			id, logs[0].Folder, logs[0].Replica)
 	}
 }
 
@@ -377,6 +393,10 @@ func (k *replicaManager) assertFolderUnused(id api.GroupID) {
 // founders, all begin with the same state. A later replica waits for a snapshot.
 func (k *replicaManager) createReplica(p *meta.Partition) {
 	mine, _ := p.ReplicaOn(k.identity.Node)
+	if log := k.journal.Log(p.Group, mine.ID); log != nil {
+		k.bringBack(log) // a recovery has chosen it, or the metadata is from before the renewal
+		return
+	}
 	// A replica that was destroyed here is never created again. It would come back without the entries and
 	// votes that it has promised to keep.
 	if image := k.journal.Image(p.Group); image != nil && image.Destroyed >= mine.ID {
@@ -448,7 +468,7 @@ func (k *replicaManager) replicaConfig(g *group, id api.ReplicaID) replica.Confi
 		Folder:          GroupFolder(g.id),
 		NewScratch:      g.newScratch,
 		Host:            k.host,
-		Copier:          k.host,
+		Copier:          groupCopier{k.host, g},
 		Files:           k.files,
 		Journal:         k.journal,
 		Cache:           &k.cache,
@@ -480,138 +500,4 @@ func (k *replicaManager) replicaConfig(g *group, id api.ReplicaID) replica.Confi
 		cfg.Summarizes = g.summarizes
 	}
 	return cfg
-}
-
-// isRenewed reports whether a replica has a log, and is to make way for a new one.
-func (k *replicaManager) isRenewed(g *group) bool {
-	p := k.meta.state.PartitionOf(g.id)
-	// A log under repair counts, because read errors may pass.
-	hasLog := g.replica != nil && g.replica.Store() != nil || g.restoring
-	return p != nil && hasLog && k.isUnwanted(g) && p.MayHold(k.identity.Node, k.replicaID(g))
-}
-
-// retire asks the other replicas how far they are, and removes a renewed replica once they can do
-// without it.
-func (k *replicaManager) retire(g *group) {
-	if !g.renewal.begun || k.clock.ticks < g.renewal.askAt {
-		return
-	}
-	g.renewal.begun = k.isRenewed(g) // a recovery may have made it the survivor
-	g.renewal.askAt = k.clock.ticks + renewalAskTicks
-
-	// Earlier answers do not count, because their nodes may be gone by now.
-	var answers []*api.GroupStatus
-	for _, at := range k.directory.holders(g.id) {
-		q := api.NewRequest(&api.DescribeNodeRequest{Group: uint64(g.id)})
-		k.meta.calls.send(at, q, func(r *api.Response) {
-			stillRetiring := k.failed == nil && k.local.groups[g.id] == g && k.isRenewed(g)
-			if !stillRetiring {
-				return
-			}
-			if s := listedReplica(k.meta.state.PartitionOf(g.id), r.GetDescribeNode()); s != nil {
-				answers = append(answers, s)
-				k.retireIfSpare(g, answers)
-			}
-		})
-	}
-}
-
-// retireIfSpare removes a renewed replica if the other replicas are a majority for its whole log.
-func (k *replicaManager) retireIfSpare(g *group, others []*api.GroupStatus) {
-	last := lastNeeded(k.journal.Image(g.id), others)
-	switch {
-	case majorityHasApplied(others, last):
-		k.removeReplica(g)
-	case !g.restoring && majorityHasApplied(others, max(g.renewal.mark, 1)):
-		// Under load the others never have the newest entry. They have reached an earlier end of the log, so
-		// the replica stops taking entries until they have the rest.
-		if g.renewal.mark > 0 {
-			g.renewal.pausedUntil = k.clock.ticks + renewalPauseTicks
-			if to, ok := g.successor(func(api.ReplicaID) bool { return g.leads }); ok {
-				g.replica.Transfer(to)
-			}
-		}
-		g.renewal.mark = last
-	}
-}
-
-// listedReplica returns a node's replica of a partition, or nil if that one is about to be deleted, too.
-func listedReplica(p *meta.Partition, node *api.DescribeNodeResponse) *api.GroupStatus {
-	for _, s := range node.GetGroups() {
-		if api.GroupID(s.GetGroup()) == p.Group && p.NodeOf(api.ReplicaID(s.GetReplica())) != 0 {
-			return s
-		}
-	}
-	return nil
-}
-
-// lastNeeded returns an index beyond which a log has helped to commit nothing.
-func lastNeeded(log *journal.Image, others []*api.GroupStatus) api.Index {
-	last := log.Last()
-	term, inJournal := log.Term(last)
-	if !inJournal {
-		return last // a checkpoint covers only committed entries
-	}
-
-	// No leader truncates a log that is under repair or out of the group, so the others may never reach its
-	// end. But a log that ends in a later term has all that was committed before.
-	for _, s := range others {
-		if api.Term(s.GetLastTerm()) > term {
-			last = min(last, api.Index(s.GetLastIndex()))
-		}
-	}
-	return last
-}
-
-// majorityHasApplied reports whether the replicas that have applied an entry are a majority in the
-// newest configuration that they know. A replica applies an entry only after it has synced it.
-func majorityHasApplied(replicas []*api.GroupStatus, index api.Index) bool {
-	var newest *api.GroupStatus
-	var have []uint64
-	for _, s := range replicas {
-		if api.Index(s.GetApplied()) >= index {
-			have = append(have, s.GetReplica())
-		}
-		if s.GetApplied() > newest.GetApplied() {
-			newest = s
-		}
-	}
-
-	isMajority := func(voters []uint64) bool {
-		lacking := slices.DeleteFunc(slices.Clone(voters), func(id uint64) bool { return slices.Contains(have, id) })
-		return 2*len(lacking) < len(voters)
-	}
-	if !isMajority(newest.GetVoters()) {
-		return false
-	}
-	// A joint configuration needs a majority in both halves.
-	outgoing := newest.GetVotersOutgoing()
-	return len(outgoing) == 0 || isMajority(outgoing)
-}
-
-// renewal is the state of a replica that meta has replaced by an empty one on the same node.
-//
-// The old replica of a move is deleted after it has left raft's configuration. That of a renewal is
-// deleted while it still votes, because a node holds only one replica of a group. An entry may owe its
-// majority to it. So it goes on working until the other replicas are a majority for its whole log.
-type renewal struct {
-	begun bool
-	// askAt is the tick at which the other replicas are next asked how far they are.
-	askAt uint64
-	// mark is an earlier end of the log. Once the other replicas have reached mark, the replica takes
-	// no entries until the tick pausedUntil.
-	mark        api.Index
-	pausedUntil uint64
-}
-
-const (
-	// renewalAskTicks is the time between two questions to the other replicas.
-	renewalAskTicks = 4
-	// renewalPauseTicks is short, because the group cannot commit if another replica fails in a pause.
-	renewalPauseTicks = 3 * renewalAskTicks
-)
-
-// rejects reports whether the replica must drop a message at this tick.
-func (r *renewal) rejects(m *raftpb.Message, tick uint64) bool {
-	return tick < r.pausedUntil && m.GetType() == raftpb.MsgApp && len(m.GetEntries()) > 0
 }

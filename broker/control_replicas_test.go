@@ -8,6 +8,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/internal/invariant"
 	"github.com/reprise-mq/reprise/broker/journal"
+	"github.com/reprise-mq/reprise/broker/meta"
 	"github.com/reprise-mq/reprise/broker/replica"
 )
 
@@ -22,7 +23,7 @@ func TestDeletionOfNeededFilesBreaksAnInvariant(t *testing.T) {
 		remove func()
 	}{
 		{"is open", func() { k.removeGroupFolder(open.id, GroupFolder(open.id), nil) }},
-		{"of the meta group", func() { k.removeReplica(&group{id: api.MetaGroup}) }},
+		{"of the meta group", func() { k.removeReplica(meta.Release{Group: api.MetaGroup}) }},
 	} {
 		t.Run(c.want, func(t *testing.T) {
 			defer func() {

@@ -316,7 +316,7 @@ func (g *group) wake() { g.pace = pace{} }
 
 // wakeIfLeaderRetires wakes a group whose leader meta does not list.
 func (g *group) wakeIfLeaderRetires(p *meta.Partition) {
-	// A renewal deletes a leader while its node stays up, so no session ends that would wake the followers.
+	// A renewal closes a leader while its node stays up, so no session ends that would wake the followers.
 	if g.pace.phase != awake && p.NodeOf(g.replica.Role().Leader) == 0 {
 		g.wake()
 	}

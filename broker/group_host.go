@@ -189,6 +189,17 @@ func (h *groupHost) NeedsLog(id api.GroupID) bool {
 	return h.failed == nil && h.local.groups[id] != nil && h.local.groups[id].restoring
 }
 
+// groupCopier is the replica.Copier of one replica.
+type groupCopier struct {
+	*groupHost
+	group *group
+}
+
+// NeedsLog implements replica.Copier. A repair must stay cancelled although its log is brought back later.
+func (c groupCopier) NeedsLog(id api.GroupID) bool {
+	return c.local.groups[id] == c.group && c.groupHost.NeedsLog(id)
+}
+
 // unreachable is called when the link to another node breaks. This node's raft groups learn that
 // messages to that node may be lost. If that node led a group, the group may need a new leader.
 func (h *groupHost) unreachable(peer env.Endpoint) {

@@ -122,7 +122,9 @@ type PartitionView struct {
 	Partition api.Partition
 	Leads     bool
 	// Restoring: the log is damaged, and is being restored.
-	Restoring        bool
+	Restoring bool
+	// SetAside counts the logs of earlier replicas that stay until this replica is complete.
+	SetAside         int
 	LogStart, LogEnd api.Offset
 	// Unapplied is how many committed entries are not applied here yet. On a leader, Behind is how
 	// many committed entries its slowest follower lacks.
@@ -142,6 +144,9 @@ func (n *Node) Partitions() []PartitionView {
 			continue
 		}
 		v := PartitionView{Topic: p.Topic.Name, Partition: p.Number, Restoring: g.restoring}
+		if p.Changing() {
+			v.SetAside = len(n.journal.Aside(g.id))
+		}
 		if g.replica != nil {
 			s := g.replica.Status()
 			v.Leads = g.replica.Leads()

@@ -585,7 +585,10 @@ func (n *Node) receiveRaft(sender api.NodeID, id api.GroupID, m *raftpb.Message)
 
 	g.noteRoute(from, sender)
 	n.quiescence.received(g, m)
-	if !n.space.rejects(id, m) && !g.renewal.rejects(m, n.clock.ticks) {
+	if api.ReplicaID(m.GetTo()) == g.replica.ID() { // candidates also ask a replica that is set aside
+		g.renewal.silence = 0
+	}
+	if !n.space.rejects(id, m) && !offersTooLittle(m, n.journal, id) {
 		n.host.gate.Disk.Add(peerbatch.AppendBytes(m.Entries))
 		g.replica.Step(m)
 	}
@@ -686,7 +689,7 @@ func (n *Node) tick() {
 			n.quiescence.tick(g)
 			n.reconciler.reconcile(g)
 		}
-		n.manager.retire(g)
+		n.manager.renew(g)
 	}
 
 	n.host.cleaner.Tick()

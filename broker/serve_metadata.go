@@ -19,6 +19,12 @@ func (h *handlers) describeNode(c caller, q *api.Request) {
 	}
 
 	only := api.GroupID(q.GetDescribeNode().GetGroup())
+	if only != 0 && h.hidesLog(only) {
+		// A recovery would take the answer to mean that this node has no log, and would discard the log.
+		h.refuse(c, api.Errorf(api.Code_NOT_READY, "node %d has yet to open its log of %s; retry after a pause",
+			h.identity.Node, h.directory.groupName(only)))
+		return
+	}
 	out := &api.DescribeNodeResponse{
 		NodeId:       uint64(h.identity.Node),
 		ClusterId:    h.identity.Cluster,
@@ -50,6 +56,13 @@ func (h *handlers) describeNode(c caller, q *api.Request) {
 		}
 	}
 	h.reply(c, api.NewResponse(out))
+}
+
+// hidesLog reports whether this node has a log of a group that is neither open nor under repair.
+func (h *handlers) hidesLog(id api.GroupID) bool {
+	g := h.local.groups[id]
+	shows := g != nil && (g.restoring || g.replica != nil && g.replica.Store() != nil)
+	return !shows && h.journal != nil && len(h.journal.Logs(id)) > 0
 }
 
 // metadata answers from this node's state of the meta group, which may be old. If the client asks

@@ -55,6 +55,15 @@
 //	forget       0x20
 //	reset        0x40  the group's earlier records are void
 //
+// # Logs that are set aside
+//
+// The image of a replica that is set aside moves to a key that no group has:
+//
+//	bit 63 set, bits 56 to 62 a place below MaxAside, bits 0 to 55 the group
+//
+// There its replica is 0, and "destroyed" has its id. So a release before 0.6 takes the image for that of a
+// group without a replica, and leaves it alone.
+//
 // # Torn or damaged
 //
 // A run is the journal's life from one opening to the next. Each run begins in a new file. Its salt

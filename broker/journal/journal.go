@@ -151,7 +151,8 @@ func (j *Journal) Probe() {
 	j.idleFlushes = j.opts.Limits.IdleFlushes
 }
 
-// Groups lists the raft groups that have state in the journal, sorted.
+// Groups lists the raft groups that have state in the journal, sorted. It ends with the keys of the logs that
+// are set aside, which look like groups without a replica; see IsAside.
 func (j *Journal) Groups() []api.GroupID { return slices.Sorted(maps.Keys(j.images)) }
 
 // Image returns a raft group's state in the journal, or nil if there is none. The result is not a

@@ -40,6 +40,8 @@ type applier struct {
 	self meta.Survivor
 	// updates is the batch of step 4.
 	updates []journal.Update
+	// setAside has the continued logs that the same batch must bring back first.
+	setAside []*journal.Image
 }
 
 func (a *applier) resume(f *Folder) {
@@ -132,8 +134,10 @@ func (a *applier) prepare(part Partition, next func()) {
 
 func (a *applier) beginLog(part Partition, next func()) {
 	install := &journal.Install{Replica: part.replica, Folder: 1, Term: a.plan.Term}
-	if image := a.journal.Image(part.Group); image != nil {
-		install.Folder += image.Folder
+	if a.journal.Image(part.Group) != nil {
+		for _, log := range a.journal.Logs(part.Group) {
+			install.Folder = max(install.Folder, log.Folder+1)
+		}
 	} else if part.Log != nil {
 		install.Folder += part.Log.Folder
 	}
@@ -160,10 +164,13 @@ func (a *applier) beginLog(part Partition, next func()) {
 
 // continueLog appends the plan's entries, and commits the whole log. The node applies it when it starts.
 func (a *applier) continueLog(part Partition, next func()) {
-	old, image := part.Log, a.journal.Image(part.Group)
+	old, image := part.Log, a.journal.Log(part.Group, part.Log.Replica)
 	lostJournal := image == nil
 	if lostJournal {
 		image = &journal.Image{Replica: old.Replica, Folder: old.Folder}
+	}
+	if !lostJournal && a.journal.Image(part.Group).Replica != old.Replica {
+		a.setAside = append(a.setAside, image)
 	}
 	update := journal.Update{
 		Group: part.Group, Entries: slices.Concat(a.tails[part.Group], part.entries),
@@ -186,6 +193,10 @@ func (a *applier) continueLog(part Partition, next func()) {
 }
 
 func (a *applier) commit() {
+	for _, log := range a.setAside {
+		a.journal.Append(journal.Update{Group: log.Group, Forget: true}, nil)
+		a.journal.BringBack(log.Group, log.Replica)
+	}
 	for _, u := range a.updates {
 		a.journal.Append(u, nil)
 	}

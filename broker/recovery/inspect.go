@@ -88,7 +88,7 @@ func (in *inspector) takeSurvey(then func()) {
 				in.end(errMixed)
 				return
 			}
-			inTurn(in.toSurvey(in.journal.Groups()), in.surveyLog, then)
+			inTurn(in.toSurvey(in.journal.Groups()), in.surveyLogs, then)
 		})
 	})
 }
@@ -104,27 +104,47 @@ func (in *inspector) toSurvey(groups []api.GroupID) []api.GroupID {
 	return nil
 }
 
-func (in *inspector) surveyLog(group api.GroupID, next func()) {
-	image := in.journal.Image(group)
-	in.survey.Term = max(in.survey.Term, image.Hard.Term)
-	if image.Folder == 0 {
-		next()
+// surveyLogs takes the best of a group's logs. There are several if one is set aside.
+func (in *inspector) surveyLogs(group api.GroupID, then func()) {
+	in.survey.Term = max(in.survey.Term, in.journal.Image(group).Hard.Term)
+	if journal.IsAside(group) || len(in.journal.Logs(group)) == 0 {
+		then()
 		return
 	}
+
+	var logs candidates
+	survey := func(image *journal.Image, next func()) {
+		in.surveyLog(image, func(log *Log) {
+			if log != nil {
+				logs = append(logs, candidate{Log: log})
+			}
+			next()
+		})
+	}
+	inTurn(in.journal.Logs(group), survey, func() {
+		in.addBest(group, logs)
+		then()
+	})
+}
+
+// addBest adds the best of a group's readable logs to the survey.
+func (in *inspector) addBest(group api.GroupID, logs candidates) {
+	if len(logs) == 0 {
+		in.survey.Unreadable = append(in.survey.Unreadable, group)
+	} else {
+		in.survey.Logs = append(in.survey.Logs, *logs.best(nil).Log)
+	}
+}
+
+// surveyLog passes nil if no part of a log is readable.
+func (in *inspector) surveyLog(image *journal.Image, add func(*Log)) {
+	group := image.Group
 	r := &replay{Log: Log{Group: group, Replica: image.Replica}, markers: in.survey.Markers}
 	salvage := segment.Salvage{
 		Log: in.logOf(group, image.Replica, image.Folder), Synced: segment.Position(image.Checkpoint), HistoryBytes: historyBytes, Replayer: r,
 	}
 	if in.Verify {
 		salvage.HistoryBytes = math.MaxInt64
-	}
-	add := func(log *Log) {
-		if log == nil {
-			in.survey.Unreadable = append(in.survey.Unreadable, group)
-		} else {
-			in.survey.Logs = append(in.survey.Logs, *log)
-		}
-		next()
 	}
 	salvage.Run(func(files segment.Salvaged, err error) {
 		finish := func() { in.lookBehindDamage(r, image, new(r.result(files)), add) }
@@ -165,7 +185,7 @@ func (in *inspector) lookBehindDamage(r *replay, image *journal.Image, opens *Lo
 
 // replayJournal applies the entries that only the journal has, up to the first whose data is damaged.
 func (in *inspector) replayJournal(r *replay, extents []journal.Extent, then func()) {
-	image := in.journal.Image(r.Group)
+	image := in.journal.Log(r.Group, r.Replica)
 	for len(extents) > 0 && extents[0].Index <= r.Last {
 		extents = extents[1:]
 	}
@@ -192,7 +212,7 @@ func (in *inspector) replayJournal(r *replay, extents []journal.Extent, then fun
 // replayNext applies the journal's next entry. data is that of its extent, if it has one. On an error
 // replayNext ends the job, and returns false.
 func (in *inspector) replayNext(r *replay, data []byte) bool {
-	image := in.journal.Image(r.Group)
+	image := in.journal.Log(r.Group, r.Replica)
 	e := image.Entries(r.Last+1, r.Last+2, 0)[0]
 	if data == nil {
 		data = e.GetData()

@@ -68,11 +68,7 @@ func (in *inspector) surveyGroup(group api.GroupID, then func()) {
 	}
 	in.list(broker.GroupFolder(group), func(entries []env.FileInfo) {
 		inTurn(entries, survey, func() {
-			if len(logs) == 0 {
-				in.survey.Unreadable = append(in.survey.Unreadable, group)
-			} else {
-				in.survey.Logs = append(in.survey.Logs, *logs.best(nil).Log)
-			}
+			in.addBest(group, logs)
 			then()
 		})
 	})

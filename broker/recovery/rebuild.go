@@ -29,7 +29,7 @@ type rebuilder struct {
 
 // rebuild passes on the new log, which is not synced yet. The old one stays as it is.
 func (a *applier) rebuild(part Partition, to segment.Log, then func(*segment.Store)) {
-	a.sift(*part.Log, a.journal.Image(part.Group), outcomes{}, func(old *remains) {
+	a.sift(*part.Log, a.journal.Log(part.Group, part.Log.Replica), outcomes{}, func(old *remains) {
 		b := &rebuilder{applier: a, part: part, old: old, state: partition.New(0, 0), term: 1}
 		if old.End != part.Log.End || !slices.Equal(old.Destroyed, part.Log.Destroyed) || !slices.Equal(old.Open, part.Log.Open) {
 			a.end(fmt.Errorf("the damage of %s has changed since the survey; try again, or recover a copy of the original folder on a sound disk", part.Name))

@@ -101,7 +101,7 @@ func (r *Replica) assertCanApply(e *raftpb.Entry) {
 			r.cfg.Group, index, e.GetTerm(), r.appliedTerm)
 	}
 	if r.closed {
-		return // Destroy has emptied the journal's image, if an earlier entry of this Ready led to that
+		return // a removal has emptied the journal's image, if an earlier entry of this Ready led to that
 	}
 	if index > r.image.Hard.Commit {
 		invariant.Broken("group %d: entry %d is applied, but the journal's commit index is %d",
@@ -151,15 +151,11 @@ func (r *Replica) assertFolderIsUnused(number uint64) {
 	}
 }
 
-// assertReplicaIsDestroyed checks that the journal no longer refers to the folder of a removed replica.
-func assertReplicaIsDestroyed(cfg *Config, folder uint64) {
-	image := cfg.Journal.Image(cfg.Group)
-	if image == nil || image.Replica != cfg.ID {
-		return
-	}
-	if image.Folder == folder {
+// assertReplicaIsDestroyed checks that the journal no longer refers to a log of a removed replica.
+func assertReplicaIsDestroyed(cfg *Config) {
+	if log := cfg.Journal.Log(cfg.Group, cfg.ID); log != nil {
 		invariant.Broken("group %d: folder %d of replica %d is removed, but the journal still has it",
-			cfg.Group, folder, cfg.ID)
+			cfg.Group, log.Folder, cfg.ID)
 	}
 }
 

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"slices"
+	"strings"
 
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
@@ -89,13 +91,18 @@ const openAttempts = 4
 type logOpener struct {
 	cfg          Config
 	attemptsLeft int
-	onRepair     func() // called when the first repair starts, then set to nil
-	done         func(*Replica, error)
+	// after is the newest segment without which the log is opened, or 0; see segmentRepair.skip.
+	after    api.Index
+	onRepair func() // called when the first repair starts, then set to nil
+	done     func(*Replica, error)
 }
 
 func (o *logOpener) open() {
 	image := o.cfg.Journal.Image(o.cfg.Group)
-	removeLeftovers(o.cfg, image.Folder, func() {
+	removeLeftovers(o.cfg, func() {
+		if o.cancelled() {
+			return
+		}
 		if image.Folder == 0 {
 			// The replica has joined, and has had no snapshot yet.
 			o.done(startReplica(o.cfg, nil, 0, &raftpb.ConfState{}, 0), nil)
@@ -105,6 +112,7 @@ func (o *logOpener) open() {
 		name := folderName(o.cfg, image.Folder)
 		r := newReplica(o.cfg, nil, image.Folder)
 		log := logIn(o.cfg, image.Folder)
+		log.After = o.after
 		checkpoint := position(image.Checkpoint)
 		segment.Open(log, checkpoint, replayer{r}, func(store *segment.Store, _ segment.Torn, err error) {
 			switch {
@@ -127,7 +135,7 @@ func (o *logOpener) open() {
 	})
 }
 
-// cancelled reports whether the replica was removed while its log was being repaired.
+// cancelled reports whether the replica was removed or set aside while its log was being repaired.
 func (o *logOpener) cancelled() bool {
 	repairHasBegun := o.onRepair == nil
 	return repairHasBegun && !o.cfg.Copier.NeedsLog(o.cfg.Group)
@@ -161,7 +169,7 @@ func (o *logOpener) beginRepair() {
 
 func (o *logOpener) repair(image *journal.Image, err error) {
 	o.beginRepair()
-	repairLog(o.cfg, image, o.open, func() {
+	o.repairLog(image, func() {
 		if errors.Is(err, env.ErrIO) {
 			// The scan has read what Open could not, so the error says nothing about the files.
 			o.cfg.Copier.RetryLater(1, o.reopen)
@@ -198,6 +206,9 @@ func (o *logOpener) run(r *Replica, image *journal.Image) {
 		return
 	}
 	r.startRaft()
+	if _, lacks := r.missingFile(); o.after > 0 && !lacks {
+		r.removeNeedless(o.after)
+	}
 	o.done(r, nil)
 }
 
@@ -354,35 +365,50 @@ func (r *Replica) removeFolder(number uint64) {
 	clearFolder(r.cfg, number, func() {})
 }
 
-// removeLeftovers removes the group's old logs on this node. They are copies that a crash cut
-// short, or logs that a snapshot has replaced. live is the folder to keep.
-func removeLeftovers(cfg Config, live uint64, done func()) {
-	cfg.Files.List(cfg.Folder, func(entries []env.FileInfo, err error) {
-		if err != nil {
-			cfg.Host.Fail(err)
-			return
-		}
-		var next func(i int)
-		next = func(i int) {
-			if i == len(entries) {
-				done()
-				return
-			}
-			name := entries[i].Name
-			if name == folderName(cfg, live) {
-				next(i + 1)
-				return
-			}
+// Discard removes a replica and its files for good. The replica must not be open; it may be set aside.
+func Discard(cfg Config, done func()) {
+	// The files go only after the journal has synced the removal. Otherwise the replica could come back after a
+	// crash, without the entries and votes that it has promised to keep.
+	cfg.Journal.Destroy(cfg.Group, cfg.ID, func() {
+		assertReplicaIsDestroyed(&cfg)
+		prefix := fmt.Sprintf("%s%d-", cfg.Folder, cfg.ID)
+		removeFolders(cfg, func(name string) bool { return strings.HasPrefix(name, prefix) }, done)
+	})
+}
 
-			cfg.Trace(trace.Event{Level: trace.Mark, Name: "leftover folder removed", Group: cfg.Group})
-			segment.RemoveAll(cfg.Files, name, func(err error) {
-				if err != nil {
-					cfg.Host.Fail(err)
-					return
-				}
-				next(i + 1)
-			})
+// removeLeftovers removes the group's folders that the journal does not name. They are copies that a crash cut
+// short, logs that a snapshot has replaced, and logs whose removal a crash has interrupted.
+func removeLeftovers(cfg Config, done func()) {
+	var named []string
+	for _, log := range cfg.Journal.Logs(cfg.Group) {
+		named = append(named, LogFolder(cfg.Folder, log.Replica, log.Folder))
+	}
+	removeFolders(cfg, func(name string) bool {
+		if slices.Contains(named, name) {
+			return false
 		}
-		next(0)
+		cfg.Trace(trace.Event{Level: trace.Mark, Name: "leftover folder removed", Group: cfg.Group})
+		return true
+	}, done)
+}
+
+// removeFolders removes those of the group's folders for which goes returns true.
+func removeFolders(cfg Config, goes func(name string) bool, done func()) {
+	cfg.Files.List(cfg.Folder, func(entries []env.FileInfo, err error) {
+		entries = slices.DeleteFunc(entries, func(e env.FileInfo) bool { return !goes(e.Name) })
+		var next func(error)
+		next = func(err error) {
+			switch {
+			case err != nil:
+				cfg.Host.Fail(err)
+			case len(entries) == 0:
+				done()
+			default:
+				name := entries[0].Name
+				entries = entries[1:]
+				segment.RemoveAll(cfg.Files, name, next)
+			}
+		}
+		next(err)
 	})
 }

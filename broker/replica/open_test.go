@@ -48,15 +48,16 @@ func TestMisreadSegmentNeedsNoPeer(t *testing.T) {
 	c.expectLine("n2 finds the damage in 1.seg\nn2 has repaired 1.seg\nn2: a b")
 }
 
-// A log lacks a segment that is not its newest, and retention has deleted all of them on the peers.
+// A log lacks a segment that is not its newest, and retention has deleted all of them on the peers. The
+// log opens without it, and is then replaced like any log that is far behind.
 func TestOlderSegmentIsGoneEverywhere(t *testing.T) {
 	c := newCluster(t)
 	twenty := "append" + strings.Repeat(" x", 20)
 	c.run("cluster n1 n2 n3", twenty, "checkpoint", "crash n3", twenty, "keep from 40", "lose n3 7.seg", "start n3")
-	c.expectLine("n3 finds the damage in 7.seg\nn3 finds its log nowhere")
+	c.expectLine("n3 finds the damage in 7.seg\nn3 begins to copy the log\nn3 has copied the log")
 }
 
-// n1 is behind, so it lacks the segment that n3 has lost. It catches up between two of n3's requests.
+// n1 is behind, so it lacks the segment that n3 has lost. It catches up while one of n3's requests is held.
 // n3 must not take the segment for expired, because it would delete the older ones, too.
 func TestPeerCatchesUpDuringARepair(t *testing.T) {
 	for _, request := range []int{2, 3} {

@@ -36,10 +36,12 @@ type segmentRepair struct {
 	// segment with index i has been removed from the log.
 	cancelled func() bool
 	dropped   func(api.Index) bool
-	// newest is a recent segment that every replica should have. A peer that has this segment but
-	// lacks an older one has deleted the older one by retention. Only repairLog sets newest. For a
-	// running replica it is 0, and checkRetention and countRefusal are never reached.
+	// newest is the segment of the checkpoint, without which the log cannot open. Only repairLog sets
+	// newest and skip.
 	newest api.Index
+	// skip opens the log without an older segment and those before it, and leaves the files alone. The running
+	// replica then learns from its own entries whether it needs them.
+	skip func(api.Index)
 	// repaired is called for each file that was repaired or dropped by retention. Its second
 	// argument is the index of the preceding segment in the log, or 0 if there is none.
 	repaired func(file segment.DamagedFile, before api.Index)
@@ -156,42 +158,24 @@ func (s *segmentRepair) request(index api.Index, position int64, length int, don
 }
 
 // copyFailed handles a failed copy: the other replica lacks the file, has a damaged copy or does
-// not answer. Normally the next replica is asked after a pause. But if retention has dropped the
-// file, no repair is needed.
+// not answer. Normally the next replica is asked after a pause.
 func (s *segmentRepair) copyFailed(index api.Index, err error) {
+	// The log of meta has no records, so it never needs its older segments.
+	mayBeNeedless := isGone(err) || s.cfg.Group == api.MetaGroup
 	switch {
-	case !isGone(err) || s.newest == 0:
+	case index < s.newest && mayBeNeedless:
+		s.skip(index)
+	case index == s.newest && isGone(err):
+		s.countRefusal()
+	default:
 		if !isInconclusive(err) {
 			s.refusals = 0
 		}
 		s.retryLater()
-	case index >= s.newest:
-		s.countRefusal()
-	default:
-		s.request(s.newest, 0, 1, func(_ []byte, err error) { s.checkRetention(index, err) })
 	}
 }
 
-// checkRetention finds out whether retention has deleted a damaged segment, which then needs no
-// repair. newestErr is a peer's answer to a request for the segment s.newest. If the peer had that
-// one and now lacks the damaged one, retention has deleted it, so it is removed here, too.
-func (s *segmentRepair) checkRetention(index api.Index, newestErr error) {
-	// The damaged segment is requested again, after the newest one. A peer that is behind lacks both segments,
-	// and may catch up between two requests. So its earlier lack of the damaged one proves nothing.
-	s.request(index, 0, 1, func(_ []byte, err error) {
-		switch {
-		case isGone(err) && newestErr == nil:
-			assertSegmentsPrecede(s.cfg.Group, index, s.newest)
-			segment.RemoveUpTo(s.cfg.Files, s.folder, index, func(err error) { s.fileRepaired(s.queue[0], 0, err) })
-		case isGone(err) && isGone(newestErr):
-			s.countRefusal()
-		default:
-			s.retryLater()
-		}
-	})
-}
-
-// countRefusal handles a peer's answer that it has none of the segments needed to repair this log.
+// countRefusal handles a peer's answer that it lacks the segment without which this log cannot open.
 // After maxRefusals such answers in a row, the log is reported lost.
 func (s *segmentRepair) countRefusal() {
 	s.refusals++
@@ -305,20 +289,18 @@ func (r *Replica) repairOnDamage(store *segment.Store) {
 // instead.
 func (r *Replica) addOldest(repair *segmentRepair, store *segment.Store, file segment.DamagedFile) {
 	if _, lacks := r.missingFile(); !lacks {
-		r.gaveUpFile = true
-		r.NeedPump()
-		assertSegmentsPrecede(r.cfg.Group, file.Segment, store.First())
-		segment.RemoveUpTo(r.cfg.Files, repair.folder, file.Segment, func(err error) {
-			if err != nil && !repair.cancelled() {
-				r.cfg.Host.Fail(err)
-			}
-		})
+		r.removeNeedless(file.Segment)
 		return
 	}
 
 	again := func() {
-		if next, lacks := r.missingFile(); lacks && !repair.cancelled() {
-			repair.enqueue(next)
+		next, lacks := r.missingFile()
+		switch {
+		case repair.cancelled():
+		case lacks:
+			r.findOlder(repair, store, next)
+		default:
+			r.removeNeedless(file.Segment - 1) // the log may have been opened without them
 		}
 	}
 	store.Prepend(file, func(done bool) {
@@ -327,6 +309,43 @@ func (r *Replica) addOldest(repair *segmentRepair, store *segment.Store, file se
 		} else {
 			// Pause for as long as after a whole turn of failures.
 			r.cfg.Copier.RetryLater(failuresPerTurn, again)
+		}
+	})
+}
+
+// findOlder gets the file that precedes the open log. The file may be intact on this disk, if the log was opened
+// without it.
+func (r *Replica) findOlder(repair *segmentRepair, store *segment.Store, file segment.DamagedFile) {
+	segment.CheckFile(repair.log(), file, func(checked segment.DamagedFile, _ api.Index, whole bool) {
+		switch {
+		case repair.cancelled():
+		case whole:
+			// An interrupted copy may have left it unsynced.
+			segment.SyncFile(r.cfg.Files, repair.folder, file.Segment, func(err error) {
+				switch {
+				case repair.cancelled():
+				case err != nil && !repair.dropped(file.Segment):
+					r.cfg.Host.Fail(err)
+				default:
+					r.addOldest(repair, store, checked)
+				}
+			})
+		default:
+			repair.enqueue(file)
+		}
+	})
+}
+
+// removeNeedless removes the files up to an index, which precede the open log. The entries that the replica
+// has applied must show that it needs none of them.
+func (r *Replica) removeNeedless(last api.Index) {
+	repair := r.repair
+	r.gaveUpFile = true
+	r.NeedPump()
+	assertSegmentsPrecede(r.cfg.Group, last, r.store.First())
+	segment.RemoveUpTo(r.cfg.Files, repair.folder, last, func(err error) {
+		if err != nil && !repair.cancelled() {
+			r.cfg.Host.Fail(err)
 		}
 	})
 }
@@ -360,15 +379,20 @@ func (r *Replica) Scrub(bytes int) {
 	}
 }
 
-// repairLog repairs the synced part of a log that does not open, and then calls whenRepaired. If no
+// repairLog repairs the synced part of a log that does not open, and then opens it again. If no
 // file is damaged, it calls whenIntact instead.
-func repairLog(cfg Config, image *journal.Image, whenRepaired, whenIntact func()) {
+func (o *logOpener) repairLog(image *journal.Image, whenIntact func()) {
+	cfg := o.cfg
 	repair := &segmentRepair{
 		cfg:       cfg,
 		folder:    folderName(cfg, image.Folder),
-		cancelled: func() bool { return !cfg.Copier.NeedsLog(cfg.Group) },
+		cancelled: o.cancelled,
 		dropped:   func(api.Index) bool { return false },
 		newest:    image.Checkpoint.Segment,
+		skip: func(index api.Index) {
+			o.after = index
+			o.open()
+		},
 	}
 	segment.List(cfg.Files, repair.folder, func(files []segment.File, err error) {
 		switch {
@@ -376,7 +400,8 @@ func repairLog(cfg Config, image *journal.Image, whenRepaired, whenIntact func()
 		case err != nil:
 			whenIntact()
 		default:
-			l := &logScan{segmentRepair: repair, files: files, whenRepaired: whenRepaired, whenIntact: whenIntact}
+			files = slices.DeleteFunc(files, func(f segment.File) bool { return f.Segment <= o.after })
+			l := &logScan{segmentRepair: repair, files: files, whenRepaired: o.open, whenIntact: whenIntact}
 			repair.repaired = func(file segment.DamagedFile, before api.Index) { l.checkPrevious(file, before) }
 			at := image.Checkpoint
 			l.check(segment.DamagedFile{File: segment.File{Segment: at.Segment, Length: at.Length}})
@@ -419,22 +444,6 @@ func (l *logScan) checkPrevious(file segment.DamagedFile, before api.Index) {
 	default:
 		l.whenIntact()
 	}
-}
-
-// Discard removes a replica and its files for good. It is for a replica whose log is not open; for
-// others there is Replica.Destroy.
-func Discard(cfg Config, done func()) {
-	folder := cfg.Journal.Image(cfg.Group).Folder
-	// The files go only after the journal has synced the removal. Otherwise the replica could come back after a
-	// crash, without the entries and votes that it has promised to keep.
-	cfg.Journal.Append(journal.Update{Group: cfg.Group, Destroyed: cfg.ID}, func() {
-		if folder == 0 {
-			done()
-			return
-		}
-		assertReplicaIsDestroyed(&cfg, folder)
-		clearFolder(cfg, folder, done)
-	})
 }
 
 // isInconclusive reports whether an error, such as a timeout, leaves open whether the peer has the

@@ -405,8 +405,5 @@ func (r *Replica) Close() {
 // Destroy removes the replica for good, and calls done when the files are gone.
 func (r *Replica) Destroy(done func()) {
 	r.Close()
-	if r.snapshots.copying != nil {
-		r.abandonCopy()
-	}
 	Discard(r.cfg, done)
 }

@@ -49,6 +49,7 @@ func Open(log Log, synced Position, replayer Replayer, done func(*Store, Torn, e
 type recovery struct {
 	s      *Store
 	synced Position
+	after  api.Index // Log.After
 	// readWholeFrom is the first segment of which all frames are read.
 	readWholeFrom api.Index
 	// verifiesCopy: the log comes from an Import.
@@ -71,6 +72,7 @@ func newRecovery(log Log, synced Position, replayer Replayer, done func(*Store, 
 	return &recovery{
 		s:             newStore(log),
 		synced:        synced,
+		after:         log.After,
 		readWholeFrom: synced.Segment,
 		replayer:      replayer,
 		done:          done,
@@ -86,7 +88,7 @@ func (r *recovery) start() {
 		}
 
 		size, exists := findSummary(s.folder, entries)
-		r.found = segmentsIn(s.folder, entries)
+		r.found = slices.DeleteFunc(segmentsIn(s.folder, entries), func(f File) bool { return f.Segment <= r.after })
 		s.summary.exists = exists
 		if !exists {
 			r.listed()

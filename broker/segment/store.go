@@ -60,6 +60,8 @@ type Log struct {
 	Files  *files.Files
 	Folder string // ends with a slash
 	Group  api.GroupID
+	// After makes Open ignore the segments up to this index. Their files stay.
+	After api.Index
 	// Cache is shared by the logs of a node. It may be nil.
 	Cache *Cache
 	// Limits may be nil for the defaults.
@@ -212,7 +214,9 @@ func (s *Store) Backlog(note func(what string, amount int)) {
 	}
 }
 
-func (s *Store) log() Log { return Log{s.f, s.folder, s.group, s.tail.cache, s.limits} }
+func (s *Store) log() Log {
+	return Log{Files: s.f, Folder: s.folder, Group: s.group, Cache: s.tail.cache, Limits: s.limits}
+}
 
 func (s *Store) active() *segment { return s.segments[len(s.segments)-1] }
 

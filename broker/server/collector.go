@@ -57,6 +57,7 @@ var (
 	perPartition  = []string{"topic", "partition"}
 	leaderDesc    = prometheus.NewDesc("reprise_partition_leader", "1 where this node leads the partition, 0 where it follows.", perPartition, nil)
 	restoringDesc = prometheus.NewDesc("reprise_partition_restoring", "1 while the partition's log does not open, and is restored from other replicas.", perPartition, nil)
+	asideDesc     = prometheus.NewDesc("reprise_logs_set_aside", "Logs of replaced replicas that this node keeps until their successors are complete.", nil, nil)
 	startDesc     = prometheus.NewDesc("reprise_partition_log_start_offset", "First offset of the partition.", perPartition, nil)
 	endDesc       = prometheus.NewDesc("reprise_partition_log_end_offset", "Offset of the partition's next record, as this replica knows it.", perPartition, nil)
 	unappliedDesc = prometheus.NewDesc("reprise_partition_unapplied_entries", "Log entries that are committed and not applied on this node.", perPartition, nil)
@@ -84,7 +85,7 @@ type nodeCollector struct{ server *Server }
 // Describe implements prometheus.Collector.
 func (c *nodeCollector) Describe(out chan<- *prometheus.Desc) {
 	for _, d := range []*prometheus.Desc{
-		servesDesc, infoDesc, metaDesc, levelDesc, freeDesc, leaderDesc, restoringDesc, startDesc, endDesc, unappliedDesc, followersDesc,
+		servesDesc, infoDesc, metaDesc, levelDesc, freeDesc, leaderDesc, restoringDesc, asideDesc, startDesc, endDesc, unappliedDesc, followersDesc,
 		groupsDesc, membersDesc, generationDesc, groupLagDesc, groupUnseenDesc, kafkaConnectionsDesc, kafkaHeldDesc, kafkaCoalescingDesc,
 		transactionsDesc, oldestDesc, cleanDesc, dirtyDesc, stalledDesc, usedDesc, reserveDesc, connectionsDesc, expiryDesc,
 		nodesDesc, downDesc, partitionsDesc, leaderlessDesc, underReplicatedDesc, producedDesc, fetchedDesc, followerDesc, sizeDesc,
@@ -175,6 +176,12 @@ func collectCluster(gauge gaugeFunc, id string, v broker.ClusterView) {
 }
 
 func collectPartitions(gauge gaugeFunc, partitions []broker.PartitionView) {
+	aside := 0
+	for _, p := range partitions {
+		aside += p.SetAside
+	}
+	gauge(asideDesc, float64(aside))
+
 	for _, p := range partitions {
 		at := []string{p.Topic, strconv.Itoa(int(p.Partition))}
 		gauge(leaderDesc, boolValue(p.Leads), at...)

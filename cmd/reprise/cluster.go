@@ -129,8 +129,8 @@ To cancel a move that is in progress, move the new replica back, or give only --
 replica's node. To cancel a removal, give only --to with the node whose replica is being removed.
 
 To rebuild a replica, for example a damaged one, give the same node as --from and --to. The node then
-copies the whole log from the other replicas. It deletes its old log only once the other replicas have
-all of that log. A node whose disk has lost a log rebuilds the replica by itself.`,
+copies the whole log from the other replicas. It keeps its old log until the new replica is complete,
+so its disk needs room for both. A node whose disk has lost a log rebuilds the replica by itself.`,
 		Example: `  # Move the replica of orders/0 from node 2 to node 4.
   reprise cluster move --topic orders --partition 0 --from 2 --to 4
 

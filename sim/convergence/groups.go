@@ -43,7 +43,23 @@ func (c *Check) missingInGroups() testbed.Unmet {
 			}
 		}
 	}
-	return c.strayReplica(all)
+	if what := c.strayReplica(all); what.Exists() {
+		return what
+	}
+	return c.strayLog()
+}
+
+// strayLog describes a log that a member still keeps, although every partition is complete.
+func (c *Check) strayLog() testbed.Unmet {
+	for _, n := range c.cluster.Nodes {
+		if !n.Host.Up() || n.Expelled() {
+			continue
+		}
+		if what := c.run.Oracle.Leftover(n.Host.Name); what != "" {
+			return testbed.Unmet{About: oracle.About(oracle.Replicas).On(n.Host.Name), Text: what}
+		}
+	}
+	return testbed.Unmet{}
 }
 
 // strayReplica describes a replica that still runs, although it has moved or its topic is deleted.

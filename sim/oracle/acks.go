@@ -285,8 +285,8 @@ func (t *ackTracker) durableUnder(g *group, index api.Index, c *raftpb.ConfState
 // lost, the state before the loss counts.
 func (t *ackTracker) replicaHolds(g *group, replica api.ReplicaID, index api.Index) bool {
 	for _, h := range t.hosts.order {
-		for _, im := range []*image{h.durable.image(g.id), h.lost[g.id]} {
-			if im != nil && im.replica == replica && im.holds(index, g.term(index)) {
+		for _, im := range []*image{h.durable.logOf(g.id, replica), h.lost.logOf(g.id, replica)} {
+			if im != nil && im.holds(index, g.term(index)) {
 				return true
 			}
 		}
@@ -298,7 +298,7 @@ func (t *ackTracker) replicaHolds(g *group, replica api.ReplicaID, index api.Ind
 func (t *ackTracker) holders(g *group, index api.Index) []env.Endpoint {
 	var names []env.Endpoint
 	for _, h := range t.hosts.order {
-		if im := h.durable.image(g.id); im != nil && im.replica != 0 && im.holds(index, g.term(index)) {
+		if slices.ContainsFunc(h.durable.logs(g.id), func(im *image) bool { return im.holds(index, g.term(index)) }) {
 			names = append(names, h.name)
 		}
 	}

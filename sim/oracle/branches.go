@@ -98,7 +98,7 @@ func replicaOf(file string) (replica api.ReplicaID) {
 
 // begin gives a branch the entries that its survivor's host shares with the old log.
 func (l *logs) begin(b *branch, h *host, old *group) *group {
-	b.log = l.rewound(h, old, h.remnantOf(old).shared)
+	b.log = l.rewound(h, old, h.remnantOf(old, h.written.image(old.id)).shared)
 	if b.log.homes, b.log.takenOverIn = old.homes, b.Term; b.Term > l.groups[old.id].takenOverIn {
 		l.groups[old.id] = b.log
 	}

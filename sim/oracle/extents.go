@@ -17,7 +17,7 @@ const directLevel api.Level = 2
 // checkExtents checks an update that a node is writing to its journal. The data to which its
 // extents refer must be durable already, because the update may become durable at any moment.
 func (o *Oracle) checkExtents(h *host, u *journal.Update) {
-	if len(u.Extents) == 0 {
+	if len(u.Extents) == 0 || isAside(u.Group) {
 		return
 	}
 	if level := o.Level(api.MetaGroup); level < directLevel {
@@ -45,10 +45,12 @@ func (o *Oracle) checkExtentsKept(h *host, op disk.Operation) {
 	if !h.writesAhead {
 		return
 	}
-	im := h.durable.image(group)
-	if im == nil {
-		return
+	for _, im := range h.durable.logs(group) {
+		o.checkExtentsOf(h, group, im, op)
 	}
+}
+
+func (o *Oracle) checkExtentsOf(h *host, group api.GroupID, im *image, op disk.Operation) {
 	for _, x := range im.extents {
 		apart := op.Kind == disk.Write && (op.Position >= x.Position+x.Length || op.Position+int64(len(op.Data)) <= x.Position)
 		if !apart && im.fileOf(group, x) == op.Name && !holds(h.disk.Contents(op.Name), x) && !o.excusesFile(h, disk.Damage|disk.FailedWrite, op.Name) {

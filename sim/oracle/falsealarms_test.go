@@ -79,7 +79,7 @@ func TestEntryCommittedWithAChange(t *testing.T) {
 		g.at(g.last()).frame.Data = partition.EncodeProduce(partition.Tag{}, 0, 0, sent)
 		g.records = []located{{count: 1, index: g.last()}}
 		for _, id := range c.synced {
-			images := map[api.GroupID]*image{g.id: {replica: api.ReplicaID(id), first: g.last(), terms: []api.Term{1}}}
+			images := map[api.GroupID]*image{g.id: {replica: api.ReplicaID(id), folder: 1, first: g.last(), terms: []api.Term{1}}}
 			o.hosts.order = append(o.hosts.order, &host{durable: view{images: images}})
 		}
 		written := map[api.GroupID]*image{g.id: {first: firstIndex + 1, terms: []api.Term{1, 1, 1}}}

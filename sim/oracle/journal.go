@@ -41,6 +41,43 @@ func (t *view) image(group api.GroupID) *image {
 	return t.images[group]
 }
 
+// A log that is set aside stands in the journal under a key of its own: the highest bit, a place in the
+// next seven bits, and its group. The field "destroyed" names its replica.
+const (
+	asideBit   api.GroupID = 1 << 63
+	placeShift             = 56
+)
+
+func isAside(key api.GroupID) bool { return key&asideBit != 0 }
+
+// ownerOf returns the group to which a key of the journal belongs.
+func ownerOf(key api.GroupID) api.GroupID { return key & (1<<placeShift - 1) }
+
+// logs returns the logs of a group that the journal names: that of its current replica, and those set aside.
+func (t *view) logs(group api.GroupID) (all []*image) {
+	if im := t.image(group); im != nil && im.folder != 0 {
+		all = append(all, im)
+	}
+	for place := range api.GroupID(journal.MaxAside) {
+		if im := t.images[asideBit|place<<placeShift|group]; im != nil {
+			log := *im
+			log.replica = im.destroyed
+			all = append(all, &log)
+		}
+	}
+	return all
+}
+
+// logOf returns the log of a replica, set aside or not. It returns nil if the journal has none.
+func (t *view) logOf(group api.GroupID, replica api.ReplicaID) *image {
+	for _, im := range t.logs(group) {
+		if im.replica == replica {
+			return im
+		}
+	}
+	return nil
+}
+
 // take applies the journal batches in one disk write to the view, and returns the raft group
 // updates that they contain.
 func (t *view) take(data []byte) []journal.Update {
@@ -149,8 +186,10 @@ func chain(all []journal.Batch) []journal.Batch {
 // no code with it. It stores only the terms of the entries, not their data.
 type image struct {
 	replica api.ReplicaID
-	folder  uint64
-	hard    journal.HardState
+	// destroyed is the last replica that has left the image.
+	destroyed api.ReplicaID
+	folder    uint64
+	hard      journal.HardState
 	// earlier is the hard state before its last update.
 	earlier journal.HardState
 	// forgot: the last update lowered the term, or changed a vote within its term.
@@ -171,7 +210,7 @@ func (im *image) apply(u *journal.Update) {
 			hard = journal.HardState{} // a new replica does not inherit the old one's vote
 		}
 		*im = image{
-			replica: in.Replica, folder: in.Folder, hard: hard,
+			replica: in.Replica, destroyed: im.destroyed, folder: in.Folder, hard: hard,
 			base: journal.Base{Index: in.Index, Term: in.Term}, first: in.Index + 1,
 		}
 	}
@@ -194,6 +233,7 @@ func (im *image) apply(u *journal.Update) {
 	if u.Destroyed != 0 && u.Destroyed == im.replica {
 		*im = image{}
 	}
+	im.destroyed = cmp.Or(u.Destroyed, im.destroyed)
 }
 
 func (im *image) set(e *raftpb.Entry) {

@@ -25,7 +25,8 @@ type logs struct {
 	branches map[api.GroupID][]*branch
 	topics   []Topic // all topics ever created, in order of creation
 	// changes has the groups whose voters are changing.
-	changes map[api.GroupID]change
+	changes     map[api.GroupID]change
+	settlements map[api.GroupID]settlement
 	// renewals are those that an operator has asked for, and the meta group has not carried out.
 	renewals []renewal
 	pauses   pauses
@@ -101,6 +102,8 @@ type entry struct {
 	frame segment.Frame
 	state string            // fingerprint of the state machine after the entry
 	conf  *raftpb.ConfState // configuration after the entry
+	// neededFrom is the log start or the clean point after the entry, whichever is higher.
+	neededFrom api.Offset
 	// inner: some replica has this entry and the one before it in the same segment. All replicas
 	// must divide their segments alike, so no segment may begin between the two.
 	inner bool
@@ -348,7 +351,7 @@ func (l *logs) appendEntry(h *host, g *group, f *segment.Frame) {
 		conf = next
 	}
 	count := did.count
-	_, next := g.machine.bounds(l.ShardCommands)
+	startAfter, next := g.machine.bounds(l.ShardCommands)
 	if f.Base != base || f.Count != count || nextOffset(f) != next {
 		l.fail(OffsetMismatch, h.about(g.id).At(f.Index),
 			"%s: entry %d of group %d holds %d records from offset %d, but by the log before it, it must hold %d from offset %d",
@@ -360,6 +363,7 @@ func (l *logs) appendEntry(h *host, g *group, f *segment.Frame) {
 	saved := g.machine.Save()
 	g.entries = append(g.entries, entry{frame: kept, state: fingerprint(saved), conf: conf})
 	l.checkCompaction(g, &kept, did, start)
+	g.at(g.last()).neededFrom = max(startAfter, g.clean.point)
 	l.checkRetention(g, &kept)
 	l.checkTransactions(g, &kept, did)
 	l.checkClosed(g, f, did)

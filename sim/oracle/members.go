@@ -60,6 +60,7 @@ func (l *logs) noteChanges() {
 	for _, t := range m.Topics() {
 		for _, p := range t.Partitions {
 			l.noteChange(p.Group, p.Wanted(), p.Changing())
+			l.noteSettlement(p)
 		}
 	}
 	l.renewals = slices.DeleteFunc(l.renewals, func(r renewal) bool {
@@ -102,7 +103,7 @@ func (l *logs) checkRenewal(r renewal) {
 
 // checkDeletion checks that a node deletes a voter's log only when a majority has its committed entries.
 func (o *Oracle) checkDeletion(h *host, id api.GroupID, replica api.ReplicaID) {
-	if replica == 0 || o.deleted(id) {
+	if replica == 0 || o.deleted(id) || h.written.logOf(id, replica) != nil {
 		return
 	}
 	g, im := o.group(id), h.durable.image(id)

@@ -25,6 +25,7 @@
 //   - compaction: each pass and piece fits the uncleaned log, and files keep every live piece;
 //   - recovered partitions: removed replicas never learn the new term, no record precedes the end, and the
 //     end waits for every shard and every open transaction;
+//   - removals: a log goes only after meta has released it, and a segment only when the log's own entries allow it;
 //   - files: the segments of two replicas are equal, byte for byte.
 //
 // It never changes the cluster. Only the first violation is kept, because it ends the run.
@@ -192,8 +193,8 @@ type host struct {
 	disk    *disk.Disk
 	written view // the journal including its unsynced writes
 	durable view // the journal as it would survive a power failure
-	// lost holds each group's journal as it was before the node lost its disk or journal.
-	lost map[api.GroupID]*image
+	// lost is the journal as it was before the node lost its disk or journal.
+	lost view
 	// parsed is the part of each segment file that the oracle has read.
 	parsed map[string]extent
 	// unseen has, by group, the index up to which a fault may have kept applied entries from the oracle.
@@ -230,8 +231,9 @@ func New(w World) *Oracle {
 		findings: &findings{world: w, excuses: make(excuse.Counts)}, groups: make(map[api.GroupID]*group), branches: make(map[api.GroupID][]*branch),
 		changes: make(map[api.GroupID]change), heard: make(map[env.Endpoint]env.Time),
 		racks: make(map[nodeInRack]api.Index), orders: newOrders(), transactions: newTransactions(), produced: make(map[uint32]env.Time),
-		pauses:   newPauses(),
-		commands: commands{make(map[callKey]string), make(map[string]bool), make(map[string][]api.TransactionNumber)},
+		pauses:      newPauses(),
+		settlements: make(map[api.GroupID]settlement),
+		commands:    commands{make(map[callKey]string), make(map[string]bool), make(map[string][]api.TransactionNumber)},
 	}
 	h := &hosts{byName: make(map[env.Endpoint]*host)}
 	return &Oracle{
@@ -302,7 +304,7 @@ func (o *Oracle) Restarting(name env.Endpoint) {
 func (o *Oracle) Lost(name env.Endpoint) {
 	h := o.hosts.byName[name]
 	h.durable.refresh()
-	h.lost = h.durable.images
+	h.lost = view{images: h.durable.images}
 }
 
 // Called implements world.Watcher.
@@ -315,6 +317,7 @@ func (o *Oracle) Called(name env.Endpoint, op disk.Operation) {
 		if op.Kind == disk.Write {
 			for _, u := range h.written.take(op.Data) {
 				o.checkExtents(h, &u)
+				o.checkLogsKept(h, &u)
 				o.checkDeletion(h, u.Group, u.Destroyed)
 			}
 		}
@@ -324,6 +327,9 @@ func (o *Oracle) Called(name env.Endpoint, op disk.Operation) {
 		return
 	}
 	o.checkExtentsKept(h, op)
+	if op.Kind == disk.Remove || op.Kind == disk.Truncate {
+		o.checkFileKept(h, op)
+	}
 	ahead := h.writesAhead && op.Position >= h.parsed[op.Name].bytes
 	if op.Kind == disk.Remove || op.Position < h.parsed[op.Name].bytes {
 		delete(h.parsed, op.Name) // rewritten or truncated parts are read again
@@ -346,6 +352,10 @@ func (o *Oracle) Durable(name env.Endpoint, op disk.Operation) {
 		return
 	}
 	for _, u := range h.durable.take(op.Data) {
+		if isAside(u.Group) {
+			delete(h.seen, ownerOf(u.Group)) // a replica that comes back is opened as after a restart
+			continue
+		}
 		if im := h.durable.image(u.Group); im != nil && im.forgot {
 			o.fail(PromiseBroken, h.about(u.Group, Votes),
 				"%s: the journal takes back a vote or a term of group %d: it had %s, and now has %s",

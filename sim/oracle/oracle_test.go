@@ -276,6 +276,7 @@ func TestMissingFiles(t *testing.T) {
 	if len(files) < 2 {
 		t.Fatalf("only %v", files)
 	}
+	l.hidden = v.Folder // or the truncation itself could be the violation
 	handle.Truncate(files[len(files)-1], int64(len(h.Disk.Contents(files[len(files)-1]))-1))
 	l.oracle.CompareFiles(l.group(), []oracle.Place{
 		{Host: names[0], Folder: l.view(names[0]).Folder}, {Host: names[1], Folder: v.Folder},
@@ -286,6 +287,7 @@ func TestMissingFiles(t *testing.T) {
 	l.work()
 	v, h = l.view(names[1]), l.Hosts[names[1]]
 	h.Kill()
+	l.hidden = v.Folder // or the removal itself would be the violation
 	h.Disk.Open(func(func(env.Process)) {}).Remove(files[0])
 	l.oracle.CompareState(names[1], []broker.GroupView{v})
 	l.want(oracle.RecordsMissing)
@@ -295,6 +297,7 @@ func TestMissingFiles(t *testing.T) {
 	h = l.Hosts[names[1]]
 	h.Kill()
 	handle = h.Disk.Open(func(func(env.Process)) {})
+	l.hidden = v.Folder
 	for _, name := range files {
 		handle.Truncate(name, 10)
 	}

@@ -56,6 +56,8 @@ type Remnant struct {
 	Ended map[Transaction]bool
 	// shared is the last index up to which the log equals the committed one.
 	shared api.Index
+	// image is the journal's part of the log.
+	image *image
 }
 
 // Batch is a batch of records in a log.
@@ -75,9 +77,11 @@ func (o *Oracle) Remains(survivors []env.Endpoint) *Remains {
 		h := o.hosts.byName[name]
 		h.written.stale = true
 		for _, id := range o.Groups() {
-			log, best := h.remnantOf(o.groups[id]), r.Logs[id]
-			if log != nil && (best == nil || cmp.Or(cmp.Compare(log.Term, best.Term), cmp.Compare(log.Last, best.Last)) > 0) {
-				r.Logs[id] = log
+			for _, im := range h.written.logs(id) {
+				log, best := h.remnantOf(o.groups[id], im), r.Logs[id]
+				if log != nil && (best == nil || cmp.Or(cmp.Compare(log.Term, best.Term), cmp.Compare(log.Last, best.Last)) > 0) {
+					r.Logs[id] = log
+				}
 			}
 		}
 	}
@@ -92,13 +96,12 @@ func (r *Remains) Confirms(t *meta.Topic) bool {
 	return t.ID <= r.lastConfirmed || slices.ContainsFunc(t.Partitions, func(p *meta.Partition) bool { return r.Logs[p.Group] != nil })
 }
 
-// remnantOf returns the extent of a host's log of a group, or nil if it has none.
-func (h *host) remnantOf(g *group) *Remnant {
-	im := h.written.image(g.id)
+// remnantOf returns the extent of one of a host's logs of a group, or nil if the image has none.
+func (h *host) remnantOf(g *group, im *image) *Remnant {
 	if im == nil || im.lastInSegments() == 0 || g.last() == 0 {
 		return nil
 	}
-	log := &Remnant{Host: h.name, Last: im.end(), shared: min(im.lastInSegments(), g.last()), Ended: make(map[Transaction]bool)}
+	log := &Remnant{Host: h.name, image: im, Last: im.end(), shared: min(im.lastInSegments(), g.last()), Ended: make(map[Transaction]bool)}
 	for log.shared < g.last() && im.term(log.shared+1) == g.term(log.shared+1) {
 		log.shared++
 	}
@@ -177,15 +180,18 @@ func (h *host) entriesOf(g *group, log *Remnant) (all []segment.Frame) {
 	if log.shared == log.Last {
 		return all
 	}
+	im := log.image
 	tail := make(map[api.Index]segment.Frame)
 	for _, b := range chain(h.written.batches()) {
-		for _, u := range slices.DeleteFunc(b.Updates, func(u journal.Update) bool { return u.Group != g.id }) {
+		for _, u := range slices.DeleteFunc(b.Updates, func(u journal.Update) bool { return ownerOf(u.Group) != g.id }) {
 			for _, e := range u.Entries {
-				tail[api.Index(e.GetIndex())] = segment.Frame{Type: e.GetType(), Data: e.GetData()}
+				// The term tells the entries of this log from those of the host's other logs.
+				if index := api.Index(e.GetIndex()); im.term(index) == api.Term(e.GetTerm()) {
+					tail[index] = segment.Frame{Type: e.GetType(), Data: e.GetData()}
+				}
 			}
 		}
 	}
-	im := h.written.image(g.id)
 	for _, x := range im.extents {
 		if file := h.disk.Contents(im.fileOf(g.id, x)); holds(file, x) {
 			tail[x.Index] = segment.Frame{Data: bytes.Clone(file[x.Position:][:x.Length])}

@@ -26,10 +26,11 @@ func (o *Oracle) Rewind(r *Remains, term api.Term) {
 		}
 	}
 	o.groups, o.changes, o.renewals = groups, make(map[api.GroupID]change), nil
+	clear(o.settlements)
 	o.due, o.postponed, o.acks.postponed = nil, nil, nil
 	o.orders.forgetAnswers()
 	for _, h := range o.hosts.order {
-		h.lost = nil
+		h.lost = view{}
 		o.Restarting(h.name)
 		for _, id := range o.Groups() {
 			if im := h.written.image(id); im != nil && im.replica != 0 {
@@ -105,6 +106,6 @@ func (o *Oracle) isDiscarded(h *host, id api.GroupID, file string) bool {
 	if o.recoveredIn == 0 {
 		return false
 	}
-	im := h.written.image(id)
-	return im == nil || o.groups[id] == nil || !strings.HasPrefix(file, folderName(id, im.replica, im.folder))
+	holdsFile := func(im *image) bool { return strings.HasPrefix(file, folderName(id, im.replica, im.folder)) }
+	return o.groups[id] == nil || !slices.ContainsFunc(h.written.logs(id), holdsFile)
 }

@@ -116,7 +116,9 @@ func TestFaultyFile(t *testing.T) {
 				}
 				entry := encode(l.group(), &segment.Frame{Kind: segment.KindEntry, Index: 2, Term: 2})
 				handle := d.Open(func(func(env.Process)) {})
+				l.hidden = file // or the truncation itself would be the violation
 				handle.Truncate(file, 0)
+				l.hidden = ""
 				handle.Append(file, entry)
 				return l.oracle
 			})

@@ -70,6 +70,8 @@ var scenarios = []Scenario{
 		Says: "Many partitions have little to do and send few heartbeats, while their nodes are killed, paused or cut off."},
 	{Name: "interrupted-copy", families: Families{Process: true, Network: true, Membership: true}, play: script.interruptedCopy,
 		Says: "A new replica is disturbed while it copies its log: by a power failure, a kill, a cut, or another leader."},
+	{Name: "interrupted-renewal", families: Families{Process: true, Network: true, Membership: true}, play: script.interruptedRenewal,
+		Says: "A node sets a log aside and is cut off until it brings the log back. It may lose power at either step."},
 	{Name: "isolated-leader", families: network, play: script.loneLeader,
 		Says: "A leader is cut off from its followers, but not from clients."},
 	{Name: "leave", families: Families{Membership: true}, play: script.nodeLeaves,

@@ -22,3 +22,17 @@ func (g *generator) stallBefore(s *prng.Stream, command Fault) {
 	stall.Target.Role, g.plan.Families.Disk = Follower, true
 	g.schedule(stall)
 }
+
+// interruptedRenewal cuts a node off as soon as it has set a log aside, so that the successor gets no log.
+func (g script) interruptedRenewal(s *prng.Stream, at Milliseconds) {
+	g.schedule(Fault{Kind: RenewReplica, At: at + 50, Target: g.partition(s)})
+	g.schedule(Fault{Kind: Isolate, At: at, Length: between(s, 7_000, 10_000), Moment: Tracing, Event: "log set aside", Nth: 1})
+	for _, event := range []string{"log set aside", "log brought back", "set-aside log removed"} {
+		if s.Chance(1, 2) {
+			crash := Fault{Kind: Crash, At: at, Moment: Tracing, Event: event, Nth: 1, Delay: s.Below(5_000)}
+			drawCrash(s, &crash)
+			crash.Length = between(s, 100, 1_000)
+			g.schedule(crash)
+		}
+	}
+}

@@ -97,6 +97,7 @@ var Inside = map[string]Meaning{
 	"majority-lost":      {"a command left a group that served without a live majority", "whom the leader has heard from before it changes the voters, and which voters meta chooses"},
 	"wrong-effect":       {"a command has not done what it asks for, or has done more", "how the state machine applies the named entry, and why the leader proposed it; all replicas agree"},
 	"drain-ignored":      {"a drained node got a new replica", "which nodes the named command of meta could choose from"},
+	"removed-early":      {"a node removed a log, or a part of one, although no committed entry allows that", "a removal that relies on read errors or on the answers of peers"},
 	"brought-back":       {"a replica came back to its group after meta had recorded that it is gone", "a leader that is behind in meta"},
 	"batch-too-large":    {"a leader took a batch above the topic's limit, long after that was set", "which limit the leader checks, and how it learns configs"},
 	"wrong-intake":       {"a leader did not apply the topic's configs of timestamps or compression to a batch", "how the leader stamps, bounds and converts batches, and retries of stored ones"},

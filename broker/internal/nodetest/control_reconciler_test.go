@@ -2,6 +2,8 @@ package nodetest
 
 import (
 	"fmt"
+	"maps"
+	"path"
 	"slices"
 	"testing"
 
@@ -340,7 +342,10 @@ func TestRenewalKeepsALogThatSeemsLost(t *testing.T) {
 	}
 	c.Hosts["n1:1"].Kill()
 	files := c.syncedSegments("n1:1", "1")
-	swap := func() { c.Hosts["n1:1"].Disk.Swap(files[0], newest(files)) }
+	// The log opens without an older segment, so the fault must hit the active one.
+	active := path.Join(path.Dir(files[0]), slices.Max(slices.DeleteFunc(slices.Sorted(maps.Keys(c.segments("n1:1", 1))),
+		func(name string) bool { return path.Ext(name) != ".seg" })))
+	swap := func() { c.Hosts["n1:1"].Disk.Swap(files[0], active) }
 	swap()
 	c.startAgain("n1:1")
 	c.startAgain("n3:1")
@@ -380,7 +385,7 @@ func TestRenewedReplicaIsTheLastSurvivor(t *testing.T) {
 	}
 }
 
-// No session ends when a renewal deletes a leader. Its quiescent followers must wake up all the same.
+// No session ends when a renewal closes a leader. Its quiescent followers must wake up all the same.
 func TestRenewalOfAQuiescentLeader(t *testing.T) {
 	c := newIdleCluster(t, 1)
 	leader, term := c.partition(three...).GetLeader(), c.terms(three...)[1]
@@ -415,7 +420,7 @@ func TestRenewalEndsUnderLoad(t *testing.T) {
 
 func TestRenewalEndsDuringARepair(t *testing.T) { renewDuringARepair(t, false) }
 
-// Before 0.4, nodes do not tell their last entry. The renewal then waits until their logs are as long.
+// Before 0.4, nodes do not tell their last entry. The old log is only set aside, so the renewal need not know it.
 func TestRenewalBesideOlderNodes(t *testing.T) { renewDuringARepair(t, true) }
 
 // The log of a deposed leader ends in entries that the others do not reach, and its repair gets no answers.
@@ -450,16 +455,11 @@ func renewDuringARepair(t *testing.T, older bool) {
 		c.Run(2 * env.Second)
 		return slices.ContainsFunc(c.Nodes["n1:1"].Replicas(), func(r broker.ReplicaView) bool { return r.Group == 1 && r.Replica > old })
 	}
-	if older {
-		if isRenewed() {
-			t.Error("node 1 has deleted entries that may be committed")
-		}
-		for range 20 {
-			c.ok(func() *api.Request { return produce("t", 0, records(t, batch.NoProducer, "y")) }, nodes[1:]...)
-		}
-	}
 	if !isRenewed() {
 		t.Error("node 1 has no new replica after 2 s")
+	}
+	if c.logsAside("n1:1") != 1 {
+		t.Error("node 1 has deleted entries that may be committed")
 	}
 	c.Intercept = nil
 	c.awaitHomes([]uint64{1, 2, 3}, nodes...)
