@@ -18,7 +18,11 @@ func (r *run) awaitRest() {
 		}
 		return nodes
 	})
-	if answered := r.duties.AllAnswered(); !r.Over() && !answered() {
+	if r.duties == nil {
+		return // a run of a user's program does not judge the nodes' duties
+	}
+	answered := r.duties.AllAnswered()
+	if !r.Over() && !answered() {
 		r.Until(r.Liveness(), answered) // the judge fails the run when a request's own time is up
 	}
 }

@@ -117,6 +117,10 @@ type (
 	PeerProgress = api.PeerProgress
 	// DeadLink is a link from a node to another that fails in at least one direction.
 	DeadLink = api.DeadLink
+	// DiskHealth says how quickly a node's disk answers.
+	DiskHealth = api.DiskHealth
+	// DiskState says whether a disk is well, is slow or hangs.
+	DiskState = api.DiskHealth_State
 
 	// GroupSummary is the entry of a consumer group in a list of groups.
 	GroupSummary = api.GroupSummary
@@ -183,6 +187,13 @@ const (
 	AclAnyPermission = api.Acl_ANY_PERMISSION
 	AclAllow         = api.Acl_ALLOW
 	AclDeny          = api.Acl_DENY
+)
+
+// The values of DiskState.
+const (
+	DiskWell  = api.DiskHealth_WELL
+	DiskSlow  = api.DiskHealth_SLOW
+	DiskHangs = api.DiskHealth_HANGS
 )
 
 // Types of backup and restore.

@@ -70,7 +70,7 @@ var answerTexts = map[string]visibility{
 	"sasl":              {shown: "data"},
 	"join":              {shown: "cluster_id"},
 	"update_node":       {shown: "addresses.address"},
-	"describe_node":     {shown: "cluster_id version address heard.address groups.role groups.progress.state groups.compaction.stalled"},
+	"describe_node":     {shown: "cluster_id version address heard.address groups.role groups.progress.state groups.compaction.stalled disk.trouble"},
 	"describe_settings": {shown: "settings.name settings.value"},
 	"describe_quotas":   {shown: "quotas.user quotas.client_id"},
 	"describe_users": {shown: `users.name users.credential.salt users.credential.stored_key users.credential.server_key
