@@ -39,8 +39,6 @@ const (
 type diskReporter struct {
 	*self
 	speeds *diskSpeeds
-	// askOldest is World.OldestCall, which may be nil.
-	askOldest func() DiskCall
 	// oldest is the call that had waited longest at the last tick.
 	oldest DiskCall
 	// slow is the verdict. contrary is how long the disk has behaved otherwise.
@@ -75,8 +73,8 @@ func (r *diskReporter) watch() {
 func (r *diskReporter) oldestCall() DiskCall {
 	speed := r.speeds.own
 	switch {
-	case r.askOldest != nil:
-		return r.askOldest()
+	case r.speeds.askOldest != nil:
+		return r.speeds.askOldest()
 	case speed.ReadWait > speed.SyncWait:
 		return DiskCall{Kind: "read", File: "a file", Wait: speed.ReadWait}
 	}

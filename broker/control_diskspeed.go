@@ -18,6 +18,8 @@ import (
 type diskSpeeds struct {
 	*self
 	files *files.Files
+	// askOldest is World.OldestCall, which may be nil.
+	askOldest func() DiskCall
 	// greetAll sends every other node a batch.
 	greetAll func()
 	meter    diskspeed.Meter
@@ -57,11 +59,12 @@ const (
 	probeEvictBytes = 1 << 30
 )
 
-func newDiskSpeeds(me *self, disk *files.Files) *diskSpeeds {
+func newDiskSpeeds(me *self, disk *files.Files, askOldest func() DiskCall) *diskSpeeds {
 	s := &diskSpeeds{
-		self:    me,
-		files:   disk,
-		running: uptimeClock{maxStep: meterStepTicks * me.cfg.Tick},
+		self:      me,
+		files:     disk,
+		askOldest: askOldest,
+		running:   uptimeClock{maxStep: meterStepTicks * me.cfg.Tick},
 	}
 	disk.OnLoad = s.readBegins
 	return s
@@ -133,6 +136,9 @@ func (s *diskSpeeds) heard(from api.NodeID, told *api.DiskSpeed) {
 func (s *diskSpeeds) watch() {
 	now := s.now()
 	s.own = s.meter.Speed(now, s.stallLimit())
+	if s.askOldest != nil && s.own.ReadWait > 0 {
+		s.own = s.own.WithoutQueue(s.askOldest().Wait, s.stallLimit())
+	}
 	s.own.Encode(&s.told)
 	s.noteSlowness(s.own)
 	urgent := s.compare()

@@ -23,8 +23,9 @@ import (
 //	below ReserveBytes       low: as a leader, the node refuses new records and hands leadership over.
 //	                         It still finishes requests under way, and takes entries as a follower.
 //	below 5/8 of it          compaction waits, too, so that it never makes a disk critical.
-//	below half of it         critical: the node also drops new entries of partitions, and creates no
-//	                         replicas. What is left is for meta, and for entries already accepted.
+//	below half of it         critical: the node also drops new entries of partitions, abandons their
+//	                         copies, and creates no replicas. What is left is for meta, and for entries
+//	                         already accepted.
 type diskSpace struct {
 	*self
 	disk          env.Disk
@@ -73,6 +74,23 @@ func (s *diskSpace) watch() {
 	}
 	if s.low {
 		s.transferAway()
+	}
+	if s.critical {
+		s.abandonCopies()
+	}
+}
+
+// fits reports whether the disk can take so many more bytes, and keep its reserve.
+func (s *diskSpace) fits(bytes int64) bool {
+	return !s.low && s.disk.Free()-bytes >= s.cfg.ReserveBytes
+}
+
+// abandonCopies ends the copies of partitions, which would otherwise fill the disk and stop the node.
+func (s *diskSpace) abandonCopies() {
+	for _, g := range s.local.order {
+		if g.id != api.MetaGroup && g.replica != nil {
+			g.replica.AbandonUnfinishedCopy()
+		}
 	}
 }
 

@@ -97,7 +97,7 @@ func (k *replicaManager) committed(g *group) api.Index {
 func (k *replicaManager) setAsideIfSpare(g *group, others []*api.GroupStatus) {
 	switch {
 	case !majorityHasApplied(others, max(g.renewal.mark, 1)):
-	case k.space.low:
+	case !k.space.fits(largestLog(others)):
 		k.warnBlocked(g, noRoomForSuccessor)
 	case len(k.journal.Aside(g.id)) == journal.MaxAside:
 		k.warnBlocked(g, fmt.Sprintf("%d earlier logs are set aside already", journal.MaxAside))
@@ -117,6 +117,14 @@ func (k *replicaManager) setAsideIfSpare(g *group, others []*api.GroupStatus) {
 		k.journal.SetAside(g.id)
 		k.followMeta()
 	}
+}
+
+// largestLog returns the bytes that a copy of one of some replicas may need.
+func largestLog(replicas []*api.GroupStatus) (bytes int64) {
+	for _, s := range replicas {
+		bytes = max(bytes, s.GetLogBytes())
+	}
+	return bytes
 }
 
 // watchSuccessor brings the old replica back if the new one has no log, and no leader that could give it one.
@@ -160,7 +168,7 @@ func (k *replicaManager) warnBlocked(g *group, why string) {
 }
 
 // offersTooLittle reports whether a message offers a snapshot that may lack committed entries of a log that is
-// set aside. A successor refuses such a snapshot. So once it has a log, elections and recoveries need only that one.
+// set aside. A successor refuses such a snapshot. So once it has a log, the old one has no record of its own.
 func offersTooLittle(m *raftpb.Message, j *journal.Journal, id api.GroupID) bool {
 	if m.GetType() != raftpb.MsgSnap {
 		return false

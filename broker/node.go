@@ -270,8 +270,8 @@ func assemble(me *self, world World) *Node {
 	me.trace = directory.namingSink(world.Trace)
 
 	n.shutdown = &shutdown{self: me, local: local}
-	n.speeds = newDiskSpeeds(me, n.disk)
-	n.diskReporter = &diskReporter{self: me, speeds: n.speeds, askOldest: world.OldestCall}
+	n.speeds = newDiskSpeeds(me, n.disk, world.OldestCall)
+	n.diskReporter = &diskReporter{self: me, speeds: n.speeds}
 	n.space = &diskSpace{
 		self:      me,
 		disk:      world.Disk,

@@ -61,6 +61,9 @@ func (h *handlers) describeNode(c caller, q *api.Request) {
 // hidesLog reports whether this node has a log of a group that is neither open nor under repair.
 func (h *handlers) hidesLog(id api.GroupID) bool {
 	g := h.local.groups[id]
+	if g != nil && g.restoring && len(h.journal.Aside(id)) > 0 {
+		return true // the log that is set aside may be intact, although its successor does not open
+	}
 	shows := g != nil && (g.restoring || g.replica != nil && g.replica.Store() != nil)
 	return !shows && h.journal != nil && len(h.journal.Logs(id)) > 0
 }

@@ -232,6 +232,15 @@ func (r *Replica) finishCopy(c *logCopy) {
 	}
 }
 
+// AbandonUnfinishedCopy removes a copy of another replica's log that still lacks bytes, if there is one.
+func (r *Replica) AbandonUnfinishedCopy() {
+	c := r.snapshots.copying
+	if c != nil && !c.complete {
+		r.abandonCopy()
+		r.NeedPump() // the copy has held back checkpoints
+	}
+}
+
 func (r *Replica) abandonCopy() {
 	c := r.snapshots.copying
 	r.snapshots.copying = nil

@@ -78,3 +78,11 @@ func Decode(m *api.DiskSpeed) Speed {
 }
 
 func toMilliseconds(t env.Time) uint32 { return uint32(min(t/env.Millisecond, math.MaxUint32)) }
+
+// WithoutQueue returns the speed if no call has been at the machine for more than a given time. The rest of a
+// read's wait was spent in the node's own queue, for example behind the syncs of thousands of checkpoints.
+func (s Speed) WithoutQueue(longest, stallLimit env.Time) Speed {
+	s.ReadWait = min(s.ReadWait, longest)
+	s.Stalled = max(s.SyncWait, s.ReadWait) >= stallLimit
+	return s
+}

@@ -230,3 +230,64 @@ func TestLogsThatAreSetAsideAreBounded(t *testing.T) {
 	c.ok(moving(1, 0), nodes...)
 	c.expectRenewed([]uint64{2, 3, 4, 5, 6}, all...)
 }
+
+// The disk is above its reserve, but would not be with a second log.
+func TestRenewalBeginsOnlyIfBothLogsFit(t *testing.T) {
+	c, nodes := beforeRenewal(t, 3)
+	c.fillDisk("n1:1", broker.DefaultConfig().ReserveBytes+20<<10)
+	c.ok(moving(1, 1), nodes...)
+	c.Run(10 * env.Second)
+	if c.logsAside("n1:1") != 0 || !c.hasTold("n1:1", "replica cannot be rebuilt") {
+		t.Fatalf("%d logs are set aside, want none and a warning", c.logsAside("n1:1"))
+	}
+	c.fillDisk("n1:1", 2*broker.DefaultConfig().ReserveBytes)
+	c.expectRenewed([]uint64{1, 2, 3}, nodes...)
+}
+
+func TestCopyGivesWayToAFullDisk(t *testing.T) {
+	c, nodes := beforeRenewal(t, 4)
+	c.ok(moving(1, 4), nodes...)
+	copies := func() bool {
+		_, of := c.copied()
+		return of > 0
+	}
+	c.waitFor("copy", copies)
+	c.fillDisk("n4:1", broker.DefaultConfig().ReserveBytes/4)
+	if copies() {
+		t.Fatal("the copy goes on below half of the reserve")
+	}
+	c.fillDisk("n4:1", 2*broker.DefaultConfig().ReserveBytes)
+	c.expectRenewed([]uint64{2, 3, 4}, nodes...)
+}
+
+// The successor has a log, but cannot open it. A plan without any survivor would remove the intact old log.
+func TestSetAsideLogIsNotOverlookedBehindItsSuccessor(t *testing.T) {
+	c, all := growing(t, 1, 5, 6)
+	c.fill(renewedRecords-1, all...)
+	nodes := all[:5]
+	old := c.syncedSegments("n1:1", "1")
+	// The change also waits for a node that is down, so the old log is not released.
+	c.Hosts["n6:1"].Kill()
+	c.Intercept = dropCopies
+	c.setAside(nodes...)
+	c.ok(func() *api.Request {
+		target := &api.Assignment{Nodes: []uint64{2, 1, 3, 4, 5, 6}}
+		return api.NewRequest(&api.ReassignRequest{Topic: topic("t"), Target: target})
+	}, nodes...)
+	c.Intercept = nil
+	c.Run(10 * env.Second)
+
+	c.Hosts["n1:1"].Kill()
+	files := slices.DeleteFunc(c.syncedSegments("n1:1", "1"), func(name string) bool { return slices.Contains(old, name) })
+	c.Hosts["n1:1"].Disk.Swap(files[0], newest(files))
+	c.Intercept = dropCopies
+	c.startAgain("n1:1")
+	c.Run(2 * env.Second)
+	if !c.Nodes["n1:1"].Partitions()[0].Restoring || c.logsAside("n1:1") != 1 {
+		t.Fatal("the new log opens, or the old one is gone: the test shows nothing")
+	}
+	answer := c.ask("n1:1", api.NewRequest(&api.DescribeNodeRequest{Group: 1}))
+	if answer.GetError().GetCode() != api.Code_NOT_READY {
+		t.Errorf("a recovery is told %v, and would count the node as lost", answer)
+	}
+}
