@@ -136,3 +136,15 @@ func TestVotersBetweenTwoHeartbeats(t *testing.T) {
 		}
 	}
 }
+
+// A group that grows from one voter needs that voter until its joint configuration has ended.
+func TestOutgoingVoterIsVital(t *testing.T) {
+	for _, outgoing := range [][]uint64{nil, {1}, {1, 2, 4}} {
+		o := New(stoppedWorld{})
+		g := o.group(1)
+		g.machine.firstConf = &raftpb.ConfState{Voters: []uint64{1, 2, 3}, VotersOutgoing: outgoing}
+		if got := o.hasVitalVoter(g); got != (len(outgoing) == 1) {
+			t.Errorf("with the outgoing voters %v, a voter is vital: %v", outgoing, got)
+		}
+	}
+}

@@ -389,6 +389,13 @@ func TestRenewedReplicaIsTheLastSurvivor(t *testing.T) {
 func TestRenewalOfAQuiescentLeader(t *testing.T) {
 	c := newIdleCluster(t, 1)
 	leader, term := c.partition(three...).GetLeader(), c.terms(three...)[1]
+	// The leader's last messages would wake them too, but may be lost.
+	c.ChangeBatch = func(_ env.Endpoint, b *api.PeerBatch) {
+		if b.GetFrom() == leader {
+			b.Raft = slices.DeleteFunc(b.Raft, func(m *api.RaftMessage) bool { return m.GetGroup() == 1 })
+			b.Heartbeats = nil
+		}
+	}
 	c.ok(moving(leader, leader), three...)
 	c.Run(2 * env.Second)
 	if c.terms(three...)[1] <= term {
