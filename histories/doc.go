@@ -103,6 +103,12 @@
 //
 //	{"index":91,"time":9000,"process":-1,"kind":"note","op":"allowed","name":"stale-read","topic":"t0"}
 //
+// Occasion: a client has put a promise of package checker to a test that the operations do not show, and the
+// cluster has answered. The checker counts these notes for each promise and target. A target is a plural, which
+// a report prints after that count.
+//
+//	{"index":92,"time":9000,"process":-1,"kind":"note","op":"occasion","name":"unique","target":"batches sent again"}
+//
 // Time stamps: a produce has the time stamps of its records, if they are known. A list_offsets with
 // spec "at_time" asks for the first record after the log start whose time stamp is "at" or later.
 // If there is no such record, "found" is left out, and "offset" is the end. With "may_stamp", the broker

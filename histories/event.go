@@ -70,7 +70,8 @@ func (k Kind) String() string { return name(kindNames[:], int(k)) }
 // Fault.
 type Op uint8
 
-// Values of Op. Those from Fault to Retention, and from Jepsen to Drained, are for standalone events (Note).
+// Values of Op. Those from Fault to Retention and from Jepsen to Drained, and Occasion, are for
+// standalone events (Note).
 const (
 	Produce Op = iota
 	Fetch
@@ -116,9 +117,13 @@ const (
 	Acknowledge
 	// ResetShare moves a share group's start in a partition, or deletes its state there.
 	ResetShare
+	// Occasion: a client has put the promise Note.Name to a test that the operations do not show.
+	Occasion
 )
 
-func (o Op) isNote() bool { return Fault <= o && o <= Retention || Jepsen <= o && o <= Drained }
+func (o Op) isNote() bool {
+	return Fault <= o && o <= Retention || Jepsen <= o && o <= Drained || o == Occasion
+}
 
 var opNames = [...]string{
 	Produce: "produce", Fetch: "fetch", ListOffsets: "list_offsets", DeleteRecords: "delete_records",
@@ -127,6 +132,7 @@ var opNames = [...]string{
 	Fault: "fault", Leader: "leader", Assigned: "assigned", Processed: "processed", Revoked: "revoked", Lost: "lost",
 	Retention: "retention", EndTxn: "end_txn", Jepsen: "jepsen", Compaction: "compaction", OpenTransactions: "open_transactions",
 	Allowed: "allowed", Share: "share", Drained: "drained", Acquire: "acquire", Acknowledge: "acknowledge", ResetShare: "reset_share",
+	Occasion: "occasion",
 }
 
 // String returns the operation's name as it is written in a history.
@@ -270,7 +276,7 @@ type Record struct {
 type Note struct {
 	Op Op
 	// Name, Target and Phase describe a Fault. The Target of a Jepsen note says what the translation
-	// had to leave out.
+	// had to leave out. An Occasion has the Name of a promise, and its Target says what was tried.
 	Name   string
 	Target string
 	Phase  Phase

@@ -151,6 +151,7 @@ var (
 		Lost:       {noteGroup, noteMember, noteTopic, notePartition},
 		Retention:  {ledTopic},
 		Allowed:    {faultName, ledTopic},
+		Occasion:   {faultName, target},
 		Compaction: {ledTopic, tombstoneTime},
 		Share:      {noteGroup, deliveryLimit, lockTime},
 		Drained:    {noteGroup, noteTopic, notePartition, noteOffset},

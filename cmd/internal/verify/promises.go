@@ -10,92 +10,88 @@ import (
 
 // The names of the promises. A demand for Linearizable is one for all.
 const (
-	Intact       = "intact"
-	Durable      = "durable"
-	Unique       = "unique"
-	Ordered      = "ordered"
-	Committed    = "committed"
-	Atomic       = "atomic"
-	Queued       = "queued"
-	Counted      = "counted"
-	Linearizable = "linearizable"
+	Intact       = checker.PromiseIntact
+	Durable      = checker.PromiseDurable
+	Unique       = checker.PromiseUnique
+	Ordered      = checker.PromiseOrdered
+	Committed    = checker.PromiseCommitted
+	Fenced       = checker.PromiseFenced
+	Atomic       = checker.PromiseAtomic
+	Queued       = checker.PromiseQueued
+	Counted      = checker.PromiseCounted
+	Linearizable = checker.PromiseLinearizable
 )
 
-// Promise is a property of a cluster.
+// Promise is one of the checker's promises, with what verify knows about it.
 type Promise struct {
-	Name string `json:"name"`
-	Says string `json:"says"`
+	checker.Promise
 	// Cause names the settings that usually break it.
 	Cause string `json:"cause"`
 
-	needs     Workload
-	anomalies []checker.Name
+	// needs has the workloads of which one must run to test the promise. It is empty if Log tests the promise.
+	needs []Workload
 }
 
-// The first promise also has the anomalies that no other lists.
-var promises = []Promise{{
-	Name: Intact, Says: "readers get only records that were written, unchanged",
-	Cause: "no setting; suspect the broker, its disk or a proxy",
-}, {
-	Name: Durable, Says: "an acknowledged record stays, at its offset",
-	Cause: "acks=1, unclean.leader.election.enable=true, min.insync.replicas=1, a short retention, or a power failure without log.flush.interval.messages=1",
-	anomalies: []checker.Name{
-		checker.LostWrite, checker.Unseen, checker.InconsistentOffsets, checker.Moved, checker.PollSkip, checker.IntPollSkip,
-		checker.UnexplainedLogStart,
+const unclean = "unclean.leader.election.enable"
+
+// details has a row for each of checker.Promises.
+var details = map[string]Promise{
+	Intact: {Cause: "no setting; suspect the broker, its disk or a proxy"},
+	Durable: {
+		Cause: "acks=1, " + unclean + "=true, min.insync.replicas=1, a short retention, " +
+			"or a power failure without log.flush.interval.messages=1",
 	},
-}, {
-	Name: Unique, Says: "a record is stored once",
-	Cause:     "enable.idempotence=false: a producer retries after a timeout or NOT_LEADER, which can follow an append",
-	anomalies: []checker.Name{checker.Duplicate},
-}, {
-	Name: Ordered, Says: "a record follows those that were acknowledged before it was sent",
-	Cause: "offsets that are used again after a loss, as with acks=1 or unclean.leader.election.enable=true",
-	anomalies: []checker.Name{
-		checker.Swapped, checker.MisorderedSend, checker.NonmonotonicSend, checker.FutureEnd, checker.NonmonotonicPoll, checker.IntNonmonotonicPoll,
+	Unique: {
+		Cause: "enable.idempotence=false: a producer retries after a timeout or NOT_LEADER, which can follow an append",
 	},
-}, {
-	Name: Committed, Says: "a group keeps its offsets, skips nothing, and fences former owners", needs: Groups,
-	Cause: "a low offsets.topic.replication.factor, or unclean.leader.election.enable=true",
-	anomalies: []checker.Name{
-		checker.ZombieCommit, checker.CommitAhead, checker.CommitRegress, checker.CommitPhantom, checker.StartBehind, checker.StartAhead,
-		checker.Unprocessed, checker.NotOwner, checker.TwoOwners,
+	Ordered: {Cause: "offsets that are used again after a loss, as with acks=1 or " + unclean + "=true"},
+	Committed: {
+		needs: []Workload{Groups},
+		Cause: "a low offsets.topic.replication.factor, or " + unclean + "=true",
 	},
-}, {
-	Name: Atomic, Says: "a transaction ends, and is read whole or not at all", needs: Transactions,
-	Cause:     "a loss of records, as with unclean.leader.election.enable=true; transaction.version below 2; or a low transaction.state.log.min.isr",
-	anomalies: []checker.Name{checker.G1a, checker.G1c, checker.PrecommittedRead, checker.TornTransaction, checker.Stuck},
-}, {
-	Name: Queued, Says: "a share group delivers each record to one consumer at a time, until it is settled", needs: Shares,
-	Cause:     "a low share.coordinator.state.topic.replication.factor, or unclean.leader.election.enable=true",
-	anomalies: []checker.Name{checker.Redelivered, checker.TwoHolders, checker.Unsettled},
-}, {
-	Name: Counted, Says: "deliveries stay within their limit, and come from the current leader", needs: Shares,
-	Cause:     "no setting: a leader in Kafka does not replicate a delivery before it answers",
-	anomalies: []checker.Name{checker.OverDelivered, checker.StaleDelivery},
-}, {
-	Name: Linearizable, Says: "the end of a log includes all that was acknowledged before",
-	Cause: "no setting: in Kafka a new or former leader may show an old end, and markers follow their commit",
-	anomalies: []checker.Name{
-		checker.StaleRead, checker.EndOffsetRegress, checker.LogStartRegress, checker.OffsetGap, checker.Nonlinearizable,
-		checker.UncommittedRead, // Kafka takes the high watermark of an answer before it reads the records
+	Fenced: {
+		needs: []Workload{Groups, Transactions},
+		Cause: "a coordinator that has lost its state, as with " + unclean + "=true; or else the broker or a proxy",
 	},
-}}
+	Atomic: {
+		needs: []Workload{Transactions},
+		Cause: "a loss of records, as with " + unclean + "=true; transaction.version below 2; " +
+			"or a low transaction.state.log.min.isr",
+	},
+	Queued: {
+		needs: []Workload{Shares},
+		Cause: "a low share.coordinator.state.topic.replication.factor, or " + unclean + "=true",
+	},
+	Counted: {
+		needs: []Workload{Shares},
+		Cause: "no setting: a leader in Kafka does not replicate a delivery before it answers",
+	},
+	Linearizable: {
+		Cause: "no setting: in Kafka a new or former leader may show an old end, and markers follow their commit",
+	},
+}
+
+func detailed(p checker.Promise) Promise {
+	known := details[p.Name]
+	known.Promise = p
+	return known
+}
 
 // PromiseNames lists the promises.
 func PromiseNames() (names []string) {
-	for _, p := range promises {
+	for _, p := range checker.Promises() {
 		names = append(names, p.Name)
 	}
 	return names
 }
 
 // PromiseOf returns the promise that an anomaly breaks.
-func PromiseOf(a *checker.Anomaly) Promise {
-	name := a.Name
-	if name == checker.Duplicate && a.Txn != 0 { // two outputs for one input
-		name = checker.TornTransaction
-	}
-	return promises[max(slices.IndexFunc(promises, func(p Promise) bool { return slices.Contains(p.anomalies, name) }), 0)]
+func PromiseOf(a *checker.Anomaly) Promise { return detailed(checker.PromiseOf(a)) }
+
+// Occasion records that the cluster has answered a request with which it could have broken a promise. It is for
+// what the operations of a history do not show. The report prints what after a count: "batches sent again".
+func (r *Recording) Occasion(promise, what string) {
+	r.Note(histories.Note{Op: histories.Occasion, Name: promise, Target: what})
 }
 
 // Judgement is what became of a promise.
@@ -112,21 +108,24 @@ type Judgement struct {
 }
 
 func (r *Run) promises() (all []Judgement) {
-	for _, p := range promises {
-		j, demanded := Judgement{Promise: p}, slices.Contains(r.config.Demands, p.Name)
+	for _, p := range checker.Promises() {
+		j, demanded := Judgement{Promise: detailed(p)}, slices.Contains(r.config.Demands, p.Name)
 		if !demanded && !slices.Contains(r.config.Demands, Linearizable) {
 			j.Waived, j.topic = r.waiver(p.Name)
 		}
-		if p.needs == "" || r.runs(p.needs) || demanded {
+		if r.canTest(j.Promise) || demanded {
 			all = append(all, j)
 		}
 	}
 	return all
 }
 
+func (r *Run) canTest(p Promise) bool {
+	return len(p.needs) == 0 || slices.ContainsFunc(p.needs, r.runs)
+}
+
 // waiver returns the setting by which Kafka does not make a promise. No setting loses records while all is well.
 func (r *Run) waiver(promise string) (why, topic string) {
-	const unclean = "unclean.leader.election.enable"
 	troubled := r.disturbed.Load()
 	switch {
 	case promise == Intact:
@@ -149,7 +148,7 @@ func (r *Run) allowUnpromised(all []Judgement) {
 	// In Kafka's protocol any replica may answer a fetch, so no cluster promises that an empty answer is current.
 	r.Note(histories.Note{Op: histories.Allowed, Name: string(checker.StaleRead)})
 	for _, j := range all {
-		for _, name := range j.anomalies {
+		for _, name := range j.Anomalies {
 			if j.Waived != "" {
 				r.Note(histories.Note{Op: histories.Allowed, Name: string(name), Topic: j.topic})
 			}
@@ -163,8 +162,8 @@ func (r *Run) judgePromises(result *Result) {
 	for i := range result.Promises {
 		j := &result.Promises[i]
 		j.Broken, j.Allowed = j.count(report.Anomalies), j.count(report.Allowed)
-		if j.needs != "" && !r.runs(j.needs) {
-			result.Weaken(fmt.Sprintf("the promise %s is demanded, but the workload %s did not run", j.Name, j.needs))
+		if !r.canTest(j.Promise) {
+			result.Weaken(fmt.Sprintf("the promise %s is demanded, but the workload %s did not run", j.Name, j.needs[0]))
 		}
 	}
 	if !slices.ContainsFunc(r.log.partitions, func(p *partition) bool { return p.acknowledged.Load() > 0 }) {
