@@ -184,7 +184,8 @@ func (c *Cluster) Records(topic string) (records []client.GroupRecord) {
 
 // Decode lets rules and stories see each key and value as decode returns it, such as Avro as JSON. Call it
 // before anything is written. decode must return other data unchanged, also nil, and must not block or
-// modify its argument. Its calls come one at a time.
+// modify its argument. Its calls come one at a time. If a Confluent serializer has moved the schema's id into a
+// header, decode gets that header followed by the data.
 func (c *Cluster) Decode(decode func([]byte) []byte) {
 	c.do(func(r *run) { r.judge.Decode = decode })
 }

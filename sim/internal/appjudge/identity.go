@@ -3,6 +3,9 @@ package appjudge
 import (
 	"bytes"
 	"encoding/json"
+	"maps"
+	"regexp"
+	"slices"
 	"strconv"
 )
 
@@ -22,7 +25,52 @@ func (by Identity) of(r *record) (_ string, found bool) {
 	case "field":
 		id = field(r.Value, by.path())
 	}
+	if !by.typed && (by.Part == "key" || by.Part == "value") {
+		id, _ = cutType(id)
+	}
 	return string(id), id != nil
+}
+
+// typeAtEnd matches the member with which the JSON of an Avro record or Protobuf message ends.
+var typeAtEnd = regexp.MustCompile(`^"@type":"[^"]*"}$`)
+
+// cutType separates the JSON of a decoded key or value from its type. It returns other data with the type "".
+func cutType(data []byte) (fields []byte, typeName string) {
+	at := bytes.LastIndex(data, []byte(`"@type":"`))
+	if at < 0 || !typeAtEnd.Match(data[at:]) {
+		return data, ""
+	}
+	return slices.Concat(bytes.TrimSuffix(data[:at], []byte(",")), []byte("}")), string(data[at:])
+}
+
+// keepsTypes reports whether some result has the type of an input, in the part that identifies both. Then a result
+// of another type is no copy of its input. Otherwise the program converts records, and only their fields can match.
+func (v *evidence) keepsTypes(rule Rule) bool {
+	by := rule.By
+	if by.learned != nil || by.Part != "key" && by.Part != "value" {
+		return false
+	}
+	by.typed = true
+	typesIn := func(topics []string) map[string]bool {
+		types := map[string]bool{}
+		for _, p := range v.partitions {
+			if !slices.Contains(topics, p.Topic) {
+				continue
+			}
+			for _, r := range v.Stored[p] {
+				id, _ := by.of(r)
+				_, name := cutType([]byte(id))
+				types[name] = true
+			}
+		}
+		return types
+	}
+	inputs := typesIn(rule.Inputs)
+	delete(inputs, "")
+	if len(inputs) == 0 {
+		return false
+	}
+	return slices.ContainsFunc(slices.Sorted(maps.Keys(typesIn(rule.Outputs))), func(name string) bool { return inputs[name] })
 }
 
 // field returns a part of a JSON value in a form that ignores spaces, escapes and the order of keys, or

@@ -54,6 +54,7 @@ type pairing struct {
 type pair struct{ input, result *record }
 
 func (v *evidence) match(rule Rule) *matching {
+	rule.By.typed = v.keepsTypes(rule)
 	m := &matching{
 		evidence: v, Rule: rule, byID: map[string]*subject{}, subjectOf: map[*record]*subject{},
 		inputs: map[applog.Partition][]*record{}, resultOf: map[*record]*record{}, writers: map[string]bool{},

@@ -201,6 +201,7 @@ func (r Rule) view(result *record) baseline.Result {
 		return baseline.Result{Key: result.Key, Value: result.Value}
 	}
 	var view baseline.Result
+	r.By.typed = true // all runs write the same types
 	if id, found := r.By.of(result); found {
 		view.Key = []byte(id)
 	}

@@ -44,6 +44,8 @@ type Identity struct {
 	Name string
 	// learned replaces both, unless it is nil.
 	learned *learnedIdentity
+	// typed: the type of a decoded key or value is a part of it.
+	typed bool
 }
 
 type learnedIdentity func(*record) (id string, found bool)

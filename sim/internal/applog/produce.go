@@ -110,10 +110,27 @@ func (r *Recorder) records(data []byte) ([]batch.Record, error) {
 	records, err := batch.Records(data, r.run.Oracle.Codecs)
 	if r.Decode != nil {
 		for i, record := range records {
-			records[i].Key, records[i].Value = r.Decode(record.Key), r.Decode(record.Value)
+			records[i].Key = r.decodePart(record.Key, record.Headers, "__key_schema_id")
+			records[i].Value = r.decodePart(record.Value, record.Headers, "__value_schema_id")
 		}
 	}
 	return records, err
+}
+
+// decodePart decodes a key or value. Confluent's serializers can move its prefix, which names its schema and its
+// type, into a header.
+func (r *Recorder) decodePart(data []byte, headers []batch.Header, prefixHeader string) []byte {
+	for _, h := range slices.Backward(headers) {
+		if h.Key != prefixHeader || data == nil {
+			continue
+		}
+		whole := slices.Concat(h.Value, data)
+		if decoded := r.Decode(whole); !bytes.Equal(decoded, whole) {
+			return decoded
+		}
+		break // of several such headers, deserializers take the last
+	}
+	return r.Decode(data)
 }
 
 func (r *Recorder) produced(p *partition, sent *Event, a *api.Response) {

@@ -1,20 +1,83 @@
 package schema
 
 import (
-	"bytes"
-	"encoding/json"
-	"fmt"
-	"math/big"
 	"os"
 	"path/filepath"
 	"slices"
-	"time"
+	"strings"
 
 	"github.com/twmb/avro"
 	"github.com/twmb/franz-go/pkg/sr"
 )
 
-type avroCodec struct{ schema *avro.Schema }
+// avroCodec leaves Avro's binary form to the library, but converts JSON itself. Avro's own JSON writes a decimal
+// as bytes, so the library would take "19.99" for another number.
+type avroCodec struct {
+	schema *avro.Schema
+	root   *avro.SchemaNode
+	// named has the definitions of the records, enums and fixed types, by their full names.
+	named map[string]*avro.SchemaNode
+}
+
+func newAvroCodec(s *avro.Schema) *avroCodec {
+	a := &avroCodec{schema: s, root: s.Root(), named: map[string]*avro.SchemaNode{}}
+	a.link(a.root, "")
+	return a
+}
+
+// link notes the definitions below a node, and gives each reference its full name. Avro defines a name before its use.
+func (a *avroCodec) link(n *avro.SchemaNode, namespace string) {
+	switch n.Type {
+	case "record", "error":
+		n.Type = "record"
+		name := nameOf(n)
+		a.named[name] = n
+		for i := range n.Fields {
+			a.link(&n.Fields[i].Type, name[:strings.LastIndex(name, ".")+1])
+		}
+	case "enum", "fixed":
+		a.named[nameOf(n)] = n
+	case "array":
+		a.link(n.Items, namespace)
+	case "map":
+		a.link(n.Values, namespace)
+	case "union":
+		for i := range n.Branches {
+			a.link(&n.Branches[i], namespace)
+		}
+	default:
+		if a.named[namespace+n.Type] != nil {
+			n.Type = namespace + n.Type
+		}
+	}
+}
+
+// resolve returns the definition that a node refers to, or else the node.
+func (a *avroCodec) resolve(n *avro.SchemaNode) *avro.SchemaNode {
+	if definition := a.named[n.Type]; definition != nil {
+		return definition
+	}
+	return n
+}
+
+// nameOf returns the name by which a union knows a type.
+func nameOf(n *avro.SchemaNode) string {
+	switch {
+	case n.Type != "record" && n.Type != "enum" && n.Type != "fixed":
+		return n.Type
+	case n.Namespace == "" || strings.Contains(n.Name, "."):
+		return n.Name
+	}
+	return n.Namespace + "." + n.Name
+}
+
+// logicalTypeOf returns "" for a logical type that Avro ignores.
+func logicalTypeOf(n *avro.SchemaNode) string {
+	if !n.OkLogicalType() {
+		return ""
+	}
+	return n.LogicalType
+}
 
 // parseAvro parses a schema that may use the named types of others, which come in any order.
 func parseAvro(text string, others []string) (*avroCodec, error) {
@@ -22,7 +85,7 @@ func parseAvro(text string, others []string) (*avroCodec, error) {
 	for {
 		s, err := known.Parse(text)
 		if err == nil {
-			return &avroCodec{s}, nil
+			return newAvroCodec(s), nil
 		}
 		before := len(others)
 		others = slices.DeleteFunc(others, func(other string) bool {
@@ -45,7 +108,10 @@ func (c *Catalog) addAvro(subject, path string) (*Encoder, error) {
 		return nil, err
 	}
 	e, err := c.register(subject, sr.Schema{Schema: parsed.schema.String()}, parsed)
-	return &Encoder{Format: "Avro", codec: parsed, id: e.ID, encode: parsed.encode}, err
+	return &Encoder{
+		Format: "Avro", codec: parsed, id: e.ID, encode: parsed.encode,
+		takesObjects: parsed.takesObjects(), usualType: nameOf(parsed.root),
+	}, err
 }
 
 // avroBeside returns the other schemas in a file's folder. One that cannot be read shows as an unknown type.
@@ -62,47 +128,8 @@ func (c *Catalog) avroBeside(path string) (texts []string) {
 
 func (a *avroCodec) layout() string { return string(a.schema.Canonical()) }
 
-func (a *avroCodec) encode(text []byte) ([]byte, error) {
-	var value any
-	if err := a.schema.DecodeJSON(text, &value, avro.TaggedUnions(), avro.RejectUnknownKeys()); err != nil {
-		return nil, err
-	}
-	return a.schema.Encode(value)
-}
-
-func (a *avroCodec) decode(data []byte) ([]byte, error) {
-	var value any
-	if rest, err := a.schema.Decode(data, &value); err != nil || len(rest) > 0 {
-		return nil, errOtherSchema
-	}
-	var text bytes.Buffer
-	encoder := json.NewEncoder(&text)
-	encoder.SetEscapeHTML(false) // "R&D" must equal the same text in Protobuf or plain JSON
-	err := encoder.Encode(readable(value))
-	return bytes.TrimSpace(text.Bytes()), err
-}
-
-// readable prepares a value for encoding/json. Avro's own JSON would have decimals as bytes, and the keys
-// of a map in random order.
-func readable(value any) any {
-	switch v := value.(type) {
-	case map[string]any:
-		for name := range v {
-			v[name] = readable(v[name])
-		}
-	case []any:
-		for i := range v {
-			v[i] = readable(v[i])
-		}
-	case *big.Rat:
-		digits, _ := v.FloatPrec()
-		return json.Number(v.FloatString(digits))
-	case time.Time:
-		return v.Format(time.RFC3339Nano) // its MarshalJSON refuses years beyond 9999
-	case float32, float64:
-		if text := fmt.Sprint(v); !json.Valid([]byte(text)) {
-			return text // NaN or infinite
-		}
-	}
-	return value
+// takesObjects reports whether a whole value can be a record or a map.
+func (a *avroCodec) takesObjects() bool {
+	isObject := func(n avro.SchemaNode) bool { return formOf(a.resolve(&n)) == "object" }
+	return isObject(*a.root) || slices.ContainsFunc(a.root.Branches, isObject)
 }

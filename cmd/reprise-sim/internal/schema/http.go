@@ -3,6 +3,7 @@ package schema
 import (
 	"bytes"
 	"encoding/json"
+	"fmt"
 	"io"
 	"net/http"
 	"net/http/httptest"
@@ -55,6 +56,8 @@ func (r *Registry) forward(w http.ResponseWriter, q *http.Request) {
 	switch {
 	case answer.Code >= http.StatusBadRequest && !json.Valid(body):
 		refuse(w, answer.Code, http.StatusText(answer.Code))
+	case q.Method == http.MethodPost && strings.HasSuffix(q.URL.Path, "/versions") && answer.Code == http.StatusOK:
+		reply(w, answer.Code, r.withGUID(body))
 	case strings.HasSuffix(q.URL.Path, "/schema") && json.Unmarshal(body, &text) == nil:
 		reply(w, answer.Code, []byte(text))
 	case q.URL.Query().Get("format") == "serialized" && json.Unmarshal(body, &s) == nil && s.Type == sr.TypeProtobuf:
@@ -67,6 +70,21 @@ func (r *Registry) forward(w http.ResponseWriter, q *http.Request) {
 	default:
 		reply(w, answer.Code, body)
 	}
+}
+
+// withGUID completes the answer to a registration. A serializer that names the schema in a header needs the GUID.
+func (r *Registry) withGUID(body []byte) []byte {
+	var registered struct {
+		ID   int    `json:"id"`
+		GUID string `json:"guid,omitempty"`
+	}
+	if json.Unmarshal(body, &registered) != nil {
+		return body
+	}
+	stored := r.ask(httptest.NewRequest(http.MethodGet, fmt.Sprint("/schemas/ids/", registered.ID), nil))
+	_ = json.Unmarshal(stored.Body.Bytes(), &registered) // without a GUID, the id is still of use
+	body, _ = json.Marshal(registered)
+	return body
 }
 
 func (r *Registry) ask(q *http.Request) *httptest.ResponseRecorder {

@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"context"
 	"encoding/base64"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -19,12 +18,10 @@ import (
 	"github.com/bufbuild/protocompile/parser"
 	"github.com/bufbuild/protocompile/reporter"
 	"github.com/twmb/franz-go/pkg/sr"
-	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protodesc"
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/types/descriptorpb"
-	"google.golang.org/protobuf/types/dynamicpb"
 )
 
 type protobufCodec struct{ file linker.File }
@@ -110,13 +107,12 @@ func (c *Catalog) addProtobuf(subject, path, messageName string) (*Encoder, erro
 	if err != nil {
 		return nil, err
 	}
-	var index []int
-	for d := protoreflect.Descriptor(message); d.Parent() != nil; d = d.Parent() {
-		index = slices.Insert(index, 0, d.Index())
-	}
 	e, err := c.registerWithImports(subject, folder, parsed.file, map[string]entry{})
 	encode := func(text []byte) ([]byte, error) { return parsed.encode(message, text) }
-	return &Encoder{Format: "Protobuf", codec: parsed, id: e.ID, index: index, encode: encode}, err
+	return &Encoder{
+		Format: "Protobuf", codec: parsed, id: e.ID, encode: encode,
+		takesObjects: true, usualType: string(message.FullName()),
+	}, err
 }
 
 // readImport looks in a folder and those above it, because imports are relative to the root of a tree.
@@ -166,7 +162,7 @@ func (p protobufCodec) message(name string) (protoreflect.MessageDescriptor, err
 		}
 		names = append(names, short)
 	}
-	return nil, fmt.Errorf("it has no message %q; its messages are %q", name, names)
+	return nil, fmt.Errorf("it has no message %.80q; its messages are %q", name, names)
 }
 
 func withNested(messages protoreflect.MessageDescriptors) (all []protoreflect.MessageDescriptor) {
@@ -195,44 +191,4 @@ func (p protobufCodec) layout() string {
 	}
 	slices.Sort(lines)
 	return strings.Join(lines, "")
-}
-
-// placeInValue begins the errors of protojson. A reader would take its line for that of the feed.
-var placeInValue = regexp.MustCompile(`^proto:.*?\(line \d+:\d+\): `)
-
-func (p protobufCodec) encode(message protoreflect.MessageDescriptor, text []byte) ([]byte, error) {
-	value := dynamicpb.NewMessage(message)
-	if err := (protojson.UnmarshalOptions{Resolver: linker.ResolverFromFile(p.file)}).Unmarshal(text, value); err != nil {
-		return nil, fmt.Errorf("message %s: %s", message.Name(), placeInValue.ReplaceAllString(err.Error(), ""))
-	}
-	return proto.MarshalOptions{Deterministic: true}.Marshal(value)
-}
-
-func (p protobufCodec) decode(data []byte) ([]byte, error) {
-	const maxNesting = 32
-	index, data, err := header.DecodeIndex(data, maxNesting)
-	if err != nil {
-		return nil, err
-	}
-	var message protoreflect.MessageDescriptor
-	choices := p.file.Messages()
-	for _, i := range index {
-		if i < 0 || i >= choices.Len() {
-			return nil, errOtherSchema
-		}
-		message, choices = choices.Get(i), choices.Get(i).Messages()
-	}
-	// JSON would drop unknown fields, and so hide a difference between two records.
-	value, known := dynamicpb.NewMessage(message), dynamicpb.NewMessage(message)
-	err = errors.Join(proto.Unmarshal(data, value), proto.UnmarshalOptions{DiscardUnknown: true}.Unmarshal(data, known))
-	if err != nil || !proto.Equal(value, known) {
-		return nil, errOtherSchema
-	}
-	text, err := protojson.MarshalOptions{UseProtoNames: true, EmitDefaultValues: true, Resolver: linker.ResolverFromFile(p.file)}.Marshal(value)
-	if err != nil {
-		return nil, err
-	}
-	var compact bytes.Buffer // protojson varies its spaces on purpose
-	err = json.Compact(&compact, text)
-	return compact.Bytes(), err
 }

@@ -21,8 +21,8 @@ type Registry struct {
 	catalog *Catalog
 	store   *srfake.Registry
 	server  *http.Server
-	// codecs has the schemas that Decode has met, by id. It has nil for one that cannot be parsed.
-	codecs map[int]codec
+	// codecs has the schemas that Decode has met, by path. It has nil for one that cannot be parsed.
+	codecs map[string]codec
 }
 
 // Serve starts a registry with the catalog's schemas. Calls may run side by side, but not beside Add.
@@ -31,7 +31,7 @@ func (c *Catalog) Serve() (*Registry, error) {
 	if err != nil {
 		return nil, fmt.Errorf("cannot start the schema registry: %w", err)
 	}
-	r := &Registry{URL: "http://" + listener.Addr().String(), catalog: c, store: srfake.NewRegistry(), codecs: map[int]codec{}}
+	r := &Registry{URL: "http://" + listener.Addr().String(), catalog: c, store: srfake.NewRegistry(), codecs: map[string]codec{}}
 	for _, e := range c.entries {
 		r.store.SeedSchema(e.Subject, e.Version, e.ID, e.Schema)
 	}
@@ -46,19 +46,39 @@ func (r *Registry) Close() { _ = r.server.Close() }
 // Decode returns a key or value as JSON, or unchanged unless a registered schema reads all of it. A string
 // loses its quotes, so that it equals a key without a schema. Only one goroutine may call Decode.
 func (r *Registry) Decode(data []byte) []byte {
-	if id, _, err := header.DecodeID(data); err == nil && id != 0 && r.codec(id) != nil {
-		return decode(r.codec(id), data)
+	path, rest := schemaPath(data)
+	if path == "" || r.codec(path) == nil {
+		return data
+	}
+	if text, ok := decode(r.codec(path), rest); ok {
+		return text
 	}
 	return data
 }
 
+// schemaPath returns where the registry has the schema that data begins by naming, or "".
+func schemaPath(data []byte) (path string, rest []byte) {
+	const guidBytes = 16
+	if len(data) > guidBytes && data[0] == 1 {
+		return "/schemas/guids/" + uuidText([guidBytes]byte(data[1:])), data[1+guidBytes:]
+	}
+	if id, rest, err := header.DecodeID(data); err == nil && id != 0 {
+		return fmt.Sprint("/schemas/ids/", id), rest
+	}
+	return "", nil
+}
+
+func uuidText(b [16]byte) string {
+	return fmt.Sprintf("%x-%x-%x-%x-%x", b[:4], b[4:6], b[6:8], b[8:10], b[10:])
+}
+
 // codec returns nil if there is no such schema, or it cannot be parsed.
-func (r *Registry) codec(id int) codec {
-	if parsed, found := r.codecs[id]; found {
+func (r *Registry) codec(path string) codec {
+	if parsed, found := r.codecs[path]; found {
 		return parsed
 	}
 	var s sr.Schema
-	answer := r.ask(httptest.NewRequest(http.MethodGet, fmt.Sprint("/schemas/ids/", id), nil))
+	answer := r.ask(httptest.NewRequest(http.MethodGet, path, nil))
 	if answer.Code != http.StatusOK || json.Unmarshal(answer.Body.Bytes(), &s) != nil {
 		return nil
 	}
@@ -66,7 +86,7 @@ func (r *Registry) codec(id int) codec {
 	if err != nil {
 		parsed = nil
 	}
-	r.codecs[id] = parsed
+	r.codecs[path] = parsed
 	return parsed
 }
 

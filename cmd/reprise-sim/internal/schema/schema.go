@@ -5,6 +5,11 @@
 // A key or value has this form:
 //
 //	| 0 | the schema's id, 4 bytes | Protobuf only: the message's position in its file | the data |
+//
+// A serializer may move all before the data into a header, and then name the schema by 1 and its GUID of 16 bytes.
+//
+// Neither direction changes a meaning. JSON that a schema cannot hold exactly is refused, and two different values
+// never decode to the same JSON. So a record's JSON ends with its type, as in {"id":3,"@type":"shop.Order"}.
 package schema
 
 import (
@@ -15,6 +20,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/twmb/franz-go/pkg/sr"
 	"github.com/twmb/franz-go/pkg/sr/srfake"
@@ -94,8 +100,10 @@ type Encoder struct {
 	codec  codec
 	id     int
 	encode func(text []byte) ([]byte, error)
-	// index is the position of a Protobuf message in its file.
-	index []int
+	// takesObjects: a JSON object is never meant as a string.
+	takesObjects bool
+	// usualType is that of a value that names none.
+	usualType string
 }
 
 // Encode converts JSON. A string needs no quotes. Nil stays nil, because a tombstone has no schema. A nil
@@ -104,30 +112,63 @@ func (e *Encoder) Encode(text []byte) ([]byte, error) {
 	if e == nil || text == nil {
 		return text, nil
 	}
-	data, err := e.encode(text)
+	data, err := e.encodeValueOrString(text)
 	if err != nil {
-		quoted, _ := json.Marshal(string(text)) // a string always has a JSON form
-		var noString error
-		if data, noString = e.encode(quoted); noString != nil {
-			return nil, err
-		}
+		return nil, err
 	}
-	prefix, err := header.AppendEncode(nil, e.id, e.index)
+	prefix, err := header.AppendEncode(nil, e.id, nil)
 	return append(prefix, data...), err
 }
 
-// Decode returns a result of Encode as Registry.Decode does.
-func (e *Encoder) Decode(data []byte) []byte { return decode(e.codec, data) }
+func (e *Encoder) encodeValueOrString(text []byte) ([]byte, error) {
+	if !utf8.Valid(text) {
+		return nil, errors.New("it is not UTF-8")
+	}
+	data, err := e.encode(text)
+	isObject := bytes.HasPrefix(bytes.TrimSpace(text), []byte("{"))
+	if err == nil || isObject && e.takesObjects {
+		return data, err
+	}
+	quoted, _ := json.Marshal(string(text)) // a string always has a JSON form
+	if data, noString := e.encode(quoted); noString == nil {
+		return data, nil
+	}
+	return nil, err
+}
 
-func decode(c codec, data []byte) []byte {
-	_, rest, _ := header.DecodeID(data) // the id has chosen the codec
-	text, err := c.decode(rest)
-	if err != nil {
+// Decode returns a result of Encode as a feed would have it. So it names a type only if the feed has chosen that.
+func (e *Encoder) Decode(data []byte) []byte {
+	_, rest, _ := header.DecodeID(data) // Encode has written it
+	text, ok := decode(e.codec, rest)
+	if !ok {
 		return data
+	}
+	if fields, usual := bytes.CutSuffix(text, fmt.Appendf(nil, ",%q:%q}", typeField, e.usualType)); usual {
+		return append(fields, '}')
+	}
+	return text
+}
+
+func decode(c codec, data []byte) (text []byte, ok bool) {
+	text, err := c.decode(data)
+	if err != nil {
+		return nil, false
 	}
 	var plain string
 	if bytes.HasPrefix(text, []byte(`"`)) && json.Unmarshal(text, &plain) == nil {
-		return []byte(plain)
+		return []byte(plain), true
 	}
-	return text
+	return text, true
+}
+
+// typeField is the member of a JSON object that names its record's or message's type.
+const typeField = "@type"
+
+// withType names the type of a JSON object. The name comes last, so that an excerpt shows the fields.
+func withType(object []byte, name string) []byte {
+	fields := bytes.TrimSuffix(object, []byte("}"))
+	if len(fields) > len("{") {
+		fields = append(fields, ',')
+	}
+	return fmt.Appendf(fields, "%q:%q}", typeField, name)
 }

@@ -36,16 +36,16 @@ const zeros = "\x00\x00\x00\x00"
 
 func TestFromJSONAndBack(t *testing.T) {
 	for _, c := range []struct{ file, text, wire, back string }{
-		{"order.avsc", `{"id": 3}`, "\x01\x06\x00", `{"id":3,"to":null}`},
-		{"order.avsc", `{"to": {"city": "Ås"}, "id": 3}`, "\x01\x06\x02\x06Ås", `{"id":3,"to":{"city":"Ås"}}`},
-		{"order.avsc", `{"id": 3, "to": {"shop.Address": {"city": "A"}}}`, "\x01\x06\x02\x02A", `{"id":3,"to":{"city":"A"}}`},
+		{"order.avsc", `{"id": 3}`, "\x01\x06\x00", `{"id":3,"to":null,"@type":"shop.Order"}`},
+		{"order.avsc", `{"to": {"city": "Ås"}, "id": 3}`, "\x01\x06\x02\x06Ås", `{"id":3,"to":{"city":"Ås"},"@type":"shop.Order"}`},
+		{"order.avsc", `{"id": 3, "to": {"shop.Address": {"city": "A"}}}`, "\x01\x06\x02\x02A", `{"id":3,"to":{"city":"A"},"@type":"shop.Order"}`},
 		{"key.avsc", `ann`, "\x01\x06ann", `ann`},
 		{"key.avsc", `17`, "\x01\x0417", `17`},
 		{"stock.avsc", `{"d":1,"c":2,"b":3,"a":9007199254740993}`, "\x01", `{"a":9007199254740993,"b":3,"c":2,"d":1}`},
-		{"payment.avsc", `{"sum": 1.25, "at": 1000}`, "\x01\x02\x7d\xd0\x0f", `{"at":"1970-01-01T00:00:01Z","sum":1.25}`},
-		{"shop/order.proto", `{"orderId": 3, "to": {"city": "A"}}`, "\x02\x00\x08\x03\x12\x03\x0a\x01A", `{"order_id":3,"to":{"city":"A"}}`},
-		{"shop/order.proto#shop.Order", `{"at": "1970-01-01T00:00:01Z"}`, "\x02\x00\x1a\x02\x08\x01", `{"order_id":0,"at":"1970-01-01T00:00:01Z"}`},
-		{"shop/order.proto#Stock.Shelf", `{"items": {"b": 1, "a": 2}}`, "\x02\x04\x02\x00", `{"items":{"a":2,"b":1}}`},
+		{"payment.avsc", `{"sum": 1.25, "at": 1000}`, "\x01\x02\x7d\xd0\x0f", `{"at":"1970-01-01T00:00:01Z","sum":1.25,"@type":"Payment"}`},
+		{"shop/order.proto", `{"orderId": 3, "to": {"city": "A"}}`, "\x02\x00\x08\x03\x12\x03\x0a\x01A", `{"order_id":3,"to":{"city":"A"},"@type":"shop.Order"}`},
+		{"shop/order.proto#shop.Order", `{"at": "1970-01-01T00:00:01Z"}`, "\x02\x00\x1a\x02\x08\x01", `{"order_id":0,"at":"1970-01-01T00:00:01Z","@type":"shop.Order"}`},
+		{"shop/order.proto#Stock.Shelf", `{"items": {"b": 1, "a": 2}}`, "\x02\x04\x02\x00", `{"items":{"a":2,"b":1},"@type":"shop.Stock.Shelf"}`},
 	} {
 		r, encoders := serve(t, c.file)
 		data, err := encoders[0].Encode([]byte(c.text))
@@ -140,7 +140,7 @@ func TestRequestsOfClients(t *testing.T) {
 		{"POST /subjects/s0?normalize=false&deleted=false", order, `^200 .*"version":1,"id":1`},
 		{"POST /subjects/s0?deleted=false", strings.Replace(order, "long", "int", 1), `^404 .*40403`},
 		{"POST /subjects/copy?deleted=false", order, `^404 .*40401`},
-		{"POST /subjects/copy/versions?normalize=false", order, `^200 {"id":1}`},
+		{"POST /subjects/copy/versions?normalize=false", order, `^200 {"id":1,"guid":"[-\w]{36}"}`},
 		{"POST /subjects/shop%2Faddress.proto", protobuf("message Address { string city = 1; }"), `^200 .*"id":2`},
 		{"POST /subjects/shop%2Faddress.proto", protobuf("message Address { string city = 2; }"), `^404`},
 		{"POST /subjects/a/versions", `{"schema":"[\"shop.Order\"]","references":[{"name":"shop.Order","subject":"s0","version":1}]}`, `"id":4`},
@@ -164,8 +164,8 @@ func TestRequestsOfClients(t *testing.T) {
 		t.Errorf("the next run has a schema of this one: %s", got)
 	}
 	for data, want := range map[string]string{
-		"\x04\x00\x06\x00": `{"id":3,"to":null}`, "\x05\x00\x0a\x05\x0a\x01a\x10\x02": `{"n":{"a":2}}`, "\x06[1]": "[1]", "\x07\x00": zeros + "\x07\x00",
-		"\x08\x00\x08\x01": `{"a_b":1}`,
+		"\x04\x00\x06\x00": `{"id":3,"to":null,"@type":"shop.Order"}`, "\x05\x00\x0a\x05\x0a\x01a\x10\x02": `{"n":{"a":2},"@type":"shop.B"}`, "\x06[1]": "[1]", "\x07\x00": zeros + "\x07\x00",
+		"\x08\x00\x08\x01": `{"a_b":1,"@type":"F"}`,
 	} {
 		if got := r.Decode([]byte(zeros + data)); string(got) != want {
 			t.Errorf("%q has become %q, want %q", data, got, want)
