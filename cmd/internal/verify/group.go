@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"math/rand/v2"
 	"slices"
 	"time"
@@ -19,7 +20,8 @@ import (
 
 const (
 	groupMembers = 2
-	// sessionTimeout is the least that Kafka allows by default.
+	// sessionTimeout is the least that Kafka allows by default. It is also the rebalance timeout, so that a rebalance
+	// removes a dead member soon even where sessions must be longer.
 	sessionTimeout = 6 * time.Second
 	// A member leaves after one to three times memberLife, and a new one joins.
 	memberLife = 5 * time.Second
@@ -44,7 +46,7 @@ func (r *Run) startGroup() {
 	g := &group{}
 	for range groupMembers {
 		r.workers.Go(func() {
-			r.repeat(retryPause, func() bool {
+			r.repeatUntilDrained(retryPause, func() bool {
 				(&member{r, g, histories.NewMember(r.recorder, r.name("group"))}).live()
 				return true
 			})
@@ -65,7 +67,7 @@ func (r *Run) startGroup() {
 func (r *Run) groupOptions(role string, more ...kgo.Opt) []kgo.Opt {
 	return append(more,
 		kgo.ConsumerGroup(r.name(role)), kgo.ConsumeTopics(r.queue.name), kgo.Balancers(kgo.RoundRobinBalancer()),
-		kgo.SessionTimeout(sessionTimeout), kgo.RebalanceTimeout(sessionTimeout), kgo.HeartbeatInterval(2*retryPause),
+		kgo.SessionTimeout(r.session), kgo.RebalanceTimeout(sessionTimeout), kgo.HeartbeatInterval(2*retryPause),
 		kgo.ConsumeResetOffset(kgo.NoResetOffset().AtStart()), kgo.FetchMaxWait(retryPause), kgo.FetchMaxBytes(fetchBytes))
 }
 
@@ -74,9 +76,9 @@ func (m *member) live() {
 	client, leave := m.connect(m.groupOptions("group", kgo.DisableAutoCommit(), kgo.BlockRebalanceOnPoll(),
 		kgo.OnOffsetsFetched(m.assigned), kgo.OnPartitionsRevoked(m.lost), kgo.OnPartitionsLost(m.lost))...)
 	defer leave()
-	life, cancel := context.WithTimeout(m.load, memberLife+rand.N(2*memberLife))
+	life, cancel := m.lifeOfMember(memberLife + rand.N(2*memberLife))
 	defer cancel()
-	m.repeat(2*m.config.pollInterval(), func() bool {
+	m.repeatUntilDrained(2*m.config.pollInterval(), func() bool {
 		defer client.AllowRebalance()
 		fetches := client.PollFetches(life)
 		return fetches.Err() == nil && m.process(client, fetches) == nil
@@ -139,13 +141,12 @@ func offsetsAfter(fetches kgo.Fetches) (offsets []histories.GroupOffset) {
 // fetchOffsets reads what a group has committed in each partition of the queue.
 func (r *Run) fetchOffsets(group string) error {
 	var completions []func(histories.Answer, error)
-	asked := kmsg.OffsetFetchRequestTopic{Topic: r.queue.name}
 	for _, p := range r.queue.partitions {
 		call := p.call(histories.FetchOffset)
 		call.Group = group
-		completions, asked.Partitions = append(completions, r.Invoke(call)), append(asked.Partitions, p.number)
+		completions = append(completions, r.Invoke(call))
 	}
-	offsets, err := r.askOffsets(r.alive, group, asked)
+	offsets, err := r.askOffsets(r.alive, group, r.wholeQueue())
 	for i, complete := range completions {
 		complete(histories.Answer{Offset: offsets[int32(i)]}, err)
 	}
@@ -170,11 +171,63 @@ func (r *Run) askOffsets(ctx context.Context, group string, asked kmsg.OffsetFet
 	return offsets, err
 }
 
-// tryGroups asks for the offsets of a group that does not exist yet.
+// tryGroups asks for the offsets of a group that does not exist yet, and then chooses the session timeout.
 func (r *Run) tryGroups(ctx context.Context) error {
 	_, err := r.askOffsets(ctx, r.name("group"), kmsg.OffsetFetchRequestTopic{Topic: r.log.name, Partitions: []int32{0}})
-	if errors.Is(err, kerr.GroupIDNotFound) || errors.Is(err, errNoAnswer) {
-		return nil
+	if err != nil && !errors.Is(err, kerr.GroupIDNotFound) && !errors.Is(err, errNoAnswer) {
+		return err
 	}
-	return err
+	return r.chooseSession(ctx)
+}
+
+// chooseSession finds a short session timeout that the cluster accepts. It asks the coordinator, because the
+// limits are broker configs, which the user may not be allowed to read. A join with a made-up member id changes
+// nothing: a coordinator checks the timeout, and then refuses the member.
+func (r *Run) chooseSession(ctx context.Context) error {
+	q := kmsg.NewPtrJoinGroupRequest()
+	q.Group = r.name("group")
+	q.MemberID = "nobody"
+	q.ProtocolType = "consumer"
+	q.RebalanceTimeoutMillis = int32(sessionTimeout.Milliseconds())
+	q.Protocols = []kmsg.JoinGroupRequestProtocol{{
+		Name: "roundrobin", Metadata: kgo.RoundRobinBalancer().JoinGroupMetadata([]string{r.log.name}, nil, -1),
+	}}
+	for _, session := range sessionChoices() {
+		q.SessionTimeoutMillis = int32(session.Milliseconds())
+		response, err := q.RequestWith(ctx, r.client)
+		if err != nil {
+			return err
+		}
+		err = kerr.ErrorForCode(response.ErrorCode)
+		if kerr.IsRetriable(err) {
+			return err
+		}
+		if err == nil { // some brokers take any member id
+			r.leaveClassic(ctx, q.Group, response.MemberID)
+		}
+		if !errors.Is(err, kerr.InvalidSessionTimeout) {
+			r.session = session
+			return nil
+		}
+	}
+	return fmt.Errorf("the cluster accepts no session timeout from 1 s to 30 min: %w", kerr.InvalidSessionTimeout)
+}
+
+// sessionChoices lists session timeouts, the best first. Under a very short one, members of a busy machine expire.
+func sessionChoices() (all []time.Duration) {
+	for session := sessionTimeout; session <= time.Minute; session += time.Second {
+		all = append(all, session)
+	}
+	for session := sessionTimeout - time.Second; session > 0; session -= time.Second {
+		all = append(all, session)
+	}
+	return append(all, 90*time.Second, 2*time.Minute, 5*time.Minute, 10*time.Minute, 30*time.Minute)
+}
+
+func (r *Run) leaveClassic(ctx context.Context, group, member string) {
+	q := kmsg.NewPtrLeaveGroupRequest()
+	q.Group = group
+	q.MemberID = member
+	q.Members = []kmsg.LeaveGroupRequestMember{{MemberID: member}}
+	_, _ = q.RequestWith(ctx, r.client) // otherwise the first rebalance removes the member
 }

@@ -51,14 +51,17 @@ func (r *Run) startTransactions(rate float64) {
 	every := interval(rate / (transactors * transactionRecords))
 	for i, id := range r.transactionalIDs() {
 		r.workers.Go(func() {
-			r.repeat(max(every, retryPause), func() bool {
-				if i < transactors {
+			if i < transactors {
+				r.repeat(max(every, retryPause), func() bool {
 					r.transact(id, every)
-				} else if r.queue != nil {
+					return true
+				})
+			} else if r.runs(Groups) {
+				r.repeatUntilDrained(max(every, retryPause), func() bool {
 					r.transform(id)
-				}
-				return true
-			})
+					return true
+				})
+			}
 		})
 	}
 }
@@ -84,8 +87,12 @@ func (r *Run) transform(id string) {
 	const mostInputs = 500
 	session, err := kgo.NewGroupTransactSession(r.workerOptions(transactional(id, r.groupOptions("pipeline")...)...)...)
 	defer r.own(session.Close, err)()
-	r.repeat(4*r.config.pollInterval(), func() bool {
-		fetches := session.PollRecords(r.load, mostInputs)
+	// This ends the transaction of the worker before, whose staged offsets would hold up the group until its timeout.
+	if _, _, err := session.Client().ProducerID(r.reading); err != nil {
+		return
+	}
+	r.repeatUntilDrained(4*r.config.pollInterval(), func() bool {
+		fetches := session.PollRecords(r.reading, mostInputs)
 		if fetches.Err() != nil || fetches.NumRecords() == 0 {
 			return fetches.Err() == nil
 		}

@@ -48,10 +48,17 @@ type Run struct {
 	// leftOut has the reason for each thing that the cluster does not serve.
 	leftOut []string
 
+	// session is the session timeout of classic members, which the cluster has accepted.
+	session time.Duration
+
 	// load ends when workers must begin nothing new, and alive when all clients must close.
 	load, alive      context.Context
 	stopLoad, cancel context.CancelFunc
 	workers          sync.WaitGroup
+
+	// reading is load for the members of groups. It ends when the groups are drained.
+	reading     context.Context
+	stopReading context.CancelFunc
 }
 
 // Result is the outcome of a run.
@@ -72,6 +79,7 @@ func Start(ctx context.Context, config Config) (*Run, error) {
 	r := &Run{Recording: NewRecording(), config: config, shareMember: newMemberID()}
 	r.alive, r.cancel = context.WithCancel(context.Background())
 	r.load, r.stopLoad = context.WithCancel(r.alive)
+	r.reading, r.stopReading = context.WithCancel(r.alive)
 	if err := r.prepare(ctx); err != nil {
 		if left := r.Close(true); left != nil {
 			err = fmt.Errorf("%w; %w", err, left)
@@ -114,13 +122,14 @@ func (r *Run) startWorkloads() {
 
 func (r *Run) runs(w Workload) bool { return slices.Contains(r.config.Workloads, w) }
 
-// Finish ends the load, makes the final read, and judges the history. The caller has undone all faults.
+// Finish ends the load, drains the groups, makes the final read, and judges the history. The caller has undone all faults.
 // If ctx ends first, the verdict is about what was read until then.
 func (r *Run) Finish(ctx context.Context) *Result {
+	r.stopLoad()
+	undrained := r.drainGroups(ctx)
 	ctx, cancel := context.WithTimeout(ctx, r.config.RecoveryTime)
 	defer cancel()
 	context.AfterFunc(ctx, r.cancel)
-	r.stopLoad()
 	r.awaitWorkers(r.config.RecoveryTime / 2)
 	unread := r.readFinally()
 	r.cancel()
@@ -136,6 +145,9 @@ func (r *Run) Finish(ctx context.Context) *Result {
 		result.Weaken("the final read was interrupted")
 	} else if unread != nil {
 		result.Weaken(fmt.Sprintf("the final read did not end within %v: %v", r.config.RecoveryTime, unread))
+	}
+	for _, reason := range undrained {
+		result.Weaken(reason)
 	}
 	r.judgePromises(result)
 	r.judgeShares(result)

@@ -124,6 +124,9 @@ func (c *trial) start(t *testing.T, bootstrap []string) *Run {
 	config.Bootstrap, config.Options, config.Partitions, config.Rate = bootstrap, []kgo.Opt{kgo.Dialer(c.proxy.dial)}, 1, 400
 	config.Workloads, config.Demands = append([]Workload{Log}, c.workloads...), strings.Fields(c.demands)
 	config.NoIdempotence, config.LeaderAck = c.plain, c.leaderAck
+	if c.want == "weak" { // a group that is stuck gets this long
+		config.RecoveryTime = 5 * time.Second
+	}
 	r, err := Start(t.Context(), config)
 	if err != nil {
 		t.Fatal(err)
