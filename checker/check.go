@@ -41,6 +41,9 @@
 // The checker names anomalies as jepsen.tests.kafka does: duplicate, lost-write, unseen, G1a and so
 // on (see the constants). With each anomaly, it reports the operations that prove it.
 //
+// Each anomaly breaks one of the Promises. The report counts the occasions on which each promise could have
+// been broken, and calls a promise without any Untested.
+//
 // The checker takes the order of events from their indexes, never from clocks. The same history
 // always gives the same report, byte for byte.
 package checker
@@ -64,6 +67,7 @@ func Check(h *histories.History, facts *Facts, options Options) Report {
 		return report
 	}
 	report.Counts = run.counts(len(h.Events))
+	report.Counts.Faults, report.Counts.IdleFaults = countFaults(h)
 	open := options.OpenTransactions || leavesTransactionsOpen(h)
 	report.Partitions = run.judgePartitions(options.Each, open)
 	for _, p := range run.partitions {
@@ -90,6 +94,7 @@ func Check(h *histories.History, facts *Facts, options Options) Report {
 	if run.jepsen != nil {
 		report.Anomalies = inJepsensOrder(report.Anomalies)
 	}
+	report.Promises = run.judgePromises(&report, run.countOccasions(h, &report))
 	report.Verdict, report.Reasons = conclude(&report, options, unjudged)
 	return report
 }
@@ -105,7 +110,9 @@ func (r *run) judgePartitions(each histories.Each, openTransactions bool) []Part
 	each(len(r.partitions), func(i int) {
 		p := r.partitions[i]
 		p.findings, p.openTransactions = newFindings(), openTransactions
+		p.occasions = make(occasions)
 		p.judge()
+		p.countOccasions()
 		reports[i] = p.report
 		if r.jepsen == nil && !p.grouped && !p.transactional { // no later check needs this memory
 			p.contents, p.gaps, p.sends, p.compaction = contents{}, gaps{}, nil, nil
@@ -129,6 +136,13 @@ func conclude(r *Report, options Options, unjudged []string) (Verdict, []string)
 		}
 	}
 	weak := append(unjudged, options.Thresholds.shortfalls(r, options.Run)...)
+	tested := slices.ContainsFunc(r.Promises, func(p PromiseReport) bool { return p.Occasions > 0 })
+	if options.Thresholds.Tested && !tested && len(weak) == 0 {
+		weak = append(weak, "no promise had an occasion to break")
+	}
+	if len(unknown)+len(weak) > 0 {
+		r.doubtPromises()
+	}
 	switch {
 	case len(r.Anomalies) > 0:
 		return Fail, nil

@@ -234,7 +234,9 @@ func (a *account) writeResults() {
 // writeNotes lists the faults and the changes of leader. If there are too many, it lists the last
 // ones before the first anomaly was seen.
 func (a *account) writeNotes() {
-	notes := slices.DeleteFunc(a.history.Notes(), func(e histories.Event) bool { return e.Op == histories.Jepsen })
+	notes := slices.DeleteFunc(a.history.Notes(), func(e histories.Event) bool {
+		return e.Op == histories.Jepsen || e.Op == histories.Occasion
+	})
 	if len(notes) == 0 {
 		return
 	}

@@ -55,6 +55,8 @@ func (p finalCheck) checkFinalRead() {
 			p.reportPassed(i, p.passedBy[i])
 		case offset >= f.first && offset < f.next:
 			p.reportMissing(offset, slot, &f)
+		case offset >= f.next && f.end != nil && p.isHeldBack(offset, f.end):
+			p.report.HeldBack++
 		case offset >= f.next && f.end != nil && p.dueSince(slot) < f.end.Invoked:
 			p.reportMissing(offset, slot, &f)
 		case offset < f.first && p.log == nil && !f.any[i]:

@@ -55,6 +55,11 @@ type Thresholds struct {
 	// AllowUnjudged: a run may pass although records were trimmed before a client read them, or
 	// before a member of a group processed them.
 	AllowUnjudged bool
+	// Delivered: a drained share group must have got each record. Lost answers excuse a record that the group has
+	// dropped only if members saw at least half of its deliveries.
+	Delivered bool
+	// Tested: at least one promise must have had an occasion to break.
+	Tested bool
 }
 
 // Standard are the thresholds for the simulator's standard plan: 3 nodes, 4 partitions, 5 clients,
@@ -68,8 +73,10 @@ func Standard() Thresholds {
 }
 
 // Recorded are the thresholds for a history from any source: at least one acknowledged operation,
-// and every acknowledged value read.
-func Recorded() Thresholds { return Thresholds{Acknowledged: 1, Read: true} }
+// every acknowledged value read and delivered, and a promise tested.
+func Recorded() Thresholds {
+	return Thresholds{Acknowledged: 1, Read: true, Delivered: true, Tested: true}
+}
 
 // Options say how to judge a history.
 type Options struct {
@@ -115,6 +122,9 @@ func (t *Thresholds) shortfalls(r *Report, run *Run) []string {
 		if t.Read && p.FinalRead && p.late > 0 {
 			reasons = append(reasons, fmt.Sprintf("%v: nobody read %d values that were acknowledged after the final read", key, p.late))
 		}
+		if p.HeldBack > 0 {
+			reasons = append(reasons, fmt.Sprintf("%v: a stuck stable offset holds back %d records", key, p.HeldBack))
+		}
 		if !t.AllowUnjudged && p.Unjudged > 0 {
 			reasons = append(reasons, fmt.Sprintf("%v: %d acknowledged values were trimmed before anyone read them", key, p.Unjudged))
 		}
@@ -123,6 +133,15 @@ func (t *Thresholds) shortfalls(r *Report, run *Run) []string {
 		if !t.AllowUnjudged && g.Unjudged > 0 {
 			reasons = append(reasons, fmt.Sprintf("group %q in %v: %d records that nobody was done with may have been deleted", g.Group, Key{g.Topic, g.Partition}, g.Unjudged))
 		}
+	}
+	switch shares := r.ShareTotals(); {
+	case !t.Delivered:
+	case shares.Undelivered > 0:
+		const text = "a share group never got %d records, which lost answers, a reset or a deletion may explain"
+		reasons = append(reasons, fmt.Sprintf(text, shares.Undelivered))
+	case shares.Suspect > 0:
+		const text = "a share group dropped %d unfinished records, unless most of their deliveries were in lost answers"
+		reasons = append(reasons, fmt.Sprintf(text, shares.Suspect))
 	}
 	return reasons
 }

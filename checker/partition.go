@@ -33,6 +33,10 @@ type partition struct {
 	// come from a simulation.
 	log    *Log
 	report PartitionReport
+	// occasions has those that the partition alone shows.
+	occasions occasions
+	// stuckAt is the stable offset of a Stuck anomaly, or nil.
+	stuckAt *api.Offset
 
 	// The operations on this partition, each list in order of invocation.
 	sends   []send

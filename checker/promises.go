@@ -76,3 +76,100 @@ func PromiseOf(a *Anomaly) Promise {
 	}
 	return promises[0]
 }
+
+// State says what became of a promise.
+type State string
+
+// States of a promise.
+const (
+	// Kept: the promise had occasions, and no anomaly.
+	Kept State = "kept"
+	// Untested: the history has no occasion on which the promise could have been broken.
+	Untested State = "untested"
+	// Unproven: the promise had occasions and no anomaly, but a part of the history could not be judged.
+	Unproven State = "unproven"
+	// NotPromised: the history allows anomalies of the promise, in some topics or in all.
+	NotPromised State = "not promised"
+	// Broken: the promise has an anomaly that is not allowed.
+	Broken State = "broken"
+)
+
+// Standing is the result of a promise.
+type Standing struct {
+	State State `json:"state"`
+	// Occasions counts the times at which the promise could have been broken. Tallies has them by kind.
+	Occasions int     `json:"occasions"`
+	Tallies   []Tally `json:"tallies,omitempty"`
+	// Broken counts the anomalies that fail the history, and Allowed those in Report.Allowed.
+	Broken  int `json:"broken"`
+	Allowed int `json:"allowed"`
+}
+
+// PromiseReport is a promise with its result.
+type PromiseReport struct {
+	Promise
+	Standing
+}
+
+// judgePromises follows the sorting of the anomalies. It leaves no promise Unproven.
+func (r *run) judgePromises(report *Report, all occasions) (judged []PromiseReport) {
+	for _, p := range promises {
+		s := Standing{Tallies: all[p.Name], Broken: p.count(report.Anomalies), Allowed: p.count(report.Allowed)}
+		if s.Tallies == nil && s.Broken > 0 {
+			s.Tallies = []Tally{{"violations", s.Broken}}
+		}
+		for _, t := range s.Tallies {
+			s.Occasions += t.Count
+		}
+		switch {
+		case s.Broken > 0:
+			s.State = Broken
+		case r.waives(p):
+			s.State = NotPromised
+		case s.Occasions == 0:
+			s.State = Untested
+		default:
+			s.State = Kept
+		}
+		judged = append(judged, PromiseReport{p, s})
+	}
+	return judged
+}
+
+func (p *Promise) count(anomalies []Anomaly) (n int) {
+	for i := range anomalies {
+		if PromiseOf(&anomalies[i]).Name == p.Name {
+			n += 1 + anomalies[i].More
+		}
+	}
+	return n
+}
+
+// waives reports whether the history allows an anomaly of a promise in one of its topics. StaleRead does not
+// count, because no cluster with Kafka's protocol rules it out.
+func (r *run) waives(p Promise) bool {
+	for _, name := range p.Anomalies {
+		allows := func(of *partition) bool { return r.allowed.has(name, of.key.Topic) }
+		if name != StaleRead && slices.ContainsFunc(r.partitions, allows) {
+			return true
+		}
+	}
+	return false
+}
+
+// Weaken adds a reason for which a part of the history could not be judged, so that no promise counts as kept.
+func (r *Report) Weaken(reason string) {
+	r.Reasons = append(r.Reasons, reason)
+	if r.Verdict == Pass {
+		r.Verdict = Weak
+	}
+	r.doubtPromises()
+}
+
+func (r *Report) doubtPromises() {
+	for i := range r.Promises {
+		if r.Promises[i].State == Kept {
+			r.Promises[i].State = Unproven
+		}
+	}
+}

@@ -205,6 +205,10 @@ type Counts struct {
 	// Transactions counts all transactions, and Committed those that are known to have committed.
 	Transactions int `json:"transactions,omitempty"`
 	Committed    int `json:"committed,omitempty"`
+	// Faults counts the faults during which an operation was under way, after the first write had begun and apart
+	// from the final read. IdleFaults counts the other faults, which have tested nothing.
+	Faults     int `json:"faults,omitempty"`
+	IdleFaults int `json:"idle_faults,omitempty"`
 }
 
 // Judgement is the result of one linearizability check of a partition. There are two such checks:
@@ -246,6 +250,9 @@ type PartitionReport struct {
 	Unjudged int `json:"unjudged"`
 	// Unread is the number of acknowledged values that no client read.
 	Unread int `json:"unread"`
+	// HeldBack is the number of committed values that the final read could not get, because the stable offset is
+	// Stuck below them. They are not known to be lost.
+	HeldBack int `json:"held_back,omitempty"`
 	// The field late counts the acknowledged values that no client read, because they came into the
 	// log after the final read.
 	late int
@@ -338,6 +345,8 @@ type Report struct {
 	// Allowed has what Jepsen would name in one of its histories, but Kafka allows, and what a
 	// histories.Allowed note covers. It does not change the verdict.
 	Allowed []Anomaly `json:"allowed,omitempty"`
+	// Promises has the result of each of the Promises, unless the history is malformed.
+	Promises []PromiseReport `json:"promises,omitempty"`
 }
 
 // mostOfAName is how many anomalies of the same name a report lists for each partition. The report

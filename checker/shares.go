@@ -130,6 +130,7 @@ func (p *partition) judgeShares() {
 		}
 		for _, offset := range slices.Sorted(maps.Keys(s.fates)) {
 			s.checkDeliveries(offset)
+			s.countOccasions(s.fates[offset])
 		}
 		s.checkSettled()
 		p.shareReports = append(p.shareReports, s.report)
@@ -213,8 +214,9 @@ func (s *share) checkSettled() {
 	if s.drained == nil {
 		return
 	}
-	p, kept := s.of, s.of.undeleted().from(s.drained.Index)
-	if p.compaction != nil || p.deleted || len(s.resets) > 0 {
+	p := s.of
+	kept := max(p.undeleted().from(s.drained.Index), s.startAfterResets())
+	if p.compaction != nil || p.deleted {
 		kept = noMost
 	}
 	for i := range p.slotsBelow(s.drained.Note.Offset) {
@@ -244,6 +246,30 @@ func (s *share) checkSettled() {
 			})
 		}
 	}
+}
+
+// startAfterResets returns an offset from which no reset has skipped a record, or noMost. A reset may leave the
+// start to the next fetch, so only a record that the group has got and settled since then shows where it began.
+// A delivery alone shows nothing, because it may come from a former leader.
+func (s *share) startAfterResets() api.Offset {
+	if len(s.resets) == 0 {
+		return 0
+	}
+	ended := histories.Index(0)
+	for _, o := range s.resets {
+		ended = max(ended, o.Deadline())
+	}
+	for _, offset := range slices.Sorted(maps.Keys(s.fates)) {
+		f := s.fates[offset]
+		got := slices.ContainsFunc(f.deliveries, func(d delivery) bool { return d.Invoked > ended })
+		settled := slices.ContainsFunc(f.acks, func(a ack) bool {
+			return a.settles() && a.Outcome == histories.Ok && a.Invoked > ended && a.Completed < s.drained.Index
+		})
+		if got && settled {
+			return offset
+		}
+	}
+	return noMost
 }
 
 // add reports a wrong delivery.

@@ -154,6 +154,17 @@ func (p stableCheck) checkStuck(reads []*histories.Operation) {
 		a.Message += fmt.Sprintf("; the record there is of transaction %d", a.Txn)
 	}
 	p.add(a)
+	p.stuckAt = &stable
+}
+
+// isHeldBack reports whether a stuck stable offset explains why the final read ended before an offset. The high
+// watermark must not show that the log itself ends before the offset.
+func (p *partition) isHeldBack(offset api.Offset, end *histories.Operation) bool {
+	if p.stuckAt == nil || offset < *p.stuckAt || !p.stopsAtStable(end) {
+		return false
+	}
+	tellsWatermark := end.Call.Op == histories.Fetch && end.Call.Isolation == api.Isolation_READ_COMMITTED
+	return !tellsWatermark || end.Answer.HighWatermark == histories.NoOffset || offset < end.Answer.HighWatermark
 }
 
 // mayBeHeldBack reports whether an open transaction may rightly have kept an operation of the final

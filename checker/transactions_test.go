@@ -53,7 +53,6 @@ func TestTransactionAnomalies(t *testing.T) {
 		{"does not rewind", checker.Unprocessed},
 		{"answers before the markers", checker.StaleRead},
 		{"loses a marker", checker.Stuck},
-		{"loses a marker", checker.Unseen},
 	} {
 		const runs = 12
 		found := 0

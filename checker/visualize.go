@@ -169,6 +169,8 @@ func (v *view) annotations(h *histories.History, list []porcupine.Operation) []p
 			a.Tag, a.BackgroundColor = "leaders", "#cfe8cf"
 		case n.Op == histories.Retention || n.Op == histories.Compaction || n.Op == histories.OpenTransactions || n.Op == histories.Allowed:
 			continue
+		case n.Op == histories.Occasion:
+			continue
 		case n.Group != "":
 			if (Key{n.Topic, n.Partition}) != v.p.key {
 				continue

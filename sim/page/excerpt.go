@@ -62,7 +62,7 @@ func excerpt(h *histories.History, lines []story.Line, first, last int) (part *h
 	keep := make([]bool, len(h.Events))
 	for i := range h.Events {
 		e := &h.Events[i]
-		keep[i] = first <= i && i <= last || e.Note != nil && e.Op != histories.Processed
+		keep[i] = first <= i && i <= last || e.Note != nil && e.Op != histories.Processed && e.Op != histories.Occasion
 	}
 	for _, l := range lines {
 		if l.Event >= 0 {
