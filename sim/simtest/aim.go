@@ -133,6 +133,7 @@ func (j *injector) takeAim(in *instance, fits func(aim) bool) (f Fault, found bo
 func (in *instance) sends(m moment) (hold bool) {
 	if m == beforeProduce {
 		in.beginWork()
+		in.expectWrite()
 	}
 	return in.delays&m != 0 || in.reached(m) != 0
 }

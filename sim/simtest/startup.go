@@ -1,6 +1,7 @@
 package simtest
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/reprise-mq/reprise/broker/api"
@@ -46,7 +47,73 @@ func (j *injector) isAtWork() bool {
 	if j.rebalancing || slices.ContainsFunc(running, isStarting) || slices.ContainsFunc(j.members, lacksPlace) {
 		return false
 	}
-	return j.feedsHaveReaders()
+	return j.feedsHaveReaders() && !j.awaitsRules()
+}
+
+// awaitsRules reports whether the program has yet to touch a topic that the rules look at. Its other traffic is no
+// sign of work: Kafka Connect writes its status and reads its offsets long before it copies the first row.
+func (j *injector) awaitsRules() bool {
+	r := j.run
+	isTopic := func(name string) bool {
+		return !slices.ContainsFunc(r.tables, func(t *table) bool { return t.name == name })
+	}
+	return !r.ruledWork && slices.ContainsFunc(r.judge.rules, func(rule appjudge.Rule) bool {
+		return slices.ContainsFunc(rule.Inputs, isTopic) || slices.ContainsFunc(rule.Outputs, isTopic)
+	})
+}
+
+// beginRuledWork notes that the program has touched a topic that the rules look at.
+func (r *run) beginRuledWork() {
+	if r.ruledWork {
+		return
+	}
+	r.ruledWork = true
+	r.faults.startingAt = r.worldTime()
+	r.faults.watchStartup()
+}
+
+// noteWrite is called for each produce that reaches a node.
+func (in *instance) noteWrite(topic string) {
+	r := in.run
+	if in.account.Harness || in.process.helper {
+		r.supplied[topic] = true
+	} else if r.isNamed(topic) {
+		r.beginRuledWork()
+	}
+}
+
+// noteDelivery is called for each answer to a fetch that has records.
+func (in *instance) noteDelivery(topic string) {
+	r := in.run
+	isInput := func(rule appjudge.Rule) bool {
+		// A rule without inputs is about all that the test gives to the program.
+		return slices.Contains(rule.Inputs, topic) || len(rule.Inputs) == 0 && r.supplied[topic]
+	}
+	if !in.process.helper && slices.ContainsFunc(r.judge.rules, isInput) {
+		r.beginRuledWork()
+	}
+}
+
+// expectWrite is called as a produce is about to leave, when its topic is not known yet. If the cluster has only
+// topics that rules name, it must be one of those, and a fault can hit even the first produce.
+func (in *instance) expectWrite() {
+	r := in.run
+	if r.ruledWork || in.account.Harness || in.process.helper {
+		return
+	}
+	for _, t := range r.Oracle.Meta().Topics() {
+		if t.Name != api.GroupsTopic && !r.isNamed(t.Name) {
+			return
+		}
+	}
+	r.beginRuledWork()
+}
+
+// isNamed reports whether a rule names a topic.
+func (r *run) isNamed(topic string) bool {
+	return slices.ContainsFunc(r.judge.rules, func(rule appjudge.Rule) bool {
+		return slices.Contains(rule.Inputs, topic) || slices.Contains(rule.Outputs, topic)
+	})
 }
 
 func (j *injector) feedsHaveReaders() bool {
@@ -74,8 +141,20 @@ func (j *injector) startupLimit() env.Time {
 		return env.Time(maxTime) // Command.StartTime is the limit
 	case !works && (r.config.RealTime || len(j.feeds) > 0 || j.settling):
 		return slowStart
+	case works && j.awaitsRules():
+		return r.warmUpLimit()
 	}
 	return r.config.timing().startup
+}
+
+// warmUpLimit is how long faults wait for a program that is busy only with topics of its own.
+func (r *run) warmUpLimit() (limit env.Time) {
+	for _, x := range r.executables {
+		if x.supervised {
+			limit = max(limit, env.Time(x.StartTime), r.config.timing().startup)
+		}
+	}
+	return cmp.Or(limit, slowStart)
 }
 
 func (in *instance) reads(p partition) bool {

@@ -27,6 +27,10 @@ type traffic struct {
 	shares      []share
 	// startedEarliest has the share groups whose start the run has set.
 	startedEarliest map[string]bool
+	// supplied has the topics to which the body or a helper has produced.
+	supplied map[string]bool
+	// ruledWork: the program has written to a topic of a rule, received an input, or fetched from a feed's topic.
+	ruledWork bool
 }
 
 type partition = testbed.TopicPartition
@@ -63,6 +67,7 @@ func newTraffic() traffic {
 	return traffic{
 		committed: map[groupPartition]int64{}, asked: map[testbed.RequestKey]question{}, startedEarliest: map[string]bool{},
 		senders: map[env.Endpoint]*instance{}, joiners: map[memberName]*instance{}, transactors: map[string]*instance{},
+		supplied: map[string]bool{},
 	}
 }
 
@@ -112,6 +117,7 @@ func (in *instance) requested(from env.Endpoint, q *api.Request) {
 	switch q := q.Body.(type) {
 	case *api.Request_Produce:
 		r.noteProduced(len(q.Produce.Batch))
+		in.noteWrite(r.partitionOf(q.Produce.Topic, q.Produce.Partition).Topic)
 		if r.busyAt = r.worldTime(); q.Produce.Acks != api.Acks_NONE && !in.account.NoAcks {
 			r.asked[key] = question{answer: afterProduce}
 		}
@@ -146,6 +152,8 @@ func (in *instance) fetches(p partition, from int64) {
 		in.run.faults.startingAt, in.process.inputs[p.Topic] = in.run.worldTime(), true
 	}
 	in.positions[p] = api.Offset(from)
+	// A feed waits for its readers, so no delivery can come first.
+	in.run.ruledWork = in.run.ruledWork || !in.process.helper && in.run.faults.isFed(p.Topic)
 	in.beginWork()
 }
 
@@ -176,6 +184,7 @@ func (in *instance) answered(to env.Endpoint, a *api.Response) {
 		acquired := a.GetFetch().Acquisition
 		in.holds = in.holds || acquired != nil
 		r.busyAt, in.deliveredAt[q.from[acquired.GetSource()]] = r.worldTime(), r.worldTime()
+		in.noteDelivery(q.from[acquired.GetSource()].Topic)
 		in.reached(afterDelivery)
 	case q.answer&(afterProduce|afterCommit) != 0:
 		if in.wroteAt = r.worldTime(); in.reached(q.answer)&lostAnswers != 0 {

@@ -60,6 +60,8 @@ func (r *run) awaited() string {
 		return "the timeouts of a dead process"
 	case j.rebalancing:
 		return "a rebalance to end"
+	case j.workAt == 0 && len(j.feeds) == 0 && j.awaitsRules():
+		return "the first record in a topic of the rules"
 	case j.workAt == 0:
 		return "a reader of each input partition"
 	case r.since(r.busyAt) < r.config.timing().quiet:
