@@ -146,6 +146,13 @@ func (p *partition) noteRecord(r histories.Record, by *histories.Operation, how 
 		})
 		return
 	}
+	if r.Changed != 0 { // the payload is whole, so the other checks can still follow the record
+		p.add(Anomaly{
+			Name: Corrupted, Offset: r.Offset, Value: r.Value, Witness: witness(by),
+			Message: fmt.Sprintf("%s was given value %d at offset %d with a change in its %v",
+				describe(by), r.Value, r.Offset, r.Changed),
+		})
+	}
 	if r.Offset < 0 || r.Offset > mostOffset {
 		p.broken = true
 		p.add(Anomaly{

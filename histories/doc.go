@@ -43,8 +43,9 @@
 //	{"index":1,"time":2500,"process":3,"kind":"info","op":"produce","error":"LEADERSHIP_LOST"}
 //
 // Fetch: a record is [offset,value], or [offset,value,"corrupt"] if its payload failed its
-// checksum. "continue" says that the fetch begins right after the last record that this process
-// received, and the checker verifies that. Without "continue", the workload chose the offset.
+// checksum. In the place of "corrupt", "key", "headers", "timestamp" or "value" names another part that
+// is not as it was sent. "continue" says that the fetch begins right after the last record that this
+// process received, and the checker verifies that. Without "continue", the workload chose the offset.
 //
 // "final" marks the full read at the end of a run. It covers every partition from its log start to
 // its end. The end is what a final list_offsets returned, or where a final fetch returned no

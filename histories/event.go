@@ -268,9 +268,27 @@ type Record struct {
 	Value  Value
 	// Corrupt: the payload failed its checksum, so Value may be wrong.
 	Corrupt bool
+	// Changed names a part that is not as it was sent, although the payload is whole. It is 0 if there is none.
+	Changed Part
 	// Deliveries is the broker's count in the answer to an Acquire, from 1 on.
 	Deliveries int16
 }
+
+// Part is a field of a record.
+type Part uint8
+
+// Parts of a record. A changed ValuePart is null instead of empty, or the other way round.
+const (
+	KeyPart Part = iota + 1
+	HeadersPart
+	TimestampPart
+	ValuePart
+)
+
+var partNames = [...]string{KeyPart: "key", HeadersPart: "headers", TimestampPart: "timestamp", ValuePart: "value"}
+
+// String returns the part's name as it is written in a history.
+func (p Part) String() string { return name(partNames[:], int(p)) }
 
 // Note is an event that no client saw, such as a fault.
 type Note struct {

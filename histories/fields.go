@@ -384,6 +384,8 @@ func putRecords(b []byte, e *Event) []byte {
 		b = strconv.AppendInt(append(b, ','), int64(r.Value), 10)
 		if r.Corrupt {
 			b = append(b, `,"corrupt"`...)
+		} else if r.Changed != 0 {
+			b = strconv.AppendQuote(append(b, ','), r.Changed.String())
 		}
 		b = append(b, ']')
 	}
@@ -404,7 +406,7 @@ func getRecords(raw []byte, e *Event) error {
 	}
 	e.Answer.Records = make([]Record, 0, len(list))
 	for _, parts := range list {
-		if len(parts) != 2 && (len(parts) != 3 || string(parts[2]) != `"corrupt"`) {
+		if len(parts) != 2 && len(parts) != 3 {
 			return bad()
 		}
 		offset, err := strconv.ParseInt(string(parts[0]), 10, 64)
@@ -412,9 +414,25 @@ func getRecords(raw []byte, e *Event) error {
 		if errors.Join(err, err2) != nil {
 			return bad()
 		}
-		e.Answer.Records = append(e.Answer.Records, Record{Offset: api.Offset(offset), Value: Value(value), Corrupt: len(parts) == 3})
+		record := Record{Offset: api.Offset(offset), Value: Value(value)}
+		if len(parts) == 3 && !record.mark(string(parts[2])) {
+			return bad()
+		}
+		e.Answer.Records = append(e.Answer.Records, record)
 	}
 	return nil
+}
+
+// mark takes the quoted word that says what is wrong with a record, and reports whether it knows the word.
+func (r *Record) mark(quoted string) bool {
+	for part := KeyPart; part <= ValuePart; part++ {
+		if quoted == strconv.Quote(part.String()) {
+			r.Changed = part
+			return true
+		}
+	}
+	r.Corrupt = quoted == `"corrupt"`
+	return r.Corrupt
 }
 
 func putOffsets(b []byte, e *Event) []byte {

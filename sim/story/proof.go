@@ -45,6 +45,9 @@ func readTestimony(c *histories.Call, e *histories.Event, a *checker.Anomaly, na
 	case checker.PollSkip, checker.NonmonotonicPoll, checker.IntPollSkip, checker.IntNonmonotonicPoll:
 		return text
 	case checker.Corrupted:
+		if there >= 0 && records[there].Changed != 0 {
+			return fmt.Sprintf("%s: the record at offset %d has a change in its %v", text, a.Offset, records[there].Changed)
+		}
 		return fmt.Sprintf("%s: the record at offset %d fails its checksum", text, a.Offset)
 	case checker.LostWrite, checker.TornTransaction, checker.Unseen, checker.InconsistentOffsets:
 		if there >= 0 && c.Topic == a.Topic && c.Partition == a.Partition {

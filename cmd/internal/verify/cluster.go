@@ -35,6 +35,7 @@ type cluster struct {
 	topics              []*topic
 	groups, transactors []string
 	settings            map[string]string
+	written             written
 
 	// whole: at the last look, each partition had a leader and all replicas in sync, and no broker was missing.
 	whole   atomic.Bool
@@ -51,6 +52,10 @@ type topic struct {
 	isolation  api.Isolation
 	// leaderAck and plain: its producers have acks=1; they are not idempotent.
 	leaderAck, plain bool
+	written          *written
+	stamps           stamps
+	// skewed: the timestamps of its records may be up to maxSkew from the present.
+	skewed bool
 }
 
 type partition struct {
@@ -125,7 +130,7 @@ func (c *cluster) IsWhole() bool {
 func (c *cluster) name(role string) string { return c.prefix + "-" + role }
 
 func (c *cluster) addTopic(role string, partitions int) *topic {
-	t := &topic{name: c.name(role), isolation: api.Isolation_READ_UNCOMMITTED}
+	t := &topic{name: c.name(role), isolation: api.Isolation_READ_UNCOMMITTED, written: &c.written}
 	t.id.Store(new([16]byte))
 	for number := range int32(partitions) {
 		t.partitions = append(t.partitions, &partition{topic: t, number: number})

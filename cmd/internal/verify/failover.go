@@ -2,9 +2,9 @@ package verify
 
 import (
 	"cmp"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/reprise-mq/reprise/broker/api"
@@ -28,9 +28,7 @@ func (r *Run) probeFailovers(p *partition) {
 // produceAt sends a new record to one broker, without retries.
 func (r *Run) produceAt(p *partition, broker int32) (err error) {
 	call, answer := p.call(histories.Produce), histories.Answer{LogStart: histories.NoOffset}
-	call.Values = []histories.Value{r.newValue()}
-	record := batch.Record{Timestamp: api.Milliseconds(time.Now().UnixMilli()), Value: histories.Payload(call.Values[0], r.config.RecordBytes)}
-	data, err := batch.Encode([]batch.Record{record}, batch.NoProducer, batch.Plain{})
+	data, err := encodeBatch([]*kgo.Record{r.newRecord(p, &call)}, batch.NoProducer)
 	if err != nil {
 		return err
 	}

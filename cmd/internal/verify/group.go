@@ -121,7 +121,7 @@ func (m *member) process(client *kgo.Client, fetches kgo.Fetches) error {
 	m.locked(func(now histories.Time) {
 		fetches.EachPartition(func(p kgo.FetchTopicPartition) {
 			if len(p.Records) > 0 {
-				m.history.Handed(now, p.Topic, api.Partition(p.Partition), recordsOf(p.Records))
+				m.history.Handed(now, p.Topic, api.Partition(p.Partition), m.queue.recordsOf(p.Records))
 			}
 		})
 	})

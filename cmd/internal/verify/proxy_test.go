@@ -12,10 +12,12 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/batch"
+	"github.com/reprise-mq/reprise/histories"
 )
 
 // message is a request or a response.
@@ -111,17 +113,35 @@ func onFetch(change func(*fetched)) edit {
 // victim is the offset of the record that onVictim changes.
 const victim = 3
 
+// eachRecord returns the whole batches of a fetch as one plain batch for each record.
+func eachRecord(data []byte, change func(*kgo.Record)) (all [][]byte) {
+	got, _ := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{}, &fetched{RecordBatches: data}, decompressor, nil)
+	must(got.Err)
+	for _, r := range got.Records {
+		change(r)
+		one, err := encodeBatch([]*kgo.Record{r}, batch.NoProducer)
+		must(err)
+		batch.SetBaseOffset(one, api.Offset(r.Offset))
+		if hasAppendTime(r) {
+			batch.SetAppendTime(one, api.Milliseconds(r.Timestamp.UnixMilli()))
+		}
+		all = append(all, one)
+	}
+	return all
+}
+
+// onRecord changes each fetched record.
+func onRecord(change func(*kgo.Record)) edit {
+	return onFetch(func(p *fetched) {
+		p.RecordBatches = slices.Concat(eachRecord(p.RecordBatches, change)...)
+	})
+}
+
 // onVictim gives each fetched record a batch of its own, and replaces the victim's and the next one.
 // Readers get the victim only together with that one.
 func onVictim(replace func(first, second []byte) [][]byte) edit {
 	return onFetch(func(p *fetched) {
-		var all [][]byte
-		for rest := p.RecordBatches; len(rest) > 0; {
-			first, more, err := batch.Next(rest)
-			must(err)
-			must(batch.Visit(first, batch.NewCodecs(), func(offset api.Offset, r batch.Record) { all = append(all, batchAt(offset, r.Value)) }))
-			rest = more
-		}
+		all := eachRecord(p.RecordBatches, func(*kgo.Record) {})
 		switch i := slices.IndexFunc(all, func(b []byte) bool { return batch.End(b) == victim+1 }); {
 		case i < 0:
 		case i+1 == len(all):
@@ -136,28 +156,31 @@ func onVictim(replace func(first, second []byte) [][]byte) edit {
 func batchAt(offset api.Offset, value []byte) []byte {
 	data, err := batch.Encode([]batch.Record{{Value: value}}, batch.NoProducer, batch.Plain{})
 	must(err)
+	return movedTo(offset, data)
+}
+
+func movedTo(offset api.Offset, data []byte) []byte {
 	batch.SetBaseOffset(data, offset)
 	return data
 }
 
-// flipped changes the last byte of a batch's last value, and leaves the CRC as it is.
+// flipped changes a byte of a batch's last record, and leaves the CRC as it is.
 func flipped(data []byte) []byte {
 	data[len(data)-2] ^= 1
 	return data
 }
-
-// valueOf returns the last value of a batch. Only the number of its headers follows it.
-func valueOf(data []byte) []byte { return data[len(data)-1-Defaults().RecordBytes : len(data)-1] }
 
 var (
 	drop    = onVictim(func(_, b []byte) [][]byte { return [][]byte{b} })
 	repeat  = onVictim(func(a, b []byte) [][]byte { return [][]byte{a, a, b} })
 	reverse = onVictim(func(a, b []byte) [][]byte { return [][]byte{b, a} })
 	swap    = onVictim(func(a, b []byte) [][]byte {
-		return [][]byte{batchAt(victim, valueOf(b)), batchAt(victim+1, valueOf(a))}
+		return [][]byte{movedTo(victim, b), movedTo(victim+1, a)}
 	})
 	damage  = onVictim(func(a, b []byte) [][]byte { return [][]byte{flipped(a), b} })
-	rewrite = onVictim(func(a, b []byte) [][]byte { return [][]byte{batchAt(victim, valueOf(flipped(a))), b} })
+	rewrite = onVictim(func(_, b []byte) [][]byte {
+		return [][]byte{batchAt(victim, flipped(histories.Payload(1, Defaults().RecordBytes))), b}
+	})
 
 	garble         = onFetch(func(p *fetched) { p.RecordBatches = flipped(batchAt(0, []byte("noise"))) })
 	oldWatermark   = onFetch(func(p *fetched) { p.HighWatermark = max(p.HighWatermark-1, 0) })

@@ -150,7 +150,7 @@ func (p *partition) decode(got kmsg.FetchResponseTopicPartition, next *api.Offse
 		}
 		got.RecordBatches, rest = first, more
 		decoded, end := kgo.ProcessFetchPartition(options, &got, decompressor, nil)
-		answer.Records, *next = append(answer.Records, recordsOf(aborted.filter(decoded.Records))...), max(*next, api.Offset(end))
+		answer.Records, *next = append(answer.Records, p.recordsOf(aborted.filter(decoded.Records))...), max(*next, api.Offset(end))
 		if decoded.Err != nil {
 			answer.Records = append(answer.Records, histories.ParsePayload(*next, nil))
 			*next++
@@ -193,14 +193,6 @@ func (a aborts) filter(records []*kgo.Record) (visible []*kgo.Record) {
 		}
 	}
 	return visible
-}
-
-func recordsOf(fetched []*kgo.Record) []histories.Record {
-	records := make([]histories.Record, len(fetched))
-	for i, record := range fetched {
-		records[i] = histories.ParsePayload(api.Offset(record.Offset), record.Value)
-	}
-	return records
 }
 
 func (r *Run) readEnd(p *partition, broker int32) error {

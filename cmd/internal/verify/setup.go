@@ -176,6 +176,10 @@ func (r *Run) awaitLeaders(ctx context.Context) error {
 		}
 		return err
 	})
+	for _, t := range r.topics {
+		t.stamps = map[string]stamps{"CreateTime": createTime, "LogAppendTime": appendTime}[r.settings["message.timestamp.type"]]
+		t.skewed = true
+	}
 	return nil
 }
 

@@ -97,7 +97,7 @@ func (r *Run) transform(id string) {
 			return fetches.Err() == nil
 		}
 		var inputs []histories.Value
-		for _, record := range recordsOf(fetches.Records()) {
+		for _, record := range r.queue.recordsOf(fetches.Records()) {
 			inputs = append(inputs, record.Value)
 		}
 		txn := r.newTxn()

@@ -37,6 +37,7 @@ type Run struct {
 	*Recording
 	*cluster
 	config Config
+	codecs codecs
 	// The topics queue, ledger and jobs are nil if no workload needs them.
 	log, queue, ledger, jobs *topic
 	// shareGroup is "" until the group has configs. shareMember subscribes it to its topics.
@@ -135,7 +136,7 @@ func (r *Run) Finish(ctx context.Context) *Result {
 	r.cancel()
 	r.workers.Wait()
 
-	result := &Result{LeftOut: r.leftOut, Promises: r.promises()}
+	result := &Result{LeftOut: append(r.leftOut, r.codecs.leftOut()...), Promises: r.promises()}
 	r.allowUnpromised(result.Promises)
 	result.History = r.End()
 	result.History.Events = slices.Clone(result.History.Events)            // frees the spare capacity for the checker
@@ -192,7 +193,7 @@ func (r *Run) options(more ...kgo.Opt) []kgo.Opt {
 		kgo.DialTimeout(requestTimeout), kgo.RequestTimeoutOverhead(requestTimeout), kgo.ProduceRequestTimeout(requestTimeout),
 		kgo.MetadataMinAge(retryPause), kgo.MetadataMaxAge(requestTimeout), kgo.UnknownTopicRetries(-1),
 		kgo.RetryBackoffFn(func(int) time.Duration { return retryPause }),
-		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(0), kgo.ProducerBatchCompression(kgo.NoCompression()),
+		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(0), kgo.WithCompressor(&r.codecs),
 	}, r.config.Options, more)
 }
 
