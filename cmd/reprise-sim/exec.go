@@ -51,6 +51,7 @@ const execExamples = `  # Two instances of your worker must write exactly one in
 var execHeadings = map[string][]string{
 	"Input and results": {"topic", "feed", "feed-format", "feed-key", "expect", "results", "before", "check"},
 	"Faults":            {"faults", "fault", "fault-time", "full-timeouts", "service"},
+	"Liveness":          {"liveness", "liveness-period", "liveness-timeout", "liveness-failures"},
 	"Seeds":             {"seed", "seeds", "jobs", "memory-mib", "time-limit", "keep-going", "repeat", "no-shrink", "shrink-time"},
 	"Reports":           {"json", "junit", "out"},
 }

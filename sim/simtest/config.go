@@ -48,7 +48,8 @@ type Config struct {
 	// faults in each run, but not the same trace.
 	RealTime bool
 	// FullTimeouts lets the sessions, locks and transactions of a dead or frozen process last as long as it has
-	// asked for. Otherwise a run ends them within 2 s of real time, or 90 s of virtual time.
+	// asked for. Otherwise a run ends them within 2 s of real time, or 90 s of virtual time. In real time, a seed
+	// runs again without that shortcut if the shortcut could explain a failure.
 	FullTimeouts bool
 
 	// Seed is the first seed (1).

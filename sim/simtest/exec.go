@@ -43,6 +43,8 @@ type Command struct {
 	// Helper marks a program that is not under test, such as a load generator or a mock. It need not connect,
 	// and no fault of processes hits it. It must not exit with an error.
 	Helper bool
+	// Liveness restarts a process of Exec that runs on, but reports that it is broken. A helper cannot have it.
+	Liveness Probe
 }
 
 // maxStopTime leaves a killed command enough of stopTime to be cleaned up.
@@ -110,6 +112,7 @@ func (c *Cluster) Check(cmd Command) {
 
 func (c *Cluster) prepare(name string, cmd Command) (x *executable) {
 	cmd.StartTime, cmd.StopTime = cmp.Or(cmd.StartTime, time.Minute), cmp.Or(cmd.StopTime, 30*time.Second)
+	cmd.Liveness = cmd.Liveness.withDefaults()
 	c.do(func(r *run) {
 		err := cmd.check(r.config)
 		if err == nil {
@@ -132,9 +135,11 @@ func (cmd Command) check(config *Config) error {
 		return fmt.Errorf("the start time is %v; up to %v is possible", cmd.StartTime, maxTime)
 	case cmd.StopTime < 0 || cmd.StopTime > maxStopTime:
 		return fmt.Errorf("the stop time is %v; up to %v is possible", cmd.StopTime, maxStopTime)
+	case cmd.Helper && cmd.Liveness.URL != "":
+		return errors.New("a helper is never restarted, so it cannot have a liveness probe")
 	}
 	if _, err := os.Stat(cmp.Or(cmd.Dir, ".")); err != nil { // a failed start would blame the program
 		return fmt.Errorf("the working directory: %w", err)
 	}
-	return nil
+	return cmd.Liveness.Check()
 }

@@ -46,7 +46,7 @@ var roles = map[string]func(context.Context) error{
 	"sasl": func(ctx context.Context) error {
 		return childClient(kgo.SASL(scram.Auth{User: "u", Pass: "p"}.AsSha256Mechanism())).Ping(ctx)
 	},
-	"calls": callTenTimes,
+	"calls": callTenTimes, "two phases": commitInTwoPhases,
 	"crash": func(ctx context.Context) error {
 		return errors.Join(childClient().Ping(ctx), errors.New("no database"))
 	},

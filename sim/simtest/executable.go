@@ -42,6 +42,8 @@ type executable struct {
 	// supervised: Exec has started it, and it is no helper. quit: it has exited with 0, and never connected.
 	// Only the world's goroutine may use these fields.
 	supervised, quit bool
+	// wasAlive: one of its processes has passed the liveness probe. It belongs to the world's goroutine too.
+	wasAlive bool
 }
 
 func (r *run) addExecutable(name string, cmd Command) (*executable, error) {
@@ -93,7 +95,10 @@ func (x *executable) execute(in *instance) error {
 		return err
 	}
 	if x.name != bodyName {
-		in.unlessDown(func() { in.adopt(process) })
+		in.unlessDown(func() {
+			in.adopt(process)
+			x.startProbe(in)
+		})
 	}
 	if err = x.supervise(in, process); process.Escaped() && x.name != bodyName {
 		x.refuse(errors.New("has started a process that signals do not reach, so faults would miss it; keep the program in the foreground"))

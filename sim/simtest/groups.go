@@ -28,6 +28,9 @@ type member struct {
 	// in is nil if its join has not been answered.
 	in   *instance
 	owns []partition
+	// static: it has a group.instance.id, so it keeps its partitions if it restarts within its session timeout.
+	static  bool
+	session env.Time
 }
 
 // memberName identifies a member by one of its fields.
@@ -61,7 +64,9 @@ func (r *run) memberOf(group string, info consumergroup.MemberInfo) member {
 	m := member{group: group, name: memberName{native: uint64(info.ID)}}
 	if info.Kafka != nil {
 		m.name = memberName{kafka: info.Kafka.Member.Id}
+		m.static = info.Kafka.Member.Instance != ""
 	}
+	m.session = env.Time(info.Session) * env.Millisecond
 	m.in = r.joiners[m.name]
 	for _, p := range info.Keeps {
 		m.owns = append(m.owns, r.partitionOf(&api.TopicRef{Id: uint64(p.Topic)}, int32(p.Number)))
@@ -122,17 +127,48 @@ func (j *injector) cutTimeoutsShort() {
 			if m.isDead() && j.isOverdue(m.in, 0) {
 				j.ask(&api.LeaveGroupRequest{Shard: groupsTopic(), Group: m.group, Member: m.name.native})
 			}
-		case m.in.delays&beforeHeartbeat != 0, j.hasTimedOut(m.in):
+		case m.in.delays&beforeHeartbeat != 0, j.hasTimedOut(m.in) && j.mayEndSession(m):
 			j.remove(m)
 		}
 	}
 	for _, t := range j.open {
-		// A zombie keeps its transaction, unless that has offsets, for which the successor would wait.
-		in, hasOffsets := j.run.transactors[t.Name], j.run.Oracle.Shard(j.shard).OpenTransaction(t.Holder) != 0
-		if t.Phase == transaction.Ongoing && in != nil && j.isOverdue(in, shortSession) && (in.down.Load() || hasOffsets) {
-			j.ask(&api.AbortTransactionRequest{Shard: groupsTopic(), TransactionalId: t.Name, Number: uint64(t.Number)})
+		in := j.run.transactors[t.Name]
+		switch {
+		case t.Phase != transaction.Ongoing || in == nil || !j.isOverdue(in, shortSession):
+		case in.down.Load():
+			j.abortEarly(t, in)
+		case !j.hasOffsets(t):
+			// A zombie keeps its transaction, unless that has offsets, for which the successor would wait.
+		case in == j.victim || j.expiresEarly("the transaction", in):
+			j.abort(t)
 		}
 	}
+}
+
+// mayEndSession reports whether the session of a dead or frozen member may end now. That only saves time if the
+// member was sure to lose it. In the other cases it is a shortcut.
+func (j *injector) mayEndSession(m member) bool {
+	in := m.in
+	switch {
+	case in.down.Load() && (!m.static || in.process.stopping):
+		return true
+	case in == j.victim && !j.outlivesTransaction(m):
+		return true
+	}
+	return j.expiresEarly("the session", in)
+}
+
+// mayEndLocks is mayEndSession for the locks that an instance has in a share group.
+func (j *injector) mayEndLocks(in *instance) bool {
+	return in.down.Load() || in == j.victim || j.expiresEarly("a lock", in)
+}
+
+func (j *injector) hasOffsets(t transaction.Status) bool {
+	return j.run.Oracle.Shard(j.shard).OpenTransaction(t.Holder) != 0
+}
+
+func (j *injector) abort(t transaction.Status) {
+	j.ask(&api.AbortTransactionRequest{Shard: groupsTopic(), TransactionalId: t.Name, Number: uint64(t.Number)})
 }
 
 // remove ends the session of a Kafka client. A share group has no request for that, so it leaves in the member's name.

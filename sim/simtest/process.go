@@ -63,6 +63,8 @@ type instance struct {
 	freeze func(frozen bool)
 	// destroy, if not nil, kills that process.
 	destroy func()
+	// prober is nil unless that process has a liveness probe.
+	prober *prober
 	// silentAt is when the instance died or was paused, and 0 while it runs.
 	silentAt env.Time
 	// marked: a fault has found its moment, and is about to strike. deployed: a Deploy has asked it to stop.
@@ -198,6 +200,9 @@ func (in *instance) exited(err error) {
 	switch {
 	case in.deployed && !p.stopping:
 		r.LogEvent(p.name, "has stopped")
+		if in.prober != nil && in.prober.restarts {
+			r.World.Agenda.After(restartDelay, p.restart)
+		}
 	case err == nil || p.stopping || p.helper:
 		r.LogEvent(p.name, "has finished")
 		p.stopping = true

@@ -70,12 +70,20 @@ func (j *injector) refuses(in *instance, what refusal) bool {
 // abortTransaction holds an instance's commit back until the coordinator has aborted its transactions.
 func (j *injector) abortTransaction(in *instance) effect {
 	const limit = 5 * env.Second // the coordinator may be down
+	spared := false
 	aborted := func() bool {
 		open := slices.DeleteFunc(j.run.takeCensus().open, func(t transaction.Status) bool {
 			return t.Phase != transaction.Ongoing || j.run.transactors[t.Name] != in
 		})
 		for _, t := range open {
-			j.ask(&api.AbortTransactionRequest{Shard: groupsTopic(), TransactionalId: t.Name, Number: uint64(t.Number)})
+			// A program can always redo a transaction that has its offsets. Without them, it may have chosen a long
+			// timeout because it cannot, as Flink's sink does.
+			if j.hasOffsets(t) || timeoutOf(t) <= longestStall {
+				j.abort(t)
+			} else if !j.abortEarly(t, in) && !spared {
+				spared = true
+				j.run.LogEvent(in.process.name, "keeps its transaction, whose timeout is %v; only the commit is delayed", timeoutOf(t))
+			}
 		}
 		return len(open) == 0
 	}

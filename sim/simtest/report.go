@@ -47,6 +47,10 @@ func (s *search) report(first, shown *outcome, repetition string) *Failure {
 		b.WriteString("\n")
 	}
 	told := s.tell(shown)
+	if told.Application != nil && first.shortcut != "" && shown == first {
+		told.Application.Warnings = append(told.Application.Warnings, first.shortcut)
+		told.Also = strings.Join(told.Application.Warnings, "\n")
+	}
 	if shown.isRecorded() {
 		path, err := s.writePage(shown, told)
 		if f.Page = path; err != nil {

@@ -40,6 +40,7 @@ type run struct {
 	faults    injector
 	judge     judge
 	watch     watch
+	shortcuts shortcuts
 	history   *wirehistory.Recorder
 	// processes has the latest process of each name, in the order of their starts. The first is the body's.
 	processes []*process
@@ -84,15 +85,23 @@ type outcome struct {
 	// account is what the program did, or nil. findings is what the judge has found in it.
 	account  *applog.Log
 	findings []appjudge.Finding
+	// suspicion has the shortcuts that could explain the failure. shortcut says what repeats of the seed made of them.
+	suspicion suspicion
+	shortcut  string
+	// avoided has the shortcuts that the run was not to take.
+	avoided shortcut
 }
 
 // summary returns what is needed to compare later runs with this one, without its large recording.
 func (o *outcome) summary() *outcome {
-	return &outcome{name: o.name, message: o.message, faults: o.faults, final: o.final, trace: o.trace}
+	return &outcome{name: o.name, message: o.message, faults: o.faults, final: o.final, trace: o.trace, suspicion: o.suspicion}
 }
 
 // failsLike reports whether two runs have the same failure. Assertions must be on the same line.
 func (o *outcome) failsLike(other *outcome) bool {
+	if o.suspicion.proven && !other.suspicion.proven {
+		return false // a shortcut has caused this one
+	}
 	site, _, _ := strings.Cut(other.message, ": ")
 	return o.name == other.name && (o.name != assertion || strings.HasPrefix(o.message, site+": "))
 }
@@ -107,9 +116,10 @@ func (s *search) run(ctx context.Context, faults []Fault, record bool) *outcome 
 	if ctx.Err() != nil {
 		return &outcome{name: interrupted, final: true}
 	}
-	r := &run{ctx: ctx, config: &s.config, body: s.body, planned: faults, owners: map[goroutineID]*instance{}, traffic: newTraffic()}
+	r := &run{ctx: ctx, config: &s.config, body: s.body, owners: map[goroutineID]*instance{}, traffic: newTraffic()}
 	r.faults.run, r.brief = r, s.config.RealTime && !s.detailed
 	r.referenceFor = s.referenceFor
+	r.planned, r.shortcuts.avoided = faultsWithout(s.avoided, faults), s.avoided
 	o, failedBefore := &outcome{faults: faults, plan: s.config.plan(s.seed)}, s.testFailed()
 	play := func() { o.result = runProgram(o.plan, sim.Options{Record: record}, r) }
 	var broken *breakdown
@@ -119,7 +129,7 @@ func (s *search) run(ctx context.Context, faults []Fault, record bool) *outcome 
 		broken = s.enclose(&r.scheduler, play)
 	}
 	if broken != nil && broken.name != goroutineLeak {
-		return &outcome{name: broken.name, message: broken.message, faults: faults, final: true}
+		return &outcome{name: broken.name, message: broken.message, faults: faults, final: true, avoided: s.avoided}
 	}
 	s.passOnEnd(r.panicked)
 	o.askedSeed = r.askedSeed.Load()
@@ -139,6 +149,8 @@ func (s *search) run(ctx context.Context, faults []Fault, record bool) *outcome 
 		o.result.Verdict, o.result.Violation = checker.Fail, r.Violation()
 	}
 	o.final = o.name == outerFailure || o.name == interrupted
+	o.avoided = s.avoided
+	o.suspicion = r.suspect(o)
 	return o
 }
 

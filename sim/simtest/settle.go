@@ -119,7 +119,8 @@ func (s *settling) isOver(r *run) bool {
 		return s.restless
 	}
 	s.lookAt = now + env.Second
-	return r.Recovered() && (late || quiet >= recoveryTime || !blocked && quiet >= r.patience() && !r.awaitsAbsentee())
+	rests := r.Recovered() && (late || quiet >= recoveryTime || !blocked && quiet >= r.patience() && !r.awaitsAbsentee())
+	return rests && !r.awaitsProbe()
 }
 
 // awaitsAbsentee reports whether a process has left its group too recently to count as gone.

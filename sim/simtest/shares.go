@@ -72,7 +72,7 @@ func (j *injector) tendShares() {
 			j.askLeader(api.MetaGroup, &api.AlterGroupConfigsRequest{Group: s.group, Set: []*api.TopicConfig{{Name: shareStart, Value: "earliest"}}})
 		}
 		for _, held := range r.Oracle.DescribeShare(s.log, s.group).GetRanges() {
-			if in := r.joiners[memberName{kafka: held.Member}]; held.Member != "" && in != nil && j.hasTimedOut(in) {
+			if in := r.joiners[memberName{kafka: held.Member}]; held.Member != "" && in != nil && j.hasTimedOut(in) && j.mayEndLocks(in) {
 				j.askLeader(s.log, &api.AcknowledgeRequest{Topic: &api.TopicRef{Name: s.Topic}, Partition: int32(s.Number), Group: s.group, Member: held.Member, ReleaseRest: true})
 				break
 			}

@@ -145,6 +145,8 @@ type search struct {
 	seed uint64
 	// referenceFor is 0, except in a run without faults. There it is the seed that the body sees.
 	referenceFor uint64
+	// avoided has the shortcuts that further runs of the current seed do not take.
+	avoided shortcut
 	// detailed: the broker has failed, so further runs in real time record what its nodes do.
 	detailed bool
 	// remarks counts the weak seeds and the warnings.
@@ -167,6 +169,9 @@ func (s *search) remark(r *Result) {
 	}
 	if r.Weak {
 		log("simtest: seed %d is weak: %s", strings.Join(r.Missed, "; "))
+	}
+	if r.Shortcut != "" {
+		log("simtest: seed %d: %s", r.Shortcut)
 	}
 	for _, warning := range r.Warnings {
 		log("simtest: seed %d: warning: %s", warning)

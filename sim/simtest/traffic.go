@@ -141,6 +141,8 @@ func (in *instance) requested(from env.Endpoint, q *api.Request) {
 		if q.ConsumerBeat.Member.GetGeneration() >= 0 { // a leave may come from injector.remove
 			r.joiners[memberName{kafka: q.ConsumerBeat.Member.GetId()}] = in
 		}
+	case *api.Request_EndTransaction:
+		r.shortcuts.noteEnd(in, q.EndTransaction)
 	case *api.Request_InitTransactor:
 		r.transactors[q.InitTransactor.Transactor.GetTransactionalId()] = in
 		in.process.transacts = true

@@ -34,13 +34,16 @@ type Result struct {
 	Warnings []string
 	// Notes say what a run that has passed has not shown. A correct program may get them.
 	Notes []string
+	// Shortcut is "" unless the first run failed after a shortcut that could explain that, such as an early abort of a
+	// transaction. It then says how the seed was repeated. The other fields describe the run that decided.
+	Shortcut string
 
 	search search
 	first  *outcome
 }
 
-// Try runs body once, with Config.Seed. It serves tools that have no test. It needs Config.RealTime, and
-// ignores the flags for seeds. Calls may run side by side.
+// Try runs body with Config.Seed: once, unless a shortcut could explain a failure. It serves tools that have no
+// test. It needs Config.RealTime, and ignores the flags for seeds. Calls may run side by side.
 //
 // An error means that there is no verdict: this package was used wrongly, a command could not start or
 // never connected, the program is too irregular for a rule, or ctx has ended.
@@ -73,7 +76,9 @@ func (s *search) try(ctx context.Context) (*Result, error) {
 	if err := s.ensureReference(ctx); err != nil {
 		return nil, err
 	}
+	s.avoided = 0
 	o := s.run(ctx, slices.Concat(s.config.Schedule, s.config.drawFaults(s.seed)), s.config.RealTime)
+	o = s.crossCheck(ctx, o)
 	switch o.name {
 	case interrupted:
 		return nil, ctx.Err()
@@ -88,6 +93,7 @@ func (s *search) try(ctx context.Context) (*Result, error) {
 	return &Result{
 		Seed: s.seed, Weak: o.name == "" && o.tally.planned != 0 && o.tally.count == 0,
 		Struck: o.tally.count, Missed: o.missed, Warnings: o.warnings, Notes: o.notes(), search: *s, first: o,
+		Shortcut: o.shortcut,
 	}, nil
 }
 

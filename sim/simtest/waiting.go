@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/sim/internal/appjudge"
 )
 
@@ -17,6 +18,8 @@ type watch struct {
 	unfinished  string
 	attendances []attendance
 	gone        []appjudge.Finding
+	// restingAt is when Settle first found the program at rest, if that is after busyAt.
+	restingAt env.Time
 }
 
 type wait struct {

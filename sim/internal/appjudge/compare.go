@@ -81,6 +81,7 @@ func (c *comparison) findings() []Finding {
 		f.Message = message
 	}
 	f.Message += fmt.Sprintf(" (of %d: %d missing, %d extra)", len(c.base.Results), len(c.Missing), len(c.Repeated)+len(c.Foreign))
+	c.blameOffsets(&f)
 	if f.Cause == "" {
 		f.Cause, f.Fix = "unknown: the requests do not show one", "look at the faults on the page, and at the program's output"
 		if len(c.Foreign) > 0 {

@@ -21,6 +21,8 @@ type Finding struct {
 	Culprit *applog.Event
 	// Stalled is the instance that has stopped working, or nil.
 	Stalled *applog.Instance
+	// Offsets is set only by a comparison with runs without faults.
+	Offsets OffsetsRole
 }
 
 // The names of broken rules.

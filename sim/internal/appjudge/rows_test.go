@@ -48,6 +48,11 @@ func TestRulesWithRows(t *testing.T) {
 		{source, "", "A writes a; A fails b; A dies", "ab", LostResult, "accepted but not acknowledged"},
 		{source, "", "A fails b; A writes a; A dies", "ab", LostResult, "ignored produce error"},
 		{source, "", "A fails b; A writes a", "ab", LostResult, "ignored produce error"},
+		{source, "", "A writes a; A is-denied b; A idles; A stops", "abc", NotProcessed, "halt at an error: A"},
+		{source, "", "A writes a; A is-cut-off; A idles; A stops", "ab", NotProcessed, "halt at an error: A"},
+		{source, "", "A writes a; A begins; A writes b; A aborts; A idles; A stops", "ab", NotProcessed, "halt at an error: A"},
+		{source, "", "A is-denied b; A writes a; A idles; A stops", "ab", LostResult, "ignored produce error"},
+		{source, "", "A fails b; A writes a; A is-denied c; A idles; A stops", "abc", LostResult, "ignored produce error"},
 		{source, "", "A writes a; A dies; B writes a", "a", DoubleResult, "repeat after a restart"},
 	} {
 		var got Finding

@@ -67,6 +67,7 @@ func (s *script) step(e event, verb string, argument rune) {
 		}
 	case "is-denied", "is-redirected":
 		r := s.send(in, outTopic, argument)
+		e.Partition = outTopic
 		if e.Records, e.Code = []*record{r}, api.Code_NOT_LEADER; verb == "is-denied" {
 			e.Code = api.Code_TOPIC_AUTHORIZATION_FAILED
 		}

@@ -37,6 +37,10 @@ var (
 		"accepted but not acknowledged: the row is there, but {} ended before its record was stored",
 		neverSent.fix,
 	}
+	haltedAtError = cause{
+		"halt at an error: {} ran on after an error, but wrote nothing more",
+		"retry, or exit with an error; if a supervisor restarts the program or its task, give a liveness URL",
+	}
 	retriedCall = cause{
 		"retry of a call that had succeeded: {} got no answer from a service, and went on to save the row again",
 		useUniqueKey,
@@ -61,6 +65,8 @@ type sink struct {
 	lastCommits map[instancePartition]*event
 	// direct: one group reads the input, and passes it on through no topic. So its members write the rows.
 	direct bool
+	// halt is the error after which the writer of the outputs ran on, but nobody wrote any more. It may be nil.
+	halt *event
 }
 
 func (m *matching) newSink() *sink {
@@ -80,7 +86,29 @@ func (m *matching) newSink() *sink {
 		}
 	}
 	d.direct = len(groups) <= 1 && !relayed
+	d.halt = d.findHalt()
 	return d
+}
+
+// findHalt recognizes a program like Kafka Connect, in which a task that has failed waits for its restart. The rows
+// that it has not sent are not lost, as far as anyone can tell.
+func (d *sink) findHalt() (halt *event) {
+	for _, e := range d.Events {
+		isOutput := slices.Contains(d.Outputs, e.Partition.Topic)
+		switch {
+		case e.Kind == applog.Stored && isOutput && !e.Records[0].Aborted():
+			halt = nil
+		case halt != nil && halt.By == e.By, !d.writers[e.By.Process], e.By.Stopping.Before(e):
+		case e.Kind == applog.Refused && isOutput, e.Kind == applog.CallFailed, e.Kind == applog.AnswerLost:
+			halt = e
+		case e.Kind == applog.Ended && !e.Transaction.Committed:
+			halt = e
+		}
+	}
+	if halt == nil || halt.By.Stopping == nil || halt.By.Stopping.At-halt.At < workTime/2 {
+		return nil
+	}
+	return halt
 }
 
 func (d *sink) whyMissing(input *record) (name string, _ blame) {
@@ -89,6 +117,8 @@ func (d *sink) whyMissing(input *record) (name string, _ blame) {
 	}
 	s, commit, delivery := d.subjectOf[input], d.commitOf(input), last(input.Deliveries)
 	switch jump := d.jumpOver(input); {
+	case input.IsRow() && d.halt != nil && !(len(s.attempts) > 0 && d.wentOn(last(s.attempts))):
+		return NotProcessed, blame{haltedAtError, d.halt.By, d.halt}
 	case input.IsRow():
 		return LostResult, d.whyUnsent(s)
 	case !d.fetched && len(d.Groups) == 0 && !writer(input).Harness:

@@ -100,6 +100,9 @@ func (r *Recorder) stage(name string, commits []*Event) {
 	}
 }
 
+// Transaction returns nil unless the account has a write or an offset of the transaction.
+func (r *Recorder) Transaction(id oracle.Transaction) *Transaction { return r.transactions[id] }
+
 // transaction returns the transaction to which a request belongs.
 func (r *Recorder) transaction(id oracle.Transaction, name string, request *Event) *Transaction {
 	t := r.transactions[id]

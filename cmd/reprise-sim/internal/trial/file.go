@@ -21,6 +21,7 @@ const maxFileBytes = 1 << 20
 var flagKeys = []string{
 	"seeds", "nodes", "instances", "start-time", "stop-time", "expect", "before", "check", "faults", "fault", "fault-time",
 	"quiet-time", "full-timeouts", "jobs", "time-limit", "keep-going", "repeat", "no-shrink", "shrink-time", "scram-password",
+	"liveness", "liveness-period", "liveness-timeout", "liveness-failures",
 }
 
 func (s *Settings) readFile() error {
@@ -84,7 +85,7 @@ func (s *Settings) readProgram(n *yaml.Node) error {
 	c := &p.command
 	err := yamlfile.Fields{
 		"name": yamlfile.Word(&p.name), "instances": yamlfile.Number(&p.instances, maxProcesses), "dir": s.path(&c.Dir),
-		"command": commandLine(&c.Args), "helper": yamlfile.Boolean(&c.Helper),
+		"command": commandLine(&c.Args), "helper": yamlfile.Boolean(&c.Helper), "liveness": yamlfile.Word(&c.Liveness.URL),
 		"env": yamlfile.Pairs(func(name, value string) error {
 			c.Env = append(c.Env, name+"="+value)
 			return nil

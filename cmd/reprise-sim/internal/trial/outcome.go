@@ -17,6 +17,7 @@ type Outcome struct {
 	Missed   []string        `json:"missed,omitempty"`
 	Warnings []string        `json:"warnings,omitempty"`
 	Notes    []string        `json:"notes,omitempty"`
+	Shortcut string          `json:"shortcut,omitempty"`
 	WallMs   int64           `json:"wall_ms"`
 	Command  string          `json:"command"`
 	Output   string          `json:"output,omitempty"`
@@ -45,7 +46,7 @@ type Shrunk struct {
 func newOutcome(r *simtest.Result, command string, took time.Duration) *Outcome {
 	o := &Outcome{
 		Seed: r.Seed, Verdict: checker.Pass, Struck: r.Struck, Missed: r.Missed, Warnings: r.Warnings, Notes: r.Notes,
-		WallMs: took.Milliseconds(), Command: command, result: r,
+		WallMs: took.Milliseconds(), Command: command, Shortcut: r.Shortcut, result: r,
 	}
 	if f := r.Failure; f != nil {
 		o.Verdict, o.Name, o.Message, o.Report, o.Page, o.Faults = checker.Fail, f.Name, f.Message, f.Report, f.Page, faultTexts(f.Faults)
@@ -67,11 +68,11 @@ func faultTexts(faults []simtest.Fault) []string {
 func (o *Outcome) String() string {
 	switch o.Verdict {
 	case checker.Fail:
-		return o.heading() + indented(o.Page) + o.whereOutputIs()
+		return o.heading() + indented(o.Shortcut, o.Page) + o.whereOutputIs()
 	case checker.Weak:
-		return o.heading() + indented(o.Missed...) + o.whereOutputIs()
+		return o.heading() + indented(o.Shortcut) + indented(o.Missed...) + o.whereOutputIs()
 	}
-	return o.heading()
+	return o.heading() + indented(o.Shortcut)
 }
 
 // Story tells all about a failure's first run.

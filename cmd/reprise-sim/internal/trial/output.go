@@ -1,6 +1,7 @@
 package trial
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"sync"
@@ -16,6 +17,26 @@ type outputs struct {
 	// texts has the end of each output by name, at most 2*maxOutputBytes.
 	texts map[string][]byte
 	taken atomic.Bool
+	// repeats has the outputs of the runs that have checked a shortcut. decided: no more of those follow.
+	repeats []*outputs
+	decided bool
+}
+
+// ofSeed returns o at the first call, and then the outputs of a repeat. Those are kept until decide is called.
+func (o *outputs) ofSeed() *outputs {
+	run := o.ofFirstRun()
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if run != o && !o.decided {
+		o.repeats = append(o.repeats, run)
+	}
+	return run
+}
+
+func (o *outputs) decide() {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.decided = true
 }
 
 // ofFirstRun returns o at the first call, and then outputs that nobody keeps.
@@ -66,7 +87,7 @@ func (o *outputs) isEmpty() bool {
 	return true
 }
 
-// save writes NAME.log for each name.
+// save writes NAME.log for each name, and a folder for each repeat.
 func (o *outputs) save(folder string) error {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -75,6 +96,11 @@ func (o *outputs) save(folder string) error {
 	}
 	for name, text := range o.texts {
 		if err := os.WriteFile(filepath.Join(folder, name+".log"), text, 0o666); err != nil {
+			return err
+		}
+	}
+	for i, repeat := range o.repeats {
+		if err := repeat.save(filepath.Join(folder, fmt.Sprint("repeat-", i+1))); err != nil {
 			return err
 		}
 	}

@@ -68,6 +68,7 @@ func (p ports) tell(process string, c simtest.Command) simtest.Command {
 		env = append(env, "REPRISE_PORT_"+strings.NewReplacer("-", "_", ".", "_").Replace(strings.ToUpper(name))+"="+p.of(name))
 	}
 	c.Args, c.Env = p.expand(process, c.Args), append(env, p.expand(process, c.Env)...)
+	c.Liveness.URL = p.expand(process, []string{c.Liveness.URL})[0]
 	return c
 }
 
@@ -93,7 +94,8 @@ var likeProcess = regexp.MustCompile(`^\pL.*-\d+$`)
 func (t *Trial) checkPorts() error {
 	names := t.processNames()
 	for _, p := range t.programs {
-		for _, found := range portPlaceholder.FindAllStringSubmatch(strings.Join(slices.Concat(p.command.Args, p.command.Env), " "), -1) {
+		texts := slices.Concat(p.command.Args, p.command.Env, []string{p.command.Liveness.URL})
+		for _, found := range portPlaceholder.FindAllStringSubmatch(strings.Join(texts, " "), -1) {
 			isMeant := likeProcess.MatchString(found[1]) || slices.ContainsFunc(t.programs, func(other program) bool { return other.name == found[1] })
 			if isMeant && found[0][0] != '$' && !slices.Contains(names, found[1]) {
 				return fmt.Errorf("program %s: %s names no process; give one of %s", p.name, found[0], strings.Join(names, ", "))

@@ -135,15 +135,16 @@ func (r *runner) runSeed(ctx context.Context, seed uint64) *Outcome {
 	config.Seed = seed
 	scratch := filepath.Join(r.scratch, name)
 	defer func() { _ = os.RemoveAll(scratch) }()
-	// The body runs again to repeat and shrink a failure. Only the first run's output is kept.
+	// The body runs again to repeat and shrink a failure. The output of those runs is not kept.
 	var printed outputs
 	label := simtest.Label{Name: r.name(), Folder: r.folder, Command: r.commandFor(seed)}
 	result, err := simtest.Try(ctx, config, label, func(c *simtest.Cluster) {
 		r.live.add(fmt.Sprint("seed ", seed), c)
-		if err := r.play(c, scratch, printed.ofFirstRun()); err != nil {
+		if err := r.play(c, scratch, printed.ofSeed()); err != nil {
 			r.abort(err)
 		}
 	})
+	printed.decide()
 	if ctx.Err() != nil {
 		r.keepUnfinished(ctx, name, &printed)
 		return nil

@@ -32,6 +32,8 @@ type Settings struct {
 	before, check                     script
 
 	scramPassword string
+	// liveness has the URL for the programs without one of their own, and the times for all.
+	liveness simtest.Probe
 
 	// main is the program of the command line.
 	main program
@@ -60,9 +62,13 @@ func NewSettings(flags *pflag.FlagSet) *Settings {
 	flags.StringVar(&s.file, "file", "", "read programs and settings from this YAML `file`; flags override it")
 	flags.StringVar(&s.main.name, "name", "worker", "call your program's processes `NAME`-1, NAME-2 and so on, in reports and in --fault")
 	flags.IntVar(&s.main.instances, "instances", 1, "number of processes that run COMMAND")
-	flags.DurationVar(&s.startTime, "start-time", time.Minute, "how long a process may take to connect to a broker after it starts")
+	flags.DurationVar(&s.startTime, "start-time", time.Minute, "how long a process may take to connect to a broker, and to pass its liveness probe, after it starts")
 	flags.DurationVar(&s.stopTime, "stop-time", 30*time.Second, "how long a process may take to exit after SIGTERM")
 	flags.DurationVar(&s.quietTime, "quiet-time", 0, "how long your program may be idle, for example between two batches, without being taken for finished")
+	flags.StringVar(&s.liveness.URL, "liveness", "", "restart a process when this `URL` keeps failing, as Kubernetes would; for example http://localhost:{port}/health")
+	flags.DurationVar(&s.liveness.Period, "liveness-period", 10*time.Second, "time between two requests to the liveness URL")
+	flags.DurationVar(&s.liveness.Timeout, "liveness-timeout", time.Second, "how long a process may take to answer at its liveness URL")
+	flags.IntVar(&s.liveness.Failures, "liveness-failures", 3, "number of failed liveness requests in a row that restart a process")
 	flags.StringVar(&s.scramPassword, "scram-password", "reprise", "the `password` that the brokers accept if your program authenticates with SCRAM")
 	flags.IntVar(&s.nodes, "nodes", 3, "number of brokers in the simulated cluster")
 	flags.StringArrayVar(&s.topicFlags, "topic", nil, "create the topic `NAME[:PARTITIONS]`; topics named in --feed or --expect are created anyway")

@@ -69,6 +69,11 @@ func TestBadFlags(t *testing.T) {
 		"--feed a=none w":   "the feed of a: open none",
 		"--feed-key a=id w": "TOPIC=FIELD, for a topic that has a feed",
 
+		"--liveness :{port}/health w":                   "give an HTTP address on this machine",
+		"--liveness http://localhost:{port:worker-2} w": "names no process",
+		"--liveness-period 0 w":                         "cannot be 0",
+		"--liveness-period 1m --liveness-failures 2 w":  "must fit into 1m30s",
+
 		"--feed a=in.jsonl --feed-key a=id w":    `record 1 has no field "id"`,
 		"--feed a=in.jsonl --feed-format a=%k w": "no %v",
 		"--feed a/b=in.jsonl w":                  "cannot name a topic",

@@ -10,6 +10,7 @@ import (
 	"regexp"
 	"runtime"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -64,7 +65,7 @@ func New(s *Settings, command []string) (*Trial, error) {
 			t.jobs = 1
 		}
 	}
-	for _, step := range []func() error{t.checkLimits, t.checkPrograms, t.parseFaults, t.parseServices, t.loadFeeds, t.parseRules, t.parseResults, t.planTopics} {
+	for _, step := range []func() error{t.checkLimits, t.planProbes, t.checkPrograms, t.parseFaults, t.parseServices, t.loadFeeds, t.parseRules, t.parseResults, t.planTopics} {
 		if err := step(); err != nil {
 			return nil, err
 		}
@@ -91,6 +92,30 @@ func (t *Trial) checkLimits() error {
 func within[N int | time.Duration](name string, value, least, most N) error {
 	if value < least || value > most {
 		return fmt.Errorf("%s is %v; from %v to %v are possible", name, value, least, most)
+	}
+	return nil
+}
+
+// planProbes gives each program its liveness probe. --liveness is for the command after --. If there is none, it is
+// for each program of the file that has no URL of its own.
+func (t *Trial) planProbes() error {
+	if t.liveness.Period == 0 || t.liveness.Timeout == 0 || t.liveness.Failures == 0 {
+		return errors.New("--liveness-period, --liveness-timeout and --liveness-failures cannot be 0")
+	}
+	for i := range t.programs {
+		c, probe := &t.programs[i].command, t.liveness
+		takesFlag := !c.Helper && (len(t.main.command.Args) == 0 || i == len(t.programs)-1)
+		if c.Liveness.URL != "" || !takesFlag {
+			probe.URL = c.Liveness.URL
+		}
+		if c.Helper && probe.URL != "" {
+			return fmt.Errorf("program %s: a helper is never restarted, so it cannot have a liveness URL", t.programs[i].name)
+		}
+		c.Liveness = probe
+		probe.URL = portPlaceholder.ReplaceAllString(probe.URL, strconv.Itoa(firstPort)) // each run has its own ports
+		if err := probe.Check(); err != nil {
+			return fmt.Errorf("program %s: %w", t.programs[i].name, err)
+		}
 	}
 	return nil
 }
