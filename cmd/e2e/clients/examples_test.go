@@ -124,8 +124,12 @@ func checkReadmeQuotes(t *testing.T, report string) {
 
 func passExample(t *testing.T, file string, flags []string) {
 	outcomes := runExample(t, file, *exampleSeeds, append([]string{"--keep-going"}, flags...))
-	if len(outcomes) != *exampleSeeds {
-		t.Errorf("%d of %d seeds ran", len(outcomes), *exampleSeeds)
+	requirePasses(t, outcomes, *exampleSeeds)
+}
+
+func requirePasses(t *testing.T, outcomes []exampleOutcome, seeds int) {
+	if len(outcomes) != seeds {
+		t.Errorf("%d of %d seeds ran", len(outcomes), seeds)
 	}
 	for _, o := range outcomes {
 		if o.Verdict != "pass" || len(o.Warnings) > 0 {
@@ -171,8 +175,8 @@ func exampleCommand(t *testing.T, file string) []string {
 	switch filepath.Ext(file) {
 	case ".py":
 		return []string{"python3", file}
-	case "": // a class on the CLASSPATH
-		return slices.Concat([]string{"java"}, jvm, []string{file})
+	case "": // a class on the CLASSPATH, and its arguments
+		return slices.Concat([]string{"java"}, jvm, strings.Fields(file))
 	case ".go":
 		program := filepath.Join(t.TempDir(), "program")
 		processtest.Must(t, exec.Command("go", "build", "-o", program, filepath.Join(examplesFolder, file)), "")

@@ -58,7 +58,8 @@ func startPostgres(t *testing.T) string {
 	}
 	processtest.Must(t, command("initdb", "--username=postgres", "--auth=trust", "--no-sync", "--no-locale"), "")
 	server := processtest.Launch(t, filepath.Join(t.ArtifactDir(), "postgres.log"),
-		command("postgres", "--listen_addresses="+host, "--unix_socket_directories=", "--fsync=off"))
+		command("postgres", "--listen_addresses="+host, "--unix_socket_directories=", "--fsync=off",
+			"--wal_level=logical", "--max_replication_slots=100"))
 	t.Cleanup(func() { server.End(syscall.SIGQUIT) }) // a kill would leave its shared memory behind
 	processtest.Await(t, "the start of Postgres", func() error { return exec.Command("pg_isready").Run() })
 	return address
