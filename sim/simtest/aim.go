@@ -24,6 +24,8 @@ const (
 	beforeJoin
 	// onArrival: a request reaches a node; see injector.refuse.
 	onArrival
+	// onRequest: a Kafka client sends a request, or gets its answer; see injector.chooseAnswer.
+	onRequest
 	afterProduce
 	afterCommit
 	afterDelivery
@@ -75,18 +77,30 @@ func (j *injector) pursueAims() {
 	all := j.waiting
 	j.waiting = nil
 	for _, a := range all {
-		if j.isSteady() {
-			if a.chance%busyTime == 0 {
+		if j.isSteady() && j.run.since(a.since) >= 0 {
+			if j.wantsBurst(a) {
 				j.burst()
 			}
 			a.chance += patrolEvery
 		}
 		if a.Kind == Outage && j.run.since(a.since) >= busyTime {
 			j.stopNodes(a.Fault)
+		} else if a.awaitsProduce() && a.chance >= 2*busyTime { // the program only consumes
+			a.Target = ""
+			j.begin(a.Fault)
 		} else if kinds[a.Kind].moment != afterDelivery || a.chance < busyTime || !j.strikeAny(a.Fault) {
 			j.waiting = append(j.waiting, a)
 		}
 	}
+}
+
+// wantsBurst reports whether the feeds are to give the program work, so that the moment of a fault comes.
+func (j *injector) wantsBurst(a aim) bool {
+	if a.Kind&requestFaults != 0 {
+		// A seed has a fault for each request, and bursts for all of them would use the feeds up.
+		return a.chance == 0 && j.hasSent(a.Fault) && isSteadyRequest(a.Fault)
+	}
+	return a.chance%busyTime == 0
 }
 
 // isHopeful reports whether Settle still waits for the moment of a fault.

@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/sim/simtest/internal/answers"
 )
 
 // DialFunc opens an in-memory connection to a simulated node, which speaks Kafka's protocol on it. The
@@ -59,5 +60,7 @@ func (o connOwner) Sending(key kmsg.Key) bool {
 	}
 	return o.in.sends(kafkaMoments[key])
 }
+
+func (o connOwner) Tap(link answers.Link) *answers.Tap { return answers.NewTap(o, link) }
 
 func (o connOwner) ForgoesAcks() { o.in.account.NoAcks = true }

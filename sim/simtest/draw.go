@@ -57,8 +57,31 @@ var rotation = [10]Kind{
 
 const inRotation = Outage | RollingRestart | refusals | AbortTransaction | Backlog
 
+// drawnApart has the kinds that drawlong.go draws.
+const drawnApart = requestFaults | HeavyLoad | SingleInstance
+
 // drawFaults draws the faults of a seed.
 func (c *Config) drawFaults(seed uint64) []Fault {
+	faults := c.drawWithoutKills(seed)
+	if faults == nil {
+		faults = c.drawMixture(seed)
+		isOutage := c.RealTime && len(faults) == 1 && faults[0].Kind == Outage
+		if !isOutage {
+			faults = append(faults, c.drawAnswers(seed, len(faults) == 0)...)
+		}
+	}
+	if len(faults) == 0 {
+		faults = c.allowed([]Fault{{Kind: SingleInstance, FromWork: true}, {Kind: HeavyLoad, FromWork: true, For: c.FaultTime}})
+	}
+	if c.RealTime {
+		faults = append(faults, c.drawLast(seed, faults)...)
+	}
+	slices.SortStableFunc(faults, func(a, b Fault) int { return cmp.Compare(a.At, b.At) })
+	return faults
+}
+
+// drawMixture draws faults by their weights, and adds those of the rotation.
+func (c *Config) drawMixture(seed uint64) []Fault {
 	faults, s := append(c.drawByWeight(seed), c.drawServiceFaults(seed)...), prng.New(seed).Split("rotation")
 	due := c.Faults & rotation[seed%10]
 	if all := c.Faults & inRotation; len(faults) == 0 && due == 0 && all != 0 {
@@ -70,12 +93,11 @@ func (c *Config) drawFaults(seed uint64) []Fault {
 	for _, k := range due.Kinds() {
 		f := c.drawFault(s, k)
 		if c.RealTime && k&NodeFaults != 0 {
-			f.At, f.For = early(f.At), min(c.slowLength(k, seed), (c.TimeLimit/4).Truncate(time.Millisecond))
+			f.At, f.For = early(f.At), c.capped(c.slowLength(k, seed))
 			faults = append(faults, c.crashesAfter(f)...)
 		}
 		faults = append(faults, f)
 	}
-	slices.SortStableFunc(faults, func(a, b Fault) int { return cmp.Compare(a.At, b.At) })
 	return faults
 }
 
@@ -111,7 +133,7 @@ func early(at time.Duration) time.Duration { return (at / 8).Truncate(time.Milli
 func (c *Config) drawByWeight(seed uint64) (faults []Fault) {
 	// An expulsion takes long, and no two overlap.
 	const spacing, maxExpulsions = 2 * time.Second, 2
-	if c.Faults&^inRotation&^ServiceFaults == 0 {
+	if c.Faults&^inRotation&^drawnApart&^ServiceFaults == 0 {
 		return nil
 	}
 	s, fewest, expelling := prng.New(seed).Split("faults"), c.timing().fewest, 0
@@ -131,6 +153,11 @@ func (c *Config) drawByWeight(seed uint64) (faults []Fault) {
 	}
 	if c.RealTime {
 		faults = c.ensureStrike(s, faults)
+	}
+	// A seed without kills misses its turn at a heavy kind, so an earlier seed takes that turn too.
+	if donor := seed + 2; c.drawWithoutKills(donor) != nil {
+		_, sure := c.drawKinds(s, donor)
+		faults = append(faults, c.drawFault(s, sure))
 	}
 	return faults
 }
@@ -155,7 +182,7 @@ func (c *Config) ensureStrike(s *prng.Stream, faults []Fault) []Fault {
 // The heavy kinds take turns at that, so a few consecutive seeds have them all.
 func (c *Config) drawKinds(s *prng.Stream, seed uint64) (urn []Kind, sure Kind) {
 	const heavy = 4
-	all := (c.Faults &^ inRotation &^ ServiceFaults).Kinds()
+	all := (c.Faults &^ inRotation &^ drawnApart &^ ServiceFaults).Kinds()
 	if c.Faults|ServiceFaults == AnyFaults {
 		all = append(all, AbortedInput)
 	}

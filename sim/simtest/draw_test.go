@@ -93,7 +93,7 @@ func TestAServiceAddsItsFaultsToTheOthers(t *testing.T) {
 			t.Errorf("seed %d draws %#v beside a service, and %#v without it", seed, others, plain.drawFaults(seed))
 		}
 	}
-	if missing := ServiceFaults &^ drawn; missing != 0 {
+	if missing := ServiceFaults &^ HangService &^ drawn; missing != 0 { // that kind lasts a minute, and has a digit
 		t.Errorf("three seeds lack %v", missing)
 	}
 }

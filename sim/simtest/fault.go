@@ -3,6 +3,7 @@ package simtest
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -16,8 +17,13 @@ type Fault struct {
 	// Kind is a single kind.
 	Kind Kind
 	// Target is a process, a node such as "n2", or a partition such as "payments/0", which stands for its
-	// leader at the time. With "", the seed chooses.
+	// leader at the time. Two more names stand for nodes: "coordinator" for that of all groups and transactions,
+	// and "next-produce" for the leader that gets the next produce. With "", the seed chooses.
 	Target string
+	// Request and Error are for RefuseRequest, FailAnswer, DelayAnswer and LoseAnswer. They are names of Kafka's
+	// protocol, such as "Heartbeat" and "NOT_COORDINATOR", which docs/reference/application-faults.md lists. With
+	// "", the fault hits the first request that it can, and the seed chooses the error.
+	Request, Error string
 	// At is when the fault begins, and For is how long it lasts. Each is 0, or from 1 ms to an hour. With
 	// a For of 0, the fault lasts until Cluster.Settle.
 	At, For time.Duration
@@ -119,13 +125,19 @@ const (
 // "@transactional", with which it strikes only if all readers of the topic use transactions.
 const AbortedInput Kind = 1 << 56
 
-const ifTransactional = "@transactional"
+// Targets that are no names.
+const (
+	ifTransactional = "@transactional"
+	coordinator     = "coordinator"
+	nextProduce     = "next-produce"
+)
 
 // Sets of kinds. Later releases may add to them.
 const (
 	NodeFaults    = Crash | CrashAll | Shutdown | PauseNode | Isolate | CutOffNode | SlowDisk | BadNetwork | Outage | RollingRestart
-	ProcessFaults = Kill | aimedKills | Pause | CutOff | Slow | expulsions | Deploy | lostAnswers | refusals | AbortTransaction | Backlog
-	AnyFaults     = NodeFaults | ProcessFaults | ServiceFaults
+	ProcessFaults = Kill | aimedKills | Pause | CutOff | Slow | expulsions | Deploy | lostAnswers | refusals | AbortTransaction | Backlog |
+		requestFaults | HeavyLoad | SingleInstance
+	AnyFaults = NodeFaults | ProcessFaults | ServiceFaults
 )
 
 const (
@@ -135,7 +147,7 @@ const (
 	lostAnswers = LoseProduceAnswer | LoseCommitAnswer
 	refusals    = RefuseProduce | RefuseCommit
 	// instant has the kinds without a length.
-	instant = lostAnswers | LoseServiceAnswer | AbortTransaction | Backlog
+	instant = lostAnswers | LoseServiceAnswer | AbortTransaction | Backlog | SingleInstance
 )
 
 const millisecond = netsim.Time(time.Millisecond)
@@ -185,12 +197,20 @@ var kinds = map[Kind]struct {
 	AbortTransaction: {"AbortTransaction", 0, beforeEnd, plan.Fault{Kind: "its transaction times out just before the commit"}},
 	Backlog:          {"Backlog", 0, 0, plan.Fault{Kind: "a backlog at the start"}},
 
+	RefuseRequest:  {"RefuseRequest", 0, onRequest, plan.Fault{Kind: "{error} for its {request} requests"}},
+	FailAnswer:     {"FailAnswer", 0, onRequest, plan.Fault{Kind: "its {request} requests take effect, but get {error}"}},
+	DelayAnswer:    {"DelayAnswer", 0, onRequest, plan.Fault{Kind: "the answers to its {request} requests are delayed"}},
+	LoseAnswer:     {"LoseAnswer", 0, onRequest, plan.Fault{Kind: "the answers to its {request} requests are lost"}},
+	HeavyLoad:      {"HeavyLoad", 0, 0, plan.Fault{Kind: "the feeds write in large bursts"}},
+	SingleInstance: {"SingleInstance", 0, 0, plan.Fault{Kind: "stopped for good, so that its peer works alone"}},
+
 	SlowService:       {"SlowService", 0, beforeCall, plan.Fault{Kind: "calls to {} are slow"}},
 	BreakService:      {"BreakService", 0, beforeCall, plan.Fault{Kind: "connections to {} break"}},
 	LoseServiceAnswer: {"LoseServiceAnswer", 0, afterCall, plan.Fault{Kind: "an answer of {} is lost"}},
 	KillBeforeCall:    {"KillBeforeCall", 0, beforeCall, plan.Fault{Kind: "killed just before a call to {}, and down"}},
 	KillAfterCall:     {"KillAfterCall", 0, afterCall, plan.Fault{Kind: "killed just after a call to {}, and down"}},
 	KillDuringCall:    {"KillDuringCall", 0, beforeCall, plan.Fault{Kind: "its call to {} hangs"}},
+	HangService:       {"HangService", 0, beforeCall, plan.Fault{Kind: "calls to {} hang"}},
 }
 
 // Kinds returns the single kinds in a set, for example for rapid.SampledFrom.
@@ -221,6 +241,12 @@ func (f Fault) GoString() string {
 	if f.Target != "" {
 		target = fmt.Sprintf(" Target: %q,", f.Target)
 	}
+	if f.Request != "" {
+		target += fmt.Sprintf(" Request: %q,", f.Request)
+	}
+	if f.Error != "" {
+		target += fmt.Sprintf(" Error: %q,", f.Error)
+	}
 	if f.FromWork {
 		target += " FromWork: true,"
 	}
@@ -236,10 +262,13 @@ func (f Fault) check(nodes int) error {
 			return fmt.Errorf("%v at %v for %v: each time must be 0, or from 1ms to %v", f.Kind, f.At, f.For, maxTime)
 		}
 	}
-	if t := nodeTarget(f.Target); f.Kind&NodeFaults != 0 && f.Target != "" && t.Topic == "" && (t.Node < 1 || t.Node > nodes) {
-		return fmt.Errorf(`%v hits a node, and %q is none; give n1 to n%d, or a partition such as "orders/0" for its leader`, f.Kind, f.Target, nodes)
+	t := nodeTarget(f.Target)
+	isNode := t.Topic != "" || 1 <= t.Node && t.Node <= nodes || slices.Contains([]string{"", coordinator, nextProduce}, f.Target)
+	if f.Kind&NodeFaults != 0 && !isNode {
+		return fmt.Errorf(`%v hits a node, and %q is none; give n1 to n%d, a partition such as "orders/0" for its leader, %s or %s`,
+			f.Kind, f.Target, nodes, coordinator, nextProduce)
 	}
-	return nil
+	return f.checkRequest()
 }
 
 // nodeTarget parses the name of a node or a partition. For any other text it returns the zero value.

@@ -74,6 +74,12 @@ func (f Fault) Text() string {
 	if f.Target != "" {
 		text += ",target=" + f.Target
 	}
+	if f.Request != "" {
+		text += ",request=" + f.Request
+	}
+	if f.Error != "" {
+		text += ",error=" + f.Error
+	}
 	text += fmt.Sprintf(",at=%v,for=%v", f.At, f.For)
 	if !f.FromWork {
 		text += ",from=start"
@@ -83,6 +89,7 @@ func (f Fault) Text() string {
 
 // ParseFault reads a fault such as "kill-after-commit,target=worker-1,at=3s,for=500ms". Only the kind is
 // required; at and for are 1s by default. The fault has FromWork set, unless the text has "from=start".
+// The faults of requests also take these parts: "refuse-request,request=Heartbeat,error=NOT_COORDINATOR".
 func ParseFault(text string) (f Fault, err error) {
 	parts := strings.Split(text, ",")
 	f = Fault{At: time.Second, For: time.Second, FromWork: true}
@@ -107,6 +114,10 @@ func (f *Fault) set(name, value string) bool {
 	switch {
 	case name == "target" && value != "":
 		f.Target = value
+	case name == "request" && value != "":
+		f.Request = value
+	case name == "error" && value != "":
+		f.Error = value
 	case name == "at":
 		f.At, err = time.ParseDuration(value)
 	case name == "for":

@@ -171,11 +171,14 @@ func (f *feed) backlog(j *injector) int {
 func (f *feed) amidFaults(j *injector, window env.Time) int {
 	const aftermath, burstShare, burstEvery = 10 * env.Second, 10, 500 * env.Millisecond
 	spare := max(len(f.left)-f.reserve, 0)
-	if window > 0 || j.isSteady() {
+	if j.heavyLoads == 0 && (window > 0 || j.isSteady()) {
 		f.credit += float64(spare) * float64(feedTick) / float64(max(window, 0)+aftermath)
 	}
 	wanted := f.wanted && j.run.since(f.burstAt) >= burstEvery
 	switch f.wanted = false; {
+	case wanted && j.heavyLoads > 0:
+		f.credit += float64(spare/heavyShare + 1)
+		f.burstAt = j.run.worldTime()
 	case wanted:
 		f.credit, f.burstAt = f.credit+float64(spare/burstShare+1), j.run.worldTime()
 	case j.expectsAutoCommit():

@@ -5,9 +5,12 @@ import (
 	"slices"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/broker/prng"
 	"github.com/reprise-mq/reprise/sim/plan"
+	"github.com/reprise-mq/reprise/sim/recording"
 )
 
 // injector carries out the faults of processes, and passes those of nodes to the nemesis. Only the
@@ -31,9 +34,17 @@ type injector struct {
 	victim *instance
 	// refusing has the refusals that last.
 	refusing []refusal
+	// wrongAnswers has the faults of requests that last.
+	wrongAnswers []*wrongAnswer
+	// unmet has the faults of requests that were still waiting at the end.
+	unmet []Fault
+	// sent has each request of Kafka's protocol that a process has sent.
+	sent []kmsg.Key
+	// heavyLoads counts the HeavyLoad faults that last.
+	heavyLoads int
 	// backlog: the feeds begin with a Backlog.
 	backlog bool
-	// loadUntil is when the last RollingRestart ends.
+	// loadUntil is when the last RollingRestart or long fault ends.
 	loadUntil env.Time
 	// asks numbers the injector's own requests and transactions.
 	asks uint64
@@ -110,8 +121,17 @@ func (j *injector) schedule(f Fault) {
 // start is schedule for a fault whose At counts from now.
 func (j *injector) start(f Fault) {
 	at := env.Time(f.At)
+	if f.Kind&requestFaults != 0 {
+		// It needs no event, so that it changes nothing for a program on Reprise's own protocol.
+		j.waiting = append(j.waiting, aim{Fault: f, since: j.run.worldTime() + at})
+		return
+	}
 	j.lastFor(f.At)
-	if kinds[f.Kind].moment == 0 {
+	if f.Kind&(HeavyLoad|SingleInstance) != 0 {
+		j.run.BeforeHeal(at, func() { j.begin(f) })
+		return
+	}
+	if kinds[f.Kind].moment == 0 && !f.awaitsProduce() {
 		j.run.BeforeHeal(max(at-feedTick, 0), j.burst)
 	} else if at == 0 && f.Kind != Deploy {
 		j.begin(f) // the moment may be in the current event
@@ -133,8 +153,15 @@ func (j *injector) begin(f Fault) {
 	switch {
 	case f.Kind == RollingRestart:
 		j.roll(f)
+	case f.Kind == HeavyLoad:
+		j.saveUp(f)
+	case f.Kind == SingleInstance:
+		j.stopPeers(f)
+	case f.awaitsProduce():
+		j.waiting = append(j.waiting, aim{Fault: f, since: j.run.worldTime()})
 	case f.Kind&NodeFaults&^Outage != 0:
 		j.lastFor(f.For)
+		j.keepLoad(f)
 		j.strikeNode(f)
 	case f.Kind == AbortedInput:
 		j.abortInput(f)
@@ -173,6 +200,10 @@ func (j *injector) note(kind Kind, p *plan.Fault) {
 
 func (j *injector) strikeNode(f Fault) {
 	r, p := j.run, j.planned(f)
+	if f.Target == coordinator {
+		leader, _, _ := r.Oracle.Leader(j.shard)
+		f.Target = recording.Name(leader) // without a leader, the seed chooses
+	}
 	p.Target = nodeTarget(f.Target)
 	if p.Target.Topic != "" {
 		p.Target = nodeTarget(r.leader(p.Target))
@@ -192,6 +223,11 @@ func (j *injector) heal() {
 	for _, in := range j.run.running() {
 		if in.marked { // its fault has come too late
 			in.release()
+		}
+	}
+	for _, a := range j.waiting {
+		if a.Kind&requestFaults != 0 {
+			j.unmet = append(j.unmet, a.Fault)
 		}
 	}
 	j.early, j.waiting, j.ends, j.victim = nil, nil, nil, nil
@@ -231,6 +267,11 @@ func (r *run) stopProcesses() {
 // missed says which kinds of faults were planned and never struck.
 func (j *injector) missed() (list []string) {
 	for _, k := range (j.tally.planned &^ j.tally.struck).Kinds() {
+		// A seed draws faults for requests that most programs never send.
+		drawn := k&requestFaults != 0 && j.run.config.Faults&k != 0 && j.tally.count > 0
+		if drawn {
+			continue
+		}
 		if j.applies(k) || j.run.config.Faults&ProcessFaults != ProcessFaults {
 			list = append(list, k.Text()+" never struck: "+k.obstacle())
 		}
@@ -244,8 +285,12 @@ func (j *injector) applies(k Kind) bool {
 	switch k {
 	case AbortTransaction:
 		return slices.ContainsFunc(j.run.processes[1:], func(p *process) bool { return p.transacts })
-	case Backlog:
+	case Backlog, HeavyLoad:
 		return len(j.feeds) > 0
+	case RefuseRequest, FailAnswer, DelayAnswer, LoseAnswer:
+		return len(j.sent) > 0
+	case SingleInstance:
+		return false // most programs have no peer to stop
 	}
 	return k&ServiceFaults == 0 || len(j.run.config.Services) > 0
 }
@@ -255,7 +300,11 @@ func (k Kind) obstacle() string {
 	switch m := kinds[k].moment; {
 	case k == AbortTransaction:
 		return "no process ended a transaction from its time on"
-	case k == AbortedInput, k == Backlog:
+	case k&requestFaults != 0:
+		return "no process sent such a request of Kafka's protocol from its time on"
+	case k == SingleInstance:
+		return "no two processes did the same work in a group, or there is a helper"
+	case k == AbortedInput, k == Backlog, k == HeavyLoad:
 		return "no feed had records left for it"
 	case k&(ExpireSession|Rebalance) != 0:
 		return "no process owned a partition in a stable group from its time on"

@@ -1,6 +1,9 @@
 package simtest
 
 import (
+	"fmt"
+	"slices"
+
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/histories"
 )
@@ -16,6 +19,28 @@ func (j *injector) setsOffOutage(in *instance) bool {
 		j.run.BeforeHeal(0, func() { j.stopNodes(f) })
 	}
 	return found
+}
+
+// awaitsProduce reports whether the fault is for the node that gets the next produce.
+func (f Fault) awaitsProduce() bool {
+	return f.Target == nextProduce && f.Kind&NodeFaults&^(Outage|RollingRestart) != 0
+}
+
+// strikeLeader lets a fault hit the leader of a partition, if it has waited for a produce. The node takes the
+// produce up first.
+func (j *injector) strikeLeader(in *instance, of partition) {
+	at := slices.IndexFunc(j.waiting, aim.awaitsProduce)
+	if at < 0 || !j.canHit(Fault{}, in) {
+		return
+	}
+	f := j.waiting[at].Fault
+	f.Target = fmt.Sprintf("%s/%d", of.Topic, of.Number)
+	if j.run.Partition(nodeTarget(f.Target)) == nil {
+		return
+	}
+	j.waiting = slices.Delete(j.waiting, at, at+1)
+	j.lastFor(f.For)
+	j.run.BeforeHeal(0, func() { j.begin(f) })
 }
 
 // stopNodes carries out an Outage.

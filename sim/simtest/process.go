@@ -29,6 +29,8 @@ type process struct {
 	hasWorked, hasJoined bool
 	// transacts: an instance has taken a transactional id.
 	transacts bool
+	// fewAcks: an instance has produced without acks=all while a fault waited for a produce.
+	fewAcks bool
 	// inputs has the topics that its instances have fetched.
 	inputs map[string]bool
 	// outputs has the topics to which its instances have produced, sorted by name.

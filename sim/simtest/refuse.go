@@ -3,10 +3,13 @@ package simtest
 import (
 	"slices"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/broker/transaction"
 	"github.com/reprise-mq/reprise/histories"
+	"github.com/reprise-mq/reprise/sim/simtest/internal/answers"
 )
 
 // refusal is a class of requests that the nodes answer with an error. It outlasts a restart of its process.
@@ -23,26 +26,57 @@ func (j *injector) refuse(from env.Endpoint, q *api.Request) *api.Error {
 	if in == nil {
 		return nil
 	}
-	switch p, produce := in.process, q.GetProduce(); {
-	case produce != nil && produce.Acks != api.Acks_NONE:
+	request, known := kafkaRequestOf(q)
+	if !known {
+		return nil
+	}
+	switch p := in.process; {
+	case request == kmsg.Produce:
 		if j.setsOffOutage(in) {
 			return api.Errorf(api.Code_SHUTTING_DOWN, "an outage begins")
 		}
-		topic := j.run.partitionOf(produce.Topic, produce.Partition).Topic
-		if at, known := slices.BinarySearch(p.outputs, topic); !known {
-			p.outputs = slices.Insert(p.outputs, at, topic)
+		to := j.run.partitionOf(q.GetProduce().Topic, q.GetProduce().Partition)
+		j.strikeLeader(in, to)
+		if at, known := slices.BinarySearch(p.outputs, to.Topic); !known {
+			p.outputs = slices.Insert(p.outputs, at, to.Topic)
 		}
-		if j.refuses(in, refusal{RefuseProduce, p, topic}) {
-			return api.Errorf(api.Code_TOPIC_AUTHORIZATION_FAILED, "the fault refuse-produce denies writes to topic %q", topic)
+		if j.refuses(in, refusal{RefuseProduce, p, to.Topic}) {
+			return api.Errorf(answers.Denial().Native, "the fault refuse-produce denies writes to topic %q", to.Topic)
 		}
-	case q.GetAcquire() != nil && j.run.lacksStart(q.GetAcquire().Group):
-		return api.Errorf(api.Code_NOT_READY, "the run is about to set the group's %s", shareStart)
-	case q.GetCommitOffsets() != nil, q.GetEndTransaction().GetCommit(), settles(q.GetAcknowledge()) && !q.GetAcknowledge().ReleaseRest:
-		if j.refuses(in, refusal{kind: RefuseCommit, process: p}) {
-			return api.Errorf(api.Code_OVERLOADED, "the fault refuse-commit has hit the request")
+	case request == kmsg.ShareFetch:
+		if j.run.lacksStart(q.GetAcquire().Group) {
+			return api.Errorf(api.Code_NOT_READY, "the run is about to set the group's %s", shareStart)
 		}
+	case request == kmsg.EndTxn && !q.GetEndTransaction().Commit:
+	case j.refuses(in, refusal{kind: RefuseCommit, process: p}):
+		// The first row of each kind of commit has an error that clients retry.
+		return api.Errorf(answers.Of(request)[0].Native, "the fault refuse-commit has hit the request")
+	}
+	row, hit := j.chooseAnswer(in, request, func(r answers.Row) bool {
+		// Only Kafka's protocol comes on a stream. Reprise's own gives some of these errors another meaning.
+		return r.Native != api.Code_OK && (r.When != answers.AllAcks || !in.process.fewAcks) && j.run.World.IsOpen(from)
+	})
+	if hit {
+		return api.Errorf(row.Native, "the fault refuse-request has hit the request")
 	}
 	return nil
+}
+
+// kafkaRequestOf returns the request of Kafka's protocol that corresponds to one that a node may refuse itself.
+func kafkaRequestOf(q *api.Request) (key kmsg.Key, known bool) {
+	switch commit := q.GetCommitOffsets(); {
+	case q.GetProduce() != nil:
+		return kmsg.Produce, q.GetProduce().Acks != api.Acks_NONE
+	case commit != nil && commit.Transactor != nil:
+		return kmsg.TxnOffsetCommit, true
+	case commit != nil:
+		return kmsg.OffsetCommit, true
+	case q.GetEndTransaction() != nil:
+		return kmsg.EndTxn, true
+	case q.GetAcquire() != nil:
+		return kmsg.ShareFetch, true
+	}
+	return kmsg.ShareAcknowledge, settles(q.GetAcknowledge()) && !q.GetAcknowledge().ReleaseRest
 }
 
 // refuses reports whether a refusal lasts. It first lets a fault strike that has waited for such a request.
@@ -61,6 +95,7 @@ func (j *injector) refuses(in *instance, what refusal) bool {
 	p := j.planned(f)
 	j.note(f.Kind, p)
 	j.run.LogFault(p, in.process.name, histories.Begin)
+	j.keepLoad(f)
 	j.last(f, p, in.process.name, effect{undo: func() {
 		j.refusing = slices.DeleteFunc(j.refusing, func(other refusal) bool { return other == what })
 	}})

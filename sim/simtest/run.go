@@ -132,6 +132,10 @@ func (s *search) run(ctx context.Context, faults []Fault, record bool) *outcome 
 		return &outcome{name: broken.name, message: broken.message, faults: faults, final: true, avoided: s.avoided}
 	}
 	s.passOnEnd(r.panicked)
+	if s.config.RealTime {
+		// Shrinking takes long, and most faults of requests are for a request that the program never sends.
+		o.faults = slices.DeleteFunc(slices.Clone(faults), func(f Fault) bool { return slices.Contains(r.faults.unmet, f) })
+	}
 	o.askedSeed = r.askedSeed.Load()
 	o.plan.Faults, o.scripted, o.tally = r.faults.struck, r.faults.scripted, r.faults.tally
 	o.trace, o.missed = o.result.Trace, r.faults.missed()

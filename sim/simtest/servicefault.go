@@ -31,10 +31,14 @@ const (
 	// KillDuringCall: the calls of a process hang until it commits offsets, for at most 6 s. Then it is
 	// killed, and they are lost. It waits for a stable group.
 	KillDuringCall
+	// HangService: each call waits until the fault ends, and reaches the service then, even if its caller
+	// has timed out meanwhile.
+	HangService
 )
 
 // ServiceFaults is a set of kinds that seeds draw only if there are Config.Services.
-const ServiceFaults = SlowService | BreakService | LoseServiceAnswer | KillBeforeCall | KillAfterCall | KillDuringCall
+const ServiceFaults = SlowService | BreakService | LoseServiceAnswer | KillBeforeCall | KillAfterCall | KillDuringCall |
+	HangService
 
 const callDelay = 200 * env.Millisecond
 
@@ -44,6 +48,9 @@ func (c *Config) drawServiceFaults(seed uint64) (faults []Fault) {
 	// Only one call of a transaction is its commit, and another fault may cut a long wait short.
 	times := map[Kind]int{LoseServiceAnswer: 3, KillAfterCall: 3, KillDuringCall: 2}
 	turns := []Kind{KillDuringCall, SlowService, LoseServiceAnswer, KillBeforeCall, BreakService, KillAfterCall}
+	if c.Faults&ServiceFaults == HangService {
+		turns = []Kind{HangService} // beside other kinds, only drawLast draws it
+	}
 	if turns = slices.DeleteFunc(turns, func(k Kind) bool { return c.Faults&k == 0 }); len(turns) == 0 || len(c.Services) == 0 {
 		return nil
 	}
@@ -107,7 +114,7 @@ func (c *connection) Call() bool {
 			j.called = append(j.called, c.service)
 		}
 		j.reachedCall(c.route, beforeCall)
-		j.admitCall(c.route, SlowService|KillDuringCall, passes)
+		j.admitCall(c.route, SlowService|KillDuringCall|HangService, passes)
 	})
 }
 
@@ -158,7 +165,7 @@ func (j *injector) admitCall(to route, delaying Kind, passes chan<- bool) {
 	case end != nil && end.Kind == applog.Killed:
 		passes <- false
 	case has(delaying):
-		j.run.World.Agenda.After(callDelay, func() { j.admitCall(to, KillDuringCall, passes) })
+		j.run.World.Agenda.After(callDelay, func() { j.admitCall(to, KillDuringCall|HangService, passes) })
 	case has(BreakService):
 		j.noteReset(to, applog.CallFailed)
 		passes <- false
@@ -209,7 +216,7 @@ func (j *injector) strikeCall(f Fault, to route) {
 		p.Length = 0 // it has none, or none that is known yet
 	}
 	t := &trouble{f.Kind, in.process.name, to.service}
-	if f.Kind&(SlowService|BreakService) != 0 && f.Target != t.process {
+	if f.Kind&(SlowService|BreakService|HangService) != 0 && f.Target != t.process {
 		t.process = ""
 	}
 	target := cmp.Or(t.process, t.service)
@@ -219,7 +226,8 @@ func (j *injector) strikeCall(f Fault, to route) {
 	case LoseServiceAnswer:
 		r.LogFault(p, target, histories.End)
 		j.noteReset(to, applog.AnswerLost)
-	case SlowService, BreakService:
+	case SlowService, BreakService, HangService:
+		j.keepLoad(f)
 		j.last(f, p, target, effect{undo: j.addTrouble(t)})
 	case KillDuringCall:
 		j.last(Fault{For: time.Millisecond}, p, target, effect{steps: []step{j.killAtCommit(f, in)}, undo: j.addTrouble(t)})

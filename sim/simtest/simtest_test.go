@@ -166,10 +166,11 @@ func TestAimedKillsRepeatJobs(t *testing.T) {
 }
 
 func TestFaultsDelayAProcess(t *testing.T) {
-	// These need another node, a group or a feed, or take no time.
+	// These need another node, a group, a feed or a Kafka client, or take no time.
 	const others = simtest.Isolate | simtest.KillBeforeCommit | simtest.KillAfterCommit | simtest.PauseBeforeCommit |
 		simtest.ExpireSession | simtest.Rebalance | simtest.LoseProduceAnswer | simtest.LoseCommitAnswer |
-		simtest.RefuseCommit | simtest.AbortTransaction | simtest.Backlog
+		simtest.RefuseCommit | simtest.AbortTransaction | simtest.Backlog | simtest.HeavyLoad | simtest.SingleInstance |
+		simtest.RefuseRequest | simtest.FailAnswer | simtest.DelayAnswer | simtest.LoseAnswer
 	t.Parallel()
 	for _, kind := range (simtest.AnyFaults &^ others &^ simtest.ServiceFaults).Kinds() {
 		simtest.Run(t, simtest.Config{Nodes: 1, Topics: jobs, Seed: 1}, func(c *simtest.Cluster) {

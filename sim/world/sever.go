@@ -14,6 +14,9 @@ func (w *World) Sever(name env.Endpoint) {
 	}
 }
 
+// Sever breaks the stream. What is on its way is lost.
+func (s *Stream) Sever() { s.sever() }
+
 // IsIntact reports whether the connection or stream of such a name still carries messages.
 func (w *World) IsIntact(name env.Endpoint) bool {
 	if c := w.network.named[name]; c != nil {

@@ -118,6 +118,7 @@ var plan = map[string]int{
 
 	"sim/internal/appstory": 15,
 
+	"sim/simtest/internal/answers":  6,
 	"sim/simtest/internal/bridge":   8,
 	"sim/simtest/internal/child":    7,
 	"sim/simtest/internal/memconn":  7,

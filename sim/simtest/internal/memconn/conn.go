@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/sim/simtest/internal/answers"
 	"github.com/reprise-mq/reprise/sim/world"
 )
 
@@ -24,6 +25,7 @@ type conn struct {
 	dialer *Dialer
 	remote address
 	stream *world.Stream // nil before the first flush
+	tap    *answers.Tap  // the same, and nil if the owner has none
 	// changed wakes Read and Write. A wait for a sync.Cond is durable, and one for a mutex is not.
 	changed *sync.Cond
 
@@ -161,9 +163,10 @@ func (c *conn) flush() {
 	if c.stream == nil {
 		c.stream = c.dialer.host.Dial(env.Endpoint(c.remote), c)
 		c.stream.Taken = func(n int) { c.change(func() { c.untaken -= n }) }
+		c.tap = c.dialer.owner.Tap(c)
 	}
 	if !c.held {
-		c.stream.Write(c.unsent[:c.scanned])
+		c.send(c.unsent[:c.scanned])
 		c.unsent = c.unsent[c.scanned:]
 		c.requests.scan(c.unsent, func(key kmsg.Key) { c.held = c.held || c.dialer.owner.Sending(key) })
 		if c.scanned = len(c.unsent); c.requests.noAcks {
@@ -171,7 +174,7 @@ func (c *conn) flush() {
 		}
 	}
 	if !c.held {
-		c.stream.Write(c.unsent)
+		c.send(c.unsent)
 		c.unsent, c.scanned = nil, 0
 	}
 	if c.closed {
@@ -179,8 +182,29 @@ func (c *conn) flush() {
 	}
 }
 
+func (c *conn) send(data []byte) {
+	if c.tap != nil {
+		changed := c.tap.Send(data)
+		c.untaken += len(changed) - len(data)
+		data = changed
+	}
+	c.stream.Write(data)
+}
+
 // Received implements world.Receiver.
-func (c *conn) Received(data []byte) { c.change(func() { c.unread.Write(data) }) }
+func (c *conn) Received(data []byte) {
+	if c.tap != nil {
+		c.tap.Receive(data)
+	} else {
+		c.Deliver(data)
+	}
+}
+
+// Deliver implements answers.Link.
+func (c *conn) Deliver(data []byte) { c.change(func() { c.unread.Write(data) }) }
+
+// Break implements answers.Link.
+func (c *conn) Break() { c.stream.Sever() }
 
 // Closed implements world.Receiver.
 func (c *conn) Closed() {

@@ -18,16 +18,18 @@ import (
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/netsim"
 	"github.com/reprise-mq/reprise/sim/disk"
+	"github.com/reprise-mq/reprise/sim/simtest/internal/answers"
 	"github.com/reprise-mq/reprise/sim/tracehash"
 	"github.com/reprise-mq/reprise/sim/world"
 )
 
 type idle struct{ env.Process }
 
-func (idle) Flush()                {}
-func (idle) ForgoesAcks()          {}
-func (idle) Wake()                 {}
-func (idle) Sending(kmsg.Key) bool { return false }
+func (idle) Flush()                        {}
+func (idle) ForgoesAcks()                  {}
+func (idle) Wake()                         {}
+func (idle) Sending(kmsg.Key) bool         { return false }
+func (idle) Tap(answers.Link) *answers.Tap { return nil }
 
 // lab has a connection to a node that sends back what it gets.
 type lab struct {

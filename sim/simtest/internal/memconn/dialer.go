@@ -17,6 +17,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/reprise-mq/reprise/sim/simtest/internal/answers"
 	"github.com/reprise-mq/reprise/sim/world"
 )
 
@@ -32,6 +33,8 @@ type Owner interface {
 	Sending(kmsg.Key) (hold bool)
 	// ForgoesAcks is called during Flush once a produce has had acks=0.
 	ForgoesAcks()
+	// Tap returns what changes the answers on a new connection, or nil.
+	Tap(answers.Link) *answers.Tap
 }
 
 // Dialer has the connections of one process, from its start to its end.
