@@ -50,8 +50,10 @@ func (p Probe) Check() error {
 	case p.Timeout < time.Millisecond || p.Timeout > maxProbeTimeout:
 		return fmt.Errorf("the liveness timeout is %v; from 1ms to %v are possible", p.Timeout, maxProbeTimeout)
 	}
-	if most := int(maxProbeTime / max(p.Period, p.Timeout)); p.Failures < 1 || p.Failures > most {
-		return fmt.Errorf("the number of liveness failures is %d; from 1 to %d are possible, because they must fit into %v", p.Failures, most, maxProbeTime)
+	most := int(maxProbeTime / max(p.Period, p.Timeout))
+	if p.Failures < 1 || p.Failures > most {
+		return fmt.Errorf("the number of liveness failures is %d; from 1 to %d are possible, because they must fit into %v",
+			p.Failures, most, maxProbeTime)
 	}
 	if p.URL == "" {
 		return nil
@@ -59,7 +61,8 @@ func (p Probe) Check() error {
 	u, err := url.Parse(p.URL)
 	isLocal := err == nil && (u.Hostname() == "localhost" || net.ParseIP(u.Hostname()).IsLoopback())
 	if !isLocal || u.Scheme != "http" && u.Scheme != "https" {
-		return fmt.Errorf("the liveness URL is %.200q; give an HTTP address on this machine, such as http://localhost:8080/health", p.URL)
+		return fmt.Errorf("the liveness URL is %.200q; give an HTTP address on this machine, such as %s",
+			p.URL, "http://localhost:8080/health")
 	}
 	return nil
 }
@@ -167,7 +170,8 @@ func (p *prober) answered(err error, sentAt, used env.Time) {
 	unexplained := in.calm || len(r.faults.struck) == 0
 	switch {
 	case unexplained && !p.x.wasAlive:
-		p.x.fail(fmt.Errorf("has not passed its liveness probe within the start time of %v: GET %s: %s", p.x.StartTime, p.x.Liveness.URL, why))
+		p.x.fail(fmt.Errorf("has not passed its liveness probe within the start time of %v: GET %s: %s",
+			p.x.StartTime, p.x.Liveness.URL, why))
 		return
 	case unexplained:
 		r.remark(appjudge.Finding{

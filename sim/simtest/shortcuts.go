@@ -110,8 +110,8 @@ func (r *run) suspect(o *outcome) (s suspicion) {
 			continue
 		}
 		if doomed == nil {
-			s.add(earlyAbort, fmt.Sprintf("aborted a transaction of %s before its timeout of %v, and the program then tried to commit that transaction",
-				a.holder.process.name, timeoutOf(a.status)))
+			s.add(earlyAbort, fmt.Sprintf("aborted a transaction of %s before its timeout of %v, "+
+				"and the program then tried to commit that transaction", a.holder.process.name, timeoutOf(a.status)))
 		}
 		doomed = append(doomed, t)
 	}
@@ -174,7 +174,8 @@ func crossCheck(first *outcome, run func(avoided shortcut) *outcome) *outcome {
 		case doubt.proven:
 			return repeat.clears(first, did+"That explains its "+first.charge()+", and a repeat without the shortcut passed.")
 		case round == controlRuns:
-			text := fmt.Sprintf("The seed had %s in %d of %[2]d runs with the shortcut, and in none of %[2]d without.", first.charge(), round)
+			text := fmt.Sprintf("The seed had %s in %d of %[2]d runs with the shortcut, and in none of %[2]d without.",
+				first.charge(), round)
 			repeat.warnings = append(repeat.warnings, appjudge.FailsWithShortcut+": "+did+text)
 			return repeat.clears(first, did+text)
 		}
@@ -199,7 +200,9 @@ func (o *outcome) charge() string {
 
 // brokenRule returns the finding of the charge, or nil if that is not the judge's.
 func (o *outcome) brokenRule() *appjudge.Finding {
-	at := slices.IndexFunc(o.findings, func(f appjudge.Finding) bool { return f.BreaksRule() && (o.name == "" || o.name == f.Name) })
+	at := slices.IndexFunc(o.findings, func(f appjudge.Finding) bool {
+		return f.BreaksRule() && (o.name == "" || o.name == f.Name)
+	})
 	if at < 0 {
 		return nil
 	}
@@ -232,7 +235,10 @@ func (o *outcome) clears(first *outcome, text string) *outcome {
 
 // faultsWithout returns the faults of a run that avoids shortcuts.
 func faultsWithout(avoided shortcut, faults []Fault) []Fault {
-	return slices.DeleteFunc(slices.Clone(faults), func(f Fault) bool { return f.Kind == AbortedInput && avoided&movedOffsets != 0 })
+	if avoided&movedOffsets == 0 {
+		return faults
+	}
+	return slices.DeleteFunc(slices.Clone(faults), func(f Fault) bool { return f.Kind == AbortedInput })
 }
 
 // outlivesTransaction reports whether a member's real session would end only after its open transaction. That

@@ -21,7 +21,8 @@ func TestFlinkExample(t *testing.T) {
 
 func TestDebeziumExample(t *testing.T) {
 	onlyByMakeClients(t)
-	testPlatform(t, "debezium", "OrdersConnect disabled", "OrdersConnect enabled", "--file=debezium/orders.yaml", "--service=db="+startPostgres(t))
+	testPlatform(t, "debezium", "OrdersConnect disabled", "OrdersConnect enabled",
+		"--file=debezium/orders.yaml", "--service=db="+startPostgres(t))
 }
 
 // testPlatform tests a program of docs/examples under the rule "once", without and with its exactly-once support.
