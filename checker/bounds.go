@@ -184,7 +184,7 @@ func startSeen(o *histories.Operation) (api.Offset, bool) {
 	case histories.Produce, histories.Fetch, histories.DeleteRecords:
 		return min(o.Answer.LogStart, mostOffset), o.Answer.LogStart >= 0
 	case histories.ListOffsets:
-		if o.Call.Spec == api.OffsetSpec_AT_TIME {
+		if isSearch(o.Call) {
 			return min(o.Answer.LogStart, mostOffset), o.Answer.LogStart >= 0
 		}
 		return min(o.Answer.Offset, mostOffset), o.Call.Spec == api.OffsetSpec_EARLIEST

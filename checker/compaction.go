@@ -253,5 +253,7 @@ func (p compactionCheck) reportLost(i int, read *histories.Operation, why string
 	p.add(Anomaly{
 		Name: LostWrite, Offset: offset, Value: slot.value, Witness: witness(p.producerAt(offset), slot.by, p.heldBy[i], read), Culprit: blame(read),
 		Message: fmt.Sprintf("%s went past value %d at offset %d, which compaction had to keep: %s", describe(read), slot.value, offset, why),
+
+		Compacted: true,
 	})
 }

@@ -408,6 +408,9 @@ func describeRequest(c *histories.Call) string {
 		if c.Spec == api.OffsetSpec_AT_TIME {
 			return fmt.Sprintf("list at time %d", c.Time)
 		}
+		if c.Spec == api.OffsetSpec_HIGHEST_TIME {
+			return "list highest time"
+		}
 		return "list latest"
 	case histories.DeleteRecords:
 		return fmt.Sprintf("delete records before %d", c.Offset)

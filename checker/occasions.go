@@ -1,6 +1,7 @@
 package checker
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/reprise-mq/reprise/broker/api"
@@ -98,6 +99,10 @@ func (p *partition) countOccasions() {
 	p.occasions.add(PromiseDurable, "records read after their acknowledgement", p.countReadAgain())
 	p.occasions.add(PromiseOrdered, "writes that followed an acknowledged one", later)
 	p.occasions.add(PromiseLinearizable, "reads of the end after a write", ends)
+	timeCheck{p}.countSearches()
+	if p.compaction != nil {
+		p.occasions.add(PromiseCompacted, "records that a cleaning has removed", p.countCleaned())
+	}
 }
 
 // countReadAgain counts the acknowledged records that a fetch returned which began after the acknowledgement.
@@ -118,6 +123,44 @@ func (p *partition) countReadAgain() (n int) {
 	return n
 }
 
+// countCleaned counts the records that a fetch went past. Until a cleaning, a compacted topic is like any other.
+func (p *partition) countCleaned() (n int) {
+	var jumps []jump
+	for _, o := range p.fetches {
+		if o.Answer != nil {
+			jumps = slices.AppendSeq(jumps, jumpsOf(o))
+		}
+	}
+	slices.SortStableFunc(jumps, func(a, b jump) int { return cmp.Compare(a.from, b.from) })
+	i := 0
+	for _, j := range jumps {
+		end := p.slotsBelow(j.to)
+		for i = max(i, p.slotsBelow(j.from)); i < end; i++ {
+			if p.isDue(&p.slots[i]) {
+				n++
+			}
+		}
+	}
+	return n
+}
+
+// countSearches counts the searches whose answer could be compared with the time stamp of a record.
+func (p timeCheck) countSearches() {
+	for _, o := range p.lists {
+		if o.Outcome != histories.Ok || !isSearch(o.Call) {
+			continue
+		}
+		_, foundKnown := p.timeAt(o.Answer.Offset)
+		_, passedKnown := p.timeAt(p.lastDue(o.Answer.Offset, o.Call.Isolation))
+		foundKnown = foundKnown && o.Answer.Found
+		if o.Call.Spec == api.OffsetSpec_AT_TIME && (foundKnown || passedKnown) {
+			p.occasions.add(PromiseSearchable, "searches for a timestamp", 1)
+		} else if foundKnown {
+			p.occasions.add(PromiseSearchable, "searches for the highest timestamp", 1)
+		}
+	}
+}
+
 // countOccasions counts what a share group got. Only a record that has reached its limit can exceed it.
 func (s *share) countOccasions(f fate) {
 	s.of.occasions.add(PromiseQueued, "deliveries", len(f.deliveries))
@@ -132,6 +175,10 @@ func (p *progress) countOccasions(all occasions) {
 	for i := range p.spells {
 		if p.known.lastBefore(p.spells[i].began).offset >= 0 {
 			all.add(PromiseCommitted, "starts of members after a commit", 1)
+		}
+		// An ownership that was lost may rightly overlap with the next one.
+		if i > 0 && !p.spells[i-1].lost && !p.spells[i-1].stale && p.spells[i-1].member != p.spells[i].member {
+			all.add(PromiseExclusive, "handovers of a partition", 1)
 		}
 	}
 	for _, read := range p.reads {

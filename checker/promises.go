@@ -9,10 +9,13 @@ const (
 	PromiseUnique       = "unique"
 	PromiseOrdered      = "ordered"
 	PromiseCommitted    = "committed"
+	PromiseExclusive    = "exclusive"
 	PromiseFenced       = "fenced"
 	PromiseAtomic       = "atomic"
 	PromiseQueued       = "queued"
 	PromiseCounted      = "counted"
+	PromiseCompacted    = "compacted"
+	PromiseSearchable   = "searchable"
 	PromiseLinearizable = "linearizable"
 )
 
@@ -21,6 +24,7 @@ type Promise struct {
 	Name string `json:"name"`
 	Says string `json:"says"`
 	// Anomalies are those that break the promise. PromiseIntact also has all that no other promise lists.
+	// PromiseCompacted has those that are marked as Compacted.
 	Anomalies []Name `json:"-"`
 }
 
@@ -38,8 +42,11 @@ var promises = []Promise{{
 }, {
 	Name: PromiseCommitted, Says: "a group keeps its offsets, and skips nothing",
 	Anomalies: []Name{
-		CommitAhead, CommitRegress, CommitPhantom, StartBehind, StartAhead, Unprocessed, NotOwner, TwoOwners,
+		CommitAhead, CommitRegress, CommitPhantom, StartBehind, StartAhead, Unprocessed, NotOwner,
 	},
+}, {
+	Name: PromiseExclusive, Says: "a partition gets its next owner only after the last one has given it up",
+	Anomalies: []Name{TwoOwners},
 }, {
 	Name: PromiseFenced, Says: "a former member or a replaced producer can neither commit nor write",
 	Anomalies: []Name{ZombieCommit, Unfenced},
@@ -52,6 +59,11 @@ var promises = []Promise{{
 }, {
 	Name: PromiseCounted, Says: "deliveries stay within their limit, and come from the current leader",
 	Anomalies: []Name{OverDelivered, StaleDelivery},
+}, {
+	Name: PromiseCompacted, Says: "compaction keeps the last record of each key, and tombstones for their time",
+}, {
+	Name: PromiseSearchable, Says: "a search by timestamp finds the right record",
+	Anomalies: []Name{WrongTimeOffset},
 }, {
 	Name: PromiseLinearizable, Says: "the end of a log includes all that was acknowledged before",
 	Anomalies: []Name{
@@ -70,7 +82,7 @@ func PromiseOf(a *Anomaly) Promise {
 		name = TornTransaction
 	}
 	for _, p := range promises {
-		if slices.Contains(p.Anomalies, name) {
+		if a.Compacted && p.Name == PromiseCompacted || !a.Compacted && slices.Contains(p.Anomalies, name) {
 			return p
 		}
 	}
@@ -124,7 +136,7 @@ func (r *run) judgePromises(report *Report, all occasions) (judged []PromiseRepo
 		switch {
 		case s.Broken > 0:
 			s.State = Broken
-		case r.waives(p):
+		case r.waives(p), p.Name == PromiseCompacted && s.Allowed > 0:
 			s.State = NotPromised
 		case s.Occasions == 0:
 			s.State = Untested

@@ -182,6 +182,8 @@ type Anomaly struct {
 	Members []uint64 `json:"members,omitempty"`
 	// Txn is the transaction that the anomaly is about, or 0.
 	Txn histories.Txn `json:"txn,omitempty"`
+	// Compacted: the record is missing from a compacted topic, although compaction had to keep it.
+	Compacted bool `json:"compacted,omitempty"`
 	// More is the number of further anomalies of this name in the partition, which the report does
 	// not list.
 	More int `json:"more,omitempty"`

@@ -19,7 +19,7 @@ type timeCheck struct{ *partition }
 // an offset never changes. Only the end of the log changes, and judgeOrder checks the end.
 func (p timeCheck) checkTimes() {
 	searches := slices.DeleteFunc(slices.Clone(p.lists), func(o *histories.Operation) bool {
-		return o.Outcome != histories.Ok || o.Call.Spec != api.OffsetSpec_AT_TIME
+		return o.Outcome != histories.Ok || !isSearch(o.Call)
 	})
 	if len(searches) == 0 {
 		return
@@ -37,7 +37,37 @@ func (p timeCheck) checkTimes() {
 		for ; len(leaving) > 0 && p.mayBeGone(leaving[0], o.Completed); leaving = leaving[1:] {
 			known.remove(leaving[0])
 		}
-		p.checkTime(o, known)
+		if o.Call.Spec == api.OffsetSpec_AT_TIME {
+			p.checkTime(o, known)
+		} else if o.Answer.Found {
+			p.checkHighest(o, known)
+		}
+	}
+}
+
+// isSearch reports whether a ListOffsets asks for a record by its time stamp.
+func isSearch(c *histories.Call) bool {
+	return c.Spec == api.OffsetSpec_AT_TIME || c.Spec == api.OffsetSpec_HIGHEST_TIME
+}
+
+// checkHighest checks a record that is said to have the highest time stamp. Of several with that time
+// stamp any will do, because Kafka's protocol does not say which.
+func (p timeCheck) checkHighest(o *histories.Operation, all stamps) {
+	found, told := o.Answer.Offset, o.Answer.Time
+	stamp, known := p.timeAt(found)
+	if known && stamp != told {
+		p.wrongTime(o, found, fmt.Sprintf("was told the time stamp %d, and the record there has %d", told, stamp))
+		return
+	}
+	if told == math.MaxInt64 {
+		return
+	}
+	covered := p.slotsBelow(max(found, o.Answer.Next))
+	i := all.first(api.Offset(p.slotsBelow(o.Answer.LogStart)), told+1)
+	if i < api.Offset(covered) {
+		higher := p.slotOffset(int(i))
+		stamp, _ = p.timeAt(higher)
+		p.wrongTime(o, higher, fmt.Sprintf("was told %d, though the record at %d has the time stamp %d", told, higher, stamp))
 	}
 }
 
@@ -146,8 +176,12 @@ func (p timeCheck) timeAt(offset api.Offset) (int64, bool) {
 }
 
 func (p timeCheck) wrongTime(o *histories.Operation, offset api.Offset, what string) {
+	sought := fmt.Sprintf("time stamp %d", o.Call.Time)
+	if o.Call.Spec == api.OffsetSpec_HIGHEST_TIME {
+		sought = "the highest time stamp"
+	}
 	p.add(Anomaly{
 		Name: WrongTimeOffset, Offset: offset, Value: p.valueAt(offset), Witness: witness(o, p.producerAt(offset)), Culprit: blame(o),
-		Message: fmt.Sprintf("%s, which looked for time stamp %d, %s", describe(o), o.Call.Time, what),
+		Message: fmt.Sprintf("%s, which looked for %s, %s", describe(o), sought, what),
 	})
 }

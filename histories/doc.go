@@ -120,6 +120,13 @@
 //	{"index":18,"time":9200,"process":5,"kind":"invoke","op":"list_offsets","topic":"t0","partition":2,"spec":"at_time","at":1660}
 //	{"index":19,"time":9300,"process":5,"kind":"ok","op":"list_offsets","offset":36,"found":true,"stamp":1700,"log_start":20}
 //
+// The spec "highest_time" asks for a record with the highest time stamp. "next" is an end that the same broker
+// had told just before, so the search has covered the records below it. Kafka finds nothing while that record
+// is not replicated yet, so an answer without "found" tells only the end.
+//
+//	{"index":18,"time":9200,"process":5,"kind":"invoke","op":"list_offsets","topic":"t0","partition":2,"spec":"highest_time"}
+//	{"index":19,"time":9300,"process":5,"kind":"ok","op":"list_offsets","offset":36,"found":true,"stamp":1700,"next":38}
+//
 // Consumer groups: a commit sets all of its offsets or none. It has no member if a client outside
 // the group commits. A fetch_offset reads a committed offset, or -1 if there is none. Notes say
 // what a member does with a partition:

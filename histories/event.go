@@ -192,7 +192,7 @@ type Call struct {
 	Sequence api.Sequence
 	// Offset is where a Fetch begins. DeleteRecords deletes the records below it.
 	Offset api.Offset
-	// Spec says whether ListOffsets asks for the log start, the end or a time stamp.
+	// Spec says whether ListOffsets asks for the log start, the end, a time stamp or the highest time stamp.
 	Spec api.OffsetSpec
 	// Time is the time stamp that ListOffsets looks for if Spec is AT_TIME.
 	Time int64
@@ -258,6 +258,7 @@ type Answer struct {
 	// Stable is the last stable offset, if a Fetch was told one beside the high watermark.
 	Stable *api.Offset
 	// Next is where the reader goes on, if a Fetch ended with offsets that have no record for it.
+	// After a ListOffsets for the highest time stamp, the search has covered the offsets below it.
 	// Otherwise it is 0.
 	Next api.Offset
 }

@@ -46,7 +46,7 @@ var (
 	sequence   = number("sequence", 0, math.MaxInt32, func(e *Event) *api.Sequence { return &e.Call.Sequence })
 	asked      = number("offset", math.MinInt64, math.MaxInt64, func(e *Event) *api.Offset { return &e.Call.Offset })
 	before     = number("before", math.MinInt64, math.MaxInt64, func(e *Event) *api.Offset { return &e.Call.Offset })
-	spec       = enum("spec", []string{api.OffsetSpec_LATEST: "latest", api.OffsetSpec_EARLIEST: "earliest", api.OffsetSpec_AT_TIME: "at_time"}, func(e *Event) *api.OffsetSpec { return &e.Call.Spec })
+	spec       = enum("spec", specNames, func(e *Event) *api.OffsetSpec { return &e.Call.Spec })
 	partitions = number("partitions", math.MinInt32, math.MaxInt32, func(e *Event) *int32 { return &e.Call.Partitions })
 	continued  = flag("continue", func(e *Event) *bool { return &e.Call.Continue })
 	final      = flag("final", func(e *Event) *bool { return &e.Call.Final })
@@ -63,6 +63,11 @@ var (
 	reached    = field{name: "offsets", put: putOffsets, get: getOffsets}
 	sought     = optional(number("at", math.MinInt64, math.MaxInt64, func(e *Event) *int64 { return &e.Call.Time }))
 )
+
+var specNames = []string{
+	api.OffsetSpec_LATEST: "latest", api.OffsetSpec_EARLIEST: "earliest",
+	api.OffsetSpec_AT_TIME: "at_time", api.OffsetSpec_HIGHEST_TIME: "highest_time",
+}
 
 var isolationNames = []string{
 	api.Isolation_COMMITTED_RECORDS: "committed_records", api.Isolation_READ_COMMITTED: "read_committed", api.Isolation_READ_UNCOMMITTED: "read_uncommitted",
@@ -104,7 +109,7 @@ var (
 var answers = [...][]field{
 	Produce:       {found, logStart, timeFound},
 	Fetch:         {records, highWatermark, logStart, stableField(), nextOffset},
-	ListOffsets:   {found, foundTime, timeFound, soughtFrom},
+	ListOffsets:   {found, foundTime, timeFound, soughtFrom, nextOffset},
 	DeleteRecords: {logStart},
 	CreateTopic:   {},
 	DeleteTopic:   {},
@@ -210,12 +215,13 @@ func enum[T ~uint8 | ~int32](name string, names []string, at func(*Event) *T) fi
 		put:  func(b []byte, e *Event) []byte { return strconv.AppendQuote(b, names[*at(e)]) },
 		get: func(raw []byte, e *Event) error {
 			for i, n := range names {
-				if len(raw) == len(n)+2 && raw[0] == '"' && string(raw[1:len(raw)-1]) == n {
+				if n != "" && len(raw) == len(n)+2 && raw[0] == '"' && string(raw[1:len(raw)-1]) == n {
 					*at(e) = T(i)
 					return nil
 				}
 			}
-			return fmt.Errorf("is %s and should be one of %q", shortText(raw), names)
+			known := slices.DeleteFunc(slices.Clone(names), func(n string) bool { return n == "" })
+			return fmt.Errorf("is %s and should be one of %q", shortText(raw), known)
 		},
 	}
 }

@@ -133,7 +133,10 @@ func drawCall(t *rapid.T) histories.Call {
 		c.Continue, c.Final = rapid.Bool().Draw(t, "continue"), rapid.Bool().Draw(t, "final")
 		c.Group, c.Member = rapid.String().Draw(t, "group"), rapid.Uint64().Draw(t, "member")
 	case histories.ListOffsets:
-		c.Spec, c.Final = api.OffsetSpec(rapid.IntRange(0, 2).Draw(t, "spec")), rapid.Bool().Draw(t, "final")
+		c.Spec = rapid.SampledFrom([]api.OffsetSpec{
+			api.OffsetSpec_LATEST, api.OffsetSpec_EARLIEST, api.OffsetSpec_AT_TIME, api.OffsetSpec_HIGHEST_TIME,
+		}).Draw(t, "spec")
+		c.Final = rapid.Bool().Draw(t, "final")
 		if c.Spec == api.OffsetSpec_AT_TIME {
 			c.Time = rapid.Int64().Draw(t, "at")
 		}

@@ -100,7 +100,8 @@ func newVerify() *cobra.Command {
 	flags.StringVar(&f.acks, "acks", "all", "acks of the producers in the workload log, `all|1`; 1 also turns idempotence off")
 	flags.BoolVar(&c.NoIdempotence, "no-idempotence", false, "turn idempotence off for the producers in the workload log")
 	flags.StringArrayVar(&f.topicConfigs, "config", nil, "create the topics with the config `KEY=VALUE`, such as min.insync.replicas=2")
-	flags.StringSliceVar(&f.workloads, "workloads", nil, "what the clients do: a `list` of log, groups, transactions and shares; log (plain produce and fetch) always runs (default all)")
+	flags.StringSliceVar(&f.workloads, "workloads", nil, "what the clients do: a `list` of log, groups, kip-848, transactions, shares, compaction and times;\n"+
+		"log (plain produce and fetch) always runs (default all)")
 	flags.StringVar(&c.Prefix, "prefix", c.Prefix, "prefix for the names of topics, groups and transactional ids")
 	flags.IntVar(&c.Partitions, "partitions", c.Partitions, "number of partitions of each topic")
 	flags.IntVar(&c.Replicas, "replicas", 0, "replication factor (default 3, or the number of brokers if there are fewer)")

@@ -56,6 +56,8 @@ type topic struct {
 	stamps           stamps
 	// skewed: the timestamps of its records may be up to maxSkew from the present.
 	skewed bool
+	// compose is nil unless a workload chooses the keys or timestamps of the topic's records.
+	compose composer
 }
 
 type partition struct {
@@ -70,6 +72,8 @@ type partition struct {
 	noted *histories.Note
 	// acknowledged counts the load's records.
 	acknowledged atomic.Int64
+	// composed counts the records that were drawn for a compacted partition.
+	composed atomic.Int64
 }
 
 func newCluster(client *kgo.Client, prefix string, notes *Recording) *cluster {

@@ -22,6 +22,9 @@ const (
 	Groups       Workload = "groups"
 	Transactions Workload = "transactions"
 	Shares       Workload = "shares"
+	KIP848       Workload = "kip-848"
+	Compaction   Workload = "compaction"
+	Times        Workload = "times"
 )
 
 // Config describes a run. Begin with Defaults.
@@ -48,7 +51,7 @@ type Config struct {
 // Defaults returns a configuration that lacks only Bootstrap.
 func Defaults() Config {
 	return Config{
-		Prefix: "reprise-verify", Workloads: []Workload{Log, Groups, Transactions, Shares},
+		Prefix: "reprise-verify", Workloads: []Workload{Log, Groups, Transactions, Shares, KIP848, Compaction, Times},
 		Partitions: 3, Rate: 500, RecordBytes: 100, Timeout: 30 * time.Second, RecoveryTime: 2 * time.Minute,
 	}
 }

@@ -26,12 +26,18 @@ func (r *Run) probeFailovers(p *partition) {
 }
 
 // produceAt sends a new record to one broker, without retries.
-func (r *Run) produceAt(p *partition, broker int32) (err error) {
-	call, answer := p.call(histories.Produce), histories.Answer{LogStart: histories.NoOffset}
-	data, err := encodeBatch([]*kgo.Record{r.newRecord(p, &call)}, batch.NoProducer)
+func (r *Run) produceAt(p *partition, broker int32) error {
+	call := p.call(histories.Produce)
+	data, err := encodeBatch([]*kgo.Record{r.nextRecord(p, &call)}, batch.NoProducer)
 	if err != nil {
 		return err
 	}
+	return r.sendBatch(p, broker, call, data)
+}
+
+// sendBatch sends the batch of a call to one broker, without retries.
+func (r *Run) sendBatch(p *partition, broker int32, call histories.Call, data []byte) (err error) {
+	answer := histories.Answer{LogStart: histories.NoOffset}
 	complete := r.Invoke(call)
 	defer func() { complete(answer, err) }()
 	q := kmsg.NewPtrProduceRequest()

@@ -52,11 +52,16 @@ func (r *Run) startGroup() {
 			})
 		})
 	}
+	r.watchOffsets(r.name("group"))
+}
+
+// watchOffsets reads the offsets of a group during the load.
+func (r *Run) watchOffsets(group string) {
 	// A former coordinator of Kafka may tell old offsets. The checker would take them for lost commits.
 	if slices.Contains(r.config.Demands, Linearizable) {
 		r.workers.Go(func() {
 			r.repeat(4*r.config.pollInterval(), func() bool {
-				_ = r.fetchOffsets(r.name("group")) // the history has the error
+				_ = r.fetchOffsets(group) // the history has the error
 				return true
 			})
 		})

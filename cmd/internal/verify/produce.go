@@ -75,7 +75,7 @@ func (r *Run) newProducer(t *topic) *kgo.Client {
 
 // produce writes a new record, and returns its offset.
 func (r *Run) produce(client *kgo.Client, p *partition, call histories.Call) (api.Offset, error) {
-	record := r.newRecord(p, &call)
+	record := r.nextRecord(p, &call)
 	return r.send(client, call, record)
 }
 

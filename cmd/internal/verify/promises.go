@@ -15,6 +15,9 @@ const (
 	Unique       = checker.PromiseUnique
 	Ordered      = checker.PromiseOrdered
 	Committed    = checker.PromiseCommitted
+	Exclusive    = checker.PromiseExclusive
+	Compacted    = checker.PromiseCompacted
+	Searchable   = checker.PromiseSearchable
 	Fenced       = checker.PromiseFenced
 	Atomic       = checker.PromiseAtomic
 	Queued       = checker.PromiseQueued
@@ -46,11 +49,23 @@ var details = map[string]Promise{
 	},
 	Ordered: {Cause: "offsets that are used again after a loss, as with acks=1 or " + unclean + "=true"},
 	Committed: {
-		needs: []Workload{Groups},
+		needs: []Workload{Groups, KIP848},
 		Cause: "a low offsets.topic.replication.factor, or " + unclean + "=true",
 	},
+	Exclusive: {
+		needs: []Workload{KIP848},
+		Cause: "a coordinator that has lost its state, as with " + unclean + "=true; or else the broker or a proxy",
+	},
+	Compacted: {
+		needs: []Workload{Compaction},
+		Cause: "a delete.retention.ms below the time that a replica was away, a loss of records, or the log cleaner",
+	},
+	Searchable: {
+		needs: []Workload{Times},
+		Cause: "no setting; suspect the broker's time index, and how it searches inside a batch",
+	},
 	Fenced: {
-		needs: []Workload{Groups, Transactions},
+		needs: []Workload{Groups, Transactions, KIP848},
 		Cause: "a coordinator that has lost its state, as with " + unclean + "=true; or else the broker or a proxy",
 	},
 	Atomic: {

@@ -210,17 +210,25 @@ func (r *Run) askEnd(ctx context.Context, p *partition, broker int32) (api.Offse
 
 // askEndIn fails unless the broker leads in the given epoch. With -1, any will do.
 func (r *Run) askEndIn(ctx context.Context, p *partition, broker, epoch int32) (api.Offset, error) {
+	got, err := r.listOffset(ctx, p, broker, epoch, -1)
+	return api.Offset(got.Offset), err
+}
+
+type listed = kmsg.ListOffsetsResponseTopicPartition
+
+// listOffset sends one ListOffsets. A negative timestamp has a special meaning: -1 is the end.
+func (r *Run) listOffset(ctx context.Context, p *partition, broker, epoch int32, timestamp int64) (listed, error) {
 	asked := kmsg.NewListOffsetsRequestTopicPartition()
-	asked.Partition, asked.Timestamp, asked.CurrentLeaderEpoch = p.number, -1, epoch
+	asked.Partition, asked.Timestamp, asked.CurrentLeaderEpoch = p.number, timestamp, epoch
 	q := kmsg.NewPtrListOffsetsRequest()
 	q.IsolationLevel, q.TimeoutMillis = p.level(), 0
 	q.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: p.name, Partitions: []kmsg.ListOffsetsRequestTopicPartition{asked}}}
 	response, err := q.RequestWith(ctx, r.client.Broker(int(broker)))
 	if err != nil || len(response.Topics) != 1 || len(response.Topics[0].Partitions) != 1 {
-		return 0, cmp.Or(err, errNoAnswer)
+		return listed{}, cmp.Or(err, errNoAnswer)
 	}
 	got := response.Topics[0].Partitions[0]
-	return api.Offset(got.Offset), kerr.ErrorForCode(got.ErrorCode)
+	return got, kerr.ErrorForCode(got.ErrorCode)
 }
 
 // level is the topic's isolation level in Kafka's protocol.

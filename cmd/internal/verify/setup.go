@@ -35,26 +35,39 @@ func (r *Run) prepare(ctx context.Context) error {
 	r.leaveOutUnless(ctx, Groups, kmsg.JoinGroup, r.tryGroups)
 	r.leaveOutUnless(ctx, Transactions, kmsg.EndTxn, r.fenceWriters)
 	r.log.leaderAck, r.log.plain = r.config.LeaderAck, r.config.LeaderAck || r.config.NoIdempotence || !idempotent
-	if r.runs(Groups) {
+	r.leaveOutUnless(ctx, KIP848, kmsg.ConsumerGroupHeartbeat, r.tryHeartbeats)
+	if r.runs(Groups) || r.runs(KIP848) {
 		if r.queue, err = r.createTopic(ctx, "queue", r.config.Partitions); err != nil {
 			return err
 		}
-		r.queue.plain, r.groups = !idempotent, []string{r.name("group")}
+		r.queue.plain = !idempotent
+	}
+	if r.runs(Groups) {
+		r.groups = append(r.groups, r.name("group"))
+	}
+	if r.runs(KIP848) {
+		r.groups = append(r.groups, r.name(heartbeatRole))
 	}
 	if r.runs(Transactions) {
 		if r.ledger, err = r.createTopic(ctx, "ledger", r.config.Partitions); err != nil {
 			return err
 		}
 		r.ledger.isolation, r.ledger.plain, r.transactors = api.Isolation_READ_COMMITTED, !idempotent, r.transactionalIDs()
-		if r.queue != nil {
+		if r.runs(Groups) {
 			r.groups = append(r.groups, r.name("pipeline"))
 		}
 	}
 	if err := r.prepareShares(ctx); err != nil {
 		return err
 	}
-	if r.jobs != nil {
-		r.jobs.plain = !idempotent
+	if err := r.prepareCompaction(ctx); err != nil {
+		return err
+	}
+	if err := r.prepareTimes(ctx); err != nil {
+		return err
+	}
+	for _, t := range r.topics {
+		t.plain = t.plain || !idempotent
 	}
 	return r.step(ctx, r.awaitLeaders)
 }
@@ -113,6 +126,12 @@ func (r *Run) leaveOutUnless(ctx context.Context, w Workload, needs kmsg.Key, tr
 	}
 }
 
+// leaveOut names a workload as left out, and does not run it.
+func (r *Run) leaveOut(w Workload, why error) {
+	r.leftOut = append(r.leftOut, fmt.Sprintf("%s: %v", w, why))
+	r.config.Workloads = slices.DeleteFunc(slices.Clone(r.config.Workloads), func(other Workload) bool { return other == w })
+}
+
 // initProducer asks for a producer id. With a transactional id, that ends the id's open transaction.
 func (r *Run) initProducer(ctx context.Context, options ...kgo.Opt) error {
 	client, closeClient := r.connect(options...)
@@ -124,7 +143,14 @@ func (r *Run) initProducer(ctx context.Context, options ...kgo.Opt) error {
 	return err
 }
 
+var errNoTopic = errors.New("the cluster refuses the topic")
+
 func (r *Run) createTopic(ctx context.Context, role string, partitions int) (*topic, error) {
+	return r.createTopicWith(ctx, role, partitions, nil)
+}
+
+// createTopicWith has configs that override all others.
+func (r *Run) createTopicWith(ctx context.Context, role string, partitions int, own map[string]string) (*topic, error) {
 	ctx, cancel := context.WithTimeout(ctx, r.config.Timeout)
 	defer cancel()
 	create := func(sets ...map[string]string) error {
@@ -141,12 +167,17 @@ func (r *Run) createTopic(ctx context.Context, role string, partitions int) (*to
 		}
 		return nil
 	}
-	err := create(keepRecords, r.config.TopicConfigs)
+	err := create(keepRecords, r.config.TopicConfigs, own)
 	if errors.Is(err, kerr.InvalidConfig) || errors.Is(err, kerr.PolicyViolation) {
-		r.leftOut = append(r.leftOut, fmt.Sprintf("settings for retention: %v", err))
-		err = create(r.config.TopicConfigs)
+		if own == nil {
+			r.leftOut = append(r.leftOut, fmt.Sprintf("settings for retention: %v", err))
+		}
+		err = create(r.config.TopicConfigs, own)
 	}
 	if _, refused := errors.AsType[*kerr.Error](err); refused && !kerr.IsRetriable(err) {
+		if own != nil {
+			err = fmt.Errorf("%w: %w", errNoTopic, err)
+		}
 		return nil, err
 	}
 	return r.addTopic(role, partitions), err // after any other error it may exist

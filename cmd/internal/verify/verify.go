@@ -4,9 +4,11 @@
 // A run creates a topic for each of its parts:
 //
 //	log     producers with the configured acks, and readers that also ask for the end of the log
-//	queue   the input of a consumer group whose members come and go, and of an exactly-once pipeline
+//	queue   the input of two consumer groups (classic and KIP-848) whose members come and go, and of an exactly-once pipeline
 //	ledger  transactions that commit or abort, the pipeline's output, and committed readers
 //	jobs    the input of a share group, which reads the ledger too
+//	table   a compacted topic with tombstones, which is read from its start again and again
+//	times   batches with unordered timestamps, and searches for those
 //
 // Writes go through franz-go's producer, with its retries. A failed write counts as unknown, because Kafka may
 // answer with an error after an append. Reads are single requests, so that empty answers are judged too.
@@ -49,6 +51,9 @@ type Run struct {
 	// leftOut has the reason for each thing that the cluster does not serve.
 	leftOut []string
 
+	// The topics table and timed are nil unless the workloads Compaction and Times run.
+	table, timed *topic
+	searches     searches
 	// session is the session timeout of classic members, which the cluster has accepted.
 	session time.Duration
 
@@ -94,7 +99,8 @@ func Start(ctx context.Context, config Config) (*Run, error) {
 	return r, nil
 }
 
-// startWorkloads divides the rate: a tenth each for queue, jobs, pipeline and transactions, and the rest for log.
+// startWorkloads divides the rate: a tenth each for queue, jobs, pipeline and transactions, a twentieth each for
+// table and times, and the rest for log.
 func (r *Run) startWorkloads() {
 	rate := float64(r.config.Rate)
 	tenth := rate / 10
@@ -113,6 +119,17 @@ func (r *Run) startWorkloads() {
 		rate -= tenth
 		r.startProducers(r.jobs, tenth)
 		r.startShares()
+	}
+	if r.runs(KIP848) {
+		r.startHeartbeatGroup()
+	}
+	if r.runs(Compaction) {
+		rate -= tenth / 2
+		r.startCompaction(tenth / 2)
+	}
+	if r.runs(Times) {
+		rate -= tenth / 2
+		r.startTimes(tenth / 2)
 	}
 	r.startProducers(r.log, rate)
 	for _, p := range r.partitions() {
@@ -152,6 +169,7 @@ func (r *Run) Finish(ctx context.Context) *Result {
 	}
 	r.judgePromises(result)
 	r.judgeShares(result)
+	r.judgeSearches(result)
 	return result
 }
 
