@@ -235,7 +235,7 @@ func (a *account) writeResults() {
 // ones before the first anomaly was seen.
 func (a *account) writeNotes() {
 	notes := slices.DeleteFunc(a.history.Notes(), func(e histories.Event) bool {
-		return e.Op == histories.Jepsen || e.Op == histories.Occasion
+		return e.Op == histories.Jepsen || e.Op == histories.Occasion || e.Op == histories.LoadEnded
 	})
 	if len(notes) == 0 {
 		return

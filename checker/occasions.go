@@ -250,12 +250,17 @@ func (r *run) countZombies(all occasions) {
 }
 
 func isAcceptedOrFenced(o *histories.Operation) bool {
-	switch o.Code {
+	return o.Outcome == histories.Ok || IsFenced(o.Code)
+}
+
+// IsFenced reports whether an error tells a member or a producer that it has been replaced.
+func IsFenced(code api.Code) bool {
+	switch code {
 	case api.Code_PRODUCER_FENCED, api.Code_MEMBER_FENCED, api.Code_UNKNOWN_MEMBER, api.Code_FENCED_INSTANCE,
 		api.Code_ILLEGAL_GENERATION, api.Code_STALE_COMMIT:
 		return true
 	}
-	return o.Outcome == histories.Ok
+	return false
 }
 
 // countFaults tells the faults that met work from the others. Work is an operation that is no part of the final

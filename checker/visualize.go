@@ -169,7 +169,7 @@ func (v *view) annotations(h *histories.History, list []porcupine.Operation) []p
 			a.Tag, a.BackgroundColor = "leaders", "#cfe8cf"
 		case n.Op == histories.Retention || n.Op == histories.Compaction || n.Op == histories.OpenTransactions || n.Op == histories.Allowed:
 			continue
-		case n.Op == histories.Occasion:
+		case n.Op == histories.Occasion || n.Op == histories.LoadEnded:
 			continue
 		case n.Group != "":
 			if (Key{n.Topic, n.Partition}) != v.p.key {

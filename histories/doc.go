@@ -110,6 +110,10 @@
 //
 //	{"index":92,"time":9000,"process":-1,"kind":"note","op":"occasion","name":"unique","target":"batches sent again"}
 //
+// Load ended: clients begin no new work. The note is optional, and lets a report tell that an outage outlasted the load.
+//
+//	{"index":93,"time":9000,"process":-1,"kind":"note","op":"load_ended"}
+//
 // Time stamps: a produce has the time stamps of its records, if they are known. A list_offsets with
 // spec "at_time" asks for the first record after the log start whose time stamp is "at" or later.
 // If there is no such record, "found" is left out, and "offset" is the end. With "may_stamp", the broker

@@ -70,7 +70,7 @@ func (k Kind) String() string { return name(kindNames[:], int(k)) }
 // Fault.
 type Op uint8
 
-// Values of Op. Those from Fault to Retention and from Jepsen to Drained, and Occasion, are for
+// Values of Op. Those from Fault to Retention and from Jepsen to Drained, Occasion and LoadEnded are for
 // standalone events (Note).
 const (
 	Produce Op = iota
@@ -119,10 +119,12 @@ const (
 	ResetShare
 	// Occasion: a client has put the promise Note.Name to a test that the operations do not show.
 	Occasion
+	// LoadEnded: clients begin no new work. They finish what is under way, and the final read follows.
+	LoadEnded
 )
 
 func (o Op) isNote() bool {
-	return Fault <= o && o <= Retention || Jepsen <= o && o <= Drained || o == Occasion
+	return Fault <= o && o <= Retention || Jepsen <= o && o <= Drained || o == Occasion || o == LoadEnded
 }
 
 var opNames = [...]string{
@@ -132,7 +134,7 @@ var opNames = [...]string{
 	Fault: "fault", Leader: "leader", Assigned: "assigned", Processed: "processed", Revoked: "revoked", Lost: "lost",
 	Retention: "retention", EndTxn: "end_txn", Jepsen: "jepsen", Compaction: "compaction", OpenTransactions: "open_transactions",
 	Allowed: "allowed", Share: "share", Drained: "drained", Acquire: "acquire", Acknowledge: "acknowledge", ResetShare: "reset_share",
-	Occasion: "occasion",
+	Occasion: "occasion", LoadEnded: "load_ended",
 }
 
 // String returns the operation's name as it is written in a history.

@@ -160,7 +160,7 @@ var (
 		Compaction: {ledTopic, tombstoneTime},
 		Share:      {noteGroup, deliveryLimit, lockTime},
 		Drained:    {noteGroup, noteTopic, notePartition, noteOffset},
-		Jepsen:     {optional(target)}, OpenTransactions: {},
+		Jepsen:     {optional(target)}, OpenTransactions: {}, LoadEnded: {},
 	}
 	failedFetch   = append([]field{code}, answers[Fetch]...)
 	failedAnother = []field{code}

@@ -3,12 +3,14 @@ package main
 import (
 	"fmt"
 	"runtime/debug"
+	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/reprise-mq/reprise/checker"
 	"github.com/reprise-mq/reprise/cmd/cli"
 	"github.com/reprise-mq/reprise/histories"
+	"github.com/reprise-mq/reprise/sim/story"
 )
 
 func newCheck() *cobra.Command {
@@ -33,8 +35,12 @@ documentation of the package histories describes all operations.
 A history without a broken guarantee gets one of these verdicts:
 
   pass      records were acknowledged, and each of them was read, by a final read or by any client
-  weak      nothing was acknowledged, or an acknowledged record was never read, so it proves too little
+  weak      it proves too little: no promise was tested, or an acknowledged record was never read,
+            or a share group never got it
   unknown   a check reached its search limit before it had a result
+
+The report ends with the promises, such as durable and unique. It counts the occasions on which each
+could have been broken, and calls a promise without any "untested".
 
 The exit code is 0 only if all FILEs pass.`,
 		Example: `  # The demo's history has a lost record.
@@ -59,6 +65,9 @@ The exit code is 0 only if all FILEs pass.`,
 				fmt.Fprintf(cmd.OutOrStdout(), "%s\n", name)
 				if err := explain(cmd.OutOrStdout(), h, &report); err != nil {
 					return err
+				}
+				if summary := story.OfHistory(h, &report).Summary(); summary != "" {
+					fmt.Fprintf(cmd.OutOrStdout(), "\n%s", strings.TrimSuffix(summary, "\n"))
 				}
 				failed = failed || report.Verdict != checker.Pass
 			}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -23,6 +24,9 @@ import (
 type verifyOutcome struct {
 	trial.Outcome
 	Promises []verify.Judgement       `json:"promises"`
+	Settings map[string]string        `json:"settings"`
+	Waits    []story.Wait             `json:"waits,omitempty"`
+	Refusals []verify.Refusal         `json:"broker_errors,omitempty"`
 	Counts   checker.Counts           `json:"counts"`
 	Shares   []checker.ShareReport    `json:"shares,omitempty"`
 	Injected faults.Outcome           `json:"injected"`
@@ -54,42 +58,68 @@ func (o *verifyOutcome) judge(result *verify.Result, cluster string, crashed err
 		told.Commands = []story.Command{{For: "the same seed again", Line: o.Command}}
 	}
 	o.Verdict, o.Name, o.Message, o.Losses = told.Verdict, told.Name, cmp.Or(told.Detail, told.Headline), told.Losses
-	o.Promises, o.Missed, o.Counts, o.Struck = result.Promises, r.Reasons, r.Counts, len(o.Injected.Struck)
+	o.Promises, o.Missed, o.Counts, o.Struck = result.Promises, r.Reasons, r.Counts, r.Counts.Faults
 	o.Shares = r.Shares
+	o.Settings = result.Settings
+	o.Waits = told.Waits
+	o.Refusals = result.Refusals
 	if o.LeftOut = append(o.LeftOut, result.LeftOut...); len(o.Injected.Missed) > 0 {
 		o.LeftOut = append(o.LeftOut, "faults that never struck: "+strings.Join(o.Injected.Missed, ", "))
 	}
+	o.warn()
+	o.summarize(told)
+	var b strings.Builder
+	b.WriteString(told.Summary())
+	if crashed != nil {
+		fmt.Fprintf(&b, "%v\n\n", crashed)
+	}
+	_ = told.Write(&b) // a Builder never fails
+	o.Report = printable(b.String())
+	return told
+}
+
+// warn fills in what the summary of all seeds repeats.
+func (o *verifyOutcome) warn() {
 	if o.Verdict == checker.Pass {
-		o.Notes = o.LeftOut
+		o.Notes = slices.Clone(o.LeftOut)
 	}
 	for _, j := range o.Promises {
 		if j.Allowed > 0 && j.Waived != "" {
 			o.Warnings = append(o.Warnings, j.Name+": not promised, and not kept")
 		}
+		if j.State == checker.Untested && o.Verdict == checker.Pass {
+			o.Notes = append(o.Notes, j.Name+": untested, because it had no occasion to break")
+		}
 	}
-	o.Report = o.describe(told, crashed)
-	return told
+	for _, w := range o.Waits {
+		// With faults, outages are what the user has asked for.
+		if w.Length() >= story.Outage && len(o.Injected.Struck) == 0 {
+			o.Warnings = append(o.Warnings, "clients waited "+w.String())
+		}
+	}
 }
 
-func (o *verifyOutcome) describe(told *story.Story, crashed error) string {
-	var promises []string
+// summarize gives the story all that the text and the page show beside the verdict.
+func (o *verifyOutcome) summarize(told *story.Story) {
+	told.Promises = nil
 	for _, j := range o.Promises {
-		promises = append(promises, describePromise(j, len(o.Missed) > 0))
+		report := checker.PromiseReport{Promise: j.Promise.Promise, Standing: j.Standing}
+		told.Promises = append(told.Promises, story.Promise{PromiseReport: report, Remarks: remarksOn(j)})
 	}
-	var b strings.Builder
-	b.WriteString(section("Promises", promises) + section("Nodes hit by each fault", o.tally()))
-	b.WriteString(section("Left out", o.LeftOut) + section("Faults that failed", o.Injected.Failed))
+	add := func(title string, items ...string) {
+		told.Sections = append(told.Sections, story.Section{Title: title, Items: items})
+	}
+	add("Errors in the brokers' answers, including those that verify provokes", describeRefusals(o.Refusals)...)
+	add("Settings", describeSettings(o.Settings)...)
+	add("Nodes hit by each fault", o.tally()...)
+	add("Left out", firstOf(o.LeftOut)...)
+	add("Faults that failed", firstOf(o.Injected.Failed)...)
 	if r := (checker.Report{Shares: o.Shares}); len(r.Shares) > 0 {
-		b.WriteString(section("Share group", []string{r.ShareTotals().String()}))
+		add("Share group", r.ShareTotals().String())
 	}
 	if o.Verdict == checker.Fail { // the story of a weak run has them
-		b.WriteString(section("Why promises are unproven", o.Missed))
+		add("Why promises are unproven", firstOf(o.Missed)...)
 	}
-	if crashed != nil {
-		fmt.Fprintf(&b, "%v\n\n", crashed)
-	}
-	_ = told.Write(&b) // a Builder never fails
-	return printable(b.String())
 }
 
 func (o *verifyOutcome) tally() (lines []string) {
@@ -103,20 +133,46 @@ func (o *verifyOutcome) tally() (lines []string) {
 	return lines
 }
 
-func describePromise(j verify.Judgement, weak bool) string {
-	state, details := "kept", ""
-	if weak {
-		state = "unproven"
+func remarksOn(j verify.Judgement) (remarks []string) {
+	waived := j.Waived
+	if j.Broken > 0 {
+		remarks = append(remarks, fmt.Sprintf("violations: %d; usual cause: %s", j.Broken, j.Cause))
+		waived = "partly not promised: " + waived
 	}
 	if j.Waived != "" {
-		state, details = "not promised", fmt.Sprintf("\n%s; violations seen: %d", j.Waived, j.Allowed)
-	} else if j.Allowed > 0 {
-		details = fmt.Sprintf("\na replica that lags may answer a fetch with nothing; seen: at least %d", j.Allowed)
+		return append(remarks, fmt.Sprintf("%s; violations seen: %d", waived, j.Allowed))
 	}
-	if j.Broken > 0 {
-		state, details = "BROKEN", fmt.Sprintf("\nviolations: %d; usual cause: %s", j.Broken, j.Cause)+strings.Replace(details, "\n", "\npartly not promised: ", 1)
+	if j.Allowed > 0 {
+		const lags = "a replica that lags may answer a fetch with nothing; seen: at least %d"
+		return append(remarks, fmt.Sprintf(lags, j.Allowed))
 	}
-	return fmt.Sprintf("%-13s %-13s %s%s", j.Name, state, j.Says, details)
+	return remarks
+}
+
+// describeRefusals returns a line for each request.
+func describeRefusals(all []verify.Refusal) (lines []string) {
+	for i, r := range all {
+		if i > 0 && all[i-1].Request == r.Request {
+			lines[len(lines)-1] += fmt.Sprintf(", %d %s", r.Count, r.Error)
+		} else {
+			lines = append(lines, fmt.Sprintf("%s: %d %s", r.Request, r.Count, r.Error))
+		}
+	}
+	return lines
+}
+
+// describeSettings puts several settings on a line.
+func describeSettings(settings map[string]string) (lines []string) {
+	const width = 100
+	for _, name := range slices.Sorted(maps.Keys(settings)) {
+		text := name + "=" + settings[name]
+		if last := len(lines) - 1; last >= 0 && len(lines[last])+len(text) < width {
+			lines[last] += "  " + text
+		} else {
+			lines = append(lines, text)
+		}
+	}
+	return lines
 }
 
 // The endings of the names of a seed's files.
@@ -177,20 +233,16 @@ func exists(name string) bool {
 	return err == nil
 }
 
-// section lists the first items under a heading. It returns "" if there are none.
-func section[T string | faults.Strike](heading string, items []T) string {
+// firstOf returns the first items of a list as text, and says how many it leaves out.
+func firstOf[T string | faults.Strike](items []T) (texts []string) {
 	const most = 12
-	if len(items) == 0 {
-		return ""
-	}
-	text := heading + ":\n"
 	for _, one := range items[:min(len(items), most)] {
-		text += item(fmt.Sprint(one))
+		texts = append(texts, fmt.Sprint(one))
 	}
 	if len(items) > most {
-		text += item(fmt.Sprintf("and %d more, which --json lists", len(items)-most))
+		texts = append(texts, fmt.Sprintf("and %d more, which --json lists", len(items)-most))
 	}
-	return text + "\n"
+	return texts
 }
 
 func item(text string) string { return "  " + strings.ReplaceAll(text, "\n", "\n      ") + "\n" }

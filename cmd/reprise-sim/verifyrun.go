@@ -165,6 +165,12 @@ func (v *verifier) test(ctx context.Context, o *verifyOutcome, s subject) (err e
 			result.Weaken("asked for, but left out: " + name)
 		}
 	}
+	for _, name := range v.workloads {
+		result.RequireTested(verify.Workload(name))
+	}
+	if len(o.Injected.Struck) > 0 && result.Report.Counts.Faults == 0 {
+		result.Weaken("no fault struck while clients were at work")
+	}
 	told := o.judge(result, v.clusterName(), s.stop())
 	v.print("\n" + o.Report)
 	return errors.Join(o.Injected.Err, v.save(o, result, told), v.cleanUp(o, run))

@@ -127,6 +127,9 @@ type account struct {
 	Replicas    []string  `json:"replicas"`
 	Offset      int64     `json:"offset"`
 	Record      string    `json:"record"`
+
+	Promises []story.Promise `json:"promises,omitempty"`
+	Sections []story.Section `json:"sections,omitempty"`
 }
 
 type line struct {
@@ -218,7 +221,7 @@ func newAccount(s *story.Story, moved []int, name recording.Naming) account {
 		Detail: s.Detail, Legend: s.Legend, LookAt: s.LookAt, Facts: s.Facts, Code: s.Code,
 		Partition: s.Partition, Offset: int64(s.Offset), Record: recordName(s.Record, name), Replicas: s.Replicas,
 		Lines: newLines(s.Lines, moved), FaultsTitle: s.FaultsTitle, Faults: newLines(s.Faults, moved), Also: s.Also,
-		Cause: s.Cause, Fix: s.Fix, LossLines: story.LossLines(s.Losses),
+		Cause: s.Cause, Fix: s.Fix, LossLines: story.LossLines(s.Losses), Promises: s.Promises, Sections: s.Sections,
 	}
 	if s.Application != nil {
 		a.Lines = nil // they are among its steps

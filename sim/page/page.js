@@ -86,6 +86,7 @@ class Page {
     if (story.fix) $("next").append(make("p", {}, make("b", {}, "Fix: "), story.fix));
     if (story.code) $("next").append("call stack, the innermost first", make("pre", {}, story.code.join("\n")));
     this.tellFindings();
+    this.tellPromises();
     for (const command of story.commands ?? []) $("next").append(command.for, copyable(command.line));
     const link = (text, type) => URL.createObjectURL(new Blob([text], { type }));
     if (run.plan) {
@@ -116,6 +117,23 @@ class Page {
       );
       item.dataset.event = line.event;
       $(list).append(item);
+    }
+  }
+
+  // tellPromises fills the table of a history's promises, and the lists below it.
+  tellPromises() {
+    const { promises, sections } = this.run.story;
+    $("summary").hidden = !promises;
+    for (const promise of promises ?? []) {
+      const state = make("td", {}, promise.state);
+      state.dataset.state = promise.state;
+      const kinds = (promise.tallies ?? []).map((tally) => `${tally.what}: ${tally.count}`).join("; ");
+      const remarks = [kinds, ...(promise.remarks ?? [])].map((text) => make("small", {}, text));
+      const says = make("td", {}, promise.says, ...remarks);
+      $("promises").append(make("tr", {}, make("td", {}, promise.name), state, make("td", {}, promise.occasions), says));
+    }
+    for (const { title, items } of sections ?? []) {
+      if (items) $("sections").append(make("div", {}, make("h2", {}, title), make("p", {}, items.join("\n"))));
     }
   }
 

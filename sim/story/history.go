@@ -18,8 +18,12 @@ import (
 func OfHistory(h *histories.History, r *checker.Report) *Story {
 	s := &Story{Verdict: r.Verdict, Offset: histories.NoOffset, Record: histories.Unreadable, Losses: Losses(h, r)}
 	s.Also = strings.TrimSpace(countByName("All anomalies", r.Anomalies) + " " + countByName("Allowed anomalies", r.Allowed))
+	s.summarize(h, r)
 	if len(r.Anomalies) == 0 {
 		s.Headline = passedHeadline(r, r.Reasons)
+		if len(s.Losses) > 0 {
+			s.Headline = headlineWithLosses(r, s.Losses)
+		}
 		return s
 	}
 	a := &r.Anomalies[0]

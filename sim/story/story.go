@@ -74,6 +74,10 @@ type Story struct {
 	// Focus and Losses are set by OfHistory. Focus is the event of the proof that is nearest to the harm, or 0.
 	Focus  histories.Index
 	Losses []Loss
+	// Promises, Waits and Sections are set by OfHistory too. Summary prints them, and Write does not.
+	Promises []Promise
+	Waits    []Wait
+	Sections []Section
 	// Code is the broker's or client's call stack when the failure showed, or when the wrong
 	// response was sent, innermost function first. It is empty if the failure shows in no single
 	// event.

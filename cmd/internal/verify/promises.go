@@ -1,8 +1,11 @@
 package verify
 
 import (
+	"cmp"
 	"fmt"
+	"maps"
 	"slices"
+	"strings"
 
 	"github.com/reprise-mq/reprise/checker"
 	"github.com/reprise-mq/reprise/histories"
@@ -32,6 +35,7 @@ type Promise struct {
 	Cause string `json:"cause"`
 
 	// needs has the workloads of which one must run to test the promise. It is empty if Log tests the promise.
+	// The promise is the purpose of the first.
 	needs []Workload
 }
 
@@ -101,7 +105,14 @@ func PromiseNames() (names []string) {
 }
 
 // PromiseOf returns the promise that an anomaly breaks.
-func PromiseOf(a *checker.Anomaly) Promise { return detailed(checker.PromiseOf(a)) }
+func PromiseOf(a *checker.Anomaly) Promise {
+	p := detailed(checker.PromiseOf(a))
+	if a.Name == checker.Stuck {
+		p.Cause = "a hanging transaction, whose marker never came; kafka-transactions.sh can find it (find-hanging) " +
+			"and abort it, and then consumers get the records behind it"
+	}
+	return p
+}
 
 // Occasion records that the cluster has answered a request with which it could have broken a promise. It is for
 // what the operations of a history do not show. The report prints what after a count: "batches sent again".
@@ -114,9 +125,7 @@ type Judgement struct {
 	Promise
 	// Waived says why the settings do not make the promise, or is "".
 	Waived string `json:"waived,omitempty"`
-	// Broken counts the anomalies that fail the run, and Allowed those that were waived.
-	Broken  int `json:"broken"`
-	Allowed int `json:"allowed"`
+	checker.Standing
 
 	// topic is the one for which the promise is waived, or "" for all.
 	topic string
@@ -125,7 +134,9 @@ type Judgement struct {
 func (r *Run) promises() (all []Judgement) {
 	for _, p := range checker.Promises() {
 		j, demanded := Judgement{Promise: detailed(p)}, slices.Contains(r.config.Demands, p.Name)
-		if !demanded && !slices.Contains(r.config.Demands, Linearizable) {
+		// Before Fenced was a promise of its own, a demand for Committed included it.
+		included := p.Name == Fenced && slices.Contains(r.config.Demands, Committed)
+		if !demanded && !included && !slices.Contains(r.config.Demands, Linearizable) {
 			j.Waived, j.topic = r.waiver(p.Name)
 		}
 		if r.canTest(j.Promise) || demanded {
@@ -171,14 +182,22 @@ func (r *Run) allowUnpromised(all []Judgement) {
 	}
 }
 
-// judgePromises counts the anomalies of each promise, and weakens the verdict if one was not put to the test.
+// judgePromises takes the results of the promises from the report, and weakens the verdict if a workload made no
+// progress, or a demanded promise was not put to the test.
 func (r *Run) judgePromises(result *Result) {
 	report := &result.Report
+	result.takeStandings()
 	for i := range result.Promises {
 		j := &result.Promises[i]
-		j.Broken, j.Allowed = j.count(report.Anomalies), j.count(report.Allowed)
-		if !r.canTest(j.Promise) {
-			result.Weaken(fmt.Sprintf("the promise %s is demanded, but the workload %s did not run", j.Name, j.needs[0]))
+		first := slices.IndexFunc(report.Anomalies, func(a checker.Anomaly) bool { return PromiseOf(&a).Name == j.Name })
+		if first >= 0 {
+			j.Cause = PromiseOf(&report.Anomalies[first]).Cause
+		}
+		switch {
+		case !r.canTest(j.Promise):
+			result.lack(fmt.Sprintf("the promise %s is demanded, but the workload %s did not run", j.Name, j.needs[0]))
+		case j.Occasions == 0 && slices.Contains(r.config.Demands, j.Name):
+			result.lack(fmt.Sprintf("the promise %s is demanded, but had no occasion to break", j.Name))
 		}
 	}
 	if !slices.ContainsFunc(r.log.partitions, func(p *partition) bool { return p.acknowledged.Load() > 0 }) {
@@ -205,11 +224,70 @@ func hasCommitted(h *histories.History, group string) bool {
 	})
 }
 
-func (p *Promise) count(anomalies []checker.Anomaly) (n int) {
-	for i := range anomalies {
-		if PromiseOf(&anomalies[i]).Name == p.Name {
-			n += 1 + anomalies[i].More
+// takeStandings copies the result of each promise from the report. A malformed history has none.
+func (r *Result) takeStandings() {
+	for i := range r.Promises {
+		j := &r.Promises[i]
+		j.Standing = checker.Standing{State: checker.Untested}
+		for _, p := range r.Report.Promises {
+			if p.Name == j.Name {
+				j.Standing = p.Standing
+			}
 		}
 	}
-	return n
+}
+
+// RequireTested weakens the verdict if a workload that the user has named has tested none of its promises.
+func (r *Result) RequireTested(w Workload) {
+	var untested []string
+	for _, j := range r.Promises {
+		if len(j.needs) == 0 || j.needs[0] != w {
+			continue
+		}
+		if j.Occasions > 0 {
+			return
+		}
+		untested = append(untested, j.Name)
+	}
+	if len(untested) > 0 {
+		names := strings.Join(untested, " or ")
+		r.lack(fmt.Sprintf("the workload %s is asked for, but gave %s no occasion to break", w, names))
+	}
+}
+
+// lack weakens the verdict for a test that did not happen. Unlike Weaken, it casts no doubt on the other promises.
+func (r *Result) lack(reason string) {
+	r.Report.Reasons = append(r.Report.Reasons, reason)
+	if r.Report.Verdict == checker.Pass {
+		r.Report.Verdict = checker.Weak
+	}
+}
+
+// describeSettings returns the settings on which the promises depend, in Kafka's words.
+func (r *Run) describeSettings() map[string]string {
+	all := map[string]string{
+		"acks":               "all",
+		"enable.idempotence": fmt.Sprint(!r.log.plain),
+		"partitions":         fmt.Sprint(len(r.log.partitions)),
+		"replication.factor": fmt.Sprint(cmp.Or(r.config.Replicas, min(len(r.Brokers()), 3))),
+		"rate":               fmt.Sprint(r.config.Rate),
+		"record-bytes":       fmt.Sprint(r.config.RecordBytes),
+	}
+	if r.log.leaderAck {
+		all["acks"] = "1"
+	}
+	maps.Copy(all, r.config.TopicConfigs)
+	for _, name := range []string{"min.insync.replicas", unclean} {
+		if value, known := r.settings[name]; known {
+			all[name] = value
+		}
+	}
+	workloads := []string{string(Log)}
+	for _, w := range r.config.Workloads {
+		if !slices.Contains(workloads, string(w)) {
+			workloads = append(workloads, string(w))
+		}
+	}
+	all["workloads"] = strings.Join(workloads, ",")
+	return all
 }

@@ -20,6 +20,9 @@ import (
 
 // prepare connects, finds out what the cluster serves, and creates the topics.
 func (r *Run) prepare(ctx context.Context) error {
+	if err := r.countRefusals(); err != nil {
+		return err
+	}
 	client, err := kgo.NewClient(r.options()...)
 	if err != nil {
 		return err

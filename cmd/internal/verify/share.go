@@ -147,13 +147,7 @@ func (s *share) lockTime() time.Duration {
 
 // judgeShares weakens the verdict if the share group has shown too little.
 func (r *Run) judgeShares(result *Result) {
-	switch all := result.Report.ShareTotals(); {
-	case !r.runs(Shares):
-	case all.Settled == 0:
+	if r.runs(Shares) && result.Report.ShareTotals().Settled == 0 {
 		result.Weaken("the share group settled no record")
-	case all.Undelivered > 0:
-		result.Weaken(fmt.Sprintf("the share group never got %d records, whose deliveries may all have been in lost answers", all.Undelivered))
-	case all.Suspect > 0:
-		result.Weaken(fmt.Sprintf("the share group dropped %d unfinished records, unless most of their deliveries were in lost answers", all.Suspect))
 	}
 }

@@ -49,7 +49,8 @@ type Run struct {
 	deliveryLimit int16
 	sessions      atomic.Uint64
 	// leftOut has the reason for each thing that the cluster does not serve.
-	leftOut []string
+	leftOut  []string
+	refusals refusals
 
 	// The topics table and timed are nil unless the workloads Compaction and Times run.
 	table, timed *topic
@@ -75,6 +76,9 @@ type Result struct {
 	Promises []Judgement
 	// LeftOut says what the cluster does not serve.
 	LeftOut []string
+	// Settings has those of the run and its topics, and Refusals the errors in the brokers' answers.
+	Settings map[string]string
+	Refusals []Refusal
 }
 
 // Start creates the topics and starts the clients. They run until Finish or Close, whatever becomes of ctx.
@@ -143,6 +147,7 @@ func (r *Run) runs(w Workload) bool { return slices.Contains(r.config.Workloads,
 // Finish ends the load, drains the groups, makes the final read, and judges the history. The caller has undone all faults.
 // If ctx ends first, the verdict is about what was read until then.
 func (r *Run) Finish(ctx context.Context) *Result {
+	r.Note(histories.Note{Op: histories.LoadEnded})
 	r.stopLoad()
 	undrained := r.drainGroups(ctx)
 	ctx, cancel := context.WithTimeout(ctx, r.config.RecoveryTime)
@@ -154,10 +159,14 @@ func (r *Run) Finish(ctx context.Context) *Result {
 	r.workers.Wait()
 
 	result := &Result{LeftOut: append(r.leftOut, r.codecs.leftOut()...), Promises: r.promises()}
+	result.Settings = r.describeSettings()
+	result.Refusals = r.refusals.list()
 	r.allowUnpromised(result.Promises)
 	result.History = r.End()
 	result.History.Events = slices.Clone(result.History.Events)            // frees the spare capacity for the checker
 	least := checker.Thresholds{Acknowledged: 1, FinalRead: unread == nil} // else one reason stands for all partitions
+	least.Delivered = true
+	least.Tested = true
 	result.Report = checker.Check(result.History, nil, checker.Options{Thresholds: least})
 	if unread != nil && errors.Is(ctx.Err(), context.Canceled) {
 		result.Weaken("the final read was interrupted")
@@ -185,9 +194,8 @@ func (r *Run) awaitWorkers(limit time.Duration) {
 
 // Weaken adds a reason for which the run proves too little to pass.
 func (r *Result) Weaken(reason string) {
-	if r.Report.Reasons = append(r.Report.Reasons, reason); r.Report.Verdict == checker.Pass {
-		r.Report.Verdict = checker.Weak
-	}
+	r.Report.Weaken(reason)
+	r.takeStandings()
 }
 
 // Close ends all clients. With remove, it deletes the topics and groups that the run has created.
