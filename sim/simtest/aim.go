@@ -177,6 +177,7 @@ type heldMessage struct {
 }
 
 func (g *gate) Send(to env.Endpoint, m *api.Message) {
+	g.in.noteNative(m.GetRequest())
 	if slices.ContainsFunc(g.held, func(h heldMessage) bool { return h.to == to }) || g.in.sends(momentOf(m.GetRequest())) {
 		g.held = append(g.held, heldMessage{to, api.EncodeFrame(m)})
 	} else {

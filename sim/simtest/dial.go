@@ -55,6 +55,7 @@ func (o connOwner) Wake() {
 }
 
 func (o connOwner) Sending(key kmsg.Key) bool {
+	o.in.noteSent(key.Name())
 	if key == kmsg.ShareFetch && o.in.holds {
 		key = kmsg.ShareAcknowledge // a fetch may carry acknowledgements
 	}

@@ -64,7 +64,7 @@ func (c *Cluster) Exec(name string, cmd Command) {
 		if ctx.Err() == nil {
 			in.run.scheduler.post(func() { x.ended(err) })
 		}
-		return x.output.explain(err)
+		return x.output.exit(err)
 	})
 	if cmd.Helper {
 		return

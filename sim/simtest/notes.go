@@ -55,6 +55,7 @@ func (r *run) warnOfAbsentees() {
 // remarks returns the findings that come from watching the run, and the notes if it has passed.
 func (r *run) remarks() []appjudge.Finding {
 	found, all := r.watch.gone, r.watch.attendances
+	found = append(found, r.standstillsAndExits()...)
 	if r.Violation() != nil {
 		return found
 	}

@@ -5,6 +5,7 @@ import (
 	"regexp"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/sim/recording"
@@ -33,12 +34,15 @@ type output struct {
 	paidUntil env.Time
 	// omitted counts the lines since then.
 	omitted int
+	// uncaught is the last line with which a runtime has reported an error that nobody handled.
+	uncaught printedLine
 }
 
 func (o *output) reset() {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.last = nil
+	o.uncaught = printedLine{}
 }
 
 func (o *output) add(in *instance, line string) {
@@ -47,7 +51,7 @@ func (o *output) add(in *instance, line string) {
 	}
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.last = append(o.last[max(len(o.last)+1-maxLastLines, 0):], line)
+	o.keep(line, time.Now())
 	now := in.run.scheduler.now()
 	if o.paidUntil >= now+burstLines*lineEvery {
 		o.omitted++
@@ -62,6 +66,14 @@ func (o *output) add(in *instance, line string) {
 		name = recording.Warned
 	}
 	in.run.scheduler.post(func() { in.log(name, line) }) // also if it is down, because it printed this before
+}
+
+// keep remembers a line for the case that the process ends. The caller holds mu.
+func (o *output) keep(line string, at time.Time) {
+	o.last = append(o.last[max(len(o.last)+1-maxLastLines, 0):], line)
+	if uncaughtLine.MatchString(line) {
+		o.uncaught = printedLine{line, at}
+	}
 }
 
 // explain adds the last lines to an error. It returns nil for nil.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/reprise-mq/reprise/broker/client"
 	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/sim/internal/appjudge"
 	"github.com/reprise-mq/reprise/sim/internal/applog"
 	"github.com/reprise-mq/reprise/sim/recording"
 	"github.com/reprise-mq/reprise/sim/simtest/internal/memconn"
@@ -76,6 +77,8 @@ type instance struct {
 	gate   gate
 	proxy  proxy
 	activity
+	// lastSent has when it last sent each kind of request.
+	lastSent []appjudge.Request
 	// account stands for the instance in the judge's account.
 	account *applog.Instance
 }
@@ -212,6 +215,7 @@ func (in *instance) exited(err error) {
 		r.Fail(processError, "process %s returned an error: %v", p.name, err)
 	default:
 		r.LogEventAs(recording.Warned, p.name, "exits with an error: %s", oneLine(err.Error()))
+		r.watch.noteExit(in, err)
 		r.World.Agenda.After(restartDelay, p.restart)
 	}
 	in.kill()

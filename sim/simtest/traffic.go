@@ -111,6 +111,7 @@ func (in *instance) requested(from env.Endpoint, q *api.Request) {
 	if in.connectedAt == 0 {
 		in.connectedAt, r.faults.startingAt = r.worldTime(), r.worldTime()
 	}
+	r.watch.noteBeat(r, q)
 	if momentOf(q)&beforeCommit != 0 {
 		r.asked[key] = question{answer: afterCommit}
 	}

@@ -20,6 +20,8 @@ type watch struct {
 	gone        []appjudge.Finding
 	// restingAt is when Settle first found the program at rest, if that is after busyAt.
 	restingAt env.Time
+	circumstances
+	exits []appjudge.Exit
 }
 
 type wait struct {
@@ -38,7 +40,9 @@ func (c *Cluster) Waiting() (what string, since time.Time) {
 
 // update is called at each patrol.
 func (w *watch) update(r *run) {
-	if w.noteMembers(r); !r.config.RealTime {
+	w.noteMembers(r)
+	w.noteCircumstances(r)
+	if !r.config.RealTime {
 		return
 	}
 	if what, former := r.awaited(), w.waiting.Load(); former == nil || former.what != what {

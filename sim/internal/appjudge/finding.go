@@ -23,6 +23,8 @@ type Finding struct {
 	Stalled *applog.Instance
 	// Offsets is set only by a comparison with runs without faults.
 	Offsets OffsetsRole
+	// Story has the lines that tell a warning or a note which has no other story.
+	Story []string
 }
 
 // The names of broken rules.
@@ -58,6 +60,8 @@ const (
 	Unjudged        = "unjudged-records"
 	SurplusResults  = "surplus-results"
 	ConsumerGone    = "consumer-gone"
+	StoodStill      = "stood-still"
+	Crashed         = "crashed"
 )
 
 // The names of notes.
@@ -67,10 +71,11 @@ const (
 	UncheckedCommits = "unchecked-commits"
 	UncheckedOrder   = "unchecked-order"
 	NoSuccessor      = "no-successor"
+	ErrorExit        = "error-exit"
 	ShareStart       = "share-start"
 )
 
-// String returns the message, the cause and the fix, on a line each, and then the Output.
+// String returns the message, the cause and the fix, on a line each, and then the Story and the Output.
 func (f Finding) String() string {
 	text := f.Message
 	if f.Cause != "" {
@@ -78,6 +83,9 @@ func (f Finding) String() string {
 	}
 	if f.Fix != "" {
 		text += "\nfix: " + f.Fix
+	}
+	for _, line := range f.Story {
+		text += "\n" + line
 	}
 	if f.Stalled != nil {
 		text += "\n" + f.Output()

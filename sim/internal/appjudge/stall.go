@@ -115,12 +115,8 @@ func Gone(in *applog.Instance, group string) Finding {
 
 // Output returns the last log lines of the stalled process under a heading, or "" if none has stalled.
 func (f Finding) Output() string {
-	switch in := f.Stalled; {
-	case in == nil:
+	if f.Stalled == nil {
 		return ""
-	case len(in.LastLines) == 0:
-		return in.Process + " has logged nothing since it started."
-	default:
-		return "The last output of " + in.Process + ":\n    " + strings.Join(in.LastLines, "\n    ")
 	}
+	return strings.Join(lastOutput(f.Stalled.Process, f.Stalled.LastLines), "\n")
 }

@@ -69,6 +69,10 @@ func holdsOffsets(t *applog.Transaction, expelled *event) bool {
 // span is a stretch of time. It is empty unless from is below to.
 type span struct{ from, to env.Time }
 
+func (s span) length() env.Time { return max(s.to-s.from, 0) }
+
+func (s span) intersect(other span) span { return span{max(s.from, other.from), min(s.to, other.to)} }
+
 // idleTimes returns the time from each group's last progress until the last of its processes had to stop.
 func (v *evidence) idleTimes() map[*applog.Group]span {
 	idle := map[*applog.Group]span{}

@@ -107,6 +107,7 @@ func (t *teller) warnings() (lines []string) {
 		if lines = append(lines, "Warning: "+f.Message); t.finding == nil {
 			lines = append(lines, "Its cause: "+f.Cause, "Its fix: "+f.Fix)
 		}
+		lines = append(lines, f.Story...)
 		if f.Stalled != nil && (t.finding == nil || t.finding.Stalled != f.Stalled) {
 			lines = append(lines, strings.Split(f.Output(), "\n")...)
 		}

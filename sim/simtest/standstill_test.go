@@ -1,0 +1,159 @@
+package simtest_test
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/reprise-mq/reprise/broker/client"
+	"github.com/reprise-mq/reprise/sim/simtest"
+)
+
+type program = func(context.Context, *client.Client) error
+
+// The programs below misbehave during this fault, or must bear it.
+var maintenance = simtest.Fault{Kind: simtest.Shutdown, Target: "n3", FromWork: true, At: 2 * time.Second, For: time.Minute}
+
+// habit says how a copier treats its jobs.
+type habit struct {
+	// before is called with the time since the start, ahead of each job.
+	before func(elapsed time.Duration)
+	// commitEvery is the least time between two commits.
+	commitEvery time.Duration
+	// silent: it writes no results.
+	silent bool
+}
+
+func (h habit) copy(ctx context.Context, k *client.Client) error {
+	s, err := k.Subscribe(ctx, client.SubscribeOptions{Group: "g", Topics: []string{"jobs"}})
+	if err != nil {
+		return err
+	}
+	defer s.Close(context.WithoutCancel(ctx))
+	begun := time.Now()
+	committed := begun
+	for {
+		records, err := s.Poll(ctx)
+		for _, r := range records {
+			if h.before != nil {
+				h.before(time.Since(begun))
+			}
+			if !h.silent && err == nil {
+				_, err = k.Produce(ctx, "results", int32(r.Partition), client.Record{Key: r.Key})
+			}
+		}
+		if err != nil {
+			return err
+		}
+		if time.Since(committed) >= h.commitEvery {
+			s.Done()
+			_ = s.Commit(ctx) // if it fails, the records come again
+			committed = time.Now()
+		}
+	}
+}
+
+// hangsFor returns a function that blocks once, three seconds after the start.
+func hangsFor(d time.Duration) func(time.Duration) {
+	return func(elapsed time.Duration) {
+		if elapsed > 3*time.Second && elapsed < d {
+			time.Sleep(d)
+		}
+	}
+}
+
+// readEach reads each partition on its own and in no group. The first pauses for a while.
+func readEach(pause time.Duration) program {
+	return func(ctx context.Context, k *client.Client) error {
+		read := func(partition int32, before func(time.Duration)) {
+			begun := time.Now()
+			for r, err := range k.Read(ctx, "jobs", client.ReadOptions{Partitions: []int32{partition}}) {
+				before(time.Since(begun))
+				if err == nil {
+					_, _ = k.Produce(ctx, "results", partition, client.Record{Key: r.Key})
+				}
+			}
+		}
+		go read(0, hangsFor(pause))
+		read(1, func(time.Duration) {})
+		return nil
+	}
+}
+
+// writer writes ten records a second for some time, with a pause. Then it idles.
+func writer(length, pause time.Duration) program {
+	return func(ctx context.Context, k *client.Client) (err error) {
+		before := hangsFor(pause)
+		for begun := time.Now(); time.Since(begun) < length && err == nil; time.Sleep(100 * time.Millisecond) {
+			before(time.Since(begun))
+			_, err = k.Produce(ctx, "results", 0, client.Record{})
+		}
+		<-ctx.Done()
+		return nil
+	}
+}
+
+func TestStandstills(t *testing.T) {
+	t.Parallel()
+	during := func(kind simtest.Kind, target string) simtest.Fault {
+		f := maintenance
+		f.Kind, f.Target = kind, target
+		return f
+	}
+	hangs := habit{before: hangsFor(50 * time.Second)}.copy
+	for _, test := range []struct {
+		name  string
+		main  program
+		fault simtest.Fault
+		nodes int
+		quiet time.Duration
+		// says is empty if there must be no warning.
+		says []string
+	}{
+		{name: "hangs", main: hangs, says: []string{
+			"stood-still: ann stood still for 50 s", "FAULT n3: shutdown", "waits for ann", "ann goes on", "Its last requests", "Produce at",
+		}},
+		{name: "hangs briefly", main: habit{before: hangsFor(25 * time.Second)}.copy},
+		{name: "may pause", main: hangs, quiet: 25 * time.Second},
+		{name: "hangs without a majority", main: hangs, nodes: 2, fault: during(simtest.Shutdown, "n2")},
+		{name: "hangs while a node is silent", main: hangs, fault: during(simtest.PauseNode, "n3")},
+		{name: "waits an outage out", main: habit{}.copy, fault: during(simtest.Outage, "")},
+		{name: "is slow", main: habit{before: func(time.Duration) { time.Sleep(3 * time.Second) }}.copy},
+		{name: "commits rarely", main: habit{commitEvery: 50 * time.Second, silent: true}.copy},
+		{name: "leaves a partition alone", main: readEach(55 * time.Second), says: []string{"ann left jobs/0 alone for"}},
+		{name: "reads all partitions", main: readEach(0)},
+		{name: "stops writing", main: writer(70*time.Second, 50*time.Second), says: []string{"ann wrote nothing for 50 s"}},
+		{name: "has written all", main: writer(3*time.Second, 0)},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			t.Parallel()
+			log, config := &transcript{T: t}, withFault(0, "")
+			config.Nodes, config.QuietTime = test.nodes, test.quiet
+			config.Schedule[0] = maintenance
+			if test.fault.Kind != 0 {
+				config.Schedule[0] = test.fault
+			}
+			f := simtest.Find(log, config, func(c *simtest.Cluster) {
+				c.Go("ann", test.main)
+				for i := range 80 {
+					_, err := c.Client().Produce(c.Context(), "jobs", int32(i%2), client.Record{Key: fmt.Append(nil, i)})
+					if err != nil {
+						c.Logf("%v", err)
+					}
+					c.Sleep(time.Second)
+				}
+				c.Settle()
+			})
+			if f != nil {
+				t.Fatal(f.Report)
+			}
+			got := log.text.String()
+			mustContain(t, got, test.says...)
+			if test.says == nil && strings.Contains(got, "stood-still") {
+				t.Error(got)
+			}
+		})
+	}
+}
