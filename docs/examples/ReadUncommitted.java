@@ -39,6 +39,10 @@ public class ReadUncommitted {
             while (!stopping) {
                 bill(consumer, producer);
             }
+        } catch (KafkaException | IllegalStateException e) {
+            System.err.println("fatal: " + e);
+            closed.complete(null); // exit waits for the shutdown hook
+            System.exit(1);
         } finally {
             closed.complete(null);
         }

@@ -2,6 +2,7 @@
 
 import os
 import signal
+import sys
 import threading
 import time
 
@@ -28,11 +29,14 @@ def bill(order):
         time.sleep(0.5)
 
 
-consumer.subscribe(["orders"])
-while not stopping.is_set():
-    orders = [order for order in consumer.poll(0.5) if not order.error()]
-    for order in orders:
-        bill(order)
-    consumer.commit_sync()  # accepts all that was polled
+try:
+    consumer.subscribe(["orders"])
+    while not stopping.is_set():
+        orders = [order for order in consumer.poll(0.5) if not order.error()]
+        for order in orders:
+            bill(order)
+        consumer.commit_sync()  # accepts all that was polled
 
-consumer.close()
+    consumer.close()
+except Exception as error:
+    sys.exit(f"fatal: {error!r}")

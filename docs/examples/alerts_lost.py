@@ -2,6 +2,7 @@
 
 import json
 import os
+import sys
 import time
 import uuid
 
@@ -17,16 +18,19 @@ def delivered(error, _):
         raise KafkaException(error)
 
 
-consumer.subscribe(["orders"])
-while True:
-    orders = consumer.consume(50, 0.2)
-    if not orders:
-        continue
-    consumer.commit(asynchronous=False)
-    for order in orders:
-        if order.error():
-            raise KafkaException(order.error())
-        if int(order.value().split()[0]) >= 5:
-            alert = {"id": str(uuid.uuid4()), "at": time.time(), "order": order.key().decode()}
-            producer.produce("alerts", json.dumps(alert), on_delivery=delivered)
-    producer.flush()
+try:
+    consumer.subscribe(["orders"])
+    while True:
+        orders = consumer.consume(50, 0.2)
+        if not orders:
+            continue
+        consumer.commit(asynchronous=False)
+        for order in orders:
+            if order.error():
+                raise KafkaException(order.error())
+            if int(order.value().split()[0]) >= 5:
+                alert = {"id": str(uuid.uuid4()), "at": time.time(), "order": order.key().decode()}
+                producer.produce("alerts", json.dumps(alert), on_delivery=delivered)
+        producer.flush()
+except Exception as error:
+    sys.exit(f"fatal: {error!r}")

@@ -2,6 +2,7 @@
 
 import os
 import signal
+import sys
 import threading
 import time
 
@@ -27,20 +28,23 @@ def commit():
             print("commit failed:", e)
 
 
-consumer.subscribe(["orders"])
-due = time.monotonic() + 1
-while not stopping.is_set():
-    if time.monotonic() > due:
-        producer.flush()
-        commit()
-        due = time.monotonic() + 1
-    order = consumer.poll(0.1)
-    if order is None:
-        continue
-    if order.error():
-        raise KafkaException(order.error())
-    producer.produce("invoices", b"invoice for " + order.value(), order.key(), on_delivery=delivered)
+try:
+    consumer.subscribe(["orders"])
+    due = time.monotonic() + 1
+    while not stopping.is_set():
+        if time.monotonic() > due:
+            producer.flush()
+            commit()
+            due = time.monotonic() + 1
+        order = consumer.poll(0.1)
+        if order is None:
+            continue
+        if order.error():
+            raise KafkaException(order.error())
+        producer.produce("invoices", b"invoice for " + order.value(), order.key(), on_delivery=delivered)
 
-producer.flush()
-commit()
-consumer.close()
+    producer.flush()
+    commit()
+    consumer.close()
+except Exception as error:
+    sys.exit(f"fatal: {error!r}")

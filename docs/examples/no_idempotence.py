@@ -1,6 +1,7 @@
 """Places 100 orders, each with a new id as its key."""
 
 import os
+import sys
 import time
 import uuid
 
@@ -15,8 +16,11 @@ def delivered(error, _):
         raise KafkaException(error)
 
 
-for _ in range(100):
-    producer.produce("orders", "1 teapot", f"order-{uuid.uuid4().hex[:12]}", on_delivery=delivered)
-    producer.poll(0)
-    time.sleep(0.1)
-producer.flush()
+try:
+    for _ in range(100):
+        producer.produce("orders", "1 teapot", f"order-{uuid.uuid4().hex[:12]}", on_delivery=delivered)
+        producer.poll(0)
+        time.sleep(0.1)
+    producer.flush()
+except Exception as error:
+    sys.exit(f"fatal: {error!r}")

@@ -2,6 +2,7 @@
 
 import os
 import signal
+import sys
 import threading
 import time
 
@@ -29,22 +30,25 @@ def bill():
     orders.clear()
 
 
-producer.init_transactions()
-consumer.subscribe(["orders"])  # BUG: the collected orders outlive a rebalance, which delivers them again.
-while not stopping.is_set():
-    due = time.monotonic() + 1
-    while time.monotonic() < due:
-        order = consumer.poll(0.1)
-        if order is None:
-            continue
-        if order.error():
-            raise KafkaException(order.error())
-        orders.append(order)
-    try:
-        if orders:
-            bill()
-    except KafkaException as e:
-        if not e.args[0].txn_requires_abort():
-            raise
-        producer.abort_transaction(TIMEOUT)  # The orders go into the next transaction.
-consumer.close()
+try:
+    producer.init_transactions()
+    consumer.subscribe(["orders"])  # BUG: the collected orders outlive a rebalance, which delivers them again.
+    while not stopping.is_set():
+        due = time.monotonic() + 1
+        while time.monotonic() < due:
+            order = consumer.poll(0.1)
+            if order is None:
+                continue
+            if order.error():
+                raise KafkaException(order.error())
+            orders.append(order)
+        try:
+            if orders:
+                bill()
+        except KafkaException as e:
+            if not e.args[0].txn_requires_abort():
+                raise
+            producer.abort_transaction(TIMEOUT)  # The orders go into the next transaction.
+    consumer.close()
+except Exception as error:
+    sys.exit(f"fatal: {error!r}")

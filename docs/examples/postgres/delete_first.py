@@ -1,11 +1,11 @@
 """Saves an invoice for each order, and publishes it through an outbox. After an error it exits, and is restarted."""
 
 import os
+import sys
 
 import psycopg2
 from confluent_kafka import Consumer, KafkaException, Producer
 
-db = psycopg2.connect(f"postgresql://{os.environ['REPRISE_SERVICE_DB']}/{os.environ['REPRISE_RUN']}")
 brokers = {"bootstrap.servers": os.environ["KAFKA_BOOTSTRAP_SERVERS"]}
 producer = Producer(brokers | {"enable.idempotence": True})
 consumer = Consumer(brokers | {"group.id": "billing", "auto.offset.reset": "earliest", "enable.auto.commit": False})
@@ -33,11 +33,15 @@ def delivered(error, _):
         raise KafkaException(error)
 
 
-consumer.subscribe(["orders"])
-while True:
-    for order in consumer.consume(20, 0.3):
-        if order.error():
-            raise KafkaException(order.error())
-        save(order)
-        consumer.commit(order)
-    relay()
+try:
+    db = psycopg2.connect(f"postgresql://{os.environ['REPRISE_SERVICE_DB']}/{os.environ['REPRISE_RUN']}")
+    consumer.subscribe(["orders"])
+    while True:
+        for order in consumer.consume(20, 0.3):
+            if order.error():
+                raise KafkaException(order.error())
+            save(order)
+            consumer.commit(order)
+        relay()
+except Exception as error:
+    sys.exit(f"fatal: {error!r}")

@@ -12,6 +12,10 @@ import org.apache.kafka.common.serialization.StringSerializer;
 /** Writes an invoice for each order of a share group. Each poll accepts the orders of the one before. */
 public class ShareWorker {
     public static void main(String[] args) throws InterruptedException {
+        Thread.currentThread().setUncaughtExceptionHandler((thread, e) -> {
+            System.err.println("fatal: " + e);
+            System.exit(1);
+        });
         var config = new Properties();
         config.put("bootstrap.servers", System.getenv("KAFKA_BOOTSTRAP_SERVERS"));
         config.put("group.id", "billing");

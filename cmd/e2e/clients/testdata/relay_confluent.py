@@ -99,4 +99,7 @@ def rewind(consumer):
 
 
 signal.signal(signal.SIGTERM, lambda *_: stopped.set())
-{"plain": plain, "group": group, "kip-848": lambda: group("consumer"), "transactions": transactions}[sys.argv[1]]()
+try:
+    {"plain": plain, "group": group, "kip-848": lambda: group("consumer"), "transactions": transactions}[sys.argv[1]]()
+except Exception as error:
+    sys.exit(f"fatal: {error!r}")

@@ -68,4 +68,7 @@ def stop(_, frame):
 sys.stderr.write("The relay starts.\n")
 logging.basicConfig()
 signal.signal(signal.SIGTERM, stop)
-{"plain": plain, "group": group, "transactions": transactions}[sys.argv[1]]()
+try:
+    {"plain": plain, "group": group, "transactions": transactions}[sys.argv[1]]()
+except Exception as error:
+    sys.exit(f"fatal: {error!r}")
