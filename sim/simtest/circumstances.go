@@ -140,13 +140,15 @@ func (r *run) struckFaults() (faults []appjudge.Fault) {
 	var open []int
 	for _, e := range r.Recorded.Notes() {
 		n, at := e.Note, r.ReadyAt()+env.Time(e.Time)
-		if n.Op != histories.Fault {
+		// A heavy load hinders nobody.
+		if n.Op != histories.Fault || n.Name == string(kinds[HeavyLoad].fault.Kind) {
 			continue
 		}
 		target := recording.Name(env.Endpoint(n.Target))
 		if n.Phase == histories.End {
 			// The end of a fault of several nodes names no target.
-			i := slices.IndexFunc(open, func(k int) bool { return faults[k].Name == n.Name && (target == "" || faults[k].Target == target) })
+			ends := func(k int) bool { return faults[k].Name == n.Name && (target == "" || faults[k].Target == target) }
+			i := slices.IndexFunc(open, ends)
 			if i >= 0 {
 				faults[open[i]].To = at
 				open = slices.Delete(open, i, i+1)

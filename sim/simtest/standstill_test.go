@@ -1,11 +1,14 @@
 package simtest_test
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/reprise-mq/reprise/broker/client"
 	"github.com/reprise-mq/reprise/sim/simtest"
@@ -64,20 +67,24 @@ func hangsFor(d time.Duration) func(time.Duration) {
 	}
 }
 
-// readEach reads each partition on its own and in no group. The first pauses for a while.
-func readEach(pause time.Duration) program {
-	return func(ctx context.Context, k *client.Client) error {
-		read := func(partition int32, before func(time.Duration)) {
-			begun := time.Now()
-			for r, err := range k.Read(ctx, "jobs", client.ReadOptions{Partitions: []int32{partition}}) {
-				before(time.Since(begun))
-				if err == nil {
-					_, _ = k.Produce(ctx, "results", partition, client.Record{Key: r.Key})
-				}
+// pausing copies with a Kafka client, which does not fetch the first partition for a while.
+func pausing(c *simtest.Cluster, pause time.Duration, options ...kgo.Opt) program {
+	return func(ctx context.Context, _ *client.Client) error {
+		k := franz(ctx, c, append(options, kgo.WithContext(ctx), kgo.ConsumeTopics("jobs"))...)
+		defer k.CloseAllowingRebalance()
+		first := map[string][]int32{"jobs": {0}}
+		for begun := time.Now(); ctx.Err() == nil; k.AllowRebalance() {
+			if elapsed := time.Since(begun); elapsed > 3*time.Second && elapsed < pause {
+				k.PauseFetchPartitions(first)
+			} else {
+				k.ResumeFetchPartitions(first)
 			}
+			records := k.PollFetches(ctx).Records()
+			for _, r := range records {
+				k.ProduceSync(ctx, &kgo.Record{Topic: "results", Key: r.Key})
+			}
+			_ = k.CommitRecords(ctx, records...) // it fails outside a group
 		}
-		go read(0, hangsFor(pause))
-		read(1, func(time.Duration) {})
 		return nil
 	}
 }
@@ -113,7 +120,8 @@ func TestStandstills(t *testing.T) {
 		says []string
 	}{
 		{name: "hangs", main: hangs, says: []string{
-			"stood-still: ann stood still for 50 s", "FAULT n3: shutdown", "waits for ann", "ann goes on", "Its last requests", "Produce at",
+			"stood-still: ann stood still for 4", "FAULT n3: shutdown", "waits for ann", "ann goes on",
+			"Its last requests", "Produce at",
 		}},
 		{name: "hangs briefly", main: habit{before: hangsFor(25 * time.Second)}.copy},
 		{name: "may pause", main: hangs, quiet: 25 * time.Second},
@@ -122,38 +130,52 @@ func TestStandstills(t *testing.T) {
 		{name: "waits an outage out", main: habit{}.copy, fault: during(simtest.Outage, "")},
 		{name: "is slow", main: habit{before: func(time.Duration) { time.Sleep(3 * time.Second) }}.copy},
 		{name: "commits rarely", main: habit{commitEvery: 50 * time.Second, silent: true}.copy},
-		{name: "leaves a partition alone", main: readEach(55 * time.Second), says: []string{"ann left jobs/0 alone for"}},
-		{name: "reads all partitions", main: readEach(0)},
 		{name: "stops writing", main: writer(70*time.Second, 50*time.Second), says: []string{"ann wrote nothing for 50 s"}},
 		{name: "has written all", main: writer(3*time.Second, 0)},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			t.Parallel()
-			log, config := &transcript{T: t}, withFault(0, "")
-			config.Nodes, config.QuietTime = test.nodes, test.quiet
-			config.Schedule[0] = maintenance
-			if test.fault.Kind != 0 {
-				config.Schedule[0] = test.fault
-			}
-			f := simtest.Find(log, config, func(c *simtest.Cluster) {
-				c.Go("ann", test.main)
-				for i := range 80 {
-					_, err := c.Client().Produce(c.Context(), "jobs", int32(i%2), client.Record{Key: fmt.Append(nil, i)})
-					if err != nil {
-						c.Logf("%v", err)
-					}
-					c.Sleep(time.Second)
-				}
-				c.Settle()
-			})
-			if f != nil {
-				t.Fatal(f.Report)
-			}
-			got := log.text.String()
-			mustContain(t, got, test.says...)
-			if test.says == nil && strings.Contains(got, "stood-still") {
-				t.Error(got)
-			}
+			config := withFault(0, "")
+			config.Nodes = test.nodes
+			config.QuietTime = test.quiet
+			config.Schedule[0] = cmp.Or(test.fault, maintenance)
+			requireStandstill(t, config, func(*simtest.Cluster) program { return test.main }, test.says...)
 		})
+	}
+}
+
+func TestStandstillOfOnePartition(t *testing.T) {
+	t.Parallel()
+	config := withFault(simtest.Slow, "")
+	inGroup := []kgo.Opt{kgo.ConsumerGroup("g"), kgo.DisableAutoCommit(), kgo.BlockRebalanceOnPoll()}
+	for _, options := range [][]kgo.Opt{nil, inGroup} {
+		const says = "ann left jobs/0 alone for"
+		requireStandstill(t, config, func(c *simtest.Cluster) program { return pausing(c, time.Minute, options...) }, says)
+		requireStandstill(t, config, func(c *simtest.Cluster) program { return pausing(c, 25*time.Second, options...) })
+	}
+}
+
+// requireStandstill gives a program a job each second. Without any parts, it must get no warning of a standstill.
+func requireStandstill(t *testing.T, config simtest.Config, main func(*simtest.Cluster) program, parts ...string) {
+	t.Helper()
+	log := &transcript{T: t}
+	f := simtest.Find(log, config, func(c *simtest.Cluster) {
+		c.Go("ann", main(c))
+		for i := range int32(70) {
+			_, err := c.Client().Produce(c.Context(), "jobs", i%2, client.Record{Key: fmt.Append(nil, i)})
+			if err != nil {
+				c.Logf("%v", err)
+			}
+			c.Sleep(time.Second)
+		}
+		c.Settle()
+	})
+	if f != nil {
+		t.Fatal(f.Report)
+	}
+	got := log.text.String()
+	mustContain(t, got, parts...)
+	if parts == nil && strings.Contains(got, "stood-still") {
+		t.Error(got)
 	}
 }
