@@ -137,7 +137,7 @@ func (j *injector) cutTimeoutsShort() {
 		case t.Phase != transaction.Ongoing || in == nil || !j.isOverdue(in, shortSession):
 		case in.down.Load():
 			j.abortEarly(t, in)
-		case !j.hasOffsets(t):
+		case !j.hasOffsets(j.run, t):
 			// A zombie keeps its transaction, unless that has offsets, for which the successor would wait.
 		case in == j.victim || j.expiresEarly("the transaction", in):
 			j.abort(t)
@@ -163,8 +163,9 @@ func (j *injector) mayEndLocks(in *instance) bool {
 	return in.down.Load() || in == j.victim || j.expiresEarly("a lock", in)
 }
 
-func (j *injector) hasOffsets(t transaction.Status) bool {
-	return j.run.Oracle.Shard(j.shard).OpenTransaction(t.Holder) != 0
+// hasOffsets reports whether one of the open transactions has offsets.
+func (c *census) hasOffsets(r *run, t transaction.Status) bool {
+	return r.Oracle.Shard(c.shard).OpenTransaction(t.Holder) != 0
 }
 
 func (j *injector) abort(t transaction.Status) {

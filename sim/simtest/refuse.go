@@ -107,13 +107,14 @@ func (j *injector) abortTransaction(in *instance) effect {
 	const limit = 5 * env.Second // the coordinator may be down
 	spared := false
 	aborted := func() bool {
-		open := slices.DeleteFunc(j.run.takeCensus().open, func(t transaction.Status) bool {
+		now := j.run.takeCensus() // the last patrol may be older than the coordinator
+		open := slices.DeleteFunc(now.open, func(t transaction.Status) bool {
 			return t.Phase != transaction.Ongoing || j.run.transactors[t.Name] != in
 		})
 		for _, t := range open {
 			// A program can always redo a transaction that has its offsets. Without them, it may have chosen a long
 			// timeout because it cannot, as Flink's sink does.
-			if j.hasOffsets(t) || timeoutOf(t) <= longestStall {
+			if now.hasOffsets(j.run, t) || timeoutOf(t) <= longestStall {
 				j.abort(t)
 			} else if !j.abortEarly(t, in) && !spared {
 				spared = true
