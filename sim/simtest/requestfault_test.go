@@ -146,6 +146,63 @@ func TestCommitTakesEffectAsTheTableSays(t *testing.T) {
 	}
 }
 
+// The gateway chooses the code of these rows, so a change there could make the table wrong.
+func TestNodesRefuseAsTheTableSays(t *testing.T) {
+	t.Parallel()
+	for _, request := range []kmsg.Key{kmsg.TxnOffsetCommit, kmsg.EndTxn, kmsg.ShareFetch, kmsg.ShareAcknowledge} {
+		for _, row := range answers.Of(request) {
+			if row.Native == 0 {
+				continue
+			}
+			withCaller(t, textOf(row), func(k caller) {
+				if got := k.errorsOf(request); !slices.Equal(got, []int16{row.Error.Code}) {
+					k.Errorf("%s: the errors are %v", textOf(row), got)
+				}
+			}, func(*simtest.Cluster) {})
+		}
+	}
+}
+
+// errorsOf sends a request for partition 0 of jobs, after those that it needs first.
+func (k caller) errorsOf(request kmsg.Key) []int16 {
+	must := func(q kmsg.Request) kmsg.Response {
+		a, err := k.call(q)
+		if err != nil {
+			k.Fatalf("%T: %v", q, err)
+		}
+		return a
+	}
+	must(&kmsg.FindCoordinatorRequest{CoordinatorKey: "g"})
+	id := must(&kmsg.MetadataRequest{Version: 12, Topics: []kmsg.MetadataRequestTopic{{Topic: new("jobs")}}}).(*kmsg.MetadataResponse).Topics[0].TopicID
+	group, member := new("g"), new("AAAAAAAAAAAAAAAAAAAAAQ")
+	var q kmsg.Request = &kmsg.ShareFetchRequest{
+		Version: 1, GroupID: group, MemberID: member, MaxBytes: 1000, MaxRecords: 1, BatchSize: 1,
+		Topics: []kmsg.ShareFetchRequestTopic{{TopicID: id, Partitions: make([]kmsg.ShareFetchRequestTopicPartition, 1)}},
+	}
+	switch request {
+	case kmsg.EndTxn:
+		q = &kmsg.EndTxnRequest{TransactionalID: "app", Commit: true}
+	case kmsg.TxnOffsetCommit:
+		q = &kmsg.TxnOffsetCommitRequest{TransactionalID: "app", Group: "g", Topics: []kmsg.TxnOffsetCommitRequestTopic{
+			{Topic: "jobs", Partitions: make([]kmsg.TxnOffsetCommitRequestTopicPartition, 1)},
+		}}
+	default:
+		must(&kmsg.ShareGroupHeartbeatRequest{Version: 1, GroupID: *group, MemberID: *member, SubscribedTopicNames: []string{"jobs"}})
+		time.Sleep(time.Second) // the run sets the start of the group
+	}
+	if request == kmsg.ShareAcknowledge {
+		must(q)
+		accept := []kmsg.ShareAcknowledgeRequestTopicPartitionAcknowledgementBatch{{AcknowledgeTypes: []int8{1}}}
+		q = &kmsg.ShareAcknowledgeRequest{
+			Version: 1, GroupID: group, MemberID: member, ShareSessionEpoch: 1,
+			Topics: []kmsg.ShareAcknowledgeRequestTopic{
+				{TopicID: id, Partitions: []kmsg.ShareAcknowledgeRequestTopicPartition{{AcknowledgementBatches: accept}}},
+			},
+		}
+	}
+	return errorsIn(reflect.ValueOf(must(q)))
+}
+
 func TestErrorsOfFollowersNeedAllAcks(t *testing.T) {
 	t.Parallel()
 	for _, row := range answers.Of(kmsg.Produce) {

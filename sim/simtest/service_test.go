@@ -59,7 +59,7 @@ func TestFaultsHitCalls(t *testing.T) {
 		unanswered int
 	}{
 		{"slow-service,for=1ms", true, 0}, {"break-service,target=db,for=0", false, 0}, {"lose-service-answer,target=sink", true, 1},
-		{"kill-before-call,for=1ms", false, 0}, {"kill-after-call,for=1ms", false, 1},
+		{"kill-before-call,for=1ms", false, 0}, {"kill-after-call,for=1ms", false, 1}, {"hang-service,for=500ms", true, 0},
 	} {
 		var db rowStore
 		fault, _ := simtest.ParseFault(test.fault + ",at=0,from=start")
