@@ -230,21 +230,25 @@ func (r *run) countZombies(all occasions) {
 			}
 		}
 	}
-	// replaced has the event at which each epoch got its successor.
+	// A partition learns of a newer epoch from its first batch, so replaced has the acknowledgement of that batch.
 	type identity struct {
+		in       Key
 		producer api.ProducerID
 		epoch    api.Epoch
 	}
 	replaced := make(map[identity]histories.Index)
 	for i := range r.operations {
-		switch o := &r.operations[i]; {
-		case o.Call.Op == histories.InitProducer && o.Outcome == histories.Ok:
-			replaced[identity{o.Answer.Producer, o.Answer.Epoch - 1}] = o.Completed
-		case o.Call.Op == histories.Produce && isAcceptedOrFenced(o):
-			at, ok := replaced[identity{o.Call.Producer, o.Call.Epoch}]
-			if ok && at < o.Invoked {
-				all.add(PromiseFenced, "writes of replaced producers", 1)
-			}
+		o := &r.operations[i]
+		if o.Call.Op != histories.Produce || o.Call.Producer == 0 || !isAcceptedOrFenced(o) {
+			continue
+		}
+		writer := identity{Key{o.Call.Topic, o.Call.Partition}, o.Call.Producer, o.Call.Epoch}
+		if at, ok := replaced[writer]; ok && at < o.Invoked {
+			all.add(PromiseFenced, "writes of replaced producers", 1)
+		}
+		writer.epoch--
+		if _, ok := replaced[writer]; !ok && o.Outcome == histories.Ok {
+			replaced[writer] = o.Completed
 		}
 	}
 }

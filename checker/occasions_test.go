@@ -72,6 +72,9 @@ func (r *reading) play(verb string, n uint64) {
 		refused(commit, api.Code_TIMED_OUT)
 	case "init":
 		r.do(p, histories.Call{Op: histories.InitProducer}, histories.Answer{Producer: 9, Epoch: api.Epoch(n)})
+	case "write-in":
+		write.Values = []histories.Value{2}
+		r.do(p, write, histories.Answer{})
 	case "write-fenced":
 		refused(write, api.Code_PRODUCER_FENCED)
 	case "begin":
@@ -96,7 +99,7 @@ func TestOccasions(t *testing.T) {
 		{checker.PromiseFenced, handover + "join:2 *", "commit-timeout:1", "commit-fenced:1", "kept 1"},
 		{checker.PromiseFenced, handover + "* commit-fenced:1", "", "join:2", "kept 1"},
 		{checker.PromiseFenced, handover + "join:2 *", "commit:2", "commit:1", "broken 1"},
-		{checker.PromiseFenced, "init:0 * write-fenced:0", "", "init:1", "kept 1"},
+		{checker.PromiseFenced, "init:0 init:1 * write-fenced:0", "", "write-in:1", "kept 1"},
 		{checker.PromiseLinearizable, "*", "end write", "write end", "kept 1"},
 	} {
 		for text, want := range map[string]string{c.idle: "untested 0", c.real: c.want} {

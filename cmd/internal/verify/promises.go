@@ -131,11 +131,14 @@ type Judgement struct {
 	topic string
 }
 
+// includedIn has the promises that a demand for another one includes. Fenced and Exclusive were parts of Committed.
+// A waiver of Durable would also allow the lost writes that break Compacted.
+var includedIn = map[string]string{Fenced: Committed, Exclusive: Committed, Durable: Compacted}
+
 func (r *Run) promises() (all []Judgement) {
 	for _, p := range checker.Promises() {
 		j, demanded := Judgement{Promise: detailed(p)}, slices.Contains(r.config.Demands, p.Name)
-		// Before Fenced was a promise of its own, a demand for Committed included it.
-		included := p.Name == Fenced && slices.Contains(r.config.Demands, Committed)
+		included := slices.Contains(r.config.Demands, includedIn[p.Name])
 		if !demanded && !included && !slices.Contains(r.config.Demands, Linearizable) {
 			j.Waived, j.topic = r.waiver(p.Name)
 		}
@@ -233,6 +236,9 @@ func (r *Result) takeStandings() {
 			if p.Name == j.Name {
 				j.Standing = p.Standing
 			}
+		}
+		if j.Waived != "" && j.State != checker.Broken {
+			j.State = checker.NotPromised
 		}
 	}
 }
