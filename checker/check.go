@@ -85,6 +85,7 @@ func Check(h *histories.History, facts *Facts, options Options) Report {
 	}
 	for i := range run.operations {
 		run.checkError(&run.operations[i])
+		run.checkFenced(&run.operations[i])
 	}
 	run.checkProducerIDs()
 	run.checkTopics()

@@ -38,7 +38,9 @@ var promises = []Promise{{
 	Anomalies: []Name{Duplicate},
 }, {
 	Name: PromiseOrdered, Says: "a record follows those that were acknowledged before it was sent",
-	Anomalies: []Name{Swapped, MisorderedSend, NonmonotonicSend, FutureEnd, NonmonotonicPoll, IntNonmonotonicPoll},
+	Anomalies: []Name{
+		Swapped, MisorderedSend, NonmonotonicSend, BrokenSequence, FutureEnd, NonmonotonicPoll, IntNonmonotonicPoll,
+	},
 }, {
 	Name: PromiseCommitted, Says: "a group keeps its offsets, and skips nothing",
 	Anomalies: []Name{

@@ -80,7 +80,7 @@ const (
 	// batch.
 	NonmonotonicSend Name = "nonmonotonic-send"
 	// Unfenced: a batch of an old epoch is in the log after a batch of the same producer that has a
-	// newer epoch.
+	// newer epoch, or a write or commit of a transaction was acknowledged after its abort.
 	Unfenced Name = "unfenced-producer"
 	// BrokenSequence: in one epoch of a producer, two batches have the same sequence number, or a
 	// number was skipped.

@@ -23,6 +23,9 @@ it injects faults with your commands from --faults, if you give that file. At th
 records again, and checks every answer against the guarantees that the settings promise. For
 example, acks=1 promises less than acks=all. verify deletes its topics unless it has found a problem.
 
+Even without faults, the clients provoke the cluster: they repeat batches, go on after they have
+been replaced or have expired, abort transactions at every stage, and cut and delay their requests.
+
 With --local, verify starts Reprise nodes on this machine instead, injects its own faults, and
 requires all guarantees. As root on Linux, the faults include network faults, power failures, and
 slow, stalled and failing disks. For those, each node gets a disk of its own, which needs FUSE, loop
@@ -57,7 +60,7 @@ var diskModes = map[string]localcluster.DiskMode{
 }
 
 var verifyHeadings = map[string][]string{
-	"Load":                   {"acks", "no-idempotence", "config", "workloads", "prefix", "partitions", "replicas", "rate", "record-bytes"},
+	"Load":                   {"acks", "no-idempotence", "config", "workloads", "risk-hanging", "prefix", "partitions", "replicas", "rate", "record-bytes"},
 	"Local nodes":            localFlagNames,
 	"Seeds":                  {"seed", "seeds", "keep-going"},
 	"Reports":                {"json", "junit", "out"},
@@ -102,12 +105,14 @@ func newVerify() *cobra.Command {
 	flags.StringArrayVar(&f.topicConfigs, "config", nil, "create the topics with the config `KEY=VALUE`, such as min.insync.replicas=2")
 	flags.StringSliceVar(&f.workloads, "workloads", nil, "what the clients do: a `list` of log, groups, kip-848, transactions, shares, compaction and times;\n"+
 		"log (plain produce and fetch) always runs (default all)")
+	flags.BoolVar(&c.RiskHanging, "risk-hanging", false, "let requests arrive late, after the end of their transaction, even on a cluster without transaction.version 2;\n"+
+		"on an older Kafka that can leave a transaction hanging, so use it only on a test cluster")
 	flags.StringVar(&c.Prefix, "prefix", c.Prefix, "prefix for the names of topics, groups and transactional ids")
 	flags.IntVar(&c.Partitions, "partitions", c.Partitions, "number of partitions of each topic")
 	flags.IntVar(&c.Replicas, "replicas", 0, "replication factor (default 3, or the number of brokers if there are fewer)")
 	flags.IntVar(&c.Rate, "rate", c.Rate, "produce at most this many `records` a second; a long --for lowers the default")
 	flags.IntVar(&c.RecordBytes, "record-bytes", c.RecordBytes, "size of each record in bytes")
-	flags.StringVar(&f.seeds, "seeds", "1..1", "run the seeds `A..B` one after another; a seed is a number that chooses the faults")
+	flags.StringVar(&f.seeds, "seeds", "1..1", "run the seeds `A..B` one after another; a seed is a number that chooses the faults and provocations")
 	flags.BoolVar(&f.keepGoing, "keep-going", false, "go on after a seed that does not pass")
 	flags.StringVar(&f.out, "out", "", "save the HTML page and the clients' history of each seed in this `folder` (default a temporary one)")
 	f.login.register(flags)
@@ -156,6 +161,7 @@ func (f *verifyFlags) prepare(cmd *cobra.Command) (err error) {
 			return cli.Usagef("--%s is for --bootstrap; the nodes of --local have their own faults, and neither TLS nor users", name)
 		}
 	}
+	f.config.RiskHanging = true
 	f.config.Demands = append(f.config.Demands, verify.Linearizable)
 	return f.prepareDisks()
 }

@@ -48,7 +48,7 @@ func (o *verifyOutcome) judge(result *verify.Result, cluster string, crashed err
 	told.Facts = []string{cluster, fmt.Sprint("seed ", o.Seed)}
 	switch {
 	case len(r.Anomalies) > 0:
-		told.Cause = cmp.Or(o.knownCause, verify.PromiseOf(&r.Anomalies[0]).Cause)
+		told.Cause = cmp.Or(o.knownCause, result.Cause, verify.PromiseOf(&r.Anomalies[0]).Cause)
 	case crashed != nil:
 		told.Verdict, told.Name, told.Headline = checker.Fail, "node-ended", "A node ended by itself, or did not stop cleanly."
 	case r.Verdict == checker.Unknown:

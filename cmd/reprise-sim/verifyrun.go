@@ -147,6 +147,7 @@ type subject struct {
 // test runs a seed on a cluster, and stops that.
 func (v *verifier) test(ctx context.Context, o *verifyOutcome, s subject) (err error) {
 	var run *verify.Run
+	s.config.Seed = o.Seed
 	v.await(o, saying("connecting, and creating topics"), func() { run, err = verify.Start(ctx, s.config) })
 	if err != nil && ctx.Err() != nil {
 		return errors.Join(fmt.Errorf("interrupted: %w", err), s.stop())

@@ -35,7 +35,7 @@ var Seen = map[string]Meaning{
 	"int-nonmonotonic-send":    {"the records of one batch or transaction are not in order", "how offsets are assigned"},
 	"nonmonotonic-send":        {"a later batch of a producer comes before an earlier one", "batches that the client sent again"},
 	"broken-sequence":          {"a producer's sequences have a gap, or two batches share one", "the check of sequences when a batch is applied"},
-	"unfenced-producer":        {"a batch comes after one of its producer's next epoch", "the check of epochs"},
+	"unfenced-producer":        {"a producer wrote or committed after its epoch or its transaction had ended", "the check of epochs"},
 	"duplicate-producer":       {"two clients got one producer id and epoch", "how the meta group gives ids out"},
 	"end-offset-regress":       {"the end of a partition went back", "reads that no quorum has confirmed, or a new leader that has not caught up"},
 	"log-start-regress":        {"the start of a partition went back", "how a request to delete records is applied, a leader that answers before it has caught up, and snapshots"},

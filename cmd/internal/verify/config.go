@@ -42,6 +42,10 @@ type Config struct {
 	Rate, RecordBytes int
 	// LeaderAck (acks=1) and NoIdempotence apply to the producers of the topic log. The first implies the second.
 	LeaderAck, NoIdempotence bool
+	// RiskHanging sends late requests even to a cluster on which they could leave a transaction hanging.
+	RiskHanging bool
+	// Seed chooses the provocations.
+	Seed uint64
 	// Demands names the promises to judge even if the settings do not make them.
 	Demands []string
 	// Timeout limits each step of Start and Close, and RecoveryTime the final read.

@@ -23,7 +23,7 @@ import (
 // message is a request or a response.
 type message interface{ Key() int16 }
 
-// edit changes a response, or the bytes of a request's batches.
+// edit changes a request or a response.
 type edit func(message)
 
 // proxy makes a correct broker look like a faulty one.
@@ -43,11 +43,10 @@ type proxyConn struct {
 
 // Write relies on franz-go writing one whole request at a time.
 func (c *proxyConn) Write(frame []byte) (int, error) {
-	frame = slices.Clone(frame)
-	header := kbin.Reader{Src: frame[4:]}
+	header := kbin.Reader{Src: slices.Clone(frame[4:])}
 	request := kmsg.RequestForKey(header.Int16())
 	request.SetVersion(header.Int16())
-	header.Int32()
+	correlation := header.Int32()
 	if header.NullableString(); request.IsFlexible() {
 		kmsg.SkipTags(&header)
 	}
@@ -56,7 +55,8 @@ func (c *proxyConn) Write(frame []byte) (int, error) {
 		edit(request)
 	}
 	c.expected <- request.ResponseKind()
-	return c.Conn.Write(frame)
+	_, err := c.Conn.Write(kmsg.NewRequestFormatter().AppendRequest(nil, request, correlation))
+	return len(frame), err
 }
 
 func (c *proxyConn) Read(to []byte) (int, error) {

@@ -94,13 +94,16 @@ func (r *Recording) Invoke(call histories.Call) (complete func(histories.Answer,
 	})
 	reads := call.Op == histories.Fetch || call.Op == histories.ListOffsets || call.Op == histories.FetchOffset
 	return func(answer histories.Answer, err error) {
-		if err != nil {
+		fenced, isFenced := errors.AsType[fencedOff](err)
+		if err != nil && !isFenced {
 			r.unanswered.Add(1)
 		}
 		r.locked(func(now histories.Time) {
 			switch {
 			case err == nil:
 				r.recorder.Ok(now, process, answer)
+			case isFenced:
+				r.recorder.Fail(now, process, fenced.code)
 			case errors.Is(err, errNotSent):
 				r.recorder.Fail(now, process, api.Code_NOT_LEADER)
 			case reads:

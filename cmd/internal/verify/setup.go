@@ -72,7 +72,10 @@ func (r *Run) prepare(ctx context.Context) error {
 	for _, t := range r.topics {
 		t.plain = t.plain || !idempotent
 	}
-	return r.step(ctx, r.awaitLeaders)
+	if err := r.step(ctx, r.awaitLeaders); err != nil {
+		return err
+	}
+	return r.prepareProvocations(ctx)
 }
 
 // step runs a function within the timeout.
@@ -238,7 +241,7 @@ func (r *Run) removeAll() (err error) {
 			err = cmp.Or(err, fmt.Errorf("topics or groups named %s are left, because %s could not be deleted: %w", r.name("*"), name, failed))
 		}
 	}
-	for _, group := range r.groups {
+	for _, group := range slices.Concat(r.groups, r.provokedGroups) {
 		remove(group, kerr.GroupIDNotFound, func(ctx context.Context) error { return errorOf(r.admin.DeleteGroup(ctx, group)) })
 	}
 	if r.shareGroup != "" {

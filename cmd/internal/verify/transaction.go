@@ -37,7 +37,7 @@ func transactional(id string, more ...kgo.Opt) []kgo.Opt {
 
 // fenceWriters ends the transactions that are still open.
 func (r *Run) fenceWriters(ctx context.Context) error {
-	for _, id := range r.transactionalIDs() {
+	for _, id := range append(r.transactionalIDs(), r.provokerNames()...) {
 		if err := r.initProducer(ctx, transactional(id)...); err != nil {
 			return err
 		}

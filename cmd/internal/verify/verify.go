@@ -58,6 +58,12 @@ type Run struct {
 	// session is the session timeout of classic members, which the cluster has accepted.
 	session time.Duration
 
+	// protocol is the zero value without transactions. provokedGroups are those of the provocations.
+	protocol       protocol
+	provokedGroups []string
+	// tookLateEnd: the cluster has served an EndTxn that arrived during its producer's next transaction.
+	tookLateEnd atomic.Bool
+
 	// load ends when workers must begin nothing new, and alive when all clients must close.
 	load, alive      context.Context
 	stopLoad, cancel context.CancelFunc
@@ -76,6 +82,8 @@ type Result struct {
 	Promises []Judgement
 	// LeftOut says what the cluster does not serve.
 	LeftOut []string
+	// Cause is that of the anomalies if the run knows it, or "".
+	Cause string
 	// Settings has those of the run and its topics, and Refusals the errors in the brokers' answers.
 	Settings map[string]string
 	Refusals []Refusal
@@ -103,8 +111,8 @@ func Start(ctx context.Context, config Config) (*Run, error) {
 	return r, nil
 }
 
-// startWorkloads divides the rate: a tenth each for queue, jobs, pipeline and transactions, a twentieth each for
-// table and times, and the rest for log.
+// startWorkloads divides the rate: a tenth each for queue, jobs, pipeline, transactions and provocations, a twentieth
+// each for table and times, and the rest for log.
 func (r *Run) startWorkloads() {
 	rate := float64(r.config.Rate)
 	tenth := rate / 10
@@ -135,6 +143,7 @@ func (r *Run) startWorkloads() {
 		rate -= tenth / 2
 		r.startTimes(tenth / 2)
 	}
+	rate -= r.startProvocations(tenth)
 	r.startProducers(r.log, rate)
 	for _, p := range r.partitions() {
 		r.workers.Go(func() { r.read(p) })
@@ -178,6 +187,7 @@ func (r *Run) Finish(ctx context.Context) *Result {
 	}
 	r.judgePromises(result)
 	r.judgeShares(result)
+	r.blameLateEnds(result)
 	r.judgeSearches(result)
 	return result
 }
