@@ -31,7 +31,8 @@ result with its input: key, value, header NAME or field PATH. Leave out 'IN ->' 
 only produces. If the results go to a database, use --results and --service.
 
 The exit code is 0 if all seeds ran, none failed, and not all were weak. A seed is weak if it proves
-nothing, for example because no fault hit. docs/guides/exec.md is the guide.`
+nothing, because no fault struck while the records of a rule were under way. Ten or more seeds with
+random faults must also have tested each rule. docs/guides/exec.md is the guide.`
 
 const execExamples = `  # Two instances of your worker must write exactly one invoice for each order.
   reprise-sim exec --seeds 1..20 --instances 2 --feed orders=orders.jsonl \

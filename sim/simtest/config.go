@@ -161,6 +161,15 @@ func (c *Config) check() error {
 	return c.checkServices()
 }
 
+// FaultsOf returns the faults that a seed plans: those of Schedule, and those that it draws from Faults. It returns
+// nil if the Config is not valid.
+func (c Config) FaultsOf(seed uint64) []Fault {
+	if c.complete(true) != nil {
+		return nil
+	}
+	return slices.Concat(c.Schedule, c.drawFaults(seed))
+}
+
 // plan returns the machines of a seed. The seed draws the speeds of network and disks.
 func (c *Config) plan(seed uint64) *plan.Plan {
 	const microsecond = netsim.Time(time.Microsecond)

@@ -41,6 +41,7 @@ type feed struct {
 	closingRate int
 	hadBacklog  bool
 	done        bool
+	finale      finale
 }
 
 const (
@@ -54,7 +55,8 @@ const (
 //
 // The feed begins when the program is at work, unless the seed has a Backlog. It spreads the records over
 // the time in which faults strike, with a burst for each fault, and keeps an eighth for afterwards. A few
-// hundred records are enough for that.
+// hundred records are enough for that. Under a rule 'last value' it keeps fewer, so that the last fault meets
+// the last updates of some keys.
 // A run can have 1,000 feeds of 100,000 records each, but in real time its topics hold 400,000 in all.
 // The caller must not change the bytes of the records.
 func (c *Cluster) Feed(topic string, records []FeedRecord) {
@@ -66,6 +68,7 @@ func (c *Cluster) Feed(topic string, records []FeedRecord) {
 			return
 		}
 		f.random = prng.New(r.Plan.Seed).Split(fmt.Sprint("feed ", len(j.feeds)))
+		f.planFinale(r)
 		j.feeds = append(j.feeds, f)
 		c.self.spawn(f.write, func(err error) {
 			if f.done = true; err != nil {
@@ -149,6 +152,8 @@ func (f *feed) due(j *injector) int {
 		f.closingAt, f.closingRate = r.worldTime(), len(f.left)/closingTicks+1
 	}
 	switch {
+	case f.closingAt == 0 && f.finale.records > 0:
+		return f.towardsFinale(j)
 	case f.closingAt == 0:
 		return f.amidFaults(j, window)
 	case !j.isSteady() && r.since(f.closingAt) < recoveryTime:
@@ -169,7 +174,11 @@ func (f *feed) backlog(j *injector) int {
 // amidFaults is due while faults may strike. Nobody knows how long that is, so each tick takes a share of
 // what is left. window is what remains of Config.FaultTime, or of a RollingRestart.
 func (f *feed) amidFaults(j *injector, window env.Time) int {
-	const aftermath, burstShare, burstEvery = 10 * env.Second, 10, 500 * env.Millisecond
+	const burstShare, burstEvery = 10, 500 * env.Millisecond
+	aftermath := 10 * env.Second
+	if f.finale.inLongFault && j.loadUntil > j.run.worldTime() {
+		aftermath = max(feedTick-window, -window/10) // the last of them come while the fault still lasts
+	}
 	spare := max(len(f.left)-f.reserve, 0)
 	if j.heavyLoads == 0 && (window > 0 || j.isSteady()) {
 		f.credit += float64(spare) * float64(feedTick) / float64(max(window, 0)+aftermath)

@@ -52,7 +52,8 @@ type injector struct {
 	settling bool
 	healedAt env.Time
 	// struck has the faults that have begun.
-	struck []plan.Fault
+	struck  []plan.Fault
+	strikes strikes
 	// ends has a function for each fault of a process. It ends the fault, unless that has ended.
 	ends []func()
 	// until is when the last fault with a known length ends.
@@ -195,6 +196,7 @@ func (j *injector) planned(f Fault) *plan.Fault {
 
 func (j *injector) note(kind Kind, p *plan.Fault) {
 	j.struck = append(j.struck, *p)
+	j.addStrike(kind, p)
 	j.tally.add(tally{struck: kind, count: 1})
 }
 

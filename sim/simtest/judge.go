@@ -54,6 +54,9 @@ type judge struct {
 	// account and findings are set by judgeProgram.
 	account  *applog.Log
 	findings []appjudge.Finding
+	// results has the verdict on each rule that the user has given. idle counts the faults that struck none's work.
+	results []RuleResult
+	idle    int
 }
 
 func (r *run) beginJudging() {
@@ -109,6 +112,7 @@ func (r *run) judgeProgram() {
 		}
 	}
 	j.findings = slices.Concat(j.findings, j.remarks, r.remarks())
+	r.judgeOccasions(failure != nil)
 }
 
 // warnings returns the findings that are warnings, each after its name.

@@ -90,6 +90,9 @@ type outcome struct {
 	shortcut  string
 	// avoided has the shortcuts that the run was not to take.
 	avoided shortcut
+	// rules and idle are as in a Result.
+	rules []RuleResult
+	idle  int
 }
 
 // summary returns what is needed to compare later runs with this one, without its large recording.
@@ -140,6 +143,7 @@ func (s *search) run(ctx context.Context, faults []Fault, record bool) *outcome 
 	o.plan.Faults, o.scripted, o.tally = r.faults.struck, r.faults.scripted, r.faults.tally
 	o.trace, o.missed = o.result.Trace, r.faults.missed()
 	o.account, o.findings, o.warnings = r.judge.account, r.judge.findings, r.judge.warnings()
+	o.rules, o.idle = r.judge.results, r.judge.idle
 	switch findings := o.result.Findings(); {
 	case s.testFailed() && !failedBefore:
 		o.name, o.message = outerFailure, "see the test's messages above"

@@ -19,12 +19,13 @@ const (
 )
 
 // settleLimit returns how long Settle waits for a program that never rests. Rules can judge a program that
-// only produces wherever it is stopped, so it gets less real time.
-func (r *run) settleLimit() env.Time {
+// only produces wherever it is stopped, so it gets less real time, which counts from the end of its last pause.
+func (r *run) settleLimit(pausedAt env.Time) env.Time {
+	const short = 20 * env.Second
 	consumes := func(p *process) bool { return p.hasJoined || len(p.latest.positions) > 0 }
 	if r.config.RealTime && (len(r.config.Expect) > 0 || r.referenceFor != 0) && len(r.faults.feeds) == 0 && !slices.ContainsFunc(r.processes[1:], consumes) &&
-		!r.faults.disturbed && r.since(r.busyAt) < env.Second {
-		return 20 * env.Second
+		!r.faults.disturbed && r.since(r.busyAt) < env.Second && r.since(pausedAt) >= short {
+		return short
 	}
 	return 120 * env.Second
 }
@@ -94,6 +95,8 @@ type settling struct {
 	// since is when settleLimit began, and missing is how many results the rules missed then.
 	since   env.Time
 	missing int
+	// pausedAt is when the program was last in a long pause, such as the warm-up after a restart.
+	pausedAt env.Time
 	// lookAt is the earliest time for the next call of patience, which reads the logs.
 	lookAt env.Time
 	// blocked: at the last poll, a process, a group or a transaction could hold the program up.
@@ -111,7 +114,10 @@ func (s *settling) isOver(r *run) bool {
 		s.since, r.busyAt = now, now
 	}
 	quiet, asked := r.since(r.busyAt), env.Time(r.config.QuietTime)
-	if r.since(max(s.since, r.advancedAt)) > r.settleLimit()+asked {
+	if quiet > autoCommitEvery {
+		s.pausedAt = now
+	}
+	if r.since(max(s.since, r.advancedAt)) > r.settleLimit(s.pausedAt)+asked {
 		missing := r.missingResults()
 		s.restless, s.since, s.missing = missing == 0 || missing >= s.missing, now, missing
 	}

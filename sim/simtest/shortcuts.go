@@ -229,6 +229,7 @@ func (o *outcome) clears(first *outcome, text string) *outcome {
 	if first.suspicion.kinds&movedOffsets != 0 && first.tally.count > o.tally.count {
 		// The program has met the aborted input in the first run, and has skipped it as it should.
 		o.tally = first.tally
+		o.rules = addOccasions(o.rules, first.rules)
 	}
 	return o
 }

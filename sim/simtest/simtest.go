@@ -114,6 +114,7 @@ func Find(t T, config Config, body func(*Cluster)) *Failure {
 		t.Fatalf("simtest: %v", err)
 	}
 	var passed tally
+	var rules []RuleResult
 	for i := range s.config.Seeds {
 		s.seed = s.config.Seed + uint64(i)
 		if s.label.Name = t.Name(); !s.underRapid { // rapid prints its own command
@@ -128,8 +129,9 @@ func Find(t T, config Config, body func(*Cluster)) *Failure {
 		}
 		s.remark(r)
 		passed.add(r.first.tally)
+		rules = addOccasions(rules, r.Rules)
 	}
-	s.conclude(passed)
+	s.conclude(passed, rules)
 	return nil
 }
 
@@ -168,7 +170,7 @@ func (s *search) remark(r *Result) {
 		}
 	}
 	if r.Weak {
-		log("simtest: seed %d is weak: %s", strings.Join(r.Missed, "; "))
+		log("simtest: seed %d is weak: %s", strings.Join(slices.Concat(r.Reasons, r.Missed), "; "))
 	}
 	if r.Shortcut != "" {
 		log("simtest: seed %d: %s", r.Shortcut)
@@ -185,12 +187,17 @@ func (s *search) remark(r *Result) {
 }
 
 // conclude reports what the seeds that passed have tested. If many seeds were to have faults and none had
-// any, the test proves nothing and fails.
-func (s *search) conclude(t tally) {
+// any, or none gave any rule an occasion, the test proves nothing and fails.
+func (s *search) conclude(t tally, rules []RuleResult) {
 	const manySeeds = 10
 	s.t.Helper()
 	if s.config.Faults != 0 && t.count == 0 && s.config.Seeds >= manySeeds {
 		s.t.Fatalf("simtest: no fault struck in %d seeds; call Settle, and keep the processes busy for Config.FaultTime (%v)", s.config.Seeds, s.config.FaultTime)
+	}
+	isTested := func(r RuleResult) bool { return r.State == Kept }
+	if s.config.Faults != 0 && len(rules) > 0 && !slices.ContainsFunc(rules, isTested) && s.config.Seeds >= manySeeds {
+		s.t.Fatalf("simtest: no rule had an occasion to break in %d seeds, because the faults struck no work; "+
+			"keep the processes busy for Config.FaultTime (%v), as Cluster.Feed does", s.config.Seeds, s.config.FaultTime)
 	}
 	text := fmt.Sprintf("simtest: seeds that passed: %d; faults that struck: %d", s.config.Seeds, t.count)
 	if missed := t.planned &^ t.struck; missed != 0 {
@@ -198,6 +205,9 @@ func (s *search) conclude(t tally) {
 	}
 	if s.remarks > maxRemarks {
 		text += fmt.Sprintf("; further weak seeds and warnings: %d", s.remarks-maxRemarks)
+	}
+	for _, r := range rules {
+		text += "\n" + r.String()
 	}
 	s.t.Logf("%s", text)
 }

@@ -33,6 +33,9 @@ func (s *search) tell(o *outcome) *story.Story {
 		told = &story.Story{Verdict: checker.Fail, Name: o.name, Headline: printable(o.message, maxMessage), Lines: story.LastEntries(o.result)}
 	}
 	told.Facts = []string{s.label.Name, fmt.Sprint("seed ", s.seed)}
+	for _, r := range o.rules {
+		told.Facts = append(told.Facts, r.String())
+	}
 	if s.label.Command != "" {
 		told.Commands = []story.Command{{For: "Run it again", Line: s.label.Command}}
 	}

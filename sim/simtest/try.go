@@ -24,10 +24,14 @@ type Result struct {
 	Seed uint64
 	// Failure is nil if the run has passed. It describes the first run, with all its faults.
 	Failure *Failure
-	// Weak: the run has passed, but none of its planned faults struck.
-	Weak bool
-	// Struck is the number of faults that struck.
-	Struck int
+	// Weak: the run has passed, but none of its planned faults struck, or none of its rules had an occasion to
+	// break. Reasons says which.
+	Weak    bool
+	Reasons []string
+	// Rules has the verdict on each rule of Config.Expect. It is empty if the run broke down.
+	Rules []RuleResult
+	// Struck is the number of faults that struck. Idle of them struck no work of any rule.
+	Struck, Idle int
 	// Missed says which planned faults never struck.
 	Missed []string
 	// Warnings describe risky behavior of the program that has broken no rule.
@@ -90,8 +94,9 @@ func (s *search) try(ctx context.Context) (*Result, error) {
 		}
 	}
 	s.detailed = o.blamesBroker()
+	reasons := o.weakness()
 	return &Result{
-		Seed: s.seed, Weak: o.name == "" && o.tally.planned != 0 && o.tally.count == 0,
+		Seed: s.seed, Weak: reasons != nil, Reasons: reasons, Rules: o.rules, Idle: o.idle,
 		Struck: o.tally.count, Missed: o.missed, Warnings: o.warnings, Notes: o.notes(), search: *s, first: o,
 		Shortcut: o.shortcut,
 	}, nil

@@ -182,6 +182,7 @@ var plan = map[string]int{
 	"sim/simtest":  16,
 	"sim/proptest": 16,
 
+	"cmd/reprise-sim/internal/load":    8,
 	"cmd/reprise-sim/internal/memory":  8,
 	"cmd/reprise-sim/internal/overlay": 8,
 	"cmd/reprise-sim/internal/schema":  8,

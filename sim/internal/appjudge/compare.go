@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/reprise-mq/reprise/sim/internal/applog"
 	"github.com/reprise-mq/reprise/sim/internal/baseline"
 )
 
@@ -48,6 +49,7 @@ func (v *evidence) judgeComparisons(rules []Rule) (broken, remarks []Finding) {
 				if f.Warning = rule.Suggested; f.Warning {
 					remarks = append(remarks, f)
 				} else {
+					f.Rule = rule.String()
 					broken = append(broken, f)
 				}
 			}
@@ -58,15 +60,41 @@ func (v *evidence) judgeComparisons(rules []Rule) (broken, remarks []Finding) {
 }
 
 // lacking returns the number of results for which a rule "as without faults" waits. In a run without faults that
-// is unknown, so the rule waits for one more.
+// is unknown, so the rule waits for one more, unless the program has shown that it is done.
 func (v *evidence) lacking(rule Rule) (n int) {
-	if rule.baselines == nil {
+	if rule.baselines == nil && !v.hasConcluded(rule) {
 		return 1
 	}
 	for _, c := range v.compare(rule) {
 		n += len(c.Missing)
 	}
 	return n
+}
+
+// hasConcluded reports whether the program has received its last input, then written its last result, and then
+// committed all input. After any other order a result may still come, as from a buffer or a timer.
+func (v *evidence) hasConcluded(rule Rule) bool {
+	var delivery, result, commit *event
+	latest := map[applog.Partition]*event{}
+	for _, e := range v.Events {
+		switch {
+		case e.By.Harness:
+		case e.Kind == applog.Delivered && !v.topics.isChangelog(e.Partition.Topic):
+			delivery = e
+			latest[e.Partition] = e
+		case e.Kind == applog.Sent && slices.Contains(rule.Outputs, e.Partition.Topic):
+			result = e
+		case e.Kind == applog.Committed && last(v.advances[groupPartition{e.Group, e.Partition}]) == e:
+			commit = e
+		}
+	}
+	for _, p := range v.partitions {
+		if d := latest[p]; d != nil && v.commitAfter(last(d.Records)) == nil {
+			return false
+		}
+	}
+	isOnTheWire := !rule.ViaOutbox && len(v.tables(rule.Outputs)) == 0
+	return isOnTheWire && commit != nil && delivery.Before(result) && result.Before(commit)
 }
 
 // findings returns the gravest difference, if there is one.
@@ -239,5 +267,5 @@ func (c *comparison) notes() (notes []Finding) {
 		notes = append(notes, Finding{Name: ResultsAlike, Note: true, Fix: "give each input a value of its own that shows in its result",
 			Message: fmt.Sprintf("%d of %d results in %s equal another, so a duplicate can hide a loss", c.base.Alike(), len(c.base.Results), c.topic)})
 	}
-	return notes
+	return append(notes, c.noteDifferingDuplicates()...)
 }

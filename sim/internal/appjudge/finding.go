@@ -9,6 +9,8 @@ import "github.com/reprise-mq/reprise/sim/internal/applog"
 type Finding struct {
 	// Name is one of the constants below.
 	Name string
+	// Rule is the text of the rule that is broken, or "".
+	Rule string
 	// Warning: the program's behavior is risky, but the finding does not fail the run.
 	Warning bool
 	// Note: the finding says what the run has not shown. It blames nobody, and is no Warning.
@@ -66,13 +68,15 @@ const (
 
 // The names of notes.
 const (
-	RepeatedIdentity = "repeated-identity"
-	UncheckedLoss    = "unchecked-loss"
-	UncheckedCommits = "unchecked-commits"
-	UncheckedOrder   = "unchecked-order"
-	NoSuccessor      = "no-successor"
-	ErrorExit        = "error-exit"
-	ShareStart       = "share-start"
+	RepeatedIdentity    = "repeated-identity"
+	UncheckedLoss       = "unchecked-loss"
+	UncheckedCommits    = "unchecked-commits"
+	UncheckedOrder      = "unchecked-order"
+	UncheckedLastValues = "unchecked-last-values"
+	DifferingDuplicates = "differing-duplicates"
+	NoSuccessor         = "no-successor"
+	ShareStart          = "share-start"
+	ErrorExit           = "error-exit"
 )
 
 // String returns the message, the cause and the fix, on a line each, and then the Story and the Output.

@@ -37,7 +37,11 @@ func Judge(log *applog.Log, rules []Rule) []Finding {
 			continue
 		}
 		m := v.match(rule)
-		broken, unjudged = append(broken, m.findings()...), append(unjudged, m.unjudged()...)
+		for _, f := range m.findings() {
+			f.Rule = rule.String()
+			broken = append(broken, f)
+		}
+		unjudged = append(unjudged, m.unjudged()...)
 	}
 	slices.SortStableFunc(broken, func(a, b Finding) int { return slices.Index(gravity, a.Name) - slices.Index(gravity, b.Name) })
 	warnings := slices.DeleteFunc(append(v.warnings(given), unjudged...), func(w Finding) bool {

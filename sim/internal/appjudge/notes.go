@@ -21,7 +21,8 @@ func Notes(log *applog.Log, rules []Rule) (notes []Finding) {
 			continue
 		}
 		m := v.match(rule)
-		if notes = slices.Concat(notes, m.noteIdentities(), m.noteLosses(), m.noteOrder()); m.AtLeastOnce {
+		notes = slices.Concat(notes, m.noteIdentities(), m.noteLosses(), m.noteOrder(), m.noteDifferingDuplicates())
+		if m.AtLeastOnce {
 			notes, checked = append(notes, m.noteCommits()...), append(checked, m.Inputs...)
 		}
 	}

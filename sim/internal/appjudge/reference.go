@@ -92,7 +92,16 @@ func (ref *reference) learn(rule Rule) (Rule, error) {
 	if total == 0 {
 		return rule, fmt.Errorf("without faults, nothing was written to %s", strings.Join(rule.Outputs, " or "))
 	}
+	rule.overwrites = rule.LastValue && !slices.ContainsFunc(rule.baselines, ref.mayAccumulate)
 	return rule, nil
+}
+
+// mayAccumulate reports whether a value has a number, or any other field that is in no input.
+func (ref *reference) mayAccumulate(b *baseline.Baseline) bool {
+	isComputed := func(f baseline.Field) bool {
+		return strings.HasPrefix(f.Name, "value") && (baseline.IsNumber(f.Text) || !ref.hints.Given[f.Text])
+	}
+	return slices.ContainsFunc(b.Results, func(r baseline.Result) bool { return slices.ContainsFunc(b.Kept(r), isComputed) })
 }
 
 // missingKey returns the part by which a rule tells results apart if none of them has it, or else "".

@@ -34,6 +34,18 @@ type Rule struct {
 	Suggested bool
 	// baselines has one for each of the Outputs, after Learn.
 	baselines []*baseline.Baseline
+	// overwrites: the last values only repeat parts of inputs, so none of them builds on an earlier one.
+	overwrites bool
+}
+
+// LastValues returns the number of keys that a rule 'last value' compares, after Learn. Otherwise it returns 0.
+func (r Rule) LastValues() (keys int) {
+	for _, b := range r.baselines {
+		if r.LastValue {
+			keys += len(b.Results)
+		}
+	}
+	return keys
 }
 
 // Identity is the part of a record that an input and its result have in common.

@@ -41,6 +41,13 @@ func Keep(ctx context.Context, budget int64, exceeded error) (_ context.Context,
 	}
 }
 
+// Used returns the share of the budget of Keep that live data fills.
+func Used() float64 {
+	sample := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
+	metrics.Read(sample)
+	return float64(sample[0].Value.Uint64()) / float64(debug.SetMemoryLimit(-1))
+}
+
 // watch paces the collector until ctx ends, or until more than limit bytes are live.
 func watch(ctx context.Context, limit int64) (exceeded bool) {
 	sample, percent := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}, 100

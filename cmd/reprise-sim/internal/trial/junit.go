@@ -44,7 +44,8 @@ func (s *Summary) WriteJUnit(w io.Writer) error {
 	for _, o := range s.outcomes {
 		c := junitCase{
 			Name: fmt.Sprint("seed ", o.Seed), Class: s.name,
-			Time: seconds(time.Duration(o.WallMs) * time.Millisecond), Output: strings.Join(slices.Concat(o.Warnings, o.Notes), "\n"),
+			Time:   seconds(time.Duration(o.WallMs) * time.Millisecond),
+			Output: strings.Join(slices.Concat(o.ruleLines(), o.Warnings, o.Notes), "\n"),
 		}
 		switch o.Verdict {
 		case checker.Fail:

@@ -22,6 +22,11 @@ type Outcome struct {
 	Command  string          `json:"command"`
 	Output   string          `json:"output,omitempty"`
 
+	// Rules and Idle tell how far the rules were put to the test. WhyWeak is set for a weak seed.
+	Rules   []simtest.RuleResult `json:"rules,omitempty"`
+	Idle    int                  `json:"idle,omitempty"`
+	WhyWeak []string             `json:"why_weak,omitempty"`
+
 	// A failure has these.
 	Name    string   `json:"name,omitempty"`
 	Message string   `json:"message,omitempty"`
@@ -47,6 +52,7 @@ func newOutcome(r *simtest.Result, command string, took time.Duration) *Outcome 
 	o := &Outcome{
 		Seed: r.Seed, Verdict: checker.Pass, Struck: r.Struck, Missed: r.Missed, Warnings: r.Warnings, Notes: r.Notes,
 		WallMs: took.Milliseconds(), Command: command, Shortcut: r.Shortcut, result: r,
+		Rules: r.Rules, Idle: r.Idle, WhyWeak: r.Reasons,
 	}
 	if f := r.Failure; f != nil {
 		o.Verdict, o.Name, o.Message, o.Report, o.Page, o.Faults = checker.Fail, f.Name, f.Message, f.Report, f.Page, faultTexts(f.Faults)
@@ -70,9 +76,9 @@ func (o *Outcome) String() string {
 	case checker.Fail:
 		return o.heading() + indented(o.Shortcut, o.Page) + o.whereOutputIs()
 	case checker.Weak:
-		return o.heading() + indented(o.Shortcut) + indented(o.Missed...) + o.whereOutputIs()
+		return o.heading() + indented(o.Shortcut) + indented(o.WhyWeak...) + indented(o.Missed...) + o.whereOutputIs()
 	}
-	return o.heading() + indented(o.Shortcut)
+	return o.heading() + indented(o.Shortcut) + indented(o.untested()...)
 }
 
 // Story tells all about a failure's first run.

@@ -48,6 +48,8 @@ var errOtherFailed = errors.New("another seed has failed")
 // all processes have ended.
 func (t *Trial) Run(ctx context.Context, first, last uint64, console Console) *Summary {
 	s := &Summary{command: "exec", name: t.name(), asked: int(last-first) + 1, judged: t.isJudged()}
+	s.drawsFaults = t.config.Faults != 0
+	s.faultless = !s.drawsFaults && len(t.config.Schedule) == 0
 	ctx, abort := context.WithCancelCause(ctx)
 	defer abort(nil)
 	r := &runner{Trial: t, console: console, summary: s, begun: time.Now(), abort: abort}
@@ -92,12 +94,14 @@ func (r *runner) runSeeds(ctx context.Context, first uint64) (failed *Outcome) {
 	defer stop(nil)
 	ended, tick := make(chan *Outcome), time.After(0)
 	started, running := 0, 0
+	seeds, governor := r.order(first, r.summary.asked), r.newGovernor()
 	more := func() bool { return started < r.summary.asked && ctx.Err() == nil }
 	for running > 0 || more() {
 		select {
 		case <-tick:
-			if tick = time.After(stagger); more() && running < r.jobs {
-				seed := first + uint64(started)
+			tick = time.After(stagger)
+			if more() && governor.admits(running) {
+				seed := seeds[started]
 				go func() { ended <- r.runSeed(ctx, seed) }()
 				started, running = started+1, running+1
 			}

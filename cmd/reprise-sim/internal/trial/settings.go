@@ -86,7 +86,7 @@ func NewSettings(flags *pflag.FlagSet) *Settings {
 	flags.DurationVar(&s.faultTime, "fault-time", 0, "faults begin within this time; a longer time has more faults (default 6s)")
 	flags.BoolVar(&s.fullTimeouts, "full-timeouts", false, "let the sessions and transactions of killed processes last until their timeouts, instead of ending them early to save time")
 	flags.StringVar(&s.Seeds, "seeds", "1..20", "run the seeds `A..B`, both included")
-	flags.IntVar(&s.jobs, "jobs", 0, "number of runs at the same time (default 3 for each core, or 1 if the runs may share a database)")
+	flags.IntVar(&s.jobs, "jobs", 0, "number of runs at the same time (default 3 for each core, and up to 32 while CPU and memory are free; 1 if the runs may share a database)")
 	flags.DurationVar(&s.timeLimit, "time-limit", 10*time.Minute, "fail a run that takes longer than this")
 	flags.BoolVar(&s.keepGoing, "keep-going", false, "run all seeds, even after a failure")
 	flags.IntVar(&s.repeats, "repeat", 5, "run the first failed seed this many times in all, to see how often it fails")

@@ -24,6 +24,8 @@ type Summary struct {
 	outcomes      []*Outcome
 	// suggested has the rules that only warn.
 	suggested []string
+	// drawsFaults: the seeds choose faults. faultless: they have none, not even given ones.
+	drawsFaults, faultless bool
 }
 
 // Summarize returns the summary of seeds that another command than exec has run. name says what it has tested.
@@ -43,6 +45,8 @@ func (s *Summary) conclude(cause error, took time.Duration) {
 		s.Err = fmt.Errorf("interrupted after %d of %s", len(s.outcomes), count(s.asked, "seed"))
 	case s.count(checker.Weak) == s.asked:
 		s.Err = errors.New("every seed was weak, so nothing is proved; give the program more work, or choose --faults that can hit it")
+	case cause == nil:
+		s.Err = s.requireOccasions()
 	}
 }
 
@@ -71,7 +75,8 @@ func (s *Summary) String() string {
 			missed.add(o.Seed, o.Missed)
 		}
 	}
-	text := warnings.list("Warnings") + unshown.list("Not shown by seeds that passed") + missed.list("Planned for seeds that passed")
+	text := warnings.list("Warnings") + s.listRules()
+	text += unshown.list("Not shown by seeds that passed") + missed.list("Planned for seeds that passed")
 	text += fmt.Sprintf("\n%d of %s in %v: %d pass, %d weak, %d fail; %s struck\n", len(s.outcomes), count(s.asked, "seed"), s.took.Round(time.Second),
 		s.count(checker.Pass), s.count(checker.Weak), s.count(checker.Fail), count(struck, "fault"))
 	if !s.judged && !s.Failed() {

@@ -38,7 +38,7 @@ const (
 const (
 	// defaultPartitions gives each of two instances more than one partition.
 	defaultPartitions = 4
-	// A run mostly waits, so a core serves several. Memory limits their number.
+	// A run mostly waits, so a core serves several. A governor adds more if the machine has room.
 	jobsPerCore, maxDefaultJobs = 3, 16
 )
 
@@ -49,6 +49,8 @@ type Trial struct {
 	queries []query
 	// compares: a rule is "as without faults".
 	compares bool
+	// addsJobs: jobs is only the least number of seeds that run at the same time.
+	addsJobs bool
 }
 
 // New checks the settings, and reads their files. The command may be empty if a file has programs.
@@ -61,8 +63,10 @@ func New(s *Settings, command []string) (*Trial, error) {
 		FaultTime: s.faultTime, QuietTime: s.quietTime, TimeLimit: s.timeLimit,
 	}}
 	if t.jobs == 0 && !t.flags.Changed("jobs") {
-		if t.jobs = min(jobsPerCore*runtime.GOMAXPROCS(0), maxDefaultJobs); t.mayShareState() {
-			t.jobs = 1
+		t.addsJobs = !t.mayShareState()
+		t.jobs = 1
+		if t.addsJobs {
+			t.jobs = min(jobsPerCore*runtime.GOMAXPROCS(0), maxDefaultJobs)
 		}
 	}
 	for _, step := range []func() error{t.checkLimits, t.planProbes, t.checkPrograms, t.parseFaults, t.parseServices, t.loadFeeds, t.parseRules, t.parseResults, t.planTopics} {

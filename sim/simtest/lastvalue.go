@@ -1,0 +1,88 @@
+package simtest
+
+import (
+	"time"
+
+	"github.com/reprise-mq/reprise/broker/env"
+)
+
+// finale is the part of a feed that is kept for the last fault. A rule 'last value' sees only each key's last
+// update, so it is not put to the test if the records after the faults write each key again.
+type finale struct {
+	// records is how many come just before the feed's reserve. It is 0 if the feed keeps none back.
+	records int
+	// at is when the last fault begins, from when the program is at work.
+	at env.Time
+	// begun: the first of its records are written.
+	begun bool
+	// inLongFault: the seed has a long fault, which needs records throughout. The finale is then at its end.
+	inLongFault bool
+}
+
+// planFinale shortens the reserve of a feed, so that at least half of the keys have their last update before it.
+// The other keys still show whether the program has lost state in the last fault.
+func (f *feed) planFinale(r *run) {
+	keys := 0
+	for _, rule := range r.judge.rules {
+		if n := rule.LastValues(); n > 0 && (keys == 0 || n < keys) {
+			keys = n
+		}
+	}
+	const earliest, longest = time.Second, 15 * time.Second
+	var begin, end, lastSevere time.Duration
+	for _, fault := range r.planned {
+		if !fault.FromWork {
+			continue
+		}
+		begin = max(begin, fault.At)
+		end = max(end, fault.At+fault.For)
+		if fault.Kind&requestFaults == 0 {
+			lastSevere = max(lastSevere, fault.At)
+		}
+	}
+	// Seeds end with short errors of requests, which most clients retry. So some prefer the fault before those.
+	at := begin
+	if r.Plan.Seed%2 == 0 && lastSevere >= earliest {
+		at = lastSevere
+	}
+	switch {
+	case keys == 0:
+		return
+	case end-begin > longest:
+		f.finale.inLongFault = true
+	case at < earliest:
+		return // there is no time for the records before the finale
+	default:
+		f.finale = finale{records: min(f.reserve, keys-keys/2), at: env.Time(at)}
+	}
+	// A single key takes turns: its last update comes amid the faults in even seeds, and after them in odd ones.
+	f.reserve = min(f.reserve, (keys+int(r.Plan.Seed%2))/2)
+}
+
+// towardsFinale replaces amidFaults. It writes all but the finale until shortly before the last fault, and then
+// only what faults ask for.
+func (f *feed) towardsFinale(j *injector) int {
+	const catchUp, burstShare = 700 * env.Millisecond, 10
+	spare := max(len(f.left)-f.reserve, 0)
+	lead := max(spare-f.finale.records, 0)
+	wanted := f.wanted
+	f.wanted = false
+	// The burst for a fault is asked for one tick ahead of it.
+	untilLast := j.workAt + f.finale.at - feedTick - j.run.worldTime()
+	switch {
+	case untilLast > 0:
+		f.credit += float64(lead) * float64(feedTick) / float64(max(untilLast-catchUp, feedTick))
+		if wanted || j.expectsAutoCommit() {
+			f.credit += float64(lead/burstShare + 1)
+		}
+		n := min(int(f.credit), lead)
+		f.credit -= float64(n)
+		return n
+	case wanted, !f.finale.begun && !j.isSteady(): // a program that is behind meets the fault with its first poll
+		f.finale.begun = true
+		return min(lead+(spare-lead)/2+1, spare)
+	case j.expectsAutoCommit():
+		return min(lead+1, spare)
+	}
+	return lead
+}
