@@ -135,7 +135,9 @@ func (in *instance) reached(m moment) Kind {
 
 // takeAim ends the wait of the first fault that fits and can hit an instance.
 func (j *injector) takeAim(in *instance, fits func(aim) bool) (f Fault, found bool) {
-	at := slices.IndexFunc(j.waiting, func(a aim) bool { return fits(a) && j.canHit(a.Fault, in) })
+	at := slices.IndexFunc(j.waiting, func(a aim) bool {
+		return fits(a) && j.canHit(a.Fault, in) && !j.awaitsFinale(a.Fault)
+	})
 	if at >= 0 {
 		f = j.waiting[at].Fault
 		j.waiting = slices.Delete(j.waiting, at, at+1)

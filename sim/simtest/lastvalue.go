@@ -1,6 +1,7 @@
 package simtest
 
 import (
+	"slices"
 	"time"
 
 	"github.com/reprise-mq/reprise/broker/env"
@@ -13,8 +14,9 @@ type finale struct {
 	records int
 	// at is when the last fault begins, from when the program is at work.
 	at env.Time
-	// begun: the first of its records are written.
-	begun bool
+	// askedAt is when that fault first asked for records, or 0. begun: it has got them.
+	askedAt env.Time
+	begun   bool
 	// inLongFault: the seed has a long fault, which needs records throughout. The finale is then at its end.
 	inLongFault bool
 }
@@ -78,11 +80,46 @@ func (f *feed) towardsFinale(j *injector) int {
 		n := min(int(f.credit), lead)
 		f.credit -= float64(n)
 		return n
-	case wanted, !f.finale.begun && !j.isSteady(): // a program that is behind meets the fault with its first poll
-		f.finale.begun = true
-		return min(lead+(spare-lead)/2+1, spare)
-	case j.expectsAutoCommit():
+	case !f.finale.begun:
+		wanted = f.beginFinale(j, wanted)
+	case j.expectsAutoCommit() && !wanted:
 		return min(lead+1, spare)
 	}
+	if wanted {
+		return min(lead+(spare-lead)/2+1, spare)
+	}
 	return lead
+}
+
+// beginFinale reports whether the finale begins now. For a fault that waits for a moment, it first lets the program
+// catch up. Otherwise that moment would come with an earlier record.
+func (f *feed) beginFinale(j *injector, wanted bool) bool {
+	const rest, patience = 200 * env.Millisecond, 3 * env.Second
+	r, finale := j.run, &f.finale
+	if wanted && finale.askedAt == 0 {
+		finale.askedAt = r.worldTime()
+	}
+	if finale.askedAt == 0 {
+		return false
+	}
+	isHeld := func(a aim) bool { return finale.holds(a.Fault) }
+	if slices.ContainsFunc(j.waiting, isHeld) && r.since(finale.askedAt) < patience {
+		if r.since(r.busyAt) < rest {
+			return false
+		}
+		if progress, _ := r.progress(false); progress == unread {
+			return false
+		}
+	}
+	finale.begun = true
+	return true
+}
+
+// holds reports whether a fault has to wait for the first records of the finale.
+func (e *finale) holds(f Fault) bool {
+	return e.records > 0 && !e.begun && f.FromWork && env.Time(f.At) == e.at
+}
+
+func (j *injector) awaitsFinale(f Fault) bool {
+	return slices.ContainsFunc(j.feeds, func(d *feed) bool { return !d.done && d.closingAt == 0 && d.finale.holds(f) })
 }
