@@ -124,6 +124,7 @@ class Page {
   tellPromises() {
     const { promises, sections } = this.run.story;
     $("summary").hidden = !promises;
+    if (this.run.application) $("summary").firstElementChild.textContent = "Rules";
     for (const promise of promises ?? []) {
       const state = make("td", {}, promise.state);
       state.dataset.state = promise.state;

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/checker"
 	"github.com/reprise-mq/reprise/histories"
 	"github.com/reprise-mq/reprise/sim/internal/appjudge"
 	"github.com/reprise-mq/reprise/sim/plan"
@@ -12,27 +13,13 @@ import (
 
 // RuleResult is what a run has shown of a rule of Config.Expect.
 type RuleResult struct {
-	Rule  string    `json:"rule"`
-	State RuleState `json:"state"`
+	Rule string `json:"rule"`
+	// State is Kept, Broken or Untested. It is Unproven if the run has failed for another reason than its rules.
+	State checker.State `json:"state"`
 	// Occasions is how often the rule could have been broken: the number of faults that struck while its records
 	// were under way. In a run that was to have no faults, it is the number of records that the rule has judged.
 	Occasions int `json:"occasions"`
 }
-
-// RuleState is the verdict on one rule.
-type RuleState string
-
-// The states of a rule.
-const (
-	// Kept: the rule has had occasions, and holds.
-	Kept RuleState = "kept"
-	// Broken: the rule has a finding.
-	Broken RuleState = "broken"
-	// Untested: the rule holds, but has had no occasion to break.
-	Untested RuleState = "untested"
-	// Unproven: the run has failed for another reason than its rules.
-	Unproven RuleState = "unproven"
-)
 
 // String returns a text such as "rule 'invoices: once by key': kept, 3 occasions".
 func (r RuleResult) String() string {
@@ -44,7 +31,7 @@ func (r RuleResult) String() string {
 
 // strikes has the times and targets of the faults that have struck.
 type strikes struct {
-	all []appjudge.Fault
+	all []appjudge.Strike
 	// index has the place of each fault in all.
 	index map[*plan.Fault]int
 }
@@ -60,7 +47,7 @@ func (j *injector) addStrike(kind Kind, p *plan.Fault) {
 		s.index = map[*plan.Fault]int{}
 	}
 	s.index[p] = len(s.all)
-	s.all = append(s.all, appjudge.Fault{
+	s.all = append(s.all, appjudge.Strike{
 		From: r.worldTime(), To: r.worldTime() + length,
 		HeldProduce: kinds[kind].moment&beforeProduce != 0 && r.ruledWork,
 	})
@@ -100,19 +87,19 @@ func (r *run) judgeOccasions(failed bool) {
 	j.idle = trial.Idle
 	asksForFaults := r.config.Faults != 0 || r.faults.tally.planned != 0
 	for i, rule := range rules {
-		result := RuleResult{Rule: rule.String(), State: Kept, Occasions: trial.Occasions[i]}
+		result := RuleResult{Rule: rule.String(), State: checker.Kept, Occasions: trial.Occasions[i]}
 		if !asksForFaults {
 			result.Occasions = trial.Records[i]
 		}
 		breaks := func(f appjudge.Finding) bool { return f.Rule == result.Rule }
 		switch {
 		case failed || j.account.Truncated:
-			result.State = Unproven
+			result.State = checker.Unproven
 		case slices.ContainsFunc(j.findings, breaks):
-			result.State = Broken
+			result.State = checker.Broken
 			result.Occasions = max(result.Occasions, 1) // a rule can break without any fault
 		case result.Occasions == 0:
-			result.State = Untested
+			result.State = checker.Untested
 		}
 		j.results = append(j.results, result)
 	}
@@ -127,7 +114,7 @@ func (o *outcome) weakness() (reasons []string) {
 		return []string{"no fault struck"}
 	}
 	for _, r := range o.rules {
-		if r.State != Untested {
+		if r.State != checker.Untested {
 			return nil
 		}
 		reasons = append(reasons, fmt.Sprintf("the rule '%s' had no occasion to break", r.Rule))
@@ -145,8 +132,8 @@ func addOccasions(total, seed []RuleResult) []RuleResult {
 	}
 	for i, r := range seed {
 		total[i].Occasions += r.Occasions
-		if total[i].State == Untested && total[i].Occasions > 0 {
-			total[i].State = Kept
+		if total[i].State == checker.Untested && total[i].Occasions > 0 {
+			total[i].State = checker.Kept
 		}
 	}
 	return total

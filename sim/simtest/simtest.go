@@ -54,6 +54,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/reprise-mq/reprise/checker"
 )
 
 // T is the part of a test that Run needs. *testing.T, *testing.B and *rapid.T implement it.
@@ -194,7 +196,7 @@ func (s *search) conclude(t tally, rules []RuleResult) {
 	if s.config.Faults != 0 && t.count == 0 && s.config.Seeds >= manySeeds {
 		s.t.Fatalf("simtest: no fault struck in %d seeds; call Settle, and keep the processes busy for Config.FaultTime (%v)", s.config.Seeds, s.config.FaultTime)
 	}
-	isTested := func(r RuleResult) bool { return r.State == Kept }
+	isTested := func(r RuleResult) bool { return r.State == checker.Kept }
 	if s.config.Faults != 0 && len(rules) > 0 && !slices.ContainsFunc(rules, isTested) && s.config.Seeds >= manySeeds {
 		s.t.Fatalf("simtest: no rule had an occasion to break in %d seeds, because the faults struck no work; "+
 			"keep the processes busy for Config.FaultTime (%v), as Cluster.Feed does", s.config.Seeds, s.config.FaultTime)

@@ -33,8 +33,11 @@ func (s *search) tell(o *outcome) *story.Story {
 		told = &story.Story{Verdict: checker.Fail, Name: o.name, Headline: printable(o.message, maxMessage), Lines: story.LastEntries(o.result)}
 	}
 	told.Facts = []string{s.label.Name, fmt.Sprint("seed ", s.seed)}
-	for _, r := range o.rules {
-		told.Facts = append(told.Facts, r.String())
+	for i, r := range o.rules {
+		told.Promises = append(told.Promises, story.Promise{PromiseReport: checker.PromiseReport{
+			Promise:  checker.Promise{Name: fmt.Sprint("rule ", i+1), Says: r.Rule},
+			Standing: checker.Standing{State: r.State, Occasions: r.Occasions},
+		}})
 	}
 	if s.label.Command != "" {
 		told.Commands = []story.Command{{For: "Run it again", Line: s.label.Command}}

@@ -10,8 +10,8 @@ import (
 	"github.com/reprise-mq/reprise/sim/internal/applog"
 )
 
-// Fault is a fault that has struck.
-type Fault struct {
+// Strike is a fault as it counts for the rules: once, however many nodes it has hit.
+type Strike struct {
 	// From and To are its beginning and its end. They are equal if it has no length.
 	From, To env.Time
 	// Process is the only process that it has hit, or "".
@@ -41,7 +41,7 @@ const (
 )
 
 // CountOccasions finds the faults that could have broken each rule.
-func CountOccasions(log *applog.Log, rules []Rule, faults []Fault) Trial {
+func CountOccasions(log *applog.Log, rules []Rule, faults []Strike) Trial {
 	t := Trial{Occasions: make([]int, len(rules)), Records: make([]int, len(rules))}
 	if log.Truncated || len(rules) == 0 {
 		return t
@@ -88,7 +88,7 @@ type work struct {
 	records  int
 }
 
-func (w *work) isHitBy(f Fault) bool {
+func (w *work) isHitBy(f Strike) bool {
 	if len(w.all) == 0 || f.Process != "" && w.processes != nil && !w.processes[f.Process] {
 		return false
 	}

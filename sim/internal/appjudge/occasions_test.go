@@ -27,12 +27,12 @@ func TestWhichFaultsAreOccasions(t *testing.T) {
 		copies        = "A writes s status; A idles; A writes a; A idles; A writes b; A idles"
 		relays        = "A gets 0; A writes a x; B gets 0 x; B writes a y; C gets 0 y; C writes a; A idles; A commits 1"
 	)
-	at := func(from, to env.Time, process string) Fault {
-		return Fault{From: from * env.Second, To: to * env.Second, Process: process}
+	at := func(from, to env.Time, process string) Strike {
+		return Strike{From: from * env.Second, To: to * env.Second, Process: process}
 	}
 	for _, test := range []struct {
 		name, rule, steps string
-		fault             Fault
+		fault             Strike
 		want              int
 	}{
 		{"before a backlog is read", pairs, pauses, at(10, 59, ""), 0},
@@ -46,9 +46,9 @@ func TestWhichFaultsAreOccasions(t *testing.T) {
 		{"in a long pause", source, copies, at(90, 93, "A"), 0},
 		{"a kill just after the last row", source, copies, at(121, 122, "A"), 1},
 		{"a crash just after the last row", source, copies, at(121, 122, ""), 0},
-		{"at the first produce", source, copies, Fault{Process: "A", HeldProduce: true}, 1},
+		{"at the first produce", source, copies, Strike{Process: "A", HeldProduce: true}, 1},
 	} {
-		got := CountOccasions(play("a", test.steps), parsed(t, test.rule), []Fault{test.fault})
+		got := CountOccasions(play("a", test.steps), parsed(t, test.rule), []Strike{test.fault})
 		if got.Occasions[0] != test.want || got.Idle != 1-test.want {
 			t.Errorf("%s: %+v", test.name, got)
 		}

@@ -14,16 +14,16 @@ import (
 const manySeeds = 10
 
 // gravity orders the states of a rule. A trial has the gravest that any seed has.
-var gravity = []simtest.RuleState{simtest.Unproven, simtest.Untested, simtest.Kept, simtest.Broken}
+var gravity = []checker.State{checker.Unproven, checker.Untested, checker.Kept, checker.Broken}
 
 // rules returns what all seeds together have shown of each rule.
 func (s *Summary) rules() (total []simtest.RuleResult) {
 	for _, o := range s.outcomes {
 		for i, r := range o.Rules {
 			if i == len(total) {
-				total = append(total, simtest.RuleResult{Rule: r.Rule, State: simtest.Unproven})
+				total = append(total, simtest.RuleResult{Rule: r.Rule, State: checker.Unproven})
 			}
-			if r.State != simtest.Unproven {
+			if r.State != checker.Unproven {
 				total[i].Occasions += r.Occasions
 			}
 			if slices.Index(gravity, r.State) > slices.Index(gravity, total[i].State) {
@@ -40,7 +40,7 @@ func (s *Summary) requireOccasions() error {
 		return nil
 	}
 	for _, r := range s.rules() {
-		if r.State == simtest.Untested {
+		if r.State == checker.Untested {
 			return fmt.Errorf("the rule '%s' had no occasion to break in %s, so it is untested; "+
 				"keep its topics busy while the faults strike", r.Rule, count(len(s.outcomes), "seed"))
 		}
@@ -61,7 +61,7 @@ func (s *Summary) listRules() string {
 	var lines []string
 	for _, r := range rules {
 		state := string(r.State)
-		if r.State == simtest.Broken {
+		if r.State == checker.Broken {
 			state = strings.ToUpper(state)
 		}
 		lines = append(lines, fmt.Sprintf("%-8s  %*s  %s", state, width, count(r.Occasions, "occasion"), r.Rule))
@@ -82,7 +82,7 @@ func (s *Summary) listRules() string {
 // untested returns a line for each rule that a seed has passed without an occasion.
 func (o *Outcome) untested() (lines []string) {
 	for _, r := range o.Rules {
-		if r.State == simtest.Untested && o.Verdict == checker.Pass {
+		if r.State == checker.Untested && o.Verdict == checker.Pass {
 			lines = append(lines, "untested: "+r.Rule)
 		}
 	}

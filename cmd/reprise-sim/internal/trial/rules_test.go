@@ -17,8 +17,8 @@ func halfTested(seeds int, drawsFaults bool) *Summary {
 	for i := range seeds {
 		s.outcomes = append(s.outcomes, &Outcome{
 			Seed: uint64(i + 1), Verdict: checker.Pass, Struck: 3, Idle: 1, Rules: []simtest.RuleResult{
-				{Rule: "a: once by key", State: simtest.Kept, Occasions: 2},
-				{Rule: "b: once by key", State: simtest.Untested},
+				{Rule: "a: once by key", State: checker.Kept, Occasions: 2},
+				{Rule: "b: once by key", State: checker.Untested},
 			},
 		})
 	}
