@@ -60,7 +60,7 @@ var diskModes = map[string]localcluster.DiskMode{
 }
 
 var verifyHeadings = map[string][]string{
-	"Load":                   {"acks", "no-idempotence", "config", "workloads", "risk-hanging", "prefix", "partitions", "replicas", "rate", "record-bytes"},
+	"Load":                   {"acks", "no-idempotence", "config", "workloads", "risk-hanging", "prefix", "topics", "partitions", "replicas", "rate", "record-bytes"},
 	"Local nodes":            localFlagNames,
 	"Seeds":                  {"seed", "seeds", "keep-going"},
 	"Reports":                {"json", "junit", "out"},
@@ -108,6 +108,7 @@ func newVerify() *cobra.Command {
 	flags.BoolVar(&c.RiskHanging, "risk-hanging", false, "let requests arrive late, after the end of their transaction, even on a cluster without transaction.version 2;\n"+
 		"on an older Kafka that can leave a transaction hanging, so use it only on a test cluster")
 	flags.StringVar(&c.Prefix, "prefix", c.Prefix, "prefix for the names of topics, groups and transactional ids")
+	flags.StringSliceVar(&c.Topics, "topics", nil, "write to this `list` of existing topics, one for each workload, instead of creating topics; nobody else may use them, and they are never deleted")
 	flags.IntVar(&c.Partitions, "partitions", c.Partitions, "number of partitions of each topic")
 	flags.IntVar(&c.Replicas, "replicas", 0, "replication factor (default 3, or the number of brokers if there are fewer)")
 	flags.IntVar(&c.Rate, "rate", c.Rate, "produce at most this many `records` a second; a long --for lowers the default")
@@ -136,6 +137,8 @@ func (f *verifyFlags) prepare(cmd *cobra.Command) (err error) {
 		return cli.Usagef("which cluster? Give either --bootstrap HOST:PORT or --local 3")
 	case given("local") && f.local < 1:
 		return cli.Usagef("--local is %d; give a number of nodes, such as 3", f.local)
+	case given("topics") && (given("local") || given("partitions")):
+		return cli.Usagef("--topics names topics that exist, so it goes with neither --local nor --partitions")
 	case f.length < time.Second:
 		return cli.Usagef("--for is %v; give at least 1s", f.length)
 	case f.acks != "all" && f.acks != "1":

@@ -154,7 +154,7 @@ func (v *verifier) test(ctx context.Context, o *verifyOutcome, s subject) (err e
 	} else if err != nil {
 		return errors.Join(withAdvice(err), s.stop())
 	}
-	v.print(fmt.Sprintf("seed %d: up to %d records a second for %v, in the topics %s-*\n", o.Seed, s.config.Rate, v.length, run.Prefix()))
+	v.print(fmt.Sprintf("seed %d: up to %d records a second for %v, in the topics %s\n", o.Seed, s.config.Rate, v.length, run.Topics()))
 	shortfalls := v.load(ctx, o, run, s.plan)
 	var result *verify.Result
 	v.await(o, saying("the final read, and the check"), func() { result = run.Finish(v.hurried) })
@@ -232,6 +232,10 @@ func (v *verifier) cleanUp(o *verifyOutcome, run *verify.Run) (err error) {
 	})
 	if err != nil && ctx.Err() != nil {
 		return fmt.Errorf("topics or groups named %s-* are left: %w", run.Prefix(), err)
+	}
+	if run.Undeletable() {
+		o.Kept = run.Prefix() + "-*"
+		v.print(fmt.Sprintf("Topics or groups named %s stay, because the cluster cannot delete them.\n", o.Kept))
 	}
 	return err
 }

@@ -31,7 +31,7 @@ type cluster struct {
 	admin  *kadm.Client
 	notes  *Recording
 	prefix string
-	// These do not change after Start. settings has the configs of the topics.
+	// These do not change after Start. settings has the configs of the topic log.
 	topics              []*topic
 	groups, transactors []string
 	settings            map[string]string
@@ -52,8 +52,10 @@ type topic struct {
 	isolation  api.Isolation
 	// leaderAck and plain: its producers have acks=1; they are not idempotent.
 	leaderAck, plain bool
-	written          *written
-	stamps           stamps
+	// settings has its configs, as far as they are known.
+	settings map[string]string
+	written  *written
+	stamps   stamps
 	// skewed: the timestamps of its records may be up to maxSkew from the present.
 	skewed bool
 	// compose is nil unless a workload chooses the keys or timestamps of the topic's records.
@@ -63,6 +65,12 @@ type topic struct {
 type partition struct {
 	*topic
 	number int32
+	// first is the offset at which the run's records begin. Those below it are somebody else's.
+	first api.Offset
+	// trimmed: a reader has found that records of the run were deleted.
+	trimmed atomic.Bool
+	// reader is the client for its fetches, from the start of the load on.
+	reader *kgo.Client
 	// leader is the last broker that was named as the leader, or -1. epoch is the leader epoch of that answer.
 	leader, epoch atomic.Int32
 	// shared: the share group reads it. stored then has the offsets of the records in the final read.
@@ -133,8 +141,9 @@ func (c *cluster) IsWhole() bool {
 
 func (c *cluster) name(role string) string { return c.prefix + "-" + role }
 
-func (c *cluster) addTopic(role string, partitions int) *topic {
-	t := &topic{name: c.name(role), isolation: api.Isolation_READ_UNCOMMITTED, written: &c.written}
+func (c *cluster) addTopic(name string, partitions int) *topic {
+	t := &topic{name: name, isolation: api.Isolation_READ_UNCOMMITTED, written: &c.written}
+	t.settings = map[string]string{}
 	t.id.Store(new([16]byte))
 	for number := range int32(partitions) {
 		t.partitions = append(t.partitions, &partition{topic: t, number: number})

@@ -25,12 +25,16 @@ func compressorOf(preferred ...kgo.CompressionCodec) kgo.Compressor {
 }
 
 // codecs draws a codec for each batch, until the cluster refuses one.
-type codecs struct{ refused atomic.Bool }
+type codecs struct {
+	// off is fixed after Start.
+	off     bool
+	refused atomic.Bool
+}
 
 // Compress leaves half of the batches plain.
 func (c *codecs) Compress(dst *bytes.Buffer, src []byte, flags ...kgo.CompressFlag) ([]byte, kgo.CompressionCodecType) {
 	i := rand.N(2 * len(compressors))
-	if i >= len(compressors) || c.refused.Load() {
+	if i >= len(compressors) || c.off || c.refused.Load() {
 		return src, kgo.CodecNone
 	}
 	return compressors[i].Compress(dst, src, flags...)

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -38,6 +39,8 @@ type Config struct {
 	// Partitions and Replicas are those of each topic. Replicas 0 means three, or as many as there are brokers.
 	Partitions, Replicas int
 	TopicConfigs         map[string]string
+	// Topics are existing topics, which the workloads take in order. With them, a run creates and deletes no topic.
+	Topics []string
 	// Rate limits the records that all clients together write in a second. Below the default, reads slow down with it.
 	Rate, RecordBytes int
 	// LeaderAck (acks=1) and NoIdempotence apply to the producers of the topic log. The first implies the second.
@@ -60,10 +63,12 @@ func Defaults() Config {
 	}
 }
 
-// keepRecords overrides the defaults of a cluster that would delete records during a run.
-var keepRecords = map[string]string{"cleanup.policy": "delete", "retention.bytes": "-1", "retention.ms": "604800000"}
+const mostPartitions = 1000
 
-var validPrefix = regexp.MustCompile(`^[a-zA-Z0-9._-]{1,200}$`)
+var (
+	validPrefix = regexp.MustCompile(`^[a-zA-Z0-9._-]{1,200}$`)
+	validTopic  = regexp.MustCompile(`^[a-zA-Z0-9._-]{1,249}$`)
+)
 
 // Check returns an error if a field is out of range.
 func (c *Config) Check() error {
@@ -79,9 +84,27 @@ func (c *Config) Check() error {
 		return errors.New("the timeout and the recovery time must be above 0")
 	}
 	return cmp.Or(
+		c.checkTopics(),
 		among("workload", c.Workloads, Defaults().Workloads), among("promise", c.Demands, PromiseNames()),
-		within("number of partitions", c.Partitions, 1, 1000), within("number of replicas", c.Replicas, 0, 100),
+		within("number of partitions", c.Partitions, 1, mostPartitions), within("number of replicas", c.Replicas, 0, 100),
 		within("rate", c.Rate, 1, 1_000_000), within("size of a record", c.RecordBytes, histories.MinPayload, 900_000))
+}
+
+func (c *Config) checkTopics() error {
+	if len(c.Topics) > 0 && (len(c.TopicConfigs) > 0 || c.Replicas > 0) {
+		return errors.New("existing topics keep their configs and replicas; give either those, or the topics")
+	}
+	for i, name := range c.Topics {
+		switch {
+		case !validTopic.MatchString(name):
+			return fmt.Errorf("%q is no topic's name", name)
+		case strings.HasPrefix(name, "__"):
+			return fmt.Errorf("%s has the name of an internal topic, which records of a test could damage", name)
+		case slices.Contains(c.Topics[:i], name):
+			return fmt.Errorf("the topic %s is named twice, but each workload needs one of its own", name)
+		}
+	}
+	return nil
 }
 
 func among[T ~string](what string, given, known []T) error {

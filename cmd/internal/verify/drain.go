@@ -101,7 +101,7 @@ func (r *Run) findBacklog(ctx context.Context, committed map[int32]api.Offset) e
 		if err != nil {
 			return fmt.Errorf("read the end of %s/%d: %w", p.name, p.number, err)
 		}
-		offset := max(committed[p.number], 0)
+		offset := max(committed[p.number], p.first)
 		if offset < end {
 			return fmt.Errorf("it is at offset %d of %d in %s/%d", offset, end, p.name, p.number)
 		}

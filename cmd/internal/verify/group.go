@@ -73,7 +73,27 @@ func (r *Run) groupOptions(role string, more ...kgo.Opt) []kgo.Opt {
 	return append(more,
 		kgo.ConsumerGroup(r.name(role)), kgo.ConsumeTopics(r.queue.name), kgo.Balancers(kgo.RoundRobinBalancer()),
 		kgo.SessionTimeout(r.session), kgo.RebalanceTimeout(sessionTimeout), kgo.HeartbeatInterval(2*retryPause),
-		kgo.ConsumeResetOffset(kgo.NoResetOffset().AtStart()), kgo.FetchMaxWait(retryPause), kgo.FetchMaxBytes(fetchBytes))
+		kgo.ConsumeResetOffset(kgo.NoResetOffset().AtStart()), kgo.FetchMaxWait(retryPause), kgo.FetchMaxBytes(fetchBytes),
+		kgo.AdjustFetchOffsetsFn(r.skipOldRecords))
+}
+
+// skipOldRecords lets a group that has committed nothing begin at the run's first record.
+func (r *Run) skipOldRecords(_ context.Context, offsets map[string]map[int32]kgo.Offset) (map[string]map[int32]kgo.Offset, error) {
+	for _, p := range r.queue.partitions {
+		offset, assigned := offsets[p.name][p.number]
+		if assigned && p.first > 0 && offset.EpochOffset().Offset < 0 {
+			offsets[p.name][p.number] = kgo.NoResetOffset().At(int64(p.first))
+		}
+	}
+	return offsets, nil
+}
+
+// startOf returns where a member begins in a partition of the queue. A negative offset says that none is committed.
+func (r *Run) startOf(number int32, committed int64) api.Offset {
+	if committed >= 0 || number < 0 || int(number) >= len(r.queue.partitions) {
+		return api.Offset(max(committed, 0))
+	}
+	return r.queue.partitions[number].first
 }
 
 func (m *member) live() {
@@ -103,7 +123,7 @@ func (m *member) assigned(_ context.Context, client *kgo.Client, offsets *kmsg.O
 		for _, t := range offsets.Topics {
 			for _, p := range t.Partitions {
 				if p.ErrorCode == 0 {
-					m.history.Assigned(now, m.queue.name, api.Partition(p.Partition), api.Offset(max(p.Offset, 0)), p.Offset >= 0)
+					m.history.Assigned(now, m.queue.name, api.Partition(p.Partition), m.startOf(p.Partition, p.Offset), p.Offset >= 0)
 				}
 			}
 		}

@@ -261,8 +261,8 @@ func (m *heartbeatMember) begin() error {
 				continue
 			}
 			m.group.owners[number] = m.identity
-			m.positions[number] = max(offset, 0)
-			m.history.Assigned(now, m.queue.name, api.Partition(number), max(offset, 0), offset >= 0)
+			m.positions[number] = m.startOf(number, int64(offset))
+			m.history.Assigned(now, m.queue.name, api.Partition(number), m.positions[number], offset >= 0)
 		}
 	})
 	return nil

@@ -160,7 +160,7 @@ func (r *Run) waiver(promise string) (why, topic string) {
 	case promise == Intact:
 	case promise == Linearizable, troubled && promise == Counted:
 		return "Kafka does not promise it", ""
-	case troubled && r.settings[unclean] == "true":
+	case troubled && r.electsUncleanly():
 		return unclean + "=true", ""
 	case troubled && r.log.leaderAck && (promise == Durable || promise == Ordered):
 		return "acks=1", r.log.name

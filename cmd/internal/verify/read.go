@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -18,17 +19,34 @@ import (
 	"github.com/reprise-mq/reprise/histories"
 )
 
-const fetchBytes = 1 << 20
+const (
+	fetchBytes = 1 << 20
+	// fetchWait is how long a fetch waits for a record. Some brokers give nothing to a fetch that may not wait.
+	fetchWait = 100 * time.Millisecond
+)
 
 var (
 	errNoAnswer  = errors.New("the answer lacks the partition")
 	decompressor = kgo.DefaultDecompressor()
 )
 
+// connectReaders spreads the partitions over several clients, because a fetch that waits holds up its connection.
+func (r *Run) connectReaders() {
+	const mostClients = 32
+	all := r.partitions()
+	for i, p := range all {
+		if i < mostClients {
+			p.reader, _ = r.connect()
+		} else {
+			p.reader = all[i%mostClients].reader
+		}
+	}
+}
+
 // read follows a partition, and sometimes asks for its end. It stays with a broker until that fails, because
 // a former leader that still answers is what it looks for.
 func (r *Run) read(p *partition) {
-	var next api.Offset
+	next := p.first
 	broker := p.leader.Load()
 	r.repeat(r.config.pollInterval(), func() bool {
 		var err error
@@ -79,7 +97,8 @@ func (r *Run) readFinally() (err error) {
 // the markers of a transaction may follow its commit. It writes another if it has waited long for that record.
 func (r *Run) readWhole(client *kgo.Client, p *partition) error {
 	const triesPerRecord = 25
-	var next, last api.Offset
+	var last api.Offset
+	next := p.first
 	tries := 0
 	return retry(r.alive, func() (err error) {
 		if tries%triesPerRecord == 0 {
@@ -102,8 +121,21 @@ func (r *Run) readWhole(client *kgo.Client, p *partition) error {
 	})
 }
 
-// fetch reads at *next, and advances it.
-func (r *Run) fetch(p *partition, broker int32, next *api.Offset, final bool) (answer histories.Answer, err error) {
+// fetch reads at *next, and advances it. If the records there are deleted, it fails, and moves *next past them.
+func (r *Run) fetch(p *partition, broker int32, next *api.Offset, final bool) (histories.Answer, error) {
+	answer, err := r.fetchOnce(p, broker, next, final)
+	if errors.Is(err, kerr.OffsetOutOfRange) {
+		const earliest = -2
+		start, failed := r.listOffset(r.alive, p, broker, -1, earliest)
+		if failed == nil && api.Offset(start.Offset) > *next {
+			*next = api.Offset(start.Offset)
+			p.trimmed.Store(true)
+		}
+	}
+	return answer, err
+}
+
+func (r *Run) fetchOnce(p *partition, broker int32, next *api.Offset, final bool) (answer histories.Answer, err error) {
 	call := p.call(histories.Fetch)
 	call.Offset, call.Isolation, call.Final = *next, p.isolation, final
 	complete := r.Invoke(call)
@@ -113,10 +145,21 @@ func (r *Run) fetch(p *partition, broker int32, next *api.Offset, final bool) (a
 	asked.Partition, asked.FetchOffset, asked.PartitionMaxBytes = p.number, int64(*next), fetchBytes
 	q := kmsg.NewPtrFetchRequest()
 	q.MaxBytes, q.IsolationLevel = fetchBytes, p.level()
+	// A former leader may step down while a fetch waits, so a test of linearizability also needs prompt answers.
+	if final || !slices.Contains(r.config.Demands, Linearizable) || rand.N(2) == 0 {
+		q.MinBytes = 1
+		q.MaxWaitMillis = int32(fetchWait.Milliseconds())
+	}
 	q.Topics = []kmsg.FetchRequestTopic{{Topic: p.name, TopicID: *p.id.Load(), Partitions: []kmsg.FetchRequestTopicPartition{asked}}}
-	response, err := q.RequestWith(r.alive, r.client.Broker(int(broker)))
-	if err != nil || len(response.Topics) != 1 || len(response.Topics[0].Partitions) != 1 {
-		return answer, cmp.Or(err, errNoAnswer)
+	response, err := q.RequestWith(r.alive, cmp.Or(p.reader, r.client).Broker(int(broker)))
+	if err != nil {
+		return answer, err
+	}
+	if response.ErrorCode != 0 {
+		return answer, kerr.ErrorForCode(response.ErrorCode)
+	}
+	if len(response.Topics) == 0 || len(response.Topics[0].Partitions) == 0 { // clients take that for an empty answer
+		return histories.Answer{HighWatermark: histories.NoOffset, LogStart: histories.NoOffset}, nil
 	}
 	got := response.Topics[0].Partitions[0]
 	if err := kerr.ErrorForCode(got.ErrorCode); err != nil {
@@ -134,6 +177,9 @@ func (r *Run) fetch(p *partition, broker int32, next *api.Offset, final bool) (a
 // repeated or out of order, so decode passes single batches to the library.
 func (p *partition) decode(got kmsg.FetchResponseTopicPartition, next *api.Offset) histories.Answer {
 	answer := histories.Answer{HighWatermark: api.Offset(got.HighWatermark), LogStart: api.Offset(got.LogStartOffset)}
+	if p.first > 0 && answer.LogStart <= p.first {
+		answer.LogStart = histories.NoOffset // what becomes of somebody else's records is not judged
+	}
 	options := kgo.ProcessFetchPartitionOpts{Offset: int64(*next), KeepControlRecords: true}
 	read := *next
 	var aborted aborts

@@ -19,18 +19,17 @@ import (
 )
 
 // prepare connects, finds out what the cluster serves, and creates the topics.
-func (r *Run) prepare(ctx context.Context) error {
+func (r *Run) prepare(ctx context.Context) (err error) {
 	if err := r.countRefusals(); err != nil {
 		return err
 	}
-	client, err := kgo.NewClient(r.options()...)
-	if err != nil {
-		return err
-	}
-	r.cluster = newCluster(client, r.config.Prefix+"-"+strings.ToLower(rand.Text()[:6]), r.Recording)
 	if err := r.step(ctx, r.greet); err != nil {
 		return fmt.Errorf("connect to %s: %w", strings.Join(r.config.Bootstrap, ","), err)
 	}
+	if err := r.lacks(kmsg.Produce); err != nil {
+		return fmt.Errorf("%w, without which no client can write and read records", err)
+	}
+	r.adaptRecords()
 	if r.log, err = r.createTopic(ctx, "log", r.config.Partitions); err != nil {
 		return err
 	}
@@ -39,11 +38,8 @@ func (r *Run) prepare(ctx context.Context) error {
 	r.leaveOutUnless(ctx, Transactions, kmsg.EndTxn, r.fenceWriters)
 	r.log.leaderAck, r.log.plain = r.config.LeaderAck, r.config.LeaderAck || r.config.NoIdempotence || !idempotent
 	r.leaveOutUnless(ctx, KIP848, kmsg.ConsumerGroupHeartbeat, r.tryHeartbeats)
-	if r.runs(Groups) || r.runs(KIP848) {
-		if r.queue, err = r.createTopic(ctx, "queue", r.config.Partitions); err != nil {
-			return err
-		}
-		r.queue.plain = !idempotent
+	if r.queue, err = r.topicFor(ctx, "queue", r.config.Partitions, Groups, KIP848); err != nil {
+		return err
 	}
 	if r.runs(Groups) {
 		r.groups = append(r.groups, r.name("group"))
@@ -51,10 +47,10 @@ func (r *Run) prepare(ctx context.Context) error {
 	if r.runs(KIP848) {
 		r.groups = append(r.groups, r.name(heartbeatRole))
 	}
+	if r.ledger, err = r.topicFor(ctx, "ledger", r.config.Partitions, Transactions); err != nil {
+		return err
+	}
 	if r.runs(Transactions) {
-		if r.ledger, err = r.createTopic(ctx, "ledger", r.config.Partitions); err != nil {
-			return err
-		}
 		r.ledger.isolation, r.ledger.plain, r.transactors = api.Isolation_READ_COMMITTED, !idempotent, r.transactionalIDs()
 		if r.runs(Groups) {
 			r.groups = append(r.groups, r.name("pipeline"))
@@ -75,6 +71,12 @@ func (r *Run) prepare(ctx context.Context) error {
 	if err := r.step(ctx, r.awaitLeaders); err != nil {
 		return err
 	}
+	if *r.log.id.Load() == [16]byte{} {
+		r.avoidTopicIDs()
+	}
+	if err := r.readSettings(ctx); err != nil {
+		return err
+	}
 	return r.prepareProvocations(ctx)
 }
 
@@ -85,11 +87,16 @@ func (r *Run) step(ctx context.Context, do func(context.Context) error) error {
 	return do(ctx)
 }
 
-// greet tries each address once, so that a wrong one, or a wrong login, fails quickly.
+// greet connects, and learns the brokers.
 func (r *Run) greet(ctx context.Context) error {
-	if err := r.client.Ping(ctx); err != nil {
+	if err := r.shakeHands(ctx); err != nil {
 		return err
 	}
+	client, err := kgo.NewClient(r.options()...)
+	if err != nil {
+		return err
+	}
+	r.cluster = newCluster(client, r.config.Prefix+"-"+strings.ToLower(rand.Text()[:6]), r.Recording)
 	return retry(ctx, func() error { return r.look(ctx) })
 }
 
@@ -121,9 +128,8 @@ func isTransient(err error) bool {
 // leaveOutUnless keeps a workload if the cluster lists the request that it needs, and try succeeds.
 func (r *Run) leaveOutUnless(ctx context.Context, w Workload, needs kmsg.Key, try func(context.Context) error) {
 	probe := func(ctx context.Context) error {
-		versions, err := kmsg.NewPtrApiVersionsRequest().RequestWith(ctx, r.client)
-		if err == nil && !slices.ContainsFunc(versions.ApiKeys, func(k kmsg.ApiVersionsResponseApiKey) bool { return k.ApiKey == needs.Int16() }) {
-			return fmt.Errorf("the cluster does not serve %s", needs.Name())
+		if err := r.lacks(needs); err != nil {
+			return err
 		}
 		return try(ctx)
 	}
@@ -140,6 +146,9 @@ func (r *Run) leaveOut(w Workload, why error) {
 
 // initProducer asks for a producer id. With a transactional id, that ends the id's open transaction.
 func (r *Run) initProducer(ctx context.Context, options ...kgo.Opt) error {
+	if err := r.lacks(kmsg.InitProducerID); err != nil {
+		return err
+	}
 	client, closeClient := r.connect(options...)
 	defer closeClient()
 	id, _, err := client.ProducerID(ctx)
@@ -149,47 +158,7 @@ func (r *Run) initProducer(ctx context.Context, options ...kgo.Opt) error {
 	return err
 }
 
-var errNoTopic = errors.New("the cluster refuses the topic")
-
-func (r *Run) createTopic(ctx context.Context, role string, partitions int) (*topic, error) {
-	return r.createTopicWith(ctx, role, partitions, nil)
-}
-
-// createTopicWith has configs that override all others.
-func (r *Run) createTopicWith(ctx context.Context, role string, partitions int, own map[string]string) (*topic, error) {
-	ctx, cancel := context.WithTimeout(ctx, r.config.Timeout)
-	defer cancel()
-	create := func(sets ...map[string]string) error {
-		configs := make(map[string]*string)
-		for _, set := range sets {
-			for name, value := range set {
-				configs[name] = &value
-			}
-		}
-		replicas := cmp.Or(r.config.Replicas, min(len(r.Brokers()), 3))
-		answer, err := r.admin.CreateTopic(ctx, int32(partitions), int16(replicas), configs, r.name(role))
-		if err != nil && !errors.Is(err, kerr.TopicAlreadyExists) { // the name is random, so that answers a retry
-			return fmt.Errorf("create the topic %s: %w %s", r.name(role), err, answer.ErrMessage)
-		}
-		return nil
-	}
-	err := create(keepRecords, r.config.TopicConfigs, own)
-	if errors.Is(err, kerr.InvalidConfig) || errors.Is(err, kerr.PolicyViolation) {
-		if own == nil {
-			r.leftOut = append(r.leftOut, fmt.Sprintf("settings for retention: %v", err))
-		}
-		err = create(r.config.TopicConfigs, own)
-	}
-	if _, refused := errors.AsType[*kerr.Error](err); refused && !kerr.IsRetriable(err) {
-		if own != nil {
-			err = fmt.Errorf("%w: %w", errNoTopic, err)
-		}
-		return nil, err
-	}
-	return r.addTopic(role, partitions), err // after any other error it may exist
-}
-
-// awaitLeaders waits until the new topics can be read, and reads their settings.
+// awaitLeaders waits until the topics can be read.
 func (r *Run) awaitLeaders(ctx context.Context) error {
 	err := retry(ctx, func() error {
 		err := r.look(ctx)
@@ -201,28 +170,19 @@ func (r *Run) awaitLeaders(ctx context.Context) error {
 		return err
 	})
 	if err != nil {
-		return fmt.Errorf("reach the leaders of the new topics, at the addresses that the brokers advertise: %w", err)
-	}
-	r.serves(ctx, "the topics' settings", func(ctx context.Context) error {
-		all, err := r.admin.DescribeTopicConfigs(ctx, r.log.name)
-		for _, of := range all {
-			for _, c := range of.Configs {
-				r.settings[c.Key] = c.MaybeValue()
-			}
-			err = cmp.Or(err, of.Err)
-		}
-		return err
-	})
-	for _, t := range r.topics {
-		t.stamps = map[string]stamps{"CreateTime": createTime, "LogAppendTime": appendTime}[r.settings["message.timestamp.type"]]
-		t.skewed = true
+		return fmt.Errorf("reach the leaders of the topics, at the addresses that the brokers advertise: %w", err)
 	}
 	return nil
 }
 
-// removeAll deletes groups and topics. A group goes only after the sessions of members that could not leave it.
+// removeAll deletes the groups and topics that the run has created. A group goes only after the sessions of members
+// that could not leave it.
 func (r *Run) removeAll() (err error) {
-	remove := func(name string, gone error, try func(context.Context) error) {
+	remove := func(name string, request kmsg.Key, gone error, try func(context.Context) error) {
+		if !r.lists(request) {
+			r.undeletable = true
+			return
+		}
 		failed := r.step(context.Background(), func(ctx context.Context) error {
 			ctx, giveUp := context.WithCancel(ctx)
 			defer giveUp()
@@ -237,20 +197,29 @@ func (r *Run) removeAll() (err error) {
 				return last
 			})
 		})
-		if failed != nil {
+		if errors.Is(failed, kerr.TopicDeletionDisabled) || errors.Is(failed, kerr.UnsupportedVersion) {
+			r.undeletable = true
+		} else if failed != nil {
 			err = cmp.Or(err, fmt.Errorf("topics or groups named %s are left, because %s could not be deleted: %w", r.name("*"), name, failed))
 		}
 	}
 	for _, group := range slices.Concat(r.groups, r.provokedGroups) {
-		remove(group, kerr.GroupIDNotFound, func(ctx context.Context) error { return errorOf(r.admin.DeleteGroup(ctx, group)) })
+		remove(group, kmsg.DeleteGroups, kerr.GroupIDNotFound, func(ctx context.Context) error {
+			return errorOf(r.admin.DeleteGroup(ctx, group))
+		})
 	}
 	if r.shareGroup != "" {
-		remove(r.shareGroup, kerr.GroupIDNotFound, r.removeShareGroup)
+		remove(r.shareGroup, kmsg.DeleteGroups, kerr.GroupIDNotFound, r.removeShareGroup)
 	}
-	for _, t := range r.topics {
-		remove(t.name, kerr.UnknownTopicOrPartition, func(ctx context.Context) error { return errorOf(r.admin.DeleteTopic(ctx, t.name)) })
+	for _, name := range r.created {
+		remove(name, kmsg.DeleteTopics, kerr.UnknownTopicOrPartition, func(ctx context.Context) error {
+			return errorOf(r.admin.DeleteTopic(ctx, name))
+		})
 	}
 	return err
 }
+
+// Undeletable reports whether Close has left topics or groups, because the cluster cannot delete any.
+func (r *Run) Undeletable() bool { return r.undeletable }
 
 func errorOf[T kadm.DeleteGroupResponse | kadm.DeleteTopicResponse](_ T, err error) error { return err }

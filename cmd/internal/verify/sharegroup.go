@@ -26,8 +26,13 @@ func (r *Run) prepareShares(ctx context.Context) (err error) {
 	if r.leaveOutUnless(ctx, Shares, kmsg.ShareFetch, r.configureShares); !r.runs(Shares) {
 		return nil
 	}
-	if r.jobs, err = r.createTopic(ctx, "jobs", min(r.config.Partitions, sharePartitions)); err != nil {
+	r.jobs, err = r.topicFor(ctx, "jobs", min(r.config.Partitions, sharePartitions), Shares)
+	if r.jobs == nil {
 		return err
+	}
+	if r.jobs.hasOldRecords() || r.ledger != nil && r.ledger.hasOldRecords() {
+		r.leaveOut(Shares, errors.New("its topics must be empty, because the group begins at their start"))
+		return nil
 	}
 	for _, p := range r.partitions() {
 		if p.shared = (p.topic == r.jobs || p.topic == r.ledger) && p.number < sharePartitions; p.shared {

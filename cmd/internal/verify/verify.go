@@ -1,7 +1,7 @@
 // Package verify runs clients against a real cluster that speaks Kafka's protocol, records what they see in
 // one history, and has the checker judge it by named promises. It injects no faults.
 //
-// A run creates a topic for each of its parts:
+// A run has a topic for each of its parts, which it creates unless the user names existing ones:
 //
 //	log     producers with the configured acks, and readers that also ask for the end of the log
 //	queue   the input of two consumer groups (classic and KIP-848) whose members come and go, and of an exactly-once pipeline
@@ -24,6 +24,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kversion"
 
 	"github.com/reprise-mq/reprise/checker"
 	"github.com/reprise-mq/reprise/histories"
@@ -40,6 +41,13 @@ type Run struct {
 	*cluster
 	config Config
 	codecs codecs
+	// versions are the newest that the clients may use, and served those that the cluster lists.
+	versions, served *kversion.Versions
+	// created has the topics that the run has created, or may have. It deletes no others.
+	created []string
+	// cannotCreate is nil unless CreateTopics does not work.
+	cannotCreate error
+	undeletable  bool
 	// The topics queue, ledger and jobs are nil if no workload needs them.
 	log, queue, ledger, jobs *topic
 	// shareGroup is "" until the group has configs. shareMember subscribes it to its topics.
@@ -94,7 +102,7 @@ func Start(ctx context.Context, config Config) (*Run, error) {
 	if err := config.Check(); err != nil {
 		return nil, err
 	}
-	r := &Run{Recording: NewRecording(), config: config, shareMember: newMemberID()}
+	r := &Run{Recording: NewRecording(), config: config, shareMember: newMemberID(), versions: kversion.Stable()}
 	r.alive, r.cancel = context.WithCancel(context.Background())
 	r.load, r.stopLoad = context.WithCancel(r.alive)
 	r.reading, r.stopReading = context.WithCancel(r.alive)
@@ -107,6 +115,7 @@ func Start(ctx context.Context, config Config) (*Run, error) {
 	r.begin()
 	watcher, _ := r.connect()
 	go r.watch(r.alive, watcher)
+	r.connectReaders()
 	r.startWorkloads()
 	return r, nil
 }
@@ -164,12 +173,14 @@ func (r *Run) Finish(ctx context.Context) *Result {
 	context.AfterFunc(ctx, r.cancel)
 	r.awaitWorkers(r.config.RecoveryTime / 2)
 	unread := r.readFinally()
+	_ = r.lookWith(r.alive, r.client, r.noteLeader) // for an election that the watcher has not seen yet
 	r.cancel()
 	r.workers.Wait()
 
 	result := &Result{LeftOut: append(r.leftOut, r.codecs.leftOut()...), Promises: r.promises()}
 	result.Settings = r.describeSettings()
 	result.Refusals = r.refusals.list()
+	r.noteTopics()
 	r.allowUnpromised(result.Promises)
 	result.History = r.End()
 	result.History.Events = slices.Clone(result.History.Events)            // frees the spare capacity for the checker
@@ -189,6 +200,7 @@ func (r *Run) Finish(ctx context.Context) *Result {
 	r.judgeShares(result)
 	r.blameLateEnds(result)
 	r.judgeSearches(result)
+	r.judgeRetention(result)
 	return result
 }
 
@@ -226,6 +238,7 @@ func (r *Run) Close(remove bool) error {
 func (r *Run) options(more ...kgo.Opt) []kgo.Opt {
 	return slices.Concat([]kgo.Opt{
 		kgo.SeedBrokers(r.config.Bootstrap...), kgo.ClientID("reprise-verify"), kgo.DisableClientMetrics(),
+		kgo.MaxVersions(r.versions),
 		kgo.DialTimeout(requestTimeout), kgo.RequestTimeoutOverhead(requestTimeout), kgo.ProduceRequestTimeout(requestTimeout),
 		kgo.MetadataMinAge(retryPause), kgo.MetadataMaxAge(requestTimeout), kgo.UnknownTopicRetries(-1),
 		kgo.RetryBackoffFn(func(int) time.Duration { return retryPause }),
