@@ -1,9 +1,13 @@
 package checker
 
-import "github.com/reprise-mq/reprise/histories"
+import (
+	"slices"
 
-// allowances has the anomalies that the notes of a history allow.
-type allowances map[allowance]bool
+	"github.com/reprise-mq/reprise/histories"
+)
+
+// allowances has the anomalies that the notes of a history allow. Each has the limit of its notes, or "".
+type allowances map[allowance]string
 
 // allowance is for all topics if topic is empty.
 type allowance struct {
@@ -14,16 +18,37 @@ type allowance struct {
 func allowancesOf(h *histories.History) allowances {
 	all := make(allowances)
 	for _, e := range h.Notes() {
-		if e.Op == histories.Allowed {
-			all[allowance{Name(e.Note.Name), e.Note.Topic}] = true
+		if e.Op != histories.Allowed {
+			continue
+		}
+		key := allowance{Name(e.Note.Name), e.Note.Topic}
+		limit, noted := all[key]
+		if !noted || leniency(e.Note.Target) > leniency(limit) {
+			all[key] = e.Note.Target
 		}
 	}
 	return all
 }
 
 func (all allowances) has(name Name, topic string) bool {
-	return name != JudgesDisagree && (all[allowance{name, ""}] || all[allowance{name, topic}])
+	_, everywhere := all[allowance{name, ""}]
+	_, here := all[allowance{name, topic}]
+	return name != JudgesDisagree && (everywhere || here)
 }
+
+// limitOf returns the more lenient limit on an allowed anomaly in a topic. It is "" if there is no limit, or
+// nothing is allowed.
+func (all allowances) limitOf(name Name, topic string) string {
+	general, everywhere := all[allowance{name, ""}]
+	own, here := all[allowance{name, topic}]
+	if here && (!everywhere || leniency(own) > leniency(general)) {
+		return own
+	}
+	return general
+}
+
+// leniency orders limits. One that the checker does not know counts as the strictest, and has its effect.
+func leniency(limit string) int { return slices.Index([]string{Unreplicated, ""}, limit) }
 
 // makeSparse reports whether a topic may have more offsets than values were sent.
 func (all allowances) makeSparse(topic string) bool {
@@ -39,13 +64,21 @@ func (p *partition) staleName(o *histories.Operation) Name {
 	return StaleRead
 }
 
-// sort adds each anomaly to the report's Anomalies or Allowed.
-func (all allowances) sort(found []Anomaly, to *Report) {
+// sort adds each anomaly to the report's Anomalies or Allowed. The unexcused ones are beyond the limit of an
+// allowance. They stand for all anomalies of their name and partition.
+func (all allowances) sort(found, unexcused []Anomaly, to *Report) {
+	replaced := make(map[findingKey]bool)
+	for _, a := range unexcused {
+		replaced[a.finding()] = true
+	}
 	for _, a := range found {
-		if all.has(a.Name, a.Topic) {
+		switch {
+		case replaced[a.finding()]:
+		case all.has(a.Name, a.Topic):
 			to.Allowed = append(to.Allowed, a)
-		} else {
+		default:
 			to.Anomalies = append(to.Anomalies, a)
 		}
 	}
+	to.Anomalies = append(to.Anomalies, unexcused...)
 }

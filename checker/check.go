@@ -91,7 +91,7 @@ func Check(h *histories.History, facts *Facts, options Options) Report {
 	run.checkTopics()
 	run.checkCycles()
 	unjudged := run.checkJepsen(&report)
-	run.allowed.sort(run.findings.sorted(), &report)
+	run.allowed.sort(run.findings.sorted(), run.findUnexcused(h), &report)
 	if run.jepsen != nil {
 		report.Anomalies = inJepsensOrder(report.Anomalies)
 	}

@@ -104,6 +104,13 @@
 //
 //	{"index":91,"time":9000,"process":-1,"kind":"note","op":"allowed","name":"stale-read","topic":"t0"}
 //
+// For end-offset-regress, "target" can limit the note to the old ends that Apache Kafka shows. "transient" allows
+// them within 15 s of a change of the partition's leader, later unless the answer's "term" is that of the new
+// leader, and in a committed read until a reader has passed the transaction. "unreplicated" is for acks=1: the
+// end may also lack acknowledged records that no reader has seen. A partition's first leader note is no change.
+//
+//	{"index":91,"time":9000,"process":-1,"kind":"note","op":"allowed","name":"end-offset-regress","target":"transient"}
+//
 // Occasion: a client has put a promise of package checker to a test that the operations do not show, and the
 // cluster has answered. The checker counts these notes for each promise and target. A target is a plural, which
 // a report prints after that count.

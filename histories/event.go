@@ -106,6 +106,7 @@ const (
 	// OpenTransactions: the final read does not wait for transactions to end.
 	OpenTransactions
 	// Allowed: the cluster does not promise to avoid the anomaly Note.Name, in one topic or in all.
+	// Note.Target may limit that to some circumstances.
 	Allowed
 	// Share gives the settings of a share group.
 	Share
@@ -255,7 +256,8 @@ type Answer struct {
 	Producer api.ProducerID
 	Epoch    api.Epoch
 	// Term is the term in which the node led when it was sent an Acquire or Acknowledge, or 0 if the
-	// client does not know. It has 32 bits, as a leader epoch does.
+	// client does not know. It has 32 bits, as a leader epoch does. For a ListOffsets it is the term that
+	// the answer names, counted as in Leader notes.
 	Term int32
 	// Stable is the last stable offset, if a Fetch was told one beside the high watermark.
 	Stable *api.Offset

@@ -109,7 +109,7 @@ var (
 var answers = [...][]field{
 	Produce:       {found, logStart, timeFound},
 	Fetch:         {records, highWatermark, logStart, stableField(), nextOffset},
-	ListOffsets:   {found, foundTime, timeFound, soughtFrom, nextOffset},
+	ListOffsets:   {found, foundTime, timeFound, soughtFrom, nextOffset, leaderTerm},
 	DeleteRecords: {logStart},
 	CreateTopic:   {},
 	DeleteTopic:   {},
@@ -155,7 +155,7 @@ var (
 		Revoked:    {noteGroup, noteMember, noteTopic, notePartition},
 		Lost:       {noteGroup, noteMember, noteTopic, notePartition},
 		Retention:  {ledTopic},
-		Allowed:    {faultName, ledTopic},
+		Allowed:    {faultName, ledTopic, optional(target)},
 		Occasion:   {faultName, target},
 		Compaction: {ledTopic, tombstoneTime},
 		Share:      {noteGroup, deliveryLimit, lockTime},

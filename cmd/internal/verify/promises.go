@@ -86,7 +86,7 @@ var details = map[string]Promise{
 		Cause: "no setting: a leader in Kafka does not replicate a delivery before it answers",
 	},
 	Linearizable: {
-		Cause: "no setting: in Kafka a new or former leader may show an old end, and markers follow their commit",
+		Cause: "a new or former leader, markers that follow their commit, or acks=1; otherwise the broker or a proxy",
 	},
 }
 
@@ -158,7 +158,9 @@ func (r *Run) waiver(promise string) (why, topic string) {
 	troubled := r.disturbed.Load()
 	switch {
 	case promise == Intact:
-	case promise == Linearizable, troubled && promise == Counted:
+	case promise == Linearizable && !(troubled && r.electsUncleanly()):
+		return "Kafka may show an old end near an election, before a commit's markers, and with acks=1", ""
+	case troubled && promise == Counted:
 		return "Kafka does not promise it", ""
 	case troubled && r.electsUncleanly():
 		return unclean + "=true", ""
@@ -178,11 +180,34 @@ func (r *Run) allowUnpromised(all []Judgement) {
 	r.Note(histories.Note{Op: histories.Allowed, Name: string(checker.StaleRead)})
 	for _, j := range all {
 		for _, name := range j.Anomalies {
-			if j.Waived != "" {
+			switch {
+			case j.Waived == "":
+			case name == checker.EndOffsetRegress:
+				r.allowOldEnds()
+			default:
 				r.Note(histories.Note{Op: histories.Allowed, Name: string(name), Topic: j.topic})
 			}
 		}
 	}
+}
+
+// allowOldEnds excuses an old end only where Kafka has one. Where it may have lost records, that is anywhere.
+func (r *Run) allowOldEnds() {
+	troubled := r.disturbed.Load()
+	everywhere := histories.Note{Op: histories.Allowed, Name: string(checker.EndOffsetRegress)}
+	inLog := everywhere
+	inLog.Topic = r.log.name
+	if !troubled || !r.electsUncleanly() {
+		everywhere.Target = checker.Transient
+	}
+	r.Note(everywhere)
+	if !r.log.leaderAck {
+		return
+	}
+	if !troubled {
+		inLog.Target = checker.Unreplicated
+	}
+	r.Note(inLog)
 }
 
 // judgePromises takes the results of the promises from the report, and weakens the verdict if a workload made no

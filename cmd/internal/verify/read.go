@@ -245,8 +245,11 @@ func (r *Run) readEnd(p *partition, broker int32) error {
 	call := p.call(histories.ListOffsets)
 	call.Spec, call.Isolation = api.OffsetSpec_LATEST, p.isolation
 	complete := r.Invoke(call)
-	end, err := r.askEnd(r.alive, p, broker)
-	complete(histories.Answer{Offset: end}, err)
+	got, err := r.listOffset(r.alive, p, broker, -1, -1)
+	if err == nil && got.Offset < 0 {
+		err = errors.New("the answer has no offset")
+	}
+	complete(histories.Answer{Offset: api.Offset(got.Offset), Term: max(got.LeaderEpoch, 0)}, err)
 	return err
 }
 

@@ -72,7 +72,7 @@ func TestVerdicts(t *testing.T) {
 		"old watermark":            {proxy: proxy{oldWatermark}, want: "pass", allows: Linearizable},
 		"old watermark, demanded":  {proxy: proxy{oldWatermark}, demands: Linearizable, want: "uncommitted-read breaks linearizable"},
 		"old watermark, aborted":   {proxy: proxy{oldWatermark, showAborted}, workloads: []Workload{Transactions}, want: "G1a breaks atomic"},
-		"old end":                  {proxy: proxy{endAt(0)}, want: "pass", allows: Linearizable},
+		"old end":                  {proxy: proxy{endAt(0)}, want: "end-offset-regress breaks linearizable"},
 		"old end, demanded":        {proxy: proxy{endAt(0)}, demands: Linearizable, want: "end-offset-regress breaks linearizable"},
 
 		"topic created by a retry": {proxy: proxy{createdTwice}, want: "pass"},
