@@ -165,8 +165,8 @@
 // batch is in the log, or that the offsets are staged. They count only if an end_txn commits. An
 // end_txn that is ok has all its markers applied. An abort may also stand for a successor that takes the
 // transactional id, or for an expiry. No write or commit that begins after an abort may be ok.
-// "from" has the input of each value: the value of
-// the record from which it was made. Each input must then have exactly one committed output.
+// "from" has the input of each value: the value of the record from which it was made. Each input must
+// then have exactly one committed output.
 //
 //	{"index":30,"time":10000,"process":3,"kind":"invoke","op":"produce","topic":"t2","partition":0,"values":[21],"acks":"all","txn":1,"from":[18]}
 //	{"index":31,"time":10100,"process":3,"kind":"ok","op":"produce","offset":0,"log_start":0}

@@ -10,7 +10,10 @@
 //	table   a compacted topic with tombstones, which is read from its start again and again
 //	times   batches with unordered timestamps, and searches for those
 //
-// Writes go through franz-go's producer, with its retries. A failed write counts as unknown, because Kafka may
+// Provocations are further clients, which make each request themselves: they repeat batches, and go on as zombies.
+// docs/design/verify.md has their reasons.
+//
+// Other writes go through franz-go's producer, with its retries. A failed write counts as unknown, because Kafka may
 // answer with an error after an append. Reads are single requests, so that empty answers are judged too.
 package verify
 
