@@ -321,13 +321,18 @@ func (m *heartbeatMember) process() error {
 	if len(reached) == 0 {
 		return nil
 	}
-	if err := m.commit(m.identity, reached); err != nil {
+	if err := m.do(m.commit(m.identity, reached)); err != nil {
 		return m.failed(err)
 	}
 	return nil
 }
 
-func (m *heartbeatMember) commit(as identity, offsets []histories.GroupOffset) (err error) {
+func (m *heartbeatMember) commit(as identity, offsets []histories.GroupOffset) step {
+	call := histories.Call{Op: histories.Commit, Group: m.name(heartbeatRole), Member: as.number, Offsets: offsets}
+	return step{call, func() (histories.Answer, error) { return histories.Answer{}, m.sendCommit(as, offsets) }}
+}
+
+func (m *heartbeatMember) sendCommit(as identity, offsets []histories.GroupOffset) error {
 	if err := m.findCoordinator(); err != nil {
 		return err
 	}
@@ -343,9 +348,6 @@ func (m *heartbeatMember) commit(as identity, offsets []histories.GroupOffset) (
 	q.MemberID = as.id
 	q.Generation = as.epoch
 	q.Topics = []kmsg.OffsetCommitRequestTopic{asked}
-
-	complete := m.Invoke(histories.Call{Op: histories.Commit, Group: q.Group, Member: as.number, Offsets: offsets})
-	defer func() { complete(histories.Answer{}, err) }()
 	response, err := q.RequestWith(m.alive, m.coordinator)
 	if err != nil || len(response.Topics) != 1 || len(response.Topics[0].Partitions) != len(offsets) {
 		return m.failed(cmp.Or(err, errNoAnswer))
@@ -365,10 +367,7 @@ func (m *heartbeatMember) commitAsFormer(f *formerMember) bool {
 		return false
 	}
 	offset := histories.GroupOffset{Topic: m.queue.name, Partition: api.Partition(f.partition), Offset: f.offset}
-	err := m.commit(f.identity, []histories.GroupOffset{offset})
-	if err == nil || isEviction(err) {
-		m.Occasion(Fenced, "commits of former members")
-	}
+	m.dare(m.commit(f.identity, []histories.GroupOffset{offset}), Fenced, "commits of former KIP-848 members")()
 	return true
 }
 
@@ -376,12 +375,6 @@ func (m *heartbeatMember) commitAsFormer(f *formerMember) bool {
 func isInPassing(err error) bool {
 	_, refused := errors.AsType[*kerr.Error](err)
 	return err != nil && (!refused || kerr.IsRetriable(err))
-}
-
-// isEviction reports whether a coordinator has said that a member is not in the group with that epoch.
-func isEviction(err error) bool {
-	return errors.Is(err, kerr.UnknownMemberID) || errors.Is(err, kerr.FencedMemberEpoch) ||
-		errors.Is(err, kerr.StaleMemberEpoch)
 }
 
 // leave insists, because the partitions of a member that only vanishes stand still for a whole session.

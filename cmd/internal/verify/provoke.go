@@ -172,6 +172,8 @@ var fences = map[*kerr.Error]api.Code{
 	kerr.TransactionAbortable:     api.Code_PRODUCER_FENCED,
 	kerr.UnknownMemberID:          api.Code_MEMBER_FENCED,
 	kerr.IllegalGeneration:        api.Code_MEMBER_FENCED,
+	kerr.FencedMemberEpoch:        api.Code_MEMBER_FENCED,
+	kerr.StaleMemberEpoch:         api.Code_MEMBER_FENCED,
 	kerr.FencedInstanceID:         api.Code_MEMBER_FENCED,
 }
 
