@@ -76,7 +76,7 @@ func (g *governor) admits(running int) bool {
 	}
 	if now := load.Read(); now != nil {
 		// In a container these numbers include the neighbours, which errs on the side of fewer jobs.
-		cpu := now.CoresSince(g.latest) / float64(runtime.GOMAXPROCS(0))
+		cpu := now.CoresSince(g.latest) / float64(min(runtime.GOMAXPROCS(0), runtime.NumCPU()))
 		taken := float64(g.first.FreeBytes-now.FreeBytes) / float64(g.memory)
 		g.adjust(running, cpu, max(taken, memory.Used()))
 		g.latest = now
