@@ -119,7 +119,7 @@ func (c *Config) drawAnswers(seed uint64, alone bool) (faults []Fault) {
 			f.At = f.At.Truncate(time.Millisecond)
 		} else {
 			// The other requests come at the first start, and later only after a restart or a rebalance.
-			f.FromWork = s.Chance(1, 2)
+			f.FromWork = s.Chance(1, 2) || f.holdsMetadataUp()
 		}
 		faults = append(faults, f)
 	}

@@ -50,6 +50,17 @@ func (f Fault) isFor(request kmsg.Key) bool {
 	return f.Kind&requestFaults != 0 && (f.Request == "" || strings.EqualFold(f.Request, request.Name()))
 }
 
+// spares reports whether a fault leaves an instance alone, because that is still starting. If its first metadata
+// comes late, librdkafka 2.16 may never join its group. Seeds would report that one race for each program on the
+// library, so only a fault that counts from the start provokes it.
+func (f Fault) spares(in *instance) bool {
+	return f.holdsMetadataUp() && f.FromWork && !in.working
+}
+
+func (f Fault) holdsMetadataUp() bool {
+	return f.Kind&(DelayAnswer|LoseAnswer) != 0 && f.isFor(kmsg.Metadata)
+}
+
 // checkRequest makes sure that the table has the answer that a fault names.
 func (f Fault) checkRequest() error {
 	if f.Kind&requestFaults == 0 {
@@ -85,6 +96,7 @@ func (f Fault) checkRequest() error {
 
 // wrongAnswer is a fault of requests that lasts.
 type wrongAnswer struct {
+	fault   Fault
 	row     answers.Row
 	process *process
 	// resumes has a function for each connection whose answers wait for the end of the fault.
@@ -101,11 +113,11 @@ func (j *injector) hinders(p *process) bool {
 // strike that has waited for such a request, unless another is hitting the request already.
 func (j *injector) chooseAnswer(in *instance, request kmsg.Key, fits func(answers.Row) bool) (answers.Row, bool) {
 	if w := j.wrongAnswerTo(in, request); w != nil {
-		return w.row, fits(w.row)
+		return w.row, fits(w.row) && !w.fault.spares(in)
 	}
 	var rows []answers.Row
 	f, found := j.takeAim(in, func(a aim) bool {
-		if !a.isFor(request) || j.run.since(a.since) < 0 {
+		if !a.isFor(request) || j.run.since(a.since) < 0 || a.spares(in) {
 			return false
 		}
 		rows = slices.DeleteFunc(answers.Of(request), func(r answers.Row) bool { return !a.gives(r) || !fits(r) })
@@ -114,8 +126,8 @@ func (j *injector) chooseAnswer(in *instance, request kmsg.Key, fits func(answer
 	if !found {
 		return answers.Row{}, false
 	}
-	w := &wrongAnswer{row: pick(j.random(f), rows), process: in.process}
-	j.strikeRequest(f, w)
+	w := &wrongAnswer{fault: f, row: pick(j.random(f), rows), process: in.process}
+	j.strikeRequest(w)
 	return w.row, true
 }
 
@@ -128,7 +140,8 @@ func (j *injector) wrongAnswerTo(in *instance, request kmsg.Key) *wrongAnswer {
 	return nil
 }
 
-func (j *injector) strikeRequest(f Fault, w *wrongAnswer) {
+func (j *injector) strikeRequest(w *wrongAnswer) {
+	f := w.fault
 	p := j.planned(f)
 	words := strings.NewReplacer("{request}", answers.Name(w.row.Request), "{error}", w.row.Error.Name)
 	p.Kind = plan.Kind(words.Replace(string(p.Kind)))

@@ -217,6 +217,31 @@ func TestErrorsOfFollowersNeedAllAcks(t *testing.T) {
 	}
 }
 
+func TestLateMetadataHitsAStartOnlyFromTheStart(t *testing.T) {
+	t.Parallel()
+	for _, fromWork := range []bool{false, true} {
+		config := withFault(simtest.LoseAnswer, "")
+		config.Schedule[0] = simtest.Fault{Kind: simtest.LoseAnswer, Request: "Metadata", FromWork: fromWork}
+		simtest.Run(t, config, func(c *simtest.Cluster) {
+			c.Go("app", func(ctx context.Context, _ *client.Client) error {
+				time.Sleep(10 * time.Second) // the faults stop waiting for the program's start
+				connect := func() caller {
+					conn, _ := simtest.Dialer(ctx)(ctx, "tcp", c.Addresses()[0])
+					return caller{c, conn}
+				}
+				_, starting := connect().call(new(kmsg.MetadataRequest))
+				_, refused := connect().call(produceOf(-1))
+				_, working := connect().call(new(kmsg.MetadataRequest))
+				if (starting == nil) != fromWork || refused != nil || working == nil {
+					c.Errorf("FromWork is %t, and the calls end with %v, %v and %v", fromWork, starting, refused, working)
+				}
+				return nil
+			})
+			c.Wait()
+		})
+	}
+}
+
 func textOf(row answers.Row) string {
 	kind := map[answers.Effect]simtest.Kind{
 		answers.Refused: simtest.RefuseRequest, answers.Failed: simtest.FailAnswer,
