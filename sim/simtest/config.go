@@ -41,7 +41,8 @@ type Config struct {
 	// Reference replaces those runs. It must come from NewReference, with the same Expect.
 	Reference *Reference
 	// QuietTime is how long the program may pause in its work, as between two batches. Settle then waits until
-	// it has been quiet for at least that long (2 s to 70 s, by what is left to do).
+	// it has been quiet for at least that long (2 s to 70 s, by what is left to do). It is also added to the
+	// 30 s after which a program that stands still gets a warning.
 	QuietTime time.Duration
 
 	// RealTime lets the wall clock pace the cluster, which Cluster.Exec needs. A seed then has the same

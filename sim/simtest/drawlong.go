@@ -65,7 +65,9 @@ func (c *Config) drawHeavyLoad(seed uint64) []Fault {
 	s := prng.New(seed).Split("load")
 	faults := []Fault{{Kind: SingleInstance}, {Kind: HeavyLoad, For: end}, {Kind: LoseProduceAnswer}}
 	for i := range time.Duration(waves - 1) {
-		faults = append(faults, Fault{Kind: LoseProduceAnswer, At: pause + i*spacing})
+		// The first produce of a burst often has one record. The second has others queued behind it, or is a retry.
+		lost := Fault{Kind: LoseProduceAnswer, At: pause + i*spacing}
+		faults = append(faults, lost, lost)
 	}
 	length := time.Duration(s.Between(1_000, 3_000)) * time.Millisecond
 	faults = append(faults, Fault{Kind: Crash, Target: nextProduce, At: end - spacing, For: length})

@@ -47,6 +47,7 @@ var roles = map[string]func(context.Context) error{
 		return childClient(kgo.SASL(scram.Auth{User: "u", Pass: "p"}.AsSha256Mechanism())).Ping(ctx)
 	},
 	"calls": callTenTimes, "two phases": commitInTwoPhases,
+	"panics": writeOrPanic, "exits": writeOnce,
 	"crash": func(ctx context.Context) error {
 		return errors.Join(childClient().Ping(ctx), errors.New("no database"))
 	},

@@ -96,11 +96,11 @@ func (c *Circumstances) describeGlimpse(g *Glimpse) []string {
 	return append(lines, lastOutput(g.Of.Process, g.Lines)...)
 }
 
-// faultBefore returns a line about the last fault that has begun by some time, if there is one.
-func (c *Circumstances) faultBefore(at env.Time) []string {
-	for _, f := range slices.Backward(c.Faults) {
+// lastFault returns the last fault that has begun by some time, or nil.
+func (c *Circumstances) lastFault(at env.Time) *Fault {
+	for i, f := range slices.Backward(c.Faults) {
 		if f.From <= at {
-			return []string{c.faultLine(f)}
+			return &c.Faults[i]
 		}
 	}
 	return nil
@@ -162,8 +162,11 @@ func Exits(exits []Exit, c Circumstances) (findings []Finding) {
 		if len(alike) > 1 {
 			f.Message += fmt.Sprintf(" (and %d more)", len(alike)-1)
 		}
-		end := c.line(x.At, x.Process+" ends with "+x.Status)
-		f.Story = slices.Concat(c.faultBefore(x.At), []string{end}, lastOutput(x.Process, x.Lines))
+		if fault := c.lastFault(x.At); fault != nil {
+			f.Story = append(f.Story, c.faultLine(*fault))
+		}
+		f.Story = append(f.Story, c.line(x.At, x.Process+" ends with "+x.Status))
+		f.Story = append(f.Story, lastOutput(x.Process, x.Lines)...)
 		findings = append(findings, f)
 	}
 	return findings

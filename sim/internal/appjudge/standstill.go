@@ -26,6 +26,8 @@ const (
 // standstill is a time without work, although the program had some and nothing hindered it.
 type standstill struct {
 	span
+	// since is when the work ceased. Faults may have hindered the program between then and the span.
+	since env.Time
 	// seen is the process that stood still, as it was then.
 	seen *Glimpse
 	// waited is nil for a process that only produces.
@@ -145,6 +147,10 @@ func (s *stallSearch) searchWait(l *lane, w wait) {
 		if found.partial && !l.isOvertaken(steps, within.from+limit) {
 			continue // the process is busy with older records
 		}
+		found.since = w.from
+		if before := s.stepsOf(holders, span{w.from, found.from + 1}); len(before) > 0 && !found.partial {
+			found.since = before[len(before)-1].at
+		}
 		found.final = w.done == nil && found.to == w.to
 		s.consider(found, holders[len(holders)-1])
 	}
@@ -229,7 +235,7 @@ func (s *stallSearch) searchSilence(in *applog.Instance, silence span, limit env
 		within := silence.intersect(free)
 		follows := func(f Fault) bool { return f.From <= silence.from+reach && f.To >= silence.from-reach }
 		if within.length() >= limit && slices.ContainsFunc(s.Faults, follows) {
-			s.consider(standstill{span: within, final: final && within.to == silence.to}, in.Process)
+			s.consider(standstill{span: within, since: silence.from, final: final && within.to == silence.to}, in.Process)
 		}
 	}
 }
@@ -259,15 +265,28 @@ func (s *stallSearch) tell(found standstill) Finding {
 		Name: StoodStill, Warning: true, Cause: why.text, Fix: why.fix, Records: present(found.waited),
 		Message: fmt.Sprintf("%s for %d s, although the cluster could serve it", what, found.length()/env.Second),
 	}
-	f.Story = s.faultBefore(found.from)
-	if found.waited != nil {
-		f.Story = append(f.Story, s.line(found.from, "from here on, "+describe(found.waited)+" waits for "+in.Process))
-	} else {
-		f.Story = append(f.Story, s.line(found.from, "from here on, nothing hinders "+in.Process))
-	}
-	f.Story = append(f.Story, s.ending(found)...)
-	f.Story = append(f.Story, s.describeGlimpse(found.seen)...)
+	f.Story = slices.Concat(s.beginning(found), s.ending(found), s.describeGlimpse(found.seen))
 	return f
+}
+
+// beginning tells when the work ceased, and after which fault.
+func (s *stallSearch) beginning(found standstill) []string {
+	process := found.seen.Of.Process
+	ceased := process + " writes for the last time"
+	if found.waited != nil {
+		ceased = "from here on, " + describe(found.waited) + " waits for " + process
+	}
+	// The fault may strike a moment later, while the record is being handled.
+	lines := []string{s.line(found.since, ceased)}
+	if f := s.lastFault(min(found.since+env.Second, found.from)); f != nil && f.From <= found.since {
+		lines = slices.Insert(lines, 0, s.faultLine(*f))
+	} else if f != nil {
+		lines = append(lines, s.faultLine(*f))
+	}
+	if found.from-found.since > env.Second {
+		lines = append(lines, s.line(found.from, "from here on, nothing hinders "+process))
+	}
+	return lines
 }
 
 // ending tells how a standstill ended. A client that waits for one broker resumes when that is back.
