@@ -30,7 +30,9 @@ func TestAnEndAtARefusedProduceIsReported(t *testing.T) {
 		{"exits", "note: error-exit: worker exited with an error", "warning"},
 	} {
 		log := &transcript{T: t}
-		f := simtest.Find(log, realTime, func(c *simtest.Cluster) {
+		config := realTime
+		config.Seed = 1
+		f := simtest.Find(log, config, func(c *simtest.Cluster) {
 			c.Inject(simtest.Fault{Kind: simtest.RefuseProduce, For: 100 * time.Millisecond})
 			c.Exec("worker", inRole(test.role))
 			c.Wait()

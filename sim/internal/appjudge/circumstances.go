@@ -162,8 +162,13 @@ func Exits(exits []Exit, c Circumstances) (findings []Finding) {
 		if len(alike) > 1 {
 			f.Message += fmt.Sprintf(" (and %d more)", len(alike)-1)
 		}
-		if fault := c.lastFault(x.At); fault != nil {
-			f.Story = append(f.Story, c.faultLine(*fault))
+		// The last fault may have hit a peer, and an earlier one this process.
+		hitsOther := func(f Fault) bool { return f.Target != x.Process }
+		own := Circumstances{Faults: slices.DeleteFunc(slices.Clone(c.Faults), hitsOther)}
+		for _, fault := range []*Fault{own.lastFault(x.At), c.lastFault(x.At)} {
+			if fault != nil {
+				f.Story = slices.Compact(append(f.Story, c.faultLine(*fault)))
+			}
 		}
 		f.Story = append(f.Story, c.line(x.At, x.Process+" ends with "+x.Status))
 		f.Story = append(f.Story, lastOutput(x.Process, x.Lines)...)
