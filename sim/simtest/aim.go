@@ -77,7 +77,7 @@ func (j *injector) pursueAims() {
 	all := j.waiting
 	j.waiting = nil
 	for _, a := range all {
-		if j.isSteady() && j.run.since(a.since) >= 0 {
+		if j.isSteady() && !j.warmsUp() && j.run.since(a.since) >= 0 {
 			if j.wantsBurst(a) {
 				j.burst()
 			}
@@ -106,7 +106,9 @@ func (j *injector) wantsBurst(a aim) bool {
 // isHopeful reports whether Settle still waits for the moment of a fault.
 func (j *injector) isHopeful(a aim) bool {
 	t := j.run.config.timing()
-	return a.chance < t.aim && j.run.since(a.since) < t.aimLimit && j.applies(a.Kind)
+	// A slow restart can take all of aimLimit. The limit for that case keeps a crash loop from prolonging the run.
+	inTime := j.run.since(a.since) < t.aimLimit || j.warmsUp() && j.run.since(a.since) < 3*t.aimLimit
+	return a.chance < t.aim && inTime && j.applies(a.Kind)
 }
 
 // reached is called when a process is at a moment. It returns the kind of the fault that has waited for

@@ -68,6 +68,8 @@ type instance struct {
 	destroy func()
 	// prober is nil unless that process has a liveness probe.
 	prober *prober
+	// startedAt is when the instance began.
+	startedAt env.Time
 	// silentAt is when the instance died or was paused, and 0 while it runs.
 	silentAt env.Time
 	// marked: a fault has found its moment, and is about to strike. deployed: a Deploy has asked it to stop.
@@ -102,6 +104,7 @@ func instanceOf(ctx context.Context) *instance {
 func (p *process) boot() *instance {
 	in := &instance{run: p.run, process: p, host: p.host, dead: make(chan struct{}), calm: p.run.Healed() && p.run.Recovered()}
 	in.account = p.run.judge.started(p.name)
+	in.startedAt = p.run.worldTime()
 	in.ctx, in.cancel = context.WithCancel(context.WithValue(context.Background(), instanceKey{}, in))
 	in.dialer = memconn.NewDialer(p.host, connOwner{in, p.run.scheduler.newRank()})
 	in.activity, p.latest, p.run.faults.startingAt = newActivity(), in, p.run.worldTime()

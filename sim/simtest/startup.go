@@ -78,8 +78,22 @@ func (in *instance) noteWrite(topic string) {
 	if in.account.Harness || in.process.helper {
 		r.supplied[topic] = true
 	} else if r.isNamed(topic) {
+		r.ruledWriteAt = r.worldTime()
 		r.beginRuledWork()
 	}
+}
+
+// warmsUp reports whether a program without feeds has stopped writing to the topics of the rules, and may soon go
+// on, as a connector does after a restart or a back-off. That time is no chance for a fault. With feeds, the program
+// could be waiting for input.
+func (j *injector) warmsUp() bool {
+	r := j.run
+	if !r.config.RealTime || len(j.feeds) > 0 || r.ruledWriteAt == 0 || r.since(r.ruledWriteAt) < env.Second {
+		return false
+	}
+	return slices.ContainsFunc(r.running(), func(in *instance) bool {
+		return r.since(max(in.startedAt, r.ruledWriteAt)) < r.config.timing().aimLimit
+	})
 }
 
 // noteDelivery is called for each answer to a fetch that has records.

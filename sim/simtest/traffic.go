@@ -31,6 +31,8 @@ type traffic struct {
 	supplied map[string]bool
 	// ruledWork: the program has written to a topic of a rule, received an input, or fetched from a feed's topic.
 	ruledWork bool
+	// ruledWriteAt is when the program last wrote to a topic of a rule, or 0.
+	ruledWriteAt env.Time
 }
 
 type partition = testbed.TopicPartition

@@ -10,7 +10,8 @@ programs:
     command: exec psql -qf load.sql $REPRISE_RUN
     helper: true
 liveness: http://127.0.0.1:{port}/alive
-liveness-period: 5s
+liveness-period: 2s
+liveness-timeout: 5s
 results:
   placed: psql -Atc "select json_build_object('after', orders) from orders" $REPRISE_RUN
 expect:

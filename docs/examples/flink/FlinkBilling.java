@@ -20,7 +20,16 @@ import org.apache.flink.runtime.minicluster.MiniClusterConfiguration;
 import org.apache.flink.streaming.api.environment.StreamExecutionEnvironment;
 
 public class FlinkBilling {
-    public static void main(String[] args) throws Exception {
+    public static void main(String[] args) {
+        try {
+            run(args.length > 0 ? args[0] : "EXACTLY_ONCE");
+        } catch (Exception e) {
+            e.printStackTrace();
+        }
+        System.exit(1); // the job never finishes by itself
+    }
+
+    static void run(String guarantee) throws Exception {
         var brokers = System.getenv("KAFKA_BOOTSTRAP_SERVERS");
         var folder = Path.of(System.getenv("REPRISE_DIR"));
         var checkpoints = Files.createDirectories(folder.resolve("checkpoints"));
@@ -46,7 +55,7 @@ public class FlinkBilling {
             .build();
         var invoices = KafkaSink.<String>builder()
             .setBootstrapServers(brokers)
-            .setDeliveryGuarantee(DeliveryGuarantee.valueOf(args.length > 0 ? args[0] : "EXACTLY_ONCE"))
+            .setDeliveryGuarantee(DeliveryGuarantee.valueOf(guarantee))
             .setTransactionalIdPrefix("billing")
             // Flink loses the results of a checkpoint if their transaction times out before the job is back.
             .setProperty("transaction.timeout.ms", "900000")
@@ -65,7 +74,6 @@ public class FlinkBilling {
         cluster.start();
         var job = cluster.submitJob(flink.getStreamGraph().getJobGraph()).get();
         supervise(cluster, job.getJobID());
-        System.exit(1);
     }
 
     // Returns when the job cannot go on. A TaskManager ends at a fatal error, which a refused produce can cause.
