@@ -35,7 +35,7 @@ func testPlatform(t *testing.T, folder, atLeastOnce, exactlyOnce string, flags .
 	// Most CPU time goes into starting JVMs, so a first run archives its classes for the others.
 	archive := filepath.Join(t.TempDir(), "classes.jsa")
 	t.Setenv("JDK_JAVA_OPTIONS", fmt.Sprintf("-XX:ArchiveClassesAtExit=%q", archive))
-	runExample(t, exactlyOnce, 1, slices.Concat(flags, []string{"--faults=none", "--fault-time=1s"}))
+	runExample(t, exactlyOnce, 1, slices.Concat(flags, []string{"--faults=none", "--fault-time=1s", "--stop-time=90s"}))
 	t.Setenv("JDK_JAVA_OPTIONS", fmt.Sprintf("-XX:SharedArchiveFile=%q", archive))
 
 	t.Run("at-least-once", func(t *testing.T) {
