@@ -158,6 +158,7 @@ func (m *heartbeatMember) beat() error {
 	// A request with all fields gets the whole assignment, so a lost answer does no harm.
 	q.RebalanceTimeoutMillis = int32(revocationTimeout.Milliseconds())
 	q.SubscribedTopicNames = []string{m.queue.name}
+	q.SubscribedTopicRegex = new("") // as librdkafka says that it has none; its mock cluster aborts on a null
 	q.Topics = []kmsg.ConsumerGroupHeartbeatRequestTopic{}
 	if m.epoch != joinEpoch && len(m.assignment) > 0 {
 		q.Topics = append(q.Topics, kmsg.ConsumerGroupHeartbeatRequestTopic{TopicID: queue, Partitions: m.assignment})
