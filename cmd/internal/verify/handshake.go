@@ -1,13 +1,17 @@
 package verify
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"slices"
+	"syscall"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -36,8 +40,7 @@ func (r *Run) shakeHands(ctx context.Context) error {
 		return first
 	}
 	for _, version := range []int16{3, 0} { // most clients ask with 3, and every broker knows 0
-		older := kversion.Stable()
-		older.SetMaxKeyVersion(kmsg.ApiVersions.Int16(), version)
+		older := limited(r.versions, map[kmsg.Key]int16{kmsg.ApiVersions: version})
 		err := r.askVersions(ctx, older)
 		if _, refused := errors.AsType[*kerr.Error](err); refused && !mayBeTooNew(err) {
 			return err // such as a wrong password, which the first attempt did not get to
@@ -115,15 +118,58 @@ func (r *Run) adaptRecords() {
 	}
 }
 
-// avoidTopicIDs makes later clients name topics by their names, as they must if the metadata has no ids.
-func (r *Run) avoidTopicIDs() {
+// avoidTopicIDs makes the clients name topics by their names, as they must if the metadata has no ids.
+func (r *Run) avoidTopicIDs() error {
 	const lastWithNames = 12
-	older := kversion.Stable() // a copy, because clients are using r.versions
-	r.versions.EachMaxKeyVersion(func(key, version int16) {
-		if key == kmsg.Produce.Int16() || key == kmsg.Fetch.Int16() {
-			version = min(version, lastWithNames)
+	return r.useVersions(limited(r.versions, map[kmsg.Key]int16{kmsg.Produce: lastWithNames, kmsg.Fetch: lastWithNames}))
+}
+
+// tryGroupsInAnyVersion is tryGroups for a cluster that may list versions which it cannot read.
+func (r *Run) tryGroupsInAnyVersion(ctx context.Context) error {
+	err := r.tryGroups(ctx)
+	if hungUp(err) {
+		err = r.tryGroups(ctx) // once may be chance
+	}
+	if !hungUp(err) {
+		return err
+	}
+	newest := r.versions
+	common := map[kmsg.Key]int16{kmsg.JoinGroup: 5, kmsg.SyncGroup: 3, kmsg.Heartbeat: 3, kmsg.LeaveGroup: 1}
+	if err := r.useVersions(limited(newest, common)); err != nil {
+		return err
+	}
+	if r.tryGroups(ctx) != nil {
+		// The library's own text would blame a missing login.
+		return cmp.Or(r.useVersions(newest), fmt.Errorf("the cluster hangs up on a request of groups: %w", io.EOF))
+	}
+	r.leftOut = append(r.leftOut, "the newest requests of groups: the cluster hangs up on a version of JoinGroup "+
+		"that it lists; verify joins with version 5")
+	return nil
+}
+
+func hungUp(err error) bool { return errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) }
+
+// limited returns a copy, because clients are using the original.
+func limited(versions *kversion.Versions, newest map[kmsg.Key]int16) *kversion.Versions {
+	older := kversion.Stable()
+	versions.EachMaxKeyVersion(func(key, version int16) {
+		if limit, has := newest[kmsg.Key(key)]; has {
+			version = min(version, limit)
 		}
 		older.SetMaxKeyVersion(key, version)
 	})
-	r.versions = older
+	return older
+}
+
+// useVersions applies to the run's own client, and to all later ones. It is for the time before the load.
+func (r *Run) useVersions(versions *kversion.Versions) error {
+	r.versions = versions
+	client, err := kgo.NewClient(r.options()...)
+	if err != nil {
+		return err
+	}
+	r.client.Close()
+	r.client = client
+	r.admin = kadm.NewClient(client)
+	return nil
 }

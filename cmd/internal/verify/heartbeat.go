@@ -283,6 +283,10 @@ func (m *heartbeatMember) askStarts(numbers []int32) (map[int32]api.Offset, erro
 		Group: m.name(heartbeatRole), MemberID: new(m.id), MemberEpoch: m.epoch,
 		Topics: []kmsg.OffsetFetchRequestGroupTopic{asked},
 	}}}
+	const withGroups = 8
+	if !m.listsVersion(kmsg.OffsetFetch, withGroups) {
+		return m.askOffsets(m.alive, m.name(heartbeatRole), m.wholeQueue())
+	}
 	response, err := q.RequestWith(m.alive, m.coordinator)
 	if err != nil || len(response.Groups) != 1 {
 		return nil, cmp.Or(err, errNoAnswer)

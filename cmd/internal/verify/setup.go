@@ -34,7 +34,7 @@ func (r *Run) prepare(ctx context.Context) (err error) {
 		return err
 	}
 	idempotent := r.serves(ctx, "idempotence", func(ctx context.Context) error { return r.initProducer(ctx) })
-	r.leaveOutUnless(ctx, Groups, kmsg.JoinGroup, r.tryGroups)
+	r.leaveOutUnless(ctx, Groups, kmsg.JoinGroup, r.tryGroupsInAnyVersion)
 	r.leaveOutUnless(ctx, Transactions, kmsg.EndTxn, r.fenceWriters)
 	r.log.leaderAck, r.log.plain = r.config.LeaderAck, r.config.LeaderAck || r.config.NoIdempotence || !idempotent
 	r.leaveOutUnless(ctx, KIP848, kmsg.ConsumerGroupHeartbeat, r.tryHeartbeats)
@@ -72,7 +72,9 @@ func (r *Run) prepare(ctx context.Context) (err error) {
 		return err
 	}
 	if *r.log.id.Load() == [16]byte{} {
-		r.avoidTopicIDs()
+		if err := r.avoidTopicIDs(); err != nil {
+			return err
+		}
 	}
 	if err := r.readSettings(ctx); err != nil {
 		return err
