@@ -106,12 +106,12 @@ func (s *succession) admit(former *claimant, how parting) (*claimant, error) {
 	if how == outlivesSession {
 		rebalance = 2 * s.session
 	}
-	joined, stop := context.WithCancel(s.load)
+	joined, stop := context.WithCancel(s.provoking)
 	var follower sync.WaitGroup
 	if how == rebalances {
 		follower.Go(func() { s.follow(joined, former) })
 	}
-	err := s.insist(func() error { return s.join(s.load, c, rebalance) })
+	err := s.insist(func() error { return s.join(s.provoking, c, rebalance) })
 	stop()
 	follower.Wait()
 	note := histories.Note{Op: histories.Lost, Group: c.group, Topic: s.queue.name}

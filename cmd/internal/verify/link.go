@@ -140,7 +140,7 @@ func (l *link) coordinator(of coordinated) (int32, error) {
 	if broker, known := l.coordinators[of]; known {
 		return broker, nil
 	}
-	ctx, cancel := context.WithTimeout(l.run.load, requestTimeout)
+	ctx, cancel := context.WithTimeout(l.run.provoking, requestTimeout)
 	defer cancel()
 	q := kmsg.NewPtrFindCoordinatorRequest()
 	q.CoordinatorType, q.CoordinatorKey = of.kind, of.name
@@ -201,7 +201,7 @@ func (i producerID) at(sequence api.Sequence, transactional bool) batch.Producer
 
 // newIdentity asks for the id of an idempotent producer.
 func (l *link) newIdentity() (producerID, error) {
-	ctx, cancel := context.WithTimeout(l.run.load, requestTimeout)
+	ctx, cancel := context.WithTimeout(l.run.provoking, requestTimeout)
 	defer cancel()
 	q := kmsg.NewPtrInitProducerIDRequest()
 	q.TransactionTimeoutMillis = math.MaxInt32

@@ -20,6 +20,9 @@ import (
 // provocationPause is the least time from the start of a provocation to that of its client's next one.
 const provocationPause = 100 * time.Millisecond
 
+// overtime is how long the provocations may outlast the load, while a promise that needs them is untested.
+const overtime = 15 * time.Second
+
 // Each of these roles names a transactional id and a group.
 const (
 	zombieRole  = "zombie"
@@ -88,6 +91,13 @@ func (r *Run) sendsLate() bool { return r.protocol.version2 || r.config.RiskHang
 // startProvocations starts the clients that do on purpose what others do only after a fault. It returns how much
 // of the rate they use, which is at most the given one.
 func (r *Run) startProvocations(rate float64) (used float64) {
+	var stop context.CancelFunc
+	r.provoking, stop = context.WithCancel(r.alive)
+	r.workers.Go(func() {
+		defer stop()
+		<-r.load.Done()
+		r.awaitFirstOccasions()
+	})
 	start := func(client func(rate float64)) {
 		used += rate / 4
 		r.workers.Go(func() { client(rate / 4) })
@@ -109,15 +119,28 @@ func (r *Run) startProvocations(rate float64) (used float64) {
 	return used
 }
 
-// provoke plays the provocations of a client until the load ends. The first pass begins with the first one, and each
-// pass has them all, in an order from the seed. So a short run misses none by chance.
+// awaitFirstOccasions lets a short run, or one whose faults left no calm, test unique and fenced all the same.
+// It ends well before Finish stops waiting for the workers.
+func (r *Run) awaitFirstOccasions() {
+	lacksOne := func() bool {
+		hasZombies := r.runs(Groups) || r.runs(Transactions)
+		return !r.log.plain && !r.triedRepeat.Load() || hasZombies && !r.triedZombie.Load()
+	}
+	end := time.Now().Add(min(overtime, r.config.RecoveryTime/4))
+	for lacksOne() && time.Now().Before(end) && r.alive.Err() == nil {
+		time.Sleep(provocationPause)
+	}
+}
+
+// provoke plays the provocations of a client. Each pass has them all, in an order from the seed, so that a short
+// run misses none by chance. The first of the deck, which is a quick one, begins the first pass.
 //
 // Each provocation gets random numbers of its own, so that an error in one does not change the later ones.
 func provoke[P any](r *Run, client string, deck []P, play func(P, *rand.Rand)) {
 	order := rand.New(rand.NewPCG(r.config.Seed, prng.HashString(client)))
 	deck = slices.Clone(deck)
-	played := 0
-	r.repeat(provocationPause, func() bool {
+	for played := 0; r.provoking.Err() == nil && r.Operations() < r.config.MaxOperations(); played++ {
+		begun := time.Now()
 		if played%len(deck) == 0 {
 			rest := deck
 			if played == 0 {
@@ -126,18 +149,17 @@ func provoke[P any](r *Run, client string, deck []P, play func(P, *rand.Rand)) {
 			order.Shuffle(len(rest), func(i, j int) { rest[i], rest[j] = rest[j], rest[i] })
 		}
 		play(deck[played%len(deck)], rand.New(rand.NewPCG(order.Uint64(), 0)))
-		played++
-		return true
-	})
+		r.pause(provocationPause - time.Since(begun))
+	}
 }
 
-// pause waits, and reports whether the load goes on.
+// pause waits, and reports whether the provocations go on.
 func (r *Run) pause(d time.Duration) bool {
 	select {
 	case <-time.After(d):
-	case <-r.load.Done():
+	case <-r.provoking.Done():
 	}
-	return r.load.Err() == nil
+	return r.provoking.Err() == nil
 }
 
 // pace waits until the records that a client has written since some time are within its rate.
@@ -197,13 +219,17 @@ func (r *Run) dare(s step, promise, what string) (send func()) {
 	complete := r.Invoke(s.call)
 	return func() {
 		answer, err := s.send()
-		if isDecision(err) {
-			defer r.Occasion(promise, what)
-		}
+		decided := isDecision(err)
 		if code, isFence := fenceOf(err); isFence {
 			err = fencedOff{code}
 		}
 		complete(answer, err)
+		if decided {
+			r.Occasion(promise, what)
+		}
+		if decided && promise == Fenced {
+			r.triedZombie.Store(true)
+		}
 	}
 }
 

@@ -86,17 +86,29 @@ func TestLateRequestsNeedVersion2OrTheFlag(t *testing.T) {
 	}
 }
 
+func TestProvocationsOutlastAShortLoad(t *testing.T) {
+	t.Parallel()
+	r := startProvoking(t, embed.Run(t, embed.Config{Nodes: 1}).Bootstrap(), nil, []Workload{Transactions}, false)
+	for _, j := range r.Finish(t.Context()).Promises {
+		if (j.Name == Unique || j.Name == Fenced) && j.Occasions == 0 {
+			t.Errorf("%s had no occasion", j.Name)
+		}
+	}
+}
+
 func TestSeedChoosesTheProvocations(t *testing.T) {
 	t.Parallel()
 	deck := []int{0, 1, 2, 3, 4}
 	play := func(seed uint64) (cards []int, draws []uint64) {
 		r := &Run{Recording: NewRecording(), config: Defaults()}
 		r.config.Seed = seed
-		r.load, r.stopLoad = context.WithCancel(t.Context())
+		var stop context.CancelFunc
+		r.provoking, stop = context.WithCancel(t.Context())
+		defer stop()
 		provoke(r, "client", deck, func(card int, random *rand.Rand) {
 			cards, draws = append(cards, card), append(draws, random.Uint64())
 			if len(cards) == len(deck) {
-				r.stopLoad()
+				stop()
 			}
 		})
 		return cards, draws

@@ -204,6 +204,7 @@ func (p *repeater) hear(b *repeated, answer histories.Answer, err error) {
 	recognized := errors.Is(err, kerr.DuplicateSequenceNumber) || errors.Is(err, kerr.OutOfOrderSequenceNumber)
 	if b.err == nil && (err == nil || recognized) {
 		p.Occasion(Unique, "batches sent again")
+		p.triedRepeat.Store(true)
 	}
 	if err == nil && answer.Offset < 0 {
 		err = errNoOffset // old brokers answer a retry so

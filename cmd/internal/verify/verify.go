@@ -74,6 +74,10 @@ type Run struct {
 	provokedGroups []string
 	// tookLateEnd: the cluster has served an EndTxn that arrived during its producer's next transaction.
 	tookLateEnd atomic.Bool
+	// triedRepeat and triedZombie: the promises unique and fenced have had an occasion.
+	triedRepeat, triedZombie atomic.Bool
+	// provoking is load for the provocations. It may last a little longer.
+	provoking context.Context
 
 	// load ends when workers must begin nothing new, and alive when all clients must close.
 	load, alive      context.Context

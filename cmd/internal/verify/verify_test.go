@@ -163,9 +163,6 @@ func (c *trial) awaitWork(t *testing.T, r *Run) {
 			return o.Call.Op == histories.ListOffsets && o.Invoked > write.Completed
 		})
 	}
-	if !r.log.plain {
-		awaitOccasions(t, r, []string{sentAgain})
-	}
 	for _, group := range r.groups {
 		succeeds(group+" commits", func(o histories.Operation) bool { return o.Call.Op == histories.Commit && o.Call.Group == group })
 	}

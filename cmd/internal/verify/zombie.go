@@ -39,7 +39,7 @@ type stage int
 
 const (
 	oneRecord    stage = iota // it has one record
-	begun                     // it has made no request
+	noRequest                 // it has made no request
 	added                     // in version 1, a partition is part of it, but has no record
 	spread                    // it has several records, in any partitions
 	withOffsets               // it has records, and an offset of a group
@@ -91,7 +91,7 @@ func (p *provoker) playAll(deck []func() error, rate float64) {
 
 func (p *provoker) play(provocation func() error, random *rand.Rand) {
 	p.random, p.writers = random, nil
-	if provocation() != nil && p.load.Err() == nil {
+	if provocation() != nil && p.provoking.Err() == nil {
 		// The history has the error. An open transaction would hold readers back until the next provocation.
 		_, _ = p.take(p.fresh, p.protocol.version2, transactionTimeout)
 	}
@@ -149,10 +149,10 @@ func (p *provoker) abort(at stage) error {
 	if at == added {
 		version2 = false
 	}
-	if at == begun && !p.protocol.version2 {
+	if at == noRequest && !p.protocol.version2 {
 		return nil // version 1 has no transaction yet
 	}
-	w, err := p.take(p.old, version2 || at == begun, transactionTimeout)
+	w, err := p.take(p.old, version2 || at == noRequest, transactionTimeout)
 	if err != nil {
 		return err
 	}
@@ -182,7 +182,7 @@ func (p *provoker) lookForOffsetAbove(rightful api.Offset) {
 		return
 	}
 	group := p.name(p.role)
-	offsets, err := p.askOffsets(p.load, group, kmsg.OffsetFetchRequestTopic{Topic: p.queue.name, Partitions: []int32{0}})
+	offsets, err := p.askOffsets(p.provoking, group, kmsg.OffsetFetchRequestTopic{Topic: p.queue.name, Partitions: []int32{0}})
 	if err == nil && offsets[0] > rightful {
 		_ = p.fetchOffsets(group) // the history has the error
 	}
@@ -205,7 +205,7 @@ func (p *provoker) replace(at stage) error {
 		return err
 	}
 	// The zombie's requests come before the successor's transaction, or in the middle of it.
-	before := pick(p.random, begun, oneRecord)
+	before := pick(p.random, noRequest, oneRecord)
 	if err := p.advance(successor, before); err != nil {
 		return err
 	}
@@ -363,7 +363,7 @@ func (p *provoker) expire() error {
 	}
 	start := time.Now()
 	for wait := shortTimeout; p.pause(wait) && time.Since(start) < longestExpiry; wait = retryPause {
-		stable, err := p.askEnd(p.load, to, to.leader.Load())
+		stable, err := p.askEnd(p.provoking, to, to.leader.Load())
 		if err == nil && stable > stored.Offset {
 			p.Invoke(histories.Call{Op: histories.EndTxn, Txn: zombie.txn})(histories.Answer{}, nil)
 			p.haunt(zombie, "requests of expired producers")
