@@ -25,6 +25,8 @@ type trial struct {
 	workloads               []Workload
 	plain, leaderAck, fault bool
 	demands                 string
+	// configure may change the run's settings.
+	configure func(*Config)
 	// want is the verdict, or the first anomaly and its promise.
 	want string
 	// allows is a promise that must have waived anomalies, and leftOut lists features.
@@ -126,6 +128,9 @@ func (c *trial) start(t *testing.T, bootstrap []string) *Run {
 	config.NoIdempotence, config.LeaderAck = c.plain, c.leaderAck
 	if c.want == "weak" { // a group that is stuck gets this long
 		config.RecoveryTime = 5 * time.Second
+	}
+	if c.configure != nil {
+		c.configure(&config)
 	}
 	r, err := Start(t.Context(), config)
 	if err != nil {
