@@ -71,7 +71,9 @@ func (c *Config) drawFaults(seed uint64) []Fault {
 		}
 	}
 	if len(faults) == 0 {
-		faults = c.allowed([]Fault{{Kind: SingleInstance, FromWork: true}, {Kind: HeavyLoad, FromWork: true, For: c.FaultTime}})
+		faults = c.allowed([]Fault{
+			{Kind: SingleInstance, FromWork: true}, {Kind: HeavyLoad, FromWork: true, For: c.FaultTime},
+		})
 	}
 	if c.RealTime {
 		faults = append(faults, c.drawLast(seed, faults)...)

@@ -74,3 +74,11 @@ func TestSeedsDrawOnlyTheChosenKinds(t *testing.T) {
 		}
 	}
 }
+
+func TestShrinkingSkipsFaultsWhoseRequestNeverCame(t *testing.T) {
+	kill, join := Fault{Kind: Kill}, Fault{Kind: LoseAnswer, Request: "JoinGroup"}
+	j := injector{unmet: []Fault{join.scheduled()}}
+	if left := j.withoutUnmet([]Fault{join, kill, join}); !slices.Equal(left, []Fault{kill, join}) {
+		t.Errorf("one of two equal faults has struck, and %#v are left", left)
+	}
+}

@@ -135,8 +135,8 @@ const (
 // Sets of kinds. Later releases may add to them.
 const (
 	NodeFaults    = Crash | CrashAll | Shutdown | PauseNode | Isolate | CutOffNode | SlowDisk | BadNetwork | Outage | RollingRestart
-	ProcessFaults = Kill | aimedKills | Pause | CutOff | Slow | expulsions | Deploy | lostAnswers | refusals | AbortTransaction | Backlog |
-		requestFaults | HeavyLoad | SingleInstance
+	ProcessFaults = Kill | aimedKills | Pause | CutOff | Slow | expulsions | Deploy | lostAnswers | refusals |
+		AbortTransaction | Backlog | requestFaults | HeavyLoad | SingleInstance
 	AnyFaults = NodeFaults | ProcessFaults | ServiceFaults
 )
 
@@ -263,10 +263,11 @@ func (f Fault) check(nodes int) error {
 		}
 	}
 	t := nodeTarget(f.Target)
-	isNode := t.Topic != "" || 1 <= t.Node && t.Node <= nodes || slices.Contains([]string{"", coordinator, nextProduce}, f.Target)
+	isRole := slices.Contains([]string{"", coordinator, nextProduce}, f.Target)
+	isNode := isRole || t.Topic != "" || 1 <= t.Node && t.Node <= nodes
 	if f.Kind&NodeFaults != 0 && !isNode {
-		return fmt.Errorf(`%v hits a node, and %q is none; give n1 to n%d, a partition such as "orders/0" for its leader, %s or %s`,
-			f.Kind, f.Target, nodes, coordinator, nextProduce)
+		return fmt.Errorf(`%v hits a node, and %q is none; give n1 to n%d, a partition such as "orders/0" `+
+			"for its leader, %s or %s", f.Kind, f.Target, nodes, coordinator, nextProduce)
 	}
 	return f.checkRequest()
 }

@@ -239,13 +239,18 @@ func (j *injector) heal() {
 func (r *run) scheduleFaults() {
 	r.Program.Refuse = r.faults.refuse
 	for _, f := range r.planned {
-		if !f.FromWork {
-			f.At = max(f.At, time.Millisecond) // the body first starts its processes
-		}
-		r.faults.schedule(f)
+		r.faults.schedule(f.scheduled())
 	}
 	r.faults.startingAt = r.worldTime()
 	r.faults.patrol()
+}
+
+// scheduled returns a planned fault with the time that the run gives it.
+func (f Fault) scheduled() Fault {
+	if !f.FromWork {
+		f.At = max(f.At, time.Millisecond) // the body first starts its processes
+	}
+	return f
 }
 
 // stopProcesses ends the faults, and waits until all processes have returned.

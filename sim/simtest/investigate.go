@@ -87,7 +87,16 @@ func (s *search) record(ctx context.Context, faults []Fault, earlier *outcome) *
 func (s *search) shrinkRecorded(ctx context.Context, failed *outcome, jobs int) *outcome {
 	var guesses [][]Fault
 	if jobs > 1 && len(failed.faults) > 1 {
-		guesses = slices.AppendSeq([][]Fault{nil}, slices.Chunk(failed.faults, 1))
+		// A seed has many short faults of requests, and few failures need one of them.
+		var likely, unlikely [][]Fault
+		for _, f := range failed.faults {
+			if f.Kind&requestFaults != 0 && f.For < longFault {
+				unlikely = append(unlikely, []Fault{f})
+			} else {
+				likely = append(likely, []Fault{f})
+			}
+		}
+		guesses = slices.Concat([][]Fault{nil}, likely, unlikely)
 		guesses = guesses[:min(len(guesses), jobs)]
 	}
 	least, known := failed, map[string]*outcome{}

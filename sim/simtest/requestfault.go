@@ -43,7 +43,8 @@ func faultOf(r answers.Row) Fault {
 
 // gives reports whether the fault can give the answer of a row.
 func (f Fault) gives(r answers.Row) bool {
-	return f.Kind == effectKinds[r.Effect] && f.isFor(r.Request) && (f.Error == "" || strings.EqualFold(f.Error, r.Error.Name))
+	hasError := f.Error == "" || strings.EqualFold(f.Error, r.Error.Name)
+	return f.Kind == effectKinds[r.Effect] && f.isFor(r.Request) && hasError
 }
 
 func (f Fault) isFor(request kmsg.Key) bool {
@@ -86,7 +87,8 @@ func (f Fault) checkRequest() error {
 	slices.Sort(errors)
 	switch {
 	case len(errors) == 0:
-		return fmt.Errorf("%s has no request %.40q; give one of %s", f.Kind.Text(), f.Request, strings.Join(slices.Compact(requests), ", "))
+		return fmt.Errorf("%s has no request %.40q; give one of %s",
+			f.Kind.Text(), f.Request, strings.Join(slices.Compact(requests), ", "))
 	case errors[0] == "":
 		return fmt.Errorf("%s takes no error; refuse-request and fail-answer do", f.Kind.Text())
 	}
@@ -157,6 +159,18 @@ func (j *injector) strikeRequest(w *wrongAnswer) {
 	}})
 }
 
+// withoutUnmet returns the planned faults without those whose request has never come.
+func (j *injector) withoutUnmet(planned []Fault) []Fault {
+	left := slices.Clone(planned)
+	for _, unmet := range j.unmet {
+		at := slices.IndexFunc(left, func(f Fault) bool { return f.scheduled() == unmet })
+		if at >= 0 {
+			left = slices.Delete(left, at, at+1)
+		}
+	}
+	return left
+}
+
 // hasSent reports whether a process has sent a request that a fault is for.
 func (j *injector) hasSent(f Fault) bool { return slices.ContainsFunc(j.sent, f.isFor) }
 
@@ -169,7 +183,8 @@ func (o connOwner) Watches(request kmsg.Key) bool {
 	if !slices.Contains(j.sent, request) {
 		j.sent = append(j.sent, request)
 	}
-	return j.wrongAnswerTo(o.in, request) != nil || slices.ContainsFunc(j.waiting, func(a aim) bool { return a.isFor(request) })
+	awaited := slices.ContainsFunc(j.waiting, func(a aim) bool { return a.isFor(request) })
+	return awaited || j.wrongAnswerTo(o.in, request) != nil
 }
 
 // Choose implements answers.Faults.

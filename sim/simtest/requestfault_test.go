@@ -67,7 +67,8 @@ func errorsIn(v reflect.Value) (codes []int16) {
 
 func produceOf(acks int16) *kmsg.ProduceRequest {
 	record := kmsg.Record{Length: 6}
-	b := kmsg.RecordBatch{Magic: 2, ProducerID: -1, ProducerEpoch: -1, FirstSequence: -1, NumRecords: 1, Records: record.AppendTo(nil)}
+	b := kmsg.RecordBatch{Magic: 2, ProducerID: -1, ProducerEpoch: -1, FirstSequence: -1, NumRecords: 1}
+	b.Records = record.AppendTo(nil)
 	b.Length = int32(len(b.AppendTo(nil)) - 12)
 	b.CRC = int32(crc32.Checksum(b.AppendTo(nil)[21:], crc32.MakeTable(crc32.Castagnoli)))
 	return &kmsg.ProduceRequest{Version: 9, Acks: acks, TimeoutMillis: 1000, Topics: []kmsg.ProduceRequestTopic{
@@ -87,7 +88,8 @@ func withCaller(t *testing.T, fault string, calls func(caller), then func(*simte
 	if err != nil {
 		t.Fatal(err)
 	}
-	simtest.Run(t, simtest.Config{Nodes: 1, Seed: 1, NoShrink: true, Topics: jobs, Schedule: []simtest.Fault{f}}, func(c *simtest.Cluster) {
+	config := simtest.Config{Nodes: 1, Seed: 1, NoShrink: true, Topics: jobs, Schedule: []simtest.Fault{f}}
+	simtest.Run(t, config, func(c *simtest.Cluster) {
 		c.Go("app", func(ctx context.Context, _ *client.Client) error {
 			time.Sleep(time.Second)
 			conn, err := simtest.Dialer(ctx)(ctx, "tcp", c.Addresses()[0])
@@ -139,7 +141,8 @@ func TestCommitTakesEffectAsTheTableSays(t *testing.T) {
 				k.Fatalf("%s: %v", fault, err)
 			}
 			committed := len(offsets.(*kmsg.OffsetFetchResponse).Topics) > 0
-			if !slices.Equal(errorsIn(reflect.ValueOf(a)), []int16{row.Error.Code}) || committed != (row.Effect == answers.Failed) {
+			codes := errorsIn(reflect.ValueOf(a))
+			if !slices.Equal(codes, []int16{row.Error.Code}) || committed != (row.Effect == answers.Failed) {
 				k.Errorf("%s: the answer is %+v, and the offsets are %+v", fault, a, offsets)
 			}
 		}, func(*simtest.Cluster) {})
@@ -173,7 +176,8 @@ func (k caller) errorsOf(request kmsg.Key) []int16 {
 		return a
 	}
 	must(&kmsg.FindCoordinatorRequest{CoordinatorKey: "g"})
-	id := must(&kmsg.MetadataRequest{Version: 12, Topics: []kmsg.MetadataRequestTopic{{Topic: new("jobs")}}}).(*kmsg.MetadataResponse).Topics[0].TopicID
+	metadata := must(&kmsg.MetadataRequest{Version: 12, Topics: []kmsg.MetadataRequestTopic{{Topic: new("jobs")}}})
+	id := metadata.(*kmsg.MetadataResponse).Topics[0].TopicID
 	group, member := new("g"), new("AAAAAAAAAAAAAAAAAAAAAQ")
 	var q kmsg.Request = &kmsg.ShareFetchRequest{
 		Version: 1, GroupID: group, MemberID: member, MaxBytes: 1000, MaxRecords: 1, BatchSize: 1,
@@ -187,7 +191,9 @@ func (k caller) errorsOf(request kmsg.Key) []int16 {
 			{Topic: "jobs", Partitions: make([]kmsg.TxnOffsetCommitRequestTopicPartition, 1)},
 		}}
 	default:
-		must(&kmsg.ShareGroupHeartbeatRequest{Version: 1, GroupID: *group, MemberID: *member, SubscribedTopicNames: []string{"jobs"}})
+		must(&kmsg.ShareGroupHeartbeatRequest{
+			Version: 1, GroupID: *group, MemberID: *member, SubscribedTopicNames: []string{"jobs"},
+		})
 		time.Sleep(time.Second) // the run sets the start of the group
 	}
 	if request == kmsg.ShareAcknowledge {
@@ -265,7 +271,11 @@ func TestRequestFaultsNameWhatIsPossible(t *testing.T) {
 func TestTableHasKafkasCodes(t *testing.T) {
 	for _, request := range answers.Requests() {
 		for _, row := range answers.Of(request) {
-			if e := row.Error; e.Code != 0 && kerr.TypedErrorForCode(e.Code).Message != e.Name && e.Name != "NOT_LEADER_OR_FOLLOWER" {
+			e := row.Error
+			if e.Code == 0 || e.Name == "NOT_LEADER_OR_FOLLOWER" { // kerr has that error's former name
+				continue
+			}
+			if kerr.TypedErrorForCode(e.Code).Message != e.Name {
 				t.Errorf("%d is %s, not %s", e.Code, kerr.TypedErrorForCode(e.Code).Message, e.Name)
 			}
 		}
@@ -292,7 +302,8 @@ func TestSingleInstanceSparesAnotherGroup(t *testing.T) {
 		read := map[string]*int{"a": new(int), "b": new(int)}
 		for _, group := range []string{"a", "b"} {
 			c.Go(group, func(ctx context.Context, _ *client.Client) error {
-				k := franz(ctx, c, kgo.WithContext(ctx), kgo.ConsumerGroup(group), kgo.ConsumeTopics("jobs"), kgo.DisableAutoCommit())
+				k := franz(ctx, c, kgo.WithContext(ctx), kgo.ConsumerGroup(group), kgo.ConsumeTopics("jobs"),
+					kgo.DisableAutoCommit())
 				defer k.Close()
 				for ctx.Err() == nil {
 					*read[group] += k.PollFetches(ctx).NumRecords()
@@ -312,7 +323,8 @@ func TestHeavyLoadComesInBursts(t *testing.T) {
 	t.Parallel()
 	config := withFault(simtest.Slow, "")
 	config.Schedule[0].At = 5 * time.Second
-	config.Schedule = append(config.Schedule, simtest.Fault{Kind: simtest.HeavyLoad, FromWork: true, For: 10 * time.Second})
+	load := simtest.Fault{Kind: simtest.HeavyLoad, FromWork: true, For: 10 * time.Second}
+	config.Schedule = append(config.Schedule, load)
 	simtest.Run(t, config, func(c *simtest.Cluster) {
 		c.Go("worker", new(worker).run)
 		c.Feed("jobs", feedOf(fedJobs))

@@ -137,7 +137,7 @@ func (s *search) run(ctx context.Context, faults []Fault, record bool) *outcome 
 	s.passOnEnd(r.panicked)
 	if s.config.RealTime {
 		// Shrinking takes long, and most faults of requests are for a request that the program never sends.
-		o.faults = slices.DeleteFunc(slices.Clone(faults), func(f Fault) bool { return slices.Contains(r.faults.unmet, f) })
+		o.faults = r.faults.withoutUnmet(faults)
 	}
 	o.askedSeed = r.askedSeed.Load()
 	o.plan.Faults, o.scripted, o.tally = r.faults.struck, r.faults.scripted, r.faults.tally
