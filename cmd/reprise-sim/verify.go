@@ -22,6 +22,7 @@ verify creates new topics, and runs producers, consumers, groups and transaction
 it injects faults with your commands from --faults, if you give that file. At the end it reads all
 records again, and checks every answer against the guarantees that the settings promise. For
 example, acks=1 promises less than acks=all. verify deletes its topics unless it has found a problem.
+If it may not create topics, name existing ones with --topics.
 
 Even without faults, the clients provoke the cluster: they repeat batches, go on after they have
 been replaced or have expired, abort transactions at every stage, and cut and delay their requests.

@@ -46,8 +46,10 @@ type cluster struct {
 }
 
 type topic struct {
-	name       string
-	id         atomic.Pointer[[16]byte]
+	name string
+	id   atomic.Pointer[[16]byte]
+	// replicas is the number that a partition had at the last look.
+	replicas   atomic.Int32
 	partitions []*partition
 	isolation  api.Isolation
 	// leaderAck and plain: its producers have acks=1; they are not idempotent.
@@ -219,6 +221,7 @@ func (c *cluster) lookWith(ctx context.Context, client *kgo.Client, led func(*pa
 			}
 			own := c.topics[at].partitions[p.Partition]
 			own.id.Store(&told.TopicID)
+			own.replicas.Store(int32(len(p.Replicas)))
 			own.leader.Store(p.Leader)
 			own.epoch.Store(p.LeaderEpoch)
 			if led(own, &p); len(p.ISR) >= len(p.Replicas) {

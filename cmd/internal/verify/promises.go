@@ -1,7 +1,6 @@
 package verify
 
 import (
-	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -300,7 +299,7 @@ func (r *Run) describeSettings() map[string]string {
 		"acks":               "all",
 		"enable.idempotence": fmt.Sprint(!r.log.plain),
 		"partitions":         fmt.Sprint(len(r.log.partitions)),
-		"replication.factor": fmt.Sprint(cmp.Or(r.config.Replicas, min(len(r.Brokers()), 3))),
+		"replication.factor": fmt.Sprint(r.log.replicas.Load()),
 		"rate":               fmt.Sprint(r.config.Rate),
 		"record-bytes":       fmt.Sprint(r.config.RecordBytes),
 	}
