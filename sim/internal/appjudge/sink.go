@@ -67,6 +67,8 @@ type sink struct {
 	direct bool
 	// halt is the error after which the writer of the outputs ran on, but nobody wrote any more. It may be nil.
 	halt *event
+	// lastWrite is the Sent event of the latest batch that was stored in an output, and not aborted.
+	lastWrite *event
 }
 
 func (m *matching) newSink() *sink {
@@ -97,7 +99,7 @@ func (d *sink) findHalt() (halt *event) {
 		isOutput := slices.Contains(d.Outputs, e.Partition.Topic)
 		switch {
 		case e.Kind == applog.Stored && isOutput && !e.Records[0].Aborted():
-			halt = nil
+			halt, d.lastWrite = nil, e.Request
 		case halt != nil && halt.By == e.By, !d.writers[e.By.Process], e.By.Stopping.Before(e):
 		case e.Kind == applog.Refused && isOutput, e.Kind == applog.CallFailed, e.Kind == applog.AnswerLost:
 			halt = e
@@ -111,13 +113,18 @@ func (d *sink) findHalt() (halt *event) {
 	return halt
 }
 
+// wasPassedOver reports whether the writer of a failed attempt, which may be nil, has stored later results for good.
+func (d *sink) wasPassedOver(attempt *record) bool {
+	return attempt != nil && d.lastWrite != nil && attempt.Batch.Sent.Before(d.lastWrite) && d.wentOn(attempt)
+}
+
 func (d *sink) whyMissing(input *record) (name string, _ blame) {
 	if name, why := d.whyGivenUp(input); name != "" {
 		return name, why
 	}
 	s, commit, delivery := d.subjectOf[input], d.commitOf(input), last(input.Deliveries)
 	switch jump := d.jumpOver(input); {
-	case input.IsRow() && d.halt != nil && !(len(s.attempts) > 0 && d.wentOn(last(s.attempts))):
+	case input.IsRow() && d.halt != nil && !d.wasPassedOver(last(s.attempts)):
 		return NotProcessed, blame{haltedAtError, d.halt.By, d.halt}
 	case input.IsRow():
 		return LostResult, d.whyUnsent(s)
