@@ -115,6 +115,9 @@ func (r *Run) readWhole(client *kgo.Client, p *partition) error {
 			case next <= last || next < answer.HighWatermark:
 				return fmt.Errorf("readers get nothing from offset %d on, though a record was acknowledged at %d", next, last)
 			default:
+				if p.topic == r.log { // so that linearizable has an occasion even if the faults left the load none
+					_ = r.readEnd(p, p.leader.Load()) // the history has the error
+				}
 				return nil
 			}
 		}
