@@ -275,7 +275,8 @@ func (r *Run) listOffset(ctx context.Context, p *partition, broker, epoch int32,
 	q := kmsg.NewPtrListOffsetsRequest()
 	q.IsolationLevel, q.TimeoutMillis = p.level(), 0
 	q.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: p.name, Partitions: []kmsg.ListOffsetsRequestTopicPartition{asked}}}
-	response, err := q.RequestWith(ctx, r.client.Broker(int(broker)))
+	// A broker answers the requests of a connection in turn. On a shared one, all readers would wait for each other.
+	response, err := q.RequestWith(ctx, cmp.Or(p.reader, r.client).Broker(int(broker)))
 	if err != nil || len(response.Topics) != 1 || len(response.Topics[0].Partitions) != 1 {
 		return listed{}, cmp.Or(err, errNoAnswer)
 	}
