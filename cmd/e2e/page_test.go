@@ -376,7 +376,7 @@ func TestPageOfLongHistory(t *testing.T) {
 func TestPageOfHistory(t *testing.T) {
 	b := newBrowser(t)
 	for name, texts := range map[string]map[string]string{
-		"checker/testdata/duplicate-after-retry.jsonl": {"headline": "duplicate", "diagram .operation": "asks to"},
+		"checker/testdata/duplicate-after-retry.jsonl": {"headline": "duplicate", "promises": "untested", "diagram .operation": "asks to"},
 		"sim/page/testdata/kill.jsonl.gz":              {"headline": "223 operations", "plots": "kill n1", "diagram": "leaders by partition"},
 		"sim/page/testdata/old-disk.jsonl.gz":          {"lines": "fault begins: old-disk", "plots .loss": "offsets 110 to 143", "event": "fetch from"},
 	} {

@@ -2,14 +2,19 @@ package verify
 
 import (
 	"bytes"
+	"context"
+	"crypto/tls"
+	"crypto/x509"
 	"io"
 	"net"
+	"net/http/httptest"
 	"slices"
 	"testing"
 	"testing/iotest"
 
 	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -56,6 +61,28 @@ func TestRefusalsAreCountedOncePerAnswer(t *testing.T) {
 		if got := refusalsIn(t, &kmsg.ProduceRequest{Version: version}, answers); !slices.Equal(got, want) {
 			t.Errorf("version %d: got %v, want %v", version, got, want)
 		}
+	}
+}
+
+// The counting replaces the dialer, which must not turn TLS off.
+func TestRefusalsAreCountedAboveTLS(t *testing.T) {
+	server := httptest.NewTLSServer(nil)
+	defer server.Close()
+	trusting := &tls.Config{RootCAs: x509.NewCertPool()}
+	trusting.RootCAs.AddCert(server.Certificate())
+	address := server.Listener.Addr().String()
+	r := &Run{config: Config{Bootstrap: []string{address}, Options: []kgo.Opt{kgo.DialTLSConfig(trusting)}}}
+	must(r.countRefusals())
+
+	client, err := kgo.NewClient(r.options()...)
+	must(err)
+	defer client.Close()
+	dial := client.OptValue(kgo.Dialer).(func(context.Context, string, string) (net.Conn, error))
+	conn, err := dial(t.Context(), "tcp", address)
+	must(err)
+	defer conn.Close()
+	if _, encrypted := conn.(*countingConn).Conn.(*tls.Conn); !encrypted {
+		t.Error("the connection has no TLS")
 	}
 }
 
