@@ -37,7 +37,7 @@ func (p Promise) String() string {
 		for _, t := range p.Tallies {
 			kinds = append(kinds, fmt.Sprintf("%s: %d", t.What, t.Count))
 		}
-		lines = append(lines, strings.Split(wrap(strings.Join(kinds, "; "), columns), "\n")...)
+		lines = append(lines, wrap(strings.Join(kinds, "; "), columns))
 	}
 	return strings.Join(append(lines, p.Remarks...), "\n")
 }
