@@ -47,18 +47,45 @@ func (f *feed) planFinale(r *run) {
 	if r.Plan.Seed%2 == 0 && lastSevere >= earliest {
 		at = lastSevere
 	}
-	switch {
-	case keys == 0:
+	isLong := end-begin > longest
+	if keys == 0 || !isLong && at < earliest { // an early fault leaves no time for the records before the finale
 		return
-	case end-begin > longest:
-		f.finale.inLongFault = true
-	case at < earliest:
-		return // there is no time for the records before the finale
-	default:
-		f.finale = finale{records: min(f.reserve, keys-keys/2), at: env.Time(at)}
 	}
+	var records int
+	records, f.reserve = f.splitEnd(keys, r.Plan.Seed)
+	if isLong {
+		f.finale = finale{inLongFault: true}
+	} else {
+		f.finale = finale{records: records, at: env.Time(at)}
+	}
+}
+
+// splitEnd returns how many records form the finale, and how many follow it. The results have so many keys.
+func (f *feed) splitEnd(keys int, seed uint64) (records, reserve int) {
 	// A single key takes turns: its last update comes amid the faults in even seeds, and after them in odd ones.
-	f.reserve = min(f.reserve, (keys+int(r.Plan.Seed%2))/2)
+	later := (keys + int(seed%2)) / 2
+	// ends has the distance of each key's last record from the end of the feed, in ascending order.
+	var ends []int
+	seen := map[string]bool{}
+	for i, record := range slices.Backward(f.left) {
+		if record.Key != nil && !seen[string(record.Key)] {
+			seen[string(record.Key)] = true
+			ends = append(ends, len(f.left)-1-i)
+		}
+	}
+	if len(ends) != keys || later == keys {
+		// The results have other keys than the feed. Each record is taken to update one of them.
+		return min(f.reserve, keys-keys/2), min(f.reserve, later)
+	}
+	// The finale has only last updates, because a fault may hit no more than its first record.
+	for later > 0 && ends[later] > f.reserve {
+		later--
+	}
+	records = 1
+	for records < f.reserve && later+records < keys && ends[later+records] == ends[later]+records {
+		records++
+	}
+	return records, ends[later]
 }
 
 // towardsFinale replaces amidFaults. It writes all but the finale until shortly before the last fault, and then
@@ -109,6 +136,12 @@ func (f *feed) beginFinale(j *injector, wanted bool) bool {
 		}
 		if progress, _ := r.progress(false); progress == unread {
 			return false
+		}
+	}
+	for i, a := range j.waiting {
+		if isHeld(a) {
+			j.waiting[i].chance = patrolEvery // it has had none so far
+			j.waiting[i].since = r.worldTime()
 		}
 	}
 	finale.begun = true

@@ -3,6 +3,7 @@ package simtest_test
 import (
 	"context"
 	"fmt"
+	"math/rand/v2"
 	"strings"
 	"testing"
 	"time"
@@ -113,8 +114,9 @@ func view(accounts int, commitsFirst bool) func(*simtest.Cluster) {
 			return nil
 		})
 		var updates []simtest.FeedRecord
+		random := rand.New(rand.NewPCG(1, 2))
 		for i := range 200 {
-			record := client.Record{Key: fmt.Append(nil, "account-", i%accounts), Value: fmt.Append(nil, "status-", i)}
+			record := client.Record{Key: fmt.Append(nil, "account-", random.IntN(accounts)), Value: fmt.Append(nil, "status-", i)}
 			updates = append(updates, simtest.FeedRecord{Record: record})
 		}
 		c.Feed("updates", updates)
@@ -129,7 +131,7 @@ func TestTheLastFaultMeetsLastUpdates(t *testing.T) {
 		Schedule: []simtest.Fault{{Kind: simtest.KillAfterCommit, FromWork: true, At: 5 * time.Second, For: time.Second}},
 		Expect:   []string{"status: as without faults, last value"},
 	}
-	for _, accounts := range []int{1, 3, 10} {
+	for _, accounts := range []int{1, 12, 60} {
 		if f := simtest.Find(t, config, view(accounts, true)); f == nil || f.Name != "lost-result" {
 			t.Errorf("with %d accounts, a lost update gives %+v", accounts, f)
 		}

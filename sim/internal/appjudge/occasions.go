@@ -240,12 +240,20 @@ func (v *evidence) processesOf(rule Rule, inputs []string) map[string]bool {
 }
 
 // lastUpdates returns the times at which the last result of each key was under way. The input of such a result is
-// taken to be in the latest delivery to its writer.
+// taken to be the last one with its key, or else to be in the latest delivery to its writer.
 func (v *evidence) lastUpdates(rule Rule, inputs []string) (updates spans) {
 	deliveries := map[*applog.Instance][]*event{}
 	for _, e := range v.Events {
 		if e.Kind == applog.Delivered && slices.Contains(inputs, e.Partition.Topic) {
 			deliveries[e.By] = append(deliveries[e.By], e)
+		}
+	}
+	lastOfKey := map[string]*record{}
+	for _, topic := range inputs {
+		for _, r := range visibleIn(v.Log, topic) {
+			if r.Key != nil && !r.IsRow() {
+				lastOfKey[string(r.Key)] = r
+			}
 		}
 	}
 	for _, topic := range rule.Outputs {
@@ -254,9 +262,15 @@ func (v *evidence) lastUpdates(rule Rule, inputs []string) (updates spans) {
 				continue
 			}
 			s := span{r.Batch.Sent.At, writtenAt(r)}
-			if d := last(until(deliveries[writer(r)], r.Batch.Sent)); d != nil {
-				s.from = min(s.from, d.Records[0].Batch.Stored.At)
-				if commit := v.commitAfter(last(d.Records)); commit != nil {
+			var origins []*record
+			if input := lastOfKey[string(rule.view(r).Key)]; input != nil {
+				origins = []*record{input}
+			} else if d := last(until(deliveries[writer(r)], r.Batch.Sent)); d != nil {
+				origins = d.Records
+			}
+			if len(origins) > 0 {
+				s.from = min(s.from, origins[0].Batch.Stored.At)
+				if commit := v.commitAfter(last(origins)); commit != nil {
 					s.to = max(s.to, commit.At)
 				}
 			}
