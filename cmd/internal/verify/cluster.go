@@ -71,7 +71,7 @@ type partition struct {
 	first api.Offset
 	// trimmed: a reader has found that records of the run were deleted.
 	trimmed atomic.Bool
-	// reader is the client for its fetches and ListOffsets, from the start of the load on.
+	// reader is the client for its reads and ListOffsets, from the start of the load on.
 	reader *kgo.Client
 	// leader is the last broker that was named as the leader, or -1. epoch is the leader epoch of that answer.
 	leader, epoch atomic.Int32

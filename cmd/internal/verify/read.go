@@ -30,7 +30,7 @@ var (
 	decompressor = kgo.DefaultDecompressor()
 )
 
-// connectReaders spreads the partitions over several clients, because a fetch that waits holds up its connection.
+// connectReaders spreads the partitions over several clients, because a request that waits holds up its connection.
 func (r *Run) connectReaders() {
 	const mostClients = 32
 	all := r.partitions()
@@ -41,6 +41,11 @@ func (r *Run) connectReaders() {
 			p.reader = all[i%mostClients].reader
 		}
 	}
+}
+
+// readerAt returns where to send the reads of a partition. Before the load, that is the run's own client.
+func (r *Run) readerAt(p *partition, broker int32) *kgo.Broker {
+	return cmp.Or(p.reader, r.client).Broker(int(broker))
 }
 
 // read follows a partition, and sometimes asks for its end. It stays with a broker until that fails, because
@@ -154,7 +159,7 @@ func (r *Run) fetchOnce(p *partition, broker int32, next *api.Offset, final bool
 		q.MaxWaitMillis = int32(fetchWait.Milliseconds())
 	}
 	q.Topics = []kmsg.FetchRequestTopic{{Topic: p.name, TopicID: *p.id.Load(), Partitions: []kmsg.FetchRequestTopicPartition{asked}}}
-	response, err := q.RequestWith(r.alive, cmp.Or(p.reader, r.client).Broker(int(broker)))
+	response, err := q.RequestWith(r.alive, r.readerAt(p, broker))
 	if err != nil {
 		return answer, err
 	}
@@ -276,7 +281,7 @@ func (r *Run) listOffset(ctx context.Context, p *partition, broker, epoch int32,
 	q.IsolationLevel, q.TimeoutMillis = p.level(), 0
 	q.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: p.name, Partitions: []kmsg.ListOffsetsRequestTopicPartition{asked}}}
 	// A broker answers the requests of a connection in turn. On a shared one, all readers would wait for each other.
-	response, err := q.RequestWith(ctx, cmp.Or(p.reader, r.client).Broker(int(broker)))
+	response, err := q.RequestWith(ctx, r.readerAt(p, broker))
 	if err != nil || len(response.Topics) != 1 || len(response.Topics[0].Partitions) != 1 {
 		return listed{}, cmp.Or(err, errNoAnswer)
 	}
