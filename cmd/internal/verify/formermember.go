@@ -133,7 +133,8 @@ func (s *succession) follow(ctx context.Context, c *claimant) {
 	q := kmsg.NewPtrHeartbeatRequest()
 	q.Group, q.MemberID, q.Generation = c.group, c.id, c.generation
 	for ctx.Err() == nil && s.pause(busyPause) {
-		_, err := askCoordinator(ctx, c.via, groupNamed(c.group), q, func(a *kmsg.HeartbeatResponse) int16 { return a.ErrorCode })
+		_, err := askCoordinator(ctx, c.via, groupNamed(c.group), q,
+			func(a *kmsg.HeartbeatResponse) int16 { return a.ErrorCode })
 		if errors.Is(err, kerr.RebalanceInProgress) {
 			_ = s.join(ctx, c, shortRebalance) // if it fails, the member misses the rebalance
 		}
@@ -145,10 +146,12 @@ func (s *succession) follow(ctx context.Context, c *claimant) {
 
 // join takes a member through one rebalance. It returns nil if the member has got the partition.
 func (s *succession) join(ctx context.Context, c *claimant, rebalance time.Duration) error {
-	wish := kmsg.ConsumerMemberMetadata{Topics: []string{s.queue.name}, UserData: binary.BigEndian.AppendUint64(nil, c.number)}
+	wish := kmsg.ConsumerMemberMetadata{Topics: []string{s.queue.name}}
+	wish.UserData = binary.BigEndian.AppendUint64(nil, c.number)
 	q := kmsg.NewPtrJoinGroupRequest()
 	q.Group, q.MemberID, q.ProtocolType = c.group, c.id, "consumer"
-	q.SessionTimeoutMillis, q.RebalanceTimeoutMillis = int32(s.session.Milliseconds()), int32(rebalance.Milliseconds())
+	q.SessionTimeoutMillis = int32(s.session.Milliseconds())
+	q.RebalanceTimeoutMillis = int32(rebalance.Milliseconds())
 	q.Protocols = []kmsg.JoinGroupRequestProtocol{{Name: "range", Metadata: wish.AppendTo(nil)}}
 	code := func(a *kmsg.JoinGroupResponse) int16 { return a.ErrorCode }
 	joined, err := askCoordinator(ctx, c.via, groupNamed(c.group), q, code)
@@ -168,7 +171,8 @@ func (s *succession) sync(ctx context.Context, c *claimant, joined *kmsg.JoinGro
 	q.Group, q.MemberID, q.Generation = c.group, c.id, c.generation
 	q.ProtocolType, q.Protocol = new("consumer"), joined.Protocol
 	q.GroupAssignment = s.assign(joined.Members)
-	synced, err := askCoordinator(ctx, c.via, groupNamed(c.group), q, func(a *kmsg.SyncGroupResponse) int16 { return a.ErrorCode })
+	synced, err := askCoordinator(ctx, c.via, groupNamed(c.group), q,
+		func(a *kmsg.SyncGroupResponse) int16 { return a.ErrorCode })
 	if err != nil {
 		return err
 	}
@@ -206,7 +210,8 @@ func (s *succession) leave(c *claimant) {
 	}
 	q := kmsg.NewPtrLeaveGroupRequest()
 	q.Group, q.MemberID, q.Members = c.group, c.id, []kmsg.LeaveGroupRequestMember{{MemberID: c.id}}
-	_, _ = askCoordinator(s.alive, c.via, groupNamed(c.group), q, func(a *kmsg.LeaveGroupResponse) int16 { return a.ErrorCode })
+	_, _ = askCoordinator(s.alive, c.via, groupNamed(c.group), q,
+		func(a *kmsg.LeaveGroupResponse) int16 { return a.ErrorCode })
 	c.id = ""
 }
 

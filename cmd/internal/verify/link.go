@@ -121,7 +121,9 @@ func askBroker[R kmsg.Response](ctx context.Context, l *link, broker int32, q km
 }
 
 // askCoordinator sends a request once. The function code returns the error code of an answer.
-func askCoordinator[R kmsg.Response](ctx context.Context, l *link, of coordinated, q kmsg.Request, code func(R) int16) (answer R, err error) {
+func askCoordinator[R kmsg.Response](
+	ctx context.Context, l *link, of coordinated, q kmsg.Request, code func(R) int16,
+) (answer R, err error) {
 	broker, err := l.coordinator(of)
 	if err != nil {
 		return answer, err
