@@ -85,8 +85,13 @@ func (c *circumstances) awaitsMember(r *run) bool {
 		if p.helper || p.stopping || p.name == bodyName {
 			return false
 		}
-		// On a busy machine, a process may need longer to connect than isReturning allows.
-		return j.isReturning(p) || p.current == nil || p.hasWorked && p.current.connectedAt == 0
+		in := p.current
+		if in == nil || j.isReturning(p) {
+			return true
+		}
+		// On a busy machine, a process may need longer to start than isReturning allows.
+		isNew := in.connectedAt == 0 || r.since(in.connectedAt) < recoveryTime
+		return p.hasWorked && isNew && !in.working && !j.isMember(in)
 	}
 	// A client that has lost its member id joins under a new one, and the group waits for the old one's session.
 	isAbandoned := func(m member) bool {
@@ -94,7 +99,8 @@ func (c *circumstances) awaitsMember(r *run) bool {
 		heardAt, known := c.heardAt[m.name]
 		return known && r.since(heardAt) >= abandonedAfter && slices.ContainsFunc(j.members, hasReplaced)
 	}
-	return j.awaitsTimeout() || slices.ContainsFunc(r.processes, isStarting) || slices.ContainsFunc(j.members, isAbandoned)
+	return j.awaitsTimeout() || slices.ContainsFunc(r.processes, isStarting) ||
+		slices.ContainsFunc(j.members, isAbandoned)
 }
 
 // noteBeat is called with each request that a node takes up.

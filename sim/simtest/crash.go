@@ -12,14 +12,22 @@ import (
 // This file tells a command that has crashed from one that has chosen to exit with an error.
 
 var (
-	// uncaughtLine matches what the runtimes of Python, Go, the JVM, Node.js, Rust, .NET, PHP, C++ and Ruby print
-	// as they end a program. Their exit statuses do not tell, because most use 1, as programs do.
-	uncaughtLine = regexp.MustCompile(`^(\+ Exception Group )?Traceback \(most recent call last\):|^panic: |^fatal error: |` +
-		`^Exception in thread "main"|^Node\.js v\d|^thread '.*panicked at|^Unhandled exception\.|` +
-		`^(PHP )?Fatal error: +Uncaught|^terminate called|^from \S+:in .<main>'$|:in .<main>': `)
+	// uncaughtLine matches what the runtimes of Go, the JVM, Node.js, Rust, .NET, PHP, C++ and Ruby print as they
+	// end a program. Their exit statuses do not tell, because most use 1, as programs do.
+	uncaughtLine = regexp.MustCompile(`^panic: |^fatal error: |^Exception in thread "main"|^Node\.js v\d|` +
+		`^thread '.*panicked at|^Unhandled exception\.|^(PHP )?Fatal error: +Uncaught|^terminate called|` +
+		`^from \S+:in .<main>'$|:in .<main>': `)
 	// fatalSignal matches the end by a signal, also as a shell reports it. A program may send itself SIGTERM or
 	// SIGINT on purpose.
-	fatalSignal = regexp.MustCompile(`^signal: (abort|bus|floating|illegal|killed|segmentation|trace)|^exit status 13[2-79]$`)
+	fatalSignal = regexp.MustCompile(`^signal: (abort|bus|floating|illegal|killed|segmentation|trace)|` +
+		`^exit status 13[2-79]$`)
+
+	// Python prints the same traceback for an exception that it survives. That of a crash begins at the top level,
+	// and does not follow a report about a task, a thread or a finalizer, directly or in a chain.
+	tracebackLine  = regexp.MustCompile(`Traceback \(most recent call last\):$`)
+	topLevelFrame  = regexp.MustCompile(`, in (<module>|_run_module_as_main)$`)
+	backgroundLine = regexp.MustCompile(`^(future|handle|task): |^Exception (ignored|in thread)`)
+	chainLine      = regexp.MustCompile(`^The above exception was|^During handling of the above`)
 )
 
 const (
@@ -34,6 +42,27 @@ const (
 type printedLine struct {
 	text string
 	at   time.Time
+}
+
+// deathWatch looks for the last words of a runtime in the output of one process.
+type deathWatch struct {
+	// uncaught is the last line with which a runtime has reported an error that nobody handled.
+	uncaught printedLine
+	previous string
+	// background: the latest traceback of Python is not about the main program.
+	background bool
+}
+
+func (w *deathWatch) read(line string, at time.Time) {
+	switch {
+	case uncaughtLine.MatchString(line):
+		w.uncaught = printedLine{line, at}
+	case tracebackLine.MatchString(line) && !chainLine.MatchString(w.previous):
+		w.background = backgroundLine.MatchString(w.previous)
+	case tracebackLine.MatchString(w.previous) && topLevelFrame.MatchString(line) && !w.background:
+		w.uncaught = printedLine{w.previous, at}
+	}
+	w.previous = line
 }
 
 // exitError is the error with which a command has ended. Its exit lacks the time and the process.

@@ -10,13 +10,21 @@ import (
 
 func TestCrashesAreToldFromChosenExits(t *testing.T) {
 	const failed = "exit status 1"
+	const inMain = "Traceback (most recent call last):\nFile \"w.py\", line 9, in <module>\nKafkaError: denied\n"
+	const inTask = "Traceback (most recent call last):\nFile \"w.py\", line 3, in bill\nKafkaError: denied\n"
+	const chain = "The above exception was the direct cause of the following exception:\n"
+	const forgotten = "Future exception was never retrieved\nfuture: <Future finished>\n"
 	stack := strings.Repeat("\nat Billing.bill(Billing.java:40)", 2*maxLastLines)
 	for _, test := range []struct {
 		printed, status string
 		ago             time.Duration
 		crash           bool
 	}{
-		{"Traceback (most recent call last):\nKafkaException: denied", failed, 0, true},
+		{inMain, failed, 0, true},
+		{inTask + chain + inMain, failed, 0, true},
+		{inTask + forgotten + inTask + inMain, failed, 0, true},
+		{inTask + "fatal: denied", failed, 0, false},
+		{"fatal: denied\n" + forgotten + inTask + chain + inMain, failed, 0, false},
 		{"panic: denied" + stack, "exit status 2", 0, true},
 		{`Exception in thread "main" KafkaException: denied` + stack, failed, 0, true},
 		{"Error: denied\nNode.js v22.1.0", failed, 0, true},
@@ -25,7 +33,7 @@ func TestCrashesAreToldFromChosenExits(t *testing.T) {
 		{"working", "exit status 134", 0, true},
 		{"fatal: denied", failed, 0, false},
 		{"org.apache.kafka.common.KafkaException: denied" + stack, failed, 0, false},
-		{"Traceback (most recent call last):\nfatal: denied", failed, time.Hour, false},
+		{inMain + "fatal: denied", failed, time.Hour, false},
 		{"giving up", "signal: terminated", 0, false},
 	} {
 		var o output

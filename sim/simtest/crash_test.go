@@ -41,7 +41,8 @@ func TestAnEndAtARefusedProduceIsReported(t *testing.T) {
 			t.Fatal(f.Report)
 		}
 		got := log.text.String()
-		mustContain(t, got, test.says, "FAULT worker: TOPIC_AUTHORIZATION_FAILED", "The last output of worker", "Not authorized")
+		mustContain(t, got, test.says, "FAULT worker: TOPIC_AUTHORIZATION_FAILED")
+		mustContain(t, got, "The last output of worker", "Not authorized")
 		if strings.Contains(got, test.omits) {
 			t.Error(got)
 		}

@@ -34,15 +34,14 @@ type output struct {
 	paidUntil env.Time
 	// omitted counts the lines since then.
 	omitted int
-	// uncaught is the last line with which a runtime has reported an error that nobody handled.
-	uncaught printedLine
+	deathWatch
 }
 
 func (o *output) reset() {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.last = nil
-	o.uncaught = printedLine{}
+	o.deathWatch = deathWatch{}
 }
 
 func (o *output) add(in *instance, line string) {
@@ -71,9 +70,7 @@ func (o *output) add(in *instance, line string) {
 // keep remembers a line for the case that the process ends. The caller holds mu.
 func (o *output) keep(line string, at time.Time) {
 	o.last = append(o.last[max(len(o.last)+1-maxLastLines, 0):], line)
-	if uncaughtLine.MatchString(line) {
-		o.uncaught = printedLine{line, at}
-	}
+	o.read(line, at)
 }
 
 // explain adds the last lines to an error. It returns nil for nil.

@@ -17,7 +17,9 @@ import (
 type program = func(context.Context, *client.Client) error
 
 // The programs below misbehave during this fault, or must bear it.
-var maintenance = simtest.Fault{Kind: simtest.Shutdown, Target: "n3", FromWork: true, At: 2 * time.Second, For: time.Minute}
+var maintenance = simtest.Fault{
+	Kind: simtest.Shutdown, Target: "n3", FromWork: true, At: 2 * time.Second, For: time.Minute,
+}
 
 // habit says how a copier treats its jobs.
 type habit struct {

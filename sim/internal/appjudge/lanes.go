@@ -41,7 +41,8 @@ func (v *evidence) lanes() (all []*lane) {
 		l := known[key]
 		if l == nil {
 			l = &lane{groupPartition: key}
-			known[key], all = l, append(all, l)
+			known[key] = l
+			all = append(all, l)
 		}
 		if len(l.turns) == 0 || last(l.turns).By != e.By {
 			l.turns = append(l.turns, e)

@@ -115,10 +115,13 @@ func (v *evidence) isAdvance(commit *event) bool {
 
 // thin sorts steps, and keeps one for each topic and stepTime: that with the newest input.
 func thin(steps []step) []step {
+	bySlot := func(a, b step) int {
+		return cmp.Or(cmp.Compare(a.at/stepTime, b.at/stepTime), cmp.Compare(a.topic, b.topic))
+	}
 	slices.SortStableFunc(steps, func(a, b step) int {
-		return cmp.Or(cmp.Compare(a.at/stepTime, b.at/stepTime), cmp.Compare(a.topic, b.topic), cmp.Compare(b.readyAt, a.readyAt))
+		return cmp.Or(bySlot(a, b), cmp.Compare(b.readyAt, a.readyAt))
 	})
-	steps = slices.CompactFunc(steps, func(a, b step) bool { return a.at/stepTime == b.at/stepTime && a.topic == b.topic })
+	steps = slices.CompactFunc(steps, func(a, b step) bool { return bySlot(a, b) == 0 })
 	slices.SortStableFunc(steps, func(a, b step) int { return cmp.Compare(a.at, b.at) })
 	return steps
 }
@@ -148,7 +151,8 @@ func (s *stallSearch) searchWait(l *lane, w wait) {
 			continue // the process is busy with older records
 		}
 		found.since = w.from
-		if before := s.stepsOf(holders, span{w.from, found.from + 1}); len(before) > 0 && !found.partial {
+		before := s.stepsOf(holders, span{w.from, found.from + 1})
+		if len(before) > 0 && !found.partial {
 			found.since = before[len(before)-1].at
 		}
 		found.final = w.done == nil && found.to == w.to
@@ -207,7 +211,8 @@ func (s *stallSearch) searchProducers() {
 	}
 	paces := map[*applog.Instance]pace{}
 	for _, e := range s.Events {
-		in, p := e.By, paces[e.By]
+		in := e.By
+		p := paces[in]
 		silence := span{p.lastAt, e.At}
 		switch {
 		case reads[in.Process]:
@@ -253,13 +258,16 @@ func (s *stallSearch) consider(found standstill, process string) {
 }
 
 func (s *stallSearch) tell(found standstill) Finding {
-	in, why := found.seen.Of, idleAmidWork
+	in := found.seen.Of
+	why := idleAmidWork
 	what := in.Process + " stood still"
 	switch {
 	case found.partial:
-		what, why = fmt.Sprintf("%s left %v alone", in.Process, found.waited.Partition), forgottenPartition
+		what = fmt.Sprintf("%s left %v alone", in.Process, found.waited.Partition)
+		why = forgottenPartition
 	case found.waited == nil:
-		what, why = in.Process+" wrote nothing", silentProducer
+		what = in.Process + " wrote nothing"
+		why = silentProducer
 	}
 	f := Finding{
 		Name: StoodStill, Warning: true, Cause: why.text, Fix: why.fix, Records: present(found.waited),
@@ -278,7 +286,8 @@ func (s *stallSearch) beginning(found standstill) []string {
 	}
 	// The fault may strike a moment later, while the record is being handled.
 	lines := []string{s.line(found.since, ceased)}
-	if f := s.lastFault(min(found.since+env.Second, found.from)); f != nil && f.From <= found.since {
+	f := s.lastFault(min(found.since+env.Second, found.from))
+	if f != nil && f.From <= found.since {
 		lines = slices.Insert(lines, 0, s.faultLine(*f))
 	} else if f != nil {
 		lines = append(lines, s.faultLine(*f))
