@@ -67,7 +67,8 @@ func (p timeCheck) checkHighest(o *histories.Operation, all stamps) {
 	if i < api.Offset(covered) {
 		higher := p.slotOffset(int(i))
 		stamp, _ = p.timeAt(higher)
-		p.wrongTime(o, higher, fmt.Sprintf("was told %d, though the record at %d has the time stamp %d", told, higher, stamp))
+		what := fmt.Sprintf("was told %d, though the record at %d has the time stamp %d", told, higher, stamp)
+		p.wrongTime(o, higher, what)
 	}
 }
 

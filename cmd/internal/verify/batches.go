@@ -59,7 +59,8 @@ func (r *Run) produceBatch(p *partition, size int) error {
 	data, err := encodeBatch(records, batch.NoProducer)
 	if err == nil && rand.N(2) == 0 && !r.codecs.refused.Load() {
 		snappy := batch.NewSnappy()
-		data, _, err = batch.Recompress(data, batch.NewCodecs(snappy), batch.Packing{Compression: snappy.ID()}, len(data))
+		packing := batch.Packing{Compression: snappy.ID()}
+		data, _, err = batch.Recompress(data, batch.NewCodecs(snappy), packing, len(data))
 	}
 	if err != nil {
 		return err

@@ -52,7 +52,8 @@ func (r *Run) drainGroups(ctx context.Context) (reasons []string) {
 	all.Wait()
 	for i, err := range errs {
 		if err != nil {
-			reasons = append(reasons, fmt.Sprintf("the group %s did not reach the end of its input: %v", r.groups[i], err))
+			reason := fmt.Sprintf("the group %s did not reach the end of its input: %v", r.groups[i], err)
+			reasons = append(reasons, reason)
 		}
 	}
 	return reasons

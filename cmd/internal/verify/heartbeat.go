@@ -320,8 +320,9 @@ func (m *heartbeatMember) process() error {
 		}
 		number := api.Partition(p.number)
 		m.locked(func(now histories.Time) { m.history.Handed(now, p.name, number, answer.Records) })
-		m.positions[p.number] = answer.Records[len(answer.Records)-1].Offset + 1
-		reached = append(reached, histories.GroupOffset{Topic: p.name, Partition: number, Offset: m.positions[p.number]})
+		next = answer.Records[len(answer.Records)-1].Offset + 1
+		m.positions[p.number] = next
+		reached = append(reached, histories.GroupOffset{Topic: p.name, Partition: number, Offset: next})
 	}
 	if len(reached) == 0 {
 		return nil

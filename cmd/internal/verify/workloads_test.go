@@ -129,7 +129,8 @@ func assignAll() edit {
 			queue.Store(&r.Assignment.Topics[0].TopicID)
 		}
 		if id := queue.Load(); id != nil && r.Assignment != nil {
-			r.Assignment.Topics = []kmsg.ConsumerGroupHeartbeatResponseAssignmentTopic{{TopicID: *id, Partitions: []int32{0, 1}}}
+			both := kmsg.ConsumerGroupHeartbeatResponseAssignmentTopic{TopicID: *id, Partitions: []int32{0, 1}}
+			r.Assignment.Topics = append(r.Assignment.Topics[:0], both)
 		}
 	})
 }
