@@ -117,7 +117,8 @@
 //
 //	{"index":92,"time":9000,"process":-1,"kind":"note","op":"occasion","name":"unique","target":"batches sent again"}
 //
-// Load ended: clients begin no new work. The note is optional, and lets a report tell that an outage outlasted the load.
+// Load ended: clients begin no new work. The note is optional. It lets a report tell that an outage
+// outlasted the load.
 //
 //	{"index":93,"time":9000,"process":-1,"kind":"note","op":"load_ended"}
 //

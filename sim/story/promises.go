@@ -93,5 +93,6 @@ func headlineWithLosses(r *checker.Report, losses []Loss) string {
 	for _, l := range losses {
 		n += len(l.Values)
 	}
-	return fmt.Sprintf("Acknowledged records were lost (%d), which the settings allow. %s", n, passedHeadline(r, r.Reasons))
+	const text = "Acknowledged records were lost (%d), which the settings allow. %s"
+	return fmt.Sprintf(text, n, passedHeadline(r, r.Reasons))
 }
