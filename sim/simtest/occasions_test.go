@@ -116,7 +116,8 @@ func view(accounts int, commitsFirst bool) func(*simtest.Cluster) {
 		var updates []simtest.FeedRecord
 		random := rand.New(rand.NewPCG(1, 2))
 		for i := range 200 {
-			record := client.Record{Key: fmt.Append(nil, "account-", random.IntN(accounts)), Value: fmt.Append(nil, "status-", i)}
+			key := fmt.Append(nil, "account-", random.IntN(accounts))
+			record := client.Record{Key: key, Value: fmt.Append(nil, "status-", i)}
 			updates = append(updates, simtest.FeedRecord{Record: record})
 		}
 		c.Feed("updates", updates)
@@ -126,9 +127,10 @@ func view(accounts int, commitsFirst bool) func(*simtest.Cluster) {
 
 func TestTheLastFaultMeetsLastUpdates(t *testing.T) {
 	t.Parallel()
+	kill := simtest.Fault{Kind: simtest.KillAfterCommit, FromWork: true, At: 5 * time.Second, For: time.Second}
 	config := simtest.Config{
 		Nodes: 1, Seed: 2, NoShrink: true, Topics: []simtest.Topic{{Name: "updates"}, {Name: "status"}},
-		Schedule: []simtest.Fault{{Kind: simtest.KillAfterCommit, FromWork: true, At: 5 * time.Second, For: time.Second}},
+		Schedule: []simtest.Fault{kill},
 		Expect:   []string{"status: as without faults, last value"},
 	}
 	for _, accounts := range []int{1, 12, 60} {

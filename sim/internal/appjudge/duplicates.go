@@ -98,7 +98,8 @@ func (d *differences) note(rule Rule) []Finding {
 	if d.count > 1 {
 		more = fmt.Sprintf(" (and %d more)", d.count-1)
 	}
-	return note(DifferingDuplicates, deriveFromInput, "'%v' has accepted duplicates that differ: %s%s", rule, d.first, more)
+	return note(DifferingDuplicates, deriveFromInput,
+		"'%v' has accepted duplicates that differ: %s%s", rule, d.first, more)
 }
 
 // tracingHeader matches the headers of tracing libraries, which are new at each attempt by design.

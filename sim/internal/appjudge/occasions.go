@@ -66,7 +66,8 @@ func CountOccasions(log *applog.Log, rules []Rule, faults []Strike) Trial {
 		}
 		if rule.LastValue && len(faults) > 0 && !hitsLastValue {
 			t.Notes = append(t.Notes, note(UncheckedLastValues, "give the input more keys, or run more seeds",
-				"no fault struck the last update of a key, so '%v' shows harm only if later updates build on it", rule)...)
+				"no fault struck the last update of a key, so '%v' shows harm only if later updates build on it",
+				rule)...)
 		}
 	}
 	for _, isOccasion := range counted {

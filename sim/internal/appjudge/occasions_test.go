@@ -94,7 +94,8 @@ func TestDuplicatesThatDifferInAFieldThatIsLeftOut(t *testing.T) {
 		t.Errorf("equal duplicates: %q, %v", got, err)
 	}
 	log.Stored[outTopic][1].Value = []byte("other")
-	if got := Judge(log, rules); verdict(got) != "" || !strings.Contains(messageOf(got, DifferingDuplicates), `"other"`) {
+	got := Judge(log, rules)
+	if verdict(got) != "" || !strings.Contains(messageOf(got, DifferingDuplicates), `"other"`) {
 		t.Errorf("duplicates that differ: %v", got)
 	}
 }

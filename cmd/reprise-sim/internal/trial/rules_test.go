@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/reprise-mq/reprise/checker"
+	"github.com/reprise-mq/reprise/cmd/reprise-sim/internal/load"
 	"github.com/reprise-mq/reprise/sim/simtest"
 )
 
@@ -43,7 +44,8 @@ Rules:
 }
 
 func TestOnlyAWholeSearchMustTestEachRule(t *testing.T) {
-	if err := halfTested(10, true).Err; err == nil || !strings.Contains(err.Error(), "'b: once by key' had no occasion") {
+	err := halfTested(10, true).Err
+	if err == nil || !strings.Contains(err.Error(), "'b: once by key' had no occasion") {
 		t.Errorf("ten seeds with random faults: %v", err)
 	}
 	equal(t, "a few seeds", halfTested(9, true).Err, nil)
@@ -76,4 +78,23 @@ func TestTheLongestSeedsStartFirst(t *testing.T) {
 	seeds := trial.order(1, 30)
 	equal(t, "the seed with the outage of 130 s", seeds[0], uint64(7))
 	equal(t, "each seed once", slices.Sorted(slices.Values(seeds)), ascending)
+}
+
+func TestOnlyTheDefaultJobsGrow(t *testing.T) {
+	trial := &Trial{}
+	trial.jobs = 6
+	equal(t, "a seventh of six fixed jobs", trial.newGovernor().admits(6), false)
+	trial.addsJobs = true
+	g := trial.newGovernor()
+	if g.first == nil {
+		t.Skip("this system does not tell its load")
+	}
+	// The earlier readings are forged, so that the real machine looks calm.
+	g.first = &load.Reading{}
+	var admitted []bool
+	for range calmMeasures {
+		g.latest = &load.Reading{}
+		admitted = append(admitted, g.admits(6))
+	}
+	equal(t, "a seventh job after each measure", admitted, []bool{false, false, true})
 }
