@@ -156,10 +156,13 @@ func (c *Config) drawByWeight(seed uint64) (faults []Fault) {
 	if c.RealTime {
 		faults = c.ensureStrike(s, faults)
 	}
-	// A seed without kills misses its turn at a heavy kind, so an earlier seed takes that turn too.
+	// A seed without kills misses its turns at a heavy kind and in the rotation, so an earlier seed takes them too.
 	if donor := seed + 2; c.drawWithoutKills(donor) != nil {
 		_, sure := c.drawKinds(s, donor)
 		faults = append(faults, c.drawFault(s, sure))
+		for _, k := range (c.Faults & rotation[donor%10]).Kinds() {
+			faults = append(faults, c.drawFault(s, k))
+		}
 	}
 	return faults
 }
