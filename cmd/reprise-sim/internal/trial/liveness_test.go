@@ -17,7 +17,9 @@ programs:
 `)
 	urls := func(trial *Trial) (list []string) {
 		for _, p := range trial.programs {
-			equal(t, "period", p.command.Liveness.Period, 2*time.Second)
+			if p.command.Liveness.URL != "" {
+				equal(t, "period", p.command.Liveness.Period, 2*time.Second)
+			}
 			list = append(list, p.command.Liveness.URL)
 		}
 		return list

@@ -115,7 +115,9 @@ func (t *Trial) planProbes() error {
 		if c.Helper && probe.URL != "" {
 			return fmt.Errorf("program %s: a helper is never restarted, so it cannot have a liveness URL", t.programs[i].name)
 		}
-		c.Liveness = probe
+		if probe.URL != "" {
+			c.Liveness = probe
+		}
 		probe.URL = portPlaceholder.ReplaceAllString(probe.URL, strconv.Itoa(firstPort)) // each run has its own ports
 		if err := probe.Check(); err != nil {
 			return fmt.Errorf("program %s: %w", t.programs[i].name, err)
