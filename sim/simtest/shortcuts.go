@@ -161,14 +161,17 @@ func crossCheck(first *outcome, run func(avoided shortcut) *outcome) *outcome {
 	did := "The first run took a shortcut: it " + strings.Join(doubt.deeds, "; it ") + ". "
 	for round := 1; ; round++ {
 		repeat := run(first.avoided | doubt.kinds)
-		passed := repeat.charge() == ""
+		if repeat.name != interrupted && repeat.name != misuse {
+			repeat = crossCheck(repeat, run) // it may have met another kind
+		}
+		// A repeat that only warns must not take the place of a failure without further evidence.
+		passed := repeat.charge() == "" || repeat.name == "" && first.name != ""
 		switch {
 		case repeat.name == interrupted:
 			return repeat
 		case repeat.name == misuse, passed && !doubt.proven && !repeat.hasFaultsOf(first):
 			return first.stands(did + "A repeat without the shortcut did not get as far, so the finding stands.")
 		case !passed:
-			repeat = crossCheck(repeat, run) // it may have met another kind
 			repeat.shortcut = cmp.Or(repeat.shortcut, did+"This is a repeat without that shortcut, and it has a finding too.")
 			return repeat
 		case doubt.proven:
@@ -186,6 +189,9 @@ func crossCheck(first *outcome, run func(avoided shortcut) *outcome) *outcome {
 		if control.charge() != first.charge() {
 			return first.stands(did + "The finding did not come back in a repeat without the shortcut, nor in one with it. " +
 				"So it depends on timing, and stands.")
+		}
+		if control.suspicion.kinds&doubt.kinds == 0 {
+			return first.stands(did + "The finding came back in a run in which that shortcut cannot explain it, so it stands.")
 		}
 	}
 }
@@ -225,7 +231,7 @@ func (o *outcome) stands(text string) *outcome {
 
 // clears returns a repeat that has passed, in the place of the first run.
 func (o *outcome) clears(first *outcome, text string) *outcome {
-	o.shortcut = text
+	o.shortcut = cmp.Or(o.shortcut, text) // it may have cleared another repeat already
 	if first.suspicion.kinds&movedOffsets != 0 && first.tally.count > o.tally.count {
 		// The program has met the aborted input in the first run, and has skipped it as it should.
 		o.tally = first.tally

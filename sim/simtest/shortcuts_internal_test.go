@@ -18,6 +18,7 @@ func TestCrossCheck(t *testing.T) {
 		"explained": {name: appjudge.LostResult, suspicion: suspicion{kinds: earlyAbort, proven: true}},
 		"moved":     {name: appjudge.WrongResult, suspicion: suspicion{kinds: movedOffsets, proven: true}},
 		"warns":     {findings: []appjudge.Finding{{Name: appjudge.LostResult, Warning: true}}, suspicion: suspicion{kinds: earlyAbort, proven: true}},
+		"remarks":   {findings: []appjudge.Finding{{Name: appjudge.DoubleResult, Warning: true}}},
 		"stopped":   {name: interrupted},
 	}
 	const with, without, neither = shortcut(0), earlyAbort, earlyAbort | movedOffsets
@@ -37,6 +38,9 @@ func TestCrossCheck(t *testing.T) {
 		{"explained stopped", []shortcut{without}, 1, ""},
 		{"doubtful idles", []shortcut{without}, 0, "did not get as far"},
 		{"doubtful passes passes", []shortcut{without, with}, 0, "depends on timing"},
+		{"doubtful passes fails", []shortcut{without, with}, 0, "cannot explain it"},
+		{"doubtful remarks passes", []shortcut{without, with}, 0, "depends on timing"},
+		{"doubtful moved passes passes", []shortcut{without, neither, with}, 0, "depends on timing"},
 		{"doubtful passes doubtful passes passes", []shortcut{without, with, without, with}, 0, "--full-timeouts"},
 		{"doubtful passes doubtful fails", []shortcut{without, with, without}, 3, "has a finding too"},
 		{"doubtful passes doubtful passes doubtful passes", []shortcut{without, with, without, with, without}, 5, "3 of 3 runs"},
