@@ -50,6 +50,9 @@ func (v *evidence) keepsTypes(rule Rule) bool {
 	if by.learned != nil || by.Part != "key" && by.Part != "value" {
 		return false
 	}
+	if len(rule.Inputs) == 0 {
+		return true // results are compared only with each other
+	}
 	by.typed = true
 	typesIn := func(topics []string) map[string]bool {
 		types := map[string]bool{}

@@ -29,6 +29,17 @@ func TestTypeIsPartOfACopiedValue(t *testing.T) {
 	}
 }
 
+func TestEqualFieldsOfTwoTypesAreNoDuplicate(t *testing.T) {
+	for second, passes := range map[string]bool{"Deleted": true, "Created": false} {
+		log := play("ab", "A gets 01; A writes ab; A commits 2")
+		log.Stored[outTopic][0].Value = []byte(`{"id":1,"@type":"Created"}`)
+		log.Stored[outTopic][1].Value = fmt.Appendf(nil, `{"id":1,"@type":%q}`, second)
+		if findings := Judge(log, rulesOf("out: once by value")); (len(findings) == 0) != passes {
+			t.Errorf("Created and %s: the findings are %v", second, findings)
+		}
+	}
+}
+
 // setTypes gives the records of a partition values as a registry decodes them. The type "-" is plain JSON.
 func setTypes(log *applog.Log, p applog.Partition, types string) {
 	for i, name := range strings.Fields(types) {
