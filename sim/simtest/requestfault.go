@@ -105,12 +105,6 @@ type wrongAnswer struct {
 	resumes []func()
 }
 
-// hinders reports whether a fault refuses, fails or delays requests of a process.
-func (j *injector) hinders(p *process) bool {
-	return slices.ContainsFunc(j.wrongAnswers, func(w *wrongAnswer) bool { return w.process == p }) ||
-		slices.ContainsFunc(j.refusing, func(r refusal) bool { return r.process == p })
-}
-
 // chooseAnswer returns the row with which a fault answers a request, among the rows that fit. It lets a fault
 // strike that has waited for such a request, unless another is hitting the request already.
 func (j *injector) chooseAnswer(in *instance, request kmsg.Key, fits func(answers.Row) bool) (answers.Row, bool) {
