@@ -65,7 +65,8 @@ var details = map[string]Promise{
 	},
 	Searchable: {
 		needs: []Workload{Times},
-		Cause: "no setting; suspect the broker's time index, and how it searches inside a batch",
+		Cause: "no setting; suspect the broker's time index, and how it searches inside a batch. " +
+			"Before 3.8, Kafka may give a batch's last offset for the highest timestamp (KAFKA-16310)",
 	},
 	Fenced: {
 		needs: []Workload{Groups, Transactions, KIP848},
