@@ -74,8 +74,8 @@ func (r *Run) readFinally() (err error) {
 	var readers sync.WaitGroup
 	var mu sync.Mutex
 	turns := make(chan struct{}, atOnce)
-	for _, t := range r.topics {
-		if t == r.ledger { // it is the last, so the others are read even without a coordinator
+	for _, t := range r.ledgerLast() {
+		if t == r.ledger {
 			unfenced = retry(r.alive, func() error { return r.fenceWriters(r.alive) })
 		}
 		client := r.newProducer(t)
@@ -96,6 +96,15 @@ func (r *Run) readFinally() (err error) {
 		err = cmp.Or(err, retry(r.alive, func() error { return r.fetchOffsets(group) }))
 	}
 	return cmp.Or(unfenced, err, r.drainShares())
+}
+
+// ledgerLast orders the topics so that the others are read even if the ledger waits for a coordinator in vain.
+func (r *Run) ledgerLast() []*topic {
+	all := slices.DeleteFunc(slices.Clone(r.topics), func(t *topic) bool { return t == r.ledger })
+	if r.ledger != nil {
+		all = append(all, r.ledger)
+	}
+	return all
 }
 
 // readWhole writes a last record and reads past it, because a new leader may show an old end for a while, and
