@@ -135,7 +135,7 @@ func (m *heartbeatMember) live(before *formerMember) *formerMember {
 	defer cancel()
 	m.repeatUntilDrained(retryPause, func() bool {
 		if err := m.beat(); err != nil {
-			return isInPassing(err) // a member outlasts a change of its coordinator
+			return mayPass(err) // a member outlasts a change of its coordinator
 		}
 		if life.Err() != nil {
 			return false
@@ -377,12 +377,6 @@ func (m *heartbeatMember) commitAsFormer(f *formerMember) bool {
 	return true
 }
 
-// isInPassing reports whether a request may succeed later: only an error code can refuse it for good.
-func isInPassing(err error) bool {
-	_, refused := errors.AsType[*kerr.Error](err)
-	return err != nil && (!refused || kerr.IsRetriable(err))
-}
-
 // leave insists, because the partitions of a member that only vanishes stand still for a whole session.
 func (m *heartbeatMember) leave() (f *formerMember) {
 	if owned := slices.Sorted(maps.Keys(m.positions)); len(owned) > 0 {
@@ -392,7 +386,7 @@ func (m *heartbeatMember) leave() (f *formerMember) {
 	var last error
 	_ = retry(m.alive, func() error { // last has the outcome
 		last = m.leaveHeartbeatGroup(m.alive, m.id)
-		if isInPassing(last) {
+		if mayPass(last) {
 			return last
 		}
 		return nil

@@ -10,7 +10,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -207,7 +206,7 @@ func (r *Run) removeAll() (err error) {
 	}
 	for _, group := range slices.Concat(r.groups, r.provokedGroups) {
 		remove(group, kmsg.DeleteGroups, kerr.GroupIDNotFound, func(ctx context.Context) error {
-			return errorOf(r.admin.DeleteGroup(ctx, group))
+			return errorOnly(r.admin.DeleteGroup(ctx, group))
 		})
 	}
 	if r.shareGroup != "" {
@@ -215,7 +214,7 @@ func (r *Run) removeAll() (err error) {
 	}
 	for _, name := range r.created {
 		remove(name, kmsg.DeleteTopics, kerr.UnknownTopicOrPartition, func(ctx context.Context) error {
-			return errorOf(r.admin.DeleteTopic(ctx, name))
+			return errorOnly(r.admin.DeleteTopic(ctx, name))
 		})
 	}
 	return err
@@ -224,4 +223,4 @@ func (r *Run) removeAll() (err error) {
 // Undeletable reports whether Close has left topics or groups, because the cluster cannot delete any.
 func (r *Run) Undeletable() bool { return r.undeletable }
 
-func errorOf[T kadm.DeleteGroupResponse | kadm.DeleteTopicResponse](_ T, err error) error { return err }
+func errorOnly[T any](_ T, err error) error { return err }

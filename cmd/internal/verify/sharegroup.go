@@ -140,5 +140,5 @@ func (r *Run) removeShareGroup(ctx context.Context) error {
 	}
 	// The member's session may have ended. If the member stays, the deletion fails.
 	_, _ = r.shareBeat(ctx, &kmsg.ShareGroupHeartbeatRequest{GroupID: r.shareGroup, MemberID: r.shareMember, MemberEpoch: -1})
-	return errorOf(r.admin.DeleteGroup(ctx, r.shareGroup))
+	return errorOnly(r.admin.DeleteGroup(ctx, r.shareGroup))
 }

@@ -50,21 +50,12 @@ func (r *Run) prepareTimes(ctx context.Context) (err error) {
 	}
 	r.timed.compose = r.timedRecord
 	r.searches.stamps = map[*partition][]int64{}
-	r.searches.highest = r.serves(ctx, "searches for the highest timestamp", r.tryHighestTime)
-	return err
-}
-
-func (r *Run) tryHighestTime(ctx context.Context) error {
-	versions, err := kmsg.NewPtrApiVersionsRequest().RequestWith(ctx, r.client)
-	if err != nil {
-		return err
+	r.searches.highest = r.listsVersion(kmsg.ListOffsets, highestTimeVersion)
+	if !r.searches.highest {
+		const text = "searches for the highest timestamp: the cluster does not serve version %d of ListOffsets"
+		r.leftOut = append(r.leftOut, fmt.Sprintf(text, highestTimeVersion))
 	}
-	for _, k := range versions.ApiKeys {
-		if k.ApiKey == kmsg.ListOffsets.Int16() && k.MaxVersion >= highestTimeVersion {
-			return nil
-		}
-	}
-	return fmt.Errorf("the cluster does not serve version %d of ListOffsets", highestTimeVersion)
+	return nil
 }
 
 func (r *Run) timedRecord(p *partition, call *histories.Call) *kgo.Record {

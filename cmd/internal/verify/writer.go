@@ -201,5 +201,3 @@ func (w *writer) endRequest(commit bool) func(via *link) (*kmsg.EndTxnResponse, 
 			func(a *kmsg.EndTxnResponse) int16 { return a.ErrorCode })
 	}
 }
-
-func errorOnly[T kmsg.Response](_ T, err error) error { return err }
