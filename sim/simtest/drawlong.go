@@ -132,8 +132,24 @@ func (c *Config) drawAnswers(seed uint64, alone bool) (faults []Fault) {
 func (c *Config) rowsOf(request kmsg.Key, selects func(answers.Row) bool) []answers.Row {
 	return slices.DeleteFunc(answers.Of(request), func(r answers.Row) bool {
 		// RefuseProduce gives the denial, so that a user who excludes that kind gets none.
-		return c.Faults&effectKinds[r.Effect] == 0 || r == answers.Denial() || !selects(r)
+		return c.Faults&effectKinds[r.Effect] == 0 || r == answers.Denial() || c.excludes(r) || !selects(r)
 	})
+}
+
+// excludes reports whether a row does the same as a kind of fault that the user has left out of a mixture.
+func (c *Config) excludes(r answers.Row) bool {
+	commits := []kmsg.Key{kmsg.OffsetCommit, kmsg.TxnOffsetCommit, kmsg.EndTxn, kmsg.ShareAcknowledge}
+	var same Kind
+	switch isCommit := slices.Contains(commits, r.Request); {
+	case r.Effect == answers.Lost && r.Request == kmsg.Produce:
+		same = LoseProduceAnswer
+	case r.Effect == answers.Lost && isCommit:
+		same = LoseCommitAnswer
+	case r.Effect == answers.Refused && isCommit:
+		same = RefuseCommit
+	}
+	isMixture := c.Faults&^requestFaults != 0
+	return isMixture && same&^c.Faults != 0
 }
 
 // drawLast returns the long faults with which a seed ends in real time. They begin when the others are over.

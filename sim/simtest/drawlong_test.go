@@ -5,6 +5,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/reprise-mq/reprise/sim/simtest/internal/answers"
 )
 
@@ -80,5 +82,15 @@ func TestShrinkingSkipsFaultsWhoseRequestNeverCame(t *testing.T) {
 	j := injector{unmet: []Fault{join.scheduled()}}
 	if left := j.withoutUnmet([]Fault{join, kill, join}); !slices.Equal(left, []Fault{kill, join}) {
 		t.Errorf("one of two equal faults has struck, and %#v are left", left)
+	}
+}
+
+func TestExcludedKindsDoNotComeBackAsAnswers(t *testing.T) {
+	for set, want := range map[Kind]bool{AnyFaults: true, AnyFaults &^ LoseProduceAnswer: false, LoseAnswer: true} {
+		c := Config{Faults: set}
+		lost := c.rowsOf(kmsg.Produce, func(r answers.Row) bool { return r.Effect == answers.Lost })
+		if got := len(lost) > 0; got != want {
+			t.Errorf("%s loses the answers to produces: %t", set.Text(), got)
+		}
 	}
 }

@@ -143,8 +143,8 @@ func simulate(t *testing.T, args []string) processtest.Outcome {
 // plainFaults are all kinds that need neither a commit nor a group.
 const plainFaults = "any,-kill-before-commit,-kill-after-commit,-pause-before-commit,-lose-commit-answer,-expire-session,-rebalance"
 
-// flags returns the processes and faults of a seed. Drawn faults end before a default timeout does, so two
-// seeds of ten also lose a node for longer, and let sessions and transactions run out.
+// flags returns the processes and faults of a seed. Two
+// seeds of ten also lose an output's leader for long, and let sessions and transactions run out.
 func (r *row) flags(seed uint64) []string {
 	flags := []string{"--instances=2", "--faults=any"}
 	if r.mode == plain {

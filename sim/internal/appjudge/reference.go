@@ -98,8 +98,16 @@ func (ref *reference) learn(rule Rule) (Rule, error) {
 
 // mayAccumulate reports whether a value has a number, or any other field that is in no input.
 func (ref *reference) mayAccumulate(b *baseline.Baseline) bool {
+	// A text that all results share, such as their type, sums nothing up.
+	results := map[[2]string]int{}
+	for _, r := range b.Results {
+		for _, f := range b.Kept(r) {
+			results[[2]string{f.Name, f.Text}]++
+		}
+	}
 	isComputed := func(f baseline.Field) bool {
-		return strings.HasPrefix(f.Name, "value") && (baseline.IsNumber(f.Text) || !ref.hints.Given[f.Text])
+		isConstant := len(b.Results) > 1 && results[[2]string{f.Name, f.Text}] == len(b.Results)
+		return strings.HasPrefix(f.Name, "value") && (baseline.IsNumber(f.Text) || !ref.hints.Given[f.Text] && !isConstant)
 	}
 	return slices.ContainsFunc(b.Results, func(r baseline.Result) bool { return slices.ContainsFunc(b.Kept(r), isComputed) })
 }
