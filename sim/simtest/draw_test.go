@@ -41,7 +41,7 @@ func TestAbortedInputIsUnconditionalOnlyIfNamed(t *testing.T) {
 }
 
 func TestEachSeedInRealTimeHitsAShortProducer(t *testing.T) {
-	c := Config{Faults: AnyFaults, RealTime: true, FaultTime: realTiming.faultTime}
+	c := Config{Faults: AnyFaults, RealTime: true, Nodes: 3, FaultTime: realTiming.faultTime}
 	hits := func(f Fault) bool {
 		return f.At < time.Second && f.Kind&(aimedKills|expulsions|instant|refusals|AbortedInput) == 0
 	}

@@ -50,9 +50,6 @@ func (c *Config) drawAbsence(seed uint64) []Fault {
 	f := turns[(seed-1)/10%uint64(len(turns))]
 	f.FromWork = true
 	f.At = early(c.drawFault(prng.New(seed).Split("absence"), f.Kind).At)
-	if f.Target == coordinator {
-		f.At += c.FaultTime / 3 // a client looks its coordinators up only for its first commit
-	}
 	f.For = c.capped(aMinute)
 	return []Fault{f}
 }
