@@ -221,7 +221,11 @@ func (v *verifier) cleanUp(o *verifyOutcome, run *verify.Run) (err error) {
 	}
 	if o.Verdict == checker.Fail || len(o.Losses) > 0 {
 		o.Kept = run.Prefix() + "-*"
-		v.print(fmt.Sprintf("The topics and groups %s are kept. Delete them when you have looked.\n", o.Kept))
+		what := "topics and groups"
+		if len(v.config.Topics) > 0 {
+			what = "groups"
+		}
+		v.print(fmt.Sprintf("The %s %s are kept. Delete them when you have looked.\n", what, o.Kept))
 		return run.Close(false)
 	}
 	ctx, giveUp := context.WithCancel(context.Background())
