@@ -83,6 +83,7 @@ func write(t *testing.T, p *plan.Plan, r *sim.Result) string {
 func TestBadFiles(t *testing.T) {
 	_, _, file := playSmallPlan(t)
 	text := unpackFile(t, file)
+	recording := strings.Index(text, `"recording":{`) // the promises of the report have states too
 	for name, bad := range map[string]string{
 		"nothing":                  "",
 		"half of it":               string(file[:len(file)/2]),
@@ -90,7 +91,7 @@ func TestBadFiles(t *testing.T) {
 		"no plan":                  strings.Replace(text, `"plan":{`, `"plan":{"nodes":-3,"x":{`, 1),
 		"no recording":             strings.Replace(text, `"recording":{`, `"other":{`, 1),
 		"no history":               text[:strings.Index(text, "\n")+1],
-		"a state is missing":       strings.Replace(text, `"state":`, `"static":`, 1),
+		"a state is missing":       text[:recording] + strings.Replace(text[recording:], `"state":`, `"static":`, 1),
 		"an event far away":        strings.Replace(text, `"kind":"asked"`, `"index":99999999,"kind":"asked"`, 1),
 		"a recording of something": `{"format":1,"recording":[]}`,
 	} {
