@@ -10,7 +10,9 @@ const lastTask = new Map() // by partition
 
 async function bill({ key, value }) {
   await sleep(Math.random() * 1000) // a call to the tax service
-  await producer.send({ topic: 'invoices', messages: [{ key, value: `invoice for ${value}` }] })
+  const stored = await producer.send({ topic: 'invoices', messages: [{ key, value: `invoice for ${value}` }] })
+  // After broken connections, KafkaJS 2.2 can mix up its brokers' ids, send an empty request, and report success.
+  if (stored.length === 0) throw new Error(`the invoice for ${key} was not sent`)
 }
 
 async function eachMessage({ topic, partition, message }) {
