@@ -116,7 +116,8 @@ func isLargerSet(message string) bool {
 	var name string
 	var before, now uint64
 	_, err := fmt.Sscanf(message, "%s value changed from %d to %d", &name, &before, &now)
-	return err == nil && slices.Contains([]string{"NodeFaults:", "ProcessFaults:", "AnyFaults:"}, name) && before&^now == 0
+	sets := []string{"NodeFaults:", "ProcessFaults:", "ServiceFaults:", "AnyFaults:"}
+	return err == nil && slices.Contains(sets, name) && before&^now == 0
 }
 
 // typesOf loads the types of some packages from the project's source code in a folder.
