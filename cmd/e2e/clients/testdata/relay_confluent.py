@@ -33,7 +33,8 @@ def batches(consumer, subscribe=True):
             batch.clear()
         elif not message.error():
             batch.append(message)
-        elif message.error().fatal():
+        elif message.error().fatal() or "Failed to fetch committed offsets" in message.error().str():
+            # librdkafka does not ask for the offsets again, so this consumer would never fetch; see docs/guides/kafka.md.
             raise KafkaException(message.error())
         else:
             print(message.error())
