@@ -6,6 +6,7 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.Comparator;
 import java.util.Optional;
+import java.util.concurrent.TimeUnit;
 import org.apache.flink.api.common.JobID;
 import org.apache.flink.api.common.eventtime.WatermarkStrategy;
 import org.apache.flink.api.common.serialization.SimpleStringSchema;
@@ -15,11 +16,15 @@ import org.apache.flink.connector.kafka.sink.KafkaRecordSerializationSchema;
 import org.apache.flink.connector.kafka.sink.KafkaSink;
 import org.apache.flink.connector.kafka.source.KafkaSource;
 import org.apache.flink.connector.kafka.source.enumerator.initializer.OffsetsInitializer;
+import org.apache.flink.core.execution.SavepointFormatType;
 import org.apache.flink.runtime.minicluster.MiniCluster;
 import org.apache.flink.runtime.minicluster.MiniClusterConfiguration;
 import org.apache.flink.streaming.api.environment.StreamExecutionEnvironment;
+import sun.misc.Signal;
 
 public class FlinkBilling {
+    static volatile boolean stopping;
+
     public static void main(String[] args) {
         try {
             run(args.length > 0 ? args[0] : "EXACTLY_ONCE");
@@ -59,6 +64,8 @@ public class FlinkBilling {
             .setTransactionalIdPrefix("billing")
             // Flink loses the results of a checkpoint if their transaction times out before the job is back.
             .setProperty("transaction.timeout.ms", "900000")
+            // Flink's sink can hang for good after a commit has timed out, so let commits wait as long as transactions.
+            .setProperty("max.block.ms", "900000")
             .setRecordSerializer(KafkaRecordSerializationSchema.builder()
                 .setTopic("invoices")
                 .setValueSerializationSchema(new SimpleStringSchema())
@@ -73,14 +80,22 @@ public class FlinkBilling {
         var cluster = new MiniCluster(new MiniClusterConfiguration.Builder().setConfiguration(config).build());
         cluster.start();
         var job = cluster.submitJob(flink.getStreamGraph().getJobGraph()).get();
-        supervise(cluster, job.getJobID());
+        // A shutdown hook would be too late, because Flink's own hooks run at the same time.
+        Signal.handle(new Signal("TERM"), signal -> stopping = true);
+        supervise(cluster, job.getJobID(), checkpoints);
     }
 
     // Returns when the job cannot go on. A TaskManager ends at a fatal error, which a refused produce can cause.
     // In production its process then exits and is restarted. Here the whole JVM has to do that.
-    static void supervise(MiniCluster cluster, JobID job) throws Exception {
+    static void supervise(MiniCluster cluster, JobID job, Path checkpoints) throws Exception {
         var hadTaskManager = false;
         while (!cluster.getJobStatus(job).get().isTerminalState()) {
+            if (stopping) {
+                // Without a savepoint, the last transaction would stay open, and hold up the readers of the invoices.
+                var folder = checkpoints.toUri().toString();
+                cluster.stopWithSavepoint(job, folder, false, SavepointFormatType.NATIVE).get(20, TimeUnit.SECONDS);
+                System.exit(0);
+            }
             var hasTaskManager = cluster.requestClusterOverview().get().getNumTaskManagersConnected() > 0;
             if (hadTaskManager && !hasTaskManager) {
                 return;
@@ -90,12 +105,12 @@ public class FlinkBilling {
         }
     }
 
-    // A checkpoint is complete once it has the file JOB/chk-NUMBER/_metadata. The numbers go on after a restart.
+    // A checkpoint or savepoint is complete once its folder has the file _metadata.
     static Optional<Path> latest(Path checkpoints) throws IOException {
         try (var files = Files.walk(checkpoints)) {
             return files.filter(file -> file.endsWith("_metadata"))
-                .map(Path::getParent)
-                .max(Comparator.comparing(path -> Long.parseLong(path.getFileName().toString().substring(4))));
+                .max(Comparator.comparing(file -> file.toFile().lastModified()))
+                .map(Path::getParent);
         }
     }
 }
