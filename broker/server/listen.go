@@ -13,19 +13,25 @@ import (
 const MaxListeners = 8
 
 // listen opens the listeners of a node, all or none. It fills in the advertised addresses that cfg
-// leaves empty.
-func listen(cfg *Config) (ports []net.Listener, err error) {
+// leaves empty. registry is nil if the node offers no schema registry.
+func listen(cfg *Config) (ports []net.Listener, registry net.Listener, err error) {
 	if extra, told := len(cfg.ExtraListen), len(cfg.Node.ExtraAddresses); extra >= MaxListeners || told > 0 && told != extra {
-		return nil, fmt.Errorf("listen: %d extra listeners with %d advertised addresses; give up to %d, and an address for each or for none",
+		return nil, nil, fmt.Errorf("listen: %d extra listeners with %d advertised addresses; give up to %d, and an address for each or for none",
 			extra, told, MaxListeners-1)
 	}
 	var bound []string
 	for _, address := range append([]string{cfg.Listen}, cfg.ExtraListen...) {
 		l, err := net.Listen("tcp", address)
 		if err != nil {
-			return nil, errors.Join(explainListenError(address, err), closeAll(ports))
+			return nil, nil, errors.Join(explainListenError(address, err), closeAll(ports))
 		}
 		ports, bound = append(ports, l), append(bound, l.Addr().String())
+	}
+	if cfg.SchemaRegistry != "" {
+		registry, err = net.Listen("tcp", cfg.SchemaRegistry)
+		if err != nil {
+			return nil, nil, errors.Join(fmt.Errorf("schema registry: %w", explainListenError(cfg.SchemaRegistry, err)), closeAll(ports))
+		}
 	}
 	if cfg.Node.Address == "" {
 		cfg.Node.Address = env.Endpoint(bound[0])
@@ -33,12 +39,14 @@ func listen(cfg *Config) (ports []net.Listener, err error) {
 	if len(cfg.Node.ExtraAddresses) == 0 {
 		cfg.Node.ExtraAddresses = bound[1:]
 	}
-	return ports, nil
+	return ports, registry, nil
 }
 
 func closeAll(ports []net.Listener) (err error) {
 	for _, l := range ports {
-		err = errors.Join(err, l.Close())
+		if l != nil {
+			err = errors.Join(err, l.Close())
+		}
 	}
 	return err
 }

@@ -43,6 +43,9 @@ type Config struct {
 	// ExtraListen has further addresses to listen at, for clients in other networks. Such clients are
 	// told Node.ExtraAddresses, which has one address for each; if it is empty, these addresses.
 	ExtraListen []string
+	// SchemaRegistry is the HOST:PORT at which to offer the schema registry; port 0 takes a free port. If it
+	// is empty, the node offers none.
+	SchemaRegistry string
 	// AutoCreateTopics creates a topic when a Kafka client asks for one that does not exist, and
 	// allows its creation.
 	AutoCreateTopics bool
@@ -109,6 +112,9 @@ type Server struct {
 	stop sync.Once
 	// stopLookups ends the lookups of the keys for tokens.
 	stopLookups func()
+
+	registryAddress string
+	stopRegistry    func()
 }
 
 // Auth configures authentication and authorization; see rpc.Guard for the fields.
@@ -140,7 +146,7 @@ func Start(cfg Config) (*Server, error) {
 	if err != nil {
 		return nil, err
 	}
-	ports, err := listen(&cfg)
+	ports, registryPort, err := listen(&cfg)
 	if err != nil {
 		return nil, errors.Join(err, folder.Close())
 	}
@@ -165,7 +171,7 @@ func Start(cfg Config) (*Server, error) {
 		s.stopLookups()
 		s.network.Close()
 		s.disk.Close()
-		return nil, errors.Join(err, closeAll(ports), folder.Close())
+		return nil, errors.Join(err, closeAll(append(ports, registryPort)), folder.Close())
 	}
 	if cfg.Wire != nil {
 		ports[0] = cfg.Wire.Listen(ports[0])
@@ -181,6 +187,9 @@ func Start(cfg Config) (*Server, error) {
 	}
 	for number, l := range ports {
 		go func() { s.failOn(s.network.ServeAs(uint32(number), l)) }()
+	}
+	if registryPort != nil {
+		s.serveRegistry(registryPort)
 	}
 	if err := s.checkAddress(cfg); err != nil {
 		s.log.Error("node failed", "detail", err)
@@ -315,6 +324,9 @@ func (s *Server) Kill() { s.end(func() {}) }
 // end stops the node and closes its connections. It calls drain before it closes the disk.
 func (s *Server) end(drain func()) {
 	s.stop.Do(func() {
+		if s.stopRegistry != nil {
+			s.stopRegistry()
+		}
 		s.driver.Stop()
 		s.stopLookups()
 		s.kafka.Close()

@@ -103,6 +103,9 @@ func runNodeOnce(ctx context.Context, cfg server.Config, m *server.Monitor) (bel
 	}
 	m.Lives(s)
 	cfg.Log.Info("node started", "version", cfg.Node.Version, "data", cfg.Data, "listen", s.Address())
+	if at := s.SchemaRegistryAddress(); at != "" {
+		cfg.Log.Info("schema registry started", "listen", at)
+	}
 	if kind, err := osenv.FileSystem(cfg.Data); err == nil && (kind == "tmpfs" || kind == "ramfs") {
 		cfg.Log.Warn("the node's data is in memory, and gone when the machine starts again", "data", cfg.Data, "filesystem", kind, "try", "a folder on a disk")
 	}

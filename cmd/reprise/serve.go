@@ -41,6 +41,7 @@ type serveFlags struct {
 	data              string
 	listen, advertise []string
 	rack              string
+	schemaRegistry    string
 	autoCreateTopics  bool
 	init              bool
 	join              []string
@@ -118,7 +119,7 @@ needs neither flag.`,
 
 // serveGroups sorts the flags by subject. docs/reference/configuration.md has the same groups.
 var serveGroups = []cli.FlagGroup{
-	{Heading: "Data and addresses", Flags: []string{"data", "listen", "advertise", "rack"}},
+	{Heading: "Data and addresses", Flags: []string{"data", "listen", "advertise", "rack", "schema-registry"}},
 	{Heading: "Cluster membership and upgrades", Flags: []string{"init", "join", "max-level"}},
 	{Heading: "Settings file", Flags: []string{"config", "check"}},
 	{Heading: "Topics and leaders", Flags: []string{"auto-create-topics", "segment-bytes", "balance-leaders", "election-timeout"}},
@@ -139,6 +140,7 @@ func (f *serveFlags) declare(cmd *cobra.Command) {
 	flags.StringSliceVar(&f.listen, "listen", nil, "`HOST:PORT` to listen on, for both Kafka's protocol and gRPC; give further addresses for clients in other networks")
 	flags.StringSliceVar(&f.advertise, "advertise", nil, "`HOST:PORT` at which clients and other nodes reach this node, one for each --listen (default: the address of --listen, unless that is a wildcard such as 0.0.0.0)")
 	flags.StringVar(&f.rack, "rack", "", "`name` of the node's rack or availability zone; a partition's replicas are spread over the racks (default: the node is a rack of its own)")
+	flags.StringVar(&f.schemaRegistry, "schema-registry", "", "`HOST:PORT` at which to serve the schema registry, with Confluent's API; it uses the node's TLS, users and ACLs (default: off)")
 	flags.BoolVar(&f.init, "init", false, "create a new cluster if the data folder is empty; with --join, only if none of those nodes has a cluster")
 	flags.StringSliceVar(&f.join, "join", nil, "comma-separated `HOST:PORT` addresses of the cluster's nodes; a node with an empty data folder joins their cluster, and a node with data uses them to find peers whose addresses have changed")
 	flags.Uint64Var(&f.segmentBytes, "segment-bytes", meta.DefaultSegmentBytes, "with --init: the cluster's default size of a segment file in `bytes`, for topics that do not set segment.bytes")
@@ -256,13 +258,13 @@ func (f *serveFlags) config(cmd *cobra.Command) (server.Config, error) {
 	}
 	return server.Config{
 		Node: node, Data: f.data, Listen: f.listen[0], ExtraListen: f.listen[1:], AutoCreateTopics: f.autoCreateTopics,
-		Log: log, Slow: f.slow, Credentials: credentials, Auth: auth,
+		SchemaRegistry: f.schemaRegistry, Log: log, Slow: f.slow, Credentials: credentials, Auth: auth,
 	}, nil
 }
 
 // checkAddresses returns an error if an address is malformed, or would offer profiles to other machines.
 func (f *serveFlags) checkAddresses() error {
-	for _, address := range slices.Concat(f.listen, f.join, f.advertise, addressList(f.monitor), addressList(f.pprof)) {
+	for _, address := range slices.Concat(f.listen, f.join, f.advertise, addressList(f.schemaRegistry), addressList(f.monitor), addressList(f.pprof)) {
 		if err := rpc.CheckAddress(address); err != nil {
 			return cli.Usagef("%v", err)
 		}
@@ -295,7 +297,19 @@ func (f *serveFlags) exposed() string {
 	return strings.Join(slices.DeleteFunc(slices.Clone(f.listen), isLoopback), ",")
 }
 
-// credentials loads the TLS files that the flags name. If they name none, it refuses a --listen
+// exposedFlag returns a flag with the addresses that let other machines reach the node's data, or "" if there
+// is no such flag.
+func (f *serveFlags) exposedFlag() string {
+	switch {
+	case f.exposed() != "":
+		return "--listen " + f.exposed()
+	case f.schemaRegistry != "" && !isLoopback(f.schemaRegistry):
+		return "--schema-registry " + f.schemaRegistry
+	}
+	return ""
+}
+
+// credentials loads the TLS files that the flags name. If they name none, it refuses an
 // address other than loopback, unless --insecure or --auth is set.
 func (f *serveFlags) credentials() (rpc.Credentials, error) {
 	switch {
@@ -312,15 +326,15 @@ func (f *serveFlags) credentials() (rpc.Credentials, error) {
 			return rpc.Credentials{}, cli.Usagef("--tls-cert and --tls-key belong together, and a node that has --tls-ca needs them too")
 		}
 		return f.files.ServerCredentials()
-	case f.insecure || f.auth || f.exposed() == "":
+	case f.insecure || f.auth || f.exposedFlag() == "":
 		return rpc.Credentials{}, nil
 	}
-	return rpc.Credentials{}, cli.Usagef("--listen %s: other machines could reach this node in plain text, and do everything; give --tls-cert and --tls-key (and --tls-ca) or --auth, or say --insecure", f.exposed())
+	return rpc.Credentials{}, cli.Usagef("%s: other machines could reach this node in plain text, and do everything; give --tls-cert and --tls-key (and --tls-ca) or --auth, or say --insecure", f.exposedFlag())
 }
 
 // warnIfOpen warns if TLS only encrypts. An operator may think that it keeps strangers out.
 func (f *serveFlags) warnIfOpen(log *slog.Logger) {
-	if f.files.CA == "" && !f.auth && !f.insecure && f.exposed() != "" {
+	if f.files.CA == "" && !f.auth && !f.insecure && f.exposedFlag() != "" {
 		log.Warn("the node lets everyone in", "try", "give --tls-ca or --auth, or say --insecure")
 	}
 }

@@ -24,7 +24,8 @@ func (f *serveFlags) check(cmd *cobra.Command, cfg server.Config) error {
 	for _, warning := range warnings {
 		cfg.Log.Warn("clients and other nodes may refuse the certificate", "cert", f.files.Cert, "why", warning)
 	}
-	return errors.Join(tlsErr, f.checkData(cfg), checkListeners(slices.Concat(f.listen, addressList(f.monitor), addressList(f.pprof))))
+	listeners := slices.Concat(f.listen, addressList(f.schemaRegistry), addressList(f.monitor), addressList(f.pprof))
+	return errors.Join(tlsErr, f.checkData(cfg), checkListeners(listeners))
 }
 
 // checkData checks the data folder, and if it is empty, that the node can found or join a cluster.
@@ -58,7 +59,7 @@ func checkListeners(addresses []string) error {
 		}
 		for i, other := range earlier {
 			if at.Port != 0 && at.Port == other.Port && (at.IP.Equal(other.IP) || isWildcard(address) || isWildcard(addresses[i])) {
-				return fmt.Errorf("listen at both %s and %s: give each --listen, --monitor and --pprof a port of its own", addresses[i], address)
+				return fmt.Errorf("listen at both %s and %s: give each --listen, --schema-registry, --monitor and --pprof a port of its own", addresses[i], address)
 			}
 		}
 		earlier = append(earlier, at)
