@@ -37,6 +37,7 @@ var plan = map[string]int{
 	"broker/internal/memory":     0,
 
 	"broker/internal/listing": 1,
+	"broker/registry/format":  1,
 
 	"broker/trace":     1,
 	"broker/env":       1,
@@ -253,8 +254,10 @@ var only = map[string][]string{
 	"github.com/twmb/franz-go":            {"cmd/bench/cluster", "sim/simtest/examples", "cmd/internal/verify", "cmd/reprise-sim"},
 	"github.com/twmb/franz-go/pkg/kmsg":   {"broker/internal/kafka", "sim", "cmd"},
 	"github.com/twmb/franz-go/pkg/sr":     {"cmd/reprise-sim/internal/schema"},
-	"github.com/twmb/avro":                {"cmd/reprise-sim/internal/schema"},
-	"github.com/bufbuild/protocompile":    {"cmd/reprise-sim/internal/schema"},
+	"github.com/twmb/avro":                {"broker/registry/format", "cmd/reprise-sim/internal/schema"},
+	"github.com/bufbuild/protocompile":    {"broker/registry/format", "cmd/reprise-sim/internal/schema"},
+	"github.com/jhump/protoreflect/v2":    {"broker/registry/format"},
+	"github.com/santhosh-tekuri":          {"broker/registry/format", "cmd"},
 	"github.com/hanwen/go-fuse/v2":        {"cmd/internal/faultydisk"},
 	"github.com/google/pprof":             {"cmd/bench/internal/loop"},
 	"github.com/nats-io/nats.go":          {"cmd/bench/cluster"},

@@ -1,0 +1,163 @@
+package format
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+)
+
+// scan checks the nesting of JSON or Protobuf text before a recursive parser sees it. It returns the
+// text with spaces in place of its comments.
+func scan(text string) (string, error) {
+	bare := []byte(text)
+	depth := 0
+	for i := 0; i < len(text); i++ {
+		switch c := text[i]; c {
+		case '{', '[', '<':
+			depth++
+			if depth > MaxDepth {
+				return "", fmt.Errorf("%w: it is nested more than %d levels deep", ErrLimit, MaxDepth)
+			}
+		case '}', ']', '>':
+			depth = max(depth-1, 0)
+		case '"', '\'':
+			for i++; i < len(text) && text[i] != c && text[i] != '\n'; i++ {
+				if text[i] == '\\' {
+					i++
+				}
+			}
+		case '/':
+			length := commentLength(text[i:])
+			copy(bare[i:], strings.Repeat(" ", length))
+			i += max(length-1, 0)
+		}
+	}
+	return string(bare), nil
+}
+
+// commentLength returns the length of the comment with which a text begins, or 0.
+func commentLength(text string) int {
+	var end string
+	switch {
+	case strings.HasPrefix(text, "//"):
+		end = "\n"
+	case strings.HasPrefix(text, "/*"):
+		end = "*/"
+	default:
+		return 0
+	}
+	_, rest, _ := strings.Cut(text[2:], end)
+	return len(text) - len(rest)
+}
+
+// object is a JSON object that remembers the order of its keys, which is part of a schema's identity.
+// Its values are nil, bool, json.Number, string, []any and *object.
+type object struct {
+	keys   []string
+	values map[string]any
+}
+
+func newObject() *object { return &object{values: map[string]any{}} }
+
+func (o *object) set(key string, value any) {
+	if !o.has(key) {
+		o.keys = append(o.keys, key)
+	}
+	o.values[key] = value
+}
+
+func (o *object) has(key string) bool {
+	_, ok := o.values[key]
+	return ok
+}
+
+// text returns the value of a key if that is a string, and otherwise "".
+func (o *object) text(key string) string {
+	text, _ := o.values[key].(string)
+	return text
+}
+
+// readJSON parses one JSON value. It also reports whether the text has comments.
+func readJSON(text string) (value any, commented bool, err error) {
+	bare, err := scan(text)
+	if err != nil {
+		return nil, false, err
+	}
+	var syntax *json.SyntaxError
+	if errors.As(json.Unmarshal([]byte(bare), new(json.RawMessage)), &syntax) {
+		line := 1 + strings.Count(text[:syntax.Offset], "\n")
+		return nil, false, fmt.Errorf("the schema is not JSON: line %d: %w", line, syntax)
+	}
+	decoder := json.NewDecoder(strings.NewReader(bare))
+	decoder.UseNumber()
+	value, err = readValue(decoder)
+	return value, bare != text, err
+}
+
+func readValue(decoder *json.Decoder) (any, error) {
+	token, err := decoder.Token()
+	if _, nested := token.(json.Delim); !nested {
+		return token, err
+	}
+	items := []any{}
+	for decoder.More() {
+		item, err := readValue(decoder)
+		if err != nil {
+			return nil, err
+		}
+		items = append(items, item)
+	}
+	if _, err := decoder.Token(); err != nil || token == json.Delim('[') {
+		return items, err
+	}
+	o := newObject()
+	for pair := range slices.Chunk(items, 2) {
+		o.set(pair[0].(string), pair[1])
+	}
+	return o, nil
+}
+
+// writeJSON returns a value as JSON without white space, and with sorted keys if asked.
+func writeJSON(value any, sorted bool) string {
+	var out bytes.Buffer
+	encoder := json.NewEncoder(&out)
+	encoder.SetEscapeHTML(false)
+	var write func(any)
+	write = func(value any) {
+		switch value := value.(type) {
+		case *object:
+			keys := value.keys
+			if sorted {
+				keys = slices.Sorted(maps.Keys(value.values))
+			}
+			out.WriteByte('{')
+			for i, key := range keys {
+				if i > 0 {
+					out.WriteByte(',')
+				}
+				write(key)
+				out.WriteByte(':')
+				write(value.values[key])
+			}
+			out.WriteByte('}')
+		case []any:
+			out.WriteByte('[')
+			for i, item := range value {
+				if i > 0 {
+					out.WriteByte(',')
+				}
+				write(item)
+			}
+			out.WriteByte(']')
+		default:
+			_ = encoder.Encode(value)   // what was read as JSON can be written
+			out.Truncate(out.Len() - 1) // the encoder's newline
+		}
+	}
+	write(value)
+	return out.String()
+}
