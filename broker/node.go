@@ -104,6 +104,20 @@ func (n *Node) AskMeta(done func(error)) {
 	n.meta.group.replica.Read(done)
 }
 
+// Call sends a request to the node at an address, which may be this one. The request travels between nodes, so
+// no ACL applies to it. done gets the answer or an error within seconds, and must copy what it keeps.
+func (n *Node) Call(to env.Endpoint, q *api.Request, done func(*api.Response)) {
+	// Answers go to the node's address, which is not its own before it serves.
+	if !n.serving {
+		done(&api.Response{Error: api.Errorf(api.Code_NOT_READY, "the node is still recovering or joining")})
+		return
+	}
+	if to == n.cfg.Address {
+		to = ownEndpoint
+	}
+	n.handlers.passOn(to, q, done)
+}
+
 // Serves reports whether the node's replicas are open.
 func (n *Node) Serves() bool { return n.serving }
 

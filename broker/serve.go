@@ -3,6 +3,8 @@ package broker
 import (
 	"errors"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/batch"
 	"github.com/reprise-mq/reprise/broker/env"
@@ -152,6 +154,11 @@ func (h *handlers) send(c caller, response *api.Response) {
 // not get them.
 func (h *handlers) give(c caller, response *api.Response, memory []byte) (sent bool) {
 	hasBatches := memory != nil || len(response.GetFetch().GetBatches()) > 0
+	if hasBatches && c.endpoint == ownEndpoint {
+		// The loopback keeps its messages, and the batches may lie in memory that is only lent.
+		h.send(c, proto.CloneOf(response))
+		return true
+	}
 	if hasBatches && h.lender != nil {
 		return h.lender.Deliver(c.endpoint, response, memory)
 	}

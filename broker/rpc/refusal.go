@@ -24,11 +24,15 @@ type nodeCredentials struct {
 func (h nodeCredentials) ServerHandshake(conn net.Conn) (net.Conn, credentials.AuthInfo, error) {
 	secured, info, err := h.TransportCredentials.ServerHandshake(conn)
 	if err != nil {
-		if why := h.refusal(err); why != "" {
-			h.report("a connection is refused", conn.RemoteAddr().String(), why)
-		}
+		h.reportRefusal(conn, err)
 	}
 	return secured, info, err
+}
+
+func (h nodeCredentials) reportRefusal(conn net.Conn, err error) {
+	if why := h.refusal(err); why != "" {
+		h.report("a connection is refused", conn.RemoteAddr().String(), why)
+	}
 }
 
 // Clone implements credentials.TransportCredentials.

@@ -81,6 +81,8 @@ type Gate struct {
 	current  atomic.Pointer[indexed]
 	indexing sync.Mutex // held while current is rebuilt
 
+	passwords passwords // of HTTP's callers
+
 	mu       sync.Mutex
 	closed   context.Context
 	close    func()
