@@ -42,6 +42,9 @@ type group struct {
 	waiting map[command.Tag]func(*api.Response)
 	// lastAnswered is the number of the last proposal that got the outcome of an entry. It only rises.
 	lastAnswered uint64
+	// unapplied is the tag of this leader's latest proposal, whether or not anybody waits for it. It is zero once
+	// that proposal, and so every earlier one, is applied.
+	unapplied command.Tag
 	// writes is the partition's account at the node's gate.
 	writes flow.Partition
 	// enlisting has the writes that wait for the number of their transaction. It may be nil.
@@ -116,6 +119,7 @@ func (g *group) propose(encode encoder, done func(*api.Response)) {
 			h.directory.groupName(g.id), err))
 		return
 	}
+	g.unapplied = tag
 	if done != nil {
 		g.waiting[tag] = done
 	}
@@ -132,6 +136,9 @@ func (g *group) assertTagUnused(tag command.Tag) {
 // finish answers the proposal with this tag, if this node has made the proposal since its last
 // start.
 func (g *group) finish(tag command.Tag, response func() *api.Response) {
+	if tag == g.unapplied {
+		g.unapplied = command.Tag{}
+	}
 	if done, ok := g.waiting[tag]; ok {
 		g.assertAnsweredInOrder(tag)
 		g.lastAnswered = tag.Number
@@ -151,6 +158,7 @@ func (g *group) assertAnsweredInOrder(tag command.Tag) {
 
 // stepDown fails the waiting proposals with LEADERSHIP_LOST when the replica is no longer leader.
 func (g *group) stepDown() {
+	g.unapplied = command.Tag{}
 	waiting := g.waiting
 	g.waiting = make(map[command.Tag]func(*api.Response))
 	inOrder := func(a, b command.Tag) int { return cmp.Compare(a.Number, b.Number) }

@@ -40,6 +40,8 @@ type partitionMachine struct {
 	archiving bool
 	// archivedEnd is the ledger's, as of the last burst of entries.
 	archivedEnd api.Offset
+	// turn reserves the next conditional append for a writer that keeps losing.
+	turn appendTurn
 }
 
 func newPartitionMachine(g *group, state *partition.State) *partitionMachine {

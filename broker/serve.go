@@ -94,6 +94,8 @@ func (h *handlers) handle(c caller, q *api.Request) {
 		h.deleteRecords(c, body.DeleteRecords)
 	case *api.Request_RestoreRecords:
 		h.restoreRecords(c, body.RestoreRecords)
+	case *api.Request_AppendAt:
+		h.appendAt(c, body.AppendAt)
 	case *api.Request_DescribeProducers:
 		h.describeProducers(c, body.DescribeProducers)
 	case *api.Request_Metadata:

@@ -16,8 +16,8 @@ import (
 	"github.com/reprise-mq/reprise/broker/trace"
 )
 
-// This file handles produces and deletions of records. A write waits for room at the gate (admitWrite),
-// has its bytes checked (write), and is then proposed or refused (appendBatch).
+// This file handles produces, conditional appends and deletions of records. A write waits for room at the
+// gate (admitWrite), has its bytes checked (write), and is then proposed or refused (appendBatch).
 
 // produce appends a batch to a partition that this node leads. It answers when the entry is applied
 // here. By then, a majority has synced the entry. A duplicate, or a batch of an old producer epoch,
@@ -211,6 +211,92 @@ func (h *handlers) refuseLevel(
 	})
 }
 
+// appendAt is a produce with a condition: the batch must get the offset that the request names. The leader judges
+// that before it proposes, so the log gets an ordinary entry. docs/design/registry.md says why that is enough.
+func (h *handlers) appendAt(c caller, q *api.AppendAtRequest) {
+	produce := &api.ProduceRequest{Topic: q.GetTopic(), Partition: q.GetPartition(), Batch: q.GetBatch()}
+	answer := responder(func(response *api.Response) {
+		if ack := response.GetProduce(); ack != nil {
+			assertAppendedAt(q, ack)
+			response = api.NewResponse(&api.AppendAtResponse{Appended: true})
+		}
+		h.reply(c, response)
+	})
+
+	h.withPartitionLeader(q.GetTopic(), q.GetPartition(), answer.refuse, func(g *group) {
+		w := flow.Write{Bytes: len(q.GetBatch()), Client: c.endpoint}
+		h.admitWrite(g, w, answer, func(g *group, answer responder) {
+			in := h.newIntake(g, produce)
+			h.write(g, checkedWrite{
+				client: c.endpoint,
+				bytes:  len(q.GetBatch()),
+				plain:  in.isPlain(),
+				grows:  in.grows(),
+				check:  in.check,
+				decide: func(g *group) { h.decideAppendAt(c.endpoint, g, q, in, answer) },
+				refuse: answer.refuse,
+			})
+		})
+	})
+}
+
+// decideAppendAt judges the condition of a checked batch. Nothing may wait between that and the proposal.
+func (h *handlers) decideAppendAt(
+	client env.Endpoint, g *group, q *api.AppendAtRequest, in *intake, answer responder,
+) {
+	if e := h.judgeBatch(g, in); e != nil {
+		answer.refuse(e)
+		return
+	}
+	if in.info.Producer != 0 {
+		// A duplicate would be acknowledged at its old offset.
+		answer.refuse(batchError(api.Code_INVALID_REQUEST, in.request, "a conditional append takes no producer id"))
+		return
+	}
+
+	// The applied end is the offset of the next entry only if all entries are applied: those of earlier
+	// leaders, and this leader's own.
+	settled := g.replica.Serves() && g.unapplied == command.Tag{}
+	sameLeader := g.replica.Role().Term == api.Term(q.GetLeaderTerm())
+	fits := settled && sameLeader && g.partition().state.End() == api.Offset(q.GetOffset())
+
+	waited := api.Milliseconds(q.GetWaitedMs())
+	if !g.partition().turn.take(client, h.clock.uptime(), waited, fits) {
+		answer(api.NewResponse(&api.AppendAtResponse{}))
+		return
+	}
+	h.appendGrown(g, in, answer)
+}
+
+// appendTurn reserves a partition's next conditional append for the writer that has waited longest. Without it, the
+// writer nearest to the leader would win for as long as it has work.
+type appendTurn struct {
+	client env.Endpoint
+	// since is when the client began to wait, and until is when its turn lapses, both by the node's uptime.
+	since, until api.Milliseconds
+}
+
+// longestTurn bounds how long a writer that has gone away holds up the others.
+const longestTurn api.Milliseconds = 2000
+
+// take reports whether a client appends now. If its condition does not hold, it may get the next turn.
+func (t *appendTurn) take(client env.Endpoint, now, waited api.Milliseconds, fits bool) bool {
+	since := now - waited
+	reserved := now < t.until && t.client != client && t.since <= since
+	switch {
+	case reserved:
+		return false
+	case fits:
+		*t = appendTurn{}
+		return true
+	}
+
+	// The turn grows with the wait. So it soon suffices for a slow writer, and costs little when a quick one
+	// finds that it has nothing left to write.
+	*t = appendTurn{client: client, since: since, until: now + min(waited, longestTurn)}
+	return false
+}
+
 // deleteRecords raises the log start with a command in the partition's log.
 func (h *handlers) deleteRecords(c caller, q *api.DeleteRecordsRequest) {
 	refuse := func(e *api.Error) { h.refuse(c, e) }
@@ -379,6 +465,14 @@ func (g *group) assertAppended(info batch.Info, base api.Offset) {
 	if info.Producer == 0 && batchEnd < end {
 		invariant.Broken("group %d acknowledges %d new records from offset %d on, but its applied log goes on to %d",
 			g.id, info.Count, base, end)
+	}
+}
+
+// assertAppendedAt checks the offset of a conditional append before it is acknowledged.
+func assertAppendedAt(q *api.AppendAtRequest, ack *api.ProduceResponse) {
+	if ack.GetBaseOffset() != q.GetOffset() {
+		invariant.Broken("a batch for offset %d of %s/%d was appended at %d",
+			q.GetOffset(), q.GetTopic().GetName(), q.GetPartition(), ack.GetBaseOffset())
 	}
 }
 

@@ -40,6 +40,7 @@ var wanted = map[string]string{
 	"demote_node":        "ALTER CLUSTER cluster",
 	"recover_partition":  "ALTER CLUSTER cluster",
 	"end_recovery":       "CLUSTER_ACTION CLUSTER cluster",
+	"append_at":          "CLUSTER_ACTION CLUSTER cluster",
 	"resolve":            "CLUSTER_ACTION CLUSTER cluster",
 	"replica_changed":    "CLUSTER_ACTION CLUSTER cluster",
 	"copy_segment":       "CLUSTER_ACTION CLUSTER cluster",

@@ -21,6 +21,7 @@ func (x *AwaitRecordsRequest) inRequest() isRequest_Body      { return &Request_
 func (x *ListOffsetsRequest) inRequest() isRequest_Body       { return &Request_ListOffsets{x} }
 func (x *DeleteRecordsRequest) inRequest() isRequest_Body     { return &Request_DeleteRecords{x} }
 func (x *RestoreRecordsRequest) inRequest() isRequest_Body    { return &Request_RestoreRecords{x} }
+func (x *AppendAtRequest) inRequest() isRequest_Body          { return &Request_AppendAt{x} }
 func (x *AcquireRequest) inRequest() isRequest_Body           { return &Request_Acquire{x} }
 func (x *AcknowledgeRequest) inRequest() isRequest_Body       { return &Request_Acknowledge{x} }
 func (x *DescribeSharesRequest) inRequest() isRequest_Body    { return &Request_DescribeShares{x} }
@@ -72,6 +73,7 @@ func (x *AwaitRecordsResponse) inResponse() isResponse_Body    { return &Respons
 func (x *ListOffsetsResponse) inResponse() isResponse_Body     { return &Response_ListOffsets{x} }
 func (x *DeleteRecordsResponse) inResponse() isResponse_Body   { return &Response_DeleteRecords{x} }
 func (x *RestoreRecordsResponse) inResponse() isResponse_Body  { return &Response_RestoreRecords{x} }
+func (x *AppendAtResponse) inResponse() isResponse_Body        { return &Response_AppendAt{x} }
 func (x *AcknowledgeResponse) inResponse() isResponse_Body     { return &Response_Acknowledge{x} }
 func (x *DescribeSharesResponse) inResponse() isResponse_Body  { return &Response_DescribeShares{x} }
 func (x *AlterShareResponse) inResponse() isResponse_Body      { return &Response_AlterShare{x} }

@@ -26,7 +26,9 @@ type heldMessage struct {
 	users int
 }
 
-func isWrite(q *api.Request) bool { return q.GetProduce() != nil || q.GetRestoreRecords() != nil }
+func isWrite(q *api.Request) bool {
+	return q.GetProduce() != nil || q.GetRestoreRecords() != nil || q.GetAppendAt() != nil
+}
 
 // freeBytes returns the size up to which the next message needs no lease.
 func (u *unanswered) freeBytes() int {

@@ -37,7 +37,9 @@ type FetchOptions struct {
 	Sparse bool
 	// withBounds asks for the api.LogBounds of the partition, in Result.Response.
 	withBounds bool
-	isolation  api.Isolation
+	// withTerms asks for the leader's term, in Result.Response.
+	withTerms bool
+	isolation api.Isolation
 }
 
 const (
@@ -98,7 +100,7 @@ func (c *Client) fetchBatches(topic string, p api.Partition, from api.Offset, op
 	request := &api.FetchRequest{
 		Topic: &api.TopicRef{Name: topic}, Partition: int32(p), Offset: int64(from),
 		MaxBytes: options.MaxBytes, MinBytes: options.MinBytes, Codecs: c.config.Codecs.Bits(), Isolation: options.isolation,
-		ReadsSparse: options.Sparse, ReadsAppendTime: options.Sparse,
+		ReadsSparse: options.Sparse, ReadsAppendTime: options.Sparse, WithTerms: options.withTerms,
 		FollowsNext: options.FollowsNext && c.cluster.level >= api.TransactionLevel, WithBounds: options.withBounds, ReadsLarge: true,
 	}
 	c.start(&operation{

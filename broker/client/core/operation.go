@@ -217,7 +217,7 @@ func (o *operation) batchBytes() int {
 			return t.batchBytes
 		}
 	}
-	return len(o.request.GetRestoreRecords().GetBatches())
+	return len(o.request.GetRestoreRecords().GetBatches()) + len(o.request.GetAppendAt().GetBatch())
 }
 
 // prepareChange is called when the link for an attempt with side effects is open. By then the node

@@ -39,6 +39,8 @@ func hasExpectedBody(request *api.Request, response *api.Response) bool {
 		return response.GetDeleteRecords() != nil
 	case *api.Request_RestoreRecords:
 		return response.GetRestoreRecords() != nil
+	case *api.Request_AppendAt:
+		return response.GetAppendAt() != nil
 	case *api.Request_DescribeProducers:
 		return response.GetDescribeProducers() != nil
 	case *api.Request_InitProducer:

@@ -98,6 +98,7 @@ var plan = map[string]int{
 	"broker/internal/dispatch": 5,
 	"broker/fetch":             5,
 	"broker/notices":           5,
+	"broker/registry/keeper":   5,
 	"sim/internal/effects":     5,
 	"sim/planfile":             5,
 	"workloads/runner":         5,
