@@ -22,6 +22,7 @@ import (
 	"fmt"
 	"log/slog"
 	"math"
+	"net"
 	"strings"
 	"sync"
 	"time"
@@ -84,6 +85,8 @@ type Config struct {
 	// ClientID is the name by which quotas know the client, like Kafka's client.id (default none). Its first
 	// 256 bytes count.
 	ClientID string
+	// Dial opens the connection to a node's HOST:PORT, for example through a tunnel (default: TCP).
+	Dial func(ctx context.Context, address string) (net.Conn, error)
 }
 
 const (

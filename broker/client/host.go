@@ -22,6 +22,9 @@ func (c *Client) realHost() hosted.Host {
 	driver := osenv.NewDriver()
 	c.network = rpc.NewClientNetwork(driver, c.config.Credentials)
 	c.network.Hold(c.config.Buffer)
+	if c.config.Dial != nil {
+		c.network.DialBy(c.config.Dial)
+	}
 	c.network.LogRenewalsTo(c.config.Logger)
 	return hosted.Host{Driver: driver, Scheduler: goScheduler{driver}, Network: c.network, Seed: seed()}
 }

@@ -1,5 +1,5 @@
-// Package embed runs a whole Reprise cluster inside a Go test. The cluster starts in less than a
-// second. Its nodes are the real broker: they talk over loopback, and their files are in a
+// Package embed runs a whole Reprise cluster inside a Go test. The cluster starts in a fraction of
+// a second. Its nodes are the real broker: they talk over loopback, and their files are in a
 // temporary folder. A test can kill, stop, restart or disconnect nodes.
 //
 //	func TestMyConsumer(t *testing.T) {
@@ -18,38 +18,56 @@ package embed
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"log/slog"
-	"math"
 	"net"
-	"os"
-	"path/filepath"
 	"slices"
-	"strconv"
 	"time"
 
 	"github.com/reprise-mq/reprise/broker"
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/client"
-	"github.com/reprise-mq/reprise/broker/env"
 )
 
 // Config configures a cluster. A zero field takes the default given in parentheses.
 type Config struct {
 	// Nodes is the number of nodes at the start (default 3).
 	Nodes int
-	// Topics to create at the start, with their numbers of partitions (default none).
+	// Topics to create at the start, with their numbers of partitions (default none). 0 stands for the
+	// setting num.partitions. A topic that exists in Data keeps its records, and gets the partitions that it lacks.
 	Topics map[string]int32
+	// TopicConfigs has configs for some of the Topics, such as cleanup.policy (default none).
+	TopicConfigs map[string]map[string]string
+	// Settings are the cluster's settings under Kafka's names, such as message.max.bytes (default none).
+	Settings map[string]string
 	// AutoCreateTopics creates a topic when a Kafka client asks for one that does not exist, and
 	// allows its creation (default off).
 	AutoCreateTopics bool
 	// Dir is the parent of the folder with the nodes' data (default: the system's folder for
 	// temporary files). The data folder is removed when the cluster ends.
 	Dir string
+	// Data is a folder in which the cluster keeps its data, in place of one in Dir (default none). It is
+	// created if it is missing. A later cluster with the same Nodes continues with that data, on any ports.
+	Data string
+	// NoSync leaves out every fsync, which saves much time on some disks (default off). A killed node
+	// still loses nothing, but a crash of the machine may ruin the data.
+	NoSync bool
 	// Port is the lowest port for the nodes. Each node takes the first free port from there on
 	// (default: the system chooses the ports).
 	Port int
+	// Listen is the HOST or HOST:PORT at which the nodes listen (default 127.0.0.1). A PORT replaces Port:
+	// the first node must get that port, and each further node the next one.
+	Listen string
+	// Advertise is the HOST or HOST:PORT that clients are told, counted up like that of Listen (default:
+	// Listen, or 127.0.0.1 if that is a wildcard). With a PORT, a node fails if its port from Port on is
+	// taken. The nodes themselves need not be able to reach this address.
+	Advertise string
+	// Registry makes each node offer the schema registry; see Cluster.Registry (default off).
+	Registry bool
+	// RegistryPort is the port of the first node's registry, if it is free (default: the system chooses).
+	RegistryPort int
 	// Log receives the log of the nodes (default none).
 	Log *slog.Logger
 	// SuperUser and Password make the nodes authenticate clients and check ACLs (default: no
@@ -73,18 +91,14 @@ const (
 // ErrNodes: the number of nodes is out of range. The error that wraps it names the number.
 var ErrNodes = fmt.Errorf("one process has 1 to %d nodes", maxNodes)
 
-// Node settings that suit tests: a short tick for fast elections, and small files for a fast start.
-const (
-	tick             = 20 * env.Millisecond
-	journalFileBytes = 4 << 20
-	reserveBytes     = 16 << 20
-)
-
 // Cluster is a set of nodes in this process. Only one goroutine at a time may use the cluster and
 // its nodes; clients may run concurrently.
 type Cluster struct {
 	config Config
-	data   string
+	places places
+	data   *dataFolder
+	// secret is how the nodes authenticate to each other, if there is a super user.
+	secret string
 	wires  *wires
 	nodes  []*Node
 }
@@ -124,10 +138,11 @@ func Run(t T, cfg Config) *Cluster {
 	return c
 }
 
-// Start starts a cluster and returns when all its nodes serve. Call Close to end it.
+// Start starts a cluster. It returns when all nodes serve, and all topics exist and have leaders. Call
+// Close to end the cluster.
 //
-// A client that connects earlier, to a known Config.Port, waits until all nodes have joined.
-// Otherwise its topics would get fewer replicas.
+// A client that connects earlier, to a known Config.Port, waits until then. Otherwise its topics
+// would get fewer replicas.
 func Start(cfg Config) (*Cluster, error) {
 	if cfg.Nodes == 0 {
 		cfg.Nodes = 3
@@ -135,64 +150,59 @@ func Start(cfg Config) (*Cluster, error) {
 	if cfg.Nodes < 1 || cfg.Nodes > maxNodes {
 		return nil, fmt.Errorf("%w: %d", ErrNodes, cfg.Nodes)
 	}
+	for name := range cfg.TopicConfigs {
+		if _, listed := cfg.Topics[name]; !listed {
+			return nil, fmt.Errorf("topic %q is in TopicConfigs, but not in Topics", name)
+		}
+	}
 	if cfg.Log == nil {
 		cfg.Log = slog.New(slog.DiscardHandler)
 	}
-	data, err := os.MkdirTemp(cfg.Dir, "reprise-")
+	places, err := placesOf(cfg)
 	if err != nil {
-		return nil, fmt.Errorf("make a folder for the nodes' data: %w", err)
+		return nil, err
 	}
-	c := &Cluster{config: cfg, data: data, wires: newWires()}
-	for range cfg.Nodes {
-		if _, err := c.Add(); err != nil {
-			return nil, errors.Join(err, c.Close())
-		}
+	data, err := openData(cfg)
+	if err != nil {
+		return nil, err
 	}
-	c.wires.heal() // admits clients
-	if cfg.SuperUser != "" {
-		if err := c.awaitSuperUser(); err != nil {
-			return nil, errors.Join(err, c.Close())
-		}
-	}
-	if err := c.createTopics(); err != nil {
+
+	c := &Cluster{config: cfg, places: places, data: data, secret: rand.Text(), wires: newWires()}
+	if err := c.startNodes(); err != nil {
 		return nil, errors.Join(err, c.Close())
 	}
+	if err := c.prepare(); err != nil {
+		return nil, errors.Join(err, c.Close())
+	}
+	c.wires.heal() // admits clients
 	return c, nil
 }
 
-func (c *Cluster) createTopics() error {
-	if len(c.config.Topics) == 0 {
-		return nil
+// startNodes starts the first nodes, and waits until they form one cluster.
+func (c *Cluster) startNodes() error {
+	// All ports are opened first, so that no node finds a peer's port closed, and pauses.
+	for range c.config.Nodes {
+		if _, err := c.newNode(); err != nil {
+			return err
+		}
 	}
-	making, err := client.New(c.clientConfig())
-	if err != nil {
-		return err
+	for _, n := range c.nodes {
+		// New nodes join one at a time, so that their ids equal their numbers. A node with data may need
+		// its peers before it serves.
+		start := n.Start
+		if c.data.hasNode(n.number) {
+			start = n.start
+		}
+		if err := start(); err != nil {
+			return err
+		}
 	}
-	defer making.Close(context.Background())
-	for name, partitions := range c.config.Topics {
-		if err := making.CreateTopic(context.Background(), name, client.TopicOptions{Partitions: partitions}); err != nil {
+	for _, n := range c.nodes {
+		if err := n.await("takes part in the meta group", n.takesPart); err != nil {
 			return err
 		}
 	}
 	return nil
-}
-
-// awaitSuperUser waits until the super user can authenticate.
-func (c *Cluster) awaitSuperUser() error {
-	asking, err := client.New(c.clientConfig())
-	if err != nil {
-		return err
-	}
-	defer asking.Close(context.Background())
-	return c.nodes[0].await("knows "+c.config.SuperUser, func() bool {
-		_, err := asking.Metadata(context.Background())
-		return err == nil
-	})
-}
-
-// clientConfig returns a client configuration, for the super user if there is one.
-func (c *Cluster) clientConfig() client.Config {
-	return client.Config{Bootstrap: c.Bootstrap(), User: c.config.SuperUser, Password: c.config.Password}
 }
 
 // Add starts another node and joins it to the cluster. It returns when the node is a member of the
@@ -201,29 +211,44 @@ func (c *Cluster) Add() (*Node, error) {
 	if len(c.nodes) >= maxNodes {
 		return nil, fmt.Errorf("%w: %d and one more", ErrNodes, len(c.nodes))
 	}
-	n := &Node{cluster: c, number: len(c.nodes) + 1}
-	c.nodes = append(c.nodes, n)
+	n, err := c.newNode()
+	if err != nil {
+		return nil, err
+	}
 	if err := n.Start(); err != nil {
 		return nil, err
 	}
 	return n, n.await("takes part in the meta group", n.takesPart)
 }
 
-// newAddress returns the address for a new node: the first free port from Config.Port on, or port
-// 0, which lets the system choose. It skips the ports of stopped nodes, which need them when they
-// start again.
-func (c *Cluster) newAddress() string {
-	for port := c.config.Port; port > 0 && port <= math.MaxUint16; port++ {
-		address := net.JoinHostPort("127.0.0.1", strconv.Itoa(port))
-		if slices.Contains(c.Bootstrap(), address) {
-			continue
-		}
-		if l, err := net.Listen("tcp", address); err == nil {
-			l.Close()
-			return address
-		}
+// newNode opens the ports of another node, but does not start the node.
+func (c *Cluster) newNode() (*Node, error) {
+	n := &Node{cluster: c, number: len(c.nodes) + 1, opened: map[string]net.Listener{}}
+	port, err := c.places.bindNode(n.number, c.hasPort)
+	if err != nil {
+		return nil, fmt.Errorf("start node %d: %w", n.number, err)
 	}
-	return "127.0.0.1:0"
+	n.listen = port.Addr().String()
+	n.address = c.places.advertised(n.number, port)
+	n.opened[n.listen] = port
+	c.wires.route(n.address, reachable(port))
+	c.nodes = append(c.nodes, n)
+	return n, nil
+}
+
+// hasPort reports whether a node has an address. A stopped node needs its port when it starts again.
+func (c *Cluster) hasPort(port int) bool {
+	return slices.ContainsFunc(c.nodes, func(n *Node) bool { return portOf(n.listen) == port })
+}
+
+// client makes a client, for the super user if there is one. The caller closes it.
+func (c *Cluster) client(dial func(context.Context, string) (net.Conn, error)) (*client.Client, error) {
+	return client.New(client.Config{
+		Bootstrap: c.Bootstrap(),
+		User:      c.config.SuperUser,
+		Password:  c.config.Password,
+		Dial:      dial,
+	})
 }
 
 // Nodes returns all nodes, running or not, by number.
@@ -241,12 +266,15 @@ func (c *Cluster) Bootstrap() []string {
 	return list
 }
 
+// Registry returns the URL of the first node's schema registry, or "" without Config.Registry.
+func (c *Cluster) Registry() string { return c.nodes[0].Registry() }
+
 // Data returns the folder with the nodes' data.
-func (c *Cluster) Data() string { return c.data }
+func (c *Cluster) Data() string { return c.data.path }
 
 // Leader returns the node that leads a partition. It waits for a leader until ctx ends.
 func (c *Cluster) Leader(ctx context.Context, topic string, partition int32) (*Node, error) {
-	asking, err := client.New(c.clientConfig())
+	asking, err := c.client(c.wires.dial)
 	if err != nil {
 		return nil, err
 	}
@@ -326,16 +354,12 @@ func (c *Cluster) Wait(ctx context.Context) error {
 	}
 }
 
-// Close ends the nodes and removes their data.
+// Close ends the nodes, and removes their data unless it is in Config.Data.
 func (c *Cluster) Close() error {
 	c.wires.heal()
 	for _, n := range c.nodes {
 		n.Kill()
+		n.closePorts()
 	}
-	return os.RemoveAll(c.data)
-}
-
-// folder returns the folder of a node's data.
-func (c *Cluster) folder(number int) string {
-	return filepath.Join(c.data, "node-"+strconv.Itoa(number))
+	return c.data.close()
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"slices"
 	"syscall"
 	"time"
@@ -17,13 +18,24 @@ import (
 	"github.com/reprise-mq/reprise/broker/server"
 )
 
+const (
+	// electionTimeout is shorter than in production, so that a test need not wait long after a fault.
+	electionTimeout = 200 * env.Millisecond
+	// A node that starts again tries bindAttempts times to get its port, with bindPause in between.
+	bindAttempts = 50
+	bindPause    = 20 * time.Millisecond
+)
+
 // Node is a node of a cluster, running or stopped.
 type Node struct {
 	cluster *Cluster
 	number  int
-	// address is the same after each restart; "" before the first start.
-	address string
-	server  *server.Server // nil while the node does not run
+	// The node listens at listen, and advertises address. registry is where its schema registry listens;
+	// "" if it has none. All three are the same after each restart.
+	listen, address, registry string
+	// opened has the ports that are open for the node's first start, by their addresses.
+	opened map[string]net.Listener
+	server *server.Server // nil while the node does not run
 }
 
 // Number returns the node's number in its cluster, from 1.
@@ -31,6 +43,15 @@ func (n *Node) Number() int { return n.number }
 
 // Address is the HOST:PORT of the node.
 func (n *Node) Address() string { return n.address }
+
+// Registry is the URL of the node's schema registry, or "" without Config.Registry.
+func (n *Node) Registry() string {
+	if n.registry == "" {
+		return ""
+	}
+	host, _, _ := net.SplitHostPort(n.address)
+	return "http://" + joinPort(host, portOf(n.registry))
+}
 
 // ID is the node's id in the cluster; 0 while it does not run.
 func (n *Node) ID() api.NodeID {
@@ -57,50 +78,85 @@ func (n *Node) Start() error {
 
 // start starts the node without waiting until it serves.
 func (n *Node) start() error {
-	cfg := server.Config{
-		Node: server.NodeConfig("embedded"), Data: n.cluster.folder(n.number), Listen: n.address,
-		Log: n.cluster.config.Log.With("node", n.number), Wire: &wire{wires: n.cluster.wires},
-		AutoCreateTopics: n.cluster.config.AutoCreateTopics,
+	cfg, err := n.config()
+	if err == nil {
+		n.server, err = server.Start(cfg)
 	}
-	if n.address == "" {
-		cfg.Listen = n.cluster.newAddress()
-	}
-	cfg.Node.Tick, cfg.Node.JournalFileBytes, cfg.Node.ReserveBytes = tick, journalFileBytes, reserveBytes
-	cfg.Node.Init = n.number == 1
-	for _, other := range n.cluster.nodes {
-		if other != n && other.address != "" && !cfg.Node.Init {
-			cfg.Node.Join = append(cfg.Node.Join, env.Endpoint(other.address))
-		}
-	}
-	if user := n.cluster.config.SuperUser; user != "" {
-		first, err := rpc.NewUser(user, n.cluster.config.Password)
-		if err != nil {
-			return fmt.Errorf("start node %d: %w", n.number, err)
-		}
-		cfg.Node.FirstUser = first
-		cfg.Auth = server.Auth{Required: true, SuperUsers: []string{access.UserPrefix + user}, PeerSecret: "of " + n.cluster.data}
-	}
-	if change := n.cluster.config.Node; change != nil {
-		change(n.number, &cfg.Node)
-	}
-	s, err := retryStart(func() (*server.Server, error) { return server.Start(cfg) })
 	if err != nil {
 		return fmt.Errorf("start node %d: %w", n.number, err)
 	}
-	n.server, n.address = s, s.Address()
 	return nil
 }
 
-// retryStart retries a start while the port is in use, because connections from before a restart
-// may still be closing.
-func retryStart(start func() (*server.Server, error)) (s *server.Server, err error) {
-	for range 50 {
-		if s, err = start(); !errors.Is(err, syscall.EADDRINUSE) {
-			break
+// config returns the configuration for a start of the node.
+func (n *Node) config() (server.Config, error) {
+	c := n.cluster
+	if c.config.Registry && n.registry == "" {
+		port, err := c.places.bindRegistry(n.number)
+		if err != nil {
+			return server.Config{}, fmt.Errorf("schema registry: %w", err)
 		}
-		time.Sleep(20 * time.Millisecond)
+		n.registry = port.Addr().String()
+		n.opened[n.registry] = port
 	}
-	return s, err
+
+	cfg := server.Config{
+		Node:             server.DevNodeConfig("embedded"),
+		Data:             c.data.ofNode(n.number),
+		Listen:           n.listen,
+		SchemaRegistry:   n.registry,
+		AutoCreateTopics: c.config.AutoCreateTopics,
+		Log:              c.config.Log.With("node", n.number),
+		Bind:             n.bind,
+		Wire:             &wire{wires: c.wires, own: n.address},
+	}
+	if c.config.NoSync {
+		cfg.Disk = server.WithoutSyncs
+	}
+	cfg.Node.Address = env.Endpoint(n.address)
+	cfg.Node.ElectionTicks = int(electionTimeout / cfg.Node.Tick)
+	cfg.Node.Init = n.number == 1
+	for _, other := range c.nodes {
+		if other != n && !cfg.Node.Init {
+			cfg.Node.Join = append(cfg.Node.Join, env.Endpoint(other.address))
+		}
+	}
+	if user := c.config.SuperUser; user != "" {
+		first, err := rpc.NewUser(user, c.config.Password)
+		if err != nil {
+			return server.Config{}, err
+		}
+		cfg.Node.FirstUser = first
+		cfg.Auth = server.Auth{Required: true, SuperUsers: []string{access.UserPrefix + user}, PeerSecret: c.secret}
+	}
+	if change := c.config.Node; change != nil {
+		change(n.number, &cfg.Node)
+	}
+	return cfg, nil
+}
+
+// bind hands one of the node's ports to its server. After a restart it opens the port again.
+func (n *Node) bind(address string) (net.Listener, error) {
+	if l := n.opened[address]; l != nil {
+		delete(n.opened, address)
+		return l, nil
+	}
+	// Connections from before the restart may still be closing.
+	for attempt := 1; ; attempt++ {
+		l, err := server.Bind(address)
+		if !errors.Is(err, syscall.EADDRINUSE) || attempt == bindAttempts {
+			return l, err
+		}
+		time.Sleep(bindPause)
+	}
+}
+
+// closePorts closes the ports that no server has taken.
+func (n *Node) closePorts() {
+	for _, l := range n.opened {
+		l.Close()
+	}
+	clear(n.opened)
 }
 
 // takesPart reports whether the node is a member of the meta group, and the group has its full

@@ -2,8 +2,10 @@ package embed
 
 import (
 	"context"
+	"fmt"
 	"net"
 	"sync"
+	"syscall"
 )
 
 // wires says which connections of a cluster are interrupted. An interrupted connection stays open,
@@ -13,8 +15,10 @@ type wires struct {
 	mu        sync.Mutex
 	unplugged map[string]bool
 	cuts      map[pair]bool
-	// betweenNodes has the connections that the nodes have dialed, by the addresses of their two
-	// sockets. It is nil once clients are admitted.
+	// routes says where in this machine the nodes' advertised addresses lead.
+	routes map[string]string
+	// betweenNodes has the connections that the nodes and the cluster's own clients have dialed, by the
+	// addresses of their two sockets. It is nil once other clients are admitted.
 	betweenNodes map[pair]bool
 	changed      chan struct{} // closed and replaced whenever a connection is cut or restored
 }
@@ -25,18 +29,44 @@ type pair [2]string
 func pairOf(a, b string) pair { return pair{min(a, b), max(a, b)} }
 
 func newWires() *wires {
-	return &wires{unplugged: map[string]bool{}, cuts: map[pair]bool{}, betweenNodes: map[pair]bool{}, changed: make(chan struct{})}
+	return &wires{
+		unplugged:    map[string]bool{},
+		cuts:         map[pair]bool{},
+		routes:       map[string]string{},
+		betweenNodes: map[pair]bool{},
+		changed:      make(chan struct{}),
+	}
 }
 
 func socketsOf(c net.Conn) pair { return pairOf(c.LocalAddr().String(), c.RemoteAddr().String()) }
 
-// dialed notes that a connection is from a node.
-func (w *wires) dialed(sockets pair) {
+func (w *wires) route(advertised, local string) { w.change(func() { w.routes[advertised] = local }) }
+
+// dial connects to the node that advertises an address. The connection works before clients are admitted.
+func (w *wires) dial(ctx context.Context, address string) (net.Conn, error) {
+	w.mu.Lock()
+	local, known := w.routes[address]
+	starting := w.betweenNodes != nil
+	w.mu.Unlock()
+	if !known && starting {
+		// A node with old data asks at the addresses of the last run. Those may belong to other programs by
+		// now, and the lock on the folder proves that no node of this cluster is there.
+		return nil, fmt.Errorf("no node of this cluster is at %s: %w", address, syscall.ECONNREFUSED)
+	}
+	if !known {
+		local = address // a node of another process has joined
+	}
+
+	conn, err := (&net.Dialer{}).DialContext(ctx, "tcp", local)
+	if err != nil {
+		return nil, err
+	}
 	w.change(func() {
 		if w.betweenNodes != nil {
-			w.betweenNodes[sockets] = true
+			w.betweenNodes[socketsOf(conn)] = true
 		}
 	})
+	return conn, nil
 }
 
 func (w *wires) cut(a, b string) { w.change(func() { w.cuts[pairOf(a, b)] = true }) }
@@ -74,22 +104,18 @@ func (w *wires) whole(t *tapped) (bool, <-chan struct{}) {
 // implements server.Wire.
 type wire struct {
 	wires *wires
-	own   string // the node's address, known once it listens
+	own   string // the node's advertised address
 }
 
 // Listen implements server.Wire.
-func (w *wire) Listen(l net.Listener) net.Listener {
-	w.own = l.Addr().String()
-	return &listener{l, w}
-}
+func (w *wire) Listen(l net.Listener) net.Listener { return &listener{l, w} }
 
 // Dial implements server.Wire.
 func (w *wire) Dial(ctx context.Context, address string) (net.Conn, error) {
-	conn, err := (&net.Dialer{}).DialContext(ctx, "tcp", address)
+	conn, err := w.wires.dial(ctx, address)
 	if err != nil {
 		return nil, err
 	}
-	w.wires.dialed(socketsOf(conn))
 	return w.tap(conn, address), nil
 }
 

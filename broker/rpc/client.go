@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"net"
 	"time"
 
 	"github.com/reprise-mq/reprise/broker/api"
@@ -33,6 +34,11 @@ func NewClientNetwork(inbox Inbox, c Credentials) *ClientNetwork {
 
 // Hold makes room in the queue of each link for so many further bytes of records. Call it before Send.
 func (n *ClientNetwork) Hold(bytes int) { n.nodes.extraBytes = bytes }
+
+// DialBy sets the function that opens connections to nodes. Call it before Send.
+func (n *ClientNetwork) DialBy(dial func(context.Context, string) (net.Conn, error)) {
+	n.nodes.connect = dial
+}
 
 // Send queues a request; see env.Network. It never waits.
 func (n *ClientNetwork) Send(to env.Endpoint, m *api.Message) {

@@ -19,18 +19,22 @@ func listen(cfg *Config) (ports []net.Listener, registry net.Listener, err error
 		return nil, nil, fmt.Errorf("listen: %d extra listeners with %d advertised addresses; give up to %d, and an address for each or for none",
 			extra, told, MaxListeners-1)
 	}
+	bind := cfg.Bind
+	if bind == nil {
+		bind = Bind
+	}
 	var bound []string
 	for _, address := range append([]string{cfg.Listen}, cfg.ExtraListen...) {
-		l, err := net.Listen("tcp", address)
+		l, err := bind(address)
 		if err != nil {
-			return nil, nil, errors.Join(explainListenError(address, err), closeAll(ports))
+			return nil, nil, errors.Join(err, closeAll(ports))
 		}
 		ports, bound = append(ports, l), append(bound, l.Addr().String())
 	}
 	if cfg.SchemaRegistry != "" {
-		registry, err = net.Listen("tcp", cfg.SchemaRegistry)
+		registry, err = bind(cfg.SchemaRegistry)
 		if err != nil {
-			return nil, nil, errors.Join(fmt.Errorf("schema registry: %w", explainListenError(cfg.SchemaRegistry, err)), closeAll(ports))
+			return nil, nil, errors.Join(fmt.Errorf("schema registry: %w", err), closeAll(ports))
 		}
 	}
 	if cfg.Node.Address == "" {
@@ -51,10 +55,14 @@ func closeAll(ports []net.Listener) (err error) {
 	return err
 }
 
-// explainListenError explains why a server cannot listen, and suggests a remedy.
-func explainListenError(address string, err error) error {
+// Bind listens at a HOST:PORT. Its error says why it cannot, and suggests a remedy.
+func Bind(address string) (net.Listener, error) {
+	l, err := net.Listen("tcp", address)
 	if errors.Is(err, syscall.EADDRINUSE) {
-		return fmt.Errorf("listen at %s: %w: another process is using the port; stop that one, or choose another port", address, syscall.EADDRINUSE)
+		return nil, fmt.Errorf("listen at %s: %w: another process is using the port; stop that one, or choose another port", address, syscall.EADDRINUSE)
 	}
-	return fmt.Errorf("listen: %w; choose an address of this machine", err)
+	if err != nil {
+		return nil, fmt.Errorf("listen: %w; choose an address of this machine", err)
+	}
+	return l, nil
 }

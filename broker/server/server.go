@@ -66,6 +66,8 @@ type Config struct {
 	Disk func(osenv.FS) osenv.FS
 	// Free, if not nil, reports the free bytes in place of the file system, for the same tests.
 	Free func() (int64, error)
+	// Bind, if not nil, replaces the function Bind, for a caller that has opened the node's ports already.
+	Bind func(address string) (net.Listener, error)
 	// Wire, if not nil, wraps the node's connections, so that tests can cut them.
 	Wire Wire
 }

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"log/slog"
 	"os"
 	"path/filepath"
 	"slices"
@@ -22,6 +21,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/client"
 	"github.com/reprise-mq/reprise/broker/embed"
 	"github.com/reprise-mq/reprise/broker/osenv"
+	"github.com/reprise-mq/reprise/broker/server"
 	"github.com/reprise-mq/reprise/cmd/bare"
 	"github.com/reprise-mq/reprise/cmd/cli"
 	"github.com/reprise-mq/reprise/cmd/internal/security"
@@ -131,7 +131,7 @@ func (b *bench) startDev() error {
 	if fs == "tmpfs" || fs == "ramfs" {
 		return fmt.Errorf("%s is on %s, where a sync does nothing: name a folder on a disk with --data", b.data, fs)
 	}
-	b.cluster, err = startCluster(b.nodes, slog.New(slog.DiscardHandler), b.data, 0)
+	b.cluster, err = startCluster(embed.Config{Nodes: b.nodes, Dir: b.data, Node: withSettings(server.NodeConfig)})
 	if err != nil {
 		return err
 	}

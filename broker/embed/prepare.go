@@ -1,0 +1,182 @@
+package embed
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"net"
+	"slices"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/client"
+)
+
+const (
+	// topicsAtOnce is how many topics are created at the same time. They then share their fsyncs.
+	topicsAtOnce = 32
+	// partitionTime is how much longer than startTime the elections may take for each partition.
+	partitionTime = 20 * time.Millisecond
+)
+
+// prepare gives a cluster whose nodes run its settings and topics, and waits until a client would not have to.
+func (c *Cluster) prepare() error {
+	ctx := context.Background()
+	if c.config.SuperUser != "" {
+		if err := c.awaitSuperUser(ctx); err != nil {
+			return err
+		}
+	}
+	admin, err := c.client(c.wires.dial)
+	if err != nil {
+		return err
+	}
+	defer admin.Close(ctx)
+
+	// The settings come first, because they have the defaults of topics.
+	if len(c.config.Settings) > 0 {
+		if err := admin.AlterSettings(ctx, client.SettingsChange{Set: c.config.Settings}); err != nil {
+			return err
+		}
+	}
+	if err := c.ensureTopics(ctx, admin); err != nil {
+		return err
+	}
+	for _, n := range c.nodes {
+		if err := n.awaitLeaders(ctx); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// awaitSuperUser waits until the super user can authenticate to every node.
+func (c *Cluster) awaitSuperUser(ctx context.Context) error {
+	for _, n := range c.nodes {
+		asking, err := c.client(n.dial)
+		if err != nil {
+			return err
+		}
+		err = n.await("knows "+c.config.SuperUser, func() bool {
+			_, err := asking.Metadata(ctx)
+			return err == nil
+		})
+		if err := errors.Join(err, asking.Close(ctx)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// ensureTopics creates the configured topics, or adapts those that exist.
+func (c *Cluster) ensureTopics(ctx context.Context, admin *client.Client) error {
+	if len(c.config.Topics) == 0 {
+		return nil
+	}
+	m, err := admin.Metadata(ctx)
+	if err != nil {
+		return err
+	}
+	existing := map[string]int32{}
+	for _, t := range m.GetTopics() {
+		existing[t.GetName()] = int32(len(t.GetPartitions()))
+	}
+
+	calls, ctx := errgroup.WithContext(ctx)
+	calls.SetLimit(topicsAtOnce)
+	for _, name := range slices.Sorted(maps.Keys(c.config.Topics)) {
+		options := client.TopicOptions{Partitions: c.config.Topics[name], Configs: c.config.TopicConfigs[name]}
+		calls.Go(func() error {
+			if partitions, found := existing[name]; found {
+				return adaptTopic(ctx, admin, name, partitions, options)
+			}
+			return createTopic(ctx, admin, name, options)
+		})
+	}
+	return calls.Wait()
+}
+
+func createTopic(ctx context.Context, admin *client.Client, name string, options client.TopicOptions) (err error) {
+	if options.Partitions == 0 {
+		options.Partitions, err = admin.DefaultPartitions(ctx)
+		if err != nil {
+			return err
+		}
+	}
+	return admin.CreateTopic(ctx, name, options)
+}
+
+// adaptTopic gives a topic with so many partitions the configs of the options, and at least their partitions.
+func adaptTopic(ctx context.Context, admin *client.Client, name string, partitions int32, options client.TopicOptions) error {
+	if len(options.Configs) > 0 {
+		if err := admin.AlterTopic(ctx, name, client.TopicChange{Set: options.Configs}); err != nil {
+			return err
+		}
+	}
+	if partitions >= options.Partitions {
+		return nil
+	}
+	return admin.AddPartitions(ctx, name, options.Partitions)
+}
+
+// awaitLeaders waits until the node's own metadata has a leader for each partition, and the present address of
+// each node. A client may ask any node, and pauses if it gets less.
+func (n *Node) awaitLeaders(ctx context.Context) error {
+	asking, err := n.cluster.client(n.dial)
+	if err != nil {
+		return err
+	}
+	defer asking.Close(ctx)
+
+	begun := time.Now()
+	for {
+		m, err := asking.Metadata(ctx)
+		if err != nil {
+			return fmt.Errorf("node %d: %w", n.number, err)
+		}
+		lack, partitions := n.cluster.lack(m)
+		if lack == "" {
+			return nil
+		}
+		waited := time.Since(begun)
+		if waited > startTime+time.Duration(partitions)*partitionTime {
+			return fmt.Errorf("node %d: after %v, %s", n.number, waited.Round(time.Second), lack)
+		}
+		// Metadata with thousands of partitions is dear, so the pauses grow.
+		select {
+		case <-time.After(lookPause + waited/16):
+		case <-n.server.Failed():
+			return fmt.Errorf("node %d stopped: %w", n.number, n.server.Err())
+		}
+	}
+}
+
+// lack describes something in a node's metadata that would hold up a client, or is "". It also counts the partitions.
+func (c *Cluster) lack(m *api.MetadataResponse) (lack string, partitions int) {
+	for _, t := range m.GetTopics() {
+		for _, p := range t.GetPartitions() {
+			partitions++
+			if p.GetLeader() == 0 && lack == "" {
+				lack = fmt.Sprintf("partition %d of topic %s has no leader", p.GetPartition(), t.GetName())
+			}
+		}
+	}
+	for _, n := range c.nodes {
+		id := uint64(n.ID())
+		isUp := func(info *api.NodeInfo) bool {
+			return info.GetId() == id && info.GetAddress() == n.address && !info.GetDown()
+		}
+		if !slices.ContainsFunc(m.GetNodes(), isUp) {
+			lack = fmt.Sprintf("node %d is not known to be up at %s", n.number, n.address)
+		}
+	}
+	return lack, partitions
+}
+
+// dial connects to this node, whichever address a client asks for.
+func (n *Node) dial(ctx context.Context, _ string) (net.Conn, error) {
+	return n.cluster.wires.dial(ctx, n.address)
+}
