@@ -1,0 +1,225 @@
+package registry
+
+import (
+	"bytes"
+	"cmp"
+	"crypto/md5"
+	"crypto/sha256"
+	"encoding/binary"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/reprise-mq/reprise/broker/registry/format"
+)
+
+// identity is what different spellings of a schema have in common. Each digest also covers the type,
+// the metadata and the rules.
+type identity struct {
+	canonical  digest // with the references
+	normalized digest // with the references in any order
+}
+
+type digest [sha256.Size]byte
+
+// candidate is a schema that a request brings.
+type candidate struct {
+	Schema
+	normalize bool
+	// If invalid is set, the other fields are not. Such a schema can still equal a stored one, which
+	// another registry has accepted.
+	invalid  error
+	parsed   *format.Schema
+	identity *identity
+}
+
+func (s *State) newCandidate(subject string, schema Schema, normalize bool) (*candidate, error) {
+	c := &candidate{Schema: schema, normalize: normalize || s.configInScope(subject).normalizes()}
+	c.Type = cmp.Or(c.Type, format.Avro)
+	c.Metadata = withoutNull(c.Metadata)
+	c.RuleSet = withoutNull(c.RuleSet)
+	if err := c.checkExtras(); err != nil {
+		return nil, err
+	}
+	if len(schema.References) > format.MaxReferences {
+		return nil, invalidSchema(fmt.Errorf("it exceeds the limit of %d references", format.MaxReferences))
+	}
+	c.References = nil
+	for _, r := range schema.References {
+		r.Subject = Unqualified(r.Subject)
+		if latest := s.latest(r.Subject, false); r.Version == Latest && latest != nil {
+			r.Version = latest.number
+		}
+		c.References = append(c.References, r)
+	}
+	c.parsed, c.invalid = s.Parse(c.Schema)
+	if c.invalid == nil {
+		c.identity = identify(c.Schema, c.parsed)
+	}
+	return c, nil
+}
+
+// is reports whether a stored schema is the candidate.
+func (s *State) is(schema *stored, c *candidate) bool {
+	if schema.equal(c.Schema) {
+		return true
+	}
+	if c.invalid != nil || schema.Type != c.Type || !s.identifyStored(schema) {
+		return false
+	}
+	return schema.identity.canonical == c.identity.canonical ||
+		c.normalize && schema.identity.normalized == c.identity.normalized
+}
+
+// provides is like is, for a version of the subject that the request names.
+func (s *State) provides(schema *stored, c *candidate) bool {
+	return s.is(schema, c)
+}
+
+// identifyStored reports whether the schema has an identity, which it lacks if it cannot be parsed.
+func (s *State) identifyStored(schema *stored) bool {
+	if schema.identity == nil {
+		if parsed, err := s.parse(schema); err == nil {
+			schema.identity = identify(schema.Schema, parsed)
+		}
+	}
+	return schema.identity != nil
+}
+
+// findAnywhere returns the candidate's schema with the lowest id, or nil. To compare with every schema
+// would parse them all. So it finds only texts with the same words as some form of the candidate.
+func (s *State) findAnywhere(c *candidate) *stored {
+	var lowest *stored
+	for _, text := range []string{c.parsed.Text(), c.parsed.Canonical(), c.parsed.Normalized()} {
+		for _, schema := range s.byWords[hashWords(text)] {
+			ownsID := s.byID[schema.id][0] == schema
+			if ownsID && (lowest == nil || schema.id < lowest.id) && s.is(schema, c) {
+				lowest = schema
+			}
+		}
+	}
+	return lowest
+}
+
+// hashWords hashes the words of a text, regardless of their order, spacing and punctuation.
+func hashWords(text string) uint64 {
+	const fnvPrime = 0x100000001b3
+	var sum, word uint64
+	for i := range len(text) + 1 {
+		if i < len(text) && text[i] > ' ' && !isPunctuation[text[i]] {
+			word = (word ^ uint64(text[i])) * fnvPrime
+			word ^= word >> 29 // or the sums of similar words would collide
+		} else {
+			sum += word * word
+			word = 0
+		}
+	}
+	return sum
+}
+
+var isPunctuation = [256]bool{'"': true, ',': true, ':': true, ';': true, '=': true, '{': true, '}': true, '[': true, ']': true}
+
+func identify(schema Schema, parsed *format.Schema) *identity {
+	extras := []any{schema.Type, essence(schema.Metadata), essence(schema.RuleSet)}
+	return &identity{
+		canonical:  sha256.Sum256(marshal([]any{extras, schema.References, parsed.Canonical()})),
+		normalized: sha256.Sum256(marshal([]any{extras, sortedReferences(schema.References), parsed.Normalized()})),
+	}
+}
+
+func sortedReferences(references []Reference) []Reference {
+	return slices.SortedFunc(slices.Values(references), func(a, b Reference) int {
+		return cmp.Or(strings.Compare(a.Name, b.Name), strings.Compare(a.Subject, b.Subject), cmp.Compare(a.Version, b.Version))
+	})
+}
+
+func (c Schema) equal(other Schema) bool {
+	return c.Type == other.Type && c.Text == other.Text && slices.Equal(c.References, other.References) &&
+		bytes.Equal(c.Metadata, other.Metadata) && bytes.Equal(c.RuleSet, other.RuleSet)
+}
+
+// guid returns the GUID of a schema whose record names none. Without metadata and rules, it is the one
+// that Confluent's registry computes from the same record.
+func (c Schema) guid() string {
+	content := []byte(c.Text)
+	for _, r := range c.References {
+		content = append(content, r.Name+r.Subject...)
+		content = binary.BigEndian.AppendUint32(content, uint32(r.Version))
+	}
+	return guidOf(slices.Concat(content, c.Metadata, c.RuleSet))
+}
+
+func guidOf(content []byte) string {
+	sum := md5.Sum(content)
+	return fmt.Sprintf("%x-%x-%x-%x-%x", sum[:4], sum[4:6], sum[6:8], sum[8:10], sum[10:])
+}
+
+// metadata is the shape of Schema.Metadata.
+type metadata struct {
+	Tags       map[string][]string `json:"tags"`
+	Properties map[string]string   `json:"properties"`
+	Sensitive  []string            `json:"sensitive"`
+}
+
+// Property returns a property of the schema's metadata, and whether it has that property.
+func (c Schema) Property(name string) (string, bool) {
+	var read metadata
+	_ = json.Unmarshal(c.Metadata, &read) // absent or malformed metadata has no properties
+	value, found := read.Properties[name]
+	return value, found
+}
+
+// checkExtras refuses metadata and rules that no client could read, and compacts the others as a
+// record would.
+func (c *Schema) checkExtras() error {
+	if c.Metadata != nil {
+		if err := json.Unmarshal(c.Metadata, new(metadata)); err != nil {
+			return Errorf(InvalidSchema, "The metadata must be an object with tags, properties and sensitive: %v", err)
+		}
+		c.Metadata = marshal(c.Metadata)
+	}
+	if c.RuleSet != nil {
+		var rules struct{ MigrationRules, DomainRules, EncodingRules []struct{ Name string } }
+		if err := json.Unmarshal(c.RuleSet, &rules); err != nil {
+			return Errorf(InvalidRuleSet, "The ruleSet must be an object with lists of rules: %v", err)
+		}
+		c.RuleSet = marshal(c.RuleSet)
+	}
+	return nil
+}
+
+// essence decodes JSON without its empty members, which some clients send and others leave out.
+func essence(text json.RawMessage) any {
+	var value any
+	_ = json.Unmarshal(text, &value) // it has been checked, or is absent
+	return prune(value)
+}
+
+func prune(value any) any {
+	switch value := value.(type) {
+	case map[string]any:
+		//detvet:allow maporder each member is pruned by itself
+		for name, member := range value {
+			value[name] = prune(member)
+			if value[name] == nil {
+				delete(value, name)
+			}
+		}
+		if len(value) == 0 {
+			return nil
+		}
+	case []any:
+		for i := range value {
+			value[i] = prune(value[i])
+		}
+		if len(value) == 0 {
+			return nil
+		}
+	case bool:
+		if !value {
+			return nil
+		}
+	}
+	return value
+}

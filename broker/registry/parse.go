@@ -1,0 +1,116 @@
+package registry
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+
+	"github.com/reprise-mq/reprise/broker/registry/format"
+)
+
+const (
+	// maxCachedBytes of text fill the cache. A parsed schema takes some tens of times as much.
+	maxCachedBytes = 1 << 20
+	// MaxReferenceDepth limits a chain of references.
+	MaxReferenceDepth = 100
+)
+
+// parseCache holds parsed schemas, and with each one all that it refers to. A full cache is dropped
+// whole, because evicting a schema that others refer to would free nothing.
+type parseCache struct {
+	schemas map[*stored]*format.Schema
+	bytes   int
+}
+
+// Parse parses a schema with the versions that it refers to, which may be soft-deleted.
+func (s *State) Parse(schema Schema) (*format.Schema, error) {
+	return s.parse(&stored{Schema: schema})
+}
+
+func (s *State) parse(root *stored) (*format.Schema, error) {
+	if parsed := s.cache.schemas[root]; parsed != nil {
+		return parsed, nil
+	}
+	if s.cache.schemas == nil || s.cache.bytes > maxCachedBytes {
+		s.cache = parseCache{schemas: map[*stored]*format.Schema{}}
+	}
+	plan := parsePlan{state: s, heights: map[*stored]int{}}
+	if err := plan.add(root, 0); err != nil {
+		return nil, invalidSchema(err)
+	}
+	for _, schema := range plan.order {
+		if err := s.parseIntoCache(schema); err != nil {
+			if schema != root {
+				err = fmt.Errorf("it refers to schema %d: %w", schema.id, err)
+			}
+			return nil, invalidSchema(err)
+		}
+	}
+	return s.cache.schemas[root], nil
+}
+
+// parseIntoCache needs the schema's references in the cache.
+func (s *State) parseIntoCache(schema *stored) error {
+	if s.cache.schemas[schema] != nil {
+		return nil
+	}
+	var references []format.Reference
+	for _, r := range schema.References {
+		target := s.find(r.key().Subject, r.Version).schema
+		references = append(references, format.Reference{Name: r.Name, Schema: s.cache.schemas[target]})
+	}
+	parsed, err := format.Parse(cmp.Or(schema.Type, format.Avro), schema.Text, references)
+	if err != nil {
+		return err
+	}
+	const leastBytes = 256 // tiny schemas have a fixed cost
+	s.cache.schemas[schema] = parsed
+	s.cache.bytes += max(int(schema.size()), leastBytes)
+	return nil
+}
+
+func invalidSchema(cause error) error {
+	return Errorf(InvalidSchema, "Invalid schema: %v", cause)
+}
+
+// parsePlan finds all that a schema refers to, so that limits apply before anything is parsed, and
+// whatever the cache holds.
+type parsePlan struct {
+	state   *State
+	order   []*stored       // each after those that it refers to
+	heights map[*stored]int // the longest chain of references from each schema in order
+	bytes   int
+}
+
+var errReferencesTooDeep = errors.New("its references are circular, or nested too deeply")
+
+func (p *parsePlan) add(schema *stored, depth int) error {
+	height, planned := p.heights[schema]
+	if depth+height > MaxReferenceDepth {
+		return fmt.Errorf("%w: the limit is %d", errReferencesTooDeep, MaxReferenceDepth)
+	}
+	if planned {
+		return nil
+	}
+	for _, r := range schema.References {
+		target := p.state.find(r.key().Subject, r.Version)
+		if target == nil {
+			return missingReference(r)
+		}
+		if err := p.add(target.schema, depth+1); err != nil {
+			return err
+		}
+		height = max(height, p.heights[target.schema]+1)
+	}
+	p.bytes += len(schema.Text)
+	if p.bytes > format.MaxTotalBytes {
+		return fmt.Errorf("with its references, it exceeds the limit of %d bytes", format.MaxTotalBytes)
+	}
+	p.heights[schema] = height
+	p.order = append(p.order, schema)
+	return nil
+}
+
+func missingReference(r Reference) error {
+	return fmt.Errorf("the reference %q needs version %d of subject '%s', which does not exist", r.Name, r.Version, r.Subject)
+}
