@@ -25,3 +25,5 @@ WORKDIR /data
 VOLUME /data
 EXPOSE 9092 9640
 ENTRYPOINT ["reprise"]
+# A service of a CI job has variables, but no command.
+CMD ["serve"]
