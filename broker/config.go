@@ -68,6 +68,11 @@ type Config struct {
 	// Tick is raft's unit of time. A leader sends a heartbeat every third tick. Below the default, give all
 	// nodes the same, or they share full links unequally.
 	Tick env.Time
+	// Eager is for the nodes of a test, which should not keep it waiting. Such a node admits new nodes and elects
+	// first leaders within milliseconds instead of ticks, at the price of more messages. It lets a new classic
+	// consumer group gather its members only briefly, and describes a topic to the Kafka client that has just
+	// created it by asking.
+	Eager bool
 	// ElectionTicks is the election timeout. Followers call an election after one to two times as many ticks
 	// without a leader. Less than 10 means 10. Nodes may differ, because heartbeats do not depend on it.
 	ElectionTicks int

@@ -456,6 +456,7 @@ func (k *replicaManager) start(g *group, r *replica.Replica) {
 	g.writes.Paused = r.Transfers
 	if g.campaigns > 0 {
 		r.Campaign()
+		k.host.hurryElection(g)
 	}
 	r.NeedPump()
 	k.meta.replicasDue = true

@@ -118,6 +118,20 @@ func (h *groupHost) campaignAfter(g *group, turns int) {
 	})
 }
 
+// hurryElection repeats the first election of a replica that was just opened. The other replicas are opened at
+// about the same time, and drop what arrives earlier.
+func (h *groupHost) hurryElection(g *group) {
+	opened := g.replica
+	g.succession.note(opened.Role()) // raft refuses an election until the log is applied, so the role may not change
+	h.hurry(func() (done bool) {
+		if g.replica != opened || !h.needsLeader(g) {
+			return true
+		}
+		g.replica.Campaign()
+		return false
+	})
+}
+
 // needsLeader reports whether a group is still on this node after a pause, and still has no leader.
 func (h *groupHost) needsLeader(g *group) bool { return h.local.groups[g.id] == g && g.vacant() }
 

@@ -7,6 +7,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/command"
 	"github.com/reprise-mq/reprise/broker/journal"
 	"github.com/reprise-mq/reprise/broker/meta"
+	"github.com/reprise-mq/reprise/broker/replica"
 )
 
 // This file has the meta group's state machine, and the ways in which a node reads and changes the metadata.
@@ -46,9 +47,25 @@ func (m *metaGroup) Apply(_ api.Index, data []byte, _ uint32) int32 {
 		if mayChangeReplicas {
 			m.replicasDue = true
 		}
+		if out.Response.GetJoin() != nil {
+			m.hurry(m.admit)
+		}
 		m.group.finish(out.Tag, func() *api.Response { return out.Response })
 	}
 	return 0
+}
+
+// admit takes the next step by which the leader brings a new node into the group. It cannot tell when the last
+// step is done, because the wanted members change once the node is heard.
+func (m *metaGroup) admit() (done bool) {
+	r := m.group.replica
+	if !m.serving || r == nil || !r.Serves() {
+		return true
+	}
+	r.GreetNewcomers()
+	voters, learners := m.state.LiveMetaConfig(m.directory.silentNodes())
+	r.Reconcile(m.group.withSuccessors(replica.Membership{Voters: voters, Learners: learners}))
+	return false
 }
 
 // Save implements replica.Machine.

@@ -22,7 +22,7 @@ type shardMachine struct {
 
 func newShardMachine(g *group, state *consumergroup.State) *shardMachine {
 	log := &shardLog{group: g}
-	log.shard = coordinator.New(state, coordinator.Config{
+	cfg := coordinator.Config{
 		Log:         log,
 		Cluster:     clusterView{g.host},
 		Peers:       shardPeers{g},
@@ -30,7 +30,11 @@ func newShardMachine(g *group, state *consumergroup.State) *shardMachine {
 		MaxCommand:  g.host.cfg.MaxBatchBytes,
 		Epochs:      api.Epoch(g.host.limits.TransactionEpochs),
 		Mark:        g.traceMark,
-	})
+	}
+	if g.host.cfg.Eager {
+		cfg.Hurry = g.host.hurry
+	}
+	log.shard = coordinator.New(state, cfg)
 	return &shardMachine{group: g, shard: log.shard, commits: fetch.NewCommits(commitSource{log})}
 }
 

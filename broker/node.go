@@ -796,6 +796,23 @@ func (s *self) Fail(err error) {
 	}
 }
 
+// hurry makes an eager node repeat a step after growing pauses, until the step is done or the regular ticks come as
+// often. The ticks must take the same step, because a node that is not eager relies on them alone.
+func (s *self) hurry(step func() (done bool)) {
+	if !s.cfg.Eager {
+		return
+	}
+	var after func(pause env.Time)
+	after = func(pause env.Time) {
+		s.clock.callAfter(pause, func() {
+			if s.failed == nil && !step() && pause < reconcileEvery*s.cfg.Tick {
+				after(pause + pause/2)
+			}
+		})
+	}
+	after(env.Millisecond)
+}
+
 // nodeClock is time as the node sees it: ticks, timers, and how long the node has been up.
 type nodeClock struct {
 	source env.Clock

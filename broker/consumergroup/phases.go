@@ -138,6 +138,12 @@ func (s *State) Waiting(name string) (w Wait, limit api.Milliseconds) {
 	return Wait{g.generation, g.classic.isJoining()}, limit
 }
 
+// Gathers reports whether a classic group's first members have joined, and wait a moment for more.
+func (s *State) Gathers(name string) bool {
+	g := s.groups[name]
+	return g.hasClassicMembers() && g.classic.phase == gathering
+}
+
 // timeout ends a wait, unless it is over. The members that are late are removed. A static member that
 // has not joined stays until its session ends, because its client may be restarting.
 func (s *State) timeout(name string, w Wait, out *Outcome) {

@@ -79,6 +79,8 @@ type Config struct {
 	MaxCommand int
 	// Epochs is how many epochs of one producer id are given out.
 	Epochs api.Epoch
+	// Hurry is nil unless the node is eager (see broker.Config). It repeats a step more often than Tick is called.
+	Hurry func(step func() (done bool))
 }
 
 // Cluster is the cluster as the coordinator's node knows it.
@@ -104,6 +106,7 @@ type Shard struct {
 	// maxCommand limits the size of a command, in bytes.
 	maxCommand int
 	epochs     api.Epoch
+	hurry      func(step func() (done bool))
 
 	leads    bool
 	sessions map[memberKey]*memberSession
@@ -138,7 +141,7 @@ type Shard struct {
 func New(state *consumergroup.State, c Config) *Shard {
 	s := &Shard{
 		log: c.Log, cluster: c.Cluster, peers: c.Peers, traceMark: c.Mark, state: state, maxCommand: c.MaxCommand, epochs: c.Epochs,
-		connections: c.Connections, holders: trails{}, stagers: trails{},
+		connections: c.Connections, hurry: c.Hurry, holders: trails{}, stagers: trails{},
 		waiters: make(map[string][]waiter), ending: held[string]{}, fetching: held[api.ProducerID]{},
 		changing: make(map[consumergroup.Epoch]*changeDelivery), altering: held[string]{},
 	}

@@ -92,29 +92,57 @@ func (s *Shard) noteWait(group string) *waitTimer {
 		delete(s.timers, group)
 		return nil
 	}
+	hurried := s.hurry != nil && s.state.Gathers(group)
+	if hurried {
+		limit /= eagerGathering
+	}
 	t := s.timers[group]
 	if t == nil || t.wait != wait {
 		t = &waitTimer{wait: wait, since: s.cluster.Uptime()}
 		s.timers[group] = t
+		if hurried {
+			s.hurryWait(group, t)
+		}
 	}
 	t.limit = limit
 	return t
 }
 
+// eagerGathering is how many times shorter a new group gathers its members on an eager node. That is still enough
+// for consumers that one program starts together. Without any wait, the first would get all partitions, and give some
+// up only at its next heartbeat, seconds later.
+const eagerGathering = 20
+
+// hurryWait ends a short wait on time, which the next Tick would not.
+func (s *Shard) hurryWait(group string, t *waitTimer) {
+	s.hurry(func() (done bool) {
+		if !s.leads || !s.log.Serves() || s.timers[group] != t {
+			return true
+		}
+		s.checkWait(group)
+		return false
+	})
+}
+
 // checkWaits proposes to end the waits that have lasted too long.
 func (s *Shard) checkWaits() {
 	for _, group := range slices.Sorted(maps.Keys(s.timers)) {
-		t := s.noteWait(group)
-		if t == nil || t.proposed || s.cluster.Uptime()-t.since < t.limit {
-			continue
-		}
-		t.proposed = true
-		s.proposeKafka(func(tag command.Tag, now api.Milliseconds) []byte {
-			return consumergroup.EncodeTimeout(tag, now, group, t.wait)
-		}, func(r *api.Response) {
-			if t.proposed = false; r.GetError() == nil {
-				t.since = s.cluster.Uptime() // a group of absent static members waits again
-			}
-		})
+		s.checkWait(group)
 	}
+}
+
+func (s *Shard) checkWait(group string) {
+	t := s.noteWait(group)
+	if t == nil || t.proposed || s.cluster.Uptime()-t.since < t.limit {
+		return
+	}
+	t.proposed = true
+	s.proposeKafka(func(tag command.Tag, now api.Milliseconds) []byte {
+		return consumergroup.EncodeTimeout(tag, now, group, t.wait)
+	}, func(r *api.Response) {
+		t.proposed = false
+		if r.GetError() == nil {
+			t.since = s.cluster.Uptime() // a group of absent static members waits again
+		}
+	})
 }

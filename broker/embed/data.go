@@ -16,6 +16,8 @@ type dataFolder struct {
 	path string
 	// kept locks a folder that outlasts the cluster. It is nil for a temporary folder.
 	kept *osenv.Folder
+	// hadNodes: an earlier cluster has used the folder.
+	hadNodes bool
 	// closed makes a second close do nothing.
 	closed bool
 }
@@ -53,6 +55,8 @@ func (d *dataFolder) fit(nodes int) error {
 	if had > 0 && had != nodes {
 		return fmt.Errorf("data folder %q has the data of %d nodes, not of %d; ask for %[2]d, or choose another folder", d.path, had, nodes)
 	}
+	d.hadNodes = had > 0
+
 	// The last node's folder is made first, so that the number is known even if the start is interrupted.
 	return os.MkdirAll(d.ofNode(nodes), 0o750)
 }
@@ -60,11 +64,6 @@ func (d *dataFolder) fit(nodes int) error {
 // ofNode returns the data folder of the node with a number.
 func (d *dataFolder) ofNode(number int) string {
 	return filepath.Join(d.path, "node-"+strconv.Itoa(number))
-}
-
-// hasNode reports whether the node with a number has belonged to the cluster before.
-func (d *dataFolder) hasNode(number int) bool {
-	return exists(filepath.Join(d.ofNode(number), bootstrap.IdentityFile))
 }
 
 // close removes a temporary folder, and unlocks any other.

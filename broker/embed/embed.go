@@ -24,6 +24,7 @@ import (
 	"log/slog"
 	"net"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/reprise-mq/reprise/broker"
@@ -101,6 +102,8 @@ type Cluster struct {
 	secret string
 	wires  *wires
 	nodes  []*Node
+	// running is set from the end of Start to the beginning of Close.
+	running atomic.Bool
 }
 
 // T is what Run needs of a test. A *testing.T, a *testing.B and a *rapid.T have it.
@@ -174,6 +177,7 @@ func Start(cfg Config) (*Cluster, error) {
 	if err := c.prepare(); err != nil {
 		return nil, errors.Join(err, c.Close())
 	}
+	c.running.Store(true)
 	c.wires.heal() // admits clients
 	return c, nil
 }
@@ -187,13 +191,17 @@ func (c *Cluster) startNodes() error {
 		}
 	}
 	for _, n := range c.nodes {
-		// New nodes join one at a time, so that their ids equal their numbers. A node with data may need
-		// its peers before it serves.
-		start := n.Start
-		if c.data.hasNode(n.number) {
-			start = n.start
+		if err := n.start(); err != nil {
+			return err
 		}
-		if err := start(); err != nil {
+		// A node with data may need its peers before it serves.
+		if c.data.hadNodes {
+			continue
+		}
+		// New nodes join one at a time, so that their ids equal their numbers. A node that finds no leader
+		// would pause before it asks again.
+		isIn := func() bool { return n.server.Serves() && (n.number > 1 || n.leadsMeta()) }
+		if err := n.await("has joined", isIn); err != nil {
 			return err
 		}
 	}
@@ -356,6 +364,7 @@ func (c *Cluster) Wait(ctx context.Context) error {
 
 // Close ends the nodes, and removes their data unless it is in Config.Data.
 func (c *Cluster) Close() error {
+	c.running.Store(false)
 	c.wires.heal()
 	for _, n := range c.nodes {
 		n.Kill()

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net"
 	"slices"
 	"syscall"
@@ -19,8 +20,8 @@ import (
 )
 
 const (
-	// electionTimeout is shorter than in production, so that a test need not wait long after a fault.
-	electionTimeout = 200 * env.Millisecond
+	// tick is shorter than in production, so that a test need not wait long for an election.
+	tick = 20 * env.Millisecond
 	// A node that starts again tries bindAttempts times to get its port, with bindPause in between.
 	bindAttempts = 50
 	bindPause    = 20 * time.Millisecond
@@ -106,7 +107,7 @@ func (n *Node) config() (server.Config, error) {
 		Listen:           n.listen,
 		SchemaRegistry:   n.registry,
 		AutoCreateTopics: c.config.AutoCreateTopics,
-		Log:              c.config.Log.With("node", n.number),
+		Log:              slog.New(calmLog{c.config.Log.Handler(), &c.running}).With("node", n.number),
 		Bind:             n.bind,
 		Wire:             &wire{wires: c.wires, own: n.address},
 	}
@@ -114,7 +115,7 @@ func (n *Node) config() (server.Config, error) {
 		cfg.Disk = server.WithoutSyncs
 	}
 	cfg.Node.Address = env.Endpoint(n.address)
-	cfg.Node.ElectionTicks = int(electionTimeout / cfg.Node.Tick)
+	cfg.Node.Tick = tick
 	cfg.Node.Init = n.number == 1
 	for _, other := range c.nodes {
 		if other != n && !cfg.Node.Init {
@@ -168,6 +169,11 @@ func (n *Node) takesPart() bool {
 		return g.Group == api.MetaGroup && slices.Contains(members, uint64(g.Replica)) &&
 			len(voters) == min(meta.MaxMetaVoters, (len(members)-1)|1)
 	})
+}
+
+// leadsMeta reports whether the node leads the meta group.
+func (n *Node) leadsMeta() bool {
+	return slices.ContainsFunc(n.Replicas(), func(g broker.GroupView) bool { return g.Group == api.MetaGroup && g.Leads })
 }
 
 // await waits until is() returns true.

@@ -70,6 +70,21 @@ func (r *Replica) Reconcile(want Membership) (settled bool) {
 	return false
 }
 
+// GreetNewcomers sends a heartbeat ahead of time to each replica that has acknowledged nothing yet. raft goes on
+// with such a replica only when a heartbeat is answered. Only a leader may call it.
+func (r *Replica) GreetNewcomers() {
+	r.raft.WithProgress(func(peer uint64, _ raft.ProgressType, p tracker.Progress) {
+		if p.Match == 0 && peer != uint64(r.cfg.ID) {
+			r.transmit(&raftpb.Message{
+				Type: raftpb.MsgHeartbeat.Enum(),
+				From: new(uint64(r.cfg.ID)),
+				To:   new(peer),
+				Term: new(uint64(r.role.Term)),
+			})
+		}
+	})
+}
+
 // leaveJoint ends the joint configuration of an idle group. raft proposes that itself, but only when it
 // has applied an entry, and it drops the proposal during a transfer of leadership, which may fail.
 func (r *Replica) leaveJoint() {

@@ -2,7 +2,6 @@ package server
 
 import (
 	"github.com/reprise-mq/reprise/broker"
-	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/broker/osenv"
 )
 
@@ -11,7 +10,8 @@ import (
 // throughput.
 func DevNodeConfig(version string) broker.Config {
 	cfg := NodeConfig(version)
-	cfg.Tick = 20 * env.Millisecond
+	cfg.Eager = true
+	cfg.CopyRate = 0 // a new node's first copy would wait for a tick
 	cfg.JournalFileBytes = 512 << 10
 	cfg.ReserveBytes = 16 << 20
 	return cfg

@@ -163,7 +163,7 @@ func Start(cfg Config) (*Server, error) {
 	s.network.ObserveBy(s.answered)
 	s.network.BudgetBy(cfg.Node.MemoryBytes)
 	s.kafka = kafkaserver.New(kafkaserver.Config{
-		AutoCreateTopics: cfg.AutoCreateTopics, Budgets: s.network.Budgets(), ShortOfCPU: cfg.ShortOfCPU,
+		AutoCreateTopics: cfg.AutoCreateTopics, Eager: cfg.Node.Eager, Budgets: s.network.Budgets(), ShortOfCPU: cfg.ShortOfCPU,
 		Report: newWarnings(cfg.Log).warn, // with a limit of its own, so that garbage cannot hide failed logins
 		Level:  s.access.clusterLevel, HasQuotas: s.access.hasQuotas.Load,
 	})

@@ -168,14 +168,20 @@ func (x *exchange) createUnknown(topics []kmsg.MetadataResponseTopic, partitions
 
 // autoCreate waits for the new topic's leader, so that the client's next request finds it. The answer
 // is LEADER_NOT_AVAILABLE, as from Kafka with ZooKeeper. Kafka 4 calls the topic unknown, which
-// KafkaJS and kafka-go's groups take as final.
+// KafkaJS and kafka-go's groups take as final. An eager node describes the topic instead, because clients
+// pause for up to a second after an error.
 func (x *exchange) autoCreate(out *kmsg.MetadataResponseTopic, partitions int32) {
 	x.change(&api.CreateTopicRequest{Name: *out.Topic, Spare: true, Partitions: partitions}, func(r *api.Response) {
 		if e := r.GetError(); e != nil && e.GetCode() != api.Code_TOPIC_ALREADY_EXISTS {
 			out.ErrorCode = errorCodeOr(e, codeLeaderNotAvailable)
 			return
 		}
-		x.watch([]string{*out.Topic}, x.conn.now+autoCreateWait, (*view).isLed, func(*view) { out.ErrorCode = codeLeaderNotAvailable })
+		x.watch([]string{*out.Topic}, x.conn.now+autoCreateWait, (*view).isLed, func(v *view) {
+			out.ErrorCode = codeLeaderNotAvailable
+			if t, e := v.topic(*out.Topic); e == nil && x.conn.cfg.Eager {
+				*out = x.describeTopic(v, t)
+			}
+		})
 	})
 }
 

@@ -38,6 +38,8 @@ type Config struct {
 	EnforcesACLs bool
 	// AutoCreateTopics lets a Metadata request create the topics that it names.
 	AutoCreateTopics bool
+	// Eager spares clients the pause after the first use of a topic or of consumer groups; see broker.Config.
+	Eager bool
 	// Level returns the cluster level as the node knows it. It is no api.Request, because a client asks
 	// for versions before it logs in. If Level is nil, the cluster has all features.
 	Level func() api.Level

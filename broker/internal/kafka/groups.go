@@ -59,6 +59,10 @@ func groupMessage(e *api.Error) *string {
 // the shards.
 func (x *exchange) shards(enough func(leaders []*api.NodeInfo) bool, done func(v *view, leaders []*api.NodeInfo)) {
 	deadline := x.conn.now + retryTime
+	pause := maxPause / 2
+	if x.conn.cfg.Eager {
+		pause = minPause
+	}
 	var attempt func()
 	attempt = func() {
 		x.topics([]string{offsetsTopic}, func(v *view) {
@@ -66,7 +70,8 @@ func (x *exchange) shards(enough func(leaders []*api.NodeInfo) bool, done func(v
 				done(v, leaders)
 				return
 			}
-			x.after(maxPause/2, attempt)
+			x.after(pause, attempt)
+			pause = min(2*pause, maxPause/2)
 		})
 	}
 	attempt()

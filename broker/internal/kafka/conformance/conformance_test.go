@@ -54,6 +54,7 @@ func runScripts(t *testing.T, folder, kafka string, config embed.Config) {
 // keepLeaders lets leaders change only when a script asks for it, also on a busy machine.
 func keepLeaders(_ int, c *broker.Config) {
 	c.Tick, c.SpreadTicks, c.BalanceTicks, c.StallTicks = 100*env.Millisecond, 0, 600, 600
+	c.Eager = false // the scripts are about the answers of production nodes
 }
 
 func runScript(t *testing.T, s *script, to target) {
