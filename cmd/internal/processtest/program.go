@@ -64,7 +64,7 @@ func Main(m *testing.M) (code int) {
 func Scratch() string { return scratch }
 
 // Path returns the path of the program's binary. The test ends if the program does not build.
-func (p *Program) Path(t *testing.T) string {
+func (p *Program) Path(t testing.TB) string {
 	t.Helper()
 	if p.built.Do(func() { p.binary, p.err = p.build() }); p.err != nil {
 		t.Fatalf("build %s (%s): %v", p.Package, p.Name, p.err)
