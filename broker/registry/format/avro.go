@@ -131,6 +131,9 @@ func (l *avroLinker) define(t *avroType, namespace string) (err error) {
 		namespace = own
 	}
 	t.name = qualify(t.source.text("name"), namespace)
+	if len(t.name) > maxNameBytes {
+		return fmt.Errorf("%w: the name %s has more than %d bytes", ErrLimit, t.name, maxNameBytes)
+	}
 	namespace, short := splitName(t.name)
 	// A namespace may hold anything: Java did not check it before 1.12, and connectors put host names there.
 	if err := checkAvroName(short, "a type"); err != nil {

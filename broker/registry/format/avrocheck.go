@@ -26,7 +26,7 @@ func checkAvro(v *verdict, reader, writer *avroType) {
 	c := avroCheck{unions: map[*avroType]map[string][]*avroType{}}
 	c.search = newSearch(v, c.compare)
 	_, root := splitName(reader.label())
-	c.descend(root, reader, writer)
+	c.run(root, reader, writer)
 }
 
 func (c *avroCheck) compare(r, w *avroType) {
@@ -36,7 +36,7 @@ func (c *avroCheck) compare(r, w *avroType) {
 			c.descend("", r, branch)
 		}
 	case r.kind == "union":
-		if !c.anyOf("", c.candidates(r, w), w) {
+		if !c.readsAny(c.candidates(r, w), w) {
 			c.fail("MISSING_UNION_BRANCH", "no branch of the reader's union can read the writer's %s", w.label())
 		}
 	case r.kind != w.kind:
@@ -48,6 +48,16 @@ func (c *avroCheck) compare(r, w *avroType) {
 	case r.name != "":
 		c.compareNamed(r, w)
 	}
+}
+
+// readsAny reports whether one of some types can read a writer. If there is just one and it cannot,
+// the verdict gets its reasons.
+func (c *avroCheck) readsAny(readers []*avroType, w *avroType) bool {
+	if len(readers) == 1 {
+		return c.visit("", readers[0], w)
+	}
+	c.spend(len(readers))
+	return slices.ContainsFunc(readers, func(r *avroType) bool { return c.try(r, w) })
 }
 
 // label names a type in a reason, and tells it from the other branches of a union.

@@ -25,6 +25,9 @@ func Check(reader, writer *Schema) []string {
 	if reader.kind != writer.kind {
 		return []string{fmt.Sprintf("the reader's schema is of type %s, and the writer's of type %s", reader.kind, writer.kind)}
 	}
+	if sameTexts(reader, writer) {
+		return nil
+	}
 	var v verdict
 	switch reader.kind {
 	case Avro:
@@ -32,14 +35,21 @@ func Check(reader, writer *Schema) []string {
 	case Protobuf:
 		checkProtobuf(&v, reader, writer)
 	case JSON:
-		checkJSON(&v, reader.json, writer.json)
+		checkJSON(&v, reader, writer)
 	}
 	if v.exhausted() {
 		// The reasons so far may only be a result of giving up.
-		return []string{fmt.Sprintf("cannot decide: comparing the schemas takes more than %d steps, "+
-			"or leads more than %d types deep", maxSteps, maxCheckDepth)}
+		return []string{fmt.Sprintf("%s: comparing the schemas takes more than %d steps, or leads more than %d types deep",
+			undecided, maxSteps, maxCheckDepth)}
 	}
 	return v.reasons
+}
+
+// sameTexts reports whether two schemas are the same, and so are all that they refer to.
+func sameTexts(a, b *Schema) bool {
+	return a.normalized == b.normalized && slices.EqualFunc(a.allReferences(), b.allReferences(), func(a, b Reference) bool {
+		return a.Name == b.Name && a.Schema.normalized == b.Schema.normalized
+	})
 }
 
 // budget counts the steps of a computation whose cost the input could otherwise blow up.
@@ -76,6 +86,7 @@ func (v *verdict) refuse(code, format string, args ...any) {
 	if len(v.reasons) == maxReasons {
 		return
 	}
+	v.spend(len(v.path))
 	place := shorten(strings.Join(v.path, ""), 400)
 	reason := fmt.Sprintf("%s at %s: %s", code, place, shorten(fmt.Sprintf(format, args...), 600))
 	if !slices.Contains(v.reasons, reason) {

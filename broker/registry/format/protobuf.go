@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/bufbuild/protocompile"
+	"github.com/bufbuild/protocompile/ast"
 	"github.com/bufbuild/protocompile/linker"
 	"github.com/bufbuild/protocompile/options"
 	"github.com/bufbuild/protocompile/parser"
@@ -114,6 +115,9 @@ func (im *importer) compile(name, text string) (*descriptorpb.FileDescriptorProt
 	if err != nil {
 		return nil, err
 	}
+	if err := checkNameLengths(tree); err != nil {
+		return nil, err
+	}
 	// Confluent's Java serializer spells a map as a message with the option map_entry, which this
 	// validation forbids. The validation in link covers such files.
 	parsed, err := parser.ResultFromAST(tree, !strings.Contains(text, "map_entry"), handler)
@@ -143,6 +147,36 @@ func (im *importer) compile(name, text string) (*descriptorpb.FileDescriptorProt
 	}
 	file := &descriptorpb.FileDescriptorProto{}
 	return file, proto.UnmarshalOptions{Resolver: new(protoregistry.Types)}.Unmarshal(data, file)
+}
+
+// checkNameLengths bounds the full names of types, which the compiler repeats for each of their parts.
+func checkNameLengths(file *ast.FileNode) error {
+	length := 0
+	nameLength := func(n ast.Node) int {
+		switch n := n.(type) {
+		case *ast.MessageNode:
+			return len(n.Name.Val)
+		case *ast.GroupNode:
+			return len(n.Name.Val)
+		case *ast.EnumNode:
+			return len(n.Name.Val)
+		case *ast.ServiceNode:
+			return len(n.Name.Val)
+		}
+		return 0
+	}
+	enter := ast.WithBefore(func(n ast.Node) error {
+		length += nameLength(n)
+		if length > maxNameBytes {
+			return fmt.Errorf("%w: the full name of a type has more than %d bytes", ErrLimit, maxNameBytes)
+		}
+		return nil
+	})
+	leave := ast.WithAfter(func(n ast.Node) error {
+		length -= nameLength(n)
+		return nil
+	})
+	return ast.Walk(file, ast.NoOpVisitor{}, enter, leave)
 }
 
 // link validates a descriptor, and connects it with its imports.

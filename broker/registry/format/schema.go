@@ -12,7 +12,6 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/santhosh-tekuri/jsonschema/v6"
 	"google.golang.org/protobuf/types/descriptorpb"
 )
 
@@ -36,6 +35,8 @@ const (
 	MaxReferences = 1000
 	// MaxDepth limits how deeply the brackets and braces in a schema's text are nested.
 	MaxDepth = 400
+	// maxNameBytes limits a full name or URL, which all that is defined under it repeats.
+	maxNameBytes = 1000
 )
 
 // ErrLimit is wrapped by the error for a schema that exceeds a limit. Only a smaller schema helps.
@@ -61,7 +62,7 @@ type Schema struct {
 
 	protobuf *descriptorpb.FileDescriptorProto // with full type names, and without comments
 
-	json *jsonschema.Schema
+	jsonID string // the $id, by which other schemas may refer to this one
 }
 
 // Parse parses a schema, given the schemas that it refers to directly. An empty type means Avro. The
@@ -97,6 +98,10 @@ func Parse(t Type, text string, references []Reference) (*Schema, error) {
 	}
 	if err != nil {
 		return nil, shortError{err}
+	}
+	// The registry stores these forms, and must be able to parse them again.
+	if size := max(len(s.canonical), len(s.normalized)); size > MaxBytes {
+		return nil, fmt.Errorf("%w: its canonical form has %d bytes, and the most is %d", ErrLimit, size, MaxBytes)
 	}
 	return s, nil
 }

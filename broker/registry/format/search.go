@@ -1,5 +1,11 @@
 package format
 
+// pairSteps is the price of a new pair, which takes memory as well as time.
+const pairSteps = 15
+
+// undecided is the code of a reason that says that the check cannot tell.
+const undecided = "CANNOT_DECIDE"
+
 // search compares two graphs of types, which may have cycles and shared parts. It visits a pair of
 // types once, and assumes that a pair is compatible while it is inside that pair.
 type search[T comparable] struct {
@@ -26,12 +32,26 @@ func newSearch[T comparable](v *verdict, compare func(reader, writer T)) search[
 	return search[T]{verdict: v, compare: compare, state: map[[2]T]pairState{}}
 }
 
+// run compares two whole schemas.
+func (s *search[T]) run(root string, reader, writer T) {
+	if !s.visit(root, reader, writer) && len(s.reasons) == 0 {
+		s.reasons = []string{undecided + ": the schemas differ in a way that the check does not understand"}
+	}
+}
+
 // fail records that the pair in hand is incompatible.
 func (s *search[T]) fail(code, format string, args ...any) {
 	s.failed = true
 	if s.trying == 0 {
 		s.refuse(code, format, args...)
 	}
+}
+
+// failAt is fail for a part of the pair in hand.
+func (s *search[T]) failAt(part, code, format string, args ...any) {
+	s.enter(part)
+	s.fail(code, format, args...)
+	s.leave()
 }
 
 // descend compares a part of the pair in hand, which fails if that part does.
@@ -51,20 +71,7 @@ func (s *search[T]) try(reader, writer T) bool {
 	return s.visit("", reader, writer)
 }
 
-// anyOf reports whether one of some readers can read a writer. If there is just one and it cannot, the
-// verdict gets its reasons.
-func (s *search[T]) anyOf(part string, readers []T, writer T) bool {
-	if len(readers) == 1 {
-		return s.visit(part, readers[0], writer)
-	}
-	for _, reader := range readers {
-		if s.try(reader, writer) {
-			return true
-		}
-	}
-	return false
-}
-
+// visit reports whether a pair is compatible.
 func (s *search[T]) visit(part string, reader, writer T) bool {
 	s.enter(part)
 	defer s.leave()
@@ -109,6 +116,3 @@ func (s *search[T]) visit(part string, reader, writer T) bool {
 	}
 	return false
 }
-
-// pairSteps is the price of a new pair, which takes memory as well as time.
-const pairSteps = 15

@@ -123,6 +123,10 @@ func readValue(decoder *json.Decoder) (any, error) {
 
 // writeJSON returns a value as JSON without white space, and with sorted keys if asked.
 func writeJSON(value any, sorted bool) string {
+	return writeJSONWith(value, sorted, json.Number.String)
+}
+
+func writeJSONWith(value any, sorted bool, spell func(json.Number) string) string {
 	var out bytes.Buffer
 	encoder := json.NewEncoder(&out)
 	encoder.SetEscapeHTML(false)
@@ -153,6 +157,8 @@ func writeJSON(value any, sorted bool) string {
 				write(item)
 			}
 			out.WriteByte(']')
+		case json.Number:
+			out.WriteString(spell(value))
 		default:
 			_ = encoder.Encode(value)   // what was read as JSON can be written
 			out.Truncate(out.Len() - 1) // the encoder's newline
