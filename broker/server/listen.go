@@ -1,6 +1,7 @@
 package server
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"net"
@@ -37,6 +38,12 @@ func listen(cfg *Config) (ports []net.Listener, registry net.Listener, err error
 			return nil, nil, errors.Join(fmt.Errorf("schema registry: %w", err), closeAll(ports))
 		}
 	}
+	for i := 1; i < len(ports); i++ {
+		ports[i] = hold(ports[i], cfg.Admit)
+	}
+	if registry != nil {
+		registry = hold(registry, cfg.Admit)
+	}
 	if cfg.Node.Address == "" {
 		cfg.Node.Address = env.Endpoint(bound[0])
 	}
@@ -44,6 +51,37 @@ func listen(cfg *Config) (ports []net.Listener, registry net.Listener, err error
 		cfg.Node.ExtraAddresses = bound[1:]
 	}
 	return ports, registry, nil
+}
+
+// heldListener leaves connections in the kernel's queue until admit is closed.
+type heldListener struct {
+	net.Listener
+	admit  <-chan struct{}
+	closed context.Context
+	close  context.CancelFunc
+}
+
+// hold returns l itself if admit is nil.
+func hold(l net.Listener, admit <-chan struct{}) net.Listener {
+	if admit == nil {
+		return l
+	}
+	closed, close := context.WithCancel(context.Background())
+	return &heldListener{Listener: l, admit: admit, closed: closed, close: close}
+}
+
+func (l *heldListener) Accept() (net.Conn, error) {
+	select {
+	case <-l.admit:
+		return l.Listener.Accept()
+	case <-l.closed.Done():
+		return nil, net.ErrClosed
+	}
+}
+
+func (l *heldListener) Close() error {
+	l.close()
+	return l.Listener.Close()
 }
 
 func closeAll(ports []net.Listener) (err error) {

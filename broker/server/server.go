@@ -46,6 +46,9 @@ type Config struct {
 	// SchemaRegistry is the HOST:PORT at which to offer the schema registry; port 0 takes a free port. If it
 	// is empty, the node offers none.
 	SchemaRegistry string
+	// Admit, if not nil, makes connections to ExtraListen and SchemaRegistry wait until it is closed. So the
+	// caller can prepare the cluster through Listen before clients see it.
+	Admit <-chan struct{}
 	// AutoCreateTopics creates a topic when a Kafka client asks for one that does not exist, and
 	// allows its creation.
 	AutoCreateTopics bool
