@@ -48,6 +48,11 @@ func AllSettings(m *api.MetadataResponse) []SettingInfo {
 	return slices.DeleteFunc(all, func(s SettingInfo) bool { return m != nil && Setting(s.Name).kind().level > api.Level(m.Level) })
 }
 
+// CheckSetting returns an error unless the cluster has a setting with this name that can take this value.
+func CheckSetting(name, value string) *api.Error {
+	return checkSetting(&api.TopicConfig{Name: name, Value: value}, 0)
+}
+
 // TopicDefault returns the value that the listed settings give to a config of the topics that do not set it,
 // and its built-in default.
 func TopicDefault(list []*api.Setting, config string) (value, builtIn string) {

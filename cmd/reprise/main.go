@@ -36,6 +36,7 @@ success, 1 on failure, and 2 if the command line is invalid. Add --help to a com
 		RunE:    func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
 	root.AddCommand(newServe(), newDev(), newTopic(), newProduce(), newConsume(), newGroup(), newProducer(), newTransaction(), newUser(), newACL(), newQuota(), newCluster(), newRecover(), newBackup(), newRestore(), newBench())
+	root.AddCommand(newServeAsKafka())
 	addCompletions(root)
 	root.AddCommand(cli.VersionCommand())
 	return root

@@ -91,7 +91,7 @@ needs neither flag.`,
   reprise serve --config /etc/reprise/reprise.yaml --check`,
 		Args: cli.NoArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			cfg, err := f.config(cmd)
+			cfg, err := f.config(cmd, server.NodeConfig(cli.Version(version)))
 			if err != nil {
 				return err
 			}
@@ -192,8 +192,9 @@ func (f *serveFlags) outcome(err error) error {
 	return err
 }
 
-// config validates the flags, and returns the server's configuration.
-func (f *serveFlags) config(cmd *cobra.Command) (server.Config, error) {
+// config validates the flags, and returns the server's configuration. node has the settings for which
+// there is no flag.
+func (f *serveFlags) config(cmd *cobra.Command, node broker.Config) (server.Config, error) {
 	switch {
 	case f.data == "":
 		return server.Config{}, cli.Usagef("serve needs --data: the folder to keep the node's data in")
@@ -242,7 +243,6 @@ func (f *serveFlags) config(cmd *cobra.Command) (server.Config, error) {
 	if err != nil {
 		return server.Config{}, err
 	}
-	node := server.NodeConfig(cli.Version(version))
 	node.FirstUser, node.MemoryBytes = first, f.memoryBytes
 	if len(f.advertise) > 0 {
 		node.Address, node.ExtraAddresses = env.Endpoint(f.advertise[0]), f.advertise[1:]

@@ -220,6 +220,7 @@ var plan = map[string]int{
 	"cmd/internal/backup":    9,
 	"cmd/internal/restore":   9,
 
+	"cmd/internal/kafkaenv":   9,
 	"cmd/internal/recordtext": 9,
 	"cmd/internal/yamlfile":   9,
 	"cmd/internal/security":   9,
@@ -254,7 +255,7 @@ var only = map[string][]string{
 	"golang.org/x/tools":                  {"cmd/detvet"},
 	"golang.org/x/sys":                    {"broker/osenv", "broker/internal/kafkaserver", "cmd/cli", "cmd/e2e", "cmd/internal/faultydisk", "cmd/internal/localcluster", "cmd/internal/processtest", "cmd/bench/machine", "cmd/reprise-sim/internal/memory"},
 	"golang.org/x/sync":                   {"cmd/bench"},
-	"github.com/twmb/franz-go":            {"cmd/bench/cluster", "sim/simtest/examples", "cmd/internal/verify", "cmd/reprise-sim"},
+	"github.com/twmb/franz-go":            {"cmd/bench/cluster", "sim/simtest/examples", "cmd/internal/verify", "cmd/reprise-sim", "cmd/reprise/deploy/dev/tools"},
 	"github.com/twmb/franz-go/pkg/kmsg":   {"broker/internal/kafka", "sim", "cmd"},
 	"github.com/twmb/franz-go/pkg/sr":     {"cmd/reprise-sim/internal/schema"},
 	"github.com/twmb/avro":                {"broker/registry/format", "cmd/reprise-sim/internal/schema"},

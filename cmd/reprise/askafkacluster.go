@@ -1,0 +1,259 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"maps"
+	"net"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/client"
+	"github.com/reprise-mq/reprise/cmd/internal/kafkaenv"
+)
+
+// This file makes one cluster of the containers that Kafka's variables describe.
+
+// controllerRack marks the nodes that have only the role controller. Every node of Reprise can hold replicas, so
+// these are drained. Clients do not see them, because they have no listener for clients.
+const controllerRack = "controller-only"
+
+// settingsFile, in the data folder, names the settings that the variables of the last start have set.
+const settingsFile = "settings-from-variables"
+
+const (
+	// gatherPause is the time between two looks at the cluster, and searchPause that between two searches for it.
+	gatherPause = 10 * time.Millisecond
+	searchPause = 100 * time.Millisecond
+	// searchTime limits one search.
+	searchTime = 3 * time.Second
+	// turnTime is how long a new node waits for the next node with a lower id. Above maxTurnID, ids are too
+	// unlikely to count up from 1.
+	turnTime  = 3 * time.Second
+	maxTurnID = 9
+	// gatherTime is how long clients wait for missing voters, once the cluster works.
+	gatherTime = 20 * time.Second
+)
+
+// container prepares the cluster for one container of the development image.
+type container struct {
+	node *kafkaenv.Node
+	log  *slog.Logger
+	data string
+}
+
+// awaitTurn waits until a node without data should start, and reports whether it must found the cluster.
+//
+// Only the first voter founds one, so two containers never do. It looks for a cluster first, because it may
+// have lost its volume. The cluster numbers its nodes as they join. So the others join in the order of their
+// ids, and get those ids if they count up from 1.
+func (c container) awaitTurn(ctx context.Context) (found bool) {
+	if c.node.Founds() {
+		return c.countNodes(ctx) == 0
+	}
+	most := 0
+	grown := time.Now()
+	for told := false; ctx.Err() == nil; pause(ctx, searchPause) {
+		nodes := c.countNodes(ctx)
+		if nodes > most {
+			most = nodes
+			grown = time.Now()
+		}
+		late := time.Since(grown) > turnTime
+		switch {
+		case nodes > 0 && (nodes >= c.node.ID-1 || c.node.ID > maxTurnID || late):
+			return false
+		case nodes == 0 && late && !told:
+			c.log.Warn("the node waits for the first voter to create the cluster", "voter", c.node.Voters[0].Address)
+			told = true
+		}
+	}
+	return false
+}
+
+// countNodes returns the size of the other voters' cluster, or 0 if none of them answers for one.
+func (c container) countNodes(ctx context.Context) (nodes int) {
+	ctx, cancel := context.WithTimeout(ctx, searchTime)
+	defer cancel()
+	voters := c.node.OtherVoters()
+	answers := make(chan int, len(voters))
+	for _, address := range voters {
+		go func() { answers <- countNodesAt(ctx, address) }()
+	}
+	for range voters {
+		nodes = <-answers
+		if nodes > 0 {
+			break
+		}
+	}
+	return nodes
+}
+
+func countNodesAt(ctx context.Context, address string) int {
+	// A client would go on trying where nobody listens.
+	conn, err := new(net.Dialer).DialContext(ctx, "tcp", address)
+	if err != nil {
+		return 0
+	}
+	conn.Close()
+	cl, err := client.New(client.Config{Bootstrap: []string{address}})
+	if err != nil {
+		return 0
+	}
+	defer cl.Close(ctx)
+	m, _ := cl.Metadata(ctx) // nil after an error
+	return len(m.GetNodes())
+}
+
+// prepare returns when the running node is ready for clients. A topic that a client created earlier would get too
+// few replicas, or miss the settings.
+func (c container) prepare(ctx context.Context) error {
+	own := dialable(c.node.Peers.Listen)
+	for ctx.Err() == nil && !hasIdentity(c.data) {
+		pause(ctx, gatherPause) // a client would back off for longer
+	}
+	cl, err := client.New(client.Config{Bootstrap: []string{own}})
+	if err != nil {
+		return err
+	}
+	defer cl.Close(ctx)
+	for {
+		err := c.prepareOnce(ctx, cl, own)
+		var refusal *client.Error
+		isOutage := errors.As(err, &refusal) && refusal.Code.Retriable()
+		if !isOutage || ctx.Err() != nil {
+			return err
+		}
+		c.log.Warn("clients wait until a majority of the nodes is up", "err", err)
+		pause(ctx, searchPause)
+	}
+}
+
+func (c container) prepareOnce(ctx context.Context, cl *client.Client, own string) error {
+	m, err := c.gather(ctx, cl, own)
+	if err != nil {
+		return err
+	}
+	if err := drainControllers(ctx, cl, m.GetNodes()); err != nil {
+		return err
+	}
+	return c.applySettings(ctx, cl)
+}
+
+// gather waits until the cluster is complete, but at most for gatherTime, and returns its metadata.
+func (c container) gather(ctx context.Context, cl *client.Client, own string) (*api.MetadataResponse, error) {
+	for begun := time.Now(); ; pause(ctx, gatherPause) {
+		self, err := cl.DescribeNode(ctx, own)
+		if err != nil {
+			return nil, err
+		}
+		m, err := cl.Metadata(ctx)
+		if err != nil {
+			return nil, err
+		}
+		missing := c.missing(m.GetNodes(), self)
+		if missing != "" && time.Since(begun) < gatherTime {
+			continue
+		}
+		if missing != "" {
+			c.log.Warn("the node admits clients to an incomplete cluster", "missing", missing)
+		}
+		if self.GetNodeId() != uint64(c.node.ID) {
+			c.log.Warn("clients know this node by another id than KAFKA_NODE_ID, because the cluster numbers its nodes as they join", "id", self.GetNodeId())
+		}
+		return m, nil
+	}
+}
+
+// missing says what the cluster still lacks, or returns "".
+func (c container) missing(nodes []*api.NodeInfo, self *api.DescribeNodeResponse) string {
+	if len(nodes) < len(c.node.Voters) {
+		return fmt.Sprintf("%d of the voters", len(c.node.Voters)-len(nodes))
+	}
+	votes := 0
+	for _, n := range nodes {
+		// Nodes learn each other's addresses for clients from their messages.
+		heard := slices.ContainsFunc(self.GetHeard(), func(h *api.NodeAddress) bool { return h.GetNodeId() == n.GetId() })
+		if c.node.Broker && !heard && !n.GetDown() && n.GetId() != self.GetNodeId() && n.GetRack() != controllerRack {
+			return "a message from " + n.GetAddress()
+		}
+		if n.GetMetaVoter() {
+			votes++
+		}
+	}
+	// A test may stop a container as soon as all are ready.
+	if len(nodes) >= 3 && votes < 3 {
+		return "a third copy of the metadata"
+	}
+	return ""
+}
+
+// drainControllers keeps replicas off the nodes that are only controllers. The last node that takes replicas
+// cannot be drained, so the first broker does it for the controllers that have joined before it.
+func drainControllers(ctx context.Context, cl *client.Client, nodes []*api.NodeInfo) error {
+	isBroker := func(n *api.NodeInfo) bool { return n.GetRack() != controllerRack }
+	if !slices.ContainsFunc(nodes, isBroker) {
+		return nil
+	}
+	for _, n := range nodes {
+		if isBroker(n) || n.GetDraining() {
+			continue
+		}
+		if err := cl.Drain(ctx, n.GetId(), client.Drain{}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// applySettings sets the settings of the variables. The cluster keeps its settings, so those whose variables have
+// been removed since the last start are reset.
+func (c container) applySettings(ctx context.Context, cl *client.Client) error {
+	file := filepath.Join(c.data, settingsFile)
+	before, err := os.ReadFile(file)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	change := client.SettingsChange{Set: c.node.Settings}
+	for _, name := range strings.Fields(string(before)) {
+		if _, stays := change.Set[name]; !stays {
+			change.Unset = append(change.Unset, name)
+		}
+	}
+	if len(change.Set)+len(change.Unset) == 0 {
+		return nil
+	}
+	if err := cl.AlterSettings(ctx, change); err != nil {
+		return err
+	}
+	// A half-written name would be refused at every later start.
+	names := strings.Join(slices.Sorted(maps.Keys(change.Set)), "\n")
+	if err := os.WriteFile(file+".new", []byte(names), 0o600); err != nil {
+		return err
+	}
+	return os.Rename(file+".new", file)
+}
+
+// dialable returns the address at which this machine reaches one of its listeners.
+func dialable(listen string) string {
+	if !isWildcard(listen) {
+		return listen
+	}
+	_, port, _ := net.SplitHostPort(listen)
+	return net.JoinHostPort("127.0.0.1", port)
+}
+
+// pause waits for some time, or until ctx ends.
+func pause(ctx context.Context, length time.Duration) {
+	select {
+	case <-time.After(length):
+	case <-ctx.Done():
+	}
+}

@@ -1,0 +1,203 @@
+//go:build linux
+
+package main_test
+
+import (
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/reprise-mq/reprise/cmd/internal/processtest"
+)
+
+// kafkaContainer is the command of the development image, run without Docker.
+type kafkaContainer struct {
+	*processtest.Process
+	t                    *testing.T
+	id                   int
+	data                 string
+	peers, inside, outer string
+	variables            []string
+}
+
+// kafkaContainers returns containers with the given roles, and ids from 1. None is started.
+func kafkaContainers(t *testing.T, roles ...string) (all []*kafkaContainer) {
+	var voters []string
+	for i, role := range roles {
+		c := &kafkaContainer{t: t, id: i + 1, data: t.TempDir()}
+		c.peers = processtest.FreeAddress(t)
+		c.inside = processtest.FreeAddress(t)
+		c.outer = processtest.FreeAddress(t)
+		listeners := []string{"OUTER://" + c.outer, "PLAINTEXT://" + c.inside, "CONTROLLER://" + c.peers}
+		if i%2 == 1 {
+			slices.Reverse(listeners)
+		}
+		if strings.Contains(role, "controller") {
+			voters = append(voters, fmt.Sprint(c.id, "@", c.peers))
+		}
+		c.variables = []string{
+			fmt.Sprint("KAFKA_NODE_ID=", c.id), "KAFKA_PROCESS_ROLES=" + role, "KAFKA_LOG_DIRS=" + c.data,
+			"KAFKA_LISTENERS=" + strings.Join(listeners, ","), "KAFKA_LISTENER_SECURITY_PROTOCOL_MAP=OUTER:PLAINTEXT",
+			"REPRISE_SCHEMA_REGISTRY=127.0.0.1:0",
+		}
+		all = append(all, c)
+	}
+	for _, c := range all {
+		c.variables = append(c.variables, "KAFKA_CONTROLLER_QUORUM_VOTERS="+strings.Join(voters, ","))
+	}
+	return all
+}
+
+func (c *kafkaContainer) start(variables ...string) {
+	command := reprise.Command(c.t, "serve-as-kafka")
+	command.Env = slices.Concat(c.variables, variables)
+	c.Process = processtest.Launch(c.t, filepath.Join(c.t.TempDir(), "log"), command)
+}
+
+func (c *kafkaContainer) awaitPrinted(part string) {
+	c.t.Helper()
+	processtest.Await(c.t, part, func() error {
+		if !strings.Contains(c.Printed(), part) {
+			return errors.New(c.Printed())
+		}
+		return nil
+	})
+}
+
+func (c *kafkaContainer) awaitReady() { c.awaitPrinted("Transitioning from RECOVERY to RUNNING") }
+
+// kafkaAdmin returns a Kafka client as soon as a port is open, like a script that waits with nc -z.
+func kafkaAdmin(t *testing.T, address string) *kadm.Client {
+	processtest.Await(t, "the port", func() error {
+		conn, err := net.Dial("tcp", address)
+		if err != nil {
+			return err
+		}
+		return conn.Close()
+	})
+	client, err := kgo.NewClient(kgo.SeedBrokers(address), kgo.RequestTimeoutOverhead(processtest.Patience))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(client.Close)
+	return kadm.NewClient(client)
+}
+
+func wantDefaultShape(t *testing.T, admin *kadm.Client, topic string, partitions int32, replicas int16) {
+	t.Helper()
+	created, err := admin.CreateTopic(t.Context(), -1, -1, nil, topic)
+	if err != nil || created.NumPartitions != partitions || created.ReplicationFactor != replicas {
+		t.Fatalf("%+v, %v; want %d partitions with %d replicas", created, err, partitions, replicas)
+	}
+}
+
+// awaitBrokers waits until a client is told exactly these brokers, as ID@HOST:PORT.
+func awaitBrokers(t *testing.T, admin *kadm.Client, want ...string) {
+	t.Helper()
+	processtest.Await(t, fmt.Sprint("the brokers ", want), func() error {
+		brokers, err := admin.ListBrokers(t.Context())
+		var got []string
+		for _, b := range brokers {
+			got = append(got, fmt.Sprintf("%d@%s:%d", b.NodeID, b.Host, b.Port))
+		}
+		if !slices.Equal(got, want) {
+			return fmt.Errorf("%v, %v", got, err)
+		}
+		return nil
+	})
+}
+
+func TestRealAsKafkaRestarts(t *testing.T) {
+	t.Parallel()
+	c := kafkaContainers(t, "broker,controller")[0]
+	c.start("KAFKA_NUM_PARTITIONS=4", "KAFKA_SSL_KEY_PASSWORD=hunter2")
+	wantDefaultShape(t, kafkaAdmin(t, c.outer), "first", 4, 1)
+	reprise.Run(t, "", "produce", "--bootstrap", c.inside, "--topic", "first", "kept")
+	if code := c.Terminate(); code != 0 || !strings.Contains(c.Printed(), "KAFKA_SSL_KEY_PASSWORD") || strings.Contains(c.Printed(), "hunter2") {
+		t.Errorf("want exit code 0, and the ignored variable without its value; got %d:\n%s", code, c.Printed())
+	}
+
+	c.start()
+	wantDefaultShape(t, kafkaAdmin(t, c.outer), "second", 1, 1)
+	if out := reprise.Run(t, "", "consume", "--bootstrap", c.inside, "--topic", "first", "--until-end"); out.Output != "kept\n" {
+		t.Errorf("%+v", out)
+	}
+}
+
+func TestRealAsKafkaThreeVoters(t *testing.T) {
+	t.Parallel()
+	all := kafkaContainers(t, "broker,controller", "broker,controller", "broker,controller")
+	for _, c := range slices.Backward(all) {
+		c.start()
+	}
+	wantDefaultShape(t, kafkaAdmin(t, all[0].outer), "early", 1, 3)
+	var inside, outer []string
+	for _, c := range all {
+		// On a busy machine a node may miss its turn, and get another id.
+		c.awaitReady()
+		if _, id, other := strings.Cut(c.Printed(), `as they join" id=`); other {
+			c.id = int(id[0] - '0')
+		}
+		inside = append(inside, fmt.Sprint(c.id, "@", c.inside))
+		outer = append(outer, fmt.Sprint(c.id, "@", c.outer))
+	}
+	awaitBrokers(t, kafkaAdmin(t, all[1].inside), slices.Sorted(slices.Values(inside))...)
+	awaitBrokers(t, kafkaAdmin(t, all[2].outer), slices.Sorted(slices.Values(outer))...)
+
+	// The founder loses its volume. It must join, and not found a second cluster.
+	all[0].Terminate()
+	if err := os.RemoveAll(all[0].data); err != nil {
+		t.Fatal(err)
+	}
+	all[0].start()
+	all[0].awaitReady()
+	if topics, err := kafkaAdmin(t, all[0].outer).ListTopics(t.Context()); !topics.Has("early") {
+		t.Errorf("the topics are %v, %v", topics.Names(), err)
+	}
+}
+
+func TestRealAsKafkaSeparateController(t *testing.T) {
+	t.Parallel()
+	all := kafkaContainers(t, "controller", "broker")
+	for _, c := range all {
+		c.start()
+	}
+	admin := kafkaAdmin(t, all[1].inside)
+	wantDefaultShape(t, admin, "early", 1, 1)
+	awaitBrokers(t, admin, "2@"+all[1].inside)
+	if topics, err := admin.ListTopics(t.Context()); !slices.Equal(topics["early"].Partitions[0].Replicas, []int32{2}) {
+		t.Errorf("want a replica on the broker: %+v, %v", topics, err)
+	}
+}
+
+func TestRealAsKafkaStopsWhileItWaits(t *testing.T) {
+	t.Parallel()
+	all := kafkaContainers(t, "broker,controller", "broker,controller", "broker,controller")
+	// The first waits for the other voters, and the second for the first.
+	for _, c := range all[:2] {
+		c.start("KAFKA_UNKNOWN=1")
+		c.awaitPrinted(map[int]string{1: "node started", 2: "KAFKA_UNKNOWN"}[c.id])
+		if code := c.Terminate(); code != 0 {
+			t.Errorf("exit code %d:\n%s", code, c.Printed())
+		}
+	}
+}
+
+func TestRealAsKafkaRefusesSecurity(t *testing.T) {
+	for _, variable := range []string{"KAFKA_LISTENER_SECURITY_PROTOCOL_MAP=OUTER:SSL", "REPRISE_AUTH=true"} {
+		c := kafkaContainers(t, "broker,controller")[0]
+		c.start(variable)
+		name, _, _ := strings.Cut(variable, "=")
+		if code := c.Wait(); code != 2 || !strings.Contains(c.Printed(), name) {
+			t.Errorf("%s: exit code %d:\n%s", variable, code, c.Printed())
+		}
+	}
+}
