@@ -103,6 +103,17 @@ build:
 dist:
 	$(GO) run ./cmd/reprise/deploy/pack $(if $(RELEASE),--release '$(RELEASE)') $(TARGETS)
 
+# The development image, which stands in for apache/kafka.
+IMAGE ?= reprise-kafka:latest
+.PHONY: dev-image dev-image-test
+dev-image:
+	docker build --file cmd/reprise/deploy/dev/Dockerfile --build-arg 'VERSION=$(VERSION)' --tag '$(IMAGE)' .
+
+# Testcontainers and Compose files against that image, on the engine that DOCKER_HOST names. It needs Docker
+# with Compose, Java 17 and Maven.
+dev-image-test:
+	$(GO) test -C cmd/e2e/devimage -vet=off -v -count=1 -timeout 60m -image '$(IMAGE)' $(ARGS)
+
 # The concurrent shells under the race detector. The client's core has no goroutines.
 race: race-broker race-simtest
 

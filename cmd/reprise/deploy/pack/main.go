@@ -40,7 +40,7 @@ func main() {
 		Short: "Build archives, packages and checksums in " + output,
 		RunE: func(cmd *cobra.Command, targets []string) error {
 			if licenses != "" {
-				return writeLicenses(cmd.Context(), licenses, runtime.GOOS+"/"+runtime.GOARCH, "./cmd/reprise")
+				return writeLicenses(cmd.Context(), licenses, runtime.GOOS+"/"+runtime.GOARCH, append(targets, "./cmd/reprise")...)
 			}
 			for _, target := range targets {
 				if !slices.Contains(allTargets, target) {
@@ -58,7 +58,7 @@ func main() {
 		},
 	}
 	cmd.Flags().StringVar(&version, "release", "", "version, such as 1.2.3 (default: from the commit)")
-	cmd.Flags().StringVar(&licenses, "image-licenses", "", "only write the licenses that the image needs, into this folder")
+	cmd.Flags().StringVar(&licenses, "image-licenses", "", "only write the licenses that the image needs, into this folder; arguments name further programs in it")
 	cli.Main(cmd)
 }
 
