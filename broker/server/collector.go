@@ -44,7 +44,7 @@ var (
 	quotaBytesDesc = prometheus.NewDesc("reprise_quota_bytes_total", "Bytes that a quota has admitted on this node. The clients of a default count together.", perQuota, nil)
 	throttledDesc  = prometheus.NewDesc("reprise_quota_throttled_total", "Times that a quota has made a client wait on this node.", perQuota, nil)
 
-	connectionsDesc = prometheus.NewDesc("reprise_connections", "Open incoming connections, by protocol: grpc and kafka of clients, peer of other nodes.", []string{"protocol"}, nil)
+	connectionsDesc = prometheus.NewDesc("reprise_connections", "Open incoming connections, by protocol: grpc, kafka and registry of clients, peer of other nodes.", []string{"protocol"}, nil)
 	expiryDesc      = prometheus.NewDesc("reprise_certificate_expiry_timestamp_seconds", "Unix time at which the first certificate in use expires: of the node's chain, and of the authorities.", []string{"certificate"}, nil)
 
 	kafkaConnectionsDesc = prometheus.NewDesc("reprise_kafka_connections", "Open connections of Kafka clients.", nil, nil)
@@ -93,6 +93,9 @@ func (c *nodeCollector) Describe(out chan<- *prometheus.Desc) {
 	} {
 		out <- d
 	}
+	for _, d := range registryDescs {
+		out <- d
+	}
 }
 
 // Collect implements prometheus.Collector.
@@ -111,6 +114,9 @@ func (c *nodeCollector) Collect(out chan<- prometheus.Metric) {
 		gauge(waitDesc, waits[kind].Seconds(), kind)
 	}
 	c.collectNetwork(gauge)
+	if r := c.server.registry; r != nil {
+		r.collect(out, gauge)
+	}
 	if v.serves {
 		collectCluster(gauge, v.cluster, v.health)
 		gauge(usedDesc, float64(v.diskBytes))

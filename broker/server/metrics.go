@@ -22,6 +22,10 @@ type metrics struct {
 	events   *prometheus.CounterVec
 	busy     prometheus.Counter
 	steps    prometheus.Histogram
+
+	registryRequests *prometheus.CounterVec
+	// registryTook is a vector without labels, so that a node without a schema registry does not export it.
+	registryTook *prometheus.HistogramVec
 }
 
 // seconds are the bucket bounds of the latency histograms: from 0.25 ms, for a fast sync, to 8 s,
@@ -66,7 +70,15 @@ func newMetrics(s *Server) *metrics {
 			Name: "reprise_loop_step_duration_seconds", Buckets: stepSeconds,
 			Help: "Time that the event loop takes to handle all events that were waiting. New events wait meanwhile.",
 		}),
+		registryRequests: prometheus.NewCounterVec(prometheus.CounterOpts{
+			Name: "reprise_registry_requests_total", Help: "Requests to the schema registry that were answered, by HTTP status.",
+		}, []string{"status"}),
+		registryTook: prometheus.NewHistogramVec(prometheus.HistogramOpts{
+			Name: "reprise_registry_request_duration_seconds", Buckets: seconds,
+			Help: "Time from the arrival of a request to the schema registry to its answer.",
+		}, nil),
 	}
+	m.registry.MustRegister(m.registryRequests, m.registryTook)
 	m.registry.MustRegister(m.requests, m.errors, m.took, m.syncs, m.reads, m.events, m.busy, m.steps, &nodeCollector{s},
 		collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	m.startAtZero()

@@ -117,9 +117,8 @@ type Server struct {
 	stop sync.Once
 	// stopLookups ends the lookups of the keys for tokens.
 	stopLookups func()
-
-	registryAddress string
-	stopRegistry    func()
+	// registry is nil unless the node offers the schema registry.
+	registry *schemaRegistry
 }
 
 // Auth configures authentication and authorization; see rpc.Guard for the fields.
@@ -194,9 +193,12 @@ func Start(cfg Config) (*Server, error) {
 		go func() { s.failOn(s.network.ServeAs(uint32(number), l)) }()
 	}
 	if registryPort != nil {
-		s.serveRegistry(registryPort)
+		err = s.serveRegistry(registryPort, cfg.Node.Address)
 	}
-	if err := s.checkAddress(cfg); err != nil {
+	if err == nil {
+		err = s.checkAddress(cfg)
+	}
+	if err != nil {
 		s.log.Error("node failed", "detail", err)
 		s.Kill()
 		return nil, err
@@ -306,6 +308,7 @@ const drainTime = 2 * time.Second
 // ends, Shutdown no longer waits for the other nodes.
 func (s *Server) Shutdown(ctx context.Context) error {
 	begun := time.Now()
+	s.registry.drain(ctx) // first, because a node that hands over refuses the keeper's requests
 	if s.driver.Post(s.node.Shutdown) {
 		select {
 		case <-s.node.done:
@@ -329,10 +332,8 @@ func (s *Server) Kill() { s.end(func() {}) }
 // end stops the node and closes its connections. It calls drain before it closes the disk.
 func (s *Server) end(drain func()) {
 	s.stop.Do(func() {
-		if s.stopRegistry != nil {
-			s.stopRegistry()
-		}
 		s.driver.Stop()
+		s.registry.stop()
 		s.stopLookups()
 		s.kafka.Close()
 		s.network.Close()

@@ -28,6 +28,10 @@ func (f *serveFlags) authentication() (auth server.Auth, first *api.PutUserReque
 	if f.superUsers != "" && !f.auth {
 		return auth, nil, cli.Usagef("--super-users belongs to --auth: without it everyone may do everything")
 	}
+	if f.schemaRegistry != "" && f.auth && !f.files.Given() && !f.plainWithoutTLS {
+		return auth, nil, cli.Usagef("--schema-registry with --auth needs TLS, because HTTP clients send the password itself; " +
+			"give --tls-cert and --tls-key, or accept that with --sasl-plain-without-tls")
+	}
 	auth.Required, auth.PlainWithoutTLS = f.auth, f.plainWithoutTLS
 	if auth.OAuth, err = f.tokens(); err != nil {
 		return auth, nil, err

@@ -62,6 +62,8 @@ type Keeper struct {
 type Stats struct {
 	// Offset is the next one to read.
 	Offset api.Offset
+	// State describes what has been read so far.
+	State registry.Stats
 	// Appends counts the stored changes, and Conflicts the attempts that had to give way to another writer.
 	Appends, Conflicts uint64
 	// Rescued counts the stored changes that were found in the topic after their acknowledgement was lost.
@@ -97,6 +99,7 @@ func (k *Keeper) Stop() { k.stopped = true }
 func (k *Keeper) Stats() Stats {
 	stats := k.stats
 	stats.Offset = k.follower.at.offset
+	stats.State = k.follower.state.Stats()
 	return stats
 }
 

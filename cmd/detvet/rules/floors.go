@@ -265,7 +265,7 @@ var only = map[string][]string{
 	"github.com/hanwen/go-fuse/v2":        {"cmd/internal/faultydisk"},
 	"github.com/google/pprof":             {"cmd/bench/internal/loop"},
 	"github.com/nats-io/nats.go":          {"cmd/bench/cluster"},
-	"golang.org/x/net":                    {"cmd/reprise"},
+	"golang.org/x/net":                    {"broker/server", "cmd/reprise"},
 	"golang.org/x/text":                   {"histories/textfile"},
 	// Libraries for tests. Imports in _test.go files are not checked, so these entries restrict
 	// only other files. No package is named "tests", so that value confines a library to _test.go

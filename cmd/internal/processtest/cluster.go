@@ -39,6 +39,8 @@ type Node struct {
 	// ID is 0 until the node is known to be a member.
 	ID            uint64
 	Address, Data string
+	// Registry, if not empty, is the address at which the next Cluster.Serve offers the schema registry.
+	Registry string
 	// Program is what the next Cluster.Serve starts, and Process what the last one started.
 	Program *Program
 	Process *Process
@@ -56,6 +58,8 @@ type Setup struct {
 	Founder, Every, Command []string
 	// User and Password authenticate the clients of NewClient.
 	User, Password string
+	// Registry makes every node offer the schema registry.
+	Registry bool
 }
 
 // PasswordSetup returns the setup of a cluster that authenticates all clients by password.
@@ -108,7 +112,11 @@ func PrepareCluster(t *testing.T, nodes int, s Setup) *Cluster {
 
 func (c *Cluster) newNode() *Node {
 	c.made++
-	return &Node{Address: FreeAddress(c.T), Data: filepath.Join(c.Folder, "n"+strconv.Itoa(c.made)), Program: cmp.Or(c.Setup.Program, Reprise)}
+	n := &Node{Address: FreeAddress(c.T), Data: filepath.Join(c.Folder, "n"+strconv.Itoa(c.made)), Program: cmp.Or(c.Setup.Program, Reprise)}
+	if c.Setup.Registry {
+		n.Registry = FreeAddress(c.T)
+	}
+	return n
 }
 
 // explain logs the last output of the nodes if the test failed.
@@ -125,6 +133,9 @@ func (c *Cluster) explain() {
 func (c *Cluster) Serve(n *Node, flags ...string) {
 	c.T.Helper()
 	args := launch.ServeArgs(n.Data, n.Address, slices.Concat(c.Setup.Every, flags)...)
+	if n.Registry != "" {
+		args = append(args, "--schema-registry", n.Registry)
+	}
 	n.Process = n.Program.Start(c.T, n.Data+".log", args...)
 }
 
@@ -142,6 +153,15 @@ func (c *Cluster) Join() *Node {
 func (c *Cluster) Addresses() (list []string) {
 	for _, n := range c.Nodes {
 		list = append(list, n.Address)
+	}
+	return list
+}
+
+// RegistryURLs returns the URLs of the nodes' schema registries. The list begins with the node of that index,
+// because clients try the URLs in order.
+func (c *Cluster) RegistryURLs(first int) (list []string) {
+	for _, n := range slices.Concat(c.Nodes[first:], c.Nodes[:first]) {
+		list = append(list, "http://"+n.Registry)
 	}
 	return list
 }

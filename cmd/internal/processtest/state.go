@@ -31,6 +31,21 @@ func (c *Cluster) Metadata(topics ...string) (m *api.MetadataResponse) {
 	return m
 }
 
+// Leader waits until partition 0 of a topic has a leader, and returns that node.
+func (c *Cluster) Leader(topic string) *Node {
+	c.T.Helper()
+	at := -1
+	c.Await("a leader of "+topic, func() error {
+		id := c.Metadata(topic).Topics[0].Partitions[0].Leader
+		at = slices.IndexFunc(c.Nodes, func(n *Node) bool { return n.ID == id })
+		if at < 0 {
+			return fmt.Errorf("the leader is %d", id)
+		}
+		return nil
+	})
+	return c.Nodes[at]
+}
+
 // Describe asks a node for its state once.
 func (c *Cluster) Describe(n *Node) (*api.DescribeNodeResponse, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), queryTime)
