@@ -21,6 +21,7 @@ type Config struct {
 type Unsupported struct {
 	Alias            string          `json:"alias,omitempty"`
 	ValidateFields   bool            `json:"validateFields,omitempty"`
+	Policy           string          `json:"compatibilityPolicy,omitempty"`
 	DefaultMetadata  json.RawMessage `json:"defaultMetadata,omitempty"`
 	OverrideMetadata json.RawMessage `json:"overrideMetadata,omitempty"`
 	DefaultRuleSet   json.RawMessage `json:"defaultRuleSet,omitempty"`
@@ -50,8 +51,10 @@ func (s *State) SetConfig(subject string, update Config) ([]Record, error) {
 	if err := cmp.Or(checkScope(subject), update.checkSupported(), s.checkWritable(subject)); err != nil {
 		return nil, err
 	}
+	if update.Level == "" && update.Normalize == nil && update.Group == "" {
+		return nil, Errorf(InvalidLevel, "The config sets none of compatibility, normalize and compatibilityGroup.")
+	}
 	old, found := s.configs[subject]
-	update.Unsupported = old.Unsupported
 	merged := update.over(old)
 	// Karapace and Redpanda cannot load a config without a level.
 	merged.Level = cmp.Or(merged.Level, s.configInScope(subject).Level)
@@ -116,9 +119,9 @@ func (c Config) normalizes() bool { return c.Normalize != nil && *c.Normalize }
 func (u Unsupported) checkSupported() error {
 	objects := []json.RawMessage{u.DefaultMetadata, u.OverrideMetadata, u.DefaultRuleSet, u.OverrideRuleSet}
 	hasObject := slices.ContainsFunc(objects, func(object json.RawMessage) bool { return essence(object) != nil })
-	if hasObject || u.Alias != "" || u.ValidateFields {
-		return Errorf(NotPermitted, "This registry does not support a config with alias, validateFields, defaultMetadata, "+
-			"overrideMetadata, defaultRuleSet or overrideRuleSet. If a config has one of them, delete that config.")
+	if hasObject || u.Alias != "" || u.ValidateFields || u.Policy != "" && u.Policy != "STRICT" {
+		return Errorf(NotPermitted, "This registry does not support a config with alias, validateFields, "+
+			"compatibilityPolicy, or default or override metadata or rules. If a config has one of them, delete that config.")
 	}
 	return nil
 }

@@ -6,7 +6,6 @@ import (
 	"crypto/md5"
 	"crypto/sha256"
 	"encoding/binary"
-	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
@@ -37,11 +36,11 @@ type candidate struct {
 func (s *State) newCandidate(subject string, schema Schema, normalize bool) (*candidate, error) {
 	c := &candidate{Schema: schema, normalize: normalize || s.configInScope(subject).normalizes()}
 	c.Type = cmp.Or(c.Type, format.Avro)
-	c.Metadata = withoutNull(c.Metadata)
-	c.RuleSet = withoutNull(c.RuleSet)
 	if err := c.checkExtras(); err != nil {
 		return nil, err
 	}
+	c.Metadata = compact(c.Metadata)
+	c.RuleSet = compact(c.RuleSet)
 	if len(schema.References) > format.MaxReferences {
 		return nil, invalidSchema(fmt.Errorf("it exceeds the limit of %d references", format.MaxReferences))
 	}
@@ -153,73 +152,4 @@ func (c Schema) guid() string {
 func guidOf(content []byte) string {
 	sum := md5.Sum(content)
 	return fmt.Sprintf("%x-%x-%x-%x-%x", sum[:4], sum[4:6], sum[6:8], sum[8:10], sum[10:])
-}
-
-// metadata is the shape of Schema.Metadata.
-type metadata struct {
-	Tags       map[string][]string `json:"tags"`
-	Properties map[string]string   `json:"properties"`
-	Sensitive  []string            `json:"sensitive"`
-}
-
-// Property returns a property of the schema's metadata, and whether it has that property.
-func (c Schema) Property(name string) (string, bool) {
-	var read metadata
-	_ = json.Unmarshal(c.Metadata, &read) // absent or malformed metadata has no properties
-	value, found := read.Properties[name]
-	return value, found
-}
-
-// checkExtras refuses metadata and rules that no client could read, and compacts the others as a
-// record would.
-func (c *Schema) checkExtras() error {
-	if c.Metadata != nil {
-		if err := json.Unmarshal(c.Metadata, new(metadata)); err != nil {
-			return Errorf(InvalidSchema, "The metadata must be an object with tags, properties and sensitive: %v", err)
-		}
-		c.Metadata = marshal(c.Metadata)
-	}
-	if c.RuleSet != nil {
-		var rules struct{ MigrationRules, DomainRules, EncodingRules []struct{ Name string } }
-		if err := json.Unmarshal(c.RuleSet, &rules); err != nil {
-			return Errorf(InvalidRuleSet, "The ruleSet must be an object with lists of rules: %v", err)
-		}
-		c.RuleSet = marshal(c.RuleSet)
-	}
-	return nil
-}
-
-// essence decodes JSON without its empty members, which some clients send and others leave out.
-func essence(text json.RawMessage) any {
-	var value any
-	_ = json.Unmarshal(text, &value) // it has been checked, or is absent
-	return prune(value)
-}
-
-func prune(value any) any {
-	switch value := value.(type) {
-	case map[string]any:
-		//detvet:allow maporder each member is pruned by itself
-		for name, member := range value {
-			value[name] = prune(member)
-			if value[name] == nil {
-				delete(value, name)
-			}
-		}
-		if len(value) == 0 {
-			return nil
-		}
-	case []any:
-		for i := range value {
-			value[i] = prune(value[i])
-		}
-		if len(value) == 0 {
-			return nil
-		}
-	case bool:
-		if !value {
-			return nil
-		}
-	}
-	return value
 }

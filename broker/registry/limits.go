@@ -18,7 +18,7 @@ const (
 	// MaxEntries limits the sum of all versions, configs and modes.
 	MaxEntries = 250_000
 	// MaxStateBytes limits Stats.Bytes.
-	MaxStateBytes = 128 << 20
+	MaxStateBytes = 256 << 20
 )
 
 // recordOverheadBytes is more than a batch adds to a key and its value.

@@ -2,14 +2,13 @@ package registry
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 
 	"github.com/reprise-mq/reprise/broker/registry/format"
 )
 
 const (
-	// maxCachedBytes of text fill the cache. A parsed schema takes some tens of times as much.
+	// maxCachedBytes of text fill the cache. A parsed schema takes up to 20 times as much.
 	maxCachedBytes = 1 << 20
 	// MaxReferenceDepth limits a chain of references.
 	MaxReferenceDepth = 100
@@ -19,7 +18,7 @@ const (
 // whole, because evicting a schema that others refer to would free nothing.
 type parseCache struct {
 	schemas map[*stored]*format.Schema
-	bytes   int
+	bytes   int64
 }
 
 // Parse parses a schema with the versions that it refers to, which may be soft-deleted.
@@ -31,12 +30,13 @@ func (s *State) parse(root *stored) (*format.Schema, error) {
 	if parsed := s.cache.schemas[root]; parsed != nil {
 		return parsed, nil
 	}
-	if s.cache.schemas == nil || s.cache.bytes > maxCachedBytes {
-		s.cache = parseCache{schemas: map[*stored]*format.Schema{}}
-	}
 	plan := parsePlan{state: s, heights: map[*stored]int{}}
 	if err := plan.add(root, 0); err != nil {
 		return nil, invalidSchema(err)
+	}
+	// The limit grows with the plan, or each version of a subject would parse large references again.
+	if s.cache.schemas == nil || s.cache.bytes > maxCachedBytes+plan.bytes {
+		s.cache = parseCache{schemas: map[*stored]*format.Schema{}}
 	}
 	for _, schema := range plan.order {
 		if err := s.parseIntoCache(schema); err != nil {
@@ -63,9 +63,8 @@ func (s *State) parseIntoCache(schema *stored) error {
 	if err != nil {
 		return err
 	}
-	const leastBytes = 256 // tiny schemas have a fixed cost
 	s.cache.schemas[schema] = parsed
-	s.cache.bytes += max(int(schema.size()), leastBytes)
+	s.cache.bytes += schema.size()
 	return nil
 }
 
@@ -79,15 +78,13 @@ type parsePlan struct {
 	state   *State
 	order   []*stored       // each after those that it refers to
 	heights map[*stored]int // the longest chain of references from each schema in order
-	bytes   int
+	bytes   int64
 }
-
-var errReferencesTooDeep = errors.New("its references are circular, or nested too deeply")
 
 func (p *parsePlan) add(schema *stored, depth int) error {
 	height, planned := p.heights[schema]
 	if depth+height > MaxReferenceDepth {
-		return fmt.Errorf("%w: the limit is %d", errReferencesTooDeep, MaxReferenceDepth)
+		return fmt.Errorf("its references are circular, or more than %d deep", MaxReferenceDepth)
 	}
 	if planned {
 		return nil
@@ -102,7 +99,7 @@ func (p *parsePlan) add(schema *stored, depth int) error {
 		}
 		height = max(height, p.heights[target.schema]+1)
 	}
-	p.bytes += len(schema.Text)
+	p.bytes += schema.size()
 	if p.bytes > format.MaxTotalBytes {
 		return fmt.Errorf("with its references, it exceeds the limit of %d bytes", format.MaxTotalBytes)
 	}
@@ -112,5 +109,5 @@ func (p *parsePlan) add(schema *stored, depth int) error {
 }
 
 func missingReference(r Reference) error {
-	return fmt.Errorf("the reference %q needs version %d of subject '%s', which does not exist", r.Name, r.Version, r.Subject)
+	return fmt.Errorf("the reference %q needs version %d of subject '%s', which is deleted or unknown", r.Name, r.Version, r.Subject)
 }

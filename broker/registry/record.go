@@ -236,7 +236,7 @@ func (s *State) applySchema(k key, value []byte) bool {
 	}
 	content := Schema{
 		Type: cmp.Or(read.Type, format.Avro), Text: read.Text, References: read.References,
-		Metadata: withoutNull(read.Metadata), RuleSet: withoutNull(read.RuleSet),
+		Metadata: compact(read.Metadata), RuleSet: compact(read.RuleSet),
 	}
 	if len(content.References) == 0 {
 		content.References = nil
@@ -275,9 +275,12 @@ func (s *State) applyClearSubject(subject string) {
 	}
 }
 
-func withoutNull(value json.RawMessage) json.RawMessage {
-	if len(value) == 0 || string(value) == "null" {
+// compact returns valid JSON as a record spells it, or nil if it is absent.
+func compact(value json.RawMessage) json.RawMessage {
+	if isAbsent(value) {
 		return nil
 	}
-	return value
+	return marshal(value)
 }
+
+func isAbsent(value json.RawMessage) bool { return len(value) == 0 || string(value) == "null" }

@@ -6,8 +6,6 @@ import (
 	"math"
 	"slices"
 	"strings"
-
-	"github.com/reprise-mq/reprise/broker/registry/format"
 )
 
 // Registration asks for a schema to be a version of a subject.
@@ -30,7 +28,8 @@ func (s *State) Register(r Registration) (Entry, []Record, error) {
 		return Entry{}, nil, Errorf(InvalidVersion, "The version %d is not positive.", r.Version)
 	}
 	c, existing, err := s.findRegistered(r, r.Schema)
-	if inherited := s.inherit(r); err == nil && existing == nil && !inherited.equal(r.Schema) {
+	inherited := s.inherit(r)
+	if err == nil && existing == nil && !inherited.equal(r.Schema) {
 		c, existing, err = s.findRegistered(r, inherited)
 	}
 	if err != nil {
@@ -83,16 +82,16 @@ func (s *State) inherit(r Registration) Schema {
 	if latest == nil || r.ID != 0 {
 		return schema
 	}
-	hasExtras := withoutNull(schema.Metadata) != nil || withoutNull(schema.RuleSet) != nil
+	hasExtras := !isAbsent(schema.Metadata) || !isAbsent(schema.RuleSet)
 	if hasExtras && strings.TrimSpace(schema.Text) == "" {
 		schema.Type = latest.schema.Type
 		schema.Text = latest.schema.Text
 		schema.References = latest.schema.References
 	}
-	if withoutNull(schema.Metadata) == nil {
+	if isAbsent(schema.Metadata) {
 		schema.Metadata = latest.schema.Metadata
 	}
-	if withoutNull(schema.RuleSet) == nil {
+	if isAbsent(schema.RuleSet) {
 		schema.RuleSet = latest.schema.RuleSet
 	}
 	return schema
@@ -109,8 +108,6 @@ func (s *State) checkAdmission(r Registration, c *candidate) error {
 		return Errorf(NotPermitted, "Subject %s is not in read-write mode. In the mode IMPORT, a schema needs an id.", r.Subject)
 	case !importing && r.ID != 0:
 		return Errorf(NotPermitted, "Subject %s is not in import mode, so a schema cannot be given an id.", r.Subject)
-	case len(c.Text) > format.MaxBytes:
-		return Errorf(SchemaTooLarge, "The schema has %d bytes, and the limit is %d.", len(c.Text), min(format.MaxBytes, MaxChangeBytes))
 	case c.invalid != nil:
 		return c.invalid
 	case len(s.subjects[r.Subject]) >= MaxSubjectVersions:

@@ -48,7 +48,7 @@ type Stats struct {
 	Subjects, Versions int
 	Schemas            int   // ids in use
 	Skipped            int   // records that Apply has not understood
-	Bytes              int64 // of schemas, configs and the names of subjects
+	Bytes              int64 // the estimated memory of schemas, configs and the names of subjects
 	HighestID          ID    // ever given
 }
 
@@ -208,9 +208,13 @@ func (v *version) isLive() bool { return !v.deleted }
 
 func (r Reference) key() key { return versionKey(Unqualified(r.Subject), r.Version) }
 
+// size estimates the memory of a stored schema.
 func (c Schema) size() int64 {
-	const referenceBytes = 128 // its struct, and its place in State.referrers
-	size := len(c.Text) + len(c.Metadata) + len(c.RuleSet)
+	const (
+		schemaBytes    = 512 // its struct, its identity, and its places in the indexes
+		referenceBytes = 128 // its struct, and its place in State.referrers
+	)
+	size := schemaBytes + len(c.Text) + len(c.Metadata) + len(c.RuleSet)
 	for _, r := range c.References {
 		size += len(r.Name) + len(r.Subject) + referenceBytes
 	}

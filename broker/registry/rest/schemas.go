@@ -19,7 +19,7 @@ type schemaBody struct {
 	References []registry.Reference `json:"references,omitempty"`
 	Metadata   json.RawMessage      `json:"metadata,omitempty"`
 	RuleSet    json.RawMessage      `json:"ruleSet,omitempty"`
-	Text       string               `json:"schema"`
+	Text       string               `json:"schema,omitempty"`
 	Deleted    bool                 `json:"deleted,omitempty"`
 	MaxID      registry.ID          `json:"maxId,omitempty"`
 }
@@ -95,7 +95,7 @@ func (c *call) getSchema() (any, error) {
 	// A deserializer names its subject to select a context, and to learn the version. It may be wrong
 	// about the subject, for example in a mirrored topic.
 	for _, e := range uses {
-		if e.Subject == c.subjectParameter("subject") {
+		if e.Subject == c.subjectParameter("subject") && !e.Deleted {
 			body.Subject = e.Subject
 			body.Version = e.Version
 		}

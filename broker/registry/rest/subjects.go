@@ -105,7 +105,11 @@ func (c *call) register() (any, error) {
 	}
 	return change(c, func(s *registry.State) (schemaBody, []registry.Record, error) {
 		e, records, err := s.Register(r)
-		return c.formatted(s, e), records, err
+		if e.Metadata == nil && e.RuleSet == nil {
+			// Python's client would cache a Protobuf text from this answer, and then fail to decode with it.
+			return schemaBody{ID: e.ID, GUID: e.GUID, Version: e.Version}, records, err
+		}
+		return c.formatted(s, e), records, err // the serializer may not know the rules that it has inherited
 	})
 }
 
