@@ -36,7 +36,7 @@ func (s *State) Config(subject string, defaultToGlobal bool) (Config, error) {
 	case subject == "" || defaultToGlobal:
 		return s.configInScope(subject), nil
 	case !found:
-		return Config{}, Errorf(ConfigNotFound, "Subject '%s' does not have subject-level compatibility configured", subject)
+		return Config{}, Errorf(ConfigNotFound, "Subject '%s' has no config of its own.", subject)
 	}
 	own.Level = s.configInScope(subject).Level // clients expect every config to have one
 	return own, nil
@@ -46,7 +46,7 @@ func (s *State) Config(subject string, defaultToGlobal bool) (Config, error) {
 func (s *State) SetConfig(subject string, update Config) ([]Record, error) {
 	update.Level = Level(strings.ToUpper(string(update.Level)))
 	if update.Level != "" && !slices.Contains(levels, update.Level) {
-		return nil, Errorf(InvalidLevel, "Invalid compatibility level. Valid values are %v.", levels)
+		return nil, Errorf(InvalidLevel, "The compatibility level %q is none of %v.", update.Level, levels)
 	}
 	if err := cmp.Or(checkScope(subject), update.checkSupported(), s.checkWritable(subject)); err != nil {
 		return nil, err

@@ -2,19 +2,23 @@ package registry
 
 import "slices"
 
+const (
+	alreadySoftDeleted = "is soft-deleted already. To delete it permanently, add permanent=true."
+	notSoftDeleted     = "is not soft-deleted. First delete it without permanent=true."
+)
+
 // DeleteVersion decides the deletion of a version, and returns its number. After a soft deletion the
 // schema can still be read by its id. A permanent deletion must follow a soft one.
 func (s *State) DeleteVersion(subject string, number Version, permanent bool) (Version, []Record, error) {
+	// A soft deletion of the latest version means the latest one that is not deleted yet.
 	v, err := s.version(subject, number, permanent || number != Latest)
 	switch {
 	case err != nil:
 		return 0, nil, err
 	case v.deleted && !permanent:
-		return 0, nil, Errorf(VersionSoftDeleted,
-			"Subject '%s' Version %d was soft deleted. Set permanent=true to delete permanently", subject, v.number)
+		return 0, nil, Errorf(VersionSoftDeleted, "Version %d of subject '%s' %s", v.number, subject, alreadySoftDeleted)
 	case v.isLive() && permanent:
-		return 0, nil, Errorf(VersionNotSoftDeleted,
-			"Subject '%s' Version %d was not deleted first before being permanently deleted", subject, v.number)
+		return 0, nil, Errorf(VersionNotSoftDeleted, "Version %d of subject '%s' %s", v.number, subject, notSoftDeleted)
 	}
 	if err := s.checkWritable(subject); err != nil {
 		return 0, nil, err
@@ -28,8 +32,8 @@ func (s *State) DeleteVersion(subject string, number Version, permanent bool) (V
 	e := v.entry()
 	e.Deleted = true
 	records := []Record{e.record()}
-	othersLive := slices.ContainsFunc(s.subjects[subject], func(other *version) bool { return other != v && other.isLive() })
-	if !othersLive {
+	remains := func(other *version) bool { return other != v && other.isLive() }
+	if !slices.ContainsFunc(s.subjects[subject], remains) {
 		records = append(records, s.dropSettings(subject)...)
 	}
 	return v.number, records, nil
@@ -47,9 +51,9 @@ func (s *State) DeleteSubject(subject string, permanent bool) ([]Version, []Reco
 	case len(versions) == 0:
 		return nil, nil, subjectNotFound(subject)
 	case !live && !permanent:
-		return nil, nil, Errorf(SubjectSoftDeleted, "Subject '%s' was soft deleted. Set permanent=true to delete permanently", subject)
+		return nil, nil, Errorf(SubjectSoftDeleted, "Subject '%s' %s", subject, alreadySoftDeleted)
 	case live && permanent:
-		return nil, nil, Errorf(SubjectNotSoftDeleted, "Subject '%s' was not deleted first before being permanently deleted", subject)
+		return nil, nil, Errorf(SubjectNotSoftDeleted, "Subject '%s' %s", subject, notSoftDeleted)
 	}
 	if err := s.checkWritable(subject); err != nil {
 		return nil, nil, err
@@ -93,9 +97,14 @@ func (s *State) dropVersions(subject string, numbers []Version) ([]Version, []Re
 // soft-deleted schema can still be read by its id, so it stands in the way of a permanent deletion.
 func (s *State) checkUnreferenced(v *version, permanent bool, except string) error {
 	for _, referrer := range s.referrersOf(v) {
-		if referrer.Subject != except && (permanent || !referrer.Deleted) {
-			return Errorf(ReferenceExists, "One or more references exist to version %d of subject '%s'. First delete schema %d in the same way.",
-				v.number, v.subject, referrer.ID)
+		switch {
+		case referrer.Subject == except:
+		case referrer.Deleted && permanent:
+			return Errorf(ReferenceExists, "The soft-deleted schema %d refers to version %d of subject '%s'. "+
+				"Delete that schema permanently first.", referrer.ID, v.number, v.subject)
+		case !referrer.Deleted:
+			return Errorf(ReferenceExists, "Schema %d refers to version %d of subject '%s'. Delete that schema first.",
+				referrer.ID, v.number, v.subject)
 		}
 	}
 	return nil

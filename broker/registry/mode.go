@@ -23,7 +23,7 @@ var modes = []Mode{ReadWrite, ReadOnly, ReadOnlyOverride, Import}
 // Mode is to modes what Config is to configs.
 func (s *State) Mode(subject string, defaultToGlobal bool) (Mode, error) {
 	if _, found := s.modes[subject]; !found && subject != "" && !defaultToGlobal {
-		return "", Errorf(ModeNotFound, "Subject '%s' does not have subject-level mode configured", subject)
+		return "", Errorf(ModeNotFound, "Subject '%s' has no mode of its own.", subject)
 	}
 	return s.modeInScope(subject), nil
 }
@@ -32,7 +32,7 @@ func (s *State) Mode(subject string, defaultToGlobal bool) (Mode, error) {
 func (s *State) SetMode(subject string, mode Mode, force bool) ([]Record, error) {
 	mode = Mode(strings.ToUpper(string(mode)))
 	if !slices.Contains(modes, mode) {
-		return nil, Errorf(InvalidMode, "Invalid mode. Valid values are %v.", modes)
+		return nil, Errorf(InvalidMode, "The mode %q is none of %v.", mode, modes)
 	}
 	if err := checkScope(subject); err != nil {
 		return nil, err
@@ -40,7 +40,7 @@ func (s *State) SetMode(subject string, mode Mode, force bool) ([]Record, error)
 	if mode == Import && !force && s.modeInScope(subject) != Import {
 		occupied := s.latest(subject, false) != nil || subject == "" && len(s.Subjects("", false)) > 0
 		if occupied {
-			return nil, Errorf(NotPermitted, "Cannot import since found existing subjects. Set force=true to import beside them.")
+			return nil, Errorf(NotPermitted, "Schemas exist already. To import beside them, add force=true.")
 		}
 	}
 	records := []Record{key{Type: keyMode, Subject: subject}.record(modeValue{Mode: mode})}
@@ -73,9 +73,9 @@ func (s *State) checkWritable(subject string) error {
 	case mode == ReadWrite, mode == Import:
 		return nil
 	case subject == "":
-		return Errorf(NotPermitted, "The registry is in read-only mode")
+		return Errorf(NotPermitted, "The registry is in read-only mode.")
 	}
-	return Errorf(NotPermitted, "Subject %s is in read-only mode", subject)
+	return Errorf(NotPermitted, "Subject '%s' is in read-only mode.", subject)
 }
 
 func (s *State) applyMode(subject string, value []byte) bool {

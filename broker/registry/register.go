@@ -105,13 +105,13 @@ func (s *State) checkAdmission(r Registration, c *candidate) error {
 	importing := s.modeInScope(r.Subject) == Import
 	switch {
 	case importing && r.ID <= 0:
-		return Errorf(NotPermitted, "Subject %s is not in read-write mode. In the mode IMPORT, a schema needs an id.", r.Subject)
+		return Errorf(NotPermitted, "Subject '%s' is in import mode, so a schema needs an id.", r.Subject)
 	case !importing && r.ID != 0:
-		return Errorf(NotPermitted, "Subject %s is not in import mode, so a schema cannot be given an id.", r.Subject)
+		return Errorf(NotPermitted, "Subject '%s' is not in import mode, so a schema cannot bring an id.", r.Subject)
 	case c.invalid != nil:
 		return c.invalid
 	case len(s.subjects[r.Subject]) >= MaxSubjectVersions:
-		return Errorf(NotPermitted, "Subject %s has reached the limit of %d versions. Delete unused versions permanently.",
+		return Errorf(NotPermitted, "Subject '%s' has reached the limit of %d versions. Delete some permanently.",
 			r.Subject, MaxSubjectVersions)
 	case importing:
 		return nil
@@ -125,7 +125,8 @@ func (s *State) checkAdmission(r Registration, c *candidate) error {
 		return err
 	}
 	if reasons := s.incompatibilities(r.Subject, c, s.subjects[r.Subject]); len(reasons) > 0 {
-		return Errorf(Incompatible, "Schema being registered is incompatible with an earlier schema for subject \"%s\", details: [%s]",
+		// Users' tests look for Confluent's first words.
+		return Errorf(Incompatible, "Schema being registered is incompatible with an earlier schema for subject '%s': %s",
 			r.Subject, strings.Join(reasons, "; "))
 	}
 	return nil
@@ -139,7 +140,7 @@ func (s *State) assignID(id ID, c *candidate) (Entry, error) {
 	} else if len(s.byID[id]) > 0 {
 		known = s.byID[id][0]
 		if !s.is(known, c) {
-			return Entry{}, Errorf(NotPermitted, "Overwrite new schema with id %d is not permitted: another schema has that id.", id)
+			return Entry{}, Errorf(NotPermitted, "The id %d belongs to another schema.", id)
 		}
 	}
 	if known != nil {
@@ -147,7 +148,7 @@ func (s *State) assignID(id ID, c *candidate) (Entry, error) {
 		return Entry{ID: known.id, GUID: known.guid, Schema: known.Schema}, nil
 	}
 	if id == 0 && s.stats.HighestID == math.MaxInt32 {
-		return Entry{}, Errorf(NotPermitted, "The highest id, %d, has been given. Only an import can use lower ids.", math.MaxInt32)
+		return Entry{}, Errorf(NotPermitted, "The highest possible id has been given. Only an import can use lower ids.")
 	}
 
 	e := Entry{ID: cmp.Or(id, s.stats.HighestID+1), Schema: c.Schema}
@@ -172,13 +173,13 @@ func (s *State) assignVersion(r Registration, id ID) (Version, error) {
 	taken := s.find(r.Subject, r.Version)
 	switch {
 	case r.Version == 0 && highest == math.MaxInt32:
-		return 0, Errorf(NotPermitted, "Subject %s has the highest possible version.", r.Subject)
+		return 0, Errorf(NotPermitted, "Subject '%s' has the highest possible version.", r.Subject)
 	case r.Version == 0:
 		return highest + 1, nil
 	case r.ID == 0 && r.Version-1 != highest:
-		return 0, Errorf(InvalidSchema, "Version is not one more than previous version, which is %d.", highest)
+		return 0, Errorf(InvalidSchema, "The version %d does not follow the highest one, %d.", r.Version, highest)
 	case taken != nil && taken.schema.id != id:
-		return 0, Errorf(NotPermitted, "Version %d of subject %s has the id %d. To replace it, delete it permanently.",
+		return 0, Errorf(NotPermitted, "Version %d of subject '%s' has the id %d. To replace it, delete it permanently.",
 			r.Version, r.Subject, taken.schema.id)
 	}
 	return r.Version, nil

@@ -71,8 +71,7 @@ func (c *call) bindSegment(name, text string) error {
 		number, err := strconv.ParseInt(text, 10, 32)
 		c.version = registry.Version(number)
 		if err != nil || c.version < 1 && c.version != registry.Latest {
-			return registry.Errorf(registry.InvalidVersion,
-				`The specified version '%s' is not a valid version id. Allowed values are between [1, 2^31-1] and the string "latest"`, text)
+			return registry.Errorf(registry.InvalidVersion, "The version '%s' is neither latest nor a positive 32-bit number.", text)
 		}
 	case "{id}":
 		id, err := strconv.ParseInt(text, 10, 32)
@@ -139,6 +138,9 @@ func (c *call) decode(into any) error {
 	}
 	if err == nil {
 		err = json.Unmarshal(bytes.TrimPrefix(body, []byte("\uFEFF")), into)
+	}
+	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok && wrong.Field == "schema" {
+		err = errors.New(`the member "schema" must be a string that holds the schema's text`)
 	}
 	if err != nil {
 		return registry.Errorf(http.StatusBadRequest, "Cannot read the request's JSON: %v", err)

@@ -34,7 +34,7 @@ const (
 
 // String returns a verb phrase.
 func (o Operation) String() string {
-	return [...]string{"read", "write", "delete", "read the config of", "change the config of", "change the mode of, or import into"}[o]
+	return [...]string{"read", "write", "delete", "read the config of", "change the config of", "change the mode or choose the ids of"}[o]
 }
 
 // ErrUnauthenticated is wrapped by Options.Authorize if a request lacks valid credentials.
@@ -130,12 +130,12 @@ func (h *handler) answer(w http.ResponseWriter, r *http.Request) (any, error) {
 	}
 	if others != nil {
 		w.Header().Set("Allow", strings.Join(others, ", "))
-		return nil, registry.Errorf(http.StatusMethodNotAllowed, "HTTP 405 Method Not Allowed")
+		return nil, registry.Errorf(http.StatusMethodNotAllowed, "This path takes only %s.", strings.Join(others, ", "))
 	}
 	if slices.Contains(unsupported, path[0]) {
 		return nil, registry.Errorf(http.StatusNotFound, "This registry does not support /%s.", path[0])
 	}
-	return nil, registry.Errorf(http.StatusNotFound, "HTTP 404 Not Found")
+	return nil, registry.Errorf(http.StatusNotFound, "The schema registry has no such path.")
 }
 
 // splitPath returns the unescaped segments of a path, at least one. http.ServeMux would redirect a

@@ -138,6 +138,9 @@ func (c *call) listIDsOfSchema() (any, error) {
 }
 
 func (c *call) listSchemas() (any, error) {
+	if c.query.Get("ruleType") != "" {
+		return nil, registry.Errorf(registry.NotPermitted, "This registry does not support the parameter ruleType.")
+	}
 	deleted := c.flag("deleted")
 	entries, err := read(c, func(s *registry.State) (entries []registry.Entry, _ error) {
 		for _, subject := range s.Subjects(c.subjectParameter("subjectPrefix"), deleted) {
