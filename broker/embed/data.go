@@ -52,6 +52,10 @@ func (d *dataFolder) fit(nodes int) error {
 	for had > 0 && !exists(d.ofNode(had)) {
 		had--
 	}
+	// A start that failed before its first node began has left only an empty folder.
+	if had > 0 && !exists(filepath.Join(d.ofNode(1), bootstrap.IdentityFile)) && os.Remove(d.ofNode(had)) == nil {
+		had = 0
+	}
 	if had > 0 && had != nodes {
 		return fmt.Errorf("data folder %q has the data of %d nodes, not of %d; ask for %[2]d, or choose another folder", d.path, had, nodes)
 	}

@@ -12,8 +12,8 @@
 //		leader.Start()
 //	}
 //
-// The nodes run the same code as in production. Only the sizes of files are smaller, and elections
-// are quicker; Config.Node can change that.
+// The nodes run the same code as in production. But their files are smaller, their elections are
+// quicker, and they are eager (see broker.Config); Config.Node can change that.
 package embed
 
 import (
@@ -146,7 +146,11 @@ func Run(t T, cfg Config) *Cluster {
 //
 // A client that connects earlier, to a known Config.Port, waits until then. Otherwise its topics
 // would get fewer replicas.
-func Start(cfg Config) (*Cluster, error) {
+func Start(cfg Config) (*Cluster, error) { return StartContext(context.Background(), cfg) }
+
+// StartContext is like Start, but stops waiting for topics and leaders when ctx ends. Thousands of partitions
+// take seconds. ctx has no effect on a cluster that has started.
+func StartContext(ctx context.Context, cfg Config) (*Cluster, error) {
 	if cfg.Nodes == 0 {
 		cfg.Nodes = 3
 	}
@@ -174,7 +178,7 @@ func Start(cfg Config) (*Cluster, error) {
 	if err := c.startNodes(); err != nil {
 		return nil, errors.Join(err, c.Close())
 	}
-	if err := c.prepare(); err != nil {
+	if err := c.prepare(ctx); err != nil {
 		return nil, errors.Join(err, c.Close())
 	}
 	c.running.Store(true)
@@ -206,7 +210,10 @@ func (c *Cluster) startNodes() error {
 		}
 	}
 	for _, n := range c.nodes {
-		if err := n.await("takes part in the meta group", n.takesPart); err != nil {
+		err := n.await("takes part in the meta group", n.takesPart)
+		if errors.Is(err, broker.ErrRemoved) { // in an earlier run
+			n.Kill()
+		} else if err != nil {
 			return err
 		}
 	}

@@ -109,7 +109,7 @@ func (n *Node) config() (server.Config, error) {
 		AutoCreateTopics: c.config.AutoCreateTopics,
 		Log:              slog.New(calmLog{c.config.Log.Handler(), &c.running}).With("node", n.number),
 		Bind:             n.bind,
-		Wire:             &wire{wires: c.wires, own: n.address},
+		Wire:             n.wire(),
 	}
 	if c.config.NoSync {
 		cfg.Disk = server.WithoutSyncs
@@ -129,6 +129,7 @@ func (n *Node) config() (server.Config, error) {
 		}
 		cfg.Node.FirstUser = first
 		cfg.Auth = server.Auth{Required: true, SuperUsers: []string{access.UserPrefix + user}, PeerSecret: c.secret}
+		cfg.Auth.PlainWithoutTLS = c.config.Registry // HTTP's Basic authentication sends the password itself
 	}
 	if change := c.config.Node; change != nil {
 		change(n.number, &cfg.Node)
@@ -136,8 +137,21 @@ func (n *Node) config() (server.Config, error) {
 	return cfg, nil
 }
 
-// bind hands one of the node's ports to its server. After a restart it opens the port again.
+// bind hands one of the node's ports to its server.
 func (n *Node) bind(address string) (net.Listener, error) {
+	l, err := n.open(address)
+	if err == nil && address == n.registry {
+		// The server puts only its first port on the wire. The registry, too, must wait for the end of the
+		// start, and stall when the node is unplugged.
+		l = n.wire().Listen(l)
+	}
+	return l, err
+}
+
+func (n *Node) wire() *wire { return &wire{wires: n.cluster.wires, own: n.address} }
+
+// open returns one of the node's ports. After a restart it opens the port again.
+func (n *Node) open(address string) (net.Listener, error) {
 	if l := n.opened[address]; l != nil {
 		delete(n.opened, address)
 		return l, nil

@@ -2,7 +2,6 @@ package embed
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"net"
@@ -22,11 +21,10 @@ const (
 	partitionTime = 20 * time.Millisecond
 )
 
-// prepare gives a cluster whose nodes run its settings and topics, and waits until a client would not have to.
-func (c *Cluster) prepare() error {
-	ctx := context.Background()
+// prepare applies the configured settings and topics, and waits until every node can serve clients at once.
+func (c *Cluster) prepare(ctx context.Context) error {
 	if c.config.SuperUser != "" {
-		if err := c.awaitSuperUser(ctx); err != nil {
+		if err := c.awaitSuperUser(); err != nil {
 			return err
 		}
 	}
@@ -34,7 +32,19 @@ func (c *Cluster) prepare() error {
 	if err != nil {
 		return err
 	}
-	defer admin.Close(ctx)
+	defer admin.Close(context.WithoutCancel(ctx))
+
+	m, err := admin.Metadata(ctx)
+	if err != nil {
+		return err
+	}
+	// A node that was removed in an earlier run may not have noticed yet.
+	for _, n := range c.runningNodes() {
+		id := uint64(n.ID())
+		if !slices.ContainsFunc(m.GetNodes(), func(info *api.NodeInfo) bool { return info.GetId() == id }) {
+			n.Kill()
+		}
+	}
 
 	// The settings come first, because they have the defaults of topics.
 	if len(c.config.Settings) > 0 {
@@ -42,10 +52,10 @@ func (c *Cluster) prepare() error {
 			return err
 		}
 	}
-	if err := c.ensureTopics(ctx, admin); err != nil {
+	if err := c.ensureTopics(ctx, admin, m); err != nil {
 		return err
 	}
-	for _, n := range c.nodes {
+	for _, n := range c.runningNodes() {
 		if err := n.awaitLeaders(ctx); err != nil {
 			return err
 		}
@@ -53,33 +63,18 @@ func (c *Cluster) prepare() error {
 	return nil
 }
 
-// awaitSuperUser waits until the super user can authenticate to every node.
-func (c *Cluster) awaitSuperUser(ctx context.Context) error {
-	for _, n := range c.nodes {
-		asking, err := c.client(n.dial)
-		if err != nil {
-			return err
-		}
-		err = n.await("knows "+c.config.SuperUser, func() bool {
-			_, err := asking.Metadata(ctx)
-			return err == nil
-		})
-		if err := errors.Join(err, asking.Close(ctx)); err != nil {
+// awaitSuperUser waits until every node knows the super user. A login before that would fail, and cost a pause.
+func (c *Cluster) awaitSuperUser() error {
+	for _, n := range c.runningNodes() {
+		if err := n.await("knows "+c.config.SuperUser, n.server.HasUsers); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// ensureTopics creates the configured topics, or adapts those that exist.
-func (c *Cluster) ensureTopics(ctx context.Context, admin *client.Client) error {
-	if len(c.config.Topics) == 0 {
-		return nil
-	}
-	m, err := admin.Metadata(ctx)
-	if err != nil {
-		return err
-	}
+// ensureTopics creates the configured topics, or adapts those that the metadata has.
+func (c *Cluster) ensureTopics(ctx context.Context, admin *client.Client, m *api.MetadataResponse) error {
 	existing := map[string]int32{}
 	for _, t := range m.GetTopics() {
 		existing[t.GetName()] = int32(len(t.GetPartitions()))
@@ -129,7 +124,7 @@ func (n *Node) awaitLeaders(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	defer asking.Close(ctx)
+	defer asking.Close(context.WithoutCancel(ctx))
 
 	begun := time.Now()
 	for {
@@ -145,7 +140,7 @@ func (n *Node) awaitLeaders(ctx context.Context) error {
 		if waited > startTime+time.Duration(partitions)*partitionTime {
 			return fmt.Errorf("node %d: after %v, %s", n.number, waited.Round(time.Second), lack)
 		}
-		// Metadata with thousands of partitions is dear, so the pauses grow.
+		// Metadata with thousands of partitions is costly, so the pauses grow.
 		select {
 		case <-time.After(lookPause + waited/16):
 		case <-n.server.Failed():
@@ -164,7 +159,7 @@ func (c *Cluster) lack(m *api.MetadataResponse) (lack string, partitions int) {
 			}
 		}
 	}
-	for _, n := range c.nodes {
+	for _, n := range c.runningNodes() {
 		id := uint64(n.ID())
 		isUp := func(info *api.NodeInfo) bool {
 			return info.GetId() == id && info.GetAddress() == n.address && !info.GetDown()
@@ -174,6 +169,10 @@ func (c *Cluster) lack(m *api.MetadataResponse) (lack string, partitions int) {
 		}
 	}
 	return lack, partitions
+}
+
+func (c *Cluster) runningNodes() []*Node {
+	return slices.DeleteFunc(c.Nodes(), func(n *Node) bool { return !n.Running() })
 }
 
 // dial connects to this node, whichever address a client asks for.

@@ -74,6 +74,12 @@ func (s *Server) guard(auth Auth) error {
 	return s.network.GuardBy(guard)
 }
 
+// HasUsers reports whether the node knows of any user.
+func (s *Server) HasUsers() bool {
+	view := s.access.view.Load()
+	return view != nil && len(view.Users) > 0
+}
+
 // confirm waits until the users and ACLs against which requests are checked include all changes
 // that were committed before the call.
 func (s *Server) confirm() *api.Error {

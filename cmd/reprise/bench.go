@@ -108,7 +108,7 @@ func (f benchFlags) run(ctx context.Context, out io.Writer) (err error) {
 	b := &bench{benchFlags: f, out: out, topic: "bench-" + strconv.FormatInt(time.Now().UnixNano(), 36), value: make([]byte, f.size)}
 	_, _ = rand.Read(b.value) // never fails
 	if f.dev {
-		if err := b.startDev(); err != nil {
+		if err := b.startDev(ctx); err != nil {
 			return err
 		}
 		defer func() { err = errors.Join(err, b.cluster.Close()) }()
@@ -123,7 +123,7 @@ func (f benchFlags) run(ctx context.Context, out io.Writer) (err error) {
 	})
 }
 
-func (b *bench) startDev() error {
+func (b *bench) startDev(ctx context.Context) error {
 	fs, err := osenv.FileSystem(b.data)
 	if err != nil {
 		return err
@@ -131,7 +131,7 @@ func (b *bench) startDev() error {
 	if fs == "tmpfs" || fs == "ramfs" {
 		return fmt.Errorf("%s is on %s, where a sync does nothing: name a folder on a disk with --data", b.data, fs)
 	}
-	b.cluster, err = startCluster(embed.Config{Nodes: b.nodes, Dir: b.data, Node: withSettings(server.NodeConfig)})
+	b.cluster, err = startCluster(ctx, embed.Config{Nodes: b.nodes, Dir: b.data, Node: withSettings(server.NodeConfig)})
 	if err != nil {
 		return err
 	}

@@ -142,7 +142,11 @@ func (f *devFlags) run(cmd *cobra.Command) error {
 		return err
 	}
 	f.note(cmd, "starting the nodes ...")
-	c, err := startCluster(cfg)
+	// The end of the input does not interrupt the start, so that a command line can be checked with </dev/null.
+	c, err := startCluster(cmd.Context(), cfg)
+	if err != nil && cmd.Context().Err() != nil {
+		return nil // a signal is the normal way to end this command
+	}
 	if err != nil {
 		return err
 	}
@@ -210,7 +214,8 @@ func (f *devFlags) announce(cmd *cobra.Command, c *embed.Cluster) error {
 	if movedRegistry && cmd.Flags().Changed("registry-port") {
 		return fmt.Errorf("--registry-port %d is not available; stop the process that is using it, or choose another port", f.registryPort)
 	}
-	if !isLoopback(f.listen) && !isLoopback(net.JoinHostPort(strings.Trim(f.listen, "[]"), "0")) {
+	withPort := net.JoinHostPort(strings.Trim(f.listen, "[]"), "0") // --listen may have none
+	if !isLoopback(f.listen) && !isLoopback(withPort) {
 		fmt.Fprintf(cmd.ErrOrStderr(), "warning: anyone who reaches %s can read and change everything\n", f.listen)
 	}
 
@@ -292,11 +297,11 @@ func defaultPort() int {
 }
 
 // startCluster starts a cluster in this process. It blames the command line for what is wrong with it.
-func startCluster(cfg embed.Config) (*embed.Cluster, error) {
+func startCluster(ctx context.Context, cfg embed.Config) (*embed.Cluster, error) {
 	if cfg.Nodes == 0 { // embed.Start would use its default instead of refusing 0
 		return nil, cli.Usagef("--nodes: %v: 0", embed.ErrNodes)
 	}
-	c, err := embed.Start(cfg)
+	c, err := embed.StartContext(ctx, cfg)
 	switch {
 	case errors.Is(err, embed.ErrNodes):
 		return nil, cli.Usagef("--nodes: %v", err)

@@ -15,6 +15,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/sr"
 
 	"github.com/reprise-mq/reprise/cmd/internal/processtest"
 )
@@ -115,6 +116,12 @@ var firstUses = []struct {
 		d.expectRecord(t, "first", kgo.ShareGroup("workers"), kgo.ConsumeTopics("orders"))
 	}},
 	{"new-topic", func(t testing.TB, d *devCluster) { d.produce(t, "unheard-of", []byte("first")) }},
+	{"schema", func(t testing.TB, d *devCluster) {
+		registry, err := sr.NewClient(sr.URLs(d.Registry))
+		must(t, err)
+		_, err = registry.RegisterSchema(t.Context(), "orders-value", sr.Schema{Schema: `"string"`}, -1, -1)
+		must(t, err)
+	}},
 }
 
 func (d *devCluster) produce(t testing.TB, topic string, value []byte, options ...kgo.Opt) {
