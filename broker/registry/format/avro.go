@@ -2,10 +2,12 @@ package format
 
 import (
 	"cmp"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 	"unicode"
 
@@ -24,6 +26,7 @@ type avroType struct {
 	field    map[string]int // the index in fields, by name
 	symbols  []string
 	symbol   map[string]bool
+	size     uint64
 	element  *avroType // of an array or map
 	branches []*avroType
 }
@@ -45,7 +48,13 @@ func (s *Schema) Avro() (*avro.Schema, error) {
 	if s.kind != Avro {
 		return nil, fmt.Errorf("the schema is of type %s, not AVRO", s.kind)
 	}
-	return avro.Parse(s.printAvro(avroForData), avro.WithLaxNames(nil))
+	// The library refuses some defaults and logical types that Java lets pass. Data can do without them.
+	for _, form := range []avroForm{avroForData, avroWithoutDefaults} {
+		if parsed, err := avro.Parse(s.printAvro(form), avro.WithLaxNames(nil)); err == nil {
+			return parsed, nil
+		}
+	}
+	return avro.Parse(s.printAvro(avroStructure), avro.WithLaxNames(nil))
 }
 
 func (s *Schema) parseAvro() error {
@@ -156,6 +165,11 @@ func (l *avroLinker) define(t *avroType, namespace string) (err error) {
 	case "record", "error":
 		t.kind = "record"
 		return l.defineFields(t, namespace)
+	}
+	size, _ := t.source.values["size"].(json.Number)
+	t.size, err = strconv.ParseUint(string(size), 10, 31)
+	if err != nil {
+		return fmt.Errorf(`the fixed %s needs a "size" in bytes`, t.name)
 	}
 	return nil
 }

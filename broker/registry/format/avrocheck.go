@@ -105,9 +105,8 @@ func (c *avroCheck) compareNamed(r, w *avroType) {
 	}
 	switch r.kind {
 	case "fixed":
-		if r.source.values["size"] != w.source.values["size"] {
-			c.fail("FIXED_SIZE_MISMATCH", "the reader's %s has %v bytes, and the writer's has %v",
-				r.name, r.source.values["size"], w.source.values["size"])
+		if r.size != w.size {
+			c.fail("FIXED_SIZE_MISMATCH", "the reader's %s has %d bytes, and the writer's has %d", r.name, r.size, w.size)
 		}
 	case "enum":
 		missing := slices.DeleteFunc(slices.Clone(w.symbols), func(symbol string) bool { return r.symbol[symbol] })

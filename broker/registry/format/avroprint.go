@@ -10,10 +10,11 @@ import (
 type avroForm int
 
 const (
-	avroCanonical  avroForm = iota // as Java prints it, with the types of references by name
-	avroNormalized                 // the same, with properties and aliases sorted
-	avroForData                    // with the types of references, and without wrong defaults
-	avroStructure                  // with the types of references, and without any property or default
+	avroCanonical       avroForm = iota // as Java prints it, with the types of references by name
+	avroNormalized                      // the same, with properties and aliases sorted
+	avroForData                         // with the types of references, and without wrong defaults
+	avroWithoutDefaults                 // with the types of references, and without any default
+	avroStructure                       // with the types of references, and without any property or default
 )
 
 type avroPrinter struct {
@@ -84,7 +85,7 @@ func (p *avroPrinter) named(t *avroType, outer string) any {
 			o.set("default", t.source.text("default"))
 		}
 	case "fixed":
-		o.set("size", t.source.values["size"])
+		o.set("size", t.size)
 	}
 	p.properties(o, t.source, "doc", "namespace", "aliases", "default")
 	aliases := slices.Clone(t.aliases)

@@ -212,7 +212,7 @@ func (l *jsonLinker) addSubschemas(n *jsonNode, key string, value any) error {
 		n.subs = map[string][]*jsonNode{}
 	}
 	if ref, ok := value.(string); ok && key[0] == '$' {
-		target, err := l.resolve(ref, l.places[n.source])
+		target, err := l.resolve(n.source, key)
 		if err != nil {
 			return fmt.Errorf("cannot resolve the %s %q: %w", key, ref, err)
 		}

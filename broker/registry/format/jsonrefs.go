@@ -93,9 +93,6 @@ func resolveURL(base *url.URL, text string) (*url.URL, error) {
 	if err != nil {
 		return nil, err
 	}
-	if base.Opaque != "" && !strings.Contains(text, ":") {
-		at.Opaque = base.Opaque // of a base such as urn:example:order
-	}
 	if len(at.String()) > maxNameBytes {
 		return nil, fmt.Errorf("%w: a URL has more than %d bytes", ErrLimit, maxNameBytes)
 	}
@@ -103,15 +100,24 @@ func resolveURL(base *url.URL, text string) (*url.URL, error) {
 }
 
 // resolve returns the schema that a $ref points at.
-func (l *jsonLinker) resolve(ref string, from jsonPlace) (any, error) {
+func (l *jsonLinker) resolve(in *object, key string) (any, error) {
+	ref := in.text(key)
+	from := l.places[in]
 	at, err := resolveURL(from.base, ref)
 	if err != nil {
 		return nil, err
+	}
+	// The library resolves URLs in its own way, so it gets them resolved.
+	if !strings.HasPrefix(ref, "#") {
+		in.set(key, at.String())
 	}
 	fragment := at.Fragment
 	at.Fragment = ""
 	name, _, _ := strings.Cut(ref, "#")
 	value := l.document(at, name, from.base)
+	if value == nil && at.Host == "json-schema.org" {
+		return true, nil // a metaschema, for data that is itself a schema
+	}
 	if value == nil {
 		return nil, errors.New("the schema has no reference with that name, and the registry fetches no URLs")
 	}
@@ -161,8 +167,6 @@ func (l *jsonLinker) document(at *url.URL, name string, base *url.URL) any {
 			l.resources[key] = l.addDocument(l.references[found].Schema, at)
 		}
 		l.resources[at.String()] = l.resources[key]
-	} else if at.Host == "json-schema.org" {
-		l.resources[at.String()] = true // a metaschema, for data that is itself a schema
 	}
 	return l.resources[at.String()]
 }

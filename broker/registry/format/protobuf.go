@@ -4,6 +4,7 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
+	"regexp"
 	"strings"
 
 	"github.com/bufbuild/protocompile"
@@ -90,6 +91,8 @@ func (s *Schema) descriptorText(data []byte) (string, error) {
 	return newImporter(s).print(file, false)
 }
 
+var confluentOption = regexp.MustCompile(`\(\s*\.?confluent\.\w+_meta\s*\)`)
+
 // importer finds the imports of one schema, among its references and the built-in files.
 type importer struct {
 	references map[string]*Schema
@@ -107,8 +110,13 @@ func newImporter(s *Schema) *importer {
 
 // compile turns the text of a file into its descriptor.
 func (im *importer) compile(name, text string) (*descriptorpb.FileDescriptorProto, error) {
-	if _, err := scan(text); err != nil {
+	bare, err := scan(text)
+	if err != nil {
 		return nil, err
+	}
+	// Confluent's registry knows its own options without an import.
+	if confluentOption.MatchString(bare) && !strings.Contains(bare, "confluent/meta.proto") {
+		text += "\nimport \"confluent/meta.proto\";"
 	}
 	handler := reporter.NewHandler(nil)
 	tree, err := parser.Parse(name, strings.NewReader(text), handler)
@@ -120,7 +128,7 @@ func (im *importer) compile(name, text string) (*descriptorpb.FileDescriptorProt
 	}
 	// Confluent's Java serializer spells a map as a message with the option map_entry, which this
 	// validation forbids. The validation in link covers such files.
-	parsed, err := parser.ResultFromAST(tree, !strings.Contains(text, "map_entry"), handler)
+	parsed, err := parser.ResultFromAST(tree, !strings.Contains(bare, "map_entry"), handler)
 	if err != nil {
 		return nil, err
 	}
@@ -136,7 +144,7 @@ func (im *importer) compile(name, text string) (*descriptorpb.FileDescriptorProt
 	if err != nil {
 		return nil, err
 	}
-	// Confluent's registry accepts options whose definitions are not imported.
+	// Confluent's registry accepts options that it does not know.
 	if _, err := options.InterpretOptionsLenient(linked); err != nil {
 		return nil, err
 	}
