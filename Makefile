@@ -72,7 +72,7 @@ overload: build
 # nodes. It needs Python 3, Node.js, Java 17 and Maven, and installs the clients under out/clients.
 DRIVERS   = cmd/e2e/clients/testdata
 INSTALLED = out/clients
-CLASSPATHS = $(addprefix $(INSTALLED)/,classpath spring-classpath flink-classpath debezium-classpath kafka-3.8-classpath)
+CLASSPATHS = $(addprefix $(INSTALLED)/,classpath spring-classpath flink-classpath debezium-classpath kafka-3.8-classpath avro-classpath)
 clients: $(INSTALLED)/python $(INSTALLED)/node_modules $(CLASSPATHS)
 	$(call TEST,cmd/e2e) -count=1 -timeout 3h ./clients -installed '$(CURDIR)/$(INSTALLED)' $(ARGS)
 	$(if $(ARGS),,$(call TEST,.) -count=1 ./cmd/reprise/deploy/pack -run Installed -install)
@@ -88,6 +88,7 @@ $(INSTALLED)/spring-classpath: docs/examples/spring/pom.xml
 $(INSTALLED)/flink-classpath: docs/examples/flink/pom.xml
 $(INSTALLED)/debezium-classpath: docs/examples/debezium/pom.xml
 $(INSTALLED)/kafka-3.8-classpath: $(DRIVERS)/kafka-3.8.pom.xml
+$(INSTALLED)/avro-classpath: $(DRIVERS)/avro.pom.xml
 $(CLASSPATHS):
 	rm -f $@ && mvn --quiet --batch-mode --file $< -Dmdep.outputFile='$(CURDIR)/$@' \
 	  org.apache.maven.plugins:maven-dependency-plugin:3.6.1:build-classpath

@@ -17,10 +17,10 @@ import (
 // avroType is a type whose names are resolved. All uses of a named type share one avroType. The
 // library's own tree does not serve here: it has neither these links nor the order of properties.
 type avroType struct {
-	kind    string  // a primitive's name, "record", "enum", "fixed", "array", "map" or "union"
-	source  *object // the definition; nil for a union, and for a primitive given as a string
-	name    string  // the full name of a record, enum or fixed
-	aliases []string
+	kind    string   // a primitive's name, "record", "enum", "fixed", "array", "map" or "union"
+	source  *object  // the definition; nil for a union, and for a primitive given as a string
+	name    string   // the full name of a record, enum or fixed
+	aliases []string // as written
 
 	fields   []avroField
 	field    map[string]int // the index in fields, by name
@@ -140,8 +140,8 @@ func (l *avroLinker) define(t *avroType, namespace string) (err error) {
 		namespace = own
 	}
 	t.name = qualify(t.source.text("name"), namespace)
-	if len(t.name) > maxNameBytes {
-		return fmt.Errorf("%w: the name %s has more than %d bytes", ErrLimit, t.name, maxNameBytes)
+	if err := checkNameLength(t.name); err != nil {
+		return err
 	}
 	namespace, short := splitName(t.name)
 	// A namespace may hold anything: Java did not check it before 1.12, and connectors put host names there.
@@ -155,9 +155,6 @@ func (l *avroLinker) define(t *avroType, namespace string) (err error) {
 	t.aliases, err = stringsAt(t.source, "aliases")
 	if err != nil {
 		return err
-	}
-	for i, alias := range t.aliases {
-		t.aliases[i] = qualify(alias, namespace)
 	}
 	switch t.kind {
 	case "enum":
@@ -244,7 +241,7 @@ func checkAvroName(name, of string) error {
 			return fmt.Errorf("%q cannot name %s: use letters, digits and _, and no digit first", name, of)
 		}
 	}
-	return nil
+	return checkNameLength(name)
 }
 
 // qualify returns the full name that a name has in a namespace.

@@ -1,10 +1,6 @@
 package format
 
-import (
-	"encoding/json"
-	"slices"
-	"strconv"
-)
+import "slices"
 
 // avroPromotions lists for a reader's type the other types that it reads.
 var avroPromotions = map[string][]string{
@@ -19,14 +15,18 @@ var avroPromotions = map[string][]string{
 // ignores logical types.
 type avroCheck struct {
 	search[*avroType]
-	unions map[*avroType]map[string][]*avroType // a union's branches, by the labels that they can read
+	unions map[*avroType]unionIndex
+}
+
+type unionIndex struct {
+	byLabel     map[string]*avroType
+	byShortName map[string][]*avroType // the branches that might read a type with this name
 }
 
 func checkAvro(v *verdict, reader, writer *avroType) {
-	c := avroCheck{unions: map[*avroType]map[string][]*avroType{}}
+	c := avroCheck{unions: map[*avroType]unionIndex{}}
 	c.search = newSearch(v, c.compare)
-	_, root := splitName(reader.label())
-	c.run(root, reader, writer)
+	c.run(shortName(reader.label()), reader, writer)
 }
 
 func (c *avroCheck) compare(r, w *avroType) {
@@ -71,36 +71,33 @@ func (t *avroType) label() string {
 // candidates returns the branches of a union that might read a type. An index finds them, so that two
 // wide unions do not cost the product of their widths.
 func (c *avroCheck) candidates(union, w *avroType) []*avroType {
-	index := c.unions[union]
-	if index == nil {
-		index = map[string][]*avroType{}
+	index, ok := c.unions[union]
+	if !ok {
+		index = unionIndex{map[string]*avroType{}, map[string][]*avroType{}}
 		for _, branch := range union.branches {
-			_, short := splitName(branch.label())
-			for _, label := range slices.Concat([]string{short}, branch.aliases, avroPromotions[branch.kind]) {
-				index[label] = append(index[label], branch)
+			index.byLabel[branch.label()] = branch
+			for _, label := range slices.Concat([]string{branch.label()}, branch.aliases, avroPromotions[branch.kind]) {
+				index.byShortName[shortName(label)] = append(index.byShortName[shortName(label)], branch)
 			}
-		}
-		// Full names have a prefix, since they must not repeat the entries of short names.
-		for _, branch := range union.branches {
-			index[" "+branch.label()] = []*avroType{branch}
 		}
 		c.unions[union] = index
 	}
-	_, short := splitName(w.label())
-	if same := index[" "+w.label()]; same != nil && c.try(same[0], w) {
-		return same
+	if same := index.byLabel[w.label()]; same != nil && c.try(same, w) {
+		return []*avroType{same}
 	}
-	if short == w.label() {
-		return index[short]
-	}
-	return slices.Concat(index[short], index[w.name])
+	return index.byShortName[shortName(w.label())]
+}
+
+func shortName(full string) string {
+	_, short := splitName(full)
+	return short
 }
 
 func (c *avroCheck) compareNamed(r, w *avroType) {
-	_, readerName := splitName(r.name)
-	_, writerName := splitName(w.name)
-	c.spend(len(r.aliases) + len(r.fields) + len(w.symbols))
-	if readerName != writerName && !slices.Contains(r.aliases, w.name) {
+	namespace, name := splitName(r.name)
+	isWriter := func(alias string) bool { return qualify(alias, namespace) == w.name }
+	c.spend(len(r.aliases) + len(w.symbols))
+	if name != shortName(w.name) && !slices.ContainsFunc(r.aliases, isWriter) {
 		c.fail("NAME_MISMATCH", "the reader's %s %s has neither the name nor an alias of the writer's %s", r.kind, r.name, w.name)
 	}
 	switch r.kind {
@@ -121,9 +118,9 @@ func (c *avroCheck) compareNamed(r, w *avroType) {
 }
 
 func (c *avroCheck) compareField(f avroField, w *avroType) {
-	c.spend(len(f.aliases))
 	var matches []int
 	for _, name := range append([]string{f.name}, f.aliases...) {
+		c.spend(1 + len(name)/bytesPerStep)
 		if at, ok := w.field[name]; ok {
 			matches = append(matches, at)
 		}
@@ -148,45 +145,4 @@ func (c *avroCheck) compareField(f avroField, w *avroType) {
 		c.fail("READER_FIELD_MISSING_DEFAULT_VALUE", "the writer lacks this field, and the reader's default is not a valid %s",
 			f.of.label())
 	}
-}
-
-// accepts reports whether Java takes a JSON value as a default of this type.
-func (t *avroType) accepts(value any, b *budget) bool {
-	return t.acceptsAt(value, b, 0)
-}
-
-func (t *avroType) acceptsAt(value any, b *budget, depth int) bool {
-	// A record's missing field takes its own default, which can lead in a circle.
-	if !b.spend(1) || depth > MaxDepth {
-		return false
-	}
-	if t.kind == "union" {
-		return slices.ContainsFunc(t.branches, func(branch *avroType) bool { return branch.acceptsAt(value, b, depth) })
-	}
-	refused := func(item any) bool { return !t.element.acceptsAt(item, b, depth+1) }
-	switch value := value.(type) {
-	case bool:
-		return t.kind == "boolean"
-	case string:
-		notFinite := slices.Contains([]string{"NaN", "Infinity", "-Infinity"}, value)
-		return slices.Contains([]string{"string", "bytes", "fixed", "enum"}, t.kind) ||
-			notFinite && (t.kind == "float" || t.kind == "double")
-	case json.Number:
-		n, err := strconv.ParseInt(string(value), 10, 64)
-		return t.kind == "float" || t.kind == "double" || err == nil && (t.kind == "long" || t.kind == "int" && n == int64(int32(n)))
-	case []any:
-		return t.kind == "array" && !slices.ContainsFunc(value, refused)
-	case *object:
-		if t.kind == "map" {
-			return !slices.ContainsFunc(value.keys, func(key string) bool { return refused(value.values[key]) })
-		}
-		return t.kind == "record" && !slices.ContainsFunc(t.fields, func(f avroField) bool {
-			item, ok := value.values[f.name]
-			if !ok {
-				item, ok = f.source.values["default"]
-			}
-			return !ok || !f.of.acceptsAt(item, b, depth+1)
-		})
-	}
-	return t.kind == "null"
 }

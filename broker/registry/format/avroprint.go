@@ -90,7 +90,7 @@ func (p *avroPrinter) named(t *avroType, outer string) any {
 	p.properties(o, t.source, "doc", "namespace", "aliases", "default")
 	aliases := slices.Clone(t.aliases)
 	for i, alias := range aliases {
-		switch space, short := splitName(alias); space {
+		switch space, short := splitName(qualify(alias, namespace)); space {
 		case namespace:
 			aliases[i] = short
 		case "":

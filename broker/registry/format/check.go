@@ -9,6 +9,8 @@ import (
 const (
 	// maxSteps bounds the work of one check. A step compares two types, fields or values.
 	maxSteps = 20_000_000
+	// bytesPerStep is how many bytes of names and values count as a step.
+	bytesPerStep = 64
 	// maxCheckDepth bounds how many types a check follows into one another, and so its stack.
 	maxCheckDepth = 100_000
 	// maxReasons is how many reasons a check returns at most.

@@ -54,7 +54,7 @@ func (c *jsonCheck) compare(r, w jsonView) {
 		for _, branch := range w.branches {
 			c.descend("", r, view(branch, w.only))
 		}
-	default:
+	case c.spend(r.steps + w.steps):
 		c.compareLeaves(r, w)
 	}
 }
@@ -78,6 +78,7 @@ func (c *jsonCheck) compareOpaque(r, w jsonView) {
 
 // compareTexts fails unless two schemas have the same keywords with the same values.
 func (c *jsonCheck) compareTexts(a, b *jsonNode) {
+	c.spend(a.steps + b.steps)
 	// Where a dynamic reference leads depends on the schemas around it.
 	dynamic := strings.HasPrefix(a.opaque, "$") || strings.HasPrefix(b.opaque, "$")
 	c.same.failed = dynamic || a.types != b.types || a.draft != b.draft || len(a.keywords.keys) != len(b.keywords.keys)
@@ -125,7 +126,7 @@ func (c *jsonCheck) compareParts(r, w jsonView) {
 // the likely one gives the reasons.
 func (c *jsonCheck) compareWithParts(r, w jsonView, likely int) {
 	for _, part := range w.all {
-		if c.try(r, view(part, w.only)) {
+		if c.try(r, view(part, w.only)) || c.exhausted() {
 			return
 		}
 	}
@@ -175,7 +176,7 @@ func (c *jsonCheck) findBranch(r, source jsonView, likely int) int {
 	if at := slices.IndexFunc(alike, reads); at >= 0 {
 		return alike[at]
 	}
-	for i := range r.branches {
+	for i := 0; i < len(r.branches) && !c.exhausted(); i++ {
 		if reads(i) {
 			return i
 		}
@@ -198,7 +199,7 @@ func (c *jsonCheck) tagsOf(union *jsonNode) map[string][]int {
 // tag returns what usually tells a branch from the others, and survives changes of the branch.
 func (c *jsonCheck) tag(n *jsonNode) string {
 	parts := slices.Sorted(maps.Keys(n.values))
-	required, _ := stringsAt(n.keywords, "required")
+	required := n.required()
 	for _, property := range n.subs["properties"] {
 		if values := property.target().values; len(values) == 1 {
 			parts = append(parts, slices.Sorted(maps.Keys(values))...)
@@ -207,7 +208,7 @@ func (c *jsonCheck) tag(n *jsonNode) string {
 	if n.parent == nil {
 		parts = append(parts, n.step)
 	}
-	c.spend(len(parts) + len(required) + len(n.subs["properties"]))
+	c.spend(len(parts) + n.steps + len(n.source.text("title"))/bytesPerStep)
 	return strings.Join(slices.Concat(parts, required, []string{n.source.text("title")}), " ")
 }
 
@@ -243,13 +244,18 @@ func (n *jsonNode) branchStep(i int) string {
 
 // checkExclusion makes sure that no value of the writer matches two branches of the reader's oneOf.
 func (c *jsonCheck) checkExclusion(r jsonView, sources []jsonView, matches []int, twins map[int]int) {
+	rivals := c.indexSources(sources)
 	for i, branch := range r.branches {
 		// The writer's own oneOf keeps the values of other sources out of a branch with a twin.
 		if _, ok := twins[i]; ok {
 			continue
 		}
-		for k, source := range sources {
-			if matches[k] >= 0 && matches[k] != i && !c.disjoint(whole(branch), source, 0) {
+		candidates := rivals(branch.target())
+		if !c.spend(len(candidates)) {
+			return
+		}
+		for _, k := range candidates {
+			if matches[k] >= 0 && matches[k] != i && !c.disjoint(whole(branch), sources[k], 0) {
 				c.fail(undecided, "a value of the writer might match both branch %d and branch %d of the reader's oneOf, "+
 					"and so be invalid; use anyOf, or give the branches a required property with different constants", matches[k], i)
 				return
@@ -258,13 +264,48 @@ func (c *jsonCheck) checkExclusion(r jsonView, sources []jsonView, matches []int
 	}
 }
 
+// indexSources returns a function that lists the sources with which a branch might share a value. Wide
+// unions usually have a discriminator: a required property with another constant in each branch.
+func (c *jsonCheck) indexSources(sources []jsonView) func(branch *jsonNode) []int {
+	discriminator := ""
+	last := sources[len(sources)-1].jsonNode
+	for _, name := range last.required() {
+		if len(c.property(last, name).target().values) == 1 {
+			discriminator = name
+		}
+	}
+	constants := func(n *jsonNode) []string {
+		values := c.property(n, discriminator).target().values
+		c.spend(1 + len(values))
+		return slices.Sorted(maps.Keys(values))
+	}
+	var all, others []int
+	byConstant := map[string][]int{}
+	for k, source := range sources {
+		all = append(all, k)
+		keys := constants(source.jsonNode)
+		if source.only == jsonObject && len(keys) == 1 && slices.Contains(source.required(), discriminator) {
+			byConstant[keys[0]] = append(byConstant[keys[0]], k)
+		} else {
+			others = append(others, k)
+		}
+	}
+	return func(branch *jsonNode) []int {
+		if keys := constants(branch); len(keys) == 1 {
+			return slices.Concat(byConstant[keys[0]], others)
+		}
+		return all
+	}
+}
+
 // disjoint reports whether it is certain that no value is valid for both of two schemas.
 func (c *jsonCheck) disjoint(a, b jsonView, depth int) bool {
 	const maxPropertyDepth = 3
 	common := a.only & b.only
+	c.spend(1)
 	c.enter("")
 	defer c.leave()
-	if !c.spend(1) || common == 0 {
+	if common == 0 || !c.spend(a.steps+b.steps) {
 		return common == 0
 	}
 	if a.all == nil && a.branches == nil {
@@ -287,10 +328,9 @@ func (c *jsonCheck) disjoint(a, b jsonView, depth int) bool {
 	if common != jsonObject || depth == maxPropertyDepth {
 		return false
 	}
-	requiredByA, _ := stringsAt(a.keywords, "required")
-	requiredByB, _ := stringsAt(b.keywords, "required")
-	c.spend(len(requiredByA) + len(requiredByB))
-	return slices.ContainsFunc(append(requiredByA, requiredByB...), func(name string) bool {
+	required := append(a.required(), b.required()...)
+	c.spend(len(required))
+	return slices.ContainsFunc(required, func(name string) bool {
 		return c.disjoint(whole(c.property(a.jsonNode, name)), whole(c.property(b.jsonNode, name)), depth+1)
 	})
 }

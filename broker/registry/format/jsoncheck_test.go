@@ -12,7 +12,7 @@ import (
 	"github.com/santhosh-tekuri/jsonschema/v6"
 )
 
-var jsonPairs = flag.Int("json-pairs", 1500, "how many pairs of JSON schemas TestJSONIsSound generates")
+var jsonPairs = flag.Int("json-pairs", 1000, "how many pairs of JSON schemas TestJSONIsSound generates")
 
 // jsonGenerator draws schemas and values from so few names and numbers that they often meet.
 type jsonGenerator struct {

@@ -258,7 +258,6 @@ func (c *jsonCheck) lacking(ours, theirs *object, key string) []string {
 
 func (c *jsonCheck) compareProperties(r, w *jsonNode) {
 	const named, matched = "properties", "patternProperties"
-	c.spend(len(r.subs[named]) + len(w.subs[named]) + len(r.subs[matched]) + len(w.subs[matched]))
 	for _, name := range r.members(named).keys {
 		if theirs := w.member(named, name); theirs != nil {
 			c.descend("/properties/"+name, whole(r.member(named, name)), whole(theirs))

@@ -113,6 +113,7 @@ type jsonNode struct {
 	values   map[string]jsonTypes   // what enum and const allow, by valueKey; nil allows all
 	draft    int
 
+	steps  int       // the price of reading its keywords
 	types  jsonTypes // no valid value has another type
 	opaque string    // a keyword whose meaning depends on more than this node, or ""
 	state  int       // of settle
@@ -203,6 +204,7 @@ func (l *jsonLinker) fill(n *jsonNode) error {
 			return err
 		}
 	}
+	n.steps += len(writeJSON(scalars, false)) / bytesPerStep
 	n.readTypes()
 	return nil
 }
@@ -240,6 +242,10 @@ func (l *jsonLinker) addSubschemas(n *jsonNode, key string, value any) error {
 	}
 	if holds == schemaMap {
 		for _, name := range members.keys {
+			n.steps += 1 + len(name)/bytesPerStep
+			if dependents, ok := members.values[name].([]any); ok {
+				n.steps += len(writeJSON(dependents, false)) / bytesPerStep
+			}
 			if o, ok := members.values[name].(*object); ok && l.nodes[o].parent == n {
 				l.nodes[o].step = key + "/" + name
 			}
@@ -382,6 +388,11 @@ func (n *jsonNode) member(key, name string) *jsonNode {
 		return nil
 	}
 	return nodeOf(n.nodes, n.members(key).values[name])
+}
+
+func (n *jsonNode) required() []string {
+	names, _ := stringsAt(n.keywords, "required")
+	return names
 }
 
 // number returns the value of a keyword such as minimum, or nil.

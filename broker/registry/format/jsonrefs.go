@@ -1,9 +1,10 @@
 package format
 
 import (
+	"cmp"
 	"errors"
-	"fmt"
 	"net/url"
+	"path"
 	"slices"
 	"strconv"
 	"strings"
@@ -13,12 +14,14 @@ import (
 type jsonPlace struct {
 	draft int
 	base  *url.URL // what its $ref is relative to
+	root  *object  // the schema that has this URL
 }
 
 // jsonLinker resolves the references of one JSON Schema.
 type jsonLinker struct {
 	schema     *Schema
-	references []Reference
+	references map[string]*Schema // by name, and by the other URLs that may mean them
+	documents  map[*Schema]any
 	validate   func(n *jsonNode, scalars *object) error // nil for a schema that is known to be valid
 
 	resources      map[string]any // documents and schemas with an id, by URL; anchors, by URL with fragment
@@ -29,11 +32,24 @@ type jsonLinker struct {
 }
 
 func newJSONLinker(s *Schema) *jsonLinker {
-	return &jsonLinker{
-		schema: s, references: s.allReferences(),
+	l := &jsonLinker{
+		schema: s, references: map[string]*Schema{}, documents: map[*Schema]any{},
 		resources: map[string]any{}, places: map[*object]jsonPlace{},
 		dynamicAnchors: map[string]int{}, nodes: map[*object]*jsonNode{},
 	}
+	all := s.allReferences()
+	id, _ := url.Parse(s.jsonID)
+	for _, r := range slices.Backward(all) {
+		l.references[r.Schema.jsonID] = r.Schema
+		l.references[path.Clean(r.Name)] = r.Schema
+		if at, err := resolveURL(cmp.Or(id, &url.URL{}), r.Name); err == nil {
+			l.references[at.String()] = r.Schema
+		}
+	}
+	for _, r := range all {
+		l.references[r.Name] = r.Schema
+	}
+	return l
 }
 
 // addDocument indexes the text of a schema under a URL.
@@ -50,6 +66,9 @@ func (l *jsonLinker) index(value any, place jsonPlace, isRoot bool) {
 	if !ok || l.places[o].base != nil {
 		return
 	}
+	if isRoot {
+		place.root = o
+	}
 	for part := range strings.SplitSeq(o.text("$schema"), "/") {
 		if jsonDrafts[part] != 0 && (isRoot || o.has("$id") || o.has("id")) {
 			place.draft = jsonDrafts[part]
@@ -63,7 +82,10 @@ func (l *jsonLinker) index(value any, place jsonPlace, isRoot bool) {
 	if at, err := resolveURL(place.base, id); err == nil && id != "" && (place.draft >= 2019 || !o.has("$ref")) {
 		anchors = append(anchors, at.Fragment)
 		at.Fragment = ""
-		place.base = at
+		if id[0] != '#' {
+			place.base = at
+			place.root = o
+		}
 		l.addResource(at.String(), o)
 	}
 	for _, anchor := range anchors {
@@ -93,10 +115,7 @@ func resolveURL(base *url.URL, text string) (*url.URL, error) {
 	if err != nil {
 		return nil, err
 	}
-	if len(at.String()) > maxNameBytes {
-		return nil, fmt.Errorf("%w: a URL has more than %d bytes", ErrLimit, maxNameBytes)
-	}
-	return at, nil
+	return at, checkNameLength(at.String())
 }
 
 // resolve returns the schema that a $ref points at.
@@ -114,7 +133,10 @@ func (l *jsonLinker) resolve(in *object, key string) (any, error) {
 	fragment := at.Fragment
 	at.Fragment = ""
 	name, _, _ := strings.Cut(ref, "#")
-	value := l.document(at, name, from.base)
+	var value any = from.root
+	if name != "" {
+		value = l.document(at, name)
+	}
 	if value == nil && at.Host == "json-schema.org" {
 		return true, nil // a metaschema, for data that is itself a schema
 	}
@@ -149,24 +171,15 @@ func (l *jsonLinker) resolve(in *object, key string) (any, error) {
 }
 
 // document returns the document with a URL, or nil. The name is the URL as the $ref spells it.
-func (l *jsonLinker) document(at *url.URL, name string, base *url.URL) any {
-	if value := l.resources[at.String()]; value != nil {
-		return value
-	}
-	found := slices.IndexFunc(l.references, func(r Reference) bool { return r.Name == name })
-	if found < 0 {
-		found = slices.IndexFunc(l.references, func(r Reference) bool {
-			named, err := resolveURL(base, r.Name)
-			return err == nil && named.String() == at.String() || r.Schema.jsonID == at.String()
-		})
-	}
-	if found >= 0 {
+func (l *jsonLinker) document(at *url.URL, name string) any {
+	key := at.String()
+	reference := cmp.Or(l.references[name], l.references[path.Clean(name)], l.references[key])
+	if l.resources[key] == nil && reference != nil {
 		// A reference is indexed once, however many URLs lead to it.
-		key := "reference " + l.references[found].Name
-		if l.resources[key] == nil {
-			l.resources[key] = l.addDocument(l.references[found].Schema, at)
+		if l.documents[reference] == nil {
+			l.documents[reference] = l.addDocument(reference, at)
 		}
-		l.resources[at.String()] = l.resources[key]
+		l.resources[key] = l.documents[reference]
 	}
-	return l.resources[at.String()]
+	return l.resources[key]
 }

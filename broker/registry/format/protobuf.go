@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"github.com/bufbuild/protocompile"
-	"github.com/bufbuild/protocompile/ast"
 	"github.com/bufbuild/protocompile/linker"
 	"github.com/bufbuild/protocompile/options"
 	"github.com/bufbuild/protocompile/parser"
@@ -86,6 +85,9 @@ func (s *Schema) descriptorText(data []byte) (string, error) {
 	if err := (proto.UnmarshalOptions{RecursionLimit: MaxDepth}).Unmarshal(data, file); err != nil {
 		return "", errors.New("the schema is neither a .proto file nor a FileDescriptorProto in base64")
 	}
+	if err := checkFullNames(file); err != nil {
+		return "", err
+	}
 	file.Name = proto.String(protobufName)
 	file.SourceCodeInfo = nil
 	return newImporter(s).print(file, false)
@@ -123,12 +125,15 @@ func (im *importer) compile(name, text string) (*descriptorpb.FileDescriptorProt
 	if err != nil {
 		return nil, err
 	}
-	if err := checkNameLengths(tree); err != nil {
-		return nil, err
+	parsed, err := parser.ResultFromAST(tree, false, handler)
+	if err == nil {
+		err = checkFullNames(parsed.FileDescriptorProto())
 	}
-	// Confluent's Java serializer spells a map as a message with the option map_entry, which this
-	// validation forbids. The validation in link covers such files.
-	parsed, err := parser.ResultFromAST(tree, !strings.Contains(bare, "map_entry"), handler)
+	// Confluent's Java serializer spells a map as a message with the option map_entry, which the
+	// parser's validation forbids. The validation in link covers such files.
+	if err == nil && !strings.Contains(bare, "map_entry") {
+		parsed, err = parser.ResultFromAST(tree, true, handler)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -148,6 +153,9 @@ func (im *importer) compile(name, text string) (*descriptorpb.FileDescriptorProt
 	if _, err := options.InterpretOptionsLenient(linked); err != nil {
 		return nil, err
 	}
+	if proto.Size(linked.FileDescriptorProto()) > 2*MaxBytes {
+		return nil, fmt.Errorf("%w: with its types' full names it has more than %d bytes", ErrLimit, MaxBytes)
+	}
 	// The copy holds custom options as bytes, and so does not keep the imports and the syntax tree alive.
 	data, err := proto.MarshalOptions{Deterministic: true}.Marshal(linked.FileDescriptorProto())
 	if err != nil {
@@ -157,34 +165,25 @@ func (im *importer) compile(name, text string) (*descriptorpb.FileDescriptorProt
 	return file, proto.UnmarshalOptions{Resolver: new(protoregistry.Types)}.Unmarshal(data, file)
 }
 
-// checkNameLengths bounds the full names of types, which the compiler repeats for each of their parts.
-func checkNameLengths(file *ast.FileNode) error {
-	length := 0
-	nameLength := func(n ast.Node) int {
-		switch n := n.(type) {
-		case *ast.MessageNode:
-			return len(n.Name.Val)
-		case *ast.GroupNode:
-			return len(n.Name.Val)
-		case *ast.EnumNode:
-			return len(n.Name.Val)
-		case *ast.ServiceNode:
-			return len(n.Name.Val)
+// checkFullNames bounds the full names of types, which the libraries repeat for each of their parts.
+func checkFullNames(file *descriptorpb.FileDescriptorProto) error {
+	for _, service := range file.Service {
+		if err := checkNameLength(service.GetName()); err != nil {
+			return err
 		}
-		return 0
 	}
-	enter := ast.WithBefore(func(n ast.Node) error {
-		length += nameLength(n)
-		if length > maxNameBytes {
-			return fmt.Errorf("%w: the full name of a type has more than %d bytes", ErrLimit, maxNameBytes)
+	var check func(name string, m *descriptorpb.DescriptorProto) error
+	check = func(name string, m *descriptorpb.DescriptorProto) error {
+		err := checkNameLength(name)
+		for i := 0; err == nil && i < len(m.EnumType); i++ {
+			err = checkNameLength(name + "." + m.EnumType[i].GetName())
 		}
-		return nil
-	})
-	leave := ast.WithAfter(func(n ast.Node) error {
-		length -= nameLength(n)
-		return nil
-	})
-	return ast.Walk(file, ast.NoOpVisitor{}, enter, leave)
+		for i := 0; err == nil && i < len(m.NestedType); i++ {
+			err = check(name+"."+m.NestedType[i].GetName(), m.NestedType[i])
+		}
+		return err
+	}
+	return check(file.GetPackage(), &descriptorpb.DescriptorProto{NestedType: file.MessageType, EnumType: file.EnumType})
 }
 
 // link validates a descriptor, and connects it with its imports.

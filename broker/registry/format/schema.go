@@ -158,6 +158,13 @@ func (s *Schema) allReferences() []Reference {
 	return all
 }
 
+func checkNameLength(name string) error {
+	if len(name) > maxNameBytes {
+		return fmt.Errorf("%w: %q has more than %d bytes", ErrLimit, shorten(name, 100), maxNameBytes)
+	}
+	return nil
+}
+
 // shortError bounds the message of an error, because libraries quote any amount of their input.
 type shortError struct{ error }
 
