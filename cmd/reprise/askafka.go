@@ -115,7 +115,7 @@ func (f *serveFlags) serveAsKafka(cmd *cobra.Command, node *kafkaenv.Node) error
 		return err
 	}
 	for _, why := range slices.Sorted(maps.Keys(node.Ignored)) {
-		cfg.Log.Warn("ignored", "variables", strings.Join(node.Ignored[why], ","), "why", why)
+		cfg.Log.Warn("variables are ignored", "names", strings.Join(node.Ignored[why], ","), "why", why)
 	}
 	if node.Broker && !cmd.Flags().Changed("schema-registry") {
 		cfg.SchemaRegistry = defaultImageRegistry(node, cfg.Log)
@@ -124,7 +124,8 @@ func (f *serveFlags) serveAsKafka(cmd *cobra.Command, node *kafkaenv.Node) error
 	ctx, stop := context.WithCancel(cmd.Context())
 	defer stop()
 	c := container{node: node, log: cfg.Log, data: cfg.Data}
-	if !hasIdentity(cfg.Data) {
+	cfg.Node.Init = len(node.OtherVoters()) == 0
+	if !cfg.Node.Init && !hasIdentity(cfg.Data) {
 		cfg.Node.Init = c.awaitTurn(ctx)
 	}
 	if ctx.Err() != nil {

@@ -40,6 +40,8 @@ const (
 	maxTurnID = 9
 	// gatherTime is how long clients wait for missing voters, once the cluster works.
 	gatherTime = 20 * time.Second
+	// settleTime is how long they wait for one more broker, where no variable says how many there are.
+	settleTime = time.Second
 )
 
 // container prepares the cluster for one container of the development image.
@@ -58,15 +60,10 @@ func (c container) awaitTurn(ctx context.Context) (found bool) {
 	if c.node.Founds() {
 		return c.countNodes(ctx) == 0
 	}
-	most := 0
-	grown := time.Now()
+	var size growth
 	for told := false; ctx.Err() == nil; pause(ctx, searchPause) {
 		nodes := c.countNodes(ctx)
-		if nodes > most {
-			most = nodes
-			grown = time.Now()
-		}
-		late := time.Since(grown) > turnTime
+		late := size.steadyFor(nodes) > turnTime
 		switch {
 		case nodes > 0 && (nodes >= c.node.ID-1 || c.node.ID > maxTurnID || late):
 			return false
@@ -115,17 +112,16 @@ func countNodesAt(ctx context.Context, address string) int {
 // prepare returns when the running node is ready for clients. A topic that a client created earlier would get too
 // few replicas, or miss the settings.
 func (c container) prepare(ctx context.Context) error {
-	own := dialable(c.node.Peers.Listen)
 	for ctx.Err() == nil && !hasIdentity(c.data) {
 		pause(ctx, gatherPause) // a client would back off for longer
 	}
-	cl, err := client.New(client.Config{Bootstrap: []string{own}})
+	cl, err := client.New(client.Config{Bootstrap: []string{c.node.Peers.Advertise}, Dial: c.dial})
 	if err != nil {
 		return err
 	}
 	defer cl.Close(ctx)
 	for {
-		err := c.prepareOnce(ctx, cl, own)
+		err := c.prepareOnce(ctx, cl)
 		var refusal *client.Error
 		isOutage := errors.As(err, &refusal) && refusal.Code.Retriable()
 		if !isOutage || ctx.Err() != nil {
@@ -136,8 +132,8 @@ func (c container) prepare(ctx context.Context) error {
 	}
 }
 
-func (c container) prepareOnce(ctx context.Context, cl *client.Client, own string) error {
-	m, err := c.gather(ctx, cl, own)
+func (c container) prepareOnce(ctx context.Context, cl *client.Client) error {
+	m, err := c.gather(ctx, cl)
 	if err != nil {
 		return err
 	}
@@ -148,15 +144,19 @@ func (c container) prepareOnce(ctx context.Context, cl *client.Client, own strin
 }
 
 // gather waits until the cluster is complete, but at most for gatherTime, and returns its metadata.
-func (c container) gather(ctx context.Context, cl *client.Client, own string) (*api.MetadataResponse, error) {
+func (c container) gather(ctx context.Context, cl *client.Client) (*api.MetadataResponse, error) {
+	var size growth
 	for begun := time.Now(); ; pause(ctx, gatherPause) {
-		self, err := cl.DescribeNode(ctx, own)
+		self, err := cl.DescribeNode(ctx, c.node.Peers.Advertise)
 		if err != nil {
 			return nil, err
 		}
 		m, err := cl.Metadata(ctx)
 		if err != nil {
 			return nil, err
+		}
+		if steady := size.steadyFor(len(m.GetNodes())); !c.node.IsVoter() && steady < settleTime {
+			continue
 		}
 		missing := c.missing(m.GetNodes(), self)
 		if missing != "" && time.Since(begun) < gatherTime {
@@ -166,7 +166,7 @@ func (c container) gather(ctx context.Context, cl *client.Client, own string) (*
 			c.log.Warn("the node admits clients to an incomplete cluster", "missing", missing)
 		}
 		if self.GetNodeId() != uint64(c.node.ID) {
-			c.log.Warn("clients know this node by another id than KAFKA_NODE_ID, because the cluster numbers its nodes as they join", "id", self.GetNodeId())
+			c.log.Warn("the node's id differs from KAFKA_NODE_ID", "id", self.GetNodeId(), "why", "the cluster numbers its nodes as they join")
 		}
 		return m, nil
 	}
@@ -241,13 +241,27 @@ func (c container) applySettings(ctx context.Context, cl *client.Client) error {
 	return os.Rename(file+".new", file)
 }
 
-// dialable returns the address at which this machine reaches one of its listeners.
-func dialable(listen string) string {
-	if !isWildcard(listen) {
-		return listen
+// dial connects to a node. It reaches its own node directly, because a container may be unable to reach the
+// address by which others know it.
+func (c container) dial(ctx context.Context, address string) (net.Conn, error) {
+	if address == c.node.Peers.Advertise {
+		address = c.node.Peers.Listen // a wildcard leads to this machine
 	}
-	_, port, _ := net.SplitHostPort(listen)
-	return net.JoinHostPort("127.0.0.1", port)
+	return new(net.Dialer).DialContext(ctx, "tcp", address)
+}
+
+// growth follows the number of a cluster's nodes.
+type growth struct {
+	most  int
+	since time.Time
+}
+
+// steadyFor notes the present number, and returns how long it has not grown.
+func (g *growth) steadyFor(nodes int) time.Duration {
+	if nodes > g.most || g.since.IsZero() {
+		*g = growth{most: nodes, since: time.Now()}
+	}
+	return time.Since(g.since)
 }
 
 // pause waits for some time, or until ctx ends.

@@ -143,7 +143,7 @@ func TestRealAsKafkaThreeVoters(t *testing.T) {
 	for _, c := range all {
 		// On a busy machine a node may miss its turn, and get another id.
 		c.awaitReady()
-		if _, id, other := strings.Cut(c.Printed(), `as they join" id=`); other {
+		if _, id, other := strings.Cut(c.Printed(), `from KAFKA_NODE_ID" id=`); other {
 			c.id = int(id[0] - '0')
 		}
 		inside = append(inside, fmt.Sprint(c.id, "@", c.inside))

@@ -19,6 +19,9 @@ const maxVoters = 32
 // Founds reports whether this node creates the cluster, if none exists.
 func (n *Node) Founds() bool { return n.Voters[0].ID == n.ID }
 
+// IsVoter reports whether this node is among the voters.
+func (n *Node) IsVoter() bool { return n.ownVoter() != "" }
+
 // OtherVoters returns the addresses of the controllers other than this node.
 func (n *Node) OtherVoters() (addresses []string) {
 	for _, v := range n.Voters {
@@ -69,15 +72,15 @@ func (n *Node) readQuorum(c *configs) error {
 	} else {
 		n.Voters, err = n.dynamicVoters(c.take("controller.quorum.bootstrap.servers"), controller)
 	}
-	switch isVoter := n.ownVoter() != ""; {
+	switch {
 	case err != nil:
 		return err
 	case len(n.Voters) == 0 && !controller:
 		return voters.errorf("a node with only the role broker needs the controllers, as ID@HOST:PORT,...")
 	case len(n.Voters) == 0:
-	case controller && !isVoter:
+	case controller && !n.IsVoter():
 		return voters.errorf("this node is a controller, but its id %d (%s) is not among the voters", n.ID, id.source)
-	case !controller && isVoter:
+	case !controller && n.IsVoter():
 		return voters.errorf("this node is no controller, but its id %d (%s) is among the voters", n.ID, id.source)
 	}
 	return nil
