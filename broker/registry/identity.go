@@ -67,13 +67,31 @@ func (s *State) is(schema *stored, c *candidate) bool {
 	if c.invalid != nil || schema.Type != c.Type || !s.identifyStored(schema) {
 		return false
 	}
-	return schema.identity.canonical == c.identity.canonical ||
-		c.normalize && schema.identity.normalized == c.identity.normalized
+	return c.matches(schema.identity)
 }
 
-// provides is like is, for a version of the subject that the request names.
+// provides is like is, for a version of the subject that the request names. That may also be the
+// candidate's schema split into references, because Java's generated Avro classes know only the whole.
 func (s *State) provides(schema *stored, c *candidate) bool {
-	return s.is(schema, c)
+	if s.is(schema, c) {
+		return true
+	}
+	if c.invalid != nil || len(c.References) > 0 || len(schema.References) == 0 || schema.Type != format.Avro {
+		return false
+	}
+	if schema.resolved == nil {
+		whole := s.Resolved(schema.Schema)
+		parsed, err := s.Parse(whole)
+		if err != nil {
+			return false
+		}
+		schema.resolved = identify(whole, parsed)
+	}
+	return c.matches(schema.resolved)
+}
+
+func (c *candidate) matches(other *identity) bool {
+	return other.canonical == c.identity.canonical || c.normalize && other.normalized == c.identity.normalized
 }
 
 // identifyStored reports whether the schema has an identity, which it lacks if it cannot be parsed.

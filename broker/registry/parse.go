@@ -26,6 +26,22 @@ func (s *State) Parse(schema Schema) (*format.Schema, error) {
 	return s.parse(&stored{Schema: schema})
 }
 
+// Resolved returns an Avro schema with the types of its references written out. It returns any other
+// schema as it is, and also one that does not parse.
+func (s *State) Resolved(schema Schema) Schema {
+	parsed, err := s.Parse(schema)
+	if err != nil || len(schema.References) == 0 {
+		return schema
+	}
+	whole, err := parsed.Avro()
+	if err != nil {
+		return schema
+	}
+	schema.Text = whole.String()
+	schema.References = nil
+	return schema
+}
+
 func (s *State) parse(root *stored) (*format.Schema, error) {
 	if parsed := s.cache.schemas[root]; parsed != nil {
 		return parsed, nil

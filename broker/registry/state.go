@@ -85,6 +85,7 @@ type stored struct {
 	guid     string
 	uses     []*version
 	identity *identity // nil until the schema has been parsed
+	resolved *identity // that of State.Resolved, or nil until it is needed
 }
 
 // NewState returns the state of an empty topic.

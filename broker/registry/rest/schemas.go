@@ -44,7 +44,10 @@ func bodyOf(e registry.Entry) schemaBody {
 // formatted returns the body of an entry, with its schema in the format that the request asks for.
 // Like Confluent's registry, it ignores a format that does not apply.
 func (c *call) formatted(s *registry.State, e registry.Entry) schemaBody {
-	if c.query.Get("format") == "serialized" && e.Type == format.Protobuf {
+	switch wanted := c.query.Get("format"); {
+	case wanted == "resolved" && e.Type == format.Avro:
+		e.Schema = s.Resolved(e.Schema)
+	case wanted == "serialized" && e.Type == format.Protobuf:
 		// A schema that does not parse here stays as it is. The client that registered it can read it.
 		if parsed, err := s.Parse(e.Schema); err == nil {
 			e.Text = parsed.Serialized()
