@@ -67,15 +67,16 @@ func (s *State) compare(newer *format.Schema, v *version, direction string) []st
 	if err != nil {
 		return []string{fmt.Sprintf("cannot compare with version %d, which does not parse (%v)", v.number, err)}
 	}
+	name := fmt.Sprint("version ", v.number)
 	var reasons []string
 	if direction != "FORWARD" {
 		for _, reason := range format.Check(newer, older) {
-			reasons = append(reasons, fmt.Sprintf("the new schema cannot read data of version %d: %s", v.number, reason))
+			reasons = append(reasons, "the new schema cannot read data of "+name+": "+reason)
 		}
 	}
 	if direction != "BACKWARD" {
 		for _, reason := range format.Check(older, newer) {
-			reasons = append(reasons, fmt.Sprintf("version %d cannot read data of the new schema: %s", v.number, reason))
+			reasons = append(reasons, name+" cannot read data of the new schema: "+reason)
 		}
 	}
 	return reasons

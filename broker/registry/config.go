@@ -121,7 +121,8 @@ func (u Unsupported) checkSupported() error {
 	hasObject := slices.ContainsFunc(objects, func(object json.RawMessage) bool { return essence(object) != nil })
 	if hasObject || u.Alias != "" || u.ValidateFields || u.Policy != "" && u.Policy != "STRICT" {
 		return Errorf(NotPermitted, "This registry does not support a config with alias, validateFields, "+
-			"compatibilityPolicy, or default or override metadata or rules. If a config has one of them, delete that config.")
+			"compatibilityPolicy, or default or override metadata or rules. "+
+			"If a config has one of them, delete that config.")
 	}
 	return nil
 }

@@ -8,7 +8,6 @@ import (
 	"encoding/binary"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/reprise-mq/reprise/broker/registry/format"
 )
@@ -26,7 +25,7 @@ type digest [sha256.Size]byte
 type candidate struct {
 	Schema
 	normalize bool
-	// If invalid is set, the other fields are not. Such a schema can still equal a stored one, which
+	// If invalid is set, parsed and identity are nil. Such a schema can still equal a stored one, which
 	// another registry has accepted.
 	invalid  error
 	parsed   *format.Schema
@@ -59,6 +58,18 @@ func (s *State) newCandidate(subject string, schema Schema, normalize bool) (*ca
 	return c, nil
 }
 
+// findInSubject returns the highest eligible version that has the candidate's schema, or nil.
+func (s *State) findInSubject(subject string, c *candidate, eligible func(*version) bool) *version {
+	for _, matches := range []func(*stored, *candidate) bool{s.is, s.resolvesTo} {
+		for _, v := range slices.Backward(s.subjects[subject]) {
+			if eligible(v) && matches(v.schema, c) {
+				return v
+			}
+		}
+	}
+	return nil
+}
+
 // is reports whether a stored schema is the candidate.
 func (s *State) is(schema *stored, c *candidate) bool {
 	if schema.equal(c.Schema) {
@@ -70,12 +81,9 @@ func (s *State) is(schema *stored, c *candidate) bool {
 	return c.matches(schema.identity)
 }
 
-// provides is like is, for a version of the subject that the request names. That may also be the
-// candidate's schema split into references, because Java's generated Avro classes know only the whole.
-func (s *State) provides(schema *stored, c *candidate) bool {
-	if s.is(schema, c) {
-		return true
-	}
+// resolvesTo reports whether a stored schema is the candidate split into references. Java's generated
+// Avro classes know only the whole schema.
+func (s *State) resolvesTo(schema *stored, c *candidate) bool {
 	if c.invalid != nil || len(c.References) > 0 || len(schema.References) == 0 || schema.Type != format.Avro {
 		return false
 	}
@@ -135,7 +143,9 @@ func hashWords(text string) uint64 {
 	return sum
 }
 
-var isPunctuation = [256]bool{'"': true, ',': true, ':': true, ';': true, '=': true, '{': true, '}': true, '[': true, ']': true}
+var isPunctuation = [256]bool{
+	'"': true, ',': true, ':': true, ';': true, '=': true, '{': true, '}': true, '[': true, ']': true,
+}
 
 func identify(schema Schema, parsed *format.Schema) *identity {
 	extras := []any{schema.Type, essence(schema.Metadata), essence(schema.RuleSet)}
@@ -147,7 +157,7 @@ func identify(schema Schema, parsed *format.Schema) *identity {
 
 func sortedReferences(references []Reference) []Reference {
 	return slices.SortedFunc(slices.Values(references), func(a, b Reference) int {
-		return cmp.Or(strings.Compare(a.Name, b.Name), strings.Compare(a.Subject, b.Subject), cmp.Compare(a.Version, b.Version))
+		return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.Subject, b.Subject), cmp.Compare(a.Version, b.Version))
 	})
 }
 

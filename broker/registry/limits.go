@@ -52,9 +52,9 @@ func (s *State) checkRoom(records []Record) error {
 	case size > MaxChangeBytes:
 		return Errorf(SchemaTooLarge, "The change takes %d bytes as JSON, and the limit is %d.", size, MaxChangeBytes)
 	case s.stats.Versions+len(s.configs)+len(s.modes) >= MaxEntries:
-		return Errorf(NotPermitted, "The registry has reached its limit of %d versions, configs and modes. %s", MaxEntries, advice)
+		return Errorf(NotPermitted, "The registry is full, with %d versions, configs and modes. %s", MaxEntries, advice)
 	case s.stats.Bytes+int64(size) > MaxStateBytes:
-		return Errorf(NotPermitted, "The registry has reached its limit of %d MiB. %s", MaxStateBytes>>20, advice)
+		return Errorf(NotPermitted, "The registry is full, with %d MiB of schemas. %s", MaxStateBytes>>20, advice)
 	}
 	return nil
 }

@@ -20,7 +20,7 @@ func (c Schema) Property(name string) (string, bool) {
 // checkExtras refuses metadata and rules that no client could read.
 func (c Schema) checkExtras() error {
 	if !isAbsent(c.Metadata) && json.Unmarshal(c.Metadata, new(metadata)) != nil {
-		return Errorf(InvalidSchema, "The metadata must be an object with tags, properties and sensitive, whose values are strings.")
+		return Errorf(InvalidSchema, "The metadata must be an object whose tags and properties hold strings.")
 	}
 	var rules struct{ MigrationRules, DomainRules, EncodingRules []struct{ Name string } }
 	if !isAbsent(c.RuleSet) && json.Unmarshal(c.RuleSet, &rules) != nil {
@@ -63,3 +63,13 @@ func prune(value any) any {
 	}
 	return value
 }
+
+// compact returns valid JSON as a record spells it, or nil if it is absent.
+func compact(value json.RawMessage) json.RawMessage {
+	if isAbsent(value) {
+		return nil
+	}
+	return marshal(value)
+}
+
+func isAbsent(value json.RawMessage) bool { return len(value) == 0 || string(value) == "null" }

@@ -125,5 +125,6 @@ func (p *parsePlan) add(schema *stored, depth int) error {
 }
 
 func missingReference(r Reference) error {
-	return fmt.Errorf("the reference %q needs version %d of subject '%s', which is deleted or unknown", r.Name, r.Version, r.Subject)
+	return fmt.Errorf("the reference %q needs version %d of subject '%s', which is deleted or unknown",
+		r.Name, r.Version, r.Subject)
 }

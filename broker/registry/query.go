@@ -74,12 +74,11 @@ func (s *State) Lookup(subject string, schema Schema, normalize, deleted bool) (
 	if err != nil {
 		return Entry{}, err
 	}
-	for _, v := range slices.Backward(s.subjects[subject]) {
-		if (deleted || v.isLive()) && s.provides(v.schema, wanted) {
-			return v.entry(), nil
-		}
+	v := s.findInSubject(subject, wanted, func(v *version) bool { return deleted || v.isLive() })
+	if v == nil {
+		return Entry{}, cmp.Or(wanted.invalid, Errorf(SchemaNotFound, "Schema not found"))
 	}
-	return Entry{}, cmp.Or(wanted.invalid, Errorf(SchemaNotFound, "Schema not found"))
+	return v.entry(), nil
 }
 
 func (s *State) version(subject string, number Version, deleted bool) (*version, error) {

@@ -65,13 +65,10 @@ func (s *State) findRegistered(r Registration, schema Schema) (*candidate, *vers
 	if err != nil {
 		return nil, nil, err
 	}
-	for _, v := range slices.Backward(s.subjects[r.Subject]) {
-		asked := (r.ID == 0 || r.ID == v.schema.id) && (r.Version == 0 || r.Version == v.number)
-		if v.isLive() && asked && s.provides(v.schema, c) {
-			return c, v, nil
-		}
+	asked := func(v *version) bool {
+		return v.isLive() && (r.ID == 0 || r.ID == v.schema.id) && (r.Version == 0 || r.Version == v.number)
 	}
-	return c, nil, nil
+	return c, s.findInSubject(r.Subject, c, asked), nil
 }
 
 // inherit completes a schema from the subject's latest version. Otherwise a serializer that registers a

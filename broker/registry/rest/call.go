@@ -71,7 +71,8 @@ func (c *call) bindSegment(name, text string) error {
 		number, err := strconv.ParseInt(text, 10, 32)
 		c.version = registry.Version(number)
 		if err != nil || c.version < 1 && c.version != registry.Latest {
-			return registry.Errorf(registry.InvalidVersion, "The version '%s' is neither latest nor a positive 32-bit number.", text)
+			return registry.Errorf(registry.InvalidVersion,
+				"The version '%s' is neither latest nor a positive 32-bit number.", text)
 		}
 	case "{id}":
 		id, err := strconv.ParseInt(text, 10, 32)
@@ -116,7 +117,7 @@ func (c *call) number(name string) (int, error) {
 	}
 	number, err := strconv.Atoi(text)
 	if err != nil {
-		return 0, registry.Errorf(http.StatusBadRequest, "The parameter %s must be a whole number, but is '%s'.", name, text)
+		return 0, registry.Errorf(http.StatusBadRequest, "The parameter %s must be a whole number.", name)
 	}
 	return number, nil
 }
@@ -127,11 +128,12 @@ func (c *call) decode(into any) error {
 	given, _, _ := strings.Cut(strings.ToLower(c.request.Header.Get("Content-Type")), ";")
 	given = strings.TrimSpace(given)
 	if given != "" && given != "application/octet-stream" && !slices.Contains(jsonTypes, given) {
-		return registry.Errorf(http.StatusUnsupportedMediaType, "The Content-Type is %s, but must be one of %v.", given, jsonTypes)
+		return registry.Errorf(http.StatusUnsupportedMediaType, "The Content-Type must be one of %v.", jsonTypes)
 	}
 	body, err := io.ReadAll(c.request.Body)
 	if _, tooLarge := errors.AsType[*http.MaxBytesError](err); tooLarge {
-		return registry.Errorf(http.StatusRequestEntityTooLarge, "The request exceeds the limit of %d bytes.", MaxRequestBytes)
+		return registry.Errorf(http.StatusRequestEntityTooLarge,
+			"The request exceeds the limit of %d bytes.", MaxRequestBytes)
 	}
 	if err == nil && !utf8.Valid(body) {
 		err = errors.New("it is not UTF-8") // encoding/json would replace the bytes silently

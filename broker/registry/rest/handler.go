@@ -34,7 +34,10 @@ const (
 
 // String returns a verb phrase.
 func (o Operation) String() string {
-	return [...]string{"read", "write", "delete", "read the config of", "change the config of", "change the mode or choose the ids of"}[o]
+	return [...]string{
+		Read: "read", Write: "write", Delete: "delete", ReadConfig: "read the config of",
+		WriteConfig: "change the config of", Import: "change the mode or choose the ids of",
+	}[o]
 }
 
 // ErrUnauthenticated is wrapped by Options.Authorize if a request lacks valid credentials.
@@ -181,7 +184,8 @@ func WriteError(w http.ResponseWriter, r *http.Request, err error) {
 
 // begin sends the header of an answer, and returns an encoder for its body.
 func begin(w http.ResponseWriter, r *http.Request, status int) *json.Encoder {
-	accepted := slices.IndexFunc(jsonTypes, func(name string) bool { return strings.Contains(r.Header.Get("Accept"), name) })
+	accept := r.Header.Get("Accept")
+	accepted := slices.IndexFunc(jsonTypes, func(name string) bool { return strings.Contains(accept, name) })
 	w.Header().Set("Content-Type", jsonTypes[max(accepted, 0)])
 	w.Header().Set("X-Content-Type-Options", "nosniff")
 	w.WriteHeader(status)

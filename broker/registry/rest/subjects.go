@@ -90,7 +90,8 @@ func (c *call) posted() (registry.Registration, error) {
 		ID:        max(body.ID, 0), // some clients send -1 for none
 		Version:   max(body.Version, 0),
 		Schema: registry.Schema{
-			Type: body.Type, Text: body.Text, References: body.References, Metadata: body.Metadata, RuleSet: body.RuleSet,
+			Type: body.Type, Text: body.Text, References: body.References,
+			Metadata: body.Metadata, RuleSet: body.RuleSet,
 		},
 	}, nil
 }
