@@ -25,6 +25,8 @@ type connection struct {
 	// it is 0, c.timeout is the limit.
 	attempt  time.Duration
 	security security.Flags
+	// credentials are set by withClient. They are read only once, because a token may come from a pipe.
+	credentials rpc.Credentials
 	// says returns where to write messages to the user. If says is nil, there are no messages.
 	says    func() io.Writer
 	outlook *explanation // tells the user why a command is slow; set by withClient
@@ -76,6 +78,7 @@ func (c *connection) withClient(ctx context.Context, compression batch.Compressi
 	if err != nil {
 		return err
 	}
+	c.credentials = credentials
 	cl, err := client.New(client.Config{
 		Bootstrap: c.bootstrap, Timeout: cmp.Or(c.attempt, c.timeout), Compression: compression, Credentials: credentials,
 		SparseBatches: true, ClientID: c.clientID,

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -12,7 +13,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/reprise-mq/reprise/broker/api"
-	"github.com/reprise-mq/reprise/broker/batch"
 	"github.com/reprise-mq/reprise/broker/client"
 	"github.com/reprise-mq/reprise/cmd/cli"
 )
@@ -23,6 +23,7 @@ type consumeFlags struct {
 	partition                                  int32
 	max                                        int64
 	untilEnd                                   bool
+	decoding                                   decoding
 }
 
 func newConsume() *cobra.Command {
@@ -46,15 +47,21 @@ has committed no offset.
   %v  value     %k  key         %h  headers
   %o  offset    %p  partition   %t  topic     %T  timestamp in milliseconds
 
-A tombstone's value is null in JSON. With a template it is empty, unless you give --null.`,
+A tombstone's value is null in JSON. With a template it is empty, unless you give --null.
+
+With --decode, values from Confluent's serializers are printed as JSON that 'reprise produce' can
+encode again. The schemas come from the schema registry.`,
 		Example: `  # Print the last ten records of each partition, and wait for more.
   reprise consume --topic orders --from -10
 
   # Print all records with their partitions, offsets and keys, and exit.
-  reprise consume --topic orders --until-end --format '%p/%o %k=%v\n' --null DELETED`,
+  reprise consume --topic orders --until-end --format '%p/%o %k=%v\n' --null DELETED
+
+  # Print Avro, Protobuf or JSON Schema values as JSON.
+  reprise consume --topic orders --until-end --decode`,
 		Args: cli.NoArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if err := checkNull(f.null, f.format); err != nil {
+			if err := cmp.Or(checkNull(f.null, f.format), f.decoding.check()); err != nil {
 				return err
 			}
 			if cmd.Flags().Changed("group") {
@@ -63,7 +70,7 @@ A tombstone's value is null in JSON. With a template it is empty, unless you giv
 					return err
 				}
 				cli.OutliveReaders() // the member must leave its group before the program ends
-				return f.withClient(cmd.Context(), batch.None, func(cl *client.Client) error {
+				return f.withDecoding(cmd, func(cl *client.Client) error {
 					return f.consumeGroup(cli.WhileRead(cmd), cl, reset, cmd.OutOrStdout(), cmd.ErrOrStderr())
 				})
 			}
@@ -74,11 +81,12 @@ A tombstone's value is null in JSON. With a template it is empty, unless you giv
 			if !f.untilEnd {
 				f.attempt = min(f.timeout, attemptTime)
 			}
-			return f.withClient(cmd.Context(), batch.None, func(cl *client.Client) error {
+			return f.withDecoding(cmd, func(cl *client.Client) error {
 				return f.consume(cli.WhileRead(cmd), cl, options, cmd.OutOrStdout(), cmd.ErrOrStderr())
 			})
 		},
 	}
+	f.decoding.register(cmd)
 	f.register(cmd)
 	flags := cmd.Flags()
 	flags.StringVar(&f.topic, "topic", "", "`name` of the topic")

@@ -14,7 +14,7 @@ import (
 type input struct{ recordtext.Input }
 
 // input returns how to read records in the format given by --format. Every record also gets the key
-// and the headers from the flags.
+// and the headers from the flags, and is then encoded with its schemas.
 func (f *produceFlags) input() (input, error) {
 	lines, err := recordtext.NewInput(f.format)
 	if err != nil {
@@ -32,9 +32,13 @@ func (f *produceFlags) input() (input, error) {
 		}
 		headers = append(headers, h)
 	}
-	parse := in.Parse
+	in.IsText = in.IsText || f.encoding.value.find != nil || in.HasKey && f.encoding.key.find != nil
+	parse := f.encoding.parser(f.format, lines)
 	in.Parse = func(line []byte) (client.Record, error) {
-		r, err := parse(line)
+		r, schemas, err := parse(line)
+		if err != nil {
+			return r, err
+		}
 		if f.key != "" {
 			r.Key = []byte(f.key)
 		}
@@ -42,6 +46,7 @@ func (f *produceFlags) input() (input, error) {
 			r.Value = nil
 		}
 		r.Headers = append(r.Headers, headers...)
+		err = f.encoding.encode(&r, schemas)
 		return r, err
 	}
 	return in, nil

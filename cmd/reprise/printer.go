@@ -18,22 +18,28 @@ type printer struct {
 	asJSON       bool
 	format       recordtext.Format
 	null         []byte // what a text format prints for a null value
-	max, printed int64  // max is 0 if there is no limit
+	decoding     decoding
+	max, printed int64 // max is 0 if there is no limit
 	stop         func()
 }
 
 func (f *consumeFlags) newPrinter(out io.Writer, stop func()) *printer {
-	return &printer{out: bufio.NewWriter(out), asJSON: f.format == "json", format: recordtext.ParseFormat(f.format), null: []byte(f.null), max: f.max, stop: stop}
+	return &printer{
+		out: bufio.NewWriter(out), asJSON: f.format == "json", format: recordtext.ParseFormat(f.format), null: []byte(f.null),
+		decoding: f.decoding, max: f.max, stop: stop,
+	}
 }
 
-// print returns nil only if the whole record was written.
+// print returns nil only if the whole record was written, or if the user has asked to skip it.
 func (p *printer) print(r client.GroupRecord) error {
-	if !p.asJSON {
-		if r.Value == nil {
-			r.Value = p.null
-		}
-		p.format.Print(p.out, r)
-	} else if err := json.NewEncoder(p.out).Encode(recordtext.ViewOf(r)); err != nil {
+	schemas, err := p.decoding.decode(&r)
+	if errors.Is(err, errSkipped) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	if err := p.write(r, schemas); err != nil {
 		return err
 	}
 	if err := p.out.Flush(); err != nil {
@@ -43,6 +49,22 @@ func (p *printer) print(r client.GroupRecord) error {
 		p.stop()
 	}
 	return nil
+}
+
+func (p *printer) write(r client.GroupRecord, schemas recordtext.Schemas) error {
+	if !p.asJSON {
+		if r.Value == nil {
+			r.Value = p.null
+		}
+		p.format.Print(p.out, r)
+		return nil
+	}
+	encoder := json.NewEncoder(p.out)
+	if schemas == (recordtext.Schemas{}) {
+		return encoder.Encode(recordtext.ViewOf(r))
+	}
+	encoder.SetEscapeHTML(false) // the data of a JSON Schema keeps its spelling
+	return encoder.Encode(recordtext.DecodedViewOf(r, schemas))
 }
 
 // printingResult returns the result of a command whose printing has ended with err.

@@ -28,6 +28,7 @@ type produceFlags struct {
 	headers                               []string
 	partition                             int32
 	transaction                           client.TransactorOptions
+	encoding                              encoding
 }
 
 const produceHelp = `Write records to a topic, like kafka-console-producer.sh. The command writes VALUE as one record.
@@ -38,6 +39,9 @@ whether the records were stored.
 By default, a whole line is the record's value. To read more from each line, give --format a template
 with %k for the key, %v for the value, %h for the headers and %T for the timestamp in milliseconds.
 --format json reads what 'reprise consume --format json' prints.
+
+With --schema, each value is JSON, and is encoded as Avro, Protobuf or JSON Schema in the wire format of
+Confluent's serializers. A value that does not fit the schema exactly is an invalid line.
 
 A tombstone is a record with a null value, which deletes its key from a compacted topic. Write
 tombstones with --tombstone or --null.
@@ -62,12 +66,15 @@ func newProduce() *cobra.Command {
   # Read a key and a value from each line, with a tab between them.
   printf 'customer-7\thello\n' | reprise produce --topic orders --format '%k\t%v'
 
+  # Register an Avro schema as orders-value, and encode a value with it.
+  reprise produce --topic orders --schema order.avsc '{"id": 1, "item": "pear"}'
+
   # Copy the records of one topic to another.
   reprise consume --topic orders --until-end --format json | reprise produce --topic copy --format json`,
 		Args: cli.Arguments(0, 1, "at most one value"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			mode, compression, err := f.check()
-			if err = cmp.Or(err, f.checkTransaction(cmd.Flags().Changed), f.checkTombstone(cmd, args)); err != nil {
+			if err = cmp.Or(err, f.checkTransaction(cmd.Flags().Changed), f.checkTombstone(cmd, args), f.encoding.check(f.topic)); err != nil {
 				return err
 			}
 			if f.tombstone {
@@ -82,6 +89,9 @@ func newProduce() *cobra.Command {
 				f.says = nil // produceLines reports outages itself
 			}
 			err = f.withClient(cmd.Context(), compression, func(cl *client.Client) error {
+				if err := f.encoding.start(cmd.Context(), &f.connection); err != nil {
+					return err
+				}
 				p := producer{produceFlags: f, input: input, client: cl, mode: mode, outage: outage{says: says, lacks: f.describeMissing}}
 				if f.transaction.ID != "" {
 					return p.produceTransaction(cmd, args)
@@ -99,6 +109,7 @@ func newProduce() *cobra.Command {
 			return err
 		},
 	}
+	f.encoding.register(cmd)
 	f.register(cmd)
 	f.registerRecords(cmd)
 	return cmd

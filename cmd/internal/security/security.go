@@ -116,3 +116,6 @@ func (s *Flags) nameVariables(err error) error {
 	}
 	return fmt.Errorf("%w (see %s)", err, strings.Join(names, ", "))
 }
+
+// CAFile returns the file of --tls-ca, or "".
+func (s *Flags) CAFile() string { return s.files.CA }

@@ -10,7 +10,7 @@ import (
 
 	"github.com/reprise-mq/reprise/cmd/cli"
 	"github.com/reprise-mq/reprise/cmd/internal/recordtext"
-	"github.com/reprise-mq/reprise/cmd/reprise-sim/internal/schema"
+	"github.com/reprise-mq/reprise/cmd/internal/schema"
 	"github.com/reprise-mq/reprise/sim/simtest"
 )
 

@@ -14,8 +14,9 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/reprise-mq/reprise/cmd/cli"
+	"github.com/reprise-mq/reprise/cmd/internal/schema"
 	"github.com/reprise-mq/reprise/cmd/internal/yamlfile"
-	"github.com/reprise-mq/reprise/cmd/reprise-sim/internal/schema"
+	"github.com/reprise-mq/reprise/cmd/reprise-sim/internal/catalog"
 	"github.com/reprise-mq/reprise/sim/simtest"
 )
 
@@ -29,12 +30,12 @@ type schemas struct {
 	keyFlags, valueFlags []string
 	// files has the file of each subject, or "".
 	files   map[string]string
-	catalog *schema.Catalog
+	catalog *catalog.Catalog
 }
 
 func (s *schemas) addFlags(flags *pflag.FlagSet) {
 	s.files = map[string]string{}
-	flags.StringArrayVar(&s.valueFlags, "schema", nil, "register an .avsc or .proto file as the schema of a topic's values, and encode its feed with it: `TOPIC=FILE`")
+	flags.StringArrayVar(&s.valueFlags, "schema", nil, "register an .avsc, .proto or .json file as the schema of a topic's values, and encode its feed with it: `TOPIC=FILE`")
 	flags.StringArrayVar(&s.keyFlags, "key-schema", nil, "like --schema, but for the keys: `TOPIC=FILE`")
 }
 
@@ -54,7 +55,7 @@ func (s *schemas) load(feeds []*feed) (err error) {
 	if err := cmp.Or(s.merge("--schema", s.valueFlags, valueSubject), s.merge("--key-schema", s.keyFlags, keySubject)); err != nil {
 		return err
 	}
-	s.catalog = schema.NewCatalog(func(path string) ([]byte, error) { return cli.ReadText(path, schema.MaxBytes) })
+	s.catalog = catalog.New()
 	encoders := map[string]*schema.Encoder{}
 	for _, subject := range slices.Sorted(maps.Keys(s.files)) {
 		if file := s.files[subject]; file == "" {

@@ -1,22 +1,24 @@
-package schema
+package catalog
 
 import (
 	"bytes"
+	"encoding/hex"
 	"fmt"
 	"io"
 	"net/http"
-	"os"
-	"os/exec"
-	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/twmb/franz-go/pkg/sr"
+
+	"github.com/reprise-mq/reprise/cmd/internal/schema"
 )
 
-// serve starts a registry with files of testdata, under the subjects s0, s1 and so on.
-func serve(t testing.TB, files ...string) (r *Registry, encoders []*Encoder) {
+// load returns a catalog with files of testdata, under the subjects s0, s1 and so on.
+func load(t testing.TB, files ...string) (c *Catalog, encoders []*schema.Encoder) {
 	t.Helper()
-	c := NewCatalog(os.ReadFile)
+	c = New()
 	for i, file := range files {
 		e, err := c.Add(fmt.Sprint("s", i), "testdata/"+file)
 		if err != nil {
@@ -24,12 +26,17 @@ func serve(t testing.TB, files ...string) (r *Registry, encoders []*Encoder) {
 		}
 		encoders = append(encoders, e)
 	}
+	return c, encoders
+}
+
+func serve(t testing.TB, c *Catalog) *Registry {
+	t.Helper()
 	r, err := c.Serve()
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(r.Close)
-	return r, encoders
+	return r
 }
 
 const zeros = "\x00\x00\x00\x00"
@@ -47,46 +54,11 @@ func TestFromJSONAndBack(t *testing.T) {
 		{"shop/order.proto#shop.Order", `{"at": "1970-01-01T00:00:01Z"}`, "\x02\x00\x1a\x02\x08\x01", `{"order_id":0,"at":"1970-01-01T00:00:01Z","@type":"shop.Order"}`},
 		{"shop/order.proto#Stock.Shelf", `{"items": {"b": 1, "a": 2}}`, "\x02\x04\x02\x00", `{"items":{"a":2,"b":1},"@type":"shop.Stock.Shelf"}`},
 	} {
-		r, encoders := serve(t, c.file)
+		catalog, encoders := load(t, c.file)
+		r := serve(t, catalog)
 		data, err := encoders[0].Encode([]byte(c.text))
 		if back := r.Decode(data); err != nil || !bytes.HasPrefix(data, []byte(zeros+c.wire)) || string(back) != c.back {
 			t.Errorf("%s, %s: %q, %v, and back %s; want %q and %s", c.file, c.text, data, err, back, zeros+c.wire, c.back)
-		}
-	}
-}
-
-func TestValuesThatDoNotFit(t *testing.T) {
-	for _, c := range []struct{ file, text, says string }{
-		{"order.avsc", `{}`, "id"},
-		{"order.avsc", `{"id": 1.5}`, "id"},
-		{"order.avsc", `{"id": "x"}`, "id"},
-		{"order.avsc", `{"id": 1, "too": null}`, "too"},
-		{"shop/order.proto", `{"id": 1}`, `message Order: unknown field "id"`},
-		{"shop/order.proto", `pears`, "pears"},
-	} {
-		_, encoders := serve(t, c.file)
-		_, err := encoders[0].Encode([]byte(c.text))
-		if err == nil || !strings.Contains(err.Error(), c.says) {
-			t.Errorf("%s, %s: %v; want %q", c.file, c.text, err, c.says)
-		}
-	}
-}
-
-func TestBadFiles(t *testing.T) {
-	for _, c := range []struct{ file, message, text, says string }{
-		{"a.xsd", "", "", "NAME.avsc"},
-		{"a.avsc", "", `{"type": "array", "items": "Pear"}`, "Pear"},
-		{"a.proto", "", "message A {\n optional int32 = 1; }", "a.proto:2"},
-		{"a.proto", "", `import "no/such.proto";`, "no/such.proto is neither in"},
-		{"a.proto", "", `import "a.proto";`, "cycle"},
-		{"a.proto", "#B", "message A {}", `its messages are ["A"]`},
-	} {
-		path := filepath.Join(t.TempDir(), c.file)
-		if err := os.WriteFile(path, []byte(c.text), 0o600); err != nil {
-			t.Fatal(err)
-		}
-		if _, err := NewCatalog(os.ReadFile).Add("s", path+c.message); err == nil || !strings.Contains(err.Error(), c.says) {
-			t.Errorf("%s: %v; want %q", c.text, err, c.says)
 		}
 	}
 }
@@ -98,7 +70,8 @@ var otherData = []string{
 }
 
 func TestOtherDataStays(t *testing.T) {
-	r, _ := serve(t, "order.avsc", "shop/order.proto")
+	c, _ := load(t, "order.avsc", "shop/order.proto")
+	r := serve(t, c)
 	for _, data := range otherData {
 		if got := r.Decode([]byte(data)); string(got) != data {
 			t.Errorf("%q has become %q", data, got)
@@ -106,24 +79,13 @@ func TestOtherDataStays(t *testing.T) {
 	}
 }
 
-func FuzzDecode(f *testing.F) {
-	r, _ := serve(f, "order.avsc", "shop/order.proto", "stock.avsc", "payment.avsc")
-	for _, data := range otherData {
-		f.Add([]byte(data))
-	}
-	f.Fuzz(func(t *testing.T, data []byte) {
-		if a, b := r.Decode(data), r.Decode(data); !bytes.Equal(a, b) || (a == nil) != (data == nil) {
-			t.Errorf("%q has become %q and %q", data, a, b)
-		}
-	})
-}
-
 // fromPython describes message F { int32 a_b = 1; google.protobuf.Empty c = 2; }, without JSON names.
 const fromPython = "CgFmGhtnb29nbGUvcHJvdG9idWYvZW1wdHkucHJvdG8iMwoBRhILCgNhX2IYASABKAUSIQoBYxgCIAEoCzIWLmdvb2dsZS5wcm90b2J1Zi5FbXB0eWIGcHJvdG8z"
 
 // The paths are those of Confluent's clients for Java and Python.
 func TestRequestsOfClients(t *testing.T) {
-	r, _ := serve(t, "order.avsc", "shop/order.proto")
+	catalog, _ := load(t, "order.avsc", "shop/order.proto")
+	r := serve(t, catalog)
 	order := fmt.Sprintf(`{"schema":%q}`, `{"type":"record","name":"shop.Order","fields":[{"name":"id","type":"long"},{"name":"to","type":`+
 		`["null",{"type":"record","name":"Address","fields":[{"name":"city","type":{"type":"string","avro.java.string":"String"}}]}],"default":null}]}`)
 	protobuf := func(text string) string {
@@ -133,21 +95,22 @@ func TestRequestsOfClients(t *testing.T) {
 		{"GET /schemas/types", "", `^200 .*PROTOBUF`},
 		{"GET /schemas/ids/1?fetchMaxId=false&subject=other-value", "", `^200 .*city`},
 		{"GET /schemas/ids/9?fetchMaxId=false", "", `^404 .*40403`},
-		{"GET /subjects/s1/versions/latest", "", `^200 .*"id":3.*message Order.*"subject":"shop/address.proto"`},
+		{"GET /subjects/s1/versions/latest", "", `^200 .*"id":3.*"subject":"shop/address.proto".*message Order`},
 		{"GET /subjects/s1/versions/1/schema", "", `^200 syntax = "proto3"`},
 		{"GET /subjects/shop%2Faddress.proto/versions/1?deleted=true&format=serialized", "", `^200 .*"schema":"[\w+/=]+"`},
 		{"GET /associations/resources/-/orders", "", `^404 {"error_code":404`},
 		{"POST /subjects/s0?normalize=false&deleted=false", order, `^200 .*"version":1,"id":1`},
 		{"POST /subjects/s0?deleted=false", strings.Replace(order, "long", "int", 1), `^404 .*40403`},
 		{"POST /subjects/copy?deleted=false", order, `^404 .*40401`},
-		{"POST /subjects/copy/versions?normalize=false", order, `^200 {"id":1,"guid":"[-\w]{36}"}`},
+		{"POST /subjects/copy-key/versions?normalize=false", order, `^200 .*"id":1,`},
 		{"POST /subjects/shop%2Faddress.proto", protobuf("message Address { string city = 1; }"), `^200 .*"id":2`},
 		{"POST /subjects/shop%2Faddress.proto", protobuf("message Address { string city = 2; }"), `^404`},
 		{"POST /subjects/a/versions", `{"schema":"[\"shop.Order\"]","references":[{"name":"shop.Order","subject":"s0","version":1}]}`, `"id":4`},
 		{"POST /subjects/b/versions", protobuf("message B { repeated .shop.B.NEntry n = 1; " +
 			"message NEntry { option map_entry = true; string key = 1; int32 value = 2; } }"), `"id":5`},
 		{"POST /subjects/c/versions", `{"schemaType":"JSON","schema":"{}"}`, `"id":6`},
-		{"POST /subjects/d/versions", protobuf("nonsense"), `"id":7`},
+		{"POST /subjects/d/versions", protobuf("nonsense"), `^422`},
+		{"POST /subjects/d/versions", protobuf(`import "google/type/money.proto"; message D { google.type.Money m = 1; }`), `"id":7`},
 		{"POST /subjects/f/versions", `{"schemaType":"PROTOBUF","schema":"` + fromPython + `"}`, `"id":8`},
 		{"POST /subjects/e/versions", `{"schema":`, `^400 {"error_code"`},
 	} {
@@ -155,16 +118,12 @@ func TestRequestsOfClients(t *testing.T) {
 			t.Errorf("%s: %s; want %s", c.request, got, c.want)
 		}
 	}
-	next, err := r.catalog.Serve()
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer next.Close()
+	next := serve(t, catalog)
 	if got := call(t, next, "GET /schemas/ids/4", ""); !strings.HasPrefix(got, "404") {
 		t.Errorf("the next run has a schema of this one: %s", got)
 	}
 	for data, want := range map[string]string{
-		"\x04\x00\x06\x00": `{"id":3,"to":null,"@type":"shop.Order"}`, "\x05\x00\x0a\x05\x0a\x01a\x10\x02": `{"n":{"a":2},"@type":"shop.B"}`, "\x06[1]": "[1]", "\x07\x00": zeros + "\x07\x00",
+		"\x04\x00\x06\x00": `{"id":3,"to":null,"@type":"shop.Order"}`, "\x05\x00\x0a\x05\x0a\x01a\x10\x02": `{"n":{"a":2},"@type":"shop.B"}`, "\x06[1]": "[1]", "\x07\x00": `{"@type":"shop.D"}`,
 		"\x08\x00\x08\x01": `{"a_b":1,"@type":"F"}`,
 	} {
 		if got := r.Decode([]byte(zeros + data)); string(got) != want {
@@ -187,9 +146,48 @@ func call(t *testing.T, r *Registry, request, body string) string {
 	return fmt.Sprintf("%d %s", answer.StatusCode, text)
 }
 
-func TestBrokerAndSimtestLinkNoSchemaLibrary(t *testing.T) {
-	linked, err := exec.Command("go", "list", "-deps", "../../../reprise", "../../../../sim/simtest").Output()
-	if found := regexp.MustCompile(`.*(avro|protocompile|franz-go/pkg/sr).*`).FindAll(linked, -1); err != nil || found != nil {
-		t.Errorf("they link %s; error: %v", found, err)
+func TestSchemaNamedByItsGUID(t *testing.T) {
+	r := serve(t, New())
+	answer := call(t, r, "POST /subjects/a/versions", `{"schema": "\"string\""}`)
+	found := regexp.MustCompile(`"guid":"(.*?)"`).FindStringSubmatch(answer)
+	if found == nil {
+		t.Fatalf("no GUID in %s", answer)
+	}
+	guid, _ := hex.DecodeString(strings.ReplaceAll(found[1], "-", ""))
+	if got := r.Decode([]byte("\x01" + string(guid) + "\x06ann")); string(got) != "ann" {
+		t.Errorf("got %q, want ann", got)
+	}
+}
+
+// A schema with the layout of a file may still mean something else.
+func TestSchemasComeBackAsTheyWereRegistered(t *testing.T) {
+	c, _ := load(t, "payment.avsc")
+	client, err := sr.NewClient(sr.URLs(serve(t, c).URL))
+	if err != nil {
+		t.Fatal(err)
+	}
+	file, err := client.SchemaByID(t.Context(), 1)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, subject := range []string{"s0", "other-value", "other-key"} {
+		for _, text := range []string{strings.Replace(file.Schema, "millis", "micros", 1), `"int"`} {
+			added, err := client.CreateSchema(t.Context(), subject, sr.Schema{Schema: text})
+			if err != nil {
+				t.Fatal(err)
+			}
+			if back, err := client.SchemaByID(t.Context(), added.ID); back.Schema != text {
+				t.Errorf("%s: %s has come back as %s, %v", subject, text, back.Schema, err)
+			}
+		}
+	}
+}
+
+func TestProgramCanAskForCompatibilityChecks(t *testing.T) {
+	c, _ := load(t, "key.avsc")
+	r := serve(t, c)
+	call(t, r, "PUT /config/s0", `{"compatibility": "BACKWARD"}`)
+	if got := call(t, r, "POST /subjects/s0/versions", `{"schema": "\"int\""}`); !strings.HasPrefix(got, "409") {
+		t.Errorf("an incompatible schema gets %s", got)
 	}
 }
