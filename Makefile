@@ -75,7 +75,29 @@ INSTALLED = out/clients
 CLASSPATHS = $(addprefix $(INSTALLED)/,classpath spring-classpath flink-classpath debezium-classpath kafka-3.8-classpath avro-classpath)
 clients: $(INSTALLED)/python $(INSTALLED)/node_modules $(CLASSPATHS)
 	$(call TEST,cmd/e2e) -count=1 -timeout 3h ./clients -installed '$(CURDIR)/$(INSTALLED)' $(ARGS)
-	$(if $(ARGS),,$(call TEST,.) -count=1 ./cmd/reprise/deploy/pack -run Installed -install)
+	$(if $(ARGS),,$(MAKE) helpers)
+
+# The packages for pytest, Node.js and JUnit as users install them, and the projects of their guide. Maven gets a
+# repository of its own, because an older jar in yours could hide a fault. PACKED=out/dist tests those of `make dist`.
+PACKED = out/packages
+MAVEN  = MAVEN_OPTS='-Dmaven.repo.local=$(CURDIR)/out/maven'
+.PHONY: helpers lint-helpers compare-embedded out/packages
+helpers: $(PACKED)
+	rm -rf out/maven/io/github/reprise-mq
+	$(MAVEN) $(call TEST,cmd/e2e) -count=1 ./tutorials -run Helpers -packages '$(abspath $<)' $(ARGS)
+	$(MAVEN) $(call TEST,.) -count=1 ./cmd/reprise/deploy/pack -run Installed -packages '$(abspath $<)' $(ARGS)
+
+out/packages: build
+	$(GO) run ./cmd/reprise/deploy/pack --binaries bin
+
+# The linters and type checkers of those helpers. They need Python 3, Node.js, Java 17 and Maven, and go to out/lint.
+lint-helpers:
+	cmd/reprise/deploy/lint/run
+
+# The JUnit extension beside Spring's embedded Kafka, in one table. It needs Linux, Java 17 and Maven.
+compare-embedded: ROUNDS = 7
+compare-embedded: $(PACKED) $(INSTALLED)/embedded-classpath
+	cmd/reprise/deploy/java/compare/run $</reprise-junit-*.jar $(INSTALLED)/embedded-classpath $(ROUNDS)
 
 $(INSTALLED)/python: $(DRIVERS)/requirements.txt
 	rm -rf $@ && python3 -m pip install --quiet --target $@ --requirement $<
@@ -89,7 +111,8 @@ $(INSTALLED)/flink-classpath: docs/examples/flink/pom.xml
 $(INSTALLED)/debezium-classpath: docs/examples/debezium/pom.xml
 $(INSTALLED)/kafka-3.8-classpath: $(DRIVERS)/kafka-3.8.pom.xml
 $(INSTALLED)/avro-classpath: $(DRIVERS)/avro.pom.xml
-$(CLASSPATHS):
+$(INSTALLED)/embedded-classpath: cmd/reprise/deploy/java/compare/pom.xml
+$(CLASSPATHS) $(INSTALLED)/embedded-classpath:
 	rm -f $@ && mvn --quiet --batch-mode --file $< -Dmdep.outputFile='$(CURDIR)/$@' \
 	  org.apache.maven.plugins:maven-dependency-plugin:3.6.1:build-classpath
 

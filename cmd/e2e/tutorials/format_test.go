@@ -60,7 +60,7 @@ func runText(t *testing.T, text string) (*page, []result) {
 	t.Helper()
 	p, err := parse(fenced(text))
 	must(t, err)
-	return p, run(t, p, nil)
+	return p, run(t, p, reader{})
 }
 
 func TestBlocksShareOneShell(t *testing.T) {
@@ -145,6 +145,7 @@ func TestMalformedPagesAreRefused(t *testing.T) {
 		commands + "~~~text\n~~~\n~~~text\n~~~": "follows no commands",
 		"~~~sh\necho 127.0.0.1:900$i\n~~~":      "write each address out",
 
+		"<!-- edit: a -->\n~~~diff\n-b\n~~~":        "must fit one place",
 		"<!-- exit 1 -->\n" + commands:              "must have the form",
 		"<!-- exits: 1 -->\n" + commands:            "is none of",
 		"<!-- varies: ( -->\n" + commands:           "missing closing",

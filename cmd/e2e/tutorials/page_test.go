@@ -44,7 +44,9 @@ type block struct {
 	language string
 	lines    []string
 
-	file   string
+	file string
+	// edit: the block is a diff of the file.
+	edit   bool
 	status int
 	varies []*regexp.Regexp
 }
@@ -99,6 +101,8 @@ func (p *page) add(b *block) error {
 		return errors.New(`"exit" belongs before commands`)
 	case b.varies != nil && !isOutput:
 		return errors.New(`"varies" belongs before an output`)
+	case b.edit:
+		return p.addEdit(b)
 	case isOutput:
 		return p.addOutput(b)
 	case isCommands || b.file != "":
@@ -107,6 +111,33 @@ func (p *page) add(b *block) error {
 		}
 		p.steps = append(p.steps, &step{line: b.line, text: text, file: b.file, status: b.status})
 	}
+	return nil
+}
+
+// addEdit adds a step that saves the latest version of a file again, changed by a diff.
+func (p *page) addEdit(diff *block) error {
+	var before, after string
+	for _, line := range diff.lines {
+		if line == "" {
+			return errors.New("a line of the diff is empty")
+		}
+		if line[0] != added {
+			before += line[1:] + "\n"
+		}
+		if line[0] != removed {
+			after += line[1:] + "\n"
+		}
+	}
+	var latest string
+	for _, s := range p.steps {
+		if s.file == diff.file {
+			latest = s.text
+		}
+	}
+	if before == "" || strings.Count(latest, before) != 1 {
+		return errors.New("the diff must fit one place of a file that the page has saved")
+	}
+	p.steps = append(p.steps, &step{line: diff.line, text: strings.Replace(latest, before, after, 1), file: diff.file})
 	return nil
 }
 
@@ -128,8 +159,9 @@ func (b *block) note(comment string) (err error) {
 		return errors.New("a comment must have the form <!-- NAME: VALUE -->")
 	}
 	switch name, value := parts[1], parts[2]; name {
-	case "file":
+	case "file", "edit":
 		b.file = value
+		b.edit = name == "edit"
 	case "exit":
 		b.status, err = strconv.Atoi(value)
 	case "varies":
@@ -137,7 +169,7 @@ func (b *block) note(comment string) (err error) {
 		pattern, err = regexp.Compile(value)
 		b.varies = append(b.varies, pattern)
 	default:
-		err = fmt.Errorf("%q is none of file, exit and varies", name)
+		err = fmt.Errorf("%q is none of file, edit, exit and varies", name)
 	}
 	return err
 }

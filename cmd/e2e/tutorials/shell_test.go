@@ -3,6 +3,7 @@
 package tutorials
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -47,10 +48,20 @@ echo $step_status >'%[1]s.status'
 [ $step_status = %[2]d ] || exit
 `
 
-// run runs the steps of a page with the programs on the PATH, and returns a result for each step.
-func run(t *testing.T, p *page, programs []string) []result {
+// reader is what the reader of a page has installed.
+type reader struct {
+	// programs are on the PATH.
+	programs []string
+	// clone is the folder ~/reprise. If it is "", that is the checkout.
+	clone string
+	// variables replace those of the test.
+	variables []string
+}
+
+// run runs the steps of a page, and returns a result for each step.
+func run(t *testing.T, p *page, r reader) []result {
 	home, scripts := t.TempDir(), t.TempDir()
-	root := linkCheckout(t, home)
+	root := linkClone(t, home, cmp.Or(r.clone, checkout))
 	free := freeAddresses(t, p)
 	script := prelude
 	for i, s := range p.steps {
@@ -65,7 +76,7 @@ func run(t *testing.T, p *page, programs []string) []result {
 		writeFile(t, name+".status", "")
 		script += fmt.Sprintf(stepScript, name, s.status)
 	}
-	runShell(t, script, home, environment(t, home, programs))
+	runShell(t, script, home, append(environment(t, home, r.programs), r.variables...))
 
 	fixed := map[string]string{}
 	for address, replacement := range free {
@@ -105,9 +116,9 @@ func runShell(t *testing.T, script, home string, env []string) {
 	}
 }
 
-// linkCheckout makes ~/reprise, and returns the folder that it points to.
-func linkCheckout(t *testing.T, home string) string {
-	root, err := filepath.Abs(checkout)
+// linkClone makes ~/reprise, and returns the folder that it points to.
+func linkClone(t *testing.T, home, clone string) string {
+	root, err := filepath.Abs(clone)
 	must(t, err)
 	must(t, os.Symlink(root, filepath.Join(home, "reprise")))
 	return root

@@ -42,7 +42,11 @@
 //
 //	<!-- file: main.go -->
 //
-// Blocks of other languages without this comment are only shown.
+// A diff without headers changes such a file, if this comment stands before it:
+//
+//	<!-- edit: main.go -->
+//
+// Blocks of other languages without such a comment are only shown.
 //
 // # Addresses and folders
 //
@@ -80,19 +84,19 @@ func TestTutorials(t *testing.T) {
 	for _, file := range files {
 		t.Run(strings.TrimSuffix(filepath.Base(file), ".md"), func(t *testing.T) {
 			t.Parallel()
-			testPage(t, file)
+			programs := []string{processtest.Reprise.Path(t), processtest.Simulator.Path(t)}
+			testPage(t, file, reader{programs: programs})
 		})
 	}
 }
 
-func testPage(t *testing.T, file string) {
+func testPage(t *testing.T, file string, r reader) {
 	text := readFile(t, file)
 	p, err := parse(text)
 	if err != nil {
 		t.Fatalf("%s: %v", file, err)
 	}
-	programs := []string{processtest.Reprise.Path(t), processtest.Simulator.Path(t)}
-	results := run(t, p, programs)
+	results := run(t, p, r)
 	if err := p.checkStatus(results); err != nil {
 		t.Fatalf("%s: %v", file, err)
 	}

@@ -1,5 +1,5 @@
 // Command pack builds the archives, packages and checksums of "make dist". It runs at the top of the
-// repository. The same commit and Go release give the same bytes.
+// repository. The same commit, Go release and JDK give the same bytes.
 package main
 
 import (
@@ -7,6 +7,8 @@ import (
 	"context"
 	"crypto/sha256"
 	"fmt"
+	"io"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -23,9 +25,17 @@ const (
 	// nfpm is the last release that builds with the oldest Go that go.mod allows.
 	nfpm   = "github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.46.3"
 	deploy = "cmd/reprise/deploy/"
-	// output is emptied by each run.
-	output  = "out/dist"
-	summary = "A Kafka-compatible broker, and a simulator that tests Kafka programs under faults"
+	// A run empties output, or with --binaries testOutput.
+	output     = "out/dist"
+	testOutput = "out/packages"
+	thisTarget = runtime.GOOS + "/" + runtime.GOARCH
+
+	summary  = "A Kafka-compatible broker, and a simulator that tests Kafka programs under faults"
+	homepage = "https://github.com/reprise-mq/reprise"
+	// readme is the package's page in a registry.
+	readme = "# Reprise\n\n" + summary + ". This package has the commands `reprise` and `reprise-sim`, and two helpers " +
+		"for tests: one starts a cluster, and one runs your program under faults. [The manual](" + homepage +
+		"/blob/main/docs/guides/junit-and-node.md) shows how to use them.\n"
 )
 
 var allTargets = []string{"linux/amd64", "linux/arm64", "darwin/amd64", "darwin/arm64"}
@@ -34,13 +44,13 @@ var allTargets = []string{"linux/amd64", "linux/arm64", "darwin/amd64", "darwin/
 var programs = []string{"./cmd/reprise", "./cmd/reprise-sim"}
 
 func main() {
-	var version, licenses string
+	var version, licenses, binaries string
 	cmd := &cobra.Command{
 		Use:   "pack [OS/ARCH...]",
 		Short: "Build archives, packages and checksums in " + output,
 		RunE: func(cmd *cobra.Command, targets []string) error {
 			if licenses != "" {
-				return writeLicenses(cmd.Context(), licenses, runtime.GOOS+"/"+runtime.GOARCH, append(targets, "./cmd/reprise")...)
+				return writeLicenses(cmd.Context(), licenses, thisTarget, append(targets, "./cmd/reprise")...)
 			}
 			for _, target := range targets {
 				if !slices.Contains(allTargets, target) {
@@ -54,36 +64,73 @@ func main() {
 			if err != nil {
 				return err
 			}
+			if binaries != "" {
+				return r.packForTests(cmd.Context(), binaries)
+			}
 			return r.buildAll(cmd.Context(), targets)
 		},
 	}
 	cmd.Flags().StringVar(&version, "release", "", "version, such as 1.2.3 (default: from the commit)")
 	cmd.Flags().StringVar(&licenses, "image-licenses", "", "only write the licenses that the image needs, into this folder; arguments name further programs in it")
+	cmd.Flags().StringVar(&binaries, "binaries", "", "only pack the commands in this folder for pip, npm and Maven, into "+testOutput)
 	cli.Main(cmd)
 }
 
 func (r release) buildAll(ctx context.Context, targets []string) error {
-	if err := cmp.Or(os.RemoveAll(output), os.MkdirAll(output, 0o755)); err != nil {
+	scratch, err := os.MkdirTemp("", "reprise-pack-")
+	if err != nil {
 		return err
 	}
+	defer os.RemoveAll(scratch)
+	if err := makeEmpty(output); err != nil {
+		return err
+	}
+	binaries := make(map[string]string)
 	for _, target := range targets {
 		fmt.Printf("building %s for %s\n", r.version, target)
-		if err := r.build(ctx, target); err != nil {
+		binaries[target] = filepath.Join(scratch, target)
+		if err := r.build(ctx, target, binaries[target]); err != nil {
 			return fmt.Errorf("%s: %w", target, err)
 		}
 	}
-	return writeChecksums(output)
+	return r.finish(ctx, binaries, output, os.Stderr)
 }
 
-// build compiles static binaries for a target, and packs them.
-func (r release) build(ctx context.Context, target string) error {
-	const binaries = output + "/bin"
-	defer os.RemoveAll(binaries)
+// build compiles static binaries for a target into a folder, and packs them.
+func (r release) build(ctx context.Context, target, binaries string) error {
 	args := []string{"build", "-trimpath", "-buildvcs=false", "-ldflags=-s -X main.version=" + r.version, "-o", binaries + "/"}
 	if err := runGo(ctx, staticBuild(target), append(args, programs...)...); err != nil {
 		return err
 	}
 	return r.pack(ctx, target, binaries, output)
+}
+
+// packForTests writes the packages for pip, npm and Maven around this machine's binaries, which are in a folder.
+func (r release) packForTests(ctx context.Context, binaries string) error {
+	return cmp.Or(
+		makeEmpty(testOutput),
+		writeLicenses(ctx, binaries, thisTarget, programs...),
+		r.writeWheel(thisTarget, binaries, testOutput),
+		r.writeNPM(thisTarget, binaries, testOutput),
+		r.finish(ctx, map[string]string{thisTarget: binaries}, testOutput, os.Stderr))
+}
+
+// finish writes the packages that span all targets, and the checksums. binaries has the folder of each target.
+func (r release) finish(ctx context.Context, binaries map[string]string, folder string, warnings io.Writer) error {
+	if err := r.writeNPMSelector(slices.Sorted(maps.Keys(binaries)), folder); err != nil {
+		return err
+	}
+	if missing := missingForJava(ctx); missing != "" {
+		// This comes last, where it is read.
+		defer fmt.Fprintf(warnings, "left out: the jar for JUnit, which needs a JDK 11 or later and Maven; %s does not run here\n", missing)
+	} else if err := r.writeJar(ctx, binaries, folder); err != nil {
+		return fmt.Errorf("the jar for JUnit: %w", err)
+	}
+	return writeChecksums(folder)
+}
+
+func makeEmpty(folder string) error {
+	return cmp.Or(os.RemoveAll(folder), os.MkdirAll(folder, 0o755))
 }
 
 // pack writes the archive and the packages of a target's binaries to a folder.
@@ -116,10 +163,14 @@ func staticBuild(target string) []string {
 
 // runGo runs the go command with additional environment variables.
 func runGo(ctx context.Context, variables []string, args ...string) error {
-	cmd := exec.CommandContext(ctx, "go", args...)
+	return run(ctx, variables, "go", args...)
+}
+
+func run(ctx context.Context, variables []string, program string, args ...string) error {
+	cmd := exec.CommandContext(ctx, program, args...)
 	cmd.Env, cmd.Stdout, cmd.Stderr = append(os.Environ(), variables...), os.Stdout, os.Stderr
 	if err := cmd.Run(); err != nil {
-		return fmt.Errorf("go %s: %w", strings.Join(args, " "), err)
+		return fmt.Errorf("%s %s: %w", program, strings.Join(args, " "), err)
 	}
 	return nil
 }

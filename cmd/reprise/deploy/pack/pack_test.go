@@ -1,12 +1,16 @@
 package main
 
 import (
+	"archive/zip"
+	"bytes"
 	"flag"
 	"io"
+	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"strings"
 	"testing"
 	"time"
 
@@ -52,19 +56,57 @@ func TestVersions(t *testing.T) {
 	}
 }
 
-func TestVersionsForPythonAndNPM(t *testing.T) {
+func TestVersionsForPythonNPMAndMaven(t *testing.T) {
 	for version, want := range map[string]string{
-		"1.20.0":          "1.20.0 1.20.0",
-		"2027.01":         "2027.1.0 2027.1.0",
-		"1.2.3~rc1":       "1.2.3rc1 1.2.3-rc1",
-		"1.2~Next+4":      "1.2.0.dev0+next.4 1.2.0-Next.4",
-		"1.2.3a":          "1.2.0+3a 1.2.0+3a",
-		"0.0.7+abc.dirty": "0.0.7+abc.dirty 0.0.7+abc.dirty",
+		"1.20.0":          "1.20.0 1.20.0 1.20.0",
+		"2027.01":         "2027.1.0 2027.1.0 2027.01",
+		"1.2.3~rc1":       "1.2.3rc1 1.2.3-rc1 1.2.3-rc1",
+		"1.2~Next+4":      "1.2.0.dev0+next.4 1.2.0-Next.4 1.2-Next.4",
+		"1.2.3a":          "1.2.0+3a 1.2.0+3a 1.2.3a",
+		"0.0.7+abc.dirty": "0.0.7+abc.dirty 0.0.7+abc.dirty 0.0.7.abc.dirty",
 	} {
 		r := release{version: version}
-		if got := r.pythonVersion() + " " + r.npmVersion(); got != want {
+		if got := r.pythonVersion() + " " + r.npmVersion() + " " + r.mavenVersion(); got != want {
 			t.Errorf("%s becomes %s, want %s", version, got, want)
 		}
+	}
+}
+
+func TestGuideHasTheVersionForMaven(t *testing.T) {
+	version := release{version: cli.Release + ".7+abc"}.mavenVersion()
+	wantOutput(t, "grep SNAPSHOT ../../../../docs/guides/junit-and-node.md", "<version>"+version+"<", "/reprise-junit-"+version+`\.jar`)
+}
+
+func TestZipHasNoDataDescriptors(t *testing.T) {
+	modified := time.Date(2027, 1, 5, 12, 30, 0, 0, time.UTC)
+	text := strings.Repeat("pear ", 1000)
+	data, err := zipped(modified, []member{generated("a/b", text)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	archive, err := zip.NewReader(bytes.NewReader(data), int64(len(data)))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if file := archive.File[0]; file.Flags != 0 || !file.Modified.Equal(modified) || file.Mode() != 0o644 {
+		t.Errorf("the header is %+v", file.FileHeader)
+	}
+	if read, err := fs.ReadFile(archive, "a/b"); err != nil || string(read) != text {
+		t.Errorf("read %d of %d bytes: %v", len(read), len(text), err)
+	}
+}
+
+func TestJarIsLeftOutWithoutJDK(t *testing.T) {
+	folder := t.TempDir()
+	t.Chdir("../../../..")
+	t.Setenv("PATH", t.TempDir())
+	var out strings.Builder
+	err := release{"1.2.3", time.Now()}.finish(t.Context(), map[string]string{"linux/arm64": ""}, folder, &out)
+	if err != nil || !strings.Contains(out.String(), "left out: the jar") {
+		t.Errorf("%v\n%s", err, &out)
+	}
+	if _, err := os.Stat(folder + "/SHA256SUMS"); err != nil {
+		t.Error(err)
 	}
 }
 

@@ -79,6 +79,15 @@ func (r release) npmVersion() string {
 	return strings.TrimSuffix(numbers+"+"+rest, "+")
 }
 
+// mavenVersion returns the version for Maven. Builds of commits share the version of a snapshot, so a project's
+// pom.xml need not change with each build.
+func (r release) mavenVersion() string {
+	if strings.HasPrefix(r.version, cli.Release+".") && strings.Contains(r.version, "+") {
+		return cli.Release + "-SNAPSHOT"
+	}
+	return strings.NewReplacer("~", "-", "+", ".").Replace(r.version)
+}
+
 // git returns the output of a git command, or "" if it fails.
 func git(args ...string) string {
 	out, err := exec.Command("git", args...).Output()

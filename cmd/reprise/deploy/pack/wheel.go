@@ -1,15 +1,10 @@
 package main
 
 import (
-	"archive/zip"
-	"bytes"
 	"crypto/sha256"
 	"encoding/base64"
 	"fmt"
-	"io/fs"
-	"os"
 	"strings"
-	"time"
 )
 
 // wheelPlatforms has the platform tags of each target. A static binary runs with glibc and with musl.
@@ -27,7 +22,10 @@ Summary: %s
 License: Apache-2.0
 Classifier: Framework :: Pytest
 Requires-Python: >=3.8
-`
+Project-URL: Source, ` + homepage + `
+Description-Content-Type: text/markdown
+
+` + readme
 
 // writeWheel writes a Python wheel to a folder. An installer puts its scripts, which are the binaries, on
 // the PATH. The format is that of PEP 427.
@@ -38,7 +36,8 @@ func (r release) writeWheel(target, binaries, folder string) error {
 		wheel += "Tag: py3-none-" + platform + "\n"
 	}
 	members := append(commands(name+".data/scripts/", binaries),
-		copied("pytest_reprise.py", deploy+"python/pytest_reprise.py"),
+		copied("pytest_reprise/__init__.py", deploy+"python/pytest_reprise.py"),
+		generated("pytest_reprise/py.typed", ""),
 		copied(info+"LICENSE", "LICENSE"),
 		copied(info+thirdParty, binaries+"/"+thirdParty),
 		generated(info+"METADATA", fmt.Sprintf(wheelMetadata, r.pythonVersion(), summary)),
@@ -55,28 +54,4 @@ func (r release) writeWheel(target, binaries, folder string) error {
 	}
 	path := fmt.Sprintf("%s/%s-py3-none-%s.whl", folder, name, strings.Join(wheelPlatforms[target], "."))
 	return writeZip(path, r.time, append(members, generated(info+"RECORD", record)))
-}
-
-func writeZip(path string, modified time.Time, members []member) error {
-	var packed bytes.Buffer
-	archive := zip.NewWriter(&packed)
-	for _, m := range members {
-		data, err := m.read()
-		if err != nil {
-			return err
-		}
-		header := zip.FileHeader{Name: m.name, Method: zip.Deflate, Modified: modified.UTC()}
-		header.SetMode(fs.FileMode(m.mode))
-		file, err := archive.CreateHeader(&header)
-		if err != nil {
-			return err
-		}
-		if _, err := file.Write(data); err != nil {
-			return err
-		}
-	}
-	if err := archive.Close(); err != nil {
-		return err
-	}
-	return os.WriteFile(path, packed.Bytes(), 0o644)
 }
