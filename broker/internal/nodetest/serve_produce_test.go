@@ -325,3 +325,75 @@ func TestSmallWriteWaitsForAnEarlierJob(t *testing.T) {
 		t.Fatalf("the first write gets %v, and the second %v", first, second)
 	}
 }
+
+// appendAt returns a conditional append of one record to t/0, for the term of the present leader.
+func (c *cluster) appendAt(offset int64, waitedMs uint32) *api.Request {
+	ends := c.ok(func() *api.Request {
+		return api.NewRequest(&api.ListOffsetsRequest{Topic: topic("t"), WithTerm: true})
+	}, three...)
+	return api.NewRequest(&api.AppendAtRequest{
+		Topic: topic("t"), Batch: records(c.t, batch.NoProducer, "a"),
+		Offset: offset, LeaderTerm: ends.GetListOffsets().GetLeaderTerm(), WaitedMs: waitedMs,
+	})
+}
+
+func (c *cluster) expectAppended(what string, r *api.Response, want bool) {
+	c.t.Helper()
+	if r.GetAppendAt() == nil || r.GetAppendAt().GetAppended() != want {
+		c.t.Errorf("%s is answered with %v; want appended=%v", what, r, want)
+	}
+}
+
+func TestAppendAt(t *testing.T) {
+	c := newCluster(t, 71, three...)
+	c.prepareTopic(three...)
+	c.elect(1, three...)
+
+	first := c.appendAt(0, 0)
+	c.expectAppended("an append beyond the end", c.ask("n1:1", c.appendAt(1, 0)), false)
+	c.expectAppended("an append at the end", c.ask("n1:1", first), true)
+	c.expectAppended("its repetition", c.ask("n1:1", first), false)
+
+	// The applied log still ends at 1 when the conditional append arrives.
+	behind := c.appendAt(1, 0)
+	c.post("n1:1", produce("t", 0, records(t, batch.NoProducer, "b")))
+	c.expectAppended("an append behind a proposal", c.ask("n1:1", behind), false)
+	c.Run(env.Second)
+
+	late := c.appendAt(2, 0)
+	c.elect(2, three...)
+	c.elect(1, three...)
+	c.expectAppended("an append for an earlier term", c.ask("n1:1", late), false)
+	c.expectAppended("an append for the new term", c.ask("n1:1", c.appendAt(2, 0)), true)
+
+	idempotent := c.appendAt(3, 0)
+	idempotent.GetAppendAt().Batch = records(t, batch.Producer{ID: 7}, "c")
+	if e := c.ask("n1:1", idempotent).GetError(); e.GetCode() != api.Code_INVALID_REQUEST {
+		t.Errorf("a batch with a producer id gets %v", e)
+	}
+	c.expectEnd(3, three...)
+}
+
+// A writer that has lost for a while gets the next turn, but holds the others up only for as long as it has waited.
+func TestAppendAtReservesATurn(t *testing.T) {
+	c := newCluster(t, 72, three...)
+	c.prepareTopic(three...)
+	c.elect(1, three...)
+	loser := &cluster{Cluster: c.Cluster, t: t}
+	c.World.Host("loser", world.Config{Disk: disk.Normal, Client: true}).Start(func(p world.Place) env.Process {
+		loser.client = &bare{network: p.Network, answers: make(map[uint64]*api.Response)}
+		return loser.client
+	})
+
+	c.expectAppended("a wrong offset", loser.ask("n1:1", c.appendAt(9, 500)), false)
+	c.expectAppended("a newcomer", c.ask("n1:1", c.appendAt(0, 0)), false)
+	c.expectAppended("the loser", loser.ask("n1:1", c.appendAt(0, 510)), true)
+	c.expectAppended("the newcomer after it", c.ask("n1:1", c.appendAt(1, 0)), true)
+
+	c.expectAppended("a wrong offset", loser.ask("n1:1", c.appendAt(9, 500)), false)
+	c.expectAppended("one that has waited longer", c.ask("n1:1", c.appendAt(2, 900)), true)
+
+	c.expectAppended("a wrong offset", loser.ask("n1:1", c.appendAt(9, 500)), false)
+	c.Run(600 * env.Millisecond)
+	c.expectAppended("a newcomer after the turn has lapsed", c.ask("n1:1", c.appendAt(3, 0)), true)
+}

@@ -138,6 +138,7 @@ func (w *writer) send(c *change, p core.TopicPartition, term api.Term) {
 	w.client.AppendAt(p, request, w.timeLeft(c), func(r core.Result) {
 		if r.Response.GetAppendAt().GetAppended() {
 			w.stats.Appends++
+			c.inDoubt = false
 			w.finish(c, nil)
 			// The keeper should know its own schemas if an outage begins now.
 			w.follower.refresh()
@@ -211,6 +212,7 @@ func (w *writer) observe(r core.Record) {
 func (w *writer) finish(c *change, err error) {
 	switch {
 	case c.found && c.inDoubt:
+		w.stats.Appends++
 		w.stats.Rescued++
 		err = nil
 	case err != nil && c.inDoubt && !c.lost:
