@@ -38,6 +38,8 @@
 // In a compacted partition a reader may pass a record once a later one with its key may be committed,
 // and a tombstone once it may have expired. One backward pass finds that event for every record.
 //
+// The operations of a schema registry are judged on their own, by porcupine and a small model of a registry.
+//
 // The checker names anomalies as jepsen.tests.kafka does: duplicate, lost-write, unseen, G1a and so
 // on (see the constants). With each anomaly, it reports the operations that prove it.
 //
@@ -90,6 +92,7 @@ func Check(h *histories.History, facts *Facts, options Options) Report {
 	run.checkProducerIDs()
 	run.checkTopics()
 	run.checkCycles()
+	run.registry = run.checkRegistry()
 	unjudged := run.checkJepsen(&report)
 	run.allowed.sort(run.findings.sorted(), run.findUnexcused(h), &report)
 	if run.jepsen != nil {
@@ -97,6 +100,9 @@ func Check(h *histories.History, facts *Facts, options Options) Report {
 	}
 	report.Promises = run.judgePromises(&report, run.countOccasions(h, &report))
 	report.Verdict, report.Reasons = conclude(&report, options, unjudged)
+	if run.registry != nil && run.registry.outOfBudget {
+		report.giveUp("the schema registry: a judge ran out of its budget")
+	}
 	return report
 }
 
@@ -155,6 +161,15 @@ func conclude(r *Report, options Options, unjudged []string) (Verdict, []string)
 	return Pass, nil
 }
 
+// giveUp makes the verdict Unknown, unless there is an anomaly.
+func (r *Report) giveUp(reason string) {
+	r.doubtPromises()
+	if r.Verdict != Fail {
+		r.Verdict = Unknown
+		r.Reasons = slices.Insert(r.Reasons, 0, reason)
+	}
+}
+
 // run is a history in the form that the checks need, with its operations sorted by partition.
 type run struct {
 	operations []histories.Operation
@@ -167,6 +182,8 @@ type run struct {
 	// transactions are in the order of their first operations.
 	transactions []*transaction
 	byTxn        map[histories.Txn]*transaction
+	// registry is nil unless the history has a schema registry.
+	registry *registry
 }
 
 // origin is the produce that sent a value.
@@ -342,6 +359,10 @@ func (r *run) checkError(o *histories.Operation) {
 	switch o.Call.Op {
 	case histories.Fetch, histories.ListOffsets, histories.FetchOffset:
 		return
+	case histories.Registry:
+		if !o.Call.Registry.Request.Writes() {
+			return
+		}
 	}
 	r.findings.add(Key{o.Call.Topic, o.Call.Partition}, Anomaly{
 		Name: DefiniteError, Offset: -1, Value: -1, Witness: witness(o),

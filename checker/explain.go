@@ -426,6 +426,8 @@ func describeRequest(c *histories.Call) string {
 		return fmt.Sprintf("acquire by member %d of group %q", c.Member, c.Group)
 	case histories.Acknowledge:
 		return fmt.Sprintf("%s by member %d of group %q", DescribeAcks(c.Offsets), c.Member, c.Group)
+	case histories.Registry:
+		return DescribeRegistryCall(c.Registry)
 	case histories.FetchOffset:
 		return fmt.Sprintf("ask for the offset of group %q", c.Group)
 	}
@@ -461,6 +463,8 @@ func describeAnswer(c *histories.Call, a *histories.Answer) string {
 		return fmt.Sprintf(" -> log start %d", a.LogStart)
 	case histories.InitProducer:
 		return fmt.Sprintf(" -> %d epoch %d", a.Producer, a.Epoch)
+	case histories.Registry:
+		return " -> " + DescribeRegistryAnswer(a.Registry)
 	case histories.FetchOffset:
 		return fmt.Sprintf(" -> %d", a.Offset)
 	}

@@ -62,6 +62,9 @@ func (r *run) countOccasions(h *histories.History, report *Report) occasions {
 		g.countOccasions(all)
 	}
 	r.countTransactions(all)
+	if r.registry != nil {
+		r.registry.countOccasions(all)
+	}
 	return all
 }
 

@@ -17,6 +17,8 @@ const (
 	PromiseCompacted    = "compacted"
 	PromiseSearchable   = "searchable"
 	PromiseLinearizable = "linearizable"
+	// PromiseRegistered is not among Promises, because a schema registry is no part of a broker's protocol.
+	PromiseRegistered = "registered"
 )
 
 // Promise is a guarantee of a cluster. Each anomaly breaks one promise.
@@ -74,11 +76,19 @@ var promises = []Promise{{
 	},
 }}
 
+var registered = Promise{
+	Name: PromiseRegistered, Says: "a schema id stands for one schema, and each node serves what was acknowledged",
+	Anomalies: []Name{SchemaIDReused, LostSchema, WrongRegistryAnswer},
+}
+
 // Promises lists the promises, in the order of a report. The caller must not change their Anomalies.
 func Promises() []Promise { return slices.Clone(promises) }
 
 // PromiseOf returns the promise that an anomaly breaks.
 func PromiseOf(a *Anomaly) Promise {
+	if slices.Contains(registered.Anomalies, a.Name) {
+		return registered
+	}
 	name := a.Name
 	if name == Duplicate && a.Txn != 0 { // two outputs for one input
 		name = TornTransaction
@@ -127,7 +137,11 @@ type PromiseReport struct {
 
 // judgePromises follows the sorting of the anomalies. It leaves no promise Unproven.
 func (r *run) judgePromises(report *Report, all occasions) (judged []PromiseReport) {
-	for _, p := range promises {
+	made := Promises()
+	if r.registry != nil {
+		made = append(made, registered)
+	}
+	for _, p := range made {
 		s := Standing{Tallies: all[p.Name], Broken: p.count(report.Anomalies), Allowed: p.count(report.Allowed)}
 		if s.Tallies == nil && s.Broken > 0 {
 			s.Tallies = []Tally{{"violations", s.Broken}}

@@ -136,6 +136,12 @@ const (
 	OverDelivered Name = "over-delivered"
 	// Unsettled: a drained share group has a record that is not accepted, rejected or out of deliveries.
 	Unsettled Name = "unsettled"
+	// SchemaIDReused: a schema registry gave one id to different schemas.
+	SchemaIDReused Name = "schema-id-reused"
+	// LostSchema: a registry did not find the schema of an acknowledged id, although nobody had deleted it for good.
+	LostSchema Name = "lost-schema"
+	// WrongRegistryAnswer: no order of a registry's operations explains their answers.
+	WrongRegistryAnswer Name = "wrong-registry-answer"
 	// FutureRead: a fetch returned a value before a client sent it.
 	FutureRead Name = "future-read"
 	// FutureEnd: an answer shows a higher end of the log than the log can have had by then.
@@ -347,7 +353,8 @@ type Report struct {
 	// Allowed has what Jepsen would name in one of its histories, but Kafka allows, and what a
 	// histories.Allowed note covers. It does not change the verdict.
 	Allowed []Anomaly `json:"allowed,omitempty"`
-	// Promises has the result of each of the Promises, unless the history is malformed.
+	// Promises has the result of each of the Promises, unless the history is malformed. A history with
+	// a schema registry also has PromiseRegistered.
 	Promises []PromiseReport `json:"promises,omitempty"`
 }
 

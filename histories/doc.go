@@ -213,6 +213,22 @@
 //	{"index":47,"time":11600,"process":5,"kind":"invoke","op":"reset_share","group":"q","topic":"t0","partition":2}
 //	{"index":48,"time":11700,"process":5,"kind":"ok","op":"reset_share"}
 //
+// A schema registry: "request" is register, look_up, get_schema, list_versions, delete_version, delete_subject,
+// set_level or get_level. A number stands for each schema, and schemas of one "family" are compatible. An answer
+// that finds nothing or rejects a change is ok, with the registry's error code in "refused". With "may_be_stale", a
+// get_schema may return a schema that is deleted by now.
+//
+//	{"index":49,"time":11800,"process":9,"kind":"invoke","op":"registry","request":"register","subject":"s1","schema":7,"family":1}
+//	{"index":50,"time":11900,"process":9,"kind":"ok","op":"registry","id":3,"version":2}
+//	{"index":51,"time":12000,"process":9,"kind":"invoke","op":"registry","request":"get_schema","id":3,"may_be_stale":true}
+//	{"index":52,"time":12100,"process":9,"kind":"ok","op":"registry","schema":7}
+//	{"index":53,"time":12200,"process":9,"kind":"invoke","op":"registry","request":"delete_version","subject":"s1","version":2,"permanent":true}
+//	{"index":54,"time":12300,"process":9,"kind":"ok","op":"registry","refused":40407}
+//	{"index":55,"time":12400,"process":9,"kind":"invoke","op":"registry","request":"list_versions","subject":"s1","final":true}
+//	{"index":56,"time":12500,"process":9,"kind":"ok","op":"registry","versions":[1,2]}
+//	{"index":57,"time":12600,"process":9,"kind":"invoke","op":"registry","request":"set_level","subject":"s1","level":"NONE"}
+//	{"index":58,"time":12700,"process":9,"kind":"ok","op":"registry"}
+//
 // # Jepsen
 //
 // The function Read also accepts histories in EDN, from WriteEDN or from Jepsen's kafka workload.
@@ -220,7 +236,7 @@
 // example of each. A translated history ends with this note. Its offsets may have gaps, its values
 // are unique only within a partition, and somebody must read every acknowledged record.
 //
-//	{"index":49,"time":11700,"process":-1,"kind":"note","op":"jepsen"}
+//	{"index":59,"time":12700,"process":-1,"kind":"note","op":"jepsen"}
 //
 // # Payload
 //

@@ -122,6 +122,8 @@ const (
 	Occasion
 	// LoadEnded: clients begin no new work. They finish what is under way, and the final read follows.
 	LoadEnded
+	// Registry is a request to a schema registry; see RegistryRequest.
+	Registry
 )
 
 func (o Op) isNote() bool {
@@ -135,7 +137,7 @@ var opNames = [...]string{
 	Fault: "fault", Leader: "leader", Assigned: "assigned", Processed: "processed", Revoked: "revoked", Lost: "lost",
 	Retention: "retention", EndTxn: "end_txn", Jepsen: "jepsen", Compaction: "compaction", OpenTransactions: "open_transactions",
 	Allowed: "allowed", Share: "share", Drained: "drained", Acquire: "acquire", Acknowledge: "acknowledge", ResetShare: "reset_share",
-	Occasion: "occasion", LoadEnded: "load_ended",
+	Occasion: "occasion", LoadEnded: "load_ended", Registry: "registry",
 }
 
 // String returns the operation's name as it is written in a history.
@@ -177,7 +179,7 @@ type Event struct {
 // Call is the request of an operation. Fields that the operation does not use are zero.
 type Call struct {
 	Op Op
-	// Topic is the topic's name; every operation but InitProducer, Commit and EndTxn has one.
+	// Topic is the topic's name; every operation but InitProducer, Commit, EndTxn and Registry has one.
 	Topic     string
 	Partition api.Partition
 	// Values are the values that a Produce sends, in one record batch.
@@ -225,6 +227,8 @@ type Call struct {
 	Keys []Key
 	// Tombstones are those of the Values that delete their keys, in the same order.
 	Tombstones []Value
+	// Registry is set for a Registry operation, and only there.
+	Registry *RegistryCall
 }
 
 // GroupOffset is a group's committed offset in a partition: the next record to read. In an
@@ -265,6 +269,8 @@ type Answer struct {
 	// After a ListOffsets for the highest time stamp, the search has covered the offsets below it.
 	// Otherwise it is 0.
 	Next api.Offset
+	// Registry is set for a Registry operation, and only there.
+	Registry *RegistryAnswer
 }
 
 // Record is one record as a client read it.

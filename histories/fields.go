@@ -88,6 +88,7 @@ var calls = [...][]field{
 	Acquire:       {group, session, topic, partition, isolation},
 	Acknowledge:   {group, session, topic, partition, acknowledgements},
 	ResetShare:    {group, topic, partition},
+	Registry:      registryCall,
 }
 
 // Fields of an answer.
@@ -120,6 +121,7 @@ var answers = [...][]field{
 	Acquire:       {records, deliveries, leaderTerm},
 	Acknowledge:   {leaderTerm},
 	ResetShare:    {},
+	Registry:      registryAnswer,
 }
 
 // code is the JSON field with the error code of an operation that failed (Fail) or whose outcome is

@@ -48,11 +48,11 @@ func bodyFields(e *Event) ([]field, error) {
 			return notes[e.Op], nil
 		}
 	case Invoke:
-		if e.Call != nil && e.Call.Op == e.Op && e.Note == nil && e.Answer == nil && e.Process >= 0 && !e.Op.isNote() {
+		if e.Call != nil && e.Call.Op == e.Op && e.Note == nil && e.Answer == nil && e.Process >= 0 && !e.Op.isNote() && fitsRegistry(e) {
 			return calls[e.Op], nil
 		}
 	case Ok:
-		if e.Answer != nil && e.Note == nil && e.Call == nil && e.Process >= 0 && !e.Op.isNote() {
+		if e.Answer != nil && e.Note == nil && e.Call == nil && e.Process >= 0 && !e.Op.isNote() && fitsRegistry(e) {
 			return answers[e.Op], nil
 		}
 	default:
@@ -116,8 +116,14 @@ func parseEvent(from fieldSet, e *Event) error {
 		e.Note = &Note{Op: e.Op}
 	case Invoke:
 		e.Call = &Call{Op: e.Op}
+		if e.Op == Registry {
+			e.Call.Registry = &RegistryCall{}
+		}
 	case Ok:
 		e.Answer = &Answer{}
+		if e.Op == Registry {
+			e.Answer.Registry = &RegistryAnswer{}
+		}
 	default:
 		if from.has(records.name) {
 			e.Answer = &Answer{}

@@ -15,6 +15,7 @@ import (
 	"github.com/reprise-mq/reprise/sim/internal/quotas"
 	"github.com/reprise-mq/reprise/sim/nemesis"
 	"github.com/reprise-mq/reprise/sim/oracle"
+	"github.com/reprise-mq/reprise/sim/plan"
 	"github.com/reprise-mq/reprise/sim/recording"
 	"github.com/reprise-mq/reprise/sim/testbed"
 	"github.com/reprise-mq/reprise/workloads"
@@ -222,6 +223,9 @@ func (r *run) logs() *checker.Facts {
 	for _, t := range r.Oracle.Topics()[r.former.topics:] {
 		if strings.HasPrefix(t.Name, backups.TopicPrefix) || strings.HasPrefix(t.Name, nemesis.DroppedPrefix) || t.Name == quotas.CrowdName && r.Plan.Crowd > 0 {
 			continue
+		}
+		if t.Name == plan.SchemasTopic {
+			continue // its records are in the history only as the registry's operations
 		}
 		var logs [][]histories.Record
 		for _, group := range t.Groups {

@@ -72,7 +72,21 @@ func (a *Admin) CreateTopic(done func()) {
 			})...)
 		}
 	}
+	if retention := a.run.Plan.Registry.DeleteRetention; retention > 0 && a.run.Plan.Registry.Used() {
+		all = append(all, a.schemasTopic(retention))
+	}
 	a.configureShares(0, func() { a.throttle(all[0], func() { a.create(all, done) }) })
+}
+
+// schemasTopic returns the topic of a schema registry, with so small segments that a few changes cause a pass.
+func (a *Admin) schemasTopic(deleteRetention plan.Milliseconds) *api.CreateTopicRequest {
+	configs := compactionConfigs(&plan.Compaction{Policy: "compact", DeleteRetention: deleteRetention, DirtyRatio: 10})
+	for _, c := range a.run.Plan.NoRefusals() {
+		if c.Name != "cleanup.policy" {
+			configs = append(configs, c)
+		}
+	}
+	return &api.CreateTopicRequest{Name: plan.SchemasTopic, Partitions: 1, SegmentBytes: 4 << 10, Configs: configs}
 }
 
 func compactionConfigs(c *plan.Compaction) []*api.TopicConfig {

@@ -56,8 +56,9 @@ type Clients struct {
 	members  []*member
 	topics   incarnations
 	promises *promises.Judge
-	audit    *audit  // reads the consumer group's committed offsets; nil without a group
-	roamer   *roamer // the producer whose records may go to any partition, or nil
+	audit    *audit      // reads the consumer group's committed offsets; nil without a group
+	roamer   *roamer     // the producer whose records may go to any partition, or nil
+	schemas  *schemaLoad // what the keepers of a registry ask, or nil
 }
 
 // New makes a Clients that has no clients yet. Add adds those of the plan.
@@ -156,6 +157,8 @@ func (c *Clients) Add() {
 			one.app = queues[c.run.Plan.Kafka.ShareMembers()[who.Index]].NewMember(one.kafkaConfig())
 		case plan.ShareOperator:
 			one.app = queues[who.Index].NewOperator(one.kafkaConfig())
+		case plan.Keeper:
+			one.app = c.newKeeper(one)
 		case plan.Flooder:
 			one.app = c.newFlooder(one)
 		case plan.KafkaConsole:

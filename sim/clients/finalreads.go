@@ -6,7 +6,6 @@ import (
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/client/core"
 	"github.com/reprise-mq/reprise/broker/env"
-	"github.com/reprise-mq/reprise/sim/internal/kafkaclient"
 	"github.com/reprise-mq/reprise/sim/oracle"
 	"github.com/reprise-mq/reprise/sim/testbed"
 	"github.com/reprise-mq/reprise/workloads/runner"
@@ -21,8 +20,14 @@ type FinalReads struct {
 	clients  *Clients
 	done     bool
 	searches []*search
-	// checking are the Kafka clients whose last check has not ended.
+	// checking are the Kafka clients and the keepers whose last check has not ended.
 	checking []application
+}
+
+// checkingApplication is an application with a last check of its own.
+type checkingApplication interface {
+	application
+	Check(done func())
 }
 
 // StartFinalReads starts reading back all partitions at the end of a run; see FinalReads.
@@ -40,7 +45,7 @@ func (c *Clients) StartFinalReads() *FinalReads {
 		topics = append(topics, runner.Topic{Name: name, Recorded: name, Partitions: len(c.run.PartitionsOf(name))})
 	}
 	for _, one := range c.All {
-		if app, ok := one.app.(*kafkaclient.Client); ok {
+		if app, ok := one.app.(checkingApplication); ok {
 			f.checking = append(f.checking, app)
 			app.Check(func() {
 				f.checking = slices.DeleteFunc(f.checking, func(other application) bool { return other == app })

@@ -2,6 +2,7 @@ package oracle
 
 import (
 	"bytes"
+	"math"
 	"slices"
 
 	"go.etcd.io/raft/v3/raftpb"
@@ -41,13 +42,24 @@ type ackTracker struct {
 type produceCall struct {
 	*api.ProduceRequest
 	committed api.Index
+	// offset is the one that a conditional append asks for.
+	offset int64
+}
+
+// produceOf returns the produce of a request, or nil. A conditional append counts as one.
+func produceOf(r *api.Request) *api.ProduceRequest {
+	if a := r.GetAppendAt(); a != nil {
+		return &api.ProduceRequest{Topic: a.GetTopic(), Partition: a.GetPartition(), Batch: a.GetBatch()}
+	}
+	return r.GetProduce()
 }
 
 // noteRequest remembers a produce until its response.
 func (t *ackTracker) noteRequest(from, to env.Endpoint, r *api.Request) {
-	if p := r.GetProduce(); p != nil && t.hosts.byName[to] != nil && t.hosts.byName[from] == nil {
+	if p := produceOf(r); p != nil && t.hosts.byName[to] != nil && t.hosts.byName[from] == nil {
 		// The client may reuse the batch's memory before the acknowledgement can be checked.
 		call := produceCall{ProduceRequest: &api.ProduceRequest{Topic: p.Topic, Partition: p.Partition, Batch: slices.Clone(p.Batch), KafkaRules: p.KafkaRules}}
+		call.offset = r.GetAppendAt().GetOffset()
 		if part := t.partition(p.Topic, p.Partition); part != nil && t.groups[part.Group] != nil {
 			call.committed = t.groups[part.Group].last()
 		}
@@ -55,6 +67,9 @@ func (t *ackTracker) noteRequest(from, to env.Endpoint, r *api.Request) {
 		t.noteOffer(t.hosts.byName[to], p.Batch)
 	}
 }
+
+// untoldTime is the append time of an acknowledgement that has no field for it.
+const untoldTime = math.MinInt64
 
 // ack is an acknowledgement that a node has sent.
 type ack struct {
@@ -138,6 +153,9 @@ func (t *ackTracker) noteResponse(from, to env.Endpoint, r *api.Response) {
 		t.checkIntakeRefusal(t.hosts.byName[from], q, r.Error.Code)
 	}
 	p := r.GetProduce()
+	if r.GetAppendAt().GetAppended() {
+		p = &api.ProduceResponse{BaseOffset: q.offset, AppendTime: untoldTime}
+	}
 	if !asked || p == nil || r.GetError() != nil {
 		return
 	}
@@ -174,7 +192,7 @@ func (t *ackTracker) checkAck(a *ack) {
 			"%s acknowledges offset %d of group %d, but %s", a.from, a.offset, g.id, g.describeMismatch(index, a.batch))
 		return
 	}
-	if stored, _ := partition.Batch(g.at(index).frame.Data); appendTimeOf(stored) != a.appendTime {
+	if stored, _ := partition.Batch(g.at(index).frame.Data); a.appendTime != untoldTime && appendTimeOf(stored) != a.appendTime {
 		t.fail(AckMismatch, About().On(a.from).In(g.id).At(index),
 			"%s acknowledges offset %d of group %d with the append time %d, but the batch has %d", a.from, a.offset, g.id, a.appendTime, appendTimeOf(stored))
 	}

@@ -383,7 +383,7 @@ func (o *Oracle) Sent(from, to env.Endpoint, m *api.Message) {
 			o.noteEnd(from, body.Request)
 			o.notePauseRequest(from, body.Request)
 			o.noteRead(from, body.Request)
-			o.noteProduce(body.Request.GetProduce().GetBatch())
+			o.noteProduce(produceOf(body.Request).GetBatch())
 		}
 	case *api.Message_Response:
 		o.acks.noteResponse(from, to, body.Response)

@@ -20,6 +20,7 @@ const (
 	Flooder
 	ShareMember
 	ShareOperator
+	Keeper
 	clientKinds
 )
 
@@ -31,7 +32,7 @@ type Client struct {
 }
 
 // Name is the name of the client's host, such as "c1".
-func (c Client) Name() string { return fmt.Sprintf("%c%d", "cmkwrtfso"[c.Kind], c.Index+1) }
+func (c Client) Name() string { return fmt.Sprintf("%c%d", "cmkwrtfsog"[c.Kind], c.Index+1) }
 
 // Clients returns the clients of the plan. Fault.Client is an index into this list.
 func (p *Plan) Clients() (all []Client) {
@@ -62,7 +63,7 @@ func (p *Plan) clientCounts() [clientKinds]int {
 	}
 	return [...]int{
 		p.Workload.Clients, members, p.Kafka.Members, l.Workers(), l.Readers + l.KafkaReaders, consoles, p.Overload.Producers,
-		len(p.Kafka.ShareMembers()), len(p.Kafka.Shares),
+		len(p.Kafka.ShareMembers()), len(p.Kafka.Shares), min(max(p.Registry.Keepers, 0), maxKeepers),
 	}
 }
 

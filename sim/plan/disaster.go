@@ -25,6 +25,7 @@ func (p *Plan) Sequel(at, now histories.Time) *Plan {
 	next, delay := *p, Milliseconds((now-at)/histories.Time(millisecond))
 	next.Safety += delay
 	next.Replicas, next.Pipeline = p.ReplicationFactor(), Pipeline{}
+	next.Registry = Registry{} // a recovery may lose schemas, which their history cannot express
 	w := &next.Workload
 	w.Topic, w.Reborn, w.Roaming, w.Scanners = w.Topic+suffix, false, false, 0
 	next.Operations = slices.DeleteFunc(slices.Clone(p.Operations), func(o workloads.Op) bool { return o.At <= at })

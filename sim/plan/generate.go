@@ -39,6 +39,9 @@ func (p *Plan) ScrubBytes() int {
 		partitions += GroupShards
 	}
 	partitions += len(p.Kafka.Shares) * workloads.Standard.Partitions // their entries lengthen the logs
+	if p.Registry.Used() {
+		partitions += workloads.Standard.Partitions // compaction writes its records again and again
+	}
 	return 8 * kibi * max(1, partitions/workloads.Standard.Partitions)
 }
 

@@ -85,6 +85,8 @@ type Plan struct {
 	Pipeline Pipeline `json:"pipeline,omitzero"`
 	// Overload has the rates of links and disks, and the producers that exceed them.
 	Overload Overload `json:"overload,omitzero"`
+	// Registry has the keepers of a schema registry.
+	Registry Registry `json:"registry,omitzero"`
 	// Habits are further features that the clients use.
 	Habits Habits `json:"habits,omitzero"`
 	// Operations of the clients, as generated from the seed and Workload.

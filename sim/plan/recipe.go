@@ -126,6 +126,7 @@ func generate(seed uint64, name string, faults schedule) *Plan {
 	g.drawReplicaSettings()
 	g.drawShareGroups()
 	g.addWindows()
+	g.drawRegistry(name)
 	stall := g.stallFollower()
 	g.finish()
 	g.gatherBurst()

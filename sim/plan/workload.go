@@ -24,6 +24,8 @@ var allWorkloads = []workload{
 	{workloads.Mixed, budget{7, 550}, (*generator).ordinary, nil},
 	{workloads.Transactions, budget{24, 350}, (*generator).transactions, (*generator).tuneTransactions},
 	{workloads.Compaction, budget{15, 250}, (*generator).compaction, (*generator).tuneCompaction},
+	// It is never drawn, because any workload may get a registry; see drawRegistry.
+	{registryName, budget{0, 1}, (*generator).ordinary, nil},
 }
 
 // Workloads returns the names that a Recipe takes.
@@ -71,11 +73,11 @@ var exclusions = []struct {
 	why      string
 }{
 	{scenario: "lost-partitions",
-		only: []string{"log", "idle", "direct", workloads.Retention, workloads.Group, workloads.Transactions, workloads.Compaction},
+		only: []string{"log", "idle", "direct", workloads.Retention, workloads.Group, workloads.Transactions, workloads.Compaction, registryName},
 		why:  "it needs exactly five nodes, and the workload adds and removes nodes"},
 	{scenario: overloadName, only: []string{"log", "direct"}, why: "its judges need to know all traffic, so it brings its own clients"},
 	{scenario: DeadLink,
-		only: []string{"log", "idle", "direct", workloads.Retention, workloads.Group, workloads.Transactions, workloads.Compaction},
+		only: []string{"log", "idle", "direct", workloads.Retention, workloads.Group, workloads.Transactions, workloads.Compaction, registryName},
 		why:  "it is judged only while all nodes run, and the workload adds and removes nodes"},
 	{kinds: []Kind{RogueMember}, only: []string{workloads.Group, workloads.Mixed},
 		why: "the workload has no consumer group on its main topic"},

@@ -61,7 +61,8 @@ func (d *decoder) checkCluster() error {
 	case p.Config.SegmentBytes < meta.MinSegmentBytes:
 		return d.errorf("config.segment_bytes", "a segment has at least %d bytes", meta.MinSegmentBytes)
 	}
-	return cmp.Or(d.blame("racks", plan.CheckRacks(d.plan.Racks...)), d.blame("kafka.shares", d.plan.Kafka.CheckShares()))
+	return cmp.Or(d.blame("racks", plan.CheckRacks(d.plan.Racks...)), d.blame("kafka.shares", d.plan.Kafka.CheckShares()),
+		d.blame("registry", d.plan.CheckRegistry()))
 }
 
 var topicName = regexp.MustCompile(`^[a-zA-Z0-9][\w.-]*$`)

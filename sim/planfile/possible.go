@@ -114,6 +114,10 @@ func (f planned) checkTargetExists() error {
 	if ofStep {
 		partitions = f.in.Pipeline.Width()
 	}
+	ofRegistry := t.Topic == plan.SchemasTopic && f.in.Registry.Used()
+	if ofRegistry {
+		partitions = 1
+	}
 	followers := f.in.ReplicationFactor() - 1
 	if t.Topic != w.Topic || f.after(moves...) > 0 {
 		followers = f.nodes() - 1
@@ -123,7 +127,7 @@ func (f planned) checkTargetExists() error {
 		return fmt.Errorf("there is no node n%d at %s; the nodes are n1 to n%d", t.Node, duration(f.At), f.nodes())
 	case t.Topic == api.GroupsTopic && w.Members+f.in.Kafka.Members+len(f.in.Kafka.Shares)+len(steps) == 0:
 		return errors.New(`there is no coordinator without a consumer group; try "workload: group"`)
-	case t.Topic != "" && t.Topic != w.Topic && t.Topic != api.GroupsTopic && !ofStep:
+	case t.Topic != "" && t.Topic != w.Topic && t.Topic != api.GroupsTopic && !ofStep && !ofRegistry:
 		return fmt.Errorf("there is no topic %q; the topics are %s and %s", t.Topic, strings.Join(append(steps, w.Topic), ", "), api.GroupsTopic)
 	case ofStep && !stepAdmits(&f.in.Pipeline, f.Alias(), t.Topic):
 		return fmt.Errorf("%s cannot hit the topic of a step", f.Kind)

@@ -82,7 +82,7 @@ func sketchNode(p *plan.Plan, t plan.Target) string {
 		return "any"
 	case t.Topic == api.GroupsTopic:
 		return "coordinator"
-	case slices.Contains(p.Pipeline.Topics(), t.Topic):
+	case slices.Contains(p.Pipeline.Topics(), t.Topic), t.Topic == plan.SchemasTopic:
 		return fmt.Sprintf("{role: %s, topic: %s, partition: %d}", t.Role, t.Topic, t.Partition)
 	case t.Partition == 0 || t.Role == plan.MetaLeader:
 		return string(t.Role)

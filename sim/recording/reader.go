@@ -1,6 +1,7 @@
 package recording
 
 import (
+	"bytes"
 	"cmp"
 	"encoding/binary"
 	"fmt"
@@ -161,10 +162,14 @@ func (r *reader) request(q *api.Request) (string, []Part) {
 	return kind(q).String() + details(q.ProtoReflect()), append(r.target(q), r.memberParts(q.GetBeat().GetGiven(), TagGiven, Given)...)
 }
 
-// target returns the partition whose offsets a request lists, or whose records it deletes.
+// target returns the partition whose offsets a request lists, whose records it deletes, or to which it appends
+// with a condition.
 func (r *reader) target(q *api.Request) []Part {
 	if l := q.GetListOffsets(); l != nil {
 		return []Part{{Partition: r.place(l.GetTopic(), l.GetPartition()), Offset: histories.NoOffset}}
+	}
+	if a := q.GetAppendAt(); a != nil {
+		return []Part{{Partition: r.place(a.GetTopic(), a.GetPartition()), Offset: histories.NoOffset}}
 	}
 	if d := q.GetDeleteRecords(); d != nil {
 		return []Part{{Partition: r.place(d.GetTopic(), d.GetPartition()), Offset: histories.NoOffset}}
@@ -370,7 +375,7 @@ func (r *reader) values(data []byte) []histories.Value {
 		return known
 	}
 	var values []histories.Value
-	if all, err := batch.Records(data, r.codecs); err == nil {
+	if all, err := batch.Records(data, r.codecs); err == nil && !slices.ContainsFunc(all, isOfRegistry) {
 		for i := range all {
 			values = append(values, workloads.ParseRecord(0, all[i]).Value)
 		}
@@ -378,6 +383,9 @@ func (r *reader) values(data []byte) []histories.Value {
 	r.batches[sum] = values
 	return values
 }
+
+// isOfRegistry reports whether a record is a schema registry's. Such a record has no value in the history.
+func isOfRegistry(r batch.Record) bool { return bytes.HasPrefix(r.Key, []byte(`{"keytype":`)) }
 
 // RecordName returns the short name of a record. c5.30 is the record that client 5 sent in its
 // operation 30, and c5.30+2 is the third record of that operation. If another program made the

@@ -94,6 +94,7 @@ func (s *shrinker) round() *plan.Plan {
 	const coarse = 8 // number of chunks in a first pass over operations and faults
 	s.cutAfterFailure()
 	s.fewerShares()
+	s.smallerRegistry()
 	s.reduce(kafkaMembers, 1)
 	s.reduce(clients, 1)
 	s.reduce(operations, len(s.best.Operations)/coarse)

@@ -50,6 +50,8 @@ func Request(c *histories.Call, name recording.Naming) string {
 		return "acquire records for group " + c.Group
 	case histories.Acknowledge:
 		return checker.DescribeAcks(c.Offsets)
+	case histories.Registry:
+		return checker.DescribeRegistryCall(c.Registry)
 	case histories.Commit:
 		var all []string
 		for _, o := range c.Offsets {
@@ -85,6 +87,8 @@ func Outcome(e *histories.Event) string {
 			return "nothing there"
 		}
 		return offsets(a.Records)
+	case histories.Registry:
+		return checker.DescribeRegistryAnswer(a.Registry)
 	case histories.InitProducer:
 		return fmt.Sprintf("producer %d, epoch %d", a.Producer, a.Epoch)
 	case histories.Produce, histories.ListOffsets, histories.FetchOffset:

@@ -72,7 +72,7 @@ func (r *Run) RecordedTopic(name string, nth int) string {
 }
 
 func isPermanent(p *plan.Plan, topic string) bool {
-	return topic == p.Workload.Topic || slices.Contains(p.Topics(), topic)
+	return topic == p.Workload.Topic || topic == plan.SchemasTopic || slices.Contains(p.Topics(), topic)
 }
 
 // GroupNames returns the names of all raft groups of the run. A partition has the same name as in

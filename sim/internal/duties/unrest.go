@@ -45,6 +45,8 @@ func (p *process) noteCause(from env.Endpoint, q *api.Request) {
 	case *api.Request_Fetch, *api.Request_AwaitRecords, *api.Request_Metadata, *api.Request_ListOffsets:
 	case *api.Request_Produce:
 		p.of(p.groupOf(body.Produce.Topic, body.Produce.Partition)).writes++
+	case *api.Request_AppendAt:
+		p.of(p.groupOf(body.AppendAt.Topic, body.AppendAt.Partition)).writes++
 	default:
 		p.otherRequests++
 		if isClient(from) && slices.Contains(commands, q.Kind()) {

@@ -71,6 +71,9 @@ func (j *Judge) Started(host env.Endpoint, client *core.Client, clock env.Clock)
 	delete(j.run.MetOtherCluster, host)
 }
 
+// Clock returns the clock of a client's current process.
+func (j *Judge) Clock(host env.Endpoint) env.Clock { return j.processes[host].clock }
+
 // Wall returns the time of a client's wall clock, in milliseconds since 1970.
 func (j *Judge) Wall(host env.Endpoint) int64 { return j.processes[host].clock.Wall() }
 

@@ -1,0 +1,216 @@
+package clients
+
+import (
+	"cmp"
+	"errors"
+	"maps"
+	"slices"
+
+	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/client/core"
+	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/broker/prng"
+	"github.com/reprise-mq/reprise/broker/registry"
+	"github.com/reprise-mq/reprise/broker/registry/keeper"
+	"github.com/reprise-mq/reprise/histories"
+	"github.com/reprise-mq/reprise/sim/internal/promises"
+	"github.com/reprise-mq/reprise/sim/oracle"
+	"github.com/reprise-mq/reprise/sim/plan"
+	"github.com/reprise-mq/reprise/sim/testbed"
+)
+
+// keeperWindow is how many requests a keeper has under way at most while faults last.
+const keeperWindow = 2
+
+// keeperApp is a client that serves a schema registry as a node does, and asks it itself. The checker judges the answers.
+type keeperApp struct {
+	*Client
+	run     *testbed.Run
+	schemas *schemaLoad
+	random  *prng.Stream
+	// core, keeper and open are those of the current process. open has the requests under way, in their order.
+	core   *core.Client
+	keeper *keeper.Keeper
+	open   []*registryRequest
+	// counted is what the run's marks have of the keeper's counters.
+	counted keeper.Stats
+	// lastError is that of the latest request that has failed.
+	lastError error
+}
+
+type registryRequest struct {
+	process histories.Process
+	// decided: the keeper has been given records to write.
+	decided bool
+}
+
+func (c *Clients) newKeeper(one *Client) application {
+	if c.schemas == nil {
+		c.schemas = newSchemaLoad(c.run.Plan)
+	}
+	random := prng.New(c.run.Plan.Seed).Split("keeper " + one.Name())
+	return &keeperApp{Client: one, run: c.run, schemas: c.schemas, random: random}
+}
+
+func (a *keeperApp) Start() {
+	a.startOwn(attemptOf(a.Index), func(client *core.Client) {
+		a.core = client
+		a.newKeeper()
+		a.keeper.Start()
+		for range keeperWindow {
+			a.work()
+		}
+	})
+}
+
+func (a *keeperApp) newKeeper() {
+	a.keeper = keeper.New(a.core, a.clients.promises.Clock(a.Host.Name), prng.New(a.random.Uint64()))
+	a.counted = keeper.Stats{}
+}
+
+func (a *keeperApp) Crashed() {
+	for _, r := range a.open {
+		if r.decided {
+			a.run.Recorder.Info(a.run.Now(), r.process, api.Code_DISCONNECTED)
+		} else {
+			a.run.Recorder.Fail(a.run.Now(), r.process, api.Code_NOT_READY)
+		}
+	}
+	a.open = nil
+}
+
+func (a *keeperApp) Missing() testbed.Unmet {
+	about := a.run.AboutPartition(plan.SchemasTopic, 0, oracle.Clients).On(a.Host.Name)
+	return testbed.NotYet(about, "keeper %s gets no answer from the registry; its last error: %v", a.Host.Name, a.lastError)
+}
+
+// work makes one request after the other until the heal.
+func (a *keeperApp) work() {
+	longest := env.Time(cmp.Or(a.run.Plan.Registry.Pause, 100)) * env.Millisecond << a.Index
+	pause := env.Time(a.random.Below(int64(longest)))
+	if a.random.Chance(1, 3) {
+		// All keepers aim at the same instants, so that their changes collide.
+		pause = longest - a.run.World.Agenda.Now()%longest
+	}
+
+	a.core.After(min(pause, env.Second*5), func() {
+		switch {
+		case !a.run.Healed():
+			a.ask(a.schemas.draw(a.random), false, func(bool) { a.work() })
+		case len(a.open) == 0 && !a.done:
+			a.registerLast()
+		}
+	})
+}
+
+// registerLast shows that the keeper can write again.
+func (a *keeperApp) registerLast() {
+	a.ask(a.schemas.last(a.Index), false, func(answered bool) {
+		if !answered {
+			a.work()
+			return
+		}
+		a.keeper.Stop()
+		a.finish()
+	})
+}
+
+// Check reads each subject and each acknowledged id. The first client does so with a new keeper, which sees only
+// what compaction has left.
+func (a *keeperApp) Check(done func()) {
+	a.Host.Do(func(env.Process) {
+		if a.Index == 0 {
+			a.newKeeper()
+		}
+		a.readEach(a.schemas.finalReads(), done)
+	})
+}
+
+func (a *keeperApp) readEach(calls []histories.RegistryCall, done func()) {
+	if len(calls) == 0 {
+		done()
+		return
+	}
+	a.ask(calls[0], true, func(answered bool) {
+		if answered {
+			calls = calls[1:]
+		}
+		a.readEach(calls, done)
+	})
+}
+
+// ask passes a request to the keeper, and records it.
+func (a *keeperApp) ask(call histories.RegistryCall, final bool, then func(answered bool)) {
+	r := &registryRequest{process: a.run.Recorder.NewProcess()}
+	a.open = append(a.open, r)
+	a.run.Recorder.Invoke(a.run.Now(), r.process, histories.Call{Op: histories.Registry, Registry: &call, Final: final})
+
+	var answer histories.RegistryAnswer
+	decide := func(state *registry.State) (records []registry.Record, _ error) {
+		answer, records = a.schemas.carryOut(state, &call)
+		r.decided = r.decided || len(records) > 0
+		return records, nil
+	}
+	end := func(err error) {
+		a.open = slices.DeleteFunc(a.open, func(other *registryRequest) bool { return other == r })
+		a.record(r.process, &answer, err)
+		then(err == nil)
+	}
+
+	timeout := a.clients.timeoutOf(a.Index)
+	if a.run.Healed() {
+		timeout = a.clients.patient(testbed.AdminTimeout)
+	}
+	if !call.MayBeStale {
+		a.keeper.Change(timeout, decide, end)
+		return
+	}
+	known := func(state *registry.State) bool {
+		_, err := state.ByID(registry.ID(call.ID))
+		return err == nil
+	}
+	a.keeper.ReadKnown(timeout, known, func(state *registry.State, err error) {
+		if err == nil {
+			_, err = decide(state)
+		}
+		end(err)
+	})
+}
+
+func (a *keeperApp) record(process histories.Process, answer *histories.RegistryAnswer, err error) {
+	a.countMarks()
+	now := a.run.Now()
+	switch {
+	case err == nil:
+		a.schemas.learn(answer)
+		a.run.Recorder.Ok(now, process, histories.Answer{Registry: answer})
+		return
+	case errors.Is(err, keeper.ErrUnknownOutcome):
+		a.run.Recorder.Info(now, process, api.Code_TIMED_OUT)
+	default:
+		a.run.Recorder.Fail(now, process, api.Code_NOT_READY)
+	}
+
+	a.lastError = err
+	if errors.Is(err, keeper.ErrTopic) && !a.run.Plan.Unrestricted {
+		about := a.run.AboutPartition(plan.SchemasTopic, 0).On(a.Host.Name)
+		a.run.FailAbout(promises.WrongError, about, "%s: a valid change of the registry is refused: %v", a.Host.Name, err)
+	}
+}
+
+// countMarks shows in the run's counts how often the keeper has taken its rare paths.
+func (a *keeperApp) countMarks() {
+	now, before := a.keeper.Stats(), a.counted
+	a.counted = now
+	news := map[string]uint64{
+		"registry: change has lost a race":     now.Conflicts - before.Conflicts,
+		"registry: unacknowledged write found": now.Rescued - before.Rescued,
+		"registry: topic read again":           now.Reloads - before.Reloads,
+		"registry: answered from an old state": now.StaleReads - before.StaleReads,
+	}
+	for _, name := range slices.Sorted(maps.Keys(news)) {
+		if news[name] > 0 {
+			a.run.Counts.Marks[name] += int(news[name])
+		}
+	}
+}
