@@ -19,8 +19,8 @@ import (
 	"github.com/reprise-mq/reprise/sim/testbed"
 )
 
-// keeperWindow is how many requests a keeper has under way at most while faults last.
-const keeperWindow = 2
+// longestKeeperPause bounds how late a keeper notices the heal.
+const longestKeeperPause = 5 * env.Second
 
 // keeperApp is a client that serves a schema registry as a node does, and asks it itself. The checker judges the answers.
 type keeperApp struct {
@@ -57,9 +57,10 @@ func (a *keeperApp) Start() {
 		a.core = client
 		a.newKeeper()
 		a.keeper.Start()
-		for range keeperWindow {
-			a.work()
-		}
+		// Two callers let changes queue up. The third is a consumer, which goes on while they wait.
+		a.work(a.schemas.draw)
+		a.work(a.schemas.draw)
+		a.work(a.schemas.drawConsumer)
 	})
 }
 
@@ -85,7 +86,7 @@ func (a *keeperApp) Missing() testbed.Unmet {
 }
 
 // work makes one request after the other until the heal.
-func (a *keeperApp) work() {
+func (a *keeperApp) work(draw func(*prng.Stream) histories.RegistryCall) {
 	longest := env.Time(cmp.Or(a.run.Plan.Registry.Pause, 100)) * env.Millisecond << a.Index
 	pause := env.Time(a.random.Below(int64(longest)))
 	if a.random.Chance(1, 3) {
@@ -93,10 +94,10 @@ func (a *keeperApp) work() {
 		pause = longest - a.run.World.Agenda.Now()%longest
 	}
 
-	a.core.After(min(pause, env.Second*5), func() {
+	a.core.After(min(pause, longestKeeperPause), func() {
 		switch {
 		case !a.run.Healed():
-			a.ask(a.schemas.draw(a.random), false, func(bool) { a.work() })
+			a.ask(draw(a.random), false, func(bool) { a.work(draw) })
 		case len(a.open) == 0 && !a.done:
 			a.registerLast()
 		}
@@ -107,7 +108,7 @@ func (a *keeperApp) work() {
 func (a *keeperApp) registerLast() {
 	a.ask(a.schemas.last(a.Index), false, func(answered bool) {
 		if !answered {
-			a.work()
+			a.work(a.schemas.draw)
 			return
 		}
 		a.keeper.Stop()

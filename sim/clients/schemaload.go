@@ -43,8 +43,8 @@ func (l *schemaLoad) draw(s *prng.Stream) histories.RegistryCall {
 		c = withSchema(c, subject, max(1, l.drawn-s.Below(3*l.subjects)))
 		c.Request = histories.LookUpSchema
 	case n < 11:
-		c = histories.RegistryCall{Request: histories.GetSchema, MayBeStale: s.Chance(1, 2)}
-		c.ID = max(1, l.highestID+1-s.Below(oneOf(s, 3, l.highestID+1)))
+		c = l.drawConsumer(s)
+		c.MayBeStale = false
 	case n < 13:
 		c.Request = histories.ListVersions
 	case n < 15:
@@ -61,6 +61,12 @@ func (l *schemaLoad) draw(s *prng.Stream) histories.RegistryCall {
 		c.Request = histories.GetLevel
 	}
 	return c
+}
+
+// drawConsumer draws a read by id, often of one of the latest.
+func (l *schemaLoad) drawConsumer(s *prng.Stream) histories.RegistryCall {
+	id := max(1, l.highestID+1-s.Below(oneOf(s, 3, l.highestID+1)))
+	return histories.RegistryCall{Request: histories.GetSchema, ID: id, MayBeStale: true}
 }
 
 func oneOf[T any](s *prng.Stream, items ...T) T { return items[s.Below(int64(len(items)))] }
