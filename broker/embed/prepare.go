@@ -1,14 +1,14 @@
 package embed
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
 	"net"
 	"slices"
+	"sync"
 	"time"
-
-	"golang.org/x/sync/errgroup"
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/client"
@@ -80,18 +80,25 @@ func (c *Cluster) ensureTopics(ctx context.Context, admin *client.Client, m *api
 		existing[t.GetName()] = int32(len(t.GetPartitions()))
 	}
 
-	calls, ctx := errgroup.WithContext(ctx)
-	calls.SetLimit(topicsAtOnce)
-	for _, name := range slices.Sorted(maps.Keys(c.config.Topics)) {
+	ensure := func(name string) error {
 		options := client.TopicOptions{Partitions: c.config.Topics[name], Configs: c.config.TopicConfigs[name]}
-		calls.Go(func() error {
-			if partitions, found := existing[name]; found {
-				return adaptTopic(ctx, admin, name, partitions, options)
-			}
-			return createTopic(ctx, admin, name, options)
-		})
+		if partitions, found := existing[name]; found {
+			return adaptTopic(ctx, admin, name, partitions, options)
+		}
+		return createTopic(ctx, admin, name, options)
 	}
-	return calls.Wait()
+	for names := range slices.Chunk(slices.Sorted(maps.Keys(c.config.Topics)), topicsAtOnce) {
+		errs := make([]error, len(names))
+		var calls sync.WaitGroup
+		for i, name := range names {
+			calls.Go(func() { errs[i] = ensure(name) })
+		}
+		calls.Wait()
+		if err := cmp.Or(errs...); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func createTopic(ctx context.Context, admin *client.Client, name string, options client.TopicOptions) (err error) {
