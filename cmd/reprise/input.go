@@ -33,7 +33,7 @@ func (f *produceFlags) input() (input, error) {
 		headers = append(headers, h)
 	}
 	in.IsText = in.IsText || f.encoding.value.find != nil || in.HasKey && f.encoding.key.find != nil
-	parse := f.encoding.parser(f.format, lines)
+	parse := f.encoding.parser(lines)
 	in.Parse = func(line []byte) (client.Record, error) {
 		r, schemas, err := parse(line)
 		if err != nil {

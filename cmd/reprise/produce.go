@@ -74,7 +74,7 @@ func newProduce() *cobra.Command {
 		Args: cli.Arguments(0, 1, "at most one value"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			mode, compression, err := f.check()
-			if err = cmp.Or(err, f.checkTransaction(cmd.Flags().Changed), f.checkTombstone(cmd, args), f.encoding.check(f.topic)); err != nil {
+			if err = cmp.Or(err, f.checkTransaction(cmd.Flags().Changed), f.checkTombstone(cmd, args), f.encoding.check(f.topic, f.format)); err != nil {
 				return err
 			}
 			if f.tombstone {

@@ -25,6 +25,8 @@ import (
 type encoding struct {
 	flags      registryFlags
 	key, value partEncoding
+	// linesAreJSON: a string has its quotes, so 17 is never meant as one.
+	linesAreJSON bool
 	// byID gets the schema that a line of JSON names. It is set by start.
 	byID func(schema.ID) (*schema.Encoder, error)
 }
@@ -53,7 +55,8 @@ func (e *encoding) register(cmd *cobra.Command) {
 }
 
 // check reads the flags and their files, without the registry.
-func (e *encoding) check(topic string) error {
+func (e *encoding) check(topic, format string) error {
+	e.linesAreJSON = format == "json"
 	return cmp.Or(e.key.check(topic), e.value.check(topic))
 }
 
@@ -159,7 +162,11 @@ func (e *encoding) encodePart(p *partEncoding, text *[]byte, headers *[]client.H
 		}
 		inHeader = id.IsGUID()
 	}
-	prefix, data, err := encoder.EncodeApart(*text)
+	encode := encoder.EncodeText
+	if e.linesAreJSON {
+		encode = encoder.EncodeJSON
+	}
+	prefix, data, err := encode(*text)
 	if err != nil {
 		return fmt.Errorf("the %s does not fit its schema: %w", p.name, err)
 	}
@@ -173,10 +180,10 @@ func (e *encoding) encodePart(p *partEncoding, text *[]byte, headers *[]client.H
 	return nil
 }
 
-// parser returns how to read a line in a format, before its parts are encoded.
-func (e *encoding) parser(format string, lines recordtext.Input) func([]byte) (client.Record, recordtext.Schemas, error) {
+// parser returns how to read a line, before its parts are encoded.
+func (e *encoding) parser(lines recordtext.Input) func([]byte) (client.Record, recordtext.Schemas, error) {
 	return func(line []byte) (client.Record, recordtext.Schemas, error) {
-		if format == "json" {
+		if e.linesAreJSON {
 			return recordtext.ParseDecoded(line, e.key.find != nil, e.value.find != nil)
 		}
 		if e.value.find != nil {

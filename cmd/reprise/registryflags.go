@@ -5,7 +5,6 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
-	"fmt"
 	"net"
 	"net/http"
 	"net/netip"
@@ -17,6 +16,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/reprise-mq/reprise/broker/registry/rest"
 	"github.com/reprise-mq/reprise/broker/rpc"
 	"github.com/reprise-mq/reprise/cmd/cli"
 	"github.com/reprise-mq/reprise/cmd/internal/schema"
@@ -43,7 +43,7 @@ func (f *registryFlags) register(cmd *cobra.Command, own *pflag.FlagSet) {
 	cli.Variable(own, "registry", "REPRISE_REGISTRY")
 	own.StringVar(&f.ca, "registry-ca", "", "PEM `file` of the CA that signed the registry's certificate, if it is not that of --tls-ca")
 	cli.Variable(own, "registry-ca", "REPRISE_REGISTRY_CA")
-	own.BoolVar(&f.login, "registry-login", false, "give the cluster's password or token to the registry, even on another host or without TLS")
+	own.BoolVar(&f.login, "registry-login", false, "give the cluster's password or token to the registry, even if it is not Reprise's, is on another host, or has no TLS")
 	cli.AddFlags(cmd, "Schemas", own)
 }
 
@@ -84,7 +84,7 @@ func (f *registryFlags) open(c *connection) (*schema.Registry, error) {
 		isPrivate := address.Scheme == "https" || clusterTLS == nil && isGiven && host == loopbackKey
 		e := schema.Endpoint{URL: address, Transport: &http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: config}}
 		if address.User == nil {
-			e.Login = loginWith(c.credentials, f.login || onNode && isPrivate)
+			e.Login = f.loginWith(c.credentials, onNode && isPrivate)
 		}
 		endpoints = append(endpoints, e)
 	}
@@ -148,17 +148,18 @@ func (f *registryFlags) tlsConfig(cluster *tls.Config, clusterCA string, onNode 
 }
 
 // loginWith returns the answer to a registry that asks for a login.
-func loginWith(c rpc.Credentials, isAllowed bool) func(*http.Request) error {
-	return func(q *http.Request) error {
+func (f *registryFlags) loginWith(c rpc.Credentials, isSafe bool) func(*http.Request, string) error {
+	return func(q *http.Request, challenge string) error {
+		isClusters := isSafe && challenge == rest.Challenge
 		switch {
 		case c.Token == nil && c.Login == nil:
 			return errors.New("it asks for a login; give --user or --token-file, or put USER:PASSWORD@ into --registry")
-		case !isAllowed:
-			return errors.New("it asks for a login, but the cluster's is sent only to a host of --bootstrap, and only over TLS " +
-				"or to a loopback address in --registry; add --registry-login to send it, or put USER:PASSWORD@ into --registry")
+		case !isClusters && !f.login:
+			return errors.New("it asks for a login, but the cluster's goes only to Reprise's registry on a host of --bootstrap, " +
+				"over TLS or to a loopback URL that you give; add --registry-login to send it here, or put USER:PASSWORD@ into --registry")
 		case c.Token != nil:
 			token, err := c.Token(q.Context())
-			q.Header.Set("Authorization", fmt.Sprint("Bearer ", token))
+			q.Header.Set("Authorization", "Bearer "+token)
 			return err
 		}
 		user, password, err := c.Login()

@@ -145,6 +145,7 @@ func TestRecordsThatCannotBeDecoded(t *testing.T) {
 	s.expect("a", "produce --topic t --schema key.avsc", 0, "")
 	s.expect("\x1b[2J\n\x00\x00\x00\x00\x09\n\x00\x00\x00\x00\x01\x7e", "produce --topic t", 0, "")
 	s.expect("b", "produce --topic t --schema latest", 0, "")
+	s.expect(`{"value": 17}`, "produce --topic t --schema latest --format json", 1, "17 is no string")
 	const consume = "consume --topic t --decode --from earliest "
 	s.expect("", consume+"--until-end", 1, `partition 0, offset 1: cannot decode the value: it begins with "\x1b[2J"`)
 	s.expect("", consume+"--until-end --skip-undecodable", 0, "\"a\"\n\"b\"\n")
@@ -182,6 +183,9 @@ func TestWhoGetsTheClustersPassword(t *testing.T) {
 		if given {
 			got.Store(user + ":" + password)
 		}
+		if !strings.HasPrefix(q.URL.Path, "/foreign") {
+			w.Header().Set("WWW-Authenticate", rest.Challenge)
+		}
 		if !given && !strings.HasPrefix(q.URL.Path, "/open") {
 			w.WriteHeader(http.StatusUnauthorized)
 		}
@@ -198,6 +202,7 @@ func TestWhoGetsTheClustersPassword(t *testing.T) {
 	}
 	for _, c := range []struct{ node, flags, gets, says string }{
 		{"localhost", plain.URL, "ann:secret", ""},
+		{"localhost", plain.URL + "/foreign", "", "--registry-login"},
 		{"localhost", plain.URL + "/open", "", ""},
 		{"localhost", secure.URL + " --tls-ca " + ca, "ann:secret", ""},
 		{"localhost", secure.URL + " --registry-ca " + ca, "ann:secret", ""},

@@ -43,6 +43,10 @@ func (o Operation) String() string {
 // ErrUnauthenticated is wrapped by Options.Authorize if a request lacks valid credentials.
 var ErrUnauthenticated = errors.New("not authenticated")
 
+// Challenge is the header WWW-Authenticate of a refused login. The commands give a cluster's password only to a
+// registry that asks for it in these words.
+const Challenge = `Basic realm="Reprise schema registry"`
+
 // Options adapts a handler to its server. The zero value allows everything.
 type Options struct {
 	// Authorize is called first for each request. Its result says what the client may do to a subject,
@@ -174,7 +178,7 @@ func WriteError(w http.ResponseWriter, r *http.Request, err error) {
 		status /= 100
 	}
 	if status == http.StatusUnauthorized {
-		w.Header().Set("WWW-Authenticate", `Basic realm="schema registry"`)
+		w.Header().Set("WWW-Authenticate", Challenge)
 	}
 	_ = begin(w, r, status).Encode(struct {
 		Code    registry.Code `json:"error_code"`

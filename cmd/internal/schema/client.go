@@ -34,9 +34,11 @@ type Endpoint struct {
 	// URL may have a user and a password, which go with every request.
 	URL       *url.URL
 	Transport http.RoundTripper
-	// Login adds credentials to a request. It is called only after the endpoint has asked for them, and may be nil.
-	Login func(*http.Request) error
-	asked bool
+	// Login adds credentials to a request, given the header WWW-Authenticate with which the endpoint has asked for
+	// them. It is not called before that, and may be nil.
+	Login func(q *http.Request, challenge string) error
+	// challenge is nil until the endpoint has asked.
+	challenge *string
 }
 
 // client sends requests to the endpoints of a registry in turn, until one answers.
@@ -119,9 +121,9 @@ func (c *client) attempt(ctx context.Context, e *Endpoint, path string, body any
 		ctx, cancel = context.WithTimeout(ctx, min(attemptTime, c.timeout/2))
 		defer cancel()
 	}
+	hasAsked := e.challenge != nil
 	status, text, err := e.send(ctx, path, body)
-	if status == http.StatusUnauthorized && e.Login != nil && !e.asked {
-		e.asked = true
+	if !hasAsked && e.challenge != nil {
 		status, text, err = e.send(ctx, path, body)
 	}
 	if err != nil {
@@ -158,8 +160,8 @@ func (e *Endpoint) send(ctx context.Context, path string, body any) (status int,
 		password, _ := e.URL.User.Password()
 		q.SetBasicAuth(e.URL.User.Username(), password)
 	}
-	if e.asked {
-		if err := e.Login(q); err != nil {
+	if e.challenge != nil {
+		if err := e.Login(q, *e.challenge); err != nil {
 			return 0, nil, err
 		}
 	}
@@ -171,6 +173,9 @@ func (e *Endpoint) send(ctx context.Context, path string, body any) (status int,
 		return 0, nil, err
 	}
 	defer func() { _ = response.Body.Close() }()
+	if response.StatusCode == http.StatusUnauthorized && e.Login != nil {
+		e.challenge = new(response.Header.Get("WWW-Authenticate"))
+	}
 	answer, err = io.ReadAll(io.LimitReader(response.Body, maxAnswerBytes+1))
 	if len(answer) > maxAnswerBytes {
 		return 0, nil, fmt.Errorf("its answer has more than %d MiB", maxAnswerBytes>>20)

@@ -91,6 +91,7 @@ var faithful = []struct{ schema, text, back string }{
 	{events, `{"id": 1}`, `{"id":1}`},
 	{events, `{"@type": "Rejected", "id": 1}`, `{"id":1,"@type":"shop.Rejected"}`},
 	{events, `{"@type": "Sizes", "f": "19.99"}`, `{"f":19.99,"d":[],"m":{},"@type":"shop.Sizes"}`},
+	{events, `{"@type": "Sizes", "f": "NaN", "d": ["NaN"]}`, `{"f":"NaN","d":["NaN"],"m":{},"@type":"shop.Sizes"}`},
 	{inArray(`"long"`), `[9223372036854775807, -9223372036854775808, 1e3]`, `[9223372036854775807,-9223372036854775808,1000]`},
 	{inArray(`"bytes"`), `["\u0000\u00ffab", ""]`, `["\u0000ÿab",""]`},
 	{inArray(`["float", "double", "string"]`), `[{"double": "NaN"}, "NaN", {"float": "-Infinity"}, -0.0]`, `[{"double":"NaN"},"NaN",{"float":"-Infinity"},-0]`},
@@ -198,7 +199,7 @@ func TestAvroDataSuitsTheLibrary(t *testing.T) {
 		if e.Format != "Avro" || strings.Contains(c.schema, "big-decimal") { // the library changes the scale
 			continue
 		}
-		_, data, _ := e.EncodeApart([]byte(c.text))
+		_, data, _ := e.EncodeText([]byte(c.text))
 		library := avro.MustParse(c.schema)
 		var value any
 		if rest, err := library.Decode(data, &value, avro.TaggedUnions()); err != nil || len(rest) > 0 {
@@ -220,7 +221,7 @@ func checkRoundTrip(t *testing.T, e *Encoder, data []byte) (decodes bool) {
 	if err != nil {
 		return false
 	}
-	again, err := e.Encode([]byte(Printable(string(text))))
+	position, again, err := e.EncodeJSON([]byte(Printable(string(text))))
 	// Other writers may ignore the constraints of a JSON Schema, or a decimal's precision.
 	if err != nil && (e.Format == "JSON" || strings.Contains(err.Error(), "digits before the point")) {
 		return true
@@ -228,7 +229,7 @@ func checkRoundTrip(t *testing.T, e *Encoder, data []byte) (decodes bool) {
 	if err != nil {
 		t.Fatalf("%q has become %s, which does not encode: %v", data, text, err)
 	}
-	back, err := e.codec.decode(again[len(zeros)+1:], forPeople)
+	back, err := e.codec.decode(append(position[len(zeros)+1:], again...), forPeople)
 	if Printable(string(back)) != Printable(string(text)) {
 		t.Fatalf("%q has become %s, and then %s: %v", data, text, back, err)
 	}

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
+	"math"
 	"regexp"
 	"slices"
 	"strconv"
@@ -13,6 +14,8 @@ import (
 
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protopath"
+	"google.golang.org/protobuf/reflect/protorange"
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/types/dynamicpb"
 )
@@ -44,8 +47,29 @@ func (p *protobufCodec) encode(text []byte, name string) (position, data []byte,
 	if err := p.checkFloats(message, tree); err != nil {
 		return nil, nil, fmt.Errorf("message %s: %w", message.Name(), err)
 	}
+	if bytes.Contains(text, []byte(`"NaN"`)) {
+		_ = protorange.Range(value, quieten) // it never fails
+	}
 	data, err = proto.MarshalOptions{Deterministic: true}.Marshal(value)
 	return positionOf(message), data, err
+}
+
+// quieten replaces Go's NaN at the end of a path with that of other languages, so that a copied record keeps its bytes.
+func quieten(path protopath.Values) error {
+	last := path.Index(-1)
+	if f, isDouble := last.Value.Interface().(float64); !isDouble || !math.IsNaN(f) {
+		return nil
+	}
+	parent, quiet := path.Index(-2).Value, protoreflect.ValueOfFloat64(math.Float64frombits(quietNaN))
+	switch last.Step.Kind() {
+	case protopath.ListIndexStep:
+		parent.List().Set(last.Step.ListIndex(), quiet)
+	case protopath.MapIndexStep:
+		parent.Map().Set(last.Step.MapIndex(), quiet)
+	default:
+		parent.Message().Set(last.Step.FieldDescriptor(), quiet)
+	}
+	return nil
 }
 
 // explainMisfit replaces the column in an error of protojson with the field that stands there.

@@ -112,29 +112,33 @@ func newEncoder(id ID, c codec, message string) (*Encoder, error) {
 	return e, nil
 }
 
-// Encode converts JSON. A string needs no quotes. Nil stays nil, because a tombstone has no schema. A nil
+// Encode is EncodeText with the prefix before the data. Nil stays nil, because a tombstone has no schema. A nil
 // Encoder changes nothing.
 func (e *Encoder) Encode(text []byte) ([]byte, error) {
 	if e == nil || text == nil {
 		return text, nil
 	}
-	prefix, data, err := e.EncodeApart(text)
+	prefix, data, err := e.EncodeText(text)
 	return append(prefix, data...), err
 }
 
-// EncodeApart is Encode for a record that has the prefix of its data in a header.
-func (e *Encoder) EncodeApart(text []byte) (prefix, data []byte, _ error) {
+// EncodeText is EncodeJSON, except that a string needs no quotes.
+func (e *Encoder) EncodeText(text []byte) (prefix, data []byte, err error) {
+	prefix, data, err = e.EncodeJSON(text)
+	if err != nil && utf8.Valid(text) && e.mayBeString(text) {
+		if prefix, data, noString := e.EncodeJSON(quote(string(text))); noString == nil {
+			return prefix, data, nil
+		}
+	}
+	return prefix, data, err
+}
+
+// EncodeJSON returns the data apart from its prefix, which a record may have in a header.
+func (e *Encoder) EncodeJSON(text []byte) (prefix, data []byte, _ error) {
 	if !utf8.Valid(text) {
 		return nil, nil, errors.New("it is not UTF-8")
 	}
 	position, data, err := e.codec.encode(text, e.message)
-	if err != nil && e.mayBeString(text) {
-		var noString error
-		position, data, noString = e.codec.encode(quote(string(text)), e.message)
-		if noString == nil {
-			err = nil
-		}
-	}
 	if err != nil {
 		return nil, nil, err
 	}
