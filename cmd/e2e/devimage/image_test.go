@@ -26,6 +26,16 @@ func TestTestcontainers(t *testing.T) {
 	}
 }
 
+// Testcontainers' command may find its script while Docker is still writing it. Here the script is busy once.
+func TestBusyStartScript(t *testing.T) {
+	needImage(t)
+	const command = `script=/tmp/testcontainers_start.sh
+		[ -f $script ] || { exec 3>$script; printf '#!/bin/bash\necho it runs\n' >&3; chmod +x $script; }
+		$script`
+	out := run(t, "docker", "run", "--rm", "--pull", "never", *image, "sh", "-c", command)
+	wantIn(t, out, "it runs\n")
+}
+
 func TestOneBroker(t *testing.T) {
 	const bootstrap = "localhost:29092"
 	p := up(t, "one-broker")

@@ -14,9 +14,9 @@ FROM bash:5.2
 COPY --from=build /src/LICENSE /out/THIRD_PARTY_LICENSES /
 COPY --from=build /out/reprise /usr/bin/
 COPY --from=build /out/tools /opt/kafka/libexec/
-COPY --from=build /src/cmd/reprise/deploy/dev/run /etc/kafka/docker/
-RUN ln -s /usr/local/bin/bash /bin/bash \
-    && chmod 755 /etc/kafka/docker/run \
+COPY --from=build /src/cmd/reprise/deploy/dev/entrypoint /src/cmd/reprise/deploy/dev/run /etc/kafka/docker/
+RUN ln -sf /usr/local/bin/bash /bin/bash \
+    && chmod 755 /etc/kafka/docker/* \
     && echo 'appuser:x:1000:1000::/home/appuser:/bin/bash' >>/etc/passwd \
     && echo 'appuser:x:1000:' >>/etc/group \
     && mkdir -p /home/appuser /opt/kafka/bin /var/lib/kafka/data /etc/kafka/secrets /mnt/shared/config /etc/confluent/docker \
@@ -36,5 +36,5 @@ ENV PATH=$PATH:/opt/kafka/bin
 USER 1000:1000
 VOLUME /var/lib/kafka/data
 EXPOSE 9092 8081
-ENTRYPOINT []
+ENTRYPOINT ["/etc/kafka/docker/entrypoint"]
 CMD ["/etc/kafka/docker/run"]
