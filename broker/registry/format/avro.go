@@ -44,6 +44,7 @@ var (
 )
 
 // Avro returns an Avro schema in the form that encodes and decodes data. Each call builds it anew.
+// Its String is the schema with the types of its references written out.
 func (s *Schema) Avro() (*avro.Schema, error) {
 	if s.kind != Avro {
 		return nil, fmt.Errorf("the schema is of type %s, not AVRO", s.kind)

@@ -119,7 +119,7 @@ func (p *avroPrinter) field(f avroField, namespace string) *object {
 }
 
 func (p *avroPrinter) doc(to, from *object) {
-	if doc, ok := from.values["doc"].(string); ok && p.form <= avroNormalized {
+	if doc, ok := from.values["doc"].(string); ok && p.form != avroStructure {
 		to.set("doc", doc)
 	}
 }

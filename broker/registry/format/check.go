@@ -11,8 +11,8 @@ const (
 	maxSteps = 20_000_000
 	// bytesPerStep is how many bytes of names and values count as a step.
 	bytesPerStep = 64
-	// maxCheckDepth bounds how many types a check follows into one another, and so its stack.
-	maxCheckDepth = 100_000
+	// maxCheckDepth bounds how deeply a check descends into types and fields, and so its stack.
+	maxCheckDepth = 200_000
 	// maxReasons is how many reasons a check returns at most.
 	maxReasons = 20
 )
@@ -41,7 +41,7 @@ func Check(reader, writer *Schema) []string {
 	}
 	if v.exhausted() {
 		// The reasons so far may only be a result of giving up.
-		return []string{fmt.Sprintf("%s: comparing the schemas takes more than %d steps, or leads more than %d types deep",
+		return []string{fmt.Sprintf("%s: comparing the schemas takes more than %d steps, or leads more than %d levels deep",
 			undecided, maxSteps, maxCheckDepth)}
 	}
 	return v.reasons

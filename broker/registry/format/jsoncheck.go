@@ -83,7 +83,9 @@ func (c *jsonCheck) compareTexts(a, b *jsonNode) {
 	dynamic := strings.HasPrefix(a.opaque, "$") || strings.HasPrefix(b.opaque, "$")
 	c.same.failed = dynamic || a.types != b.types || a.draft != b.draft || len(a.keywords.keys) != len(b.keywords.keys)
 	for _, key := range a.keywords.keys {
-		c.same.failed = c.same.failed || !b.keywords.has(key) || a.outline(key) != b.outline(key) || len(a.subs[key]) != len(b.subs[key])
+		if !b.keywords.has(key) || a.outline(key) != b.outline(key) || len(a.subs[key]) != len(b.subs[key]) {
+			c.same.failed = true
+		}
 		for i := 0; i < len(a.subs[key]) && !c.same.failed; i++ {
 			c.same.descend("", a.subs[key][i], b.subs[key][i])
 		}
@@ -216,6 +218,8 @@ func (c *jsonCheck) tag(n *jsonNode) string {
 func (c *jsonCheck) splitOrRefuse(r, source jsonView, likely int) {
 	lowest := source.only & -source.only
 	switch {
+	case c.exhausted():
+		c.failed = true
 	case source.branches != nil:
 		c.descend("", r, source)
 	case lowest != source.only:

@@ -116,8 +116,11 @@ func (c *jsonCheck) compareBounds(r, w jsonView, inclusive, exclusive string, si
 		c.fail(code+"_ADDED", "the reader has the %s %v, and the writer has none", ours.keyword, limit)
 		return
 	}
-	code += map[int]string{lower: "_INCREASED", upper: "_DECREASED"}[side]
-	c.fail(code, "the reader's %s %v is stricter than the writer's %s %v", ours.keyword, limit,
+	change := "_INCREASED"
+	if side == upper {
+		change = "_DECREASED"
+	}
+	c.fail(code+change, "the reader's %s %v is stricter than the writer's %s %v", ours.keyword, limit,
 		theirs.keyword, w.keywords.values[theirs.keyword])
 }
 
@@ -350,11 +353,12 @@ func (c *jsonCheck) compareDependencies(r, w *jsonNode) {
 			step := "/" + key + "/" + name
 			isNames := typeOf(ours.values[name]) == jsonArray
 			// Draft 2019-09 split the first keyword into the other two.
-			theirs := w.members(key)
-			for _, other := range []string{"dependencies", map[bool]string{true: "dependentRequired", false: "dependentSchemas"}[isNames]} {
-				if !theirs.has(name) {
-					theirs = w.members(other)
-				}
+			theirs := w.members("dependentSchemas")
+			if isNames {
+				theirs = w.members("dependentRequired")
+			}
+			if w.members("dependencies").has(name) && (key == "dependencies" || !theirs.has(name)) {
+				theirs = w.members("dependencies")
 			}
 			if !isNames {
 				c.descend(step, whole(r.member(key, name)), view(nodeOf(w.nodes, theirs.values[name]), jsonObject))

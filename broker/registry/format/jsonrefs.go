@@ -3,7 +3,7 @@ package format
 import (
 	"cmp"
 	"errors"
-	"net/url"
+	"net/url" //detvet:allow world it only parses URLs
 	"path"
 	"slices"
 	"strconv"

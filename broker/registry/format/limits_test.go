@@ -41,10 +41,10 @@ var shapes = []struct {
 		return "[" + record("R0", `{"name":"v","type":"`+either(isNew, "long", "int")+`"}`) + "," + repeat(n, level, ",", false) + "]"
 	}},
 	{"wide message", Protobuf, 120_000, func(n int, isNew bool) string {
-		return proto3(repeat(n, "int32 f@ = 2@0;", " ", isNew))
+		return proto3(repeat(n, either(isNew, "int64", "int32")+" f@ = 2@;", " ", isNew))
 	}},
 	{"wide oneof", Protobuf, 120_000, func(n int, isNew bool) string {
-		return proto3("oneof o {" + strings.ReplaceAll(repeat(n, "int32 f@ = 2@0;", " ", isNew), "0;", "1;") + "}")
+		return proto3("oneof o {" + repeat(n, either(isNew, "int64", "int32")+" f@ = 2@;", " ", isNew) + "}")
 	}},
 	{"wide enum", Protobuf, 120_000, func(n int, isNew bool) string {
 		return proto3("enum E { Z = 0; " + repeat(n, "VALUE_@ = @;", " ", isNew) + "}")
@@ -147,6 +147,7 @@ func TestLimits(t *testing.T) {
 		{JSON, arrays(MaxDepth), nil, true},
 		{JSON, arrays(MaxDepth + 1), nil, false},
 		{Protobuf, "option a = {" + strings.Repeat("a<", MaxBytes/4), nil, false},
+		{Protobuf, strings.Repeat("message M {", 31) + strings.Repeat("}", 31), nil, true},
 		{Avro, record(long, ""), nil, false},
 		{Protobuf, "message " + long + " {}", nil, false},
 		{JSON, `{"$ref":"` + long + `"}`, nil, false},

@@ -17,7 +17,11 @@ func builtInFile(path string) (string, bool) {
 			extend google.protobuf.FieldOptions { Meta field_meta = 1088; }
 			extend google.protobuf.EnumOptions { Meta enum_meta = 1088; }
 			extend google.protobuf.EnumValueOptions { Meta enum_value_meta = 1088; }`, true
-	case "confluent/type/decimal.proto", "confluent/types/decimal.proto":
+	case "confluent/types/decimal.proto": // the path in Confluent's Python package
+		return `syntax = "proto3"; import public "confluent/type/decimal.proto";`, true
+	case "confluent/type/variant.proto":
+		return `syntax = "proto3"; package confluent.type; message Variant { bytes metadata = 1; bytes value = 2; }`, true
+	case "confluent/type/decimal.proto":
 		return `syntax = "proto3"; package confluent.type;
 			message Decimal { bytes value = 1; uint32 precision = 2; int32 scale = 3; }`, true
 	}

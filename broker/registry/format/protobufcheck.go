@@ -97,8 +97,9 @@ func (c *protobufCheck) compareFields(r, w protoreflect.FieldDescriptor) {
 		c.descend("", r.Message(), w.Message())
 	case encoding != cmp.Or(protobufEncodings[w.Kind()], w.Kind()):
 		code = "FIELD_SCALAR_KIND_CHANGED"
-	case r.Cardinality() != w.Cardinality() && encoding != protoreflect.StringKind && (w.IsPacked() || hasLabel(r) && hasLabel(w)):
-		// A packed list has another wire type. Confluent also refuses any change between two written labels.
+	case r.Cardinality() == w.Cardinality() || encoding == protoreflect.StringKind:
+	case w.IsPacked() || hasLabel(r) && hasLabel(w):
+		// A packed list has another wire type. Confluent refuses any change between two written labels.
 		code = "FIELD_NUMERIC_LABEL_CHANGED"
 	}
 	if code != "" {
@@ -151,13 +152,14 @@ func (c *protobufCheck) compareOneof(r protoreflect.OneofDescriptor, w protorefl
 			if w.Oneofs().ByName(r.Name()) != nil {
 				code = "FIELD_MOVED_TO_EXISTING_ONEOF"
 			}
-			c.failAt(step, code, "the writer can set both %s and %s, and the reader's oneof keeps only one", first.Name(), theirs.Name())
+			c.failAt(step, code, "the writer can set both %s and %s, and the reader's oneof keeps only one",
+				first.Name(), theirs.Name())
 		}
 	}
 	same := w.Oneofs().ByName(r.Name())
 	for i := 0; same != nil && !same.IsSynthetic() && i < same.Fields().Len(); i++ {
 		theirs := same.Fields().Get(i)
-		if ours := r.Parent().(protoreflect.MessageDescriptor).Fields().ByNumber(theirs.Number()); ours == nil || ours.ContainingOneof() != r {
+		if r.Fields().ByNumber(theirs.Number()) == nil {
 			c.failAt(step, "ONEOF_FIELD_REMOVED", "the reader's oneof lacks the writer's field %s", theirs.Name())
 		}
 	}

@@ -62,18 +62,21 @@ func normalizeFile(file *descriptorpb.FileDescriptorProto) {
 	eachMessage(file.MessageType, func(m *descriptorpb.DescriptorProto) {
 		// The fields of a oneof must stay together, so all take the place of the lowest.
 		lowest := map[int32]int32{}
-		slices.SortFunc(m.Field, func(a, b *descriptorpb.FieldDescriptorProto) int { return cmp.Compare(a.GetNumber(), b.GetNumber()) })
+		sortFields(m, (*descriptorpb.FieldDescriptorProto).GetNumber)
 		for _, f := range slices.Backward(m.Field) {
 			if f.OneofIndex != nil {
 				lowest[*f.OneofIndex] = f.GetNumber()
 			}
 		}
-		place := func(f *descriptorpb.FieldDescriptorProto) int32 {
+		sortFields(m, func(f *descriptorpb.FieldDescriptorProto) int32 {
 			if f.OneofIndex != nil {
 				return lowest[*f.OneofIndex]
 			}
 			return f.GetNumber()
-		}
-		slices.SortStableFunc(m.Field, func(a, b *descriptorpb.FieldDescriptorProto) int { return cmp.Compare(place(a), place(b)) })
+		})
 	})
+}
+
+func sortFields(m *descriptorpb.DescriptorProto, by func(*descriptorpb.FieldDescriptorProto) int32) {
+	slices.SortStableFunc(m.Field, func(a, b *descriptorpb.FieldDescriptorProto) int { return cmp.Compare(by(a), by(b)) })
 }

@@ -206,6 +206,8 @@ func TestBuiltInFiles(t *testing.T) {
 	for name := range googleTypes {
 		mustParse(t, Protobuf, fmt.Sprintf(`import "google/type/%s";`, name))
 	}
+	mustParse(t, Protobuf, `import "confluent/types/decimal.proto"; import "confluent/type/decimal.proto";
+		import "confluent/type/variant.proto"; message M { optional confluent.type.Decimal d = 1; optional confluent.type.Variant v = 2; }`)
 }
 
 // In each format, the top schema reaches the bottom one through two others.
@@ -218,10 +220,13 @@ func TestReferences(t *testing.T) {
 		mustParse(t, kind, s.Normalized(), left, right)
 		return s
 	}
-	s := diamond(Avro, record("n.Base", `{"name":"v","type":"int"}`), record("n.SIDE", `{"name":"b","type":"Base"}`), `["n.Left","n.Right"]`)
+	s := diamond(Avro, record("n.Base", `{"name":"v","type":"int","doc":"kept","default":1}`), record("n.SIDE", `{"name":"b","type":"Base"}`), `["n.Left","n.Right"]`)
 	codec, err := s.Avro()
 	if err != nil {
 		t.Fatal(err)
+	}
+	if !strings.Contains(codec.String(), `"doc":"kept","default":1`) {
+		t.Errorf("written out, the schema is %s", codec)
 	}
 	var value any
 	if _, err := codec.Decode([]byte{2, 14}, &value); err != nil || fmt.Sprint(value) != "map[b:map[v:7]]" || s.Canonical() != s.Text() {
