@@ -2,6 +2,7 @@ package schema
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/base64"
 	"encoding/binary"
 	"encoding/json"
@@ -27,109 +28,110 @@ func (a *avroCodec) decode(data []byte, s style) ([]byte, error) {
 			r.data = data
 		}
 	}
-	value, err := r.read(root, 0)
-	if err != nil {
+	if _, err := r.read(root, 0); err != nil {
 		return nil, err
 	}
 	if len(r.data) > 0 {
 		return nil, fmt.Errorf("%d bytes follow the end of the value", len(r.data))
 	}
-	text := value.appendJSON(nil)
 	if root.Type == "record" && s == forRules {
-		return withType(text, nameOf(root)), nil
+		return withType(r.json, nameOf(root)), nil
 	}
-	return text, nil
+	return r.json, nil
 }
 
-// decoded is a JSON value whose objects keep their order.
-type decoded struct {
-	// key is its name in an object.
-	key string
-	// text is the JSON of a scalar, or else "{}" or "[]", which go around the parts.
-	text  string
-	parts []decoded
-}
-
-func (d *decoded) appendJSON(to []byte) []byte {
-	if len(d.parts) == 0 {
-		return append(to, d.text...)
-	}
-	to = append(to, d.text[0])
-	for i := range d.parts {
-		if i > 0 {
-			to = append(to, ',')
-		}
-		if d.text == "{}" {
-			to = append(append(to, quote(d.parts[i].key)...), ':')
-		}
-		to = d.parts[i].appendJSON(to)
-	}
-	return append(to, d.text[1])
-}
-
-func byKey(a, b decoded) int { return strings.Compare(a.key, b.key) }
-
-// avroReader takes values from the front of its data.
+// avroReader takes values from the front of its data, and appends them to its JSON.
 type avroReader struct {
 	*avroCodec
-	data  []byte
-	style style
+	data, json []byte
+	style      style
 	budget
 }
 
-func (r *avroReader) read(n *avro.SchemaNode, depth int) (decoded, error) {
+// member is where a key and its value stand in the JSON.
+type member struct {
+	key        string
+	start, end int
+}
+
+// read returns the members of a value that is a record or a map.
+func (r *avroReader) read(n *avro.SchemaNode, depth int) ([]member, error) {
 	if depth > maxDepth {
-		return decoded{}, errTooDeep
+		return nil, errTooDeep
 	}
 	n = r.resolve(n)
 	if n.Type == "union" {
-		return r.union(r.unions[n], depth)
+		return nil, r.union(r.unions[n], depth)
 	}
 	if err := r.spend(1, 0); err != nil {
-		return decoded{}, err
+		return nil, err
 	}
 	switch n.Type {
 	case "record":
-		return r.record(n, depth)
-	case "array":
-		items, err := r.blocks(n, depth)
-		return decoded{text: "[]", parts: items}, err
+		return r.record(n, depth+1)
 	case "map":
-		entries, err := r.blocks(n, depth)
-		// Equal maps must give the same JSON. Of two entries with one key, Avro's readers keep the last.
-		slices.Reverse(entries)
-		slices.SortStableFunc(entries, byKey)
-		return decoded{text: "{}", parts: slices.CompactFunc(entries, func(a, b decoded) bool { return a.key == b.key })}, err
+		return r.entries(n.Values, depth+1)
+	case "array":
+		return nil, r.items(n.Items, depth+1)
 	}
 	text, err := r.scalar(n)
 	if err != nil {
-		return decoded{}, err
+		return nil, err
 	}
-	return decoded{text: text}, r.spend(0, len(text))
+	r.json = append(r.json, text...)
+	return nil, r.spend(0, len(text))
 }
 
-func (r *avroReader) record(n *avro.SchemaNode, depth int) (decoded, error) {
-	var fields []decoded
+func (r *avroReader) record(n *avro.SchemaNode, depth int) (fields []member, _ error) {
+	r.json = append(r.json, '{')
 	for i := range n.Fields {
-		f := &n.Fields[i]
-		value, err := r.read(&f.Type, depth+1)
-		if err == nil {
-			err = r.spend(0, len(f.Name))
-		}
+		field, err := r.member(n.Fields[i].Name, &n.Fields[i].Type, depth)
 		if err != nil {
-			return decoded{}, within(f.Name, err)
+			return nil, err
 		}
-		value.key = f.Name
-		fields = append(fields, value)
+		fields = append(fields, field)
 	}
 	if r.style == forRules {
-		slices.SortFunc(fields, byKey)
+		return r.closeSorted(fields)
 	}
-	return decoded{text: "{}", parts: fields}, nil
+	r.close('}')
+	return fields, nil
 }
 
-// blocks reads the items of an array, or the entries of a map.
-func (r *avroReader) blocks(n *avro.SchemaNode, depth int) (parts []decoded, _ error) {
+func (r *avroReader) entries(n *avro.SchemaNode, depth int) (entries []member, _ error) {
+	r.json = append(r.json, '{')
+	err := r.blocks(func() error {
+		key, err := r.text()
+		if err != nil {
+			return err
+		}
+		entry, err := r.member(key, n, depth)
+		entries = append(entries, entry)
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	return r.closeSorted(entries) // equal maps must give the same JSON
+}
+
+func (r *avroReader) items(n *avro.SchemaNode, depth int) error {
+	r.json = append(r.json, '[')
+	position := 0
+	err := r.blocks(func() error {
+		if _, err := r.read(n, depth); err != nil {
+			return within(strconv.Itoa(position), err)
+		}
+		r.json = append(r.json, ',')
+		position++
+		return nil
+	})
+	r.close(']')
+	return err
+}
+
+// blocks calls read for each item of an array, or each entry of a map.
+func (r *avroReader) blocks(read func() error) error {
 	for {
 		count, err := r.long()
 		if err == nil && count < 0 {
@@ -137,36 +139,56 @@ func (r *avroReader) blocks(n *avro.SchemaNode, depth int) (parts []decoded, _ e
 			_, err = r.long() // the block's size, for readers that skip it
 		}
 		if err != nil || count == 0 {
-			return parts, err
+			return err
 		}
 		for range count {
-			part, err := r.part(n, len(parts), depth+1)
-			if err != nil {
-				return nil, err
+			if err := read(); err != nil {
+				return err
 			}
-			parts = append(parts, part)
 		}
 	}
 }
 
-func (r *avroReader) part(n *avro.SchemaNode, position, depth int) (decoded, error) {
-	if n.Type == "array" {
-		item, err := r.read(n.Items, depth)
-		if err != nil {
-			return item, within(strconv.Itoa(position), err)
+// member appends a key, its value and a comma.
+func (r *avroReader) member(key string, n *avro.SchemaNode, depth int) (member, error) {
+	start := len(r.json)
+	r.json = append(append(r.json, quote(key)...), ':')
+	if err := r.spend(0, len(r.json)-start); err != nil {
+		return member{}, err
+	}
+	if _, err := r.read(n, depth); err != nil {
+		return member{}, within(key, err)
+	}
+	r.json = append(r.json, ',')
+	return member{key, start, len(r.json)}, nil
+}
+
+// close ends an object or an array, in place of its last comma.
+func (r *avroReader) close(bracket byte) {
+	r.json = append(bytes.TrimSuffix(r.json, []byte(",")), bracket)
+}
+
+// closeSorted ends an object with its members sorted. Of two with one key it keeps the last, as Avro's readers do.
+func (r *avroReader) closeSorted(members []member) (_ []member, err error) {
+	if len(members) > 1 {
+		start := members[0].start
+		slices.SortFunc(members, func(a, b member) int { return cmp.Or(strings.Compare(a.key, b.key), b.start-a.start) })
+		members = slices.CompactFunc(members, func(a, b member) bool { return a.key == b.key })
+		var sorted []byte
+		for _, m := range members {
+			sorted = append(sorted, r.json[m.start:m.end]...)
 		}
-		return item, nil
+		err = r.replace(start, len(r.json), sorted)
 	}
-	key, err := r.text()
-	if err != nil {
-		return decoded{}, err
-	}
-	entry, err := r.read(n.Values, depth)
-	if err != nil {
-		return entry, within(key, err)
-	}
-	entry.key = key
-	return entry, r.spend(0, len(key))
+	r.close('}')
+	return members, err
+}
+
+// replace changes a part of the JSON. That costs a little, because each level of a nested value may move it again.
+func (r *avroReader) replace(start, end int, text []byte) error {
+	const movesPerByte = 100
+	r.json = slices.Replace(r.json, start, end, text...)
+	return r.spend(0, max(len(text)-(end-start), 0)+(len(r.json)-start)/movesPerByte)
 }
 
 func (r *avroReader) branch(u *union) (*avro.SchemaNode, error) {
@@ -178,41 +200,44 @@ func (r *avroReader) branch(u *union) (*avro.SchemaNode, error) {
 }
 
 // union names the branch wherever the JSON alone could stand for another one.
-func (r *avroReader) union(u *union, depth int) (decoded, error) {
+func (r *avroReader) union(u *union, depth int) error {
 	branch, err := r.branch(u)
 	if err != nil {
-		return decoded{}, err
+		return err
 	}
-	value, err := r.read(branch, depth)
+	start := len(r.json)
+	members, err := r.read(branch, depth)
 	if err != nil {
-		return value, err
+		return err
 	}
 	form := formOf(branch)
 	alike := u.byForm[form]
 	var needsTag bool
-	switch actual := formOfJSON(value.text); {
+	switch actual := formOfJSON(r.json[start]); {
 	case branch.Type == "record" && len(alike) > 1:
 		// The paths of the fields stay the same.
-		name := decoded{key: typeField, text: string(quote(nameOf(branch)))}
-		value.parts = slices.Insert(value.parts, 0, name)
-		return value, r.spend(1, len(name.text))
+		name := fmt.Appendf(nil, "{%q:%s", typeField, quote(nameOf(branch)))
+		if len(members) > 0 {
+			name = append(name, ',')
+		}
+		return r.replace(start, start+len("{"), name)
 	case actual != form: // NaN, or a time beyond the calendar
 		needsTag = len(alike) > 1 || u.byForm[actual] != nil
 	case form == "object":
-		looksTagged := len(value.parts) == 1 && u.byName[value.parts[0].key] != nil
+		looksTagged := len(members) == 1 && u.byName[members[0].key] != nil
 		needsTag = len(alike) > 1 || looksTagged
 	default:
 		needsTag = branch != u.branches[alike[0]]
 	}
 	if !needsTag {
-		return value, nil
+		return nil
 	}
-	value.key = nameOf(branch)
-	return decoded{text: "{}", parts: []decoded{value}}, r.spend(1, len(value.key))
+	r.json = append(r.json, '}')
+	return r.replace(start, start, fmt.Appendf(nil, "{%s:", quote(nameOf(branch))))
 }
 
-func formOfJSON(text string) string {
-	switch text[0] {
+func formOfJSON(first byte) string {
+	switch first {
 	case '{':
 		return "object"
 	case '[':

@@ -100,8 +100,8 @@ func (j *jsonCodec) encode(text []byte, _ string) (position, data []byte, _ erro
 	if err != nil {
 		return nil, nil, err
 	}
-	// Each step may keep an error in memory, so a byte gets fewer steps than in Avro.
-	j.steps = spareSteps + min(stepsPerByte/10*len(text), 4*maxValues)
+	// Each step may keep an error in memory, so there are fewer steps than in Avro. The commas tell the number of values.
+	j.steps = 2*spareSteps + len(text)/10 + min(20*bytes.Count(text, []byte(",")), 3*maxValues)
 	if err := j.validate(tree); err != nil {
 		return nil, nil, err
 	}

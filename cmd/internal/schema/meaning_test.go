@@ -185,6 +185,17 @@ func TestValuesThatWouldChangeAreRefused(t *testing.T) {
 	}
 }
 
+// Rules compare the bytes of this form, also with those of plain JSON and Protobuf.
+func TestFormForRules(t *testing.T) {
+	e := encoderOf(t, `["null", {"type": "record", "name": "R", "fields": [{"name": "z", "type": `+amount+`},
+		{"name": "d", "type": `+date+`}, {"name": "b", "type": "bytes"}, {"name": "m", "type": {"type": "map", "values": "int"}}]}]`)
+	// The map has a block with its size, and the key b twice.
+	got, err := e.codec.decode([]byte("\x02"+"\x02\x0a"+"\x02"+"\x02\xff"+"\x03\x0c\x02b\x02\x02a\x04\x02\x02b\x06\x00"), forRules)
+	if want := `{"b":"/w==","d":"1970-01-02T00:00:00Z","m":{"a":2,"b":3},"z":0.1,"@type":"R"}`; string(got) != want {
+		t.Errorf("got %s, %v; want %s", got, err, want)
+	}
+}
+
 func TestTextThatJSONCannotHoldStaysAsBytes(t *testing.T) {
 	data := zeros + "\x01\x02\xff"
 	if got := encoderOf(t, `"string"`).Decode([]byte(data)); string(got) != data {
