@@ -84,7 +84,7 @@ func (c *client) call(ctx context.Context, path string, body any, answer *stored
 			if errors.Is(err, context.DeadlineExceeded) {
 				err = fmt.Errorf("no answer within %v", c.timeout)
 			}
-			return fmt.Errorf("%w at %s://%s: %w", ErrUnavailable, e.URL.Scheme, e.URL.Host, err)
+			return fmt.Errorf("%w at %s://%s: %s", ErrUnavailable, e.URL.Scheme, e.URL.Host, shortened(err.Error()))
 		}
 		c.current = (c.current + 1) % len(c.endpoints)
 	}

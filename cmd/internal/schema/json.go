@@ -127,18 +127,18 @@ func unquoted(text []byte) []byte {
 	return text
 }
 
-// Printable escapes the characters that a terminal would obey, or that would turn a line around. JSON without
+// printable escapes the characters that a terminal would obey, or that would turn a line around. JSON without
 // spaces between its tokens keeps its meaning.
-func Printable(text string) string {
-	var printable strings.Builder
+func printable(text string) string {
+	var escaped strings.Builder
 	for _, r := range text {
 		if unicode.IsControl(r) || r > unicode.MaxLatin1 && unicode.In(r, unicode.Bidi_Control, unicode.Zl, unicode.Zp) {
-			fmt.Fprintf(&printable, `\u%04x`, r)
+			fmt.Fprintf(&escaped, `\u%04x`, r)
 		} else {
-			printable.WriteRune(r)
+			escaped.WriteRune(r)
 		}
 	}
-	return printable.String()
+	return escaped.String()
 }
 
 // describe names a part of such a tree in an error.

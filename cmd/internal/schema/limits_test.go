@@ -21,7 +21,7 @@ func doubling(levels int, extra string) string {
 }
 
 func TestDataBeyondTheLimits(t *testing.T) {
-	wide := `syntax = "proto3"; message W { repeated W w = 1; int32 ` + strings.Repeat("n", 100_000) + ` = 2; }`
+	wide := `syntax = "proto3"; message W { repeated W w = 1; int32 ` + strings.Repeat("n", 1000) + ` = 2; }`
 	var nested []byte
 	for range maxProtobufDepth {
 		nested = protowire.AppendBytes([]byte{0x4a}, nested)
@@ -33,11 +33,11 @@ func TestDataBeyondTheLimits(t *testing.T) {
 		{`"bytes"`, huge, "ends too early"},
 		{`"string"`, "\x01", "negative"},
 		{doubling(60, ""), "", "more than 2000000 values"},
-		{inArray(`{"type": "enum", "name": "E", "symbols": ["` + strings.Repeat("A", 1<<20) + `"]}`), huge + strings.Repeat("\x00", 100), "64 MiB"},
+		{inArray(`{"type": "enum", "name": "E", "symbols": ["` + strings.Repeat("A", 1000) + `"]}`), huge + strings.Repeat("\x00", 100_000), "64 MiB"},
 		{chain, strings.Repeat("\x02", 1<<20), "levels deep"},
 		{amount, string(appendSized(nil, make([]byte, 1<<20))), "more than 1000 digits"},
 		{`{"type": "bytes", "logicalType": "big-decimal"}`, string(appendSized(nil, []byte("\x02\x01"+huge))), "more than 1000 digits"},
-		{wide, "\x00" + strings.Repeat("\x0a\x00", 1000), "64 MiB"},
+		{wide, "\x00" + strings.Repeat("\x0a\x00", 100_000), "64 MiB"},
 		{scalars, "\x00" + string(nested), "levels deep"},
 		{scalars, huge, "message indexes"},
 		{scalars, "\x00\x4a\x02\x78\x01", `field "s": S has no field with the number 15`},
@@ -73,9 +73,9 @@ func TestJSONBeyondTheLimits(t *testing.T) {
 	}
 }
 
-// Users compile simtest into their own tests.
-func TestSimtestLinksNoSchemaLibrary(t *testing.T) {
-	linked, err := exec.Command("go", "list", "-deps", "../../../sim/simtest").Output()
+// Users compile the Go client into their own programs.
+func TestClientLinksNoSchemaLibrary(t *testing.T) {
+	linked, err := exec.Command("go", "list", "-deps", "../../../broker/client").Output()
 	if found := regexp.MustCompile(`.*(avro|protocompile|franz-go/pkg/sr).*`).FindAll(linked, -1); err != nil || found != nil {
 		t.Errorf("it links %s; error: %v", found, err)
 	}

@@ -232,7 +232,7 @@ func checkRoundTrip(t *testing.T, e *Encoder, data []byte) (decodes bool) {
 	if err != nil {
 		return false
 	}
-	position, again, err := e.EncodeJSON([]byte(Printable(string(text))))
+	position, again, err := e.EncodeJSON([]byte(printable(string(text))))
 	// Other writers may ignore the constraints of a JSON Schema, or a decimal's precision.
 	if err != nil && (e.Format == "JSON" || strings.Contains(err.Error(), "digits before the point")) {
 		return true
@@ -241,7 +241,7 @@ func checkRoundTrip(t *testing.T, e *Encoder, data []byte) (decodes bool) {
 		t.Fatalf("%q has become %s, which does not encode: %v", data, text, err)
 	}
 	back, err := e.codec.decode(append(position[len(zeros)+1:], again...), forPeople)
-	if Printable(string(back)) != Printable(string(text)) {
+	if printable(string(back)) != printable(string(text)) {
 		t.Fatalf("%q has become %s, and then %s: %v", data, text, back, err)
 	}
 	return true

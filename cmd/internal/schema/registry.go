@@ -57,7 +57,7 @@ type reference struct {
 // Decode returns a key or value as JSON that encodes to the same value, and that is safe to print.
 func (r *Registry) Decode(ctx context.Context, data []byte) (text []byte, _ ID, _ error) {
 	text, id, err := r.decode(ctx, data, forPeople)
-	return []byte(Printable(string(text))), id, err
+	return []byte(printable(string(text))), id, err
 }
 
 // Comparable returns the same JSON for equal keys or values, however they were encoded. A string loses its quotes,
@@ -84,7 +84,7 @@ func (r *Registry) decode(ctx context.Context, data []byte, s style) (text []byt
 	}
 	text, err = c.decode(data, s)
 	if err != nil {
-		return nil, id, fmt.Errorf("it does not fit schema %s: %w", id, err)
+		return nil, id, fmt.Errorf("it does not fit schema %s: %s", id, printable(err.Error()))
 	}
 	return text, id, nil
 }

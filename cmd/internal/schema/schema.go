@@ -140,7 +140,7 @@ func (e *Encoder) EncodeJSON(text []byte) (prefix, data []byte, _ error) {
 	}
 	position, data, err := e.codec.encode(text, e.message)
 	if err != nil {
-		return nil, nil, err
+		return nil, nil, errors.New(printable(err.Error())) // a namespace may have any character
 	}
 	return slices.Concat([]byte(e.id.prefix), position), data, nil
 }
@@ -206,4 +206,4 @@ func (e *fieldError) Error() string {
 }
 
 // shortened makes a text that others have written fit for an error.
-func shortened(text string) string { return Printable(fmt.Sprintf("%.500s", text)) }
+func shortened(text string) string { return printable(fmt.Sprintf("%.500s", text)) }
