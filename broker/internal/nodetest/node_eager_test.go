@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/reprise-mq/reprise/broker"
+	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/env"
 )
 
@@ -63,4 +64,42 @@ func TestEagerNodesNeedNoTicks(t *testing.T) {
 		expectLed(1+partitions, 3)
 		c.expectFine()
 	}
+}
+
+// Two consumers that start together share their first generation, which begins long before production's would.
+func TestEagerGroupGathersBriefly(t *testing.T) {
+	const name = "n1:1"
+	c := newCluster(t, 1)
+	c.Start(name, func(cfg *broker.Config) {
+		cfg.Eager = true
+		cfg.Init = true
+	})
+	c.ok(func() *api.Request {
+		return api.NewRequest(&api.MetadataRequest{Topics: []*api.TopicRef{topic(api.GroupsTopic)}})
+	}, name)
+	c.Run(env.Second)
+
+	var joins []*api.Request
+	for _, id := range []string{"first", "second"} {
+		q := api.NewRequest(&api.ClassicJoinRequest{
+			Shard:        topic(api.GroupsTopic),
+			Group:        "g",
+			Member:       &api.KafkaMember{Id: id},
+			Admission:    api.ClassicJoinRequest_NEW,
+			SessionMs:    45_000,
+			RebalanceMs:  45_000,
+			ProtocolType: "consumer",
+			Protocols:    []*api.NamedBytes{{Name: "range"}},
+		})
+		c.post(name, q)
+		joins = append(joins, q)
+		c.Run(10 * env.Millisecond)
+	}
+	c.Run(100 * env.Millisecond)
+	for _, q := range joins {
+		if r := c.client.answers[q.Id]; r.GetClassicJoin().GetGeneration() != 1 {
+			t.Errorf("the join of %s is answered with %v", q.GetClassicJoin().GetMember().GetId(), r)
+		}
+	}
+	c.expectFine()
 }
