@@ -61,9 +61,9 @@ type Config struct {
 	// Listen is the HOST or HOST:PORT at which the nodes listen (default 127.0.0.1). A PORT replaces Port:
 	// the first node must get that port, and each further node the next one.
 	Listen string
-	// Advertise is the HOST or HOST:PORT that clients are told, counted up like that of Listen (default:
-	// Listen, or 127.0.0.1 if that is a wildcard). With a PORT, a node fails if its port from Port on is
-	// taken. The nodes themselves need not be able to reach this address.
+	// Advertise is the HOST or HOST:PORT that clients are told (default: Listen, or 127.0.0.1 if that is a
+	// wildcard). The nodes themselves need not be able to reach this address. A PORT is the first node's, and
+	// each further node has the next one. A node then fails if its port is taken, instead of trying another.
 	Advertise string
 	// Registry makes each node offer the schema registry; see Cluster.Registry (default off).
 	Registry bool
