@@ -286,7 +286,7 @@ func countFaults(h *histories.History) (working, idle int) {
 		switch e := &h.Events[i]; {
 		case e.Kind == histories.Invoke && !e.Call.Final:
 			underWay[e.Process] = true
-			written = written || e.Op == histories.Produce
+			written = written || e.Op == histories.Produce || e.Op == histories.Registry && e.Call.Registry.Request.Writes()
 			if written && unmet > 0 {
 				working += unmet
 				unmet = 0

@@ -52,9 +52,14 @@ func (r *run) checkRegistry() *registry {
 	return g
 }
 
+// isRefused reports whether the registry has found nothing, or has rejected a change.
+func isRefused(o *histories.Operation) bool {
+	return o.Outcome == histories.Ok && o.Answer.Registry.Refused != 0
+}
+
 // identityOf returns the id and the schema that an operation has tied together, or zeros.
 func identityOf(o *histories.Operation) (id, schema int64) {
-	if o.Outcome != histories.Ok || o.Answer.Registry.Refused != 0 {
+	if o.Outcome != histories.Ok || isRefused(o) {
 		return 0, 0
 	}
 	switch c, a := o.Call.Registry, o.Answer.Registry; c.Request {
@@ -91,11 +96,11 @@ func (g *registry) checkIDs() (ok bool) {
 func (g *registry) checkKept() (ok bool) {
 	ok = true
 	registered := make(map[int64]*histories.Operation)
+	// erasures has the permanent deletions of each subject that may have happened.
 	erasures := make(map[string][]*histories.Operation)
 	for _, o := range g.operations {
 		c := o.Call.Registry
-		refused := o.Outcome == histories.Ok && o.Answer.Registry.Refused != 0
-		if c.Permanent && !refused {
+		if c.Permanent && !isRefused(o) {
 			erasures[c.Subject] = append(erasures[c.Subject], o)
 		}
 	}
@@ -106,7 +111,7 @@ func (g *registry) checkKept() (ok bool) {
 			registered[id] = o
 		}
 		write := registered[c.ID]
-		if c.Request != histories.GetSchema || o.Answer.Registry.Refused == 0 || write == nil {
+		if c.Request != histories.GetSchema || !isRefused(o) || write == nil {
 			continue
 		}
 		explains := func(e *histories.Operation) bool { return e.Deadline() > write.Invoked && e.Invoked < o.Completed }
@@ -142,7 +147,9 @@ func (g *registry) independentParts() (parts [][]*histories.Operation) {
 	}
 	for _, o := range g.operations {
 		c := o.Call.Registry
-		if subject, schema := root(thing{subject: c.Subject}), root(thing{schema: c.Schema}); c.Schema != 0 && subject != schema {
+		subject := root(thing{subject: c.Subject})
+		schema := root(thing{schema: c.Schema})
+		if c.Schema != 0 && subject != schema {
 			joined[schema] = subject
 		}
 	}
@@ -152,7 +159,7 @@ func (g *registry) independentParts() (parts [][]*histories.Operation) {
 		c := o.Call.Registry
 		about := thing{subject: c.Subject}
 		if c.Request == histories.GetSchema {
-			if g.firstOf[c.ID] == nil || c.MayBeStale && o.Answer.Registry.Refused == 0 {
+			if g.firstOf[c.ID] == nil || c.MayBeStale && !isRefused(o) {
 				continue
 			}
 			_, schema := identityOf(g.firstOf[c.ID])
@@ -189,9 +196,8 @@ func (g *registry) checkOrder(part []*histories.Operation) {
 	var changes []*histories.Operation
 	for _, o := range part {
 		c := o.Call.Registry
-		refused := o.Outcome == histories.Ok && o.Answer.Registry.Refused != 0
 		concerns := c.Subject == culprit.Call.Registry.Subject || culprit.Call.Registry.Request == histories.GetSchema
-		if o != culprit && c.Request.Writes() && !refused && concerns && o.Invoked < culprit.Completed {
+		if o != culprit && c.Request.Writes() && !isRefused(o) && concerns && o.Invoked < culprit.Completed {
 			changes = append(changes, o)
 		}
 	}
@@ -215,6 +221,9 @@ func searchRegistry(part []*histories.Operation, until histories.Index) Judgemen
 		list = append(list, searched)
 	}
 
+	if len(list) > mostPiece {
+		return OutOfBudget
+	}
 	budget := stepsAtLeast + stepsPerOperation*len(list)
 	switch legal := porcupine.CheckOperations(registryModel(&budget), list); {
 	case legal:

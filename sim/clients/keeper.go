@@ -32,6 +32,8 @@ type keeperApp struct {
 	core   *core.Client
 	keeper *keeper.Keeper
 	open   []*registryRequest
+	// idle has the processes of the history whose last operation has a known outcome.
+	idle []histories.Process
 	// counted is what the run's marks have of the keeper's counters.
 	counted keeper.Stats
 	// lastError is that of the latest request that has failed.
@@ -142,7 +144,7 @@ func (a *keeperApp) readEach(calls []histories.RegistryCall, done func()) {
 
 // ask passes a request to the keeper, and records it.
 func (a *keeperApp) ask(call histories.RegistryCall, final bool, then func(answered bool)) {
-	r := &registryRequest{process: a.run.Recorder.NewProcess()}
+	r := &registryRequest{process: a.takeProcess()}
 	a.open = append(a.open, r)
 	a.run.Recorder.Invoke(a.run.Now(), r.process, histories.Call{Op: histories.Registry, Registry: &call, Final: final})
 
@@ -178,6 +180,16 @@ func (a *keeperApp) ask(call histories.RegistryCall, final bool, then func(answe
 	})
 }
 
+// takeProcess returns a process of the history that has no operation under way.
+func (a *keeperApp) takeProcess() histories.Process {
+	if len(a.idle) == 0 {
+		return a.run.Recorder.NewProcess()
+	}
+	process := a.idle[0]
+	a.idle = a.idle[1:]
+	return process
+}
+
 func (a *keeperApp) record(process histories.Process, answer *histories.RegistryAnswer, err error) {
 	a.countMarks()
 	now := a.run.Now()
@@ -185,11 +197,13 @@ func (a *keeperApp) record(process histories.Process, answer *histories.Registry
 	case err == nil:
 		a.schemas.learn(answer)
 		a.run.Recorder.Ok(now, process, histories.Answer{Registry: answer})
+		a.idle = append(a.idle, process)
 		return
 	case errors.Is(err, keeper.ErrUnknownOutcome):
 		a.run.Recorder.Info(now, process, api.Code_TIMED_OUT)
 	default:
 		a.run.Recorder.Fail(now, process, api.Code_NOT_READY)
+		a.idle = append(a.idle, process)
 	}
 
 	a.lastError = err

@@ -165,7 +165,7 @@ func TestMerges(t *testing.T) {
 
 // A sketch is a valid plan, and its own sketch.
 func TestSketch(t *testing.T) {
-	for seed := range uint64(12) {
+	for seed := range uint64(36) { // seeds up to 20 have no registry
 		text := Sketch(plan.Generate(seed))
 		if again := Sketch(mustRead(t, text).Plan(seed)); again != text {
 			t.Errorf("%s\nbecomes\n%s", text, again)

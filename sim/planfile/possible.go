@@ -131,6 +131,8 @@ func (f planned) checkTargetExists() error {
 		return fmt.Errorf("there is no topic %q; the topics are %s and %s", t.Topic, strings.Join(append(steps, w.Topic), ", "), api.GroupsTopic)
 	case ofStep && !stepAdmits(&f.in.Pipeline, f.Alias(), t.Topic):
 		return fmt.Errorf("%s cannot hit the topic of a step", f.Kind)
+	case ofRegistry && !stepAdmits(&f.in.Pipeline, f.Alias(), t.Topic):
+		return fmt.Errorf("%s cannot hit the topic of the registry", f.Kind)
 	case int(t.Partition) >= partitions:
 		return fmt.Errorf("there is no partition %d; there are 0 to %d", t.Partition, partitions-1)
 	case t.Role == plan.Follower && t.Nth >= followers:
@@ -139,7 +141,7 @@ func (f planned) checkTargetExists() error {
 	return nil
 }
 
-// stepAdmits reports whether a kind of fault may hit the topic of a step.
+// stepAdmits reports whether a kind of fault may hit the topic of a step, or of the registry.
 func stepAdmits(l *plan.Pipeline, kind plan.Kind, topic string) bool {
 	if kind == plan.RogueProducer || kind == plan.AddPartitions || kind == plan.MessageBytes {
 		return false

@@ -29,6 +29,9 @@ func Sketch(p *plan.Plan) string {
 	if p.LyingDisks {
 		text += "lying_disks: true\n"
 	}
+	if r := &p.Registry; r.Used() {
+		text += fmt.Sprintf("registry: {keepers: %d, subjects: %d}\n", r.Keepers, max(r.Subjects, 1))
+	}
 	text += fmt.Sprintf("workload: {kind: %s, clients: %d, partitions: %d}\nfaults:\n", cmp.Or(w.Kind, logWorkload), w.Clients, w.Partitions)
 	var kinds []plan.Kind
 	for _, f := range p.Faults {
