@@ -36,12 +36,15 @@ const (
 	maxPropertiesBytes = 1 << 20
 )
 
+// mountedProperties are the places at which apache/kafka reads a mounted file.
+var mountedProperties = []string{"/mnt/shared/config/server.properties", "/etc/kafka/docker/server.properties"}
+
 // imageFlags are the flags of serve that the development image takes. KAFKA_* variables stand for the others.
 var imageFlags = []string{"schema-registry", "monitor", "log-level", "slow", "memory-bytes", "election-timeout", "properties", "config"}
 
 func newServeAsKafka() *cobra.Command {
 	var f serveFlags
-	var properties string
+	var properties []string
 	cmd := &cobra.Command{
 		Use:    "serve-as-kafka",
 		Hidden: true, // it makes sense only in the image
@@ -63,7 +66,7 @@ apache/kafka does. This is the command of Reprise's development image. It serves
 		},
 	}
 	f.declare(cmd)
-	cmd.Flags().StringVar(&properties, "properties", "/mnt/shared/config/server.properties", "`file` with Kafka's broker configs, which is read if it exists; variables override it")
+	cmd.Flags().StringSliceVar(&properties, "properties", mountedProperties, "`files` with Kafka's broker configs; the first that exists is read, and variables override it")
 	cli.Settings(cmd, "REPRISE_")
 	cmd.Flags().VisitAll(func(flag *pflag.Flag) { flag.Hidden = !slices.Contains(imageFlags, flag.Name) })
 	return cmd
@@ -82,15 +85,21 @@ func refuseOtherFlags(flags *pflag.FlagSet) error {
 	return errors.Join(errs...)
 }
 
-// translateContainer reads the variables of this process, and a server.properties if that exists.
-func translateContainer(properties string) (*kafkaenv.Node, error) {
+// translateContainer reads the variables of this process, and the first of some files that exists.
+func translateContainer(properties []string) (*kafkaenv.Node, error) {
 	hostname, err := os.Hostname()
 	if err != nil {
 		return nil, err
 	}
-	text, err := readProperties(properties)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("read %s: %w", properties, err)
+	var text []byte
+	for _, name := range properties {
+		text, err = readProperties(name)
+		if err == nil {
+			break
+		}
+		if !errors.Is(err, fs.ErrNotExist) {
+			return nil, fmt.Errorf("read %s: %w", name, err)
+		}
 	}
 	return kafkaenv.Translate(kafkaenv.Container{Environment: os.Environ(), Properties: string(text), Hostname: hostname})
 }

@@ -192,10 +192,17 @@ func TestRealAsKafkaStopsWhileItWaits(t *testing.T) {
 }
 
 func TestRealAsKafkaRefusesSecurity(t *testing.T) {
-	for _, variable := range []string{"KAFKA_LISTENER_SECURITY_PROTOCOL_MAP=OUTER:SSL", "REPRISE_AUTH=true"} {
+	file := filepath.Join(t.TempDir(), "server.properties")
+	if err := os.WriteFile(file, []byte("\ufeffauthorizer.class.name=A\r\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for variable, name := range map[string]string{
+		"KAFKA_LISTENER_SECURITY_PROTOCOL_MAP=OUTER:SSL": "OUTER:SSL",
+		"REPRISE_AUTH=true": "REPRISE_AUTH",
+		"REPRISE_PROPERTIES=" + file + ".missing," + file: "authorizer.class.name",
+	} {
 		c := kafkaContainers(t, "broker,controller")[0]
 		c.start(variable)
-		name, _, _ := strings.Cut(variable, "=")
 		if code := c.Wait(); code != 2 || !strings.Contains(c.Printed(), name) {
 			t.Errorf("%s: exit code %d:\n%s", variable, code, c.Printed())
 		}
