@@ -72,7 +72,7 @@ overload: build
 # nodes. It needs Python 3, Node.js, Java 17 and Maven, and installs the clients under out/clients.
 DRIVERS   = cmd/e2e/clients/testdata
 INSTALLED = out/clients
-CLASSPATHS = $(addprefix $(INSTALLED)/,classpath spring-classpath flink-classpath debezium-classpath kafka-3.8-classpath avro-classpath)
+CLASSPATHS = $(addprefix $(INSTALLED)/,classpath spring-classpath flink-classpath debezium-classpath kafka-3.8-classpath avro-classpath registry-classpath)
 clients: $(INSTALLED)/python $(INSTALLED)/node_modules $(CLASSPATHS)
 	$(call TEST,cmd/e2e) -count=1 -timeout 3h ./clients -installed '$(CURDIR)/$(INSTALLED)' $(ARGS)
 	$(if $(ARGS),,$(MAKE) helpers)
@@ -109,6 +109,7 @@ $(INSTALLED)/classpath: $(DRIVERS)/pom.xml
 $(INSTALLED)/spring-classpath: docs/examples/spring/pom.xml
 $(INSTALLED)/flink-classpath: docs/examples/flink/pom.xml
 $(INSTALLED)/debezium-classpath: docs/examples/debezium/pom.xml
+$(INSTALLED)/registry-classpath: $(DRIVERS)/registry.pom.xml
 $(INSTALLED)/kafka-3.8-classpath: $(DRIVERS)/kafka-3.8.pom.xml
 $(INSTALLED)/avro-classpath: $(DRIVERS)/avro.pom.xml
 $(INSTALLED)/embedded-classpath: cmd/reprise/deploy/java/compare/pom.xml

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/tls"
 	"encoding/binary"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -41,6 +42,7 @@ type node struct {
 	t         *testing.T
 	ctx       context.Context
 	address   string
+	registry  string
 	files     rpc.TLS
 	signer    oauth.Signer
 	published atomic.Pointer[string]
@@ -61,7 +63,7 @@ func startNode(t *testing.T) *node {
 	files.Requested, tokens.Keys.URL = true, issuer.URL
 	cfg := server.Config{
 		Node: server.NodeConfig("test"), Data: t.TempDir(), Listen: "127.0.0.1:0", Credentials: oauth.Must(files.ServerCredentials()),
-		Log: slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelDebug})), Slow: 1,
+		Log: slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelDebug})), Slow: 1, SchemaRegistry: "127.0.0.1:0",
 		Auth: server.Auth{Required: true, SuperUsers: []string{"User:admin", "User:CN=node"}, OAuth: &tokens},
 	}
 	cfg.Node.Init, cfg.Node.JournalFileBytes = true, 4<<20
@@ -72,6 +74,7 @@ func startNode(t *testing.T) *node {
 		}
 	})
 	n.address, n.files = s.Address(), rpc.TLS{CA: files.CA}
+	n.registry = s.SchemaRegistryAddress()
 	n.await(func() bool { return s.Serves() && log.Count("the keys for tokens cannot be read") > 0 })
 	n.published.Store(new(oauth.JWKS(n.signer)))
 	n.await(func() bool {
@@ -185,12 +188,37 @@ func (n *node) wantRefusal(why string, logIn func() error) {
 	n.want(err, why)
 }
 
+// register sends a schema to the node's registry.
+func (n *node) register(token string) error {
+	web := &http.Client{Transport: &http.Transport{TLSClientConfig: oauth.Must(rpc.ClientTLS(n.files)), DisableKeepAlives: true}}
+	url := "https://" + n.registry + "/subjects/t-value/versions"
+	q := oauth.Must(http.NewRequestWithContext(n.ctx, http.MethodPost, url, strings.NewReader(`{"schema":"\"int\""}`)))
+	q.Header.Set("Authorization", "Bearer "+token)
+	r, err := web.Do(q)
+	if err != nil {
+		return err
+	}
+	defer r.Body.Close()
+	var refusal struct{ Message string }
+	if err := json.NewDecoder(r.Body).Decode(&refusal); err != nil || r.StatusCode == http.StatusOK {
+		return err
+	}
+	return fmt.Errorf("%s: %s", r.Status, refusal.Message)
+}
+
+func TestRegistryTakesTokens(t *testing.T) {
+	n := startNode(t)
+	n.want(n.register(n.signer.Token(admin)), success)
+	n.want(n.register(n.signer.Token(oauth.Claims{"sub": "alice"})), "403")
+}
+
 func TestBadTokensGetNothing(t *testing.T) {
 	n := startNode(t)
 	var all sync.WaitGroup
 	for token, why := range n.signer.BadTokens() {
 		source := func() string { return token }
 		all.Go(func() { n.wantRefusal(why, func() error { return n.call(token, &api.MetadataRequest{}) }) })
+		all.Go(func() { n.wantRefusal(why, func() error { return n.register(token) }) })
 		all.Go(func() { n.wantRefusal(why, func() error { return errorOf(n.ours(source).Metadata(n.ctx)) }) })
 		all.Go(func() { n.wantRefusal(why, func() error { return n.franz(source).Ping(n.ctx) }) })
 	}
