@@ -3,6 +3,7 @@
 #   docker compose -f cmd/reprise/deploy/compose.yaml up --build --wait
 #
 # Clients on the host bootstrap from 127.0.0.1:9092, and those in this network from reprise-1:9092.
+# The schema registry is at http://127.0.0.1:8081 and http://reprise-1:8081.
 name: reprise
 
 x-node: &node
@@ -27,6 +28,7 @@ x-settings: &settings
   REPRISE_LISTEN: 0.0.0.0:9092,0.0.0.0:19092
   REPRISE_INIT: "true"
   REPRISE_JOIN: reprise-1:9092,reprise-2:9092,reprise-3:9092
+  REPRISE_SCHEMA_REGISTRY: 0.0.0.0:8081
   REPRISE_MONITOR: 0.0.0.0:9640
   REPRISE_INSECURE: "true"
 
@@ -36,7 +38,7 @@ services:
     environment:
       <<: *settings
       REPRISE_ADVERTISE: reprise-1:9092,127.0.0.1:9092
-    ports: ["127.0.0.1:9092:19092", "127.0.0.1:9640:9640"]
+    ports: ["127.0.0.1:9092:19092", "127.0.0.1:8081:8081", "127.0.0.1:9640:9640"]
     volumes: ["data-1:/data"]
 
   reprise-2:
@@ -44,7 +46,7 @@ services:
     environment:
       <<: *settings
       REPRISE_ADVERTISE: reprise-2:9092,127.0.0.1:9093
-    ports: ["127.0.0.1:9093:19092", "127.0.0.1:9641:9640"]
+    ports: ["127.0.0.1:9093:19092", "127.0.0.1:8082:8081", "127.0.0.1:9641:9640"]
     volumes: ["data-2:/data"]
 
   reprise-3:
@@ -52,7 +54,7 @@ services:
     environment:
       <<: *settings
       REPRISE_ADVERTISE: reprise-3:9092,127.0.0.1:9094
-    ports: ["127.0.0.1:9094:19092", "127.0.0.1:9642:9640"]
+    ports: ["127.0.0.1:9094:19092", "127.0.0.1:8083:8081", "127.0.0.1:9642:9640"]
     volumes: ["data-3:/data"]
 
 volumes:

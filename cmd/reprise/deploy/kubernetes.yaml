@@ -17,6 +17,17 @@ spec:
     - {name: clients, port: 9092}
     - {name: monitor, port: 9640}
 ---
+# Any ready pod can answer a request to the schema registry.
+apiVersion: v1
+kind: Service
+metadata:
+  name: reprise-registry
+  labels: {app: reprise}
+spec:
+  selector: {app: reprise}
+  ports:
+    - {name: registry, port: 8081}
+---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
@@ -81,10 +92,12 @@ spec:
             - {name: REPRISE_INIT, value: "true"}
             - name: REPRISE_JOIN
               value: "reprise-0.reprise.$(NAMESPACE).svc:9092,reprise-1.reprise.$(NAMESPACE).svc:9092,reprise-2.reprise.$(NAMESPACE).svc:9092"
+            - {name: REPRISE_SCHEMA_REGISTRY, value: "0.0.0.0:8081"}
             - {name: REPRISE_MONITOR, value: "0.0.0.0:9640"}
             - {name: REPRISE_INSECURE, value: "true"}
           ports:
             - {name: clients, containerPort: 9092}
+            - {name: registry, containerPort: 8081}
             - {name: monitor, containerPort: 9640}
           # There is no CPU limit, because throttling delays raft's heartbeats.
           resources:

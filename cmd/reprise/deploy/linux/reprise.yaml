@@ -48,6 +48,10 @@ init: true
 # /metrics, /healthz and /readyz, over HTTP without authentication.
 monitor: 127.0.0.1:9640
 
+# The schema registry, with Confluent's API. It uses the node's TLS, users and ACLs. On a node of a
+# cluster, write 0.0.0.0:8081.
+#schema-registry: 127.0.0.1:8081
+
 # Memory for records. With requests, answers and replication, they take up to 7 times as much.
 #memory-bytes: 67108864
 
