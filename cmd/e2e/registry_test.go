@@ -60,6 +60,13 @@ func TestSchemasSurviveAKillAndARestore(t *testing.T) {
 	folder := filepath.Join(t.TempDir(), "backup")
 	c.Command("backup", folder)
 
+	// Consumers can still decode when the topic has lost its majority.
+	c.Nodes[1].Process.Kill()
+	c.Nodes[2].Process.Kill()
+	if got, err := cl.SchemaByID(t.Context(), book.acked[0].ID); err != nil || got.Schema != book.acked[0].Schema.Schema {
+		t.Errorf("the last node answers %+v, %v", got, err)
+	}
+
 	restored := processtest.NewCluster(t, 1, processtest.Setup{Registry: true})
 	cl = newRegistryClient(t, restored.RegistryURLs(0)...)
 	// A look at the empty registry must not get in the way of the restore.

@@ -2,10 +2,11 @@ package clients
 
 import (
 	"fmt"
+	"io"
+	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -31,10 +32,10 @@ func TestSerializersSurviveAKill(t *testing.T) {
 		// Each node is the first choice of some writer, so one of them has to fail over.
 		writers[topic] = start(t, topic, programs("write", topic, c.Bootstrap(), strings.Join(c.RegistryURLs(i%3), ",")))
 	}
-	awaitOrders(c, writers)
+	awaitOrders(t, writers)
 	victim := c.Leader(schemasTopic)
 	victim.Process.Kill()
-	awaitOrders(c, writers)
+	awaitOrders(t, writers)
 
 	urls := strings.Join(c.RegistryURLs(slices.Index(c.Nodes, victim)), ",")
 	for _, p := range writers {
@@ -76,16 +77,16 @@ func evolvingPrograms(t *testing.T) func(action, topic, bootstrap, urls string) 
 }
 
 // awaitOrders waits until each writer has written ten further orders.
-func awaitOrders(c *processtest.Cluster, writers map[string]*processtest.Process) {
-	c.T.Helper()
+func awaitOrders(t *testing.T, writers map[string]*processtest.Process) {
+	t.Helper()
 	for topic, p := range writers {
 		want := len(idsIn(p.Printed())) + 10
-		c.Await("orders in "+topic, func() error {
+		awaitLong(t, func() error {
 			if !p.Running() {
-				c.T.Fatalf("the writer of %s has ended", topic)
+				t.Fatalf("the writer of %s has ended", topic)
 			}
 			if got := len(idsIn(p.Printed())); got < want {
-				return fmt.Errorf("%d of %d are written", got, want)
+				return fmt.Errorf("%s: %d of %d orders are written", topic, got, want)
 			}
 			return nil
 		})
@@ -117,7 +118,13 @@ func TestMovingSchemas(t *testing.T) {
 		check(t, os.WriteFile(path, fmt.Appendf(nil, mirrorProperties, old.Bootstrap(), c.Bootstrap()), 0o600))
 		mirror := start(t, "mirror", j.command("connect.mirror.MirrorMaker", path))
 		awaitLong(t, func() error { return compareRegistries(old, c) })
+
+		// The mode follows the schemas through the topic, and so shows that all have arrived.
+		setMode(old, sr.ModeReadOnly)
+		awaitLong(t, func() error { return compareRegistries(old, c) })
 		mirror.Kill()
+		setMode(old, sr.ModeReadWrite)
+		setMode(c, sr.ModeReadWrite)
 		wantNextID(t, c)
 	})
 	t.Run("import", func(t *testing.T) {
@@ -173,15 +180,21 @@ func fillLikeConfluent(t *testing.T, c *processtest.Cluster) {
 // compareRegistries returns an error unless two clusters answer the same about schemas and configs.
 func compareRegistries(old, c *processtest.Cluster) error {
 	for _, path := range []string{"/schemas", "/schemas?deleted=true", "/schemas/ids/7", "/config/orders-value", "/mode"} {
-		var got, want any
-		if err := registryOf(old).Do(c.T.Context(), "GET", path, nil, &want); err != nil {
-			return err
-		}
-		if err := registryOf(c).Do(c.T.Context(), "GET", path, nil, &got); err != nil || !reflect.DeepEqual(got, want) {
-			return fmt.Errorf("%s is %v, %v; want %v", path, got, err, want)
+		want := askRegistry(old, path)
+		if got := askRegistry(c, path); got != want || !strings.HasPrefix(got, "200") {
+			return fmt.Errorf("%s is %s, want %s", path, got, want)
 		}
 	}
 	return nil
+}
+
+func askRegistry(c *processtest.Cluster, path string) string {
+	r, err := http.Get(c.RegistryURLs(0)[0] + path)
+	check(c.T, err)
+	defer r.Body.Close()
+	body, err := io.ReadAll(r.Body)
+	check(c.T, err)
+	return r.Status + " " + string(body)
 }
 
 func wantNextID(t *testing.T, c *processtest.Cluster) {
@@ -192,8 +205,12 @@ func wantNextID(t *testing.T, c *processtest.Cluster) {
 	}
 }
 
+func setMode(c *processtest.Cluster, mode sr.Mode) {
+	check(c.T, registryOf(c).SetMode(c.T.Context(), mode)[0].Err)
+}
+
 func registryOf(c *processtest.Cluster) *sr.Client {
-	cl, err := sr.NewClient(sr.URLs(c.RegistryURLs(0)...))
+	cl, err := sr.NewClient(sr.URLs(c.RegistryURLs(0)...), sr.HTTPClient(http.DefaultClient))
 	check(c.T, err)
 	return cl
 }
