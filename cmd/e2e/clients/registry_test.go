@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -26,26 +27,31 @@ func TestSerializersSurviveAKill(t *testing.T) {
 	t.Parallel()
 	programs := evolvingPrograms(t)
 	c := newCluster(t, processtest.Setup{Registry: true})
-	writers := make(map[string]*processtest.Process)
+	var writers []*orderWriter
 	for i, topic := range []string{"avro", "protobuf", "json", "java"} {
 		c.Command("topic", "create", topic)
 		// Each node is the first choice of some writer, so one of them has to fail over.
-		writers[topic] = start(t, topic, programs("write", topic, c.Bootstrap(), strings.Join(c.RegistryURLs(i%3), ",")))
+		command := programs("write", topic, c.Bootstrap(), strings.Join(c.RegistryURLs(i%3), ","))
+		input, err := command.StdinPipe()
+		check(t, err)
+		writers = append(writers, &orderWriter{Process: start(t, topic, command), topic: topic, input: input})
 	}
-	awaitOrders(t, writers)
+	writeOrders(t, writers, 5, func() {})
 	victim := c.Leader(schemasTopic)
-	victim.Process.Kill()
-	awaitOrders(t, writers)
+	writeOrders(t, writers, 10, func() {
+		time.Sleep(30 * time.Millisecond) // so that requests are under way
+		victim.Process.Kill()
+	})
+	writeOrders(t, writers, 3, func() {})
 
-	urls := strings.Join(c.RegistryURLs(slices.Index(c.Nodes, victim)), ",")
-	for _, p := range writers {
-		p.Kill()
-	}
+	// The victim comes last, because Python's client would pause at it for every request.
+	urls := strings.Join(c.RegistryURLs((slices.Index(c.Nodes, victim)+1)%3), ",")
 	owners := make(map[int]string)
-	for topic, p := range writers {
-		written := idsIn(p.Printed())
+	for _, w := range writers {
+		topic := w.topic
+		written := idsIn(w.Printed())
 		read := idsIn(processtest.Must(t, programs("read", topic, c.Bootstrap(), urls), ""))
-		if len(read) < len(written) || !slices.Equal(read[:len(written)], written) {
+		if !slices.Equal(read, written) {
 			t.Errorf("%s: the ids %v were written, and %v are read", topic, written, read)
 		}
 		for _, id := range read {
@@ -55,7 +61,6 @@ func TestSerializersSurviveAKill(t *testing.T) {
 			owners[id] = topic
 		}
 	}
-	t.Logf("%d schemas were written and read", len(owners))
 }
 
 // evolvingPrograms returns a function that makes the command of evolving.py, or of Evolving.java for the topic java.
@@ -76,17 +81,30 @@ func evolvingPrograms(t *testing.T) func(action, topic, bootstrap, urls string) 
 	}
 }
 
-// awaitOrders waits until each writer has written ten further orders.
-func awaitOrders(t *testing.T, writers map[string]*processtest.Process) {
+// orderWriter is a program that writes an order for each line of its input.
+type orderWriter struct {
+	*processtest.Process
+	topic string
+	input io.Writer
+	asked int
+}
+
+// writeOrders has each writer write further orders, calls meanwhile, and waits for the orders.
+func writeOrders(t *testing.T, writers []*orderWriter, count int, meanwhile func()) {
 	t.Helper()
-	for topic, p := range writers {
-		want := len(idsIn(p.Printed())) + 10
+	for _, w := range writers {
+		w.asked += count
+		_, err := io.WriteString(w.input, strings.Repeat("\n", count))
+		check(t, err)
+	}
+	meanwhile()
+	for _, w := range writers {
 		awaitLong(t, func() error {
-			if !p.Running() {
-				t.Fatalf("the writer of %s has ended", topic)
+			if !w.Running() {
+				t.Fatalf("the writer of %s has ended", w.topic)
 			}
-			if got := len(idsIn(p.Printed())); got < want {
-				return fmt.Errorf("%s: %d of %d orders are written", topic, got, want)
+			if got := len(idsIn(w.Printed())); got < w.asked {
+				return fmt.Errorf("%s: %d of %d orders are written", w.topic, got, w.asked)
 			}
 			return nil
 		})

@@ -2,6 +2,7 @@ import java.nio.ByteBuffer;
 import java.time.Duration;
 import java.util.List;
 import java.util.Map;
+import java.util.Scanner;
 import org.apache.flink.avro.shaded.org.apache.avro.Schema;
 import org.apache.flink.avro.shaded.org.apache.avro.SchemaBuilder;
 import org.apache.flink.avro.shaded.org.apache.avro.generic.GenericRecord;
@@ -32,13 +33,14 @@ public class Evolving {
 
     static void write(String topic, Map<String, Object> brokers, String urls) throws Exception {
         try (var producer = new KafkaProducer<>(brokers, new ByteArraySerializer(), new ByteArraySerializer())) {
-            for (int number = 1; ; number++) {
+            var input = new Scanner(System.in);
+            for (int number = 1; input.hasNextLine(); number++) {
+                input.nextLine();
                 Schema schema = schema(number);
                 GenericRecord order = new GenericRecordBuilder(schema).set("number", number).set("note" + number, "noted").build();
                 byte[] value = ConfluentRegistryAvroSerializationSchema.forGeneric(topic + "-value", schema, urls).serialize(order);
                 producer.send(new ProducerRecord<>(topic, value)).get();
                 report(number, value);
-                Thread.sleep(20);
             }
         }
     }

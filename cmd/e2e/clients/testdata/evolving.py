@@ -3,12 +3,10 @@
     evolving.py write|read avro|protobuf|json BOOTSTRAP URLS
 
 The format is also the topic. For each order, the program prints its number and the id of its schema.
-It writes until it is killed, and reads to the topic's end. It retries nothing that the libraries do not retry.
+It writes an order for each line of its input, or reads to the topic's end. Only the libraries retry anything.
 """
-import itertools
 import json
 import sys
-import time
 
 from confluent_kafka import Consumer, Producer, TopicPartition
 from confluent_kafka.schema_registry import Schema, SchemaReference, SchemaRegistryClient
@@ -96,12 +94,11 @@ def report(number: int, value: bytes) -> None:
 def write() -> None:
     encode = {"avro": encode_avro, "protobuf": encode_protobuf, "json": encode_json}[topic]
     producer = Producer({"bootstrap.servers": bootstrap, "enable.idempotence": True})
-    for number in itertools.count(1):
+    for number, _ in enumerate(sys.stdin, 1):
         value = encode(number)
         producer.produce(topic, value)
         producer.flush()
         report(number, value)
-        time.sleep(0.02)
 
 
 def read() -> None:
