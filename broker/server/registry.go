@@ -89,7 +89,8 @@ func (r *schemaRegistry) Do(ctx context.Context, decide func(*registry.State) []
 	return r.await(ctx, func(timeout env.Time, done func(error)) {
 		r.keeper.Change(timeout, func(state *registry.State) ([]registry.Record, error) {
 			if errors.Is(ctx.Err(), context.Canceled) {
-				return nil, ctx.Err() // the client has gone, and a check of its schema may take long
+				// A check of a schema may take long, and nobody would get its result.
+				return nil, registry.Errorf(http.StatusRequestTimeout, "The client has closed its connection.")
 			}
 			return decide(state), nil
 		}, done)
