@@ -78,9 +78,14 @@ func (a *Admin) CreateTopic(done func()) {
 	a.configureShares(0, func() { a.throttle(all[0], func() { a.create(all, done) }) })
 }
 
+// schemasLag is how long a record of the registry waits for compaction at most.
+const schemasLag plan.Milliseconds = 500
+
 // schemasTopic returns the topic of a schema registry, with so small segments that a few changes cause a pass.
 func (a *Admin) schemasTopic(deleteRetention plan.Milliseconds) *api.CreateTopicRequest {
-	configs := compactionConfigs(&plan.Compaction{Policy: "compact", DeleteRetention: deleteRetention, DirtyRatio: 10})
+	configs := compactionConfigs(&plan.Compaction{
+		Policy: "compact", DeleteRetention: deleteRetention, MaxLag: schemasLag, DirtyRatio: 10,
+	})
 	for _, c := range a.run.Plan.NoRefusals() {
 		if c.Name != "cleanup.policy" {
 			configs = append(configs, c)

@@ -118,18 +118,27 @@ func (a *keeperApp) registerLast() {
 	})
 }
 
-// Check reads each subject and each acknowledged id. The first client does so with a new keeper, which sees only
-// what compaction has left.
+// Check reads each subject and each acknowledged id. The first client first erases the schema with the highest id, and
+// goes on with a new keeper. That keeper sees only what compaction has left, and must still give out a higher id.
 func (a *keeperApp) Check(done func()) {
+	readAll := func() { a.askEach(a.schemas.finalReads(), done) }
 	a.Host.Do(func(env.Process) {
-		if a.Index == 0 {
-			a.newKeeper()
+		if a.Index > 0 {
+			readAll()
+			return
 		}
-		a.readEach(a.schemas.finalReads(), done)
+		erasure, successor := a.schemas.erasure()
+		a.askEach(erasure, func() {
+			a.core.After(3*env.Time(schemasLag)*env.Millisecond, func() {
+				a.newKeeper()
+				a.askEach(successor, readAll)
+			})
+		})
 	})
 }
 
-func (a *keeperApp) readEach(calls []histories.RegistryCall, done func()) {
+// askEach repeats each request until it is answered.
+func (a *keeperApp) askEach(calls []histories.RegistryCall, done func()) {
 	if len(calls) == 0 {
 		done()
 		return
@@ -138,8 +147,30 @@ func (a *keeperApp) readEach(calls []histories.RegistryCall, done func()) {
 		if answered {
 			calls = calls[1:]
 		}
-		a.readEach(calls, done)
+		a.askEach(calls, done)
 	})
+}
+
+// chase reads an id the moment that another keeper has acknowledged it, as the consumer of its first record would.
+func (a *keeperApp) chase(id int64) {
+	const mostOpen = 8
+	if a.run.Healed() || len(a.open) >= mostOpen {
+		return
+	}
+	a.ask(histories.RegistryCall{Request: histories.GetSchema, ID: id, MayBeStale: true}, false, func(bool) {
+		if a.run.Healed() {
+			a.work(a.schemas.draw) // the other callers may have ended because this request was open
+		}
+	})
+}
+
+// announce makes the other keepers chase an id.
+func (a *keeperApp) announce(id int64) {
+	for _, one := range a.clients.All {
+		if other, ok := one.app.(*keeperApp); ok && other != a {
+			a.run.BeforeHeal(0, func() { other.Host.Do(func(env.Process) { other.chase(id) }) })
+		}
+	}
 }
 
 // ask passes a request to the keeper, and records it.
@@ -157,6 +188,9 @@ func (a *keeperApp) ask(call histories.RegistryCall, final bool, then func(answe
 	end := func(err error) {
 		a.open = slices.DeleteFunc(a.open, func(other *registryRequest) bool { return other == r })
 		a.record(r.process, &answer, err)
+		if r.decided && err == nil && answer.ID != 0 {
+			a.announce(answer.ID)
+		}
 		then(err == nil)
 	}
 

@@ -83,8 +83,20 @@ func withSchema(c histories.RegistryCall, subject, nth int64) histories.Registry
 
 // last returns a registration that needs a write, in a subject that nobody else uses.
 func (l *schemaLoad) last(keeper int) histories.RegistryCall {
-	subject := l.subjects + 2 + 2*int64(keeper)
+	subject := l.subjects + 4 + 2*int64(keeper)
 	return withSchema(histories.RegistryCall{Subject: subjectName(subject)}, subject, 1)
+}
+
+// erasure returns the requests that register a schema and delete it for good, and then one that registers another.
+func (l *schemaLoad) erasure() (erasure, successor []histories.RegistryCall) {
+	subject := l.subjects + 2
+	register := histories.RegistryCall{Subject: subjectName(subject)}
+	erasure = []histories.RegistryCall{
+		withSchema(register, subject, 1),
+		{Request: histories.DeleteSubject, Subject: register.Subject},
+		{Request: histories.DeleteSubject, Subject: register.Subject, Permanent: true},
+	}
+	return erasure, []histories.RegistryCall{withSchema(register, subject, 2)}
 }
 
 func (l *schemaLoad) finalReads() (calls []histories.RegistryCall) {
