@@ -182,7 +182,11 @@ func (r *fileReader) parse(file string, text []byte) (_ *source, err error) {
 		}
 	}
 	s.schema, err = format.Parse(r.kind, string(text), references)
-	return s, err
+	if err != nil {
+		// The registry calls every Protobuf file "default".
+		return nil, errors.New(strings.Replace(err.Error(), "default:", filepath.Base(file)+":", 1))
+	}
+	return s, nil
 }
 
 // readImport returns nil if there is no such file. The import may be built in, and otherwise the parser says so.

@@ -77,7 +77,7 @@ func TestBadFiles(t *testing.T) {
 	for _, c := range []struct{ file, message, text, says string }{
 		{"a.xsd", "", "<xml>", "NAME.avsc"},
 		{"a.avsc", "", `{"type": "array", "items": "Pear"}`, "Pear"},
-		{"a.proto", "", "message A {\n optional int32 = 1; }", ":2:"},
+		{"a.proto", "", "message A {\n optional int32 = 1; }", "a.proto:2"},
 		{"a.proto", "", `import "no/such.proto";`, "no/such.proto"},
 		{"a.proto", "", `import "a.proto";`, "cycle"},
 		{"a.proto", "#B", "message A {}", `its messages are ["A"]`},
