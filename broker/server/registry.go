@@ -3,8 +3,10 @@ package server
 import (
 	"context"
 	"errors"
+	"log/slog"
 	"net"
 	"net/http"
+	"runtime/debug"
 	"sync/atomic"
 	"time"
 
@@ -41,6 +43,7 @@ func (s *Server) SchemaRegistryAddress() string {
 
 // schemaRegistry is the registry of one node. It implements rest.Store.
 type schemaRegistry struct {
+	log      *slog.Logger
 	listener net.Listener
 	port     *registryPort
 	driver   *osenv.Driver
@@ -58,7 +61,7 @@ func (s *Server) serveRegistry(l net.Listener, own env.Endpoint) error {
 		return errors.Join(err, l.Close())
 	}
 
-	r := &schemaRegistry{listener: secured, driver: osenv.NewDriver(), stopped: make(chan struct{})}
+	r := &schemaRegistry{log: s.log, listener: secured, driver: osenv.NewDriver(), stopped: make(chan struct{})}
 	clock := r.driver.Clock()
 	config := core.Config{Bootstrap: []env.Endpoint{own}, Codecs: allCodecs()}
 	client := core.New(config, clock, peerLinks{server: s, answers: r.driver}, prng.New(seed()))
@@ -92,7 +95,9 @@ func (r *schemaRegistry) Do(ctx context.Context, decide func(*registry.State) []
 				// A check of a schema may take long, and nobody would get its result.
 				return nil, registry.Errorf(http.StatusRequestTimeout, "The client has closed its connection.")
 			}
-			return decide(state), nil
+			var records []registry.Record
+			err := r.contain(func() { records = decide(state) })
+			return records, err
 		}, done)
 	})
 }
@@ -100,9 +105,12 @@ func (r *schemaRegistry) Do(ctx context.Context, decide func(*registry.State) []
 // Known implements rest.Store.
 func (r *schemaRegistry) Known(ctx context.Context, find func(*registry.State) bool) error {
 	return r.await(ctx, func(timeout env.Time, done func(error)) {
-		r.keeper.ReadKnown(timeout, find, func(state *registry.State, err error) {
+		known := func(state *registry.State) (found bool) {
+			return r.contain(func() { found = find(state) }) == nil && found
+		}
+		r.keeper.ReadKnown(timeout, known, func(state *registry.State, err error) {
 			if err == nil {
-				find(state)
+				err = r.contain(func() { find(state) })
 			}
 			done(err)
 		})
@@ -121,6 +129,19 @@ func (r *schemaRegistry) await(ctx context.Context, begin func(timeout env.Time,
 	case <-r.stopped:
 		return withCode(keeper.ErrUnknownOutcome)
 	}
+}
+
+// contain runs a query or a decision, which gives a client's schema to the libraries that parse it. A panic in one
+// of them must not end the broker, because the client would go on to the next node. Neither changes the state.
+func (r *schemaRegistry) contain(work func()) (err error) {
+	defer func() {
+		if cause := recover(); cause != nil {
+			r.log.Error("a request to the schema registry has met a bug", "panic", cause, "stack", string(debug.Stack()))
+			err = errors.New("the request has met a bug of the schema registry, and has changed nothing; see the node's log")
+		}
+	}()
+	work()
+	return nil
 }
 
 // withCode gives an error of the keeper the code under which clients get it.

@@ -328,6 +328,8 @@ func TestRealAuthFlags(t *testing.T) {
 		"cannot name a user":         {"--auth", "--peer-secret-file", secret, "--first-user", "a b", "--first-password-file", secret},
 		"needs --auth and --tls-ca":  {"--tls-client-auth", "requested"},
 		"is not a mode":              {"--tls-client-auth", "optional"},
+		"with --auth needs TLS":      {"--auth", "--peer-secret-file", secret, "--schema-registry", "127.0.0.1:2"},
+		"--schema-registry :2:":      {"--schema-registry", ":2"},
 		"and do everything":          {"--listen", "0.0.0.0:1"},
 		"give --tls-cert and --tls-": {"--listen", "0.0.0.0:1", "--peer-secret-file", secret},
 	} {

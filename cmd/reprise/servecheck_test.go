@@ -70,6 +70,7 @@ func TestCheckFindsMistakes(t *testing.T) {
 		{"--pprof :6060", cli.Usage, "give a loopback address"},
 		{"--pprof 0.0.0.0:6060 --insecure", cli.Usage, "give a loopback address"},
 		{"--pprof 127.0.0.1:6060 --monitor 127.0.0.1:6060", cli.Failed, "a port of its own"},
+		{"--schema-registry 127.0.0.1:9092", cli.Failed, "a port of its own"},
 		{"--segment-bytes 5", cli.Failed, "segments have"},
 		{"--advertise bröker:1", cli.Failed, "no address of a node"},
 		{"--data binary/below", cli.Failed, "a file stands where a folder belongs"},
