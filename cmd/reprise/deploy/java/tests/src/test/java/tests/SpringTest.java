@@ -32,9 +32,10 @@ class SpringTest {
     class First extends Base {
         @Test
         void hasTheProperties(RepriseCluster cluster, @Value("${spring.kafka.bootstrap-servers}") String brokers,
+                @Value("${spring.embedded.kafka.brokers}") String embedded,
                 @Value("${spring.kafka.properties.schema.registry.url}") String registry) {
             first = cluster;
-            assertThat(brokers).isEqualTo(cluster.bootstrapServers());
+            assertThat(brokers).isEqualTo(embedded).isEqualTo(cluster.bootstrapServers());
             assertThat(registry).isEqualTo(cluster.schemaRegistryUrl());
         }
     }

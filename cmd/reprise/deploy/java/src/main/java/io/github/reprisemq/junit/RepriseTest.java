@@ -13,7 +13,8 @@ import org.junit.jupiter.api.extension.ExtendWith;
  * cluster. On a method, that test has a cluster of its own.
  *
  * <p>On a Spring test class, the cluster is a bean, and lives as long as the cached application context. The context
- * gets the properties {@code spring.kafka.bootstrap-servers} and {@code spring.kafka.properties.schema.registry.url}.
+ * gets the properties {@code spring.kafka.bootstrap-servers}, {@code spring.embedded.kafka.brokers} and
+ * {@code spring.kafka.properties.schema.registry.url}.
  */
 @Documented
 @Inherited

@@ -55,6 +55,8 @@ final class SpringSupport implements ContextCustomizerFactory {
             beans.registerDisposableBean(NAME, cluster::close);
             Map<String, Object> properties = Map.of(
                     "spring.kafka.bootstrap-servers", cluster.bootstrapServers(),
+                    // The configuration of a project that has used @EmbeddedKafka often refers to this one.
+                    "spring.embedded.kafka.brokers", cluster.bootstrapServers(),
                     "spring.kafka.properties.schema.registry.url", cluster.schemaRegistryUrl());
             context.getEnvironment().getPropertySources().addFirst(new MapPropertySource(NAME, properties));
         }
