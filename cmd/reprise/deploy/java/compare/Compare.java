@@ -35,9 +35,8 @@ final class Compare {
         String kafka = "embedded Kafka " + classPath.replaceFirst(".*/kafka-clients-([0-9.]+)\\.jar.*", "$1");
         List<Row> rows = List.of(
                 new Row("Reprise, 1 node", Round.RepriseOne.class),
-                new Row(kafka + ", 1 broker", Round.KafkaOne.class),
                 new Row("Reprise, 3 nodes", Round.RepriseThree.class),
-                new Row(kafka + ", 3 brokers", Round.KafkaThree.class));
+                new Row(kafka + ", 1 broker", Round.KafkaOne.class));
         // Round 0 does not count. It unpacks Reprise's command, and brings all files into the page cache.
         for (int round = 0; round <= rounds; round++) {
             System.err.println("round " + round + " of " + rounds);

@@ -1,5 +1,6 @@
 package compare;
 
+import static java.util.concurrent.TimeUnit.MINUTES;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.platform.engine.discovery.DiscoverySelectors.selectClass;
 
@@ -50,9 +51,6 @@ final class Round {
         }
     }
 
-    @EmbeddedKafka(count = 3, topics = "orders", partitions = 1)
-    static class KafkaThree extends KafkaOne {}
-
     public static void main(String[] args) {
         var request = LauncherDiscoveryRequestBuilder.request().selectors(selectClass(args[0])).build();
         var launcher = LauncherFactory.create();
@@ -70,7 +68,7 @@ final class Round {
                 Map.of("bootstrap.servers", brokers, "group.id", "test", "auto.offset.reset", "earliest");
         try (var producer = new KafkaProducer<>(config, new StringSerializer(), new StringSerializer());
                 var consumer = new KafkaConsumer<>(config, new StringDeserializer(), new StringDeserializer())) {
-            producer.send(new ProducerRecord<>("orders", "3 pears")).get();
+            producer.send(new ProducerRecord<>("orders", "3 pears")).get(2, MINUTES);
             consumer.subscribe(List.of("orders"));
             assertEquals("3 pears", consumer.poll(Duration.ofMinutes(2)).iterator().next().value());
             long received = System.nanoTime();
