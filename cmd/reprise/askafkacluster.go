@@ -177,7 +177,7 @@ func (c container) missing(nodes []*api.NodeInfo, self *api.DescribeNodeResponse
 	if len(nodes) < len(c.node.Voters) {
 		return fmt.Sprintf("%d of the voters", len(c.node.Voters)-len(nodes))
 	}
-	votes := 0
+	var votes, candidates int
 	for _, n := range nodes {
 		// Nodes learn each other's addresses for clients from their messages.
 		heard := slices.ContainsFunc(self.GetHeard(), func(h *api.NodeAddress) bool { return h.GetNodeId() == n.GetId() })
@@ -187,9 +187,12 @@ func (c container) missing(nodes []*api.NodeInfo, self *api.DescribeNodeResponse
 		if n.GetMetaVoter() {
 			votes++
 		}
+		if n.GetMetaVoter() || !n.GetDraining() { // a drained node never gains a vote
+			candidates++
+		}
 	}
 	// A test may stop a container as soon as all are ready.
-	if len(nodes) >= 3 && votes < 3 {
+	if candidates >= 3 && votes < 3 {
 		return "a third copy of the metadata"
 	}
 	return ""

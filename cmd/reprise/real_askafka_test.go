@@ -166,8 +166,8 @@ func TestRealAsKafkaThreeVoters(t *testing.T) {
 
 func TestRealAsKafkaSeparateController(t *testing.T) {
 	t.Parallel()
-	all := kafkaContainers(t, "controller", "broker")
-	for _, c := range all {
+	all := kafkaContainers(t, "controller", "broker", "broker")
+	for _, c := range all[:2] {
 		c.start()
 	}
 	admin := kafkaAdmin(t, all[1].inside)
@@ -175,6 +175,13 @@ func TestRealAsKafkaSeparateController(t *testing.T) {
 	awaitBrokers(t, admin, "2@"+all[1].inside)
 	if topics, err := admin.ListTopics(t.Context()); !slices.Equal(topics["early"].Partitions[0].Replicas, []int32{2}) {
 		t.Errorf("want a replica on the broker: %+v, %v", topics, err)
+	}
+
+	// The drained controller has given up its vote for good, so a late broker must not wait for a third.
+	all[2].start()
+	all[2].awaitReady()
+	if strings.Contains(all[2].Printed(), "incomplete cluster") {
+		t.Error(all[2].Printed())
 	}
 }
 
