@@ -117,8 +117,8 @@ func (g *registry) checkKept() (ok bool) {
 		explains := func(e *histories.Operation) bool { return e.Deadline() > write.Invoked && e.Invoked < o.Completed }
 		if write.Completed < o.Invoked && !slices.ContainsFunc(erasures[write.Call.Registry.Subject], explains) {
 			ok = false
-			g.report(LostSchema, o, witness(write, o), "%s does not find the schema of %s, which nobody has deleted for good",
-				describe(o), describe(write))
+			g.report(LostSchema, o, witness(write, o),
+				"%s does not find the schema of %s, which nobody has deleted for good", describe(o), describe(write))
 		}
 	}
 	return ok
@@ -186,7 +186,8 @@ func (g *registry) checkOrder(part []*histories.Operation) {
 		return
 	}
 
-	answered := slices.DeleteFunc(slices.Clone(part), func(o *histories.Operation) bool { return o.Outcome != histories.Ok })
+	unanswered := func(o *histories.Operation) bool { return o.Outcome != histories.Ok }
+	answered := slices.DeleteFunc(slices.Clone(part), unanswered)
 	slices.SortFunc(answered, func(a, b *histories.Operation) int { return cmp.Compare(a.Completed, b.Completed) })
 	// The last answer is the culprit if no earlier one is, so the search leaves it out.
 	culprit := answered[sort.Search(len(answered)-1, func(i int) bool {

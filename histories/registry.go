@@ -111,5 +111,7 @@ func getVersions(raw []byte, e *Event) error {
 // fitsRegistry reports whether an event's call or answer has the part for a registry exactly if its Op needs it.
 func fitsRegistry(e *Event) bool {
 	needed := e.Op == Registry
-	return (e.Call == nil || (e.Call.Registry != nil) == needed) && (e.Answer == nil || (e.Answer.Registry != nil) == needed)
+	callFits := e.Call == nil || (e.Call.Registry != nil) == needed
+	answerFits := e.Answer == nil || (e.Answer.Registry != nil) == needed
+	return callFits && answerFits
 }

@@ -89,7 +89,7 @@ or unknown. It is 1, too, if more than three seeds, and more than 3 %, recover l
 	flags.Uint64Var(&f.seed, "seed", 0, "run this seed")
 	flags.StringVar(&f.seeds, "seeds", "", "run the seeds `A..B`, both included")
 	flags.StringVar(&f.scenario, "scenario", "", "aim the faults at the situation of this `name`; 'reprise-sim scenarios' lists the names")
-	flags.StringVar(&f.workload, "workload", "", "`name` of what the clients do: log, retention, group, membership, mixed, transactions, compaction, idle or direct (default: each seed chooses)")
+	flags.StringVar(&f.workload, "workload", "", "`name` of what the clients do: log, retention, group, membership, mixed, transactions, compaction, registry, idle or direct (default: each seed chooses)")
 	flags.BoolVar(&f.unrestricted, "unrestricted", false, "let disk damage hit any number of nodes, even a majority; nodes may then refuse requests, but must never answer wrongly")
 	flags.BoolVar(&f.lyingDisks, "lying-disks", false, lyingDisksUsage)
 	flags.IntVar(&f.jobs, "jobs", runtime.NumCPU(), "number of simulations to run at the same time")

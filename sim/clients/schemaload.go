@@ -129,7 +129,9 @@ func (l *schemaLoad) schemaOf(c *histories.RegistryCall) registry.Schema {
 }
 
 // carryOut decides a call on a state.
-func (l *schemaLoad) carryOut(state *registry.State, c *histories.RegistryCall) (histories.RegistryAnswer, []registry.Record) {
+func (l *schemaLoad) carryOut(
+	state *registry.State, c *histories.RegistryCall,
+) (histories.RegistryAnswer, []registry.Record) {
 	var (
 		a       histories.RegistryAnswer
 		entry   registry.Entry
