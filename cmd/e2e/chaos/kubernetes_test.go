@@ -18,8 +18,9 @@ import (
 
 // manifest holds the fields of a Kubernetes object in kubernetes.yaml that the test needs.
 type manifest struct {
-	Kind string
-	Spec struct {
+	Kind     string
+	Metadata struct{ Name string }
+	Spec     struct {
 		PublishNotReadyAddresses bool   `yaml:"publishNotReadyAddresses"`
 		ClusterIP                string `yaml:"clusterIP"`
 		PodManagementPolicy      string `yaml:"podManagementPolicy"`
@@ -42,7 +43,7 @@ type container struct {
 	}
 }
 
-// manifests returns the Kubernetes objects in kubernetes.yaml by their kinds.
+// manifests returns the Kubernetes objects in kubernetes.yaml by kind and name, such as "Service/reprise".
 func manifests(t *testing.T) map[string]manifest {
 	t.Helper()
 	text, err := os.ReadFile("../../reprise/deploy/kubernetes.yaml")
@@ -59,7 +60,7 @@ func manifests(t *testing.T) map[string]manifest {
 		if err != nil {
 			t.Fatal(err)
 		}
-		all[m.Kind] = m
+		all[m.Kind+"/"+m.Metadata.Name] = m
 	}
 }
 
@@ -68,10 +69,10 @@ func manifests(t *testing.T) map[string]manifest {
 func TestKubernetes(t *testing.T) {
 	t.Parallel()
 	all := manifests(t)
-	if s := all["Service"].Spec; !s.PublishNotReadyAddresses || s.ClusterIP != "None" {
+	if s := all["Service/reprise"].Spec; !s.PublishNotReadyAddresses || s.ClusterIP != "None" {
 		t.Errorf("nodes that are not ready do not find each other: %+v", s)
 	}
-	set := all["StatefulSet"].Spec
+	set := all["StatefulSet/reprise"].Spec
 	if set.PodManagementPolicy != "Parallel" || set.Replicas != 3 || len(set.Template.Spec.Containers) != 1 {
 		t.Fatalf("the set is %+v", set)
 	}
@@ -80,14 +81,16 @@ func TestKubernetes(t *testing.T) {
 	// advertises to a local one, names[2*i+1]. A pod has no other name, as in a certificate.
 	var names []string
 	monitors := make([]string, set.Replicas)
+	registries := make([]string, set.Replicas)
 	for i := range set.Replicas {
 		address := processtest.FreeAddress(t)
 		monitors[i] = processtest.FreeAddress(t)
+		registries[i] = processtest.FreeAddress(t)
 		names = append(names, fmt.Sprintf("reprise-%d.reprise.test.svc:9092", i), address)
 	}
 	pod := func(i int) *processtest.Process {
 		here := strings.NewReplacer(append(slices.Clone(names), "0.0.0.0:9092", names[2*i+1], "0.0.0.0:9640", monitors[i],
-			"/data", filepath.Join(folder, fmt.Sprint(i)))...)
+			"0.0.0.0:8081", registries[i], "/data", filepath.Join(folder, fmt.Sprint(i)))...)
 		c := set.Template.Spec.Containers[0]
 		command := processtest.Reprise.Command(t, c.Args...)
 		// Kubernetes sets such variables for a service named reprise. The node must tolerate them.
@@ -109,6 +112,9 @@ func TestKubernetes(t *testing.T) {
 		}
 		for _, monitor := range monitors {
 			processtest.Await(t, "a ready pod", func() error { return processtest.Probe(monitor, "/readyz", "") })
+		}
+		for _, registry := range registries {
+			processtest.Await(t, "a registry", func() error { return processtest.Probe(registry, "/subjects", "[]") })
 		}
 		out := processtest.Reprise.Run(t, "", "cluster", "status", "--bootstrap", names[1])
 		for i := range set.Replicas {
