@@ -35,6 +35,8 @@ type Port struct {
 	CreatesTopics bool
 	// Coalesces: the node is short of CPU in three of four seconds, and has many consumers in two of those.
 	Coalesces bool
+	// Eager: new connections work as on a node with broker.Config.Eager.
+	Eager bool
 
 	network env.Network
 	random  *prng.Stream
@@ -74,6 +76,7 @@ func New(clock env.Clock, network env.Network, random *prng.Stream) *Port {
 func (p *Port) Accept(name env.Endpoint, s Socket) *Conn {
 	config := kafka.Config{Host: string(name), Level: p.Level, EnforcesACLs: p.ServesACLs, AutoCreateTopics: p.CreatesTopics, Random: prng.New(p.random.Uint64())}
 	config.HasQuotas = p.HasQuotas
+	config.Eager = p.Eager
 	if p.Coalesces {
 		config.Coalescing = p.coalescing
 	}

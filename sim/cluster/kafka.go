@@ -17,6 +17,7 @@ func (n *Node) serveKafka(p world.Place) env.Process {
 	port.Process = n.startBroker(p)
 	port.Level, port.ServesACLs = n.broker.Level, n.run.Plan.HasKafkaAdmin()
 	port.HasQuotas, port.Coalesces = n.broker.HasQuotas, n.run.Plan.Config.Coalesce
+	port.Eager = n.run.Plan.Config.Eager
 	n.Host.Listen(func(s *world.Stream) world.Receiver {
 		n.run.Recording.SpeaksKafka(s.Name)
 		port.CreatesTopics = n.run.Program != nil && n.run.Program.CreatesTopics

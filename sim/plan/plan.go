@@ -146,6 +146,8 @@ type Config struct {
 	Quiesce bool `json:"quiesce,omitempty"`
 	// Coalesce: most of the time, nodes delay small requests of Kafka clients as if they were short of CPU.
 	Coalesce bool `json:"coalesce,omitempty"`
+	// Eager is the setting of that name in broker.Config, which the nodes of `reprise dev` have.
+	Eager bool `json:"eager,omitempty"`
 	// Mixed gives each node its own tick interval and size settings, such as the journal size.
 	Mixed bool `json:"mixed,omitempty"`
 	// Older: the initial nodes run an older release, which supports cluster levels up to OlderLevel.

@@ -104,6 +104,9 @@ type schedule struct {
 	edit func(*generator)
 }
 
+// quotedSeeds is the highest seed whose output the manual quotes. Seeds up to it draw no registry and no eager nodes.
+const quotedSeeds = 20
+
 // maxDrafts bounds the search for a plan with a needed kind.
 const maxDrafts = 500
 
@@ -127,6 +130,7 @@ func generate(seed uint64, name string, faults schedule) *Plan {
 	g.drawShareGroups()
 	g.addWindows()
 	g.drawRegistry(name)
+	g.drawEager(name)
 	stall := g.stallFollower()
 	g.finish()
 	g.gatherBurst()

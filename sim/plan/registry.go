@@ -55,9 +55,6 @@ func (p *Plan) admitsRegistry() bool {
 	return !p.Overload.Used() && !tooOld
 }
 
-// quotedSeeds is the highest seed whose output the manual quotes. Seeds up to it draw no registry.
-const quotedSeeds = 20
-
 // drawRegistry gives a registry to an eighth of the plans whose workload is drawn. It comes after all other clients and
 // faults, so it changes none of them.
 func (g *generator) drawRegistry(workload string) {

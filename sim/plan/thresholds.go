@@ -238,6 +238,13 @@ func (g *generator) drawThresholds() {
 	}
 }
 
+// drawEager gives the nodes of `reprise dev` to a sixteenth of the plans whose workload is drawn.
+func (g *generator) drawEager(workload string) {
+	p := g.plan
+	admitted := workload == "" && p.Seed > quotedSeeds && !p.Config.Older
+	p.Config.Eager = admitted && g.seed.Split("eager").Chance(1, 16)
+}
+
 // lowerThresholds sets about half of some thresholds close to their lowest values.
 func (g *generator) lowerThresholds(s *prng.Stream, names ...string) {
 	for _, t := range thresholds {

@@ -78,6 +78,7 @@ var plainer = []func(*plan.Plan){
 	func(p *plan.Plan) { p.Config.DirectBytes = 0 },
 	func(p *plan.Plan) { p.Config.Quiesce = false },
 	func(p *plan.Plan) { p.Config.Coalesce = false },
+	func(p *plan.Plan) { p.Config.Eager = false },
 	func(p *plan.Plan) { p.Blackout = false },
 	func(p *plan.Plan) { p.Replicas = 0 },
 	func(p *plan.Plan) {
