@@ -1,5 +1,6 @@
 package compare;
 
+import static java.nio.charset.StandardCharsets.UTF_8;
 import static java.util.concurrent.TimeUnit.MINUTES;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.platform.engine.discovery.DiscoverySelectors.selectClass;
@@ -58,7 +59,7 @@ final class Round {
         var results = new SummaryGeneratingListener();
         began = System.nanoTime();
         launcher.execute(plan, results);
-        results.getSummary().printFailuresTo(new PrintWriter(System.err, true));
+        results.getSummary().printFailuresTo(new PrintWriter(System.err, true, UTF_8));
         System.exit(results.getSummary().getTestsSucceededCount() == 1 ? 0 : 1);
     }
 
