@@ -299,3 +299,30 @@ func TestOpenRegistry(t *testing.T) {
 		t.Errorf("after the shutdown comes the answer %s", r.Status)
 	}
 }
+
+// Far more requests arrive than are worked on at a time. They wait for their turn, and each gets an id of its own.
+func TestRegistryServesACrowd(t *testing.T) {
+	n := startOpenRegistry(t)
+	const crowd = 200
+	answers := make(chan string)
+	for i := range crowd {
+		request := fmt.Sprintf(`POST /subjects/s%d/versions {"schema": "{\"type\": \"fixed\", \"name\": \"F\", \"size\": %[1]d}"}`, i+1)
+		go func() {
+			answer := n.ask("", request)
+			for strings.HasPrefix(answer, "503") || strings.Contains(answer, "50002") { // a busy machine outlasts the node's patience
+				answer = n.ask("", request)
+			}
+			answers <- answer
+		}()
+	}
+
+	ids := make(map[int]bool)
+	for range crowd {
+		answer := <-answers
+		var id int
+		if _, err := fmt.Sscanf(answer, `200 {"version":1,"id":%d`, &id); err != nil || ids[id] {
+			t.Errorf("got %s; want version 1 with a new id", answer)
+		}
+		ids[id] = true
+	}
+}
