@@ -238,14 +238,14 @@ func (c *Cluster) Add() (*Node, error) {
 
 // newNode opens the ports of another node, but does not start the node.
 func (c *Cluster) newNode() (*Node, error) {
-	n := &Node{cluster: c, number: len(c.nodes) + 1, opened: map[string]net.Listener{}}
+	n := &Node{cluster: c, number: len(c.nodes) + 1}
 	port, err := c.places.bindNode(n.number, c.hasPort)
 	if err != nil {
 		return nil, fmt.Errorf("start node %d: %w", n.number, err)
 	}
 	n.listen = port.Addr().String()
 	n.address = c.places.advertised(n.number, port)
-	n.opened[n.listen] = port
+	n.earlyPort = port
 	c.wires.route(n.address, reachable(port))
 	c.nodes = append(c.nodes, n)
 	return n, nil

@@ -34,9 +34,10 @@ type Node struct {
 	// The node listens at listen, and advertises address. registry is where its schema registry listens;
 	// "" if it has none. All three are the same after each restart.
 	listen, address, registry string
-	// opened has the ports that are open for the node's first start, by their addresses.
-	opened map[string]net.Listener
-	server *server.Server // nil while the node does not run
+	// The ports of listen and registry are opened ahead of the node's first start. Each is nil once a server has it.
+	earlyPort, earlyRegistryPort net.Listener
+	// server is nil while the node does not run.
+	server *server.Server
 }
 
 // Number returns the node's number in its cluster, from 1.
@@ -98,7 +99,7 @@ func (n *Node) config() (server.Config, error) {
 			return server.Config{}, fmt.Errorf("schema registry: %w", err)
 		}
 		n.registry = port.Addr().String()
-		n.opened[n.registry] = port
+		n.earlyRegistryPort = port
 	}
 
 	cfg := server.Config{
@@ -152,8 +153,12 @@ func (n *Node) wire() *wire { return &wire{wires: n.cluster.wires, own: n.addres
 
 // open returns one of the node's ports. After a restart it opens the port again.
 func (n *Node) open(address string) (net.Listener, error) {
-	if l := n.opened[address]; l != nil {
-		delete(n.opened, address)
+	early := &n.earlyPort
+	if address == n.registry {
+		early = &n.earlyRegistryPort
+	}
+	if l := *early; l != nil {
+		*early = nil
 		return l, nil
 	}
 	// Connections from before the restart may still be closing.
@@ -168,10 +173,13 @@ func (n *Node) open(address string) (net.Listener, error) {
 
 // closePorts closes the ports that no server has taken.
 func (n *Node) closePorts() {
-	for _, l := range n.opened {
-		l.Close()
+	for _, l := range []net.Listener{n.earlyPort, n.earlyRegistryPort} {
+		if l != nil {
+			l.Close()
+		}
 	}
-	clear(n.opened)
+	n.earlyPort = nil
+	n.earlyRegistryPort = nil
 }
 
 // takesPart reports whether the node is a member of the meta group, and the group has its full
