@@ -126,7 +126,7 @@ func zipped(modified time.Time, members []member) ([]byte, error) {
 			UncompressedSize64: uint64(len(data)),
 		}
 		header.SetMode(fs.FileMode(m.mode))
-		//lint:ignore SA1019 CreateRaw ignores the field Modified, which has replaced this method.
+		// CreateRaw ignores the field Modified, which has replaced this method.
 		header.SetModTime(modified)
 		file, err := archive.CreateRaw(&header)
 		if err != nil {
