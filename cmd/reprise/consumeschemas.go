@@ -49,7 +49,7 @@ func (f *consumeFlags) withDecoding(cmd *cobra.Command, consume func(*client.Cli
 		if d := &f.decoding; d.keys || d.values {
 			d.ctx = cmd.Context()
 			d.says = cmd.ErrOrStderr()
-			if d.registry, err = d.flags.open(&f.connection); err != nil {
+			if d.registry, err = d.flags.open(&f.connection, cl); err != nil {
 				return err
 			}
 		}

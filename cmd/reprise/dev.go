@@ -21,8 +21,8 @@ import (
 	"github.com/reprise-mq/reprise/cmd/cli"
 )
 
-// devStarted is the output of "dev": the number of nodes, their addresses, a command that sets an
-// environment variable if one is needed, the program's name, the first node's address, and the line
+// devStarted is the output of "dev": the number of nodes, their addresses, the commands that set
+// environment variables if any are needed, the program's name, the first node's address, and the line
 // about the schema registry. Scripts read the first line.
 const devStarted = `cluster of %d nodes: --bootstrap %s
 %[6]sstop it with Ctrl-C
@@ -243,6 +243,9 @@ func (f *devFlags) announce(cmd *cobra.Command, c *embed.Cluster) error {
 	}
 	if ready.Registry != "" {
 		registry = "schema registry: " + ready.Registry + "\n"
+		if !strings.HasSuffix(ready.Registry, ":"+usualRegistryPort) || os.Getenv(registryVariable) != "" {
+			export += "  export " + registryVariable + "=" + ready.Registry + "\n"
+		}
 	}
 	fmt.Fprintf(cmd.OutOrStdout(), devStarted, f.nodes, ready.Bootstrap, export, os.Args[0], c.Bootstrap()[0], registry)
 	return nil

@@ -35,7 +35,7 @@ func parseTopics(lists []string) (initialTopics, error) {
 		if len(parts) > 0 && !strings.Contains(parts[0], "=") {
 			partitions, err := strconv.ParseInt(parts[0], 10, 32)
 			if err != nil || partitions < 1 {
-				return initialTopics{}, cli.Usagef("--topic %q: %q is no number of partitions", text, parts[0])
+				return initialTopics{}, cli.Usagef("--topic %q: %q is not a valid number of partitions", text, parts[0])
 			}
 			topics.partitions[name] = int32(partitions)
 			parts = parts[1:]

@@ -29,9 +29,9 @@ func TestParseTopics(t *testing.T) {
 		":4":           "a topic's name",
 		"a/b":          "a topic's name",
 		"a,a":          "each topic once",
-		"a:0":          "no number of partitions",
-		"a:":           "no number of partitions",
-		"a:9999999999": "no number of partitions",
+		"a:0":          "not a valid number of partitions",
+		"a:":           "not a valid number of partitions",
+		"a:9999999999": "not a valid number of partitions",
 		"a:4:1":        "replication.factor=1",
 		"a:x=1:x=2":    "each config once",
 	} {

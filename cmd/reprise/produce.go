@@ -89,7 +89,7 @@ func newProduce() *cobra.Command {
 				f.says = nil // produceLines reports outages itself
 			}
 			err = f.withClient(cmd.Context(), compression, func(cl *client.Client) error {
-				if err := f.encoding.start(cmd.Context(), &f.connection); err != nil {
+				if err := f.encoding.start(cmd.Context(), &f.connection, cl, f.topic); err != nil {
 					return err
 				}
 				p := producer{produceFlags: f, input: input, client: cl, mode: mode, outage: outage{says: says, lacks: f.describeMissing}}

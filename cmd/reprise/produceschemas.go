@@ -111,9 +111,9 @@ func (p *partEncoding) readFile(subject string) error {
 }
 
 // start gets or registers the schemas that the flags choose.
-func (e *encoding) start(ctx context.Context, c *connection) error {
+func (e *encoding) start(ctx context.Context, c *connection, cluster *client.Client, topic string) error {
 	// A command that needs no schema must not fail over a variable for the registry.
-	open := sync.OnceValues(func() (*schema.Registry, error) { return e.flags.open(c) })
+	open := sync.OnceValues(func() (*schema.Registry, error) { return e.flags.open(c, cluster) })
 	e.byID = func(id schema.ID) (*schema.Encoder, error) {
 		registry, err := open()
 		if err != nil {
@@ -124,6 +124,10 @@ func (e *encoding) start(ctx context.Context, c *connection) error {
 	for _, p := range []*partEncoding{&e.key, &e.value} {
 		if p.find == nil {
 			continue
+		}
+		// A mistyped topic must not leave a subject behind.
+		if _, err := cluster.Metadata(ctx, topic); err != nil {
+			return err
 		}
 		registry, err := open()
 		if err != nil {

@@ -2,6 +2,7 @@ package main
 
 import (
 	"cmp"
+	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
@@ -11,19 +12,24 @@ import (
 	"net/url"
 	"os"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/reprise-mq/reprise/broker/client"
 	"github.com/reprise-mq/reprise/broker/registry/rest"
 	"github.com/reprise-mq/reprise/broker/rpc"
 	"github.com/reprise-mq/reprise/cmd/cli"
 	"github.com/reprise-mq/reprise/cmd/internal/schema"
 )
 
+// usualRegistryPort is a variable only for tests, which take free ports.
+var usualRegistryPort = strconv.Itoa(defaultRegistryPort)
+
 const (
-	usualRegistryPort = "8081"
+	registryVariable = "REPRISE_REGISTRY"
 	// usualRegistryVariable is what 'reprise-sim exec' sets, and what many applications read.
 	usualRegistryVariable = "SCHEMA_REGISTRY_URL"
 )
@@ -40,7 +46,7 @@ func (f *registryFlags) register(cmd *cobra.Command, own *pflag.FlagSet) {
 	f.flags = own
 	own.StringVar(&f.urls, "registry", "", "comma-separated `URL`s of the schema registry, which may have a USER:PASSWORD@; "+
 		"by default $"+usualRegistryVariable+", or else port "+usualRegistryPort+" of the hosts of --bootstrap")
-	cli.Variable(own, "registry", "REPRISE_REGISTRY")
+	cli.Variable(own, "registry", registryVariable)
 	own.StringVar(&f.ca, "registry-ca", "", "PEM `file` of the CA that signed the registry's certificate, if it is not that of --tls-ca")
 	cli.Variable(own, "registry-ca", "REPRISE_REGISTRY_CA")
 	own.BoolVar(&f.login, "registry-login", false, "give the cluster's password or token to the registry, even if it is not Reprise's, is on another host, or has no TLS")
@@ -48,7 +54,7 @@ func (f *registryFlags) register(cmd *cobra.Command, own *pflag.FlagSet) {
 }
 
 // open returns the registry, without connecting to it. The connection's flags have been checked.
-func (f *registryFlags) open(c *connection) (*schema.Registry, error) {
+func (f *registryFlags) open(c *connection, cluster *client.Client) (*schema.Registry, error) {
 	clusterTLS, err := c.security.TLS()
 	if err != nil {
 		return nil, err
@@ -86,9 +92,27 @@ func (f *registryFlags) open(c *connection) (*schema.Registry, error) {
 		if address.User == nil {
 			e.Login = f.loginWith(c.credentials, onNode && isPrivate)
 		}
+		if !isGiven {
+			e.Confirm = belongsTo(cluster)
+		}
 		endpoints = append(endpoints, e)
 	}
 	return schema.NewRegistry(c.timeout, endpoints...), nil
+}
+
+// belongsTo returns the check of a registry whose address was guessed. Another cluster on the same host may have the
+// usual port, and the ids of its registry stand for other schemas.
+func belongsTo(cluster *client.Client) func(context.Context, string) error {
+	return func(ctx context.Context, clusterID string) error {
+		m, err := cluster.Metadata(ctx)
+		if err != nil {
+			return err
+		}
+		if clusterID != m.GetClusterId() {
+			return errors.New("it does not belong to this cluster; name the registry with --registry or " + registryVariable)
+		}
+		return nil
+	}
 }
 
 // given returns the URLs of the flag or of a variable, or nil. Its errors do not quote them, because of their passwords.

@@ -224,7 +224,7 @@ func TestWhoGetsTheClustersPassword(t *testing.T) {
 		}
 		f.timeout = time.Minute
 		f.credentials.Login = rpc.Password("ann", "secret")
-		registry, err := f.decoding.flags.open(&f.connection)
+		registry, err := f.decoding.flags.open(&f.connection, nil)
 		if err == nil {
 			_, err = registry.ByID(t.Context(), schema.NumberID(1), "")
 		}
@@ -232,4 +232,36 @@ func TestWhoGetsTheClustersPassword(t *testing.T) {
 			t.Errorf("%s, %s: the registry gets %q, error %v; want %q and %q", c.node, c.flags, got.Load(), err, c.gets, c.says)
 		}
 	}
+}
+
+// Two clusters run on one host, and only one can have the usual port for its registry.
+func TestGuessedRegistryMustBeTheClusters(t *testing.T) {
+	var owner atomic.Value
+	s := newSchemaShell(t, rest.NewHandler(rest.NewMemory(), rest.Options{ClusterID: func() string { return owner.Load().(string) }}))
+	address := os.Getenv(registryVariable)
+	t.Setenv(registryVariable, "")
+	t.Setenv(usualRegistryVariable, "")
+	defer func(port string) { usualRegistryPort = port }(usualRegistryPort)
+	usualRegistryPort = address[strings.LastIndex(address, ":")+1:]
+
+	owner.Store("another cluster")
+	s.expect(`{"id": 1}`, "produce --topic t --schema avro.json", 1, "does not belong to this cluster")
+	s.expect(`{"id": 1}`, "produce --topic t --schema latest --registry "+address, 1, "not found")
+
+	m, err := s.client.Metadata(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	owner.Store(m.GetClusterId())
+	s.expect(`{"id": 1}`, "produce --topic t --schema avro.json", 0, "")
+	s.expect("", "consume --topic t --until-end --decode", 0, `{"id":1}`)
+
+	owner.Store("another cluster")
+	s.expect("", "consume --topic t --until-end --decode --skip-undecodable", 1, "does not belong to this cluster")
+}
+
+func TestMistypedTopicRegistersNoSchema(t *testing.T) {
+	s := newSchemaShell(t, rest.NewHandler(rest.NewMemory(), rest.Options{}))
+	s.expect(`{"id": 1}`, "produce --topic typo --schema avro.json", 1, "typo")
+	s.expect(`{"id": 1}`, "produce --topic t --subject typo-value", 1, "Subject 'typo-value' not found")
 }

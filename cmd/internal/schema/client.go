@@ -37,6 +37,9 @@ type Endpoint struct {
 	// Login adds credentials to a request, given the header WWW-Authenticate with which the endpoint has asked for
 	// them. It is not called before that, and may be nil.
 	Login func(q *http.Request, challenge string) error
+	// Confirm, if not nil, is given the id of the Kafka cluster that the registry belongs to, or "" if the registry
+	// does not say. The endpoint gets no other request until Confirm has returned nil.
+	Confirm func(ctx context.Context, clusterID string) error
 	// challenge is nil until the endpoint has asked.
 	challenge *string
 }
@@ -121,17 +124,54 @@ func (c *client) attempt(ctx context.Context, e *Endpoint, path string, body any
 		ctx, cancel = context.WithTimeout(ctx, min(attemptTime, c.timeout/2))
 		defer cancel()
 	}
-	hasAsked := e.challenge != nil
-	status, text, err := e.send(ctx, path, body)
-	if !hasAsked && e.challenge != nil {
-		status, text, err = e.send(ctx, path, body)
+	if err := e.confirm(ctx); err != nil {
+		return err
 	}
+	status, text, err := e.ask(ctx, path, body)
 	if err != nil {
 		return err
 	}
 	if status == http.StatusOK && json.Unmarshal(text, answer) == nil && (answer.Text != "" || answer.ID != 0) {
 		return nil
 	}
+	return refusalOf(status, text)
+}
+
+// confirm calls Confirm, unless that has succeeded before.
+func (e *Endpoint) confirm(ctx context.Context) error {
+	if e.Confirm == nil {
+		return nil
+	}
+	status, text, err := e.ask(ctx, "/v1/metadata/id", nil)
+	if err != nil {
+		return err
+	}
+	if status == http.StatusUnauthorized || status >= http.StatusInternalServerError {
+		return refusalOf(status, text)
+	}
+	var answer struct {
+		Scope struct{ Clusters map[string]string }
+	}
+	_ = json.Unmarshal(text, &answer) // any other answer names no cluster
+	if err := e.Confirm(ctx, answer.Scope.Clusters["kafka-cluster"]); err != nil {
+		return err
+	}
+	e.Confirm = nil
+	return nil
+}
+
+// ask sends a request, and repeats it once if the endpoint first asks for a login.
+func (e *Endpoint) ask(ctx context.Context, path string, body any) (status int, answer []byte, err error) {
+	hasAsked := e.challenge != nil
+	status, answer, err = e.send(ctx, path, body)
+	if !hasAsked && e.challenge != nil {
+		return e.send(ctx, path, body)
+	}
+	return status, answer, err
+}
+
+// refusalOf returns the error for an answer other than the expected one.
+func refusalOf(status int, text []byte) error {
 	refused := &refusal{status: status}
 	if json.Unmarshal(text, refused) == nil && refused.Message != "" {
 		return refused
