@@ -11,6 +11,9 @@ async function startCluster({ nodes = 3, topics = [], settings = {}, ...unknown 
   if (Object.keys(unknown).length > 0) {
     throw new TypeError(`startCluster takes nodes, topics and settings, but not ${Object.keys(unknown)}`)
   }
+  if (!Array.isArray(topics)) {
+    throw new TypeError(`topics must be an array, such as [${JSON.stringify(topics)}]`)
+  }
   // The system closes the command's standard input when this process ends, even by SIGKILL.
   const { child, ended } = start('reprise', [
     ...['dev', '--port=0', '--json', '--until-stdin-closes', `--nodes=${nodes}`],

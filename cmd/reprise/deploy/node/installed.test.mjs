@@ -55,6 +55,8 @@ test('a wrong option is explained', async () => {
   await assert.rejects(startCluster({ settings: { 'no.such': 1 } }), /no\.such/)
   // @ts-expect-error: the types refuse it too
   await assert.rejects(startCluster({ topic: 'orders' }), /but not topic/)
+  // @ts-expect-error: the types refuse it too
+  await assert.rejects(startCluster({ topics: 'orders' }), /must be an array/)
 })
 
 test('a cluster that is not stopped lets the process end', () => {
