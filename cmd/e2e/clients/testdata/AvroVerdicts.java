@@ -14,7 +14,7 @@ public class AvroVerdicts {
   public static void main(String[] args) throws IOException {
     BufferedReader in = new BufferedReader(new InputStreamReader(System.in, StandardCharsets.UTF_8));
     for (String line = in.readLine(); line != null; line = in.readLine()) {
-      String[] pair = line.split("\t");
+      String[] pair = line.split("\t", -1);
       Schema reader = new Schema.Parser().parse(pair[0]);
       Schema writer = new Schema.Parser().parse(pair[1]);
       System.out.println(incompatibilities(reader, writer) + "\t" + reader);

@@ -33,7 +33,7 @@ public class Evolving {
 
     static void write(String topic, Map<String, Object> brokers, String urls) throws Exception {
         try (var producer = new KafkaProducer<>(brokers, new ByteArraySerializer(), new ByteArraySerializer())) {
-            var input = new Scanner(System.in);
+            var input = new Scanner(System.in, "UTF-8");
             for (int number = 1; input.hasNextLine(); number++) {
                 input.nextLine();
                 Schema schema = schema(number);
