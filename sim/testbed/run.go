@@ -135,7 +135,19 @@ const (
 	maxEvents = 3_000_000
 	// maxEventsWithProgress ends a run whose backlog has no end.
 	maxEventsWithProgress = 5 * maxEvents
+	// waitingEventsPerSecond is more than nodes and clients cause while they retry with pauses.
+	waitingEventsPerSecond = 10_000
 )
+
+// allowedEvents returns the number of events at which the run counts as endless.
+func (r *Run) allowedEvents() uint64 {
+	allowed := r.eventsAtProgress + maxEvents
+	if r.Plan.Unrestricted {
+		// Such a run may wait in vain for its recovery, and slow disks stretch that wait to many minutes.
+		allowed += waitingEventsPerSecond * uint64(r.World.Agenda.Now()/env.Second)
+	}
+	return min(allowed, maxEventsWithProgress)
+}
 
 // Until runs events until a condition is true or the time limit is over. It reports whether the
 // condition became true.
@@ -146,7 +158,7 @@ func (r *Run) Until(limit env.Time, done func() bool) bool {
 		end = min(end, r.StopAt)
 	}
 	r.World.Run(end, func() bool {
-		if events := r.World.Agenda.Taken(); events >= min(r.eventsAtProgress+maxEvents, maxEventsWithProgress) {
+		if events := r.World.Agenda.Taken(); events >= r.allowedEvents() {
 			r.FailAbout(Stuck, oracle.About(oracle.Endless),
 				"the run has not ended after %d events, so something probably repeats without end", events)
 			return true
