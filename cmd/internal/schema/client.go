@@ -34,13 +34,13 @@ type Endpoint struct {
 	// URL may have a user and a password, which go with every request.
 	URL       *url.URL
 	Transport http.RoundTripper
-	// Login adds credentials to a request, given the header WWW-Authenticate with which the endpoint has asked for
-	// them. It is not called before that, and may be nil.
+	// Login adds credentials to a request, and may be nil. Requests go without it until the endpoint answers one with
+	// the status 401. From then on Login is called for each request, with that answer's WWW-Authenticate header.
 	Login func(q *http.Request, challenge string) error
 	// Confirm, if not nil, is given the id of the Kafka cluster that the registry belongs to, or "" if the registry
 	// does not say. The endpoint gets no other request until Confirm has returned nil.
 	Confirm func(ctx context.Context, clusterID string) error
-	// challenge is nil until the endpoint has asked.
+	// challenge is the WWW-Authenticate header of the latest answer with the status 401, or nil if there was none.
 	challenge *string
 }
 

@@ -164,7 +164,8 @@ func avroBeside(name string) map[string]string {
 type fileReader struct {
 	kind   format.Type
 	folder string // that of the first file
-	// read has the imports by path and name. It has nil for one whose own imports are being read.
+	// read holds the imported files, each under its path and the name by which it was imported. An entry is nil while
+	// that file is still being parsed, so finding nil means that the imports form a cycle.
 	read map[string]*source
 }
 

@@ -196,7 +196,8 @@ func (r *Registry) load(ctx context.Context, id ID, s stored) (codec, error) {
 // loader gets the references of one schema.
 type loader struct {
 	client *client
-	// parsed has the references by their paths. It has nil for one whose own references are being parsed.
+	// parsed holds the referenced schemas, each under the URL path from which it was fetched. An entry is nil while
+	// that schema is still being loaded, so finding nil means that the references form a cycle.
 	parsed map[string]*format.Schema
 	bytes  int
 }
