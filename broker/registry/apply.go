@@ -6,7 +6,7 @@ import (
 	"encoding/json"
 	"slices"
 
-	"github.com/reprise-mq/reprise/broker/registry/format"
+	"github.com/reprise-mq/reprise/broker/registry/language"
 )
 
 // Apply takes the next record of the topic. It parses no schema, and keeps neither argument.
@@ -104,7 +104,7 @@ func (s *State) applySchema(k key, value []byte) bool {
 		return false
 	}
 	content := Schema{
-		Type: cmp.Or(read.Type, format.Avro), Text: read.Text, References: read.References,
+		Type: cmp.Or(read.Type, language.Avro), Text: read.Text, References: read.References,
 		Metadata: compact(read.Metadata), RuleSet: compact(read.RuleSet),
 	}
 	if len(content.References) == 0 {

@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/reprise-mq/reprise/broker/registry/format"
 )
 
 var testSubjects = []string{"a", "b", `c/"😀`}
@@ -15,8 +17,8 @@ var testSubjects = []string{"a", "b", `c/"😀`}
 // A restart from any compaction of the topic changes no answer, and no id is given to two schemas.
 func TestCompactionChangesNoAnswer(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		whole := NewState()
-		restarted := NewState()
+		whole := NewState(format.Parser)
+		restarted := NewState(format.Parser)
 		var topic []Record
 		meanings := map[ID]string{}
 		for range rapid.IntRange(1, 80).Draw(t, "steps") {
@@ -44,7 +46,7 @@ func TestCompactionChangesNoAnswer(t *testing.T) {
 			topic = append(topic, records...)
 			if rapid.IntRange(0, 3).Draw(t, "restart") == 0 {
 				topic = compactSome(t, topic)
-				restarted = NewState()
+				restarted = NewState(format.Parser)
 				applyAll(restarted, topic)
 			}
 			if got, want := describe(restarted), describe(whole); got != want {
@@ -142,7 +144,7 @@ func describe(s *State) string {
 
 // checkIndexes compares the indexes and the size with a walk of all versions, and wants no dangling reference.
 func checkIndexes(t *rapid.T, s *State) {
-	walked := NewState()
+	walked := NewState(format.Parser)
 	for _, subject := range s.Subjects("", true) {
 		for _, v := range s.subjects[subject] {
 			walked.put(v.entry())
@@ -175,7 +177,7 @@ func FuzzApply(f *testing.F) {
 {"keytype":"NOOP","subject":"__reprise_highest_id"}
 {"id":2147483647}`)
 	f.Fuzz(func(t *testing.T, lines string) {
-		s := NewState()
+		s := NewState(format.Parser)
 		for pair := range slices.Chunk(strings.Split(lines, "\n"), 2) {
 			s.Apply([]byte(pair[0]), []byte(pair[len(pair)-1]))
 		}

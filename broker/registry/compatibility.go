@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/reprise-mq/reprise/broker/registry/format"
+	"github.com/reprise-mq/reprise/broker/registry/language"
 )
 
 // Level says which earlier versions a new one must be compatible with, and in which direction.
@@ -62,7 +62,7 @@ func (s *State) incompatibilities(subject string, c *candidate, versions []*vers
 	return nil
 }
 
-func (s *State) compare(newer *format.Schema, v *version, direction string) []string {
+func (s *State) compare(newer language.Schema, v *version, direction string) []string {
 	older, err := s.parse(v.schema)
 	if err != nil {
 		return []string{fmt.Sprintf("cannot compare with version %d, which does not parse (%v)", v.number, err)}
@@ -70,12 +70,12 @@ func (s *State) compare(newer *format.Schema, v *version, direction string) []st
 	name := fmt.Sprint("version ", v.number)
 	var reasons []string
 	if direction != "FORWARD" {
-		for _, reason := range format.Check(newer, older) {
+		for _, reason := range newer.CannotRead(older) {
 			reasons = append(reasons, "the new schema cannot read data of "+name+": "+reason)
 		}
 	}
 	if direction != "BACKWARD" {
-		for _, reason := range format.Check(older, newer) {
+		for _, reason := range older.CannotRead(newer) {
 			reasons = append(reasons, name+" cannot read data of the new schema: "+reason)
 		}
 	}

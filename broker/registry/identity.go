@@ -9,7 +9,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/reprise-mq/reprise/broker/registry/format"
+	"github.com/reprise-mq/reprise/broker/registry/language"
 )
 
 // identity is what different spellings of a schema have in common. Each digest also covers the type,
@@ -28,20 +28,20 @@ type candidate struct {
 	// If invalid is set, parsed and identity are nil. Such a schema can still equal a stored one, which
 	// another registry has accepted.
 	invalid  error
-	parsed   *format.Schema
+	parsed   language.Schema
 	identity *identity
 }
 
 func (s *State) newCandidate(subject string, schema Schema, normalize bool) (*candidate, error) {
 	c := &candidate{Schema: schema, normalize: normalize || s.configInScope(subject).normalizes()}
-	c.Type = cmp.Or(c.Type, format.Avro)
+	c.Type = cmp.Or(c.Type, language.Avro)
 	if err := c.checkExtras(); err != nil {
 		return nil, err
 	}
 	c.Metadata = compact(c.Metadata)
 	c.RuleSet = compact(c.RuleSet)
-	if len(schema.References) > format.MaxReferences {
-		return nil, invalidSchema(fmt.Errorf("it exceeds the limit of %d references", format.MaxReferences))
+	if len(schema.References) > language.MaxReferences {
+		return nil, invalidSchema(fmt.Errorf("it exceeds the limit of %d references", language.MaxReferences))
 	}
 	c.References = nil
 	for _, r := range schema.References {
@@ -84,7 +84,7 @@ func (s *State) is(schema *stored, c *candidate) bool {
 // resolvesTo reports whether a stored schema is the candidate split into references. Java's generated
 // Avro classes know only the whole schema.
 func (s *State) resolvesTo(schema *stored, c *candidate) bool {
-	if c.invalid != nil || len(c.References) > 0 || len(schema.References) == 0 || schema.Type != format.Avro {
+	if c.invalid != nil || len(c.References) > 0 || len(schema.References) == 0 || schema.Type != language.Avro {
 		return false
 	}
 	if schema.resolved == nil {
@@ -147,7 +147,7 @@ var isPunctuation = [256]bool{
 	'"': true, ',': true, ':': true, ';': true, '=': true, '{': true, '}': true, '[': true, ']': true,
 }
 
-func identify(schema Schema, parsed *format.Schema) *identity {
+func identify(schema Schema, parsed language.Schema) *identity {
 	extras := []any{schema.Type, essence(schema.Metadata), essence(schema.RuleSet)}
 	return &identity{
 		canonical:  sha256.Sum256(marshal([]any{extras, schema.References, parsed.Canonical()})),

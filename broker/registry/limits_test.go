@@ -5,6 +5,8 @@ import (
 	"runtime"
 	"strings"
 	"testing"
+
+	"github.com/reprise-mq/reprise/broker/registry/format"
 )
 
 func recordSchema(name string, doc string) Schema {
@@ -26,7 +28,7 @@ func wantCode(t *testing.T, what string, err error, want Code) {
 }
 
 func TestSizeLimits(t *testing.T) {
-	s := NewState()
+	s := NewState(format.Parser)
 	small := Schema{Text: `"int"`}
 	wantCode(t, "the longest subject", register(s, strings.Repeat("s", MaxSubjectBytes), small), 0)
 	wantCode(t, "a longer subject", register(s, strings.Repeat("s", MaxSubjectBytes+1), small), InvalidSubject)
@@ -40,7 +42,7 @@ func TestFullRegistry(t *testing.T) {
 		"entries": func(stats *Stats) { stats.Versions = MaxEntries },
 		"bytes":   func(stats *Stats) { stats.Bytes = MaxStateBytes },
 	} {
-		s := NewState()
+		s := NewState(format.Parser)
 		wantCode(t, name, register(s, "a", Schema{Text: `"int"`}), 0)
 		fill(&s.stats)
 		wantCode(t, name+": a known schema", register(s, "a", Schema{Text: `"int"`}), 0)
@@ -56,7 +58,7 @@ func TestFullRegistry(t *testing.T) {
 
 // Each schema refers to the two before it, so a walk of every path would never end.
 func TestReferenceDepth(t *testing.T) {
-	s := NewState()
+	s := NewState(format.Parser)
 	for i := range MaxReferenceDepth + 2 {
 		schema := recordSchema(fmt.Sprint("R", i), "")
 		for j := max(i-2, 0); j < i; j++ {
@@ -72,7 +74,7 @@ func TestReferenceDepth(t *testing.T) {
 
 func TestParsingIsLazyAndBounded(t *testing.T) {
 	const schemaBytes = maxCachedBytes / 8
-	s := NewState()
+	s := NewState(format.Parser)
 	for i := range ID(24) {
 		schema := recordSchema("R", fmt.Sprint(strings.Repeat("x", schemaBytes), i))
 		applyAll(s, []Record{Entry{Subject: "a", Version: Version(i + 1), ID: i, Schema: schema}.record()})
@@ -104,7 +106,7 @@ func BenchmarkScale(b *testing.B) {
 	for _, count := range []int{1000, 10_000, 100_000} {
 		var topic []Record
 		fill := func() {
-			s := NewState()
+			s := NewState(format.Parser)
 			topic = nil
 			for i := range count {
 				_, records, err := s.Register(Registration{Subject: fmt.Sprint("subject-", i/10), Schema: recordSchema("R", fmt.Sprint(i))})
@@ -128,7 +130,7 @@ func BenchmarkScale(b *testing.B) {
 			before := heapBytes()
 			var s *State
 			for b.Loop() {
-				s = NewState()
+				s = NewState(format.Parser)
 				applyAll(s, topic)
 			}
 			b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N*count), "ns/schema")

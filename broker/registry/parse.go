@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"fmt"
 
-	"github.com/reprise-mq/reprise/broker/registry/format"
+	"github.com/reprise-mq/reprise/broker/registry/language"
 )
 
 const (
@@ -17,12 +17,13 @@ const (
 // parseCache holds parsed schemas, and with each one all that it refers to. A full cache is dropped
 // whole, because evicting a schema that others refer to would free nothing.
 type parseCache struct {
-	schemas map[*stored]*format.Schema
+	schemas map[*stored]language.Schema
 	bytes   int64
 }
 
-// Parse parses a schema with the versions that it refers to, which may be soft-deleted.
-func (s *State) Parse(schema Schema) (*format.Schema, error) {
+// Parse parses a schema with the versions that it refers to, which may be soft-deleted. The result
+// comes from the parser that [NewState] was given.
+func (s *State) Parse(schema Schema) (language.Schema, error) {
 	return s.parse(&stored{Schema: schema})
 }
 
@@ -33,16 +34,16 @@ func (s *State) Resolved(schema Schema) Schema {
 	if err != nil || len(schema.References) == 0 {
 		return schema
 	}
-	whole, err := parsed.Avro()
+	whole, err := parsed.Resolved()
 	if err != nil {
 		return schema
 	}
-	schema.Text = whole.String()
+	schema.Text = whole
 	schema.References = nil
 	return schema
 }
 
-func (s *State) parse(root *stored) (*format.Schema, error) {
+func (s *State) parse(root *stored) (language.Schema, error) {
 	if parsed := s.cache.schemas[root]; parsed != nil {
 		return parsed, nil
 	}
@@ -52,7 +53,7 @@ func (s *State) parse(root *stored) (*format.Schema, error) {
 	}
 	// The limit grows with the plan, or each version of a subject would parse large references again.
 	if s.cache.schemas == nil || s.cache.bytes > maxCachedBytes+plan.bytes {
-		s.cache = parseCache{schemas: map[*stored]*format.Schema{}}
+		s.cache = parseCache{schemas: map[*stored]language.Schema{}}
 	}
 	for _, schema := range plan.order {
 		if err := s.parseIntoCache(schema); err != nil {
@@ -70,12 +71,12 @@ func (s *State) parseIntoCache(schema *stored) error {
 	if s.cache.schemas[schema] != nil {
 		return nil
 	}
-	var references []format.Reference
+	var references []language.Reference
 	for _, r := range schema.References {
 		target := s.find(r.key().Subject, r.Version).schema
-		references = append(references, format.Reference{Name: r.Name, Schema: s.cache.schemas[target]})
+		references = append(references, language.Reference{Name: r.Name, Schema: s.cache.schemas[target]})
 	}
-	parsed, err := format.Parse(cmp.Or(schema.Type, format.Avro), schema.Text, references)
+	parsed, err := s.parser(cmp.Or(schema.Type, language.Avro), schema.Text, references)
 	if err != nil {
 		return err
 	}
@@ -116,8 +117,8 @@ func (p *parsePlan) add(schema *stored, depth int) error {
 		height = max(height, p.heights[target.schema]+1)
 	}
 	p.bytes += schema.size()
-	if p.bytes > format.MaxTotalBytes {
-		return fmt.Errorf("with its references, it exceeds the limit of %d bytes", format.MaxTotalBytes)
+	if p.bytes > language.MaxTotalBytes {
+		return fmt.Errorf("with its references, it exceeds the limit of %d bytes", language.MaxTotalBytes)
 	}
 	p.heights[schema] = height
 	p.order = append(p.order, schema)

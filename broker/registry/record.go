@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"unicode/utf16"
 
-	"github.com/reprise-mq/reprise/broker/registry/format"
+	"github.com/reprise-mq/reprise/broker/registry/language"
 )
 
 // Topic holds the registry's records.
@@ -77,7 +77,7 @@ type schemaValue struct {
 	Version    Version         `json:"version"`
 	ID         ID              `json:"id"`
 	GUID       string          `json:"guid,omitempty"`
-	Type       format.Type     `json:"schemaType,omitempty"`
+	Type       language.Type   `json:"schemaType,omitempty"`
 	References []Reference     `json:"references,omitempty"`
 	Metadata   json.RawMessage `json:"metadata,omitempty"`
 	RuleSet    json.RawMessage `json:"ruleSet,omitempty"`
@@ -105,7 +105,7 @@ func (e Entry) record() Record {
 		Subject: e.Subject, Version: e.Version, ID: e.ID, Deleted: e.Deleted,
 		References: e.References, Metadata: e.Metadata, RuleSet: e.RuleSet, Text: e.Text,
 	}
-	if e.Type != format.Avro {
+	if e.Type != language.Avro {
 		value.Type = e.Type
 	}
 	// Older registries do not know this member, so it is left out where a reader can compute it.

@@ -5,7 +5,7 @@ import (
 	"encoding/json"
 	"slices"
 
-	"github.com/reprise-mq/reprise/broker/registry/format"
+	"github.com/reprise-mq/reprise/broker/registry/language"
 )
 
 // ID names a schema in serialized data.
@@ -26,7 +26,7 @@ type Reference struct {
 
 // Schema is what an id stands for. The slices of a state's schemas must not be changed.
 type Schema struct {
-	Type       format.Type // "" means Avro in an argument, and is never returned
+	Type       language.Type // "" means Avro in an argument, and is never returned
 	Text       string
 	References []Reference
 	// Metadata and RuleSet are JSON objects, or nil. Serializers interpret them.
@@ -68,6 +68,7 @@ type State struct {
 	spellings map[key][]string // of keys in the topic, other than ours
 	nextSeq   int64            // above each "seq" of Redpanda so far
 	stats     Stats
+	parser    language.Parser
 	cache     parseCache
 }
 
@@ -88,9 +89,10 @@ type stored struct {
 	resolved *identity // that of State.Resolved, or nil until it is needed
 }
 
-// NewState returns the state of an empty topic.
-func NewState() *State {
+// NewState returns the state of an empty topic. Real nodes pass format.Parser.
+func NewState(parser language.Parser) *State {
 	return &State{
+		parser:    parser,
 		subjects:  map[string][]*version{},
 		configs:   map[string]Config{},
 		modes:     map[string]Mode{},

@@ -19,6 +19,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/osenv"
 	"github.com/reprise-mq/reprise/broker/prng"
 	"github.com/reprise-mq/reprise/broker/registry"
+	"github.com/reprise-mq/reprise/broker/registry/format"
 	"github.com/reprise-mq/reprise/broker/registry/keeper"
 )
 
@@ -65,7 +66,7 @@ func (s *Server) serveRegistry(l net.Listener, own env.Endpoint) error {
 	clock := r.driver.Clock()
 	config := core.Config{Bootstrap: []env.Endpoint{own}, Codecs: allCodecs()}
 	client := core.New(config, clock, peerLinks{server: s, answers: r.driver}, prng.New(seed()))
-	r.keeper = keeper.New(client, clock, prng.New(seed()))
+	r.keeper = keeper.New(client, clock, prng.New(seed()), format.Parser)
 	r.publishStats(0)
 	r.driver.ObserveBy(r.publishStats)
 	r.driver.Start(client)

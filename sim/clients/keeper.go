@@ -67,7 +67,7 @@ func (a *keeperApp) Start() {
 }
 
 func (a *keeperApp) newKeeper() {
-	a.keeper = keeper.New(a.core, a.clients.promises.Clock(a.Host.Name), prng.New(a.random.Uint64()))
+	a.keeper = keeper.New(a.core, a.clients.promises.Clock(a.Host.Name), prng.New(a.random.Uint64()), parseSimpleSchema)
 	a.counted = keeper.Stats{}
 }
 

@@ -122,8 +122,7 @@ func (l *schemaLoad) schemaOf(c *histories.RegistryCall) registry.Schema {
 	if c.Family == 2 {
 		kind = "boolean"
 	}
-	const form = `{"type":"record","name":"R","fields":[{"name":"a","type":%q},{"name":"f%d","type":"int","default":0}]}`
-	text := fmt.Sprintf(form, kind, c.Schema)
+	text := simpleSchema{kind: kind, number: c.Schema}.Text()
 	l.numbers[text] = c.Schema
 	return registry.Schema{Text: text}
 }

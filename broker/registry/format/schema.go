@@ -13,16 +13,18 @@ import (
 	"unicode/utf8"
 
 	"google.golang.org/protobuf/types/descriptorpb"
+
+	"github.com/reprise-mq/reprise/broker/registry/language"
 )
 
 // Type is the language of a schema, under its name in Confluent's API.
-type Type string
+type Type = language.Type
 
 // The types of schemas.
 const (
-	Avro     Type = "AVRO"
-	Protobuf Type = "PROTOBUF"
-	JSON     Type = "JSON"
+	Avro     = language.Avro
+	Protobuf = language.Protobuf
+	JSON     = language.JSON
 )
 
 // The limits on a schema.
@@ -30,9 +32,9 @@ const (
 	// MaxBytes limits the text of one schema.
 	MaxBytes = 4 << 20
 	// MaxTotalBytes limits the texts of a schema and of all that it refers to, directly or not.
-	MaxTotalBytes = 16 << 20
+	MaxTotalBytes = language.MaxTotalBytes
 	// MaxReferences limits how many schemas a schema refers to, directly or not.
-	MaxReferences = 1000
+	MaxReferences = language.MaxReferences
 	// MaxDepth limits how deeply the brackets and braces in a schema's text are nested.
 	MaxDepth = 400
 	// maxNameBytes limits a full name or URL, which all that is defined under it repeats.

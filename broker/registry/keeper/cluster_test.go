@@ -9,6 +9,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/client/core"
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/broker/registry"
+	"github.com/reprise-mq/reprise/broker/registry/format"
 	"github.com/reprise-mq/reprise/broker/registry/keeper"
 	"github.com/reprise-mq/reprise/sim/disk"
 	"github.com/reprise-mq/reprise/sim/testbed"
@@ -71,7 +72,7 @@ func (c *cluster) newSite() *site {
 	s.host.Start(func(p world.Place) env.Process {
 		config := core.Config{Bootstrap: c.nodes, Codecs: testbed.NewCodecs(), Codec: testbed.Gzip()}
 		client := core.New(config, p.Clock, p.Network, p.Random)
-		s.Keeper = keeper.New(client, p.Clock, p.Random.Split("keeper"))
+		s.Keeper = keeper.New(client, p.Clock, p.Random.Split("keeper"), format.Parser)
 		return client
 	})
 	return s

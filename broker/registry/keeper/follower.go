@@ -7,6 +7,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/client/core"
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/broker/registry"
+	"github.com/reprise-mq/reprise/broker/registry/language"
 )
 
 const (
@@ -24,6 +25,7 @@ type follower struct {
 	client *core.Client
 	clock  env.Clock
 	stats  *Stats
+	parser language.Parser
 	// onRecord sees each record that is applied.
 	onRecord func(core.Record)
 
@@ -209,7 +211,7 @@ func (f *follower) reload() {
 	f.bounds = nil
 	if f.at.offset > 0 {
 		f.stats.Reloads++
-		f.state = registry.NewState()
+		f.state = registry.NewState(f.parser)
 		f.at = position{reloads: f.stats.Reloads}
 	}
 }

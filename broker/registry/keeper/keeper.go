@@ -17,6 +17,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/broker/prng"
 	"github.com/reprise-mq/reprise/broker/registry"
+	"github.com/reprise-mq/reprise/broker/registry/language"
 )
 
 // A keeper's errors wrap one of these.
@@ -76,9 +77,9 @@ type Stats struct {
 
 // New returns a keeper that has read nothing. The client needs the authority of a node, and all codecs. The random
 // stream names the keeper's writes, so its seed must differ from that of every other keeper, past or present.
-func New(client *core.Client, clock env.Clock, random *prng.Stream) *Keeper {
+func New(client *core.Client, clock env.Clock, random *prng.Stream, parser language.Parser) *Keeper {
 	k := &Keeper{client: client, clock: clock}
-	k.follower = follower{client: client, clock: clock, stats: &k.stats, state: registry.NewState()}
+	k.follower = follower{client: client, clock: clock, stats: &k.stats, parser: parser, state: registry.NewState(parser)}
 	k.writer = writer{client: client, clock: clock, stats: &k.stats, random: random, follower: &k.follower}
 	k.follower.onRecord = k.writer.observe
 	return k

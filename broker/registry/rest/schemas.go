@@ -50,7 +50,7 @@ func (c *call) formatted(s *registry.State, e registry.Entry) schemaBody {
 	case wanted == "serialized" && e.Type == format.Protobuf:
 		// A schema that does not parse here stays as it is. The client that registered it can read it.
 		if parsed, err := s.Parse(e.Schema); err == nil {
-			e.Text = parsed.Serialized()
+			e.Text = parsed.(*format.Schema).Serialized()
 		}
 	}
 	return bodyOf(e)

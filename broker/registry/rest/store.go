@@ -5,9 +5,10 @@ import (
 	"sync"
 
 	"github.com/reprise-mq/reprise/broker/registry"
+	"github.com/reprise-mq/reprise/broker/registry/format"
 )
 
-// Store keeps a registry's state.
+// Store keeps a registry's state, whose parser must be format.Parser.
 type Store interface {
 	// Do brings the state up to date, calls decide with exclusive use of it, and appends the records that
 	// decide returns as one batch. If the state has changed in between, Do calls decide again. It returns
@@ -28,7 +29,7 @@ type Memory struct {
 }
 
 // NewMemory returns an empty store.
-func NewMemory() *Memory { return &Memory{state: registry.NewState()} }
+func NewMemory() *Memory { return &Memory{state: registry.NewState(format.Parser)} }
 
 // Do implements Store. It never fails.
 func (m *Memory) Do(_ context.Context, decide func(*registry.State) []registry.Record) error {

@@ -35,6 +35,7 @@ var plan = map[string]int{
 	"broker/internal/bufferpool": 0,
 	"broker/internal/raftentry":  0,
 	"broker/internal/memory":     0,
+	"broker/registry/language":   0,
 
 	"broker/internal/listing": 1,
 	"broker/registry/format":  1,

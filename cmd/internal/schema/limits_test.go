@@ -74,9 +74,16 @@ func TestJSONBeyondTheLimits(t *testing.T) {
 }
 
 // Users compile the Go client into their own programs.
-func TestClientLinksNoSchemaLibrary(t *testing.T) {
-	linked, err := exec.Command("go", "list", "-deps", "../../../broker/client").Output()
-	if found := regexp.MustCompile(`.*(avro|protocompile|franz-go/pkg/sr).*`).FindAll(linked, -1); err != nil || found != nil {
+func TestClientLinksNoSchemaLibrary(t *testing.T) { checkLinksNoSchemaLibrary(t, "broker/client") }
+
+// Users compile simtest into their own tests.
+func TestSimtestLinksNoSchemaLibrary(t *testing.T) { checkLinksNoSchemaLibrary(t, "sim/simtest") }
+
+func checkLinksNoSchemaLibrary(t *testing.T, folder string) {
+	t.Helper()
+	library := regexp.MustCompile(`.*(avro|protocompile|jhump/protoreflect|jsonschema|franz-go/pkg/sr).*`)
+	linked, err := exec.Command("go", "list", "-deps", "../../../"+folder).Output()
+	if found := library.FindAll(linked, -1); err != nil || found != nil {
 		t.Errorf("it links %s; error: %v", found, err)
 	}
 }

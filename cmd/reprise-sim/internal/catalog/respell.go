@@ -44,12 +44,21 @@ func withNewVersions(known []preloaded, s *registry.State) []preloaded {
 			if slices.ContainsFunc(known, func(p preloaded) bool { return p.Subject == subject && p.ID == e.ID }) {
 				continue
 			}
-			if parsed, err := s.Parse(e.Schema); err == nil {
+			if parsed, err := parse(s, e.Schema); err == nil {
 				known = append(known, preloaded{e, layoutOf(parsed), meaningOf(parsed)})
 			}
 		}
 	}
 	return known
+}
+
+// parse needs the state of a rest.Store, which parses with package format.
+func parse(s *registry.State, schema registry.Schema) (*format.Schema, error) {
+	parsed, err := s.Parse(schema)
+	if err != nil {
+		return nil, err
+	}
+	return parsed.(*format.Schema), nil
 }
 
 var schemaRequest = regexp.MustCompile(`^/subjects/([^/]+)(/versions)?/?$`)
@@ -86,7 +95,7 @@ func (r respeller) ServeHTTP(w http.ResponseWriter, q *http.Request) {
 // fileFor returns the version that stands in for a posted schema, or nil.
 func (r respeller) fileFor(s *registry.State, subject string, p posted, isLookup bool) (found *preloaded) {
 	schema := registry.Schema{Type: p.Type, Text: p.Text, References: p.References}
-	parsed, err := s.Parse(schema)
+	parsed, err := parse(s, schema)
 	if _, missing := s.Lookup(subject, schema, false, false); err != nil || missing == nil {
 		return nil
 	}
