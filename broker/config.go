@@ -26,6 +26,9 @@ type Config struct {
 	// Rack names the nodes that may fail together with this one; see meta.CheckRack. A node without a
 	// rack counts as a rack of its own. It takes effect from api.OperationsLevel on.
 	Rack string
+	// BrokerID, if not nil, is the id by which Kafka clients know the node, 0 or more. It is stored when the node
+	// founds or joins a cluster. Set it on all nodes or on none: a node without it tells clients the nodes' own ids.
+	BrokerID *int32
 	// Init founds a new cluster if the disk is empty. If Join is set, too, the node first asks those
 	// nodes, and founds a cluster only if none of them has one.
 	Init bool

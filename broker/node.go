@@ -451,6 +451,7 @@ func (n *Node) open(world World) {
 	cfg := bootstrap.Config{
 		Address:      n.cfg.Address,
 		Rack:         n.cfg.Rack,
+		BrokerID:     n.cfg.BrokerID,
 		Init:         n.cfg.Init,
 		Join:         n.cfg.Join,
 		SegmentBytes: n.cfg.SegmentBytes,

@@ -129,6 +129,12 @@ func (h *handlers) metadataNow(q *api.MetadataRequest) *api.Response {
 	for _, node := range state.Nodes() {
 		out.Nodes = append(out.Nodes, h.roster.describe(node))
 	}
+	if h.cfg.BrokerID != nil {
+		ids := state.BrokerIDs()
+		for _, node := range out.Nodes {
+			node.BrokerId = new(ids[api.NodeID(node.Id)])
+		}
+	}
 	for _, t := range topics {
 		out.Topics = append(out.Topics, h.topicInfo(t))
 	}

@@ -4207,7 +4207,9 @@ type NodeInfo struct {
 	// With down: the node has been silent for less than about 9 s, and has an address for the listener.
 	JustDown bool `protobuf:"varint,650,opt,name=just_down,json=justDown,proto3" json:"just_down,omitempty"`
 	// The node's rack, empty if it has none. Racks are known from cluster level 7 on.
-	Rack          string `protobuf:"bytes,210,opt,name=rack,proto3" json:"rack,omitempty"`
+	Rack string `protobuf:"bytes,210,opt,name=rack,proto3" json:"rack,omitempty"`
+	// The id by which Kafka clients know the node. Without it, they know the node by the field id.
+	BrokerId      *int32 `protobuf:"varint,700,opt,name=broker_id,json=brokerId,proto3,oneof" json:"broker_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4303,6 +4305,13 @@ func (x *NodeInfo) GetRack() string {
 		return x.Rack
 	}
 	return ""
+}
+
+func (x *NodeInfo) GetBrokerId() int32 {
+	if x != nil && x.BrokerId != nil {
+		return *x.BrokerId
+	}
+	return 0
 }
 
 type TopicInfo struct {
@@ -17078,7 +17087,7 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\x05level\x18\x06 \x01(\x04R\x05level\x12\x18\n" +
 	"\acut_off\x18\x98\x02 \x01(\bR\x06cutOff\x12-\n" +
 	"\x12producer_byte_rate\x18\xde\x02 \x01(\x03R\x10producerByteRate\x12\x1c\n" +
-	"\trecovered\x18\a \x01(\bR\trecovered\"\xef\x01\n" +
+	"\trecovered\x18\a \x01(\bR\trecovered\"\xa0\x02\n" +
 	"\bNodeInfo\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\tR\aaddress\x12\x1d\n" +
@@ -17089,7 +17098,10 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\ademoted\x18\x94\x05 \x01(\bR\ademoted\x12\x13\n" +
 	"\x04down\x18\x96\x01 \x01(\bR\x04down\x12\x1c\n" +
 	"\tjust_down\x18\x8a\x05 \x01(\bR\bjustDown\x12\x13\n" +
-	"\x04rack\x18\xd2\x01 \x01(\tR\x04rack\"\xca\x01\n" +
+	"\x04rack\x18\xd2\x01 \x01(\tR\x04rack\x12!\n" +
+	"\tbroker_id\x18\xbc\x05 \x01(\x05H\x00R\bbrokerId\x88\x01\x01B\f\n" +
+	"\n" +
+	"_broker_id\"\xca\x01\n" +
 	"\tTopicInfo\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\x04R\x02id\x12#\n" +
@@ -18955,6 +18967,7 @@ func file_broker_api_api_proto_init() {
 		(*Response_DescribeQuotas)(nil),
 		(*Response_Admit)(nil),
 	}
+	file_broker_api_api_proto_msgTypes[10].OneofWrappers = []any{}
 	file_broker_api_api_proto_msgTypes[37].OneofWrappers = []any{}
 	file_broker_api_api_proto_msgTypes[63].OneofWrappers = []any{}
 	file_broker_api_api_proto_msgTypes[93].OneofWrappers = []any{}

@@ -48,9 +48,9 @@ func (s *start) identify() {
 
 // foundCluster founds a cluster with this node.
 func (s *start) foundCluster() {
-	cluster, token := make([]byte, 16), make([]byte, tokenBytes)
+	cluster := make([]byte, 16)
 	s.draw(cluster)
-	s.draw(token)
+	token := s.newToken()
 	who := Identity{
 		Cluster: hex.EncodeToString(cluster), Node: 1, Replica: 1, Token: token,
 		Founded: string(s.cfg.Address), SegmentBytes: s.cfg.SegmentBytes,
@@ -69,6 +69,15 @@ func (s *start) foundCluster() {
 }
 
 func (s *start) draw(bytes []byte) { _, _ = s.World.Random.Read(bytes) }
+
+func (s *start) newToken() []byte {
+	token := make([]byte, tokenBytes)
+	s.draw(token)
+	if s.cfg.BrokerID != nil {
+		return meta.WithBrokerID(token, *s.cfg.BrokerID)
+	}
+	return token
+}
 
 // findToken reads the token of an earlier attempt to join, or draws one. The token makes retries
 // safe: two requests with the same token get the same identity.
@@ -91,8 +100,7 @@ func (s *start) findToken() {
 			s.Fail(fmt.Errorf("read %s: %w", tokenFile, err))
 			return
 		}
-		token := make([]byte, tokenBytes)
-		s.draw(token)
+		token := s.newToken()
 		s.create(tokenFile, Identity{Token: token}, join(token))
 	})
 }

@@ -40,6 +40,8 @@ const JournalFolder = "journal/"
 type Config struct {
 	Address env.Endpoint
 	Rack    string
+	// BrokerID, if not nil, becomes part of a new token; see meta.WithBrokerID.
+	BrokerID *int32
 	// Init founds a cluster. If Join is set, too, the node founds a cluster only if no node in Join
 	// has one.
 	Init bool
@@ -98,6 +100,10 @@ type start struct {
 func Start(cfg Config, host Host, world World, done func()) {
 	if e := meta.CheckRack(cfg.Rack); e != nil {
 		host.Fail(e)
+		return
+	}
+	if id := cfg.BrokerID; id != nil && *id < 0 {
+		host.Fail(fmt.Errorf("a broker id is 0 or more, not %d", *id))
 		return
 	}
 	s := &start{Host: host, World: world, cfg: cfg, done: done}

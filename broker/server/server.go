@@ -167,7 +167,7 @@ func Start(cfg Config) (*Server, error) {
 	s.kafka = kafkaserver.New(kafkaserver.Config{
 		AutoCreateTopics: cfg.AutoCreateTopics, Eager: cfg.Node.Eager, Budgets: s.network.Budgets(), ShortOfCPU: cfg.ShortOfCPU,
 		Report: newWarnings(cfg.Log).warn, // with a limit of its own, so that garbage cannot hide failed logins
-		Level:  s.access.clusterLevel, HasQuotas: s.access.hasQuotas.Load,
+		Level:  s.access.clusterLevel, HasQuotas: s.access.hasQuotas.Load, HasBrokerIDs: cfg.Node.BrokerID != nil,
 	})
 	s.network.ServeKafkaBy(s.kafka.Serve)
 	s.limitConnections(cfg.Node.JournalFiles)

@@ -132,6 +132,7 @@ func (f *serveFlags) serveAsKafka(cmd *cobra.Command, node *kafkaenv.Node) error
 
 	ctx, stop := context.WithCancel(cmd.Context())
 	defer stop()
+	cfg.Node.BrokerID = new(int32(node.ID))
 	c := container{node: node, log: cfg.Log, data: cfg.Data}
 	cfg.Node.Init = len(node.OtherVoters()) == 0
 	if !cfg.Node.Init && !hasIdentity(cfg.Data) {

@@ -54,8 +54,9 @@ type container struct {
 // awaitTurn waits until a node without data should start, and reports whether it must found the cluster.
 //
 // Only the first voter founds one, so two containers never do. It looks for a cluster first, because it may
-// have lost its volume. The cluster numbers its nodes as they join. So the others join in the order of their
-// ids, and get those ids if they count up from 1.
+// have lost its volume. The cluster numbers its nodes as they join. Kafka clients never see those numbers, but
+// the log and the command line do. So the others try to join in the order of their ids, which makes both the same
+// if the ids count up from 1.
 func (c container) awaitTurn(ctx context.Context) (found bool) {
 	if c.node.Founds() {
 		return c.countNodes(ctx) == 0
@@ -165,10 +166,21 @@ func (c container) gather(ctx context.Context, cl *client.Client) (*api.Metadata
 		if missing != "" {
 			c.log.Warn("the node admits clients to an incomplete cluster", "missing", missing)
 		}
-		if self.GetNodeId() != uint64(c.node.ID) {
-			c.log.Warn("the node's id differs from KAFKA_NODE_ID", "id", self.GetNodeId(), "why", "the cluster numbers its nodes as they join")
-		}
+		c.reportIDs(m.GetNodes(), self.GetNodeId())
 		return m, nil
+	}
+}
+
+// reportIDs logs the ids of this node that differ from KAFKA_NODE_ID.
+func (c container) reportIDs(nodes []*api.NodeInfo, self uint64) {
+	for _, n := range nodes {
+		if n.GetId() == self && n.BrokerId != nil && int(n.GetBrokerId()) != c.node.ID {
+			c.log.Warn("the broker's id differs from KAFKA_NODE_ID", "id", n.GetBrokerId(),
+				"why", "its data was created with another id, or a newer container has the same KAFKA_NODE_ID")
+		}
+	}
+	if self != uint64(c.node.ID) {
+		c.log.Info("the log and the reprise command know this broker by another number", "broker", c.node.ID, "number", self)
 	}
 }
 

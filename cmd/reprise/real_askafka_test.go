@@ -29,10 +29,15 @@ type kafkaContainer struct {
 }
 
 // kafkaContainers returns containers with the given roles, and ids from 1. None is started.
-func kafkaContainers(t *testing.T, roles ...string) (all []*kafkaContainer) {
+func kafkaContainers(t *testing.T, roles ...string) []*kafkaContainer {
+	return kafkaContainersFrom(t, 1, roles...)
+}
+
+// kafkaContainersFrom is like kafkaContainers, with another first id.
+func kafkaContainersFrom(t *testing.T, first int, roles ...string) (all []*kafkaContainer) {
 	var voters []string
 	for i, role := range roles {
-		c := &kafkaContainer{t: t, id: i + 1, data: t.TempDir()}
+		c := &kafkaContainer{t: t, id: first + i, data: t.TempDir()}
 		c.peers = processtest.FreeAddress(t)
 		c.inside = processtest.FreeAddress(t)
 		c.outer = processtest.FreeAddress(t)
@@ -141,16 +146,12 @@ func TestRealAsKafkaThreeVoters(t *testing.T) {
 	wantDefaultShape(t, kafkaAdmin(t, all[0].outer), "early", 1, 3)
 	var inside, outer []string
 	for _, c := range all {
-		// On a busy machine a node may miss its turn, and get another id.
 		c.awaitReady()
-		if _, id, other := strings.Cut(c.Printed(), `from KAFKA_NODE_ID" id=`); other {
-			c.id = int(id[0] - '0')
-		}
 		inside = append(inside, fmt.Sprint(c.id, "@", c.inside))
 		outer = append(outer, fmt.Sprint(c.id, "@", c.outer))
 	}
-	awaitBrokers(t, kafkaAdmin(t, all[1].inside), slices.Sorted(slices.Values(inside))...)
-	awaitBrokers(t, kafkaAdmin(t, all[2].outer), slices.Sorted(slices.Values(outer))...)
+	awaitBrokers(t, kafkaAdmin(t, all[1].inside), inside...)
+	awaitBrokers(t, kafkaAdmin(t, all[2].outer), outer...)
 
 	// The founder loses its volume. It must join, and not found a second cluster.
 	all[0].Terminate()
@@ -162,6 +163,7 @@ func TestRealAsKafkaThreeVoters(t *testing.T) {
 	if topics, err := kafkaAdmin(t, all[0].outer).ListTopics(t.Context()); !topics.Has("early") {
 		t.Errorf("the topics are %v, %v", topics.Names(), err)
 	}
+	awaitBrokers(t, kafkaAdmin(t, all[0].outer), outer...)
 }
 
 func TestRealAsKafkaSeparateController(t *testing.T) {

@@ -161,7 +161,8 @@ func (f *fetcher) await() {
 			c := f.cursorOf(i, log)
 			c.setBounds(log.LogStart, log.HighWatermark, log.StableOffset)
 			if log.PreferredNode != 0 {
-				c.out.PreferredReadReplica, f.last = int32(log.PreferredNode), true
+				f.last = true
+				f.prefer(c, log.PreferredNode)
 			} else if !log.GetAtEnd() {
 				f.due = append(f.due, c)
 			}
@@ -283,8 +284,13 @@ func (f *fetcher) refuse(c *cursor, code int16, e *api.Error) {
 // franz-go would stay with a follower for as long as the leader is the same.
 func (f *fetcher) sendBack(c *cursor, e *api.Error) {
 	if f.q.Rack != "" && e.GetLeaderId() != 0 {
-		c.out.PreferredReadReplica = int32(e.GetLeaderId())
+		f.prefer(c, e.GetLeaderId())
 	}
+}
+
+// prefer names the node from which the client should read a partition.
+func (f *fetcher) prefer(c *cursor, node uint64) {
+	f.x.withBrokerIDs(func(ids brokerIDs) { c.out.PreferredReadReplica = ids.of(node) })
 }
 
 // redirect names the leader to a client that has asked another node, or in an old epoch.

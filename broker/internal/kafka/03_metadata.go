@@ -109,7 +109,7 @@ func (x *exchange) describeNodes(v *view, out *kmsg.MetadataResponse) {
 
 func brokerOf(node *api.NodeInfo) kmsg.MetadataResponseBroker {
 	host, port := splitAddress(node.GetAddress())
-	return kmsg.MetadataResponseBroker{NodeID: int32(node.GetId()), Host: host, Port: port, Rack: rackOf(node)}
+	return kmsg.MetadataResponseBroker{NodeID: brokerID(node), Host: host, Port: port, Rack: rackOf(node)}
 }
 
 // rackOf returns a node's rack, or nil if it has none.
@@ -197,7 +197,7 @@ func (x *exchange) describeTopic(v *view, t *api.TopicInfo) kmsg.MetadataRespons
 // describePartition gives raft's term as the leader epoch. The in-sync replicas are the voters that
 // are up and have caught up.
 func describePartition(v *view, p *api.PartitionInfo) kmsg.MetadataResponseTopicPartition {
-	out := kmsg.MetadataResponseTopicPartition{Partition: p.GetPartition(), Leader: int32(p.GetLeader()), LeaderEpoch: int32(p.GetLeaderTerm())}
+	out := kmsg.MetadataResponseTopicPartition{Partition: p.GetPartition(), Leader: v.brokerID(p.GetLeader()), LeaderEpoch: int32(p.GetLeaderTerm())}
 	if !v.isUp(p.GetLeader()) {
 		out.Leader, out.ErrorCode = -1, codeLeaderNotAvailable
 	}
@@ -206,7 +206,7 @@ func describePartition(v *view, p *api.PartitionInfo) kmsg.MetadataResponseTopic
 		out.LeaderEpoch = -1
 	}
 	for _, r := range v.listed(p) {
-		node := int32(r.GetNode())
+		node := v.brokerID(r.GetNode())
 		if slices.Contains(out.Replicas, node) {
 			continue // a replica that is being renewed is listed twice
 		}

@@ -58,7 +58,7 @@ func describeCoordinator(key string, node *api.NodeInfo, e *api.Error) kmsg.Find
 	}
 	out := kmsg.FindCoordinatorResponseCoordinator{Key: key, NodeID: -1, Port: -1, ErrorCode: errorCodeOr(e, codeCoordinatorNotAvailable), ErrorMessage: errorMessage(e)}
 	if e == nil {
-		out.NodeID = int32(node.GetId())
+		out.NodeID = brokerID(node)
 		out.Host, out.Port = splitAddress(node.GetAddress())
 	}
 	return out

@@ -43,7 +43,7 @@ func apiVersions(x *exchange, q *kmsg.ApiVersionsRequest, out *kmsg.ApiVersionsR
 	// A node that cannot tell who it is answers all the same. To clients, a connection that ends here
 	// means a mistake about TLS, or a broker of an old version.
 	x.askStarted(&api.MetadataRequest{OnlyNamed: true}, func(r *api.Response) {
-		if m := r.GetMetadata(); m != nil && (m.ClusterId != *q.ClusterID || m.NodeId != uint64(q.NodeID)) {
+		if m := r.GetMetadata(); m != nil && (m.ClusterId != *q.ClusterID || brokerIDsOf(m).of(m.NodeId) != q.NodeID) {
 			*out = kmsg.ApiVersionsResponse{Version: q.Version, ErrorCode: codeRebootstrapRequired, FinalizedFeaturesEpoch: -1}
 		}
 	})

@@ -15,6 +15,10 @@ const byDefault = -1
 // createTopics answers when the new partitions have leaders, so that the client's first produce
 // succeeds. A topic counts as created even if they take too long.
 func createTopics(x *exchange, q *kmsg.CreateTopicsRequest, out *kmsg.CreateTopicsResponse) {
+	x.withBrokerIDs(func(ids brokerIDs) { x.createEach(ids, q, out) })
+}
+
+func (x *exchange) createEach(ids brokerIDs, q *kmsg.CreateTopicsRequest, out *kmsg.CreateTopicsResponse) {
 	topics, refusals := onceEach(q.Topics, func(t kmsg.CreateTopicsRequestTopic) string { return t.Topic })
 	out.Topics = defaults[kmsg.CreateTopicsResponseTopic](len(topics))
 	deadline := x.leaderDeadline(q.TimeoutMillis)
@@ -22,6 +26,7 @@ func createTopics(x *exchange, q *kmsg.CreateTopicsRequest, out *kmsg.CreateTopi
 	for i, t := range topics {
 		answer := &out.Topics[i]
 		body, refusal := creationOf(&t)
+		refusal = cmp.Or(refusal, ids.toNodes(body.Assignments...))
 		body.ValidateOnly, body.Spare = q.ValidateOnly, true
 		x.createUnless(cmp.Or(refusals[i], refusal), body, t.NumPartitions == byDefault && len(t.ReplicaAssignment) == 0, func(r *api.Response) {
 			answer.Topic, answer.ErrorCode, answer.ErrorMessage = t.Topic, errorCode(r.Error), errorMessage(r.Error)

@@ -1,6 +1,8 @@
 package kafka
 
 import (
+	"cmp"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/reprise-mq/reprise/broker/api"
@@ -8,6 +10,10 @@ import (
 
 // createPartitions adds partitions to topics, and waits for their leaders as createTopics does.
 func createPartitions(x *exchange, q *kmsg.CreatePartitionsRequest, out *kmsg.CreatePartitionsResponse) {
+	x.withBrokerIDs(func(ids brokerIDs) { x.extendEach(ids, q, out) })
+}
+
+func (x *exchange) extendEach(ids brokerIDs, q *kmsg.CreatePartitionsRequest, out *kmsg.CreatePartitionsResponse) {
 	topics, refusals := onceEach(q.Topics, func(t kmsg.CreatePartitionsRequestTopic) string { return t.Topic })
 	out.Topics = defaults[kmsg.CreatePartitionsResponseTopic](len(topics))
 	deadline := x.leaderDeadline(q.TimeoutMillis)
@@ -17,7 +23,8 @@ func createPartitions(x *exchange, q *kmsg.CreatePartitionsRequest, out *kmsg.Cr
 		for _, a := range t.Assignment {
 			body.Assignments = append(body.Assignments, assignmentOf(a.Replicas))
 		}
-		x.changeUnless(refusals[i], body, func(r *api.Response) {
+		refusal := cmp.Or(refusals[i], ids.toNodes(body.Assignments...))
+		x.changeUnless(refusal, body, func(r *api.Response) {
 			out.Topics[i] = kmsg.CreatePartitionsResponseTopic{Topic: t.Topic, ErrorCode: errorCode(r.Error), ErrorMessage: errorMessage(r.Error)}
 			if r.Error == nil && !q.ValidateOnly {
 				extended = append(extended, t.Topic)

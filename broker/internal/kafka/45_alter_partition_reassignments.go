@@ -33,11 +33,13 @@ func (x *exchange) reassign(v *view, t *kmsg.AlterPartitionAssignmentsRequestTop
 	answers := defaults[kmsg.AlterPartitionAssignmentsResponseTopicPartition](len(t.Partitions))
 	for i, p := range t.Partitions {
 		q := &api.ReassignRequest{Topic: topicRef(t.Topic), Partition: p.Partition, KeepReplicationFactor: keepFactor}
+		var unknown *api.Error
 		if p.Replicas != nil {
 			q.Target = assignmentOf(p.Replicas)
+			unknown = brokerIDsOf(v.MetadataResponse).toNodes(q.Target)
 			v.keepSpare(q)
 		}
-		x.changeUnless(refusal, q, func(r *api.Response) {
+		x.changeUnless(cmp.Or(refusal, unknown), q, func(r *api.Response) {
 			answers[i].Partition, answers[i].ErrorCode, answers[i].ErrorMessage = p.Partition, errorCode(r.Error), errorMessage(r.Error)
 		})
 	}

@@ -34,11 +34,11 @@ func reassignments(q *kmsg.ListPartitionReassignmentsRequest, v *view) (out []km
 func reassignmentOf(v *view, p *api.PartitionInfo) kmsg.ListPartitionReassignmentsResponseTopicPartition {
 	out := kmsg.ListPartitionReassignmentsResponseTopicPartition{Partition: p.Partition}
 	for _, r := range v.listed(p) {
-		out.Replicas = append(out.Replicas, int32(r.Node))
+		out.Replicas = append(out.Replicas, v.brokerID(r.Node))
 		if r.Removing {
-			out.RemovingReplicas = append(out.RemovingReplicas, int32(r.Node))
+			out.RemovingReplicas = append(out.RemovingReplicas, v.brokerID(r.Node))
 		} else if r.Adding {
-			out.AddingReplicas = append(out.AddingReplicas, int32(r.Node))
+			out.AddingReplicas = append(out.AddingReplicas, v.brokerID(r.Node))
 		}
 	}
 	return out

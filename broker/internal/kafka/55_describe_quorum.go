@@ -25,9 +25,11 @@ func describeQuorum(x *exchange, q *kmsg.DescribeQuorumRequest, out *kmsg.Descri
 			out.Topics = mapped(q.Topics, unknownQuorum)
 			return
 		}
-		quorum := quorumOf(r.GetDescribeNode())
-		out.Topics = []kmsg.DescribeQuorumResponseTopic{{Topic: metadataTopic, Partitions: []kmsg.DescribeQuorumResponseTopicPartition{quorum}}}
-		x.topics(nil, func(v *view) { out.Nodes = v.endpointsOf(quorum.CurrentVoters) })
+		x.topics(nil, func(v *view) {
+			quorum := v.quorumOf(r.GetDescribeNode())
+			out.Topics = []kmsg.DescribeQuorumResponseTopic{{Topic: metadataTopic, Partitions: []kmsg.DescribeQuorumResponseTopicPartition{quorum}}}
+			out.Nodes = v.endpointsOf(quorum.CurrentVoters)
+		})
 	})
 }
 
@@ -41,13 +43,13 @@ func unknownQuorum(t kmsg.DescribeQuorumRequestTopic) kmsg.DescribeQuorumRespons
 	return out
 }
 
-func quorumOf(leader *api.DescribeNodeResponse) kmsg.DescribeQuorumResponseTopicPartition {
+func (v *view) quorumOf(leader *api.DescribeNodeResponse) kmsg.DescribeQuorumResponseTopicPartition {
 	g := leader.Groups[0]
-	out := kmsg.DescribeQuorumResponseTopicPartition{LeaderID: int32(g.Replica), LeaderEpoch: int32(g.Term), HighWatermark: int64(g.Commit)}
+	out := kmsg.DescribeQuorumResponseTopicPartition{LeaderID: v.brokerID(g.Replica), LeaderEpoch: int32(g.Term), HighWatermark: int64(g.Commit)}
 	own := &api.PeerProgress{Replica: g.Replica, Match: g.LastIndex, HeardAt: leader.Now, InSyncAt: leader.Now}
 	for _, p := range append([]*api.PeerProgress{own}, g.Progress...) {
 		member := quorumMember{
-			ReplicaID: int32(p.Replica), LogEndOffset: cmp.Or(int64(p.Match), -1),
+			ReplicaID: v.brokerID(p.Replica), LogEndOffset: cmp.Or(int64(p.Match), -1),
 			LastFetchTimestamp: cmp.Or(p.HeardAt, -1), LastCaughtUpTimestamp: cmp.Or(p.InSyncAt, -1),
 		}
 		if slices.Contains(g.Learners, p.Replica) {
@@ -62,10 +64,10 @@ func quorumOf(leader *api.DescribeNodeResponse) kmsg.DescribeQuorumResponseTopic
 // endpointsOf gives the addresses of voters, under the name that Kafka's listener for them usually has.
 func (v *view) endpointsOf(voters []quorumMember) (out []kmsg.DescribeQuorumResponseNode) {
 	for _, n := range v.Nodes {
-		if slices.ContainsFunc(voters, func(m quorumMember) bool { return m.ReplicaID == int32(n.Id) }) {
+		if slices.ContainsFunc(voters, func(m quorumMember) bool { return m.ReplicaID == brokerID(n) }) {
 			host, port := splitAddress(n.Address)
 			out = append(out, kmsg.DescribeQuorumResponseNode{
-				NodeID: int32(n.Id), Listeners: []kmsg.DescribeQuorumResponseNodeListener{{Name: "CONTROLLER", Host: host, Port: uint16(port)}},
+				NodeID: brokerID(n), Listeners: []kmsg.DescribeQuorumResponseNodeListener{{Name: "CONTROLLER", Host: host, Port: uint16(port)}},
 			})
 		}
 	}

@@ -31,8 +31,8 @@ func describeCluster(x *exchange, q *kmsg.DescribeClusterRequest, out *kmsg.Desc
 		if q.IncludeFencedBrokers {
 			m.Brokers = mapped(v.Nodes, brokerOf)
 		}
-		for _, b := range m.Brokers {
-			fenced := q.IncludeFencedBrokers && !v.isUp(uint64(b.NodeID))
+		for i, b := range m.Brokers {
+			fenced := q.IncludeFencedBrokers && !v.isUp(v.Nodes[i].Id)
 			out.Brokers = append(out.Brokers, kmsg.DescribeClusterResponseBroker{NodeID: b.NodeID, Host: b.Host, Port: b.Port, Rack: b.Rack, IsFenced: fenced})
 		}
 	})

@@ -51,7 +51,7 @@ func (x *exchange) listResourcesOf(kind kmsg.ConfigResourceType, out *kmsg.ListC
 		x.topics(nil, func(v *view) {
 			for _, n := range v.Nodes {
 				if v.isUp(n.Id) {
-					add(fmt.Sprint(n.Id))
+					add(fmt.Sprint(brokerID(n)))
 				}
 			}
 		})

@@ -117,7 +117,7 @@ func (p *sharePartition) encode(w *pieceWriter, fetches bool) {
 		w.outcome(p.fetched)
 	}
 	w.outcome(p.acknowledged)
-	if p.leader == 0 && (p.fetched.code == codeNotLeaderOrFollower || p.acknowledged.code == codeNotLeaderOrFollower) {
+	if p.leader == 0 && p.leaderEpoch == 0 && (p.fetched.code == codeNotLeaderOrFollower || p.acknowledged.code == codeNotLeaderOrFollower) {
 		p.leader, p.leaderEpoch = -1, -1 // clients would take the default for broker 0
 	}
 	w.number(4, int64(p.leader))

@@ -31,8 +31,8 @@ func (r configResource) check(v *view) *api.Error {
 	case r.isTopic(), r.isGroup():
 	case r.kind != kmsg.ConfigResourceTypeBroker:
 		return api.Errorf(api.Code_INVALID_REQUEST, "only topics, groups and brokers have configs, not resources of type %v", r.kind)
-	case r.name != "" && r.name != fmt.Sprint(v.NodeId):
-		return api.Errorf(api.Code_INVALID_REQUEST, "this is broker %d; ask broker %+.16q itself about its configs", v.NodeId, r.name)
+	case r.name != "" && r.name != fmt.Sprint(v.brokerID(v.NodeId)):
+		return api.Errorf(api.Code_INVALID_REQUEST, "this is broker %d; ask broker %+.16q itself about its configs", v.brokerID(v.NodeId), r.name)
 	}
 	return nil
 }

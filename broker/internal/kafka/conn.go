@@ -40,6 +40,8 @@ type Config struct {
 	AutoCreateTopics bool
 	// Eager spares clients the pause after the first use of a topic or of consumer groups; see broker.Config.
 	Eager bool
+	// HasBrokerIDs: clients know the nodes by other ids than their own; see broker.Config.BrokerID.
+	HasBrokerIDs bool
 	// Level returns the cluster level as the node knows it. It is no api.Request, because a client asks
 	// for versions before it logs in. If Level is nil, the cluster has all features.
 	Level func() api.Level

@@ -99,9 +99,9 @@ func (x *exchange) controller(v *view) int32 {
 		}
 	}
 	if len(others) == 0 {
-		return int32(v.GetNodeId())
+		return v.brokerID(v.GetNodeId())
 	}
-	return int32(others[x.conn.cfg.Random.Below(int64(len(others)))])
+	return v.brokerID(others[x.conn.cfg.Random.Below(int64(len(others)))])
 }
 
 // doubtsTopic reports whether the node is cut off, and unsure whether a topic exists or who leads it.

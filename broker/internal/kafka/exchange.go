@@ -47,6 +47,9 @@ type exchange struct {
 	lookups int
 	unfound map[[16]byte]int16
 	hints   leaderHints
+	// brokerIDs and awaitingIDs belong to withBrokerIDs.
+	brokerIDs   brokerIDs
+	awaitingIDs []func(brokerIDs)
 	// countsPartitions: the views keep only the number of a topic's partitions, so the request does not pay for them.
 	countsPartitions bool
 	// undo takes back the records that the exchange has acquired, in case that it is never answered.

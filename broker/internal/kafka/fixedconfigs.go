@@ -19,8 +19,8 @@ func (b brokerConfigs) fixed() (list []describedConfig) {
 		list = append(list, c)
 	}
 	const static, builtIn = kmsg.ConfigSourceStaticBrokerConfig, kmsg.ConfigSourceDefaultConfig
-	add("broker.id", fmt.Sprint(b.NodeId), meta.IntConfig, static, "the id of the node")
-	add("node.id", fmt.Sprint(b.NodeId), meta.IntConfig, static, "the id of the node")
+	add("broker.id", fmt.Sprint(b.brokerID(b.NodeId)), meta.IntConfig, static, "the id of the node")
+	add("node.id", fmt.Sprint(b.brokerID(b.NodeId)), meta.IntConfig, static, "the id of the node")
 	add("offset.metadata.max.bytes", fmt.Sprint(consumergroup.MaxMetadata), meta.IntConfig, builtIn, "the longest metadata of a committed offset")
 	add("auto.leader.rebalance.enable", "true", meta.BooleanConfig, builtIn, "a preferred replica leads again soon after it has caught up")
 	add("delete.topic.enable", "true", meta.BooleanConfig, builtIn, "topics can be deleted")

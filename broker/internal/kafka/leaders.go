@@ -73,8 +73,9 @@ func (h *leaderHints) add(t *topicLeaders, partition int32, found func(leader, e
 	if i < 0 {
 		return
 	}
-	if !slices.ContainsFunc(h.nodes, func(b kmsg.MetadataResponseBroker) bool { return b.NodeID == p.leader }) {
+	leader := brokerID(t.nodes[i])
+	if !slices.ContainsFunc(h.nodes, func(b kmsg.MetadataResponseBroker) bool { return b.NodeID == leader }) {
 		h.nodes = append(h.nodes, brokerOf(t.nodes[i]))
 	}
-	found(p.leader, p.epoch)
+	found(leader, p.epoch)
 }

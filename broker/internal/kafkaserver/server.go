@@ -40,6 +40,8 @@ type Config struct {
 	AutoCreateTopics bool
 	// Eager spares clients the pause after the first use of a topic or of consumer groups; see broker.Config.
 	Eager bool
+	// HasBrokerIDs is as in kafka.Config.
+	HasBrokerIDs bool
 	// Level returns the cluster level. Any goroutine may call it.
 	Level func() api.Level
 	// HasQuotas reports whether the node knows of any quota. Any goroutine may call it.
@@ -133,6 +135,7 @@ func (s *Server) gatewayConfig(c *conn) kafka.Config {
 		Mechanisms: c.session.Mechanisms(), LoginRequired: c.session.IsAnonymous(), EnforcesACLs: c.session.EnforcesACLs(),
 		Begin:            c.session.Begin,
 		Eager:            s.cfg.Eager,
+		HasBrokerIDs:     s.cfg.HasBrokerIDs,
 		AutoCreateTopics: s.cfg.AutoCreateTopics, Random: prng.New(rand.Uint64()), Keep: c.keep, Level: s.cfg.Level,
 		HasQuotas: s.cfg.HasQuotas, ReserveSession: c.fetchSession.TryResize, Coalescing: s.Coalescing, Memory: listingMemory{c},
 	}

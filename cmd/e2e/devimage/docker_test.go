@@ -150,8 +150,7 @@ func wantConsumed(t *testing.T, bootstrap string, values ...string) {
 	}
 }
 
-// wantCluster checks the sorted addresses that a client is told, and the shape of the topic orders. The brokers' ids
-// depend on how quickly the engine starts the containers.
+// wantCluster checks the brokers that a client is told, as ID@HOST:PORT, and the shape of the topic orders.
 func wantCluster(t *testing.T, bootstrap string, brokers []string, partitions, replicas int) {
 	t.Helper()
 	ctx, client := connect(t, bootstrap)
@@ -162,9 +161,8 @@ func wantCluster(t *testing.T, bootstrap string, brokers []string, partitions, r
 	}
 	var got []string
 	for _, b := range m.Brokers {
-		got = append(got, fmt.Sprintf("%s:%d", b.Host, b.Port))
+		got = append(got, fmt.Sprintf("%d@%s:%d", b.NodeID, b.Host, b.Port))
 	}
-	slices.Sort(got)
 	if !slices.Equal(got, brokers) {
 		t.Errorf("the brokers are %q, want %q", got, brokers)
 	}

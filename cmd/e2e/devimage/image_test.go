@@ -41,7 +41,7 @@ func TestOneBroker(t *testing.T) {
 	p := up(t, "one-broker")
 	produce(t, bootstrap, "a", "b", "c")
 	wantConsumed(t, bootstrap, "a", "b", "c")
-	wantCluster(t, bootstrap, []string{bootstrap}, 3, 1)
+	wantCluster(t, bootstrap, []string{"1@" + bootstrap}, 3, 1)
 	wantIn(t, p.do("logs"), "KAFKA_HEAP_OPTS,KAFKA_OFFSETS_TOPIC_REPLICATION_FACTOR")
 
 	// Docker would end a container that ignores SIGTERM with the code 137.
@@ -58,14 +58,14 @@ func TestTwoListeners(t *testing.T) {
 	wantIn(t, p.do("run", "--rm", "--no-TTY", "init"), "kafka:19092 (id: 1 rack: null) -> (")
 	produce(t, bootstrap, "from outside")
 	wantConsumed(t, bootstrap, "from inside", "from outside")
-	wantCluster(t, bootstrap, []string{bootstrap}, 2, 1)
+	wantCluster(t, bootstrap, []string{"1@" + bootstrap}, 2, 1)
 }
 
 func TestThreeBrokers(t *testing.T) {
 	p := up(t, "three-brokers")
 	produce(t, "localhost:29102", "a", "b", "c")
 	wantConsumed(t, "localhost:29103", "a", "b", "c")
-	wantCluster(t, "localhost:29101", []string{"localhost:29101", "localhost:29102", "localhost:29103"}, 3, 3)
+	wantCluster(t, "localhost:29101", []string{"1@localhost:29101", "2@localhost:29102", "3@localhost:29103"}, 3, 3)
 
 	p.do("kill", "kafka-1")
 	produce(t, "localhost:29102", "d", "e", "f")
@@ -83,7 +83,7 @@ func TestSeparateController(t *testing.T) {
 	})
 	produce(t, "localhost:29112", "a", "b", "c")
 	wantConsumed(t, "localhost:29113", "a", "b", "c")
-	wantCluster(t, "localhost:29112", []string{"localhost:29112", "localhost:29113"}, 3, 2)
+	wantCluster(t, "localhost:29112", []string{"2@localhost:29112", "3@localhost:29113"}, 3, 2)
 }
 
 // A service of a CI job has no command, and may have no variables.

@@ -26,7 +26,7 @@ type Container struct {
 
 // Node is the result of a translation.
 type Node struct {
-	// ID is Kafka's node.id. The cluster numbers its nodes by itself, in the order in which they join.
+	// ID is Kafka's node.id. Kafka clients know the node by it.
 	ID int
 	// Broker is false for a node that only has the role controller. Such a node has no Clients.
 	Broker bool
