@@ -16,7 +16,7 @@ import (
 // noThresholds lists the fields that a run sets in another way.
 var noThresholds = []string{
 	// These connect a process with its world.
-	"node.Address", "node.ExtraAddresses", "node.Rack", "node.Init", "node.Join", "node.Codecs", "node.Version",
+	"node.Address", "node.ExtraAddresses", "node.Rack", "node.BrokerID", "node.Init", "node.Join", "node.Codecs", "node.Version",
 	"client.Bootstrap", "client.ClientID", "client.Trouble", "client.Trace", "client.Observer", "client.Limits", "consumer.Group",
 	// plan.Config has these.
 	"node.SegmentBytes", "node.JournalFileBytes", "node.CheckpointBytes", "node.DirectBytes", "node.MemoryBytes",
