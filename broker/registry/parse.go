@@ -10,6 +10,8 @@ import (
 const (
 	// maxCachedBytes of text fill the cache. A parsed schema takes up to 20 times as much.
 	maxCachedBytes = 1 << 20
+	// maxCachedParts fill it too, because a short text can have many.
+	maxCachedParts = language.MaxParts
 	// MaxReferenceDepth limits a chain of references.
 	MaxReferenceDepth = 100
 )
@@ -19,6 +21,19 @@ const (
 type parseCache struct {
 	schemas map[*stored]language.Schema
 	bytes   int64
+	parts   int
+}
+
+// isFull reports whether the cache holds too much besides what a plan needs. If that counted too, each
+// version of a subject would parse large references again.
+func (c *parseCache) isFull(plan *parsePlan) bool {
+	otherParts := c.parts
+	for _, schema := range plan.order {
+		if parsed := c.schemas[schema]; parsed != nil {
+			otherParts -= parsed.Parts()
+		}
+	}
+	return c.bytes > maxCachedBytes+plan.bytes || otherParts > maxCachedParts
 }
 
 // Parse parses a schema with the versions that it refers to, which may be soft-deleted. The result
@@ -27,8 +42,8 @@ func (s *State) Parse(schema Schema) (language.Schema, error) {
 	return s.parse(&stored{Schema: schema})
 }
 
-// Resolved returns an Avro schema with the types of its references written out. It returns any other
-// schema as it is, and also one that does not parse.
+// Resolved returns an Avro schema as one text that includes the types it refers to. If the schema is
+// not Avro, has no references or does not parse, Resolved returns it unchanged.
 func (s *State) Resolved(schema Schema) Schema {
 	parsed, err := s.Parse(schema)
 	if err != nil || len(schema.References) == 0 {
@@ -51,16 +66,21 @@ func (s *State) parse(root *stored) (language.Schema, error) {
 	if err := plan.add(root, 0); err != nil {
 		return nil, invalidSchema(err)
 	}
-	// The limit grows with the plan, or each version of a subject would parse large references again.
-	if s.cache.schemas == nil || s.cache.bytes > maxCachedBytes+plan.bytes {
+	if s.cache.schemas == nil || s.cache.isFull(&plan) {
 		s.cache = parseCache{schemas: map[*stored]language.Schema{}}
 	}
+	parts := 0
 	for _, schema := range plan.order {
 		if err := s.parseIntoCache(schema); err != nil {
 			if schema != root {
 				err = fmt.Errorf("it refers to schema %d: %w", schema.id, err)
 			}
 			return nil, invalidSchema(err)
+		}
+		// References that each fit must not all be parsed before their sum is refused.
+		parts += s.cache.schemas[schema].Parts()
+		if parts > language.MaxParts {
+			return nil, invalidSchema(fmt.Errorf("with its references, it exceeds the limit of %d parts", language.MaxParts))
 		}
 	}
 	return s.cache.schemas[root], nil
@@ -82,6 +102,7 @@ func (s *State) parseIntoCache(schema *stored) error {
 	}
 	s.cache.schemas[schema] = parsed
 	s.cache.bytes += schema.size()
+	s.cache.parts += parsed.Parts()
 	return nil
 }
 

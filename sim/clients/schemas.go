@@ -29,6 +29,7 @@ func parseSimpleSchema(t language.Type, text string, references []language.Refer
 func (s simpleSchema) Text() string              { return fmt.Sprintf(schemaForm, s.kind, s.number) }
 func (s simpleSchema) Canonical() string         { return s.Text() }
 func (s simpleSchema) Normalized() string        { return s.Text() }
+func (s simpleSchema) Parts() int                { return 1 }
 func (s simpleSchema) Resolved() (string, error) { return s.Text(), nil }
 
 // CannotRead compares only the first field, because the second has a default.

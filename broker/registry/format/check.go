@@ -12,7 +12,7 @@ const (
 	// bytesPerStep is how many bytes of names and values count as a step.
 	bytesPerStep = 64
 	// maxCheckDepth bounds how deeply a check descends into types and fields, and so its stack.
-	maxCheckDepth = 200_000
+	maxCheckDepth = 20_000
 	// maxReasons is how many reasons a check returns at most.
 	maxReasons = 20
 )

@@ -135,6 +135,9 @@ func newPattern(text string) *pattern {
 
 // checkPattern refuses an expression that is wrong in every dialect.
 func checkPattern(text string) error {
+	if len(text) > maxPatternBytes {
+		return fmt.Errorf("%w: a pattern has more than %d bytes", ErrLimit, maxPatternBytes)
+	}
 	wrong := []syntax.ErrorCode{syntax.ErrMissingParen, syntax.ErrUnexpectedParen, syntax.ErrMissingBracket,
 		syntax.ErrMissingRepeatArgument, syntax.ErrTrailingBackslash}
 	// Unicode classes are right, and a few bytes of them cost the parser a large table.

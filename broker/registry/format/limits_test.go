@@ -27,49 +27,48 @@ func repeat(n int, text, separator string, backwards bool) string {
 var shapes = []struct {
 	name string
 	kind Type
-	most int // the n at which the text nearly has MaxBytes
 	text func(n int, isNew bool) string
 }{
-	{"wide record", Avro, 125_000, func(n int, isNew bool) string {
+	{"wide record", Avro, func(n int, isNew bool) string {
 		return record("R", repeat(n, `{"name":"f@","type":"int"}`, ",", isNew))
 	}},
-	{"wide union", Avro, 60_000, func(n int, isNew bool) string {
+	{"wide union", Avro, func(n int, isNew bool) string {
 		return "[" + repeat(n, record("n@.Value", ""), ",", isNew) + "]"
 	}},
-	{"diamonds", Avro, 35_000, func(n int, isNew bool) string {
+	{"diamonds", Avro, func(n int, isNew bool) string {
 		level := record("R@", `{"name":"a","type":"R^"},{"name":"b","type":"R^"}`)
 		return "[" + record("R0", `{"name":"v","type":"`+either(isNew, "long", "int")+`"}`) + "," + repeat(n, level, ",", false) + "]"
 	}},
-	{"wide message", Protobuf, 120_000, func(n int, isNew bool) string {
+	{"wide message", Protobuf, func(n int, isNew bool) string {
 		return proto3(repeat(n, either(isNew, "int64", "int32")+" f@ = 2@;", " ", isNew))
 	}},
-	{"wide oneof", Protobuf, 120_000, func(n int, isNew bool) string {
+	{"wide oneof", Protobuf, func(n int, isNew bool) string {
 		return proto3("oneof o {" + repeat(n, either(isNew, "int64", "int32")+" f@ = 2@;", " ", isNew) + "}")
 	}},
-	{"wide enum", Protobuf, 120_000, func(n int, isNew bool) string {
+	{"wide enum", Protobuf, func(n int, isNew bool) string {
 		return proto3("enum E { Z = 0; " + repeat(n, "VALUE_@ = @;", " ", isNew) + "}")
 	}},
-	{"diamonds", Protobuf, 60_000, func(n int, isNew bool) string {
+	{"diamonds", Protobuf, func(n int, isNew bool) string {
 		return `syntax = "proto3"; message M0 { ` + either(isNew, "int64", "int32") + " v = 1; }" +
 			repeat(n, "message M@ { M^ a = 1; M^ b = 2; }", " ", true)
 	}},
-	{"wide object", JSON, 100_000, func(n int, isNew bool) string {
+	{"wide object", JSON, func(n int, isNew bool) string {
 		return closed(repeat(n, `"p@":{"maxLength":`+either(isNew, "9", "")+`@}`, ",", isNew))
 	}},
-	{"wide oneOf", JSON, 45_000, func(n int, isNew bool) string {
+	{"wide oneOf", JSON, func(n int, isNew bool) string {
 		return `{"oneOf":[` + either(isNew, event("new", "")+",", "") + repeat(n, event("k@", ""), ",", isNew) + `]}`
 	}},
-	{"wide oneOf, all changed", JSON, 28_000, func(n int, isNew bool) string {
+	{"wide oneOf, all changed", JSON, func(n int, isNew bool) string {
 		return `{"oneOf":[` + repeat(n, event("k@", `,"v":{"type":"`+either(isNew, "number", "integer")+`"}`), ",", isNew) + `]}`
 	}},
-	{"wide enum", JSON, 400_000, func(n int, isNew bool) string {
+	{"wide enum", JSON, func(n int, isNew bool) string {
 		return `{"enum":[` + repeat(n, `"v@"`, ",", isNew) + `]}`
 	}},
-	{"diamonds", JSON, 40_000, func(n int, isNew bool) string {
+	{"diamonds", JSON, func(n int, isNew bool) string {
 		level := `"d@":{"properties":{"a":{"$ref":"#/$defs/d^"},"b":{"$ref":"#/$defs/d^"}}}`
 		return fmt.Sprintf(`{"$ref":"#/$defs/d%d","$defs":{"d0":{"type":%q},%s}}`, n, either(isNew, "number", "integer"), repeat(n, level, ",", false))
 	}},
-	{"diamonds of allOf", JSON, 45_000, func(n int, isNew bool) string {
+	{"diamonds of allOf", JSON, func(n int, isNew bool) string {
 		level := `"d@":{"allOf":[{"$ref":"#/$defs/d^"},{"$ref":"#/$defs/d^"}]}`
 		return fmt.Sprintf(`{"$ref":"#/$defs/d%d","$defs":{"d0":{"maximum":%s},%s}}`, n, either(isNew, "2", "1"), repeat(n, level, ",", false))
 	}},
@@ -93,10 +92,11 @@ func TestLargeSchemasAreDecided(t *testing.T) {
 	}
 }
 
-// BenchmarkLimits parses and checks each shape at a quarter of the size limit, and near the limit.
+// BenchmarkLimits parses and checks each shape at a quarter of MaxParts, and near the limit.
 func BenchmarkLimits(b *testing.B) {
 	for _, shape := range shapes {
-		for _, n := range []int{shape.most / 4, shape.most} {
+		most := 1000 * MaxParts / mustParse(b, shape.kind, shape.text(1000, true)).Parts() * 99 / 100
+		for _, n := range []int{most / 4, most} {
 			b.Run(fmt.Sprint(shape.kind, "/", shape.name, "/", n), func(b *testing.B) {
 				text := shape.text(n, true)
 				reader := mustParse(b, shape.kind, text)

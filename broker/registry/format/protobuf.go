@@ -52,11 +52,15 @@ func (s *Schema) parseProtobuf() (err error) {
 		}
 	}()
 	text := s.text
-	data, notBase64 := base64.StdEncoding.DecodeString(strings.TrimSpace(text))
-	if notBase64 == nil {
+	data, isDescriptor := decodeDescriptor(text)
+	if isDescriptor {
 		// A descriptor takes the way through its text. So both forms get one identity, and the text
 		// that clients get is known to be valid.
 		text, err = s.descriptorText(data)
+		if err == nil {
+			s.parts = 0 // the descriptor gave only an estimate
+			err = s.admit(text)
+		}
 		if err != nil {
 			return err
 		}
@@ -74,7 +78,7 @@ func (s *Schema) parseProtobuf() (err error) {
 		return err
 	}
 	s.normalized, err = imports.print(s.protobuf, true)
-	if notBase64 == nil {
+	if isDescriptor {
 		s.text = s.canonical
 	}
 	return err
@@ -89,7 +93,6 @@ func (s *Schema) descriptorText(data []byte) (string, error) {
 		return "", err
 	}
 	file.Name = proto.String(protobufName)
-	file.SourceCodeInfo = nil
 	return newImporter(s).print(file, false)
 }
 
@@ -112,7 +115,7 @@ func newImporter(s *Schema) *importer {
 
 // compile turns the text of a file into its descriptor.
 func (im *importer) compile(name, text string) (*descriptorpb.FileDescriptorProto, error) {
-	bare, err := scan(text)
+	bare, _, err := scan(text)
 	if err != nil {
 		return nil, err
 	}

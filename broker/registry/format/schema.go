@@ -33,12 +33,16 @@ const (
 	MaxBytes = 4 << 20
 	// MaxTotalBytes limits the texts of a schema and of all that it refers to, directly or not.
 	MaxTotalBytes = language.MaxTotalBytes
+	// MaxParts limits the parts of a schema and of all that it refers to.
+	MaxParts = language.MaxParts
 	// MaxReferences limits how many schemas a schema refers to, directly or not.
 	MaxReferences = language.MaxReferences
 	// MaxDepth limits how deeply the brackets and braces in a schema's text are nested.
 	MaxDepth = 400
 	// maxNameBytes limits a full name or URL, which all that is defined under it repeats.
 	maxNameBytes = 1000
+	// maxPatternBytes limits a regular expression, each byte of which may become a node of a tree.
+	maxPatternBytes = 100_000
 )
 
 // ErrLimit is wrapped by the error for a schema that exceeds a limit. Only a smaller schema helps.
@@ -58,6 +62,7 @@ type Schema struct {
 	canonical  string
 	normalized string
 	references []Reference // the direct ones
+	parts      int         // of the form that has most, without the references
 
 	avro      *avroType
 	avroNames map[string]*avroType // the types that this text defines, by full name
@@ -85,6 +90,9 @@ func Parse(t Type, text string, references []Reference) (*Schema, error) {
 		return nil, errors.New("the schema is empty")
 	}
 	err := s.checkReferences()
+	if err == nil {
+		err = s.admit(s.text)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -105,8 +113,29 @@ func Parse(t Type, text string, references []Reference) (*Schema, error) {
 	if size := max(len(s.canonical), len(s.normalized)); size > MaxBytes {
 		return nil, fmt.Errorf("%w: its canonical form has %d bytes, and the most is %d", ErrLimit, size, MaxBytes)
 	}
+	for _, form := range []string{s.canonical, s.normalized} {
+		if err := s.admit(form); err != nil {
+			return nil, err
+		}
+	}
 	return s, nil
 }
+
+// admit counts the parts of one form of the schema, and checks them with those of the references.
+func (s *Schema) admit(form string) error {
+	parts, err := countParts(s.kind, form)
+	if err != nil {
+		return err
+	}
+	s.parts = max(s.parts, parts)
+	for _, r := range s.allReferences() {
+		parts += r.Schema.parts
+	}
+	return checkParts(parts)
+}
+
+// Parts returns how much of MaxParts the schema takes, without its references.
+func (s *Schema) Parts() int { return s.parts }
 
 // Type returns the schema's language.
 func (s *Schema) Type() Type { return s.kind }

@@ -1,7 +1,7 @@
 package format
 
 // pairSteps is the price of a new pair, which takes memory as well as time.
-const pairSteps = 15
+const pairSteps = 50
 
 // undecided is the code of a reason that says that the check cannot tell.
 const undecided = "CANNOT_DECIDE"

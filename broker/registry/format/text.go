@@ -11,20 +11,35 @@ import (
 )
 
 // scan checks the nesting of JSON or Protobuf text before a recursive parser sees it. It returns the
-// text with spaces in place of its comments.
-func scan(text string) (string, error) {
+// text with spaces in place of its comments, and the number of its parts. A part is a word, a number,
+// a string that is not a key, an opening bracket, or an empty statement.
+func scan(text string) (string, int, error) {
 	bare := []byte(text)
-	depth := 0
+	var depth, parts, dots, comments int
+	last := byte(';') // the last byte outside of white space and comments
 	for i := 0; i < len(text); i++ {
-		switch c := text[i]; c {
+		c := text[i]
+		switch c {
+		case ' ', '\t', '\r', '\n', '\f', '\v':
+			continue
 		case '{', '[', '<':
+			parts++
 			depth++
 			if depth > MaxDepth {
-				return "", fmt.Errorf("%w: it is nested more than %d levels deep", ErrLimit, MaxDepth)
+				return "", 0, fmt.Errorf("%w: it is nested more than %d levels deep", ErrLimit, MaxDepth)
 			}
 		case '}', ']', '>':
 			depth = max(depth-1, 0)
+		case ':':
+			if last == '"' {
+				parts-- // a key and its value are one part
+			}
+		case ';':
+			if strings.IndexByte(";{}", last) >= 0 {
+				parts++
+			}
 		case '"', '\'':
+			parts++
 			for i++; i < len(text) && text[i] != c && text[i] != '\n'; i++ {
 				if text[i] == '\\' {
 					i++
@@ -34,9 +49,24 @@ func scan(text string) (string, error) {
 			length := commentLength(text[i:])
 			copy(bare[i:], strings.Repeat(" ", length))
 			i += max(length-1, 0)
+			comments++
+			continue
+		default:
+			if inWord(c) && (i == 0 || !inWord(text[i-1])) {
+				parts++
+			}
+			if c == '.' {
+				dots++
+			}
 		}
+		last = c
 	}
-	return string(bare), nil
+	return string(bare), parts + dots/dotsPerPart + comments/commentsPerPart, nil
+}
+
+// inWord reports whether a byte can be in a full name or a number.
+func inWord(c byte) bool {
+	return 'a' <= c && c <= 'z' || 'A' <= c && c <= 'Z' || '0' <= c && c <= '9' || c == '_' || c == '.'
 }
 
 // commentLength returns the length of the comment with which a text begins, or 0.
@@ -83,7 +113,7 @@ func (o *object) text(key string) string {
 
 // readJSON parses one JSON value. It also reports whether the text has comments.
 func readJSON(text string) (value any, commented bool, err error) {
-	bare, err := scan(text)
+	bare, _, err := scan(text)
 	if err != nil {
 		return nil, false, err
 	}

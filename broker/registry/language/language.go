@@ -21,6 +21,9 @@ const (
 const (
 	// MaxTotalBytes limits the texts of a schema and of all that it refers to, directly or not.
 	MaxTotalBytes = 16 << 20
+	// MaxParts limits their parts, such as JSON values. The memory that parsing takes follows from
+	// the parts, not from the bytes.
+	MaxParts = 40_000
 	// MaxReferences limits how many schemas a schema refers to, directly or not.
 	MaxReferences = 1000
 )
@@ -43,6 +46,8 @@ type Schema interface {
 	Canonical() string
 	// Normalized is like Canonical, but also sorts whatever has no meaningful order.
 	Normalized() string
+	// Parts returns how much of MaxParts the schema takes, without its references.
+	Parts() int
 	// Resolved returns the text with the types of its references written out, or an error if the
 	// language has no such form.
 	Resolved() (string, error)
