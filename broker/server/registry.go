@@ -3,6 +3,7 @@ package server
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"net"
 	"net/http"
@@ -98,6 +99,11 @@ func (r *schemaRegistry) Do(ctx context.Context, decide func(*registry.State) []
 			}
 			var records []registry.Record
 			err := r.contain(func() { records = decide(state) })
+			if len(records) > 0 && errors.Is(ctx.Err(), context.DeadlineExceeded) {
+				// A write without time would fail with an error that blames the topic's leader.
+				return nil, fmt.Errorf("%w: waiting and checking the request took more than %v, and nothing was stored; retry",
+					keeper.ErrUnavailable, registryPatience)
+			}
 			return records, err
 		}, done)
 	})
