@@ -106,6 +106,8 @@ const (
 	FlowLevel Level = 10
 	// ShareLevel is the cluster level of format 12, which brings share groups and the configs of groups.
 	ShareLevel Level = 11
+	// ProductionLevel is the cluster level of format 13; docs/reference/compatibility.md lists what it adds.
+	ProductionLevel Level = 12
 )
 
 // Milliseconds is a time of the wall clock since the Unix epoch, or a duration.
