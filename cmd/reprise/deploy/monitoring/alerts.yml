@@ -40,14 +40,28 @@ groups:
 
       # This also fires if all nodes of a cluster vanish from service discovery. But if the job still has another
       # cluster, the rule assumes that you have retired the vanished one.
+      #
+      # A recovery or a restore gives a cluster a new id. So a target counts only for the id that it reported last.
+      # The last clause is for machines that were lost, and still have the old id: an id is retired if one of its
+      # nodes has taken a new id, and no node has reported the old id since.
       - alert: RepriseClusterDown
         expr: |
           count by (job, cluster_id) (
-            last_over_time(reprise_cluster_nodes[1d]) and ignoring (cluster_id) (up == 0 or reprise_node_serves == 0)
-            or last_over_time(reprise_cluster_nodes[1d])
-              unless on (job) (up and ignoring (cluster_id) last_over_time(reprise_cluster_nodes[1d]))
+            topk without (cluster_id) (1, max_over_time(timestamp(reprise_cluster_nodes)[1d:1m]))
+            and ignoring (cluster_id) (
+              up == 0 or reprise_node_serves == 0
+              or last_over_time(reprise_cluster_nodes[1d])
+                unless on (job) (up and ignoring (cluster_id) last_over_time(reprise_cluster_nodes[1d]))
+            )
           )
           unless count by (job, cluster_id) (reprise_cluster_nodes)
+          unless (
+            max by (job, cluster_id) (
+              0 * last_over_time(reprise_cluster_nodes[1d]) + ignoring (cluster_id) group_left ()
+              max without (cluster_id) (min_over_time(timestamp(reprise_cluster_nodes)[1d:1m]))
+            )
+            > max by (job, cluster_id) (max_over_time(timestamp(reprise_cluster_nodes)[1d:1m]))
+          )
         for: 3m
         labels: {severity: critical}
         annotations:

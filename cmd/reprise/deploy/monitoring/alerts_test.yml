@@ -122,6 +122,99 @@ tests:
               description: >-
                 Start the nodes. If `reprise cluster status` succeeds, only Prometheus cannot reach them.
 
+  - name: a cluster is restored on its own machines, and then its nodes die in turn
+    interval: 1m
+    input_series:
+      - series: 'up{job="mq", instance="a1"}'
+        values: 1x9 0x15
+      - series: 'reprise_cluster_nodes{job="mq", instance="a1", cluster_id="old"}'
+        values: 2x2 stale
+      - series: 'reprise_cluster_nodes{job="mq", instance="a1", cluster_id="new"}'
+        values: _x4 2x5 stale
+      - series: 'up{job="mq", instance="a2"}'
+        values: 1x19 0x5
+      - series: 'reprise_cluster_nodes{job="mq", instance="a2", cluster_id="old"}'
+        values: 2x2 stale
+      - series: 'reprise_cluster_nodes{job="mq", instance="a2", cluster_id="new"}'
+        values: _x4 2x15 stale
+    alert_rule_test:
+      - {alertname: RepriseClusterDown, eval_time: 19m, exp_alerts: []}
+      - alertname: RepriseClusterDown
+        eval_time: 24m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: mq, cluster_id: new}
+            exp_annotations:
+              summary: No node of cluster new answers and serves.
+              description: >-
+                Start the nodes. If `reprise cluster status` succeeds, only Prometheus cannot reach them.
+
+  - name: a cluster is recovered on one node, and a lost machine is still a target
+    interval: 1m
+    input_series:
+      - series: 'up{job="mq", instance="a1"}'
+        values: 1x2 0x6 1x10
+      - series: 'reprise_cluster_nodes{job="mq", instance="a1", cluster_id="old"}'
+        values: 2x2 stale
+      - series: 'reprise_cluster_nodes{job="mq", instance="a1", cluster_id="new"}'
+        values: _x10 1x10
+      - series: 'up{job="mq", instance="a2"}'
+        values: 1x2 0x17
+      - series: 'reprise_cluster_nodes{job="mq", instance="a2", cluster_id="old"}'
+        values: 2x2 stale
+    alert_rule_test:
+      - alertname: RepriseClusterDown
+        eval_time: 9m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: mq, cluster_id: old}
+            exp_annotations:
+              summary: No node of cluster old answers and serves.
+              description: >-
+                Start the nodes. If `reprise cluster status` succeeds, only Prometheus cannot reach them.
+      - {alertname: RepriseClusterDown, eval_time: 11m, exp_alerts: []}
+
+  - name: a machine moves to another cluster, and then its former cluster dies
+    interval: 1m
+    input_series:
+      - series: 'up{job="mq", instance="a1"}'
+        values: 1x9 0x5
+      - series: 'reprise_cluster_nodes{job="mq", instance="a1", cluster_id="a"}'
+        values: 1x9 stale
+      - series: 'up{job="mq", instance="m"}'
+        values: 1x15
+      - series: 'reprise_cluster_nodes{job="mq", instance="m", cluster_id="a"}'
+        values: 2x2 stale
+      - series: 'reprise_cluster_nodes{job="mq", instance="m", cluster_id="b"}'
+        values: _x4 1x11
+    alert_rule_test:
+      - alertname: RepriseClusterDown
+        eval_time: 14m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: mq, cluster_id: a}
+            exp_annotations:
+              summary: No node of cluster a answers and serves.
+              description: >-
+                Start the nodes. If `reprise cluster status` succeeds, only Prometheus cannot reach them.
+
+  - name: a machine moves to another cluster and dies, and its former cluster is retired
+    interval: 1m
+    input_series:
+      - series: 'up{job="mq", instance="a1"}'
+        values: 1x6 stale
+      - series: 'reprise_cluster_nodes{job="mq", instance="a1", cluster_id="a"}'
+        values: 1x6 stale
+      - series: 'up{job="mq", instance="m"}'
+        values: 1x9 0x5
+      - series: 'reprise_cluster_nodes{job="mq", instance="m", cluster_id="a"}'
+        values: 2x2 stale
+      - series: 'reprise_cluster_nodes{job="mq", instance="m", cluster_id="b"}'
+        values: _x4 2x5 stale
+      - series: 'up{job="mq", instance="b1"}'
+        values: 1x15
+      - series: 'reprise_cluster_nodes{job="mq", instance="b1", cluster_id="b"}'
+        values: 2x15
+    alert_rule_test:
+      - {alertname: RepriseClusterDown, eval_time: 14m, exp_alerts: []}
+
   - name: one node loses the meta group, and then all do, beside a healthy cluster
     interval: 1m
     input_series:
