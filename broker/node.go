@@ -121,6 +121,22 @@ func (n *Node) Call(to env.Endpoint, q *api.Request, done func(*api.Response)) {
 // Serves reports whether the node's replicas are open.
 func (n *Node) Serves() bool { return n.serving }
 
+// AwaitsPeers says what a node that does not serve yet needs other nodes for. It returns "" while the node
+// needs only its own disk.
+func (n *Node) AwaitsPeers() string {
+	switch {
+	case n.serving:
+		return ""
+	case n.identity.Node == 0:
+		return "to join its cluster"
+	case n.meta.group.restoring:
+		return "to repair its copy of the cluster's metadata"
+	case n.announcer.whenProven != nil:
+		return "to confirm its new address"
+	}
+	return ""
+}
+
 // Shutdown hands leadership to other nodes. The driver may stop the node once Done returns true.
 func (n *Node) Shutdown() { n.shutdown.begin() }
 

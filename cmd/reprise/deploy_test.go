@@ -28,6 +28,8 @@ func TestDeployedUnit(t *testing.T) {
 	unit, standalone := deployed(t, "linux/reprise.service"), deployed(t, "linux/reprise.yaml")
 	wantRows(t, "deploy/linux/reprise.service", fmt.Sprintf("RestartPreventExitStatus=%d %d\n", cli.Usage, exitRemoved))
 	wantRows(t, "deploy/linux/reprise.service", "Environment=GOTRACEBACK=crash\n")
+	wantRows(t, "deploy/linux/reprise.service", "Type=notify\nTimeoutStartSec=infinity\n")
+	wantRows(t, "deploy/linux/reprise.service", "RestrictAddressFamilies=AF_INET AF_INET6 AF_UNIX\n")
 	args := strings.Fields(regexp.MustCompile(`(?m)^ExecStart=.*`).FindString(unit))[1:]
 	cluster := regexp.MustCompile(`(?m)^(data|listen|init):.*|^#\b`).ReplaceAllString(standalone, "")
 	enterSecrets(t)

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"os"
 	"time"
 
 	"golang.org/x/net/netutil"
@@ -27,6 +28,9 @@ func serve(ctx context.Context, cfg server.Config, monitor string) error {
 		return err
 	}
 	defer stop()
+	if socket := os.Getenv("NOTIFY_SOCKET"); socket != "" {
+		defer systemd{socket: socket, patience: startPatience, log: cfg.Log}.follow(ctx, m.Phase)()
+	}
 	awaitNames(ctx, cfg, m, net.DefaultResolver.LookupHost)
 	var rest pauses
 	for {
