@@ -60,7 +60,12 @@ func (s *State) Shares(name string) []Partition {
 // MayBeginShare reports whether a group uses a partition, and has no change under way for it.
 func (s *State) MayBeginShare(name string, p Partition) bool {
 	g, change := s.groups[name], s.ShareChange(name)
-	return g != nil && g.shares.used[p] && (change == nil || !slices.ContainsFunc(change.Starts, func(o Offset) bool { return o.Partition == p }))
+	return g != nil && g.shares.used[p] && (change == nil || !change.concerns(p))
+}
+
+func (c *ShareChange) concerns(p Partition) bool {
+	_, found := slices.BinarySearchFunc(c.Starts, p, func(o Offset, p Partition) int { return comparePartitions(o.Partition, p) })
+	return found
 }
 
 func (h *shareState) partitions() []Partition {

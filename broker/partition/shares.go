@@ -34,10 +34,12 @@ func (s *State) Shares() *share.Table { return &s.shares }
 
 // DescribeShares describes the share of a group, or with "" those of all groups.
 func (s *State) DescribeShares(group string, withRanges bool) (list []*api.ShareInfo) {
-	for _, one := range s.shares.All() {
-		if group == "" || group == one.Group {
+	if group == "" {
+		for _, one := range s.shares.All() {
 			list = append(list, one.Describe(s.start, s.end, withRanges))
 		}
+	} else if one, found := s.shares.Get(group); found {
+		list = append(list, one.Describe(s.start, s.end, withRanges))
 	}
 	return list
 }

@@ -38,6 +38,10 @@ type Dispatcher struct {
 	// late are the waiters whose time is up. timeUp: one was added since the last Flush.
 	late   []*waiter
 	timeUp bool
+	// unclaimed are the waiters that a read has not served since the last Flush.
+	unclaimed []*waiter
+	// waiters has all that stand in queues.
+	waiters byClient[*waiter, bool]
 	// held is what MaxBytes limits.
 	held   int
 	counts share.Counts
@@ -57,12 +61,24 @@ func (d *Dispatcher) Flush() {
 	if len(d.due) == 0 && !d.timeUp {
 		return
 	}
+	d.flushPartitions()
+	for i := 0; i < len(d.unclaimed); i++ {
+		for d.unclaimed[i].offer() {
+			d.flushPartitions()
+		}
+	}
+	clear(d.unclaimed)
+	d.unclaimed = d.unclaimed[:0]
+	d.timeUp = false
+	d.late = slices.DeleteFunc(d.late, (*waiter).giveUp)
+}
+
+func (d *Dispatcher) flushPartitions() {
 	for i := 0; i < len(d.due); i++ {
 		d.due[i].flush()
 	}
 	clear(d.due)
-	d.due, d.timeUp = d.due[:0], false
-	d.late = slices.DeleteFunc(d.late, (*waiter).giveUp)
+	d.due = d.due[:0]
 }
 
 // Tick ends the locks whose time is up, and retries what has been held up. It does not depend on the clocks
@@ -71,6 +87,7 @@ func (d *Dispatcher) Tick() {
 	d.partitions = slices.DeleteFunc(d.partitions, (*Partition).Closed)
 	for _, p := range d.partitions {
 		p.expire()
+		p.retryQueues()
 		p.lingers = false
 		p.Look()
 	}
@@ -78,8 +95,12 @@ func (d *Dispatcher) Tick() {
 
 // Drop ends the waits and the locks of a client that is gone.
 func (d *Dispatcher) Drop(client env.Endpoint) {
+	//detvet:allow maporder each leaves its queues, and nothing is sent
+	for w := range d.waiters[client] {
+		w.leave()
+	}
 	for _, p := range d.partitions {
-		p.drop(client)
+		p.release(client)
 	}
 }
 
@@ -88,7 +109,7 @@ func (d *Dispatcher) Backlog(note func(what string, amount int)) {
 	note("bytes of records for share groups", d.held)
 	for _, p := range d.partitions {
 		note("unproposed changes of shares", len(p.pending.changes)+len(p.deferred))
-		for _, q := range p.queues {
+		for _, q := range p.allQueues() {
 			note("waiting fetches", len(q.waiters))
 		}
 	}
@@ -97,7 +118,7 @@ func (d *Dispatcher) Backlog(note func(what string, amount int)) {
 // VisitWaiting calls visit with the client of each waiter in each queue.
 func (d *Dispatcher) VisitWaiting(visit func(client env.Endpoint)) {
 	for _, p := range d.partitions {
-		for _, q := range p.queues {
+		for _, q := range p.allQueues() {
 			for _, w := range q.waiters {
 				visit(w.client)
 			}
@@ -132,4 +153,24 @@ func (d *Dispatcher) checkNewShare() *api.Error {
 		return api.Errorf(api.Code_GROUPS_FULL, "the node's partitions have %d share groups in all; delete those that are not used any more", d.Shares)
 	}
 	return nil
+}
+
+// byClient has a map for each client. No such map is empty.
+type byClient[K comparable, V any] map[env.Endpoint]map[K]V
+
+func (b *byClient[K, V]) put(client env.Endpoint, key K, value V) {
+	if *b == nil {
+		*b = make(byClient[K, V])
+	}
+	if (*b)[client] == nil {
+		(*b)[client] = make(map[K]V)
+	}
+	(*b)[client][key] = value
+}
+
+func (b *byClient[K, V]) remove(client env.Endpoint, key K) {
+	delete((*b)[client], key)
+	if len((*b)[client]) == 0 {
+		delete(*b, client)
+	}
 }

@@ -46,10 +46,11 @@ type Partition struct {
 	// lingers: pending waits for a read, so that acknowledgements and the deliveries for which they have
 	// made room need only one sync.
 	lingers bool
-	// queues has the groups with waiting members.
-	queues []*queue
-	// expiry is not after the end of any lock.
-	expiry env.Time
+	schedule
+	// holders has a timer for each share in which a client may have locks. It is set in expiries, and not after
+	// the end of any of these locks.
+	holders  byClient[string, *timers.Timer]
+	expiries timers.Queue
 	// recordBytes and batchBytes are the averages of the last read, or 0.
 	recordBytes, batchBytes int
 	due, starved, closed    bool
@@ -68,7 +69,7 @@ type entry struct {
 // them, because Kafka's clients do not repeat acknowledgements at a new leader. Once that entry is applied,
 // no change of an earlier draft can follow.
 func (d *Dispatcher) Open(log Log, readers Readers) *Partition {
-	p := &Partition{dispatcher: d, log: log, readers: readers, expiry: timers.Never}
+	p := &Partition{dispatcher: d, log: log, readers: readers, schedule: newSchedule()}
 	d.partitions = append(d.partitions, p)
 	if slices.ContainsFunc(readers.State().Shares().All(), hasLocks) {
 		log.TraceMark("share locks revoked")
@@ -86,12 +87,12 @@ func (d *Dispatcher) Open(log Log, readers Readers) *Partition {
 
 // Close refuses all that is not proposed yet.
 func (p *Partition) Close() {
-	pending, queues := p.pending, p.queues
-	p.closed, p.draft, p.pending, p.queues = true, nil, entry{}, nil
+	pending, queues := p.pending, p.allQueues()
+	p.closed, p.draft, p.pending, p.schedule = true, nil, entry{}, newSchedule()
 	p.finish(&pending, p.log.NotLeader())
 	p.resume()
 	for _, q := range queues {
-		q.refuse(p.log.NotLeader())
+		q.close(p.log.NotLeader())
 	}
 }
 
@@ -114,10 +115,7 @@ func (p *Partition) wake() {
 func (p *Partition) flush() {
 	if p.due = false; p.draft != nil {
 		p.resume()
-		for _, q := range p.queues {
-			q.serve()
-		}
-		p.queues = slices.DeleteFunc(p.queues, func(q *queue) bool { return len(q.waiters) == 0 && !q.busy })
+		p.serveQueues()
 	}
 	if !p.due && !p.lingers {
 		p.propose()
@@ -162,6 +160,9 @@ func (p *Partition) change(c *share.Change) *api.Error {
 	if e == nil {
 		p.pending.changes = c.Append(p.pending.changes)
 		add(&p.pending.counts, &counts)
+		if q := p.queues[c.Group]; q != nil {
+			q.markDue()
+		}
 		p.wake()
 	}
 	return e

@@ -17,51 +17,78 @@ const reader env.Endpoint = "share groups"
 type queue struct {
 	partition *Partition
 	group     string
+	// number is higher in a younger queue of the partition.
+	number uint64
 	// waiters are served in this order, the oldest first.
-	waiters []*waiter
+	waiters []*seat
 	// busy: the share is being begun, or records are being read.
 	busy bool
+	// due: the queue is in Partition.dueQueues.
+	due bool
 	// supply is measured only for waiters with a minimum of bytes.
 	supply supply
 }
 
-func (p *Partition) queueOf(group string) *queue {
-	i := slices.IndexFunc(p.queues, func(q *queue) bool { return q.group == group })
-	if i < 0 {
-		i, p.queues = len(p.queues), append(p.queues, &queue{partition: p, group: group})
-	}
-	return p.queues[i]
-}
-
 // dismiss answers some of a group's waiters without records.
 func (p *Partition) dismiss(group string, leaves func(*waiter) bool) {
-	for _, w := range slices.Clone(p.queueOf(group).waiters) {
-		if leaves(w) {
-			w.end(nil, nil)
+	q := p.queues[group]
+	if q == nil {
+		return
+	}
+	for _, s := range slices.Clone(q.waiters) {
+		if leaves(s.waiter) {
+			s.end()
 		}
 	}
 }
 
+// refuse sends all waiters away, and makes them late. So they are answered when their other queues have ended
+// what is under way. An answer for each refusal would cost a request for all the other partitions each time.
 func (q *queue) refuse(e *api.Error) {
+	q.unclaim()
+	q.setSupply(supply{})
+	for _, s := range q.waiters {
+		s.refusal = e
+		s.timeOut()
+	}
+	q.waiters = nil
+}
+
+// close answers all waiters at once, with an error.
+func (q *queue) close(e *api.Error) {
 	for len(q.waiters) > 0 {
-		q.waiters[0].end(q, e)
+		q.waiters[0].refusal = e
+		q.waiters[0].end()
 	}
 }
 
 // serve takes the next step for the waiters.
 func (q *queue) serve() {
 	p := q.partition
-	if q.busy || len(q.waiters) == 0 || !p.makeRoom() {
+	if q.busy || len(q.waiters) == 0 {
 		return
 	}
-	if _, begun := p.draft.Get(q.group); !begun {
+	if !p.makeRoom() {
+		q.markDue()
+		return
+	}
+	s, begun := p.draft.Get(q.group)
+	if !begun {
 		q.begin()
 		return
 	}
 	q.skipDeleted()
 	config := p.dispatcher.Config(q.group)
 	from, count := q.available(&config)
-	if q.supply.update(from, count, p.readers.AppendedBytes()); count > 0 && p.dispatcher.hasMemory(p) {
+	q.setSupply(q.supply.updated(from, count, p.readers.AppendedBytes()))
+	if s.Next < p.readers.State().End() || slices.ContainsFunc(s.Runs, func(r share.Run) bool { return r.Member == "" }) {
+		p.behind[q] = true
+	}
+	switch {
+	case count == 0:
+	case !p.dispatcher.hasMemory(p):
+		q.markDue()
+	default:
 		if bytes := q.claim(count); bytes > 0 {
 			q.read(from, bytes, config.Isolation)
 		}
@@ -76,7 +103,7 @@ func (q *queue) begin() {
 		if q.busy = false; e != nil {
 			q.refuse(e)
 		}
-		p.wake()
+		q.wake()
 	}
 	q.busy = true
 	epoch := p.draft.LastEpoch(q.group)
@@ -159,7 +186,11 @@ func (q *queue) claim(available api.Offset) (bytes int) {
 		if available == 0 || bytes >= limits.FetchBytes {
 			break
 		}
-		if w.claimant != nil || q.supply.known && w.wantsMore() {
+		if w.claimant != nil {
+			w.pass()
+			continue
+		}
+		if q.supply.known && w.wantsMore() {
 			continue
 		}
 		count, estimate := min(available, api.Offset(w.request.MaxRecords)), int64(limits.ReadingBytes)
@@ -200,15 +231,14 @@ func (q *queue) read(from api.Offset, bytes int, isolation api.Isolation) {
 		}
 		q.busy, p.lingers, p.pending.lingered = false, false, len(p.pending.changes) > 0
 		q.unclaim()
-		p.wake()
+		q.wake()
 	})
 }
 
 func (q *queue) unclaim() {
 	for _, w := range q.waiters {
 		if w.claimant == q {
-			w.claimant = nil
-			w.wakeSources()
+			w.unclaim()
 		}
 	}
 }
@@ -225,7 +255,7 @@ func (q *queue) deal(c *chunk) {
 		w := q.waiters[i]
 		if w.minBytes > 0 {
 			from, _ := q.available(&config)
-			q.supply = c.supplyFrom(from)
+			q.setSupply(c.supplyFrom(from))
 		}
 		if w.claimant != nil && w.claimant != q || w.wantsMore() {
 			i++
@@ -244,7 +274,7 @@ func (q *queue) deal(c *chunk) {
 }
 
 // deliver locks records of a chunk for a waiter, if there are any, and returns the size of their batches.
-func (q *queue) deliver(w *waiter, c *chunk, config *meta.GroupConfig) (bytes int) {
+func (q *queue) deliver(w *seat, c *chunk, config *meta.GroupConfig) (bytes int) {
 	p := q.partition
 	s, begun := p.draft.Get(q.group)
 	if !begun {
@@ -258,18 +288,22 @@ func (q *queue) deliver(w *waiter, c *chunk, config *meta.GroupConfig) (bytes in
 	if p.decide(&share.Change{Group: q.group, Member: w.request.Member, Steps: h.steps, Lock: lock}); h.count == 0 {
 		return 0
 	}
+	p.watchLocks(w.client, q.group, p.lockEnd(config.LockDuration))
 	w.leave()
 	c.users++
 	p.then(func(e *api.Error) {
 		if e != nil || lock.Ended || p.closed {
-			w.end(q, e)
+			w.refusal = e
+			w.end()
 			return
 		}
-		out := &api.FetchResponse{Batches: c.data[h.begin:h.end], Acquisition: &api.Acquisition{
-			Source: w.sourceOf(q), Ranges: h.ranges, LockMs: int32(config.LockDuration), More: w.othersWithRecords(q),
-		}}
+		got := w.acquisition(config.LockDuration)
+		got.Source = w.source
+		got.Ranges = h.ranges
+		got.More = w.othersWithRecords(q)
+		out := &api.FetchResponse{Batches: c.data[h.begin:h.end], Acquisition: got}
 		if w.answer(out, c.memoryFor(out.Batches)) {
-			p.startLock(lock, config.LockDuration)
+			p.startLock(q.group, lock, config.LockDuration)
 		} else {
 			p.endLocks(q.group, share.Undo, func(r *share.Run) bool { return r.Lock == lock })
 		}

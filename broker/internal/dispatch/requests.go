@@ -114,7 +114,8 @@ func (p *Partition) acknowledge(client env.Endpoint, q *api.AcknowledgeRequest, 
 	c.Lock = &share.Lock{Client: client, Delivered: true}
 	e := p.change(c)
 	if e == nil && renews {
-		p.then(func(*api.Error) { p.startLock(c.Lock, duration) })
+		p.watchLocks(client, q.Group, p.lockEnd(duration))
+		p.then(func(*api.Error) { p.startLock(q.Group, c.Lock, duration) })
 	}
 	return e
 }

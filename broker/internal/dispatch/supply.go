@@ -32,20 +32,25 @@ func (c *chunk) supplyFrom(from api.Offset) supply {
 	return s
 }
 
-// update adds the latest appends. It forgets the measurement if the available records now begin elsewhere.
-func (s *supply) update(from, available api.Offset, appended int64) {
+// updated adds the latest appends. It forgets the measurement if the available records now begin elsewhere.
+func (s supply) updated(from, available api.Offset, appended int64) supply {
 	if !s.known || s.from != from || available == 0 {
-		*s = supply{}
-		return
+		return supply{}
 	}
-	s.bytes, s.appended = s.bytes+appended-s.appended, appended
+	s.bytes += appended - s.appended
+	s.appended = appended
+	return s
+}
+
+// setSupply also keeps the sums of the waiters right.
+func (q *queue) setSupply(s supply) {
+	if more := s.bytes - q.supply.bytes; more != 0 {
+		for _, w := range q.waiters {
+			w.supplied += more
+		}
+	}
+	q.supply = s
 }
 
 // wantsMore reports whether a waiter's partitions together are not known to have its minimum of bytes.
-func (w *waiter) wantsMore() bool {
-	missing := int64(w.minBytes)
-	for i := 0; i < len(w.queues) && missing > 0; i++ {
-		missing -= w.queues[i].supply.bytes
-	}
-	return missing > 0
-}
+func (w *waiter) wantsMore() bool { return w.supplied < int64(w.minBytes) }
