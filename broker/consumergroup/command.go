@@ -336,6 +336,8 @@ func (c *decoded) isValidAt(level api.Level) bool {
 		return c.group == "" && level >= api.SettingsLevel
 	case kindShareBeat, kindResetShares, kindDeleteShares, kindSharesChanged:
 		return validName(c.group) && level >= api.ShareLevel
+	case kindCappedJoin:
+		return validName(c.group) && level >= api.ProductionLevel
 	case kindStage:
 		return validName(c.group) && level >= api.TransactionLevel
 	case kindCatalogue:
@@ -383,7 +385,7 @@ func decode(data []byte) (decoded, bool) {
 		c.apply = decodeTakeover(r, head.Kind)
 	case kindSettings:
 		c.apply = decodeSettings(r)
-	case kindShareBeat, kindResetShares, kindDeleteShares, kindSharesChanged:
+	case kindShareBeat, kindResetShares, kindDeleteShares, kindSharesChanged, kindCappedJoin:
 		c.apply = decodeShare(r, head.Kind, c.group)
 	case kindStage, kindMarker, kindTransaction:
 		c.apply = decodeTransactional(r, head, c.group)

@@ -155,6 +155,10 @@
 //	52 delete shares    as 15
 //	53 shares changed   uvarint epoch of the change
 //
+// This needs api.ProductionLevel:
+//
+//	54 capped join      as 50; uvarint most members
+//
 // A list begins with its uvarint length. An int32 is the uvarint of its 32 bits. A sender is bytes
 // member id, bytes instance, int32 generation or epoch. A client is bytes id, host and rack.
 //

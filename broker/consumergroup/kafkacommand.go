@@ -52,6 +52,10 @@ func EncodeConsumerBeat(tag command.Tag, now api.Milliseconds, q *api.ConsumerBe
 	if q.GetShare() {
 		kind = kindShareBeat
 	}
+	return encodeBeat(kind, tag, now, q)
+}
+
+func encodeBeat(kind byte, tag command.Tag, now api.Milliseconds, q *api.ConsumerBeatRequest) []byte {
 	b := appendSender(head(kind, tag, now, q.GetGroup()), q.GetMember())
 	b = appendInt32(appendClient(b, q.GetClient()), q.GetRebalanceMs())
 	if b = codec.AppendBool(b, q.Assignor != nil); q.Assignor != nil {

@@ -99,7 +99,7 @@ func (s *State) checkKind(name string, command byte) *api.Error {
 		return nil
 	}
 	switch command {
-	case kindShareBeat, kindResetShares, kindDeleteShares, kindSharesChanged, kindDelete, kindExpire, kindTopics, kindCatalogue:
+	case kindShareBeat, kindCappedJoin, kindResetShares, kindDeleteShares, kindSharesChanged, kindDelete, kindExpire, kindTopics, kindCatalogue:
 		return nil
 	case kindRemoveMembers:
 		return nil // it refuses each member
@@ -126,6 +126,16 @@ func (g *group) checkShare(name string, member bool) *api.Error {
 		return api.Errorf(api.Code_COORDINATOR_UNAVAILABLE, "a change of the shares of group %q has yet to reach all its partitions; retry after a pause", name)
 	}
 	return nil
+}
+
+// CheckShareSize returns an error if a join would add a member to a share group that has so many or more.
+func (s *State) CheckShareSize(name string, who *api.KafkaMember, most int) *api.Error {
+	g := s.groups[name]
+	if !g.isShare() || len(g.members) < most || g.tokens[who.GetId()] != nil {
+		return nil
+	}
+	return api.Errorf(api.Code_GROUPS_FULL,
+		"share group %q has reached its maximum of %d members; stop a member, or raise the cluster's setting group.share.max.size", name, most)
 }
 
 // resetShares begins a reset. As in Kafka, it creates the group.

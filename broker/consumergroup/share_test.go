@@ -148,6 +148,28 @@ func checkShared(t *rapid.T, g *group, balanced bool) {
 	}
 }
 
+// A leader that has checked three joins before it has applied any must not get three members.
+func TestCappedJoins(t *testing.T) {
+	join := func(id string, most int) []byte {
+		return EncodeCappedJoin(tag, now, &api.ConsumerBeatRequest{Group: "s", Member: &api.KafkaMember{Id: id}}, most)
+	}
+	if old := New(api.ShareLevel, 0); old.Apply(join("a", 2)).Code == api.Code_OK {
+		t.Error("a shard of level 11 applies the command")
+	}
+	s := New(api.ProductionLevel, 0)
+	for _, step := range []struct {
+		id   string
+		most int
+		want api.Code
+	}{
+		{"a", 2, api.Code_OK}, {"b", 2, api.Code_OK}, {"c", 2, api.Code_GROUPS_FULL}, {"b", 1, api.Code_OK}, {"c", 3, api.Code_OK},
+	} {
+		if got := s.Apply(join(step.id, step.most)).Code; got != step.want {
+			t.Errorf("%+v: got %v", step, got)
+		}
+	}
+}
+
 func TestShareAssignmentIsSticky(t *testing.T) {
 	s := New(api.ShareLevel, 0)
 	for _, step := range []struct {

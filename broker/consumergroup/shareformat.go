@@ -16,6 +16,15 @@ const (
 	kindSharesChanged
 )
 
+// kindCappedJoin needs api.ProductionLevel.
+const kindCappedJoin = 54
+
+// EncodeCappedJoin makes the command for a join that must not give a share group more than so many members.
+// The command carries the limit, because other joins may be applied between the leader's check and this one.
+func EncodeCappedJoin(tag command.Tag, now api.Milliseconds, q *api.ConsumerBeatRequest, most int) []byte {
+	return codec.AppendUvarint(encodeBeat(kindCappedJoin, tag, now, q), uint64(most))
+}
+
 // EncodeResetShares makes the command that begins a ShareChange with new start offsets.
 func EncodeResetShares(tag command.Tag, now api.Milliseconds, group string, starts []Offset) []byte {
 	return appendOffsets(head(kindResetShares, tag, now, group), starts)
@@ -38,6 +47,15 @@ func decodeShare(r *codec.Reader, kind byte, group string) func(*State, *Outcome
 		q := readConsumerBeat(r)
 		q.Share = true
 		return func(s *State, out *Outcome) { s.consumerBeat(group, q, out) }
+	case kindCappedJoin:
+		q := readConsumerBeat(r)
+		q.Share = true
+		most := int(min(r.Uvarint(), MaxMembers))
+		return func(s *State, out *Outcome) {
+			if !out.refused(s.CheckShareSize(group, q.GetMember(), most)) {
+				s.consumerBeat(group, q, out)
+			}
+		}
 	case kindResetShares:
 		starts := readOffsets(r)
 		return func(s *State, out *Outcome) { s.resetShares(group, starts, out) }

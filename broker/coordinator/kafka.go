@@ -101,6 +101,8 @@ func (s *Shard) consumerBeat(c client, q *api.ConsumerBeatRequest) {
 			c.refuse(lost)
 		case e != nil:
 			c.refuse(e)
+		case q.GetShare() && who.member.GetGeneration() == consumergroup.JoinEpoch:
+			s.joinShareGroup(who, q)
 		case changes || session == nil || session.expireProposed:
 			s.proposeAndWait(waiter{who, s.state.Beaten}, func(tag command.Tag, now api.Milliseconds) []byte {
 				return consumergroup.EncodeConsumerBeat(tag, now, q)

@@ -7,6 +7,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/command"
 	"github.com/reprise-mq/reprise/broker/consumergroup"
 	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/broker/meta"
 )
 
 // This file reads, resets and deletes the shares of a share group, which are in the partitions' own logs.
@@ -23,6 +24,27 @@ func (s *Shard) checkShareLevel() *api.Error {
 		return api.Errorf(api.Code_NOT_READY, "share groups need cluster level %d, and the coordinator is at level %d; upgrade all nodes", api.ShareLevel, level)
 	}
 	return nil
+}
+
+// joinShareGroup proposes a join, unless the group is full. A refusal writes nothing, however often clients retry.
+func (s *Shard) joinShareGroup(who sender, q *api.ConsumerBeatRequest) {
+	var most int
+	check := func() *api.Error {
+		setting, _ := s.cluster.Meta().Setting(meta.ShareGroupSize)
+		most = int(setting)
+		if most < consumergroup.MaxMembers && s.state.Level() < api.ProductionLevel {
+			return risingTo(api.ProductionLevel)
+		}
+		return s.state.CheckShareSize(who.group, who.member, most)
+	}
+	s.withMeta(who.client, check, func() {
+		s.proposeAndWait(waiter{who, s.state.Beaten}, func(tag command.Tag, now api.Milliseconds) []byte {
+			if most < consumergroup.MaxMembers {
+				return consumergroup.EncodeCappedJoin(tag, now, q, most)
+			}
+			return consumergroup.EncodeConsumerBeat(tag, now, q)
+		})
+	})
 }
 
 // withShares asks the partitions' leaders about a group's shares. It calls then only while this node leads.

@@ -26,6 +26,8 @@ const (
 	// ShortestSession and LongestSession bound the session timeout of a classic member, in milliseconds.
 	ShortestSession Setting = "group.min.session.timeout.ms"
 	LongestSession  Setting = "group.max.session.timeout.ms"
+	// ShareGroupSize limits the members of each share group.
+	ShareGroupSize Setting = "group.share.max.size"
 	// FollowerReads is 1 if followers may serve the readers in their racks.
 	FollowerReads Setting = "replica.selector.class"
 	// leaderRate and followerRate are the rates of a Throttle.
@@ -77,6 +79,8 @@ var settingKinds = append([]settingKind{
 		note: "the shortest session timeout with which a classic member may join"},
 	{name: LongestSession, domain: millis(1), standard: 30 * minute, level: api.ShareLevel,
 		note: "the longest session timeout with which a classic member may join"},
+	{name: ShareGroupSize, domain: ints(1, 1000, "members"), standard: 1000, level: api.ProductionLevel,
+		note: "how many members a share group may have; a group that is larger already keeps its members; Kafka's default is 200"},
 	{name: FollowerReads, domain: oneOf(StringConfig, "", "org.apache.kafka.common.replica.RackAwareReplicaSelector"), standard: 1, level: api.ShareLevel,
 		note: "followers serve the consumers in their racks; the empty value turns that off"},
 	{name: leaderRate, domain: longs(0, "bytes a second"), standard: forever, perNode: true,

@@ -289,6 +289,34 @@ func (c workQueue) join(member string) (deleteGroup func()) {
 	}
 }
 
+func TestShareGroupSizeIsASetting(t *testing.T) {
+	c := newWorkQueue(t, three...)
+	limit := func(members string) {
+		c.must(&api.AlterSettingsRequest{Set: []*api.TopicConfig{{Name: "group.share.max.size", Value: members}}})
+		c.Run(env.Second)
+	}
+	beat := func(group, member string, epoch int32) *api.ConsumerBeatRequest {
+		return &api.ConsumerBeatRequest{
+			Shard: topic(api.GroupsTopic), Group: group, Share: group == "q", Member: &api.KafkaMember{Id: member, Generation: epoch},
+			Names: &api.ConsumerBeatRequest_Names{Topics: []string{"t"}},
+		}
+	}
+	limit("2")
+	epoch := c.must(beat("q", "b", 0)).GetConsumerBeat().GetEpoch()
+	c.expectRefusal(beat("q", "c", 0), api.Code_GROUPS_FULL)
+
+	limit("1") // the group keeps its members, and they may join again
+	c.must(beat("q", "b", epoch))
+	c.must(beat("q", "a", 0))
+	c.must(beat("q", "a", -1))
+	c.expectRefusal(beat("q", "c", 0), api.Code_GROUPS_FULL)
+	c.must(beat("q", "b", -1))
+	c.must(beat("q", "c", 0))
+
+	c.must(beat("consumers", "x", 0))
+	c.must(beat("consumers", "y", 0))
+}
+
 func TestQueueBeginsOnlyWhereItsGroupListsIt(t *testing.T) {
 	c := workQueue{newCluster(t, 1, lone), []env.Endpoint{lone}}
 	c.prepareTopic(lone)

@@ -121,7 +121,7 @@ func (s *shardStep) changeMembers(r fields) {
 				s.remove(s.find(withInstance(who.Instance)))
 			}
 		}
-	case kindHeartbeat, kindShareBeat:
+	case kindHeartbeat, kindShareBeat, kindCappedJoin:
 		s.heartbeat(r.sender(), r)
 	case kindClassicJoin:
 		s.classicJoin(r.sender(), api.ClassicJoinRequest_Admission(r.Byte()))

@@ -35,6 +35,7 @@ const (
 	kindShareBeat    = 50
 	kindResetShares  = 51
 	kindDeleteShares = 52
+	kindCappedJoin   = 54
 )
 
 // fields reads a shard's command, one field with each call.
