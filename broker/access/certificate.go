@@ -20,18 +20,20 @@ type Principal struct {
 	// Ambiguous lists the former names that other certificates can have too, for example because they
 	// omit a part of the subject. ACLs for such a name can deny access, but not allow it.
 	Ambiguous []string
+	// Groups lists the groups that the principal's token names, each with GroupPrefix.
+	Groups []string
 	// Host is the client's IP address, as HostOf returns it. It may be empty.
 	Host string
 }
 
 // names returns the names under which to look up the principal's DENY ACLs (if denying is set) or
 // its ALLOW ACLs. A DENY ACL may use any of the principal's names. An ALLOW ACL applies only if it
-// uses a name that no other principal can have.
+// uses a group, or a name that no other principal can have.
 func (p Principal) names(denying bool) []string {
 	if denying {
-		return slices.Concat([]string{p.Name}, p.Former, p.Ambiguous)
+		return slices.Concat([]string{p.Name}, p.Former, p.Groups, p.Ambiguous)
 	}
-	return append([]string{p.Name}, p.Former...)
+	return slices.Concat([]string{p.Name}, p.Former, p.Groups)
 }
 
 // Among looks for the principal in a list of allowed principals. It returns the name that it found

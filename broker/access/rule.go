@@ -11,8 +11,10 @@ import (
 )
 
 const (
-	// UserPrefix is the beginning of every principal's name.
+	// UserPrefix is the beginning of every client's principal.
 	UserPrefix = "User:"
+	// GroupPrefix is the beginning of a principal that stands for all whose token names a group.
+	GroupPrefix = "Group:"
 	// Everyone is the wildcard principal: an ACL that names it applies to all principals.
 	Everyone = UserPrefix + "*"
 	// Any is the wildcard resource name: a LITERAL ACL with this name matches every topic or group.
@@ -123,7 +125,8 @@ func (r Rule) CheckForm() *api.Error {
 		return api.Errorf(api.Code_INVALID_REQUEST, "an ACL is about a topic, a group, the cluster or a transactional id, not %v", r.Resource)
 	case !ValidPrincipal(r.Principal):
 		return api.Errorf(api.Code_INVALID_REQUEST,
-			"%+q is no principal; it is %s and a user's name, the subject of a certificate, or *, of at most %d bytes", clip(r.Principal), UserPrefix, maxPrincipalBytes)
+			"%+q is no principal; it is %s and a user's name, the subject of a certificate, or *, or %s and a group's name, of at most %d bytes",
+			clip(r.Principal), UserPrefix, GroupPrefix, maxPrincipalBytes)
 	case r.Permission != api.Acl_ALLOW && r.Permission != api.Acl_DENY:
 		return api.Errorf(api.Code_INVALID_REQUEST, "an ACL allows or denies, not %v", r.Permission)
 	case r.Operation <= 0 || r.Operation > lastOperation:
@@ -180,13 +183,16 @@ func (r Rule) fitsName(o Rule) bool {
 // Level returns the lowest cluster level at which all nodes understand a valid ACL.
 func (r Rule) Level() api.Level {
 	if r.Operation != api.Acl_ALL_OPERATIONS && !firstOperations[r.Resource].has(r.Operation) {
-		return api.KafkaLevel
+		return max(api.KafkaLevel, r.FilterLevel())
 	}
 	return r.FilterLevel()
 }
 
 // FilterLevel returns the lowest cluster level at which all nodes understand a valid filter.
 func (r Rule) FilterLevel() api.Level {
+	if strings.HasPrefix(r.Principal, GroupPrefix) {
+		return api.ProductionLevel
+	}
 	if r.Operation > api.Acl_ALTER_CONFIGS || r.Resource > api.Acl_CLUSTER || r.Pattern == api.Acl_MATCH || r.Host != "" {
 		return api.KafkaLevel
 	}
@@ -212,6 +218,9 @@ func HostOf(text string) string {
 
 // ValidPrincipal reports whether a text is a principal.
 func ValidPrincipal(text string) bool {
+	if group, ok := strings.CutPrefix(text, GroupPrefix); ok {
+		return group != "" && group != Any && isPlainText(text, maxPrincipalBytes) // Any would only look like a wildcard
+	}
 	name, ok := strings.CutPrefix(text, UserPrefix)
 	return ok && name != "" && isPlainText(text, maxPrincipalBytes)
 }

@@ -107,7 +107,7 @@ func (x *Index) Allows(principal string, n Need) bool {
 }
 
 // AllowsOwner reports whether p has the permission n. A certificate's owner may also have former
-// names from older releases. A DENY rule for any of its names denies access.
+// names from older releases, and a token's owner groups. A DENY rule for any of these denies access.
 func (x *Index) AllowsOwner(p Principal, n Need) bool {
 	if n.Resource < 0 || n.Resource > lastResource {
 		return false
@@ -121,6 +121,9 @@ func (x *Index) AllowsOwner(p Principal, n Need) bool {
 	g := x.find(p.Name, p.Host, n)
 	g.add(x.find(Everyone, p.Host, n))
 	for _, name := range p.Former {
+		g.add(x.find(name, p.Host, n))
+	}
+	for _, name := range p.Groups {
 		g.add(x.find(name, p.Host, n))
 	}
 	for _, name := range p.Ambiguous {

@@ -15207,7 +15207,7 @@ func (x *UserInfo) GetCredentialSha512() *ScramCredential {
 // that is not set fits every value.
 type Acl struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// "User:" and a user's name, the subject of a certificate, or * for everyone.
+	// "User:" and a user's name, the subject of a certificate, or * for everyone; or "Group:" and a group in tokens.
 	Principal string        `protobuf:"bytes,1,opt,name=principal,proto3" json:"principal,omitempty"`
 	Operation Acl_Operation `protobuf:"varint,2,opt,name=operation,proto3,enum=reprise.api.v1.Acl_Operation" json:"operation,omitempty"`
 	Resource  Acl_Resource  `protobuf:"varint,3,opt,name=resource,proto3,enum=reprise.api.v1.Acl_Resource" json:"resource,omitempty"`

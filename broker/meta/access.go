@@ -42,12 +42,12 @@ func checkAlterCredential(r *api.AlterCredentialRequest) *api.Error {
 
 // checkAccessLevel refuses credentials, ACLs and filters that nodes of older releases do not know.
 func checkAccessLevel(level api.Level, request *api.Request) *api.Error {
-	tooNew := func(what string) *api.Error {
+	tooNew := func(what string, needed api.Level) *api.Error {
 		return api.Errorf(api.Code_INVALID_REQUEST,
-			"%s needs cluster level %d, and nodes of an older release keep the cluster at %d; upgrade them (see cluster status)", what, api.KafkaLevel, level)
+			"%s needs cluster level %d, and nodes of an older release keep the cluster at %d; upgrade them (see cluster status)", what, needed, level)
 	}
 	if request.GetAlterCredential() != nil && level < levelOf(kindAlterCredential) {
-		return tooNew("changing a single credential")
+		return tooNew("changing a single credential", levelOf(kindAlterCredential))
 	}
 	user := request.GetPutUser()
 	for _, c := range []*api.ScramCredential{user.GetCredential(), user.GetCredentialSha512(), request.GetAlterCredential().GetCredential()} {
@@ -57,12 +57,12 @@ func checkAccessLevel(level api.Level, request *api.Request) *api.Error {
 	}
 	for _, r := range rulesOf(request.GetCreateAcls().GetAcls()) {
 		if r.CheckForm() == nil && r.Level() > level {
-			return tooNew("the ACL " + r.String())
+			return tooNew("the ACL "+r.String(), r.Level())
 		}
 	}
 	for _, r := range rulesOf(request.GetDeleteAcls().GetFilters()) {
 		if r.CheckFilter() == nil && r.FilterLevel() > level {
-			return tooNew("the filter " + r.String())
+			return tooNew("the filter "+r.String(), r.FilterLevel())
 		}
 	}
 	return nil

@@ -179,7 +179,8 @@ func connectionOf(ctx context.Context) *accepted {
 // trustConnection is called by gRPC when a stream begins. It exempts the connection from the limits
 // for unauthenticated senders if the client has a valid certificate or token, or the stream needs no login.
 func (n *Network) trustConnection(ctx context.Context, stream *tap.Info) {
-	if _, known := certificateOwner(ctx); known || !n.requiresLogin(stream.FullMethodName) {
+	owner, _ := certificateOwner(ctx)
+	if _, known := n.gate.PrincipalOf(owner, remoteAddress(ctx)); known || !n.requiresLogin(stream.FullMethodName) {
 		trust(ctx)
 	} else if stream.FullMethodName != Peer_Exchange_FullMethodName {
 		n.vet(connectionOf(ctx), stream.Header)

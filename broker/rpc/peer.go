@@ -151,7 +151,8 @@ func (n *Network) admitPeer(stream grpc.BidiStreamingServer[Frames, Sasl]) (*Fra
 
 // showsSuperUser reports whether the other side has shown the certificate of a super user.
 func (n *Network) showsSuperUser(ctx context.Context) bool {
-	owner, ok := certificateOwner(ctx)
+	owner, _ := certificateOwner(ctx)
+	owner, ok := n.gate.PrincipalOf(owner, remoteAddress(ctx))
 	return ok && n.gate.IsSuperUser(owner, remoteAddress(ctx))
 }
 

@@ -64,8 +64,8 @@ func (s *Server) guard(auth Auth) error {
 	}
 	guard := rpc.Guard{
 		Required: auth.Required, SuperUsers: auth.SuperUsers, PeerSecret: auth.PeerSecret, SecondPeerSecret: auth.SecondPeerSecret,
-		PlainWithoutTLS: auth.PlainWithoutTLS,
-		View:            s.access.view.Load, Confirm: s.confirm, HasQuotas: s.access.hasQuotas.Load, Report: newWarnings(s.log).warn,
+		PlainWithoutTLS: auth.PlainWithoutTLS, Mapping: auth.Mapping,
+		View: s.access.view.Load, Confirm: s.confirm, HasQuotas: s.access.hasQuotas.Load, Report: newWarnings(s.log).warn,
 	}
 	running, stop := context.WithCancel(context.Background())
 	if s.stopLookups = stop; auth.OAuth != nil {

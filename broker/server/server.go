@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/reprise-mq/reprise/broker"
+	"github.com/reprise-mq/reprise/broker/access"
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/batch"
 	"github.com/reprise-mq/reprise/broker/batch/zstd"
@@ -125,6 +126,7 @@ type Server struct {
 type Auth struct {
 	Required         bool
 	SuperUsers       []string
+	Mapping          access.Mapping
 	PeerSecret       string
 	SecondPeerSecret string
 	PlainWithoutTLS  bool

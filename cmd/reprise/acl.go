@@ -37,7 +37,7 @@ type aclFlags struct {
 func (f *aclFlags) register(cmd *cobra.Command) {
 	f.connection.register(cmd)
 	flags := cmd.Flags()
-	flags.StringArrayVar(&f.principals, "principal", nil, "`principal` of the ACL: User:NAME, User:SUBJECT for a certificate's subject, or User:* for everyone; can be repeated")
+	flags.StringArrayVar(&f.principals, "principal", nil, "`principal` of the ACL: User:NAME, User:SUBJECT for a certificate's subject, Group:NAME for a group in tokens, or User:* for everyone; can be repeated")
 	flags.StringSliceVar(&f.operations, "operation", nil, "comma-separated `operations`, such as read,write, or the word all")
 	flags.StringArrayVar(&f.topics, "topic", nil, "`name` of a topic, or * for all topics; can be repeated")
 	flags.StringArrayVar(&f.groups, "group", nil, "`name` of a consumer group, or * for all groups; can be repeated")

@@ -67,6 +67,8 @@ type serveFlags struct {
 	firstUser         string
 	firstPasswordFile string
 	oauth             server.OAuth
+	oauthAllow        []string
+	principalRules    string
 	checkOnly         bool
 }
 
@@ -126,10 +128,11 @@ var serveGroups = []cli.FlagGroup{
 	{Heading: "Disk, memory and CPU", Flags: []string{"reserve-bytes", "copy-rate", "clean-rate", "memory-bytes", "coalesce"}},
 	{Heading: "TLS", Flags: []string{"tls-cert", "tls-key", "tls-ca", "tls-client-auth", "insecure"}},
 	{Heading: "Authentication", Flags: []string{
-		"auth", "super-users", "peer-secret-file", "first-user", "first-password-file", "sasl-plain-without-tls",
+		"auth", "super-users", "tls-principal-rules", "peer-secret-file", "first-user", "first-password-file", "sasl-plain-without-tls",
 	}},
 	{Heading: "OAuth", Flags: []string{
-		"oauth-issuer", "oauth-audience", "oauth-jwks-url", "oauth-jwks-ca", "oauth-keys-file", "oauth-principal-claim", "oauth-leeway",
+		"oauth-issuer", "oauth-audience", "oauth-audience-claim", "oauth-jwks-url", "oauth-jwks-ca", "oauth-jwks-token-file", "oauth-keys-file",
+		"oauth-principal-claim", "oauth-groups-claim", "oauth-leeway", "oauth-allow",
 	}},
 	{Heading: "Metrics and logging", Flags: []string{"monitor", "pprof", "log-level", "slow"}},
 }
@@ -160,6 +163,7 @@ func (f *serveFlags) declare(cmd *cobra.Command) {
 	flags.BoolVar(&f.insecure, "insecure", false, "allow listening beyond loopback without TLS or --auth; anyone who reaches the port can then read and change everything")
 	flags.BoolVar(&f.auth, "auth", false, "require clients to authenticate with a password, an OAuth token or (with --tls-ca) a certificate, and enforce ACLs")
 	flags.StringVar(&f.superUsers, "super-users", "", "`principals` that may do everything without ACLs, separated by semicolons, such as \"User:admin;User:CN=node\"")
+	flags.StringVar(&f.principalRules, "tls-principal-rules", "", "`rules` that map the subjects of certificates to principals, as Kafka's ssl.principal.mapping.rules, such as 'RULE:^CN=([^,]*).*$/$1/,DEFAULT' (default: the whole subject)")
 	flags.StringVar(&f.peerSecretFile, "peer-secret-file", "", "`file` whose first line is the shared secret that nodes use to authenticate to each other; while you change the secret, put the other secret on the second line; without this file, --auth requires each node to have the certificate of a super user")
 	flags.BoolVar(&f.plainWithoutTLS, "sasl-plain-without-tls", false, "accept SASL PLAIN and OAuth tokens without TLS, for example behind a proxy that terminates TLS; anyone who can read that traffic learns the passwords and tokens")
 	f.declareOAuth(flags)

@@ -33,6 +33,9 @@ func (f *serveFlags) authentication() (auth server.Auth, first *api.PutUserReque
 			"give --tls-cert and --tls-key, or accept that with --sasl-plain-without-tls")
 	}
 	auth.Required, auth.PlainWithoutTLS = f.auth, f.plainWithoutTLS
+	if auth.Mapping, err = access.ParseMapping(f.principalRules); err != nil {
+		return auth, nil, cli.Usagef("--tls-principal-rules: %v", err)
+	}
 	if auth.OAuth, err = f.tokens(); err != nil {
 		return auth, nil, err
 	}
@@ -42,9 +45,9 @@ func (f *serveFlags) authentication() (auth server.Auth, first *api.PutUserReque
 		}
 		// Refuse a list with commas between the principals. It would pass as one principal, because
 		// a certificate's subject may contain commas.
-		commas := strings.Contains(principal, ","+access.UserPrefix)
+		commas := strings.Contains(principal, ","+access.UserPrefix) || strings.Contains(principal, ","+access.GroupPrefix)
 		if !access.ValidPrincipal(principal) || principal == access.Everyone || commas {
-			return auth, nil, cli.Usagef("--super-users: %q is no principal; write User:NAME or User:SUBJECT, with ; between them", principal)
+			return auth, nil, cli.Usagef("--super-users: %q is no principal; write User:NAME, User:SUBJECT or Group:NAME, with ; between them", principal)
 		}
 		auth.SuperUsers = append(auth.SuperUsers, principal)
 	}
@@ -54,7 +57,7 @@ func (f *serveFlags) authentication() (auth server.Auth, first *api.PutUserReque
 		}
 	}
 	if f.auth && auth.PeerSecret == "" {
-		if err := f.knownToPeers(auth.SuperUsers); err != nil {
+		if err := f.knownToPeers(auth); err != nil {
 			return auth, nil, err
 		}
 	}
@@ -72,7 +75,7 @@ func (f *serveFlags) authentication() (auth server.Auth, first *api.PutUserReque
 }
 
 // knownToPeers returns an error if other nodes would reject this node's certificate.
-func (f *serveFlags) knownToPeers(superUsers []string) error {
+func (f *serveFlags) knownToPeers(auth server.Auth) error {
 	if f.files.CA == "" {
 		return cli.Usagef("--auth: nodes have to know each other too; give all of them the same --peer-secret-file, or certificates of super users with --tls-ca")
 	}
@@ -88,7 +91,10 @@ func (f *serveFlags) knownToPeers(superUsers []string) error {
 	if err != nil {
 		return fmt.Errorf("--tls-cert: %w", err)
 	}
-	if owner.Among(superUsers) == "" {
+	if owner, err = auth.Mapping.Apply(owner); err != nil {
+		return cli.Usagef("--tls-principal-rules: other nodes know this one by its certificate, but %v", err)
+	}
+	if owner.Among(auth.SuperUsers) == "" {
 		return cli.Usagef("--auth: other nodes know this one by its certificate, and its subject is no super user; add %q to --super-users, or give all nodes the same --peer-secret-file", owner.Name)
 	}
 	return nil

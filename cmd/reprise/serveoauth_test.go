@@ -17,9 +17,17 @@ func TestOAuthFlags(t *testing.T) {
 		"--sasl-plain-without-tls=false": "give --tls-cert",
 		"--oauth-issuer=":                "needs --oauth-issuer",
 		"--oauth-keys-file keys":         "either",
-		"--oauth-keys-file none --oauth-jwks-url=": "--oauth-keys-file: open none",
-		"--oauth-jwks-ca none":                     "read its CA",
-		"--oauth-leeway 1h":                        "from 0s to 5m",
+		"--oauth-keys-file none --oauth-jwks-url=":                  "--oauth-keys-file: open none",
+		"--oauth-jwks-ca none":                                      "read its CA",
+		"--oauth-issuer= --oauth-allow any-issuer":                  "<nil>",
+		"--oauth-allow any-issuer":                                  "give only one",
+		"--oauth-allow any-audience":                                "give only one",
+		"--oauth-allow everything":                                  "choose from any-audience",
+		"--oauth-jwks-url http://issuer.invalid":                    "--oauth-allow http",
+		"--oauth-jwks-url http://issuer.invalid --oauth-allow http": "<nil>",
+		"--oauth-jwks-url file:///keys":                             "as --oauth-keys-file",
+		"--oauth-jwks-token-file none":                              "read its token",
+		"--oauth-leeway 1h":                                         "from 0s to 5m",
 	} {
 		f, cmd := &serveFlags{}, &cobra.Command{}
 		f.declare(cmd)

@@ -22,13 +22,15 @@ type pace struct{ least, most time.Duration }
 // keyring has the issuer's keys as they were last read. One goroutine does all lookups, so their rate does not
 // grow with that of logins.
 type keyring struct {
-	load func(context.Context) (keySet, error)
+	load func(context.Context) (listing, error)
 	log  *slog.Logger
 	keys atomic.Pointer[keySet]
 	// next is the lookup that has yet to begin.
 	next atomic.Pointer[lookup]
 	// warned is when a failure was last logged. It is zero after a success.
 	warned time.Time
+	// leftOut has the unusable keys of the latest listing, which are logged already.
+	leftOut []unusableKey
 }
 
 // lookup is one reading of the keys.
@@ -40,7 +42,7 @@ type lookup struct {
 
 func newLookup() *lookup { return &lookup{wanted: make(chan struct{}, 1), done: make(chan struct{})} }
 
-func newKeyring(load func(context.Context) (keySet, error), log *slog.Logger) *keyring {
+func newKeyring(load func(context.Context) (listing, error), log *slog.Logger) *keyring {
 	r := &keyring{load: load, log: log}
 	r.keys.Store(new(keySet))
 	r.next.Store(newLookup())
@@ -85,7 +87,11 @@ func (r *keyring) follow(ctx context.Context, p pace) {
 // refresh reads the keys. If that fails, the known ones stay. An empty list is no failure, because an issuer
 // must be able to withdraw its last key.
 func (r *keyring) refresh(ctx context.Context) (ok bool) {
-	keys, err := r.load(ctx)
+	listed, err := r.load(ctx)
+	keys := listed.keys
+	if err == nil {
+		r.warnOfLeftOut(listed.leftOut)
+	}
 	switch changed := err == nil && r.replace(keys); {
 	case ctx.Err() != nil:
 	case err != nil:
@@ -112,6 +118,15 @@ func (r *keyring) replace(keys keySet) (changed bool) {
 	}
 	r.keys.Store(&keys)
 	return changed || len(keys) != len(old)
+}
+
+func (r *keyring) warnOfLeftOut(leftOut []unusableKey) {
+	for _, k := range leftOut {
+		if !slices.Contains(r.leftOut, k) {
+			r.log.Warn("a key for tokens is left out", "key", k.name, "why", k.why)
+		}
+	}
+	r.leftOut = leftOut
 }
 
 func (r *keyring) warn(err error) {

@@ -2,6 +2,7 @@ package oauth
 
 import (
 	"bytes"
+	"cmp"
 	"crypto"
 	"crypto/rsa"
 	"crypto/x509"
@@ -9,9 +10,7 @@ import (
 	"encoding/pem"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
-	"strings"
 	"sync/atomic"
 
 	"github.com/go-jose/go-jose/v4"
@@ -57,21 +56,55 @@ func (s keySet) hasID(id string) bool {
 	return id != "" && slices.ContainsFunc(s, func(k *key) bool { return k.id == id })
 }
 
-// with adds a key, unless the set has it, or it is unfit for verifying signatures.
-func (s keySet) with(k jose.JSONWebKey) keySet {
+// listing is what an issuer publishes.
+type listing struct {
+	keys keySet
+	// leftOut has the first keys that are meant for signatures and cannot be used.
+	leftOut []unusableKey
+}
+
+// unusableKey says why a key was left out. name is its id, or else its place in the list.
+type unusableKey struct{ name, why string }
+
+// maxLeftOut limits the warnings about one listing.
+const maxLeftOut = 10
+
+// add adds the key at a place of the list, or notes why it cannot verify signatures.
+func (l *listing) add(place int, k jose.JSONWebKey) {
 	public, ok := k.Public().Key.(publicKey)
-	if r, isRSA := public.(*rsa.PublicKey); !ok || isRSA && r.N.BitLen() < minRSABits || k.Use != "" && k.Use != "sig" {
-		return s
-	}
 	added := &key{id: k.KeyID, algorithm: k.Algorithm, public: public}
-	if slices.ContainsFunc(s, added.equals) {
-		return s
+	switch r, isRSA := public.(*rsa.PublicKey); {
+	case !ok:
+		l.leaveOut(place, k.KeyID, "it is no public key for RSA, ECDSA or Ed25519")
+	case isRSA && r.N.BitLen() < minRSABits:
+		l.leaveOut(place, k.KeyID, fmt.Sprintf("it has %d bits, and RSA needs %d", r.N.BitLen(), minRSABits))
+	case k.Algorithm != "" && !slices.Contains(algorithms, jose.SignatureAlgorithm(k.Algorithm)):
+		l.leaveOut(place, k.KeyID, fmt.Sprintf("its algorithm %.32q is not supported", k.Algorithm))
+	case !slices.ContainsFunc(l.keys, added.equals):
+		l.keys = append(l.keys, added)
 	}
-	return append(s, added)
+}
+
+func (l *listing) leaveOut(place int, id, why string) {
+	if len(l.leftOut) < maxLeftOut {
+		name := cmp.Or(fmt.Sprintf("%.128s", id), fmt.Sprint("number ", place+1))
+		l.leftOut = append(l.leftOut, unusableKey{name, fmt.Sprintf("%.200s", why)})
+	}
+}
+
+// checkUsable returns an error if there is no key.
+func (l listing) checkUsable() error {
+	switch {
+	case len(l.keys) > 0:
+		return nil
+	case len(l.leftOut) > 0:
+		return fmt.Errorf("%w; the key %q is left out: %s", errNoKeys, l.leftOut[0].name, l.leftOut[0].why)
+	}
+	return errNoKeys
 }
 
 // parseKeys reads a JWKS, a single JWK, or public keys and certificates in PEM.
-func parseKeys(text []byte) (keys keySet, err error) {
+func parseKeys(text []byte) (l listing, err error) {
 	var set struct {
 		Keys []json.RawMessage
 		Kty  string
@@ -82,44 +115,46 @@ func parseKeys(text []byte) (keys keySet, err error) {
 	case err == nil && set.Kty != "":
 		set.Keys = []json.RawMessage{text}
 	case err != nil || set.Keys == nil:
-		return nil, errors.New(`it is neither a JWKS, which is JSON with a list "keys", nor PEM`)
+		return l, errors.New(`it is neither a JWKS, which is JSON with a list "keys", nor PEM`)
 	}
-	for _, one := range set.Keys {
-		if k, err := parseJWK(one); err == nil { // RFC 7517 says to ignore the keys that one does not understand
-			keys = keys.with(k)
-		}
+	for place, one := range set.Keys {
+		l.addJWK(place, one)
 	}
-	return keys, nil
+	return l, nil
 }
 
-// parseJWK ignores the key's certificates, because the library rejects a good key for a flaw in them.
-func parseJWK(text []byte) (k jose.JSONWebKey, err error) {
-	var fields map[string]json.RawMessage
-	if err := json.Unmarshal(text, &fields); err != nil {
-		return k, err
+// addJWK is no error for a key that it does not understand, because RFC 7517 says to ignore such keys.
+func (l *listing) addJWK(place int, text []byte) {
+	var fields jwkFields
+	if json.Unmarshal(text, &fields) != nil {
+		l.leaveOut(place, "", "it is no JSON object")
+		return
 	}
-	maps.DeleteFunc(fields, func(name string, _ json.RawMessage) bool { return strings.HasPrefix(name, "x5") })
-	if text, err = json.Marshal(fields); err == nil {
-		err = k.UnmarshalJSON(text)
+	if use := fields.text("use"); use != "" && use != "sig" {
+		return
 	}
-	return k, err
+	if k, err := fields.parse(); err != nil {
+		l.leaveOut(place, fields.text("kid"), err.Error())
+	} else {
+		l.add(place, k)
+	}
 }
 
 const pemBegin = "-----BEGIN"
 
-func parsePEM(text []byte) (keys keySet, err error) {
-	for range bytes.Count(text, []byte(pemBegin)) {
+func parsePEM(text []byte) (l listing, err error) {
+	for place := range bytes.Count(text, []byte(pemBegin)) {
 		var block *pem.Block
 		if block, text = pem.Decode(text); block == nil {
-			return nil, errors.New("a PEM block is damaged or incomplete")
+			return l, errors.New("a PEM block is damaged or incomplete")
 		}
 		public, err := parseBlock(block)
 		if err != nil {
-			return nil, err
+			return l, err
 		}
-		keys = keys.with(jose.JSONWebKey{Key: public})
+		l.add(place, jose.JSONWebKey{Key: public})
 	}
-	return keys, nil
+	return l, nil
 }
 
 func parseBlock(block *pem.Block) (crypto.PublicKey, error) {

@@ -225,6 +225,19 @@ func TestBadTokensGetNothing(t *testing.T) {
 	all.Wait()
 }
 
+// Kafka's protocol creates the ACL, and gRPC uses it.
+func TestAnACLForAGroup(t *testing.T) {
+	n := startNode(t)
+	w, create := n.dialKafka(), &kmsg.CreateACLsRequest{Version: 1, Creations: []kmsg.CreateACLsRequestCreation{{
+		Principal: "Group:shop", Host: "*", Operation: kmsg.ACLOperationWrite, PermissionType: kmsg.ACLPermissionTypeAllow,
+		ResourceType: kmsg.ACLResourceTypeTopic, ResourceName: "t", ResourcePatternType: kmsg.ACLResourcePatternTypeLiteral,
+	}}}
+	n.want(w.logIn(n.signer.Token(admin)), success)
+	n.want(errorOf(w.ask(create)), success)
+	n.want(n.call(n.signer.Token(oauth.Claims{"groups": []string{"web", "shop"}}), produce(1)), success)
+	n.want(n.call(n.signer.Token(oauth.Claims{"sub": "shop", "groups": []string{"web"}}), produce(1)), "User:shop is not allowed")
+}
+
 func TestWhatATokenMayDo(t *testing.T) {
 	n := startNode(t)
 	ann, super := n.signer.Token(nil), n.signer.Token(admin)

@@ -4,10 +4,9 @@ package oauth
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"log/slog"
-	"slices"
+	"strings"
 	"time"
 
 	"github.com/go-jose/go-jose/v4"
@@ -26,10 +25,17 @@ var algorithms = []jose.SignatureAlgorithm{
 type Config struct {
 	// Issuer has to equal the claim iss.
 	Issuer string
-	// Audiences has to share an element with the claim aud.
-	Audiences []string
+	// Audiences has to share an element with the claim that AudienceClaim names.
+	Audiences     []string
+	AudienceClaim string
+	// AnyIssuer and AnyAudience turn these two checks off.
+	AnyIssuer, AnyAudience bool
 	// PrincipalClaim is the claim that names the token's owner.
 	PrincipalClaim string
+	// DistinguishedNames accepts an owner such as CN=app, which may also be the subject of a certificate.
+	DistinguishedNames bool
+	// GroupsClaim, if not empty, is the claim that lists the owner's groups.
+	GroupsClaim string
 	// Leeway is how far the clocks of issuer and node may differ.
 	Leeway time.Duration
 	// Keys says where the issuer's public keys are.
@@ -51,7 +57,7 @@ func Start(ctx context.Context, cfg Config, log *slog.Logger) *Verifier {
 
 // Verify implements session.Guard.VerifyToken. It waits up to maxLookupWait if no known key fits.
 func (v *Verifier) Verify(token string) (session.Grant, *api.Error) {
-	parsed, err := jwt.ParseSigned(token, algorithms)
+	parsed, err := jwt.ParseSigned(strings.TrimRight(token, "="), algorithms) // some issuers pad the signature
 	if errors.As(err, new(*jose.ErrUnexpectedSignatureAlgorithm)) {
 		return session.Grant{}, refusal("is not signed with RSA, ECDSA or Ed25519")
 	} else if err != nil {
@@ -67,29 +73,6 @@ func (v *Verifier) Verify(token string) (session.Grant, *api.Error) {
 		return session.Grant{}, refused
 	}
 	grant.Revoked = &signer.removed
-	return grant, nil
-}
-
-func (v *Verifier) checkClaims(token *jwt.JSONWebToken) (grant session.Grant, refused *api.Error) {
-	var claims jwt.Claims
-	var all map[string]json.RawMessage
-	switch now := time.Now(); {
-	case token.UnsafeClaimsWithoutVerification(&claims, &all) != nil:
-		return grant, refusal("has malformed claims")
-	case claims.Issuer != v.cfg.Issuer:
-		return grant, refusal("is from another issuer; compare its claim iss with the node's --oauth-issuer")
-	case !slices.ContainsFunc(v.cfg.Audiences, claims.Audience.Contains):
-		return grant, refusal("is for another audience; compare its claim aud with the node's --oauth-audience")
-	case claims.Expiry == nil:
-		return grant, refusal("never expires; it needs the claim exp")
-	case !now.Add(-v.cfg.Leeway).Before(claims.Expiry.Time()):
-		return grant, refusal("has expired; get a new one")
-	case now.Add(v.cfg.Leeway).Before(claims.NotBefore.Time()):
-		return grant, refusal("is not valid yet; compare the clocks of the issuer and the node")
-	case json.Unmarshal(all[v.cfg.PrincipalClaim], &grant.Name) != nil || grant.Name == "":
-		return grant, refusal("has no text in the claim " + v.cfg.PrincipalClaim + ", which is the node's --oauth-principal-claim")
-	}
-	grant.End = claims.Expiry.Time().Add(v.cfg.Leeway)
 	return grant, nil
 }
 

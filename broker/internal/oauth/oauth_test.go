@@ -41,7 +41,7 @@ func Must[T any](value T, err error) T {
 	return value
 }
 
-var Accepted = Config{Issuer: "issuer", Audiences: []string{"old", "reprise"}, PrincipalClaim: "sub"}
+var Accepted = Config{Issuer: "issuer", Audiences: []string{"old", "reprise"}, AudienceClaim: "aud", PrincipalClaim: "sub", GroupsClaim: "groups"}
 
 type Claims map[string]any
 
@@ -56,6 +56,9 @@ func NewSigner(id string) Signer {
 func (s Signer) Token(changes Claims) string {
 	claims := Claims{"iss": "issuer", "aud": "reprise", "sub": "ann", "exp": time.Now().Unix() + 3600}
 	maps.Copy(claims, changes)
+	if claims["aud"] == nil {
+		delete(claims, "aud")
+	}
 	signer := Must(jose.NewSigner(jose.SigningKey{Algorithm: jose.SignatureAlgorithm(s.Algorithm), Key: jose.JSONWebKey(s)}, nil))
 	return Must(Must(signer.Sign(Must(json.Marshal(claims)))).CompactSerialize())
 }
@@ -84,22 +87,25 @@ func (s Signer) BadTokens() map[string]string {
 	none := base64.RawURLEncoding.EncodeToString([]byte(`{"alg":"none"}`))
 	symmetric := Signer{KeyID: s.KeyID, Algorithm: "HS256", Key: []byte(s.pem())}
 	return map[string]string{
-		s.Token(Claims{"exp": time.Now().Unix() - 60}):  "has expired",
-		s.Token(Claims{"exp": nil}):                     "never expires",
-		s.Token(Claims{"exp": "tomorrow"}):              "malformed",
-		s.Token(Claims{"nbf": time.Now().Unix() + 600}): "not valid yet",
-		s.Token(Claims{"iss": "issuer/"}):               "another issuer",
-		s.Token(Claims{"aud": []string{"shop"}}):        "another audience",
-		s.Token(Claims{"sub": nil}):                     "no text in the claim sub",
-		s.Token(Claims{"sub": "*"}):                     "principal is invalid",
-		s.Token(Claims{"sub": "CN=node"}):               "subject of a certificate",
-		NewSigner(s.KeyID).Token(nil):                   "not signed by a current key",
-		NewSigner("foreign").Token(nil):                 "not signed by a current key",
-		good[0] + "." + other[1] + "." + good[2]:        "not signed by a current key",
-		good[0] + "." + good[1] + ".":                   "signed",
-		none + "." + good[1] + ".":                      "not signed with",
-		symmetric.Token(nil):                            "not signed with",
-		"eyJ-opaque":                                    "not a signed JWT",
+		s.Token(Claims{"exp": time.Now().Unix() - 60}):            "has expired",
+		s.Token(Claims{"exp": nil}):                               "never expires",
+		s.Token(Claims{"exp": "tomorrow"}):                        "malformed",
+		s.Token(Claims{"nbf": time.Now().Unix() + 600}):           "not valid yet",
+		s.Token(Claims{"iss": "issuer/"}):                         "another issuer",
+		s.Token(Claims{"aud": []string{"shop"}}):                  "another audience",
+		s.Token(Claims{"aud": nil}):                               "names no audience",
+		s.Token(Claims{"groups": 7}):                              "no list of texts",
+		s.Token(Claims{"_claim_names": Claims{"groups": "src1"}}): "where to fetch",
+		s.Token(Claims{"sub": nil}):                               "no text in the claim sub",
+		s.Token(Claims{"sub": "*"}):                               "principal is invalid",
+		s.Token(Claims{"sub": "CN=node"}):                         "subject of a certificate",
+		NewSigner(s.KeyID).Token(nil):                             "not signed by a current key",
+		NewSigner("foreign").Token(nil):                           "not signed by a current key",
+		good[0] + "." + other[1] + "." + good[2]:                  "not signed by a current key",
+		good[0] + "." + good[1] + ".":                             "signed",
+		none + "." + good[1] + ".":                                "not signed with",
+		symmetric.Token(nil):                                      "not signed with",
+		"eyJ-opaque":                                              "not a signed JWT",
 	}
 }
 
@@ -132,12 +138,12 @@ type fixture struct {
 
 func newFixture(t *testing.T) *fixture {
 	f := &fixture{t: t}
-	f.Verifier = &Verifier{Accepted, newKeyring(func(context.Context) (keySet, error) {
+	f.Verifier = &Verifier{Accepted, newKeyring(func(context.Context) (listing, error) {
 		f.lookups.Add(1)
 		if text := f.published.Load(); text != nil {
 			return parseKeys([]byte(*text))
 		}
-		return nil, errors.New("down")
+		return listing{}, errors.New("down")
 	}, slog.New(slog.NewTextHandler(&f.log, nil)))}
 	go f.ring.follow(t.Context(), Source{}.pace())
 	return f
@@ -279,8 +285,8 @@ func TestKeysByHTTPS(t *testing.T) {
 	}))
 	defer issuer.Close()
 	ca := fileOf(t, pemOf("CERTIFICATE", issuer.Certificate().Raw))
-	if keys, err := (Source{URL: issuer.URL, CA: ca}).load(t.Context()); len(keys) != 1 {
-		t.Errorf("%d keys, %v", len(keys), err)
+	if listed, err := (Source{URL: issuer.URL, CA: ca}).load(t.Context()); len(listed.keys) != 1 {
+		t.Errorf("%d keys, %v", len(listed.keys), err)
 	}
 	for want, s := range map[string]Source{
 		"certificate": {URL: issuer.URL}, "302": {URL: issuer.URL + "/moved", CA: ca}, "more than": {URL: issuer.URL + "/large", CA: ca},

@@ -71,9 +71,11 @@ func (g *Gate) logInCaller(c Client, authorization string) (*Session, *api.Error
 		return s, s.logInByBasic(credentials)
 	case strings.EqualFold(scheme, "Bearer"):
 		return s, s.authenticateStranger(OAuthBearer, BearerMessage(credentials))
-	case authorization == "" && c.Owner.Name != "":
-		s.become(identity{principal: c.Owner})
-		return s, nil
+	case authorization == "":
+		if owner, ok := g.PrincipalOf(c.Owner, c.Address); ok {
+			s.become(identity{principal: owner})
+			return s, nil
+		}
 	}
 	return s, api.Errorf(api.Code_SASL_AUTHENTICATION_FAILED,
 		"this node requires authentication: send a user and password (Basic), a token (Bearer), or a client certificate")

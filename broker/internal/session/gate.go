@@ -25,6 +25,8 @@ type Guard struct {
 	Required bool
 	// SuperUsers are principals without restrictions, such as "User:admin".
 	SuperUsers []string
+	// Mapping turns the subjects of certificates into principals.
+	Mapping access.Mapping
 	// PeerSecret is the secret shared by all nodes of the cluster.
 	PeerSecret string
 	// SecondPeerSecret, if not empty, is as good as PeerSecret. So the secret can change node by node.
@@ -211,11 +213,24 @@ func (at *indexed) user(name string) access.User {
 	return users[i]
 }
 
-// IsSuperUser reports whether a principal is listed in SuperUsers. A certificate's owner also
-// matches by a former name, which earlier releases used; such a match logs a warning.
+// PrincipalOf maps the owner of a certificate to its principal. It returns false if there is no certificate, or
+// the rules give it no principal. The client may then still log in with a password or a token.
+func (g *Gate) PrincipalOf(owner access.Principal, from string) (access.Principal, bool) {
+	if owner.Name == "" {
+		return owner, false
+	}
+	p, err := g.Mapping.Apply(owner)
+	if err != nil {
+		g.Report("a certificate has no principal", from, err.Error())
+	}
+	return p, err == nil
+}
+
+// IsSuperUser reports whether a principal, or one of its groups, is listed in SuperUsers. A certificate's
+// owner also matches by a former name, which earlier releases used; such a match logs a warning.
 func (g *Gate) IsSuperUser(p access.Principal, from string) bool {
 	name := p.Among(g.SuperUsers)
-	if name != "" && name != p.Name {
+	if name != p.Name && slices.Contains(p.Former, name) {
 		g.reportFormerName(p, from, "--super-users")
 	}
 	return name != ""

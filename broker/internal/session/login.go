@@ -99,6 +99,7 @@ func (s *Session) become(who identity) {
 	s.who.Store(&who)
 	s.at = nil
 	s.provenAt = nil
+	s.watchedAt = nil // a renewed token may have fewer groups
 }
 
 // failedLoginError returns the error of a failed authentication. The error does not show whether

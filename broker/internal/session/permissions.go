@@ -129,7 +129,7 @@ func (s *Session) allowFetchSession(use api.AwaitRecordsRequest_Session) *api.Er
 	case use == api.AwaitRecordsRequest_REPLACE:
 		s.watchedAt = s.at
 	case s.watchedAt != s.at:
-		return api.Errorf(api.Code_NOT_READY, "users or ACLs have changed since the session began; send all positions with REPLACE")
+		return api.Errorf(api.Code_NOT_READY, "users, ACLs or the token have changed since the session began; send all positions with REPLACE")
 	}
 	return nil
 }

@@ -106,8 +106,8 @@ type identity struct {
 // many unauthenticated ones.
 func (g *Gate) Open(c Client) (*Session, bool) {
 	s := &Session{gate: g, client: c, throttle: throttle{answers: make(chan *api.Response, 1)}}
-	if c.Owner.Name != "" {
-		s.become(identity{principal: c.Owner})
+	if owner, ok := g.PrincipalOf(c.Owner, c.Address); ok {
+		s.become(identity{principal: owner})
 	}
 	s.waiting = s.IsAnonymous() && !c.Single
 	if s.waiting && !g.Strangers.Enter() {

@@ -1,7 +1,6 @@
 package session
 
 import (
-	"regexp"
 	"sync/atomic"
 	"time"
 
@@ -21,6 +20,8 @@ const (
 type Grant struct {
 	// Name is the token's owner, without access.UserPrefix.
 	Name string
+	// Groups are the owner's groups, without access.GroupPrefix.
+	Groups []string
 	// End is when the token is no longer accepted.
 	End time.Time
 	// Revoked becomes true if the issuer removes the token's key.
@@ -33,8 +34,14 @@ func (g *Grant) lifetimeMs() int64 {
 	return max(1, (left - min(left/2, renewalMargin)).Milliseconds())
 }
 
-// certificateSubject matches a name such as CN=node, but not the padding of base64.
-var certificateSubject = regexp.MustCompile(`=[^=]`)
+// principal returns the token's owner, with its groups.
+func (g *Grant) principal() access.Principal {
+	p := access.Principal{Name: access.UserPrefix + g.Name}
+	for _, name := range g.Groups {
+		p.Groups = append(p.Groups, access.GroupPrefix+name)
+	}
+	return p
+}
 
 // CheckToken returns what a token proves that came by a link with or without encryption. It may block for seconds.
 func (g *Gate) CheckToken(token string, secure bool) (Grant, *api.Error) {
@@ -47,8 +54,8 @@ func (g *Gate) CheckToken(token string, secure bool) (Grant, *api.Error) {
 	grant, err := g.VerifyToken(token)
 	switch principal := access.UserPrefix + grant.Name; {
 	case err != nil:
-	case !access.ValidPrincipal(principal) || principal == access.Everyone || certificateSubject.MatchString(grant.Name):
-		err = tokenError("the token's principal is invalid, or looks like the subject of a certificate; choose another --oauth-principal-claim")
+	case !access.ValidPrincipal(principal) || principal == access.Everyone:
+		err = tokenError("the token's principal is invalid; choose another --oauth-principal-claim")
 	default:
 		return grant, nil
 	}
@@ -84,7 +91,7 @@ func (s *Session) handleBearer(message []byte) *api.Error {
 	case earlier != nil && earlier.Name != grant.Name:
 		return tokenError("the new token has another principal; open a new connection for it")
 	}
-	s.logIn(identity{principal: access.Principal{Name: access.UserPrefix + grant.Name}, grant: &grant})
+	s.logIn(identity{principal: grant.principal(), grant: &grant})
 	if s.stopExpiry(); s.client.Expire != nil {
 		s.expiry = time.AfterFunc(time.Until(grant.End), s.expire)
 	}
