@@ -151,3 +151,24 @@ func TestStateIsRestoredAtEveryLevel(t *testing.T) {
 		s = restarted(t, s)
 	}
 }
+
+// A node of 0.5 takes a principal with "Group:" for malformed, in a command and in a saved state.
+func TestACLsForGroupsWaitForTheirLevel(t *testing.T) {
+	acls := []*api.Acl{{
+		Principal: "Group:shop", Operation: api.Acl_DESCRIBE_CONFIGS, Resource: api.Acl_TOPIC, Name: "t", Pattern: api.Acl_LITERAL, Permission: api.Acl_ALLOW,
+	}}
+	create, remove := api.NewRequest(&api.CreateAclsRequest{Acls: acls}), api.NewRequest(&api.DeleteAclsRequest{Filters: acls})
+	for _, q := range []*api.Request{create, remove} {
+		if _, err := Encode(api.ShareLevel, Tag{}, 0, q); !strings.Contains(err.GetMessage(), "needs cluster level 12") {
+			t.Errorf("%v below its level: %v", q, err)
+		}
+	}
+	s, _ := Found(api.ProductionLevel, "c1", "host1:9092", []byte("token1"), 0)
+	if r := s.Apply(encodeAt(t, api.ProductionLevel, 0, create)).Response; r.Error != nil {
+		t.Fatal(r.Error)
+	}
+	r := restarted(t, s).Apply(encodeAt(t, api.ProductionLevel, 0, remove)).Response
+	if len(r.GetDeleteAcls().GetDeleted()) != 1 {
+		t.Errorf("after a restart, the deletion gives %v", r)
+	}
+}
