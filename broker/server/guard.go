@@ -67,6 +67,7 @@ func (s *Server) guard(auth Auth) error {
 		PlainWithoutTLS: auth.PlainWithoutTLS, Mapping: auth.Mapping,
 		View: s.access.view.Load, Confirm: s.confirm, HasQuotas: s.access.hasQuotas.Load, Report: newWarnings(s.log).warn,
 	}
+	guard.Audit = s.audit
 	running, stop := context.WithCancel(context.Background())
 	if s.stopLookups = stop; auth.OAuth != nil {
 		guard.VerifyToken = oauth.Start(running, *auth.OAuth, s.log).Verify

@@ -75,7 +75,7 @@ type (
 func newRegistryPort(network *rpc.Network, store rest.Store, clusterID func() string, answered func(int, time.Duration)) *registryPort {
 	p := &registryPort{
 		network:  network,
-		api:      rest.NewHandler(store, rest.Options{Authorize: permissionsOf, ClusterID: clusterID}),
+		api:      rest.NewHandler(store, rest.Options{Authorize: permissionsOf, Report: auditRegistry, ClusterID: clusterID}),
 		answered: answered,
 		lookups:  make(chan struct{}, maxLookups),
 		listings: make(chan struct{}, maxListings),

@@ -23,6 +23,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/batch"
 	"github.com/reprise-mq/reprise/broker/batch/zstd"
 	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/broker/internal/audit"
 	"github.com/reprise-mq/reprise/broker/internal/kafkaserver"
 	"github.com/reprise-mq/reprise/broker/internal/memory"
 	"github.com/reprise-mq/reprise/broker/internal/oauth"
@@ -58,6 +59,9 @@ type Config struct {
 	ShortOfCPU func() bool
 	// Log receives the node's log lines; required.
 	Log *slog.Logger
+	// Audit, if not nil, receives the lines of the audit log, whatever their level. It may block. A line for which
+	// it returns an error is counted as dropped.
+	Audit slog.Handler
 	// Slow is how long a request may take before it is logged as slow; 0 means that no request is
 	// logged. The time that a fetch allows for waiting for records does not count.
 	Slow time.Duration
@@ -110,6 +114,7 @@ type Server struct {
 	version string
 	reserve int64 // Config.Node.ReserveBytes
 	log     *slog.Logger
+	audit   *audit.Log // or nil
 	slow    slowRequests
 	access  published
 	// catchUp belongs to the driver.
@@ -161,6 +166,7 @@ func Start(cfg Config) (*Server, error) {
 		version: cfg.Node.Version, log: cfg.Log, slow: slowRequests{log: cfg.Log, least: cfg.Slow, now: time.Now},
 	}
 	s.metrics = newMetrics(s)
+	s.startAudit(cfg.Audit, ports, registryPort)
 	s.driver.ObserveBy(s.metrics.stepped)
 	s.openDisk(&cfg)
 	s.network = rpc.NewNetwork(cfg.Node.Address, s.driver, cfg.Credentials)
@@ -176,6 +182,7 @@ func Start(cfg Config) (*Server, error) {
 	if err := s.guard(cfg.Auth); err != nil {
 		s.stopLookups()
 		s.network.Close()
+		s.audit.Close()
 		s.disk.Close()
 		return nil, errors.Join(err, closeAll(append(ports, registryPort)), folder.Close())
 	}
@@ -339,6 +346,7 @@ func (s *Server) end(drain func()) {
 		s.stopLookups()
 		s.kafka.Close()
 		s.network.Close()
+		s.audit.Close()
 		drain()
 		s.disk.Close()
 		if err := s.folder.Close(); err != nil {

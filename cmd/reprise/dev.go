@@ -168,7 +168,7 @@ func (f *devFlags) run(cmd *cobra.Command) error {
 
 // config validates the flags, and returns the cluster's configuration.
 func (f *devFlags) config(cmd *cobra.Command) (embed.Config, error) {
-	log, err := newLog(cmd.ErrOrStderr(), f.logLevel)
+	log, err := newLog(cli.NewLogWriter(cmd.ErrOrStderr()), f.logLevel)
 	if err != nil {
 		return embed.Config{}, err
 	}

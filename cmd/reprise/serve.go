@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"log/slog"
 	"net"
 	"runtime"
@@ -55,6 +54,8 @@ type serveFlags struct {
 	balanceLeaders    bool
 	coalesce          bool
 	logLevel          string
+	logWriter         *cli.LogWriter // of the node's log, once config has made that
+	auditLog          string
 	monitor, pprof    string
 	slow              time.Duration
 	files             rpc.TLS
@@ -105,6 +106,13 @@ needs neither flag.`,
 				return err
 			}
 			defer stop()
+			audit, closeAudit, err := f.openAuditLog(cmd)
+			if err != nil {
+				return err
+			}
+			defer closeAudit()
+			cfg.Audit = audit
+			defer f.logWriter.Flush(time.Second)
 			cli.OutliveReaders()
 			f.adaptToLoad(cmd.Context(), &cfg)
 			if f.pprof == "" {
@@ -134,7 +142,7 @@ var serveGroups = []cli.FlagGroup{
 		"oauth-issuer", "oauth-audience", "oauth-audience-claim", "oauth-jwks-url", "oauth-jwks-ca", "oauth-jwks-token-file", "oauth-keys-file",
 		"oauth-principal-claim", "oauth-groups-claim", "oauth-leeway", "oauth-allow",
 	}},
-	{Heading: "Metrics and logging", Flags: []string{"monitor", "pprof", "log-level", "slow"}},
+	{Heading: "Metrics and logging", Flags: []string{"monitor", "pprof", "log-level", "audit-log", "slow"}},
 }
 
 func (f *serveFlags) declare(cmd *cobra.Command) {
@@ -173,6 +181,7 @@ func (f *serveFlags) declare(cmd *cobra.Command) {
 	flags.StringVar(&f.pprof, "pprof", "", "loopback `HOST:PORT` at which to serve Go's profiles under /debug/pprof/ (default: off)")
 	flags.DurationVar(&f.slow, "slow", time.Second, "log requests that take at least this long, not counting the time that a fetch asked to wait; 0 turns this off")
 	flags.StringVar(&f.logLevel, "log-level", "info", "lowest `level` to log: debug, info, warn or error")
+	flags.StringVar(&f.auditLog, "audit-log", auditToLog, "`target` of the audit log of logins, denials and administrative changes: log (the node's log, at any --log-level), off, or the path of a file for JSON lines, which may be rotated")
 	flags.BoolVar(&f.checkOnly, "check", false, "check the settings and the files that they name, print the settings, and exit; this opens no port and writes nothing")
 }
 
@@ -238,7 +247,11 @@ func (f *serveFlags) config(cmd *cobra.Command, node broker.Config) (server.Conf
 	if err := f.checkAdvertised(); err != nil {
 		return server.Config{}, err
 	}
-	log, err := newLog(cmd.ErrOrStderr(), f.logLevel)
+	if err := f.checkAuditLog(); err != nil {
+		return server.Config{}, err
+	}
+	f.logWriter = cli.NewLogWriter(cmd.ErrOrStderr())
+	log, err := newLog(f.logWriter, f.logLevel)
 	if err != nil {
 		return server.Config{}, err
 	}
@@ -370,10 +383,10 @@ func addressList(address string) []string {
 
 // newLog makes a logger that writes lines of key=value. It does not block if nobody reads its
 // output.
-func newLog(w io.Writer, level string) (*slog.Logger, error) {
+func newLog(w *cli.LogWriter, level string) (*slog.Logger, error) {
 	var l slog.Level
 	if err := l.UnmarshalText([]byte(level)); err != nil {
 		return nil, cli.Usagef("--log-level %q is none of debug, info, warn, error", level)
 	}
-	return slog.New(slog.NewTextHandler(cli.NewLogWriter(w), &slog.HandlerOptions{Level: l})), nil
+	return slog.New(slog.NewTextHandler(w, &slog.HandlerOptions{Level: l})), nil
 }

@@ -27,6 +27,7 @@ func metadata(x *exchange, q *kmsg.MetadataRequest, out *kmsg.MetadataResponse) 
 	for _, t := range q.Topics {
 		if t.Topic == nil || t.TopicID != [16]byte{} {
 			uuids = append(uuids, t.TopicID)
+			x.noteNamed(t.TopicID)
 		} else {
 			names = append(names, *t.Topic)
 		}
@@ -72,8 +73,12 @@ func (x *exchange) authorizeTopics(q *kmsg.MetadataRequest, byUUID bool, out *km
 		switch t := &out.Topics[i]; {
 		case t.Topic == nil, t.ErrorCode == codeLeaderNotAvailable: // the node could not tell
 		case !mayDescribe(set) && byUUID:
+			x.reportDenied(api.Acl_DESCRIBE, names[i])
 			t.ErrorCode, t.Topic, t.IsInternal, t.Partitions = codeUnknownTopicID, nil, false, nil
 		case !mayDescribe(set):
+			if !wantsAllTopics(q) {
+				x.reportDenied(api.Acl_DESCRIBE, names[i])
+			}
 			t.ErrorCode, t.TopicID, t.IsInternal, t.Partitions = codeTopicAuthorizationFailed, [16]byte{}, false, nil
 		case q.IncludeTopicAuthorizedOperations:
 			t.AuthorizedOperations = set

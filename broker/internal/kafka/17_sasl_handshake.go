@@ -36,6 +36,7 @@ func saslHandshake(x *exchange, q *kmsg.SASLHandshakeRequest, out *kmsg.SASLHand
 		out.ErrorCode = codeUnsupportedSASLMechanism
 		x.err = fmt.Errorf("client %+.64q asks for the SASL mechanism %+.32q; this connection offers %s, and PLAIN needs TLS or --sasl-plain-without-tls, and OAUTHBEARER also --oauth-issuer",
 			x.clientID, q.Mechanism, strings.Join(c.cfg.Mechanisms, ", "))
+		c.cfg.Witness.Refused(x.err)
 		return
 	}
 	c.login, c.cfg.LoginRequired = login{mechanism: q.Mechanism, raw: q.Version == 0}, true

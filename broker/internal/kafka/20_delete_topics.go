@@ -21,6 +21,7 @@ func deleteTopics(x *exchange, q *kmsg.DeleteTopicsRequest, out *kmsg.DeleteTopi
 	topics := mapped(q.TopicNames, func(name string) topicToDelete { return topicToDelete{name: name, named: true} })
 	for _, t := range q.Topics {
 		topics = append(topics, topicToDelete{*cmp.Or(t.Topic, new("")), t.Topic != nil, t.TopicID})
+		x.noteNamed(t.TopicID)
 	}
 	topics, refusals := onceEach(topics, func(t topicToDelete) topicToDelete { return t })
 	out.Topics = defaults[kmsg.DeleteTopicsResponseTopic](len(topics))

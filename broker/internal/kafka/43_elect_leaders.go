@@ -33,9 +33,31 @@ func electLeaders(x *exchange, q *kmsg.ElectLeadersRequest, out *kmsg.ElectLeade
 			for _, list := range lists {
 				out.Topics = append(out.Topics, e.begin(v, list))
 			}
-			x.watch(mapped(e.open, func(o openElection) string { return o.topic }), deadline, e.update, func(*view) {})
+			x.watch(mapped(e.open, func(o openElection) string { return o.topic }), deadline, e.update, func(*view) {
+				if refusal == nil {
+					x.reportElections(out.Topics)
+				}
+			})
 		})
 	})
+}
+
+// electionErrors names the errors of a partition's election.
+var electionErrors = map[int16]string{
+	codeUnknownTopicOrPartition:     "UNKNOWN_TOPIC_OR_PARTITION",
+	codeElectionNotNeeded:           "ELECTION_NOT_NEEDED",
+	codeEligibleLeadersNotAvailable: "ELIGIBLE_LEADERS_NOT_AVAILABLE",
+	codePreferredLeaderNotAvailable: "PREFERRED_LEADER_NOT_AVAILABLE",
+}
+
+// reportElections tells the audit log of the answers, because no api.Request asks for these elections.
+func (x *exchange) reportElections(topics []kmsg.ElectLeadersResponseTopic) {
+	for _, t := range topics {
+		for _, p := range t.Partitions {
+			change := api.NewRequest(&api.ElectLeaderRequest{Topic: topicRef(t.Topic), Partition: p.Partition})
+			x.conn.cfg.Witness.Decided(x.origin(), change, electionErrors[p.ErrorCode])
+		}
+	}
 }
 
 // elections are those of one request.

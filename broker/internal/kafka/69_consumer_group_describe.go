@@ -52,6 +52,7 @@ func (x *exchange) describeAssigned(
 			*out.message = new(fmt.Sprintf("group %q is a %s group", name, groupType(d.Mode)))
 		case slices.ContainsFunc(d.Members, access.HasHiddenPartitions):
 			*out.code = codeTopicAuthorizationFailed
+			x.reportDenied(api.Acl_DESCRIBE, "") // the answer does not say which topic it hides
 		default:
 			*out.state = d.Mode.GetState()
 			*out.epoch = consumergroup.Generation(d.Generation).Kafka()

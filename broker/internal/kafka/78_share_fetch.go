@@ -212,6 +212,7 @@ func (f *shareFetcher) dropDenied(keys []partitionKey) {
 	f.x.operationsOn(api.Acl_TOPIC, names, func(i int, allowed operationSet) {
 		if allowed&(1<<kmsg.ACLOperationRead) == 0 {
 			f.fail(keys[i], outcome{codeTopicAuthorizationFailed, new("the client may not read this topic; who may alter the cluster can allow it with acl add")})
+			f.x.reportDenied(api.Acl_READ, names[i])
 			dropped = true
 		}
 	})

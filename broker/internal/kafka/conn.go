@@ -54,6 +54,8 @@ type Config struct {
 	Memory Memory
 	// Coalescing says how small requests are delayed at present. If it is nil, they never are.
 	Coalescing func() Coalescing
+	// Witness, if not nil, is told of events for the audit log.
+	Witness Witness
 	// Random gives tokens and member ids. No two connections may get the same numbers.
 	Random *prng.Stream
 	// Keep makes the batches of the current answer outlast Conn.Answer. Their memory comes back in
@@ -96,6 +98,8 @@ type Conn struct {
 	// exchanges are the unanswered requests, oldest first. The first started of them have begun.
 	exchanges []*exchange
 	started   int
+	// received counts the client's requests.
+	received uint64
 	// calls are the api.Requests at the node, by id. unsent are delayed, or beyond maxCalls, oldest first.
 	calls    map[uint64]call
 	unsent   []call
@@ -136,6 +140,9 @@ func NewConn(cfg Config) *Conn {
 	if cfg.ReserveSession == nil {
 		cfg.ReserveSession = func(int) bool { return true }
 	}
+	if cfg.Witness == nil {
+		cfg.Witness = noWitness{}
+	}
 	if cfg.Level == nil {
 		cfg.Level = func() api.Level { return api.ShareLevel }
 	}
@@ -169,7 +176,8 @@ func (c *Conn) Receive(now env.Time, frame []byte) {
 		return
 	}
 	c.now, c.admission.granted = now, false
-	x := &exchange{conn: c, held: len(frame)}
+	c.received++
+	x := &exchange{conn: c, number: c.received, held: len(frame)}
 	x.err = x.decode(frame)
 	c.exchanges = append(c.exchanges, x)
 	c.coalesce(x)
@@ -273,6 +281,7 @@ func (c *Conn) startNext() bool {
 	switch {
 	case x.err != nil:
 	case c.cfg.LoginRequired && !x.isHandshake():
+		c.cfg.Witness.Refused(errNoLogin)
 		x.hangUp(errNoLogin)
 	case x.key == kmsg.SASLHandshake, x.key == kmsg.SASLAuthenticate, c.cfg.Begin == nil:
 		x.start()

@@ -25,6 +25,9 @@ type exchange struct {
 	correlation int32
 	clientID    string
 	request     kmsg.Request
+	// number and namedIDs are as in Origin.
+	number   uint64
+	namedIDs []uint64
 	// raw: request and response are bare SASL messages, without headers.
 	raw bool
 	// response is nil if the client gets none.

@@ -64,6 +64,7 @@ func (x *exchange) withTopicIDs(uuids [][16]byte, do func()) {
 		if c.knownTopics[id] != nil {
 			continue
 		}
+		x.noteNamed(id)
 		number := topicID(id)
 		if byNumber[number] = append(byNumber[number], id); len(byNumber[number]) > 1 {
 			continue

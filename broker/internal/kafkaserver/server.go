@@ -89,6 +89,7 @@ func (s *Server) Serve(gate *session.Gate, socket session.Socket) {
 	c := newConn(s, socket)
 	socket.Client.Answer, socket.Client.Take, socket.Client.Gateway = c.answer, c.take, true
 	socket.Client.Gone = c.flushes
+	socket.Client.Origin = c.originOf
 	var ok bool
 	if c.session, ok = gate.Open(socket.Client); !ok {
 		c.report(errFull)
@@ -134,6 +135,7 @@ func (s *Server) gatewayConfig(c *conn) kafka.Config {
 	cfg := kafka.Config{
 		Mechanisms: c.session.Mechanisms(), LoginRequired: c.session.IsAnonymous(), EnforcesACLs: c.session.EnforcesACLs(),
 		Begin:            c.session.Begin,
+		Witness:          witness{c.session},
 		Eager:            s.cfg.Eager,
 		HasBrokerIDs:     s.cfg.HasBrokerIDs,
 		AutoCreateTopics: s.cfg.AutoCreateTopics, Random: prng.New(rand.Uint64()), Keep: c.keep, Level: s.cfg.Level,

@@ -30,8 +30,10 @@ func (g *Gate) Identify(c Client, authorization string) (*Caller, *api.Error) {
 		s, err = g.logInCaller(c, authorization)
 	}
 	if err != nil {
+		s.auditFailure(mechanismOf(authorization), err)
 		return nil, err
 	}
+	s.auditLogin()
 	if g.Required {
 		if err := s.refresh(); err != nil {
 			return nil, err
@@ -61,7 +63,7 @@ func (c *Caller) Unsure() *api.Error { return c.unsure }
 
 // logInCaller returns a session that the gate does not list, because no answer of the node ever goes to it.
 func (g *Gate) logInCaller(c Client, authorization string) (*Session, *api.Error) {
-	s := &Session{gate: g, client: c}
+	s := &Session{gate: g, client: c, isCaller: true}
 	scheme, credentials, _ := strings.Cut(authorization, " ")
 	credentials = strings.TrimSpace(credentials)
 	switch {

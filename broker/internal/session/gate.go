@@ -13,6 +13,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/access"
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/broker/internal/audit"
 	"google.golang.org/protobuf/proto"
 )
 
@@ -44,6 +45,8 @@ type Guard struct {
 	Confirm func() *api.Error
 	// HasQuotas, if not nil, reports whether the node knows of any quota.
 	HasQuotas func() bool
+	// Audit, if not nil, is told of logins, denials and administrative changes.
+	Audit *audit.Log
 	// Report is called for each rejected client or peer; it must not block.
 	Report func(what, who, why string)
 }
@@ -120,6 +123,7 @@ func (g *Gate) Answer(to env.Endpoint, r *api.Response) { g.Give(to, r, nil) }
 // Give is Answer with the memory of fetched batches; see env.Lender. It returns false if the client does not
 // get the batches.
 func (g *Gate) Give(to env.Endpoint, r *api.Response, memory []byte) (sent bool) {
+	g.Audit.Answered(r) // also if the client has gone
 	g.mu.Lock()
 	s := g.sessions[to]
 	g.mu.Unlock()

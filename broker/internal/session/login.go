@@ -37,7 +37,10 @@ func (s *Session) Authenticate(mechanism string, message []byte) ([]byte, *api.E
 		if s.grant() == nil { // after a failed renewal, the former token lasts until its end
 			s.refused = err
 		}
-		s.gate.Report("a client is not let in", s.client.Address, err.Message)
+		s.gate.Report("a client is not let in", s.client.Address, s.loggable(err))
+		if !s.isCaller {
+			s.auditFailure(mechanism, err)
+		}
 	}
 	return data, err
 }
@@ -86,6 +89,9 @@ func (s *Session) answerSasl(q *api.Request) *api.Error {
 // logIn ends a successful authentication.
 func (s *Session) logIn(who identity) {
 	s.become(who)
+	if !s.isCaller { // Identify logs a caller's login, also if its password is remembered
+		s.auditLogin()
+	}
 	s.client.Trust()
 	s.unregister()
 }

@@ -22,6 +22,7 @@ func (s *Session) allow(q *api.Request) *api.Error {
 	}
 	switch {
 	case s.grant() != nil && isBetweenNodes(q) && !s.copiesShares(q):
+		s.trail.Denied(s.Principal(), q, access.Need{Operation: api.Acl_CLUSTER_ACTION, Resource: api.Acl_CLUSTER})
 		return api.Errorf(api.Code_CLUSTER_AUTHORIZATION_FAILED, "only nodes make this request, and no token stands for a node")
 	case !s.gate.Required:
 		return nil
@@ -53,6 +54,7 @@ func (s *Session) allow(q *api.Request) *api.Error {
 		return err
 	}
 	if missing, ok := access.Check(q, s.isAllowed); !ok {
+		s.trail.Denied(who.principal.Name, q, missing)
 		return missing.Error(who.principal.Name)
 	}
 	return nil
@@ -189,7 +191,9 @@ func (s *Session) filter(r *api.Response) *api.Response {
 		return r
 	}
 	begun := s.begun.Load()
-	return access.Filter(r, func(n access.Need) bool {
+	shown := access.Filter(r, func(n access.Need) bool {
 		return now.index.AllowsOwner(who.principal, n) || begun != nil && begun != now && begun.index.AllowsOwner(who.principal, n)
 	})
+	s.trail.Filtered(who.principal.Name, r, shown)
+	return shown
 }

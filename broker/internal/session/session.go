@@ -14,6 +14,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/access"
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/broker/internal/audit"
 	"google.golang.org/protobuf/proto"
 )
 
@@ -31,6 +32,9 @@ type Client struct {
 	Single bool
 	// Gateway: the requests are made by the Kafka gateway, which applies quotas to produces itself.
 	Gateway bool
+	// Origin says for which request of Kafka's protocol the gateway has made the request with an id. It is nil
+	// for other clients.
+	Origin func(id uint64) audit.Origin
 	// Gone, if not nil, is closed when the link takes no more answers.
 	Gone <-chan struct{}
 	// Throttled, if not nil, is called when Submit waits for a quota. The transport then gives back the memory
@@ -62,6 +66,10 @@ type Session struct {
 	watch    watch
 	throttle throttle
 	admitted admitted
+	trail    *audit.Trail
+	// isCaller: the session belongs to a Caller. audited is the last failed login that the audit log was told of.
+	isCaller bool
+	audited  *api.Error
 	// pending counts the unanswered requests; at most MaxPending of them reach the node.
 	pending atomic.Int64
 	// who is the authenticated client, nil before authentication.
@@ -117,6 +125,7 @@ func (g *Gate) Open(c Client) (*Session, bool) {
 		s.unregister()
 		return nil, false
 	}
+	s.beginTrail()
 	return s, true
 }
 
@@ -155,6 +164,9 @@ func (s *Session) Submit(q *api.Request) (rejected *api.Error, running bool) {
 			return nil, s.deliver(q)
 		}
 	}
+	if rejected != nil && rejected == s.refused {
+		s.auditFailure("", rejected)
+	}
 	if rejected != nil && WantsAnswer(q) {
 		s.answer(&api.Response{Id: q.Id, Error: rejected})
 	}
@@ -173,6 +185,7 @@ func (s *Session) Refused() *api.Error { return s.refused }
 
 // Close ends the session, and tells the node. An answer that is already on its way may still arrive.
 func (s *Session) Close() {
+	s.trail.Close()
 	s.stopExpiry()
 	s.unregister()
 	s.gate.remove(s)
@@ -196,6 +209,7 @@ func (s *Session) deliver(q *api.Request) bool {
 		// same bytes, because meta recognizes a repetition by its body.
 		r.Decoy = s.gate.decoy
 	}
+	s.trail.Allowed(s.Principal(), q)
 	return s.gate.node.Receive(s.name, &api.Message{Body: &api.Message_Request{Request: q}}, weight(q))
 }
 

@@ -31,6 +31,20 @@ type call struct {
 	guid    string
 
 	offset, limit int // of a list; a limit under 1 is none
+
+	// denial is nil unless the request was denied. stored: it has changed the registry.
+	denial *Report
+	stored bool
+}
+
+// follow returns the answer of the request's route.
+func (c *call) follow(r route, path []string) (answer any, err error) {
+	err = c.bind(r, path)
+	if err == nil {
+		answer, err = r.serve(c)
+	}
+	c.report(r, answer, err)
+	return answer, err
 }
 
 // bind reads the request's arguments, and checks the route's permission.
@@ -90,10 +104,11 @@ func (c *call) bindSegment(name, text string) error {
 }
 
 func (c *call) authorize(op Operation, subject string) error {
-	switch {
-	case c.allow(op, subject):
+	if c.allow(op, subject) {
 		return nil
-	case subject == "":
+	}
+	c.denial = &Report{Denied: true, Operation: op, Subject: subject}
+	if subject == "" {
 		return registry.Errorf(codeForbidden, "The user may not %s the registry.", op)
 	}
 	return registry.Errorf(codeForbidden, "The user may not %s subject '%s'.", op, subject)
@@ -154,7 +169,8 @@ func (c *call) decode(into any) error {
 func change[T any](c *call, decide func(*registry.State) (T, []registry.Record, error)) (T, error) {
 	var answer T
 	var refused error
-	err := c.store.Do(c.request.Context(), func(s *registry.State) (records []registry.Record) {
+	var records []registry.Record
+	err := c.store.Do(c.request.Context(), func(s *registry.State) []registry.Record {
 		answer, records, refused = decide(s)
 		return records
 	})
@@ -162,6 +178,7 @@ func change[T any](c *call, decide func(*registry.State) (T, []registry.Record, 
 		var none T
 		return none, err
 	}
+	c.stored = c.stored || len(records) > 0
 	return answer, refused
 }
 

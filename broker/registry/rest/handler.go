@@ -53,6 +53,8 @@ type Options struct {
 	// where "" stands for the whole registry. That function is never called inside Store.Do. An error
 	// other than ErrUnauthenticated counts as one of the store.
 	Authorize func(*http.Request) (allow func(op Operation, subject string) bool, err error)
+	// Report, if not nil, is called before a request is answered that was denied or has tried a change.
+	Report func(*http.Request, Report)
 	// ClusterID returns the id of the cluster that keeps the topic.
 	ClusterID func() string
 }
@@ -129,10 +131,7 @@ func (h *handler) answer(w http.ResponseWriter, r *http.Request) (any, error) {
 		case route.method != method:
 			others = append(others, route.method)
 		default:
-			if err := c.bind(route, path); err != nil {
-				return nil, err
-			}
-			return route.serve(c)
+			return c.follow(route, path)
 		}
 	}
 	if others != nil {

@@ -66,8 +66,10 @@ func (c *call) uses(s *registry.State) ([]registry.Entry, error) {
 
 // authorizeUses returns the uses of a schema that the client may read. It fails if there are none.
 func (c *call) authorizeUses(uses []registry.Entry) ([]registry.Entry, error) {
+	first := uses[0].Subject
 	uses = c.readable(uses)
 	if len(uses) == 0 {
+		c.denial = &Report{Denied: true, Operation: Read, Subject: first}
 		return nil, registry.Errorf(codeForbidden, "The user may not read any subject that has this schema.")
 	}
 	return uses, nil

@@ -97,6 +97,7 @@ var plan = map[string]int{
 	"broker/bootstrap":         5,
 	"broker/coordinator":       5,
 	"broker/internal/kafka":    5,
+	"broker/internal/audit":    5,
 	"broker/internal/cleaner":  5,
 	"broker/internal/dispatch": 5,
 	"broker/fetch":             5,

@@ -30,7 +30,7 @@ func All() []*analysis.Analyzer {
 
 // shells are the packages with access to the real world: goroutines, clocks and files. All other
 // packages are core.
-var shells = []string{"cmd", "broker/rpc", "broker/internal/session", "broker/internal/oauth", "broker/internal/kafkaserver", "broker/internal/bufferpool", "broker/internal/budget", "broker/internal/credit", "broker/osenv", "broker/registry/rest", "broker/server", "broker/client/clientprom", "broker/client/hosted", "broker/embed", "sim/planted", "sim/simtest", "sim/proptest", "sim/internal/gotest"}
+var shells = []string{"cmd", "broker/rpc", "broker/internal/session", "broker/internal/audit", "broker/internal/oauth", "broker/internal/kafkaserver", "broker/internal/bufferpool", "broker/internal/budget", "broker/internal/credit", "broker/osenv", "broker/registry/rest", "broker/server", "broker/client/clientprom", "broker/client/hosted", "broker/embed", "sim/planted", "sim/simtest", "sim/proptest", "sim/internal/gotest"}
 
 // clientShell is a package that may use goroutines, clocks and files. It is kept out of the list
 // above because entries there include their subpackages, and broker/client/core must be

@@ -215,6 +215,15 @@ groups:
             Replace the files of --tls-cert and --tls-key, or of --tls-ca, and drop authorities that are no
             longer used. No restart is needed.
 
+      - alert: RepriseAuditLinesDropped
+        expr: increase(reprise_audit_lines_dropped_total[10m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: The audit log of {{ $labels.instance }} has left out {{ $labels.event }} lines.
+          description: >-
+            Look for a client that floods the node in the lines that were written. Otherwise check that the
+            audit log can be written, and that its reader keeps up.
+
       - alert: RepriseTransactionStuck
         expr: reprise_transaction_oldest_age_seconds > 120
         for: 3m

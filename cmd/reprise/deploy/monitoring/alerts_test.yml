@@ -531,6 +531,26 @@ tests:
                 no longer used. No restart is needed.
       - {alertname: RepriseCertificateExpiryImminent, eval_time: 15m, exp_alerts: []}
 
+  - name: the audit log drops denials once, and no changes
+    interval: 1m
+    input_series:
+      - series: 'reprise_audit_lines_dropped_total{job="mq", instance="a1", event="denial"}'
+        values: 0x2 40x15
+      - series: 'reprise_audit_lines_dropped_total{job="mq", instance="a1", event="admin"}'
+        values: 0x18
+    alert_rule_test:
+      - {alertname: RepriseAuditLinesDropped, eval_time: 2m, exp_alerts: []}
+      - alertname: RepriseAuditLinesDropped
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: mq, instance: a1, event: denial}
+            exp_annotations:
+              summary: The audit log of a1 has left out denial lines.
+              description: >-
+                Look for a client that floods the node in the lines that were written. Otherwise check that the
+                audit log can be written, and that its reader keeps up.
+      - {alertname: RepriseAuditLinesDropped, eval_time: 14m, exp_alerts: []}
+
   - name: a transaction stays open, beside short ones
     interval: 1m
     input_series:

@@ -1,0 +1,93 @@
+package server
+
+import (
+	"log/slog"
+	"net"
+	"net/http"
+	"strconv"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/reprise-mq/reprise/broker/internal/audit"
+	"github.com/reprise-mq/reprise/broker/internal/session"
+	"github.com/reprise-mq/reprise/broker/registry"
+	"github.com/reprise-mq/reprise/broker/registry/rest"
+)
+
+// startAudit starts the audit log, if the node has one, and registers its metrics. registryPort may be nil.
+func (s *Server) startAudit(handler slog.Handler, ports []net.Listener, registryPort net.Listener) {
+	cfg := audit.Config{Handler: handler, Warn: s.log}
+	for _, l := range ports {
+		cfg.Listeners = append(cfg.Listeners, l.Addr().String())
+	}
+	if registryPort != nil {
+		cfg.Registry = registryPort.Addr().String()
+	}
+	s.audit = audit.Start(cfg)
+
+	for _, event := range audit.Events {
+		labels := prometheus.Labels{"event": string(event)}
+		written := prometheus.CounterOpts{
+			Name: "reprise_audit_lines_total", ConstLabels: labels, Help: "Lines that were written to the audit log, by event.",
+		}
+		dropped := prometheus.CounterOpts{
+			Name: "reprise_audit_lines_dropped_total", ConstLabels: labels,
+			Help: "Lines that the audit log has left out, because they came too fast or could not be written, by event.",
+		}
+		s.metrics.registry.MustRegister(
+			prometheus.NewCounterFunc(written, func() float64 { return float64(s.audit.Counts(event).Written) }),
+			prometheus.NewCounterFunc(dropped, func() float64 { return float64(s.audit.Counts(event).Dropped) }),
+		)
+	}
+}
+
+// auditRegistry implements rest.Options.Report.
+func auditRegistry(r *http.Request, report rest.Report) {
+	caller := r.Context().Value(callerKey{}).(*session.Caller)
+	line := audit.Line{Request: r.Method + " " + r.URL.Path} // without the query, which may hold anything
+	if report.Denied {
+		if caller.Unsure() == nil { // otherwise the client is asked to retry
+			caller.Audit(line.Lacking(needOf(report.Operation, report.Subject)))
+		}
+		return
+	}
+
+	line.Event = audit.Admin
+	line.Action = report.Action
+	line.Resource = "subject:" + report.Subject
+	if report.Subject == "" {
+		line.Resource = "registry"
+	}
+	line.Outcome = registryOutcome(report)
+	if code := registry.CodeOf(report.Err); code != 0 {
+		line.Error = strconv.Itoa(int(code))
+	}
+	line.Details = registryDetails(report)
+	caller.Audit(line)
+}
+
+func registryOutcome(report rest.Report) audit.Outcome {
+	switch code := registry.CodeOf(report.Err); {
+	case report.Err == nil:
+		return audit.OK
+	case report.Stored, code == codeTimedOut, code == 0:
+		return audit.Unknown
+	}
+	return audit.Failed
+}
+
+func registryDetails(report rest.Report) (details []slog.Attr) {
+	if report.ID != 0 {
+		details = append(details, slog.Int("id", int(report.ID)))
+	}
+	if report.Version != 0 {
+		details = append(details, slog.Int("version", int(report.Version)))
+	}
+	if report.Permanent {
+		details = append(details, slog.Bool("permanent", true))
+	}
+	if report.Setting != "" {
+		details = append(details, slog.String("value", report.Setting))
+	}
+	return details
+}
