@@ -179,6 +179,9 @@ func (g *guarded) checkRevocation() {
 	}
 	g.wantDone("admin", "user", "delete", "alice")
 	wantRefused(t, reprise.Run(t, "", slices.Concat([]string{"topic", "list"}, g.flags("alice", "new"))...), "topic list as who was deleted", failed, "SASL_AUTHENTICATION_FAILED")
+	g.wantDenied("UNKNOWN_USER", "admin", "user", "alter", "alice", "--new-password-file", g.file("alice"))
+	g.wantDone("admin", "user", "alter", "alice", "--create", "--new-password-file", g.file("alice"))
+	g.wantDone("alice", "topic", "list")
 }
 
 // A node without the peer secret is rejected, and both sides report that. Users and ACLs survive

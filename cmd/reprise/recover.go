@@ -75,7 +75,7 @@ Stop the topic's clients first: a restore fills only partitions that are still e
 	flags.BoolVar(&f.dryRun, "dry-run", false, "print the plan, and change nothing")
 	flags.BoolVar(&f.verify, "verify", true, "read every segment file to find damage; --verify=false reads only the end of each log")
 	flags.BoolVar(&f.force, "force", false, "recover even if the survivors have a majority in every partition, a lost node still answers, or a folder's journal (its write-ahead log) or identity file is damaged")
-	flags.StringVar(&f.writeSurvey, "write-survey", "", "write a survey of the data folder to this new `file`, and recover nothing; keep the file private, because it has the users' credentials")
+	flags.StringVar(&f.writeSurvey, "write-survey", "", "write a survey of the data folder to this new `file`, or with - to standard output, and recover nothing; keep the file private, because it has the users' credentials")
 	flags.StringSliceVar(&f.surveys, "surveys", nil, "comma-separated survey `files` of all survivors, including the survivors in --data")
 	registerJSON(cmd, &f.asJSON)
 	f.lost.flags = pflag.NewFlagSet("connection", pflag.ContinueOnError)
@@ -260,6 +260,10 @@ func readSurvey(path string) (*recovery.Survey, error) {
 
 // writeSurvey replaces no file, because other survivors may have been recovered with it.
 func writeSurvey(out io.Writer, path string, survey *recovery.Survey) error {
+	if path == "-" { // no file can be copied out of a container without tar
+		_, err := out.Write(survey.Encode())
+		return err
+	}
 	file, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if err != nil {
 		return fmt.Errorf("write the survey to a new file: %w", err)

@@ -58,7 +58,8 @@ func TestRecoverWithSurveys(t *testing.T) {
 		t.Fatal(err)
 	}
 	want(1, "identity is damaged or missing", b, "--yes")
-	want(0, "Wrote", b, "--write-survey=b")
+	saveText(t, "b", want(0, "{", b, "--write-survey=-"))
+	want(0, "Wrote", b, "--write-survey=b-again")
 	want(1, "its own survey", a, "--surveys=b", "--yes")
 	first := want(0, "Recovered as", a, "--surveys=a,b", "--force", "--yes")
 	want(0, first, b, "--surveys=b,a", "--force", "--yes")

@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"strings"
@@ -18,11 +19,24 @@ import (
 func newUser() *cobra.Command {
 	cmd := cli.Group("user", "Create, alter, delete and list users",
 		newUserPut("create", "Create a user with a password", "created user %q", (*client.Client).CreateUser),
-		newUserPut("alter", "Change a user's password, and close the user's connections", "changed the password of user %q", (*client.Client).AlterUser),
-		newUserDelete(), newUserList())
+		newUserAlter(), newUserDelete(), newUserList())
 	cmd.Long = `Manage the users that authenticate with a password, which Kafka calls SCRAM credentials. Nodes require
 authentication only if they run with 'reprise serve --auth'. To give a user permissions, use
 'reprise acl add'.`
+	return cmd
+}
+
+func newUserAlter() *cobra.Command {
+	var create bool
+	alter := func(cl *client.Client, ctx context.Context, name, password string) error {
+		err := cl.AlterUser(ctx, name, password)
+		if create && errors.Is(err, &client.Error{Code: client.CodeUnknownUser}) {
+			return cl.CreateUser(ctx, name, password)
+		}
+		return err
+	}
+	cmd := newUserPut("alter", "Change a user's password, and close the user's connections", "changed the password of user %q", alter)
+	cmd.Flags().BoolVar(&create, "create", false, "create the user if it does not exist, so that a script can run again")
 	return cmd
 }
 
