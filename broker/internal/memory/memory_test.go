@@ -33,5 +33,5 @@ func TestManualFollowsFromTheTable(t *testing.T) {
 	expect("docs/guides/sizing.md", fmt.Sprintf("%d MiB", boundMiB))
 	expect("docs/reference/configuration.md", fmt.Sprintf("%g times as much", times))
 	expect("cmd/reprise/serve.go", fmt.Sprintf("%g times as much", times))
-	expect("cmd/reprise/deploy/kubernetes.yaml", fmt.Sprintf("limits: {memory: %dGi}", (boundMiB+1023)/1024))
+	expect("cmd/reprise/deploy/chart/values.yaml", fmt.Sprintf("limits: {memory: %dGi}", (boundMiB+1023)/1024))
 }

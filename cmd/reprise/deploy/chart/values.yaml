@@ -17,9 +17,12 @@ fullnameOverride: ""
 # The number of nodes. A change restarts the pods one after the other.
 replicas: 3
 # Helm refuses to lower `replicas` unless this has the same number. Drain and remove the last nodes first.
-shrinkTo: null
+shrinkTo: 0
 # Whether pods with empty volumes create a cluster if they find none. Turn this off once the cluster is up.
 createCluster: true
+# After a lost majority: the numbers of the pods whose volumes survive, such as [0]. This STOPS all nodes, and
+# starts a pod on each of those volumes in which you can run `reprise recover`. Follow the runbook.
+recoverFrom: []
 
 # There is no CPU limit, because throttling delays raft's heartbeats.
 resources:
@@ -43,8 +46,6 @@ tls:
     issuerRef: {}
     duration: 2160h
     extraDnsNames: []
-  # Whether clients need a certificate: required or requested. The default is requested with auth, and required without.
-  clientAuth: ""
 
 auth:
   # Require clients to authenticate, and enforce ACLs.
@@ -77,6 +78,15 @@ racks:
   # Or the rack of each pod, in the order of the pods. This does not decide where a pod runs.
   list: []
 
+# The listener for the nodes and for clients in Kubernetes. The schema registry has the same security.
+inside:
+  # PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL, or two of them during a migration, as in PLAINTEXT+SASL_SSL.
+  # By default, a listener uses TLS if `tls` is set. With `auth`, it accepts a login or a certificate.
+  security: ""
+  # Whether clients need a certificate: required, requested or none. The default is none for SASL_SSL.
+  # Otherwise it is requested with `auth`, and required without.
+  clientAuth: ""
+
 # A second listener for clients outside Kubernetes, with a Service for each pod.
 outside:
   enabled: false
@@ -96,8 +106,11 @@ outside:
   loadBalancerSourceRanges: []
   # Local keeps the clients' addresses for ACLs and the audit log. The default is Local for LoadBalancer, and Cluster for NodePort.
   externalTrafficPolicy: ""
-  # Allow this listener although it lacks TLS or authentication.
-  insecure: false
+  # As for `inside`. Without `tls`, you have to name the protocol.
+  security: ""
+  clientAuth: ""
+  # A Secret with tls.crt and tls.key, if this listener needs another certificate, such as one of a public CA.
+  tlsSecretName: ""
 
 schemaRegistry:
   enabled: true

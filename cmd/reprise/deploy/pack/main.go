@@ -120,6 +120,9 @@ func (r release) finish(ctx context.Context, binaries map[string]string, folder 
 	if err := r.writeNPMSelector(slices.Sorted(maps.Keys(binaries)), folder); err != nil {
 		return err
 	}
+	if err := r.writeChart(folder); err != nil {
+		return fmt.Errorf("the Helm chart: %w", err)
+	}
 	if missing := missingForJava(ctx); missing != "" {
 		// This comes last, where it is read.
 		defer fmt.Fprintf(warnings, "left out: the jar for JUnit, which needs a JDK 11 or later and Maven; %s does not run here\n", missing)

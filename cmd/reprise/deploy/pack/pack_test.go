@@ -110,6 +110,19 @@ func TestJarIsLeftOutWithoutJDK(t *testing.T) {
 	}
 }
 
+// The packaged chart has the release's version, and files where the repository has symbolic links.
+func TestChart(t *testing.T) {
+	folder := t.TempDir()
+	t.Chdir("../../../..")
+	if err := (release{"1.2.3~rc1", time.Now()}).writeChart(folder); err != nil {
+		t.Fatal(err)
+	}
+	t.Chdir(folder)
+	wantOutput(t, "tar xzf reprise-1.2.3-rc1.tgz; cat reprise/Chart.yaml", `^version: 1\.2\.3-rc1$`, `^appVersion: "1\.2\.3~rc1"$`)
+	wantOutput(t, "find reprise -type f", `/templates/_helpers\.tpl$`, `/values\.schema\.json$`, `/monitoring/dashboard\.json$`)
+	wantOutput(t, "cat reprise/monitoring/alerts.yml", `alert: RepriseNodeDown`)
+}
+
 // enterPacked packs two small files in place of the binaries, and changes to the folder with the results.
 func enterPacked(t *testing.T, target string) {
 	binaries, folder := t.TempDir(), t.TempDir()

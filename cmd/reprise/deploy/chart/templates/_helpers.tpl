@@ -39,8 +39,20 @@ app: {{ include "reprise.name" . }}
 {{- end -}}
 {{- end }}
 
-{{- define "reprise.clientAuth" -}}
-{{- .Values.tls.clientAuth | default (ternary "requested" "required" .Values.auth.enabled) -}}
+{{/*
+What a listener demands, with the defaults filled in, as a map. Takes a list of the root and the
+listener's values. "tls" and "open" say whether it takes TLS, and clients without credentials.
+*/}}
+{{- define "reprise.listener" -}}
+{{- $auth := (first .).Values.auth.enabled }}
+{{- $usual := include "reprise.tlsSecret" (first .) | empty | ternary (ternary "SASL_PLAINTEXT" "PLAINTEXT" $auth) "SSL" }}
+{{- $security := (last .).security | default $usual }}
+{{- $protocols := splitList "+" $security }}
+{{- $clientAuth := (last .).clientAuth | default (has "SSL" $protocols | ternary (ternary "requested" "required" $auth) "none") -}}
+security: {{ $security }}
+clientAuth: {{ $clientAuth }}
+tls: {{ contains "SSL" $security }}
+open: {{ or (has "PLAINTEXT" $protocols) (and (has "SSL" $protocols) (eq $clientAuth "none")) }}
 {{- end }}
 
 {{/* The address from which clients in Kubernetes bootstrap. */}}
@@ -91,9 +103,10 @@ Helm would print a large one as 1e+09. Kubernetes reads $$ as $, and would expan
 
 {{/* The variables with which the reprise command connects as the administrator. */}}
 {{- define "reprise.clientEnv" -}}
-{{- if include "reprise.tlsSecret" . }}
+{{- $inside := include "reprise.listener" (list . .Values.inside) | fromYaml }}
+{{- if $inside.tls }}
 - {name: REPRISE_CLIENT_TLS_CA, value: /etc/reprise/tls/ca.crt}
-{{- if eq (include "reprise.clientAuth" .) "required" }}
+{{- if eq $inside.clientAuth "required" }}
 - {name: REPRISE_CLIENT_TLS_CERT, value: /etc/reprise/tls/tls.crt}
 - {name: REPRISE_CLIENT_TLS_KEY, value: /etc/reprise/tls/tls.key}
 {{- end }}

@@ -40,10 +40,15 @@ older image. What a node must not ignore is an argument: see reprise.nodeFlags.
 - {name: REPRISE_TLS_CERT, value: /etc/reprise/tls/tls.crt}
 - {name: REPRISE_TLS_KEY, value: /etc/reprise/tls/tls.key}
 - {name: REPRISE_TLS_CA, value: /etc/reprise/tls/ca.crt}
-- {name: REPRISE_TLS_CLIENT_AUTH, value: {{ include "reprise.clientAuth" . }}}
+{{- if .Values.auth.enabled }}
+- {name: REPRISE_TLS_CLIENT_AUTH, value: requested}
+{{- end }}
 # For "kubectl exec": the certificate does not name 127.0.0.1.
 - {name: REPRISE_BOOTSTRAP, value: {{ quote $own }}}
-{{- else if not .Values.auth.enabled }}
+{{- end }}
+{{- $inside := include "reprise.listener" (list . .Values.inside) | fromYaml }}
+{{- $outside := include "reprise.listener" (list . .Values.outside) | fromYaml }}
+{{- if or $inside.open (and .Values.outside.enabled $outside.open) }}
 - {name: REPRISE_INSECURE, value: "true"}
 {{- end }}
 {{- with .Values.auth }}
@@ -64,6 +69,27 @@ older image. What a node must not ignore is an argument: see reprise.nodeFlags.
 
 {{/* The flags of a node, as a map. A node refuses a flag that it does not know, so a typo in `settings` stops a rollout. */}}
 {{- define "reprise.nodeFlags" -}}
+{{- $given := prepend (ternary (list .Values.outside) (list) .Values.outside.enabled) .Values.inside }}
+{{- $custom := false }}
+{{- $securities := list }}
+{{- $clientAuths := list }}
+{{- range $given }}
+{{- $custom = or $custom .security .clientAuth .tlsSecretName }}
+{{- $listener := include "reprise.listener" (list $ .) | fromYaml }}
+{{- $securities = append $securities $listener.security }}
+{{- $clientAuths = append $clientAuths $listener.clientAuth }}
+{{- end }}
+{{- if $custom }}
+listener-security: {{ join "," $securities }}
+listener-client-auth: {{ join "," $clientAuths }}
+{{- if .Values.schemaRegistry.enabled }}
+schema-registry-listener: 1
+{{- end }}
+{{- end }}
+{{- if and .Values.outside.enabled .Values.outside.tlsSecretName }}
+listener-cert: default,/etc/reprise/outside/tls.crt
+listener-key: default,/etc/reprise/outside/tls.key
+{{- end }}
 {{- with .Values.auth.oauth }}
 {{- if .issuer }}
 oauth-issuer: {{ quote .issuer }}
@@ -89,6 +115,10 @@ oauth-jwks-url: {{ quote .jwksUrl }}
 - name: pods
   configMap: {name: {{ include "reprise.name" . }}-pods}
 {{- end }}
+{{- if and .Values.outside.enabled .Values.outside.tlsSecretName }}
+- name: outside
+  secret: {secretName: {{ quote .Values.outside.tlsSecretName }}}
+{{- end }}
 {{- if .Values.auth.oauth.kubernetes }}
 - name: kubernetes
   projected:
@@ -108,6 +138,9 @@ oauth-jwks-url: {{ quote .jwksUrl }}
 {{- include "reprise.secretMounts" . }}
 {{- if include "reprise.hasPodFiles" . }}
 - {name: pods, mountPath: /etc/reprise/pods, readOnly: true}
+{{- end }}
+{{- if and .Values.outside.enabled .Values.outside.tlsSecretName }}
+- {name: outside, mountPath: /etc/reprise/outside, readOnly: true}
 {{- end }}
 {{- if .Values.auth.oauth.kubernetes }}
 - {name: kubernetes, mountPath: /etc/reprise/kubernetes, readOnly: true}

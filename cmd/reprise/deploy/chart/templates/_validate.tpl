@@ -25,14 +25,37 @@ the files in no useful order, so every file that relies on these checks includes
 {{- end }}
 {{- end }}
 
+{{- if and .Values.shrinkTo (ne (int .Values.shrinkTo) $replicas) }}
+{{- fail "shrinkTo differs from replicas; set shrinkTo=0, so that it cannot confirm a later change" }}
+{{- end }}
+
+{{- if and .Values.recoverFrom .Values.createCluster }}
+{{- fail "recoverFrom needs createCluster=false; otherwise the pods with empty volumes could create a second cluster" }}
+{{- end }}
+{{- range .Values.recoverFrom }}
+{{- if ge (int .) $replicas }}
+{{- fail (printf "recoverFrom: there is no pod %d among %d replicas" (int .) $replicas) }}
+{{- end }}
+{{- end }}
+
 {{- if and .Values.tls.secretName .Values.tls.certManager.issuerRef }}
 {{- fail "give either tls.secretName or tls.certManager.issuerRef" }}
 {{- end }}
-{{- if and .Values.tls.clientAuth (not $tls) }}
-{{- fail "tls.clientAuth needs tls.secretName or tls.certManager.issuerRef" }}
+{{- range $side := ternary (list "inside" "outside") (list "inside") .Values.outside.enabled }}
+{{- $given := get $.Values $side }}
+{{- $listener := include "reprise.listener" (list $ $given) | fromYaml }}
+{{- if and $listener.tls (not $tls) }}
+{{- fail (printf "%s.security=%s needs tls.secretName or tls.certManager.issuerRef" $side $listener.security) }}
 {{- end }}
-{{- if and (eq .Values.tls.clientAuth "requested") (not $auth.enabled) }}
-{{- fail "tls.clientAuth: requested needs auth.enabled, because clients without a certificate have to log in" }}
+{{- if and (contains "SASL" $listener.security) (not $auth.enabled) }}
+{{- fail (printf "%s.security=%s needs auth.enabled" $side $listener.security) }}
+{{- end }}
+{{- if and (or $given.clientAuth $given.tlsSecretName) (not $listener.tls) }}
+{{- fail (printf "%s: certificates have no effect on a listener without TLS" $side) }}
+{{- end }}
+{{- if and (eq $listener.clientAuth "requested") (not $auth.enabled) }}
+{{- fail (printf "%s.clientAuth=requested needs auth.enabled, because clients without a certificate have to log in" $side) }}
+{{- end }}
 {{- end }}
 
 {{- if $auth.enabled }}
@@ -93,8 +116,8 @@ the files in no useful order, so every file that relies on these checks includes
 {{- if and (eq .type "NodePort") (or .loadBalancerClass .loadBalancerSourceRanges) }}
 {{- fail "outside.loadBalancerClass and outside.loadBalancerSourceRanges have no effect with outside.type=NodePort" }}
 {{- end }}
-{{- if not (or $tls .insecure) }}
-{{- fail "the outside listener would have no TLS; set tls.secretName, or accept that with outside.insecure=true" }}
+{{- if not (or $tls .security) }}
+{{- fail "the outside listener would have no TLS; set tls.secretName, or accept that with outside.security=PLAINTEXT or SASL_PLAINTEXT" }}
 {{- end }}
 {{- end }}
 {{- end }}
@@ -102,10 +125,11 @@ the files in no useful order, so every file that relies on these checks includes
 {{- $owners := dict
   "data" "storage" "listen" "outside" "advertise" "outside" "rack" "racks" "schema-registry" "schemaRegistry"
   "init" "createCluster" "join" "replicas" "cluster-size" "replicas" "config" "settings" "check" "settings" "monitor" "monitoring"
-  "tls-cert" "tls" "tls-key" "tls" "tls-ca" "tls" "tls-client-auth" "tls"
+  "tls-cert" "tls" "tls-key" "tls" "tls-ca" "tls" "tls-client-auth" "inside"
+  "listener-security" "inside" "listener-client-auth" "inside" "listener-cert" "outside" "listener-key" "outside"
   "auth" "auth" "super-users" "auth" "peer-secret-file" "auth" "first-user" "auth" "first-password-file" "auth" }}
 {{- range $flag, $_ := include "reprise.nodeFlags" . | fromYaml }}
-{{- $_ := set $owners $flag "auth" }}
+{{- $_ := set $owners $flag (hasPrefix "oauth" $flag | ternary "auth.oauth" "inside") }}
 {{- end }}
 {{- range $flag, $_ := $settings }}
 {{- with get $owners $flag }}

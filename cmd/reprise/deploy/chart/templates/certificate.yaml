@@ -8,7 +8,7 @@
 {{- $names = concat $names (list $short (print $short "." $.Values.clusterDomain)) }}
 {{- end }}
 {{- $addresses := list }}
-{{- if $.Values.outside.enabled }}
+{{- if and $.Values.outside.enabled (not $.Values.outside.tlsSecretName) }}
 {{- range $i := until (int $.Values.replicas) }}
 {{- $host := include "reprise.outsideHost" (list $ $i) }}
 {{- if regexMatch "^[0-9.]+$|:" $host }}

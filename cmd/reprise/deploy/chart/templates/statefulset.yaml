@@ -7,7 +7,7 @@ metadata:
   labels: {{- include "reprise.labels" . | nindent 4 }}
 spec:
   serviceName: {{ $name }}
-  replicas: {{ int .Values.replicas }}
+  replicas: {{ if .Values.recoverFrom }}0{{ else }}{{ int .Values.replicas }}{{ end }}
   # Readiness needs a majority. With OrderedReady, the first pod would wait for ever after a full stop.
   podManagementPolicy: Parallel
   minReadySeconds: 10

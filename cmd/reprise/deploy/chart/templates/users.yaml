@@ -1,5 +1,5 @@
 {{- $auth := .Values.auth }}
-{{- if or $auth.users $auth.acls -}}
+{{- if and (or $auth.users $auth.acls) (not .Values.recoverFrom) -}}
 apiVersion: batch/v1
 kind: Job
 metadata:
