@@ -17,6 +17,8 @@ const (
 	GroupPrefix = "Group:"
 	// Everyone is the wildcard principal: an ACL that names it applies to all principals.
 	Everyone = UserPrefix + "*"
+	// Anonymous is the principal of a client that does not say who it is, on a listener that allows that.
+	Anonymous = UserPrefix + "ANONYMOUS"
 	// Any is the wildcard resource name: a LITERAL ACL with this name matches every topic or group.
 	Any = "*"
 	// ClusterName is the name of the only resource of the kind CLUSTER.

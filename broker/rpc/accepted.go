@@ -31,7 +31,8 @@ var errTooMuch = errors.New("rpc: a stranger has sent more than it takes to say 
 type listener struct {
 	net.Listener
 	// number counts the node's listeners from 0.
-	number uint32
+	number   uint32
+	entrance *entrance
 	// patience is how long a connection may stay before someone authenticates on it.
 	patience time.Duration
 	// places is shared by all listeners of the node. Its mutex guards closed.
@@ -46,10 +47,11 @@ func newListener(l net.Listener, places *places) *listener {
 }
 
 // listener wraps l to apply the node's limits on connections.
-func (n *Network) listener(number uint32, l net.Listener) net.Listener {
+func (n *Network) listener(number uint32, l net.Listener) *listener {
 	made := newListener(l, n.places)
 	made.number = number
-	if !n.secure {
+	made.entrance = n.entranceOf(number)
+	if made.entrance.tls == nil {
 		made.hello = n.speaksTLS
 	}
 	return made
@@ -65,7 +67,7 @@ func (l *listener) Accept() (net.Conn, error) {
 		return nil, err
 	}
 	giveUpAfter(conn, aliveTimeout)
-	c := &accepted{Conn: conn, listener: l.number, hello: l.hello}
+	c := &accepted{Conn: conn, listener: l.number, entrance: l.entrance, hello: l.hello}
 	c.leave = func() { l.places.leave(c) }
 	if displaced := l.places.enter(c); displaced != nil {
 		_ = displaced.Conn.Close() // fails only if it is closed already
@@ -89,6 +91,9 @@ type accepted struct {
 	net.Conn
 	// listener is the number of the listener that accepted the connection.
 	listener uint32
+	entrance *entrance
+	// plain is set once it is clear that the connection has no TLS.
+	plain atomic.Bool
 	// trusted is set once someone has authenticated on the connection.
 	trusted atomic.Bool
 	// vetting is locked while Network.vet checks a token.
@@ -179,10 +184,20 @@ func connectionOf(ctx context.Context) *accepted {
 // trustConnection is called by gRPC when a stream begins. It exempts the connection from the limits
 // for unauthenticated senders if the client has a valid certificate or token, or the stream needs no login.
 func (n *Network) trustConnection(ctx context.Context, stream *tap.Info) {
-	owner, _ := certificateOwner(ctx)
-	if _, known := n.gate.PrincipalOf(owner, remoteAddress(ctx)); known || !n.requiresLogin(stream.FullMethodName) {
-		trust(ctx)
-	} else if stream.FullMethodName != Peer_Exchange_FullMethodName {
-		n.vet(connectionOf(ctx), stream.Header)
+	c := connectionOf(ctx)
+	if stream.FullMethodName == Peer_Exchange_FullMethodName {
+		owner, _ := certificateOwner(ctx)
+		_, certified := n.gate.PrincipalOf(owner, remoteAddress(ctx))
+		if !c.entrance.clientsOnly && (certified || !n.checksPeers()) {
+			c.trust()
+		}
+		return
+	}
+	client := clientOf(ctx)
+	_, certified := n.gate.PrincipalOf(client.Owner, client.Address)
+	if certified || client.LoginOptional || !n.gate.Required {
+		c.trust()
+	} else {
+		n.vet(c, stream.Header)
 	}
 }

@@ -37,7 +37,7 @@ func (n *Network) vet(c *accepted, header metadata.MD) {
 	}
 	go func() {
 		defer c.vetting.Unlock()
-		if _, err := n.gate.CheckToken(token, n.secure); err == nil {
+		if _, err := n.gate.CheckToken(token, !c.plain.Load()); err == nil {
 			c.trust()
 		}
 	}()

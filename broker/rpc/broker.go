@@ -43,10 +43,11 @@ func (s *brokerService) Call(ctx context.Context, q *api.Request) (*api.Response
 		default: // answered already
 		}
 	}
-	client := n.clientOf(ctx, func(r *api.Response) {
+	client := clientOf(ctx)
+	client.Answer = func(r *api.Response) {
 		r, _ = metered.queueListing(r)
 		take(proto.CloneOf(r), nil)
-	})
+	}
 	client.Single, client.Take, client.CheckRoom = true, take, metered.checkRoom
 	caller, ok := n.gate.Open(client)
 	if !ok {
@@ -130,7 +131,8 @@ type clientLink struct {
 // acceptLink opens the session of a stream. It returns false if the node takes no more clients.
 func (n *Network) acceptLink(ctx context.Context) (c *clientLink, ok bool) {
 	c = &clientLink{network: n, metered: meteredOf(ctx), unanswered: unanswered{writes: make(map[uint64][]*heldMessage)}, out: newOutbox()}
-	client := n.clientOf(ctx, c.answer)
+	client := clientOf(ctx)
+	client.Answer = c.answer
 	client.CheckRoom, client.Take, client.Gone, client.Throttled = c.checkRoom, c.answerFrom, ctx.Done(), c.unanswered.submitted
 	client.Expire = func() {
 		c.expired.Store(true)

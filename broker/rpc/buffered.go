@@ -56,9 +56,10 @@ func (c *bufferedConn) Read(b []byte) (n int, err error) {
 // peek returns the connection's first n bytes, or fewer and an error. Read returns them again. Call
 // peek only before the first Read.
 func (c *bufferedConn) peek(n int) ([]byte, error) {
-	got, err := io.ReadAtLeast(c.Conn, c.own[:], n)
-	c.unread = c.own[:got]
-	return c.unread[:min(n, got)], err
+	had := len(c.unread)
+	got, err := io.ReadAtLeast(c.Conn, c.own[had:], n-had)
+	c.unread = c.own[:had+got]
+	return c.unread[:min(n, len(c.unread))], err
 }
 
 func (c *bufferedConn) fill() {

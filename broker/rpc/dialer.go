@@ -2,6 +2,7 @@ package rpc
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"iter"
 	"net"
@@ -14,6 +15,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/credentials"
+	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/mem"
 	"google.golang.org/grpc/status"
 )
@@ -35,6 +37,8 @@ type dialer struct {
 	// options and credentials are used for every connection.
 	options     []grpc.DialOption
 	credentials credentials.TransportCredentials
+	// fallsBack: a link uses plain text if the other side answers the TLS handshake in plain text.
+	fallsBack bool
 	// connect opens a network connection to an address.
 	connect func(ctx context.Context, address string) (net.Conn, error)
 	// open opens a stream on an established connection.
@@ -118,7 +122,7 @@ func (d *dialer) dial(to env.Endpoint) *link {
 	if d.closed || len(d.links)+len(d.retired) >= maxDialed || d.pauses && time.Now().Before(last.until) {
 		return nil
 	}
-	l := &link{dialer: d, to: to, out: newOutbox(), patience: max(d.patience, last.patience)}
+	l := &link{dialer: d, to: to, out: newOutbox(), credentials: d.credentials, patience: max(d.patience, last.patience)}
 	l.out.extra = d.extraBytes
 	l.ctx, l.cancel = context.WithCancel(context.Background())
 	l.silence.timer = time.AfterFunc(quietTime, l.suspect)
@@ -280,6 +284,8 @@ type link struct {
 	awaited bool
 	// patience is how long the link may take to open.
 	patience time.Duration
+	// credentials are the dialer's, or those for plain text after a fallback.
+	credentials credentials.TransportCredentials
 	// late is true if the link did not open in time.
 	late bool
 	// lasted is how long the link was open.
@@ -312,14 +318,17 @@ func (l *link) run() {
 // talk carries messages until the link breaks or the outbox is aborted, and returns the reason.
 func (l *link) talk() error {
 	defer l.cancel()
-	conn, err := l.newConnection(&l.attempt, &l.silence)
-	if err != nil {
-		return err
-	}
-	defer conn.Close()
 	go l.watch()
 	late := time.AfterFunc(l.patience, l.cancel)
-	s, err := l.dialer.open(l.ctx, conn)
+	conn, s, err := l.open()
+	if _, cause := l.attempt.state(); l.dialer.fallsBack && errors.As(cause, new(tls.RecordHeaderError)) {
+		// Only a node without TLS gets plain text. A bad certificate must fail now, not when TLS is required.
+		l.credentials = insecure.NewCredentials()
+		conn, s, err = l.open()
+	}
+	if err == nil {
+		defer conn.Close()
+	}
 	if l.late = !late.Stop(); l.late {
 		return errLate
 	} else if err != nil {
@@ -341,6 +350,20 @@ func (l *link) talk() error {
 	return err
 }
 
+// open opens a connection, and the link's stream on it.
+func (l *link) open() (*grpc.ClientConn, stream, error) {
+	conn, err := l.newConnection(&l.attempt, &l.silence)
+	if err != nil {
+		return nil, nil, err
+	}
+	s, err := l.dialer.open(l.ctx, conn)
+	if err != nil {
+		_ = conn.Close() // fails only if it is closed already
+		return nil, nil, err
+	}
+	return conn, s, nil
+}
+
 // newConnection creates a gRPC connection, which is dialed on first use. The connection records the
 // results of its dial and handshake in a. It tells s whenever data arrives, so that s can detect a
 // silent peer.
@@ -356,7 +379,7 @@ func (l *link) newConnection(a *attempt, s *silence) (*grpc.ClientConn, error) {
 			giveUpAfter(conn, aliveTimeout)
 			return &bufferedConn{Conn: watchedConn{conn, s}}, nil
 		}),
-		grpc.WithTransportCredentials(handshakeRecorder{d.credentials, a}))...)
+		grpc.WithTransportCredentials(handshakeRecorder{l.credentials, a}))...)
 }
 
 // watch retires the link when it is idle. It also cancels the link's stream once the outbox has

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/reprise-mq/reprise/broker/access"
-	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/internal/session"
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/peer"
@@ -35,20 +34,25 @@ func (n *Network) GuardBy(g Guard) (err error) {
 	return err
 }
 
-// requiresLogin reports whether a method requires authentication.
-func (n *Network) requiresLogin(method string) bool {
-	return n.gate.Required || n.gate.PeerSecret != "" && method == Peer_Exchange_FullMethodName
+// checksPeers reports whether a peer has to authenticate.
+func (n *Network) checksPeers() bool {
+	return !n.gate.PeerAuthOptional && (n.gate.Required || n.gate.PeerSecret != "")
 }
 
 // certificateOwner returns the owner of the other side's certificate. It returns false if the other
 // side has shown no valid certificate.
 func certificateOwner(ctx context.Context) (access.Principal, bool) {
+	return verifiedOwner(tlsStateOf(ctx))
+}
+
+// tlsStateOf returns the result of the TLS handshake of a stream's connection. It is zero for plain text.
+func tlsStateOf(ctx context.Context) tls.ConnectionState {
 	p, ok := peer.FromContext(ctx)
 	if !ok {
-		return access.Principal{}, false
+		return tls.ConnectionState{}
 	}
 	info, _ := p.AuthInfo.(credentials.TLSInfo)
-	return verifiedOwner(info.State)
+	return info.State
 }
 
 func verifiedOwner(state tls.ConnectionState) (access.Principal, bool) {
@@ -68,14 +72,4 @@ func remoteAddress(ctx context.Context) string {
 		return p.Addr.String()
 	}
 	return "somewhere"
-}
-
-// clientOf describes the client of a stream or call, whose answers go to the given function.
-func (n *Network) clientOf(ctx context.Context, answer func(*api.Response)) session.Client {
-	owner, _ := certificateOwner(ctx)
-	client := session.Client{Address: remoteAddress(ctx), Owner: owner, Secure: n.secure, Trust: func() { trust(ctx) }, Answer: answer}
-	if c := connectionOf(ctx); c != nil {
-		client.Listener = c.listener
-	}
-	return client
 }

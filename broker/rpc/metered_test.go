@@ -2,6 +2,7 @@ package rpc
 
 import (
 	"context"
+	"net"
 	"slices"
 	"testing"
 	"time"
@@ -13,13 +14,16 @@ import (
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/broker/internal/budget"
 	"github.com/reprise-mq/reprise/broker/internal/credit"
+	"google.golang.org/grpc/peer"
 )
 
 // unconnected returns the context of an admitted stream without a socket.
 func unconnected(t *testing.T) context.Context {
 	s := meteredStream{credit.NewConn(nil, credit.Config{Budgets: budget.NewSet(0)}).Meter(false), make(chan *budget.Lease)}
 	close(s.admitted)
-	return context.WithValue(t.Context(), meteredKey{}, s)
+	conn, _ := net.Pipe()
+	from := &accepted{Conn: conn, entrance: &entrance{takesPlain: true}}
+	return context.WithValue(peer.NewContext(t.Context(), &peer.Peer{Addr: from.RemoteAddr()}), meteredKey{}, s)
 }
 
 func serveWithin(t *testing.T, memoryBytes int) served {

@@ -11,6 +11,7 @@ import (
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/status"
 	"google.golang.org/grpc/tap"
 
@@ -32,8 +33,12 @@ type Network struct {
 	gate    *session.Gate
 	secret  access.Credential // derived from Guard.PeerSecret
 	probes  *ownProbes
-	secure  bool // whether the server uses TLS
 	places  *places
+	// entrances has the security of each listener. If it is nil, all listeners have common.
+	entrances []*entrance
+	common    *entrance
+	// tlsFiles are all credentials in use that come from files.
+	tlsFiles []*renewed
 	// secondSecret is derived from Guard.SecondPeerSecret, with the salt of secret.
 	secondSecret access.Credential
 	// open counts the accepted connections that speak gRPC.
@@ -64,9 +69,12 @@ func NewNetwork(address env.Endpoint, inbox Inbox, c Credentials) *Network {
 		heard:   make(map[env.Endpoint]*peerLink),
 		closing: make(chan struct{}),
 	}
-	n.server = grpc.NewServer(serverOptions(splitter{nodeCredentials{c.server(), n.report}, n}, n.beginStream)...)
+	n.server = grpc.NewServer(serverOptions(splitter{insecure.NewCredentials(), n}, n.beginStream)...)
 	n.BudgetBy(memory.DefaultBytes)
-	n.secure = c.Server != nil
+	n.common = &entrance{tls: c.Server, takesPlain: c.Server == nil}
+	if own, ok := c.Client.(*renewed); ok {
+		n.tlsFiles = []*renewed{own}
+	}
 	n.peers.open, n.peers.pauses, n.peers.report = n.openExchange, true, n.report
 	RegisterBrokerServer(n.server, &brokerService{network: n})
 	RegisterPeerServer(n.server, &peerService{network: n})
@@ -106,7 +114,7 @@ func (n *Network) Serve(l net.Listener) error { return n.ServeAs(0, l) }
 // ServeAs is like Serve, for a node with several listeners. They are numbered from 0, and a client is
 // told the nodes' addresses for the listener by which it came.
 func (n *Network) ServeAs(number uint32, l net.Listener) error {
-	if n.secure && number == 0 {
+	if number == 0 {
 		n.warn()
 	}
 	if err := n.server.Serve(n.listener(number, l)); err != nil && !errors.Is(err, grpc.ErrServerStopped) {
@@ -183,21 +191,34 @@ type exchange struct {
 }
 
 func (n *Network) openExchange(ctx context.Context, conn *grpc.ClientConn) (stream, error) {
-	s, err := n.openExchangeBy(ctx, conn, n.gate.PeerSecret)
-	if status.Code(err) == codes.Unauthenticated && n.gate.SecondPeerSecret != "" {
-		return n.openExchangeBy(ctx, conn, n.gate.SecondPeerSecret)
+	s, challenged, err := n.openExchangeBy(ctx, conn, n.gate.PeerSecret)
+	switch {
+	case status.Code(err) != codes.Unauthenticated:
+	case !challenged && n.gate.PeerAuthOptional:
+		// The peer has no secret yet. A peer with another secret gets no such link, which would hide the
+		// mistake until the secret is required.
+		s, _, err = n.openExchangeBy(ctx, conn, "")
+	case n.gate.SecondPeerSecret != "":
+		s, _, err = n.openExchangeBy(ctx, conn, n.gate.SecondPeerSecret)
 	}
 	return s, err
 }
 
-func (n *Network) openExchangeBy(ctx context.Context, conn *grpc.ClientConn, secret string) (stream, error) {
+// openExchangeBy opens a stream, and proves a secret unless that is empty. challenged says whether the peer has
+// asked for the proof.
+func (n *Network) openExchangeBy(ctx context.Context, conn *grpc.ClientConn, secret string) (_ stream, challenged bool, _ error) {
 	s, err := NewPeerClient(conn).Exchange(ctx)
-	if err == nil && secret != "" {
-		err = prove(peerUser, secret, func(m *Sasl) error {
-			return s.Send(&Frames{From: string(n.address), Sasl: m})
-		}, s.Recv)
+	if err != nil || secret == "" {
+		return exchange{s}, false, err
 	}
-	return exchange{s}, err
+	send := func(m *Sasl) error { return s.Send(&Frames{From: string(n.address), Sasl: m}) }
+	receive := func() (*Sasl, error) {
+		m, err := s.Recv()
+		challenged = challenged || err == nil
+		return m, err
+	}
+	err = prove(peerUser, secret, send, receive)
+	return exchange{s}, challenged, err
 }
 
 // receive implements stream.

@@ -25,6 +25,7 @@ type peerService struct {
 var (
 	errFrom     = status.Error(codes.InvalidArgument, "the sender does not say, in one way, at which HOST:PORT it is reached")
 	errStranger = status.Error(codes.Unauthenticated, "only nodes of the cluster are let in here, and this is none: it shows neither the peer secret nor the certificate of a super user")
+	errNotHere  = status.Error(codes.Unauthenticated, "this listener is only for clients; nodes reach each other at the first address of --listen, so name that in --join")
 	errReplaced = status.Error(codes.Aborted, "a later link of the same sender has taken this one's place")
 	errFrame    = status.Error(codes.DataLoss, "a frame was damaged on the way")
 )
@@ -33,6 +34,10 @@ var (
 // peer opens a new one. A blocked read ends only when Exchange returns, so reading has its own
 // goroutine.
 func (s *peerService) Exchange(stream grpc.BidiStreamingServer[Frames, Sasl]) error {
+	if connectionOf(stream.Context()).entrance.clientsOnly {
+		s.network.report("a peer is not let in", remoteAddress(stream.Context()), errNotHere.Error())
+		return errNotHere
+	}
 	peers := &s.network.gate.Peers
 	if !peers.Enter() {
 		return errFull
@@ -137,6 +142,7 @@ func (n *Network) admitPeer(stream grpc.BidiStreamingServer[Frames, Sasl]) (*Fra
 	switch {
 	case err != nil:
 		return nil, err
+	case n.gate.PeerAuthOptional && batch.Sasl == nil:
 	case n.gate.PeerSecret != "":
 		return n.authenticatePeer(stream, batch)
 	case n.gate.Required && !n.showsSuperUser(stream.Context()):

@@ -81,6 +81,17 @@ func (p *places) keep(c *accepted) {
 	}
 }
 
+// each calls visit for every open connection. visit must not block.
+func (p *places) each(visit func(*accepted)) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, connections := range []*list.List{&p.clients, &p.peers} {
+		for e := connections.Front(); e != nil; e = e.Next() {
+			visit(e.Value.(*accepted))
+		}
+	}
+}
+
 func (p *places) leave(c *accepted) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -9,42 +9,21 @@ import (
 	"os"
 	"strings"
 
-	"google.golang.org/grpc/credentials"
-
 	"github.com/reprise-mq/reprise/broker/access"
 )
 
-// nodeCredentials are the credentials of a node. They report connections that the node refuses.
-type nodeCredentials struct {
-	credentials.TransportCredentials
-	report func(what, who, why string)
-}
-
-// ServerHandshake implements credentials.TransportCredentials.
-func (h nodeCredentials) ServerHandshake(conn net.Conn) (net.Conn, credentials.AuthInfo, error) {
-	secured, info, err := h.TransportCredentials.ServerHandshake(conn)
-	if err != nil {
-		h.reportRefusal(conn, err)
+// reportRefusal reports a connection whose TLS handshake has failed.
+func (n *Network) reportRefusal(c *accepted, err error) {
+	own, _ := c.entrance.tls.(*renewed)
+	if why := refusal(own, err); why != "" {
+		n.report("a connection is refused", c.RemoteAddr().String(), why)
 	}
-	return secured, info, err
-}
-
-func (h nodeCredentials) reportRefusal(conn net.Conn, err error) {
-	if why := h.refusal(err); why != "" {
-		h.report("a connection is refused", conn.RemoteAddr().String(), why)
-	}
-}
-
-// Clone implements credentials.TransportCredentials.
-func (h nodeCredentials) Clone() credentials.TransportCredentials {
-	return nodeCredentials{h.TransportCredentials.Clone(), h.report}
 }
 
 // refusal explains why the TLS handshake with a client or peer failed. It returns "" if the
-// connection only tested the port, as load balancers do.
-func (h nodeCredentials) refusal(err error) string {
+// connection only tested the port, as load balancers do. own is nil unless the credentials are from files.
+func refusal(own *renewed, err error) string {
 	failed, invalid := (*tls.CertificateVerificationError)(nil), x509.CertificateInvalidError{}
-	own, _ := h.TransportCredentials.(*renewed)
 	switch {
 	case errors.Is(err, io.EOF), errors.Is(err, net.ErrClosed), errors.Is(err, os.ErrDeadlineExceeded):
 		return ""
@@ -81,5 +60,5 @@ const clientHello = 22
 
 // speaksTLS reports a client that speaks TLS to a node without TLS.
 func (n *Network) speaksTLS(who string) {
-	n.report("a connection is refused", who, "it speaks TLS, and this node plain text: give the node --tls-cert and --tls-key, or leave out --tls and --tls-ca there")
+	n.report("a connection is refused", who, "it speaks TLS, and this node plain text: give the node --tls-cert and --tls-key (or see its --listener-security), or leave out --tls and --tls-ca there")
 }

@@ -105,50 +105,52 @@ func (r *renewed) renew() {
 
 // LogRenewalsTo logs when the client's TLS files are replaced, and when they cannot be used. A nil
 // logger changes nothing. Credentials that several networks share log to the last logger.
-func (n *ClientNetwork) LogRenewalsTo(log *slog.Logger) { n.nodes.logRenewals(log) }
+func (n *ClientNetwork) LogRenewalsTo(log *slog.Logger) {
+	if r, ok := n.nodes.credentials.(*renewed); ok {
+		r.logTo(log)
+	}
+}
 
 // LogRenewalsTo is like that of ClientNetwork. The node also looks at its files now, and
 // regularly until Close.
 func (n *Network) LogRenewalsTo(log *slog.Logger) {
-	r := n.peers.logRenewals(log)
-	if r == nil {
+	for _, r := range n.tlsFiles {
+		r.logTo(log)
+		n.peers.running.Go(func() { r.watch(n.closing) })
+	}
+}
+
+func (r *renewed) logTo(log *slog.Logger) {
+	if log == nil {
 		return
-	}
-	n.peers.running.Go(func() {
-		for {
-			r.currentConfig()
-			select {
-			case <-time.After(renewalPause):
-			case <-n.closing:
-				return
-			}
-		}
-	})
-}
-
-// logRenewals gives the dialer's credentials a logger and returns them, if they are from TLS files.
-// Otherwise it returns nil.
-func (d *dialer) logRenewals(to *slog.Logger) *renewed {
-	r, ok := d.credentials.(*renewed)
-	if ok && to != nil {
-		r.mu.Lock()
-		defer r.mu.Unlock()
-		r.log, r.said = to, ""
-	}
-	return r
-}
-
-// Certificates returns the certificates in effect: the node's own chain, and the authorities that it
-// trusts. Both are empty unless the credentials are from TLS files. The caller must not change them.
-func (n *Network) Certificates() (chain, authorities []*x509.Certificate) {
-	r, ok := n.peers.credentials.(*renewed)
-	if !ok {
-		return nil, nil
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	chain, _ = parseCertificates(r.last.texts.cert)
-	return chain, r.last.authorities
+	r.log, r.said = log, ""
+}
+
+// watch looks at the files regularly, until stop is closed.
+func (r *renewed) watch(stop <-chan struct{}) {
+	for {
+		r.currentConfig()
+		select {
+		case <-time.After(renewalPause):
+		case <-stop:
+			return
+		}
+	}
+}
+
+// Certificates returns the certificates in effect: the chains of the node and its listeners, and the authorities
+// that it trusts. Both are empty unless the credentials are from TLS files. The caller must not change them.
+func (n *Network) Certificates() (chain, authorities []*x509.Certificate) {
+	for _, r := range n.tlsFiles {
+		loaded := r.inEffect()
+		own, _ := parseCertificates(loaded.texts.cert)
+		chain = append(chain, own...)
+		authorities = append(authorities, loaded.authorities...)
+	}
+	return chain, authorities
 }
 
 // pemTexts are the contents of the files that a TLS names.

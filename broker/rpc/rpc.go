@@ -114,13 +114,6 @@ type Credentials struct {
 	Token TokenSource
 }
 
-func (c Credentials) server() credentials.TransportCredentials {
-	if c.Server == nil {
-		return insecure.NewCredentials()
-	}
-	return c.Server
-}
-
 func (c Credentials) client() credentials.TransportCredentials {
 	if c.Client == nil {
 		return insecure.NewCredentials()

@@ -25,7 +25,8 @@ const (
 // The function comes from package server, so that programs with only a client do not link the gateway.
 func (n *Network) ServeKafkaBy(serve func(*session.Gate, session.Socket)) { n.serveKafka = serve }
 
-// splitter wraps the credentials of a node's gRPC server, and takes Kafka's clients away from it.
+// splitter is the credentials of a node's gRPC server. It secures each connection as its listener demands, and takes
+// Kafka's clients away from gRPC. The embedded credentials are those for plain text.
 type splitter struct {
 	credentials.TransportCredentials
 	network *Network
@@ -39,23 +40,32 @@ func (s splitter) Clone() credentials.TransportCredentials {
 // ServerHandshake implements credentials.TransportCredentials.
 func (s splitter) ServerHandshake(conn net.Conn) (net.Conn, credentials.AuthInfo, error) {
 	n, buffered := s.network, conn.(*bufferedConn)
-	secured, info, err := s.TransportCredentials.ServerHandshake(conn)
+	c := buffered.Conn.(*accepted)
+	shake := s.TransportCredentials.ServerHandshake
+	if c.chooseTLS(buffered) {
+		shake = c.entrance.tls.ServerHandshake
+	}
+	secured, info, err := shake(conn)
 	if err != nil {
+		n.reportRefusal(c, err)
 		return nil, nil, err
 	}
-	c := buffered.Conn.(*accepted)
 	// Writes bypass the wrappers, because only a bare TCP connection has writev.
 	socket := session.Socket{Reader: secured, Writer: c.Conn, Closer: c.Conn}
-	socket.Client = session.Client{Address: c.Conn.RemoteAddr().String(), Listener: c.listener, Trust: c.trust}
-	switch encrypted, isTLS := secured.(*tls.Conn); {
-	case n.serveKafka != nil && isTLS && encrypted.ConnectionState().NegotiatedProtocol != http2ALPN:
-		socket.Writer, socket.Client.Secure = encrypted, true
-		socket.Client.Owner, _ = verifiedOwner(encrypted.ConnectionState())
-	case n.serveKafka == nil || n.secure || !beginsAsKafka(buffered):
+	var state tls.ConnectionState
+	encrypted, isTLS := secured.(*tls.Conn)
+	if isTLS {
+		state = encrypted.ConnectionState()
+	}
+	switch {
+	case n.serveKafka != nil && isTLS && state.NegotiatedProtocol != http2ALPN:
+		socket.Writer = encrypted
+	case n.serveKafka == nil || !c.plain.Load() || !beginsAsKafka(buffered):
 		c.countIn(&n.open)
 		c.metered = n.meter(secured, c)
 		return c.metered, info, nil
 	}
+	socket.Client = c.client(state)
 	c.kafka.Store(true)
 	// gRPC, too, clears the deadline of its handshake, but only after this method. That does no harm,
 	// because a Socket has no deadlines.

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/reprise-mq/reprise/broker/internal/session"
+	"google.golang.org/grpc/credentials/insecure"
 )
 
 // The first bytes decide, however they are cut, and are not lost.
@@ -51,7 +52,7 @@ func silentClient(t *testing.T) (session.Socket, net.Conn) {
 		t.Fatal(err)
 	}
 	ours.SetDeadline(time.Now())
-	if _, _, err := (splitter{Credentials{}.server(), n}).ServerHandshake(ours); err == nil {
+	if _, _, err := (splitter{insecure.NewCredentials(), n}).ServerHandshake(ours); err == nil {
 		t.Fatal("the connection stays with gRPC")
 	}
 	return <-handed, theirs

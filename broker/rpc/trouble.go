@@ -166,7 +166,7 @@ const remoteAlert = "remote error: tls: "
 func (l *link) explainUnwelcome(why string) Trouble {
 	_, alert, alerted := strings.Cut(why, remoteAlert)
 	alert = strings.Trim(alert, `\"`)
-	own, secure := l.dialer.credentials.(*renewed)
+	own, secure := l.credentials.(*renewed)
 	switch {
 	case !secure && l.dialer.trouble(l.to).sniffed:
 		return l.dialer.trouble(l.to)

@@ -45,6 +45,7 @@ var (
 	throttledDesc  = prometheus.NewDesc("reprise_quota_throttled_total", "Times that a quota has made a client wait on this node.", perQuota, nil)
 
 	connectionsDesc = prometheus.NewDesc("reprise_connections", "Open incoming connections, by protocol: grpc, kafka and registry of clients, peer of other nodes.", []string{"protocol"}, nil)
+	plaintextDesc   = prometheus.NewDesc("reprise_plaintext_connections", "Open incoming connections without TLS, by the position of the listener from 1; only with --listener-security.", []string{"listener"}, nil)
 	expiryDesc      = prometheus.NewDesc("reprise_certificate_expiry_timestamp_seconds", "Unix time at which the first certificate in use expires: of the node's chain, and of the authorities.", []string{"certificate"}, nil)
 
 	kafkaConnectionsDesc = prometheus.NewDesc("reprise_kafka_connections", "Open connections of Kafka clients.", nil, nil)
@@ -87,7 +88,7 @@ func (c *nodeCollector) Describe(out chan<- *prometheus.Desc) {
 	for _, d := range []*prometheus.Desc{
 		servesDesc, infoDesc, metaDesc, levelDesc, freeDesc, leaderDesc, restoringDesc, asideDesc, startDesc, endDesc, unappliedDesc, followersDesc,
 		groupsDesc, membersDesc, generationDesc, groupLagDesc, groupUnseenDesc, kafkaConnectionsDesc, kafkaHeldDesc, kafkaCoalescingDesc,
-		transactionsDesc, oldestDesc, cleanDesc, dirtyDesc, stalledDesc, usedDesc, reserveDesc, connectionsDesc, expiryDesc,
+		transactionsDesc, oldestDesc, cleanDesc, dirtyDesc, stalledDesc, usedDesc, reserveDesc, connectionsDesc, expiryDesc, plaintextDesc,
 		nodesDesc, downDesc, partitionsDesc, leaderlessDesc, underReplicatedDesc, producedDesc, fetchedDesc, followerDesc, sizeDesc,
 		quotaBytesDesc, throttledDesc, shareLagDesc, shareFlightDesc, shareRecordsDesc, slowDesc, waitDesc, yieldDesc,
 	} {
@@ -156,6 +157,9 @@ func (c *nodeCollector) collectNetwork(gauge gaugeFunc) {
 	gauge(kafkaConnectionsDesc, float64(kafka))
 	gauge(kafkaCoalescingDesc, time.Duration(c.server.kafka.Coalescing().Interval).Seconds())
 	gauge(kafkaHeldDesc, float64(c.server.kafka.HeldBytes()))
+	for i, count := range c.server.network.PlaintextConnections() {
+		gauge(plaintextDesc, float64(count), strconv.Itoa(i+1))
+	}
 	chain, authorities := c.server.network.Certificates()
 	collectExpiry(gauge, "node", chain)
 	collectExpiry(gauge, "authority", authorities)

@@ -56,15 +56,29 @@ func (p publishing) Send(to env.Endpoint, m *api.Message) {
 // its current ACLs deny.
 const confirmTime = time.Second
 
+// secure gives each listener its security, and warns of those that are in the middle of a change.
+func (s *Server) secure(listeners []rpc.Security) error {
+	for i, l := range listeners {
+		if l.Plain != "" && l.Encrypted != "" {
+			s.log.Warn("a listener accepts both plain text and TLS", "listener", i+1,
+				"try", "leave only "+string(l.Encrypted)+" in --listener-security when all nodes and clients use TLS")
+		}
+	}
+	return s.network.SecureBy(listeners)
+}
+
 // guard configures authentication and authorization, and the log lines about them.
 func (s *Server) guard(auth Auth) error {
 	s.network.LogRenewalsTo(s.log)
 	if auth.SecondPeerSecret != "" {
 		s.log.Warn("the node accepts two peer secrets", "try", "remove the old one from --peer-secret-file when all nodes have the new one")
 	}
+	if auth.PeerAuthOptional {
+		s.log.Warn("the node accepts peers that do not authenticate", "try", "remove --peer-auth optional when all nodes have the peer secret or their certificates")
+	}
 	guard := rpc.Guard{
 		Required: auth.Required, SuperUsers: auth.SuperUsers, PeerSecret: auth.PeerSecret, SecondPeerSecret: auth.SecondPeerSecret,
-		PlainWithoutTLS: auth.PlainWithoutTLS, Mapping: auth.Mapping,
+		PlainWithoutTLS: auth.PlainWithoutTLS, PeerAuthOptional: auth.PeerAuthOptional, Mapping: auth.Mapping,
 		View: s.access.view.Load, Confirm: s.confirm, HasQuotas: s.access.hasQuotas.Load, Report: newWarnings(s.log).warn,
 	}
 	guard.Audit = s.audit

@@ -20,6 +20,9 @@ func listen(cfg *Config) (ports []net.Listener, registry net.Listener, err error
 		return nil, nil, fmt.Errorf("listen: %d extra listeners with %d advertised addresses; give up to %d, and an address for each or for none",
 			extra, told, MaxListeners-1)
 	}
+	if secured := len(cfg.Security); secured > 0 && (secured != 1+len(cfg.ExtraListen) || cfg.RegistrySecurity >= secured) {
+		return nil, nil, errors.New("listen: give a security for each listener or for none, and one of these to the schema registry")
+	}
 	bind := cfg.Bind
 	if bind == nil {
 		bind = Bind

@@ -57,8 +57,9 @@ type schemaRegistry struct {
 }
 
 // serveRegistry offers the schema registry at a listener, which it closes in the end. own is the node's address.
-func (s *Server) serveRegistry(l net.Listener, own env.Endpoint) error {
-	secured, err := s.network.WebListener(netutil.LimitListener(l, maxRegistryConnections))
+// The registry has the security of the node's listener with the number like.
+func (s *Server) serveRegistry(l net.Listener, like uint32, own env.Endpoint) error {
+	secured, err := s.network.WebListener(netutil.LimitListener(l, maxRegistryConnections), like)
 	if err != nil {
 		return errors.Join(err, l.Close())
 	}

@@ -67,6 +67,10 @@ type Config struct {
 	Slow time.Duration
 	// Credentials secure the connections. The zero value means plain text.
 	Credentials rpc.Credentials
+	// Security, if not empty, says what Listen and each ExtraListen demand; see rpc.Network.SecureBy.
+	Security []rpc.Security
+	// RegistrySecurity is the index in Security of what SchemaRegistry demands.
+	RegistrySecurity int
 	// Auth configures authentication and authorization. The zero value allows every client to do
 	// everything.
 	Auth Auth
@@ -134,6 +138,7 @@ type Auth struct {
 	Mapping          access.Mapping
 	PeerSecret       string
 	SecondPeerSecret string
+	PeerAuthOptional bool
 	PlainWithoutTLS  bool
 	// OAuth is nil if the node accepts no tokens.
 	OAuth *OAuth
@@ -179,7 +184,7 @@ func Start(cfg Config) (*Server, error) {
 	})
 	s.network.ServeKafkaBy(s.kafka.Serve)
 	s.limitConnections(cfg.Node.JournalFiles)
-	if err := s.guard(cfg.Auth); err != nil {
+	if err := errors.Join(s.secure(cfg.Security), s.guard(cfg.Auth)); err != nil {
 		s.stopLookups()
 		s.network.Close()
 		s.audit.Close()
@@ -202,7 +207,7 @@ func Start(cfg Config) (*Server, error) {
 		go func() { s.failOn(s.network.ServeAs(uint32(number), l)) }()
 	}
 	if registryPort != nil {
-		err = s.serveRegistry(registryPort, cfg.Node.Address)
+		err = s.serveRegistry(registryPort, uint32(cfg.RegistrySecurity), cfg.Node.Address)
 	}
 	if err == nil {
 		err = s.checkAddress(cfg)

@@ -61,6 +61,7 @@ type serveFlags struct {
 	files             rpc.TLS
 	insecure          bool
 	clientAuth        string
+	listeners         listenerFlags
 	auth              bool
 	superUsers        string
 	peerSecretFile    string
@@ -138,6 +139,9 @@ var serveGroups = []cli.FlagGroup{
 	{Heading: "Authentication", Flags: []string{
 		"auth", "super-users", "tls-principal-rules", "peer-secret-file", "first-user", "first-password-file", "sasl-plain-without-tls",
 	}},
+	{Heading: "Security by listener", Flags: []string{
+		"listener-security", "listener-client-auth", "listener-cert", "listener-key", "schema-registry-listener", "peer-auth",
+	}},
 	{Heading: "OAuth", Flags: []string{
 		"oauth-issuer", "oauth-audience", "oauth-audience-claim", "oauth-jwks-url", "oauth-jwks-ca", "oauth-jwks-token-file", "oauth-keys-file",
 		"oauth-principal-claim", "oauth-groups-claim", "oauth-leeway", "oauth-allow",
@@ -174,6 +178,7 @@ func (f *serveFlags) declare(cmd *cobra.Command) {
 	flags.StringVar(&f.principalRules, "tls-principal-rules", "", "`rules` that map the subjects of certificates to principals, as Kafka's ssl.principal.mapping.rules, such as 'RULE:^CN=([^,]*).*$/$1/,DEFAULT' (default: the whole subject)")
 	flags.StringVar(&f.peerSecretFile, "peer-secret-file", "", "`file` whose first line is the shared secret that nodes use to authenticate to each other; while you change the secret, put the other secret on the second line; without this file, --auth requires each node to have the certificate of a super user")
 	flags.BoolVar(&f.plainWithoutTLS, "sasl-plain-without-tls", false, "accept SASL PLAIN and OAuth tokens without TLS, for example behind a proxy that terminates TLS; anyone who can read that traffic learns the passwords and tokens")
+	f.listeners.declare(flags)
 	f.declareOAuth(flags)
 	flags.StringVar(&f.firstUser, "first-user", "", "`name` of a user to create if the cluster has no users yet")
 	flags.StringVar(&f.firstPasswordFile, "first-password-file", "", "`file` whose first line is the password of --first-user")
@@ -240,7 +245,11 @@ func (f *serveFlags) config(cmd *cobra.Command, node broker.Config) (server.Conf
 	if err := f.checkAddresses(); err != nil {
 		return server.Config{}, err
 	}
-	credentials, err := f.credentials()
+	security, err := f.security()
+	if err != nil {
+		return server.Config{}, err
+	}
+	credentials, err := f.credentials(security)
 	if err != nil {
 		return server.Config{}, err
 	}
@@ -255,8 +264,10 @@ func (f *serveFlags) config(cmd *cobra.Command, node broker.Config) (server.Conf
 	if err != nil {
 		return server.Config{}, err
 	}
-	f.warnIfOpen(log)
-	auth, first, err := f.authentication()
+	if security == nil {
+		f.warnIfOpen(log)
+	}
+	auth, first, err := f.authentication(security)
 	if err != nil {
 		return server.Config{}, err
 	}
@@ -276,6 +287,7 @@ func (f *serveFlags) config(cmd *cobra.Command, node broker.Config) (server.Conf
 	return server.Config{
 		Node: node, Data: f.data, Listen: f.listen[0], ExtraListen: f.listen[1:], AutoCreateTopics: f.autoCreateTopics,
 		SchemaRegistry: f.schemaRegistry, Log: log, Slow: f.slow, Credentials: credentials, Auth: auth,
+		Security: security, RegistrySecurity: f.listeners.registryIndex(),
 	}, nil
 }
 
@@ -328,7 +340,7 @@ func (f *serveFlags) exposedFlag() string {
 
 // credentials loads the TLS files that the flags name. If they name none, it refuses an
 // address other than loopback, unless --insecure or --auth is set.
-func (f *serveFlags) credentials() (rpc.Credentials, error) {
+func (f *serveFlags) credentials(security []rpc.Security) (rpc.Credentials, error) {
 	switch {
 	case f.clientAuth == clientAuthRequested && f.auth && f.files.CA != "":
 		f.files.Requested = true
@@ -336,6 +348,10 @@ func (f *serveFlags) credentials() (rpc.Credentials, error) {
 		return rpc.Credentials{}, cli.Usagef("--tls-client-auth requested needs --auth and --tls-ca; give both, or leave --tls-client-auth out")
 	case f.clientAuth != clientAuthRequired:
 		return rpc.Credentials{}, cli.Usagef("--tls-client-auth %q is not a mode; write required or requested", f.clientAuth)
+	}
+	if security != nil && security[0].Encrypted != "" {
+		// The other nodes' first listeners ask for a certificate as this node's does.
+		f.files.Requested = security[0].Files.Requested || security[0].Files.CA == ""
 	}
 	switch {
 	case f.files.Given():

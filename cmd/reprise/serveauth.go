@@ -18,17 +18,18 @@ import (
 const (
 	clientAuthRequired  = "required"
 	clientAuthRequested = "requested"
+	clientAuthNone      = "none" // only for --listener-client-auth
 )
 
 // authentication returns the server's Auth, and the first user to create.
-func (f *serveFlags) authentication() (auth server.Auth, first *api.PutUserRequest, err error) {
+func (f *serveFlags) authentication(listeners []rpc.Security) (auth server.Auth, first *api.PutUserRequest, err error) {
 	if (f.firstUser == "") != (f.firstPasswordFile == "") {
 		return auth, nil, cli.Usagef("--first-user and --first-password-file belong together")
 	}
 	if f.superUsers != "" && !f.auth {
 		return auth, nil, cli.Usagef("--super-users belongs to --auth: without it everyone may do everything")
 	}
-	if f.schemaRegistry != "" && f.auth && !f.files.Given() && !f.plainWithoutTLS {
+	if f.schemaRegistry != "" && f.auth && f.registryGetsPlainPasswords(listeners) && !f.plainWithoutTLS {
 		return auth, nil, cli.Usagef("--schema-registry with --auth needs TLS, because HTTP clients send the password itself; " +
 			"give --tls-cert and --tls-key, or accept that with --sasl-plain-without-tls")
 	}
@@ -36,6 +37,7 @@ func (f *serveFlags) authentication() (auth server.Auth, first *api.PutUserReque
 	if auth.Mapping, err = access.ParseMapping(f.principalRules); err != nil {
 		return auth, nil, cli.Usagef("--tls-principal-rules: %v", err)
 	}
+	auth.PeerAuthOptional = f.listeners.peerAuth == peerAuthOptional
 	if auth.OAuth, err = f.tokens(); err != nil {
 		return auth, nil, err
 	}
@@ -56,7 +58,14 @@ func (f *serveFlags) authentication() (auth server.Auth, first *api.PutUserReque
 			return auth, nil, err
 		}
 	}
-	if f.auth && auth.PeerSecret == "" {
+	// Nodes see each other's certificates only if the first listener asks for them.
+	byCertificate := f.files.CA != "" && (listeners == nil || listeners[0].Files.CA != "")
+	switch {
+	case !f.auth || auth.PeerSecret != "":
+	case !byCertificate && !auth.PeerAuthOptional:
+		return auth, nil, cli.Usagef("--auth: nodes have to know each other too; give all of them the same --peer-secret-file, " +
+			"or certificates of super users with --tls-ca, which the first listener has to ask for")
+	case byCertificate:
 		if err := f.knownToPeers(auth); err != nil {
 			return auth, nil, err
 		}
@@ -76,9 +85,6 @@ func (f *serveFlags) authentication() (auth server.Auth, first *api.PutUserReque
 
 // knownToPeers returns an error if other nodes would reject this node's certificate.
 func (f *serveFlags) knownToPeers(auth server.Auth) error {
-	if f.files.CA == "" {
-		return cli.Usagef("--auth: nodes have to know each other too; give all of them the same --peer-secret-file, or certificates of super users with --tls-ca")
-	}
 	pair, err := tls.LoadX509KeyPair(f.files.Cert, f.files.Key)
 	if err != nil {
 		return fmt.Errorf("--tls-cert: %w", err)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/reprise-mq/reprise/broker/bootstrap"
 	"github.com/reprise-mq/reprise/broker/meta"
+	"github.com/reprise-mq/reprise/broker/rpc"
 	"github.com/reprise-mq/reprise/broker/server"
 	"github.com/reprise-mq/reprise/cmd/cli"
 )
@@ -20,12 +21,32 @@ func (f *serveFlags) check(cmd *cobra.Command, cfg server.Config) error {
 	if err := cli.PrintSettings(cmd); err != nil {
 		return err
 	}
-	warnings, tlsErr := f.files.CheckNode(f.advertised())
-	for _, warning := range warnings {
-		cfg.Log.Warn("clients and other nodes may refuse the certificate", "cert", f.files.Cert, "why", warning)
-	}
 	listeners := slices.Concat(f.listen, addressList(f.schemaRegistry), addressList(f.monitor), addressList(f.pprof))
-	return errors.Join(tlsErr, f.checkData(cfg), checkListeners(listeners))
+	return errors.Join(f.checkTLS(cfg), f.checkData(cfg), checkListeners(listeners))
+}
+
+// checkTLS checks each certificate against the addresses at which the node presents it.
+func (f *serveFlags) checkTLS(cfg server.Config) error {
+	check := func(files rpc.TLS, advertised []string) error {
+		warnings, err := files.CheckNode(advertised)
+		for _, warning := range warnings {
+			cfg.Log.Warn("clients and other nodes may refuse the certificate", "cert", files.Cert, "why", warning)
+		}
+		return err
+	}
+	if cfg.Security == nil {
+		return check(f.files, f.advertised())
+	}
+
+	var errs []error
+	if cfg.Security[0].Encrypted != "" {
+		errs = append(errs, check(f.files, nil)) // as the client of other nodes
+	}
+	for i, listener := range cfg.Security {
+		// The CA is that of the clients, so it need not have signed the listener's certificate.
+		errs = append(errs, check(rpc.TLS{Cert: listener.Files.Cert, Key: listener.Files.Key}, f.advertised()[i:i+1]))
+	}
+	return errors.Join(errs...)
 }
 
 // checkData checks the data folder, and if it is empty, that the node can found or join a cluster.

@@ -78,6 +78,10 @@ func (g *Gate) logInCaller(c Client, authorization string) (*Session, *api.Error
 			s.become(identity{principal: owner})
 			return s, nil
 		}
+		if c.LoginOptional {
+			s.become(anonymous)
+			return s, nil
+		}
 	}
 	return s, api.Errorf(api.Code_SASL_AUTHENTICATION_FAILED,
 		"this node requires authentication: send a user and password (Basic), a token (Bearer), or a client certificate")

@@ -32,6 +32,8 @@ type Guard struct {
 	PeerSecret string
 	// SecondPeerSecret, if not empty, is as good as PeerSecret. So the secret can change node by node.
 	SecondPeerSecret string
+	// PeerAuthOptional: the node also talks to peers that do not authenticate, so that a running cluster can begin to.
+	PeerAuthOptional bool
 	// PlainWithoutTLS allows PLAIN and tokens on links that the node does not encrypt, as behind a proxy that ends TLS.
 	PlainWithoutTLS bool
 	// VerifyToken, if not nil, checks an OAuth token. Its error must not quote the token, and is retriable if

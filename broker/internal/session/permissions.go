@@ -24,6 +24,9 @@ func (s *Session) allow(q *api.Request) *api.Error {
 	case s.grant() != nil && isBetweenNodes(q) && !s.copiesShares(q):
 		s.trail.Denied(s.Principal(), q, access.Need{Operation: api.Acl_CLUSTER_ACTION, Resource: api.Acl_CLUSTER})
 		return api.Errorf(api.Code_CLUSTER_AUTHORIZATION_FAILED, "only nodes make this request, and no token stands for a node")
+	case (s.client.ClientsOnly || s.client.LoginOptional && s.gate.Required) && isBetweenNodes(q) && !s.copiesShares(q):
+		s.trail.Denied(s.Principal(), q, access.Need{Operation: api.Acl_CLUSTER_ACTION, Resource: api.Acl_CLUSTER})
+		return api.Errorf(api.Code_CLUSTER_AUTHORIZATION_FAILED, "only nodes make this request, and this listener does not take it from clients")
 	case !s.gate.Required:
 		return nil
 	}
@@ -118,7 +121,9 @@ func (s *Session) checkPassword() *api.Error {
 // the coordinators, because a wrong one would make the partition ignore their resets.
 func (s *Session) copiesShares(q *api.Request) bool {
 	alter := q.GetAlterShare()
-	return s.who.Load().super && (q.GetDescribeShares() != nil || len(alter.GetRanges()) > 0 && alter.Epoch == 0 && !alter.Delete)
+	who := s.who.Load()
+	isSuper := !s.gate.Required || who != nil && who.super
+	return isSuper && (q.GetDescribeShares() != nil || len(alter.GetRanges()) > 0 && alter.Epoch == 0 && !alter.Delete)
 }
 
 // allowFetchSession follows allow, which has checked only the positions that a request names. Those that

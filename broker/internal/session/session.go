@@ -28,6 +28,10 @@ type Client struct {
 	Owner access.Principal
 	// Secure: the link is encrypted, so that the client may send a token, or its password by PLAIN.
 	Secure bool
+	// LoginOptional: under Guard.Required, a client without an Owner is access.Anonymous until it logs in.
+	LoginOptional bool
+	// ClientsOnly: the listener is not the one for nodes, so requests between nodes are refused.
+	ClientsOnly bool
 	// Single: the link carries one request. The node hears of its end only if that is unanswered.
 	Single bool
 	// Gateway: the requests are made by the Kafka gateway, which applies quotas to produces itself.
@@ -110,12 +114,18 @@ type identity struct {
 	grant *Grant
 }
 
+// anonymous is the identity of a client that need not say who it is, and has not.
+var anonymous = identity{principal: access.Principal{Name: access.Anonymous}}
+
 // Open begins a session. It returns false if the gate is closed, or has too many sessions or too
 // many unauthenticated ones.
 func (g *Gate) Open(c Client) (*Session, bool) {
 	s := &Session{gate: g, client: c, throttle: throttle{answers: make(chan *api.Response, 1)}}
 	if owner, ok := g.PrincipalOf(c.Owner, c.Address); ok {
 		s.become(identity{principal: owner})
+	}
+	if s.IsAnonymous() && c.LoginOptional {
+		s.become(anonymous)
 	}
 	s.waiting = s.IsAnonymous() && !c.Single
 	if s.waiting && !g.Strangers.Enter() {
