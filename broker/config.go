@@ -35,6 +35,8 @@ type Config struct {
 	// Join lists nodes of the cluster to join if the disk is empty. A node with data needs the list
 	// only if all other nodes have new addresses.
 	Join []env.Endpoint
+	// EmptyFolder says what a node with an empty disk does if a member of the cluster has its address.
+	EmptyFolder EmptyFolder
 	// SegmentBytes is the default segment size of topics. Only the node that founds the cluster uses
 	// this setting; the cluster then keeps it.
 	SegmentBytes uint64
@@ -118,6 +120,19 @@ type Config struct {
 	// sets it below api.HighestLevel.
 	Level api.Level
 }
+
+// EmptyFolder is what a node with an empty disk does if a member of the cluster has its address.
+type EmptyFolder uint8
+
+// The values of Config.EmptyFolder.
+const (
+	// EmptyFolderJoin joins as a new node, and warns that the member's volume is probably not mounted.
+	EmptyFolderJoin EmptyFolder = iota
+	// EmptyFolderReplace joins as a new node, takes over the member's replicas, and removes the member.
+	EmptyFolderReplace
+	// EmptyFolderRefuse fails with ErrAddressTaken, and leaves the cluster as it is.
+	EmptyFolderRefuse
+)
 
 // DefaultConfig gives the settings for real machines. The caller sets Address, and Init or Join.
 func DefaultConfig() Config {

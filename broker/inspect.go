@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -450,9 +451,13 @@ type replicaCatchUp struct {
 }
 
 // Check returns an error while replicas are behind, and asks their leaders for the next call. Once
-// it has returned nil, it always does. Call it only after AskMeta has succeeded, because the node
-// may not know all of its replicas before.
+// it has returned nil, only replicas that are missing at the node's address are an error. Call it only
+// after AskMeta has succeeded, because the node may not know all of its replicas before.
 func (c *CatchUp) Check(n *Node) error {
+	// These waits have no time limit, because a group has one voter fewer for as long as they last.
+	if err := cmp.Or(n.replacer.checkWhole(), n.checkRenewals()); err != nil {
+		return err
+	}
 	if c.over {
 		return nil
 	}
@@ -466,15 +471,19 @@ func (c *CatchUp) Check(n *Node) error {
 		if c.replicas[p.Group] == nil {
 			c.replicas[p.Group] = &replicaCatchUp{}
 		}
-		if c.replicas[p.Group].isBehind(n, n.local.groups[p.Group]) {
+		mine, _ := p.ReplicaOn(n.identity.Node)
+		if c.replicas[p.Group].isBehind(n, n.local.groups[p.Group], mine) {
 			behind = append(behind, p.Group)
 		}
+	}
+	if n.awaitsMetaVote() {
+		behind = append(behind, api.MetaGroup)
 	}
 
 	if len(behind) > 0 {
 		c.noteProgress(n, behind)
 		err := fmt.Errorf("%d of the node's replicas have yet to catch up, among them %s",
-			len(behind), n.directory.partitionName(behind[0]))
+			len(behind), cmp.Or(n.directory.partitionName(behind[0]), "that of the meta group"))
 		if n.clock.uptime() < c.giveUpAt {
 			return err
 		}
@@ -488,6 +497,27 @@ func (c *CatchUp) Check(n *Node) error {
 	c.replicas = nil
 	c.over = true
 	return nil
+}
+
+// checkRenewals returns an error while a log is set aside, and the replica that takes its place has no vote.
+func (n *Node) checkRenewals() error {
+	for _, log := range n.journal.AllAside() {
+		p := n.meta.state.PartitionOf(log.Group)
+		if p == nil {
+			continue
+		}
+		if mine, _ := p.ReplicaOn(n.identity.Node); mine.Adding {
+			return fmt.Errorf("the node rebuilds its replica of %s", p)
+		}
+	}
+	return nil
+}
+
+// awaitsMetaVote reports whether the node is to become a voter of the meta group, and is not one yet.
+func (n *Node) awaitsMetaVote() bool {
+	me := n.meta.state.Node(n.identity.Node)
+	voters, _ := n.meta.state.LiveMetaConfig(n.roster.downNodes())
+	return me != nil && !me.Voter && slices.Contains(voters, me.MetaReplica())
 }
 
 // noteProgress extends the wait for as long as the replicas advance.
@@ -507,9 +537,11 @@ func (c *CatchUp) noteProgress(n *Node, behind []api.GroupID) {
 
 // isBehind reports whether the node has to wait for its replica of g, and starts a read if so. g is
 // nil for a replica that has yet to be created.
-func (r *replicaCatchUp) isBehind(n *Node, g *group) bool {
+func (r *replicaCatchUp) isBehind(n *Node, g *group, listed meta.Replica) bool {
+	// A learner can answer a read, but it is no part of a majority.
+	isLearner := listed.Adding && !listed.Removing
 	switch {
-	case r.done:
+	case r.done && !isLearner:
 		return false
 	case g == nil || g.replica == nil:
 		return true
@@ -521,7 +553,7 @@ func (r *replicaCatchUp) isBehind(n *Node, g *group) bool {
 		return false
 	}
 
-	if !r.reading {
+	if !r.reading && !r.done {
 		r.reading = true
 		g.replica.Read(func(err error) {
 			r.reading = false

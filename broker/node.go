@@ -51,6 +51,7 @@ type Node struct {
 	quiescence      *quiescence
 	reader          *fetch.Reader
 	reconciler      *reconciler
+	replacer        *replacer
 	roster          *roster
 	shutdown        *shutdown
 	space           *diskSpace
@@ -73,6 +74,9 @@ var (
 	// ErrIdentity: there is a journal, but the node's identity is missing or damaged. Move the
 	// folder away and join again; the node gets a new identity.
 	ErrIdentity = bootstrap.ErrIdentity
+	// ErrAddressTaken: the disk is empty, a member has the node's address, and Config.EmptyFolder forbids
+	// joining there. Mount the member's volume.
+	ErrAddressTaken = bootstrap.ErrAddressTaken
 	// ErrMixed: the identity and the journal do not belong together. Perhaps one of the two was
 	// copied from another node, or restored from an old backup. Restore files that belong together,
 	// or move the data folder away and join again.
@@ -382,6 +386,7 @@ func assemble(me *self, world World) *Node {
 		space:     n.space,
 		speeds:    n.speeds,
 	}
+	n.replacer = &replacer{self: me, calls: calls, directory: directory, meta: meta, roster: n.roster}
 	n.observer = &observer{
 		self:      me,
 		directory: directory,
@@ -484,6 +489,8 @@ func (n *Node) open(world World) {
 			Trace:     n.trace,
 		},
 	}
+	cfg.RefuseTakenAddress = n.cfg.EmptyFolder == EmptyFolderRefuse
+	cfg.FoundWithMajority = n.cfg.EmptyFolder != EmptyFolderJoin
 	outside := bootstrap.World{
 		Files:   n.disk,
 		Clock:   world.Clock,
@@ -760,6 +767,7 @@ func (n *Node) maintain() {
 	n.handlers.quotas.tick()
 	n.expectLargeBatches()
 	n.reconciler.createFirstUser()
+	n.replacer.tick()
 	if n.clock.ticks%tombstoneEvery == 0 && n.meta.hasState() {
 		n.meta.dropTombstones()
 	}

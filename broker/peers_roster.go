@@ -97,6 +97,16 @@ func (r *roster) isDown(id api.NodeID) bool {
 	return !seen || r.clock.ticks-last.tick >= r.cfg.stretch(silentTicks)
 }
 
+// downNodes lists the members that are down.
+func (r *roster) downNodes() (down []api.NodeID) {
+	for _, node := range r.meta.state.Nodes() {
+		if r.isDown(node.ID) {
+			down = append(down, node.ID)
+		}
+	}
+	return down
+}
+
 // tell fills in the roster's part of a batch for another node.
 func (r *roster) tell(out *api.PeerBatch) {
 	out.ExtraAddresses = r.cfg.ExtraAddresses
@@ -125,15 +135,16 @@ func (r *roster) heard(from api.NodeID, in *api.PeerBatch) {
 // describe returns a node's entry in the metadata, with the address of its first listener.
 func (r *roster) describe(node *meta.Node) *api.NodeInfo {
 	return &api.NodeInfo{
-		Id:        uint64(node.ID),
-		Address:   string(r.directory.locationOf(node).at),
-		Rack:      node.Rack,
-		MetaVoter: node.Voter,
-		Removing:  node.Removing,
-		Draining:  node.Draining,
-		Demoted:   r.meta.state.Demotions().Has(node.ID),
-		Down:      r.isDown(node.ID),
-		JustDown:  r.isJustDown(node.ID),
+		Id:         uint64(node.ID),
+		Address:    string(r.directory.locationOf(node).at),
+		Rack:       node.Rack,
+		MetaVoter:  node.Voter,
+		Removing:   node.Removing,
+		Draining:   node.Draining,
+		ReplacedBy: uint64(node.ReplacedBy),
+		Demoted:    r.meta.state.Demotions().Has(node.ID),
+		Down:       r.isDown(node.ID),
+		JustDown:   r.isJustDown(node.ID),
 	}
 }
 

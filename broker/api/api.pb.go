@@ -4209,7 +4209,9 @@ type NodeInfo struct {
 	// The node's rack, empty if it has none. Racks are known from cluster level 7 on.
 	Rack string `protobuf:"bytes,210,opt,name=rack,proto3" json:"rack,omitempty"`
 	// The id by which Kafka clients know the node. Without it, they know the node by the field id.
-	BrokerId      *int32 `protobuf:"varint,700,opt,name=broker_id,json=brokerId,proto3,oneof" json:"broker_id,omitempty"`
+	BrokerId *int32 `protobuf:"varint,700,opt,name=broker_id,json=brokerId,proto3,oneof" json:"broker_id,omitempty"`
+	// The node that takes this node's place, 0 for none. Known from cluster level 12 on.
+	ReplacedBy    uint64 `protobuf:"varint,810,opt,name=replaced_by,json=replacedBy,proto3" json:"replaced_by,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4310,6 +4312,13 @@ func (x *NodeInfo) GetRack() string {
 func (x *NodeInfo) GetBrokerId() int32 {
 	if x != nil && x.BrokerId != nil {
 		return *x.BrokerId
+	}
+	return 0
+}
+
+func (x *NodeInfo) GetReplacedBy() uint64 {
+	if x != nil {
+		return x.ReplacedBy
 	}
 	return 0
 }
@@ -8928,7 +8937,9 @@ type DrainNodeRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Node  uint64                 `protobuf:"varint,1,opt,name=node,proto3" json:"node,omitempty"`
 	// Remove the mark.
-	Undo          bool `protobuf:"varint,2,opt,name=undo,proto3" json:"undo,omitempty"`
+	Undo bool `protobuf:"varint,2,opt,name=undo,proto3" json:"undo,omitempty"`
+	// A node that has joined at the drained node's address, and takes its place. Recorded from cluster level 12 on.
+	ReplacedBy    uint64 `protobuf:"varint,810,opt,name=replaced_by,json=replacedBy,proto3" json:"replaced_by,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -8975,6 +8986,13 @@ func (x *DrainNodeRequest) GetUndo() bool {
 		return x.Undo
 	}
 	return false
+}
+
+func (x *DrainNodeRequest) GetReplacedBy() uint64 {
+	if x != nil {
+		return x.ReplacedBy
+	}
+	return 0
 }
 
 type DrainNodeResponse struct {
@@ -17087,7 +17105,7 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\x05level\x18\x06 \x01(\x04R\x05level\x12\x18\n" +
 	"\acut_off\x18\x98\x02 \x01(\bR\x06cutOff\x12-\n" +
 	"\x12producer_byte_rate\x18\xde\x02 \x01(\x03R\x10producerByteRate\x12\x1c\n" +
-	"\trecovered\x18\a \x01(\bR\trecovered\"\xa0\x02\n" +
+	"\trecovered\x18\a \x01(\bR\trecovered\"\xc2\x02\n" +
 	"\bNodeInfo\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\tR\aaddress\x12\x1d\n" +
@@ -17099,7 +17117,9 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\x04down\x18\x96\x01 \x01(\bR\x04down\x12\x1c\n" +
 	"\tjust_down\x18\x8a\x05 \x01(\bR\bjustDown\x12\x13\n" +
 	"\x04rack\x18\xd2\x01 \x01(\tR\x04rack\x12!\n" +
-	"\tbroker_id\x18\xbc\x05 \x01(\x05H\x00R\bbrokerId\x88\x01\x01B\f\n" +
+	"\tbroker_id\x18\xbc\x05 \x01(\x05H\x00R\bbrokerId\x88\x01\x01\x12 \n" +
+	"\vreplaced_by\x18\xaa\x06 \x01(\x04R\n" +
+	"replacedByB\f\n" +
 	"\n" +
 	"_broker_id\"\xca\x01\n" +
 	"\tTopicInfo\x12\x12\n" +
@@ -17498,10 +17518,12 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\x13ElectLeaderResponse\"'\n" +
 	"\x11RemoveNodeRequest\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\x04R\x04node\"\x14\n" +
-	"\x12RemoveNodeResponse\":\n" +
+	"\x12RemoveNodeResponse\"\\\n" +
 	"\x10DrainNodeRequest\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\x04R\x04node\x12\x12\n" +
-	"\x04undo\x18\x02 \x01(\bR\x04undo\"\x13\n" +
+	"\x04undo\x18\x02 \x01(\bR\x04undo\x12 \n" +
+	"\vreplaced_by\x18\xaa\x06 \x01(\x04R\n" +
+	"replacedBy\"\x13\n" +
 	"\x11DrainNodeResponse\";\n" +
 	"\x11DemoteNodeRequest\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\x04R\x04node\x12\x12\n" +

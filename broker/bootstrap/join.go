@@ -34,6 +34,8 @@ type search struct {
 	// mute holds the addresses that accept connections but give no answer, for example because the
 	// handshake fails. The node there may have a cluster, so this node founds none.
 	mute map[env.Endpoint]bool
+	// empty holds the nodes whose latest answer is that they have no cluster.
+	empty map[env.Endpoint]bool
 }
 
 // identify gives a new node its identity, by founding a cluster or by joining one.
@@ -43,6 +45,7 @@ func (s *start) identify() {
 		return
 	}
 	s.search = search{since: s.Clock.Now(), before: make(map[env.Endpoint]bool), mute: make(map[env.Endpoint]bool)}
+	s.search.empty = make(map[env.Endpoint]bool)
 	s.findToken()
 }
 
@@ -108,7 +111,7 @@ func (s *start) findToken() {
 // join asks one node after the other for an identity, until one answers. Only the leader of the
 // meta group can give an identity. The other nodes name the leader.
 func (s *start) join(attempt int) {
-	if s.cfg.Init && attempt >= len(s.cfg.Join) && s.nobodyElse() {
+	if s.cfg.Init && attempt >= len(s.cfg.Join) && s.nobodyElse() && !s.lacksWitnesses() {
 		s.Trace(trace.Event{Level: trace.Info, Name: "no other node has a cluster, so this one founds it"})
 		s.foundCluster()
 		return
@@ -122,7 +125,14 @@ func (s *start) join(attempt int) {
 		s.search.noteRefusal(to, e, mute, s.cfg.Address)
 		s.After(JoinPause, func() { s.join(attempt + 1) })
 	}
-	s.proveAddress(to, again, func() { s.askToJoin(to, "", again) })
+	ask := func(cluster string) { s.askToJoin(to, cluster, again) }
+	s.proveAddress(to, again, func() {
+		if s.cfg.RefuseTakenAddress {
+			s.checkAddress(to, again, ask)
+			return
+		}
+		ask("")
+	})
 }
 
 // proveAddress calls then() once an answer of any node has arrived. Answers go to the address that
@@ -156,6 +166,9 @@ func (s *start) warn(to env.Endpoint, e *api.Error, mute bool) {
 		detail += fmt.Sprintf("; something accepts connections there, so this node founds no cluster beside it. "+
 			"Either a handshake fails, and another line says why, or its answers go elsewhere: does the advertised address %s lead to this node?", s.cfg.Address)
 	}
+	if s.cfg.Init && !s.search.exists && s.lacksWitnesses() {
+		detail += "; with --empty-folder replace or refuse, this node founds a cluster only when most nodes in --join are running"
+	}
 	s.Trace(trace.Event{Level: trace.Warn, Name: "the node waits to join", Detail: detail})
 }
 
@@ -165,16 +178,34 @@ func (s *start) nobodyElse() bool {
 	return s.Clock.Now()-s.search.since >= searchTime && !s.search.exists && len(s.search.before)+len(s.search.mute) == 0
 }
 
+// lacksWitnesses reports whether too few nodes have said that they have no cluster. The silent ones may be the
+// majority of a cluster in which this node has lost its disk.
+func (s *start) lacksWitnesses() bool {
+	nodes, empty := 1, 1
+	for _, at := range s.cfg.Join {
+		if at == s.cfg.Address {
+			continue
+		}
+		nodes++
+		if s.search.empty[at] {
+			empty++
+		}
+	}
+	return s.cfg.FoundWithMajority && empty <= nodes/2
+}
+
 // noteRefusal notes the answer of a node that did not let this one join. mine is this node's
 // address.
 func (s *search) noteRefusal(from env.Endpoint, e *api.Error, mute bool, mine env.Endpoint) {
 	delete(s.before, from)
 	delete(s.mute, from)
+	delete(s.empty, from)
 	switch {
 	case mute:
 		s.mute[from] = true
 	case isUnanswered(e):
 	case e.GetCode() == api.Code_NOT_READY:
+		s.empty[from] = true
 		if first := env.Endpoint(e.GetLeaderAddress()); first != "" && first < mine {
 			s.before[from] = true
 		}

@@ -46,6 +46,11 @@ type Config struct {
 	// has one.
 	Init bool
 	Join []env.Endpoint
+	// RefuseTakenAddress makes the node fail with ErrAddressTaken instead of joining at a member's address.
+	RefuseTakenAddress bool
+	// FoundWithMajority lets a node with Init and Join found a cluster only once most nodes in Join have
+	// answered that they have none. Otherwise silence is enough.
+	FoundWithMajority bool
 	// SegmentBytes is the default segment size of a new cluster.
 	SegmentBytes uint64
 	// Level is the highest cluster level (version of the log formats) that this node supports. A

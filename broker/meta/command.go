@@ -67,6 +67,8 @@ const (
 	kindDemoteNode = 220
 	// kindAlterGroupConfigs requires api.ShareLevel.
 	kindAlterGroupConfigs = 230
+	// kindReplaceNode requires api.ProductionLevel.
+	kindReplaceNode = 240
 )
 
 // ownCommands names the commands that the leader proposes by itself, and that have no request.
@@ -93,6 +95,8 @@ func levelOf(kind byte) api.Level {
 		return api.ShareLevel
 	case kindDemoteNode:
 		return api.FlowLevel
+	case kindReplaceNode:
+		return api.ProductionLevel
 	case kindJoinAt, kindUpdateFor:
 		return 1
 	case kindSetFactor, kindReplicaChangedAt, kindGrowGroups:
@@ -191,7 +195,11 @@ func appendFields(b []byte, level api.Level, request *api.Request) (byte, []byte
 	case *api.Request_RemoveNode:
 		return kindRemoveNode, codec.AppendUvarint(b, body.RemoveNode.GetNode())
 	case *api.Request_DrainNode:
-		return kindDrainNode, codec.AppendBool(appendNumbers(b, body.DrainNode.GetNode()), body.DrainNode.GetUndo())
+		r := body.DrainNode
+		if r.GetReplacedBy() == 0 || r.GetUndo() || level < levelOf(kindReplaceNode) {
+			return kindDrainNode, codec.AppendBool(appendNumbers(b, r.GetNode()), r.GetUndo())
+		}
+		return kindReplaceNode, appendNumbers(b, r.GetNode(), r.GetReplacedBy())
 	case *api.Request_DemoteNode:
 		return kindDemoteNode, codec.AppendBool(appendNumbers(b, body.DemoteNode.GetNode()), body.DemoteNode.GetUndo())
 	case *api.Request_RecoverPartition:
@@ -331,6 +339,9 @@ func (r fields) request(kind byte) *api.Request {
 	case kindDrainNode:
 		return api.NewRequest(&api.DrainNodeRequest{
 			Node: r.Uvarint(), Undo: r.Bool()})
+	case kindReplaceNode:
+		return api.NewRequest(&api.DrainNodeRequest{
+			Node: r.Uvarint(), ReplacedBy: r.Uvarint()})
 	case kindDemoteNode:
 		return api.NewRequest(&api.DemoteNodeRequest{
 			Node: r.Uvarint(), Undo: r.Bool()})

@@ -74,6 +74,10 @@
 //
 //	220 demote node    node, 1 to undo or else 0
 //
+// and from cluster level 12 on
+//
+//	240 replace node   node, its successor
+//
 // and for users, from cluster level 4 on
 //
 //	140 put user         as 70; credential for SCRAM-SHA-512
@@ -110,6 +114,7 @@
 //	  bytes    address
 //	  bytes    token
 //	  uvarint  revision of the address, from version 4 on
+//	  uvarint  the node that replaces it or 0, from version 12 on
 //	  byte     flags: 1 voter, 2 removing, and from version 7 on 4 has a rack, 8 attracts
 //	           replicas of the consumer groups, and from version 8 on 16 draining
 //	  bytes    rack, if it has one

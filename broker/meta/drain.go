@@ -13,6 +13,9 @@ func (s *State) drainNode(r *api.DrainNodeRequest) *api.Response {
 		return &api.Response{Error: unknownNode(r.Node)}
 	case r.Undo:
 		n.Draining = false
+		n.ReplacedBy = 0
+	case r.ReplacedBy != 0:
+		return s.replaceNode(n, api.NodeID(r.ReplacedBy))
 	case s.isLastEligible(n):
 		return lastEligible(n)
 	default:

@@ -20,6 +20,8 @@ type Node struct {
 	// Draining: an operator empties the node, or has emptied it. It gets no new replica, vote in the meta
 	// group or preferred leadership.
 	Draining bool
+	// ReplacedBy is the member that takes the place of this draining node, or 0. It is 0 below api.ProductionLevel.
+	ReplacedBy api.NodeID
 	// Revision grows with each change of the node's address. It is 0 if the node has never sent a
 	// revision.
 	Revision uint64
@@ -71,6 +73,9 @@ func (s *State) updateNode(r *api.UpdateNodeRequest) *api.Response {
 		return refuse(api.Code_UNKNOWN_NODE,
 			"node %d with this token is not in the cluster, or no longer; move its data folder aside, and join it again", r.NodeId)
 	}
+	if r.Revision > n.Revision && r.Address != n.Address {
+		n.keepPlace()
+	}
 	if r.Revision == 0 || r.Revision > n.Revision {
 		n.Address, n.Revision = r.Address, max(n.Revision, r.Revision)
 	}
@@ -121,6 +126,7 @@ func (s *State) metaChanged(r *api.ReplicaChangedRequest) {
 		return n.Removing && !n.Voter && !slices.Contains(r.Learners, uint64(n.MetaReplica()))
 	})
 	s.demotions = slices.DeleteFunc(s.demotions, func(id api.NodeID) bool { return s.Node(id) == nil })
+	s.forgetRemovedSuccessors()
 }
 
 // MetaConfig returns the configuration that the meta group should have if all nodes are live.

@@ -38,6 +38,7 @@ func (s *State) Recover(cluster string, survivors []Survivor) {
 			n = known
 		}
 		n.token, n.Address, n.Revision, n.Voter, n.Removing = string(v.Token), v.Address, v.Revision, false, false
+		n.ReplacedBy = 0
 		n.Draining = false // the survivors may be all that can hold replicas
 		nodes, s.lastNode = append(nodes, n), max(s.lastNode, v.ID)
 	}

@@ -15,15 +15,16 @@ import (
 var ErrState = errors.New("malformed meta state")
 
 const (
-	versionWithoutLevel     = 3
-	versionWithoutAnswers   = 4
-	versionWithoutSHA512    = 5
-	versionWithoutRacks     = 6
-	versionWithoutDrains    = 7
-	versionWithoutSettings  = 8
-	versionWithoutDemotions = 9
-	versionWithoutGroups    = 10
-	stateVersion            = 11
+	versionWithoutLevel      = 3
+	versionWithoutAnswers    = 4
+	versionWithoutSHA512     = 5
+	versionWithoutRacks      = 6
+	versionWithoutDrains     = 7
+	versionWithoutSettings   = 8
+	versionWithoutDemotions  = 9
+	versionWithoutGroups     = 10
+	versionWithoutSuccessors = 11
+	stateVersion             = 12
 	// maxNumber is the highest id or counter that Restore accepts, so that none can overflow.
 	maxNumber = 1 << 62
 )
@@ -47,6 +48,8 @@ func versionAt(level api.Level) byte {
 		return versionWithoutDemotions
 	case level < api.ShareLevel:
 		return versionWithoutGroups
+	case level < api.ProductionLevel:
+		return versionWithoutSuccessors
 	}
 	return stateVersion
 }
@@ -88,6 +91,9 @@ func (n *Node) append(b []byte, level api.Level) []byte {
 	b = codec.AppendBytes(b, n.token)
 	if level > 0 {
 		b = codec.AppendUvarint(b, n.Revision)
+	}
+	if level >= api.ProductionLevel {
+		b = codec.AppendUvarint(b, uint64(n.ReplacedBy))
 	}
 	b = append(b, flags(n.Voter, n.Removing, n.Rack != "", n.attractsGroups, n.Draining))
 	if n.Rack != "" {
@@ -262,6 +268,7 @@ func (r *loader) readNodes() {
 	r.need(n <= MaxNodes)
 	for range n {
 		node := &Node{ID: api.NodeID(r.Uvarint()), Address: r.String(), token: r.String(), Revision: r.fromLevel(1)}
+		node.ReplacedBy = api.NodeID(r.fromLevel(api.ProductionLevel))
 		var hasRack bool
 		r.readFlags(&node.Voter, &node.Removing, &hasRack, &node.attractsGroups, &node.Draining)
 		r.need(!node.Draining || s.level >= api.IntegrityLevel)
@@ -278,6 +285,9 @@ func (r *loader) readNodes() {
 		r.need(s.NodeByToken([]byte(node.token)) == nil)
 		last = node.ID
 		s.nodes = append(s.nodes, node)
+	}
+	for _, node := range s.nodes {
+		r.need(node.ReplacedBy == 0 || node.Draining && node.ReplacedBy != node.ID && s.Node(node.ReplacedBy) != nil)
 	}
 }
 

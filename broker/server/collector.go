@@ -34,6 +34,9 @@ var (
 	leaderlessDesc      = prometheus.NewDesc("reprise_leaderless_partitions", "Partitions of the whole cluster for which this node knows no live leader. Take the minimum over the nodes.", perCluster, nil)
 	underReplicatedDesc = prometheus.NewDesc("reprise_under_replicated_partitions", "Partitions that this node leads with too few replicas in sync. Take the sum over the nodes.", perCluster, nil)
 
+	replacementLeftDesc  = prometheus.NewDesc("reprise_replacement_replicas_left", "Replicas and votes in the meta group that are still with members whose address this node has taken.", nil, nil)
+	replacementStuckDesc = prometheus.NewDesc("reprise_replacement_replicas_stuck", "The part of the replicas left that this node cannot or may not take over by itself.", nil, nil)
+
 	perTopic     = []string{"topic"}
 	producedDesc = prometheus.NewDesc("reprise_topic_produced_bytes_total", "Bytes of valid record batches that clients of either protocol have sent to this node as a leader.", perTopic, nil)
 	fetchedDesc  = prometheus.NewDesc("reprise_topic_fetched_bytes_total", "Bytes of record batches that clients of either protocol have fetched from this node.", perTopic, nil)
@@ -91,6 +94,7 @@ func (c *nodeCollector) Describe(out chan<- *prometheus.Desc) {
 		transactionsDesc, oldestDesc, cleanDesc, dirtyDesc, stalledDesc, usedDesc, reserveDesc, connectionsDesc, expiryDesc, plaintextDesc,
 		nodesDesc, downDesc, partitionsDesc, leaderlessDesc, underReplicatedDesc, producedDesc, fetchedDesc, followerDesc, sizeDesc,
 		quotaBytesDesc, throttledDesc, shareLagDesc, shareFlightDesc, shareRecordsDesc, slowDesc, waitDesc, yieldDesc,
+		replacementLeftDesc, replacementStuckDesc,
 	} {
 		out <- d
 	}
@@ -120,6 +124,8 @@ func (c *nodeCollector) Collect(out chan<- prometheus.Metric) {
 	}
 	if v.serves {
 		collectCluster(gauge, v.cluster, v.health)
+		gauge(replacementLeftDesc, float64(v.replacement.Left))
+		gauge(replacementStuckDesc, float64(v.replacement.Stuck))
 		gauge(usedDesc, float64(v.diskBytes))
 		gauge(yieldDesc, float64(v.backgroundWaiting))
 		gauge(metaDesc, boolValue(v.metaLed))
@@ -259,6 +265,7 @@ type view struct {
 	metaLed       bool // the node knows a leader of the meta group
 	level         api.Level
 	health        broker.ClusterView
+	replacement   broker.ReplacementView
 	diskBytes     int64
 	// backgroundWaiting counts the reads and writes that wait for the budget of the disk.
 	backgroundWaiting int

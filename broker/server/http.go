@@ -104,6 +104,7 @@ func (s *Server) view() (v view) {
 			v.transactions, v.oldestTransaction = s.node.OpenTransactions()
 			v.metaLed, v.level = s.node.Meta()
 			v.health, v.topics, v.diskBytes = s.node.Cluster(), s.node.Topics(), s.node.DiskBytes()
+			v.replacement = s.node.Replacement()
 			v.quotas = s.node.QuotaUsage()
 			v.backgroundWaiting = s.node.WaitingBackgroundWork()
 			v.shares, v.shareCounts = s.node.Shares(), s.node.ShareCounts()

@@ -44,7 +44,7 @@ var features = []feature{
 	{"recovery of partitions", func(p *plan.Plan) bool { return p.LostPartitions }},
 	{"power failures", hasFault(plan.Crash, plan.CrashAll)},
 	{"network cuts", hasFault(plan.Isolate, plan.CutOff)},
-	{"damaged disks", hasFault(plan.BitFlip, plan.BadSector, plan.LostSegment, plan.LostDisk)},
+	{"damaged disks", hasFault(plan.BitFlip, plan.BadSector, plan.LostSegment, plan.LostDisk, plan.LostVolume)},
 	{"full disks", hasFault(plan.FullDisk)},
 	{"wrong clocks", hasFault(plan.Drift, plan.Freeze, plan.WallJump)},
 	{"failing inner calls", hasFault(plan.FailCalls, plan.FailReads)},

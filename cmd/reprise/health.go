@@ -262,6 +262,7 @@ func (w *nodeReports) viewMeta(m *api.MetadataResponse, confirmed bool) metaView
 // viewNode describes a member of the cluster.
 func (w *nodeReports) viewNode(node *api.NodeInfo, metaLeader uint64) nodeView {
 	n := nodeView{ID: node.Id, Address: node.Address, Rack: node.Rack, Draining: node.Draining, Demoted: node.Demoted, Meta: metaRole(node, metaLeader)}
+	n.ReplacedBy = node.ReplacedBy
 	t := w.nodes[node.Id]
 	if t == nil {
 		n.Error = w.silenceReason(node)

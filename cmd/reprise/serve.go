@@ -36,6 +36,13 @@ const exitRemoved = 78
 // entries, and have to sync, after nearly every batch.
 const minMemoryBytes = 8 << 20
 
+// emptyFolderModes has the values of --empty-folder.
+var emptyFolderModes = map[string]broker.EmptyFolder{
+	"join":    broker.EmptyFolderJoin,
+	"replace": broker.EmptyFolderReplace,
+	"refuse":  broker.EmptyFolderRefuse,
+}
+
 type serveFlags struct {
 	data              string
 	listen, advertise []string
@@ -44,6 +51,7 @@ type serveFlags struct {
 	autoCreateTopics  bool
 	init              bool
 	join              []string
+	emptyFolder       string
 	segmentBytes      uint64
 	reserveBytes      int64
 	copyRate          int64
@@ -131,7 +139,7 @@ needs neither flag.`,
 // serveGroups sorts the flags by subject. docs/reference/configuration.md has the same groups.
 var serveGroups = []cli.FlagGroup{
 	{Heading: "Data and addresses", Flags: []string{"data", "listen", "advertise", "rack", "schema-registry"}},
-	{Heading: "Cluster membership and upgrades", Flags: []string{"init", "join", "max-level"}},
+	{Heading: "Cluster membership and upgrades", Flags: []string{"init", "join", "empty-folder", "max-level"}},
 	{Heading: "Settings file", Flags: []string{"config", "check"}},
 	{Heading: "Topics and leaders", Flags: []string{"auto-create-topics", "segment-bytes", "balance-leaders", "election-timeout"}},
 	{Heading: "Disk, memory and CPU", Flags: []string{"reserve-bytes", "copy-rate", "clean-rate", "memory-bytes", "coalesce"}},
@@ -158,6 +166,7 @@ func (f *serveFlags) declare(cmd *cobra.Command) {
 	flags.StringVar(&f.schemaRegistry, "schema-registry", "", "`HOST:PORT` at which to serve the schema registry, with Confluent's API; it uses the node's TLS, users and ACLs (default: off)")
 	flags.BoolVar(&f.init, "init", false, "create a new cluster if the data folder is empty; with --join, only if none of those nodes has a cluster")
 	flags.StringSliceVar(&f.join, "join", nil, "comma-separated `HOST:PORT` addresses of the cluster's nodes; a node with an empty data folder joins their cluster, and a node with data uses them to find peers whose addresses have changed")
+	flags.StringVar(&f.emptyFolder, "empty-folder", "join", "`mode` for an empty data folder at the address of a member of the cluster: join as a further node and warn, replace that member and take over its replicas, or refuse to start")
 	flags.Uint64Var(&f.segmentBytes, "segment-bytes", meta.DefaultSegmentBytes, "with --init: the cluster's default size of a segment file in `bytes`, for topics that do not set segment.bytes")
 	flags.Int64Var(&f.reserveBytes, "reserve-bytes", broker.DefaultConfig().ReserveBytes, "free disk space in `bytes` below which new records are refused with STORAGE_FULL")
 	flags.Int64Var(&f.cleanRate, "clean-rate", broker.DefaultConfig().CleanRate, "most `bytes` a second that compaction may read and write; 0 means unlimited")
@@ -242,6 +251,11 @@ func (f *serveFlags) config(cmd *cobra.Command, node broker.Config) (server.Conf
 	case f.copyRate < 0 || f.copyRate > broker.MaxCopyRate:
 		return server.Config{}, cli.Usagef("--copy-rate %d: it is a number of bytes a second, up to %d; 0 is no bound", f.copyRate, int64(broker.MaxCopyRate))
 	}
+	mode, known := emptyFolderModes[f.emptyFolder]
+	if !known {
+		return server.Config{}, cli.Usagef("--empty-folder %q is not a mode; write join, replace or refuse", f.emptyFolder)
+	}
+	node.EmptyFolder = mode
 	if err := f.checkAddresses(); err != nil {
 		return server.Config{}, err
 	}

@@ -63,6 +63,8 @@ type nodeView struct {
 	Rack    string `json:"rack,omitempty"`
 	// Draining: the node is drained, or being drained, and gets no new replica.
 	Draining bool `json:"draining,omitempty"`
+	// ReplacedBy is the node that takes this node's place. It is known from cluster level 12 on.
+	ReplacedBy uint64 `json:"replaced_by,omitempty"`
 	// Demoted: the node leads only what no other node can.
 	Demoted bool `json:"demoted,omitempty"`
 	// Meta is the node's role in the meta group: leader, voter or learner.

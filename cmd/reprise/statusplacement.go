@@ -55,11 +55,48 @@ func (v *clusterView) viewPlacement(m *api.MetadataResponse) placementView {
 	note(len(rackless) > 0 && v.hasRacks(), "nodes without --rack count as a rack each: "+firstOf(rackless))
 	for _, n := range v.Nodes {
 		note(n.Demoted, fmt.Sprintf("node %d is demoted, and leads only what no other node can; end that with 'reprise cluster demote --node %[1]d --undo'", n.ID))
-		if n.Draining {
+		if text := v.replacementNote(n); text != "" {
+			p.Notes = append(p.Notes, text)
+		} else if n.Draining {
 			p.Notes = append(p.Notes, drainNote(n.ID, core.CountReplicas(m, n.ID)))
 		}
 	}
 	return p
+}
+
+// replacementNote describes a missing node whose address another has taken, or returns "".
+func (v *clusterView) replacementNote(old nodeView) string {
+	i := slices.IndexFunc(v.Nodes, func(n nodeView) bool {
+		return n.ID == old.ReplacedBy || old.ReplacedBy == 0 && n.Answers && n.Address == old.Address
+	})
+	if old.Answers || i < 0 {
+		return ""
+	}
+	left := 0
+	var stuck []string
+	for _, p := range v.Partitions {
+		if !slices.ContainsFunc(p.Replicas, func(r replicaView) bool { return r.Node == old.ID }) {
+			continue
+		}
+		left++
+		if p.State == noMajority {
+			stuck = append(stuck, fmt.Sprintf("%s/%d", p.Topic, p.Partition))
+		}
+	}
+
+	successor := v.Nodes[i].ID
+	switch {
+	case !old.Draining:
+		return fmt.Sprintf("node %d has the address of node %d, whose volume is probably not mounted; mount it, or if it is lost, "+
+			"restart node %[1]d with --empty-folder replace", successor, old.ID)
+	case len(stuck) > 0:
+		return fmt.Sprintf("the replacement of node %d by node %d is stuck, because %s have no majority; start the nodes that are down, "+
+			"mount the old volume, or see 'reprise cluster recover --help'", old.ID, successor, firstOf(stuck))
+	case old.ReplacedBy == 0:
+		return fmt.Sprintf("node %d has the address of node %d, which is draining (replicas left: %d); unless node %[1]d runs with "+
+			"--empty-folder replace, finish with 'reprise cluster drain --node %[2]d' and 'reprise cluster remove --node %[2]d'", successor, old.ID, left)
+	}
+	return fmt.Sprintf("node %d is replacing node %d (replicas left: %d), and then removes it", successor, old.ID, left)
 }
 
 func drainNote(node uint64, left int) string {

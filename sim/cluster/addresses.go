@@ -30,6 +30,11 @@ func (n *Node) newAddress() env.Endpoint {
 	return env.Endpoint(fmt.Sprintf("10.0.%d.%d:9092", n.moves, n.Number))
 }
 
+// HasLostAddress reports whether another node has taken this one's address.
+func (n *Node) HasLostAddress() bool {
+	return slices.ContainsFunc(n.cluster.Nodes, func(other *Node) bool { return other != n && other.Host.Address == n.Host.Address })
+}
+
 // Movable returns up to count running members of the cluster, whose addresses a fault may change.
 // If the node passed as first is a running member, the list begins with it.
 func (c *Cluster) Movable(first *Node, count int) []*Node {

@@ -97,12 +97,14 @@ func (c *Cluster) Named(host env.Endpoint) *Node {
 
 // At returns the node that has an address now, or nil if there is none.
 func (c *Cluster) At(address env.Endpoint) *Node {
+	var found *Node
 	for _, n := range c.Nodes {
-		if n.Host.Address == address {
-			return n
+		// After a lost volume, several nodes have had the address.
+		if n.Host.Address == address && (found == nil || found.retired || found.closed) {
+			found = n
 		}
 	}
-	return nil
+	return found
 }
 
 // NameOf returns the name of the machine whose node has the given id. For an unknown id it returns

@@ -22,6 +22,8 @@ type decommission struct {
 	cluster *Cluster
 	node    *Node
 	id      api.NodeID
+	// unattended: the operator sends no command, because the node at this one's address does the work.
+	unattended bool
 	// busy: a request is under way.
 	busy bool
 	// hesitates: the operator will undo the drain once, and begin it again.
@@ -40,10 +42,19 @@ type decommission struct {
 }
 
 // Decommission begins to remove a node from the cluster.
-func (n *Node) Decommission() {
+func (n *Node) Decommission() { n.beginDecommission(false) }
+
+func (n *Node) beginDecommission(unattended bool) {
 	n.decommission = &decommission{cluster: n.cluster, node: n, id: n.MemberID(), hesitates: (n.run.Plan.Seed+uint64(n.Number))%4 == 0}
+	n.decommission.unattended = unattended
 	n.cluster.decommissions = append(n.cluster.decommissions, n.decommission)
 	n.decommission.step()
+}
+
+// cancelDecommission lets a node stay whose removal was unattended.
+func (n *Node) cancelDecommission() {
+	n.cluster.decommissions = slices.DeleteFunc(n.cluster.decommissions, func(d *decommission) bool { return d == n.decommission })
+	n.decommission = nil
 }
 
 // Decommissioning reports whether the removal of the node has begun. It stays true afterwards.
@@ -99,6 +110,8 @@ func (d *decommission) explain() string {
 		}
 	}
 	switch {
+	case d.unattended:
+		return text + ". The node at its address has to replace it, with no command"
 	case d.asked == "":
 		return text
 	case d.answer.Err != nil:
@@ -187,10 +200,15 @@ func (n *Node) Revive(newAddress bool) {
 func (d *decommission) step() {
 	m := d.cluster.run.Oracle.Meta()
 	switch {
-	case d.node.removed:
+	case d.node.removed, d.node.decommission != d:
 		return
 	case m.Node(d.id) == nil:
 		d.handleRemovedNode()
+	case d.unattended:
+		if lacksNodes(m, d.id) && (d.spare == nil || d.spare.MemberID() != 0) {
+			d.spare = d.cluster.Add()
+			d.spare.Boot()
+		}
 	case d.busy, d.waitsForLostNode():
 	case len(m.ReplicasOn(d.id)) > 0:
 		d.drain()
@@ -216,6 +234,7 @@ func (d *decommission) waitsForLostNode() bool {
 func (d *decommission) handleRemovedNode() {
 	if again := d.node.MemberID(); again != 0 {
 		d.id, d.done = again, false
+		d.unattended = false
 		return
 	}
 	if !d.done {

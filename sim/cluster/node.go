@@ -50,6 +50,9 @@ type Node struct {
 	formerAddress env.Endpoint
 	// joinAt is Config.Join of the last start.
 	joinAt []env.Endpoint
+	// emptyFolder is Config.EmptyFolder. mayFound: the node has both Config.Init and Config.Join.
+	emptyFolder broker.EmptyFolder
+	mayFound    bool
 	// stopping: the node was asked to shut down.
 	stopping bool
 	// lowSpace is set if, at any time since the node last started, the free disk space was below
@@ -120,6 +123,8 @@ func (n *Node) Config() broker.Config {
 	if !config.Init {
 		config.Join = n.joinAddresses()
 	}
+	config.Init = config.Init || n.mayFound
+	config.EmptyFolder = n.emptyFolder
 	if n.level >= api.OperationsLevel {
 		config.Rack = n.Rack
 	}

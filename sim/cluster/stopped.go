@@ -53,7 +53,8 @@ func (n *Node) handleStop(err error) {
 		n.run.LogEvent(string(n.Host.Name), "stops: %v", err)
 		n.Kill()
 		n.bootWhenSpace()
-	case errors.Is(err, broker.ErrRemoved) && n.run.Oracle.Meta().Node(n.id) == nil:
+	case errors.Is(err, broker.ErrRemoved) && n.run.Oracle.Meta().Node(n.id) == nil,
+		errors.Is(err, broker.ErrAddressTaken) && n.emptyFolder == broker.EmptyFolderRefuse && !n.Joined:
 		n.run.LogEvent(string(n.Host.Name), "ends: %v", err)
 		n.Retire()
 	case n.JournalDamaged && (errors.Is(err, journal.ErrDamaged) || errors.Is(err, broker.ErrCopy)),

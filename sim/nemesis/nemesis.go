@@ -201,7 +201,7 @@ func (n *Nemesis) injectKind(i *injection) bool {
 		return n.adversary.StartProducer(f)
 	case plan.RogueMember:
 		return n.adversary.StartMember(f)
-	case plan.LostDisk, plan.SecondCluster, plan.JournalRot, plan.LostJournal, plan.Leave:
+	case plan.LostDisk, plan.LostVolume, plan.SecondCluster, plan.JournalRot, plan.LostJournal, plan.Leave:
 		return n.removeNode(i)
 	case plan.Readdress:
 		return n.readdress(i)

@@ -3,6 +3,7 @@ package nemesis
 import (
 	"errors"
 
+	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/histories"
 	"github.com/reprise-mq/reprise/sim/cluster"
 	"github.com/reprise-mq/reprise/sim/plan"
@@ -21,8 +22,13 @@ func (n *Nemesis) removeNode(i *injection) bool {
 	if f.Kind == plan.LostJournal && !node.Joined { // it has promised nothing yet, and may begin a new journal
 		return false
 	}
+	if f.Kind == plan.LostVolume && !(node.Joined && n.cluster.MayLoseVolume()) {
+		return false
+	}
 	n.run.LogFault(f, string(node.Host.Name), histories.Point)
 	switch f.Kind {
+	case plan.LostVolume:
+		node.LoseVolume(f.Strength, env.Time(f.Length)*env.Millisecond)
 	case plan.JournalRot:
 		node.Kill()
 		defer node.Boot()
@@ -58,6 +64,6 @@ func (n *Nemesis) reviveNode(f *plan.Fault) bool {
 		return false
 	}
 	n.run.LogFault(f, string(node.Host.Name), histories.Point)
-	node.Revive(n.seconds.isAt(node.Host.Address))
+	node.Revive(n.seconds.isAt(node.Host.Address) || node.HasLostAddress())
 	return true
 }

@@ -151,6 +151,8 @@ var Inside = map[string]Meaning{
 	"damage-left":        {"a file is still damaged some time after the heal", "the scrub, and which replica has a good copy"},
 	"own-damage":         {"a node finds damage on a disk that no fault has touched", "what the node wrote to that file, and what it synced before a crash"},
 	"not-restored":       {"a node says that it has repaired a file, and has not", "how the node verifies a file after its repair"},
+	"ready-early":        {"a node calls itself ready while the replicas of a lost volume at its address are missing", "what the node checks before it is ready"},
+	"not-refused":        {"a node joins at a member's address although it was told to refuse", "what the node asks before it joins"},
 	"damage-ignored":     {"a node serves with a journal that lacks what was synced", "how damage is told from a torn end"},
 	"node-failed":        {"a node ended, and no fault explains it", "the code that makes the node's last error, and what wrote the data that the error names"},
 	"leaderless":         {"a group with a healthy majority did not replace its leader within the bound", "what starts an election, what wakes a quiescent group, and who refuses a vote"},

@@ -27,8 +27,8 @@ func SizesOf(nodes []*api.DescribeNodeResponse) LogSizes {
 
 // cost returns what a move of a partition takes of the window. A large log takes half, so that one
 // slow move does not hold up all others. A log of unknown size counts as large.
-func (s LogSizes) cost(p *api.PartitionInfo) int64 {
-	if size, known := s[p.GetGroup()]; known && size < moveWindowBytes/2 {
+func (s LogSizes) cost(group uint64) int64 {
+	if size, known := s[group]; known && size < moveWindowBytes/2 {
 		return max(size, leastMoveBytes)
 	}
 	return moveWindowBytes / 2
@@ -43,16 +43,18 @@ type MoveWindow struct {
 	bytes int64
 }
 
-func (w *MoveWindow) add(p *api.PartitionInfo) {
+// Add counts a move of a raft group as under way.
+func (w *MoveWindow) Add(group uint64) {
 	w.moves++
-	w.bytes += w.Sizes.cost(p)
+	w.bytes += w.Sizes.cost(group)
 }
 
-func (w *MoveWindow) admits(p *api.PartitionInfo) bool {
+// Admits reports whether a move of a raft group may begin.
+func (w *MoveWindow) Admits(group uint64) bool {
 	if w.Parallel != 0 {
 		return w.moves < w.Parallel
 	}
-	return w.bytes+w.Sizes.cost(p) <= moveWindowBytes
+	return w.bytes+w.Sizes.cost(group) <= moveWindowBytes
 }
 
 // AdmitDrain returns the first moves of a node's drain that may begin now. The node's replicas that have no
@@ -64,15 +66,15 @@ func AdmitDrain(m *api.MetadataResponse, node uint64, plan []Move, w MoveWindow)
 			if i := len(planned); i < len(plan) && plan[i].Topic == t.GetName() && plan[i].Partition == p.GetPartition() {
 				planned = append(planned, p)
 			} else if replicaOn(p, node) != nil {
-				w.add(p)
+				w.Add(p.GetGroup())
 			}
 		}
 	}
 	for i, p := range planned {
-		if !w.admits(p) {
+		if !w.Admits(p.GetGroup()) {
 			return plan[:i]
 		}
-		w.add(p)
+		w.Add(p.GetGroup())
 	}
 	return plan
 }

@@ -139,13 +139,13 @@ func (r *Rebalancer) Next(m *api.MetadataResponse) (begin []Move, left int, err 
 		if moving[name] {
 			return false
 		}
-		if full = full || !window.admits(resting[name]); full {
+		if full = full || !window.Admits(resting[name].GetGroup()); full {
 			return false
 		}
 		// A move that others' changes have outdated is dropped.
 		if to := l[move.To]; slices.Contains(included, to) && l.members(resting[name]).Allows(l[move.From], to) {
 			begin, moving[name] = append(begin, move), true
-			window.add(resting[name])
+			window.Add(resting[name].GetGroup())
 		}
 		return true
 	})
@@ -162,7 +162,7 @@ func restingPartitions(m *api.MetadataResponse, down map[uint64]bool, w *MoveWin
 			case isStuck(p, down):
 			case isChanging(p):
 				moving[name] = true
-				w.add(p)
+				w.Add(p.GetGroup())
 			default:
 				resting[name] = p
 			}

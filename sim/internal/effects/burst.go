@@ -249,7 +249,8 @@ func (b *burst) join() [][]byte {
 	if b.token == nil {
 		return nil
 	}
-	return b.ask(&api.JoinRequest{Token: b.token, Address: string(b.bytes(16)) + ":1", Level: uint64(b.state.Level()), Rack: b.anyRack()})
+	address := oneOf(b.random, string(b.bytes(16))+":1", b.state.Node(api.NodeID(b.anyNode())).Address)
+	return b.ask(&api.JoinRequest{Token: b.token, Address: address, Level: uint64(b.state.Level()), Rack: b.anyRack()})
 }
 
 // updateNode moves the node that has joined, because only its token is known. The updates come in any order.
@@ -266,7 +267,13 @@ func (b *burst) updateNode() (entries [][]byte) {
 	return entries
 }
 
+// drain may let the node that has joined replace another, or the other way round.
 func (b *burst) drain() [][]byte {
+	if joined := b.state.NodeByToken(b.token); joined != nil && b.coin() {
+		pair := [2]uint64{b.anyNode(), uint64(joined.ID)}
+		old := oneOf(b.random, 0, 0, 1)
+		return b.ask(&api.DrainNodeRequest{Node: pair[old], ReplacedBy: pair[1-old]})
+	}
 	return b.ask(&api.DrainNodeRequest{Node: b.node, Undo: b.random.Chance(1, 4)})
 }
 

@@ -31,6 +31,7 @@ type catalog struct {
 type node struct {
 	address, rack               string
 	draining, removing, demoted bool
+	replacedBy                  api.NodeID
 }
 
 type topic struct {
@@ -63,7 +64,7 @@ func catalogOf(s *meta.State) *catalog {
 	c := &catalog{map[api.NodeID]*node{}, s.PreferredMeta(), map[string]*topic{}, map[string]*placed{}, map[string]int64{}, clientsOf(s), s.Level()}
 	c.setRates(s.Quotas().Messages())
 	for _, n := range s.Nodes() {
-		c.nodes[n.ID] = &node{n.Address, n.Rack, n.Draining, n.Removing, s.Demotions().Has(n.ID)}
+		c.nodes[n.ID] = &node{n.Address, n.Rack, n.Draining, n.Removing, s.Demotions().Has(n.ID), n.ReplacedBy}
 	}
 	for _, t := range s.Topics() {
 		c.topics[t.Name] = newTopic(t.ID, s.Configs(t))

@@ -37,6 +37,8 @@ type metaStep struct {
 	before, after *meta.State
 	silent        []api.NodeID
 	want, got     *catalog
+	// drained is the request if it is an accepted drain, or nil.
+	drained *api.DrainNodeRequest
 }
 
 // verdict keeps the first broken rule.
@@ -66,9 +68,11 @@ func (m *Meta) Check(before, after *meta.State, data []byte, response *api.Respo
 		s.want.level = max(s.want.level, s.got.level)
 	default:
 		settings = q.GetAlterSettings()
+		s.drained = q.GetDrainNode()
 		s.changeNodes(q)
 		s.changeTopics(q)
 		s.changeReplicas(q)
+		s.forgetRemovedSuccessors()
 		s.changeClients(q)
 		s.checkProducer(response.GetInitProducer())
 		s.want.setRates(q.GetAlterQuotas().GetQuotas())
@@ -109,10 +113,56 @@ func (s *metaStep) changeNodes(q *api.Request) {
 			n.demoted = !body.DemoteNode.Undo
 		}
 	case *api.Request_DrainNode:
-		if n := s.node(body.DrainNode.Node); n != nil {
-			if n.draining = !body.DrainNode.Undo; n.draining {
-				s.retire(api.NodeID(body.DrainNode.Node))
-			}
+		s.drainNode(body.DrainNode)
+	}
+}
+
+func (s *metaStep) drainNode(r *api.DrainNodeRequest) {
+	n := s.node(r.Node)
+	if n == nil {
+		return
+	}
+	n.draining = !r.Undo
+	if r.Undo {
+		n.replacedBy = 0
+		return
+	}
+	if r.ReplacedBy != 0 {
+		s.replaceNode(api.NodeID(r.Node), api.NodeID(r.ReplacedBy))
+	}
+	s.retire(api.NodeID(r.Node))
+}
+
+// replaceNode gives a node a successor, which also inherits the node's predecessors.
+func (s *metaStep) replaceNode(old, by api.NodeID) {
+	successor := s.node(uint64(by))
+	if successor == nil {
+		return
+	}
+	if old == by || successor.address != s.want.nodes[old].address {
+		s.fail("node %d is to replace node %d, whose address it has not taken", by, old)
+	}
+	successor.keepPlace()
+	for _, id := range slices.Sorted(maps.Keys(s.want.nodes)) {
+		if n := s.want.nodes[id]; id == old || n.replacedBy == old {
+			n.replacedBy = by
+		}
+	}
+}
+
+// keepPlace ends a node's replacement, if there is one.
+func (n *node) keepPlace() {
+	if n.replacedBy != 0 {
+		n.replacedBy = 0
+		n.draining = false
+	}
+}
+
+// forgetRemovedSuccessors ends the replacements by nodes that have left.
+func (s *metaStep) forgetRemovedSuccessors() {
+	for _, n := range s.before.Nodes() {
+		if want := s.want.nodes[n.ID]; want != nil && s.want.nodes[want.replacedBy] == nil {
+			want.replacedBy = 0
 		}
 	}
 }
@@ -132,6 +182,9 @@ func (s *metaStep) updateNode(r *api.UpdateNodeRequest) {
 		return
 	}
 	known := s.before.Node(api.NodeID(r.NodeId)).Revision
+	if r.Revision > known && r.Address != n.address {
+		n.keepPlace()
+	}
 	if r.Revision > known || r.Revision == 0 {
 		n.address = r.Address
 	}

@@ -62,6 +62,9 @@ func (s *metaStep) checkSettings(r *api.AlterSettingsRequest) {
 	}
 	for _, id := range append(slices.Sorted(maps.Keys(s.got.nodes)), 0) {
 		want := settingsOf(s.before, id)
+		if len(want) == 0 && id != 0 && api.NodeID(s.drained.GetReplacedBy()) == id {
+			want = settingsOf(s.before, api.NodeID(s.drained.GetNode()))
+		}
 		if api.NodeID(r.GetNode()) == id {
 			for _, name := range r.GetUnset() {
 				delete(want, name)

@@ -91,6 +91,24 @@ groups:
           description: >-
             They can be neither written nor read. `reprise cluster status` names them, and the nodes to start.
 
+      - alert: RepriseReplacementStuck
+        expr: reprise_replacement_replicas_stuck > 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: Node {{ $labels.instance }} has the address of a missing node, and does not take over {{ $value }} of its replicas.
+          description: >-
+            Stop no other node. Is the volume mounted? The node's /readyz and its log say what to do.
+
+      - alert: RepriseReplacementUnderWay
+        expr: reprise_replacement_replicas_left > 0 unless reprise_replacement_replicas_stuck > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: Node {{ $labels.instance }} replaces a node that has lost its volume, and has {{ $value }} replicas left to copy.
+          description: >-
+            Stop no other node until this one is ready. `reprise cluster status` shows the progress.
+
       # During a rolling restart some replica is always missing. So each start of a node begins the wait anew.
       - alert: ReprisePartitionsUnderReplicated
         expr: |

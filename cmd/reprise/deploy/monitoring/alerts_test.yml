@@ -4,6 +4,36 @@ rule_files: [alerts.yml]
 evaluation_interval: 1m
 
 tests:
+  - name: one replacement takes long, and another is stuck
+    interval: 1m
+    input_series:
+      - series: 'reprise_replacement_replicas_left{job="mq", instance="a1"}'
+        values: 7x20 0
+      - series: 'reprise_replacement_replicas_stuck{job="mq", instance="a1"}'
+        values: 0x21
+      - series: 'reprise_replacement_replicas_left{job="mq", instance="b1"}'
+        values: 2x21
+      - series: 'reprise_replacement_replicas_stuck{job="mq", instance="b1"}'
+        values: 2x21
+    alert_rule_test:
+      - {alertname: RepriseReplacementStuck, eval_time: 1m, exp_alerts: []}
+      - alertname: RepriseReplacementStuck
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: mq, instance: b1}
+            exp_annotations:
+              summary: Node b1 has the address of a missing node, and does not take over 2 of its replicas.
+              description: Stop no other node. Is the volume mounted? The node's /readyz and its log say what to do.
+      - {alertname: RepriseReplacementUnderWay, eval_time: 14m, exp_alerts: []}
+      - alertname: RepriseReplacementUnderWay
+        eval_time: 16m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: mq, instance: a1}
+            exp_annotations:
+              summary: Node a1 replaces a node that has lost its volume, and has 7 replicas left to copy.
+              description: Stop no other node until this one is ready. `reprise cluster status` shows the progress.
+      - {alertname: RepriseReplacementUnderWay, eval_time: 21m, exp_alerts: []}
+
   - name: nodes that die, do not serve or never started, beside a target that is no node
     interval: 1m
     input_series:

@@ -1,0 +1,263 @@
+package nodetest
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/reprise-mq/reprise/broker"
+	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/broker/meta"
+	"github.com/reprise-mq/reprise/sim/testcluster"
+)
+
+// volumes is a cluster of three nodes with records in the topic t. Each volume is a host of its own.
+type volumes struct {
+	*cluster
+	level api.Level
+}
+
+const volumeRecords = 40
+
+func newVolumes(t *testing.T, level api.Level) volumes {
+	c := volumes{newCluster(t, 1), level}
+	for i, name := range three {
+		c.Start(name, func(cfg *broker.Config) {
+			cfg.Level = level
+			cfg.Init = i == 0
+			cfg.Join = three[:i]
+		})
+		c.waitFor("start", c.Nodes[name].Serves)
+	}
+	c.prepareTopic(three...)
+	c.fill(volumeRecords, three...)
+	return c
+}
+
+// mount stops the node on one volume, and starts a node on another at an address, as the first pod does.
+func (c volumes) mount(stopped, started, at env.Endpoint, mode broker.EmptyFolder) {
+	c.Hosts[stopped].Kill()
+	c.Host(started).MoveTo(at)
+	c.Start(started, func(cfg *broker.Config) {
+		cfg.Address = at
+		cfg.Level = c.level
+		cfg.Init = true
+		cfg.Join = three
+		cfg.EmptyFolder = mode
+	})
+}
+
+// expectUnready probes a node for longer than a node waits for replicas that are behind.
+func (c volumes) expectUnready(name env.Endpoint, says string) {
+	c.t.Helper()
+	var catchUp broker.CatchUp
+	n := c.Nodes[name]
+	c.waitFor("start", n.Serves)
+	var last error
+	for _, pause := range []env.Time{1, 1, 1, 1, 1, 15, 310, 1} {
+		n.AskMeta(func(err error) {
+			if err != nil {
+				return
+			}
+			last = catchUp.Check(n)
+			if last == nil {
+				c.t.Errorf("%s is ready", name)
+			}
+		})
+		c.Run(pause * env.Second)
+	}
+	if last == nil || !strings.Contains(last.Error(), says) {
+		c.t.Errorf("%s says %v, want %q", name, last, says)
+	}
+}
+
+// expectWhole waits until a node is ready. The cluster must then do without node 2, and end with the given members.
+func (c volumes) expectWhole(name env.Endpoint, members ...uint64) {
+	c.t.Helper()
+	c.Intercept = nil
+	c.awaitCatchUp(name, 50*env.Millisecond)
+	c.Hosts["n2:1"].Kill()
+	c.expectEnd(volumeRecords, "n1:1", "n3:1")
+	c.startAgain("n2:1")
+	c.waitFor(fmt.Sprint("members ", members), func() bool { return slices.Equal(c.members(), members) })
+	for _, n := range c.metadata(three...).GetNodes() {
+		if n.Draining || n.ReplacedBy != 0 {
+			c.t.Errorf("a member is still marked: %v", n)
+		}
+	}
+	c.expectFine()
+}
+
+func (c volumes) members() (ids []uint64) {
+	for _, n := range c.metadata(three...).GetNodes() {
+		ids = append(ids, n.Id)
+	}
+	return ids
+}
+
+// beginReplacement lets the volume "new" replace node 3, and holds up the copy of its replica.
+func (c volumes) beginReplacement() {
+	c.mount("n3:1", "new", "n3:1", broker.EmptyFolderReplace)
+	c.waitFor("vote", func() bool {
+		nodes := c.metadata(three...).GetNodes()
+		if len(nodes) == 4 && c.Nodes["new"].Level() > 0 {
+			c.Intercept = dropCopies
+		}
+		return len(nodes) == 4 && nodes[3].MetaVoter
+	})
+	c.waitFor("move", func() bool { return len(c.partition(three...).GetReplicas()) == 4 })
+}
+
+// atBothLevels runs a test with and without meta's record of a replacement.
+func atBothLevels(t *testing.T, test func(volumes)) {
+	for _, level := range []api.Level{api.ShareLevel, api.ProductionLevel} {
+		t.Run(fmt.Sprint("level ", level), func(t *testing.T) { test(newVolumes(t, level)) })
+	}
+}
+
+func TestEmptyNodeReplacesTheMemberAtItsAddress(t *testing.T) {
+	atBothLevels(t, func(c volumes) {
+		c.mount("n1:1", "new", "n1:1", broker.EmptyFolderReplace)
+		c.expectWhole("new", 2, 3, 4)
+	})
+}
+
+func TestReplacementResumesAfterARestart(t *testing.T) {
+	atBothLevels(t, func(c volumes) {
+		c.beginReplacement()
+		c.mount("new", "new", "n3:1", broker.EmptyFolderReplace)
+		c.expectUnready("new", "replaces node 3")
+		c.awaitCatchUp("n1:1", 50*env.Millisecond)
+		c.expectWhole("new", 1, 2, 4)
+	})
+}
+
+func TestReplacementSurvivesASecondLoss(t *testing.T) {
+	atBothLevels(t, func(c volumes) {
+		c.beginReplacement()
+		c.mount("new", "newer", "n3:1", broker.EmptyFolderReplace)
+		c.expectWhole("newer", 1, 2, 5)
+	})
+}
+
+func TestVolumeThatComesBackTakesItsPlaceAgain(t *testing.T) {
+	atBothLevels(t, func(c volumes) {
+		c.beginReplacement()
+		c.mount("new", "n3:1", "n3:1", broker.EmptyFolderReplace)
+		c.expectWhole("n3:1", 1, 2, 3)
+	})
+}
+
+func TestMemberThatIsAliveElsewhereStays(t *testing.T) {
+	c := newVolumes(t, api.HighestLevel)
+	c.beginReplacement()
+	c.mount("n3:1", "n3:1", "elsewhere:1", broker.EmptyFolderReplace)
+	c.waitFor("end", func() bool { return c.hasTold("new", "replacement ended") })
+	c.expectWhole("new", 1, 2, 3, 4)
+}
+
+func TestRecordedReplacementNeedsNeitherFlagNorAddress(t *testing.T) {
+	c := newVolumes(t, api.HighestLevel)
+	rate := []*api.TopicConfig{{Name: string(meta.FollowerThrottle.Rate()), Value: "1000000"}}
+	c.ok(func() *api.Request { return api.NewRequest(&api.AlterSettingsRequest{Node: 3, Set: rate}) }, three...)
+	c.beginReplacement()
+	c.mount("new", "new", "elsewhere:1", broker.EmptyFolderJoin)
+	c.Intercept = nil
+	c.waitFor("removal", func() bool { return slices.Equal(c.members(), []uint64{1, 2, 4}) })
+	if got := c.metadata("elsewhere:1").GetSettings(); len(got) != 1 || got[0].Node != 4 || got[0].Value != "1000000" {
+		t.Errorf("the new node has the settings %v", got)
+	}
+}
+
+func TestReplacementGivesUpNoRecords(t *testing.T) {
+	c := newVolumes(t, api.HighestLevel)
+	c.createTopicOn("only", "n3:1")
+	c.Run(env.Second)
+	c.mount("n3:1", "new", "n3:1", broker.EmptyFolderReplace)
+	c.expectUnready("new", "only/0")
+	if v := c.Nodes["new"].Replacement(); v != (broker.ReplacementView{Left: 1, Stuck: 1}) || !c.hasWarned("new", "cluster recover") {
+		t.Errorf("the node reports %+v, and has logged %v", v, c.Told["new"])
+	}
+	c.mount("new", "n3:1", "n3:1", broker.EmptyFolderReplace)
+	c.expectWhole("n3:1", 1, 2, 3)
+}
+
+func TestEmptyNodeThatOnlyJoinsIsNotReady(t *testing.T) {
+	c := newVolumes(t, api.HighestLevel)
+	c.mount("n3:1", "new", "n3:1", broker.EmptyFolderJoin)
+	c.expectUnready("new", "probably not mounted")
+	if !c.hasWarned("new", "probably not mounted") || !slices.Equal(c.members(), []uint64{1, 2, 3, 4}) {
+		t.Errorf("the members are %v, and the node has logged %v", c.members(), c.Told["new"])
+	}
+	c.mount("new", "new", "n3:1", broker.EmptyFolderReplace)
+	c.expectWhole("new", 1, 2, 4)
+}
+
+func TestEmptyNodeRefusesAMembersAddress(t *testing.T) {
+	atBothLevels(t, func(c volumes) {
+		for range 2 { // the second start finds the token of the first
+			c.mount("n1:1", "new", "n1:1", broker.EmptyFolderRefuse)
+			c.waitFor("refusal", func() bool { return errors.Is(c.Failed["new"], broker.ErrAddressTaken) })
+			delete(c.Failed, "new")
+		}
+		c.mount("new", "n1:1", "n1:1", broker.EmptyFolderRefuse)
+		c.expectWhole("n1:1", 1, 2, 3)
+	})
+}
+
+func TestNodeThatRefusesKnowsItsOwnEarlierJoin(t *testing.T) {
+	c := newVolumes(t, api.HighestLevel)
+	lost := 0
+	c.Intercept = func(a *testcluster.Answer) {
+		if a.Response.GetJoin() != nil && lost == 0 {
+			a.Response = nil
+			lost++
+		}
+	}
+	c.Host("n4:1")
+	c.mount("n4:1", "n4:1", "n4:1", broker.EmptyFolderRefuse)
+	c.waitFor("start", c.Nodes["n4:1"].Serves)
+	if lost == 0 || !slices.Equal(c.members(), []uint64{1, 2, 3, 4}) {
+		t.Errorf("after %d lost answers the members are %v", lost, c.members())
+	}
+}
+
+// The other nodes are down while the first one starts without its volume.
+func TestFirstNodeFoundsNoClusterOnSilence(t *testing.T) {
+	c := newVolumes(t, api.HighestLevel)
+	c.Hosts["n2:1"].Kill()
+	c.Hosts["n3:1"].Kill()
+	c.mount("n1:1", "new", "n1:1", broker.EmptyFolderReplace)
+	c.Run(60 * env.Second)
+	if c.Nodes["new"].Serves() {
+		t.Fatal("the node has founded a second cluster")
+	}
+	c.startAgain("n2:1")
+	c.startAgain("n3:1")
+	c.expectWhole("new", 2, 3, 4)
+}
+
+func TestMostNodesFoundAClusterInEachMode(t *testing.T) {
+	for _, mode := range []broker.EmptyFolder{broker.EmptyFolderReplace, broker.EmptyFolderRefuse} {
+		c := volumes{newCluster(t, 1), api.HighestLevel}
+		for _, name := range three[:2] {
+			c.Host(name)
+			c.mount(name, name, name, mode)
+		}
+		c.waitFor("start", c.Nodes["n2:1"].Serves)
+		if got := c.members(); !slices.Equal(got, []uint64{1, 2}) {
+			t.Errorf("in mode %d the members are %v", mode, got)
+		}
+	}
+}
+
+func TestNodeIsNotReadyWhileItRebuildsAReplica(t *testing.T) {
+	c, nodes := beforeRenewal(t, 3)
+	c.setAside(nodes...)
+	volumes{cluster: c}.expectUnready("n1:1", "rebuilds its replica of t/0")
+	c.Intercept = nil
+	c.awaitCatchUp("n1:1", 50*env.Millisecond)
+}
