@@ -23,6 +23,9 @@ type Config struct {
 	// ExtraAddresses are the addresses of the node's listeners after the first, for clients in other
 	// networks. All nodes list them in the same order. Nodes do not use them among themselves.
 	ExtraAddresses []string
+	// SeparateListeners: the listeners may differ in their security. If a node's address for a client's listener
+	// is unknown, the client is then told no address, in place of the node's Address.
+	SeparateListeners bool
 	// Rack names the nodes that may fail together with this one; see meta.CheckRack. A node without a
 	// rack counts as a rack of its own. It takes effect from api.OperationsLevel on.
 	Rack string

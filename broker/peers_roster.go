@@ -165,9 +165,13 @@ func (r *roster) forListener(listener uint32, response *api.Response) *api.Respo
 	for _, node := range response.GetMetadata().GetNodes() {
 		if at := r.extraAddress(api.NodeID(node.Id), listener); at != "" {
 			node.Address = at
-		} else {
-			node.Down = true
-			node.JustDown = false
+			continue
+		}
+		node.Down = true
+		node.JustDown = false
+		if r.cfg.SeparateListeners {
+			// The first listener may refuse this client for good, or take it for another principal.
+			node.Address = ""
 		}
 	}
 	return response

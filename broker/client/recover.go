@@ -79,6 +79,9 @@ func (c *Client) checkLost(ctx context.Context, plans []Recovery) error {
 
 // checkLostNode returns an error if a node answers, unless it cannot open its replicas of the plans' partitions.
 func (c *Client) checkLostNode(ctx context.Context, m *api.MetadataResponse, n *NodeInfo, plans []Recovery) error {
+	if n.GetAddress() == "" {
+		return plans[0].notLost(fmt.Sprintf("node %d may run: its address for this listener is unknown, so connect to the nodes' first listener", n.GetId()))
+	}
 	ctx, cancel := context.WithTimeout(ctx, time.Duration(core.ProbeTime))
 	defer cancel()
 	result, err := c.do(ctx, request{

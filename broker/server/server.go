@@ -162,6 +162,7 @@ func Start(cfg Config) (*Server, error) {
 	if err != nil {
 		return nil, err
 	}
+	cfg.Node.SeparateListeners = len(cfg.Security) > 0
 	ports, registryPort, err := listen(&cfg)
 	if err != nil {
 		return nil, errors.Join(err, folder.Close())

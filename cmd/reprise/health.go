@@ -290,6 +290,8 @@ func (w *nodeReports) viewNode(node *api.NodeInfo, metaLeader uint64) nodeView {
 func (w *nodeReports) silenceReason(node *api.NodeInfo) string {
 	t := w.at(node.Address)
 	switch {
+	case node.Address == "":
+		return "its address for this listener is unknown"
 	case t == nil:
 		return "not asked"
 	case t.node == nil:

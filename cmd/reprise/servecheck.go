@@ -38,15 +38,18 @@ func (f *serveFlags) checkTLS(cfg server.Config) error {
 		return check(f.files, f.advertised())
 	}
 
-	var errs []error
-	if cfg.Security[0].Encrypted != "" {
-		errs = append(errs, check(f.files, nil)) // as the client of other nodes
-	}
 	for i, listener := range cfg.Security {
-		// The CA is that of the clients, so it need not have signed the listener's certificate.
-		errs = append(errs, check(rpc.TLS{Cert: listener.Files.Cert, Key: listener.Files.Key}, f.advertised()[i:i+1]))
+		// A listener's CA is that of its clients, so it need not have signed the listener's certificate.
+		files := rpc.TLS{Cert: listener.Files.Cert, Key: listener.Files.Key}
+		if i == 0 && files.Cert == f.files.Cert {
+			files = f.files // other nodes check this certificate, also when this node is their client
+		}
+		if err := check(files, f.advertised()[i:i+1]); err != nil {
+			return err
+		}
 	}
-	return errors.Join(errs...)
+	_, err := f.files.CheckNode(nil)
+	return err
 }
 
 // checkData checks the data folder, and if it is empty, that the node can found or join a cluster.

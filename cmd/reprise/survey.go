@@ -152,7 +152,9 @@ func (s *survey) collect(ctx context.Context, begun time.Time) []*nodeReport {
 			for _, t := range slices.Clone(heard) {
 				answered = answered || t.node != nil
 				for _, n := range t.known.GetNodes() {
-					ask(n.Address)
+					if n.Address != "" {
+						ask(n.Address)
+					}
 				}
 			}
 			if confirmed && !slices.ContainsFunc(heard, func(t *nodeReport) bool { return t.node == nil && t.err == nil }) {

@@ -17,6 +17,7 @@ import (
 var noThresholds = []string{
 	// These connect a process with its world.
 	"node.Address", "node.ExtraAddresses", "node.Rack", "node.BrokerID", "node.Init", "node.Join", "node.Codecs", "node.Version",
+	"node.SeparateListeners",
 	"client.Bootstrap", "client.ClientID", "client.Trouble", "client.Trace", "client.Observer", "client.Limits", "consumer.Group",
 	// plan.Config has these.
 	"node.SegmentBytes", "node.JournalFileBytes", "node.CheckpointBytes", "node.DirectBytes", "node.MemoryBytes",

@@ -140,7 +140,9 @@ func (k *cluster) update(m *api.MetadataResponse, linearizable bool) {
 		clear(k.nodes)
 	}
 	for _, n := range m.Nodes {
-		k.nodes[api.NodeID(n.Id)] = env.Endpoint(n.Address)
+		if n.Address != "" { // empty if the node has no known address for this client's listener
+			k.nodes[api.NodeID(n.Id)] = env.Endpoint(n.Address)
+		}
 	}
 	if m.MetaLeader != 0 {
 		k.metaLeader = api.NodeID(m.MetaLeader)

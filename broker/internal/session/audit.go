@@ -27,7 +27,7 @@ func (s *Session) Principal() string {
 	if who := s.who.Load(); who != nil {
 		return who.principal.Name
 	}
-	return "User:ANONYMOUS"
+	return access.Anonymous
 }
 
 // AuditRefusal logs that the transport sends the client away before a login. Any goroutine may call it.
@@ -63,7 +63,7 @@ func (s *Session) auditLogin() {
 		line.Mechanism = OAuthBearer
 	case who.user.Name != "":
 		line.Mechanism = s.passwordMechanism()
-	case s.client.Owner.Name != "" && line.Principal != "User:ANONYMOUS":
+	case s.client.Owner.Name != "" && line.Principal != access.Anonymous:
 		line.Mechanism = ByCertificate
 	default:
 		return
