@@ -267,6 +267,14 @@ func (m *partitionMachine) dispatching() *dispatch.Partition {
 	return m.shares
 }
 
+// resumeLetters makes a leader write the dead letters that wait, even if no member of their group ever asks it.
+func (m *partitionMachine) resumeLetters() {
+	waiting := len(m.state.Shares().Outboxes()) > 0
+	if waiting && m.serves() && !m.group.host.slowDisk.frozen[m.group.id] {
+		m.dispatching()
+	}
+}
+
 // assertEndAdvanced checks that an entry has moved the end of the log by the count that its frame gets.
 // Producers learn their offsets from the state, and consumers from the frames.
 func (m *partitionMachine) assertEndAdvanced(index api.Index, data []byte, before api.Offset, count int32) {

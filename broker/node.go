@@ -398,7 +398,7 @@ func assemble(me *self, world World) *Node {
 	h := n.host
 	h.space = n.space
 	h.gate = newGate(me)
-	h.dispatcher = n.newDispatcher()
+	h.dispatcher = n.newDispatcher(pool)
 	h.cleaner = &cleaner.Cleaner{
 		Jobs:   pool,
 		Limits: me.limits,
@@ -456,10 +456,12 @@ func assemble(me *self, world World) *Node {
 	return n
 }
 
-func (n *Node) newDispatcher() *dispatch.Dispatcher {
+func (n *Node) newDispatcher(pool *jobs.Pool) *dispatch.Dispatcher {
 	return &dispatch.Dispatcher{
 		Clock:    n.clock.source,
 		Timers:   n.clock,
+		Jobs:     pool,
+		Trace:    n.trace,
 		Limits:   n.limits,
 		MaxBytes: n.reader.MaxBytes,
 		Config:   func(group string) meta.GroupConfig { return n.meta.state.GroupConfig(group) },
@@ -757,6 +759,7 @@ func (n *Node) tickShares() {
 			table := g.partition().state.Shares()
 			d.Shares += len(table.All())
 			d.StateBytes += table.Bytes()
+			g.partition().resumeLetters()
 		}
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/batch"
 	"github.com/reprise-mq/reprise/broker/command"
 	"github.com/reprise-mq/reprise/broker/consumergroup"
 	"github.com/reprise-mq/reprise/broker/coordinator"
@@ -346,6 +347,12 @@ type shareLog struct{ *group }
 func (l shareLog) NotLeader() *api.Error { return l.host.directory.notLeaderError(l.id) }
 func (l shareLog) TraceMark(name string) { l.traceMark(name) }
 
+// Trace implements dispatch.Log.
+func (l shareLog) Trace(e trace.Event) {
+	e.Group = l.id
+	l.host.trace(e)
+}
+
 // Propose implements dispatch.Log.
 func (l shareLog) Propose(changes []byte, done func(*api.Error)) {
 	l.propose(func(tag command.Tag, now api.Milliseconds) ([]byte, *api.Error) {
@@ -398,4 +405,63 @@ func (l shareLog) CheckSpace() *api.Error {
 		return nil
 	}
 	return e
+}
+
+// Route implements dispatch.Mail.
+func (l shareLog) Route(group string, done func(dispatch.Route, *api.Error)) {
+	l.host.meta.confirm(func(e *api.Error) {
+		if e != nil {
+			done(dispatch.Route{}, e)
+			return
+		}
+		done(l.route(group))
+	})
+}
+
+func (l shareLog) route(group string) (dispatch.Route, *api.Error) {
+	cluster := l.host.meta.state
+	source := cluster.PartitionOf(l.id)
+	if source == nil {
+		return dispatch.Route{}, l.NotLeader()
+	}
+	config := cluster.GroupConfig(group)
+	if config.DeadLetterTopic == "" {
+		return dispatch.Route{}, nil
+	}
+
+	t, e := cluster.DeadLetterTopic(config.DeadLetterTopic)
+	if e.GetCode() == api.Code_UNKNOWN_TOPIC_OR_PARTITION {
+		if create := cluster.NewDeadLetterTopic(config.DeadLetterTopic); create != nil {
+			l.host.meta.forward(api.NewRequest(create))
+			e = api.Errorf(api.Code_NOT_READY, "topic %s is being created; if that lasts, create it yourself", create.Name)
+		}
+	}
+	if e != nil {
+		return dispatch.Route{}, e
+	}
+
+	maxBytes := l.host.cfg.MaxBatchBytes
+	if limit, set := cluster.Config(t, meta.MaxMessageBytes); set {
+		maxBytes = int(min(limit, batch.LargestBytes))
+	}
+	return dispatch.Route{
+		Topic:           &api.TopicRef{Name: t.Name, Id: uint64(t.ID)},
+		Partition:       source.Number % api.Partition(len(t.Partitions)),
+		MaxBytes:        maxBytes,
+		CopyRecord:      config.CopyRecord,
+		SourceTopic:     source.Topic.Name,
+		SourcePartition: source.Number,
+	}, nil
+}
+
+// Send implements dispatch.Mail.
+func (l shareLog) Send(to dispatch.Route, data []byte, done func(*api.Error)) {
+	p, e := l.host.meta.state.Resolve(to.Topic, int32(to.Partition))
+	if e != nil {
+		done(e)
+		return
+	}
+	request := api.NewRequest(&api.ProduceRequest{Topic: to.Topic, Partition: int32(to.Partition), Batch: data})
+	request.Admitted = true // the node is no client, so the default quotas do not apply
+	l.host.callLeader(p.Group, request, func(r *api.Response) { done(r.GetError()) })
 }

@@ -166,7 +166,7 @@ func checkGroup(q *api.Request, may func(Need) bool) (missing Need, ok bool) {
 		r := body.DeleteOffsets
 		return checkPartitions(group(api.Acl_DELETE, r.GetGroup()), api.Acl_READ, r.GetPartitions(), may)
 	case *api.Request_AlterGroupConfigs:
-		return checkNeed(group(api.Acl_ALTER_CONFIGS, body.AlterGroupConfigs.GetGroup()), may)
+		return checkGroupConfigs(body.AlterGroupConfigs, may)
 	case *api.Request_DescribeGroupConfigs:
 		if name := body.DescribeGroupConfigs.GetGroup(); name != "" {
 			return checkNeed(group(api.Acl_DESCRIBE_CONFIGS, name), may)
@@ -256,6 +256,21 @@ func checkSubscription(name string, topics []string, may func(Need) bool) (Need,
 	}
 	for _, name := range topics {
 		if n := topic(api.Acl_DESCRIBE, name); !may(n) {
+			return n, false
+		}
+	}
+	return Need{}, true
+}
+
+// checkGroupConfigs checks a change of a group's configs. Nodes write dead letters in their own name, so whoever names
+// the topic for them must be allowed to write there.
+func checkGroupConfigs(q *api.AlterGroupConfigsRequest, may func(Need) bool) (Need, bool) {
+	if n := group(api.Acl_ALTER_CONFIGS, q.GetGroup()); !may(n) {
+		return n, false
+	}
+	for _, c := range q.GetSet() {
+		namesTopic := c.GetName() == api.DeadLetterTopicConfig && c.GetValue() != ""
+		if n := topic(api.Acl_WRITE, c.GetValue()); namesTopic && !may(n) {
 			return n, false
 		}
 	}

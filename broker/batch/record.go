@@ -52,8 +52,8 @@ func EncodeInto(buffer []byte, records []Record, producer Producer, codec Codec)
 	size := headerSize
 	for i := range records {
 		// The size is checked after each record, so that the sum cannot overflow.
-		n := records[i].bodySize(base, i)
-		if size += varintSize(int64(n)) + n; size > LargestBytes {
+		size += records[i].EncodedBytes(base, i)
+		if size > LargestBytes {
 			return nil, ErrTooLarge
 		}
 	}
@@ -99,6 +99,16 @@ func writeSparseHeader(data []byte, count int, lastDelta int32, producer Produce
 	order.PutUint32(data[atSequence:], uint32(sequence))
 	order.PutUint32(data[atCount:], uint32(count))
 	seal(data)
+}
+
+// EmptyBytes is the size of a batch without its records.
+const EmptyBytes = headerSize
+
+// EncodedBytes returns what a record adds to an uncompressed batch, as number i after a first record with the
+// timestamp base.
+func (r *Record) EncodedBytes(base api.Milliseconds, i int) int {
+	n := r.bodySize(base, i)
+	return varintSize(int64(n)) + n
 }
 
 // bodySize is the length of a record after its length field.

@@ -39,6 +39,8 @@ const (
 	dirtyRatio
 	// SegmentTime is how many milliseconds compaction waits for a segment of uncleaned records.
 	SegmentTime Config = 14
+	// TakesDeadLetters is 1 if the topic may be the dead-letter topic of share groups.
+	TakesDeadLetters Config = 31
 	// TimestampAhead is how many milliseconds a record's timestamp may be ahead of the leader's clock.
 	TimestampAhead Config = 34
 	// MaxRecordBytes limits each record of a compressed batch.
@@ -166,8 +168,8 @@ var kinds = [...]configKind{
 	{"remote.log.delete.on.disable", since(api.KafkaLevel), boolean, 0, noteTiers},
 
 	{"remote.storage.enable", since(api.KafkaLevel), oneOf(BooleanConfig, "false"), 0, "there is no tiered storage"},
-	{"errors.deadletterqueue.group.enable", since(api.KafkaLevel), oneOf(BooleanConfig, "false"), 0,
-		"share groups have no dead-letter topics"},
+	TakesDeadLetters: {"errors.deadletterqueue.group.enable", deadLettersLevel, boolean, 0,
+		"share groups may write their dead letters to this topic"},
 	timestampType: {"message.timestamp.type", onlyDefaultBeforeSettings,
 		oneOf(StringConfig, "CreateTime", "LogAppendTime"), 0,
 		"LogAppendTime replaces the timestamps of new records by the leader's time"},

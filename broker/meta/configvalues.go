@@ -31,6 +31,14 @@ type domain struct {
 	unit string
 	// unlimited: NoLimit is allowed, too.
 	unlimited bool
+	// accepts is set for a domain of free text. Its only word is the default, and unit describes the others.
+	accepts func(string) bool
+}
+
+// textValue is a value with its text. Free text has the number 0.
+type textValue struct {
+	text   string
+	number int64
 }
 
 // The fractions 0.5 and 1 as they are stored: their bits by IEEE 754.
@@ -60,12 +68,28 @@ func oneOf(typ ConfigType, words ...string) domain {
 	return domain{typ: typ, high: int64(len(words) - 1), words: words}
 }
 
+func freeText(standard string, accepts func(string) bool, description string) domain {
+	return domain{typ: StringConfig, words: []string{standard}, unit: description, accepts: accepts}
+}
+
+// read is parse with the value's usual spelling.
+func (d *domain) read(text string) (textValue, bool) {
+	number, ok := d.parse(text)
+	if ok && d.accepts == nil {
+		text = d.format(number)
+	}
+	return textValue{text, number}, ok
+}
+
 func (d *domain) has(value int64) bool {
 	return value >= d.low && value <= d.high || d.unlimited && value == NoLimit
 }
 
 // parse returns the number for a text, and whether the domain has it.
 func (d *domain) parse(text string) (int64, bool) {
+	if d.accepts != nil {
+		return 0, d.accepts(text)
+	}
 	switch d.typ {
 	case IntConfig, LongConfig:
 		n, err := strconv.ParseInt(text, 10, 64)
@@ -97,6 +121,8 @@ func (d *domain) format(value int64) string {
 // describe names the values, for people.
 func (d *domain) describe() string {
 	switch {
+	case d.accepts != nil:
+		return d.unit
 	case d.typ == ListConfig && len(d.words) == 1:
 		return `"*" or a list of PARTITION:NODE` // see replicaLists
 	case d.words != nil:

@@ -177,6 +177,7 @@
 //	  uvarint  number of settings that are set, then for each, ascending
 //	    bytes    name
 //	    uvarint  value + 1, as for a config
+//	    bytes    the text, if the setting takes free text
 //
 // Equal states give equal bytes.
 //

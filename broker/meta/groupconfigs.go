@@ -27,20 +27,18 @@ type GroupConfig struct {
 	// Start is where the group begins in a partition: LATEST, EARLIEST, or AT_TIME, which is StartAge ago.
 	Start    api.OffsetSpec
 	StartAge api.Milliseconds
+	// DeadLetterTopic is "" if the group has none. CopyRecord: its letters have the records' keys and values.
+	DeadLetterTopic string
+	CopyRecord      bool
 }
 
 // Timing has a member's session timeout, and the time between its heartbeats.
 type Timing struct{ Session, Heartbeat api.Milliseconds }
 
 // groupConfigs has the values that groups have set, by group and by place in groupKinds. No inner map is empty.
-// Meta does not know which groups exist, so configs may precede and outlive their group.
-type groupConfigs map[string]map[int]groupValue
-
-// groupValue keeps its text, because a duration has many spellings, and tools compare it with the one they set.
-type groupValue struct {
-	text   string
-	number int64
-}
+// Meta does not know which groups exist, so configs may precede and outlive their group. A duration keeps its
+// spelling, because tools compare it with the one they set.
+type groupConfigs map[string]map[int]textValue
 
 // GroupConfig returns the configs of a group, which need not exist.
 func (s *State) GroupConfig(group string) GroupConfig {
@@ -58,6 +56,7 @@ func (s *State) GroupConfig(group string) GroupConfig {
 		Consumer: timing(value(consumerSession), value(consumerHeartbeat)), Share: timing(value(shareSession), value(shareHeartbeat)),
 		LockDuration: api.Milliseconds(value(lockDuration)), DeliveryLimit: int(value(deliveryLimit)), MaxLocks: int(value(maxLocks)),
 		Isolation: api.Isolation_READ_UNCOMMITTED, Renew: value(shareRenew) == 1,
+		DeadLetterTopic: own[deadLetterTopic].text, CopyRecord: value(copyRecord) == 1,
 	}
 	if value(shareIsolation) == 1 {
 		g.Isolation = api.Isolation_READ_COMMITTED
@@ -91,7 +90,7 @@ func (s *State) DescribeGroupConfigs(group string) *api.DescribeGroupConfigsResp
 
 func (k settings) or(name Setting, standard int64) int64 {
 	if value, set := k[name]; set {
-		return value
+		return value.number
 	}
 	return standard
 }
@@ -102,10 +101,10 @@ func (k settings) bounds(c int) (least, most int64) {
 }
 
 // clamp keeps a group's own value within bounds that have changed since it was set.
-func (k settings) clamp(c int, v groupValue) groupValue {
+func (k settings) clamp(c int, v textValue) textValue {
 	least, most := k.bounds(c)
 	if n := min(max(v.number, least), most); n != v.number {
-		return groupValue{groupKinds[c].format(n), n}
+		return textValue{groupKinds[c].format(n), n}
 	}
 	return v
 }
@@ -161,7 +160,7 @@ func (g groupConfigs) apply(r *api.AlterGroupConfigsRequest, cluster settings) *
 
 func (g groupConfigs) alter(r *api.AlterGroupConfigsRequest) {
 	if g[r.Group] == nil {
-		g[r.Group] = make(map[int]groupValue)
+		g[r.Group] = make(map[int]textValue)
 	}
 	own := g[r.Group]
 	for _, name := range r.Unset {
@@ -176,14 +175,14 @@ func (g groupConfigs) alter(r *api.AlterGroupConfigsRequest) {
 	}
 }
 
-func (g groupConfigs) list(group string, show func(int, groupValue) groupValue) (list []*api.TopicConfig) {
+func (g groupConfigs) list(group string, show func(int, textValue) textValue) (list []*api.TopicConfig) {
 	for _, c := range slices.Sorted(maps.Keys(g[group])) {
 		list = append(list, &api.TopicConfig{Name: groupKinds[c].name, Value: show(c, g[group][c]).text})
 	}
 	return list
 }
 
-func asSet(_ int, v groupValue) groupValue { return v }
+func asSet(_ int, v textValue) textValue { return v }
 
 func (g groupConfigs) append(b []byte) []byte {
 	b = codec.AppendUvarint(b, uint64(len(g)))
@@ -202,6 +201,7 @@ func (r *loader) readGroupConfigs() {
 		if r.need(q.Group > last && len(g) < MaxConfiguredGroups && checkAlterGroupConfigs(q) == nil); r.bad {
 			return
 		}
+		r.need(checkDeadLetterLevel(r.state.level, q) == nil)
 		g.alter(q)
 		r.need(slices.EqualFunc(q.Set, g.list(q.Group, asSet), func(a, b *api.TopicConfig) bool { return a.Name == b.Name && a.Value == b.Value }))
 		last = q.Group

@@ -34,13 +34,14 @@ const (
 	shareStart
 	shareIsolation
 	shareRenew
+	deadLetterTopic = iota + 2 // after the two intervals of assignment
+	copyRecord
 )
 
 const (
 	noteSession    = "a member that is silent for this long is removed"
 	noteHeartbeat  = "the time between two heartbeats, but at most half a session"
 	noteAssignment = "no effect: the coordinator assigns at once"
-	noteDeadLetter = "there are no dead-letter topics"
 )
 
 // groupKinds has the group configs of Kafka 4.4, apart from those of streams groups. They are stored by name.
@@ -66,8 +67,12 @@ var groupKinds = [...]groupKind{
 
 	groupRow("consumer.assignment.interval.ms", millis(0), 0, noteAssignment).within(0, 15_000),
 	groupRow("share.assignment.interval.ms", millis(0), 0, noteAssignment).within(0, 15_000),
-	groupRow("errors.deadletterqueue.topic.name", oneOf(StringConfig, ""), 0, noteDeadLetter),
-	groupRow("errors.deadletterqueue.copy.record.enable", oneOf(BooleanConfig, "false"), 0, noteDeadLetter),
+
+	deadLetterTopic: groupRow(api.DeadLetterTopicConfig,
+		freeText("", isDeadLetterName, `the name of a topic that does not begin with "__", or ""`), 0,
+		"the topic that gets a dead letter for each record that is rejected or out of deliveries"),
+	copyRecord: groupRow("errors.deadletterqueue.copy.record.enable", boolean, 0,
+		"a dead letter has the key and the value of its record, and not only headers"),
 }
 
 func millis(low int64) domain { return ints(low, math.MaxInt32, "milliseconds") }
@@ -115,16 +120,12 @@ const (
 var isoDuration = regexp.MustCompile(`^(?i)P(?:(\d{1,10})D)?(?:T(?:(\d{1,10})H)?(?:(\d{1,10})M)?(?:(\d{1,10})(?:[.,](\d{0,9}))?S)?)?$`)
 
 // parseGroupValue reads a value of the config at a place in groupKinds.
-func parseGroupValue(c int, text string) (groupValue, bool) {
+func parseGroupValue(c int, text string) (textValue, bool) {
 	if duration, is := strings.CutPrefix(text, byDuration); is && c == shareStart {
 		age, ok := parseDuration(duration)
-		return groupValue{text, startByAge + age}, ok
+		return textValue{text, startByAge + age}, ok
 	}
-	number, ok := groupKinds[c].parse(text)
-	if !ok {
-		return groupValue{}, false
-	}
-	return groupValue{groupKinds[c].format(number), number}, true
+	return groupKinds[c].read(text)
 }
 
 func parseDuration(text string) (milliseconds int64, ok bool) {

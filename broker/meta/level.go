@@ -49,6 +49,7 @@ func checkLevel(level api.Level, q *api.Request) *api.Error {
 		if level < api.ShareLevel {
 			return belowLevel(api.Code_INVALID_REQUEST, "a config of a group", api.ShareLevel, level)
 		}
+		return checkDeadLetterLevel(level, q.GetAlterGroupConfigs())
 	case *api.Request_DemoteNode:
 		if level < api.FlowLevel {
 			return belowLevel(api.Code_INVALID_REQUEST, "a demotion", api.FlowLevel, level)

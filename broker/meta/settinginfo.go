@@ -71,7 +71,7 @@ func TopicDefault(list []*api.Setting, config string) (value, builtIn string) {
 func settingsIn(list []*api.Setting) (k settings) {
 	for _, one := range list {
 		if kind := Setting(one.Name).kind(); kind != nil && one.Node == 0 {
-			if value, ok := kind.parse(one.Value); ok {
+			if value, ok := kind.read(one.Value); ok {
 				k.put(kind.name, value)
 			}
 		}

@@ -9,13 +9,13 @@ import (
 )
 
 // settings are the values that are set for the cluster, or for one node. They are nil if there are none.
-type settings map[Setting]int64
+type settings map[Setting]textValue
 
 // Setting returns the cluster's value of a setting. If it is not set, the value is the built-in
 // default. A word is given as its index, so true is 1.
 func (s *State) Setting(name Setting) (value int64, set bool) {
-	if value, set = s.settings[name]; set {
-		return value, true
+	if v, set := s.settings[name]; set {
+		return v.number, true
 	}
 	return name.kind().standard, false
 }
@@ -23,8 +23,8 @@ func (s *State) Setting(name Setting) (value int64, set bool) {
 // NodeSetting is like Setting, but a node's own value comes first.
 func (s *State) NodeSetting(node api.NodeID, name Setting) (value int64, set bool) {
 	if n := s.Node(node); n != nil {
-		if value, set = n.settings[name]; set {
-			return value, true
+		if v, set := n.settings[name]; set {
+			return v.number, true
 		}
 	}
 	return s.Setting(name)
@@ -34,7 +34,7 @@ func (s *State) NodeSetting(node api.NodeID, name Setting) (value int64, set boo
 func (s *State) Settings(node api.NodeID) (list []*api.Setting) {
 	if k := s.settingsOf(node); k != nil && len(*k) > 0 {
 		for _, name := range slices.Sorted(maps.Keys(*k)) {
-			list = append(list, &api.Setting{Name: string(name), Value: name.kind().format((*k)[name]), Node: uint64(node)})
+			list = append(list, &api.Setting{Name: string(name), Value: (*k)[name].text, Node: uint64(node)})
 		}
 	}
 	return list
@@ -88,7 +88,7 @@ func (s *State) settingsAfter(r *api.AlterSettingsRequest) (settings, *api.Error
 		}
 	}
 	for _, one := range r.Set {
-		value, _ := Setting(one.Name).kind().parse(one.Value)
+		value, _ := Setting(one.Name).kind().read(one.Value)
 		k.put(Setting(one.Name), value)
 	}
 	for _, low := range settingKinds {
@@ -132,7 +132,7 @@ func (s *State) changeDefaults(next configs) {
 	}
 }
 
-func (k *settings) put(name Setting, value int64) {
+func (k *settings) put(name Setting, value textValue) {
 	if *k == nil {
 		*k = make(settings)
 	}
@@ -142,7 +142,8 @@ func (k *settings) put(name Setting, value int64) {
 // defaults returns the topic configs for which the settings give a default.
 func (k settings) defaults() (d configs) {
 	for _, kind := range settingKinds {
-		if value, set := k[kind.name]; set && kind.scale > 0 && !d.set[kind.config] {
+		if v, set := k[kind.name]; set && kind.scale > 0 && !d.set[kind.config] {
+			value := v.number
 			if value > 0 {
 				value *= kind.scale
 			}
@@ -229,7 +230,10 @@ func (s *State) appendSettings(b []byte) []byte {
 func (k settings) append(b []byte) []byte {
 	b = codec.AppendUvarint(b, uint64(len(k)))
 	for _, name := range slices.Sorted(maps.Keys(k)) {
-		b = codec.AppendUvarint(codec.AppendBytes(b, string(name)), uint64(k[name])+1)
+		b = codec.AppendUvarint(codec.AppendBytes(b, string(name)), uint64(k[name].number)+1)
+		if name.kind().accepts != nil {
+			b = codec.AppendBytes(b, k[name].text)
+		}
 	}
 	return b
 }
@@ -256,7 +260,12 @@ func (r *loader) settings(node api.NodeID) (k settings) {
 		if r.need(name > last && kind != nil && kind.has(value) && kind.level <= r.state.level && (node == 0 || kind.perNode)); r.bad {
 			return nil
 		}
-		k.put(name, value)
+		v := textValue{kind.format(value), value}
+		if kind.accepts != nil {
+			v.text = r.String()
+			r.need(kind.accepts(v.text))
+		}
+		k.put(name, v)
 		last = name
 	}
 	return k

@@ -30,6 +30,9 @@ const (
 	ShareGroupSize Setting = "group.share.max.size"
 	// FollowerReads is 1 if followers may serve the readers in their racks.
 	FollowerReads Setting = "replica.selector.class"
+	// AutoCreateDeadLetters is 1 if a missing dead-letter topic is created.
+	AutoCreateDeadLetters Setting = "errors.deadletterqueue.auto.create.topics.enable"
+	deadLetterPrefix      Setting = "errors.deadletterqueue.topic.name.prefix"
 	// leaderRate and followerRate are the rates of a Throttle.
 	leaderRate   Setting = "leader.replication.throttled.rate"
 	followerRate Setting = "follower.replication.throttled.rate"
@@ -83,6 +86,10 @@ var settingKinds = append([]settingKind{
 		note: "how many members a share group may have; a group that is larger already keeps its members; Kafka's default is 200"},
 	{name: FollowerReads, domain: oneOf(StringConfig, "", "org.apache.kafka.common.replica.RackAwareReplicaSelector"), standard: 1, level: api.ShareLevel,
 		note: "followers serve the consumers in their racks; the empty value turns that off"},
+	{name: AutoCreateDeadLetters, domain: boolean, level: api.ProductionLevel,
+		note: "a share group's dead-letter topic is created if it is missing when a letter is due"},
+	{name: deadLetterPrefix, domain: freeText("dlq.", isNamePrefix, `the beginning of a topic's name, or ""`), level: api.ProductionLevel,
+		note: "dead letters are written only to topics whose names begin with this"},
 	{name: leaderRate, domain: longs(0, "bytes a second"), standard: forever, perNode: true,
 		note: "how fast others may copy from a node's replicas in leader.replication.throttled.replicas"},
 	{name: followerRate, domain: longs(0, "bytes a second"), standard: forever, perNode: true,

@@ -46,7 +46,7 @@
 // A saved state is
 //
 //	byte     format version: 2 at level 0, 3 at levels 1 to 4, 4 above, 5 with a cleaning,
-//	         6 after a restore, and 7 with shares
+//	         6 after a restore, 7 with shares, and 8 if those use dead letters
 //	uvarint  level, from version 3 on
 //	uvarint  settings, as in the command (4 numbers)
 //	uvarint  log start
@@ -71,8 +71,8 @@
 //	    uvarint  count of records; the next batch's sequence follows from it
 //	    uvarint  base offset
 //	    uvarint  with 128: its append time, or 0
-//	shares   in version 7; see package share
-//	byte     in version 7: 1 if restored offsets follow
+//	shares   from version 7 on; see package share
+//	byte     from version 7 on: 1 if restored offsets follow
 //	uvarint  from version 6 on: source and end of the restored offsets (2 numbers)
 //	byte     from version 6 on: 1 if a cleaning follows
 //	cleaning from version 5 on, if the partition is compacted or has had a pass
@@ -367,7 +367,8 @@ const (
 	versionWithoutCleaning = 4
 	versionWithoutRestore  = 5
 	versionWithoutShares   = 6
-	stateVersion           = 7
+	versionWithoutLetters  = 7
+	stateVersion           = 8
 )
 
 // versionAt returns the version of the states that are saved at a cluster level above 0, unless
@@ -401,8 +402,13 @@ func (s *State) Save() []byte {
 	}
 	b = s.producers.append(b)
 	if !s.shares.IsZero() {
-		b[0] = stateVersion
-		b = codec.AppendBool(s.shares.Append(b), s.restored.end > 0)
+		b[0] = versionWithoutLetters
+		b = s.shares.Append(b)
+		if s.shares.UsesLetters() {
+			b[0] = stateVersion
+			b = s.shares.AppendLetters(b)
+		}
+		b = codec.AppendBool(b, s.restored.end > 0)
 	}
 	if s.restored.end > 0 {
 		b[0] = max(b[0], versionWithoutShares)
@@ -448,8 +454,8 @@ func (s *State) Restore(data []byte) error {
 // readTail decodes what follows the producers in a saved state.
 func (s *State) readTail(r *codec.Reader, version byte) bool {
 	switch version {
-	case stateVersion:
-		return s.readShares(r) && (!r.Bool() || s.readRestored(r)) && (!r.Bool() || s.readCleaning(r))
+	case stateVersion, versionWithoutLetters:
+		return s.readShares(r, version) && (!r.Bool() || s.readRestored(r)) && (!r.Bool() || s.readCleaning(r))
 	case versionWithoutShares:
 		return s.readRestored(r) && (!r.Bool() || s.readCleaning(r))
 	}
@@ -486,7 +492,8 @@ func readLevel(r *codec.Reader) (api.Level, error) {
 	}
 	level := api.Level(r.Uvarint())
 	fits := version == versionAt(level) || version == versionWithoutRestore && level >= api.CompactionLevel ||
-		version == versionWithoutShares && level >= api.OperationsLevel || version == stateVersion && level >= api.ShareLevel
+		version == versionWithoutShares && level >= api.OperationsLevel ||
+		version == versionWithoutLetters && level >= api.ShareLevel || version == stateVersion && level >= api.ProductionLevel
 	if r.Err() != nil || level == 0 || !fits {
 		return 0, ErrState
 	}

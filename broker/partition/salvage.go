@@ -38,7 +38,7 @@ func (s *State) Estimate(data []byte, appended bool) bool {
 	case c.head.Kind == command.KindLevel:
 		s.level = max(s.level, c.level)
 	case c.head.Kind == kindShares:
-		s.level = max(s.level, api.ShareLevel)
+		s.level = max(s.level, levelOfShares(ShareChanges(data)))
 		s.changeShares(c.changes, &out) // what a destroyed entry has settled stays in flight
 	case c.head.Kind == kindRange:
 		s.takeRange(&c.restored, &out)

@@ -12,10 +12,12 @@ type ShareChange = share.Change
 
 // The kinds of a ShareChange, for the simulator.
 const (
-	ShareUpdate = share.Update
-	ShareReset  = share.Reset
-	ShareDelete = share.Delete
-	ShareRevoke = share.Revoke
+	ShareUpdate  = share.Update
+	ShareReset   = share.Reset
+	ShareDelete  = share.Delete
+	ShareRevoke  = share.Revoke
+	ShareWritten = share.Written
+	ShareOwed    = share.Owed
 )
 
 // EncodeShares makes the command with some encoded changes. It needs api.ShareLevel.
@@ -36,10 +38,10 @@ func (s *State) Shares() *share.Table { return &s.shares }
 func (s *State) DescribeShares(group string, withRanges bool) (list []*api.ShareInfo) {
 	if group == "" {
 		for _, one := range s.shares.All() {
-			list = append(list, one.Describe(s.start, s.end, withRanges))
+			list = append(list, s.shares.Describe(one, s.start, s.end, withRanges))
 		}
 	} else if one, found := s.shares.Get(group); found {
-		list = append(list, one.Describe(s.start, s.end, withRanges))
+		list = append(list, s.shares.Describe(one, s.start, s.end, withRanges))
 	}
 	return list
 }
@@ -50,6 +52,11 @@ func (s *State) changeShares(encoded []byte, out *Outcome) {
 	if changes == nil {
 		out.refuse(api.Code_INVALID_REQUEST, "the changes of shares are malformed")
 	}
+	if s.level < levelOfShares(changes) {
+		out.Above = true
+		out.refuse(api.Code_INVALID_REQUEST, "the entry is no command of this version")
+		return
+	}
 	for i := range changes {
 		if _, e := s.shares.Apply(&changes[i]); e != nil {
 			out.Code, out.Message = e.Code, e.Message
@@ -57,7 +64,20 @@ func (s *State) changeShares(encoded []byte, out *Outcome) {
 	}
 }
 
-func (s *State) readShares(r *codec.Reader) (ok bool) {
+// levelOfShares returns the cluster level from which a log may hold some changes.
+func levelOfShares(changes []share.Change) api.Level {
+	for i := range changes {
+		if changes[i].UsesLetters() {
+			return api.ProductionLevel
+		}
+	}
+	return api.ShareLevel
+}
+
+func (s *State) readShares(r *codec.Reader, version byte) (ok bool) {
 	s.shares, ok = share.ReadTable(r)
+	if ok && version > versionWithoutLetters {
+		return s.shares.ReadLetters(r)
+	}
 	return ok && !s.shares.IsZero()
 }

@@ -90,9 +90,15 @@ func (b *rebuilder) appendBatch(data []byte) {
 
 func (b *rebuilder) copyShares() {
 	for _, s := range b.old.state.Shares().All() {
-		reset := share.Change{Kind: share.Reset, Group: s.Group, Position: s.Position}
-		b.appendEntry(segment.KindEntry, partition.EncodeShares(command.Tag{}, b.plan.now, reset.Append(nil)))
+		b.appendChange(share.Change{Kind: share.Reset, Group: s.Group, Position: s.Position, KeepsLetters: s.KeepsLetters})
 	}
+	for _, o := range b.old.state.Shares().Outboxes() {
+		b.appendChange(share.Change{Kind: share.Owed, Group: o.Group, Letters: o.Letters})
+	}
+}
+
+func (b *rebuilder) appendChange(c share.Change) {
+	b.appendEntry(segment.KindEntry, partition.EncodeShares(command.Tag{}, b.plan.now, c.Append(nil)))
 }
 
 // skipTo appends offsets without records.

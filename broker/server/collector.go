@@ -94,7 +94,7 @@ func (c *nodeCollector) Describe(out chan<- *prometheus.Desc) {
 		transactionsDesc, oldestDesc, cleanDesc, dirtyDesc, stalledDesc, usedDesc, reserveDesc, connectionsDesc, expiryDesc, plaintextDesc,
 		nodesDesc, downDesc, partitionsDesc, leaderlessDesc, underReplicatedDesc, producedDesc, fetchedDesc, followerDesc, sizeDesc,
 		quotaBytesDesc, throttledDesc, shareLagDesc, shareFlightDesc, shareRecordsDesc, slowDesc, waitDesc, yieldDesc,
-		replacementLeftDesc, replacementStuckDesc,
+		replacementLeftDesc, replacementStuckDesc, blockedLettersDesc,
 	} {
 		out <- d
 	}
@@ -146,6 +146,7 @@ func (c *nodeCollector) Collect(out chan<- prometheus.Metric) {
 	collectPartitions(gauge, v.partitions)
 	collectGroups(gauge, v.groups)
 	collectShares(gauge, v.shares)
+	collectBlockedLetters(gauge, v.blockedLetters)
 	for _, s := range v.shareCounts {
 		out <- prometheus.MustNewConstMetric(shareRecordsDesc, prometheus.CounterValue, float64(s.Records), s.Action)
 	}
@@ -276,6 +277,7 @@ type view struct {
 	groups            []broker.ConsumerGroupView
 	shares            []broker.ShareView
 	shareCounts       []broker.ShareCount
+	blockedLetters    map[string]api.Offset
 
 	transactions      int
 	oldestTransaction api.Milliseconds

@@ -108,6 +108,7 @@ func (s *Server) view() (v view) {
 			v.quotas = s.node.QuotaUsage()
 			v.backgroundWaiting = s.node.WaitingBackgroundWork()
 			v.shares, v.shareCounts = s.node.Shares(), s.node.ShareCounts()
+			v.blockedLetters = s.node.BlockedLetters()
 		}
 	})
 	return v

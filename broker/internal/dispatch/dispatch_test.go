@@ -14,6 +14,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/meta"
 	"github.com/reprise-mq/reprise/broker/partition"
 	"github.com/reprise-mq/reprise/broker/timers"
+	"github.com/reprise-mq/reprise/broker/trace"
 )
 
 const lockTime = 100 * env.Millisecond
@@ -38,6 +39,7 @@ func (w *world) Start(t *timers.Timer, wait env.Time) { w.Set(t, w.now+wait) }
 
 type fakeLog struct {
 	*world
+	Mail
 	state     *partition.State
 	partition *Partition
 	batches   [][]byte
@@ -63,6 +65,7 @@ func (l *fakeLog) AppendedBytes() int64    { return int64(len(slices.Concat(l.ba
 func (l *fakeLog) CheckSpace() *api.Error  { return nil }
 func (l *fakeLog) NotLeader() *api.Error   { return &api.Error{Code: api.Code_NOT_LEADER} }
 func (l *fakeLog) TraceMark(string)        {}
+func (l *fakeLog) Trace(trace.Event)       {}
 
 func (l *fakeLog) ConfirmGroup(_ *api.AcquireRequest, done func(*api.Error)) { done(nil) }
 

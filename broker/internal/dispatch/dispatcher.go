@@ -1,5 +1,5 @@
 // Package dispatch is the work of partitions' leaders for share groups. It chooses records for the members
-// that wait, takes their acknowledgements, and ends their locks.
+// that wait, takes their acknowledgements, ends their locks, and writes their dead letters.
 //
 // Each decision is a share.Change. The leader applies it at once to a draft of the partition's shares, so
 // that the next decision can build on it, and proposes all changes of a burst as one entry. It never confirms
@@ -15,6 +15,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/limits"
 	"github.com/reprise-mq/reprise/broker/meta"
 	"github.com/reprise-mq/reprise/broker/timers"
+	"github.com/reprise-mq/reprise/broker/trace"
 )
 
 // maxNodeShares is the number of shares on a node from which it creates no more.
@@ -24,6 +25,8 @@ const maxNodeShares = 100_000
 type Dispatcher struct {
 	Clock  env.Clock
 	Timers Timers
+	Jobs   Jobs
+	Trace  trace.Sink
 	Limits *limits.Node
 	Config func(group string) meta.GroupConfig
 	// MaxBytes is the size of the records that are being read or wait for a commit, from which no further
@@ -45,6 +48,13 @@ type Dispatcher struct {
 	// held is what MaxBytes limits.
 	held   int
 	counts share.Counts
+
+	// letterBytes is the memory of dead letters that are being written. couriers wait for that to fall, and
+	// couriersTimer starts them.
+	letterBytes   int
+	couriers      []*courier
+	couriersTimer timers.Timer
+	reports       reports
 }
 
 // Timers runs timers that can be stopped.
@@ -107,6 +117,7 @@ func (d *Dispatcher) Drop(client env.Endpoint) {
 // Backlog reports the work that has begun and not finished.
 func (d *Dispatcher) Backlog(note func(what string, amount int)) {
 	note("bytes of records for share groups", d.held)
+	note("bytes of dead letters", d.letterBytes)
 	for _, p := range d.partitions {
 		note("unproposed changes of shares", len(p.pending.changes)+len(p.deferred))
 		for _, q := range p.allQueues() {

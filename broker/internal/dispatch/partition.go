@@ -8,6 +8,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/internal/share"
 	"github.com/reprise-mq/reprise/broker/partition"
 	"github.com/reprise-mq/reprise/broker/timers"
+	"github.com/reprise-mq/reprise/broker/trace"
 )
 
 // Log is the log of a partition that this node leads.
@@ -23,6 +24,9 @@ type Log interface {
 	NotLeader() *api.Error
 	// TraceMark reports an event.
 	TraceMark(name string)
+	// Trace reports an event, and adds the partition to it.
+	Trace(trace.Event)
+	Mail
 }
 
 // Readers reads that log, as fetch.Partition does.
@@ -51,6 +55,8 @@ type Partition struct {
 	// the end of any of these locks.
 	holders  byClient[string, *timers.Timer]
 	expiries timers.Queue
+	// couriers has the groups with waiting letters.
+	couriers map[string]*courier
 	// recordBytes and batchBytes are the averages of the last read, or 0.
 	recordBytes, batchBytes int
 	due, starved, closed    bool
@@ -78,6 +84,7 @@ func (d *Dispatcher) Open(log Log, readers Readers) *Partition {
 	p.then(func(e *api.Error) {
 		if e == nil && !p.closed {
 			p.draft = readers.State().Shares().Clone()
+			p.takeOverLetters()
 			p.wake()
 		}
 	})
@@ -89,6 +96,7 @@ func (d *Dispatcher) Open(log Log, readers Readers) *Partition {
 func (p *Partition) Close() {
 	pending, queues := p.pending, p.allQueues()
 	p.closed, p.draft, p.pending, p.schedule = true, nil, entry{}, newSchedule()
+	p.couriers = nil
 	p.finish(&pending, p.log.NotLeader())
 	p.resume()
 	for _, q := range queues {
@@ -156,10 +164,14 @@ func (p *Partition) makeRoom() bool {
 
 // change applies a change to the draft, and adds it to the pending entry.
 func (p *Partition) change(c *share.Change) *api.Error {
+	if c.Kind == share.Update || c.Kind == share.Reset {
+		c.KeepsLetters = p.keepsLetters(c.Group)
+	}
 	counts, e := p.draft.Apply(c)
 	if e == nil {
 		p.pending.changes = c.Append(p.pending.changes)
 		add(&p.pending.counts, &counts)
+		p.followUp(c, &counts)
 		if q := p.queues[c.Group]; q != nil {
 			q.markDue()
 		}

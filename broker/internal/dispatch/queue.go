@@ -171,12 +171,14 @@ func (p *Partition) readableEnd(isolation api.Isolation) api.Offset {
 	return p.readers.State().Stable()
 }
 
-// window returns how many more records a share may have in flight. It may be negative.
+// window returns how many more records a share may have in flight. It may be negative. Waiting letters count,
+// so a group stops while its dead-letter topic takes none.
 func (q *queue) window(s *share.Share, config *meta.GroupConfig) api.Offset {
-	if d := q.partition.dispatcher; d.StateBytes >= d.Limits.ShareStateBytes && len(s.Runs) > 0 {
+	letters := q.partition.draft.Letters(q.group)
+	if d := q.partition.dispatcher; d.StateBytes >= d.Limits.ShareStateBytes && len(s.Runs)+len(letters) > 0 {
 		return 0
 	}
-	return api.Offset(config.MaxLocks) - s.InFlight()
+	return api.Offset(config.MaxLocks) - s.InFlight() - share.CountLetters(letters)
 }
 
 // claim reserves enough waiters for so many records, and returns how many bytes to read for them.
@@ -214,10 +216,7 @@ func (q *queue) read(from api.Offset, bytes int, isolation api.Isolation) {
 	q.busy, p.lingers = true, !p.pending.lingered
 	d.held += bytes
 	end, appended := p.readableEnd(isolation), p.readers.AppendedBytes()
-	p.readers.Fetch(reader, &api.FetchRequest{
-		Offset: int64(from), MaxBytes: int32(bytes), Isolation: isolation, WithTerms: true, FollowsNext: true,
-		Codecs: math.MaxUint32, ReadsSparse: true, ReadsLarge: true, ReadsAppendTime: true,
-	}, func(r *api.Response, memory []byte) {
+	p.readers.Fetch(reader, fetchOfAll(from, bytes, isolation), func(r *api.Response, memory []byte) {
 		d.free(bytes)
 		switch {
 		case p.closed, r.Error.GetCode() == api.Code_OFFSET_OUT_OF_RANGE: // the next turn skips deleted records
@@ -233,6 +232,14 @@ func (q *queue) read(from api.Offset, bytes int, isolation api.Isolation) {
 		q.unclaim()
 		q.wake()
 	})
+}
+
+// fetchOfAll returns a request for batches as they are stored.
+func fetchOfAll(from api.Offset, bytes int, isolation api.Isolation) *api.FetchRequest {
+	return &api.FetchRequest{
+		Offset: int64(from), MaxBytes: int32(bytes), Isolation: isolation, WithTerms: true, FollowsNext: true,
+		Codecs: math.MaxUint32, ReadsSparse: true, ReadsLarge: true, ReadsAppendTime: true,
+	}
 }
 
 func (q *queue) unclaim() {

@@ -7,9 +7,16 @@ import (
 	"github.com/reprise-mq/reprise/broker/codec"
 )
 
+// keepsLettersBit is added to the kind of a change.
+const keepsLettersBit = 0x80
+
 // Append encodes the change.
 func (c *Change) Append(b []byte) []byte {
-	b = codec.AppendBytes(append(b, byte(c.Kind)), c.Group)
+	kind := byte(c.Kind)
+	if c.KeepsLetters {
+		kind |= keepsLettersBit
+	}
+	b = codec.AppendBytes(append(b, kind), c.Group)
 	switch c.Kind {
 	case Update:
 		b = codec.AppendUvarint(codec.AppendBytes(b, c.Member), uint64(c.Limit))
@@ -22,6 +29,8 @@ func (c *Change) Append(b []byte) []byte {
 		b = c.Position.append(codec.AppendUvarint(b, c.Epoch))
 	case Delete:
 		b = codec.AppendUvarint(b, c.Epoch)
+	case Written, Owed:
+		b = appendLetters(b, c.Letters)
 	}
 	return b
 }
@@ -63,6 +72,44 @@ func ReadTable(from *codec.Reader) (t Table, ok bool) {
 	return t, r.ok() && len(t.shares) <= MaxGroups && len(t.fences) <= maxFences
 }
 
+// AppendLetters encodes what follows the rest of a table that UsesLetters.
+func (t *Table) AppendLetters(b []byte) []byte {
+	for _, s := range t.shares {
+		b = codec.AppendBool(b, s.KeepsLetters)
+	}
+	b = codec.AppendUvarint(b, uint64(len(t.outboxes)))
+	for _, o := range t.outboxes {
+		b = appendLetters(codec.AppendBytes(b, o.Group), o.Letters)
+	}
+	return b
+}
+
+// ReadLetters decodes what AppendLetters has encoded, and reports whether it is valid.
+func (t *Table) ReadLetters(from *codec.Reader) bool {
+	r := &reader{Reader: from}
+	for i := range t.shares {
+		t.shares[i].KeepsLetters = r.Bool()
+	}
+	for i := range r.Count(6) {
+		o := Outbox{Group: r.String(), Letters: r.letters()}
+		r.require(i == 0 || t.outboxes[i-1].Group < o.Group)
+		t.outboxes = append(t.outboxes, o)
+	}
+	return r.ok() && t.UsesLetters()
+}
+
+func appendLetters(b []byte, letters []Letter) []byte {
+	b = codec.AppendUvarint(b, uint64(len(letters)))
+	end := api.Offset(0)
+	for _, l := range letters {
+		b = appendOffsets(b, end, l.From, l.To)
+		b = codec.AppendUvarint(b, uint64(l.Deliveries))
+		b = codec.AppendBool(b, l.Rejected)
+		end = l.To
+	}
+	return b
+}
+
 func (p *Position) append(b []byte) []byte {
 	b = codec.AppendUvarint(codec.AppendUvarint(b, uint64(p.Next)), uint64(len(p.Runs)))
 	end := api.Offset(0)
@@ -101,7 +148,8 @@ func (r *reader) offsets(previous, most api.Offset) (from, to api.Offset) {
 }
 
 func (r *reader) change() Change {
-	c := Change{Kind: Kind(r.Byte()), Group: r.String()}
+	kind := r.Byte()
+	c := Change{Kind: Kind(kind &^ keepsLettersBit), KeepsLetters: kind&keepsLettersBit != 0, Group: r.String()}
 	switch c.Kind {
 	case Update:
 		c.Member, c.Limit = r.String(), r.deliveries()
@@ -116,6 +164,8 @@ func (r *reader) change() Change {
 		c.Epoch, c.Position = r.Uvarint(), r.position()
 	case Delete:
 		c.Epoch = r.Uvarint()
+	case Written, Owed:
+		c.Letters = r.letters()
 	default:
 		r.require(c.Kind == Revoke)
 	}
@@ -132,4 +182,16 @@ func (r *reader) position() Position {
 		p.Runs = append(p.Runs, run)
 	}
 	return p
+}
+
+func (r *reader) letters() (letters []Letter) {
+	var l Letter
+	for range r.Count(4) {
+		l.From, l.To = r.offsets(l.To, math.MaxInt64)
+		l.Deliveries = r.deliveries()
+		l.Rejected = r.Bool()
+		letters = append(letters, l)
+	}
+	r.require(len(letters) > 0)
+	return letters
 }

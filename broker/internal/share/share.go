@@ -13,6 +13,9 @@ type Share struct {
 	Group string
 	// limit is that of the last Update.
 	limit int32
+	// KeepsLetters: the records that the group gives up go into its Outbox. The share remembers this, because a new
+	// leader may not have heard of the group's configs yet.
+	KeepsLetters bool
 	Position
 }
 
@@ -74,9 +77,15 @@ const (
 	Skip
 	// Exhaust occurs only in Counts: a release has settled the record.
 	Exhaust
+	// DeadLetter occurs only in Counts: the record's letter is written.
+	DeadLetter
+	// Drop occurs only in Counts: the record was out of deliveries or had a letter, and no topic has taken it.
+	Drop
 )
 
-var actionNames = [...]string{"gap", "accept", "release", "reject", "renew", "undo", "expire", "deliver", "skip", "exhaust"}
+var actionNames = [...]string{
+	"gap", "accept", "release", "reject", "renew", "undo", "expire", "deliver", "skip", "exhaust", "dead_letter", "drop",
+}
 
 // String returns the action's name in lower case.
 func (a Action) String() string { return actionNames[a] }
@@ -103,9 +112,7 @@ func (p *Position) InFlight() (n api.Offset) {
 	return n
 }
 
-// Describe returns the share as it is in a log with these bounds. Deleted records count as settled, although
-// they leave the share only at its next delivery.
-func (s *Share) Describe(logStart, logEnd api.Offset, withRanges bool) *api.ShareInfo {
+func (s *Share) describe(logStart, logEnd api.Offset, withRanges bool) *api.ShareInfo {
 	next := int64(max(s.Next, logStart))
 	info := &api.ShareInfo{Group: s.Group, Start: next, Next: next}
 	for _, r := range s.Runs {
@@ -128,6 +135,7 @@ func (s *Share) update(c *Change) (counts Counts, e *api.Error) {
 		old.rest = append(slices.Clip(s.Runs), Run{From: s.Next, To: next})
 	}
 	runs := make([]Run, 0, len(old.rest))
+	var givenUp []Letter
 	for _, step := range c.Steps {
 		runs = old.copyBelow(runs, step.From)
 		at := step.From
@@ -135,8 +143,12 @@ func (s *Share) update(c *Change) (counts Counts, e *api.Error) {
 			if step.Action != Skip && (r.From > at || !r.allows(step.Action, c.Member)) {
 				break
 			}
-			if at = r.To; r.act(step.Action, c, &counts) {
+			at = r.To
+			switch stays := r.act(step.Action, c, &counts); {
+			case stays:
 				runs = push(runs, r)
+			case step.Action == Reject, step.Action == Release, step.Action == Expire:
+				givenUp = AppendLetter(givenUp, Letter{r.From, r.To, r.Deliveries, step.Action == Reject})
 			}
 		}
 		if at < step.To && step.Action != Skip {
@@ -145,6 +157,8 @@ func (s *Share) update(c *Change) (counts Counts, e *api.Error) {
 		}
 	}
 	s.limit, s.Next, s.Runs = c.Limit, next, old.copyBelow(runs, next)
+	s.KeepsLetters = s.KeepsLetters || c.KeepsLetters
+	c.Letters = givenUp
 	if len(s.Runs) < cap(s.Runs)/4 {
 		s.Runs = append([]Run(nil), s.Runs...) // an idle share must not keep the memory of a busy one
 	}

@@ -107,7 +107,7 @@ func TestTableFollowsModel(t *testing.T) {
 						lag++
 					}
 				}
-				if info := s.Describe(api.Offset(start), modelOffsets, true); modelOf(s) != want || info.Lag != lag {
+				if info := table.Describe(s, api.Offset(start), modelOffsets, true); modelOf(s) != want || info.Lag != lag {
 					t.Fatalf("%+v is described as %v; want %v with a lag of %d", s, info, want, lag)
 				}
 				checkSaving(t, table)
@@ -117,7 +117,11 @@ func TestTableFollowsModel(t *testing.T) {
 }
 
 func checkSaving(t rapid.TB, table *Table) {
-	if back, ok := ReadTable(codec.NewReader(table.Append(nil))); !ok || statediff.Compare(table, &back) != nil {
+	back, ok := ReadTable(codec.NewReader(table.Append(nil)))
+	if table.UsesLetters() {
+		ok = ok && back.ReadLetters(codec.NewReader(table.AppendLetters(nil)))
+	}
+	if !ok || statediff.Compare(table, &back) != nil {
 		t.Fatalf("%+v is restored as %+v (valid: %v)", table, back, ok)
 	}
 }
@@ -157,6 +161,8 @@ func TestFormat(t *testing.T) {
 func FuzzTableAndChanges(f *testing.F) {
 	data, table := example()
 	f.Add(table.Append(nil), data)
+	data, _ = letterExample()
+	f.Add([]byte{}, data)
 	f.Fuzz(func(t *testing.T, saved, data []byte) {
 		table, ok := ReadTable(codec.NewReader(saved))
 		if !ok {

@@ -4,17 +4,28 @@
 //
 // In the primitives of package codec, a change is
 //
-//	byte     kind
+//	byte     kind, + 128 with KeepsLetters
 //	bytes    group
 //	update   bytes member, uvarint limit, uvarint number of steps, and for each: offsets, byte action
 //	reset    uvarint epoch, position
 //	delete   uvarint epoch
 //	revoke   nothing
+//	written  letters
+//	owed     letters
 //
 // A saved table is
 //
 //	uvarint  number of shares, and for each: bytes group, uvarint limit, position
 //	uvarint  number of fences, and for each: bytes group, uvarint epoch
+//
+// If the table UsesLetters, there follow
+//
+//	byte     for each share: 1 if it keeps letters
+//	uvarint  number of outboxes, and for each: bytes group, letters
+//
+// Letters are
+//
+//	uvarint  their number, and for each: offsets, uvarint deliveries, byte 1 if rejected
 //
 // A position is
 //
@@ -44,6 +55,8 @@ type Table struct {
 	shares []Share
 	// fences has at most one element of a group, the oldest first.
 	fences []fence
+	// outboxes is sorted by group.
+	outboxes []Outbox
 }
 
 // fence stops late copies of a reset or a deletion. It outlives its share.
@@ -64,6 +77,10 @@ const (
 	Delete
 	// Revoke ends the locks of all groups. A leader begins with it.
 	Revoke
+	// Written removes letters from a group's Outbox. Without KeepsLetters, they are dropped, and the share keeps no more.
+	Written
+	// Owed adds letters to a group's Outbox, in the log that a recovery builds.
+	Owed
 )
 
 // Change is applied as a whole or not at all.
@@ -84,13 +101,21 @@ type Change struct {
 	Epoch uint64
 	// Position is where a Reset puts the share.
 	Position Position
+
+	// KeepsLetters: the group has a dead-letter topic. An Update or a Reset without it leaves the share's flag as it is.
+	KeepsLetters bool
+	// Letters ascend, and do not overlap. For an Update they are not encoded: Apply sets them to the records that the
+	// steps have given up.
+	Letters []Letter
 }
 
 // Clone returns an independent table.
-func (t *Table) Clone() *Table { return &Table{slices.Clone(t.shares), slices.Clone(t.fences)} }
+func (t *Table) Clone() *Table {
+	return &Table{shares: slices.Clone(t.shares), fences: slices.Clone(t.fences), outboxes: slices.Clone(t.outboxes)}
+}
 
 // IsZero reports whether there is nothing to save.
-func (t *Table) IsZero() bool { return len(t.shares)+len(t.fences) == 0 }
+func (t *Table) IsZero() bool { return len(t.shares)+len(t.fences)+len(t.outboxes) == 0 }
 
 // All returns the shares by group. Do not change the list.
 func (t *Table) All() []Share { return t.shares }
@@ -118,6 +143,9 @@ func (t *Table) Bytes() (sum int) {
 	for i := range t.shares {
 		sum += perShare + len(t.shares[i].Group) + perRun*len(t.shares[i].Runs)
 	}
+	for _, o := range t.outboxes {
+		sum += perShare + len(o.Group) + perRun*len(o.Letters)
+	}
 	return sum
 }
 
@@ -129,16 +157,25 @@ func (t *Table) Apply(c *Change) (counts Counts, e *api.Error) {
 			t.shares[i].revoke(&counts)
 		}
 	case c.Kind == Update && found:
-		return t.shares[i].update(c)
+		counts, e = t.shares[i].update(c)
+		if e == nil {
+			t.giveUp(&t.shares[i], c, &counts)
+		}
 	case c.Kind == Update:
 		e = api.Errorf(api.Code_INVALID_RECORD_STATE, "the group has acquired no records of this partition; fetch first")
+	case c.Kind == Written:
+		t.removeLetters(c, &counts)
+	case c.Kind == Owed:
+		t.owe(c.Group, c.Letters)
+	case c.Kind == Reset && !found && len(t.outboxes) >= MaxGroups:
+		e = api.Errorf(api.Code_GROUPS_FULL, "%d groups have dead letters that wait in the partition; see the node's log for the reason", len(t.outboxes))
 	case c.Kind == Reset && !found && len(t.shares) >= MaxGroups:
 		e = api.Errorf(api.Code_GROUPS_FULL, "the partition has %d share groups; delete those that are not used any more", MaxGroups)
 	case !t.passFence(c):
 	case c.Kind == Reset && found:
-		t.shares[i] = Share{Group: c.Group, Position: c.Position}
+		t.shares[i] = Share{Group: c.Group, KeepsLetters: c.KeepsLetters || t.shares[i].KeepsLetters, Position: c.Position}
 	case c.Kind == Reset:
-		t.shares = slices.Insert(t.shares, i, Share{Group: c.Group, Position: c.Position})
+		t.shares = slices.Insert(t.shares, i, Share{Group: c.Group, KeepsLetters: c.KeepsLetters, Position: c.Position})
 	case found:
 		t.shares = slices.Delete(t.shares, i, i+1)
 	}

@@ -1,0 +1,150 @@
+package nodetest
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/batch"
+	"github.com/reprise-mq/reprise/broker/env"
+)
+
+const deadTopic = "dlq.q"
+
+// newLetterQueue returns a queue whose group copies its records to deadTopic, which does not exist yet.
+func newLetterQueue(t *testing.T, nodes ...env.Endpoint) workQueue {
+	c := newWorkQueue(t, nodes...)
+	c.configure(api.DeadLetterTopicConfig, deadTopic)
+	c.configure("errors.deadletterqueue.copy.record.enable", "true")
+	c.configure("share.delivery.count.limit", "2")
+	return c
+}
+
+func (c workQueue) createDeadTopic(configs ...*api.TopicConfig) {
+	configs = append(configs, &api.TopicConfig{Name: "errors.deadletterqueue.group.enable", Value: "true"})
+	c.must(&api.CreateTopicRequest{Name: deadTopic, Partitions: 1, Configs: configs})
+}
+
+func (c workQueue) addValues(values ...string) {
+	c.must(&api.ProduceRequest{Topic: topic("t"), Batch: records(c.t, batch.NoProducer, values...)})
+}
+
+func (c workQueue) reject(first, last int64) {
+	c.t.Helper()
+	c.must(acknowledgeFor("a", first, last, api.Acknowledgement_REJECT))
+}
+
+// expectLetters waits out the longest pause, and compares the distinct letters as offset:deliveries:reason:value.
+func (c workQueue) expectLetters(want ...string) {
+	c.t.Helper()
+	c.Run(3 * env.Second)
+	var got []string
+	for offset := int64(0); ; {
+		data := c.must(&api.FetchRequest{Topic: topic(deadTopic), Offset: offset}).GetFetch().GetBatches()
+		if len(data) == 0 {
+			break
+		}
+		first, _, _ := batch.Next(data)
+		letters, err := batch.Records(first, batch.NewCodecs())
+		if err != nil {
+			c.t.Fatal(err)
+		}
+		for _, l := range letters {
+			reason := map[string]string{api.DeadLetterRejected: "rejected", api.DeadLetterExhausted: "exhausted"}
+			got = append(got, fmt.Sprintf("%s:%s:%s:%s", l.Header(api.DeadLetterOffsetHeader),
+				l.Header(api.DeadLetterDeliveriesHeader), reason[string(l.Header(api.DeadLetterMessageHeader))], l.Value))
+		}
+		offset = int64(batch.End(first))
+	}
+	slices.Sort(got)
+	if got = slices.Compact(got); !slices.Equal(got, want) {
+		c.t.Fatalf("the letters are %q, want %q", got, want)
+	}
+}
+
+func TestEachWayOfGivingUpWritesALetter(t *testing.T) {
+	c := newLetterQueue(t, lone)
+	c.createDeadTopic()
+	c.configure("share.record.lock.duration.ms", "1000")
+	c.addValues("fine", "bad", "released", "expired", "closed")
+	c.expect(acquireFor("a", 9), "0-4:1")
+	c.accept("a", 0, 0)
+	c.reject(1, 1)
+	c.must(acknowledgeFor("a", 2, 4, api.Acknowledgement_RELEASE))
+
+	c.expect(acquireFor("a", 9), "2-4:2")
+	c.must(acknowledgeFor("a", 2, 2, api.Acknowledgement_RELEASE))
+	c.must(acknowledgeFor("a", 4, 4, api.Acknowledgement_UNDELIVERED))
+	c.expect(acquireFor("b", 9), "4-4:2")
+	c.must(&api.AcknowledgeRequest{Topic: topic("t"), Group: "q", Member: "b", ReleaseRest: true})
+
+	c.expectLetters("1:1:rejected:bad", "2:2:exhausted:released", "3:2:exhausted:expired", "4:2:exhausted:closed")
+	c.expectLag(5, 0)
+}
+
+func TestLettersWaitForTheirTopicAndHoldUpTheQueue(t *testing.T) {
+	c := newLetterQueue(t, lone)
+	c.configure("share.partition.max.record.locks", "100")
+	c.add(100, 1)
+	c.expect(acquireFor("a", 100), "0-99:1")
+	c.reject(0, 99)
+	c.expect(acquireFor("a", 100), "")
+	c.expectLag(0, 101)
+	if got := c.node(lone).BlockedLetters()["q"]; got != 100 {
+		t.Errorf("%d letters are blocked, want 100", got)
+	}
+
+	c.must(&api.CreateTopicRequest{Name: deadTopic, Partitions: 1})
+	c.expectLetters()
+	c.must(&api.AlterTopicRequest{Topic: topic(deadTopic), Set: []*api.TopicConfig{{Name: "errors.deadletterqueue.group.enable", Value: "true"}}})
+	c.Run(3 * env.Second)
+	c.expectLag(100, 1)
+	c.expect(acquireFor("a", 100), "100-100:1")
+	if got := c.node(lone).BlockedLetters(); len(got) != 0 {
+		t.Errorf("letters are still blocked: %v", got)
+	}
+}
+
+func TestLettersOutliveResetDeletionAndPowerLoss(t *testing.T) {
+	c := newLetterQueue(t, "n1", "n2", "n3")
+	c.addValues("x", "y", "z")
+	c.expect(acquireFor("a", 9), "0-2:1")
+	c.reject(0, 2)
+	c.must(trim("t", 1).GetDeleteRecords())
+	c.must(&api.AlterShareRequest{Topic: topic("t"), Group: "q", Next: 3, Epoch: 1})
+	c.must(&api.AlterShareRequest{Topic: topic("t"), Group: "q", Delete: true, Epoch: 2})
+	c.cutPower(c.nodes...)
+	c.createDeadTopic()
+	c.Run(3 * env.Second)
+	c.expectLetters("0:1:rejected:", "1:1:rejected:y", "2:1:rejected:z")
+}
+
+func TestLetterLeavesOutARecordThatIsTooLarge(t *testing.T) {
+	c := newLetterQueue(t, lone)
+	c.createDeadTopic(&api.TopicConfig{Name: "max.message.bytes", Value: "400"})
+	c.addValues("a", strings.Repeat("b", 300), "c")
+	c.expect(acquireFor("a", 9), "0-2:1")
+	c.reject(0, 2)
+	c.expectLetters("0:1:rejected:a", "1:1:rejected:", "2:1:rejected:c")
+}
+
+func TestLettersAreDroppedWithTheirConfig(t *testing.T) {
+	c := newLetterQueue(t, lone)
+	c.add(3)
+	c.expect(acquireFor("a", 9), "0-2:1")
+	c.reject(0, 1)
+	c.configure(api.DeadLetterTopicConfig, "")
+	c.Run(3 * env.Second)
+	c.expectLag(2, 1)
+
+	// From now on, only a record that is out of deliveries counts as dropped.
+	c.reject(2, 2)
+	c.expectLag(3, 0)
+	for _, count := range c.node(lone).ShareCounts() {
+		if count.Action == "drop" && count.Records != 2 {
+			t.Errorf("%d records count as dropped, want 2", count.Records)
+		}
+	}
+}
