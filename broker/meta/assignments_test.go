@@ -86,7 +86,7 @@ func TestConfigsKeepTheirNumbers(t *testing.T) {
 	for _, k := range kinds {
 		text = fmt.Appendln(text, k.name, k.words)
 	}
-	if sum := crc32.ChecksumIEEE(text); sum != 0x75850a60 {
+	if sum := crc32.ChecksumIEEE(text); sum != 0x2bdc295f {
 		t.Errorf("the table of configs has changed, to the sum %#x; only add at the ends, and under a new cluster level", sum)
 	}
 }

@@ -41,7 +41,10 @@ func (s *State) NewDeadLetterTopic(name string) *api.CreateTopicRequest {
 		Name:       name,
 		Partitions: int32(partitions),
 		Spare:      true,
-		Configs:    []*api.TopicConfig{{Name: TakesDeadLetters.String(), Value: "true"}},
+		Configs: []*api.TopicConfig{
+			{Name: TakesDeadLetters.String(), Value: "true"},
+			{Name: timestampType.String(), Value: "CreateTime"}, // as in Kafka
+		},
 	}
 }
 

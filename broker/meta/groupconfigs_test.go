@@ -48,7 +48,10 @@ func TestRefusedGroupConfigs(t *testing.T) {
 		{11, "g", valid + "colour", `no config "colour"`},
 		{11, "g", valid + valid, "twice"},
 		{11, "g", valid + "consumer.session.timeout.ms=60001", "group.consumer.max.session.timeout.ms"},
-		{11, "g", "errors.deadletterqueue.topic.name=dead", "no dead-letter topics"},
+		{11, "g", "errors.deadletterqueue.topic.name=dead", "needs cluster level 12"},
+		{11, "g", "errors.deadletterqueue.copy.record.enable=TRUE", "needs cluster level 12"},
+		{12, "g", "errors.deadletterqueue.topic.name=__dead", `does not begin with "__"`},
+		{12, "g", "errors.deadletterqueue.topic.name=a/b", "the name of a topic"},
 	} {
 		l := newSettingsLab(t, c.level)
 		r := l.groupEdits(c.group, c.edits)
@@ -56,6 +59,27 @@ func TestRefusedGroupConfigs(t *testing.T) {
 			if !strings.Contains(err.GetMessage(), c.want) || len(l.groupConfigs) > 0 {
 				t.Errorf("%q: %v, want %q and no change", c.edits, err, c.want)
 			}
+		}
+	}
+}
+
+func TestDeadLetterTopicNeedsItsPrefixAndItsConfig(t *testing.T) {
+	l := newSettingsLab(t, api.ProductionLevel)
+	enabled := l.edits("errors.deadletterqueue.group.enable=true").Set
+	l.do(&api.CreateTopicRequest{Name: "dlq.plain", Partitions: 1})
+	l.do(&api.CreateTopicRequest{Name: "dlq.a", Partitions: 1, Configs: enabled})
+	l.do(&api.CreateTopicRequest{Name: "dead", Partitions: 1, Configs: enabled})
+	for _, c := range []struct{ prefix, topic, refusal string }{
+		{"", "dlq.a", ""},
+		{"", "dlq.plain", "does not take dead letters"},
+		{"", "dlq.missing", "does not exist"},
+		{"", "dead", `does not begin with "dlq."`},
+		{"=de", "dlq.a", `does not begin with "de"`},
+		{"=", "dead", ""},
+	} {
+		l.do(l.edits(string(deadLetterPrefix) + c.prefix))
+		if _, e := l.DeadLetterTopic(c.topic); (e == nil) != (c.refusal == "") || !strings.Contains(e.GetMessage(), c.refusal) {
+			t.Errorf("%+v: %v", c, e)
 		}
 	}
 }

@@ -27,6 +27,7 @@ func newGroupConfig() *cobra.Command {
 		Long:  groupConfigHelp(),
 		Example: `  reprise group config billing --set consumer.session.timeout.ms=60000
   reprise group config workers --set share.auto.offset.reset=earliest
+  reprise group config workers --set errors.deadletterqueue.topic.name=dlq.jobs
   reprise group config`,
 		Args: cli.Arguments(0, 1, "the name of a group"),
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
@@ -90,6 +91,6 @@ func groupConfigHelp() string {
 exists. Without NAME, the command shows the configs that each group has set.
 
 The configs consumer.* apply to Kafka clients with group.protocol=consumer, and the configs share.*
-apply to share groups. To change their defaults and allowed ranges, see 'reprise cluster config'.
+and errors.* apply to share groups. For their defaults and allowed ranges, see 'reprise cluster config'.
 ` + list.String()
 }

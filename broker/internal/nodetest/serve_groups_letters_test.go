@@ -92,7 +92,7 @@ func TestLettersWaitForTheirTopicAndHoldUpTheQueue(t *testing.T) {
 	c.reject(0, 99)
 	c.expect(acquireFor("a", 100), "")
 	c.expectLag(0, 101)
-	if got := c.node(lone).BlockedLetters()["q"]; got != 100 {
+	if got := c.Nodes[lone].BlockedLetters()["q"]; got != 100 {
 		t.Errorf("%d letters are blocked, want 100", got)
 	}
 
@@ -102,20 +102,22 @@ func TestLettersWaitForTheirTopicAndHoldUpTheQueue(t *testing.T) {
 	c.Run(3 * env.Second)
 	c.expectLag(100, 1)
 	c.expect(acquireFor("a", 100), "100-100:1")
-	if got := c.node(lone).BlockedLetters(); len(got) != 0 {
+	if got := c.Nodes[lone].BlockedLetters(); len(got) != 0 {
 		t.Errorf("letters are still blocked: %v", got)
 	}
 }
 
 func TestLettersOutliveResetDeletionAndPowerLoss(t *testing.T) {
-	c := newLetterQueue(t, "n1", "n2", "n3")
+	c := newLetterQueue(t, three...)
 	c.addValues("x", "y", "z")
 	c.expect(acquireFor("a", 9), "0-2:1")
 	c.reject(0, 2)
 	c.must(trim("t", 1).GetDeleteRecords())
 	c.must(&api.AlterShareRequest{Topic: topic("t"), Group: "q", Next: 3, Epoch: 1})
 	c.must(&api.AlterShareRequest{Topic: topic("t"), Group: "q", Delete: true, Epoch: 2})
-	c.cutPower(c.nodes...)
+	for _, node := range c.nodes {
+		c.loseUnsynced(node)
+	}
 	c.createDeadTopic()
 	c.Run(3 * env.Second)
 	c.expectLetters("0:1:rejected:", "1:1:rejected:y", "2:1:rejected:z")
@@ -139,12 +141,32 @@ func TestLettersAreDroppedWithTheirConfig(t *testing.T) {
 	c.Run(3 * env.Second)
 	c.expectLag(2, 1)
 
+	c.expectOneEvent(lone, "share group dropped records", 0, `share group "q" has given up offsets 0-1, and has no dead-letter topic`)
+
 	// From now on, only a record that is out of deliveries counts as dropped.
 	c.reject(2, 2)
 	c.expectLag(3, 0)
-	for _, count := range c.node(lone).ShareCounts() {
+	for _, count := range c.Nodes[lone].ShareCounts() {
 		if count.Action == "drop" && count.Records != 2 {
 			t.Errorf("%d records count as dropped, want 2", count.Records)
 		}
+	}
+}
+
+func TestDroppedRecordsAreLoggedOrCounted(t *testing.T) {
+	c := newWorkQueue(t, lone)
+	c.configure("share.delivery.count.limit", "2")
+	c.add(130)
+	c.expect(acquireFor("a", 500), "0-129:1")
+	c.must(acknowledgeFor("a", 0, 129, api.Acknowledgement_RELEASE))
+	c.expect(acquireFor("a", 500), "0-129:2")
+	for offset := range int64(130) {
+		c.post(lone, api.NewRequest(acknowledgeFor("a", offset, offset, api.Acknowledgement_RELEASE)))
+	}
+	c.Run(11 * env.Second)
+
+	lines := c.says(lone, "share group dropped records", 0)
+	if len(lines) != 101 || !strings.Contains(lines[7], `"q" has given up offset 7,`) || !strings.HasPrefix(lines[100], "30 more") {
+		t.Errorf("the log has %d lines: %q", len(lines), lines)
 	}
 }

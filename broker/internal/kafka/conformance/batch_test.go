@@ -10,6 +10,7 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/klauspost/compress/snappy"
 	"github.com/klauspost/compress/zstd"
@@ -110,10 +111,40 @@ func (r *run) formatBatches(data []byte) string {
 			batches = append(batches, "partial")
 			break
 		}
-		batches = append(batches, r.formatBatch(b))
+		if r.step.lists("show", "records") {
+			batches = append(batches, r.formatRecords(b)...)
+		} else {
+			batches = append(batches, r.formatBatch(b))
+		}
 		data = data[afterLength+b.Length:]
 	}
 	return "[" + strings.Join(batches, " ") + "]"
+}
+
+// formatRecords shows the records of an uncompressed batch that the broker has written itself. How such records are
+// divided into batches depends on timing.
+func (r *run) formatRecords(b kmsg.RecordBatch) (records []string) {
+	field := func(data []byte) string {
+		if data == nil {
+			return "null"
+		}
+		return r.formatText(string(data))
+	}
+	for data := b.Records; len(data) > 0; {
+		var record kmsg.Record
+		r.check(record.ReadFrom(data))
+		data = data[len(record.AppendTo(nil)):]
+
+		var headers []string
+		for _, h := range record.Headers {
+			headers = append(headers, h.Key+"="+field(h.Value))
+		}
+		written := b.FirstTimestamp + record.TimestampDelta64
+		records = append(records, fmt.Sprintf("{Attributes=%d ProducerID=%d Recent=%t Key=%s Value=%s Headers=%v}",
+			b.Attributes, b.ProducerID, time.Since(time.UnixMilli(written)).Abs() < 10*time.Minute,
+			field(record.Key), field(record.Value), headers))
+	}
+	return records
 }
 
 // formatBatch leaves out the fields that are as in a plain batch.

@@ -284,3 +284,22 @@ groups:
           description: >-
             See with `reprise group describe` whether its members run, and add some. Delete the group if it is
             no longer used.
+
+      - alert: RepriseShareRecordsDropped
+        expr: max without (action) (increase(reprise_share_records_total{action="drop"}[15m])) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: A share group has given up records on {{ $labels.instance }}, and has no dead-letter topic.
+          description: >-
+            The log line `share group dropped records` names the group, the partition and the offsets. Give the group
+            a dead-letter topic with the config errors.deadletterqueue.topic.name.
+
+      - alert: RepriseDeadLettersBlocked
+        expr: reprise_share_blocked_dead_letters > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: The dead letters of share group {{ $labels.group }} cannot be written.
+          description: >-
+            The log line `dead letters cannot be written` on {{ $labels.instance }} says why. No letter is lost, but
+            the group stops in a partition once the letters there reach its limit of records in flight.

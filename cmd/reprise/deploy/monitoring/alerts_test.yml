@@ -673,6 +673,41 @@ tests:
                 See with `reprise group describe` whether its members run, and add some. Delete the group if
                 it is no longer used.
 
+  - name: a dropped record, and dead letters that are blocked for a moment or for long
+    interval: 1m
+    input_series:
+      - series: 'reprise_share_records_total{job="mq", instance="a1", action="drop"}'
+        values: 0x4 1x25
+      - series: 'reprise_share_records_total{job="mq", instance="a2", action="exhaust"}'
+        values: 0+1x30
+      - series: 'reprise_share_blocked_dead_letters{job="mq", instance="a1", group="workers"}'
+        values: 3x10 stale
+      - series: 'reprise_share_blocked_dead_letters{job="mq", instance="a1", group="brief"}'
+        values: 3x2 stale
+    alert_rule_test:
+      - {alertname: RepriseShareRecordsDropped, eval_time: 4m, exp_alerts: []}
+      - alertname: RepriseShareRecordsDropped
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: mq, instance: a1}
+            exp_annotations:
+              summary: A share group has given up records on a1, and has no dead-letter topic.
+              description: >-
+                The log line `share group dropped records` names the group, the partition and the offsets. Give the
+                group a dead-letter topic with the config errors.deadletterqueue.topic.name.
+      - {alertname: RepriseShareRecordsDropped, eval_time: 21m, exp_alerts: []}
+      - {alertname: RepriseDeadLettersBlocked, eval_time: 4m, exp_alerts: []}
+      - alertname: RepriseDeadLettersBlocked
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: mq, instance: a1, group: workers}
+            exp_annotations:
+              summary: The dead letters of share group workers cannot be written.
+              description: >-
+                The log line `dead letters cannot be written` on a1 says why. No letter is lost, but the group stops
+                in a partition once the letters there reach its limit of records in flight.
+      - {alertname: RepriseDeadLettersBlocked, eval_time: 12m, exp_alerts: []}
+
   # Each node is down for 2 minutes, and then catches up for 2. So replicas are missing for 12 minutes.
   - name: no alert fires in an idle cluster, nor in its rolling restart
     interval: 1m
