@@ -264,7 +264,7 @@ func (c *Conn) answerFirst() bool {
 	return true
 }
 
-var errNoLogin = errors.New("this node asks who you are: set the client's security protocol to SASL, or give it a certificate")
+var errNoLogin = errors.New("this node asks who you are: set the client's security protocol to SASL, or give it a certificate if the listener's protocol is SSL")
 
 func (c *Conn) startNext() bool {
 	if c.started == len(c.exchanges) {

@@ -84,7 +84,7 @@ func (g *Gate) logInCaller(c Client, authorization string) (*Session, *api.Error
 		}
 	}
 	return s, api.Errorf(api.Code_SASL_AUTHENTICATION_FAILED,
-		"this node requires authentication: send a user and password (Basic), a token (Bearer), or a client certificate")
+		"this node requires authentication: send a user and password (Basic), a token (Bearer), or a client certificate that it accepts")
 }
 
 // logInByBasic checks the credentials of HTTP's Basic scheme (RFC 7617).
