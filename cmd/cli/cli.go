@@ -47,8 +47,10 @@ func Main(root *cobra.Command) {
 	os.Exit(Run(ctx, root, os.Args[1:]))
 }
 
-// Run runs a command line and returns the exit code.
+// Run runs a command line and returns the exit code. All output goes through Escaping.
 func Run(ctx context.Context, root *cobra.Command, args []string) int {
+	root.SetOut(Escaping(root.OutOrStdout()))
+	root.SetErr(Escaping(root.ErrOrStderr()))
 	root.SilenceUsage, root.SilenceErrors = true, true
 	root.SetUsageFunc(printUsage)
 	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {

@@ -104,6 +104,9 @@ func (o *output) Stat() (fs.FileInfo, error) { return o.file.Stat() }
 
 // IsTerminal reports whether a reader or writer is a terminal.
 func IsTerminal(stream any) bool {
+	if w, ok := stream.(io.Writer); ok {
+		stream = Raw(w)
+	}
 	file, ok := stream.(interface{ Stat() (fs.FileInfo, error) })
 	if !ok {
 		return false
@@ -125,7 +128,7 @@ func OutliveReaders() { signal.Ignore(syscall.SIGPIPE) }
 // reader of its standard output has ended. It is for commands that may have nothing to write for a
 // long time, and so would not notice.
 func WhileRead(cmd *cobra.Command) context.Context {
-	o, ok := cmd.OutOrStdout().(*output)
+	o, ok := Raw(cmd.OutOrStdout()).(*output)
 	if !ok {
 		return cmd.Context()
 	}

@@ -44,6 +44,6 @@ func (l *liveLine) show(text func() string) {
 // clear removes the line, so that other text can be written.
 func (l *liveLine) clear() {
 	if l.live {
-		fmt.Fprint(l.w, "\r\033[K")
+		fmt.Fprint(cli.Raw(l.w), "\r\033[K")
 	}
 }

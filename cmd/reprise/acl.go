@@ -316,7 +316,7 @@ func (f *aclFlags) list(cmd *cobra.Command, ask func(context.Context, *client.Cl
 				if v.Host != "" {
 					v.Principal += " from " + v.Host
 				}
-				fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s\t%s\n", v.Principal, v.Permission, v.Operation, v.Resource, v.Pattern, v.Name)
+				table.row(v.Principal, v.Permission, v.Operation, v.Resource, v.Pattern, v.Name)
 			}
 			return table.Flush()
 		})

@@ -182,7 +182,7 @@ func (f *backupFlags) report(cmd *cobra.Command, r backup.Result, headline strin
 			fmt.Fprintf(out, "it keeps run %d of %s, with the topics %q\n", e.Run, e.Time.Format(time.RFC3339), e.Topics)
 		}
 		table := newTable(out, "TAKEN", "TOPICS", "PARTITIONS", "BYTES", "GROUPS", "USERS", "ACLS")
-		fmt.Fprintf(table, "%s\t%d\t%d\t%d\t%d\t%d\t%d\n", v.Time.Format(time.RFC3339), len(v.Topics), v.Partitions, v.Bytes, v.Groups, v.Users, v.ACLs)
+		table.row(v.Time.Format(time.RFC3339), len(v.Topics), v.Partitions, v.Bytes, v.Groups, v.Users, v.ACLs)
 		return table.Flush()
 	})
 	return errors.Join(err, shortfallError("backup", r.Incomplete))

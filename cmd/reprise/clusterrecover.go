@@ -208,7 +208,7 @@ func printRecoveries(out io.Writer, plans []client.Recovery) error {
 		for _, node := range p.GetLost() {
 			missing = append(missing, fmt.Sprint(node))
 		}
-		fmt.Fprintf(table, "%s/%d\t%s\t%s\t%s\t%s\n", r.Topic, r.Partition, strings.Join(missing, ","), nodeOrNone(from), keeps, loses)
+		table.row(fmt.Sprintf("%s/%d", r.Topic, r.Partition), strings.Join(missing, ","), nodeOrNone(from), keeps, loses)
 	}
 	if err := table.Flush(); err != nil || !slices.ContainsFunc(plans, losesEverything) {
 		return err

@@ -88,9 +88,9 @@ func (t *topicView) compactionTable(out io.Writer) error {
 	table := newTable(out, "PARTITION", "CLEANED BELOW", "CLEAN BYTES", "DIRTY BYTES", "PASS")
 	for _, p := range t.Partitions {
 		if c := p.Compaction; c != nil {
-			fmt.Fprintf(table, "%d\t%d\t%d\t%d\t%s\n", p.Partition, c.CleanOffset, c.CleanBytes, c.DirtyBytes, c.pass())
+			table.row(p.Partition, c.CleanOffset, c.CleanBytes, c.DirtyBytes, c.pass())
 		} else {
-			fmt.Fprintf(table, "%d\t?\t?\t?\t?\n", p.Partition)
+			table.row(p.Partition, "?", "?", "?", "?")
 		}
 	}
 	return table.Flush()

@@ -138,7 +138,7 @@ func nodesThere(ctx context.Context, cl *client.Client) (list []string, err erro
 func groupsThere(ctx context.Context, cl *client.Client) (list []string, err error) {
 	groups, err := cl.ListGroups(ctx)
 	for _, g := range groups {
-		list = append(list, g.Group)
+		list = append(list, cli.Printable(g.Group))
 	}
 	return list, err
 }
@@ -146,7 +146,7 @@ func groupsThere(ctx context.Context, cl *client.Client) (list []string, err err
 func transactionsThere(ctx context.Context, cl *client.Client) (list []string, err error) {
 	transactions, err := cl.ListTransactions(ctx)
 	for _, t := range transactions {
-		list = append(list, printable(t.TransactionalId))
+		list = append(list, cli.Printable(t.TransactionalId))
 	}
 	return list, err
 }

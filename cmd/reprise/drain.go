@@ -147,7 +147,7 @@ func printMoves(out io.Writer, moves []client.Move) error {
 	}
 	table := newTable(out, "PARTITION", "FROM", "TO")
 	for _, m := range moves {
-		fmt.Fprintf(table, "%s/%d\t%d\t%s\n", m.Topic, m.Partition, m.From, nodeOrNone(m.To))
+		table.row(fmt.Sprintf("%s/%d", m.Topic, m.Partition), m.From, nodeOrNone(m.To))
 	}
 	return table.Flush()
 }

@@ -73,11 +73,11 @@ func newGroupList() *cobra.Command {
 func groupTable(out io.Writer, groups []groupSummary) error {
 	table := newTable(out, "GROUP", "MEMBERS", "GENERATION")
 	for _, g := range groups {
-		remark := ""
+		cells := []any{g.Group, g.Members, g.Generation}
 		if g.Share {
-			remark = "\tshare group"
+			cells = append(cells, "share group")
 		}
-		fmt.Fprintf(table, "%s\t%d\t%d%s\n", printable(g.Group), g.Members, g.Generation, remark)
+		table.row(cells...)
 	}
 	return table.Flush()
 }
@@ -298,18 +298,18 @@ func sortOffsets(list []groupOffsetView) {
 }
 
 func (v *groupView) table(out io.Writer) error {
-	how := v.Assignor
+	how := cli.Printable(v.Assignor)
 	if v.Classic != "" {
-		how = fmt.Sprintf("classic (%s), protocol %s", v.Classic, v.Assignor)
+		how = fmt.Sprintf("classic (%s), protocol %s", cli.Printable(v.Classic), how)
 	}
 	if v.Share {
 		how = "share group"
 	}
-	fmt.Fprintf(out, "group %s, generation %d, %s, %d members\n", v.Group, v.Generation, how, len(v.Members))
+	fmt.Fprintf(out, "group %s, generation %d, %s, %d members\n", cli.Printable(v.Group), v.Generation, how, len(v.Members))
 	if len(v.Members) > 0 {
 		table := newTable(out, "MEMBER", "INSTANCE", "CLIENT", "EPOCH", "PARTITIONS")
 		for _, m := range v.Members {
-			fmt.Fprintf(table, "%d\t%s\t%s\t%d\t%s\n", m.Member, cmp.Or(m.Instance, "-"), cmp.Or(m.Client, "-"), m.Epoch, cmp.Or(strings.Join(m.Partitions, " "), "-"))
+			table.row(m.Member, cmp.Or(m.Instance, "-"), cmp.Or(m.Client, "-"), m.Epoch, cmp.Or(strings.Join(m.Partitions, " "), "-"))
 		}
 		if err := table.Flush(); err != nil {
 			return err
@@ -324,7 +324,7 @@ func (v *groupView) table(out io.Writer) error {
 		if p.deleted {
 			end = "-"
 		}
-		fmt.Fprintf(table, "%s\t%d\t%s\t%s\t%s\t%s\n", p.Topic, p.Partition, orUnknown(p.Offset), end, orUnknown(p.Lag), nodeOrNone(p.Member))
+		table.row(p.Topic, p.Partition, orUnknown(p.Offset), end, orUnknown(p.Lag), nodeOrNone(p.Member))
 	}
 	return table.Flush()
 }

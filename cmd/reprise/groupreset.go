@@ -151,7 +151,7 @@ func (f *resetFlags) reset(ctx context.Context, cl *client.Client, group string,
 			if f.share && v.From == nil {
 				from = notBegun
 			}
-			fmt.Fprintf(table, "%s\t%d\t%s\t%d\n", v.Topic, v.Partition, from, v.To)
+			table.row(v.Topic, v.Partition, from, v.To)
 		}
 		if err := table.Flush(); err != nil || f.execute {
 			return err

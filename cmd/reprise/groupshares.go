@@ -35,7 +35,7 @@ func shareTable(out io.Writer, partitions []groupOffsetView) error {
 		if p.Offset == nil && !p.Unavailable {
 			start, lag = notBegun, notBegun
 		}
-		fmt.Fprintf(table, "%s\t%d\t%s\t%s\n", p.Topic, p.Partition, start, lag)
+		table.row(p.Topic, p.Partition, start, lag)
 	}
 	return table.Flush()
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/reprise-mq/reprise/cmd/internal/recordtext"
 )
 
-// printer prints records. After --max records it calls stop.
+// printer prints records, byte for byte: they are data, and not text for a terminal. After --max records it calls stop.
 type printer struct {
 	out          *bufio.Writer
 	asJSON       bool
@@ -25,7 +25,7 @@ type printer struct {
 
 func (f *consumeFlags) newPrinter(out io.Writer, stop func()) *printer {
 	return &printer{
-		out: bufio.NewWriter(out), asJSON: f.format == "json", format: recordtext.ParseFormat(f.format), null: []byte(f.null),
+		out: bufio.NewWriter(cli.Raw(out)), asJSON: f.format == "json", format: recordtext.ParseFormat(f.format), null: []byte(f.null),
 		decoding: f.decoding, max: f.max, stop: stop,
 	}
 }

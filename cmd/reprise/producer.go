@@ -88,7 +88,7 @@ forgets a producer whose idle time reaches a day.`,
 func (v *producersView) table(out io.Writer) error {
 	table := newTable(out, "PRODUCER", "EPOCH", "LAST SEQUENCE", "LAST OFFSET", "IDLE")
 	for _, p := range v.Producers {
-		fmt.Fprintf(table, "%d\t%d\t%d\t%d\t%v\n", p.Producer, p.Epoch, p.LastSequence, p.LastOffset, time.Duration(p.IdleMS)*time.Millisecond)
+		table.row(p.Producer, p.Epoch, p.LastSequence, p.LastOffset, time.Duration(p.IdleMS)*time.Millisecond)
 	}
 	if err := table.Flush(); err != nil {
 		return err

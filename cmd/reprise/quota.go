@@ -124,20 +124,20 @@ func newQuotaList() *cobra.Command {
 func printQuotas(out io.Writer, list []*client.Quota) error {
 	table := newTable(out, "USER", "CLIENT ID", "PRODUCER BYTE RATE", "CONSUMER BYTE RATE")
 	for _, q := range list {
-		fmt.Fprintf(table, "%s\t%s\t%s\t%s\n", quotaName(q.User, q.DefaultUser), quotaName(q.ClientId, q.DefaultClientId),
+		table.row(quotaName(q.User, q.DefaultUser), quotaName(q.ClientId, q.DefaultClientId),
 			quotaRate(q.ProducerByteRate), quotaRate(q.ConsumerByteRate))
 	}
 	return table.Flush()
 }
 
-func quotaName(name string, isDefault bool) string {
+func quotaName(name string, isDefault bool) any {
 	switch {
 	case isDefault:
 		return "default"
 	case name == "":
 		return "-"
 	}
-	return strconv.Quote(name)
+	return quoted(name)
 }
 
 func quotaRate(rate *int64) string {

@@ -99,7 +99,7 @@ func (f *restoreFlags) run(cmd *cobra.Command, argument string) error {
 			}
 			fmt.Fprintf(out, "wrote %d records (%d bytes); the backup of %s is %s\n", sum.Records, sum.Bytes, sum.Time.Format(time.RFC3339), outcome)
 			table := newTable(out, "TOPICS", "PARTITIONS", "GROUPS SET", "USERS ADDED", "ACLS ADDED")
-			fmt.Fprintf(table, "%d\t%d\t%d\t%d\t%d\n", sum.Topics, sum.Partitions, sum.Groups, sum.Users, sum.ACLs)
+			table.row(sum.Topics, sum.Partitions, sum.Groups, sum.Users, sum.ACLs)
 			return table.Flush()
 		})
 		return errors.Join(err, shortfallError("restore", sum.Incomplete))

@@ -249,7 +249,7 @@ const clearScreen = "\x1b[H\x1b[2J\x1b[3J"
 // print shows the result of one check by --watch: the cluster, or that no node answers.
 func (f *statusFlags) print(out io.Writer, terminal bool, v *clusterView, silent error) error {
 	if terminal {
-		fmt.Fprint(out, clearScreen)
+		fmt.Fprint(cli.Raw(out), clearScreen)
 	}
 	if !f.json {
 		fmt.Fprintf(out, "%s  ", time.Now().Format(time.DateTime))

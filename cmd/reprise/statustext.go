@@ -188,8 +188,7 @@ func (v *clusterView) table(out io.Writer) error {
 	fmt.Fprintln(out)
 	table := newTable(out, "PARTITION", "LEADER", "REPLICAS", "START", "END", "LAG")
 	for _, p := range v.Partitions {
-		fmt.Fprintf(table, "%s/%d\t%s\t%s\t%s\t%s\t%s\n",
-			p.Topic, p.Partition, nodeOrNone(p.Leader), p.names(), orUnknown(p.Start), orUnknown(p.End), p.lags())
+		table.row(fmt.Sprintf("%s/%d", p.Topic, p.Partition), nodeOrNone(p.Leader), p.names(), orUnknown(p.Start), orUnknown(p.End), p.lags())
 	}
 	return table.Flush()
 }
@@ -202,14 +201,16 @@ func (v *clusterView) nodeTable(out io.Writer) error {
 	}
 	table := newTable(out, columns...)
 	for _, n := range v.Nodes {
-		says := "does not answer\t\t\t"
+		cells := []any{n.ID, n.Address, n.Meta}
 		if n.Answers {
-			says = fmt.Sprintf("%s\t%d\t%d\t%d", n.Version, n.HighestLevel, n.Replicas, n.Leads)
+			cells = append(cells, n.Version, n.HighestLevel, n.Replicas, n.Leads)
+		} else {
+			cells = append(cells, "does not answer", "", "", "")
 		}
 		if racks {
-			says += "\t" + cmp.Or(n.Rack, "-")
+			cells = append(cells, cmp.Or(n.Rack, "-"))
 		}
-		fmt.Fprintf(table, "%d\t%s\t%s\t%s\n", n.ID, n.Address, n.Meta, says)
+		table.row(cells...)
 	}
 	return table.Flush()
 }

@@ -6,9 +6,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"strings"
 	"sync"
-	"text/tabwriter"
 
 	"github.com/spf13/cobra"
 
@@ -119,7 +117,7 @@ func newTopicList() *cobra.Command {
 				return show(cmd.OutOrStdout(), asJSON, topics, func(out io.Writer) error {
 					table := newTable(out, "TOPIC", "PARTITIONS", "REPLICAS")
 					for _, t := range topics {
-						fmt.Fprintf(table, "%s\t%d\t%s\n", t.Name, len(t.Partitions), t.replicaCounts())
+						table.row(t.Name, len(t.Partitions), t.replicaCounts())
 					}
 					return table.Flush()
 				})
@@ -219,7 +217,7 @@ func (t *topicView) table(out io.Writer) error {
 	}
 	table := newTable(out, "PARTITION", "LEADER", "REPLICAS", "START", "END")
 	for _, p := range t.Partitions {
-		fmt.Fprintf(table, "%d\t%s\t%s\t%s\t%s\n", p.Partition, nodeOrNone(p.Leader), p.names(), orUnknown(p.Start), orUnknown(p.End))
+		table.row(p.Partition, nodeOrNone(p.Leader), p.names(), orUnknown(p.Start), orUnknown(p.End))
 	}
 	if err := table.Flush(); err != nil || !t.isCompacted() {
 		return err
@@ -289,13 +287,6 @@ In a terminal, the command asks you to confirm. In a script, it does not ask.`,
 	cmd.Flags().Int32Var(&partition, "partition", 0, "`number` of the partition")
 	cmd.Flags().Int64Var(&before, "before", 0, "first `offset` to keep; -1 deletes all records that exist now")
 	return cmd
-}
-
-// newTable makes a table with aligned columns and a heading.
-func newTable(out io.Writer, heading ...string) *tabwriter.Writer {
-	table := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(table, strings.Join(heading, "\t"))
-	return table
 }
 
 func nodeOrNone(node uint64) string {

@@ -174,7 +174,7 @@ func configTable(out io.Writer, configs []configView) error {
 		case c.Default:
 			note = "default"
 		}
-		fmt.Fprintf(table, "%s\t%s\t%s\n", c.Name, c.Value, note)
+		table.row(c.Name, c.Value, note)
 	}
 	return table.Flush()
 }

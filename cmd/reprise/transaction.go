@@ -3,7 +3,6 @@ package main
 import (
 	"fmt"
 	"io"
-	"strconv"
 	"strings"
 	"time"
 
@@ -53,17 +52,9 @@ func viewTransaction(t *client.TransactionInfo) transactionView {
 func transactionTable(out io.Writer, list ...transactionView) error {
 	table := newTable(out, "TRANSACTIONAL ID", "STATE", "NUMBER", "AGE", "TIMEOUT", "PRODUCER", "EPOCH")
 	for _, v := range list {
-		fmt.Fprintf(table, "%s\t%s\t%d\t%s\t%s\t%d\t%d\n", printable(v.ID), v.State, v.Number, durationOrDash(v.AgeMS), durationOrDash(&v.TimeoutMS), v.Producer, v.Epoch)
+		table.row(v.ID, v.State, v.Number, durationOrDash(v.AgeMS), durationOrDash(&v.TimeoutMS), v.Producer, v.Epoch)
 	}
 	return table.Flush()
-}
-
-// printable quotes a name that could break a table or control a terminal.
-func printable(name string) string {
-	if quoted := strconv.Quote(name); quoted != `"`+name+`"` {
-		return quoted
-	}
-	return name
 }
 
 func durationOrDash(ms *int64) string {

@@ -115,7 +115,7 @@ func blockerTable(out io.Writer, list []blockerView) error {
 	table := newTable(out, "PARTITION", "STABLE OFFSET", "OPEN", "PRODUCER", "TRANSACTIONAL ID", "STATE", "AGE")
 	for _, v := range list {
 		t := cmp.Or(v.Transaction, &transactionView{ID: "?", State: "?"})
-		fmt.Fprintf(table, "%d\t%d\t%d\t%d\t%s\t%s\t%s\n", v.Partition, v.StableOffset, v.Open, v.Producer, printable(t.ID), t.State, durationOrDash(t.AgeMS))
+		table.row(v.Partition, v.StableOffset, v.Open, v.Producer, t.ID, t.State, durationOrDash(t.AgeMS))
 	}
 	return table.Flush()
 }

@@ -145,7 +145,7 @@ func newUserList() *cobra.Command {
 				return show(cmd.OutOrStdout(), asJSON, users, func(out io.Writer) error {
 					table := newTable(out, "USER", "MECHANISM", "ITERATIONS")
 					for _, u := range users {
-						fmt.Fprintf(table, "%s\t%s\t%d\n", u.User, strings.Join(u.Mechanisms, ","), u.Iterations)
+						table.row(u.User, strings.Join(u.Mechanisms, ","), u.Iterations)
 					}
 					return table.Flush()
 				})
