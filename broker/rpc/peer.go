@@ -35,7 +35,7 @@ var (
 // goroutine.
 func (s *peerService) Exchange(stream grpc.BidiStreamingServer[Frames, Sasl]) error {
 	if connectionOf(stream.Context()).entrance.clientsOnly {
-		s.network.report("a peer is not let in", remoteAddress(stream.Context()), errNotHere.Error())
+		_ = s.network.refusePeer(stream.Context(), errNotHere.Error()) // this error says more
 		return errNotHere
 	}
 	peers := &s.network.gate.Peers
@@ -146,11 +146,11 @@ func (n *Network) admitPeer(stream grpc.BidiStreamingServer[Frames, Sasl]) (*Fra
 	case n.gate.PeerSecret != "":
 		return n.authenticatePeer(stream, batch)
 	case n.gate.Required && !n.showsSuperUser(stream.Context()):
-		n.report("a peer is not let in", remoteAddress(stream.Context()), errStranger.Error())
-		return nil, errStranger
+		return nil, n.refusePeer(stream.Context(), errStranger.Error())
 	case batch.Sasl != nil:
-		n.report("a peer is not let in", remoteAddress(stream.Context()), "it shows a peer secret, and this node was given none: all nodes have it, or none")
-		return nil, errStranger
+		return nil, n.refusePeer(stream.Context(), "it shows a peer secret, and this node was given none: all nodes have it, or none")
+	case n.gate.Required:
+		n.auditPeer(stream.Context(), session.ByCertificate)
 	}
 	return batch, nil
 }
@@ -167,8 +167,7 @@ func (n *Network) authenticatePeer(stream grpc.BidiStreamingServer[Frames, Sasl]
 	login := session.Converse(access.ScramSHA256, n.lookUpPeer, "")
 	for {
 		if batch.Sasl == nil {
-			n.report("a peer is not let in", remoteAddress(stream.Context()), errStranger.Error())
-			return nil, errStranger
+			return nil, n.refusePeer(stream.Context(), errStranger.Error())
 		}
 		second := login.Fork(n.secondSecret)
 		data, err := login.Step(batch.Sasl.Data)
@@ -178,11 +177,11 @@ func (n *Network) authenticatePeer(stream grpc.BidiStreamingServer[Frames, Sasl]
 		}
 		if err != nil {
 			time.Sleep(session.FailurePause)
-			n.report("a peer is not let in", remoteAddress(stream.Context()), "it shows another peer secret; all nodes of a cluster have the same")
-			return nil, errStranger
+			return nil, n.refusePeer(stream.Context(), "it shows another peer secret; all nodes of a cluster have the same")
 		}
 		if login.Proven() {
 			trust(stream.Context())
+			n.auditPeer(stream.Context(), byPeerSecret)
 		}
 		if err := stream.Send(&Sasl{Data: data}); err != nil {
 			return nil, err

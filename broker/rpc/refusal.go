@@ -10,14 +10,26 @@ import (
 	"strings"
 
 	"github.com/reprise-mq/reprise/broker/access"
+	"github.com/reprise-mq/reprise/broker/internal/audit"
+	"github.com/reprise-mq/reprise/broker/internal/session"
 )
 
 // reportRefusal reports a connection whose TLS handshake has failed.
-func (n *Network) reportRefusal(c *accepted, err error) {
+func (n *Network) reportRefusal(c *accepted, protocol audit.Protocol, err error) {
 	own, _ := c.entrance.tls.(*renewed)
-	if why := refusal(own, err); why != "" {
-		n.report("a connection is refused", c.RemoteAddr().String(), why)
+	why := refusal(own, err)
+	if why == "" {
+		return
 	}
+	n.report("a connection is refused", c.RemoteAddr().String(), why)
+
+	line := c.login(protocol, audit.Failed)
+	line.Error = why
+	line.Mechanism = session.ByNothing
+	if _, shown := errors.AsType[*tls.CertificateVerificationError](err); shown {
+		line.Mechanism = session.ByCertificate
+	}
+	n.gate.Audit.Write(line)
 }
 
 // refusal explains why the TLS handshake with a client or peer failed. It returns "" if the

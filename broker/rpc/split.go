@@ -7,6 +7,7 @@ import (
 	"os"
 	"time"
 
+	"github.com/reprise-mq/reprise/broker/internal/audit"
 	"github.com/reprise-mq/reprise/broker/internal/session"
 	"google.golang.org/grpc/credentials"
 )
@@ -47,7 +48,7 @@ func (s splitter) ServerHandshake(conn net.Conn) (net.Conn, credentials.AuthInfo
 	}
 	secured, info, err := shake(conn)
 	if err != nil {
-		n.reportRefusal(c, err)
+		n.reportRefusal(c, audit.TLS, err)
 		return nil, nil, err
 	}
 	// Writes bypass the wrappers, because only a bare TCP connection has writev.

@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/internal/audit"
 	"github.com/reprise-mq/reprise/broker/internal/session"
 )
 
@@ -106,6 +107,6 @@ func (n *Network) ReportRefusal(closed net.Conn) {
 	}
 	// Handshake repeats the result of the first attempt.
 	if err := secured.Handshake(); err != nil {
-		n.reportRefusal(closed.RemoteAddr().(origin).connection, err)
+		n.reportRefusal(closed.RemoteAddr().(origin).connection, audit.HTTP, err)
 	}
 }

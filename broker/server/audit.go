@@ -14,7 +14,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/registry/rest"
 )
 
-// startAudit starts the audit log, if the node has one, and registers its metrics. registryPort may be nil.
+// startAudit starts the audit log, if the node has one. registryPort may be nil.
 func (s *Server) startAudit(handler slog.Handler, ports []net.Listener, registryPort net.Listener) {
 	cfg := audit.Config{Handler: handler, Warn: s.log}
 	for _, l := range ports {
@@ -24,20 +24,29 @@ func (s *Server) startAudit(handler slog.Handler, ports []net.Listener, registry
 		cfg.Registry = registryPort.Addr().String()
 	}
 	s.audit = audit.Start(cfg)
+}
 
+var (
+	auditWrittenDesc = prometheus.NewDesc("reprise_audit_lines_total", "Lines that were written to the audit log, by event.", []string{"event"}, nil)
+	auditDroppedDesc = prometheus.NewDesc("reprise_audit_lines_dropped_total",
+		"Lines that the audit log has left out, because they came too fast or could not be written, by event.", []string{"event"}, nil)
+)
+
+// auditCollector exports the counts of a server's audit log.
+type auditCollector struct{ server *Server }
+
+// Describe implements prometheus.Collector.
+func (auditCollector) Describe(out chan<- *prometheus.Desc) {
+	out <- auditWrittenDesc
+	out <- auditDroppedDesc
+}
+
+// Collect implements prometheus.Collector.
+func (c auditCollector) Collect(out chan<- prometheus.Metric) {
 	for _, event := range audit.Events {
-		labels := prometheus.Labels{"event": string(event)}
-		written := prometheus.CounterOpts{
-			Name: "reprise_audit_lines_total", ConstLabels: labels, Help: "Lines that were written to the audit log, by event.",
-		}
-		dropped := prometheus.CounterOpts{
-			Name: "reprise_audit_lines_dropped_total", ConstLabels: labels,
-			Help: "Lines that the audit log has left out, because they came too fast or could not be written, by event.",
-		}
-		s.metrics.registry.MustRegister(
-			prometheus.NewCounterFunc(written, func() float64 { return float64(s.audit.Counts(event).Written) }),
-			prometheus.NewCounterFunc(dropped, func() float64 { return float64(s.audit.Counts(event).Dropped) }),
-		)
+		counts := c.server.audit.Counts(event)
+		out <- prometheus.MustNewConstMetric(auditWrittenDesc, prometheus.CounterValue, float64(counts.Written), string(event))
+		out <- prometheus.MustNewConstMetric(auditDroppedDesc, prometheus.CounterValue, float64(counts.Dropped), string(event))
 	}
 }
 

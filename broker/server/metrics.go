@@ -78,7 +78,7 @@ func newMetrics(s *Server) *metrics {
 			Help: "Time from the arrival of a request to the schema registry to its answer.",
 		}, nil),
 	}
-	m.registry.MustRegister(m.registryRequests, m.registryTook)
+	m.registry.MustRegister(m.registryRequests, m.registryTook, auditCollector{s})
 	m.registry.MustRegister(m.requests, m.errors, m.took, m.syncs, m.reads, m.events, m.busy, m.steps, &nodeCollector{s},
 		collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	m.startAtZero()

@@ -38,7 +38,7 @@ func startRegistry(t *testing.T, change func(*server.Config)) *registryNode {
 	n := &registryNode{monitoredProcess: &monitoredProcess{t: t}, web: &http.Client{Transport: &http.Transport{}}}
 	cfg := server.Config{
 		Node: server.DevNodeConfig("v1"), Data: t.TempDir(), Listen: "127.0.0.1:0", SchemaRegistry: "127.0.0.1:0",
-		Log: slog.New(slog.NewTextHandler(&n.log, nil)),
+		Log: slog.New(slog.NewTextHandler(&n.log, nil)), Audit: slog.NewTextHandler(&n.log, nil),
 	}
 	cfg.Node.Init = true
 	change(&cfg)

@@ -94,5 +94,37 @@ const historyExample = `  {"index":0,"time":1000,"process":0,"kind":"invoke","op
 func (j *judging) check(h *histories.History) checker.Report {
 	const percent = 25
 	defer debug.SetGCPercent(debug.SetGCPercent(percent))
+	if !j.keepsNames {
+		quoteNames(h)
+	}
 	return checker.Check(h, nil, j.options())
+}
+
+// quoteNames quotes the names in a history that could add a line to a report. That changes no verdict, because
+// equal names stay equal, and others stay different.
+func quoteNames(h *histories.History) {
+	quote := func(names ...*string) {
+		for _, name := range names {
+			*name = cli.Printable(*name)
+		}
+	}
+	for _, e := range h.Events {
+		if note := e.Note; note != nil {
+			quote(&note.Name, &note.Target, &note.Topic, &note.Group)
+		}
+		if answer := e.Answer; answer != nil && answer.Registry != nil {
+			quote(&answer.Registry.Level)
+		}
+		call := e.Call
+		if call == nil {
+			continue
+		}
+		quote(&call.Topic, &call.Group)
+		for i := range call.Offsets {
+			quote(&call.Offsets[i].Topic)
+		}
+		if call.Registry != nil {
+			quote(&call.Registry.Subject, &call.Registry.Level)
+		}
+	}
 }

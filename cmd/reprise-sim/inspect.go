@@ -25,7 +25,11 @@ import (
 )
 
 // judging holds the flags for judging a recorded history.
-type judging struct{ retention bool }
+type judging struct {
+	retention bool
+	// keepsNames: the history is written again, so check must not quote its names.
+	keepsNames bool
+}
 
 // addJudgingFlags gives a command the flags for judging a history.
 func (j *judging) addJudgingFlags(cmd *cobra.Command) {
@@ -97,6 +101,7 @@ all clients and their answers, and may come from a real cluster.
 			if err := checkOut(out, accountExtensions...); err != nil {
 				return err
 			}
+			how.keepsNames = strings.Contains(out, ".jsonl")
 			a, err := runOrRead(args, &of, &how, cmd.ErrOrStderr())
 			if err != nil {
 				return err
@@ -158,7 +163,7 @@ func runOrRead(args []string, of *chosen, how *judging, notes io.Writer) (*accou
 	h, other := readHistory(args[0], notes)
 	switch {
 	case other == nil:
-		return &account{history: h, report: checker.Check(h, nil, how.options())}, nil
+		return &account{history: h, report: how.check(h)}, nil
 	case strings.HasSuffix(args[0], ".jsonl"):
 		return nil, other
 	case errors.Is(err, os.ErrNotExist), errors.Is(err, saved.ErrRun), strings.HasSuffix(args[0], ".yaml"), strings.HasSuffix(args[0], ".yml"):

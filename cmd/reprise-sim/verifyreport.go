@@ -12,6 +12,7 @@ import (
 	"unicode"
 
 	"github.com/reprise-mq/reprise/checker"
+	"github.com/reprise-mq/reprise/cmd/cli"
 	"github.com/reprise-mq/reprise/cmd/internal/faults"
 	"github.com/reprise-mq/reprise/cmd/internal/localcluster"
 	"github.com/reprise-mq/reprise/cmd/internal/verify"
@@ -165,7 +166,7 @@ func describeRefusals(all []verify.Refusal) (lines []string) {
 func describeSettings(settings map[string]string) (lines []string) {
 	const width = 100
 	for _, name := range slices.Sorted(maps.Keys(settings)) {
-		text := name + "=" + settings[name]
+		text := cli.Printable(name) + "=" + cli.Printable(settings[name])
 		if last := len(lines) - 1; last >= 0 && len(lines[last])+len(text) < width {
 			lines[last] += "  " + text
 		} else {

@@ -17,7 +17,7 @@ const invalidToken = `{"status":"invalid_token"}`
 func saslAuthenticate(x *exchange, q *kmsg.SASLAuthenticateRequest, out *kmsg.SASLAuthenticateResponse) {
 	c := x.conn
 	fail := func(e *api.Error) {
-		out.ErrorCode, out.ErrorMessage, x.err = codeSASLAuthenticationFailed, errorMessage(e), e
+		out.ErrorCode, out.ErrorMessage, x.err = codeSASLAuthenticationFailed, errorMessage(e), loginFailure(e)
 	}
 	switch {
 	case !c.cfg.LoginRequired:
@@ -46,10 +46,14 @@ func saslAuthenticate(x *exchange, q *kmsg.SASLAuthenticateRequest, out *kmsg.SA
 		case e.GetCode().Retriable():
 			x.sendAway(e) // clients give up on any error of a login, but try again after a closed connection
 		case e != nil:
-			x.hangUp(e) // a bare message cannot hold an error
+			x.hangUp(loginFailure(e)) // a bare message cannot hold an error
 		}
 	})
 }
+
+// loginFailure returns the reason to close a connection, which is logged. The error's own message may quote a
+// password that was typed as the user's name.
+func loginFailure(e *api.Error) *api.Error { return api.Errorf(e.Code, "the login has failed") }
 
 // decodeRaw reads the frame of a bare SASL message.
 func (x *exchange) decodeRaw(frame []byte) {

@@ -63,7 +63,7 @@ func (s *Session) auditLogin() {
 		line.Mechanism = OAuthBearer
 	case who.user.Name != "":
 		line.Mechanism = s.passwordMechanism()
-	case s.client.Owner.Name != "" && line.Principal != access.Anonymous:
+	case line.Principal != access.Anonymous:
 		line.Mechanism = ByCertificate
 	default:
 		return
