@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/reprise-mq/reprise/broker/api"
@@ -47,10 +48,13 @@ func (e *Error) Error() string {
 		doubt = " (it may have happened)"
 	}
 	if e.Message == "" {
-		return fmt.Sprintf("%s: %v%s", e.Op, e.Code, doubt)
+		return fmt.Sprintf("%s: %v%s", oneLine.Replace(e.Op), e.Code, doubt)
 	}
-	return fmt.Sprintf("%s: %v: %s%s", e.Op, e.Code, e.Message, doubt)
+	return fmt.Sprintf("%s: %v: %s%s", oneLine.Replace(e.Op), e.Code, oneLine.Replace(e.Message), doubt)
 }
+
+// oneLine keeps a name that an error quotes from adding a line to a log or a command's output.
+var oneLine = strings.NewReplacer("\n", `\n`, "\t", `\t`)
 
 // Is reports whether target is an *Error of the same code.
 func (e *Error) Is(target error) bool {

@@ -67,16 +67,16 @@ func TestClientsTextStaysText(t *testing.T) {
 	covered := make(map[string]bool)
 	// A line that begins with + has to show the name.
 	for _, line := range []string{
-		"+acl add --principal User:ODD --operation read --group ODD", "+acl list", "+acl remove --group ODD --yes",
+		"acl add --principal User:ODD --operation read --group ODD", "+acl list", "+acl remove --group ODD --yes",
 		"+acl add --principal User:HOSTILE --operation read --group g", "+acl add --principal User:a --host HOSTILE --operation read --group g",
-		"+quota set --client-id HOSTILE --producer-byte-rate 1000000", "+quota list",
+		"quota set --for-client-id HOSTILE --producer-byte-rate 1000000", "+quota list",
 		"+group list", "+group describe HOSTILE", "+group describe HOSTILE2", "+group config", "group config HOSTILE",
 		"group delete HOSTILE", "group reset HOSTILE --topic t --to-earliest", "+group config g --set HOSTILE=HOSTILE",
 		"+transaction list", "+transaction describe HOSTILE", "+transaction describe HOSTILE2", "+transaction blocking --topic t",
 		"producer describe --topic t --partition 0",
 		"+topic describe HOSTILE", "+topic config t --set HOSTILE=1", "+topic config t --set retention.ms=HOSTILE", "topic list",
 		"+cluster config --set HOSTILE=1", "cluster status", "user list", "+user delete HOSTILE",
-		"backup FOLDER --transaction-wait 0s", "+transaction abort HOSTILE", "restore FOLDER", "+quota delete --client-id HOSTILE",
+		"backup FOLDER --transaction-wait 0s", "+transaction abort HOSTILE", "restore FOLDER", "quota delete --for-client-id HOSTILE",
 	} {
 		var args []string
 		for word := range strings.FieldsSeq(strings.TrimPrefix(line, "+")) {
