@@ -86,10 +86,15 @@ func (s *Session) passwordMechanism() string {
 // auditFailure logs a failed login. It logs an error once, although each later request of the link gets it too.
 // mechanism is the one that the client has named, if any.
 func (s *Session) auditFailure(mechanism string, err *api.Error) {
-	if s.audited == err {
+	repeated := s.audited == err
+	s.audited = err
+	// A node that knows no users yet has not looked at what the client has shown.
+	if repeated || s.gate.currentView() == nil {
 		return
 	}
-	s.audited = err
+	if s.login != nil {
+		mechanism = string(s.login.mechanism) // only the first step has to name it
+	}
 	line := audit.Line{Event: audit.Login, Outcome: audit.Failed, Source: s.source(), Mechanism: ByNothing, Error: s.loggable(err)}
 	if m := access.Mechanism(mechanism); m.IsScram() || m == access.Plain || mechanism == OAuthBearer {
 		line.Mechanism = mechanism
