@@ -455,7 +455,7 @@ type replicaCatchUp struct {
 // after AskMeta has succeeded, because the node may not know all of its replicas before.
 func (c *CatchUp) Check(n *Node) error {
 	// These waits have no time limit, because a group has one voter fewer for as long as they last.
-	if err := cmp.Or(n.replacer.checkWhole(), n.checkRenewals()); err != nil {
+	if err := cmp.Or(n.replacer.checkWhole(), n.checkRebuilds()); err != nil {
 		return err
 	}
 	if c.over {
@@ -499,8 +499,14 @@ func (c *CatchUp) Check(n *Node) error {
 	return nil
 }
 
-// checkRenewals returns an error while a log is set aside, and the replica that takes its place has no vote.
-func (n *Node) checkRenewals() error {
+// checkRebuilds returns an error while a voter's log is restored from other replicas, or is set aside for a
+// replica that has no vote yet.
+func (n *Node) checkRebuilds() error {
+	for _, g := range n.local.order {
+		if p := n.meta.state.PartitionOf(g.id); g.restoring && p != nil && len(p.Replicas) > 1 {
+			return fmt.Errorf("the node repairs its replica of %s", p)
+		}
+	}
 	for _, log := range n.journal.AllAside() {
 		p := n.meta.state.PartitionOf(log.Group)
 		if p == nil {

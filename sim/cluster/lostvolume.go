@@ -25,8 +25,8 @@ const (
 	probePause = 100 * env.Millisecond
 	// operatorProbes is how many probes pass before an operator drains or mounts a lost volume.
 	operatorProbes = 40
-	// setbackProbes is the most probes between a join and the setback of plan.VolumeLostTwice or plan.VolumeReturns.
-	setbackProbes = 12
+	// setbackProbes is the most probes between the beginning of a replacement and the setback of plan.VolumeLostTwice or plan.VolumeReturns.
+	setbackProbes = 8
 )
 
 // lostVolume is one plan.LostVolume. Each volume at the address is a Node with a machine of its own.
@@ -36,7 +36,7 @@ type lostVolume struct {
 	// current has the address now, and lost had it before.
 	current *Node
 	lost    []*Node
-	// probes counts those since the first node after the loss has joined.
+	// probes counts the probes while the operator or a setback waits.
 	probes int
 	// catchUp belongs to the process with the number life on the current node.
 	catchUp *broker.CatchUp
@@ -142,18 +142,25 @@ func (v *lostVolume) watch() {
 		return
 	}
 
-	v.probes++
 	first := v.lost[0]
+	known := run.Oracle.Meta().Node(first.lastID)
+	// A setback waits until the replacement has begun, because only then does a node take its place back by itself.
+	if known == nil || v.variant != plan.VolumeJoin && !known.Draining {
+		return
+	}
+	v.probes++
 	setbackAt := 1 + int(prng.Scale(prng.Hash(run.Plan.Seed, prng.HashString("setback"), uint64(first.Number)), setbackProbes))
-	hasSetback := v.probes == setbackAt && !run.Healed() && v.survivesSetback()
+	hasSetback := v.probes >= setbackAt && !run.Healed() && v.survivesSetback()
 	switch {
 	case v.variant == plan.VolumeJoin && v.probes == operatorProbes:
 		first.decommission.unattended = false
 	case v.variant == plan.VolumeLostTwice && hasSetback:
 		run.LogEvent(string(v.current.Host.Name), "loses its volume, too")
+		v.variant = plan.VolumeReplace
 		v.loseCurrent()
 		v.startEmpty()
 	case v.variant == plan.VolumeReturns && hasSetback:
+		v.variant = plan.VolumeReplace
 		v.loseCurrent()
 		v.lost = v.lost[1:]
 		first.cancelDecommission()
@@ -169,10 +176,6 @@ func (v *lostVolume) survivesSetback() bool {
 	o := v.cluster.run.Oracle
 	lost, current := v.lost[0].MemberID(), v.current.MemberID()
 	if len(o.Meta().ReplicasOn(lost)) == 0 || o.HasVitalVoter() {
-		return false
-	}
-	// Only a node that is being replaced takes its place back by itself.
-	if v.variant == plan.VolumeReturns && !o.Meta().Node(lost).Draining {
 		return false
 	}
 	for _, p := range o.Meta().ReplicasOn(lost) {

@@ -15,8 +15,8 @@ const denseName = "dense"
 // its faults from a swarm, so a new kind needs no further draw.
 func denseSchedules(workload string) (all []schedule) {
 	for _, kind := range Kinds {
-		// These three cannot be repeated, and have scenarios of their own.
-		once := kind == Upgrade || kind == OldImage || kind == LostMajority
+		// These cannot be repeated, and have schedules of their own.
+		once := kind == Upgrade || kind == OldImage || kind == LostMajority || kind == LostVolume
 		// A dense plan is over after a few slow syncs.
 		if !once && !kind.DelaysDisks() && WhyApart(workload, string(kind)) == "" {
 			all = append(all, schedule{

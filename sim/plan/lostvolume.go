@@ -18,19 +18,27 @@ const (
 	VolumeReturns
 )
 
-// drawLostVolumes turns the losses of nodes into losses of volumes, in half of the plans whose addresses stay.
-func (g *generator) drawLostVolumes(faults schedule) {
-	p := g.plan
-	admitted := faults.name == "" && p.Seed > quotedSeeds && !p.Unrestricted && !g.hasFault(Readdress) && !g.hasFault(LostMajority)
-	s := g.seed.Split(string(LostVolume))
-	if !admitted || !s.Chance(1, 2) {
+// lostVolumePercent is the share of the standard seeds that have the schedule lostVolume.
+const lostVolumePercent = 4
+
+// lostVolume is a swarm in which a volume is lost so early that the other faults hit its replacement.
+var lostVolume = schedule{name: string(LostVolume), length: FullLength / 4, draw: (*generator).swarmWithLostVolumes, needs: LostVolume}
+
+// swarmWithLostVolumes draws a swarm, and turns its losses of nodes into losses of volumes.
+func (g *generator) swarmWithLostVolumes() {
+	g.swarm()
+	if g.hasFault(Readdress) {
 		return
 	}
-	for i := range p.Faults {
-		switch f := &p.Faults[i]; f.Kind {
+	g.plan.Scenario = &Staged{Name: string(LostVolume), Kinds: []Kind{LostVolume}}
+	s := g.seed.Split(string(LostVolume))
+	for i := range g.plan.Faults {
+		switch f := &g.plan.Faults[i]; f.Kind {
 		case LostDisk, SecondCluster, JournalRot, LostJournal:
 			f.Kind = LostVolume
 			f.Inward = false
+			f.At = max(f.At/3, quiet)
+			f.Length /= 3
 			f.Strength = s.Between(VolumeJoin, VolumeReturns)
 		}
 	}

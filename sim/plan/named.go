@@ -88,6 +88,8 @@ var scenarios = []Scenario{
 		Says: "Most nodes are destroyed, amid other faults. The survivors are recovered, new nodes join, and old ones return."},
 	{Name: "lost-partitions",
 		Says: "Two of five nodes are lost. Their partitions are recovered in the running cluster, amid power failures, and the nodes return."},
+	{Name: "lost-volume",
+		Says: "A node starts with an empty disk at a member's address, amid other faults. It joins, replaces the member, or refuses to start."},
 	{Name: "lost-source", families: Families{Process: true, Network: true, Membership: true}, play: script.lostSource,
 		Says: "A new replica is cut off in the middle of its copy until it gives the source up, and has to go on from the next leader."},
 	{Name: "minority-behind", families: both, play: script.minorityBehind,

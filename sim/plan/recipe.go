@@ -123,7 +123,6 @@ func generate(seed uint64, name string, faults schedule) *Plan {
 	if faults.edit != nil {
 		faults.edit(g)
 	}
-	g.drawLostVolumes(faults)
 	g.maybeAddDelays()
 	g.fitFaultsToShape()
 	g.scaleCopyRate()

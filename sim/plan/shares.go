@@ -61,8 +61,11 @@ const slowSpread = 0x6a09e667f3bcc909
 func spread(seed uint64) uint64 { return seed * 0x9e3779b97f4a7c15 }
 
 func standardSchedule(seed uint64) schedule {
-	if place := prng.Scale(seed*slowSpread, 100); place < int64(len(slowShares)) {
+	switch place := prng.Scale(seed*slowSpread, 100); {
+	case place < int64(len(slowShares)):
 		return slowShares[place]
+	case place >= 100-lostVolumePercent && seed > quotedSeeds:
+		return lostVolume
 	}
 	s, point := divide(shares, spread(seed))
 	return itemAt(s.schedules, point)

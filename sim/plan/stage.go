@@ -38,6 +38,8 @@ func (c Scenario) inFull(seed uint64, workload string) schedule {
 		return sharedQuota
 	case lostMajority.name:
 		return lostMajority
+	case lostVolume.name:
+		return lostVolume
 	case lostPartitions.name:
 		return lostPartitions
 	}

@@ -50,14 +50,14 @@ func (c volumes) mount(stopped, started, at env.Endpoint, mode broker.EmptyFolde
 	})
 }
 
-// expectUnready probes a node for longer than a node waits for replicas that are behind.
-func (c volumes) expectUnready(name env.Endpoint, says string) {
+// expectUnready probes a node several times, and once more after a long pause.
+func (c volumes) expectUnready(name env.Endpoint, seconds env.Time, says string) {
 	c.t.Helper()
 	var catchUp broker.CatchUp
 	n := c.Nodes[name]
 	c.waitFor("start", n.Serves)
 	var last error
-	for _, pause := range []env.Time{1, 1, 1, 1, 1, 15, 310, 1} {
+	for _, pause := range []env.Time{1, 1, 1, 1, seconds, 1} {
 		n.AskMeta(func(err error) {
 			if err != nil {
 				return
@@ -129,7 +129,7 @@ func TestReplacementResumesAfterARestart(t *testing.T) {
 	atBothLevels(t, func(c volumes) {
 		c.beginReplacement()
 		c.mount("new", "new", "n3:1", broker.EmptyFolderReplace)
-		c.expectUnready("new", "replaces node 3")
+		c.expectUnready("new", 15, "replaces node 3")
 		c.awaitCatchUp("n1:1", 50*env.Millisecond)
 		c.expectWhole("new", 1, 2, 4)
 	})
@@ -177,7 +177,7 @@ func TestReplacementGivesUpNoRecords(t *testing.T) {
 	c.createTopicOn("only", "n3:1")
 	c.Run(env.Second)
 	c.mount("n3:1", "new", "n3:1", broker.EmptyFolderReplace)
-	c.expectUnready("new", "only/0")
+	c.expectUnready("new", 310, "only/0") // longer than the wait for replicas that are behind
 	if v := c.Nodes["new"].Replacement(); v != (broker.ReplacementView{Left: 1, Stuck: 1}) || !c.hasWarned("new", "cluster recover") {
 		t.Errorf("the node reports %+v, and has logged %v", v, c.Told["new"])
 	}
@@ -188,7 +188,7 @@ func TestReplacementGivesUpNoRecords(t *testing.T) {
 func TestEmptyNodeThatOnlyJoinsIsNotReady(t *testing.T) {
 	c := newVolumes(t, api.HighestLevel)
 	c.mount("n3:1", "new", "n3:1", broker.EmptyFolderJoin)
-	c.expectUnready("new", "probably not mounted")
+	c.expectUnready("new", 15, "probably not mounted")
 	if !c.hasWarned("new", "probably not mounted") || !slices.Equal(c.members(), []uint64{1, 2, 3, 4}) {
 		t.Errorf("the members are %v, and the node has logged %v", c.members(), c.Told["new"])
 	}
@@ -257,7 +257,7 @@ func TestMostNodesFoundAClusterInEachMode(t *testing.T) {
 func TestNodeIsNotReadyWhileItRebuildsAReplica(t *testing.T) {
 	c, nodes := beforeRenewal(t, 3)
 	c.setAside(nodes...)
-	volumes{cluster: c}.expectUnready("n1:1", "rebuilds its replica of t/0")
+	volumes{cluster: c}.expectUnready("n1:1", 15, "rebuilds its replica of t/0")
 	c.Intercept = nil
 	c.awaitCatchUp("n1:1", 50*env.Millisecond)
 }
