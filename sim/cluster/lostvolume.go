@@ -26,7 +26,7 @@ const (
 	// operatorProbes is how many probes pass before an operator drains or mounts a lost volume.
 	operatorProbes = 40
 	// setbackProbes is the most probes between the beginning of a replacement and the setback of plan.VolumeLostTwice or plan.VolumeReturns.
-	setbackProbes = 8
+	setbackProbes = 4
 )
 
 // lostVolume is one plan.LostVolume. Each volume at the address is a Node with a machine of its own.
