@@ -20,7 +20,7 @@ var wanted = map[string]string{
 	"alter_settings":    "ALTER_CONFIGS CLUSTER cluster",
 	"describe_settings": "DESCRIBE_CONFIGS CLUSTER cluster",
 
-	"alter_group_configs":    "ALTER_CONFIGS GROUP g",
+	"alter_group_configs":    "ALTER_CONFIGS GROUP g, WRITE TOPIC t",
 	"describe_group_configs": "DESCRIBE_CONFIGS GROUP g",
 
 	"alter_topic":        "ALTER_CONFIGS TOPIC t",
@@ -114,6 +114,10 @@ func filled(field protoreflect.FieldDescriptor) *api.Request {
 		return api.NewRequest(&api.AwaitRecordsRequest{Positions: []*api.AwaitRecordsRequest_Position{{Topic: &api.TopicRef{Name: "t"}}, {Topic: &api.TopicRef{Name: "u"}}}})
 	case "acquire":
 		return api.NewRequest(&api.AcquireRequest{Group: "g", Sources: []*api.AcquireRequest_Source{{Topic: &api.TopicRef{Name: "t"}}, {Topic: &api.TopicRef{Name: "u"}}}})
+	case "alter_group_configs":
+		return api.NewRequest(&api.AlterGroupConfigsRequest{Group: "g", Set: []*api.TopicConfig{
+			{Name: "share.isolation.level", Value: "u"}, {Name: api.DeadLetterTopicConfig, Value: "t"},
+		}})
 	case "create_topic":
 		return api.NewRequest(&api.CreateTopicRequest{Name: "t"})
 	case "join_group":

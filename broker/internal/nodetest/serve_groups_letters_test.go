@@ -9,9 +9,13 @@ import (
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/batch"
 	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/broker/prng"
+	"github.com/reprise-mq/reprise/sim/disk"
 )
 
 const deadTopic = "dlq.q"
+
+var takesLetters = []*api.TopicConfig{{Name: "errors.deadletterqueue.group.enable", Value: "true"}}
 
 // newLetterQueue returns a queue whose group copies its records to deadTopic, which does not exist yet.
 func newLetterQueue(t *testing.T, nodes ...env.Endpoint) workQueue {
@@ -23,8 +27,7 @@ func newLetterQueue(t *testing.T, nodes ...env.Endpoint) workQueue {
 }
 
 func (c workQueue) createDeadTopic(configs ...*api.TopicConfig) {
-	configs = append(configs, &api.TopicConfig{Name: "errors.deadletterqueue.group.enable", Value: "true"})
-	c.must(&api.CreateTopicRequest{Name: deadTopic, Partitions: 1, Configs: configs})
+	c.must(&api.CreateTopicRequest{Name: deadTopic, Partitions: 1, Configs: append(configs, takesLetters...)})
 }
 
 func (c workQueue) addValues(values ...string) {
@@ -98,7 +101,7 @@ func TestLettersWaitForTheirTopicAndHoldUpTheQueue(t *testing.T) {
 
 	c.must(&api.CreateTopicRequest{Name: deadTopic, Partitions: 1})
 	c.expectLetters()
-	c.must(&api.AlterTopicRequest{Topic: topic(deadTopic), Set: []*api.TopicConfig{{Name: "errors.deadletterqueue.group.enable", Value: "true"}}})
+	c.must(&api.AlterTopicRequest{Topic: topic(deadTopic), Set: takesLetters})
 	c.Run(3 * env.Second)
 	c.expectLag(100, 1)
 	c.expect(acquireFor("a", 100), "100-100:1")
@@ -121,6 +124,48 @@ func TestLettersOutliveResetDeletionAndPowerLoss(t *testing.T) {
 	c.createDeadTopic()
 	c.Run(3 * env.Second)
 	c.expectLetters("0:1:rejected:", "1:1:rejected:y", "2:1:rejected:z")
+}
+
+func TestLettersOutlastTheRebuildOfTheirLog(t *testing.T) {
+	log := newCleaningCluster(t)
+	c := joinWorkQueue(log.cluster, three...)
+	c.configure(api.DeadLetterTopicConfig, deadTopic)
+	log.fillTable()
+	c.expect(acquireFor("a", 9), "")
+	c.add(3)
+	c.expect(acquireFor("a", 9), "180-182:1")
+	c.reject(181, 181)
+	c.Run(env.Second)
+	c.killThree()
+	c.damageDrawn(prng.New(1))
+	if !c.recoverFrom(survivor).Partitions[0].Log.Rebuilt {
+		t.Fatal("the log was not rebuilt: the test shows nothing")
+	}
+	c.nodes = []env.Endpoint{survivor}
+	c.must(&api.CreateTopicRequest{Name: deadTopic, Partitions: 1, ReplicationFactor: 1, Configs: takesLetters})
+	c.expectLetters("181:1:rejected:")
+}
+
+func TestLettersWaitWhileTheirTopicIsDown(t *testing.T) {
+	c := newLetterQueue(t, three...)
+	c.elect(1, three...)
+	c.must(&api.CreateTopicRequest{
+		Name: deadTopic, Partitions: 1, Configs: takesLetters, Assignments: []*api.Assignment{{Nodes: []uint64{3}}},
+	})
+	c.addValues("x", "y")
+	c.expect(acquireFor("a", 9), "0-1:1")
+	c.Hosts["n3:1"].Crash(disk.Crash{Lose: 100})
+	c.nodes = three[:2]
+	c.reject(0, 1)
+	c.Run(15 * env.Second)
+	c.expectLag(0, 2)
+	c.expectOneEvent("n1:1", "dead letters cannot be written", 0, `share group "q" has 2 waiting`)
+
+	c.startAgain("n3:1")
+	c.nodes = three
+	c.Run(3 * env.Second)
+	c.expectLetters("0:1:rejected:x", "1:1:rejected:y")
+	c.expectLag(2, 0)
 }
 
 func TestLetterLeavesOutARecordThatIsTooLarge(t *testing.T) {

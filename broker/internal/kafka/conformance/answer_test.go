@@ -31,7 +31,7 @@ var (
 	// ordered lists keep their order, because clients rely on it. All others are sorted.
 	ordered = strings.Fields("CreateACLsResponseResult DeleteACLsResponseResult DescribeConfigsResponseResourceConfigConfigSynonym")
 	// foreign matches the topics and groups of other runs, and the topic that those may have created.
-	foreign = regexp.MustCompile(`^\{(Topic|Group)=(run\w{8}-|__consumer_offsets)|^\{Name=[^@]`)
+	foreign = regexp.MustCompile(`^\{(Topic|Group)=((dlq\.)?run\w{8}-|__consumer_offsets)|^\{Name=[^@]`)
 )
 
 var (
