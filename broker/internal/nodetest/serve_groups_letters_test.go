@@ -150,7 +150,7 @@ func TestLettersWaitWhileTheirTopicIsDown(t *testing.T) {
 	c := newLetterQueue(t, three...)
 	c.elect(1, three...)
 	c.must(&api.CreateTopicRequest{
-		Name: deadTopic, Partitions: 1, Configs: takesLetters, Assignments: []*api.Assignment{{Nodes: []uint64{3}}},
+		Name: deadTopic, Partitions: 1, Configs: takesLetters, Assignments: []*api.Assignment{{Nodes: []uint64{c.idOfNode("n3:1")}}},
 	})
 	c.addValues("x", "y")
 	c.expect(acquireFor("a", 9), "0-1:1")
@@ -175,6 +175,22 @@ func TestLetterLeavesOutARecordThatIsTooLarge(t *testing.T) {
 	c.expect(acquireFor("a", 9), "0-2:1")
 	c.reject(0, 2)
 	c.expectLetters("0:1:rejected:a", "1:1:rejected:", "2:1:rejected:c")
+}
+
+func TestLetterLeavesOutARecordThatIsCompactedAway(t *testing.T) {
+	log := newCleaningCluster(t)
+	c := joinWorkQueue(log.cluster, three...)
+	c.configure(api.DeadLetterTopicConfig, deadTopic)
+	c.configure("errors.deadletterqueue.copy.record.enable", "true")
+	c.expect(acquireFor("a", 9), "")
+	log.update("a=1 b=1 c=1")
+	c.expect(acquireFor("a", 9), "0-2:1")
+	c.reject(0, 2)
+	log.update("a=2 c=2")
+	c.setConfig("cleanup.policy", "compact")
+	log.expectLog(5, "1:b=1 3:a=2 4:c=2")
+	c.createDeadTopic()
+	c.expectLetters("0:1:rejected:", "1:1:rejected:1", "2:1:rejected:")
 }
 
 func TestLettersAreDroppedWithTheirConfig(t *testing.T) {
