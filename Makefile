@@ -139,6 +139,15 @@ dev-image:
 dev-image-test:
 	$(GO) test -C cmd/e2e/devimage -vet=off -v -count=1 -timeout 60m -image '$(IMAGE)' $(ARGS)
 
+# The .deb under systemd and the chart under Kubernetes, in emulated machines and under `reprise-sim verify`. It needs
+# root, QEMU, mmdebstrap and micromamba, and keeps its downloads, disks and logs in DEPLOYED. ARGS='-run Systemd' runs a part.
+DEPLOYED = out/deployed
+.PHONY: deployed
+deployed:
+	cmd/e2e/deployed/prepare '$(DEPLOYED)'
+	$(GO) run ./cmd/reprise/deploy/pack --deb '$(DEPLOYED)/today.deb'
+	$(GO) test -C cmd/e2e/deployed -vet=off -v -timeout 2h -folder '$(abspath $(DEPLOYED))' $(ARGS)
+
 # The concurrent shells under the race detector. The client's core has no goroutines.
 race: race-broker race-simtest
 

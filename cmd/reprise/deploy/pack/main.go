@@ -44,7 +44,7 @@ var allTargets = []string{"linux/amd64", "linux/arm64", "darwin/amd64", "darwin/
 var programs = []string{"./cmd/reprise", "./cmd/reprise-sim"}
 
 func main() {
-	var version, licenses, binaries string
+	var version, licenses, binaries, deb string
 	cmd := &cobra.Command{
 		Use:   "pack [OS/ARCH...]",
 		Short: "Build archives, packages and checksums in " + output,
@@ -67,12 +67,16 @@ func main() {
 			if binaries != "" {
 				return r.packForTests(cmd.Context(), binaries)
 			}
+			if deb != "" {
+				return r.buildDeb(cmd.Context(), deb)
+			}
 			return r.buildAll(cmd.Context(), targets)
 		},
 	}
 	cmd.Flags().StringVar(&version, "release", "", "version, such as 1.2.3 (default: from the commit)")
 	cmd.Flags().StringVar(&licenses, "image-licenses", "", "only write the licenses that the image needs, into this folder; arguments name further programs in it")
 	cmd.Flags().StringVar(&binaries, "binaries", "", "only pack the commands in this folder for pip, npm and Maven, into "+testOutput)
+	cmd.Flags().StringVar(&deb, "deb", "", "only build the .deb for this machine, as this file")
 	cli.Main(cmd)
 }
 
@@ -98,11 +102,32 @@ func (r release) buildAll(ctx context.Context, targets []string) error {
 
 // build compiles static binaries for a target into a folder, and packs them.
 func (r release) build(ctx context.Context, target, binaries string) error {
-	args := []string{"build", "-trimpath", "-buildvcs=false", "-ldflags=-s -X main.version=" + r.version, "-o", binaries + "/"}
-	if err := runGo(ctx, staticBuild(target), append(args, programs...)...); err != nil {
+	if err := r.compile(ctx, target, binaries); err != nil {
 		return err
 	}
 	return r.pack(ctx, target, binaries, output)
+}
+
+func (r release) compile(ctx context.Context, target, binaries string) error {
+	args := []string{"build", "-trimpath", "-buildvcs=false", "-ldflags=-s -X main.version=" + r.version, "-o", binaries + "/"}
+	return runGo(ctx, staticBuild(target), append(args, programs...)...)
+}
+
+// buildDeb builds only the .deb for this machine's processor, which "make deployed" installs.
+func (r release) buildDeb(ctx context.Context, file string) error {
+	binaries, err := os.MkdirTemp("", "reprise-pack-")
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(binaries)
+	target := "linux/" + runtime.GOARCH
+	if err := r.compile(ctx, target, binaries); err != nil {
+		return err
+	}
+	if err := writeLicenses(ctx, binaries, target, programs...); err != nil {
+		return err
+	}
+	return r.writeLinuxPackage(ctx, "deb", runtime.GOARCH, binaries, file)
 }
 
 // packForTests writes the packages for pip, npm and Maven around this machine's binaries, which are in a folder.
@@ -148,14 +173,17 @@ func (r release) pack(ctx context.Context, target, binaries, folder string) erro
 	if err != nil || system != "linux" {
 		return err
 	}
-	variables := []string{"ARCH=" + arch, "VERSION=" + r.version, "BINARIES=" + binaries, fmt.Sprint("SOURCE_DATE_EPOCH=", r.time.Unix())}
 	for _, format := range []string{"deb", "rpm"} {
-		err := runGo(ctx, variables, "run", nfpm, "package", "--config", deploy+"linux/nfpm.yaml", "--packager", format, "--target", base+"."+format)
-		if err != nil {
+		if err := r.writeLinuxPackage(ctx, format, arch, binaries, base+"."+format); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+func (r release) writeLinuxPackage(ctx context.Context, format, arch, binaries, file string) error {
+	variables := []string{"ARCH=" + arch, "VERSION=" + r.version, "BINARIES=" + binaries, fmt.Sprint("SOURCE_DATE_EPOCH=", r.time.Unix())}
+	return runGo(ctx, variables, "run", nfpm, "package", "--config", deploy+"linux/nfpm.yaml", "--packager", format, "--target", file)
 }
 
 // staticBuild returns the go command's variables for a static binary of a target.

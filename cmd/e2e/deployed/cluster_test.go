@@ -1,0 +1,232 @@
+//go:build linux
+
+package deployed_test
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/reprise-mq/reprise/broker/api"
+)
+
+const (
+	nodes = 3
+	// topic has records from before each change, besides those of verify.
+	topic      = "orders"
+	partitions = 3
+)
+
+// cluster is a deployed cluster as its clients on the host see it.
+type cluster struct {
+	// addresses are those of the nodes, in the order of their machines or pods.
+	addresses []string
+	// login has the flags for TLS and authentication.
+	login []string
+	// records are the acknowledged values in the topic.
+	records []string
+}
+
+// command returns a command of today's release that connects to the cluster.
+func (c *cluster) command(program string, args ...string) []string {
+	connection := []string{"--bootstrap", strings.Join(c.addresses, ",")}
+	return slices.Concat([]string{today.unpacked("usr/bin/" + program)}, args, connection, c.login)
+}
+
+// createTopic asks for the default number of replicas.
+func (c *cluster) createTopic(t *testing.T) {
+	t.Helper()
+	run(t, c.command("reprise", "topic", "create", topic, "--partitions", fmt.Sprint(partitions), "--timeout", "2m")...)
+	c.produce(t)
+}
+
+// produce writes new records to each partition of the topic.
+func (c *cluster) produce(t *testing.T) {
+	t.Helper()
+	for partition := range partitions {
+		var values []string
+		for i := range 100 {
+			values = append(values, fmt.Sprintf("order-%06d", len(c.records)+i))
+		}
+		command := c.command("reprise", "produce", "--topic", topic, "--partition", fmt.Sprint(partition), "--timeout", "2m")
+		feed(t, strings.Join(values, "\n"), command...)
+		c.records = append(c.records, values...)
+	}
+}
+
+// wantRecords checks that the topic has each acknowledged record once.
+func (c *cluster) wantRecords(t *testing.T) {
+	t.Helper()
+	got := strings.Fields(run(t, c.command("reprise", "consume", "--topic", topic, "--until-end", "--timeout", "2m")...))
+	slices.Sort(got)
+	if !slices.Equal(got, c.records) {
+		t.Fatalf("the topic has %d records, which differ from the %d acknowledged ones:\n%s", len(got), len(c.records), got)
+	}
+}
+
+// status is a part of what 'reprise cluster status --json' prints.
+type status struct {
+	State    string
+	Problems []string
+	Level    api.Level
+	Nodes    []struct {
+		ID               int
+		Address, Version string
+		Answers          bool
+	}
+	Partitions []struct {
+		Topic    string
+		Replicas []struct{ Node int }
+	}
+}
+
+func (c *cluster) status() (status, error) {
+	var s status
+	// The command fails without a majority, but still prints the status.
+	output, err := attempt("", c.command("reprise", "cluster", "status", "--json")...)
+	if output == "" {
+		return s, err
+	}
+	return s, json.Unmarshal([]byte(output), &s)
+}
+
+// idAt returns the id of the node that answers at an address, or 0.
+func (s status) idAt(address string) int {
+	for _, n := range s.Nodes {
+		if n.Address == address && n.Answers {
+			return n.ID
+		}
+	}
+	return 0
+}
+
+// awaitWhole waits until all is well with exactly three nodes, and each partition has three replicas.
+func (c *cluster) awaitWhole(t *testing.T) (s status) {
+	t.Helper()
+	await(t, "a healthy cluster", func() (err error) {
+		s, err = c.status()
+		if err == nil && (s.State != "ok" || len(s.Nodes) != nodes) {
+			return fmt.Errorf("its state is %q, with %d nodes: %q", s.State, len(s.Nodes), s.Problems)
+		}
+		return err
+	})
+	for _, p := range s.Partitions {
+		if len(p.Replicas) != nodes {
+			t.Fatalf("all is well, but a partition of %s has %d replicas", p.Topic, len(p.Replicas))
+		}
+	}
+	return s
+}
+
+// wantRelease checks that the cluster is whole, and that all nodes run a release.
+func (c *cluster) wantRelease(t *testing.T, r release) {
+	t.Helper()
+	// The package's version ends in its revision.
+	want := strings.TrimSuffix(r.version(t), "-1")
+	for _, n := range c.awaitWhole(t).Nodes {
+		if n.Version != want {
+			t.Fatalf("node %d has the version %s, want %s", n.ID, n.Version, want)
+		}
+	}
+	if r != today {
+		return
+	}
+	await(t, "the highest cluster level", func() error {
+		s, err := c.status()
+		if err == nil && s.Level != api.HighestLevel {
+			return fmt.Errorf("the level is %d", s.Level)
+		}
+		return err
+	})
+}
+
+// wantOneDown checks that a node is down, and that each partition still takes records and has all earlier ones.
+func (c *cluster) wantOneDown(t *testing.T, node int) {
+	t.Helper()
+	c.produce(t)
+	c.wantRecords(t)
+	s, err := c.status()
+	must(t, err)
+	if s.idAt(c.addresses[node]) != 0 {
+		t.Fatalf("%s should be down, but it answers", c.addresses[node])
+	}
+}
+
+// wantReplaced checks that a new node has taken the place of one that was there before.
+func (c *cluster) wantReplaced(t *testing.T, node int, before status) {
+	t.Helper()
+	address := c.addresses[node]
+	if id := c.awaitWhole(t).idAt(address); id == before.idAt(address) {
+		t.Fatalf("%s still is node %d, so it has not lost its data", address, id)
+	}
+}
+
+// heldFault makes the test's work a fault of verify, which ends its load only when all faults are undone.
+const heldFault = `
+timeout: 1h
+no-wait: true
+faults:
+  - name: %s
+    for: 1h
+    do: touch begun
+    undo: until [ -e ended ]; do sleep 1; done
+`
+
+// verify does some work under the clients of 'reprise-sim verify', and watches the majorities meanwhile.
+func (c *cluster) verify(t *testing.T, name string, work func()) {
+	t.Helper()
+	faults := write(t, "faults.yaml", fmt.Sprintf(heldFault, name))
+	// The load is small, because an emulated processor is some twenty times slower than a real one.
+	verify := start(t, "verify", c.command("reprise-sim", "verify", "--faults", faults, "--for", "10s", "--rate", "20", "--partitions", "2",
+		"--replicas", fmt.Sprint(nodes), "--promise", "linearizable", "--timeout", "3m", "--out", inTest(t, "verify"))...)
+	await(t, "the load", func() error {
+		_, err := os.Stat(inTest(t, "begun"))
+		return err
+	}, verify)
+
+	step(t, "verify has begun")
+	stopWatching := c.watchMajorities(t)
+	work()
+	stopWatching()
+
+	step(t, "verify reads all records again")
+	write(t, "ended", "")
+	<-verify.ended
+	if verify.err != nil {
+		t.Fatalf("verify: %v\n%s", verify.err, verify.printed())
+	}
+	step(t, "verify has passed:\n%s", verify.printed())
+	c.wantRecords(t)
+}
+
+// watchMajorities asks for the status every second. The test fails if a partition or the meta group ever has no majority.
+func (c *cluster) watchMajorities(t *testing.T) (stop func()) {
+	ctx, cancel := context.WithCancel(t.Context())
+	seen := map[string]int{}
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		for ; ctx.Err() == nil; time.Sleep(time.Second) {
+			s, err := c.status()
+			seen[s.State]++
+			// Without a leader, a majority is there and holds an election.
+			if !slices.Contains([]string{"ok", "degraded", "no leader"}, s.State) {
+				t.Errorf("%s the cluster's state is %q: %q %v", time.Now().UTC().Format(time.TimeOnly), s.State, s.Problems, err)
+			}
+		}
+	}()
+	t.Cleanup(func() { <-done })
+	return func() {
+		cancel()
+		<-done
+		step(t, "the states that were seen: %v", seen)
+		if seen["degraded"] == 0 {
+			t.Error("the watcher has never seen that a node was down")
+		}
+	}
+}
