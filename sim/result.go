@@ -56,6 +56,7 @@ type Result struct {
 func (r *run) conclude() *Result {
 	r.Counts.Events = r.World.Agenda.Taken()
 	r.Counts.Checked = r.Oracle.Stats()
+	r.Counts.LettersUntested = r.Counts.DeadLetters == 0 && r.Plan.DeadLetterTopics() != nil
 	r.Counts.ReadyMillis = int64(r.ReadyAt() / env.Millisecond)
 	result := &Result{
 		Seed: r.Plan.Seed, Trace: r.World.Digest.String(), Counts: r.Counts,
@@ -226,6 +227,9 @@ func (r *run) logs() *checker.Facts {
 		}
 		if t.Name == plan.SchemasTopic {
 			continue // its records are in the history only as the registry's operations
+		}
+		if slices.Contains(r.Plan.DeadLetterTopics(), t.Name) {
+			continue // nodes have written its records, and package shares judges them
 		}
 		var logs [][]histories.Record
 		for _, group := range t.Groups {

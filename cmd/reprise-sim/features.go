@@ -21,6 +21,7 @@ var features = []feature{
 	{"classic groups", func(p *plan.Plan) bool { return hasKafkaGroup(p, "", plan.Eager, plan.Cooperative, plan.Migrating) }},
 	{"KIP-848 groups", func(p *plan.Plan) bool { return hasKafkaGroup(p, plan.Consumer, plan.Migrating) }},
 	{"share groups", func(p *plan.Plan) bool { return len(p.Kafka.Shares) > 0 }},
+	{"dead letters", func(p *plan.Plan) bool { return p.DeadLetterTopics() != nil }},
 	{"a schema registry", func(p *plan.Plan) bool { return p.Registry.Used() }},
 	{"Go's transactions", hasStep(func(s plan.Step) bool { return s.Kafka == 0 })},
 	{"Kafka's transactions", hasStep(func(s plan.Step) bool { return s.Kafka > 0 })},

@@ -164,6 +164,8 @@ type tally struct {
 	gapSeed uint64
 	// linkWaits and unjudgedLinkWaits are sums of testbed.Counts.
 	linkWaits, unjudgedLinkWaits int
+	// letters sums testbed.Counts.DeadLetters, and untestedLetters counts the runs with a topic for them and none.
+	letters, untestedLetters int
 }
 
 func newTally() *tally {
@@ -193,6 +195,10 @@ func (t *tally) add(o *outcome) {
 	if o.Counts != nil {
 		t.linkWaits += o.Counts.LinkWaits
 		t.unjudgedLinkWaits += o.Counts.UnjudgedLinkWaits
+		t.letters += o.Counts.DeadLetters
+		if o.Counts.LettersUntested {
+			t.untestedLetters++
+		}
 	}
 	for kind, n := range o.Faults {
 		t.fired[kind] += n
@@ -256,6 +262,11 @@ func (t *tally) summary(faultCounts bool) string {
 	}
 	if t.linkWaits > 0 {
 		fmt.Fprintf(&b, "dead links   %d waits of clients, of which %d not judged in full\n", t.linkWaits, t.unjudgedLinkWaits)
+	}
+	if t.letters > 0 {
+		fmt.Fprintf(&b, "dead letters %d judged; untested in %d of the runs with a topic for them\n", t.letters, t.untestedLetters)
+	} else if t.untestedLetters > 0 {
+		b.WriteString("dead letters untested, because none was written and judged\n")
 	}
 	if t.lying > 0 {
 		fmt.Fprintf(&b, "lying disks  in %d of the runs, which are outside the fault model\n", t.lying)

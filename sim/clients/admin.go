@@ -75,7 +75,9 @@ func (a *Admin) CreateTopic(done func()) {
 	if retention := a.run.Plan.Registry.DeleteRetention; retention > 0 && a.run.Plan.Registry.Used() {
 		all = append(all, a.schemasTopic(retention))
 	}
-	a.configureShares(0, func() { a.throttle(all[0], func() { a.create(all, done) }) })
+	a.capShares(func() {
+		a.configureShares(0, func() { a.throttle(all[0], func() { a.create(all, done) }) })
+	})
 }
 
 // schemasLag is how long a record of the registry waits for compaction at most.

@@ -188,6 +188,11 @@ func (c *Clients) Start() {
 	c.startOnlooker()
 	c.startRoamer()
 	c.Pipeline.Start()
+	for _, g := range c.Shares.Groups {
+		if g.DeadLetters.Used() {
+			c.Admin.finishLetters(g)
+		}
+	}
 }
 
 // Heal ends the faults of all clients.

@@ -18,6 +18,15 @@ var shareBounds = []*api.TopicConfig{
 	{Name: "group.share.min.partition.max.record.locks", Value: "1"},
 }
 
+// capShares sets the plan's limit on the members of a share group.
+func (a *Admin) capShares(done func()) {
+	if size := a.run.Plan.ShareSize(); size > 0 {
+		a.setSetting("group.share.max.size", fmt.Sprint(size), done)
+		return
+	}
+	done()
+}
+
 // configureShares sets the configs of the share groups from an index on, and retries until it succeeds. It comes
 // before their topics are created, so that no leader can know a topic and lack the configs.
 func (a *Admin) configureShares(index int, done func()) {
@@ -27,22 +36,20 @@ func (a *Admin) configureShares(index int, done func()) {
 		return
 	}
 	q := &api.AlterGroupConfigsRequest{Group: plan.ShareGroupName(index), Set: shareConfigs(groups[index].Configs)}
-	next := func(result core.Result) {
-		if result.Err == nil {
-			a.configureShares(index+1, done)
-			return
-		}
-		a.run.World.Agenda.After(adminPause, func() { a.configureShares(index, done) })
+	next := func() { a.configureShares(index+1, done) }
+	configured := next
+	if d := groups[index].DeadLetters; d.Used() && !a.run.Plan.Config.Older {
+		configured = func() { a.prepareLetters(q.Group, d, next) }
 	}
 	if q.Set == nil {
-		next(core.Result{})
+		configured()
 		return
 	}
-	a.Do(func(c *core.Client) {
+	a.insist(func(c *core.Client, then func(core.Result)) {
 		c.AlterSettings(&api.AlterSettingsRequest{Set: shareBounds}, testbed.AdminTimeout, func(core.Result) {
-			c.AlterGroupConfigs(q, testbed.AdminTimeout, next) // it fails if it needs bounds that are not set
+			c.AlterGroupConfigs(q, testbed.AdminTimeout, then) // it fails if it needs bounds that are not set
 		})
-	})
+	}, configured)
 }
 
 func shareConfigs(c plan.ShareConfigs) (list []*api.TopicConfig) {

@@ -79,7 +79,8 @@ func (a *ambush) suits(f *plan.Fault, at windows.Place) bool {
 	}
 	p := a.run.Oracle.Meta().PartitionOf(at.Group)
 	return p == nil || faultkind.Of(f.Kind).Hits != faultkind.Partition || p.Topic.Name == api.GroupsTopic ||
-		strings.HasPrefix(p.Topic.Name, backups.TopicPrefix) || slices.Contains(a.run.Plan.Topics(), p.Topic.Name)
+		strings.HasPrefix(p.Topic.Name, backups.TopicPrefix) || slices.Contains(a.run.Plan.Topics(), p.Topic.Name) ||
+		slices.Contains(a.run.Plan.DeadLetterTopics(), p.Topic.Name)
 }
 
 // strike injects a fault into the node, the partition or the client of a place.

@@ -21,6 +21,10 @@ type Kafka struct {
 	Protocol Protocol `json:"protocol,omitempty"`
 	// Shares are the share groups.
 	Shares []ShareGroup `json:"shares,omitempty"`
+	// ShareSize is the cluster's group.share.max.size, or 0 for the default. It does not apply with Config.Older.
+	ShareSize int `json:"share_size,omitempty"`
+	// OtherPrefix: the names of dead-letter topics have a prefix that a setting of the cluster must allow.
+	OtherPrefix bool `json:"other_prefix,omitempty"`
 }
 
 // Used reports whether any client speaks Kafka's protocol.

@@ -17,7 +17,8 @@ type ShareGroup struct {
 	// Resets: an operator stops the members now and then, and resets or deletes their shares.
 	Resets bool `json:"resets,omitempty"`
 	// Configs do not apply with Config.Older, because they are set before the topics are created.
-	Configs ShareConfigs `json:"configs,omitzero"`
+	Configs     ShareConfigs `json:"configs,omitzero"`
+	DeadLetters DeadLetters  `json:"dead_letters,omitzero"`
 }
 
 // ShareConfigs are the configs of a share group. A zero value leaves the broker's default.
@@ -52,6 +53,14 @@ func (p *Plan) ShareGroups() []ShareGroup {
 	return groups
 }
 
+// ShareSize returns Kafka.ShareSize if it applies, and otherwise 0.
+func (p *Plan) ShareSize() int {
+	if p.Config.Older {
+		return 0
+	}
+	return p.Kafka.ShareSize
+}
+
 // ShareMembers returns the index in Shares for each client of kind ShareMember.
 func (k *Kafka) ShareMembers() (groups []int) {
 	for i, g := range k.Shares {
@@ -67,6 +76,9 @@ func (k *Kafka) CheckShares() error {
 	if len(k.Shares) > maxShareGroups {
 		return fmt.Errorf("%d share groups; at most %d are possible", len(k.Shares), maxShareGroups)
 	}
+	if k.ShareSize < 0 || k.ShareSize > maxKafkaMembers {
+		return fmt.Errorf("share groups are capped at 1 to %d members, not %d", maxKafkaMembers, k.ShareSize)
+	}
 	outside := func(value, low, high int64) bool { return value != 0 && (value < low || value > high) }
 	for i, g := range k.Shares {
 		switch c, name := g.Configs, ShareGroupName(i); {
@@ -78,6 +90,8 @@ func (k *Kafka) CheckShares() error {
 			return fmt.Errorf("share group %s: it allows 1 to 10 deliveries, and 1 to 4000 records in flight", name)
 		case !slices.Contains([]string{"", FromEarliest, FromLatest, fromRecent}, c.Start):
 			return fmt.Errorf("share group %s: there is no start %q; there are %s, %s and %s", name, c.Start, FromEarliest, FromLatest, fromRecent)
+		case g.DeadLetters.check() != nil:
+			return fmt.Errorf("share group %s: %w", name, g.DeadLetters.check())
 		}
 	}
 	return nil
@@ -96,7 +110,11 @@ func (g *generator) drawShareGroups() {
 	if len(g.coordinators()) == 0 && !p.Pipeline.Used() && !p.Habits.Console { // idle shards would only cost time
 		p.Thresholds = p.Thresholds.with(groupShards, 1)
 	}
-	if !p.Families.Process || p.Scenario != nil && p.Scenario.Name != denseName && p.Scenario.Name != workQueue {
+	if p.Seed > quotedSeeds {
+		g.drawDeadLetters()
+		p.Kafka.ShareSize = oneOf(g.seed.Split("share size"), 0, 0, 0, 0, 0, 1, 2, 4)
+	}
+	if !g.admitsShareFaults() {
 		return
 	}
 	for range s.Below(4) {
@@ -105,6 +123,12 @@ func (g *generator) drawShareGroups() {
 			At: between(s, denseStart, int64(p.Safety)), Length: Milliseconds(logBetween(s, 16, 4_000)),
 		})
 	}
+}
+
+// admitsShareFaults leaves the other scenarios as they are staged.
+func (g *generator) admitsShareFaults() bool {
+	p := g.plan
+	return p.Families.Process && (p.Scenario == nil || p.Scenario.Name == denseName || p.Scenario.Name == workQueue)
 }
 
 func drawShareGroup(s *prng.Stream) ShareGroup {

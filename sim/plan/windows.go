@@ -53,6 +53,7 @@ var windows = []window{
 	{"revocation", 40, hasAssignedGroup, script.restartMember, toMembers},
 	{"share-lock", 60, hasShares, nil, []Kind{CutClients, CrashClient, PauseClient, SetConfig, Move}},
 	{"share-fetch", 45, hasShares, nil, toReads},
+	{"dead-letter", 70, hasDeadLetters, nil, []Kind{Move, FullDisk}},
 
 	{"open-transaction", 20, hasPipeline, nil, slices.Concat(toTransactions, []Kind{Move, SetConfig})},
 	{"enlistment", 25, hasPipeline, nil, toTransactions},

@@ -15,6 +15,7 @@ var shareGroups = kind{
 // fewerShares removes share groups, and makes the others plainer.
 func (s *shrinker) fewerShares() {
 	s.reduce(shareGroups, 1)
+	s.try(func(p *plan.Plan) { p.Kafka.ShareSize, p.Kafka.OtherPrefix = 0, false })
 	for i := range s.best.Kafka.Shares {
 		for _, change := range plainerShareGroup {
 			s.try(func(p *plan.Plan) { change(&p.Kafka.Shares[i]) })
@@ -28,5 +29,9 @@ var plainerShareGroup = []func(*plan.ShareGroup){
 	func(g *plan.ShareGroup) { g.Resets = false },
 	func(g *plan.ShareGroup) { g.Unruly = false },
 	func(g *plan.ShareGroup) { g.Poison = 0 },
+	func(g *plan.ShareGroup) { g.DeadLetters = plan.DeadLetters{} },
+	func(g *plan.ShareGroup) { g.DeadLetters.Closed, g.DeadLetters.Opens = "", 0 },
+	func(g *plan.ShareGroup) { g.DeadLetters.Copy, g.DeadLetters.MaxBytes = false, 0 },
+	func(g *plan.ShareGroup) { g.DeadLetters.Unattended = false },
 	func(g *plan.ShareGroup) { g.Configs.InFlight, g.Configs.Session = 0, 0 },
 }

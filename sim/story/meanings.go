@@ -170,6 +170,8 @@ var Inside = map[string]Meaning{
 	"wrong-share":        {"a share group's records were delivered, settled or skipped against the rules", "how the leader chooses records, and how a share applies its changes"},
 	"share-not-logged":   {"a client of a share group was told something that the committed log does not have", "whether answers wait for their entry, and how the gateway translates them"},
 	"lock-broken":        {"a leader ended the lock on a record early", "when locks begin, are renewed and expire"},
+	"lost-dead-letter":   {"a record that a share group rejected or ran out of deliveries for will not reach its dead-letter topic", "whether a letter is removed only after its produce is acknowledged, and what a reset or a new leader keeps"},
+	"wrong-dead-letter":  {"a dead letter is about a record that the group did not give up, or has wrong headers or content", "whether letters come from the applied state, and how a letter finds its record"},
 	"lock-overdue":       {"a leader kept the lock on a record beyond its time, its connection or its session", "when the leader next looks for expired locks, and what it does when a client is gone"},
 	"stale-generation":   {"a Kafka group accepted a commit of a generation that is over", "the check of member and generation when a commit is applied"},
 	"shared-partition":   {"two members of a Kafka group were given one partition at the same time", "when a rebalance ends without a member, and whose assignment a member is handed"},

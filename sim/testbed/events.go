@@ -59,6 +59,10 @@ type Counts struct {
 	// UnjudgedLinkWaits is the number of those whose wait was excused, wholly or in part.
 	LinkWaits         int `json:"link_waits,omitempty"`
 	UnjudgedLinkWaits int `json:"unjudged_link_waits,omitempty"`
+	// DeadLetters counts the letters that were judged as written. If a plan has a dead-letter topic and its run
+	// no letter, then LettersUntested is set.
+	DeadLetters     int  `json:"dead_letters,omitempty"`
+	LettersUntested bool `json:"dead_letters_untested,omitempty"`
 	// FinalRead: every partition was read to its end.
 	FinalRead bool         `json:"final_read"`
 	Checked   oracle.Stats `json:"checked"`

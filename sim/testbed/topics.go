@@ -72,7 +72,8 @@ func (r *Run) RecordedTopic(name string, nth int) string {
 }
 
 func isPermanent(p *plan.Plan, topic string) bool {
-	return topic == p.Workload.Topic || topic == plan.SchemasTopic || slices.Contains(p.Topics(), topic)
+	return topic == p.Workload.Topic || topic == plan.SchemasTopic || slices.Contains(p.Topics(), topic) ||
+		slices.Contains(p.DeadLetterTopics(), topic)
 }
 
 // GroupNames returns the names of all raft groups of the run. A partition has the same name as in

@@ -54,6 +54,7 @@ const (
 	offsetNotAvailable        code = 78
 	memberIDRequired          code = 79
 	preferredNotAvailable     code = 80
+	groupMaxSizeReached       code = 81
 	fencedInstanceID          code = 82
 	electionNotNeeded         code = 84
 	groupSubscribedToTopic    code = 86

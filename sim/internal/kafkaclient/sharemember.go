@@ -27,12 +27,14 @@ type ShareGroup struct {
 	// lastSession is the last number that the history has got for a share session.
 	lastSession uint64
 	finished    bool
+	// applicants has the id of each member that has ever tried to join.
+	applicants map[string]bool
 }
 
 // NewShareGroup returns a group without members. They leave when produced returns true after the heal, and
 // all records are settled.
 func NewShareGroup(run *testbed.Run, judge *shares.Group, produced func() bool) *ShareGroup {
-	return &ShareGroup{Group: judge, run: run, produced: produced}
+	return &ShareGroup{Group: judge, run: run, produced: produced, applicants: make(map[string]bool)}
 }
 
 // NewMember returns a client that is a member of the group.
@@ -105,12 +107,16 @@ type shareMember struct {
 // shareStep is the time between two looks of a share member or an operator at what is to do.
 const shareStep = 50 * env.Millisecond
 
+// fullPause is the time between two attempts to join a full group.
+const fullPause = 200 * env.Millisecond
+
 func (m *shareMember) step() {
 	g, now := m.group, m.clock.Now()
 	if m.misbehaves(1, 150) {
 		m.awayUntil = now + m.drawMillis(100, 1_000)
 	}
-	away := g.isFinished() || !g.isServed() || now < m.awayUntil || m.Run.World.Agenda.Now() < g.stoppedUntil
+	away := g.isFinished() || !g.isServed() || now < m.awayUntil || m.Run.World.Agenda.Now() < g.stoppedUntil ||
+		g.DeadLetters.Unattended && g.LettersWait()
 	switch {
 	case m.beating:
 	case away && m.epoch > 0:
@@ -135,13 +141,20 @@ func (m *shareMember) beat(epoch int32) {
 	q := &kmsg.ShareGroupHeartbeatRequest{GroupID: m.name, MemberID: m.id, MemberEpoch: epoch}
 	if m.beating = true; epoch == 0 {
 		q.SubscribedTopicNames = m.topics
+		m.group.applicants[m.id] = true
 	}
 	sent := m.Run.World.Agenda.Now()
 	codeOf := func(a *kmsg.ShareGroupHeartbeatResponse) int16 { return a.ErrorCode }
 	askCoordinator(m.coordinator, q, codeOf, func(a *kmsg.ShareGroupHeartbeatResponse, e code) {
-		m.checkSession(sent, e)
+		m.checkSize(epoch, e)
+		if e != groupMaxSizeReached {
+			m.checkSession(sent, e)
+		}
 		m.epoch, m.nextBeat = a.MemberEpoch, m.clock.Now()+env.Time(a.HeartbeatIntervalMillis)*env.Millisecond
 		switch {
+		case e == groupMaxSizeReached:
+			m.nextBeat = m.clock.Now() + fullPause
+			m.beating = false
 		case e != none || epoch == leaveEpoch:
 			m.epoch, m.assigned, m.beating = 0, nil, false
 		case a.Assignment == nil:
@@ -150,6 +163,21 @@ func (m *shareMember) beat(epoch int32) {
 			m.adopt(a.Assignment)
 		}
 	})
+}
+
+// checkSize judges a heartbeat by the cluster's limit on members. A recovered cluster may have members of the former
+// one, and a coordinator that has not heard of the limit yet.
+func (m *shareMember) checkSize(epoch int32, e code) {
+	most := m.Run.Plan.ShareSize()
+	switch {
+	case m.Run.Plan.Unrestricted || m.Run.Former != nil && most > 0:
+	case e == groupMaxSizeReached && (most == 0 || epoch != 0 || len(m.group.applicants) <= most):
+		m.fail(WrongAnswer, oracle.About(oracle.Clients), "it is told in epoch %d that share group %q is full, but only %d members have tried to join",
+			epoch, m.name, len(m.group.applicants))
+	case e == none && most > 0 && len(m.Run.Oracle.Members(m.name)) > most:
+		m.fail(WrongAnswer, oracle.About(oracle.Clients), "it is one of %d members of share group %q, although group.share.max.size is %d",
+			len(m.Run.Oracle.Members(m.name)), m.name, most)
+	}
 }
 
 // checkSession judges the outcome of a heartbeat. The default session is not judged, because its member id

@@ -14,6 +14,8 @@ type Share struct {
 	*model
 	run   *testbed.Run
 	place testbed.TopicPartition
+	// leveledAt is an index from which the partition's log has the level for dead letters, or 0.
+	leveledAt api.Index
 }
 
 // None is the start offset and the lag of a share that does not exist.

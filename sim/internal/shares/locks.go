@@ -145,6 +145,7 @@ func (j *Judge) acknowledging(g *Group, connection, node env.Endpoint, q *api.Ac
 		j.releases[t]++
 	}
 	releases := j.releases[t]
+	keepsLetters := g.expectLetters(g.In(testbed.TopicPartition{Topic: q.Topic.GetName(), Number: api.Partition(q.Partition)}), t.seat)
 	var key lockKey
 	var held, renewed []*lock
 	for _, a := range q.Acknowledgements {
@@ -169,6 +170,9 @@ func (j *Judge) acknowledging(g *Group, connection, node env.Endpoint, q *api.Ac
 		}
 		if r.Error != nil {
 			return
+		}
+		if len(q.Acknowledgements) > 0 {
+			keepsLetters()
 		}
 		if q.ReleaseRest {
 			j.closed[t] = closing{releases, j.run.World.Agenda.Now()}

@@ -29,6 +29,7 @@ type model struct {
 	ordered map[api.Offset]int
 	// views has each state that the share has been in. It is never empty.
 	views []view
+	outbox
 }
 
 // log is the partition as of the last entry.
@@ -95,7 +96,7 @@ type view struct {
 var noShare = view{None, None, None, None}
 
 func newModel(group string, c plan.ShareConfigs) *model {
-	return &model{group: group, configs: c, tallies: map[deed]*tally{}, ordered: map[api.Offset]int{}, views: []view{noShare}}
+	return &model{group: group, configs: c, tallies: map[deed]*tally{}, ordered: map[api.Offset]int{}, views: []view{noShare}, outbox: newOutbox()}
 }
 
 func (m *model) tally(d deed) *tally {
@@ -107,11 +108,14 @@ func (m *model) tally(d deed) *tally {
 
 // follow takes the changes of an entry, and compares the result with the partition's state. That must list only
 // the records in flight, in as few ranges as possible.
-func (m *model) follow(changes []partition.ShareChange, state []*api.ShareInfo) error {
+func (m *model) follow(changes []partition.ShareChange, state []*api.ShareInfo, letters []letter) error {
 	for i := range changes {
 		if err := m.change(&changes[i]); err != nil {
 			return err
 		}
+	}
+	if err := m.compareLetters(letters); err != nil {
+		return err
 	}
 	var got *api.ShareInfo
 	if len(state) > 0 {
@@ -128,15 +132,20 @@ func (m *model) change(c *partition.ShareChange) error {
 	case c.Kind == partition.ShareRevoke:
 		m.revoke()
 	case c.Group != m.group:
+	case c.Kind == partition.ShareWritten:
+		return m.markWritten(c)
 	case c.Kind == partition.ShareUpdate:
+		m.noteTopic(c)
 		return m.update(c)
 	case c.Epoch == 0:
+		m.noteTopic(c)
 		return m.begin(c.Position.Next)
 	case c.Epoch > m.epoch:
 		added := m.look() == nil // the coordinator begins further partitions of a used topic at 0
 		m.epoch, m.exists, m.first, m.records = c.Epoch, true, c.Position.Next, nil
+		m.noteTopic(c)
 		if c.Kind == partition.ShareDelete {
-			m.exists, m.first = false, None
+			m.exists, m.first, m.keeps = false, None, false
 		}
 		if m.look(); added && m.first == 0 {
 			return nil
@@ -247,6 +256,9 @@ func (m *model) act(d deed, r *record) {
 		r.settled = true
 	case renew:
 	}
+	if r.settled && (d.action == reject || d.action == release || d.action == expire) {
+		m.giveUp(letter{d.offset, r.deliveries, d.action == reject})
+	}
 	t := m.tally(d)
 	t.logged, t.untold = t.logged+1, t.untold+1
 }
@@ -283,6 +295,7 @@ func (m *model) describe() *api.ShareInfo {
 		}
 		info.Ranges[len(info.Ranges)-1].Last, info.Start, info.InFlight = at, min(info.Start, at), info.InFlight+1
 	}
+	m.describeLetters(info)
 	info.Lag = info.InFlight + max(int64(m.log.end)-next, 0)
 	return info
 }

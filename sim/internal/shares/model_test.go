@@ -63,7 +63,7 @@ func TestModel(t *testing.T) {
 		}
 		m.tally(deed{"a", 0, deliver, 1}).untold--
 		// The state has no share, so after valid changes the error shows the model's.
-		if err := m.follow(append(changes{begin, step("a", deliver, 0)}, c.changes...), nil); !strings.Contains(fmt.Sprint(err), c.want) {
+		if err := m.follow(append(changes{begin, step("a", deliver, 0)}, c.changes...), nil, nil); !strings.Contains(fmt.Sprint(err), c.want) {
 			t.Errorf("got %v, want %q in it", err, c.want)
 		}
 	}

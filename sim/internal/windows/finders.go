@@ -10,6 +10,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/meta"
 	"github.com/reprise-mq/reprise/sim/cluster"
 	"github.com/reprise-mq/reprise/sim/plan"
+	"github.com/reprise-mq/reprise/sim/testbed"
 )
 
 // finder returns the places at which a window is open.
@@ -32,6 +33,7 @@ var finders = map[string]finder{
 	"revocation":    inGroups(revokes),
 	"share-lock":    inPartitions(hasLocks),
 	"share-fetch":   unanswered("acquire"),
+	"dead-letter":   inPartitions(awaitsLetters),
 
 	"open-transaction": openTransactions,
 	"enlistment":       holding(func(_ *Watch, r *request) bool { return r.enlists && hasBacklog(r.Node, enlistments) }),
@@ -121,6 +123,20 @@ func inPartitions(selects func(*Watch, *meta.Partition) bool) finder {
 func hasLocks(w *Watch, p *meta.Partition) bool {
 	ranges := w.run.Oracle.DescribeShare(p.Group, plan.ShareGroupName(0)).GetRanges()
 	return slices.ContainsFunc(ranges, func(r *api.ShareRange) bool { return r.GetMember() != "" })
+}
+
+// awaitsLetters selects both ends of a waiting letter's way.
+func awaitsLetters(w *Watch, p *meta.Partition) bool {
+	waitsIn := func(id api.GroupID) bool {
+		state := w.run.Oracle.Partition(id)
+		return state != nil && len(state.Shares().Outboxes()) > 0
+	}
+	if !slices.Contains(w.run.Plan.DeadLetterTopics(), p.Topic.Name) {
+		return waitsIn(p.Group)
+	}
+	return slices.ContainsFunc(w.run.PartitionsOf(w.run.Plan.Topics()...), func(source testbed.TopicPartition) bool {
+		return waitsIn(w.run.GroupOf(source))
+	})
 }
 
 func isJoint(w *Watch, p *meta.Partition) bool {
