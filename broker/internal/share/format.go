@@ -69,6 +69,7 @@ func ReadTable(from *codec.Reader) (t Table, ok bool) {
 	for range r.Count(2) {
 		t.fences = append(t.fences, fence{r.String(), r.Uvarint()})
 	}
+	t.bytes = t.measure()
 	return t, r.ok() && len(t.shares) <= MaxGroups && len(t.fences) <= maxFences
 }
 
@@ -95,6 +96,7 @@ func (t *Table) ReadLetters(from *codec.Reader) bool {
 		r.require(i == 0 || t.outboxes[i-1].Group < o.Group)
 		t.outboxes = append(t.outboxes, o)
 	}
+	t.bytes = t.measure()
 	return r.ok() && t.UsesLetters()
 }
 

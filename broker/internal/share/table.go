@@ -57,6 +57,8 @@ type Table struct {
 	fences []fence
 	// outboxes is sorted by group.
 	outboxes []Outbox
+	// bytes is always the result of measure.
+	bytes int
 }
 
 // fence stops late copies of a reset or a deletion. It outlives its share.
@@ -111,7 +113,7 @@ type Change struct {
 
 // Clone returns an independent table.
 func (t *Table) Clone() *Table {
-	return &Table{shares: slices.Clone(t.shares), fences: slices.Clone(t.fences), outboxes: slices.Clone(t.outboxes)}
+	return &Table{shares: slices.Clone(t.shares), fences: slices.Clone(t.fences), outboxes: slices.Clone(t.outboxes), bytes: t.bytes}
 }
 
 // IsZero reports whether there is nothing to save.
@@ -137,9 +139,13 @@ func (t *Table) LastEpoch(group string) uint64 {
 	return 0
 }
 
-// Bytes estimates the memory of the shares.
-func (t *Table) Bytes() (sum int) {
-	const perShare, perRun = 64, 96
+// Bytes estimates the memory of the shares. A node asks all its partitions once a second, so it visits no share.
+func (t *Table) Bytes() int { return t.bytes }
+
+// The memory of a share or an outbox, and that of a run or a letter.
+const perShare, perRun = 64, 96
+
+func (t *Table) measure() (sum int) {
 	for i := range t.shares {
 		sum += perShare + len(t.shares[i].Group) + perRun*len(t.shares[i].Runs)
 	}
@@ -149,8 +155,30 @@ func (t *Table) Bytes() (sum int) {
 	return sum
 }
 
+// measureGroup returns one group's part of measure.
+func (t *Table) measureGroup(group string) int {
+	var part Table
+	if i, found := t.search(group); found {
+		part.shares = t.shares[i : i+1]
+	}
+	if i, found := t.searchOutbox(group); found {
+		part.outboxes = t.outboxes[i : i+1]
+	}
+	return part.measure()
+}
+
 // Apply makes a change, and counts the records that an Update affects.
 func (t *Table) Apply(c *Change) (counts Counts, e *api.Error) {
+	before := t.measureGroup(c.Group)
+	counts, e = t.apply(c)
+	t.bytes += t.measureGroup(c.Group) - before
+	if c.Kind == Revoke {
+		t.bytes = t.measure()
+	}
+	return counts, e
+}
+
+func (t *Table) apply(c *Change) (counts Counts, e *api.Error) {
 	switch i, found := t.search(c.Group); {
 	case c.Kind == Revoke:
 		for i := range t.shares {
