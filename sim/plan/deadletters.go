@@ -128,6 +128,9 @@ func (g *generator) drawLetterTopic(s *prng.Stream) DeadLetters {
 	if d.Closed == Automatic && (p.ChangesSetting("") || p.Habits.Console) {
 		d.Closed = Missing
 	}
+	if d.MaxBytes > 0 && g.hasFault(LostMajority) {
+		d.MaxBytes = max(d.MaxBytes, 2*kibi) // the judge of a recovery writes to each topic
+	}
 	if d.Closed != "" {
 		d.Opens = between(s, 0, int64(p.Safety))
 	}

@@ -27,11 +27,14 @@ type expectation struct {
 	end api.Offset
 	// extended: the verifier has begun to write to the partition.
 	extended bool
+	// takesLetters: the recovered cluster may add the dead letters that wait in other partitions.
+	takesLetters bool
 }
 
 func (d *Disaster) expectationOf(p *meta.Partition) *expectation {
 	e := &expectation{Partition: p, records: make(map[api.Offset]histories.Record), end: d.previewOf(p.Group).End}
 	e.topicID = d.run.Oracle.Meta().TopicByName(p.Topic.Name).ID
+	e.takesLetters = slices.Contains(d.run.Plan.DeadLetterTopics(), p.Topic.Name)
 	log := cmp.Or(d.remains.Logs[p.Group], &oracle.Remnant{})
 	for _, b := range log.Batches {
 		commit, ended := log.Ended[b.Transaction]
@@ -63,7 +66,7 @@ func (v *verifier) read(e *expectation, from api.Offset) {
 			v.awaitTransaction(e, r.Next)
 		case stable < end:
 			v.fail(NotRecovered, e.Group, "the recovery has left a transaction open in %s: the stable offset is %d, and the log ends at %d", e, stable, end)
-		case !e.extended && end != e.end:
+		case !e.extended && (end < e.end || end > e.end && !e.takesLetters):
 			v.fail(FalsePreview, e.Group, "%s ends at offset %d after the recovery, but the preview said %d", e, end, e.end)
 		case len(e.records) > 0 && slices.Max(slices.Sorted(maps.Keys(e.records))) >= end:
 			v.fail(NotRecovered, e.Group, "%s ends at offset %d, and had records beyond that", e, end)
@@ -81,11 +84,18 @@ func (v *verifier) awaitTransaction(e *expectation, at api.Offset) {
 	})
 }
 
+// isNewLetter reports whether a record is a dead letter that the recovered cluster has written.
+func (e *expectation) isNewLetter(at api.Offset, r batch.Record) bool {
+	return e.takesLetters && at >= e.end && len(r.Headers) > 0 && r.Headers[0].Key == api.DeadLetterTopicHeader
+}
+
 // checkRecords judges the answer to a fetch from an offset.
 func (v *verifier) checkRecords(e *expectation, from api.Offset, r core.Result) {
 	read := make(map[api.Offset]histories.Record)
 	for _, record := range r.Records {
-		read[record.Offset] = workloads.ParseRecord(record.Offset, record.Record)
+		if !e.isNewLetter(record.Offset, record.Record) {
+			read[record.Offset] = workloads.ParseRecord(record.Offset, record.Record)
+		}
 	}
 	// A restored log may have gaps of billions of offsets.
 	for _, at := range slices.Concat(slices.Sorted(maps.Keys(e.records)), slices.Sorted(maps.Keys(read))) {
