@@ -40,6 +40,9 @@ type Config struct {
 	Join []env.Endpoint
 	// EmptyFolder says what a node with an empty disk does if a member of the cluster has its address.
 	EmptyFolder EmptyFolder
+	// ClusterSize is the number of nodes that the cluster is meant to have, or 0 if that is unknown. The node that
+	// founds the cluster stores it as the setting meta.ClusterSize, from api.ProductionLevel on.
+	ClusterSize int
 	// SegmentBytes is the default segment size of topics. Only the node that founds the cluster uses
 	// this setting; the cluster then keeps it.
 	SegmentBytes uint64

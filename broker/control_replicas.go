@@ -172,6 +172,7 @@ func (k *replicaManager) createMeta(done func()) {
 		return
 	}
 	state.SetFounderRack(k.cfg.Rack)
+	state.SetFirstSize(k.cfg.ClusterSize)
 	k.meta.state = state
 	k.meta.group.campaigns = maxCampaigns
 	replica.Bootstrap(cfg, []api.ReplicaID{k.identity.Replica}, made)

@@ -245,6 +245,8 @@ func (n *Node) Identity() (cluster string, id api.NodeID) { return n.identity.Cl
 type ClusterView struct {
 	// Nodes and Partitions count those of the whole cluster.
 	Nodes, Partitions int
+	// MissingNodes is how many more nodes the cluster needs for its intended size.
+	MissingNodes int
 	// Leaderless counts the partitions of the whole cluster for which this node knows no live leader.
 	Leaderless int
 	// UnderReplicated counts the partitions that this node leads, and that have fewer replicas in sync
@@ -263,7 +265,7 @@ type MemberView struct {
 // Cluster returns the health of the cluster. It changes nothing and needs no majority. Its cost is
 // linear in the partitions of the cluster.
 func (n *Node) Cluster() ClusterView {
-	v := ClusterView{Nodes: len(n.meta.state.Nodes())}
+	v := ClusterView{Nodes: len(n.meta.state.Nodes()), MissingNodes: n.meta.state.MissingNodes()}
 	if n.meta.group.leads {
 		for _, node := range n.meta.state.Nodes() {
 			v.Members = append(v.Members, MemberView{node.ID, n.roster.isDown(node.ID)})
@@ -284,6 +286,10 @@ func (n *Node) Cluster() ClusterView {
 	}
 	return v
 }
+
+// AwaitedNodes returns how many nodes have yet to join a new cluster before this node is ready. The node's own
+// Config.ClusterSize limits that, so that raising the cluster's setting takes no running node out of service.
+func (n *Node) AwaitedNodes() int { return n.meta.state.AwaitedNodes(n.cfg.ClusterSize) }
 
 // hasLiveLeader reports whether a partition has a leader.
 func (n *Node) hasLiveLeader(id api.GroupID) bool {

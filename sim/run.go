@@ -174,9 +174,44 @@ func (r *run) bootNodes() {
 	}
 }
 
-// foundCluster creates the cluster: first the nodes, then the shared topic.
+// bootInTurn is bootNodes for nodes that start one after another. It calls first when the first node has started.
+func (r *run) bootInTurn(first func()) {
+	r.cluster.Add().Boot()
+	r.clients.StartAdmin()
+	first()
+	for range r.Plan.Nodes - 1 {
+		r.Until(env.Time(r.Plan.Config.StartGap)*env.Millisecond, func() bool { return false })
+		r.cluster.Add().Boot()
+	}
+	if !r.Until(foundingLimit, r.cluster.Joined) && !r.Over() {
+		r.failFounding("a new cluster of " + nodeCount(r.Plan.Nodes))
+	}
+}
+
+// checkFirstTopics fails the run if a topic has kept fewer replicas because it was created early. The cluster must
+// have converged.
+func (r *run) checkFirstTopics() {
+	want := r.Plan.ReplicationFactor()
+	for _, name := range r.Plan.Topics() {
+		p := r.Partition(plan.Target{Topic: name})
+		if p != nil && len(p.Wanted()) < want {
+			r.FailAbout(oracle.ConfigLost, oracle.About(oracle.Replicas).In(p.Group),
+				"topic %s was created before all %d nodes had joined, and keeps %d of its %d replicas", name, r.Plan.Nodes, len(p.Wanted()), want)
+			return
+		}
+	}
+}
+
+// foundCluster creates the cluster: the nodes, and then or meanwhile the shared topic.
 func (r *run) foundCluster() {
-	if r.bootNodes(); r.Over() {
+	created := false
+	create := func() { r.clients.Admin.CreateTopic(func() { created = true }) }
+	if r.Plan.StartsInTurn() {
+		r.bootInTurn(create)
+	} else {
+		r.bootNodes()
+	}
+	if r.Over() {
 		return
 	}
 	// A node that has only just joined gets no replicas, and an overload's capacity counts all nodes.
@@ -184,10 +219,17 @@ func (r *run) foundCluster() {
 		r.failFounding("the meta group")
 		return
 	}
-	created := false
-	r.clients.Admin.CreateTopic(func() { created = true })
+	if !r.Plan.StartsInTurn() {
+		create()
+	}
 	if !r.Until(foundingLimit, func() bool { return created && r.convergence.Converged() }) {
 		r.failFounding("topic " + r.Plan.Workload.Topic)
+		return
+	}
+	if r.Plan.StartsInTurn() {
+		r.checkFirstTopics()
+	}
+	if r.Over() {
 		return
 	}
 	r.clients.Add()

@@ -33,7 +33,7 @@ func (s *State) factorOf(t *Topic) int {
 }
 
 // ExpectedReplicas returns how many replicas the partition should have: those assigned to it, or more
-// if its topic's replication.factor is set higher, or was higher before a recovery.
+// if its topic's replication.factor or Regrow is higher.
 func (p *Partition) ExpectedReplicas() int {
 	if k := &p.Topic.configs; k.set[ReplicationFactor] {
 		return max(len(p.wanted()), int(k.values[ReplicationFactor]))
@@ -136,7 +136,7 @@ func before(a, b bool) int {
 }
 
 // GroupsCanGrow reports whether the topic of the consumer groups should get more replicas or more racks,
-// or any topic the replicas that it had before a recovery.
+// or any topic the replicas of its Regrow.
 func (s *State) GroupsCanGrow(silent []api.NodeID) bool {
 	return s.groupsLackReplicas(silent) || s.groupsCanSpread(silent) || s.canRegrow(silent)
 }

@@ -101,7 +101,10 @@ func (s *State) removeNode(r *api.RemoveNodeRequest) *api.Response {
 	if s.isLastEligible(n) {
 		return lastEligible(n)
 	}
-	n.Removing = true
+	if !n.Removing {
+		n.Removing = true
+		s.noteRemoval()
+	}
 	if s.preferred == n.ID {
 		s.preferred = 0
 	}

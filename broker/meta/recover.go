@@ -107,7 +107,7 @@ func (p *Partition) KeepOnly(r Replica, used api.ReplicaID) {
 	p.Recovery = Recovery{}
 }
 
-// LostReplicas is how many replicas the partition has yet to get back after a recovery.
+// LostReplicas is how many replicas the partition has yet to get for Topic.Regrow.
 func (p *Partition) LostReplicas() int {
 	if p.Topic.Regrow == 0 {
 		return 0
@@ -115,8 +115,8 @@ func (p *Partition) LostReplicas() int {
 	return max(0, p.Topic.Regrow-len(p.wanted()))
 }
 
-// canRegrow reports whether a live node can take a replica that a recovery has removed, or a topic has
-// all its replicas back.
+// canRegrow reports whether a live node can take a replica that Topic.Regrow asks for, or a topic has
+// got all of those.
 func (s *State) canRegrow(silent []api.NodeID) bool {
 	live := s.liveNodes(silent)
 	return slices.ContainsFunc(s.topics, func(t *Topic) bool {

@@ -29,7 +29,10 @@ type SettingInfo struct {
 func AllSettings(m *api.MetadataResponse) []SettingInfo {
 	all, defaults, replicas := make([]SettingInfo, len(settingKinds)), settingsIn(m.GetSettings()).defaults(), DefaultReplicas
 	if m != nil {
-		replicas = min(replicas, len(slices.DeleteFunc(slices.Clone(m.Nodes), func(n *api.NodeInfo) bool { return n.Removing || n.Draining })))
+		eligible := slices.DeleteFunc(slices.Clone(m.Nodes), func(n *api.NodeInfo) bool { return n.Removing || n.Draining })
+		// A tool may read the default factor, and then ask for that number explicitly.
+		size, _ := ClusterSize.In(m.Settings)
+		replicas = min(replicas, max(len(eligible), int(size)))
 	}
 	for i, k := range settingKinds {
 		switch {

@@ -69,10 +69,16 @@ func (s *State) inherits(t *Topic, c Config) bool {
 
 // defaultFactor returns the number of replicas of a new topic whose creator names none.
 func (s *State) defaultFactor(topic string) int {
-	if factor, set := s.Setting(DefaultFactor); set && topic != api.GroupsTopic {
-		return int(factor)
+	if s.setsFactorOf(topic) {
+		return int(s.settings[DefaultFactor])
 	}
 	return min(DefaultReplicas, len(s.eligibleNodes()))
+}
+
+// setsFactorOf reports whether an operator has set the default replication factor, and it applies to a topic.
+func (s *State) setsFactorOf(topic string) bool {
+	_, set := s.settings[DefaultFactor]
+	return set && topic != api.GroupsTopic
 }
 
 // settingsAfter returns the values that a valid request would leave, or the reason why it is refused.
@@ -107,8 +113,12 @@ func (s *State) alterSettings(r *api.AlterSettingsRequest) *api.Response {
 	if err != nil {
 		return &api.Response{Error: err}
 	}
+	size := s.size()
 	*s.settingsOf(api.NodeID(r.Node)) = next
 	s.settingsVersion++
+	if s.size() < size {
+		s.limitRegrowth()
+	}
 	s.changeDefaults(s.settings.defaults())
 	return api.NewResponse(&api.AlterSettingsResponse{})
 }

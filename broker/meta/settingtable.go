@@ -15,6 +15,8 @@ const (
 	// DefaultPartitions and DefaultFactor shape a new topic whose creator leaves the choice to the cluster.
 	DefaultPartitions Setting = "num.partitions"
 	DefaultFactor     Setting = "default.replication.factor"
+	// ClusterSize is the number of nodes that the cluster is meant to have; see State.MissingNodes.
+	ClusterSize Setting = "cluster.size"
 	// AutoCreate, if it is set, overrides each node's flag --auto-create-topics.
 	AutoCreate Setting = "auto.create.topics.enable"
 	// OffsetMinutes is how long a group without members keeps its offsets.
@@ -70,6 +72,8 @@ var settingKinds = append([]settingKind{
 		note: "partitions of a new topic whose creator names no number"},
 	{name: DefaultFactor, domain: ints(1, MaxReplicas, "replicas"), standard: DefaultReplicas,
 		note: "replicas of a new topic whose creator names no number; unless it is set, a smaller cluster takes one for each node"},
+	{name: ClusterSize, domain: ints(1, MaxNodes, "nodes"), standard: 1, level: api.ProductionLevel,
+		note: "the number of nodes that the cluster should have at least; topics that are created with fewer gain their default replicas later; Kafka has no such setting"},
 	{name: AutoCreate, domain: boolean,
 		note: "a Kafka client creates a topic by asking for it; unless it is set, each node's flag --auto-create-topics decides"},
 	{name: OffsetMinutes, domain: ints(1, math.MaxInt32, "minutes"), standard: 7 * 24 * 60,

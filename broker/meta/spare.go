@@ -17,14 +17,18 @@ const Pair = 2
 // HasSpare reports whether the partition has three replicas although two were asked for.
 func (p *Partition) HasSpare() bool { return p.spare && len(p.wanted()) == Pair+1 }
 
-// WantsSpare reports whether the partition has a spare, or regains it after a recovery.
+// WantsSpare reports whether the partition has a spare, or gets it when there is a node for it.
 func (p *Partition) WantsSpare() bool { return p.HasSpare() || p.spare && p.Topic.Regrow == Pair+1 }
 
-// getsSpare reports whether the partitions of a new topic with so many replicas get one more. The config
-// replication.factor is always exact.
+// getsSpare reports whether the partitions of a new topic with so many replicas get one more now.
 func (s *State) getsSpare(r *api.CreateTopicRequest, replicas int) bool {
+	return s.allowsSpare(r, replicas) && len(s.eligibleNodes()) > Pair
+}
+
+// allowsSpare is getsSpare for a cluster with enough nodes. The config replication.factor is always exact.
+func (s *State) allowsSpare(r *api.CreateTopicRequest, replicas int) bool {
 	enabled, _ := s.Setting(SpareReplica)
-	return r.Spare && enabled != 0 && replicas == Pair && len(s.eligibleNodes()) > Pair && factorIn(r.Configs) == 0 && r.Name != api.GroupsTopic
+	return r.Spare && enabled != 0 && replicas == Pair && factorIn(r.Configs) == 0 && r.Name != api.GroupsTopic
 }
 
 // extendsWithSpare reports whether one of the replicas of a topic's further partitions is a spare. As in

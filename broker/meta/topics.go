@@ -22,8 +22,8 @@ type Topic struct {
 	// versions, so that it never replaces newer configs with older ones.
 	ConfigVersion uint64
 	configs       configs
-	// Regrow is the replication factor from before a recovery. It is 0 once all partitions have it
-	// again, or an operator has chosen another.
+	// Regrow is the replication factor from before a recovery, or the one that the topic could not get because
+	// nodes were missing. It is 0 once all partitions have it, or an operator has chosen another.
 	Regrow int
 	// Partitions has the partitions by number.
 	Partitions []*Partition
@@ -81,6 +81,7 @@ func (s *State) createTopic(r *api.CreateTopicRequest, silent []api.NodeID) *api
 	s.lastTopic++
 	t.ID = s.lastTopic
 	s.addPartitionsTo(t, int(r.Partitions), destination{r.Assignments, s.loadsFor(t, silent), replicas, s.getsSpare(r, replicas)})
+	s.awaitNodes(t, r)
 	s.topics = append(s.topics, t)
 	return api.NewResponse(&api.CreateTopicResponse{Id: uint64(t.ID)})
 }

@@ -29,6 +29,7 @@ var (
 	// The label is not named cluster, because many Prometheus setups give their targets one of that name.
 	perCluster          = []string{"cluster_id"}
 	nodesDesc           = prometheus.NewDesc("reprise_cluster_nodes", "Nodes of the cluster, up or down.", perCluster, nil)
+	missingDesc         = prometheus.NewDesc("reprise_cluster_missing_nodes", "Nodes that have yet to join for the cluster to have its cluster.size.", perCluster, nil)
 	downDesc            = prometheus.NewDesc("reprise_cluster_node_down", "1 for a node that the leader of the meta group does not hear; on that leader only.", []string{"cluster_id", "node_id"}, nil)
 	partitionsDesc      = prometheus.NewDesc("reprise_cluster_partitions", "Partitions of the cluster.", perCluster, nil)
 	leaderlessDesc      = prometheus.NewDesc("reprise_leaderless_partitions", "Partitions of the whole cluster for which this node knows no live leader. Take the minimum over the nodes.", perCluster, nil)
@@ -92,7 +93,7 @@ func (c *nodeCollector) Describe(out chan<- *prometheus.Desc) {
 		servesDesc, infoDesc, metaDesc, levelDesc, freeDesc, leaderDesc, restoringDesc, asideDesc, startDesc, endDesc, unappliedDesc, followersDesc,
 		groupsDesc, membersDesc, generationDesc, groupLagDesc, groupUnseenDesc, kafkaConnectionsDesc, kafkaHeldDesc, kafkaCoalescingDesc,
 		transactionsDesc, oldestDesc, cleanDesc, dirtyDesc, stalledDesc, usedDesc, reserveDesc, connectionsDesc, expiryDesc, plaintextDesc,
-		nodesDesc, downDesc, partitionsDesc, leaderlessDesc, underReplicatedDesc, producedDesc, fetchedDesc, followerDesc, sizeDesc,
+		nodesDesc, missingDesc, downDesc, partitionsDesc, leaderlessDesc, underReplicatedDesc, producedDesc, fetchedDesc, followerDesc, sizeDesc,
 		quotaBytesDesc, throttledDesc, shareLagDesc, shareFlightDesc, shareRecordsDesc, slowDesc, waitDesc, yieldDesc,
 		replacementLeftDesc, replacementStuckDesc, blockedLettersDesc,
 	} {
@@ -184,6 +185,7 @@ func collectCluster(gauge gaugeFunc, id string, v broker.ClusterView) {
 		return // a new node without metadata would claim that no partition lacks a leader
 	}
 	gauge(nodesDesc, float64(v.Nodes), id)
+	gauge(missingDesc, float64(v.MissingNodes), id)
 	gauge(partitionsDesc, float64(v.Partitions), id)
 	gauge(leaderlessDesc, float64(v.Leaderless), id)
 	gauge(underReplicatedDesc, float64(v.UnderReplicated), id)

@@ -73,11 +73,21 @@ func (s *Server) checkReady() error {
 	select {
 	case err := <-answered:
 		if err == nil {
-			return s.checkCaughtUp()
+			return s.checkFormed()
 		}
 	case <-time.After(aliveTime):
 	}
 	return fmt.Errorf("the node reaches no leader of the meta group: it was removed, is cut off, or there is none now")
+}
+
+// checkFormed is checkCaughtUp, once a new cluster has the nodes for a topic's default replicas.
+func (s *Server) checkFormed() error {
+	awaited := 0
+	s.driver.Do(func() { awaited = s.node.AwaitedNodes() })
+	if awaited > 0 {
+		return fmt.Errorf("the new cluster waits for more nodes to join, at least %d; start them, or lower the setting cluster.size", awaited)
+	}
+	return s.checkCaughtUp()
 }
 
 // checkCaughtUp returns an error while replicas are behind after the node's start. It gives their

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/meta"
 )
 
 // health is the state of a cluster, or of one of its raft groups. Scripts read its values in JSON
@@ -48,6 +49,7 @@ func viewCluster(heard []*nodeReport) (v *clusterView, passing bool) {
 	for _, node := range m.Nodes {
 		v.Nodes = append(v.Nodes, w.viewNode(node, v.Meta.Leader))
 	}
+	v.MissingNodes, v.size = meta.MissingNodesIn(m)
 	v.Strangers, v.DeadLinks = w.strangers(m), w.viewLinks(m)
 	passing = len(v.DeadLinks) > 0 || confirmed && slices.ContainsFunc(v.Nodes, func(n nodeView) bool { return n.CutOff })
 	for _, t := range m.Topics {

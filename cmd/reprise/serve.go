@@ -52,6 +52,7 @@ type serveFlags struct {
 	init              bool
 	join              []string
 	emptyFolder       string
+	clusterSize       int
 	segmentBytes      uint64
 	reserveBytes      int64
 	copyRate          int64
@@ -139,7 +140,7 @@ needs neither flag.`,
 // serveGroups sorts the flags by subject. docs/reference/configuration.md has the same groups.
 var serveGroups = []cli.FlagGroup{
 	{Heading: "Data and addresses", Flags: []string{"data", "listen", "advertise", "rack", "schema-registry"}},
-	{Heading: "Cluster membership and upgrades", Flags: []string{"init", "join", "empty-folder", "max-level"}},
+	{Heading: "Cluster membership and upgrades", Flags: []string{"init", "join", "cluster-size", "empty-folder", "max-level"}},
 	{Heading: "Settings file", Flags: []string{"config", "check"}},
 	{Heading: "Topics and leaders", Flags: []string{"auto-create-topics", "segment-bytes", "balance-leaders", "election-timeout"}},
 	{Heading: "Disk, memory and CPU", Flags: []string{"reserve-bytes", "copy-rate", "clean-rate", "memory-bytes", "coalesce"}},
@@ -167,6 +168,7 @@ func (f *serveFlags) declare(cmd *cobra.Command) {
 	flags.BoolVar(&f.init, "init", false, "create a new cluster if the data folder is empty; with --join, only if none of those nodes has a cluster")
 	flags.StringSliceVar(&f.join, "join", nil, "comma-separated `HOST:PORT` addresses of the cluster's nodes; a node with an empty data folder joins their cluster, and a node with data uses them to find peers whose addresses have changed")
 	flags.StringVar(&f.emptyFolder, "empty-folder", "join", "`mode` for an empty data folder at the address of a member of the cluster: join as a further node and warn, replace that member and take over its replicas, or refuse to start")
+	flags.IntVar(&f.clusterSize, "cluster-size", 0, "`number` of nodes that a new cluster is meant to have; until they have joined, the status says that nodes are missing, and new topics gain their replicas later; a cluster keeps it as its setting cluster.size (default: with --init, the nodes of --join)")
 	flags.Uint64Var(&f.segmentBytes, "segment-bytes", meta.DefaultSegmentBytes, "with --init: the cluster's default size of a segment file in `bytes`, for topics that do not set segment.bytes")
 	flags.Int64Var(&f.reserveBytes, "reserve-bytes", broker.DefaultConfig().ReserveBytes, "free disk space in `bytes` below which new records are refused with STORAGE_FULL")
 	flags.Int64Var(&f.cleanRate, "clean-rate", broker.DefaultConfig().CleanRate, "most `bytes` a second that compaction may read and write; 0 means unlimited")
@@ -238,6 +240,8 @@ func (f *serveFlags) config(cmd *cobra.Command, node broker.Config) (server.Conf
 		return server.Config{}, cli.Usagef("--rack %s", meta.CheckRack(f.rack).GetMessage())
 	case f.maxLevel > uint64(api.HighestLevel):
 		return server.Config{}, cli.Usagef("--max-level %d: this release knows the levels up to %d", f.maxLevel, api.HighestLevel)
+	case f.clusterSize < 0 || f.clusterSize > meta.MaxNodes:
+		return server.Config{}, cli.Usagef("--cluster-size %d: it is a number of nodes, from 1 to %d", f.clusterSize, meta.MaxNodes)
 	case f.slow < 0:
 		return server.Config{}, cli.Usagef("--slow %v: it is a time, 0 or more", f.slow)
 	case f.reserveBytes < 0:
@@ -291,6 +295,7 @@ func (f *serveFlags) config(cmd *cobra.Command, node broker.Config) (server.Conf
 	}
 	node.Init, node.SegmentBytes, node.ReserveBytes, node.CopyRate = f.init, f.segmentBytes, f.reserveBytes, f.copyRate
 	node.CleanRate, node.Rack, node.Level = f.cleanRate, f.rack, api.Level(f.maxLevel)
+	node.ClusterSize = f.intendedSize()
 	node.ElectionTicks = int(env.Time(f.electionTimeout) / node.Tick)
 	if !f.balanceLeaders {
 		node.SpreadTicks = 0

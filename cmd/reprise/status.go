@@ -33,6 +33,8 @@ type clusterView struct {
 	Nodes      []nodeView      `json:"nodes"`
 	Partitions []partitionView `json:"partitions"`
 	Placement  placementView   `json:"placement"`
+	// MissingNodes is how many more nodes the cluster needs for its setting cluster.size.
+	MissingNodes int `json:"missing_nodes,omitempty"`
 	// DeadLinks leaves out the links to nodes that are down.
 	DeadLinks []linkView `json:"dead_links,omitempty"`
 	// Strangers are nodes that answer at one of the asked addresses, but do not belong to the
@@ -43,6 +45,8 @@ type clusterView struct {
 	// (see missingMajority). It has every problem about a missing majority or leader. It also has
 	// Problems[0], which usually names the unreachable nodes.
 	blocking []string
+	// size is the setting cluster.size.
+	size int
 	// diskProblems is the subset of Problems that names slow or hanging disks.
 	diskProblems []string
 }
@@ -101,7 +105,7 @@ type partitionView struct {
 	Replicas  []replicaView `json:"replicas"`
 	// Spare: two replicas were asked for, so Kafka's clients are shown two of the three.
 	Spare bool `json:"spare,omitempty"`
-	// LostReplicas is how many replicas wait for new nodes since a recovery.
+	// LostReplicas is how many replicas wait for new nodes, since a recovery or the topic's creation.
 	LostReplicas int32 `json:"lost_replicas,omitempty"`
 	// Start and End are null if the leader does not report them.
 	Start *int64 `json:"start"`

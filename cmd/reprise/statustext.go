@@ -54,6 +54,10 @@ func (v *clusterView) judge() {
 	if v.Meta.behind {
 		worsen(degraded, "a voter of the meta group has yet to catch up")
 	}
+	if v.MissingNodes > 0 {
+		worsen(degraded, "%d of the cluster's %d nodes are missing; let them join, or run 'reprise cluster config --set cluster.size=%d'",
+			v.MissingNodes, v.size, v.size-v.MissingNodes)
+	}
 	v.judgePartitions(worsen)
 	v.judgeBlockedWrites(worsen)
 	v.judgeSpace(worsen)
@@ -80,7 +84,7 @@ func (v *clusterView) judgePartitions(worsen func(health, string, ...any)) {
 		worsen(degraded, "a replica is missing, or has yet to catch up, in %d of %d partitions: %s", len(list), all, firstOf(list))
 	}
 	if slices.ContainsFunc(v.Partitions, func(p partitionView) bool { return p.LostReplicas > 0 }) {
-		worsen(degraded, "topics have fewer replicas than before the recovery; join new nodes, or set a lower replication.factor")
+		worsen(degraded, "topics have fewer replicas than they should, since a recovery or their creation; join new nodes, or set a lower replication.factor")
 	}
 	led := all - len(names[noMajority]) - len(names[noLeader])
 	switch meta := v.Meta.State.serves(); {

@@ -136,6 +136,7 @@ func (n *Node) Config() broker.Config {
 	config.MemoryBytes = cmp.Or(c.MemoryBytes, ampleMemory)
 	config.HoldCommits = c.HoldCommits && n.level > 0 // the oldest release has no such setting
 	config.Eager = c.Eager
+	config.ClusterSize = c.ClusterSize
 	config.QuiesceFrom = 0
 	if c.Quiesce && n.level > 0 {
 		config.QuiesceFrom = 1

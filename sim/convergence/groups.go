@@ -144,7 +144,7 @@ func (c *Check) wrongConf(id api.GroupID, conf *raftpb.ConfState) string {
 		return "meta has not heard that its replicas have changed"
 	}
 	if id != api.MetaGroup && m.PartitionOf(id).LostReplicas() > 0 && len(voters) < len(m.Nodes()) {
-		return "it has not got the replicas back that a recovery has removed"
+		return "it has not got the replicas that a recovery has removed, or that it lacked at its creation"
 	}
 	return ""
 }

@@ -85,7 +85,7 @@ func (p *Plan) Check() error {
 	case p.Workload.Kind != "" && !slices.Contains(workloads.Kinds, p.Workload.Kind):
 		return fmt.Errorf("there is no workload %q; there are %q and %v", p.Workload.Kind, "", workloads.Kinds)
 	}
-	return errors.Join(CheckRacks(p.Racks...), p.checkFaults(), p.checkOperations(), p.checkKafka(), p.checkDisaster(), p.checkOverload(), p.CheckPipeline(), p.CheckRegistry(), p.Config.check(), p.Thresholds.check())
+	return errors.Join(CheckRacks(p.Racks...), p.checkFaults(), p.checkOperations(), p.checkKafka(), p.checkDisaster(), p.checkOverload(), p.CheckPipeline(), p.CheckRegistry(), p.checkSize(), p.Config.check(), p.Thresholds.check())
 }
 
 func (p *Plan) checkFaults() error {

@@ -148,6 +148,10 @@ type Config struct {
 	Coalesce bool `json:"coalesce,omitempty"`
 	// Eager is the setting of that name in broker.Config, which the nodes of `reprise dev` have.
 	Eager bool `json:"eager,omitempty"`
+	// ClusterSize is the setting of that name in broker.Config.
+	ClusterSize int `json:"cluster_size,omitempty"`
+	// StartGap is the time between the first starts of two nodes; see Plan.StartsInTurn.
+	StartGap Milliseconds `json:"start_gap_ms,omitempty"`
 	// Mixed gives each node its own tick interval and size settings, such as the journal size.
 	Mixed bool `json:"mixed,omitempty"`
 	// Older: the initial nodes run an older release, which supports cluster levels up to OlderLevel.

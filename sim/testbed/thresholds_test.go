@@ -21,7 +21,7 @@ var noThresholds = []string{
 	"client.Bootstrap", "client.ClientID", "client.Trouble", "client.Trace", "client.Observer", "client.Limits", "consumer.Group",
 	// plan.Config has these.
 	"node.SegmentBytes", "node.JournalFileBytes", "node.CheckpointBytes", "node.DirectBytes", "node.MemoryBytes",
-	"node.CopyBytes", "node.CopyRate", "node.HoldCommits", "node.Eager", "node.Tick", "node.Level",
+	"node.CopyBytes", "node.CopyRate", "node.HoldCommits", "node.Eager", "node.ClusterSize", "node.Tick", "node.Level",
 	// The fault lost-volume draws this.
 	"node.EmptyFolder",
 	// The scrub's speed follows the number of partitions. Faults draw the free space around the reserve.

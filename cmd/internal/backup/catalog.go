@@ -12,6 +12,7 @@ import (
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/client"
+	"github.com/reprise-mq/reprise/broker/meta"
 	"github.com/reprise-mq/reprise/cmd/internal/backupdir"
 )
 
@@ -78,7 +79,8 @@ func (r *run) checkSelection(m *api.MetadataResponse) error {
 func (r *run) planTopics(metadata *api.MetadataResponse, earlier *backupdir.Manifest) *backupdir.Manifest {
 	m := &backupdir.Manifest{Cluster: earlier.Cluster, Time: time.Now().UTC().Truncate(time.Second), Settings: map[string]string{}}
 	for _, s := range metadata.Settings {
-		if s.Node == 0 {
+		// The size belongs to the machines, and a restore may have others.
+		if s.Node == 0 && s.Name != string(meta.ClusterSize) {
 			m.Settings[s.Name] = s.Value
 		}
 	}

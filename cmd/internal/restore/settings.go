@@ -33,7 +33,9 @@ func (r *run) adoptSettings(ctx context.Context) error {
 			delete(missing, name)
 		}
 	}
-	inUse := len(cluster.Settings) > 0 || slices.ContainsFunc(cluster.Topics, func(t *api.TopicInfo) bool { return t.Name != api.GroupsTopic })
+	// A cluster may have a size from its first moment.
+	configured := slices.ContainsFunc(cluster.Settings, func(s *api.Setting) bool { return s.Name != string(meta.ClusterSize) })
+	inUse := configured || slices.ContainsFunc(cluster.Topics, func(t *api.TopicInfo) bool { return t.Name != api.GroupsTopic })
 	switch names := slices.Sorted(maps.Keys(missing)); {
 	case len(missing) == 0, len(r.Topics) > 0:
 	case inUse, r.level < api.SettingsLevel:

@@ -12,6 +12,7 @@ import (
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/client"
+	"github.com/reprise-mq/reprise/broker/meta"
 	"github.com/reprise-mq/reprise/cmd/internal/backupdir"
 )
 
@@ -66,6 +67,9 @@ func (r *run) planTopics(ctx context.Context, selected []backupdir.Topic, cluste
 			t.existing = info
 		}
 	}
+	if err := r.checkNodes(cluster); err != nil {
+		return err
+	}
 	var conflicts []error
 	for _, t := range r.topics {
 		if err := r.askLogs(ctx, t); err != nil {
@@ -76,6 +80,21 @@ func (r *run) planTopics(ctx context.Context, selected []backupdir.Topic, cluste
 		}
 	}
 	return joinFirst(conflicts)
+}
+
+// checkNodes returns an error if a topic would be created with fewer replicas only because nodes have yet to join.
+func (r *run) checkNodes(cluster *api.MetadataResponse) error {
+	missing, size := meta.MissingNodesIn(cluster)
+	if missing == 0 || r.Replicas != 0 {
+		return nil
+	}
+	for _, t := range r.topics {
+		if t.existing == nil && t.replicas < t.Replicas {
+			return fmt.Errorf("%d of the cluster's %d nodes are missing, so topic %q would get %d of its %d replicas; "+
+				"wait until the nodes have joined, lower the setting cluster.size, or give --replicas", missing, size, t.Name, t.replicas, t.Replicas)
+		}
+	}
+	return nil
 }
 
 // checkTopic returns an error if a topic cannot be restored, and reports what will be left out of it.
@@ -244,7 +263,14 @@ func (r *run) adopt(ctx context.Context, t *topic) error {
 // its own, because a shorter retention would delete them.
 func (r *run) alignConfigs(ctx context.Context, t *topic) error {
 	differing := r.fitConfigs(t)
+	growing := slices.ContainsFunc(t.existing.Partitions, func(p *api.PartitionInfo) bool { return p.LostReplicas > 0 })
+	if growing {
+		delete(differing, factorConfig) // it would keep the topic at the replicas that it has now
+	}
 	for _, c := range t.existing.Configs {
+		if growing && c.Name == factorConfig {
+			continue
+		}
 		if value, ok := differing[c.Name]; ok && value == c.Value {
 			delete(differing, c.Name)
 		} else if !ok && !c.IsDefault {

@@ -101,7 +101,7 @@ func (b *burst) entries(yield func(name string, data []byte) bool) {
 		}
 	}
 	// These build on each other, so they keep their order.
-	for _, body := range drawSettings(b.topic, b.random) {
+	for _, body := range slices.Concat(drawSettings(b.topic, b.random), drawSizes(b.state, b.node, b.random)) {
 		for _, data := range b.ask(body) {
 			if !yield(api.NewRequest(body).Kind(), data) {
 				return

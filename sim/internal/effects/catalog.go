@@ -38,7 +38,7 @@ type topic struct {
 	id api.TopicID
 	// configs has those that are set.
 	configs map[string]string
-	// regrow is the number of replicas to get back after a recovery.
+	// regrow is the number of replicas to get back after a recovery, or to gain when missing nodes join.
 	regrow int
 }
 

@@ -67,13 +67,14 @@ func (m *Meta) Check(before, after *meta.State, data []byte, response *api.Respo
 		s.grow()
 		s.want.level = max(s.want.level, s.got.level)
 	default:
-		settings = q.GetAlterSettings()
+		settings = s.resizing(q)
 		s.drained = q.GetDrainNode()
 		s.changeNodes(q)
 		s.changeTopics(q)
 		s.changeReplicas(q)
 		s.forgetRemovedSuccessors()
 		s.changeClients(q)
+		s.followSize()
 		s.checkProducer(response.GetInitProducer())
 		s.want.setRates(q.GetAlterQuotas().GetQuotas())
 	}
@@ -260,11 +261,16 @@ func (s *metaStep) create(r *api.CreateTopicRequest) {
 	if s.want.topics[r.Name] = t; factor > 0 {
 		s.pinFactor(r.Name, factor)
 	}
+	unchosen := factor == 0 && (settingsOf(s.before, 0)[factorSetting] == "" || r.Name == api.GroupsTopic)
 	factor = cmp.Or(factor, s.defaultFactorOf(r.Name))
 	allowed, _ := s.before.Setting(meta.SpareReplica)
-	spare := r.Spare && factor == 2 && allowed == 1 && len(s.want.takers()) >= 3 && t.number(factorConfig) == 0
+	wantsSpare := r.Spare && factor == 2 && allowed == 1 && t.number(factorConfig) == 0
+	spare := wantsSpare && len(s.want.takers()) >= 3
 	if spare {
 		factor = 3
+	}
+	if unchosen || wantsSpare {
+		s.expectGrowth(t, factor)
 	}
 	s.addPartitions(r.Name, int(r.Partitions), shape{factor, spare}, r.Assignments)
 }

@@ -57,7 +57,7 @@ func settingsOf(s *meta.State, id api.NodeID) map[string]string {
 
 // checkSettings checks that the settings have changed as asked, and in no other way. r may be nil.
 func (s *metaStep) checkSettings(r *api.AlterSettingsRequest) {
-	if r == nil && s.after.SettingsVersion() == 0 {
+	if r == nil && s.after.SettingsVersion() == 0 && len(s.before.Settings(0)) == 0 {
 		return
 	}
 	for _, id := range append(slices.Sorted(maps.Keys(s.got.nodes)), 0) {

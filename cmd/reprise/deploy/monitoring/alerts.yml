@@ -30,6 +30,17 @@ groups:
             `reprise cluster status` shows its address. Start it or repair its network. If it is gone for
             good, drain and remove it.
 
+      # The minimum ignores a node that is cut off, and so has not seen others join.
+      - alert: RepriseNodesMissing
+        expr: min by (job, cluster_id) (reprise_cluster_missing_nodes) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: Cluster {{ $labels.cluster_id }} lacks {{ $value }} of its intended nodes.
+          description: >-
+            Start the other nodes, and read their logs if they do not join. If the cluster is meant to be smaller,
+            lower cluster.size with `reprise cluster config`.
+
       - alert: RepriseNodeRestarting
         expr: changes(process_start_time_seconds[30m]) > 3 and last_over_time(reprise_node_serves[30m])
         labels: {severity: warning}

@@ -89,6 +89,26 @@ tests:
                 good, drain and remove it.
       - {alertname: RepriseMemberLost, eval_time: 9m, exp_alerts: []}
 
+  - name: the first node is alone, and is cut off when the others have joined
+    interval: 1m
+    input_series:
+      - series: 'reprise_cluster_missing_nodes{job="mq", instance="a1", cluster_id="a"}'
+        values: 2x12
+      - series: 'reprise_cluster_missing_nodes{job="mq", instance="a2", cluster_id="a"}'
+        values: _x11 0 0
+    alert_rule_test:
+      - {alertname: RepriseNodesMissing, eval_time: 9m, exp_alerts: []}
+      - alertname: RepriseNodesMissing
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: mq, cluster_id: a}
+            exp_annotations:
+              summary: Cluster a lacks 2 of its intended nodes.
+              description: >-
+                Start the other nodes, and read their logs if they do not join. If the cluster is meant to be smaller,
+                lower cluster.size with `reprise cluster config`.
+      - {alertname: RepriseNodesMissing, eval_time: 12m, exp_alerts: []}
+
   - name: a crash loop, beside that of another program
     interval: 1m
     input_series:
