@@ -74,3 +74,33 @@ func TestRefusedGroupConfigCostsNoOthers(t *testing.T) {
 		t.Errorf("the group has %v, and the restore lacks %v", got, sum.Incomplete)
 	}
 }
+
+func TestRestoreIntoAClusterThatLacksNodes(t *testing.T) {
+	x, m := newTarget(t), twoTopics()
+	m.Settings = map[string]string{"log.retention.hours": "1"}
+	b := save(t, t.TempDir(), m, sourceLog{}, sourceLog{})
+	check(t, x.AlterSettings(t.Context(), client.SettingsChange{Set: map[string]string{"cluster.size": "3"}}))
+	x.refuses(b, quiet(), `2 of the cluster's 3 nodes are missing, so topic "a" would get 1 of its 3 replicas`)
+
+	o := quiet()
+	o.Replicas = 1
+	x.restores(b, o, "the cluster gets the backup's settings")
+
+	// A topic that waits for replicas goes on waiting.
+	check(t, x.DeleteTopic(t.Context(), "a"))
+	check(t, x.CreateTopic(t.Context(), "a", client.TopicOptions{Partitions: 1}))
+	x.restores(b, quiet())
+	restored, err := x.Metadata(t.Context(), "a")
+	check(t, err)
+	if lacks := restored.Topics[0].Partitions[0].LostReplicas; lacks != 2 {
+		t.Errorf("the topic waits for %d replicas, want 2", lacks)
+	}
+
+	folder := t.TempDir()
+	backUp(t, x.Client, folder)
+	withBackup(t, folder, func(b *backupdir.Backup) {
+		if size := b.Settings["cluster.size"]; size != "" {
+			t.Errorf("the backup would give another cluster the size %s", size)
+		}
+	})
+}
