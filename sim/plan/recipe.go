@@ -131,7 +131,7 @@ func generate(seed uint64, name string, faults schedule) *Plan {
 	g.addWindows()
 	g.drawRegistry(name)
 	g.drawEager(name)
-	g.drawSize(name, faults.name)
+	g.drawSize(name)
 	stall := g.stallFollower()
 	g.finish()
 	g.gatherBurst()

@@ -2,15 +2,17 @@ package plan
 
 import "fmt"
 
-// drawSize gives a quarter of the standard plans an intended size. Most of those create their topics while nodes
-// have yet to start, and some never get all the nodes that they are meant to have.
-func (g *generator) drawSize(workload, scenario string) {
+// drawSize gives an intended size to a quarter of the plans whose workload is drawn. Most of those create their topics
+// while nodes have yet to start, and some never get all the nodes that they are meant to have.
+func (g *generator) drawSize(workload string) {
 	p, s := g.plan, g.seed.Split("cluster size")
-	if workload != "" || scenario != "" || p.Seed <= quotedSeeds || p.Config.Older || p.Overload.Used() || !s.Chance(1, 4) {
+	if workload != "" || p.Seed <= quotedSeeds || p.Config.Older || p.Overload.Used() || !s.Chance(1, 4) {
 		return
 	}
 	p.Config.ClusterSize = p.Nodes + oneOf(s, 0, 0, 0, 1, 2)
-	if p.Nodes > 1 && s.Chance(3, 4) {
+	// Early topics are on the first nodes, but the faults of racks count on replicas that are spread over all racks.
+	spreads := len(p.Racks) > 0 && p.Nodes > p.ReplicationFactor()
+	if p.Nodes > 1 && !spreads && s.Chance(3, 4) {
 		p.Config.StartGap = Milliseconds(s.Between(100, 2_000))
 	}
 }
