@@ -103,7 +103,7 @@ func (s *State) removeNode(r *api.RemoveNodeRequest) *api.Response {
 	}
 	if !n.Removing {
 		n.Removing = true
-		s.noteRemoval()
+		s.noteRemoval(n)
 	}
 	if s.preferred == n.ID {
 		s.preferred = 0

@@ -70,7 +70,7 @@ func (s *State) inherits(t *Topic, c Config) bool {
 // defaultFactor returns the number of replicas of a new topic whose creator names none.
 func (s *State) defaultFactor(topic string) int {
 	if s.setsFactorOf(topic) {
-		return int(s.settings[DefaultFactor])
+		return int(s.settings[DefaultFactor].number)
 	}
 	return min(DefaultReplicas, len(s.eligibleNodes()))
 }

@@ -1,6 +1,9 @@
 package meta
 
 import (
+	"slices"
+	"strconv"
+
 	"github.com/reprise-mq/reprise/broker/api"
 )
 
@@ -10,8 +13,12 @@ import (
 // SetFirstSize completes the state that Found has returned. A size below 2 says nothing, and is not stored.
 func (s *State) SetFirstSize(nodes int) {
 	if nodes > 1 && s.level >= api.ProductionLevel {
-		s.settings.put(ClusterSize, int64(min(nodes, MaxNodes)))
+		s.setSize(min(nodes, MaxNodes))
 	}
+}
+
+func (s *State) setSize(nodes int) {
+	s.settings.put(ClusterSize, textValue{strconv.Itoa(nodes), int64(nodes)})
 }
 
 // size returns the number of nodes that the cluster is meant to have at least.
@@ -62,10 +69,11 @@ func (s *State) awaitNodes(t *Topic, r *api.CreateTopicRequest) {
 }
 
 // noteRemoval lowers the size if a node has just been removed from a cluster that had exactly its size.
-// A node that is replaced leaves after its successor has joined, so the size stays.
-func (s *State) noteRemoval() {
-	if s.MissingNodes() == 1 {
-		s.settings.put(ClusterSize, int64(s.size()-1))
+// A node whose address another has taken was replaced, and so its removal does not shrink the cluster.
+func (s *State) noteRemoval(removed *Node) {
+	replaced := slices.ContainsFunc(s.stayingNodes(), func(n *Node) bool { return n.Address == removed.Address })
+	if s.MissingNodes() == 1 && !replaced {
+		s.setSize(s.size() - 1)
 		s.settingsVersion++
 		s.limitRegrowth()
 	}

@@ -132,6 +132,16 @@ func TestARemovalLowersTheSize(t *testing.T) {
 	}
 }
 
+func TestAnEarlyReplacementKeepsTheSize(t *testing.T) {
+	c := foundSized(t, api.ProductionLevel, 3)
+	c.join()
+	c.do(&api.JoinRequest{Token: []byte("token of another"), Address: "n2:1", Level: uint64(c.level)})
+	c.do(&api.RemoveNodeRequest{Node: 2})
+	if c.MissingNodes() != 1 {
+		t.Errorf("the size is %d, although the third machine has never joined", c.size())
+	}
+}
+
 func TestARecoveredClusterAwaitsNobody(t *testing.T) {
 	c := foundSized(t, api.ProductionLevel, 3)
 	c.join()

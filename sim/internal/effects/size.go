@@ -2,6 +2,8 @@ package effects
 
 import (
 	"fmt"
+	"maps"
+	"slices"
 	"strconv"
 
 	"github.com/reprise-mq/reprise/broker/api"
@@ -28,6 +30,14 @@ func (c *catalog) members() (count int) {
 	return count
 }
 
+// sharesAddress reports whether another member has a node's address.
+func (c *catalog) sharesAddress(n *node) bool {
+	return slices.ContainsFunc(slices.Sorted(maps.Keys(c.nodes)), func(id api.NodeID) bool {
+		other := c.nodes[id]
+		return other != n && !other.removing && other.address == n.address
+	})
+}
+
 // expectGrowth is for a new topic that a larger cluster would have given three replicas, and that has got fewer.
 func (s *metaStep) expectGrowth(t *topic, got int) {
 	if full := min(sizeOf(s.before), defaultFactor); got < full {
@@ -39,7 +49,7 @@ func (s *metaStep) expectGrowth(t *topic, got int) {
 // effect is in s.want.
 func (s *metaStep) resizing(q *api.Request) *api.AlterSettingsRequest {
 	n, size := s.want.nodes[api.NodeID(q.GetRemoveNode().GetNode())], sizeOf(s.before)
-	if n != nil && !n.removing && s.want.members() == size {
+	if n != nil && !n.removing && s.want.members() == size && !s.want.sharesAddress(n) {
 		return &api.AlterSettingsRequest{Set: []*api.TopicConfig{{Name: sizeSetting, Value: fmt.Sprint(size - 1)}}}
 	}
 	return q.GetAlterSettings()
