@@ -59,7 +59,11 @@ func addFeatures(level api.Level, out *kmsg.ApiVersionsResponse) {
 	}
 	add("transaction.version", 2, api.TransactionLevel)
 	add("group.version", 1, api.ShareLevel) // KIP-848 is older, but nodes of those releases do not name it
-	add("share.version", 1, api.ShareLevel)
+	if level >= api.ProductionLevel {
+		add("share.version", 2, api.ProductionLevel) // with dead letters
+	} else {
+		add("share.version", 1, api.ShareLevel)
+	}
 }
 
 // isBelow reports whether a cluster serves Kafka's protocol without what a level brings. A node that knows

@@ -75,8 +75,8 @@ func ReadTable(from *codec.Reader) (t Table, ok bool) {
 
 // AppendLetters encodes what follows the rest of a table that UsesLetters.
 func (t *Table) AppendLetters(b []byte) []byte {
-	for _, s := range t.shares {
-		b = codec.AppendBool(b, s.KeepsLetters)
+	for i := range t.shares {
+		b = codec.AppendBool(b, t.shares[i].KeepsLetters)
 	}
 	b = codec.AppendUvarint(b, uint64(len(t.outboxes)))
 	for _, o := range t.outboxes {
