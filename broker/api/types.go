@@ -78,7 +78,7 @@ type Level uint64
 
 // HighestLevel is the highest cluster level (log format version) that this release supports. A
 // release that reports no level supports only level 0.
-const HighestLevel Level = 11
+const HighestLevel Level = 12
 
 const (
 	// IdempotencyLevel is the cluster level from which meta honours Request.IdempotencyToken.
