@@ -123,10 +123,15 @@ VERSION  = $(shell git describe --always --dirty --abbrev=12 --exclude '*' 2>/de
 build:
 	$(GO) build -ldflags "-X main.version=$(VERSION)" -o bin/ ./cmd/reprise ./cmd/reprise-sim
 
-# Archives for Linux and macOS, packages for apt, dnf, pip and npm, and checksums, in out/dist.
+# Archives for Linux and macOS, packages for apt, dnf, pip, npm and Helm, and checksums, in out/dist.
 # TARGETS=linux/amd64 builds only that one. RELEASE=1.2.3 replaces the version that is taken from the commit.
 dist:
 	$(GO) run ./cmd/reprise/deploy/pack $(if $(RELEASE),--release '$(RELEASE)') $(TARGETS)
+
+# Writes cmd/reprise/deploy/kubernetes.yaml from the Helm chart. It needs helm.
+.PHONY: manifest
+manifest:
+	HELM=$${HELM:-helm} $(GO) test -C cmd/e2e/chart -vet=off -count=1 -run TestManifestIsCurrent -rewrite
 
 # The development image, which stands in for apache/kafka.
 IMAGE ?= reprise-kafka:latest

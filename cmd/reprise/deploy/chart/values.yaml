@@ -64,6 +64,7 @@ auth:
   oauth:
     # Accept tokens whose iss claim is exactly this text.
     issuer: ""
+    # Looser checks, such as tokens without an audience, need `oauth-allow` under `settings`.
     audience: reprise
     # The address of the issuer's keys. Give either this or `kubernetes: true`.
     jwksUrl: ""

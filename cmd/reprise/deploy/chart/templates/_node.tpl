@@ -93,7 +93,9 @@ listener-key: default,/etc/reprise/outside/tls.key
 {{- with .Values.auth.oauth }}
 {{- if .issuer }}
 oauth-issuer: {{ quote .issuer }}
-oauth-audience: {{ quote .audience }}
+{{- with .audience }}
+oauth-audience: {{ quote . }}
+{{- end }}
 oauth-principal-claim: {{ quote .principalClaim }}
 {{- with .groupsClaim }}
 oauth-groups-claim: {{ quote . }}

@@ -8,6 +8,8 @@ the files in no useful order, so every file that relies on these checks includes
 {{- $tls := include "reprise.tlsSecret" . }}
 {{- $auth := .Values.auth }}
 {{- $settings := .Values.settings }}
+{{- $inside := include "reprise.listener" (list . .Values.inside) | fromYaml }}
+{{- $outside := include "reprise.listener" (list . .Values.outside) | fromYaml }}
 {{- $plainPasswords := eq (get $settings "sasl-plain-without-tls" | toString) "true" }}
 
 {{- /* Kubernetes puts the name and a hash of 11 characters into a label of 63. */}}
@@ -41,6 +43,9 @@ the files in no useful order, so every file that relies on these checks includes
 {{- if and .Values.tls.secretName .Values.tls.certManager.issuerRef }}
 {{- fail "give either tls.secretName or tls.certManager.issuerRef" }}
 {{- end }}
+{{- if and $tls (not $inside.tls) (not (and .Values.outside.enabled $outside.tls)) }}
+{{- fail "no listener would use the certificate; choose SSL or SASL_SSL for one, or leave tls out" }}
+{{- end }}
 {{- range $side := ternary (list "inside" "outside") (list "inside") .Values.outside.enabled }}
 {{- $given := get $.Values $side }}
 {{- $listener := include "reprise.listener" (list $ $given) | fromYaml }}
@@ -62,8 +67,8 @@ the files in no useful order, so every file that relies on these checks includes
 {{- if not $auth.secretName }}
 {{- fail "auth.enabled needs auth.secretName, a Secret with the keys peer-secret and admin-password" }}
 {{- end }}
-{{- if and .Values.schemaRegistry.enabled (not $tls) (not $plainPasswords) }}
-{{- fail "with auth.enabled, the schema registry needs TLS, because its clients send the password itself; set tls.secretName, or schemaRegistry.enabled=false" }}
+{{- if and .Values.schemaRegistry.enabled (eq $inside.security "SASL_PLAINTEXT") (not $plainPasswords) }}
+{{- fail "with logins, the schema registry needs TLS, because its clients send the password itself; give the inside listener TLS, or set schemaRegistry.enabled=false" }}
 {{- end }}
 {{- else if or $auth.secretName $auth.superUsers $auth.users $auth.acls $auth.oauth.issuer }}
 {{- fail "the values under auth have no effect without auth.enabled=true" }}

@@ -1,0 +1,4 @@
+# want: empty-folder: replace
+# want: cluster-size: 3
+# want: insecure: true
+{}

@@ -1,0 +1,3 @@
+# want: #tls-client-auth: required
+# want: #insecure: false
+tls: {secretName: own-tls}

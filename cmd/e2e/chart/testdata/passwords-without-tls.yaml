@@ -1,0 +1,3 @@
+# want: auth: true
+auth: {enabled: true, secretName: reprise-auth}
+schemaRegistry: {enabled: false}

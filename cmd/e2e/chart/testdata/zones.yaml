@@ -1,0 +1,3 @@
+# want: rack: zone-of-reprise-2
+racks: {fromZone: true}
+zoneSpread: DoNotSchedule

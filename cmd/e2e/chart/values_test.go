@@ -1,0 +1,207 @@
+//go:build linux
+
+package chart
+
+import (
+	"encoding/json"
+	"fmt"
+	"os"
+	"path/filepath"
+	"reflect"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"go.yaml.in/yaml/v3"
+
+	"github.com/reprise-mq/reprise/cmd/internal/processtest"
+)
+
+// Each file in testdata has values. With them, the last pod passes "reprise serve --check" without a
+// warning, and the check prints what the file's comments "# want:" say.
+func TestNodesAcceptTheirSettings(t *testing.T) {
+	files, err := filepath.Glob("testdata/*.yaml")
+	if err != nil || len(files) == 0 {
+		t.Fatalf("found %q: %v", files, err)
+	}
+	for _, file := range files {
+		t.Run(filepath.Base(file), func(t *testing.T) {
+			t.Parallel()
+			r := render(t, "--values", file)
+			set := r["StatefulSet/reprise"].Spec
+			pod := set.Template.Spec
+			check := newKubelet(t, r).command(t, fmt.Sprint("reprise-", set.Replicas-1), pod, pod.Containers[0])
+			check.Args = append(check.Args, "--check")
+			got := processtest.Run(t, check, "")
+			if got.Code != 0 || got.Errors != "" {
+				t.Fatalf("exit code %d\n%s%s", got.Code, got.Output, got.Errors)
+			}
+			for _, want := range regexp.MustCompile(`(?m)^# want: (.*)`).FindAllStringSubmatch(readFile(t, file), -1) {
+				if !strings.Contains("\n"+got.Output, "\n"+want[1]) {
+					t.Errorf("the check does not print %q:\n%s", want[1], got.Output)
+				}
+			}
+			// A node ignores an unknown variable, so a misspelt one would go unnoticed.
+			ofCommands := regexp.MustCompile(`^REPRISE_(CLIENT_|BOOTSTRAP|USER|PASSWORD_FILE)`)
+			for _, e := range pod.Containers[0].Env {
+				ofNode := strings.HasPrefix(e.Name, "REPRISE_") && !ofCommands.MatchString(e.Name)
+				if ofNode && e.Name != "REPRISE_CONFIG" && !strings.Contains(got.Output, "# from "+e.Name+"\n") {
+					t.Errorf("%s has no effect:\n%s", e.Name, got.Output)
+				}
+			}
+		})
+	}
+}
+
+func TestBadValuesAreRefused(t *testing.T) {
+	const (
+		tls     = "tls.secretName=a,"
+		auth    = "auth.enabled=true,auth.secretName=a,"
+		outside = "outside.enabled=true,outside.host=a{pod},"
+	)
+	for values, want := range map[string]string{
+		"replica=5":                                 "replica",
+		"replicas=0":                                "replicas",
+		"shrinkTo=2":                                "shrinkTo differs",
+		tls + "inside.security=PLAINTEXT":           "no listener would use",
+		"fullnameOverride=1st":                      "cannot name the pods",
+		"podLabels.app=a":                           "the label app",
+		"settings.join=a":                           "settings.join: the chart sets this flag",
+		"recoverFrom={0}":                           "needs createCluster=false",
+		"recoverFrom={3},createCluster=false":       "there is no pod 3",
+		tls + "tls.certManager.issuerRef.name=a":    "either tls.secretName or",
+		tls + "inside.clientAuth=requested":         "needs auth.enabled",
+		tls + "inside.security=SASL_SSL":            "needs auth.enabled",
+		"inside.security=SSL":                       "needs tls.secretName",
+		"inside.clientAuth=required":                "without TLS",
+		"auth.enabled=true":                         "needs auth.secretName",
+		"auth.secretName=a":                         "no effect without auth.enabled",
+		auth:                                        "the schema registry needs TLS",
+		tls + auth + "auth.oauth.kubernetes=true":   "needs an issuer",
+		tls + auth + "auth.oauth.issuer=a":          "either auth.oauth.jwksUrl or",
+		"racks.list={a,b}":                          "2 racks for 3 pods",
+		"racks.list={a,b,c},racks.fromZone=true":    "either racks.fromZone or",
+		"outside.enabled=true":                      "either outside.host or",
+		"outside.enabled=true,outside.hosts={a,b}":  "2 hosts for 3 pods",
+		tls + "outside.enabled=true,outside.host=a": "a host of its own",
+		outside: "would have no TLS",
+		tls + outside + "outside.type=NodePort,outside.loadBalancerClass=a": "no effect with outside.type=NodePort",
+		tls + auth + "auth.users[0].name=admin,auth.users[0].secretName=a":  "is auth.admin",
+	} {
+		t.Run(values, func(t *testing.T) {
+			t.Parallel()
+			wantRefused(t, want, "--set", values)
+		})
+	}
+	wantRefused(t, "needs Kubernetes 1.35", "--set", "racks.fromZone=true", "--kube-version", "1.34.0")
+}
+
+func wantRefused(t *testing.T, want string, args ...string) {
+	t.Helper()
+	got := processtest.Run(t, template(t, args...), "")
+	if got.Code == 0 || !strings.Contains(got.Errors, want) {
+		t.Errorf("exit code %d, want an error with %q:\n%s", got.Code, want, got.Errors)
+	}
+}
+
+func TestServicesMatchAdvertisedPorts(t *testing.T) {
+	r := render(t, "--values", "testdata/node-ports.yaml")
+	for i := range 3 {
+		service := r[fmt.Sprintf("Service/reprise-%d-outside", i)]
+		settings := r["ConfigMap/reprise-pods"].Data[fmt.Sprintf("reprise-%d.yaml", i)]
+		if len(service.Spec.Ports) != 1 || !strings.Contains(settings, fmt.Sprintf(`:%d"`, service.Spec.Ports[0].NodePort)) {
+			t.Errorf("pod %d has the ports %+v, and the settings\n%s", i, service.Spec.Ports, settings)
+		}
+	}
+}
+
+// A node reads its settings file only when it starts.
+func TestChangedRackRestartsPods(t *testing.T) {
+	before := render(t, "--set", "racks.list={a,b,c}")["StatefulSet/reprise"].Spec.Template
+	after := render(t, "--set", "racks.list={a,b,d}")["StatefulSet/reprise"].Spec.Template
+	if reflect.DeepEqual(before, after) {
+		t.Error("the pods' template has not changed")
+	}
+}
+
+func TestRecoveryStopsNodes(t *testing.T) {
+	r := render(t, "--values", "testdata/users.yaml", "--set", "recoverFrom={1},createCluster=false")
+	if n := r["StatefulSet/reprise"].Spec.Replicas; n != 0 {
+		t.Errorf("%d nodes run", n)
+	}
+	if _, there := r["Job/reprise-users"]; there {
+		t.Error("helm would wait for a Job that needs the nodes")
+	}
+	pod := r["Pod/reprise-1-recover"]
+	if len(pod.Spec.Volumes) == 0 || pod.Spec.Volumes[0].Claim.Name != "data-reprise-1" || pod.Metadata.Labels["app"] != "" {
+		t.Errorf("the pod must have the survivor's volume, and not count as a node: %+v", pod)
+	}
+}
+
+func TestMonitoringHasTheShippedFiles(t *testing.T) {
+	r := render(t, "--values", "testdata/platform.yaml")
+	var rules struct{ Groups any }
+	if err := yaml.Unmarshal([]byte(readFile(t, deploy+"monitoring/alerts.yml")), &rules); err != nil {
+		t.Fatal(err)
+	}
+	if got := r["PrometheusRule/reprise"].Spec.Groups; !reflect.DeepEqual(got, rules.Groups) {
+		t.Errorf("the rules differ from alerts.yml: %v", got)
+	}
+	dashboard := r["ConfigMap/reprise-dashboard"].Data["reprise.json"]
+	if !json.Valid([]byte(dashboard)) || dashboard != readFile(t, deploy+"monitoring/dashboard.json") {
+		t.Errorf("the dashboard differs from dashboard.json:\n%s", dashboard)
+	}
+}
+
+// The Job creates users and ACLs on a real node. When it runs again, it takes a changed password from its Secret.
+func TestJobCreatesUsers(t *testing.T) {
+	t.Parallel()
+	r := render(t, "--values", "testdata/users.yaml", "--set", "replicas=1")
+	address := processtest.FreeAddress(t)
+	monitor := processtest.FreeAddress(t)
+	k := newKubelet(t, r)
+	k.addresses = []string{
+		"reprise-0.reprise.test.svc:9092", address,
+		"reprise.test.svc:9092", address,
+		"0.0.0.0:9092", address,
+		"0.0.0.0:9640", monitor,
+		"0.0.0.0:8081", processtest.FreeAddress(t),
+	}
+	pod := r["StatefulSet/reprise"].Spec.Template.Spec
+	node := k.command(t, "reprise-0", pod, pod.Containers[0])
+	// Without nodes to join, the node does not look for a cluster for 10 s.
+	node.Env = slices.DeleteFunc(node.Env, func(v string) bool { return strings.HasPrefix(v, "REPRISE_JOIN=") })
+	running := processtest.Launch(t, filepath.Join(t.TempDir(), "node.log"), node)
+	// inPod stands for "kubectl exec".
+	inPod := func(args ...string) processtest.Outcome {
+		command := processtest.Reprise.Command(t, args...)
+		command.Env = node.Env
+		return processtest.Run(t, command, "")
+	}
+	processtest.Await(t, "a topic", func() error {
+		if got := inPod("topic", "create", "orders"); got.Code != 0 {
+			return fmt.Errorf("%+v; the node has printed:\n%s", got, running.Printed())
+		}
+		return nil
+	})
+
+	job := r["Job/reprise-users"].Spec.Template
+	if job.Metadata.Labels["app"] != "" {
+		t.Error("the Job's pod counts as a node")
+	}
+	for _, password := range []string{"first", "second"} {
+		k.files["shop-login"]["password"] = password
+		for _, c := range slices.Concat(job.Spec.InitContainers, job.Spec.Containers) {
+			processtest.Must(t, k.command(t, "reprise-users", job.Spec, c), "")
+		}
+		file := filepath.Join(t.TempDir(), "password")
+		if err := os.WriteFile(file, []byte(password), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		got := inPod("produce", "--topic=orders", "--user=shop", "--password-file", file, "hello")
+		if got.Code != 0 {
+			t.Errorf("with the %s password: %+v", password, got)
+		}
+	}
+}
