@@ -7,6 +7,7 @@ import (
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/broker/partition"
 	"github.com/reprise-mq/reprise/sim/oracle"
 	"github.com/reprise-mq/reprise/sim/testbed"
 )
@@ -190,14 +191,34 @@ func (p *process) supply(w *poll, at position) (bytes int) {
 
 // firstAvailable returns the first offset that a share group may get, or -1 if a limit may hold it back.
 func (p *process) firstAvailable(group string, id api.GroupID) api.Offset {
-	s := p.run.Oracle.DescribeShare(id, group)
-	if i := slices.IndexFunc(s.GetRanges(), func(r *api.ShareRange) bool { return r.Member == "" }); i >= 0 {
-		return api.Offset(s.Ranges[i].First)
+	locks := int64(p.run.Oracle.Meta().GroupConfig(group).MaxLocks)
+	if p.lowers("ShareStateBytes") {
+		locks = 0
 	}
-	if s == nil || s.InFlight >= int64(p.run.Oracle.Meta().GroupConfig(group).MaxLocks) || p.lowers("ShareStateBytes") {
+	return firstAvailableIn(p.run.Oracle.Partition(id), group, locks)
+}
+
+// firstAvailableIn does not go by the share's description, which lists waiting dead letters like available records.
+// They are never delivered, but take locks.
+func firstAvailableIn(log *partition.State, group string, locks int64) api.Offset {
+	if log == nil {
 		return -1
 	}
-	return api.Offset(s.Next)
+	s, begun := log.Shares().Get(group)
+	for _, r := range s.Runs {
+		from := max(r.From, log.LogStart())
+		if r.Member == "" && from < r.To {
+			return from
+		}
+		locks -= int64(max(r.To-from, 0))
+	}
+	for _, l := range log.Shares().Letters(group) {
+		locks -= int64(l.To - l.From)
+	}
+	if !begun || locks <= 0 {
+		return -1
+	}
+	return max(s.Next, log.LogStart())
 }
 
 // stepsOfPolls are the parts of a node's backlog that the answer to a poll may wait for.
