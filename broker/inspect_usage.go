@@ -115,9 +115,9 @@ func (n *Node) Shares() (views []ShareView) {
 	return views
 }
 
-// BlockedLetters returns the dead letters that this node has failed to write as their partitions' leader, and that
-// still wait, by share group.
-func (n *Node) BlockedLetters() map[string]api.Offset { return n.host.dispatcher.BlockedLetters() }
+// BlockedLetters counts the dead letters that this node has failed to write as their partitions' leader, and that
+// still wait.
+func (n *Node) BlockedLetters() api.Offset { return n.host.dispatcher.BlockedLetters() }
 
 // ShareCounts returns what this node has done as a leader since its start, for every action.
 func (n *Node) ShareCounts() (counts []ShareCount) {

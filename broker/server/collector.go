@@ -147,7 +147,7 @@ func (c *nodeCollector) Collect(out chan<- prometheus.Metric) {
 	collectPartitions(gauge, v.partitions)
 	collectGroups(gauge, v.groups)
 	collectShares(gauge, v.shares)
-	collectBlockedLetters(gauge, v.blockedLetters)
+	gauge(blockedLettersDesc, float64(v.blockedLetters))
 	for _, s := range v.shareCounts {
 		out <- prometheus.MustNewConstMetric(shareRecordsDesc, prometheus.CounterValue, float64(s.Records), s.Action)
 	}
@@ -279,7 +279,7 @@ type view struct {
 	groups            []broker.ConsumerGroupView
 	shares            []broker.ShareView
 	shareCounts       []broker.ShareCount
-	blockedLetters    map[string]api.Offset
+	blockedLetters    api.Offset
 
 	transactions      int
 	oldestTransaction api.Milliseconds

@@ -8,7 +8,6 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/reprise-mq/reprise/broker"
-	"github.com/reprise-mq/reprise/broker/api"
 )
 
 var (
@@ -17,7 +16,7 @@ var (
 	shareRecordsDesc = prometheus.NewDesc("reprise_share_records_total", "Records of all share groups, by what this node has done with them as a leader.", []string{"action"}, nil)
 
 	blockedLettersDesc = prometheus.NewDesc("reprise_share_blocked_dead_letters",
-		"Dead letters of the share group that wait because a write has failed, in the partitions that this node leads.", perGroup, nil)
+		"Dead letters that wait because a write has failed, in the partitions that this node leads.", nil, nil)
 )
 
 // collectShares sums the shares by group. Those with the most lag get the maxGroups places.
@@ -31,15 +30,5 @@ func collectShares(gauge gaugeFunc, shares []broker.ShareView) {
 	for _, group := range groups[:min(len(groups), maxGroups)] {
 		gauge(shareLagDesc, lag[group], group)
 		gauge(shareFlightDesc, inFlight[group], group)
-	}
-}
-
-// collectBlockedLetters gives the maxGroups places to the groups with the most letters.
-func collectBlockedLetters(gauge gaugeFunc, blocked map[string]api.Offset) {
-	groups := slices.SortedFunc(maps.Keys(blocked), func(a, b string) int {
-		return cmp.Or(cmp.Compare(blocked[b], blocked[a]), cmp.Compare(a, b))
-	})
-	for _, group := range groups[:min(len(groups), maxGroups)] {
-		gauge(blockedLettersDesc, float64(blocked[group]), group)
 	}
 }

@@ -65,13 +65,12 @@ type courier struct {
 	warnAt env.Time
 }
 
-// BlockedLetters returns how many letters wait after a failed attempt to write them, by group.
-func (d *Dispatcher) BlockedLetters() map[string]api.Offset {
-	blocked := make(map[string]api.Offset)
+// BlockedLetters returns how many letters wait after a failed attempt to write them.
+func (d *Dispatcher) BlockedLetters() (blocked api.Offset) {
 	for _, p := range d.partitions {
 		for _, group := range slices.Sorted(maps.Keys(p.couriers)) {
 			if p.couriers[group].pause > 0 {
-				blocked[group] += share.CountLetters(p.readers.State().Shares().Letters(group))
+				blocked += share.CountLetters(p.readers.State().Shares().Letters(group))
 			}
 		}
 	}

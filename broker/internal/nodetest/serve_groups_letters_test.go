@@ -95,7 +95,7 @@ func TestLettersWaitForTheirTopicAndHoldUpTheQueue(t *testing.T) {
 	c.reject(0, 99)
 	c.expect(acquireFor("a", 100), "")
 	c.expectLag(0, 101)
-	if got := c.Nodes[lone].BlockedLetters()["q"]; got != 100 {
+	if got := c.Nodes[lone].BlockedLetters(); got != 100 {
 		t.Errorf("%d letters are blocked, want 100", got)
 	}
 
@@ -105,8 +105,8 @@ func TestLettersWaitForTheirTopicAndHoldUpTheQueue(t *testing.T) {
 	c.Run(3 * env.Second)
 	c.expectLag(100, 1)
 	c.expect(acquireFor("a", 100), "100-100:1")
-	if got := c.Nodes[lone].BlockedLetters(); len(got) != 0 {
-		t.Errorf("letters are still blocked: %v", got)
+	if got := c.Nodes[lone].BlockedLetters(); got != 0 {
+		t.Errorf("%d letters are still blocked", got)
 	}
 }
 

@@ -310,7 +310,7 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: The dead letters of share group {{ $labels.group }} cannot be written.
+          summary: Dead letters of a share group cannot be written on {{ $labels.instance }}.
           description: >-
-            The log line `dead letters cannot be written` on {{ $labels.instance }} says why. No letter is lost, but
+            The log line `dead letters cannot be written` names the group and the reason. No letter is lost, but
             the group stops in a partition once the letters there reach its limit of records in flight.

@@ -700,10 +700,10 @@ tests:
         values: 0x4 1x25
       - series: 'reprise_share_records_total{job="mq", instance="a2", action="exhaust"}'
         values: 0+1x30
-      - series: 'reprise_share_blocked_dead_letters{job="mq", instance="a1", group="workers"}'
-        values: 3x10 stale
-      - series: 'reprise_share_blocked_dead_letters{job="mq", instance="a1", group="brief"}'
-        values: 3x2 stale
+      - series: 'reprise_share_blocked_dead_letters{job="mq", instance="a1"}'
+        values: 3x10 0x5
+      - series: 'reprise_share_blocked_dead_letters{job="mq", instance="a2"}'
+        values: 3x2 0x13
     alert_rule_test:
       - {alertname: RepriseShareRecordsDropped, eval_time: 4m, exp_alerts: []}
       - alertname: RepriseShareRecordsDropped
@@ -720,12 +720,12 @@ tests:
       - alertname: RepriseDeadLettersBlocked
         eval_time: 6m
         exp_alerts:
-          - exp_labels: {severity: warning, job: mq, instance: a1, group: workers}
+          - exp_labels: {severity: warning, job: mq, instance: a1}
             exp_annotations:
-              summary: The dead letters of share group workers cannot be written.
+              summary: Dead letters of a share group cannot be written on a1.
               description: >-
-                The log line `dead letters cannot be written` on a1 says why. No letter is lost, but the group stops
-                in a partition once the letters there reach its limit of records in flight.
+                The log line `dead letters cannot be written` names the group and the reason. No letter is lost, but
+                the group stops in a partition once the letters there reach its limit of records in flight.
       - {alertname: RepriseDeadLettersBlocked, eval_time: 12m, exp_alerts: []}
 
   # Each node is down for 2 minutes, and then catches up for 2. So replicas are missing for 12 minutes.
