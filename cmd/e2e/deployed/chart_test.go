@@ -4,33 +4,35 @@ package deployed_test
 
 import (
 	"crypto/rand"
+	"flag"
 	"fmt"
 	"os"
-	"regexp"
-	"slices"
 	"strings"
 	"testing"
 )
 
 const chart = "../../reprise/deploy/chart"
 
+var losses = flag.Bool("losses", false, "let the cluster under the real kubelet lose a volume, and then its majority; this takes minutes")
+
+// TestKubernetes has real controllers, and stand-ins for the kubelets of three machines. Under emulation, three pods and
+// a kubelet leave no time for the clients of verify.
 func TestKubernetes(t *testing.T) {
 	needFolder(t)
-	m := startKubernetes(t)
-	t.Run("upgrade", func(t *testing.T) { upgradeManifest(t, m) })
-	t.Run("new", func(t *testing.T) { startChart(t, m) })
+	startControlPlane(t)
+	startStandIns(t)
+	t.Run("upgrade", upgradeManifest)
+	t.Run("new", startChart)
 }
 
 // upgradeManifest installs the manifest of 0.5, and lets the chart take it over.
-func upgradeManifest(t *testing.T, m *machine) {
-	c := podsIn(enterNamespace(t, m))
+func upgradeManifest(t *testing.T) {
+	c := enterNamespace(t, "upgrade")
+	c.load = nativeLoad
 	step(t, "applying the manifest of 0.5")
-	text, err := os.ReadFile(inFolder("old/cmd/reprise/deploy/kubernetes.yaml"))
+	manifest, err := os.ReadFile(inFolder("old/cmd/reprise/deploy/kubernetes.yaml"))
 	must(t, err)
-	// The three pods have to fit on one machine with one processor.
-	manifest := strings.NewReplacer("reprise:dev", "reprise:old", "cpu: 500m", "cpu: 100m").Replace(string(text))
-	manifest = regexp.MustCompile(`(?m)^      affinity:\n(       .*\n)+`).ReplaceAllString(manifest, "")
-	feed(t, manifest, "kubectl", "apply", "--filename", "-")
+	feed(t, strings.Replace(string(manifest), "reprise:dev", "reprise:old", 1), "kubectl", "apply", "--filename", "-")
 	awaitRollout(t)
 	c.wantRelease(t, old)
 	c.createTopic(t)
@@ -40,39 +42,70 @@ func upgradeManifest(t *testing.T, m *machine) {
 		awaitRollout(t)
 		c.wantRelease(t, today)
 	})
-	wantNoRestart(t)
 }
 
-// startChart installs the chart with TLS and users. Then it does what an upgrade of machines with local disks does.
-func startChart(t *testing.T, m *machine) {
-	namespace := enterNamespace(t, m)
-	c := podsIn(namespace)
+// startChart installs the chart with its default values. Then it does what an upgrade of machines with local disks does.
+func startChart(t *testing.T) {
+	c := enterNamespace(t, "new")
+	c.load = nativeLoad
 	step(t, "installing the chart")
-	certificate, key := selfSigned(t, "reprise", fmt.Sprintf("DNS:*.reprise.%[1]s.svc,DNS:reprise.%[1]s.svc", namespace))
+	helm(t)
+	// An application does not wait for all pods.
+	await(t, "a ready pod", succeeds("kubectl", "wait", "pod/reprise-0", "--for", "condition=Ready"))
+	c.createTopic(t)
+	c.verify(t, "lost-volume", func() {
+		c.wantRelease(t, today)
+		loseVolume(t, c)
+	})
+}
+
+// nativeLoad has all workloads.
+var nativeLoad = []string{"--rate", "100"}
+
+// TestKubelet installs the chart with TLS and users under a real kubelet, which also enforces the pods' security settings.
+func TestKubelet(t *testing.T) {
+	needFolder(t)
+	startKubelet(t, startControlPlane(t))
+	c := enterNamespace(t, "secure")
+	step(t, "installing the chart")
+	certificate, key := selfSigned(t, "reprise", "DNS:*.reprise.secure.svc,DNS:reprise.secure.svc")
 	adminPassword := write(t, "admin-password", rand.Text())
 	shopPassword := write(t, "shop-password", rand.Text())
-	run(t, "kubectl", "create", "secret", "generic", "tls", "--from-file", "tls.crt="+certificate, "--from-file", "tls.key="+key, "--from-file", "ca.crt="+certificate)
-	run(t, "kubectl", "create", "secret", "generic", "auth", "--from-file", adminPassword, "--from-literal", "peer-secret="+rand.Text()+rand.Text())
-	run(t, "kubectl", "create", "secret", "generic", "shop", "--from-file", "password="+shopPassword)
+	secret := func(name string, flags ...string) {
+		run(t, append([]string{"kubectl", "create", "secret", "generic", name}, flags...)...)
+	}
+	secret("tls", "--from-file=tls.crt="+certificate, "--from-file=tls.key="+key, "--from-file=ca.crt="+certificate)
+	secret("auth", "--from-file="+adminPassword, "--from-literal=peer-secret="+rand.Text()+rand.Text())
+	secret("shop", "--from-file=password="+shopPassword)
 	helm(t, "--values", write(t, "values.yaml", secured))
 	awaitRollout(t)
 	c.login = []string{"--tls-ca", certificate, "--user", "admin", "--password-file", adminPassword}
 	c.createTopic(t)
 	c.wantRelease(t, today)
-	step(t, "the command in a pod says:\n%s", run(t, "kubectl", "exec", "reprise-0", "--", "reprise", "cluster", "status", "--timeout", "1m"))
+	step(t, "the command in a pod says:\n%s", run(t, "kubectl", "exec", "reprise-0", "--", "reprise", "topic", "describe", topic, "--timeout", "2m"))
 
-	shop := &cluster{addresses: c.addresses, records: c.records, login: []string{"--tls-ca", certificate, "--user", "shop", "--password-file", shopPassword}}
+	shop := *c
+	shop.login = []string{"--tls-ca", certificate, "--user", "shop", "--password-file", shopPassword}
 	shop.wantRecords(t)
 	_, err := attempt("", shop.command("reprise", "produce", "--topic", topic, "forbidden")...)
 	if err == nil || !strings.Contains(err.Error(), "User:shop") {
 		t.Fatalf("shop may only read, but its write ends with: %v", err)
 	}
-
-	c.verify(t, "lost-volume", func() { loseVolume(t, m, c) })
-	wantNoRestart(t)
+	restarts := run(t, "kubectl", "get", "pods", "--selector", "app=reprise", "--output", "jsonpath={..restartCount}")
+	if restarts != "0 0 0" {
+		t.Errorf("the pods' restarts are %q", restarts)
+	}
+	if *losses {
+		loseVolume(t, c)
+		loseMajority(t, c)
+	}
 }
 
+// secured also fits three pods on one slow processor.
 const secured = `
+onePodPerMachine: false
+resources: {requests: {cpu: 300m}}
+settings: {election-timeout: ` + electionTimeout + `}
 tls: {secretName: tls}
 auth:
   enabled: true
@@ -83,57 +116,58 @@ auth:
 
 // loseVolume evicts a pod whose volume goes with it, and evicts the next pod as soon as Kubernetes allows that.
 // Only the pods' readiness and the disruption budget hold the second eviction back, and no command of Reprise helps.
-func loseVolume(t *testing.T, m *machine, c *cluster) {
+func loseVolume(t *testing.T, c *cluster) {
+	awaitRollout(t)
 	before := c.awaitWhole(t)
 	step(t, "reprise-2 loses its volume")
-	lost := uid(t, "reprise-2")
+	lost := field(t, "reprise-2", "metadata.uid")
 	// The claim stays until its pod is gone.
 	run(t, "kubectl", "delete", "pvc", "data-reprise-2", "--wait=false")
-	await(t, "the first eviction", func() error { return evict("reprise-2") })
-	if err := evict("reprise-1"); err == nil || !strings.Contains(err.Error(), "disruption budget") {
+	await(t, "the first eviction", func() error { return evict(t, "reprise-2") })
+	if err := evict(t, "reprise-1"); err == nil || !strings.Contains(err.Error(), "disruption budget") {
 		t.Fatalf("the disruption budget should refuse a second eviction, but the result is: %v", err)
 	}
-	await(t, "a new reprise-2", func() error {
-		got := run(t, "kubectl", "get", "pod", "reprise-2", "--ignore-not-found", "--output", "jsonpath={.metadata.uid} {.spec.nodeName}")
-		if strings.HasPrefix(got, lost) || !strings.HasSuffix(got, m.name) {
-			return fmt.Errorf("its uid and machine are %q", got)
-		}
-		return nil
-	})
+	awaitEnd(t, "reprise-2", lost)
+	await(t, "a new reprise-2", succeeds("kubectl", "wait", "pod/reprise-2", "--for", "condition=PodScheduled"))
 
-	// As in 'kubectl drain', the next pod cannot come back before the machine is uncordoned.
-	run(t, "kubectl", "cordon", m.name)
-	next := uid(t, "reprise-1")
-	await(t, "the second eviction", func() error { return evict("reprise-1") })
+	// As after 'kubectl drain', the next pod cannot come back before its machine is uncordoned.
+	machine := field(t, "reprise-1", "spec.nodeName")
+	next := field(t, "reprise-1", "metadata.uid")
+	run(t, "kubectl", "cordon", machine)
+	await(t, "the second eviction", func() error { return evict(t, "reprise-1") })
 	step(t, "Kubernetes has evicted reprise-1")
-	await(t, "the end of reprise-1", func() error {
-		if uid(t, "reprise-1") == next {
-			return fmt.Errorf("the pod %s is still there", next)
-		}
-		return nil
-	})
+	awaitEnd(t, "reprise-1", next)
 	c.wantOneDown(t, 1)
 	step(t, "all partitions work without reprise-1")
-	run(t, "kubectl", "uncordon", m.name)
+	run(t, "kubectl", "uncordon", machine)
 	awaitRollout(t)
 	c.wantReplaced(t, 2, before)
 }
 
-func podsIn(namespace string) *cluster {
-	c := new(cluster)
-	for i := range nodes {
-		c.addresses = append(c.addresses, fmt.Sprintf("reprise-%d.reprise.%s.svc:9092", i, namespace))
+// loseMajority follows the runbook for a cluster of which only one volume survives. That volume has all records,
+// because no client has written since the cluster was last whole.
+func loseMajority(t *testing.T, c *cluster) {
+	before := c.awaitWhole(t)
+	step(t, "recovering from the volume of reprise-0")
+	helm(t, "--reuse-values", "--set", "createCluster=false", "--set-json", "recoverFrom=[0]")
+	run(t, "kubectl", "wait", "pod", "--selector", "app=reprise", "--for", "delete", "--timeout", "5m")
+	run(t, "kubectl", "wait", "pod", "reprise-0-recover", "--for", "condition=Ready", "--timeout", "5m")
+	step(t, "%s", run(t, "kubectl", "exec", "reprise-0-recover", "--", "reprise", "recover", "--data", "/data/node", "--yes"))
+	run(t, "kubectl", "delete", "pvc", "data-reprise-1", "data-reprise-2")
+	helm(t, "--reuse-values", "--set-json", "recoverFrom=[]")
+	awaitRollout(t)
+	if c.awaitWhole(t).Cluster == before.Cluster {
+		t.Error("the recovered cluster has kept its id")
 	}
-	return c
+	c.produce(t)
+	c.wantRecords(t)
 }
 
 // helm installs or upgrades the release, with today's image.
 func helm(t *testing.T, args ...string) {
 	t.Helper()
-	run(t, slices.Concat([]string{
-		"helm", "upgrade", "--install", "reprise", chart, "--timeout", patience.String(),
-		"--set", "image.tag=today,onePodPerMachine=false,resources.requests.cpu=100m,resources.requests.memory=256Mi",
-	}, args)...)
+	command := []string{"helm", "upgrade", "--install", "reprise", chart, "--timeout", patience.String(), "--set", "image.tag=today"}
+	run(t, append(command, args...)...)
 }
 
 func awaitRollout(t *testing.T) {
@@ -143,26 +177,26 @@ func awaitRollout(t *testing.T) {
 }
 
 // evict asks the eviction API once.
-func evict(pod string) error {
-	namespace, err := attempt("", "kubectl", "config", "view", "--minify", "--output", "jsonpath={..namespace}")
-	if err != nil {
-		return err
-	}
+func evict(t *testing.T, pod string) error {
+	path := "/api/v1/namespaces/" + field(t, pod, "metadata.namespace") + "/pods/" + pod + "/eviction"
 	eviction := fmt.Sprintf(`{"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": %q}}`, pod)
-	_, err = attempt(eviction, "kubectl", "create", "--filename", "-", "--raw", "/api/v1/namespaces/"+namespace+"/pods/"+pod+"/eviction")
+	_, err := attempt(eviction, "kubectl", "create", "--filename", "-", "--raw", path)
 	return err
 }
 
-// uid tells a pod from its successors with the same name. It is empty if there is no such pod.
-func uid(t *testing.T, pod string) string {
-	return run(t, "kubectl", "get", "pod", pod, "--ignore-not-found", "--output", "jsonpath={.metadata.uid}")
+// awaitEnd waits until the pod with a uid is gone. Its successor has the same name.
+func awaitEnd(t *testing.T, pod, uid string) {
+	t.Helper()
+	await(t, "the end of "+pod, func() error {
+		if field(t, pod, "metadata.uid") == uid {
+			return fmt.Errorf("the pod %s is still there", uid)
+		}
+		return nil
+	})
 }
 
-// wantNoRestart checks that no node has crashed, or failed its liveness probe, in the present pods.
-func wantNoRestart(t *testing.T) {
+// field returns a field of a pod, or "" if there is no such pod.
+func field(t *testing.T, pod, path string) string {
 	t.Helper()
-	got := run(t, "kubectl", "get", "pods", "--selector", "app=reprise", "--output", "jsonpath={..restartCount}")
-	if got != "0 0 0" {
-		t.Errorf("the pods' restarts are %q", got)
-	}
+	return run(t, "kubectl", "get", "pod", pod, "--ignore-not-found", "--output", "jsonpath={."+path+"}")
 }

@@ -3,14 +3,12 @@
 package deployed_test
 
 import (
-	"context"
 	"encoding/json"
 	"fmt"
 	"os"
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/reprise-mq/reprise/broker/api"
 )
@@ -28,6 +26,8 @@ type cluster struct {
 	addresses []string
 	// login has the flags for TLS and authentication.
 	login []string
+	// load has the flags for the clients of verify.
+	load []string
 	// records are the acknowledged values in the topic.
 	records []string
 }
@@ -71,6 +71,7 @@ func (c *cluster) wantRecords(t *testing.T) {
 
 // status is a part of what 'reprise cluster status --json' prints.
 type status struct {
+	Cluster  string
 	State    string
 	Problems []string
 	Level    api.Level
@@ -181,9 +182,9 @@ faults:
 func (c *cluster) verify(t *testing.T, name string, work func()) {
 	t.Helper()
 	faults := write(t, "faults.yaml", fmt.Sprintf(heldFault, name))
-	// The load is small, because an emulated processor is some twenty times slower than a real one.
-	verify := start(t, "verify", c.command("reprise-sim", "verify", "--faults", faults, "--for", "10s", "--rate", "20", "--partitions", "2",
-		"--replicas", fmt.Sprint(nodes), "--promise", "linearizable", "--timeout", "3m", "--out", inTest(t, "verify"))...)
+	command := c.command("reprise-sim", "verify", "--faults", faults, "--for", "10s", "--promise", "linearizable",
+		"--partitions", fmt.Sprint(partitions), "--replicas", fmt.Sprint(nodes), "--timeout", "3m", "--out", inTest(t, "verify"))
+	verify := start(t, "verify", append(command, c.load...)...)
 	await(t, "the load", func() error {
 		_, err := os.Stat(inTest(t, "begun"))
 		return err
@@ -204,27 +205,24 @@ func (c *cluster) verify(t *testing.T, name string, work func()) {
 	c.wantRecords(t)
 }
 
-// watchMajorities asks for the status every second. The test fails if a partition or the meta group ever has no majority.
+// watchMajorities follows the status, which the command checks every second. The test fails if a partition or the
+// meta group ever has no majority.
 func (c *cluster) watchMajorities(t *testing.T) (stop func()) {
-	ctx, cancel := context.WithCancel(t.Context())
-	seen := map[string]int{}
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
-		for ; ctx.Err() == nil; time.Sleep(time.Second) {
-			s, err := c.status()
+	watcher := start(t, "status", c.command("reprise", "cluster", "status", "--watch", "--json")...)
+	await(t, "the first status", func() error { return json.NewDecoder(strings.NewReader(watcher.printed())).Decode(new(status)) }, watcher)
+	return func() {
+		must(t, watcher.interrupt())
+		seen := map[string]int{}
+		for states := json.NewDecoder(strings.NewReader(watcher.printed())); states.More(); {
+			var s status
+			must(t, states.Decode(&s))
 			seen[s.State]++
-			// Without a leader, a majority is there and holds an election.
+			// With "no leader", a majority is there and holds an election.
 			if !slices.Contains([]string{"ok", "degraded", "no leader"}, s.State) {
-				t.Errorf("%s the cluster's state is %q: %q %v", time.Now().UTC().Format(time.TimeOnly), s.State, s.Problems, err)
+				t.Errorf("the cluster was in the state %q: %q", s.State, s.Problems)
 			}
 		}
-	}()
-	t.Cleanup(func() { <-done })
-	return func() {
-		cancel()
-		<-done
-		step(t, "the states that were seen: %v", seen)
+		step(t, "the cluster was in these states: %v", seen)
 		if seen["degraded"] == 0 {
 			t.Error("the watcher has never seen that a node was down")
 		}

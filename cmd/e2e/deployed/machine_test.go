@@ -15,6 +15,9 @@ import (
 const emulationOptions = "norandmaps highres=off tsc=reliable nowatchdog mitigations=off init_on_alloc=0 transparent_hugepage=never " +
 	"cryptomgr.notests audit=0 psi=0"
 
+// electionTimeout is for nodes in emulated machines. The manual advises a longer timeout for machines that pause.
+const electionTimeout = "5s"
+
 // machine is an emulated computer with Debian and systemd.
 type machine struct {
 	name, ip string

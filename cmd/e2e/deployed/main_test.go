@@ -3,8 +3,8 @@
 // Package deployed_test installs the .deb under systemd, and the chart under Kubernetes, as operators do. 'make deployed'
 // runs it; docs/design/contributing.md says what is real in it.
 //
-// The nodes run in machines that QEMU emulates. The test, its clients and the control plane of Kubernetes run on the
-// host, in namespaces of their own, where a bridge leads to those machines and nowhere else.
+// Systemd and the kubelet run in machines that QEMU emulates. The test, its clients and the control plane of Kubernetes
+// run on the host, in namespaces of their own, where a bridge leads to those machines and nowhere else.
 package deployed_test
 
 import (
@@ -13,6 +13,7 @@ import (
 	"context"
 	"flag"
 	"fmt"
+	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -30,7 +31,8 @@ const (
 	patience = 10 * time.Minute
 	// hostIP is the host's address on the bridge.
 	hostIP = "192.0.2.1"
-	bridge = "br0"
+	// bridge has the name that package localcluster expects.
+	bridge = "eth0"
 	// isolatedVariable is set in the process that rerunIsolated starts.
 	isolatedVariable = "DEPLOYED_TEST_ISOLATED"
 )
@@ -107,20 +109,21 @@ func rerunIsolated() error {
 
 // setUp empties the folder of the last run, unpacks the packages, and builds the network.
 func setUp() error {
+	// Nodes and the guests' programs run as other users.
+	syscall.Umask(0o022)
 	if err := cmp.Or(os.RemoveAll(inFolder("run")), os.Mkdir(inFolder("run"), 0o700)); err != nil {
 		return err
 	}
-	for _, command := range [][]string{
+	err := runAll([][]string{
 		{"dpkg-deb", "--extract", inFolder(old.deb), old.unpacked("")},
 		{"dpkg-deb", "--extract", inFolder(today.deb), today.unpacked("")},
 		{"ip", "link", "set", "lo", "up"},
 		// Without an address of its own, a bridge changes its address whenever a machine comes or goes.
 		{"ip", "link", "add", bridge, "address", "52:54:00:00:00:01", "up", "type", "bridge"},
 		{"ip", "address", "add", hostIP + "/24", "dev", bridge},
-	} {
-		if _, err := attempt("", command...); err != nil {
-			return err
-		}
+	})
+	if err != nil {
+		return err
 	}
 	// The clients on the host find the pods as clients in Kubernetes do.
 	resolver := inFolder("run", "resolv.conf")
@@ -166,6 +169,15 @@ func attempt(input string, command ...string) (string, error) {
 	return output.String(), nil
 }
 
+func runAll(commands [][]string) error {
+	for _, command := range commands {
+		if _, err := attempt("", command...); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 func run(t *testing.T, command ...string) string {
 	t.Helper()
 	return feed(t, "", command...)
@@ -180,6 +192,7 @@ func feed(t *testing.T, input string, command ...string) string {
 
 // process is a program in the background.
 type process struct {
+	*os.Process
 	log   string
 	ended chan struct{}
 	// err is valid once ended is closed.
@@ -197,6 +210,7 @@ func start(t *testing.T, name string, command ...string) *process {
 	c.Stdout = log
 	c.Stderr = log
 	must(t, c.Start())
+	p.Process = c.Process
 	go func() {
 		p.err = c.Wait()
 		close(p.ended)
@@ -206,6 +220,15 @@ func start(t *testing.T, name string, command ...string) *process {
 		<-p.ended
 	})
 	return p
+}
+
+// interrupt ends a program that must still be running, and waits for it.
+func (p *process) interrupt() error {
+	if err := p.Signal(os.Interrupt); err != nil {
+		return fmt.Errorf("the program behind %s: %w", p.log, err)
+	}
+	<-p.ended
+	return nil
 }
 
 func (p *process) printed() string {
@@ -240,6 +263,19 @@ func succeeds(command ...string) func() error {
 		_, err := attempt("", command...)
 		return err
 	}
+}
+
+// get asks for a page, and returns an error unless it comes.
+func get(url string, timeout time.Duration) error {
+	answer, err := (&http.Client{Timeout: timeout}).Get(url)
+	if err != nil {
+		return err
+	}
+	defer answer.Body.Close()
+	if answer.StatusCode != http.StatusOK {
+		return fmt.Errorf("%s answers %s", url, answer.Status)
+	}
+	return nil
 }
 
 // step says what the test does next. The time of day is that of the other logs.

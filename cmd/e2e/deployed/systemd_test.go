@@ -4,9 +4,9 @@ package deployed_test
 
 import (
 	"fmt"
-	"net/http"
 	"strings"
 	"testing"
+	"time"
 )
 
 func TestSystemd(t *testing.T) {
@@ -68,7 +68,7 @@ func startPackage(t *testing.T, machines []*machine) {
 		lost := machines[2]
 		step(t, "%s loses its data", lost.name)
 		lost.run(t, "systemctl stop reprise", "rm -r /var/lib/reprise/node", "systemctl start reprise")
-		await(t, "/readyz", func() error { return ready(lost) })
+		await(t, "/readyz", func() error { return get("http://"+lost.ip+":9640/readyz", time.Minute) })
 
 		next := machines[1]
 		step(t, "%s is ready, so %s stops", lost.name, next.name)
@@ -89,7 +89,8 @@ func install(t *testing.T, machines []*machine, r release) {
 // startServices starts a cluster with the settings that the package suggests, and some more.
 func startServices(t *testing.T, machines []*machine, settings string) *cluster {
 	step(t, "starting a cluster")
-	c := new(cluster)
+	// An emulated processor is some twenty times slower than a real one.
+	c := &cluster{load: []string{"--workloads", "log", "--rate", "10"}}
 	for _, m := range machines {
 		c.addresses = append(c.addresses, m.ip+":9092")
 	}
@@ -102,22 +103,11 @@ join: [%s]
 init: true
 insecure: true
 monitor: 0.0.0.0:9640
-`, c.addresses[i], strings.Join(c.addresses, ", ")))
+election-timeout: %s
+`, c.addresses[i], strings.Join(c.addresses, ", "), electionTimeout))
 	}
 	onEach(t, machines, "systemctl enable --now reprise")
 	return c
-}
-
-func ready(m *machine) error {
-	answer, err := http.Get("http://" + m.ip + ":9640/readyz")
-	if err != nil {
-		return err
-	}
-	defer answer.Body.Close()
-	if answer.StatusCode != http.StatusOK {
-		return fmt.Errorf("the answer is %s", answer.Status)
-	}
-	return nil
 }
 
 // wantNoCrash checks that each node runs, and that systemd has never had to restart it or to kill it.
