@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -178,6 +179,8 @@ faults:
     undo: until [ -e ended ]; do sleep 1; done
 `
 
+var counts = regexp.MustCompile(`\d+ operations, \d+ of them acknowledged, \d+ records read`)
+
 // verify does some work under the clients of 'reprise-sim verify', and watches the majorities meanwhile.
 func (c *cluster) verify(t *testing.T, name string, work func()) {
 	t.Helper()
@@ -201,7 +204,7 @@ func (c *cluster) verify(t *testing.T, name string, work func()) {
 	if verify.err != nil {
 		t.Fatalf("verify: %v\n%s", verify.err, verify.printed())
 	}
-	step(t, "verify has passed:\n%s", verify.printed())
+	step(t, "verify has passed with %s; its report is %s", counts.FindString(verify.printed()), verify.log)
 	c.wantRecords(t)
 }
 
