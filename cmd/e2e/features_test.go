@@ -20,7 +20,13 @@ const expiring = "a record that expires"
 // one.
 var configRefused = regexp.MustCompile(`INVALID_CONFIG: .*(needs cluster level|there is no config)`)
 
-// newFeatures asks a cluster for what cluster levels 3 to 6 bring. Old nodes cannot apply these log
+// These commands need cluster level 12.
+var (
+	allowGroup      = []string{"acl", "add", "--principal", "Group:shop", "--operation", "read", "--topic", "orders"}
+	sendDeadLetters = []string{"group", "config", "workers", "--set", "errors.deadletterqueue.topic.name=dlq.workers"}
+)
+
+// newFeatures asks a cluster for what cluster levels 3 to 6 and 12 bring. Old nodes cannot apply these log
 // entries, so the cluster must not write them while such a node remains.
 type newFeatures struct {
 	c   *cluster
@@ -46,6 +52,15 @@ func (f newFeatures) expectHeldBack() {
 	c.run(today, "topic", "create", "passing")
 	c.run(today, "topic", "delete", "passing")
 	c.run(today, "produce", "--topic", "brief", expiring)
+	if out := c.Attempt(allowGroup...); out.Code == 0 || !strings.Contains(out.Errors, "INVALID_REQUEST") {
+		c.T.Errorf("an ACL for a group beside an old node: %+v", out)
+	}
+	if out := c.Attempt(sendDeadLetters...); out.Code == 0 {
+		c.T.Errorf("a dead-letter topic beside an old node: %+v", out)
+	}
+	if f.old == latest { // it has the features below
+		return
+	}
 	for _, config := range []string{"replication.factor=2", "cleanup.policy=compact"} {
 		if out := c.Attempt("topic", "config", f.topic, "--set", config); out.Code == 0 || !configRefused.MatchString(out.Errors) {
 			c.T.Errorf("%s beside an old node: %+v", config, out)
@@ -89,6 +104,8 @@ func (f newFeatures) expectWorking() {
 	if out := c.run(f.old, "consume", "--topic", "atomic", "--partition", "0", "--from", "earliest", "--max", "1"); out != "committed\n" {
 		c.T.Errorf("the old release reads %q of the transactions", out)
 	}
+	c.run(today, allowGroup...)
+	c.run(today, sendDeadLetters...)
 	compactPrices(c)
 	expectPrices(c, f.old)
 	for _, factor := range []int{2, 3} {

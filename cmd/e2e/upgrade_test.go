@@ -15,7 +15,7 @@ import (
 // are stopped by SIGTERM, others by kill -9. Clients of both releases run throughout. In the end
 // the cluster's feature level rises, which allows new kinds of log entries. No record is lost,
 // duplicated or out of order, and every replica has the same bytes.
-func TestRollingUpgrade(t *testing.T) { withEachEarlier(t, rollingUpgrade) }
+func TestRollingUpgrade(t *testing.T) { withEachEarlier(t, rollingUpgrade, latest) }
 
 func rollingUpgrade(t *testing.T, old *release) {
 	const topic, partitions = "orders", 3
