@@ -46,7 +46,7 @@ func TestManualListsEveryField(t *testing.T) {
 			return
 		}
 		seen[of] = true
-		_, section, _ := strings.Cut(page, "\n## "+heading+"\n")
+		_, section, _ := strings.Cut(page, "\n## "+strings.ReplaceAll(heading, "_", " ")+"\n")
 		section, _, _ = strings.Cut(section, "\n## ")
 		var listed []string
 		for _, row := range regexp.MustCompile("(?m)^\\| `(.*?)` \\|").FindAllStringSubmatch(section, -1) {
