@@ -98,7 +98,10 @@ func (s *Flags) Login() (rpc.Login, error) {
 		password, err := ReadPassword("--password-file", file)
 		return s.user, password, err
 	}
-	_, _, err = login()
+	_, password, err = login()
+	if info, unknown := os.Stat(file); err == nil && unknown == nil && !info.Mode().IsRegular() {
+		return rpc.Password(s.user, password), nil // a pipe gives the password only once
+	}
 	return login, err
 }
 
