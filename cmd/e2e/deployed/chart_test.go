@@ -44,53 +44,60 @@ func upgradeManifest(t *testing.T) {
 	})
 }
 
-// startChart installs the chart with its default values. Then it does what an upgrade of machines with local disks does.
+// startChart installs the chart with TLS and users. Then it does what an upgrade of machines with local disks does.
 func startChart(t *testing.T) {
 	c := enterNamespace(t, "new")
 	c.load = nativeLoad
 	step(t, "installing the chart")
-	helm(t)
-	// An application does not wait for all pods.
-	await(t, "a ready pod", succeeds("kubectl", "wait", "pod/reprise-0", "--for", "condition=Ready"))
+	certificate, key := selfSigned(t, "reprise", "DNS:*.reprise.new.svc,DNS:reprise.new.svc")
+	adminPassword := write(t, "admin-password", rand.Text())
+	shopPassword := write(t, "shop-password", rand.Text())
+	createSecret := func(name string, flags ...string) {
+		run(t, append([]string{"kubectl", "create", "secret", "generic", name}, flags...)...)
+	}
+	createSecret("tls", "--from-file=tls.crt="+certificate, "--from-file=tls.key="+key, "--from-file=ca.crt="+certificate)
+	createSecret("auth", "--from-file="+adminPassword, "--from-literal=peer-secret="+rand.Text()+rand.Text())
+	createSecret("shop", "--from-file=password="+shopPassword)
+	// Helm returns when the Job has created the users. Like an application, the test does not wait for all pods.
+	helm(t, "--values", write(t, "values.yaml", secured))
+	c.login = []string{"--tls-ca", certificate, "--user", "admin", "--password-file", adminPassword}
 	c.createTopic(t)
 	c.verify(t, "lost-volume", func() {
 		c.wantRelease(t, today)
 		loseVolume(t, c)
 	})
+
+	c.login = []string{"--tls-ca", certificate, "--user", "shop", "--password-file", shopPassword}
+	c.wantRecords(t)
+	_, err := attempt("", c.command("reprise", "produce", "--topic", topic, "forbidden")...)
+	if err == nil || !strings.Contains(err.Error(), "User:shop") {
+		t.Fatalf("shop may only read, but its write ends with: %v", err)
+	}
 }
+
+const secured = `
+tls: {secretName: tls}
+auth:
+  enabled: true
+  secretName: auth
+  users: [{name: shop, secretName: shop}]
+  acls: [{principal: "User:shop", operation: [read], topic: orders}]
+`
 
 // nativeLoad has all workloads.
 var nativeLoad = []string{"--rate", "100"}
 
-// TestKubelet installs the chart with TLS and users under a real kubelet, which also enforces the pods' security settings.
+// TestKubelet installs the chart under a real kubelet, which also enforces the pods' limits and security settings.
 func TestKubelet(t *testing.T) {
 	needFolder(t)
 	startKubelet(t, startControlPlane(t))
-	c := enterNamespace(t, "secure")
+	c := enterNamespace(t, "real")
 	step(t, "installing the chart")
-	certificate, key := selfSigned(t, "reprise", "DNS:*.reprise.secure.svc,DNS:reprise.secure.svc")
-	adminPassword := write(t, "admin-password", rand.Text())
-	shopPassword := write(t, "shop-password", rand.Text())
-	secret := func(name string, flags ...string) {
-		run(t, append([]string{"kubectl", "create", "secret", "generic", name}, flags...)...)
-	}
-	secret("tls", "--from-file=tls.crt="+certificate, "--from-file=tls.key="+key, "--from-file=ca.crt="+certificate)
-	secret("auth", "--from-file="+adminPassword, "--from-literal=peer-secret="+rand.Text()+rand.Text())
-	secret("shop", "--from-file=password="+shopPassword)
-	helm(t, "--values", write(t, "values.yaml", secured))
+	helm(t, "--set", "onePodPerMachine=false,resources.requests.cpu=300m,settings.election-timeout="+electionTimeout)
 	awaitRollout(t)
-	c.login = []string{"--tls-ca", certificate, "--user", "admin", "--password-file", adminPassword}
 	c.createTopic(t)
 	c.wantRelease(t, today)
-	step(t, "the command in a pod says:\n%s", run(t, "kubectl", "exec", "reprise-0", "--", "reprise", "topic", "describe", topic, "--timeout", "2m"))
-
-	shop := *c
-	shop.login = []string{"--tls-ca", certificate, "--user", "shop", "--password-file", shopPassword}
-	shop.wantRecords(t)
-	_, err := attempt("", shop.command("reprise", "produce", "--topic", topic, "forbidden")...)
-	if err == nil || !strings.Contains(err.Error(), "User:shop") {
-		t.Fatalf("shop may only read, but its write ends with: %v", err)
-	}
+	c.wantRecords(t)
 	restarts := run(t, "kubectl", "get", "pods", "--selector", "app=reprise", "--output", "jsonpath={..restartCount}")
 	if restarts != "0 0 0" {
 		t.Errorf("the pods' restarts are %q", restarts)
@@ -100,19 +107,6 @@ func TestKubelet(t *testing.T) {
 		loseMajority(t, c)
 	}
 }
-
-// secured also fits three pods on one slow processor.
-const secured = `
-onePodPerMachine: false
-resources: {requests: {cpu: 300m}}
-settings: {election-timeout: ` + electionTimeout + `}
-tls: {secretName: tls}
-auth:
-  enabled: true
-  secretName: auth
-  users: [{name: shop, secretName: shop}]
-  acls: [{principal: "User:shop", operation: [read], topic: orders}]
-`
 
 // loseVolume evicts a pod whose volume goes with it, and evicts the next pod as soon as Kubernetes allows that.
 // Only the pods' readiness and the disruption budget hold the second eviction back, and no command of Reprise helps.

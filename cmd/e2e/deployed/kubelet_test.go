@@ -14,12 +14,12 @@ const podNetwork = "10.88.0.0/24"
 
 // startKubelet adds an emulated machine to Kubernetes, which has the image reprise:today.
 func startKubelet(t *testing.T, kubeconfig string) {
-	m := boot(t, 1, 4096, map[string]string{
+	m := boot(t, 4096, map[string]string{
 		"kubelet":   inFolder("kube/bin/kubelet"),
 		"today.tar": nodeImage(t),
 		"pause.tar": image(t, "pause:local", inFolder("guest/busybox"), `"Entrypoint": ["busybox", "sleep", "1000000"]`),
-	})[0]
-	run(t, "ip", "route", "replace", podNetwork, "via", m.ip)
+	})
+	run(t, "ip", "route", "replace", podNetwork, "via", machineIP)
 
 	step(t, "starting containerd and the kubelet")
 	m.put(t, "/etc/kubeconfig", kubeconfig)
@@ -32,10 +32,10 @@ func startKubelet(t *testing.T, kubeconfig string) {
 		// The start of a pod must not take the one processor from the other pods.
 		"systemctl set-property system.slice CPUWeight=20",
 		"systemctl start containerd",
-		"systemd-run --unit kubelet /mnt/kubelet --housekeeping-interval 5m --config /etc/kubelet.yaml --kubeconfig /etc/kubeconfig --node-ip "+m.ip,
+		"systemd-run --unit kubelet /mnt/kubelet --housekeeping-interval 5m --config /etc/kubelet.yaml --kubeconfig /etc/kubeconfig --node-ip "+machineIP,
 		"ls /mnt/*.tar | xargs -n 1 ctr --namespace k8s.io images import")
-	addVolumes(t, []string{m.name})
-	await(t, "the kubelet", succeeds("kubectl", "wait", "node/"+m.name, "--for", "condition=Ready", "--timeout", "5s"))
+	addVolumes(t, []string{machineName})
+	await(t, "the kubelet", succeeds("kubectl", "wait", "node/"+machineName, "--for", "condition=Ready", "--timeout", "5s"))
 	t.Cleanup(func() { write(t, "pods.log", m.run(t, "tail -n +1 /var/log/pods/*/*/*.log || true")) })
 }
 

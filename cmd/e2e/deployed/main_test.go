@@ -3,8 +3,8 @@
 // Package deployed_test installs the .deb under systemd, and the chart under Kubernetes, as operators do. 'make deployed'
 // runs it; docs/design/contributing.md says what is real in it.
 //
-// Systemd and the kubelet run in machines that QEMU emulates. The test, its clients and the control plane of Kubernetes
-// run on the host, in namespaces of their own, where a bridge leads to those machines and nowhere else.
+// Systemd and the kubelet run in a machine that QEMU emulates. The test, its clients and the control plane of Kubernetes
+// run on the host, in namespaces of their own, where a bridge leads to that machine and to the pods, and nowhere else.
 package deployed_test
 
 import (
@@ -109,7 +109,7 @@ func rerunIsolated() error {
 
 // setUp empties the folder of the last run, unpacks the packages, and builds the network.
 func setUp() error {
-	// Nodes and the guests' programs run as other users.
+	// The pods run as another user.
 	syscall.Umask(0o022)
 	if err := cmp.Or(os.RemoveAll(inFolder("run")), os.Mkdir(inFolder("run"), 0o700)); err != nil {
 		return err

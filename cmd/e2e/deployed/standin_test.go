@@ -3,6 +3,7 @@
 package deployed_test
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -11,6 +12,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -26,8 +28,8 @@ const proxy = "http://127.0.0.1:8001"
 // startStandIns registers three machines, and does the work of their kubelets. That is far faster than emulation.
 //
 // A pod is a process on the host, with its own network namespace and IP address, the pod's user, and a root folder
-// that has only the image's program and the pod's volume. The stand-in follows the pod's arguments, variables, probes and
-// grace period. It sets no resource limits and no seccomp filter, and restarts nothing: a node that ends by itself, or
+// that has only the image's program and the pod's volumes. The stand-in follows the pod's arguments, variables, probes and
+// grace period. It sets no resource limits and no seccomp filter, and restarts no node: a node that ends by itself, or
 // fails its liveness probe, fails the test.
 func startStandIns(t *testing.T) {
 	await(t, "the proxy", func() error { return call("GET", "/version", "", nil) }, start(t, "proxy", "kubectl", "proxy"))
@@ -75,9 +77,23 @@ type pod struct {
 	Spec     struct {
 		TerminationGracePeriodSeconds time.Duration
 		SecurityContext               struct{ RunAsUser, RunAsGroup, FSGroup uint32 }
-		Containers                    []container
-		Volumes                       []struct{ PersistentVolumeClaim struct{ ClaimName string } }
+		RestartPolicy                 string
+		InitContainers, Containers    []container
+		Volumes                       []volume
 	}
+}
+
+type volume struct {
+	Name                  string
+	PersistentVolumeClaim struct{ ClaimName string }
+	Secret                secret
+	Projected             struct{ Sources []struct{ Secret secret } }
+}
+
+// secret has a SecretName in a volume of its own, and a Name in a projected volume.
+type secret struct {
+	SecretName, Name string
+	Items            []struct{ Key, Path string }
 }
 
 type container struct {
@@ -91,7 +107,7 @@ type container struct {
 		Name          string
 		ContainerPort int
 	}
-	VolumeMounts                  []struct{ MountPath string }
+	VolumeMounts                  []struct{ Name, MountPath string }
 	ReadinessProbe, LivenessProbe probe
 }
 
@@ -101,16 +117,15 @@ type probe struct {
 	FailureThreshold              int
 }
 
-func (p pod) path() string {
-	return "/api/v1/namespaces/" + p.Metadata.Namespace + "/pods/" + p.Metadata.Name
+func (p pod) path() string { return p.pathOf("pods", p.Metadata.Name) }
+
+// pathOf returns the path of an object in the pod's namespace.
+func (p pod) pathOf(kind, name string) string {
+	return "/api/v1/namespaces/" + p.Metadata.Namespace + "/" + kind + "/" + name
 }
 
-// run runs a pod until it is deleted or the test ends. No two pods have the same number.
+// run runs a pod until it is done or deleted, or the test ends. No two pods have the same number.
 func (p pod) run(t *testing.T, number int) error {
-	if len(p.Spec.Containers) != 1 || len(p.Spec.Volumes) != 1 {
-		return errors.New("the stand-in for the kubelet runs only one container with one volume")
-	}
-	c := p.Spec.Containers[0]
 	host, err := new(localcluster.Host).Attach(100 + number)
 	if err != nil {
 		return err
@@ -126,11 +141,31 @@ func (p pod) run(t *testing.T, number int) error {
 	}
 	defer log.Close()
 
+	command := func(ctx context.Context, c container) *exec.Cmd {
+		process := p.command(ctx, c, name)
+		process.Stdout = log
+		process.Stderr = log
+		return process
+	}
+	if p.Spec.RestartPolicy != "OnFailure" {
+		return p.runNode(t, host, command)
+	}
+	// This is the pod of a Job.
+	for _, c := range slices.Concat(p.Spec.InitContainers, p.Spec.Containers) {
+		for host.Do(command(t.Context(), c).Run) != nil {
+			if !pause(t.Context(), time.Second) {
+				return fmt.Errorf("%q has never succeeded; see %s", c.Args, log.Name())
+			}
+		}
+	}
+	return p.report(host.IP, "Succeeded", false)
+}
+
+func (p pod) runNode(t *testing.T, host *localcluster.Host, command func(context.Context, container) *exec.Cmd) error {
 	alive, terminate := context.WithCancel(t.Context())
 	defer terminate()
-	node := p.command(alive, name)
-	node.Stdout = log
-	node.Stderr = log
+	c := p.Spec.Containers[0]
+	node := command(alive, c)
 	if err := host.Do(node.Start); err != nil {
 		return err
 	}
@@ -161,7 +196,7 @@ func (p pod) run(t *testing.T, number int) error {
 	terminate()
 	watchers.Wait()
 	if !asked || !node.ProcessState.Success() {
-		return fmt.Errorf("the node has ended with %v; see %s", node.ProcessState, log.Name())
+		return fmt.Errorf("the node has ended with %v", node.ProcessState)
 	}
 	if t.Context().Err() != nil {
 		return nil
@@ -171,28 +206,60 @@ func (p pod) run(t *testing.T, number int) error {
 
 // makeRoot fills the pod's root folder. Its mounts end with the test's namespace.
 func (p pod) makeRoot(root string) error {
-	var claim struct{ Spec struct{ VolumeName string } }
-	path := "/api/v1/namespaces/" + p.Metadata.Namespace + "/persistentvolumeclaims/" + p.Spec.Volumes[0].PersistentVolumeClaim.ClaimName
-	if err := call("GET", path, "", &claim); err != nil {
-		return err
-	}
+	// In the chart's pods, all containers have the same image and mounts.
 	c := p.Spec.Containers[0]
 	image := release{name: strings.TrimPrefix(c.Image, "reprise:")}
-	volume := filepath.Join(filepath.Dir(root), claim.Spec.VolumeName)
-	data := filepath.Join(root, c.VolumeMounts[0].MountPath)
-	return runAll([][]string{
-		{"install", "-d", root, data, root + "/proc", root + "/usr/bin"},
-		{"install", "-d", "-m", "2775", "-g", fmt.Sprint(p.Spec.SecurityContext.FSGroup), volume},
+	err := runAll([][]string{
+		{"install", "-d", root + "/proc", root + "/usr/bin"},
 		{"install", "-D", "-m", "644", "/etc/resolv.conf", root + "/etc/resolv.conf"},
 		{"ln", image.unpacked("usr/bin/reprise"), root + "/usr/bin/"},
-		{"mount", "--no-mtab", "--bind", volume, data},
 		{"mount", "--no-mtab", "--types", "proc", "proc", root + "/proc"},
+	})
+	for _, mount := range c.VolumeMounts {
+		i := slices.IndexFunc(p.Spec.Volumes, func(v volume) bool { return v.Name == mount.Name })
+		err = errors.Join(err, p.mount(p.Spec.Volumes[i], root, mount.MountPath))
+	}
+	return err
+}
+
+func (p pod) mount(v volume, root, path string) error {
+	target := filepath.Join(root, path)
+	if err := os.MkdirAll(target, 0o755); err != nil {
+		return err
+	}
+	if v.PersistentVolumeClaim.ClaimName == "" {
+		err := p.writeSecret(v.Secret, target)
+		for _, source := range v.Projected.Sources {
+			err = errors.Join(err, p.writeSecret(source.Secret, target))
+		}
+		return err
+	}
+	var claim struct{ Spec struct{ VolumeName string } }
+	if err := call("GET", p.pathOf("persistentvolumeclaims", v.PersistentVolumeClaim.ClaimName), "", &claim); err != nil {
+		return err
+	}
+	data := filepath.Join(filepath.Dir(root), claim.Spec.VolumeName)
+	return runAll([][]string{
+		{"install", "-d", "-m", "2775", "-g", fmt.Sprint(p.Spec.SecurityContext.FSGroup), data},
+		{"mount", "--no-mtab", "--bind", data, target},
 	})
 }
 
+func (p pod) writeSecret(s secret, target string) error {
+	for _, item := range s.Items {
+		var stored struct{ Data map[string][]byte }
+		if err := call("GET", p.pathOf("secrets", cmp.Or(s.SecretName, s.Name)), "", &stored); err != nil {
+			return err
+		}
+		if err := os.WriteFile(filepath.Join(target, item.Path), stored.Data[item.Key], 0o644); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // command returns the container's process, which gets SIGTERM when ctx ends, and SIGKILL after the grace period.
-func (p pod) command(ctx context.Context, root string) *exec.Cmd {
-	c := p.Spec.Containers[0]
+func (p pod) command(ctx context.Context, c container, root string) *exec.Cmd {
 	fields := map[string]string{"metadata.name": p.Metadata.Name, "metadata.namespace": p.Metadata.Namespace}
 	node := exec.CommandContext(ctx, "/usr/bin/reprise", c.Args...)
 	var references []string

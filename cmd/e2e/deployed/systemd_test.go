@@ -9,46 +9,48 @@ import (
 	"time"
 )
 
+// TestSystemd runs one node of each cluster from the package. Its two peers are processes on the host, because a small
+// host cannot emulate three busy machines.
 func TestSystemd(t *testing.T) {
 	needFolder(t)
-	machines := boot(t, nodes, 1024, map[string]string{"old.deb": inFolder(old.deb), "today.deb": inFolder(today.deb)})
-	for _, test := range []struct {
-		name string
-		run  func(*testing.T, []*machine)
-	}{{"upgrade", upgradePackage}, {"new", startPackage}} {
-		t.Run(test.name, func(t *testing.T) { test.run(t, machines) })
-	}
+	m := boot(t, 1024, map[string]string{"old.deb": inFolder(old.deb), "today.deb": inFolder(today.deb)})
+	t.Run("upgrade", func(t *testing.T) { upgradePackage(t, m) })
+	t.Run("new", func(t *testing.T) { startPackage(t, m) })
 }
 
 // upgradePackage follows the runbook from 0.5 to today's release.
-func upgradePackage(t *testing.T, machines []*machine) {
-	install(t, machines, old)
-	c := startServices(t, machines, "")
+func upgradePackage(t *testing.T, m *machine) {
+	install(t, m, old)
+	c, peers := startNodes(t, m, old, "")
 	c.wantRelease(t, old)
 	c.createTopic(t)
 	c.verify(t, "upgrade", func() {
-		for _, m := range machines {
+		step(t, "upgrading the package")
+		const process = "systemctl show --property MainPID reprise"
+		before := m.run(t, process)
+		m.run(t, "dpkg --force-confold --install /mnt/today.deb")
+		if after := m.run(t, process); after != before {
+			t.Fatalf("the package has restarted the node: %s became %s", before, after)
+		}
+		c.awaitWhole(t)
+		m.run(t, "sudo -u reprise reprise serve --config /etc/reprise/reprise.yaml --check", "systemctl restart reprise")
+		for _, p := range peers {
 			c.awaitWhole(t)
-			step(t, "upgrading %s", m.name)
-			const process = "systemctl show --property MainPID reprise"
-			before := m.run(t, process)
-			m.run(t, "dpkg --force-confold --install /mnt/today.deb")
-			if after := m.run(t, process); after != before {
-				t.Fatalf("the package has restarted the node: %s became %s", before, after)
-			}
-			m.run(t, "sudo -u reprise reprise serve --config /etc/reprise/reprise.yaml --check", "systemctl restart reprise")
+			step(t, "upgrading %s", p.name)
+			must(t, p.interrupt())
+			p.serve(t, today)
 		}
 		c.wantRelease(t, today)
 	})
-	wantNoCrash(t, machines)
+	wantNoCrash(t, m)
 }
 
-// startPackage starts a standalone node and then a cluster of today's release, in which a node loses its disk.
-func startPackage(t *testing.T, machines []*machine) {
-	install(t, machines, today)
+// startPackage starts a standalone node and then a cluster of today's release, in which the packaged node loses its disk.
+func startPackage(t *testing.T, m *machine) {
+	install(t, m, today)
 	step(t, "starting a standalone node")
 	// The shell connects once, and much sooner than the command can. It fails if systemctl has returned too early.
-	got := machines[0].run(t,
+	got := m.run(t,
 		"systemctl enable --now reprise",
 		": </dev/tcp/127.0.0.1/9092",
 		"reprise topic create first >&2",
@@ -60,58 +62,70 @@ func startPackage(t *testing.T, machines []*machine) {
 		t.Fatalf("consumed %q, want hello", got)
 	}
 
-	c := startServices(t, machines, "empty-folder: replace\n")
+	c, peers := startNodes(t, m, today, "empty-folder: replace\n")
 	c.createTopic(t)
 	c.wantRelease(t, today)
 	c.verify(t, "lost-disk", func() {
 		before := c.awaitWhole(t)
-		lost := machines[2]
-		step(t, "%s loses its data", lost.name)
-		lost.run(t, "systemctl stop reprise", "rm -r /var/lib/reprise/node", "systemctl start reprise")
-		await(t, "/readyz", func() error { return get("http://"+lost.ip+":9640/readyz", time.Minute) })
+		step(t, "the node loses its data")
+		m.run(t, "systemctl stop reprise", "rm -r /var/lib/reprise/node", "systemctl start reprise")
+		await(t, "/readyz", func() error { return get("http://"+machineIP+":9640/readyz", time.Minute) })
 
-		next := machines[1]
-		step(t, "%s is ready, so %s stops", lost.name, next.name)
-		next.run(t, "systemctl stop reprise")
-		c.wantOneDown(t, 1)
-		next.run(t, "systemctl start reprise")
+		step(t, "the node is ready, so the next node stops")
+		must(t, peers[0].interrupt())
+		c.wantOneDown(t, 0)
+		peers[0].serve(t, today)
 		c.wantReplaced(t, 2, before)
 	})
-	wantNoCrash(t, machines)
+	wantNoCrash(t, m)
 }
 
 // install installs a release, without the settings and the data of an earlier test.
-func install(t *testing.T, machines []*machine, r release) {
+func install(t *testing.T, m *machine, r release) {
 	step(t, "installing %s", r.version(t))
-	onEach(t, machines, "dpkg --purge reprise", "rm -rf /var/lib/reprise", "dpkg --install /mnt/"+r.name+".deb")
+	m.run(t, "dpkg --purge reprise", "rm -rf /var/lib/reprise", "dpkg --install /mnt/"+r.name+".deb")
 }
 
-// startServices starts a cluster with the settings that the package suggests, and some more.
-func startServices(t *testing.T, machines []*machine, settings string) *cluster {
+// startNodes starts two peers, and the service as the third node. All get some further settings.
+func startNodes(t *testing.T, m *machine, r release, settings string) (*cluster, []*peer) {
 	step(t, "starting a cluster")
-	// An emulated processor is some twenty times slower than a real one.
-	c := &cluster{load: []string{"--workloads", "log", "--rate", "10"}}
-	for _, m := range machines {
-		c.addresses = append(c.addresses, m.ip+":9092")
+	c := &cluster{
+		addresses: []string{hostIP + ":9092", hostIP + ":9093", machineIP + ":9092"},
+		// An emulated processor is some twenty times slower than a real one.
+		load: []string{"--workloads", "log", "--rate", "10"},
 	}
-	for i, m := range machines {
-		m.put(t, "/etc/reprise/reprise.yaml", settings+fmt.Sprintf(`
-data: /var/lib/reprise/node
-listen: 0.0.0.0:9092
-advertise: %s
-join: [%s]
-init: true
-insecure: true
-monitor: 0.0.0.0:9640
-election-timeout: %s
-`, c.addresses[i], strings.Join(c.addresses, ", "), electionTimeout))
+	settings += fmt.Sprintf("join: [%s]\ninit: true\ninsecure: true\nelection-timeout: %s\n", strings.Join(c.addresses, ", "), electionTimeout)
+	var peers []*peer
+	for i, address := range c.addresses[:2] {
+		p := &peer{name: fmt.Sprint("peer-", i)}
+		p.settings = write(t, p.name+".yaml", fmt.Sprintf("%sdata: %q\nlisten: %s\n", settings, inTest(t, p.name), address))
+		p.serve(t, r)
+		peers = append(peers, p)
 	}
-	onEach(t, machines, "systemctl enable --now reprise")
-	return c
+	m.put(t, "/etc/reprise/reprise.yaml",
+		fmt.Sprintf("%sdata: /var/lib/reprise/node\nlisten: 0.0.0.0:9092\nadvertise: %s\nmonitor: 0.0.0.0:9640\n", settings, c.addresses[2]))
+	m.run(t, "systemctl enable --now reprise")
+	return c, peers
 }
 
-// wantNoCrash checks that each node runs, and that systemd has never had to restart it or to kill it.
-func wantNoCrash(t *testing.T, machines []*machine) {
+// peer is a node on the host.
+type peer struct {
+	*process
+	name, settings string
+	starts         int
+}
+
+func (p *peer) serve(t *testing.T, r release) {
+	p.starts++
+	p.process = start(t, fmt.Sprint(p.name, "-start-", p.starts), r.unpacked("usr/bin/reprise"), "serve", "--config", p.settings)
+}
+
+// wantNoCrash checks that the node runs, and that systemd has never had to restart it or to kill it.
+func wantNoCrash(t *testing.T, m *machine) {
 	t.Helper()
-	onEach(t, machines, "systemctl is-active reprise", "! journalctl --unit reprise --identifier systemd | grep -E 'Failed|Scheduled restart'")
+	m.run(t, "systemctl is-active reprise")
+	journal := m.run(t, "journalctl --unit reprise --identifier systemd")
+	if !strings.Contains(journal, "Started") || strings.Contains(journal, "Failed") || strings.Contains(journal, "Scheduled restart") {
+		t.Errorf("systemd says:\n%s", journal)
+	}
 }
