@@ -64,7 +64,7 @@ func (t *ackTracker) noteRequest(from, to env.Endpoint, r *api.Request) {
 			call.committed = t.groups[part.Group].last()
 		}
 		t.calls[callKey{from, r.GetId()}] = call
-		t.noteOffer(t.hosts.byName[to], p.Batch)
+		t.noteOffer(t.hosts.byName[to], p.Topic, p.Batch)
 	}
 }
 

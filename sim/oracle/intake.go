@@ -70,10 +70,15 @@ type offer struct {
 	// heard is how far the host had applied meta.
 	heard api.Index
 	codec byte
+	// topicName and topicID are as in the request, which may lack either.
+	topicName string
+	topicID   api.TopicID
 }
 
+func (o offer) isFor(t *Topic) bool { return o.topicName == t.Name || o.topicID == t.ID }
+
 // noteOffer remembers a produce, and what its receiver must know by then.
-func (l *logs) noteOffer(to *host, data []byte) {
+func (l *logs) noteOffer(to *host, topic *api.TopicRef, data []byte) {
 	if len(data) < batch.Overhead {
 		return
 	}
@@ -85,8 +90,11 @@ func (l *logs) noteOffer(to *host, data []byte) {
 	}
 	key := labelOf(data)
 	list := l.offers[key]
-	o := offer{l.world.Now(), to, to.life, to.seen[api.MetaGroup].applied, data[atFlags] & codecFlags}
-	if !slices.ContainsFunc(list, func(e offer) bool { return e.to == to && e.life == o.life && e.codec == o.codec }) {
+	o := offer{l.world.Now(), to, to.life, to.seen[api.MetaGroup].applied, data[atFlags] & codecFlags, topic.GetName(), api.TopicID(topic.GetId())}
+	repeats := func(e offer) bool {
+		return e.to == to && e.life == o.life && e.codec == o.codec && e.topicName == o.topicName && e.topicID == o.topicID
+	}
+	if !slices.ContainsFunc(list, repeats) {
 		l.offers[key] = append(list, o)
 	}
 }
@@ -109,7 +117,13 @@ type intake struct {
 }
 
 func (l *logs) intakeOf(t *Topic, leader *host, data []byte) intake {
-	in := intake{logs: l, topic: t, offers: l.offers[labelOf(data)]}
+	in := intake{logs: l, topic: t}
+	// A node's batch of dead letters may share its label with a client's batch for another topic.
+	for _, o := range l.offers[labelOf(data)] {
+		if o.isFor(t) {
+			in.offers = append(in.offers, o)
+		}
+	}
 	if i := slices.IndexFunc(in.offers, func(o offer) bool { return o.to == leader }); i >= 0 && in.offers[i].life == leader.life {
 		in.heard = in.offers[i].heard
 	}
