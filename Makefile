@@ -144,8 +144,8 @@ dev-image:
 dev-image-test:
 	$(GO) test -C cmd/e2e/devimage -vet=off -v -count=1 -timeout 60m -image '$(IMAGE)' $(ARGS)
 
-# The .deb under systemd and the chart under Kubernetes, in emulated machines and under `reprise-sim verify`. It needs
-# root, QEMU, mmdebstrap and micromamba, and keeps its downloads, disks and logs in DEPLOYED. ARGS='-run Systemd' runs a part.
+# The .deb under systemd and the chart under Kubernetes, with upgrades and losses under `reprise-sim verify`. It needs root,
+# QEMU, mmdebstrap and micromamba, and keeps its downloads, disk and logs in DEPLOYED. ARGS='-run Systemd' runs a part.
 DEPLOYED = out/deployed
 .PHONY: deployed
 deployed:

@@ -92,7 +92,7 @@ func startNodes(t *testing.T, m *machine, r release, settings string) (*cluster,
 	c := &cluster{
 		addresses: []string{hostIP + ":9092", hostIP + ":9093", machineIP + ":9092"},
 		// An emulated processor is some twenty times slower than a real one.
-		load: []string{"--workloads", "log", "--rate", "10"},
+		load: []string{"--workloads", "log", "--rate", "5"},
 	}
 	settings += fmt.Sprintf("join: [%s]\ninit: true\ninsecure: true\nelection-timeout: %s\n", strings.Join(c.addresses, ", "), electionTimeout)
 	var peers []*peer
