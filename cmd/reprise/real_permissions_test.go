@@ -46,6 +46,7 @@ var permissions = []permission{
 	{command: "group describe billing", needs: []string{"describe group"}},
 	{command: "group config billing", needs: []string{"describe-configs group"}},
 	{command: "group config billing --set NAME=VALUE", needs: []string{"alter-configs group"}, args: "group config billing --set share.delivery.count.limit=3"},
+	{command: "group config billing --set errors.deadletterqueue.topic.name=orders", needs: []string{"alter-configs group, write topic"}},
 	{command: "group reset billing", needs: []string{"read topic, read group"}, args: "group reset billing --topic orders --to-earliest --execute"},
 	{command: "group delete billing", needs: []string{"delete group"}},
 	{command: "produce --transactional-id billing", needs: []string{"write topic, write transactional id"}, args: "produce --topic orders --transactional-id billing x"},
