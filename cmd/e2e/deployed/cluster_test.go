@@ -76,14 +76,15 @@ type status struct {
 	State    string
 	Problems []string
 	Level    api.Level
+	Meta     struct{ State string } `json:"meta_group"`
 	Nodes    []struct {
 		ID               int
 		Address, Version string
 		Answers          bool
 	}
 	Partitions []struct {
-		Topic    string
-		Replicas []struct{ Node int }
+		Topic, State string
+		Replicas     []struct{ Node int }
 	}
 }
 
@@ -220,14 +221,43 @@ func (c *cluster) watchMajorities(t *testing.T) (stop func()) {
 			var s status
 			must(t, states.Decode(&s))
 			seen[s.State]++
-			// With "no leader", a majority is there and holds an election.
-			if !slices.Contains([]string{"ok", "degraded", "no leader"}, s.State) {
+			if !s.hasMajorities() {
 				t.Errorf("the cluster was in the state %q: %q", s.State, s.Problems)
 			}
 		}
 		step(t, "the cluster was in these states: %v", seen)
 		if seen["degraded"] == 0 {
 			t.Error("the watcher has never seen that a node was down")
+		}
+	}
+}
+
+// hasMajorities reports whether each partition and the meta group have a majority. The state of the whole cluster does
+// not tell, because it is "no majority" during an election too.
+func (s status) hasMajorities() bool {
+	states := []string{s.Meta.State}
+	for _, p := range s.Partitions {
+		states = append(states, p.State)
+	}
+	if slices.Contains(states, "no majority") || strings.Contains(strings.Join(s.Problems, "\n"), "no majority") {
+		return false
+	}
+	return s.State == "ok" || s.State == "degraded" || slices.Contains(states, "no leader")
+}
+
+func TestElectionIsNoLostMajority(t *testing.T) {
+	const electing = `{"state": "no majority", "meta_group": {"state": "ok"}, "partitions": [{"state": "no leader"}`
+	for text, want := range map[string]bool{
+		electing + `]}`: true,
+		electing + `, {"state": "no majority"}]}`:                       false,
+		electing + `], "problems": ["no majority with working disks"]}`: false,
+		electing + `], "meta_group": {"state": "no majority"}}`:         false,
+		`{"state": "no majority", "problems": ["no node answers"]}`:     false,
+	} {
+		var s status
+		must(t, json.Unmarshal([]byte(text), &s))
+		if s.hasMajorities() != want {
+			t.Errorf("hasMajorities of %s is not %v", text, want)
 		}
 	}
 }
