@@ -28,6 +28,7 @@ func TestLostNodeIsRemovedFirst(t *testing.T) {
 	nodes.Run(3 * env.Second)
 	c := &Cluster{run: &testbed.Run{World: nodes.World, Oracle: nodes.Oracle}, admin: admin}
 	running, lost := &decommission{cluster: c, node: &Node{}, id: 1}, &decommission{cluster: c, node: &Node{retired: true}, id: 2}
+	running.node.decommission, lost.node.decommission = running, lost
 	c.decommissions = []*decommission{running, lost}
 	running.step()
 	lost.step()
