@@ -71,6 +71,8 @@ type conn struct {
 	// end of the time for draining and flushing.
 	alarm                    *time.Timer
 	alarmAt, wakeAt, closeAt env.Time
+	// others has the reader, and awaitListing, which may get its memory just as the connection ends.
+	others sync.WaitGroup
 }
 
 func newConn(s *Server, socket session.Socket) *conn {
@@ -86,11 +88,10 @@ func newConn(s *Server, socket session.Socket) *conn {
 func (c *conn) run() {
 	c.locked(func() { c.alarm, c.alarmAt = time.AfterFunc(idleTime, c.ring), c.active+env.Time(idleTime) })
 	defer context.AfterFunc(c.server.stopped, func() { c.locked(func() { c.windDown(flushing, drainTime) }) })()
-	var reader sync.WaitGroup
-	reader.Go(c.read)
+	c.others.Go(c.read)
 	c.write()
 	c.close()
-	reader.Wait()
+	c.others.Wait()
 	c.alarm.Stop()
 	for _, q := range c.gateway.Undelivered() { // needs no mutex, because a closed connection leaves its gateway alone
 		c.session.Submit(q)

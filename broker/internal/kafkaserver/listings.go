@@ -14,7 +14,8 @@ func (c listingMemory) Reserve(bytes int) bool {
 		return true
 	}
 	o.awaitsListing = true
-	go c.awaitListing(o.listings.SoleBytes(bytes))
+	sole := o.listings.SoleBytes(bytes)
+	c.others.Go(func() { c.awaitListing(sole) })
 	return false
 }
 
