@@ -39,7 +39,14 @@ func (p *Partition) queueOf(group string) *queue {
 }
 
 // allQueues returns the queues, the oldest first.
-func (s *schedule) allQueues() []*queue { return slices.SortedFunc(maps.Values(s.queues), olderFirst) }
+func (s *schedule) allQueues() []*queue {
+	var all []*queue
+	for _, group := range slices.Sorted(maps.Keys(s.queues)) {
+		all = append(all, s.queues[group])
+	}
+	slices.SortFunc(all, olderFirst)
+	return all
+}
 
 func olderFirst(a, b *queue) int { return cmp.Compare(a.number, b.number) }
 

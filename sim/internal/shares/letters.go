@@ -114,8 +114,11 @@ func (o *outbox) compareLetters(state []letter) error {
 	return nil
 }
 
-func (o *outbox) waitingLetters() []letter {
-	return slices.SortedFunc(maps.Values(o.waiting), func(a, b letter) int { return cmp.Compare(a.offset, b.offset) })
+func (o *outbox) waitingLetters() (list []letter) {
+	for _, offset := range slices.Sorted(maps.Keys(o.waiting)) {
+		list = append(list, o.waiting[offset])
+	}
+	return list
 }
 
 func lettersIn(state *partition.State, group string) (list []letter) {
