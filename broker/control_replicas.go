@@ -263,6 +263,9 @@ func (k *replicaManager) removeReplica(release meta.Release) {
 	k.assertRemovable(release)
 	id := release.Group
 	if g := k.local.groups[id]; g != nil && k.replicaID(g) == release.Replica {
+		if release.Reason == meta.TopicDeleted && g.hasRecords() {
+			k.host.dispatcher.ReportDeleted(id, g.partition().state.Shares())
+		}
 		k.closeGroup(g)
 	} else {
 		k.traceLog(trace.Info, "set-aside log removed", id, release.Replica, string(release.Reason))

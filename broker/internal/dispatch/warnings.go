@@ -51,23 +51,36 @@ type reports struct {
 
 // reportDropped logs the records that an applied change has settled without a letter.
 func (p *Partition) reportDropped(c *share.Change) {
-	d := p.dispatcher
 	letters := c.Letters
 	if c.Kind == share.Update {
 		// A consumer knows which records it rejects.
 		letters = slices.DeleteFunc(slices.Clone(letters), func(l share.Letter) bool { return l.Rejected })
 	}
+	p.dispatcher.logDropped(p.log.Trace, c.Group, letters, "has no dead-letter topic")
+}
 
+// ReportDeleted logs the letters that still wait in a replica of a deleted topic. Every replica does that, because
+// the partition may have no leader.
+func (d *Dispatcher) ReportDeleted(id api.GroupID, shares *share.Table) {
+	log := func(e trace.Event) {
+		e.Group = id
+		d.Trace(e)
+	}
+	for _, o := range shares.Outboxes() {
+		d.logDropped(log, o.Group, o.Letters, "the source topic was deleted before the dead letters were written")
+	}
+}
+
+func (d *Dispatcher) logDropped(log trace.Sink, group string, letters []share.Letter, why string) {
 	for some := range slices.Chunk(letters, maxNamedRanges) {
 		if !d.reports.dropped.allow(d.Clock.Now()) {
 			d.countUnnamed(share.CountLetters(some))
 			continue
 		}
-		p.log.Trace(trace.Event{
-			Level: trace.Warn,
-			Name:  "share group dropped records",
-			Detail: fmt.Sprintf("share group %q has given up %s, and has no dead-letter topic",
-				c.Group, describeOffsets(some)),
+		log(trace.Event{
+			Level:  trace.Warn,
+			Name:   "share group dropped records",
+			Detail: fmt.Sprintf("share group %q has given up %s, and %s", group, describeOffsets(some), why),
 		})
 	}
 }

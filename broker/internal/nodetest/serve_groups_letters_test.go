@@ -214,6 +214,20 @@ func TestLettersAreDroppedWithTheirConfig(t *testing.T) {
 	}
 }
 
+func TestLettersAreLoggedWhenTheirSourceIsDeleted(t *testing.T) {
+	c := newLetterQueue(t, three...)
+	c.add(3)
+	c.expect(acquireFor("a", 9), "0-2:1")
+	c.reject(0, 1)
+	c.Run(env.Second)
+	c.must(&api.DeleteTopicRequest{Topic: topic("t")})
+	c.Run(3 * env.Second)
+
+	for _, node := range three {
+		c.expectOneEvent(node, "share group dropped records", 0, `"q" has given up offsets 0-1, and the source topic was deleted`)
+	}
+}
+
 func TestDroppedRecordsAreLoggedOrCounted(t *testing.T) {
 	c := newWorkQueue(t, lone)
 	c.configure("share.delivery.count.limit", "2")
