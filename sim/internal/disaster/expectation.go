@@ -2,6 +2,7 @@ package disaster
 
 import (
 	"cmp"
+	"fmt"
 	"maps"
 	"slices"
 
@@ -29,12 +30,18 @@ type expectation struct {
 	extended bool
 	// takesLetters: the recovered cluster may add the dead letters that wait in other partitions.
 	takesLetters bool
+	// committed returns the record at an offset of the recovered cluster's log, or the zero Record.
+	committed func(api.Offset) batch.Record
 }
 
 func (d *Disaster) expectationOf(p *meta.Partition) *expectation {
 	e := &expectation{Partition: p, records: make(map[api.Offset]histories.Record), end: d.previewOf(p.Group).End}
 	e.topicID = d.run.Oracle.Meta().TopicByName(p.Topic.Name).ID
 	e.takesLetters = slices.Contains(d.run.Plan.DeadLetterTopics(), p.Topic.Name)
+	e.committed = func(at api.Offset) batch.Record {
+		r, _ := d.run.Oracle.RecordAt(p.Group, at, d.run.Oracle.Codecs)
+		return r
+	}
 	log := cmp.Or(d.remains.Logs[p.Group], &oracle.Remnant{})
 	for _, b := range log.Batches {
 		commit, ended := log.Ended[b.Transaction]
@@ -58,15 +65,20 @@ func (v *verifier) read(e *expectation, from api.Offset) {
 		from = max(from, v.run.Oracle.LogStart(e.Group))
 		v.client.Fetch(e.Topic.Name, e.Number, from, core.FetchOptions{Timeout: verifierTimeout, FollowsNext: true}, done)
 	}, func(r core.Result) {
-		v.checkRecords(e, from, r)
+		gone := func(at api.Offset) bool {
+			return at < v.run.Oracle.LogStart(e.Group) || v.run.Oracle.Cleaned(e.Group, at)
+		}
+		if err := e.checkRecords(from, r, gone); err != nil {
+			v.fail(NotRecovered, e.Group, "%v", err)
+		}
 		switch stable, end := api.Offset(r.Response.GetFetch().GetHighWatermark()), v.run.Oracle.LogEnd(e.Group); {
-		case r.Next < stable:
+		case r.Next < stable, e.hasOnlyNewLetters(stable, end): // letters may have come since the answer
 			v.read(e, r.Next)
 		case e.extended && stable < end:
 			v.awaitTransaction(e, r.Next)
 		case stable < end:
 			v.fail(NotRecovered, e.Group, "the recovery has left a transaction open in %s: the stable offset is %d, and the log ends at %d", e, stable, end)
-		case !e.extended && (end < e.end || end > e.end && !e.takesLetters):
+		case !e.extended && !e.mayEndAt(end):
 			v.fail(FalsePreview, e.Group, "%s ends at offset %d after the recovery, but the preview said %d", e, end, e.end)
 		case len(e.records) > 0 && slices.Max(slices.Sorted(maps.Keys(e.records))) >= end:
 			v.fail(NotRecovered, e.Group, "%s ends at offset %d, and had records beyond that", e, end)
@@ -89,8 +101,23 @@ func (e *expectation) isNewLetter(at api.Offset, r batch.Record) bool {
 	return e.takesLetters && at >= e.end && len(r.Headers) > 0 && r.Headers[0].Key == api.DeadLetterTopicHeader
 }
 
-// checkRecords judges the answer to a fetch from an offset.
-func (v *verifier) checkRecords(e *expectation, from api.Offset, r core.Result) {
+// hasOnlyNewLetters reports whether there are offsets in a range, and each of them has a new letter.
+func (e *expectation) hasOnlyNewLetters(from, to api.Offset) bool {
+	for at := from; at < to; at++ {
+		if !e.isNewLetter(at, e.committed(at)) {
+			return false
+		}
+	}
+	return from < to
+}
+
+// mayEndAt judges the end of a partition to which the verifier has not written yet.
+func (e *expectation) mayEndAt(end api.Offset) bool {
+	return end == e.end || e.hasOnlyNewLetters(e.end, end)
+}
+
+// checkRecords judges the answer to a fetch from an offset. gone knows what retention and compaction have removed.
+func (e *expectation) checkRecords(from api.Offset, r core.Result, gone func(api.Offset) bool) error {
 	read := make(map[api.Offset]histories.Record)
 	for _, record := range r.Records {
 		if !e.isNewLetter(record.Offset, record.Record) {
@@ -103,11 +130,12 @@ func (v *verifier) checkRecords(e *expectation, from api.Offset, r core.Result) 
 		switch got, found := read[at]; {
 		case at < from || at >= r.Next:
 		case due && found && got != want:
-			v.fail(NotRecovered, e.Group, "offset %d of %s has value %d, and had value %d before", at, e, got.Value, want.Value)
-		case due && !found && at >= v.run.Oracle.LogStart(e.Group) && !v.run.Oracle.Cleaned(e.Group, at):
-			v.fail(NotRecovered, e.Group, "offset %d of %s has no record, and had value %d before", at, e, want.Value)
+			return fmt.Errorf("offset %d of %s has value %d, and had value %d before", at, e, got.Value, want.Value)
+		case due && !found && !gone(at):
+			return fmt.Errorf("offset %d of %s has no record, and had value %d before", at, e, want.Value)
 		case !due && found && got.Value < verifierValues:
-			v.fail(NotRecovered, e.Group, "offset %d of %s has value %d, which is aborted or was not in the most up-to-date log", at, e, got.Value)
+			return fmt.Errorf("offset %d of %s has value %d, which is aborted or was not in the most up-to-date log", at, e, got.Value)
 		}
 	}
+	return nil
 }

@@ -1,0 +1,59 @@
+package disaster
+
+import (
+	"testing"
+
+	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/batch"
+	"github.com/reprise-mq/reprise/broker/client/core"
+	"github.com/reprise-mq/reprise/broker/meta"
+	"github.com/reprise-mq/reprise/histories"
+	"github.com/reprise-mq/reprise/workloads"
+)
+
+// A partition has inherited one letter, and its preview said that it would end at offset 1.
+func TestOnlyADeadLetterTopicGrowsAndOnlyByLetters(t *testing.T) {
+	letter := batch.Record{Headers: []batch.Header{{Key: api.DeadLetterTopicHeader, Value: []byte("log")}}}
+	other := workloads.KeyedRecord(1, histories.Payload(7, 20), false)
+	type log = map[api.Offset]batch.Record
+	for name, c := range map[string]struct {
+		takesLetters         bool
+		log                  log
+		end                  api.Offset
+		endFits, recordsPass bool
+	}{
+		"no growth":                   {true, log{0: letter}, 1, true, true},
+		"letters":                     {true, log{0: letter, 1: letter, 2: letter}, 3, true, true},
+		"another record":              {true, log{0: letter, 1: other}, 2, false, false},
+		"a record between letters":    {true, log{0: letter, 1: letter, 2: other, 3: letter}, 4, false, false},
+		"an offset without a record":  {true, log{0: letter, 2: letter}, 3, false, true},
+		"the inherited letter is cut": {true, log{}, 0, false, true},
+		"a new letter for the old":    {true, log{1: letter}, 2, true, false},
+		"another topic stays":         {false, log{0: letter}, 1, true, true},
+		"another topic gets a letter": {false, log{0: letter, 1: letter}, 2, false, false},
+		"another topic gets a record": {false, log{0: letter, 1: other}, 2, false, false},
+	} {
+		e := &expectation{
+			Partition:    &meta.Partition{Topic: &meta.Topic{Name: "t"}},
+			records:      make(map[api.Offset]histories.Record),
+			end:          1,
+			takesLetters: c.takesLetters,
+			committed:    func(at api.Offset) batch.Record { return c.log[at] },
+		}
+		e.expect(0, letter)
+		answer := core.Result{Next: c.end}
+		for at := range c.end {
+			if r, found := c.log[at]; found {
+				answer.Records = append(answer.Records, core.Record{Offset: at, Record: r})
+			}
+		}
+
+		if got := e.mayEndAt(c.end); got != c.endFits {
+			t.Errorf("%s: the end %d fits: %t, want %t", name, c.end, got, c.endFits)
+		}
+		err := e.checkRecords(0, answer, func(api.Offset) bool { return false })
+		if (err == nil) != c.recordsPass {
+			t.Errorf("%s: the judge of the records says %v", name, err)
+		}
+	}
+}
