@@ -87,8 +87,18 @@ func always(*injection, *cluster.Node) bool { return true }
 func (a *aims) traced(host env.Endpoint, e trace.Event) {
 	a.occurred(event{plan.Tracing, e.Name}, host, func(i *injection, _ *cluster.Node) bool {
 		anyGroup := i.fault.Target.Topic == "" && i.fault.Target.Role != plan.MetaLeader
-		return anyGroup || e.Group == i.group
+		return anyGroup || e.Group == i.group || e.Name == plan.LetterSent && a.getsLetters(i.fault.Target, e.Group)
 	})
+}
+
+// getsLetters reports whether a target is the partition of a dead-letter topic that serves a source partition.
+func (a *aims) getsLetters(target plan.Target, source api.GroupID) bool {
+	to := a.run.Partition(target)
+	if to == nil || !slices.Contains(a.run.Plan.DeadLetterTopics(), target.Topic) {
+		return false
+	}
+	from := a.run.Oracle.Meta().PartitionOf(source)
+	return from != nil && int(from.Number)%len(to.Topic.Partitions) == int(to.Number)
 }
 
 // started is called when a host starts a process. A fault that waits for a start follows the first

@@ -67,7 +67,14 @@ const (
 	maxLetterPartitions = 8
 	// leastLetterBytes leaves room for a letter's headers.
 	leastLetterBytes = 512
+	// letterFlight is about how many microseconds letters need to reach their topic's leader.
+	letterFlight = 255
+	// letterPatience is a little more than the milliseconds for which a node waits for that leader's answer.
+	letterPatience = 2_200
 )
+
+// LetterSent is the event that a node traces when it produces dead letters.
+const LetterSent = "dead letter sent"
 
 func (d *DeadLetters) check() error {
 	switch {
@@ -108,7 +115,7 @@ func (g *generator) drawDeadLetters() {
 	for range s.Below(5) {
 		f := g.sudden(s, []Kind{Crash, Crash, CrashAll, Kill})
 		f.Moment = Tracing
-		f.Event = oneOf(s, "dead letter waits", "dead letter sent", "dead letter written")
+		f.Event = oneOf(s, "dead letter waits", LetterSent, "dead letter written")
 		f.At = between(s, denseStart, int64(p.Safety))
 		f.Length = min(f.Length, 500)
 		g.schedule(f)
@@ -120,7 +127,7 @@ func (g *generator) drawLetterTopic(s *prng.Stream) DeadLetters {
 	d := DeadLetters{
 		Partitions: oneOf(s, 1, 1, 2, 3),
 		Copy:       s.Chance(2, 3),
-		MaxBytes:   oneOf(s, 0, logBetween(s, leastLetterBytes, 8*kibi)),
+		MaxBytes:   oneOf(s, 0, g.letterBytes(logBetween(s, leastLetterBytes, 8*kibi))),
 		Closed:     oneOf(s, "", "", "", Missing, Disabled, Automatic),
 		Unattended: s.Chance(1, 3),
 	}
@@ -128,11 +135,60 @@ func (g *generator) drawLetterTopic(s *prng.Stream) DeadLetters {
 	if d.Closed == Automatic && (p.ChangesSetting("") || p.Habits.Console) {
 		d.Closed = Missing
 	}
-	if d.MaxBytes > 0 && g.hasFault(LostMajority) {
-		d.MaxBytes = max(d.MaxBytes, 2*kibi) // the judge of a recovery writes to each topic
-	}
 	if d.Closed != "" {
 		d.Opens = between(s, 0, int64(p.Safety))
 	}
 	return d
+}
+
+// letterBytes raises a topic's max.message.bytes for the judge of a recovery, which writes to each topic.
+func (g *generator) letterBytes(drawn int64) int64 {
+	if g.hasFault(LostMajority) {
+		return max(drawn, 2*kibi)
+	}
+	return drawn
+}
+
+// thickenLetters lets most groups with a dead-letter topic owe more letters than a batch holds. An unattended
+// group is left alone, because its members would hardly ever be there.
+func (g *generator) thickenLetters() {
+	p, s := g.plan, g.seed.Split("many letters")
+	for i := range p.Kafka.Shares {
+		group := &p.Kafka.Shares[i]
+		d := &group.DeadLetters
+		if !d.Used() || d.Unattended || !s.Chance(3, 4) {
+			continue
+		}
+		group.Rejects = oneOf[int64](s, 20, 50, 90)
+		d.MaxBytes = g.letterBytes(logBetween(s, leastLetterBytes, 2*kibi-1))
+		d.Opens /= 2 // so that letters flow while faults strike
+		if !g.isStagedWithoutShares() {
+			g.interceptLetters(s, p.DeadLetterTopic(ShareGroupName(i)))
+		}
+	}
+}
+
+// interceptLetters hits the leader of a dead-letter partition just when letters are on their way to it. Their sender
+// then does not learn whether they are written.
+func (g *generator) interceptLetters(s *prng.Stream, topic string) {
+	p := g.plan
+	var kinds []Kind
+	if p.Families.Process {
+		kinds = append(kinds, Crash, Pause)
+	}
+	if p.Families.Network && p.Nodes > 1 {
+		kinds = append(kinds, Isolate, Isolate, Isolate)
+	}
+	if kinds == nil {
+		return
+	}
+	for range s.Between(2, 3) {
+		f := g.sudden(s, kinds)
+		f.Target = Target{Topic: topic, Role: Leader} // partition 0 always gets letters
+		f.Moment, f.Event = Tracing, LetterSent
+		f.At = between(s, 0, int64(p.Safety/2))
+		f.Delay = logarithmic(s, letterFlight)
+		f.Length = between(s, letterPatience, letterPatience+1_000)
+		g.schedule(f)
+	}
 }

@@ -46,7 +46,7 @@ const (
 // the node of the event, unless Target.Role selects another.
 const (
 	// Tracing: a node traces the event. If the target names a partition or the meta group, only the
-	// events of that raft group count.
+	// events of that raft group count. LetterSent also counts for the partition to which the letters go.
 	Tracing Moment = "tracing"
 	// Calling: a node calls its disk to create, write, truncate, remove or sync.
 	Calling Moment = "calling"

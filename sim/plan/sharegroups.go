@@ -12,6 +12,8 @@ type ShareGroup struct {
 	Members int `json:"members" needed:"true"`
 	// Poison is the percentage of the records that every member releases.
 	Poison int64 `json:"poison,omitempty"`
+	// Rejects is the percentage of the records that every member rejects. Poison goes first.
+	Rejects int64 `json:"rejects,omitempty"`
 	// Unruly: members also release, reject, renew and abandon records. They stall, hang up and leave.
 	Unruly bool `json:"unruly,omitempty"`
 	// Resets: an operator stops the members now and then, and resets or deletes their shares.
@@ -84,6 +86,8 @@ func (k *Kafka) CheckShares() error {
 		switch c, name := g.Configs, ShareGroupName(i); {
 		case g.Members < 1 || g.Members > maxKafkaMembers || outside(g.Poison, 0, 100):
 			return fmt.Errorf("share group %s: it has 1 to %d members, and 0 to 100 percent of poison", name, maxKafkaMembers)
+		case outside(g.Rejects, 0, 100):
+			return fmt.Errorf("share group %s: it rejects 0 to 100 percent of the records", name)
 		case outside(int64(c.Lock), 100, 5_000) || outside(int64(c.Session), 1_000, 10_000):
 			return fmt.Errorf("share group %s: a lock lasts 100 ms to 5 s, and a session 1 to 10 s", name)
 		case outside(c.Deliveries, 1, 10) || outside(c.InFlight, 1, 4_000):
@@ -112,6 +116,7 @@ func (g *generator) drawShareGroups() {
 	}
 	if p.Seed > quotedSeeds {
 		g.drawDeadLetters()
+		g.thickenLetters()
 		p.Kafka.ShareSize = oneOf(g.seed.Split("share size"), 0, 0, 0, 0, 0, 1, 2, 4)
 	}
 	if !g.admitsShareFaults() {
@@ -125,10 +130,14 @@ func (g *generator) drawShareGroups() {
 	}
 }
 
-// admitsShareFaults leaves the other scenarios as they are staged.
 func (g *generator) admitsShareFaults() bool {
-	p := g.plan
-	return p.Families.Process && (p.Scenario == nil || p.Scenario.Name == denseName || p.Scenario.Name == workQueue)
+	return g.plan.Families.Process && !g.isStagedWithoutShares()
+}
+
+// isStagedWithoutShares reports whether the plan has a scenario that further faults would disturb.
+func (g *generator) isStagedWithoutShares() bool {
+	s := g.plan.Scenario
+	return s != nil && s.Name != denseName && s.Name != workQueue
 }
 
 func drawShareGroup(s *prng.Stream) ShareGroup {

@@ -118,6 +118,12 @@ func (f planned) checkTargetExists() error {
 	if ofRegistry {
 		partitions = 1
 	}
+	ofLetters := false
+	for i, g := range f.in.Kafka.Shares {
+		if g.DeadLetters.Used() && t.Topic == f.in.DeadLetterTopic(plan.ShareGroupName(i)) {
+			ofLetters, partitions = true, g.DeadLetters.Partitions
+		}
+	}
 	followers := f.in.ReplicationFactor() - 1
 	if t.Topic != w.Topic || f.after(moves...) > 0 {
 		followers = f.nodes() - 1
@@ -127,12 +133,15 @@ func (f planned) checkTargetExists() error {
 		return fmt.Errorf("there is no node n%d at %s; the nodes are n1 to n%d", t.Node, duration(f.At), f.nodes())
 	case t.Topic == api.GroupsTopic && w.Members+f.in.Kafka.Members+len(f.in.Kafka.Shares)+len(steps) == 0:
 		return errors.New(`there is no coordinator without a consumer group; try "workload: group"`)
-	case t.Topic != "" && t.Topic != w.Topic && t.Topic != api.GroupsTopic && !ofStep && !ofRegistry:
-		return fmt.Errorf("there is no topic %q; the topics are %s and %s", t.Topic, strings.Join(append(steps, w.Topic), ", "), api.GroupsTopic)
+	case t.Topic != "" && t.Topic != w.Topic && t.Topic != api.GroupsTopic && !ofStep && !ofRegistry && !ofLetters:
+		return fmt.Errorf("there is no topic %q; the topics are %s and %s", t.Topic,
+			strings.Join(slices.Concat(steps, []string{w.Topic}, f.in.DeadLetterTopics()), ", "), api.GroupsTopic)
 	case ofStep && !stepAdmits(&f.in.Pipeline, f.Alias(), t.Topic):
 		return fmt.Errorf("%s cannot hit the topic of a step", f.Kind)
 	case ofRegistry && !stepAdmits(&f.in.Pipeline, f.Alias(), t.Topic):
 		return fmt.Errorf("%s cannot hit the topic of the registry", f.Kind)
+	case ofLetters && !stepAdmits(&f.in.Pipeline, f.Alias(), t.Topic):
+		return fmt.Errorf("%s cannot hit a dead-letter topic", f.Kind)
 	case int(t.Partition) >= partitions:
 		return fmt.Errorf("there is no partition %d; there are 0 to %d", t.Partition, partitions-1)
 	case t.Role == plan.Follower && t.Nth >= followers:
@@ -141,7 +150,7 @@ func (f planned) checkTargetExists() error {
 	return nil
 }
 
-// stepAdmits reports whether a kind of fault may hit the topic of a step, or of the registry.
+// stepAdmits reports whether a kind of fault may hit the topic of a step, of the registry, or of dead letters.
 func stepAdmits(l *plan.Pipeline, kind plan.Kind, topic string) bool {
 	if kind == plan.RogueProducer || kind == plan.AddPartitions || kind == plan.MessageBytes {
 		return false

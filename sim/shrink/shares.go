@@ -29,6 +29,7 @@ var plainerShareGroup = []func(*plan.ShareGroup){
 	func(g *plan.ShareGroup) { g.Resets = false },
 	func(g *plan.ShareGroup) { g.Unruly = false },
 	func(g *plan.ShareGroup) { g.Poison = 0 },
+	func(g *plan.ShareGroup) { g.Rejects = 0 },
 	func(g *plan.ShareGroup) { g.DeadLetters = plan.DeadLetters{} },
 	func(g *plan.ShareGroup) { g.DeadLetters.Closed, g.DeadLetters.Opens = "", 0 },
 	func(g *plan.ShareGroup) { g.DeadLetters.Copy, g.DeadLetters.MaxBytes = false, 0 },

@@ -33,11 +33,13 @@ func (s *shareSession) decide() (acks []heldRecord) {
 		return cmp.Or(comparePlaces(a.partition, b.partition), cmp.Compare(a.offset, b.offset))
 	})
 	for _, h := range held {
+		// Every member draws the same rank for a record.
+		rank := prng.Scale(prng.Hash(s.Run.Plan.Seed, uint64(h.partition.Number), uint64(h.offset)), 100)
 		switch draw := s.random.Below(10); {
 		case h.how == api.Acknowledgement_GAP:
-		case prng.Scale(prng.Hash(s.Run.Plan.Seed, uint64(h.partition.Number), uint64(h.offset)), 100) < s.group.Poison, mixed && draw < 2:
+		case rank < s.group.Poison, mixed && draw < 2:
 			h.how = api.Acknowledgement_RELEASE
-		case mixed && draw == 2:
+		case rank < s.group.Poison+s.group.Rejects, mixed && draw == 2:
 			h.how = api.Acknowledgement_REJECT
 		case mixed && draw == 3:
 			s.held = append(s.held, h) // for a later request
