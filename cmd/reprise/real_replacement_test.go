@@ -30,7 +30,9 @@ func TestRealLostVolume(t *testing.T) {
 	}
 
 	start("join")
-	c.Await("the metric", func() error { return processtest.Probe(monitor, "/metrics", "\nreprise_replacement_replicas_stuck 2\n") })
+	c.Await("the metric", func() error {
+		return processtest.Probe(monitor, "/metrics", "\nreprise_replacement_replicas_stuck 2\n")
+	})
 	if processtest.Probe(monitor, "/readyz", "") == nil {
 		t.Error("the node is ready without its replica")
 	}

@@ -57,3 +57,22 @@ func TestOnlyADeadLetterTopicGrowsAndOnlyByLetters(t *testing.T) {
 		}
 	}
 }
+
+// The stable offset of an answer is below the log's end. Only letters that came after the answer excuse that.
+func TestOnlyNewLettersExcuseALowStableOffset(t *testing.T) {
+	letter := batch.Record{Headers: []batch.Header{{Key: api.DeadLetterTopicHeader, Value: []byte("log")}}}
+	log := []batch.Record{letter, workloads.KeyedRecord(1, histories.Payload(7, 20), false), letter}
+	e := &expectation{end: 1, takesLetters: true, committed: func(at api.Offset) batch.Record { return log[at] }}
+	for name, c := range map[string]struct {
+		stable, end api.Offset
+		excused     bool
+	}{
+		"a new letter":                        {2, 3, true},
+		"an open transaction before a letter": {1, 3, false},
+		"an inherited letter":                 {0, 1, false},
+	} {
+		if got := e.hasOnlyNewLetters(c.stable, c.end); got != c.excused {
+			t.Errorf("%s: excused: %t", name, got)
+		}
+	}
+}
