@@ -52,7 +52,19 @@ func (r *Run) slowest(part func(disk.Lag) env.Time) (slowest env.Time) {
 
 // Liveness is the time within which the cluster must recover or make progress, once all faults have ended.
 func (r *Run) Liveness() env.Time {
-	return r.Allow(env.Time(r.Plan.Liveness)*env.Millisecond, recoverySyncs)
+	read := r.slowest(func(l disk.Lag) env.Time { return l.Reads })
+	return r.Allow(env.Time(r.Plan.Liveness)*env.Millisecond, recoverySyncs) + env.Time(r.journalPieces())*read
+}
+
+// journalPieces returns how many more reads a start may need because the plan has lowered their size. A real node
+// reads a journal of this size in a few pieces, which recoverySyncs covers.
+func (r *Run) journalPieces() int64 {
+	piece := r.Plan.Thresholds["node.RecoveryBytes"]
+	if piece == 0 {
+		return 0
+	}
+	// Nodes with mixed settings have up to two more files, of up to twice the size.
+	return int64(r.Plan.Config.JournalFiles+2) * 2 * r.Plan.Config.JournalFileBytes / piece
 }
 
 // LivenessMillis is Liveness for messages.
