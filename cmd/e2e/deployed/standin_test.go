@@ -113,7 +113,7 @@ type container struct {
 
 type probe struct {
 	HTTPGet                       struct{ Path, Port string }
-	PeriodSeconds, TimeoutSeconds time.Duration
+	PeriodSeconds, TimeoutSeconds int
 	FailureThreshold              int
 }
 
@@ -307,8 +307,8 @@ func (c container) probe(ctx context.Context, ip string, p probe, changed func(f
 	passes := false
 	failures := 0
 	// A kubelet's first probe comes at any time within the period. The earliest is the hardest test of readiness.
-	for wait := time.Second; pause(ctx, wait); wait = p.PeriodSeconds * time.Second {
-		err := get(url, p.TimeoutSeconds*time.Second)
+	for wait := time.Second; pause(ctx, wait); wait = time.Duration(p.PeriodSeconds) * time.Second {
+		err := get(url, time.Duration(p.TimeoutSeconds)*time.Second)
 		if err == nil {
 			failures = 0
 		} else {
