@@ -75,7 +75,7 @@ const readyMachine = `{"metadata": {"name": %[1]q, "labels": {"kubernetes.io/hos
 type pod struct {
 	Metadata struct{ Name, Namespace, UID, DeletionTimestamp string }
 	Spec     struct {
-		TerminationGracePeriodSeconds time.Duration
+		TerminationGracePeriodSeconds int
 		SecurityContext               struct{ RunAsUser, RunAsGroup, FSGroup uint32 }
 		RestartPolicy                 string
 		InitContainers, Containers    []container
@@ -275,7 +275,7 @@ func (p pod) command(ctx context.Context, c container, root string) *exec.Cmd {
 		Credential: &syscall.Credential{Uid: user.RunAsUser, Gid: user.RunAsGroup, Groups: []uint32{user.FSGroup}},
 	}
 	node.Cancel = func() error { return node.Process.Signal(syscall.SIGTERM) }
-	node.WaitDelay = p.Spec.TerminationGracePeriodSeconds * time.Second
+	node.WaitDelay = time.Duration(p.Spec.TerminationGracePeriodSeconds) * time.Second
 	return node
 }
 
