@@ -12,6 +12,10 @@ import (
 // removeNode removes a node from the cluster. Depending on the fault, the node loses data first.
 func (n *Nemesis) removeNode(i *injection) bool {
 	f, node := i.fault, i.node
+	if f.Kind == plan.LostVolume && node != nil && !node.Decommissioning() && !(node.Host.Up() && node.Joined) {
+		n.run.BeforeHeal(cluster.StepPause, func() { n.inject(i) }) // another fault has the node, or it has yet to join
+		return false
+	}
 	if node == nil || !node.Host.Up() || node.MemberID() == 0 || node.Decommissioning() {
 		return false
 	}
@@ -22,7 +26,7 @@ func (n *Nemesis) removeNode(i *injection) bool {
 	if f.Kind == plan.LostJournal && !node.Joined { // it has promised nothing yet, and may begin a new journal
 		return false
 	}
-	if f.Kind == plan.LostVolume && !(node.Joined && n.cluster.MayLoseVolume()) {
+	if f.Kind == plan.LostVolume && !n.cluster.MayLoseVolume() {
 		return false
 	}
 	n.run.LogFault(f, string(node.Host.Name), histories.Point)
@@ -49,9 +53,10 @@ func (n *Nemesis) removeNode(i *injection) bool {
 	return true
 }
 
-// postpone tries a refused loss of a node again later, in workloads where nodes come and go all the time.
+// postpone tries a refused loss again later: that of a volume, or of a node in workloads where nodes come and go all the time.
 func (n *Nemesis) postpone(i *injection) {
-	if errors.Is(i.refusal, cluster.ErrUnsettled) && n.run.Plan.Workload.Moves() && i.fault.Kind != plan.Leave {
+	unsettled := errors.Is(i.refusal, cluster.ErrUnsettled) && n.run.Plan.Workload.Moves() && i.fault.Kind != plan.Leave
+	if unsettled || i.fault.Kind == plan.LostVolume {
 		i.node = nil
 		n.run.BeforeHeal(cluster.StepPause, func() { n.inject(i) })
 	}

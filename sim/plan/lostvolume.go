@@ -22,7 +22,9 @@ const (
 const lostVolumePercent = 4
 
 // lostVolume is a swarm in which a volume is lost so early that the other faults hit its replacement.
-var lostVolume = schedule{name: string(LostVolume), length: FullLength / 4, draw: (*generator).swarmWithLostVolumes, needs: LostVolume}
+var lostVolume = schedule{
+	name: string(LostVolume), length: FullLength / 4, draw: (*generator).swarmWithLostVolumes, needs: LostVolume, sturdy: true,
+}
 
 // swarmWithLostVolumes draws a swarm, and turns its losses of nodes into losses of volumes.
 func (g *generator) swarmWithLostVolumes() {
@@ -32,6 +34,7 @@ func (g *generator) swarmWithLostVolumes() {
 	}
 	g.plan.Scenario = &Staged{Name: string(LostVolume), Kinds: []Kind{LostVolume}}
 	s := g.seed.Split(string(LostVolume))
+	first := true
 	for i := range g.plan.Faults {
 		switch f := &g.plan.Faults[i]; f.Kind {
 		case LostDisk, SecondCluster, JournalRot, LostJournal:
@@ -40,6 +43,12 @@ func (g *generator) swarmWithLostVolumes() {
 			f.At = max(f.At/3, quiet)
 			f.Length /= 3
 			f.Strength = s.Between(VolumeJoin, VolumeReturns)
+			if first { // before other faults can take a node's data, which would rule this one out
+				*f = Fault{Kind: LostVolume, At: quiet - 1, Length: f.Length, Strength: f.Strength, Target: Target{Node: 1 + int(s.Below(int64(g.plan.Nodes)))}}
+				first = false
+			}
+		default:
+			f.At = max(f.At, quiet)
 		}
 	}
 }

@@ -100,6 +100,8 @@ type schedule struct {
 	// draw adds the cluster and the faults. needs, if set, is a kind that must be among them.
 	draw  func(*generator)
 	needs Kind
+	// sturdy: the needed kind destroys data, so the plan must have no group that could not do without a voter.
+	sturdy bool
 	// edit, if set, changes the plan when all else is drawn.
 	edit func(*generator)
 }
@@ -116,7 +118,7 @@ func generate(seed uint64, name string, faults schedule) *Plan {
 	g := newGenerator(seed)
 	w := g.chooseWorkload(name, faults)
 	g.draft(w, faults)
-	for i := 0; faults.needs != "" && !g.hasFault(faults.needs) && i < maxDrafts; i++ {
+	for i := 0; !g.fits(faults) && i < maxDrafts; i++ {
 		g = &generator{plan: newGenerator(seed).plan, seed: g.seed.Split("next draft")}
 		g.draft(w, faults)
 	}
@@ -142,6 +144,11 @@ func generate(seed uint64, name string, faults schedule) *Plan {
 	g.stretchDeletions()
 	g.quietenWorkload()
 	return g.plan
+}
+
+// fits reports whether a draft has what its schedule needs.
+func (g *generator) fits(faults schedule) bool {
+	return faults.needs == "" || g.hasFault(faults.needs) && !(faults.sturdy && g.plan.Fragile())
 }
 
 func (g *generator) draft(w workload, faults schedule) {
