@@ -37,7 +37,7 @@ func (s *State) NewDeadLetterTopic(name string) *api.CreateTopicRequest {
 		return nil
 	}
 	partitions, _ := s.Setting(DefaultPartitions)
-	return &api.CreateTopicRequest{
+	q := &api.CreateTopicRequest{
 		Name:       name,
 		Partitions: int32(partitions),
 		Spare:      true,
@@ -46,6 +46,11 @@ func (s *State) NewDeadLetterTopic(name string) *api.CreateTopicRequest {
 			{Name: timestampType.String(), Value: "CreateTime"}, // as in Kafka
 		},
 	}
+	// By the cluster's default, the topic would refuse letters without a key, and keep one letter of each key.
+	if s.Compacted(&Topic{Name: name}) {
+		q.Configs = append(q.Configs, &api.TopicConfig{Name: cleanupPolicy.String(), Value: "delete"})
+	}
+	return q
 }
 
 func isDeadLetterName(name string) bool {
@@ -69,7 +74,8 @@ func checkDeadLetterLevel(level api.Level, r *api.AlterGroupConfigsRequest) *api
 		if level >= api.ProductionLevel || c != deadLetterTopic && c != copyRecord {
 			continue
 		}
-		if v, ok := parseGroupValue(c, one.GetValue()); ok && v.text != groupKinds[c].format(0) {
+		v, ok := parseGroupValue(c, one.GetValue())
+		if ok && v.text != groupKinds[c].format(0) {
 			return belowLevel(api.Code_INVALID_CONFIG, "config "+one.GetName(), api.ProductionLevel, level)
 		}
 	}

@@ -34,7 +34,9 @@ const (
 	shareStart
 	shareIsolation
 	shareRenew
-	deadLetterTopic = iota + 2 // after the two intervals of assignment
+	consumerAssignment
+	shareAssignment
+	deadLetterTopic
 	copyRecord
 )
 
@@ -65,8 +67,8 @@ var groupKinds = [...]groupKind{
 		"read_committed waits for open transactions, and skips aborted ones"),
 	shareRenew: groupRow("share.renew.acknowledge.enable", boolean, 1, "consumers may renew their locks"),
 
-	groupRow("consumer.assignment.interval.ms", millis(0), 0, noteAssignment).within(0, 15_000),
-	groupRow("share.assignment.interval.ms", millis(0), 0, noteAssignment).within(0, 15_000),
+	consumerAssignment: groupRow("consumer.assignment.interval.ms", millis(0), 0, noteAssignment).within(0, 15_000),
+	shareAssignment:    groupRow("share.assignment.interval.ms", millis(0), 0, noteAssignment).within(0, 15_000),
 
 	deadLetterTopic: groupRow(api.DeadLetterTopicConfig,
 		freeText("", isDeadLetterName, `the name of a topic that does not begin with "__", or ""`), 0,
