@@ -85,21 +85,22 @@ func (p *Partition) takeOverLetters() {
 	}
 }
 
-// followUp acts on the records that a change of the draft has given up, once its entry is applied.
+// followUp acts on the records that a change of the draft has given up. It takes the dropped ones out of counts.
 func (p *Partition) followUp(c *share.Change, counts *share.Counts) {
-	if len(c.Letters) == 0 {
-		return
+	switch {
+	case counts[share.Drop] > 0:
+		// The report must not wait for the commit. If this node fails first, the next leader may commit the entry,
+		// and nobody would tell of the records. The price is a false report if the entry is lost.
+		p.reportDropped(c)
+		p.dispatcher.counts[share.Drop] += counts[share.Drop]
+		counts[share.Drop] = 0
+	case c.Kind == share.Update && len(c.Letters) > 0:
+		p.then(func(e *api.Error) {
+			if e == nil && !p.closed {
+				p.post(c.Group)
+			}
+		})
 	}
-	dropped := counts[share.Drop] > 0
-	p.then(func(e *api.Error) {
-		switch {
-		case e != nil:
-		case dropped:
-			p.reportDropped(c)
-		case c.Kind == share.Update && !p.closed:
-			p.post(c.Group)
-		}
-	})
 }
 
 // keepsLetters returns share.Change.KeepsLetters for a group.
@@ -176,7 +177,8 @@ func (c *courier) read() {
 		c.compose(&chunk{to: c.letters[len(c.letters)-1].To})
 		return
 	}
-	if start := p.readers.State().LogStart(); from < start {
+	start := p.readers.State().LogStart()
+	if from < start {
 		c.compose(&chunk{to: start})
 		return
 	}

@@ -51,8 +51,8 @@ type Partition struct {
 	// made room need only one sync.
 	lingers bool
 	schedule
-	// holders has a timer for each share in which a client may have locks. It is set in expiries, and not after
-	// the end of any of these locks.
+	// holders has a timer for each client and group, if the client may hold locks of that group. The timer waits in
+	// expiries, and is due no later than the first of those locks ends.
 	holders  byClient[string, *timers.Timer]
 	expiries timers.Queue
 	// couriers has the groups with waiting letters.
@@ -170,8 +170,8 @@ func (p *Partition) change(c *share.Change) *api.Error {
 	counts, e := p.draft.Apply(c)
 	if e == nil {
 		p.pending.changes = c.Append(p.pending.changes)
-		add(&p.pending.counts, &counts)
 		p.followUp(c, &counts)
+		add(&p.pending.counts, &counts)
 		if q := p.queues[c.Group]; q != nil {
 			q.markDue()
 		}

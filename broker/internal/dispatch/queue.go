@@ -42,8 +42,9 @@ func (p *Partition) dismiss(group string, leaves func(*waiter) bool) {
 	}
 }
 
-// refuse sends all waiters away, and makes them late. So they are answered when their other queues have ended
-// what is under way. An answer for each refusal would cost a request for all the other partitions each time.
+// refuse removes all waiters from the queue, and ends their time to wait. A waiter is answered only when none of its
+// other queues is busy, so that one answer has the errors of all its partitions. After each answer the gateway asks
+// again for the remaining partitions, so one answer for each error would cost the square of the partitions.
 func (q *queue) refuse(e *api.Error) {
 	q.unclaim()
 	q.setSupply(supply{})

@@ -74,7 +74,8 @@ func (s *schedule) retryQueues() {
 // serveQueues serves the queues that are due, and drops those that are empty. New records concern all queues.
 func (p *Partition) serveQueues() {
 	state := p.readers.State()
-	if now := (extent{state.LogStart(), state.Stable(), state.End()}); now != p.seen {
+	now := extent{state.LogStart(), state.Stable(), state.End()}
+	if now != p.seen {
 		p.seen = now
 		//detvet:allow maporder they are sorted below
 		for _, q := range p.queues {
@@ -82,7 +83,6 @@ func (p *Partition) serveQueues() {
 		}
 	}
 	due := p.dueQueues
-	p.dueQueues = nil
 	slices.SortFunc(due, olderFirst)
 	for _, q := range due {
 		q.due = false
@@ -92,5 +92,10 @@ func (p *Partition) serveQueues() {
 		if len(q.waiters) == 0 && !q.busy && p.queues[q.group] == q {
 			delete(p.queues, q.group)
 		}
+	}
+	// The queues that have become due meanwhile stay listed. The list keeps its memory, because a request
+	// for many partitions would otherwise allocate in each. Close has replaced the list.
+	if !p.closed {
+		p.dueQueues = slices.Delete(p.dueQueues, 0, len(due))
 	}
 }

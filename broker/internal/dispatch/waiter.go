@@ -23,7 +23,7 @@ type waiter struct {
 	seats []seat
 	// claimant is the queue that reads records for it, or nil. The others pass it by meanwhile.
 	claimant *queue
-	// passed has the seats at which a queue has passed it by, the earliest first.
+	// passed has the seats whose queues had records while another queue was the claimant, the earliest first.
 	passed []*seat
 	timer  timers.Timer
 	// minBytes is the supply that the waiter needs. Late waiters and requests without a minimum have 0.
@@ -106,8 +106,9 @@ func (w *waiter) unclaim() {
 	w.dispatcher.unclaimed = append(w.dispatcher.unclaimed, w)
 }
 
-// offer wakes the next queue that has passed an unclaimed waiter by, and reports whether there was one. If it
-// woke them all, all but one would pass the waiter by again.
+// offer gives a waiter whose read has brought nothing to the next queue that has records for it, and reports whether
+// there was such a queue. It wakes one queue at a time, because only one can read for the waiter. Waking all of them
+// after each read would cost the square of the partitions.
 func (w *waiter) offer() bool {
 	if w.left || w.claimant != nil || len(w.passed) == 0 {
 		return false

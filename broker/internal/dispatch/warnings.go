@@ -49,7 +49,7 @@ type reports struct {
 	timer   timers.Timer
 }
 
-// reportDropped logs the records that an applied change has settled without a letter.
+// reportDropped logs the records that a change settles without a letter.
 func (p *Partition) reportDropped(c *share.Change) {
 	letters := c.Letters
 	if c.Kind == share.Update {

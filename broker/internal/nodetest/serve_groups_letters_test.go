@@ -10,6 +10,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/batch"
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/broker/prng"
+	"github.com/reprise-mq/reprise/netsim"
 	"github.com/reprise-mq/reprise/sim/disk"
 )
 
@@ -62,7 +63,8 @@ func (c workQueue) expectLetters(want ...string) {
 		offset = int64(batch.End(first))
 	}
 	slices.Sort(got)
-	if got = slices.Compact(got); !slices.Equal(got, want) {
+	got = slices.Compact(got)
+	if !slices.Equal(got, want) {
 		c.t.Fatalf("the letters are %q, want %q", got, want)
 	}
 }
@@ -207,11 +209,52 @@ func TestLettersAreDroppedWithTheirConfig(t *testing.T) {
 	// From now on, only a record that is out of deliveries counts as dropped.
 	c.reject(2, 2)
 	c.expectLag(3, 0)
-	for _, count := range c.Nodes[lone].ShareCounts() {
-		if count.Action == "drop" && count.Records != 2 {
-			t.Errorf("%d records count as dropped, want 2", count.Records)
+	c.expectDropped(lone, 2)
+}
+
+func (c workQueue) expectDropped(node env.Endpoint, want uint64) {
+	c.t.Helper()
+	for _, count := range c.Nodes[node].ShareCounts() {
+		if count.Action == "drop" && count.Records != want {
+			c.t.Errorf("%d records count as dropped, want %d", count.Records, want)
 		}
 	}
+}
+
+// The followers get the entry that drops the record, but the leader never learns of its commit.
+func TestDroppedRecordIsLoggedByALeaderThatFails(t *testing.T) {
+	c := newWorkQueue(t, three...)
+	c.elect(1, three...)
+	c.configure("share.delivery.count.limit", "2")
+	c.add(1)
+	c.expect(acquireFor("a", 9), "0-0:1")
+	c.must(acknowledgeFor("a", 0, 0, api.Acknowledgement_RELEASE))
+	c.expect(acquireFor("a", 9), "0-0:2")
+
+	c.World.StartFault(1, netsim.Fault{Sides: [][]string{{"n2:1", "n3:1"}, {"n1:1"}}, OneWay: true, Cut: true})
+	c.post("n1:1", api.NewRequest(acknowledgeFor("a", 0, 0, api.Acknowledgement_RELEASE)))
+	c.Run(100 * env.Millisecond)
+	c.expectDropped("n1:1", 1)
+	c.Hosts["n1:1"].Kill()
+	c.nodes = three[1:]
+
+	c.Run(5 * env.Second)
+	c.expectLag(1, 0)
+	c.expectOneEvent("n1:1", "share group dropped records", 0, `"q" has given up offset 0,`)
+}
+
+func TestCreatedLetterTopicIsNotCompactedByDefault(t *testing.T) {
+	c := newLetterQueue(t, lone)
+	c.addValues("x")
+	c.expect(acquireFor("a", 9), "0-0:1")
+	c.must(&api.AlterTopicRequest{Topic: topic("t"), Set: []*api.TopicConfig{{Name: "cleanup.policy", Value: "delete"}}})
+	c.must(&api.AlterSettingsRequest{Set: []*api.TopicConfig{
+		{Name: "log.cleanup.policy", Value: "compact"},
+		{Name: "errors.deadletterqueue.auto.create.topics.enable", Value: "true"},
+	}})
+	c.reject(0, 0)
+	c.Run(3 * env.Second)
+	c.expectLetters("0:1:rejected:x")
 }
 
 func TestLettersAreLoggedWhenTheirSourceIsDeleted(t *testing.T) {

@@ -144,7 +144,8 @@ func (s *Share) update(c *Change) (counts Counts, e *api.Error) {
 				break
 			}
 			at = r.To
-			switch stays := r.act(step.Action, c, &counts); {
+			stays := r.act(step.Action, c, &counts)
+			switch {
 			case stays:
 				runs = push(runs, r)
 			case step.Action == Reject, step.Action == Release, step.Action == Expire:

@@ -139,7 +139,7 @@ func (t *Table) LastEpoch(group string) uint64 {
 	return 0
 }
 
-// Bytes estimates the memory of the shares. A node asks all its partitions once a second, so it visits no share.
+// Bytes estimates the memory of the shares. A node asks all its partitions twice a second, so it visits no share.
 func (t *Table) Bytes() int { return t.bytes }
 
 // The memory of a share or an outbox, and that of a run or a letter.
