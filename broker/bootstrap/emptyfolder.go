@@ -13,6 +13,11 @@ import (
 // Config.RefuseTakenAddress is set. Mount the member's volume, and start the node again.
 var ErrAddressTaken = errors.New("the data folder is empty, but the cluster has a node at this address")
 
+// errNobodyToAsk: the disk is empty, and Config.FoundWithMajority is set, but Config.Join names no node.
+var errNobodyToAsk = errors.New("the data folder is empty, and without --join the node cannot find out whether it has lost " +
+	"its volume, as --empty-folder asks. Mount the volume, or list the cluster's nodes in --join. " +
+	"To create a new cluster, leave out --empty-folder for this start")
+
 // checkAddress calls join with a cluster's id once it knows that no other member of that cluster has this node's
 // address. It changes nothing in the cluster, and uses only requests that every release answers.
 func (s *start) checkAddress(to env.Endpoint, again func(*api.Error), join func(cluster string)) {

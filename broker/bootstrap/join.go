@@ -4,6 +4,7 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/env"
@@ -36,17 +37,27 @@ type search struct {
 	mute map[env.Endpoint]bool
 	// empty holds the nodes whose latest answer is that they have no cluster.
 	empty map[env.Endpoint]bool
+	// own holds the addresses that lead to this node. Config.Join may spell its address in another way.
+	own map[env.Endpoint]bool
 }
 
 // identify gives a new node its identity, by founding a cluster or by joining one.
 func (s *start) identify() {
-	if s.cfg.Init && len(s.cfg.Join) == 0 {
+	switch {
+	case !s.cfg.Init || len(s.cfg.Join) > 0:
+		s.search = search{
+			since:  s.Clock.Now(),
+			before: make(map[env.Endpoint]bool),
+			mute:   make(map[env.Endpoint]bool),
+			empty:  make(map[env.Endpoint]bool),
+			own:    map[env.Endpoint]bool{s.cfg.Address: true},
+		}
+		s.findToken()
+	case s.cfg.FoundWithMajority:
+		s.Fail(errNobodyToAsk)
+	default:
 		s.foundCluster()
-		return
 	}
-	s.search = search{since: s.Clock.Now(), before: make(map[env.Endpoint]bool), mute: make(map[env.Endpoint]bool)}
-	s.search.empty = make(map[env.Endpoint]bool)
-	s.findToken()
 }
 
 // foundCluster founds a cluster with this node.
@@ -182,8 +193,8 @@ func (s *start) nobodyElse() bool {
 // majority of a cluster in which this node has lost its disk.
 func (s *start) lacksWitnesses() bool {
 	nodes, empty := 1, 1
-	for _, at := range s.cfg.Join {
-		if at == s.cfg.Address {
+	for _, at := range slices.Compact(slices.Sorted(slices.Values(s.cfg.Join))) {
+		if s.search.own[at] {
 			continue
 		}
 		nodes++
@@ -206,7 +217,11 @@ func (s *search) noteRefusal(from env.Endpoint, e *api.Error, mute bool, mine en
 	case isUnanswered(e):
 	case e.GetCode() == api.Code_NOT_READY:
 		s.empty[from] = true
-		if first := env.Endpoint(e.GetLeaderAddress()); first != "" && first < mine {
+		// A node that may found a cluster names its own address.
+		switch founder := env.Endpoint(e.GetLeaderAddress()); {
+		case founder == mine:
+			s.own[from] = true
+		case founder != "" && founder < mine:
 			s.before[from] = true
 		}
 	default:

@@ -48,8 +48,8 @@ type Config struct {
 	Join []env.Endpoint
 	// RefuseTakenAddress makes the node fail with ErrAddressTaken instead of joining at a member's address.
 	RefuseTakenAddress bool
-	// FoundWithMajority lets a node with Init and Join found a cluster only once most nodes in Join have
-	// answered that they have none. Otherwise silence is enough.
+	// FoundWithMajority lets a node with Init found a cluster only once most nodes in Join have answered
+	// that they have none, and never if Join is empty. Otherwise silence is enough.
 	FoundWithMajority bool
 	// SegmentBytes is the default segment size of a new cluster.
 	SegmentBytes uint64

@@ -9,6 +9,7 @@ import (
 
 	"github.com/reprise-mq/reprise/broker"
 	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/batch"
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/broker/meta"
 	"github.com/reprise-mq/reprise/sim/testcluster"
@@ -238,6 +239,90 @@ func TestFirstNodeFoundsNoClusterOnSilence(t *testing.T) {
 	c.startAgain("n2:1")
 	c.startAgain("n3:1")
 	c.expectWhole("new", 2, 3, 4)
+}
+
+// The silent node may have a cluster, however often Join lists the node itself or the one that has none.
+func TestNoWitnessCountsTwice(t *testing.T) {
+	for _, join := range [][]env.Endpoint{{"alias:1", "n3:1"}, {"n2:1", "n2:1", "n3:1", "n4:1"}} {
+		c := newCluster(t, 1)
+		// The world forgets only the address that a host moves from, so both lead to this one.
+		h := c.Host("n1:1")
+		h.Address = ""
+		h.MoveTo("alias:1")
+		h.Address = "n1:1"
+		c.Start("n2:1", func(cfg *broker.Config) { cfg.Join = three })
+		c.Start("n1:1", func(cfg *broker.Config) {
+			cfg.Init = true
+			cfg.Join = join
+			cfg.EmptyFolder = broker.EmptyFolderReplace
+		})
+		c.Run(60 * env.Second)
+		if c.Nodes["n1:1"].Serves() || !c.hasWarned("n1:1", "only when most nodes") {
+			t.Errorf("with %v the node has founded a cluster, or does not say why it waits: %v", join, c.Told["n1:1"])
+		}
+	}
+}
+
+// The first node has only Init in its settings, and loses its volume.
+func TestNodeWithNobodyToAskFoundsNoSecondCluster(t *testing.T) {
+	for _, mode := range []broker.EmptyFolder{broker.EmptyFolderReplace, broker.EmptyFolderRefuse} {
+		c := newVolumes(t, api.HighestLevel)
+		start := func(volume env.Endpoint) {
+			c.Host(volume).MoveTo("n1:1")
+			c.Start(volume, func(cfg *broker.Config) {
+				cfg.Address = "n1:1"
+				cfg.Init = true
+				cfg.EmptyFolder = mode
+			})
+		}
+		c.Hosts["n1:1"].Kill()
+		start("new")
+		c.waitFor("refusal", func() bool { return strings.Contains(fmt.Sprint(c.Failed["new"]), "without --join") })
+		delete(c.Failed, "new")
+		start("n1:1")
+		c.expectWhole("n1:1", 1, 2, 3)
+	}
+}
+
+// Two of five nodes lose their volumes at once. Both have a replica of one partition, and a vote in the meta group.
+func TestTwoVolumesAreReplacedAtOnce(t *testing.T) {
+	atBothLevels(t, func(c volumes) {
+		five := append(slices.Clone(three), "n4:1", "n5:1")
+		for _, name := range five[3:] {
+			c.Host(name)
+			c.mount(name, name, name, broker.EmptyFolderReplace)
+			c.awaitCatchUp(name, 50*env.Millisecond)
+		}
+		c.createTopicOn("all", five...)
+		c.Run(5 * env.Second)
+
+		c.mount("n1:1", "new1", "n1:1", broker.EmptyFolderReplace)
+		c.mount("n4:1", "new4", "n4:1", broker.EmptyFolderReplace)
+		c.awaitCatchUp("new1", 50*env.Millisecond)
+		c.awaitCatchUp("new4", 50*env.Millisecond)
+
+		// Five voters may do without two.
+		c.Hosts["n5:1"].Kill()
+		c.Hosts["n2:1"].Kill()
+		data := records(c.t, batch.NoProducer, "x")
+		c.ok(func() *api.Request { return produce("all", 0, data) }, "n1:1", "n3:1", "n4:1")
+		c.startAgain("n5:1")
+		c.startAgain("n2:1")
+		c.expectWhole("new1", 2, 3, 5, 6, 7)
+	})
+}
+
+// Each node loses its volume as soon as the one before it is ready, as when a pool of machines is upgraded.
+func TestAllVolumesAreReplacedInTurn(t *testing.T) {
+	atBothLevels(t, func(c volumes) {
+		for _, name := range three {
+			c.mount(name, "new "+name, name, broker.EmptyFolderReplace)
+			c.awaitCatchUp("new "+name, 10*env.Millisecond)
+		}
+		c.expectEnd(volumeRecords, three...)
+		c.waitFor("three new members", func() bool { return slices.Equal(c.members(), []uint64{4, 5, 6}) })
+		c.expectFine()
+	})
 }
 
 func TestMostNodesFoundAClusterInEachMode(t *testing.T) {
