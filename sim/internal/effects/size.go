@@ -75,12 +75,16 @@ func drawSizes(state *meta.State, node uint64, random *prng.Stream) []api.Reques
 		return &api.AlterSettingsRequest{Set: []*api.TopicConfig{{Name: sizeSetting, Value: fmt.Sprint(size)}}}
 	}
 	nodes := len(state.Nodes())
+	// Only a node without replicas can be removed, so one joins for that. It may take the address of a member.
+	address := oneOf(random, "late:1", "late:1", "late:1", state.Nodes()[0].Address)
 	return []api.RequestBody{
 		&api.AlterSettingsRequest{Unset: []string{factorSetting}},
 		resize(nodes + oneOf(random, 0, 0, 1)),
 		&api.DrainNodeRequest{Node: node},
 		&api.CreateTopicRequest{Name: "early", Partitions: 2, ReplicationFactor: oneOf[int32](random, 0, 0, 1, 2), Spare: random.Chance(1, 2)},
-		&api.RemoveNodeRequest{Node: uint64(state.LastNode())},
+		&api.JoinRequest{Token: []byte("a node that is late"), Address: address, Level: uint64(state.Level())},
+		resize(catalogOf(state).members() + oneOf(random, 0, 1, 1, 1, 2)),
+		&api.RemoveNodeRequest{Node: uint64(state.LastNode() + 1)},
 		resize(oneOf(random, 1, 2, nodes)),
 	}
 }
