@@ -15,7 +15,8 @@ const denseName = "dense"
 // its faults from a swarm, so a new kind needs no further draw.
 func denseSchedules(workload string) (all []schedule) {
 	for _, kind := range Kinds {
-		// These cannot be repeated, and have schedules of their own.
+		// A dense plan repeats its kind many times in a few seconds, but a cluster can take these kinds only once
+		// in that time. Other schedules draw them.
 		once := kind == Upgrade || kind == OldImage || kind == LostMajority || kind == LostVolume
 		// A dense plan is over after a few slow syncs.
 		if !once && !kind.DelaysDisks() && WhyApart(workload, string(kind)) == "" {

@@ -139,7 +139,8 @@ func (r *Rebalancer) Next(m *api.MetadataResponse) (begin []Move, left int, err 
 		if moving[name] {
 			return false
 		}
-		if full = full || !window.Admits(resting[name].GetGroup()); full {
+		full = full || !window.Admits(resting[name].GetGroup())
+		if full {
 			return false
 		}
 		// A move that others' changes have outdated is dropped.
