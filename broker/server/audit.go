@@ -4,10 +4,14 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"os"
+	"path/filepath"
 	"strconv"
+	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/reprise-mq/reprise/broker/bootstrap"
 	"github.com/reprise-mq/reprise/broker/internal/audit"
 	"github.com/reprise-mq/reprise/broker/internal/session"
 	"github.com/reprise-mq/reprise/broker/registry"
@@ -24,6 +28,27 @@ func (s *Server) startAudit(handler slog.Handler, ports []net.Listener, registry
 		cfg.Registry = registryPort.Addr().String()
 	}
 	s.audit = audit.Start(cfg)
+}
+
+// auditRecovery logs that 'reprise recover' has rebuilt the data folder, because that command has no audit log.
+// Call it before the node starts, which removes the recovery's file.
+func (s *Server) auditRecovery(folder string) {
+	surveys, err := os.Stat(filepath.Join(folder, bootstrap.RecoveryFile))
+	if err != nil {
+		return
+	}
+	data, _ := os.ReadFile(filepath.Join(folder, bootstrap.IdentityFile)) // the node reports an error itself
+	who, valid := bootstrap.DecodeIdentity(data)
+	if !valid || !who.Recovered() {
+		return // the recovery was interrupted
+	}
+	s.audit.Write(audit.Line{
+		Event: audit.Admin, Outcome: audit.OK, Action: "recover_cluster", Resource: "cluster",
+		Details: []slog.Attr{
+			slog.String("cluster", who.Cluster),
+			slog.String("recovered_at", surveys.ModTime().UTC().Format(time.RFC3339)),
+		},
+	})
 }
 
 var (

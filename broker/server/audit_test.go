@@ -4,6 +4,9 @@ import (
 	"context"
 	"crypto/tls"
 	"fmt"
+	"log/slog"
+	"net"
+	"net/http"
 	"regexp"
 	"slices"
 	"strings"
@@ -20,8 +23,11 @@ import (
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/client"
+	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/broker/recovery"
 	"github.com/reprise-mq/reprise/broker/rpc"
 	"github.com/reprise-mq/reprise/broker/rpc/tlstest"
+	"github.com/reprise-mq/reprise/broker/server"
 )
 
 // auditLines returns the lines of the audit log so far, from their event on.
@@ -257,6 +263,112 @@ func TestKafkasChangesAreAudited(t *testing.T) {
 	)
 	n.hides("only-validated", "jaas-secret", "key-secret", "bob-secret")
 	n.want(`reprise_audit_lines_dropped_total{event="admin"} 0`)
+}
+
+// An operator's tool sends the same requests for these changes as an application does for its everyday work.
+func TestToolsAreToldFromApplications(t *testing.T) {
+	n := startSecureRegistry(t)
+	ctx := t.Context()
+	succeed(t, n.admin.CreateTopic(ctx, "orders", client.TopicOptions{Partitions: 1}))
+	producer := n.kafka(as("admin"), kgo.TransactionalID("payments"))
+	succeed(t, producer.BeginTransaction())
+	succeed(t, producer.ProduceSync(ctx, &kgo.Record{Topic: "orders"}).FirstErr())
+	succeed(t, producer.EndTransaction(ctx, kgo.TryCommit))
+	consume := func(group string) *kgo.Client {
+		consumer := n.kafka(as("admin"), kgo.ConsumeTopics("orders"), kgo.ConsumerGroup(group))
+		succeed(t, consumer.PollFetches(ctx).Err())
+		succeed(t, consumer.CommitUncommittedOffsets(ctx))
+		return consumer
+	}
+	succeed(t, consume("leaves").LeaveGroupContext(ctx))
+	member, _ := consume("stays").GroupMetadata()
+
+	tool := n.kafka(as("admin"), kgo.ClientID("tool"))
+	for _, q := range []kmsg.Request{
+		&kmsg.InitProducerIDRequest{TransactionalID: new("payments"), TransactionTimeoutMillis: 1000, ProducerID: -1, ProducerEpoch: -1},
+		&kmsg.LeaveGroupRequest{Group: "stays", Members: []kmsg.LeaveGroupRequestMember{{MemberID: member}}},
+	} {
+		_, err := tool.Request(ctx, q)
+		succeed(t, err)
+	}
+
+	const ok = "event=admin outcome=ok principal=User:admin action="
+	n.auditedOnce(
+		ok+"fence_producer resource=transactional_id:payments * request=InitProducerID client_id=tool",
+		ok+"remove_members resource=group:stays * client_id=tool *"+member,
+	)
+	if slices.ContainsFunc(n.auditLines(), regexp.MustCompile(`event=admin.*client_id=app`).MatchString) {
+		t.Errorf("an application's work has a line:\n%s", strings.Join(n.auditLines(), "\n"))
+	}
+}
+
+// startAudited starts a node without authentication. A new node founds a cluster unless it has others to join.
+func startAudited(t *testing.T, folder string, join ...env.Endpoint) *monitoredProcess {
+	w := &monitoredProcess{t: t}
+	cfg := server.Config{
+		Node: server.NodeConfig("v1"), Data: folder, Listen: "127.0.0.1:0",
+		Log: slog.New(slog.DiscardHandler), Audit: slog.NewTextHandler(&w.log, nil),
+	}
+	cfg.Node.JournalFileBytes = 1 << 20
+	cfg.Node.Init = len(join) == 0
+	cfg.Node.Join = join
+	s, err := server.Start(cfg)
+	succeed(t, err)
+	t.Cleanup(s.Kill)
+	w.s = s
+	w.awaitReadiness(http.StatusOK)
+	return w
+}
+
+// Only the node that the client has asked writes a line. Neither the leader does, nor a node that lets another join.
+func TestRelayedChangeHasOneLine(t *testing.T) {
+	t.Parallel()
+	nodes := []*monitoredProcess{startAudited(t, t.TempDir())}
+	for range 2 {
+		nodes = append(nodes, startAudited(t, t.TempDir(), env.Endpoint(nodes[0].s.Address())))
+	}
+
+	var want []string
+	for i, node := range nodes {
+		conn, err := net.Dial("tcp", node.s.Address())
+		succeed(t, err)
+		defer conn.Close()
+		q := &kmsg.CreateTopicsRequest{Version: 4, Topics: []kmsg.CreateTopicsRequestTopic{{Topic: fmt.Sprint("t", i), NumPartitions: 1, ReplicationFactor: 1}}}
+		_, err = conn.Write(kmsg.NewRequestFormatter().AppendRequest(nil, q, 1))
+		succeed(t, err)
+		want = append(want, fmt.Sprintf("outcome=ok principal=User:ANONYMOUS action=create_topic resource=topic:t%d address=%s listener=%s ",
+			i, conn.LocalAddr(), node.s.Address()))
+		node.audited(want[i])
+	}
+	for i, node := range nodes {
+		node.s.Kill() // this writes the lines that still wait
+		if lines := node.auditLines(); len(lines) != 1 {
+			t.Errorf("want only %s, got:\n%s", want[i], strings.Join(lines, "\n"))
+		}
+	}
+}
+
+func TestRecoveryIsAuditedAtTheNextStart(t *testing.T) {
+	t.Parallel()
+	folder := t.TempDir()
+	startAudited(t, folder).s.Kill()
+	stopped, err := server.OpenStopped(folder)
+	succeed(t, err)
+	found, err := stopped.Inspect(t.Context(), false)
+	succeed(t, err)
+	plan, err := recovery.NewPlan([]*recovery.Folder{found}, nil)
+	succeed(t, err)
+	succeed(t, stopped.Apply(t.Context(), plan))
+	succeed(t, stopped.Close())
+
+	first := startAudited(t, folder)
+	first.audited("event=admin outcome=ok action=recover_cluster resource=cluster details.cluster=" + plan.Cluster + " details.recovered_at=2")
+	first.s.Kill()
+	second := startAudited(t, folder)
+	second.s.Kill()
+	if lines := second.auditLines(); len(lines) > 0 {
+		t.Errorf("the second start has %q", lines)
+	}
 }
 
 func TestRegistrysChangesAreAudited(t *testing.T) {

@@ -218,6 +218,7 @@ func Start(cfg Config) (*Server, error) {
 		s.Kill()
 		return nil, err
 	}
+	s.auditRecovery(cfg.Data)
 	s.driver.Start(s.node)
 	return s, nil
 }

@@ -11,7 +11,9 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
+	"github.com/reprise-mq/reprise/broker/access"
 	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/internal/quota"
 )
 
 // This file turns a request into the resource and the details of its lines. It walks the request's fields, so a
@@ -20,8 +22,8 @@ import (
 const (
 	// maxList limits the text of a list, in bytes. The text says how many elements it lacks.
 	maxList = 4 << 10
-	// maxItems limits the lines of a request. The node refuses a request with more items.
-	maxItems = 10_000
+	// maxItems limits the lines for the ACLs or quotas in a request. The node refuses a request with more.
+	maxItems = max(access.MaxAtOnce, quota.MaxAtOnce)
 )
 
 // description is what the lines of a request say of it.
@@ -50,11 +52,12 @@ func (d description) size() (size int) {
 
 // itemsAfter returns the items to log for an outcome. r may be nil.
 func (d description) itemsAfter(outcome Outcome, r *api.Response) []item {
-	switch deleted := r.GetDeleteAcls(); {
+	deleted := r.GetDeleteAcls()
+	switch {
 	case outcome != OK:
 		return d.attempted
 	case len(deleted.GetDeleted()) > 0:
-		return each(renderer{}, "acl", deleted.Deleted) // the filters alone would not show what is gone
+		return each(renderer{}, "acl", deleted.Deleted, access.MaxRules) // the filters alone would not show what is gone
 	case deleted != nil:
 		return withDetail(d.accepted, slog.Int("deleted", 0))
 	case len(r.GetDeleteOffsets().GetSubscribed()) > 0:
@@ -82,11 +85,11 @@ type renderer struct {
 func (r renderer) items(q *api.Request) []item {
 	switch {
 	case len(q.GetCreateAcls().GetAcls()) > 0:
-		return each(r, "acl", q.GetCreateAcls().Acls)
+		return each(r, "acl", q.GetCreateAcls().Acls, maxItems)
 	case len(q.GetDeleteAcls().GetFilters()) > 0:
-		return each(r, "acl", q.GetDeleteAcls().Filters)
+		return each(r, "acl", q.GetDeleteAcls().Filters, maxItems)
 	case len(q.GetAlterQuotas().GetQuotas()) > 0:
-		return each(r, "quota", q.GetAlterQuotas().Quotas)
+		return each(r, "quota", q.GetAlterQuotas().Quotas, maxItems)
 	}
 	m := q.ProtoReflect()
 	body := m.Get(m.WhichOneof(m.Descriptor().Oneofs().ByName("body"))).Message()
@@ -95,8 +98,8 @@ func (r renderer) items(q *api.Request) []item {
 	return []item{{clip(resource), details}}
 }
 
-func each[M proto.Message](r renderer, resource string, list []M) (items []item) {
-	for _, m := range list[:min(len(list), maxItems)] {
+func each[M proto.Message](r renderer, resource string, list []M, most int) (items []item) {
+	for _, m := range list[:min(len(list), most)] {
 		items = append(items, item{resource, r.details(m.ProtoReflect())})
 	}
 	return items
@@ -113,6 +116,8 @@ func resourceOf(body proto.Message) (resource, field string) {
 		return "group:" + body.GetGroup(), "group"
 	case interface{ GetTransactionalId() string }:
 		return "transactional_id:" + body.GetTransactionalId(), "transactional_id"
+	case *api.InitTransactorRequest:
+		return "transactional_id:" + body.GetTransactor().GetTransactionalId(), "transactor"
 	case interface{ GetTopic() *api.TopicRef }:
 		if name := body.GetTopic().GetName(); name != "" {
 			return "topic:" + name, "topic"
@@ -150,7 +155,7 @@ func shownFields(m protoreflect.Message) (shown []protoreflect.FieldDescriptor) 
 		f := fields.Get(i)
 		switch name := f.Name(); {
 		case f.Kind() == protoreflect.BytesKind:
-		case name == "shard", name == "kafka": // these tell a reader nothing
+		case name == "shard", name == "kafka", name == "token": // these tell a reader nothing
 		case m.Has(f), name == "partition", name == "before":
 			shown = append(shown, f)
 		}

@@ -1,9 +1,10 @@
 package audit
 
 import (
-	"slices"
+	"strings"
 
 	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/consumergroup"
 )
 
 // class says whether the requests of a kind are administrative.
@@ -48,7 +49,8 @@ var kinds = map[string]class{
 	// Groups and transactions.
 	"alter_group_configs": func(q *api.Request) bool { return !q.GetAlterGroupConfigs().GetValidateOnly() },
 	"commit_offsets":      commitsAsOutsider,
-	"remove_members":      removesOthers,
+	"remove_members":      always, // but see isOwnLeave
+	"init_transactor":     takesOver,
 	"reset_offsets":       always,
 	"delete_offsets":      always,
 	"delete_group":        always,
@@ -68,7 +70,7 @@ var kinds = map[string]class{
 
 	// The work of producers and consumers.
 	"produce": never, "fetch": never, "await_records": never, "acquire": never, "acknowledge": never, "admit": never,
-	"init_producer": never, "init_transactor": never, "add_to_transaction": never, "end_transaction": never,
+	"init_producer": never, "add_to_transaction": never, "end_transaction": never,
 	"join_group": never, "beat": never, "leave_group": never, "consumer_beat": never,
 	"classic_join": never, "classic_sync": never, "classic_beat": never,
 
@@ -88,14 +90,51 @@ func isAdministrative(q *api.Request) bool {
 	return !classified || is(q)
 }
 
-// commitsAsOutsider reports whether a commit names no member. It may then be an offset reset; see commitRun.
-func commitsAsOutsider(q *api.Request) bool {
-	commit := q.GetCommitOffsets()
-	return commit.GetMember() == 0 && commit.GetKafka().GetId() == "" && commit.GetTransactor() == nil
+// The actions for which applications send the same requests as an operator's tools.
+const (
+	commitOffsets = "commit_offsets"
+	removeMembers = "remove_members"
+	fenceProducer = "fence_producer"
+)
+
+// actionOf returns the name of a request's change.
+func actionOf(q *api.Request) string {
+	if q.GetInitTransactor() != nil {
+		return fenceProducer
+	}
+	return q.Kind()
 }
 
-// removesOthers tells an operator's removal of members from a member that leaves, which names one id: its own.
-func removesOthers(q *api.Request) bool {
-	members := q.GetRemoveMembers().GetMembers()
-	return len(members) > 1 || slices.ContainsFunc(members, func(m *api.KafkaMember) bool { return m.GetId() == "" })
+// commitsAsOutsider reports whether a commit needs no membership. It may then be an offset reset; see commitRun.
+func commitsAsOutsider(q *api.Request) bool {
+	commit := q.GetCommitOffsets()
+	switch {
+	case commit.GetTransactor() != nil:
+		return false
+	case commit.GetKafka() != nil:
+		// An empty group accepts a negative generation with any member id.
+		return commit.Kafka.Id == "" || commit.Kafka.Generation < 0
+	}
+	return commit.GetMember() == 0
+}
+
+// takesOver reports whether a request fences whoever holds a transactional id. A holder that only asks for its
+// next epoch names its producer id.
+func takesOver(q *api.Request) bool {
+	return q.GetInitTransactor().GetTransactor().GetProducerId() <= 0
+}
+
+// isOwnLeave tells a member that leaves its group from an operator who removes members. A member names only
+// itself, by its id. The gateway has made that id of the member's instance name or client id, and a UUID.
+func isOwnLeave(q *api.RemoveMembersRequest, clientID string) bool {
+	if len(q.GetMembers()) != 1 {
+		return false
+	}
+	member := q.Members[0]
+	nameBytes := len(member.GetId()) - len("-00000000-0000-0000-0000-000000000000")
+	if nameBytes < 0 {
+		return false
+	}
+	sender := strings.ToValidUTF8(clientID[:min(len(clientID), consumergroup.MaxName)], "") // as the gateway cuts it
+	return member.Instance != "" || member.Id[:nameBytes] == sender
 }

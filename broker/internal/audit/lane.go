@@ -26,6 +26,7 @@ type limits struct {
 // The indexes of Log.lanes.
 const (
 	changes = iota
+	routineChanges
 	failedChanges
 	logins
 	failedLogins
@@ -37,15 +38,16 @@ const (
 const maxSenders = 4096
 
 // newLanes returns the lanes, with the limits that docs/guides/audit.md states. A burst of changes has room for
-// two of Kafka's largest requests. The other lanes together stay below journald's default limit, which would
-// drop the node's other lines too.
+// two of Kafka's largest requests. The lanes that a stranger can fill stay below journald's default limit, which
+// would drop the node's other lines too.
 func newLanes() [laneCount]lane {
 	return [laneCount]lane{
-		changes:       {event: Admin, limits: limits{perSecond: 1000, burst: 20_000, queueBytes: 16 << 20}},
-		failedChanges: {event: Admin, limits: limits{perSecond: 20, burst: 1000, queueBytes: 1 << 20}},
-		logins:        {event: Login, limits: limits{perSecond: 50, burst: 2000, queueBytes: 2 << 20}},
-		failedLogins:  {event: Login, limits: limits{perSecond: 10, burst: 200, queueBytes: 1 << 20}},
-		denials:       {event: Denial, limits: limits{perSecond: 20, burst: 500, queueBytes: 1 << 20}},
+		changes:        {event: Admin, limits: limits{perSecond: 1000, burst: 20_000, queueBytes: 16 << 20}},
+		routineChanges: {event: Admin, limits: limits{perSecond: 200, burst: 5000, queueBytes: 4 << 20}},
+		failedChanges:  {event: Admin, limits: limits{perSecond: 20, burst: 1000, queueBytes: 1 << 20}},
+		logins:         {event: Login, limits: limits{perSecond: 50, burst: 2000, queueBytes: 2 << 20}},
+		failedLogins:   {event: Login, limits: limits{perSecond: 10, burst: 200, queueBytes: 1 << 20}},
+		denials:        {event: Denial, limits: limits{perSecond: 20, burst: 500, queueBytes: 1 << 20}},
 	}
 }
 
@@ -59,6 +61,9 @@ func laneOf(l *Line) int {
 		return failedLogins
 	case l.Outcome == Failed:
 		return failedChanges
+	case l.Action == commitOffsets, l.Action == removeMembers, l.Action == fenceProducer:
+		// A busy application must not crowd out a deletion. Without logins, both even have the same principal.
+		return routineChanges
 	}
 	return changes
 }

@@ -53,7 +53,7 @@ const (
 	TLS   Protocol = "tls"
 )
 
-// Source is the other end of a connection.
+// Source is the other end of a connection. It is zero for a change that has come by no connection.
 type Source struct {
 	Address  string
 	Protocol Protocol
@@ -86,12 +86,14 @@ type Line struct {
 // maxText limits each text of a line, in bytes. It is above the longest valid name and principal.
 const maxText = 1 << 10
 
-// clip shortens a text. The result shares no memory with a longer text, which a waiting line would keep alive.
+// clip shortens a text to maxText, including a note of its length, so that a second call changes nothing. The
+// result shares no memory with a longer text, which a waiting line would keep alive.
 func clip(text string) string {
 	if len(text) <= maxText {
 		return strings.Clone(text)
 	}
-	return text[:maxText] + "... (" + strconv.Itoa(len(text)) + " bytes)"
+	note := "... (" + strconv.Itoa(len(text)) + " bytes)"
+	return text[:maxText-len(note)] + note
 }
 
 func (l *Line) clipTexts() {

@@ -229,6 +229,8 @@ func (l *Log) handle(r slog.Record) bool {
 
 func (l *Log) listenerOf(s Source) string {
 	switch {
+	case s == Source{}:
+		return ""
 	case s.Protocol == HTTP:
 		return l.cfg.Registry
 	case int(s.Listener) < len(l.cfg.Listeners):

@@ -100,6 +100,19 @@ func TestFloodHidesNoOtherSender(t *testing.T) {
 	})
 }
 
+func TestApplicationsCannotCrowdOutADeletion(t *testing.T) {
+	inBubble(t, func(t *testing.T, l *Log, out *page) {
+		for _, action := range []string{commitOffsets, removeMembers, fenceProducer} {
+			for range 20_000 {
+				l.Write(Line{Event: Admin, Outcome: OK, Principal: "anybody", Action: action})
+			}
+		}
+		out.take()
+		l.Write(Line{Event: Admin, Outcome: OK, Principal: "anybody", Action: "delete_topic"})
+		out.want(t, "event=admin outcome=ok principal=anybody action=delete_topic")
+	})
+}
+
 // While nobody reads, no writer waits, memory stays within the lanes' limits, and a change still finds room.
 // In the end each line is either written or counted.
 func TestFloodsWithoutAReader(t *testing.T) {

@@ -154,6 +154,8 @@ func (c *change) finish(write func(Line), r *api.Response) {
 	switch {
 	case c.inDoubt:
 		c.writeLines(write, Unknown, r)
+	case c.line.Action == fenceProducer && r.GetInitTransactor().GetEpoch() == 0:
+		// The id was new or the request was refused, so nobody was fenced. Applications do both all the time.
 	case r.Error != nil:
 		c.writeLines(write, Failed, r)
 	default:

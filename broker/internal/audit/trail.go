@@ -58,6 +58,10 @@ func (t *Trail) Allowed(principal string, q *api.Request) {
 	if t == nil || !isAdministrative(q) {
 		return
 	}
+	origin := t.originOf(q)
+	if isOwnLeave(q.GetRemoveMembers(), origin.ClientID) {
+		return
+	}
 	c := &change{trail: t}
 	if commit := q.GetCommitOffsets(); commit != nil {
 		if t.commits.isContinuedBy(commit) {
@@ -66,8 +70,8 @@ func (t *Trail) Allowed(principal string, q *api.Request) {
 		c.succeeded = t.commits.starter(commit)
 	}
 	c.request = describe(q)
-	c.line = t.lineOf(Admin, principal, t.originOf(q))
-	c.line.Action = q.Kind()
+	c.line = t.lineOf(Admin, principal, origin)
+	c.line.Action = actionOf(q)
 	c.line.clipTexts()
 	if t.origin != nil && q.Relay {
 		c.retries = q.Body
@@ -81,7 +85,7 @@ func (t *Trail) Decided(principal string, o Origin, q *api.Request, errorName st
 		return
 	}
 	c := &change{request: describe(q), line: t.lineOf(Admin, principal, o)}
-	c.line.Action = q.Kind()
+	c.line.Action = actionOf(q)
 	c.line.Error = errorName
 	if errorName == "" {
 		c.writeLines(t.log.Write, OK, nil)

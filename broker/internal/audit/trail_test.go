@@ -80,9 +80,11 @@ func TestEveryChangeIsOneLineOfTextWithoutSecrets(t *testing.T) {
 				continue
 			}
 			l.Follow(Source{}, nil).Allowed("alice", q)
-			l.Answered(&api.Response{Id: q.Id})
+			r := api.NewResponse(&api.InitTransactorResponse{Epoch: 1}) // all other kinds ignore the body
+			r.Id = q.Id
+			l.Answered(r)
 			lines := out.take()
-			if len(lines) != 1 || !strings.HasPrefix(lines[0], "event=admin outcome=ok principal=alice action="+kind+" resource=") {
+			if len(lines) != 1 || !strings.HasPrefix(lines[0], "event=admin outcome=ok principal=alice action="+actionOf(q)+" resource=") {
 				t.Fatalf("%s: %q", kind, lines)
 			}
 			isOdd := func(r rune) bool { return r < ' ' || r > '~' }
@@ -200,27 +202,86 @@ func TestResetsAreToldFromProgress(t *testing.T) {
 		trail := l.Follow(Source{}, nil)
 		for i, step := range []struct {
 			member string
+			epoch  int32
 			pause  time.Duration
 			offset int64
 			code   api.Code
 			logged bool
 		}{
 			{member: "m", offset: 1},
+			{member: "m", epoch: -1, offset: 7, logged: true},
 			{offset: 5, code: api.Code_UNKNOWN_MEMBER, logged: true},
 			{offset: 5, logged: true},
-			{offset: 5},
+			{offset: 5, logged: true},
+			{offset: 6, logged: true},
+			{offset: 6, code: api.Code_UNKNOWN_MEMBER, logged: true},
+			{offset: 6, logged: true},
+			{offset: 6, logged: true},
+			{offset: 6},
 			{offset: 9, pause: runPause},
 			{offset: 8, logged: true},
+			{offset: 9, logged: true},
+			{offset: 9, logged: true},
+			{offset: 9, logged: true},
+			{offset: 9, logged: true},
+			{offset: 9},
 			{offset: 20, pause: runPause + 1, logged: true},
 		} {
 			time.Sleep(step.pause)
 			offset := &api.GroupOffset{Partition: &api.GroupPartition{Topic: "t", TopicId: 1}, Offset: step.offset, Metadata: "secret"}
-			q := api.NewRequest(&api.CommitOffsetsRequest{Group: "g", Kafka: &api.KafkaMember{Id: step.member}, Offsets: []*api.GroupOffset{offset}})
+			q := api.NewRequest(&api.CommitOffsetsRequest{Group: "g", Kafka: &api.KafkaMember{Id: step.member, Generation: step.epoch}, Offsets: []*api.GroupOffset{offset}})
 			trail.Allowed("alice", q)
 			answer(l, q, step.code)
 			if lines := out.take(); (len(lines) > 0) != step.logged || strings.Contains(strings.Join(lines, ""), "secret") {
 				t.Errorf("step %d: %q", i, lines)
 			}
+		}
+	})
+}
+
+func TestRemovalsAreToldFromLeaves(t *testing.T) {
+	const uuid = "-01234567-89ab-cdef-0123-456789abcdef"
+	inBubble(t, func(t *testing.T, l *Log, out *page) {
+		for i, test := range []struct {
+			sender  string
+			members []*api.KafkaMember
+			logged  bool
+		}{
+			{"app", []*api.KafkaMember{{Id: "app" + uuid}}, false},
+			{"", []*api.KafkaMember{{Id: uuid}}, false},
+			{strings.Repeat("x", 300), []*api.KafkaMember{{Id: strings.Repeat("x", 249) + uuid}}, false},
+			{"app", []*api.KafkaMember{{Id: "pod" + uuid, Instance: "pod"}}, false},
+			{"app-tool", []*api.KafkaMember{{Id: "app" + uuid}}, true},
+			{"tool", []*api.KafkaMember{{Id: uuid}}, true},
+			{"tool", []*api.KafkaMember{{Id: "short"}}, true},
+			{"app", []*api.KafkaMember{{Instance: "pod"}}, true},
+			{"app", []*api.KafkaMember{{Id: "app" + uuid}, {Id: "app" + uuid}}, true},
+		} {
+			q := api.NewRequest(&api.RemoveMembersRequest{Group: "g", Members: test.members})
+			l.Follow(Source{}, func(uint64) Origin { return Origin{ClientID: test.sender} }).Allowed("alice", q)
+			answer(l, q, api.Code_OK)
+			if lines := out.take(); (len(lines) > 0) != test.logged {
+				t.Errorf("row %d: %q", i, lines)
+			}
+		}
+	})
+}
+
+func TestOversizedRequestsHaveShortLines(t *testing.T) {
+	inBubble(t, func(t *testing.T, l *Log, out *page) {
+		trail := l.Follow(Source{}, nil)
+		q := api.NewRequest(&api.CreateAclsRequest{Acls: slices.Repeat([]*api.Acl{{Name: strings.Repeat("x", 200)}}, 10_000)})
+		trail.Allowed("alice", q)
+		answer(l, q, api.Code_INVALID_REQUEST)
+		if lines := out.take(); len(lines) != maxItems || !strings.Contains(lines[0], "outcome=failed") {
+			t.Errorf("%d lines, such as %q", len(lines), lines[0])
+		}
+
+		q = api.NewRequest(&api.DeleteGroupRequest{Group: strings.Repeat("x", 5000)})
+		trail.Allowed("alice", q)
+		answer(l, q, api.Code_INVALID_REQUEST)
+		if line := out.take()[0]; !strings.Contains(line, "x... (5006 bytes)") {
+			t.Error(line)
 		}
 	})
 }
