@@ -160,8 +160,9 @@ the raft group that stores the cluster's metadata. For monitoring, --exit-code t
   3  The cluster is degraded. A node, a link between nodes or a replica is missing, a disk is slow,
      hangs or is short of space, a replica is behind, damage remains unrepaired, or a compaction has
      stalled.
-  4  No node answers, or a partition or the meta group has no majority. A replica does not count
-     while its node's disk has held up all writes for over 10 seconds.`,
+  4  No node answers, or a partition or the meta group has no majority, or elects no leader while the
+     command runs. A replica does not count while its node's disk has held up all writes for over
+     10 seconds.`,
 		Example: `  reprise cluster status
 
   # In a cron job: print the status only if something is wrong.

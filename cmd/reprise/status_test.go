@@ -7,6 +7,7 @@ import (
 	"io"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/reprise-mq/reprise/broker/api"
@@ -187,6 +188,45 @@ func TestViewCluster(t *testing.T) {
 		if len(v.Nodes) != 3 {
 			t.Errorf("%s: the members are %+v", c.what, v.Nodes)
 		}
+	}
+}
+
+// electingNodes is a cluster whose node 3 is silent. The other two have no leader before a given time.
+type electingNodes struct{ until time.Time }
+
+func (electingNodes) close() {}
+
+func (e electingNodes) ask(ctx context.Context, to string, q *api.Request) (*api.Response, *api.Error) {
+	id := map[string]uint64{"n1": 1, "n2": 2}[to]
+	electing := time.Now().Before(e.until)
+	report := answeringNode("A", id, "follower", 6, 1)
+	switch {
+	case id == 0:
+		<-ctx.Done()
+		return nil, api.Errorf(api.Code_TIMED_OUT, "silent")
+	case electing && q.GetMetadata().GetLinearizable():
+		return nil, api.Errorf(api.Code_META_UNAVAILABLE, "no leader")
+	case electing:
+		report = answeringNode("A", id, "candidate", 6, 0)
+	case id == 1:
+		report = answeringNode("A", id, "leader", 6, 1)
+	}
+	if q.GetMetadata() != nil {
+		return api.NewResponse(report.known), nil
+	}
+	return api.NewResponse(report.node), nil
+}
+
+// An election beside a silent node is no lost majority, unless it does not end.
+func TestStatusWaitsForAnElection(t *testing.T) {
+	for lasts, want := range map[time.Duration]health{time.Second: degraded, time.Minute: noMajority} {
+		synctest.Test(t, func(t *testing.T) {
+			s := &survey{inquiry: electingNodes{time.Now().Add(lasts)}, bootstrap: []string{"n1"}, timeout: surveyTime}
+			v, err := s.view(t.Context())
+			if err != nil || v.State != want {
+				t.Errorf("with an election of %v the status is %+v, %v; want %q", lasts, v, err, want)
+			}
+		})
 	}
 }
 

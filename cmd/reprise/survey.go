@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/reprise-mq/reprise/broker/api"
@@ -18,11 +19,19 @@ const (
 	surveyTime = 1500 * time.Millisecond
 	// surveyPause is the pause before the nodes are asked again, for example during an election.
 	surveyPause = 200 * time.Millisecond
+	// recheckTime is how long to wait for nodes that have answered before; see survey.recheck.
+	recheckTime = 300 * time.Millisecond
 )
+
+// nodeCaller sends requests to single nodes, as directCalls does.
+type nodeCaller interface {
+	ask(ctx context.Context, to string, request *api.Request) (*api.Response, *api.Error)
+	close()
+}
 
 // survey asks every node of a cluster for its own state. This works without a majority.
 type survey struct {
-	inquiry   *directCalls
+	inquiry   nodeCaller
 	bootstrap []string
 	// timeout is how long to wait for the first answer.
 	timeout time.Duration
@@ -67,11 +76,36 @@ func (s *survey) view(ctx context.Context) (*clusterView, error) {
 			return nil, err
 		}
 		v, passing := viewCluster(heard)
-		if !passing || time.Since(begun)+surveyPause >= surveyTime {
+		switch {
+		case !passing:
+			return v, nil
+		case time.Since(begun)+surveyPause < surveyTime:
+			time.Sleep(surveyPause)
+		case v.State == noMajority:
+			s.recheck(ctx, heard)
+			v, _ = viewCluster(heard)
+			return v, nil
+		default:
 			return v, nil
 		}
-		time.Sleep(surveyPause)
 	}
+}
+
+// recheck renews the reports of the nodes that have answered. A silent node makes a round last until surveyTime is
+// over. By then the other answers are old, and the election that they show has usually ended.
+func (s *survey) recheck(ctx context.Context, heard []*nodeReport) {
+	ctx, cancel := context.WithTimeout(ctx, recheckTime)
+	defer cancel()
+	var requests sync.WaitGroup
+	for _, t := range heard {
+		if t.node == nil {
+			continue
+		}
+		// The two store their answers in different fields. A failure leaves the earlier answer in place.
+		requests.Go(func() { s.describe(ctx, t)() })
+		requests.Go(func() { s.confirm(ctx, t, new(bool))() })
+	}
+	requests.Wait()
 }
 
 // reuseLast fills in the previous round's report for each node whose request was still pending when
