@@ -27,15 +27,23 @@ type mappingRule struct {
 // maxMappingBytes limits the text of all rules.
 const maxMappingBytes = 64 << 10
 
+// separators may stand between rules. Kafka ignores empty rules.
+const separators = ", \t\r\n"
+
 // ruleSyntax matches the first rule of a list, and the comma after it.
-var ruleSyntax = regexp.MustCompile(`^(?:DEFAULT|RULE:((?:\\.|[^\\/])*)/((?:\\.|[^\\/])*)/([LU]?))\s*(?:,\s*|$)`)
+var ruleSyntax = regexp.MustCompile(`^(?:DEFAULT|RULE:((?:\\.|[^\\/])*)/((?:\\.|[^\\/])*)/([LU]?))\s*(?:,|$)`)
 
 // ParseMapping reads rules in Kafka's syntax, separated by commas. An empty text gives a nil Mapping.
 func ParseMapping(text string) (m Mapping, err error) {
 	if len(text) > maxMappingBytes {
 		return nil, fmt.Errorf("the rules have more than %d bytes", maxMappingBytes)
 	}
-	for rest := strings.TrimSpace(text); rest != ""; {
+	rest := strings.TrimLeft(text, separators)
+	if rest == "" && strings.Contains(text, ",") {
+		// Kafka would accept no certificate, but a nil Mapping accepts all.
+		return nil, errors.New("there are only commas, and no rule")
+	}
+	for rest != "" {
 		parts := ruleSyntax.FindStringSubmatch(rest)
 		if parts == nil {
 			return nil, fmt.Errorf("rule %d, at %+q, is neither DEFAULT nor RULE:PATTERN/REPLACEMENT/ with an optional L or U", len(m)+1, clip(rest))
@@ -46,7 +54,8 @@ func ParseMapping(text string) (m Mapping, err error) {
 				return nil, fmt.Errorf("rule %d: %w", len(m)+1, err)
 			}
 		}
-		m, rest = append(m, rule), rest[len(parts[0]):]
+		m = append(m, rule)
+		rest = strings.TrimLeft(rest[len(parts[0]):], separators)
 	}
 	return m, nil
 }
@@ -127,10 +136,12 @@ func (r mappingRule) replace(subject string) string {
 	name := r.pattern.ReplaceAllString(subject, r.template)
 	// After a match that reaches the end, Java also replaces an empty match there, and Go does not.
 	matches := r.pattern.FindAllStringIndex(subject, -1)
-	if last := matches[len(matches)-1]; last[0] < last[1] && last[1] == len(subject) {
-		if at := r.atEnd.FindStringSubmatchIndex(subject); at != nil && at[2] == len(subject) {
-			name = string(r.pattern.ExpandString([]byte(name), r.template, subject, at[2:]))
-		}
+	last := matches[len(matches)-1]
+	reachesEnd := last[0] < last[1] && last[1] == len(subject)
+	final := r.atEnd.FindStringSubmatchIndex(subject)
+	matchesEmptyEnd := final != nil && final[2] == len(subject)
+	if reachesEnd && matchesEmptyEnd {
+		name = string(r.pattern.ExpandString([]byte(name), r.template, subject, final[2:]))
 	}
 	switch r.letters {
 	case "L":

@@ -12,6 +12,7 @@ var kafkaMappings = [][3]string{
 	{`DEFAULT`, `CN=Duke,OU=ServiceUsers,O=Org,C=US`, `CN=ann/ops,O=A\,B`},
 	{`RULE:^CN=(.*?),OU=ServiceUsers.*$/$1/`, `Duke`, ``},
 	{`RULE:^CN=(.*?),OU=(.*?),O=(.*?),C=(.*?)$/$1@$2/L, DEFAULT`, `duke@serviceusers`, `CN=ann/ops,O=A\,B`},
+	{`,RULE:^CN=(.*?),OU=.*$/$1/, ,,DEFAULT,,`, `Duke`, `CN=ann/ops,O=A\,B`},
 	{`RULE:^.*[Cc][Nn]=([a-zA-Z0-9.]*).*$/$1/U`, `DUKE`, `ANN`},
 	{`RULE:(.*)/$1@x/`, `CN=Duke,OU=ServiceUsers,O=Org,C=US@x@x`, `CN=ann/ops,O=A\,B@x@x`},
 	{`RULE:.*/all/`, `allall`, `allall`},
@@ -42,6 +43,7 @@ func TestBadMappings(t *testing.T) {
 	for text, want := range map[string]string{
 		"default":                          "rule 1",
 		"DEFAULT,RULE:CN=(.*)/$1":          "rule 2",
+		" , ,":                             "no rule",
 		"RULE:a/b/X":                       "optional L or U",
 		"RULE:(?!x).*/a/":                  "lookarounds",
 		"RULE:(.*)/$/":                     "number of a group",
