@@ -132,6 +132,19 @@ func (x *Index) AllowsOwner(p Principal, n Need) bool {
 	return g.permits(n.Operation)
 }
 
+// Narrow returns p without the groups that no rule names. The index gives both the same answers. But each group
+// costs time in every question, a token may have thousands, and one list of topics asks about each topic.
+func (x *Index) Narrow(p Principal) Principal {
+	var named []string
+	for _, group := range p.Groups {
+		if x.of[holder{group, ""}] != nil || x.of[holder{group, p.Host}] != nil {
+			named = append(named, group)
+		}
+	}
+	p.Groups = named
+	return p
+}
+
 func (g grant) permits(o api.Acl_Operation) bool { return (g.allow &^ g.deny).has(o) }
 
 // find gathers the grants that a principal on a host has on the resource of n.
@@ -165,6 +178,7 @@ func (h *held) find(resource api.Acl_Resource, name string) grant {
 // allowsSome reports whether the principal may perform n's operation on at least one resource name.
 // That is so if some ALLOW pattern is not completely covered by a DENY pattern.
 func (x *Index) allowsSome(who Principal, n Need) bool {
+	denying := who.holders(true)
 	for _, holder := range who.holders(false) {
 		h := x.of[holder]
 		if h == nil {
@@ -172,12 +186,12 @@ func (x *Index) allowsSome(who Principal, n Need) bool {
 		}
 		p := &h[n.Resource]
 		for _, name := range slices.Sorted(maps.Keys(p.literal)) {
-			if p.literal[name].allow&bits(n.Operation) != 0 && !x.deniedAll(who, n, name, api.Acl_LITERAL) {
+			if p.literal[name].allow&bits(n.Operation) != 0 && !x.deniedAll(denying, n, name, api.Acl_LITERAL) {
 				return true
 			}
 		}
 		for _, name := range slices.Sorted(maps.Keys(p.prefixed)) {
-			if p.prefixed[name].allow&bits(n.Operation) != 0 && !x.deniedAll(who, n, name, api.Acl_PREFIXED) {
+			if p.prefixed[name].allow&bits(n.Operation) != 0 && !x.deniedAll(denying, n, name, api.Acl_PREFIXED) {
 				return true
 			}
 		}
@@ -185,12 +199,12 @@ func (x *Index) allowsSome(who Principal, n Need) bool {
 	return false
 }
 
-// deniedAll reports whether a single DENY rule bars the principal from n.Operation on every
+// deniedAll reports whether a single DENY rule bars one of the holders from n.Operation on every
 // resource that matches the given name, which is a literal name, a prefix, or the wildcard.
-func (x *Index) deniedAll(who Principal, n Need, name string, pattern api.Acl_Pattern) bool {
+func (x *Index) deniedAll(holders []holder, n Need, name string, pattern api.Acl_Pattern) bool {
 	literal := pattern == api.Acl_LITERAL
 	denied := false
-	for _, holder := range who.holders(true) {
+	for _, holder := range holders {
 		h := x.of[holder]
 		if h == nil {
 			continue

@@ -2,6 +2,7 @@ package access
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -86,6 +87,41 @@ func TestIndexAgainstEveryRule(t *testing.T) {
 			some := Need{Operation: n.Operation, Resource: n.Resource, Some: true}
 			if allowed(rules, who, n) && !x.AllowsOwner(Principal{Name: who, Host: here}, some) {
 				t.Fatalf("%s may %+v, but nothing: %v", who, n, rules)
+			}
+		}
+	})
+}
+
+// The ACLs of a principal's groups count as its own, and Narrow changes no answer.
+func TestGroupsAgainstEveryRule(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		who := Principal{Name: "User:x", Groups: []string{"Group:a", "Group:unnamed", "Group:b"}, Host: here}
+		var rules, own []Rule
+		for range rapid.IntRange(0, 12).Draw(t, "rules") {
+			r := drawRule(t)
+			r.Operation = api.Acl_ALL_OPERATIONS
+			own = append(own, r)
+			switch r.Principal {
+			case who.Name:
+				r.Principal = rapid.SampledFrom([]string{who.Name, "Group:a", "Group:b"}).Draw(t, "holder")
+			case "User:y":
+				r.Principal = "Group:x"
+			}
+			rules = append(rules, r)
+		}
+		x := NewIndex(rules)
+		narrow := x.Narrow(who)
+		if slices.Contains(narrow.Groups, "Group:unnamed") {
+			t.Fatalf("Narrow keeps %q", narrow.Groups)
+		}
+		one := topic(api.Acl_WRITE, names.Draw(t, "topic"))
+		some := Need{Operation: api.Acl_WRITE, Resource: api.Acl_TOPIC, Some: true}
+		for n, want := range map[Need]bool{
+			one:  allowed(own, who.Name, one),
+			some: NewIndex(own).AllowsOwner(Principal{Name: who.Name, Host: here}, some),
+		} {
+			if whole, narrowed := x.AllowsOwner(who, n), x.AllowsOwner(narrow, n); whole != want || narrowed != want {
+				t.Fatalf("%+v: %v, and %v after Narrow; want %v by %v", n, whole, narrowed, want, rules)
 			}
 		}
 	})

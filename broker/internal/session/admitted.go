@@ -141,7 +141,8 @@ func (s *Session) checkReader(read *api.Request) *api.Error {
 	if !s.gate.Required || read == nil || who.super || now == nil {
 		return nil
 	}
-	if _, ok := access.Check(read, func(n access.Need) bool { return now.index.AllowsOwner(who.principal, n) }); !ok {
+	p := s.principalAt(now, who)
+	if _, ok := access.Check(read, func(n access.Need) bool { return now.index.AllowsOwner(p, n) }); !ok {
 		// This is no denial, because that needs a barrier on meta. The retry gets one.
 		return api.Errorf(api.Code_NOT_READY, "the ACLs have changed while the fetch waited; retry")
 	}

@@ -20,14 +20,11 @@ func (s *Session) allow(q *api.Request) *api.Error {
 			return err
 		}
 	}
-	switch {
-	case s.grant() != nil && isBetweenNodes(q) && !s.copiesShares(q):
+	if why := s.whyNoNode(); why != "" && isBetweenNodes(q) && !s.copiesShares(q) {
 		s.trail.Denied(s.Principal(), q, access.Need{Operation: api.Acl_CLUSTER_ACTION, Resource: api.Acl_CLUSTER})
-		return api.Errorf(api.Code_CLUSTER_AUTHORIZATION_FAILED, "only nodes make this request, and no token stands for a node")
-	case (s.client.ClientsOnly || s.client.LoginOptional && s.gate.Required) && isBetweenNodes(q) && !s.copiesShares(q):
-		s.trail.Denied(s.Principal(), q, access.Need{Operation: api.Acl_CLUSTER_ACTION, Resource: api.Acl_CLUSTER})
-		return api.Errorf(api.Code_CLUSTER_AUTHORIZATION_FAILED, "only nodes make this request, and this listener does not take it from clients")
-	case !s.gate.Required:
+		return api.Errorf(api.Code_CLUSTER_AUTHORIZATION_FAILED, "only nodes make this request, and %s", why)
+	}
+	if !s.gate.Required {
 		return nil
 	}
 	if err := s.refresh(); err != nil {
@@ -41,7 +38,8 @@ func (s *Session) allow(q *api.Request) *api.Error {
 		return nil
 	}
 	if begun != nil {
-		if _, ok := access.Check(q, func(n access.Need) bool { return begun.index.AllowsOwner(who.principal, n) }); ok {
+		p := s.principalAt(begun, who)
+		if _, ok := access.Check(q, func(n access.Need) bool { return begun.index.AllowsOwner(p, n) }); ok {
 			return nil
 		}
 	}
@@ -61,6 +59,17 @@ func (s *Session) allow(q *api.Request) *api.Error {
 		return missing.Error(who.principal.Name)
 	}
 	return nil
+}
+
+// whyNoNode says why the client may not act as a node, whatever its permissions. It returns "" if those decide.
+func (s *Session) whyNoNode() string {
+	switch {
+	case s.grant() != nil:
+		return "no token stands for a node"
+	case s.client.ClientsOnly, s.client.LoginOptional && s.gate.Required:
+		return "this listener does not take it from clients"
+	}
+	return ""
 }
 
 // confirm waits for the latest ACLs. The steps of a Kafka request share one such barrier, because there may be
@@ -169,7 +178,7 @@ func (s *Session) isAllowed(n access.Need) bool {
 	if _, ok := s.granted[n]; ok {
 		return true
 	}
-	who := s.who.Load().principal
+	who := s.principalAt(s.at, s.who.Load())
 	if !s.at.index.AllowsOwner(who, n) {
 		return false
 	}
@@ -186,6 +195,27 @@ func (s *Session) isAllowed(n access.Need) bool {
 	return true
 }
 
+// narrowed is a client's principal with only the groups that the ACLs of one snapshot name.
+type narrowed struct {
+	at        *indexed
+	who       *identity
+	principal access.Principal
+}
+
+// principalAt returns the principal by which to ask a snapshot's ACLs about the client. Any goroutine may call it.
+// Answers are filtered on the node's goroutine, so groups without ACLs would cost all clients time.
+func (s *Session) principalAt(at *indexed, who *identity) access.Principal {
+	if len(who.principal.Groups) == 0 {
+		return who.principal
+	}
+	last := s.narrowed.Load()
+	if last == nil || last.at != at || last.who != who {
+		last = &narrowed{at: at, who: who, principal: at.index.Narrow(who.principal)}
+		s.narrowed.Store(last)
+	}
+	return last.principal
+}
+
 // filter removes from an answer the parts that the client may not see.
 func (s *Session) filter(r *api.Response) *api.Response {
 	if !s.gate.Required {
@@ -196,8 +226,14 @@ func (s *Session) filter(r *api.Response) *api.Response {
 		return r
 	}
 	begun := s.begun.Load()
+	changed := begun != nil && begun != now
+	var former access.Principal
+	if changed {
+		former = begun.index.Narrow(who.principal)
+	}
+	current := s.principalAt(now, who)
 	shown := access.Filter(r, func(n access.Need) bool {
-		return now.index.AllowsOwner(who.principal, n) || begun != nil && begun != now && begun.index.AllowsOwner(who.principal, n)
+		return now.index.AllowsOwner(current, n) || changed && begun.index.AllowsOwner(former, n)
 	})
 	s.trail.Filtered(who.principal.Name, r, shown)
 	return shown

@@ -1,6 +1,7 @@
 package session
 
 import (
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -44,6 +45,33 @@ func TestGroupsOfTheLatestToken(t *testing.T) {
 			t.Errorf("in %s, ann reads: %v, and writes: %v", step.groups, reads, writes)
 		}
 	}
+}
+
+// An open connection notices when one of its groups gets its first ACL.
+func TestAGroupsFirstACL(t *testing.T) {
+	s := groupSession()
+	if _, err := s.Authenticate(OAuthBearer, BearerMessage("other,late,readers")); err != nil {
+		t.Fatal(err)
+	}
+	listing := api.NewResponse(&api.MetadataResponse{Topics: []*api.TopicInfo{{Name: "t"}}})
+	want := func(allowed bool, groups ...string) {
+		t.Helper()
+		reads := s.allow(read("t")) == nil
+		sees := len(s.filter(listing).GetMetadata().GetTopics()) == 1
+		if reads != allowed || sees != allowed {
+			t.Errorf("ann reads: %v, and sees the topic: %v; want %v", reads, sees, allowed)
+		}
+		if got := s.principalAt(s.at, s.who.Load()).Groups; !slices.Equal(got, groups) {
+			t.Errorf("each question costs the groups %q, want %q", got, groups)
+		}
+	}
+	want(true, "Group:readers")
+
+	denial := groupRule("late", api.Acl_DENY)
+	denial.Operation = api.Acl_ALL_OPERATIONS
+	view := &access.View{Rules: append(s.gate.View().Rules, denial)}
+	s.gate.View = func() *access.View { return view }
+	want(false, "Group:late", "Group:readers")
 }
 
 func TestARenewalEndsTheFetchSession(t *testing.T) {

@@ -71,13 +71,16 @@ type Session struct {
 	throttle throttle
 	admitted admitted
 	trail    *audit.Trail
-	// isCaller: the session belongs to a Caller. audited is the last failed login that the audit log was told of.
+	// isCaller: the session belongs to a Caller.
 	isCaller bool
-	audited  *api.Error
+	// audited is the last failed login that the audit log was told of.
+	audited *api.Error
 	// pending counts the unanswered requests; at most MaxPending of them reach the node.
 	pending atomic.Int64
 	// who is the authenticated client, nil before authentication.
 	who atomic.Pointer[identity]
+	// narrowed caches the latest result of principalAt.
+	narrowed atomic.Pointer[narrowed]
 	// waiting: the session is counted in Gate.Strangers.
 	waiting bool
 	// refused is the error with which authentication has failed for good.
