@@ -1,6 +1,7 @@
 package oauth
 
 import (
+	"cmp"
 	"encoding/json"
 	"regexp"
 	"slices"
@@ -48,14 +49,26 @@ func (c claims) texts(name string) (list []string, ok bool) {
 	return []string{text}, true
 }
 
+// textOf returns a JSON value, or "" if it is missing or no text.
+func textOf(value json.RawMessage) (text string) {
+	_ = json.Unmarshal(value, &text)
+	return text
+}
+
 // distinguishedName matches a name such as CN=node, but not the padding of base64.
 var distinguishedName = regexp.MustCompile(`=[^=]`)
 
 // checkClaims returns what a token proves if its signature is good.
 func (v *Verifier) checkClaims(token *jwt.JSONWebToken) (grant session.Grant, refused *api.Error) {
-	var standard jwt.Claims
+	// jwt.Claims would reject a token for a claim that is not used, such as "aud": null.
+	var standard struct {
+		Issuer    string           `json:"iss"`
+		Expiry    *jwt.NumericDate `json:"exp"`
+		NotBefore *jwt.NumericDate `json:"nbf"`
+	}
 	var all claims
-	switch now := time.Now(); {
+	now := time.Now()
+	switch {
 	case token.UnsafeClaimsWithoutVerification(&standard, &all) != nil:
 		return grant, refusal("has malformed claims")
 	case !v.cfg.AnyIssuer && standard.Issuer != v.cfg.Issuer:
@@ -66,7 +79,11 @@ func (v *Verifier) checkClaims(token *jwt.JSONWebToken) (grant session.Grant, re
 		return grant, refusal("has expired; get a new one")
 	case now.Add(v.cfg.Leeway).Before(standard.NotBefore.Time()):
 		return grant, refusal("is not valid yet; compare the clocks of the issuer and the node")
-	case json.Unmarshal(all.find(v.cfg.PrincipalClaim), &grant.Name) != nil || grant.Name == "":
+	}
+
+	grant.Name = textOf(all.find(v.cfg.PrincipalClaim))
+	switch {
+	case grant.Name == "":
 		return grant, refusal("has no text in the claim " + v.cfg.PrincipalClaim + ", which is the node's --oauth-principal-claim")
 	case !v.cfg.DistinguishedNames && distinguishedName.MatchString(grant.Name):
 		return grant, refusal("has a principal that looks like the subject of a certificate; give the node another --oauth-principal-claim, or --oauth-allow distinguished-names")
@@ -80,8 +97,9 @@ func (v *Verifier) checkClaims(token *jwt.JSONWebToken) (grant session.Grant, re
 }
 
 func (v *Verifier) checkAudience(all claims) *api.Error {
-	claim := v.cfg.AudienceClaim
-	switch named, _ := all.texts(claim); {
+	claim := cmp.Or(v.cfg.AudienceClaim, "aud")
+	named, _ := all.texts(claim)
+	switch {
 	case v.cfg.AnyAudience:
 		return nil
 	case len(named) == 0:
@@ -98,8 +116,11 @@ func (v *Verifier) groupsIn(all claims) ([]string, *api.Error) {
 	if claim == "" {
 		return nil, nil
 	}
-	// OpenID Connect lists the claims that must be fetched elsewhere. Entra ID does that above 200 groups.
-	if all.find("_claim_names."+claim) != nil {
+	// OpenID Connect lists the claims that must be fetched elsewhere. Entra ID does that above 200 groups. In tokens
+	// that travel in a URL, it writes hasgroups instead, and above 5 groups.
+	isElsewhere := all.find("_claim_names."+claim) != nil
+	isLeftOut := claim == "groups" && all["hasgroups"] != nil && all[claim] == nil
+	if isElsewhere || isLeftOut {
 		return nil, refusal("only says where to fetch the claim " + claim + "; have the issuer put fewer groups into tokens")
 	}
 	groups, ok := all.texts(claim)

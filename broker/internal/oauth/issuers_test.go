@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"crypto/rsa"
 	"encoding/base64"
+	"encoding/json"
 	"fmt"
 	"io"
 	"net/http"
@@ -70,6 +71,42 @@ func TestGroupsClaim(t *testing.T) {
 	})
 }
 
+// The claims have the shapes that these issuers give them.
+func TestTokensAsIssuersWriteThem(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f, a := newFixture(t), NewSigner("a")
+		f.published.Store(new(JWKS(a)))
+		for _, c := range []struct{ issuer, claims, audience, principal, groups, want string }{
+			{"Keycloak", `{"aud":["reprise","account"],"nbf":0,"azp":"shop","resource_access":{"a.b":{"roles":["/ops"]}}}`,
+				"", "azp", "resource_access.a.b.roles", "shop [/ops]"},
+			{"Okta", `{"aud":"reprise","ver":1,"sub":"ann@shop.test","scp":["read","write"]}`, "", "sub", "scp", "ann@shop.test [read write]"},
+			{"Entra ID", `{"aud":"reprise","oid":"1f","roles":["Ops"],"hasgroups":true}`, "", "oid", "roles", "1f [Ops]"},
+			{"Auth0", `{"aud":"reprise","sub":"x@clients","permissions":["read:orders"]}`, "", "sub", "permissions", "x@clients [read:orders]"},
+			{"Cognito", `{"client_id":"reprise","cognito:groups":["ops"]}`, "client_id", "sub", "cognito:groups", "ann [ops]"},
+			{"Google", `{"aud":"reprise","sub":"1084","email":"app@shop.test","email_verified":true}`, "", "email", "groups", "app@shop.test []"},
+			{"Kubernetes", `{"aud":["reprise"],"kubernetes.io":{"namespace":"prod","serviceaccount":{"name":"app"}}}`,
+				"", "kubernetes.io.serviceaccount.name", "kubernetes.io.namespace", "app [prod]"},
+			{"unused claims of other types", `{"aud":null,"azp":"reprise","jti":7,"sub":7,"name":"ann"}`, "azp", "name", "", "ann []"},
+		} {
+			var written map[string]json.RawMessage
+			if err := json.Unmarshal([]byte(c.claims), &written); err != nil {
+				t.Fatal(err)
+			}
+			changes := Claims{"aud": nil}
+			for name, value := range written {
+				changes[name] = value
+			}
+			f.cfg.AudienceClaim = c.audience
+			f.cfg.PrincipalClaim = c.principal
+			f.cfg.GroupsClaim = c.groups
+			grant, err := f.Verify(a.Token(changes))
+			if got := fmt.Sprint(grant.Name, " ", grant.Groups); err != nil || got != c.want {
+				t.Errorf("%s: %q and %v, want %q", c.issuer, got, err, c.want)
+			}
+		}
+	})
+}
+
 // signerWithShortX returns a key whose coordinate x begins with a zero byte, and its coordinates.
 func signerWithShortX() (s Signer, x, y []byte) {
 	for {
@@ -87,12 +124,13 @@ func TestKeysAsIssuersWriteThem(t *testing.T) {
 	const rsaKey, ecKey = `{"kty":"RSA","alg":%q,"e":"AQAB","n":%q}`, `{"kty":"EC","crv":"P-256","x":%q,"y":%q}`
 	raw, signed := base64.RawURLEncoding.EncodeToString, func(b []byte) []byte { return append([]byte{0}, b...) }
 	for text, s := range map[string]Signer{
-		fmt.Sprintf(rsaKey, "RS256", base64.URLEncoding.EncodeToString(modulus)): rs,
-		fmt.Sprintf(rsaKey, "RS256", base64.StdEncoding.EncodeToString(modulus)): rs,
-		fmt.Sprintf(rsaKey, "RS256", raw(signed(modulus))):                       rs,
-		fmt.Sprintf(rsaKey, "RSA", raw(modulus)):                                 rs,
-		fmt.Sprintf(ecKey, raw(x[1:]), raw(y)):                                   ec,
-		fmt.Sprintf(ecKey, raw(x), raw(signed(y))):                               ec,
+		fmt.Sprintf(rsaKey, "RS256", base64.URLEncoding.EncodeToString(modulus)):        rs,
+		fmt.Sprintf(rsaKey, "RS256", base64.StdEncoding.EncodeToString(modulus)):        rs,
+		fmt.Sprintf(rsaKey, "RS256", raw(signed(modulus))):                              rs,
+		fmt.Sprintf(rsaKey, "RSA", raw(modulus)):                                        rs,
+		`{"d":"","p":"","k":null,"x5c":[],` + fmt.Sprintf(rsaKey, "", raw(modulus))[1:]: rs,
+		fmt.Sprintf(ecKey, raw(x[1:]), raw(y)):                                          ec,
+		fmt.Sprintf(ecKey, raw(x), raw(signed(y))):                                      ec,
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			f := newFixture(t)

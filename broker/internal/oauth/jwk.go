@@ -5,6 +5,7 @@ import (
 	"encoding/base64"
 	"encoding/json"
 	"maps"
+	"slices"
 	"strings"
 
 	"github.com/go-jose/go-jose/v4"
@@ -17,15 +18,15 @@ var coordinateBytes = map[string]int{"P-256": 32, "P-384": 48, "P-521": 66}
 type jwkFields map[string]json.RawMessage
 
 // text returns a member, or "" if it is missing or no text.
-func (f jwkFields) text(name string) (text string) {
-	_ = json.Unmarshal(f[name], &text)
-	return text
-}
+func (f jwkFields) text(name string) string { return textOf(f[name]) }
+
+// publicMembers are all that it takes to verify a signature.
+var publicMembers = []string{"kty", "kid", "alg", "crv", "n", "e", "x", "y"}
 
 // parse takes the key as leniently as Kafka does. No step here changes which signatures the key verifies.
 func (f jwkFields) parse() (k jose.JSONWebKey, err error) {
-	// The library rejects a good key for a flaw in its certificates.
-	maps.DeleteFunc(f, func(name string, _ json.RawMessage) bool { return strings.HasPrefix(name, "x5") })
+	// The library rejects a good key for a flaw in its certificates, or for empty members of a private key.
+	maps.DeleteFunc(f, func(name string, _ json.RawMessage) bool { return !slices.Contains(publicMembers, name) })
 	if f.text("alg") == f.text("kty") { // "RSA" names no algorithm
 		delete(f, "alg")
 	}

@@ -89,10 +89,12 @@ func (r *keyring) follow(ctx context.Context, p pace) {
 func (r *keyring) refresh(ctx context.Context) (ok bool) {
 	listed, err := r.load(ctx)
 	keys := listed.keys
+	changed := false
 	if err == nil {
 		r.warnOfLeftOut(listed.leftOut)
+		changed = r.replace(keys)
 	}
-	switch changed := err == nil && r.replace(keys); {
+	switch {
 	case ctx.Err() != nil:
 	case err != nil:
 		r.warn(err)

@@ -145,7 +145,8 @@ const pemBegin = "-----BEGIN"
 func parsePEM(text []byte) (l listing, err error) {
 	for place := range bytes.Count(text, []byte(pemBegin)) {
 		var block *pem.Block
-		if block, text = pem.Decode(text); block == nil {
+		block, text = pem.Decode(text)
+		if block == nil {
 			return l, errors.New("a PEM block is damaged or incomplete")
 		}
 		public, err := parseBlock(block)

@@ -25,7 +25,7 @@ var algorithms = []jose.SignatureAlgorithm{
 type Config struct {
 	// Issuer has to equal the claim iss.
 	Issuer string
-	// Audiences has to share an element with the claim that AudienceClaim names.
+	// Audiences has to share an element with the claim that AudienceClaim names, or else with aud.
 	Audiences     []string
 	AudienceClaim string
 	// AnyIssuer and AnyAudience turn these two checks off.

@@ -96,6 +96,8 @@ func (s Signer) BadTokens() map[string]string {
 		s.Token(Claims{"aud": nil}):                               "names no audience",
 		s.Token(Claims{"groups": 7}):                              "no list of texts",
 		s.Token(Claims{"_claim_names": Claims{"groups": "src1"}}): "where to fetch",
+		s.Token(Claims{"hasgroups": true}):                        "where to fetch",
+		s.Token(Claims{"sub": "ANONYMOUS"}):                       "principal is invalid",
 		s.Token(Claims{"sub": nil}):                               "no text in the claim sub",
 		s.Token(Claims{"sub": "*"}):                               "principal is invalid",
 		s.Token(Claims{"sub": "CN=node"}):                         "subject of a certificate",

@@ -54,7 +54,8 @@ func (g *Gate) CheckToken(token string, secure bool) (Grant, *api.Error) {
 	grant, err := g.VerifyToken(token)
 	switch principal := access.UserPrefix + grant.Name; {
 	case err != nil:
-	case !access.ValidPrincipal(principal) || principal == access.Everyone:
+	case !access.ValidPrincipal(principal), principal == access.Everyone, principal == access.Anonymous:
+		// Anonymous is often a super user, for an open listener that only the inner network can reach.
 		err = tokenError("the token's principal is invalid; choose another --oauth-principal-claim")
 	default:
 		return grant, nil
@@ -92,7 +93,8 @@ func (s *Session) handleBearer(message []byte) *api.Error {
 		return tokenError("the new token has another principal; open a new connection for it")
 	}
 	s.logIn(identity{principal: grant.principal(), grant: &grant})
-	if s.stopExpiry(); s.client.Expire != nil {
+	s.stopExpiry()
+	if s.client.Expire != nil {
 		s.expiry = time.AfterFunc(time.Until(grant.End), s.expire)
 	}
 	return nil
