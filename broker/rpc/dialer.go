@@ -321,7 +321,9 @@ func (l *link) talk() error {
 	go l.watch()
 	late := time.AfterFunc(l.patience, l.cancel)
 	conn, s, err := l.open()
-	if _, cause := l.attempt.state(); l.dialer.fallsBack && errors.As(cause, new(tls.RecordHeaderError)) {
+	_, cause := l.attempt.state()
+	answersInPlainText := errors.As(cause, new(tls.RecordHeaderError))
+	if l.dialer.fallsBack && answersInPlainText {
 		// Only a node without TLS gets plain text. A bad certificate must fail now, not when TLS is required.
 		l.credentials = insecure.NewCredentials()
 		conn, s, err = l.open()

@@ -61,7 +61,8 @@ func (n *Network) SecureBy(listeners []Security) error {
 	if len(listeners) == 0 {
 		return nil
 	}
-	if _, fromFiles := n.peers.credentials.(*renewed); listeners[0].Encrypted != "" && !fromFiles {
+	_, fromFiles := n.peers.credentials.(*renewed)
+	if listeners[0].Encrypted != "" && !fromFiles {
 		return errors.New("TLS: a node whose first listener has TLS needs a certificate for its links to other nodes")
 	}
 	if listeners[0].Encrypted == "" {
