@@ -260,6 +260,8 @@ func TestNoWitnessCountsTwice(t *testing.T) {
 		if c.Nodes["n1:1"].Serves() || !c.hasWarned("n1:1", "only when most nodes") {
 			t.Errorf("with %v the node has founded a cluster, or does not say why it waits: %v", join, c.Told["n1:1"])
 		}
+		c.Start("n3:1", func(cfg *broker.Config) { cfg.Join = three })
+		c.waitFor("cluster", c.Nodes["n1:1"].Serves)
 	}
 }
 
