@@ -9,6 +9,7 @@ import (
 	"slices"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/client"
@@ -24,6 +25,7 @@ type plan struct {
 	Password     string
 	Topic, Group string
 	Partitions   int
+	Lease        time.Duration
 	First        histories.Value
 	Begun        histories.Time
 	Events       string

@@ -24,6 +24,8 @@ func storedData(t *testing.T, old *release) {
 	fillPrices(c, old)
 	c.run(old, "topic", "create", "load", "--partitions", "2")
 	l := newLoad(c, "load", 2)
+	// The group's generation must survive too. It would rightly go up if the restart outlasted the member's session.
+	l.plan.Lease = 5 * processtest.Patience
 	l.begin(old)
 	l.goesOn()
 	before := look(c, old)

@@ -7,6 +7,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -31,6 +32,8 @@ type plan struct {
 	User, Password string
 	Topic, Group   string
 	Partitions     int
+	// Lease, unless it is 0, replaces the session and rebalance timeouts of the group's member.
+	Lease time.Duration
 	// First is the value of this worker's first record. Each worker counts up in its own range, so
 	// that values are unique across workers.
 	First histories.Value
@@ -117,7 +120,7 @@ func read(ctx context.Context, consumer *client.Consumer) {
 func (p *plan) member(ctx context.Context, cl *client.Client) error {
 	var s *client.Subscription
 	s, err := cl.Subscribe(ctx, client.SubscribeOptions{
-		Group: p.Group, Topics: []string{p.Topic}, Session: session,
+		Group: p.Group, Topics: []string{p.Topic}, Session: cmp.Or(p.Lease, session), Rebalance: p.Lease,
 		Revoked: func([]core.TopicPartition) { commit(s) },
 	})
 	if err != nil {
