@@ -106,7 +106,7 @@ the files in no useful order, so every file that relies on these checks includes
 {{- with .Values.outside }}
 {{- if .enabled }}
 {{- if eq (empty .host) (empty .hosts) }}
-{{- fail "outside.enabled needs either outside.host or outside.hosts: the addresses that clients are told" }}
+{{- fail "outside.enabled needs either outside.host or outside.hosts, but not both: the addresses that clients are told" }}
 {{- end }}
 {{- if and .hosts (lt (len .hosts) $replicas) }}
 {{- fail (printf "outside.hosts has %d hosts for %d pods" (len .hosts) $replicas) }}
