@@ -91,6 +91,11 @@ var translations = []struct {
 		want:      []string{"id 4, founds false, looks for [c:9093]", "CONTROLLER at :9704 as b:9704", "PLAINTEXT at :9092 as b:9092"},
 	},
 	{
+		name:      "a broker that chooses its port for peers",
+		variables: "KAFKA_NODE_ID=4 KAFKA_PROCESS_ROLES=broker KAFKA_CONTROLLER_QUORUM_VOTERS=1@c:9093 KAFKA_LISTENERS=PLAINTEXT://b:9092,CONTROLLER://b:9193",
+		want:      []string{"id 4, founds false, looks for [c:9093]", "CONTROLLER at b:9193 as b:9193", "PLAINTEXT at b:9092 as b:9092"},
+	},
+	{
 		name:      "a broker that only the host knows",
 		variables: "KAFKA_PROCESS_ROLES=broker KAFKA_CONTROLLER_QUORUM_BOOTSTRAP_SERVERS=c:9093",
 		want:      []string{"id 1, founds false, looks for [c:9093]", "CONTROLLER at :9701 as box:9701", defaultClients},

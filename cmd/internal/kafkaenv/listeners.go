@@ -91,7 +91,7 @@ func readEndpoints(c *configs, protocols protocolMap) (bound, told endpoints, er
 		if listeners.value == "" {
 			bound.byName[name] = address{port: at.port}
 		}
-		if _, listens := bound.byName[name]; !listens {
+		if !bound.has(name) {
 			return bound, told, told.errorf("listener %s is not in %s", name, bound.source)
 		}
 	}
@@ -121,11 +121,10 @@ func clientNames(bound endpoints, controllers []string, between string) (names [
 // peerListener returns the listener for the other nodes. Clients must be set.
 func (n *Node) peerListener(bound endpoints, controllers []string, hostname string) (Listener, error) {
 	const name = "CONTROLLER"
+	given := slices.IndexFunc(controllers, bound.has)
 	if own := n.ownVoter(); own != "" {
-		for _, name := range controllers {
-			if at, listens := bound.byName[name]; listens {
-				return Listener{Name: name, Listen: at.String(), Advertise: own}, nil
-			}
+		if given >= 0 {
+			return Listener{Name: controllers[given], Listen: bound.byName[controllers[given]].String(), Advertise: own}, nil
 		}
 		at, _ := parseAddress(own)
 		if len(bound.namesAt(at.port)) > 0 {
@@ -141,6 +140,11 @@ func (n *Node) peerListener(bound endpoints, controllers []string, hostname stri
 	if len(n.Voters) == 0 {
 		at.host = "127.0.0.1"
 		return Listener{Name: name, Listen: at.String(), Advertise: at.String()}, nil
+	}
+
+	if given >= 0 {
+		// Kafka refuses such a broker. Here it is how two clusters on one network keep their ports apart.
+		at = bound.byName[controllers[given]]
 	}
 
 	// Kafka's controllers never connect to a broker, so a lone broker may advertise only localhost.
@@ -174,7 +178,7 @@ func parseEndpoints(given config, protocols protocolMap) (endpoints, error) {
 		if !ok || name == "" {
 			return e, e.errorf("%q is no NAME://HOST:PORT with a port from 1 to 65535", entry)
 		}
-		if _, repeated := e.byName[name]; repeated {
+		if e.has(name) {
 			return e, e.errorf("listener %s is named twice", name)
 		}
 		if err := protocols.check(name, given); err != nil {
@@ -183,6 +187,11 @@ func parseEndpoints(given config, protocols protocolMap) (endpoints, error) {
 		e.byName[name] = at
 	}
 	return e, nil
+}
+
+func (e endpoints) has(name string) bool {
+	_, found := e.byName[name]
+	return found
 }
 
 // namesAt returns the listeners that have a port, sorted.
