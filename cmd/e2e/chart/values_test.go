@@ -170,8 +170,6 @@ func TestJobCreatesUsers(t *testing.T) {
 	}
 	pod := r["StatefulSet/reprise"].Spec.Template.Spec
 	node := k.command(t, "reprise-0", pod, pod.Containers[0])
-	// Without nodes to join, the node does not look for a cluster for 10 s.
-	node.Env = slices.DeleteFunc(node.Env, func(v string) bool { return strings.HasPrefix(v, "REPRISE_JOIN=") })
 	running := processtest.Launch(t, filepath.Join(t.TempDir(), "node.log"), node)
 	// inPod stands for "kubectl exec".
 	inPod := func(args ...string) processtest.Outcome {
