@@ -100,8 +100,8 @@ func (s *State) PlanReplacement(lost, successor api.NodeID, silent []api.NodeID)
 		case waits:
 			plan.Changing = append(plan.Changing, p)
 		default:
-			to := p.chooseHeir(loads, lost, successor)
-			if to == 0 && !r.Adding {
+			to := s.chooseHeir(p, loads, lost, successor)
+			if to == 0 && !s.amends(p, lost, 0) {
 				plan.NoTarget = append(plan.NoTarget, p)
 				continue
 			}
@@ -118,12 +118,13 @@ func isMostlyLive(replicas []Replica, silent []api.NodeID) bool {
 
 // chooseHeir chooses the node for a lost node's replica, and counts the replica in loads. It returns 0 if no live
 // node can take the replica.
-func (p *Partition) chooseHeir(loads []replicaCount, lost, successor api.NodeID) api.NodeID {
+func (s *State) chooseHeir(p *Partition, loads []replicaCount, lost, successor api.NodeID) api.NodeID {
 	staying := Partition{Replicas: slices.DeleteFunc(p.wanted(), func(r Replica) bool { return r.Node == lost })}
 	members := staying.members(loads)
 	var candidates []*replicaCount
 	for i, l := range loads {
-		if !l.silent && !l.draining && staying.replicaIndex(l.ID) < 0 {
+		// Below api.ReplicaChangesLevel, a node whose replica is being removed cannot take it back.
+		if !l.silent && !l.draining && s.checkTo(p, l.ID) == nil {
 			candidates = append(candidates, &loads[i])
 		}
 	}

@@ -11,26 +11,52 @@ import (
 // afterLostVolume returns a cluster of nodes 1 to 4 in the racks a, b, c and c, and node 5 at the address of node 3.
 // Each partition of its topic has the replicas of one assignment.
 func afterLostVolume(t *testing.T, rack string, assignments ...[]uint64) *State {
-	token := func(node int) []byte { return bytes.Repeat([]byte{byte(node)}, 16) }
-	s, _ := Found(api.HighestLevel, "cluster", "n1:1", token(1), 0)
+	s, _ := Found(api.HighestLevel, "cluster", "n1:1", joinToken(1), 0)
 	s.SetFounderRack("a")
-	apply := func(body api.RequestBody) {
-		data, err := Encode(s.Level(), Tag{}, 0, api.NewRequest(body))
-		if err == nil {
-			err = s.Apply(data).Response.GetError()
-		}
-		if err != nil {
-			t.Fatalf("%v: %v", body, err)
-		}
-	}
 	for i, address := range []string{"n2:1", "n3:1", "n4:1", "n3:1"} {
-		apply(&api.JoinRequest{Token: token(i + 2), Address: address, Level: uint64(s.Level()), Rack: []string{"b", "c", "c", rack}[i]})
+		mustApply(t, s, &api.JoinRequest{Token: joinToken(i + 2), Address: address, Level: uint64(s.Level()), Rack: []string{"b", "c", "c", rack}[i]})
 	}
 	for i, nodes := range assignments {
-		apply(&api.CreateTopicRequest{Name: fmt.Sprint("t", i), Partitions: 1, Assignments: []*api.Assignment{{Nodes: nodes}}})
+		mustApply(t, s, &api.CreateTopicRequest{Name: fmt.Sprint("t", i), Partitions: 1, Assignments: []*api.Assignment{{Nodes: nodes}}})
 	}
-	apply(&api.DrainNodeRequest{Node: 3, ReplacedBy: 5})
+	mustApply(t, s, &api.DrainNodeRequest{Node: 3, ReplacedBy: 5})
 	return s
+}
+
+func joinToken(node int) []byte { return bytes.Repeat([]byte{byte(node)}, 16) }
+
+func mustApply(t *testing.T, s *State, body api.RequestBody) {
+	t.Helper()
+	data, err := Encode(s.Level(), Tag{}, 0, api.NewRequest(body))
+	if err == nil {
+		err = s.Apply(data).Response.GetError()
+	}
+	if err != nil {
+		t.Fatalf("%v: %v", body, err)
+	}
+}
+
+// An operator has begun to move a replica from the successor to the lost node. Only later levels can cancel that.
+func TestReplacementRedirectsAMoveToTheLostNode(t *testing.T) {
+	for level, want := range map[api.Level]api.NodeID{api.ReplicaChangesLevel - 1: 4, api.ReplicaChangesLevel: 5} {
+		s, _ := Found(level, "cluster", "n1:1", joinToken(1), 0)
+		for i, address := range []string{"n2:1", "n3:1", "n4:1", "n3:1"} {
+			mustApply(t, s, &api.JoinRequest{Token: joinToken(i + 2), Address: address, Level: uint64(level)})
+		}
+		mustApply(t, s, &api.CreateTopicRequest{Name: "t", Partitions: 1, ReplicationFactor: 3})
+		// Such a level has no assignments yet.
+		for i, node := range []api.NodeID{1, 2, 5} {
+			s.Topics()[0].Partitions[0].Replicas[i].Node = node
+		}
+		topic := &api.TopicRef{Name: "t"}
+		mustApply(t, s, &api.MoveReplicaRequest{Topic: topic, From: 5, To: 3})
+
+		plan := s.PlanReplacement(3, 5, []api.NodeID{3})
+		if len(plan.Moves) != 1 || plan.Moves[0].To != want {
+			t.Fatalf("at level %d the plan is %+v, want a move to node %d", level, plan, want)
+		}
+		mustApply(t, s, &api.MoveReplicaRequest{Topic: topic, From: 3, To: uint64(want)})
+	}
 }
 
 func TestPlanOfAReplacement(t *testing.T) {
