@@ -186,6 +186,7 @@ func (r *run) bootInTurn(first func()) {
 	if !r.Until(foundingLimit, r.cluster.Joined) && !r.Over() {
 		r.failFounding("a new cluster of " + nodeCount(r.Plan.Nodes))
 	}
+	r.clients.Admin.LearnNodes()
 }
 
 // checkFirstTopics fails the run if a topic has kept fewer replicas because it was created early. The cluster must

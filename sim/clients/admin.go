@@ -36,6 +36,12 @@ func (c *Clients) StartAdmin() {
 	c.startCore(c.Admin.host, longAttempt)
 }
 
+// LearnNodes asks for the metadata, as an operator does who checks a new cluster. A client that was started with
+// only the first node's address would otherwise lose the cluster with that node.
+func (a *Admin) LearnNodes() {
+	a.Do(func(c *core.Client) { c.Metadata(&api.MetadataRequest{}, testbed.AdminTimeout, func(core.Result) {}) })
+}
+
 // topicConfigs are the initial configs of a workload's topic.
 func topicConfigs(w *workloads.Config) []*api.TopicConfig {
 	var list []*api.TopicConfig
