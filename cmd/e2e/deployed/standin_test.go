@@ -68,6 +68,10 @@ func startStandIns(t *testing.T) {
 
 const pollInterval = 250 * time.Millisecond
 
+// podStartTime stands for a kubelet's work on volumes and the network. Without it, a node on an idle machine is back
+// before the status can show that it was down, and the watcher of majorities has nothing to judge.
+const podStartTime = 4 * time.Second
+
 const readyMachine = `{"metadata": {"name": %[1]q, "labels": {"kubernetes.io/hostname": %[1]q}},
 	"status": {"capacity": {"cpu": 4, "memory": "8Gi", "pods": 10}, "conditions": [{"type": "Ready", "status": "True"}]}}`
 
@@ -126,6 +130,9 @@ func (p pod) pathOf(kind, name string) string {
 
 // run runs a pod until it is done or deleted, or the test ends. No two pods have the same number.
 func (p pod) run(t *testing.T, number int) error {
+	if !pause(t.Context(), podStartTime) {
+		return nil
+	}
 	host, err := new(localcluster.Host).Attach(100 + number)
 	if err != nil {
 		return err
