@@ -24,7 +24,7 @@ func (cs *clusters) start(ctx context.Context, c column) error {
 	if err != nil {
 		return err
 	}
-	setup := cluster.Setup{Folder: folder, Links: c.links}
+	setup := cluster.Setup{Folder: folder, Hardware: c.hardware}
 	var started *cluster.Cluster
 	switch {
 	case c.isKafka():
@@ -67,6 +67,5 @@ func (cs *clusters) remove(name string) error {
 		return nil
 	}
 	delete(cs.running, name)
-	c.Close()
-	return os.RemoveAll(c.Folder)
+	return errors.Join(c.Close(), os.RemoveAll(c.Folder))
 }

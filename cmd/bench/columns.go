@@ -9,6 +9,7 @@ import (
 
 	"github.com/reprise-mq/reprise/cmd/bench/cluster"
 	"github.com/reprise-mq/reprise/cmd/cli"
+	"github.com/reprise-mq/reprise/cmd/internal/faultydisk"
 )
 
 type system string
@@ -26,10 +27,10 @@ var allSystems = []system{reprise, repriseFranz, kafka, kafkaSynced, nats, floor
 
 // column is a column of the result table: a system to measure, or an extra Reprise binary.
 type column struct {
-	name   string
-	system system
-	binary string        // path of the server program; only for Reprise and NATS
-	links  cluster.Links // set during a row of ownLinks
+	name     string
+	system   system
+	binary   string           // path of the server program; only for Reprise and NATS
+	hardware cluster.Hardware // set during a row of ownHardware
 }
 
 // chooseColumns returns the columns of the result table: one for each system in --systems, and then
@@ -94,10 +95,12 @@ func (c column) isKafka() bool   { return c.system == kafka || c.system == kafka
 // share one cluster and one warm-up, because they differ only in a topic setting.
 func (c column) clusterName() string {
 	switch {
-	case c.links.Delay > 0:
+	case c.hardware.Delay > 0:
 		return c.name + " with delay"
-	case c.links.TLS:
+	case c.hardware.TLS:
 		return c.name + " with TLS"
+	case c.hardware.Disk != faultydisk.Speed{}:
+		return c.name + " on rented disks"
 	case c.isKafka():
 		return string(kafka)
 	}
@@ -106,8 +109,10 @@ func (c column) clusterName() string {
 
 // obstacle returns why the column's system cannot run a row on this machine, or "" if it can.
 func (c column) obstacle(r row) string {
-	java := c.isKafka() || r.name == javaRow
+	java := c.isKafka() || r.name == javaRow || r.name == rentedJavaRow
 	switch {
+	case ownHardware[r.name].Disk != faultydisk.Speed{} && os.Geteuid() != 0:
+		return "needs root"
 	case java && !onPath("java"):
 		return "needs Java"
 	case java && !onPath("mvn"):

@@ -11,6 +11,7 @@ import (
 
 	"github.com/reprise-mq/reprise/broker/osenv"
 	"github.com/reprise-mq/reprise/cmd/cli"
+	"github.com/reprise-mq/reprise/cmd/internal/faultydisk"
 )
 
 const about = `Measure Reprise beside Apache Kafka and NATS JetStream, each as three processes on this machine
@@ -56,6 +57,10 @@ func newRoot() *cobra.Command {
 		},
 	}
 	f.register(cmd.Flags())
+	cmd.AddCommand(&cobra.Command{
+		Use: faultydisk.ServerCommand, Hidden: true, Args: cli.NoArguments,
+		RunE: func(*cobra.Command, []string) error { return faultydisk.Serve() },
+	})
 	return cmd
 }
 

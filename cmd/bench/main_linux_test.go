@@ -67,7 +67,7 @@ func TestWithReprise(t *testing.T) {
 		}
 	})
 	t.Run("the loads of franz-go, with TLS", func(t *testing.T) {
-		servers, err := cluster.StartRepriseAsKafka(t.Context(), binary, cluster.Setup{Folder: t.TempDir(), Links: ownLinks[tlsRow]})
+		servers, err := cluster.StartRepriseAsKafka(t.Context(), binary, cluster.Setup{Folder: t.TempDir(), Hardware: ownHardware[tlsRow]})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -108,14 +108,14 @@ func TestWithReprise(t *testing.T) {
 }
 
 func testDelay(t *testing.T, binary string) {
-	links := cluster.Links{Delay: 10 * time.Millisecond}
-	servers, err := cluster.StartRepriseAsKafka(t.Context(), binary, cluster.Setup{Folder: t.TempDir(), Links: links})
+	hardware := cluster.Hardware{Delay: 10 * time.Millisecond}
+	servers, err := cluster.StartRepriseAsKafka(t.Context(), binary, cluster.Setup{Folder: t.TempDir(), Hardware: hardware})
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer servers.Close()
 	figures, err := load.Callers(1).Measure(t.Context(), load.Target{Cluster: servers, Duration: 100 * time.Millisecond})
-	if err != nil || figures[0].Value > 1/(2*links.Delay.Seconds()) {
+	if err != nil || figures[0].Value > 1/(2*hardware.Delay.Seconds()) {
 		t.Errorf("want at most one record in a round trip: %v, %v", figures, err)
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/reprise-mq/reprise/cmd/bench/cluster"
 	"github.com/reprise-mq/reprise/cmd/bench/load"
 	"github.com/reprise-mq/reprise/cmd/cli"
+	"github.com/reprise-mq/reprise/cmd/internal/faultydisk"
 )
 
 // row is a row of the result table: a load, and the systems to run it on.
@@ -21,21 +22,32 @@ type row struct {
 
 // Names of the rows that get special treatment.
 const (
-	fullLoadRow = "stream-1" // latencyRow produces at half the rate that this row measures
-	latencyRow  = "latency"
-	javaRow     = "java-defaults" // needs Java for each system
-	tlsRow      = "stream-tls"
-	nearRow     = "delay-2ms"
-	farRow      = "delay-30ms"
-	idleRow     = "idle" // runs last: it kills all clusters, to measure memory on a fresh one
+	fullLoadRow      = "stream-1" // latencyRow produces at half the rate that this row measures
+	latencyRow       = "latency"
+	javaRow          = "java-defaults" // needs Java for each system
+	tlsRow           = "stream-tls"
+	nearRow          = "delay-2ms"
+	farRow           = "delay-30ms"
+	rentedJavaRow    = "rented-java"
+	rentedStreamRow  = "rented-stream"
+	rentedCallersRow = "rented-callers"
+	idleRow          = "idle" // runs last: it kills all clusters, to measure memory on a fresh one
 )
 
-// ownLinks has the rows that start clusters of their own, because they need another network.
-var ownLinks = map[string]cluster.Links{
+// ownHardware has the rows that start clusters of their own, because they need another network or other disks.
+var ownHardware = map[string]cluster.Hardware{
 	tlsRow:  {TLS: true},
 	nearRow: {Delay: 2 * time.Millisecond},
 	farRow:  {Delay: 30 * time.Millisecond},
+
+	rentedJavaRow:    {Disk: rentedDisk},
+	rentedStreamRow:  {Disk: rentedDisk},
+	rentedCallersRow: {Disk: rentedDisk},
 }
+
+// rentedDisk is a sixth of a common cloud volume, which has 125 MiB/s and 3,000 requests a second. With more, two
+// cores would be the limit for three nodes, their emulated disks and a client.
+var rentedDisk = faultydisk.Speed{BytesPerSecond: 20 << 20, RequestsPerSecond: 500, Flush: time.Millisecond}
 
 var (
 	brokers   = []system{reprise, repriseFranz, kafka, kafkaSynced, nats}
@@ -75,6 +87,9 @@ var allRows = []row{
 	{"size-100", "a stream of records of 100 bytes", load.Stream(1, 100), brokers},
 	{"size-64k", "a stream of records of 64 KiB", load.Stream(1, 64<<10), brokers},
 	{javaRow, "Kafka's ProducerPerformance with its defaults, on 12 partitions", load.JavaProducer(12), withFranz},
+	{rentedJavaRow, "the same on rented disks: 20 MiB/s, 500 requests/s and 1 ms for a sync", load.JavaProducer(12), withFranz},
+	{rentedStreamRow, "stream-16 on such disks", load.Stream(16, 1<<10), withFranz},
+	{rentedCallersRow, "callers-256 on such disks", load.Callers(256), withFranz},
 	{"keyed", "16 producers at full speed in lz4 to 100 partitions, and a reader", load.Traffic(keyed), withFranz},
 	{latencyRow, "from produce to consume, at half of the system's own stream-1", load.Latency(), brokers},
 	{"steady", "10,000 records/s in lz4 from 4 producers to 6 partitions, and a reader", load.Traffic(steady), withFranz},
@@ -99,8 +114,8 @@ func (r row) injectsFault() bool {
 	return slices.Contains([]string{"freeze", "kill", "restart"}, r.name)
 }
 
-func (r row) sharesClusters() bool { return r.name != idleRow && !r.hasOwnLinks() }
-func (r row) hasOwnLinks() bool    { return ownLinks[r.name] != cluster.Links{} }
+func (r row) sharesClusters() bool { return r.name != idleRow && !r.hasOwnHardware() }
+func (r row) hasOwnHardware() bool { return ownHardware[r.name] != cluster.Hardware{} }
 
 // chooseRows returns the benchmarks (table rows) that --rows selects. It adds fullLoadRow if the
 // latency benchmark is selected without --latency-rate, because the rate then comes from that row's
@@ -127,7 +142,7 @@ func (f *flags) chooseRows() ([]row, error) {
 func describeRows() string {
 	var b strings.Builder
 	for _, r := range allRows {
-		fmt.Fprintf(&b, "\n  %-13s %s", r.name, r.about)
+		fmt.Fprintf(&b, "\n  %-14s %s", r.name, r.about)
 	}
 	return b.String()
 }

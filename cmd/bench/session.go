@@ -103,7 +103,7 @@ func (s *session) startWarm(ctx context.Context, c column) error {
 	if err := s.warmUp(ctx, c); err != nil {
 		return fmt.Errorf("warm %s up: %w", c.clusterName(), err)
 	}
-	return nil
+	return s.clusters.of(c).LimitDisks()
 }
 
 // runRow runs one benchmark (a row of the result table) on each system (a column), once per round.
@@ -112,7 +112,7 @@ func (s *session) startWarm(ctx context.Context, c column) error {
 func (s *session) runRow(ctx context.Context, r row) {
 	var columns []column
 	for _, c := range s.columns {
-		if c.links = ownLinks[r.name]; r.hasOwnLinks() {
+		if c.hardware = ownHardware[r.name]; r.hasOwnHardware() {
 			defer func() { s.check(ctx, r, c, s.clusters.remove(c.clusterName())) }()
 		}
 		if ctx.Err() == nil && slices.Contains(r.systems, c.system) && s.prepareRow(ctx, r, c) {
@@ -137,7 +137,7 @@ func (s *session) prepareRow(ctx context.Context, r row, c column) bool {
 		s.table.Note(r.name, c.name, obstacle)
 		return false
 	}
-	if r.hasOwnLinks() && !s.check(ctx, r, c, s.startWarm(ctx, c)) {
+	if r.hasOwnHardware() && !s.check(ctx, r, c, s.startWarm(ctx, c)) {
 		return false
 	}
 	if c.isKafka() && !r.injectsFault() {

@@ -21,9 +21,9 @@ func (s *session) warmUp(ctx context.Context, c column) error {
 		return nil
 	}
 	switch {
-	case c.isKafka() && c.links.Delay > 0:
+	case c.isKafka() && (c.hardware.Delay > 0 || servers.HasOwnDisks()):
 		return nil // settle is enough, because the cluster runs only one load
-	case c.isKafka() && c.links.TLS:
+	case c.isKafka() && c.hardware.TLS:
 		return warmUpJVM(ctx, servers, []load.Load{load.Stream(6, 1<<10)}, d)
 	case c.isKafka():
 		return warmUpJVM(ctx, servers, jvmLoads(s.rows), d)

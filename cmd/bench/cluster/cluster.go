@@ -16,6 +16,7 @@ import (
 
 	"github.com/reprise-mq/reprise/cmd/bench/internal/loop"
 	"github.com/reprise-mq/reprise/cmd/bench/machine"
+	"github.com/reprise-mq/reprise/cmd/internal/faultydisk"
 	"github.com/reprise-mq/reprise/cmd/internal/launch"
 )
 
@@ -31,7 +32,7 @@ const (
 type Setup struct {
 	// Folder is an empty folder for data and logs.
 	Folder string
-	Links
+	Hardware
 }
 
 // Cluster is the servers of one system.
@@ -45,6 +46,9 @@ type Cluster struct {
 
 	addresses []string // for clients, in the order of Nodes
 	proxies   proxies
+	disks     []*faultydisk.Disk // in the order of Nodes, or none
+	speed     faultydisk.Speed
+	syncs     bool // the servers sync what they write
 	system    system
 	topics    int // number of topics created, used to name the next one
 }
@@ -76,10 +80,15 @@ func (c *Cluster) Kill() {
 	}
 }
 
-// Close ends all nodes for good.
-func (c *Cluster) Close() {
+// Close ends all nodes for good, and removes their own disks.
+func (c *Cluster) Close() (err error) {
 	c.Kill()
 	c.proxies.close()
+	for _, disk := range c.disks {
+		err = errors.Join(err, disk.Close())
+	}
+	c.disks = nil
+	return err
 }
 
 // CreateTopic makes a topic with a new name, and a client for it.
@@ -114,8 +123,7 @@ func (c *Cluster) launch(ctx context.Context) (*Cluster, error) {
 		err = c.AwaitReady(ctx)
 	}
 	if err != nil {
-		c.Close()
-		return nil, err
+		return nil, errors.Join(err, c.Close())
 	}
 	return c, nil
 }

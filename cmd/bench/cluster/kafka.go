@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	_ "embed"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -53,24 +54,22 @@ func StartKafka(ctx context.Context, setup Setup) (*Cluster, error) {
 		return nil, err
 	}
 	brokers, controllers := addresses[:Size], addresses[Size:]
-	c := &Cluster{Folder: setup.Folder, addresses: brokers}
-	if c.proxies, err = setup.startProxies(c.addresses); err != nil {
+	c, err := newCluster(setup, brokers)
+	if err != nil {
 		return nil, err
 	}
 	c.system = kafkaSystem{id.config, c.proxies}
 	var formats errgroup.Group
 	for i := range Size {
-		data := filepath.Join(setup.Folder, fmt.Sprint(i))
-		file := data + ".properties"
-		properties := fmt.Appendf(nil, kafkaProperties, i, brokers[i], controllers[i], c.proxies.advertised(brokers[i]), kafkaVoters(controllers), data)
+		file := c.fileOf(i, ".properties")
+		properties := fmt.Appendf(nil, kafkaProperties, i, brokers[i], controllers[i], c.proxies.advertised(brokers[i]), kafkaVoters(controllers), c.dataOf(i))
 		properties = append(properties, id.kafkaProperties()...)
 		formats.Go(func() error { return formatKafka(ctx, classpath, file, properties) })
 		command := slices.Concat(kafkaJVM, []string{"-cp", classpath, "kafka.Kafka", file})
-		c.Nodes = append(c.Nodes, machine.NewProcess(data+".log", command...))
+		c.Nodes = append(c.Nodes, machine.NewProcess(c.fileOf(i, ".log"), command...))
 	}
 	if err := formats.Wait(); err != nil {
-		c.Close()
-		return nil, err
+		return nil, errors.Join(err, c.Close())
 	}
 	return c.launch(ctx)
 }

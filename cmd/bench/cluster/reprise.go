@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"os/exec"
-	"path/filepath"
 	"slices"
 
 	"github.com/reprise-mq/reprise/broker/api"
@@ -30,22 +29,24 @@ func StartReprise(ctx context.Context, binary string, setup Setup) (*Cluster, er
 	if err != nil {
 		return nil, err
 	}
-	c := &Cluster{Folder: setup.Folder, addresses: addresses[:Size], system: repriseSystem{id}}
-	if c.proxies, err = setup.startProxies(c.addresses); err != nil {
+	c, err := newCluster(setup, addresses[:Size])
+	if err != nil {
 		return nil, err
 	}
+	c.system = repriseSystem{id}
+	c.syncs = true
 	for i, address := range c.addresses {
-		data, role := filepath.Join(setup.Folder, fmt.Sprint(i)), "--init"
+		role := "--init"
 		if i > 0 {
 			role = "--join=" + c.proxies.advertised(addresses[0])
 		}
-		args := launch.ServeArgs(data, address, "--advertise", c.proxies.advertised(address), role)
+		args := launch.ServeArgs(c.dataOf(i), address, "--advertise", c.proxies.advertised(address), role)
 		command := slices.Concat([]string{binary}, args, id.repriseFlags())
 		if bytes.Contains(help, []byte("--pprof")) { // older releases lack it
 			node := loop.Node{Monitor: addresses[Size+i], Pprof: addresses[2*Size+i]}
 			c.Loops, command = append(c.Loops, node), append(command, "--monitor", node.Monitor, "--pprof", node.Pprof)
 		}
-		c.Nodes = append(c.Nodes, machine.NewProcess(data+".log", command...))
+		c.Nodes = append(c.Nodes, machine.NewProcess(c.fileOf(i, ".log"), command...))
 	}
 	return c.launch(ctx)
 }

@@ -23,7 +23,8 @@ const (
 type cost struct {
 	elapsed   time.Duration
 	clientCPU time.Duration
-	servers   machine.Usage // CPU summed over the nodes; memory of the node that uses most
+	servers   machine.Usage   // CPU summed over the nodes; memory of the node that uses most
+	written   machine.Written // only on the nodes' own disks
 }
 
 // cores returns how many cores the servers kept busy.
@@ -31,7 +32,11 @@ func (c cost) cores() float64 { return c.servers.CPU.Seconds() / c.elapsed.Secon
 
 // costOfLoad is costOf for the main part of a load, which Target.Profile covers.
 func (t *trial) costOfLoad(ctx context.Context, work func() error) (cost, error) {
-	return t.costOf(func() error { return t.profile(ctx, "", work) })
+	profiled := func() error { return t.profile(ctx, "", work) }
+	if t.Cluster.HasOwnDisks() {
+		return t.costOnOwnDisks(ctx, profiled)
+	}
+	return t.costOf(profiled)
 }
 
 // profiled lets Target.Profile cover all of a load.
@@ -105,6 +110,7 @@ func (t *trial) reportProduced(records int, c cost) {
 	t.report(totalCPU, microseconds(c.servers.CPU+c.clientCPU)/float64(records))
 	t.report(ServerCPU, microseconds(c.servers.CPU)/float64(records))
 	t.report("CPU of client, µs/record", microseconds(c.clientCPU)/float64(records))
+	t.reportDisks(c)
 }
 
 func seconds(s float64) time.Duration      { return time.Duration(s * float64(time.Second)) }

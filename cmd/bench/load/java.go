@@ -6,10 +6,12 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"os"
 	"regexp"
 	"strconv"
 
 	"github.com/reprise-mq/reprise/cmd/bench/cluster"
+	"github.com/reprise-mq/reprise/cmd/internal/launch"
 )
 
 const (
@@ -49,7 +51,7 @@ func (t *trial) javaProducer(ctx context.Context) error {
 	if err := tool.Start(); err != nil {
 		return err
 	}
-	err = t.followJava(ctx, bufio.NewScanner(output), free)
+	err = t.followJava(ctx, bufio.NewScanner(output), free, tool.Process)
 	_, _ = io.Copy(io.Discard, output) // so that a full pipe cannot keep the tool from ending
 	if err := cmp.Or(err, tool.Wait()); err != nil {
 		return fmt.Errorf("run ProducerPerformance: %w", err)
@@ -59,7 +61,7 @@ func (t *trial) javaProducer(ctx context.Context) error {
 }
 
 // followJava measures from the tool's first report after its warm-up until its summary. It starts warm first.
-func (t *trial) followJava(ctx context.Context, lines *bufio.Scanner, warm func()) error {
+func (t *trial) followJava(ctx context.Context, lines *bufio.Scanner, warm func(), tool *os.Process) error {
 	if _, err := awaitLine(lines, javaWarm); err != nil {
 		return err
 	}
@@ -67,6 +69,12 @@ func (t *trial) followJava(ctx context.Context, lines *bufio.Scanner, warm func(
 	early, err := awaitLine(lines, javaProgress)
 	if err != nil {
 		return err
+	}
+	if t.Cluster.HasOwnDisks() {
+		// The warm-up's records must not use the disks during the measurement.
+		if err := t.drainWithout(ctx, tool); err != nil {
+			return err
+		}
 	}
 	var summary []float64
 	c, err := t.costOfLoad(ctx, func() (err error) {
@@ -79,10 +87,22 @@ func (t *trial) followJava(ctx context.Context, lines *bufio.Scanner, warm func(
 	records := summary[0] - early[0]
 	t.report(Rate, records/c.elapsed.Seconds())
 	t.report(ServerCPU, microseconds(c.servers.CPU)/records)
-	t.report(medianLatency, summary[1])
-	t.report(p99Latency, summary[2])
+	if !t.Cluster.HasOwnDisks() { // or the pause would count
+		t.report(medianLatency, summary[1])
+		t.report(p99Latency, summary[2])
+	}
+	t.reportDisks(c)
 	t.report(peakMemory, mebibytes(c.servers.PeakBytes))
 	return nil
+}
+
+// drainWithout freezes the tool until the disks are idle.
+func (t *trial) drainWithout(ctx context.Context, tool *os.Process) error {
+	if err := tool.Signal(launch.Freeze); err != nil {
+		return err
+	}
+	_, err := t.drain(ctx)
+	return cmp.Or(err, tool.Signal(launch.Thaw))
 }
 
 // awaitLine reads up to a line that matches, and returns the numbers in the pattern's groups.

@@ -19,7 +19,7 @@ In steady state.
 50 steady state records sent, 1.0 records/sec, 12 ms 50th, 13 ms 95th, 14 ms 99th, 15 ms 99.9th.`
 	run := &trial{Target: Target{Cluster: new(cluster.Cluster)}}
 	follow := func(output string) error {
-		return run.followJava(t.Context(), bufio.NewScanner(strings.NewReader(output)), func() {})
+		return run.followJava(t.Context(), bufio.NewScanner(strings.NewReader(output)), func() {}, nil)
 	}
 	if err := follow(begin + "OutOfMemoryError"); err == nil || !strings.Contains(err.Error(), "OutOfMemoryError") {
 		t.Errorf("the error does not quote the tool: %v", err)

@@ -4,7 +4,6 @@ import (
 	"context"
 
 	"github.com/reprise-mq/reprise/cmd/bench/cluster"
-	"github.com/reprise-mq/reprise/cmd/bench/machine"
 )
 
 // Stream returns a load in which one goroutine produces to the partitions in turn, without waiting
@@ -78,6 +77,7 @@ func (t *trial) streamUpTo(ctx context.Context, maxBytes int) (records int, err 
 // writtenBytes returns the disk's count of bytes written. It flushes the page cache first, so that
 // the count includes the writes of brokers that do not sync.
 func (t *trial) writtenBytes() (int64, bool) {
-	machine.Flush()
-	return machine.WrittenBytes(t.Cluster.Folder)
+	t.Cluster.Flush()
+	written, ok := t.Cluster.Written()
+	return written.Bytes, ok
 }

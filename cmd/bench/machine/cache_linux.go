@@ -29,3 +29,13 @@ func Prefault(bytes int) (free func()) {
 	_ = unix.Madvise(memory, unix.MADV_POPULATE_WRITE)
 	return sync.OnceFunc(func() { _ = unix.Munmap(memory) })
 }
+
+// FlushFileSystem writes the dirty pages of the file system that holds a folder.
+func FlushFileSystem(folder string) {
+	file, err := os.Open(folder)
+	if err != nil {
+		return // the disk has been removed
+	}
+	defer file.Close()
+	_ = unix.Syncfs(int(file.Fd())) // the servers notice a disk that fails
+}

@@ -9,3 +9,6 @@ func Evict(string) error { return errors.ErrUnsupported }
 
 // Prefault does nothing.
 func Prefault(int) (free func()) { return func() {} }
+
+// FlushFileSystem writes the dirty pages of all file systems.
+func FlushFileSystem(string) { Flush() }

@@ -16,6 +16,7 @@ type device struct {
 
 	mu    sync.Mutex
 	cache cache
+	pacer pacer
 	// The delays apply until delaysEnd. changed is closed and replaced when they change.
 	delays    Delays
 	delaysEnd time.Time
@@ -33,6 +34,7 @@ func newDevice(m medium, lying bool) *device {
 func (d *device) read(into []byte, position int64) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+	d.pause(d.pacer.transfer(len(into)))
 	d.wait(&d.delays.Read)
 	if d.failsReads && !d.off {
 		return errInjected
@@ -41,14 +43,29 @@ func (d *device) read(into []byte, position int64) error {
 }
 
 func (d *device) write(data []byte, position int64) error {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.pause(d.pacer.transfer(len(data)))
 	return d.change(&d.delays.Write, func() error { return d.cache.write(data, position) })
 }
 
-func (d *device) flush() error { return d.change(&d.delays.Flush, d.cache.flush) }
-
-func (d *device) change(delay *time.Duration, do func() error) error {
+func (d *device) flush() error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+	d.pause(d.pacer.Flush)
+	return d.change(&d.delays.Flush, d.cache.flush)
+}
+
+// pause lets some time pass, but at most MaxDelay, and releases the lock meanwhile.
+func (d *device) pause(length time.Duration) {
+	if length > 0 {
+		d.mu.Unlock()
+		time.Sleep(min(length, MaxDelay))
+		d.mu.Lock()
+	}
+}
+
+func (d *device) change(delay *time.Duration, do func() error) error {
 	d.wait(delay)
 	switch {
 	case d.off:
@@ -86,8 +103,11 @@ func (d *device) obey(o order) (Unflushed, error) {
 	case fail:
 		d.failsWrites = true
 		d.failsReads = o.Reads
+	case limit:
+		d.pacer = pacer{Speed: o.Speed}
 	case cut:
 		d.off = true
+		d.pacer = pacer{}
 		d.setDelays(Delays{}, 0)
 		return d.cache.losePower(o.Seed)
 	}

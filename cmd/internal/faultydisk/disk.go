@@ -95,8 +95,8 @@ func New(config Config) (*Disk, error) {
 	return d, nil
 }
 
-// Path returns the path of the file system's root, for this process only. It is valid until PowerOff.
-func (d *Disk) Path() string { return descriptorPath(int(d.root.Fd())) }
+// Path returns the path of the file system's root, for root's processes. It is valid until PowerOff.
+func (d *Disk) Path() string { return fmt.Sprintf("/proc/%d/fd/%d", os.Getpid(), d.root.Fd()) }
 
 // Share lets a command inherit the file system, and returns the path of its root in that command.
 func (d *Disk) Share(command *exec.Cmd) string { return inherit(command, d.root) }
@@ -104,6 +104,12 @@ func (d *Disk) Share(command *exec.Cmd) string { return inherit(command, d.root)
 // Slow delays requests for the given time, and for MaxDelay at most. It replaces earlier delays.
 func (d *Disk) Slow(delays Delays, length time.Duration) error {
 	_, err := d.server.ask(order{Action: slow, Delays: delays, Length: length})
+	return err
+}
+
+// Limit sets the disk's speed until the power is off.
+func (d *Disk) Limit(speed Speed) error {
+	_, err := d.server.ask(order{Action: limit, Speed: speed})
 	return err
 }
 

@@ -29,6 +29,7 @@ type order struct {
 	Lying  bool          // of begin
 	Delays Delays        // of slow
 	Length time.Duration // of slow
+	Speed  Speed         // of limit
 	Reads  bool          // of fail
 	Seed   uint64        // of cut
 }
@@ -40,6 +41,7 @@ const (
 	slow
 	fail
 	cut
+	limit
 )
 
 // server is the process that serves a disk, as its parent sees it.

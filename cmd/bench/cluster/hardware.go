@@ -6,27 +6,31 @@ import (
 	"time"
 
 	"github.com/reprise-mq/reprise/cmd/bench/machine"
+	"github.com/reprise-mq/reprise/cmd/internal/faultydisk"
 )
 
-// Links describes the network of a cluster. The zero value is plain loopback. At most one field is set.
-type Links struct {
+// Hardware describes the network and the disks of a cluster. The zero value is plain loopback and the machine's disk.
+// At most one field is set.
+type Hardware struct {
 	// TLS asks for mutual TLS, with clients and for replication.
 	TLS bool
 	// Delay is added to each direction between two nodes.
 	Delay time.Duration
+	// Disk gives each node an emulated disk of this speed; see Cluster.LimitDisks.
+	Disk faultydisk.Speed
 }
 
 // proxies has the delaying proxy in front of each node, by the node's address. Nodes advertise their
 // proxies, so that their peers use them.
 type proxies map[string]net.Listener
 
-func (l Links) startProxies(addresses []string) (proxies, error) {
-	if l.Delay == 0 {
+func (h Hardware) startProxies(addresses []string) (proxies, error) {
+	if h.Delay == 0 {
 		return nil, nil
 	}
 	ps := make(proxies)
 	for _, address := range addresses {
-		p, err := machine.Delay(address, l.Delay)
+		p, err := machine.Delay(address, h.Delay)
 		if err != nil {
 			ps.close()
 			return nil, err
