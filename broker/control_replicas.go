@@ -498,6 +498,8 @@ func (k *replicaManager) replicaConfig(g *group, id api.ReplicaID) replica.Confi
 		cfg.HoldCommits = k.cfg.HoldCommits
 		cfg.DirectBytes = k.cfg.DirectBytes
 		cfg.OnlyAppends = g.onlyAppends
+		cfg.Offsets = g.offsets
+		cfg.WritesHeaders = g.writesHeaders
 		cfg.Rolls = g.rolls
 		cfg.OldestEntry = g.oldestPiece
 		cfg.Sum = g.sum

@@ -318,6 +318,21 @@ func (g *group) onlyAppends(data []byte) bool {
 	return partition.OnlyAppends(data) && g.hasRecords() && g.machine.level() >= directLevel
 }
 
+// writesHeaders implements replica.Config.WritesHeaders. An earlier release would take such entries for applied.
+func (g *group) writesHeaders() bool {
+	return g.hasRecords() && g.machine.level() >= api.ProductionLevel
+}
+
+// offsets implements replica.Config.Offsets.
+func (g *group) offsets(data []byte) int32 {
+	b, ok := partition.Batch(data)
+	if !ok {
+		return 0
+	}
+	info, _ := batch.ParseHeader(b) // the state machine refuses a malformed batch, and gives it no offsets
+	return info.Count
+}
+
 // oldestPiece implements replica.Config.OldestEntry.
 func (g *group) oldestPiece() api.Index {
 	if !g.hasRecords() {

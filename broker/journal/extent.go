@@ -40,6 +40,9 @@ func (j *Journal) RequestExtents(h Holder) bool {
 	return len(j.holders) < j.opts.Limits.Holders || slices.Contains(j.holders, h)
 }
 
+// Gathering returns the number of the batch that gets the next update.
+func (j *Journal) Gathering() uint64 { return j.next }
+
 // ExpectExtents starts that conversion early, so that a node's first large entry need not pass the journal.
 func (j *Journal) ExpectExtents() {
 	if j.conversion == unconverted {

@@ -1,13 +1,11 @@
 package replica
 
 import (
-	"math"
 	"slices"
 
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/reprise-mq/reprise/broker/api"
-	"github.com/reprise-mq/reprise/broker/internal/raftentry"
 	"github.com/reprise-mq/reprise/broker/journal"
 	"github.com/reprise-mq/reprise/broker/segment"
 	"github.com/reprise-mq/reprise/broker/trace"
@@ -28,37 +26,76 @@ type directWrites struct {
 	cuts int
 	// held keeps raft's responses while cuts is above 0, so that raft applies no new entry.
 	held []*raftpb.Message
+	// round is the journal's batch that got the latest entries, and gathered is their size in that batch.
+	round    uint64
+	gathered int
+	// usual is a moving average of gathered over the earlier rounds.
+	usual int
 }
 
-// write writes the large entries of an update directly, and adds their extents to the update. It
-// stops at the first entry that belongs in the next segment, or may end this one
-// earlier.
+// write writes the entries of an update directly if that pays, and adds their extents to the update. It
+// stops at the first entry that belongs in the next segment, or may end this one earlier.
 func (d *directWrites) write(u *journal.Update) {
-	possible := d.cfg.DirectBytes != 0 && d.cuts == 0 && d.store != nil
-	if !possible || !slices.ContainsFunc(u.Entries, d.isLarge) {
+	if d.cfg.DirectBytes == 0 || len(u.Entries) == 0 {
 		return
 	}
-	first := api.Index(u.Entries[0].GetIndex())
-	if first > d.store.Last()+api.Index(d.cfg.Limits.EntriesAhead) {
+	pays := d.pays(u.Entries)
+	if !pays || d.cuts > 0 || d.store == nil {
 		return
 	}
 
-	// An entry's place in the segment depends on all entries before it that are not applied yet.
-	unapplied := d.image.Entries(d.store.Last()+1, first, math.MaxUint64)
-	gap := int64(0)
-	for _, e := range append(unapplied, u.Entries...) {
-		if d.store.FullAfter(gap, d.machine.SegmentBytes()) || !d.keepsSegmentBytes(e) {
+	// An entry's place in the segment depends on all entries before it, so those are written too.
+	first := api.Index(u.Entries[0].GetIndex())
+	end := first + api.Index(len(u.Entries))
+	for index := d.store.NextAhead(); index < end; index++ {
+		isNew := index >= first
+		var e *raftpb.Entry
+		if isNew {
+			e = u.Entries[index-first]
+		} else {
+			e = d.image.Entries(index, index+1, 0)[0]
+		}
+		if d.store.FullAhead(d.machine.SegmentBytes()) || !d.keepsSegmentBytes(e) || !d.cfg.Journal.RequestExtents(d.store) {
 			return
 		}
-		index := api.Index(e.GetIndex())
-		isNewAndLarge := index >= first && d.isLarge(e)
-		if isNewAndLarge && d.cfg.Journal.RequestExtents(d.store) {
-			extent := d.store.WriteAhead(index, gap, e.GetData(), raftentry.Sum(e))
+
+		// A start hides the frames from the journal's first extent on. That entry's own header stays empty until it
+		// is applied, and so until its extent is durable.
+		extents := d.image.Extents()
+		followsExtent := len(u.Extents) > 0 || len(extents) > 0 && extents[0].Index < index
+		extent := d.store.WriteAhead(d.forecast(e), followsExtent && d.cfg.WritesHeaders())
+		if isNew && e.GetType() == raftpb.EntryNormal && extent.Length > 0 {
 			u.Extents = append(u.Extents, journal.Extent(extent))
 			u.Holder = d.store
 		}
-		gap += segment.FrameBytes(e.GetData())
 	}
+}
+
+// pays counts new entries, and reports whether they are worth a sync of their segment.
+func (d *directWrites) pays(entries []*raftpb.Entry) bool {
+	round := d.cfg.Journal.Gathering()
+	if round != d.round {
+		d.usual += (d.gathered - d.usual) / 4
+		d.round = round
+		d.gathered = 0
+	}
+	for _, e := range entries {
+		d.gathered += len(e.GetData())
+	}
+	if !d.cfg.WritesHeaders() {
+		return slices.ContainsFunc(entries, d.isLarge)
+	}
+	return max(d.gathered, d.usual) >= d.cfg.DirectBytes
+}
+
+// forecast returns the frame that an entry will have, unless the state machine refuses it.
+func (d *directWrites) forecast(e *raftpb.Entry) segment.Frame {
+	frame := frameOf(e)
+	if frame.Type == raftpb.EntryNormal {
+		frame.Count = d.cfg.Offsets(frame.Data)
+		frame.Kind = d.cfg.kindOf(&frame)
+	}
+	return frame
 }
 
 func (d *directWrites) isLarge(e *raftpb.Entry) bool {
@@ -83,6 +120,10 @@ func persistAndCut(r *Replica, u journal.Update, responses []*raftpb.Message) {
 	store := r.store
 	from := api.Index(u.Entries[0].GetIndex())
 	r.traceEvent(trace.Mark, "direct write replaced", from)
+
+	// Once the update is durable, no extent may be left by which a start would hide the replaced frames.
+	store.HideAhead(from)
+	u.Holder = store
 
 	d.cuts++
 	cut := func(err error) {

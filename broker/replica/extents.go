@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"errors"
 	"math"
 	"slices"
 
@@ -8,6 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/broker/journal"
 	"github.com/reprise-mq/reprise/broker/segment"
 	"github.com/reprise-mq/reprise/broker/trace"
@@ -51,7 +53,14 @@ func recoverExtents(cfg Config, image *journal.Image, onRepair, done func()) {
 		done:     done,
 		entries:  slices.Clone(image.Entries(extents[0].Index, image.Last()+1, math.MaxUint64)),
 	}
-	x.load()
+	// The journal is about to forget the extents. Without them, frames that were written ahead would count as applied.
+	segment.Extent(extents[0]).Hide(x.log, func(err error) {
+		if err != nil && !errors.Is(err, env.ErrNotExist) {
+			cfg.Host.Fail(err)
+			return
+		}
+		x.load()
+	})
 }
 
 // cancelled reports whether the replica was removed during a repair.

@@ -192,17 +192,22 @@ func (r *Replica) apply(m *raftpb.Message) {
 	}
 }
 
-func (r *Replica) applyEntry(e *raftpb.Entry) {
+// frameOf returns the frame of an entry that takes no offsets.
+func frameOf(e *raftpb.Entry) segment.Frame {
 	frame := segment.Frame{
 		Kind:  segment.KindEntry,
 		Type:  e.GetType(),
 		Index: api.Index(e.GetIndex()),
 		Term:  api.Term(e.GetTerm()),
-		Base:  r.store.Next(),
 		Data:  e.GetData(),
 	}
 	frame.SetSum(raftentry.Sum(e))
+	return frame
+}
 
+func (r *Replica) applyEntry(e *raftpb.Entry) {
+	frame := frameOf(e)
+	frame.Base = r.store.Next()
 	if frame.Type == raftpb.EntryNormal {
 		frame.Count = r.machine.Apply(frame.Index, frame.Data, frame.Sum())
 		frame.Kind = r.cfg.kindOf(&frame)

@@ -128,6 +128,11 @@ type Config struct {
 	// return true only for commands that neither change Machine.SegmentBytes nor roll the segment.
 	// OnlyAppends is nil if the group never had and never will have direct writes.
 	OnlyAppends func(command []byte) bool
+	// Offsets returns the count that Machine.Apply will return for a command, unless it refuses the command. A wrong
+	// result only costs a write. WritesHeaders reports whether entries may be written directly with their headers.
+	// Both must be set if DirectBytes is.
+	Offsets       func(command []byte) int32
+	WritesHeaders func() bool
 	// Sum returns the CRC-32C of a command that is proposed. If it is nil, the replica reads the command.
 	Sum func(command []byte) uint32
 	// Rolls reports whether the command that was just applied ends its segment, however small that

@@ -1,9 +1,9 @@
 package segment
 
 import (
+	"bytes"
 	"fmt"
 	"hash/crc32"
-	"slices"
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/internal/invariant"
@@ -41,24 +41,77 @@ func (x Extent) Load(log Log, done func([]byte, error)) {
 // FrameBytes returns how much of a segment an entry with this data takes.
 func FrameBytes(data []byte) int64 { return int64(headerBytes + len(data)) }
 
-// WriteAhead writes the data of an entry that is not committed yet to the place where Append will
-// need it. gap is the FrameBytes of the entries between the log's last entry and this one. These
-// entries must not fill the segment; see FullAfter. sum is the CRC-32C of the data.
+// aheadFrame is a frame that was written beyond the log's end.
+type aheadFrame struct {
+	Extent
+	// header is what the file has before the data: a forecast of the frame's header, or zeros.
+	header []byte
+	// offsets is how many offsets the entry is expected to take.
+	offsets api.Offset
+}
+
+// noHeader stands for a header that is not written yet. A reader of the file stops there.
+var noHeader = make([]byte, headerBytes)
+
+// WriteAhead writes an entry that is not committed yet, at the place where Append will need it. The entry
+// must follow NextAhead, and the segment must not be FullAhead.
 //
-// The frame's header stays empty until Append, because only the state machine knows the entry's
-// offsets. So the entry is no part of the log yet, also after a crash.
-func (s *Store) WriteAhead(index api.Index, gap int64, data []byte, sum uint32) Extent {
-	a := s.active()
-	x := Extent{
-		Index:    index,
-		Segment:  a.index,
-		Position: a.length + gap + headerBytes,
-		Length:   int64(len(data)),
-		Sum:      sum,
+// Only the state machine knows the entry's offsets, so fr.Count is a forecast, and fr.Base is ignored. With
+// withHeader, the file gets the header that follows from the forecasts, and Append writes nothing if they hold.
+// Such a frame looks like a part of the log. So before the log is opened again, Extent.Hide must be called for
+// this entry or an earlier one.
+func (s *Store) WriteAhead(fr Frame, withHeader bool) Extent {
+	if fr.Index != s.NextAhead() {
+		panic(fmt.Sprintf("segment: entry %d is written ahead in the place of entry %d", fr.Index, s.NextAhead()))
 	}
-	s.f.WriteAt(a.name, x.Position, data)
-	s.ahead = append(s.ahead, x)
-	return x
+	a := s.active()
+	fr.Base = s.next + s.offsetsAhead
+	ahead := aheadFrame{header: noHeader, offsets: fr.nextOffset() - fr.Base}
+	ahead.Extent = Extent{
+		Index:    fr.Index,
+		Segment:  a.index,
+		Position: s.fileEnd() + headerBytes,
+		Length:   int64(len(fr.Data)),
+		Sum:      fr.Sum(),
+	}
+	if withHeader {
+		ahead.header = appendHeader(s.group, make([]byte, 0, headerBytes), &fr, fr.Sum())
+	}
+	s.f.Append(a.name, ahead.header, fr.Data)
+	s.ahead = append(s.ahead, ahead)
+	s.offsetsAhead += ahead.offsets
+	return ahead.Extent
+}
+
+// NextAhead is the index of the next entry that may be written ahead.
+func (s *Store) NextAhead() api.Index { return s.last + api.Index(len(s.ahead)) + 1 }
+
+// FullAhead reports whether the active segment will be full when all that was written ahead has been appended.
+func (s *Store) FullAhead(segmentBytes uint64) bool {
+	return s.fullAfter(s.fileEnd()-s.active().length, segmentBytes)
+}
+
+// fileEnd is the length of the active segment's file.
+func (s *Store) fileEnd() int64 {
+	if len(s.ahead) == 0 {
+		return s.active().length
+	}
+	last := s.ahead[len(s.ahead)-1]
+	return last.Position + last.Length
+}
+
+// Hide durably erases the header before the extent, so that Open ends the log there.
+func (x Extent) Hide(log Log, done func(error)) {
+	name := fileName(log.Folder, x.Segment)
+	log.Files.WriteAt(name, x.Position-headerBytes, noHeader)
+	log.Files.Sync(name, done)
+}
+
+// HideAhead erases the header of an entry that was written ahead. SyncAhead makes that durable.
+func (s *Store) HideAhead(index api.Index) {
+	ahead := &s.ahead[index-s.last-1]
+	ahead.header = noHeader
+	s.f.WriteAt(s.active().name, ahead.Position-headerBytes, noHeader)
 }
 
 // LastAhead is the index of the last entry that was written ahead and is not appended yet, 0 if
@@ -74,15 +127,14 @@ func (s *Store) LastAhead() api.Index {
 // Wait for done before appending the entry at index from. Otherwise, after a crash, the new frames
 // could be followed by the rest of an old entry, in which a client may have forged a frame.
 func (s *Store) CutAhead(from api.Index, done func(error)) {
-	s.ahead = slices.DeleteFunc(s.ahead, func(x Extent) bool { return x.Index >= from })
-	a := s.active()
-	end := a.length
-	if n := len(s.ahead); n > 0 {
-		end = s.ahead[n-1].Position + s.ahead[n-1].Length
+	for s.LastAhead() >= from {
+		n := len(s.ahead) - 1
+		s.offsetsAhead -= s.ahead[n].offsets
+		s.ahead = s.ahead[:n]
 	}
-
+	end := s.fileEnd()
 	s.assertCutsNoEntry(end)
-	s.f.Truncate(a.name, end)
+	s.f.Truncate(s.active().name, end)
 	s.SyncAhead(done)
 }
 
@@ -99,17 +151,16 @@ func (s *Store) SyncAhead(done func(error)) {
 func (s *Store) appendBeforeEnd(header []byte, fr *Frame) {
 	a := s.active()
 	x := s.ahead[0]
-	fitsInGap := fr.Index < x.Index && a.length+int64(fr.bytes())+headerBytes <= x.Position
-	dataInPlace := fr.Index == x.Index && a.length+headerBytes == x.Position && int64(len(fr.Data)) == x.Length
-	switch {
-	case fitsInGap:
-		s.f.WriteAt(a.name, a.length, header, fr.Data)
-	case dataInPlace:
-		s.f.WriteAt(a.name, a.length, header)
-		s.ahead = s.ahead[1:]
-	default:
-		panic(fmt.Sprintf("segment: entry %d of %d bytes at %d collides with %+v", fr.Index, len(fr.Data), a.length, x))
+	inPlace := fr.Index == x.Index && a.length+headerBytes == x.Position && int64(len(fr.Data)) == x.Length
+	if !inPlace {
+		panic(fmt.Sprintf("segment: entry %d of %d bytes at %d collides with %+v", fr.Index, len(fr.Data), a.length, x.Extent))
 	}
+	// A header makes the disk write its whole page again, in a request of its own.
+	if !bytes.Equal(header, x.header) {
+		s.f.WriteAt(a.name, a.length, header)
+	}
+	s.offsetsAhead -= x.offsets
+	s.ahead = s.ahead[1:]
 }
 
 // assertCutsNoEntry checks that the active segment keeps all applied entries if it is truncated to size bytes.

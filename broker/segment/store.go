@@ -87,7 +87,9 @@ type Store struct {
 	tail *tail
 	// ahead lists the data that was written beyond the end of the active segment, in order. The
 	// file ends with the last of them.
-	ahead []Extent
+	ahead []aheadFrame
+	// offsetsAhead is how many offsets those entries are expected to take.
+	offsetsAhead api.Offset
 	// indexed lists the inactive segments that may have a sparse offset index in memory, in the
 	// order of their last use. There are at most Limits.IndexedSegments.
 	indexed []*segment
@@ -150,11 +152,11 @@ func (s *Store) Append(fr Frame) {
 
 // Full reports whether the active segment is full, so that Roll must begin a new one. Every replica
 // must do that at the same entry. So call Full after every Append, and after Open.
-func (s *Store) Full(segmentBytes uint64) bool { return s.FullAfter(0, segmentBytes) }
+func (s *Store) Full(segmentBytes uint64) bool { return s.fullAfter(0, segmentBytes) }
 
-// FullAfter reports whether appending the given number of bytes would leave the active segment
+// fullAfter reports whether appending the given number of bytes would leave the active segment
 // full.
-func (s *Store) FullAfter(bytes int64, segmentBytes uint64) bool {
+func (s *Store) fullAfter(bytes int64, segmentBytes uint64) bool {
 	a := s.active()
 	entryBytes := uint64(a.length + bytes - a.state)
 	return entryBytes >= max(segmentBytes, stateFactor*uint64(a.state))
@@ -168,7 +170,7 @@ func (s *Store) Roll(st State) {
 			st.Index, st.Term, st.Next, s.last, s.lastTerm(), s.next))
 	}
 	if len(s.ahead) > 0 {
-		panic(fmt.Sprintf("segment: rolled at index %d, before %+v", s.last, s.ahead[0]))
+		panic(fmt.Sprintf("segment: rolled at index %d, before %+v", s.last, s.ahead[0].Extent))
 	}
 	before := s.active().index
 	if s.last == before {
