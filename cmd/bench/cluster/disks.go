@@ -60,7 +60,7 @@ func (c *Cluster) LimitDisks() (err error) {
 }
 
 // writeBackEvery is the pause between two rounds of WriteBack.
-const writeBackEvery = 250 * time.Millisecond
+const writeBackEvery = time.Second
 
 // WriteBack sends what a broker that does not sync has written to its own disks, until stop is called. The kernel
 // would begin only after 30 s or with a full cache, so in a short run the disks would be idle.

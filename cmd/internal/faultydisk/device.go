@@ -34,7 +34,7 @@ func newDevice(m medium, lying bool) *device {
 func (d *device) read(into []byte, position int64) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.pause(d.pacer.transfer(len(into)))
+	d.pause(d.pacer.transfer(position, len(into)))
 	d.wait(&d.delays.Read)
 	if d.failsReads && !d.off {
 		return errInjected
@@ -45,7 +45,7 @@ func (d *device) read(into []byte, position int64) error {
 func (d *device) write(data []byte, position int64) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.pause(d.pacer.transfer(len(data)))
+	d.pause(d.pacer.transfer(position, len(data)))
 	return d.change(&d.delays.Write, func() error { return d.cache.write(data, position) })
 }
 

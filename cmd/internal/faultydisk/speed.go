@@ -2,11 +2,10 @@ package faultydisk
 
 import "time"
 
-// Speed limits a disk as a cloud's volumes are limited. A field that is 0 sets no limit. The disk saves up no
-// credit while it is idle.
+// Speed limits a disk as a cloud's volumes are limited. A field that is 0 sets no limit.
 type Speed struct {
 	BytesPerSecond int
-	// RequestsPerSecond counts reads and writes. A long one counts once for each requestBytes.
+	// RequestsPerSecond counts reads and writes. Adjacent ones count once for each requestBytes.
 	RequestsPerSecond int
 	// Flush is how long a flush takes.
 	Flush time.Duration
@@ -15,17 +14,29 @@ type Speed struct {
 // requestBytes is the most that counts as one request, as on Amazon's EBS.
 const requestBytes = 256 << 10
 
+// credit is how much unused time a limit saves up. The loop device sends one request at a time, so without a
+// credit the emulation's own delays would lower the speed.
+const credit = 20 * time.Millisecond
+
 // pacer says when a disk of some Speed has served a request.
 type pacer struct {
 	Speed
 	// bytesEnd and requestsEnd are the times until which earlier requests use each limit up.
 	bytesEnd, requestsEnd time.Time
+	// position is where the last request ended, and room is how many bytes may continue it there.
+	position int64
+	room     int
 }
 
 // transfer returns how long a read or write must wait.
-func (p *pacer) transfer(bytes int) time.Duration {
+func (p *pacer) transfer(position int64, bytes int) time.Duration {
 	now := time.Now()
-	requests := (bytes + requestBytes - 1) / requestBytes
+	if position != p.position {
+		p.room = 0
+	}
+	requests := (bytes - p.room + requestBytes - 1) / requestBytes
+	p.room += requests*requestBytes - bytes
+	p.position = position + int64(bytes)
 	p.bytesEnd = spend(p.bytesEnd, now, bytes, p.BytesPerSecond)
 	p.requestsEnd = spend(p.requestsEnd, now, requests, p.RequestsPerSecond)
 	return max(p.bytesEnd.Sub(now), p.requestsEnd.Sub(now))
@@ -36,8 +47,9 @@ func spend(end, now time.Time, amount, perSecond int) time.Time {
 	if perSecond == 0 {
 		return now
 	}
-	if end.Before(now) {
-		end = now
+	earliest := now.Add(-credit)
+	if end.Before(earliest) {
+		end = earliest
 	}
 	return end.Add(time.Duration(amount) * time.Second / time.Duration(perSecond))
 }
