@@ -6,8 +6,12 @@
 // up to.
 //
 // The journal never interprets entries, applies none, and touches no segment file. A checkpoint
-// lets the journal forget the entries that are synced in segments. A replica may write a large entry
-// directly to its segment. The journal then stores only the entry's position there, an Extent.
+// lets the journal forget the entries that are synced in segments. A replica may write entries directly to
+// its segment. The journal then stores only each entry's position there, an Extent.
+//
+// The segment is synced before the batch that has its extents, or that replaces them; see Holder. From
+// an image's first extent on, a frame in the segments need not be applied, or even committed. Package
+// segment has the rules for that.
 //
 // # Files
 //

@@ -49,7 +49,7 @@ type Update struct {
 	// Extents locates the data of those Entries that were written directly to a segment, in order;
 	// see RequestExtents.
 	Extents []Extent
-	// Holder syncs the segments into which Extents point. It is not written to the journal.
+	// Holder syncs the segments into which Extents point, or those that the update replaces. It is not written to the journal.
 	Holder     Holder
 	Checkpoint *Checkpoint
 	// Destroyed, if not 0, is the id of a replica that was permanently removed. The journal records

@@ -17,8 +17,8 @@ type Node struct {
 	UncommittedBytes int
 	// ApplyBytes limits the entries that raft hands out to be applied at a time.
 	ApplyBytes int
-	// EntriesAhead limits how far beyond the last applied entry an entry is written directly, because
-	// finding its place takes a pass over the entries before it.
+	// EntriesAhead limits how many unapplied entries that went through the journal are written ahead, so that a
+	// later one can be written directly. Each of them costs another write for its header.
 	EntriesAhead int
 	// CopyFailures is the number of refused or lost requests in a row after which a follower interrupts its
 	// copy of a log. It continues when a leader offers a new snapshot.

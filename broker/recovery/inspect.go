@@ -138,11 +138,28 @@ func (in *inspector) addBest(group api.GroupID, logs candidates) {
 
 // surveyLog passes nil if no part of a log is readable.
 func (in *inspector) surveyLog(image *journal.Image, add func(*Log)) {
-	group := image.Group
-	r := &replay{Log: Log{Group: group, Replica: image.Replica}, markers: in.survey.Markers}
-	salvage := segment.Salvage{
-		Log: in.logOf(group, image.Replica, image.Folder), Synced: segment.Position(image.Checkpoint), HistoryBytes: historyBytes, Replayer: r,
+	log := in.logOf(image.Group, image.Replica, image.Folder)
+	extents := image.Extents()
+	if len(extents) == 0 {
+		in.replayLog(image, log, add)
+		return
 	}
+
+	// The frames from the first extent on may be forecasts, so those entries are taken from the journal.
+	log.Hidden = []api.Index{extents[0].Index}
+	segment.SurelyApplied(log, segment.Extent(extents[len(extents)-1]), func(applied api.Index) {
+		if applied > image.Last() {
+			in.end(ErrJournal)
+			return
+		}
+		in.replayLog(image, log, add)
+	})
+}
+
+// replayLog applies the entries of a log's segments, and then those of its journal.
+func (in *inspector) replayLog(image *journal.Image, log segment.Log, add func(*Log)) {
+	r := &replay{Log: Log{Group: image.Group, Replica: image.Replica}, markers: in.survey.Markers}
+	salvage := segment.Salvage{Log: log, Synced: segment.Position(image.Checkpoint), HistoryBytes: historyBytes, Replayer: r}
 	if in.Verify {
 		salvage.HistoryBytes = math.MaxInt64
 	}

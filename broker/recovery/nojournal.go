@@ -58,7 +58,7 @@ func (in *inspector) surveyGroup(group api.GroupID, then func()) {
 			next()
 			return
 		}
-		in.surveySegments(r, func(log *Log) {
+		in.surveySegments(r, in.logOf(group, r.Replica, r.Folder), func(log *Log) {
 			if log != nil {
 				logs = append(logs, candidate{Log: log})
 				in.survey.Term = max(in.survey.Term, log.LastTerm)
@@ -76,23 +76,54 @@ func (in *inspector) surveyGroup(group api.GroupID, then func()) {
 
 // surveySegments reads a log to its last valid frame, and passes nil if no part of it opens. It syncs
 // the files, because only the journal knew which of them are durable.
-func (in *inspector) surveySegments(r *replay, then func(*Log)) {
-	log := in.logOf(r.Group, r.Replica, r.Folder)
-	salvage := segment.Salvage{Log: log, Synced: segment.Position{Segment: math.MaxUint64}, HistoryBytes: math.MaxInt64, Replayer: r}
+func (in *inspector) surveySegments(r *replay, log segment.Log, then func(*Log)) {
+	salvage := segment.Salvage{
+		Log: log, Synced: segment.Position{Segment: math.MaxUint64}, HistoryBytes: math.MaxInt64, Replayer: unjournaled{r},
+	}
 	salvage.Run(func(files segment.Salvaged, err error) {
 		switch {
+		case errors.Is(err, errWrongForecast):
+			// No node would start with that frame, so it counts as torn. The state has taken it, and must begin again.
+			log.Hidden = append(log.Hidden, r.Last)
+			in.surveySegments(r, log, then)
 		case errors.Is(err, segment.ErrDamaged):
 			in.lookBehindDamage(r, nil, nil, then)
 		case err != nil:
 			in.end(fmt.Errorf("read %s: %w", log.Folder, err))
 		default:
-			r.confirm()
 			r.LostTail, r.Cut = true, segment.File{Segment: files.End.Segment, Length: files.End.Length}
 			in.replayRescued(r, log, func() {
 				in.syncFolder(log.Folder, func() { in.lookBehindDamage(r, nil, new(r.result(files)), then) })
 			})
 		}
 	})
+}
+
+// errWrongForecast: a frame takes other offsets than the state machine gives its entry.
+var errWrongForecast = errors.New("a frame was written ahead with a wrong header")
+
+// unjournaled replays segments of which no journal says from where on their frames may be forecasts.
+type unjournaled struct{ *replay }
+
+// RestoreState implements segment.Replayer.
+func (u unjournaled) RestoreState(st segment.State) error {
+	err := u.replay.RestoreState(st)
+	u.confirm()
+	return err
+}
+
+// ApplyFrame implements segment.Replayer.
+func (u unjournaled) ApplyFrame(fr segment.Frame) error {
+	if err := u.replay.ApplyFrame(fr); err != nil {
+		return err
+	}
+	switch {
+	case u.records == nil || u.records.Level() < api.ProductionLevel || !fr.MayBeForecast():
+		u.confirm()
+	case fr.Kind != segment.KindLeap && u.End != fr.Base+api.Offset(fr.Count):
+		return errWrongForecast
+	}
+	return nil
 }
 
 func (j *job) syncFolder(folder string, then func()) {

@@ -51,7 +51,7 @@ type fate struct {
 func (j *job) sift(of Log, image *journal.Image, markers outcomes, then func(*remains)) {
 	r := &remains{Log: Log{Group: of.Group, Replica: of.Replica, Folder: of.Folder, Rebuilt: true}, image: image, markers: markers}
 	r.state, r.current = partition.New(api.OperationsLevel, math.MaxInt32), make(map[api.ProducerID]bool)
-	synced := api.Index(math.MaxUint64)
+	synced := segment.SyncedUnknown
 	if image != nil {
 		r.Folder, synced = image.Folder, image.Checkpoint.Index
 	}
@@ -95,6 +95,9 @@ func (r *remains) loadJournal(then func()) {
 }
 
 func (r *remains) visit(f segment.Found) {
+	if r.isLeftToJournal(f) {
+		return
+	}
 	before := f.Index
 	if f.Kind != segment.KindState {
 		before--
@@ -106,7 +109,11 @@ func (r *remains) visit(f segment.Found) {
 	if !f.Intact && len(r.journaled) > 0 && r.journaled[0].Index == f.Index {
 		f.Data, f.Intact = r.journaled[0].Data, true
 	}
-	r.Last, r.LastTerm, r.End, r.Committed = f.Index, f.Term, f.Next, f.Next
+	r.Last, r.LastTerm, r.End = f.Index, f.Term, f.Next
+	hasForecasts := !r.exact || r.state.Level() >= api.ProductionLevel
+	if r.image != nil || !hasForecasts || !mayBeForecast(f) {
+		r.Committed = f.Next
+	}
 	if f.Kind == segment.KindState {
 		r.restore(f.State)
 		return
@@ -120,10 +127,31 @@ func (r *remains) visit(f segment.Found) {
 		if info := batchOf(data); took.From < took.To && !info.Control {
 			r.current[info.Producer] = true
 		}
-	} else if r.state.ApplyAt(f.Index, data).Code != api.Code_OK {
-		return
+	} else {
+		// The header may be a wrong forecast, so the state says which offsets the entry takes.
+		took.From = r.state.End()
+		out := r.state.ApplyAt(f.Index, data)
+		took.To = r.state.End()
+		r.End = took.To
+		if out.Code != api.Code_OK {
+			return
+		}
 	}
 	r.note(source{Gap: took, term: f.Term, place: f.Place}, data)
+}
+
+// isLeftToJournal reports whether the journal shows that a frame may be a forecast. Such a frame says neither that
+// its entry belongs to the log, nor which offsets the entry takes.
+func (r *remains) isLeftToJournal(f segment.Found) bool {
+	if r.image == nil || len(r.image.Extents()) == 0 || !mayBeForecast(f) {
+		return false
+	}
+	_, hasExtent := slices.BinarySearchFunc(r.image.Extents(), f.Index, func(x journal.Extent, i api.Index) int { return cmp.Compare(x.Index, i) })
+	return hasExtent || f.Index > r.image.Last()
+}
+
+func mayBeForecast(f segment.Found) bool {
+	return f.MayBeForecast() || !f.Intact && f.Kind != segment.KindState
 }
 
 // followJournal takes entries that the segments lack, up to an index and an offset. They do not name

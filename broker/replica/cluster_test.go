@@ -60,6 +60,8 @@ type cluster struct {
 	strained bool
 	// direct is true if records are written directly to segments.
 	direct bool
+	// directBytes is the replicas' Config.DirectBytes then, or 0 for all records.
+	directBytes int
 	// segmentBytes is the size at which segments roll.
 	segmentBytes uint64
 	// acknowledged are the records whose clients have got an answer, by offset.
@@ -163,8 +165,10 @@ func (n *node) start(begin func(replica.Config)) {
 			NewScratch: func() replica.Scratch { return &machine{node: &node{life: &life{}}} },
 		}
 		if n.direct {
-			cfg.DirectBytes = 1
+			cfg.DirectBytes = max(n.directBytes, 1)
 			cfg.OnlyAppends = func(data []byte) bool { return !bytes.HasPrefix(data, []byte(keepFrom)) }
+			cfg.Offsets = func([]byte) int32 { return 1 }
+			cfg.WritesHeaders = func() bool { return true }
 		}
 		begin(cfg)
 	})

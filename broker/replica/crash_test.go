@@ -12,7 +12,7 @@ import (
 
 // crashScript lists the commands that TestCrashAtEveryStep runs.
 var crashScript = []string{
-	"append a b c", "append d e f g h", "checkpoint", "elect n2", "append i j k l", "keep from 6",
+	"append a b c", "append d refused e f g h", "checkpoint", "elect n2", "append i j k l", "keep from 6",
 	"join n4", "members n1 n3 n4", "wait 60", "members n1 n3 n4", "append m n o", "checkpoint", "append p",
 }
 

@@ -11,12 +11,14 @@ import (
 	"github.com/reprise-mq/reprise/broker/trace"
 )
 
-// directWrites writes large entries once instead of twice. Their data goes to its final place in
+// directWrites writes entries once instead of twice. Their data goes to its final place in
 // the active segment before they are committed, and the journal gets only the extents.
 //
-//	persist   the data is written ahead of the log's end
+//	persist   the frame is written ahead of the log's end, with a forecast of its header or an empty one
 //	journal   syncs the segment, and then writes the extent
-//	apply     the frame's header is filled in
+//	apply     the header is written, unless the forecast holds
+//
+// Package segment has the rules that keep a start from taking a forecast for an applied entry.
 //
 // A new leader may replace directly written entries. The old data is then cut off the segment:
 // after the journal has synced the new entries, and before the new entries are applied.
@@ -26,6 +28,8 @@ type directWrites struct {
 	cuts int
 	// held keeps raft's responses while cuts is above 0, so that raft applies no new entry.
 	held []*raftpb.Message
+	// foreseen is the last applied entry whose forecast has held, or 0 if reportForecasts has told of it.
+	foreseen api.Index
 	// round is the journal's batch that got the latest entries, and gathered is their size in that batch.
 	round    uint64
 	gathered int
@@ -44,31 +48,55 @@ func (d *directWrites) write(u *journal.Update) {
 		return
 	}
 
-	// An entry's place in the segment depends on all entries before it, so those are written too.
 	first := api.Index(u.Entries[0].GetIndex())
-	end := first + api.Index(len(u.Entries))
-	for index := d.store.NextAhead(); index < end; index++ {
-		isNew := index >= first
-		var e *raftpb.Entry
-		if isNew {
-			e = u.Entries[index-first]
-		} else {
-			e = d.image.Entries(index, index+1, 0)[0]
-		}
-		if d.store.FullAhead(d.machine.SegmentBytes()) || !d.keepsSegmentBytes(e) || !d.cfg.Journal.RequestExtents(d.store) {
+	tooFar := first > d.store.NextAhead()+api.Index(d.cfg.Limits.EntriesAhead)
+	// The request comes last, because it converts the journal, which the cluster's level may not allow yet.
+	if tooFar || !slices.ContainsFunc(u.Entries, d.mayHaveExtent) || !d.cfg.Journal.RequestExtents(d.store) {
+		return
+	}
+	if !d.catchUp(first) {
+		return
+	}
+
+	for _, e := range u.Entries {
+		if !d.hasPlace(e) {
 			return
+		}
+		if !d.mayHaveExtent(e) {
+			d.writeWithoutExtent(e)
+			continue
 		}
 
 		// A start hides the frames from the journal's first extent on. That entry's own header stays empty until it
 		// is applied, and so until its extent is durable.
-		extents := d.image.Extents()
-		followsExtent := len(u.Extents) > 0 || len(extents) > 0 && extents[0].Index < index
+		followsExtent := len(u.Extents) > 0 || len(d.image.Extents()) > 0
 		extent := d.store.WriteAhead(d.forecast(e), followsExtent && d.cfg.WritesHeaders())
-		if isNew && e.GetType() == raftpb.EntryNormal && extent.Length > 0 {
-			u.Extents = append(u.Extents, journal.Extent(extent))
-			u.Holder = d.store
-		}
+		u.Extents = append(u.Extents, journal.Extent(extent))
+		u.Holder = d.store
 	}
+}
+
+// catchUp writes the entries below an index ahead that have gone through the journal, because the place of an
+// entry depends on all before it. It returns false if one of them has no certain place.
+func (d *directWrites) catchUp(end api.Index) bool {
+	if d.store.NextAhead() == end {
+		return true
+	}
+	for index := d.store.NextAhead(); index < end; index++ {
+		e := d.image.Entries(index, index+1, 0)[0]
+		if !d.hasPlace(e) {
+			return false
+		}
+		d.writeWithoutExtent(e)
+	}
+	d.traceEvent(trace.Mark, "direct writes resumed", end)
+	return true
+}
+
+// writeWithoutExtent writes an entry ahead whose data the journal has, or gets. Its header stays empty, because a
+// checkpoint may drop the extents before it, and then no start would hide it.
+func (d *directWrites) writeWithoutExtent(e *raftpb.Entry) {
+	d.store.WriteAhead(d.forecast(e), false)
 }
 
 // pays counts new entries, and reports whether they are worth a sync of their segment.
@@ -102,10 +130,39 @@ func (d *directWrites) isLarge(e *raftpb.Entry) bool {
 	return e.GetType() == raftpb.EntryNormal && len(e.GetData()) >= d.cfg.DirectBytes
 }
 
-// keepsSegmentBytes reports whether an entry is sure neither to change Machine.SegmentBytes, nor to
-// roll the segment.
-func (d *directWrites) keepsSegmentBytes(e *raftpb.Entry) bool {
-	return e.GetType() != raftpb.EntryNormal || len(e.GetData()) == 0 || d.cfg.OnlyAppends(e.GetData())
+// hasPlace reports whether the next entry may be written ahead. It must belong in the active segment, and be
+// sure neither to change Machine.SegmentBytes, nor to roll the segment.
+func (d *directWrites) hasPlace(e *raftpb.Entry) bool {
+	keepsSegment := !isCommand(e) || d.cfg.OnlyAppends(e.GetData())
+	return keepsSegment && !d.store.FullAhead(d.machine.SegmentBytes())
+}
+
+func (d *directWrites) mayHaveExtent(e *raftpb.Entry) bool {
+	return isCommand(e) && d.cfg.OnlyAppends(e.GetData())
+}
+
+func isCommand(e *raftpb.Entry) bool {
+	return e.GetType() == raftpb.EntryNormal && len(e.GetData()) > 0
+}
+
+// noteForecast takes the result of appending an entry to the segment.
+func (d *directWrites) noteForecast(index api.Index, forecast segment.Forecast) {
+	switch forecast {
+	case segment.ForecastHeld:
+		d.foreseen = index
+	case segment.ForecastCorrected:
+		d.traceEvent(trace.Mark, "forecast corrected", index)
+	case segment.NoForecast:
+	}
+}
+
+// reportForecasts tells up to which entry frames were applied without a write. The simulator's oracle learns of
+// all other applied entries from the disk, so it needs this event before the next segment begins.
+func (d *directWrites) reportForecasts() {
+	if d.foreseen != 0 {
+		d.traceEvent(trace.Mark, "forecasts held", d.foreseen)
+		d.foreseen = 0
+	}
 }
 
 // replacedBy reports whether new entries replace one that was written directly.

@@ -1,7 +1,7 @@
 package replica
 
 import (
-	"errors"
+	"fmt"
 	"math"
 	"slices"
 
@@ -9,15 +9,15 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/reprise-mq/reprise/broker/api"
-	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/broker/journal"
 	"github.com/reprise-mq/reprise/broker/segment"
 	"github.com/reprise-mq/reprise/broker/trace"
 )
 
 // extentRecovery is the first step in opening a log with entries that were written directly. It
-// reads their data from the segments, and gives it to the journal. After that, the log is opened as
-// if there had never been a direct write: all that follows the checkpoint may be cut off.
+// reads their data from the segments, ends the log before the first of them, and gives the data to the
+// journal. After that, the log is opened as if there had never been a direct write: all that follows the
+// checkpoint may be cut off.
 //
 // Damaged data is copied from another replica. Every replica that has applied the entry has the
 // data at the same position. If no replica has the data, the log counts as lost, because this
@@ -27,7 +27,8 @@ type extentRecovery struct {
 	log segment.Log
 	// entries holds the journal's entries, from the first directly written one on.
 	entries []*raftpb.Entry
-	// extents lists the extents that are still to be read.
+	// first is the journal's first extent, and extents lists those that are still to be read.
+	first   journal.Extent
 	extents []journal.Extent
 	// attempt selects the replica to ask.
 	// failures counts the failed attempts at the present extent, and sets the pause before a retry.
@@ -48,19 +49,13 @@ func recoverExtents(cfg Config, image *journal.Image, onRepair, done func()) {
 	x := &extentRecovery{
 		cfg:      cfg,
 		log:      logIn(cfg, image.Folder),
+		first:    extents[0],
 		extents:  slices.Clone(extents),
 		onRepair: onRepair,
 		done:     done,
 		entries:  slices.Clone(image.Entries(extents[0].Index, image.Last()+1, math.MaxUint64)),
 	}
-	// The journal is about to forget the extents. Without them, frames that were written ahead would count as applied.
-	segment.Extent(extents[0]).Hide(x.log, func(err error) {
-		if err != nil && !errors.Is(err, env.ErrNotExist) {
-			cfg.Host.Fail(err)
-			return
-		}
-		x.load()
-	})
+	x.load()
 }
 
 // cancelled reports whether the replica was removed during a repair.
@@ -123,8 +118,8 @@ func (x *extentRecovery) retryLater(refused bool) {
 	x.cfg.Copier.RetryLater(x.failures, x.load)
 }
 
-// found puts the data of the next extent into its entry. After the last extent, it appends the
-// entries, now with their data, to the journal.
+// found puts the data of the next extent into its entry. After the last extent, it goes on with
+// checkJournal.
 func (x *extentRecovery) found(data []byte) {
 	at := x.extents[0].Index - api.Index(x.entries[0].GetIndex())
 	// The entry belongs to the journal's image, whose entries must not be changed.
@@ -137,7 +132,41 @@ func (x *extentRecovery) found(data []byte) {
 		x.load()
 		return
 	}
+	x.checkJournal()
+}
 
+// checkJournal stops the node if the segments have applied more than the journal has. logOpener.run would be too
+// late for that, because hide destroys the proof, and the only copy of those entries.
+func (x *extentRecovery) checkJournal() {
+	last := api.Index(x.entries[len(x.entries)-1].GetIndex())
+	segment.SurelyApplied(x.log, segment.Extent(x.extents[0]), func(applied api.Index) {
+		switch {
+		case x.cancelled():
+		case applied > last:
+			x.cfg.Host.Fail(fmt.Errorf("group %d: %d is applied, and the journal ends with %d: %w",
+				x.cfg.Group, applied, last, journal.ErrDamaged))
+		default:
+			x.hide()
+		}
+	})
+}
+
+// hide ends the log before the first extent. Once the journal has forgotten the extents, the forecasts from there
+// on would count as applied.
+func (x *extentRecovery) hide() {
+	segment.Extent(x.first).Hide(x.log, func(err error) {
+		switch {
+		case x.cancelled():
+		case err != nil:
+			x.cfg.Host.Fail(err)
+		default:
+			x.replaceExtents()
+		}
+	})
+}
+
+// replaceExtents appends the entries, now with their data, to the journal.
+func (x *extentRecovery) replaceExtents() {
 	// Opening the log cuts the data off the segment, so that must wait until the journal has synced its copy.
 	x.cfg.Trace(trace.Event{Level: trace.Mark, Name: "direct writes recovered", Group: x.cfg.Group})
 	x.cfg.Journal.Append(journal.Update{Group: x.cfg.Group, Entries: x.entries}, func() {

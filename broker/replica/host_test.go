@@ -116,6 +116,9 @@ type machine struct {
 
 const keepFrom = "keep from "
 
+// refused begins the records that the machine refuses, so that they take no offset.
+const refused = "refused"
+
 // Apply implements replica.Machine. If the client that sent the record waits on this node, Apply
 // answers the client.
 func (m *machine) Apply(index api.Index, data []byte, _ uint32) int32 {
@@ -126,7 +129,7 @@ func (m *machine) Apply(index api.Index, data []byte, _ uint32) int32 {
 		}
 		return 0
 	}
-	if record == "" {
+	if record == "" || strings.HasPrefix(record, refused) {
 		return 0
 	}
 	m.node.applied(index, m.next, record)

@@ -78,8 +78,12 @@ func Join(cfg Config, done func(*Replica)) {
 // replica has a copy. If done gets an error, the node must stop.
 func Recover(cfg Config, onRepair func(), done func(*Replica, error)) {
 	o := &logOpener{cfg: cfg, attemptsLeft: openAttempts, onRepair: onRepair, done: done}
+	image := cfg.Journal.Image(cfg.Group)
+	if extents := image.Extents(); len(extents) > 0 {
+		o.hidden = []api.Index{extents[0].Index}
+	}
 	// Opening the log may cut off all that follows the checkpoint, so the direct writes are rescued first.
-	recoverExtents(cfg, cfg.Journal.Image(cfg.Group), o.beginRepair, o.open)
+	recoverExtents(cfg, image, o.beginRepair, o.open)
 }
 
 // openAttempts limits the attempts to open a log that fails to open although a scan finds no
@@ -92,7 +96,9 @@ type logOpener struct {
 	cfg          Config
 	attemptsLeft int
 	// after is the newest segment without which the log is opened, or 0; see segmentRepair.skip.
-	after    api.Index
+	after api.Index
+	// hidden has the entry whose header recoverExtents erases, in case the disk loses that write.
+	hidden   []api.Index
 	onRepair func() // called when the first repair starts, then set to nil
 	done     func(*Replica, error)
 }
@@ -113,6 +119,7 @@ func (o *logOpener) open() {
 		r := newReplica(o.cfg, nil, image.Folder)
 		log := logIn(o.cfg, image.Folder)
 		log.After = o.after
+		log.Hidden = o.hidden
 		checkpoint := position(image.Checkpoint)
 		segment.Open(log, checkpoint, replayer{r}, func(store *segment.Store, _ segment.Torn, err error) {
 			switch {
@@ -141,15 +148,14 @@ func (o *logOpener) cancelled() bool {
 	return repairHasBegun && !o.cfg.Copier.NeedsLog(o.cfg.Group)
 }
 
-// syncCut syncs the truncation of the active segment; segment.Store.CutAhead says why.
+// syncCut syncs what Open has cut off; segment.Store.CutAhead says why.
 func (o *logOpener) syncCut(store *segment.Store, then func()) {
 	if o.cfg.OnlyAppends == nil || !o.cfg.Journal.MayHaveExtents() {
 		then()
 		return
 	}
 
-	// The sync is needed even if Open has cut nothing: an earlier process may have cut and died before its sync.
-	store.SyncAhead(func(err error) {
+	store.SyncCut(func(err error) {
 		switch {
 		case o.cancelled():
 		case err != nil:

@@ -91,7 +91,7 @@ func (r *Replica) handleReady(ready raft.Ready) (more bool) {
 // Journal.Append, which runs after the sync. Without them nothing is committed, and the node answers
 // the client only when the entry is committed and applied.
 //
-// The data of a large entry bypasses the journal: r.direct writes it to the segment. The callback
+// The data of an entry may bypass the journal: r.direct writes it to the segment. The callback
 // then runs after the syncs of both files.
 func (r *Replica) persist(m *raftpb.Message) {
 	update := journal.Update{Group: r.cfg.Group, Entries: r.withProposals(m.GetEntries())}
@@ -176,8 +176,8 @@ func (r *Replica) transmit(m *raftpb.Message) {
 }
 
 // apply runs committed entries through the state machine and appends them to the segments. It does
-// not sync the segments: the journal keeps a small entry until a checkpoint, and the data of a
-// large one is synced already (see persist).
+// not sync the segments: the journal keeps an entry until a checkpoint, unless its data was written
+// directly, and so is synced already (see persist).
 func (r *Replica) apply(m *raftpb.Message) {
 	mustBeReal(m.GetEntries())
 	for _, e := range m.GetEntries() {
@@ -185,6 +185,7 @@ func (r *Replica) apply(m *raftpb.Message) {
 		r.assertCanApply(e)
 		r.applyEntry(e)
 	}
+	r.direct.reportForecasts()
 
 	r.reads.releaseReads()
 	for _, response := range m.GetResponses() {
@@ -222,7 +223,7 @@ func (r *Replica) applyEntry(e *raftpb.Entry) {
 	}
 
 	r.noteApplied(&frame)
-	r.store.Append(frame)
+	r.direct.noteForecast(frame.Index, r.store.Append(frame))
 	r.rollIfFull()
 }
 
@@ -254,6 +255,7 @@ func (r *Replica) rollIfFull() {
 		return
 	}
 
+	r.direct.reportForecasts()
 	r.store.Roll(segment.State{
 		Index:   r.store.Last(),
 		Term:    r.appliedTerm,

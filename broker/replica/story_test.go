@@ -232,6 +232,9 @@ var notes = map[string]string{
 	"leftover folder removed":  "removes a log that does not count",
 	"damaged segment found":    "finds the damage in",
 	"damaged segment restored": "has repaired",
+	"direct writes resumed":    "",
+	"forecast corrected":       "corrects a header",
+	"forecasts held":           "",
 	"direct write replaced":    "has to replace what it wrote directly",
 	"direct writes recovered":  "reads its direct writes into the journal",
 	"became leader":            "", // no line, because node.Changed prints one

@@ -59,7 +59,7 @@ var noHeader = make([]byte, headerBytes)
 // Only the state machine knows the entry's offsets, so fr.Count is a forecast, and fr.Base is ignored. With
 // withHeader, the file gets the header that follows from the forecasts, and Append writes nothing if they hold.
 // Such a frame looks like a part of the log. So before the log is opened again, Extent.Hide must be called for
-// this entry or an earlier one.
+// this entry or an earlier one. withHeader needs a frame that MayBeForecast.
 func (s *Store) WriteAhead(fr Frame, withHeader bool) Extent {
 	if fr.Index != s.NextAhead() {
 		panic(fmt.Sprintf("segment: entry %d is written ahead in the place of entry %d", fr.Index, s.NextAhead()))
@@ -74,7 +74,8 @@ func (s *Store) WriteAhead(fr Frame, withHeader bool) Extent {
 		Length:   int64(len(fr.Data)),
 		Sum:      fr.Sum(),
 	}
-	if withHeader {
+	// The entry is not checked yet, so its count may be one that no frame can have.
+	if withHeader && fr.valid() {
 		ahead.header = appendHeader(s.group, make([]byte, 0, headerBytes), &fr, fr.Sum())
 	}
 	s.f.Append(a.name, ahead.header, fr.Data)
@@ -98,13 +99,6 @@ func (s *Store) fileEnd() int64 {
 	}
 	last := s.ahead[len(s.ahead)-1]
 	return last.Position + last.Length
-}
-
-// Hide durably erases the header before the extent, so that Open ends the log there.
-func (x Extent) Hide(log Log, done func(error)) {
-	name := fileName(log.Folder, x.Segment)
-	log.Files.WriteAt(name, x.Position-headerBytes, noHeader)
-	log.Files.Sync(name, done)
 }
 
 // HideAhead erases the header of an entry that was written ahead. SyncAhead makes that durable.
@@ -147,20 +141,46 @@ func (s *Store) SyncAhead(done func(error)) {
 	c.syncNames()
 }
 
+// SyncCut makes durable what Open has cut off. It syncs the file and the folder even if Open has cut nothing,
+// because an earlier process may have cut them, and died before its sync.
+func (s *Store) SyncCut(done func(error)) {
+	s.nameChanges++
+	s.SyncAhead(done)
+}
+
+// Forecast says what became of the header that an entry got when it was written ahead.
+type Forecast uint8
+
+// Fates of a forecast.
+const (
+	// NoForecast: the entry had no header before it was appended.
+	NoForecast Forecast = iota
+	// ForecastHeld: the header was right, so nothing was written.
+	ForecastHeld
+	// ForecastCorrected: the header was overwritten.
+	ForecastCorrected
+)
+
 // appendBeforeEnd is Append for a file that has data written ahead.
-func (s *Store) appendBeforeEnd(header []byte, fr *Frame) {
+func (s *Store) appendBeforeEnd(header []byte, fr *Frame) Forecast {
 	a := s.active()
 	x := s.ahead[0]
 	inPlace := fr.Index == x.Index && a.length+headerBytes == x.Position && int64(len(fr.Data)) == x.Length
 	if !inPlace {
 		panic(fmt.Sprintf("segment: entry %d of %d bytes at %d collides with %+v", fr.Index, len(fr.Data), a.length, x.Extent))
 	}
-	// A header makes the disk write its whole page again, in a request of its own.
-	if !bytes.Equal(header, x.header) {
-		s.f.WriteAt(a.name, a.length, header)
-	}
 	s.offsetsAhead -= x.offsets
 	s.ahead = s.ahead[1:]
+
+	// A header makes the disk write its whole page again, in a request of its own.
+	if bytes.Equal(header, x.header) {
+		return ForecastHeld
+	}
+	s.f.WriteAt(a.name, a.length, header)
+	if bytes.Equal(x.header, noHeader) {
+		return NoForecast
+	}
+	return ForecastCorrected
 }
 
 // assertCutsNoEntry checks that the active segment keeps all applied entries if it is truncated to size bytes.

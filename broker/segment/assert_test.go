@@ -37,7 +37,8 @@ func TestMistakesBreakInvariants(t *testing.T) {
 			s.Checkpoint(ignore)
 		}},
 		{"applied entry cut", "is about to be cut", func(s *Store) {
-			s.WriteAhead(s.last+1, -100, []byte("data"), 0)
+			s.WriteAhead(forecastOf(s), false)
+			s.ahead[0].Position -= 1000
 			s.CutAhead(s.last+2, func(error) {})
 		}},
 		{"checkpointed entry cut", "before its checkpoint", func(s *Store) {

@@ -77,11 +77,27 @@
 //
 // # Writing ahead
 //
-// The data of an entry that is not committed yet may be written beyond the log's end, at the place
-// that it will have; see Store.WriteAhead. The gap before it is zeros, so a reader stops there.
+// An entry that is not committed yet may be written beyond the log's end, at the place that it will
+// have; see Store.WriteAhead. Such entries follow each other without gaps. Each has either an empty
+// header, which is zeros and stops a reader, or a forecast: the header that it gets if the state machine
+// accepts all these entries. Append writes only the headers that are empty or wrong.
 //
-//	state(2417)  2418  2419  |  ....  ..data of 2421  ..data of 2422
+//	state(2417)  2418  2419  |  empty header, data of 2420  forecast, data of 2421  ...
 //	                         end of the log
+//
+// A forecast looks like an applied frame. So the caller must keep these rules, which
+// broker/replica/direct.go does:
+//
+//   - An entry gets a forecast only if the journal gets its extent, and already has an earlier one.
+//     So whatever a crash leaves of the journal, each forecast is behind an empty header, or not before
+//     the journal's first extent.
+//   - Before the journal loses extents that no checkpoint covers, the header of the first one is durably
+//     erased: by Extent.Hide at a start, and by Store.HideAhead if a leader replaces entries.
+//   - What is cut off is durably gone before another frame takes its place; see Store.CutAhead and
+//     Store.SyncCut.
+//
+// A tool that may not write sets Log.Hidden instead. Without a journal, it has to check the count of
+// each frame that MayBeForecast, and cannot know whether that entry is committed.
 //
 // # Recovery
 //

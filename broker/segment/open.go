@@ -49,7 +49,8 @@ func Open(log Log, synced Position, replayer Replayer, done func(*Store, Torn, e
 type recovery struct {
 	s      *Store
 	synced Position
-	after  api.Index // Log.After
+	after  api.Index   // Log.After
+	hidden []api.Index // Log.Hidden
 	// readWholeFrom is the first segment of which all frames are read.
 	readWholeFrom api.Index
 	// verifiesCopy: the log comes from an Import.
@@ -73,6 +74,7 @@ func newRecovery(log Log, synced Position, replayer Replayer, done func(*Store, 
 		s:             newStore(log),
 		synced:        synced,
 		after:         log.After,
+		hidden:        log.Hidden,
 		readWholeFrom: synced.Segment,
 		replayer:      replayer,
 		done:          done,
@@ -264,6 +266,7 @@ func (r *recovery) readEntries(state *Frame) {
 		end:          r.found[r.at].Length,
 		term:         r.s.lastTerm(),
 		load:         r.s.limits.MaxLoadBytes,
+		hidden:       r.hidden,
 		visit:        r.addFrames,
 		store:        r.s,
 		verifiesCopy: r.verifiesCopy,

@@ -2,12 +2,16 @@ package segment
 
 import (
 	"math"
+	"slices"
 
 	"github.com/reprise-mq/reprise/broker/api"
 )
 
 // sectorBytes is the least that a disk fails to read.
 const sectorBytes = 512
+
+// SyncedUnknown tells Sift that no journal says how far the log is synced.
+const SyncedUnknown api.Index = math.MaxUint64
 
 // Found is a frame with an intact header.
 type Found struct {
@@ -23,6 +27,7 @@ type Found struct {
 
 // Sift visits all frames that are left of a damaged log, in order. Behind a damaged header it searches
 // for the next one, but not after the entry synced, where a file may have data that was written ahead.
+// With SyncedUnknown, the log ends at an empty header in its newest file.
 func Sift(log Log, synced api.Index, visit func(Found), done func(error)) {
 	List(log.Files, log.Folder, func(found []File, err error) {
 		if err != nil {
@@ -43,8 +48,10 @@ type sifter struct {
 	buffer            []byte
 	position, skipped int64
 	last              Frame
-	visit             func(Found)
-	done              func(error)
+	// lastIntact: the data of the frame last is intact, too.
+	lastIntact bool
+	visit      func(Found)
+	done       func(error)
 }
 
 func (s *sifter) run() {
@@ -53,7 +60,7 @@ func (s *sifter) run() {
 		left := file.Length - s.position
 		h, err := decodeHeader(s.log.Group, s.buffer)
 		valid := err == nil && s.follows(&h.frame)
-		need := int64(headerBytes)
+		need := min(left, sectorBytes)
 		if valid {
 			need = min(left, int64(h.bytes()))
 		}
@@ -62,7 +69,7 @@ func (s *sifter) run() {
 		// forged a frame. So the search for a header must not go there.
 		searchesUnsynced := s.skipped > 0 && s.last.Index >= s.synced
 		switch {
-		case left < headerBytes || searchesUnsynced:
+		case left < headerBytes || searchesUnsynced || s.atEmptyHeader():
 			s.files = s.files[1:]
 			s.buffer = nil
 			s.position = 0
@@ -82,6 +89,18 @@ func (s *sifter) run() {
 		}
 	}
 	s.done(nil)
+}
+
+// atEmptyHeader reports whether the buffer begins with the header of an entry that was only written ahead. The
+// frames behind it are forecasts, maybe of entries that were replaced.
+func (s *sifter) atEmptyHeader() bool {
+	followsFrame := s.position > 0 && s.skipped == 0 && s.lastIntact
+	if s.synced != SyncedUnknown || len(s.files) > 1 || !followsFrame {
+		return false
+	}
+	// Damage can leave zeros too, but about a sector of them.
+	zeros := slices.IndexFunc(s.buffer, func(b byte) bool { return b != 0 })
+	return zeros >= headerBytes && zeros < sectorBytes/2
 }
 
 // follows reports whether a frame can be the next, given how many fit into the skipped bytes.
@@ -114,6 +133,7 @@ func (s *sifter) take(h header, data []byte) {
 		found.Intact = true
 		found.Place = Extent{fr.Index, s.files[0].Segment, s.position + headerBytes, int64(h.data), h.crc}
 	}
+	s.lastIntact = found.Intact
 	if found.Intact && found.Kind == KindState {
 		if st, _, err := decodeState(&found.Frame, termStart{}); err == nil {
 			found.State = &st

@@ -62,6 +62,8 @@ type Log struct {
 	Group  api.GroupID
 	// After makes Open ignore the segments up to this index. Their files stay.
 	After api.Index
+	// Hidden makes Open take the headers of these entries for erased, as by Extent.Hide.
+	Hidden []api.Index
 	// Cache is shared by the logs of a node. It may be nil.
 	Cache *Cache
 	// Limits may be nil for the defaults.
@@ -132,7 +134,7 @@ func newStore(log Log) *Store {
 
 // Append writes the next entry, whose data must not change afterwards. If the disk fails, the next
 // Checkpoint returns the error.
-func (s *Store) Append(fr Frame) {
+func (s *Store) Append(fr Frame) (forecast Forecast) {
 	follows := fr.Index == s.last+1 && fr.Base == s.next && fr.Term >= s.lastTerm()
 	if fr.Kind == KindState || !follows {
 		panic(fmt.Sprintf(
@@ -143,11 +145,12 @@ func (s *Store) Append(fr Frame) {
 	header := appendHeader(s.group, make([]byte, 0, headerBytes), &fr, fr.Sum())
 	if len(s.ahead) > 0 {
 		// The file ends with data that was written ahead, so the frame does not belong at the file's end.
-		s.appendBeforeEnd(header, &fr)
+		forecast = s.appendBeforeEnd(header, &fr)
 	} else {
 		s.f.Append(s.active().name, header, fr.Data)
 	}
 	s.noteAppended(fr)
+	return forecast
 }
 
 // Full reports whether the active segment is full, so that Roll must begin a new one. Every replica

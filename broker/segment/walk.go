@@ -3,6 +3,7 @@ package segment
 import (
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/files"
@@ -19,6 +20,8 @@ type walk struct {
 	end int64
 	// term is the term of the previous frame, or 0 if unknown. Terms never decrease.
 	term api.Term
+	// hidden has the entries whose frames count as invalid.
+	hidden []api.Index
 	// load is the size of each disk read, in bytes.
 	load int
 	// visit gets the next frames, the place where they begin, and their encoded bytes (raw). It
@@ -152,12 +155,21 @@ func (w *walk) loaded(d decoded, asked int64) {
 // frames decodes the complete frames in data. If data ends inside a frame, need is the minimum size
 // of the next load: that frame's length, or headerBytes if its header is incomplete too.
 func (w *walk) frames(data []byte) (frames []Frame, need int, err error) {
+	previous := w.at
 	for len(data) > 0 {
 		if len(data) < headerBytes {
 			return frames, headerBytes, nil
 		}
 		h, err := decodeHeader(w.group, data)
-		if err != nil || !w.belongs(&h.frame) {
+		if err != nil || slices.Contains(w.hidden, w.at.index) {
+			return frames, 0, ErrFrame
+		}
+		if h.frame.Index == w.at.index && h.frame.Base != w.at.offset && len(frames) > 0 {
+			// One of two valid headers is a wrong forecast, whose correction the disk has lost. It may be the earlier one.
+			w.at = previous
+			return frames[:len(frames)-1], 0, ErrFrame
+		}
+		if !w.belongs(&h.frame) {
 			return frames, 0, ErrFrame
 		}
 		if len(data) < h.bytes() {
@@ -172,6 +184,7 @@ func (w *walk) frames(data []byte) (frames []Frame, need int, err error) {
 			frames = append(frames, fr)
 		}
 		data = data[h.bytes():]
+		previous = w.at
 		w.at = w.at.after(&fr)
 		w.term = fr.Term
 	}

@@ -241,6 +241,7 @@ var inspectAfter = map[string]bool{testbed.BecameLeader: true, testbed.NodeServe
 // traced handles a trace event of the node.
 func (n *Node) traced(e trace.Event) {
 	n.run.Mark(e)
+	n.run.Oracle.Traced(n.Host.Name, e)
 	n.run.LogTrace(n.Host.Name, e)
 	n.reports.traced(e)
 	n.served = n.served || e.Name == testbed.NodeServes

@@ -28,8 +28,9 @@ type lab struct {
 	oracle *oracle.Oracle
 	client *world.Host
 	// Functions that can change an event before the oracle sees it; nil passes the real event.
-	durable func(host env.Endpoint, op disk.Operation, show func(disk.Operation))
-	sent    func(from, to env.Endpoint, m *api.Message, show func(*api.Message))
+	durable     func(host env.Endpoint, op disk.Operation, show func(disk.Operation))
+	sent        func(from, to env.Endpoint, m *api.Message, show func(*api.Message))
+	directBytes int
 	// hidden is a folder whose writes the oracle does not see, or "".
 	hidden string
 	// journal has the durable writes to each host's journal.
@@ -80,10 +81,16 @@ func (w watcher) Sent(from, to env.Endpoint, m *api.Message, _ uint64) {
 }
 
 func newLab(t *testing.T, seed uint64) *lab {
-	l := &lab{t: t, journal: make(map[env.Endpoint][]disk.Operation)}
+	return newDirectLab(t, seed, broker.DefaultConfig().DirectBytes)
+}
+
+// newDirectLab returns a lab whose nodes have the given Config.DirectBytes.
+func newDirectLab(t *testing.T, seed uint64, directBytes int) *lab {
+	l := &lab{t: t, directBytes: directBytes, journal: make(map[env.Endpoint][]disk.Operation)}
 	l.Cluster = testcluster.New(t, seed, watcher{lab: l})
 	l.StopOracle("the lab has its own, which is shown forged events")
 	l.oracle = oracle.New(l)
+	l.Traced = l.oracle.Traced
 	for _, name := range names {
 		l.oracle.AddHost(name)
 		l.boot(name)
@@ -106,6 +113,7 @@ func newLab(t *testing.T, seed uint64) *lab {
 func (l *lab) boot(name env.Endpoint) {
 	l.Start(name, func(c *broker.Config) {
 		c.SegmentBytes, c.CheckpointBytes = 8<<10, 8<<10
+		c.DirectBytes = l.directBytes
 		if c.Init = name == names[0]; !c.Init {
 			c.Join = names[:1]
 		}

@@ -221,6 +221,9 @@ func (l *logs) readSegment(h *host, name string, live bool) {
 	id, _ := segmentOf(name)
 	data := h.disk.Contents(name)[h.parsed[name].bytes:]
 	for len(data) > 0 && !l.hasStoppedChecks() {
+		if next, _ := forecastAt(name, data, 0); h.forecasts[next] {
+			return // Traced goes on from here if the node applies the frame
+		}
 		frame, rest, err := segment.DecodeFrame(id, data)
 		if err != nil {
 			return // the rest of the frame may come with the next write
@@ -239,7 +242,7 @@ func (l *logs) readSegment(h *host, name string, live bool) {
 		if at.entries && !l.hasStoppedChecks() && frame.Index <= g.last() {
 			l.noteSameSegment(h, g, frame.Index)
 		}
-		h.parsed[name] = extent{at.bytes + int64(len(data)-len(rest)), frame.Kind != segment.KindState}
+		h.parsed[name] = extent{at.bytes + int64(len(data)-len(rest)), frame.Kind != segment.KindState, frame.Index}
 		data = rest
 	}
 }

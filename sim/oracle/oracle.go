@@ -1,6 +1,6 @@
 // Package oracle judges a running cluster from inside, by the contents of its disks and the
 // messages between its nodes. It reads the formats of the journal, the segments and raft messages.
-// Of a node's methods it calls only Inspect.
+// Of a node's methods it calls only Inspect. A node also reports the entries that it applies without a write.
 //
 // For every group it knows the committed log, and applies this log to a reference state machine.
 // With these it checks
@@ -9,6 +9,7 @@
 //     on its disk;
 //   - acknowledgements to clients: the batch is on the disks of a majority;
 //   - direct writes: the journal refers only to data that is durable, and that data stays;
+//   - forecasts: no start can take a frame for applied that was only written ahead;
 //   - election safety and leader completeness;
 //   - log matching: all replicas write the same entry at the same index, also after restarts;
 //   - replay: a replica's state in memory equals the reference, and saving and restoring the reference changes nothing;
@@ -212,6 +213,10 @@ type host struct {
 	// writesAhead: the node's journal has the format that allows direct writes. So a segment file
 	// may have data behind its last complete frame.
 	writesAhead bool
+	// forecasts has those that the host has ever written, and has not applied as they are.
+	forecasts map[forecast]bool
+	// awaited has the forecasts of the running node by folder, ascending.
+	awaited map[string][]awaited
 }
 
 // about returns the subject of a violation in the host's replica of a group.
@@ -223,6 +228,8 @@ func (h *host) about(id api.GroupID, aspects ...Aspect) Subject {
 type extent struct {
 	bytes   int64
 	entries bool
+	// last is the index of the last frame that was read.
+	last api.Index
 }
 
 // New makes an oracle without hosts.
@@ -252,7 +259,7 @@ func (f *findings) hasStoppedChecks() bool { return f.first != nil && !f.watchin
 
 // AddHost adds a node's host.
 func (o *Oracle) AddHost(name env.Endpoint) {
-	h := &host{name: name, disk: o.world.Disk(name), unseen: make(map[api.GroupID]api.Index)}
+	h := &host{name: name, disk: o.world.Disk(name), unseen: make(map[api.GroupID]api.Index), forecasts: make(map[forecast]bool)}
 	o.hosts.byName[name] = h
 	o.hosts.order = append(o.hosts.order, h)
 	o.Restarting(name)
@@ -290,6 +297,7 @@ func (o *Oracle) Restarting(name env.Endpoint) {
 	h.durable = newView(h, (*disk.Disk).Platter)
 	h.seen = make(map[api.GroupID]replicaState)
 	h.parsed = make(map[string]extent)
+	h.awaited = make(map[string][]awaited)
 	o.followTakeovers(h)
 	for _, file := range files {
 		if id, ok := segmentOf(file); ok && !o.isDiscarded(h, id, file) {
@@ -317,15 +325,20 @@ func (o *Oracle) Called(name env.Endpoint, op disk.Operation) {
 		if op.Kind == disk.Write {
 			for _, u := range h.written.take(op.Data) {
 				o.checkExtents(h, &u)
+				if len(u.Entries) > 0 || u.Checkpoint != nil {
+					o.checkForecastsHidden(h, u.Group, h.written.image(u.Group), true)
+				}
 				o.checkLogsKept(h, &u)
 				o.checkDeletion(h, u.Group, u.Destroyed)
 			}
 		}
 		return
 	}
-	if _, ok := segmentOf(op.Name); !ok {
+	id, ok := segmentOf(op.Name)
+	if !ok {
 		return
 	}
+	o.noteForecasts(h, op)
 	o.checkExtentsKept(h, op)
 	if op.Kind == disk.Remove || op.Kind == disk.Truncate {
 		o.checkFileKept(h, op)
@@ -339,10 +352,14 @@ func (o *Oracle) Called(name env.Endpoint, op disk.Operation) {
 	}
 	if ahead {
 		o.checkNothingFollows(h, op)
-	} else {
+	} else if !h.hidesFirstExtent(op) {
 		o.rewrite(h, op)
 	}
 	o.readSegment(h, op.Name, true)
+	if len(h.forecasts) > 0 {
+		o.checkForecastsHidden(h, id, h.durable.image(id), false)
+		o.checkForecastsHidden(h, id, h.written.image(id), false)
+	}
 }
 
 // Durable implements world.Watcher.

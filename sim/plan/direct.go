@@ -2,8 +2,8 @@ package plan
 
 import "github.com/reprise-mq/reprise/broker/prng"
 
-// writeDirectly draws Config.DirectBytes, unless a scenario has set it. Depending on the value, all, many
-// or few record batches are large enough for a direct write.
+// writeDirectly draws Config.DirectBytes, unless a scenario has set it. Depending on the value, a partition
+// writes directly always, or switches between that and the journal.
 func (g *generator) writeDirectly() {
 	if c := &g.plan.Config; c.DirectBytes == 0 {
 		c.DirectBytes = oneOf(g.seed.Split("direct bytes"), 1, 1, 300, 1000)

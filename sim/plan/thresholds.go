@@ -199,10 +199,10 @@ func (t Thresholds) with(name string, value int64) Thresholds {
 // drawThresholds sets a random part of the thresholds: none in a quarter of the seeds, and up to two
 // thirds in the others. If every seed set all, the lowest limit on a path would hide those behind it.
 //
-// It also lowers the thresholds for direct writes and for quiescence, each in a quarter of the seeds.
+// It also lowers the thresholds for direct writes in a third of the seeds, and for quiescence in a quarter.
 func (g *generator) drawThresholds() {
 	p, c := g.plan, &g.plan.Config
-	if g.seed.Split("direct").Chance(1, 4) {
+	if g.seed.Split("direct").Chance(1, 3) {
 		g.writeDirectly()
 	}
 	c.Quiesce = c.Quiesce || g.seed.Split("quiesce").Chance(1, 4)

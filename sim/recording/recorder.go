@@ -10,6 +10,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/broker/journal"
 	"github.com/reprise-mq/reprise/broker/partition"
+	"github.com/reprise-mq/reprise/broker/segment"
 	"github.com/reprise-mq/reprise/broker/trace"
 	"github.com/reprise-mq/reprise/histories"
 	"github.com/reprise-mq/reprise/sim/disk"
@@ -111,9 +112,9 @@ func (r *Recorder) Called(host env.Endpoint, op disk.Operation) {
 	text := fmt.Sprintf("%s %s", op.Kind, op.Name)
 	if op.Kind == disk.Write {
 		text = fmt.Sprintf("%s, %d bytes at %d", text, len(op.Data), op.Position)
-		_, isPiece := partition.PieceOf(op.Data)
-		if _, isProduce := partition.Batch(op.Data); isProduce || isPiece {
-			r.direct[crc32.Checksum(op.Data, crc32.MakeTable(crc32.Castagnoli))] = op.Data
+		command := op.Data[min(segment.FrameBytes(nil), int64(len(op.Data))):]
+		if partition.OnlyAppends(command) {
+			r.direct[crc32.Checksum(command, crc32.MakeTable(crc32.Castagnoli))] = command
 		}
 	}
 	r.add(Event{Kind: Wrote, Host: Name(host), Text: text, File: fileOf(op), Parts: r.journalParts(op)})

@@ -82,6 +82,7 @@ var Inside = map[string]Meaning{
 	"wrong-pass":         {"a compaction pass covers an open transaction, records younger than min.compaction.lag.ms, or a topic that is not compacted", "how the end of a pass is chosen, and how the leader learns the topic's configs"},
 	"piece-grew":         {"the records that a compaction pass keeps take more space than before", "whether the survivors of a batch stay together, and how they are compressed"},
 	"copies-pile-up":     {"compaction keeps more copies of a partition's records on disk than the manual allows", "passes that end before older records: the minimum lag, open transactions, a full key map"},
+	"forecast-exposed":   {"a start could take an entry for applied that was only written ahead", "which direct writes get a header, and its erasure at a start and when entries are replaced"},
 	"wrong-piece":        {"a piece of a compaction pass lacks or changes a record that must stay, has one that must go, or hides a removal from backups", "which records enter the key map, which ranges count as aborted, when a tombstone expires, and what follows a failed read"},
 	"mark-not-durable":   {"the journal relies on segments that were not synced", "a checkpoint or a direct write, which has to sync the segments and their folder before it writes to the journal"},
 	"voted-twice":        {"a replica voted for two candidates in one term", "what the journal had of the first vote after a restart"},

@@ -42,6 +42,8 @@ type Cluster struct {
 	Intercept func(*Answer)
 	// ChangeBatch, if not nil, may change each batch that a node sends to another.
 	ChangeBatch func(from env.Endpoint, batch *api.PeerBatch)
+	// Traced, if not nil, gets each event of a node.
+	Traced func(node env.Endpoint, e trace.Event)
 	// Oracle judges the nodes. It is nil after StopOracle.
 	Oracle *oracle.Oracle
 
@@ -123,6 +125,12 @@ func (c *Cluster) Run(d env.Time) {
 
 func (c *Cluster) sinkOf(node env.Endpoint) trace.Sink {
 	return func(e trace.Event) {
+		if c.isJudged(node) {
+			c.Oracle.Traced(node, e)
+		}
+		if c.Traced != nil {
+			c.Traced(node, e)
+		}
 		if e.Level >= trace.Info {
 			c.Told[node] = append(c.Told[node], e)
 		}
