@@ -115,7 +115,9 @@ func (r row) injectsFault() bool {
 }
 
 func (r row) sharesClusters() bool { return r.name != idleRow && !r.hasOwnHardware() }
-func (r row) hasOwnHardware() bool { return ownHardware[r.name] != cluster.Hardware{} }
+func (r row) hasOwnHardware() bool { return r.hardware() != cluster.Hardware{} }
+
+func (r row) hardware() cluster.Hardware { return ownHardware[r.name] }
 
 // chooseRows returns the benchmarks (table rows) that --rows selects. It adds fullLoadRow if the
 // latency benchmark is selected without --latency-rate, because the rate then comes from that row's

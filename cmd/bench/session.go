@@ -59,8 +59,12 @@ func (s *session) run(ctx context.Context, out io.Writer) (err error) {
 	if err := s.prepare(ctx); err != nil {
 		return err
 	}
-	for _, r := range s.rows {
+	for i, r := range s.rows {
 		s.runRow(ctx, r)
+		nextRowKeepsThem := i+1 < len(s.rows) && s.rows[i+1].hardware() == r.hardware()
+		if r.hasOwnHardware() && !nextRowKeepsThem {
+			s.removeClustersOf(ctx, r)
+		}
 	}
 	fmt.Fprintf(out, "Cores: %d. Rounds: %d of %v, after a warm-up of %v. Medians; in brackets %s divided by the column.\n\n",
 		runtime.NumCPU(), s.flags.rounds, s.flags.each, s.flags.warmUp, s.columns[0].name)
@@ -112,9 +116,7 @@ func (s *session) startWarm(ctx context.Context, c column) error {
 func (s *session) runRow(ctx context.Context, r row) {
 	var columns []column
 	for _, c := range s.columns {
-		if c.hardware = ownHardware[r.name]; r.hasOwnHardware() {
-			defer func() { s.check(ctx, r, c, s.clusters.remove(c.clusterName())) }()
-		}
+		c.hardware = r.hardware()
 		if ctx.Err() == nil && slices.Contains(r.systems, c.system) && s.prepareRow(ctx, r, c) {
 			columns = append(columns, c)
 		}
@@ -131,13 +133,22 @@ func (s *session) runRow(ctx context.Context, r row) {
 	}
 }
 
+// removeClustersOf removes the clusters that have a row's own hardware.
+func (s *session) removeClustersOf(ctx context.Context, r row) {
+	for _, c := range s.columns {
+		c.hardware = r.hardware()
+		s.check(ctx, r, c, s.clusters.remove(c.clusterName()))
+	}
+}
+
 // prepareRow gets a system ready for a row, and reports whether it can run it.
 func (s *session) prepareRow(ctx context.Context, r row, c column) bool {
 	if obstacle := c.obstacle(r); obstacle != "" {
 		s.table.Note(r.name, c.name, obstacle)
 		return false
 	}
-	if r.hasOwnHardware() && !s.check(ctx, r, c, s.startWarm(ctx, c)) {
+	needsCluster := r.hasOwnHardware() && s.clusters.of(c) == nil
+	if needsCluster && !s.check(ctx, r, c, s.startWarm(ctx, c)) {
 		return false
 	}
 	if c.isKafka() && !r.injectsFault() {

@@ -21,8 +21,11 @@ func (s *session) warmUp(ctx context.Context, c column) error {
 		return nil
 	}
 	switch {
-	case c.isKafka() && (c.hardware.Delay > 0 || servers.HasOwnDisks()):
+	case c.isKafka() && c.hardware.Delay > 0:
 		return nil // settle is enough, because the cluster runs only one load
+	case c.isKafka() && servers.HasOwnDisks():
+		// These loads make many requests and few bytes. A stream would fill the images of the disks.
+		return warmUpJVM(ctx, servers, []load.Load{load.Callers(16), load.Callers(256), load.Stream(12, 100)}, d)
 	case c.isKafka() && c.hardware.TLS:
 		return warmUpJVM(ctx, servers, []load.Load{load.Stream(6, 1<<10)}, d)
 	case c.isKafka():

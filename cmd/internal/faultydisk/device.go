@@ -34,7 +34,7 @@ func newDevice(m medium, lying bool) *device {
 func (d *device) read(into []byte, position int64) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.pause(d.pacer.transfer(position, len(into)))
+	defer d.pauseUntil(d.pacer.transfer(time.Now(), position, len(into)))
 	d.wait(&d.delays.Read)
 	if d.failsReads && !d.off {
 		return errInjected
@@ -45,19 +45,27 @@ func (d *device) read(into []byte, position int64) error {
 func (d *device) write(data []byte, position int64) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.pause(d.pacer.transfer(position, len(data)))
-	return d.change(&d.delays.Write, func() error { return d.cache.write(data, position) })
+	defer d.pauseUntil(d.pacer.transfer(time.Now(), position, len(data)))
+	return d.change(&d.delays.Write, func() error {
+		if d.pacer.Speed == (Speed{}) {
+			return d.cache.write(data, position)
+		}
+		// With a cache, a flush would have to copy the data, and could take far longer than Speed.Flush.
+		_, err := d.cache.medium.WriteAt(data, position)
+		return err
+	})
 }
 
 func (d *device) flush() error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.pause(d.pacer.Flush)
+	defer d.pauseUntil(time.Now().Add(d.pacer.Flush))
 	return d.change(&d.delays.Flush, d.cache.flush)
 }
 
-// pause lets some time pass, but at most MaxDelay, and releases the lock meanwhile.
-func (d *device) pause(length time.Duration) {
+// pauseUntil waits until a request is due to end, but at most for MaxDelay, and releases the lock meanwhile.
+func (d *device) pauseUntil(end time.Time) {
+	length := time.Until(end)
 	if length > 0 {
 		d.mu.Unlock()
 		time.Sleep(min(length, MaxDelay))
@@ -105,6 +113,8 @@ func (d *device) obey(o order) (Unflushed, error) {
 		d.failsReads = o.Reads
 	case limit:
 		d.pacer = pacer{Speed: o.Speed}
+		// Later writes pass the cache by, so it must not hold older ones.
+		return Unflushed{}, d.cache.storeWhile(func(cachedWrite) bool { return true })
 	case cut:
 		d.off = true
 		d.pacer = pacer{}

@@ -107,7 +107,7 @@ func (d *Disk) Slow(delays Delays, length time.Duration) error {
 	return err
 }
 
-// Limit sets the disk's speed until the power is off.
+// Limit sets the disk's speed until the power is off. Such a disk has no volatile cache, like a cloud's volume.
 func (d *Disk) Limit(speed Speed) error {
 	_, err := d.server.ask(order{Action: limit, Speed: speed})
 	return err

@@ -28,9 +28,8 @@ type pacer struct {
 	room     int
 }
 
-// transfer returns how long a read or write must wait.
-func (p *pacer) transfer(position int64, bytes int) time.Duration {
-	now := time.Now()
+// transfer returns when a read or write that arrives now may end.
+func (p *pacer) transfer(now time.Time, position int64, bytes int) time.Time {
 	if position != p.position {
 		p.room = 0
 	}
@@ -39,7 +38,10 @@ func (p *pacer) transfer(position int64, bytes int) time.Duration {
 	p.position = position + int64(bytes)
 	p.bytesEnd = spend(p.bytesEnd, now, bytes, p.BytesPerSecond)
 	p.requestsEnd = spend(p.requestsEnd, now, requests, p.RequestsPerSecond)
-	return max(p.bytesEnd.Sub(now), p.requestsEnd.Sub(now))
+	if p.bytesEnd.After(p.requestsEnd) {
+		return p.bytesEnd
+	}
+	return p.requestsEnd
 }
 
 // spend returns when a limit is free again, after it has been charged a further amount.
