@@ -21,6 +21,8 @@ type Files struct {
 	syncs map[env.Ticket]func(error)
 	loads map[env.Ticket]func([]byte, error)
 	lists map[env.Ticket]func([]env.FileInfo, error)
+	// together collects the syncs during SyncTogether, and is nil otherwise.
+	together *[]Sync
 	// budget is nil until SetBudget.
 	budget *budget
 }
@@ -56,6 +58,10 @@ func (f *Files) Remove(name string) { f.disk.Remove(name) }
 func (f *Files) Sync(name string, done func(error)) {
 	t := f.ticket()
 	f.syncs[t] = done
+	if f.together != nil {
+		*f.together = append(*f.together, Sync{t, name})
+		return
+	}
 	f.disk.Sync(t, name)
 }
 

@@ -79,9 +79,11 @@ func (j *Journal) syncHolders(write func()) {
 
 	holders := j.holders
 	j.holders = nil
-	for _, h := range holders {
-		h.SyncAhead(synced)
-	}
+	j.disk.SyncTogether(func() {
+		for _, h := range holders {
+			h.SyncAhead(synced)
+		}
+	})
 	synced(nil)
 }
 

@@ -31,6 +31,7 @@ const (
 	loadPiece
 	writeCached
 	writeBack
+	writeOut
 )
 
 // call is one call that the process has made to the disk.
@@ -85,9 +86,12 @@ type pool struct {
 func (d *Disk) enqueue(c *call) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.closed {
-		return
+	if !d.closed {
+		d.enqueueLocked(c)
 	}
+}
+
+func (d *Disk) enqueueLocked(c *call) {
 	l := d.queueOf(c.name)
 	d.waitForOthers(c)
 	if c.isBarrier() {

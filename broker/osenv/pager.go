@@ -77,11 +77,11 @@ func (d *Disk) readPiece(l *fileQueue, p *files.Piece) ([]byte, error) {
 	return data[:end], nil
 }
 
-func (d *Disk) writeBack(l *fileQueue, c *call, err error) {
+// writeBack sends the call's range to the device, and waits for it. A length of 0 reaches to the end of the file.
+func (l *fileQueue) writeBack(c *call, err error) {
 	// A file is synced before it is closed, so only an open one has anything to write.
 	if err == nil && l.file != nil && l.broken == nil {
 		// The kernel reports a failed write only once. So the queue remembers it for the next sync.
 		_ = l.rememberSyncError(l.file.WriteBack(c.position, int64(c.length)))
 	}
-	d.driver.inbox.addNow(func(p env.Process) { p.Loaded(c.ticket, nil, nil) })
 }

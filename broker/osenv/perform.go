@@ -41,7 +41,11 @@ func (d *Disk) perform(l *fileQueue, calls []*call) {
 		d.loadPiece(l, c, err)
 		return
 	case writeBack:
-		d.writeBack(l, c, err)
+		l.writeBack(c, err)
+		d.driver.inbox.addNow(func(p env.Process) { p.Loaded(c.ticket, nil, nil) })
+		return
+	case writeOut:
+		l.writeBack(c, err)
 		return
 	case list:
 		d.list(c, err)
