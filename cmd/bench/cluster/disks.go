@@ -59,8 +59,8 @@ func (c *Cluster) LimitDisks() (err error) {
 	return err
 }
 
-// writeBackEvery is the pause between two rounds of WriteBack.
-const writeBackEvery = time.Second
+// writeBackEvery is the least time between two rounds of WriteBack. A disk that is the limit takes longer for each.
+const writeBackEvery = 100 * time.Millisecond
 
 // WriteBack sends what a broker that does not sync has written to its own disks, until stop is called. The kernel
 // would begin only after 30 s or with a full cache, so in a short run the disks would be idle.
