@@ -152,3 +152,16 @@ func TestDelayCountsAsPartOfAFetchsWait(t *testing.T) {
 		t.Errorf("after 8 of %d ms, the node is asked to wait %d", q.MaxWaitMillis, wait)
 	}
 }
+
+func TestPipelineIsDeeperForLargerProduces(t *testing.T) {
+	for bytes, want := range map[int]int{100: maxExchanges, deepBytes: maxCalls, 1<<20 - 1000: maxHeldBytes>>20 + 1} {
+		c := NewConn(Config{})
+		frame := frameOf(produceBytes(0, bytes), 0)
+		for c.HasRoom() && c.Unanswered() <= want {
+			c.Receive(0, frame)
+		}
+		if c.Unanswered() != want {
+			t.Errorf("a connection takes %d produces of %d bytes, want %d", c.Unanswered(), bytes, want)
+		}
+	}
+}

@@ -17,6 +17,9 @@ const (
 	// unanswered.
 	maxExchanges = 64
 	maxHeldBytes = 16 << 20
+	// Requests that have a mean of deepBytes may be as many as maxCalls, so that a slow disk gets full rounds from
+	// a client with small batches. Smaller requests would need more memory than their frames have reserved.
+	deepBytes = 4 << 10
 	// maxCalls limits a connection's unanswered api.Requests. Further ones wait in the gateway.
 	maxCalls = 1024
 )
@@ -154,7 +157,12 @@ func (c *Conn) HasRoom() bool {
 	if c.cfg.LoginRequired && len(c.exchanges) > 0 {
 		return false // the form and the limit of the next frame depend on how the login goes on
 	}
-	return c.out.Err == nil && !c.admission.asking && c.started == len(c.exchanges) && c.started < maxExchanges && c.Held() < maxHeldBytes
+	if c.out.Err != nil || c.admission.asking || c.started < len(c.exchanges) {
+		return false
+	}
+	held := c.Held()
+	mayGoDeep := c.started < maxCalls && held >= c.started*deepBytes
+	return held < maxHeldBytes && (c.started < maxExchanges || mayGoDeep)
 }
 
 // Held returns the bytes of the unanswered requests, and of the records gathered for them. It is 0
