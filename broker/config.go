@@ -52,8 +52,9 @@ type Config struct {
 	// CheckpointBytes is how many bytes of a raft group's entries may gather in the journal. Then the
 	// node syncs the group's segments, and the journal no longer needs these entries.
 	CheckpointBytes int
-	// DirectBytes is the size from which a record batch is written directly to its segment, and not to
-	// the journal first. 0 turns this off.
+	// DirectBytes is how much a partition must gather between two syncs of the journal to write directly to its
+	// segment, and not to the journal first. While the disk's rate is the limit, an eighth of it is enough.
+	// 0 turns direct writes off.
 	DirectBytes int
 	// MemoryBytes is the memory for records that all raft groups and fetches of the node share; 0
 	// means 64 MiB. With less memory, the node syncs its segments more often, and reads more from

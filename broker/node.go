@@ -486,6 +486,7 @@ func (n *Node) open(world World) {
 			Limits:    n.limits,
 			HasSpace:  func(bytes int64) bool { return world.Disk.Free()-bytes >= n.cfg.ReserveBytes },
 			Compute:   n.jobs.RunNow,
+			Now:       world.Clock.Now,
 			Salt:      world.Random.Uint64,
 			Fail:      n.Fail,
 			Trace:     n.trace,

@@ -18,19 +18,17 @@ type Sync struct {
 // SyncTogether calls request, which must make no other calls than Sync. It is for a caller that waits for all of
 // these syncs.
 func (f *Files) SyncTogether(request func()) {
-	combiner, combines := f.disk.(Combiner)
-	if !combines {
-		request()
-		return
-	}
-
 	var syncs []Sync
 	f.together = &syncs
 	request()
 	f.together = nil
-	if len(syncs) == 1 {
-		f.disk.Sync(syncs[0].Ticket, syncs[0].Name)
-	} else if len(syncs) > 1 {
+
+	combiner, combines := f.disk.(Combiner)
+	if combines && len(syncs) > 1 {
 		combiner.SyncTogether(syncs)
+		return
+	}
+	for _, s := range syncs {
+		f.disk.Sync(s.Ticket, s.Name)
 	}
 }

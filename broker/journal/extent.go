@@ -43,7 +43,14 @@ func (j *Journal) RequestExtents(h Holder) bool {
 // Gathering returns the number of the batch that gets the next update.
 func (j *Journal) Gathering() uint64 { return j.next }
 
-// ExpectExtents starts that conversion early, so that a node's first large entry need not pass the journal.
+// PrefersExtents reports whether entries should be written directly that may go either way; see choice. The
+// caller is about to append them, and bytes is the size of their data.
+func (j *Journal) PrefersExtents(bytes int) bool {
+	j.load.optional += bytes
+	return j.choice.direct
+}
+
+// ExpectExtents starts the conversion to version 3 early, so that a node's first large entry need not pass the journal.
 func (j *Journal) ExpectExtents() {
 	if j.conversion == unconverted {
 		j.conversion = converting
@@ -56,6 +63,18 @@ func (j *Journal) ExpectsExtents() bool { return j.conversion != unconverted }
 
 // MayHaveExtents reports whether data may ever have been written directly to this node's segments.
 func (j *Journal) MayHaveExtents() bool { return j.withExtents }
+
+// timeBatch tells j.choice how long the batch in flight has taken.
+func (j *Journal) timeBatch() {
+	if j.opts.Now == nil || !j.choice.batchEnded(j.inFlightLoad, j.opts.Now()-j.inFlightSince) {
+		return
+	}
+	if j.choice.direct {
+		j.traceMark("journal: direct writes preferred")
+	} else {
+		j.traceMark("journal: direct writes given up")
+	}
+}
 
 // syncHolders makes the data of the next batch's extents durable, and then calls write.
 func (j *Journal) syncHolders(write func()) {
@@ -79,11 +98,13 @@ func (j *Journal) syncHolders(write func()) {
 
 	holders := j.holders
 	j.holders = nil
-	j.disk.SyncTogether(func() {
-		for _, h := range holders {
-			h.SyncAhead(synced)
-		}
-	})
+	if len(holders) > 0 {
+		j.disk.SyncTogether(func() {
+			for _, h := range holders {
+				h.SyncAhead(synced)
+			}
+		})
+	}
 	synced(nil)
 }
 

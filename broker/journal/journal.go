@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/broker/files"
 	"github.com/reprise-mq/reprise/broker/internal/invariant"
 	"github.com/reprise-mq/reprise/broker/limits"
@@ -32,6 +33,8 @@ type Options struct {
 	HasSpace func(bytes int64) bool
 	// Compute is env.Workers.Run for work on so many bytes, or nil.
 	Compute func(bytes int, work, done func())
+	// Now returns the monotonic time. If it is nil, PrefersExtents is always false.
+	Now func() env.Time
 	// Salt returns a random number. The journal uses it for Header.Salt, which distinguishes the
 	// batches written after this Open from older ones.
 	Salt func() uint64
@@ -65,6 +68,8 @@ type Journal struct {
 	newImages []*Image
 	// holders own the segments that must be synced before the next batch is written.
 	holders []Holder
+	// load has the sizes of the next batch's entries.
+	load batchLoad
 	// idleFlushes counts the calls of Flush that put off a write, because no caller waits for it.
 	idleFlushes int
 	// syncUnrecorded is set if the last batch had updates. Another batch must then follow, even an
@@ -76,6 +81,10 @@ type Journal struct {
 	sealed          []byte
 	inFlightWaiters []waiter
 	header          Header
+	inFlightLoad    batchLoad
+	inFlightSince   env.Time
+
+	choice choice
 
 	salt, start  uint64 // Header.Salt and Header.Start of this run
 	next, synced uint64 // sequence numbers of the next batch and of the last synced batch
@@ -246,6 +255,9 @@ func (j *Journal) add(u *Update) (needsSync bool) {
 		j.holders = append(j.holders, u.Holder)
 	}
 	j.uncounted += totalBytes(u.Entries)
+	for _, e := range u.Entries {
+		j.load.all += len(e.GetData())
+	}
 
 	before := i.bytes
 	awaited := u.Checkpoint != nil && j.awaitsCheckpoints() && i.firstFile == j.live[0]
@@ -313,6 +325,10 @@ func (j *Journal) write() {
 	f.last = j.next
 	j.next++
 	j.inFlight = true
+	j.inFlightLoad, j.load = j.load, batchLoad{}
+	if j.opts.Now != nil {
+		j.inFlightSince = j.opts.Now()
+	}
 	j.syncHolders(write)
 }
 
@@ -348,6 +364,7 @@ func (j *Journal) batchSynced(err error) {
 		return
 	}
 	j.synced = j.next - 1
+	j.timeBatch()
 
 	followsVersion2 := j.previous != nil && j.previous.slot.hasVersion2
 	if followsVersion2 && j.withExtents {

@@ -38,6 +38,7 @@ func Open(f *files.Files, opts Options, done func(*Journal, error)) {
 		images:    make(map[api.GroupID]*Image),
 		gathering: draft{plain: emptyBatch(nil)},
 		slots:     slots{limit: opts.Files},
+		choice:    choice{limits: opts.Limits},
 	}
 	r := &recovery{disk: f, opts: opts, done: done, journal: j}
 	r.scanned = r.checkBatches

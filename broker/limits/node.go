@@ -73,6 +73,10 @@ type Node struct {
 	// Holders limits the groups with extents in one journal batch. Each of them costs a sync, and many
 	// syncs take longer than writing the data twice.
 	Holders int
+	// The journal compares itself with direct writes over periods of ChoicePeriod. It counts the disk's rate as the
+	// limit if its batches take SlowBatch, and SlowBatchFactor times as long as the quickest one.
+	ChoicePeriod, SlowBatch env.Time
+	SlowBatchFactor         int
 	// OverdueEntries is the number of entries from which a group makes a checkpoint when the journal has
 	// rewritten them. Fewer are not worth the sync.
 	OverdueEntries int
@@ -182,6 +186,9 @@ func DefaultNode() *Node {
 		IdleBytes:       256 << 10,
 		KeptBufferBytes: 8 << 20,
 		Holders:         16,
+		ChoicePeriod:    500 * env.Millisecond,
+		SlowBatch:       4 * env.Millisecond,
+		SlowBatchFactor: 4,
 		OverdueEntries:  1024,
 		RecoveryBytes:   1 << 20,
 

@@ -34,6 +34,8 @@ type Disk struct {
 	// A file is closed only when both limits are exceeded: its top-level folder has more than
 	// poolFiles files open, and the process has more than processFiles.
 	poolFiles, processFiles int
+	// poolWorkers limits the workers of each top-level folder.
+	poolWorkers int
 	// measuring: a query of the free space is under way.
 	measuring atomic.Bool
 
@@ -66,6 +68,7 @@ func NewDisk(fs FS, askFree func() (int64, error), d *Driver) *Disk {
 		askFree:      askFree,
 		poolFiles:    filesOf(poolFiles, fileLimit()),
 		processFiles: filesOf(processFiles, fileLimit()),
+		poolWorkers:  workersOf(fileLimit()),
 		queues:       make(map[string]*fileQueue),
 		below:        make(folderIndex),
 		pools:        make(map[string]*pool),

@@ -9,8 +9,9 @@ import (
 	"github.com/reprise-mq/reprise/broker/files"
 )
 
-// poolWorkers limits the concurrent disk calls within one top-level folder, such as journal/.
-const poolWorkers = 8
+// poolWorkers limits the concurrent disk calls within one top-level folder, such as journal/. There is one
+// for each of limits.Node.Holders, so that their syncs share a commit of the file system.
+const poolWorkers = 16
 
 // mergeBytes is the size up to which appends gather, to be written in one call. The kernel takes larger pages
 // for a large write, which makes each byte cheaper.
@@ -189,7 +190,7 @@ func (d *Disk) schedule(l *fileQueue) {
 	}
 	l.owned = true
 	p := l.pool
-	most := poolWorkers
+	most := d.poolWorkers
 	if l.calls[0].isBackground() {
 		p = &d.background
 		most = backgroundWorkers

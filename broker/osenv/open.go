@@ -22,6 +22,9 @@ var openFiles atomic.Int64
 // limit on file descriptors.
 func filesOf(wanted, limit int) int { return min(wanted, limit/4) }
 
+// workersOf returns how many workers a top-level folder may have, each of which may need a descriptor.
+func workersOf(limit int) int { return max(min(poolWorkers, limit/8), 1) }
+
 // SpareFiles is how many files and connections this process can open in addition to the files of a
 // Disk. sizes says how many files each top-level folder has at most.
 func SpareFiles(sizes ...int) int { return spareOf(fileLimit(), sizes) }
@@ -29,7 +32,7 @@ func SpareFiles(sizes ...int) int { return spareOf(fileLimit(), sizes) }
 func spareOf(limit int, sizes []int) int {
 	spare := limit
 	for _, files := range sizes {
-		spare -= filesOf(min(files, processFiles), limit) + poolWorkers
+		spare -= filesOf(min(files, processFiles), limit) + workersOf(limit)
 	}
 	return spare
 }

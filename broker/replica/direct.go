@@ -99,21 +99,37 @@ func (d *directWrites) writeWithoutExtent(e *raftpb.Entry) {
 	d.store.WriteAhead(d.forecast(e), false)
 }
 
-// pays counts new entries, and reports whether they are worth a sync of their segment.
+// optionalShare sets the lower bound for direct writes. Below DirectBytes/optionalShare in a round, a sync costs
+// more than the second write on any disk.
+const optionalShare = 8
+
+// pays counts new entries, and reports whether they are worth a sync of their segment. That depends on what the
+// partition gathers in a round of the journal. Rounds get longer when the disk is the limit, and so fuller.
 func (d *directWrites) pays(entries []*raftpb.Entry) bool {
+	if !d.cfg.WritesHeaders() {
+		// Each frame's header will be a write of its own, which only a large frame makes up for.
+		return slices.ContainsFunc(entries, d.isLarge)
+	}
+
 	round := d.cfg.Journal.Gathering()
 	if round != d.round {
-		d.usual += (d.gathered - d.usual) / 4
+		// The cap lets a partition forget one huge round after a few small ones.
+		d.usual += (min(d.gathered, 2*d.cfg.DirectBytes) - d.usual) / 4
 		d.round = round
 		d.gathered = 0
 	}
+	bytes := 0
 	for _, e := range entries {
-		d.gathered += len(e.GetData())
+		bytes += len(e.GetData())
 	}
-	if !d.cfg.WritesHeaders() {
-		return slices.ContainsFunc(entries, d.isLarge)
+	d.gathered += bytes
+
+	// The first entries of a round cannot wait to see how many will follow, so the earlier rounds count, too.
+	expected := max(d.gathered, d.usual)
+	if expected >= d.cfg.DirectBytes {
+		return true
 	}
-	return max(d.gathered, d.usual) >= d.cfg.DirectBytes
+	return expected >= d.cfg.DirectBytes/optionalShare && d.cfg.Journal.PrefersExtents(bytes)
 }
 
 // forecast returns the frame that an entry will have, unless the state machine refuses it.

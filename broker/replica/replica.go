@@ -121,8 +121,8 @@ type Config struct {
 	// HoldCommits saves messages: the leader announces a new commit index with its next append or
 	// at its next tick, instead of at once.
 	HoldCommits bool
-	// DirectBytes is the size from which an entry's data is written directly to the segment, and not
-	// to the journal first. 0 turns this off.
+	// DirectBytes is how much must gather in a batch of the journal for entries to be written directly to the
+	// segment on any disk. 0 turns direct writes off.
 	DirectBytes int
 	// OnlyAppends reports whether a command may be written directly, or precede one that is. It may
 	// return true only for commands that neither change Machine.SegmentBytes nor roll the segment.

@@ -45,6 +45,8 @@ var names = []string{
 	"journal sync stalled, group frozen",
 	"journal sync stalled, leadership handed over",
 	"journal: converted",
+	"journal: direct writes given up",
+	"journal: direct writes preferred",
 	"journal: file recycled",
 	"journal: images over the memory limit",
 	"journal: images written again",

@@ -100,6 +100,9 @@ var thresholds = []threshold{
 	{"node.IdleBytes", 1, 1 * kibi},
 	{"node.KeptBufferBytes", 512, 16 * kibi},
 	{"node.Holders", 1, 2},
+	{"node.ChoicePeriod", ms / 10, 20 * ms},
+	{"node.SlowBatch", 1, ms},
+	{"node.SlowBatchFactor", 1, 2},
 	{"node.OverdueEntries", 1, 16},
 	{"node.RecoveryBytes", 512, 64 * kibi},
 	{"node.TailBytes", 64, 64 * kibi},
@@ -227,6 +230,12 @@ func (g *generator) drawThresholds() {
 	}
 	if all.Split("summaries").Chance(1, 2) {
 		p.Thresholds["node.SummaryBytes"] = 256 // real logs nearly always have a summary
+	}
+	if s := all.Split("choice"); c.DirectBytes > 1 && s.Chance(1, 2) {
+		// A simulated load never uses up a disk's rate, and would always go through the journal.
+		p.Thresholds["node.ChoicePeriod"] = logBetween(s, ms/10, 20*ms)
+		p.Thresholds["node.SlowBatch"] = 1
+		p.Thresholds["node.SlowBatchFactor"] = 1
 	}
 	if s := all.Split("few shards"); p.Workload.Grouped() && s.Chance(5, 6) {
 		p.Thresholds[groupShards] = s.Between(1, 2) // idle shards only cost time

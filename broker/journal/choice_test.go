@@ -1,0 +1,100 @@
+package journal
+
+import (
+	"testing"
+
+	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/broker/limits"
+)
+
+// volume is a model of a disk under a client that keeps a dozen partitions busy with small batches.
+type volume struct {
+	bytesPerSecond, requestsPerSecond int64
+	latency                           env.Time
+	// offered, unless it is 0, limits the bytes per second that arrive, as slow replicas would.
+	offered int64
+}
+
+const roundBytes = 480 << 10
+
+func (v volume) batchTime(direct bool) env.Time {
+	bytes, requests, syncs := int64(2*roundBytes), int64(4), env.Time(1)
+	if direct {
+		bytes, requests, syncs = roundBytes*5/4, 15, 4
+	}
+	transfer := max(env.Time(bytes)*env.Second/env.Time(v.bytesPerSecond), env.Time(requests)*env.Second/env.Time(v.requestsPerSecond))
+	took := transfer + syncs*v.latency
+	if v.offered > 0 {
+		took = max(took, roundBytes*env.Second/env.Time(v.offered))
+	}
+	return took
+}
+
+// run returns the share of the time in which the choice writes directly.
+func (v volume) run(c *choice, length env.Time) float64 {
+	c.batchEnded(batchLoad{}, v.latency)
+	var all, direct env.Time
+	for all < length {
+		took := v.batchTime(c.direct)
+		all += took
+		if c.direct {
+			direct += took
+		}
+		c.batchEnded(batchLoad{all: roundBytes, optional: roundBytes}, took)
+	}
+	return float64(direct) / float64(all)
+}
+
+var (
+	localDisk   = volume{bytesPerSecond: 1 << 30, requestsPerSecond: 100_000, latency: env.Millisecond / 5}
+	cloudVolume = volume{bytesPerSecond: 125 << 20, requestsPerSecond: 3000, latency: env.Millisecond / 2}
+	narrowDisk  = volume{bytesPerSecond: 20 << 20, requestsPerSecond: 500, latency: env.Millisecond}
+	fewRequests = volume{bytesPerSecond: 125 << 20, requestsPerSecond: 100, latency: env.Millisecond}
+	distantDisk = volume{bytesPerSecond: 250 << 20, requestsPerSecond: 3000, latency: 10 * env.Millisecond}
+)
+
+func TestChoiceFitsTheDisk(t *testing.T) {
+	slowPeers := narrowDisk
+	slowPeers.offered = 9 << 20
+	for _, c := range []struct {
+		name        string
+		disk        volume
+		least, most float64
+	}{
+		{"a local disk is never the limit", localDisk, 0, 0},
+		{"latency is no reason", distantDisk, 0, 0},
+		{"a cloud volume", cloudVolume, 0.9, 1},
+		{"a narrow disk", narrowDisk, 0.9, 1},
+		{"few requests make it a rare try", fewRequests, 0.001, 0.04},
+		{"a tie goes to direct writes", slowPeers, 0.85, 1},
+	} {
+		share := c.disk.run(&choice{limits: limits.DefaultNode()}, 600*env.Second)
+		if share < c.least || share > c.most {
+			t.Errorf("%s: direct writes have %.3f of the time, want %v to %v", c.name, share, c.least, c.most)
+		}
+	}
+}
+
+func TestChoiceFollowsADiskThatChanges(t *testing.T) {
+	c := &choice{limits: limits.DefaultNode()}
+	for i, step := range []struct {
+		disk   volume
+		direct bool
+	}{{narrowDisk, true}, {fewRequests, false}, {cloudVolume, true}, {localDisk, false}, {narrowDisk, true}} {
+		step.disk.run(c, 120*env.Second)
+		share := step.disk.run(c, 120*env.Second)
+		if step.direct && share < 0.85 || !step.direct && share > 0.05 {
+			t.Errorf("step %d: direct writes have %.3f of the time", i, share)
+		}
+	}
+}
+
+func TestChoiceIgnoresBatchesOfOtherEntries(t *testing.T) {
+	c := &choice{limits: limits.DefaultNode()}
+	c.batchEnded(batchLoad{}, env.Millisecond)
+	for range 1000 {
+		if c.batchEnded(batchLoad{all: roundBytes, optional: roundBytes / 2}, 50*env.Millisecond) {
+			t.Fatal("the way has changed")
+		}
+	}
+}
