@@ -2,6 +2,7 @@ package osenv
 
 import (
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"syscall"
@@ -115,7 +116,7 @@ func TestJournalDoesNotWaitForSegments(t *testing.T) {
 	release := r.hold("sync groups/*")
 	var segments []env.Ticket
 	for i := range 3 * poolWorkers {
-		name := "groups/" + string(rune('a'+i))
+		name := fmt.Sprint("groups/", i)
 		segments = append(segments, r.begin(func(t env.Ticket) {
 			r.disk.Create(name, 10)
 			r.disk.Sync(t, name)
