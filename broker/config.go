@@ -185,6 +185,11 @@ type World struct {
 	Clock   env.Clock
 	Disk    env.Disk
 	Network env.Network
+	// JournalFree is Disk.Free for the journal's files, if they are on another file system than the rest.
+	// Such a node needs OldestCall, to notice that the other disk hangs.
+	JournalFree func() int64
+	// Paired is set if the journal is outside the data folder, or has been; see bootstrap.PairingFile.
+	Paired bool
 	// Workers check, convert and copy batches. Without them the node does that between its other events.
 	Workers env.Workers
 	// Lender sends entries and answers. Without it they are copied, and Network sends them.
@@ -207,6 +212,15 @@ type World struct {
 }
 
 func (w World) accepts(at env.Endpoint) bool { return w.Accepts != nil && w.Accepts(at) }
+
+// journalFits reports whether the journal may create a file of this size.
+func (w World) journalFits(bytes, reserve int64) bool {
+	if w.JournalFree == nil {
+		return w.Disk.Free()-bytes >= reserve
+	}
+	// The reserve is for segments. The journal leaves room for itself only: a very large batch lengthens its file.
+	return w.JournalFree()-bytes >= bytes
+}
 
 func (w World) allocate(length int) []byte {
 	if w.Lender == nil {

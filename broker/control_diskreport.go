@@ -10,7 +10,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/trace"
 )
 
-// This file holds what the operator is told of a slow or hanging disk. No decision of the node depends on it.
+// This file holds what the operator is told of a slow or hanging disk. Only hangWait leads to a decision.
 
 // DiskCall is a call to the file system that has not returned.
 type DiskCall struct {
@@ -103,6 +103,14 @@ func (r *diskReporter) state() api.DiskHealth_State {
 		return api.DiskHealth_HANGS
 	}
 	return api.DiskHealth_SLOW
+}
+
+// hangWait returns how long the oldest call has waited if the disk hangs, and otherwise 0.
+func (r *diskReporter) hangWait() env.Time {
+	if r.state() != api.DiskHealth_HANGS {
+		return 0
+	}
+	return r.oldest.Wait
 }
 
 // trouble describes the symptoms of a disk that counts as slow.

@@ -20,6 +20,8 @@ type diskSpeeds struct {
 	files *files.Files
 	// askOldest is World.OldestCall, which may be nil.
 	askOldest func() DiskCall
+	// hangWait is diskReporter.hangWait if the journal has a disk of its own, and otherwise nil.
+	hangWait func() env.Time
 	// greetAll sends every other node a batch.
 	greetAll func()
 	meter    diskspeed.Meter
@@ -138,6 +140,11 @@ func (s *diskSpeeds) watch() {
 	s.own = s.meter.Speed(now, s.stallLimit())
 	if s.askOldest != nil && s.own.ReadWait > 0 {
 		s.own = s.own.WithoutQueue(s.askOldest().Wait, s.stallLimit())
+	}
+	// The journal's syncs do not show that another disk hangs, but writes would soon wait for its checkpoints.
+	if s.hangWait != nil && s.hangWait() > s.own.SyncWait {
+		s.own.SyncWait = s.hangWait()
+		s.own.Stalled = true
 	}
 	s.own.Encode(&s.told)
 	s.noteSlowness(s.own)

@@ -37,6 +37,8 @@ type diskSpace struct {
 	others map[api.NodeID]bool
 	// spares has the spareBytes of those nodes.
 	spares map[api.NodeID]int64
+	// journalFree is World.JournalFree, which may be nil.
+	journalFree func() int64
 }
 
 // heard notes what another node says of its disk.
@@ -52,6 +54,11 @@ func (s *diskSpace) heard(from api.NodeID, low bool, spare int64) {
 
 // watch runs once a tick, and sets s.low and s.critical from the free disk space.
 func (s *diskSpace) watch() {
+	if s.journalFree != nil {
+		// Each call starts a measurement for the next one, and the journal itself asks too rarely.
+		s.journalFree()
+	}
+
 	free := s.disk.Free()
 	reserve := s.cfg.ReserveBytes
 	was := s.low

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/bootstrap"
 	"github.com/reprise-mq/reprise/broker/command"
 	"github.com/reprise-mq/reprise/broker/consumergroup"
 	"github.com/reprise-mq/reprise/broker/env"
@@ -43,7 +44,7 @@ type replicaManager struct {
 // GroupFolder returns the folder with the logs of a raft group.
 func GroupFolder(id api.GroupID) string { return fmt.Sprintf("%s%d/", groupsFolder, id) }
 
-const groupsFolder = "groups/"
+const groupsFolder = bootstrap.GroupsFolder
 
 // removeLeftovers removes the files of groups that the journal does not know. Such files stay
 // behind if the node crashes while it removes a replica.

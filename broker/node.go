@@ -315,6 +315,10 @@ func assemble(me *self, world World) *Node {
 		spares:    make(map[api.NodeID]int64),
 		others:    make(map[api.NodeID]bool),
 	}
+	if world.JournalFree != nil {
+		n.space.journalFree = world.JournalFree
+		n.speeds.hangWait = n.diskReporter.hangWait
+	}
 
 	n.slowDisk = &slowDisk{
 		self:      me,
@@ -484,7 +488,7 @@ func (n *Node) open(world World) {
 			Files:     n.cfg.JournalFiles,
 			ReadBytes: int64(min(n.cfg.memoryShares().Recovery, n.limits.RecoveryBytes)),
 			Limits:    n.limits,
-			HasSpace:  func(bytes int64) bool { return world.Disk.Free()-bytes >= n.cfg.ReserveBytes },
+			HasSpace:  func(bytes int64) bool { return world.journalFits(bytes, n.cfg.ReserveBytes) },
 			Compute:   n.jobs.RunNow,
 			Now:       world.Clock.Now,
 			Salt:      world.Random.Uint64,
@@ -492,6 +496,7 @@ func (n *Node) open(world World) {
 			Trace:     n.trace,
 		},
 	}
+	cfg.Paired = world.Paired
 	cfg.RefuseTakenAddress = n.cfg.EmptyFolder == EmptyFolderRefuse
 	cfg.FoundWithMajority = n.cfg.EmptyFolder != EmptyFolderJoin
 	outside := bootstrap.World{

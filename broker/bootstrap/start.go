@@ -3,7 +3,8 @@
 //
 // The order in which it creates files distinguishes a new disk from a damaged one: the journal
 // first, then the identity. So a node with an identity had a journal. If the journal is missing, it
-// was lost, and with it the votes and log entries that the node has promised to keep.
+// was lost, and with it the votes and log entries that the node has promised to keep. A journal on a disk
+// of its own is tied to its data folder before that; see PairingFile.
 //
 // This package is not a stable API.
 package bootstrap
@@ -33,8 +34,12 @@ var (
 	ErrRecovering = errors.New("the recovery of this data folder was interrupted: run 'reprise recover' on it again")
 )
 
-// JournalFolder holds the files of the journal.
-const JournalFolder = "journal/"
+const (
+	// JournalFolder holds the files of the journal.
+	JournalFolder = "journal/"
+	// GroupsFolder holds the logs of the raft groups.
+	GroupsFolder = "groups/"
+)
 
 // Config says what to do with an empty disk.
 type Config struct {
@@ -57,7 +62,12 @@ type Config struct {
 	// new cluster starts at that level, and a joining node reports it to the cluster.
 	Level   api.Level
 	Journal journal.Options
+	// Paired: the journal can be lost or mixed up apart from the data folder, so both need a PairingFile.
+	Paired bool
 }
+
+// mayBegin reports whether a node with an empty disk was told how to get a cluster.
+func (c *Config) mayBegin() bool { return c.Init || len(c.Join) > 0 }
 
 // Host is the interface through which bootstrap calls back into the starting node.
 type Host interface {
@@ -93,6 +103,8 @@ type start struct {
 	cfg     Config
 	done    func()
 	journal *journal.Journal
+	// pair is what the start has found, if Config.Paired is set.
+	pair Pair
 
 	token  []byte
 	search search
@@ -112,6 +124,10 @@ func Start(cfg Config, host Host, world World, done func()) {
 		return
 	}
 	s := &start{Host: host, World: world, cfg: cfg, done: done}
+	s.checkPair(s.readIdentity)
+}
+
+func (s *start) readIdentity() {
 	s.Files.Load(IdentityFile, 0, maxIdentityBytes, func(data []byte, err error) {
 		switch {
 		case errors.Is(err, env.ErrNotExist):
@@ -136,7 +152,9 @@ func (s *start) load(data []byte) {
 	s.write(IdentityFile, who, func() {
 		s.Files.Remove(tokenFile) // a power loss may have undone its earlier removal
 		s.Belongs(who, false)
-		s.endRecovery(who, func() { s.openJournal(true, s.done) })
+		s.endRecovery(who, func() {
+			s.openJournal(true, func() { s.countStart(s.done) })
+		})
 	})
 }
 
@@ -164,7 +182,7 @@ func (s *start) endRecovery(who Identity, then func()) {
 // begin creates a journal and then an identity on an empty disk. torn is true if there is a
 // half-written identity.
 func (s *start) begin(torn bool) {
-	told := s.cfg.Init || len(s.cfg.Join) > 0
+	told := s.cfg.mayBegin()
 	s.Files.List(JournalFolder, func(entries []env.FileInfo, err error) {
 		if err != nil || len(entries) == 0 && !told {
 			s.Fail(cmp.Or(err, ErrNoCluster))
@@ -199,7 +217,7 @@ func (s *start) write(name string, who Identity, then func()) {
 	Sync(s.Files, name, s.Fail, then)
 }
 
-// Sync syncs a file in the root of the data folder, and then the folder, so that the directory
+// Sync syncs a file, and then its folder, so that the directory
 // entry is durable, too. It calls then() on success, and fail() on an error.
 func Sync(files *files.Files, name string, fail func(error), then func()) {
 	files.Sync(name, func(err error) {
@@ -207,7 +225,7 @@ func Sync(files *files.Files, name string, fail func(error), then func()) {
 			fail(fmt.Errorf("write %s: %w", name, err))
 			return
 		}
-		files.Sync("", func(err error) {
+		files.Sync(env.Above(name), func(err error) {
 			if err != nil {
 				fail(fmt.Errorf("write %s: %w", name, err))
 				return

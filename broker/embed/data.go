@@ -66,8 +66,10 @@ func (d *dataFolder) fit(nodes int) error {
 }
 
 // ofNode returns the data folder of the node with a number.
-func (d *dataFolder) ofNode(number int) string {
-	return filepath.Join(d.path, "node-"+strconv.Itoa(number))
+func (d *dataFolder) ofNode(number int) string { return nodeFolder(d.path, number) }
+
+func nodeFolder(parent string, number int) string {
+	return filepath.Join(parent, "node-"+strconv.Itoa(number))
 }
 
 // close removes a temporary folder, and unlocks any other.

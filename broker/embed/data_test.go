@@ -113,3 +113,22 @@ func configOf(topic *api.TopicInfo, name string) string {
 	}
 	return ""
 }
+
+func TestJournalsInAFolderOfTheirOwn(t *testing.T) {
+	cfg := embed.Config{Data: t.TempDir(), Journal: t.TempDir(), Topics: map[string]int32{"t": 1}}
+	for run := range int64(2) {
+		c := embed.Run(t, cfg)
+		offset, err := connect(t, c.Bootstrap()...).Produce(t.Context(), "t", 0, client.Record{Value: []byte("v")})
+		if err != nil || offset != run {
+			t.Errorf("run %d: the record has offset %d, %v", run, offset, err)
+		}
+		if err := c.Close(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if _, err := os.Stat(filepath.Join(cfg.Journal, "node-3", "journal", "00")); err != nil {
+		t.Error(err)
+	}
+	expectRefusal(t, embed.Config{Data: cfg.Data}, "its journal is kept in another folder")
+	expectRefusal(t, embed.Config{Journal: cfg.Journal}, "set Data too")
+}

@@ -52,6 +52,9 @@ type Config struct {
 	// Data is a folder in which the cluster keeps its data, in place of one in Dir (default none). It is
 	// created if it is missing. A later cluster with the same Nodes continues with that data, on any ports.
 	Data string
+	// Journal is a folder in which the nodes keep their journals, usually on another disk (default: in Data). It
+	// needs Data, and a later cluster with that Data needs the same Journal.
+	Journal string
 	// NoSync leaves out every fsync, which saves much time on some disks (default off). A killed node
 	// still loses nothing, but a crash of the machine may ruin the data.
 	NoSync bool
@@ -161,6 +164,9 @@ func StartContext(ctx context.Context, cfg Config) (*Cluster, error) {
 		if _, listed := cfg.Topics[name]; !listed {
 			return nil, fmt.Errorf("topic %q is in TopicConfigs, but not in Topics", name)
 		}
+	}
+	if cfg.Journal != "" && cfg.Data == "" {
+		return nil, errors.New("the journals in Journal would outlast their data; set Data too")
 	}
 	if cfg.Log == nil {
 		cfg.Log = slog.New(slog.DiscardHandler)

@@ -112,6 +112,9 @@ func (n *Node) config() (server.Config, error) {
 		Bind:             n.bind,
 		Wire:             n.wire(),
 	}
+	if c.config.Journal != "" {
+		cfg.Journal = nodeFolder(c.config.Journal, n.number)
+	}
 	if c.config.NoSync {
 		cfg.Disk = server.WithoutSyncs
 	}

@@ -29,15 +29,12 @@ type Disk struct {
 	syncs   atomic.Uint64
 	crew    *crew
 	workers sync.WaitGroup
-	askFree func() (int64, error)
-	free    atomic.Int64 // the last result of askFree
+	free    func() int64
 	// A file is closed only when both limits are exceeded: its top-level folder has more than
 	// poolFiles files open, and the process has more than processFiles.
 	poolFiles, processFiles int
 	// poolWorkers limits the workers of each top-level folder.
 	poolWorkers int
-	// measuring: a query of the free space is under way.
-	measuring atomic.Bool
 
 	mu     sync.Mutex
 	closed bool
@@ -65,7 +62,6 @@ func NewDisk(fs FS, askFree func() (int64, error), d *Driver) *Disk {
 		fs:           &waitingFS{FS: fs, done: make(chan struct{}), short: func(error) {}, denied: func(error) {}},
 		driver:       d,
 		crew:         newCrew(d.ended),
-		askFree:      askFree,
 		poolFiles:    filesOf(poolFiles, fileLimit()),
 		processFiles: filesOf(processFiles, fileLimit()),
 		poolWorkers:  workersOf(fileLimit()),
@@ -77,7 +73,7 @@ func NewDisk(fs FS, askFree func() (int64, error), d *Driver) *Disk {
 		lingerTime:   lingerTime,
 		unmade:       make(map[string]error),
 	}
-	disk.measure()
+	disk.free = disk.WatchFree(askFree)
 	return disk
 }
 
@@ -163,24 +159,29 @@ func (d *Disk) List(ticket env.Ticket, folder string) {
 
 // Free returns the free space as it was last measured; see env.Disk. It also starts the next
 // measurement in the background, because a measurement may take long.
-func (d *Disk) Free() int64 {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if !d.closed && d.measuring.CompareAndSwap(false, true) {
-		d.workers.Go(func() {
-			d.measure()
-			d.measuring.Store(false)
-		})
-	}
-	return d.free.Load()
-}
+func (d *Disk) Free() int64 { return d.free() }
 
-// measure finds out how much space is free. If the file system does not say, Free reports unlimited
-// space.
-func (d *Disk) measure() {
-	free, err := d.askFree()
-	if err != nil {
-		free = math.MaxInt64
+// WatchFree returns a function like Free for the file system that ask measures. If that file system does not say
+// how much space is free, the function reports unlimited space.
+func (d *Disk) WatchFree(ask func() (int64, error)) func() int64 {
+	var last atomic.Int64
+	var measuring atomic.Bool
+	measure := func() {
+		free, err := ask()
+		if err != nil {
+			free = math.MaxInt64
+		}
+		last.Store(free)
+		measuring.Store(false)
 	}
-	d.free.Store(free)
+	measure()
+
+	return func() int64 {
+		d.mu.Lock()
+		defer d.mu.Unlock()
+		if !d.closed && measuring.CompareAndSwap(false, true) {
+			d.workers.Go(measure)
+		}
+		return last.Load()
+	}
 }

@@ -29,53 +29,68 @@ type Folder struct {
 	lock *os.File
 }
 
-// OpenFolder locks a folder until Close or the end of the program. It makes the folder if it is
+// Role is what errors call a folder.
+type Role string
+
+// The roles of a node's folders.
+const (
+	DataFolder    Role = "data folder"
+	JournalFolder Role = "journal folder"
+)
+
+// OpenFolder is Open for a data folder.
+func OpenFolder(path string, own ...string) (*Folder, error) { return DataFolder.Open(path, own...) }
+
+// CheckFolder is Check for a data folder.
+func CheckFolder(path string, own ...string) error { return DataFolder.Check(path, own...) }
+
+// Open locks a folder until Close or the end of the program. It makes the folder if it is
 // missing. An error says why the folder cannot be used.
 //
 // own names the files and folders in it that the caller uses. None of them may be or contain a
 // symbolic link. Other names are left alone, because the folder may be the root of a volume.
-func OpenFolder(path string, own ...string) (*Folder, error) {
+func (r Role) Open(path string, own ...string) (*Folder, error) {
 	if err := makePath(path); err != nil {
-		return nil, unusableFolderError(path, err)
+		return nil, r.unusable(path, err)
 	}
 	for _, name := range append([]string{lockName}, own...) {
-		if err := refuseLinks(filepath.Join(path, name)); err != nil {
-			return nil, fmt.Errorf("data folder %q: %w", path, err)
+		if err := r.refuseLinks(filepath.Join(path, name)); err != nil {
+			return nil, fmt.Errorf("%s %q: %w", r, path, err)
 		}
 	}
 	root, err := os.OpenRoot(path)
 	if err != nil {
-		return nil, unusableFolderError(path, err)
+		return nil, r.unusable(path, err)
 	}
 	lock, err := root.OpenFile(lockName, os.O_CREATE|os.O_RDWR, fileMode)
 	if err != nil {
 		root.Close()
-		return nil, unusableFolderError(path, err)
+		return nil, r.unusable(path, err)
 	}
 	if err := lockFile(lock); err != nil {
 		lock.Close()
 		root.Close()
-		return nil, unusableFolderError(path, err)
+		return nil, r.unusable(path, err)
 	}
 	top, err := root.Open(".")
 	if err != nil {
 		lock.Close()
 		root.Close()
-		return nil, unusableFolderError(path, err)
+		return nil, r.unusable(path, err)
 	}
 	return &Folder{root: root, top: top, lock: lock}, nil
 }
 
-// CheckFolder returns an error if this process could not open a folder with OpenFolder, or not write
+// Check returns an error if this process could not open a folder with Open, or not write
 // its own files there. It writes nothing, and ignores that another process may be using the folder.
-func CheckFolder(path string, own ...string) error {
+func (r Role) Check(path string, own ...string) error {
 	if err := checkPath(path); err != nil {
-		return unusableFolderError(path, err)
+		return r.unusable(path, err)
 	}
 	for _, name := range append([]string{lockName}, own...) {
 		name = filepath.Join(path, name)
-		if err := refuseLinks(name); err != nil {
-			return fmt.Errorf("data folder %q: %w", path, err)
+		if err := r.refuseLinks(name); err != nil {
+			return fmt.Errorf("%s %q: %w", r, path, err)
 		}
 		err := filepath.WalkDir(name, func(name string, _ fs.DirEntry, _ error) error {
 			if err := checkAccess(name); !errors.Is(err, fs.ErrNotExist) {
@@ -84,22 +99,32 @@ func CheckFolder(path string, own ...string) error {
 			return nil
 		})
 		if err != nil {
-			return unusableFolderError(path, err)
+			return r.unusable(path, err)
 		}
 	}
 	return nil
 }
 
+// InUse reports whether a process has locked a folder. It writes nothing.
+func InUse(path string) bool {
+	lock, err := os.OpenFile(filepath.Join(path, lockName), os.O_RDWR, 0)
+	if err != nil {
+		return false
+	}
+	defer lock.Close()
+	return errors.Is(lockFile(lock), syscall.EWOULDBLOCK)
+}
+
 // refuseLinks returns an error that names the first symbolic link at or below path. A Folder does
 // not list links, so a node would take the data behind one for lost, and replace it.
-func refuseLinks(path string) error {
+func (r Role) refuseLinks(path string) error {
 	return filepath.WalkDir(path, func(name string, entry fs.DirEntry, err error) error {
 		// A name that cannot be read is not reported here, but by the call that needs it.
 		if err != nil || entry.Type() != fs.ModeSymlink {
 			return nil
 		}
-		return fmt.Errorf("%s is a symbolic link, and only the data folder as a whole may be one; "+
-			"put what the link stands for in its place", name)
+		return fmt.Errorf("%s is a symbolic link, and only the %s as a whole may be one; "+
+			"put what the link stands for in its place", name, r)
 	})
 }
 
@@ -208,6 +233,16 @@ func (f *Folder) Free() (int64, error) {
 	return room.Bytes, err
 }
 
+// SharesSpace reports whether two folders are on the same file system.
+func (f *Folder) SharesSpace(other *Folder) bool {
+	mine, err := f.lock.Stat()
+	if err != nil {
+		return false
+	}
+	theirs, err := other.lock.Stat()
+	return err == nil && sameDevice(mine, theirs)
+}
+
 // rootName converts a name of env.Disk to a name for os.Root.
 func rootName(name string) string {
 	if name == "" {
@@ -262,8 +297,8 @@ func makePath(path string) error {
 	return d.Sync()
 }
 
-// unusableFolderError returns an error that says why a data folder cannot be used and what to try.
-func unusableFolderError(path string, err error) error {
+// unusable returns an error that says why a folder cannot be used and what to try.
+func (r Role) unusable(path string, err error) error {
 	what := Remedy(path, err)
 	switch {
 	case errors.Is(err, syscall.EWOULDBLOCK):
@@ -273,5 +308,5 @@ func unusableFolderError(path string, err error) error {
 	case what == "":
 		what = "check the disk"
 	}
-	return fmt.Errorf("data folder %q: %s, or choose another folder (%w)", path, what, err)
+	return fmt.Errorf("%s %q: %s, or choose another folder (%w)", r, path, what, err)
 }

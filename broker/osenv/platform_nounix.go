@@ -22,3 +22,6 @@ func fileLimit() int { return math.MaxInt32 }
 
 // Owner returns -1, because this system has no user ids.
 func Owner(os.FileInfo) int { return -1 }
+
+// sameDevice is never called, because no folder can be locked.
+func sameDevice(_, _ os.FileInfo) bool { return true }

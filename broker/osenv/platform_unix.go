@@ -34,3 +34,8 @@ func fileLimit() int {
 
 // Owner returns the id of the user who owns a file.
 func Owner(file os.FileInfo) int { return int(file.Sys().(*syscall.Stat_t).Uid) }
+
+// sameDevice reports whether two files are on one file system.
+func sameDevice(a, b os.FileInfo) bool {
+	return a.Sys().(*syscall.Stat_t).Dev == b.Sys().(*syscall.Stat_t).Dev
+}

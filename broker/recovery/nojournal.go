@@ -6,7 +6,6 @@ import (
 	"math"
 	"path"
 	"slices"
-	"strings"
 
 	"github.com/reprise-mq/reprise/broker"
 	"github.com/reprise-mq/reprise/broker/api"
@@ -141,10 +140,21 @@ func (a *applier) ensureJournal(then func()) {
 	// The folder stays, because it may be a mount point. The new journal syncs it.
 	a.list(bootstrap.JournalFolder, func(entries []env.FileInfo) {
 		for _, e := range entries {
-			if !strings.HasSuffix(e.Name, "/") {
+			if bootstrap.IsJournalFile(e.Name) {
 				a.Remove(e.Name)
 			}
 		}
-		a.startJournal(false, a.ifOK(then))
+		a.renewPair(func() { a.startJournal(false, a.ifOK(then)) })
+	})
+}
+
+// renewPair ties the new journal to the data folder. The old one is refused if its disk turns up again.
+func (a *applier) renewPair(then func()) {
+	if !a.world.Paired {
+		then()
+		return
+	}
+	bootstrap.ReadPair(a.Files, func(pair bootstrap.Pair, err error) {
+		a.ifOK(func() { pair.Renew(a.Files, a.world.Random, a.end, then) })(err)
 	})
 }

@@ -352,7 +352,7 @@ func TestRecoveryIsAuditedAtTheNextStart(t *testing.T) {
 	t.Parallel()
 	folder := t.TempDir()
 	startAudited(t, folder).s.Kill()
-	stopped, err := server.OpenStopped(folder)
+	stopped, err := server.OpenStopped(server.Folders{Data: folder})
 	succeed(t, err)
 	found, err := stopped.Inspect(t.Context(), false)
 	succeed(t, err)

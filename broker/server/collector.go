@@ -26,6 +26,8 @@ var (
 	slowDesc    = prometheus.NewDesc("reprise_disk_slow", "1 while the node finds its disk slow or hanging, as 'cluster status' shows.", nil, nil)
 	waitDesc    = prometheus.NewDesc("reprise_disk_wait_seconds", "Age of the oldest call to the file system that has not returned, by kind; 0 without one.", []string{"call"}, nil)
 
+	journalFreeDesc = prometheus.NewDesc("reprise_journal_disk_free_bytes", "Free space on the disk of the node's journal.", nil, nil)
+
 	// The label is not named cluster, because many Prometheus setups give their targets one of that name.
 	perCluster          = []string{"cluster_id"}
 	nodesDesc           = prometheus.NewDesc("reprise_cluster_nodes", "Nodes of the cluster, up or down.", perCluster, nil)
@@ -95,7 +97,7 @@ func (c *nodeCollector) Describe(out chan<- *prometheus.Desc) {
 		transactionsDesc, oldestDesc, cleanDesc, dirtyDesc, stalledDesc, usedDesc, reserveDesc, connectionsDesc, expiryDesc, plaintextDesc,
 		nodesDesc, missingDesc, downDesc, partitionsDesc, leaderlessDesc, underReplicatedDesc, producedDesc, fetchedDesc, followerDesc, sizeDesc,
 		quotaBytesDesc, throttledDesc, shareLagDesc, shareFlightDesc, shareRecordsDesc, slowDesc, waitDesc, yieldDesc,
-		replacementLeftDesc, replacementStuckDesc, blockedLettersDesc,
+		replacementLeftDesc, replacementStuckDesc, blockedLettersDesc, journalFreeDesc,
 	} {
 		out <- d
 	}
@@ -112,7 +114,12 @@ func (c *nodeCollector) Collect(out chan<- prometheus.Metric) {
 	v := c.server.view()
 	gauge(servesDesc, boolValue(v.serves))
 	gauge(infoDesc, 1, c.server.version, v.cluster, v.node)
-	gauge(freeDesc, float64(c.server.disk.Free()))
+	free := c.server.disk.Free()
+	gauge(freeDesc, float64(free))
+	if c.server.journalFree != nil {
+		free = c.server.journalFree()
+	}
+	gauge(journalFreeDesc, float64(free))
 	gauge(reserveDesc, float64(c.server.reserve))
 	gauge(slowDesc, boolValue(v.diskSlow))
 	waits := c.server.calls.waits()

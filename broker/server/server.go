@@ -40,6 +40,9 @@ type Config struct {
 	Node broker.Config
 	// Data is the folder of the node, created if missing.
 	Data string
+	// Journal, if not empty, is a folder for the node's journal, usually on a disk of its own. A new node creates
+	// it if it is missing.
+	Journal string
 	// Listen is the HOST:PORT to listen at; port 0 takes a free port.
 	Listen string
 	// ExtraListen has further addresses to listen at, for clients in other networks. Such clients are
@@ -84,6 +87,9 @@ type Config struct {
 	Wire Wire
 }
 
+// Folders returns Data and Journal.
+func (c *Config) Folders() Folders { return Folders{Data: c.Data, Journal: c.Journal} }
+
 // Wire wraps the connections of a node.
 type Wire interface {
 	// Listen wraps the first listener, for clients and peers.
@@ -107,7 +113,7 @@ func GarbageBytes(memoryBytes int) int { return memory.Divide(memoryBytes).Garba
 // Server is a running node.
 type Server struct {
 	address string
-	folder  *osenv.Folder
+	folder  *lockedFolders
 	disk    *osenv.Disk
 	calls   *diskCalls
 	driver  *osenv.Driver
@@ -121,6 +127,8 @@ type Server struct {
 	audit   *audit.Log // or nil
 	slow    slowRequests
 	access  published
+	// journalFree is nil unless the journal is on another file system than the data.
+	journalFree func() int64
 	// catchUp belongs to the driver.
 	catchUp broker.CatchUp
 
@@ -147,9 +155,6 @@ type Auth struct {
 // OAuth says which tokens a node accepts.
 type OAuth = oauth.Config
 
-// ownNames are the files and folders that a node keeps at the top of its data folder.
-var ownNames = []string{"identity", "token", "address", "recovery", "journal", "groups"}
-
 // CheckData returns an error if a node of this process could not use a data folder; see
 // osenv.CheckFolder.
 func CheckData(folder string) error { return osenv.CheckFolder(folder, ownNames...) }
@@ -158,7 +163,10 @@ func CheckData(folder string) error { return osenv.CheckFolder(folder, ownNames.
 // recovering. Until it is ready, it answers requests with NOT_READY. If another node answers at
 // the node's address, the error is rpc.ErrAddressTaken.
 func Start(cfg Config) (*Server, error) {
-	folder, err := osenv.OpenFolder(cfg.Data, ownNames...)
+	if err := cfg.Folders().checkJournal(); err != nil {
+		return nil, err
+	}
+	folder, err := cfg.Folders().lock()
 	if err != nil {
 		return nil, err
 	}
@@ -200,7 +208,7 @@ func Start(cfg Config) (*Server, error) {
 		Node: broker.New(cfg.Node, broker.World{
 			Clock: s.driver.Clock(), Disk: s.disk, Network: publishing{s.network, s}, Lender: s.network, Accepts: s.network.Accepts,
 			Workers: s.driver.Workers(), NewCodecs: allCodecs, Random: prng.New(seed()), Trace: s.metrics.count(eventlog.New(cfg.Log)),
-			OldestCall: s.calls.oldest,
+			OldestCall: s.calls.oldest, JournalFree: s.journalFree, Paired: folder.paired,
 		}),
 		failed: make(chan struct{}), done: make(chan struct{}), access: &s.access,
 	}
@@ -243,7 +251,7 @@ func (s *Server) failOn(err error) {
 	}
 }
 
-// openDisk sets up s.disk, through which the node accesses its data folder.
+// openDisk sets up s.disk, through which the node accesses its folders.
 func (s *Server) openDisk(cfg *Config) {
 	s.calls = &diskCalls{syncs: s.metrics.syncs, reads: s.metrics.reads}
 	var fs osenv.FS = s.folder
@@ -252,9 +260,12 @@ func (s *Server) openDisk(cfg *Config) {
 	}
 	free := cfg.Free
 	if free == nil {
-		free = s.folder.Free
+		free = s.folder.data.Free
 	}
 	s.disk = osenv.NewDisk(timedFS{below: fs, calls: s.calls}, s.calls.timedFree(free), s.driver)
+	if journal := s.folder.journal; !journal.SharesSpace(s.folder.data) {
+		s.journalFree = s.disk.WatchFree(s.calls.timedFree(journal.Free))
+	}
 	s.disk.TellShortage(s.shortOfFiles)
 	s.disk.TellDenied(s.failOn)
 	if _, err := free(); err != nil && cfg.Node.ReserveBytes > 0 {

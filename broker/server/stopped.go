@@ -17,32 +17,46 @@ import (
 	"github.com/reprise-mq/reprise/broker/recovery"
 )
 
-// Stopped is the data folder of a node that does not run. No node can start on it until Close.
+// Stopped is the folders of a node that does not run. No node can start on them until Close.
 type Stopped struct {
-	path   string
-	folder *osenv.Folder
+	paths  Folders
+	folder *lockedFolders
 }
 
-// OpenStopped locks an existing data folder.
-func OpenStopped(path string) (*Stopped, error) {
-	identity, err := os.Stat(filepath.Join(path, bootstrap.IdentityFile))
-	if errors.Is(err, fs.ErrNotExist) { // the journal names the node, too
-		identity, err = os.Stat(filepath.Join(path, bootstrap.JournalFolder))
-	}
+// OpenStopped locks the folders of an existing node. A journal folder without a journal counts as a lost journal.
+func OpenStopped(paths Folders) (*Stopped, error) {
+	path := paths.Data
+	own, err := statOwnFile(path)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		return nil, fmt.Errorf("%q is not the data folder of a node: there is no file %s in it", path, bootstrap.IdentityFile)
-	case err == nil && osenv.Owner(identity) != os.Geteuid() && os.Geteuid() == 0:
-		return nil, fmt.Errorf("data folder %q belongs to user %d, whose node could not use the files that root creates; run this command with sudo -u '#%[2]d'", path, osenv.Owner(identity))
+	case err == nil && osenv.Owner(own) != os.Geteuid() && os.Geteuid() == 0:
+		return nil, fmt.Errorf("data folder %q belongs to user %d, whose node could not use the files that root creates; run this command with sudo -u '#%[2]d'", path, osenv.Owner(own))
+	case paths.Journal != "" && !exists(paths.Journal):
+		return nil, fmt.Errorf("journal folder %q does not exist; mount its disk, or name an empty folder if the journal is lost", paths.Journal)
 	}
-	folder, err := osenv.OpenFolder(path, ownNames...)
-	if errors.Is(err, syscall.EWOULDBLOCK) {
+	if err := paths.checkJournal(); err != nil && !errors.Is(err, bootstrap.ErrNoJournal) {
+		return nil, err
+	}
+	folder, err := paths.lock()
+	if errors.Is(err, syscall.EWOULDBLOCK) && osenv.InUse(path) {
 		return nil, fmt.Errorf("data folder %q is in use; stop its node first, and name each folder once", path)
 	}
 	if err != nil {
 		return nil, err
 	}
-	return &Stopped{path, folder}, nil
+	return &Stopped{paths, folder}, nil
+}
+
+// statOwnFile finds a file that marks a data folder. Without an identity, the journal names the node.
+func statOwnFile(data string) (info fs.FileInfo, err error) {
+	for _, name := range []string{bootstrap.IdentityFile, bootstrap.JournalFolder, bootstrap.PairingFile} {
+		info, err = os.Stat(filepath.Join(data, name))
+		if !errors.Is(err, fs.ErrNotExist) {
+			break
+		}
+	}
+	return info, err
 }
 
 // Close unlocks the folder.
@@ -90,12 +104,12 @@ func (s *Stopped) run(ctx context.Context, start func(w broker.World, done func(
 		}
 	}
 	driver := osenv.NewDriver()
-	disk := osenv.NewDisk(s.folder, s.folder.Free, driver)
+	disk := osenv.NewDisk(s.folder, s.folder.data.Free, driver)
 	defer disk.Close()
 	defer driver.Stop()
 	disk.TellDenied(done) // or the file would be taken for damaged
 	disk.TellShortage(done)
-	driver.Start(start(broker.World{Clock: driver.Clock(), Disk: disk, Random: prng.New(seed())}, done))
+	driver.Start(start(broker.World{Clock: driver.Clock(), Disk: disk, Random: prng.New(seed()), Paired: s.folder.paired}, done))
 	select {
 	case err = <-result:
 	case <-ctx.Done():
@@ -104,8 +118,9 @@ func (s *Stopped) run(ctx context.Context, start func(w broker.World, done func(
 	if err == nil {
 		return nil
 	}
-	if remedy := osenv.Remedy(s.path, err); remedy != "" {
+	role, path := s.paths.Blame(err)
+	if remedy := osenv.Remedy(path, err); remedy != "" {
 		err = fmt.Errorf("%s (%w)", remedy, err)
 	}
-	return fmt.Errorf("data folder %q: %w", s.path, err)
+	return fmt.Errorf("%s %q: %w", role, path, err)
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net"
 	"net/http"
 	"os"
@@ -42,7 +43,7 @@ func serve(ctx context.Context, cfg server.Config, monitor string) error {
 		m.Waits(fmt.Sprintf("the node waits for room on its disk: %v", err))
 		cfg.Log.Error("the node starts again when there is room", "reserve", cfg.Node.ReserveBytes, "err", err)
 		rest.resetAfter(time.Since(begun))
-		if !awaitRoom(ctx, cfg, &rest) {
+		if !awaitRoom(ctx, cfg, err, &rest) {
 			return nil
 		}
 	}
@@ -75,9 +76,10 @@ func (p *pauses) resetAfter(life time.Duration) {
 	}
 }
 
-// awaitRoom waits until the disk accepts a test file, and has more free space than the node's
-// reserve. It ignores the reserve if the free space is unknown. It returns false if ctx ends first.
-func awaitRoom(ctx context.Context, cfg server.Config, rest *pauses) bool {
+// awaitRoom waits until the disk that was full accepts a test file. The data's disk must also have more free
+// space than the node's reserve, unless the free space is unknown. It returns false if ctx ends first.
+func awaitRoom(ctx context.Context, cfg server.Config, full error, rest *pauses) bool {
+	role, folder := cfg.Folders().Blame(full)
 	pause := rest.next()
 	for {
 		select {
@@ -85,16 +87,17 @@ func awaitRoom(ctx context.Context, cfg server.Config, rest *pauses) bool {
 		case <-ctx.Done():
 			return false
 		}
-		if room, err := osenv.RoomAt(cfg.Data); err == nil && room.Bytes <= cfg.Node.ReserveBytes {
+		room, err := osenv.RoomAt(folder)
+		if role == osenv.DataFolder && err == nil && room.Bytes <= cfg.Node.ReserveBytes {
 			pause = roomPause
 			continue
 		}
-		err := osenv.TryRoom(cfg.Data, trialBytes)
+		err = osenv.TryRoom(folder, trialBytes)
 		if err == nil {
 			return ctx.Err() == nil
 		}
 		pause = rest.next()
-		cfg.Log.Warn("the disk takes nothing yet", "data", cfg.Data, "err", err, "try", osenv.Remedy(cfg.Data, err), "again", pause)
+		cfg.Log.Warn("the disk takes nothing yet", "data", folder, "err", err, "try", osenv.Remedy(folder, err), "again", pause)
 	}
 }
 
@@ -110,13 +113,14 @@ func runNodeOnce(ctx context.Context, cfg server.Config, m *server.Monitor) (bel
 	if at := s.SchemaRegistryAddress(); at != "" {
 		cfg.Log.Info("schema registry started", "listen", at)
 	}
-	if kind, err := osenv.FileSystem(cfg.Data); err == nil && (kind == "tmpfs" || kind == "ramfs") {
-		cfg.Log.Warn("the node's data is in memory, and gone when the machine starts again", "data", cfg.Data, "filesystem", kind, "try", "a folder on a disk")
+	warnIfInMemory(cfg.Log, "data", cfg.Data)
+	if cfg.Journal != "" {
+		warnIfInMemory(cfg.Log, "journal", cfg.Journal)
 	}
 	select {
 	case <-s.Failed():
 		s.Kill()
-		return s.Belongs(), explainStop(cfg.Data, nameHoldings(ctx, cfg.Data, s.Err()))
+		return s.Belongs(), explainStop(cfg.Folders(), nameHoldings(ctx, cfg.Folders(), s.Err()))
 	case <-ctx.Done():
 	}
 	limit, cancel := context.WithTimeout(context.Background(), leaveTime)
@@ -125,6 +129,13 @@ func runNodeOnce(ctx context.Context, cfg server.Config, m *server.Monitor) (bel
 		cfg.Log.Warn("the node was stopped before another took over", "after", leaveTime)
 	}
 	return true, nil
+}
+
+// warnIfInMemory warns if the folder that a flag names does not outlast the machine's next start.
+func warnIfInMemory(log *slog.Logger, flag, folder string) {
+	if kind, err := osenv.FileSystem(folder); err == nil && (kind == "tmpfs" || kind == "ramfs") {
+		log.Warn("the node's data is in memory, and gone when the machine starts again", flag, folder, "filesystem", kind, "try", "a folder on a disk")
+	}
 }
 
 // serveHTTP serves a limited number of connections at the address of a flag, if it has one, until
@@ -144,9 +155,10 @@ func serveHTTP(flag, address string, h http.Handler, connections int) (stop func
 }
 
 // explainStop explains why a node stopped by itself, with a remedy if one is known.
-func explainStop(data string, cause error) error {
-	if remedy := osenv.Remedy(data, cause); remedy != "" {
-		return fmt.Errorf("the node stopped: %w; data folder %q: %s", cause, data, remedy)
+func explainStop(folders server.Folders, cause error) error {
+	role, folder := folders.Blame(cause)
+	if remedy := osenv.Remedy(folder, cause); remedy != "" {
+		return fmt.Errorf("the node stopped: %w; %s %q: %s", cause, role, folder, remedy)
 	}
 	return fmt.Errorf("the node stopped: %w", cause)
 }

@@ -19,8 +19,11 @@ import (
 	"github.com/reprise-mq/reprise/histories/textfile"
 )
 
+// noJournalFolder is the --journal of a survivor whose journal is in its data folder.
+const noJournalFolder = "none"
+
 type recoverFlags struct {
-	data, surveys                      []string
+	data, journals, surveys            []string
 	writeSurvey                        string
 	yes, dryRun, verify, force, asJSON bool
 	// lost has the credentials with which the lost nodes are asked.
@@ -44,6 +47,10 @@ interrupted, run it again. Afterwards, start the survivors with 'reprise serve'.
 If the survivors are on several machines, they must all be recovered by the same plan. On each machine,
 write a survey, which is a file that describes the data folder. Copy all surveys to every machine.
 Then recover each folder with the same list of surveys.
+
+If a node keeps its journal outside its data folder, give the same --journal as to 'reprise serve'. If
+the journal's disk is lost, give an empty folder for a new journal, and --force. To work on a copy of
+such a node, copy both folders.
 
 This command also saves records from the folder of a node that cannot return to its running cluster,
 for example because its journal is damaged. You need that only for partitions that had no other
@@ -71,6 +78,7 @@ Stop the topic's clients first: a restore fills only partitions that are still e
 	}
 	flags := cmd.Flags()
 	flags.StringArrayVar(&f.data, "data", nil, "data folder `DIR` of a stopped surviving node; repeat the flag for each survivor on this machine")
+	flags.StringArrayVar(&f.journals, "journal", nil, "journal folder `DIR` of a survivor that ran with --journal; give one for each --data, in the same order, and the word none for a survivor without one")
 	flags.BoolVar(&f.yes, "yes", false, "accept the plan and its losses without asking; required without a terminal")
 	flags.BoolVar(&f.dryRun, "dry-run", false, "print the plan, and change nothing")
 	flags.BoolVar(&f.verify, "verify", true, "read every segment file to find damage; --verify=false reads only the end of each log")
@@ -88,12 +96,14 @@ func (f *recoverFlags) check() (err error) {
 	switch {
 	case len(f.data) == 0 || slices.Contains(f.data, ""):
 		return cli.Usagef("recover needs --data: the data folder of a stopped survivor")
+	case len(f.journals) > 0 && len(f.journals) != len(f.data):
+		return cli.Usagef("--data and --journal do not pair up; give one --journal for each --data, in the same order, and %s for a survivor without one", noJournalFolder)
 	case f.writeSurvey != "" && (len(f.data) > 1 || len(f.surveys) > 0 || f.yes || f.dryRun || f.force || f.asJSON):
-		return cli.Usagef("--write-survey describes one folder; give one --data, and no other flag but --verify")
+		return cli.Usagef("--write-survey describes one folder; give one --data, and no other flag but --journal and --verify")
 	case f.verify && len(f.surveys) > 0:
 		return cli.Usagef("--verify has no effect with --surveys, because the plan comes from them; it is --write-survey that verifies")
 	}
-	for _, paths := range [][]string{f.data, f.surveys} {
+	for _, paths := range [][]string{f.data, f.journals, f.surveys} {
 		for i := range paths {
 			if paths[i], err = cli.Path(paths[i]); err != nil {
 				return cli.Usagef("%v", err)
@@ -120,8 +130,12 @@ func (f *recoverFlags) run(cmd *cobra.Command) error {
 	}
 	var nodes []*server.Stopped
 	var folders []*recovery.Folder
-	for _, path := range f.data {
-		node, err := server.OpenStopped(path)
+	for i, path := range f.data {
+		paths := server.Folders{Data: path}
+		if len(f.journals) > 0 && f.journals[i] != noJournalFolder {
+			paths.Journal = f.journals[i]
+		}
+		node, err := server.OpenStopped(paths)
 		if err != nil {
 			return err
 		}

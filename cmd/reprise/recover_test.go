@@ -39,6 +39,8 @@ func TestRecoverWithSurveys(t *testing.T) {
 	}
 	want(1, "not a survey", a, "--surveys="+filepath.Join(folders[0], identityFile))
 	want(0, "No recovery is needed", a, b, "--yes")
+	want(0, "No recovery is needed", a, b, "--journal=none", "--journal=none")
+	want(2, "do not pair up", a, b, "--journal=none")
 	want(1, "--yes", a)
 	want(0, "Only the end of each log", a, "--dry-run", "--verify=false")
 	want(0, "reading every segment", a, "--dry-run")

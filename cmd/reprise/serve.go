@@ -44,7 +44,7 @@ var emptyFolderModes = map[string]broker.EmptyFolder{
 }
 
 type serveFlags struct {
-	data              string
+	data, journal     string
 	listen, advertise []string
 	rack              string
 	schemaRegistry    string
@@ -139,7 +139,7 @@ needs neither flag.`,
 
 // serveGroups sorts the flags by subject. docs/reference/configuration.md has the same groups.
 var serveGroups = []cli.FlagGroup{
-	{Heading: "Data and addresses", Flags: []string{"data", "listen", "advertise", "rack", "schema-registry"}},
+	{Heading: "Data and addresses", Flags: []string{"data", "journal", "listen", "advertise", "rack", "schema-registry"}},
 	{Heading: "Cluster membership and upgrades", Flags: []string{"init", "join", "cluster-size", "empty-folder", "max-level"}},
 	{Heading: "Settings file", Flags: []string{"config", "check"}},
 	{Heading: "Topics and leaders", Flags: []string{"auto-create-topics", "segment-bytes", "balance-leaders", "election-timeout"}},
@@ -161,6 +161,7 @@ var serveGroups = []cli.FlagGroup{
 func (f *serveFlags) declare(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	flags.StringVar(&f.data, "data", "", "`folder` for the node's data; it is created if it does not exist")
+	flags.StringVar(&f.journal, "journal", "", "`folder` for the node's journal (its write-ahead log), usually on a disk of its own; a new node creates it if it does not exist (default: the journal is in the data folder)")
 	flags.StringSliceVar(&f.listen, "listen", nil, "`HOST:PORT` to listen on, for both Kafka's protocol and gRPC; give further addresses for clients in other networks")
 	flags.StringSliceVar(&f.advertise, "advertise", nil, "`HOST:PORT` at which clients and other nodes reach this node, one for each --listen (default: the address of --listen, unless that is a wildcard such as 0.0.0.0)")
 	flags.StringVar(&f.rack, "rack", "", "`name` of the node's rack or availability zone; a partition's replicas are spread over the racks (default: the node is a rack of its own)")
@@ -304,7 +305,7 @@ func (f *serveFlags) config(cmd *cobra.Command, node broker.Config) (server.Conf
 		node.Join = append(node.Join, env.Endpoint(address))
 	}
 	return server.Config{
-		Node: node, Data: f.data, Listen: f.listen[0], ExtraListen: f.listen[1:], AutoCreateTopics: f.autoCreateTopics,
+		Node: node, Data: f.data, Journal: f.journal, Listen: f.listen[0], ExtraListen: f.listen[1:], AutoCreateTopics: f.autoCreateTopics,
 		SchemaRegistry: f.schemaRegistry, Log: log, Slow: f.slow, Credentials: credentials, Auth: auth,
 		Security: security, RegistrySecurity: f.listeners.registryIndex(),
 	}, nil

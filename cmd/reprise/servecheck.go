@@ -52,9 +52,9 @@ func (f *serveFlags) checkTLS(cfg server.Config) error {
 	return err
 }
 
-// checkData checks the data folder, and if it is empty, that the node can found or join a cluster.
+// checkData checks the node's folders, and if they are empty, that the node can found or join a cluster.
 func (f *serveFlags) checkData(cfg server.Config) error {
-	switch err := server.CheckData(f.data); {
+	switch err := cfg.Folders().Check(); {
 	case err != nil || hasIdentity(f.data):
 		return err
 	case !f.init && len(f.join) == 0:

@@ -16,17 +16,17 @@ const holdingsTime = 10 * time.Second
 
 // nameHoldings completes an error that advises to give up a data folder with what only that folder has.
 // It returns any other error as it is. The folder's node must have stopped.
-func nameHoldings(ctx context.Context, data string, err error) error {
+func nameHoldings(ctx context.Context, folders server.Folders, err error) error {
 	var discard *broker.DiscardError
 	if !errors.As(err, &discard) {
 		return err
 	}
-	holdings, unread := readHoldings(ctx, data)
+	holdings, unread := readHoldings(ctx, folders)
 	return fmt.Errorf("%w. %s", discard.Cause, describeHoldings(holdings, unread == nil))
 }
 
-func readHoldings(ctx context.Context, data string) (recovery.Holdings, error) {
-	folder, err := server.OpenStopped(data)
+func readHoldings(ctx context.Context, folders server.Folders) (recovery.Holdings, error) {
+	folder, err := server.OpenStopped(folders)
 	if err != nil {
 		return recovery.Holdings{}, err
 	}

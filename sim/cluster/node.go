@@ -100,7 +100,10 @@ func (n *Node) startBroker(p world.Place) env.Process {
 	config := n.Config()
 	n.joinAt = config.Join
 	f := newFlaky(n, p)
-	n.broker = broker.New(config, broker.World{Clock: p.Clock, Disk: p.Disk, Network: f, Lender: p.Lender(f), Workers: p.Workers, Random: p.Random, Trace: n.traced, Limits: &f.limits})
+	n.broker = broker.New(config, broker.World{
+		Clock: p.Clock, Disk: p.Disk, Network: f, Lender: p.Lender(f), Workers: p.Workers, Random: p.Random,
+		Trace: n.traced, Limits: &f.limits, Paired: n.run.Plan.Config.Paired,
+	})
 	f.Process, f.tick = n.broker, config.Tick
 	if n.cluster.Watch != nil {
 		f.watcher = n.cluster.Watch(n, config)

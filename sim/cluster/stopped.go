@@ -8,6 +8,7 @@ import (
 
 	"github.com/reprise-mq/reprise/broker"
 	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/bootstrap"
 	"github.com/reprise-mq/reprise/broker/command"
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/broker/journal"
@@ -57,7 +58,7 @@ func (n *Node) handleStop(err error) {
 		errors.Is(err, broker.ErrAddressTaken) && n.emptyFolder == broker.EmptyFolderRefuse && !n.Joined:
 		n.run.LogEvent(string(n.Host.Name), "ends: %v", err)
 		n.Retire()
-	case n.JournalDamaged && (errors.Is(err, journal.ErrDamaged) || errors.Is(err, broker.ErrCopy)),
+	case n.JournalDamaged && (errors.Is(err, journal.ErrDamaged) || errors.Is(err, bootstrap.ErrNoJournal) || errors.Is(err, broker.ErrCopy)),
 		lacksMeta && n.Host.Disk.Had(disk.Damage, metaFolder):
 		n.run.LogEvent(string(n.Host.Name), "does not start: %v", err)
 		n.Retire()

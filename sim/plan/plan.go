@@ -148,6 +148,8 @@ type Config struct {
 	Coalesce bool `json:"coalesce,omitempty"`
 	// Eager is the setting of that name in broker.Config, which the nodes of `reprise dev` have.
 	Eager bool `json:"eager,omitempty"`
+	// Paired: the nodes tie their journals to their data folders, as they do with --journal.
+	Paired bool `json:"paired,omitempty"`
 	// ClusterSize is the setting of that name in broker.Config.
 	ClusterSize int `json:"cluster_size,omitempty"`
 	// StartGap is the time between the first starts of two nodes; see Plan.StartsInTurn.

@@ -106,7 +106,8 @@ type schedule struct {
 	edit func(*generator)
 }
 
-// quotedSeeds is the highest seed whose output the manual quotes. Seeds up to it draw no registry and no eager nodes.
+// quotedSeeds is the highest seed whose output the manual quotes. Seeds up to it draw no registry, and no eager or
+// paired nodes.
 const quotedSeeds = 20
 
 // maxDrafts bounds the search for a plan with a needed kind.
@@ -133,6 +134,7 @@ func generate(seed uint64, name string, faults schedule) *Plan {
 	g.addWindows()
 	g.drawRegistry(name)
 	g.drawEager(name)
+	g.drawPaired(name)
 	g.drawSize(name)
 	stall := g.stallFollower()
 	g.finish()

@@ -254,6 +254,13 @@ func (g *generator) drawEager(workload string) {
 	p.Config.Eager = admitted && g.seed.Split("eager").Chance(1, 16)
 }
 
+// drawPaired gives a quarter of the same plans nodes that keep their journals apart from their data.
+func (g *generator) drawPaired(workload string) {
+	p := g.plan
+	admitted := workload == "" && p.Seed > quotedSeeds && !p.Config.Older
+	p.Config.Paired = admitted && g.seed.Split("paired").Chance(1, 4)
+}
+
 // lowerThresholds sets about half of some thresholds close to their lowest values.
 func (g *generator) lowerThresholds(s *prng.Stream, names ...string) {
 	for _, t := range thresholds {

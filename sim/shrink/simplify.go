@@ -79,6 +79,7 @@ var plainer = []func(*plan.Plan){
 	func(p *plan.Plan) { p.Config.Quiesce = false },
 	func(p *plan.Plan) { p.Config.Coalesce = false },
 	func(p *plan.Plan) { p.Config.Eager = false },
+	func(p *plan.Plan) { p.Config.Paired = false },
 	func(p *plan.Plan) { p.Config.StartGap = 0 },
 	func(p *plan.Plan) { p.Config.ClusterSize = 0 },
 	func(p *plan.Plan) { p.Blackout = false },

@@ -38,6 +38,8 @@ type Cluster struct {
 	Listening map[env.Endpoint]bool
 	// Limits are for the nodes that start from now on; nil for the defaults.
 	Limits *limits.Node
+	// ChangeWorld, if not nil, may change the world of each node that starts.
+	ChangeWorld func(*broker.World)
 	// Intercept, if not nil, may drop, delay or replace each answer. The oracle judges the original.
 	Intercept func(*Answer)
 	// ChangeBatch, if not nil, may change each batch that a node sends to another.
@@ -96,10 +98,14 @@ func (c *Cluster) Start(name env.Endpoint, change func(*broker.Config)) {
 	c.names[h.Address] = name
 	c.announce(h, &cfg)
 	h.Start(func(p world.Place) env.Process {
-		n := broker.New(cfg, broker.World{
+		w := broker.World{
 			Clock: p.Clock, Disk: p.Disk, Network: network{p.Network, c, h}, Random: p.Random, Trace: c.sinkOf(name), Limits: c.Limits,
 			Lender: p.Lender(network{p.Network, c, h}), Workers: p.Workers, Accepts: func(at env.Endpoint) bool { return c.Listening[at] },
-		})
+		}
+		if c.ChangeWorld != nil {
+			c.ChangeWorld(&w)
+		}
+		n := broker.New(cfg, w)
 		c.Nodes[name] = n
 		h.After = func() {
 			if n.Failed() != nil && h.Up() {

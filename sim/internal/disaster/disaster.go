@@ -166,7 +166,7 @@ func (d *Disaster) onEach(step func(recovery.Options, broker.World, func(error))
 		n.Kill()
 		d.run.LogEvent(string(h.Name), "runs %s", d.stage)
 		h.Start(func(p world.Place) env.Process {
-			w := broker.World{Clock: p.Clock, Disk: p.Disk, Random: p.Random, Limits: d.run.NodeLimits()}
+			w := broker.World{Clock: p.Clock, Disk: p.Disk, Random: p.Random, Limits: d.run.NodeLimits(), Paired: d.run.Plan.Config.Paired}
 			return step(recovery.Options{Node: n.Config(), Verify: d.run.Plan.Seed%2 == 0}, w, func(err error) { ended, failure = true, err })
 		})
 		switch {
