@@ -60,6 +60,7 @@ func TestUsage(t *testing.T) {
 		{"verify --local 3 --tls", cli.Usage, "is for --bootstrap"},
 		{"verify --bootstrap 127.0.0.1:1 --lying-disks", cli.Usage, "is for --local"},
 		{"verify --local 3 --disk-faults yes", cli.Usage, "auto, on or off"},
+		{"verify --local 3 --disk-faults off --journal-disks", cli.Usage, "needs the disk faults"},
 		{"verify --local 3 --disk-faults off --lying-disks", cli.Usage, "needs the disk faults"},
 		{"verify --local 3 --acks 0", cli.Usage, "all or 1"},
 		{"verify --local 3 --config x", cli.Usage, "KEY=VALUE"},

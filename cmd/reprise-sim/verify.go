@@ -53,7 +53,7 @@ const verifyExamples = `  # Start three Reprise nodes on this machine, and test 
   reprise-sim verify --local 3 --seeds 1..20 --keep-going --junit report.xml --out runs`
 
 // localFlagNames are the flags that apply only with --local.
-var localFlagNames = []string{"reprise", "disk-faults", "lying-disks"}
+var localFlagNames = []string{"reprise", "disk-faults", "lying-disks", "journal-disks"}
 
 // diskModes has the values of --disk-faults.
 var diskModes = map[string]localcluster.DiskMode{
@@ -76,7 +76,7 @@ type verifyFlags struct {
 	length                                time.Duration
 	reprise, faultsFile, acks, seeds, out string
 	workloads, topicConfigs               []string
-	keepGoing, lyingDisks                 bool
+	keepGoing, lyingDisks, journalDisks   bool
 	diskFaults                            string
 	// disks is what diskFaults and lyingDisks ask for.
 	disks localcluster.DiskMode
@@ -95,6 +95,7 @@ func newVerify() *cobra.Command {
 	flags.IntVar(&f.local, "local", 0, "start `N` Reprise nodes on this machine, and test those")
 	flags.StringVar(&f.reprise, "reprise", "", "the reprise `file` that --local starts (default reprise beside this program, or on the PATH)")
 	flags.StringVar(&f.diskFaults, "disk-faults", "auto", "whether to inject power failures and disk faults, `auto|on|off`; auto leaves them out where this machine does not allow them, and on fails there")
+	flags.BoolVar(&f.journalDisks, "journal-disks", false, "give each node a second disk for its journal, which loses power together with the first; implies --disk-faults on")
 	flags.BoolVar(&f.lyingDisks, "lying-disks", false, "make the nodes' disks ignore flushes, so that a power failure loses records and the run fails; implies --disk-faults on")
 	flags.DurationVar(&f.length, "for", time.Minute, "how long the clients run for each seed")
 	flags.StringVar(&f.faultsFile, "faults", "", "YAML `file` with the commands that inject and undo faults")
@@ -177,8 +178,12 @@ func (f *verifyFlags) prepareDisks() error {
 		return cli.Usagef("--disk-faults is %q; give auto, on or off", f.diskFaults)
 	case f.lyingDisks && mode == localcluster.NoDisks:
 		return cli.Usagef("--lying-disks needs the disk faults; leave out --disk-faults off")
+	case f.journalDisks && mode == localcluster.NoDisks:
+		return cli.Usagef("--journal-disks needs the disk faults; leave out --disk-faults off")
 	case f.lyingDisks:
 		mode = localcluster.LyingDisks
+	case f.journalDisks:
+		mode = localcluster.HonestDisks
 	}
 	f.disks = mode
 	return nil

@@ -109,7 +109,9 @@ func (v *verifier) runSeed(ctx context.Context, o *verifyOutcome) error {
 	if err != nil {
 		return err
 	}
-	nodes, err := localcluster.Start(ctx, localcluster.Config{Nodes: v.local, Binary: v.reprise, Folder: folder, Seed: o.Seed, Disks: v.disks})
+	nodes, err := localcluster.Start(ctx, localcluster.Config{
+		Nodes: v.local, Binary: v.reprise, Folder: folder, Seed: o.Seed, Disks: v.disks, JournalDisks: v.journalDisks,
+	})
 	if err != nil {
 		_ = os.Remove(folder) // only if it has no logs
 		return err

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"syscall"
 	"time"
 
@@ -73,14 +74,41 @@ func (n *node) saveData() error {
 	if n.disk == nil {
 		return nil
 	}
-	if err := n.disk.PowerOn(); err != nil {
+	if err := onEach(n.disks(), (*faultydisk.Disk).PowerOn); err != nil {
 		return err
 	}
 	source := n.dataOn(n.disk.Path())
 	if _, err := os.Stat(source); errors.Is(err, os.ErrNotExist) {
 		return nil // the node has never run
 	}
-	return os.CopyFS(n.data, os.DirFS(source))
+	if err := os.CopyFS(n.data, os.DirFS(source)); err != nil || n.journalDisk == nil {
+		return err
+	}
+	// The copy has its journal inside, so that it is of use without --journal.
+	const journal = "journal"
+	return os.CopyFS(filepath.Join(n.data, journal), os.DirFS(filepath.Join(n.journalDisk.Path(), journal)))
+}
+
+// disks returns the disks that the node has.
+func (n *node) disks() []*faultydisk.Disk {
+	return slices.DeleteFunc([]*faultydisk.Disk{n.disk, n.journalDisk}, func(d *faultydisk.Disk) bool { return d == nil })
+}
+
+// hitDisks returns the disks that a fault makes slow or fail. Of two disks, the seed chooses either one or both.
+func (n *node) hitDisks(t faults.Target) []*faultydisk.Disk {
+	disks := n.disks()
+	choice := int(t.Seed / 4 % 3) // the remainder by 4 sets the fault's strength
+	if choice < len(disks) {
+		return disks[choice : choice+1]
+	}
+	return disks
+}
+
+func onEach(disks []*faultydisk.Disk, do func(*faultydisk.Disk) error) (err error) {
+	for _, d := range disks {
+		err = errors.Join(err, do(d))
+	}
+	return err
 }
 
 // dataOn returns the node's data folder, given the root of its disk.
@@ -106,7 +134,12 @@ func (c *Cluster) addDisks(mode DiskMode) error {
 
 func (c *Cluster) createDisks(lying bool) (err error) {
 	for _, n := range c.nodes {
-		n.disk, err = faultydisk.New(faultydisk.Config{Folder: filepath.Dir(n.data), Log: n.data + ".disk.log", Lying: lying})
+		config := faultydisk.Config{Folder: filepath.Dir(n.data), Log: n.data + ".disk.log", Lying: lying}
+		n.disk, err = faultydisk.New(config)
+		if err == nil && c.journalDisks {
+			config.Log = n.data + ".journal-disk.log"
+			n.journalDisk, err = faultydisk.New(config)
+		}
 		if err != nil {
 			_ = c.closeDisks() // nothing has used them
 			return err
@@ -117,21 +150,21 @@ func (c *Cluster) createDisks(lying bool) (err error) {
 
 func (c *Cluster) closeDisks() (err error) {
 	for _, n := range c.nodes {
-		if n.disk == nil {
-			continue
-		}
-		if failed := n.disk.Close(); failed != nil {
+		if failed := onEach(n.disks(), (*faultydisk.Disk).Close); failed != nil {
 			err = errors.Join(err, fmt.Errorf("the test's own disk of node %d broke, so the node is not to blame: %w", n.id, failed))
 		}
 		n.disk = nil
+		n.journalDisk = nil
 	}
 	return err
 }
 
 func (c *Cluster) addDiskFaults(lying bool) {
 	all := len(c.nodes)
-	resume := func(n *node, _ faults.Target) error { return n.disk.Resume() }
-	stall := func(n *node, _ faults.Target) error { return n.disk.Stall(faultydisk.MaxDelay) }
+	resume := func(n *node, _ faults.Target) error { return onEach(n.disks(), (*faultydisk.Disk).Resume) }
+	stall := func(n *node, t faults.Target) error {
+		return onEach(n.hitDisks(t), func(d *faultydisk.Disk) error { return d.Stall(faultydisk.MaxDelay) })
+	}
 
 	// Only the failure of all nodes is sure to show that disks lie, because other replicas make up for one.
 	c.add(faults.Fault{Name: "power", Aim: faults.Leader, Opens: !lying}, (*node).cutPower, (*node).reboot)
@@ -146,7 +179,8 @@ func (c *Cluster) addDiskFaults(lying bool) {
 // cutPower holds the disk's flushes for 25 to 200 ms first. A flush takes almost no time otherwise, so the cache
 // would be empty, and a node that answers before its sync would get away with it.
 func (n *node) cutPower(t faults.Target) error {
-	if err := n.disk.Slow(faultydisk.Delays{Flush: faultydisk.MaxDelay}, faultydisk.MaxDelay); err != nil {
+	// With two disks, the seed may hold only one, so that the other runs ahead of it.
+	if err := slow(n.hitDisks(t), faultydisk.Delays{Flush: faultydisk.MaxDelay}); err != nil {
 		return err
 	}
 	time.Sleep(25 * time.Millisecond << (t.Seed % 4))
@@ -154,8 +188,13 @@ func (n *node) cutPower(t faults.Target) error {
 }
 
 func (n *node) powerOff(t faults.Target) (err error) {
-	var unflushed faultydisk.Unflushed
-	cut := func() { unflushed, err = n.disk.PowerOff(t.Seed + uint64(n.id)) }
+	cut := func() {
+		for i, d := range n.disks() {
+			unflushed, failed := d.PowerOff(t.Seed + uint64(n.id+i*MaxNodes))
+			n.diskReport.Unflushed.Add(unflushed)
+			err = errors.Join(err, failed)
+		}
+	}
 	if n.process == nil {
 		cut()
 	} else {
@@ -163,14 +202,17 @@ func (n *node) powerOff(t faults.Target) (err error) {
 	}
 	n.diskFailing = false
 	n.diskReport.PowerCuts++
-	n.diskReport.Unflushed.Add(unflushed)
 	return err
 }
 
 // slowDisk makes a flush take 150 to 1200 ms, and a read or write a hundredth of that.
 func (n *node) slowDisk(t faults.Target) error {
 	flush := 150 * time.Millisecond << (t.Seed % 4)
-	return n.disk.Slow(faultydisk.Delays{Read: flush / 100, Write: flush / 100, Flush: flush}, faultydisk.MaxDelay)
+	return slow(n.hitDisks(t), faultydisk.Delays{Read: flush / 100, Write: flush / 100, Flush: flush})
+}
+
+func slow(disks []*faultydisk.Disk, delays faultydisk.Delays) error {
+	return onEach(disks, func(d *faultydisk.Disk) error { return d.Slow(delays, faultydisk.MaxDelay) })
 }
 
 func (n *node) failDisk(t faults.Target) error {
@@ -178,7 +220,7 @@ func (n *node) failDisk(t faults.Target) error {
 		n.stop(syscall.SIGKILL) // notes the failure, which this fault must not excuse
 	}
 	n.diskFailing = true
-	return n.disk.Fail(t.Seed%2 == 0)
+	return onEach(n.hitDisks(t), func(d *faultydisk.Disk) error { return d.Fail(t.Seed%2 == 0) })
 }
 
 // reboot starts the node on a fresh mount. A failing disk needs that too, because ext4 stays read-only after
@@ -190,7 +232,7 @@ func (n *node) reboot(t faults.Target) error {
 		}
 	}
 	n.stop(syscall.SIGKILL) // an earlier try may have left a process
-	if err := n.disk.PowerOn(); err != nil {
+	if err := onEach(n.disks(), (*faultydisk.Disk).PowerOn); err != nil {
 		return err
 	}
 	return n.start(context.Background())

@@ -38,10 +38,15 @@ type Config struct {
 	Seed uint64
 	// Disks other than NoDisks need a program that can be their server; see faultydisk.New.
 	Disks DiskMode
+	// JournalDisks gives each node that has a disk a second one, for its journal.
+	JournalDisks bool
 }
 
 // Cluster is a set of running nodes.
 type Cluster struct {
+	// journalDisks is Config.JournalDisks.
+	journalDisks bool
+
 	binary   string
 	hub      *Host
 	nodes    []*node
@@ -56,7 +61,7 @@ func Start(ctx context.Context, config Config) (_ *Cluster, err error) {
 		return nil, fmt.Errorf("the number of nodes is %d; give 1 to %d", config.Nodes, MaxNodes)
 	}
 	// Faults do not wait for recovery, because the promises hold however many nodes are down.
-	c := &Cluster{plan: faults.Plan{Pause: faultPause, NoWait: true}}
+	c := &Cluster{plan: faults.Plan{Pause: faultPause, NoWait: true}, journalDisks: config.JournalDisks}
 	if config.Seed%3 == 0 {
 		c.plan.Overlap = 2
 	}

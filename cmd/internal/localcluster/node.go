@@ -28,7 +28,9 @@ type node struct {
 
 	// disk has the node's data in place of the folder named data, or is nil.
 	disk *faultydisk.Disk
-	// diskFailing: the disk answers with I/O errors, so the node may stop.
+	// journalDisk has the node's journal, or is nil if the journal is with the data.
+	journalDisk *faultydisk.Disk
+	// diskFailing: a disk answers with I/O errors, so the node may stop.
 	diskFailing bool
 	diskReport  DiskReport
 }
@@ -42,6 +44,9 @@ func (n *node) start(ctx context.Context, flags ...string) error {
 	data := n.data
 	if n.disk != nil {
 		data = n.dataOn(n.disk.Share(command))
+	}
+	if n.journalDisk != nil {
+		flags = append([]string{"--journal", n.journalDisk.Share(command)}, flags...)
 	}
 	command.Args = append(command.Args, launch.ServeArgs(data, n.address, append([]string{"--insecure"}, flags...)...)...)
 	err := n.Do(func() (err error) {
