@@ -51,6 +51,7 @@ type object struct {
 	Spec struct {
 		podSpec  `yaml:",inline"`
 		Replicas int
+		Claims   []struct{ Metadata struct{ Name string } } `yaml:"volumeClaimTemplates"`
 		Template struct {
 			Metadata struct{ Labels, Annotations map[string]string }
 			Spec     podSpec

@@ -150,7 +150,7 @@ func (k *kubelet) volume(t *testing.T, pod podSpec, name string) map[string]stri
 			sources = append(v.Projected.Sources, v.source)
 		}
 	}
-	if sources == nil && name != "data" {
+	if sources == nil && name != "data" && name != "journal" { // these two are claims of the StatefulSet
 		t.Fatalf("the pod has no volume %q", name)
 	}
 	files := map[string]string{}

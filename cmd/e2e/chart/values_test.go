@@ -125,6 +125,16 @@ func TestChangedRackRestartsPods(t *testing.T) {
 	}
 }
 
+func TestJournalHasAVolume(t *testing.T) {
+	r := render(t, "--values", "testdata/journal.yaml", "--set", "recoverFrom={1},createCluster=false")
+	if claims := r["StatefulSet/reprise"].Spec.Claims; len(claims) != 2 || claims[1].Metadata.Name != "journal" {
+		t.Errorf("the claims are %+v", claims)
+	}
+	if volumes := r["Pod/reprise-1-recover"].Spec.Volumes; len(volumes) < 2 || volumes[1].Claim.Name != "journal-reprise-1" {
+		t.Errorf("the pod for a recovery has the volumes %+v", volumes)
+	}
+}
+
 func TestRecoveryStopsNodes(t *testing.T) {
 	r := render(t, "--values", "testdata/users.yaml", "--set", "recoverFrom={1},createCluster=false")
 	if n := r["StatefulSet/reprise"].Spec.Replicas; n != 0 {

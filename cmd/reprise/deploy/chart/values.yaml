@@ -34,6 +34,10 @@ storage:
   size: 50Gi
   # null is the default StorageClass, and "" is none.
   className: null
+  # With a size, such as 2Gi, each node gets a second volume for its journal, the write-ahead log.
+  journal:
+    size: ""
+    className: null
 
 # Further flags of `reprise serve`, by name, such as `log-level: warn`.
 settings: {}

@@ -53,6 +53,10 @@ monitor: 127.0.0.1:9640
 # cluster, write 0.0.0.0:8081.
 #schema-registry: 127.0.0.1:8081
 
+# A disk of its own for the journal, the node's write-ahead log. Mount it here, and give it to the
+# user reprise. A node that has run before must have its journal moved first.
+#journal: /var/lib/reprise/journal-disk
+
 # Memory for records. With requests, answers and replication, they take up to 7 times as much.
 #memory-bytes: 67108864
 

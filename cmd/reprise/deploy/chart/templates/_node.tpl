@@ -79,6 +79,9 @@ older image. What a node must not ignore is an argument: see reprise.nodeFlags.
 {{- $securities = append $securities $listener.security }}
 {{- $clientAuths = append $clientAuths $listener.clientAuth }}
 {{- end }}
+{{- if (.Values.storage.journal).size }}
+journal: /journal/node
+{{- end }}
 {{- if $custom }}
 listener-security: {{ join "," $securities }}
 listener-client-auth: {{ join "," $clientAuths }}
@@ -137,6 +140,9 @@ oauth-jwks-url: {{ quote .jwksUrl }}
 
 {{- define "reprise.nodeMounts" -}}
 - {name: data, mountPath: /data}
+{{- if (.Values.storage.journal).size }}
+- {name: journal, mountPath: /journal}
+{{- end }}
 {{- include "reprise.secretMounts" . }}
 {{- if include "reprise.hasPodFiles" . }}
 - {name: pods, mountPath: /etc/reprise/pods, readOnly: true}

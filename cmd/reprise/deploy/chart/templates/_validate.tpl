@@ -136,6 +136,7 @@ the files in no useful order, so every file that relies on these checks includes
 {{- range $flag, $_ := include "reprise.nodeFlags" . | fromYaml }}
 {{- $_ := set $owners $flag (hasPrefix "oauth" $flag | ternary "auth.oauth" "inside") }}
 {{- end }}
+{{- $_ := set $owners "journal" "storage.journal" }}
 {{- range $flag, $_ := $settings }}
 {{- with get $owners $flag }}
 {{- fail (printf "settings.%s: the chart sets this flag; see the value %s" $flag .) }}

@@ -19,11 +19,18 @@ spec:
       securityContext: {{- toYaml $.Values.securityContext | nindent 8 }}
       volumeMounts:
         - {name: data, mountPath: /data}
+        {{- if ($.Values.storage.journal).size }}
+        - {name: journal, mountPath: /journal}
+        {{- end }}
         - {name: tmp, mountPath: /tmp}
         - {name: surveys, mountPath: /surveys, readOnly: true}
   volumes:
     - name: data
       persistentVolumeClaim: {claimName: data-{{ $pod }}}
+    {{- if ($.Values.storage.journal).size }}
+    - name: journal
+      persistentVolumeClaim: {claimName: journal-{{ $pod }}}
+    {{- end }}
     - name: tmp
       emptyDir: {}
     - name: surveys

@@ -90,3 +90,16 @@ spec:
         {{- end }}
         resources:
           requests: {storage: {{ .Values.storage.size }}}
+    {{- with .Values.storage.journal }}
+    {{- if .size }}
+    - metadata:
+        name: journal
+      spec:
+        accessModes: [ReadWriteOnce]
+        {{- if kindIs "string" .className }}
+        storageClassName: {{ quote .className }}
+        {{- end }}
+        resources:
+          requests: {storage: {{ .size }}}
+    {{- end }}
+    {{- end }}

@@ -1,0 +1,3 @@
+# want: journal: /
+storage:
+  journal: {size: 2Gi, className: fast}
