@@ -7,20 +7,20 @@ import (
 
 // choice decides how a node writes optional entries: those of a group that gathers too few bytes in a batch to be
 // worth a sync on every disk. Through the journal they cost twice their bytes, and directly they cost requests.
-// A disk does not tell its limits, so the node measures both ways.
+// A disk does not tell its limits, so the node measures both ways, period by period.
 //
-// It uses the journal until that keeps the disk busy with bytes. Then it writes directly, unless that is clearly
-// slower. A tie must go to direct writes: while the other replicas are the limit, this node gains nothing by
-// them, and if each node went back for that reason, none would ever gain.
+// It uses the journal until that keeps the disk busy with bytes. Then it writes directly, for as long as that is
+// not clearly slower. A tie must go to direct writes: while the other replicas are the limit, this node gains
+// nothing by them, and if each node went back for that reason, none would ever gain.
 type choice struct {
 	limits *limits.Node
-	// direct is the present way.
+	// direct is the present way, and age counts its periods that have ended.
 	direct bool
-	// rate and other are the bytes per second of the present way and of the other one, or 0 if unknown.
-	rate, other int64
-	// settled is false in the first period of a way. That period does not count, because segments get their copy
-	// of the journal's entries later.
-	settled bool
+	age    int
+	// rate is the bytes per second of the present way. journalRate is what the journal had when it was left.
+	rate, journalRate int64
+	// pause is how many periods the journal keeps although it is the limit, because direct writes have lost.
+	pause int
 	// quickest is the time of the quickest batch so far, which stands for the disk's latency.
 	quickest env.Time
 	period   period
@@ -35,9 +35,16 @@ type period struct {
 // batchLoad counts the bytes of a batch's entries.
 type batchLoad struct{ all, optional int }
 
-// retryPeriods is the number of periods after which a way is tried again that was immensely slower. One that lost
-// narrowly is tried sooner. A try takes two periods, so tries cost less than 2 % of the rate.
-const retryPeriods = 128
+const (
+	// A period has at least minBatches, so that one slow batch does not decide.
+	minBatches = 8
+	// Direct writes have lost if they fall behind within trialPeriods. If they do so later, the load has fallen.
+	trialPeriods = 4
+	// Loads and disks change, so the other way gets a try of two periods now and then: the journal after
+	// retryPeriods, and direct writes after at most maxPause. Their try costs more, if the disk has few requests.
+	retryPeriods = 128
+	maxPause     = 512
+)
 
 // batchEnded takes the time of a batch, and reports whether the way has changed.
 func (c *choice) batchEnded(load batchLoad, took env.Time) (changed bool) {
@@ -51,53 +58,49 @@ func (c *choice) batchEnded(load batchLoad, took env.Time) (changed bool) {
 	c.period.bytes += int64(load.all)
 	c.period.batches++
 	c.period.time += took
-	if c.period.time < c.limits.ChoicePeriod {
+	if c.period.time < c.limits.ChoicePeriod || c.period.batches < minBatches {
 		return false
 	}
 	ended := c.period
 	c.period = period{}
-	if !c.settled {
-		c.settled = true
+	return c.periodEnded(ended)
+}
+
+func (c *choice) periodEnded(p period) (changed bool) {
+	c.age++
+	rate := p.bytes * int64(env.Second/env.Microsecond) / max(int64(p.time/env.Microsecond), 1)
+	switch c.age {
+	case 1:
+		// Segments get their copy of the journal's entries later. So the journal looks too quick at first, and
+		// direct writes look too slow.
 		return false
+	case 2:
+		c.rate = rate
+	default:
+		c.rate = (c.rate + rate) / 2
 	}
 
-	c.learn(ended)
-	if c.prefersDirect(ended) == c.direct {
+	keepsUp := c.rate >= c.journalRate-c.journalRate/8
+	switch {
+	case !c.direct && c.age > c.pause && c.isLimit(p):
+		c.journalRate = c.rate
+	case !c.direct, keepsUp && c.age < retryPeriods:
 		return false
+	case c.age <= trialPeriods:
+		// The pause begins short, because a disturbance may be the reason.
+		c.pause = min(max(2*c.pause, trialPeriods), maxPause)
+	default:
+		c.pause = 0
 	}
 	c.direct = !c.direct
-	c.other = c.rate
-	c.rate = 0
-	c.settled = false
+	c.age = 0
 	return true
 }
 
-// learn updates the rates of both ways.
-func (c *choice) learn(p period) {
-	rate := max(int64(float64(p.bytes)*float64(env.Second)/float64(p.time)), 1)
-	if c.rate == 0 {
-		c.rate = rate
-	}
-	c.rate += (rate - c.rate) / 2
-
-	// Loads and disks change. So the other way is rated a little higher each time, until it gets another try.
-	if c.other != 0 && c.other < 2*c.rate {
-		c.other += c.rate/retryPeriods + 1
-	}
-}
-
-func (c *choice) prefersDirect(p period) bool {
-	if c.direct {
-		return keepsUp(c.rate, c.other)
-	}
-
-	// Batches follow each other at once, so each has the bytes that came during the one before. If they take four
-	// times the disk's latency, the disk spends three quarters of its time on bytes.
+// isLimit reports whether the disk's rate has limited a period of the journal. Batches follow each other at once,
+// so each has the bytes that came during the one before. If they take four times the disk's latency, the disk
+// spends three quarters of its time on bytes.
+func (c *choice) isLimit(p period) bool {
 	mean := p.time / env.Time(p.batches)
-	limited := mean >= max(c.limits.SlowBatch, env.Time(c.limits.SlowBatchFactor)*c.quickest)
-	untried := c.other == 0
-	return limited && (untried || keepsUp(c.other, c.rate))
+	return mean >= max(c.limits.SlowBatch, env.Time(c.limits.SlowBatchFactor)*c.quickest)
 }
-
-// keepsUp reports whether direct writes are not clearly slower than the journal.
-func keepsUp(direct, journal int64) bool { return direct >= journal-journal/8 }

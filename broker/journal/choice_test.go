@@ -81,7 +81,7 @@ func TestChoiceFollowsADiskThatChanges(t *testing.T) {
 		disk   volume
 		direct bool
 	}{{narrowDisk, true}, {fewRequests, false}, {cloudVolume, true}, {localDisk, false}, {narrowDisk, true}} {
-		step.disk.run(c, 120*env.Second)
+		step.disk.run(c, 300*env.Second)
 		share := step.disk.run(c, 120*env.Second)
 		if step.direct && share < 0.85 || !step.direct && share > 0.05 {
 			t.Errorf("step %d: direct writes have %.3f of the time", i, share)
@@ -95,6 +95,23 @@ func TestChoiceIgnoresBatchesOfOtherEntries(t *testing.T) {
 	for range 1000 {
 		if c.batchEnded(batchLoad{all: roundBytes, optional: roundBytes / 2}, 50*env.Millisecond) {
 			t.Fatal("the way has changed")
+		}
+	}
+}
+
+// A lull or a disturbance makes direct writes look slow. That must not keep them off when the load is back.
+func TestChoiceRecoversQuickly(t *testing.T) {
+	lull, disturbed := narrowDisk, narrowDisk
+	lull.offered = 2 << 20
+	disturbed.bytesPerSecond /= 8
+	for name, trouble := range map[string]volume{"lull": lull, "disturbance": disturbed} {
+		for start := env.Time(0); start < 4*env.Second; start += env.Second / 4 {
+			c := &choice{limits: limits.DefaultNode()}
+			narrowDisk.run(c, start)
+			trouble.run(c, 5*env.Second)
+			if share := narrowDisk.run(c, 10*env.Second); share < 0.7 {
+				t.Errorf("after a %s at %v, direct writes have %.2f of the time", name, start, share)
+			}
 		}
 	}
 }
