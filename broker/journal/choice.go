@@ -40,7 +40,7 @@ const (
 	minBatches = 8
 	// Direct writes have lost if they fall behind within trialPeriods. If they do so later, the load has fallen.
 	trialPeriods = 4
-	// Loads and disks change, so the other way gets a try of two periods now and then: the journal after
+	// Loads and disks change, so the other way gets a try now and then: the journal after
 	// retryPeriods, and direct writes after at most maxPause. Their try costs more, if the disk has few requests.
 	retryPeriods = 128
 	maxPause     = 512
@@ -84,8 +84,13 @@ func (c *choice) periodEnded(p period) (changed bool) {
 	switch {
 	case !c.direct && c.age > c.pause && c.isLimit(p):
 		c.journalRate = c.rate
+		if c.age <= trialPeriods {
+			c.journalRate /= 2 // the copies in the segments may still be unwritten
+		}
 	case !c.direct, keepsUp && c.age < retryPeriods:
 		return false
+	case keepsUp:
+		c.pause = trialPeriods // long enough to learn the journal's true rate
 	case c.age <= trialPeriods:
 		// The pause begins short, because a disturbance may be the reason.
 		c.pause = min(max(2*c.pause, trialPeriods), maxPause)

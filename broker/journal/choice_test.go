@@ -46,11 +46,12 @@ func (v volume) run(c *choice, length env.Time) float64 {
 }
 
 var (
-	localDisk   = volume{bytesPerSecond: 1 << 30, requestsPerSecond: 100_000, latency: env.Millisecond / 5}
-	cloudVolume = volume{bytesPerSecond: 125 << 20, requestsPerSecond: 3000, latency: env.Millisecond / 2}
-	narrowDisk  = volume{bytesPerSecond: 20 << 20, requestsPerSecond: 500, latency: env.Millisecond}
-	fewRequests = volume{bytesPerSecond: 125 << 20, requestsPerSecond: 100, latency: env.Millisecond}
-	distantDisk = volume{bytesPerSecond: 250 << 20, requestsPerSecond: 3000, latency: 10 * env.Millisecond}
+	localDisk    = volume{bytesPerSecond: 1 << 30, requestsPerSecond: 100_000, latency: env.Millisecond / 5}
+	cloudVolume  = volume{bytesPerSecond: 125 << 20, requestsPerSecond: 3000, latency: env.Millisecond / 2}
+	narrowDisk   = volume{bytesPerSecond: 20 << 20, requestsPerSecond: 500, latency: env.Millisecond}
+	fewRequests  = volume{bytesPerSecond: 125 << 20, requestsPerSecond: 100, latency: env.Millisecond}
+	someRequests = volume{bytesPerSecond: 40 << 20, requestsPerSecond: 450, latency: env.Millisecond}
+	distantDisk  = volume{bytesPerSecond: 250 << 20, requestsPerSecond: 3000, latency: 10 * env.Millisecond}
 )
 
 func TestChoiceFitsTheDisk(t *testing.T) {
@@ -66,6 +67,7 @@ func TestChoiceFitsTheDisk(t *testing.T) {
 		{"a cloud volume", cloudVolume, 0.9, 1},
 		{"a narrow disk", narrowDisk, 0.9, 1},
 		{"few requests make it a rare try", fewRequests, 0.001, 0.04},
+		{"direct writes are a third slower", someRequests, 0.001, 0.2},
 		{"a tie goes to direct writes", slowPeers, 0.85, 1},
 	} {
 		share := c.disk.run(&choice{limits: limits.DefaultNode()}, 600*env.Second)
