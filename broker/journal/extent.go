@@ -98,12 +98,16 @@ func (j *Journal) syncHolders(write func()) {
 
 	holders := j.holders
 	j.holders = nil
-	if len(holders) > 0 {
-		j.disk.SyncTogether(func() {
-			for _, h := range holders {
-				h.SyncAhead(synced)
-			}
-		})
+	syncAll := func() {
+		for _, h := range holders {
+			h.SyncAhead(synced)
+		}
+	}
+	if j.choice.direct {
+		// This saves the disk requests, and costs the CPU more steps. So it pays only while the disk is the limit.
+		j.disk.SyncTogether(syncAll)
+	} else {
+		syncAll()
 	}
 	synced(nil)
 }
