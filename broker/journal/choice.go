@@ -36,8 +36,8 @@ type period struct {
 type batchLoad struct{ all, optional int }
 
 const (
-	// A period has at least minBatches, so that one slow batch does not decide.
-	minBatches = 8
+	// minBatches is the least number of batches in a period of direct writes.
+	minBatches = 6
 	// Direct writes have lost if they fall behind within trialPeriods. If they do so later, the load has fallen.
 	trialPeriods = 4
 	// Loads and disks change, so the other way gets a try now and then: the journal after
@@ -58,7 +58,7 @@ func (c *choice) batchEnded(load batchLoad, took env.Time) (changed bool) {
 	c.period.bytes += int64(load.all)
 	c.period.batches++
 	c.period.time += took
-	if c.period.time < c.limits.ChoicePeriod || c.period.batches < minBatches {
+	if !c.isComplete(c.period) {
 		return false
 	}
 	ended := c.period
@@ -66,14 +66,22 @@ func (c *choice) batchEnded(load batchLoad, took env.Time) (changed bool) {
 	return c.periodEnded(ended)
 }
 
+// isComplete reports whether a period is long enough. Segments get their copy of the journal's entries later, when
+// enough has gathered. So the journal looks too quick for some bytes, and direct writes too slow for some batches.
+func (c *choice) isComplete(p period) bool {
+	if c.direct {
+		return p.time >= c.limits.ChoicePeriod && p.batches >= minBatches
+	}
+	return p.time >= c.limits.ChoicePeriod && p.bytes >= int64(c.limits.ChoiceBytes)
+}
+
+// periodEnded decides on the way, and reports whether it has changed.
 func (c *choice) periodEnded(p period) (changed bool) {
 	c.age++
 	rate := p.bytes * int64(env.Second/env.Microsecond) / max(int64(p.time/env.Microsecond), 1)
 	switch c.age {
 	case 1:
-		// Segments get their copy of the journal's entries later. So the journal looks too quick at first, and
-		// direct writes look too slow.
-		return false
+		return false // the first period still shows the effects of the other way
 	case 2:
 		c.rate = rate
 	default:
@@ -84,13 +92,8 @@ func (c *choice) periodEnded(p period) (changed bool) {
 	switch {
 	case !c.direct && c.age > c.pause && c.isLimit(p):
 		c.journalRate = c.rate
-		if c.age <= trialPeriods {
-			c.journalRate /= 2 // the copies in the segments may still be unwritten
-		}
 	case !c.direct, keepsUp && c.age < retryPeriods:
 		return false
-	case keepsUp:
-		c.pause = trialPeriods // long enough to learn the journal's true rate
 	case c.age <= trialPeriods:
 		// The pause begins short, because a disturbance may be the reason.
 		c.pause = min(max(2*c.pause, trialPeriods), maxPause)

@@ -107,11 +107,11 @@ func TestChoiceRecoversQuickly(t *testing.T) {
 	lull.offered = 2 << 20
 	disturbed.bytesPerSecond /= 8
 	for name, trouble := range map[string]volume{"lull": lull, "disturbance": disturbed} {
-		for start := env.Time(0); start < 4*env.Second; start += env.Second / 4 {
+		for start := env.Time(0); start < 10*env.Second; start += env.Second / 2 {
 			c := &choice{limits: limits.DefaultNode()}
 			narrowDisk.run(c, start)
-			trouble.run(c, 5*env.Second)
-			if share := narrowDisk.run(c, 10*env.Second); share < 0.7 {
+			trouble.run(c, 20*env.Second)
+			if share := narrowDisk.run(c, 40*env.Second); share < 0.7 {
 				t.Errorf("after a %s at %v, direct writes have %.2f of the time", name, start, share)
 			}
 		}

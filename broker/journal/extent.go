@@ -37,7 +37,11 @@ func (j *Journal) RequestExtents(h Holder) bool {
 		return false
 	}
 	// Each holder costs a sync, and many syncs take longer than writing the data twice.
-	return len(j.holders) < j.opts.Limits.Holders || slices.Contains(j.holders, h)
+	most := j.opts.Limits.Holders
+	if j.choice.direct {
+		most *= 4 // the choice finds out if these are too many
+	}
+	return len(j.holders) < most || slices.Contains(j.holders, h)
 }
 
 // Gathering returns the number of the batch that gets the next update.

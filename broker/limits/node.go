@@ -71,12 +71,16 @@ type Node struct {
 	// KeptBufferBytes is the largest buffer for sealed batches that a quiet journal keeps.
 	KeptBufferBytes int
 	// Holders limits the groups with extents in one journal batch. Each of them costs a sync, and many
-	// syncs take longer than writing the data twice.
+	// syncs take longer than writing the data twice. While the disk's rate is the limit, four times as many may.
 	Holders int
-	// The journal compares itself with direct writes over periods of ChoicePeriod. It counts the disk's rate as the
-	// limit if its batches take SlowBatch, and SlowBatchFactor times as long as the quickest one.
-	ChoicePeriod, SlowBatch env.Time
-	SlowBatchFactor         int
+	// The journal compares itself with direct writes over periods of at least ChoicePeriod. Its own periods also
+	// have ChoiceBytes, which is more than a dozen segments keep in the page cache.
+	ChoicePeriod env.Time
+	ChoiceBytes  int
+	// The disk's rate counts as the limit if the journal's batches take SlowBatch, and SlowBatchFactor times as long
+	// as the quickest one.
+	SlowBatch       env.Time
+	SlowBatchFactor int
 	// OverdueEntries is the number of entries from which a group makes a checkpoint when the journal has
 	// rewritten them. Fewer are not worth the sync.
 	OverdueEntries int
@@ -187,7 +191,8 @@ func DefaultNode() *Node {
 		KeptBufferBytes: 8 << 20,
 		Holders:         16,
 		ChoicePeriod:    500 * env.Millisecond,
-		SlowBatch:       4 * env.Millisecond,
+		ChoiceBytes:     16 << 20,
+		SlowBatch:       5 * env.Millisecond,
 		SlowBatchFactor: 4,
 		OverdueEntries:  1024,
 		RecoveryBytes:   1 << 20,

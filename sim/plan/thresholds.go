@@ -101,6 +101,7 @@ var thresholds = []threshold{
 	{"node.KeptBufferBytes", 512, 16 * kibi},
 	{"node.Holders", 1, 2},
 	{"node.ChoicePeriod", ms / 10, 20 * ms},
+	{"node.ChoiceBytes", 1, 16 * kibi},
 	{"node.SlowBatch", 1, ms},
 	{"node.SlowBatchFactor", 1, 2},
 	{"node.OverdueEntries", 1, 16},
@@ -234,6 +235,7 @@ func (g *generator) drawThresholds() {
 	if s := all.Split("choice"); c.DirectBytes > 1 && s.Chance(1, 2) {
 		// A simulated load never uses up a disk's rate, and would always go through the journal.
 		p.Thresholds["node.ChoicePeriod"] = logBetween(s, ms/10, 20*ms)
+		p.Thresholds["node.ChoiceBytes"] = logBetween(s, 1, 2*kibi)
 		p.Thresholds["node.SlowBatch"] = 1
 		p.Thresholds["node.SlowBatchFactor"] = 1
 	}
