@@ -17,20 +17,26 @@ type choice struct {
 	// direct is the present way, and age counts its periods that have ended.
 	direct bool
 	age    int
-	// rate is the bytes per second of the present way. journalRate is what the journal had when it was left.
-	rate, journalRate int64
-	// pause is how many periods the journal keeps although it is the limit, because direct writes have lost.
-	pause int
+	// period is the one under way. recent is a moving average of the earlier ones, but for the first.
+	period, recent period
+	// journal is what recent was when the node began to write directly.
+	journal period
+	// After direct writes have lost, they pause until retryAt.
+	pause, retryAt env.Time
 	// quickest is the time of the quickest batch so far, which stands for the disk's latency.
 	quickest env.Time
-	period   period
 }
 
-// period sums up the batches since the last decision that had mostly optional entries.
+// period sums up consecutive batches that had mostly optional entries.
 type period struct {
 	bytes, batches int64
 	time           env.Time
 }
+
+// rate is in bytes per millisecond.
+func (p period) rate() int64 { return p.bytes * int64(env.Millisecond) / max(int64(p.time), 1) }
+
+func (p period) batchTime() env.Time { return p.time / env.Time(max(p.batches, 1)) }
 
 // batchLoad counts the bytes of a batch's entries.
 type batchLoad struct{ all, optional int }
@@ -38,16 +44,18 @@ type batchLoad struct{ all, optional int }
 const (
 	// minBatches is the least number of batches in a period of direct writes.
 	minBatches = 6
-	// Direct writes have lost if they fall behind within trialPeriods. If they do so later, the load has fallen.
-	trialPeriods = 4
-	// Loads and disks change, so the other way gets a try now and then: the journal after
-	// retryPeriods, and direct writes after at most maxPause. Their try costs more, if the disk has few requests.
+	// Loads and disks change, so the journal is measured again after retryPeriods of direct writes.
 	retryPeriods = 128
+	// Direct writes that have lost pause from minPause to maxPause times Limits.ChoicePeriod. The pause begins
+	// short, because a disturbance may be the reason. It doubles each time that they lose within trialPeriods.
+	minPause     = 4
 	maxPause     = 512
+	trialPeriods = 8
 )
 
-// batchEnded takes the time of a batch, and reports whether the way has changed.
-func (c *choice) batchEnded(load batchLoad, took env.Time) (changed bool) {
+// batchEnded takes the times of a batch, and reports whether the way has changed.
+func (c *choice) batchEnded(load batchLoad, began, now env.Time) (changed bool) {
+	took := now - began
 	if c.quickest == 0 || took < c.quickest {
 		c.quickest = took
 	}
@@ -58,57 +66,63 @@ func (c *choice) batchEnded(load batchLoad, took env.Time) (changed bool) {
 	c.period.bytes += int64(load.all)
 	c.period.batches++
 	c.period.time += took
-	if !c.isComplete(c.period) {
+	if !c.periodIsComplete() {
 		return false
 	}
-	ended := c.period
-	c.period = period{}
-	return c.periodEnded(ended)
+	c.endPeriod()
+	if c.age == 1 || !c.decide(now) {
+		return false
+	}
+	c.direct = !c.direct
+	c.age = 0
+	c.recent = period{}
+	return true
 }
 
-// isComplete reports whether a period is long enough. Segments get their copy of the journal's entries later, when
-// enough has gathered. So the journal looks too quick for some bytes, and direct writes too slow for some batches.
-func (c *choice) isComplete(p period) bool {
+// periodIsComplete reports whether the period is long enough. Segments get their copy of the journal's entries
+// later, when enough has gathered. So after a change, the journal looks too quick for some bytes, and direct writes
+// look too slow for some batches. The first period of a way takes that effect, and does not count.
+func (c *choice) periodIsComplete() bool {
+	p := c.period
 	if c.direct {
 		return p.time >= c.limits.ChoicePeriod && p.batches >= minBatches
 	}
 	return p.time >= c.limits.ChoicePeriod && p.bytes >= int64(c.limits.ChoiceBytes)
 }
 
-// periodEnded decides on the way, and reports whether it has changed.
-func (c *choice) periodEnded(p period) (changed bool) {
+func (c *choice) endPeriod() {
 	c.age++
-	rate := p.bytes * int64(env.Second/env.Microsecond) / max(int64(p.time/env.Microsecond), 1)
-	switch c.age {
-	case 1:
-		return false // the first period still shows the effects of the other way
-	case 2:
-		c.rate = rate
-	default:
-		c.rate = (c.rate + rate) / 2
+	if c.age > 1 {
+		c.recent.bytes += c.period.bytes - c.recent.bytes/4
+		c.recent.batches += c.period.batches - c.recent.batches/4
+		c.recent.time += c.period.time - c.recent.time/4
+	}
+	c.period = period{}
+}
+
+// decide reports whether the way should change.
+func (c *choice) decide(now env.Time) bool {
+	if !c.direct {
+		c.journal = c.recent
+		return now >= c.retryAt && c.isLimit()
 	}
 
-	keepsUp := c.rate >= c.journalRate-c.journalRate/8
-	switch {
-	case !c.direct && c.age > c.pause && c.isLimit(p):
-		c.journalRate = c.rate
-	case !c.direct, keepsUp && c.age < retryPeriods:
-		return false
-	case c.age <= trialPeriods:
-		// The pause begins short, because a disturbance may be the reason.
-		c.pause = min(max(2*c.pause, trialPeriods), maxPause)
-	default:
+	// A lower load also lowers the rate, but it makes the batches quicker.
+	hasLost := 4*c.recent.rate() < 3*c.journal.rate() && c.recent.batchTime() > c.journal.batchTime()
+	if !hasLost {
+		return c.age >= retryPeriods
+	}
+	if c.age > trialPeriods {
 		c.pause = 0
 	}
-	c.direct = !c.direct
-	c.age = 0
+	c.pause = min(max(2*c.pause, minPause*c.limits.ChoicePeriod), maxPause*c.limits.ChoicePeriod)
+	c.retryAt = now + c.pause
 	return true
 }
 
-// isLimit reports whether the disk's rate has limited a period of the journal. Batches follow each other at once,
-// so each has the bytes that came during the one before. If they take four times the disk's latency, the disk
-// spends three quarters of its time on bytes.
-func (c *choice) isLimit(p period) bool {
-	mean := p.time / env.Time(p.batches)
-	return mean >= max(c.limits.SlowBatch, env.Time(c.limits.SlowBatchFactor)*c.quickest)
+// isLimit reports whether the disk's rate limits the journal. Batches follow each other at once, so each has the
+// bytes that came during the one before. If they take four times the disk's latency, the disk spends three quarters
+// of its time on bytes.
+func (c *choice) isLimit() bool {
+	return c.recent.batchTime() >= max(c.limits.SlowBatch, env.Time(c.limits.SlowBatchFactor)*c.quickest)
 }

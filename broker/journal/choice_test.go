@@ -30,9 +30,22 @@ func (v volume) batchTime(direct bool) env.Time {
 	return took
 }
 
+// timedChoice is a choice with a clock.
+type timedChoice struct {
+	choice
+	now env.Time
+}
+
+func newTimedChoice() *timedChoice { return &timedChoice{choice: choice{limits: limits.DefaultNode()}} }
+
+func (c *timedChoice) batch(load batchLoad, took env.Time) (changed bool) {
+	c.now += took
+	return c.batchEnded(load, c.now-took, c.now)
+}
+
 // run returns the share of the time in which the choice writes directly.
-func (v volume) run(c *choice, length env.Time) float64 {
-	c.batchEnded(batchLoad{}, v.latency)
+func (v volume) run(c *timedChoice, length env.Time) float64 {
+	c.batch(batchLoad{}, v.latency)
 	var all, direct env.Time
 	for all < length {
 		took := v.batchTime(c.direct)
@@ -40,7 +53,7 @@ func (v volume) run(c *choice, length env.Time) float64 {
 		if c.direct {
 			direct += took
 		}
-		c.batchEnded(batchLoad{all: roundBytes, optional: roundBytes}, took)
+		c.batch(batchLoad{all: roundBytes, optional: roundBytes}, took)
 	}
 	return float64(direct) / float64(all)
 }
@@ -70,7 +83,7 @@ func TestChoiceFitsTheDisk(t *testing.T) {
 		{"direct writes are a third slower", someRequests, 0.001, 0.2},
 		{"a tie goes to direct writes", slowPeers, 0.85, 1},
 	} {
-		share := c.disk.run(&choice{limits: limits.DefaultNode()}, 600*env.Second)
+		share := c.disk.run(newTimedChoice(), 600*env.Second)
 		if share < c.least || share > c.most {
 			t.Errorf("%s: direct writes have %.3f of the time, want %v to %v", c.name, share, c.least, c.most)
 		}
@@ -78,7 +91,7 @@ func TestChoiceFitsTheDisk(t *testing.T) {
 }
 
 func TestChoiceFollowsADiskThatChanges(t *testing.T) {
-	c := &choice{limits: limits.DefaultNode()}
+	c := newTimedChoice()
 	for i, step := range []struct {
 		disk   volume
 		direct bool
@@ -92,10 +105,10 @@ func TestChoiceFollowsADiskThatChanges(t *testing.T) {
 }
 
 func TestChoiceIgnoresBatchesOfOtherEntries(t *testing.T) {
-	c := &choice{limits: limits.DefaultNode()}
-	c.batchEnded(batchLoad{}, env.Millisecond)
+	c := newTimedChoice()
+	c.batch(batchLoad{}, env.Millisecond)
 	for range 1000 {
-		if c.batchEnded(batchLoad{all: roundBytes, optional: roundBytes / 2}, 50*env.Millisecond) {
+		if c.batch(batchLoad{all: roundBytes, optional: roundBytes / 2}, 50*env.Millisecond) {
 			t.Fatal("the way has changed")
 		}
 	}
@@ -108,12 +121,22 @@ func TestChoiceRecoversQuickly(t *testing.T) {
 	disturbed.bytesPerSecond /= 8
 	for name, trouble := range map[string]volume{"lull": lull, "disturbance": disturbed} {
 		for start := env.Time(0); start < 10*env.Second; start += env.Second / 2 {
-			c := &choice{limits: limits.DefaultNode()}
+			c := newTimedChoice()
 			narrowDisk.run(c, start)
 			trouble.run(c, 20*env.Second)
 			if share := narrowDisk.run(c, 40*env.Second); share < 0.7 {
 				t.Errorf("after a %s at %v, direct writes have %.2f of the time", name, start, share)
 			}
+		}
+	}
+}
+
+func TestChoiceKeepsDirectWritesUnderALighterLoad(t *testing.T) {
+	c := newTimedChoice()
+	narrowDisk.run(c, 10*env.Second)
+	for range 3000 {
+		if c.batch(batchLoad{all: 20 << 10, optional: 20 << 10}, 10*env.Millisecond) || !c.direct {
+			t.Fatalf("direct writes are off at %v", c.now)
 		}
 	}
 }

@@ -70,7 +70,7 @@ func (j *Journal) MayHaveExtents() bool { return j.withExtents }
 
 // timeBatch tells j.choice how long the batch in flight has taken.
 func (j *Journal) timeBatch() {
-	if j.opts.Now == nil || !j.choice.batchEnded(j.inFlightLoad, j.opts.Now()-j.inFlightSince) {
+	if j.opts.Now == nil || !j.choice.batchEnded(j.inFlightLoad, j.inFlightSince, j.opts.Now()) {
 		return
 	}
 	if j.choice.direct {
