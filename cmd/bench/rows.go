@@ -45,9 +45,9 @@ var ownHardware = map[string]cluster.Hardware{
 	rentedCallersRow: {Disk: rentedDisk},
 }
 
-// rentedDisk is a sixth of a common cloud volume, which has 125 MiB/s and 3,000 requests a second. With more, two
+// rentedDisk is a tenth of a common cloud volume, which has 125 MiB/s and 3,000 requests a second. With more, two
 // cores would be the limit for three nodes, their emulated disks and a client.
-var rentedDisk = faultydisk.Speed{BytesPerSecond: 20 << 20, RequestsPerSecond: 500, Flush: time.Millisecond}
+var rentedDisk = faultydisk.Speed{BytesPerSecond: 125 << 20 / 10, RequestsPerSecond: 300, Flush: time.Millisecond}
 
 var (
 	brokers   = []system{reprise, repriseFranz, kafka, kafkaSynced, nats}
@@ -87,7 +87,7 @@ var allRows = []row{
 	{"size-100", "a stream of records of 100 bytes", load.Stream(1, 100), brokers},
 	{"size-64k", "a stream of records of 64 KiB", load.Stream(1, 64<<10), brokers},
 	{javaRow, "Kafka's ProducerPerformance with its defaults, on 12 partitions", load.JavaProducer(12), withFranz},
-	{rentedJavaRow, "the same on rented disks: 20 MiB/s, 500 requests/s and 1 ms for a sync", load.JavaProducer(12), withFranz},
+	{rentedJavaRow, "the same on rented disks: 12.5 MiB/s, 300 requests/s and 1 ms for a sync", load.JavaProducer(12), withFranz},
 	{rentedStreamRow, "stream-16 on such disks", load.Stream(16, 1<<10), withFranz},
 	{rentedCallersRow, "callers-256 on such disks", load.Callers(256), withFranz},
 	{"keyed", "16 producers at full speed in lz4 to 100 partitions, and a reader", load.Traffic(keyed), withFranz},

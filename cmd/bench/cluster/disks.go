@@ -59,23 +59,25 @@ func (c *Cluster) LimitDisks() (err error) {
 	return err
 }
 
-// writeBackEvery is the least time between two rounds of WriteBack. A disk that is the limit takes longer for each.
-const writeBackEvery = 100 * time.Millisecond
+// writeBackPause is the time between two rounds of WriteBack.
+const writeBackPause = 100 * time.Millisecond
 
-// WriteBack sends what a broker that does not sync has written to its own disks, until stop is called. The kernel
-// would begin only after 30 s or with a full cache, so in a short run the disks would be idle.
+// WriteBack sends the logs of a broker that does not sync to its own disks, until stop is called. The kernel would
+// begin only after 30 s or with a full cache, so in a short run the disks would be idle. Like the kernel, it writes
+// large pieces and syncs nothing: frequent syncs would use up the disk's requests.
 func (c *Cluster) WriteBack(ctx context.Context) (stop func()) {
 	ctx, stop = context.WithCancel(ctx)
 	if c.syncs {
 		return stop
 	}
-	for _, disk := range c.disks {
-		path := disk.Path()
+	for node := range c.disks {
 		go func() {
 			for ctx.Err() == nil {
-				began := time.Now()
-				machine.FlushFileSystem(path)
-				time.Sleep(writeBackEvery - time.Since(began))
+				logs, _ := filepath.Glob(filepath.Join(c.dataOf(node), "*", "*.log")) // the pattern is valid
+				for _, name := range logs {
+					machine.StartWriteBack(name)
+				}
+				time.Sleep(writeBackPause)
 			}
 		}()
 	}

@@ -39,3 +39,18 @@ func FlushFileSystem(folder string) {
 	defer file.Close()
 	_ = unix.Syncfs(int(file.Fd())) // the servers notice a disk that fails
 }
+
+// StartWriteBack begins to send the whole pieces of 256 KiB in a file to the device. Errors are ignored, because a
+// later flush writes what is left.
+func StartWriteBack(name string) {
+	const pieceBytes = 256 << 10
+	file, err := os.Open(name)
+	if err != nil {
+		return
+	}
+	defer file.Close()
+	info, err := file.Stat()
+	if err == nil && info.Size() >= pieceBytes {
+		_ = unix.SyncFileRange(int(file.Fd()), 0, info.Size()-info.Size()%pieceBytes, unix.SYNC_FILE_RANGE_WRITE)
+	}
+}

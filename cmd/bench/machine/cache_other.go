@@ -12,3 +12,6 @@ func Prefault(int) (free func()) { return func() {} }
 
 // FlushFileSystem writes the dirty pages of all file systems.
 func FlushFileSystem(string) { Flush() }
+
+// StartWriteBack works only on Linux.
+func StartWriteBack(string) {}
