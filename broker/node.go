@@ -491,6 +491,7 @@ func (n *Node) open(world World) {
 			HasSpace:  func(bytes int64) bool { return world.journalFits(bytes, n.cfg.ReserveBytes) },
 			Compute:   n.jobs.RunNow,
 			Now:       world.Clock.Now,
+			After:     n.clock.callAfter,
 			Salt:      world.Random.Uint64,
 			Fail:      n.Fail,
 			Trace:     n.trace,

@@ -38,8 +38,10 @@ func (p period) rate() int64 { return p.bytes * int64(env.Millisecond) / max(int
 
 func (p period) batchTime() env.Time { return p.time / env.Time(max(p.batches, 1)) }
 
-// batchLoad counts the bytes of a batch's entries.
-type batchLoad struct{ all, optional int }
+// batchLoad counts the bytes of a batch's entries, and the groups that write directly.
+type batchLoad struct{ all, optional, holders int }
+
+func (l batchLoad) isMostlyOptional() bool { return 2*l.optional > l.all }
 
 const (
 	// minBatches is the least number of batches in a period of direct writes.
@@ -51,7 +53,18 @@ const (
 	minPause     = 4
 	maxPause     = 512
 	trialPeriods = 8
+	// maxLinger is long enough for a client in the same region to answer an acknowledgement.
+	maxLinger = 15 * env.Millisecond
 )
+
+// linger returns how long the next batch should wait after this one. The acknowledgements of a batch make clients
+// send more. If the next batch began at once, it would just miss that, and each group would be synced twice as often.
+func (c *choice) linger(load batchLoad, took env.Time) env.Time {
+	if !c.direct || !load.isMostlyOptional() || load.holders < 2 {
+		return 0
+	}
+	return min(took/5, maxLinger)
+}
 
 // batchEnded takes the times of a batch, and reports whether the way has changed.
 func (c *choice) batchEnded(load batchLoad, began, now env.Time) (changed bool) {
@@ -59,7 +72,7 @@ func (c *choice) batchEnded(load batchLoad, began, now env.Time) (changed bool) 
 	if c.quickest == 0 || took < c.quickest {
 		c.quickest = took
 	}
-	if 2*load.optional <= load.all {
+	if !load.isMostlyOptional() {
 		return false // such a batch says little about either way
 	}
 

@@ -68,9 +68,20 @@ func (j *Journal) ExpectsExtents() bool { return j.conversion != unconverted }
 // MayHaveExtents reports whether data may ever have been written directly to this node's segments.
 func (j *Journal) MayHaveExtents() bool { return j.withExtents }
 
-// timeBatch tells j.choice how long the batch in flight has taken.
+// timeBatch tells j.choice how long the batch in flight has taken, and lets the next one linger if that pays.
 func (j *Journal) timeBatch() {
-	if j.opts.Now == nil || !j.choice.batchEnded(j.inFlightLoad, j.inFlightSince, j.opts.Now()) {
+	if j.opts.Now == nil {
+		return
+	}
+	now := j.opts.Now()
+	wait := j.choice.linger(j.inFlightLoad, now-j.inFlightSince)
+	if wait > 0 {
+		j.lingering = true
+		j.opts.After(wait, func() { j.lingering = false })
+	}
+
+	// The wait is a part of what direct writes cost.
+	if !j.choice.batchEnded(j.inFlightLoad, j.inFlightSince, now+wait) {
 		return
 	}
 	if j.choice.direct {

@@ -227,3 +227,46 @@ func TestVersionIsChecked(t *testing.T) {
 		}
 	}
 }
+
+func TestBatchLingersOnlyAfterSeveralOptionalWriters(t *testing.T) {
+	for _, c := range []struct {
+		name             string
+		direct, optional bool
+		holders          api.Index
+		want             env.Time
+	}{
+		{"the disk is the limit", true, true, 2, 10 * env.Millisecond},
+		{"it is not", false, true, 2, 0},
+		{"large entries", true, false, 2, 0},
+		{"one writer", true, true, 1, 0},
+	} {
+		fx := newConverted(t)
+		var now, waited env.Time
+		endWait := func() {}
+		fx.j.opts.Now = func() env.Time { return now }
+		fx.j.opts.After = func(wait env.Time, do func()) { waited, endWait = wait, do }
+		fx.j.choice.direct = c.direct
+		for k := range c.holders {
+			u := direct(2+k, &holder{prompt: true})
+			if c.optional {
+				fx.j.PrefersExtents(len(u.Entries[0].GetData()))
+			}
+			fx.j.Append(u, func() {})
+		}
+		fx.j.Flush()
+		now += 50 * env.Millisecond
+		fx.disk.Run()
+
+		synced := false
+		fx.j.Append(direct(2+c.holders, &holder{prompt: true}), func() { synced = true })
+		fx.flushAll()
+		if waited != c.want || synced != (c.want == 0) {
+			t.Errorf("%s: the next batch waits %v, want %v; synced: %v", c.name, waited, c.want, synced)
+		}
+		endWait()
+		fx.flushAll()
+		if !synced {
+			t.Errorf("%s: the next batch is never synced", c.name)
+		}
+	}
+}

@@ -33,8 +33,10 @@ type Options struct {
 	HasSpace func(bytes int64) bool
 	// Compute is env.Workers.Run for work on so many bytes, or nil.
 	Compute func(bytes int, work, done func())
-	// Now returns the monotonic time. If it is nil, PrefersExtents is always false.
-	Now func() env.Time
+	// Now returns the monotonic time. If it is nil, PrefersExtents is always false. After calls a function later,
+	// and then Flush. It must be set if Now is.
+	Now   func() env.Time
+	After func(wait env.Time, do func())
 	// Salt returns a random number. The journal uses it for Header.Salt, which distinguishes the
 	// batches written after this Open from older ones.
 	Salt func() uint64
@@ -85,6 +87,8 @@ type Journal struct {
 	inFlightSince   env.Time
 
 	choice choice
+	// lingering is set while the next batch waits for further entries; see choice.linger.
+	lingering bool
 
 	salt, start  uint64 // Header.Salt and Header.Start of this run
 	next, synced uint64 // sequence numbers of the next batch and of the last synced batch
@@ -145,7 +149,7 @@ func (j *Journal) Append(u Update, done func()) {
 // calls Flush after every burst of events. If no caller waits for the batch, Flush puts it off for
 // up to Limits.IdleFlushes calls, to save syncs.
 func (j *Journal) Flush() {
-	if j.inFlight || !j.due() {
+	if j.inFlight || j.lingering || !j.due() {
 		return
 	}
 	if j.rewriteDue || j.needsRoll(sectors(j.gathering.size())) {
@@ -325,6 +329,7 @@ func (j *Journal) write() {
 	f.last = j.next
 	j.next++
 	j.inFlight = true
+	j.load.holders = len(j.holders)
 	j.inFlightLoad, j.load = j.load, batchLoad{}
 	if j.opts.Now != nil {
 		j.inFlightSince = j.opts.Now()
