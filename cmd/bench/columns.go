@@ -111,7 +111,7 @@ func (c column) clusterName() string {
 func (c column) obstacle(r row) string {
 	java := c.isKafka() || r.name == javaRow || r.name == rentedJavaRow
 	switch {
-	case r.hardware().Disk != faultydisk.Speed{} && os.Geteuid() != 0:
+	case r.hasOwnDisks() && os.Geteuid() != 0:
 		return "needs root"
 	case java && !onPath("java"):
 		return "needs Java"

@@ -27,9 +27,10 @@
 //   - java-defaults: Kafka's ProducerPerformance, in a new JVM for each turn. Its first 60,000 records do not
 //     count. Then it sends 40,000 for each second of --each.
 //   - rented-*: each node has an ext4 of its own on an emulated disk, which needs root. Bytes and requests have
-//     separate limits, and adjacent requests count once for each 256 KiB. The limits begin after the warm-up. Kafka's
-//     logs are sent to the device while they grow, without a sync. A turn ends when all replicas have all records on
-//     their devices. If "a disk writes" neither the limit's bytes nor its requests, the CPU was the limit.
+//     separate limits, and adjacent requests count once for each 256 KiB. The limits begin after the warm-up, and one
+//     more turn does not count. Kafka's logs are sent to the device while they grow, without a sync. A turn ends
+//     when all replicas have all records on their devices. If a disk writes far less than both of its limits, it was
+//     not the bottleneck.
 //   - keyed: each producer is a client of its own, with a linger of 5 ms and at most 16 MiB in flight. Each record
 //     goes to a random partition. At full speed, latency is mostly the wait in the producers' buffers.
 //   - fixed rates: Poisson arrivals, the same for each system, to random partitions, with a linger of 5 ms. Each

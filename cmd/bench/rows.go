@@ -116,6 +116,7 @@ func (r row) injectsFault() bool {
 
 func (r row) sharesClusters() bool { return r.name != idleRow && !r.hasOwnHardware() }
 func (r row) hasOwnHardware() bool { return r.hardware() != cluster.Hardware{} }
+func (r row) hasOwnDisks() bool    { return r.hardware().Disk != faultydisk.Speed{} }
 
 func (r row) hardware() cluster.Hardware { return ownHardware[r.name] }
 

@@ -151,8 +151,13 @@ func (s *session) prepareRow(ctx context.Context, r row, c column) bool {
 	if needsCluster && !s.check(ctx, r, c, s.startWarm(ctx, c)) {
 		return false
 	}
-	if c.isKafka() && !r.injectsFault() {
+	switch {
+	case c.isKafka() && !r.injectsFault():
 		s.check(ctx, r, c, s.settle(ctx, r, c))
+	case r.hasOwnDisks() && s.flags.warmUp > 0:
+		// The disks were fast during the warm-up, and Reprise needs some seconds to adapt to their limits.
+		_, err := r.load.Measure(ctx, s.warmUpTarget(c))
+		s.check(ctx, r, c, err)
 	}
 	return true
 }

@@ -66,11 +66,17 @@ func warmUpJVM(ctx context.Context, servers *cluster.Cluster, loads []load.Load,
 	return nil
 }
 
+func (s *session) warmUpTarget(c column) load.Target {
+	target := s.target(c)
+	target.WarmUp = true
+	target.Duration = min(target.Duration, warmUpTurn)
+	return target
+}
+
 // settle repeats a row's load on Kafka until it gets no faster, because each load has code of its own
 // to compile. If the time of --warm-up is not enough for that, the table says so.
 func (s *session) settle(ctx context.Context, r row, c column) error {
-	target := s.target(c)
-	target.WarmUp, target.Duration = true, min(target.Duration, warmUpTurn)
+	target := s.warmUpTarget(c)
 	var p progress
 	for end := time.Now().Add(s.flags.warmUp); !p.steady() && time.Now().Before(end); {
 		figures, err := r.load.Measure(ctx, target)
