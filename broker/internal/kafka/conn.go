@@ -101,6 +101,8 @@ type Conn struct {
 	// exchanges are the unanswered requests, oldest first. The first started of them have begun.
 	exchanges []*exchange
 	started   int
+	// held is the sum of the exchanges' held.
+	held int
 	// received counts the client's requests.
 	received uint64
 	// calls are the api.Requests at the node, by id. unsent are delayed, or beyond maxCalls, oldest first.
@@ -160,19 +162,13 @@ func (c *Conn) HasRoom() bool {
 	if c.out.Err != nil || c.admission.asking || c.started < len(c.exchanges) {
 		return false
 	}
-	held := c.Held()
-	mayGoDeep := c.started < maxCalls && held >= c.started*deepBytes
-	return held < maxHeldBytes && (c.started < maxExchanges || mayGoDeep)
+	mayGoDeep := c.started < maxCalls && c.held >= c.started*deepBytes
+	return c.held < maxHeldBytes && (c.started < maxExchanges || mayGoDeep)
 }
 
 // Held returns the bytes of the unanswered requests, and of the records gathered for them. It is 0
 // only if no request waits.
-func (c *Conn) Held() (bytes int) {
-	for _, x := range c.exchanges {
-		bytes += x.held
-	}
-	return bytes
-}
+func (c *Conn) Held() int { return c.held }
 
 // Unanswered returns how many of the latest frames are still being served.
 func (c *Conn) Unanswered() int { return len(c.exchanges) }
@@ -188,6 +184,7 @@ func (c *Conn) Receive(now env.Time, frame []byte) {
 	x := &exchange{conn: c, number: c.received, held: len(frame)}
 	x.err = x.decode(frame)
 	c.exchanges = append(c.exchanges, x)
+	c.held += x.held
 	c.coalesce(x)
 	c.advance()
 }
@@ -255,6 +252,7 @@ func (c *Conn) answerFirst() bool {
 	}
 	x := shift(&c.exchanges)
 	c.started--
+	c.held -= x.held
 	c.out.Err = x.err
 	var pieces [][]byte
 	if x.response != nil {

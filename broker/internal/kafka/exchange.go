@@ -151,7 +151,9 @@ func (x *exchange) repeat(q *api.Request, done func(*api.Response)) {
 // keep makes fetched batches last until the response is written.
 func (x *exchange) keep(batches []byte) []byte {
 	kept, memory := x.conn.cfg.Keep(batches)
-	x.lent, x.held = append(x.lent, memory), x.held+len(kept)
+	x.lent = append(x.lent, memory)
+	x.held += len(kept)
+	x.conn.held += len(kept)
 	return kept
 }
 
