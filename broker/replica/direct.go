@@ -142,6 +142,12 @@ func (d *directWrites) forecast(e *raftpb.Entry) segment.Frame {
 	return frame
 }
 
+// mayHaveForecast reports whether this node may have written a stored frame's header before it applied the entry.
+func (d *directWrites) mayHaveForecast(frame *segment.Frame) bool {
+	writesHeaders := d.cfg.WritesHeaders != nil && d.cfg.WritesHeaders()
+	return writesHeaders && d.cfg.Journal.MayHaveExtents() && frame.MayBeForecast()
+}
+
 func (d *directWrites) isLarge(e *raftpb.Entry) bool {
 	return e.GetType() == raftpb.EntryNormal && len(e.GetData()) >= d.cfg.DirectBytes
 }

@@ -28,8 +28,8 @@ type extentRecovery struct {
 	// entries holds the journal's entries, from the first directly written one on.
 	entries []*raftpb.Entry
 	// first is the journal's first extent, and extents lists those that are still to be read.
-	first   journal.Extent
-	extents []journal.Extent
+	first   segment.Extent
+	extents []segment.Extent
 	// attempt selects the replica to ask.
 	// failures counts the failed attempts at the present extent, and sets the pause before a retry.
 	// refusals counts the answers in which a replica lacked the present extent's data.
@@ -49,11 +49,13 @@ func recoverExtents(cfg Config, image *journal.Image, onRepair, done func()) {
 	x := &extentRecovery{
 		cfg:      cfg,
 		log:      logIn(cfg, image.Folder),
-		first:    extents[0],
-		extents:  slices.Clone(extents),
+		first:    segment.Extent(extents[0]),
 		onRepair: onRepair,
 		done:     done,
 		entries:  slices.Clone(image.Entries(extents[0].Index, image.Last()+1, math.MaxUint64)),
+	}
+	for _, extent := range extents {
+		x.extents = append(x.extents, segment.Extent(extent))
 	}
 	x.load()
 }
@@ -63,17 +65,17 @@ func (x *extentRecovery) cancelled() bool {
 	return x.attempt > 0 && !x.cfg.Copier.NeedsLog(x.cfg.Group)
 }
 
-// load reads the next extent from this node's disk. Each attempt begins here, because a disk may
+// load reads the next extents from this node's disk. Each attempt begins here, because a disk may
 // return wrong data on one read and the right data on the next.
 func (x *extentRecovery) load() {
 	if x.cancelled() {
 		return
 	}
-	segment.Extent(x.extents[0]).Load(x.log, func(data []byte, err error) {
+	segment.LoadLeading(x.log, x.extents, func(data [][]byte, err error) {
 		switch {
 		case x.cancelled():
 		case err == nil:
-			x.found(data)
+			x.found(data...)
 		default:
 			if x.failures == 0 {
 				x.warn("damaged segment found")
@@ -88,7 +90,7 @@ func (x *extentRecovery) load() {
 // copy fetches the data of x.extents[0] from another replica, in pieces of at most CopyBytes. The
 // parameter have holds the bytes received so far.
 func (x *extentRecovery) copy(have []byte) {
-	extent := segment.Extent(x.extents[0])
+	extent := x.extents[0]
 	length := int(min(extent.Length-int64(len(have)), int64(x.cfg.CopyBytes())))
 	at := extent.Position + int64(len(have))
 	x.cfg.Copier.CopyFromAny(x.cfg.Group, x.attempt, extent.Segment, at, length, func(data []byte, err error) {
@@ -118,28 +120,30 @@ func (x *extentRecovery) retryLater(refused bool) {
 	x.cfg.Copier.RetryLater(x.failures, x.load)
 }
 
-// found puts the data of the next extent into its entry. After the last extent, it goes on with
+// found puts the data of the next extents into their entries. After the last extent, it goes on with
 // checkJournal.
-func (x *extentRecovery) found(data []byte) {
-	at := x.extents[0].Index - api.Index(x.entries[0].GetIndex())
-	// The entry belongs to the journal's image, whose entries must not be changed.
-	x.entries[at] = proto.CloneOf(x.entries[at])
-	x.entries[at].Data = data
+func (x *extentRecovery) found(data ...[]byte) {
+	for i := range data {
+		at := x.extents[i].Index - x.first.Index
+		// The entry belongs to the journal's image, whose entries must not be changed.
+		x.entries[at] = proto.CloneOf(x.entries[at])
+		x.entries[at].Data = data[i]
+	}
 	x.failures = 0
 	x.refusals = 0
-	if len(x.extents) > 1 {
-		x.extents = x.extents[1:]
+	if len(x.extents) > len(data) {
+		x.extents = x.extents[len(data):]
 		x.load()
 		return
 	}
-	x.checkJournal()
+	x.checkJournal(x.extents[len(data)-1])
 }
 
 // checkJournal stops the node if the segments have applied more than the journal has. logOpener.run would be too
 // late for that, because hide destroys the proof, and the only copy of those entries.
-func (x *extentRecovery) checkJournal() {
+func (x *extentRecovery) checkJournal(lastExtent segment.Extent) {
 	last := api.Index(x.entries[len(x.entries)-1].GetIndex())
-	segment.SurelyApplied(x.log, segment.Extent(x.extents[0]), func(applied api.Index) {
+	segment.SurelyApplied(x.log, lastExtent, func(applied api.Index) {
 		switch {
 		case x.cancelled():
 		case applied > last:
@@ -154,7 +158,7 @@ func (x *extentRecovery) checkJournal() {
 // hide ends the log before the first extent. Once the journal has forgotten the extents, the forecasts from there
 // on would count as applied.
 func (x *extentRecovery) hide() {
-	segment.Extent(x.first).Hide(x.log, func(err error) {
+	x.first.Hide(x.log, func(err error) {
 		switch {
 		case x.cancelled():
 		case err != nil:

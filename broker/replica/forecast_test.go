@@ -109,3 +109,32 @@ func TestOldJournalErasesNothing(t *testing.T) {
 		}
 	}
 }
+
+// The disk loses the synced correction of a refused entry's header, so the replay counts other offsets than the frame.
+func TestLostCorrectionDoesNotStopAStart(t *testing.T) {
+	for _, after := range []struct{ commands, want string }{
+		{"append later", "n1 repairs its log"},
+		// No later frame shows the scan which file is damaged, so the node asks for a new replica.
+		{"checkpoint", "n1 finds its log nowhere"},
+	} {
+		c := newCluster(t)
+		c.segmentBytes = 1 << 20
+		c.run("direct", "cluster n1 n2 n3", "append warm", "append up", "append first", "cut n1", "append refused to n1")
+		n1 := c.nodes[0]
+		name := n1.segments()[0]
+		stale := slices.Clone(n1.disk.Contents(name))
+		c.run("heal", after.commands, "checkpoint")
+		n1.files.WriteAt(name, 0, stale)
+		n1.files.Sync(name, func(error) {})
+		c.workUntilIdle()
+
+		c.run("crash n1", "start n1")
+		c.expectLine(after.want)
+		if n1.dying {
+			t.Fatalf("n1 has stopped:\n%s", c.story.tell(false))
+		}
+		if after.commands != "checkpoint" {
+			c.checkAfterPowerLoss()
+		}
+	}
+}

@@ -274,7 +274,12 @@ func (p replayer) ApplyFrame(frame segment.Frame) error {
 	r := p.r
 	r.noteApplied(&frame)
 	if frame.Type == raftpb.EntryNormal {
-		return reapply(r.machine, &frame)
+		err := reapply(r.machine, &frame)
+		if err != nil && r.direct.mayHaveForecast(&frame) {
+			// The disk may have lost the correction of a wrong forecast. Other replicas then have the right header.
+			return fmt.Errorf("%w: %w", segment.ErrDamaged, err)
+		}
+		return err
 	}
 
 	// raft does not run yet, so the replica computes the configuration itself.

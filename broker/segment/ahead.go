@@ -38,6 +38,49 @@ func (x Extent) Load(log Log, done func([]byte, error)) {
 	})
 }
 
+// LoadLeading is Extent.Load for as many of some extents as one read of the disk covers. It passes on their data, up
+// to the first that is damaged. If there is no error, that is at least the data of the first extent.
+func LoadLeading(log Log, extents []Extent, done func([][]byte, error)) {
+	first := extents[0]
+	loadFirst := func() {
+		first.Load(log, func(data []byte, err error) { done([][]byte{data}, err) })
+	}
+	limit := first.Position + int64(log.Limits.OrDefault().MaxLoadBytes)
+	n := 1
+	for n < len(extents) && extents[n].follows(extents[n-1]) && extents[n].end() <= limit {
+		n++
+	}
+	if n == 1 {
+		loadFirst()
+		return
+	}
+
+	length := extents[n-1].end() - first.Position
+	log.Files.Load(fileName(log.Folder, first.Segment), first.Position, int(length), func(data []byte, err error) {
+		var found [][]byte
+		for _, x := range extents[:n] {
+			from := x.Position - first.Position
+			to := from + x.Length
+			if err != nil || to > int64(len(data)) || !x.Holds(data[from:to]) {
+				break
+			}
+			found = append(found, data[from:to:to])
+		}
+		if len(found) == 0 {
+			loadFirst() // an unreadable sector may belong to another extent
+			return
+		}
+		done(found, nil)
+	})
+}
+
+func (x Extent) end() int64 { return x.Position + x.Length }
+
+// follows reports whether x lies behind another extent in the same file.
+func (x Extent) follows(other Extent) bool {
+	return x.Segment == other.Segment && x.Position >= other.end()
+}
+
 // FrameBytes returns how much of a segment an entry with this data takes.
 func FrameBytes(data []byte) int64 { return int64(headerBytes + len(data)) }
 
@@ -97,8 +140,7 @@ func (s *Store) fileEnd() int64 {
 	if len(s.ahead) == 0 {
 		return s.active().length
 	}
-	last := s.ahead[len(s.ahead)-1]
-	return last.Position + last.Length
+	return s.ahead[len(s.ahead)-1].end()
 }
 
 // HideAhead erases the header of an entry that was written ahead. SyncAhead makes that durable.

@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/broker/limits"
 	"github.com/reprise-mq/reprise/sim/disk/disktest"
 )
 
@@ -192,6 +194,129 @@ func TestStaleForecastIsDamage(t *testing.T) {
 	_, tail, err := open(d, at)
 	if last := tail.Frames[len(tail.Frames)-1].Index; !errors.Is(err, ErrDamaged) || last != extents[0].Index {
 		t.Errorf("the replay ends with entry %d and %v", last, err)
+	}
+}
+
+// loseCorrections appends the entries that writtenAhead has left, with so many records each. It then puts their
+// forecasts back, and returns a function that repairs the file.
+func loseCorrections(t *testing.T, d *disktest.Disk, s *Store, extents []Extent, counts ...int32) (repair func()) {
+	name := s.active().name
+	start := extents[1].Position - headerBytes
+	stale := bytes.Clone(d.Contents(name)[start:])
+	for _, count := range counts {
+		appendEntry(s, count)
+	}
+	checkpointed(t, d, s)
+	right := bytes.Clone(d.Contents(name)[start:])
+	d.Files.WriteAt(name, start, stale)
+	s.tail.empty()
+	return func() { d.Files.WriteAt(name, start, right) }
+}
+
+// readOffsets returns the first offset of each frame that a read gets.
+func readOffsets(d *disktest.Disk, s *Store, from api.Offset) (bases []api.Offset, err error) {
+	s.Read(from, 1<<20, func(frames []Frame, e error) {
+		err = e
+		for _, fr := range frames {
+			bases = append(bases, fr.Base)
+		}
+	})
+	d.Run()
+	return bases, err
+}
+
+func TestReadServesNoStaleForecast(t *testing.T) {
+	for _, c := range []struct {
+		name   string
+		counts []int32
+		later  int
+	}{
+		{"the log's last frame", []int32{3, 3, 3, 0}, 0},
+		{"frames up to the log's end", []int32{3, 0, 3, 3}, 0},
+		{"frames before right ones", []int32{3, 0, 3, 3}, 2},
+	} {
+		d := disktest.New(1)
+		s, _, extents := writtenAhead(t, d)
+		from := s.Next()
+		loseCorrections(t, d, s, extents, c.counts...)
+		for range c.later {
+			appendEntry(s, 3)
+		}
+		s.tail.empty()
+
+		reported := false
+		s.OnDamage(func(api.Index) { reported = true })
+		if bases, err := readOffsets(d, s, from); !errors.Is(err, ErrDamaged) || !reported {
+			t.Errorf("%s: the read gets the offsets %v and %v; the damage is reported: %v", c.name, bases, err, reported)
+		}
+	}
+}
+
+// A seek builds the index of an old segment from its stale headers.
+func TestRepairForgetsAnIndexOfStaleForecasts(t *testing.T) {
+	d := disktest.New(1)
+	s, _, extents := writtenAhead(t, d)
+	repair := loseCorrections(t, d, s, extents, 3, 0, 3, 3)
+	last := s.Next()
+	appendEntry(s, 3)
+	old := s.active()
+	s.Roll(stateOf(s))
+	s.tail.empty()
+	old.dropPoints()
+	old.pointSpacing = 1
+	if _, err := readOffsets(d, s, last+2); !errors.Is(err, ErrDamaged) {
+		t.Fatalf("the read of stale headers ends with %v", err)
+	}
+
+	repair()
+	file, _ := s.FileToRepair(old.index)
+	s.Repaired(file)
+	if bases, err := readOffsets(d, s, last); err != nil || !slices.Equal(bases, []api.Offset{last}) {
+		t.Errorf("after the repair, a read from %d gets the offsets %v and %v", last, bases, err)
+	}
+}
+
+func TestLeadingExtentsShareARead(t *testing.T) {
+	d := disktest.New(1)
+	s, _, extents := writtenAhead(t, d)
+	load := func(log Log, extents []Extent) (intact int, err error) {
+		d.Loads = 0
+		LoadLeading(log, extents, func(data [][]byte, e error) {
+			err = e
+			for err == nil && intact < len(data) && bytes.Equal(data[intact], dataOf(extents[intact].Index)) {
+				intact++
+			}
+		})
+		d.Run()
+		return intact, err
+	}
+	if intact, err := load(logOn(d), extents); intact != 4 || d.Loads != 1 {
+		t.Errorf("%d reads get %d extents and %v, want all 4 in one read", d.Loads, intact, err)
+	}
+
+	limited := logOn(d)
+	limited.Limits = limits.DefaultNode()
+	limited.Limits.MaxLoadBytes = int(extents[2].end()-extents[0].Position) - 1
+	if intact, err := load(limited, extents); intact != 2 {
+		t.Errorf("a limited read gets %d extents and %v, want 2", intact, err)
+	}
+
+	d.Files.WriteAt(s.active().name, extents[2].Position, make([]byte, extents[2].Length))
+	if intact, err := load(logOn(d), extents); intact != 2 {
+		t.Errorf("a read gets %d extents and %v, want the 2 before the damage", intact, err)
+	}
+	if _, err := load(logOn(d), extents[2:]); !errors.Is(err, ErrDamaged) {
+		t.Errorf("the read of a damaged extent ends with %v", err)
+	}
+
+	d.OnLoaded = func(data []byte) ([]byte, error) {
+		if int64(len(data)) > extents[0].Length {
+			return nil, env.ErrIO
+		}
+		return data, nil
+	}
+	if intact, err := load(logOn(d), extents); intact != 1 {
+		t.Errorf("before an unreadable sector, a read gets %d extents and %v, want 1", intact, err)
 	}
 }
 

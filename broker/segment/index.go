@@ -33,6 +33,8 @@ type segment struct {
 	pointSpacing int64
 	// edge is the place up to which the file is indexed.
 	edge place
+	// hadWrongOffsets is set if a read has met a wrong header, which the index may have believed.
+	hadWrongOffsets bool
 }
 
 // newSegment returns a segment that holds only its first frame, the saved state. bytes is that

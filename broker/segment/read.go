@@ -213,6 +213,9 @@ func (r *logRead) readFrom(at place) {
 		done:     r.ended,
 		store:    r.s,
 		declines: r.declines,
+
+		serves:    true,
+		endOffset: r.s.EndOf(g.index),
 	}
 	w.visit = func(at place, raw []byte, frames []Frame) bool {
 		if len(r.frames) == 0 {
@@ -273,6 +276,9 @@ func (r *logRead) ended(err error) {
 	if _, held := r.s.find(r.segment.index); !held {
 		r.done(nil, nil, ErrGone)
 		return
+	}
+	if errors.Is(err, errWrongOffsets) {
+		r.segment.hadWrongOffsets = true
 	}
 	r.s.reportDamage(r.segment)
 	r.done(nil, nil, fmt.Errorf("%w: read of %s", ErrDamaged, r.segment.name))

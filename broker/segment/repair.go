@@ -32,10 +32,8 @@ func (s *Store) FileToRepair(index api.Index) (DamagedFile, bool) {
 
 // EndOf returns the offset after the last record of a segment, which may be missing.
 func (s *Store) EndOf(index api.Index) api.Offset {
-	for _, next := range s.segments {
-		if next.index > index {
-			return next.base
-		}
+	if next, _ := s.find(index + 1); next < len(s.segments) {
+		return s.segments[next].base
 	}
 	return s.next
 }
@@ -50,6 +48,10 @@ func (s *Store) Repaired(file DamagedFile) {
 		g.length = file.Length
 		g.synced = min(g.synced, file.Length)
 		g.repaired = true
+		if g.hadWrongOffsets {
+			g.hadWrongOffsets = false
+			g.dropPoints()
+		}
 	}
 }
 

@@ -1,6 +1,7 @@
 package segment
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -8,6 +9,9 @@ import (
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/files"
 )
+
+// errWrongOffsets: a frame is valid, but its offsets do not fit those around it.
+var errWrongOffsets = fmt.Errorf("%w: wrong offsets", ErrFrame)
 
 // walk reads the entries of one file in order, and checks that each follows the previous one.
 type walk struct {
@@ -22,6 +26,9 @@ type walk struct {
 	term api.Term
 	// hidden has the entries whose frames count as invalid.
 	hidden []api.Index
+	// If serves is set, clients or other replicas get the frames, whose offsets must be below endOffset.
+	serves    bool
+	endOffset api.Offset
 	// load is the size of each disk read, in bytes.
 	load int
 	// visit gets the next frames, the place where they begin, and their encoded bytes (raw). It
@@ -146,7 +153,7 @@ func (w *walk) loaded(d decoded, asked int64) {
 	fileTooShort := int64(len(d.data)) < asked
 	frameTooLong := w.at.position+int64(d.need) > w.end
 	if d.err != nil || fileTooShort || frameTooLong {
-		w.done(ErrFrame)
+		w.done(cmp.Or(d.err, ErrFrame))
 		return
 	}
 	w.loadNext(d.need)
@@ -155,6 +162,7 @@ func (w *walk) loaded(d decoded, asked int64) {
 // frames decodes the complete frames in data. If data ends inside a frame, need is the minimum size
 // of the next load: that frame's length, or headerBytes if its header is incomplete too.
 func (w *walk) frames(data []byte) (frames []Frame, need int, err error) {
+	start := w.at
 	previous := w.at
 	for len(data) > 0 {
 		if len(data) < headerBytes {
@@ -164,8 +172,17 @@ func (w *walk) frames(data []byte) (frames []Frame, need int, err error) {
 		if err != nil || slices.Contains(w.hidden, w.at.index) {
 			return frames, 0, ErrFrame
 		}
-		if h.frame.Index == w.at.index && h.frame.Base != w.at.offset && len(frames) > 0 {
-			// One of two valid headers is a wrong forecast, whose correction the disk has lost. It may be the earlier one.
+		// A valid header with impossible offsets reveals a wrong forecast, whose correction the disk has lost.
+		isNext := h.frame.Index == w.at.index
+		wrongBase := isNext && h.frame.Base != w.at.offset
+		wrongEnd := isNext && h.frame.nextOffset() > w.endOffset
+		if w.serves && (wrongBase || wrongEnd) {
+			// The forecasts after a wrong one are wrong in the same way, so any earlier frame may be the first.
+			w.at = start
+			return nil, 0, errWrongOffsets
+		}
+		if wrongBase && len(frames) > 0 {
+			// The wrong header may be the previous one.
 			w.at = previous
 			return frames[:len(frames)-1], 0, ErrFrame
 		}
