@@ -670,13 +670,24 @@ func (n *Node) handOut() {
 
 // freeEntries starts checkpoints if the entries in memory exceed their share.
 func (n *Node) freeEntries() {
-	if groups := n.journal.OverLimit(n.cfg.memoryShares().Entries); groups != nil {
+	if groups := n.journal.OverLimit(n.entriesLimit()); groups != nil {
 		n.local.overLimit = groups
 		n.checkpoint(groups)
 	}
 }
 
-// checkpointsLag reports whether the unfinished checkpoints of freeEntries hold more than Config.MemoryBytes.
+// entriesLimit returns how many bytes of entries the groups may have above their checkpoints.
+func (n *Node) entriesLimit() int {
+	share := n.cfg.memoryShares().Entries
+	if n.space.journalFree == nil {
+		return share
+	}
+	// Direct writes take no room in the journal until a start copies them there. A disk that is only for the
+	// journal may then be too small for all that fits into memory, and the node could not start.
+	return int(min(int64(share), n.cfg.JournalFileBytes*int64(n.cfg.JournalFiles)/2))
+}
+
+// checkpointsLag reports whether the unfinished checkpoints of freeEntries hold more than twice entriesLimit.
 // The disk's window then has to wait for them. They need only the node's own disk, so the wait ends.
 func (n *Node) checkpointsLag() bool {
 	held := 0
@@ -688,7 +699,7 @@ func (n *Node) checkpointsLag() bool {
 		held += n.journal.Image(id).Bytes()
 		return false
 	})
-	return held > 2*n.cfg.memoryShares().Entries
+	return held > 2*n.entriesLimit()
 }
 
 // checkpoint makes checkpoints of groups, so that the journal can release files or memory.

@@ -71,7 +71,7 @@ type Node struct {
 	// KeptBufferBytes is the largest buffer for sealed batches that a quiet journal keeps.
 	KeptBufferBytes int
 	// Holders limits the groups with extents in one journal batch. Each of them costs a sync, and many
-	// syncs take longer than writing the data twice. While the disk's rate is the limit, four times as many may.
+	// syncs take longer than writing the data twice. The limit is four times as high while the disk's rate is exhausted.
 	Holders int
 	// The journal compares itself with direct writes over periods of at least ChoicePeriod. Its own periods also
 	// have ChoiceBytes, which is more than a dozen segments keep in the page cache.

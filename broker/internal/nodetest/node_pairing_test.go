@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"github.com/reprise-mq/reprise/broker"
+	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/batch"
 	"github.com/reprise-mq/reprise/broker/bootstrap"
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/sim/disk"
@@ -220,5 +222,38 @@ func TestLeadershipLeavesAHangingDataDisk(t *testing.T) {
 	}
 	hangsSince = 0
 	c.waitFor("the leadership's return", leads)
+	c.expectFine()
+}
+
+// A start copies the direct writes into the journal, whose disk need not be larger than the journal's files.
+func TestDirectWritesFitIntoAJournalOnItsOwnDisk(t *testing.T) {
+	const fileBytes, files = 256 << 10, 4
+	c := newCluster(t, 4)
+	c.ChangeWorld = func(w *broker.World) { w.JournalFree = func() int64 { return math.MaxInt64 } }
+	start := func() {
+		c.Start(lone, func(cfg *broker.Config) {
+			cfg.Init = true
+			cfg.JournalFileBytes = fileBytes
+			cfg.JournalFiles = files
+			cfg.CheckpointBytes = 16 << 20
+			cfg.MemoryBytes = 1 << 30
+		})
+		c.waitFor("start", func() bool { return c.Nodes[lone].Serves() })
+	}
+	start()
+	c.prepareTopic(lone)
+	c.setConfig("segment.bytes", "16777216")
+	value := strings.Repeat("x", 130<<10)
+	for range 30 {
+		c.ok(func() *api.Request { return produce("t", 0, records(t, batch.NoProducer, value)) }, lone)
+	}
+	c.Hosts[lone].Kill()
+	start()
+
+	for name, data := range filesOf(c.Hosts[lone].Disk, true) {
+		if len(data) > fileBytes*files {
+			t.Errorf("%s has grown to %d KiB, more than the whole journal may have", name, len(data)>>10)
+		}
+	}
 	c.expectFine()
 }
