@@ -53,7 +53,7 @@ const (
 	TLS   Protocol = "tls"
 )
 
-// Source is the other end of a connection. It is zero for a change that has come by no connection.
+// Source describes the client that sent a request. It is the zero value for a change that no client asked for.
 type Source struct {
 	Address  string
 	Protocol Protocol

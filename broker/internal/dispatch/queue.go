@@ -42,9 +42,11 @@ func (p *Partition) dismiss(group string, leaves func(*waiter) bool) {
 	}
 }
 
-// refuse removes all waiters from the queue, and ends their time to wait. A waiter is answered only when none of its
-// other queues is busy, so that one answer has the errors of all its partitions. After each answer the gateway asks
-// again for the remaining partitions, so one answer for each error would cost the square of the partitions.
+// refuse gives an error to all requests that wait in the queue, and stops them from waiting for records.
+//
+// A request may wait in the queues of many partitions. It is answered only when none of them is busy, so that one
+// answer has all the errors. The gateway repeats a request for its other partitions after each answer. With one answer
+// for each error, 1,000 failing partitions would cause 1,000 requests of up to 1,000 partitions.
 func (q *queue) refuse(e *api.Error) {
 	q.unclaim()
 	q.setSupply(supply{})
