@@ -14,9 +14,10 @@ import (
 // nothing by them, and if each node went back for that reason, none would ever gain.
 type choice struct {
 	limits *limits.Node
-	// direct is the present way, and age counts its periods that have ended.
-	direct bool
-	age    int
+	// direct is the present way since changedAt, and age counts its periods that have ended.
+	direct    bool
+	changedAt env.Time
+	age       int
 	// period is the one under way. recent is a moving average of the earlier ones, but for the first.
 	period, recent period
 	// journal is what recent was when the node began to write directly.
@@ -46,7 +47,7 @@ func (l batchLoad) isMostlyOptional() bool { return 2*l.optional > l.all }
 const (
 	// minBatches is the least number of batches in a period of direct writes.
 	minBatches = 6
-	// Loads and disks change, so the journal is measured again after retryPeriods of direct writes.
+	// Loads and disks change, so the journal is measured again after retryPeriods times Limits.ChoicePeriod.
 	retryPeriods = 128
 	// Direct writes that have lost pause from minPause to maxPause times Limits.ChoicePeriod. The pause begins
 	// short, because a disturbance may be the reason. It doubles each time that they lose within trialPeriods.
@@ -72,6 +73,10 @@ func (c *choice) batchEnded(load batchLoad, began, now env.Time) (changed bool) 
 	if c.quickest == 0 || took < c.quickest {
 		c.quickest = took
 	}
+	if c.direct && now-c.changedAt >= retryPeriods*c.limits.ChoicePeriod {
+		c.change(now)
+		return true
+	}
 	if !load.isMostlyOptional() {
 		return false // such a batch says little about either way
 	}
@@ -86,10 +91,16 @@ func (c *choice) batchEnded(load batchLoad, began, now env.Time) (changed bool) 
 	if c.age == 1 || !c.decide(now) {
 		return false
 	}
-	c.direct = !c.direct
-	c.age = 0
-	c.recent = period{}
+	c.change(now)
 	return true
+}
+
+func (c *choice) change(now env.Time) {
+	c.direct = !c.direct
+	c.changedAt = now
+	c.age = 0
+	c.period = period{}
+	c.recent = period{}
 }
 
 // periodIsComplete reports whether the period is long enough. Segments get their copy of the journal's entries
@@ -123,7 +134,7 @@ func (c *choice) decide(now env.Time) bool {
 	// A lower load also lowers the rate, but it makes the batches quicker.
 	hasLost := 4*c.recent.rate() < 3*c.journal.rate() && c.recent.batchTime() > c.journal.batchTime()
 	if !hasLost {
-		return c.age >= retryPeriods
+		return c.recent.batchTime() < c.limits.SlowBatch // the disk is no limit any more
 	}
 	if c.age > trialPeriods {
 		c.pause = 0

@@ -140,3 +140,23 @@ func TestChoiceKeepsDirectWritesUnderALighterLoad(t *testing.T) {
 		}
 	}
 }
+
+func TestChoiceReturnsToTheJournalWhenTheLoadChanges(t *testing.T) {
+	for name, next := range map[string]struct {
+		load         batchLoad
+		took, within env.Time
+	}{
+		"quick batches": {batchLoad{all: 20 << 10, optional: 20 << 10}, 2 * env.Millisecond, 3 * env.Second},
+		"large entries": {batchLoad{all: 4 << 20}, 20 * env.Millisecond, 64 * env.Second},
+	} {
+		c := newTimedChoice()
+		narrowDisk.run(c, 10*env.Second)
+		wasDirect := c.direct
+		for range next.within / next.took {
+			c.batch(next.load, next.took)
+		}
+		if !wasDirect || c.direct {
+			t.Errorf("%s: direct writes were on before: %v, and are on after %v: %v", name, wasDirect, next.within, c.direct)
+		}
+	}
+}

@@ -118,7 +118,7 @@ func (j *Journal) syncHolders(write func()) {
 			h.SyncAhead(synced)
 		}
 	}
-	if j.choice.direct {
+	if j.choice.direct && j.inFlightLoad.isMostlyOptional() {
 		// This saves the disk requests, and costs the CPU more steps. So it pays only while the disk is the limit.
 		j.disk.SyncTogether(syncAll)
 	} else {
