@@ -15,7 +15,16 @@ import (
 	"github.com/reprise-mq/reprise/cmd/bench/cluster"
 	"github.com/reprise-mq/reprise/cmd/bench/load"
 	"github.com/reprise-mq/reprise/cmd/cli"
+	"github.com/reprise-mq/reprise/cmd/internal/faultydisk"
 )
+
+// TestMain lets the test binary serve emulated disks, as the command does.
+func TestMain(m *testing.M) {
+	if len(os.Args) == 2 && os.Args[1] == faultydisk.ServerCommand {
+		main()
+	}
+	m.Run()
+}
 
 func TestUsageErrors(t *testing.T) {
 	for args, want := range map[string]string{
@@ -34,10 +43,12 @@ func TestUsageErrors(t *testing.T) {
 	}
 }
 
-func TestOnlyTheJavaRowNeedsJavaOnReprise(t *testing.T) {
+func TestOnlyTheJavaRowsNeedJavaOnReprise(t *testing.T) {
 	t.Setenv("PATH", "")
 	for _, r := range allRows {
-		if got := (column{system: repriseFranz}).obstacle(r); (got == "needs Java") != (r.name == javaRow) {
+		got := column{system: repriseFranz}.obstacle(r)
+		wantsJava := r.name == javaRow || r.name == rentedJavaRow && os.Geteuid() == 0
+		if (got == "needs Java") != wantsJava {
 			t.Errorf("%s has the obstacle %q", r.name, got)
 		}
 	}
@@ -84,6 +95,7 @@ func TestWithReprise(t *testing.T) {
 		}
 	})
 	t.Run("replication crosses the delayed links", func(t *testing.T) { testDelay(t, binary) })
+	t.Run("rented disks limit the rate", func(t *testing.T) { testRentedDisks(t, binary) })
 	t.Run("a release without profiles", func(t *testing.T) {
 		old := filepath.Join(t.TempDir(), "old")
 		script := "#!/bin/sh\ncase \"$*\" in *--help*|*--pprof*) exit;; esac\nexec '" + binary + "' \"$@\"\n"
@@ -105,6 +117,30 @@ func TestWithReprise(t *testing.T) {
 			t.Errorf("want only the first row:\n%s", table)
 		}
 	})
+}
+
+func testRentedDisks(t *testing.T, binary string) {
+	probe, err := faultydisk.New(faultydisk.Config{Folder: t.TempDir(), Log: filepath.Join(t.TempDir(), "log")})
+	if err != nil {
+		t.Skip("this machine has no emulated disks:", err)
+	}
+	_ = probe.Close()
+
+	setup := cluster.Setup{Folder: t.TempDir(), Hardware: ownHardware[rentedStreamRow]}
+	servers, err := cluster.StartRepriseAsKafka(t.Context(), binary, setup)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer servers.Close()
+	if err := servers.LimitDisks(); err != nil {
+		t.Fatal(err)
+	}
+	figures, err := load.Stream(2, 1<<10).Measure(t.Context(), load.Target{Cluster: servers, Duration: 300 * time.Millisecond})
+	// A record counts only when it is on the disks, so no machine is too quick or too busy for this bound.
+	most := 1.1 * float64(rentedDisk.BytesPerSecond) / (1 << 10)
+	if err != nil || figures[0].Name != load.Rate || figures[0].Value <= 0 || figures[0].Value > most {
+		t.Errorf("want at most %.0f records a second: %v, %v", most, figures, err)
+	}
 }
 
 func testDelay(t *testing.T, binary string) {
