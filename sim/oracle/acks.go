@@ -24,7 +24,6 @@ type callKey struct {
 // ackTracker checks the acknowledgements of produces.
 type ackTracker struct {
 	*logs
-	hosts *hosts
 	// calls are the produce requests that have no response yet.
 	calls map[callKey]produceCall
 	// acks are the acknowledgements that a process has sent while it handles the current event.

@@ -104,6 +104,21 @@ func TestOutageRestartsTheTimeToDelete(t *testing.T) {
 	}
 }
 
+// Without a majority, entries 5 and 6 wait for their commit. Entry 7 was proposed afterwards, and must delete.
+func TestWaitingEntriesNeedNotDelete(t *testing.T) {
+	k, want := retained{batches: []retainedBatch{{}}}, rule{millis: 1, bytes: unlimited}
+	for _, entry := range []struct {
+		now            env.Time
+		index, written api.Index
+		overdue        bool
+	}{{8, 4, 6, false}, {16, 5, 6, false}, {16, 6, 7, false}, {16, 7, 7, true}} {
+		late := k.tooLate(want, 0, entry.now*env.Second)
+		if overdue := late != "" && !k.hasWaited(entry.index, entry.written); overdue != entry.overdue {
+			t.Errorf("%+v: overdue is %t", entry, overdue)
+		}
+	}
+}
+
 // At twice the true rate, 10 s of retention are over after 5 s, less a leap.
 func TestRetentionOnAFastClock(t *testing.T) {
 	const due = 5*env.Second - leap

@@ -20,6 +20,7 @@ import (
 type logs struct {
 	*findings
 	transactions
+	hosts  *hosts
 	groups map[api.GroupID]*group
 	// branches has the logs of each recovered partition, oldest first. groups has the latest that has begun.
 	branches map[api.GroupID][]*branch

@@ -148,7 +148,6 @@ type World interface {
 // Oracle checks a running cluster, as the package comment describes. It implements world.Watcher.
 type Oracle struct {
 	*logs
-	hosts    *hosts
 	promises promises
 	acks     ackTracker
 	// reads are the reads that have no answer yet.
@@ -234,7 +233,9 @@ type extent struct {
 
 // New makes an oracle without hosts.
 func New(w World) *Oracle {
+	h := &hosts{byName: make(map[env.Endpoint]*host)}
 	l := &logs{
+		hosts:    h,
 		findings: &findings{world: w, excuses: make(excuse.Counts)}, groups: make(map[api.GroupID]*group), branches: make(map[api.GroupID][]*branch),
 		changes: make(map[api.GroupID]change), heard: make(map[env.Endpoint]env.Time),
 		racks: make(map[nodeInRack]api.Index), orders: newOrders(), transactions: newTransactions(), produced: make(map[uint32]env.Time),
@@ -242,11 +243,10 @@ func New(w World) *Oracle {
 		settlements: make(map[api.GroupID]settlement),
 		commands:    commands{make(map[callKey]string), make(map[string]bool), make(map[string][]api.TransactionNumber)},
 	}
-	h := &hosts{byName: make(map[env.Endpoint]*host)}
 	return &Oracle{
-		logs: l, hosts: h, reads: make(map[callKey]read),
-		promises: promises{logs: l, hosts: h, parts: make(map[partKey]*api.EntryPart)},
-		acks:     ackTracker{logs: l, hosts: h, calls: make(map[callKey]produceCall)},
+		logs: l, reads: make(map[callKey]read),
+		promises: promises{logs: l, parts: make(map[partKey]*api.EntryPart)},
+		acks:     ackTracker{logs: l, calls: make(map[callKey]produceCall)},
 	}
 }
 

@@ -31,6 +31,9 @@ type retained struct {
 	steady  env.Time
 	// late is when an entry first left expired records in the log, 0 if the last entry left none.
 	late env.Time
+	// backlog is the last entry that any node had written when catchUp had passed since late, 0 before that. The
+	// entries up to it may have waited for their commit, and know nothing of what has expired meanwhile.
+	backlog api.Index
 }
 
 type retainedBatch struct {
@@ -56,8 +59,7 @@ const (
 	// created. Ages are rounded, and each time a frozen clock resumes and jumps forward, the age
 	// may gain up to a second.
 	ageSlack api.Milliseconds = 3000
-	// catchUp is how long a leader may take to delete records that have expired. Entries that have waited
-	// for their commit are applied first, and know nothing of that.
+	// catchUp is how long a leader may take to delete records that have expired.
 	catchUp = 2 * env.Second
 )
 
@@ -150,7 +152,11 @@ func (l *logs) checkRetention(g *group, f *segment.Frame) {
 	if f.Term != k.term || p.Settings().Version != k.version {
 		k.term, k.version, k.steady = f.Term, p.Settings().Version, now
 	}
-	if what := cmp.Or(k.tooLate(mildest, max(k.steady, l.disturbed), now), g.tooLarge(mildest)); what != "" {
+	late := k.tooLate(mildest, max(k.steady, l.disturbed), now)
+	if late != "" && k.hasWaited(f.Index, l.hosts.lastWritten(g.id)) {
+		late = ""
+	}
+	if what := cmp.Or(late, g.tooLarge(mildest)); what != "" {
 		l.fail(Overdue, about, "after entry %d, group %d %s", f.Index, g.id, what)
 	}
 	k.start, k.age = p.LogStart(), p.Age()
@@ -201,11 +207,30 @@ func (k *retained) tooLate(want rule, calm, now env.Time) string {
 	if len(k.batches) == 0 || !expired(millis(now-max(k.batches[0].applied, calm))*slowest/1000, want) {
 		k.late = 0
 	} else if k.late <= calm { // a disturbance gives the leader its time again
-		k.late = now
+		k.late, k.backlog = now, 0
 	} else if now-k.late > catchUp {
 		return fmt.Sprintf("still has records that are %d ms old, although retention.ms is %d", millis(now-k.batches[0].applied), want.millis)
 	}
 	return ""
+}
+
+// hasWaited reports whether an entry that tooLate objects to may have been proposed before the records expired.
+// written is the last entry that any node has written.
+func (k *retained) hasWaited(index, written api.Index) bool {
+	if k.backlog == 0 {
+		k.backlog = max(index, written)
+	}
+	return index <= k.backlog
+}
+
+// lastWritten returns the highest index that a group has in any node's journal.
+func (hs *hosts) lastWritten(id api.GroupID) (last api.Index) {
+	for _, h := range hs.order {
+		if im := h.written.image(id); im != nil {
+			last = max(last, im.last())
+		}
+	}
+	return last
 }
 
 // tooLarge describes a log that exceeds its limit of size, or returns "".

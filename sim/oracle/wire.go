@@ -60,7 +60,6 @@ func (l *logs) LeaderIn(id api.GroupID, term api.Term) api.NodeID {
 // promises state that must already be durable.
 type promises struct {
 	*logs
-	hosts *hosts
 	// parts has the parts of large entries whose last part is not sent yet.
 	parts map[partKey]*api.EntryPart
 }
