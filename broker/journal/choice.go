@@ -14,10 +14,10 @@ import (
 // nothing by them, and if each node went back for that reason, none would ever gain.
 type choice struct {
 	limits *limits.Node
-	// direct is the present way since changedAt, and age counts its periods that have ended.
-	direct    bool
-	changedAt env.Time
-	age       int
+	// direct is the present way. busy is the time of all its batches, and age counts its periods that have ended.
+	direct bool
+	busy   env.Time
+	age    int
 	// period is the one under way. recent is a moving average of the earlier ones, but for the first.
 	period, recent period
 	// journal is what recent was when the node began to write directly.
@@ -30,8 +30,8 @@ type choice struct {
 
 // period sums up consecutive batches that had mostly optional entries.
 type period struct {
-	bytes, batches int64
-	time           env.Time
+	bytes, batches, portions int64
+	time                     env.Time
 }
 
 // rate is in bytes per millisecond.
@@ -39,21 +39,33 @@ func (p period) rate() int64 { return p.bytes * int64(env.Millisecond) / max(int
 
 func (p period) batchTime() env.Time { return p.time / env.Time(max(p.batches, 1)) }
 
-// batchLoad counts the bytes of a batch's entries, and the groups that write directly.
-type batchLoad struct{ all, optional, holders int }
+// portionTime is what the optional entries of one group add to a batch.
+func (p period) portionTime() env.Time { return p.time / env.Time(max(p.portions, 1)) }
+
+// batchLoad describes the entries of a batch.
+type batchLoad struct {
+	// all and optional are in bytes.
+	all, optional int
+	// portions counts the groups that have optional entries, and holders those that write directly.
+	portions, holders int
+}
 
 func (l batchLoad) isMostlyOptional() bool { return 2*l.optional > l.all }
 
 const (
 	// minBatches is the least number of batches in a period of direct writes.
 	minBatches = 6
-	// Loads and disks change, so the journal is measured again after retryPeriods times Limits.ChoicePeriod.
+	// Loads and disks change, so the journal is measured again after retryPeriods times Limits.ChoicePeriod. Idle
+	// time does not count, or each burst after a pause would begin with that measurement.
 	retryPeriods = 128
 	// Direct writes that have lost pause from minPause to maxPause times Limits.ChoicePeriod. The pause begins
 	// short, because a disturbance may be the reason. It doubles each time that they lose within trialPeriods.
 	minPause     = 4
 	maxPause     = 512
 	trialPeriods = 8
+	// A sync costs CPU and requests on any disk. It pays only for a portion that takes the journal more than
+	// Limits.SlowBatch/slowPortions.
+	slowPortions = 10
 	// maxLinger is long enough for a client in the same region to answer an acknowledgement.
 	maxLinger = 15 * env.Millisecond
 )
@@ -73,8 +85,9 @@ func (c *choice) batchEnded(load batchLoad, began, now env.Time) (changed bool) 
 	if c.quickest == 0 || took < c.quickest {
 		c.quickest = took
 	}
-	if c.direct && now-c.changedAt >= retryPeriods*c.limits.ChoicePeriod {
-		c.change(now)
+	c.busy += took
+	if c.direct && c.busy >= retryPeriods*c.limits.ChoicePeriod {
+		c.change()
 		return true
 	}
 	if !load.isMostlyOptional() {
@@ -83,6 +96,7 @@ func (c *choice) batchEnded(load batchLoad, began, now env.Time) (changed bool) 
 
 	c.period.bytes += int64(load.all)
 	c.period.batches++
+	c.period.portions += int64(load.portions)
 	c.period.time += took
 	if !c.periodIsComplete() {
 		return false
@@ -91,13 +105,13 @@ func (c *choice) batchEnded(load batchLoad, began, now env.Time) (changed bool) 
 	if c.age == 1 || !c.decide(now) {
 		return false
 	}
-	c.change(now)
+	c.change()
 	return true
 }
 
-func (c *choice) change(now env.Time) {
+func (c *choice) change() {
 	c.direct = !c.direct
-	c.changedAt = now
+	c.busy = 0
 	c.age = 0
 	c.period = period{}
 	c.recent = period{}
@@ -119,6 +133,7 @@ func (c *choice) endPeriod() {
 	if c.age > 1 {
 		c.recent.bytes += c.period.bytes - c.recent.bytes/4
 		c.recent.batches += c.period.batches - c.recent.batches/4
+		c.recent.portions += c.period.portions - c.recent.portions/4
 		c.recent.time += c.period.time - c.recent.time/4
 	}
 	c.period = period{}
@@ -131,9 +146,7 @@ func (c *choice) decide(now env.Time) bool {
 		return now >= c.retryAt && c.isLimit()
 	}
 
-	// A lower load also lowers the rate, but it makes the batches quicker.
-	hasLost := 4*c.recent.rate() < 3*c.journal.rate() && c.recent.batchTime() > c.journal.batchTime()
-	if !hasLost {
+	if !c.hasLost() {
 		return c.recent.batchTime() < c.limits.SlowBatch // the disk is no limit any more
 	}
 	if c.age > trialPeriods {
@@ -144,9 +157,21 @@ func (c *choice) decide(now env.Time) bool {
 	return true
 }
 
+// hasLost reports whether direct writes are worse than the journal was. They may have a quarter less of its rate if
+// their batches take equally long. The longer their batches take, the higher their rate must be, up to a quarter more.
+func (c *choice) hasLost() bool {
+	timePercent := int64(100 * c.recent.batchTime() / max(c.journal.batchTime(), 1))
+	if timePercent <= 100 {
+		return false // a lower load also lowers the rate, but it makes the batches quicker
+	}
+	neededPercent := min(timePercent*3/4, 125)
+	return 100*c.recent.rate() < neededPercent*c.journal.rate()
+}
+
 // isLimit reports whether the disk's rate limits the journal. Batches follow each other at once, so each has the
 // bytes that came during the one before. If they take four times the disk's latency, the disk spends three quarters
 // of its time on bytes.
 func (c *choice) isLimit() bool {
-	return c.recent.batchTime() >= max(c.limits.SlowBatch, env.Time(c.limits.SlowBatchFactor)*c.quickest)
+	slow := max(c.limits.SlowBatch, env.Time(c.limits.SlowBatchFactor)*c.quickest)
+	return c.recent.batchTime() >= slow && c.recent.portionTime() >= c.limits.SlowBatch/slowPortions
 }

@@ -53,7 +53,7 @@ func (v volume) run(c *timedChoice, length env.Time) float64 {
 		if c.direct {
 			direct += took
 		}
-		c.batch(batchLoad{all: roundBytes, optional: roundBytes}, took)
+		c.batch(batchLoad{all: roundBytes, optional: roundBytes, portions: 12}, took)
 	}
 	return float64(direct) / float64(all)
 }
@@ -86,6 +86,38 @@ func TestChoiceFitsTheDisk(t *testing.T) {
 		share := c.disk.run(newTimedChoice(), 600*env.Second)
 		if share < c.least || share > c.most {
 			t.Errorf("%s: direct writes have %.3f of the time, want %v to %v", c.name, share, c.least, c.most)
+		}
+	}
+}
+
+// On a fast disk, a busy CPU also makes batches slow. The figures are those of two cores that three nodes share.
+func TestChoiceIsNotMisledByABusyCPU(t *testing.T) {
+	type batch struct {
+		bytes int
+		took  env.Time
+	}
+	for _, load := range []struct {
+		name            string
+		portions        int
+		journal, direct batch
+		most            float64
+	}{
+		{"many small portions", 100, batch{2 << 20, 20 * env.Millisecond}, batch{6 << 20, 100 * env.Millisecond}, 0},
+		{"longer batches at the same rate", 6, batch{250 << 10, 6 * env.Millisecond}, batch{460 << 10, 11 * env.Millisecond}, 0.02},
+	} {
+		c := newTimedChoice()
+		c.batch(batchLoad{}, localDisk.latency)
+		var direct env.Time
+		for c.now < 600*env.Second {
+			b := load.journal
+			if c.direct {
+				b = load.direct
+				direct += b.took
+			}
+			c.batch(batchLoad{all: b.bytes, optional: b.bytes, portions: load.portions}, b.took)
+		}
+		if share := float64(direct) / float64(c.now); share > load.most {
+			t.Errorf("%s: direct writes have %.3f of the time, want at most %v", load.name, share, load.most)
 		}
 	}
 }
@@ -138,6 +170,15 @@ func TestChoiceKeepsDirectWritesUnderALighterLoad(t *testing.T) {
 		if c.batch(batchLoad{all: 20 << 10, optional: 20 << 10}, 10*env.Millisecond) || !c.direct {
 			t.Fatalf("direct writes are off at %v", c.now)
 		}
+	}
+}
+
+func TestChoiceKeepsDirectWritesAcrossAPause(t *testing.T) {
+	c := newTimedChoice()
+	narrowDisk.run(c, 10*env.Second)
+	c.now += 600 * env.Second
+	if share := narrowDisk.run(c, 10*env.Second); share < 1 {
+		t.Errorf("after a pause, direct writes have %.2f of the time", share)
 	}
 }
 

@@ -48,9 +48,13 @@ func (j *Journal) RequestExtents(h Holder) bool {
 func (j *Journal) Gathering() uint64 { return j.next }
 
 // PrefersExtents reports whether entries should be written directly that may go either way; see choice. The
-// caller is about to append them, and bytes is the size of their data.
-func (j *Journal) PrefersExtents(bytes int) bool {
+// caller is about to append them, and bytes is the size of their data. isFirst is set for a group's first call
+// in a batch.
+func (j *Journal) PrefersExtents(bytes int, isFirst bool) bool {
 	j.load.optional += bytes
+	if isFirst {
+		j.load.portions++
+	}
 	return j.choice.direct
 }
 

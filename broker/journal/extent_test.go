@@ -249,7 +249,7 @@ func TestBatchLingersOnlyAfterSeveralOptionalWriters(t *testing.T) {
 		for k := range c.holders {
 			u := direct(2+k, &holder{prompt: true})
 			if c.optional {
-				fx.j.PrefersExtents(len(u.Entries[0].GetData()))
+				fx.j.PrefersExtents(len(u.Entries[0].GetData()), true)
 			}
 			fx.j.Append(u, func() {})
 		}

@@ -33,6 +33,8 @@ type directWrites struct {
 	// round is the journal's batch that got the latest entries, and gathered is their size in that batch.
 	round    uint64
 	gathered int
+	// hasAsked is set once the journal was asked for its preference in that batch.
+	hasAsked bool
 	// usual is a moving average of gathered over the earlier rounds.
 	usual int
 }
@@ -117,6 +119,7 @@ func (d *directWrites) pays(entries []*raftpb.Entry) bool {
 		d.usual += (min(d.gathered, 2*d.cfg.DirectBytes) - d.usual) / 4
 		d.round = round
 		d.gathered = 0
+		d.hasAsked = false
 	}
 	bytes := 0
 	for _, e := range entries {
@@ -129,7 +132,12 @@ func (d *directWrites) pays(entries []*raftpb.Entry) bool {
 	if expected >= d.cfg.DirectBytes {
 		return true
 	}
-	return expected >= d.cfg.DirectBytes/optionalShare && d.cfg.Journal.PrefersExtents(bytes)
+	if expected < d.cfg.DirectBytes/optionalShare {
+		return false
+	}
+	isFirst := !d.hasAsked
+	d.hasAsked = true
+	return d.cfg.Journal.PrefersExtents(bytes, isFirst)
 }
 
 // forecast returns the frame that an entry will have, unless the state machine refuses it.
