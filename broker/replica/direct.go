@@ -105,6 +105,9 @@ func (d *directWrites) writeWithoutExtent(e *raftpb.Entry) {
 // more than the second write on any disk.
 const optionalShare = 8
 
+// The first DirectBytes/leadShare of a round go through the journal, unless they are part of a larger update.
+const leadShare = 16
+
 // pays counts new entries, and reports whether they are worth a sync of their segment. That depends on what the
 // partition gathers in a round of the journal. Rounds get longer when the disk is the limit, and so fuller.
 func (d *directWrites) pays(entries []*raftpb.Entry) bool {
@@ -127,7 +130,11 @@ func (d *directWrites) pays(entries []*raftpb.Entry) bool {
 	}
 	d.gathered += bytes
 
-	// The first entries of a round cannot wait to see how many will follow, so the earlier rounds count, too.
+	// The first entries of a round cannot wait to see how many will follow, so the earlier rounds count, too. But a
+	// few records cost little if they are written twice, and are often all that a round gets between two full ones.
+	if d.gathered < d.cfg.DirectBytes/leadShare {
+		return false
+	}
 	expected := max(d.gathered, d.usual)
 	if expected >= d.cfg.DirectBytes {
 		return true

@@ -91,6 +91,26 @@ func TestEntryWithoutAnExtentGetsNoForecast(t *testing.T) {
 	}
 }
 
+// Callers that wait for their records fill every other round. A round with one small record must not cost a sync
+// of the segment, however full the earlier rounds were.
+func TestNearlyEmptyRoundGoesThroughTheJournal(t *testing.T) {
+	c := newCluster(t)
+	c.directBytes = 1000
+	c.run("direct", "cluster n1 n2 n3")
+	for range 5 {
+		c.run("append " + strings.Repeat("x", 2000))
+	}
+	c.run("cut n1", "append small to n1")
+	store := c.nodes[0].replica.Store()
+	if ahead := store.LastAhead(); ahead != 0 {
+		t.Errorf("the small entry %d is written ahead", ahead)
+	}
+	c.run("append " + strings.Repeat("x", 100) + " to n1")
+	if store.LastAhead() == 0 {
+		t.Error("the earlier rounds do not count for a larger entry")
+	}
+}
+
 // The journal is put back from a copy. It has an extent, so a start would end the log there.
 func TestOldJournalErasesNothing(t *testing.T) {
 	c := newCluster(t)
