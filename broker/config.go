@@ -190,6 +190,8 @@ type World struct {
 	JournalFree func() int64
 	// Paired is set if the journal is outside the data folder, or has been; see bootstrap.PairingFile.
 	Paired bool
+	// ShortOfCPU, if not nil, reports whether the cores are nearly saturated. Slow syncs then say nothing about the disk.
+	ShortOfCPU func() bool
 	// Workers check, convert and copy batches. Without them the node does that between its other events.
 	Workers env.Workers
 	// Lender sends entries and answers. Without it they are copied, and Network sends them.

@@ -497,6 +497,7 @@ func (n *Node) open(world World) {
 			Trace:     n.trace,
 		},
 	}
+	cfg.Journal.ShortOfCPU = world.ShortOfCPU
 	cfg.Paired = world.Paired
 	cfg.RefuseTakenAddress = n.cfg.EmptyFolder == EmptyFolderRefuse
 	cfg.FoundWithMajority = n.cfg.EmptyFolder != EmptyFolderJoin

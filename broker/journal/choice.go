@@ -14,6 +14,8 @@ import (
 // nothing by them, and if each node went back for that reason, none would ever gain.
 type choice struct {
 	limits *limits.Node
+	// shortOfCPU is Options.ShortOfCPU.
+	shortOfCPU func() bool
 	// direct is the present way. busy is the time of all its batches, and age counts its periods that have ended.
 	direct bool
 	busy   env.Time
@@ -57,7 +59,7 @@ const (
 	minBatches = 6
 	// Loads and disks change, so the journal is measured again after retryPeriods times Limits.ChoicePeriod. Idle
 	// time does not count, or each burst after a pause would begin with that measurement.
-	retryPeriods = 128
+	retryPeriods = 512
 	// Direct writes that have lost pause from minPause to maxPause times Limits.ChoicePeriod. The pause begins
 	// short, because a disturbance may be the reason. It doubles each time that they lose within trialPeriods.
 	minPause     = 4
@@ -172,6 +174,9 @@ func (c *choice) hasLost() bool {
 // bytes that came during the one before. If they take four times the disk's latency, the disk spends three quarters
 // of its time on bytes.
 func (c *choice) isLimit() bool {
+	if c.shortOfCPU != nil && c.shortOfCPU() {
+		return false // the batches wait for a core, and direct writes would need still more CPU
+	}
 	slow := max(c.limits.SlowBatch, env.Time(c.limits.SlowBatchFactor)*c.quickest)
 	return c.recent.batchTime() >= slow && c.recent.portionTime() >= c.limits.SlowBatch/slowPortions
 }

@@ -122,6 +122,19 @@ func TestChoiceIsNotMisledByABusyCPU(t *testing.T) {
 	}
 }
 
+func TestChoiceMakesNoTryWhileTheCPUIsShort(t *testing.T) {
+	c, short := newTimedChoice(), true
+	c.shortOfCPU = func() bool { return short }
+	during := narrowDisk.run(c, 60*env.Second)
+	short = false
+	after := narrowDisk.run(c, 20*env.Second)
+	short = true
+	again := narrowDisk.run(c, 20*env.Second)
+	if during > 0 || after < 0.9 || again < 1 {
+		t.Errorf("direct writes have %.2f of the time during a shortage, %.2f after it, and %.2f during the next", during, after, again)
+	}
+}
+
 func TestChoiceFollowsADiskThatChanges(t *testing.T) {
 	c := newTimedChoice()
 	for i, step := range []struct {
@@ -188,7 +201,7 @@ func TestChoiceReturnsToTheJournalWhenTheLoadChanges(t *testing.T) {
 		took, within env.Time
 	}{
 		"quick batches": {batchLoad{all: 20 << 10, optional: 20 << 10}, 2 * env.Millisecond, 3 * env.Second},
-		"large entries": {batchLoad{all: 4 << 20}, 20 * env.Millisecond, 64 * env.Second},
+		"large entries": {batchLoad{all: 4 << 20}, 20 * env.Millisecond, 256 * env.Second},
 	} {
 		c := newTimedChoice()
 		narrowDisk.run(c, 10*env.Second)

@@ -37,6 +37,8 @@ type Options struct {
 	// and then Flush. It must be set if Now is.
 	Now   func() env.Time
 	After func(wait env.Time, do func())
+	// ShortOfCPU reports whether the cores are nearly saturated. It may be nil.
+	ShortOfCPU func() bool
 	// Salt returns a random number. The journal uses it for Header.Salt, which distinguishes the
 	// batches written after this Open from older ones.
 	Salt func() uint64

@@ -38,7 +38,7 @@ func Open(f *files.Files, opts Options, done func(*Journal, error)) {
 		images:    make(map[api.GroupID]*Image),
 		gathering: draft{plain: emptyBatch(nil)},
 		slots:     slots{limit: opts.Files},
-		choice:    choice{limits: opts.Limits},
+		choice:    choice{limits: opts.Limits, shortOfCPU: opts.ShortOfCPU},
 	}
 	r := &recovery{disk: f, opts: opts, done: done, journal: j}
 	r.scanned = r.checkBatches

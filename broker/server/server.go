@@ -57,9 +57,10 @@ type Config struct {
 	// AutoCreateTopics creates a topic when a Kafka client asks for one that does not exist, and
 	// allows its creation.
 	AutoCreateTopics bool
-	// ShortOfCPU, if not nil, reports whether small requests of Kafka clients should wait for others, to save
-	// CPU. Any goroutine may call it.
-	ShortOfCPU func() bool
+	// ShortOfCPU, if not nil, reports whether the cores are nearly saturated. Any goroutine may call it. Small
+	// requests of Kafka clients then wait for others, to save CPU, unless NoCoalescing is set.
+	ShortOfCPU   func() bool
+	NoCoalescing bool
 	// Log receives the node's log lines; required.
 	Log *slog.Logger
 	// Audit, if not nil, receives the lines of the audit log, whatever their level. It may block. A line for which
@@ -186,8 +187,12 @@ func Start(cfg Config) (*Server, error) {
 	s.network = rpc.NewNetwork(cfg.Node.Address, s.driver, cfg.Credentials)
 	s.network.ObserveBy(s.answered)
 	s.network.BudgetBy(cfg.Node.MemoryBytes)
+	coalesces := cfg.ShortOfCPU
+	if cfg.NoCoalescing {
+		coalesces = nil
+	}
 	s.kafka = kafkaserver.New(kafkaserver.Config{
-		AutoCreateTopics: cfg.AutoCreateTopics, Eager: cfg.Node.Eager, Budgets: s.network.Budgets(), ShortOfCPU: cfg.ShortOfCPU,
+		AutoCreateTopics: cfg.AutoCreateTopics, Eager: cfg.Node.Eager, Budgets: s.network.Budgets(), ShortOfCPU: coalesces,
 		Report: newWarnings(cfg.Log).warn, // with a limit of its own, so that garbage cannot hide failed logins
 		Level:  s.access.clusterLevel, HasQuotas: s.access.hasQuotas.Load, HasBrokerIDs: cfg.Node.BrokerID != nil,
 	})
@@ -208,7 +213,7 @@ func Start(cfg Config) (*Server, error) {
 		Node: broker.New(cfg.Node, broker.World{
 			Clock: s.driver.Clock(), Disk: s.disk, Network: publishing{s.network, s}, Lender: s.network, Accepts: s.network.Accepts,
 			Workers: s.driver.Workers(), NewCodecs: allCodecs, Random: prng.New(seed()), Trace: s.metrics.count(eventlog.New(cfg.Log)),
-			OldestCall: s.calls.oldest, JournalFree: s.journalFree, Paired: folder.paired,
+			OldestCall: s.calls.oldest, JournalFree: s.journalFree, Paired: folder.paired, ShortOfCPU: cfg.ShortOfCPU,
 		}),
 		failed: make(chan struct{}), done: make(chan struct{}), access: &s.access,
 	}

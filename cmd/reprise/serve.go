@@ -205,9 +205,8 @@ func (f *serveFlags) declare(cmd *cobra.Command) {
 // adaptToLoad makes the garbage collector, the coalescing of requests and GOMAXPROCS follow the load.
 func (f *serveFlags) adaptToLoad(ctx context.Context, cfg *server.Config) {
 	paceCollector(ctx, server.GarbageBytes(f.memoryBytes))
-	if f.coalesce {
-		cfg.ShortOfCPU = followShortage(ctx, runtime.GOMAXPROCS(0)) // before spareCore lowers it
-	}
+	cfg.ShortOfCPU = followShortage(ctx, runtime.GOMAXPROCS(0)) // before spareCore lowers it
+	cfg.NoCoalescing = !f.coalesce
 	go spareCore(ctx)
 }
 
