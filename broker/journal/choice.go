@@ -159,14 +159,17 @@ func (c *choice) decide(now env.Time) bool {
 	return true
 }
 
-// hasLost reports whether direct writes are worse than the journal was. They may have a quarter less of its rate if
-// their batches take equally long. The longer their batches take, the higher their rate must be, up to a quarter more.
+// hasLost reports whether direct writes are worse than the journal was. They may have a quarter less of its rate. But
+// in the first periods, the longer their batches take, the higher their rate must be, up to a quarter more.
 func (c *choice) hasLost() bool {
 	timePercent := int64(100 * c.recent.batchTime() / max(c.journal.batchTime(), 1))
 	if timePercent <= 100 {
 		return false // a lower load also lowers the rate, but it makes the batches quicker
 	}
-	neededPercent := min(timePercent*3/4, 125)
+	neededPercent := int64(75)
+	if c.age <= trialPeriods { // later, longer batches may just mean another load
+		neededPercent = min(timePercent*3/4, 125)
+	}
 	return 100*c.recent.rate() < neededPercent*c.journal.rate()
 }
 

@@ -186,6 +186,18 @@ func TestChoiceKeepsDirectWritesUnderALighterLoad(t *testing.T) {
 	}
 }
 
+// A load that begins anew has some long batches at about the journal's rate.
+func TestChoiceKeepsProvenDirectWritesThroughADip(t *testing.T) {
+	c := newTimedChoice()
+	narrowDisk.run(c, 20*env.Second)
+	load := batchLoad{all: 2 * roundBytes, optional: 2 * roundBytes, portions: 12}
+	for range 50 {
+		if c.batch(load, 2*narrowDisk.batchTime(false)) || !c.direct {
+			t.Fatalf("direct writes are off at %v", c.now)
+		}
+	}
+}
+
 func TestChoiceKeepsDirectWritesAcrossAPause(t *testing.T) {
 	c := newTimedChoice()
 	narrowDisk.run(c, 10*env.Second)
