@@ -14,7 +14,7 @@
 //     the page cache.
 //   - Kafka: acks=all, idempotent, no compression unless the row names a codec; "synced" has flush.messages=1.
 //   - Kafka's warm-up: mixed loads for --warm-up. Then each row repeats until three turns in a row improve neither
-//     rate nor CPU by 5 %. If that takes longer than --warm-up, the cell says "not steady".
+//     rate nor CPU by 5 %. If that takes longer than --warm-up, the cell says "not steady", and has no ratio.
 //   - free memory: up to 1 GiB is touched and freed before each turn of a stream, java-defaults or keyed, for all
 //     systems. A virtual machine's host may take free pages back, and their first use can then cost half of the
 //     CPU.

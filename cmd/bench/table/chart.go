@@ -62,12 +62,12 @@ func (t *Table) relativeTo(base string, rates map[string]string) *chart {
 	}
 	for _, l := range t.lines {
 		suffix, isRate := rates[l.figure]
-		below, _ := t.Median(l.row, l.figure, base)
+		below, _ := t.soundMedian(l, base)
 		if !isRate || below <= 0 {
 			continue
 		}
 		for _, column := range t.columns {
-			if above, _ := t.Median(l.row, l.figure, column); above > 0 && column != base {
+			if above, _ := t.soundMedian(l, column); above > 0 && column != base {
 				ratio := math.Log2(above / below)
 				c.ratios[column][len(c.labels)] = ratio
 				c.low, c.high = min(c.low, math.Floor(ratio)), max(c.high, math.Ceil(ratio))

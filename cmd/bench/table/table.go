@@ -34,7 +34,7 @@ type Table struct {
 	pairs   [][2]string // see Compare
 	lines   []line      // in the order in which they were first added
 	samples map[cell][]float64
-	notes   map[cell]string // why results are missing, by row and column; see Note
+	notes   map[cell]string // why results are missing or unsound, by row and column; see Note
 }
 
 type line struct{ row, figure string }
@@ -66,7 +66,8 @@ func (t *Table) Add(row, column string, figures ...Figure) {
 	}
 }
 
-// Note records why a system (column) lacks results for a row, such as "failed" or "needs Java".
+// Note records why a system (column) lacks sound results for a row, such as "failed" or "not steady".
+// Any figures that it has there are still printed, but are part of no ratio.
 func (t *Table) Note(row, column, note string) {
 	c := cell{line{row: row}, column}
 	t.notes[c] = note
@@ -141,12 +142,20 @@ func (t *Table) medianAndRatio(l line, column string) string {
 
 // ratio returns the median of column a divided by that of b, or "" if that says nothing.
 func (t *Table) ratio(l line, a, b string) string {
-	above, ok := t.Median(l.row, l.figure, a)
-	below, _ := t.Median(l.row, l.figure, b)
+	above, ok := t.soundMedian(l, a)
+	below, _ := t.soundMedian(l, b)
 	if !ok || a == b || below == 0 {
 		return ""
 	}
 	return fmt.Sprintf("%.2fx", above/below)
+}
+
+// soundMedian is like Median, but returns 0 and false for results that have a note.
+func (t *Table) soundMedian(l line, column string) (float64, bool) {
+	if t.notes[cell{line{row: l.row}, column}] != "" {
+		return 0, false
+	}
+	return t.Median(l.row, l.figure, column)
 }
 
 // format writes small numbers with decimals, and large ones with commas.

@@ -58,3 +58,26 @@ func TestCompare(t *testing.T) {
 		t.Errorf("error %v, table:\n%swant:%s", err, &got, want)
 	}
 }
+
+func TestUnsoundResultsGiveNoRatio(t *testing.T) {
+	table := New("a", "b", "c")
+	for _, row := range []string{"one", "two"} {
+		table.Add(row, "a", Figure{"rate", 400})
+		table.Add(row, "b", Figure{"rate", 200})
+		table.Add(row, "c", Figure{"rate", 100})
+	}
+	table.Note("two", "b", "not steady")
+	const want = `
+| row | figure | a   | b              | c           |
+| --- | ------ | --- | -------------- | ----------- |
+| one | rate   | 400 | 200 (2.00x)    | 100 (4.00x) |
+| two | rate   | 400 | 200 not steady | 100 (4.00x) |
+`
+	var got strings.Builder
+	if err := table.Print(&got); err != nil || got.String() != want[1:] {
+		t.Errorf("error %v, table:\n%swant:%s", err, &got, want)
+	}
+	if svg := table.Chart("b", map[string]string{"rate": ""}); !strings.Contains(svg, ">one<") || strings.Contains(svg, ">two<") {
+		t.Errorf("the chart must have only the first row:\n%s", svg)
+	}
+}
