@@ -91,24 +91,33 @@ type PlannedMove struct {
 func (s *State) PlanReplacement(lost, successor api.NodeID, silent []api.NodeID) (plan ReplacementPlan) {
 	loads := s.loads(silent)
 	for _, p := range s.ReplicasOn(lost) {
-		r, _ := p.ReplicaOn(lost)
-		complete := slices.DeleteFunc(slices.Clone(p.Replicas), func(r Replica) bool { return r.Adding })
-		waits := r.Removing || p.Changing() && !r.Adding
 		switch {
-		case !isMostlyLive(complete, silent), waits && !isMostlyLive(p.wanted(), silent):
-			plan.NoMajority = append(plan.NoMajority, p)
-		case waits:
-			plan.Changing = append(plan.Changing, p)
-		default:
+		// A change waits for each of its new replicas, so one on the lost node is always redirected. Whether the
+		// partition has a majority is only a guess meanwhile, because meta does not know how far the change has come.
+		case p.isIncomplete(lost), !p.Changing() && isMostlyLive(p.Replicas, silent):
 			to := s.chooseHeir(p, loads, lost, successor)
-			if to == 0 && !s.amends(p, lost, 0) {
+			if to == 0 && !s.mayTakeBack(p, lost) {
 				plan.NoTarget = append(plan.NoTarget, p)
 				continue
 			}
 			plan.Moves = append(plan.Moves, PlannedMove{p, to})
+		case isMostlyLive(p.beforeChange(), silent) && isMostlyLive(p.wanted(), silent):
+			plan.Changing = append(plan.Changing, p)
+		default:
+			plan.NoMajority = append(plan.NoMajority, p)
 		}
 	}
 	return plan
+}
+
+// mayTakeBack reports whether meta would accept the removal of a replica that is still being added.
+func (s *State) mayTakeBack(p *Partition, node api.NodeID) bool {
+	return p.isIncomplete(node) && s.checkMove(p, node, s.target(p, node, 0)) == nil
+}
+
+// beforeChange returns the replicas that the partition had when the change under way began.
+func (p *Partition) beforeChange() []Replica {
+	return slices.DeleteFunc(slices.Clone(p.Replicas), func(r Replica) bool { return r.Adding && !r.former })
 }
 
 // isMostlyLive reports whether most of the replicas are on live nodes.
@@ -123,8 +132,7 @@ func (s *State) chooseHeir(p *Partition, loads []replicaCount, lost, successor a
 	members := staying.members(loads)
 	var candidates []*replicaCount
 	for i, l := range loads {
-		// Below api.ReplicaChangesLevel, a node whose replica is being removed cannot take it back.
-		if !l.silent && !l.draining && s.checkTo(p, l.ID) == nil {
+		if !l.silent && !l.draining && s.checkMove(p, lost, l.ID) == nil {
 			candidates = append(candidates, &loads[i])
 		}
 	}

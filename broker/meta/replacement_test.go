@@ -59,6 +59,29 @@ func TestReplacementRedirectsAMoveToTheLostNode(t *testing.T) {
 	}
 }
 
+// A replica whose removal was cancelled counts as being added, although it may have voted all along.
+func TestReplacementRedirectsEveryNewReplica(t *testing.T) {
+	for _, ofOperator := range []bool{false, true} {
+		s := afterLostVolume(t, "c", []uint64{1, 2, 4})
+		p := s.Topics()[0].Partitions[0]
+		for i := range p.Replicas {
+			p.Replicas[i].former = ofOperator
+		}
+		p.move(2, 3)
+		p.move(0, 2)
+
+		silent := []api.NodeID{3, 4}
+		plan := s.PlanReplacement(3, 5, silent)
+		if len(plan.Moves) != 1 || plan.Moves[0].To != 5 {
+			t.Fatalf("the plan is %+v, want a move to node 5", plan)
+		}
+		mustApply(t, s, &api.MoveReplicaRequest{Topic: &api.TopicRef{Name: "t0"}, From: 3, To: 5})
+		if plan := s.PlanReplacement(3, 5, silent); ofOperator && len(plan.Changing) != 1 {
+			t.Errorf("two of three voters are alive, but the plan is %+v", plan)
+		}
+	}
+}
+
 func TestPlanOfAReplacement(t *testing.T) {
 	for _, c := range []struct {
 		why, rack string
