@@ -3,7 +3,7 @@
 
 GO      ?= go
 JOBS    ?= $(shell nproc 2>/dev/null || getconf _NPROCESSORS_ONLN)
-BUF      = $(GO) run github.com/bufbuild/buf/cmd/buf@v1.75.0
+BUF      = $(GO) run github.com/bufbuild/buf/cmd/buf@v1.76.0
 CHECK    = $(GO) run honnef.co/go/tools/cmd/staticcheck@v0.8.2
 
 # $(call TEST,MODULE) runs tests of the module in that folder, with progress and a summary. A package
@@ -69,7 +69,7 @@ overload: build
 	$(GO) test -C cmd/e2e/overload -vet=off -v -timeout 0 -mbits '$(MBITS)' -time '$(TIME)' -partitions '$(PARTITIONS)' -out '$(CURDIR)/out/overload'
 
 # Kafka's clients in all languages, Kafka Streams, Kafka Connect and franz-go's own tests, against real
-# nodes. It needs Python 3, Node.js, Java 17 and Maven, and installs the clients under out/clients.
+# nodes. It needs Python 3, Node.js, Java 25 and Maven, and installs the clients under out/clients.
 DRIVERS   = cmd/e2e/clients/testdata
 INSTALLED = out/clients
 CLASSPATHS = $(addprefix $(INSTALLED)/,classpath spring-classpath flink-classpath debezium-classpath kafka-3.8-classpath avro-classpath registry-classpath)
@@ -90,11 +90,11 @@ helpers: $(PACKED)
 out/packages: build
 	$(GO) run ./cmd/reprise/deploy/pack --binaries bin
 
-# The linters and type checkers of those helpers. They need Python 3, Node.js, Java 17 and Maven, and go to out/lint.
+# The linters and type checkers of those helpers. They need Python 3, Node.js, Java 25 and Maven, and go to out/lint.
 lint-helpers:
 	cmd/reprise/deploy/lint/run
 
-# The JUnit extension beside Spring's embedded Kafka, in one table. It needs Linux, Java 17 and Maven.
+# The JUnit extension beside Spring's embedded Kafka, in one table. It needs Linux, Java 25 and Maven.
 compare-embedded: ROUNDS = 7
 compare-embedded: $(PACKED) $(INSTALLED)/embedded-classpath
 	cmd/reprise/deploy/java/compare/run $</reprise-junit-*.jar $(INSTALLED)/embedded-classpath $(ROUNDS)
@@ -115,7 +115,7 @@ $(INSTALLED)/avro-classpath: $(DRIVERS)/avro.pom.xml
 $(INSTALLED)/embedded-classpath: cmd/reprise/deploy/java/compare/pom.xml
 $(CLASSPATHS) $(INSTALLED)/embedded-classpath:
 	rm -f $@ && mvn --quiet --batch-mode --file $< -Dmdep.outputFile='$(CURDIR)/$@' \
-	  org.apache.maven.plugins:maven-dependency-plugin:3.6.1:build-classpath
+	  org.apache.maven.plugins:maven-dependency-plugin:3.11.0:build-classpath
 
 # The commit that the commands show beside their version number, also where GOFLAGS keep Go from stamping it.
 VERSION  = $(shell git describe --always --dirty --abbrev=12 --exclude '*' 2>/dev/null)
@@ -140,7 +140,7 @@ dev-image:
 	docker build --file cmd/reprise/deploy/dev/Dockerfile --build-arg 'VERSION=$(VERSION)' --tag '$(IMAGE)' .
 
 # Testcontainers and Compose files against that image, on the engine that DOCKER_HOST names. It needs Docker
-# with Compose, Java 17 and Maven.
+# with Compose, Java 25 and Maven.
 dev-image-test:
 	$(GO) test -C cmd/e2e/devimage -vet=off -v -count=1 -timeout 60m -image '$(IMAGE)' $(ARGS)
 

@@ -20,7 +20,7 @@ and the table of medians goes to stdout, also after Ctrl-C.
 
 reprise has its own client; reprise-franz has franz-go, with the same settings as against Kafka.
 kafka and nats acknowledge without a sync, as they are installed; kafka-synced syncs each write.
-floor is three synced copies without a broker. Kafka and java-defaults need Java 17 and Maven.
+floor is three synced copies without a broker. Kafka and java-defaults need Java 25 and Maven.
 
 Rows, with records of 1 KiB and one partition unless they say otherwise:`
 

@@ -76,7 +76,7 @@ func StartKafka(ctx context.Context, setup Setup) (*Cluster, error) {
 
 // fetchKafka returns Kafka's class path. Maven downloads the files once, and keeps them.
 func fetchKafka(ctx context.Context, folder string) (string, error) {
-	const goal = "org.apache.maven.plugins:maven-dependency-plugin:3.6.1:build-classpath"
+	const goal = "org.apache.maven.plugins:maven-dependency-plugin:3.11.0:build-classpath"
 	pom, output := filepath.Join(folder, "pom.xml"), filepath.Join(folder, "classpath")
 	if classpath, err := os.ReadFile(output); err == nil {
 		return string(classpath), nil

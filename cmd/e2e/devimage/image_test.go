@@ -16,7 +16,7 @@ func TestTestcontainers(t *testing.T) {
 		t.Run(version, func(t *testing.T) {
 			file := filepath.Join(t.TempDir(), "classpath")
 			run(t, "mvn", append(profiles, "--quiet", "--batch-mode", "--file", "testdata/pom.xml", "-Dmdep.outputFile="+file,
-				"org.apache.maven.plugins:maven-dependency-plugin:3.6.1:build-classpath")...)
+				"org.apache.maven.plugins:maven-dependency-plugin:3.11.0:build-classpath")...)
 			classpath, err := os.ReadFile(file)
 			if err != nil {
 				t.Fatal(err)

@@ -66,7 +66,7 @@ func TestReportedCommandRepeatsTheFailure(t *testing.T) {
 }
 
 func TestPanicNamesItsSeedUnderPlainGoTest(t *testing.T) {
-	label := regexp.MustCompile(`simtest\.seed"?: "?3\b`) // Go 1.27 omits the quotes
+	label := regexp.MustCompile(`simtest\.seed: 3\b`)
 	if out := run(t, 1, "go", "test", "-tags=failing", "./testdata/failing", "-run=Panic"); !label.MatchString(out) {
 		t.Error(out)
 	}

@@ -2,7 +2,7 @@
 #
 #   docker build -f cmd/reprise/deploy/Dockerfile --build-arg VERSION=$(git rev-parse --short=12 HEAD) -t reprise:dev .
 
-FROM golang:1.26 AS build
+FROM golang:1.27 AS build
 WORKDIR /src
 COPY go.mod go.sum ./
 RUN go mod download

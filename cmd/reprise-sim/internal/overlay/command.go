@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"go/version"
-	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -75,12 +74,10 @@ func findToolchain(ctx context.Context, folder string) (t toolchain, err error) 
 func (t toolchain) prepare(replaced map[string]string) (root, path string, err error) {
 	const advice = "set GOTOOLCHAIN=" + newestTested + " and lower the go line of go.mod if that is newer, or use plain go test"
 	name, _, _ := strings.Cut(t.GOVERSION, " ")
-	release := releases[version.Lang(name)]
-	if release == nil {
-		known := strings.Join(slices.Sorted(maps.Keys(releases)), " and ")
-		return "", "", fmt.Errorf("the toolchain is %s, but this command knows only the runtimes of %s; %s", t.GOVERSION, known, advice)
+	if version.Lang(name) != release {
+		return "", "", fmt.Errorf("the toolchain is %s, but this command knows only the runtime of %s; %s", t.GOVERSION, release, advice)
 	}
-	files, err := library(t.GOROOT, release)
+	files, err := library(t.GOROOT)
 	if err != nil {
 		return "", "", fmt.Errorf("the source of %s in %s is not as expected: %w; %s", t.GOVERSION, t.GOROOT, err, advice)
 	}

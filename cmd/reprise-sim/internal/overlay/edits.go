@@ -1,25 +1,17 @@
 package overlay
 
-// newestTested is the toolchain that a refusal advises.
-const newestTested = "go1.27.3"
+const (
+	// release is the release of Go whose runtime the edits fit.
+	release = "go1.27"
+	// newestTested is the toolchain that a refusal advises.
+	newestTested = release + ".5"
+)
 
 // table has the edits of each file, by its path below GOROOT/src.
 type table map[string][]edit
 
-// releases has the known releases of Go, each with the files that only it needs edited.
-var releases = map[string]table{
-	"go1.26": {
-		"runtime/alg.go":                  {fixedKeys("alginit"), fixedKeys("initAlgAES")},
-		"hash/maphash/maphash_runtime.go": {seededHash},
-	},
-	"go1.27": {
-		"internal/runtime/maps/runtime_alg.go": {fixedKeys("AlgInit"), fixedKeys("initAlgAES")},
-		"hash/maphash/maphash.go":              {seededHash},
-	},
-}
-
-// common connects the standard library of each release to the files in _std.
-var common = table{
+// edits connects the standard library to the files in _std.
+var edits = table{
 	"runtime/runtime2.go": {addField("g", "seeded seededG")},
 	"runtime/synctest.go": {
 		addField("synctestBubble", "seeded *seededRun"),
@@ -52,6 +44,7 @@ var common = table{
 	// Hashes are fixed outside of runs too, because a run may range over a map that is older than itself.
 	"internal/runtime/maps/map.go":             {fixedHash},
 	"internal/runtime/maps/runtime.go":         {fixedHash, prepend("runtime_mapassign", "seededAssign(typ, m, key)")},
+	"internal/runtime/maps/runtime_alg.go":     {fixedKeys("AlgInit"), fixedKeys("initAlgAES")},
 	"internal/runtime/maps/runtime_fast32.go":  {fixedHash, prepend("runtime_mapassign_fast32ptr", assignPointer)},
 	"internal/runtime/maps/runtime_fast64.go":  {fixedHash, prepend("runtime_mapassign_fast64ptr", assignPointer)},
 	"internal/runtime/maps/runtime_faststr.go": {fixedHash},
@@ -60,6 +53,7 @@ var common = table{
 		replace("Iter.Init", "entryOffset = rand()", "entryOffset = seededMapOffset()"),
 		replace("Iter.Init", "dirOffset = rand()", "dirOffset = seededMapOffset() >> 32"),
 	},
+	"hash/maphash/maphash.go":      {seededHash},
 	"internal/sync/hashtriemap.go": {replace("HashTrieMap.initSlow", "runtime_rand()", "0")},
 
 	"sync/mutex.go": {wrap("Mutex.Lock"), wrap("Mutex.TryLock"), wrap("Mutex.Unlock")},

@@ -28,9 +28,8 @@ var added embed.FS
 type manifest struct{ Replace map[string]string }
 
 // library returns the edited and the added files, by their paths below GOROOT/src.
-func library(root string, release table) (map[string]string, error) {
-	files, edits := map[string]string{}, maps.Clone(common)
-	maps.Copy(edits, release)
+func library(root string) (map[string]string, error) {
+	files := map[string]string{}
 	for _, name := range slices.Sorted(maps.Keys(edits)) {
 		text, err := os.ReadFile(filepath.Join(root, "src", name))
 		if err != nil {

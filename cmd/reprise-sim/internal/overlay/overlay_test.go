@@ -59,11 +59,11 @@ func TestNewerSyntaxIsEdited(t *testing.T) {
 }
 
 func TestUnknownToolchainIsRefusedByName(t *testing.T) {
-	for _, name := range []string{"go1.25.3", "go1.28rc1", "go1.260", "devel go1.26-abc"} {
+	for _, name := range []string{"go1.26.3", "go1.28rc1", "go1.270", "devel go1.27-abc"} {
 		_, _, err := toolchain{GOVERSION: name}.prepare(nil)
 		wantError(t, err, "the toolchain is "+name)
 	}
-	for _, name := range []string{"go1.26.1", "go1.27.0", "go1.26.1-X:jsonv2", "go1.26.1 (Vendor)"} {
+	for _, name := range []string{"go1.27.0", "go1.27.1-X:jsonv2", "go1.27.1 (Vendor)"} {
 		_, _, err := toolchain{GOVERSION: name, GOROOT: t.TempDir()}.prepare(nil)
 		wantError(t, err, "the source of "+name)
 	}
@@ -94,7 +94,7 @@ func TestConcurrentCommandsShareOneOverlay(t *testing.T) {
 		check(t, err)
 		return strings.Count(string(text), "\n")
 	}
-	for name := range common {
+	for name := range edits {
 		if original := filepath.Join(root, "src", name); lines(original) != lines(replaced[original]) {
 			t.Errorf("the edits move the lines of %s", name)
 		}
@@ -111,7 +111,7 @@ func TestOwnOverlayIsMerged(t *testing.T) {
 		check(t, err)
 		replaced, err := readManifest("", cmd.Args[len(cmd.Args)-1])
 		check(t, err)
-		if replaced[filepath.Join(folder, "a.go")] != "b.go" || len(replaced) < len(common) {
+		if replaced[filepath.Join(folder, "a.go")] != "b.go" || len(replaced) < len(edits) {
 			t.Errorf("%v replaces %v", cmd, replaced)
 		}
 	}

@@ -1,6 +1,6 @@
 # The development image, which stands in for apache/kafka. At the top of the repository, run `make dev-image`.
 
-FROM golang:1.26 AS build
+FROM golang:1.27 AS build
 WORKDIR /src
 COPY go.mod go.sum ./
 RUN go mod download

@@ -40,7 +40,7 @@ func TestInstalledWheel(t *testing.T) {
 
 func TestInstalledNPM(t *testing.T) {
 	enterProject(t, "node/installed.test.mjs node/runner.spec.cjs")
-	wantOutput(t, `npm init --yes; npm install jest@30 vitest@3 "$PACKAGES"/reprise-mq-*-`+npmPlatform(thisTarget)+`.tgz`)
+	wantOutput(t, `npm init --yes; npm install jest@30 vitest@5 "$PACKAGES"/reprise-mq-*-`+npmPlatform(thisTarget)+`.tgz`)
 	wantOutput(t, "node_modules/.bin/reprise-sim exec --help", "--expect")
 	wantOutput(t, "node --test --test-reporter=tap installed.test.mjs", "^# pass 8$")
 	wantOutput(t, "node_modules/.bin/jest --detectOpenHandles --testMatch '**/*.spec.cjs'", `1 passed`)
@@ -107,7 +107,7 @@ func TestInstalledJar(t *testing.T) {
 	const test = `version=$(basename "$PACKAGES"/*.jar .jar); rm -rf target; mvn --batch-mode test -Dreprise=${version#reprise-junit-}`
 	const passed = `Tests run: 13, Failures: 0, Errors: 0, Skipped: 0$`
 	wantOutput(t, test, passed, `Spring Boot .*\(v3\.`)
-	wantOutput(t, test+" -Dboot=4.2.0", passed, `Spring Boot .*\(v4\.`)
+	wantOutput(t, test+" -Dboot=4.2.1", passed, `Spring Boot .*\(v4\.`)
 }
 
 // Maven Central wants these files with their checksums, and these elements in the POM.

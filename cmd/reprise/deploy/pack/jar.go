@@ -22,8 +22,7 @@ const (
 	javaPOM       = deploy + "java/pom.xml"
 	javaSources   = deploy + "java/src/main/java"
 	javaResources = deploy + "java/src/main/resources"
-	// javaRelease is the oldest Java that Kafka's clients support.
-	javaRelease = "11"
+	javaRelease   = "25"
 )
 
 // missingForJava returns the first tool that the jar needs and that does not run, or "". To find a tool on the PATH
@@ -84,7 +83,7 @@ func (r release) writeJar(ctx context.Context, binaries map[string]string, folde
 // compileJava fills the subfolders classes and javadoc of a folder. Maven only fetches the libraries.
 func compileJava(ctx context.Context, folder string) error {
 	err := run(ctx, nil, "mvn", "--quiet", "--batch-mode", "--file", javaPOM, "-Dmdep.outputFile="+folder+"/classpath",
-		"org.apache.maven.plugins:maven-dependency-plugin:3.6.1:build-classpath")
+		"org.apache.maven.plugins:maven-dependency-plugin:3.11.0:build-classpath")
 	if err != nil {
 		return err
 	}

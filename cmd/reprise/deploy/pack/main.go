@@ -150,7 +150,7 @@ func (r release) finish(ctx context.Context, binaries map[string]string, folder 
 	}
 	if missing := missingForJava(ctx); missing != "" {
 		// This comes last, where it is read.
-		defer fmt.Fprintf(warnings, "left out: the jar for JUnit, which needs a JDK 11 or later and Maven; %s does not run here\n", missing)
+		defer fmt.Fprintf(warnings, "left out: the jar for JUnit, which needs a JDK 25 or later and Maven; %s does not run here\n", missing)
 	} else if err := r.writeJar(ctx, binaries, folder); err != nil {
 		return fmt.Errorf("the jar for JUnit: %w", err)
 	}

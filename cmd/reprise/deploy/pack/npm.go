@@ -75,7 +75,7 @@ func newNPMManifest(version, tag string) npmManifest {
 		Main:          "index.js",
 		Types:         "types.d.ts",
 		Bin:           map[string]string{"reprise": "bin/reprise", "reprise-sim": "bin/reprise-sim"},
-		Engines:       map[string]string{"node": ">=18"},
+		Engines:       map[string]string{"node": ">=26"},
 		PublishConfig: map[string]string{"tag": tag},
 	}
 }

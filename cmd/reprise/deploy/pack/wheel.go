@@ -21,7 +21,7 @@ Version: %s
 Summary: %s
 License: Apache-2.0
 Classifier: Framework :: Pytest
-Requires-Python: >=3.8
+Requires-Python: >=3.15
 Project-URL: Source, ` + homepage + `
 Description-Content-Type: text/markdown
 

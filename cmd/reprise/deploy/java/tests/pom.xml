@@ -1,13 +1,12 @@
-<!-- Tests of the jar. Spring Boot 3 brings JUnit 5, and -Dboot=4.2.0 brings JUnit 6. -Dreprise is the jar's version. -->
+<!-- Tests of the jar. Spring Boot 3 brings JUnit 5, and -Dboot=4.2.1 brings JUnit 6. -Dreprise is the jar's version. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
   <groupId>reprise</groupId>
   <artifactId>tests</artifactId>
   <version>1</version>
   <properties>
-    <boot>3.5.7</boot>
-    <maven.compiler.source>17</maven.compiler.source>
-    <maven.compiler.target>17</maven.compiler.target>
+    <boot>3.5.16</boot>
+    <maven.compiler.release>25</maven.compiler.release>
   </properties>
   <dependencyManagement>
     <dependencies>
@@ -39,7 +38,7 @@
     <plugins>
       <plugin>
         <artifactId>maven-surefire-plugin</artifactId>
-        <version>3.5.4</version>
+        <version>3.7.0</version>
       </plugin>
     </plugins>
   </build>
