@@ -61,7 +61,7 @@ type jepsenClient struct {
 func newJepsenClient(process Process) *jepsenClient {
 	return &jepsenClient{
 		producer: max(api.ProducerID(process)+1, 0), lanes: []Process{process},
-		sequences: make(map[place]api.Sequence), consumer: consumer{positions: make(map[place]position)},
+		sequences: make(map[place]api.Sequence), positions: make(map[place]position),
 	}
 }
 

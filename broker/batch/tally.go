@@ -16,7 +16,7 @@ type tally struct {
 }
 
 func newTally(data []byte, info Info, portable bool) tally {
-	return tally{summary: summary{oldest: math.MaxInt64, latest: math.MinInt64}, info: info, portable: portable, deltas: deltasOf(data)}
+	return tally{oldest: math.MaxInt64, latest: math.MinInt64, info: info, portable: portable, deltas: deltasOf(data)}
 }
 
 // add checks the records in plain, and returns their size. Unless plain is the last part, it may end

@@ -149,7 +149,7 @@ func (p *production) describe() string {
 }
 
 func (c *Client) newProduced(ctx context.Context, mode Mode, topic string, partition int32) *production {
-	return &production{operation: operation{client: c, ctx: ctx}, mode: mode, topic: topic, partition: partition}
+	return &production{client: c, ctx: ctx, mode: mode, topic: topic, partition: partition}
 }
 
 // produce starts to append records, and returns p. For AnyPartition, the given partitioner chooses

@@ -43,7 +43,7 @@ func (c *Client) begin(ctx context.Context, q request) (*pending, error) {
 	if c.budget.isClosed() {
 		return nil, neverBegunError(q.op, ErrClosed)
 	}
-	p := &pending{operation: operation{client: c, ctx: ctx}, op: q.op}
+	p := &pending{client: c, ctx: ctx, op: q.op}
 	event := c.config.History.invoke(q.call, nil)
 	done := func(r core.Result) {
 		event.end(r)

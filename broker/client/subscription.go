@@ -396,7 +396,7 @@ func (s *Subscription) call(ctx context.Context, op string, start func(done func
 
 // begin starts an operation of the core, unless the client is closed.
 func (s *Subscription) begin(op string, start func(done func(*api.Error))) (*pending, error) {
-	p := &pending{operation: operation{client: s.client}, op: op}
+	p := &pending{client: s.client, op: op}
 	begun := false
 	// The result of Do does not say whether the function ran, because the driver may run it and then
 	// stop.

@@ -126,7 +126,7 @@ func TestRefusedJoinConvertsNothing(t *testing.T) {
 func TestGuestStagesOnlyItsOwnPartitions(t *testing.T) {
 	stage := func(generation int32, number api.Partition) []byte {
 		return EncodeStage(tag, now, "c", &Stage{
-			Producer: transaction.Producer{ID: 1}, Number: 1, Kafka: memberA(generation), Commit: Commit{Offsets: []Offset{{Partition: Partition{3, number}}}},
+			Producer: transaction.Producer{ID: 1}, Number: 1, Kafka: memberA(generation), Offsets: []Offset{{Partition: Partition{3, number}}},
 		})
 	}
 	r := newRoll(t, api.SettingsLevel, ownsNone, getsNone)

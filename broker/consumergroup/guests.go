@@ -47,7 +47,7 @@ func (g *group) checkGuest(m *member, q *api.ClassicJoinRequest, most bounds) ([
 
 // guestJoin applies an admitted join. It has to wait only while an assignment is due.
 func (s *State) guestJoin(g *group, m *member, q *api.ClassicJoinRequest, out *Outcome) {
-	k := &kafkaMember{client: q.GetClient(), classicMember: classicMember{protocols: q.GetProtocols()}}
+	k := &kafkaMember{client: q.GetClient(), protocols: q.GetProtocols()}
 	if m.isClassic() {
 		k.behind, k.formerGeneration, k.formerEpoch = m.kafka.behind, g.generationOf(m), m.epoch
 	}

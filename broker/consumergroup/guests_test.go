@@ -135,7 +135,7 @@ func (m *rollingModel) readPartitions(t *rapid.T) int {
 // expelled, and the group settles without a timeout.
 func TestMixedGroupAgainstClients(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		m := &rollingModel{consumerModel: consumerModel{state: New(api.SettingsLevel, 0)}}
+		m := &rollingModel{state: New(api.SettingsLevel, 0)}
 		for i := range m.rolling {
 			m.restartAs(t, i)
 		}

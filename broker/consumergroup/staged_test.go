@@ -14,7 +14,7 @@ var stagedAt = Partition{Topic: 1}
 // stageCommand stages an offset of group "g" for producer 1.
 func stageCommand(number api.TransactionNumber, offset api.Offset, who *api.KafkaMember) []byte {
 	return EncodeStage(command.Tag{}, 0, "g", &Stage{
-		Producer: transaction.Producer{ID: 1}, Number: number, Kafka: who, Commit: Commit{Offsets: []Offset{{Partition: stagedAt, Offset: offset}}},
+		Producer: transaction.Producer{ID: 1}, Number: number, Kafka: who, Offsets: []Offset{{Partition: stagedAt, Offset: offset}},
 	})
 }
 

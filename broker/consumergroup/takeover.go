@@ -76,7 +76,7 @@ func (s *State) reopen(floor uint64) {
 		for _, id := range slices.Sorted(maps.Keys(staged)) {
 			open := s.staging[id]
 			next.addStaged(name, &Stage{
-				Producer: transaction.Producer{ID: id, Epoch: open.epoch}, Number: open.number, Commit: Commit{Offsets: sortedOffsets(staged[id])},
+				Producer: transaction.Producer{ID: id, Epoch: open.epoch}, Number: open.number, Offsets: sortedOffsets(staged[id]),
 			})
 		}
 	}

@@ -16,7 +16,7 @@ func TestReopenAndTruncation(t *testing.T) {
 	var tag command.Tag
 	s, p := New(api.IntegrityLevel, 1<<20), Partition{Topic: 2, Number: 3}
 	joining := EncodeJoin(tag, 0, "g", Join{Session: MinSession, Rebalance: MinSession, Topics: []string{"t"}})
-	s.Apply(EncodeStage(tag, 0, "g", &Stage{Producer: transaction.Producer{ID: 7}, Number: 1, Commit: Commit{Offsets: []Offset{{Partition: p, Offset: 9}}}}))
+	s.Apply(EncodeStage(tag, 0, "g", &Stage{Producer: transaction.Producer{ID: 7}, Number: 1, Offsets: []Offset{{Partition: p, Offset: 9}}}))
 	old := s.Apply(joining).Member
 	s.Apply(EncodeReopen(tag, 0, floor))
 	next := s.Apply(joining).Member

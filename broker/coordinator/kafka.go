@@ -19,7 +19,7 @@ func (s *Shard) proposeKafka(encode func(command.Tag, api.Milliseconds) []byte, 
 			"Kafka's groups need cluster level %d, and the coordinator is at level %d; upgrade all nodes", api.KafkaLevel, level)})
 		return
 	}
-	s.propose(asker{client: client{answer: done}}, encode, func(*api.Response) {})
+	s.propose(asker{answer: done}, encode, func(*api.Response) {})
 }
 
 // sender is a Kafka client that sends a request as a member of a group.

@@ -197,7 +197,7 @@ func (s *Shard) proposeAndDeliver(c client, group string, encode func(command.Ta
 			c.answer(r)
 		}})
 	}
-	s.propose(asker{client: client{answer: applied}}, encode, func(*api.Response) {})
+	s.propose(asker{answer: applied}, encode, func(*api.Response) {})
 }
 
 // changeDelivery is a leader's work on a group's change. The next leader begins it again.

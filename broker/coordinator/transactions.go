@@ -171,7 +171,7 @@ func (s *Shard) proposeChange(change *transaction.Command, done func(*api.Respon
 	if d := s.deliveries[change.Name]; d != nil && d.missing == 0 {
 		change.Delivered = d.Number
 	}
-	s.propose(asker{client: client{answer: done}}, func(tag command.Tag, now api.Milliseconds) []byte {
+	s.propose(asker{answer: done}, func(tag command.Tag, now api.Milliseconds) []byte {
 		return consumergroup.EncodeTransaction(tag, now, change)
 	}, func(*api.Response) {})
 }

@@ -36,7 +36,7 @@ type timedChoice struct {
 	now env.Time
 }
 
-func newTimedChoice() *timedChoice { return &timedChoice{choice: choice{limits: limits.DefaultNode()}} }
+func newTimedChoice() *timedChoice { return &timedChoice{limits: limits.DefaultNode()} }
 
 func (c *timedChoice) batch(load batchLoad, took env.Time) (changed bool) {
 	c.now += took

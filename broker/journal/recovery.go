@@ -37,7 +37,7 @@ func Open(f *files.Files, opts Options, done func(*Journal, error)) {
 		opts:      opts,
 		images:    make(map[api.GroupID]*Image),
 		gathering: draft{plain: emptyBatch(nil)},
-		slots:     slots{limit: opts.Files},
+		limit:     opts.Files,
 		choice:    choice{limits: opts.Limits, shortOfCPU: opts.ShortOfCPU},
 	}
 	r := &recovery{disk: f, opts: opts, done: done, journal: j}

@@ -24,7 +24,7 @@ func TestSalvagedEntriesContinueTheLog(t *testing.T) {
 		for n, word := range strings.Fields(c.batches) {
 			var index, term uint64
 			if _, err := fmt.Sscanf(word, "%d/%d", &index, &term); err == nil {
-				s.takeBatch(Batch{Header: Header{Number: uint64(n + 1)}, Updates: []Update{{Entries: []*raftpb.Entry{{Index: &index, Term: &term}}}}})
+				s.takeBatch(Batch{Number: uint64(n + 1), Updates: []Update{{Entries: []*raftpb.Entry{{Index: &index, Term: &term}}}}})
 			}
 		}
 		var got []string

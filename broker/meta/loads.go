@@ -100,7 +100,7 @@ func (t *Topic) leaderCounts() map[api.NodeID]int {
 func (s *State) emptyLoads(silent []api.NodeID) (loads []replicaCount) {
 	for _, n := range s.stayingNodes() {
 		loads = append(loads, replicaCount{
-			Node: placement.Node{ID: n.ID, Rack: n.Rack}, silent: slices.Contains(silent, n.ID), draining: n.Draining,
+			ID: n.ID, Rack: n.Rack, silent: slices.Contains(silent, n.ID), draining: n.Draining,
 			byTopic: s.level >= api.FlowLevel,
 		})
 	}

@@ -63,8 +63,7 @@ func explain(err error, doing, name string) error {
 		return nil
 	}
 	cause := err
-	var path *fs.PathError
-	if errors.As(err, &path) {
+	if path, ok := errors.AsType[*fs.PathError](err); ok {
 		cause = path.Err // drop the operation and the path; they are added below
 	}
 	switch {

@@ -29,7 +29,7 @@ const noIdentity = "being recovered: run 'reprise recover' on this folder again\
 //
 // The node removes the stored surveys and the replaced logs when it starts.
 func Apply(o Options, w broker.World, p *Plan, done func(error)) env.Process {
-	a := &applier{job: job{Files: files.New(w.Disk), Options: o, world: w, done: done}, plan: p}
+	a := &applier{Files: files.New(w.Disk), Options: o, world: w, done: done, plan: p}
 	a.readStage(func(f *Folder) { a.openJournal(func() { a.resume(f) }) })
 	return a
 }

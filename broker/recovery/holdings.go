@@ -25,7 +25,7 @@ type Holdings struct {
 func ReadHoldings(o Options, w broker.World, done func(Holdings, error)) env.Process {
 	var found Holdings
 	in := &inspector{
-		job:      job{Files: files.New(readOnly{w.Disk}), Options: o, world: w, done: func(err error) { done(found, err) }},
+		Files: files.New(readOnly{w.Disk}), Options: o, world: w, done: func(err error) { done(found, err) },
 		onlyMeta: true,
 	}
 	in.readStage(func(*Folder) {

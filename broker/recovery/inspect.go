@@ -23,7 +23,7 @@ const historyBytes = 16 << 20
 // Inspect returns a process that surveys the data folder of a stopped node, and calls done once.
 func Inspect(o Options, w broker.World, done func(*Folder, error)) env.Process {
 	var found *Folder
-	in := &inspector{job: job{Files: files.New(readOnly{w.Disk}), Options: o, world: w, done: func(err error) { done(found, err) }}}
+	in := &inspector{Files: files.New(readOnly{w.Disk}), Options: o, world: w, done: func(err error) { done(found, err) }}
 	in.readStage(func(f *Folder) {
 		if f.Stage != Untouched {
 			found = f
@@ -158,7 +158,7 @@ func (in *inspector) surveyLog(image *journal.Image, add func(*Log)) {
 
 // replayLog applies the entries of a log's segments, and then those of its journal.
 func (in *inspector) replayLog(image *journal.Image, log segment.Log, add func(*Log)) {
-	r := &replay{Log: Log{Group: image.Group, Replica: image.Replica}, markers: in.survey.Markers}
+	r := &replay{Group: image.Group, Replica: image.Replica, markers: in.survey.Markers}
 	salvage := segment.Salvage{Log: log, Synced: segment.Position(image.Checkpoint), HistoryBytes: historyBytes, Replayer: r}
 	if in.Verify {
 		salvage.HistoryBytes = math.MaxInt64

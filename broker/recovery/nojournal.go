@@ -51,7 +51,7 @@ func (in *inspector) listGroups(then func([]api.GroupID)) {
 func (in *inspector) surveyGroup(group api.GroupID, then func()) {
 	var logs candidates
 	survey := func(e env.FileInfo, next func()) {
-		r := &replay{Log: Log{Group: group}, markers: in.survey.Markers}
+		r := &replay{Group: group, markers: in.survey.Markers}
 		_, err := fmt.Sscanf(e.Name, broker.GroupFolder(group)+"%d-%d/", &r.Replica, &r.Folder)
 		if err != nil || r.Replica == 0 || r.Folder == 0 {
 			next()

@@ -49,7 +49,7 @@ type fate struct {
 
 // sift reads all that is left of a log. image is nil without a journal.
 func (j *job) sift(of Log, image *journal.Image, markers outcomes, then func(*remains)) {
-	r := &remains{Log: Log{Group: of.Group, Replica: of.Replica, Folder: of.Folder, Rebuilt: true}, image: image, markers: markers}
+	r := &remains{Group: of.Group, Replica: of.Replica, Folder: of.Folder, Rebuilt: true, image: image, markers: markers}
 	r.state, r.current = partition.New(api.OperationsLevel, math.MaxInt32), make(map[api.ProducerID]bool)
 	synced := segment.SyncedUnknown
 	if image != nil {
@@ -169,7 +169,7 @@ func (r *remains) followJournal(last api.Index, end api.Offset) {
 			continue
 		}
 		if accepted {
-			r.note(source{Gap: partition.Gap{From: r.End, To: r.state.End()}, term: fr.Term}, data)
+			r.note(source{From: r.End, To: r.state.End(), term: fr.Term}, data)
 		}
 		if r.Last, r.LastTerm, r.End = fr.Index, fr.Term, r.state.End(); r.image != nil && r.Last <= r.image.Hard.Commit {
 			r.Committed = r.End

@@ -19,8 +19,8 @@ func TestNewerSourceDividesABatch(t *testing.T) {
 	codecs := batch.NewCodecs(batch.NewGzip())
 	data, _ := batch.Encode(records, batch.NoProducer, batch.NewGzip())
 	used, missing := cover([]partition.Gap{{From: 8, To: 15}}, []source{
-		{Gap: partition.Gap{From: 10, To: 16}, base: 10, data: partition.EncodeProduce(command.Tag{}, 0, 0, data)},
-		{Gap: partition.Gap{From: 11, To: 13}, data: partition.EncodePiece(command.Tag{}, 0, 0, partition.Piece{From: 11, To: 13})},
+		{From: 10, To: 16, base: 10, data: partition.EncodeProduce(command.Tag{}, 0, 0, data)},
+		{From: 11, To: 13, data: partition.EncodePiece(command.Tag{}, 0, 0, partition.Piece{From: 11, To: 13})},
 	})
 	got := ""
 	for _, s := range used {

@@ -404,7 +404,7 @@ func (o *logOpener) repairLog(image *journal.Image, whenIntact func()) {
 			l := &logScan{segmentRepair: repair, files: files, whenRepaired: o.open, whenIntact: whenIntact}
 			repair.repaired = func(file segment.DamagedFile, before api.Index) { l.checkPrevious(file, before) }
 			at := image.Checkpoint
-			l.check(segment.DamagedFile{File: segment.File{Segment: at.Segment, Length: at.Length}})
+			l.check(segment.DamagedFile{Segment: at.Segment, Length: at.Length})
 		}
 	})
 }
@@ -438,7 +438,7 @@ func (l *logScan) checkPrevious(file segment.DamagedFile, before api.Index) {
 	hasPrevious := before > 0 && len(l.files) > 0 && l.files[0].Segment <= before
 	switch {
 	case hasPrevious:
-		l.check(segment.DamagedFile{File: segment.File{Segment: before}, Last: file.Segment})
+		l.check(segment.DamagedFile{Segment: before, Last: file.Segment})
 	case l.damaged:
 		l.whenRepaired()
 	default:

@@ -21,7 +21,7 @@ func probingLeader(t *testing.T, log *raft.MemoryStorage) *Replica {
 	_ = node.Campaign()
 	node.Advance(node.Ready())
 	answer(node, raftpb.MsgVoteResp)
-	return &Replica{state: state{cfg: Config{Limits: &limits.Node{LargeEntryBytes: 100, MessageBytes: 100, UncommittedBytes: 500}}, raft: node}}
+	return &Replica{cfg: Config{Limits: &limits.Node{LargeEntryBytes: 100, MessageBytes: 100, UncommittedBytes: 500}}, raft: node}
 }
 
 func answer(node *raft.RawNode, kind raftpb.MessageType) {

@@ -40,7 +40,7 @@ func follower(t interface{ Fatal(...any) }) *Replica {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := &Replica{state: state{cfg: Config{ID: 1, Host: idleHost{}, Links: links{}, Limits: limits.DefaultNode()}, raft: node, image: &journal.Image{}}}
+	r := &Replica{cfg: Config{ID: 1, Host: idleHost{}, Links: links{}, Limits: limits.DefaultNode()}, raft: node, image: &journal.Image{}}
 	beat(r)
 	return r
 }

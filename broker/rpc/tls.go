@@ -124,8 +124,8 @@ func (r *renewed) ServerHandshake(conn net.Conn) (net.Conn, credentials.AuthInfo
 		secured.Close()
 		return nil, nil, err
 	}
-	info := credentials.TLSInfo{State: secured.ConnectionState()}
-	info.SecurityLevel = credentials.PrivacyAndIntegrity
+	info := credentials.TLSInfo{State: secured.ConnectionState(),
+		SecurityLevel: credentials.PrivacyAndIntegrity}
 	return secured, info, nil
 }
 

@@ -109,14 +109,14 @@ func (s *Store) WriteAhead(fr Frame, withHeader bool) Extent {
 	}
 	a := s.active()
 	fr.Base = s.next + s.offsetsAhead
-	ahead := aheadFrame{header: noHeader, offsets: fr.nextOffset() - fr.Base}
-	ahead.Extent = Extent{
-		Index:    fr.Index,
-		Segment:  a.index,
-		Position: s.fileEnd() + headerBytes,
-		Length:   int64(len(fr.Data)),
-		Sum:      fr.Sum(),
-	}
+	ahead := aheadFrame{header: noHeader, offsets: fr.nextOffset() - fr.Base,
+		Extent: Extent{
+			Index:    fr.Index,
+			Segment:  a.index,
+			Position: s.fileEnd() + headerBytes,
+			Length:   int64(len(fr.Data)),
+			Sum:      fr.Sum(),
+		}}
 	// The entry is not checked yet, so its count may be one that no frame can have.
 	if withHeader && fr.valid() {
 		ahead.header = appendHeader(s.group, make([]byte, 0, headerBytes), &fr, fr.Sum())

@@ -64,7 +64,7 @@ func (s *Store) Missing(keep Keep) (DamagedFile, bool) {
 	if !keep.reachesBefore(first) || first.previous == 0 {
 		return DamagedFile{}, false
 	}
-	return DamagedFile{File: File{Segment: first.previous}, Last: first.index}, true
+	return DamagedFile{Segment: first.previous, Last: first.index}, true
 }
 
 // Prepend adds a repaired file at the beginning of the log. done gets false if this fails: a file

@@ -98,7 +98,7 @@ func olderFiles(whole map[string][]byte) (list []DamagedFile) {
 	for i, name := range names[:len(names)-1] {
 		index, _ := parseName(folder, name)
 		next, _ := parseName(folder, names[i+1])
-		list = append(list, DamagedFile{File: File{Segment: index}, Last: next})
+		list = append(list, DamagedFile{Segment: index, Last: next})
 	}
 	return list
 }

@@ -64,7 +64,7 @@ func (s *State) create(c *Command) *api.Response {
 	case c.Spare <= 0:
 		return needsProducer(c)
 	}
-	t := &transactor{Status: Status{Name: c.Name, Holder: Producer{ID: c.Spare}, Timeout: c.Timeout}, token: c.Token, used: s.clock}
+	t := &transactor{Name: c.Name, Holder: Producer{ID: c.Spare}, Timeout: c.Timeout, token: c.Token, used: s.clock}
 	if c.Sender.ID > 0 {
 		t.previous, t.cause = c.Sender, renewed
 	}

@@ -44,7 +44,7 @@ func Read(r *codec.Reader) (*State, bool) {
 }
 
 func readTransactor(r *codec.Reader) *transactor {
-	t := &transactor{Status: Status{Name: r.String()}}
+	t := &transactor{Name: r.String()}
 	t.Holder, t.previous, t.Marker = ReadProducer(r), ReadProducer(r), ReadProducer(r)
 	t.Phase, t.cause = Phase(r.Byte()), cause(r.Byte())
 	t.Number, t.token = api.TransactionNumber(r.Uvarint()), r.Uvarint()

@@ -34,7 +34,7 @@ type replayFlags struct {
 }
 
 func newReplay() *cobra.Command {
-	f := &replayFlags{runFlags: runFlags{jobs: 1}}
+	f := &replayFlags{jobs: 1}
 	cmd := &cobra.Command{
 		Use:   "replay FILE",
 		Short: "Run a saved plan again, stop it at a moment, or print a node's log",

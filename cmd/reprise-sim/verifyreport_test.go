@@ -10,7 +10,6 @@ import (
 
 	"github.com/reprise-mq/reprise/checker"
 	"github.com/reprise-mq/reprise/cmd/internal/verify"
-	"github.com/reprise-mq/reprise/cmd/reprise-sim/internal/trial"
 	"github.com/reprise-mq/reprise/histories"
 	"github.com/reprise-mq/reprise/sim/story"
 )
@@ -29,7 +28,7 @@ func TestVerifyKeepsTheFilesOfEarlierRuns(t *testing.T) {
 	var printed strings.Builder
 	v := &verifier{verifyFlags: &verifyFlags{}, console: &console{text: &printed, line: newLiveLine(&printed)}}
 	v.out = folder
-	o := &verifyOutcome{Outcome: trial.Outcome{Seed: 7}}
+	o := &verifyOutcome{Seed: 7}
 	if err := v.save(o, &verify.Result{History: &histories.History{}}, &story.Story{}); err != nil {
 		t.Fatal(err)
 	}

@@ -78,7 +78,7 @@ func (v *verifier) runSeeds(ctx context.Context, first, count uint64) (err error
 			return fmt.Errorf("interrupted after %d of %d seeds", i, count)
 		}
 		begun := time.Now()
-		o := &verifyOutcome{Outcome: trial.Outcome{Seed: first + i, Command: trial.CommandLine("verify", first+i, v.given)}}
+		o := &verifyOutcome{Seed: first + i, Command: trial.CommandLine("verify", first+i, v.given)}
 		failed := v.runSeed(ctx, o)
 		if o.WallMs = time.Since(begun).Milliseconds(); failed != nil {
 			o.Error = failed.Error()

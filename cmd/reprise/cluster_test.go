@@ -13,7 +13,7 @@ import (
 func TestWaitEnds(t *testing.T) {
 	_, cl, _ := oneTopic(t)
 	wait := func(ctx context.Context, looked func()) error {
-		w := target{topic: "t", connection: connection{timeout: 50 * time.Millisecond}}
+		w := target{topic: "t", timeout: 50 * time.Millisecond}
 		return w.wait(ctx, cl, "the move goes on", func(*api.MetadataResponse, *api.PartitionInfo) bool {
 			looked()
 			return false

@@ -10,7 +10,6 @@ import (
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/client"
-	"github.com/reprise-mq/reprise/broker/client/core"
 )
 
 // printed prints a record as JSON, and checks that the JSON is valid.
@@ -18,7 +17,7 @@ func printed(t *testing.T, m client.Message) string {
 	t.Helper()
 	var out bytes.Buffer
 	p := printer{out: bufio.NewWriter(&out), asJSON: true}
-	if err := p.print(client.GroupRecord{TopicPartition: core.TopicPartition{Topic: "t", Partition: 3}, Record: m}); err != nil || !json.Valid(out.Bytes()) {
+	if err := p.print(client.GroupRecord{Topic: "t", Partition: 3, Record: m}); err != nil || !json.Valid(out.Bytes()) {
 		t.Errorf("%+v: %v, %s", m, err, out.String())
 	}
 	return out.String()
@@ -27,7 +26,7 @@ func printed(t *testing.T, m client.Message) string {
 // Any record can be expressed in valid JSON.
 func TestConsumeJSON(t *testing.T) {
 	at := func(time int64) client.Message {
-		return client.Message{Offset: 7, Record: client.Record{Timestamp: api.Milliseconds(time), Value: []byte{}}}
+		return client.Message{Offset: 7, Timestamp: api.Milliseconds(time), Value: []byte{}}
 	}
 	// The first millisecond of the year 0 and the last of 9999: the range of RFC 3339.
 	const first, last = -62_167_219_200_000, 253_402_300_799_999

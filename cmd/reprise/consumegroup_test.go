@@ -53,7 +53,7 @@ func partition(n int) core.TopicPartition {
 // recordsAt returns one record at an offset for each given partition.
 func recordsAt(offset api.Offset, partitions ...int) (list []client.GroupRecord) {
 	for _, n := range partitions {
-		list = append(list, client.GroupRecord{TopicPartition: partition(n), Record: client.Message{Offset: offset}})
+		list = append(list, client.GroupRecord{TopicPartition: partition(n), Offset: offset})
 	}
 	return list
 }

@@ -53,8 +53,8 @@ func (s *scanner) open() {
 	if request.Start.From == core.StartOffset && request.Partitions != nil {
 		request.UntilEnd = false
 		r = s.promises.ReadPartition(s.host.Host.Name, core.PartitionRequest{
-			TopicPartition: core.TopicPartition{Topic: request.Topic, Partition: request.Partitions[0]},
-			Offset:         api.Offset(request.Start.Value), BufferedBytes: request.BufferedBytes,
+			Topic: request.Topic, Partition: request.Partitions[0],
+			Offset: api.Offset(request.Start.Value), BufferedBytes: request.BufferedBytes,
 		})
 	} else {
 		r = s.promises.Read(s.host.Host.Name, request)

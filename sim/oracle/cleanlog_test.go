@@ -30,7 +30,7 @@ func TestWhatAPieceMayDo(t *testing.T) {
 	}
 	var log cleanLog
 	for i, c := range cases {
-		log.add(cleanRecord{offset: api.Offset(i), Record: batch.Record{Key: c.key, Value: c.value}, status: c.status, passedAge: c.passed})
+		log.add(cleanRecord{offset: api.Offset(i), Key: c.key, Value: c.value, status: c.status, passedAge: c.passed})
 	}
 	last := api.Offset(len(cases) - 1)
 	rules := passRules{end: last, last: last, age: 100, tombstoneTime: 10}

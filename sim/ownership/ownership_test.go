@@ -127,7 +127,7 @@ func TestOverrules(t *testing.T) {
 // its epoch is not higher than its predecessor's.
 func TestEpochs(t *testing.T) {
 	g := newGroup(t)
-	p := core.AssignedPartition{TopicPartition: core.TopicPartition{Topic: "t"}}
+	p := core.AssignedPartition{Topic: "t"}
 	for member, epoch := range []uint64{3, 4, 4} {
 		g.want(t, "")
 		p.Epoch = epoch

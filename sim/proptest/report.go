@@ -39,8 +39,7 @@ func (c *check) report(p *plan.Plan) string {
 	}
 
 	var text strings.Builder
-	var crash *panicked
-	if errors.As(err, &crash) {
+	if crash, ok := errors.AsType[*panicked](err); ok {
 		fmt.Fprintf(&text, "%v\n%s\n", crash, crash.stack)
 	}
 	told := story.Tell(p, run.Result)

@@ -19,7 +19,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
 
-	"github.com/reprise-mq/reprise/broker/client"
 	"github.com/reprise-mq/reprise/sim/simtest"
 )
 
@@ -87,7 +86,7 @@ func TestAnEarlyAbortIsNoFinding(t *testing.T) {
 				cluster.Exec("worker", cmd)
 				var records []simtest.FeedRecord
 				for i := range 100 {
-					records = append(records, simtest.FeedRecord{Record: client.Record{Key: fmt.Append(nil, "k", i)}})
+					records = append(records, simtest.FeedRecord{Key: fmt.Append(nil, "k", i)})
 				}
 				cluster.Feed("in", records)
 				// Settle would wait 40 s for the missing results.

@@ -37,7 +37,7 @@ func withFault(kind simtest.Kind, target string) simtest.Config {
 
 func feedOf(n int) (records []simtest.FeedRecord) {
 	for i := range n {
-		records = append(records, simtest.FeedRecord{Record: client.Record{Key: fmt.Append(nil, i)}})
+		records = append(records, simtest.FeedRecord{Key: fmt.Append(nil, i)})
 	}
 	return records
 }
@@ -275,7 +275,7 @@ func TestBadFeedsAreRefused(t *testing.T) {
 		"no such topic":               func(c *simtest.Cluster) { c.Feed("x", nil) },
 		"record 1 is for partition 2": func(c *simtest.Cluster) { c.Feed("jobs", []simtest.FeedRecord{{Partition: new(int32(2))}}) },
 		`record 2, with key "" and a value of 2097152 bytes`: func(c *simtest.Cluster) {
-			c.Feed("jobs", []simtest.FeedRecord{{}, {Record: client.Record{Value: make([]byte, 2<<20)}}})
+			c.Feed("jobs", []simtest.FeedRecord{{}, {Value: make([]byte, 2<<20)}})
 			c.Settle()
 		},
 	} {

@@ -34,10 +34,9 @@ func (s *search) tell(o *outcome) *story.Story {
 	}
 	told.Facts = []string{s.label.Name, fmt.Sprint("seed ", s.seed)}
 	for i, r := range o.rules {
-		told.Promises = append(told.Promises, story.Promise{PromiseReport: checker.PromiseReport{
-			Promise:  checker.Promise{Name: fmt.Sprint("rule ", i+1), Says: r.Rule},
-			Standing: checker.Standing{State: r.State, Occasions: r.Occasions},
-		}})
+		told.Promises = append(told.Promises, story.Promise{
+			Name: fmt.Sprint("rule ", i+1), Says: r.Rule,
+			State: r.State, Occasions: r.Occasions})
 	}
 	if s.label.Command != "" {
 		told.Commands = []story.Command{{For: "Run it again", Line: s.label.Command}}

@@ -52,7 +52,7 @@ func TestPathOfARecord(t *testing.T) {
 	part := &ack.Parts[0]
 	r.Concerned = &sim.Concerned{
 		Key:    checker.Key{Topic: p.Workload.Topic, Partition: recording.NumberOf(part.Partition)},
-		Record: histories.Record{Offset: part.Offset, Value: part.Values[0]},
+		Offset: part.Offset, Value: part.Values[0],
 	}
 	s := story.Tell(p, r)
 	var text strings.Builder

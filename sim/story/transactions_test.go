@@ -70,7 +70,7 @@ func TestLegendOfARecord(t *testing.T) {
 		}
 		r.Verdict, r.Violation = checker.Fail, about.Violation(oracle.WrongPiece, r.Recording.Ready, "wrong")
 		want := fmt.Sprintf(`Record %s belongs to transaction %d\. Transaction %[2]d of w1 %s`, recording.RecordName(o.Call.Values[0]), o.Call.Txn, c.want)
-		for _, r.Concerned = range []*sim.Concerned{nil, {Record: histories.Record{Value: o.Call.Values[0]}}} {
+		for _, r.Concerned = range []*sim.Concerned{nil, {Value: o.Call.Values[0]}} {
 			if legend := story.Tell(p, r).Legend; !regexp.MustCompile(want).MatchString(legend) {
 				t.Errorf("%q does not match %q", legend, want)
 			}

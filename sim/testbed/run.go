@@ -86,7 +86,7 @@ type Program struct {
 
 // New returns the shared state of a run. The clients' history also feeds the run's trace hash.
 func New(p *plan.Plan, w *world.World, o *oracle.Oracle) *Run {
-	r := &Run{Plan: p, World: w, Oracle: o, Counts: newCounts(), Phases: Phases{agenda: w.Agenda}}
+	r := &Run{Plan: p, World: w, Oracle: o, Counts: newCounts(), agenda: w.Agenda}
 	r.History, r.StallsUntil = newHistory(w), make(map[env.Endpoint]env.Time)
 	r.MetOtherCluster, r.FullUntil = make(map[env.Endpoint]env.Time), make(map[env.Endpoint]env.Time)
 	r.MetaApplied = func(env.Endpoint) api.Index { return 0 }

@@ -71,7 +71,7 @@ func (c *Client) Subscribe(options ConsumerOptions, events ConsumerEvents) (*Con
 	if len(options.Topics) == 0 && options.Pattern == nil {
 		return nil, api.Errorf(api.Code_INVALID_REQUEST, "group %q subscribes to nothing; give topics or a pattern", options.Group)
 	}
-	k := &Consumer{consumerBase: consumerBase{client: c, options: options, events: events, fetchBatches: c.fetchPartition}}
+	k := &Consumer{client: c, options: options, events: events, fetchBatches: c.fetchPartition}
 	k.makeParts()
 	k.pump()
 	return k, nil

@@ -128,7 +128,7 @@ func (r *Reader) observeFetches() {
 }
 
 func (c *Client) newReader(request ReadRequest) *Reader {
-	r := &Reader{request: request, consumerBase: consumerBase{client: c, fetchBatches: c.fetchPartition, listing: request.Listing}}
+	r := &Reader{request: request, client: c, fetchBatches: c.fetchPartition, listing: request.Listing}
 	// With ResetLatest, a Reader whose position is beyond the end of the log continues at the end.
 	r.options = ConsumerOptions{FetchWait: c.config.Limits.ReadWait, BufferedBytes: request.BufferedBytes, Reset: ResetLatest}.withDefaults()
 	r.events.Displaced = r.reportDisplaced

@@ -93,7 +93,7 @@ func (x *exchange) learnTopic(id [16]byte, r *api.Response) {
 		if t.Name == api.GroupsTopic {
 			ref.Id = 0 // the node serves commits only by this name, which never gets another id
 		}
-		x.conn.knownTopics[id] = &namedTopic{topicKey: topicKey{uuid: id}, ref: ref, partitions: int32(len(t.Partitions))}
+		x.conn.knownTopics[id] = &namedTopic{uuid: id, ref: ref, partitions: int32(len(t.Partitions))}
 	}
 }
 
@@ -102,7 +102,7 @@ func (x *exchange) topicByID(id [16]byte) *namedTopic {
 	if t := x.conn.knownTopics[id]; t != nil {
 		return t
 	}
-	return &namedTopic{topicKey: topicKey{uuid: id}, refusal: x.unfound[id]}
+	return &namedTopic{uuid: id, refusal: x.unfound[id]}
 }
 
 // usesTopicIDs reports whether a produce or a fetch names its topics by id.
@@ -113,5 +113,5 @@ func (x *exchange) topicOf(name string, id [16]byte) *namedTopic {
 	if x.usesTopicIDs() {
 		return x.topicByID(id)
 	}
-	return &namedTopic{topicKey: topicKey{name: name}, ref: topicRef(name)}
+	return &namedTopic{name: name, ref: topicRef(name)}
 }

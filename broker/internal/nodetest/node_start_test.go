@@ -112,8 +112,7 @@ func TestMixedDisksAreRefused(t *testing.T) {
 		if err := c.Failed[n]; !errors.Is(err, broker.ErrMixed) || names(n) != before[n] {
 			t.Errorf("%s: %v, want ErrMixed; of %d files there are %d", n, err, before[n], names(n))
 		}
-		var discard *broker.DiscardError
-		if !errors.As(c.Failed[n], &discard) {
+		if _, ok := errors.AsType[*broker.DiscardError](c.Failed[n]); !ok {
 			t.Errorf("%s advises to give its folder up without a warning: %v", n, c.Failed[n])
 		}
 	}

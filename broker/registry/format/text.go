@@ -117,8 +117,7 @@ func readJSON(text string) (value any, commented bool, err error) {
 	if err != nil {
 		return nil, false, err
 	}
-	var syntax *json.SyntaxError
-	if errors.As(json.Unmarshal([]byte(bare), new(json.RawMessage)), &syntax) {
+	if syntax, ok := errors.AsType[*json.SyntaxError](json.Unmarshal([]byte(bare), new(json.RawMessage))); ok {
 		line := 1 + strings.Count(text[:syntax.Offset], "\n")
 		return nil, false, fmt.Errorf("the schema is not JSON: line %d: %w", line, syntax)
 	}

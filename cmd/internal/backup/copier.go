@@ -43,7 +43,7 @@ type copier struct {
 }
 
 func (r *run) copyPartition(ctx context.Context, from *source, to *saver) error {
-	c := &copier{progress: progress{source: from, copied: from.held}, run: r, saver: to, end: api.Offset(from.bounds.Stable)}
+	c := &copier{source: from, copied: from.held, run: r, saver: to, end: api.Offset(from.bounds.Stable)}
 	defer c.discard()
 	c.startAt(from.bounds)
 	err := c.copyStable(ctx)

@@ -61,7 +61,7 @@ func sourcesOf(m *backupdir.Manifest) (list []*source) {
 	for _, t := range m.Topics {
 		limit, _ := t.RetentionBytes()
 		for n, p := range t.Partitions {
-			list = append(list, &source{TopicPartition: client.TopicPartition{Topic: t.Name, ID: t.ID, Partition: api.Partition(n)}, held: p, maxBytes: limit})
+			list = append(list, &source{Topic: t.Name, ID: t.ID, Partition: api.Partition(n), held: p, maxBytes: limit})
 		}
 	}
 	return list

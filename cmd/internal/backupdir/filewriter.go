@@ -25,7 +25,7 @@ func (w *Writer) NewFile() (*FileWriter, error) {
 	if err != nil {
 		return nil, w.writeError(recordName(number), err)
 	}
-	return &FileWriter{File: File{Number: number}, writer: w, out: out, buffer: bufio.NewWriterSize(out, bufferBytes)}, nil
+	return &FileWriter{Number: number, writer: w, out: out, buffer: bufio.NewWriterSize(out, bufferBytes)}, nil
 }
 
 // Add checks a batch as a reader will, and appends it.

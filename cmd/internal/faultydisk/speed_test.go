@@ -15,7 +15,7 @@ func TestPacerKeepsToBothLimits(t *testing.T) {
 		{"small ones use up the requests", 4096, 4096, 10 * time.Second},
 		{"adjacent ones are merged", 4096, 0, 100 * time.Second / 256},
 	} {
-		p := pacer{Speed: Speed{BytesPerSecond: 10 << 20, RequestsPerSecond: 100}}
+		p := pacer{BytesPerSecond: 10 << 20, RequestsPerSecond: 100}
 		begun := time.Unix(1, 0)
 		now := begun
 		for i := range 1000 {

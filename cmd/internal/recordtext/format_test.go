@@ -8,11 +8,10 @@ import (
 	"testing"
 
 	"github.com/reprise-mq/reprise/broker/client"
-	"github.com/reprise-mq/reprise/broker/client/core"
 )
 
 func TestFormat(t *testing.T) {
-	r := client.GroupRecord{TopicPartition: core.TopicPartition{Topic: "t", Partition: 3}, Record: client.Message{Offset: 7, Record: client.Record{
+	r := client.GroupRecord{Topic: "t", Partition: 3, Record: client.Message{Offset: 7, Record: client.Record{
 		Key: []byte("k"), Value: []byte("%v"), Timestamp: 9, Headers: []client.Header{{Key: "a", Value: []byte("1")}, {Key: "b"}},
 	}}}
 	for format, want := range map[string]string{

@@ -67,7 +67,7 @@ func use(c *simtest.Cluster, l sourceLog, i int64) {
 	l.start, l.records = before.Offset+1, l.records[i:]
 	_, err := cl.DeleteRecords(ctx, "plain", 0, int64(l.start))
 	check(c, err)
-	next := client.Message{Offset: l.end, Record: client.Record{Timestamp: 1}}
+	next := client.Message{Offset: l.end, Timestamp: 1}
 	_, err = cl.Produce(ctx, "plain", 0, next.Record) // with producer id 1, like the restored batches
 	check(c, err)
 	l.end, l.records = l.end+1, append(l.records, next)

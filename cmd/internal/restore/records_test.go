@@ -14,7 +14,7 @@ func TestOneRefusalDelaysOnlyItsRound(t *testing.T) {
 	const ranges = 100
 	var cut, appended api.Offset
 	refused := 0
-	s := &stream{topic: &topic{Topic: backupdir.Topic{Partitions: []backupdir.Partition{{End: ranges}}}, logs: make([]*api.RestoreRecordsResponse, 1)}}
+	s := &stream{topic: &topic{Partitions: []backupdir.Partition{{End: ranges}}, logs: make([]*api.RestoreRecordsResponse, 1)}}
 	s.next = func() (offsetRange, bool) {
 		cut++
 		return offsetRange{from: cut - 1, to: cut}, cut <= ranges

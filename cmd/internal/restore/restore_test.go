@@ -259,7 +259,7 @@ func TestEmptiedTopicNamesItsEarlierCopy(t *testing.T) {
 	o.Topics = []string{"a", "b"}
 	x.wantShortfall(x.restores(b, o), `topic "b" is empty in run 1; --run 0 has`)
 	// The emptied topic is deleted, too.
-	b.Manifest = &backupdir.Manifest{Run: 2, Earlier: []backupdir.Earlier{{Manifest: backupdir.Manifest{Run: 1, Topics: b.Topics}}, b.Earlier[0]}}
+	b.Manifest = &backupdir.Manifest{Run: 2, Earlier: []backupdir.Earlier{{Run: 1, Topics: b.Topics}, b.Earlier[0]}}
 	x.wantShortfall(x.restores(b, o), `topic "b" is empty in run 1; --run 0 has`)
 	for _, run := range []int{1, 0} {
 		o.Run = &run

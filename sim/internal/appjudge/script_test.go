@@ -4,7 +4,6 @@ import (
 	"strings"
 
 	"github.com/reprise-mq/reprise/broker/api"
-	"github.com/reprise-mq/reprise/broker/batch"
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/sim/internal/applog"
 )
@@ -141,7 +140,7 @@ func (s *script) add(kind applog.Kind, e event) *event {
 }
 
 func (s *script) send(in *applog.Instance, p applog.Partition, key rune) *record {
-	r := &record{Record: batch.Record{Key: []byte(string(key)), Value: []byte(p.Topic)}, Partition: p, Offset: -1}
+	r := &record{Key: []byte(string(key)), Value: []byte(p.Topic), Partition: p, Offset: -1}
 	if key == '_' {
 		r.Key = nil
 	}

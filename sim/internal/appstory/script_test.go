@@ -5,7 +5,6 @@ import (
 	"testing"
 
 	"github.com/reprise-mq/reprise/broker/api"
-	"github.com/reprise-mq/reprise/broker/batch"
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/histories"
 	"github.com/reprise-mq/reprise/sim/internal/appjudge"
@@ -44,7 +43,7 @@ func (s *script) add(by *applog.Instance, kind applog.Kind, records ...*applog.R
 }
 
 func (s *script) write(by *applog.Instance, p applog.Partition, key, value string) *applog.Record {
-	r := &applog.Record{Record: batch.Record{Key: []byte(key), Value: []byte(value)}, Partition: p, Offset: api.Offset(len(s.Log.Stored[p]))}
+	r := &applog.Record{Key: []byte(key), Value: []byte(value), Partition: p, Offset: api.Offset(len(s.Log.Stored[p]))}
 	r.Batch = &applog.Batch{Records: []*applog.Record{r}, Sent: s.add(by, applog.Sent, r), Stored: s.add(by, applog.Stored, r)}
 	s.Log.Stored[p] = append(s.Log.Stored[p], r)
 	return r

@@ -20,7 +20,7 @@ func TestRestoreMeetsAnotherCluster(t *testing.T) {
 		c := testcluster.New(t, 1, world.Unwatched{})
 		c.Start("n1:1", func(config *broker.Config) { config.Init = true })
 		c.Run(env.Second)
-		r := &restore{errand: errand{run: testbed.New(&plan.Plan{}, c.World, c.Oracle)}}
+		r := &restore{run: testbed.New(&plan.Plan{}, c.World, c.Oracle)}
 		r.run.MetOtherCluster[r.run.ClientHost(testbed.AdminHost).Name] = c.World.Agenda.Now()
 		if c.Run(testbed.AdminTimeout + testbed.OtherClusterLingers); beyond {
 			c.Run(env.Millisecond)

@@ -40,7 +40,7 @@ type drill struct {
 }
 
 func runDrill(r *router, name string, done func()) {
-	d := &drill{coordinator: coordinator{router: r, name: name, purpose: r.purpose}, done: done, offsets: make(map[place]position)}
+	d := &drill{router: r, name: name, purpose: r.purpose, done: done, offsets: make(map[place]position)}
 	d.partitions = slices.DeleteFunc(r.all(), d.isAdded)
 	for range 2 { // the group may change its protocol while it is empty
 		d.steps = append(d.steps, pick(d.random, []func() []func(){d.withoutMembers, d.withClassicMembers, d.withAssignedMembers})()...)

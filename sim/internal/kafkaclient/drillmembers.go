@@ -171,8 +171,8 @@ func (d *drill) remove(p *puppet) func() {
 // withAssignedMembers returns the steps of a static member by KIP-848. Its successor has to wait until it
 // is away, and then gets its partitions at once. Later the successor changes its subscription.
 func (d *drill) withAssignedMembers() []func() {
-	a := &puppet{identity: identity{id: "first"}, instance: "a", topics: d.topics[d.random.Below(int64(len(d.topics))):]}
-	b := &puppet{identity: identity{id: "second"}, instance: "a", topics: a.topics}
+	a := &puppet{id: "first", instance: "a", topics: d.topics[d.random.Below(int64(len(d.topics))):]}
+	b := &puppet{id: "second", instance: "a", topics: a.topics}
 	inherits := func() { d.compare(&kmsg.ConsumerGroupHeartbeatRequest{Version: 1}, words(b.owned), words(a.owned)) }
 	return slices.Concat(
 		[]func(){d.do(d.setDeadline), d.reconcile(a), d.beat(b, unreleasedInstanceID), d.depart(a, awayEpoch)},

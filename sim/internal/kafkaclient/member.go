@@ -135,7 +135,7 @@ func (m *member) adopt(assigned []place, done func()) {
 
 func (m *member) acquire(partition place, committed api.Offset) {
 	start := max(committed, 0)
-	o := &ownership{cursor: cursor{partition: partition, offset: start}, member: m, generation: m.generation, processed: start}
+	o := &ownership{partition: partition, offset: start, member: m, generation: m.generation, processed: start}
 	if !m.group.admit(o) {
 		return
 	}

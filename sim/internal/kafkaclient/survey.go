@@ -47,7 +47,7 @@ func (s *surveyor) survey(done func()) {
 
 // newSearch sometimes names an epoch that is over.
 func (s *surveyor) newSearch(p place) search {
-	q := search{query: query{partition: p, epoch: s.leaders[p].epoch}, records: slices.Collect(s.Run.Oracle.Readable(s.Run.GroupOf(p), s.codecs))}
+	q := search{partition: p, epoch: s.leaders[p].epoch, records: slices.Collect(s.Run.Oracle.Readable(s.Run.GroupOf(p), s.codecs))}
 	q.open = s.isolation == 1 && s.Run.Plan.Pipeline.Used() && p.Topic != s.Run.Plan.Workload.Topic
 	if len(q.records) > 0 && s.random.Chance(1, 16) {
 		q.epoch = int32(q.records[0].Term) - 1

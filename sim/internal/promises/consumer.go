@@ -155,7 +155,7 @@ func (k *consumer) CommitOffsets(list []core.CommitPosition, done func(*api.Erro
 func (k *consumer) expectCommit(list []core.CommitPosition, done func(*api.Error)) func(*api.Error) {
 	owned := maps.Clone(k.owned)
 	return func(err *api.Error) {
-		c := &call{Operation: runner.Operation{Call: histories.Call{Op: histories.Commit}}}
+		c := &call{Call: histories.Call{Op: histories.Commit}}
 		for _, at := range list {
 			c.Call.Offsets = append(c.Call.Offsets, histories.GroupOffset{Topic: at.Topic})
 			if p := owned[at.TopicPartition]; err == nil && p != nil && p == k.owned[at.TopicPartition] && p.committed < at.Offset {

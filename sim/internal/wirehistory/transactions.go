@@ -39,7 +39,7 @@ func (r *Recorder) ending(client env.Endpoint, q *api.EndTransactionRequest) *op
 	if t == nil || t.over {
 		return nil
 	}
-	o := &operation{Call: histories.Call{Op: histories.EndTxn, Txn: t.txn, Commit: q.Commit}, client: client, ends: t}
+	o := &operation{Op: histories.EndTxn, Txn: t.txn, Commit: q.Commit, client: client, ends: t}
 	if !q.Commit {
 		return o
 	}

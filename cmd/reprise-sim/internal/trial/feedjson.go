@@ -32,7 +32,7 @@ func (f *feed) parseJSON(text []byte, areRecords bool) (err error) {
 		} else if err != nil {
 			return invalidJSON(text, start, err)
 		}
-		record, fields := simtest.FeedRecord{Record: client.Record{Value: inOneLine(value)}}, objectOf(value)
+		record, fields := simtest.FeedRecord{Value: inOneLine(value)}, objectOf(value)
 		switch {
 		case areRecords || len(f.records) == 0 && fields.isRecord():
 			areRecords = true

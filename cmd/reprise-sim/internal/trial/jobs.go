@@ -58,7 +58,7 @@ type governor struct {
 }
 
 func (t *Trial) newGovernor() *governor {
-	g := &governor{pool: pool{jobs: t.jobs, least: t.jobs}}
+	g := &governor{jobs: t.jobs, least: t.jobs}
 	if t.addsJobs {
 		g.first = load.Read()
 		g.latest = g.first

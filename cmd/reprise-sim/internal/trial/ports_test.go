@@ -11,7 +11,7 @@ import (
 
 func TestEachProcessGetsAPort(t *testing.T) {
 	command := simtest.Command{Args: []string{"{port}", "${port} {port:80}"}, Env: []string{"PEER=:{port:web-shop-2}"}}
-	trial := &Trial{Settings: Settings{programs: []program{{name: "web-shop", instances: 2, command: command}}}}
+	trial := &Trial{programs: []program{{name: "web-shop", instances: 2, command: command}}}
 	ports, err := trial.reservePorts()
 	if err != nil || trial.checkPorts() != nil {
 		t.Fatal(err, trial.checkPorts())
