@@ -120,7 +120,7 @@ func (p *Partition) LostReplicas() int {
 func (s *State) canRegrow(silent []api.NodeID) bool {
 	live := s.liveNodes(silent)
 	return slices.ContainsFunc(s.topics, func(t *Topic) bool {
-		return t.Regrow > 0 && (t.hasRegrown() || slices.ContainsFunc(t.Partitions, func(p *Partition) bool { return p.canRegrow(live) }))
+		return t.Regrow > 0 && (s.hasRegrown(t) || slices.ContainsFunc(t.Partitions, func(p *Partition) bool { return p.canRegrow(live) }))
 	})
 }
 
@@ -133,7 +133,7 @@ func (s *State) regrow(silent []api.NodeID) {
 				p.resize(loads, min(t.Regrow, live))
 			}
 		}
-		if t.hasRegrown() {
+		if s.hasRegrown(t) {
 			t.Regrow = 0
 		}
 	}
@@ -144,6 +144,11 @@ func (p *Partition) canRegrow(liveNodes int) bool {
 	return len(p.wanted()) < factor && p.hasPlaceFor(factor)
 }
 
-func (t *Topic) hasRegrown() bool {
-	return !slices.ContainsFunc(t.Partitions, func(p *Partition) bool { return p.LostReplicas() > 0 })
+// hasRegrown reports whether Topic.Regrow is done. From api.ProductionLevel on, the new replicas must be complete
+// for that, because their nodes may yet be drained or lost.
+func (s *State) hasRegrown(t *Topic) bool {
+	return !slices.ContainsFunc(t.Partitions, func(p *Partition) bool {
+		copies := slices.ContainsFunc(p.wanted(), func(r Replica) bool { return r.Adding })
+		return p.LostReplicas() > 0 || copies && s.level >= api.ProductionLevel
+	})
 }

@@ -34,11 +34,17 @@ func (s *State) moveReplica(r *api.MoveReplicaRequest) *api.Response {
 		p.Topic.configs.setTo(ReplicationFactor, int64(len(p.wanted())-1))
 	}
 	s.noteOperatorMove(p)
-	if to == 0 {
+	if to == 0 && !s.isPostponed(p, from) {
 		p.Topic.Regrow = 0 // or the replica would come back
 	}
 	p.move(from, to)
 	return api.NewResponse(&api.MoveReplicaResponse{})
+}
+
+// isPostponed reports whether the removal of a replica says nothing about how many the topic should have. A drain
+// or a replacement removes a new replica if no other node can take it, and Topic.Regrow adds it again once one can.
+func (s *State) isPostponed(p *Partition, node api.NodeID) bool {
+	return s.level >= api.ProductionLevel && p.isIncomplete(node) && !s.Node(node).isEligible()
 }
 
 // target returns the node that gets the replica which the node from gives up. Usually that is to. But

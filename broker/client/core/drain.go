@@ -24,7 +24,7 @@ type Move struct {
 // If the list "to" is not empty, replicas go only to the nodes in it.
 //
 // If the node's replica is the new one of a move, it goes back to where it came from. Where it cannot
-// go anywhere, it is only removed, unless the topic has been recovered. Other partitions whose replicas
+// go anywhere, it is only removed. Other partitions whose replicas
 // are changing are left out until the change is over; see canMoveReplica.
 // An error names the partitions that no node can take.
 func PlanDrain(m *api.MetadataResponse, node uint64, to []uint64) ([]Move, error) {
@@ -52,7 +52,7 @@ func PlanDrain(m *api.MetadataResponse, node uint64, to []uint64) ([]Move, error
 	targets := drainTargets{m: m, layout: l, drained: node, named: to}
 	for _, t := range m.GetTopics() {
 		targets.countTopic(t)
-		mayRemove := canCancel(m) && !wasRecovered(m, t)
+		mayRemove := canCancel(m) && !endsRegrowth(m, t)
 		for _, p := range t.GetPartitions() {
 			replacement, found := wayBack(m, p, node, to)
 			if !found && !canMoveReplica(p, node) {
@@ -106,10 +106,11 @@ func canCancel(m *api.MetadataResponse) bool {
 	return api.Level(m.GetLevel()) >= api.ReplicaChangesLevel
 }
 
-// wasRecovered reports whether a topic's new replicas may stand for those that a recovery has removed.
-// If one of them is removed, meta takes that as the wish for fewer, and the topic never gets them back.
-func wasRecovered(m *api.MetadataResponse, t *api.TopicInfo) bool {
-	return m.GetRecovered() || slices.ContainsFunc(t.GetPartitions(), func(p *api.PartitionInfo) bool { return p.GetRecoveryTerm() != 0 })
+// endsRegrowth reports whether a recovered topic would never get its replicas back if a new one were removed.
+// Below api.ProductionLevel, meta takes any removal as the wish for fewer.
+func endsRegrowth(m *api.MetadataResponse, t *api.TopicInfo) bool {
+	recovered := m.GetRecovered() || slices.ContainsFunc(t.GetPartitions(), func(p *api.PartitionInfo) bool { return p.GetRecoveryTerm() != 0 })
+	return recovered && api.Level(m.GetLevel()) < api.ProductionLevel
 }
 
 // wayBack returns a node whose replica is being removed, and can stay in the place of the given

@@ -67,18 +67,32 @@ func TestPlanDrain(t *testing.T) {
 	}
 }
 
-// A new replica with nowhere to go is removed, unless it may stand for one that a recovery has removed.
+// A new replica with nowhere to go is removed, unless it may stand for one that a recovery has removed,
+// and the cluster is too old to add it again.
 func TestDrainOfANewReplica(t *testing.T) {
 	for name, test := range map[string]struct {
 		cluster bool
 		term    uint64
 	}{"no recovery": {}, "of the cluster": {cluster: true}, "of another partition": {term: 7}} {
 		m := described(3, "1 2 +3", "1 2")
-		m.Level, m.Recovered, m.Topics[0].Partitions[1].RecoveryTerm = uint64(api.HighestLevel), test.cluster, test.term
-		moves, err := core.PlanDrain(m, 3, nil)
-		removes := slices.Equal(moves, []core.Move{{Topic: "t", From: 3}})
-		if removes != (name == "no recovery") || removes != (err == nil) {
-			t.Errorf("%s: %v, %v", name, moves, err)
+		for _, level := range []api.Level{api.ProductionLevel - 1, api.ProductionLevel} {
+			m.Level, m.Recovered, m.Topics[0].Partitions[1].RecoveryTerm = uint64(level), test.cluster, test.term
+			moves, err := core.PlanDrain(m, 3, nil)
+			removes := slices.Equal(moves, []core.Move{{Topic: "t", From: 3}})
+			if removes != (name == "no recovery" || level == api.ProductionLevel) || removes != (err == nil) {
+				t.Errorf("%s at level %d: %v, %v", name, level, moves, err)
+			}
+		}
+	}
+}
+
+// A replica whose removal was cancelled counts as being added, so the list of replicas does not tell who votes.
+func TestDrainTrustsTheLeaderOfAChangingPartition(t *testing.T) {
+	for leader, hindered := range map[uint64]bool{0: true, 1: true, 2: false} {
+		m := described(4, "1 2 +3")
+		m.Nodes[0].Down, m.Topics[0].Partitions[0].Leader = true, leader
+		if err := core.DrainObstacle(m, 1); (err != nil) != hindered {
+			t.Errorf("with the leader %d, the obstacle is %v", leader, err)
 		}
 	}
 }

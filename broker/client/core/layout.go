@@ -123,6 +123,9 @@ func isStuck(p *api.PartitionInfo, down map[uint64]bool) bool {
 }
 
 func lacksMajority(p *api.PartitionInfo, down map[uint64]bool) bool {
+	if isChanging(p) && p.GetLeader() != 0 && !down[p.GetLeader()] {
+		return false // a replica that counts as being added may have a vote
+	}
 	voters, missing := 0, 0
 	for _, r := range p.GetReplicas() {
 		if r.GetAdding() {

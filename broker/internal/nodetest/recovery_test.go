@@ -258,9 +258,22 @@ func TestDrainAfterARecoveryKeepsTheReplicas(t *testing.T) {
 		}
 		return newcomer != 0
 	})
-	if moves, err := core.PlanDrain(m, newcomer, nil); err == nil {
-		t.Errorf("with no other node, the drain plans %v", moves)
+	moves, err := core.PlanDrain(m, newcomer, nil)
+	if want := (core.Move{Topic: "t", From: newcomer}); err != nil || !slices.Contains(moves, want) {
+		t.Fatalf("with no other node, the drain plans %v, and fails with %v", moves, err)
 	}
+	ask := func(body api.RequestBody) { c.ok(func() *api.Request { return api.NewRequest(body) }, three...) }
+	ask(&api.DrainNodeRequest{Node: newcomer})
+	if p := c.partition(three...); !p.GetReplicas()[2].GetAdding() {
+		t.Fatalf("the copy has ended before the drain: %v", p)
+	}
+	ask(&api.MoveReplicaRequest{Topic: topic("t"), From: newcomer})
+	c.Run(10 * env.Second)
+	if p := c.partition(three...); len(p.GetReplicas()) != 2 || p.GetLostReplicas() != 1 {
+		t.Errorf("after the drain, the partition is %v, want two replicas and a lost one", p)
+	}
+	ask(&api.DrainNodeRequest{Node: newcomer, Undo: true})
+	c.expectRegrown(0, 40)
 }
 
 func TestRecoveredNodeIgnoresTheOldMajority(t *testing.T) {

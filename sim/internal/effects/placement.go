@@ -149,7 +149,8 @@ func (s *metaStep) grow() {
 			case len(has) == len(had) && !p.Changing() && s.crowding(has) < s.crowding(had):
 				s.want.partitions[p.String()].moveTo(has)
 			}
-			regrown = regrown && len(has) >= t.Regrow
+			copies := slices.ContainsFunc(has, func(id api.NodeID) bool { return s.got.partitions[p.String()].replicas[id] == joining })
+			regrown = regrown && len(has) >= t.Regrow && !(copies && s.before.Level() >= api.ProductionLevel)
 		}
 		if got := s.got.topics[t.Name]; regrown && got != nil && got.regrow == 0 {
 			want.regrow = 0

@@ -64,7 +64,12 @@ func (s *metaStep) move(r *api.MoveReplicaRequest, p *meta.Partition, want *plac
 		}
 	}
 	if to == 0 {
+		t := s.want.topics[p.Topic.Name]
+		regrow := t.regrow
 		s.shrunk(p, len(want.nodes())-1, want.replicas[from] == voting)
+		if want.replicas[from] == joining && !s.want.takesReplicas(from) && s.before.Level() >= api.ProductionLevel {
+			t.regrow = regrow // a drain asks for no fewer replicas
+		}
 	}
 	want.moveTo(without(append(want.nodes(), to), from, 0))
 }
