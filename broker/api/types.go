@@ -5,6 +5,7 @@ package api
 
 import (
 	"hash/crc32"
+	"strconv"
 	"time"
 )
 
@@ -22,6 +23,9 @@ const MetaGroup GroupID = 0
 // GroupsTopic is the topic whose partitions hold consumer groups instead of records. Clients do not
 // write to it or read it.
 const GroupsTopic = "__groups"
+
+// RestoreGroup names the consumer group that exists while the restore of a topic is unfinished.
+func RestoreGroup(id TopicID) string { return "__restore-" + strconv.FormatUint(uint64(id), 10) }
 
 // OffsetsTopic is the name under which Kafka's clients see GroupsTopic, and read the commits in it.
 const OffsetsTopic = "__consumer_offsets"

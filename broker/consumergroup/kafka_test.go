@@ -139,6 +139,28 @@ func TestEmptyKafkaGroupsExpire(t *testing.T) {
 	}
 }
 
+func TestMarkOfARestoreDoesNotExpire(t *testing.T) {
+	mark, ofAnother := api.RestoreGroup(3), api.RestoreGroup(4)
+	for level, stays := range map[api.Level]bool{api.ProductionLevel - 1: false, api.ProductionLevel: true} {
+		s, at := New(level, 0), now
+		outwait := func() {
+			for end := at + 2*Retention; at < end; at += expireEvery {
+				s.Apply(EncodeDelete(tag, at, "none"))
+			}
+		}
+		for _, name := range []string{mark, ofAnother} {
+			s.Apply(EncodeReset(tag, at, name, []Offset{{Partition: Partition{Topic: 3}}}))
+		}
+		if outwait(); (len(s.Offsets(mark)) == 1) != stays || len(s.Offsets(ofAnother)) > 0 {
+			t.Errorf("at level %d, the groups %v are left", level, s.Groups())
+		}
+		s.Apply(EncodeTopics(tag, at, mark, Catalogue{Gone: []api.TopicID{3}}))
+		if outwait(); len(s.Groups()) > 0 {
+			t.Errorf("at level %d, the groups %v outlast their topic", level, s.Groups())
+		}
+	}
+}
+
 func TestMajorityChoosesTheProtocol(t *testing.T) {
 	s := New(api.KafkaLevel, 0)
 	for i, offer := range []string{"p q r", "r q p", "q p"} {

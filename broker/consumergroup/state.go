@@ -300,10 +300,20 @@ func validName(name string) bool { return name != "" && len(name) <= MaxName }
 func (s *State) expireGroups() {
 	//detvet:allow maporder each is looked at by itself
 	for name, g := range s.groups {
-		if len(g.staged) == 0 && len(g.members) == 0 && g.shares.isEmpty() && s.clock.Elapsed()-g.emptied >= g.retention(s.settings.Retention) {
+		unused := len(g.staged) == 0 && len(g.members) == 0 && g.shares.isEmpty()
+		if unused && s.clock.Elapsed()-g.emptied >= g.retention(s.settings.Retention) && !s.marksRestore(name, g) {
 			s.drop(name)
 		}
 	}
+}
+
+// marksRestore reports whether a group tells backups that a topic is only half restored. That stays true for as
+// long as the topic exists, and the topic's deletion takes the group's offset away.
+func (s *State) marksRestore(name string, g *group) bool {
+	if s.level < api.ProductionLevel || len(g.offsets) != 1 {
+		return false
+	}
+	return name == api.RestoreGroup(sortedOffsets(g.offsets)[0].Partition.Topic)
 }
 
 // sortedMembers returns the members, ascending by id.

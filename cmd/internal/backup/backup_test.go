@@ -315,11 +315,11 @@ func TestCopyDoesNotExpireDuringItsRestore(t *testing.T) {
 	f.wantRun(1, "t[0,1) 0:a=1")
 	f.must(f.recreate())
 	id := f.wantRun(0, "t[0,0)").Topics[0].ID
-	f.must(f.ImportOffsets(t.Context(), backupdir.RestoreGroup(id), []*api.GroupOffset{{Partition: &api.GroupPartition{Topic: "t", TopicId: uint64(id)}}}))
+	f.must(f.ImportOffsets(t.Context(), api.RestoreGroup(id), []*api.GroupOffset{{Partition: &api.GroupPartition{Topic: "t", TopicId: uint64(id)}}}))
 	f.options.KeepDeleted, f.options.Topics = 0, []string{"t"}
 	f.wantShortfall(f.wantRun(0, ""), "restore is unfinished")
 	f.wantKept("2:t 1:t")
-	f.must(f.DeleteGroup(t.Context(), backupdir.RestoreGroup(id)))
+	f.must(f.DeleteGroup(t.Context(), api.RestoreGroup(id)))
 	f.wantRun(0, "t[0,0)")
 	f.wantKept("")
 }

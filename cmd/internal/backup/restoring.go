@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/cmd/internal/backupdir"
 )
 
@@ -20,7 +21,7 @@ func (r *run) leaveOutRestoring(ctx context.Context, c *cut) {
 	}
 	r.restoring = map[string]string{}
 	for _, t := range c.manifest.Topics {
-		if mark := backupdir.RestoreGroup(t.ID); exists[mark] {
+		if mark := api.RestoreGroup(t.ID); exists[mark] {
 			r.restoring[t.Name] = mark
 		}
 	}

@@ -3,14 +3,10 @@ package backupdir
 import (
 	"fmt"
 	"strconv"
-
-	"github.com/reprise-mq/reprise/broker/api"
 )
 
-// A restore leaves two marks in the cluster, by which a backup into any folder recognizes its passing states.
-
-// RestoreGroup names the consumer group that exists while the restore of a topic is unfinished.
-func RestoreGroup(id api.TopicID) string { return fmt.Sprintf("__restore-%d", id) }
+// A restore leaves two marks in the cluster, by which a backup into any folder recognizes its passing states. One is
+// the group api.RestoreGroup, and the other a lifted retention.bytes.
 
 // A lifted retention.bytes is liftedBase plus the intended limit, which is below liftedSpan. No partition
 // reaches that size, and the range has no power of 2 or 10 that an operator might choose.

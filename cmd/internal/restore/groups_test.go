@@ -29,7 +29,7 @@ func TestShareThatBeganDuringARestoreGoesBack(t *testing.T) {
 	atEnd := []*api.GroupOffset{{Partition: restoreTo(start), Offset: end}}
 	check(t, x.ResetShares(ctx, "g", atEnd))
 	p := restoreTo(end)
-	check(t, x.ImportOffsets(ctx, backupdir.RestoreGroup(api.TopicID(p.TopicId)), atEnd))
+	check(t, x.ImportOffsets(ctx, api.RestoreGroup(api.TopicID(p.TopicId)), atEnd))
 	restoreTo(start)
 
 	check(t, x.DeleteGroup(ctx, "g"))

@@ -6,10 +6,9 @@ import (
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/client"
-	"github.com/reprise-mq/reprise/cmd/internal/backupdir"
 )
 
-func (t *topic) restoreGroup() string { return backupdir.RestoreGroup(api.TopicID(t.existing.Id)) }
+func (t *topic) restoreGroup() string { return api.RestoreGroup(api.TopicID(t.existing.Id)) }
 
 // markUnfinished tells backups to leave a topic out. It commits an offset, because that creates the group.
 func (r *run) markUnfinished(ctx context.Context, t *topic) error {
