@@ -30,6 +30,8 @@ type metaGroup struct {
 	// journal remembers each of them, so that a restart does not re-create the replica. It can
 	// forget a group once the meta group's synced segments contain the deletion of the topic.
 	tombstones []tombstone
+	// caughtUp: this process knows all metadata that was committed before its start. catchingUp: it is finding out.
+	caughtUp, catchingUp bool
 }
 
 type tombstone struct {
@@ -112,6 +114,17 @@ func (m *metaGroup) confirm(done func(*api.Error)) {
 		return
 	}
 	m.group.confirm(done)
+}
+
+// catchUp confirms the metadata once after the node's start. Until then the node's replicas serve no client, because
+// a recovery may have given them up meanwhile. Two such replicas would elect a leader, and acknowledge records that
+// are deleted a moment later.
+func (m *metaGroup) catchUp() {
+	if m.caughtUp || m.catchingUp || !m.serving || !m.hasState() {
+		return
+	}
+	m.catchingUp = true
+	m.confirm(func(e *api.Error) { m.caughtUp, m.catchingUp = e == nil, false })
 }
 
 func (m *metaGroup) nodeOf(id api.GroupID, r api.ReplicaID) (api.NodeID, bool) {

@@ -194,7 +194,18 @@ func (h *handlers) withLeader(p *meta.Partition, refuse func(*api.Error), then f
 		refuse(api.Errorf(api.Code_NOT_LEADER, "%s is being recovered; retry after a pause", p))
 		return
 	}
-	h.withOwnLeader(p, refuse, then)
+	h.withOwnLeader(p, refuse, func(g *group) {
+		if !h.isEntitled(p, g) {
+			refuse(api.Errorf(api.Code_NOT_LEADER, "node %d has yet to learn whether it still has a replica of %s; retry after a pause", h.identity.Node, p))
+			return
+		}
+		then(g)
+	})
+}
+
+// isEntitled reports whether this node knows that no recovery gave up its replica before the node's start.
+func (h *handlers) isEntitled(p *meta.Partition, g *group) bool {
+	return h.meta.caughtUp && !p.Recovery.Excludes(g.replica.ID())
 }
 
 // withOwnLeader is withLeader for the requests of nodes, which a recovery needs in order to end.

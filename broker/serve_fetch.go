@@ -162,7 +162,7 @@ func (h *handlers) anyReadersOf(topic *api.TopicRef, partition int32) fetch.Watc
 // follower returns a partition's group if this node serves its readers as a follower, or else nil.
 func (h *handlers) follower(topic *api.TopicRef, partition int32) *group {
 	p, g := h.sharedLog(topic, partition)
-	if g == nil || !g.followsInSync() {
+	if g == nil || !g.followsInSync() || !h.isEntitled(p, g) {
 		return nil
 	}
 	removed := p.NodeOf(g.replica.ID()) == 0

@@ -1,12 +1,14 @@
 package nodetest
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/broker/limits"
+	"github.com/reprise-mq/reprise/netsim"
 )
 
 func recovering(plan *api.RecoveryPlan) func() *api.Request {
@@ -85,6 +87,37 @@ func TestInterruptedTakeover(t *testing.T) {
 		}
 		c.expectFine()
 	}
+}
+
+// Two of three replicas return after a recovery. They reach each other and the client, but no node that knows of it.
+func TestReturnedReplicasServeNoClient(t *testing.T) {
+	c, nodes := growing(t, 1, 3, 5)
+	lost, others := nodes[:2], nodes[2:]
+	for _, name := range lost {
+		c.Hosts[name].Kill()
+	}
+	c.Run(5 * env.Second)
+	c.takeOver(others...)
+	c.fill(1, others...)
+
+	c.World.StartFault(0, netsim.Fault{Sides: [][]string{{"n1:1", "n2:1"}, {"n3:1", "n4:1", "n5:1"}}, Cut: true})
+	for _, name := range lost {
+		c.Start(name, unchanged)
+	}
+	c.Run(5 * env.Second)
+	leads := false
+	for _, name := range lost {
+		leads = leads || slices.ContainsFunc(c.selfReport(name).GetGroups(), func(g *api.GroupStatus) bool { return g.Role == "leader" })
+		if r := c.ask(name, fetching(fetch("t", 0))); !r.GetError().GetCode().Retriable() {
+			t.Errorf("%s answers a fetch with %v", name, r)
+		}
+	}
+	if !leads {
+		t.Error("the old replicas have elected no leader, so the test shows nothing")
+	}
+	c.World.HealFault(0)
+	c.fill(1, nodes...)
+	c.expectFine()
 }
 
 // A node reports damage that no replica can repair, for as long as it has the damaged log.
