@@ -83,7 +83,7 @@ type run struct {
 	leaderChanges []histories.Index
 	// program is nil unless a user's program takes the place of the workload.
 	program program.Program
-	// drill is nil until losePartitions.
+	// drill is nil until losePartitions or recoverUnderLoad.
 	drill *takeover.Drill
 	// producers and former matter only after a lost majority.
 	producers disaster.Producers
@@ -278,7 +278,9 @@ func (r *run) injectFaults() {
 	r.clients.Start()
 	r.inspectRegularly()
 	r.availability.Watch()
-	r.Until(env.Time(r.Plan.Safety)*env.Millisecond, func() bool { return r.nemesis.Disaster != nil })
+	end := r.World.Agenda.Now() + env.Time(r.Plan.Safety)*env.Millisecond
+	r.recoverUnderLoad()
+	r.Until(max(0, end-r.World.Agenda.Now()), func() bool { return r.nemesis.Disaster != nil })
 }
 
 func (r *run) noteRetention() {

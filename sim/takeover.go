@@ -2,6 +2,7 @@ package sim
 
 import (
 	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/sim/internal/takeover"
 	"github.com/reprise-mq/reprise/sim/plan"
 	"github.com/reprise-mq/reprise/sim/recording"
@@ -37,6 +38,25 @@ func (r *run) losePartitions() {
 		r.Oracle.Ended()
 		r.drill.CheckEnd()
 	}
+}
+
+// recoverUnderLoad is the middle of the fault phase in a plan with RecoveryUnderLoad. The history goes on through it.
+func (r *run) recoverUnderLoad() {
+	if !r.Plan.RecoveryUnderLoad {
+		return
+	}
+	if r.Until(env.Time(plan.LossUnderLoadAt)*env.Millisecond, func() bool { return false }); r.Over() {
+		return
+	}
+	nodes := r.cluster.Members()
+	if len(nodes) == plan.LostPartitionsNodes && r.Oracle.Level(api.MetaGroup) >= api.IntegrityLevel {
+		r.drill = takeover.NewUnderLoad(r.Run, nodes)
+	}
+	if r.drill == nil {
+		r.Fail(InvalidPlan, "recovery_under_load needs %d nodes at cluster level %d, and a topic with three replicas", plan.LostPartitionsNodes, api.IntegrityLevel)
+		return
+	}
+	r.drill.RunUnderLoad()
 }
 
 // awaitAgreement waits until the cluster has converged, and compares the states and files of all replicas.

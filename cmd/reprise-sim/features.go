@@ -42,7 +42,7 @@ var features = []feature{
 	{"quotas", hasFault(plan.Quota)},
 	{"upgrades", hasFault(plan.Upgrade)},
 	{"recovery of a cluster", hasFault(plan.LostMajority)},
-	{"recovery of partitions", func(p *plan.Plan) bool { return p.LostPartitions }},
+	{"recovery of partitions", func(p *plan.Plan) bool { return p.LostPartitions || p.RecoveryUnderLoad }},
 	{"power failures", hasFault(plan.Crash, plan.CrashAll)},
 	{"network cuts", hasFault(plan.Isolate, plan.CutOff)},
 	{"damaged disks", hasFault(plan.BitFlip, plan.BadSector, plan.LostSegment, plan.LostDisk, plan.LostVolume)},

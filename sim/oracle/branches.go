@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/broker/meta"
 	"github.com/reprise-mq/reprise/broker/segment"
 )
@@ -25,6 +26,8 @@ type branch struct {
 	// unsettled has the shards that have yet to lower their offsets in the partition, and to abort their
 	// transactions with it.
 	unsettled []api.GroupID
+	// endedAt is when the recovery ceased to be pending.
+	endedAt env.Time
 }
 
 // noteRecoveries is called after each entry of the meta group.
@@ -44,6 +47,7 @@ func (l *logs) addBranch(g *group, b *branch) {
 	}
 	if l.branches[g.id] = append(l.branches[g.id], b); b.Refounds(b.Survivor) {
 		b.log = newGroup(g.id)
+		b.log.hasLost = true
 		b.log.homes, b.log.takenOverIn, l.groups[g.id] = g.homes, b.Term, b.log
 	}
 }
@@ -99,6 +103,7 @@ func replicaOf(file string) (replica api.ReplicaID) {
 // begin gives a branch the entries that its survivor's host shares with the old log.
 func (l *logs) begin(b *branch, h *host, old *group) *group {
 	b.log = l.rewound(h, old, h.remnantOf(old, h.written.image(old.id)).shared)
+	b.log.hasLost = old.hasLost || old != l.groups[old.id] || b.log.last() < old.last()
 	if b.log.homes, b.log.takenOverIn = old.homes, b.Term; b.Term > l.groups[old.id].takenOverIn {
 		l.groups[old.id] = b.log
 	}
@@ -119,6 +124,11 @@ func (l *logs) logOf(id api.GroupID, replica api.ReplicaID) *group {
 // answers about its group are about the new log.
 func (o *Oracle) IsSuperseded(id api.GroupID, replica api.ReplicaID) bool {
 	return o.branches[id] != nil && o.logOf(id, replica) != o.groups[id]
+}
+
+// goesOn reports whether a log is its group's only history: no recovery has replaced it, or has lost a part of it.
+func (l *logs) goesOn(g *group) bool {
+	return l.branches[g.id] == nil || g == l.groups[g.id] && !g.hasLost
 }
 
 // logOn is logOf for a host's replica.

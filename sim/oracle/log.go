@@ -71,6 +71,8 @@ type group struct {
 	refounded bool
 	// takenOverIn is the term of the recovery from which this log goes on, 0 without one.
 	takenOverIn api.Term
+	// hasLost: that recovery, or an earlier one, has lost committed entries.
+	hasLost bool
 	// entries are the entries that some replica has applied. They begin after first.
 	entries []entry
 	machine machine
@@ -384,7 +386,7 @@ func (l *logs) appendEntry(h *host, g *group, f *segment.Frame) {
 	}
 	l.checkEffect(g, &kept, did)
 	l.checkRestored(g, did, len(saved))
-	if p := g.machine.partition(); p != nil && l.Applied != nil && l.branches[g.id] == nil && f.Type == raftpb.EntryNormal {
+	if p := g.machine.partition(); p != nil && l.Applied != nil && l.goesOn(g) && f.Type == raftpb.EntryNormal {
 		l.Applied(g.id, f.Index, kept.Data, p)
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/env"
 )
 
 // EndedEarly: the recovery of a partition has ended before a shard had done its part, or with a transaction
@@ -30,11 +31,27 @@ func (w witness) Truncated(id api.GroupID) {
 func (l *logs) checkEndedRecoveries() {
 	for _, id := range slices.Sorted(maps.Keys(l.branches)) {
 		b := l.branches[id][len(l.branches[id])-1]
-		if p := l.Meta().PartitionOf(id); b.Pending && p != nil && !p.Recovery.Pending {
-			b.Pending = false
-			l.checkResolved(id, b)
+		if p := l.Meta().PartitionOf(id); b.Pending && (p == nil || !p.Recovery.Pending) {
+			b.Pending, b.endedAt = false, l.world.Now()
+			if p != nil {
+				l.checkResolved(id, b)
+			}
 		}
 	}
+}
+
+// IsInRecovery reports whether the recovery of a partition has begun and not ended.
+func (o *Oracle) IsInRecovery(id api.GroupID) bool {
+	all := o.branches[id]
+	return all != nil && all[len(all)-1].Pending
+}
+
+// RecoveredSince reports whether the recovery of any partition was under way at a time, or has been since.
+func (o *Oracle) RecoveredSince(at env.Time) bool {
+	return slices.ContainsFunc(slices.Sorted(maps.Keys(o.branches)), func(id api.GroupID) bool {
+		b := o.branches[id][len(o.branches[id])-1]
+		return b.Pending || b.endedAt >= at
+	})
 }
 
 // checkResolved judges a recovery that has just ended. From now on the partition reuses the offsets that it has lost.

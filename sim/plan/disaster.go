@@ -148,8 +148,25 @@ func (g *generator) gatherBurst() {
 	}
 }
 
-// LostPartitionsNodes is the size of a cluster with Plan.LostPartitions. Its meta group outlives two nodes.
+// LostPartitionsNodes is the size of a cluster with Plan.LostPartitions or Plan.RecoveryUnderLoad. Its meta group
+// outlives two nodes.
 const LostPartitionsNodes = 5
+
+// LossUnderLoadAt is when a plan with RecoveryUnderLoad loses its first node.
+const LossUnderLoadAt Milliseconds = 3_000
+
+// recoveryUnderLoad is a plan with Plan.RecoveryUnderLoad. Its one fault of a node has ended before the loss.
+var recoveryUnderLoad = schedule{name: "recovery-under-load", length: 20_000, draw: func(g *generator) {
+	p, s := g.plan, g.seed.Split("recovery under load")
+	p.Families = process
+	g.drawConfig()
+	p.Nodes, p.Replicas, p.Small = LostPartitionsNodes, SturdyVoters, true
+	p.RecoveryUnderLoad, p.RecoverySetbacks = true, s.Chance(3, 4)
+	g.schedule(Fault{Kind: Kill, At: between(s, 1_000, 2_400), Length: 500, Target: g.target(s)})
+	p.Scenario = &Staged{Name: "recovery-under-load", Kinds: []Kind{Kill}}
+	g.addWorkloadActs()
+	g.addSettings()
+}}
 
 // lostPartitions is a short plan that ends with Plan.LostPartitions.
 var lostPartitions = schedule{name: "lost-partitions", length: 4_000, draw: func(g *generator) {

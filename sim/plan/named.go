@@ -108,6 +108,8 @@ var scenarios = []Scenario{
 		Says: "A cluster grows to three racks or more. One of them loses power, before and after an operator's rebalance."},
 	{Name: "reassignments", families: Families{Membership: true}, play: script.reassignments,
 		Says: "An operator gives a partition new lists of replicas in quick succession, and cancels some."},
+	{Name: "recovery-under-load",
+		Says: "Two of five nodes are lost, but no record. Their partitions are recovered while the clients go on, and the nodes return."},
 	{Name: "removal-at-a-bad-moment", families: Families{Process: true, Membership: true}, play: script.removalAtBadMoment,
 		Says: "A minority of the nodes is down, and an operator removes one that runs."},
 	{Name: "removed-returns", families: Families{Disk: true, Membership: true}, play: script.removedReturns,

@@ -44,6 +44,9 @@ type Plan struct {
 	// LostPartitions: after all other checks, two nodes are lost, and an operator recovers the partitions
 	// without a majority while the cluster runs.
 	LostPartitions bool `json:"lost_partitions,omitempty"`
+	// RecoveryUnderLoad: two nodes are lost amid the workload, in such a way that no acknowledged record is. An
+	// operator recovers their partitions, and the history goes on.
+	RecoveryUnderLoad bool `json:"recovery_under_load,omitempty"`
 	// RecoverySetbacks: second events hit those recoveries while they wait. The seed draws them.
 	RecoverySetbacks bool `json:"recovery_setbacks,omitempty"`
 	// RecoveryShares: a share group works on the partitions before and after those recoveries.
@@ -95,7 +98,7 @@ type Plan struct {
 
 // Origin describes the run from which a plan was saved.
 type Origin struct {
-	// Build is the version of reprise-sim, such as "0.5+831fe4d79858".
+	// Build is the version of reprise-sim, such as "0.6+831fe4d79858".
 	Build   string `json:"build"`
 	Verdict string `json:"verdict"`
 	// Trace is the hash of everything that happened in the run.

@@ -66,6 +66,8 @@ func standardSchedule(seed uint64) schedule {
 		return slowShares[place]
 	case place >= 100-lostVolumePercent && seed > quotedSeeds:
 		return lostVolume
+	case place == 100-lostVolumePercent-1 && seed > quotedSeeds:
+		return recoveryUnderLoad
 	}
 	s, point := divide(shares, spread(seed))
 	return itemAt(s.schedules, point)

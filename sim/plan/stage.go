@@ -42,6 +42,8 @@ func (c Scenario) inFull(seed uint64, workload string) schedule {
 		return lostVolume
 	case lostPartitions.name:
 		return lostPartitions
+	case recoveryUnderLoad.name:
+		return recoveryUnderLoad
 	}
 	return schedule{name: c.Name, length: FullLength, draw: func(g *generator) {
 		g.stage(c, firstStage, firstStage+nextStage, firstStage+2*nextStage)

@@ -264,7 +264,8 @@ func (j *Judge) judgeRequest(r *request) {
 		r.wait = wait{since: j.now()}
 		return
 	}
-	if j.loadsSlowly(r.call) {
+	// A recovery waits for every shard, and so for its operator. Package takeover demands that it ends.
+	if j.loadsSlowly(r.call) || j.run.Oracle.IsInRecovery(id) {
 		r.wait = wait{since: j.now()}
 		return
 	}

@@ -37,6 +37,7 @@ const (
 	SecondFault     Case = "second-fault"
 	RemovedReplica  Case = "removed-replica"
 	FullDisks       Case = "full-disks"
+	Recovered       Case = "recovered"
 )
 
 // End says what keeps the nodes from prolonging an excuse for ever.
@@ -107,6 +108,8 @@ var Table = []struct {
 		"62 ticks after a removed replica's message has woken its leader, until its node has had 40 ticks to remove it"},
 	{FullDisks, Fixed, "a Kafka client cannot create a topic",
 		"10 s after half of meta's voters had a full disk"},
+	{Recovered, Fixed, "a transactional producer is fenced, or a drill gets another answer",
+		"the sessions and drills that began before an operator's recovery of a partition had ended"},
 }
 
 // Counts says how often a run has used each excuse, by name.

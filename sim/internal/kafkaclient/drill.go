@@ -31,6 +31,7 @@ type drill struct {
 	// partitions are those that all topics had from their creation.
 	partitions []place
 	offsets    map[place]position
+	beganAt    env.Time
 	// deadline is the true time from which a timeout may have changed the group, or 0.
 	deadline env.Time
 	// transacts: the drill has a transaction open.
@@ -40,7 +41,7 @@ type drill struct {
 }
 
 func runDrill(r *router, name string, done func()) {
-	d := &drill{router: r, name: name, purpose: r.purpose, done: done, offsets: make(map[place]position)}
+	d := &drill{router: r, name: name, purpose: r.purpose, done: done, offsets: make(map[place]position), beganAt: r.Run.World.Agenda.Now()}
 	d.partitions = slices.DeleteFunc(r.all(), d.isAdded)
 	for range 2 { // the group may change its protocol while it is empty
 		d.steps = append(d.steps, pick(d.random, []func() []func(){d.withoutMembers, d.withClassicMembers, d.withAssignedMembers})()...)
@@ -136,7 +137,8 @@ func (d *drill) compare(q kmsg.Request, got, want string) {
 // mayBeInterrupted reports whether a timeout or an operator may have changed the group.
 func (d *drill) mayBeInterrupted() bool {
 	return d.deadline > 0 && mayHaveExpired(d.Run, d.deadline) ||
-		d.Run.Excuses().Use(excuse.OperatorAbort, d.transacts && d.Run.Oracle.AbortAsked(d.name))
+		d.Run.Excuses().Use(excuse.OperatorAbort, d.transacts && d.Run.Oracle.AbortAsked(d.name)) ||
+		d.Run.Excuses().Use(excuse.Recovered, d.Run.Oracle.RecoveredSince(d.beganAt))
 }
 
 func words(values ...any) string { return strings.TrimSpace(fmt.Sprintln(values...)) }

@@ -66,6 +66,17 @@ func TestOperatorAbortsOneTransaction(t *testing.T) {
 	})
 }
 
+func TestRecoveryInterruptsOnlyTheDrillsThatItMeets(t *testing.T) {
+	excusetest.Bound(t, excuse.Recovered, WrongAnswer, func(beyond bool) excusetest.Judged {
+		d, c := newDrill(t)
+		if excusetest.RecoverPartition(t, c, soleNode); beyond {
+			d.beganAt = c.World.Agenda.Now()
+		}
+		d.compare(&kmsg.OffsetFetchRequest{}, "offset 0", "offset 1")
+		return d.Run
+	})
+}
+
 // The node has moved from rack "a" to "b", and the client knows that.
 func TestReferralToAFormerRack(t *testing.T) {
 	refer := func(rack string, leaderKnows bool) *testbed.Run {

@@ -60,7 +60,7 @@ func (g *Group) NewMember(c Config) *Client {
 // so slow that a later generation already reads it. A real member would read until its next heartbeat,
 // but the history can tell only of owners that begin in order.
 func (g *Group) admit(next *ownership) bool {
-	last, ordered := g.owners[next.partition], !next.member.migrates
+	last, ordered := g.owners[next.partition], !next.member.migrates && !g.wasRecovered()
 	switch {
 	case last == nil || last.member.Host == next.member.Host:
 	case ordered && last.generation > next.generation, !ordered && next.member.isOutdated():
@@ -73,6 +73,13 @@ func (g *Group) admit(next *ownership) bool {
 	}
 	g.owners[next.partition] = next
 	return true
+}
+
+// wasRecovered reports whether the group's shard has been recovered. Its members' epochs then begin again, so only
+// the log tells which of two members is the later one.
+func (g *Group) wasRecovered() bool {
+	shards := g.run.Oracle.Meta().Shards()
+	return len(shards) > 0 && shards[api.GroupShard(plan.KafkaGroupName, len(shards))].Recovery.Term != 0
 }
 
 // mayHaveExpired reports whether a timeout may have run out by a node's clock. It is no longer than a

@@ -98,6 +98,9 @@ func (g *group) drawOffsets(name string, least int64) (ch change[offset], list [
 		if s.Chance(1, 8) {
 			o.offset, o.metadata = pick[int64](s, 0, math.MaxInt64), pick(s, "", strings.Repeat("n", longestMetadata))
 		}
+		if g.run.Plan.RecoveryUnderLoad {
+			o.offset = min(o.offset, 0) // a recovery lowers the offsets beyond a partition's end, which package takeover judges
+		}
 		if o.offset >= 0 {
 			ch.add = append(ch.add, o)
 		}

@@ -6,6 +6,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/histories"
+	"github.com/reprise-mq/reprise/sim/internal/excuse"
 	"github.com/reprise-mq/reprise/sim/oracle"
 	"github.com/reprise-mq/reprise/sim/plan"
 )
@@ -21,7 +22,9 @@ type worker struct {
 	// rival: the transactional id belongs to another worker. A rival stops at the heal.
 	rival   bool
 	session Session
-	txn     histories.Txn
+	// openedAt is when the worker began to open the session.
+	openedAt env.Time
+	txn      histories.Txn
 	// written is the place of the transaction's latest batch. endTook is how long the latest successful end took.
 	written histories.GroupOffset
 	endTook env.Time
@@ -82,6 +85,7 @@ func (w *worker) open() {
 		w.openWithin(100)
 	default:
 		w.opens[w.job.ID]++
+		w.openedAt = w.run.World.Agenda.Now()
 		w.library.Open(w.job, func(s Session, o Outcome) {
 			if w.session = s; w.failed(o) {
 				w.openWithin(500)
@@ -98,7 +102,7 @@ func (w *worker) failed(o Outcome) bool {
 		w.lastError = o.Code
 	}
 	// A Kafka client has no token, so a late copy of its own first request may fence it.
-	if o.Fatal && w.job.Kafka == 0 && w.opens[w.job.ID] == 1 {
+	if o.Fatal && w.job.Kafka == 0 && w.opens[w.job.ID] == 1 && !w.run.Excuses().Use(excuse.Recovered, w.run.Oracle.RecoveredSince(w.openedAt)) {
 		w.run.FailAbout(FalseFence, oracle.About(oracle.Clients).On(env.Endpoint(w.name)),
 			"%s is fenced, but is the only producer that has ever asked for the transactional id %s", w.name, w.job.ID)
 	}

@@ -26,10 +26,14 @@ var mild = []setback{
 	{plan.Crash, func(d *Drill, r *recovery) { d.restart(r.survivor) }},
 	{plan.Kill, func(_ *Drill, r *recovery) { r.survivor.Kill(); r.survivor.Boot() }},
 	{"crash-meta", func(d *Drill, _ *recovery) { d.restart(d.leaderOf(api.MetaGroup)) }},
-	{"crash-shard", func(d *Drill, _ *recovery) { d.restart(d.leaderOf(oneOf(d, d.run.Oracle.Meta().Shards()).Group)) }},
+	{"crash-shard", (*Drill).restartShard},
 	{plan.Elect, (*Drill).handMetaOver},
 	{plan.Move, (*Drill).moveSurvivor},
 	{"repeat-plan", func(d *Drill, r *recovery) { d.post(d.leaderOf(api.MetaGroup), r.RecoverPartitionRequest) }},
+}
+
+// ofTheClient are mild setbacks that need the drill's own topics and transactions.
+var ofTheClient = []setback{
 	{"produce", (*Drill).writeEarly},
 	{"commit", (*Drill).commitRacer},
 }
@@ -56,6 +60,13 @@ func (d *Drill) otherThan(n *cluster.Node) uint64 {
 
 func without[T comparable](all []T, one T) []T {
 	return slices.DeleteFunc(slices.Clone(all), func(other T) bool { return other == one })
+}
+
+// restartShard restarts the leader of a shard, unless no client has needed one yet.
+func (d *Drill) restartShard(*recovery) {
+	if shards := d.run.Oracle.Meta().Shards(); len(shards) > 0 {
+		d.restart(d.leaderOf(oneOf(d, shards).Group))
+	}
 }
 
 func (d *Drill) handMetaOver(*recovery) {

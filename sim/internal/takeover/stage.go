@@ -33,12 +33,10 @@ type stage struct {
 
 func newStage(run *testbed.Run, nodes []*cluster.Node, stepped func()) *stage {
 	s := &stage{run: run, asked: slices.Clone(nodes), stepped: stepped}
-	run.World.Halt()
 	run.ClientHost("rescuer").Start(func(p world.Place) env.Process {
 		s.client = &client{network: p.Network}
 		return s.client
 	})
-	s.start(nodes...)
 	return s
 }
 
@@ -113,8 +111,10 @@ func (s *stage) attempt(to *cluster.Node, q *api.Request) bool {
 }
 
 // must is like ask, but an error fails the run.
-func (s *stage) must(body api.RequestBody) *api.Response {
-	r := s.ask(body)
+func (s *stage) must(body api.RequestBody) *api.Response { return s.demand(body, s.ask(body)) }
+
+// demand fails the run if the answer to a request is an error.
+func (s *stage) demand(body api.RequestBody, r *api.Response) *api.Response {
 	if r.GetError() != nil {
 		s.run.LogStep(fmt.Sprintf("%s answers %s with %v", namesOf(s.asked[0]), api.NewRequest(body).Kind(), r.Error.Code))
 		s.run.Fail(disaster.RecoveryFailed, "%s is refused: %v", api.NewRequest(body).Kind(), r.GetError())

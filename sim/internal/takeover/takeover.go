@@ -4,6 +4,8 @@
 //
 // The oracle judges logs, terms and markers. This package judges only what a client must find afterwards,
 // by what it has written, and by which nodes were up at that time.
+//
+// For Plan.RecoveryUnderLoad, the same operator works amid the workload's clients instead; see load.go.
 package takeover
 
 import (
@@ -40,7 +42,7 @@ func (l layout) topic() *api.TopicRef { return &api.TopicRef{Name: "on-" + strin
 // shardWait lets a survivor take over, and ask the shards several times.
 const shardWait = env.Second
 
-// Drill is the operator and the only client.
+// Drill is the operator and, unless the workload goes on, the only client.
 type Drill struct {
 	*stage
 	random *prng.Stream
@@ -54,19 +56,31 @@ type Drill struct {
 	staged string
 	// racer is open at the loss, and a setback may commit it.
 	racer *transaction
+	// setbacks may hit any recovery.
+	setbacks []setback
 	// recoveries are those that a setback is aimed at.
 	recoveries []*recovery
 }
 
 // New halts the world, and restarts the five nodes of a healthy cluster.
 func New(run *testbed.Run, nodes []*cluster.Node) *Drill {
-	d := &Drill{random: prng.New(run.Plan.Seed).Split("takeover")}
+	d := newDrill(run, nodes, slices.Concat(mild, ofTheClient))
 	for _, n := range nodes {
-		d.nodes = slices.Insert(d.nodes, int(d.random.Below(int64(len(d.nodes)+1))), n)
 		n.Kill()
 	}
 	run.LogStep("the recovery drill begins with a restart of all nodes")
+	run.World.Halt()
 	d.stage = newStage(run, d.nodes, d.watch)
+	d.start(d.nodes...)
+	return d
+}
+
+// newDrill draws the order of the nodes.
+func newDrill(run *testbed.Run, nodes []*cluster.Node, setbacks []setback) *Drill {
+	d := &Drill{random: prng.New(run.Plan.Seed).Split("takeover"), setbacks: setbacks}
+	for _, n := range nodes {
+		d.nodes = slices.Insert(d.nodes, int(d.random.Below(int64(len(d.nodes)+1))), n)
+	}
 	return d
 }
 
@@ -251,7 +265,7 @@ func (d *Drill) recoverOne(name string, p *api.PartitionInfo) bool {
 		d.run.Fail(disaster.FalsePreview, "%s has all its replicas, and gets a plan of recovery", name)
 	}
 	if d.run.Plan.RecoverySetbacks && d.random.Below(int64(len(d.run.Oracle.Groups()))) < mildTargets {
-		d.follow(q, api.GroupID(p.Group)).setback = new(oneOf(d, mild))
+		d.follow(q, api.GroupID(p.Group)).setback = new(oneOf(d, d.setbacks))
 	}
 	d.submit(q)
 	return true
@@ -260,7 +274,7 @@ func (d *Drill) recoverOne(name string, p *api.PartitionInfo) bool {
 // planFor returns the request that recovers a partition. It has no plan if none is needed.
 func (d *Drill) planFor(name string, partition int32) *api.RecoverPartitionRequest {
 	q := &api.RecoverPartitionRequest{Topic: &api.TopicRef{Name: name}, Partition: partition}
-	q.Plan = d.must(q).GetRecoverPartition().GetPlan()
+	q.Plan = d.mustUnlessGone(q).GetRecoverPartition().GetPlan()
 	return q
 }
 
@@ -316,10 +330,19 @@ func (d *Drill) awaitAll(what string, done func(*api.PartitionInfo) bool) {
 }
 
 func (d *Drill) describe(ref *api.TopicRef) *api.TopicInfo {
-	if topics := d.must(&api.MetadataRequest{Topics: []*api.TopicRef{ref}, Linearizable: true}).GetMetadata().GetTopics(); len(topics) > 0 {
+	if topics := d.mustUnlessGone(&api.MetadataRequest{Topics: []*api.TopicRef{ref}, Linearizable: true}).GetMetadata().GetTopics(); len(topics) > 0 {
 		return topics[0]
 	}
 	return nil
+}
+
+// mustUnlessGone is must for a request about one topic, which a client of the workload may have deleted just now.
+func (d *Drill) mustUnlessGone(body api.RequestBody) *api.Response {
+	r := d.ask(body)
+	if d.run.Plan.RecoveryUnderLoad && r.GetError().GetCode() == api.Code_UNKNOWN_TOPIC_OR_PARTITION {
+		return nil
+	}
+	return d.demand(body, r)
 }
 
 func groupsTopic() *api.TopicRef { return &api.TopicRef{Name: api.GroupsTopic} }
