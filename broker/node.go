@@ -197,8 +197,8 @@ func (n *Node) Lost(peer env.Endpoint) {
 func (n *Node) Flush() {
 	n.reader.Continue()
 	n.outbox.echoMarks(n.host.gate.Disk)
-	n.meta.catchUp()
 	n.pump()
+	n.meta.catchUp()
 	n.host.gate.Serve() // the answers so far have made room
 	n.pump()
 	if n.failed != nil {
