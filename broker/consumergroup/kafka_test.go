@@ -142,7 +142,7 @@ func TestEmptyKafkaGroupsExpire(t *testing.T) {
 func TestMarkOfARestoreDoesNotExpire(t *testing.T) {
 	mark, ofAnother := api.RestoreGroup(3), api.RestoreGroup(4)
 	for level, stays := range map[api.Level]bool{api.ProductionLevel - 1: false, api.ProductionLevel: true} {
-		s, at := New(level, 0), now
+		s, at := New(level, 0), api.Milliseconds(now)
 		outwait := func() {
 			for end := at + 2*Retention; at < end; at += expireEvery {
 				s.Apply(EncodeDelete(tag, at, "none"))

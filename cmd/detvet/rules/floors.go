@@ -131,7 +131,7 @@ var plan = map[string]int{
 	"sim/simtest/internal/tcpproxy": 7,
 	"sim/simtest/internal/watchdog": 7,
 
-	"sim/internal/excuse/excusetest": 8,
+	"sim/internal/excuse/excusetest": 9,
 	"sim/simtest/internal/authority": 7,
 	"sim/simtest/internal/login":     7,
 

@@ -77,7 +77,12 @@ func (s *shardStep) rehearseExpiry(now api.Milliseconds) {
 		s.fail("group %q is in use, but would lose its offsets in less than %d ms", name, s.retention)
 	}
 	later.Apply(consumergroup.EncodeDelete(command.Tag{}, now+logclock.MaxStep, "nobody"))
-	if len(later.Offsets(name)) > 0 && len(s.staged) == 0 && s.retention <= 2*OffsetRetention {
+	offsets := s.after.Offsets(name)
+	marksRestore := len(offsets) == 1 && name == api.RestoreGroup(offsets[0].Partition.Topic) && s.after.Level() >= api.ProductionLevel
+	switch stays := len(later.Offsets(name)) > 0; {
+	case marksRestore && !stays:
+		s.fail("group %q would expire, although it marks an unfinished restore", name)
+	case !marksRestore && stays && len(s.staged) == 0 && s.retention <= 2*OffsetRetention:
 		s.fail("group %q would keep its offsets for more than %d ms", name, s.retention)
 	}
 }

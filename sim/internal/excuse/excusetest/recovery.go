@@ -6,6 +6,7 @@ import (
 	"github.com/reprise-mq/reprise/broker"
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/sim/disk"
 	"github.com/reprise-mq/reprise/sim/testcluster"
 	"github.com/reprise-mq/reprise/sim/world"
 )
@@ -18,7 +19,7 @@ func RecoverPartition(t *testing.T, c *testcluster.Cluster, founder env.Endpoint
 		c.Run(3 * env.Second)
 	}
 	o := &operator{}
-	c.StartClient(func(p world.Place) env.Process { o.network = p.Network; return o })
+	c.World.Host("operator", world.Config{Disk: disk.Normal, Client: true}).Start(func(p world.Place) env.Process { o.network = p.Network; return o })
 	ask := func(body api.RequestBody) *api.Response {
 		o.answer = nil
 		o.network.Send(founder, &api.Message{Body: &api.Message_Request{Request: api.NewRequest(body)}})
