@@ -149,7 +149,7 @@ func TestMarkOfARestoreDoesNotExpire(t *testing.T) {
 			}
 		}
 		for _, name := range []string{mark, ofAnother} {
-			s.Apply(EncodeReset(tag, at, name, []Offset{{Partition: Partition{Topic: 3}}}))
+			s.Apply(EncodeCommit(tag, at, name, Commit{Offsets: []Offset{{Partition: Partition{Topic: 3}}}}))
 		}
 		if outwait(); (len(s.Offsets(mark)) == 1) != stays || len(s.Offsets(ofAnother)) > 0 {
 			t.Errorf("at level %d, the groups %v are left", level, s.Groups())
