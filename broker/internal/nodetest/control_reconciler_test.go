@@ -369,6 +369,35 @@ func TestRenewalKeepsALogThatSeemsLost(t *testing.T) {
 	c.expectFine()
 }
 
+// A log does not open, and an operator renews its replica during the repair. The cause may be a read error that
+// passes, so the log must stay until its successor is complete.
+func TestRenewalKeepsALogUnderRepair(t *testing.T) {
+	const node = "n3:1"
+	c, nodes := growing(t, 1, 3, 3)
+	c.fill(100, nodes...)
+	c.Hosts[node].Kill()
+	c.Start(node, func(config *broker.Config) { config.CheckpointBytes = 1 })
+	c.Run(3 * env.Second)
+	c.Hosts[node].Kill()
+	files := c.syncedSegments(node, "1")
+	c.Hosts[node].Disk.Flip(newest(files), 20, 1)
+	c.Intercept = func(a *testcluster.Answer) {
+		if a.Response.GetCopySegment() != nil {
+			a.Response = &api.Response{Error: api.Errorf(api.Code_OVERLOADED, "busy")}
+		}
+	}
+	c.startAgain(node)
+	c.waitFor("log that does not open", func() bool { return len(c.selfReport(node).GetUnopened()) == 1 })
+	c.ok(moving(3, 3), nodes...)
+	c.Run(3 * env.Second)
+	if !slices.Contains(c.Hosts[node].Disk.Names(), files[0]) {
+		t.Fatal("node 3 has deleted its log")
+	}
+	c.Intercept = nil
+	c.awaitHomes([]uint64{1, 2, 3}, nodes...)
+	c.expectFine()
+}
+
 func TestRenewedReplicaIsTheLastSurvivor(t *testing.T) {
 	c, nodes := growing(t, 1, 3, 5)
 	c.Hosts["n3:1"].Disk.Stall(c.World.Agenda.Now() + 2*env.Second)
