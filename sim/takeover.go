@@ -45,7 +45,9 @@ func (r *run) recoverUnderLoad() {
 	if !r.Plan.RecoveryUnderLoad {
 		return
 	}
-	if r.Until(env.Time(plan.LossUnderLoadAt)*env.Millisecond, func() bool { return false }); r.Over() {
+	r.Until(env.Time(plan.LossUnderLoadAt)*env.Millisecond, func() bool { return false })
+	// Another fault may have a node down just now.
+	if r.Until(r.Liveness(), func() bool { return len(r.cluster.Members()) >= plan.LostPartitionsNodes }); r.Over() {
 		return
 	}
 	nodes := r.cluster.Members()

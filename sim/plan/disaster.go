@@ -155,7 +155,7 @@ const LostPartitionsNodes = 5
 // LossUnderLoadAt is when a plan with RecoveryUnderLoad loses its first node.
 const LossUnderLoadAt Milliseconds = 3_000
 
-// recoveryUnderLoad is a plan with Plan.RecoveryUnderLoad. Its one fault of a node has ended before the loss.
+// recoveryUnderLoad is a plan with Plan.RecoveryUnderLoad.
 var recoveryUnderLoad = schedule{name: "recovery-under-load", length: 20_000, draw: func(g *generator) {
 	p, s := g.plan, g.seed.Split("recovery under load")
 	p.Families = process

@@ -45,6 +45,7 @@ func (d *Drill) RunUnderLoad() {
 	d.sleep(lastMessages)
 	d.awaitSurvivors()
 	d.pause(1_000)
+	d.await("return of the second node", d.nodes[1].Host.Up) // or the fault that has it down would start it again
 	d.run.LogStep(namesOf(d.nodes[1]) + " is lost, and an operator begins to recover the partitions without a majority")
 	d.crash(d.nodes[1])
 	d.asked = slices.Clone(d.nodes[2:])

@@ -278,9 +278,13 @@ func (d *Drill) planFor(name string, partition int32) *api.RecoverPartitionReque
 	return q
 }
 
-// accepts reports whether a request has a plan that gives up only nodes that are down.
+// accepts reports whether a request has a plan that gives up only nodes that are lost. Under load, other faults may
+// have a survivor down for a while.
 func (d *Drill) accepts(q *api.RecoverPartitionRequest) bool {
-	return q.Plan != nil && !slices.ContainsFunc(d.nodes, func(n *cluster.Node) bool { return n.Host.Up() && slices.Contains(q.Plan.Lost, uint64(n.MemberID())) })
+	return q.Plan != nil && !slices.ContainsFunc(d.nodes, func(n *cluster.Node) bool {
+		survives := n.Host.Up() || d.run.Plan.RecoveryUnderLoad && slices.Contains(d.nodes[2:], n)
+		return survives && slices.Contains(q.Plan.Lost, uint64(n.MemberID()))
+	})
 }
 
 func (d *Drill) submit(q *api.RecoverPartitionRequest) {
