@@ -12,7 +12,8 @@ import (
 // Runs with transactions pass, and have commits, aborts, refused commits and outputs of inputs.
 func TestTransactionSeeds(t *testing.T) {
 	var committed, aborted, refused, outputs int
-	for seed := uint64(1); seed <= 3; seed++ {
+	// A refused commit is rare, so further seeds run until there has been one.
+	for seed := uint64(1); seed <= 3 || refused == 0 && seed <= 10; seed++ {
 		r := Run(planOf(t, workloads.Transactions, seed), Options{})
 		if report(t, r); r.Verdict != checker.Pass {
 			t.Errorf("seed %d is %s: %v", seed, r.Verdict, r.Reasons)
