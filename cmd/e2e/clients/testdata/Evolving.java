@@ -1,4 +1,5 @@
 import java.nio.ByteBuffer;
+import java.nio.charset.StandardCharsets;
 import java.time.Duration;
 import java.util.List;
 import java.util.Map;
@@ -33,7 +34,7 @@ public class Evolving {
 
     static void write(String topic, Map<String, Object> brokers, String urls) throws Exception {
         try (var producer = new KafkaProducer<>(brokers, new ByteArraySerializer(), new ByteArraySerializer())) {
-            var input = new Scanner(System.in, "UTF-8");
+            var input = new Scanner(System.in, StandardCharsets.UTF_8);
             for (int number = 1; input.hasNextLine(); number++) {
                 input.nextLine();
                 Schema schema = schema(number);

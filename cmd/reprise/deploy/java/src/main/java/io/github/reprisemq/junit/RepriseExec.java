@@ -27,7 +27,7 @@ public final class RepriseExec {
     public static List<String> run(Object... args) {
         List<String> words = new ArrayList<>(List.of("exec", "--json"));
         for (Object arg : args) {
-            words.addAll(arg instanceof Class<?> ? javaCommand((Class<?>) arg) : List.of(arg.toString()));
+            words.addAll(arg instanceof Class<?> main ? javaCommand(main) : List.of(arg.toString()));
         }
         // The command ends when nobody reads its output any more, and so with the JVM.
         Process process = Commands.start("reprise-sim", words);

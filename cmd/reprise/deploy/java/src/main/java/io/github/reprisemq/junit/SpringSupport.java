@@ -36,13 +36,7 @@ final class SpringSupport implements ContextCustomizerFactory {
     }
 
     /** A customizer is part of the key of Spring's cache, so only classes with equal options share a context. */
-    private static final class Customizer implements ContextCustomizer {
-        private final RepriseTest options;
-
-        Customizer(RepriseTest options) {
-            this.options = options;
-        }
-
+    private record Customizer(RepriseTest options) implements ContextCustomizer {
         @Override
         public void customizeContext(ConfigurableApplicationContext context, MergedContextConfiguration config) {
             if (context.getParent() != null && context.getParent().containsBean(NAME)) {
@@ -59,16 +53,6 @@ final class SpringSupport implements ContextCustomizerFactory {
                     "spring.embedded.kafka.brokers", cluster.bootstrapServers(),
                     "spring.kafka.properties.schema.registry.url", cluster.schemaRegistryUrl());
             context.getEnvironment().getPropertySources().addFirst(new MapPropertySource(NAME, properties));
-        }
-
-        @Override
-        public boolean equals(Object other) {
-            return other instanceof Customizer && options.equals(((Customizer) other).options);
-        }
-
-        @Override
-        public int hashCode() {
-            return options.hashCode();
         }
     }
 }
