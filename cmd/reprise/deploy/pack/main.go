@@ -23,7 +23,7 @@ import (
 
 const (
 	// nfpm is the last release that builds with the oldest Go that go.mod allows.
-	nfpm   = "github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.49.2"
+	nfpm   = "github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.49.1"
 	deploy = "cmd/reprise/deploy/"
 	// A run empties output, or with --binaries testOutput.
 	output     = "out/dist"
