@@ -52,7 +52,7 @@ func TestInstalledFromNPMRegistry(t *testing.T) {
 	t.Setenv("npm_config_registry", serveNPM(t))
 	t.Setenv("npm_config_cache", t.TempDir())
 	// npm warns if it has to correct a manifest.
-	wantOutput(t, `for file in "$PACKAGES"/*.tgz; do npm publish --dry-run --offline "$file"; done >log 2>&1 || cat log
+	wantOutput(t, `for file in "$PACKAGES"/reprise-mq-*.tgz "$PACKAGES"/npm-selector-*.tgz; do npm publish --dry-run --offline "$file"; done >log 2>&1 || cat log
 		grep -c 'corrected\|npm error' log || grep '^+' log`, `^0$`, `^\+ reprise-mq@.*-`+npmPlatform(thisTarget)+`$`)
 	wantOutput(t, "npm init --yes; npm install --no-audit reprise-mq")
 	wantOutput(t, "node_modules/reprise-mq/bin/reprise-sim exec --help; node_modules/.bin/reprise --help", "--expect", "topic")
@@ -65,7 +65,10 @@ func serveNPM(t *testing.T) string {
 	mux := http.NewServeMux()
 	server := httptest.NewServer(mux)
 	t.Cleanup(server.Close)
-	files, _ := filepath.Glob(*packages + "/*.tgz")
+	// The Helm chart is a .tgz file, too.
+	files, _ := filepath.Glob(*packages + "/reprise-mq-*.tgz")
+	selector, _ := filepath.Glob(*packages + "/npm-selector-*.tgz")
+	files = append(files, selector...)
 	versions, tags := make(map[string]any), make(map[string]string)
 	for _, file := range files {
 		text, err := exec.Command("tar", "xOf", file, "package/package.json").Output()
