@@ -947,6 +947,8 @@ func (s bootstrapHost) After(wait env.Time, do func()) { s.node.clock.callAfter(
 func (s bootstrapHost) Fail(err error)                 { s.node.Fail(err) }
 func (s bootstrapHost) Opened(j *journal.Journal)      { s.node.journal = j }
 
+func (s bootstrapHost) Knows(k bootstrap.Knowledge) { s.node.foreignClusters.knowledge = k }
+
 func (s bootstrapHost) Belongs(who bootstrap.Identity, joined bool) {
 	s.node.identity = who
 	s.node.reader.Node = who.Node

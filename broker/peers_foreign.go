@@ -44,6 +44,8 @@ type foreignClusters struct {
 	// asking counts the nodes listed in --join whose cluster is still being asked for. Each has a call
 	// or a timer.
 	asking int
+	// knowledge counts only while the node has no identity.
+	knowledge bootstrap.Knowledge
 }
 
 // checkRequest returns an error if the node cannot handle a request in its present state.
@@ -72,6 +74,11 @@ func (x *foreignClusters) checkRequest(q *api.Request) *api.Error {
 	case joins && mine != "": // NOT_READY would let the joiner think that no cluster exists yet
 		return api.Errorf(api.Code_META_UNAVAILABLE,
 			"the node is of cluster %s, and is still recovering; retry after a pause", mine)
+	case joins && x.knowledge == bootstrap.SomeCluster:
+		return api.Errorf(api.Code_META_UNAVAILABLE,
+			"the node is still joining, and has heard of a cluster; retry after a pause, or restart that node if the cluster is gone for good")
+	case joins && x.knowledge == bootstrap.NothingYet: // to the joiner, this is as good as no answer
+		return api.Errorf(api.Code_TIMED_OUT, "the node has not read its data folder yet; retry after a pause")
 	}
 
 	e := api.Errorf(api.Code_NOT_READY, "the node is still recovering or joining; retry after a pause")

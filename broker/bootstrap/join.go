@@ -43,6 +43,7 @@ type search struct {
 
 // identify gives a new node its identity, by founding a cluster or by joining one.
 func (s *start) identify() {
+	s.Knows(NoCluster)
 	switch {
 	case !s.cfg.Init || len(s.cfg.Join) > 0:
 		s.search = search{
@@ -134,6 +135,9 @@ func (s *start) join(attempt int) {
 			s.warn(to, e, mute)
 		}
 		s.search.noteRefusal(to, e, mute, s.cfg.Address)
+		if s.search.exists {
+			s.Knows(SomeCluster)
+		}
 		s.After(JoinPause, func() { s.join(attempt + 1) })
 	}
 	ask := func(cluster string) { s.askToJoin(to, cluster, again) }
@@ -254,6 +258,7 @@ func (s *start) askToJoin(to env.Endpoint, cluster string, again func(*api.Error
 			})
 		case e.GetCode() == api.Code_NOT_LEADER && e.GetLeaderAddress() != "" && env.Endpoint(e.GetLeaderAddress()) != to:
 			s.search.exists = true
+			s.Knows(SomeCluster)
 			s.askToJoin(env.Endpoint(e.GetLeaderAddress()), response.GetClusterId(), again)
 		case e.GetCode().Retriable(), cluster != "" && e.GetCode() == api.Code_WRONG_CLUSTER:
 			again(e)

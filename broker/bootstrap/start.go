@@ -82,7 +82,21 @@ type Host interface {
 	// Belongs is called when the disk says that the node belongs to a cluster. joined is true if
 	// the cluster has just accepted the node.
 	Belongs(who Identity, joined bool)
+	// Knows is called when a node without an identity has learned something about a cluster.
+	Knows(Knowledge)
 }
+
+// Knowledge is what a node without an identity can tell another that wants to found a cluster.
+type Knowledge int
+
+const (
+	// NothingYet: the node has not read its data folder, and may well be a member of a cluster.
+	NothingYet Knowledge = iota
+	// NoCluster: the folder is empty, and the node has heard of no cluster.
+	NoCluster
+	// SomeCluster: the folder is empty, but a member of a cluster has answered the node.
+	SomeCluster
+)
 
 // World holds the disk, clock, random source and trace sink of the starting node.
 type World struct {

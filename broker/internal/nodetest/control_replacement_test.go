@@ -241,6 +241,40 @@ func TestFirstNodeFoundsNoClusterOnSilence(t *testing.T) {
 	c.expectWhole("new", 2, 3, 4)
 }
 
+// A member whose disk stalls at its start does not know yet that it has a cluster.
+func TestStartingMemberIsNoWitness(t *testing.T) {
+	c := newVolumes(t, api.HighestLevel)
+	c.Hosts["n2:1"].Kill()
+	c.Hosts["n3:1"].Kill()
+	c.Hosts["n2:1"].Disk.Stall(c.World.Agenda.Now() + 30*env.Second)
+	c.Start("n2:1", unchanged)
+	c.mount("n1:1", "new", "n1:1", broker.EmptyFolderReplace)
+	if c.Run(25 * env.Second); c.Nodes["new"].Serves() {
+		t.Fatal("the node has founded a second cluster")
+	}
+	c.startAgain("n3:1")
+	c.Run(10 * env.Second)
+	c.expectWhole("new", 2, 3, 4)
+}
+
+// A new node has reached a member, but cannot join without a majority. Then that member goes down, too.
+func TestJoinerThatHasHeardOfAClusterIsNoWitness(t *testing.T) {
+	c := newCluster(t, 1, three...)
+	c.prepareTopic(three...)
+	c.Hosts["n1:1"].Kill()
+	c.Hosts["n2:1"].Kill()
+	c.Run(3 * env.Second)
+	c.Start("n4:1", func(cfg *broker.Config) { cfg.Join = three[2:] })
+	c.Run(5 * env.Second)
+	c.Hosts["n3:1"].Kill()
+	c.Start("n5:1", func(cfg *broker.Config) {
+		cfg.Init, cfg.Join, cfg.EmptyFolder = true, []env.Endpoint{"n3:1", "n4:1"}, broker.EmptyFolderReplace
+	})
+	if c.Run(60 * env.Second); c.Nodes["n5:1"].Serves() {
+		t.Fatal("the node has founded a second cluster")
+	}
+}
+
 // The silent node may have a cluster, however often Join lists the node itself or the one that has none.
 func TestNoWitnessCountsTwice(t *testing.T) {
 	for _, join := range [][]env.Endpoint{{"alias:1", "n3:1"}, {"n2:1", "n2:1", "n3:1", "n4:1"}} {
