@@ -126,7 +126,8 @@ func (o *Oracle) IsSuperseded(id api.GroupID, replica api.ReplicaID) bool {
 	return o.branches[id] != nil && o.logOf(id, replica) != o.groups[id]
 }
 
-// goesOn reports whether a log is its group's only history: no recovery has replaced it, or has lost a part of it.
+// goesOn reports whether a log is the current one of its group, and has every entry that the group has committed.
+// A recovery replaces the current log, and the new log may lack entries.
 func (l *logs) goesOn(g *group) bool {
 	return l.branches[g.id] == nil || g == l.groups[g.id] && !g.hasLost
 }

@@ -89,7 +89,8 @@ func TestInterruptedTakeover(t *testing.T) {
 	}
 }
 
-// Two of three replicas return after a recovery. They reach each other and the client, but no node that knows of it.
+// Two of three replicas return after a recovery. Their nodes reach each other and the client. They cannot reach
+// the other nodes, so they do not hear of the recovery.
 func TestReturnedReplicasServeNoClient(t *testing.T) {
 	c, nodes := growing(t, 1, 3, 5)
 	lost, others := nodes[:2], nodes[2:]
