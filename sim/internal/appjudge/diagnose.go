@@ -3,6 +3,7 @@ package appjudge
 import (
 	"cmp"
 	"slices"
+	"sort"
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/env"
@@ -54,8 +55,8 @@ func failsForGood(attempt *record) bool {
 	return b.Transaction == nil && b.Refused != nil && slices.Contains(finalCodes, b.Refused.Code)
 }
 
-// refusedBefore returns the committer's last attempt at an input's result, if that had failed for good before
-// the commit. Otherwise it returns nil.
+// refusedBefore returns the committer's write whose final error, before the commit, has cost an input its result.
+// It returns nil if there is no such write.
 func (m *matching) refusedBefore(input *record, commit *event) *record {
 	s := m.subjectOf[input]
 	if len(s.inputs) > 1 {
@@ -68,9 +69,41 @@ func (m *matching) refusedBefore(input *record, commit *event) *record {
 		if failsForGood(r) && r.Batch.Refused.Before(decided(commit)) {
 			return r
 		}
-		break
+		return nil
+	}
+
+	// When a topic is denied, librdkafka also fails the records that it has queued for that topic. No node sees those.
+	denials := m.ignoredDenials[commit.By]
+	earlier := sort.Search(len(denials), func(i int) bool { return !denials[i].Batch.Refused.Before(decided(commit)) })
+	denial := last(denials[:earlier])
+	if denial != nil && last(received(input, commit)).Before(denial.Batch.Refused) {
+		return denial
 	}
 	return nil
+}
+
+// findIgnoredDenials fills matching.ignoredDenials.
+func (m *matching) findIgnoredDenials() {
+	var ignored []*record
+	for _, s := range m.subjects {
+		if len(s.attempts) == 0 {
+			continue
+		}
+		lastWrites := map[*applog.Instance]*record{}
+		for _, r := range sortedBy(slices.Concat(s.attempts, s.results), func(r *record) *event { return r.Batch.Sent }) {
+			lastWrites[writer(r)] = r
+		}
+		for _, r := range s.attempts {
+			denied := failsForGood(r) && r.Batch.Refused.Code == api.Code_TOPIC_AUTHORIZATION_FAILED
+			if denied && lastWrites[writer(r)] == r {
+				ignored = append(ignored, r)
+			}
+		}
+	}
+	m.ignoredDenials = map[*applog.Instance][]*record{}
+	for _, r := range sortedBy(ignored, func(r *record) *event { return r.Batch.Refused }) {
+		m.ignoredDenials[writer(r)] = append(m.ignoredDenials[writer(r)], r)
+	}
 }
 
 // overtaking returns the Sent event of a later input's result for which a commit has waited, or nil.

@@ -62,6 +62,12 @@ var wrongPrograms = []struct{ rule, input, steps, name, says string }{
 	{atLeast, "ab", "A gets 01; A fails a; A writes b; A commits 2", LostResult, "ignored produce error"},
 	{atLeast, "ab", "B gets 0; A gets 01; A is-denied ab; A commits 2; A dies; B writes a", LostResult, "ignored produce error"},
 	{atLeast, "a", "B gets 0; A gets 0; A is-denied a; A commits 1; B writes a", EarlyCommit, "ignored produce error"},
+	// The client fails the queued result of a together with b, so only the denial of b reaches a node.
+	{atLeast, "ab", "A gets 01; A is-denied b; A commits 1; A idles", LostResult, "ignored produce error"},
+	{atLeast, "ab", "A gets 01; A is-denied b; A commits 1; A dies", LostResult, "ignored produce error"},
+	{atLeast, "ab", "A gets 01; A is-denied b; A writes b; A commits 2; A idles", LostResult, "dropped record"},
+	{atLeast, "ab", "A gets 01; A commits 1; A is-denied b; A idles", LostResult, "dropped record"},
+	{atLeast, "ab", "A gets 1; A is-denied b; A gets 0; A commits 1; A idles", LostResult, "dropped record"},
 	{atLeast, "a", "B gets 0; A gets 0; A commits 1; A is-denied a; B writes a", EarlyCommit, "commit before the work"},
 	{atLeast, "a", "B gets 0; A gets 0; A is-redirected a; A commits 1; B writes a", EarlyCommit, "commit before the work"},
 	{atLeast, "ab", "A gets 0; A commits 1; A is-denied a; A gets 1; A writes b; A commits 2", LostResult, "commit before the work"},

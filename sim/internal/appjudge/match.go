@@ -29,6 +29,9 @@ type matching struct {
 	// writers has the processes that have sent results, and groups those of their groups that read the input.
 	writers map[string]bool
 	groups  []*applog.Group
+	// ignoredDenials has the results that an instance was not allowed to write, and never sent again. They are in the
+	// order of the denials.
+	ignoredDenials map[*applog.Instance][]*record
 	// relays is empty until findRelays.
 	relays
 }
@@ -69,7 +72,9 @@ func (v *evidence) match(rule Rule) *matching {
 			m.addResults(e)
 		}
 	}
-	if m.findGroups(); m.hasRows() {
+	m.findGroups()
+	m.findIgnoredDenials()
+	if m.hasRows() {
 		m.matchRows()
 		return m
 	}
