@@ -20,6 +20,7 @@ import (
 	"github.com/reprise-mq/reprise/histories"
 	"github.com/reprise-mq/reprise/sim/clients"
 	"github.com/reprise-mq/reprise/sim/cluster"
+	"github.com/reprise-mq/reprise/sim/internal/excuse"
 	"github.com/reprise-mq/reprise/sim/internal/kafkaclient"
 	"github.com/reprise-mq/reprise/sim/oracle"
 	"github.com/reprise-mq/reprise/sim/recording"
@@ -265,7 +266,7 @@ func (j *Judge) judgeRequest(r *request) {
 		return
 	}
 	// A recovery waits for every shard, and so for its operator. Package takeover demands that it ends.
-	if j.loadsSlowly(r.call) || j.run.Oracle.IsInRecovery(id) {
+	if j.loadsSlowly(r.call) || j.run.Excuses().Use(excuse.InRecovery, j.run.Oracle.IsInRecovery(id)) {
 		r.wait = wait{since: j.now()}
 		return
 	}

@@ -7,7 +7,10 @@ import (
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/histories"
+	"github.com/reprise-mq/reprise/sim/cluster"
 	"github.com/reprise-mq/reprise/sim/disk"
+	"github.com/reprise-mq/reprise/sim/internal/excuse"
+	"github.com/reprise-mq/reprise/sim/internal/excuse/excusetest"
 	"github.com/reprise-mq/reprise/sim/oracle"
 	"github.com/reprise-mq/reprise/sim/plan"
 	"github.com/reprise-mq/reprise/sim/testbed"
@@ -103,5 +106,42 @@ func TestBoundBehindADeadLink(t *testing.T) {
 				t.Errorf("%d waits, %d unjudged; want 1 and %d", n.LinkWaits, n.UnjudgedLinkWaits, c.unjudged)
 			}
 		})
+	}
+}
+
+// A produce never ends. The recovery of the lost topic waits for a lost shard, until the operator recovers that too.
+func TestRecoveryExcusesOnlyItsPartitionWhileItLasts(t *testing.T) {
+	produce := func(topic string, recoveryEnds bool) excusetest.Judged {
+		const founder = "n1:1"
+		c := testcluster.New(t, 1, world.Unwatched{})
+		c.Start(founder, func(cfg *broker.Config) { cfg.Init = true })
+		c.Run(3 * env.Second)
+		operator := excusetest.NewOperator(t, c, founder)
+		operator.LoseShard(0)
+		operator.Recover(excusetest.LostTopic, 0)
+		if recoveryEnds {
+			operator.Recover(api.GroupsTopic, 0)
+		}
+
+		p := &plan.Plan{Nodes: 2}
+		p.Workload.Topic = topic
+		j := New(testbed.New(p, c.World, c.Oracle), &cluster.Cluster{}, nil)
+		for _, name := range []env.Endpoint{founder, excusetest.SecondNode} {
+			j.cluster.Nodes = append(j.cluster.Nodes, &cluster.Node{Host: c.Hosts[name]})
+			j.health.nodes = append(j.health.nodes, machine{name: name, condition: healthy, good: 0b11, open: 0b11, heard: 0b11})
+			c.Oracle.CompareState(name, c.Nodes[name].Inspect())
+		}
+		j.health.cliques = cliques(j.health.nodes)
+		r := &request{host: c.World.Named("operator"), call: &histories.Call{Op: histories.Produce, Topic: topic}}
+		for end := j.now() + 10*env.Second; j.now() < end; c.Run(lookEvery) {
+			j.judgeRequest(r)
+		}
+		return j.run
+	}
+	excusetest.Bound(t, excuse.InRecovery, Unavailable, func(beyond bool) excusetest.Judged {
+		return produce(excusetest.LostTopic, beyond)
+	})
+	if v := produce(excusetest.KeptTopic, false).Violation(); v == nil || v.Name != Unavailable {
+		t.Errorf("for a partition beside the recovered one, the violation is %+v", v)
 	}
 }

@@ -38,6 +38,7 @@ const (
 	RemovedReplica  Case = "removed-replica"
 	FullDisks       Case = "full-disks"
 	Recovered       Case = "recovered"
+	InRecovery      Case = "in-recovery"
 )
 
 // End says what keeps the nodes from prolonging an excuse for ever.
@@ -110,6 +111,8 @@ var Table = []struct {
 		"10 s after half of meta's voters had a full disk"},
 	{Recovered, Fixed, "a transactional producer is fenced, or a drill gets another answer",
 		"the sessions and drills that began before an operator's recovery of a partition had ended"},
+	{InRecovery, Recovery, "a client waits for a partition that an operator is recovering",
+		"that partition, until its recovery ends. That must happen once the operator has recovered all shards"},
 }
 
 // Counts says how often a run has used each excuse, by name.
