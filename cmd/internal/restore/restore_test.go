@@ -95,6 +95,18 @@ func TestRefusalsChangeNothing(t *testing.T) {
 	check(t, l.compare(t.Context(), x.Client, "a", 0))
 }
 
+func TestDrainedNodeGetsNoReplica(t *testing.T) {
+	x := target{t: t, cluster: embed.Run(t, embed.Config{Nodes: 2})}.as("", "")
+	check(t, x.Drain(t.Context(), 2, client.Drain{}))
+	x.restores(save(t, t.TempDir(), twoTopics(), sourceLog{}, sourceLog{}), quiet())
+
+	restored, err := x.Metadata(t.Context(), "a")
+	check(t, err)
+	if replicas := restored.Topics[0].Partitions[0].Replicas; len(replicas) != 1 || replicas[0].Node != 1 {
+		t.Errorf("the replicas are %v, want one on node 1", replicas)
+	}
+}
+
 func TestRestoreIntoTheSource(t *testing.T) {
 	x, m := newTarget(t), twoTopics()
 	check(t, x.CreateTopic(t.Context(), "b", client.TopicOptions{Partitions: 1}))

@@ -49,7 +49,8 @@ func (t *topic) request(number int) *api.RestoreRecordsRequest {
 
 // planTopics sets r.topics, and returns an error if one of them cannot be restored.
 func (r *run) planTopics(ctx context.Context, selected []backupdir.Topic, cluster *api.MetadataResponse) error {
-	nodes := int32(len(slices.DeleteFunc(cluster.Nodes, func(n *api.NodeInfo) bool { return n.Removing || n.Draining })))
+	leaves := func(n *api.NodeInfo) bool { return n.Removing || n.Draining }
+	nodes := int32(len(slices.DeleteFunc(slices.Clone(cluster.Nodes), leaves)))
 	if r.Replicas > nodes {
 		return fmt.Errorf("%d replicas need as many nodes, and the cluster has %d", r.Replicas, nodes)
 	}
@@ -249,7 +250,7 @@ func (r *run) create(ctx context.Context, t *topic) error {
 // adopt completes an existing topic. A client may have created it with default configs, by asking for
 // it, or an earlier run of the backup may have had fewer partitions.
 func (r *run) adopt(ctx context.Context, t *topic) error {
-	t.replicas = int32(len(slices.DeleteFunc(t.existing.Partitions[0].Replicas, (*api.ReplicaInfo).GetRemoving)))
+	t.replicas = int32(len(slices.DeleteFunc(slices.Clone(t.existing.Partitions[0].Replicas), (*api.ReplicaInfo).GetRemoving)))
 	if r.Replicas != 0 && r.Replicas != t.replicas {
 		r.notef("topic %q exists, so --replicas does not apply; 'reprise topic config' changes its %s", t.Name, factorConfig)
 	}
