@@ -25,6 +25,7 @@ type reconciler struct {
 	meta      *metaGroup
 	outbox    *outbox
 	probation *probation
+	roster    *roster
 	shutdown  *shutdown
 	space     *diskSpace
 	speeds    *diskSpeeds
@@ -44,7 +45,7 @@ type reconciliation struct {
 	transferNow bool
 	// preferredLed: the last leader that this replica has seen was the preferred one.
 	preferredLed bool
-	// yieldAt is the earliest tick at which a demoted node tries again to give up leadership.
+	// yieldAt is the earliest tick at which a demoted or unconfirmed node tries again to give up leadership.
 	yieldAt uint64
 	// handOverAt is the same for a node whose disk is slow.
 	handOverAt uint64
@@ -140,12 +141,17 @@ func (r *reconciler) reconcile(g *group) {
 
 	settled := r.reconcileReplicas(g, p)
 	demoted := r.meta.state.Demotions()
+	cutOff := r.roster.isCutOff()
 	switch {
+	case cutOff && !r.meta.caughtUp:
+		r.passOn(g, p.Wanted())
 	case demoted.Has(r.identity.Node) && !demoted.Has(preferred.Node):
 		r.yield(g, p.Wanted())
 	case !settled:
 		// Leadership stays during a change, because a replica that has not applied the change does not
 		// campaign.
+	case cutOff:
+		// The meta group may have no majority. If the preferred node has restarted meanwhile, it serves no client.
 	case preferred.Elected || !r.probation.holds(preferred.Node):
 		r.transferToPreferred(g)
 	}
@@ -313,6 +319,21 @@ func (r *reconciler) yield(g *group, wanted []api.ReplicaID) {
 	if ok {
 		g.yieldAt = r.clock.ticks + uint64(r.cfg.BalanceTicks)
 		g.replica.Transfer(to)
+	}
+}
+
+// passOn hands a partition from this node, which serves no client until it has confirmed its metadata, to the next
+// of the wanted voters. That voter may be in the same state. But leadership goes round, so it reaches each voter.
+func (r *reconciler) passOn(g *group, wanted []api.ReplicaID) {
+	if r.clock.ticks < g.yieldAt {
+		return
+	}
+
+	own := slices.Index(wanted, g.replica.ID())
+	turns := slices.Concat(wanted[own+1:], wanted[:max(own, 0)])
+	if next := slices.IndexFunc(turns, g.replica.CanLead); next >= 0 {
+		g.yieldAt = r.clock.ticks + uint64(r.cfg.BalanceTicks)
+		g.replica.Transfer(turns[next])
 	}
 }
 

@@ -387,6 +387,7 @@ func assemble(me *self, world World) *Node {
 		meta:      meta,
 		outbox:    n.outbox,
 		probation: n.host.probation,
+		roster:    n.roster,
 		shutdown:  n.shutdown,
 		space:     n.space,
 		speeds:    n.speeds,

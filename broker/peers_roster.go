@@ -207,9 +207,15 @@ func (r *roster) watchContact() {
 	}
 }
 
+// isCutOff reports whether the node has been out of touch with the leader of the meta group for longer than a
+// failover of that group takes.
+func (r *roster) isCutOff() bool {
+	return r.outOfTouch >= r.cfg.stretch(cutOffTicks)+r.meta.group.electionSyncTicks()
+}
+
 // markDoubts notes in a node's metadata that the node is cut off, and which leaders it has lost sight of.
 func (r *roster) markDoubts(m *api.MetadataResponse) {
-	m.CutOff = r.outOfTouch >= r.cfg.stretch(cutOffTicks)+r.meta.group.electionSyncTicks()
+	m.CutOff = r.isCutOff()
 	if !m.CutOff {
 		return
 	}

@@ -9642,7 +9642,9 @@ type DescribeNodeResponse struct {
 	// Only for meta_leader: the node's wall clock, in milliseconds since 1970.
 	Now int64 `protobuf:"varint,310,opt,name=now,proto3" json:"now,omitempty"`
 	// Releases before 0.6 leave it out.
-	Disk          *DiskHealth `protobuf:"bytes,710,opt,name=disk,proto3" json:"disk,omitempty"`
+	Disk *DiskHealth `protobuf:"bytes,710,opt,name=disk,proto3" json:"disk,omitempty"`
+	// The node has not reached the leader of the meta group since its start, so it serves no partition.
+	Unconfirmed   bool `protobuf:"varint,720,opt,name=unconfirmed,proto3" json:"unconfirmed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -9773,6 +9775,13 @@ func (x *DescribeNodeResponse) GetDisk() *DiskHealth {
 		return x.Disk
 	}
 	return nil
+}
+
+func (x *DescribeNodeResponse) GetUnconfirmed() bool {
+	if x != nil {
+		return x.Unconfirmed
+	}
+	return false
 }
 
 // DiskHealth is what a node tells the operator of its disk.
@@ -15604,8 +15613,8 @@ type PeerBatch struct {
 	// The heartbeats of groups, and the answers to them. Nodes with many idle groups
 	// send little else, so each is a few numbers here and not a message in raft:
 	//
-	//	heartbeats         group, from, to, term, commit
-	//	heartbeat_answers  group, from, to, term
+	//   heartbeats         group, from, to, term, commit
+	//   heartbeat_answers  group, from, to, term
 	//
 	// A frame in which a list ends in the middle of one is refused. Those that carry
 	// a context, which confirms a read, are in raft.
@@ -17560,7 +17569,7 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\x12even_if_recovering\x18\x01 \x01(\bR\x10evenIfRecovering\x12\x15\n" +
 	"\x05group\x18\xca\x02 \x01(\x04R\x05group\x12 \n" +
 	"\vmeta_leader\x18\xb6\x02 \x01(\bR\n" +
-	"metaLeader\"\xfd\x03\n" +
+	"metaLeader\"\xa0\x04\n" +
 	"\x14DescribeNodeResponse\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\x04R\x06nodeId\x12\x1d\n" +
 	"\n" +
@@ -17578,7 +17587,8 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\n" +
 	"dead_links\x18\x8a\x05 \x03(\v2\x18.reprise.api.v1.DeadLinkR\tdeadLinks\x12\x11\n" +
 	"\x03now\x18\xb6\x02 \x01(\x03R\x03now\x12/\n" +
-	"\x04disk\x18\xc6\x05 \x01(\v2\x1a.reprise.api.v1.DiskHealthR\x04disk\"\xf6\x01\n" +
+	"\x04disk\x18\xc6\x05 \x01(\v2\x1a.reprise.api.v1.DiskHealthR\x04disk\x12!\n" +
+	"\vunconfirmed\x18\xd0\x05 \x01(\bR\vunconfirmed\"\xf6\x01\n" +
 	"\n" +
 	"DiskHealth\x126\n" +
 	"\x05state\x18\x01 \x01(\x0e2 .reprise.api.v1.DiskHealth.StateR\x05state\x12\x18\n" +

@@ -272,6 +272,7 @@ func (w *nodeReports) viewNode(node *api.NodeInfo, metaLeader uint64) nodeView {
 	}
 	n.Answers, n.Version, n.HighestLevel, n.LowSpace = true, t.node.Version, t.node.HighestLevel, t.node.LowSpace
 	n.CutOff = t.known.GetCutOff()
+	n.Unconfirmed = t.node.Unconfirmed
 	n.Disk = viewDisk(t.node.Disk)
 	if other := w.at(node.Address); other == nil || other.node.GetNodeId() != node.Id || other.node.GetClusterId() != w.cluster {
 		n.AnswersAt = t.address

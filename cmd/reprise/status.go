@@ -86,6 +86,8 @@ type nodeView struct {
 	Leads        int    `json:"leads"`
 	// CutOff: the node is out of touch with the leader of the meta group.
 	CutOff bool `json:"cut_off,omitempty"`
+	// Unconfirmed: the node has not reached the leader of the meta group since its start, so it serves no partition.
+	Unconfirmed bool `json:"unconfirmed,omitempty"`
 	// LowSpace: the node takes no new records, because its disk has less room than its reserve.
 	LowSpace bool `json:"low_space,omitempty"`
 	// Disk is left out if the node's release does not report it.

@@ -55,6 +55,19 @@ func TestStatusWithoutMajority(t *testing.T) {
 	}
 }
 
+// The meta group has no leader. The partition has one, on a node that may have restarted since.
+func TestStatusNamesUnconfirmedLeaders(t *testing.T) {
+	for unconfirmed, works := range map[bool]string{false: "go on in the 1 of 1 partitions", true: nothingWorks} {
+		first := answeringNode("A", 1, "leader", 2, 1)
+		first.node.Unconfirmed = unconfirmed
+		v, _ := viewCluster([]*nodeReport{first, answeringNode("A", 2, "follower", 2, 1), silentNode("n3")})
+		named := strings.Contains(strings.Join(v.Problems, "\n"), "have not reached the meta group since their start: node 1")
+		if named != unconfirmed || !strings.Contains(v.Works, works) {
+			t.Errorf("with an unconfirmed leader: %t; the problems are %q, and this works: %s", unconfirmed, v.Problems, v.Works)
+		}
+	}
+}
+
 // The status names the reason why no node answers. If the reason is a wrong flag of the command,
 // such as --tls, the exit code differs from the one for an outage.
 func TestStatusNamesTheCause(t *testing.T) {

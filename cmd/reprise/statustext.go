@@ -87,7 +87,12 @@ func (v *clusterView) judgePartitions(worsen func(health, string, ...any)) {
 		worsen(degraded, "topics have fewer replicas than they should, since a recovery or their creation; join new nodes, or set a lower replication.factor")
 	}
 	led := all - len(names[noMajority]) - len(names[noLeader])
-	switch meta := v.Meta.State.serves(); {
+	meta := v.Meta.State.serves()
+	if !meta {
+		// With a working meta group, a node is unconfirmed only for a moment, or is reported as cut off.
+		led -= v.judgeUnconfirmed(worsen)
+	}
+	switch {
 	case meta && led < all:
 		v.Works = "everything but the records, or consumer groups, of partitions without a leader"
 	case !meta && led == 0:
@@ -95,6 +100,28 @@ func (v *clusterView) judgePartitions(worsen func(health, string, ...any)) {
 	case !meta:
 		v.Works = fmt.Sprintf("producers and consumers that run go on in the %d of %d partitions that have a leader; new ones, and changes of topics, nodes and users, wait for the meta group", led, all)
 	}
+}
+
+// judgeUnconfirmed reports the nodes that serve no client yet, and returns how many partitions they lead.
+func (v *clusterView) judgeUnconfirmed(worsen func(health, string, ...any)) (led int) {
+	unconfirmed := make(map[uint64]bool)
+	var nodes []string
+	for _, n := range v.Nodes {
+		if n.Unconfirmed {
+			unconfirmed[n.ID] = true
+			nodes = append(nodes, fmt.Sprintf("node %d", n.ID))
+		}
+	}
+	for _, p := range v.Partitions {
+		if unconfirmed[p.Leader] {
+			led++
+		}
+	}
+	if led > 0 {
+		worsen(noMajority, "the leaders of %d of %d partitions serve no client, because their nodes have not reached the meta group since their start: %s",
+			led, len(v.Partitions), firstOf(nodes))
+	}
+	return led
 }
 
 // judgeSpace reports which disks are nearly full, and which partitions refuse new records because

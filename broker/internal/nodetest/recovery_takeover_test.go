@@ -121,6 +121,37 @@ func TestReturnedReplicasServeNoClient(t *testing.T) {
 	c.expectFine()
 }
 
+// While meta has no majority, the preferred leader of a partition restarts, and so can serve no client. The partition
+// has another replica that can, whichever of the two wins the election.
+func TestPartitionKeepsServingBesideAnUnconfirmedNode(t *testing.T) {
+	for _, outage := range []env.Time{0, 3 * env.Second} {
+		for seed := range uint64(4) {
+			c, nodes := growing(t, seed, 3, 5)
+			c.Run(10 * env.Second)
+			preferred := c.partition(nodes...).GetLeader()
+			restarted, other := nodes[preferred-1], nodes[preferred%3]
+			for _, name := range nodes {
+				if name != other {
+					c.Hosts[name].Kill()
+				}
+			}
+			c.Run(outage)
+			c.Start(restarted, unchanged)
+			c.Run(5 * env.Second)
+
+			for range 20 {
+				if r := c.ask(other, fetching(fetch("t", 0))); r.GetError() != nil {
+					t.Fatalf("seed %d, outage of %d ms: %s answers a fetch with %v", seed, outage/env.Millisecond, other, r)
+				}
+				c.Run(env.Second)
+			}
+			if !c.selfReport(restarted).GetUnconfirmed() || c.selfReport(other).GetUnconfirmed() {
+				t.Errorf("only %s should report that its metadata is unconfirmed", restarted)
+			}
+		}
+	}
+}
+
 // A node reports damage that no replica can repair, for as long as it has the damaged log.
 func TestLastingDamageIsReported(t *testing.T) {
 	c, _ := growing(t, 1, 1, 1)
