@@ -139,11 +139,15 @@ func TestPartitionKeepsServingBesideAnUnconfirmedNode(t *testing.T) {
 			c.Start(restarted, unchanged)
 			c.Run(5 * env.Second)
 
+			term := c.selfReport(other).GetGroups()[0].GetTerm()
 			for range 20 {
 				if r := c.ask(other, fetching(fetch("t", 0))); r.GetError() != nil {
 					t.Fatalf("seed %d, outage of %d ms: %s answers a fetch with %v", seed, outage/env.Millisecond, other, r)
 				}
 				c.Run(env.Second)
+			}
+			if now := c.selfReport(other).GetGroups()[0].GetTerm(); now != term {
+				t.Errorf("seed %d, outage of %d ms: the leader has changed, from term %d to %d", seed, outage/env.Millisecond, term, now)
 			}
 			if !c.selfReport(restarted).GetUnconfirmed() || c.selfReport(other).GetUnconfirmed() {
 				t.Errorf("only %s should report that its metadata is unconfirmed", restarted)
