@@ -22,13 +22,15 @@ var gatedChanges = []gatedChange{
 	{9, "topic config orders --set message.timestamp.type=LogAppendTime", "topic config orders", "LogAppendTime"},
 	{10, "cluster demote --node 2", "cluster status", "node 2 is demoted"},
 	{11, "group config workers --set share.auto.offset.reset=earliest", "group config workers", "earliest"},
+	{12, "group config workers --set errors.deadletterqueue.topic.name=dlq.jobs", "group config workers", "dlq.jobs"},
+	{12, "cluster config --set group.share.max.size=777", "cluster config", "777"},
 }
 
 // All nodes are upgraded with the level held, and then rolled back. At last the upgrade is finished.
 // Clients of both releases run throughout.
 func TestRollbackWithAHeldLevel(t *testing.T) {
 	t.Parallel()
-	for _, old := range []*release{third, fourth} {
+	for _, old := range []*release{third, fourth, latest} {
 		t.Run(old.name, func(t *testing.T) { rollBackWithAHeldLevel(t, old) })
 	}
 }
