@@ -282,7 +282,7 @@ func (s *shutdown) transferable() []*group {
 		if g.replica == nil || !g.replica.Leads() {
 			return true
 		}
-		_, ok := g.replica.Successor(anyReplica)
+		_, ok := g.successor(anyReplica)
 		return !ok
 	})
 }

@@ -141,17 +141,14 @@ func (r *reconciler) reconcile(g *group) {
 
 	settled := r.reconcileReplicas(g, p)
 	demoted := r.meta.state.Demotions()
-	cutOff := r.roster.isCutOff()
 	switch {
-	case cutOff && !r.meta.caughtUp:
-		r.passOn(g, p.Wanted())
+	case r.roster.isUnconfirmed(r.identity.Node):
+		r.handOver(g, anyReplica)
 	case demoted.Has(r.identity.Node) && !demoted.Has(preferred.Node):
 		r.yield(g, p.Wanted())
 	case !settled:
 		// Leadership stays during a change, because a replica that has not applied the change does not
 		// campaign.
-	case cutOff:
-		// The meta group may have no majority. If the preferred node has restarted meanwhile, it serves no client.
 	case preferred.Elected || !r.probation.holds(preferred.Node):
 		r.transferToPreferred(g)
 	}
@@ -297,7 +294,7 @@ func (r *reconciler) transferToPreferred(g *group) {
 	if !due {
 		return
 	}
-	if !g.replica.CanLead(to) || !r.space.hasRoom(g.id, to) || g.hasWorseDisk(to) {
+	if !g.replica.CanLead(to) || g.isUnconfirmed(to) || !r.space.hasRoom(g.id, to) || g.hasWorseDisk(to) {
 		return
 	}
 
@@ -308,32 +305,21 @@ func (r *reconciler) transferToPreferred(g *group) {
 
 // yield hands a group from this node, which is demoted, to one of the wanted voters.
 func (r *reconciler) yield(g *group, wanted []api.ReplicaID) {
+	r.handOver(g, func(id api.ReplicaID) bool {
+		return slices.Contains(wanted, id) && !g.isDemoted(id) && r.space.hasRoom(g.id, id)
+	})
+}
+
+// handOver gives a group that this node should not lead to the best suitable voter, if there is one.
+func (r *reconciler) handOver(g *group, suitable func(api.ReplicaID) bool) {
 	// The attempts are BalanceTicks apart, because raft takes no proposals during a transfer.
 	if r.clock.ticks < g.yieldAt {
 		return
 	}
 
-	to, ok := g.successor(func(id api.ReplicaID) bool {
-		return slices.Contains(wanted, id) && !g.isDemoted(id) && r.space.hasRoom(g.id, id)
-	})
-	if ok {
+	if to, ok := g.successor(suitable); ok {
 		g.yieldAt = r.clock.ticks + uint64(r.cfg.BalanceTicks)
 		g.replica.Transfer(to)
-	}
-}
-
-// passOn hands a partition from this node, which serves no client until it has confirmed its metadata, to the next
-// of the wanted voters. That voter may be in the same state. But leadership goes round, so it reaches each voter.
-func (r *reconciler) passOn(g *group, wanted []api.ReplicaID) {
-	if r.clock.ticks < g.yieldAt {
-		return
-	}
-
-	own := slices.Index(wanted, g.replica.ID())
-	turns := slices.Concat(wanted[own+1:], wanted[:max(own, 0)])
-	if next := slices.IndexFunc(turns, g.replica.CanLead); next >= 0 {
-		g.yieldAt = r.clock.ticks + uint64(r.cfg.BalanceTicks)
-		g.replica.Transfer(turns[next])
 	}
 }
 

@@ -170,7 +170,7 @@ func (g *group) prefer(to api.ReplicaID) {
 // successor returns the best suitable voter that can take over leadership now, if there is one.
 func (g *group) successor(suitable func(api.ReplicaID) bool) (api.ReplicaID, bool) {
 	for rank := range ranks {
-		fits := func(id api.ReplicaID) bool { return g.rankOf(id) == rank && suitable(id) }
+		fits := func(id api.ReplicaID) bool { return g.rankOf(id) == rank && suitable(id) && !g.isUnconfirmed(id) }
 		if to, ok := g.replica.Successor(fits); ok {
 			return to, true
 		}
@@ -218,6 +218,12 @@ func (g *group) rankOf(id api.ReplicaID) rank {
 func (g *group) isDemoted(id api.ReplicaID) bool {
 	node, _ := g.host.directory.nodeOf(g.id, id)
 	return g.host.meta.state.Demotions().Has(node)
+}
+
+// isUnconfirmed reports whether a replica is on a node that serves no client; see roster.isUnconfirmed.
+func (g *group) isUnconfirmed(id api.ReplicaID) bool {
+	node, _ := g.host.directory.nodeOf(g.id, id)
+	return g.host.outbox.roster.isUnconfirmed(node)
 }
 
 // hasWorseDisk reports whether a replica is on a disk that is worse than this node's, or lately was.

@@ -343,12 +343,13 @@ func assemble(me *self, world World) *Node {
 		speeds:    n.speeds,
 	}
 	n.roster = &roster{
-		self:      me,
-		directory: directory,
-		meta:      meta,
-		outbox:    n.outbox,
-		extra:     make(map[api.NodeID][]string),
-		inSyncAt:  make(map[api.NodeID]uint64),
+		self:        me,
+		directory:   directory,
+		meta:        meta,
+		outbox:      n.outbox,
+		extra:       make(map[api.NodeID][]string),
+		unconfirmed: make(map[api.NodeID]bool),
+		inSyncAt:    make(map[api.NodeID]uint64),
 	}
 	n.outbox.roster = n.roster
 	n.outbox.nonce = n.host.nonce

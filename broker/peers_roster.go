@@ -30,6 +30,8 @@ type roster struct {
 	outOfTouch uint64
 	// extra has the Config.ExtraAddresses of the other nodes.
 	extra map[api.NodeID][]string
+	// unconfirmed says of each other node whether it called itself unconfirmed in its latest batch.
+	unconfirmed map[api.NodeID]bool
 	// inSyncAt has the tick at which this node, as the leader of the meta group, last heard each node in sync.
 	inSyncAt map[api.NodeID]uint64
 }
@@ -110,6 +112,7 @@ func (r *roster) downNodes() (down []api.NodeID) {
 // tell fills in the roster's part of a batch for another node.
 func (r *roster) tell(out *api.PeerBatch) {
 	out.ExtraAddresses = r.cfg.ExtraAddresses
+	out.Unconfirmed = r.isUnconfirmed(r.identity.Node)
 	out.Down = nil
 	if r.meta.group.leads {
 		out.Down = r.down
@@ -123,6 +126,7 @@ func (r *roster) tell(out *api.PeerBatch) {
 // heard takes the roster's part of a batch from another node.
 func (r *roster) heard(from api.NodeID, in *api.PeerBatch) {
 	r.extra[from] = in.GetExtraAddresses()
+	r.unconfirmed[from] = in.GetUnconfirmed()
 	if slices.Equal(r.down, in.GetDown()) {
 		return
 	}
@@ -211,6 +215,15 @@ func (r *roster) watchContact() {
 // failover of that group takes.
 func (r *roster) isCutOff() bool {
 	return r.outOfTouch >= r.cfg.stretch(cutOffTicks)+r.meta.group.electionSyncTicks()
+}
+
+// isUnconfirmed reports whether a node serves no client, because it has been cut off since its start; see
+// metaGroup.catchUp. The moment that any start needs to confirm its metadata does not count.
+func (r *roster) isUnconfirmed(id api.NodeID) bool {
+	if id != r.identity.Node {
+		return r.unconfirmed[id]
+	}
+	return !r.meta.caughtUp && r.isCutOff()
 }
 
 // markDoubts notes in a node's metadata that the node is cut off, and which leaders it has lost sight of.

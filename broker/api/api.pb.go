@@ -15648,7 +15648,10 @@ type PeerBatch struct {
 	// With an echo: the shortest round trip of the sender's own marks to the receiver, in nanoseconds, or 0.
 	LowestRoundTrip int64 `protobuf:"varint,603,opt,name=lowest_round_trip,json=lowestRoundTrip,proto3" json:"lowest_round_trip,omitempty"`
 	// How the sender's disk has worked lately. At most one batch in a tick has it, and none before 0.6.
-	Disk          *DiskSpeed `protobuf:"bytes,700,opt,name=disk,proto3" json:"disk,omitempty"`
+	Disk *DiskSpeed `protobuf:"bytes,700,opt,name=disk,proto3" json:"disk,omitempty"`
+	// The sender has tried in vain to reach the leader of the meta group since its start. It serves no
+	// client, so it should not lead.
+	Unconfirmed   bool `protobuf:"varint,720,opt,name=unconfirmed,proto3" json:"unconfirmed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -15835,6 +15838,13 @@ func (x *PeerBatch) GetDisk() *DiskSpeed {
 		return x.Disk
 	}
 	return nil
+}
+
+func (x *PeerBatch) GetUnconfirmed() bool {
+	if x != nil {
+		return x.Unconfirmed
+	}
+	return false
 }
 
 // DiskSpeed says how long the calls of a node's disk take, in milliseconds.
@@ -18108,7 +18118,7 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\x13DescribeAclsRequest\x12+\n" +
 	"\x06filter\x18\x01 \x01(\v2\x13.reprise.api.v1.AclR\x06filter\"?\n" +
 	"\x14DescribeAclsResponse\x12'\n" +
-	"\x04acls\x18\x01 \x03(\v2\x13.reprise.api.v1.AclR\x04acls\"\xe3\x05\n" +
+	"\x04acls\x18\x01 \x03(\v2\x13.reprise.api.v1.AclR\x04acls\"\x86\x06\n" +
 	"\tPeerBatch\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12\x12\n" +
@@ -18138,7 +18148,8 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\x04echo\x18\xd9\x04 \x01(\x04R\x04echo\x12\x1b\n" +
 	"\bstrained\x18\xda\x04 \x01(\bR\bstrained\x12+\n" +
 	"\x11lowest_round_trip\x18\xdb\x04 \x01(\x03R\x0flowestRoundTrip\x12.\n" +
-	"\x04disk\x18\xbc\x05 \x01(\v2\x19.reprise.api.v1.DiskSpeedR\x04disk\"\x9b\x01\n" +
+	"\x04disk\x18\xbc\x05 \x01(\v2\x19.reprise.api.v1.DiskSpeedR\x04disk\x12!\n" +
+	"\vunconfirmed\x18\xd0\x05 \x01(\bR\vunconfirmed\"\x9b\x01\n" +
 	"\tDiskSpeed\x12\x17\n" +
 	"\async_ms\x18\x01 \x01(\rR\x06syncMs\x12\x17\n" +
 	"\aread_ms\x18\x02 \x01(\rR\x06readMs\x12 \n" +

@@ -41,7 +41,8 @@ func (b *bouncer) peerSent(from, to env.Endpoint, in *api.PeerBatch) {
 	}
 	*b.headers[link] = api.PeerBatch{
 		ClusterId: in.ClusterId, From: in.From, To: in.To, Level: in.Level, Session: in.Session, Strained: in.Strained,
-		LowSpace: in.LowSpace, SpareBytes: in.SpareBytes, Down: slices.Clone(in.Down), ExtraAddresses: in.ExtraAddresses,
+		LowSpace: in.LowSpace, SpareBytes: in.SpareBytes, Unconfirmed: in.Unconfirmed,
+		Down: slices.Clone(in.Down), ExtraAddresses: in.ExtraAddresses,
 	}
 }
 

@@ -1,10 +1,12 @@
 package nodetest
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
 
+	"github.com/reprise-mq/reprise/broker"
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/broker/limits"
@@ -122,36 +124,45 @@ func TestReturnedReplicasServeNoClient(t *testing.T) {
 }
 
 // While meta has no majority, the preferred leader of a partition restarts, and so can serve no client. The partition
-// has another replica that can, whichever of the two wins the election.
+// has another replica that can, whichever of the two wins the election, and even if that replica would rather not lead.
 func TestPartitionKeepsServingBesideAnUnconfirmedNode(t *testing.T) {
-	for _, outage := range []env.Time{0, 3 * env.Second} {
-		for seed := range uint64(4) {
-			c, nodes := growing(t, seed, 3, 5)
-			c.Run(10 * env.Second)
-			preferred := c.partition(nodes...).GetLeader()
-			restarted, other := nodes[preferred-1], nodes[preferred%3]
-			for _, name := range nodes {
-				if name != other {
-					c.Hosts[name].Kill()
+	const restarted, other = "n1:1", "n2:1"
+	for name, prepare := range map[string]func(*cluster){
+		"an ordinary node": func(*cluster) {},
+		"a demoted node": func(c *cluster) {
+			c.ok(func() *api.Request { return api.NewRequest(&api.DemoteNodeRequest{Node: 2}) }, three...)
+		},
+		"a full node": func(c *cluster) { c.fillDisk(other, broker.DefaultConfig().ReserveBytes*3/4) },
+	} {
+		for _, outage := range []env.Time{0, 3 * env.Second} {
+			t.Run(fmt.Sprintf("%s after %d s", name, outage/env.Second), func(t *testing.T) {
+				c, nodes := growing(t, 1, 3, 5)
+				c.ok(func() *api.Request { return api.NewRequest(&api.ElectLeaderRequest{Topic: topic("t"), Node: 1}) }, nodes...)
+				prepare(c)
+				c.Run(10 * env.Second)
+				for _, name := range nodes {
+					if name != other {
+						c.Hosts[name].Kill()
+					}
 				}
-			}
-			c.Run(outage)
-			c.Start(restarted, unchanged)
-			c.Run(5 * env.Second)
+				c.Run(outage)
+				c.Start(restarted, unchanged)
+				c.Run(5 * env.Second)
 
-			term := c.selfReport(other).GetGroups()[0].GetTerm()
-			for range 20 {
-				if r := c.ask(other, fetching(fetch("t", 0))); r.GetError() != nil {
-					t.Fatalf("seed %d, outage of %d ms: %s answers a fetch with %v", seed, outage/env.Millisecond, other, r)
+				term := c.selfReport(other).GetGroups()[0].GetTerm()
+				for range 20 {
+					if r := c.ask(other, fetching(fetch("t", 0))); r.GetError() != nil {
+						t.Fatalf("%s answers a fetch with %v", other, r)
+					}
+					c.Run(env.Second)
 				}
-				c.Run(env.Second)
-			}
-			if now := c.selfReport(other).GetGroups()[0].GetTerm(); now != term {
-				t.Errorf("seed %d, outage of %d ms: the leader has changed, from term %d to %d", seed, outage/env.Millisecond, term, now)
-			}
-			if !c.selfReport(restarted).GetUnconfirmed() || c.selfReport(other).GetUnconfirmed() {
-				t.Errorf("only %s should report that its metadata is unconfirmed", restarted)
-			}
+				if now := c.selfReport(other).GetGroups()[0].GetTerm(); now != term {
+					t.Errorf("the leader has changed, from term %d to %d", term, now)
+				}
+				if !c.selfReport(restarted).GetUnconfirmed() || c.selfReport(other).GetUnconfirmed() {
+					t.Errorf("only %s should report that its metadata is unconfirmed", restarted)
+				}
+			})
 		}
 	}
 }
