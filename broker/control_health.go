@@ -39,6 +39,8 @@ type diskSpace struct {
 	spares map[api.NodeID]int64
 	// journalFree is World.JournalFree, which may be nil.
 	journalFree func() int64
+	// journalRoom is what journalFree said at the last tick.
+	journalRoom int64
 }
 
 // heard notes what another node says of its disk.
@@ -56,7 +58,7 @@ func (s *diskSpace) heard(from api.NodeID, low bool, spare int64) {
 func (s *diskSpace) watch() {
 	if s.journalFree != nil {
 		// Each call starts a measurement for the next one, and the journal itself asks too rarely.
-		s.journalFree()
+		s.journalRoom = s.journalFree()
 	}
 
 	free := s.disk.Free()

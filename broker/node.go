@@ -318,6 +318,7 @@ func assemble(me *self, world World) *Node {
 	}
 	if world.JournalFree != nil {
 		n.space.journalFree = world.JournalFree
+		n.space.journalRoom = world.JournalFree()
 		n.speeds.hangWait = n.diskReporter.hangWait
 	}
 
@@ -688,7 +689,11 @@ func (n *Node) entriesLimit() int {
 	}
 	// Direct writes take no room in the journal until a start copies them there. A disk that is only for the
 	// journal may then be too small for all that fits into memory, and the node could not start.
-	return int(min(int64(share), n.cfg.JournalFileBytes*int64(n.cfg.JournalFiles)/2))
+	whole := n.cfg.JournalFileBytes * int64(n.cfg.JournalFiles)
+	// The copy gets one file, which it lengthens if the disk has room. It can be somewhat more than twice the
+	// limit, because checkpoints take time.
+	room := max(n.cfg.JournalFileBytes, n.space.journalRoom)
+	return int(min(int64(share), whole/2, room/3))
 }
 
 // checkpointsLag reports whether the unfinished checkpoints of freeEntries hold more than twice entriesLimit.

@@ -77,7 +77,7 @@ func (p *pauses) resetAfter(life time.Duration) {
 }
 
 // awaitRoom waits until the disk that was full accepts a test file. The data's disk must also have more free
-// space than the node's reserve, unless the free space is unknown. It returns false if ctx ends first.
+// space than the node's reserve, unless the free space is unknown. For the journal's disk it only pauses. It returns false if ctx ends first.
 func awaitRoom(ctx context.Context, cfg server.Config, full error, rest *pauses) bool {
 	role, folder := cfg.Folders().Blame(full)
 	pause := rest.next()
@@ -87,8 +87,12 @@ func awaitRoom(ctx context.Context, cfg server.Config, full error, rest *pauses)
 		case <-ctx.Done():
 			return false
 		}
+		if role == osenv.JournalFolder {
+			// The failed write may itself hold the last free space. Only a start can reuse or shorten its file.
+			return true
+		}
 		room, err := osenv.RoomAt(folder)
-		if role == osenv.DataFolder && err == nil && room.Bytes <= cfg.Node.ReserveBytes {
+		if err == nil && room.Bytes <= cfg.Node.ReserveBytes {
 			pause = roomPause
 			continue
 		}

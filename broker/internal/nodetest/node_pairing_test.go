@@ -228,8 +228,25 @@ func TestLeadershipLeavesAHangingDataDisk(t *testing.T) {
 // A start copies the direct writes into the journal, whose disk need not be larger than the journal's files.
 func TestDirectWritesFitIntoAJournalOnItsOwnDisk(t *testing.T) {
 	const fileBytes, files = 256 << 10, 4
+	if longest := longestJournalFile(t, fileBytes, files, math.MaxInt64, 30); longest > fileBytes*files {
+		t.Errorf("a file has grown to %d KiB, more than the whole journal may have", longest>>10)
+	}
+}
+
+// On a full disk, that copy has to fit into one file, however long ago the last checkpoint was.
+func TestDirectWritesFitIntoAJournalOnAFullDisk(t *testing.T) {
+	const fileBytes, files = 2 << 20, 8
+	for count := 30; count < 36; count++ {
+		if longest := longestJournalFile(t, fileBytes, files, 0, count); longest > fileBytes {
+			t.Errorf("after %d records, a file has grown to %d KiB", count, longest>>10)
+		}
+	}
+}
+
+// longestJournalFile writes large records, restarts the node, and returns the size of the journal's longest file.
+func longestJournalFile(t *testing.T, fileBytes int64, files int, free int64, count int) (longest int) {
 	c := newCluster(t, 4)
-	c.ChangeWorld = func(w *broker.World) { w.JournalFree = func() int64 { return math.MaxInt64 } }
+	c.ChangeWorld = func(w *broker.World) { w.JournalFree = func() int64 { return free } }
 	start := func() {
 		c.Start(lone, func(cfg *broker.Config) {
 			cfg.Init = true
@@ -244,16 +261,15 @@ func TestDirectWritesFitIntoAJournalOnItsOwnDisk(t *testing.T) {
 	c.prepareTopic(lone)
 	c.setConfig("segment.bytes", "16777216")
 	value := strings.Repeat("x", 130<<10)
-	for range 30 {
+	for range count {
 		c.ok(func() *api.Request { return produce("t", 0, records(t, batch.NoProducer, value)) }, lone)
 	}
 	c.Hosts[lone].Kill()
 	start()
 
-	for name, data := range filesOf(c.Hosts[lone].Disk, true) {
-		if len(data) > fileBytes*files {
-			t.Errorf("%s has grown to %d KiB, more than the whole journal may have", name, len(data)>>10)
-		}
+	for _, data := range filesOf(c.Hosts[lone].Disk, true) {
+		longest = max(longest, len(data))
 	}
 	c.expectFine()
+	return longest
 }
