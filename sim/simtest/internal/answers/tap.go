@@ -225,14 +225,16 @@ func (t *Tap) answer(x exchange, frame []byte) {
 	}
 	// failed returns the answer with the error of a row, or nil if the answer has no success to take back.
 	failed := func(r Row) []byte {
-		response := x.request.ResponseKind()
-		body, ok := bodyOf(frame, responseHeader, response.IsFlexible())
-		if !ok || response.ReadFrom(body) != nil || !r.fail(response) {
+		response := x.decodeResponse(frame)
+		if response == nil || !r.fail(response) {
 			return nil
 		}
 		return encodeResponse(x.correlation, response)
 	}
 	row, hit := t.faults.Choose(kmsg.Key(x.request.Key()), func(r Row) bool {
+		if r.Effect == Lost && x.redelivers(frame) {
+			return false
+		}
 		hasError := r.Error.Code != 0
 		return r.Native == 0 && !r.isWithheld() && r.fits(x.request) && (!hasError || failed(r) != nil)
 	})
@@ -248,6 +250,38 @@ func (t *Tap) answer(x exchange, frame []byte) {
 	default:
 		t.deliver(failed(row))
 	}
+}
+
+// decodeResponse returns nil for an answer that it cannot read.
+func (x exchange) decodeResponse(frame []byte) kmsg.Response {
+	response := x.request.ResponseKind()
+	body, ok := bodyOf(frame, responseHeader, response.IsFlexible())
+	if !ok || response.ReadFrom(body) != nil {
+		return nil
+	}
+	return response
+}
+
+// redelivers reports whether an answer gives a share consumer a record that was delivered before. No fault loses such
+// an answer. Each loss counts as a delivery, so the group would give the record up before any program has seen it.
+func (x exchange) redelivers(frame []byte) bool {
+	if x.request.Key() != kmsg.ShareFetch.Int16() {
+		return false
+	}
+	response, ok := x.decodeResponse(frame).(*kmsg.ShareFetchResponse)
+	if !ok {
+		return false
+	}
+	for _, topic := range response.Topics {
+		for _, partition := range topic.Partitions {
+			for _, acquired := range partition.AcquiredRecords {
+				if acquired.DeliveryCount > 1 {
+					return true
+				}
+			}
+		}
+	}
+	return false
 }
 
 func encodeResponse(correlation uint32, response kmsg.Response) []byte {

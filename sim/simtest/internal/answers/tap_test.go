@@ -102,6 +102,23 @@ func TestEachErrorReachesEachVersion(t *testing.T) {
 	}
 }
 
+func TestOnlyTheFirstDeliveryOfASharedRecordIsLost(t *testing.T) {
+	for deliveries, want := range map[int16]bool{1: true, 2: false} {
+		b := &bench{row: Row{Request: kmsg.ShareFetch, Effect: Lost}}
+		tap := NewTap(b, b)
+		request, _ := sample(kmsg.ShareFetch, 1, 7)
+		answer := &kmsg.ShareFetchResponse{Version: 1}
+		fill(reflect.ValueOf(answer).Elem())
+		answer.Topics[0].Partitions[0].AcquiredRecords[0].DeliveryCount = deliveries
+
+		tap.Send(request)
+		tap.Receive(encodeResponse(7, answer))
+		if b.broken != want || (len(b.delivered) == 0) != want {
+			t.Errorf("delivery %d: the connection is broken: %t, and %d bytes have arrived", deliveries, b.broken, len(b.delivered))
+		}
+	}
+}
+
 func TestAnotherErrorStays(t *testing.T) {
 	const producerFenced = 90
 	b := &bench{row: Row{Request: kmsg.EndTxn, Effect: Failed, Error: noCoordinator}}
