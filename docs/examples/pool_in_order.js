@@ -2,7 +2,8 @@
 const { setTimeout: sleep } = require('node:timers/promises')
 const { Kafka, Partitioners } = require('kafkajs')
 
-const kafka = new Kafka({ brokers: process.env.KAFKA_BOOTSTRAP_SERVERS.split(',') })
+// With its default of 5 retries, KafkaJS 2.2 can repeat a commit at a stopped broker for over 30 s, while the pool is full.
+const kafka = new Kafka({ brokers: process.env.KAFKA_BOOTSTRAP_SERVERS.split(','), retry: { retries: 3 } })
 const producer = kafka.producer({ createPartitioner: Partitioners.DefaultPartitioner })
 const consumer = kafka.consumer({ groupId: 'billing' })
 const pool = new Set()
