@@ -7,12 +7,15 @@ import (
 	"slices"
 
 	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/batch"
 	"github.com/reprise-mq/reprise/broker/client/core"
 	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/broker/meta"
 	"github.com/reprise-mq/reprise/broker/prng"
 	"github.com/reprise-mq/reprise/broker/registry"
 	"github.com/reprise-mq/reprise/broker/registry/keeper"
 	"github.com/reprise-mq/reprise/histories"
+	"github.com/reprise-mq/reprise/sim/internal/excuse"
 	"github.com/reprise-mq/reprise/sim/internal/promises"
 	"github.com/reprise-mq/reprise/sim/oracle"
 	"github.com/reprise-mq/reprise/sim/plan"
@@ -44,6 +47,8 @@ type registryRequest struct {
 	process histories.Process
 	// decided: the keeper has been given records to write.
 	decided bool
+	// records are those of the latest decision.
+	records []registry.Record
 }
 
 func (c *Clients) newKeeper(one *Client) application {
@@ -183,11 +188,13 @@ func (a *keeperApp) ask(call histories.RegistryCall, final bool, then func(answe
 	decide := func(state *registry.State) (records []registry.Record, _ error) {
 		answer, records = a.schemas.carryOut(state, &call)
 		r.decided = r.decided || len(records) > 0
+		r.records = records
 		return records, nil
 	}
 	end := func(err error) {
 		a.open = slices.DeleteFunc(a.open, func(other *registryRequest) bool { return other == r })
 		a.record(r.process, &answer, err)
+		a.judgeRefusal(r.records, err)
 		if r.decided && err == nil && answer.ID != 0 {
 			a.announce(answer.ID)
 		}
@@ -241,10 +248,28 @@ func (a *keeperApp) record(process histories.Process, answer *histories.Registry
 	}
 
 	a.lastError = err
-	if errors.Is(err, keeper.ErrTopic) && !a.run.Plan.Unrestricted {
+}
+
+// judgeRefusal fails the run if the registry's topic has refused some records for no reason.
+func (a *keeperApp) judgeRefusal(records []registry.Record, err error) {
+	if !errors.Is(err, keeper.ErrTopic) || a.run.Plan.Unrestricted {
+		return
+	}
+	limit := cmp.Or(a.run.Plan.Thresholds[plan.MaxBatchBytes], meta.DefaultMessageBytes)
+	if !a.run.Excuses().Use(excuse.LargeChange, changeBytes(records) > limit) {
 		about := a.run.AboutPartition(plan.SchemasTopic, 0).On(a.Host.Name)
 		a.run.FailAbout(promises.WrongError, about, "%s: a valid change of the registry is refused: %v", a.Host.Name, err)
 	}
+}
+
+// changeBytes returns a little more than the size of the batch in which a keeper writes some records.
+func changeBytes(records []registry.Record) int64 {
+	const perRecord = 40 // the record's lengths and deltas, and the header with the keeper's token
+	size := batch.Overhead
+	for _, r := range records {
+		size += len(r.Key) + len(r.Value) + perRecord
+	}
+	return int64(size)
 }
 
 // countMarks shows in the run's counts how often the keeper has taken its rare paths.

@@ -101,6 +101,9 @@ func (j *Judge) Watch(n *cluster.Node, config broker.Config) cluster.Watcher {
 func (p *process) Received(from env.Endpoint, m *api.Message) {
 	p.fetching = m.GetRequest().GetFetch() != nil
 	p.plainLoads = p.node.Host.Disk.PlainLoads()
+	if !isClient(from) {
+		p.heardAt[from] = p.node.Host.Now()
+	}
 	if q := m.GetRequest(); q != nil {
 		key := testbed.RequestKey{Client: from, ID: q.Id}
 		p.beginPoll(key, q)

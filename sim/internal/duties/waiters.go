@@ -8,6 +8,7 @@ import (
 	"github.com/reprise-mq/reprise/broker"
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/sim/internal/excuse"
 	"github.com/reprise-mq/reprise/sim/oracle"
 	"github.com/reprise-mq/reprise/sim/testbed"
 )
@@ -26,6 +27,8 @@ const (
 	answerSyncs = 100
 	// lateTicks is how long a node that is not busy may keep a poll after its time.
 	lateTicks ticks = 10
+	// linkTicks is how long a link to a silent node keeps its window full. Pieces of segments wait for room in it.
+	linkTicks = 200
 )
 
 // waiters has the requests that a process has not answered, apart from polls.
@@ -33,17 +36,23 @@ type waiters struct {
 	unanswered []*waiter
 	// gone has the connections that the process has lost.
 	gone map[env.Endpoint]bool
+	// heardAt has the time of each node's latest message, by this node's clock.
+	heardAt map[env.Endpoint]env.Time
 	// slowness is the delay of disks that bounds allowed for at the last look.
 	slowness env.Time
 }
 
-func newWaiters() waiters { return waiters{gone: make(map[env.Endpoint]bool)} }
+func newWaiters() waiters {
+	return waiters{gone: make(map[env.Endpoint]bool), heardAt: make(map[env.Endpoint]env.Time)}
+}
 
 type waiter struct {
 	testbed.RequestKey
 	kind string
 	// group is set in a classic join or sync, which waits for the other members.
 	group string
+	// forPiece: another node asks for a piece of a segment.
+	forPiece bool
 	// since is when it came or the cluster was last disturbed, by the node's clock.
 	since env.Time
 }
@@ -57,7 +66,9 @@ func (p *process) beginWait(key testbed.RequestKey, q *api.Request) {
 	join := q.GetClassicJoin()
 	p.longestRebalance = max(p.longestRebalance, env.Time(max(join.GetRebalanceMs(), join.GetSessionMs()))*env.Millisecond)
 	group := cmp.Or(join.GetGroup(), q.GetClassicSync().GetGroup())
-	p.unanswered = append(p.unanswered, &waiter{RequestKey: key, kind: q.Kind(), group: group, since: p.node.Host.Now()})
+	p.unanswered = append(p.unanswered, &waiter{
+		RequestKey: key, kind: q.Kind(), group: group, forPiece: q.GetCopySegment() != nil, since: p.node.Host.Now(),
+	})
 }
 
 func (p *process) endWait(key testbed.RequestKey) {
@@ -138,6 +149,10 @@ func (p *process) checkAnswers() {
 		if w.group != "" {
 			bound += p.longestRebalance
 			p.checkCoordinator(w)
+		}
+		askerIsSilent := w.forPiece && now-p.heardAt[w.Client] > answerTime/2
+		if now-w.since > bound && p.run.Excuses().Use(excuse.SilentAsker, askerIsSilent) {
+			bound += linkTicks * p.config.Tick
 		}
 		if now-w.since > bound {
 			p.fail(WaiterKept, oracle.About(oracle.Clients).On(w.Client), "has not answered the request %s of %s in %d ms without a fault; the bound is %d ms",

@@ -8,6 +8,8 @@ import (
 	"github.com/reprise-mq/reprise/broker/client/core"
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/sim/cluster"
+	"github.com/reprise-mq/reprise/sim/internal/excuse"
+	"github.com/reprise-mq/reprise/sim/internal/excuse/excusetest"
 	"github.com/reprise-mq/reprise/sim/oracle"
 	"github.com/reprise-mq/reprise/sim/plan"
 	"github.com/reprise-mq/reprise/sim/testbed"
@@ -89,6 +91,29 @@ func TestRequestWithoutAnAnswer(t *testing.T) {
 		s.look(1, s.checkAnswers)
 		s.expect(name+" beyond its bound", WaiterKept)
 	}
+}
+
+// Another node asks for a piece. A piece waits for room at the link, and a node that has ended makes no room.
+func TestPieceForASilentNode(t *testing.T) {
+	const asker = "n2:1"
+	wait := func(looks int, askerRuns bool) scene {
+		s := newScene(t)
+		s.Received(asker, &api.Message{Body: &api.Message_Request{Request: api.NewRequest(&api.CopySegmentRequest{})}})
+		s.look(looks, func() {
+			if askerRuns {
+				s.Received(asker, &api.Message{})
+			}
+			s.checkAnswers()
+		})
+		return s
+	}
+	excusetest.Bound(t, excuse.SilentAsker, WaiterKept, func(beyond bool) excusetest.Judged {
+		if beyond {
+			return wait(181, false).run
+		}
+		return wait(180, false).run
+	})
+	wait(81, true).expect("if the other node runs", WaiterKept)
 }
 
 func TestPollOutlastsItsTime(t *testing.T) {

@@ -39,6 +39,8 @@ const (
 	FullDisks       Case = "full-disks"
 	Recovered       Case = "recovered"
 	InRecovery      Case = "in-recovery"
+	SilentAsker     Case = "silent-asker"
+	LargeChange     Case = "large-change"
 )
 
 // End says what keeps the nodes from prolonging an excuse for ever.
@@ -113,6 +115,10 @@ var Table = []struct {
 		"the sessions and drills that began before an operator's recovery of a partition had ended"},
 	{InRecovery, Recovery, "a client waits for a partition that an operator is recovering",
 		"that partition, until its recovery ends. That must happen once the operator has recovered all shards"},
+	{SilentAsker, Fixed, "a request for a piece of a segment waits at the link to a node that has fallen silent",
+		"200 more ticks, after which that link is given up"},
+	{LargeChange, Fixed, "the schema registry cannot write a change",
+		"a change whose batch exceeds the limit to which the plan has lowered batches"},
 }
 
 // Counts says how often a run has used each excuse, by name.
