@@ -26,6 +26,18 @@ var gatedChanges = []gatedChange{
 	{12, "cluster config --set group.share.max.size=777", "cluster config", "777"},
 }
 
+// lacks returns the level that the refusal of a change names at a lower level. A cluster that has no settings or no
+// configs of groups at all names the level that brings those.
+func (g gatedChange) lacks(held api.Level) api.Level {
+	switch {
+	case strings.HasPrefix(g.command, "cluster config") && held < 9:
+		return 9
+	case strings.HasPrefix(g.command, "group config") && held < 11:
+		return 11
+	}
+	return g.level
+}
+
 // All nodes are upgraded with the level held, and then rolled back. At last the upgrade is finished.
 // Clients of both releases run throughout.
 func TestRollbackWithAHeldLevel(t *testing.T) {
@@ -60,7 +72,10 @@ func rollBackWithAHeldLevel(t *testing.T, old *release) {
 	for _, change := range gatedChanges {
 		if change.level <= old.level {
 			c.run(today, strings.Fields(change.command)...)
-		} else if out := c.Attempt(strings.Fields(change.command)...); out.Code == 0 || !strings.Contains(out.Errors, fmt.Sprint("level ", change.level)) {
+			continue
+		}
+		out := c.Attempt(strings.Fields(change.command)...)
+		if out.Code == 0 || !strings.Contains(out.Errors, fmt.Sprint("level ", change.lacks(old.level))) {
 			t.Errorf("%s at the held level: %+v", change.command, out)
 		}
 	}
