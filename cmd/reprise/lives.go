@@ -77,7 +77,8 @@ func (p *pauses) resetAfter(life time.Duration) {
 }
 
 // awaitRoom waits until the disk that was full accepts a test file. The data's disk must also have more free
-// space than the node's reserve, unless the free space is unknown. For the journal's disk it only pauses. It returns false if ctx ends first.
+// space than the node's reserve, unless the free space is unknown. For the journal's own disk, awaitRoom only pauses.
+// It returns false if ctx ends first.
 func awaitRoom(ctx context.Context, cfg server.Config, full error, rest *pauses) bool {
 	role, folder := cfg.Folders().Blame(full)
 	pause := rest.next()

@@ -118,8 +118,8 @@ func (v *clusterView) judgeUnconfirmed(worsen func(health, string, ...any)) (led
 		}
 	}
 	if led > 0 {
-		worsen(noMajority, "the leaders of %d of %d partitions serve no client, because their nodes have not reached the meta group since their start: %s",
-			led, len(v.Partitions), firstOf(nodes))
+		worsen(noMajority, "the leaders of %d of %d partitions serve no client, "+
+			"because their nodes have not reached the meta group since their start: %s", led, len(v.Partitions), firstOf(nodes))
 	}
 	return led
 }
