@@ -46,6 +46,8 @@ const (
 	// Letters may take 1/letterShare of Dispatcher.MaxBytes, in addition to it. With one budget for both, an
 	// unavailable dead-letter topic would hold up the deliveries of all groups.
 	letterShare = 4
+	// leastMargin is the first value of courier.margin. It covers the framing of each codec.
+	leastMargin = 32
 )
 
 // courier writes the waiting letters of one group in one partition. It works in rounds, one at a time: it finds the
@@ -57,6 +59,9 @@ type courier struct {
 	// letters and route belong to the present round.
 	letters []share.Letter
 	route   Route
+	// margin is how far a batch stays below the topic's limit. It doubles whenever the topic refuses a batch for its
+	// size, because the topic's compression.type enlarges records that do not compress.
+	margin int
 	// held is the round's part of Dispatcher.letterBytes.
 	held  int
 	timer timers.Timer
@@ -139,6 +144,7 @@ func (c *courier) begin() {
 	}
 	p.log.Route(c.group, func(route Route, e *api.Error) {
 		c.route = route
+		c.route.MaxBytes = max(route.MaxBytes-c.margin, route.MaxBytes/2)
 		switch {
 		case e != nil:
 			c.fail(e)
@@ -226,6 +232,9 @@ func (c *courier) send(b *letterBatch) {
 	c.hold(len(b.data))
 	p.log.TraceMark("dead letter sent")
 	p.log.Send(c.route, b.data, func(e *api.Error) {
+		if e.GetCode() == api.Code_BATCH_TOO_LARGE {
+			c.margin = min(max(2*c.margin, leastMargin), len(b.data))
+		}
 		if e != nil {
 			c.fail(e)
 			return

@@ -179,6 +179,26 @@ func TestLetterLeavesOutARecordThatIsTooLarge(t *testing.T) {
 	c.expectLetters("0:1:rejected:a", "1:1:rejected:", "2:1:rejected:c")
 }
 
+// The topic's compression enlarges a random record, so that its letter fits only before that.
+func TestLetterThatGrowsByCompressionIsWritten(t *testing.T) {
+	value := make([]byte, 900_000)
+	_, _ = prng.New(1).Read(value)
+	written := func(configs ...*api.TopicConfig) int {
+		c := newLetterQueue(t, lone)
+		c.createDeadTopic(configs...)
+		c.addValues(string(value))
+		c.expect(acquireFor("a", 1), "0-0:1")
+		c.reject(0, 0)
+		c.Run(5 * env.Second)
+		return len(c.must(&api.FetchRequest{Topic: topic(deadTopic)}).GetFetch().GetBatches())
+	}
+	snappy := &api.TopicConfig{Name: "compression.type", Value: "snappy"}
+	plain := written()
+	if written(snappy, &api.TopicConfig{Name: "max.message.bytes", Value: fmt.Sprint(plain)}) == 0 {
+		t.Error("the letter is not written")
+	}
+}
+
 func TestLetterLeavesOutARecordThatIsCompactedAway(t *testing.T) {
 	log := newCleaningCluster(t)
 	c := joinWorkQueue(log.cluster, three...)
