@@ -76,6 +76,8 @@ type Disk struct {
 	limit       int64    // greatest sum of the sizes of all files; below 0 is unlimited
 	hidden      bool     // Handle.Free ignores the limit; see HideLimit
 	lying       bool     // see Lie
+	// loads has the times at which the running process's loads under way began, in order.
+	loads []env.Time
 	// latest has the running process's last call on each file or folder that it has changed.
 	latest map[string]*call
 	paging
@@ -121,6 +123,7 @@ func (d *Disk) Open(answer func(func(env.Process))) *Handle {
 // endLife invalidates the process's Handle.
 func (d *Disk) endLife() {
 	d.life++
+	d.loads = nil
 	d.latest = make(map[string]*call)
 }
 

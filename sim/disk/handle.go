@@ -198,7 +198,9 @@ func (h *Handle) load(
 	if h.disk.unreadable(f, from, len(data)) || h.disk.failsRead(name) {
 		data, err = nil, env.ErrIO
 	}
+	ended := h.disk.beginLoad()
 	h.scheduleEnd(&f.queue, delay(len(data)), func() {
+		ended()
 		answer(func(p env.Process) { done(p, data, err) })
 	})
 }

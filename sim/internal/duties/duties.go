@@ -78,6 +78,8 @@ type process struct {
 	news
 	// shunnedUntil is the end of the time in which readers may be kept off its slow disk.
 	shunnedUntil ticks
+	// hungUntil is the end of the time in which it may turn readers away, because a read of its disk has hung.
+	hungUntil ticks
 	// forgivenBytes is the least that the process has held unsynced since a link last broke. A leader forgets what
 	// was under way on such a link, and may then send another window.
 	forgivenBytes int
@@ -150,6 +152,7 @@ func (p *process) Woke() {
 	if now := p.node.Host.Now(); now >= p.nextTick {
 		p.now, p.nextTick = p.now+1, now+p.config.Tick
 	}
+	p.noteHungRead()
 }
 
 // Flushed implements cluster.Watcher.

@@ -83,9 +83,7 @@ func (p *process) checkReaders(r replica, partition *meta.Partition, f *process)
 		return
 	}
 	if !slices.Contains(f.of(r.Group).hint.GetBehind(), uint64(f.replicas[r.Group].Replica)) {
-		if s := p.holds(r.readableAt(f.id)); s.isNeglected() || p.refusals.isNeglected(s, p.lastLook, env.Time(settleTicks)*p.config.Tick) {
-			f.fail(RackIgnored, about, "is in sync in %s, but has refused a fetch that any replica may answer; that makes %d refusals in a row", partition, maxMisses)
-		}
+		p.checkRefusals(r, partition, f)
 	}
 	rack := m.Node(f.id).Rack
 	if rack == p.config.Rack || partition.HasSpare() || p.lowers("Routes") || p.now <= p.of(r.Group).keepsReadersUntil {
@@ -93,6 +91,15 @@ func (p *process) checkReaders(r replica, partition *meta.Partition, f *process)
 	}
 	if p.holds(r.refers(rack)).isNeglected() {
 		p.fail(RackIgnored, about, "has served %d fetches of %s in a row to readers in rack %q, although %s is there and in sync", maxMisses, partition, rack, f.node.Host.Name)
+	}
+}
+
+// checkRefusals is called at each look at which a follower must serve readers.
+func (p *process) checkRefusals(r replica, partition *meta.Partition, f *process) {
+	s := p.holds(r.readableAt(f.id))
+	if s.isNeglected() || p.refusals.isNeglected(s, p.lastLook, env.Time(settleTicks)*p.config.Tick) {
+		f.fail(RackIgnored, oracle.About(oracle.Clients).In(r.Group),
+			"is in sync in %s, but has refused a fetch that any replica may answer; that makes %d refusals in a row", partition, maxMisses)
 	}
 }
 
@@ -109,11 +116,27 @@ func (p *process) noteWorseDisk() {
 	}
 }
 
+// noteHungRead looks for a read that has reached the node's limit for a stall, and that the lag of reads does not
+// explain. It may wait behind a slow sync of its file. A node keeps that opinion of its disk until its next tick.
+func (p *process) noteHungRead() {
+	d := p.node.Host.Disk
+	if d.LoadWait() >= max(env.Time(p.config.StallTicks)*p.config.Tick, 2*d.Lag().Reads) {
+		p.hungUntil = p.now + 2
+	}
+}
+
 // noteFollowerRead is called when the process serves a fetch that any replica may answer, or refuses it at once.
 func (p *process) noteFollowerRead(id api.GroupID, served bool) {
 	r := p.replicas[id]
 	if leader := p.leaderOf(id); leader != nil && leader.hasHeld(r.readableAt(p.id), settleTicks) {
-		leader.present[r.readableAt(p.id)].note(served)
+		p.countFollowerRead(leader.present[r.readableAt(p.id)], served)
+	}
+}
+
+// countFollowerRead counts a fetch that the process has had to serve.
+func (p *process) countFollowerRead(duty *spell, served bool) {
+	if served || !p.run.Excuses().Use(excuse.HungRead, p.now < p.hungUntil) {
+		duty.note(served)
 		p.refusals.note(served)
 	}
 }

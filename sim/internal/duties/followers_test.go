@@ -8,6 +8,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/client/core"
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/sim/cluster"
+	"github.com/reprise-mq/reprise/sim/disk"
 	"github.com/reprise-mq/reprise/sim/internal/excuse"
 	"github.com/reprise-mq/reprise/sim/internal/excuse/excusetest"
 	"github.com/reprise-mq/reprise/sim/plan"
@@ -74,4 +75,39 @@ func TestRemovedReplicaThatNeverGoes(t *testing.T) {
 		s.checkQuiescence(r, nil)
 	})
 	excusetest.Repeated(t, excuse.RemovedReplica, NeverQuiescent, s.run)
+}
+
+// A read waits for 3 s behind a slow sync of its file. The follower turns a reader away at three looks in a row.
+func TestOnlyAHungReadTurnsReadersAway(t *testing.T) {
+	const readLooks = 30
+	stallLooks := broker.DefaultConfig().StallTicks / int(lookEvery)
+	refuseFrom := func(first int, readLag env.Time) scene {
+		s := newScene(t)
+		r := s.readReplicas()[1]
+		wait := readLooks * env.Time(lookEvery) * s.config.Tick
+		s.node.Host.Disk.Delay(disk.Lag{Syncs: 2 * wait, Reads: readLag, Until: s.run.World.Agenda.Now() + wait})
+		h := s.node.Host.Disk.Open(func(func(env.Process)) {})
+		h.Create("file", 1)
+		h.Sync(1, "file")
+		h.Load(2, "file", 0, 1)
+
+		look := 0
+		s.look(2*readLooks, func() {
+			look++
+			s.noteHungRead()
+			s.checkRefusals(r, s.run.Oracle.Meta().PartitionOf(r.Group), s.process)
+			if look >= first && look < first+maxMisses {
+				s.countFollowerRead(s.holds(r.readableAt(s.id)), false)
+			}
+		})
+		return s
+	}
+	excusetest.Bound(t, excuse.HungRead, RackIgnored, func(beyond bool) excusetest.Judged {
+		if beyond {
+			return refuseFrom(stallLooks-maxMisses, 0).run
+		}
+		return refuseFrom(stallLooks-maxMisses+1, 0).run
+	})
+	refuseFrom(readLooks+1, 0).expect("after the read", RackIgnored)
+	refuseFrom(readLooks-maxMisses, 2*env.Second).expect("if all reads take that long", RackIgnored)
 }

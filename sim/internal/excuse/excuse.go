@@ -41,6 +41,7 @@ const (
 	InRecovery      Case = "in-recovery"
 	SilentAsker     Case = "silent-asker"
 	LargeChange     Case = "large-change"
+	HungRead        Case = "hung-read"
 )
 
 // End says what keeps the nodes from prolonging an excuse for ever.
@@ -119,6 +120,8 @@ var Table = []struct {
 		"200 more ticks, after which that link is given up"},
 	{LargeChange, Fixed, "the schema registry cannot write a change",
 		"a change whose batch exceeds the limit to which the plan has lowered batches"},
+	{HungRead, Fixed, "a follower turns a reader away",
+		"while a read of its disk has waited for the node's stall limit and for twice the lag of reads, and one tick more"},
 }
 
 // Counts says how often a run has used each excuse, by name.
