@@ -15649,8 +15649,8 @@ type PeerBatch struct {
 	LowestRoundTrip int64 `protobuf:"varint,603,opt,name=lowest_round_trip,json=lowestRoundTrip,proto3" json:"lowest_round_trip,omitempty"`
 	// How the sender's disk has worked lately. At most one batch in a tick has it, and none before 0.6.
 	Disk *DiskSpeed `protobuf:"bytes,700,opt,name=disk,proto3" json:"disk,omitempty"`
-	// The sender has tried in vain to reach the leader of the meta group since its start. It serves no
-	// client, so it should not lead.
+	// The sender has tried to reach the leader of the meta group since its start, without success. Such a node
+	// serves no client, so its peers do not make it the leader of a partition.
 	Unconfirmed   bool `protobuf:"varint,720,opt,name=unconfirmed,proto3" json:"unconfirmed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

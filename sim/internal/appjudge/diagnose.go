@@ -55,8 +55,8 @@ func failsForGood(attempt *record) bool {
 	return b.Transaction == nil && b.Refused != nil && slices.Contains(finalCodes, b.Refused.Code)
 }
 
-// refusedBefore returns the committer's write whose final error, before the commit, has cost an input its result.
-// It returns nil if there is no such write.
+// refusedBefore looks for the reason why a committed input has no result. It returns a write of the committer that
+// got a final error before the commit, or nil if there is none.
 func (m *matching) refusedBefore(input *record, commit *event) *record {
 	s := m.subjectOf[input]
 	if len(s.inputs) > 1 {
