@@ -228,7 +228,7 @@ func (r *run) logs() *checker.Facts {
 		if t.Name == plan.SchemasTopic {
 			continue // its records are in the history only as the registry's operations
 		}
-		if slices.Contains(r.Plan.DeadLetterTopics(), t.Name) {
+		if r.TakesLetters(t.Name) {
 			continue // nodes have written its records, and package shares judges them
 		}
 		var logs [][]histories.Record

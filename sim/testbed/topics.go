@@ -71,6 +71,13 @@ func (r *Run) RecordedTopic(name string, nth int) string {
 	return fmt.Sprintf("%s.%d", name, nth)
 }
 
+// TakesLetters reports whether a name is that of a dead-letter topic. A recovered cluster still writes the former
+// one's letters, and may create their topic again for that.
+func (r *Run) TakesLetters(topic string) bool {
+	ofFormer := r.Former != nil && slices.Contains(r.Former.DeadLetterTopics(), topic)
+	return ofFormer || slices.Contains(r.Plan.DeadLetterTopics(), topic)
+}
+
 func isPermanent(p *plan.Plan, topic string) bool {
 	return topic == p.Workload.Topic || topic == plan.SchemasTopic || slices.Contains(p.Topics(), topic) ||
 		slices.Contains(p.DeadLetterTopics(), topic)
