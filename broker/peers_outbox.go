@@ -454,8 +454,19 @@ type call struct {
 	timeout *timers.Timer
 }
 
-// callPatience is how long a node waits for the answer of another.
-const callPatience = 2 * env.Second
+const (
+	// callPatience is how long a node waits for the answer of another.
+	callPatience = 2 * env.Second
+	// A produce gets one more second for each produceRate bytes. At that rate its batch can cross a busy link of
+	// 2 Mbit/s to the leader, and then the links to the followers.
+	produceRate = 64 << 10
+)
+
+// patienceFor returns how long a request may take. A produce that times out is still stored, so its sender would
+// repeat it without end if each attempt took too long.
+func patienceFor(request *api.Request) env.Time {
+	return callPatience + env.Time(len(request.GetProduce().GetBatch())/produceRate)*env.Second
+}
 
 func newCalls(me *self, network env.Network, random *prng.Stream) *calls {
 	// The ids begin at a random number. So a late response to a request from before a restart
@@ -475,7 +486,7 @@ func (c *calls) ask(to env.Endpoint, request *api.Request, done func(*api.Respon
 	c.last++
 	id := c.last
 	request.Id = id
-	due := c.clock.source.Now() + callPatience
+	due := c.clock.source.Now() + patienceFor(request)
 	timeout := &timers.Timer{}
 	timeout.Do = func() {
 		// The extra time is looked up again and again, because it ends if the node fails or its disk recovers.

@@ -48,6 +48,10 @@ const (
 	letterShare = 4
 	// leastMargin is the first value of courier.margin. It covers the framing of each codec.
 	leastMargin = 32
+	// A batch crosses the link to its leader in one piece, and heartbeats wait behind it. So courier.goal begins at
+	// leastGoal, and grows only while batches are written within quickSend.
+	leastGoal = 64 << 10
+	quickSend = 500 * env.Millisecond
 )
 
 // courier writes the waiting letters of one group in one partition. It works in rounds, one at a time: it finds the
@@ -62,6 +66,8 @@ type courier struct {
 	// margin is how far a batch stays below the topic's limit. It doubles whenever the topic refuses a batch for its
 	// size, because the topic's compression.type enlarges records that do not compress.
 	margin int
+	// goal is the size at which a batch takes no further letter.
+	goal int
 	// held is the round's part of Dispatcher.letterBytes.
 	held  int
 	timer timers.Timer
@@ -122,7 +128,7 @@ func (p *Partition) post(group string) {
 	if p.couriers == nil {
 		p.couriers = make(map[string]*courier)
 	}
-	c := &courier{partition: p, group: group}
+	c := &courier{partition: p, group: group, goal: leastGoal}
 	c.timer.Do = c.begin
 	p.couriers[group] = c
 	c.endRound(0)
@@ -212,7 +218,7 @@ func (c *courier) compose(records *chunk) {
 		route: c.route,
 		group: c.group,
 		now:   api.Milliseconds(d.Clock.Wall()),
-		goal:  min(c.route.MaxBytes, d.Limits.ReadingBytes),
+		goal:  min(c.goal, c.route.MaxBytes, d.Limits.ReadingBytes),
 	}
 	letters := c.letters
 	d.Jobs.Add(jobs.Owner(reader), jobs.Job{
@@ -231,7 +237,10 @@ func (c *courier) send(b *letterBatch) {
 	}
 	c.hold(len(b.data))
 	p.log.TraceMark("dead letter sent")
+	clock := p.dispatcher.Clock
+	sentAt := clock.Now()
 	p.log.Send(c.route, b.data, func(e *api.Error) {
+		c.adaptGoal(len(b.data), e == nil && clock.Now()-sentAt <= quickSend)
 		if e.GetCode() == api.Code_BATCH_TOO_LARGE {
 			c.margin = min(max(2*c.margin, leastMargin), len(b.data))
 		}
@@ -243,6 +252,15 @@ func (c *courier) send(b *letterBatch) {
 		c.remove(b.letters)
 	})
 	p.dispatcher.startCouriers()
+}
+
+// adaptGoal is called with the size of each batch that was sent.
+func (c *courier) adaptGoal(bytes int, quick bool) {
+	if quick {
+		c.goal = max(c.goal, 2*bytes)
+	} else {
+		c.goal = max(min(c.goal, bytes)/2, leastGoal)
+	}
 }
 
 // remove ends a round whose letters are written, or have no topic any more.

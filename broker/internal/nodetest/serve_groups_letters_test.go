@@ -199,6 +199,39 @@ func TestLetterThatGrowsByCompressionIsWritten(t *testing.T) {
 	}
 }
 
+// The letters have 900 KB, and need several times the usual patience of a call to cross links of 2 Mbit/s.
+func TestLettersCrossSlowLinksOnce(t *testing.T) {
+	const bytes, uplink = 900_000, 500_000
+	for name, count := range map[string]int{"many small ones": 90, "one large one": 1} {
+		t.Run(name, func(t *testing.T) {
+			c := newLetterQueue(t, three...)
+			c.createDeadTopic()
+			c.addValues(slices.Repeat([]string{strings.Repeat("x", bytes/count)}, count)...)
+			c.expect(acquireFor("a", 100), fmt.Sprintf("0-%d:1", count-1))
+			c.Run(10 * env.Second)
+			for _, node := range three {
+				c.Hosts[node].LimitUplink(uplink)
+			}
+			c.reject(0, int64(count-1))
+
+			longestQueue := int64(0)
+			for range 200 {
+				c.Run(100 * env.Millisecond)
+				for _, node := range three {
+					longestQueue = max(longestQueue, c.Hosts[node].QueuedForPeers())
+				}
+			}
+			c.expectLag(int64(count), 0)
+			if got := c.must(&api.FetchRequest{Topic: topic(deadTopic)}).GetFetch().GetHighWatermark(); got != int64(count) {
+				t.Errorf("the dead-letter topic has %d letters, want %d", got, count)
+			}
+			if count > 1 && longestQueue > uplink/2 {
+				t.Errorf("heartbeats have waited behind %d bytes", longestQueue)
+			}
+		})
+	}
+}
+
 func TestLetterLeavesOutARecordThatIsCompactedAway(t *testing.T) {
 	log := newCleaningCluster(t)
 	c := joinWorkQueue(log.cluster, three...)
