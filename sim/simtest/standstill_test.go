@@ -157,6 +157,36 @@ func TestStandstillOfOnePartition(t *testing.T) {
 	}
 }
 
+// Ann stops first, and then waits in a rebalance for as long as Bob hangs.
+func TestStandstillNamesWhoHoldsUpARebalance(t *testing.T) {
+	t.Parallel()
+	member := func(c *simtest.Cluster, from, pause time.Duration) program {
+		return func(ctx context.Context, _ *client.Client) error {
+			k := franz(ctx, c, kgo.WithContext(ctx), kgo.ConsumeTopics("jobs"), kgo.ConsumerGroup("g"),
+				kgo.Balancers(kgo.RangeBalancer()), kgo.DisableAutoCommit(), kgo.BlockRebalanceOnPoll())
+			defer k.CloseAllowingRebalance()
+			paused := false
+			for begun := time.Now(); ctx.Err() == nil; k.AllowRebalance() {
+				records := k.PollFetches(ctx).Records()
+				if time.Since(begun) > from && !paused {
+					paused = true
+					time.Sleep(pause)
+					k.ForceRebalance()
+					k.AllowRebalance()
+					time.Sleep(time.Second) // the rebalance begins before the next commit
+					continue
+				}
+				_ = k.CommitRecords(ctx, records...) // if it fails, the records come again
+			}
+			return nil
+		}
+	}
+	requireStandstill(t, withFault(simtest.Slow, ""), func(c *simtest.Cluster) program {
+		c.Go("bob", member(c, 14*time.Second, 45*time.Second))
+		return member(c, 10*time.Second, 8*time.Second)
+	}, "stood-still: bob stood still")
+}
+
 // requireStandstill gives a program a job each second. Without any parts, it must get no warning of a standstill.
 func requireStandstill(t *testing.T, config simtest.Config, main func(*simtest.Cluster) program, parts ...string) {
 	t.Helper()

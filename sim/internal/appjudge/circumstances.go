@@ -41,6 +41,18 @@ type Glimpse struct {
 	Lines    []string
 }
 
+// isJoining reports whether the instance was waiting for a rebalance of the classic protocol to end.
+func (g *Glimpse) isJoining() bool {
+	sentAt := func(name string) env.Time {
+		i := slices.IndexFunc(g.Requests, func(q Request) bool { return q.Name == name })
+		if i < 0 {
+			return 0
+		}
+		return g.Requests[i].At
+	}
+	return sentAt("JoinGroup") > sentAt("SyncGroup")
+}
+
 // Request is a kind of request, and when it was last sent.
 type Request struct {
 	Name string

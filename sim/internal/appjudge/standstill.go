@@ -56,7 +56,7 @@ type stallSearch struct {
 	steps map[string][]step
 	// complete: there are rules, and they miss no result.
 	complete bool
-	longest  standstill
+	worst    standstill
 }
 
 // Standstill returns a warning about the longest time in which the program stood still, or nothing.
@@ -76,10 +76,10 @@ func Standstill(log *applog.Log, rules []Rule, c Circumstances) []Finding {
 		}
 	}
 	s.searchProducers()
-	if s.longest.seen == nil {
+	if s.worst.seen == nil {
 		return nil
 	}
-	return []Finding{s.tell(s.longest)}
+	return []Finding{s.tell(s.worst)}
 }
 
 func (s *stallSearch) collectSteps(lanes []*lane) {
@@ -245,16 +245,22 @@ func (s *stallSearch) searchSilence(in *applog.Instance, silence span, limit env
 	}
 }
 
-// consider keeps a standstill if it is the longest so far, and its process was running and under test.
+// consider keeps a standstill if it is the worst so far, and its process was running and under test.
 func (s *stallSearch) consider(found standstill, process string) {
-	if found.length() <= s.longest.length() {
-		return
-	}
 	// What the process did once it was overdue says more than what it did as it recovered.
 	found.seen = s.glimpse(process, span{found.from, found.from + s.limit})
-	if found.seen != nil {
-		s.longest = found
+	if found.seen != nil && (s.worst.seen == nil || found.isWorse(s.worst)) {
+		s.worst = found
 	}
+}
+
+// isWorse reports whether a standstill is the better one to report. A member that hangs holds up its group's next
+// rebalance, and so stops the other members too. Their standstills would point at the wrong process.
+func (s standstill) isWorse(other standstill) bool {
+	if s.seen.isJoining() != other.seen.isJoining() {
+		return other.seen.isJoining()
+	}
+	return s.length() > other.length()
 }
 
 func (s *stallSearch) tell(found standstill) Finding {
