@@ -97,6 +97,23 @@ var roles = map[string]func(context.Context) error{
 		}
 		return errors.Join(err, k.ProduceSync(ctx, kgo.StringRecord("goodbye")).FirstErr())
 	},
+	"knocks": func(ctx context.Context) error {
+		if err := childClient().Ping(ctx); err != nil {
+			return err
+		}
+		for former := ""; ; time.Sleep(20 * time.Millisecond) {
+			conn, err := net.Dial("tcp", strings.Split(os.Args[1], ",")[2])
+			outcome := "refused"
+			if err == nil {
+				conn.Close()
+				outcome = "accepted"
+			}
+			if outcome != former {
+				fmt.Println(outcome)
+			}
+			former = outcome
+		}
+	},
 	"stubborn": func(ctx context.Context) error {
 		signal.Ignore(syscall.SIGTERM)
 		err := childClient().Ping(ctx)
@@ -168,6 +185,25 @@ func TestFaultsAreSignals(t *testing.T) {
 		if records := c.Records("out"); len(records) != 1 {
 			c.Errorf("%d processes have shut down gracefully, want 1", len(records))
 		}
+	})
+}
+
+func TestPortRefusesWhileItsNodeIsDown(t *testing.T) {
+	passInRealTime(t, func(c *simtest.Cluster) {
+		cmd, lines := inRole("knocks"), make(printed, 100)
+		cmd.Output = lines
+		c.Exec("knocker", cmd)
+		expect := func(want string) {
+			c.Await("a connection to be "+want, 30*time.Second, func() bool { return len(lines) > 0 })
+			if got := <-lines; got != want {
+				c.Fatalf("a connection is %s, want %s", got, want)
+			}
+		}
+		expect("accepted")
+		c.Inject(simtest.Fault{Kind: simtest.Crash, Target: "n3", For: 3 * time.Second})
+		expect("refused")
+		expect("accepted")
+		c.Stop("knocker")
 	})
 }
 

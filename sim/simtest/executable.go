@@ -73,6 +73,18 @@ func (x *executable) close() {
 	}
 }
 
+// followNodes lets the ports of the nodes that are down refuse connections. It is called at each patrol.
+func (x *executable) followNodes() {
+	if !x.connected.Load() {
+		return // a refused attempt cannot be seen, and the run would end because the command has never connected
+	}
+	for i, n := range x.run.Cluster.Nodes[:x.run.config.Nodes] {
+		if err := x.ports.SetUp(i, n.Host.Up()); err != nil {
+			x.fail(fmt.Errorf("cannot be served: %w", err))
+		}
+	}
+}
+
 // execute runs the command as an instance. It returns when the command's processes are gone, and the
 // nodes have what they wrote.
 func (x *executable) execute(in *instance) error {

@@ -97,6 +97,9 @@ func (j *injector) patrol() {
 	j.pursueAims()
 	j.cutTimeoutsShort()
 	j.tendShares()
+	for _, x := range r.executables {
+		x.followNodes()
+	}
 	r.watch.update(r)
 	r.World.Agenda.After(patrolEvery, j.patrol)
 }

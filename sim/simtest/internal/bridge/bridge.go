@@ -29,8 +29,9 @@ type Ports struct {
 	Certificate   tls.Certificate
 	SCRAMPassword string
 
-	nodes     []string
-	listeners []*net.TCPListener
+	nodes []string
+	// all has the port of each node.
+	all []*port
 	// trusted: a TLS handshake has succeeded.
 	trusted atomic.Bool
 }
@@ -39,12 +40,12 @@ type Ports struct {
 func Listen(nodes []string) (*Ports, error) {
 	p := &Ports{nodes: nodes}
 	for range nodes {
-		l, err := net.ListenTCP("tcp4", &net.TCPAddr{IP: net.ParseIP(loopback)})
+		opened, err := openPort()
 		if err != nil {
 			p.Close()
 			return nil, fmt.Errorf("opening a loopback port: %w", err)
 		}
-		p.listeners = append(p.listeners, l)
+		p.all = append(p.all, opened)
 	}
 	return p, nil
 }
@@ -52,23 +53,32 @@ func Listen(nodes []string) (*Ports, error) {
 // String returns the addresses in the form of bootstrap.servers.
 func (p *Ports) String() string {
 	var list []string
-	for _, l := range p.listeners {
-		list = append(list, l.Addr().String())
+	for _, one := range p.all {
+		list = append(list, one.address.String())
 	}
 	return strings.Join(list, ",")
 }
 
+// SetUp tells whether a node is up. The port of a node that is down refuses connections. node is an index into the
+// list that Listen got.
+func (p *Ports) SetUp(node int, up bool) error {
+	if err := p.all[node].setListening(up); err != nil {
+		return fmt.Errorf("opening a loopback port again: %w", err)
+	}
+	return nil
+}
+
 // Close frees the ports.
 func (p *Ports) Close() {
-	for _, l := range p.listeners {
-		l.Close()
+	for _, one := range p.all {
+		one.close()
 	}
 }
 
 // translate replaces a node's address with that of its port. It leaves the empty address of an error.
 func (p *Ports) translate(host *string, port *int32) {
 	if i := slices.Index(p.nodes, net.JoinHostPort(*host, strconv.Itoa(int(*port)))); i >= 0 {
-		*host, *port = loopback, int32(p.listeners[i].Addr().(*net.TCPAddr).Port)
+		*host, *port = loopback, int32(p.all[i].address.Port)
 	}
 }
 
@@ -93,17 +103,14 @@ type Session struct {
 	ctx     context.Context
 	cancel  context.CancelFunc
 	serving sync.WaitGroup
-
-	mu sync.Mutex
-	// last has, for each port, the address of the connection with which Close marks the end of its backlog.
-	last []string
 }
 
 // Serve begins a session. The one before must be closed.
 func (p *Ports) Serve(hooks Hooks) *Session {
-	s := &Session{ports: p, hooks: hooks, last: make([]string, len(p.nodes))}
+	s := &Session{ports: p, hooks: hooks}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
-	for node := range p.nodes {
+	for node, one := range p.all {
+		one.beginSession()
 		s.serving.Go(func() { s.accept(node) })
 	}
 	return s
@@ -121,39 +128,21 @@ func (s *Session) Close(abort <-chan struct{}) {
 		}
 		s.cancel()
 	}()
-	for node := range s.last {
-		s.markEnd(node)
+	for _, one := range s.ports.all {
+		if err := one.endSession(); err != nil {
+			s.hooks.Failed(fmt.Errorf("cannot be served: %w", err))
+		}
 	}
 	s.serving.Wait()
 }
 
-// markEnd queues a connection behind those of the process that are not accepted yet. So none of them is
-// lost, or left to the next session.
-func (s *Session) markEnd(node int) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	l := s.ports.listeners[node]
-	marker, err := net.Dial("tcp4", l.Addr().String())
-	if err != nil {
-		l.Close() // accept reports it
-		return
-	}
-	s.last[node] = marker.LocalAddr().String()
-	marker.Close()
-}
-
 func (s *Session) accept(node int) {
 	for {
-		socket, err := s.ports.listeners[node].Accept()
+		socket, err := s.ports.all[node].accept()
 		if err != nil {
 			s.hooks.Failed(fmt.Errorf("cannot be served: %w", err))
-			return
 		}
-		s.mu.Lock()
-		last := socket.RemoteAddr().String() == s.last[node]
-		s.mu.Unlock()
-		if last {
-			socket.Close()
+		if socket == nil {
 			return
 		}
 		s.serving.Go(func() { s.serve(socket, s.ports.nodes[node]) })

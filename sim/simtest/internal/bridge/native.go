@@ -52,7 +52,7 @@ func (p *Ports) translateAll(a *api.Response) {
 		last := path.Index(-1)
 		if field := last.Step.FieldDescriptor(); field != nil && strings.HasSuffix(string(field.Name()), "address") {
 			if i := slices.Index(p.nodes, last.Value.String()); i >= 0 {
-				path.Index(-2).Value.Message().Set(field, protoreflect.ValueOfString(p.listeners[i].Addr().String()))
+				path.Index(-2).Value.Message().Set(field, protoreflect.ValueOfString(p.all[i].address.String()))
 			}
 		}
 		return nil
