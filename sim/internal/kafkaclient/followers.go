@@ -123,7 +123,7 @@ func (r *consumer) referred(at reading, p *kmsg.FetchResponseTopicPartition) {
 		at.conn.reject("sends a reader of %v to node %d, and gives it records, too", at.partition, b.NodeID)
 	case r.rack == "" || b.Rack != nil && *b.Rack != r.rack && !r.Run.Oracle.ExcusesRack(api.NodeID(b.NodeID), r.rack, at.floor.meta):
 		at.conn.reject("sends a reader of %v to node %d, which is not in its rack %q", at.partition, b.NodeID, r.rack)
-	case address(b.Host, b.Port) == r.sourceOf(at.partition):
+	case address(b.Host, b.Port) == at.conn.key.address:
 		// The node that answers has taken over that address. A real client learns this when its metadata expires.
 		delete(r.sources, at.partition)
 		delete(r.leaders, at.partition)
