@@ -87,8 +87,9 @@ func (p *port) beginSession() {
 	p.last = ""
 }
 
-// endSession queues a connection behind those of the process that are not accepted yet. So none of them is lost,
-// or left to the next session. A port that refuses has no such backlog.
+// endSession marks the end of the listen backlog by connecting to the port itself. accept returns every connection
+// before that marker, so the process's last connections are neither lost nor left to the next session. A port that
+// refuses connections has no backlog, and needs no marker.
 func (p *port) endSession() error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
