@@ -196,6 +196,8 @@ func (g *group) bounds() (start, end api.Offset) { return g.machine.LogStart(), 
 type route struct {
 	replica api.ReplicaID
 	node    api.NodeID
+	// hasRefused says that the replica has turned a reader away, and that no reader of its rack has come since.
+	hasRefused bool
 	// unreadableUntil is the tick before which a leader sends the replica no readers.
 	unreadableUntil uint64
 }

@@ -455,17 +455,13 @@ func (g *group) listedReplicas(p *meta.Partition) []meta.Replica {
 	return nil
 }
 
-// takesReaders reports whether a follower of this leader is alive and in sync, and has not turned readers
-// away lately.
+// takesReaders reports whether a follower of this leader is alive and in sync.
 func (g *group) takesReaders(r meta.Replica) bool {
 	h := g.host
-	willing := slices.ContainsFunc(g.routes, func(to route) bool {
-		return to.replica == r.ID && to.unreadableUntil <= h.clock.ticks
-	})
 	heard := h.clock.ticks-h.directory.sightings[r.Node].tick < referralTicks
 	// Clients may lack the address of a node that meta's leader lists as down.
 	alive := heard && !slices.Contains(h.outbox.roster.down, uint64(r.Node))
-	if !willing || !alive || r.Adding {
+	if !alive || r.Adding {
 		return false
 	}
 	return g.replica.InSync(r.ID) && !h.directory.isBehind(g.id, r, h.identity.Node)

@@ -1,6 +1,8 @@
 package broker
 
 import (
+	"slices"
+
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/broker/fetch"
@@ -231,7 +233,7 @@ func (h *handlers) heardOfReaders(sender api.NodeID, in *api.PeerBatch) {
 		if g := h.local.groups[api.GroupID(id)]; g != nil && g.leads {
 			for i := range g.routes {
 				if g.routes[i].node == sender {
-					g.routes[i].unreadableUntil = h.clock.ticks + uint64(h.limits.UnreadableTicks)
+					g.routes[i].hasRefused = true
 				}
 			}
 		}
@@ -265,7 +267,7 @@ func (h *handlers) refer(c caller, q *api.AwaitRecordsRequest) (nodes []api.Node
 func (h *handlers) replicaIn(rack string, listener uint32, p *meta.Partition, g *group) (meta.Replica, bool) {
 	for _, r := range g.listedReplicas(p) {
 		node := h.meta.state.Node(r.Node)
-		suits := node != nil && node.Rack == rack && g.takesReaders(r)
+		suits := node != nil && node.Rack == rack && !h.keepsReader(g, r.ID) && g.takesReaders(r)
 		if !suits {
 			continue
 		}
@@ -275,6 +277,22 @@ func (h *handlers) replicaIn(rack string, listener uint32, p *meta.Partition, g 
 		}
 	}
 	return meta.Replica{}, false
+}
+
+// keepsReader is called for each reader from a follower's rack. It reports whether the leader must keep the reader,
+// because that follower has turned one away lately. The time counts from the first reader that returns. Counted from
+// the refusal, it could always be over before a slow client is back, and that client would never get a record.
+func (h *handlers) keepsReader(g *group, follower api.ReplicaID) bool {
+	i := slices.IndexFunc(g.routes, func(to route) bool { return to.replica == follower })
+	if i < 0 {
+		return true
+	}
+	to := &g.routes[i]
+	if to.hasRefused {
+		to.hasRefused = false
+		to.unreadableUntil = h.clock.ticks + uint64(h.limits.UnreadableTicks)
+	}
+	return h.clock.ticks < to.unreadableUntil
 }
 
 // partitionLog implements fetch.Log. Through it the package fetch reads a partition's log.

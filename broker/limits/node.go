@@ -121,7 +121,7 @@ type Node struct {
 	FetchWait  env.Time
 	// WaitingFetches limits the fetches of one partition that wait for records.
 	WaitingFetches int
-	// UnreadableTicks is how long a leader keeps the readers that a follower has turned away.
+	// UnreadableTicks is how long a leader keeps the readers that a follower has turned away, from the first one's return.
 	UnreadableTicks int
 	// ReadingBytes is the least memory that a fetch reserves, because a batch is read whole.
 	ReadingBytes int

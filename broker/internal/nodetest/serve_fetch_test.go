@@ -450,6 +450,32 @@ func TestDamagedFollowerGetsNoReadersForAWhile(t *testing.T) {
 	c.ok(func() *api.Request { return fetchingAnywhere(0) }, near)
 }
 
+// The reader pauses for a minute before each fetch. It must not be passed back and forth forever.
+func TestSlowReaderOfADamagedFollowerIsServed(t *testing.T) {
+	c := newZonedCluster(t, api.SettingsLevel)
+	c.Run(70 * env.Second) // the caches are dropped
+	c.Hosts[near].Disk.FailReads(100)
+	for round := range 2 {
+		if e := c.ask(near, fetchingAnywhere(0)).GetError(); e == nil {
+			t.Fatal("the follower serves the reader: the test shows nothing")
+		}
+		c.Run(60 * env.Second)
+		if c.preferred(third, 0) == 0 {
+			t.Errorf("round %d: the leader keeps a reader of another rack", round)
+		}
+		c.Run(10 * env.Second)
+		for reader := range 2 {
+			if node := c.preferred(near, 0); node != 0 {
+				t.Errorf("round %d: the leader returns reader %d to node %d", round, reader, node)
+			}
+		}
+		c.Run(60 * env.Second)
+		if c.preferred(near, 0) == 0 {
+			t.Errorf("round %d: the leader never tries the follower again", round)
+		}
+	}
+}
+
 // A paused follower does not know that a recovery has left it out.
 func TestFollowerFromBeforeARecoveryServesNothing(t *testing.T) {
 	c, _ := growing(t, 1, 2, 3)

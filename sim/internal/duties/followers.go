@@ -75,7 +75,7 @@ func (p *process) followerInSync(r replica, other meta.Replica) *process {
 
 // checkReaders checks that a follower serves the readers that come, and that the leader sends it those of its rack.
 func (p *process) checkReaders(r replica, partition *meta.Partition, f *process) {
-	m, about := p.run.Oracle.Meta(), oracle.About(oracle.Clients).In(r.Group)
+	m := p.run.Oracle.Meta()
 	if on, _ := m.Setting(meta.FollowerReads); !p.run.Plan.Habits.Followers || on == 0 || m.Level() < api.SettingsLevel {
 		return
 	}
@@ -85,13 +85,42 @@ func (p *process) checkReaders(r replica, partition *meta.Partition, f *process)
 	if !slices.Contains(f.of(r.Group).hint.GetBehind(), uint64(f.replicas[r.Group].Replica)) {
 		p.checkRefusals(r, partition, f)
 	}
-	rack := m.Node(f.id).Rack
-	if rack == p.config.Rack || partition.HasSpare() || p.lowers("Routes") || p.now <= p.of(r.Group).keepsReadersUntil {
+	if rack := m.Node(f.id).Rack; rack != p.config.Rack && !partition.HasSpare() && !p.lowers("Routes") {
+		p.checkReferrals(r, partition, f, rack)
+	}
+}
+
+// checkReferrals is called at each look at which a follower in another rack could take the leader's readers.
+func (p *process) checkReferrals(r replica, partition *meta.Partition, f *process, rack string) {
+	if p.now > p.of(r.Group).keepsReadersUntil && p.holds(r.refers(rack)).isNeglected() {
+		p.fail(RackIgnored, oracle.About(oracle.Clients).In(r.Group),
+			"has served %d fetches of %s in a row to readers in rack %q, although %s is there and in sync", maxMisses, partition, rack, f.node.Host.Name)
+	}
+}
+
+// noteRefusal is called when a follower reports that it has refused a fetch.
+func (p *process) noteRefusal(id api.GroupID, follower api.NodeID) {
+	t := p.of(id)
+	t.keepsReadersUntil = p.now + ticks(p.limits.UnreadableTicks)
+	if !slices.Contains(t.refusers, follower) {
+		t.refusers = append(t.refusers, follower)
+	}
+}
+
+// countRackRead counts a fetch of a reader that belongs to a follower. After each refusal in the reader's rack, the
+// leader may keep its readers once, however late they return.
+func (p *process) countRackRead(r replica, rack string, referred bool) {
+	t := p.of(r.Group)
+	inRack := func(id api.NodeID) bool {
+		node := p.run.Oracle.Meta().Node(id)
+		return node != nil && node.Rack == rack
+	}
+	if !referred && slices.ContainsFunc(t.refusers, inRack) {
+		t.refusers = slices.DeleteFunc(t.refusers, inRack)
+		t.keepsReadersUntil = p.now + ticks(p.limits.UnreadableTicks)
 		return
 	}
-	if p.holds(r.refers(rack)).isNeglected() {
-		p.fail(RackIgnored, about, "has served %d fetches of %s in a row to readers in rack %q, although %s is there and in sync", maxMisses, partition, rack, f.node.Host.Name)
-	}
+	p.present[r.refers(rack)].note(referred)
 }
 
 // checkRefusals is called at each look at which a follower must serve readers.
@@ -147,8 +176,8 @@ func (j *Judge) RackRead(node env.Endpoint, id api.GroupID, rack string, took en
 	if p == nil || p.node.Host.Name != node {
 		return
 	}
-	if duty := p.replicas[id].refers(rack); p.hasHeld(duty, settleTicks+ticks(took/p.config.Tick)) {
-		p.present[duty].note(referred)
+	if r := p.replicas[id]; p.hasHeld(r.refers(rack), settleTicks+ticks(took/p.config.Tick)) {
+		p.countRackRead(r, rack, referred)
 	}
 }
 

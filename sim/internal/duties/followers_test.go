@@ -111,3 +111,25 @@ func TestOnlyAHungReadTurnsReadersAway(t *testing.T) {
 	refuseFrom(readLooks+1, 0).expect("after the read", RackIgnored)
 	refuseFrom(readLooks-maxMisses, 2*env.Second).expect("if all reads take that long", RackIgnored)
 }
+
+// A follower refuses one fetch. Long afterwards a reader returns, and the leader keeps it at every look for some time.
+func TestLeaderKeepsReadersOnceAfterARefusal(t *testing.T) {
+	const refuser, stranger, returned = 1, 2, 300
+	keepFor := func(reporter api.NodeID, length ticks) scene {
+		s := newScene(t)
+		r, rack := s.readReplicas()[1], s.run.Oracle.Meta().Node(refuser).Rack
+		s.receivedBatch(&api.PeerBatch{From: uint64(reporter), Unreadable: []uint64{uint64(r.Group)}})
+		s.look(int((returned+length+2*hindsight)/lookEvery), func() {
+			s.checkReferrals(r, s.run.Oracle.Meta().PartitionOf(r.Group), s.process, rack)
+			if s.now >= returned && s.now <= returned+length && s.hasHeld(r.refers(rack), settleTicks) {
+				s.countRackRead(r, rack, false)
+			}
+		})
+		return s
+	}
+	// The duty begins again one look after the leader's time is over, and each further miss takes a look.
+	allowed := ticks(newScene(t).limits.UnreadableTicks) + settleTicks + (maxMisses-1)*lookEvery
+	keepFor(refuser, allowed).expect("within the time", "")
+	keepFor(refuser, allowed+lookEvery).expect("one look later", RackIgnored)
+	keepFor(stranger, (maxMisses-1)*lookEvery).expect("after a refusal in another rack", RackIgnored)
+}

@@ -90,7 +90,9 @@ type traffic struct {
 	busyAt ticks
 	// wokenAt is when the process last received a message from a removed replica.
 	wokenAt ticks
-	// keepsReadersUntil is the end of the time that follows a report of a refused fetch.
+	// refusers has the nodes that have reported a refused fetch, and from whose rack no reader was kept since.
+	refusers []api.NodeID
+	// keepsReadersUntil is the end of the time that follows such a report, or the first reader that was kept.
 	keepsReadersUntil ticks
 	// writes counts the produces that the process has received.
 	writes uint64
@@ -117,7 +119,7 @@ func (p *process) receivedBatch(in *api.PeerBatch) {
 	p.heard[api.NodeID(in.From)] = p.now
 	p.noteHints(in)
 	for _, id := range in.Unreadable {
-		p.of(api.GroupID(id)).keepsReadersUntil = p.now + ticks(p.limits.UnreadableTicks)
+		p.noteRefusal(api.GroupID(id), api.NodeID(in.From))
 	}
 	// A removed replica may ask for votes. The leader wakes up, but sends no answer.
 	for _, m := range in.Raft {
