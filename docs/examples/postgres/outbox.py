@@ -40,7 +40,7 @@ try:
             if order.error():
                 raise KafkaException(order.error())
             save(order)
-            consumer.commit(order)
+            consumer.commit(order, asynchronous=False)
         relay()
 except Exception as error:
     sys.exit(f"fatal: {error!r}")

@@ -21,6 +21,6 @@ try:
         with db, db.cursor() as sql:
             invoice = order.key().decode(), "invoice for " + order.value().decode()
             sql.execute("insert into invoices values (%s, %s) on conflict do nothing", invoice)
-        consumer.commit(order)
+        consumer.commit(order, asynchronous=False)
 except Exception as error:
     sys.exit(f"fatal: {error!r}")
