@@ -168,6 +168,10 @@ func (c *trial) awaitWork(t *testing.T, r *Run) {
 			return o.Call.Op == histories.ListOffsets && o.Invoked > write.Completed
 		})
 	}
+	// The final read then repeats some records, which shows those that change between two reads.
+	succeeds("reads", func(o histories.Operation) bool {
+		return o.Call.Op == histories.Fetch && o.Call.Topic == r.log.name && len(o.Answer.Records) > 0
+	})
 	for _, group := range r.groups {
 		succeeds(group+" commits", func(o histories.Operation) bool { return o.Call.Op == histories.Commit && o.Call.Group == group })
 	}
