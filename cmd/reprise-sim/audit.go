@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"iter"
 	"os"
@@ -100,11 +101,15 @@ func (f *auditFlags) run(cmd *cobra.Command, first, last uint64) error {
 		return err
 	}
 	a.ledger.unmet = unmetPairs(first, maxPairPlans)
+	a.ledger.interrupted = cmd.Context().Err() != nil
 	fmt.Fprint(cmd.OutOrStdout(), a.ledger.report())
-	if len(a.ledger.zeros()) > 0 {
+	switch {
+	case a.ledger.interrupted:
+		return errors.New("interrupted, so what the audit has not seen is untested")
+	case len(a.ledger.zeros()) > 0:
 		return cli.ErrSilent
 	}
-	return cmd.Context().Err()
+	return nil
 }
 
 // auditor runs the simulations for "reprise-sim audit", which checks that injected faults have an

@@ -119,6 +119,18 @@ func TestZeros(t *testing.T) {
 	}
 }
 
+func TestInterruptedAuditFailsOnlyForFailedRuns(t *testing.T) {
+	l := newLedger()
+	l.interrupted = true
+	if report := l.report(); strings.Contains(report, "FAIL: ") || strings.Contains(report, "every mark was hit") {
+		t.Error(report)
+	}
+	l.add(plan.Generate(9999), &outcome{Seed: 9999, Verdict: checker.Fail})
+	if zeros := l.zeros(); len(zeros) != 1 || !strings.Contains(zeros[0], "run --seed 9999") {
+		t.Error(zeros)
+	}
+}
+
 // A quick audit goes on while a kind of fault has shown no effect, or a mark or a window is missing.
 func TestSeenAll(t *testing.T) {
 	window := audited()

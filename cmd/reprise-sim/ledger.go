@@ -31,6 +31,8 @@ type ledger struct {
 	// passed says of each scenario that was played whether a run of it has passed.
 	passed map[string]bool
 	unmet  []featurePair
+	// interrupted says that a signal has ended the audit early.
+	interrupted bool
 }
 
 // entry counts how often one kind of fault, operation or setting was planned, occurred, and had an
@@ -154,8 +156,12 @@ func (l *ledger) missingMarks() []string {
 }
 
 // zeros lists the reasons why 'reprise-sim audit' fails: faults that never occurred or had no
-// effect, rare code paths (marks) that were never taken, and failed runs.
+// effect, rare code paths (marks) that were never taken, and failed runs. After an interrupt only
+// the failed runs count, because the audit might still have seen the rest.
 func (l *ledger) zeros() (found []string) {
+	if l.interrupted {
+		return l.finds
+	}
 	for _, a := range l.entries {
 		switch {
 		case a.planned == 0:
@@ -215,7 +221,7 @@ func (l *ledger) report() string {
 	for _, z := range zeros {
 		fmt.Fprintf(&b, "FAIL: %s\n", z)
 	}
-	if len(zeros) == 0 {
+	if len(zeros) == 0 && !l.interrupted {
 		b.WriteString("every kind of fault has an effect, and every mark was hit\n")
 	}
 	return b.String()
