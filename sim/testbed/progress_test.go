@@ -65,19 +65,20 @@ func TestOnlyProgressAllowsMoreEvents(t *testing.T) {
 	}
 }
 
-// The recovery never comes, and the run waits 800 s for it.
+// The recovery never comes, and the run waits 2,000 s for it.
 func TestUnrestrictedRunMayWaitInVain(t *testing.T) {
 	for _, c := range []struct {
 		name                  string
 		pause                 env.Time
 		unrestricted, endless bool
 	}{
-		{"clients retry with pauses", 250 * env.Microsecond, true, false},
-		{"the same in a run that must recover", 250 * env.Microsecond, false, true},
+		{"clients retry with pauses", 125 * env.Microsecond, true, false},
+		{"the same in a run that must recover", 125 * env.Microsecond, false, true},
+		{"the pauses are a little shorter", 80 * env.Microsecond, true, true},
 		{"a retry has no pause", 50 * env.Microsecond, true, true},
 		{"time stands still", 0, true, true},
 	} {
-		p := &plan.Plan{Liveness: 800_000, Unrestricted: c.unrestricted}
+		p := &plan.Plan{Liveness: 2_000_000, Unrestricted: c.unrestricted}
 		w := world.New(1, p.Config.Network, tracehash.New(nil), world.Unwatched{})
 		var repeat func()
 		repeat = func() { w.Agenda.After(c.pause, repeat) }

@@ -141,12 +141,12 @@ const (
 
 // allowedEvents returns the number of events at which the run counts as endless.
 func (r *Run) allowedEvents() uint64 {
-	allowed := r.eventsAtProgress + maxEvents
+	allowed := min(r.eventsAtProgress+maxEvents, maxEventsWithProgress)
 	if r.Plan.Unrestricted {
 		// Such a run may wait in vain for its recovery, and slow disks stretch that wait to many minutes.
 		allowed += waitingEventsPerSecond * uint64(r.World.Agenda.Now()/env.Second)
 	}
-	return min(allowed, maxEventsWithProgress)
+	return allowed
 }
 
 // Until runs events until a condition is true or the time limit is over. It reports whether the
