@@ -178,11 +178,11 @@ func (g *group) successor(suitable func(api.ReplicaID) bool) (api.ReplicaID, boo
 	return 0, false
 }
 
-// withSuccessors keeps a leader that loses its vote from handing over to a demoted, slow or flapping node,
-// while another can lead.
+// withSuccessors keeps a leader that loses its vote from handing over to a demoted, slow, flapping or unconfirmed
+// node, while another can lead.
 func (g *group) withSuccessors(want replica.Membership) replica.Membership {
 	if !slices.Contains(want.Voters, g.replica.ID()) {
-		avoided := func(id api.ReplicaID) bool { return g.rankOf(id) > ordinaryRank }
+		avoided := func(id api.ReplicaID) bool { return g.rankOf(id) > ordinaryRank || g.isUnconfirmed(id) }
 		want.Successors = slices.DeleteFunc(slices.Clone(want.Voters), avoided)
 	}
 	return want

@@ -28,6 +28,8 @@ type roster struct {
 	downSince map[api.NodeID]env.Time
 	// outOfTouch counts the ticks since this node and that leader last heard each other.
 	outOfTouch uint64
+	// inTouch counts all ticks since the start at which they did.
+	inTouch uint64
 	// extra has the Config.ExtraAddresses of the other nodes.
 	extra map[api.NodeID][]string
 	// unconfirmed says of each other node whether it called itself unconfirmed in its latest batch.
@@ -208,22 +210,27 @@ func (r *roster) watchContact() {
 	r.outOfTouch++
 	if r.isInTouch() {
 		r.outOfTouch = 0
+		r.inTouch++
 	}
+}
+
+// patience is the number of ticks that a failover of the meta group takes at most.
+func (r *roster) patience() uint64 {
+	return r.cfg.stretch(cutOffTicks) + r.meta.group.electionSyncTicks()
 }
 
 // isCutOff reports whether the node has been out of touch with the leader of the meta group for longer than a
 // failover of that group takes.
-func (r *roster) isCutOff() bool {
-	return r.outOfTouch >= r.cfg.stretch(cutOffTicks)+r.meta.group.electionSyncTicks()
-}
+func (r *roster) isCutOff() bool { return r.outOfTouch >= r.patience() }
 
-// isUnconfirmed reports whether a node serves no client, because it has been cut off since its start; see
-// metaGroup.catchUp. The moment that any start needs to confirm its metadata does not count.
+// isUnconfirmed reports whether a node serves no client, because it has been cut off since its start, or is still
+// far behind the leader of the meta group; see metaGroup.catchUp. The moment that any start needs to confirm its
+// metadata does not count. Neither does the same moment after a late election in the meta group.
 func (r *roster) isUnconfirmed(id api.NodeID) bool {
 	if id != r.identity.Node {
 		return r.unconfirmed[id]
 	}
-	return !r.meta.caughtUp && r.isCutOff()
+	return !r.meta.caughtUp && (r.isCutOff() || r.inTouch >= r.patience())
 }
 
 // markDoubts notes in a node's metadata that the node is cut off, and which leaders it has lost sight of.

@@ -9643,7 +9643,7 @@ type DescribeNodeResponse struct {
 	Now int64 `protobuf:"varint,310,opt,name=now,proto3" json:"now,omitempty"`
 	// Releases before 0.6 leave it out.
 	Disk *DiskHealth `protobuf:"bytes,710,opt,name=disk,proto3" json:"disk,omitempty"`
-	// The node has not reached the leader of the meta group since its start, so it serves no partition.
+	// The node has not caught up with the leader of the meta group since its start, so it serves no partition.
 	Unconfirmed   bool `protobuf:"varint,720,opt,name=unconfirmed,proto3" json:"unconfirmed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -15649,7 +15649,7 @@ type PeerBatch struct {
 	LowestRoundTrip int64 `protobuf:"varint,603,opt,name=lowest_round_trip,json=lowestRoundTrip,proto3" json:"lowest_round_trip,omitempty"`
 	// How the sender's disk has worked lately. At most one batch in a tick has it, and none before 0.6.
 	Disk *DiskSpeed `protobuf:"bytes,700,opt,name=disk,proto3" json:"disk,omitempty"`
-	// The sender has tried to reach the leader of the meta group since its start, without success. Such a node
+	// The sender has tried to catch up with the leader of the meta group since its start, without success. Such a node
 	// serves no client, so its peers do not make it the leader of a partition.
 	Unconfirmed   bool `protobuf:"varint,720,opt,name=unconfirmed,proto3" json:"unconfirmed,omitempty"`
 	unknownFields protoimpl.UnknownFields

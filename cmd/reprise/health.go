@@ -51,7 +51,7 @@ func viewCluster(heard []*nodeReport) (v *clusterView, passing bool) {
 	}
 	v.MissingNodes, v.size = meta.MissingNodesIn(m)
 	v.Strangers, v.DeadLinks = w.strangers(m), w.viewLinks(m)
-	passing = len(v.DeadLinks) > 0 || confirmed && slices.ContainsFunc(v.Nodes, func(n nodeView) bool { return n.CutOff })
+	passing = len(v.DeadLinks) > 0 || confirmed && slices.ContainsFunc(v.Nodes, func(n nodeView) bool { return n.CutOff || n.Unconfirmed })
 	for _, t := range m.Topics {
 		for _, p := range t.Partitions {
 			view, soon := w.viewPartition(t.Name, p, confirmed)

@@ -61,10 +61,20 @@ func TestStatusNamesUnconfirmedLeaders(t *testing.T) {
 		first := answeringNode("A", 1, "leader", 2, 1)
 		first.node.Unconfirmed = unconfirmed
 		v, _ := viewCluster([]*nodeReport{first, answeringNode("A", 2, "follower", 2, 1), silentNode("n3")})
-		named := strings.Contains(strings.Join(v.Problems, "\n"), "have not reached the meta group since their start: node 1")
+		named := strings.Contains(strings.Join(v.Problems, "\n"), "have not caught up with the meta group since their start: node 1")
 		if named != unconfirmed || !strings.Contains(v.Works, works) {
 			t.Errorf("with an unconfirmed leader: %t; the problems are %q, and this works: %s", unconfirmed, v.Problems, v.Works)
 		}
+	}
+}
+
+// The meta group works, but the partition's leader is still copying its log.
+func TestStatusNamesALeaderThatIsBehindInMeta(t *testing.T) {
+	first := confirmMetadata(answeringNode("A", 1, "leader", 2, 1))
+	first.node.Unconfirmed = true
+	v, passing := viewCluster([]*nodeReport{first, answeringNode("A", 2, "follower", 2, 1), answeringNode("A", 3, "follower", 2, 1)})
+	if v.State != noMajority || v.Works == everythingWorks || !passing {
+		t.Errorf("the cluster is %s, with %q, and this works: %s; passing: %t", v.State, v.Problems, v.Works, passing)
 	}
 }
 

@@ -86,12 +86,8 @@ func (v *clusterView) judgePartitions(worsen func(health, string, ...any)) {
 	if slices.ContainsFunc(v.Partitions, func(p partitionView) bool { return p.LostReplicas > 0 }) {
 		worsen(degraded, "topics have fewer replicas than they should, since a recovery or their creation; join new nodes, or set a lower replication.factor")
 	}
-	led := all - len(names[noMajority]) - len(names[noLeader])
+	led := all - len(names[noMajority]) - len(names[noLeader]) - v.judgeUnconfirmed(worsen)
 	meta := v.Meta.State.serves()
-	if !meta {
-		// With a working meta group, a node is unconfirmed only for a moment, or is reported as cut off.
-		led -= v.judgeUnconfirmed(worsen)
-	}
 	switch {
 	case meta && led < all:
 		v.Works = "everything but the records, or consumer groups, of partitions without a leader"
@@ -119,7 +115,7 @@ func (v *clusterView) judgeUnconfirmed(worsen func(health, string, ...any)) (led
 	}
 	if led > 0 {
 		worsen(noMajority, "the leaders of %d of %d partitions serve no client, "+
-			"because their nodes have not reached the meta group since their start: %s", led, len(v.Partitions), firstOf(nodes))
+			"because their nodes have not caught up with the meta group since their start: %s", led, len(v.Partitions), firstOf(nodes))
 	}
 	return led
 }

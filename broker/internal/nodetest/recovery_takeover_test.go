@@ -10,6 +10,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/broker/limits"
+	"github.com/reprise-mq/reprise/broker/trace"
 	"github.com/reprise-mq/reprise/netsim"
 )
 
@@ -164,6 +165,39 @@ func TestPartitionKeepsServingBesideAnUnconfirmedNode(t *testing.T) {
 				}
 			})
 		}
+	}
+}
+
+// The restarted node hears the leader of meta, but needs long to copy its log. It can serve no client meanwhile, so it
+// must not lead: neither as the preferred leader, nor as the successor of a leader whose replica is removed.
+func TestPartitionKeepsServingWhileANodeCopiesMeta(t *testing.T) {
+	const restarted = "n1:1"
+	c, nodes := growing(t, 1, 3, 4)
+	others := nodes[1:]
+	c.elect(1, nodes...)
+	c.Hosts[restarted].Kill()
+	for i := range 600 {
+		c.ok(func() *api.Request { return alter("t", "retention.bytes", fmt.Sprint(1<<30+i)) }, others...)
+	}
+	c.Run(5 * env.Second)
+	c.Start(restarted, func(cfg *broker.Config) { cfg.CopyBytes, cfg.CopyRate = 64, 64 })
+	c.Run(3 * env.Second)
+
+	c.Traced = func(node env.Endpoint, e trace.Event) {
+		if node == restarted && e.Name == "became leader" {
+			t.Errorf("%s becomes a leader", node)
+		}
+	}
+	for range 20 {
+		leader := nodes[c.partition(others...).GetLeader()-1]
+		if r := c.ask(leader, fetching(fetch("t", 0))); r.GetError() != nil {
+			t.Fatalf("%s answers a fetch with %v", leader, r)
+		}
+		c.Run(env.Second)
+	}
+	c.move(c.partition(others...).GetLeader(), 4, others...)
+	if !c.selfReport(restarted).GetUnconfirmed() {
+		t.Fatal("the copy has ended too early for this test")
 	}
 }
 
