@@ -88,6 +88,20 @@ func (j *Judge) Fired(f *plan.Fault) {
 		j.disturbed = true
 	}
 	j.calmAt = max(j.calmAt, j.run.World.Agenda.Now()+env.Time(f.Length)*env.Millisecond+j.ticks(settleTicks))
+	if f.Alias() == plan.Join {
+		j.learnNodes()
+	}
+}
+
+// learnNodes tells the client of the probes of a new node, before the cluster counts as calm. An idle client
+// would hear of it too late, and might know only nodes of the rack that is lost.
+func (j *Judge) learnNodes() {
+	if j.disturbed || !slices.ContainsFunc(j.run.Plan.Faults, func(f plan.Fault) bool { return f.Kind == plan.RackLoss }) {
+		return
+	}
+	j.run.BeforeHeal(j.ticks(settleTicks/2), func() {
+		j.admin.Do(func(c *core.Client) { c.Metadata(&api.MetadataRequest{}, testbed.AdminTimeout, func(core.Result) {}) })
+	})
 }
 
 func (j *Judge) isCalm() bool {
