@@ -13,6 +13,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/client/core"
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/netsim"
+	"github.com/reprise-mq/reprise/sim/clients"
 	"github.com/reprise-mq/reprise/sim/cluster"
 	"github.com/reprise-mq/reprise/sim/internal/excuse"
 	"github.com/reprise-mq/reprise/sim/internal/faultkind"
@@ -42,7 +43,7 @@ const (
 type Judge struct {
 	run     *testbed.Run
 	cluster *cluster.Cluster
-	admin   cluster.Admin
+	admin   *clients.Admin
 	// faults counts the faults so far, and calmAt is when the cluster has settled after the last.
 	faults int
 	calmAt env.Time
@@ -62,7 +63,7 @@ type Judge struct {
 }
 
 // New returns the judge of a run.
-func New(run *testbed.Run, c *cluster.Cluster, admin cluster.Admin) *Judge {
+func New(run *testbed.Run, c *cluster.Cluster, admin *clients.Admin) *Judge {
 	config := &run.Plan.Config
 	good := netsim.Profile{Latency: min(config.Network.Latency, 1e6), Jitter: min(config.Network.Jitter, 1e6)}
 	slow := config.Network != good || config.DiskFactor > 4 || config.CopyRate > 0
@@ -99,9 +100,7 @@ func (j *Judge) learnNodes() {
 	if j.disturbed || !slices.ContainsFunc(j.run.Plan.Faults, func(f plan.Fault) bool { return f.Kind == plan.RackLoss }) {
 		return
 	}
-	j.run.BeforeHeal(j.ticks(settleTicks/2), func() {
-		j.admin.Do(func(c *core.Client) { c.Metadata(&api.MetadataRequest{}, testbed.AdminTimeout, func(core.Result) {}) })
-	})
+	j.run.BeforeHeal(j.ticks(settleTicks/2), j.admin.LearnNodes)
 }
 
 func (j *Judge) isCalm() bool {
