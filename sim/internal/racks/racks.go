@@ -13,7 +13,6 @@ import (
 	"github.com/reprise-mq/reprise/broker/client/core"
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/netsim"
-	"github.com/reprise-mq/reprise/sim/clients"
 	"github.com/reprise-mq/reprise/sim/cluster"
 	"github.com/reprise-mq/reprise/sim/internal/excuse"
 	"github.com/reprise-mq/reprise/sim/internal/faultkind"
@@ -39,11 +38,18 @@ const (
 	shortestTick = 50
 )
 
+// Admin is the client that probes the groups and rebalances.
+type Admin interface {
+	cluster.Admin
+	// LearnNodes refreshes the client's list of nodes.
+	LearnNodes()
+}
+
 // Judge follows what the cluster has promised about racks.
 type Judge struct {
 	run     *testbed.Run
 	cluster *cluster.Cluster
-	admin   *clients.Admin
+	admin   Admin
 	// faults counts the faults so far, and calmAt is when the cluster has settled after the last.
 	faults int
 	calmAt env.Time
@@ -63,7 +69,7 @@ type Judge struct {
 }
 
 // New returns the judge of a run.
-func New(run *testbed.Run, c *cluster.Cluster, admin *clients.Admin) *Judge {
+func New(run *testbed.Run, c *cluster.Cluster, admin Admin) *Judge {
 	config := &run.Plan.Config
 	good := netsim.Profile{Latency: min(config.Network.Latency, 1e6), Jitter: min(config.Network.Jitter, 1e6)}
 	slow := config.Network != good || config.DiskFactor > 4 || config.CopyRate > 0
