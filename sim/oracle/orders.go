@@ -282,8 +282,8 @@ func (l *logs) checkTopics() {
 	}
 }
 
-// orderedReplicas does not count a spare. Package effects judges whether the partition should have one.
-// Replicas that a recovery has removed count only while no node is left to take one.
+// orderedReplicas counts no spare, present or awaited. Package effects judges whether the partition should have one.
+// Replicas that the partition has yet to get count only while no node is left to take one.
 func orderedReplicas(p *meta.Partition, nodes int) int64 {
 	count := len(p.Wanted())
 	switch {
@@ -291,6 +291,9 @@ func orderedReplicas(p *meta.Partition, nodes int) int64 {
 		count--
 	case count == nodes:
 		count += p.LostReplicas()
+		if p.WantsSpare() {
+			count--
+		}
 	}
 	return int64(count)
 }

@@ -74,3 +74,27 @@ func TestLostReplicasCountOnlyWithoutANodeForThem(t *testing.T) {
 		}
 	}
 }
+
+// Two of a cluster's three nodes have joined, so a topic has two replicas and waits for a third.
+func TestAwaitedSpareIsNotAnOrderedReplica(t *testing.T) {
+	for name, c := range map[string]struct {
+		ordered, made int32
+		lost          bool
+	}{
+		"the third is a spare":        {ordered: 2, made: 2},
+		"the third is no spare":       {ordered: 2, made: 0, lost: true},
+		"an ordered third is a spare": {ordered: 3, made: 2, lost: true},
+	} {
+		o := New(&steppingClock{})
+		state, _ := meta.Found(api.HighestLevel, "c", "a:1", []byte("1"), 0)
+		state.SetFirstSize(3)
+		o.group(api.MetaGroup).machine.reference = metaReference{state}
+		o.applyToMeta(t, &api.JoinRequest{Token: []byte("2"), Address: "b:1", Level: uint64(api.HighestLevel)})
+		o.applyToMeta(t, &api.CreateTopicRequest{Name: "t", Partitions: 1, ReplicationFactor: c.made, Spare: true})
+		o.noteOrder("c#1", api.NewRequest(&api.CreateTopicRequest{Name: "t", ReplicationFactor: c.ordered, Spare: true}))
+		o.checkOrdered(&Topic{ID: 1, Name: "t"}, replicaCount, orderedReplicas(state.Topics()[0].Partitions[0], 2))
+		if lost := o.first != nil && o.first.Name == ConfigLost; lost != c.lost {
+			t.Errorf("%s: the oracle finds %v", name, o.first)
+		}
+	}
+}
