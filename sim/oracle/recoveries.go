@@ -48,10 +48,18 @@ func (o *Oracle) IsInRecovery(id api.GroupID) bool {
 
 // RecoveredSince reports whether the recovery of any partition was under way at a time, or has been since.
 func (o *Oracle) RecoveredSince(at env.Time) bool {
-	return slices.ContainsFunc(slices.Sorted(maps.Keys(o.branches)), func(id api.GroupID) bool {
-		b := o.branches[id][len(o.branches[id])-1]
-		return b.Pending || b.endedAt >= at
-	})
+	return slices.ContainsFunc(slices.Sorted(maps.Keys(o.branches)), func(id api.GroupID) bool { return o.recoveredSince(id, at) })
+}
+
+// ShardRecoveredSince is RecoveredSince for the shard that stores a consumer group or a share group.
+func (o *Oracle) ShardRecoveredSince(group string, at env.Time) bool {
+	shards := o.Meta().Shards()
+	return len(shards) > 0 && o.recoveredSince(shards[api.GroupShard(group, len(shards))].Group, at)
+}
+
+func (o *Oracle) recoveredSince(id api.GroupID, at env.Time) bool {
+	all := o.branches[id]
+	return o.IsInRecovery(id) || all != nil && all[len(all)-1].endedAt >= at
 }
 
 // checkResolved judges a recovery that has just ended. From now on the partition reuses the offsets that it has lost.

@@ -112,7 +112,7 @@ var Table = []struct {
 		"62 ticks after a removed replica's message has woken its leader, until its node has had 40 ticks to remove it"},
 	{FullDisks, Fixed, "a Kafka client cannot create a topic",
 		"10 s after half of meta's voters had a full disk"},
-	{Recovered, Fixed, "a transactional producer is fenced, or a drill gets another answer",
+	{Recovered, Fixed, "a transactional producer is fenced, a share group forgets a member, or a drill gets another answer",
 		"the sessions and drills that began before an operator's recovery of a partition had ended"},
 	{InRecovery, Recovery, "a client waits for a partition that an operator is recovering",
 		"that partition, until its recovery ends. That must happen once the operator has recovered all shards"},

@@ -66,3 +66,39 @@ func TestOwnersAfterTheRecoveryOfTheirShard(t *testing.T) {
 		})
 	}
 }
+
+// A member of a share group is told that it is unknown, although its session has not run out.
+func TestOnlyTheRecoveryOfItsShardEndsAShareSession(t *testing.T) {
+	for _, c := range []struct {
+		name string
+		// otherShard: the recovered shard does not store the group. renewed: a heartbeat has succeeded since.
+		otherShard, renewed, wrong bool
+	}{
+		{name: "its shard is recovered"},
+		{name: "another shard is recovered", otherShard: true, wrong: true},
+		{name: "the recovery is older than the last heartbeat", renewed: true, wrong: true},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			d, cluster := newDrill(t)
+			operator := excusetest.NewOperator(t, cluster, soleNode)
+			m := &shareMember{coordinator: &coordinator{router: d.router, name: "queue"}}
+			m.renewedAt, m.safeUntil = cluster.World.Agenda.Now(), 3600*env.Second
+			shards := len(cluster.Oracle.Meta().Shards())
+			shard := int(api.GroupShard(m.name, shards))
+			if c.otherShard {
+				shard = (shard + 1) % shards
+			}
+			operator.LoseShard(int32(shard))
+			operator.Recover(api.GroupsTopic, int32(shard))
+			cluster.Run(env.Second)
+			if c.renewed {
+				m.renewedAt = cluster.World.Agenda.Now()
+			}
+
+			m.checkSession(cluster.World.Agenda.Now(), unknownMemberID)
+			if v := d.Run.Violation(); (v != nil) != c.wrong || c.wrong && v.Name != WrongAnswer {
+				t.Errorf("the violation is %+v; want %s: %t", v, WrongAnswer, c.wrong)
+			}
+		})
+	}
+}

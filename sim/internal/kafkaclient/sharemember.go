@@ -10,6 +10,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/batch"
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/histories"
+	"github.com/reprise-mq/reprise/sim/internal/excuse"
 	"github.com/reprise-mq/reprise/sim/internal/shares"
 	"github.com/reprise-mq/reprise/sim/oracle"
 	"github.com/reprise-mq/reprise/sim/plan"
@@ -99,9 +100,10 @@ type shareMember struct {
 	// beating: a heartbeat is under way. nextBeat and awayUntil are by the client's clock.
 	beating             bool
 	nextBeat, awayUntil env.Time
-	// safeUntil is the true time until which its session lasts. hasLeft: a late copy of its leave may end that.
-	safeUntil env.Time
-	hasLeft   bool
+	// renewedAt and safeUntil are the true times from and until which its session lasts. hasLeft: a late copy of its
+	// leave may end that.
+	renewedAt, safeUntil env.Time
+	hasLeft              bool
 }
 
 // shareStep is the time between two looks of a share member or an operator at what is to do.
@@ -184,11 +186,17 @@ func (m *shareMember) checkSize(epoch int32, e code) {
 // is that of former processes, too.
 func (m *shareMember) checkSession(sent env.Time, e code) {
 	if e == none {
+		m.renewedAt = sent
 		m.safeUntil = sent + min(env.Time(m.group.Configs.Session)*env.Millisecond, session)
 		return
 	}
 	m.expect(kmsg.ShareGroupHeartbeat, e, []code{unknownMemberID, fencedMemberEpoch, groupIDNotFound})
-	if left := m.safeUntil - m.Run.World.Agenda.Now(); e != fencedMemberEpoch && !m.hasLeft && !m.Run.Plan.Unrestricted && !mayHaveExpired(m.Run, m.safeUntil) {
+	if e == fencedMemberEpoch || m.hasLeft || m.Run.Plan.Unrestricted || mayHaveExpired(m.Run, m.safeUntil) {
+		return
+	}
+	// A shard drops all members when it is recovered.
+	if !m.Run.Excuses().Use(excuse.Recovered, m.Run.Oracle.ShardRecoveredSince(m.name, m.renewedAt)) {
+		left := m.safeUntil - m.Run.World.Agenda.Now()
 		m.fail(WrongAnswer, oracle.About(oracle.Clients), "it is removed from share group %q, although its session lasts for another %d ms", m.name, left/env.Millisecond)
 	}
 }
