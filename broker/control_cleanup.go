@@ -181,9 +181,9 @@ func (l cleanerLog) Replace(piece partition.Piece, done func(*api.Response)) {
 	}, done)
 }
 
-// wouldPileUp reports whether a pass would add a copy of the survivors to files that have more than a
-// segment of dead data, and cannot go yet.
+// wouldPileUp reports whether a pass would leave more than a segment of dead data in files that cannot go yet.
+// The present copy of the survivors counts, because the pass replaces it.
 func (l cleanerLog) wouldPileUp(end api.Offset) bool {
-	clean, dirty := l.state.Sizes()
-	return l.state.EndsEarly(end) && l.group.replica.Store().Bytes()-clean-dirty > int64(l.SegmentBytes())
+	_, dirty := l.state.Sizes()
+	return l.state.EndsEarly(end) && l.group.replica.Store().Bytes()-dirty > int64(l.SegmentBytes())
 }
