@@ -40,7 +40,7 @@ func (w *partitionWriter) backlog(note func(string, int)) {
 	note("queued calls of Produce", len(w.queue)+len(w.requeue))
 	note("queued bytes of records", w.queuedBytes)
 	note("batches in flight", len(w.inflight))
-	if w.lookingUp || w.idState == idRequested {
+	if w.lookingUp != nil || w.idState == idRequested {
 		note("writers that wait for a topic or a producer id", 1)
 	}
 }

@@ -82,7 +82,7 @@ func (w *partitionWriter) timeoutError(last *api.Error) *api.Error {
 func (w *partitionWriter) whyUnsent() string {
 	k := w.client.cluster
 	switch {
-	case w.lookingUp || w.key.mode == Unacknowledged:
+	case w.lookingUp != nil || w.key.mode == Unacknowledged:
 		return k.whyNoLeader(w.key.topic)
 	case w.idState == idRequested:
 		return "no node gave the client a producer id to number them by"

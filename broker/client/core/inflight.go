@@ -26,10 +26,6 @@ type inflightBatch struct {
 	// attempt is the attempt in flight, nil while the batch waits for a retry.
 	attempt  *attempt
 	attempts int
-	// line is where the last attempt waits. It outlasts a broken link.
-	line *line
-	// lineWaits counts the attempts that have ended after a wait behind other batches.
-	lineWaits int
 	// sentAt is when the last attempt began.
 	sentAt env.Time
 	// attemptNumber is the number of the last attempt. The writer numbers the attempts for all its
@@ -162,7 +158,7 @@ func (w *partitionWriter) sendBatch(b *inflightBatch, to env.Endpoint, now env.T
 	timeout := max(expirySlack, min(max(w.attemptTimeout(b), w.patience)+transferTime(b.bytes), b.deadline()-now))
 	request := api.NewRequest(b.request)
 	b.attempt = w.client.network.sendChange(to, request, timeout, func(r *api.Response) { w.handleResponse(b, to, r) })
-	b.attempt.retry, b.line = b.attempts > 1, &w.client.network.links[to].line
+	b.attempt.retry = b.attempts > 1
 	w.client.silence.watch(b.attempt, leaderWatch{topic: b.request.Topic, partition: w.key.partition, repeatable: w.key.mode == Idempotent})
 }
 
@@ -203,8 +199,8 @@ func (w *partitionWriter) sendUnacknowledged(to env.Endpoint, now env.Time) bool
 
 // handleResponse processes the result of an attempt.
 func (w *partitionWriter) handleResponse(b *inflightBatch, from env.Endpoint, r *api.Response) {
-	if w.inflight[0] == b && w.waitInLine(b) {
-		b.lineWaits++
+	if w.inflight[0] == b {
+		w.leaveLine(w.client.movedUpAt(b.attempt), r.Error != nil)
 	}
 	b.attempt = nil
 	w.schedule()

@@ -140,7 +140,7 @@ func (m *metadata) lookUpTopic(t *topic, linearizable bool, first env.Endpoint) 
 	request := &api.MetadataRequest{Topics: []*api.TopicRef{{Name: t.name}}, Linearizable: linearizable}
 	t.lookUp = &operation{
 		request: api.NewRequest(request),
-		effect:  readOnly, redirect: first,
+		effect:  readOnly, redirect: first, patient: true,
 		done: func(r Result) { m.topicLookedUp(t, r) },
 	}
 	m.run(t.lookUp, 0)

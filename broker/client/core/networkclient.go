@@ -41,6 +41,10 @@ type attempt struct {
 	timer   timers.Timer
 	// held: the request is not sent yet, because it waits for its link to open; see link.
 	held bool
+	// line is where the request waits, or nil. It outlasts a broken link.
+	line *line
+	// patient: the attempt does not time out while it moves up in line.
+	patient bool
 	// beforeSend, if set, is called just before the request is sent. It may complete the request,
 	// and change the attempt's timeout.
 	beforeSend func(*attempt)
@@ -103,14 +107,16 @@ func (n *networkClient) transmit(a *attempt) {
 func (n *networkClient) newAttempt(to env.Endpoint, request *api.Request, timeout env.Time, done func(*api.Response)) *attempt {
 	n.assignID(request)
 	a := &attempt{id: request.Id, to: to, request: request, begunAt: n.clock.Now(), done: done}
+	if l := n.links[to]; l != nil {
+		a.line = &l.line
+	}
 	a.timer.Do = func() {
 		if a.held {
 			n.end(a, notSent("no link to %s could be made in %d ms%s", to, a.timeout/env.Millisecond, n.linkError(to)))
 			return
 		}
-		if l := n.links[to]; l != nil && request.GetProduce() != nil && l.line.movedAt > a.begunAt && l.line.movedAt+timeout > n.clock.Now() {
-			// The node is working through this client's batches, and a retry would only add to them.
-			n.setTimeout(a, l.line.movedAt+timeout-a.begunAt)
+		if from := a.waitsFrom(); from > a.begunAt && from+timeout > n.clock.Now() {
+			n.setTimeout(a, from+timeout-a.begunAt)
 			return
 		}
 		n.end(a, localError(api.Code_TIMED_OUT, "no answer from %s in %d ms", to, a.timeout/env.Millisecond))
@@ -156,7 +162,7 @@ func (n *networkClient) handleResponse(from env.Endpoint, response *api.Response
 			n.produceRate = told.ProducerByteRate
 		}
 		if n.linkOpened(from); response.GetProduce() != nil {
-			n.links[from].line.move(a, n.clock.Now())
+			n.links[from].line.move(response.Id, n.clock.Now())
 		}
 	}
 	if late := n.overdue[response.Id]; late != nil && response.Error == nil {
@@ -196,6 +202,7 @@ func (n *networkClient) transmitWhenOpen(a *attempt) {
 		l = &link{}
 		n.links[a.to] = l
 	}
+	a.line = &l.line
 	if l.open {
 		n.transmit(a)
 		return

@@ -88,6 +88,9 @@ type operation struct {
 	maxWait env.Time
 	// hasFallback: the caller has another way to its goal, so it does not wait for a slow answer.
 	hasFallback bool
+	// patient: an attempt waits for the client's batches ahead of it, even beyond the deadline. If any node can
+	// answer, each gets an ordinary attempt first. Only the client's own operations are patient.
+	patient bool
 
 	timer timers.Timer
 	// confirmed: a linearizable look-up of the topic was made for this operation. If the look-up
@@ -101,6 +104,8 @@ type operation struct {
 	// patience is the least timeout of an attempt. It is set when a change of meta has timed out, and when an
 	// answer has come too late.
 	patience env.Time
+	// earlierMovedUpAt is when an attempt that has failed last moved up in line.
+	earlierMovedUpAt env.Time
 	// overdue has the ids of the attempts that have timed out. The deadline bounds their number.
 	overdue []uint64
 	// successor is the id of the new topic, if the operation's topic was deleted and created again.
@@ -196,6 +201,7 @@ func (o *operation) sendNow() {
 	}
 	o.attempt = c.network.newAttempt(to, o.request, timeout, func(r *api.Response) { o.handleResponse(to, r) })
 	o.attempt.retry = o.attempts > 1
+	o.attempt.patient = o.patient && (o.target != targetAny || o.failures >= len(c.cluster.endpoints))
 	if o.effect == readOnly {
 		c.network.transmit(o.attempt)
 	} else {
@@ -346,7 +352,7 @@ func (o *operation) handleResponse(from env.Endpoint, r *api.Response) {
 	if r.Recorded {
 		o.doubt = nil // the refusal holds for the earlier attempts, too
 	}
-	o.attempt = nil
+	o.earlierMovedUpAt, o.attempt = o.movedUpAt(), nil
 	// Keep the previous attempt's error if the deadline has cut this attempt short, because that
 	// error is more informative. But always record an error that leaves the outcome in doubt.
 	if doubt := !code.Definite() && o.effect != readOnly; o.last == nil || doubt || o.client.clock.Now() < o.deadline {

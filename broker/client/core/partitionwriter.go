@@ -59,8 +59,8 @@ type partitionWriter struct {
 	oneWayBytes int
 	// movable: the queue or a batch has records that may go to another partition.
 	movable bool
-	// lookingUp is set while the writer waits for a look-up of the topic.
-	lookingUp bool
+	// lookingUp is the topic while the writer waits for its look-up, and nil otherwise.
+	lookingUp *topic
 	// missingUpTo is the serial number of the last Produce call before that look-up. If the answer
 	// lacks the partition, only the calls up to this number fail.
 	missingUpTo uint64
@@ -78,7 +78,9 @@ type partitionWriter struct {
 	// removes it.
 	transactor *api.Transactor
 	idState    idState
-	producer   batch.Producer
+	// idRequest is set while idState is idRequested.
+	idRequest *operation
+	producer  batch.Producer
 	// broken: the sequence numbers have a gap, so the broker would refuse further batches.
 	// needsNewID: the writer needs a new producer id, not just a new epoch.
 	// topicGone: the topic was deleted, so a retry cannot reveal whether a batch was appended.
@@ -92,6 +94,9 @@ type partitionWriter struct {
 	throttled bool
 	// patientFrom is when the timeout of patient calls last began anew, or 0; see ProduceOptions.Patient.
 	patientFrom env.Time
+	// lineWaits counts the requests that have failed after a wait in line, since a call last succeeded,
+	// or a patient one failed.
+	lineWaits int
 	// failures and redirects are counters that a success resets to 0.
 	failures  int
 	redirects int
@@ -154,7 +159,7 @@ func (w *partitionWriter) removeIfIdle(now env.Time) {
 		return
 	}
 	idleTime := w.client.config.Limits.WriterIdleTime
-	if now >= w.usedAt+idleTime && w.idState != idRequested && !w.lookingUp {
+	if now >= w.usedAt+idleTime && w.idState != idRequested && w.lookingUp == nil {
 		w.client.timers.Stop(&w.timer) // otherwise the timer could later remove a new writer for the same partition
 		w.remove()
 		return
@@ -197,13 +202,14 @@ func (w *partitionWriter) resolveTopic() bool {
 }
 
 func (w *partitionWriter) lookUpTopic(t *topic) {
-	if w.lookingUp {
+	if w.lookingUp != nil {
 		return
 	}
-	w.lookingUp = true
+	w.lookingUp = t
 	upTo := w.lastCall
 	w.client.metadata.awaitLookUp(t, func(confirmed bool) {
-		w.lookingUp = false
+		w.lookingUp = nil
+		w.leaveLine(t.lookUp.movedUpAt(), t.partition(w.key.partition) == nil)
 		// Decide now, because another answer may drop the cached topic before the writer runs.
 		if confirmed && t.partition(w.key.partition) == nil {
 			w.missingUpTo = upTo
@@ -268,9 +274,7 @@ func (w *partitionWriter) restart() {
 // expire ends the calls whose deadline has passed.
 func (w *partitionWriter) expire(now env.Time) {
 	w.expireAt = never
-	if len(w.inflight) > 0 {
-		w.waitInLine(w.inflight[0])
-	}
+	w.checkLines()
 	for _, b := range slices.Clone(w.inflight) {
 		b.expire(w, now)
 	}

@@ -10,10 +10,13 @@ import (
 	"github.com/reprise-mq/reprise/sim/testcluster"
 )
 
-// slowLab is a lab whose node acknowledges one batch a second. It has the topic "wide".
+// slowLab is a lab whose link carries one batch a second. Other requests wait behind the batches. It has the
+// topic "wide".
 type slowLab struct {
 	*lab
 	sent, acknowledged, failed int
+	// pauseAt is the number of the batch before which the link stands still for 3 s, or 0.
+	pauseAt int
 }
 
 const widePartitions, shortTimeout = 40, 10 * env.Second
@@ -25,11 +28,17 @@ func newSlowLab(t *testing.T) *slowLab {
 	})
 	l.cluster.Run(3 * env.Second)
 	var freeAt env.Time
+	carried := 0
 	l.cluster.Intercept = func(a *testcluster.Answer) {
-		if now := l.cluster.World.Agenda.Now(); a.Response.GetProduce() != nil {
-			freeAt = max(freeAt, now) + env.Second
-			a.Delay = freeAt - now
+		now := l.cluster.World.Agenda.Now()
+		freeAt = max(freeAt, now)
+		if a.Response.GetProduce() != nil {
+			freeAt += env.Second
+			if carried++; carried == l.pauseAt {
+				freeAt += 3 * env.Second
+			}
 		}
+		a.Delay = freeAt - now
 	}
 	l.loses = func(m *api.Message) bool {
 		if m.GetRequest().GetProduce() != nil {
@@ -40,10 +49,12 @@ func newSlowLab(t *testing.T) *slowLab {
 	return l
 }
 
-func (l *slowLab) produce(partition int, patient bool) {
+func (l *slowLab) produce(partition int, patient bool) { l.produceTo("wide", partition, patient) }
+
+func (l *slowLab) produceTo(topic string, partition int, patient bool) {
 	l.host.Do(func(env.Process) {
 		options := core.ProduceOptions{Timeout: shortTimeout, Patient: patient}
-		l.Produce("wide", api.Partition(partition), make([]batch.Record, 1), options, func(r core.Result) {
+		l.Produce(topic, api.Partition(partition), make([]batch.Record, 1), options, func(r core.Result) {
 			if r.Err == nil {
 				l.acknowledged++
 			} else {
@@ -105,5 +116,65 @@ func TestOvertakenBatchTimesOut(t *testing.T) {
 	}
 	if l.failed != 1 || l.acknowledged < 11 {
 		t.Errorf("%d records failed and %d are acknowledged, want 1 and at least 11", l.failed, l.acknowledged)
+	}
+}
+
+// A pause ends all attempts. Their answers still come, and the retries wait behind them.
+func TestRetriesWaitBehindLateAnswers(t *testing.T) {
+	l := newSlowLab(t)
+	l.pauseAt = 3
+	for p := range widePartitions {
+		l.produce(p, true)
+	}
+	if l.cluster.Run(100 * env.Second); l.acknowledged != widePartitions || l.sent <= widePartitions {
+		t.Errorf("%d batches sent, %d acknowledged and %d failed", l.sent, l.acknowledged, l.failed)
+	}
+}
+
+// keepBacklog produces a record a second to the partitions of "wide" in turn, behind one for each of them.
+func (l *slowLab) keepBacklog(seconds int, begun func()) {
+	for p := range widePartitions {
+		l.produce(p, true)
+	}
+	l.cluster.Run(env.Second / 2)
+	begun()
+	for i := range seconds {
+		l.produce(i%widePartitions, true)
+		l.cluster.Run(env.Second)
+	}
+}
+
+// A partition's first record needs a producer id, and a topic's first record a look-up before that.
+func TestFirstRecordWaitsBehindABacklog(t *testing.T) {
+	const seconds = 3 * widePartitions
+	for _, known := range []bool{true, false} {
+		l, want := newSlowLab(t), widePartitions+seconds+1
+		if known {
+			l.produceTo("out", 0, true)
+			l.cluster.Run(2 * env.Second)
+			want++
+		}
+		l.keepBacklog(seconds, func() { l.produceTo("out", 1, true) })
+		if l.cluster.Run(2 * widePartitions * env.Second); l.acknowledged != want {
+			t.Errorf("topic known %v: %d of %d records are acknowledged, and %d failed", known, l.acknowledged, want, l.failed)
+		}
+	}
+}
+
+// Each retry moves up in line again, but that must not keep a record waiting forever.
+func TestBacklogDoesNotHideAFailure(t *testing.T) {
+	for name, isLost := range map[string]func(*api.Request) bool{
+		"look-up":     func(q *api.Request) bool { return q.GetMetadata() != nil },
+		"producer id": func(q *api.Request) bool { return q.GetInitProducer() != nil },
+		"batch":       func(q *api.Request) bool { return q.GetProduce().GetTopic().GetName() == "out" },
+	} {
+		l := newSlowLab(t)
+		l.keepBacklog(10*widePartitions, func() {
+			l.loses = func(m *api.Message) bool { return isLost(m.GetRequest()) }
+			l.produceTo("out", 0, true)
+		})
+		if l.failed != 1 {
+			t.Errorf("without a %s, %d records have failed", name, l.failed)
+		}
 	}
 }

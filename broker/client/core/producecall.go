@@ -55,6 +55,9 @@ func encodedSize(records []batch.Record) int {
 func (p *produceCall) finish(r Result) {
 	if !p.ended {
 		p.ended = true
+		if p.patient || r.Err == nil {
+			p.writer.lineWaits = 0
+		}
 		if p.writer.key.mode == Unacknowledged && (r.Err == nil || !r.Definite) {
 			// The records were sent. The writer may await an answer, but only to pace itself.
 			r = Result{Attempts: r.Attempts, Topic: r.Topic}

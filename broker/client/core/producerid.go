@@ -34,6 +34,7 @@ func (w *partitionWriter) ensureProducerID() bool {
 		}
 		o := initProducer(w.producer.ID, w.producer.Epoch, w.producerIDReceived)
 		o.hasFallback = true // a new id
+		o.patient, w.idRequest = true, o
 		w.client.run(o, 0)
 	}
 	return false
@@ -44,6 +45,8 @@ func (w *partitionWriter) ensureProducerID() bool {
 // be using the old one.
 func (w *partitionWriter) producerIDReceived(r Result) {
 	w.schedule()
+	w.leaveLine(w.idRequest.movedUpAt(), r.Err != nil)
+	w.idRequest = nil
 	if r.Err == nil {
 		given := r.Response.GetInitProducer()
 		w.producer = batch.Producer{ID: api.ProducerID(given.ProducerId), Epoch: api.Epoch(given.Epoch)}
