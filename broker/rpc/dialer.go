@@ -51,6 +51,8 @@ type dialer struct {
 	extraBytes int
 	// pauses: after a link has broken, the dialer pauses before it opens a new one.
 	pauses bool
+	// resend is TCP's least retransmission timeout, or 0 for the system's.
+	resend time.Duration
 	// report is called when a link cannot be made; it must not block.
 	report func(what, to, why string)
 
@@ -379,6 +381,9 @@ func (l *link) newConnection(a *attempt, s *silence) (*grpc.ClientConn, error) {
 				return nil, err
 			}
 			giveUpAfter(conn, aliveTimeout)
+			if d.resend > 0 {
+				resendAfter(conn, d.resend)
+			}
 			return &bufferedConn{Conn: watchedConn{conn, s}}, nil
 		}),
 		grpc.WithTransportCredentials(handshakeRecorder{l.credentials, a}))...)

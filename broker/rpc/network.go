@@ -76,6 +76,7 @@ func NewNetwork(address env.Endpoint, inbox Inbox, c Credentials) *Network {
 		n.tlsFiles = []*renewed{own}
 	}
 	n.peers.open, n.peers.pauses, n.peers.report = n.openExchange, true, n.report
+	n.peers.resend = peerResend
 	RegisterBrokerServer(n.server, &brokerService{network: n})
 	RegisterPeerServer(n.server, &peerService{network: n})
 	return n

@@ -1,6 +1,8 @@
 package rpc
 
 import (
+	"context"
+	"errors"
 	"net"
 	"syscall"
 	"testing"
@@ -33,13 +35,42 @@ func TestKafkaClientsMayPause(t *testing.T) {
 
 func expectUserTimeout(t *testing.T, conn *net.TCPConn, want time.Duration) {
 	t.Helper()
+	after, err := option(t, conn, tcpUserTimeout)
+	if err != nil || after != int(want.Milliseconds()) {
+		t.Errorf("it gives up after %d ms: %v", after, err)
+	}
+}
+
+func TestPeersResendSooner(t *testing.T) {
+	from, to := serve(t), serve(t)
+	dialed := make(chan net.Conn, 1)
+	from.DialBy(func(ctx context.Context, address string) (net.Conn, error) {
+		conn, err := new(net.Dialer).DialContext(ctx, "tcp", address)
+		select {
+		case dialed <- conn:
+		default:
+		}
+		return conn, err
+	})
+	from.Send(to.address, batchFrom(1))
+	to.await("the batch", func() bool { return to.count() > 0 })
+
+	got, err := option(t, (<-dialed).(*net.TCPConn), tcpRTOMin)
+	if errors.Is(err, syscall.ENOPROTOOPT) {
+		t.Skip("the kernel is older than Linux 6.15")
+	}
+	// The kernel rounds up to its own ticks, which last at most 10 ms.
+	if wait := time.Duration(got) * time.Microsecond; err != nil || wait < peerResend || wait > peerResend+10*time.Millisecond {
+		t.Errorf("it resends after %v: %v", wait, err)
+	}
+}
+
+func option(t *testing.T, conn *net.TCPConn, name int) (value int, err error) {
+	t.Helper()
 	raw, err := conn.SyscallConn()
 	if err != nil {
 		t.Fatal(err)
 	}
-	var after int
-	raw.Control(func(fd uintptr) { after, err = syscall.GetsockoptInt(int(fd), syscall.IPPROTO_TCP, tcpUserTimeout) })
-	if err != nil || after != int(want.Milliseconds()) {
-		t.Errorf("it gives up after %d ms: %v", after, err)
-	}
+	raw.Control(func(fd uintptr) { value, err = syscall.GetsockoptInt(int(fd), syscall.IPPROTO_TCP, name) })
+	return value, err
 }

@@ -85,6 +85,9 @@ const (
 	// sent byte, is not acknowledged within aliveTimeout, the connection ends.
 	aliveTime    = 10 * time.Second
 	aliveTimeout = 3 * time.Second
+	// peerResend is TCP's least retransmission timeout between nodes. It doubles with each loss in a row, so with
+	// the usual 200 ms, three losses outlast an election timeout. It exceeds the 40 ms of a delayed acknowledgement.
+	peerResend = 50 * time.Millisecond
 )
 
 // Sizes of the HTTP/2 flow-control window and of the read and write buffers, in bytes. A connection
