@@ -203,6 +203,9 @@ type World struct {
 	// opened to it. So the node can tell an absent peer from one that gives no answer, for example
 	// because the handshake fails. It is nil in a world whose nodes have no connections.
 	Accepts func(env.Endpoint) bool
+	// Received counts the bytes that have arrived on a peer's link, also those of an unfinished message. So the
+	// node can tell a slow link from a silent peer. The count may start again with each link. It may be nil.
+	Received func(env.Endpoint) uint64
 	// OldestCall returns the call of Disk that has waited longest for the machine, or the zero value. Without
 	// it, the operator is told only of the journal's syncs and of reads.
 	OldestCall func() DiskCall

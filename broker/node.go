@@ -337,6 +337,7 @@ func assemble(me *self, world World) *Node {
 		self:      me,
 		network:   world.Network,
 		lender:    world.Lender,
+		received:  world.Received,
 		calls:     calls,
 		directory: directory,
 		meta:      meta,

@@ -3,6 +3,7 @@ package broker
 import (
 	"cmp"
 	"maps"
+	"math"
 	"slices"
 
 	"go.etcd.io/raft/v3/raftpb"
@@ -25,7 +26,8 @@ import (
 type outbox struct {
 	*self
 	network    env.Network
-	lender     env.Lender // may be nil
+	lender     env.Lender                // may be nil
+	received   func(env.Endpoint) uint64 // see World.Received
 	calls      *calls
 	directory  *directory
 	meta       *metaGroup
@@ -64,6 +66,8 @@ type outgoingBatch struct {
 	// no echoes. It does so while it repairs the log of meta at its start.
 	heardAt  uint64
 	onlyAsks bool
+	// received is World.Received at the last tick. crawledAt is the last tick in which data came, but no batch ended.
+	received, crawledAt uint64
 	// diskToldAt is the tick of the last batch that had the speed of the disk.
 	diskToldAt uint64
 	// pieceBytes is the size of the pieces of segments that wait for a turn at link.
@@ -82,6 +86,8 @@ const (
 	diskQueueTicks = 3
 	// A node that takes appends sends a batch at least every heardTicks, because it answers heartbeats.
 	heardTicks = 6
+	// Fewer bytes in a tick than crawlBytes may be the transport's own probes.
+	crawlBytes = 512
 )
 
 // To implements replica.Links.
@@ -101,15 +107,43 @@ func (o *outbox) Congested(group api.GroupID, to api.ReplicaID) bool {
 // Strained implements replica.Links.
 func (o *outbox) Strained() bool { return o.saturation.lasts() }
 
+// Contact implements replica.Links.
+func (o *outbox) Contact(group api.GroupID, r api.ReplicaID) (anything, slowMessage int) {
+	node, _ := o.directory.nodeOf(group, r)
+	at, there := o.search(node)
+	if !there {
+		return math.MaxInt, math.MaxInt
+	}
+	out := o.batches[at]
+	return int(o.clock.ticks - max(out.heardAt, out.crawledAt)), int(o.clock.ticks - out.crawledAt)
+}
+
+// watchArrival is called once a tick. It notices a message that takes longer than that to arrive.
+func (o *outbox) watchArrival(out *outgoingBatch) {
+	address, ok := o.directory.addressOf(out.to)
+	if !ok || o.received == nil {
+		return
+	}
+	received := o.received(address)
+	if received >= out.received+crawlBytes && o.clock.ticks > out.heardAt+1 {
+		out.crawledAt = o.clock.ticks
+	}
+	out.received = received
+}
+
 // find returns the batch for a node, which may not be begun.
 func (o *outbox) find(to api.NodeID) *outgoingBatch {
-	at, there := slices.BinarySearchFunc(o.batches, to, func(out *outgoingBatch, to api.NodeID) int {
-		return cmp.Compare(out.to, to)
-	})
+	at, there := o.search(to)
 	if !there {
 		o.batches = slices.Insert(o.batches, at, o.newBatch(to))
 	}
 	return o.batches[at]
+}
+
+func (o *outbox) search(to api.NodeID) (at int, there bool) {
+	return slices.BinarySearchFunc(o.batches, to, func(out *outgoingBatch, to api.NodeID) int {
+		return cmp.Compare(out.to, to)
+	})
 }
 
 func (o *outbox) newBatch(to api.NodeID) *outgoingBatch {
@@ -355,6 +389,7 @@ func (o *outbox) tickLinks() {
 	for _, out := range o.batches {
 		out.entryLane.Tick()
 		out.arriving.Tick()
+		o.watchArrival(out)
 		full = full || out.link.WasFull()
 		out.link.Most = most
 		heard := o.clock.ticks < out.heardAt+o.cfg.stretch(silentTicks)

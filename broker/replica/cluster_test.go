@@ -58,6 +58,8 @@ type cluster struct {
 	messages, entries int
 	// strained: the links count as full.
 	strained bool
+	// heard: other groups' messages keep arriving from each node.
+	heard bool
 	// direct is true if records are written directly to segments.
 	direct bool
 	// directBytes is the replicas' Config.DirectBytes then, or 0 for all records.

@@ -136,15 +136,17 @@ func TestSilentFollowerGetsOnlyInflightBytes(t *testing.T) {
 }
 
 func TestStrainedLeaderStepsDownLater(t *testing.T) {
-	lasts := func(strained bool) (ticks int) {
+	lasts := func(strained, heard bool) (ticks int) {
 		c := holdingCluster(t)
+		c.heard = heard
 		for c.strained, c.nodes[0].cut = strained, true; c.nodes[0].replica.Leads() && ticks < 100; ticks++ {
 			c.tickLeaders(1)
 		}
 		return ticks
 	}
-	if usual, strained := lasts(false), lasts(true); strained != usual+10 {
-		t.Errorf("a leader that is cut off lasts %d ticks, and %d under strain", usual, strained)
+	usual, strained, lagging := lasts(false, true), lasts(true, false), lasts(true, true)
+	if strained != usual+10 || lagging != usual+70 {
+		t.Errorf("a leader that is cut off lasts %d ticks, %d under strain, and %d if it hears other groups", usual, strained, lagging)
 	}
 }
 

@@ -13,7 +13,7 @@ func TestVoterWaitsForASuccessorUnderStrain(t *testing.T) {
 		if request.From, request.To = new(uint64(3)), new(uint64(1)); !test.successor {
 			request.Context = nil
 		}
-		voter.cfg.Links = links{strained: test.strained}
+		voter.cfg.Links = links{strained: test.strained, slowMessage: longAgo}
 		voter.ForgetLeader()
 		voter.Step(request)
 		pump(voter)

@@ -3,6 +3,7 @@ package replica_test
 import (
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 
@@ -284,6 +285,13 @@ func (n *node) To(api.GroupID, api.ReplicaID) *flow.Link  { return n.link }
 func (n *node) Congested(api.GroupID, api.ReplicaID) bool { return false }
 
 func (n *node) Strained() bool { return n.strained }
+
+func (n *node) Contact(api.GroupID, api.ReplicaID) (anything, slowMessage int) {
+	if n.heard {
+		return 0, math.MaxInt
+	}
+	return math.MaxInt, math.MaxInt
+}
 
 type noLane struct{ flow.Lane }
 

@@ -66,6 +66,9 @@ type Links interface {
 	Congested(api.GroupID, api.ReplicaID) bool
 	// Strained reports whether links are so full that messages may come late.
 	Strained() bool
+	// Contact returns the ticks since anything has arrived from a replica's node, for any group, and since
+	// a part of a slow message has.
+	Contact(api.GroupID, api.ReplicaID) (anything, slowMessage int)
 }
 
 // Copier gets segments from other nodes, for snapshots and repairs.
@@ -159,6 +162,8 @@ const (
 	heartbeatTicks = 3
 	// graceTicks is how much longer a leader and its followers wait for each other while links are strained.
 	graceTicks = 10
+	// lagTicks is how much longer still they may wait for a peer whose link lags.
+	lagTicks = 60
 	// readPatience is for how many election timeouts a linearizable read waits for a quorum to confirm it.
 	// Then it fails, and the client may retry.
 	readPatience = 2

@@ -97,7 +97,7 @@ func (r *Replica) tickRaft() {
 	if r.election.elapsed < electionTicks {
 		return // no timeout is shorter, so this tick need not draw one
 	}
-	if r.election.elapsed >= r.backOff(r.electionTimeout()+r.voteTicks())+r.grace() {
+	if r.election.elapsed >= r.backOff(r.electionTimeout()+r.voteTicks())+r.leadersGrace() {
 		r.election.restart()
 		r.election.underWay = false
 		r.Campaign()
@@ -192,14 +192,32 @@ func (r *Replica) answerPreVotes(responses []*raftpb.Message) []*raftpb.Message 
 	return others
 }
 
-// grace returns the ticks that a replica waits beyond its timeout before it gives up its leader, or that
-// leader's successor.
-func (r *Replica) grace() int {
-	expectsLeader := r.role.Leader != 0 || r.role.Term == r.handover.term
-	if expectsLeader && r.cfg.Links.Strained() {
-		return graceTicks
+// grace returns the ticks that a replica waits beyond its timeout before it gives up a peer.
+//
+// A link that has suddenly slowed down holds one round of heartbeats up for seconds. lag is the part of the peer's
+// silence in which that may have been so. It does not count.
+func (r *Replica) grace(lag int) int {
+	if !r.cfg.Links.Strained() {
+		return 0
 	}
-	return 0
+	return graceTicks + min(max(lag, 0), lagTicks)
+}
+
+// leadersGrace returns the grace of the replica's leader, or of that leader's successor. Only a slow message
+// excuses a leader. A node that receives nothing, or whose disk hangs, sends other messages, and has to be replaced.
+func (r *Replica) leadersGrace() int {
+	if r.role.Leader == 0 && r.role.Term != r.handover.term {
+		return 0
+	}
+	_, slowMessage := r.cfg.Links.Contact(r.cfg.Group, r.role.Leader)
+	return r.grace(r.election.elapsed - slowMessage)
+}
+
+// followersGrace returns the grace of a follower. Anything from its node excuses it, because the slow link may be
+// the one that leads there. If that link is cut instead, the follower calls an election all the same.
+func (r *Replica) followersGrace(f *feed) int {
+	anything, _ := r.cfg.Links.Contact(r.cfg.Group, api.ReplicaID(f.to))
+	return r.grace(f.silent - anything)
 }
 
 // excuseFollowers gives followers their grace in raft's check of the quorum. It repeats their last answer to a
@@ -207,7 +225,7 @@ func (r *Replica) grace() int {
 func (r *Replica) excuseFollowers(ticks int) {
 	for _, f := range r.feeds {
 		f.silent += ticks
-		if f.silent > 2*heartbeatTicks && f.silent <= r.grace() {
+		if f.silent > 2*heartbeatTicks && f.silent <= r.followersGrace(f) {
 			r.step(&raftpb.Message{
 				Type: raftpb.MsgHeartbeatResp.Enum(),
 				From: new(f.to),

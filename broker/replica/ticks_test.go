@@ -7,6 +7,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	"pgregory.net/rapid"
 
+	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/journal"
 	"github.com/reprise-mq/reprise/broker/limits"
 )
@@ -20,9 +21,16 @@ func (idleHost) Changed(*Replica) {}
 type links struct {
 	Links
 	strained bool
+	// anything and slowMessage are the results of Contact.
+	anything, slowMessage int
 }
 
 func (l links) Strained() bool { return l.strained }
+
+func (l links) Contact(api.GroupID, api.ReplicaID) (int, int) { return l.anything, l.slowMessage }
+
+// longAgo is more ticks than any test lasts.
+const longAgo = 1000
 
 // follower returns replica 1 of three, which follows replica 2 in term 1.
 func follower(t interface{ Fatal(...any) }) *Replica {
@@ -154,10 +162,15 @@ func TestElectionTimeoutsAreSeeded(t *testing.T) {
 func TestElectionTimeoutFollowsSettingAndStrain(t *testing.T) {
 	for _, test := range []struct {
 		setting, least, most int
-		strained             bool
-	}{{40, 40, 80, false}, {0, 20, 30, true}} {
+		links                links
+	}{
+		{40, 40, 80, links{}},
+		{0, 10, 20, links{}},
+		{0, 20, 30, links{strained: true, slowMessage: longAgo}},
+		{0, 80, 90, links{strained: true}},
+	} {
 		r := follower(t)
-		r.cfg.ElectionTicks, r.cfg.Links = test.setting, links{strained: test.strained}
+		r.cfg.ElectionTicks, r.cfg.Links = test.setting, test.links
 		if r.Tick(test.least - 1); len(pump(r)) > 0 {
 			t.Errorf("%+v: an election begins too early", test)
 		}

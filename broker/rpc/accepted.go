@@ -104,6 +104,8 @@ type accepted struct {
 	place *list.Element
 	// metered is set after the handshake, if the connection speaks gRPC.
 	metered *credit.Conn
+	// received counts the bytes read since the connection was trusted.
+	received atomic.Uint64
 	// heard counts the bytes read before the connection was trusted. Only Read uses it.
 	heard int
 	hello func(who string)
@@ -114,7 +116,9 @@ type accepted struct {
 // Read implements net.Conn. Before the connection is trusted, it reads at most strangerBytes.
 func (c *accepted) Read(b []byte) (int, error) {
 	if c.trusted.Load() || c.heard == strangerBytes && c.awaitTrust() {
-		return c.Conn.Read(b)
+		n, err := c.Conn.Read(b)
+		c.received.Add(uint64(n))
+		return n, err
 	}
 	left := strangerBytes - c.heard
 	if left == 0 {

@@ -178,6 +178,16 @@ func (n *Network) Lend(to env.Endpoint, pieces [][]byte) {
 // the handshake then failed. It never waits.
 func (n *Network) Accepts(at env.Endpoint) bool { return n.peers.accepts(at) }
 
+// Received counts the bytes that have arrived on the link that a peer has opened. It never waits.
+func (n *Network) Received(from env.Endpoint) uint64 {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if l := n.heard[from]; l != nil {
+		return l.connection.received.Load()
+	}
+	return 0
+}
+
 // Connections counts the open gRPC connections that clients and other nodes have made to this node.
 func (n *Network) Connections() (clients, peers int) {
 	n.mu.Lock()

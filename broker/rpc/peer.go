@@ -44,7 +44,8 @@ func (s *peerService) Exchange(stream grpc.BidiStreamingServer[Frames, Sasl]) er
 	}
 	settled := sync.OnceFunc(peers.Leave)
 	defer settled()
-	ended, admitted, heard := make(chan error, 1), make(chan struct{}), &peerLink{make(chan struct{})}
+	ended, admitted := make(chan error, 1), make(chan struct{})
+	heard := &peerLink{connectionOf(stream.Context()), make(chan struct{})}
 	go func() { ended <- s.read(stream, heard, func() { close(admitted); settled() }) }()
 	late := time.NewTimer(handshakeTime)
 	defer late.Stop()
@@ -111,7 +112,10 @@ func (s *peerService) deliver(from env.Endpoint, r *frameReader) error {
 }
 
 // peerLink is a link that a peer has opened.
-type peerLink struct{ replaced chan struct{} }
+type peerLink struct {
+	connection *accepted
+	replaced   chan struct{}
+}
 
 // replaceLink registers a peer's new link, and reports its old link as lost. The report cannot wait
 // until the old connection ends: Inbox.Lost names only the peer, so the node would take a late

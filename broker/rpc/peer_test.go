@@ -252,3 +252,35 @@ func TestTroublesAreBounded(t *testing.T) {
 		t.Fatalf("after a link that lasted: %v", got)
 	}
 }
+
+// The count must grow before a message is complete, because only then it tells a slow link from a silent peer.
+func TestBytesOfAnUnfinishedMessageCount(t *testing.T) {
+	const passing = 64 << 10
+	from, to := serve(t), serve(t)
+	from.DialBy(func(ctx context.Context, address string) (net.Conn, error) {
+		conn, err := new(net.Dialer).DialContext(ctx, "tcp", address)
+		return &clogged{Conn: conn, left: passing}, err
+	})
+	from.Send(to.address, batchFrom(1))
+	to.await("the first batch", func() bool { return to.count() == 1 })
+
+	large := batchFrom(1)
+	large.GetPeer().Parts = []*api.EntryPart{{Data: make([]byte, 4*passing)}}
+	from.Send(to.address, large)
+	to.await("a part of the second", func() bool { return to.Received(from.address) > passing/2 })
+	if to.count() != 1 || to.Received("other:1") != 0 {
+		t.Errorf("%d messages have come, and %d bytes from another node", to.count(), to.Received("other:1"))
+	}
+}
+
+// clogged is a connection that loses all bytes after the first ones.
+type clogged struct {
+	net.Conn
+	left int
+}
+
+func (c *clogged) Write(b []byte) (int, error) {
+	n, err := c.Conn.Write(b[:min(len(b), c.left)])
+	c.left -= n
+	return len(b), err
+}

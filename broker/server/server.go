@@ -212,7 +212,8 @@ func Start(cfg Config) (*Server, error) {
 	s.node = &monitoredProcess{
 		Node: broker.New(cfg.Node, broker.World{
 			Clock: s.driver.Clock(), Disk: s.disk, Network: publishing{s.network, s}, Lender: s.network, Accepts: s.network.Accepts,
-			Workers: s.driver.Workers(), NewCodecs: allCodecs, Random: prng.New(seed()), Trace: s.metrics.count(eventlog.New(cfg.Log)),
+			Received: s.network.Received,
+			Workers:  s.driver.Workers(), NewCodecs: allCodecs, Random: prng.New(seed()), Trace: s.metrics.count(eventlog.New(cfg.Log)),
 			OldestCall: s.calls.oldest, JournalFree: s.journalFree, Paired: folder.paired, ShortOfCPU: cfg.ShortOfCPU,
 		}),
 		failed: make(chan struct{}), done: make(chan struct{}), access: &s.access,

@@ -102,7 +102,7 @@ func (n *Node) startBroker(p world.Place) env.Process {
 	f := newFlaky(n, p)
 	n.broker = broker.New(config, broker.World{
 		Clock: p.Clock, Disk: p.Disk, Network: f, Lender: p.Lender(f), Workers: p.Workers, Random: p.Random,
-		Trace: n.traced, Limits: &f.limits, Paired: n.run.Plan.Config.Paired,
+		Trace: n.traced, Limits: &f.limits, Paired: n.run.Plan.Config.Paired, Received: p.Received,
 	})
 	f.Process, f.tick = n.broker, config.Tick
 	if n.cluster.Watch != nil {

@@ -101,6 +101,7 @@ func (c *Cluster) Start(name env.Endpoint, change func(*broker.Config)) {
 		w := broker.World{
 			Clock: p.Clock, Disk: p.Disk, Network: network{p.Network, c, h}, Random: p.Random, Trace: c.sinkOf(name), Limits: c.Limits,
 			Lender: p.Lender(network{p.Network, c, h}), Workers: p.Workers, Accepts: func(at env.Endpoint) bool { return c.Listening[at] },
+			Received: p.Received,
 		}
 		if c.ChangeWorld != nil {
 			c.ChangeWorld(&w)

@@ -63,6 +63,8 @@ type Place struct {
 	// Lender returns one that sends through Network, or a wrapper of it.
 	Lender  func(env.Network) env.Lender
 	Workers env.Workers
+	// Received counts the bytes that have come from an address through a limited uplink, packet by packet.
+	Received func(env.Endpoint) uint64
 	// Life is 1 for the host's first process, and rises with each restart.
 	Life uint64
 	// Random is the process's source of random numbers. Each restart gets a different stream.
@@ -108,13 +110,14 @@ func (h *Host) Start(boot func(Place) env.Process) {
 	life := h.life
 	h.flushEvent = func() { h.flush(life) }
 	place := Place{
-		Clock:   clock{h: h, life: life},
-		Disk:    h.Disk.Open(func(f func(env.Process)) { h.call(life, f) }),
-		Network: sender{h: h, life: life},
-		Lender:  func(n env.Network) env.Lender { return &lender{h: h, network: n} },
-		Workers: newWorkers(h),
-		Life:    life,
-		Random:  prng.New(prng.Hash(h.seed, life)),
+		Clock:    clock{h: h, life: life},
+		Disk:     h.Disk.Open(func(f func(env.Process)) { h.call(life, f) }),
+		Network:  sender{h: h, life: life},
+		Lender:   func(n env.Network) env.Lender { return &lender{h: h, network: n} },
+		Workers:  newWorkers(h),
+		Received: h.received,
+		Life:     life,
+		Random:   prng.New(prng.Hash(h.seed, life)),
 	}
 	w.Digest.Note(w.Agenda.Now(), "start", string(h.Name), life, nil)
 	w.processes.Started(h.Name)

@@ -18,6 +18,8 @@ type uplink struct {
 	queues []*sendQueue
 	// busy: a packet is being sent.
 	busy bool
+	// carried counts the bytes that have reached each host.
+	carried map[*Host]uint64
 }
 
 type sendQueue struct {
@@ -32,7 +34,19 @@ type unsent struct {
 }
 
 // LimitUplink limits what the host sends to all others together, in bytes per second. 0 ends the limit.
-func (h *Host) LimitUplink(rate int64) { h.uplink.rate = rate }
+func (h *Host) LimitUplink(rate int64) {
+	if h.uplink.rate = rate; h.uplink.carried == nil {
+		h.uplink.carried = make(map[*Host]uint64)
+	}
+}
+
+// received implements Place.Received.
+func (h *Host) received(from env.Endpoint) uint64 {
+	if sender := h.world.at[from]; sender != nil {
+		return sender.uplink.carried[h]
+	}
+	return 0
+}
 
 // QueuedForPeers returns the bytes for nodes that wait in the host's uplink.
 func (h *Host) QueuedForPeers() (bytes int64) {
@@ -79,6 +93,9 @@ func (h *Host) sendPacket() {
 	}
 	h.world.Agenda.After(takes, func() {
 		if slices.Contains(u.queues, q) {
+			if n := h.world.network; !n.links.Cut(n.now(), string(h.Name), string(q.to.Name)) {
+				u.carried[q.to] += uint64(bytes)
+			}
 			u.drop(q.to)
 			if q.advance(bytes); len(q.messages) > 0 {
 				u.queues = append(u.queues, q)
