@@ -10,8 +10,8 @@ import (
 
 const (
 	// Records may wait in line for maxLineWaits requests that then fail. Without that limit, records for a
-	// broken partition would not time out while their node is busy.
-	maxLineWaits = 5
+	// broken partition would not time out while their node is busy. One restart of a leader can cost five.
+	maxLineWaits = 20
 	// A line remembers maxMoves moves. Those within one moveSpan count as one.
 	maxMoves = 256
 	moveSpan = 250 * env.Millisecond

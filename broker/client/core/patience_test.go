@@ -169,12 +169,35 @@ func TestBacklogDoesNotHideAFailure(t *testing.T) {
 		"batch":       func(q *api.Request) bool { return q.GetProduce().GetTopic().GetName() == "out" },
 	} {
 		l := newSlowLab(t)
-		l.keepBacklog(10*widePartitions, func() {
+		l.keepBacklog(30*widePartitions, func() {
 			l.loses = func(m *api.Message) bool { return isLost(m.GetRequest()) }
 			l.produceTo("out", 0, true)
 		})
 		if l.failed != 1 {
 			t.Errorf("without a %s, %d records have failed", name, l.failed)
 		}
+	}
+}
+
+// While a leader restarts, a batch is sent from node to node, and waits in line at each of them.
+func TestRecordOutlastsSeveralLines(t *testing.T) {
+	const refusals, seconds = 8, 10 * widePartitions
+	l := newSlowLab(t)
+	l.produceTo("out", 0, true)
+	l.cluster.Run(2 * env.Second)
+	refused, out := 0, map[uint64]bool{}
+	l.loses = func(m *api.Message) bool {
+		if q := m.GetRequest(); q.GetProduce().GetTopic().GetName() == "out" {
+			out[q.Id] = true
+		}
+		if r := m.GetResponse(); out[r.GetId()] && refused < refusals {
+			refused++
+			r.Body, r.Error = nil, api.Errorf(api.Code_LEADERSHIP_LOST, "another node leads")
+		}
+		return false
+	}
+	l.keepBacklog(seconds, func() { l.produceTo("out", 0, true) })
+	if l.cluster.Run(2 * widePartitions * env.Second); l.acknowledged != widePartitions+seconds+2 || refused != refusals {
+		t.Errorf("after %d refusals, %d records are acknowledged, and %d failed", refused, l.acknowledged, l.failed)
 	}
 }
