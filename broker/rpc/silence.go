@@ -106,10 +106,12 @@ func (l *link) isOutrun(connection *grpc.ClientConn) bool {
 	defer cancel()
 	own := make(chan bool, 1)
 	go func() { own <- isAnswered(ctx, connection) }()
+	// Bytes from before the last answer may still wait, too.
+	ahead := max(l.silence.unheard.Load(), int64(l.out.queued()))
 	select {
 	case <-own:
 		return false
-	case <-time.After(headStart + time.Duration(l.silence.unheard.Load())*time.Second/slowest):
+	case <-time.After(headStart + time.Duration(ahead)*time.Second/slowest):
 	case <-ctx.Done():
 		return false
 	}

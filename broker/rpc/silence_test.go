@@ -102,6 +102,50 @@ func TestStandstill(t *testing.T) {
 	}
 }
 
+// congested is a connection that sends nothing while its flag is set.
+type congested struct {
+	net.Conn
+	full *atomic.Bool
+}
+
+func (c congested) Write(b []byte) (int, error) {
+	for c.full.Load() {
+		time.Sleep(time.Millisecond)
+	}
+	return c.Conn.Write(b)
+}
+
+// On a slow link, the probe waits behind bytes that were queued before the last answer came. A new connection
+// has none in front of it, and is answered first.
+func TestBacklogIsNoForgottenConnection(t *testing.T) {
+	t.Parallel() // the test mostly waits for timeouts
+	s := serve(t).answerAll()
+	var full atomic.Bool
+	a := s.asker(nil)
+	a.nodes.connect = func(ctx context.Context, to string) (net.Conn, error) {
+		conn, err := (&net.Dialer{}).DialContext(ctx, "tcp", to)
+		if err != nil || full.Load() {
+			return conn, err
+		}
+		return congested{conn, &full}, nil
+	}
+	a.want("a request", read("t"), api.Code_OK)
+
+	full.Store(true)
+	for range 8 {
+		q := api.NewRequest(&api.ProduceRequest{Acks: api.Acks_NONE, Batch: make([]byte, maxWrite)})
+		a.Send(s.address, &api.Message{Body: &api.Message_Request{Request: q}})
+	}
+	a.nodes.mu.Lock()
+	a.nodes.links[s.address].silence.unheard.Store(0) // as an answer does
+	a.nodes.mu.Unlock()
+	time.AfterFunc(quietTime+4*headStart, func() { full.Store(false) })
+	a.want("a request behind the backlog", read("t"), api.Code_OK)
+	if a.losses() != 0 {
+		t.Errorf("%d links were lost", a.losses())
+	}
+}
+
 // silence.unheard counts the bytes sent since data last arrived. Receiving any byte resets it to 0,
 // so that a working connection is not probed.
 func TestNoSuspicion(t *testing.T) {
