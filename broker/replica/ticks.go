@@ -194,8 +194,8 @@ func (r *Replica) answerPreVotes(responses []*raftpb.Message) []*raftpb.Message 
 
 // grace returns the ticks that a replica waits beyond its timeout before it gives up a peer.
 //
-// A link that has suddenly slowed down holds one round of heartbeats up for seconds. lag is the part of the peer's
-// silence in which that may have been so. It does not count.
+// A link that has suddenly slowed down holds one round of heartbeats up for seconds. lag counts the ticks
+// of the peer's silence that a slow link can explain. The grace grows by lag, up to lagTicks.
 func (r *Replica) grace(lag int) int {
 	if !r.cfg.Links.Strained() {
 		return 0

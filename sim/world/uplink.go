@@ -35,7 +35,8 @@ type unsent struct {
 
 // LimitUplink limits what the host sends to all others together, in bytes per second. 0 ends the limit.
 func (h *Host) LimitUplink(rate int64) {
-	if h.uplink.rate = rate; h.uplink.carried == nil {
+	h.uplink.rate = rate
+	if h.uplink.carried == nil {
 		h.uplink.carried = make(map[*Host]uint64)
 	}
 }

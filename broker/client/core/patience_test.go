@@ -34,7 +34,8 @@ func newSlowLab(t *testing.T) *slowLab {
 		freeAt = max(freeAt, now)
 		if a.Response.GetProduce() != nil {
 			freeAt += env.Second
-			if carried++; carried == l.pauseAt {
+			carried++
+			if carried == l.pauseAt {
 				freeAt += 3 * env.Second
 			}
 		}

@@ -23,7 +23,8 @@ func newFloodedCluster(t *testing.T) *cluster {
 	for i, n := range three {
 		c.Start(n, func(cfg *broker.Config) {
 			cfg.JournalFileBytes = 2 << 20 // the simulator is slow with large files
-			if cfg.Init = i == 0; !cfg.Init {
+			cfg.Init = i == 0
+			if !cfg.Init {
 				cfg.Join = three[:1]
 			}
 		})
