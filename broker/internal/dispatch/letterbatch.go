@@ -17,6 +17,9 @@ type letterBatch struct {
 	now   api.Milliseconds
 	// goal limits the batch, but a single letter may take route.MaxBytes.
 	goal int
+	// A letter that the topic has refused alone keeps its copy of the record only within safeBytes.
+	refused   []share.Letter
+	safeBytes int
 
 	// The result is either data, which has the letters, or failure.
 	data    []byte
@@ -77,13 +80,23 @@ func (b *letterBatch) letterFor(offset api.Offset, l share.Letter, source batch.
 	full := bare
 	full.Key = source.Key
 	full.Value = source.Value
-	if batch.EmptyBytes+full.EncodedBytes(b.now, 0) > b.route.MaxBytes {
+	if batch.EmptyBytes+full.EncodedBytes(b.now, 0) > b.limitFor(offset) {
 		return bare
 	}
 	// Without copies, each letter would keep its whole decompressed batch in memory.
 	full.Key = bytes.Clone(full.Key)
 	full.Value = bytes.Clone(full.Value)
 	return full
+}
+
+// limitFor returns the size up to which a letter has its copy. The refusal of other letters says nothing about this
+// one, whose record may compress well.
+func (b *letterBatch) limitFor(offset api.Offset) int {
+	refusedAlone := share.CountLetters(b.refused) == 1 && b.refused[0].From == offset
+	if refusedAlone {
+		return b.safeBytes
+	}
+	return b.route.MaxBytes
 }
 
 // recordFinder finds the records of a chunk, by ascending offsets. It decompresses only the batches that have any.

@@ -66,6 +66,8 @@ type courier struct {
 	// margin is how far a batch stays below the topic's limit. It doubles whenever the topic refuses a batch for its
 	// size, because the topic's compression.type enlarges records that do not compress.
 	margin int
+	// refused has the letters of the last batch that the topic has refused for its size.
+	refused []share.Letter
 	// goal is the size at which a batch takes no further letter.
 	goal int
 	// held is the round's part of Dispatcher.letterBytes.
@@ -150,7 +152,6 @@ func (c *courier) begin() {
 	}
 	p.log.Route(c.group, func(route Route, e *api.Error) {
 		c.route = route
-		c.route.MaxBytes = max(route.MaxBytes-c.margin, route.MaxBytes/2)
 		switch {
 		case e != nil:
 			c.fail(e)
@@ -214,11 +215,14 @@ func (c *courier) read() {
 // compose makes the round's batch on a worker, because the records may be compressed.
 func (c *courier) compose(records *chunk) {
 	d := c.partition.dispatcher
+	safeBytes := max(c.route.MaxBytes-c.margin, c.route.MaxBytes/2)
 	b := &letterBatch{
-		route: c.route,
-		group: c.group,
-		now:   api.Milliseconds(d.Clock.Wall()),
-		goal:  min(c.goal, c.route.MaxBytes, d.Limits.ReadingBytes),
+		route:     c.route,
+		group:     c.group,
+		now:       api.Milliseconds(d.Clock.Wall()),
+		goal:      min(c.goal, safeBytes, d.Limits.ReadingBytes),
+		refused:   c.refused,
+		safeBytes: safeBytes,
 	}
 	letters := c.letters
 	d.Jobs.Add(jobs.Owner(reader), jobs.Job{
@@ -243,6 +247,7 @@ func (c *courier) send(b *letterBatch) {
 		c.adaptGoal(len(b.data), e == nil && clock.Now()-sentAt <= quickSend)
 		if e.GetCode() == api.Code_BATCH_TOO_LARGE {
 			c.margin = min(max(2*c.margin, leastMargin), len(b.data))
+			c.refused = b.letters
 		}
 		if e != nil {
 			c.fail(e)

@@ -199,6 +199,34 @@ func TestLetterThatGrowsByCompressionIsWritten(t *testing.T) {
 	}
 }
 
+// Both letters are exactly as large as the topic's limit. Compression enlarges the first and shrinks the second, so only
+// the first has to go without its record.
+func TestRefusedLetterCostsNoOtherItsCopy(t *testing.T) {
+	random := make([]byte, 900_000)
+	_, _ = prng.New(1).Read(random)
+	regular := strings.Repeat("x", len(random))
+
+	trial := newLetterQueue(t, lone)
+	trial.createDeadTopic()
+	trial.addValues(regular)
+	trial.expect(acquireFor("a", 1), "0-0:1")
+	trial.reject(0, 0)
+	trial.Run(3 * env.Second)
+	limit := len(trial.must(&api.FetchRequest{Topic: topic(deadTopic)}).GetFetch().GetBatches())
+
+	c := newLetterQueue(t, lone)
+	c.createDeadTopic(
+		&api.TopicConfig{Name: "compression.type", Value: "snappy"},
+		&api.TopicConfig{Name: "max.message.bytes", Value: fmt.Sprint(limit)},
+	)
+	c.addValues(string(random))
+	c.expect(acquireFor("a", 1), "0-0:1")
+	c.addValues(regular)
+	c.expect(acquireFor("a", 1), "1-1:1")
+	c.reject(0, 1)
+	c.expectLetters("0:1:rejected:", "1:1:rejected:"+regular)
+}
+
 // The letters have 900 KB, and need several times the usual patience of a call to cross links of 2 Mbit/s.
 func TestLettersCrossSlowLinksOnce(t *testing.T) {
 	const bytes, uplink = 900_000, 500_000
