@@ -53,7 +53,11 @@ func (h *handlers) describeNode(c caller, q *api.Request) {
 			out.Unopened = append(out.Unopened, uint64(g.id))
 		}
 		if g.replica != nil {
-			out.Groups = append(out.Groups, g.describe())
+			status := g.describe()
+			if only != 0 && q.GetDescribeNode().GetIfRecovered() {
+				status.IfRecovered = keptOffsets(g)
+			}
+			out.Groups = append(out.Groups, status)
 		}
 	}
 	h.reply(c, api.NewResponse(out))

@@ -4,10 +4,14 @@ import (
 	"cmp"
 	"slices"
 
+	"go.etcd.io/raft/v3/raftpb"
+
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/command"
 	"github.com/reprise-mq/reprise/broker/consumergroup"
+	"github.com/reprise-mq/reprise/broker/internal/raftentry"
 	"github.com/reprise-mq/reprise/broker/meta"
+	"github.com/reprise-mq/reprise/broker/partition"
 )
 
 // This file handles the requests by which a single partition is recovered in a running cluster.
@@ -84,7 +88,7 @@ func (h *handlers) askReplicas(p *meta.Partition, then func(*replicaReports)) {
 		if r.Node == h.identity.Node {
 			address = ownEndpoint
 		}
-		request := api.NewRequest(&api.DescribeNodeRequest{Group: uint64(p.Group)})
+		request := api.NewRequest(&api.DescribeNodeRequest{Group: uint64(p.Group), IfRecovered: true})
 		h.meta.calls.send(address, request, func(response *api.Response) {
 			s.note(p, r, response.GetDescribeNode())
 			s.noteWitness(p, silent, response.GetDescribeNode())
@@ -119,6 +123,7 @@ func (h *handlers) planRecovery(p *meta.Partition, s *replicaReports) (*api.Reco
 		plan.Replica = best.Replica
 		plan.LogStart = best.LogStart
 		plan.LogEnd = best.LogEnd
+		plan.Kept = best.IfRecovered
 		return plan, nil
 	}
 
@@ -128,6 +133,26 @@ func (h *handlers) planRecovery(p *meta.Partition, s *replicaReports) (*api.Reco
 			"no replica of %s survives, and all live nodes are drained; join a node, or undo a drain", p)
 	}
 	return plan, nil
+}
+
+// keptOffsets returns the offsets that a partition would have if its open replica here took over.
+// It returns nil for a group without records.
+func keptOffsets(g *group) *api.KeptOffsets {
+	if !g.hasRecords() {
+		return nil
+	}
+	// A replica hears of a commit late, and a crash may make it forget. So its applied state can lack
+	// acknowledged records. Only a copy of that state can count them, because duplicates take no offsets.
+	state := partition.New(0, 0)
+	if state.Restore(g.machine.Save()) != nil {
+		return nil // the plan is valid without these offsets
+	}
+	for _, e := range g.replica.Unapplied() {
+		if e.GetType() == raftpb.EntryNormal {
+			state.ApplySummed(api.Index(e.GetIndex()), e.GetData(), raftentry.Sum(e))
+		}
+	}
+	return &api.KeptOffsets{Start: int64(state.LogStart()), End: int64(state.End())}
 }
 
 // resolve answers askShards for a shard that this node leads.

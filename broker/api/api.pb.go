@@ -703,7 +703,7 @@ func (x DiskHealth_State) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use DiskHealth_State.Descriptor instead.
 func (DiskHealth_State) EnumDescriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{92, 0}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{93, 0}
 }
 
 type ClassicJoinRequest_Admission int32
@@ -755,7 +755,7 @@ func (x ClassicJoinRequest_Admission) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ClassicJoinRequest_Admission.Descriptor instead.
 func (ClassicJoinRequest_Admission) EnumDescriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{124, 0}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{125, 0}
 }
 
 type Acl_Operation int32
@@ -834,7 +834,7 @@ func (x Acl_Operation) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Acl_Operation.Descriptor instead.
 func (Acl_Operation) EnumDescriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{174, 0}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{175, 0}
 }
 
 type Acl_Resource int32
@@ -890,7 +890,7 @@ func (x Acl_Resource) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Acl_Resource.Descriptor instead.
 func (Acl_Resource) EnumDescriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{174, 1}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{175, 1}
 }
 
 type Acl_Pattern int32
@@ -945,7 +945,7 @@ func (x Acl_Pattern) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Acl_Pattern.Descriptor instead.
 func (Acl_Pattern) EnumDescriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{174, 2}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{175, 2}
 }
 
 type Acl_Permission int32
@@ -994,7 +994,7 @@ func (x Acl_Permission) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Acl_Permission.Descriptor instead.
 func (Acl_Permission) EnumDescriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{174, 3}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{175, 3}
 }
 
 // Message is one unit on a link. Requests and responses are matched by their
@@ -9240,11 +9240,15 @@ type RecoveryPlan struct {
 	Term uint64 `protobuf:"varint,3,opt,name=term,proto3" json:"term,omitempty"`
 	// As in ReplicaChangedRequest.
 	Revision uint64 `protobuf:"varint,4,opt,name=revision,proto3" json:"revision,omitempty"`
-	// The offsets that the kept log knows to be committed. Its later entries are kept, too.
+	// The offsets that the kept log knows to be committed. From log_end on, the lost replicas may have
+	// other records.
 	LogStart int64 `protobuf:"varint,5,opt,name=log_start,json=logStart,proto3" json:"log_start,omitempty"`
 	LogEnd   int64 `protobuf:"varint,6,opt,name=log_end,json=logEnd,proto3" json:"log_end,omitempty"`
 	// The nodes whose replicas do not answer, or cannot be opened.
-	Lost          []uint64 `protobuf:"varint,7,rep,packed,name=lost,proto3" json:"lost,omitempty"`
+	Lost []uint64 `protobuf:"varint,7,rep,packed,name=lost,proto3" json:"lost,omitempty"`
+	// What the partition keeps, with the log's later entries. It is not set for a shard, if no replica
+	// survives, or by older nodes.
+	Kept          *KeptOffsets `protobuf:"bytes,820,opt,name=kept,proto3" json:"kept,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -9328,6 +9332,66 @@ func (x *RecoveryPlan) GetLost() []uint64 {
 	return nil
 }
 
+func (x *RecoveryPlan) GetKept() *KeptOffsets {
+	if x != nil {
+		return x.Kept
+	}
+	return nil
+}
+
+// KeptOffsets are the first offset that a recovery keeps, and the offset after the last.
+type KeptOffsets struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Start         int64                  `protobuf:"varint,1,opt,name=start,proto3" json:"start,omitempty"`
+	End           int64                  `protobuf:"varint,2,opt,name=end,proto3" json:"end,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *KeptOffsets) Reset() {
+	*x = KeptOffsets{}
+	mi := &file_broker_api_api_proto_msgTypes[86]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *KeptOffsets) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*KeptOffsets) ProtoMessage() {}
+
+func (x *KeptOffsets) ProtoReflect() protoreflect.Message {
+	mi := &file_broker_api_api_proto_msgTypes[86]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use KeptOffsets.ProtoReflect.Descriptor instead.
+func (*KeptOffsets) Descriptor() ([]byte, []int) {
+	return file_broker_api_api_proto_rawDescGZIP(), []int{86}
+}
+
+func (x *KeptOffsets) GetStart() int64 {
+	if x != nil {
+		return x.Start
+	}
+	return 0
+}
+
+func (x *KeptOffsets) GetEnd() int64 {
+	if x != nil {
+		return x.End
+	}
+	return 0
+}
+
 // EndRecoveryRequest goes from a recovered partition's leader to meta, and lets it serve again.
 type EndRecoveryRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -9340,7 +9404,7 @@ type EndRecoveryRequest struct {
 
 func (x *EndRecoveryRequest) Reset() {
 	*x = EndRecoveryRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[86]
+	mi := &file_broker_api_api_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9352,7 +9416,7 @@ func (x *EndRecoveryRequest) String() string {
 func (*EndRecoveryRequest) ProtoMessage() {}
 
 func (x *EndRecoveryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[86]
+	mi := &file_broker_api_api_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9365,7 +9429,7 @@ func (x *EndRecoveryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndRecoveryRequest.ProtoReflect.Descriptor instead.
 func (*EndRecoveryRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{86}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *EndRecoveryRequest) GetGroup() uint64 {
@@ -9390,7 +9454,7 @@ type EndRecoveryResponse struct {
 
 func (x *EndRecoveryResponse) Reset() {
 	*x = EndRecoveryResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[87]
+	mi := &file_broker_api_api_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9402,7 +9466,7 @@ func (x *EndRecoveryResponse) String() string {
 func (*EndRecoveryResponse) ProtoMessage() {}
 
 func (x *EndRecoveryResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[87]
+	mi := &file_broker_api_api_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9415,7 +9479,7 @@ func (x *EndRecoveryResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndRecoveryResponse.ProtoReflect.Descriptor instead.
 func (*EndRecoveryResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{87}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{88}
 }
 
 // ResolveRequest goes from a participant's leader to a shard's, after a recovery of either. It asks
@@ -9437,7 +9501,7 @@ type ResolveRequest struct {
 
 func (x *ResolveRequest) Reset() {
 	*x = ResolveRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[88]
+	mi := &file_broker_api_api_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9449,7 +9513,7 @@ func (x *ResolveRequest) String() string {
 func (*ResolveRequest) ProtoMessage() {}
 
 func (x *ResolveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[88]
+	mi := &file_broker_api_api_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9462,7 +9526,7 @@ func (x *ResolveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResolveRequest.ProtoReflect.Descriptor instead.
 func (*ResolveRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{88}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *ResolveRequest) GetShard() uint64 {
@@ -9511,7 +9575,7 @@ type ResolveResponse struct {
 
 func (x *ResolveResponse) Reset() {
 	*x = ResolveResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[89]
+	mi := &file_broker_api_api_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9523,7 +9587,7 @@ func (x *ResolveResponse) String() string {
 func (*ResolveResponse) ProtoMessage() {}
 
 func (x *ResolveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[89]
+	mi := &file_broker_api_api_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9536,7 +9600,7 @@ func (x *ResolveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResolveResponse.ProtoReflect.Descriptor instead.
 func (*ResolveResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{89}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *ResolveResponse) GetOngoing() []int64 {
@@ -9561,14 +9625,16 @@ type DescribeNodeRequest struct {
 	Group uint64 `protobuf:"varint,330,opt,name=group,proto3" json:"group,omitempty"`
 	// Instead of this node, describe the leader of the meta group, and only that group. Send it with
 	// relay. It needs cluster level 9.
-	MetaLeader    bool `protobuf:"varint,310,opt,name=meta_leader,json=metaLeader,proto3" json:"meta_leader,omitempty"`
+	MetaLeader bool `protobuf:"varint,310,opt,name=meta_leader,json=metaLeader,proto3" json:"meta_leader,omitempty"`
+	// With group: also set GroupStatus.if_recovered. Older nodes ignore it.
+	IfRecovered   bool `protobuf:"varint,820,opt,name=if_recovered,json=ifRecovered,proto3" json:"if_recovered,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *DescribeNodeRequest) Reset() {
 	*x = DescribeNodeRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[90]
+	mi := &file_broker_api_api_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9580,7 +9646,7 @@ func (x *DescribeNodeRequest) String() string {
 func (*DescribeNodeRequest) ProtoMessage() {}
 
 func (x *DescribeNodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[90]
+	mi := &file_broker_api_api_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9593,7 +9659,7 @@ func (x *DescribeNodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeNodeRequest.ProtoReflect.Descriptor instead.
 func (*DescribeNodeRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{90}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *DescribeNodeRequest) GetEvenIfRecovering() bool {
@@ -9613,6 +9679,13 @@ func (x *DescribeNodeRequest) GetGroup() uint64 {
 func (x *DescribeNodeRequest) GetMetaLeader() bool {
 	if x != nil {
 		return x.MetaLeader
+	}
+	return false
+}
+
+func (x *DescribeNodeRequest) GetIfRecovered() bool {
+	if x != nil {
+		return x.IfRecovered
 	}
 	return false
 }
@@ -9651,7 +9724,7 @@ type DescribeNodeResponse struct {
 
 func (x *DescribeNodeResponse) Reset() {
 	*x = DescribeNodeResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[91]
+	mi := &file_broker_api_api_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9663,7 +9736,7 @@ func (x *DescribeNodeResponse) String() string {
 func (*DescribeNodeResponse) ProtoMessage() {}
 
 func (x *DescribeNodeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[91]
+	mi := &file_broker_api_api_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9676,7 +9749,7 @@ func (x *DescribeNodeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeNodeResponse.ProtoReflect.Descriptor instead.
 func (*DescribeNodeResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{91}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *DescribeNodeResponse) GetNodeId() uint64 {
@@ -9803,7 +9876,7 @@ type DiskHealth struct {
 
 func (x *DiskHealth) Reset() {
 	*x = DiskHealth{}
-	mi := &file_broker_api_api_proto_msgTypes[92]
+	mi := &file_broker_api_api_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9815,7 +9888,7 @@ func (x *DiskHealth) String() string {
 func (*DiskHealth) ProtoMessage() {}
 
 func (x *DiskHealth) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[92]
+	mi := &file_broker_api_api_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9828,7 +9901,7 @@ func (x *DiskHealth) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskHealth.ProtoReflect.Descriptor instead.
 func (*DiskHealth) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{92}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *DiskHealth) GetState() DiskHealth_State {
@@ -9904,14 +9977,16 @@ type GroupStatus struct {
 	CopiedBytes int64 `protobuf:"varint,80,opt,name=copied_bytes,json=copiedBytes,proto3" json:"copied_bytes,omitempty"`
 	CopyBytes   int64 `protobuf:"varint,81,opt,name=copy_bytes,json=copyBytes,proto3" json:"copy_bytes,omitempty"`
 	// Set if the partition is compacted, or has cleaned records.
-	Compaction    *CompactionStatus `protobuf:"bytes,190,opt,name=compaction,proto3" json:"compaction,omitempty"`
+	Compaction *CompactionStatus `protobuf:"bytes,190,opt,name=compaction,proto3" json:"compaction,omitempty"`
+	// On request, for a partition with records: its offsets if a recovery committed this replica's whole log.
+	IfRecovered   *KeptOffsets `protobuf:"bytes,820,opt,name=if_recovered,json=ifRecovered,proto3" json:"if_recovered,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *GroupStatus) Reset() {
 	*x = GroupStatus{}
-	mi := &file_broker_api_api_proto_msgTypes[93]
+	mi := &file_broker_api_api_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9923,7 +9998,7 @@ func (x *GroupStatus) String() string {
 func (*GroupStatus) ProtoMessage() {}
 
 func (x *GroupStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[93]
+	mi := &file_broker_api_api_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9936,7 +10011,7 @@ func (x *GroupStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupStatus.ProtoReflect.Descriptor instead.
 func (*GroupStatus) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{93}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *GroupStatus) GetGroup() uint64 {
@@ -10086,6 +10161,13 @@ func (x *GroupStatus) GetCompaction() *CompactionStatus {
 	return nil
 }
 
+func (x *GroupStatus) GetIfRecovered() *KeptOffsets {
+	if x != nil {
+		return x.IfRecovered
+	}
+	return nil
+}
+
 // CompactionStatus says how much of a partition is cleaned.
 type CompactionStatus struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -10105,7 +10187,7 @@ type CompactionStatus struct {
 
 func (x *CompactionStatus) Reset() {
 	*x = CompactionStatus{}
-	mi := &file_broker_api_api_proto_msgTypes[94]
+	mi := &file_broker_api_api_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10117,7 +10199,7 @@ func (x *CompactionStatus) String() string {
 func (*CompactionStatus) ProtoMessage() {}
 
 func (x *CompactionStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[94]
+	mi := &file_broker_api_api_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10130,7 +10212,7 @@ func (x *CompactionStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompactionStatus.ProtoReflect.Descriptor instead.
 func (*CompactionStatus) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{94}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *CompactionStatus) GetCleanOffset() int64 {
@@ -10192,7 +10274,7 @@ type PeerProgress struct {
 
 func (x *PeerProgress) Reset() {
 	*x = PeerProgress{}
-	mi := &file_broker_api_api_proto_msgTypes[95]
+	mi := &file_broker_api_api_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10204,7 +10286,7 @@ func (x *PeerProgress) String() string {
 func (*PeerProgress) ProtoMessage() {}
 
 func (x *PeerProgress) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[95]
+	mi := &file_broker_api_api_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10217,7 +10299,7 @@ func (x *PeerProgress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerProgress.ProtoReflect.Descriptor instead.
 func (*PeerProgress) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{95}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *PeerProgress) GetReplica() uint64 {
@@ -10280,7 +10362,7 @@ type ReplicaChangedRequest struct {
 
 func (x *ReplicaChangedRequest) Reset() {
 	*x = ReplicaChangedRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[96]
+	mi := &file_broker_api_api_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10292,7 +10374,7 @@ func (x *ReplicaChangedRequest) String() string {
 func (*ReplicaChangedRequest) ProtoMessage() {}
 
 func (x *ReplicaChangedRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[96]
+	mi := &file_broker_api_api_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10305,7 +10387,7 @@ func (x *ReplicaChangedRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaChangedRequest.ProtoReflect.Descriptor instead.
 func (*ReplicaChangedRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{96}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *ReplicaChangedRequest) GetGroup() uint64 {
@@ -10351,7 +10433,7 @@ type ReplicaChangedResponse struct {
 
 func (x *ReplicaChangedResponse) Reset() {
 	*x = ReplicaChangedResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[97]
+	mi := &file_broker_api_api_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10363,7 +10445,7 @@ func (x *ReplicaChangedResponse) String() string {
 func (*ReplicaChangedResponse) ProtoMessage() {}
 
 func (x *ReplicaChangedResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[97]
+	mi := &file_broker_api_api_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10376,7 +10458,7 @@ func (x *ReplicaChangedResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaChangedResponse.ProtoReflect.Descriptor instead.
 func (*ReplicaChangedResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{97}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{98}
 }
 
 // GroupPartition is one partition of one incarnation of a topic.
@@ -10395,7 +10477,7 @@ type GroupPartition struct {
 
 func (x *GroupPartition) Reset() {
 	*x = GroupPartition{}
-	mi := &file_broker_api_api_proto_msgTypes[98]
+	mi := &file_broker_api_api_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10407,7 +10489,7 @@ func (x *GroupPartition) String() string {
 func (*GroupPartition) ProtoMessage() {}
 
 func (x *GroupPartition) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[98]
+	mi := &file_broker_api_api_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10420,7 +10502,7 @@ func (x *GroupPartition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupPartition.ProtoReflect.Descriptor instead.
 func (*GroupPartition) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{98}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *GroupPartition) GetTopicId() uint64 {
@@ -10479,7 +10561,7 @@ type JoinGroupRequest struct {
 
 func (x *JoinGroupRequest) Reset() {
 	*x = JoinGroupRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[99]
+	mi := &file_broker_api_api_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10491,7 +10573,7 @@ func (x *JoinGroupRequest) String() string {
 func (*JoinGroupRequest) ProtoMessage() {}
 
 func (x *JoinGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[99]
+	mi := &file_broker_api_api_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10504,7 +10586,7 @@ func (x *JoinGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinGroupRequest.ProtoReflect.Descriptor instead.
 func (*JoinGroupRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{99}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *JoinGroupRequest) GetShard() *TopicRef {
@@ -10596,7 +10678,7 @@ type BeatRequest struct {
 
 func (x *BeatRequest) Reset() {
 	*x = BeatRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[100]
+	mi := &file_broker_api_api_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10608,7 +10690,7 @@ func (x *BeatRequest) String() string {
 func (*BeatRequest) ProtoMessage() {}
 
 func (x *BeatRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[100]
+	mi := &file_broker_api_api_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10621,7 +10703,7 @@ func (x *BeatRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeatRequest.ProtoReflect.Descriptor instead.
 func (*BeatRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{100}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *BeatRequest) GetShard() *TopicRef {
@@ -10682,7 +10764,7 @@ type MembershipResponse struct {
 
 func (x *MembershipResponse) Reset() {
 	*x = MembershipResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[101]
+	mi := &file_broker_api_api_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10694,7 +10776,7 @@ func (x *MembershipResponse) String() string {
 func (*MembershipResponse) ProtoMessage() {}
 
 func (x *MembershipResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[101]
+	mi := &file_broker_api_api_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10707,7 +10789,7 @@ func (x *MembershipResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MembershipResponse.ProtoReflect.Descriptor instead.
 func (*MembershipResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{101}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *MembershipResponse) GetMember() uint64 {
@@ -10756,7 +10838,7 @@ type LeaveGroupRequest struct {
 
 func (x *LeaveGroupRequest) Reset() {
 	*x = LeaveGroupRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[102]
+	mi := &file_broker_api_api_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10768,7 +10850,7 @@ func (x *LeaveGroupRequest) String() string {
 func (*LeaveGroupRequest) ProtoMessage() {}
 
 func (x *LeaveGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[102]
+	mi := &file_broker_api_api_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10781,7 +10863,7 @@ func (x *LeaveGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaveGroupRequest.ProtoReflect.Descriptor instead.
 func (*LeaveGroupRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{102}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *LeaveGroupRequest) GetShard() *TopicRef {
@@ -10813,7 +10895,7 @@ type LeaveGroupResponse struct {
 
 func (x *LeaveGroupResponse) Reset() {
 	*x = LeaveGroupResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[103]
+	mi := &file_broker_api_api_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10825,7 +10907,7 @@ func (x *LeaveGroupResponse) String() string {
 func (*LeaveGroupResponse) ProtoMessage() {}
 
 func (x *LeaveGroupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[103]
+	mi := &file_broker_api_api_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10838,7 +10920,7 @@ func (x *LeaveGroupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaveGroupResponse.ProtoReflect.Descriptor instead.
 func (*LeaveGroupResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{103}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{104}
 }
 
 // GroupOffset is how far a group has come in a partition.
@@ -10860,7 +10942,7 @@ type GroupOffset struct {
 
 func (x *GroupOffset) Reset() {
 	*x = GroupOffset{}
-	mi := &file_broker_api_api_proto_msgTypes[104]
+	mi := &file_broker_api_api_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10872,7 +10954,7 @@ func (x *GroupOffset) String() string {
 func (*GroupOffset) ProtoMessage() {}
 
 func (x *GroupOffset) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[104]
+	mi := &file_broker_api_api_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10885,7 +10967,7 @@ func (x *GroupOffset) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupOffset.ProtoReflect.Descriptor instead.
 func (*GroupOffset) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{104}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *GroupOffset) GetPartition() *GroupPartition {
@@ -10959,7 +11041,7 @@ type CommitOffsetsRequest struct {
 
 func (x *CommitOffsetsRequest) Reset() {
 	*x = CommitOffsetsRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[105]
+	mi := &file_broker_api_api_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10971,7 +11053,7 @@ func (x *CommitOffsetsRequest) String() string {
 func (*CommitOffsetsRequest) ProtoMessage() {}
 
 func (x *CommitOffsetsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[105]
+	mi := &file_broker_api_api_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10984,7 +11066,7 @@ func (x *CommitOffsetsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitOffsetsRequest.ProtoReflect.Descriptor instead.
 func (*CommitOffsetsRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{105}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *CommitOffsetsRequest) GetShard() *TopicRef {
@@ -11058,7 +11140,7 @@ type CommitOffsetsResponse struct {
 
 func (x *CommitOffsetsResponse) Reset() {
 	*x = CommitOffsetsResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[106]
+	mi := &file_broker_api_api_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11070,7 +11152,7 @@ func (x *CommitOffsetsResponse) String() string {
 func (*CommitOffsetsResponse) ProtoMessage() {}
 
 func (x *CommitOffsetsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[106]
+	mi := &file_broker_api_api_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11083,7 +11165,7 @@ func (x *CommitOffsetsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitOffsetsResponse.ProtoReflect.Descriptor instead.
 func (*CommitOffsetsResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{106}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{107}
 }
 
 type FetchOffsetsRequest struct {
@@ -11106,7 +11188,7 @@ type FetchOffsetsRequest struct {
 
 func (x *FetchOffsetsRequest) Reset() {
 	*x = FetchOffsetsRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[107]
+	mi := &file_broker_api_api_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11118,7 +11200,7 @@ func (x *FetchOffsetsRequest) String() string {
 func (*FetchOffsetsRequest) ProtoMessage() {}
 
 func (x *FetchOffsetsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[107]
+	mi := &file_broker_api_api_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11131,7 +11213,7 @@ func (x *FetchOffsetsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FetchOffsetsRequest.ProtoReflect.Descriptor instead.
 func (*FetchOffsetsRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{107}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *FetchOffsetsRequest) GetShard() *TopicRef {
@@ -11187,7 +11269,7 @@ type FetchOffsetsResponse struct {
 
 func (x *FetchOffsetsResponse) Reset() {
 	*x = FetchOffsetsResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[108]
+	mi := &file_broker_api_api_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11199,7 +11281,7 @@ func (x *FetchOffsetsResponse) String() string {
 func (*FetchOffsetsResponse) ProtoMessage() {}
 
 func (x *FetchOffsetsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[108]
+	mi := &file_broker_api_api_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11212,7 +11294,7 @@ func (x *FetchOffsetsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FetchOffsetsResponse.ProtoReflect.Descriptor instead.
 func (*FetchOffsetsResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{108}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *FetchOffsetsResponse) GetOffsets() []*GroupOffset {
@@ -11244,7 +11326,7 @@ type ResetOffsetsRequest struct {
 
 func (x *ResetOffsetsRequest) Reset() {
 	*x = ResetOffsetsRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[109]
+	mi := &file_broker_api_api_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11256,7 +11338,7 @@ func (x *ResetOffsetsRequest) String() string {
 func (*ResetOffsetsRequest) ProtoMessage() {}
 
 func (x *ResetOffsetsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[109]
+	mi := &file_broker_api_api_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11269,7 +11351,7 @@ func (x *ResetOffsetsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetOffsetsRequest.ProtoReflect.Descriptor instead.
 func (*ResetOffsetsRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{109}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *ResetOffsetsRequest) GetShard() *TopicRef {
@@ -11308,7 +11390,7 @@ type ResetOffsetsResponse struct {
 
 func (x *ResetOffsetsResponse) Reset() {
 	*x = ResetOffsetsResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[110]
+	mi := &file_broker_api_api_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11320,7 +11402,7 @@ func (x *ResetOffsetsResponse) String() string {
 func (*ResetOffsetsResponse) ProtoMessage() {}
 
 func (x *ResetOffsetsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[110]
+	mi := &file_broker_api_api_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11333,7 +11415,7 @@ func (x *ResetOffsetsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetOffsetsResponse.ProtoReflect.Descriptor instead.
 func (*ResetOffsetsResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{110}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{111}
 }
 
 type DeleteGroupRequest struct {
@@ -11346,7 +11428,7 @@ type DeleteGroupRequest struct {
 
 func (x *DeleteGroupRequest) Reset() {
 	*x = DeleteGroupRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[111]
+	mi := &file_broker_api_api_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11358,7 +11440,7 @@ func (x *DeleteGroupRequest) String() string {
 func (*DeleteGroupRequest) ProtoMessage() {}
 
 func (x *DeleteGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[111]
+	mi := &file_broker_api_api_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11371,7 +11453,7 @@ func (x *DeleteGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteGroupRequest.ProtoReflect.Descriptor instead.
 func (*DeleteGroupRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{111}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *DeleteGroupRequest) GetShard() *TopicRef {
@@ -11396,7 +11478,7 @@ type DeleteGroupResponse struct {
 
 func (x *DeleteGroupResponse) Reset() {
 	*x = DeleteGroupResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[112]
+	mi := &file_broker_api_api_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11408,7 +11490,7 @@ func (x *DeleteGroupResponse) String() string {
 func (*DeleteGroupResponse) ProtoMessage() {}
 
 func (x *DeleteGroupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[112]
+	mi := &file_broker_api_api_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11421,7 +11503,7 @@ func (x *DeleteGroupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteGroupResponse.ProtoReflect.Descriptor instead.
 func (*DeleteGroupResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{112}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{113}
 }
 
 type DescribeGroupRequest struct {
@@ -11435,7 +11517,7 @@ type DescribeGroupRequest struct {
 
 func (x *DescribeGroupRequest) Reset() {
 	*x = DescribeGroupRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[113]
+	mi := &file_broker_api_api_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11447,7 +11529,7 @@ func (x *DescribeGroupRequest) String() string {
 func (*DescribeGroupRequest) ProtoMessage() {}
 
 func (x *DescribeGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[113]
+	mi := &file_broker_api_api_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11460,7 +11542,7 @@ func (x *DescribeGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeGroupRequest.ProtoReflect.Descriptor instead.
 func (*DescribeGroupRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{113}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *DescribeGroupRequest) GetShard() *TopicRef {
@@ -11497,7 +11579,7 @@ type DescribeGroupResponse struct {
 
 func (x *DescribeGroupResponse) Reset() {
 	*x = DescribeGroupResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[114]
+	mi := &file_broker_api_api_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11509,7 +11591,7 @@ func (x *DescribeGroupResponse) String() string {
 func (*DescribeGroupResponse) ProtoMessage() {}
 
 func (x *DescribeGroupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[114]
+	mi := &file_broker_api_api_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11522,7 +11604,7 @@ func (x *DescribeGroupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeGroupResponse.ProtoReflect.Descriptor instead.
 func (*DescribeGroupResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{114}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *DescribeGroupResponse) GetGeneration() uint64 {
@@ -11580,7 +11662,7 @@ type GroupMember struct {
 
 func (x *GroupMember) Reset() {
 	*x = GroupMember{}
-	mi := &file_broker_api_api_proto_msgTypes[115]
+	mi := &file_broker_api_api_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11592,7 +11674,7 @@ func (x *GroupMember) String() string {
 func (*GroupMember) ProtoMessage() {}
 
 func (x *GroupMember) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[115]
+	mi := &file_broker_api_api_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11605,7 +11687,7 @@ func (x *GroupMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupMember.ProtoReflect.Descriptor instead.
 func (*GroupMember) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{115}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *GroupMember) GetMember() uint64 {
@@ -11682,7 +11764,7 @@ type ListGroupsRequest struct {
 
 func (x *ListGroupsRequest) Reset() {
 	*x = ListGroupsRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[116]
+	mi := &file_broker_api_api_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11694,7 +11776,7 @@ func (x *ListGroupsRequest) String() string {
 func (*ListGroupsRequest) ProtoMessage() {}
 
 func (x *ListGroupsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[116]
+	mi := &file_broker_api_api_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11707,7 +11789,7 @@ func (x *ListGroupsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListGroupsRequest.ProtoReflect.Descriptor instead.
 func (*ListGroupsRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{116}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *ListGroupsRequest) GetShard() *TopicRef {
@@ -11733,7 +11815,7 @@ type ListGroupsResponse struct {
 
 func (x *ListGroupsResponse) Reset() {
 	*x = ListGroupsResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[117]
+	mi := &file_broker_api_api_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11745,7 +11827,7 @@ func (x *ListGroupsResponse) String() string {
 func (*ListGroupsResponse) ProtoMessage() {}
 
 func (x *ListGroupsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[117]
+	mi := &file_broker_api_api_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11758,7 +11840,7 @@ func (x *ListGroupsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListGroupsResponse.ProtoReflect.Descriptor instead.
 func (*ListGroupsResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{117}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *ListGroupsResponse) GetGroups() []*GroupSummary {
@@ -11780,7 +11862,7 @@ type GroupSummary struct {
 
 func (x *GroupSummary) Reset() {
 	*x = GroupSummary{}
-	mi := &file_broker_api_api_proto_msgTypes[118]
+	mi := &file_broker_api_api_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11792,7 +11874,7 @@ func (x *GroupSummary) String() string {
 func (*GroupSummary) ProtoMessage() {}
 
 func (x *GroupSummary) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[118]
+	mi := &file_broker_api_api_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11805,7 +11887,7 @@ func (x *GroupSummary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupSummary.ProtoReflect.Descriptor instead.
 func (*GroupSummary) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{118}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *GroupSummary) GetGroup() string {
@@ -11856,7 +11938,7 @@ type GroupMode struct {
 
 func (x *GroupMode) Reset() {
 	*x = GroupMode{}
-	mi := &file_broker_api_api_proto_msgTypes[119]
+	mi := &file_broker_api_api_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11868,7 +11950,7 @@ func (x *GroupMode) String() string {
 func (*GroupMode) ProtoMessage() {}
 
 func (x *GroupMode) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[119]
+	mi := &file_broker_api_api_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11881,7 +11963,7 @@ func (x *GroupMode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupMode.ProtoReflect.Descriptor instead.
 func (*GroupMode) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{119}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *GroupMode) GetClassic() bool {
@@ -11933,7 +12015,7 @@ type KafkaMember struct {
 
 func (x *KafkaMember) Reset() {
 	*x = KafkaMember{}
-	mi := &file_broker_api_api_proto_msgTypes[120]
+	mi := &file_broker_api_api_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11945,7 +12027,7 @@ func (x *KafkaMember) String() string {
 func (*KafkaMember) ProtoMessage() {}
 
 func (x *KafkaMember) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[120]
+	mi := &file_broker_api_api_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11958,7 +12040,7 @@ func (x *KafkaMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KafkaMember.ProtoReflect.Descriptor instead.
 func (*KafkaMember) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{120}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *KafkaMember) GetId() string {
@@ -11994,7 +12076,7 @@ type KafkaClient struct {
 
 func (x *KafkaClient) Reset() {
 	*x = KafkaClient{}
-	mi := &file_broker_api_api_proto_msgTypes[121]
+	mi := &file_broker_api_api_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12006,7 +12088,7 @@ func (x *KafkaClient) String() string {
 func (*KafkaClient) ProtoMessage() {}
 
 func (x *KafkaClient) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[121]
+	mi := &file_broker_api_api_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12019,7 +12101,7 @@ func (x *KafkaClient) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KafkaClient.ProtoReflect.Descriptor instead.
 func (*KafkaClient) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{121}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *KafkaClient) GetId() string {
@@ -12059,7 +12141,7 @@ type KafkaMemberInfo struct {
 
 func (x *KafkaMemberInfo) Reset() {
 	*x = KafkaMemberInfo{}
-	mi := &file_broker_api_api_proto_msgTypes[122]
+	mi := &file_broker_api_api_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12071,7 +12153,7 @@ func (x *KafkaMemberInfo) String() string {
 func (*KafkaMemberInfo) ProtoMessage() {}
 
 func (x *KafkaMemberInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[122]
+	mi := &file_broker_api_api_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12084,7 +12166,7 @@ func (x *KafkaMemberInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KafkaMemberInfo.ProtoReflect.Descriptor instead.
 func (*KafkaMemberInfo) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{122}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{123}
 }
 
 func (x *KafkaMemberInfo) GetMember() *KafkaMember {
@@ -12140,7 +12222,7 @@ type NamedBytes struct {
 
 func (x *NamedBytes) Reset() {
 	*x = NamedBytes{}
-	mi := &file_broker_api_api_proto_msgTypes[123]
+	mi := &file_broker_api_api_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12152,7 +12234,7 @@ func (x *NamedBytes) String() string {
 func (*NamedBytes) ProtoMessage() {}
 
 func (x *NamedBytes) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[123]
+	mi := &file_broker_api_api_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12165,7 +12247,7 @@ func (x *NamedBytes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NamedBytes.ProtoReflect.Descriptor instead.
 func (*NamedBytes) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{123}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *NamedBytes) GetName() string {
@@ -12201,7 +12283,7 @@ type ClassicJoinRequest struct {
 
 func (x *ClassicJoinRequest) Reset() {
 	*x = ClassicJoinRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[124]
+	mi := &file_broker_api_api_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12213,7 +12295,7 @@ func (x *ClassicJoinRequest) String() string {
 func (*ClassicJoinRequest) ProtoMessage() {}
 
 func (x *ClassicJoinRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[124]
+	mi := &file_broker_api_api_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12226,7 +12308,7 @@ func (x *ClassicJoinRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClassicJoinRequest.ProtoReflect.Descriptor instead.
 func (*ClassicJoinRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{124}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{125}
 }
 
 func (x *ClassicJoinRequest) GetShard() *TopicRef {
@@ -12308,7 +12390,7 @@ type ClassicJoinResponse struct {
 
 func (x *ClassicJoinResponse) Reset() {
 	*x = ClassicJoinResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[125]
+	mi := &file_broker_api_api_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12320,7 +12402,7 @@ func (x *ClassicJoinResponse) String() string {
 func (*ClassicJoinResponse) ProtoMessage() {}
 
 func (x *ClassicJoinResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[125]
+	mi := &file_broker_api_api_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12333,7 +12415,7 @@ func (x *ClassicJoinResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClassicJoinResponse.ProtoReflect.Descriptor instead.
 func (*ClassicJoinResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{125}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{126}
 }
 
 func (x *ClassicJoinResponse) GetGeneration() int32 {
@@ -12387,7 +12469,7 @@ type ClassicSyncRequest struct {
 
 func (x *ClassicSyncRequest) Reset() {
 	*x = ClassicSyncRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[126]
+	mi := &file_broker_api_api_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12399,7 +12481,7 @@ func (x *ClassicSyncRequest) String() string {
 func (*ClassicSyncRequest) ProtoMessage() {}
 
 func (x *ClassicSyncRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[126]
+	mi := &file_broker_api_api_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12412,7 +12494,7 @@ func (x *ClassicSyncRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClassicSyncRequest.ProtoReflect.Descriptor instead.
 func (*ClassicSyncRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{126}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{127}
 }
 
 func (x *ClassicSyncRequest) GetShard() *TopicRef {
@@ -12468,7 +12550,7 @@ type ClassicSyncResponse struct {
 
 func (x *ClassicSyncResponse) Reset() {
 	*x = ClassicSyncResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[127]
+	mi := &file_broker_api_api_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12480,7 +12562,7 @@ func (x *ClassicSyncResponse) String() string {
 func (*ClassicSyncResponse) ProtoMessage() {}
 
 func (x *ClassicSyncResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[127]
+	mi := &file_broker_api_api_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12493,7 +12575,7 @@ func (x *ClassicSyncResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClassicSyncResponse.ProtoReflect.Descriptor instead.
 func (*ClassicSyncResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{127}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *ClassicSyncResponse) GetProtocolType() string {
@@ -12529,7 +12611,7 @@ type ClassicBeatRequest struct {
 
 func (x *ClassicBeatRequest) Reset() {
 	*x = ClassicBeatRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[128]
+	mi := &file_broker_api_api_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12541,7 +12623,7 @@ func (x *ClassicBeatRequest) String() string {
 func (*ClassicBeatRequest) ProtoMessage() {}
 
 func (x *ClassicBeatRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[128]
+	mi := &file_broker_api_api_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12554,7 +12636,7 @@ func (x *ClassicBeatRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClassicBeatRequest.ProtoReflect.Descriptor instead.
 func (*ClassicBeatRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{128}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{129}
 }
 
 func (x *ClassicBeatRequest) GetShard() *TopicRef {
@@ -12586,7 +12668,7 @@ type ClassicBeatResponse struct {
 
 func (x *ClassicBeatResponse) Reset() {
 	*x = ClassicBeatResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[129]
+	mi := &file_broker_api_api_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12598,7 +12680,7 @@ func (x *ClassicBeatResponse) String() string {
 func (*ClassicBeatResponse) ProtoMessage() {}
 
 func (x *ClassicBeatResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[129]
+	mi := &file_broker_api_api_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12611,7 +12693,7 @@ func (x *ClassicBeatResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClassicBeatResponse.ProtoReflect.Descriptor instead.
 func (*ClassicBeatResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{129}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{130}
 }
 
 // ConsumerBeatRequest is Kafka's ConsumerGroupHeartbeat (KIP-848). What is not set is unchanged.
@@ -12637,7 +12719,7 @@ type ConsumerBeatRequest struct {
 
 func (x *ConsumerBeatRequest) Reset() {
 	*x = ConsumerBeatRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[130]
+	mi := &file_broker_api_api_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12649,7 +12731,7 @@ func (x *ConsumerBeatRequest) String() string {
 func (*ConsumerBeatRequest) ProtoMessage() {}
 
 func (x *ConsumerBeatRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[130]
+	mi := &file_broker_api_api_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12662,7 +12744,7 @@ func (x *ConsumerBeatRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConsumerBeatRequest.ProtoReflect.Descriptor instead.
 func (*ConsumerBeatRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{130}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{131}
 }
 
 func (x *ConsumerBeatRequest) GetShard() *TopicRef {
@@ -12752,7 +12834,7 @@ type ConsumerBeatResponse struct {
 
 func (x *ConsumerBeatResponse) Reset() {
 	*x = ConsumerBeatResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[131]
+	mi := &file_broker_api_api_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12764,7 +12846,7 @@ func (x *ConsumerBeatResponse) String() string {
 func (*ConsumerBeatResponse) ProtoMessage() {}
 
 func (x *ConsumerBeatResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[131]
+	mi := &file_broker_api_api_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12777,7 +12859,7 @@ func (x *ConsumerBeatResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConsumerBeatResponse.ProtoReflect.Descriptor instead.
 func (*ConsumerBeatResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{131}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{132}
 }
 
 func (x *ConsumerBeatResponse) GetEpoch() int32 {
@@ -12827,7 +12909,7 @@ type RemoveMembersRequest struct {
 
 func (x *RemoveMembersRequest) Reset() {
 	*x = RemoveMembersRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[132]
+	mi := &file_broker_api_api_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12839,7 +12921,7 @@ func (x *RemoveMembersRequest) String() string {
 func (*RemoveMembersRequest) ProtoMessage() {}
 
 func (x *RemoveMembersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[132]
+	mi := &file_broker_api_api_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12852,7 +12934,7 @@ func (x *RemoveMembersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveMembersRequest.ProtoReflect.Descriptor instead.
 func (*RemoveMembersRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{132}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{133}
 }
 
 func (x *RemoveMembersRequest) GetShard() *TopicRef {
@@ -12886,7 +12968,7 @@ type RemoveMembersResponse struct {
 
 func (x *RemoveMembersResponse) Reset() {
 	*x = RemoveMembersResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[133]
+	mi := &file_broker_api_api_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12898,7 +12980,7 @@ func (x *RemoveMembersResponse) String() string {
 func (*RemoveMembersResponse) ProtoMessage() {}
 
 func (x *RemoveMembersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[133]
+	mi := &file_broker_api_api_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12911,7 +12993,7 @@ func (x *RemoveMembersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveMembersResponse.ProtoReflect.Descriptor instead.
 func (*RemoveMembersResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{133}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{134}
 }
 
 func (x *RemoveMembersResponse) GetCodes() []Code {
@@ -12937,7 +13019,7 @@ type DeleteOffsetsRequest struct {
 
 func (x *DeleteOffsetsRequest) Reset() {
 	*x = DeleteOffsetsRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[134]
+	mi := &file_broker_api_api_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12949,7 +13031,7 @@ func (x *DeleteOffsetsRequest) String() string {
 func (*DeleteOffsetsRequest) ProtoMessage() {}
 
 func (x *DeleteOffsetsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[134]
+	mi := &file_broker_api_api_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12962,7 +13044,7 @@ func (x *DeleteOffsetsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteOffsetsRequest.ProtoReflect.Descriptor instead.
 func (*DeleteOffsetsRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{134}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{135}
 }
 
 func (x *DeleteOffsetsRequest) GetShard() *TopicRef {
@@ -13005,7 +13087,7 @@ type DeleteOffsetsResponse struct {
 
 func (x *DeleteOffsetsResponse) Reset() {
 	*x = DeleteOffsetsResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[135]
+	mi := &file_broker_api_api_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13017,7 +13099,7 @@ func (x *DeleteOffsetsResponse) String() string {
 func (*DeleteOffsetsResponse) ProtoMessage() {}
 
 func (x *DeleteOffsetsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[135]
+	mi := &file_broker_api_api_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13030,7 +13112,7 @@ func (x *DeleteOffsetsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteOffsetsResponse.ProtoReflect.Descriptor instead.
 func (*DeleteOffsetsResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{135}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{136}
 }
 
 func (x *DeleteOffsetsResponse) GetSubscribed() []uint64 {
@@ -13063,7 +13145,7 @@ type Transactor struct {
 
 func (x *Transactor) Reset() {
 	*x = Transactor{}
-	mi := &file_broker_api_api_proto_msgTypes[136]
+	mi := &file_broker_api_api_proto_msgTypes[137]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13075,7 +13157,7 @@ func (x *Transactor) String() string {
 func (*Transactor) ProtoMessage() {}
 
 func (x *Transactor) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[136]
+	mi := &file_broker_api_api_proto_msgTypes[137]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13088,7 +13170,7 @@ func (x *Transactor) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Transactor.ProtoReflect.Descriptor instead.
 func (*Transactor) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{136}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{137}
 }
 
 func (x *Transactor) GetTransactionalId() string {
@@ -13137,7 +13219,7 @@ type InitTransactorRequest struct {
 
 func (x *InitTransactorRequest) Reset() {
 	*x = InitTransactorRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[137]
+	mi := &file_broker_api_api_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13149,7 +13231,7 @@ func (x *InitTransactorRequest) String() string {
 func (*InitTransactorRequest) ProtoMessage() {}
 
 func (x *InitTransactorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[137]
+	mi := &file_broker_api_api_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13162,7 +13244,7 @@ func (x *InitTransactorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InitTransactorRequest.ProtoReflect.Descriptor instead.
 func (*InitTransactorRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{137}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{138}
 }
 
 func (x *InitTransactorRequest) GetShard() *TopicRef {
@@ -13203,7 +13285,7 @@ type InitTransactorResponse struct {
 
 func (x *InitTransactorResponse) Reset() {
 	*x = InitTransactorResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[138]
+	mi := &file_broker_api_api_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13215,7 +13297,7 @@ func (x *InitTransactorResponse) String() string {
 func (*InitTransactorResponse) ProtoMessage() {}
 
 func (x *InitTransactorResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[138]
+	mi := &file_broker_api_api_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13228,7 +13310,7 @@ func (x *InitTransactorResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InitTransactorResponse.ProtoReflect.Descriptor instead.
 func (*InitTransactorResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{138}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{139}
 }
 
 func (x *InitTransactorResponse) GetProducerId() int64 {
@@ -13260,7 +13342,7 @@ type AddToTransactionRequest struct {
 
 func (x *AddToTransactionRequest) Reset() {
 	*x = AddToTransactionRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[139]
+	mi := &file_broker_api_api_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13272,7 +13354,7 @@ func (x *AddToTransactionRequest) String() string {
 func (*AddToTransactionRequest) ProtoMessage() {}
 
 func (x *AddToTransactionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[139]
+	mi := &file_broker_api_api_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13285,7 +13367,7 @@ func (x *AddToTransactionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddToTransactionRequest.ProtoReflect.Descriptor instead.
 func (*AddToTransactionRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{139}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{140}
 }
 
 func (x *AddToTransactionRequest) GetShard() *TopicRef {
@@ -13324,7 +13406,7 @@ type AddToTransactionResponse struct {
 
 func (x *AddToTransactionResponse) Reset() {
 	*x = AddToTransactionResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[140]
+	mi := &file_broker_api_api_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13336,7 +13418,7 @@ func (x *AddToTransactionResponse) String() string {
 func (*AddToTransactionResponse) ProtoMessage() {}
 
 func (x *AddToTransactionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[140]
+	mi := &file_broker_api_api_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13349,7 +13431,7 @@ func (x *AddToTransactionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddToTransactionResponse.ProtoReflect.Descriptor instead.
 func (*AddToTransactionResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{140}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{141}
 }
 
 // EndTransactionRequest commits or aborts. It is answered when every participant has applied its
@@ -13365,7 +13447,7 @@ type EndTransactionRequest struct {
 
 func (x *EndTransactionRequest) Reset() {
 	*x = EndTransactionRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[141]
+	mi := &file_broker_api_api_proto_msgTypes[142]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13377,7 +13459,7 @@ func (x *EndTransactionRequest) String() string {
 func (*EndTransactionRequest) ProtoMessage() {}
 
 func (x *EndTransactionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[141]
+	mi := &file_broker_api_api_proto_msgTypes[142]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13390,7 +13472,7 @@ func (x *EndTransactionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndTransactionRequest.ProtoReflect.Descriptor instead.
 func (*EndTransactionRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{141}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{142}
 }
 
 func (x *EndTransactionRequest) GetShard() *TopicRef {
@@ -13425,7 +13507,7 @@ type EndTransactionResponse struct {
 
 func (x *EndTransactionResponse) Reset() {
 	*x = EndTransactionResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[142]
+	mi := &file_broker_api_api_proto_msgTypes[143]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13437,7 +13519,7 @@ func (x *EndTransactionResponse) String() string {
 func (*EndTransactionResponse) ProtoMessage() {}
 
 func (x *EndTransactionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[142]
+	mi := &file_broker_api_api_proto_msgTypes[143]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13450,7 +13532,7 @@ func (x *EndTransactionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndTransactionResponse.ProtoReflect.Descriptor instead.
 func (*EndTransactionResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{142}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{143}
 }
 
 func (x *EndTransactionResponse) GetProducerId() int64 {
@@ -13480,7 +13562,7 @@ type EnlistRequest struct {
 
 func (x *EnlistRequest) Reset() {
 	*x = EnlistRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[143]
+	mi := &file_broker_api_api_proto_msgTypes[144]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13492,7 +13574,7 @@ func (x *EnlistRequest) String() string {
 func (*EnlistRequest) ProtoMessage() {}
 
 func (x *EnlistRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[143]
+	mi := &file_broker_api_api_proto_msgTypes[144]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13505,7 +13587,7 @@ func (x *EnlistRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EnlistRequest.ProtoReflect.Descriptor instead.
 func (*EnlistRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{143}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{144}
 }
 
 func (x *EnlistRequest) GetTransactor() *Transactor {
@@ -13532,7 +13614,7 @@ type EnlistResponse struct {
 
 func (x *EnlistResponse) Reset() {
 	*x = EnlistResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[144]
+	mi := &file_broker_api_api_proto_msgTypes[145]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13544,7 +13626,7 @@ func (x *EnlistResponse) String() string {
 func (*EnlistResponse) ProtoMessage() {}
 
 func (x *EnlistResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[144]
+	mi := &file_broker_api_api_proto_msgTypes[145]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13557,7 +13639,7 @@ func (x *EnlistResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EnlistResponse.ProtoReflect.Descriptor instead.
 func (*EnlistResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{144}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{145}
 }
 
 func (x *EnlistResponse) GetNumber() uint64 {
@@ -13584,7 +13666,7 @@ type WriteMarkerRequest struct {
 
 func (x *WriteMarkerRequest) Reset() {
 	*x = WriteMarkerRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[145]
+	mi := &file_broker_api_api_proto_msgTypes[146]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13596,7 +13678,7 @@ func (x *WriteMarkerRequest) String() string {
 func (*WriteMarkerRequest) ProtoMessage() {}
 
 func (x *WriteMarkerRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[145]
+	mi := &file_broker_api_api_proto_msgTypes[146]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13609,7 +13691,7 @@ func (x *WriteMarkerRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WriteMarkerRequest.ProtoReflect.Descriptor instead.
 func (*WriteMarkerRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{145}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{146}
 }
 
 func (x *WriteMarkerRequest) GetGroup() uint64 {
@@ -13662,7 +13744,7 @@ type WriteMarkerResponse struct {
 
 func (x *WriteMarkerResponse) Reset() {
 	*x = WriteMarkerResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[146]
+	mi := &file_broker_api_api_proto_msgTypes[147]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13674,7 +13756,7 @@ func (x *WriteMarkerResponse) String() string {
 func (*WriteMarkerResponse) ProtoMessage() {}
 
 func (x *WriteMarkerResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[146]
+	mi := &file_broker_api_api_proto_msgTypes[147]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13687,7 +13769,7 @@ func (x *WriteMarkerResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WriteMarkerResponse.ProtoReflect.Descriptor instead.
 func (*WriteMarkerResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{146}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{147}
 }
 
 // TransactionInfo describes a transactional id and its latest transaction.
@@ -13711,7 +13793,7 @@ type TransactionInfo struct {
 
 func (x *TransactionInfo) Reset() {
 	*x = TransactionInfo{}
-	mi := &file_broker_api_api_proto_msgTypes[147]
+	mi := &file_broker_api_api_proto_msgTypes[148]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13723,7 +13805,7 @@ func (x *TransactionInfo) String() string {
 func (*TransactionInfo) ProtoMessage() {}
 
 func (x *TransactionInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[147]
+	mi := &file_broker_api_api_proto_msgTypes[148]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13736,7 +13818,7 @@ func (x *TransactionInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransactionInfo.ProtoReflect.Descriptor instead.
 func (*TransactionInfo) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{147}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{148}
 }
 
 func (x *TransactionInfo) GetTransactionalId() string {
@@ -13819,7 +13901,7 @@ type PauseCommitsRequest struct {
 
 func (x *PauseCommitsRequest) Reset() {
 	*x = PauseCommitsRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[148]
+	mi := &file_broker_api_api_proto_msgTypes[149]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13831,7 +13913,7 @@ func (x *PauseCommitsRequest) String() string {
 func (*PauseCommitsRequest) ProtoMessage() {}
 
 func (x *PauseCommitsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[148]
+	mi := &file_broker_api_api_proto_msgTypes[149]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13844,7 +13926,7 @@ func (x *PauseCommitsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PauseCommitsRequest.ProtoReflect.Descriptor instead.
 func (*PauseCommitsRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{148}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{149}
 }
 
 func (x *PauseCommitsRequest) GetShard() *TopicRef {
@@ -13884,7 +13966,7 @@ type PauseCommitsResponse struct {
 
 func (x *PauseCommitsResponse) Reset() {
 	*x = PauseCommitsResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[149]
+	mi := &file_broker_api_api_proto_msgTypes[150]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13896,7 +13978,7 @@ func (x *PauseCommitsResponse) String() string {
 func (*PauseCommitsResponse) ProtoMessage() {}
 
 func (x *PauseCommitsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[149]
+	mi := &file_broker_api_api_proto_msgTypes[150]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13909,7 +13991,7 @@ func (x *PauseCommitsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PauseCommitsResponse.ProtoReflect.Descriptor instead.
 func (*PauseCommitsResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{149}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{150}
 }
 
 func (x *PauseCommitsResponse) GetPause() *CommitPause {
@@ -13930,7 +14012,7 @@ type CommitPause struct {
 
 func (x *CommitPause) Reset() {
 	*x = CommitPause{}
-	mi := &file_broker_api_api_proto_msgTypes[150]
+	mi := &file_broker_api_api_proto_msgTypes[151]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13942,7 +14024,7 @@ func (x *CommitPause) String() string {
 func (*CommitPause) ProtoMessage() {}
 
 func (x *CommitPause) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[150]
+	mi := &file_broker_api_api_proto_msgTypes[151]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13955,7 +14037,7 @@ func (x *CommitPause) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitPause.ProtoReflect.Descriptor instead.
 func (*CommitPause) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{150}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{151}
 }
 
 func (x *CommitPause) GetTerm() uint64 {
@@ -13983,7 +14065,7 @@ type ListTransactionsRequest struct {
 
 func (x *ListTransactionsRequest) Reset() {
 	*x = ListTransactionsRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[151]
+	mi := &file_broker_api_api_proto_msgTypes[152]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13995,7 +14077,7 @@ func (x *ListTransactionsRequest) String() string {
 func (*ListTransactionsRequest) ProtoMessage() {}
 
 func (x *ListTransactionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[151]
+	mi := &file_broker_api_api_proto_msgTypes[152]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14008,7 +14090,7 @@ func (x *ListTransactionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTransactionsRequest.ProtoReflect.Descriptor instead.
 func (*ListTransactionsRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{151}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{152}
 }
 
 func (x *ListTransactionsRequest) GetShard() *TopicRef {
@@ -14034,7 +14116,7 @@ type ListTransactionsResponse struct {
 
 func (x *ListTransactionsResponse) Reset() {
 	*x = ListTransactionsResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[152]
+	mi := &file_broker_api_api_proto_msgTypes[153]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14046,7 +14128,7 @@ func (x *ListTransactionsResponse) String() string {
 func (*ListTransactionsResponse) ProtoMessage() {}
 
 func (x *ListTransactionsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[152]
+	mi := &file_broker_api_api_proto_msgTypes[153]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14059,7 +14141,7 @@ func (x *ListTransactionsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTransactionsResponse.ProtoReflect.Descriptor instead.
 func (*ListTransactionsResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{152}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{153}
 }
 
 func (x *ListTransactionsResponse) GetTransactions() []*TransactionInfo {
@@ -14079,7 +14161,7 @@ type DescribeTransactionRequest struct {
 
 func (x *DescribeTransactionRequest) Reset() {
 	*x = DescribeTransactionRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[153]
+	mi := &file_broker_api_api_proto_msgTypes[154]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14091,7 +14173,7 @@ func (x *DescribeTransactionRequest) String() string {
 func (*DescribeTransactionRequest) ProtoMessage() {}
 
 func (x *DescribeTransactionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[153]
+	mi := &file_broker_api_api_proto_msgTypes[154]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14104,7 +14186,7 @@ func (x *DescribeTransactionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeTransactionRequest.ProtoReflect.Descriptor instead.
 func (*DescribeTransactionRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{153}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{154}
 }
 
 func (x *DescribeTransactionRequest) GetShard() *TopicRef {
@@ -14130,7 +14212,7 @@ type DescribeTransactionResponse struct {
 
 func (x *DescribeTransactionResponse) Reset() {
 	*x = DescribeTransactionResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[154]
+	mi := &file_broker_api_api_proto_msgTypes[155]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14142,7 +14224,7 @@ func (x *DescribeTransactionResponse) String() string {
 func (*DescribeTransactionResponse) ProtoMessage() {}
 
 func (x *DescribeTransactionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[154]
+	mi := &file_broker_api_api_proto_msgTypes[155]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14155,7 +14237,7 @@ func (x *DescribeTransactionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeTransactionResponse.ProtoReflect.Descriptor instead.
 func (*DescribeTransactionResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{154}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{155}
 }
 
 func (x *DescribeTransactionResponse) GetTransaction() *TransactionInfo {
@@ -14178,7 +14260,7 @@ type AbortTransactionRequest struct {
 
 func (x *AbortTransactionRequest) Reset() {
 	*x = AbortTransactionRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[155]
+	mi := &file_broker_api_api_proto_msgTypes[156]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14190,7 +14272,7 @@ func (x *AbortTransactionRequest) String() string {
 func (*AbortTransactionRequest) ProtoMessage() {}
 
 func (x *AbortTransactionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[155]
+	mi := &file_broker_api_api_proto_msgTypes[156]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14203,7 +14285,7 @@ func (x *AbortTransactionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AbortTransactionRequest.ProtoReflect.Descriptor instead.
 func (*AbortTransactionRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{155}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{156}
 }
 
 func (x *AbortTransactionRequest) GetShard() *TopicRef {
@@ -14235,7 +14317,7 @@ type AbortTransactionResponse struct {
 
 func (x *AbortTransactionResponse) Reset() {
 	*x = AbortTransactionResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[156]
+	mi := &file_broker_api_api_proto_msgTypes[157]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14247,7 +14329,7 @@ func (x *AbortTransactionResponse) String() string {
 func (*AbortTransactionResponse) ProtoMessage() {}
 
 func (x *AbortTransactionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[156]
+	mi := &file_broker_api_api_proto_msgTypes[157]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14260,7 +14342,7 @@ func (x *AbortTransactionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AbortTransactionResponse.ProtoReflect.Descriptor instead.
 func (*AbortTransactionResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{156}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{157}
 }
 
 // CopySegmentRequest asks a replica for a range of a segment file.
@@ -14277,7 +14359,7 @@ type CopySegmentRequest struct {
 
 func (x *CopySegmentRequest) Reset() {
 	*x = CopySegmentRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[157]
+	mi := &file_broker_api_api_proto_msgTypes[158]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14289,7 +14371,7 @@ func (x *CopySegmentRequest) String() string {
 func (*CopySegmentRequest) ProtoMessage() {}
 
 func (x *CopySegmentRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[157]
+	mi := &file_broker_api_api_proto_msgTypes[158]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14302,7 +14384,7 @@ func (x *CopySegmentRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CopySegmentRequest.ProtoReflect.Descriptor instead.
 func (*CopySegmentRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{157}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{158}
 }
 
 func (x *CopySegmentRequest) GetGroup() uint64 {
@@ -14347,7 +14429,7 @@ type CopySegmentResponse struct {
 
 func (x *CopySegmentResponse) Reset() {
 	*x = CopySegmentResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[158]
+	mi := &file_broker_api_api_proto_msgTypes[159]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14359,7 +14441,7 @@ func (x *CopySegmentResponse) String() string {
 func (*CopySegmentResponse) ProtoMessage() {}
 
 func (x *CopySegmentResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[158]
+	mi := &file_broker_api_api_proto_msgTypes[159]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14372,7 +14454,7 @@ func (x *CopySegmentResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CopySegmentResponse.ProtoReflect.Descriptor instead.
 func (*CopySegmentResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{158}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{159}
 }
 
 func (x *CopySegmentResponse) GetData() []byte {
@@ -14412,7 +14494,7 @@ type ScramCredential struct {
 
 func (x *ScramCredential) Reset() {
 	*x = ScramCredential{}
-	mi := &file_broker_api_api_proto_msgTypes[159]
+	mi := &file_broker_api_api_proto_msgTypes[160]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14424,7 +14506,7 @@ func (x *ScramCredential) String() string {
 func (*ScramCredential) ProtoMessage() {}
 
 func (x *ScramCredential) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[159]
+	mi := &file_broker_api_api_proto_msgTypes[160]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14437,7 +14519,7 @@ func (x *ScramCredential) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScramCredential.ProtoReflect.Descriptor instead.
 func (*ScramCredential) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{159}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{160}
 }
 
 func (x *ScramCredential) GetSalt() []byte {
@@ -14488,7 +14570,7 @@ type PutUserRequest struct {
 
 func (x *PutUserRequest) Reset() {
 	*x = PutUserRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[160]
+	mi := &file_broker_api_api_proto_msgTypes[161]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14500,7 +14582,7 @@ func (x *PutUserRequest) String() string {
 func (*PutUserRequest) ProtoMessage() {}
 
 func (x *PutUserRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[160]
+	mi := &file_broker_api_api_proto_msgTypes[161]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14513,7 +14595,7 @@ func (x *PutUserRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutUserRequest.ProtoReflect.Descriptor instead.
 func (*PutUserRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{160}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{161}
 }
 
 func (x *PutUserRequest) GetName() string {
@@ -14559,7 +14641,7 @@ type PutUserResponse struct {
 
 func (x *PutUserResponse) Reset() {
 	*x = PutUserResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[161]
+	mi := &file_broker_api_api_proto_msgTypes[162]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14571,7 +14653,7 @@ func (x *PutUserResponse) String() string {
 func (*PutUserResponse) ProtoMessage() {}
 
 func (x *PutUserResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[161]
+	mi := &file_broker_api_api_proto_msgTypes[162]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14584,7 +14666,7 @@ func (x *PutUserResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutUserResponse.ProtoReflect.Descriptor instead.
 func (*PutUserResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{161}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{162}
 }
 
 // AlterCredentialRequest sets or deletes one of a user's two credentials, as Kafka's tools do. The
@@ -14604,7 +14686,7 @@ type AlterCredentialRequest struct {
 
 func (x *AlterCredentialRequest) Reset() {
 	*x = AlterCredentialRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[162]
+	mi := &file_broker_api_api_proto_msgTypes[163]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14616,7 +14698,7 @@ func (x *AlterCredentialRequest) String() string {
 func (*AlterCredentialRequest) ProtoMessage() {}
 
 func (x *AlterCredentialRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[162]
+	mi := &file_broker_api_api_proto_msgTypes[163]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14629,7 +14711,7 @@ func (x *AlterCredentialRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterCredentialRequest.ProtoReflect.Descriptor instead.
 func (*AlterCredentialRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{162}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{163}
 }
 
 func (x *AlterCredentialRequest) GetName() string {
@@ -14668,7 +14750,7 @@ type AlterCredentialResponse struct {
 
 func (x *AlterCredentialResponse) Reset() {
 	*x = AlterCredentialResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[163]
+	mi := &file_broker_api_api_proto_msgTypes[164]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14680,7 +14762,7 @@ func (x *AlterCredentialResponse) String() string {
 func (*AlterCredentialResponse) ProtoMessage() {}
 
 func (x *AlterCredentialResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[163]
+	mi := &file_broker_api_api_proto_msgTypes[164]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14693,7 +14775,7 @@ func (x *AlterCredentialResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterCredentialResponse.ProtoReflect.Descriptor instead.
 func (*AlterCredentialResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{163}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{164}
 }
 
 // SaslRequest is one step of a login on the link that it comes by.
@@ -14708,7 +14790,7 @@ type SaslRequest struct {
 
 func (x *SaslRequest) Reset() {
 	*x = SaslRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[164]
+	mi := &file_broker_api_api_proto_msgTypes[165]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14720,7 +14802,7 @@ func (x *SaslRequest) String() string {
 func (*SaslRequest) ProtoMessage() {}
 
 func (x *SaslRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[164]
+	mi := &file_broker_api_api_proto_msgTypes[165]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14733,7 +14815,7 @@ func (x *SaslRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SaslRequest.ProtoReflect.Descriptor instead.
 func (*SaslRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{164}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{165}
 }
 
 func (x *SaslRequest) GetMechanism() string {
@@ -14763,7 +14845,7 @@ type SaslResponse struct {
 
 func (x *SaslResponse) Reset() {
 	*x = SaslResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[165]
+	mi := &file_broker_api_api_proto_msgTypes[166]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14775,7 +14857,7 @@ func (x *SaslResponse) String() string {
 func (*SaslResponse) ProtoMessage() {}
 
 func (x *SaslResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[165]
+	mi := &file_broker_api_api_proto_msgTypes[166]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14788,7 +14870,7 @@ func (x *SaslResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SaslResponse.ProtoReflect.Descriptor instead.
 func (*SaslResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{165}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{166}
 }
 
 func (x *SaslResponse) GetData() []byte {
@@ -14826,7 +14908,7 @@ type AuthorizeRequest struct {
 
 func (x *AuthorizeRequest) Reset() {
 	*x = AuthorizeRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[166]
+	mi := &file_broker_api_api_proto_msgTypes[167]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14838,7 +14920,7 @@ func (x *AuthorizeRequest) String() string {
 func (*AuthorizeRequest) ProtoMessage() {}
 
 func (x *AuthorizeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[166]
+	mi := &file_broker_api_api_proto_msgTypes[167]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14851,7 +14933,7 @@ func (x *AuthorizeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuthorizeRequest.ProtoReflect.Descriptor instead.
 func (*AuthorizeRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{166}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{167}
 }
 
 func (x *AuthorizeRequest) GetResource() Acl_Resource {
@@ -14885,7 +14967,7 @@ type AuthorizeResponse struct {
 
 func (x *AuthorizeResponse) Reset() {
 	*x = AuthorizeResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[167]
+	mi := &file_broker_api_api_proto_msgTypes[168]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14897,7 +14979,7 @@ func (x *AuthorizeResponse) String() string {
 func (*AuthorizeResponse) ProtoMessage() {}
 
 func (x *AuthorizeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[167]
+	mi := &file_broker_api_api_proto_msgTypes[168]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14910,7 +14992,7 @@ func (x *AuthorizeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuthorizeResponse.ProtoReflect.Descriptor instead.
 func (*AuthorizeResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{167}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{168}
 }
 
 func (x *AuthorizeResponse) GetResources() []*Authorized {
@@ -14932,7 +15014,7 @@ type Authorized struct {
 
 func (x *Authorized) Reset() {
 	*x = Authorized{}
-	mi := &file_broker_api_api_proto_msgTypes[168]
+	mi := &file_broker_api_api_proto_msgTypes[169]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14944,7 +15026,7 @@ func (x *Authorized) String() string {
 func (*Authorized) ProtoMessage() {}
 
 func (x *Authorized) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[168]
+	mi := &file_broker_api_api_proto_msgTypes[169]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14957,7 +15039,7 @@ func (x *Authorized) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Authorized.ProtoReflect.Descriptor instead.
 func (*Authorized) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{168}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{169}
 }
 
 func (x *Authorized) GetResource() Acl_Resource {
@@ -14990,7 +15072,7 @@ type DeleteUserRequest struct {
 
 func (x *DeleteUserRequest) Reset() {
 	*x = DeleteUserRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[169]
+	mi := &file_broker_api_api_proto_msgTypes[170]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15002,7 +15084,7 @@ func (x *DeleteUserRequest) String() string {
 func (*DeleteUserRequest) ProtoMessage() {}
 
 func (x *DeleteUserRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[169]
+	mi := &file_broker_api_api_proto_msgTypes[170]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15015,7 +15097,7 @@ func (x *DeleteUserRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteUserRequest.ProtoReflect.Descriptor instead.
 func (*DeleteUserRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{169}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{170}
 }
 
 func (x *DeleteUserRequest) GetName() string {
@@ -15033,7 +15115,7 @@ type DeleteUserResponse struct {
 
 func (x *DeleteUserResponse) Reset() {
 	*x = DeleteUserResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[170]
+	mi := &file_broker_api_api_proto_msgTypes[171]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15045,7 +15127,7 @@ func (x *DeleteUserResponse) String() string {
 func (*DeleteUserResponse) ProtoMessage() {}
 
 func (x *DeleteUserResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[170]
+	mi := &file_broker_api_api_proto_msgTypes[171]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15058,7 +15140,7 @@ func (x *DeleteUserResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteUserResponse.ProtoReflect.Descriptor instead.
 func (*DeleteUserResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{170}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{171}
 }
 
 type DescribeUsersRequest struct {
@@ -15071,7 +15153,7 @@ type DescribeUsersRequest struct {
 
 func (x *DescribeUsersRequest) Reset() {
 	*x = DescribeUsersRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[171]
+	mi := &file_broker_api_api_proto_msgTypes[172]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15083,7 +15165,7 @@ func (x *DescribeUsersRequest) String() string {
 func (*DescribeUsersRequest) ProtoMessage() {}
 
 func (x *DescribeUsersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[171]
+	mi := &file_broker_api_api_proto_msgTypes[172]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15096,7 +15178,7 @@ func (x *DescribeUsersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeUsersRequest.ProtoReflect.Descriptor instead.
 func (*DescribeUsersRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{171}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{172}
 }
 
 func (x *DescribeUsersRequest) GetWithCredentials() bool {
@@ -15116,7 +15198,7 @@ type DescribeUsersResponse struct {
 
 func (x *DescribeUsersResponse) Reset() {
 	*x = DescribeUsersResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[172]
+	mi := &file_broker_api_api_proto_msgTypes[173]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15128,7 +15210,7 @@ func (x *DescribeUsersResponse) String() string {
 func (*DescribeUsersResponse) ProtoMessage() {}
 
 func (x *DescribeUsersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[172]
+	mi := &file_broker_api_api_proto_msgTypes[173]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15141,7 +15223,7 @@ func (x *DescribeUsersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeUsersResponse.ProtoReflect.Descriptor instead.
 func (*DescribeUsersResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{172}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{173}
 }
 
 func (x *DescribeUsersResponse) GetUsers() []*UserInfo {
@@ -15166,7 +15248,7 @@ type UserInfo struct {
 
 func (x *UserInfo) Reset() {
 	*x = UserInfo{}
-	mi := &file_broker_api_api_proto_msgTypes[173]
+	mi := &file_broker_api_api_proto_msgTypes[174]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15178,7 +15260,7 @@ func (x *UserInfo) String() string {
 func (*UserInfo) ProtoMessage() {}
 
 func (x *UserInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[173]
+	mi := &file_broker_api_api_proto_msgTypes[174]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15191,7 +15273,7 @@ func (x *UserInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UserInfo.ProtoReflect.Descriptor instead.
 func (*UserInfo) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{173}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{174}
 }
 
 func (x *UserInfo) GetName() string {
@@ -15251,7 +15333,7 @@ type Acl struct {
 
 func (x *Acl) Reset() {
 	*x = Acl{}
-	mi := &file_broker_api_api_proto_msgTypes[174]
+	mi := &file_broker_api_api_proto_msgTypes[175]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15263,7 +15345,7 @@ func (x *Acl) String() string {
 func (*Acl) ProtoMessage() {}
 
 func (x *Acl) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[174]
+	mi := &file_broker_api_api_proto_msgTypes[175]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15276,7 +15358,7 @@ func (x *Acl) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Acl.ProtoReflect.Descriptor instead.
 func (*Acl) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{174}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{175}
 }
 
 func (x *Acl) GetPrincipal() string {
@@ -15340,7 +15422,7 @@ type CreateAclsRequest struct {
 
 func (x *CreateAclsRequest) Reset() {
 	*x = CreateAclsRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[175]
+	mi := &file_broker_api_api_proto_msgTypes[176]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15352,7 +15434,7 @@ func (x *CreateAclsRequest) String() string {
 func (*CreateAclsRequest) ProtoMessage() {}
 
 func (x *CreateAclsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[175]
+	mi := &file_broker_api_api_proto_msgTypes[176]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15365,7 +15447,7 @@ func (x *CreateAclsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateAclsRequest.ProtoReflect.Descriptor instead.
 func (*CreateAclsRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{175}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{176}
 }
 
 func (x *CreateAclsRequest) GetAcls() []*Acl {
@@ -15390,7 +15472,7 @@ type CreateAclsResponse struct {
 
 func (x *CreateAclsResponse) Reset() {
 	*x = CreateAclsResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[176]
+	mi := &file_broker_api_api_proto_msgTypes[177]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15402,7 +15484,7 @@ func (x *CreateAclsResponse) String() string {
 func (*CreateAclsResponse) ProtoMessage() {}
 
 func (x *CreateAclsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[176]
+	mi := &file_broker_api_api_proto_msgTypes[177]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15415,7 +15497,7 @@ func (x *CreateAclsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateAclsResponse.ProtoReflect.Descriptor instead.
 func (*CreateAclsResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{176}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{177}
 }
 
 // DeleteAclsRequest deletes every ACL that a filter fits.
@@ -15428,7 +15510,7 @@ type DeleteAclsRequest struct {
 
 func (x *DeleteAclsRequest) Reset() {
 	*x = DeleteAclsRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[177]
+	mi := &file_broker_api_api_proto_msgTypes[178]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15440,7 +15522,7 @@ func (x *DeleteAclsRequest) String() string {
 func (*DeleteAclsRequest) ProtoMessage() {}
 
 func (x *DeleteAclsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[177]
+	mi := &file_broker_api_api_proto_msgTypes[178]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15453,7 +15535,7 @@ func (x *DeleteAclsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteAclsRequest.ProtoReflect.Descriptor instead.
 func (*DeleteAclsRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{177}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{178}
 }
 
 func (x *DeleteAclsRequest) GetFilters() []*Acl {
@@ -15472,7 +15554,7 @@ type DeleteAclsResponse struct {
 
 func (x *DeleteAclsResponse) Reset() {
 	*x = DeleteAclsResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[178]
+	mi := &file_broker_api_api_proto_msgTypes[179]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15484,7 +15566,7 @@ func (x *DeleteAclsResponse) String() string {
 func (*DeleteAclsResponse) ProtoMessage() {}
 
 func (x *DeleteAclsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[178]
+	mi := &file_broker_api_api_proto_msgTypes[179]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15497,7 +15579,7 @@ func (x *DeleteAclsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteAclsResponse.ProtoReflect.Descriptor instead.
 func (*DeleteAclsResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{178}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{179}
 }
 
 func (x *DeleteAclsResponse) GetDeleted() []*Acl {
@@ -15516,7 +15598,7 @@ type DescribeAclsRequest struct {
 
 func (x *DescribeAclsRequest) Reset() {
 	*x = DescribeAclsRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[179]
+	mi := &file_broker_api_api_proto_msgTypes[180]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15528,7 +15610,7 @@ func (x *DescribeAclsRequest) String() string {
 func (*DescribeAclsRequest) ProtoMessage() {}
 
 func (x *DescribeAclsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[179]
+	mi := &file_broker_api_api_proto_msgTypes[180]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15541,7 +15623,7 @@ func (x *DescribeAclsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeAclsRequest.ProtoReflect.Descriptor instead.
 func (*DescribeAclsRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{179}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{180}
 }
 
 func (x *DescribeAclsRequest) GetFilter() *Acl {
@@ -15560,7 +15642,7 @@ type DescribeAclsResponse struct {
 
 func (x *DescribeAclsResponse) Reset() {
 	*x = DescribeAclsResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[180]
+	mi := &file_broker_api_api_proto_msgTypes[181]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15572,7 +15654,7 @@ func (x *DescribeAclsResponse) String() string {
 func (*DescribeAclsResponse) ProtoMessage() {}
 
 func (x *DescribeAclsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[180]
+	mi := &file_broker_api_api_proto_msgTypes[181]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15585,7 +15667,7 @@ func (x *DescribeAclsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeAclsResponse.ProtoReflect.Descriptor instead.
 func (*DescribeAclsResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{180}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{181}
 }
 
 func (x *DescribeAclsResponse) GetAcls() []*Acl {
@@ -15658,7 +15740,7 @@ type PeerBatch struct {
 
 func (x *PeerBatch) Reset() {
 	*x = PeerBatch{}
-	mi := &file_broker_api_api_proto_msgTypes[181]
+	mi := &file_broker_api_api_proto_msgTypes[182]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15670,7 +15752,7 @@ func (x *PeerBatch) String() string {
 func (*PeerBatch) ProtoMessage() {}
 
 func (x *PeerBatch) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[181]
+	mi := &file_broker_api_api_proto_msgTypes[182]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15683,7 +15765,7 @@ func (x *PeerBatch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerBatch.ProtoReflect.Descriptor instead.
 func (*PeerBatch) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{181}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{182}
 }
 
 func (x *PeerBatch) GetClusterId() string {
@@ -15864,7 +15946,7 @@ type DiskSpeed struct {
 
 func (x *DiskSpeed) Reset() {
 	*x = DiskSpeed{}
-	mi := &file_broker_api_api_proto_msgTypes[182]
+	mi := &file_broker_api_api_proto_msgTypes[183]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15876,7 +15958,7 @@ func (x *DiskSpeed) String() string {
 func (*DiskSpeed) ProtoMessage() {}
 
 func (x *DiskSpeed) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[182]
+	mi := &file_broker_api_api_proto_msgTypes[183]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15889,7 +15971,7 @@ func (x *DiskSpeed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskSpeed.ProtoReflect.Descriptor instead.
 func (*DiskSpeed) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{182}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{183}
 }
 
 func (x *DiskSpeed) GetSyncMs() uint32 {
@@ -15946,7 +16028,7 @@ type EntryPart struct {
 
 func (x *EntryPart) Reset() {
 	*x = EntryPart{}
-	mi := &file_broker_api_api_proto_msgTypes[183]
+	mi := &file_broker_api_api_proto_msgTypes[184]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15958,7 +16040,7 @@ func (x *EntryPart) String() string {
 func (*EntryPart) ProtoMessage() {}
 
 func (x *EntryPart) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[183]
+	mi := &file_broker_api_api_proto_msgTypes[184]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15971,7 +16053,7 @@ func (x *EntryPart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EntryPart.ProtoReflect.Descriptor instead.
 func (*EntryPart) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{183}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{184}
 }
 
 func (x *EntryPart) GetNumber() uint64 {
@@ -16013,7 +16095,7 @@ type RaftMessage struct {
 
 func (x *RaftMessage) Reset() {
 	*x = RaftMessage{}
-	mi := &file_broker_api_api_proto_msgTypes[184]
+	mi := &file_broker_api_api_proto_msgTypes[185]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16025,7 +16107,7 @@ func (x *RaftMessage) String() string {
 func (*RaftMessage) ProtoMessage() {}
 
 func (x *RaftMessage) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[184]
+	mi := &file_broker_api_api_proto_msgTypes[185]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16038,7 +16120,7 @@ func (x *RaftMessage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RaftMessage.ProtoReflect.Descriptor instead.
 func (*RaftMessage) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{184}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{185}
 }
 
 func (x *RaftMessage) GetGroup() uint64 {
@@ -16069,7 +16151,7 @@ type LeaderHint struct {
 
 func (x *LeaderHint) Reset() {
 	*x = LeaderHint{}
-	mi := &file_broker_api_api_proto_msgTypes[185]
+	mi := &file_broker_api_api_proto_msgTypes[186]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16081,7 +16163,7 @@ func (x *LeaderHint) String() string {
 func (*LeaderHint) ProtoMessage() {}
 
 func (x *LeaderHint) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[185]
+	mi := &file_broker_api_api_proto_msgTypes[186]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16094,7 +16176,7 @@ func (x *LeaderHint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaderHint.ProtoReflect.Descriptor instead.
 func (*LeaderHint) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{185}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{186}
 }
 
 func (x *LeaderHint) GetGroup() uint64 {
@@ -16142,7 +16224,7 @@ type Quota struct {
 
 func (x *Quota) Reset() {
 	*x = Quota{}
-	mi := &file_broker_api_api_proto_msgTypes[186]
+	mi := &file_broker_api_api_proto_msgTypes[187]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16154,7 +16236,7 @@ func (x *Quota) String() string {
 func (*Quota) ProtoMessage() {}
 
 func (x *Quota) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[186]
+	mi := &file_broker_api_api_proto_msgTypes[187]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16167,7 +16249,7 @@ func (x *Quota) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Quota.ProtoReflect.Descriptor instead.
 func (*Quota) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{186}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{187}
 }
 
 func (x *Quota) GetUser() string {
@@ -16222,7 +16304,7 @@ type AlterQuotasRequest struct {
 
 func (x *AlterQuotasRequest) Reset() {
 	*x = AlterQuotasRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[187]
+	mi := &file_broker_api_api_proto_msgTypes[188]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16234,7 +16316,7 @@ func (x *AlterQuotasRequest) String() string {
 func (*AlterQuotasRequest) ProtoMessage() {}
 
 func (x *AlterQuotasRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[187]
+	mi := &file_broker_api_api_proto_msgTypes[188]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16247,7 +16329,7 @@ func (x *AlterQuotasRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterQuotasRequest.ProtoReflect.Descriptor instead.
 func (*AlterQuotasRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{187}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{188}
 }
 
 func (x *AlterQuotasRequest) GetQuotas() []*Quota {
@@ -16265,7 +16347,7 @@ type AlterQuotasResponse struct {
 
 func (x *AlterQuotasResponse) Reset() {
 	*x = AlterQuotasResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[188]
+	mi := &file_broker_api_api_proto_msgTypes[189]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16277,7 +16359,7 @@ func (x *AlterQuotasResponse) String() string {
 func (*AlterQuotasResponse) ProtoMessage() {}
 
 func (x *AlterQuotasResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[188]
+	mi := &file_broker_api_api_proto_msgTypes[189]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16290,7 +16372,7 @@ func (x *AlterQuotasResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterQuotasResponse.ProtoReflect.Descriptor instead.
 func (*AlterQuotasResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{188}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{189}
 }
 
 // DescribeQuotasRequest asks for all quotas, with every change that was committed before it.
@@ -16302,7 +16384,7 @@ type DescribeQuotasRequest struct {
 
 func (x *DescribeQuotasRequest) Reset() {
 	*x = DescribeQuotasRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[189]
+	mi := &file_broker_api_api_proto_msgTypes[190]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16314,7 +16396,7 @@ func (x *DescribeQuotasRequest) String() string {
 func (*DescribeQuotasRequest) ProtoMessage() {}
 
 func (x *DescribeQuotasRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[189]
+	mi := &file_broker_api_api_proto_msgTypes[190]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16327,7 +16409,7 @@ func (x *DescribeQuotasRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeQuotasRequest.ProtoReflect.Descriptor instead.
 func (*DescribeQuotasRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{189}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{190}
 }
 
 type DescribeQuotasResponse struct {
@@ -16339,7 +16421,7 @@ type DescribeQuotasResponse struct {
 
 func (x *DescribeQuotasResponse) Reset() {
 	*x = DescribeQuotasResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[190]
+	mi := &file_broker_api_api_proto_msgTypes[191]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16351,7 +16433,7 @@ func (x *DescribeQuotasResponse) String() string {
 func (*DescribeQuotasResponse) ProtoMessage() {}
 
 func (x *DescribeQuotasResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[190]
+	mi := &file_broker_api_api_proto_msgTypes[191]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16364,7 +16446,7 @@ func (x *DescribeQuotasResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeQuotasResponse.ProtoReflect.Descriptor instead.
 func (*DescribeQuotasResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{190}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{191}
 }
 
 func (x *DescribeQuotasResponse) GetQuotas() []*Quota {
@@ -16385,7 +16467,7 @@ type AdmitRequest struct {
 
 func (x *AdmitRequest) Reset() {
 	*x = AdmitRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[191]
+	mi := &file_broker_api_api_proto_msgTypes[192]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16397,7 +16479,7 @@ func (x *AdmitRequest) String() string {
 func (*AdmitRequest) ProtoMessage() {}
 
 func (x *AdmitRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[191]
+	mi := &file_broker_api_api_proto_msgTypes[192]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16410,7 +16492,7 @@ func (x *AdmitRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdmitRequest.ProtoReflect.Descriptor instead.
 func (*AdmitRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{191}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{192}
 }
 
 func (x *AdmitRequest) GetBytes() uint32 {
@@ -16430,7 +16512,7 @@ type AdmitResponse struct {
 
 func (x *AdmitResponse) Reset() {
 	*x = AdmitResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[192]
+	mi := &file_broker_api_api_proto_msgTypes[193]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16442,7 +16524,7 @@ func (x *AdmitResponse) String() string {
 func (*AdmitResponse) ProtoMessage() {}
 
 func (x *AdmitResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[192]
+	mi := &file_broker_api_api_proto_msgTypes[193]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16455,7 +16537,7 @@ func (x *AdmitResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdmitResponse.ProtoReflect.Descriptor instead.
 func (*AdmitResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{192}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{193}
 }
 
 func (x *AdmitResponse) GetUnlimited() bool {
@@ -16475,7 +16557,7 @@ type AcquireRequest_Source struct {
 
 func (x *AcquireRequest_Source) Reset() {
 	*x = AcquireRequest_Source{}
-	mi := &file_broker_api_api_proto_msgTypes[193]
+	mi := &file_broker_api_api_proto_msgTypes[194]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16487,7 +16569,7 @@ func (x *AcquireRequest_Source) String() string {
 func (*AcquireRequest_Source) ProtoMessage() {}
 
 func (x *AcquireRequest_Source) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[193]
+	mi := &file_broker_api_api_proto_msgTypes[194]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16527,7 +16609,7 @@ type Acquisition_Refusal struct {
 
 func (x *Acquisition_Refusal) Reset() {
 	*x = Acquisition_Refusal{}
-	mi := &file_broker_api_api_proto_msgTypes[194]
+	mi := &file_broker_api_api_proto_msgTypes[195]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16539,7 +16621,7 @@ func (x *Acquisition_Refusal) String() string {
 func (*Acquisition_Refusal) ProtoMessage() {}
 
 func (x *Acquisition_Refusal) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[194]
+	mi := &file_broker_api_api_proto_msgTypes[195]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16584,7 +16666,7 @@ type AwaitRecordsRequest_Position struct {
 
 func (x *AwaitRecordsRequest_Position) Reset() {
 	*x = AwaitRecordsRequest_Position{}
-	mi := &file_broker_api_api_proto_msgTypes[195]
+	mi := &file_broker_api_api_proto_msgTypes[196]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16596,7 +16678,7 @@ func (x *AwaitRecordsRequest_Position) String() string {
 func (*AwaitRecordsRequest_Position) ProtoMessage() {}
 
 func (x *AwaitRecordsRequest_Position) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[195]
+	mi := &file_broker_api_api_proto_msgTypes[196]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16666,7 +16748,7 @@ type AwaitRecordsResponse_Log struct {
 
 func (x *AwaitRecordsResponse_Log) Reset() {
 	*x = AwaitRecordsResponse_Log{}
-	mi := &file_broker_api_api_proto_msgTypes[196]
+	mi := &file_broker_api_api_proto_msgTypes[197]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16678,7 +16760,7 @@ func (x *AwaitRecordsResponse_Log) String() string {
 func (*AwaitRecordsResponse_Log) ProtoMessage() {}
 
 func (x *AwaitRecordsResponse_Log) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[196]
+	mi := &file_broker_api_api_proto_msgTypes[197]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16745,7 +16827,7 @@ type ConsumerBeatRequest_Names struct {
 
 func (x *ConsumerBeatRequest_Names) Reset() {
 	*x = ConsumerBeatRequest_Names{}
-	mi := &file_broker_api_api_proto_msgTypes[197]
+	mi := &file_broker_api_api_proto_msgTypes[198]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16757,7 +16839,7 @@ func (x *ConsumerBeatRequest_Names) String() string {
 func (*ConsumerBeatRequest_Names) ProtoMessage() {}
 
 func (x *ConsumerBeatRequest_Names) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[197]
+	mi := &file_broker_api_api_proto_msgTypes[198]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16770,7 +16852,7 @@ func (x *ConsumerBeatRequest_Names) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConsumerBeatRequest_Names.ProtoReflect.Descriptor instead.
 func (*ConsumerBeatRequest_Names) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{130, 0}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{131, 0}
 }
 
 func (x *ConsumerBeatRequest_Names) GetTopics() []string {
@@ -16792,7 +16874,7 @@ type ConsumerBeatRequest_Pattern struct {
 
 func (x *ConsumerBeatRequest_Pattern) Reset() {
 	*x = ConsumerBeatRequest_Pattern{}
-	mi := &file_broker_api_api_proto_msgTypes[198]
+	mi := &file_broker_api_api_proto_msgTypes[199]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16804,7 +16886,7 @@ func (x *ConsumerBeatRequest_Pattern) String() string {
 func (*ConsumerBeatRequest_Pattern) ProtoMessage() {}
 
 func (x *ConsumerBeatRequest_Pattern) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[198]
+	mi := &file_broker_api_api_proto_msgTypes[199]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16817,7 +16899,7 @@ func (x *ConsumerBeatRequest_Pattern) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConsumerBeatRequest_Pattern.ProtoReflect.Descriptor instead.
 func (*ConsumerBeatRequest_Pattern) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{130, 1}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{131, 1}
 }
 
 func (x *ConsumerBeatRequest_Pattern) GetText() string {
@@ -16843,7 +16925,7 @@ type ConsumerBeatRequest_Owned struct {
 
 func (x *ConsumerBeatRequest_Owned) Reset() {
 	*x = ConsumerBeatRequest_Owned{}
-	mi := &file_broker_api_api_proto_msgTypes[199]
+	mi := &file_broker_api_api_proto_msgTypes[200]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16855,7 +16937,7 @@ func (x *ConsumerBeatRequest_Owned) String() string {
 func (*ConsumerBeatRequest_Owned) ProtoMessage() {}
 
 func (x *ConsumerBeatRequest_Owned) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[199]
+	mi := &file_broker_api_api_proto_msgTypes[200]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16868,7 +16950,7 @@ func (x *ConsumerBeatRequest_Owned) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConsumerBeatRequest_Owned.ProtoReflect.Descriptor instead.
 func (*ConsumerBeatRequest_Owned) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{130, 2}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{131, 2}
 }
 
 func (x *ConsumerBeatRequest_Owned) GetPartitions() []*GroupPartition {
@@ -17553,7 +17635,7 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\tpartition\x18\x02 \x01(\x05R\tpartition\x120\n" +
 	"\x04plan\x18\x03 \x01(\v2\x1c.reprise.api.v1.RecoveryPlanR\x04plan\"L\n" +
 	"\x18RecoverPartitionResponse\x120\n" +
-	"\x04plan\x18\x01 \x01(\v2\x1c.reprise.api.v1.RecoveryPlanR\x04plan\"\xb6\x01\n" +
+	"\x04plan\x18\x01 \x01(\v2\x1c.reprise.api.v1.RecoveryPlanR\x04plan\"\xe8\x01\n" +
 	"\fRecoveryPlan\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\x04R\x04node\x12\x18\n" +
 	"\areplica\x18\x02 \x01(\x04R\areplica\x12\x12\n" +
@@ -17561,7 +17643,11 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\brevision\x18\x04 \x01(\x04R\brevision\x12\x1b\n" +
 	"\tlog_start\x18\x05 \x01(\x03R\blogStart\x12\x17\n" +
 	"\alog_end\x18\x06 \x01(\x03R\x06logEnd\x12\x12\n" +
-	"\x04lost\x18\a \x03(\x04R\x04lost\">\n" +
+	"\x04lost\x18\a \x03(\x04R\x04lost\x120\n" +
+	"\x04kept\x18\xb4\x06 \x01(\v2\x1b.reprise.api.v1.KeptOffsetsR\x04kept\"5\n" +
+	"\vKeptOffsets\x12\x14\n" +
+	"\x05start\x18\x01 \x01(\x03R\x05start\x12\x10\n" +
+	"\x03end\x18\x02 \x01(\x03R\x03end\">\n" +
 	"\x12EndRecoveryRequest\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\x04R\x05group\x12\x12\n" +
 	"\x04term\x18\x02 \x01(\x04R\x04term\"\x15\n" +
@@ -17574,12 +17660,13 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\alog_end\x18\x05 \x01(\x03R\x06logEnd\"I\n" +
 	"\x0fResolveResponse\x12\x18\n" +
 	"\aongoing\x18\x01 \x03(\x03R\aongoing\x12\x1c\n" +
-	"\tcommitted\x18\x02 \x03(\x03R\tcommitted\"|\n" +
+	"\tcommitted\x18\x02 \x03(\x03R\tcommitted\"\xa0\x01\n" +
 	"\x13DescribeNodeRequest\x12,\n" +
 	"\x12even_if_recovering\x18\x01 \x01(\bR\x10evenIfRecovering\x12\x15\n" +
 	"\x05group\x18\xca\x02 \x01(\x04R\x05group\x12 \n" +
 	"\vmeta_leader\x18\xb6\x02 \x01(\bR\n" +
-	"metaLeader\"\xa0\x04\n" +
+	"metaLeader\x12\"\n" +
+	"\fif_recovered\x18\xb4\x06 \x01(\bR\vifRecovered\"\xa0\x04\n" +
 	"\x14DescribeNodeResponse\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\x04R\x06nodeId\x12\x1d\n" +
 	"\n" +
@@ -17610,7 +17697,7 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\x05State\x12\b\n" +
 	"\x04WELL\x10\x00\x12\b\n" +
 	"\x04SLOW\x10\x01\x12\t\n" +
-	"\x05HANGS\x10\x02\"\xca\x05\n" +
+	"\x05HANGS\x10\x02\"\x8b\x06\n" +
 	"\vGroupStatus\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\x04R\x05group\x12\x18\n" +
 	"\areplica\x18\x02 \x01(\x04R\areplica\x12\x12\n" +
@@ -17638,7 +17725,8 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"copy_bytes\x18Q \x01(\x03R\tcopyBytes\x12A\n" +
 	"\n" +
 	"compaction\x18\xbe\x01 \x01(\v2 .reprise.api.v1.CompactionStatusR\n" +
-	"compactionB\x10\n" +
+	"compaction\x12?\n" +
+	"\fif_recovered\x18\xb4\x06 \x01(\v2\x1b.reprise.api.v1.KeptOffsetsR\vifRecoveredB\x10\n" +
 	"\x0e_damaged_below\"\xcd\x01\n" +
 	"\x10CompactionStatus\x12!\n" +
 	"\fclean_offset\x18\x01 \x01(\x03R\vcleanOffset\x12\x1f\n" +
@@ -18301,7 +18389,7 @@ func file_broker_api_api_proto_rawDescGZIP() []byte {
 }
 
 var file_broker_api_api_proto_enumTypes = make([]protoimpl.EnumInfo, 14)
-var file_broker_api_api_proto_msgTypes = make([]protoimpl.MessageInfo, 200)
+var file_broker_api_api_proto_msgTypes = make([]protoimpl.MessageInfo, 201)
 var file_broker_api_api_proto_goTypes = []any{
 	(Code)(0),                            // 0: reprise.api.v1.Code
 	(Acks)(0),                            // 1: reprise.api.v1.Acks
@@ -18403,125 +18491,126 @@ var file_broker_api_api_proto_goTypes = []any{
 	(*RecoverPartitionRequest)(nil),      // 97: reprise.api.v1.RecoverPartitionRequest
 	(*RecoverPartitionResponse)(nil),     // 98: reprise.api.v1.RecoverPartitionResponse
 	(*RecoveryPlan)(nil),                 // 99: reprise.api.v1.RecoveryPlan
-	(*EndRecoveryRequest)(nil),           // 100: reprise.api.v1.EndRecoveryRequest
-	(*EndRecoveryResponse)(nil),          // 101: reprise.api.v1.EndRecoveryResponse
-	(*ResolveRequest)(nil),               // 102: reprise.api.v1.ResolveRequest
-	(*ResolveResponse)(nil),              // 103: reprise.api.v1.ResolveResponse
-	(*DescribeNodeRequest)(nil),          // 104: reprise.api.v1.DescribeNodeRequest
-	(*DescribeNodeResponse)(nil),         // 105: reprise.api.v1.DescribeNodeResponse
-	(*DiskHealth)(nil),                   // 106: reprise.api.v1.DiskHealth
-	(*GroupStatus)(nil),                  // 107: reprise.api.v1.GroupStatus
-	(*CompactionStatus)(nil),             // 108: reprise.api.v1.CompactionStatus
-	(*PeerProgress)(nil),                 // 109: reprise.api.v1.PeerProgress
-	(*ReplicaChangedRequest)(nil),        // 110: reprise.api.v1.ReplicaChangedRequest
-	(*ReplicaChangedResponse)(nil),       // 111: reprise.api.v1.ReplicaChangedResponse
-	(*GroupPartition)(nil),               // 112: reprise.api.v1.GroupPartition
-	(*JoinGroupRequest)(nil),             // 113: reprise.api.v1.JoinGroupRequest
-	(*BeatRequest)(nil),                  // 114: reprise.api.v1.BeatRequest
-	(*MembershipResponse)(nil),           // 115: reprise.api.v1.MembershipResponse
-	(*LeaveGroupRequest)(nil),            // 116: reprise.api.v1.LeaveGroupRequest
-	(*LeaveGroupResponse)(nil),           // 117: reprise.api.v1.LeaveGroupResponse
-	(*GroupOffset)(nil),                  // 118: reprise.api.v1.GroupOffset
-	(*CommitOffsetsRequest)(nil),         // 119: reprise.api.v1.CommitOffsetsRequest
-	(*CommitOffsetsResponse)(nil),        // 120: reprise.api.v1.CommitOffsetsResponse
-	(*FetchOffsetsRequest)(nil),          // 121: reprise.api.v1.FetchOffsetsRequest
-	(*FetchOffsetsResponse)(nil),         // 122: reprise.api.v1.FetchOffsetsResponse
-	(*ResetOffsetsRequest)(nil),          // 123: reprise.api.v1.ResetOffsetsRequest
-	(*ResetOffsetsResponse)(nil),         // 124: reprise.api.v1.ResetOffsetsResponse
-	(*DeleteGroupRequest)(nil),           // 125: reprise.api.v1.DeleteGroupRequest
-	(*DeleteGroupResponse)(nil),          // 126: reprise.api.v1.DeleteGroupResponse
-	(*DescribeGroupRequest)(nil),         // 127: reprise.api.v1.DescribeGroupRequest
-	(*DescribeGroupResponse)(nil),        // 128: reprise.api.v1.DescribeGroupResponse
-	(*GroupMember)(nil),                  // 129: reprise.api.v1.GroupMember
-	(*ListGroupsRequest)(nil),            // 130: reprise.api.v1.ListGroupsRequest
-	(*ListGroupsResponse)(nil),           // 131: reprise.api.v1.ListGroupsResponse
-	(*GroupSummary)(nil),                 // 132: reprise.api.v1.GroupSummary
-	(*GroupMode)(nil),                    // 133: reprise.api.v1.GroupMode
-	(*KafkaMember)(nil),                  // 134: reprise.api.v1.KafkaMember
-	(*KafkaClient)(nil),                  // 135: reprise.api.v1.KafkaClient
-	(*KafkaMemberInfo)(nil),              // 136: reprise.api.v1.KafkaMemberInfo
-	(*NamedBytes)(nil),                   // 137: reprise.api.v1.NamedBytes
-	(*ClassicJoinRequest)(nil),           // 138: reprise.api.v1.ClassicJoinRequest
-	(*ClassicJoinResponse)(nil),          // 139: reprise.api.v1.ClassicJoinResponse
-	(*ClassicSyncRequest)(nil),           // 140: reprise.api.v1.ClassicSyncRequest
-	(*ClassicSyncResponse)(nil),          // 141: reprise.api.v1.ClassicSyncResponse
-	(*ClassicBeatRequest)(nil),           // 142: reprise.api.v1.ClassicBeatRequest
-	(*ClassicBeatResponse)(nil),          // 143: reprise.api.v1.ClassicBeatResponse
-	(*ConsumerBeatRequest)(nil),          // 144: reprise.api.v1.ConsumerBeatRequest
-	(*ConsumerBeatResponse)(nil),         // 145: reprise.api.v1.ConsumerBeatResponse
-	(*RemoveMembersRequest)(nil),         // 146: reprise.api.v1.RemoveMembersRequest
-	(*RemoveMembersResponse)(nil),        // 147: reprise.api.v1.RemoveMembersResponse
-	(*DeleteOffsetsRequest)(nil),         // 148: reprise.api.v1.DeleteOffsetsRequest
-	(*DeleteOffsetsResponse)(nil),        // 149: reprise.api.v1.DeleteOffsetsResponse
-	(*Transactor)(nil),                   // 150: reprise.api.v1.Transactor
-	(*InitTransactorRequest)(nil),        // 151: reprise.api.v1.InitTransactorRequest
-	(*InitTransactorResponse)(nil),       // 152: reprise.api.v1.InitTransactorResponse
-	(*AddToTransactionRequest)(nil),      // 153: reprise.api.v1.AddToTransactionRequest
-	(*AddToTransactionResponse)(nil),     // 154: reprise.api.v1.AddToTransactionResponse
-	(*EndTransactionRequest)(nil),        // 155: reprise.api.v1.EndTransactionRequest
-	(*EndTransactionResponse)(nil),       // 156: reprise.api.v1.EndTransactionResponse
-	(*EnlistRequest)(nil),                // 157: reprise.api.v1.EnlistRequest
-	(*EnlistResponse)(nil),               // 158: reprise.api.v1.EnlistResponse
-	(*WriteMarkerRequest)(nil),           // 159: reprise.api.v1.WriteMarkerRequest
-	(*WriteMarkerResponse)(nil),          // 160: reprise.api.v1.WriteMarkerResponse
-	(*TransactionInfo)(nil),              // 161: reprise.api.v1.TransactionInfo
-	(*PauseCommitsRequest)(nil),          // 162: reprise.api.v1.PauseCommitsRequest
-	(*PauseCommitsResponse)(nil),         // 163: reprise.api.v1.PauseCommitsResponse
-	(*CommitPause)(nil),                  // 164: reprise.api.v1.CommitPause
-	(*ListTransactionsRequest)(nil),      // 165: reprise.api.v1.ListTransactionsRequest
-	(*ListTransactionsResponse)(nil),     // 166: reprise.api.v1.ListTransactionsResponse
-	(*DescribeTransactionRequest)(nil),   // 167: reprise.api.v1.DescribeTransactionRequest
-	(*DescribeTransactionResponse)(nil),  // 168: reprise.api.v1.DescribeTransactionResponse
-	(*AbortTransactionRequest)(nil),      // 169: reprise.api.v1.AbortTransactionRequest
-	(*AbortTransactionResponse)(nil),     // 170: reprise.api.v1.AbortTransactionResponse
-	(*CopySegmentRequest)(nil),           // 171: reprise.api.v1.CopySegmentRequest
-	(*CopySegmentResponse)(nil),          // 172: reprise.api.v1.CopySegmentResponse
-	(*ScramCredential)(nil),              // 173: reprise.api.v1.ScramCredential
-	(*PutUserRequest)(nil),               // 174: reprise.api.v1.PutUserRequest
-	(*PutUserResponse)(nil),              // 175: reprise.api.v1.PutUserResponse
-	(*AlterCredentialRequest)(nil),       // 176: reprise.api.v1.AlterCredentialRequest
-	(*AlterCredentialResponse)(nil),      // 177: reprise.api.v1.AlterCredentialResponse
-	(*SaslRequest)(nil),                  // 178: reprise.api.v1.SaslRequest
-	(*SaslResponse)(nil),                 // 179: reprise.api.v1.SaslResponse
-	(*AuthorizeRequest)(nil),             // 180: reprise.api.v1.AuthorizeRequest
-	(*AuthorizeResponse)(nil),            // 181: reprise.api.v1.AuthorizeResponse
-	(*Authorized)(nil),                   // 182: reprise.api.v1.Authorized
-	(*DeleteUserRequest)(nil),            // 183: reprise.api.v1.DeleteUserRequest
-	(*DeleteUserResponse)(nil),           // 184: reprise.api.v1.DeleteUserResponse
-	(*DescribeUsersRequest)(nil),         // 185: reprise.api.v1.DescribeUsersRequest
-	(*DescribeUsersResponse)(nil),        // 186: reprise.api.v1.DescribeUsersResponse
-	(*UserInfo)(nil),                     // 187: reprise.api.v1.UserInfo
-	(*Acl)(nil),                          // 188: reprise.api.v1.Acl
-	(*CreateAclsRequest)(nil),            // 189: reprise.api.v1.CreateAclsRequest
-	(*CreateAclsResponse)(nil),           // 190: reprise.api.v1.CreateAclsResponse
-	(*DeleteAclsRequest)(nil),            // 191: reprise.api.v1.DeleteAclsRequest
-	(*DeleteAclsResponse)(nil),           // 192: reprise.api.v1.DeleteAclsResponse
-	(*DescribeAclsRequest)(nil),          // 193: reprise.api.v1.DescribeAclsRequest
-	(*DescribeAclsResponse)(nil),         // 194: reprise.api.v1.DescribeAclsResponse
-	(*PeerBatch)(nil),                    // 195: reprise.api.v1.PeerBatch
-	(*DiskSpeed)(nil),                    // 196: reprise.api.v1.DiskSpeed
-	(*EntryPart)(nil),                    // 197: reprise.api.v1.EntryPart
-	(*RaftMessage)(nil),                  // 198: reprise.api.v1.RaftMessage
-	(*LeaderHint)(nil),                   // 199: reprise.api.v1.LeaderHint
-	(*Quota)(nil),                        // 200: reprise.api.v1.Quota
-	(*AlterQuotasRequest)(nil),           // 201: reprise.api.v1.AlterQuotasRequest
-	(*AlterQuotasResponse)(nil),          // 202: reprise.api.v1.AlterQuotasResponse
-	(*DescribeQuotasRequest)(nil),        // 203: reprise.api.v1.DescribeQuotasRequest
-	(*DescribeQuotasResponse)(nil),       // 204: reprise.api.v1.DescribeQuotasResponse
-	(*AdmitRequest)(nil),                 // 205: reprise.api.v1.AdmitRequest
-	(*AdmitResponse)(nil),                // 206: reprise.api.v1.AdmitResponse
-	(*AcquireRequest_Source)(nil),        // 207: reprise.api.v1.AcquireRequest.Source
-	(*Acquisition_Refusal)(nil),          // 208: reprise.api.v1.Acquisition.Refusal
-	(*AwaitRecordsRequest_Position)(nil), // 209: reprise.api.v1.AwaitRecordsRequest.Position
-	(*AwaitRecordsResponse_Log)(nil),     // 210: reprise.api.v1.AwaitRecordsResponse.Log
-	(*ConsumerBeatRequest_Names)(nil),    // 211: reprise.api.v1.ConsumerBeatRequest.Names
-	(*ConsumerBeatRequest_Pattern)(nil),  // 212: reprise.api.v1.ConsumerBeatRequest.Pattern
-	(*ConsumerBeatRequest_Owned)(nil),    // 213: reprise.api.v1.ConsumerBeatRequest.Owned
+	(*KeptOffsets)(nil),                  // 100: reprise.api.v1.KeptOffsets
+	(*EndRecoveryRequest)(nil),           // 101: reprise.api.v1.EndRecoveryRequest
+	(*EndRecoveryResponse)(nil),          // 102: reprise.api.v1.EndRecoveryResponse
+	(*ResolveRequest)(nil),               // 103: reprise.api.v1.ResolveRequest
+	(*ResolveResponse)(nil),              // 104: reprise.api.v1.ResolveResponse
+	(*DescribeNodeRequest)(nil),          // 105: reprise.api.v1.DescribeNodeRequest
+	(*DescribeNodeResponse)(nil),         // 106: reprise.api.v1.DescribeNodeResponse
+	(*DiskHealth)(nil),                   // 107: reprise.api.v1.DiskHealth
+	(*GroupStatus)(nil),                  // 108: reprise.api.v1.GroupStatus
+	(*CompactionStatus)(nil),             // 109: reprise.api.v1.CompactionStatus
+	(*PeerProgress)(nil),                 // 110: reprise.api.v1.PeerProgress
+	(*ReplicaChangedRequest)(nil),        // 111: reprise.api.v1.ReplicaChangedRequest
+	(*ReplicaChangedResponse)(nil),       // 112: reprise.api.v1.ReplicaChangedResponse
+	(*GroupPartition)(nil),               // 113: reprise.api.v1.GroupPartition
+	(*JoinGroupRequest)(nil),             // 114: reprise.api.v1.JoinGroupRequest
+	(*BeatRequest)(nil),                  // 115: reprise.api.v1.BeatRequest
+	(*MembershipResponse)(nil),           // 116: reprise.api.v1.MembershipResponse
+	(*LeaveGroupRequest)(nil),            // 117: reprise.api.v1.LeaveGroupRequest
+	(*LeaveGroupResponse)(nil),           // 118: reprise.api.v1.LeaveGroupResponse
+	(*GroupOffset)(nil),                  // 119: reprise.api.v1.GroupOffset
+	(*CommitOffsetsRequest)(nil),         // 120: reprise.api.v1.CommitOffsetsRequest
+	(*CommitOffsetsResponse)(nil),        // 121: reprise.api.v1.CommitOffsetsResponse
+	(*FetchOffsetsRequest)(nil),          // 122: reprise.api.v1.FetchOffsetsRequest
+	(*FetchOffsetsResponse)(nil),         // 123: reprise.api.v1.FetchOffsetsResponse
+	(*ResetOffsetsRequest)(nil),          // 124: reprise.api.v1.ResetOffsetsRequest
+	(*ResetOffsetsResponse)(nil),         // 125: reprise.api.v1.ResetOffsetsResponse
+	(*DeleteGroupRequest)(nil),           // 126: reprise.api.v1.DeleteGroupRequest
+	(*DeleteGroupResponse)(nil),          // 127: reprise.api.v1.DeleteGroupResponse
+	(*DescribeGroupRequest)(nil),         // 128: reprise.api.v1.DescribeGroupRequest
+	(*DescribeGroupResponse)(nil),        // 129: reprise.api.v1.DescribeGroupResponse
+	(*GroupMember)(nil),                  // 130: reprise.api.v1.GroupMember
+	(*ListGroupsRequest)(nil),            // 131: reprise.api.v1.ListGroupsRequest
+	(*ListGroupsResponse)(nil),           // 132: reprise.api.v1.ListGroupsResponse
+	(*GroupSummary)(nil),                 // 133: reprise.api.v1.GroupSummary
+	(*GroupMode)(nil),                    // 134: reprise.api.v1.GroupMode
+	(*KafkaMember)(nil),                  // 135: reprise.api.v1.KafkaMember
+	(*KafkaClient)(nil),                  // 136: reprise.api.v1.KafkaClient
+	(*KafkaMemberInfo)(nil),              // 137: reprise.api.v1.KafkaMemberInfo
+	(*NamedBytes)(nil),                   // 138: reprise.api.v1.NamedBytes
+	(*ClassicJoinRequest)(nil),           // 139: reprise.api.v1.ClassicJoinRequest
+	(*ClassicJoinResponse)(nil),          // 140: reprise.api.v1.ClassicJoinResponse
+	(*ClassicSyncRequest)(nil),           // 141: reprise.api.v1.ClassicSyncRequest
+	(*ClassicSyncResponse)(nil),          // 142: reprise.api.v1.ClassicSyncResponse
+	(*ClassicBeatRequest)(nil),           // 143: reprise.api.v1.ClassicBeatRequest
+	(*ClassicBeatResponse)(nil),          // 144: reprise.api.v1.ClassicBeatResponse
+	(*ConsumerBeatRequest)(nil),          // 145: reprise.api.v1.ConsumerBeatRequest
+	(*ConsumerBeatResponse)(nil),         // 146: reprise.api.v1.ConsumerBeatResponse
+	(*RemoveMembersRequest)(nil),         // 147: reprise.api.v1.RemoveMembersRequest
+	(*RemoveMembersResponse)(nil),        // 148: reprise.api.v1.RemoveMembersResponse
+	(*DeleteOffsetsRequest)(nil),         // 149: reprise.api.v1.DeleteOffsetsRequest
+	(*DeleteOffsetsResponse)(nil),        // 150: reprise.api.v1.DeleteOffsetsResponse
+	(*Transactor)(nil),                   // 151: reprise.api.v1.Transactor
+	(*InitTransactorRequest)(nil),        // 152: reprise.api.v1.InitTransactorRequest
+	(*InitTransactorResponse)(nil),       // 153: reprise.api.v1.InitTransactorResponse
+	(*AddToTransactionRequest)(nil),      // 154: reprise.api.v1.AddToTransactionRequest
+	(*AddToTransactionResponse)(nil),     // 155: reprise.api.v1.AddToTransactionResponse
+	(*EndTransactionRequest)(nil),        // 156: reprise.api.v1.EndTransactionRequest
+	(*EndTransactionResponse)(nil),       // 157: reprise.api.v1.EndTransactionResponse
+	(*EnlistRequest)(nil),                // 158: reprise.api.v1.EnlistRequest
+	(*EnlistResponse)(nil),               // 159: reprise.api.v1.EnlistResponse
+	(*WriteMarkerRequest)(nil),           // 160: reprise.api.v1.WriteMarkerRequest
+	(*WriteMarkerResponse)(nil),          // 161: reprise.api.v1.WriteMarkerResponse
+	(*TransactionInfo)(nil),              // 162: reprise.api.v1.TransactionInfo
+	(*PauseCommitsRequest)(nil),          // 163: reprise.api.v1.PauseCommitsRequest
+	(*PauseCommitsResponse)(nil),         // 164: reprise.api.v1.PauseCommitsResponse
+	(*CommitPause)(nil),                  // 165: reprise.api.v1.CommitPause
+	(*ListTransactionsRequest)(nil),      // 166: reprise.api.v1.ListTransactionsRequest
+	(*ListTransactionsResponse)(nil),     // 167: reprise.api.v1.ListTransactionsResponse
+	(*DescribeTransactionRequest)(nil),   // 168: reprise.api.v1.DescribeTransactionRequest
+	(*DescribeTransactionResponse)(nil),  // 169: reprise.api.v1.DescribeTransactionResponse
+	(*AbortTransactionRequest)(nil),      // 170: reprise.api.v1.AbortTransactionRequest
+	(*AbortTransactionResponse)(nil),     // 171: reprise.api.v1.AbortTransactionResponse
+	(*CopySegmentRequest)(nil),           // 172: reprise.api.v1.CopySegmentRequest
+	(*CopySegmentResponse)(nil),          // 173: reprise.api.v1.CopySegmentResponse
+	(*ScramCredential)(nil),              // 174: reprise.api.v1.ScramCredential
+	(*PutUserRequest)(nil),               // 175: reprise.api.v1.PutUserRequest
+	(*PutUserResponse)(nil),              // 176: reprise.api.v1.PutUserResponse
+	(*AlterCredentialRequest)(nil),       // 177: reprise.api.v1.AlterCredentialRequest
+	(*AlterCredentialResponse)(nil),      // 178: reprise.api.v1.AlterCredentialResponse
+	(*SaslRequest)(nil),                  // 179: reprise.api.v1.SaslRequest
+	(*SaslResponse)(nil),                 // 180: reprise.api.v1.SaslResponse
+	(*AuthorizeRequest)(nil),             // 181: reprise.api.v1.AuthorizeRequest
+	(*AuthorizeResponse)(nil),            // 182: reprise.api.v1.AuthorizeResponse
+	(*Authorized)(nil),                   // 183: reprise.api.v1.Authorized
+	(*DeleteUserRequest)(nil),            // 184: reprise.api.v1.DeleteUserRequest
+	(*DeleteUserResponse)(nil),           // 185: reprise.api.v1.DeleteUserResponse
+	(*DescribeUsersRequest)(nil),         // 186: reprise.api.v1.DescribeUsersRequest
+	(*DescribeUsersResponse)(nil),        // 187: reprise.api.v1.DescribeUsersResponse
+	(*UserInfo)(nil),                     // 188: reprise.api.v1.UserInfo
+	(*Acl)(nil),                          // 189: reprise.api.v1.Acl
+	(*CreateAclsRequest)(nil),            // 190: reprise.api.v1.CreateAclsRequest
+	(*CreateAclsResponse)(nil),           // 191: reprise.api.v1.CreateAclsResponse
+	(*DeleteAclsRequest)(nil),            // 192: reprise.api.v1.DeleteAclsRequest
+	(*DeleteAclsResponse)(nil),           // 193: reprise.api.v1.DeleteAclsResponse
+	(*DescribeAclsRequest)(nil),          // 194: reprise.api.v1.DescribeAclsRequest
+	(*DescribeAclsResponse)(nil),         // 195: reprise.api.v1.DescribeAclsResponse
+	(*PeerBatch)(nil),                    // 196: reprise.api.v1.PeerBatch
+	(*DiskSpeed)(nil),                    // 197: reprise.api.v1.DiskSpeed
+	(*EntryPart)(nil),                    // 198: reprise.api.v1.EntryPart
+	(*RaftMessage)(nil),                  // 199: reprise.api.v1.RaftMessage
+	(*LeaderHint)(nil),                   // 200: reprise.api.v1.LeaderHint
+	(*Quota)(nil),                        // 201: reprise.api.v1.Quota
+	(*AlterQuotasRequest)(nil),           // 202: reprise.api.v1.AlterQuotasRequest
+	(*AlterQuotasResponse)(nil),          // 203: reprise.api.v1.AlterQuotasResponse
+	(*DescribeQuotasRequest)(nil),        // 204: reprise.api.v1.DescribeQuotasRequest
+	(*DescribeQuotasResponse)(nil),       // 205: reprise.api.v1.DescribeQuotasResponse
+	(*AdmitRequest)(nil),                 // 206: reprise.api.v1.AdmitRequest
+	(*AdmitResponse)(nil),                // 207: reprise.api.v1.AdmitResponse
+	(*AcquireRequest_Source)(nil),        // 208: reprise.api.v1.AcquireRequest.Source
+	(*Acquisition_Refusal)(nil),          // 209: reprise.api.v1.Acquisition.Refusal
+	(*AwaitRecordsRequest_Position)(nil), // 210: reprise.api.v1.AwaitRecordsRequest.Position
+	(*AwaitRecordsResponse_Log)(nil),     // 211: reprise.api.v1.AwaitRecordsResponse.Log
+	(*ConsumerBeatRequest_Names)(nil),    // 212: reprise.api.v1.ConsumerBeatRequest.Names
+	(*ConsumerBeatRequest_Pattern)(nil),  // 213: reprise.api.v1.ConsumerBeatRequest.Pattern
+	(*ConsumerBeatRequest_Owned)(nil),    // 214: reprise.api.v1.ConsumerBeatRequest.Owned
 }
 var file_broker_api_api_proto_depIdxs = []int32{
 	18,  // 0: reprise.api.v1.Message.request:type_name -> reprise.api.v1.Request
 	19,  // 1: reprise.api.v1.Message.response:type_name -> reprise.api.v1.Response
-	195, // 2: reprise.api.v1.Message.peer:type_name -> reprise.api.v1.PeerBatch
+	196, // 2: reprise.api.v1.Message.peer:type_name -> reprise.api.v1.PeerBatch
 	15,  // 3: reprise.api.v1.Message.probe:type_name -> reprise.api.v1.LinkProbe
 	16,  // 4: reprise.api.v1.Message.detour:type_name -> reprise.api.v1.Detour
 	14,  // 5: reprise.api.v1.Detour.message:type_name -> reprise.api.v1.Message
@@ -18548,55 +18637,55 @@ var file_broker_api_api_proto_depIdxs = []int32{
 	93,  // 26: reprise.api.v1.Request.drain_node:type_name -> reprise.api.v1.DrainNodeRequest
 	95,  // 27: reprise.api.v1.Request.demote_node:type_name -> reprise.api.v1.DemoteNodeRequest
 	97,  // 28: reprise.api.v1.Request.recover_partition:type_name -> reprise.api.v1.RecoverPartitionRequest
-	100, // 29: reprise.api.v1.Request.end_recovery:type_name -> reprise.api.v1.EndRecoveryRequest
-	102, // 30: reprise.api.v1.Request.resolve:type_name -> reprise.api.v1.ResolveRequest
-	104, // 31: reprise.api.v1.Request.describe_node:type_name -> reprise.api.v1.DescribeNodeRequest
-	171, // 32: reprise.api.v1.Request.copy_segment:type_name -> reprise.api.v1.CopySegmentRequest
-	110, // 33: reprise.api.v1.Request.replica_changed:type_name -> reprise.api.v1.ReplicaChangedRequest
+	101, // 29: reprise.api.v1.Request.end_recovery:type_name -> reprise.api.v1.EndRecoveryRequest
+	103, // 30: reprise.api.v1.Request.resolve:type_name -> reprise.api.v1.ResolveRequest
+	105, // 31: reprise.api.v1.Request.describe_node:type_name -> reprise.api.v1.DescribeNodeRequest
+	172, // 32: reprise.api.v1.Request.copy_segment:type_name -> reprise.api.v1.CopySegmentRequest
+	111, // 33: reprise.api.v1.Request.replica_changed:type_name -> reprise.api.v1.ReplicaChangedRequest
 	82,  // 34: reprise.api.v1.Request.update_node:type_name -> reprise.api.v1.UpdateNodeRequest
-	113, // 35: reprise.api.v1.Request.join_group:type_name -> reprise.api.v1.JoinGroupRequest
-	114, // 36: reprise.api.v1.Request.beat:type_name -> reprise.api.v1.BeatRequest
-	116, // 37: reprise.api.v1.Request.leave_group:type_name -> reprise.api.v1.LeaveGroupRequest
-	119, // 38: reprise.api.v1.Request.commit_offsets:type_name -> reprise.api.v1.CommitOffsetsRequest
-	121, // 39: reprise.api.v1.Request.fetch_offsets:type_name -> reprise.api.v1.FetchOffsetsRequest
-	123, // 40: reprise.api.v1.Request.reset_offsets:type_name -> reprise.api.v1.ResetOffsetsRequest
-	125, // 41: reprise.api.v1.Request.delete_group:type_name -> reprise.api.v1.DeleteGroupRequest
-	138, // 42: reprise.api.v1.Request.classic_join:type_name -> reprise.api.v1.ClassicJoinRequest
-	140, // 43: reprise.api.v1.Request.classic_sync:type_name -> reprise.api.v1.ClassicSyncRequest
-	142, // 44: reprise.api.v1.Request.classic_beat:type_name -> reprise.api.v1.ClassicBeatRequest
-	144, // 45: reprise.api.v1.Request.consumer_beat:type_name -> reprise.api.v1.ConsumerBeatRequest
-	146, // 46: reprise.api.v1.Request.remove_members:type_name -> reprise.api.v1.RemoveMembersRequest
-	148, // 47: reprise.api.v1.Request.delete_offsets:type_name -> reprise.api.v1.DeleteOffsetsRequest
-	127, // 48: reprise.api.v1.Request.describe_group:type_name -> reprise.api.v1.DescribeGroupRequest
-	130, // 49: reprise.api.v1.Request.list_groups:type_name -> reprise.api.v1.ListGroupsRequest
+	114, // 35: reprise.api.v1.Request.join_group:type_name -> reprise.api.v1.JoinGroupRequest
+	115, // 36: reprise.api.v1.Request.beat:type_name -> reprise.api.v1.BeatRequest
+	117, // 37: reprise.api.v1.Request.leave_group:type_name -> reprise.api.v1.LeaveGroupRequest
+	120, // 38: reprise.api.v1.Request.commit_offsets:type_name -> reprise.api.v1.CommitOffsetsRequest
+	122, // 39: reprise.api.v1.Request.fetch_offsets:type_name -> reprise.api.v1.FetchOffsetsRequest
+	124, // 40: reprise.api.v1.Request.reset_offsets:type_name -> reprise.api.v1.ResetOffsetsRequest
+	126, // 41: reprise.api.v1.Request.delete_group:type_name -> reprise.api.v1.DeleteGroupRequest
+	139, // 42: reprise.api.v1.Request.classic_join:type_name -> reprise.api.v1.ClassicJoinRequest
+	141, // 43: reprise.api.v1.Request.classic_sync:type_name -> reprise.api.v1.ClassicSyncRequest
+	143, // 44: reprise.api.v1.Request.classic_beat:type_name -> reprise.api.v1.ClassicBeatRequest
+	145, // 45: reprise.api.v1.Request.consumer_beat:type_name -> reprise.api.v1.ConsumerBeatRequest
+	147, // 46: reprise.api.v1.Request.remove_members:type_name -> reprise.api.v1.RemoveMembersRequest
+	149, // 47: reprise.api.v1.Request.delete_offsets:type_name -> reprise.api.v1.DeleteOffsetsRequest
+	128, // 48: reprise.api.v1.Request.describe_group:type_name -> reprise.api.v1.DescribeGroupRequest
+	131, // 49: reprise.api.v1.Request.list_groups:type_name -> reprise.api.v1.ListGroupsRequest
 	34,  // 50: reprise.api.v1.Request.alter_topic:type_name -> reprise.api.v1.AlterTopicRequest
 	37,  // 51: reprise.api.v1.Request.alter_settings:type_name -> reprise.api.v1.AlterSettingsRequest
 	44,  // 52: reprise.api.v1.Request.describe_settings:type_name -> reprise.api.v1.DescribeSettingsRequest
 	39,  // 53: reprise.api.v1.Request.alter_group_configs:type_name -> reprise.api.v1.AlterGroupConfigsRequest
 	41,  // 54: reprise.api.v1.Request.describe_group_configs:type_name -> reprise.api.v1.DescribeGroupConfigsRequest
 	46,  // 55: reprise.api.v1.Request.add_partitions:type_name -> reprise.api.v1.AddPartitionsRequest
-	174, // 56: reprise.api.v1.Request.put_user:type_name -> reprise.api.v1.PutUserRequest
-	183, // 57: reprise.api.v1.Request.delete_user:type_name -> reprise.api.v1.DeleteUserRequest
-	185, // 58: reprise.api.v1.Request.describe_users:type_name -> reprise.api.v1.DescribeUsersRequest
-	189, // 59: reprise.api.v1.Request.create_acls:type_name -> reprise.api.v1.CreateAclsRequest
-	191, // 60: reprise.api.v1.Request.delete_acls:type_name -> reprise.api.v1.DeleteAclsRequest
-	193, // 61: reprise.api.v1.Request.describe_acls:type_name -> reprise.api.v1.DescribeAclsRequest
-	178, // 62: reprise.api.v1.Request.sasl:type_name -> reprise.api.v1.SaslRequest
-	180, // 63: reprise.api.v1.Request.authorize:type_name -> reprise.api.v1.AuthorizeRequest
-	176, // 64: reprise.api.v1.Request.alter_credential:type_name -> reprise.api.v1.AlterCredentialRequest
+	175, // 56: reprise.api.v1.Request.put_user:type_name -> reprise.api.v1.PutUserRequest
+	184, // 57: reprise.api.v1.Request.delete_user:type_name -> reprise.api.v1.DeleteUserRequest
+	186, // 58: reprise.api.v1.Request.describe_users:type_name -> reprise.api.v1.DescribeUsersRequest
+	190, // 59: reprise.api.v1.Request.create_acls:type_name -> reprise.api.v1.CreateAclsRequest
+	192, // 60: reprise.api.v1.Request.delete_acls:type_name -> reprise.api.v1.DeleteAclsRequest
+	194, // 61: reprise.api.v1.Request.describe_acls:type_name -> reprise.api.v1.DescribeAclsRequest
+	179, // 62: reprise.api.v1.Request.sasl:type_name -> reprise.api.v1.SaslRequest
+	181, // 63: reprise.api.v1.Request.authorize:type_name -> reprise.api.v1.AuthorizeRequest
+	177, // 64: reprise.api.v1.Request.alter_credential:type_name -> reprise.api.v1.AlterCredentialRequest
 	75,  // 65: reprise.api.v1.Request.describe_producers:type_name -> reprise.api.v1.DescribeProducersRequest
-	151, // 66: reprise.api.v1.Request.init_transactor:type_name -> reprise.api.v1.InitTransactorRequest
-	153, // 67: reprise.api.v1.Request.add_to_transaction:type_name -> reprise.api.v1.AddToTransactionRequest
-	155, // 68: reprise.api.v1.Request.end_transaction:type_name -> reprise.api.v1.EndTransactionRequest
-	157, // 69: reprise.api.v1.Request.enlist:type_name -> reprise.api.v1.EnlistRequest
-	159, // 70: reprise.api.v1.Request.write_marker:type_name -> reprise.api.v1.WriteMarkerRequest
-	165, // 71: reprise.api.v1.Request.list_transactions:type_name -> reprise.api.v1.ListTransactionsRequest
-	167, // 72: reprise.api.v1.Request.describe_transaction:type_name -> reprise.api.v1.DescribeTransactionRequest
-	169, // 73: reprise.api.v1.Request.abort_transaction:type_name -> reprise.api.v1.AbortTransactionRequest
-	162, // 74: reprise.api.v1.Request.pause_commits:type_name -> reprise.api.v1.PauseCommitsRequest
-	201, // 75: reprise.api.v1.Request.alter_quotas:type_name -> reprise.api.v1.AlterQuotasRequest
-	203, // 76: reprise.api.v1.Request.describe_quotas:type_name -> reprise.api.v1.DescribeQuotasRequest
-	205, // 77: reprise.api.v1.Request.admit:type_name -> reprise.api.v1.AdmitRequest
+	152, // 66: reprise.api.v1.Request.init_transactor:type_name -> reprise.api.v1.InitTransactorRequest
+	154, // 67: reprise.api.v1.Request.add_to_transaction:type_name -> reprise.api.v1.AddToTransactionRequest
+	156, // 68: reprise.api.v1.Request.end_transaction:type_name -> reprise.api.v1.EndTransactionRequest
+	158, // 69: reprise.api.v1.Request.enlist:type_name -> reprise.api.v1.EnlistRequest
+	160, // 70: reprise.api.v1.Request.write_marker:type_name -> reprise.api.v1.WriteMarkerRequest
+	166, // 71: reprise.api.v1.Request.list_transactions:type_name -> reprise.api.v1.ListTransactionsRequest
+	168, // 72: reprise.api.v1.Request.describe_transaction:type_name -> reprise.api.v1.DescribeTransactionRequest
+	170, // 73: reprise.api.v1.Request.abort_transaction:type_name -> reprise.api.v1.AbortTransactionRequest
+	163, // 74: reprise.api.v1.Request.pause_commits:type_name -> reprise.api.v1.PauseCommitsRequest
+	202, // 75: reprise.api.v1.Request.alter_quotas:type_name -> reprise.api.v1.AlterQuotasRequest
+	204, // 76: reprise.api.v1.Request.describe_quotas:type_name -> reprise.api.v1.DescribeQuotasRequest
+	206, // 77: reprise.api.v1.Request.admit:type_name -> reprise.api.v1.AdmitRequest
 	20,  // 78: reprise.api.v1.Response.error:type_name -> reprise.api.v1.Error
 	23,  // 79: reprise.api.v1.Response.metadata:type_name -> reprise.api.v1.MetadataResponse
 	31,  // 80: reprise.api.v1.Response.create_topic:type_name -> reprise.api.v1.CreateTopicResponse
@@ -18620,54 +18709,54 @@ var file_broker_api_api_proto_depIdxs = []int32{
 	94,  // 98: reprise.api.v1.Response.drain_node:type_name -> reprise.api.v1.DrainNodeResponse
 	96,  // 99: reprise.api.v1.Response.demote_node:type_name -> reprise.api.v1.DemoteNodeResponse
 	98,  // 100: reprise.api.v1.Response.recover_partition:type_name -> reprise.api.v1.RecoverPartitionResponse
-	101, // 101: reprise.api.v1.Response.end_recovery:type_name -> reprise.api.v1.EndRecoveryResponse
-	103, // 102: reprise.api.v1.Response.resolve:type_name -> reprise.api.v1.ResolveResponse
-	105, // 103: reprise.api.v1.Response.describe_node:type_name -> reprise.api.v1.DescribeNodeResponse
-	172, // 104: reprise.api.v1.Response.copy_segment:type_name -> reprise.api.v1.CopySegmentResponse
-	111, // 105: reprise.api.v1.Response.replica_changed:type_name -> reprise.api.v1.ReplicaChangedResponse
+	102, // 101: reprise.api.v1.Response.end_recovery:type_name -> reprise.api.v1.EndRecoveryResponse
+	104, // 102: reprise.api.v1.Response.resolve:type_name -> reprise.api.v1.ResolveResponse
+	106, // 103: reprise.api.v1.Response.describe_node:type_name -> reprise.api.v1.DescribeNodeResponse
+	173, // 104: reprise.api.v1.Response.copy_segment:type_name -> reprise.api.v1.CopySegmentResponse
+	112, // 105: reprise.api.v1.Response.replica_changed:type_name -> reprise.api.v1.ReplicaChangedResponse
 	83,  // 106: reprise.api.v1.Response.update_node:type_name -> reprise.api.v1.UpdateNodeResponse
-	115, // 107: reprise.api.v1.Response.membership:type_name -> reprise.api.v1.MembershipResponse
-	117, // 108: reprise.api.v1.Response.leave_group:type_name -> reprise.api.v1.LeaveGroupResponse
-	120, // 109: reprise.api.v1.Response.commit_offsets:type_name -> reprise.api.v1.CommitOffsetsResponse
-	122, // 110: reprise.api.v1.Response.fetch_offsets:type_name -> reprise.api.v1.FetchOffsetsResponse
-	124, // 111: reprise.api.v1.Response.reset_offsets:type_name -> reprise.api.v1.ResetOffsetsResponse
-	126, // 112: reprise.api.v1.Response.delete_group:type_name -> reprise.api.v1.DeleteGroupResponse
-	139, // 113: reprise.api.v1.Response.classic_join:type_name -> reprise.api.v1.ClassicJoinResponse
-	141, // 114: reprise.api.v1.Response.classic_sync:type_name -> reprise.api.v1.ClassicSyncResponse
-	143, // 115: reprise.api.v1.Response.classic_beat:type_name -> reprise.api.v1.ClassicBeatResponse
-	145, // 116: reprise.api.v1.Response.consumer_beat:type_name -> reprise.api.v1.ConsumerBeatResponse
-	147, // 117: reprise.api.v1.Response.remove_members:type_name -> reprise.api.v1.RemoveMembersResponse
-	149, // 118: reprise.api.v1.Response.delete_offsets:type_name -> reprise.api.v1.DeleteOffsetsResponse
-	128, // 119: reprise.api.v1.Response.describe_group:type_name -> reprise.api.v1.DescribeGroupResponse
-	131, // 120: reprise.api.v1.Response.list_groups:type_name -> reprise.api.v1.ListGroupsResponse
+	116, // 107: reprise.api.v1.Response.membership:type_name -> reprise.api.v1.MembershipResponse
+	118, // 108: reprise.api.v1.Response.leave_group:type_name -> reprise.api.v1.LeaveGroupResponse
+	121, // 109: reprise.api.v1.Response.commit_offsets:type_name -> reprise.api.v1.CommitOffsetsResponse
+	123, // 110: reprise.api.v1.Response.fetch_offsets:type_name -> reprise.api.v1.FetchOffsetsResponse
+	125, // 111: reprise.api.v1.Response.reset_offsets:type_name -> reprise.api.v1.ResetOffsetsResponse
+	127, // 112: reprise.api.v1.Response.delete_group:type_name -> reprise.api.v1.DeleteGroupResponse
+	140, // 113: reprise.api.v1.Response.classic_join:type_name -> reprise.api.v1.ClassicJoinResponse
+	142, // 114: reprise.api.v1.Response.classic_sync:type_name -> reprise.api.v1.ClassicSyncResponse
+	144, // 115: reprise.api.v1.Response.classic_beat:type_name -> reprise.api.v1.ClassicBeatResponse
+	146, // 116: reprise.api.v1.Response.consumer_beat:type_name -> reprise.api.v1.ConsumerBeatResponse
+	148, // 117: reprise.api.v1.Response.remove_members:type_name -> reprise.api.v1.RemoveMembersResponse
+	150, // 118: reprise.api.v1.Response.delete_offsets:type_name -> reprise.api.v1.DeleteOffsetsResponse
+	129, // 119: reprise.api.v1.Response.describe_group:type_name -> reprise.api.v1.DescribeGroupResponse
+	132, // 120: reprise.api.v1.Response.list_groups:type_name -> reprise.api.v1.ListGroupsResponse
 	35,  // 121: reprise.api.v1.Response.alter_topic:type_name -> reprise.api.v1.AlterTopicResponse
 	38,  // 122: reprise.api.v1.Response.alter_settings:type_name -> reprise.api.v1.AlterSettingsResponse
 	45,  // 123: reprise.api.v1.Response.describe_settings:type_name -> reprise.api.v1.DescribeSettingsResponse
 	40,  // 124: reprise.api.v1.Response.alter_group_configs:type_name -> reprise.api.v1.AlterGroupConfigsResponse
 	42,  // 125: reprise.api.v1.Response.describe_group_configs:type_name -> reprise.api.v1.DescribeGroupConfigsResponse
 	47,  // 126: reprise.api.v1.Response.add_partitions:type_name -> reprise.api.v1.AddPartitionsResponse
-	175, // 127: reprise.api.v1.Response.put_user:type_name -> reprise.api.v1.PutUserResponse
-	184, // 128: reprise.api.v1.Response.delete_user:type_name -> reprise.api.v1.DeleteUserResponse
-	186, // 129: reprise.api.v1.Response.describe_users:type_name -> reprise.api.v1.DescribeUsersResponse
-	190, // 130: reprise.api.v1.Response.create_acls:type_name -> reprise.api.v1.CreateAclsResponse
-	192, // 131: reprise.api.v1.Response.delete_acls:type_name -> reprise.api.v1.DeleteAclsResponse
-	194, // 132: reprise.api.v1.Response.describe_acls:type_name -> reprise.api.v1.DescribeAclsResponse
-	179, // 133: reprise.api.v1.Response.sasl:type_name -> reprise.api.v1.SaslResponse
-	181, // 134: reprise.api.v1.Response.authorize:type_name -> reprise.api.v1.AuthorizeResponse
-	177, // 135: reprise.api.v1.Response.alter_credential:type_name -> reprise.api.v1.AlterCredentialResponse
+	176, // 127: reprise.api.v1.Response.put_user:type_name -> reprise.api.v1.PutUserResponse
+	185, // 128: reprise.api.v1.Response.delete_user:type_name -> reprise.api.v1.DeleteUserResponse
+	187, // 129: reprise.api.v1.Response.describe_users:type_name -> reprise.api.v1.DescribeUsersResponse
+	191, // 130: reprise.api.v1.Response.create_acls:type_name -> reprise.api.v1.CreateAclsResponse
+	193, // 131: reprise.api.v1.Response.delete_acls:type_name -> reprise.api.v1.DeleteAclsResponse
+	195, // 132: reprise.api.v1.Response.describe_acls:type_name -> reprise.api.v1.DescribeAclsResponse
+	180, // 133: reprise.api.v1.Response.sasl:type_name -> reprise.api.v1.SaslResponse
+	182, // 134: reprise.api.v1.Response.authorize:type_name -> reprise.api.v1.AuthorizeResponse
+	178, // 135: reprise.api.v1.Response.alter_credential:type_name -> reprise.api.v1.AlterCredentialResponse
 	76,  // 136: reprise.api.v1.Response.describe_producers:type_name -> reprise.api.v1.DescribeProducersResponse
-	152, // 137: reprise.api.v1.Response.init_transactor:type_name -> reprise.api.v1.InitTransactorResponse
-	154, // 138: reprise.api.v1.Response.add_to_transaction:type_name -> reprise.api.v1.AddToTransactionResponse
-	156, // 139: reprise.api.v1.Response.end_transaction:type_name -> reprise.api.v1.EndTransactionResponse
-	158, // 140: reprise.api.v1.Response.enlist:type_name -> reprise.api.v1.EnlistResponse
-	160, // 141: reprise.api.v1.Response.write_marker:type_name -> reprise.api.v1.WriteMarkerResponse
-	166, // 142: reprise.api.v1.Response.list_transactions:type_name -> reprise.api.v1.ListTransactionsResponse
-	168, // 143: reprise.api.v1.Response.describe_transaction:type_name -> reprise.api.v1.DescribeTransactionResponse
-	170, // 144: reprise.api.v1.Response.abort_transaction:type_name -> reprise.api.v1.AbortTransactionResponse
-	163, // 145: reprise.api.v1.Response.pause_commits:type_name -> reprise.api.v1.PauseCommitsResponse
-	202, // 146: reprise.api.v1.Response.alter_quotas:type_name -> reprise.api.v1.AlterQuotasResponse
-	204, // 147: reprise.api.v1.Response.describe_quotas:type_name -> reprise.api.v1.DescribeQuotasResponse
-	206, // 148: reprise.api.v1.Response.admit:type_name -> reprise.api.v1.AdmitResponse
+	153, // 137: reprise.api.v1.Response.init_transactor:type_name -> reprise.api.v1.InitTransactorResponse
+	155, // 138: reprise.api.v1.Response.add_to_transaction:type_name -> reprise.api.v1.AddToTransactionResponse
+	157, // 139: reprise.api.v1.Response.end_transaction:type_name -> reprise.api.v1.EndTransactionResponse
+	159, // 140: reprise.api.v1.Response.enlist:type_name -> reprise.api.v1.EnlistResponse
+	161, // 141: reprise.api.v1.Response.write_marker:type_name -> reprise.api.v1.WriteMarkerResponse
+	167, // 142: reprise.api.v1.Response.list_transactions:type_name -> reprise.api.v1.ListTransactionsResponse
+	169, // 143: reprise.api.v1.Response.describe_transaction:type_name -> reprise.api.v1.DescribeTransactionResponse
+	171, // 144: reprise.api.v1.Response.abort_transaction:type_name -> reprise.api.v1.AbortTransactionResponse
+	164, // 145: reprise.api.v1.Response.pause_commits:type_name -> reprise.api.v1.PauseCommitsResponse
+	203, // 146: reprise.api.v1.Response.alter_quotas:type_name -> reprise.api.v1.AlterQuotasResponse
+	205, // 147: reprise.api.v1.Response.describe_quotas:type_name -> reprise.api.v1.DescribeQuotasResponse
+	207, // 148: reprise.api.v1.Response.admit:type_name -> reprise.api.v1.AdmitResponse
 	0,   // 149: reprise.api.v1.Error.code:type_name -> reprise.api.v1.Code
 	21,  // 150: reprise.api.v1.MetadataRequest.topics:type_name -> reprise.api.v1.TopicRef
 	24,  // 151: reprise.api.v1.MetadataResponse.nodes:type_name -> reprise.api.v1.NodeInfo
@@ -18692,16 +18781,16 @@ var file_broker_api_api_proto_depIdxs = []int32{
 	30,  // 170: reprise.api.v1.AddPartitionsRequest.assignments:type_name -> reprise.api.v1.Assignment
 	21,  // 171: reprise.api.v1.ProduceRequest.topic:type_name -> reprise.api.v1.TopicRef
 	1,   // 172: reprise.api.v1.ProduceRequest.acks:type_name -> reprise.api.v1.Acks
-	150, // 173: reprise.api.v1.ProduceRequest.transactor:type_name -> reprise.api.v1.Transactor
+	151, // 173: reprise.api.v1.ProduceRequest.transactor:type_name -> reprise.api.v1.Transactor
 	2,   // 174: reprise.api.v1.ProduceRequest.precedence:type_name -> reprise.api.v1.Precedence
 	21,  // 175: reprise.api.v1.FetchRequest.topic:type_name -> reprise.api.v1.TopicRef
 	3,   // 176: reprise.api.v1.FetchRequest.isolation:type_name -> reprise.api.v1.Isolation
 	64,  // 177: reprise.api.v1.FetchResponse.aborted:type_name -> reprise.api.v1.AbortedTransaction
 	63,  // 178: reprise.api.v1.FetchResponse.bounds:type_name -> reprise.api.v1.LogBounds
 	53,  // 179: reprise.api.v1.FetchResponse.acquisition:type_name -> reprise.api.v1.Acquisition
-	207, // 180: reprise.api.v1.AcquireRequest.sources:type_name -> reprise.api.v1.AcquireRequest.Source
+	208, // 180: reprise.api.v1.AcquireRequest.sources:type_name -> reprise.api.v1.AcquireRequest.Source
 	54,  // 181: reprise.api.v1.Acquisition.ranges:type_name -> reprise.api.v1.ShareRange
-	208, // 182: reprise.api.v1.Acquisition.refusals:type_name -> reprise.api.v1.Acquisition.Refusal
+	209, // 182: reprise.api.v1.Acquisition.refusals:type_name -> reprise.api.v1.Acquisition.Refusal
 	21,  // 183: reprise.api.v1.AcknowledgeRequest.topic:type_name -> reprise.api.v1.TopicRef
 	56,  // 184: reprise.api.v1.AcknowledgeRequest.acknowledgements:type_name -> reprise.api.v1.Acknowledgement
 	6,   // 185: reprise.api.v1.Acknowledgement.type:type_name -> reprise.api.v1.Acknowledgement.Type
@@ -18710,10 +18799,10 @@ var file_broker_api_api_proto_depIdxs = []int32{
 	54,  // 188: reprise.api.v1.ShareInfo.ranges:type_name -> reprise.api.v1.ShareRange
 	21,  // 189: reprise.api.v1.AlterShareRequest.topic:type_name -> reprise.api.v1.TopicRef
 	54,  // 190: reprise.api.v1.AlterShareRequest.ranges:type_name -> reprise.api.v1.ShareRange
-	209, // 191: reprise.api.v1.AwaitRecordsRequest.positions:type_name -> reprise.api.v1.AwaitRecordsRequest.Position
+	210, // 191: reprise.api.v1.AwaitRecordsRequest.positions:type_name -> reprise.api.v1.AwaitRecordsRequest.Position
 	3,   // 192: reprise.api.v1.AwaitRecordsRequest.isolation:type_name -> reprise.api.v1.Isolation
 	7,   // 193: reprise.api.v1.AwaitRecordsRequest.session:type_name -> reprise.api.v1.AwaitRecordsRequest.Session
-	210, // 194: reprise.api.v1.AwaitRecordsResponse.logs:type_name -> reprise.api.v1.AwaitRecordsResponse.Log
+	211, // 194: reprise.api.v1.AwaitRecordsResponse.logs:type_name -> reprise.api.v1.AwaitRecordsResponse.Log
 	21,  // 195: reprise.api.v1.ListOffsetsRequest.topic:type_name -> reprise.api.v1.TopicRef
 	4,   // 196: reprise.api.v1.ListOffsetsRequest.spec:type_name -> reprise.api.v1.OffsetSpec
 	3,   // 197: reprise.api.v1.ListOffsetsRequest.isolation:type_name -> reprise.api.v1.Isolation
@@ -18731,125 +18820,127 @@ var file_broker_api_api_proto_depIdxs = []int32{
 	21,  // 209: reprise.api.v1.RecoverPartitionRequest.topic:type_name -> reprise.api.v1.TopicRef
 	99,  // 210: reprise.api.v1.RecoverPartitionRequest.plan:type_name -> reprise.api.v1.RecoveryPlan
 	99,  // 211: reprise.api.v1.RecoverPartitionResponse.plan:type_name -> reprise.api.v1.RecoveryPlan
-	159, // 212: reprise.api.v1.ResolveRequest.open:type_name -> reprise.api.v1.WriteMarkerRequest
-	107, // 213: reprise.api.v1.DescribeNodeResponse.groups:type_name -> reprise.api.v1.GroupStatus
-	84,  // 214: reprise.api.v1.DescribeNodeResponse.heard:type_name -> reprise.api.v1.NodeAddress
-	17,  // 215: reprise.api.v1.DescribeNodeResponse.dead_links:type_name -> reprise.api.v1.DeadLink
-	106, // 216: reprise.api.v1.DescribeNodeResponse.disk:type_name -> reprise.api.v1.DiskHealth
-	8,   // 217: reprise.api.v1.DiskHealth.state:type_name -> reprise.api.v1.DiskHealth.State
-	109, // 218: reprise.api.v1.GroupStatus.progress:type_name -> reprise.api.v1.PeerProgress
-	108, // 219: reprise.api.v1.GroupStatus.compaction:type_name -> reprise.api.v1.CompactionStatus
-	21,  // 220: reprise.api.v1.JoinGroupRequest.shard:type_name -> reprise.api.v1.TopicRef
-	5,   // 221: reprise.api.v1.JoinGroupRequest.assignor:type_name -> reprise.api.v1.Assignor
-	21,  // 222: reprise.api.v1.BeatRequest.shard:type_name -> reprise.api.v1.TopicRef
-	112, // 223: reprise.api.v1.BeatRequest.given:type_name -> reprise.api.v1.GroupPartition
-	112, // 224: reprise.api.v1.MembershipResponse.keeps:type_name -> reprise.api.v1.GroupPartition
-	112, // 225: reprise.api.v1.MembershipResponse.gives:type_name -> reprise.api.v1.GroupPartition
-	21,  // 226: reprise.api.v1.LeaveGroupRequest.shard:type_name -> reprise.api.v1.TopicRef
-	112, // 227: reprise.api.v1.GroupOffset.partition:type_name -> reprise.api.v1.GroupPartition
-	21,  // 228: reprise.api.v1.CommitOffsetsRequest.shard:type_name -> reprise.api.v1.TopicRef
-	118, // 229: reprise.api.v1.CommitOffsetsRequest.offsets:type_name -> reprise.api.v1.GroupOffset
-	134, // 230: reprise.api.v1.CommitOffsetsRequest.kafka:type_name -> reprise.api.v1.KafkaMember
-	150, // 231: reprise.api.v1.CommitOffsetsRequest.transactor:type_name -> reprise.api.v1.Transactor
-	21,  // 232: reprise.api.v1.FetchOffsetsRequest.shard:type_name -> reprise.api.v1.TopicRef
-	112, // 233: reprise.api.v1.FetchOffsetsRequest.partitions:type_name -> reprise.api.v1.GroupPartition
-	134, // 234: reprise.api.v1.FetchOffsetsRequest.kafka:type_name -> reprise.api.v1.KafkaMember
-	118, // 235: reprise.api.v1.FetchOffsetsResponse.offsets:type_name -> reprise.api.v1.GroupOffset
-	112, // 236: reprise.api.v1.FetchOffsetsResponse.staged:type_name -> reprise.api.v1.GroupPartition
-	21,  // 237: reprise.api.v1.ResetOffsetsRequest.shard:type_name -> reprise.api.v1.TopicRef
-	118, // 238: reprise.api.v1.ResetOffsetsRequest.offsets:type_name -> reprise.api.v1.GroupOffset
-	21,  // 239: reprise.api.v1.DeleteGroupRequest.shard:type_name -> reprise.api.v1.TopicRef
-	21,  // 240: reprise.api.v1.DescribeGroupRequest.shard:type_name -> reprise.api.v1.TopicRef
-	5,   // 241: reprise.api.v1.DescribeGroupResponse.assignor:type_name -> reprise.api.v1.Assignor
-	129, // 242: reprise.api.v1.DescribeGroupResponse.members:type_name -> reprise.api.v1.GroupMember
-	118, // 243: reprise.api.v1.DescribeGroupResponse.offsets:type_name -> reprise.api.v1.GroupOffset
-	133, // 244: reprise.api.v1.DescribeGroupResponse.mode:type_name -> reprise.api.v1.GroupMode
-	112, // 245: reprise.api.v1.GroupMember.keeps:type_name -> reprise.api.v1.GroupPartition
-	112, // 246: reprise.api.v1.GroupMember.gives:type_name -> reprise.api.v1.GroupPartition
-	112, // 247: reprise.api.v1.GroupMember.target:type_name -> reprise.api.v1.GroupPartition
-	136, // 248: reprise.api.v1.GroupMember.kafka:type_name -> reprise.api.v1.KafkaMemberInfo
-	21,  // 249: reprise.api.v1.ListGroupsRequest.shard:type_name -> reprise.api.v1.TopicRef
-	132, // 250: reprise.api.v1.ListGroupsResponse.groups:type_name -> reprise.api.v1.GroupSummary
-	133, // 251: reprise.api.v1.GroupSummary.mode:type_name -> reprise.api.v1.GroupMode
-	134, // 252: reprise.api.v1.KafkaMemberInfo.member:type_name -> reprise.api.v1.KafkaMember
-	135, // 253: reprise.api.v1.KafkaMemberInfo.client:type_name -> reprise.api.v1.KafkaClient
-	21,  // 254: reprise.api.v1.ClassicJoinRequest.shard:type_name -> reprise.api.v1.TopicRef
-	134, // 255: reprise.api.v1.ClassicJoinRequest.member:type_name -> reprise.api.v1.KafkaMember
-	9,   // 256: reprise.api.v1.ClassicJoinRequest.admission:type_name -> reprise.api.v1.ClassicJoinRequest.Admission
-	135, // 257: reprise.api.v1.ClassicJoinRequest.client:type_name -> reprise.api.v1.KafkaClient
-	137, // 258: reprise.api.v1.ClassicJoinRequest.protocols:type_name -> reprise.api.v1.NamedBytes
-	136, // 259: reprise.api.v1.ClassicJoinResponse.members:type_name -> reprise.api.v1.KafkaMemberInfo
-	21,  // 260: reprise.api.v1.ClassicSyncRequest.shard:type_name -> reprise.api.v1.TopicRef
-	134, // 261: reprise.api.v1.ClassicSyncRequest.member:type_name -> reprise.api.v1.KafkaMember
-	137, // 262: reprise.api.v1.ClassicSyncRequest.assignments:type_name -> reprise.api.v1.NamedBytes
-	21,  // 263: reprise.api.v1.ClassicBeatRequest.shard:type_name -> reprise.api.v1.TopicRef
-	134, // 264: reprise.api.v1.ClassicBeatRequest.member:type_name -> reprise.api.v1.KafkaMember
-	21,  // 265: reprise.api.v1.ConsumerBeatRequest.shard:type_name -> reprise.api.v1.TopicRef
-	134, // 266: reprise.api.v1.ConsumerBeatRequest.member:type_name -> reprise.api.v1.KafkaMember
-	135, // 267: reprise.api.v1.ConsumerBeatRequest.client:type_name -> reprise.api.v1.KafkaClient
-	5,   // 268: reprise.api.v1.ConsumerBeatRequest.assignor:type_name -> reprise.api.v1.Assignor
-	211, // 269: reprise.api.v1.ConsumerBeatRequest.names:type_name -> reprise.api.v1.ConsumerBeatRequest.Names
-	212, // 270: reprise.api.v1.ConsumerBeatRequest.pattern:type_name -> reprise.api.v1.ConsumerBeatRequest.Pattern
-	213, // 271: reprise.api.v1.ConsumerBeatRequest.owned:type_name -> reprise.api.v1.ConsumerBeatRequest.Owned
-	112, // 272: reprise.api.v1.ConsumerBeatResponse.keeps:type_name -> reprise.api.v1.GroupPartition
-	21,  // 273: reprise.api.v1.RemoveMembersRequest.shard:type_name -> reprise.api.v1.TopicRef
-	134, // 274: reprise.api.v1.RemoveMembersRequest.members:type_name -> reprise.api.v1.KafkaMember
-	0,   // 275: reprise.api.v1.RemoveMembersResponse.codes:type_name -> reprise.api.v1.Code
-	21,  // 276: reprise.api.v1.DeleteOffsetsRequest.shard:type_name -> reprise.api.v1.TopicRef
-	112, // 277: reprise.api.v1.DeleteOffsetsRequest.partitions:type_name -> reprise.api.v1.GroupPartition
-	21,  // 278: reprise.api.v1.InitTransactorRequest.shard:type_name -> reprise.api.v1.TopicRef
-	150, // 279: reprise.api.v1.InitTransactorRequest.transactor:type_name -> reprise.api.v1.Transactor
-	21,  // 280: reprise.api.v1.AddToTransactionRequest.shard:type_name -> reprise.api.v1.TopicRef
-	150, // 281: reprise.api.v1.AddToTransactionRequest.transactor:type_name -> reprise.api.v1.Transactor
-	112, // 282: reprise.api.v1.AddToTransactionRequest.partitions:type_name -> reprise.api.v1.GroupPartition
-	21,  // 283: reprise.api.v1.EndTransactionRequest.shard:type_name -> reprise.api.v1.TopicRef
-	150, // 284: reprise.api.v1.EndTransactionRequest.transactor:type_name -> reprise.api.v1.Transactor
-	150, // 285: reprise.api.v1.EnlistRequest.transactor:type_name -> reprise.api.v1.Transactor
-	112, // 286: reprise.api.v1.TransactionInfo.partitions:type_name -> reprise.api.v1.GroupPartition
-	21,  // 287: reprise.api.v1.PauseCommitsRequest.shard:type_name -> reprise.api.v1.TopicRef
-	164, // 288: reprise.api.v1.PauseCommitsRequest.resume:type_name -> reprise.api.v1.CommitPause
-	164, // 289: reprise.api.v1.PauseCommitsResponse.pause:type_name -> reprise.api.v1.CommitPause
-	21,  // 290: reprise.api.v1.ListTransactionsRequest.shard:type_name -> reprise.api.v1.TopicRef
-	161, // 291: reprise.api.v1.ListTransactionsResponse.transactions:type_name -> reprise.api.v1.TransactionInfo
-	21,  // 292: reprise.api.v1.DescribeTransactionRequest.shard:type_name -> reprise.api.v1.TopicRef
-	161, // 293: reprise.api.v1.DescribeTransactionResponse.transaction:type_name -> reprise.api.v1.TransactionInfo
-	21,  // 294: reprise.api.v1.AbortTransactionRequest.shard:type_name -> reprise.api.v1.TopicRef
-	173, // 295: reprise.api.v1.PutUserRequest.credential:type_name -> reprise.api.v1.ScramCredential
-	173, // 296: reprise.api.v1.PutUserRequest.credential_sha512:type_name -> reprise.api.v1.ScramCredential
-	173, // 297: reprise.api.v1.AlterCredentialRequest.credential:type_name -> reprise.api.v1.ScramCredential
-	11,  // 298: reprise.api.v1.AuthorizeRequest.resource:type_name -> reprise.api.v1.Acl.Resource
-	10,  // 299: reprise.api.v1.AuthorizeRequest.operation:type_name -> reprise.api.v1.Acl.Operation
-	182, // 300: reprise.api.v1.AuthorizeResponse.resources:type_name -> reprise.api.v1.Authorized
-	11,  // 301: reprise.api.v1.Authorized.resource:type_name -> reprise.api.v1.Acl.Resource
-	10,  // 302: reprise.api.v1.Authorized.operations:type_name -> reprise.api.v1.Acl.Operation
-	187, // 303: reprise.api.v1.DescribeUsersResponse.users:type_name -> reprise.api.v1.UserInfo
-	173, // 304: reprise.api.v1.UserInfo.credential:type_name -> reprise.api.v1.ScramCredential
-	173, // 305: reprise.api.v1.UserInfo.credential_sha512:type_name -> reprise.api.v1.ScramCredential
-	10,  // 306: reprise.api.v1.Acl.operation:type_name -> reprise.api.v1.Acl.Operation
-	11,  // 307: reprise.api.v1.Acl.resource:type_name -> reprise.api.v1.Acl.Resource
-	12,  // 308: reprise.api.v1.Acl.pattern:type_name -> reprise.api.v1.Acl.Pattern
-	13,  // 309: reprise.api.v1.Acl.permission:type_name -> reprise.api.v1.Acl.Permission
-	188, // 310: reprise.api.v1.CreateAclsRequest.acls:type_name -> reprise.api.v1.Acl
-	188, // 311: reprise.api.v1.DeleteAclsRequest.filters:type_name -> reprise.api.v1.Acl
-	188, // 312: reprise.api.v1.DeleteAclsResponse.deleted:type_name -> reprise.api.v1.Acl
-	188, // 313: reprise.api.v1.DescribeAclsRequest.filter:type_name -> reprise.api.v1.Acl
-	188, // 314: reprise.api.v1.DescribeAclsResponse.acls:type_name -> reprise.api.v1.Acl
-	198, // 315: reprise.api.v1.PeerBatch.raft:type_name -> reprise.api.v1.RaftMessage
-	199, // 316: reprise.api.v1.PeerBatch.leaders:type_name -> reprise.api.v1.LeaderHint
-	197, // 317: reprise.api.v1.PeerBatch.parts:type_name -> reprise.api.v1.EntryPart
-	196, // 318: reprise.api.v1.PeerBatch.disk:type_name -> reprise.api.v1.DiskSpeed
-	198, // 319: reprise.api.v1.EntryPart.append:type_name -> reprise.api.v1.RaftMessage
-	200, // 320: reprise.api.v1.AlterQuotasRequest.quotas:type_name -> reprise.api.v1.Quota
-	200, // 321: reprise.api.v1.DescribeQuotasResponse.quotas:type_name -> reprise.api.v1.Quota
-	21,  // 322: reprise.api.v1.AcquireRequest.Source.topic:type_name -> reprise.api.v1.TopicRef
-	20,  // 323: reprise.api.v1.Acquisition.Refusal.error:type_name -> reprise.api.v1.Error
-	21,  // 324: reprise.api.v1.AwaitRecordsRequest.Position.topic:type_name -> reprise.api.v1.TopicRef
-	112, // 325: reprise.api.v1.ConsumerBeatRequest.Owned.partitions:type_name -> reprise.api.v1.GroupPartition
-	326, // [326:326] is the sub-list for method output_type
-	326, // [326:326] is the sub-list for method input_type
-	326, // [326:326] is the sub-list for extension type_name
-	326, // [326:326] is the sub-list for extension extendee
-	0,   // [0:326] is the sub-list for field type_name
+	100, // 212: reprise.api.v1.RecoveryPlan.kept:type_name -> reprise.api.v1.KeptOffsets
+	160, // 213: reprise.api.v1.ResolveRequest.open:type_name -> reprise.api.v1.WriteMarkerRequest
+	108, // 214: reprise.api.v1.DescribeNodeResponse.groups:type_name -> reprise.api.v1.GroupStatus
+	84,  // 215: reprise.api.v1.DescribeNodeResponse.heard:type_name -> reprise.api.v1.NodeAddress
+	17,  // 216: reprise.api.v1.DescribeNodeResponse.dead_links:type_name -> reprise.api.v1.DeadLink
+	107, // 217: reprise.api.v1.DescribeNodeResponse.disk:type_name -> reprise.api.v1.DiskHealth
+	8,   // 218: reprise.api.v1.DiskHealth.state:type_name -> reprise.api.v1.DiskHealth.State
+	110, // 219: reprise.api.v1.GroupStatus.progress:type_name -> reprise.api.v1.PeerProgress
+	109, // 220: reprise.api.v1.GroupStatus.compaction:type_name -> reprise.api.v1.CompactionStatus
+	100, // 221: reprise.api.v1.GroupStatus.if_recovered:type_name -> reprise.api.v1.KeptOffsets
+	21,  // 222: reprise.api.v1.JoinGroupRequest.shard:type_name -> reprise.api.v1.TopicRef
+	5,   // 223: reprise.api.v1.JoinGroupRequest.assignor:type_name -> reprise.api.v1.Assignor
+	21,  // 224: reprise.api.v1.BeatRequest.shard:type_name -> reprise.api.v1.TopicRef
+	113, // 225: reprise.api.v1.BeatRequest.given:type_name -> reprise.api.v1.GroupPartition
+	113, // 226: reprise.api.v1.MembershipResponse.keeps:type_name -> reprise.api.v1.GroupPartition
+	113, // 227: reprise.api.v1.MembershipResponse.gives:type_name -> reprise.api.v1.GroupPartition
+	21,  // 228: reprise.api.v1.LeaveGroupRequest.shard:type_name -> reprise.api.v1.TopicRef
+	113, // 229: reprise.api.v1.GroupOffset.partition:type_name -> reprise.api.v1.GroupPartition
+	21,  // 230: reprise.api.v1.CommitOffsetsRequest.shard:type_name -> reprise.api.v1.TopicRef
+	119, // 231: reprise.api.v1.CommitOffsetsRequest.offsets:type_name -> reprise.api.v1.GroupOffset
+	135, // 232: reprise.api.v1.CommitOffsetsRequest.kafka:type_name -> reprise.api.v1.KafkaMember
+	151, // 233: reprise.api.v1.CommitOffsetsRequest.transactor:type_name -> reprise.api.v1.Transactor
+	21,  // 234: reprise.api.v1.FetchOffsetsRequest.shard:type_name -> reprise.api.v1.TopicRef
+	113, // 235: reprise.api.v1.FetchOffsetsRequest.partitions:type_name -> reprise.api.v1.GroupPartition
+	135, // 236: reprise.api.v1.FetchOffsetsRequest.kafka:type_name -> reprise.api.v1.KafkaMember
+	119, // 237: reprise.api.v1.FetchOffsetsResponse.offsets:type_name -> reprise.api.v1.GroupOffset
+	113, // 238: reprise.api.v1.FetchOffsetsResponse.staged:type_name -> reprise.api.v1.GroupPartition
+	21,  // 239: reprise.api.v1.ResetOffsetsRequest.shard:type_name -> reprise.api.v1.TopicRef
+	119, // 240: reprise.api.v1.ResetOffsetsRequest.offsets:type_name -> reprise.api.v1.GroupOffset
+	21,  // 241: reprise.api.v1.DeleteGroupRequest.shard:type_name -> reprise.api.v1.TopicRef
+	21,  // 242: reprise.api.v1.DescribeGroupRequest.shard:type_name -> reprise.api.v1.TopicRef
+	5,   // 243: reprise.api.v1.DescribeGroupResponse.assignor:type_name -> reprise.api.v1.Assignor
+	130, // 244: reprise.api.v1.DescribeGroupResponse.members:type_name -> reprise.api.v1.GroupMember
+	119, // 245: reprise.api.v1.DescribeGroupResponse.offsets:type_name -> reprise.api.v1.GroupOffset
+	134, // 246: reprise.api.v1.DescribeGroupResponse.mode:type_name -> reprise.api.v1.GroupMode
+	113, // 247: reprise.api.v1.GroupMember.keeps:type_name -> reprise.api.v1.GroupPartition
+	113, // 248: reprise.api.v1.GroupMember.gives:type_name -> reprise.api.v1.GroupPartition
+	113, // 249: reprise.api.v1.GroupMember.target:type_name -> reprise.api.v1.GroupPartition
+	137, // 250: reprise.api.v1.GroupMember.kafka:type_name -> reprise.api.v1.KafkaMemberInfo
+	21,  // 251: reprise.api.v1.ListGroupsRequest.shard:type_name -> reprise.api.v1.TopicRef
+	133, // 252: reprise.api.v1.ListGroupsResponse.groups:type_name -> reprise.api.v1.GroupSummary
+	134, // 253: reprise.api.v1.GroupSummary.mode:type_name -> reprise.api.v1.GroupMode
+	135, // 254: reprise.api.v1.KafkaMemberInfo.member:type_name -> reprise.api.v1.KafkaMember
+	136, // 255: reprise.api.v1.KafkaMemberInfo.client:type_name -> reprise.api.v1.KafkaClient
+	21,  // 256: reprise.api.v1.ClassicJoinRequest.shard:type_name -> reprise.api.v1.TopicRef
+	135, // 257: reprise.api.v1.ClassicJoinRequest.member:type_name -> reprise.api.v1.KafkaMember
+	9,   // 258: reprise.api.v1.ClassicJoinRequest.admission:type_name -> reprise.api.v1.ClassicJoinRequest.Admission
+	136, // 259: reprise.api.v1.ClassicJoinRequest.client:type_name -> reprise.api.v1.KafkaClient
+	138, // 260: reprise.api.v1.ClassicJoinRequest.protocols:type_name -> reprise.api.v1.NamedBytes
+	137, // 261: reprise.api.v1.ClassicJoinResponse.members:type_name -> reprise.api.v1.KafkaMemberInfo
+	21,  // 262: reprise.api.v1.ClassicSyncRequest.shard:type_name -> reprise.api.v1.TopicRef
+	135, // 263: reprise.api.v1.ClassicSyncRequest.member:type_name -> reprise.api.v1.KafkaMember
+	138, // 264: reprise.api.v1.ClassicSyncRequest.assignments:type_name -> reprise.api.v1.NamedBytes
+	21,  // 265: reprise.api.v1.ClassicBeatRequest.shard:type_name -> reprise.api.v1.TopicRef
+	135, // 266: reprise.api.v1.ClassicBeatRequest.member:type_name -> reprise.api.v1.KafkaMember
+	21,  // 267: reprise.api.v1.ConsumerBeatRequest.shard:type_name -> reprise.api.v1.TopicRef
+	135, // 268: reprise.api.v1.ConsumerBeatRequest.member:type_name -> reprise.api.v1.KafkaMember
+	136, // 269: reprise.api.v1.ConsumerBeatRequest.client:type_name -> reprise.api.v1.KafkaClient
+	5,   // 270: reprise.api.v1.ConsumerBeatRequest.assignor:type_name -> reprise.api.v1.Assignor
+	212, // 271: reprise.api.v1.ConsumerBeatRequest.names:type_name -> reprise.api.v1.ConsumerBeatRequest.Names
+	213, // 272: reprise.api.v1.ConsumerBeatRequest.pattern:type_name -> reprise.api.v1.ConsumerBeatRequest.Pattern
+	214, // 273: reprise.api.v1.ConsumerBeatRequest.owned:type_name -> reprise.api.v1.ConsumerBeatRequest.Owned
+	113, // 274: reprise.api.v1.ConsumerBeatResponse.keeps:type_name -> reprise.api.v1.GroupPartition
+	21,  // 275: reprise.api.v1.RemoveMembersRequest.shard:type_name -> reprise.api.v1.TopicRef
+	135, // 276: reprise.api.v1.RemoveMembersRequest.members:type_name -> reprise.api.v1.KafkaMember
+	0,   // 277: reprise.api.v1.RemoveMembersResponse.codes:type_name -> reprise.api.v1.Code
+	21,  // 278: reprise.api.v1.DeleteOffsetsRequest.shard:type_name -> reprise.api.v1.TopicRef
+	113, // 279: reprise.api.v1.DeleteOffsetsRequest.partitions:type_name -> reprise.api.v1.GroupPartition
+	21,  // 280: reprise.api.v1.InitTransactorRequest.shard:type_name -> reprise.api.v1.TopicRef
+	151, // 281: reprise.api.v1.InitTransactorRequest.transactor:type_name -> reprise.api.v1.Transactor
+	21,  // 282: reprise.api.v1.AddToTransactionRequest.shard:type_name -> reprise.api.v1.TopicRef
+	151, // 283: reprise.api.v1.AddToTransactionRequest.transactor:type_name -> reprise.api.v1.Transactor
+	113, // 284: reprise.api.v1.AddToTransactionRequest.partitions:type_name -> reprise.api.v1.GroupPartition
+	21,  // 285: reprise.api.v1.EndTransactionRequest.shard:type_name -> reprise.api.v1.TopicRef
+	151, // 286: reprise.api.v1.EndTransactionRequest.transactor:type_name -> reprise.api.v1.Transactor
+	151, // 287: reprise.api.v1.EnlistRequest.transactor:type_name -> reprise.api.v1.Transactor
+	113, // 288: reprise.api.v1.TransactionInfo.partitions:type_name -> reprise.api.v1.GroupPartition
+	21,  // 289: reprise.api.v1.PauseCommitsRequest.shard:type_name -> reprise.api.v1.TopicRef
+	165, // 290: reprise.api.v1.PauseCommitsRequest.resume:type_name -> reprise.api.v1.CommitPause
+	165, // 291: reprise.api.v1.PauseCommitsResponse.pause:type_name -> reprise.api.v1.CommitPause
+	21,  // 292: reprise.api.v1.ListTransactionsRequest.shard:type_name -> reprise.api.v1.TopicRef
+	162, // 293: reprise.api.v1.ListTransactionsResponse.transactions:type_name -> reprise.api.v1.TransactionInfo
+	21,  // 294: reprise.api.v1.DescribeTransactionRequest.shard:type_name -> reprise.api.v1.TopicRef
+	162, // 295: reprise.api.v1.DescribeTransactionResponse.transaction:type_name -> reprise.api.v1.TransactionInfo
+	21,  // 296: reprise.api.v1.AbortTransactionRequest.shard:type_name -> reprise.api.v1.TopicRef
+	174, // 297: reprise.api.v1.PutUserRequest.credential:type_name -> reprise.api.v1.ScramCredential
+	174, // 298: reprise.api.v1.PutUserRequest.credential_sha512:type_name -> reprise.api.v1.ScramCredential
+	174, // 299: reprise.api.v1.AlterCredentialRequest.credential:type_name -> reprise.api.v1.ScramCredential
+	11,  // 300: reprise.api.v1.AuthorizeRequest.resource:type_name -> reprise.api.v1.Acl.Resource
+	10,  // 301: reprise.api.v1.AuthorizeRequest.operation:type_name -> reprise.api.v1.Acl.Operation
+	183, // 302: reprise.api.v1.AuthorizeResponse.resources:type_name -> reprise.api.v1.Authorized
+	11,  // 303: reprise.api.v1.Authorized.resource:type_name -> reprise.api.v1.Acl.Resource
+	10,  // 304: reprise.api.v1.Authorized.operations:type_name -> reprise.api.v1.Acl.Operation
+	188, // 305: reprise.api.v1.DescribeUsersResponse.users:type_name -> reprise.api.v1.UserInfo
+	174, // 306: reprise.api.v1.UserInfo.credential:type_name -> reprise.api.v1.ScramCredential
+	174, // 307: reprise.api.v1.UserInfo.credential_sha512:type_name -> reprise.api.v1.ScramCredential
+	10,  // 308: reprise.api.v1.Acl.operation:type_name -> reprise.api.v1.Acl.Operation
+	11,  // 309: reprise.api.v1.Acl.resource:type_name -> reprise.api.v1.Acl.Resource
+	12,  // 310: reprise.api.v1.Acl.pattern:type_name -> reprise.api.v1.Acl.Pattern
+	13,  // 311: reprise.api.v1.Acl.permission:type_name -> reprise.api.v1.Acl.Permission
+	189, // 312: reprise.api.v1.CreateAclsRequest.acls:type_name -> reprise.api.v1.Acl
+	189, // 313: reprise.api.v1.DeleteAclsRequest.filters:type_name -> reprise.api.v1.Acl
+	189, // 314: reprise.api.v1.DeleteAclsResponse.deleted:type_name -> reprise.api.v1.Acl
+	189, // 315: reprise.api.v1.DescribeAclsRequest.filter:type_name -> reprise.api.v1.Acl
+	189, // 316: reprise.api.v1.DescribeAclsResponse.acls:type_name -> reprise.api.v1.Acl
+	199, // 317: reprise.api.v1.PeerBatch.raft:type_name -> reprise.api.v1.RaftMessage
+	200, // 318: reprise.api.v1.PeerBatch.leaders:type_name -> reprise.api.v1.LeaderHint
+	198, // 319: reprise.api.v1.PeerBatch.parts:type_name -> reprise.api.v1.EntryPart
+	197, // 320: reprise.api.v1.PeerBatch.disk:type_name -> reprise.api.v1.DiskSpeed
+	199, // 321: reprise.api.v1.EntryPart.append:type_name -> reprise.api.v1.RaftMessage
+	201, // 322: reprise.api.v1.AlterQuotasRequest.quotas:type_name -> reprise.api.v1.Quota
+	201, // 323: reprise.api.v1.DescribeQuotasResponse.quotas:type_name -> reprise.api.v1.Quota
+	21,  // 324: reprise.api.v1.AcquireRequest.Source.topic:type_name -> reprise.api.v1.TopicRef
+	20,  // 325: reprise.api.v1.Acquisition.Refusal.error:type_name -> reprise.api.v1.Error
+	21,  // 326: reprise.api.v1.AwaitRecordsRequest.Position.topic:type_name -> reprise.api.v1.TopicRef
+	113, // 327: reprise.api.v1.ConsumerBeatRequest.Owned.partitions:type_name -> reprise.api.v1.GroupPartition
+	328, // [328:328] is the sub-list for method output_type
+	328, // [328:328] is the sub-list for method input_type
+	328, // [328:328] is the sub-list for extension type_name
+	328, // [328:328] is the sub-list for extension extendee
+	0,   // [0:328] is the sub-list for field type_name
 }
 
 func init() { file_broker_api_api_proto_init() }
@@ -19013,20 +19104,20 @@ func file_broker_api_api_proto_init() {
 	file_broker_api_api_proto_msgTypes[10].OneofWrappers = []any{}
 	file_broker_api_api_proto_msgTypes[37].OneofWrappers = []any{}
 	file_broker_api_api_proto_msgTypes[63].OneofWrappers = []any{}
-	file_broker_api_api_proto_msgTypes[93].OneofWrappers = []any{}
-	file_broker_api_api_proto_msgTypes[95].OneofWrappers = []any{}
-	file_broker_api_api_proto_msgTypes[104].OneofWrappers = []any{}
-	file_broker_api_api_proto_msgTypes[130].OneofWrappers = []any{}
-	file_broker_api_api_proto_msgTypes[186].OneofWrappers = []any{}
-	file_broker_api_api_proto_msgTypes[195].OneofWrappers = []any{}
+	file_broker_api_api_proto_msgTypes[94].OneofWrappers = []any{}
+	file_broker_api_api_proto_msgTypes[96].OneofWrappers = []any{}
+	file_broker_api_api_proto_msgTypes[105].OneofWrappers = []any{}
+	file_broker_api_api_proto_msgTypes[131].OneofWrappers = []any{}
+	file_broker_api_api_proto_msgTypes[187].OneofWrappers = []any{}
 	file_broker_api_api_proto_msgTypes[196].OneofWrappers = []any{}
+	file_broker_api_api_proto_msgTypes[197].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_broker_api_api_proto_rawDesc), len(file_broker_api_api_proto_rawDesc)),
 			NumEnums:      14,
-			NumMessages:   200,
+			NumMessages:   201,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

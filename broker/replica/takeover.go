@@ -21,6 +21,12 @@ func (r *Replica) Last() (api.Index, api.Term) {
 	return r.image.Last(), api.Term(term)
 }
 
+// Unapplied returns the entries that the state machine has not seen, committed or not. TakeOver commits
+// them all. The caller must not change them.
+func (r *Replica) Unapplied() []*raftpb.Entry {
+	return r.image.Entries(r.Applied()+1, r.image.Last()+1, math.MaxUint64)
+}
+
 // TakeOver commits the replica's whole log, and makes the replica its group's only member, without a
 // majority. It reports whether it did so; it does nothing once the replica has reached the term. No other
 // replica may have reached that term, and the caller must drop their messages from now on.
@@ -60,7 +66,7 @@ func (r *Replica) TakeOver(term api.Term) bool {
 func (r *Replica) entriesToSoleVoter(term api.Term) (entries []*raftpb.Entry, err error) {
 	conf := r.conf
 	last := r.image.Last()
-	for _, e := range r.image.Entries(r.Applied()+1, last+1, math.MaxUint64) {
+	for _, e := range r.Unapplied() {
 		if e.GetType() == raftpb.EntryNormal {
 			continue
 		}

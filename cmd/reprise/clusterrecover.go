@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -195,14 +196,16 @@ func printRecoveries(out io.Writer, plans []client.Recovery) error {
 	table := newTable(out, "PARTITION", "MISSING NODES", "FROM NODE", "KEEPS", "MAY BE LOST")
 	for _, r := range plans {
 		p := r.Plan
+		// Older nodes tell only the offsets that are known to be committed.
+		kept := cmp.Or(p.GetKept(), &api.KeptOffsets{Start: p.GetLogStart(), End: p.GetLogEnd()})
 		from, keeps, loses := p.GetNode(), "no records", fmt.Sprintf("offsets from %d", p.GetLogEnd())
 		switch {
 		case losesEverything(r):
 			from, keeps, loses = 0, "nothing", "EVERYTHING: no replica survives"
 		case r.Topic == api.GroupsTopic:
 			keeps, loses = "group offsets", "later commits"
-		case p.GetLogEnd() > p.GetLogStart():
-			keeps = fmt.Sprintf("offsets %d-%d", p.GetLogStart(), p.GetLogEnd()-1)
+		case kept.GetEnd() > kept.GetStart():
+			keeps = fmt.Sprintf("offsets %d-%d", kept.GetStart(), kept.GetEnd()-1)
 		}
 		var missing []string
 		for _, node := range p.GetLost() {

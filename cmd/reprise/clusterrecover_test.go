@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/client"
 	"github.com/reprise-mq/reprise/broker/embed"
 	"github.com/reprise-mq/reprise/cmd/cli"
 )
@@ -123,6 +124,27 @@ func TestForcedDrainGivesUpOnlyItsNode(t *testing.T) {
 
 	want("cluster drain --node 2 --force --yes", 0, "recovered ")
 	want("consume --topic triple --until-end", 0, "kept")
+}
+
+func TestPlanShowsWhatIsKept(t *testing.T) {
+	for _, c := range []struct {
+		name string
+		plan *api.RecoveryPlan
+		want string
+	}{
+		{"no commit is known", &api.RecoveryPlan{Kept: &api.KeptOffsets{End: 100}}, "offsets 0-99 offsets from 0"},
+		{"all is deleted", &api.RecoveryPlan{LogEnd: 7, Kept: &api.KeptOffsets{Start: 7, End: 7}}, "no records offsets from 7"},
+		{"an older node", &api.RecoveryPlan{LogStart: 2, LogEnd: 7}, "offsets 2-6 offsets from 7"},
+	} {
+		c.plan.Replica = 1
+		var out strings.Builder
+		if err := printRecoveries(&out, []client.Recovery{{Topic: "t", Plan: c.plan}}); err != nil {
+			t.Fatal(err)
+		}
+		if got := strings.Join(strings.Fields(out.String()), " "); !strings.HasSuffix(got, c.want) {
+			t.Errorf("%s: the plan is %q, want the ending %q", c.name, got, c.want)
+		}
+	}
 }
 
 func TestStatusNamesRemedies(t *testing.T) {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/reprise-mq/reprise/broker"
 	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/batch"
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/broker/limits"
 	"github.com/reprise-mq/reprise/broker/trace"
@@ -90,6 +91,39 @@ func TestInterruptedTakeover(t *testing.T) {
 		}
 		c.expectFine()
 	}
+}
+
+// The survivor has entries that it does not know to be committed: records, a duplicate that takes no offsets, and a
+// deletion. The plan names the offsets that the recovery then keeps.
+func TestPlanNamesTheKeptOffsets(t *testing.T) {
+	c, _ := growing(t, 1, 2, 3)
+	survivors := three[1:]
+	c.elect(2, three...)
+	c.Run(env.Second)
+	c.Hosts["n1:1"].Kill()
+	twice := records(t, batch.Producer{ID: 1}, "a", "b")
+	c.post("n2:1", produce("t", 0, twice))
+	c.post("n2:1", produce("t", 0, twice))
+	c.post("n2:1", trim("t", 1))
+	c.Run(5 * env.Second)
+	c.loseUnsynced("n2:1")
+
+	plan := c.planOfRecovery(survivors...)
+	status := c.selfReport("n2:1").GetGroups()[0]
+	if unapplied := status.GetLastIndex() - status.GetApplied(); unapplied < 3 {
+		t.Fatalf("only %d entries are not applied, so the test shows nothing", unapplied)
+	}
+	if plan.GetKept().GetStart() != 1 || plan.GetKept().GetEnd() != 3 || plan.GetLogEnd() > 1 {
+		t.Errorf("the plan is %v; it should keep the offsets 1 and 2, and call neither committed", plan)
+	}
+
+	c.ok(recovering(plan), survivors...)
+	c.awaitHomes([]uint64{2, 3}, survivors...)
+	status = c.selfReport("n2:1").GetGroups()[0]
+	if status.GetLogStart() != 1 || status.GetLogEnd() != 3 {
+		t.Errorf("the recovered log reaches from %d to %d, want 1 to 3", status.GetLogStart(), status.GetLogEnd())
+	}
+	c.expectFine()
 }
 
 // Two of three replicas return after a recovery. Their nodes reach each other and the client. They cannot reach
