@@ -18,6 +18,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/reprise-mq/reprise/broker"
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/broker/server"
 	"github.com/reprise-mq/reprise/cmd/cli"
@@ -40,7 +41,7 @@ const (
 var mountedProperties = []string{"/mnt/shared/config/server.properties", "/etc/kafka/docker/server.properties"}
 
 // imageFlags are the flags of serve that the development image takes. KAFKA_* variables stand for the others.
-var imageFlags = []string{"schema-registry", "monitor", "log-level", "slow", "memory-bytes", "election-timeout", "properties", "config"}
+var imageFlags = []string{"schema-registry", "monitor", "log-level", "slow", "memory-bytes", "election-timeout", "empty-folder", "properties", "config"}
 
 func newServeAsKafka() *cobra.Command {
 	var f serveFlags
@@ -123,6 +124,10 @@ func (f *serveFlags) serveAsKafka(cmd *cobra.Command, node *kafkaenv.Node) error
 	if err != nil {
 		return err
 	}
+	if cfg.Node.EmptyFolder == broker.EmptyFolderRefuse {
+		return cli.Usagef("the development image cannot keep the promise of --empty-folder refuse, " +
+			"because its first voter creates a cluster whenever it finds none; write join or replace")
+	}
 	for _, why := range slices.Sorted(maps.Keys(node.Ignored)) {
 		cfg.Log.Warn("variables are ignored", "names", strings.Join(node.Ignored[why], ","), "why", why)
 	}
@@ -141,7 +146,9 @@ func (f *serveFlags) serveAsKafka(cmd *cobra.Command, node *kafkaenv.Node) error
 	if ctx.Err() != nil {
 		return nil
 	}
-	if !cfg.Node.Init {
+	if cfg.Node.Init {
+		cfg.Node.EmptyFolder = broker.EmptyFolderJoin // the other modes would search for a cluster once more
+	} else {
 		for _, address := range node.OtherVoters() {
 			cfg.Node.Join = append(cfg.Node.Join, env.Endpoint(address))
 		}

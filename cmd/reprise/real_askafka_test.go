@@ -166,6 +166,41 @@ func TestRealAsKafkaThreeVoters(t *testing.T) {
 	awaitBrokers(t, kafkaAdmin(t, all[0].outer), outer...)
 }
 
+// The founder loses its volume, and follows the advice of its log: it takes over the replicas of the node that it was.
+func TestRealAsKafkaReplacesALostNode(t *testing.T) {
+	t.Parallel()
+	const replace = "REPRISE_EMPTY_FOLDER=replace"
+	all := kafkaContainers(t, "broker,controller", "broker,controller", "broker,controller")
+	for _, c := range all {
+		c.start(replace)
+	}
+	admin := kafkaAdmin(t, all[1].outer)
+	wantDefaultShape(t, admin, "early", 1, 3)
+	for _, c := range all {
+		c.awaitReady()
+	}
+
+	all[0].Terminate()
+	if err := os.RemoveAll(all[0].data); err != nil {
+		t.Fatal(err)
+	}
+	all[0].start()
+	all[0].awaitPrinted("--empty-folder replace")
+	all[0].Terminate()
+	all[0].start(replace)
+	processtest.Await(t, "the return of the lost replica", func() error {
+		topics, err := admin.ListTopics(t.Context())
+		if err != nil {
+			return err
+		}
+		p := topics["early"].Partitions[0]
+		if len(p.Replicas) != 3 || !slices.Equal(slices.Sorted(slices.Values(p.ISR)), []int32{1, 2, 3}) {
+			return fmt.Errorf("the partition is %+v", p)
+		}
+		return nil
+	})
+}
+
 func TestRealAsKafkaSeparateController(t *testing.T) {
 	t.Parallel()
 	all := kafkaContainers(t, "controller", "broker", "broker")
@@ -197,6 +232,14 @@ func TestRealAsKafkaStopsWhileItWaits(t *testing.T) {
 		if code := c.Terminate(); code != 0 {
 			t.Errorf("exit code %d:\n%s", code, c.Printed())
 		}
+	}
+}
+
+func TestRealAsKafkaRefusesToGuardItsVolume(t *testing.T) {
+	c := kafkaContainers(t, "broker,controller")[0]
+	c.start("REPRISE_EMPTY_FOLDER=refuse")
+	if code := c.Wait(); code != 2 || !strings.Contains(c.Printed(), "write join or replace") {
+		t.Errorf("exit code %d:\n%s", code, c.Printed())
 	}
 }
 
