@@ -236,13 +236,7 @@ command is also refused if a majority of the remaining voters would not be up.`,
 			return c.change(cmd, fmt.Sprintf("removed node %d", node), func(cl *client.Client) error {
 				ctx, cancel := context.WithTimeout(cmd.Context(), c.timeout)
 				defer cancel()
-				if err := cl.RemoveNode(ctx, node); err != nil {
-					return err
-				}
-				t := target{connection: c}
-				return t.wait(ctx, cl, fmt.Sprintf("node %d is still on its way out", node), func(m *api.MetadataResponse, _ *api.PartitionInfo) bool {
-					return !hasNode(m, node)
-				})
+				return c.removeNode(ctx, cl, node)
 			})
 		},
 	}
@@ -250,6 +244,26 @@ command is also refused if a majority of the remaining voters would not be up.`,
 	c.registerYes(cmd)
 	cmd.Flags().Uint64Var(&node, "node", 0, "`id` of the node to remove")
 	return cmd
+}
+
+// removeNode removes a node, and waits until it is gone.
+func (c *connection) removeNode(ctx context.Context, cl *client.Client, node uint64) error {
+	before, err := cl.Metadata(ctx)
+	if err != nil {
+		return fmt.Errorf("remove node %d: %w", node, err)
+	}
+	if err := cl.RemoveNode(ctx, node); err != nil {
+		return err
+	}
+
+	after := before
+	t := target{connection: *c}
+	err = t.wait(ctx, cl, fmt.Sprintf("node %d is still on its way out", node), func(m *api.MetadataResponse, _ *api.PartitionInfo) bool {
+		after = m
+		return !hasNode(m, node)
+	})
+	c.warnOfGivenUpReplicas(before, after)
+	return err
 }
 
 func hasNode(m *api.MetadataResponse, id uint64) bool {

@@ -41,6 +41,23 @@ func TestFragileTopicsAreNamed(t *testing.T) {
 	}
 }
 
+// Topic "waiting" is created while a node is drained, so it waits for a third replica until that node is removed.
+func TestRemovalNamesTheTopicsThatStopWaiting(t *testing.T) {
+	nodes, run := onThreeNodes(t)
+	run(false, "cluster", "config", "--set", "cluster.size=3")
+	run(false, "cluster", "drain", "--node", "3")
+	run(false, "topic", "create", "single", "--replicas", "1")
+	bootstrap := "--bootstrap=" + strings.Join(nodes, ",")
+	if got := call(t.Context(), nil, "topic", "create", "waiting", bootstrap); got.code != 0 {
+		t.Fatalf("%+v", got)
+	}
+
+	got := call(t.Context(), nil, "cluster", "remove", "--node", "3", bootstrap)
+	if got.code != 0 || !strings.Contains(got.says, "no longer wait for a missing replica: waiting;") {
+		t.Errorf("the removal gives %+v", got)
+	}
+}
+
 func TestRestoreKeepsTheSpareAndNoThrottle(t *testing.T) {
 	nodes, run := onThreeNodes(t)
 	cl, err := client.New(client.Config{Bootstrap: nodes})
