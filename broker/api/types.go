@@ -82,7 +82,7 @@ type Level uint64
 
 // HighestLevel is the highest cluster level (log format version) that this release supports. A
 // release that reports no level supports only level 0.
-const HighestLevel Level = 12
+const HighestLevel Level = 13
 
 const (
 	// IdempotencyLevel is the cluster level from which meta honours Request.IdempotencyToken.
@@ -112,6 +112,8 @@ const (
 	ShareLevel Level = 11
 	// ProductionLevel is the cluster level of format 13; docs/reference/compatibility.md lists what it adds.
 	ProductionLevel Level = 12
+	// SafetyLevel is the cluster level of format 14; docs/reference/compatibility.md lists what it adds.
+	SafetyLevel Level = 13
 )
 
 // Milliseconds is a time of the wall clock since the Unix epoch, or a duration.
