@@ -61,7 +61,7 @@ func TestGoldenAssignments(t *testing.T) {
 // A node of an older release refuses a config that it does not know. If a newer node applied the same command,
 // their metadata would differ. So a new row must not copy the level of its neighbours.
 func TestEveryConfigStatesItsLevel(t *testing.T) {
-	const lastReleasedRow, lastReleasedLevel = timestampDistance, api.ShareLevel
+	const lastReleasedRow, lastReleasedLevel = timestampDistance, api.ProductionLevel
 	for c := range configCount {
 		k := &kinds[c]
 		if k.level == nil {

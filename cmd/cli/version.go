@@ -10,7 +10,7 @@ import (
 )
 
 // Release is the version number of this source tree. Commands, packages and the image take it from here.
-const Release = "0.6"
+const Release = "0.7"
 
 // unknownVersion is the version of a binary that does not know its commit, such as one built with
 // -buildvcs=false.
@@ -20,7 +20,7 @@ const unknownVersion = Release + ".0-dev"
 // twelve digits, and the mark of uncommitted changes.
 var commitStamp = regexp.MustCompile(`^(?:v.*\d{14}-)?([0-9a-f]{12})[0-9a-f]*(-dirty)?$`)
 
-// Version returns the program's version, such as "0.6+831fe4d79858". It has no space, because scripts
+// Version returns the program's version, such as "0.7+831fe4d79858". It has no space, because scripts
 // read it from columns. linked is what was set at link time: a commit, a whole version, or "".
 func Version(linked string) string {
 	if info, ok := debug.ReadBuildInfo(); ok && linked == "" {

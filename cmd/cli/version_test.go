@@ -48,11 +48,11 @@ func TestVersion(t *testing.T) {
 }
 
 func TestReleaseHasUpgradeNotes(t *testing.T) {
-	page, err := os.ReadFile("../../docs/reference/compatibility.md")
+	page, err := os.ReadFile("../../CHANGELOG.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	if heading := "\n### To " + Release + "\n"; !strings.Contains(string(page), heading) {
-		t.Errorf("docs/reference/compatibility.md lacks the heading %q", heading)
+	if heading := "\n## " + Release + "\n"; !strings.Contains(string(page), heading) {
+		t.Errorf("CHANGELOG.md lacks the heading %q", heading)
 	}
 }

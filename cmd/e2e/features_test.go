@@ -52,14 +52,14 @@ func (f newFeatures) expectHeldBack() {
 	c.run(today, "topic", "create", "passing")
 	c.run(today, "topic", "delete", "passing")
 	c.run(today, "produce", "--topic", "brief", expiring)
+	if f.old == latest { // it has the features below
+		return
+	}
 	if out := c.Attempt(allowGroup...); out.Code == 0 || !strings.Contains(out.Errors, "INVALID_REQUEST") {
 		c.T.Errorf("an ACL for a group beside an old node: %+v", out)
 	}
 	if out := c.Attempt(sendDeadLetters...); out.Code == 0 {
 		c.T.Errorf("a dead-letter topic beside an old node: %+v", out)
-	}
-	if f.old == latest { // it has the features below
-		return
 	}
 	for _, config := range []string{"replication.factor=2", "cleanup.policy=compact"} {
 		if out := c.Attempt("topic", "config", f.topic, "--set", config); out.Code == 0 || !configRefused.MatchString(out.Errors) {

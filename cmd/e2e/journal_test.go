@@ -13,7 +13,7 @@ import (
 
 // The journal of an earlier release moves to another folder and back, by the commands of the operations guide.
 // That release refuses the data folder meanwhile, and runs on it afterwards.
-func TestJournalMoves(t *testing.T) { withEachEarlier(t, journalMoves, latest) }
+func TestJournalMoves(t *testing.T) { withEachEarlier(t, journalMoves, fourth) }
 
 func journalMoves(t *testing.T, old *release) {
 	guide, err := os.ReadFile(root + "/docs/guides/operations.md")

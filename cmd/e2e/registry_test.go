@@ -84,8 +84,8 @@ func TestSchemasSurviveAKillAndARestore(t *testing.T) {
 // A node of an earlier release cannot append on a condition. While it leads _schemas, the registry is read-only.
 func TestRegistryBesideAnEarlierRelease(t *testing.T) {
 	t.Parallel()
-	need(t, latest)
-	c, book := newCluster(t, latest, processtest.Setup{}), &schemaBook{t: t}
+	need(t, fourth)
+	c, book := newCluster(t, fourth, processtest.Setup{}), &schemaBook{t: t}
 	old := c.Nodes[2]
 	for _, n := range c.Nodes[:2] {
 		n.Registry = processtest.FreeAddress(t)

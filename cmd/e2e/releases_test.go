@@ -63,7 +63,7 @@ var (
 		refusal:   second.refusal,
 	}
 	fourth = &release{name: "fourth", commit: "d3cc3d0e", level: 9, published: third.published, refusal: second.refusal}
-	latest = &release{name: "latest", commit: "c44d4518", level: 11, published: third.published, refusal: second.refusal}
+	latest = &release{name: "latest", commit: "b1dc5730", level: 12, published: third.published, refusal: second.refusal}
 	today  = &release{
 		name: "current", level: api.HighestLevel, source: root,
 		reprise: processtest.Reprise, worker: &processtest.Program{Name: "current", Folder: ".", Package: "./worker"},

@@ -98,7 +98,7 @@ type Plan struct {
 
 // Origin describes the run from which a plan was saved.
 type Origin struct {
-	// Build is the version of reprise-sim, such as "0.6+831fe4d79858".
+	// Build is the version of reprise-sim, such as "0.7+831fe4d79858".
 	Build   string `json:"build"`
 	Verdict string `json:"verdict"`
 	// Trace is the hash of everything that happened in the run.
