@@ -30,10 +30,7 @@ type metaGroup struct {
 	// journal remembers each of them, so that a restart does not re-create the replica. It can
 	// forget a group once the meta group's synced segments contain the deletion of the topic.
 	tombstones []tombstone
-	// caughtUp: this process knows all metadata that was committed before its start. Until then, askAt is the
-	// tick of its next question to the leader.
-	caughtUp bool
-	askAt    uint64
+	lease      *lease
 }
 
 type tombstone struct {
@@ -117,21 +114,6 @@ func (m *metaGroup) confirm(done func(*api.Error)) {
 	}
 	m.group.confirm(done)
 }
-
-// catchUp confirms the metadata once after the node's start. Until then the node's replicas serve no client, because
-// a recovery may have given them up meanwhile. Two such replicas would elect a leader, and acknowledge records that
-// are deleted a moment later.
-func (m *metaGroup) catchUp() {
-	if m.caughtUp || m.clock.ticks < m.askAt || !m.serving || !m.hasState() || m.group.replica.Role().Leader == 0 {
-		return
-	}
-	m.askAt = m.clock.ticks + catchUpEvery
-	m.confirm(func(e *api.Error) { m.caughtUp = m.caughtUp || e == nil })
-}
-
-// catchUpEvery is the number of ticks after which catchUp asks again. A node's first messages are often lost, and
-// a lost question takes over a second to time out.
-const catchUpEvery = 2
 
 func (m *metaGroup) nodeOf(id api.GroupID, r api.ReplicaID) (api.NodeID, bool) {
 	if id == api.MetaGroup {

@@ -213,6 +213,9 @@ type resolution struct {
 	// settled is the term of the recovery that only waits for meta. Another round could reach a shard
 	// after its end, and lower offsets that were committed since.
 	settled uint64
+	// leasesEnd is the uptime at which no replica that the recovery of the term waitsFor gave up has a lease any more.
+	leasesEnd api.Milliseconds
+	waitsFor  api.Term
 	// open has the transactions that were open at the last search for orphans, which was at tick searched.
 	open     map[transactionKey]bool
 	searched uint64
@@ -248,6 +251,10 @@ func (g *group) resolve(p *meta.Partition) {
 	h := g.host
 	r := &g.resolution
 	tooEarly := g.machine.level() < api.IntegrityLevel || g.replica.Role().Term < p.Recovery.Term
+	if p.Recovery.Pending && r.waitsFor != p.Recovery.Term {
+		r.waitsFor = p.Recovery.Term
+		r.leasesEnd = h.clock.uptime() + h.meta.lease.longest()
+	}
 
 	switch {
 	case r.busy || tooEarly:
@@ -256,6 +263,8 @@ func (g *group) resolve(p *meta.Partition) {
 		g.propose(func(tag command.Tag, now api.Milliseconds) ([]byte, *api.Error) {
 			return consumergroup.EncodeReopen(tag, now, h.meta.state.EpochFloor(p)), nil
 		}, func(*api.Response) { r.busy = false })
+	case p.Recovery.Pending && h.clock.uptime() < r.leasesEnd:
+		// The other replicas may only be cut off, and acknowledge records until then.
 	case p.Recovery.Pending && r.settled == uint64(p.Recovery.Term):
 		// The request is repeated until meta shows the end, because a change of meta's leader may lose it.
 		h.meta.forward(api.NewRequest(&api.EndRecoveryRequest{Group: uint64(g.id), Term: r.settled}))

@@ -125,6 +125,9 @@ func (n *Node) Call(to env.Endpoint, q *api.Request, done func(*api.Response)) {
 // Serves reports whether the node's replicas are open.
 func (n *Node) Serves() bool { return n.serving }
 
+// HasLease reports whether the node has confirmed its metadata so lately that it may serve by it.
+func (n *Node) HasLease() bool { return n.meta.lease.holds() }
+
 // AwaitsPeers says what a node that does not serve yet needs other nodes for. It returns "" while the node
 // needs only its own disk.
 func (n *Node) AwaitsPeers() string {
@@ -198,7 +201,7 @@ func (n *Node) Flush() {
 	n.reader.Continue()
 	n.outbox.echoMarks(n.host.gate.Disk)
 	n.pump()
-	n.meta.catchUp()
+	n.meta.lease.renew()
 	n.host.gate.Serve() // the answers so far have made room
 	n.pump()
 	if n.failed != nil {
@@ -302,6 +305,7 @@ func assemble(me *self, world World) *Node {
 	directory.router = router
 	meta.calls = calls
 	meta.directory = directory
+	meta.lease = &lease{self: me, meta: meta}
 	me.trace = directory.namingSink(world.Trace)
 
 	n.shutdown = &shutdown{self: me, local: local}

@@ -28,7 +28,7 @@ type roster struct {
 	downSince map[api.NodeID]env.Time
 	// outOfTouch counts the ticks since this node and that leader last heard each other.
 	outOfTouch uint64
-	// inTouch counts all ticks since the start at which they did.
+	// inTouch counts the ticks at which they did, since the node last had a lease.
 	inTouch uint64
 	// extra has the Config.ExtraAddresses of the other nodes.
 	extra map[api.NodeID][]string
@@ -212,6 +212,9 @@ func (r *roster) watchContact() {
 		r.outOfTouch = 0
 		r.inTouch++
 	}
+	if r.meta.lease.holds() {
+		r.inTouch = 0
+	}
 }
 
 // patience is the number of ticks that a failover of the meta group takes at most.
@@ -223,14 +226,14 @@ func (r *roster) patience() uint64 {
 // failover of that group takes.
 func (r *roster) isCutOff() bool { return r.outOfTouch >= r.patience() }
 
-// isUnconfirmed reports whether a node serves no client, because it has been cut off since its start, or is still
-// far behind the leader of the meta group; see metaGroup.catchUp. The moment that any start needs to confirm its
-// metadata does not count. Neither does the same moment after a late election in the meta group.
+// isUnconfirmed reports whether a node has no lease, because it is cut off, or far behind the leader of the meta
+// group. The moment that any start needs to get a lease does not count. Neither does the same moment after a late
+// election in the meta group.
 func (r *roster) isUnconfirmed(id api.NodeID) bool {
 	if id != r.identity.Node {
 		return r.unconfirmed[id]
 	}
-	return !r.meta.caughtUp && (r.isCutOff() || r.inTouch >= r.patience())
+	return (r.isCutOff() || r.inTouch >= r.patience()) && !r.meta.lease.holds()
 }
 
 // markDoubts notes in a node's metadata that the node is cut off, and which leaders it has lost sight of.

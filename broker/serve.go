@@ -53,6 +53,8 @@ type caller struct {
 	listener uint32
 	// metered is nil unless a quota applies to the request.
 	metered *metered
+	// leased: the request changes a partition or a shard, so its success may be told only under the lease.
+	leased bool
 }
 
 func callerOf(from env.Endpoint, q *api.Request) caller {
@@ -61,7 +63,18 @@ func callerOf(from env.Endpoint, q *api.Request) caller {
 		id:         q.GetId(),
 		anyCluster: q.GetClusterId() == "",
 		listener:   q.GetListener(),
+		leased:     changesPartition(q),
 	}
+}
+
+// changesPartition reports whether a request is a client's change of records or shares.
+func changesPartition(q *api.Request) bool {
+	switch q.GetBody().(type) {
+	case *api.Request_Produce, *api.Request_AppendAt, *api.Request_RestoreRecords, *api.Request_DeleteRecords,
+		*api.Request_Acknowledge, *api.Request_AlterShare:
+		return true
+	}
+	return false
 }
 
 // handle passes a request to its handler.
@@ -134,6 +147,11 @@ func (h *handlers) reply(c caller, response *api.Response) { h.send(c, h.complet
 
 // complete adds to a response what depends on its caller.
 func (h *handlers) complete(c caller, response *api.Response) *api.Response {
+	if c.leased && response.Error == nil && !h.meta.lease.holds() {
+		// The request began under the lease, but the node may have been paused since, and a recovery may have ended.
+		response = &api.Response{Error: api.Errorf(api.Code_LEADERSHIP_LOST,
+			"node %d lost contact with the meta group during the request, which may still have taken effect", h.identity.Node)}
+	}
 	if c.metered != nil {
 		h.quotas.finish(c.metered, response)
 	}
@@ -196,16 +214,16 @@ func (h *handlers) withLeader(p *meta.Partition, refuse func(*api.Error), then f
 	}
 	h.withOwnLeader(p, refuse, func(g *group) {
 		if !h.isEntitled(p, g) {
-			refuse(api.Errorf(api.Code_NOT_LEADER, "node %d has yet to learn whether it still has a replica of %s; retry after a pause", h.identity.Node, p))
+			refuse(h.meta.lease.refusal())
 			return
 		}
 		then(g)
 	})
 }
 
-// isEntitled reports whether this node knows that no recovery gave up its replica before the node's start.
+// isEntitled reports whether this node knows that no recovery which has given up its replica can have ended.
 func (h *handlers) isEntitled(p *meta.Partition, g *group) bool {
-	return h.meta.caughtUp && !p.Recovery.Excludes(g.replica.ID())
+	return h.meta.lease.holds() && !p.Recovery.Excludes(g.replica.ID())
 }
 
 // withOwnLeader is withLeader for the requests of nodes, which a recovery needs in order to end.

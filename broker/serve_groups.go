@@ -48,6 +48,7 @@ func (h *handlers) consumerGroups(c caller, q *api.Request) bool {
 			if isVersion1(q) {
 				g.host.shardClients[c.endpoint] = true
 			}
+			c.leased = true
 			g.shard().Handle(r, c.endpoint, func(response *api.Response) { h.reply(c, h.boundedResponse(response)) })
 		})
 	})

@@ -36,7 +36,7 @@ func (h *handlers) describeNode(c caller, q *api.Request) {
 		FreeBytes:    h.space.disk.Free(),
 		DeadLinks:    h.directory.deadLinks(),
 		Disk:         h.diskReporter.health(),
-		Unconfirmed:  !h.meta.caughtUp,
+		Unconfirmed:  !h.meta.lease.holds(),
 	}
 	for _, id := range h.directory.seenNodes() {
 		last := h.directory.sightings[id]

@@ -45,6 +45,9 @@ type Node struct {
 	Routes int
 	// DetourTicks is how long a link must count as dead before its nodes look for a detour.
 	DetourTicks int
+	// Lease is how long a node serves after it has last confirmed its metadata. It must be equal on all nodes, because
+	// a recovery waits for the leases of others.
+	Lease env.Time
 
 	// Creations and Removals limit the replicas that are created and removed in a tick. A topic may have
 	// thousands, and the requests and elections of other groups must not wait for them.
@@ -177,6 +180,7 @@ func DefaultNode() *Node {
 		UncheckedBytes:   128 << 20,
 		DetourTicks:      1,
 		Routes:           16,
+		Lease:            10 * env.Second,
 
 		Creations:         64,
 		Removals:          32,

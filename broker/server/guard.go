@@ -21,6 +21,8 @@ type published struct {
 	level atomic.Uint64
 	// hasQuotas: the produces of Kafka's clients, and those without an answer, need an admission.
 	hasQuotas atomic.Bool
+	// hasLease: the view is recent enough to permit requests.
+	hasLease atomic.Bool
 }
 
 // refresh takes a new snapshot of the node's users and ACLs if they have changed.
@@ -32,6 +34,7 @@ func (p *published) refresh(n *broker.Node) {
 	}
 	p.level.Store(uint64(n.Level()))
 	p.hasQuotas.Store(n.HasQuotas())
+	p.hasLease.Store(n.HasLease())
 }
 
 func (p *published) clusterLevel() api.Level { return api.Level(p.level.Load()) }
@@ -82,6 +85,7 @@ func (s *Server) guard(auth Auth) error {
 		View: s.access.view.Load, Confirm: s.confirm, HasQuotas: s.access.hasQuotas.Load, Report: newWarnings(s.log).warn,
 	}
 	guard.Audit = s.audit
+	guard.HasLease = s.access.hasLease.Load
 	running, stop := context.WithCancel(context.Background())
 	if s.stopLookups = stop; auth.OAuth != nil {
 		guard.VerifyToken = oauth.Start(running, *auth.OAuth, s.log).Verify

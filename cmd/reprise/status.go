@@ -86,7 +86,7 @@ type nodeView struct {
 	Leads        int    `json:"leads"`
 	// CutOff: the node is out of touch with the leader of the meta group.
 	CutOff bool `json:"cut_off,omitempty"`
-	// Unconfirmed: the node has not caught up with the meta group since its start, so it serves no partition.
+	// Unconfirmed: the node has no lease from the meta group, so it serves no partition.
 	Unconfirmed bool `json:"unconfirmed,omitempty"`
 	// LowSpace: the node takes no new records, because its disk has less room than its reserve.
 	LowSpace bool `json:"low_space,omitempty"`

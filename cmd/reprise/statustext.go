@@ -94,7 +94,7 @@ func (v *clusterView) judgePartitions(worsen func(health, string, ...any)) {
 	case !meta && led == 0:
 		v.Works = nothingWorks
 	case !meta:
-		v.Works = fmt.Sprintf("producers and consumers that run go on in the %d of %d partitions that have a leader; new ones, and changes of topics, nodes and users, wait for the meta group", led, all)
+		v.Works = fmt.Sprintf("producers and consumers that run go on in the %d of %d partitions that have a leader, for at most 10 s; new ones, and changes of topics, nodes and users, wait for the meta group", led, all)
 	}
 }
 
@@ -115,7 +115,7 @@ func (v *clusterView) judgeUnconfirmed(worsen func(health, string, ...any)) (led
 	}
 	if led > 0 {
 		worsen(noMajority, "the leaders of %d of %d partitions serve no client, "+
-			"because their nodes have not caught up with the meta group since their start: %s", led, len(v.Partitions), firstOf(nodes))
+			"because their nodes have no lease from the meta group: %s", led, len(v.Partitions), firstOf(nodes))
 	}
 	return led
 }

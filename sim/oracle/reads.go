@@ -45,11 +45,23 @@ func (o *Oracle) Unconfirmed(node env.Endpoint, since env.Time) bool {
 // nobody to ask.
 func (l *logs) hadSoleVoter(node env.Endpoint) bool {
 	for _, id := range slices.Sorted(maps.Keys(l.groups)) {
-		g := l.groups[id]
-		for i := g.first.Index; id != api.MetaGroup && i <= g.last(); i++ {
-			if voters := g.conf(i).GetVoters(); len(voters) == 1 && cmp.Or(g.homes[api.ReplicaID(voters[0])], node) == node {
-				return true
-			}
+		if id != api.MetaGroup && l.groups[id].hadSoleVoter(node, 0) {
+			return true
+		}
+	}
+	return false
+}
+
+// WasSoleMetaVoter reports whether a node may have been the only voter of the meta group at an entry or later.
+// Such a voter confirms a read without a message.
+func (l *logs) WasSoleMetaVoter(node env.Endpoint, from api.Index) bool {
+	return l.groups[api.MetaGroup].hadSoleVoter(node, from)
+}
+
+func (g *group) hadSoleVoter(node env.Endpoint, from api.Index) bool {
+	for i := min(max(from, g.first.Index), g.last()); i <= g.last(); i++ {
+		if voters := g.conf(i).GetVoters(); len(voters) == 1 && cmp.Or(g.homes[api.ReplicaID(voters[0])], node) == node {
+			return true
 		}
 	}
 	return false

@@ -127,6 +127,7 @@ func generate(seed uint64, name string, faults schedule) *Plan {
 		faults.edit(g)
 	}
 	g.maybeAddDelays()
+	g.fitLeaseToDisks()
 	g.fitFaultsToShape()
 	g.scaleCopyRate()
 	g.drawReplicaSettings()

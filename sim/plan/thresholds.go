@@ -36,6 +36,7 @@ const (
 
 	groupShards     = "node.GroupShards"
 	unreadableTicks = "node.UnreadableTicks"
+	leaseTime       = "node.Lease"
 	waiting         = "client.Waiting"
 )
 
@@ -89,6 +90,7 @@ var thresholds = []threshold{
 	{"node.UncheckedBytes", 2 * kibi, 32 * kibi},
 	{"node.Routes", 1, 4},
 	{LateDetours, 32, latestDetour},
+	{leaseTime, 2_000 * ms, 8_000 * ms},
 	{"node.Creations", 1, 4},
 	{"node.Removals", 1, 2},
 	{"node.Opening", 1, 4},
@@ -246,6 +248,14 @@ func (g *generator) drawThresholds() {
 		if t := &p.Faults[i].Target; t.Topic == api.GroupsTopic && !p.Pipeline.Used() {
 			t.Partition = p.Coordinator().Partition
 		}
+	}
+}
+
+// fitLeaseToDisks leaves the lease its real length if disks are slow. A node needs two syncs to catch up with meta,
+// and a shortened lease would be over by then.
+func (g *generator) fitLeaseToDisks() {
+	if g.plan.DiskDelay() > 0 {
+		delete(g.plan.Thresholds, leaseTime)
 	}
 }
 

@@ -138,6 +138,7 @@ var Inside = map[string]Meaning{
 	"waiter-kept":        {"a node kept a request beyond its time, or kept something for a connection that was lost", "each way in which the wait can end: an answer, a timeout, a lost connection, a change of leader"},
 	"timeout-ignored":    {"a member or a transaction outlasted its timeout", "what renews the timeout, and what a new coordinator watches"},
 	"rack-ignored":       {"a reader was not served by the in-sync replica in its rack", "how the gateway passes the rack on, whom the leader names, and when a follower refuses"},
+	"no-lease":           {"a node served a partition although it had not confirmed its metadata lately", "what grants and ends a lease, and which answers check it"},
 	"stale-news":         {"a node sent another node news that was not true, or that it had sent already", "which lists of a batch are emptied before its memory is used again"},
 	"never-quiescent":    {"an idle group did not slow its heartbeats down", "what wakes the group, and the sessions between its nodes"},
 	"no-handover":        {"a node ended its shutdown as a leader, although its followers were in sync", "what the shutdown waits for"},

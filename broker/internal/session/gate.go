@@ -45,6 +45,8 @@ type Guard struct {
 	// Confirm waits until View has every change that was committed before the call. If that is not
 	// possible, it returns the reason.
 	Confirm func() *api.Error
+	// HasLease, if not nil, reports whether View is recent enough to permit anything.
+	HasLease func() bool
 	// HasQuotas, if not nil, reports whether the node knows of any quota.
 	HasQuotas func() bool
 	// Audit, if not nil, is told of logins, denials and administrative changes.

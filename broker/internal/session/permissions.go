@@ -8,7 +8,7 @@ import (
 // allow returns an error if the client may not make a request. It uses the ACLs that this node has
 // applied. If the node lags behind, these ACLs are old:
 //
-//   - The node may briefly allow what was just forbidden.
+//   - The node may allow what was just forbidden, at most until its lease ends.
 //   - It does not deny what was just allowed, because clients do not retry a denied request. Before
 //     it denies anything, it waits for the latest ACLs.
 //
@@ -163,6 +163,10 @@ func (s *Session) refresh() *api.Error {
 		// The node has no users or ACLs yet, so fail only this request. Setting s.refused would end
 		// the link, and leave the client unsure whether its requests in flight were executed.
 		return noViewError()
+	case !who.super && s.gate.HasLease != nil && !s.gate.HasLease():
+		// Super users stay, because an operator has to be able to ask such a node what is wrong.
+		return api.Errorf(api.Code_NOT_READY,
+			"the node cannot tell who may do what until it has reached the leader of the meta group; ask another, or retry after a pause")
 	case now != s.at:
 		s.at = now
 		clear(s.granted)

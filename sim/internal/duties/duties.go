@@ -76,6 +76,7 @@ type process struct {
 	background
 	waiters
 	news
+	lease lease
 	// shunnedUntil is the end of the time in which readers may be kept off its slow disk.
 	shunnedUntil ticks
 	// hungUntil is the end of the time in which it may turn readers away, because a read of its disk has hung.
@@ -115,6 +116,7 @@ func (p *process) Received(from env.Endpoint, m *api.Message) {
 		p.beginRead(key, q)
 	} else if in := batchOf(m); in != nil && m.GetDetour().GetTo() == "" {
 		p.receivedBatch(in)
+		p.noteLeaseAnswers(in)
 	}
 }
 
@@ -130,8 +132,10 @@ func (p *process) Sent(to env.Endpoint, m *api.Message) {
 		p.endContact(key, r)
 		p.endRead(key, r)
 		p.checkDown(r.GetMetadata())
+		p.checkLease(r)
 	} else if out := batchOf(m); out != nil && m.GetDetour().GetFrom() == "" {
 		p.sentBatch(out)
+		p.noteLeaseQuestions(out)
 	}
 }
 
