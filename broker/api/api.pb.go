@@ -9627,7 +9627,9 @@ type DescribeNodeRequest struct {
 	// relay. It needs cluster level 9.
 	MetaLeader bool `protobuf:"varint,310,opt,name=meta_leader,json=metaLeader,proto3" json:"meta_leader,omitempty"`
 	// With group: also set GroupStatus.if_recovered. Older nodes ignore it.
-	IfRecovered   bool `protobuf:"varint,820,opt,name=if_recovered,json=ifRecovered,proto3" json:"if_recovered,omitempty"`
+	IfRecovered bool `protobuf:"varint,820,opt,name=if_recovered,json=ifRecovered,proto3" json:"if_recovered,omitempty"`
+	// If not 0, the answer has the latest counter that this node knows of that one.
+	CounterOf     uint64 `protobuf:"varint,2,opt,name=counter_of,json=counterOf,proto3" json:"counter_of,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -9690,6 +9692,13 @@ func (x *DescribeNodeRequest) GetIfRecovered() bool {
 	return false
 }
 
+func (x *DescribeNodeRequest) GetCounterOf() uint64 {
+	if x != nil {
+		return x.CounterOf
+	}
+	return 0
+}
+
 type DescribeNodeResponse struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	NodeId    uint64                 `protobuf:"varint,1,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
@@ -9716,8 +9725,11 @@ type DescribeNodeResponse struct {
 	Now int64 `protobuf:"varint,310,opt,name=now,proto3" json:"now,omitempty"`
 	// Releases before 0.6 leave it out.
 	Disk *DiskHealth `protobuf:"bytes,710,opt,name=disk,proto3" json:"disk,omitempty"`
-	// The node has not caught up with the leader of the meta group since its start, so it serves no partition.
-	Unconfirmed   bool `protobuf:"varint,720,opt,name=unconfirmed,proto3" json:"unconfirmed,omitempty"`
+	// The node has no lease from the meta group, so it serves no partition.
+	Unconfirmed bool `protobuf:"varint,720,opt,name=unconfirmed,proto3" json:"unconfirmed,omitempty"`
+	// Only for counter_of; see PeerBatch.your_run.
+	YourRun       uint32 `protobuf:"fixed32,8,opt,name=your_run,json=yourRun,proto3" json:"your_run,omitempty"`
+	YourSynced    uint64 `protobuf:"varint,9,opt,name=your_synced,json=yourSynced,proto3" json:"your_synced,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -9855,6 +9867,20 @@ func (x *DescribeNodeResponse) GetUnconfirmed() bool {
 		return x.Unconfirmed
 	}
 	return false
+}
+
+func (x *DescribeNodeResponse) GetYourRun() uint32 {
+	if x != nil {
+		return x.YourRun
+	}
+	return 0
+}
+
+func (x *DescribeNodeResponse) GetYourSynced() uint64 {
+	if x != nil {
+		return x.YourSynced
+	}
+	return 0
 }
 
 // DiskHealth is what a node tells the operator of its disk.
@@ -15731,9 +15757,18 @@ type PeerBatch struct {
 	LowestRoundTrip int64 `protobuf:"varint,603,opt,name=lowest_round_trip,json=lowestRoundTrip,proto3" json:"lowest_round_trip,omitempty"`
 	// How the sender's disk has worked lately. At most one batch in a tick has it, and none before 0.6.
 	Disk *DiskSpeed `protobuf:"bytes,700,opt,name=disk,proto3" json:"disk,omitempty"`
-	// The sender has tried to catch up with the leader of the meta group since its start, without success. Such a node
-	// serves no client, so its peers do not make it the leader of a partition.
-	Unconfirmed   bool `protobuf:"varint,720,opt,name=unconfirmed,proto3" json:"unconfirmed,omitempty"`
+	// The sender has tried to get a lease from the meta group, without success. Such a node serves no client, so its
+	// peers do not make it the leader of a partition.
+	Unconfirmed bool `protobuf:"varint,720,opt,name=unconfirmed,proto3" json:"unconfirmed,omitempty"`
+	// The sender's counter: its run, and the last batch that its journal has synced. The run is 0 until the sender has
+	// compared the receiver's memory of it with its disk.
+	Run    uint32 `protobuf:"fixed32,12,opt,name=run,proto3" json:"run,omitempty"`
+	Synced uint64 `protobuf:"varint,13,opt,name=synced,proto3" json:"synced,omitempty"`
+	// The latest counter of the receiver that the sender knows. The run is 0 if there is none.
+	YourRun    uint32 `protobuf:"fixed32,14,opt,name=your_run,json=yourRun,proto3" json:"your_run,omitempty"`
+	YourSynced uint64 `protobuf:"varint,15,opt,name=your_synced,json=yourSynced,proto3" json:"your_synced,omitempty"`
+	// The sender has had no batch of the receiver since its start, and asks for one.
+	Greets        bool `protobuf:"varint,16,opt,name=greets,proto3" json:"greets,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -15925,6 +15960,41 @@ func (x *PeerBatch) GetDisk() *DiskSpeed {
 func (x *PeerBatch) GetUnconfirmed() bool {
 	if x != nil {
 		return x.Unconfirmed
+	}
+	return false
+}
+
+func (x *PeerBatch) GetRun() uint32 {
+	if x != nil {
+		return x.Run
+	}
+	return 0
+}
+
+func (x *PeerBatch) GetSynced() uint64 {
+	if x != nil {
+		return x.Synced
+	}
+	return 0
+}
+
+func (x *PeerBatch) GetYourRun() uint32 {
+	if x != nil {
+		return x.YourRun
+	}
+	return 0
+}
+
+func (x *PeerBatch) GetYourSynced() uint64 {
+	if x != nil {
+		return x.YourSynced
+	}
+	return 0
+}
+
+func (x *PeerBatch) GetGreets() bool {
+	if x != nil {
+		return x.Greets
 	}
 	return false
 }
@@ -17660,13 +17730,15 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\alog_end\x18\x05 \x01(\x03R\x06logEnd\"I\n" +
 	"\x0fResolveResponse\x12\x18\n" +
 	"\aongoing\x18\x01 \x03(\x03R\aongoing\x12\x1c\n" +
-	"\tcommitted\x18\x02 \x03(\x03R\tcommitted\"\xa0\x01\n" +
+	"\tcommitted\x18\x02 \x03(\x03R\tcommitted\"\xbf\x01\n" +
 	"\x13DescribeNodeRequest\x12,\n" +
 	"\x12even_if_recovering\x18\x01 \x01(\bR\x10evenIfRecovering\x12\x15\n" +
 	"\x05group\x18\xca\x02 \x01(\x04R\x05group\x12 \n" +
 	"\vmeta_leader\x18\xb6\x02 \x01(\bR\n" +
 	"metaLeader\x12\"\n" +
-	"\fif_recovered\x18\xb4\x06 \x01(\bR\vifRecovered\"\xa0\x04\n" +
+	"\fif_recovered\x18\xb4\x06 \x01(\bR\vifRecovered\x12\x1d\n" +
+	"\n" +
+	"counter_of\x18\x02 \x01(\x04R\tcounterOf\"\xdc\x04\n" +
 	"\x14DescribeNodeResponse\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\x04R\x06nodeId\x12\x1d\n" +
 	"\n" +
@@ -17685,7 +17757,10 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"dead_links\x18\x8a\x05 \x03(\v2\x18.reprise.api.v1.DeadLinkR\tdeadLinks\x12\x11\n" +
 	"\x03now\x18\xb6\x02 \x01(\x03R\x03now\x12/\n" +
 	"\x04disk\x18\xc6\x05 \x01(\v2\x1a.reprise.api.v1.DiskHealthR\x04disk\x12!\n" +
-	"\vunconfirmed\x18\xd0\x05 \x01(\bR\vunconfirmed\"\xf6\x01\n" +
+	"\vunconfirmed\x18\xd0\x05 \x01(\bR\vunconfirmed\x12\x19\n" +
+	"\byour_run\x18\b \x01(\aR\ayourRun\x12\x1f\n" +
+	"\vyour_synced\x18\t \x01(\x04R\n" +
+	"yourSynced\"\xf6\x01\n" +
 	"\n" +
 	"DiskHealth\x126\n" +
 	"\x05state\x18\x01 \x01(\x0e2 .reprise.api.v1.DiskHealth.StateR\x05state\x12\x18\n" +
@@ -18206,7 +18281,7 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\x13DescribeAclsRequest\x12+\n" +
 	"\x06filter\x18\x01 \x01(\v2\x13.reprise.api.v1.AclR\x06filter\"?\n" +
 	"\x14DescribeAclsResponse\x12'\n" +
-	"\x04acls\x18\x01 \x03(\v2\x13.reprise.api.v1.AclR\x04acls\"\x86\x06\n" +
+	"\x04acls\x18\x01 \x03(\v2\x13.reprise.api.v1.AclR\x04acls\"\x84\a\n" +
 	"\tPeerBatch\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12\x12\n" +
@@ -18237,7 +18312,13 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\bstrained\x18\xda\x04 \x01(\bR\bstrained\x12+\n" +
 	"\x11lowest_round_trip\x18\xdb\x04 \x01(\x03R\x0flowestRoundTrip\x12.\n" +
 	"\x04disk\x18\xbc\x05 \x01(\v2\x19.reprise.api.v1.DiskSpeedR\x04disk\x12!\n" +
-	"\vunconfirmed\x18\xd0\x05 \x01(\bR\vunconfirmed\"\x9b\x01\n" +
+	"\vunconfirmed\x18\xd0\x05 \x01(\bR\vunconfirmed\x12\x10\n" +
+	"\x03run\x18\f \x01(\aR\x03run\x12\x16\n" +
+	"\x06synced\x18\r \x01(\x04R\x06synced\x12\x19\n" +
+	"\byour_run\x18\x0e \x01(\aR\ayourRun\x12\x1f\n" +
+	"\vyour_synced\x18\x0f \x01(\x04R\n" +
+	"yourSynced\x12\x16\n" +
+	"\x06greets\x18\x10 \x01(\bR\x06greets\"\x9b\x01\n" +
 	"\tDiskSpeed\x12\x17\n" +
 	"\async_ms\x18\x01 \x01(\rR\x06syncMs\x12\x17\n" +
 	"\aread_ms\x18\x02 \x01(\rR\x06readMs\x12 \n" +
