@@ -54,7 +54,7 @@ If a run is interrupted, the previous backup stays usable, and the next run cont
 	flags.StringSliceVar(&f.options.Topics, "topic", nil, "comma-separated `names` of the topics to back up (default: all topics)")
 	flags.BoolVar(&f.options.Quick, "quick", false, "check only the sizes of the files that earlier runs wrote, instead of reading them")
 	flags.DurationVar(&f.options.TransactionWait, "transaction-wait", 5*time.Second, "how long to keep trying to take a snapshot that splits no transaction")
-	flags.DurationVar(&f.options.KeepDeleted, "keep-deleted", 7*24*time.Hour, "how long the backup keeps a topic that was deleted from the cluster; 0 drops it at once")
+	flags.DurationVar(&f.options.KeepDeleted, "keep-deleted", 7*24*time.Hour, "how long the backup keeps deleted topics, and deleted records that retention does not explain; 0 drops them at once")
 	flags.BoolVar(&f.verify, "verify", false, "check the backup in FOLDER instead of updating it; needs no cluster")
 	return cmd
 }

@@ -59,7 +59,7 @@ type Options struct {
 	Quick bool
 	// TransactionWait is how long a cut is repeated while the coordinators fail to pause.
 	TransactionWait time.Duration
-	// KeepDeleted is how long the folder keeps a topic after a run has found it deleted or emptied.
+	// KeepDeleted is how long the folder keeps a topic after a run has found that it has lost records.
 	KeepDeleted time.Duration
 	// Note, if set, is told of all that is left out, removed or copied anew. Calls never overlap.
 	Note func(string)
@@ -130,6 +130,7 @@ func Run(ctx context.Context, cluster Cluster, folder string, options Options) (
 			return Result{}, err
 		}
 	}
+	dateFiles(m, r.folder.Complete)
 	r.keepEarlier(m)
 	if err := r.folder.Commit(m); err != nil {
 		return Result{}, err

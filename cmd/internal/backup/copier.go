@@ -250,6 +250,7 @@ func (c *copier) openFile() (err error) {
 		return nil
 	}
 	c.copied.Files = slices.Clip(files[:n])
+	c.file.Since = files[n].Since
 	err = c.run.folder.Read(backupdir.Partition{Files: files[n:]}, c.copied.Start, c.file.Add)
 	if errors.Is(err, backupdir.ErrDamaged) {
 		return fmt.Errorf("%w; a run without --quick copies the partition anew", err)

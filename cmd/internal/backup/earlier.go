@@ -1,13 +1,16 @@
 package backup
 
 import (
-	"maps"
 	"slices"
 	"time"
 
-	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/cmd/internal/backupdir"
 )
+
+// sharedCopies is the number of kept copies of a topic from which on later deletions share one. Each copy lists all
+// files of its topic. So if a program deletes records all the time, the manifest would otherwise grow with the square
+// of the runs' frequency.
+const sharedCopies = 8
 
 // keepEarlier gives m what the folder keeps of earlier runs: the topics that were lost within
 // KeepDeleted or are being restored, and the last complete run for as long as no later one is complete.
@@ -16,16 +19,16 @@ func (r *run) keepEarlier(m *backupdir.Manifest) {
 	old, ranges := r.folder.Complete, limitRanges(m, maxRanges)
 	last := backupdir.Earlier{Manifest: *old, Replaced: m.Time, Whole: len(old.Incomplete) == 0}
 	last.Earlier = nil
+	runs := append([]backupdir.Earlier{last}, old.Earlier...)
 	for _, t := range old.Topics {
 		if r.isRestoring(t.Name) {
-			last.Lost = append(last.Lost, t.Name)
-		} else if what := loss(t, m.Topic(t.Name)); what != "" {
-			last.Lost = append(last.Lost, t.Name)
-			r.note("topic %q %s; the copy of run %d is kept until %s", t.Name, what, old.Run, m.Time.Add(r.KeepDeleted).Format(time.RFC3339))
+			runs[0].Lost = append(runs[0].Lost, t.Name)
+		} else {
+			r.keepIfLost(m, &t, runs)
 		}
 	}
-	for _, e := range append([]backupdir.Earlier{last}, old.Earlier...) {
-		if len(e.Lost) > 0 && max(m.Time.Sub(e.Replaced), 0) >= r.KeepDeleted && !slices.ContainsFunc(e.Lost, r.isRestoring) {
+	for _, e := range runs {
+		if len(e.Lost) > 0 && max(m.Time.Sub(e.KeptSince()), 0) >= r.KeepDeleted && !slices.ContainsFunc(e.Lost, r.isRestoring) {
 			r.note("the copy of %q from run %d has expired", e.Lost, e.Run)
 			e.Lost = nil
 		}
@@ -39,31 +42,51 @@ func (r *run) keepEarlier(m *backupdir.Manifest) {
 	}
 }
 
-// loss says how a topic may have lost records by mistake, or returns "". Steady retention is no loss,
-// because keeping each run would make the manifest grow with the square of their frequency.
-func loss(old backupdir.Topic, now *backupdir.Topic) string {
-	switch {
-	case now == nil:
-		return "no longer exists"
-	case now.ID != old.ID:
-		return "was deleted and created again"
-	case !maps.Equal(now.Recoveries, old.Recoveries):
-		return "has a recovered partition, which is copied anew"
-	}
-	for _, name := range []string{"cleanup.policy", "retention.bytes", "retention.ms"} {
-		if old.Configs[name] != now.Configs[name] {
-			return "has another " + name
+// keepIfLost marks a run that has the records which a topic of the last run has lost. That run is the first of runs.
+func (r *run) keepIfLost(m *backupdir.Manifest, t *backupdir.Topic, runs []backupdir.Earlier) {
+	var keeper *backupdir.Earlier
+	what := replacement(t, m.Topic(t.Name))
+	if what == "" {
+		gone := r.unexplained(m, t)
+		if len(gone) == 0 {
+			return
 		}
+		what = "has lost records that its retention does not explain"
+		keeper = r.sharedCopy(m.Time, t, gone, runs[1:])
 	}
-	for n, p := range old.Partitions[:min(len(old.Partitions), len(now.Partitions))] {
-		if len(p.Files) > 0 && now.Partitions[n].Start > middle(p) {
-			return "has deleted most records of a partition"
-		}
+	if keeper != nil {
+		keeper.Renewed = m.Time
+	} else {
+		keeper = &runs[0]
+		keeper.Lost = append(keeper.Lost, t.Name)
 	}
-	return ""
+	r.note("topic %q %s; the copy of run %d is kept until %s", t.Name, what, keeper.Run, m.Time.Add(r.KeepDeleted).Format(time.RFC3339))
 }
 
-func middle(p backupdir.Partition) api.Offset { return p.Start + (p.End-p.Start)/2 }
+// sharedCopy returns the newest kept copy of a topic that has many, if it has all the deleted records too. Otherwise it
+// returns nil. The copy must be recent, so that no record outlasts its deletion by much more than KeepDeleted.
+func (r *run) sharedCopy(now time.Time, t *backupdir.Topic, gone []deletion, kept []backupdir.Earlier) *backupdir.Earlier {
+	var copies []*backupdir.Earlier
+	for i := range kept {
+		if slices.Contains(kept[i].Lost, t.Name) {
+			copies = append(copies, &kept[i])
+		}
+	}
+	if len(copies) < sharedCopies || now.Sub(copies[0].Replaced) >= r.KeepDeleted/sharedCopies {
+		return nil
+	}
+	held := copies[0].Topic(t.Name)
+	if held == nil || replacement(held, t) != "" || len(held.Partitions) != len(t.Partitions) {
+		return nil
+	}
+	for _, d := range gone {
+		// A tail lacks the transactions that have committed since.
+		if p := held.Partitions[d.partition]; d.from < p.Start || d.to > p.End-p.Tail {
+			return nil
+		}
+	}
+	return copies[0]
+}
 
 // narrow reduces a run to its lost topics and their group offsets.
 func narrow(e *backupdir.Earlier) {

@@ -33,6 +33,8 @@ type fixture struct {
 	afterBounds func()
 	// listError and pauseError are the coordinators' answers, if they are set. shardError is that of shard 0.
 	listError, pauseError, shardError error
+	// configs are reported for each topic, although the node does not apply them.
+	configs map[string]string
 	// recoveryTerm is reported for the first partition of each topic.
 	recoveryTerm uint64
 }
@@ -57,6 +59,9 @@ func (f *fixture) Metadata(ctx context.Context, topics ...string) (*api.Metadata
 	m, err := f.Client.Metadata(ctx, topics...)
 	for _, t := range m.GetTopics() {
 		t.Partitions[0].RecoveryTerm = f.recoveryTerm
+		for name, value := range f.configs {
+			t.Configs = append(t.Configs, &api.TopicConfig{Name: name, Value: value})
+		}
 	}
 	return m, err
 }

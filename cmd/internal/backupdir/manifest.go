@@ -47,10 +47,20 @@ type Earlier struct {
 	Manifest
 	// Replaced is the Time of the next run.
 	Replaced time.Time `json:"replaced"`
+	// Renewed is the Time of the last later run that has lost records which this one has, or zero.
+	Renewed time.Time `json:"renewed,omitzero"`
 	// Lost has the sorted names of the topics that are kept because the cluster has deleted them, or their records.
 	Lost []string `json:"lost,omitempty"`
 	// Whole: all of the run is kept, because it is complete and no later one is.
 	Whole bool `json:"whole,omitempty"`
+}
+
+// KeptSince returns the time from which the expiry of the lost topics counts.
+func (e *Earlier) KeptSince() time.Time {
+	if e.Renewed.IsZero() {
+		return e.Replaced
+	}
+	return e.Renewed
 }
 
 // Topic is the copy of a topic.
@@ -107,6 +117,8 @@ type File struct {
 	End   api.Offset `json:"end"`
 	Bytes int64      `json:"bytes"`
 	CRC   uint32     `json:"crc32c"`
+	// Since is a Unix time in seconds before which the cluster had none of the records, or 0 if none is known.
+	Since int64 `json:"since,omitempty"`
 	// Sparse: a batch has gaps between its records.
 	Sparse bool `json:"sparse,omitempty"`
 	// AppendTimes: a batch is marked as having the broker's timestamp.
