@@ -115,7 +115,7 @@ type Config struct {
 	// segment begins with a snapshot of its shard's consumer groups. So small segments shorten the
 	// replay at recovery, and let old commands be deleted sooner.
 	GroupSegmentBytes uint64
-	// FirstUser is created if the cluster has no user; nil for none.
+	// FirstUser is created if the cluster has never had a user; nil for none.
 	FirstUser *api.PutUserRequest
 	// MaxBatchBytes limits the size of a record batch as sent.
 	MaxBatchBytes int

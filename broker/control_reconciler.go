@@ -416,9 +416,10 @@ func (r *reconciler) adoptLevel(g *group) {
 	}, func(*api.Response) { g.levelProposed = false })
 }
 
-// createFirstUser creates the cluster's first user, if the cluster has no user yet.
+// createFirstUser creates the cluster's first user, if the cluster has never had a user. So a password that was
+// deleted with the last user does not come back. The decoy comes with the first user, and stays.
 func (r *reconciler) createFirstUser() {
-	if r.cfg.FirstUser == nil || !r.meta.hasState() || len(r.meta.state.Access().Users) > 0 {
+	if r.cfg.FirstUser == nil || !r.meta.hasState() || r.meta.state.Access().Decoy != "" {
 		return
 	}
 	first := r.cfg.FirstUser

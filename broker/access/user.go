@@ -51,6 +51,14 @@ func (u User) With(m Mechanism, c Credential) User {
 	return u
 }
 
+// HasPair reports whether both credentials were made together from one password, as Reprise's clients make
+// them. It goes by their form, so that it also holds for the users of earlier releases and of backups. Kafka's
+// tools make longer salts.
+func (u User) HasPair() bool {
+	isOurs := func(c Credential) bool { return len(c.Salt) == SaltBytes && c.Iterations == MinIterations }
+	return isOurs(u.Credential) && isOurs(u.SHA512)
+}
+
 // Check returns an error if the user is not valid.
 func (u User) Check() *api.Error {
 	err := CheckUserName(u.Name)

@@ -99,6 +99,9 @@ func (s *State) putUser(r *api.PutUserRequest) *api.Response {
 }
 
 // alterCredential sets or deletes one credential of a user. A user exists while it has one.
+//
+// Credentials that were set one by one are independent, as in Kafka. Nobody can tell whether they have the
+// same password, so dropping the other one could undo the first half of a change of both.
 func (s *State) alterCredential(r *api.AlterCredentialRequest) *api.Response {
 	u, m := access.User{Name: r.Name}, access.Mechanism(r.Mechanism)
 	if i, there := s.findUser(r.Name); there {
@@ -107,7 +110,12 @@ func (s *State) alterCredential(r *api.AlterCredentialRequest) *api.Response {
 	if r.Credential == nil && !u.CredentialFor(m).IsSet() {
 		return refuse(api.Code_UNKNOWN_USER, "there is no user %s with a credential for %s; see user list", quote(r.Name), m)
 	}
-	return s.storeUser(u.With(m, access.CredentialOf(r.Credential)), r.Decoy, &api.AlterCredentialResponse{})
+	next := access.CredentialOf(r.Credential)
+	if s.level >= api.SafetyLevel && u.HasPair() && next != u.CredentialFor(m) {
+		// The other credential of the pair would keep the old password valid.
+		u = access.User{Name: r.Name}
+	}
+	return s.storeUser(u.With(m, next), r.Decoy, &api.AlterCredentialResponse{})
 }
 
 // storeUser adds or replaces a user, or removes it if it has no credential. On success, the

@@ -48,6 +48,56 @@ func TestTwoCredentials(t *testing.T) {
 	}
 }
 
+// A password that Reprise's clients have set ends for both mechanisms at once. Kafka's tools still set and delete
+// their own credentials one after the other.
+func TestAPairOfCredentialsEndsTogether(t *testing.T) {
+	ofKafka := func(m access.Mechanism, password string) access.Credential {
+		c := m.Decoy(password, "ann")
+		c.Salt = "a salt as long as Java's"
+		return c
+	}
+	var none access.Credential
+	new256, new512 := ofKafka(access.ScramSHA256, "new"), ofKafka(access.ScramSHA512, "new")
+	newer256, newer512 := ofKafka(access.ScramSHA256, "newer"), ofKafka(access.ScramSHA512, "newer")
+	set256 := func(c access.Credential) *api.Request { return alterCredential(access.ScramSHA256, c) }
+	set512 := func(c access.Credential) *api.Request { return alterCredential(access.ScramSHA512, c) }
+	for name, c := range map[string]struct {
+		level          api.Level
+		requests       []*api.Request
+		sha256, sha512 access.Credential
+	}{
+		"change SHA-256":       {api.SafetyLevel, []*api.Request{set256(new256)}, new256, none},
+		"change SHA-512":       {api.SafetyLevel, []*api.Request{set512(new512)}, none, new512},
+		"delete SHA-256":       {api.SafetyLevel, []*api.Request{set256(none)}, none, none},
+		"delete SHA-512":       {api.SafetyLevel, []*api.Request{set512(none)}, none, none},
+		"set the same again":   {api.SafetyLevel, []*api.Request{set512(bySHA512)}, bySHA256, bySHA512},
+		"change both":          {api.SafetyLevel, []*api.Request{set512(new512), set256(new256)}, new256, new512},
+		"change one then both": {api.SafetyLevel, []*api.Request{set512(new512), set256(newer256), set512(newer512)}, newer256, newer512},
+		"delete one of Kafka":  {api.SafetyLevel, []*api.Request{set512(new512), set256(new256), set256(none)}, none, new512},
+		"below the level":      {api.SafetyLevel - 1, []*api.Request{set512(new512)}, bySHA256, new512},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := founded(t)
+			s.Apply(s.EncodeRaise(Tag{}, 0, api.KafkaLevel))
+			s.Apply(encodeAt(t, api.KafkaLevel, 0, putCredentials(true, bySHA512)))
+			s.Apply(s.EncodeRaise(Tag{}, 0, c.level))
+			for _, q := range c.requests {
+				s = restarted(t, s)
+				if r := s.Apply(encodeAt(t, c.level, 0, q)).Response; r.Error != nil {
+					t.Fatal(r.Error)
+				}
+			}
+			var want []access.User
+			if c.sha256.IsSet() || c.sha512.IsSet() {
+				want = []access.User{{Name: "ann", Credential: c.sha256, SHA512: c.sha512}}
+			}
+			if got := s.Access().Users; !slices.Equal(got, want) {
+				t.Errorf("the users are %+v, want %+v", got, want)
+			}
+		})
+	}
+}
+
 // Nothing that older releases do not know of users and ACLs enters a log below api.KafkaLevel.
 func TestAccessWaitsForTheLevel(t *testing.T) {
 	const below = api.KafkaLevel - 1

@@ -179,9 +179,23 @@ func (c *cluster) users(at env.Endpoint) string {
 	return strings.Join(names, " ")
 }
 
+// The first user's password must not come back when that user was the last one.
+func TestDeletedFirstUserStaysDeleted(t *testing.T) {
+	c := newCluster(t, 1, three...)
+	c.waitFor("the cluster", func() bool { return len(c.metadata(three...).GetNodes()) == 3 })
+	c.Hosts[three[0]].Kill()
+	c.Start(three[0], func(cfg *broker.Config) { cfg.FirstUser = someUser("root", false) })
+	c.waitFor("the first user", func() bool { return c.users(three[1]) == "root" })
+	c.ok(func() *api.Request { return api.NewRequest(&api.DeleteUserRequest{Name: "root"}) }, three...)
+	c.Run(10 * env.Second)
+	if users := c.users(three[0]); users != "" {
+		t.Errorf("the users are %s", users)
+	}
+}
+
 // The test creates the user ann and an ACL, and deletes the first user, root. Every node must
 // report these changes, even after all nodes restart. root must not come back, because
-// Config.FirstUser creates a user only if the cluster has none.
+// Config.FirstUser creates a user only if the cluster has never had one.
 func TestUsersAndACLs(t *testing.T) {
 	c := newCluster(t, 1, three...)
 	c.waitFor("the cluster", func() bool { return len(c.metadata(three...).GetNodes()) == 3 })

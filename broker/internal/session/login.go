@@ -120,9 +120,9 @@ func (s *Session) failedLoginError() *api.Error {
 	if at := s.gate.currentView(); at != nil && at.user(name) != s.login.user {
 		return api.Errorf(api.Code_NOT_READY, "the node has just heard of user %+q; authenticate again", clip(name))
 	}
-	if s.login.mechanism == access.ScramSHA512 {
+	if s.login.mechanism.IsScram() {
 		return api.Errorf(api.Code_SASL_AUTHENTICATION_FAILED,
-			"there is no user %+q with this password for SCRAM-SHA-512; check both, and set the password again if user list lacks this mechanism", clip(name))
+			"there is no user %+q with this password for %s; check both, and set the password again if user list lacks this mechanism", clip(name), s.login.mechanism)
 	}
 	return api.Errorf(api.Code_SASL_AUTHENTICATION_FAILED, "there is no user %+q with this password; check both, or see user list", clip(name))
 }

@@ -339,8 +339,10 @@ func (b *burst) putUser() [][]byte {
 
 func (b *burst) alterCredential() [][]byte {
 	m := oneOf(b.random, access.ScramSHA256, access.ScramSHA512)
+	credential := b.credential(m)
+	credential.Salt = b.bytes(32) // as long as those of Kafka's tools
 	return b.ask(&api.AlterCredentialRequest{
-		Name: b.anyUser(), Mechanism: string(m), Credential: oneOf(b.random, b.credential(m), nil), Decoy: b.bytes(access.KeyBytes),
+		Name: b.anyUser(), Mechanism: string(m), Credential: oneOf(b.random, credential, nil), Decoy: b.bytes(access.KeyBytes),
 	})
 }
 

@@ -51,7 +51,7 @@ func (s *metaStep) changeClients(q *api.Request) {
 		}
 		want.users[r.Name] = access.User{Name: r.Name, Credential: access.CredentialOf(r.Credential), SHA512: access.CredentialOf(r.CredentialSha512)}
 	case *api.Request_AlterCredential:
-		want.alterCredential(body.AlterCredential)
+		want.alterCredential(body.AlterCredential, s.before.Level())
 	case *api.Request_DeleteUser:
 		delete(want.users, body.DeleteUser.Name)
 	case *api.Request_CreateAcls:
@@ -74,14 +74,24 @@ func (s *metaStep) changeClients(q *api.Request) {
 	}
 }
 
-// alterCredential removes a user together with its last credential.
-func (c *clients) alterCredential(r *api.AlterCredentialRequest) {
-	u := c.users[r.Name]
+// alterCredential removes a user together with its last credential. Of a pair that has the form of
+// Reprise's own, neither half outlives the other.
+func (c *clients) alterCredential(r *api.AlterCredentialRequest, level api.Level) {
+	was := c.users[r.Name]
+	u := was
 	u.Name = r.Name
 	if access.Mechanism(r.Mechanism) == access.ScramSHA512 {
 		u.SHA512 = access.CredentialOf(r.Credential)
 	} else {
 		u.Credential = access.CredentialOf(r.Credential)
+	}
+	paired := len(was.Salt) == 16 && len(was.SHA512.Salt) == 16 && was.Iterations == 4096 && was.SHA512.Iterations == 4096
+	if paired && u != was && level >= api.SafetyLevel {
+		if u.SHA512 == was.SHA512 {
+			u.SHA512 = access.Credential{}
+		} else {
+			u.Credential = access.Credential{}
+		}
 	}
 	c.users[r.Name] = u
 	if !u.Credential.IsSet() && !u.SHA512.IsSet() {
