@@ -6,8 +6,6 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus/promhttp"
-
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/rpc"
 )
@@ -27,10 +25,7 @@ const (
 //	/readyz   200 while the node serves, once it has caught up; 503 means use other nodes
 func (s *Server) Handler() http.Handler {
 	mux := http.NewServeMux()
-	mux.Handle("GET /metrics", promhttp.HandlerFor(s.metrics.registry, promhttp.HandlerOpts{
-		// Scrapes of a hung node must end, or they would take the connections that /healthz needs.
-		Timeout: aliveTime, MaxRequestsInFlight: MaxMonitors,
-	}))
+	mux.Handle("GET /metrics", s.scrapes.handler(s.metrics.registry))
 	mux.HandleFunc("GET /healthz", func(w http.ResponseWriter, _ *http.Request) { writeStatus(w, s.checkAlive()) })
 	mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, _ *http.Request) { writeStatus(w, s.checkReady()) })
 	return mux
@@ -96,6 +91,9 @@ func (s *Server) checkCaughtUp() (err error) {
 	for end := time.Now().Add(catchUpTime); ; time.Sleep(catchUpTime / 20) {
 		if !s.driver.Do(func() { err = s.catchUp.Check(s.node.Node) }) {
 			return fmt.Errorf("the node has stopped")
+		}
+		if err != nil && s.scrapes.Private {
+			err = fmt.Errorf("some of the node's replicas have yet to catch up; cluster status names them")
 		}
 		if err == nil || time.Now().After(end) {
 			return err

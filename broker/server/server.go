@@ -78,6 +78,8 @@ type Config struct {
 	// Auth configures authentication and authorization. The zero value allows every client to do
 	// everything.
 	Auth Auth
+	// Scrapes says who may see names in the metrics of Handler.
+	Scrapes Scrapes
 	// Disk, if not nil, wraps the node's file system, so that tests can inject faults.
 	Disk func(osenv.FS) osenv.FS
 	// Free, if not nil, reports the free bytes in place of the file system, for the same tests.
@@ -122,6 +124,7 @@ type Server struct {
 	kafka   *kafkaserver.Server
 	node    *monitoredProcess
 	metrics *metrics
+	scrapes Scrapes
 	version string
 	reserve int64 // Config.Node.ReserveBytes
 	log     *slog.Logger
@@ -181,6 +184,7 @@ func Start(cfg Config) (*Server, error) {
 		version: cfg.Node.Version, log: cfg.Log, slow: slowRequests{log: cfg.Log, least: cfg.Slow, now: time.Now},
 	}
 	s.metrics = newMetrics(s)
+	s.scrapes = cfg.Scrapes
 	s.startAudit(cfg.Audit, ports, registryPort)
 	s.driver.ObserveBy(s.metrics.stepped)
 	s.openDisk(&cfg)

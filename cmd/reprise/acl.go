@@ -16,7 +16,7 @@ import (
 )
 
 func newACL() *cobra.Command {
-	cmd := cli.Group("acl", "Add, remove and list ACLs, which say who may do what", newACLAdd(), newACLRemove(), newACLList())
+	cmd := cli.Group("acl", "Add, remove and list ACLs, which say who may do what", newACLAdd(), newACLRemove(), newACLList(), newACLApply())
 	cmd.Long = `Manage access control lists (ACLs), as kafka-acls.sh does. An ACL allows or denies a principal, such
 as User:alice, an operation on a resource, such as reading a topic. Nodes enforce ACLs only if they
 run with 'reprise serve --auth'.`
@@ -35,6 +35,10 @@ type aclFlags struct {
 
 func (f *aclFlags) register(cmd *cobra.Command) {
 	f.connection.register(cmd)
+	f.registerRule(cmd)
+}
+
+func (f *aclFlags) registerRule(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	flags.StringArrayVar(&f.principals, "principal", nil, "`principal` of the ACL: User:NAME, User:SUBJECT for a certificate's subject, Group:NAME for a group in tokens, or User:* for everyone; can be repeated")
 	flags.StringSliceVar(&f.operations, "operation", nil, "comma-separated `operations`, such as read,write, or the word all")

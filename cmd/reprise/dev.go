@@ -46,6 +46,7 @@ type devFlags struct {
 	port, registryPort uint16
 	listen, advertise  string
 	noRegistry         bool
+	insecure           bool
 	data               string
 	topics, settings   listsValue
 	asJSON             bool
@@ -87,7 +88,7 @@ client asks for it.`,
   reprise dev --port 0 --json --until-stdin-closes
 
   # Serve clients on other machines.
-  reprise dev --listen 0.0.0.0:9092 --advertise devbox.example.com`,
+  reprise dev --listen 0.0.0.0:9092 --advertise devbox.example.com --insecure`,
 		Args: cli.NoArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error { return f.run(cmd) },
 	}
@@ -100,7 +101,7 @@ client asks for it.`,
 
 var devGroups = []cli.FlagGroup{
 	{Heading: "The cluster", Flags: []string{"nodes", "topic", "set", "data"}},
-	{Heading: "Addresses", Flags: []string{"port", "listen", "advertise", "registry-port", "no-registry"}},
+	{Heading: "Addresses", Flags: []string{"port", "listen", "advertise", "insecure", "registry-port", "no-registry"}},
 	{Heading: "For scripts", Flags: []string{"json", "ready-file", "until-stdin-closes"}},
 	{Heading: "Settings file and logging", Flags: []string{"config", "log-level"}},
 }
@@ -113,6 +114,7 @@ func (f *devFlags) declare(cmd *cobra.Command) {
 	flags.StringVar(&f.data, "data", "", "`folder` in which to keep the data for the next start; it is created if it does not exist (default: a temporary one)")
 	flags.Uint16Var(&f.port, "port", uint16(defaultPort()), "first `port` to try; 0 lets the nodes and the registry take any free ports")
 	flags.StringVar(&f.listen, "listen", "127.0.0.1", "`HOST[:PORT]` to listen on; with a port, the first node must get that port, and each further node the next")
+	flags.BoolVar(&f.insecure, "insecure", false, "allow --listen beyond loopback; anyone who reaches the ports can then read and change everything")
 	flags.StringVar(&f.advertise, "advertise", "", "`HOST[:PORT]` at which clients reach the first node; each further node has the next port (default: that of --listen, or 127.0.0.1 for a wildcard)")
 	flags.Uint16Var(&f.registryPort, "registry-port", defaultRegistryPort, "`port` of the schema registry; 0 takes any free port, and so does the default if it is taken")
 	flags.BoolVar(&f.noRegistry, "no-registry", false, "run no schema registry")
@@ -185,6 +187,10 @@ func (f *devFlags) config(cmd *cobra.Command) (embed.Config, error) {
 	if err == nil && cmd.Flags().Changed("port") {
 		return embed.Config{}, cli.Usagef("--listen %s and --port %d both name the port; leave one of them out", f.listen, f.port)
 	}
+	withPort := net.JoinHostPort(strings.Trim(f.listen, "[]"), "0") // --listen may have none
+	if f.listen != "" && !isLoopback(f.listen) && !isLoopback(withPort) && !f.insecure {
+		return embed.Config{}, cli.Usagef("--listen %s: other machines would get in without a login, and could do everything; accept that with --insecure", f.listen)
+	}
 	anyPorts := f.port == 0 || listenPort == "0"
 	if anyPorts && !cmd.Flags().Changed("registry-port") {
 		f.registryPort = 0
@@ -213,10 +219,6 @@ func (f *devFlags) announce(cmd *cobra.Command, c *embed.Cluster) error {
 	movedRegistry := !f.noRegistry && f.registryPort != 0 && !strings.HasSuffix(c.Registry(), fmt.Sprint(":", f.registryPort))
 	if movedRegistry && cmd.Flags().Changed("registry-port") {
 		return fmt.Errorf("--registry-port %d is not available; stop the process that is using it, or choose another port", f.registryPort)
-	}
-	withPort := net.JoinHostPort(strings.Trim(f.listen, "[]"), "0") // --listen may have none
-	if !isLoopback(f.listen) && !isLoopback(withPort) {
-		fmt.Fprintf(cmd.ErrOrStderr(), "warning: anyone who reaches %s can read and change everything\n", f.listen)
 	}
 
 	data, err := filepath.Abs(c.Data())

@@ -138,7 +138,7 @@ func runNodeOnce(ctx context.Context, cfg server.Config, m *server.Monitor) (bel
 
 // warnIfInMemory warns if the folder that a flag names does not outlast the machine's next start.
 func warnIfInMemory(log *slog.Logger, flag, folder string) {
-	if kind, err := osenv.FileSystem(folder); err == nil && (kind == "tmpfs" || kind == "ramfs") {
+	if kind, err := osenv.FileSystem(folder); err == nil && isInMemory(kind) {
 		log.Warn("the node's data is in memory, and gone when the machine starts again", flag, folder, "filesystem", kind, "try", "a folder on a disk")
 	}
 }

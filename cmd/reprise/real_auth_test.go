@@ -321,20 +321,20 @@ func TestRealAuthFlags(t *testing.T) {
 		}
 	}
 	for says, args := range map[string][]string{
-		"--peer-secret-file":         {"--auth"},
-		"belongs to --auth":          {"--super-users", "User:a"},
-		"is no principal":            {"--auth", "--peer-secret-file", secret, "--super-users", "a"},
-		"with ; between them":        {"--auth", "--peer-secret-file", secret, "--super-users", "User:a,User:b"},
-		"no such file":               {"--auth", "--peer-secret-file", secret + "x"},
-		"is empty":                   {"--auth", "--peer-secret-file", empty},
-		"belong together":            {"--auth", "--peer-secret-file", secret, "--first-user", "a"},
-		"cannot name a user":         {"--auth", "--peer-secret-file", secret, "--first-user", "a b", "--first-password-file", secret},
-		"needs --auth and --tls-ca":  {"--tls-client-auth", "requested"},
-		"is not a mode":              {"--tls-client-auth", "optional"},
-		"with --auth needs TLS":      {"--auth", "--peer-secret-file", secret, "--schema-registry", "127.0.0.1:2"},
-		"--schema-registry :2:":      {"--schema-registry", ":2"},
-		"and do everything":          {"--listen", "0.0.0.0:1"},
-		"give --tls-cert and --tls-": {"--listen", "0.0.0.0:1", "--peer-secret-file", secret},
+		"--peer-secret-file":        {"--auth"},
+		"belongs to --auth":         {"--super-users", "User:a"},
+		"is no principal":           {"--auth", "--peer-secret-file", secret, "--super-users", "a"},
+		"with ; between them":       {"--auth", "--peer-secret-file", secret, "--super-users", "User:a,User:b"},
+		"no such file":              {"--auth", "--peer-secret-file", secret + "x"},
+		"is empty":                  {"--auth", "--peer-secret-file", empty},
+		"belong together":           {"--auth", "--peer-secret-file", secret, "--first-user", "a"},
+		"cannot name a user":        {"--auth", "--peer-secret-file", secret, "--first-user", "a b", "--first-password-file", secret},
+		"needs --auth and --tls-ca": {"--tls-client-auth", "requested"},
+		"is not a mode":             {"--tls-client-auth", "optional"},
+		"with --auth needs TLS":     {"--auth", "--peer-secret-file", secret, "--schema-registry", "127.0.0.1:2"},
+		"--schema-registry :2:":     {"--schema-registry", ":2"},
+		"and do everything":         {"--listen", "0.0.0.0:1"},
+		"give --auth, or --tls-ca":  {"--listen", "0.0.0.0:1", "--peer-secret-file", secret},
 	} {
 		out := reprise.Run(t, "", append([]string{"serve", "--data", folder, "--init", "--listen", "127.0.0.1:1"}, args...)...)
 		wantRefused(t, out, fmt.Sprint(args), usage, says)

@@ -71,6 +71,7 @@ var permissions = []permission{
 	{command: "acl list", needs: []string{"describe cluster"}},
 	{command: "acl add", needs: []string{"alter cluster"}, args: "acl add --principal User:bob --operation read --topic orders"},
 	{command: "acl remove", needs: []string{"alter cluster"}, args: "acl remove --principal User:bob"},
+	{command: "acl apply", needs: []string{"alter cluster"}, args: "acl apply --owner team"},
 	{command: "bench", needs: []string{"create topic, write topic, delete topic, describe cluster"}, args: "bench --callers 1 --each 10ms"},
 }
 

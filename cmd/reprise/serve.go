@@ -66,6 +66,8 @@ type serveFlags struct {
 	logWriter         *cli.LogWriter // of the node's log, once config has made that
 	auditLog          string
 	monitor, pprof    string
+	monitorTokenFile  string
+	volatile          bool
 	slow              time.Duration
 	files             rpc.TLS
 	insecure          bool
@@ -108,6 +110,9 @@ needs neither flag.`,
 			if err != nil {
 				return err
 			}
+			if err := f.refuseVolatile(); err != nil {
+				return err
+			}
 			if f.checkOnly {
 				return f.check(cmd, cfg)
 			}
@@ -139,7 +144,7 @@ needs neither flag.`,
 
 // serveGroups sorts the flags by subject. docs/reference/configuration.md has the same groups.
 var serveGroups = []cli.FlagGroup{
-	{Heading: "Data and addresses", Flags: []string{"data", "journal", "listen", "advertise", "rack", "schema-registry"}},
+	{Heading: "Data and addresses", Flags: []string{"data", "journal", "volatile", "listen", "advertise", "rack", "schema-registry"}},
 	{Heading: "Cluster membership and upgrades", Flags: []string{"init", "join", "cluster-size", "empty-folder", "max-level"}},
 	{Heading: "Settings file", Flags: []string{"config", "check"}},
 	{Heading: "Topics and leaders", Flags: []string{"auto-create-topics", "segment-bytes", "balance-leaders", "election-timeout"}},
@@ -155,13 +160,14 @@ var serveGroups = []cli.FlagGroup{
 		"oauth-issuer", "oauth-audience", "oauth-audience-claim", "oauth-jwks-url", "oauth-jwks-ca", "oauth-jwks-token-file", "oauth-keys-file",
 		"oauth-principal-claim", "oauth-groups-claim", "oauth-leeway", "oauth-allow",
 	}},
-	{Heading: "Metrics and logging", Flags: []string{"monitor", "pprof", "log-level", "audit-log", "slow"}},
+	{Heading: "Metrics and logging", Flags: []string{"monitor", "monitor-token-file", "pprof", "log-level", "audit-log", "slow"}},
 }
 
 func (f *serveFlags) declare(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	flags.StringVar(&f.data, "data", "", "`folder` for the node's data; it is created if it does not exist")
 	flags.StringVar(&f.journal, "journal", "", "`folder` for the node's journal (its write-ahead log), usually on a disk of its own; a new node creates it if it does not exist (default: the journal is in the data folder)")
+	flags.BoolVar(&f.volatile, "volatile", false, "allow --data and --journal on tmpfs or ramfs, which the machine's next start erases")
 	flags.StringSliceVar(&f.listen, "listen", nil, "`HOST:PORT` to listen on, for both Kafka's protocol and gRPC; give further addresses for clients in other networks")
 	flags.StringSliceVar(&f.advertise, "advertise", nil, "`HOST:PORT` at which clients and other nodes reach this node, one for each --listen (default: the address of --listen, unless that is a wildcard such as 0.0.0.0)")
 	flags.StringVar(&f.rack, "rack", "", "`name` of the node's rack or availability zone; a partition's replicas are spread over the racks (default: the node is a rack of its own)")
@@ -184,7 +190,7 @@ func (f *serveFlags) declare(cmd *cobra.Command) {
 	flags.StringVar(&f.files.Key, "tls-key", "", "PEM `file` of the certificate's private key")
 	flags.StringVar(&f.files.CA, "tls-ca", "", "PEM `file` of a CA; clients and other nodes must present a certificate that this CA has signed")
 	flags.StringVar(&f.clientAuth, "tls-client-auth", clientAuthRequired, "`mode` for client certificates under --tls-ca: required, or requested, which needs --auth and also accepts clients with a password or token and no certificate")
-	flags.BoolVar(&f.insecure, "insecure", false, "allow listening beyond loopback without TLS or --auth; anyone who reaches the port can then read and change everything")
+	flags.BoolVar(&f.insecure, "insecure", false, "allow listening beyond loopback without --auth or --tls-ca; anyone who reaches the port can then read and change everything")
 	flags.BoolVar(&f.auth, "auth", false, "require clients to authenticate with a password, an OAuth token or (with --tls-ca) a certificate, and enforce ACLs")
 	flags.StringVar(&f.superUsers, "super-users", "", "`principals` that may do everything without ACLs, separated by semicolons, such as \"User:admin;User:CN=node\"")
 	flags.StringVar(&f.principalRules, "tls-principal-rules", "", "`rules` that map the subjects of certificates to principals, as Kafka's ssl.principal.mapping.rules, such as 'RULE:^CN=([^,]*).*$/$1/,DEFAULT' (default: the whole subject)")
@@ -192,9 +198,10 @@ func (f *serveFlags) declare(cmd *cobra.Command) {
 	flags.BoolVar(&f.plainWithoutTLS, "sasl-plain-without-tls", false, "accept SASL PLAIN and OAuth tokens without TLS, for example behind a proxy that terminates TLS; anyone who can read that traffic learns the passwords and tokens")
 	f.listeners.declare(flags)
 	f.declareOAuth(flags)
-	flags.StringVar(&f.firstUser, "first-user", "", "`name` of a user to create if the cluster has no users yet")
+	flags.StringVar(&f.firstUser, "first-user", "", "`name` of a user to create if the cluster has never had one")
 	flags.StringVar(&f.firstPasswordFile, "first-password-file", "", "`file` whose first line is the password of --first-user")
 	flags.StringVar(&f.monitor, "monitor", "", "`HOST:PORT` at which to serve /metrics (Prometheus), /healthz and /readyz over HTTP (default: off)")
+	flags.StringVar(&f.monitorTokenFile, "monitor-token-file", "", "`file` whose first line is the bearer token for /metrics; under --auth or --tls-ca, only a scrape with this token sees the names of topics, groups and users")
 	flags.StringVar(&f.pprof, "pprof", "", "loopback `HOST:PORT` at which to serve Go's profiles under /debug/pprof/ (default: off)")
 	flags.DurationVar(&f.slow, "slow", time.Second, "log requests that take at least this long, not counting the time that a fetch asked to wait; 0 turns this off")
 	flags.StringVar(&f.logLevel, "log-level", "info", "lowest `level` to log: debug, info, warn or error")
@@ -282,8 +289,9 @@ func (f *serveFlags) config(cmd *cobra.Command, node broker.Config) (server.Conf
 	if err != nil {
 		return server.Config{}, err
 	}
-	if security == nil {
-		f.warnIfOpen(log)
+	scrapes, err := f.scrapes()
+	if err != nil {
+		return server.Config{}, err
 	}
 	auth, first, err := f.authentication(security)
 	if err != nil {
@@ -306,7 +314,7 @@ func (f *serveFlags) config(cmd *cobra.Command, node broker.Config) (server.Conf
 	return server.Config{
 		Node: node, Data: f.data, Journal: f.journal, Listen: f.listen[0], ExtraListen: f.listen[1:], AutoCreateTopics: f.autoCreateTopics,
 		SchemaRegistry: f.schemaRegistry, Log: log, Slow: f.slow, Credentials: credentials, Auth: auth,
-		Security: security, RegistrySecurity: f.listeners.registryIndex(),
+		Security: security, RegistrySecurity: f.listeners.registryIndex(), Scrapes: scrapes,
 	}, nil
 }
 
@@ -357,8 +365,8 @@ func (f *serveFlags) exposedFlag() string {
 	return ""
 }
 
-// credentials loads the TLS files that the flags name. If they name none, it refuses an
-// address other than loopback, unless --insecure or --auth is set.
+// credentials loads the TLS files that the flags name. It refuses an address beyond loopback at which
+// clients need neither a login nor a certificate, unless --insecure is set.
 func (f *serveFlags) credentials(security []rpc.Security) (rpc.Credentials, error) {
 	switch {
 	case f.clientAuth == clientAuthRequested && f.auth && f.files.CA != "":
@@ -372,23 +380,18 @@ func (f *serveFlags) credentials(security []rpc.Security) (rpc.Credentials, erro
 		// The other nodes' first listeners ask for a certificate as this node's does.
 		f.files.Requested = security[0].Files.Requested || security[0].Files.CA == ""
 	}
+	// With --listener-security, refuseOpen has judged each listener.
+	isOpen := security == nil && !f.auth && f.files.CA == ""
 	switch {
+	case f.files.Given() && (f.files.Cert == "" || f.files.Key == ""):
+		return rpc.Credentials{}, cli.Usagef("--tls-cert and --tls-key belong together, and a node that has --tls-ca needs them too")
+	case isOpen && !f.insecure && f.exposedFlag() != "":
+		return rpc.Credentials{}, cli.Usagef("%s: other machines could get in with neither a login nor a certificate, and do everything; "+
+			"give --auth, or --tls-ca with --tls-cert and --tls-key, or say --insecure", f.exposedFlag())
 	case f.files.Given():
-		if f.files.Cert == "" || f.files.Key == "" {
-			return rpc.Credentials{}, cli.Usagef("--tls-cert and --tls-key belong together, and a node that has --tls-ca needs them too")
-		}
 		return f.files.ServerCredentials()
-	case f.insecure || f.auth || f.exposedFlag() == "":
-		return rpc.Credentials{}, nil
 	}
-	return rpc.Credentials{}, cli.Usagef("%s: other machines could reach this node in plain text, and do everything; give --tls-cert and --tls-key (and --tls-ca) or --auth, or say --insecure", f.exposedFlag())
-}
-
-// warnIfOpen warns if TLS only encrypts. An operator may think that it keeps strangers out.
-func (f *serveFlags) warnIfOpen(log *slog.Logger) {
-	if f.files.CA == "" && !f.auth && !f.insecure && f.exposedFlag() != "" {
-		log.Warn("the node lets everyone in", "try", "give --tls-ca or --auth, or say --insecure")
-	}
+	return rpc.Credentials{}, nil
 }
 
 // isWildcard reports whether an address is a wildcard such as 0.0.0.0. A node can listen there,

@@ -16,6 +16,7 @@ import (
 
 	"github.com/reprise-mq/reprise/broker/client"
 	"github.com/reprise-mq/reprise/broker/osenv"
+	"github.com/reprise-mq/reprise/broker/rpc"
 	"github.com/reprise-mq/reprise/broker/server"
 )
 
@@ -203,20 +204,43 @@ func TestServeStopsWhileItWaitsForRoom(t *testing.T) {
 	}
 }
 
-func TestWarningOfAnOpenNode(t *testing.T) {
-	for name, change := range map[string]func(*serveFlags){
-		"open":     func(*serveFlags) {},
-		"ca":       func(f *serveFlags) { f.files.CA = "ca.pem" },
-		"auth":     func(f *serveFlags) { f.auth = true },
-		"insecure": func(f *serveFlags) { f.insecure = true },
-		"loopback": func(f *serveFlags) { f.listen = f.listen[:1] },
+func TestTLSAloneIsOpen(t *testing.T) {
+	enterSecrets(t)
+	const (
+		tls    = "serve --check --data new --init --tls-cert node.pem --tls-key node.key "
+		beyond = "--listen 0.0.0.0:1 --advertise 127.0.0.1:1 "
+	)
+	for args, refused := range map[string]bool{
+		tls + beyond: true,
+		tls + beyond + "--peer-secret-file peer.secret":                      true,
+		tls + "--listen 127.0.0.1:1,:2 --advertise 127.0.0.1:1,127.0.0.1:2":  true,
+		tls + "--listen 127.0.0.1:1 --schema-registry 0.0.0.0:2":             true,
+		tls + "--listen 127.0.0.1:1":                                         false,
+		tls + beyond + "--insecure":                                          false,
+		tls + beyond + "--tls-ca ca.pem":                                     false,
+		tls + beyond + "--auth --peer-secret-file peer.secret":               false,
+		"dev --listen 0.0.0.0 --nodes 1 --data binary/a-file-is-in-the-way/": true,
 	} {
-		var log strings.Builder
-		f := &serveFlags{listen: []string{"127.0.0.1:9092", "0.0.0.0:9093"}}
-		change(f)
-		f.warnIfOpen(slog.New(slog.NewTextHandler(&log, nil)))
-		if strings.Contains(log.String(), "lets everyone in") != (name == "open") {
-			t.Errorf("%s: %q", name, log.String())
+		got := call(t.Context(), nil, strings.Fields(args)...)
+		if strings.Contains(got.says, "--insecure") != refused || refused && got.code == 0 {
+			t.Errorf("%s: %+v", args, got)
+		}
+	}
+}
+
+func TestNamesInMetricsAreAsPrivateAsTheCluster(t *testing.T) {
+	enterSecrets(t)
+	for _, c := range []struct {
+		flags serveFlags
+		want  server.Scrapes
+	}{
+		{serveFlags{}, server.Scrapes{}},
+		{serveFlags{auth: true}, server.Scrapes{Private: true}},
+		{serveFlags{files: rpc.TLS{CA: "ca.pem"}}, server.Scrapes{Private: true}},
+		{serveFlags{monitorTokenFile: "peer.secret"}, server.Scrapes{Private: true, Token: "hush"}},
+	} {
+		if got, err := c.flags.scrapes(); err != nil || got != c.want {
+			t.Errorf("got %+v and %v, want %+v", got, err, c.want)
 		}
 	}
 }

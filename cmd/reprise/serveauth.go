@@ -83,6 +83,15 @@ func (f *serveFlags) authentication(listeners []rpc.Security) (auth server.Auth,
 	return auth, first, nil
 }
 
+// scrapes returns who may see names in the metrics. A node that asks its clients who they are keeps the names from strangers.
+func (f *serveFlags) scrapes() (s server.Scrapes, err error) {
+	s.Private = f.auth || f.files.CA != "" || f.monitorTokenFile != ""
+	if f.monitorTokenFile != "" {
+		s.Token, err = security.ReadPassword("--monitor-token-file", f.monitorTokenFile)
+	}
+	return s, err
+}
+
 // knownToPeers returns an error if other nodes would reject this node's certificate.
 func (f *serveFlags) knownToPeers(auth server.Auth) error {
 	pair, err := tls.LoadX509KeyPair(f.files.Cert, f.files.Key)

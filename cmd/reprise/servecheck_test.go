@@ -18,6 +18,7 @@ import (
 // contain "hush".
 func enterSecrets(t *testing.T) {
 	t.Helper()
+	t.Setenv("REPRISE_VOLATILE", "true") // the temporary folder may be in memory
 	t.Chdir(t.TempDir())
 	authority, err := tlstest.New(".")
 	if err != nil {

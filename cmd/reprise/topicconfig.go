@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"fmt"
 	"io"
 	"maps"
@@ -182,6 +183,7 @@ func configTable(out io.Writer, configs []configView) error {
 func newAddPartitions() *cobra.Command {
 	var c connection
 	var partitions int32
+	var force bool
 	cmd := &cobra.Command{
 		Use:   "add-partitions NAME --partitions N",
 		Short: "Increase the number of partitions of a topic",
@@ -190,7 +192,8 @@ You can never reduce the number again.
 
 Producers choose a record's partition from its key and the number of partitions. So after this change,
 a key may go to another partition than before, and consumers may see its newer records before its
-older records.`,
+older records. In a compacted topic, the key's old value would also stay for ever, because no later
+value or tombstone reaches its partition. So the command refuses a compacted topic that has records.`,
 		Example: `  reprise topic add-partitions orders --partitions 8`,
 		Args:    cli.Arguments(1, 1, "the name of a topic"),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -198,11 +201,44 @@ older records.`,
 				return cli.Usagef("add-partitions needs --partitions")
 			}
 			return c.change(cmd, fmt.Sprintf("gave topic %q %d partitions", args[0], partitions), func(cl *client.Client) error {
+				if !force {
+					if err := refuseStrandedKeys(cmd.Context(), cl, args[0], partitions); err != nil {
+						return err
+					}
+				}
 				return cl.AddPartitions(cmd.Context(), args[0], partitions)
 			})
 		},
 	}
 	c.register(cmd)
 	cmd.Flags().Int32Var(&partitions, "partitions", 0, "total `number` of partitions that the topic should have")
+	cmd.Flags().BoolVar(&force, "force", false, "add partitions to a compacted topic too, because its producers choose each key's partition themselves")
 	return cmd
+}
+
+// refuseStrandedKeys returns an error if more partitions would part a compacted topic's keys from their values.
+func refuseStrandedKeys(ctx context.Context, cl *client.Client, topic string, partitions int32) error {
+	m, err := cl.Metadata(ctx, topic)
+	if err != nil {
+		return err
+	}
+	compacts := func(c *api.TopicConfig) bool {
+		return c.Name == "cleanup.policy" && strings.Contains(c.Value, "compact")
+	}
+	for _, t := range m.Topics {
+		if int(partitions) <= len(t.Partitions) || !slices.ContainsFunc(t.Configs, compacts) {
+			continue
+		}
+		for n := range t.Partitions {
+			b, err := cl.Bounds(ctx, client.TopicPartition{Topic: topic, Partition: api.Partition(n)})
+			if err != nil {
+				return err
+			}
+			if b.End > b.Start {
+				return fmt.Errorf("topic %q is compacted, and keys would move to other partitions, where no later value or tombstone replaces "+
+					"their old values; copy it into a new topic with more partitions, or say --force if its producers choose partitions themselves", topic)
+			}
+		}
+	}
+	return nil
 }

@@ -29,15 +29,23 @@ authentication only if they run with 'reprise serve --auth'. To give a user perm
 func newUserAlter() *cobra.Command {
 	var create bool
 	alter := func(cl *client.Client, ctx context.Context, name, password string) error {
-		err := cl.AlterUser(ctx, name, password)
-		if create && errors.Is(err, &client.Error{Code: client.CodeUnknownUser}) {
-			return cl.CreateUser(ctx, name, password)
+		if create {
+			return setPassword(ctx, cl, name, password)
 		}
-		return err
+		return cl.AlterUser(ctx, name, password)
 	}
 	cmd := newUserPut("alter", "Change a user's password, and close the user's connections", "changed the password of user %q", alter)
 	cmd.Flags().BoolVar(&create, "create", false, "create the user if it does not exist, so that a script can run again")
 	return cmd
+}
+
+// setPassword changes a user's password, or creates the user.
+func setPassword(ctx context.Context, cl *client.Client, name, password string) error {
+	err := cl.AlterUser(ctx, name, password)
+	if errors.Is(err, &client.Error{Code: client.CodeUnknownUser}) {
+		return cl.CreateUser(ctx, name, password)
+	}
+	return err
 }
 
 // newUserPut makes the command that creates a user, or changes a password.

@@ -41,6 +41,8 @@ func (n *node) start(ctx context.Context, flags ...string) error {
 		return nil // Close reports it
 	}
 	command := launch.Command(context.Background(), n.cluster.binary)
+	// The data is a test's, and may be in memory. This is no flag, because older releases do not know it.
+	command.Env = append(command.Env, "REPRISE_VOLATILE=true")
 	data := n.data
 	if n.disk != nil {
 		data = n.dataOn(n.disk.Share(command))

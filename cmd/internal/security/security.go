@@ -24,6 +24,9 @@ type Flags struct {
 	tokenFile          string
 }
 
+// User returns the name of the user that the command logs in as, or "".
+func (f *Flags) User() string { return f.user }
+
 const (
 	userVariable         = "REPRISE_USER"
 	passwordVariable     = "REPRISE_PASSWORD"
