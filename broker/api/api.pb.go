@@ -40,6 +40,7 @@ const (
 	Code_LEADERSHIP_LOST             Code = 7
 	Code_TIMED_OUT                   Code = 8
 	Code_DISCONNECTED                Code = 9
+	Code_NOT_ENOUGH_REPLICAS         Code = 10
 	Code_UNKNOWN_TOPIC_OR_PARTITION  Code = 20
 	Code_TOPIC_ALREADY_EXISTS        Code = 21
 	Code_INVALID_TOPIC_NAME          Code = 22
@@ -113,6 +114,7 @@ var (
 		7:   "LEADERSHIP_LOST",
 		8:   "TIMED_OUT",
 		9:   "DISCONNECTED",
+		10:  "NOT_ENOUGH_REPLICAS",
 		20:  "UNKNOWN_TOPIC_OR_PARTITION",
 		21:  "TOPIC_ALREADY_EXISTS",
 		22:  "INVALID_TOPIC_NAME",
@@ -182,6 +184,7 @@ var (
 		"LEADERSHIP_LOST":                       7,
 		"TIMED_OUT":                             8,
 		"DISCONNECTED":                          9,
+		"NOT_ENOUGH_REPLICAS":                   10,
 		"UNKNOWN_TOPIC_OR_PARTITION":            20,
 		"TOPIC_ALREADY_EXISTS":                  21,
 		"INVALID_TOPIC_NAME":                    22,
@@ -652,7 +655,7 @@ func (x AwaitRecordsRequest_Session) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use AwaitRecordsRequest_Session.Descriptor instead.
 func (AwaitRecordsRequest_Session) EnumDescriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{51, 0}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{52, 0}
 }
 
 type DiskHealth_State int32
@@ -703,7 +706,7 @@ func (x DiskHealth_State) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use DiskHealth_State.Descriptor instead.
 func (DiskHealth_State) EnumDescriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{93, 0}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{94, 0}
 }
 
 type ClassicJoinRequest_Admission int32
@@ -755,7 +758,7 @@ func (x ClassicJoinRequest_Admission) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ClassicJoinRequest_Admission.Descriptor instead.
 func (ClassicJoinRequest_Admission) EnumDescriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{125, 0}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{126, 0}
 }
 
 type Acl_Operation int32
@@ -834,7 +837,7 @@ func (x Acl_Operation) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Acl_Operation.Descriptor instead.
 func (Acl_Operation) EnumDescriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{175, 0}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{176, 0}
 }
 
 type Acl_Resource int32
@@ -890,7 +893,7 @@ func (x Acl_Resource) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Acl_Resource.Descriptor instead.
 func (Acl_Resource) EnumDescriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{175, 1}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{176, 1}
 }
 
 type Acl_Pattern int32
@@ -945,7 +948,7 @@ func (x Acl_Pattern) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Acl_Pattern.Descriptor instead.
 func (Acl_Pattern) EnumDescriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{175, 2}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{176, 2}
 }
 
 type Acl_Permission int32
@@ -994,7 +997,7 @@ func (x Acl_Permission) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Acl_Permission.Descriptor instead.
 func (Acl_Permission) EnumDescriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{175, 3}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{176, 3}
 }
 
 // Message is one unit on a link. Requests and responses are matched by their
@@ -5725,10 +5728,12 @@ type ProduceRequest struct {
 	// hour ahead. A batch that is intact but breaks a rule gets INVALID_RECORD, not CORRUPT_BATCH.
 	KafkaRules bool `protobuf:"varint,155,opt,name=kafka_rules,json=kafkaRules,proto3" json:"kafka_rules,omitempty"`
 	// The sender of a transactional batch. Its producer id and epoch must be those of the batch.
-	Transactor    *Transactor `protobuf:"bytes,170,opt,name=transactor,proto3" json:"transactor,omitempty"`
-	Precedence    Precedence  `protobuf:"varint,186,opt,name=precedence,proto3,enum=reprise.api.v1.Precedence" json:"precedence,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Transactor *Transactor `protobuf:"bytes,170,opt,name=transactor,proto3" json:"transactor,omitempty"`
+	Precedence Precedence  `protobuf:"varint,186,opt,name=precedence,proto3,enum=reprise.api.v1.Precedence" json:"precedence,omitempty"`
+	// The producer learns nothing of the answer, as with acks=0 in Kafka's protocol. So min.insync.replicas does not apply.
+	Unacknowledged bool `protobuf:"varint,830,opt,name=unacknowledged,proto3" json:"unacknowledged,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *ProduceRequest) Reset() {
@@ -5808,6 +5813,13 @@ func (x *ProduceRequest) GetPrecedence() Precedence {
 		return x.Precedence
 	}
 	return Precedence_UNSTATED
+}
+
+func (x *ProduceRequest) GetUnacknowledged() bool {
+	if x != nil {
+		return x.Unacknowledged
+	}
+	return false
 }
 
 type ProduceResponse struct {
@@ -6970,7 +6982,9 @@ type LogBounds struct {
 	// not above the stable one.
 	Successors int64 `protobuf:"varint,5,opt,name=successors,proto3" json:"successors,omitempty"`
 	// Compaction has removed expired tombstones only below this offset.
-	Purged        int64 `protobuf:"varint,6,opt,name=purged,proto3" json:"purged,omitempty"`
+	Purged int64 `protobuf:"varint,6,opt,name=purged,proto3" json:"purged,omitempty"`
+	// The offsets that the log has left out after its recoveries, ascending. Known from cluster level 13 on.
+	Leaps         []*OffsetLeap `protobuf:"bytes,7,rep,name=leaps,proto3" json:"leaps,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -7047,6 +7061,66 @@ func (x *LogBounds) GetPurged() int64 {
 	return 0
 }
 
+func (x *LogBounds) GetLeaps() []*OffsetLeap {
+	if x != nil {
+		return x.Leaps
+	}
+	return nil
+}
+
+// The offsets from `from` up to, but not including, `to`. They have never had a record in this log.
+type OffsetLeap struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	From          int64                  `protobuf:"varint,1,opt,name=from,proto3" json:"from,omitempty"`
+	To            int64                  `protobuf:"varint,2,opt,name=to,proto3" json:"to,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *OffsetLeap) Reset() {
+	*x = OffsetLeap{}
+	mi := &file_broker_api_api_proto_msgTypes[50]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *OffsetLeap) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*OffsetLeap) ProtoMessage() {}
+
+func (x *OffsetLeap) ProtoReflect() protoreflect.Message {
+	mi := &file_broker_api_api_proto_msgTypes[50]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use OffsetLeap.ProtoReflect.Descriptor instead.
+func (*OffsetLeap) Descriptor() ([]byte, []int) {
+	return file_broker_api_api_proto_rawDescGZIP(), []int{50}
+}
+
+func (x *OffsetLeap) GetFrom() int64 {
+	if x != nil {
+		return x.From
+	}
+	return 0
+}
+
+func (x *OffsetLeap) GetTo() int64 {
+	if x != nil {
+		return x.To
+	}
+	return 0
+}
+
 // AbortedTransaction says that a producer's batches do not count from an offset to its next marker.
 type AbortedTransaction struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -7058,7 +7132,7 @@ type AbortedTransaction struct {
 
 func (x *AbortedTransaction) Reset() {
 	*x = AbortedTransaction{}
-	mi := &file_broker_api_api_proto_msgTypes[50]
+	mi := &file_broker_api_api_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7070,7 +7144,7 @@ func (x *AbortedTransaction) String() string {
 func (*AbortedTransaction) ProtoMessage() {}
 
 func (x *AbortedTransaction) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[50]
+	mi := &file_broker_api_api_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7083,7 +7157,7 @@ func (x *AbortedTransaction) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AbortedTransaction.ProtoReflect.Descriptor instead.
 func (*AbortedTransaction) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{50}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *AbortedTransaction) GetProducerId() int64 {
@@ -7120,7 +7194,7 @@ type AwaitRecordsRequest struct {
 
 func (x *AwaitRecordsRequest) Reset() {
 	*x = AwaitRecordsRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[51]
+	mi := &file_broker_api_api_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7132,7 +7206,7 @@ func (x *AwaitRecordsRequest) String() string {
 func (*AwaitRecordsRequest) ProtoMessage() {}
 
 func (x *AwaitRecordsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[51]
+	mi := &file_broker_api_api_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7145,7 +7219,7 @@ func (x *AwaitRecordsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AwaitRecordsRequest.ProtoReflect.Descriptor instead.
 func (*AwaitRecordsRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{51}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *AwaitRecordsRequest) GetPositions() []*AwaitRecordsRequest_Position {
@@ -7208,7 +7282,7 @@ type AwaitRecordsResponse struct {
 
 func (x *AwaitRecordsResponse) Reset() {
 	*x = AwaitRecordsResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[52]
+	mi := &file_broker_api_api_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7220,7 +7294,7 @@ func (x *AwaitRecordsResponse) String() string {
 func (*AwaitRecordsResponse) ProtoMessage() {}
 
 func (x *AwaitRecordsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[52]
+	mi := &file_broker_api_api_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7233,7 +7307,7 @@ func (x *AwaitRecordsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AwaitRecordsResponse.ProtoReflect.Descriptor instead.
 func (*AwaitRecordsResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{52}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *AwaitRecordsResponse) GetLogs() []*AwaitRecordsResponse_Log {
@@ -7265,7 +7339,7 @@ type ListOffsetsRequest struct {
 
 func (x *ListOffsetsRequest) Reset() {
 	*x = ListOffsetsRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[53]
+	mi := &file_broker_api_api_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7277,7 +7351,7 @@ func (x *ListOffsetsRequest) String() string {
 func (*ListOffsetsRequest) ProtoMessage() {}
 
 func (x *ListOffsetsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[53]
+	mi := &file_broker_api_api_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7290,7 +7364,7 @@ func (x *ListOffsetsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOffsetsRequest.ProtoReflect.Descriptor instead.
 func (*ListOffsetsRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{53}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *ListOffsetsRequest) GetTopic() *TopicRef {
@@ -7378,7 +7452,7 @@ type ListOffsetsResponse struct {
 
 func (x *ListOffsetsResponse) Reset() {
 	*x = ListOffsetsResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[54]
+	mi := &file_broker_api_api_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7390,7 +7464,7 @@ func (x *ListOffsetsResponse) String() string {
 func (*ListOffsetsResponse) ProtoMessage() {}
 
 func (x *ListOffsetsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[54]
+	mi := &file_broker_api_api_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7403,7 +7477,7 @@ func (x *ListOffsetsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOffsetsResponse.ProtoReflect.Descriptor instead.
 func (*ListOffsetsResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{54}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *ListOffsetsResponse) GetOffset() int64 {
@@ -7467,7 +7541,7 @@ type DeleteRecordsRequest struct {
 
 func (x *DeleteRecordsRequest) Reset() {
 	*x = DeleteRecordsRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[55]
+	mi := &file_broker_api_api_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7479,7 +7553,7 @@ func (x *DeleteRecordsRequest) String() string {
 func (*DeleteRecordsRequest) ProtoMessage() {}
 
 func (x *DeleteRecordsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[55]
+	mi := &file_broker_api_api_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7492,7 +7566,7 @@ func (x *DeleteRecordsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteRecordsRequest.ProtoReflect.Descriptor instead.
 func (*DeleteRecordsRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{55}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *DeleteRecordsRequest) GetTopic() *TopicRef {
@@ -7525,7 +7599,7 @@ type DeleteRecordsResponse struct {
 
 func (x *DeleteRecordsResponse) Reset() {
 	*x = DeleteRecordsResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[56]
+	mi := &file_broker_api_api_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7537,7 +7611,7 @@ func (x *DeleteRecordsResponse) String() string {
 func (*DeleteRecordsResponse) ProtoMessage() {}
 
 func (x *DeleteRecordsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[56]
+	mi := &file_broker_api_api_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7550,7 +7624,7 @@ func (x *DeleteRecordsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteRecordsResponse.ProtoReflect.Descriptor instead.
 func (*DeleteRecordsResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{56}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *DeleteRecordsResponse) GetLogStart() int64 {
@@ -7586,7 +7660,7 @@ type RestoreRecordsRequest struct {
 
 func (x *RestoreRecordsRequest) Reset() {
 	*x = RestoreRecordsRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[57]
+	mi := &file_broker_api_api_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7598,7 +7672,7 @@ func (x *RestoreRecordsRequest) String() string {
 func (*RestoreRecordsRequest) ProtoMessage() {}
 
 func (x *RestoreRecordsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[57]
+	mi := &file_broker_api_api_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7611,7 +7685,7 @@ func (x *RestoreRecordsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreRecordsRequest.ProtoReflect.Descriptor instead.
 func (*RestoreRecordsRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{57}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *RestoreRecordsRequest) GetTopic() *TopicRef {
@@ -7675,7 +7749,7 @@ type RestoreRecordsResponse struct {
 
 func (x *RestoreRecordsResponse) Reset() {
 	*x = RestoreRecordsResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[58]
+	mi := &file_broker_api_api_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7687,7 +7761,7 @@ func (x *RestoreRecordsResponse) String() string {
 func (*RestoreRecordsResponse) ProtoMessage() {}
 
 func (x *RestoreRecordsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[58]
+	mi := &file_broker_api_api_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7700,7 +7774,7 @@ func (x *RestoreRecordsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreRecordsResponse.ProtoReflect.Descriptor instead.
 func (*RestoreRecordsResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{58}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *RestoreRecordsResponse) GetRestoredEnd() int64 {
@@ -7744,7 +7818,7 @@ type AppendAtRequest struct {
 
 func (x *AppendAtRequest) Reset() {
 	*x = AppendAtRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[59]
+	mi := &file_broker_api_api_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7756,7 +7830,7 @@ func (x *AppendAtRequest) String() string {
 func (*AppendAtRequest) ProtoMessage() {}
 
 func (x *AppendAtRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[59]
+	mi := &file_broker_api_api_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7769,7 +7843,7 @@ func (x *AppendAtRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppendAtRequest.ProtoReflect.Descriptor instead.
 func (*AppendAtRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{59}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *AppendAtRequest) GetTopic() *TopicRef {
@@ -7824,7 +7898,7 @@ type AppendAtResponse struct {
 
 func (x *AppendAtResponse) Reset() {
 	*x = AppendAtResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[60]
+	mi := &file_broker_api_api_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7836,7 +7910,7 @@ func (x *AppendAtResponse) String() string {
 func (*AppendAtResponse) ProtoMessage() {}
 
 func (x *AppendAtResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[60]
+	mi := &file_broker_api_api_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7849,7 +7923,7 @@ func (x *AppendAtResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppendAtResponse.ProtoReflect.Descriptor instead.
 func (*AppendAtResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{60}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *AppendAtResponse) GetAppended() bool {
@@ -7875,7 +7949,7 @@ type DescribeProducersRequest struct {
 
 func (x *DescribeProducersRequest) Reset() {
 	*x = DescribeProducersRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[61]
+	mi := &file_broker_api_api_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7887,7 +7961,7 @@ func (x *DescribeProducersRequest) String() string {
 func (*DescribeProducersRequest) ProtoMessage() {}
 
 func (x *DescribeProducersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[61]
+	mi := &file_broker_api_api_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7900,7 +7974,7 @@ func (x *DescribeProducersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeProducersRequest.ProtoReflect.Descriptor instead.
 func (*DescribeProducersRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{61}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *DescribeProducersRequest) GetTopic() *TopicRef {
@@ -7943,7 +8017,7 @@ type DescribeProducersResponse struct {
 
 func (x *DescribeProducersResponse) Reset() {
 	*x = DescribeProducersResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[62]
+	mi := &file_broker_api_api_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7955,7 +8029,7 @@ func (x *DescribeProducersResponse) String() string {
 func (*DescribeProducersResponse) ProtoMessage() {}
 
 func (x *DescribeProducersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[62]
+	mi := &file_broker_api_api_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7968,7 +8042,7 @@ func (x *DescribeProducersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeProducersResponse.ProtoReflect.Descriptor instead.
 func (*DescribeProducersResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{62}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *DescribeProducersResponse) GetProducers() []*ProducerState {
@@ -8006,7 +8080,7 @@ type ProducerState struct {
 
 func (x *ProducerState) Reset() {
 	*x = ProducerState{}
-	mi := &file_broker_api_api_proto_msgTypes[63]
+	mi := &file_broker_api_api_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8018,7 +8092,7 @@ func (x *ProducerState) String() string {
 func (*ProducerState) ProtoMessage() {}
 
 func (x *ProducerState) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[63]
+	mi := &file_broker_api_api_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8031,7 +8105,7 @@ func (x *ProducerState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProducerState.ProtoReflect.Descriptor instead.
 func (*ProducerState) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{63}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *ProducerState) GetProducerId() int64 {
@@ -8095,7 +8169,7 @@ type InitProducerRequest struct {
 
 func (x *InitProducerRequest) Reset() {
 	*x = InitProducerRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[64]
+	mi := &file_broker_api_api_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8107,7 +8181,7 @@ func (x *InitProducerRequest) String() string {
 func (*InitProducerRequest) ProtoMessage() {}
 
 func (x *InitProducerRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[64]
+	mi := &file_broker_api_api_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8120,7 +8194,7 @@ func (x *InitProducerRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InitProducerRequest.ProtoReflect.Descriptor instead.
 func (*InitProducerRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{64}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *InitProducerRequest) GetProducerId() int64 {
@@ -8147,7 +8221,7 @@ type InitProducerResponse struct {
 
 func (x *InitProducerResponse) Reset() {
 	*x = InitProducerResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[65]
+	mi := &file_broker_api_api_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8159,7 +8233,7 @@ func (x *InitProducerResponse) String() string {
 func (*InitProducerResponse) ProtoMessage() {}
 
 func (x *InitProducerResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[65]
+	mi := &file_broker_api_api_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8172,7 +8246,7 @@ func (x *InitProducerResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InitProducerResponse.ProtoReflect.Descriptor instead.
 func (*InitProducerResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{65}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *InitProducerResponse) GetProducerId() int64 {
@@ -8205,7 +8279,7 @@ type JoinRequest struct {
 
 func (x *JoinRequest) Reset() {
 	*x = JoinRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[66]
+	mi := &file_broker_api_api_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8217,7 +8291,7 @@ func (x *JoinRequest) String() string {
 func (*JoinRequest) ProtoMessage() {}
 
 func (x *JoinRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[66]
+	mi := &file_broker_api_api_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8230,7 +8304,7 @@ func (x *JoinRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinRequest.ProtoReflect.Descriptor instead.
 func (*JoinRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{66}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *JoinRequest) GetToken() []byte {
@@ -8273,7 +8347,7 @@ type JoinResponse struct {
 
 func (x *JoinResponse) Reset() {
 	*x = JoinResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[67]
+	mi := &file_broker_api_api_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8285,7 +8359,7 @@ func (x *JoinResponse) String() string {
 func (*JoinResponse) ProtoMessage() {}
 
 func (x *JoinResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[67]
+	mi := &file_broker_api_api_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8298,7 +8372,7 @@ func (x *JoinResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinResponse.ProtoReflect.Descriptor instead.
 func (*JoinResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{67}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *JoinResponse) GetClusterId() string {
@@ -8338,7 +8412,7 @@ type UpdateNodeRequest struct {
 
 func (x *UpdateNodeRequest) Reset() {
 	*x = UpdateNodeRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[68]
+	mi := &file_broker_api_api_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8350,7 +8424,7 @@ func (x *UpdateNodeRequest) String() string {
 func (*UpdateNodeRequest) ProtoMessage() {}
 
 func (x *UpdateNodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[68]
+	mi := &file_broker_api_api_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8363,7 +8437,7 @@ func (x *UpdateNodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateNodeRequest.ProtoReflect.Descriptor instead.
 func (*UpdateNodeRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{68}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *UpdateNodeRequest) GetNodeId() uint64 {
@@ -8411,7 +8485,7 @@ type UpdateNodeResponse struct {
 
 func (x *UpdateNodeResponse) Reset() {
 	*x = UpdateNodeResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[69]
+	mi := &file_broker_api_api_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8423,7 +8497,7 @@ func (x *UpdateNodeResponse) String() string {
 func (*UpdateNodeResponse) ProtoMessage() {}
 
 func (x *UpdateNodeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[69]
+	mi := &file_broker_api_api_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8436,7 +8510,7 @@ func (x *UpdateNodeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateNodeResponse.ProtoReflect.Descriptor instead.
 func (*UpdateNodeResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{69}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *UpdateNodeResponse) GetAddresses() []*NodeAddress {
@@ -8458,7 +8532,7 @@ type NodeAddress struct {
 
 func (x *NodeAddress) Reset() {
 	*x = NodeAddress{}
-	mi := &file_broker_api_api_proto_msgTypes[70]
+	mi := &file_broker_api_api_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8470,7 +8544,7 @@ func (x *NodeAddress) String() string {
 func (*NodeAddress) ProtoMessage() {}
 
 func (x *NodeAddress) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[70]
+	mi := &file_broker_api_api_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8483,7 +8557,7 @@ func (x *NodeAddress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeAddress.ProtoReflect.Descriptor instead.
 func (*NodeAddress) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{70}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *NodeAddress) GetNodeId() uint64 {
@@ -8528,7 +8602,7 @@ type MoveReplicaRequest struct {
 
 func (x *MoveReplicaRequest) Reset() {
 	*x = MoveReplicaRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[71]
+	mi := &file_broker_api_api_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8540,7 +8614,7 @@ func (x *MoveReplicaRequest) String() string {
 func (*MoveReplicaRequest) ProtoMessage() {}
 
 func (x *MoveReplicaRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[71]
+	mi := &file_broker_api_api_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8553,7 +8627,7 @@ func (x *MoveReplicaRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveReplicaRequest.ProtoReflect.Descriptor instead.
 func (*MoveReplicaRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{71}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *MoveReplicaRequest) GetTopic() *TopicRef {
@@ -8599,7 +8673,7 @@ type MoveReplicaResponse struct {
 
 func (x *MoveReplicaResponse) Reset() {
 	*x = MoveReplicaResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[72]
+	mi := &file_broker_api_api_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8611,7 +8685,7 @@ func (x *MoveReplicaResponse) String() string {
 func (*MoveReplicaResponse) ProtoMessage() {}
 
 func (x *MoveReplicaResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[72]
+	mi := &file_broker_api_api_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8624,7 +8698,7 @@ func (x *MoveReplicaResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveReplicaResponse.ProtoReflect.Descriptor instead.
 func (*MoveReplicaResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{72}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{73}
 }
 
 // ReassignRequest names all replicas that a partition should have. It replaces any change
@@ -8645,7 +8719,7 @@ type ReassignRequest struct {
 
 func (x *ReassignRequest) Reset() {
 	*x = ReassignRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[73]
+	mi := &file_broker_api_api_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8657,7 +8731,7 @@ func (x *ReassignRequest) String() string {
 func (*ReassignRequest) ProtoMessage() {}
 
 func (x *ReassignRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[73]
+	mi := &file_broker_api_api_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8670,7 +8744,7 @@ func (x *ReassignRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReassignRequest.ProtoReflect.Descriptor instead.
 func (*ReassignRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{73}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *ReassignRequest) GetTopic() *TopicRef {
@@ -8716,7 +8790,7 @@ type ReassignResponse struct {
 
 func (x *ReassignResponse) Reset() {
 	*x = ReassignResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[74]
+	mi := &file_broker_api_api_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8728,7 +8802,7 @@ func (x *ReassignResponse) String() string {
 func (*ReassignResponse) ProtoMessage() {}
 
 func (x *ReassignResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[74]
+	mi := &file_broker_api_api_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8741,7 +8815,7 @@ func (x *ReassignResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReassignResponse.ProtoReflect.Descriptor instead.
 func (*ReassignResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{74}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{75}
 }
 
 type ElectLeaderRequest struct {
@@ -8759,7 +8833,7 @@ type ElectLeaderRequest struct {
 
 func (x *ElectLeaderRequest) Reset() {
 	*x = ElectLeaderRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[75]
+	mi := &file_broker_api_api_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8771,7 +8845,7 @@ func (x *ElectLeaderRequest) String() string {
 func (*ElectLeaderRequest) ProtoMessage() {}
 
 func (x *ElectLeaderRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[75]
+	mi := &file_broker_api_api_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8784,7 +8858,7 @@ func (x *ElectLeaderRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ElectLeaderRequest.ProtoReflect.Descriptor instead.
 func (*ElectLeaderRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{75}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *ElectLeaderRequest) GetTopic() *TopicRef {
@@ -8823,7 +8897,7 @@ type ElectLeaderResponse struct {
 
 func (x *ElectLeaderResponse) Reset() {
 	*x = ElectLeaderResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[76]
+	mi := &file_broker_api_api_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8835,7 +8909,7 @@ func (x *ElectLeaderResponse) String() string {
 func (*ElectLeaderResponse) ProtoMessage() {}
 
 func (x *ElectLeaderResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[76]
+	mi := &file_broker_api_api_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8848,7 +8922,7 @@ func (x *ElectLeaderResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ElectLeaderResponse.ProtoReflect.Descriptor instead.
 func (*ElectLeaderResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{76}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{77}
 }
 
 type RemoveNodeRequest struct {
@@ -8860,7 +8934,7 @@ type RemoveNodeRequest struct {
 
 func (x *RemoveNodeRequest) Reset() {
 	*x = RemoveNodeRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[77]
+	mi := &file_broker_api_api_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8872,7 +8946,7 @@ func (x *RemoveNodeRequest) String() string {
 func (*RemoveNodeRequest) ProtoMessage() {}
 
 func (x *RemoveNodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[77]
+	mi := &file_broker_api_api_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8885,7 +8959,7 @@ func (x *RemoveNodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveNodeRequest.ProtoReflect.Descriptor instead.
 func (*RemoveNodeRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{77}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *RemoveNodeRequest) GetNode() uint64 {
@@ -8903,7 +8977,7 @@ type RemoveNodeResponse struct {
 
 func (x *RemoveNodeResponse) Reset() {
 	*x = RemoveNodeResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[78]
+	mi := &file_broker_api_api_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8915,7 +8989,7 @@ func (x *RemoveNodeResponse) String() string {
 func (*RemoveNodeResponse) ProtoMessage() {}
 
 func (x *RemoveNodeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[78]
+	mi := &file_broker_api_api_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8928,7 +9002,7 @@ func (x *RemoveNodeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveNodeResponse.ProtoReflect.Descriptor instead.
 func (*RemoveNodeResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{78}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{79}
 }
 
 // DrainNodeRequest marks a node as draining, so that it gets no new replica. It moves none. It needs
@@ -8946,7 +9020,7 @@ type DrainNodeRequest struct {
 
 func (x *DrainNodeRequest) Reset() {
 	*x = DrainNodeRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[79]
+	mi := &file_broker_api_api_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8958,7 +9032,7 @@ func (x *DrainNodeRequest) String() string {
 func (*DrainNodeRequest) ProtoMessage() {}
 
 func (x *DrainNodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[79]
+	mi := &file_broker_api_api_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8971,7 +9045,7 @@ func (x *DrainNodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainNodeRequest.ProtoReflect.Descriptor instead.
 func (*DrainNodeRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{79}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *DrainNodeRequest) GetNode() uint64 {
@@ -9003,7 +9077,7 @@ type DrainNodeResponse struct {
 
 func (x *DrainNodeResponse) Reset() {
 	*x = DrainNodeResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[80]
+	mi := &file_broker_api_api_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9015,7 +9089,7 @@ func (x *DrainNodeResponse) String() string {
 func (*DrainNodeResponse) ProtoMessage() {}
 
 func (x *DrainNodeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[80]
+	mi := &file_broker_api_api_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9028,7 +9102,7 @@ func (x *DrainNodeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainNodeResponse.ProtoReflect.Descriptor instead.
 func (*DrainNodeResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{80}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{81}
 }
 
 // DemoteNodeRequest marks a node as demoted, so that it leads only what no other node can. It needs
@@ -9044,7 +9118,7 @@ type DemoteNodeRequest struct {
 
 func (x *DemoteNodeRequest) Reset() {
 	*x = DemoteNodeRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[81]
+	mi := &file_broker_api_api_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9056,7 +9130,7 @@ func (x *DemoteNodeRequest) String() string {
 func (*DemoteNodeRequest) ProtoMessage() {}
 
 func (x *DemoteNodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[81]
+	mi := &file_broker_api_api_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9069,7 +9143,7 @@ func (x *DemoteNodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DemoteNodeRequest.ProtoReflect.Descriptor instead.
 func (*DemoteNodeRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{81}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *DemoteNodeRequest) GetNode() uint64 {
@@ -9094,7 +9168,7 @@ type DemoteNodeResponse struct {
 
 func (x *DemoteNodeResponse) Reset() {
 	*x = DemoteNodeResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[82]
+	mi := &file_broker_api_api_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9106,7 +9180,7 @@ func (x *DemoteNodeResponse) String() string {
 func (*DemoteNodeResponse) ProtoMessage() {}
 
 func (x *DemoteNodeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[82]
+	mi := &file_broker_api_api_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9119,7 +9193,7 @@ func (x *DemoteNodeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DemoteNodeResponse.ProtoReflect.Descriptor instead.
 func (*DemoteNodeResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{82}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{83}
 }
 
 // RecoverPartitionRequest restarts a partition that has no majority from its best surviving log. What
@@ -9136,7 +9210,7 @@ type RecoverPartitionRequest struct {
 
 func (x *RecoverPartitionRequest) Reset() {
 	*x = RecoverPartitionRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[83]
+	mi := &file_broker_api_api_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9148,7 +9222,7 @@ func (x *RecoverPartitionRequest) String() string {
 func (*RecoverPartitionRequest) ProtoMessage() {}
 
 func (x *RecoverPartitionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[83]
+	mi := &file_broker_api_api_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9161,7 +9235,7 @@ func (x *RecoverPartitionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecoverPartitionRequest.ProtoReflect.Descriptor instead.
 func (*RecoverPartitionRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{83}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *RecoverPartitionRequest) GetTopic() *TopicRef {
@@ -9195,7 +9269,7 @@ type RecoverPartitionResponse struct {
 
 func (x *RecoverPartitionResponse) Reset() {
 	*x = RecoverPartitionResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[84]
+	mi := &file_broker_api_api_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9207,7 +9281,7 @@ func (x *RecoverPartitionResponse) String() string {
 func (*RecoverPartitionResponse) ProtoMessage() {}
 
 func (x *RecoverPartitionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[84]
+	mi := &file_broker_api_api_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9220,7 +9294,7 @@ func (x *RecoverPartitionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecoverPartitionResponse.ProtoReflect.Descriptor instead.
 func (*RecoverPartitionResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{84}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *RecoverPartitionResponse) GetPlan() *RecoveryPlan {
@@ -9255,7 +9329,7 @@ type RecoveryPlan struct {
 
 func (x *RecoveryPlan) Reset() {
 	*x = RecoveryPlan{}
-	mi := &file_broker_api_api_proto_msgTypes[85]
+	mi := &file_broker_api_api_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9267,7 +9341,7 @@ func (x *RecoveryPlan) String() string {
 func (*RecoveryPlan) ProtoMessage() {}
 
 func (x *RecoveryPlan) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[85]
+	mi := &file_broker_api_api_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9280,7 +9354,7 @@ func (x *RecoveryPlan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecoveryPlan.ProtoReflect.Descriptor instead.
 func (*RecoveryPlan) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{85}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *RecoveryPlan) GetNode() uint64 {
@@ -9350,7 +9424,7 @@ type KeptOffsets struct {
 
 func (x *KeptOffsets) Reset() {
 	*x = KeptOffsets{}
-	mi := &file_broker_api_api_proto_msgTypes[86]
+	mi := &file_broker_api_api_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9362,7 +9436,7 @@ func (x *KeptOffsets) String() string {
 func (*KeptOffsets) ProtoMessage() {}
 
 func (x *KeptOffsets) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[86]
+	mi := &file_broker_api_api_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9375,7 +9449,7 @@ func (x *KeptOffsets) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeptOffsets.ProtoReflect.Descriptor instead.
 func (*KeptOffsets) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{86}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *KeptOffsets) GetStart() int64 {
@@ -9404,7 +9478,7 @@ type EndRecoveryRequest struct {
 
 func (x *EndRecoveryRequest) Reset() {
 	*x = EndRecoveryRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[87]
+	mi := &file_broker_api_api_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9416,7 +9490,7 @@ func (x *EndRecoveryRequest) String() string {
 func (*EndRecoveryRequest) ProtoMessage() {}
 
 func (x *EndRecoveryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[87]
+	mi := &file_broker_api_api_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9429,7 +9503,7 @@ func (x *EndRecoveryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndRecoveryRequest.ProtoReflect.Descriptor instead.
 func (*EndRecoveryRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{87}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *EndRecoveryRequest) GetGroup() uint64 {
@@ -9454,7 +9528,7 @@ type EndRecoveryResponse struct {
 
 func (x *EndRecoveryResponse) Reset() {
 	*x = EndRecoveryResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[88]
+	mi := &file_broker_api_api_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9466,7 +9540,7 @@ func (x *EndRecoveryResponse) String() string {
 func (*EndRecoveryResponse) ProtoMessage() {}
 
 func (x *EndRecoveryResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[88]
+	mi := &file_broker_api_api_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9479,7 +9553,7 @@ func (x *EndRecoveryResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndRecoveryResponse.ProtoReflect.Descriptor instead.
 func (*EndRecoveryResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{88}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{89}
 }
 
 // ResolveRequest goes from a participant's leader to a shard's, after a recovery of either. It asks
@@ -9492,7 +9566,7 @@ type ResolveRequest struct {
 	// An abort marker for each open transaction.
 	Open []*WriteMarkerRequest `protobuf:"bytes,3,rep,name=open,proto3" json:"open,omitempty"`
 	// Set while the participant is being recovered. The shard first aborts its undecided transactions
-	// with the participant, and lowers group offsets to log_end.
+	// with the participant, and lowers group offsets to log_end. From cluster level 13 on, that is no limit.
 	RecoveryTerm  uint64 `protobuf:"varint,4,opt,name=recovery_term,json=recoveryTerm,proto3" json:"recovery_term,omitempty"`
 	LogEnd        int64  `protobuf:"varint,5,opt,name=log_end,json=logEnd,proto3" json:"log_end,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -9501,7 +9575,7 @@ type ResolveRequest struct {
 
 func (x *ResolveRequest) Reset() {
 	*x = ResolveRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[89]
+	mi := &file_broker_api_api_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9513,7 +9587,7 @@ func (x *ResolveRequest) String() string {
 func (*ResolveRequest) ProtoMessage() {}
 
 func (x *ResolveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[89]
+	mi := &file_broker_api_api_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9526,7 +9600,7 @@ func (x *ResolveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResolveRequest.ProtoReflect.Descriptor instead.
 func (*ResolveRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{89}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *ResolveRequest) GetShard() uint64 {
@@ -9566,16 +9640,18 @@ func (x *ResolveRequest) GetLogEnd() int64 {
 
 // ResolveResponse names transactions by their producer ids. The others are aborted, or unknown here.
 type ResolveResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Ongoing       []int64                `protobuf:"varint,1,rep,packed,name=ongoing,proto3" json:"ongoing,omitempty"`
-	Committed     []int64                `protobuf:"varint,2,rep,packed,name=committed,proto3" json:"committed,omitempty"`
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Ongoing   []int64                `protobuf:"varint,1,rep,packed,name=ongoing,proto3" json:"ongoing,omitempty"`
+	Committed []int64                `protobuf:"varint,2,rep,packed,name=committed,proto3" json:"committed,omitempty"`
+	// During a recovery: the share groups that use the participant, and that begin a partition at its end.
+	ShareGroups   []string `protobuf:"bytes,3,rep,name=share_groups,json=shareGroups,proto3" json:"share_groups,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ResolveResponse) Reset() {
 	*x = ResolveResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[90]
+	mi := &file_broker_api_api_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9587,7 +9663,7 @@ func (x *ResolveResponse) String() string {
 func (*ResolveResponse) ProtoMessage() {}
 
 func (x *ResolveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[90]
+	mi := &file_broker_api_api_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9600,7 +9676,7 @@ func (x *ResolveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResolveResponse.ProtoReflect.Descriptor instead.
 func (*ResolveResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{90}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *ResolveResponse) GetOngoing() []int64 {
@@ -9613,6 +9689,13 @@ func (x *ResolveResponse) GetOngoing() []int64 {
 func (x *ResolveResponse) GetCommitted() []int64 {
 	if x != nil {
 		return x.Committed
+	}
+	return nil
+}
+
+func (x *ResolveResponse) GetShareGroups() []string {
+	if x != nil {
+		return x.ShareGroups
 	}
 	return nil
 }
@@ -9636,7 +9719,7 @@ type DescribeNodeRequest struct {
 
 func (x *DescribeNodeRequest) Reset() {
 	*x = DescribeNodeRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[91]
+	mi := &file_broker_api_api_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9648,7 +9731,7 @@ func (x *DescribeNodeRequest) String() string {
 func (*DescribeNodeRequest) ProtoMessage() {}
 
 func (x *DescribeNodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[91]
+	mi := &file_broker_api_api_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9661,7 +9744,7 @@ func (x *DescribeNodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeNodeRequest.ProtoReflect.Descriptor instead.
 func (*DescribeNodeRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{91}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *DescribeNodeRequest) GetEvenIfRecovering() bool {
@@ -9736,7 +9819,7 @@ type DescribeNodeResponse struct {
 
 func (x *DescribeNodeResponse) Reset() {
 	*x = DescribeNodeResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[92]
+	mi := &file_broker_api_api_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9748,7 +9831,7 @@ func (x *DescribeNodeResponse) String() string {
 func (*DescribeNodeResponse) ProtoMessage() {}
 
 func (x *DescribeNodeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[92]
+	mi := &file_broker_api_api_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9761,7 +9844,7 @@ func (x *DescribeNodeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeNodeResponse.ProtoReflect.Descriptor instead.
 func (*DescribeNodeResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{92}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *DescribeNodeResponse) GetNodeId() uint64 {
@@ -9902,7 +9985,7 @@ type DiskHealth struct {
 
 func (x *DiskHealth) Reset() {
 	*x = DiskHealth{}
-	mi := &file_broker_api_api_proto_msgTypes[93]
+	mi := &file_broker_api_api_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9914,7 +9997,7 @@ func (x *DiskHealth) String() string {
 func (*DiskHealth) ProtoMessage() {}
 
 func (x *DiskHealth) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[93]
+	mi := &file_broker_api_api_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9927,7 +10010,7 @@ func (x *DiskHealth) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskHealth.ProtoReflect.Descriptor instead.
 func (*DiskHealth) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{93}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *DiskHealth) GetState() DiskHealth_State {
@@ -10012,7 +10095,7 @@ type GroupStatus struct {
 
 func (x *GroupStatus) Reset() {
 	*x = GroupStatus{}
-	mi := &file_broker_api_api_proto_msgTypes[94]
+	mi := &file_broker_api_api_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10024,7 +10107,7 @@ func (x *GroupStatus) String() string {
 func (*GroupStatus) ProtoMessage() {}
 
 func (x *GroupStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[94]
+	mi := &file_broker_api_api_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10037,7 +10120,7 @@ func (x *GroupStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupStatus.ProtoReflect.Descriptor instead.
 func (*GroupStatus) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{94}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *GroupStatus) GetGroup() uint64 {
@@ -10213,7 +10296,7 @@ type CompactionStatus struct {
 
 func (x *CompactionStatus) Reset() {
 	*x = CompactionStatus{}
-	mi := &file_broker_api_api_proto_msgTypes[95]
+	mi := &file_broker_api_api_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10225,7 +10308,7 @@ func (x *CompactionStatus) String() string {
 func (*CompactionStatus) ProtoMessage() {}
 
 func (x *CompactionStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[95]
+	mi := &file_broker_api_api_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10238,7 +10321,7 @@ func (x *CompactionStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompactionStatus.ProtoReflect.Descriptor instead.
 func (*CompactionStatus) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{95}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *CompactionStatus) GetCleanOffset() int64 {
@@ -10300,7 +10383,7 @@ type PeerProgress struct {
 
 func (x *PeerProgress) Reset() {
 	*x = PeerProgress{}
-	mi := &file_broker_api_api_proto_msgTypes[96]
+	mi := &file_broker_api_api_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10312,7 +10395,7 @@ func (x *PeerProgress) String() string {
 func (*PeerProgress) ProtoMessage() {}
 
 func (x *PeerProgress) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[96]
+	mi := &file_broker_api_api_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10325,7 +10408,7 @@ func (x *PeerProgress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerProgress.ProtoReflect.Descriptor instead.
 func (*PeerProgress) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{96}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *PeerProgress) GetReplica() uint64 {
@@ -10388,7 +10471,7 @@ type ReplicaChangedRequest struct {
 
 func (x *ReplicaChangedRequest) Reset() {
 	*x = ReplicaChangedRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[97]
+	mi := &file_broker_api_api_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10400,7 +10483,7 @@ func (x *ReplicaChangedRequest) String() string {
 func (*ReplicaChangedRequest) ProtoMessage() {}
 
 func (x *ReplicaChangedRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[97]
+	mi := &file_broker_api_api_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10413,7 +10496,7 @@ func (x *ReplicaChangedRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaChangedRequest.ProtoReflect.Descriptor instead.
 func (*ReplicaChangedRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{97}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *ReplicaChangedRequest) GetGroup() uint64 {
@@ -10459,7 +10542,7 @@ type ReplicaChangedResponse struct {
 
 func (x *ReplicaChangedResponse) Reset() {
 	*x = ReplicaChangedResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[98]
+	mi := &file_broker_api_api_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10471,7 +10554,7 @@ func (x *ReplicaChangedResponse) String() string {
 func (*ReplicaChangedResponse) ProtoMessage() {}
 
 func (x *ReplicaChangedResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[98]
+	mi := &file_broker_api_api_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10484,7 +10567,7 @@ func (x *ReplicaChangedResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaChangedResponse.ProtoReflect.Descriptor instead.
 func (*ReplicaChangedResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{98}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{99}
 }
 
 // GroupPartition is one partition of one incarnation of a topic.
@@ -10503,7 +10586,7 @@ type GroupPartition struct {
 
 func (x *GroupPartition) Reset() {
 	*x = GroupPartition{}
-	mi := &file_broker_api_api_proto_msgTypes[99]
+	mi := &file_broker_api_api_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10515,7 +10598,7 @@ func (x *GroupPartition) String() string {
 func (*GroupPartition) ProtoMessage() {}
 
 func (x *GroupPartition) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[99]
+	mi := &file_broker_api_api_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10528,7 +10611,7 @@ func (x *GroupPartition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupPartition.ProtoReflect.Descriptor instead.
 func (*GroupPartition) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{99}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *GroupPartition) GetTopicId() uint64 {
@@ -10587,7 +10670,7 @@ type JoinGroupRequest struct {
 
 func (x *JoinGroupRequest) Reset() {
 	*x = JoinGroupRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[100]
+	mi := &file_broker_api_api_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10599,7 +10682,7 @@ func (x *JoinGroupRequest) String() string {
 func (*JoinGroupRequest) ProtoMessage() {}
 
 func (x *JoinGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[100]
+	mi := &file_broker_api_api_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10612,7 +10695,7 @@ func (x *JoinGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinGroupRequest.ProtoReflect.Descriptor instead.
 func (*JoinGroupRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{100}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *JoinGroupRequest) GetShard() *TopicRef {
@@ -10704,7 +10787,7 @@ type BeatRequest struct {
 
 func (x *BeatRequest) Reset() {
 	*x = BeatRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[101]
+	mi := &file_broker_api_api_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10716,7 +10799,7 @@ func (x *BeatRequest) String() string {
 func (*BeatRequest) ProtoMessage() {}
 
 func (x *BeatRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[101]
+	mi := &file_broker_api_api_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10729,7 +10812,7 @@ func (x *BeatRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeatRequest.ProtoReflect.Descriptor instead.
 func (*BeatRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{101}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *BeatRequest) GetShard() *TopicRef {
@@ -10790,7 +10873,7 @@ type MembershipResponse struct {
 
 func (x *MembershipResponse) Reset() {
 	*x = MembershipResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[102]
+	mi := &file_broker_api_api_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10802,7 +10885,7 @@ func (x *MembershipResponse) String() string {
 func (*MembershipResponse) ProtoMessage() {}
 
 func (x *MembershipResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[102]
+	mi := &file_broker_api_api_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10815,7 +10898,7 @@ func (x *MembershipResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MembershipResponse.ProtoReflect.Descriptor instead.
 func (*MembershipResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{102}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *MembershipResponse) GetMember() uint64 {
@@ -10864,7 +10947,7 @@ type LeaveGroupRequest struct {
 
 func (x *LeaveGroupRequest) Reset() {
 	*x = LeaveGroupRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[103]
+	mi := &file_broker_api_api_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10876,7 +10959,7 @@ func (x *LeaveGroupRequest) String() string {
 func (*LeaveGroupRequest) ProtoMessage() {}
 
 func (x *LeaveGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[103]
+	mi := &file_broker_api_api_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10889,7 +10972,7 @@ func (x *LeaveGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaveGroupRequest.ProtoReflect.Descriptor instead.
 func (*LeaveGroupRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{103}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *LeaveGroupRequest) GetShard() *TopicRef {
@@ -10921,7 +11004,7 @@ type LeaveGroupResponse struct {
 
 func (x *LeaveGroupResponse) Reset() {
 	*x = LeaveGroupResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[104]
+	mi := &file_broker_api_api_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10933,7 +11016,7 @@ func (x *LeaveGroupResponse) String() string {
 func (*LeaveGroupResponse) ProtoMessage() {}
 
 func (x *LeaveGroupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[104]
+	mi := &file_broker_api_api_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10946,7 +11029,7 @@ func (x *LeaveGroupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaveGroupResponse.ProtoReflect.Descriptor instead.
 func (*LeaveGroupResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{104}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{105}
 }
 
 // GroupOffset is how far a group has come in a partition.
@@ -10968,7 +11051,7 @@ type GroupOffset struct {
 
 func (x *GroupOffset) Reset() {
 	*x = GroupOffset{}
-	mi := &file_broker_api_api_proto_msgTypes[105]
+	mi := &file_broker_api_api_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10980,7 +11063,7 @@ func (x *GroupOffset) String() string {
 func (*GroupOffset) ProtoMessage() {}
 
 func (x *GroupOffset) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[105]
+	mi := &file_broker_api_api_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10993,7 +11076,7 @@ func (x *GroupOffset) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupOffset.ProtoReflect.Descriptor instead.
 func (*GroupOffset) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{105}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *GroupOffset) GetPartition() *GroupPartition {
@@ -11067,7 +11150,7 @@ type CommitOffsetsRequest struct {
 
 func (x *CommitOffsetsRequest) Reset() {
 	*x = CommitOffsetsRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[106]
+	mi := &file_broker_api_api_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11079,7 +11162,7 @@ func (x *CommitOffsetsRequest) String() string {
 func (*CommitOffsetsRequest) ProtoMessage() {}
 
 func (x *CommitOffsetsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[106]
+	mi := &file_broker_api_api_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11092,7 +11175,7 @@ func (x *CommitOffsetsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitOffsetsRequest.ProtoReflect.Descriptor instead.
 func (*CommitOffsetsRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{106}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *CommitOffsetsRequest) GetShard() *TopicRef {
@@ -11166,7 +11249,7 @@ type CommitOffsetsResponse struct {
 
 func (x *CommitOffsetsResponse) Reset() {
 	*x = CommitOffsetsResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[107]
+	mi := &file_broker_api_api_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11178,7 +11261,7 @@ func (x *CommitOffsetsResponse) String() string {
 func (*CommitOffsetsResponse) ProtoMessage() {}
 
 func (x *CommitOffsetsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[107]
+	mi := &file_broker_api_api_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11191,7 +11274,7 @@ func (x *CommitOffsetsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitOffsetsResponse.ProtoReflect.Descriptor instead.
 func (*CommitOffsetsResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{107}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{108}
 }
 
 type FetchOffsetsRequest struct {
@@ -11214,7 +11297,7 @@ type FetchOffsetsRequest struct {
 
 func (x *FetchOffsetsRequest) Reset() {
 	*x = FetchOffsetsRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[108]
+	mi := &file_broker_api_api_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11226,7 +11309,7 @@ func (x *FetchOffsetsRequest) String() string {
 func (*FetchOffsetsRequest) ProtoMessage() {}
 
 func (x *FetchOffsetsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[108]
+	mi := &file_broker_api_api_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11239,7 +11322,7 @@ func (x *FetchOffsetsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FetchOffsetsRequest.ProtoReflect.Descriptor instead.
 func (*FetchOffsetsRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{108}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *FetchOffsetsRequest) GetShard() *TopicRef {
@@ -11295,7 +11378,7 @@ type FetchOffsetsResponse struct {
 
 func (x *FetchOffsetsResponse) Reset() {
 	*x = FetchOffsetsResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[109]
+	mi := &file_broker_api_api_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11307,7 +11390,7 @@ func (x *FetchOffsetsResponse) String() string {
 func (*FetchOffsetsResponse) ProtoMessage() {}
 
 func (x *FetchOffsetsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[109]
+	mi := &file_broker_api_api_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11320,7 +11403,7 @@ func (x *FetchOffsetsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FetchOffsetsResponse.ProtoReflect.Descriptor instead.
 func (*FetchOffsetsResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{109}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *FetchOffsetsResponse) GetOffsets() []*GroupOffset {
@@ -11352,7 +11435,7 @@ type ResetOffsetsRequest struct {
 
 func (x *ResetOffsetsRequest) Reset() {
 	*x = ResetOffsetsRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[110]
+	mi := &file_broker_api_api_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11364,7 +11447,7 @@ func (x *ResetOffsetsRequest) String() string {
 func (*ResetOffsetsRequest) ProtoMessage() {}
 
 func (x *ResetOffsetsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[110]
+	mi := &file_broker_api_api_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11377,7 +11460,7 @@ func (x *ResetOffsetsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetOffsetsRequest.ProtoReflect.Descriptor instead.
 func (*ResetOffsetsRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{110}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *ResetOffsetsRequest) GetShard() *TopicRef {
@@ -11416,7 +11499,7 @@ type ResetOffsetsResponse struct {
 
 func (x *ResetOffsetsResponse) Reset() {
 	*x = ResetOffsetsResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[111]
+	mi := &file_broker_api_api_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11428,7 +11511,7 @@ func (x *ResetOffsetsResponse) String() string {
 func (*ResetOffsetsResponse) ProtoMessage() {}
 
 func (x *ResetOffsetsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[111]
+	mi := &file_broker_api_api_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11441,7 +11524,7 @@ func (x *ResetOffsetsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetOffsetsResponse.ProtoReflect.Descriptor instead.
 func (*ResetOffsetsResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{111}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{112}
 }
 
 type DeleteGroupRequest struct {
@@ -11454,7 +11537,7 @@ type DeleteGroupRequest struct {
 
 func (x *DeleteGroupRequest) Reset() {
 	*x = DeleteGroupRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[112]
+	mi := &file_broker_api_api_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11466,7 +11549,7 @@ func (x *DeleteGroupRequest) String() string {
 func (*DeleteGroupRequest) ProtoMessage() {}
 
 func (x *DeleteGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[112]
+	mi := &file_broker_api_api_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11479,7 +11562,7 @@ func (x *DeleteGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteGroupRequest.ProtoReflect.Descriptor instead.
 func (*DeleteGroupRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{112}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *DeleteGroupRequest) GetShard() *TopicRef {
@@ -11504,7 +11587,7 @@ type DeleteGroupResponse struct {
 
 func (x *DeleteGroupResponse) Reset() {
 	*x = DeleteGroupResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[113]
+	mi := &file_broker_api_api_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11516,7 +11599,7 @@ func (x *DeleteGroupResponse) String() string {
 func (*DeleteGroupResponse) ProtoMessage() {}
 
 func (x *DeleteGroupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[113]
+	mi := &file_broker_api_api_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11529,7 +11612,7 @@ func (x *DeleteGroupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteGroupResponse.ProtoReflect.Descriptor instead.
 func (*DeleteGroupResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{113}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{114}
 }
 
 type DescribeGroupRequest struct {
@@ -11543,7 +11626,7 @@ type DescribeGroupRequest struct {
 
 func (x *DescribeGroupRequest) Reset() {
 	*x = DescribeGroupRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[114]
+	mi := &file_broker_api_api_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11555,7 +11638,7 @@ func (x *DescribeGroupRequest) String() string {
 func (*DescribeGroupRequest) ProtoMessage() {}
 
 func (x *DescribeGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[114]
+	mi := &file_broker_api_api_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11568,7 +11651,7 @@ func (x *DescribeGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeGroupRequest.ProtoReflect.Descriptor instead.
 func (*DescribeGroupRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{114}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *DescribeGroupRequest) GetShard() *TopicRef {
@@ -11605,7 +11688,7 @@ type DescribeGroupResponse struct {
 
 func (x *DescribeGroupResponse) Reset() {
 	*x = DescribeGroupResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[115]
+	mi := &file_broker_api_api_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11617,7 +11700,7 @@ func (x *DescribeGroupResponse) String() string {
 func (*DescribeGroupResponse) ProtoMessage() {}
 
 func (x *DescribeGroupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[115]
+	mi := &file_broker_api_api_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11630,7 +11713,7 @@ func (x *DescribeGroupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeGroupResponse.ProtoReflect.Descriptor instead.
 func (*DescribeGroupResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{115}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *DescribeGroupResponse) GetGeneration() uint64 {
@@ -11688,7 +11771,7 @@ type GroupMember struct {
 
 func (x *GroupMember) Reset() {
 	*x = GroupMember{}
-	mi := &file_broker_api_api_proto_msgTypes[116]
+	mi := &file_broker_api_api_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11700,7 +11783,7 @@ func (x *GroupMember) String() string {
 func (*GroupMember) ProtoMessage() {}
 
 func (x *GroupMember) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[116]
+	mi := &file_broker_api_api_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11713,7 +11796,7 @@ func (x *GroupMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupMember.ProtoReflect.Descriptor instead.
 func (*GroupMember) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{116}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *GroupMember) GetMember() uint64 {
@@ -11790,7 +11873,7 @@ type ListGroupsRequest struct {
 
 func (x *ListGroupsRequest) Reset() {
 	*x = ListGroupsRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[117]
+	mi := &file_broker_api_api_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11802,7 +11885,7 @@ func (x *ListGroupsRequest) String() string {
 func (*ListGroupsRequest) ProtoMessage() {}
 
 func (x *ListGroupsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[117]
+	mi := &file_broker_api_api_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11815,7 +11898,7 @@ func (x *ListGroupsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListGroupsRequest.ProtoReflect.Descriptor instead.
 func (*ListGroupsRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{117}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *ListGroupsRequest) GetShard() *TopicRef {
@@ -11841,7 +11924,7 @@ type ListGroupsResponse struct {
 
 func (x *ListGroupsResponse) Reset() {
 	*x = ListGroupsResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[118]
+	mi := &file_broker_api_api_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11853,7 +11936,7 @@ func (x *ListGroupsResponse) String() string {
 func (*ListGroupsResponse) ProtoMessage() {}
 
 func (x *ListGroupsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[118]
+	mi := &file_broker_api_api_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11866,7 +11949,7 @@ func (x *ListGroupsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListGroupsResponse.ProtoReflect.Descriptor instead.
 func (*ListGroupsResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{118}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *ListGroupsResponse) GetGroups() []*GroupSummary {
@@ -11888,7 +11971,7 @@ type GroupSummary struct {
 
 func (x *GroupSummary) Reset() {
 	*x = GroupSummary{}
-	mi := &file_broker_api_api_proto_msgTypes[119]
+	mi := &file_broker_api_api_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11900,7 +11983,7 @@ func (x *GroupSummary) String() string {
 func (*GroupSummary) ProtoMessage() {}
 
 func (x *GroupSummary) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[119]
+	mi := &file_broker_api_api_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11913,7 +11996,7 @@ func (x *GroupSummary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupSummary.ProtoReflect.Descriptor instead.
 func (*GroupSummary) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{119}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *GroupSummary) GetGroup() string {
@@ -11964,7 +12047,7 @@ type GroupMode struct {
 
 func (x *GroupMode) Reset() {
 	*x = GroupMode{}
-	mi := &file_broker_api_api_proto_msgTypes[120]
+	mi := &file_broker_api_api_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11976,7 +12059,7 @@ func (x *GroupMode) String() string {
 func (*GroupMode) ProtoMessage() {}
 
 func (x *GroupMode) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[120]
+	mi := &file_broker_api_api_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11989,7 +12072,7 @@ func (x *GroupMode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupMode.ProtoReflect.Descriptor instead.
 func (*GroupMode) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{120}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *GroupMode) GetClassic() bool {
@@ -12041,7 +12124,7 @@ type KafkaMember struct {
 
 func (x *KafkaMember) Reset() {
 	*x = KafkaMember{}
-	mi := &file_broker_api_api_proto_msgTypes[121]
+	mi := &file_broker_api_api_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12053,7 +12136,7 @@ func (x *KafkaMember) String() string {
 func (*KafkaMember) ProtoMessage() {}
 
 func (x *KafkaMember) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[121]
+	mi := &file_broker_api_api_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12066,7 +12149,7 @@ func (x *KafkaMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KafkaMember.ProtoReflect.Descriptor instead.
 func (*KafkaMember) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{121}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *KafkaMember) GetId() string {
@@ -12102,7 +12185,7 @@ type KafkaClient struct {
 
 func (x *KafkaClient) Reset() {
 	*x = KafkaClient{}
-	mi := &file_broker_api_api_proto_msgTypes[122]
+	mi := &file_broker_api_api_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12114,7 +12197,7 @@ func (x *KafkaClient) String() string {
 func (*KafkaClient) ProtoMessage() {}
 
 func (x *KafkaClient) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[122]
+	mi := &file_broker_api_api_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12127,7 +12210,7 @@ func (x *KafkaClient) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KafkaClient.ProtoReflect.Descriptor instead.
 func (*KafkaClient) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{122}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{123}
 }
 
 func (x *KafkaClient) GetId() string {
@@ -12167,7 +12250,7 @@ type KafkaMemberInfo struct {
 
 func (x *KafkaMemberInfo) Reset() {
 	*x = KafkaMemberInfo{}
-	mi := &file_broker_api_api_proto_msgTypes[123]
+	mi := &file_broker_api_api_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12179,7 +12262,7 @@ func (x *KafkaMemberInfo) String() string {
 func (*KafkaMemberInfo) ProtoMessage() {}
 
 func (x *KafkaMemberInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[123]
+	mi := &file_broker_api_api_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12192,7 +12275,7 @@ func (x *KafkaMemberInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KafkaMemberInfo.ProtoReflect.Descriptor instead.
 func (*KafkaMemberInfo) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{123}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *KafkaMemberInfo) GetMember() *KafkaMember {
@@ -12248,7 +12331,7 @@ type NamedBytes struct {
 
 func (x *NamedBytes) Reset() {
 	*x = NamedBytes{}
-	mi := &file_broker_api_api_proto_msgTypes[124]
+	mi := &file_broker_api_api_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12260,7 +12343,7 @@ func (x *NamedBytes) String() string {
 func (*NamedBytes) ProtoMessage() {}
 
 func (x *NamedBytes) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[124]
+	mi := &file_broker_api_api_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12273,7 +12356,7 @@ func (x *NamedBytes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NamedBytes.ProtoReflect.Descriptor instead.
 func (*NamedBytes) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{124}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{125}
 }
 
 func (x *NamedBytes) GetName() string {
@@ -12309,7 +12392,7 @@ type ClassicJoinRequest struct {
 
 func (x *ClassicJoinRequest) Reset() {
 	*x = ClassicJoinRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[125]
+	mi := &file_broker_api_api_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12321,7 +12404,7 @@ func (x *ClassicJoinRequest) String() string {
 func (*ClassicJoinRequest) ProtoMessage() {}
 
 func (x *ClassicJoinRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[125]
+	mi := &file_broker_api_api_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12334,7 +12417,7 @@ func (x *ClassicJoinRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClassicJoinRequest.ProtoReflect.Descriptor instead.
 func (*ClassicJoinRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{125}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{126}
 }
 
 func (x *ClassicJoinRequest) GetShard() *TopicRef {
@@ -12416,7 +12499,7 @@ type ClassicJoinResponse struct {
 
 func (x *ClassicJoinResponse) Reset() {
 	*x = ClassicJoinResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[126]
+	mi := &file_broker_api_api_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12428,7 +12511,7 @@ func (x *ClassicJoinResponse) String() string {
 func (*ClassicJoinResponse) ProtoMessage() {}
 
 func (x *ClassicJoinResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[126]
+	mi := &file_broker_api_api_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12441,7 +12524,7 @@ func (x *ClassicJoinResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClassicJoinResponse.ProtoReflect.Descriptor instead.
 func (*ClassicJoinResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{126}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{127}
 }
 
 func (x *ClassicJoinResponse) GetGeneration() int32 {
@@ -12495,7 +12578,7 @@ type ClassicSyncRequest struct {
 
 func (x *ClassicSyncRequest) Reset() {
 	*x = ClassicSyncRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[127]
+	mi := &file_broker_api_api_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12507,7 +12590,7 @@ func (x *ClassicSyncRequest) String() string {
 func (*ClassicSyncRequest) ProtoMessage() {}
 
 func (x *ClassicSyncRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[127]
+	mi := &file_broker_api_api_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12520,7 +12603,7 @@ func (x *ClassicSyncRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClassicSyncRequest.ProtoReflect.Descriptor instead.
 func (*ClassicSyncRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{127}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *ClassicSyncRequest) GetShard() *TopicRef {
@@ -12576,7 +12659,7 @@ type ClassicSyncResponse struct {
 
 func (x *ClassicSyncResponse) Reset() {
 	*x = ClassicSyncResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[128]
+	mi := &file_broker_api_api_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12588,7 +12671,7 @@ func (x *ClassicSyncResponse) String() string {
 func (*ClassicSyncResponse) ProtoMessage() {}
 
 func (x *ClassicSyncResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[128]
+	mi := &file_broker_api_api_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12601,7 +12684,7 @@ func (x *ClassicSyncResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClassicSyncResponse.ProtoReflect.Descriptor instead.
 func (*ClassicSyncResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{128}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{129}
 }
 
 func (x *ClassicSyncResponse) GetProtocolType() string {
@@ -12637,7 +12720,7 @@ type ClassicBeatRequest struct {
 
 func (x *ClassicBeatRequest) Reset() {
 	*x = ClassicBeatRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[129]
+	mi := &file_broker_api_api_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12649,7 +12732,7 @@ func (x *ClassicBeatRequest) String() string {
 func (*ClassicBeatRequest) ProtoMessage() {}
 
 func (x *ClassicBeatRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[129]
+	mi := &file_broker_api_api_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12662,7 +12745,7 @@ func (x *ClassicBeatRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClassicBeatRequest.ProtoReflect.Descriptor instead.
 func (*ClassicBeatRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{129}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{130}
 }
 
 func (x *ClassicBeatRequest) GetShard() *TopicRef {
@@ -12694,7 +12777,7 @@ type ClassicBeatResponse struct {
 
 func (x *ClassicBeatResponse) Reset() {
 	*x = ClassicBeatResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[130]
+	mi := &file_broker_api_api_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12706,7 +12789,7 @@ func (x *ClassicBeatResponse) String() string {
 func (*ClassicBeatResponse) ProtoMessage() {}
 
 func (x *ClassicBeatResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[130]
+	mi := &file_broker_api_api_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12719,7 +12802,7 @@ func (x *ClassicBeatResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClassicBeatResponse.ProtoReflect.Descriptor instead.
 func (*ClassicBeatResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{130}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{131}
 }
 
 // ConsumerBeatRequest is Kafka's ConsumerGroupHeartbeat (KIP-848). What is not set is unchanged.
@@ -12745,7 +12828,7 @@ type ConsumerBeatRequest struct {
 
 func (x *ConsumerBeatRequest) Reset() {
 	*x = ConsumerBeatRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[131]
+	mi := &file_broker_api_api_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12757,7 +12840,7 @@ func (x *ConsumerBeatRequest) String() string {
 func (*ConsumerBeatRequest) ProtoMessage() {}
 
 func (x *ConsumerBeatRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[131]
+	mi := &file_broker_api_api_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12770,7 +12853,7 @@ func (x *ConsumerBeatRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConsumerBeatRequest.ProtoReflect.Descriptor instead.
 func (*ConsumerBeatRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{131}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{132}
 }
 
 func (x *ConsumerBeatRequest) GetShard() *TopicRef {
@@ -12860,7 +12943,7 @@ type ConsumerBeatResponse struct {
 
 func (x *ConsumerBeatResponse) Reset() {
 	*x = ConsumerBeatResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[132]
+	mi := &file_broker_api_api_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12872,7 +12955,7 @@ func (x *ConsumerBeatResponse) String() string {
 func (*ConsumerBeatResponse) ProtoMessage() {}
 
 func (x *ConsumerBeatResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[132]
+	mi := &file_broker_api_api_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12885,7 +12968,7 @@ func (x *ConsumerBeatResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConsumerBeatResponse.ProtoReflect.Descriptor instead.
 func (*ConsumerBeatResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{132}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{133}
 }
 
 func (x *ConsumerBeatResponse) GetEpoch() int32 {
@@ -12935,7 +13018,7 @@ type RemoveMembersRequest struct {
 
 func (x *RemoveMembersRequest) Reset() {
 	*x = RemoveMembersRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[133]
+	mi := &file_broker_api_api_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12947,7 +13030,7 @@ func (x *RemoveMembersRequest) String() string {
 func (*RemoveMembersRequest) ProtoMessage() {}
 
 func (x *RemoveMembersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[133]
+	mi := &file_broker_api_api_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12960,7 +13043,7 @@ func (x *RemoveMembersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveMembersRequest.ProtoReflect.Descriptor instead.
 func (*RemoveMembersRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{133}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{134}
 }
 
 func (x *RemoveMembersRequest) GetShard() *TopicRef {
@@ -12994,7 +13077,7 @@ type RemoveMembersResponse struct {
 
 func (x *RemoveMembersResponse) Reset() {
 	*x = RemoveMembersResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[134]
+	mi := &file_broker_api_api_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13006,7 +13089,7 @@ func (x *RemoveMembersResponse) String() string {
 func (*RemoveMembersResponse) ProtoMessage() {}
 
 func (x *RemoveMembersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[134]
+	mi := &file_broker_api_api_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13019,7 +13102,7 @@ func (x *RemoveMembersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveMembersResponse.ProtoReflect.Descriptor instead.
 func (*RemoveMembersResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{134}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{135}
 }
 
 func (x *RemoveMembersResponse) GetCodes() []Code {
@@ -13045,7 +13128,7 @@ type DeleteOffsetsRequest struct {
 
 func (x *DeleteOffsetsRequest) Reset() {
 	*x = DeleteOffsetsRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[135]
+	mi := &file_broker_api_api_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13057,7 +13140,7 @@ func (x *DeleteOffsetsRequest) String() string {
 func (*DeleteOffsetsRequest) ProtoMessage() {}
 
 func (x *DeleteOffsetsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[135]
+	mi := &file_broker_api_api_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13070,7 +13153,7 @@ func (x *DeleteOffsetsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteOffsetsRequest.ProtoReflect.Descriptor instead.
 func (*DeleteOffsetsRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{135}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{136}
 }
 
 func (x *DeleteOffsetsRequest) GetShard() *TopicRef {
@@ -13113,7 +13196,7 @@ type DeleteOffsetsResponse struct {
 
 func (x *DeleteOffsetsResponse) Reset() {
 	*x = DeleteOffsetsResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[136]
+	mi := &file_broker_api_api_proto_msgTypes[137]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13125,7 +13208,7 @@ func (x *DeleteOffsetsResponse) String() string {
 func (*DeleteOffsetsResponse) ProtoMessage() {}
 
 func (x *DeleteOffsetsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[136]
+	mi := &file_broker_api_api_proto_msgTypes[137]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13138,7 +13221,7 @@ func (x *DeleteOffsetsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteOffsetsResponse.ProtoReflect.Descriptor instead.
 func (*DeleteOffsetsResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{136}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{137}
 }
 
 func (x *DeleteOffsetsResponse) GetSubscribed() []uint64 {
@@ -13171,7 +13254,7 @@ type Transactor struct {
 
 func (x *Transactor) Reset() {
 	*x = Transactor{}
-	mi := &file_broker_api_api_proto_msgTypes[137]
+	mi := &file_broker_api_api_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13183,7 +13266,7 @@ func (x *Transactor) String() string {
 func (*Transactor) ProtoMessage() {}
 
 func (x *Transactor) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[137]
+	mi := &file_broker_api_api_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13196,7 +13279,7 @@ func (x *Transactor) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Transactor.ProtoReflect.Descriptor instead.
 func (*Transactor) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{137}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{138}
 }
 
 func (x *Transactor) GetTransactionalId() string {
@@ -13245,7 +13328,7 @@ type InitTransactorRequest struct {
 
 func (x *InitTransactorRequest) Reset() {
 	*x = InitTransactorRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[138]
+	mi := &file_broker_api_api_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13257,7 +13340,7 @@ func (x *InitTransactorRequest) String() string {
 func (*InitTransactorRequest) ProtoMessage() {}
 
 func (x *InitTransactorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[138]
+	mi := &file_broker_api_api_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13270,7 +13353,7 @@ func (x *InitTransactorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InitTransactorRequest.ProtoReflect.Descriptor instead.
 func (*InitTransactorRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{138}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{139}
 }
 
 func (x *InitTransactorRequest) GetShard() *TopicRef {
@@ -13311,7 +13394,7 @@ type InitTransactorResponse struct {
 
 func (x *InitTransactorResponse) Reset() {
 	*x = InitTransactorResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[139]
+	mi := &file_broker_api_api_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13323,7 +13406,7 @@ func (x *InitTransactorResponse) String() string {
 func (*InitTransactorResponse) ProtoMessage() {}
 
 func (x *InitTransactorResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[139]
+	mi := &file_broker_api_api_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13336,7 +13419,7 @@ func (x *InitTransactorResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InitTransactorResponse.ProtoReflect.Descriptor instead.
 func (*InitTransactorResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{139}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{140}
 }
 
 func (x *InitTransactorResponse) GetProducerId() int64 {
@@ -13368,7 +13451,7 @@ type AddToTransactionRequest struct {
 
 func (x *AddToTransactionRequest) Reset() {
 	*x = AddToTransactionRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[140]
+	mi := &file_broker_api_api_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13380,7 +13463,7 @@ func (x *AddToTransactionRequest) String() string {
 func (*AddToTransactionRequest) ProtoMessage() {}
 
 func (x *AddToTransactionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[140]
+	mi := &file_broker_api_api_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13393,7 +13476,7 @@ func (x *AddToTransactionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddToTransactionRequest.ProtoReflect.Descriptor instead.
 func (*AddToTransactionRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{140}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{141}
 }
 
 func (x *AddToTransactionRequest) GetShard() *TopicRef {
@@ -13432,7 +13515,7 @@ type AddToTransactionResponse struct {
 
 func (x *AddToTransactionResponse) Reset() {
 	*x = AddToTransactionResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[141]
+	mi := &file_broker_api_api_proto_msgTypes[142]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13444,7 +13527,7 @@ func (x *AddToTransactionResponse) String() string {
 func (*AddToTransactionResponse) ProtoMessage() {}
 
 func (x *AddToTransactionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[141]
+	mi := &file_broker_api_api_proto_msgTypes[142]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13457,7 +13540,7 @@ func (x *AddToTransactionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddToTransactionResponse.ProtoReflect.Descriptor instead.
 func (*AddToTransactionResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{141}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{142}
 }
 
 // EndTransactionRequest commits or aborts. It is answered when every participant has applied its
@@ -13473,7 +13556,7 @@ type EndTransactionRequest struct {
 
 func (x *EndTransactionRequest) Reset() {
 	*x = EndTransactionRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[142]
+	mi := &file_broker_api_api_proto_msgTypes[143]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13485,7 +13568,7 @@ func (x *EndTransactionRequest) String() string {
 func (*EndTransactionRequest) ProtoMessage() {}
 
 func (x *EndTransactionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[142]
+	mi := &file_broker_api_api_proto_msgTypes[143]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13498,7 +13581,7 @@ func (x *EndTransactionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndTransactionRequest.ProtoReflect.Descriptor instead.
 func (*EndTransactionRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{142}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{143}
 }
 
 func (x *EndTransactionRequest) GetShard() *TopicRef {
@@ -13533,7 +13616,7 @@ type EndTransactionResponse struct {
 
 func (x *EndTransactionResponse) Reset() {
 	*x = EndTransactionResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[143]
+	mi := &file_broker_api_api_proto_msgTypes[144]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13545,7 +13628,7 @@ func (x *EndTransactionResponse) String() string {
 func (*EndTransactionResponse) ProtoMessage() {}
 
 func (x *EndTransactionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[143]
+	mi := &file_broker_api_api_proto_msgTypes[144]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13558,7 +13641,7 @@ func (x *EndTransactionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndTransactionResponse.ProtoReflect.Descriptor instead.
 func (*EndTransactionResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{143}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{144}
 }
 
 func (x *EndTransactionResponse) GetProducerId() int64 {
@@ -13588,7 +13671,7 @@ type EnlistRequest struct {
 
 func (x *EnlistRequest) Reset() {
 	*x = EnlistRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[144]
+	mi := &file_broker_api_api_proto_msgTypes[145]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13600,7 +13683,7 @@ func (x *EnlistRequest) String() string {
 func (*EnlistRequest) ProtoMessage() {}
 
 func (x *EnlistRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[144]
+	mi := &file_broker_api_api_proto_msgTypes[145]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13613,7 +13696,7 @@ func (x *EnlistRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EnlistRequest.ProtoReflect.Descriptor instead.
 func (*EnlistRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{144}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{145}
 }
 
 func (x *EnlistRequest) GetTransactor() *Transactor {
@@ -13640,7 +13723,7 @@ type EnlistResponse struct {
 
 func (x *EnlistResponse) Reset() {
 	*x = EnlistResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[145]
+	mi := &file_broker_api_api_proto_msgTypes[146]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13652,7 +13735,7 @@ func (x *EnlistResponse) String() string {
 func (*EnlistResponse) ProtoMessage() {}
 
 func (x *EnlistResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[145]
+	mi := &file_broker_api_api_proto_msgTypes[146]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13665,7 +13748,7 @@ func (x *EnlistResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EnlistResponse.ProtoReflect.Descriptor instead.
 func (*EnlistResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{145}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{146}
 }
 
 func (x *EnlistResponse) GetNumber() uint64 {
@@ -13692,7 +13775,7 @@ type WriteMarkerRequest struct {
 
 func (x *WriteMarkerRequest) Reset() {
 	*x = WriteMarkerRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[146]
+	mi := &file_broker_api_api_proto_msgTypes[147]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13704,7 +13787,7 @@ func (x *WriteMarkerRequest) String() string {
 func (*WriteMarkerRequest) ProtoMessage() {}
 
 func (x *WriteMarkerRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[146]
+	mi := &file_broker_api_api_proto_msgTypes[147]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13717,7 +13800,7 @@ func (x *WriteMarkerRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WriteMarkerRequest.ProtoReflect.Descriptor instead.
 func (*WriteMarkerRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{146}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{147}
 }
 
 func (x *WriteMarkerRequest) GetGroup() uint64 {
@@ -13770,7 +13853,7 @@ type WriteMarkerResponse struct {
 
 func (x *WriteMarkerResponse) Reset() {
 	*x = WriteMarkerResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[147]
+	mi := &file_broker_api_api_proto_msgTypes[148]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13782,7 +13865,7 @@ func (x *WriteMarkerResponse) String() string {
 func (*WriteMarkerResponse) ProtoMessage() {}
 
 func (x *WriteMarkerResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[147]
+	mi := &file_broker_api_api_proto_msgTypes[148]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13795,7 +13878,7 @@ func (x *WriteMarkerResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WriteMarkerResponse.ProtoReflect.Descriptor instead.
 func (*WriteMarkerResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{147}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{148}
 }
 
 // TransactionInfo describes a transactional id and its latest transaction.
@@ -13819,7 +13902,7 @@ type TransactionInfo struct {
 
 func (x *TransactionInfo) Reset() {
 	*x = TransactionInfo{}
-	mi := &file_broker_api_api_proto_msgTypes[148]
+	mi := &file_broker_api_api_proto_msgTypes[149]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13831,7 +13914,7 @@ func (x *TransactionInfo) String() string {
 func (*TransactionInfo) ProtoMessage() {}
 
 func (x *TransactionInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[148]
+	mi := &file_broker_api_api_proto_msgTypes[149]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13844,7 +13927,7 @@ func (x *TransactionInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransactionInfo.ProtoReflect.Descriptor instead.
 func (*TransactionInfo) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{148}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{149}
 }
 
 func (x *TransactionInfo) GetTransactionalId() string {
@@ -13927,7 +14010,7 @@ type PauseCommitsRequest struct {
 
 func (x *PauseCommitsRequest) Reset() {
 	*x = PauseCommitsRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[149]
+	mi := &file_broker_api_api_proto_msgTypes[150]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13939,7 +14022,7 @@ func (x *PauseCommitsRequest) String() string {
 func (*PauseCommitsRequest) ProtoMessage() {}
 
 func (x *PauseCommitsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[149]
+	mi := &file_broker_api_api_proto_msgTypes[150]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13952,7 +14035,7 @@ func (x *PauseCommitsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PauseCommitsRequest.ProtoReflect.Descriptor instead.
 func (*PauseCommitsRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{149}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{150}
 }
 
 func (x *PauseCommitsRequest) GetShard() *TopicRef {
@@ -13992,7 +14075,7 @@ type PauseCommitsResponse struct {
 
 func (x *PauseCommitsResponse) Reset() {
 	*x = PauseCommitsResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[150]
+	mi := &file_broker_api_api_proto_msgTypes[151]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14004,7 +14087,7 @@ func (x *PauseCommitsResponse) String() string {
 func (*PauseCommitsResponse) ProtoMessage() {}
 
 func (x *PauseCommitsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[150]
+	mi := &file_broker_api_api_proto_msgTypes[151]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14017,7 +14100,7 @@ func (x *PauseCommitsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PauseCommitsResponse.ProtoReflect.Descriptor instead.
 func (*PauseCommitsResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{150}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{151}
 }
 
 func (x *PauseCommitsResponse) GetPause() *CommitPause {
@@ -14038,7 +14121,7 @@ type CommitPause struct {
 
 func (x *CommitPause) Reset() {
 	*x = CommitPause{}
-	mi := &file_broker_api_api_proto_msgTypes[151]
+	mi := &file_broker_api_api_proto_msgTypes[152]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14050,7 +14133,7 @@ func (x *CommitPause) String() string {
 func (*CommitPause) ProtoMessage() {}
 
 func (x *CommitPause) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[151]
+	mi := &file_broker_api_api_proto_msgTypes[152]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14063,7 +14146,7 @@ func (x *CommitPause) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitPause.ProtoReflect.Descriptor instead.
 func (*CommitPause) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{151}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{152}
 }
 
 func (x *CommitPause) GetTerm() uint64 {
@@ -14091,7 +14174,7 @@ type ListTransactionsRequest struct {
 
 func (x *ListTransactionsRequest) Reset() {
 	*x = ListTransactionsRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[152]
+	mi := &file_broker_api_api_proto_msgTypes[153]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14103,7 +14186,7 @@ func (x *ListTransactionsRequest) String() string {
 func (*ListTransactionsRequest) ProtoMessage() {}
 
 func (x *ListTransactionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[152]
+	mi := &file_broker_api_api_proto_msgTypes[153]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14116,7 +14199,7 @@ func (x *ListTransactionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTransactionsRequest.ProtoReflect.Descriptor instead.
 func (*ListTransactionsRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{152}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{153}
 }
 
 func (x *ListTransactionsRequest) GetShard() *TopicRef {
@@ -14142,7 +14225,7 @@ type ListTransactionsResponse struct {
 
 func (x *ListTransactionsResponse) Reset() {
 	*x = ListTransactionsResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[153]
+	mi := &file_broker_api_api_proto_msgTypes[154]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14154,7 +14237,7 @@ func (x *ListTransactionsResponse) String() string {
 func (*ListTransactionsResponse) ProtoMessage() {}
 
 func (x *ListTransactionsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[153]
+	mi := &file_broker_api_api_proto_msgTypes[154]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14167,7 +14250,7 @@ func (x *ListTransactionsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTransactionsResponse.ProtoReflect.Descriptor instead.
 func (*ListTransactionsResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{153}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{154}
 }
 
 func (x *ListTransactionsResponse) GetTransactions() []*TransactionInfo {
@@ -14187,7 +14270,7 @@ type DescribeTransactionRequest struct {
 
 func (x *DescribeTransactionRequest) Reset() {
 	*x = DescribeTransactionRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[154]
+	mi := &file_broker_api_api_proto_msgTypes[155]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14199,7 +14282,7 @@ func (x *DescribeTransactionRequest) String() string {
 func (*DescribeTransactionRequest) ProtoMessage() {}
 
 func (x *DescribeTransactionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[154]
+	mi := &file_broker_api_api_proto_msgTypes[155]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14212,7 +14295,7 @@ func (x *DescribeTransactionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeTransactionRequest.ProtoReflect.Descriptor instead.
 func (*DescribeTransactionRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{154}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{155}
 }
 
 func (x *DescribeTransactionRequest) GetShard() *TopicRef {
@@ -14238,7 +14321,7 @@ type DescribeTransactionResponse struct {
 
 func (x *DescribeTransactionResponse) Reset() {
 	*x = DescribeTransactionResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[155]
+	mi := &file_broker_api_api_proto_msgTypes[156]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14250,7 +14333,7 @@ func (x *DescribeTransactionResponse) String() string {
 func (*DescribeTransactionResponse) ProtoMessage() {}
 
 func (x *DescribeTransactionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[155]
+	mi := &file_broker_api_api_proto_msgTypes[156]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14263,7 +14346,7 @@ func (x *DescribeTransactionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeTransactionResponse.ProtoReflect.Descriptor instead.
 func (*DescribeTransactionResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{155}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{156}
 }
 
 func (x *DescribeTransactionResponse) GetTransaction() *TransactionInfo {
@@ -14286,7 +14369,7 @@ type AbortTransactionRequest struct {
 
 func (x *AbortTransactionRequest) Reset() {
 	*x = AbortTransactionRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[156]
+	mi := &file_broker_api_api_proto_msgTypes[157]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14298,7 +14381,7 @@ func (x *AbortTransactionRequest) String() string {
 func (*AbortTransactionRequest) ProtoMessage() {}
 
 func (x *AbortTransactionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[156]
+	mi := &file_broker_api_api_proto_msgTypes[157]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14311,7 +14394,7 @@ func (x *AbortTransactionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AbortTransactionRequest.ProtoReflect.Descriptor instead.
 func (*AbortTransactionRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{156}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{157}
 }
 
 func (x *AbortTransactionRequest) GetShard() *TopicRef {
@@ -14343,7 +14426,7 @@ type AbortTransactionResponse struct {
 
 func (x *AbortTransactionResponse) Reset() {
 	*x = AbortTransactionResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[157]
+	mi := &file_broker_api_api_proto_msgTypes[158]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14355,7 +14438,7 @@ func (x *AbortTransactionResponse) String() string {
 func (*AbortTransactionResponse) ProtoMessage() {}
 
 func (x *AbortTransactionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[157]
+	mi := &file_broker_api_api_proto_msgTypes[158]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14368,7 +14451,7 @@ func (x *AbortTransactionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AbortTransactionResponse.ProtoReflect.Descriptor instead.
 func (*AbortTransactionResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{157}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{158}
 }
 
 // CopySegmentRequest asks a replica for a range of a segment file.
@@ -14385,7 +14468,7 @@ type CopySegmentRequest struct {
 
 func (x *CopySegmentRequest) Reset() {
 	*x = CopySegmentRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[158]
+	mi := &file_broker_api_api_proto_msgTypes[159]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14397,7 +14480,7 @@ func (x *CopySegmentRequest) String() string {
 func (*CopySegmentRequest) ProtoMessage() {}
 
 func (x *CopySegmentRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[158]
+	mi := &file_broker_api_api_proto_msgTypes[159]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14410,7 +14493,7 @@ func (x *CopySegmentRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CopySegmentRequest.ProtoReflect.Descriptor instead.
 func (*CopySegmentRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{158}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{159}
 }
 
 func (x *CopySegmentRequest) GetGroup() uint64 {
@@ -14455,7 +14538,7 @@ type CopySegmentResponse struct {
 
 func (x *CopySegmentResponse) Reset() {
 	*x = CopySegmentResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[159]
+	mi := &file_broker_api_api_proto_msgTypes[160]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14467,7 +14550,7 @@ func (x *CopySegmentResponse) String() string {
 func (*CopySegmentResponse) ProtoMessage() {}
 
 func (x *CopySegmentResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[159]
+	mi := &file_broker_api_api_proto_msgTypes[160]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14480,7 +14563,7 @@ func (x *CopySegmentResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CopySegmentResponse.ProtoReflect.Descriptor instead.
 func (*CopySegmentResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{159}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{160}
 }
 
 func (x *CopySegmentResponse) GetData() []byte {
@@ -14520,7 +14603,7 @@ type ScramCredential struct {
 
 func (x *ScramCredential) Reset() {
 	*x = ScramCredential{}
-	mi := &file_broker_api_api_proto_msgTypes[160]
+	mi := &file_broker_api_api_proto_msgTypes[161]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14532,7 +14615,7 @@ func (x *ScramCredential) String() string {
 func (*ScramCredential) ProtoMessage() {}
 
 func (x *ScramCredential) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[160]
+	mi := &file_broker_api_api_proto_msgTypes[161]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14545,7 +14628,7 @@ func (x *ScramCredential) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScramCredential.ProtoReflect.Descriptor instead.
 func (*ScramCredential) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{160}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{161}
 }
 
 func (x *ScramCredential) GetSalt() []byte {
@@ -14596,7 +14679,7 @@ type PutUserRequest struct {
 
 func (x *PutUserRequest) Reset() {
 	*x = PutUserRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[161]
+	mi := &file_broker_api_api_proto_msgTypes[162]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14608,7 +14691,7 @@ func (x *PutUserRequest) String() string {
 func (*PutUserRequest) ProtoMessage() {}
 
 func (x *PutUserRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[161]
+	mi := &file_broker_api_api_proto_msgTypes[162]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14621,7 +14704,7 @@ func (x *PutUserRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutUserRequest.ProtoReflect.Descriptor instead.
 func (*PutUserRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{161}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{162}
 }
 
 func (x *PutUserRequest) GetName() string {
@@ -14667,7 +14750,7 @@ type PutUserResponse struct {
 
 func (x *PutUserResponse) Reset() {
 	*x = PutUserResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[162]
+	mi := &file_broker_api_api_proto_msgTypes[163]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14679,7 +14762,7 @@ func (x *PutUserResponse) String() string {
 func (*PutUserResponse) ProtoMessage() {}
 
 func (x *PutUserResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[162]
+	mi := &file_broker_api_api_proto_msgTypes[163]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14692,7 +14775,7 @@ func (x *PutUserResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutUserResponse.ProtoReflect.Descriptor instead.
 func (*PutUserResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{162}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{163}
 }
 
 // AlterCredentialRequest sets or deletes one of a user's two credentials, as Kafka's tools do. The
@@ -14712,7 +14795,7 @@ type AlterCredentialRequest struct {
 
 func (x *AlterCredentialRequest) Reset() {
 	*x = AlterCredentialRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[163]
+	mi := &file_broker_api_api_proto_msgTypes[164]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14724,7 +14807,7 @@ func (x *AlterCredentialRequest) String() string {
 func (*AlterCredentialRequest) ProtoMessage() {}
 
 func (x *AlterCredentialRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[163]
+	mi := &file_broker_api_api_proto_msgTypes[164]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14737,7 +14820,7 @@ func (x *AlterCredentialRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterCredentialRequest.ProtoReflect.Descriptor instead.
 func (*AlterCredentialRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{163}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{164}
 }
 
 func (x *AlterCredentialRequest) GetName() string {
@@ -14776,7 +14859,7 @@ type AlterCredentialResponse struct {
 
 func (x *AlterCredentialResponse) Reset() {
 	*x = AlterCredentialResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[164]
+	mi := &file_broker_api_api_proto_msgTypes[165]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14788,7 +14871,7 @@ func (x *AlterCredentialResponse) String() string {
 func (*AlterCredentialResponse) ProtoMessage() {}
 
 func (x *AlterCredentialResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[164]
+	mi := &file_broker_api_api_proto_msgTypes[165]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14801,7 +14884,7 @@ func (x *AlterCredentialResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterCredentialResponse.ProtoReflect.Descriptor instead.
 func (*AlterCredentialResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{164}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{165}
 }
 
 // SaslRequest is one step of a login on the link that it comes by.
@@ -14816,7 +14899,7 @@ type SaslRequest struct {
 
 func (x *SaslRequest) Reset() {
 	*x = SaslRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[165]
+	mi := &file_broker_api_api_proto_msgTypes[166]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14828,7 +14911,7 @@ func (x *SaslRequest) String() string {
 func (*SaslRequest) ProtoMessage() {}
 
 func (x *SaslRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[165]
+	mi := &file_broker_api_api_proto_msgTypes[166]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14841,7 +14924,7 @@ func (x *SaslRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SaslRequest.ProtoReflect.Descriptor instead.
 func (*SaslRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{165}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{166}
 }
 
 func (x *SaslRequest) GetMechanism() string {
@@ -14871,7 +14954,7 @@ type SaslResponse struct {
 
 func (x *SaslResponse) Reset() {
 	*x = SaslResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[166]
+	mi := &file_broker_api_api_proto_msgTypes[167]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14883,7 +14966,7 @@ func (x *SaslResponse) String() string {
 func (*SaslResponse) ProtoMessage() {}
 
 func (x *SaslResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[166]
+	mi := &file_broker_api_api_proto_msgTypes[167]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14896,7 +14979,7 @@ func (x *SaslResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SaslResponse.ProtoReflect.Descriptor instead.
 func (*SaslResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{166}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{167}
 }
 
 func (x *SaslResponse) GetData() []byte {
@@ -14934,7 +15017,7 @@ type AuthorizeRequest struct {
 
 func (x *AuthorizeRequest) Reset() {
 	*x = AuthorizeRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[167]
+	mi := &file_broker_api_api_proto_msgTypes[168]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14946,7 +15029,7 @@ func (x *AuthorizeRequest) String() string {
 func (*AuthorizeRequest) ProtoMessage() {}
 
 func (x *AuthorizeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[167]
+	mi := &file_broker_api_api_proto_msgTypes[168]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14959,7 +15042,7 @@ func (x *AuthorizeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuthorizeRequest.ProtoReflect.Descriptor instead.
 func (*AuthorizeRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{167}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{168}
 }
 
 func (x *AuthorizeRequest) GetResource() Acl_Resource {
@@ -14993,7 +15076,7 @@ type AuthorizeResponse struct {
 
 func (x *AuthorizeResponse) Reset() {
 	*x = AuthorizeResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[168]
+	mi := &file_broker_api_api_proto_msgTypes[169]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15005,7 +15088,7 @@ func (x *AuthorizeResponse) String() string {
 func (*AuthorizeResponse) ProtoMessage() {}
 
 func (x *AuthorizeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[168]
+	mi := &file_broker_api_api_proto_msgTypes[169]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15018,7 +15101,7 @@ func (x *AuthorizeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuthorizeResponse.ProtoReflect.Descriptor instead.
 func (*AuthorizeResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{168}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{169}
 }
 
 func (x *AuthorizeResponse) GetResources() []*Authorized {
@@ -15040,7 +15123,7 @@ type Authorized struct {
 
 func (x *Authorized) Reset() {
 	*x = Authorized{}
-	mi := &file_broker_api_api_proto_msgTypes[169]
+	mi := &file_broker_api_api_proto_msgTypes[170]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15052,7 +15135,7 @@ func (x *Authorized) String() string {
 func (*Authorized) ProtoMessage() {}
 
 func (x *Authorized) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[169]
+	mi := &file_broker_api_api_proto_msgTypes[170]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15065,7 +15148,7 @@ func (x *Authorized) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Authorized.ProtoReflect.Descriptor instead.
 func (*Authorized) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{169}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{170}
 }
 
 func (x *Authorized) GetResource() Acl_Resource {
@@ -15098,7 +15181,7 @@ type DeleteUserRequest struct {
 
 func (x *DeleteUserRequest) Reset() {
 	*x = DeleteUserRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[170]
+	mi := &file_broker_api_api_proto_msgTypes[171]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15110,7 +15193,7 @@ func (x *DeleteUserRequest) String() string {
 func (*DeleteUserRequest) ProtoMessage() {}
 
 func (x *DeleteUserRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[170]
+	mi := &file_broker_api_api_proto_msgTypes[171]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15123,7 +15206,7 @@ func (x *DeleteUserRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteUserRequest.ProtoReflect.Descriptor instead.
 func (*DeleteUserRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{170}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{171}
 }
 
 func (x *DeleteUserRequest) GetName() string {
@@ -15141,7 +15224,7 @@ type DeleteUserResponse struct {
 
 func (x *DeleteUserResponse) Reset() {
 	*x = DeleteUserResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[171]
+	mi := &file_broker_api_api_proto_msgTypes[172]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15153,7 +15236,7 @@ func (x *DeleteUserResponse) String() string {
 func (*DeleteUserResponse) ProtoMessage() {}
 
 func (x *DeleteUserResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[171]
+	mi := &file_broker_api_api_proto_msgTypes[172]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15166,7 +15249,7 @@ func (x *DeleteUserResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteUserResponse.ProtoReflect.Descriptor instead.
 func (*DeleteUserResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{171}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{172}
 }
 
 type DescribeUsersRequest struct {
@@ -15179,7 +15262,7 @@ type DescribeUsersRequest struct {
 
 func (x *DescribeUsersRequest) Reset() {
 	*x = DescribeUsersRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[172]
+	mi := &file_broker_api_api_proto_msgTypes[173]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15191,7 +15274,7 @@ func (x *DescribeUsersRequest) String() string {
 func (*DescribeUsersRequest) ProtoMessage() {}
 
 func (x *DescribeUsersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[172]
+	mi := &file_broker_api_api_proto_msgTypes[173]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15204,7 +15287,7 @@ func (x *DescribeUsersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeUsersRequest.ProtoReflect.Descriptor instead.
 func (*DescribeUsersRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{172}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{173}
 }
 
 func (x *DescribeUsersRequest) GetWithCredentials() bool {
@@ -15224,7 +15307,7 @@ type DescribeUsersResponse struct {
 
 func (x *DescribeUsersResponse) Reset() {
 	*x = DescribeUsersResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[173]
+	mi := &file_broker_api_api_proto_msgTypes[174]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15236,7 +15319,7 @@ func (x *DescribeUsersResponse) String() string {
 func (*DescribeUsersResponse) ProtoMessage() {}
 
 func (x *DescribeUsersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[173]
+	mi := &file_broker_api_api_proto_msgTypes[174]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15249,7 +15332,7 @@ func (x *DescribeUsersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeUsersResponse.ProtoReflect.Descriptor instead.
 func (*DescribeUsersResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{173}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{174}
 }
 
 func (x *DescribeUsersResponse) GetUsers() []*UserInfo {
@@ -15274,7 +15357,7 @@ type UserInfo struct {
 
 func (x *UserInfo) Reset() {
 	*x = UserInfo{}
-	mi := &file_broker_api_api_proto_msgTypes[174]
+	mi := &file_broker_api_api_proto_msgTypes[175]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15286,7 +15369,7 @@ func (x *UserInfo) String() string {
 func (*UserInfo) ProtoMessage() {}
 
 func (x *UserInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[174]
+	mi := &file_broker_api_api_proto_msgTypes[175]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15299,7 +15382,7 @@ func (x *UserInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UserInfo.ProtoReflect.Descriptor instead.
 func (*UserInfo) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{174}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{175}
 }
 
 func (x *UserInfo) GetName() string {
@@ -15359,7 +15442,7 @@ type Acl struct {
 
 func (x *Acl) Reset() {
 	*x = Acl{}
-	mi := &file_broker_api_api_proto_msgTypes[175]
+	mi := &file_broker_api_api_proto_msgTypes[176]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15371,7 +15454,7 @@ func (x *Acl) String() string {
 func (*Acl) ProtoMessage() {}
 
 func (x *Acl) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[175]
+	mi := &file_broker_api_api_proto_msgTypes[176]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15384,7 +15467,7 @@ func (x *Acl) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Acl.ProtoReflect.Descriptor instead.
 func (*Acl) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{175}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{176}
 }
 
 func (x *Acl) GetPrincipal() string {
@@ -15448,7 +15531,7 @@ type CreateAclsRequest struct {
 
 func (x *CreateAclsRequest) Reset() {
 	*x = CreateAclsRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[176]
+	mi := &file_broker_api_api_proto_msgTypes[177]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15460,7 +15543,7 @@ func (x *CreateAclsRequest) String() string {
 func (*CreateAclsRequest) ProtoMessage() {}
 
 func (x *CreateAclsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[176]
+	mi := &file_broker_api_api_proto_msgTypes[177]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15473,7 +15556,7 @@ func (x *CreateAclsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateAclsRequest.ProtoReflect.Descriptor instead.
 func (*CreateAclsRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{176}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{177}
 }
 
 func (x *CreateAclsRequest) GetAcls() []*Acl {
@@ -15498,7 +15581,7 @@ type CreateAclsResponse struct {
 
 func (x *CreateAclsResponse) Reset() {
 	*x = CreateAclsResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[177]
+	mi := &file_broker_api_api_proto_msgTypes[178]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15510,7 +15593,7 @@ func (x *CreateAclsResponse) String() string {
 func (*CreateAclsResponse) ProtoMessage() {}
 
 func (x *CreateAclsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[177]
+	mi := &file_broker_api_api_proto_msgTypes[178]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15523,7 +15606,7 @@ func (x *CreateAclsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateAclsResponse.ProtoReflect.Descriptor instead.
 func (*CreateAclsResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{177}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{178}
 }
 
 // DeleteAclsRequest deletes every ACL that a filter fits.
@@ -15536,7 +15619,7 @@ type DeleteAclsRequest struct {
 
 func (x *DeleteAclsRequest) Reset() {
 	*x = DeleteAclsRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[178]
+	mi := &file_broker_api_api_proto_msgTypes[179]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15548,7 +15631,7 @@ func (x *DeleteAclsRequest) String() string {
 func (*DeleteAclsRequest) ProtoMessage() {}
 
 func (x *DeleteAclsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[178]
+	mi := &file_broker_api_api_proto_msgTypes[179]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15561,7 +15644,7 @@ func (x *DeleteAclsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteAclsRequest.ProtoReflect.Descriptor instead.
 func (*DeleteAclsRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{178}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{179}
 }
 
 func (x *DeleteAclsRequest) GetFilters() []*Acl {
@@ -15580,7 +15663,7 @@ type DeleteAclsResponse struct {
 
 func (x *DeleteAclsResponse) Reset() {
 	*x = DeleteAclsResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[179]
+	mi := &file_broker_api_api_proto_msgTypes[180]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15592,7 +15675,7 @@ func (x *DeleteAclsResponse) String() string {
 func (*DeleteAclsResponse) ProtoMessage() {}
 
 func (x *DeleteAclsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[179]
+	mi := &file_broker_api_api_proto_msgTypes[180]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15605,7 +15688,7 @@ func (x *DeleteAclsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteAclsResponse.ProtoReflect.Descriptor instead.
 func (*DeleteAclsResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{179}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{180}
 }
 
 func (x *DeleteAclsResponse) GetDeleted() []*Acl {
@@ -15624,7 +15707,7 @@ type DescribeAclsRequest struct {
 
 func (x *DescribeAclsRequest) Reset() {
 	*x = DescribeAclsRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[180]
+	mi := &file_broker_api_api_proto_msgTypes[181]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15636,7 +15719,7 @@ func (x *DescribeAclsRequest) String() string {
 func (*DescribeAclsRequest) ProtoMessage() {}
 
 func (x *DescribeAclsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[180]
+	mi := &file_broker_api_api_proto_msgTypes[181]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15649,7 +15732,7 @@ func (x *DescribeAclsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeAclsRequest.ProtoReflect.Descriptor instead.
 func (*DescribeAclsRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{180}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{181}
 }
 
 func (x *DescribeAclsRequest) GetFilter() *Acl {
@@ -15668,7 +15751,7 @@ type DescribeAclsResponse struct {
 
 func (x *DescribeAclsResponse) Reset() {
 	*x = DescribeAclsResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[181]
+	mi := &file_broker_api_api_proto_msgTypes[182]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15680,7 +15763,7 @@ func (x *DescribeAclsResponse) String() string {
 func (*DescribeAclsResponse) ProtoMessage() {}
 
 func (x *DescribeAclsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[181]
+	mi := &file_broker_api_api_proto_msgTypes[182]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15693,7 +15776,7 @@ func (x *DescribeAclsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeAclsResponse.ProtoReflect.Descriptor instead.
 func (*DescribeAclsResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{181}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{182}
 }
 
 func (x *DescribeAclsResponse) GetAcls() []*Acl {
@@ -15775,7 +15858,7 @@ type PeerBatch struct {
 
 func (x *PeerBatch) Reset() {
 	*x = PeerBatch{}
-	mi := &file_broker_api_api_proto_msgTypes[182]
+	mi := &file_broker_api_api_proto_msgTypes[183]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15787,7 +15870,7 @@ func (x *PeerBatch) String() string {
 func (*PeerBatch) ProtoMessage() {}
 
 func (x *PeerBatch) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[182]
+	mi := &file_broker_api_api_proto_msgTypes[183]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15800,7 +15883,7 @@ func (x *PeerBatch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerBatch.ProtoReflect.Descriptor instead.
 func (*PeerBatch) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{182}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{183}
 }
 
 func (x *PeerBatch) GetClusterId() string {
@@ -16016,7 +16099,7 @@ type DiskSpeed struct {
 
 func (x *DiskSpeed) Reset() {
 	*x = DiskSpeed{}
-	mi := &file_broker_api_api_proto_msgTypes[183]
+	mi := &file_broker_api_api_proto_msgTypes[184]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16028,7 +16111,7 @@ func (x *DiskSpeed) String() string {
 func (*DiskSpeed) ProtoMessage() {}
 
 func (x *DiskSpeed) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[183]
+	mi := &file_broker_api_api_proto_msgTypes[184]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16041,7 +16124,7 @@ func (x *DiskSpeed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskSpeed.ProtoReflect.Descriptor instead.
 func (*DiskSpeed) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{183}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{184}
 }
 
 func (x *DiskSpeed) GetSyncMs() uint32 {
@@ -16098,7 +16181,7 @@ type EntryPart struct {
 
 func (x *EntryPart) Reset() {
 	*x = EntryPart{}
-	mi := &file_broker_api_api_proto_msgTypes[184]
+	mi := &file_broker_api_api_proto_msgTypes[185]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16110,7 +16193,7 @@ func (x *EntryPart) String() string {
 func (*EntryPart) ProtoMessage() {}
 
 func (x *EntryPart) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[184]
+	mi := &file_broker_api_api_proto_msgTypes[185]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16123,7 +16206,7 @@ func (x *EntryPart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EntryPart.ProtoReflect.Descriptor instead.
 func (*EntryPart) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{184}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{185}
 }
 
 func (x *EntryPart) GetNumber() uint64 {
@@ -16165,7 +16248,7 @@ type RaftMessage struct {
 
 func (x *RaftMessage) Reset() {
 	*x = RaftMessage{}
-	mi := &file_broker_api_api_proto_msgTypes[185]
+	mi := &file_broker_api_api_proto_msgTypes[186]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16177,7 +16260,7 @@ func (x *RaftMessage) String() string {
 func (*RaftMessage) ProtoMessage() {}
 
 func (x *RaftMessage) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[185]
+	mi := &file_broker_api_api_proto_msgTypes[186]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16190,7 +16273,7 @@ func (x *RaftMessage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RaftMessage.ProtoReflect.Descriptor instead.
 func (*RaftMessage) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{185}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{186}
 }
 
 func (x *RaftMessage) GetGroup() uint64 {
@@ -16221,7 +16304,7 @@ type LeaderHint struct {
 
 func (x *LeaderHint) Reset() {
 	*x = LeaderHint{}
-	mi := &file_broker_api_api_proto_msgTypes[186]
+	mi := &file_broker_api_api_proto_msgTypes[187]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16233,7 +16316,7 @@ func (x *LeaderHint) String() string {
 func (*LeaderHint) ProtoMessage() {}
 
 func (x *LeaderHint) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[186]
+	mi := &file_broker_api_api_proto_msgTypes[187]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16246,7 +16329,7 @@ func (x *LeaderHint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaderHint.ProtoReflect.Descriptor instead.
 func (*LeaderHint) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{186}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{187}
 }
 
 func (x *LeaderHint) GetGroup() uint64 {
@@ -16294,7 +16377,7 @@ type Quota struct {
 
 func (x *Quota) Reset() {
 	*x = Quota{}
-	mi := &file_broker_api_api_proto_msgTypes[187]
+	mi := &file_broker_api_api_proto_msgTypes[188]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16306,7 +16389,7 @@ func (x *Quota) String() string {
 func (*Quota) ProtoMessage() {}
 
 func (x *Quota) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[187]
+	mi := &file_broker_api_api_proto_msgTypes[188]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16319,7 +16402,7 @@ func (x *Quota) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Quota.ProtoReflect.Descriptor instead.
 func (*Quota) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{187}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{188}
 }
 
 func (x *Quota) GetUser() string {
@@ -16374,7 +16457,7 @@ type AlterQuotasRequest struct {
 
 func (x *AlterQuotasRequest) Reset() {
 	*x = AlterQuotasRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[188]
+	mi := &file_broker_api_api_proto_msgTypes[189]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16386,7 +16469,7 @@ func (x *AlterQuotasRequest) String() string {
 func (*AlterQuotasRequest) ProtoMessage() {}
 
 func (x *AlterQuotasRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[188]
+	mi := &file_broker_api_api_proto_msgTypes[189]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16399,7 +16482,7 @@ func (x *AlterQuotasRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterQuotasRequest.ProtoReflect.Descriptor instead.
 func (*AlterQuotasRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{188}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{189}
 }
 
 func (x *AlterQuotasRequest) GetQuotas() []*Quota {
@@ -16417,7 +16500,7 @@ type AlterQuotasResponse struct {
 
 func (x *AlterQuotasResponse) Reset() {
 	*x = AlterQuotasResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[189]
+	mi := &file_broker_api_api_proto_msgTypes[190]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16429,7 +16512,7 @@ func (x *AlterQuotasResponse) String() string {
 func (*AlterQuotasResponse) ProtoMessage() {}
 
 func (x *AlterQuotasResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[189]
+	mi := &file_broker_api_api_proto_msgTypes[190]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16442,7 +16525,7 @@ func (x *AlterQuotasResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterQuotasResponse.ProtoReflect.Descriptor instead.
 func (*AlterQuotasResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{189}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{190}
 }
 
 // DescribeQuotasRequest asks for all quotas, with every change that was committed before it.
@@ -16454,7 +16537,7 @@ type DescribeQuotasRequest struct {
 
 func (x *DescribeQuotasRequest) Reset() {
 	*x = DescribeQuotasRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[190]
+	mi := &file_broker_api_api_proto_msgTypes[191]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16466,7 +16549,7 @@ func (x *DescribeQuotasRequest) String() string {
 func (*DescribeQuotasRequest) ProtoMessage() {}
 
 func (x *DescribeQuotasRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[190]
+	mi := &file_broker_api_api_proto_msgTypes[191]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16479,7 +16562,7 @@ func (x *DescribeQuotasRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeQuotasRequest.ProtoReflect.Descriptor instead.
 func (*DescribeQuotasRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{190}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{191}
 }
 
 type DescribeQuotasResponse struct {
@@ -16491,7 +16574,7 @@ type DescribeQuotasResponse struct {
 
 func (x *DescribeQuotasResponse) Reset() {
 	*x = DescribeQuotasResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[191]
+	mi := &file_broker_api_api_proto_msgTypes[192]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16503,7 +16586,7 @@ func (x *DescribeQuotasResponse) String() string {
 func (*DescribeQuotasResponse) ProtoMessage() {}
 
 func (x *DescribeQuotasResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[191]
+	mi := &file_broker_api_api_proto_msgTypes[192]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16516,7 +16599,7 @@ func (x *DescribeQuotasResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeQuotasResponse.ProtoReflect.Descriptor instead.
 func (*DescribeQuotasResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{191}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{192}
 }
 
 func (x *DescribeQuotasResponse) GetQuotas() []*Quota {
@@ -16537,7 +16620,7 @@ type AdmitRequest struct {
 
 func (x *AdmitRequest) Reset() {
 	*x = AdmitRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[192]
+	mi := &file_broker_api_api_proto_msgTypes[193]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16549,7 +16632,7 @@ func (x *AdmitRequest) String() string {
 func (*AdmitRequest) ProtoMessage() {}
 
 func (x *AdmitRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[192]
+	mi := &file_broker_api_api_proto_msgTypes[193]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16562,7 +16645,7 @@ func (x *AdmitRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdmitRequest.ProtoReflect.Descriptor instead.
 func (*AdmitRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{192}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{193}
 }
 
 func (x *AdmitRequest) GetBytes() uint32 {
@@ -16582,7 +16665,7 @@ type AdmitResponse struct {
 
 func (x *AdmitResponse) Reset() {
 	*x = AdmitResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[193]
+	mi := &file_broker_api_api_proto_msgTypes[194]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16594,7 +16677,7 @@ func (x *AdmitResponse) String() string {
 func (*AdmitResponse) ProtoMessage() {}
 
 func (x *AdmitResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[193]
+	mi := &file_broker_api_api_proto_msgTypes[194]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16607,7 +16690,7 @@ func (x *AdmitResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdmitResponse.ProtoReflect.Descriptor instead.
 func (*AdmitResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{193}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{194}
 }
 
 func (x *AdmitResponse) GetUnlimited() bool {
@@ -16627,7 +16710,7 @@ type AcquireRequest_Source struct {
 
 func (x *AcquireRequest_Source) Reset() {
 	*x = AcquireRequest_Source{}
-	mi := &file_broker_api_api_proto_msgTypes[194]
+	mi := &file_broker_api_api_proto_msgTypes[195]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16639,7 +16722,7 @@ func (x *AcquireRequest_Source) String() string {
 func (*AcquireRequest_Source) ProtoMessage() {}
 
 func (x *AcquireRequest_Source) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[194]
+	mi := &file_broker_api_api_proto_msgTypes[195]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16679,7 +16762,7 @@ type Acquisition_Refusal struct {
 
 func (x *Acquisition_Refusal) Reset() {
 	*x = Acquisition_Refusal{}
-	mi := &file_broker_api_api_proto_msgTypes[195]
+	mi := &file_broker_api_api_proto_msgTypes[196]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16691,7 +16774,7 @@ func (x *Acquisition_Refusal) String() string {
 func (*Acquisition_Refusal) ProtoMessage() {}
 
 func (x *Acquisition_Refusal) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[195]
+	mi := &file_broker_api_api_proto_msgTypes[196]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16736,7 +16819,7 @@ type AwaitRecordsRequest_Position struct {
 
 func (x *AwaitRecordsRequest_Position) Reset() {
 	*x = AwaitRecordsRequest_Position{}
-	mi := &file_broker_api_api_proto_msgTypes[196]
+	mi := &file_broker_api_api_proto_msgTypes[197]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16748,7 +16831,7 @@ func (x *AwaitRecordsRequest_Position) String() string {
 func (*AwaitRecordsRequest_Position) ProtoMessage() {}
 
 func (x *AwaitRecordsRequest_Position) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[196]
+	mi := &file_broker_api_api_proto_msgTypes[197]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16761,7 +16844,7 @@ func (x *AwaitRecordsRequest_Position) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AwaitRecordsRequest_Position.ProtoReflect.Descriptor instead.
 func (*AwaitRecordsRequest_Position) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{51, 0}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{52, 0}
 }
 
 func (x *AwaitRecordsRequest_Position) GetTopic() *TopicRef {
@@ -16818,7 +16901,7 @@ type AwaitRecordsResponse_Log struct {
 
 func (x *AwaitRecordsResponse_Log) Reset() {
 	*x = AwaitRecordsResponse_Log{}
-	mi := &file_broker_api_api_proto_msgTypes[197]
+	mi := &file_broker_api_api_proto_msgTypes[198]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16830,7 +16913,7 @@ func (x *AwaitRecordsResponse_Log) String() string {
 func (*AwaitRecordsResponse_Log) ProtoMessage() {}
 
 func (x *AwaitRecordsResponse_Log) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[197]
+	mi := &file_broker_api_api_proto_msgTypes[198]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16843,7 +16926,7 @@ func (x *AwaitRecordsResponse_Log) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AwaitRecordsResponse_Log.ProtoReflect.Descriptor instead.
 func (*AwaitRecordsResponse_Log) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{52, 0}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{53, 0}
 }
 
 func (x *AwaitRecordsResponse_Log) GetAtEnd() bool {
@@ -16897,7 +16980,7 @@ type ConsumerBeatRequest_Names struct {
 
 func (x *ConsumerBeatRequest_Names) Reset() {
 	*x = ConsumerBeatRequest_Names{}
-	mi := &file_broker_api_api_proto_msgTypes[198]
+	mi := &file_broker_api_api_proto_msgTypes[199]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16909,7 +16992,7 @@ func (x *ConsumerBeatRequest_Names) String() string {
 func (*ConsumerBeatRequest_Names) ProtoMessage() {}
 
 func (x *ConsumerBeatRequest_Names) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[198]
+	mi := &file_broker_api_api_proto_msgTypes[199]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16922,7 +17005,7 @@ func (x *ConsumerBeatRequest_Names) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConsumerBeatRequest_Names.ProtoReflect.Descriptor instead.
 func (*ConsumerBeatRequest_Names) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{131, 0}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{132, 0}
 }
 
 func (x *ConsumerBeatRequest_Names) GetTopics() []string {
@@ -16944,7 +17027,7 @@ type ConsumerBeatRequest_Pattern struct {
 
 func (x *ConsumerBeatRequest_Pattern) Reset() {
 	*x = ConsumerBeatRequest_Pattern{}
-	mi := &file_broker_api_api_proto_msgTypes[199]
+	mi := &file_broker_api_api_proto_msgTypes[200]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16956,7 +17039,7 @@ func (x *ConsumerBeatRequest_Pattern) String() string {
 func (*ConsumerBeatRequest_Pattern) ProtoMessage() {}
 
 func (x *ConsumerBeatRequest_Pattern) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[199]
+	mi := &file_broker_api_api_proto_msgTypes[200]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16969,7 +17052,7 @@ func (x *ConsumerBeatRequest_Pattern) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConsumerBeatRequest_Pattern.ProtoReflect.Descriptor instead.
 func (*ConsumerBeatRequest_Pattern) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{131, 1}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{132, 1}
 }
 
 func (x *ConsumerBeatRequest_Pattern) GetText() string {
@@ -16995,7 +17078,7 @@ type ConsumerBeatRequest_Owned struct {
 
 func (x *ConsumerBeatRequest_Owned) Reset() {
 	*x = ConsumerBeatRequest_Owned{}
-	mi := &file_broker_api_api_proto_msgTypes[200]
+	mi := &file_broker_api_api_proto_msgTypes[201]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17007,7 +17090,7 @@ func (x *ConsumerBeatRequest_Owned) String() string {
 func (*ConsumerBeatRequest_Owned) ProtoMessage() {}
 
 func (x *ConsumerBeatRequest_Owned) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[200]
+	mi := &file_broker_api_api_proto_msgTypes[201]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17020,7 +17103,7 @@ func (x *ConsumerBeatRequest_Owned) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConsumerBeatRequest_Owned.ProtoReflect.Descriptor instead.
 func (*ConsumerBeatRequest_Owned) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{131, 2}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{132, 2}
 }
 
 func (x *ConsumerBeatRequest_Owned) GetPartitions() []*GroupPartition {
@@ -17391,7 +17474,7 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"partitions\x12=\n" +
 	"\vassignments\x18\x82\x01 \x03(\v2\x1a.reprise.api.v1.AssignmentR\vassignments\x12$\n" +
 	"\rvalidate_only\x18\x83\x01 \x01(\bR\fvalidateOnly\"\x17\n" +
-	"\x15AddPartitionsResponse\"\xba\x02\n" +
+	"\x15AddPartitionsResponse\"\xe3\x02\n" +
 	"\x0eProduceRequest\x12.\n" +
 	"\x05topic\x18\x01 \x01(\v2\x18.reprise.api.v1.TopicRefR\x05topic\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\x05R\tpartition\x12(\n" +
@@ -17404,7 +17487,8 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"transactor\x12;\n" +
 	"\n" +
 	"precedence\x18\xba\x01 \x01(\x0e2\x1a.reprise.api.v1.PrecedenceR\n" +
-	"precedence\"q\n" +
+	"precedence\x12'\n" +
+	"\x0eunacknowledged\x18\xbe\x06 \x01(\bR\x0eunacknowledged\"q\n" +
 	"\x0fProduceResponse\x12\x1f\n" +
 	"\vbase_offset\x18\x01 \x01(\x03R\n" +
 	"baseOffset\x12\x1b\n" +
@@ -17521,7 +17605,7 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\x04next\x18\x05 \x01(\x03R\x04next\x122\n" +
 	"\x06ranges\x18\x06 \x03(\v2\x1a.reprise.api.v1.ShareRangeR\x06ranges\x12\x14\n" +
 	"\x05epoch\x18\a \x01(\x04R\x05epoch\"\x14\n" +
-	"\x12AlterShareResponse\"\x99\x01\n" +
+	"\x12AlterShareResponse\"\xcb\x01\n" +
 	"\tLogBounds\x12\x14\n" +
 	"\x05start\x18\x01 \x01(\x03R\x05start\x12\x16\n" +
 	"\x06stable\x18\x02 \x01(\x03R\x06stable\x12\x10\n" +
@@ -17530,7 +17614,12 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\n" +
 	"successors\x18\x05 \x01(\x03R\n" +
 	"successors\x12\x16\n" +
-	"\x06purged\x18\x06 \x01(\x03R\x06purged\"X\n" +
+	"\x06purged\x18\x06 \x01(\x03R\x06purged\x120\n" +
+	"\x05leaps\x18\a \x03(\v2\x1a.reprise.api.v1.OffsetLeapR\x05leaps\"0\n" +
+	"\n" +
+	"OffsetLeap\x12\x12\n" +
+	"\x04from\x18\x01 \x01(\x03R\x04from\x12\x0e\n" +
+	"\x02to\x18\x02 \x01(\x03R\x02to\"X\n" +
 	"\x12AbortedTransaction\x12\x1f\n" +
 	"\vproducer_id\x18\x01 \x01(\x03R\n" +
 	"producerId\x12!\n" +
@@ -17727,10 +17816,11 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\vparticipant\x18\x02 \x01(\x04R\vparticipant\x126\n" +
 	"\x04open\x18\x03 \x03(\v2\".reprise.api.v1.WriteMarkerRequestR\x04open\x12#\n" +
 	"\rrecovery_term\x18\x04 \x01(\x04R\frecoveryTerm\x12\x17\n" +
-	"\alog_end\x18\x05 \x01(\x03R\x06logEnd\"I\n" +
+	"\alog_end\x18\x05 \x01(\x03R\x06logEnd\"l\n" +
 	"\x0fResolveResponse\x12\x18\n" +
 	"\aongoing\x18\x01 \x03(\x03R\aongoing\x12\x1c\n" +
-	"\tcommitted\x18\x02 \x03(\x03R\tcommitted\"\xbf\x01\n" +
+	"\tcommitted\x18\x02 \x03(\x03R\tcommitted\x12!\n" +
+	"\fshare_groups\x18\x03 \x03(\tR\vshareGroups\"\xbf\x01\n" +
 	"\x13DescribeNodeRequest\x12,\n" +
 	"\x12even_if_recovering\x18\x01 \x01(\bR\x10evenIfRecovering\x12\x15\n" +
 	"\x05group\x18\xca\x02 \x01(\x04R\x05group\x12 \n" +
@@ -18359,7 +18449,7 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\fAdmitRequest\x12\x14\n" +
 	"\x05bytes\x18\x01 \x01(\rR\x05bytes\"-\n" +
 	"\rAdmitResponse\x12\x1c\n" +
-	"\tunlimited\x18\x01 \x01(\bR\tunlimited*\xad\f\n" +
+	"\tunlimited\x18\x01 \x01(\bR\tunlimited*\xc6\f\n" +
 	"\x04Code\x12\x06\n" +
 	"\x02OK\x10\x00\x12\x0e\n" +
 	"\n" +
@@ -18372,7 +18462,9 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\fSTORAGE_FULL\x10\x06\x12\x13\n" +
 	"\x0fLEADERSHIP_LOST\x10\a\x12\r\n" +
 	"\tTIMED_OUT\x10\b\x12\x10\n" +
-	"\fDISCONNECTED\x10\t\x12\x1e\n" +
+	"\fDISCONNECTED\x10\t\x12\x17\n" +
+	"\x13NOT_ENOUGH_REPLICAS\x10\n" +
+	"\x12\x1e\n" +
 	"\x1aUNKNOWN_TOPIC_OR_PARTITION\x10\x14\x12\x18\n" +
 	"\x14TOPIC_ALREADY_EXISTS\x10\x15\x12\x16\n" +
 	"\x12INVALID_TOPIC_NAME\x10\x16\x12\x16\n" +
@@ -18470,7 +18562,7 @@ func file_broker_api_api_proto_rawDescGZIP() []byte {
 }
 
 var file_broker_api_api_proto_enumTypes = make([]protoimpl.EnumInfo, 14)
-var file_broker_api_api_proto_msgTypes = make([]protoimpl.MessageInfo, 201)
+var file_broker_api_api_proto_msgTypes = make([]protoimpl.MessageInfo, 202)
 var file_broker_api_api_proto_goTypes = []any{
 	(Code)(0),                            // 0: reprise.api.v1.Code
 	(Acks)(0),                            // 1: reprise.api.v1.Acks
@@ -18536,162 +18628,163 @@ var file_broker_api_api_proto_goTypes = []any{
 	(*AlterShareRequest)(nil),            // 61: reprise.api.v1.AlterShareRequest
 	(*AlterShareResponse)(nil),           // 62: reprise.api.v1.AlterShareResponse
 	(*LogBounds)(nil),                    // 63: reprise.api.v1.LogBounds
-	(*AbortedTransaction)(nil),           // 64: reprise.api.v1.AbortedTransaction
-	(*AwaitRecordsRequest)(nil),          // 65: reprise.api.v1.AwaitRecordsRequest
-	(*AwaitRecordsResponse)(nil),         // 66: reprise.api.v1.AwaitRecordsResponse
-	(*ListOffsetsRequest)(nil),           // 67: reprise.api.v1.ListOffsetsRequest
-	(*ListOffsetsResponse)(nil),          // 68: reprise.api.v1.ListOffsetsResponse
-	(*DeleteRecordsRequest)(nil),         // 69: reprise.api.v1.DeleteRecordsRequest
-	(*DeleteRecordsResponse)(nil),        // 70: reprise.api.v1.DeleteRecordsResponse
-	(*RestoreRecordsRequest)(nil),        // 71: reprise.api.v1.RestoreRecordsRequest
-	(*RestoreRecordsResponse)(nil),       // 72: reprise.api.v1.RestoreRecordsResponse
-	(*AppendAtRequest)(nil),              // 73: reprise.api.v1.AppendAtRequest
-	(*AppendAtResponse)(nil),             // 74: reprise.api.v1.AppendAtResponse
-	(*DescribeProducersRequest)(nil),     // 75: reprise.api.v1.DescribeProducersRequest
-	(*DescribeProducersResponse)(nil),    // 76: reprise.api.v1.DescribeProducersResponse
-	(*ProducerState)(nil),                // 77: reprise.api.v1.ProducerState
-	(*InitProducerRequest)(nil),          // 78: reprise.api.v1.InitProducerRequest
-	(*InitProducerResponse)(nil),         // 79: reprise.api.v1.InitProducerResponse
-	(*JoinRequest)(nil),                  // 80: reprise.api.v1.JoinRequest
-	(*JoinResponse)(nil),                 // 81: reprise.api.v1.JoinResponse
-	(*UpdateNodeRequest)(nil),            // 82: reprise.api.v1.UpdateNodeRequest
-	(*UpdateNodeResponse)(nil),           // 83: reprise.api.v1.UpdateNodeResponse
-	(*NodeAddress)(nil),                  // 84: reprise.api.v1.NodeAddress
-	(*MoveReplicaRequest)(nil),           // 85: reprise.api.v1.MoveReplicaRequest
-	(*MoveReplicaResponse)(nil),          // 86: reprise.api.v1.MoveReplicaResponse
-	(*ReassignRequest)(nil),              // 87: reprise.api.v1.ReassignRequest
-	(*ReassignResponse)(nil),             // 88: reprise.api.v1.ReassignResponse
-	(*ElectLeaderRequest)(nil),           // 89: reprise.api.v1.ElectLeaderRequest
-	(*ElectLeaderResponse)(nil),          // 90: reprise.api.v1.ElectLeaderResponse
-	(*RemoveNodeRequest)(nil),            // 91: reprise.api.v1.RemoveNodeRequest
-	(*RemoveNodeResponse)(nil),           // 92: reprise.api.v1.RemoveNodeResponse
-	(*DrainNodeRequest)(nil),             // 93: reprise.api.v1.DrainNodeRequest
-	(*DrainNodeResponse)(nil),            // 94: reprise.api.v1.DrainNodeResponse
-	(*DemoteNodeRequest)(nil),            // 95: reprise.api.v1.DemoteNodeRequest
-	(*DemoteNodeResponse)(nil),           // 96: reprise.api.v1.DemoteNodeResponse
-	(*RecoverPartitionRequest)(nil),      // 97: reprise.api.v1.RecoverPartitionRequest
-	(*RecoverPartitionResponse)(nil),     // 98: reprise.api.v1.RecoverPartitionResponse
-	(*RecoveryPlan)(nil),                 // 99: reprise.api.v1.RecoveryPlan
-	(*KeptOffsets)(nil),                  // 100: reprise.api.v1.KeptOffsets
-	(*EndRecoveryRequest)(nil),           // 101: reprise.api.v1.EndRecoveryRequest
-	(*EndRecoveryResponse)(nil),          // 102: reprise.api.v1.EndRecoveryResponse
-	(*ResolveRequest)(nil),               // 103: reprise.api.v1.ResolveRequest
-	(*ResolveResponse)(nil),              // 104: reprise.api.v1.ResolveResponse
-	(*DescribeNodeRequest)(nil),          // 105: reprise.api.v1.DescribeNodeRequest
-	(*DescribeNodeResponse)(nil),         // 106: reprise.api.v1.DescribeNodeResponse
-	(*DiskHealth)(nil),                   // 107: reprise.api.v1.DiskHealth
-	(*GroupStatus)(nil),                  // 108: reprise.api.v1.GroupStatus
-	(*CompactionStatus)(nil),             // 109: reprise.api.v1.CompactionStatus
-	(*PeerProgress)(nil),                 // 110: reprise.api.v1.PeerProgress
-	(*ReplicaChangedRequest)(nil),        // 111: reprise.api.v1.ReplicaChangedRequest
-	(*ReplicaChangedResponse)(nil),       // 112: reprise.api.v1.ReplicaChangedResponse
-	(*GroupPartition)(nil),               // 113: reprise.api.v1.GroupPartition
-	(*JoinGroupRequest)(nil),             // 114: reprise.api.v1.JoinGroupRequest
-	(*BeatRequest)(nil),                  // 115: reprise.api.v1.BeatRequest
-	(*MembershipResponse)(nil),           // 116: reprise.api.v1.MembershipResponse
-	(*LeaveGroupRequest)(nil),            // 117: reprise.api.v1.LeaveGroupRequest
-	(*LeaveGroupResponse)(nil),           // 118: reprise.api.v1.LeaveGroupResponse
-	(*GroupOffset)(nil),                  // 119: reprise.api.v1.GroupOffset
-	(*CommitOffsetsRequest)(nil),         // 120: reprise.api.v1.CommitOffsetsRequest
-	(*CommitOffsetsResponse)(nil),        // 121: reprise.api.v1.CommitOffsetsResponse
-	(*FetchOffsetsRequest)(nil),          // 122: reprise.api.v1.FetchOffsetsRequest
-	(*FetchOffsetsResponse)(nil),         // 123: reprise.api.v1.FetchOffsetsResponse
-	(*ResetOffsetsRequest)(nil),          // 124: reprise.api.v1.ResetOffsetsRequest
-	(*ResetOffsetsResponse)(nil),         // 125: reprise.api.v1.ResetOffsetsResponse
-	(*DeleteGroupRequest)(nil),           // 126: reprise.api.v1.DeleteGroupRequest
-	(*DeleteGroupResponse)(nil),          // 127: reprise.api.v1.DeleteGroupResponse
-	(*DescribeGroupRequest)(nil),         // 128: reprise.api.v1.DescribeGroupRequest
-	(*DescribeGroupResponse)(nil),        // 129: reprise.api.v1.DescribeGroupResponse
-	(*GroupMember)(nil),                  // 130: reprise.api.v1.GroupMember
-	(*ListGroupsRequest)(nil),            // 131: reprise.api.v1.ListGroupsRequest
-	(*ListGroupsResponse)(nil),           // 132: reprise.api.v1.ListGroupsResponse
-	(*GroupSummary)(nil),                 // 133: reprise.api.v1.GroupSummary
-	(*GroupMode)(nil),                    // 134: reprise.api.v1.GroupMode
-	(*KafkaMember)(nil),                  // 135: reprise.api.v1.KafkaMember
-	(*KafkaClient)(nil),                  // 136: reprise.api.v1.KafkaClient
-	(*KafkaMemberInfo)(nil),              // 137: reprise.api.v1.KafkaMemberInfo
-	(*NamedBytes)(nil),                   // 138: reprise.api.v1.NamedBytes
-	(*ClassicJoinRequest)(nil),           // 139: reprise.api.v1.ClassicJoinRequest
-	(*ClassicJoinResponse)(nil),          // 140: reprise.api.v1.ClassicJoinResponse
-	(*ClassicSyncRequest)(nil),           // 141: reprise.api.v1.ClassicSyncRequest
-	(*ClassicSyncResponse)(nil),          // 142: reprise.api.v1.ClassicSyncResponse
-	(*ClassicBeatRequest)(nil),           // 143: reprise.api.v1.ClassicBeatRequest
-	(*ClassicBeatResponse)(nil),          // 144: reprise.api.v1.ClassicBeatResponse
-	(*ConsumerBeatRequest)(nil),          // 145: reprise.api.v1.ConsumerBeatRequest
-	(*ConsumerBeatResponse)(nil),         // 146: reprise.api.v1.ConsumerBeatResponse
-	(*RemoveMembersRequest)(nil),         // 147: reprise.api.v1.RemoveMembersRequest
-	(*RemoveMembersResponse)(nil),        // 148: reprise.api.v1.RemoveMembersResponse
-	(*DeleteOffsetsRequest)(nil),         // 149: reprise.api.v1.DeleteOffsetsRequest
-	(*DeleteOffsetsResponse)(nil),        // 150: reprise.api.v1.DeleteOffsetsResponse
-	(*Transactor)(nil),                   // 151: reprise.api.v1.Transactor
-	(*InitTransactorRequest)(nil),        // 152: reprise.api.v1.InitTransactorRequest
-	(*InitTransactorResponse)(nil),       // 153: reprise.api.v1.InitTransactorResponse
-	(*AddToTransactionRequest)(nil),      // 154: reprise.api.v1.AddToTransactionRequest
-	(*AddToTransactionResponse)(nil),     // 155: reprise.api.v1.AddToTransactionResponse
-	(*EndTransactionRequest)(nil),        // 156: reprise.api.v1.EndTransactionRequest
-	(*EndTransactionResponse)(nil),       // 157: reprise.api.v1.EndTransactionResponse
-	(*EnlistRequest)(nil),                // 158: reprise.api.v1.EnlistRequest
-	(*EnlistResponse)(nil),               // 159: reprise.api.v1.EnlistResponse
-	(*WriteMarkerRequest)(nil),           // 160: reprise.api.v1.WriteMarkerRequest
-	(*WriteMarkerResponse)(nil),          // 161: reprise.api.v1.WriteMarkerResponse
-	(*TransactionInfo)(nil),              // 162: reprise.api.v1.TransactionInfo
-	(*PauseCommitsRequest)(nil),          // 163: reprise.api.v1.PauseCommitsRequest
-	(*PauseCommitsResponse)(nil),         // 164: reprise.api.v1.PauseCommitsResponse
-	(*CommitPause)(nil),                  // 165: reprise.api.v1.CommitPause
-	(*ListTransactionsRequest)(nil),      // 166: reprise.api.v1.ListTransactionsRequest
-	(*ListTransactionsResponse)(nil),     // 167: reprise.api.v1.ListTransactionsResponse
-	(*DescribeTransactionRequest)(nil),   // 168: reprise.api.v1.DescribeTransactionRequest
-	(*DescribeTransactionResponse)(nil),  // 169: reprise.api.v1.DescribeTransactionResponse
-	(*AbortTransactionRequest)(nil),      // 170: reprise.api.v1.AbortTransactionRequest
-	(*AbortTransactionResponse)(nil),     // 171: reprise.api.v1.AbortTransactionResponse
-	(*CopySegmentRequest)(nil),           // 172: reprise.api.v1.CopySegmentRequest
-	(*CopySegmentResponse)(nil),          // 173: reprise.api.v1.CopySegmentResponse
-	(*ScramCredential)(nil),              // 174: reprise.api.v1.ScramCredential
-	(*PutUserRequest)(nil),               // 175: reprise.api.v1.PutUserRequest
-	(*PutUserResponse)(nil),              // 176: reprise.api.v1.PutUserResponse
-	(*AlterCredentialRequest)(nil),       // 177: reprise.api.v1.AlterCredentialRequest
-	(*AlterCredentialResponse)(nil),      // 178: reprise.api.v1.AlterCredentialResponse
-	(*SaslRequest)(nil),                  // 179: reprise.api.v1.SaslRequest
-	(*SaslResponse)(nil),                 // 180: reprise.api.v1.SaslResponse
-	(*AuthorizeRequest)(nil),             // 181: reprise.api.v1.AuthorizeRequest
-	(*AuthorizeResponse)(nil),            // 182: reprise.api.v1.AuthorizeResponse
-	(*Authorized)(nil),                   // 183: reprise.api.v1.Authorized
-	(*DeleteUserRequest)(nil),            // 184: reprise.api.v1.DeleteUserRequest
-	(*DeleteUserResponse)(nil),           // 185: reprise.api.v1.DeleteUserResponse
-	(*DescribeUsersRequest)(nil),         // 186: reprise.api.v1.DescribeUsersRequest
-	(*DescribeUsersResponse)(nil),        // 187: reprise.api.v1.DescribeUsersResponse
-	(*UserInfo)(nil),                     // 188: reprise.api.v1.UserInfo
-	(*Acl)(nil),                          // 189: reprise.api.v1.Acl
-	(*CreateAclsRequest)(nil),            // 190: reprise.api.v1.CreateAclsRequest
-	(*CreateAclsResponse)(nil),           // 191: reprise.api.v1.CreateAclsResponse
-	(*DeleteAclsRequest)(nil),            // 192: reprise.api.v1.DeleteAclsRequest
-	(*DeleteAclsResponse)(nil),           // 193: reprise.api.v1.DeleteAclsResponse
-	(*DescribeAclsRequest)(nil),          // 194: reprise.api.v1.DescribeAclsRequest
-	(*DescribeAclsResponse)(nil),         // 195: reprise.api.v1.DescribeAclsResponse
-	(*PeerBatch)(nil),                    // 196: reprise.api.v1.PeerBatch
-	(*DiskSpeed)(nil),                    // 197: reprise.api.v1.DiskSpeed
-	(*EntryPart)(nil),                    // 198: reprise.api.v1.EntryPart
-	(*RaftMessage)(nil),                  // 199: reprise.api.v1.RaftMessage
-	(*LeaderHint)(nil),                   // 200: reprise.api.v1.LeaderHint
-	(*Quota)(nil),                        // 201: reprise.api.v1.Quota
-	(*AlterQuotasRequest)(nil),           // 202: reprise.api.v1.AlterQuotasRequest
-	(*AlterQuotasResponse)(nil),          // 203: reprise.api.v1.AlterQuotasResponse
-	(*DescribeQuotasRequest)(nil),        // 204: reprise.api.v1.DescribeQuotasRequest
-	(*DescribeQuotasResponse)(nil),       // 205: reprise.api.v1.DescribeQuotasResponse
-	(*AdmitRequest)(nil),                 // 206: reprise.api.v1.AdmitRequest
-	(*AdmitResponse)(nil),                // 207: reprise.api.v1.AdmitResponse
-	(*AcquireRequest_Source)(nil),        // 208: reprise.api.v1.AcquireRequest.Source
-	(*Acquisition_Refusal)(nil),          // 209: reprise.api.v1.Acquisition.Refusal
-	(*AwaitRecordsRequest_Position)(nil), // 210: reprise.api.v1.AwaitRecordsRequest.Position
-	(*AwaitRecordsResponse_Log)(nil),     // 211: reprise.api.v1.AwaitRecordsResponse.Log
-	(*ConsumerBeatRequest_Names)(nil),    // 212: reprise.api.v1.ConsumerBeatRequest.Names
-	(*ConsumerBeatRequest_Pattern)(nil),  // 213: reprise.api.v1.ConsumerBeatRequest.Pattern
-	(*ConsumerBeatRequest_Owned)(nil),    // 214: reprise.api.v1.ConsumerBeatRequest.Owned
+	(*OffsetLeap)(nil),                   // 64: reprise.api.v1.OffsetLeap
+	(*AbortedTransaction)(nil),           // 65: reprise.api.v1.AbortedTransaction
+	(*AwaitRecordsRequest)(nil),          // 66: reprise.api.v1.AwaitRecordsRequest
+	(*AwaitRecordsResponse)(nil),         // 67: reprise.api.v1.AwaitRecordsResponse
+	(*ListOffsetsRequest)(nil),           // 68: reprise.api.v1.ListOffsetsRequest
+	(*ListOffsetsResponse)(nil),          // 69: reprise.api.v1.ListOffsetsResponse
+	(*DeleteRecordsRequest)(nil),         // 70: reprise.api.v1.DeleteRecordsRequest
+	(*DeleteRecordsResponse)(nil),        // 71: reprise.api.v1.DeleteRecordsResponse
+	(*RestoreRecordsRequest)(nil),        // 72: reprise.api.v1.RestoreRecordsRequest
+	(*RestoreRecordsResponse)(nil),       // 73: reprise.api.v1.RestoreRecordsResponse
+	(*AppendAtRequest)(nil),              // 74: reprise.api.v1.AppendAtRequest
+	(*AppendAtResponse)(nil),             // 75: reprise.api.v1.AppendAtResponse
+	(*DescribeProducersRequest)(nil),     // 76: reprise.api.v1.DescribeProducersRequest
+	(*DescribeProducersResponse)(nil),    // 77: reprise.api.v1.DescribeProducersResponse
+	(*ProducerState)(nil),                // 78: reprise.api.v1.ProducerState
+	(*InitProducerRequest)(nil),          // 79: reprise.api.v1.InitProducerRequest
+	(*InitProducerResponse)(nil),         // 80: reprise.api.v1.InitProducerResponse
+	(*JoinRequest)(nil),                  // 81: reprise.api.v1.JoinRequest
+	(*JoinResponse)(nil),                 // 82: reprise.api.v1.JoinResponse
+	(*UpdateNodeRequest)(nil),            // 83: reprise.api.v1.UpdateNodeRequest
+	(*UpdateNodeResponse)(nil),           // 84: reprise.api.v1.UpdateNodeResponse
+	(*NodeAddress)(nil),                  // 85: reprise.api.v1.NodeAddress
+	(*MoveReplicaRequest)(nil),           // 86: reprise.api.v1.MoveReplicaRequest
+	(*MoveReplicaResponse)(nil),          // 87: reprise.api.v1.MoveReplicaResponse
+	(*ReassignRequest)(nil),              // 88: reprise.api.v1.ReassignRequest
+	(*ReassignResponse)(nil),             // 89: reprise.api.v1.ReassignResponse
+	(*ElectLeaderRequest)(nil),           // 90: reprise.api.v1.ElectLeaderRequest
+	(*ElectLeaderResponse)(nil),          // 91: reprise.api.v1.ElectLeaderResponse
+	(*RemoveNodeRequest)(nil),            // 92: reprise.api.v1.RemoveNodeRequest
+	(*RemoveNodeResponse)(nil),           // 93: reprise.api.v1.RemoveNodeResponse
+	(*DrainNodeRequest)(nil),             // 94: reprise.api.v1.DrainNodeRequest
+	(*DrainNodeResponse)(nil),            // 95: reprise.api.v1.DrainNodeResponse
+	(*DemoteNodeRequest)(nil),            // 96: reprise.api.v1.DemoteNodeRequest
+	(*DemoteNodeResponse)(nil),           // 97: reprise.api.v1.DemoteNodeResponse
+	(*RecoverPartitionRequest)(nil),      // 98: reprise.api.v1.RecoverPartitionRequest
+	(*RecoverPartitionResponse)(nil),     // 99: reprise.api.v1.RecoverPartitionResponse
+	(*RecoveryPlan)(nil),                 // 100: reprise.api.v1.RecoveryPlan
+	(*KeptOffsets)(nil),                  // 101: reprise.api.v1.KeptOffsets
+	(*EndRecoveryRequest)(nil),           // 102: reprise.api.v1.EndRecoveryRequest
+	(*EndRecoveryResponse)(nil),          // 103: reprise.api.v1.EndRecoveryResponse
+	(*ResolveRequest)(nil),               // 104: reprise.api.v1.ResolveRequest
+	(*ResolveResponse)(nil),              // 105: reprise.api.v1.ResolveResponse
+	(*DescribeNodeRequest)(nil),          // 106: reprise.api.v1.DescribeNodeRequest
+	(*DescribeNodeResponse)(nil),         // 107: reprise.api.v1.DescribeNodeResponse
+	(*DiskHealth)(nil),                   // 108: reprise.api.v1.DiskHealth
+	(*GroupStatus)(nil),                  // 109: reprise.api.v1.GroupStatus
+	(*CompactionStatus)(nil),             // 110: reprise.api.v1.CompactionStatus
+	(*PeerProgress)(nil),                 // 111: reprise.api.v1.PeerProgress
+	(*ReplicaChangedRequest)(nil),        // 112: reprise.api.v1.ReplicaChangedRequest
+	(*ReplicaChangedResponse)(nil),       // 113: reprise.api.v1.ReplicaChangedResponse
+	(*GroupPartition)(nil),               // 114: reprise.api.v1.GroupPartition
+	(*JoinGroupRequest)(nil),             // 115: reprise.api.v1.JoinGroupRequest
+	(*BeatRequest)(nil),                  // 116: reprise.api.v1.BeatRequest
+	(*MembershipResponse)(nil),           // 117: reprise.api.v1.MembershipResponse
+	(*LeaveGroupRequest)(nil),            // 118: reprise.api.v1.LeaveGroupRequest
+	(*LeaveGroupResponse)(nil),           // 119: reprise.api.v1.LeaveGroupResponse
+	(*GroupOffset)(nil),                  // 120: reprise.api.v1.GroupOffset
+	(*CommitOffsetsRequest)(nil),         // 121: reprise.api.v1.CommitOffsetsRequest
+	(*CommitOffsetsResponse)(nil),        // 122: reprise.api.v1.CommitOffsetsResponse
+	(*FetchOffsetsRequest)(nil),          // 123: reprise.api.v1.FetchOffsetsRequest
+	(*FetchOffsetsResponse)(nil),         // 124: reprise.api.v1.FetchOffsetsResponse
+	(*ResetOffsetsRequest)(nil),          // 125: reprise.api.v1.ResetOffsetsRequest
+	(*ResetOffsetsResponse)(nil),         // 126: reprise.api.v1.ResetOffsetsResponse
+	(*DeleteGroupRequest)(nil),           // 127: reprise.api.v1.DeleteGroupRequest
+	(*DeleteGroupResponse)(nil),          // 128: reprise.api.v1.DeleteGroupResponse
+	(*DescribeGroupRequest)(nil),         // 129: reprise.api.v1.DescribeGroupRequest
+	(*DescribeGroupResponse)(nil),        // 130: reprise.api.v1.DescribeGroupResponse
+	(*GroupMember)(nil),                  // 131: reprise.api.v1.GroupMember
+	(*ListGroupsRequest)(nil),            // 132: reprise.api.v1.ListGroupsRequest
+	(*ListGroupsResponse)(nil),           // 133: reprise.api.v1.ListGroupsResponse
+	(*GroupSummary)(nil),                 // 134: reprise.api.v1.GroupSummary
+	(*GroupMode)(nil),                    // 135: reprise.api.v1.GroupMode
+	(*KafkaMember)(nil),                  // 136: reprise.api.v1.KafkaMember
+	(*KafkaClient)(nil),                  // 137: reprise.api.v1.KafkaClient
+	(*KafkaMemberInfo)(nil),              // 138: reprise.api.v1.KafkaMemberInfo
+	(*NamedBytes)(nil),                   // 139: reprise.api.v1.NamedBytes
+	(*ClassicJoinRequest)(nil),           // 140: reprise.api.v1.ClassicJoinRequest
+	(*ClassicJoinResponse)(nil),          // 141: reprise.api.v1.ClassicJoinResponse
+	(*ClassicSyncRequest)(nil),           // 142: reprise.api.v1.ClassicSyncRequest
+	(*ClassicSyncResponse)(nil),          // 143: reprise.api.v1.ClassicSyncResponse
+	(*ClassicBeatRequest)(nil),           // 144: reprise.api.v1.ClassicBeatRequest
+	(*ClassicBeatResponse)(nil),          // 145: reprise.api.v1.ClassicBeatResponse
+	(*ConsumerBeatRequest)(nil),          // 146: reprise.api.v1.ConsumerBeatRequest
+	(*ConsumerBeatResponse)(nil),         // 147: reprise.api.v1.ConsumerBeatResponse
+	(*RemoveMembersRequest)(nil),         // 148: reprise.api.v1.RemoveMembersRequest
+	(*RemoveMembersResponse)(nil),        // 149: reprise.api.v1.RemoveMembersResponse
+	(*DeleteOffsetsRequest)(nil),         // 150: reprise.api.v1.DeleteOffsetsRequest
+	(*DeleteOffsetsResponse)(nil),        // 151: reprise.api.v1.DeleteOffsetsResponse
+	(*Transactor)(nil),                   // 152: reprise.api.v1.Transactor
+	(*InitTransactorRequest)(nil),        // 153: reprise.api.v1.InitTransactorRequest
+	(*InitTransactorResponse)(nil),       // 154: reprise.api.v1.InitTransactorResponse
+	(*AddToTransactionRequest)(nil),      // 155: reprise.api.v1.AddToTransactionRequest
+	(*AddToTransactionResponse)(nil),     // 156: reprise.api.v1.AddToTransactionResponse
+	(*EndTransactionRequest)(nil),        // 157: reprise.api.v1.EndTransactionRequest
+	(*EndTransactionResponse)(nil),       // 158: reprise.api.v1.EndTransactionResponse
+	(*EnlistRequest)(nil),                // 159: reprise.api.v1.EnlistRequest
+	(*EnlistResponse)(nil),               // 160: reprise.api.v1.EnlistResponse
+	(*WriteMarkerRequest)(nil),           // 161: reprise.api.v1.WriteMarkerRequest
+	(*WriteMarkerResponse)(nil),          // 162: reprise.api.v1.WriteMarkerResponse
+	(*TransactionInfo)(nil),              // 163: reprise.api.v1.TransactionInfo
+	(*PauseCommitsRequest)(nil),          // 164: reprise.api.v1.PauseCommitsRequest
+	(*PauseCommitsResponse)(nil),         // 165: reprise.api.v1.PauseCommitsResponse
+	(*CommitPause)(nil),                  // 166: reprise.api.v1.CommitPause
+	(*ListTransactionsRequest)(nil),      // 167: reprise.api.v1.ListTransactionsRequest
+	(*ListTransactionsResponse)(nil),     // 168: reprise.api.v1.ListTransactionsResponse
+	(*DescribeTransactionRequest)(nil),   // 169: reprise.api.v1.DescribeTransactionRequest
+	(*DescribeTransactionResponse)(nil),  // 170: reprise.api.v1.DescribeTransactionResponse
+	(*AbortTransactionRequest)(nil),      // 171: reprise.api.v1.AbortTransactionRequest
+	(*AbortTransactionResponse)(nil),     // 172: reprise.api.v1.AbortTransactionResponse
+	(*CopySegmentRequest)(nil),           // 173: reprise.api.v1.CopySegmentRequest
+	(*CopySegmentResponse)(nil),          // 174: reprise.api.v1.CopySegmentResponse
+	(*ScramCredential)(nil),              // 175: reprise.api.v1.ScramCredential
+	(*PutUserRequest)(nil),               // 176: reprise.api.v1.PutUserRequest
+	(*PutUserResponse)(nil),              // 177: reprise.api.v1.PutUserResponse
+	(*AlterCredentialRequest)(nil),       // 178: reprise.api.v1.AlterCredentialRequest
+	(*AlterCredentialResponse)(nil),      // 179: reprise.api.v1.AlterCredentialResponse
+	(*SaslRequest)(nil),                  // 180: reprise.api.v1.SaslRequest
+	(*SaslResponse)(nil),                 // 181: reprise.api.v1.SaslResponse
+	(*AuthorizeRequest)(nil),             // 182: reprise.api.v1.AuthorizeRequest
+	(*AuthorizeResponse)(nil),            // 183: reprise.api.v1.AuthorizeResponse
+	(*Authorized)(nil),                   // 184: reprise.api.v1.Authorized
+	(*DeleteUserRequest)(nil),            // 185: reprise.api.v1.DeleteUserRequest
+	(*DeleteUserResponse)(nil),           // 186: reprise.api.v1.DeleteUserResponse
+	(*DescribeUsersRequest)(nil),         // 187: reprise.api.v1.DescribeUsersRequest
+	(*DescribeUsersResponse)(nil),        // 188: reprise.api.v1.DescribeUsersResponse
+	(*UserInfo)(nil),                     // 189: reprise.api.v1.UserInfo
+	(*Acl)(nil),                          // 190: reprise.api.v1.Acl
+	(*CreateAclsRequest)(nil),            // 191: reprise.api.v1.CreateAclsRequest
+	(*CreateAclsResponse)(nil),           // 192: reprise.api.v1.CreateAclsResponse
+	(*DeleteAclsRequest)(nil),            // 193: reprise.api.v1.DeleteAclsRequest
+	(*DeleteAclsResponse)(nil),           // 194: reprise.api.v1.DeleteAclsResponse
+	(*DescribeAclsRequest)(nil),          // 195: reprise.api.v1.DescribeAclsRequest
+	(*DescribeAclsResponse)(nil),         // 196: reprise.api.v1.DescribeAclsResponse
+	(*PeerBatch)(nil),                    // 197: reprise.api.v1.PeerBatch
+	(*DiskSpeed)(nil),                    // 198: reprise.api.v1.DiskSpeed
+	(*EntryPart)(nil),                    // 199: reprise.api.v1.EntryPart
+	(*RaftMessage)(nil),                  // 200: reprise.api.v1.RaftMessage
+	(*LeaderHint)(nil),                   // 201: reprise.api.v1.LeaderHint
+	(*Quota)(nil),                        // 202: reprise.api.v1.Quota
+	(*AlterQuotasRequest)(nil),           // 203: reprise.api.v1.AlterQuotasRequest
+	(*AlterQuotasResponse)(nil),          // 204: reprise.api.v1.AlterQuotasResponse
+	(*DescribeQuotasRequest)(nil),        // 205: reprise.api.v1.DescribeQuotasRequest
+	(*DescribeQuotasResponse)(nil),       // 206: reprise.api.v1.DescribeQuotasResponse
+	(*AdmitRequest)(nil),                 // 207: reprise.api.v1.AdmitRequest
+	(*AdmitResponse)(nil),                // 208: reprise.api.v1.AdmitResponse
+	(*AcquireRequest_Source)(nil),        // 209: reprise.api.v1.AcquireRequest.Source
+	(*Acquisition_Refusal)(nil),          // 210: reprise.api.v1.Acquisition.Refusal
+	(*AwaitRecordsRequest_Position)(nil), // 211: reprise.api.v1.AwaitRecordsRequest.Position
+	(*AwaitRecordsResponse_Log)(nil),     // 212: reprise.api.v1.AwaitRecordsResponse.Log
+	(*ConsumerBeatRequest_Names)(nil),    // 213: reprise.api.v1.ConsumerBeatRequest.Names
+	(*ConsumerBeatRequest_Pattern)(nil),  // 214: reprise.api.v1.ConsumerBeatRequest.Pattern
+	(*ConsumerBeatRequest_Owned)(nil),    // 215: reprise.api.v1.ConsumerBeatRequest.Owned
 }
 var file_broker_api_api_proto_depIdxs = []int32{
 	18,  // 0: reprise.api.v1.Message.request:type_name -> reprise.api.v1.Request
 	19,  // 1: reprise.api.v1.Message.response:type_name -> reprise.api.v1.Response
-	196, // 2: reprise.api.v1.Message.peer:type_name -> reprise.api.v1.PeerBatch
+	197, // 2: reprise.api.v1.Message.peer:type_name -> reprise.api.v1.PeerBatch
 	15,  // 3: reprise.api.v1.Message.probe:type_name -> reprise.api.v1.LinkProbe
 	16,  // 4: reprise.api.v1.Message.detour:type_name -> reprise.api.v1.Detour
 	14,  // 5: reprise.api.v1.Detour.message:type_name -> reprise.api.v1.Message
@@ -18700,144 +18793,144 @@ var file_broker_api_api_proto_depIdxs = []int32{
 	32,  // 8: reprise.api.v1.Request.delete_topic:type_name -> reprise.api.v1.DeleteTopicRequest
 	48,  // 9: reprise.api.v1.Request.produce:type_name -> reprise.api.v1.ProduceRequest
 	50,  // 10: reprise.api.v1.Request.fetch:type_name -> reprise.api.v1.FetchRequest
-	65,  // 11: reprise.api.v1.Request.await_records:type_name -> reprise.api.v1.AwaitRecordsRequest
-	67,  // 12: reprise.api.v1.Request.list_offsets:type_name -> reprise.api.v1.ListOffsetsRequest
-	69,  // 13: reprise.api.v1.Request.delete_records:type_name -> reprise.api.v1.DeleteRecordsRequest
-	71,  // 14: reprise.api.v1.Request.restore_records:type_name -> reprise.api.v1.RestoreRecordsRequest
-	73,  // 15: reprise.api.v1.Request.append_at:type_name -> reprise.api.v1.AppendAtRequest
+	66,  // 11: reprise.api.v1.Request.await_records:type_name -> reprise.api.v1.AwaitRecordsRequest
+	68,  // 12: reprise.api.v1.Request.list_offsets:type_name -> reprise.api.v1.ListOffsetsRequest
+	70,  // 13: reprise.api.v1.Request.delete_records:type_name -> reprise.api.v1.DeleteRecordsRequest
+	72,  // 14: reprise.api.v1.Request.restore_records:type_name -> reprise.api.v1.RestoreRecordsRequest
+	74,  // 15: reprise.api.v1.Request.append_at:type_name -> reprise.api.v1.AppendAtRequest
 	52,  // 16: reprise.api.v1.Request.acquire:type_name -> reprise.api.v1.AcquireRequest
 	55,  // 17: reprise.api.v1.Request.acknowledge:type_name -> reprise.api.v1.AcknowledgeRequest
 	58,  // 18: reprise.api.v1.Request.describe_shares:type_name -> reprise.api.v1.DescribeSharesRequest
 	61,  // 19: reprise.api.v1.Request.alter_share:type_name -> reprise.api.v1.AlterShareRequest
-	78,  // 20: reprise.api.v1.Request.init_producer:type_name -> reprise.api.v1.InitProducerRequest
-	80,  // 21: reprise.api.v1.Request.join:type_name -> reprise.api.v1.JoinRequest
-	85,  // 22: reprise.api.v1.Request.move_replica:type_name -> reprise.api.v1.MoveReplicaRequest
-	87,  // 23: reprise.api.v1.Request.reassign:type_name -> reprise.api.v1.ReassignRequest
-	89,  // 24: reprise.api.v1.Request.elect_leader:type_name -> reprise.api.v1.ElectLeaderRequest
-	91,  // 25: reprise.api.v1.Request.remove_node:type_name -> reprise.api.v1.RemoveNodeRequest
-	93,  // 26: reprise.api.v1.Request.drain_node:type_name -> reprise.api.v1.DrainNodeRequest
-	95,  // 27: reprise.api.v1.Request.demote_node:type_name -> reprise.api.v1.DemoteNodeRequest
-	97,  // 28: reprise.api.v1.Request.recover_partition:type_name -> reprise.api.v1.RecoverPartitionRequest
-	101, // 29: reprise.api.v1.Request.end_recovery:type_name -> reprise.api.v1.EndRecoveryRequest
-	103, // 30: reprise.api.v1.Request.resolve:type_name -> reprise.api.v1.ResolveRequest
-	105, // 31: reprise.api.v1.Request.describe_node:type_name -> reprise.api.v1.DescribeNodeRequest
-	172, // 32: reprise.api.v1.Request.copy_segment:type_name -> reprise.api.v1.CopySegmentRequest
-	111, // 33: reprise.api.v1.Request.replica_changed:type_name -> reprise.api.v1.ReplicaChangedRequest
-	82,  // 34: reprise.api.v1.Request.update_node:type_name -> reprise.api.v1.UpdateNodeRequest
-	114, // 35: reprise.api.v1.Request.join_group:type_name -> reprise.api.v1.JoinGroupRequest
-	115, // 36: reprise.api.v1.Request.beat:type_name -> reprise.api.v1.BeatRequest
-	117, // 37: reprise.api.v1.Request.leave_group:type_name -> reprise.api.v1.LeaveGroupRequest
-	120, // 38: reprise.api.v1.Request.commit_offsets:type_name -> reprise.api.v1.CommitOffsetsRequest
-	122, // 39: reprise.api.v1.Request.fetch_offsets:type_name -> reprise.api.v1.FetchOffsetsRequest
-	124, // 40: reprise.api.v1.Request.reset_offsets:type_name -> reprise.api.v1.ResetOffsetsRequest
-	126, // 41: reprise.api.v1.Request.delete_group:type_name -> reprise.api.v1.DeleteGroupRequest
-	139, // 42: reprise.api.v1.Request.classic_join:type_name -> reprise.api.v1.ClassicJoinRequest
-	141, // 43: reprise.api.v1.Request.classic_sync:type_name -> reprise.api.v1.ClassicSyncRequest
-	143, // 44: reprise.api.v1.Request.classic_beat:type_name -> reprise.api.v1.ClassicBeatRequest
-	145, // 45: reprise.api.v1.Request.consumer_beat:type_name -> reprise.api.v1.ConsumerBeatRequest
-	147, // 46: reprise.api.v1.Request.remove_members:type_name -> reprise.api.v1.RemoveMembersRequest
-	149, // 47: reprise.api.v1.Request.delete_offsets:type_name -> reprise.api.v1.DeleteOffsetsRequest
-	128, // 48: reprise.api.v1.Request.describe_group:type_name -> reprise.api.v1.DescribeGroupRequest
-	131, // 49: reprise.api.v1.Request.list_groups:type_name -> reprise.api.v1.ListGroupsRequest
+	79,  // 20: reprise.api.v1.Request.init_producer:type_name -> reprise.api.v1.InitProducerRequest
+	81,  // 21: reprise.api.v1.Request.join:type_name -> reprise.api.v1.JoinRequest
+	86,  // 22: reprise.api.v1.Request.move_replica:type_name -> reprise.api.v1.MoveReplicaRequest
+	88,  // 23: reprise.api.v1.Request.reassign:type_name -> reprise.api.v1.ReassignRequest
+	90,  // 24: reprise.api.v1.Request.elect_leader:type_name -> reprise.api.v1.ElectLeaderRequest
+	92,  // 25: reprise.api.v1.Request.remove_node:type_name -> reprise.api.v1.RemoveNodeRequest
+	94,  // 26: reprise.api.v1.Request.drain_node:type_name -> reprise.api.v1.DrainNodeRequest
+	96,  // 27: reprise.api.v1.Request.demote_node:type_name -> reprise.api.v1.DemoteNodeRequest
+	98,  // 28: reprise.api.v1.Request.recover_partition:type_name -> reprise.api.v1.RecoverPartitionRequest
+	102, // 29: reprise.api.v1.Request.end_recovery:type_name -> reprise.api.v1.EndRecoveryRequest
+	104, // 30: reprise.api.v1.Request.resolve:type_name -> reprise.api.v1.ResolveRequest
+	106, // 31: reprise.api.v1.Request.describe_node:type_name -> reprise.api.v1.DescribeNodeRequest
+	173, // 32: reprise.api.v1.Request.copy_segment:type_name -> reprise.api.v1.CopySegmentRequest
+	112, // 33: reprise.api.v1.Request.replica_changed:type_name -> reprise.api.v1.ReplicaChangedRequest
+	83,  // 34: reprise.api.v1.Request.update_node:type_name -> reprise.api.v1.UpdateNodeRequest
+	115, // 35: reprise.api.v1.Request.join_group:type_name -> reprise.api.v1.JoinGroupRequest
+	116, // 36: reprise.api.v1.Request.beat:type_name -> reprise.api.v1.BeatRequest
+	118, // 37: reprise.api.v1.Request.leave_group:type_name -> reprise.api.v1.LeaveGroupRequest
+	121, // 38: reprise.api.v1.Request.commit_offsets:type_name -> reprise.api.v1.CommitOffsetsRequest
+	123, // 39: reprise.api.v1.Request.fetch_offsets:type_name -> reprise.api.v1.FetchOffsetsRequest
+	125, // 40: reprise.api.v1.Request.reset_offsets:type_name -> reprise.api.v1.ResetOffsetsRequest
+	127, // 41: reprise.api.v1.Request.delete_group:type_name -> reprise.api.v1.DeleteGroupRequest
+	140, // 42: reprise.api.v1.Request.classic_join:type_name -> reprise.api.v1.ClassicJoinRequest
+	142, // 43: reprise.api.v1.Request.classic_sync:type_name -> reprise.api.v1.ClassicSyncRequest
+	144, // 44: reprise.api.v1.Request.classic_beat:type_name -> reprise.api.v1.ClassicBeatRequest
+	146, // 45: reprise.api.v1.Request.consumer_beat:type_name -> reprise.api.v1.ConsumerBeatRequest
+	148, // 46: reprise.api.v1.Request.remove_members:type_name -> reprise.api.v1.RemoveMembersRequest
+	150, // 47: reprise.api.v1.Request.delete_offsets:type_name -> reprise.api.v1.DeleteOffsetsRequest
+	129, // 48: reprise.api.v1.Request.describe_group:type_name -> reprise.api.v1.DescribeGroupRequest
+	132, // 49: reprise.api.v1.Request.list_groups:type_name -> reprise.api.v1.ListGroupsRequest
 	34,  // 50: reprise.api.v1.Request.alter_topic:type_name -> reprise.api.v1.AlterTopicRequest
 	37,  // 51: reprise.api.v1.Request.alter_settings:type_name -> reprise.api.v1.AlterSettingsRequest
 	44,  // 52: reprise.api.v1.Request.describe_settings:type_name -> reprise.api.v1.DescribeSettingsRequest
 	39,  // 53: reprise.api.v1.Request.alter_group_configs:type_name -> reprise.api.v1.AlterGroupConfigsRequest
 	41,  // 54: reprise.api.v1.Request.describe_group_configs:type_name -> reprise.api.v1.DescribeGroupConfigsRequest
 	46,  // 55: reprise.api.v1.Request.add_partitions:type_name -> reprise.api.v1.AddPartitionsRequest
-	175, // 56: reprise.api.v1.Request.put_user:type_name -> reprise.api.v1.PutUserRequest
-	184, // 57: reprise.api.v1.Request.delete_user:type_name -> reprise.api.v1.DeleteUserRequest
-	186, // 58: reprise.api.v1.Request.describe_users:type_name -> reprise.api.v1.DescribeUsersRequest
-	190, // 59: reprise.api.v1.Request.create_acls:type_name -> reprise.api.v1.CreateAclsRequest
-	192, // 60: reprise.api.v1.Request.delete_acls:type_name -> reprise.api.v1.DeleteAclsRequest
-	194, // 61: reprise.api.v1.Request.describe_acls:type_name -> reprise.api.v1.DescribeAclsRequest
-	179, // 62: reprise.api.v1.Request.sasl:type_name -> reprise.api.v1.SaslRequest
-	181, // 63: reprise.api.v1.Request.authorize:type_name -> reprise.api.v1.AuthorizeRequest
-	177, // 64: reprise.api.v1.Request.alter_credential:type_name -> reprise.api.v1.AlterCredentialRequest
-	75,  // 65: reprise.api.v1.Request.describe_producers:type_name -> reprise.api.v1.DescribeProducersRequest
-	152, // 66: reprise.api.v1.Request.init_transactor:type_name -> reprise.api.v1.InitTransactorRequest
-	154, // 67: reprise.api.v1.Request.add_to_transaction:type_name -> reprise.api.v1.AddToTransactionRequest
-	156, // 68: reprise.api.v1.Request.end_transaction:type_name -> reprise.api.v1.EndTransactionRequest
-	158, // 69: reprise.api.v1.Request.enlist:type_name -> reprise.api.v1.EnlistRequest
-	160, // 70: reprise.api.v1.Request.write_marker:type_name -> reprise.api.v1.WriteMarkerRequest
-	166, // 71: reprise.api.v1.Request.list_transactions:type_name -> reprise.api.v1.ListTransactionsRequest
-	168, // 72: reprise.api.v1.Request.describe_transaction:type_name -> reprise.api.v1.DescribeTransactionRequest
-	170, // 73: reprise.api.v1.Request.abort_transaction:type_name -> reprise.api.v1.AbortTransactionRequest
-	163, // 74: reprise.api.v1.Request.pause_commits:type_name -> reprise.api.v1.PauseCommitsRequest
-	202, // 75: reprise.api.v1.Request.alter_quotas:type_name -> reprise.api.v1.AlterQuotasRequest
-	204, // 76: reprise.api.v1.Request.describe_quotas:type_name -> reprise.api.v1.DescribeQuotasRequest
-	206, // 77: reprise.api.v1.Request.admit:type_name -> reprise.api.v1.AdmitRequest
+	176, // 56: reprise.api.v1.Request.put_user:type_name -> reprise.api.v1.PutUserRequest
+	185, // 57: reprise.api.v1.Request.delete_user:type_name -> reprise.api.v1.DeleteUserRequest
+	187, // 58: reprise.api.v1.Request.describe_users:type_name -> reprise.api.v1.DescribeUsersRequest
+	191, // 59: reprise.api.v1.Request.create_acls:type_name -> reprise.api.v1.CreateAclsRequest
+	193, // 60: reprise.api.v1.Request.delete_acls:type_name -> reprise.api.v1.DeleteAclsRequest
+	195, // 61: reprise.api.v1.Request.describe_acls:type_name -> reprise.api.v1.DescribeAclsRequest
+	180, // 62: reprise.api.v1.Request.sasl:type_name -> reprise.api.v1.SaslRequest
+	182, // 63: reprise.api.v1.Request.authorize:type_name -> reprise.api.v1.AuthorizeRequest
+	178, // 64: reprise.api.v1.Request.alter_credential:type_name -> reprise.api.v1.AlterCredentialRequest
+	76,  // 65: reprise.api.v1.Request.describe_producers:type_name -> reprise.api.v1.DescribeProducersRequest
+	153, // 66: reprise.api.v1.Request.init_transactor:type_name -> reprise.api.v1.InitTransactorRequest
+	155, // 67: reprise.api.v1.Request.add_to_transaction:type_name -> reprise.api.v1.AddToTransactionRequest
+	157, // 68: reprise.api.v1.Request.end_transaction:type_name -> reprise.api.v1.EndTransactionRequest
+	159, // 69: reprise.api.v1.Request.enlist:type_name -> reprise.api.v1.EnlistRequest
+	161, // 70: reprise.api.v1.Request.write_marker:type_name -> reprise.api.v1.WriteMarkerRequest
+	167, // 71: reprise.api.v1.Request.list_transactions:type_name -> reprise.api.v1.ListTransactionsRequest
+	169, // 72: reprise.api.v1.Request.describe_transaction:type_name -> reprise.api.v1.DescribeTransactionRequest
+	171, // 73: reprise.api.v1.Request.abort_transaction:type_name -> reprise.api.v1.AbortTransactionRequest
+	164, // 74: reprise.api.v1.Request.pause_commits:type_name -> reprise.api.v1.PauseCommitsRequest
+	203, // 75: reprise.api.v1.Request.alter_quotas:type_name -> reprise.api.v1.AlterQuotasRequest
+	205, // 76: reprise.api.v1.Request.describe_quotas:type_name -> reprise.api.v1.DescribeQuotasRequest
+	207, // 77: reprise.api.v1.Request.admit:type_name -> reprise.api.v1.AdmitRequest
 	20,  // 78: reprise.api.v1.Response.error:type_name -> reprise.api.v1.Error
 	23,  // 79: reprise.api.v1.Response.metadata:type_name -> reprise.api.v1.MetadataResponse
 	31,  // 80: reprise.api.v1.Response.create_topic:type_name -> reprise.api.v1.CreateTopicResponse
 	33,  // 81: reprise.api.v1.Response.delete_topic:type_name -> reprise.api.v1.DeleteTopicResponse
 	49,  // 82: reprise.api.v1.Response.produce:type_name -> reprise.api.v1.ProduceResponse
 	51,  // 83: reprise.api.v1.Response.fetch:type_name -> reprise.api.v1.FetchResponse
-	66,  // 84: reprise.api.v1.Response.await_records:type_name -> reprise.api.v1.AwaitRecordsResponse
-	68,  // 85: reprise.api.v1.Response.list_offsets:type_name -> reprise.api.v1.ListOffsetsResponse
-	70,  // 86: reprise.api.v1.Response.delete_records:type_name -> reprise.api.v1.DeleteRecordsResponse
-	72,  // 87: reprise.api.v1.Response.restore_records:type_name -> reprise.api.v1.RestoreRecordsResponse
-	74,  // 88: reprise.api.v1.Response.append_at:type_name -> reprise.api.v1.AppendAtResponse
+	67,  // 84: reprise.api.v1.Response.await_records:type_name -> reprise.api.v1.AwaitRecordsResponse
+	69,  // 85: reprise.api.v1.Response.list_offsets:type_name -> reprise.api.v1.ListOffsetsResponse
+	71,  // 86: reprise.api.v1.Response.delete_records:type_name -> reprise.api.v1.DeleteRecordsResponse
+	73,  // 87: reprise.api.v1.Response.restore_records:type_name -> reprise.api.v1.RestoreRecordsResponse
+	75,  // 88: reprise.api.v1.Response.append_at:type_name -> reprise.api.v1.AppendAtResponse
 	57,  // 89: reprise.api.v1.Response.acknowledge:type_name -> reprise.api.v1.AcknowledgeResponse
 	59,  // 90: reprise.api.v1.Response.describe_shares:type_name -> reprise.api.v1.DescribeSharesResponse
 	62,  // 91: reprise.api.v1.Response.alter_share:type_name -> reprise.api.v1.AlterShareResponse
-	79,  // 92: reprise.api.v1.Response.init_producer:type_name -> reprise.api.v1.InitProducerResponse
-	81,  // 93: reprise.api.v1.Response.join:type_name -> reprise.api.v1.JoinResponse
-	86,  // 94: reprise.api.v1.Response.move_replica:type_name -> reprise.api.v1.MoveReplicaResponse
-	88,  // 95: reprise.api.v1.Response.reassign:type_name -> reprise.api.v1.ReassignResponse
-	90,  // 96: reprise.api.v1.Response.elect_leader:type_name -> reprise.api.v1.ElectLeaderResponse
-	92,  // 97: reprise.api.v1.Response.remove_node:type_name -> reprise.api.v1.RemoveNodeResponse
-	94,  // 98: reprise.api.v1.Response.drain_node:type_name -> reprise.api.v1.DrainNodeResponse
-	96,  // 99: reprise.api.v1.Response.demote_node:type_name -> reprise.api.v1.DemoteNodeResponse
-	98,  // 100: reprise.api.v1.Response.recover_partition:type_name -> reprise.api.v1.RecoverPartitionResponse
-	102, // 101: reprise.api.v1.Response.end_recovery:type_name -> reprise.api.v1.EndRecoveryResponse
-	104, // 102: reprise.api.v1.Response.resolve:type_name -> reprise.api.v1.ResolveResponse
-	106, // 103: reprise.api.v1.Response.describe_node:type_name -> reprise.api.v1.DescribeNodeResponse
-	173, // 104: reprise.api.v1.Response.copy_segment:type_name -> reprise.api.v1.CopySegmentResponse
-	112, // 105: reprise.api.v1.Response.replica_changed:type_name -> reprise.api.v1.ReplicaChangedResponse
-	83,  // 106: reprise.api.v1.Response.update_node:type_name -> reprise.api.v1.UpdateNodeResponse
-	116, // 107: reprise.api.v1.Response.membership:type_name -> reprise.api.v1.MembershipResponse
-	118, // 108: reprise.api.v1.Response.leave_group:type_name -> reprise.api.v1.LeaveGroupResponse
-	121, // 109: reprise.api.v1.Response.commit_offsets:type_name -> reprise.api.v1.CommitOffsetsResponse
-	123, // 110: reprise.api.v1.Response.fetch_offsets:type_name -> reprise.api.v1.FetchOffsetsResponse
-	125, // 111: reprise.api.v1.Response.reset_offsets:type_name -> reprise.api.v1.ResetOffsetsResponse
-	127, // 112: reprise.api.v1.Response.delete_group:type_name -> reprise.api.v1.DeleteGroupResponse
-	140, // 113: reprise.api.v1.Response.classic_join:type_name -> reprise.api.v1.ClassicJoinResponse
-	142, // 114: reprise.api.v1.Response.classic_sync:type_name -> reprise.api.v1.ClassicSyncResponse
-	144, // 115: reprise.api.v1.Response.classic_beat:type_name -> reprise.api.v1.ClassicBeatResponse
-	146, // 116: reprise.api.v1.Response.consumer_beat:type_name -> reprise.api.v1.ConsumerBeatResponse
-	148, // 117: reprise.api.v1.Response.remove_members:type_name -> reprise.api.v1.RemoveMembersResponse
-	150, // 118: reprise.api.v1.Response.delete_offsets:type_name -> reprise.api.v1.DeleteOffsetsResponse
-	129, // 119: reprise.api.v1.Response.describe_group:type_name -> reprise.api.v1.DescribeGroupResponse
-	132, // 120: reprise.api.v1.Response.list_groups:type_name -> reprise.api.v1.ListGroupsResponse
+	80,  // 92: reprise.api.v1.Response.init_producer:type_name -> reprise.api.v1.InitProducerResponse
+	82,  // 93: reprise.api.v1.Response.join:type_name -> reprise.api.v1.JoinResponse
+	87,  // 94: reprise.api.v1.Response.move_replica:type_name -> reprise.api.v1.MoveReplicaResponse
+	89,  // 95: reprise.api.v1.Response.reassign:type_name -> reprise.api.v1.ReassignResponse
+	91,  // 96: reprise.api.v1.Response.elect_leader:type_name -> reprise.api.v1.ElectLeaderResponse
+	93,  // 97: reprise.api.v1.Response.remove_node:type_name -> reprise.api.v1.RemoveNodeResponse
+	95,  // 98: reprise.api.v1.Response.drain_node:type_name -> reprise.api.v1.DrainNodeResponse
+	97,  // 99: reprise.api.v1.Response.demote_node:type_name -> reprise.api.v1.DemoteNodeResponse
+	99,  // 100: reprise.api.v1.Response.recover_partition:type_name -> reprise.api.v1.RecoverPartitionResponse
+	103, // 101: reprise.api.v1.Response.end_recovery:type_name -> reprise.api.v1.EndRecoveryResponse
+	105, // 102: reprise.api.v1.Response.resolve:type_name -> reprise.api.v1.ResolveResponse
+	107, // 103: reprise.api.v1.Response.describe_node:type_name -> reprise.api.v1.DescribeNodeResponse
+	174, // 104: reprise.api.v1.Response.copy_segment:type_name -> reprise.api.v1.CopySegmentResponse
+	113, // 105: reprise.api.v1.Response.replica_changed:type_name -> reprise.api.v1.ReplicaChangedResponse
+	84,  // 106: reprise.api.v1.Response.update_node:type_name -> reprise.api.v1.UpdateNodeResponse
+	117, // 107: reprise.api.v1.Response.membership:type_name -> reprise.api.v1.MembershipResponse
+	119, // 108: reprise.api.v1.Response.leave_group:type_name -> reprise.api.v1.LeaveGroupResponse
+	122, // 109: reprise.api.v1.Response.commit_offsets:type_name -> reprise.api.v1.CommitOffsetsResponse
+	124, // 110: reprise.api.v1.Response.fetch_offsets:type_name -> reprise.api.v1.FetchOffsetsResponse
+	126, // 111: reprise.api.v1.Response.reset_offsets:type_name -> reprise.api.v1.ResetOffsetsResponse
+	128, // 112: reprise.api.v1.Response.delete_group:type_name -> reprise.api.v1.DeleteGroupResponse
+	141, // 113: reprise.api.v1.Response.classic_join:type_name -> reprise.api.v1.ClassicJoinResponse
+	143, // 114: reprise.api.v1.Response.classic_sync:type_name -> reprise.api.v1.ClassicSyncResponse
+	145, // 115: reprise.api.v1.Response.classic_beat:type_name -> reprise.api.v1.ClassicBeatResponse
+	147, // 116: reprise.api.v1.Response.consumer_beat:type_name -> reprise.api.v1.ConsumerBeatResponse
+	149, // 117: reprise.api.v1.Response.remove_members:type_name -> reprise.api.v1.RemoveMembersResponse
+	151, // 118: reprise.api.v1.Response.delete_offsets:type_name -> reprise.api.v1.DeleteOffsetsResponse
+	130, // 119: reprise.api.v1.Response.describe_group:type_name -> reprise.api.v1.DescribeGroupResponse
+	133, // 120: reprise.api.v1.Response.list_groups:type_name -> reprise.api.v1.ListGroupsResponse
 	35,  // 121: reprise.api.v1.Response.alter_topic:type_name -> reprise.api.v1.AlterTopicResponse
 	38,  // 122: reprise.api.v1.Response.alter_settings:type_name -> reprise.api.v1.AlterSettingsResponse
 	45,  // 123: reprise.api.v1.Response.describe_settings:type_name -> reprise.api.v1.DescribeSettingsResponse
 	40,  // 124: reprise.api.v1.Response.alter_group_configs:type_name -> reprise.api.v1.AlterGroupConfigsResponse
 	42,  // 125: reprise.api.v1.Response.describe_group_configs:type_name -> reprise.api.v1.DescribeGroupConfigsResponse
 	47,  // 126: reprise.api.v1.Response.add_partitions:type_name -> reprise.api.v1.AddPartitionsResponse
-	176, // 127: reprise.api.v1.Response.put_user:type_name -> reprise.api.v1.PutUserResponse
-	185, // 128: reprise.api.v1.Response.delete_user:type_name -> reprise.api.v1.DeleteUserResponse
-	187, // 129: reprise.api.v1.Response.describe_users:type_name -> reprise.api.v1.DescribeUsersResponse
-	191, // 130: reprise.api.v1.Response.create_acls:type_name -> reprise.api.v1.CreateAclsResponse
-	193, // 131: reprise.api.v1.Response.delete_acls:type_name -> reprise.api.v1.DeleteAclsResponse
-	195, // 132: reprise.api.v1.Response.describe_acls:type_name -> reprise.api.v1.DescribeAclsResponse
-	180, // 133: reprise.api.v1.Response.sasl:type_name -> reprise.api.v1.SaslResponse
-	182, // 134: reprise.api.v1.Response.authorize:type_name -> reprise.api.v1.AuthorizeResponse
-	178, // 135: reprise.api.v1.Response.alter_credential:type_name -> reprise.api.v1.AlterCredentialResponse
-	76,  // 136: reprise.api.v1.Response.describe_producers:type_name -> reprise.api.v1.DescribeProducersResponse
-	153, // 137: reprise.api.v1.Response.init_transactor:type_name -> reprise.api.v1.InitTransactorResponse
-	155, // 138: reprise.api.v1.Response.add_to_transaction:type_name -> reprise.api.v1.AddToTransactionResponse
-	157, // 139: reprise.api.v1.Response.end_transaction:type_name -> reprise.api.v1.EndTransactionResponse
-	159, // 140: reprise.api.v1.Response.enlist:type_name -> reprise.api.v1.EnlistResponse
-	161, // 141: reprise.api.v1.Response.write_marker:type_name -> reprise.api.v1.WriteMarkerResponse
-	167, // 142: reprise.api.v1.Response.list_transactions:type_name -> reprise.api.v1.ListTransactionsResponse
-	169, // 143: reprise.api.v1.Response.describe_transaction:type_name -> reprise.api.v1.DescribeTransactionResponse
-	171, // 144: reprise.api.v1.Response.abort_transaction:type_name -> reprise.api.v1.AbortTransactionResponse
-	164, // 145: reprise.api.v1.Response.pause_commits:type_name -> reprise.api.v1.PauseCommitsResponse
-	203, // 146: reprise.api.v1.Response.alter_quotas:type_name -> reprise.api.v1.AlterQuotasResponse
-	205, // 147: reprise.api.v1.Response.describe_quotas:type_name -> reprise.api.v1.DescribeQuotasResponse
-	207, // 148: reprise.api.v1.Response.admit:type_name -> reprise.api.v1.AdmitResponse
+	177, // 127: reprise.api.v1.Response.put_user:type_name -> reprise.api.v1.PutUserResponse
+	186, // 128: reprise.api.v1.Response.delete_user:type_name -> reprise.api.v1.DeleteUserResponse
+	188, // 129: reprise.api.v1.Response.describe_users:type_name -> reprise.api.v1.DescribeUsersResponse
+	192, // 130: reprise.api.v1.Response.create_acls:type_name -> reprise.api.v1.CreateAclsResponse
+	194, // 131: reprise.api.v1.Response.delete_acls:type_name -> reprise.api.v1.DeleteAclsResponse
+	196, // 132: reprise.api.v1.Response.describe_acls:type_name -> reprise.api.v1.DescribeAclsResponse
+	181, // 133: reprise.api.v1.Response.sasl:type_name -> reprise.api.v1.SaslResponse
+	183, // 134: reprise.api.v1.Response.authorize:type_name -> reprise.api.v1.AuthorizeResponse
+	179, // 135: reprise.api.v1.Response.alter_credential:type_name -> reprise.api.v1.AlterCredentialResponse
+	77,  // 136: reprise.api.v1.Response.describe_producers:type_name -> reprise.api.v1.DescribeProducersResponse
+	154, // 137: reprise.api.v1.Response.init_transactor:type_name -> reprise.api.v1.InitTransactorResponse
+	156, // 138: reprise.api.v1.Response.add_to_transaction:type_name -> reprise.api.v1.AddToTransactionResponse
+	158, // 139: reprise.api.v1.Response.end_transaction:type_name -> reprise.api.v1.EndTransactionResponse
+	160, // 140: reprise.api.v1.Response.enlist:type_name -> reprise.api.v1.EnlistResponse
+	162, // 141: reprise.api.v1.Response.write_marker:type_name -> reprise.api.v1.WriteMarkerResponse
+	168, // 142: reprise.api.v1.Response.list_transactions:type_name -> reprise.api.v1.ListTransactionsResponse
+	170, // 143: reprise.api.v1.Response.describe_transaction:type_name -> reprise.api.v1.DescribeTransactionResponse
+	172, // 144: reprise.api.v1.Response.abort_transaction:type_name -> reprise.api.v1.AbortTransactionResponse
+	165, // 145: reprise.api.v1.Response.pause_commits:type_name -> reprise.api.v1.PauseCommitsResponse
+	204, // 146: reprise.api.v1.Response.alter_quotas:type_name -> reprise.api.v1.AlterQuotasResponse
+	206, // 147: reprise.api.v1.Response.describe_quotas:type_name -> reprise.api.v1.DescribeQuotasResponse
+	208, // 148: reprise.api.v1.Response.admit:type_name -> reprise.api.v1.AdmitResponse
 	0,   // 149: reprise.api.v1.Error.code:type_name -> reprise.api.v1.Code
 	21,  // 150: reprise.api.v1.MetadataRequest.topics:type_name -> reprise.api.v1.TopicRef
 	24,  // 151: reprise.api.v1.MetadataResponse.nodes:type_name -> reprise.api.v1.NodeInfo
@@ -18862,16 +18955,16 @@ var file_broker_api_api_proto_depIdxs = []int32{
 	30,  // 170: reprise.api.v1.AddPartitionsRequest.assignments:type_name -> reprise.api.v1.Assignment
 	21,  // 171: reprise.api.v1.ProduceRequest.topic:type_name -> reprise.api.v1.TopicRef
 	1,   // 172: reprise.api.v1.ProduceRequest.acks:type_name -> reprise.api.v1.Acks
-	151, // 173: reprise.api.v1.ProduceRequest.transactor:type_name -> reprise.api.v1.Transactor
+	152, // 173: reprise.api.v1.ProduceRequest.transactor:type_name -> reprise.api.v1.Transactor
 	2,   // 174: reprise.api.v1.ProduceRequest.precedence:type_name -> reprise.api.v1.Precedence
 	21,  // 175: reprise.api.v1.FetchRequest.topic:type_name -> reprise.api.v1.TopicRef
 	3,   // 176: reprise.api.v1.FetchRequest.isolation:type_name -> reprise.api.v1.Isolation
-	64,  // 177: reprise.api.v1.FetchResponse.aborted:type_name -> reprise.api.v1.AbortedTransaction
+	65,  // 177: reprise.api.v1.FetchResponse.aborted:type_name -> reprise.api.v1.AbortedTransaction
 	63,  // 178: reprise.api.v1.FetchResponse.bounds:type_name -> reprise.api.v1.LogBounds
 	53,  // 179: reprise.api.v1.FetchResponse.acquisition:type_name -> reprise.api.v1.Acquisition
-	208, // 180: reprise.api.v1.AcquireRequest.sources:type_name -> reprise.api.v1.AcquireRequest.Source
+	209, // 180: reprise.api.v1.AcquireRequest.sources:type_name -> reprise.api.v1.AcquireRequest.Source
 	54,  // 181: reprise.api.v1.Acquisition.ranges:type_name -> reprise.api.v1.ShareRange
-	209, // 182: reprise.api.v1.Acquisition.refusals:type_name -> reprise.api.v1.Acquisition.Refusal
+	210, // 182: reprise.api.v1.Acquisition.refusals:type_name -> reprise.api.v1.Acquisition.Refusal
 	21,  // 183: reprise.api.v1.AcknowledgeRequest.topic:type_name -> reprise.api.v1.TopicRef
 	56,  // 184: reprise.api.v1.AcknowledgeRequest.acknowledgements:type_name -> reprise.api.v1.Acknowledgement
 	6,   // 185: reprise.api.v1.Acknowledgement.type:type_name -> reprise.api.v1.Acknowledgement.Type
@@ -18880,148 +18973,149 @@ var file_broker_api_api_proto_depIdxs = []int32{
 	54,  // 188: reprise.api.v1.ShareInfo.ranges:type_name -> reprise.api.v1.ShareRange
 	21,  // 189: reprise.api.v1.AlterShareRequest.topic:type_name -> reprise.api.v1.TopicRef
 	54,  // 190: reprise.api.v1.AlterShareRequest.ranges:type_name -> reprise.api.v1.ShareRange
-	210, // 191: reprise.api.v1.AwaitRecordsRequest.positions:type_name -> reprise.api.v1.AwaitRecordsRequest.Position
-	3,   // 192: reprise.api.v1.AwaitRecordsRequest.isolation:type_name -> reprise.api.v1.Isolation
-	7,   // 193: reprise.api.v1.AwaitRecordsRequest.session:type_name -> reprise.api.v1.AwaitRecordsRequest.Session
-	211, // 194: reprise.api.v1.AwaitRecordsResponse.logs:type_name -> reprise.api.v1.AwaitRecordsResponse.Log
-	21,  // 195: reprise.api.v1.ListOffsetsRequest.topic:type_name -> reprise.api.v1.TopicRef
-	4,   // 196: reprise.api.v1.ListOffsetsRequest.spec:type_name -> reprise.api.v1.OffsetSpec
-	3,   // 197: reprise.api.v1.ListOffsetsRequest.isolation:type_name -> reprise.api.v1.Isolation
-	63,  // 198: reprise.api.v1.ListOffsetsResponse.bounds:type_name -> reprise.api.v1.LogBounds
-	21,  // 199: reprise.api.v1.DeleteRecordsRequest.topic:type_name -> reprise.api.v1.TopicRef
-	21,  // 200: reprise.api.v1.RestoreRecordsRequest.topic:type_name -> reprise.api.v1.TopicRef
-	21,  // 201: reprise.api.v1.AppendAtRequest.topic:type_name -> reprise.api.v1.TopicRef
-	21,  // 202: reprise.api.v1.DescribeProducersRequest.topic:type_name -> reprise.api.v1.TopicRef
-	77,  // 203: reprise.api.v1.DescribeProducersResponse.producers:type_name -> reprise.api.v1.ProducerState
-	84,  // 204: reprise.api.v1.UpdateNodeResponse.addresses:type_name -> reprise.api.v1.NodeAddress
-	21,  // 205: reprise.api.v1.MoveReplicaRequest.topic:type_name -> reprise.api.v1.TopicRef
-	21,  // 206: reprise.api.v1.ReassignRequest.topic:type_name -> reprise.api.v1.TopicRef
-	30,  // 207: reprise.api.v1.ReassignRequest.target:type_name -> reprise.api.v1.Assignment
-	21,  // 208: reprise.api.v1.ElectLeaderRequest.topic:type_name -> reprise.api.v1.TopicRef
-	21,  // 209: reprise.api.v1.RecoverPartitionRequest.topic:type_name -> reprise.api.v1.TopicRef
-	99,  // 210: reprise.api.v1.RecoverPartitionRequest.plan:type_name -> reprise.api.v1.RecoveryPlan
-	99,  // 211: reprise.api.v1.RecoverPartitionResponse.plan:type_name -> reprise.api.v1.RecoveryPlan
-	100, // 212: reprise.api.v1.RecoveryPlan.kept:type_name -> reprise.api.v1.KeptOffsets
-	160, // 213: reprise.api.v1.ResolveRequest.open:type_name -> reprise.api.v1.WriteMarkerRequest
-	108, // 214: reprise.api.v1.DescribeNodeResponse.groups:type_name -> reprise.api.v1.GroupStatus
-	84,  // 215: reprise.api.v1.DescribeNodeResponse.heard:type_name -> reprise.api.v1.NodeAddress
-	17,  // 216: reprise.api.v1.DescribeNodeResponse.dead_links:type_name -> reprise.api.v1.DeadLink
-	107, // 217: reprise.api.v1.DescribeNodeResponse.disk:type_name -> reprise.api.v1.DiskHealth
-	8,   // 218: reprise.api.v1.DiskHealth.state:type_name -> reprise.api.v1.DiskHealth.State
-	110, // 219: reprise.api.v1.GroupStatus.progress:type_name -> reprise.api.v1.PeerProgress
-	109, // 220: reprise.api.v1.GroupStatus.compaction:type_name -> reprise.api.v1.CompactionStatus
-	100, // 221: reprise.api.v1.GroupStatus.if_recovered:type_name -> reprise.api.v1.KeptOffsets
-	21,  // 222: reprise.api.v1.JoinGroupRequest.shard:type_name -> reprise.api.v1.TopicRef
-	5,   // 223: reprise.api.v1.JoinGroupRequest.assignor:type_name -> reprise.api.v1.Assignor
-	21,  // 224: reprise.api.v1.BeatRequest.shard:type_name -> reprise.api.v1.TopicRef
-	113, // 225: reprise.api.v1.BeatRequest.given:type_name -> reprise.api.v1.GroupPartition
-	113, // 226: reprise.api.v1.MembershipResponse.keeps:type_name -> reprise.api.v1.GroupPartition
-	113, // 227: reprise.api.v1.MembershipResponse.gives:type_name -> reprise.api.v1.GroupPartition
-	21,  // 228: reprise.api.v1.LeaveGroupRequest.shard:type_name -> reprise.api.v1.TopicRef
-	113, // 229: reprise.api.v1.GroupOffset.partition:type_name -> reprise.api.v1.GroupPartition
-	21,  // 230: reprise.api.v1.CommitOffsetsRequest.shard:type_name -> reprise.api.v1.TopicRef
-	119, // 231: reprise.api.v1.CommitOffsetsRequest.offsets:type_name -> reprise.api.v1.GroupOffset
-	135, // 232: reprise.api.v1.CommitOffsetsRequest.kafka:type_name -> reprise.api.v1.KafkaMember
-	151, // 233: reprise.api.v1.CommitOffsetsRequest.transactor:type_name -> reprise.api.v1.Transactor
-	21,  // 234: reprise.api.v1.FetchOffsetsRequest.shard:type_name -> reprise.api.v1.TopicRef
-	113, // 235: reprise.api.v1.FetchOffsetsRequest.partitions:type_name -> reprise.api.v1.GroupPartition
-	135, // 236: reprise.api.v1.FetchOffsetsRequest.kafka:type_name -> reprise.api.v1.KafkaMember
-	119, // 237: reprise.api.v1.FetchOffsetsResponse.offsets:type_name -> reprise.api.v1.GroupOffset
-	113, // 238: reprise.api.v1.FetchOffsetsResponse.staged:type_name -> reprise.api.v1.GroupPartition
-	21,  // 239: reprise.api.v1.ResetOffsetsRequest.shard:type_name -> reprise.api.v1.TopicRef
-	119, // 240: reprise.api.v1.ResetOffsetsRequest.offsets:type_name -> reprise.api.v1.GroupOffset
-	21,  // 241: reprise.api.v1.DeleteGroupRequest.shard:type_name -> reprise.api.v1.TopicRef
-	21,  // 242: reprise.api.v1.DescribeGroupRequest.shard:type_name -> reprise.api.v1.TopicRef
-	5,   // 243: reprise.api.v1.DescribeGroupResponse.assignor:type_name -> reprise.api.v1.Assignor
-	130, // 244: reprise.api.v1.DescribeGroupResponse.members:type_name -> reprise.api.v1.GroupMember
-	119, // 245: reprise.api.v1.DescribeGroupResponse.offsets:type_name -> reprise.api.v1.GroupOffset
-	134, // 246: reprise.api.v1.DescribeGroupResponse.mode:type_name -> reprise.api.v1.GroupMode
-	113, // 247: reprise.api.v1.GroupMember.keeps:type_name -> reprise.api.v1.GroupPartition
-	113, // 248: reprise.api.v1.GroupMember.gives:type_name -> reprise.api.v1.GroupPartition
-	113, // 249: reprise.api.v1.GroupMember.target:type_name -> reprise.api.v1.GroupPartition
-	137, // 250: reprise.api.v1.GroupMember.kafka:type_name -> reprise.api.v1.KafkaMemberInfo
-	21,  // 251: reprise.api.v1.ListGroupsRequest.shard:type_name -> reprise.api.v1.TopicRef
-	133, // 252: reprise.api.v1.ListGroupsResponse.groups:type_name -> reprise.api.v1.GroupSummary
-	134, // 253: reprise.api.v1.GroupSummary.mode:type_name -> reprise.api.v1.GroupMode
-	135, // 254: reprise.api.v1.KafkaMemberInfo.member:type_name -> reprise.api.v1.KafkaMember
-	136, // 255: reprise.api.v1.KafkaMemberInfo.client:type_name -> reprise.api.v1.KafkaClient
-	21,  // 256: reprise.api.v1.ClassicJoinRequest.shard:type_name -> reprise.api.v1.TopicRef
-	135, // 257: reprise.api.v1.ClassicJoinRequest.member:type_name -> reprise.api.v1.KafkaMember
-	9,   // 258: reprise.api.v1.ClassicJoinRequest.admission:type_name -> reprise.api.v1.ClassicJoinRequest.Admission
-	136, // 259: reprise.api.v1.ClassicJoinRequest.client:type_name -> reprise.api.v1.KafkaClient
-	138, // 260: reprise.api.v1.ClassicJoinRequest.protocols:type_name -> reprise.api.v1.NamedBytes
-	137, // 261: reprise.api.v1.ClassicJoinResponse.members:type_name -> reprise.api.v1.KafkaMemberInfo
-	21,  // 262: reprise.api.v1.ClassicSyncRequest.shard:type_name -> reprise.api.v1.TopicRef
-	135, // 263: reprise.api.v1.ClassicSyncRequest.member:type_name -> reprise.api.v1.KafkaMember
-	138, // 264: reprise.api.v1.ClassicSyncRequest.assignments:type_name -> reprise.api.v1.NamedBytes
-	21,  // 265: reprise.api.v1.ClassicBeatRequest.shard:type_name -> reprise.api.v1.TopicRef
-	135, // 266: reprise.api.v1.ClassicBeatRequest.member:type_name -> reprise.api.v1.KafkaMember
-	21,  // 267: reprise.api.v1.ConsumerBeatRequest.shard:type_name -> reprise.api.v1.TopicRef
-	135, // 268: reprise.api.v1.ConsumerBeatRequest.member:type_name -> reprise.api.v1.KafkaMember
-	136, // 269: reprise.api.v1.ConsumerBeatRequest.client:type_name -> reprise.api.v1.KafkaClient
-	5,   // 270: reprise.api.v1.ConsumerBeatRequest.assignor:type_name -> reprise.api.v1.Assignor
-	212, // 271: reprise.api.v1.ConsumerBeatRequest.names:type_name -> reprise.api.v1.ConsumerBeatRequest.Names
-	213, // 272: reprise.api.v1.ConsumerBeatRequest.pattern:type_name -> reprise.api.v1.ConsumerBeatRequest.Pattern
-	214, // 273: reprise.api.v1.ConsumerBeatRequest.owned:type_name -> reprise.api.v1.ConsumerBeatRequest.Owned
-	113, // 274: reprise.api.v1.ConsumerBeatResponse.keeps:type_name -> reprise.api.v1.GroupPartition
-	21,  // 275: reprise.api.v1.RemoveMembersRequest.shard:type_name -> reprise.api.v1.TopicRef
-	135, // 276: reprise.api.v1.RemoveMembersRequest.members:type_name -> reprise.api.v1.KafkaMember
-	0,   // 277: reprise.api.v1.RemoveMembersResponse.codes:type_name -> reprise.api.v1.Code
-	21,  // 278: reprise.api.v1.DeleteOffsetsRequest.shard:type_name -> reprise.api.v1.TopicRef
-	113, // 279: reprise.api.v1.DeleteOffsetsRequest.partitions:type_name -> reprise.api.v1.GroupPartition
-	21,  // 280: reprise.api.v1.InitTransactorRequest.shard:type_name -> reprise.api.v1.TopicRef
-	151, // 281: reprise.api.v1.InitTransactorRequest.transactor:type_name -> reprise.api.v1.Transactor
-	21,  // 282: reprise.api.v1.AddToTransactionRequest.shard:type_name -> reprise.api.v1.TopicRef
-	151, // 283: reprise.api.v1.AddToTransactionRequest.transactor:type_name -> reprise.api.v1.Transactor
-	113, // 284: reprise.api.v1.AddToTransactionRequest.partitions:type_name -> reprise.api.v1.GroupPartition
-	21,  // 285: reprise.api.v1.EndTransactionRequest.shard:type_name -> reprise.api.v1.TopicRef
-	151, // 286: reprise.api.v1.EndTransactionRequest.transactor:type_name -> reprise.api.v1.Transactor
-	151, // 287: reprise.api.v1.EnlistRequest.transactor:type_name -> reprise.api.v1.Transactor
-	113, // 288: reprise.api.v1.TransactionInfo.partitions:type_name -> reprise.api.v1.GroupPartition
-	21,  // 289: reprise.api.v1.PauseCommitsRequest.shard:type_name -> reprise.api.v1.TopicRef
-	165, // 290: reprise.api.v1.PauseCommitsRequest.resume:type_name -> reprise.api.v1.CommitPause
-	165, // 291: reprise.api.v1.PauseCommitsResponse.pause:type_name -> reprise.api.v1.CommitPause
-	21,  // 292: reprise.api.v1.ListTransactionsRequest.shard:type_name -> reprise.api.v1.TopicRef
-	162, // 293: reprise.api.v1.ListTransactionsResponse.transactions:type_name -> reprise.api.v1.TransactionInfo
-	21,  // 294: reprise.api.v1.DescribeTransactionRequest.shard:type_name -> reprise.api.v1.TopicRef
-	162, // 295: reprise.api.v1.DescribeTransactionResponse.transaction:type_name -> reprise.api.v1.TransactionInfo
-	21,  // 296: reprise.api.v1.AbortTransactionRequest.shard:type_name -> reprise.api.v1.TopicRef
-	174, // 297: reprise.api.v1.PutUserRequest.credential:type_name -> reprise.api.v1.ScramCredential
-	174, // 298: reprise.api.v1.PutUserRequest.credential_sha512:type_name -> reprise.api.v1.ScramCredential
-	174, // 299: reprise.api.v1.AlterCredentialRequest.credential:type_name -> reprise.api.v1.ScramCredential
-	11,  // 300: reprise.api.v1.AuthorizeRequest.resource:type_name -> reprise.api.v1.Acl.Resource
-	10,  // 301: reprise.api.v1.AuthorizeRequest.operation:type_name -> reprise.api.v1.Acl.Operation
-	183, // 302: reprise.api.v1.AuthorizeResponse.resources:type_name -> reprise.api.v1.Authorized
-	11,  // 303: reprise.api.v1.Authorized.resource:type_name -> reprise.api.v1.Acl.Resource
-	10,  // 304: reprise.api.v1.Authorized.operations:type_name -> reprise.api.v1.Acl.Operation
-	188, // 305: reprise.api.v1.DescribeUsersResponse.users:type_name -> reprise.api.v1.UserInfo
-	174, // 306: reprise.api.v1.UserInfo.credential:type_name -> reprise.api.v1.ScramCredential
-	174, // 307: reprise.api.v1.UserInfo.credential_sha512:type_name -> reprise.api.v1.ScramCredential
-	10,  // 308: reprise.api.v1.Acl.operation:type_name -> reprise.api.v1.Acl.Operation
-	11,  // 309: reprise.api.v1.Acl.resource:type_name -> reprise.api.v1.Acl.Resource
-	12,  // 310: reprise.api.v1.Acl.pattern:type_name -> reprise.api.v1.Acl.Pattern
-	13,  // 311: reprise.api.v1.Acl.permission:type_name -> reprise.api.v1.Acl.Permission
-	189, // 312: reprise.api.v1.CreateAclsRequest.acls:type_name -> reprise.api.v1.Acl
-	189, // 313: reprise.api.v1.DeleteAclsRequest.filters:type_name -> reprise.api.v1.Acl
-	189, // 314: reprise.api.v1.DeleteAclsResponse.deleted:type_name -> reprise.api.v1.Acl
-	189, // 315: reprise.api.v1.DescribeAclsRequest.filter:type_name -> reprise.api.v1.Acl
-	189, // 316: reprise.api.v1.DescribeAclsResponse.acls:type_name -> reprise.api.v1.Acl
-	199, // 317: reprise.api.v1.PeerBatch.raft:type_name -> reprise.api.v1.RaftMessage
-	200, // 318: reprise.api.v1.PeerBatch.leaders:type_name -> reprise.api.v1.LeaderHint
-	198, // 319: reprise.api.v1.PeerBatch.parts:type_name -> reprise.api.v1.EntryPart
-	197, // 320: reprise.api.v1.PeerBatch.disk:type_name -> reprise.api.v1.DiskSpeed
-	199, // 321: reprise.api.v1.EntryPart.append:type_name -> reprise.api.v1.RaftMessage
-	201, // 322: reprise.api.v1.AlterQuotasRequest.quotas:type_name -> reprise.api.v1.Quota
-	201, // 323: reprise.api.v1.DescribeQuotasResponse.quotas:type_name -> reprise.api.v1.Quota
-	21,  // 324: reprise.api.v1.AcquireRequest.Source.topic:type_name -> reprise.api.v1.TopicRef
-	20,  // 325: reprise.api.v1.Acquisition.Refusal.error:type_name -> reprise.api.v1.Error
-	21,  // 326: reprise.api.v1.AwaitRecordsRequest.Position.topic:type_name -> reprise.api.v1.TopicRef
-	113, // 327: reprise.api.v1.ConsumerBeatRequest.Owned.partitions:type_name -> reprise.api.v1.GroupPartition
-	328, // [328:328] is the sub-list for method output_type
-	328, // [328:328] is the sub-list for method input_type
-	328, // [328:328] is the sub-list for extension type_name
-	328, // [328:328] is the sub-list for extension extendee
-	0,   // [0:328] is the sub-list for field type_name
+	64,  // 191: reprise.api.v1.LogBounds.leaps:type_name -> reprise.api.v1.OffsetLeap
+	211, // 192: reprise.api.v1.AwaitRecordsRequest.positions:type_name -> reprise.api.v1.AwaitRecordsRequest.Position
+	3,   // 193: reprise.api.v1.AwaitRecordsRequest.isolation:type_name -> reprise.api.v1.Isolation
+	7,   // 194: reprise.api.v1.AwaitRecordsRequest.session:type_name -> reprise.api.v1.AwaitRecordsRequest.Session
+	212, // 195: reprise.api.v1.AwaitRecordsResponse.logs:type_name -> reprise.api.v1.AwaitRecordsResponse.Log
+	21,  // 196: reprise.api.v1.ListOffsetsRequest.topic:type_name -> reprise.api.v1.TopicRef
+	4,   // 197: reprise.api.v1.ListOffsetsRequest.spec:type_name -> reprise.api.v1.OffsetSpec
+	3,   // 198: reprise.api.v1.ListOffsetsRequest.isolation:type_name -> reprise.api.v1.Isolation
+	63,  // 199: reprise.api.v1.ListOffsetsResponse.bounds:type_name -> reprise.api.v1.LogBounds
+	21,  // 200: reprise.api.v1.DeleteRecordsRequest.topic:type_name -> reprise.api.v1.TopicRef
+	21,  // 201: reprise.api.v1.RestoreRecordsRequest.topic:type_name -> reprise.api.v1.TopicRef
+	21,  // 202: reprise.api.v1.AppendAtRequest.topic:type_name -> reprise.api.v1.TopicRef
+	21,  // 203: reprise.api.v1.DescribeProducersRequest.topic:type_name -> reprise.api.v1.TopicRef
+	78,  // 204: reprise.api.v1.DescribeProducersResponse.producers:type_name -> reprise.api.v1.ProducerState
+	85,  // 205: reprise.api.v1.UpdateNodeResponse.addresses:type_name -> reprise.api.v1.NodeAddress
+	21,  // 206: reprise.api.v1.MoveReplicaRequest.topic:type_name -> reprise.api.v1.TopicRef
+	21,  // 207: reprise.api.v1.ReassignRequest.topic:type_name -> reprise.api.v1.TopicRef
+	30,  // 208: reprise.api.v1.ReassignRequest.target:type_name -> reprise.api.v1.Assignment
+	21,  // 209: reprise.api.v1.ElectLeaderRequest.topic:type_name -> reprise.api.v1.TopicRef
+	21,  // 210: reprise.api.v1.RecoverPartitionRequest.topic:type_name -> reprise.api.v1.TopicRef
+	100, // 211: reprise.api.v1.RecoverPartitionRequest.plan:type_name -> reprise.api.v1.RecoveryPlan
+	100, // 212: reprise.api.v1.RecoverPartitionResponse.plan:type_name -> reprise.api.v1.RecoveryPlan
+	101, // 213: reprise.api.v1.RecoveryPlan.kept:type_name -> reprise.api.v1.KeptOffsets
+	161, // 214: reprise.api.v1.ResolveRequest.open:type_name -> reprise.api.v1.WriteMarkerRequest
+	109, // 215: reprise.api.v1.DescribeNodeResponse.groups:type_name -> reprise.api.v1.GroupStatus
+	85,  // 216: reprise.api.v1.DescribeNodeResponse.heard:type_name -> reprise.api.v1.NodeAddress
+	17,  // 217: reprise.api.v1.DescribeNodeResponse.dead_links:type_name -> reprise.api.v1.DeadLink
+	108, // 218: reprise.api.v1.DescribeNodeResponse.disk:type_name -> reprise.api.v1.DiskHealth
+	8,   // 219: reprise.api.v1.DiskHealth.state:type_name -> reprise.api.v1.DiskHealth.State
+	111, // 220: reprise.api.v1.GroupStatus.progress:type_name -> reprise.api.v1.PeerProgress
+	110, // 221: reprise.api.v1.GroupStatus.compaction:type_name -> reprise.api.v1.CompactionStatus
+	101, // 222: reprise.api.v1.GroupStatus.if_recovered:type_name -> reprise.api.v1.KeptOffsets
+	21,  // 223: reprise.api.v1.JoinGroupRequest.shard:type_name -> reprise.api.v1.TopicRef
+	5,   // 224: reprise.api.v1.JoinGroupRequest.assignor:type_name -> reprise.api.v1.Assignor
+	21,  // 225: reprise.api.v1.BeatRequest.shard:type_name -> reprise.api.v1.TopicRef
+	114, // 226: reprise.api.v1.BeatRequest.given:type_name -> reprise.api.v1.GroupPartition
+	114, // 227: reprise.api.v1.MembershipResponse.keeps:type_name -> reprise.api.v1.GroupPartition
+	114, // 228: reprise.api.v1.MembershipResponse.gives:type_name -> reprise.api.v1.GroupPartition
+	21,  // 229: reprise.api.v1.LeaveGroupRequest.shard:type_name -> reprise.api.v1.TopicRef
+	114, // 230: reprise.api.v1.GroupOffset.partition:type_name -> reprise.api.v1.GroupPartition
+	21,  // 231: reprise.api.v1.CommitOffsetsRequest.shard:type_name -> reprise.api.v1.TopicRef
+	120, // 232: reprise.api.v1.CommitOffsetsRequest.offsets:type_name -> reprise.api.v1.GroupOffset
+	136, // 233: reprise.api.v1.CommitOffsetsRequest.kafka:type_name -> reprise.api.v1.KafkaMember
+	152, // 234: reprise.api.v1.CommitOffsetsRequest.transactor:type_name -> reprise.api.v1.Transactor
+	21,  // 235: reprise.api.v1.FetchOffsetsRequest.shard:type_name -> reprise.api.v1.TopicRef
+	114, // 236: reprise.api.v1.FetchOffsetsRequest.partitions:type_name -> reprise.api.v1.GroupPartition
+	136, // 237: reprise.api.v1.FetchOffsetsRequest.kafka:type_name -> reprise.api.v1.KafkaMember
+	120, // 238: reprise.api.v1.FetchOffsetsResponse.offsets:type_name -> reprise.api.v1.GroupOffset
+	114, // 239: reprise.api.v1.FetchOffsetsResponse.staged:type_name -> reprise.api.v1.GroupPartition
+	21,  // 240: reprise.api.v1.ResetOffsetsRequest.shard:type_name -> reprise.api.v1.TopicRef
+	120, // 241: reprise.api.v1.ResetOffsetsRequest.offsets:type_name -> reprise.api.v1.GroupOffset
+	21,  // 242: reprise.api.v1.DeleteGroupRequest.shard:type_name -> reprise.api.v1.TopicRef
+	21,  // 243: reprise.api.v1.DescribeGroupRequest.shard:type_name -> reprise.api.v1.TopicRef
+	5,   // 244: reprise.api.v1.DescribeGroupResponse.assignor:type_name -> reprise.api.v1.Assignor
+	131, // 245: reprise.api.v1.DescribeGroupResponse.members:type_name -> reprise.api.v1.GroupMember
+	120, // 246: reprise.api.v1.DescribeGroupResponse.offsets:type_name -> reprise.api.v1.GroupOffset
+	135, // 247: reprise.api.v1.DescribeGroupResponse.mode:type_name -> reprise.api.v1.GroupMode
+	114, // 248: reprise.api.v1.GroupMember.keeps:type_name -> reprise.api.v1.GroupPartition
+	114, // 249: reprise.api.v1.GroupMember.gives:type_name -> reprise.api.v1.GroupPartition
+	114, // 250: reprise.api.v1.GroupMember.target:type_name -> reprise.api.v1.GroupPartition
+	138, // 251: reprise.api.v1.GroupMember.kafka:type_name -> reprise.api.v1.KafkaMemberInfo
+	21,  // 252: reprise.api.v1.ListGroupsRequest.shard:type_name -> reprise.api.v1.TopicRef
+	134, // 253: reprise.api.v1.ListGroupsResponse.groups:type_name -> reprise.api.v1.GroupSummary
+	135, // 254: reprise.api.v1.GroupSummary.mode:type_name -> reprise.api.v1.GroupMode
+	136, // 255: reprise.api.v1.KafkaMemberInfo.member:type_name -> reprise.api.v1.KafkaMember
+	137, // 256: reprise.api.v1.KafkaMemberInfo.client:type_name -> reprise.api.v1.KafkaClient
+	21,  // 257: reprise.api.v1.ClassicJoinRequest.shard:type_name -> reprise.api.v1.TopicRef
+	136, // 258: reprise.api.v1.ClassicJoinRequest.member:type_name -> reprise.api.v1.KafkaMember
+	9,   // 259: reprise.api.v1.ClassicJoinRequest.admission:type_name -> reprise.api.v1.ClassicJoinRequest.Admission
+	137, // 260: reprise.api.v1.ClassicJoinRequest.client:type_name -> reprise.api.v1.KafkaClient
+	139, // 261: reprise.api.v1.ClassicJoinRequest.protocols:type_name -> reprise.api.v1.NamedBytes
+	138, // 262: reprise.api.v1.ClassicJoinResponse.members:type_name -> reprise.api.v1.KafkaMemberInfo
+	21,  // 263: reprise.api.v1.ClassicSyncRequest.shard:type_name -> reprise.api.v1.TopicRef
+	136, // 264: reprise.api.v1.ClassicSyncRequest.member:type_name -> reprise.api.v1.KafkaMember
+	139, // 265: reprise.api.v1.ClassicSyncRequest.assignments:type_name -> reprise.api.v1.NamedBytes
+	21,  // 266: reprise.api.v1.ClassicBeatRequest.shard:type_name -> reprise.api.v1.TopicRef
+	136, // 267: reprise.api.v1.ClassicBeatRequest.member:type_name -> reprise.api.v1.KafkaMember
+	21,  // 268: reprise.api.v1.ConsumerBeatRequest.shard:type_name -> reprise.api.v1.TopicRef
+	136, // 269: reprise.api.v1.ConsumerBeatRequest.member:type_name -> reprise.api.v1.KafkaMember
+	137, // 270: reprise.api.v1.ConsumerBeatRequest.client:type_name -> reprise.api.v1.KafkaClient
+	5,   // 271: reprise.api.v1.ConsumerBeatRequest.assignor:type_name -> reprise.api.v1.Assignor
+	213, // 272: reprise.api.v1.ConsumerBeatRequest.names:type_name -> reprise.api.v1.ConsumerBeatRequest.Names
+	214, // 273: reprise.api.v1.ConsumerBeatRequest.pattern:type_name -> reprise.api.v1.ConsumerBeatRequest.Pattern
+	215, // 274: reprise.api.v1.ConsumerBeatRequest.owned:type_name -> reprise.api.v1.ConsumerBeatRequest.Owned
+	114, // 275: reprise.api.v1.ConsumerBeatResponse.keeps:type_name -> reprise.api.v1.GroupPartition
+	21,  // 276: reprise.api.v1.RemoveMembersRequest.shard:type_name -> reprise.api.v1.TopicRef
+	136, // 277: reprise.api.v1.RemoveMembersRequest.members:type_name -> reprise.api.v1.KafkaMember
+	0,   // 278: reprise.api.v1.RemoveMembersResponse.codes:type_name -> reprise.api.v1.Code
+	21,  // 279: reprise.api.v1.DeleteOffsetsRequest.shard:type_name -> reprise.api.v1.TopicRef
+	114, // 280: reprise.api.v1.DeleteOffsetsRequest.partitions:type_name -> reprise.api.v1.GroupPartition
+	21,  // 281: reprise.api.v1.InitTransactorRequest.shard:type_name -> reprise.api.v1.TopicRef
+	152, // 282: reprise.api.v1.InitTransactorRequest.transactor:type_name -> reprise.api.v1.Transactor
+	21,  // 283: reprise.api.v1.AddToTransactionRequest.shard:type_name -> reprise.api.v1.TopicRef
+	152, // 284: reprise.api.v1.AddToTransactionRequest.transactor:type_name -> reprise.api.v1.Transactor
+	114, // 285: reprise.api.v1.AddToTransactionRequest.partitions:type_name -> reprise.api.v1.GroupPartition
+	21,  // 286: reprise.api.v1.EndTransactionRequest.shard:type_name -> reprise.api.v1.TopicRef
+	152, // 287: reprise.api.v1.EndTransactionRequest.transactor:type_name -> reprise.api.v1.Transactor
+	152, // 288: reprise.api.v1.EnlistRequest.transactor:type_name -> reprise.api.v1.Transactor
+	114, // 289: reprise.api.v1.TransactionInfo.partitions:type_name -> reprise.api.v1.GroupPartition
+	21,  // 290: reprise.api.v1.PauseCommitsRequest.shard:type_name -> reprise.api.v1.TopicRef
+	166, // 291: reprise.api.v1.PauseCommitsRequest.resume:type_name -> reprise.api.v1.CommitPause
+	166, // 292: reprise.api.v1.PauseCommitsResponse.pause:type_name -> reprise.api.v1.CommitPause
+	21,  // 293: reprise.api.v1.ListTransactionsRequest.shard:type_name -> reprise.api.v1.TopicRef
+	163, // 294: reprise.api.v1.ListTransactionsResponse.transactions:type_name -> reprise.api.v1.TransactionInfo
+	21,  // 295: reprise.api.v1.DescribeTransactionRequest.shard:type_name -> reprise.api.v1.TopicRef
+	163, // 296: reprise.api.v1.DescribeTransactionResponse.transaction:type_name -> reprise.api.v1.TransactionInfo
+	21,  // 297: reprise.api.v1.AbortTransactionRequest.shard:type_name -> reprise.api.v1.TopicRef
+	175, // 298: reprise.api.v1.PutUserRequest.credential:type_name -> reprise.api.v1.ScramCredential
+	175, // 299: reprise.api.v1.PutUserRequest.credential_sha512:type_name -> reprise.api.v1.ScramCredential
+	175, // 300: reprise.api.v1.AlterCredentialRequest.credential:type_name -> reprise.api.v1.ScramCredential
+	11,  // 301: reprise.api.v1.AuthorizeRequest.resource:type_name -> reprise.api.v1.Acl.Resource
+	10,  // 302: reprise.api.v1.AuthorizeRequest.operation:type_name -> reprise.api.v1.Acl.Operation
+	184, // 303: reprise.api.v1.AuthorizeResponse.resources:type_name -> reprise.api.v1.Authorized
+	11,  // 304: reprise.api.v1.Authorized.resource:type_name -> reprise.api.v1.Acl.Resource
+	10,  // 305: reprise.api.v1.Authorized.operations:type_name -> reprise.api.v1.Acl.Operation
+	189, // 306: reprise.api.v1.DescribeUsersResponse.users:type_name -> reprise.api.v1.UserInfo
+	175, // 307: reprise.api.v1.UserInfo.credential:type_name -> reprise.api.v1.ScramCredential
+	175, // 308: reprise.api.v1.UserInfo.credential_sha512:type_name -> reprise.api.v1.ScramCredential
+	10,  // 309: reprise.api.v1.Acl.operation:type_name -> reprise.api.v1.Acl.Operation
+	11,  // 310: reprise.api.v1.Acl.resource:type_name -> reprise.api.v1.Acl.Resource
+	12,  // 311: reprise.api.v1.Acl.pattern:type_name -> reprise.api.v1.Acl.Pattern
+	13,  // 312: reprise.api.v1.Acl.permission:type_name -> reprise.api.v1.Acl.Permission
+	190, // 313: reprise.api.v1.CreateAclsRequest.acls:type_name -> reprise.api.v1.Acl
+	190, // 314: reprise.api.v1.DeleteAclsRequest.filters:type_name -> reprise.api.v1.Acl
+	190, // 315: reprise.api.v1.DeleteAclsResponse.deleted:type_name -> reprise.api.v1.Acl
+	190, // 316: reprise.api.v1.DescribeAclsRequest.filter:type_name -> reprise.api.v1.Acl
+	190, // 317: reprise.api.v1.DescribeAclsResponse.acls:type_name -> reprise.api.v1.Acl
+	200, // 318: reprise.api.v1.PeerBatch.raft:type_name -> reprise.api.v1.RaftMessage
+	201, // 319: reprise.api.v1.PeerBatch.leaders:type_name -> reprise.api.v1.LeaderHint
+	199, // 320: reprise.api.v1.PeerBatch.parts:type_name -> reprise.api.v1.EntryPart
+	198, // 321: reprise.api.v1.PeerBatch.disk:type_name -> reprise.api.v1.DiskSpeed
+	200, // 322: reprise.api.v1.EntryPart.append:type_name -> reprise.api.v1.RaftMessage
+	202, // 323: reprise.api.v1.AlterQuotasRequest.quotas:type_name -> reprise.api.v1.Quota
+	202, // 324: reprise.api.v1.DescribeQuotasResponse.quotas:type_name -> reprise.api.v1.Quota
+	21,  // 325: reprise.api.v1.AcquireRequest.Source.topic:type_name -> reprise.api.v1.TopicRef
+	20,  // 326: reprise.api.v1.Acquisition.Refusal.error:type_name -> reprise.api.v1.Error
+	21,  // 327: reprise.api.v1.AwaitRecordsRequest.Position.topic:type_name -> reprise.api.v1.TopicRef
+	114, // 328: reprise.api.v1.ConsumerBeatRequest.Owned.partitions:type_name -> reprise.api.v1.GroupPartition
+	329, // [329:329] is the sub-list for method output_type
+	329, // [329:329] is the sub-list for method input_type
+	329, // [329:329] is the sub-list for extension type_name
+	329, // [329:329] is the sub-list for extension extendee
+	0,   // [0:329] is the sub-list for field type_name
 }
 
 func init() { file_broker_api_api_proto_init() }
@@ -19184,21 +19278,21 @@ func file_broker_api_api_proto_init() {
 	}
 	file_broker_api_api_proto_msgTypes[10].OneofWrappers = []any{}
 	file_broker_api_api_proto_msgTypes[37].OneofWrappers = []any{}
-	file_broker_api_api_proto_msgTypes[63].OneofWrappers = []any{}
-	file_broker_api_api_proto_msgTypes[94].OneofWrappers = []any{}
-	file_broker_api_api_proto_msgTypes[96].OneofWrappers = []any{}
-	file_broker_api_api_proto_msgTypes[105].OneofWrappers = []any{}
-	file_broker_api_api_proto_msgTypes[131].OneofWrappers = []any{}
-	file_broker_api_api_proto_msgTypes[187].OneofWrappers = []any{}
-	file_broker_api_api_proto_msgTypes[196].OneofWrappers = []any{}
+	file_broker_api_api_proto_msgTypes[64].OneofWrappers = []any{}
+	file_broker_api_api_proto_msgTypes[95].OneofWrappers = []any{}
+	file_broker_api_api_proto_msgTypes[97].OneofWrappers = []any{}
+	file_broker_api_api_proto_msgTypes[106].OneofWrappers = []any{}
+	file_broker_api_api_proto_msgTypes[132].OneofWrappers = []any{}
+	file_broker_api_api_proto_msgTypes[188].OneofWrappers = []any{}
 	file_broker_api_api_proto_msgTypes[197].OneofWrappers = []any{}
+	file_broker_api_api_proto_msgTypes[198].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_broker_api_api_proto_rawDesc), len(file_broker_api_api_proto_rawDesc)),
 			NumEnums:      14,
-			NumMessages:   201,
+			NumMessages:   202,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

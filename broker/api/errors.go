@@ -24,6 +24,8 @@ var Traits = map[Code]Trait{
 	Code_LOG_DAMAGED:      {true, true, "a part of the log cannot be read on the leader's disk; retry after a pause: the leader repairs the log if another replica has this part"},
 	Code_MOVE_IN_PROGRESS: {true, true, "another change of this group's replicas is under way; retry when it is done"},
 
+	Code_NOT_ENOUGH_REPLICAS: {true, true, "fewer replicas would acknowledge the record than the topic's min.insync.replicas; retry when the partition has more, or lower the config"},
+
 	Code_LEADERSHIP_LOST: {true, false, "the leader changed while the request was under way; only an idempotent request may be repeated"},
 	Code_TIMED_OUT:       {true, false, "no answer within the time allowed; only an idempotent request may be repeated"},
 	Code_DISCONNECTED:    {true, false, "the link broke while the request was under way; only an idempotent request may be repeated"},

@@ -16,6 +16,7 @@ const (
 	CodeShuttingDown               Code = api.Code_SHUTTING_DOWN
 	CodeMetaUnavailable            Code = api.Code_META_UNAVAILABLE
 	CodeStorageFull                Code = api.Code_STORAGE_FULL
+	CodeNotEnoughReplicas          Code = api.Code_NOT_ENOUGH_REPLICAS
 	CodeLogDamaged                 Code = api.Code_LOG_DAMAGED
 	CodeMoveInProgress             Code = api.Code_MOVE_IN_PROGRESS
 	CodeLeadershipLost             Code = api.Code_LEADERSHIP_LOST

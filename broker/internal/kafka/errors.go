@@ -104,6 +104,7 @@ const (
 // codes has the errors that mean the same in every request.
 var codes = map[api.Code]int16{
 	api.Code_OK:                           codeNone,
+	api.Code_NOT_ENOUGH_REPLICAS:          codeNotEnoughReplicas,
 	api.Code_STORAGE_FULL:                 codeStorageError,
 	api.Code_LOG_DAMAGED:                  codeStorageError,
 	api.Code_MOVE_IN_PROGRESS:             codeReassignmentInProgress,
