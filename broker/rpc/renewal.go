@@ -221,6 +221,7 @@ func (t TLS) parse(texts pemTexts) (*loadedTLS, error) {
 		pool.AddCert(c)
 	}
 	l.RootCAs, l.ClientCAs, l.ClientAuth = pool, pool, tls.RequireAndVerifyClientCert
+	l.VerifyConnection = checkIssuers
 	if t.Requested {
 		l.ClientAuth = tls.VerifyClientCertIfGiven
 	}
