@@ -46,6 +46,7 @@ func TestDeployedUnit(t *testing.T) {
 func wantContainerChecked(t *testing.T, args []string, variables map[string]string) {
 	t.Helper()
 	t.Chdir(t.TempDir())
+	t.Setenv("REPRISE_VOLATILE", "true") // the temporary folder may be in memory
 	for name, value := range variables {
 		t.Setenv(name, value)
 	}

@@ -35,6 +35,7 @@ func enterSecrets(t *testing.T) {
 	}
 	saveText(t, "peer.secret", "hush")
 	saveText(t, "admin.password", "hush")
+	saveText(t, "metrics.token", "hush")
 	saveText(t, "binary", "hush\x01")
 }
 

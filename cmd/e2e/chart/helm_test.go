@@ -64,6 +64,10 @@ type object struct {
 		DNSNames    []string `yaml:"dnsNames"`
 		IPAddresses []string `yaml:"ipAddresses"`
 		Groups      any
+		Ingress     []struct {
+			Ports []struct{ Port int }
+			From  []any
+		}
 	}
 }
 

@@ -22,11 +22,11 @@ const manifestHeader = `# Three nodes on three machines. Set the image before yo
 # There is neither TLS nor authentication: whoever reaches the pods can read and change everything.
 # The Helm chart can add both; see docs/guides/kubernetes.md.
 #
-# "make manifest" writes this file from the chart's default values.
+# "make manifest" writes this file from the chart's default values, with insecure=true.
 `
 
 func TestManifestIsCurrent(t *testing.T) {
-	rendered := processtest.Must(t, template(t), "")
+	rendered := processtest.Must(t, template(t, "--set", "insecure=true"), "")
 	// Helm 3 and Helm 4 differ in their blank lines.
 	want := manifestHeader + regexp.MustCompile(`(?m)^(# Source: .*)?\n`).ReplaceAllString(rendered, "")
 	if strings.Contains(want, "."+namespace+".") {

@@ -18,9 +18,8 @@ import (
 )
 
 type podSpec struct {
-	InitContainers []container `yaml:"initContainers"`
-	Containers     []container
-	Volumes        []struct {
+	Containers []container
+	Volumes    []struct {
 		Name      string
 		source    `yaml:",inline"`
 		Projected struct{ Sources []source }
@@ -92,6 +91,7 @@ func newKubelet(t *testing.T, r release) *kubelet {
 		"own-tls":          own,
 		"public-tls":       issue([]string{"*.kafka.example.org"}, nil),
 		"reprise-auth":     {"peer-secret": "hush", "admin-password": "hush-admin"},
+		"metrics":          {"token": "hush-metrics"},
 		"shop-login":       {"password": "hush-shop"},
 		"kube-root-ca.crt": {"ca.crt": own["ca.crt"]},
 	}}
@@ -130,6 +130,7 @@ func (k *kubelet) command(t *testing.T, name string, pod podSpec, c container) *
 		return strings.NewReplacer(local...).Replace(strings.NewReplacer(variables...).Replace(text))
 	}
 	command := processtest.Reprise.Command(t)
+	command.Env = []string{"REPRISE_VOLATILE=true"} // the temporary folder may be in memory
 	for _, e := range c.Env {
 		value := expand(e.Value + fields[e.ValueFrom.FieldRef.FieldPath])
 		variables = append(variables, "$("+e.Name+")", value)

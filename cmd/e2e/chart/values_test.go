@@ -4,12 +4,12 @@ package chart
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
 	"reflect"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 
@@ -61,6 +61,13 @@ func TestBadValuesAreRefused(t *testing.T) {
 		outside = "outside.enabled=true,outside.host=a{pod},"
 	)
 	for values, want := range map[string]string{
+		"replicas=3":                   "accept that with insecure=true",
+		tls + "inside.clientAuth=none": "accept that with insecure=true",
+		tls + auth + "inside.security=PLAINTEXT+SASL_SSL":   "accept that with insecure=true",
+		tls + auth + outside + "outside.security=PLAINTEXT": "accept that with insecure=true",
+		tls + auth + "settings.peer-auth=optional":          "accept that with insecure=true",
+		tls + "settings.insecure=true":                      "see the value insecure",
+		tls + "monitoring.podMonitor.enabled=true":          "Prometheus needs a token",
 		"replica=5":                                 "replica",
 		"replicas=0":                                "replicas",
 		"shrinkTo=2":                                "shrinkTo differs",
@@ -116,10 +123,23 @@ func TestServicesMatchAdvertisedPorts(t *testing.T) {
 	}
 }
 
+func TestOnlyNamedPodsReachTheMetrics(t *testing.T) {
+	for want, args := range map[string][]string{
+		"[{[{9092} {8081}] []} {[{9640}] [map[podSelector:map[]]]}]": {"--set", "insecure=true"},
+		"[{[{9092} {8081}] []}]":                             {"--set", "insecure=true", "--set-json", "networkPolicy.metricsFrom=[]"},
+		"{[{9094}] []} {[{9640}] [map[podSelector:map[]]]}]": {"--values", "testdata/node-ports.yaml"},
+		"map[team:shop]]]]} {[{9640}] [map[namespaceSelector:map[matchLabels:map[team:monitoring]]]]}]": {"--values", "testdata/metrics-token.yaml"},
+	} {
+		if got := fmt.Sprint(render(t, args...)["NetworkPolicy/reprise"].Spec.Ingress); !strings.HasSuffix(got, want) {
+			t.Errorf("%q: the rules are %s, want them to end in %s", args, got, want)
+		}
+	}
+}
+
 // A node reads its settings file only when it starts.
 func TestChangedRackRestartsPods(t *testing.T) {
-	before := render(t, "--set", "racks.list={a,b,c}")["StatefulSet/reprise"].Spec.Template
-	after := render(t, "--set", "racks.list={a,b,d}")["StatefulSet/reprise"].Spec.Template
+	before := render(t, "--set", "insecure=true,racks.list={a,b,c}")["StatefulSet/reprise"].Spec.Template
+	after := render(t, "--set", "insecure=true,racks.list={a,b,d}")["StatefulSet/reprise"].Spec.Template
 	if reflect.DeepEqual(before, after) {
 		t.Error("the pods' template has not changed")
 	}
@@ -164,7 +184,8 @@ func TestMonitoringHasTheShippedFiles(t *testing.T) {
 	}
 }
 
-// The Job creates users and ACLs on a real node. When it runs again, it takes a changed password from its Secret.
+// The Job creates users and ACLs on a real node. When it runs again, it takes a changed password from its Secret,
+// and revokes what has left the values.
 func TestJobCreatesUsers(t *testing.T) {
 	t.Parallel()
 	r := render(t, "--values", "testdata/users.yaml", "--set", "replicas=1")
@@ -194,22 +215,26 @@ func TestJobCreatesUsers(t *testing.T) {
 		return nil
 	})
 
-	job := r["Job/reprise-users"].Spec.Template
-	if job.Metadata.Labels["app"] != "" {
+	if r["Job/reprise-users"].Spec.Template.Metadata.Labels["app"] != "" {
 		t.Error("the Job's pod counts as a node")
 	}
-	for _, password := range []string{"first", "second"} {
-		k.files["shop-login"]["password"] = password
-		for _, c := range slices.Concat(job.Spec.InitContainers, job.Spec.Containers) {
-			processtest.Must(t, k.command(t, "reprise-users", job.Spec, c), "")
-		}
-		file := filepath.Join(t.TempDir(), "password")
-		if err := os.WriteFile(file, []byte(password), 0o600); err != nil {
+	for _, step := range []struct{ values, password, refusal string }{
+		{"{}", "first", ""},
+		{"{}", "second", ""},
+		{`{"auth": {"acls": []}}`, "second", "TOPIC_AUTHORIZATION_FAILED"},
+		{`{"auth": {"acls": [], "users": []}}`, "second", "SASL_AUTHENTICATION_FAILED"},
+	} {
+		folder := t.TempDir()
+		values, password := filepath.Join(folder, "values.yaml"), filepath.Join(folder, "password")
+		if err := errors.Join(os.WriteFile(values, []byte(step.values), 0o600), os.WriteFile(password, []byte(step.password), 0o600)); err != nil {
 			t.Fatal(err)
 		}
-		got := inPod("produce", "--topic=orders", "--user=shop", "--password-file", file, "hello")
-		if got.Code != 0 {
-			t.Errorf("with the %s password: %+v", password, got)
+		k.files["shop-login"]["password"] = step.password
+		job := render(t, "--values", "testdata/users.yaml", "--values", values)["Job/reprise-users"].Spec.Template.Spec
+		processtest.Must(t, k.command(t, "reprise-users", job, job.Containers[0]), "")
+		got := inPod("produce", "--topic=orders", "--user=shop", "--password-file", password, "hello")
+		if (got.Code == 0) != (step.refusal == "") || !strings.Contains(got.Errors, step.refusal) {
+			t.Errorf("with the values %s and the %s password: %+v", step.values, step.password, got)
 		}
 	}
 }

@@ -38,7 +38,7 @@ func upgradeManifest(t *testing.T) {
 	c.createTopic(t)
 	c.verify(t, "upgrade", func() {
 		step(t, "upgrading to the chart")
-		helm(t, "--take-ownership", "--force-conflicts", "--set", "createCluster=false")
+		helm(t, "--take-ownership", "--force-conflicts", "--set", "insecure=true,createCluster=false")
 		awaitRollout(t)
 		c.wantRelease(t, today)
 	})
@@ -93,7 +93,7 @@ func TestKubelet(t *testing.T) {
 	startKubelet(t, startControlPlane(t))
 	c := enterNamespace(t, "real")
 	step(t, "installing the chart")
-	helm(t, "--set", "onePodPerMachine=false,resources.requests.cpu=300m,settings.election-timeout="+electionTimeout)
+	helm(t, "--set", "insecure=true,onePodPerMachine=false,resources.requests.cpu=300m,settings.election-timeout="+electionTimeout)
 	awaitRollout(t)
 	c.createTopic(t)
 	c.wantRelease(t, today)

@@ -1,4 +1,4 @@
 # want: empty-folder: replace
 # want: cluster-size: 3
 # want: insecure: true
-{}
+insecure: true

@@ -1,3 +1,4 @@
 # want: journal: /
 storage:
   journal: {size: 2Gi, className: fast}
+insecure: true

@@ -3,3 +3,4 @@ tls: {certManager: {issuerRef: {name: ca}}}
 auth: {enabled: true, secretName: reprise-auth}
 inside: {security: PLAINTEXT}
 outside: {enabled: true, host: "{pod}.kafka.example.org", security: SASL_SSL}
+insecure: true

@@ -27,3 +27,4 @@ priorityClassName: important
 commonLabels: {team: platform}
 podAnnotations: {example.org/owner: platform}
 podSecurityContext: {runAsUser: null, runAsGroup: null, fsGroup: null}
+insecure: true

@@ -1,3 +1,4 @@
 # want: rack: zone-of-reprise-2
 racks: {fromZone: true}
 zoneSpread: DoNotSchedule
+insecure: true

@@ -42,6 +42,10 @@ storage:
 # Further flags of `reprise serve`, by name, such as `log-level: warn`.
 settings: {}
 
+# Allow listeners whose clients need neither a login nor a certificate. Whoever reaches such a listener can
+# read and change everything, unless `auth` is enabled. Without `tls` or `auth`, the chart needs this value.
+insecure: false
+
 tls:
   # An existing Secret with tls.crt, tls.key and ca.crt. Give either this or certManager.issuerRef.
   secretName: ""
@@ -60,7 +64,7 @@ auth:
   admin: admin
   # Further principals that may do everything, such as User:CN=operator.
   superUsers: []
-  # A Job creates these users and ACLs after each installation and upgrade. It deletes none.
+  # A Job creates these users and ACLs after each installation and upgrade, and deletes those that have left the lists.
   # For example: {name: shop, secretName: shop-login, key: password}
   users: []
   # The flags of `reprise acl add`. For example: {principal: "User:shop", operation: [read, write], topic: orders}
@@ -121,6 +125,8 @@ schemaRegistry:
   enabled: true
 
 monitoring:
+  # With `tls` or `auth`, the metrics name topics, groups and users only for a scrape with the key `token` of this Secret.
+  tokenSecretName: ""
   # These two need the Prometheus Operator. `labels` are those by which your Prometheus selects such objects.
   podMonitor:
     enabled: false
@@ -133,6 +139,14 @@ monitoring:
   dashboard:
     enabled: false
     labels: {grafana_dashboard: "1"}
+
+# Who may connect to the nodes. Each list has the peers of a NetworkPolicy's rule.
+networkPolicy:
+  enabled: true
+  # For the inside listener and the schema registry. An empty list allows everyone.
+  clientsFrom: []
+  # For the metrics. The default is the pods of the release's namespace, and an empty list allows nobody.
+  metricsFrom: [{podSelector: {}}]
 
 podDisruptionBudget:
   enabled: true

@@ -46,8 +46,10 @@ init: true
 
 # ---- For both ----
 
-# /metrics, /healthz and /readyz, over HTTP without authentication.
+# /metrics, /healthz and /readyz, over HTTP. With auth or tls-ca, only a scrape with the token in the
+# file sees the names of topics, groups and users.
 monitor: 127.0.0.1:9640
+#monitor-token-file: /etc/reprise/metrics.token
 
 # The schema registry, with Confluent's API. It uses the node's TLS, users and ACLs. On a node of a
 # cluster, write 0.0.0.0:8081.

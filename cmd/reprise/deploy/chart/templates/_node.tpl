@@ -36,6 +36,9 @@ older image. What a node must not ignore is an argument: see reprise.nodeFlags.
 - {name: REPRISE_SCHEMA_REGISTRY, value: "0.0.0.0:8081"}
 {{- end }}
 - {name: REPRISE_MONITOR, value: "0.0.0.0:9640"}
+{{- if .Values.monitoring.tokenSecretName }}
+- {name: REPRISE_MONITOR_TOKEN_FILE, value: /etc/reprise/monitor/token}
+{{- end }}
 {{- if include "reprise.tlsSecret" . }}
 - {name: REPRISE_TLS_CERT, value: /etc/reprise/tls/tls.crt}
 - {name: REPRISE_TLS_KEY, value: /etc/reprise/tls/tls.key}
@@ -46,9 +49,7 @@ older image. What a node must not ignore is an argument: see reprise.nodeFlags.
 # For "kubectl exec": the certificate does not name 127.0.0.1.
 - {name: REPRISE_BOOTSTRAP, value: {{ quote $own }}}
 {{- end }}
-{{- $inside := include "reprise.listener" (list . .Values.inside) | fromYaml }}
-{{- $outside := include "reprise.listener" (list . .Values.outside) | fromYaml }}
-{{- if or $inside.open (and .Values.outside.enabled $outside.open) }}
+{{- if .Values.insecure }}
 - {name: REPRISE_INSECURE, value: "true"}
 {{- end }}
 {{- with .Values.auth }}
@@ -133,6 +134,12 @@ oauth-jwks-url: {{ quote .jwksUrl }}
           name: kube-root-ca.crt
           items: [{key: ca.crt, path: ca.crt}]
 {{- end }}
+{{- with .Values.monitoring.tokenSecretName }}
+- name: monitor
+  secret:
+    secretName: {{ quote . }}
+    items: [{key: token, path: token}]
+{{- end }}
 {{- with .Values.extraVolumes }}
 {{ toYaml . }}
 {{- end }}
@@ -152,6 +159,9 @@ oauth-jwks-url: {{ quote .jwksUrl }}
 {{- end }}
 {{- if .Values.auth.oauth.kubernetes }}
 - {name: kubernetes, mountPath: /etc/reprise/kubernetes, readOnly: true}
+{{- end }}
+{{- if .Values.monitoring.tokenSecretName }}
+- {name: monitor, mountPath: /etc/reprise/monitor, readOnly: true}
 {{- end }}
 {{- with .Values.extraVolumeMounts }}
 {{ toYaml . }}

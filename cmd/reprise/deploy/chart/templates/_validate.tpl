@@ -130,6 +130,7 @@ the files in no useful order, so every file that relies on these checks includes
 {{- $owners := dict
   "data" "storage" "listen" "outside" "advertise" "outside" "rack" "racks" "schema-registry" "schemaRegistry"
   "init" "createCluster" "join" "replicas" "cluster-size" "replicas" "config" "settings" "check" "settings" "monitor" "monitoring"
+  "monitor-token-file" "monitoring.tokenSecretName" "insecure" "insecure"
   "tls-cert" "tls" "tls-key" "tls" "tls-ca" "tls" "tls-client-auth" "inside"
   "listener-security" "inside" "listener-client-auth" "inside" "listener-cert" "outside" "listener-key" "outside"
   "auth" "auth" "super-users" "auth" "peer-secret-file" "auth" "first-user" "auth" "first-password-file" "auth" }}
@@ -140,6 +141,19 @@ the files in no useful order, so every file that relies on these checks includes
 {{- range $flag, $_ := $settings }}
 {{- with get $owners $flag }}
 {{- fail (printf "settings.%s: the chart sets this flag; see the value %s" $flag .) }}
+{{- end }}
+{{- end }}
+
+{{- if and .Values.monitoring.podMonitor.enabled (or $tls $auth.enabled) (not .Values.monitoring.tokenSecretName) }}
+{{- fail "with tls or auth, Prometheus needs a token for the metrics of topics and groups; set monitoring.tokenSecretName to a Secret with the key token" }}
+{{- end }}
+
+{{- if not .Values.insecure }}
+{{- if or $inside.open (and .Values.outside.enabled $outside.open) }}
+{{- fail "clients would get in with neither a login nor a certificate; set tls and auth as docs/guides/kubernetes.md shows, or accept that with insecure=true" }}
+{{- end }}
+{{- if eq (get $settings "peer-auth" | toString) "optional" }}
+{{- fail "settings.peer-auth=optional lets other pods act as nodes; accept that with insecure=true" }}
 {{- end }}
 {{- end }}
 {{- end }}

@@ -15,6 +15,10 @@ spec:
   podMetricsEndpoints:
     - port: monitor
       interval: {{ .interval }}
+      {{- with $.Values.monitoring.tokenSecretName }}
+      authorization:
+        credentials: {name: {{ quote . }}, key: token}
+      {{- end }}
       relabelings:
         # The default is the pod's IP address, with which each restart would begin new series.
         - action: replace
