@@ -10,13 +10,14 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
-	"go.yaml.in/yaml/v3"
+	"github.com/spf13/pflag"
 
 	"github.com/reprise-mq/reprise/broker/access"
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/client"
 	"github.com/reprise-mq/reprise/cmd/cli"
 	"github.com/reprise-mq/reprise/cmd/internal/security"
+	"github.com/reprise-mq/reprise/cmd/internal/yamlfile"
 )
 
 // The cluster remembers what an owner has declared in marks. A mark is an ACL that denies something to a principal
@@ -94,27 +95,18 @@ func parseDeclaration(owner string, logins, acls []string) (*declaration, error)
 
 // parseACLs reads a mapping with the flags of 'acl add'.
 func parseACLs(text string) ([]*api.Acl, error) {
-	var given map[string]yaml.Node
-	if err := yaml.Unmarshal([]byte(text), &given); err != nil {
+	mapping, err := yamlfile.Parse([]byte(text))
+	if err != nil {
 		return nil, err
 	}
 	var f aclFlags
 	cmd := &cobra.Command{}
 	f.registerRule(cmd)
 	cmd.Flags().BoolVar(&f.deny, "deny", false, "")
-	for name, node := range given {
-		values := []*yaml.Node{&node}
-		if node.Kind == yaml.SequenceNode {
-			values = node.Content
-		}
-		for _, value := range values {
-			if value.Kind != yaml.ScalarNode || value.Value == "" {
-				return nil, fmt.Errorf("%s needs a value, or a list of values", name)
-			}
-			if err := cmd.Flags().Set(name, value.Value); err != nil {
-				return nil, err
-			}
-		}
+	fields := yamlfile.Fields{}
+	cmd.Flags().VisitAll(func(flag *pflag.Flag) { fields[flag.Name] = yamlfile.List(yamlfile.Scalar(flag.Value.Set)) })
+	if err := fields.Read(mapping); err != nil {
+		return nil, err
 	}
 	return f.acls()
 }

@@ -418,3 +418,20 @@ func TestADeletedCredentialEndsItsConnections(t *testing.T) {
 	g.ann.send(encode(metadata()))
 	g.ann.expectEnd()
 }
+
+// PLAIN has matched the credential for SCRAM-SHA-256, and the request names the other one of the pair.
+func TestAChangedPasswordEndsForBothMechanisms(t *testing.T) {
+	g := startGuarded(t)
+	succeed[kmsg.Response](g.admin, &kmsg.AlterUserSCRAMCredentialsRequest{
+		Upsertions: []kmsg.AlterUserSCRAMCredentialsRequestUpsertion{
+			{Name: "ann", Mechanism: 2, Iterations: 4096, Salt: make([]byte, 24), SaltedPassword: make([]byte, 64)},
+		},
+	})
+	g.ann.send(encode(metadata()))
+	g.ann.expectEnd()
+	again := g.dial()
+	succeed[kmsg.Response](again, &kmsg.SASLHandshakeRequest{Version: 1, Mechanism: "PLAIN"})
+	if codesOf(again.ask(&kmsg.SASLAuthenticateRequest{SASLAuthBytes: []byte("\x00ann\x00secret")})) == nil {
+		t.Error("the old password still logs in")
+	}
+}

@@ -248,6 +248,7 @@ var only = map[string][]string{
 	"github.com/klauspost/compress":       {"broker/batch", "histories/textfile"},
 	"github.com/pierrec/lz4/v4":           {"broker/batch"},
 	"github.com/prometheus/client_golang": {"broker/server", "broker/client/clientprom"},
+	"github.com/prometheus/client_model":  {"broker/server"},
 	"github.com/prometheus/procfs":        {"cmd/reprise", "cmd/reprise-sim"},
 	"go.yaml.in/yaml/v3":                  {"cmd/cli", "cmd/internal/faults", "cmd/internal/yamlfile", "cmd/reprise-sim/internal/trial", "histories/yamltext", "sim/planfile"},
 	"github.com/anishathalye/porcupine":   {"checker"},
