@@ -3,6 +3,7 @@ package broker
 import (
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/batch"
+	"github.com/reprise-mq/reprise/broker/bootstrap"
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/broker/internal/jobs"
 	"github.com/reprise-mq/reprise/broker/internal/memory"
@@ -32,12 +33,18 @@ type Config struct {
 	// BrokerID, if not nil, is the id by which Kafka clients know the node, 0 or more. It is stored when the node
 	// founds or joins a cluster. Set it on all nodes or on none: a node without it tells clients the nodes' own ids.
 	BrokerID *int32
-	// Init founds a new cluster if the disk is empty. If Join is set, too, the node first asks those
-	// nodes, and founds a cluster only if none of them has one.
+	// Init founds a new cluster if the disk is empty, once every node in Join and in Former has answered that it
+	// knows none.
 	Init bool
 	// Join lists nodes of the cluster to join if the disk is empty. A node with data needs the list
 	// only if all other nodes have new addresses.
 	Join []env.Endpoint
+	// Former is what the machine remembers, outside the disk, of the node that last ran on it. It counts only if the
+	// disk is empty.
+	Former bootstrap.Former
+	// ListenFirst makes a node wait for some seconds before it founds a cluster. A running cluster that has a member at
+	// the node's address makes itself heard in that time.
+	ListenFirst bool
 	// EmptyFolder says what a node with an empty disk does if a member of the cluster has its address.
 	EmptyFolder EmptyFolder
 	// ClusterSize is the number of nodes that the cluster is meant to have, or 0 if that is unknown. The node that
@@ -133,12 +140,10 @@ type EmptyFolder uint8
 
 // The values of Config.EmptyFolder.
 const (
-	// EmptyFolderJoin joins as a new node, and warns that the member's volume is probably not mounted.
-	EmptyFolderJoin EmptyFolder = iota
+	// EmptyFolderRefuse fails with ErrAddressTaken, and leaves the cluster as it is.
+	EmptyFolderRefuse EmptyFolder = iota
 	// EmptyFolderReplace joins as a new node, takes over the member's replicas, and removes the member.
 	EmptyFolderReplace
-	// EmptyFolderRefuse fails with ErrAddressTaken, and leaves the cluster as it is.
-	EmptyFolderRefuse
 )
 
 // DefaultConfig gives the settings for real machines. The caller sets Address, and Init or Join.

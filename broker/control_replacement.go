@@ -286,8 +286,7 @@ func (r *replacer) advice(old *meta.Node) string {
 	if old.ID > r.identity.Node {
 		return fmt.Sprintf("%s. If node %d joined while this node's volume was not mounted, %s", state, old.ID, remove)
 	}
-	return fmt.Sprintf("%s. This node began with an empty data folder, so the volume is probably not mounted: "+
-		"stop the node, mount the volume, and start it again. If the data is lost, restart the node with --empty-folder replace, or %s", state, remove)
+	return fmt.Sprintf("%s. If the data of node %d is lost, restart this node with --empty-folder replace, or %s", state, old.ID, remove)
 }
 
 // obstacle says what a replacement cannot do by itself, or returns "".

@@ -100,13 +100,7 @@ func (n *Node) Failed() error { return n.failed }
 // AskMeta checks that the node can still reach a quorum of the meta group. It does so by a
 // linearizable read. done gets an error if the node is cut off or was removed. Call it only when
 // the node's replicas are open (see Serves).
-func (n *Node) AskMeta(done func(error)) {
-	if n.foreignClusters.aside != "" {
-		done(errAside)
-		return
-	}
-	n.meta.group.replica.Read(done)
-}
+func (n *Node) AskMeta(done func(error)) { n.meta.group.replica.Read(done) }
 
 // Call sends a request to the node at an address, which may be this one. The request travels between nodes, so
 // no ACL applies to it. done gets the answer or an error within seconds, and must copy what it keeps.
@@ -367,7 +361,7 @@ func assemble(me *self, world World) *Node {
 	n.outbox.sessions = n.quiescence.sessions
 	n.host.quiescence = n.quiescence
 
-	n.foreignClusters = &foreignClusters{self: me, calls: calls, directory: directory, local: local, meta: meta, disk: n.diskReporter}
+	n.foreignClusters = &foreignClusters{self: me, calls: calls, directory: directory, meta: meta, disk: n.diskReporter}
 	n.announcer = &announcer{
 		self:            me,
 		accepts:         world.accepts,
@@ -508,8 +502,10 @@ func (n *Node) open(world World) {
 	}
 	cfg.Journal.ShortOfCPU = world.ShortOfCPU
 	cfg.Paired = world.Paired
-	cfg.RefuseTakenAddress = n.cfg.EmptyFolder == EmptyFolderRefuse
-	cfg.FoundWithMajority = n.cfg.EmptyFolder != EmptyFolderJoin
+	cfg.Former = n.cfg.Former
+	cfg.Listen = n.cfg.ListenFirst
+	cfg.Replace = n.cfg.EmptyFolder == EmptyFolderReplace
+	cfg.Eager = n.cfg.Eager
 	outside := bootstrap.World{
 		Files:   n.disk,
 		Clock:   world.Clock,
@@ -562,10 +558,10 @@ func (n *Node) beginServing() {
 
 // receivePeer handles a batch of messages from another node.
 func (n *Node) receivePeer(from env.Endpoint, in *api.PeerBatch) {
-	if n.identity.Cluster == "" || n.failed != nil {
+	if n.failed != nil {
 		return
 	}
-	if in.GetClusterId() != n.identity.Cluster {
+	if n.identity.Cluster == "" || in.GetClusterId() != n.identity.Cluster {
 		n.foreignClusters.noteForeignCluster(from, in.GetClusterId())
 		return
 	}
@@ -960,6 +956,7 @@ func (s bootstrapHost) Fail(err error)                 { s.node.Fail(err) }
 func (s bootstrapHost) Opened(j *journal.Journal)      { s.node.journal = j }
 
 func (s bootstrapHost) Knows(k bootstrap.Knowledge) { s.node.foreignClusters.knowledge = k }
+func (s bootstrapHost) ExpectedBy() env.Endpoint    { return s.node.foreignClusters.expectedBy }
 
 func (s bootstrapHost) Belongs(who bootstrap.Identity, joined bool) {
 	s.node.identity = who

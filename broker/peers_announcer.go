@@ -83,8 +83,8 @@ func (a *announcer) announceNewRack() {
 // announce sends this node's address to every node that it knows.
 func (a *announcer) announce() {
 	a.proposeAddress(a.request())
-	// Even an empty batch names the cluster and the receiver. A receiver that has lost its disk and founded a
-	// second cluster by mistake learns from it that its old cluster still exists (see noteForeignCluster).
+	// Even an empty batch names the cluster and the receiver. A receiver that has come up without its
+	// volume learns from it that its cluster still exists (see noteForeignCluster).
 	a.outbox.greetAll()
 	for _, to := range a.targets() {
 		a.announceTo(to)

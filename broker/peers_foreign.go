@@ -22,30 +22,39 @@ var ErrRemoved = errors.New("the node was removed from its cluster")
 // belongs to.
 const maxClusterChecks = 60
 
-// errAside is the error of a node that refuses all requests, because it has founded a second
-// cluster by mistake (see noteForeignCluster).
-var errAside = errors.New("the node founded a cluster at an address that another cluster knows, " +
-	"and stands aside; its log says what to do")
+// ErrSecondCluster: Config.Init has made the node found a cluster at an address at which another cluster has a
+// member. Mount that member's volume, or start without Init if the new cluster is meant.
+var ErrSecondCluster = errors.New("--init has created a second cluster")
 
 // foreignClusters handles nodes and clients of other clusters.
 type foreignClusters struct {
 	*self
 	calls     *calls
 	directory *directory
-	local     *localGroups
 	meta      *metaGroup
 	disk      *diskReporter
-	// aside is normally "". If this node has founded a second cluster by mistake, aside is the id
-	// of the first cluster, and the node refuses all requests (see noteForeignCluster).
-	aside string
 	// reported lists other clusters that expect a node at this address. The log has a warning about
 	// each of them.
 	reported []string
 	// asking counts the nodes listed in --join whose cluster is still being asked for. Each has a call
 	// or a timer.
 	asking int
-	// knowledge counts only while the node has no identity.
-	knowledge bootstrap.Knowledge
+	// knowledge and expectedBy count only while the node has no identity; see bootstrap.Host.
+	knowledge  bootstrap.Knowledge
+	expectedBy env.Endpoint
+}
+
+// MembersAfter returns the recorded addresses of the cluster's members, and the last entry of meta that the node has
+// applied. The map is nil unless that entry is later than seen.
+func (n *Node) MembersAfter(seen api.Index) (members map[api.NodeID]env.Endpoint, at api.Index) {
+	if !n.serving || !n.meta.hasState() || n.meta.group.replica.Applied() <= seen {
+		return nil, seen
+	}
+	members = make(map[api.NodeID]env.Endpoint)
+	for _, node := range n.meta.state.Nodes() {
+		members[node.ID] = env.Endpoint(node.Address)
+	}
+	return members, n.meta.group.replica.Applied()
 }
 
 // checkRequest returns an error if the node cannot handle a request in its present state.
@@ -57,24 +66,21 @@ func (x *foreignClusters) checkRequest(q *api.Request) *api.Error {
 	// A node without metadata still takes announcements of addresses. After all nodes have moved, it may be
 	// the only one through which the others can meet.
 	needsNoMeta := tells || q.GetDescribeNode().GetEvenIfRecovering()
+	asksItself := joins && env.Endpoint(q.GetJoin().GetAddress()) == x.cfg.Address
 
 	switch {
-	case x.failed != nil:
-		return api.Errorf(api.Code_SHUTTING_DOWN, "node %d failed and is stopping; ask another", x.identity.Node)
 	case mine != "" && theirs != "" && mine != theirs:
 		return api.Errorf(api.Code_WRONG_CLUSTER, "node %d at %s is of cluster %s, and not of %s",
 			x.identity.Node, x.cfg.Address, mine, theirs)
-	case x.aside != "":
-		return api.Errorf(api.Code_NOT_READY,
-			"the node at %s founded cluster %s, which is empty, at an address where cluster %s has a node; "+
-				"ask another, and see the node's log",
-			x.cfg.Address, mine, x.aside)
+	case x.failed != nil:
+		return api.Errorf(api.Code_SHUTTING_DOWN, "node %d failed and is stopping; ask another", x.identity.Node)
 	case x.serving && x.meta.hasState(), needsNoMeta && mine != "":
 		return nil
 	case joins && mine != "": // NOT_READY would let the joiner think that no cluster exists yet
 		return api.Errorf(api.Code_META_UNAVAILABLE,
 			"the node is of cluster %s, and is still recovering; retry after a pause", mine)
-	case joins && x.knowledge == bootstrap.SomeCluster:
+	case asksItself: // the node finds out which addresses lead to it
+	case joins && (x.knowledge == bootstrap.SomeCluster || x.expectedBy != ""):
 		return api.Errorf(api.Code_META_UNAVAILABLE,
 			"the node is still joining, and has heard of a cluster; retry after a pause, or restart that node if the cluster is gone for good")
 	case joins && x.knowledge == bootstrap.NothingYet: // to the joiner, this is as good as no answer
@@ -85,7 +91,7 @@ func (x *foreignClusters) checkRequest(q *api.Request) *api.Error {
 	if x.disk.slow {
 		e.Message = fmt.Sprintf("the node is still recovering or joining, and its disk is slow: %s; retry after a pause", x.disk.trouble())
 	}
-	if joins && x.cfg.Init {
+	if asksItself || joins && x.cfg.Init {
 		// The asking node may have --init, too. It compares this address with its own to decide
 		// which of the two founds the cluster.
 		e.LeaderAddress = string(x.cfg.Address)
@@ -121,21 +127,13 @@ func (x *foreignClusters) askCluster(to env.Endpoint, tries int) {
 // noteCluster handles a node that is listed in --join but belongs to another cluster. It returns
 // false if that node has to be asked again.
 //
-// This node may be the one in the wrong cluster. It then refuses all requests, or stops with
-// ErrWrongCluster.
+// This node may be the one in the wrong cluster. It then stops with ErrWrongCluster.
 func (x *foreignClusters) noteCluster(to env.Endpoint, theirs *api.MetadataResponse, tries int) bool {
 	if !x.serving || !x.meta.hasState() {
 		return false
 	}
 
 	alone := len(x.meta.state.Nodes()) == 1
-	// first is the address of the other cluster's only node, if that cluster is empty. Otherwise first is
-	// "", which is lower than any address, so the other cluster wins against an unused one.
-	var first env.Endpoint
-	if len(theirs.GetNodes()) == 1 && len(theirs.GetTopics()) == 0 {
-		first = env.Endpoint(theirs.GetNodes()[0].GetAddress())
-	}
-
 	switch {
 	case len(x.directory.sightings) > 0:
 		// This node has heard peers of its own cluster, so it only warns. The listed node may have lost its
@@ -150,9 +148,6 @@ func (x *foreignClusters) noteCluster(to env.Endpoint, theirs *api.MetadataRespo
 				"this node was recovered into cluster %s, and %s is of %s; "+
 					"if that node is from before the recovery, stop it",
 				x.identity.Cluster, to, theirs.GetClusterId())})
-	case x.cfg.Init && x.isUnused() && first < x.cfg.Address:
-		x.stepAside(to, theirs.GetClusterId())
-	case x.cfg.Init && x.isUnused(): // both clusters are empty; the lower address (ours) wins
 	case alone || tries == 1:
 		x.Fail(fmt.Errorf("%w: it is of cluster %s, and %s of %s; "+
 			"start on another folder, or without --join if this folder's cluster was not replaced by a recovery",
@@ -163,26 +158,20 @@ func (x *foreignClusters) noteCluster(to env.Endpoint, theirs *api.MetadataRespo
 	return true
 }
 
-// isUnused reports whether the node has founded a cluster that is still empty: without other nodes,
-// and without records.
-func (x *foreignClusters) isUnused() bool {
-	// Empty topics do not count, because they may be accidental: a node that has lost its disk may found a new
-	// cluster, and its old clients then create their topics there.
-	records := func(g *group) bool { return g.hasRecords() && g.partition().state.End() > 0 }
-	foundedAlone := x.identity.Founded != "" && x.meta.hasState() && len(x.meta.state.Nodes()) == 1
-	return foundedAlone && !slices.ContainsFunc(x.local.order, records)
-}
-
 // noteForeignCluster handles a message from another cluster, which expects one of its own nodes at this
-// address. Probably this node was in that cluster, and lost its disk. When it was started again
-// with its old command line, it founded a second cluster. Clients of the first cluster must not use
-// the second.
+// address. Probably this node is that member, and has come up without its volume.
 func (x *foreignClusters) noteForeignCluster(from env.Endpoint, cluster string) {
 	switch {
-	case x.aside != "" || slices.Contains(x.reported, cluster):
+	case cluster == "" || slices.Contains(x.reported, cluster):
+	case x.identity.Cluster == "":
+		x.expectedBy = from
 	case !x.serving || !x.meta.hasState(): // too early to decide; the sender will try again
-	case x.isUnused():
-		x.stepAside(from, cluster)
+	case x.cfg.Init && x.identity.Founded != "" && len(x.meta.state.Nodes()) == 1:
+		// That cluster was silent at the start, and the machine remembered nothing. Its clients must not go on here.
+		x.Fail(fmt.Errorf("%w: this node is alone in cluster %s, but %s is of cluster %s, which has a member at %s. "+
+			"Is that member's volume mounted? If its data is lost, move this data folder aside, and start with "+
+			"--join %[3]s --empty-folder replace. To keep this cluster, or to read what clients have written to it, start without --init",
+			ErrSecondCluster, x.identity.Cluster, from, cluster, x.cfg.Address))
 	case len(x.reported) < maxForeignClusters:
 		x.reported = append(x.reported, cluster)
 		x.trace(trace.Event{Level: trace.Warn, Name: "another cluster expects a node at this address",
@@ -194,20 +183,6 @@ func (x *foreignClusters) noteForeignCluster(from env.Endpoint, cluster string) 
 
 // maxForeignClusters limits the number of other clusters that the node warns about.
 const maxForeignClusters = 16
-
-// stepAside makes a node that founded a second cluster by mistake refuse all requests from now on.
-// Clients then try their next address.
-func (x *foreignClusters) stepAside(from env.Endpoint, cluster string) {
-	x.aside = cluster
-	x.trace(trace.Event{Level: trace.Warn, Name: "the node has founded a second cluster and stands aside",
-		Detail: fmt.Sprintf(
-			"%s is of cluster %s, which has a node at %s, "+
-				"and this node has just founded cluster %s there, which is empty. "+
-				"Is its disk mounted? If the disk is lost, stop the node, move this empty cluster's data folder aside, "+
-				"and start it with --join %s instead of --init. "+
-				"If a new cluster is meant, remove the old node from cluster %s, and start this one again",
-			from, cluster, x.cfg.Address, x.identity.Cluster, from, cluster)})
-}
 
 // checkMembership is called when another node does not know this one. Either that node is behind,
 // or this one was removed from the cluster. To find out, this node reads the list of nodes

@@ -245,6 +245,10 @@ const pingTicks = 20
 // pingVoters refuses the request if the new voters would have no live majority. Otherwise it calls the
 // function then with the nodes that are silent.
 func (h *handlers) pingVoters(c caller, q *api.Request, then func(silent []api.NodeID)) {
+	if q.GetCreateTopic() != nil || q.GetAddPartitions() != nil {
+		then(h.meta.state.WithSuccessors(h.directory.silentNodes()))
+		return
+	}
 	if !meta.ChangesVoters(q) || h.renewsItself(c, q.GetMoveReplica()) {
 		then(h.directory.silentNodes())
 		return

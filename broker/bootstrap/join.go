@@ -1,7 +1,6 @@
 package bootstrap
 
 import (
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"slices"
@@ -15,72 +14,27 @@ import (
 const (
 	// JoinPause is how long a node waits between two attempts to join.
 	JoinPause = 500 * env.Millisecond
-	// joinTold is the number of failed attempts to join between two warnings in the log.
-	joinTold = 20
-	// searchTime is how long a node looks for an existing cluster before it founds one. It applies
-	// when both Config.Init and Config.Join are set.
-	searchTime = 10 * env.Second
+	// eagerPause replaces JoinPause under Config.Eager.
+	eagerPause = 50 * env.Millisecond
+	// A node that cannot join warns after firstWarning, because its peers may be starting too, and then every warnEvery.
+	firstWarning = env.Second
+	warnEvery    = 10 * env.Second
+	// turnTime is how long a node with a broker id waits for the next node with a lower id. Above maxTurnID, ids are
+	// too unlikely to count up from 1.
+	turnTime  = 3 * env.Second
+	maxTurnID = 9
 )
-
-// A search holds the replies of the nodes in Config.Join. A node that also has Config.Init set uses
-// them to decide whether to found a cluster.
-type search struct {
-	since env.Time
-	// exists is set once a node in Config.Join turns out to belong to a cluster. This node then
-	// never founds one, however long it has to wait to join.
-	exists bool
-	// before holds the nodes that also want to found a cluster, and have a lower address than this
-	// node. The node with the lowest address founds it, and the others join.
-	before map[env.Endpoint]bool
-	// mute holds the addresses that accept connections but give no answer, for example because the
-	// handshake fails. The node there may have a cluster, so this node founds none.
-	mute map[env.Endpoint]bool
-	// empty holds the nodes whose latest answer is that they have no cluster.
-	empty map[env.Endpoint]bool
-	// own holds the addresses that lead to this node. Config.Join may spell its address in another way.
-	own map[env.Endpoint]bool
-}
 
 // identify gives a new node its identity, by founding a cluster or by joining one.
 func (s *start) identify() {
 	s.Knows(NoCluster)
-	switch {
-	case !s.cfg.Init || len(s.cfg.Join) > 0:
-		s.search = search{
-			since:  s.Clock.Now(),
-			before: make(map[env.Endpoint]bool),
-			mute:   make(map[env.Endpoint]bool),
-			empty:  make(map[env.Endpoint]bool),
-			own:    map[env.Endpoint]bool{s.cfg.Address: true},
-		}
-		s.findToken()
-	case s.cfg.FoundWithMajority:
-		s.Fail(errNobodyToAsk)
-	default:
-		s.foundCluster()
-	}
-}
-
-// foundCluster founds a cluster with this node.
-func (s *start) foundCluster() {
-	cluster := make([]byte, 16)
-	s.draw(cluster)
-	token := s.newToken()
-	who := Identity{
-		Cluster: hex.EncodeToString(cluster), Node: 1, Replica: 1, Token: token,
-		Founded: string(s.cfg.Address), SegmentBytes: s.cfg.SegmentBytes,
-	}
-	// meta.Found is called only to validate the settings, because they cannot be changed once the
-	// identity file is written.
-	if _, e := meta.Found(s.cfg.Level, who.Cluster, who.Founded, who.Token, who.SegmentBytes); e != nil {
-		s.Fail(fmt.Errorf("found a cluster: %w", e))
+	s.search = newSearch(&s.cfg, s.Clock.Now())
+	s.warnAt = s.Clock.Now() + firstWarning
+	if len(s.cfg.Join) == 0 {
+		s.join(0) // the node never asks to join, so it needs no token
 		return
 	}
-	s.create(IdentityFile, who, func() {
-		s.Files.Remove(tokenFile) // exists if the node first tried to join a cluster
-		s.Belongs(who, false)
-		s.done()
-	})
+	s.findToken()
 }
 
 func (s *start) draw(bytes []byte) { _, _ = s.World.Random.Read(bytes) }
@@ -120,34 +74,59 @@ func (s *start) findToken() {
 	})
 }
 
-// join asks one node after the other for an identity, until one answers. Only the leader of the
-// meta group can give an identity. The other nodes name the leader.
+// join asks one node after the other, until this node has joined a cluster or may found one.
 func (s *start) join(attempt int) {
-	if s.cfg.Init && attempt >= len(s.cfg.Join) && s.nobodyElse() && !s.lacksWitnesses() {
-		s.Trace(trace.Event{Level: trace.Info, Name: "no other node has a cluster, so this one founds it"})
+	if caller := s.ExpectedBy(); caller != "" {
+		s.noteCluster(caller)
+	}
+	addresses := s.search.addresses
+	switch {
+	case s.search.member != "" && len(s.cfg.Join) == 0:
+		s.Fail(clusterExists(s.search.member))
+	case s.mayFound():
+		if len(addresses) > 0 {
+			s.Trace(trace.Event{Level: trace.Info, Name: "no other node has a cluster, so this one founds it"})
+		}
 		s.foundCluster()
-		return
-	}
-	to := s.cfg.Join[attempt%len(s.cfg.Join)]
-	again := func(e *api.Error) {
-		mute := isUnanswered(e) && s.Accepts(to)
-		if attempt%joinTold == 2 || mute && !s.search.mute[to] { // from the third attempt: peers may be starting, too
-			s.warn(to, e, mute)
-		}
-		s.search.noteRefusal(to, e, mute, s.cfg.Address)
-		if s.search.exists {
-			s.Knows(SomeCluster)
-		}
+	case len(addresses) == 0:
 		s.After(JoinPause, func() { s.join(attempt + 1) })
+	default:
+		s.ask(addresses[attempt%len(addresses)], func() { s.join(attempt + 1) })
 	}
-	ask := func(cluster string) { s.askToJoin(to, cluster, again) }
+}
+
+// ask tries to join through one address. If that fails, it calls next after a pause.
+func (s *start) ask(to env.Endpoint, next func()) {
+	pause := JoinPause
+	if s.cfg.Eager {
+		pause = eagerPause
+	}
+	again := func(e *api.Error) {
+		s.noteRefusal(to, e)
+		s.warn(to, e)
+		s.After(pause, next)
+	}
 	s.proveAddress(to, again, func() {
-		if s.cfg.RefuseTakenAddress {
-			s.checkAddress(to, again, ask)
-			return
-		}
-		ask("")
+		s.askForCluster(to, again, func(m *api.MetadataResponse) {
+			// A former peer only keeps the node from founding a cluster. By now its address may be a stranger's.
+			if !slices.Contains(s.cfg.Join, to) || s.awaitsTurn(len(m.GetNodes())) {
+				s.After(pause, next)
+				return
+			}
+			s.checkMembers(to, m, again, func() { s.askToJoin(to, m.GetClusterId(), again) })
+		})
 	})
+}
+
+// awaitsTurn reports whether nodes with lower broker ids should join first. The cluster numbers its nodes as they
+// join, and the log shows those numbers. So both are the same if the broker ids count up from 1.
+func (s *start) awaitsTurn(members int) bool {
+	if members > s.members {
+		s.members = members
+		s.grewAt = s.Clock.Now()
+	}
+	id := s.cfg.BrokerID
+	return id != nil && *id <= maxTurnID && members < int(*id)-1 && s.Clock.Now()-s.grewAt < turnTime
 }
 
 // proveAddress calls then() once an answer of any node has arrived. Answers go to the address that
@@ -174,66 +153,34 @@ func isUnanswered(e *api.Error) bool {
 	return e.GetCode() == api.Code_TIMED_OUT || e.GetCode() == api.Code_DISCONNECTED
 }
 
-// warn logs why the node could not join through an address.
-func (s *start) warn(to env.Endpoint, e *api.Error, mute bool) {
+// warn logs why the node could not join through an address, unless it has done so lately.
+func (s *start) warn(to env.Endpoint, e *api.Error) {
+	mute := isUnanswered(e) && s.Accepts(to)
+	isNews := mute && !s.search.mute[to]
+	s.search.mute[to] = mute
+	if s.search.own[to] && len(s.search.addresses) > 1 || s.search.agreed[to] && s.cfg.Init {
+		return // the node waits for another address
+	}
+	if s.Clock.Now() < s.warnAt && !isNews {
+		return
+	}
+	s.warnAt = s.Clock.Now() + warnEvery
+
 	detail := fmt.Sprintf("through %s: %v", to, e)
 	if mute {
-		detail += fmt.Sprintf("; something accepts connections there, so this node founds no cluster beside it. "+
+		detail += fmt.Sprintf("; something accepts connections there. "+
 			"Either a handshake fails, and another line says why, or its answers go elsewhere: does the advertised address %s lead to this node?", s.cfg.Address)
 	}
-	if s.cfg.Init && !s.search.exists && s.lacksWitnesses() {
-		detail += "; with --empty-folder replace or refuse, this node founds a cluster only when most nodes in --join are running"
+	switch awaited := s.search.awaited(); {
+	case s.search.member != "":
+		detail += fmt.Sprintf("; %s knows of a cluster", s.search.member)
+	case s.cfg.Init && len(awaited) > 0:
+		detail += fmt.Sprintf("; this node founds a cluster only when %s have answered that they know none", awaited)
 	}
 	s.Trace(trace.Event{Level: trace.Warn, Name: "the node waits to join", Detail: detail})
 }
 
-// nobodyElse reports whether this node may found the cluster: searchTime has passed, and no other
-// node may have a cluster or be about to found one.
-func (s *start) nobodyElse() bool {
-	return s.Clock.Now()-s.search.since >= searchTime && !s.search.exists && len(s.search.before)+len(s.search.mute) == 0
-}
-
-// lacksWitnesses reports whether too few nodes have said that they have no cluster. The silent ones may be the
-// majority of a cluster in which this node has lost its disk.
-func (s *start) lacksWitnesses() bool {
-	nodes, empty := 1, 1
-	for _, at := range slices.Compact(slices.Sorted(slices.Values(s.cfg.Join))) {
-		if s.search.own[at] {
-			continue
-		}
-		nodes++
-		if s.search.empty[at] {
-			empty++
-		}
-	}
-	return s.cfg.FoundWithMajority && empty <= nodes/2
-}
-
-// noteRefusal notes the answer of a node that did not let this one join. mine is this node's
-// address.
-func (s *search) noteRefusal(from env.Endpoint, e *api.Error, mute bool, mine env.Endpoint) {
-	delete(s.before, from)
-	delete(s.mute, from)
-	delete(s.empty, from)
-	switch {
-	case mute:
-		s.mute[from] = true
-	case isUnanswered(e):
-	case e.GetCode() == api.Code_NOT_READY:
-		s.empty[from] = true
-		// A node that may found a cluster names its own address.
-		switch founder := env.Endpoint(e.GetLeaderAddress()); {
-		case founder == mine:
-			s.own[from] = true
-		case founder != "" && founder < mine:
-			s.before[from] = true
-		}
-	default:
-		s.exists = true
-	}
-}
-
-// askToJoin asks one node for an identity in the given cluster, or in any cluster if the id is "".
+// askToJoin asks one node for an identity in the given cluster. Only the leader of the meta group can give one.
 //
 // The id matters when one node has named another as the leader. That leader may have lost its disk
 // and founded a second cluster, which this node must not join.
@@ -257,10 +204,8 @@ func (s *start) askToJoin(to env.Endpoint, cluster string, again func(*api.Error
 				s.done()
 			})
 		case e.GetCode() == api.Code_NOT_LEADER && e.GetLeaderAddress() != "" && env.Endpoint(e.GetLeaderAddress()) != to:
-			s.search.exists = true
-			s.Knows(SomeCluster)
-			s.askToJoin(env.Endpoint(e.GetLeaderAddress()), response.GetClusterId(), again)
-		case e.GetCode().Retriable(), cluster != "" && e.GetCode() == api.Code_WRONG_CLUSTER:
+			s.askToJoin(env.Endpoint(e.GetLeaderAddress()), cluster, again)
+		case e.GetCode().Retriable(), e.GetCode() == api.Code_WRONG_CLUSTER:
 			again(e)
 		default:
 			s.Fail(fmt.Errorf("join through %s: %w", to, e))

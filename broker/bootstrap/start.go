@@ -47,15 +47,17 @@ type Config struct {
 	Rack    string
 	// BrokerID, if not nil, becomes part of a new token; see meta.WithBrokerID.
 	BrokerID *int32
-	// Init founds a cluster. If Join is set, too, the node founds a cluster only if no node in Join
-	// has one.
+	// Init founds a cluster, once every node in Join and in Former has answered that it knows none.
 	Init bool
 	Join []env.Endpoint
-	// RefuseTakenAddress makes the node fail with ErrAddressTaken instead of joining at a member's address.
-	RefuseTakenAddress bool
-	// FoundWithMajority lets a node with Init found a cluster only once most nodes in Join have answered
-	// that they have none, and never if Join is empty. Otherwise silence is enough.
-	FoundWithMajority bool
+	// Former is the zero value if the machine remembers nothing.
+	Former Former
+	// Listen makes the node wait for searchTime before it founds a cluster.
+	Listen bool
+	// Replace lets the node join at a member's address. Otherwise it fails there with ErrAddressTaken.
+	Replace bool
+	// Eager shortens the pause between two attempts to join.
+	Eager bool
 	// SegmentBytes is the default segment size of a new cluster.
 	SegmentBytes uint64
 	// Level is the highest cluster level (version of the log formats) that this node supports. A
@@ -84,6 +86,8 @@ type Host interface {
 	Belongs(who Identity, joined bool)
 	// Knows is called when a node without an identity has learned something about a cluster.
 	Knows(Knowledge)
+	// ExpectedBy returns the address of a node that has sent this one a message for a member of its cluster, or "".
+	ExpectedBy() env.Endpoint
 }
 
 // Knowledge is what a node without an identity can tell another that wants to found a cluster.
@@ -94,7 +98,7 @@ const (
 	NothingYet Knowledge = iota
 	// NoCluster: the folder is empty, and the node has heard of no cluster.
 	NoCluster
-	// SomeCluster: the folder is empty, but a member of a cluster has answered the node.
+	// SomeCluster: the folder is empty, but the node has heard of a cluster, or is founding one.
 	SomeCluster
 )
 
@@ -124,6 +128,11 @@ type start struct {
 	search search
 	// reachable: an answer has arrived, so cfg.Address leads to this node.
 	reachable bool
+	// warnAt is the earliest time of the next warning.
+	warnAt env.Time
+	// members is the highest number of nodes that the cluster has had, and grewAt is when the node learned that.
+	members int
+	grewAt  env.Time
 }
 
 // Start reads the node's identity from disk, or gets one by founding or joining a cluster. It calls

@@ -23,6 +23,20 @@ func (n *Node) SharesAddress(other *Node) bool {
 	return n != other && n.Address == other.Address && later.Revision <= 1
 }
 
+// WithSuccessors adds to a list of nodes those that have joined at the address of a member which is still there.
+// The member's volume may yet come back, and hide the folder of such a node. So the node is a poor place for the
+// only copy of a record.
+func (s *State) WithSuccessors(nodes []api.NodeID) []api.NodeID {
+	nodes = slices.Clone(nodes)
+	for i, n := range s.nodes {
+		if slices.ContainsFunc(s.nodes[:i], n.SharesAddress) {
+			nodes = append(nodes, n.ID)
+		}
+	}
+	slices.Sort(nodes)
+	return slices.Compact(nodes)
+}
+
 // replaceNode drains a node, and records its successor. The successor also takes the place of those that the node
 // was replacing, and gets the node's own settings unless it has some.
 func (s *State) replaceNode(old *Node, by api.NodeID) *api.Response {

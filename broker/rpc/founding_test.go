@@ -48,7 +48,7 @@ func TestFailedHandshakeIsSomebody(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		log.await(t, c.what, "founds no cluster beside it")
+		log.await(t, c.what, "founds a cluster only when")
 		log.await(t, c.what, c.says)
 		node.Kill()
 	}

@@ -43,6 +43,9 @@ type Config struct {
 	// Journal, if not empty, is a folder for the node's journal, usually on a disk of its own. A new node creates
 	// it if it is missing.
 	Journal string
+	// Notes, if not empty, is a folder outside the node's volumes. There the machine remembers which node has run on
+	// Data, so that an empty folder is not taken for a new node.
+	Notes string
 	// Listen is the HOST:PORT to listen at; port 0 takes a free port.
 	Listen string
 	// ExtraListen has further addresses to listen at, for clients in other networks. Such clients are
@@ -170,6 +173,12 @@ func Start(cfg Config) (*Server, error) {
 	if err := cfg.Folders().checkJournal(); err != nil {
 		return nil, err
 	}
+	// This comes before the lock, which would create the data folder on a bare mount point.
+	former, err := cfg.Former()
+	if err != nil {
+		return nil, err
+	}
+	cfg.Node.Former = former
 	folder, err := cfg.Folders().lock()
 	if err != nil {
 		return nil, err
@@ -220,7 +229,7 @@ func Start(cfg Config) (*Server, error) {
 			Workers:  s.driver.Workers(), NewCodecs: allCodecs, Random: prng.New(seed()), Trace: s.metrics.count(eventlog.New(cfg.Log)),
 			OldestCall: s.calls.oldest, JournalFree: s.journalFree, Paired: folder.paired, ShortOfCPU: cfg.ShortOfCPU,
 		}),
-		failed: make(chan struct{}), done: make(chan struct{}), access: &s.access,
+		failed: make(chan struct{}), done: make(chan struct{}), access: &s.access, note: newNoteKeeper(&cfg),
 	}
 	for number, l := range ports {
 		go func() { s.failOn(s.network.ServeAs(uint32(number), l)) }()
@@ -370,6 +379,7 @@ func (s *Server) Kill() { s.end(func() {}) }
 func (s *Server) end(drain func()) {
 	s.stop.Do(func() {
 		s.driver.Stop()
+		s.node.note.stop()
 		s.registry.stop()
 		s.stopLookups()
 		s.kafka.Close()
@@ -390,11 +400,13 @@ type monitoredProcess struct {
 	failed, done       chan struct{}
 	saidFail, saidDone bool
 	access             *published
+	note               *noteKeeper
 }
 
 func (w *monitoredProcess) Flush() {
 	w.Node.Flush()
 	w.access.refresh(w.Node)
+	w.note.refresh(w.Node)
 	if w.Node.Failed() != nil && !w.saidFail {
 		w.saidFail = true
 		close(w.failed)

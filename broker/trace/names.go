@@ -100,7 +100,6 @@ var names = []string{
 	"the cluster's level was raised",
 	"the meta group has a majority again",
 	"the meta group has no majority",
-	"the node has founded a second cluster and stands aside",
 	"the node has taken the address of another",
 	"the node is ready although replicas are behind",
 	"the node waits to join",

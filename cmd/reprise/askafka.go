@@ -18,7 +18,6 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/reprise-mq/reprise/broker"
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/broker/server"
 	"github.com/reprise-mq/reprise/cmd/cli"
@@ -124,10 +123,6 @@ func (f *serveFlags) serveAsKafka(cmd *cobra.Command, node *kafkaenv.Node) error
 	if err != nil {
 		return err
 	}
-	if cfg.Node.EmptyFolder == broker.EmptyFolderRefuse {
-		return cli.Usagef("the development image cannot keep the promise of --empty-folder refuse, " +
-			"because its first voter creates a cluster whenever it finds none; write join or replace")
-	}
 	for _, why := range slices.Sorted(maps.Keys(node.Ignored)) {
 		cfg.Log.Warn("variables are ignored", "names", strings.Join(node.Ignored[why], ","), "why", why)
 	}
@@ -139,19 +134,10 @@ func (f *serveFlags) serveAsKafka(cmd *cobra.Command, node *kafkaenv.Node) error
 	defer stop()
 	cfg.Node.BrokerID = new(int32(node.ID))
 	c := container{node: node, log: cfg.Log, data: cfg.Data}
-	cfg.Node.Init = len(node.OtherVoters()) == 0
-	if !cfg.Node.Init && !hasIdentity(cfg.Data) {
-		cfg.Node.Init = c.awaitTurn(ctx)
-	}
-	if ctx.Err() != nil {
-		return nil
-	}
-	if cfg.Node.Init {
-		cfg.Node.EmptyFolder = broker.EmptyFolderJoin // the other modes would search for a cluster once more
-	} else {
-		for _, address := range node.OtherVoters() {
-			cfg.Node.Join = append(cfg.Node.Join, env.Endpoint(address))
-		}
+	// Only the first voter may found the cluster.
+	cfg.Node.Init = len(node.OtherVoters()) == 0 || node.Founds()
+	for _, address := range node.OtherVoters() {
+		cfg.Node.Join = append(cfg.Node.Join, env.Endpoint(address))
 	}
 
 	admit := make(chan struct{})

@@ -29,15 +29,9 @@ const controllerRack = "controller-only"
 const settingsFile = "settings-from-variables"
 
 const (
-	// gatherPause is the time between two looks at the cluster, and searchPause that between two searches for it.
+	// gatherPause is the time between two looks at the cluster, and retryPause that between two attempts to prepare it.
 	gatherPause = 10 * time.Millisecond
-	searchPause = 100 * time.Millisecond
-	// searchTime limits one search.
-	searchTime = 3 * time.Second
-	// turnTime is how long a new node waits for the next node with a lower id. Above maxTurnID, ids are too
-	// unlikely to count up from 1.
-	turnTime  = 3 * time.Second
-	maxTurnID = 9
+	retryPause  = 100 * time.Millisecond
 	// gatherTime is how long clients wait for missing voters, once the cluster works.
 	gatherTime = 20 * time.Second
 	// settleTime is how long they wait for one more broker, where no variable says how many there are.
@@ -49,65 +43,6 @@ type container struct {
 	node *kafkaenv.Node
 	log  *slog.Logger
 	data string
-}
-
-// awaitTurn waits until a node without data should start, and reports whether it must found the cluster.
-//
-// Only the first voter founds one, so two containers never do. It looks for a cluster first, because it may
-// have lost its volume. The cluster numbers its nodes as they join. Kafka clients never see those numbers, but
-// the log and the command line do. So the others try to join in the order of their ids, which makes both the same
-// if the ids count up from 1.
-func (c container) awaitTurn(ctx context.Context) (found bool) {
-	if c.node.Founds() {
-		return c.countNodes(ctx) == 0
-	}
-	var size growth
-	for told := false; ctx.Err() == nil; pause(ctx, searchPause) {
-		nodes := c.countNodes(ctx)
-		late := size.steadyFor(nodes) > turnTime
-		switch {
-		case nodes > 0 && (nodes >= c.node.ID-1 || c.node.ID > maxTurnID || late):
-			return false
-		case nodes == 0 && late && !told:
-			c.log.Warn("the node waits for the first voter to create the cluster", "voter", c.node.Voters[0].Address)
-			told = true
-		}
-	}
-	return false
-}
-
-// countNodes returns the size of the other voters' cluster, or 0 if none of them answers for one.
-func (c container) countNodes(ctx context.Context) (nodes int) {
-	ctx, cancel := context.WithTimeout(ctx, searchTime)
-	defer cancel()
-	voters := c.node.OtherVoters()
-	answers := make(chan int, len(voters))
-	for _, address := range voters {
-		go func() { answers <- countNodesAt(ctx, address) }()
-	}
-	for range voters {
-		nodes = <-answers
-		if nodes > 0 {
-			break
-		}
-	}
-	return nodes
-}
-
-func countNodesAt(ctx context.Context, address string) int {
-	// A client would go on trying where nobody listens.
-	conn, err := new(net.Dialer).DialContext(ctx, "tcp", address)
-	if err != nil {
-		return 0
-	}
-	conn.Close()
-	cl, err := client.New(client.Config{Bootstrap: []string{address}})
-	if err != nil {
-		return 0
-	}
-	defer cl.Close(ctx)
-	m, _ := cl.Metadata(ctx) // nil after an error
-	return len(m.GetNodes())
 }
 
 // prepare returns when the running node is ready for clients. A topic that a client created earlier would get too
@@ -129,7 +64,7 @@ func (c container) prepare(ctx context.Context) error {
 			return err
 		}
 		c.log.Warn("clients wait until a majority of the nodes is up", "err", err)
-		pause(ctx, searchPause)
+		pause(ctx, retryPause)
 	}
 }
 

@@ -32,7 +32,6 @@ func serve(ctx context.Context, cfg server.Config, monitor string) error {
 	if socket := os.Getenv("NOTIFY_SOCKET"); socket != "" {
 		defer systemd{socket: socket, patience: startPatience, log: cfg.Log}.follow(ctx, m.Phase)()
 	}
-	awaitNames(ctx, cfg, m, net.DefaultResolver.LookupHost)
 	var rest pauses
 	for {
 		begun := time.Now()

@@ -152,18 +152,6 @@ func TestRealAsKafkaThreeVoters(t *testing.T) {
 	}
 	awaitBrokers(t, kafkaAdmin(t, all[1].inside), inside...)
 	awaitBrokers(t, kafkaAdmin(t, all[2].outer), outer...)
-
-	// The founder loses its volume. It must join, and not found a second cluster.
-	all[0].Terminate()
-	if err := os.RemoveAll(all[0].data); err != nil {
-		t.Fatal(err)
-	}
-	all[0].start()
-	all[0].awaitReady()
-	if topics, err := kafkaAdmin(t, all[0].outer).ListTopics(t.Context()); !topics.Has("early") {
-		t.Errorf("the topics are %v, %v", topics.Names(), err)
-	}
-	awaitBrokers(t, kafkaAdmin(t, all[0].outer), outer...)
 }
 
 // The founder loses its volume, and follows the advice of its log: it takes over the replicas of the node that it was.
@@ -185,8 +173,9 @@ func TestRealAsKafkaReplacesALostNode(t *testing.T) {
 		t.Fatal(err)
 	}
 	all[0].start()
-	all[0].awaitPrinted("--empty-folder replace")
-	all[0].Terminate()
+	if code := all[0].Wait(); code != 1 || !strings.Contains(all[0].Printed(), "--empty-folder replace") {
+		t.Fatalf("exit code %d:\n%s", code, all[0].Printed())
+	}
 	all[0].start(replace)
 	processtest.Await(t, "the return of the lost replica", func() error {
 		topics, err := admin.ListTopics(t.Context())
@@ -227,19 +216,11 @@ func TestRealAsKafkaStopsWhileItWaits(t *testing.T) {
 	all := kafkaContainers(t, "broker,controller", "broker,controller", "broker,controller")
 	// The first waits for the other voters, and the second for the first.
 	for _, c := range all[:2] {
-		c.start("KAFKA_UNKNOWN=1")
-		c.awaitPrinted(map[int]string{1: "node started", 2: "KAFKA_UNKNOWN"}[c.id])
+		c.start()
+		c.awaitPrinted("the node waits to join")
 		if code := c.Terminate(); code != 0 {
 			t.Errorf("exit code %d:\n%s", code, c.Printed())
 		}
-	}
-}
-
-func TestRealAsKafkaRefusesToGuardItsVolume(t *testing.T) {
-	c := kafkaContainers(t, "broker,controller")[0]
-	c.start("REPRISE_EMPTY_FOLDER=refuse")
-	if code := c.Wait(); code != 2 || !strings.Contains(c.Printed(), "write join or replace") {
-		t.Errorf("exit code %d:\n%s", code, c.Printed())
 	}
 }
 

@@ -5,9 +5,11 @@ package main_test
 import (
 	"fmt"
 	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
+	"github.com/reprise-mq/reprise/cmd/internal/launch"
 	"github.com/reprise-mq/reprise/cmd/internal/processtest"
 )
 
@@ -22,26 +24,14 @@ func TestRealLostVolume(t *testing.T) {
 	if err := os.RemoveAll(n.Data); err != nil {
 		t.Fatal(err)
 	}
-	start := func(mode string) { c.Serve(n, "--join", c.Bootstrap(), "--monitor", monitor, "--empty-folder", mode) }
+	flags := []string{"--join", c.Bootstrap(), "--monitor", monitor}
 
-	start("refuse")
+	c.Serve(n, flags...)
 	if code := n.Process.Wait(); code != 1 || !strings.Contains(n.Process.Printed(), "Is its volume mounted?") || len(c.Metadata().Nodes) != 3 {
 		t.Fatalf("exit code %d, and the nodes are %v:\n%s", code, c.Metadata().Nodes, n.Process.Printed())
 	}
 
-	start("join")
-	c.Await("the metric", func() error {
-		return processtest.Probe(monitor, "/metrics", "\nreprise_replacement_replicas_stuck 2\n")
-	})
-	if processtest.Probe(monitor, "/readyz", "") == nil {
-		t.Error("the node is ready without its replica")
-	}
-	if status := c.Attempt("cluster", "status").Output; !strings.Contains(status, "probably not mounted") {
-		t.Errorf("the status does not name the cause:\n%s", status)
-	}
-	n.Process.Kill()
-
-	start("replace")
+	c.Serve(n, append(flags, "--empty-folder", "replace")...)
 	c.Await("a ready node", func() error { return processtest.Probe(monitor, "/readyz", "ok") })
 	c.Nodes[1].Process.Kill()
 	c.Command("produce", "--topic", "orders", "second")
@@ -51,4 +41,60 @@ func TestRealLostVolume(t *testing.T) {
 		}
 		return nil
 	})
+}
+
+// The first of two nodes boots without its volume, with --init alone, while the other is down.
+func TestRealForgottenInit(t *testing.T) {
+	t.Parallel()
+	folder := t.TempDir()
+	first, second := processtest.FreeAddress(t), processtest.FreeAddress(t)
+	start := func(name, address string, flags ...string) *processtest.Process {
+		command := reprise.Command(t, launch.ServeArgs(filepath.Join(folder, name), address, flags...)...)
+		command.Env = append(command.Env, "XDG_STATE_HOME="+folder)
+		return processtest.Launch(t, filepath.Join(t.TempDir(), "log"), command)
+	}
+	awaitPrinted := func(p *processtest.Process, part string) {
+		t.Helper()
+		processtest.Await(t, part, func() error {
+			if !strings.Contains(p.Printed(), part) {
+				return fmt.Errorf("the log is:\n%s", p.Printed())
+			}
+			return nil
+		})
+	}
+	wipe := func(name string) {
+		if err := os.RemoveAll(filepath.Join(folder, name)); err != nil {
+			t.Fatal(err)
+		}
+	}
+
+	n1 := start("n1", first, "--init")
+	n2 := start("n2", second, "--join", first)
+	processtest.Await(t, "both notes", func() error {
+		notes, _ := filepath.Glob(filepath.Join(folder, "reprise", "*.json"))
+		whole := 0
+		for _, note := range notes {
+			text, _ := os.ReadFile(note)
+			whole += strings.Count(string(text), second)
+		}
+		if whole != 2 {
+			return fmt.Errorf("%d of %v name the second node", whole, notes)
+		}
+		return nil
+	})
+	n1.Kill()
+	n2.Kill()
+	wipe("n1")
+
+	n1 = start("n1", first, "--init")
+	awaitPrinted(n1, "founds a cluster only when")
+	n2 = start("n2", second)
+	if code := n1.Wait(); code != 1 || !strings.Contains(n1.Printed(), "would create a second cluster") {
+		t.Fatalf("exit code %d:\n%s", code, n1.Printed())
+	}
+
+	// With all folders deleted, a new beginning is meant.
+	n2.Kill()
+	wipe("n2")
+	awaitPrinted(start("n1", first, "--init"), "node serves")
 }

@@ -63,7 +63,7 @@ func TestRealRescueOfASoleReplica(t *testing.T) {
 	if err := os.Rename(victim.Data, rescue); err != nil {
 		t.Fatal(err)
 	}
-	c.Serve(victim, "--join", c.Nodes[0].Address)
+	c.Serve(victim, "--join", c.Nodes[0].Address, "--empty-folder", "replace")
 	processtest.Await(t, "a plan that names the partition", func() error {
 		plan := c.Attempt("cluster", "recover", "--dry-run")
 		if !strings.Contains(plan.Output, "logs/"+sole) || !strings.Contains(plan.Output, "reprise recover --help") {

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/reprise-mq/reprise/broker/bootstrap"
 	"github.com/reprise-mq/reprise/broker/embed"
 )
 
@@ -37,7 +38,7 @@ func TestRecoverWithSurveys(t *testing.T) {
 	if _, err := os.Stat("missing"); err == nil {
 		t.Error("the missing folder was created")
 	}
-	want(1, "not a survey", a, "--surveys="+filepath.Join(folders[0], identityFile))
+	want(1, "not a survey", a, "--surveys="+filepath.Join(folders[0], bootstrap.IdentityFile))
 	want(0, "No recovery is needed", a, b, "--yes")
 	want(0, "No recovery is needed", a, b, "--journal=none", "--journal=none")
 	want(2, "do not pair up", a, b, "--journal=none")
@@ -56,7 +57,7 @@ func TestRecoverWithSurveys(t *testing.T) {
 	want(1, "has changed", a, "--surveys=verified", "--yes", "--force")
 	want(0, "Wrote", a, "--write-survey=a")
 	want(1, "exists", b, "--write-survey=a")
-	if err := os.Remove(filepath.Join(folders[1], identityFile)); err != nil {
+	if err := os.Remove(filepath.Join(folders[1], bootstrap.IdentityFile)); err != nil {
 		t.Fatal(err)
 	}
 	want(1, "identity is damaged or missing", b, "--yes")

@@ -26,9 +26,9 @@ import (
 // The range of --election-timeout. The least is the default.
 const minElectionTimeout, maxElectionTimeout = 500 * time.Millisecond, time.Minute
 
-// exitRemoved is the exit code of a node that was removed from its cluster, or has lost its place to
-// a copy of its folder. Service managers can be told not to restart a node that exits with this
-// code. It is EX_CONFIG of sysexits.h.
+// exitRemoved is the exit code of a node that was removed from its cluster, has lost its place to
+// a copy of its folder, or has founded a second cluster. Service managers can be told not to restart
+// a node that exits with this code. It is EX_CONFIG of sysexits.h.
 const exitRemoved = 78
 
 // minMemoryBytes is the smallest allowed --memory-bytes. A node keeps log entries in memory until
@@ -38,7 +38,6 @@ const minMemoryBytes = 8 << 20
 
 // emptyFolderModes has the values of --empty-folder.
 var emptyFolderModes = map[string]broker.EmptyFolder{
-	"join":    broker.EmptyFolderJoin,
 	"replace": broker.EmptyFolderReplace,
 	"refuse":  broker.EmptyFolderRefuse,
 }
@@ -96,8 +95,8 @@ leadership of its partitions over to other nodes.
 
 To create a cluster, start the first node with --init. Start each further node with --join and the
 address of any node of the cluster. A node with both flags joins the other nodes' cluster, and creates
-a cluster only if it finds none, so all nodes can have the same command line. Once a node has data, it
-needs neither flag.`,
+a cluster only when they have all answered that they know none. So all nodes can have the same command
+line. Once a node has data, it needs neither flag.`,
 		Example: `  # Create a cluster on this machine, and add a second node from another terminal.
   reprise serve --data n1 --listen 127.0.0.1:9001 --init
   reprise serve --data n2 --listen 127.0.0.1:9002 --join 127.0.0.1:9001
@@ -113,6 +112,8 @@ needs neither flag.`,
 			if err := f.refuseVolatile(); err != nil {
 				return err
 			}
+			cfg.Notes = notesFolder()
+			cfg.Node.ListenFirst = len(f.join) > 0 || !isLoopback(f.advertised()[0])
 			if f.checkOnly {
 				return f.check(cmd, cfg)
 			}
@@ -172,9 +173,9 @@ func (f *serveFlags) declare(cmd *cobra.Command) {
 	flags.StringSliceVar(&f.advertise, "advertise", nil, "`HOST:PORT` at which clients and other nodes reach this node, one for each --listen (default: the address of --listen, unless that is a wildcard such as 0.0.0.0)")
 	flags.StringVar(&f.rack, "rack", "", "`name` of the node's rack or availability zone; a partition's replicas are spread over the racks (default: the node is a rack of its own)")
 	flags.StringVar(&f.schemaRegistry, "schema-registry", "", "`HOST:PORT` at which to serve the schema registry, with Confluent's API; it uses the node's TLS, users and ACLs (default: off)")
-	flags.BoolVar(&f.init, "init", false, "create a new cluster if the data folder is empty; with --join, only if none of those nodes has a cluster")
+	flags.BoolVar(&f.init, "init", false, "create a new cluster if the data folder is empty; with --join, only when all those nodes have answered that they know none")
 	flags.StringSliceVar(&f.join, "join", nil, "comma-separated `HOST:PORT` addresses of the cluster's nodes; a node with an empty data folder joins their cluster, and a node with data uses them to find peers whose addresses have changed")
-	flags.StringVar(&f.emptyFolder, "empty-folder", "join", "`mode` for an empty data folder at the address of a member of the cluster: join as a further node and warn, replace that member and take over its replicas, or refuse to start")
+	flags.StringVar(&f.emptyFolder, "empty-folder", "refuse", "`mode` for an empty data folder at the address of a member of the cluster: refuse to start, or replace that member and take over its replicas")
 	flags.IntVar(&f.clusterSize, "cluster-size", 0, "`number` of nodes that a new cluster is meant to have; until they have joined, the status says that nodes are missing, and new topics gain their replicas later; a cluster keeps it as its setting cluster.size (default: with --init, the nodes of --join)")
 	flags.Uint64Var(&f.segmentBytes, "segment-bytes", meta.DefaultSegmentBytes, "with --init: the cluster's default size of a segment file in `bytes`, for topics that do not set segment.bytes")
 	flags.Int64Var(&f.reserveBytes, "reserve-bytes", broker.DefaultConfig().ReserveBytes, "free disk space in `bytes` below which new records are refused with STORAGE_FULL")
@@ -220,7 +221,7 @@ func (f *serveFlags) adaptToLoad(ctx context.Context, cfg *server.Config) {
 // outcome adds an exit code or advice to the error with which the node has stopped.
 func (f *serveFlags) outcome(err error) error {
 	switch {
-	case errors.Is(err, broker.ErrRemoved) || errors.Is(err, broker.ErrCopy):
+	case errors.Is(err, broker.ErrRemoved) || errors.Is(err, broker.ErrCopy) || errors.Is(err, broker.ErrSecondCluster):
 		return cli.Exit(exitRemoved, err)
 	case errors.Is(err, command.ErrNewer) && f.maxLevel < uint64(api.HighestLevel):
 		return fmt.Errorf("--max-level %d is below the cluster's level, which cannot be lowered; leave it out (%w)", f.maxLevel, err)
@@ -264,7 +265,7 @@ func (f *serveFlags) config(cmd *cobra.Command, node broker.Config) (server.Conf
 	}
 	mode, known := emptyFolderModes[f.emptyFolder]
 	if !known {
-		return server.Config{}, cli.Usagef("--empty-folder %q is not a mode; write join, replace or refuse", f.emptyFolder)
+		return server.Config{}, cli.Usagef("--empty-folder %q is not a mode; write refuse or replace", f.emptyFolder)
 	}
 	node.EmptyFolder = mode
 	if err := f.checkAddresses(); err != nil {
@@ -402,14 +403,7 @@ func isWildcard(address string) bool {
 }
 
 // isLoopback reports whether an address is only reachable from this machine.
-func isLoopback(address string) bool {
-	host, _, err := net.SplitHostPort(address)
-	if err != nil {
-		return false
-	}
-	ip := net.ParseIP(host)
-	return host == "localhost" || ip != nil && ip.IsLoopback()
-}
+func isLoopback(address string) bool { return server.IsLoopback(address) }
 
 // addressList returns a list with the address, or an empty list if the address is "".
 func addressList(address string) []string {

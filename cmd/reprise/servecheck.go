@@ -54,13 +54,14 @@ func (f *serveFlags) checkTLS(cfg server.Config) error {
 
 // checkData checks the node's folders, and if they are empty, that the node can found or join a cluster.
 func (f *serveFlags) checkData(cfg server.Config) error {
-	switch err := cfg.Folders().Check(); {
-	case err != nil || hasIdentity(f.data):
+	if err := cfg.Folders().Check(); err != nil || hasIdentity(f.data) {
 		return err
-	case !f.init && len(f.join) == 0:
+	}
+	if _, err := cfg.Former(); err != nil {
+		return err
+	}
+	if !f.init && len(f.join) == 0 {
 		return bootstrap.ErrNoCluster
-	case len(f.join) == 0 && f.exposed() != "":
-		cfg.Log.Warn("the node will found a cluster of its own", "try", "if there are other nodes, list them in --join")
 	}
 	// Found checks the address and the segment size. Any cluster id and token will do.
 	if _, err := meta.Found(cfg.Node.Level, "id", f.advertised()[0], []byte("token"), f.segmentBytes); err != nil {

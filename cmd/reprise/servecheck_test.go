@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/reprise-mq/reprise/broker/bootstrap"
 	"github.com/reprise-mq/reprise/broker/osenv"
 	"github.com/reprise-mq/reprise/broker/rpc/tlstest"
 	"github.com/reprise-mq/reprise/cmd/cli"
@@ -87,7 +88,7 @@ func TestCheckFindsMistakes(t *testing.T) {
 		{"--tls-cert node.pem --tls-key node.key --advertise other:1", 0, "advertises other"},
 		{"--tls-cert node.pem --tls-key node.key --tls-ca server.pem", 0, "unknown authority"},
 		{"--tls-cert server.pem --tls-key server.key --tls-ca ca.pem", 0, "not for clients"},
-		{"--listen :1 --advertise a:1,b:1 --insecure", 0, "a cluster of its own"},
+		{"--empty-folder join", cli.Usage, "write refuse or replace"},
 	} {
 		got := call(t.Context(), nil, strings.Fields("serve --check --data new --init --listen 127.0.0.1:9092 "+c.flags)...)
 		if got.code != c.code || !strings.Contains(got.says, c.says) || strings.Contains(got.stdout+got.says, "hush") {
@@ -112,7 +113,7 @@ func TestCheckBesideANode(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer port.Close()
-	saveText(t, data+"/"+identityFile, "")
+	saveText(t, data+"/"+bootstrap.IdentityFile, "")
 	wantChecked(t, "serve", "--data", data, "--listen", port.Addr().String())
 }
 

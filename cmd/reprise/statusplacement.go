@@ -87,7 +87,7 @@ func (v *clusterView) replacementNote(old nodeView) string {
 	successor := v.Nodes[i].ID
 	switch {
 	case !old.Draining:
-		return fmt.Sprintf("node %d has the address of node %d, whose volume is probably not mounted; mount it, or if it is lost, "+
+		return fmt.Sprintf("node %d has the address of node %d; if the data of node %[2]d is lost, "+
 			"restart node %[1]d with --empty-folder replace", successor, old.ID)
 	case len(stuck) > 0:
 		return fmt.Sprintf("the replacement of node %d by node %d is stuck, because %s have no majority; start the nodes that are down, "+

@@ -12,8 +12,8 @@ import (
 
 const (
 	// startPatience is how long a node that waits for something outside it holds up "systemctl start". A script
-	// may start the nodes that it waits for only afterwards. The time is longer than namesTime and the search
-	// for a cluster together.
+	// may start the nodes that it waits for only afterwards. The time is longer than a name server
+	// usually remembers that a host did not exist.
 	startPatience = 90 * time.Second
 	// The node's phase is polled at these intervals, before and after systemd was told that the start is over.
 	startingPoll, startedPoll = 20 * time.Millisecond, time.Second

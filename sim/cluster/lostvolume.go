@@ -12,19 +12,12 @@ import (
 	"github.com/reprise-mq/reprise/sim/plan"
 )
 
-// Failures of a node that starts with an empty disk at a member's address.
-const (
-	// ReadyEarly: a node calls itself ready while a raft group counts on a voter whose address the node has taken.
-	ReadyEarly oracle.Name = "ready-early"
-	// NotRefused: a node has joined at a member's address although it was told to refuse.
-	NotRefused oracle.Name = "not-refused"
-)
+// ReadyEarly: a node calls itself ready while a raft group counts on a voter whose address the node has taken.
+const ReadyEarly oracle.Name = "ready-early"
 
 const (
 	// probePause is the time between two looks at the node that has the address of a lost volume.
 	probePause = 100 * env.Millisecond
-	// operatorProbes is how many probes pass before an operator drains or mounts a lost volume.
-	operatorProbes = 40
 	// setbackProbes is the most probes between the beginning of a replacement and the setback of plan.VolumeLostTwice or plan.VolumeReturns.
 	setbackProbes = 4
 )
@@ -36,7 +29,7 @@ type lostVolume struct {
 	// current has the address now, and lost had it before.
 	current *Node
 	lost    []*Node
-	// probes counts the probes while the operator or a setback waits.
+	// probes counts the probes while a setback waits.
 	probes int
 	// catchUp belongs to the process with the number life on the current node.
 	catchUp *broker.CatchUp
@@ -50,11 +43,11 @@ func (c *Cluster) MayLoseVolume() bool {
 
 // LoseVolume carries out a plan.LostVolume of the given strength. The empty node starts after a pause.
 func (n *Node) LoseVolume(variant int64, pause env.Time) {
-	v := &lostVolume{cluster: n.cluster, variant: variant, current: n}
 	if variant == plan.VolumeRefuse {
-		v.unmount()
+		n.unmount(n.cluster.presentNodes())
 		return
 	}
+	v := &lostVolume{cluster: n.cluster, variant: variant, current: n}
 	v.loseCurrent()
 	n.run.World.Agenda.After(pause, func() {
 		v.startEmpty()
@@ -70,62 +63,31 @@ func (v *lostVolume) loseCurrent() {
 	v.lost = append(v.lost, n)
 }
 
-// startEmpty starts a node with an empty disk at the address.
+// startEmpty starts a node with an empty disk at the address, which replaces the node that was there.
 func (v *lostVolume) startEmpty() {
 	old := v.current
-	n := v.cluster.Add()
-	n.Host.MoveTo(old.Host.Address)
-	n.firstAddress = old.Host.Address
-	n.Rack = old.Rack
-	switch v.variant {
-	case plan.VolumeJoin:
-	case plan.VolumeRefuse:
-		n.emptyFolder = broker.EmptyFolderRefuse
-	default:
-		n.emptyFolder = broker.EmptyFolderReplace
-	}
+	n := old.addSuccessor()
+	n.emptyFolder = broker.EmptyFolderReplace
 	// The first pod of a StatefulSet may found a cluster, too.
-	n.mayFound = n.emptyFolder != broker.EmptyFolderJoin && (old.Number == 1 || old.mayFound)
+	n.mayFound = old.Number == 1 || old.mayFound
 	v.current = n
 	v.catchUp = nil
-	n.run.LogEvent(string(n.Host.Name), "starts with an empty disk at %s, the address of %s", n.Host.Address, old.Host.Name)
 	n.Boot()
 }
 
-// unmount runs an empty node at the address until it has refused to join, or the operator has noticed.
-func (v *lostVolume) unmount() {
-	owner := v.current
-	owner.Kill()
-	owner.closed = true
-	v.startEmpty()
-	empty := v.current
-	empty.decommission = &decommission{done: true} // it is no member, and never becomes one
-
-	var watch func()
-	watch = func() {
-		if empty.MemberID() != 0 {
-			empty.run.FailAbout(NotRefused, oracle.About(oracle.Nodes, oracle.Addresses).On(empty.Host.Name),
-				"%s has joined with an empty disk at the address of %s, but must refuse to", empty.Host.Name, owner.Host.Name)
-			return
-		}
-		v.probes++
-		if !empty.retired && v.probes < operatorProbes {
-			empty.run.World.Agenda.After(probePause, watch)
-			return
-		}
-		empty.Retire()
-		owner.closed = false
-		v.mount(owner)
-	}
-	watch()
+// addSuccessor adds a machine with an empty disk at the node's address.
+func (n *Node) addSuccessor() *Node {
+	next := n.cluster.Add()
+	next.Host.MoveTo(n.Host.Address)
+	next.firstAddress = n.Host.Address
+	next.Rack = n.Rack
+	n.run.LogEvent(string(next.Host.Name), "starts with an empty disk at %s, the address of %s", next.Host.Address, n.Host.Name)
+	return next
 }
 
 // mount starts a node on its own volume again.
-func (v *lostVolume) mount(n *Node) {
+func (n *Node) mount() {
 	n.Host.MoveTo(n.Host.Address)
-	n.emptyFolder = v.current.emptyFolder
-	v.current = n
-	v.catchUp = nil
 	n.run.LogEvent(string(n.Host.Name), "has its volume again")
 	n.Boot()
 }
@@ -145,15 +107,13 @@ func (v *lostVolume) watch() {
 	first := v.lost[0]
 	known := run.Oracle.Meta().Node(first.lastID)
 	// A setback waits until the replacement has begun, because only then does a node take its place back by itself.
-	if known == nil || v.variant != plan.VolumeJoin && !known.Draining {
+	if known == nil || !known.Draining {
 		return
 	}
 	v.probes++
 	setbackAt := 1 + int(prng.Scale(prng.Hash(run.Plan.Seed, prng.HashString("setback"), uint64(first.Number)), setbackProbes))
 	hasSetback := v.probes >= setbackAt && !run.Healed() && v.survivesSetback()
 	switch {
-	case v.variant == plan.VolumeJoin && v.probes == operatorProbes:
-		first.decommission.unattended = false
 	case v.variant == plan.VolumeLostTwice && hasSetback:
 		run.LogEvent(string(v.current.Host.Name), "loses its volume, too")
 		v.variant = plan.VolumeReplace
@@ -166,7 +126,10 @@ func (v *lostVolume) watch() {
 		first.cancelDecommission()
 		first.Host.Disk.Restore(first.lastDisk)
 		first.retired = false
-		v.mount(first)
+		first.emptyFolder = broker.EmptyFolderReplace
+		v.current = first
+		v.catchUp = nil
+		first.mount()
 	}
 }
 

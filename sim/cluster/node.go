@@ -53,6 +53,8 @@ type Node struct {
 	// emptyFolder is Config.EmptyFolder. mayFound: the node has both Config.Init and Config.Join.
 	emptyFolder broker.EmptyFolder
 	mayFound    bool
+	// standIn is nil unless the node is a member that runs without its volume.
+	standIn *standIn
 	// stopping: the node was asked to shut down.
 	stopping bool
 	// lowSpace is set if, at any time since the node last started, the free disk space was below
@@ -128,6 +130,11 @@ func (n *Node) Config() broker.Config {
 	}
 	config.Init = config.Init || n.mayFound
 	config.EmptyFolder = n.emptyFolder
+	if s := n.standIn; s != nil {
+		config.Init = s.init
+		config.Join = s.join
+		config.Former = s.former
+	}
 	if n.level >= api.OperationsLevel {
 		config.Rack = n.Rack
 	}

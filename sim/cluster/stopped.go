@@ -28,6 +28,7 @@ const restartPause = env.Second
 // checkAfterStep runs after each Flush. It ends the node's process if the broker has failed or has
 // finished its shutdown.
 func (n *Node) checkAfterStep() {
+	n.checkStandIn()
 	_, n.id = n.broker.Identity()
 	n.lastID = cmp.Or(n.id, n.lastID)
 	n.Joined = n.Joined || n.id != 0
@@ -55,7 +56,7 @@ func (n *Node) handleStop(err error) {
 		n.Kill()
 		n.bootWhenSpace()
 	case errors.Is(err, broker.ErrRemoved) && n.run.Oracle.Meta().Node(n.id) == nil,
-		errors.Is(err, broker.ErrAddressTaken) && n.emptyFolder == broker.EmptyFolderRefuse && !n.Joined:
+		n.standIn != nil && (errors.Is(err, broker.ErrAddressTaken) || errors.Is(err, bootstrap.ErrClusterExists)):
 		n.run.LogEvent(string(n.Host.Name), "ends: %v", err)
 		n.Retire()
 	case n.JournalDamaged && (errors.Is(err, journal.ErrDamaged) || errors.Is(err, bootstrap.ErrNoJournal) || errors.Is(err, broker.ErrCopy)),
@@ -64,7 +65,8 @@ func (n *Node) handleStop(err error) {
 		n.Retire()
 		n.Replace()
 	case n.run.Plan.Unrestricted && (errors.Is(err, segment.ErrDamaged) || errors.Is(err, env.ErrIO) || errors.Is(err, env.ErrNoSpace)),
-		errors.Is(err, broker.ErrWrongCluster) && n.mayHearOnlyStrangers():
+		errors.Is(err, broker.ErrWrongCluster) && n.mayHearOnlyStrangers(),
+		errors.Is(err, broker.ErrAddressTaken) && n.hasSwappedAddress():
 		n.run.LogEvent(string(n.Host.Name), "stops: %v", err)
 		n.Kill()
 		n.run.World.Agenda.After(restartPause, n.Boot)
@@ -82,6 +84,12 @@ func (n *Node) handleStop(err error) {
 // start. It must then exit, because it cannot tell whether a recovery has replaced its own cluster.
 func (n *Node) mayHearOnlyStrangers() bool {
 	return n.run.Plan.Unrestricted && !n.heardPeer && n.cluster.plans(plan.SecondCluster)
+}
+
+// hasSwappedAddress reports whether a node that has yet to join has got the address of another node. The cluster may
+// still have that node there.
+func (n *Node) hasSwappedAddress() bool {
+	return !n.Joined && n.Host.Address != n.firstAddress
 }
 
 // Unlimited is the size of a disk that is never full.

@@ -12,12 +12,15 @@ import (
 // removeNode removes a node from the cluster. Depending on the fault, the node loses data first.
 func (n *Nemesis) removeNode(i *injection) bool {
 	f, node := i.fault, i.node
-	if f.Kind == plan.LostVolume && node != nil && !node.Decommissioning() && !(node.Host.Up() && node.Joined) {
-		n.run.BeforeHeal(cluster.StepPause, func() { n.inject(i) }) // another fault has the node, or it has yet to join
+	if f.Kind == plan.LostVolume && node != nil && !node.Decommissioning() && !n.hasVolumeAtHand(node, f) {
+		n.run.BeforeHeal(cluster.StepPause, func() { n.inject(i) })
 		return false
 	}
 	if node == nil || !node.Host.Up() || node.MemberID() == 0 || node.Decommissioning() {
 		return false
+	}
+	if f.Kind == plan.LostVolume && f.Strength == plan.VolumesUnmounted {
+		return n.bootUnmounted(node, f)
 	}
 	if !n.damage.mayTake(i, node, cluster.Loss{Node: true, Data: f.Kind != plan.Leave}) {
 		n.postpone(i)
@@ -50,6 +53,25 @@ func (n *Nemesis) removeNode(i *injection) bool {
 	default:
 		node.Decommission()
 	}
+	return true
+}
+
+// hasVolumeAtHand reports whether a plan.LostVolume can begin. Another fault may have the node, or it may have yet to join.
+func (n *Nemesis) hasVolumeAtHand(node *cluster.Node, f *plan.Fault) bool {
+	if f.Strength == plan.VolumesUnmounted && !n.cluster.IsSettled() {
+		return false
+	}
+	// One loss more could leave no volume at all, and then a new cluster is right.
+	return node.Host.Up() && node.Joined && !n.cluster.HasUnmounted()
+}
+
+// bootUnmounted carries out plan.VolumesUnmounted. It takes no data, so it needs no majority to stay.
+func (n *Nemesis) bootUnmounted(node *cluster.Node, f *plan.Fault) bool {
+	if !n.cluster.MayLoseVolume() || n.cluster.Staying() < 2 {
+		return false
+	}
+	n.run.LogFault(f, string(node.Host.Name), histories.Point)
+	node.BootUnmounted()
 	return true
 }
 

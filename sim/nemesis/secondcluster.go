@@ -66,6 +66,8 @@ func (c *secondClusters) startSecondCluster(lost *cluster.Node, i *injection) {
 		c.run.After(i.fault, 1, 2, func() { c.run.World.HealFault(i.index) })
 	}
 	config := lost.Config()
+	// The machine remembers nothing. Once the node has failed, its process stays and refuses requests, as one does
+	// that is started again and again.
 	config.Init, config.Join = true, nil
 	s.host.Start(func(p world.Place) env.Process {
 		s.broker = broker.New(config, broker.World{

@@ -6,8 +6,9 @@ const LostVolume Kind = "lost-volume"
 
 // The strengths of LostVolume.
 const (
-	// VolumeJoin: the new node joins beside the lost one, which an operator then drains and removes.
-	VolumeJoin = iota
+	// VolumesUnmounted: all nodes stop. The target and others boot without their volumes, before the rest. They must
+	// neither found a cluster nor join one. Then the volumes are mounted again.
+	VolumesUnmounted = iota
 	// VolumeReplace: the new node replaces the lost one, with no command.
 	VolumeReplace
 	// VolumeRefuse: the new node refuses to join. Then the volume is mounted again.
@@ -42,7 +43,7 @@ func (g *generator) swarmWithLostVolumes() {
 			f.Inward = false
 			f.At = max(f.At/3, quiet)
 			f.Length /= 3
-			f.Strength = s.Between(VolumeJoin, VolumeReturns)
+			f.Strength = s.Between(VolumeReplace, VolumeReturns)
 			if first { // before other faults can take a node's data, which would rule this one out
 				*f = Fault{Kind: LostVolume, At: quiet - 1, Length: f.Length, Strength: f.Strength, Target: Target{Node: 1 + int(s.Below(int64(g.plan.Nodes)))}}
 				first = false
@@ -51,4 +52,7 @@ func (g *generator) swarmWithLostVolumes() {
 			f.At = max(f.At, quiet)
 		}
 	}
+	// This one needs a cluster that no node is leaving, so it comes before the losses.
+	outage := Fault{Kind: LostVolume, At: quiet - 2, Strength: VolumesUnmounted, Target: Target{Node: 1 + int(s.Below(int64(g.plan.Nodes)))}}
+	g.plan.Faults = append(g.plan.Faults, outage)
 }

@@ -119,7 +119,7 @@ var Inside = map[string]Meaning{
 
 	"recovery-ended-early": {"the recovery of a partition ended before a shard had done its part, or with an open transaction", "what the survivor does when only some shards answer, and when it counts as settled"},
 
-	"misled":             {"the first node of a second cluster served a client of the first", "what the founder of a new, unused cluster does with a message from another cluster: it has to stop serving clients"},
+	"misled":             {"the first node of a second cluster served a client of the first", "what the lone founder of a cluster does with a message from another cluster: it has to stop serving clients"},
 	"went-over":          {"a client talked to two clusters", "what the client asks of a node before it trusts it"},
 	"copy-went-back":     {"a node reports less of a copy than before, or more than the whole", "progress after an interruption"},
 	"copied-too-fast":    {"a node copied more than its rate allows", "what counts as copied"},
@@ -154,7 +154,8 @@ var Inside = map[string]Meaning{
 	"own-damage":         {"a node finds damage on a disk that no fault has touched", "what the node wrote to that file, and what it synced before a crash"},
 	"not-restored":       {"a node says that it has repaired a file, and has not", "how the node verifies a file after its repair"},
 	"ready-early":        {"a node calls itself ready while the replicas of a lost volume at its address are missing", "what the node checks before it is ready"},
-	"not-refused":        {"a node joins at a member's address although it was told to refuse", "what the node asks before it joins"},
+	"not-refused":        {"a node joins at a member's address although nobody has chosen a replacement", "what the node asks before it joins"},
+	"founded-again":      {"a node without its volume founds a second cluster", "whose answers the node waits for before it founds a cluster"},
 	"damage-ignored":     {"a node serves with a journal that lacks what was synced", "how damage is told from a torn end"},
 	"node-failed":        {"a node ended, and no fault explains it", "the code that makes the node's last error, and what wrote the data that the error names"},
 	"leaderless":         {"a group with a healthy majority did not replace its leader within the bound", "what starts an election, what wakes a quiescent group, and who refuses a vote"},

@@ -22,8 +22,8 @@ var noThresholds = []string{
 	// plan.Config has these.
 	"node.SegmentBytes", "node.JournalFileBytes", "node.CheckpointBytes", "node.DirectBytes", "node.MemoryBytes",
 	"node.CopyBytes", "node.CopyRate", "node.HoldCommits", "node.Eager", "node.ClusterSize", "node.Tick", "node.Level",
-	// The fault lost-volume draws this.
-	"node.EmptyFolder",
+	// The fault lost-volume draws these.
+	"node.EmptyFolder", "node.Former", "node.ListenFirst",
 	// The scrub's speed follows the number of partitions. Faults draw the free space around the reserve.
 	"node.ScrubBytes", "node.ReserveBytes",
 	// Each member of the consumer group draws these.

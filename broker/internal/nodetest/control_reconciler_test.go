@@ -82,15 +82,14 @@ func (c *cluster) gather(partitions int32) {
 // newSpreadingCluster makes a cluster with a topic of six partitions on three nodes, with the given
 // SpreadTicks.
 func newSpreadingCluster(t *testing.T, seed uint64, ticks int) *cluster {
-	c := newCluster(t, seed, three...)
+	c := newCluster(t, seed)
 	for i, name := range three {
-		c.Hosts[name].Kill()
 		c.Start(name, func(cfg *broker.Config) {
 			cfg.SpreadTicks, cfg.Init = ticks, i == 0
 			cfg.Join = three[:min(i, 1)]
 		})
 		// The nodes join one after the other, so that their ids follow the order of their names.
-		c.waitFor("the node", func() bool { return len(c.metadata(three...).GetNodes()) == i+1 })
+		c.waitFor("the node", func() bool { return len(c.metadata(three[0]).GetNodes()) == i+1 })
 	}
 	c.ok(func() *api.Request { return createTopic("t", 6) }, three...)
 	return c

@@ -165,7 +165,7 @@ func TestRecordedReplacementNeedsNeitherFlagNorAddress(t *testing.T) {
 	rate := []*api.TopicConfig{{Name: string(meta.FollowerThrottle.Rate()), Value: "1000000"}}
 	c.ok(func() *api.Request { return api.NewRequest(&api.AlterSettingsRequest{Node: 3, Set: rate}) }, three...)
 	c.beginReplacement()
-	c.mount("new", "new", "elsewhere:1", broker.EmptyFolderJoin)
+	c.mount("new", "new", "elsewhere:1", broker.EmptyFolderRefuse)
 	c.Intercept = nil
 	c.waitFor("removal", func() bool { return slices.Equal(c.members(), []uint64{1, 2, 4}) })
 	if got := c.metadata("elsewhere:1").GetSettings(); len(got) != 1 || got[0].Node != 4 || got[0].Value != "1000000" {
@@ -186,15 +186,28 @@ func TestReplacementGivesUpNoRecords(t *testing.T) {
 	c.expectWhole("n3:1", 1, 2, 3)
 }
 
-func TestEmptyNodeThatOnlyJoinsIsNotReady(t *testing.T) {
+// The old volume may yet come back, and hide the new node's folder.
+func TestSuccessorGetsNoOnlyReplica(t *testing.T) {
 	c := newVolumes(t, api.HighestLevel)
-	c.mount("n3:1", "new", "n3:1", broker.EmptyFolderJoin)
-	c.expectUnready("new", 15, "probably not mounted")
-	if !c.hasWarned("new", "probably not mounted") || !slices.Equal(c.members(), []uint64{1, 2, 3, 4}) {
-		t.Errorf("the members are %v, and the node has logged %v", c.members(), c.Told["new"])
-	}
-	c.mount("new", "new", "n3:1", broker.EmptyFolderReplace)
-	c.expectWhole("new", 1, 2, 4)
+	c.createTopicOn("only", "n3:1")
+	c.mount("n3:1", "new", "n3:1", broker.EmptyFolderReplace)
+	c.expectUnready("new", 15, "only/0")
+	c.ok(func() *api.Request {
+		return api.NewRequest(&api.CreateTopicRequest{Name: "late", Partitions: 6, ReplicationFactor: 1})
+	}, three...)
+
+	c.mount("new", "n3:1", "n3:1", broker.EmptyFolderReplace)
+	c.expectWhole("n3:1", 1, 2, 3)
+}
+
+// The volume comes back during a replacement, to a node that is not told to replace anybody.
+func TestNodeIsNotReadyBesideItsSuccessor(t *testing.T) {
+	c := newVolumes(t, api.HighestLevel)
+	c.beginReplacement()
+	c.mount("new", "n3:1", "n3:1", broker.EmptyFolderRefuse)
+	c.expectUnready("n3:1", 15, "reprise cluster drain --node 4")
+	c.mount("n3:1", "n3:1", "n3:1", broker.EmptyFolderReplace)
+	c.expectWhole("n3:1", 1, 2, 3)
 }
 
 func TestEmptyNodeRefusesAMembersAddress(t *testing.T) {
@@ -245,14 +258,14 @@ func TestFirstNodeFoundsNoClusterOnSilence(t *testing.T) {
 func TestStartingMemberIsNoWitness(t *testing.T) {
 	c := newVolumes(t, api.HighestLevel)
 	c.Hosts["n2:1"].Kill()
-	c.Hosts["n3:1"].Kill()
 	c.Hosts["n2:1"].Disk.Stall(c.World.Agenda.Now() + 30*env.Second)
 	c.Start("n2:1", unchanged)
 	c.mount("n1:1", "new", "n1:1", broker.EmptyFolderReplace)
+	c.mount("n3:1", "new3", "n3:1", broker.EmptyFolderReplace)
 	if c.Run(25 * env.Second); c.Nodes["new"].Serves() {
 		t.Fatal("the node has founded a second cluster")
 	}
-	c.startAgain("n3:1")
+	c.mount("new3", "n3:1", "n3:1", broker.EmptyFolderReplace)
 	c.Run(10 * env.Second)
 	c.expectWhole("new", 2, 3, 4)
 }
@@ -268,7 +281,8 @@ func TestJoinerThatHasHeardOfAClusterIsNoWitness(t *testing.T) {
 	c.Run(5 * env.Second)
 	c.Hosts["n3:1"].Kill()
 	c.Start("n5:1", func(cfg *broker.Config) {
-		cfg.Init, cfg.Join, cfg.EmptyFolder = true, []env.Endpoint{"n3:1", "n4:1"}, broker.EmptyFolderReplace
+		cfg.Init = true
+		cfg.Join = []env.Endpoint{"n4:1"}
 	})
 	if c.Run(60 * env.Second); c.Nodes["n5:1"].Serves() {
 		t.Fatal("the node has founded a second cluster")
@@ -277,7 +291,7 @@ func TestJoinerThatHasHeardOfAClusterIsNoWitness(t *testing.T) {
 
 // The silent node may have a cluster, however often Join lists the node itself or the one that has none.
 func TestNoWitnessCountsTwice(t *testing.T) {
-	for _, join := range [][]env.Endpoint{{"alias:1", "n3:1"}, {"n2:1", "n2:1", "n3:1", "n4:1"}} {
+	for _, join := range [][]env.Endpoint{{"alias:1", "n3:1"}, {"n2:1", "n2:1", "n3:1"}} {
 		c := newCluster(t, 1)
 		// The world forgets only the address that a host moves from, so both lead to this one.
 		h := c.Host("n1:1")
@@ -291,32 +305,11 @@ func TestNoWitnessCountsTwice(t *testing.T) {
 			cfg.EmptyFolder = broker.EmptyFolderReplace
 		})
 		c.Run(60 * env.Second)
-		if c.Nodes["n1:1"].Serves() || !c.hasWarned("n1:1", "only when most nodes") {
+		if c.Nodes["n1:1"].Serves() || !c.hasWarned("n1:1", "only when [n3:1]") {
 			t.Errorf("with %v the node has founded a cluster, or does not say why it waits: %v", join, c.Told["n1:1"])
 		}
 		c.Start("n3:1", func(cfg *broker.Config) { cfg.Join = three })
 		c.waitFor("cluster", c.Nodes["n1:1"].Serves)
-	}
-}
-
-// The first node has only Init in its settings, and loses its volume.
-func TestNodeWithNobodyToAskFoundsNoSecondCluster(t *testing.T) {
-	for _, mode := range []broker.EmptyFolder{broker.EmptyFolderReplace, broker.EmptyFolderRefuse} {
-		c := newVolumes(t, api.HighestLevel)
-		start := func(volume env.Endpoint) {
-			c.Host(volume).MoveTo("n1:1")
-			c.Start(volume, func(cfg *broker.Config) {
-				cfg.Address = "n1:1"
-				cfg.Init = true
-				cfg.EmptyFolder = mode
-			})
-		}
-		c.Hosts["n1:1"].Kill()
-		start("new")
-		c.waitFor("refusal", func() bool { return strings.Contains(fmt.Sprint(c.Failed["new"]), "without --join") })
-		delete(c.Failed, "new")
-		start("n1:1")
-		c.expectWhole("n1:1", 1, 2, 3)
 	}
 }
 
@@ -359,20 +352,6 @@ func TestAllVolumesAreReplacedInTurn(t *testing.T) {
 		c.waitFor("three new members", func() bool { return slices.Equal(c.members(), []uint64{4, 5, 6}) })
 		c.expectFine()
 	})
-}
-
-func TestMostNodesFoundAClusterInEachMode(t *testing.T) {
-	for _, mode := range []broker.EmptyFolder{broker.EmptyFolderReplace, broker.EmptyFolderRefuse} {
-		c := volumes{newCluster(t, 1), api.HighestLevel}
-		for _, name := range three[:2] {
-			c.Host(name)
-			c.mount(name, name, name, mode)
-		}
-		c.waitFor("start", c.Nodes["n2:1"].Serves)
-		if got := c.members(); !slices.Equal(got, []uint64{1, 2}) {
-			t.Errorf("in mode %d the members are %v", mode, got)
-		}
-	}
 }
 
 func TestNodeIsNotReadyWhileItRebuildsAReplica(t *testing.T) {

@@ -140,7 +140,7 @@ func TestOnlyAPairStarts(t *testing.T) {
 		{"an old journal", data, oldJournal, bootstrap.ErrOldJournal},
 		{"old data", oldData, journal, bootstrap.ErrOldData},
 	} {
-		for _, mode := range []broker.EmptyFolder{broker.EmptyFolderJoin, broker.EmptyFolderReplace, broker.EmptyFolderRefuse} {
+		for _, mode := range []broker.EmptyFolder{broker.EmptyFolderReplace, broker.EmptyFolderRefuse} {
 			c.mountDisks(lone, disks.data, disks.journal)
 			c.called = func(op disk.Operation) { t.Errorf("with %s: %v of %s", disks.what, op.Kind, op.Name) }
 			c.Start(lone, func(cfg *broker.Config) {

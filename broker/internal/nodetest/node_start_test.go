@@ -314,16 +314,16 @@ func (c *cluster) startDeaf(name, advertised env.Endpoint, change func(*broker.C
 }
 
 // A peer accepts connections and answers nothing, as after a failed handshake. The node founds a
-// cluster only when that peer is gone.
+// cluster only when that peer answers.
 func TestNoClusterIsFoundedBesideAMutePeer(t *testing.T) {
 	c := newCluster(t, 60)
 	c.Listening["n2:1"] = true
-	c.Start("n1:1", func(cfg *broker.Config) { cfg.Init, cfg.Join = true, three })
+	c.Start("n1:1", func(cfg *broker.Config) { cfg.Init, cfg.Join = true, three[:2] })
 	c.Run(60 * env.Second)
 	if c.Nodes["n1:1"].Serves() || !c.hasWarned("n1:1", "through n2:1") {
 		t.Fatalf("the node has founded a cluster, or does not name the peer: %v", c.Told["n1:1"])
 	}
-	c.Listening["n2:1"] = false
+	c.Start("n2:1", func(cfg *broker.Config) { cfg.Join = three[:1] })
 	c.waitFor("cluster", c.Nodes["n1:1"].Serves)
 }
 

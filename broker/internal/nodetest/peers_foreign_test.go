@@ -23,27 +23,24 @@ func (c *cluster) restartWiped(name env.Endpoint, change func(*broker.Config)) {
 	c.Start(name, change)
 }
 
-// The first node of a cluster loses its disk. Started again with its old command line, it founds a
-// second cluster. The first cluster still expects it at this address, so the node answers no
-// client. The first cluster keeps working, even if one of its nodes restarts with this address in
-// --join.
-func TestSecondClusterStandsAside(t *testing.T) {
+// The first node of a cluster loses its disk, and its machine remembers nothing. Started again with its old command
+// line while it is cut off, it founds a second cluster. It ends when it hears of the first one, although it has
+// records by then. Without Init it runs on. The first cluster keeps working, even if one of its nodes restarts with
+// this address in --join.
+func TestSecondClusterEnds(t *testing.T) {
 	c := newCluster(t, 45, three...)
 	c.prepareTopic(three...)
-	c.askUntilFinal(func() *api.Request { return createTopic("t", 1) }, three...)
 	c.StopOracle(twoClusters)
+	c.cut("n1:1", "n2:1", "n3:1")
 	c.restartWiped("n1:1", func(cfg *broker.Config) { cfg.Init = true })
-	c.Run(env.Second)
-	for _, q := range []*api.Request{createTopic("u", 1), {Body: &api.Request_DescribeNode{DescribeNode: &api.DescribeNodeRequest{}}}} {
-		if r := c.ask("n1:1", q); r.GetError().GetCode() != api.Code_NOT_READY {
-			t.Errorf("the second cluster answers %v", r)
-		}
-	}
-	var asked error
-	c.Nodes["n1:1"].AskMeta(func(err error) { asked = err })
-	if asked == nil {
-		t.Error("it says that it is ready")
-	}
+	c.prepareTopic("n1:1")
+	c.fill(1, "n1:1")
+	c.World.HealFault(1)
+	c.waitFor("the end", func() bool { return errors.Is(c.Failed["n1:1"], broker.ErrSecondCluster) })
+	delete(c.Failed, "n1:1")
+	c.Start("n1:1", unchanged)
+	c.expectEnd(1, "n1:1")
+
 	c.Hosts["n2:1"].Kill()
 	c.Start("n2:1", func(cfg *broker.Config) { cfg.Join = three[:1] })
 	c.ok(func() *api.Request { return createTopic("v", 1) }, three[1:]...)
@@ -93,10 +90,14 @@ func TestRelayToAnotherCluster(t *testing.T) {
 }
 
 // All nodes are started with --init, and with the addresses of all nodes in --join. They must form
-// a single cluster. A node that loses its disk joins this cluster again.
+// a single cluster. A node that loses its disk takes its old place.
 func TestFoundUnlessThereIsACluster(t *testing.T) {
 	c := newCluster(t, 47)
-	all := func(cfg *broker.Config) { cfg.Init, cfg.Join = true, three }
+	all := func(cfg *broker.Config) {
+		cfg.Init = true
+		cfg.Join = three
+		cfg.EmptyFolder = broker.EmptyFolderReplace
+	}
 	for _, name := range []env.Endpoint{"n2:1", "n3:1", "n1:1"} {
 		c.Start(name, all)
 		c.Run(env.Second)
@@ -159,7 +160,7 @@ func TestJoinerIsSentToAnotherCluster(t *testing.T) {
 	}
 	c.Start("n4:1", func(cfg *broker.Config) { cfg.Join = []env.Endpoint{"n2:1"} })
 	c.waitFor("redirect", func() bool { return redirected })
-	c.cut("n1:1", "n2:1", "n3:1") // or the second cluster hears of the first, and stands aside
+	c.cut("n1:1", "n2:1", "n3:1") // or the second cluster hears of the first, and ends
 	c.StopOracle(twoClusters)
 	c.restartWiped("n1:1", func(cfg *broker.Config) { cfg.Init = true })
 	c.waitFor("fourth node", c.Nodes["n4:1"].Serves)

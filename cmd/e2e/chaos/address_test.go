@@ -47,7 +47,7 @@ func TestNewAddresses(t *testing.T) {
 }
 
 // If all nodes are started with the same command line, with --init and --join, they form one
-// cluster. A node that loses its disk rejoins this cluster.
+// cluster. A node that loses its disk takes its old place in this cluster.
 func TestOneCommandLine(t *testing.T) {
 	t.Parallel()
 	c := processtest.PrepareCluster(t, 3, processtest.Setup{})
@@ -61,9 +61,9 @@ func TestOneCommandLine(t *testing.T) {
 	if err := os.RemoveAll(wiped.Data); err != nil {
 		t.Fatal(err)
 	}
-	c.Serve(wiped, flags...)
+	c.Serve(wiped, append(flags, "--empty-folder", "replace")...)
 	processtest.Await(t, "the node in the cluster again, as another one", func() error {
-		if m := c.Metadata(); len(m.Nodes) != 4 {
+		if m := c.Metadata(); len(m.Nodes) != 3 || m.Nodes[2].Id != 4 {
 			return fmt.Errorf("there are %v", m.Nodes)
 		}
 		return nil

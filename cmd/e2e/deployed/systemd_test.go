@@ -83,7 +83,7 @@ func startPackage(t *testing.T, m *machine) {
 // install installs a release, without the settings and the data of an earlier test.
 func install(t *testing.T, m *machine, r release) {
 	step(t, "installing %s", r.version(t))
-	m.run(t, "dpkg --purge reprise", "rm -rf /var/lib/reprise", "dpkg --install /mnt/"+r.name+".deb")
+	m.run(t, "dpkg --purge reprise", "rm -rf /var/lib/reprise /var/lib/reprise-notes", "dpkg --install /mnt/"+r.name+".deb")
 }
 
 // startNodes starts two peers, and the service as the third node. All get some further settings.

@@ -77,6 +77,8 @@ func (p *Process) LastLines(n int) string {
 func Command(ctx context.Context, binary string, args ...string) *exec.Cmd {
 	command := exec.CommandContext(ctx, binary, args...)
 	command.Env = slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "REPRISE_") })
+	// The user's machine need not remember throwaway nodes, whose folders may be used again for another cluster.
+	command.Env = append(command.Env, "XDG_STATE_HOME="+os.DevNull)
 	return command
 }
 

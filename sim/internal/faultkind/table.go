@@ -186,7 +186,7 @@ var table = []Row{
 		Effect: "each read takes # ms"},
 	{Name: "lost-volume", Family: disk, Hits: Node, Fields: "for", Strength: number(1, 0, 4), Limits: Range{0, 4}, Traits: loss,
 		Effect: "an empty node at its address replaces it", Variants: variants{
-			0: "an empty node joins at its address, and an operator removes it",
+			0: "all nodes stop, and it and others boot first without their volumes, which come back",
 			2: "an empty node at its address refuses to join, and the volume comes back",
 			3: "an empty node at its address replaces it, and loses its volume, too",
 			4: "an empty node at its address replaces it, until the volume comes back",

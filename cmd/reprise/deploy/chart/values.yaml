@@ -18,7 +18,7 @@ fullnameOverride: ""
 replicas: 3
 # Helm refuses to lower `replicas` unless this has the same number. Drain and remove the last nodes first.
 shrinkTo: 0
-# Whether pods with empty volumes create a cluster if they find none. Turn this off once the cluster is up.
+# Whether pods with empty volumes create a cluster if no pod has one. Turn this off once the cluster is up.
 createCluster: true
 # After a lost majority: the numbers of the pods whose volumes survive, such as [0]. This STOPS all nodes, and
 # starts a pod on each of those volumes in which you can run `reprise recover`. Follow the runbook.

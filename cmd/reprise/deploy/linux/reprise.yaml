@@ -22,9 +22,8 @@ init: true
 # The node's rack or availability zone. The replicas of a partition are spread over racks.
 #rack: zone-a
 
-# Give all nodes the same list. With init, a new node founds a cluster if it finds none there in
-# 10 s, so open the firewall first. The cluster then expects all nodes of the list. Remove init when
-# the cluster is up.
+# Give all nodes the same list. With init, a new node founds a cluster when all nodes of the list
+# have answered that they know none.
 #join: [broker-1.example.org:9092, broker-2.example.org:9092, broker-3.example.org:9092]
 #init: true
 
