@@ -23,6 +23,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/meta"
 	"github.com/reprise-mq/reprise/broker/notices"
 	"github.com/reprise-mq/reprise/broker/peerbatch"
+	"github.com/reprise-mq/reprise/broker/replica"
 	"github.com/reprise-mq/reprise/broker/timers"
 	"github.com/reprise-mq/reprise/broker/trace"
 )
@@ -58,6 +59,7 @@ type Node struct {
 	speeds          *diskSpeeds
 	diskReporter    *diskReporter
 	slowDisk        *slowDisk
+	witness         *witness
 	foreignClusters *foreignClusters
 
 	// sizesSeen is the entry of meta up to which expectLargeBatches has looked.
@@ -77,6 +79,9 @@ var (
 	// ErrAddressTaken: the disk is empty, a member has the node's address, and Config.EmptyFolder forbids
 	// joining there. Mount the member's volume.
 	ErrAddressTaken = bootstrap.ErrAddressTaken
+	// ErrDiverged: the node has committed entries that a leader lacks, because other nodes have lost them. Keep the
+	// folder, and save its records by a recovery.
+	ErrDiverged = replica.ErrDiverged
 	// ErrMixed: the identity and the journal do not belong together. Perhaps one of the two was
 	// copied from another node, or restored from an old backup. Restore files that belong together,
 	// or move the data folder away and join again.
@@ -89,7 +94,7 @@ var (
 func New(cfg Config, world World) *Node {
 	n := assemble(&self{cfg: cfg, clock: newNodeClock(world.Clock, cfg.Tick)}, world)
 	n.meta.group = n.manager.newGroup(api.MetaGroup)
-	n.open(world)
+	n.witness.load(world.Paired, func() { n.open(world) })
 	return n
 }
 
@@ -351,6 +356,8 @@ func assemble(me *self, world World) *Node {
 		unconfirmed: make(map[api.NodeID]bool),
 		inSyncAt:    make(map[api.NodeID]uint64),
 	}
+	n.witness = &witness{self: me, files: n.disk, meta: meta, outbox: n.outbox, heard: make(map[api.NodeID]uint64)}
+	n.outbox.witness = n.witness
 	n.outbox.roster = n.roster
 	n.outbox.nonce = n.host.nonce
 	n.speeds.greetAll = n.outbox.greetAll
@@ -518,11 +525,7 @@ func (n *Node) open(world World) {
 
 // openData opens every replica whose state is recorded in the journal.
 func (n *Node) openData() {
-	if image := n.journal.Image(api.MetaGroup); image != nil && image.Replica != n.identity.Replica {
-		n.Fail(fmt.Errorf("%w: replica %d of the meta group is this node's, and the journal is of replica %d",
-			ErrMixed, n.identity.Replica, image.Replica))
-		return
-	}
+	n.witness.begin(n.host.nonce)
 	n.announcer.load(func() {
 		n.clock.callAfter(announcePause, n.announcer.watch)
 		n.manager.removeLeftovers(n.manager.openReplicas)
@@ -554,6 +557,7 @@ func (n *Node) beginServing() {
 	n.meta.replicasDue = true
 	n.meta.group.replica.NeedPump()
 	n.announcer.announceNewRack()
+	n.witness.greet()
 }
 
 // receivePeer handles a batch of messages from another node.
@@ -581,7 +585,7 @@ func (n *Node) receivePeer(from env.Endpoint, in *api.PeerBatch) {
 	n.space.heard(sender, in.GetLowSpace(), in.GetSpareBytes())
 	n.speeds.heard(sender, in.GetDisk())
 	n.announcer.checkSender(sender, from)
-	if !n.serving {
+	if !n.serving || !n.witness.admits(sender, in) {
 		return
 	}
 
@@ -628,6 +632,9 @@ func (n *Node) receiveParts(sender api.NodeID, in *api.PeerBatch) {
 func (n *Node) receiveRaft(sender api.NodeID, id api.GroupID, m *raftpb.Message) {
 	g := n.local.groups[id]
 	if g == nil || g.replica == nil || n.slowDisk.frozen[id] {
+		return
+	}
+	if id != api.MetaGroup && !n.witness.isVouchedFor() {
 		return
 	}
 	// Replicas that a recovery has removed could otherwise elect a leader that overwrites the recovered log.
@@ -745,6 +752,7 @@ func (n *Node) tick() {
 	n.space.watch()
 	n.directory.watchLinks()
 	n.roster.watch()
+	n.witness.tick()
 	n.host.probation.watch()
 	n.quiescence.watch()
 
@@ -953,7 +961,19 @@ func (s bootstrapHost) Call(to env.Endpoint, q *api.Request, done func(*api.Resp
 }
 func (s bootstrapHost) After(wait env.Time, do func()) { s.node.clock.callAfter(wait, do) }
 func (s bootstrapHost) Fail(err error)                 { s.node.Fail(err) }
-func (s bootstrapHost) Opened(j *journal.Journal)      { s.node.journal = j }
+
+func (s bootstrapHost) Opened(j *journal.Journal) error {
+	who := s.node.identity
+	if image := j.Image(api.MetaGroup); image != nil && who.Node != 0 && image.Replica != who.Replica {
+		return fmt.Errorf("%w: replica %d of the meta group is this node's, and the journal is of replica %d",
+			ErrMixed, who.Replica, image.Replica)
+	}
+	if err := s.node.witness.checkJournal(j); err != nil {
+		return err
+	}
+	s.node.journal = j
+	return nil
+}
 
 func (s bootstrapHost) Knows(k bootstrap.Knowledge) { s.node.foreignClusters.knowledge = k }
 func (s bootstrapHost) ExpectedBy() env.Endpoint    { return s.node.foreignClusters.expectedBy }

@@ -374,8 +374,6 @@ type claimRound struct {
 	mute env.Endpoint
 	// doubt says why the node may still run elsewhere; "" if nothing suggests that.
 	doubt string
-	// behind names a group of which this folder lacks acknowledged entries; "" for none.
-	behind string
 }
 
 // beginRound asks every address at which this node or a peer may be.
@@ -389,11 +387,14 @@ func (c *claim) beginRound() {
 
 	c.round = claimRound{waiting: len(targets)}
 	for _, to := range targets {
-		q := api.NewRequest(&api.DescribeNodeRequest{EvenIfRecovering: true})
+		q := api.NewRequest(&api.DescribeNodeRequest{EvenIfRecovering: true, CounterOf: uint64(c.identity.Node)})
 		c.calls.send(to, q, func(response *api.Response) {
 			c.noteResponse(to, response)
 			c.round.waiting--
-			if c.round.waiting == 0 && c.failed == nil {
+			// An old copy must not take the address, because the original would then end as well.
+			node := response.GetDescribeNode()
+			current := c.failed == nil && c.outbox.witness.agrees(api.NodeID(node.GetNodeId()), node)
+			if c.round.waiting == 0 && current {
 				c.endRound()
 			}
 		})
@@ -433,38 +434,10 @@ func (c *claim) checkNode(at env.Endpoint, node *api.DescribeNodeResponse) {
 			c.round.doubt = fmt.Sprintf("node %d still hears node %d at %s", node.GetNodeId(), me, there)
 		}
 	}
-
-	for _, g := range node.GetGroups() {
-		if c.isBehind(g) {
-			c.round.behind = c.directory.groupName(api.GroupID(g.GetGroup()))
-		}
-	}
-}
-
-// isBehind reports whether a group's leader counts on entries here that the journal does not have.
-func (c *claim) isBehind(g *api.GroupStatus) bool {
-	image := c.journal.Image(api.GroupID(g.GetGroup()))
-	if image == nil {
-		return false
-	}
-	// A leader of an earlier term does not count, because a later one may have replaced its entries.
-	if api.Term(g.GetTerm()) < image.Hard.Term {
-		return false
-	}
-	return slices.ContainsFunc(g.GetProgress(), func(p *api.PeerProgress) bool {
-		countedOn := api.Index(min(p.GetMatch(), g.GetCommit()))
-		return api.ReplicaID(p.GetReplica()) == image.Replica && countedOn > image.Last()
-	})
 }
 
 // endRound takes the new address, ends the node, or schedules another round.
 func (c *claim) endRound() {
-	if c.round.behind != "" {
-		c.failAsCopy("node %d has acknowledged entries of %s that this folder lacks, as an older copy does",
-			c.identity.Node, c.round.behind)
-		return
-	}
-
 	doubt := c.round.doubt
 	if !c.round.answered && c.round.mute != "" {
 		doubt = fmt.Sprintf("no answer of %s arrives: does the advertised address %s lead to this node?",

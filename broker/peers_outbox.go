@@ -35,6 +35,7 @@ type outbox struct {
 	space      *diskSpace
 	speeds     *diskSpeeds
 	sessions   *liveness.Sessions
+	witness    *witness
 	saturation saturation
 	// batches holds one batch per destination node, sorted by node id.
 	batches []*outgoingBatch
@@ -235,6 +236,8 @@ func (o *outbox) send(out *outgoingBatch) { o.sendMarked(out, out.link.Mark(o.cl
 func (o *outbox) transmit(out *outgoingBatch) {
 	if address, ok := o.directory.addressOf(out.to); ok && o.proven {
 		out.batch.Session = uint64(o.sessions.NumberFor(out.to))
+		// The counter is taken last, so that it covers every promise in the batch.
+		o.witness.tell(&out.batch)
 		if out.loan.IsEmpty() {
 			o.network.Send(address, &out.message)
 		} else {

@@ -38,6 +38,7 @@ func (h *handlers) describeNode(c caller, q *api.Request) {
 		Disk:         h.diskReporter.health(),
 		Unconfirmed:  !h.meta.lease.holds(),
 	}
+	out.YourRun, out.YourSynced = h.roster.outbox.witness.remembers(api.NodeID(q.GetDescribeNode().GetCounterOf()))
 	for _, id := range h.directory.seenNodes() {
 		last := h.directory.sightings[id]
 		if h.clock.ticks-last.tick < h.cfg.stretch(silentTicks) {

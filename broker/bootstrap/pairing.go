@@ -8,17 +8,18 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/reprise-mq/reprise/broker/counters"
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/broker/files"
 )
 
 // PairingFile ties a journal on a disk of its own to its data folder. One such file is in the data folder, and
-// one in JournalFolder:
+// one in JournalFolder. Both have the same id: any bytes that no other node has, followed by any number of zeros. An
+// operator who moves a journal copies IdentityFile. A new node writes both files before its journal, so no crash
+// leaves a journal without them.
 //
-//	id     any bytes that no other node has; an operator who moves a journal copies IdentityFile
-//	zeros  two for each start of the node, so that an old copy of one disk has the shorter file
-//
-// A new node writes both files before its journal. So no crash leaves a journal without them.
+// Each of the two folders also has a counters.File. The node saves it in the data folder first, so the sequence
+// there is the same as the journal's, or higher by one.
 const PairingFile = "pairing"
 
 const journalPairingFile = JournalFolder + PairingFile
@@ -40,10 +41,11 @@ var (
 	// ErrOtherJournal: the ids in the two files differ.
 	ErrOtherJournal = errors.New("the journal belongs to another data folder: the files pairing and journal/pairing differ. " +
 		"Check --data and --journal, and that the right disks are mounted")
-	// ErrOldJournal: the node has started on another copy of the journal since this one was made.
+	// ErrOldJournal: the node has used another copy of the journal since this one was made.
 	ErrOldJournal = errors.New("the journal is an old copy, and lacks what the node has promised since. " +
-		"Mount the disk with the current journal. If that is lost, replace the node")
-	// ErrOldData: the node has started on another copy of the data folder since this one was made.
+		"Mount the disk with the current journal. If that is lost, replace the node, but keep the data folder: " +
+		"it may have the only replica of a partition, and 'reprise recover --help' says how to save those records")
+	// ErrOldData: the node has used another copy of the data folder since this one was made.
 	ErrOldData = errors.New("the data folder is an old copy: the journal has been used with a newer one. " +
 		"Mount the disk with the current data. If that is lost, replace the node")
 )
@@ -59,7 +61,8 @@ type Pair struct {
 type pairing struct {
 	exists bool
 	id     string
-	size   int64
+	// saves is the sequence of the folder's counters.File, or 0 without one.
+	saves uint64
 }
 
 // Reader is the part of files.Files that ReadPair needs.
@@ -103,7 +106,7 @@ func readPairing(disk Reader, folder string, into *pairing, fail func(error), th
 		for _, e := range entries {
 			names = append(names, e.Name)
 			if e.Name == file {
-				*into = pairing{exists: true, size: e.Size}
+				*into = pairing{exists: true}
 			}
 		}
 		if !into.exists {
@@ -116,8 +119,19 @@ func readPairing(disk Reader, folder string, into *pairing, fail func(error), th
 				return
 			}
 			into.id = string(bytes.TrimRight(data, "\x00"))
-			then(names)
+			readSaves(disk, folder+counters.File, into, fail, func() { then(names) })
 		})
+	})
+}
+
+func readSaves(disk Reader, file string, into *pairing, fail func(error), then func()) {
+	disk.Load(file, 0, counters.FileBytes, func(data []byte, err error) {
+		if err != nil && !errors.Is(err, env.ErrNotExist) {
+			fail(fmt.Errorf("read %s: %w", file, err))
+			return
+		}
+		into.saves = counters.Decode(data).Sequence
+		then()
 	})
 }
 
@@ -134,9 +148,9 @@ func (p Pair) Check() error {
 		return ErrUnpaired
 	case p.data.id != p.journal.id:
 		return ErrOtherJournal
-	case p.journal.size < p.data.size:
+	case p.journal.saves > 0 && p.journal.saves+1 < p.data.saves: // a journal that has just moved out has no file yet
 		return ErrOldJournal
-	case p.journal.size > p.data.size+1: // a crash in countStart leaves a difference of 1
+	case p.journal.saves > p.data.saves:
 		return ErrOldData
 	}
 	return nil
@@ -160,6 +174,12 @@ func (p Pair) Renew(disk *files.Files, random io.Reader, fail func(error), then 
 	writeBoth := func() {
 		write(PairingFile, p.data, func() { write(journalPairingFile, p.journal, then) })
 	}
+	if p.journal.saves > 0 {
+		// The counters of an earlier journal would make the data folder look old.
+		disk.Truncate(JournalFolder+counters.File, 0)
+		Sync(disk, JournalFolder+counters.File, fail, writeBoth)
+		return
+	}
 	if !p.journal.exists {
 		writeBoth()
 		return
@@ -178,7 +198,6 @@ func (s *start) checkPair(then func()) {
 		if err == nil {
 			err = p.Check()
 		}
-		s.pair = p
 		switch {
 		case err != nil:
 			s.Fail(err)
@@ -189,26 +208,5 @@ func (s *start) checkPair(then func()) {
 		default:
 			p.Renew(s.Files, s.Random, s.Fail, then)
 		}
-	})
-}
-
-// countStart lengthens both files by two bytes. From then on, an earlier copy of either disk is refused.
-func (s *start) countStart(then func()) {
-	if !s.cfg.Paired {
-		then()
-		return
-	}
-	resize := func(name string, size int64, then func()) {
-		s.Files.Truncate(name, size)
-		Sync(s.Files, name, s.Fail, then)
-	}
-	// The journal's file is never behind, and never more than a byte ahead, wherever a crash strikes.
-	step := func(size int64, then func()) {
-		resize(journalPairingFile, size, func() { resize(PairingFile, size, then) })
-	}
-	size := s.pair.data.size
-	// The previous process may have died before it synced this size.
-	resize(PairingFile, size, func() {
-		step(size+1, func() { step(size+2, then) })
 	})
 }

@@ -80,7 +80,8 @@ type Host interface {
 	Fail(error)
 	// Opened is called with the journal once it is open. On a new node, Opened is called before
 	// Belongs. On a node that already has an identity, the order is reversed.
-	Opened(*journal.Journal)
+	// An error ends the start before anything is written to the journal.
+	Opened(*journal.Journal) error
 	// Belongs is called when the disk says that the node belongs to a cluster. joined is true if
 	// the cluster has just accepted the node.
 	Belongs(who Identity, joined bool)
@@ -121,8 +122,6 @@ type start struct {
 	cfg     Config
 	done    func()
 	journal *journal.Journal
-	// pair is what the start has found, if Config.Paired is set.
-	pair Pair
 
 	token  []byte
 	search search
@@ -176,7 +175,7 @@ func (s *start) load(data []byte) {
 		s.Files.Remove(tokenFile) // a power loss may have undone its earlier removal
 		s.Belongs(who, false)
 		s.endRecovery(who, func() {
-			s.openJournal(true, func() { s.countStart(s.done) })
+			s.openJournal(true, s.done)
 		})
 	})
 }
@@ -264,12 +263,14 @@ func (s *start) openJournal(must bool, then func()) {
 	options := s.cfg.Journal
 	options.Folder, options.MustExist = JournalFolder, must
 	journal.Open(s.Files, options, func(j *journal.Journal, err error) {
+		if err == nil {
+			err = s.Opened(j)
+		}
 		if err != nil {
 			s.Fail(err)
 			return
 		}
 		s.journal = j
-		s.Opened(j)
 		then()
 	})
 }

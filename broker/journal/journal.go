@@ -177,6 +177,9 @@ func (j *Journal) Image(g api.GroupID) *Image { return j.images[g] }
 // Idle reports whether no batch is in flight and no caller waits for one.
 func (j *Journal) Idle() bool { return !j.inFlight && len(j.waiting) == 0 }
 
+// Synced returns the number of the last synced batch. It never falls, not even from one Open to the next.
+func (j *Journal) Synced() uint64 { return j.synced }
+
 // Oldest returns the number of the first batch that is not synced yet, and whether a caller waits
 // for it. If a caller waits and the number stays the same for long, the disk has stalled.
 func (j *Journal) Oldest() (batch uint64, awaited bool) {

@@ -8,6 +8,7 @@ import (
 	"github.com/reprise-mq/reprise/broker"
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/bootstrap"
+	"github.com/reprise-mq/reprise/broker/counters"
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/broker/files"
 	"github.com/reprise-mq/reprise/broker/journal"
@@ -168,13 +169,20 @@ func (j *job) readStage(then func(*Folder)) {
 	})
 }
 
-// openJournal leaves j.journal nil if the journal is damaged or missing.
+// openJournal leaves j.journal nil if the journal is damaged or missing. It refuses one that is older than the data
+// folder, because that would take the records that were written directly to the segments since for leftovers of a crash.
 func (j *job) openJournal(then func()) {
-	j.startJournal(true, func(err error) {
-		if errors.Is(err, journal.ErrDamaged) {
-			err = nil
-		}
-		j.ifOK(then)(err)
+	j.read(counters.File, func(data []byte) {
+		j.startJournal(true, func(err error) {
+			remembered := counters.Decode(data)
+			if err == nil && remembered.Cluster == j.identity.Cluster && j.journal.Synced() < remembered.Synced {
+				err = ErrJournal
+			}
+			if errors.Is(err, journal.ErrDamaged) {
+				err = nil
+			}
+			j.ifOK(then)(err)
+		})
 	})
 }
 
@@ -193,7 +201,7 @@ func (j *job) journalOptions(mustExist bool) journal.Options {
 	}
 }
 
-// ErrJournal: the journal opens, but a log has entries beyond it.
+// ErrJournal: the journal opens, but the data folder has come further.
 var ErrJournal = errors.New("the journal is older than the segments; check that the folder is complete, or move the folder journal out of it and recover from the segments with --force")
 
 // errMixed replaces the advice of broker.ErrMixed, which is to give the folder up.

@@ -299,6 +299,10 @@ func (r *Replica) Step(m *raftpb.Message) {
 	if r.closed || m.GetTo() != uint64(r.cfg.ID) || raft.IsLocalMsg(m.GetType()) {
 		return
 	}
+	if err := r.checkLeadersLog(m); err != nil {
+		r.cfg.Host.Fail(err)
+		return
+	}
 	r.noteHandover(m)
 	r.snapshots.noteMessage(m)
 

@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/reprise-mq/reprise/broker/bootstrap"
+	"github.com/reprise-mq/reprise/broker/counters"
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/broker/osenv"
 )
@@ -26,7 +27,7 @@ type Folders struct {
 const journalName = "journal"
 
 // ownNames are the files and folders that a node keeps at the top of its data folder.
-var ownNames = []string{"identity", "token", "address", "recovery", bootstrap.PairingFile, journalName, "groups"}
+var ownNames = []string{"identity", "token", "address", counters.File, "recovery", bootstrap.PairingFile, journalName, "groups"}
 
 // errJournalElsewhere replaces bootstrap.ErrNoJournal for a caller that has named no journal folder.
 var errJournalElsewhere = errors.New("its journal is kept in another folder; name that folder with --journal. " +

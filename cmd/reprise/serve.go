@@ -26,9 +26,9 @@ import (
 // The range of --election-timeout. The least is the default.
 const minElectionTimeout, maxElectionTimeout = 500 * time.Millisecond, time.Minute
 
-// exitRemoved is the exit code of a node that was removed from its cluster, has lost its place to
-// a copy of its folder, or has founded a second cluster. Service managers can be told not to restart
-// a node that exits with this code. It is EX_CONFIG of sysexits.h.
+// exitRemoved is the exit code of a node that no restart can help: it was removed from its cluster, has lost its place
+// to a copy of its folder, has founded a second cluster, or disagrees with its peers about the past. Service managers
+// can be told not to restart a node that exits with this code. It is EX_CONFIG of sysexits.h.
 const exitRemoved = 78
 
 // minMemoryBytes is the smallest allowed --memory-bytes. A node keeps log entries in memory until
@@ -221,7 +221,8 @@ func (f *serveFlags) adaptToLoad(ctx context.Context, cfg *server.Config) {
 // outcome adds an exit code or advice to the error with which the node has stopped.
 func (f *serveFlags) outcome(err error) error {
 	switch {
-	case errors.Is(err, broker.ErrRemoved) || errors.Is(err, broker.ErrCopy) || errors.Is(err, broker.ErrSecondCluster):
+	case errors.Is(err, broker.ErrRemoved), errors.Is(err, broker.ErrCopy), errors.Is(err, broker.ErrSecondCluster),
+		errors.Is(err, broker.ErrOutOfDate), errors.Is(err, broker.ErrDiverged):
 		return cli.Exit(exitRemoved, err)
 	case errors.Is(err, command.ErrNewer) && f.maxLevel < uint64(api.HighestLevel):
 		return fmt.Errorf("--max-level %d is below the cluster's level, which cannot be lowered; leave it out (%w)", f.maxLevel, err)

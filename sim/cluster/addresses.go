@@ -20,6 +20,9 @@ const StaleAddress oracle.Name = "stale-address"
 // canChangeAddresses reports whether nodes restart at other addresses in this run.
 func (c *Cluster) canChangeAddresses() bool { return c.plans(plan.Readdress) }
 
+// KeepsAddresses reports whether the nodes of this one's run stay at their addresses.
+func (n *Node) KeepsAddresses() bool { return !n.cluster.canChangeAddresses() }
+
 // plans reports whether the plan has a fault of a kind.
 func (c *Cluster) plans(kind plan.Kind) bool {
 	return slices.ContainsFunc(c.run.Plan.Faults, func(f plan.Fault) bool { return f.Kind == kind })

@@ -219,6 +219,7 @@ func (c *Cluster) Sent(from, to env.Endpoint, m *api.Message) {
 	}
 	c.revisions.check(n.Host, m)
 	c.checkThrottles(n, to, m)
+	n.old.sent(m)
 	if q := m.GetRequest().GetCopySegment(); q != nil {
 		n.reports.checkCopyRate(int64(q.GetLength()), int64(n.Config().CopyBytes))
 	}

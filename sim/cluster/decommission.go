@@ -123,7 +123,7 @@ func (d *decommission) explain() string {
 // HasLostData reports whether the node has lost or damaged data, and other nodes have not taken
 // over its replicas yet.
 func (n *Node) HasLostData() bool {
-	return !n.Decommissioned() && (n.retired || n.JournalDamaged || n.Host.Disk.HadDamage())
+	return !n.Decommissioned() && (n.retired || n.JournalDamaged || n.old != nil || n.Host.Disk.HadDamage())
 }
 
 // Expelled reports whether the node runs although the cluster has removed it. The result is false

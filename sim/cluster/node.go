@@ -72,6 +72,8 @@ type Node struct {
 	removed bool
 	// survived: the node has outlived a majority. closed: it must not start, because it is being recovered.
 	survived, closed bool
+	// old is the snapshot from which the node's disk comes, or nil.
+	old *OldDisk
 	// served: the running process has begun to serve.
 	served bool
 	// heardPeer: the running process has received a peer message.
@@ -254,6 +256,7 @@ func (n *Node) traced(e trace.Event) {
 	n.run.Oracle.Traced(n.Host.Name, e)
 	n.run.LogTrace(n.Host.Name, e)
 	n.reports.traced(e)
+	n.old.traced(e)
 	n.served = n.served || e.Name == testbed.NodeServes
 	if e.Name == testbed.NodeServes && n.JournalDamaged {
 		n.run.FailAbout(DamageIgnored, oracle.About().On(n.Host.Name),

@@ -59,7 +59,10 @@ func (n *Node) handleStop(err error) {
 		n.standIn != nil && (errors.Is(err, broker.ErrAddressTaken) || errors.Is(err, bootstrap.ErrClusterExists)):
 		n.run.LogEvent(string(n.Host.Name), "ends: %v", err)
 		n.Retire()
-	case n.JournalDamaged && (errors.Is(err, journal.ErrDamaged) || errors.Is(err, bootstrap.ErrNoJournal) || errors.Is(err, broker.ErrCopy)),
+	case n.old.explains(err):
+		n.run.LogEvent(string(n.Host.Name), "ends: %v", err)
+		n.old.followAdvice()
+	case n.JournalDamaged && (errors.Is(err, journal.ErrDamaged) || errors.Is(err, bootstrap.ErrNoJournal) || errors.Is(err, bootstrap.ErrOldJournal)),
 		lacksMeta && n.Host.Disk.Had(disk.Damage, metaFolder):
 		n.run.LogEvent(string(n.Host.Name), "does not start: %v", err)
 		n.Retire()

@@ -140,10 +140,16 @@ func (n *Nemesis) inject(i *injection) {
 		i.node, i.group = n.targets.choose(i.fault)
 	}
 	n.latest[i.index] = i
-	if i.fired = n.injectKind(i); i.fired {
-		n.run.Counts.Faults[string(i.fault.Kind)]++
-		n.racks.Fired(i.fault)
+	i.fired = false
+	if n.injectKind(i) {
+		n.noteFired(i)
 	}
+}
+
+func (n *Nemesis) noteFired(i *injection) {
+	i.fired = true
+	n.run.Counts.Faults[string(i.fault.Kind)]++
+	n.racks.Fired(i.fault)
 }
 
 // injectKind carries a fault out, and reports whether that was possible.
@@ -203,6 +209,9 @@ func (n *Nemesis) injectKind(i *injection) bool {
 		return n.adversary.StartMember(f)
 	case plan.LostDisk, plan.LostVolume, plan.SecondCluster, plan.JournalRot, plan.LostJournal, plan.Leave:
 		return n.removeNode(i)
+	case plan.OldDisk:
+		n.takeSnapshot(i)
+		return false
 	case plan.Readdress:
 		return n.readdress(i)
 	case plan.OldImage:

@@ -17,7 +17,7 @@ func denseSchedules(workload string) (all []schedule) {
 	for _, kind := range Kinds {
 		// A dense plan repeats its kind many times in a few seconds, but a cluster can take these kinds only once
 		// in that time. Other schedules draw them.
-		once := kind == Upgrade || kind == OldImage || kind == LostMajority || kind == LostVolume
+		once := kind == Upgrade || kind == OldImage || kind == LostMajority || kind == LostVolume || kind == OldDisk
 		// A dense plan is over after a few slow syncs.
 		if !once && !kind.DelaysDisks() && WhyApart(workload, string(kind)) == "" {
 			all = append(all, schedule{

@@ -100,6 +100,8 @@ var scenarios = []Scenario{
 		Says: "One node, a majority, or all come back at other addresses, or at each other's."},
 	{Name: oneSlowName,
 		Says: "The syncs or the reads of one node are slow, or hang. The node has to give up what it leads."},
+	{Name: "old-disk",
+		Says: "Nodes start from old snapshots of a journal, a data disk or a whole machine, amid other faults. They have to notice it."},
 	{Name: "outage", families: Families{Process: true, Disk: true, Network: true}, play: script.outage,
 		Says: "A leader is stopped or cut off, or its disk stalls or fills up, for longer than a failover may take."},
 	{Name: overloadName,

@@ -64,6 +64,8 @@ func standardSchedule(seed uint64) schedule {
 	switch place := prng.Scale(seed*slowSpread, 100); {
 	case place < int64(len(slowShares)):
 		return slowShares[place]
+	case place < int64(len(slowShares))+oldDiskPercent && seed > quotedSeeds:
+		return oldDisk
 	case place >= 100-lostVolumePercent && seed > quotedSeeds:
 		return lostVolume
 	case place == 100-lostVolumePercent-1 && seed > quotedSeeds:

@@ -40,6 +40,8 @@ func (c Scenario) inFull(seed uint64, workload string) schedule {
 		return lostMajority
 	case lostVolume.name:
 		return lostVolume
+	case oldDisk.name:
+		return oldDisk
 	case lostPartitions.name:
 		return lostPartitions
 	case recoveryUnderLoad.name:

@@ -270,7 +270,7 @@ func (g *generator) drawEager(workload string) {
 func (g *generator) drawPaired(workload string) {
 	p := g.plan
 	admitted := workload == "" && p.Seed > quotedSeeds && !p.Config.Older
-	p.Config.Paired = admitted && g.seed.Split("paired").Chance(1, 4)
+	p.Config.Paired = p.Config.Paired || admitted && g.seed.Split("paired").Chance(1, 4)
 }
 
 // lowerThresholds sets about half of some thresholds close to their lowest values.

@@ -139,6 +139,8 @@ var Inside = map[string]Meaning{
 	"timeout-ignored":    {"a member or a transaction outlasted its timeout", "what renews the timeout, and what a new coordinator watches"},
 	"rack-ignored":       {"a reader was not served by the in-sync replica in its rack", "how the gateway passes the rack on, whom the leader names, and when a follower refuses"},
 	"no-lease":           {"a node served a partition although it had not confirmed its metadata lately", "what grants and ends a lease, and which answers check it"},
+	"old-disk-used":      {"a node went on with an old copy of its disk, although that could be noticed", "where the node compares its journal with what its data folder and its peers remember"},
+	"unwitnessed":        {"a node neglected the counters by which an old copy of a disk is noticed", "when a node tells, saves and compares counters, and what its partitions do before"},
 	"stale-news":         {"a node sent another node news that was not true, or that it had sent already", "which lists of a batch are emptied before its memory is used again"},
 	"never-quiescent":    {"an idle group did not slow its heartbeats down", "what wakes the group, and the sessions between its nodes"},
 	"no-handover":        {"a node ended its shutdown as a leader, although its followers were in sync", "what the shutdown waits for"},

@@ -71,7 +71,7 @@ func (c *cluster) ask(to env.Endpoint, q *api.Request) *api.Response {
 // an error that a retry would not change.
 func (c *cluster) askUntilFinal(q func() *api.Request, nodes ...env.Endpoint) *api.Response {
 	c.t.Helper()
-	for range 200 {
+	for range 500 { // a recovery waits 12.5 s for leases
 		for _, to := range nodes {
 			r := c.ask(to, q())
 			if r != nil && !r.GetError().GetCode().Retriable() {

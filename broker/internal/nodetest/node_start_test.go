@@ -11,6 +11,8 @@ import (
 	"github.com/reprise-mq/reprise/broker"
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/batch"
+	"github.com/reprise-mq/reprise/broker/bootstrap"
+	"github.com/reprise-mq/reprise/broker/counters"
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/broker/journal"
 	"github.com/reprise-mq/reprise/broker/trace"
@@ -196,6 +198,7 @@ func TestJournalBehindWhatIsApplied(t *testing.T) {
 	c.fill(20, node)
 	c.Hosts[node].Kill()
 	loseBatches(c.Hosts[node].Disk, 12)
+	c.Hosts[node].Disk.Unlink(counters.File) // or that would show the loss first
 	c.startAgain(node)
 	c.Run(3 * env.Second)
 	if err := c.Failed[node]; !errors.Is(err, journal.ErrDamaged) {
@@ -204,8 +207,7 @@ func TestJournalBehindWhatIsApplied(t *testing.T) {
 }
 
 // A follower restarts without its last three journal batches, as if from an old backup, so it lacks
-// entries that it has acknowledged. It must fail with ErrDamaged when the leader's commit index
-// reveals that.
+// entries that it has acknowledged. Its data folder remembers them. Without that, its peers do.
 func TestJournalBehindWhatWasAcknowledged(t *testing.T) {
 	c := newCluster(t, 8, three...)
 	c.prepareTopic(three...)
@@ -217,10 +219,10 @@ func TestJournalBehindWhatWasAcknowledged(t *testing.T) {
 	c.Hosts[node].Crash(disk.Crash{Lose: 100})
 	loseBatches(c.Hosts[node].Disk, 3)
 	c.startAgain(node)
-	c.Run(5 * env.Second)
-	if err := c.Failed[node]; !errors.Is(err, journal.ErrDamaged) || !strings.Contains(err.Error(), "older copy") {
-		t.Errorf("the node ends with %v", err)
-	}
+	c.expectFailure(node, bootstrap.ErrOldJournal)
+	c.Hosts[node].Disk.Unlink(counters.File)
+	c.startAgain(node)
+	c.expectFailure(node, broker.ErrOutOfDate)
 }
 
 // A node joins with a token, deletes the token file, and loses power before the deletion is synced.

@@ -261,7 +261,7 @@ func TestCopyOfANodeThatHasMoved(t *testing.T) {
 	c.restartElsewhere("n1:1", map[env.Endpoint]env.Endpoint{"n3:1": "m3:1"})
 	c.waitFor("the move", func() bool { return c.locate("n3:1", "n1:1") == "m3:1" })
 	c.startTwin()
-	c.expectCopy(twin, "copy")
+	c.expectFailure(twin, broker.ErrOutOfDate)
 	c.fill(3, three[:2]...)
 	c.expectFine()
 }
@@ -322,7 +322,7 @@ func TestOlderCopyEnds(t *testing.T) {
 	c.Run(env.Second)
 	c.Hosts["n3:1"].Pause()
 	c.startTwin()
-	c.expectCopy(twin, "older copy")
+	c.expectFailure(twin, broker.ErrOutOfDate)
 	c.Hosts["n3:1"].Resume()
 	c.Hosts["n2:1"].Kill()
 	c.fill(5, "n1:1", "n3:1")

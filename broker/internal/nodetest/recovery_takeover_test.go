@@ -150,15 +150,15 @@ func TestReturnedReplicasServeNoClient(t *testing.T) {
 			t.Errorf("%s answers a fetch with %v", name, r)
 		}
 	}
-	if !leads {
-		t.Error("the old replicas have elected no leader, so the test shows nothing")
+	if leads {
+		t.Error("the old replicas have elected a leader, although most of meta's voters have not compared their counters")
 	}
 	c.World.HealFault(0)
 	c.fill(1, nodes...)
 	c.expectFine()
 }
 
-// While meta has no majority, the preferred leader of a partition restarts, and so can serve no client. The partition
+// The preferred leader of a partition restarts far behind in meta, and so can serve no client. The partition
 // has another replica that can, whichever of the two wins the election, and even if that replica would rather not lead.
 func TestPartitionKeepsServingBesideAnUnconfirmedNode(t *testing.T) {
 	const restarted, other = "n1:1", "n2:1"
@@ -175,13 +175,13 @@ func TestPartitionKeepsServingBesideAnUnconfirmedNode(t *testing.T) {
 				c.ok(func() *api.Request { return api.NewRequest(&api.ElectLeaderRequest{Topic: topic("t"), Node: 1}) }, nodes...)
 				prepare(c)
 				c.Run(10 * env.Second)
-				for _, name := range nodes {
-					if name != other {
-						c.Hosts[name].Kill()
-					}
+				c.Hosts["n3:1"].Kill()
+				c.Hosts[restarted].Kill()
+				for i := range 600 {
+					c.ok(func() *api.Request { return alter("t", "retention.bytes", fmt.Sprint(1<<30+i)) }, other, "n4:1", "n5:1")
 				}
 				c.Run(outage)
-				c.Start(restarted, unchanged)
+				c.Start(restarted, func(cfg *broker.Config) { cfg.CopyBytes, cfg.CopyRate = 64, 64 })
 				c.Run(5 * env.Second)
 
 				term := c.selfReport(other).GetGroups()[0].GetTerm()

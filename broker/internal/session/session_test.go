@@ -87,6 +87,26 @@ func knownVisitor(t testing.TB) (*Session, map[string]*api.Request) {
 	return v, map[string]*api.Request{"fetch": read("mine"), "produce": write("mine")}
 }
 
+// A node without a lease may not have heard that a permission is revoked, so only super users can use it.
+func TestPermissionsEndWithTheLease(t *testing.T) {
+	v, requests := knownVisitor(t)
+	leased := true
+	v.gate.HasLease = func() bool { return leased }
+	for _, want := range []bool{true, false, true} {
+		leased = want
+		for what, q := range requests {
+			if err := v.allow(q); (err == nil) != want || err != nil && !err.GetCode().Retriable() {
+				t.Errorf("%s, with a lease %t: %v", what, leased, err)
+			}
+		}
+	}
+	leased = false
+	v.who.Store(&identity{principal: access.Principal{Name: "User:ann"}, user: ann, super: true})
+	if err := v.allow(api.NewRequest(&api.DescribeNodeRequest{})); err != nil {
+		t.Errorf("a super user gets %v", err)
+	}
+}
+
 func BenchmarkAllow(b *testing.B) {
 	v, requests := knownVisitor(b)
 	b.ReportAllocs()

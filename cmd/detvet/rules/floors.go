@@ -62,6 +62,7 @@ var plan = map[string]int{
 	"broker/files":         2,
 	"broker/limits":        2,
 	"broker/liveness":      2,
+	"broker/counters":      2,
 	"broker/timers":        2,
 	"checker":              2,
 	"workloads":            2,

@@ -76,7 +76,8 @@ type process struct {
 	background
 	waiters
 	news
-	lease lease
+	lease     lease
+	witnessed witnessed
 	// shunnedUntil is the end of the time in which readers may be kept off its slow disk.
 	shunnedUntil ticks
 	// hungUntil is the end of the time in which it may turn readers away, because a read of its disk has hung.
@@ -95,6 +96,7 @@ func (j *Judge) Watch(n *cluster.Node, config broker.Config) cluster.Watcher {
 		Judge: j, node: n, broker: n.Broker(), config: config, nextTick: n.Host.Now() + config.Tick,
 		replicas: make(map[api.GroupID]replica), alarmed: make(map[string]bool),
 		spells: newSpells(), peers: newPeers(), polls: newPolls(), contacts: newContacts(), waiters: newWaiters(), news: newNews(),
+		witnessed: newWitnessed(),
 	}
 	n.Host.Disk.WatchPieces(p.pieceBegins)
 	return p
@@ -117,6 +119,7 @@ func (p *process) Received(from env.Endpoint, m *api.Message) {
 	} else if in := batchOf(m); in != nil && m.GetDetour().GetTo() == "" {
 		p.receivedBatch(in)
 		p.noteLeaseAnswers(in)
+		p.noteAnswer(in, m.GetDetour() == nil)
 	}
 }
 
@@ -136,6 +139,7 @@ func (p *process) Sent(to env.Endpoint, m *api.Message) {
 	} else if out := batchOf(m); out != nil && m.GetDetour().GetFrom() == "" {
 		p.sentBatch(out)
 		p.noteLeaseQuestions(out)
+		p.checkCounters(out)
 	}
 }
 
@@ -187,6 +191,7 @@ func (p *process) Flushed() {
 	p.checkPolls()
 	p.checkWaiters()
 	p.checkUnsynced()
+	p.checkSaved()
 	if p.metaLeader() != nil {
 		p.holds(followsMeta)
 	}

@@ -191,4 +191,10 @@ var table = []Row{
 			3: "an empty node at its address replaces it, and loses its volume, too",
 			4: "an empty node at its address replaces it, until the volume comes back",
 		}},
+	{Name: "old-disk", Family: disk, Hits: Node, Fields: "for inward", Strength: number(0, 0, 3), Limits: Range{0, 3}, Traits: loss,
+		Effect: "it starts from an old snapshot of its disk", Variants: variants{
+			1: "it starts with an old snapshot of its journal",
+			2: "it starts with an old snapshot of all but its journal",
+			3: "a further machine starts from an old snapshot of its disk",
+		}},
 }
