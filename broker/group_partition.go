@@ -38,6 +38,8 @@ type partitionMachine struct {
 	ageOffset api.Milliseconds
 	// archiving: a roll by archiveAborted is under way.
 	archiving bool
+	// leaping: the entries of leap are under way.
+	leaping bool
 	// archivedEnd is the ledger's, as of the last burst of entries.
 	archivedEnd api.Offset
 	// turn reserves the next conditional append for a writer that keeps losing.
@@ -216,6 +218,21 @@ func (m *partitionMachine) archiveAborted() {
 	}, func(*api.Response) { m.archiving = false })
 }
 
+// leap takes a recovered log to its floor, if that is still to do. A batch may follow at once.
+func (m *partitionMachine) leap() {
+	if m.leaping || !m.state.MustLeap() {
+		return
+	}
+	m.leaping = true
+	m.group.traceMark("offsets leap")
+	ranges := m.state.LeapToFloor()
+	for i, r := range ranges {
+		m.group.propose(func(tag command.Tag, now api.Milliseconds) ([]byte, *api.Error) {
+			return partition.EncodeLeap(tag, now, m.age(), r), nil
+		}, func(*api.Response) { m.leaping = m.leaping && i < len(ranges)-1 })
+	}
+}
+
 // resumes reports whether a batch is appended at whatever sequence it has.
 //
 // A batch whose sequence does not follow from the partition's state has one of two causes. Either the
@@ -375,6 +392,7 @@ func (g *group) proposeBatch(
 	q *api.ProduceRequest, info batch.Info, write partition.Write, answer func(*api.Response),
 ) {
 	m := g.partition()
+	m.leap()
 	if q.GetPrecedence() != api.Precedence_UNSTATED {
 		answer = m.askingToRepeat(info.Producer, answer)
 	}
@@ -435,9 +453,9 @@ func (g *group) dismissReaders() {
 
 // accepts reports whether the replica leads, and would answer a fetch at a position without an error.
 func (g *group) accepts(at *api.AwaitRecordsRequest_Position) bool {
-	start, end := g.bounds()
+	state := g.partition().state
 	sameTerm := at.LeaderTerm == nil || api.Term(at.GetLeaderTerm()) == g.replica.Role().Term
-	inLog := int64(start) <= at.GetOffset() && at.GetOffset() <= int64(end)
+	inLog := int64(state.LogStart()) <= at.GetOffset() && at.GetOffset() <= int64(state.Reach())
 	return g.replica.Serves() && sameTerm && inLog
 }
 

@@ -9,6 +9,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/command"
 	"github.com/reprise-mq/reprise/broker/consumergroup"
 	"github.com/reprise-mq/reprise/broker/meta"
+	"github.com/reprise-mq/reprise/broker/partition"
 )
 
 // This file has a group's part in transactions. A write first gets the number of its transaction from the
@@ -211,7 +212,7 @@ type resolution struct {
 	// busy: a proposal, or a round of requests to the shards, is under way.
 	busy bool
 	// settled is the term of the recovery that only waits for meta. Another round could reach a shard
-	// after its end, and lower offsets that were committed since.
+	// after its end, and abort transactions that have begun since.
 	settled uint64
 	// leasesEnd is the uptime at which no replica that the recovery of the term waitsFor gave up has a lease any more.
 	leasesEnd api.Milliseconds
@@ -250,7 +251,9 @@ func (g *group) excludes(id api.ReplicaID) bool {
 func (g *group) resolve(p *meta.Partition) {
 	h := g.host
 	r := &g.resolution
-	tooEarly := g.machine.level() < api.IntegrityLevel || g.replica.Role().Term < p.Recovery.Term
+	// A survivor may lack the cluster's level, and would then end the recovery without a floor.
+	level := min(max(h.meta.state.Level(), api.IntegrityLevel), api.SafetyLevel)
+	tooEarly := g.machine.level() < level || g.replica.Role().Term < p.Recovery.Term
 	if p.Recovery.Pending && r.waitsFor != p.Recovery.Term {
 		r.waitsFor = p.Recovery.Term
 		r.leasesEnd = h.clock.uptime() + h.meta.lease.longest()
@@ -271,9 +274,9 @@ func (g *group) resolve(p *meta.Partition) {
 	case p.Recovery.Pending:
 		open := g.participant().unsettled()
 		term := uint64(p.Recovery.Term)
-		g.askShards(open, term, func() {
+		g.askShards(open, term, func(known *api.ResolveResponse) {
 			if len(open) == 0 {
-				r.settled = term
+				g.settle(api.Term(term), known.ShareGroups)
 			}
 		})
 	case h.clock.ticks-r.searched >= orphanTicks:
@@ -282,6 +285,32 @@ func (g *group) resolve(p *meta.Partition) {
 			g.endOrphans()
 		}
 	}
+}
+
+// settle takes a recovery's last step in the group's own log.
+func (g *group) settle(term api.Term, shareGroups []string) {
+	r := &g.resolution
+	if !g.leapsAfterRecovery() {
+		r.settled = uint64(term)
+		return
+	}
+
+	r.busy = true
+	g.propose(func(tag command.Tag, now api.Milliseconds) ([]byte, *api.Error) {
+		offset := partition.FloorAt(now, uint64(term/meta.TermJump))
+		slices.Sort(shareGroups)
+		return partition.EncodeFloor(tag, now, partition.Floor{Term: term, Offset: offset, Shares: shareGroups}), nil
+	}, func(response *api.Response) {
+		r.busy = false
+		if response.GetError() == nil {
+			r.settled = uint64(term)
+		}
+	})
+}
+
+// leapsAfterRecovery reports whether the group is a partition whose new records will be above all former offsets.
+func (g *group) leapsAfterRecovery() bool {
+	return g.hasRecords() && g.machine.level() >= api.SafetyLevel
 }
 
 // mustReopen reports whether the group is a shard that has yet to reopen after its recovery.
@@ -301,7 +330,7 @@ func (g *group) endOrphans() {
 
 	g.resolution.open = g.openTransactions()
 	if len(old) > 0 {
-		g.askShards(old, 0, func() {})
+		g.askShards(old, 0, func(*api.ResolveResponse) {})
 	}
 }
 
@@ -315,7 +344,13 @@ func (g *group) openTransactions() map[transactionKey]bool {
 
 // askShards asks all shards about some open transactions, because a participant does not know their
 // coordinators. If all answer, it proposes the markers and calls then.
-func (g *group) askShards(open []*api.WriteMarkerRequest, recoveryTerm uint64, then func()) {
+func (g *group) askShards(open []*api.WriteMarkerRequest, recoveryTerm uint64, then func(*api.ResolveResponse)) {
+	// Below api.SafetyLevel, new records reuse the lost offsets, so the shards must lower those of their groups.
+	highestOffset := g.machine.logEnd()
+	if g.leapsAfterRecovery() {
+		highestOffset = math.MaxInt64
+	}
+
 	all := &api.ResolveResponse{}
 	ask := func(shard *meta.Partition, done func(ok bool)) {
 		q := api.NewRequest(&api.ResolveRequest{
@@ -323,11 +358,12 @@ func (g *group) askShards(open []*api.WriteMarkerRequest, recoveryTerm uint64, t
 			Participant:  uint64(g.id),
 			Open:         open,
 			RecoveryTerm: recoveryTerm,
-			LogEnd:       int64(g.machine.logEnd()),
+			LogEnd:       int64(highestOffset),
 		})
 		g.host.callLeader(shard.Group, q, func(r *api.Response) {
 			all.Ongoing = append(all.Ongoing, r.GetResolve().GetOngoing()...)
 			all.Committed = append(all.Committed, r.GetResolve().GetCommitted()...)
+			all.ShareGroups = append(all.ShareGroups, r.GetResolve().GetShareGroups()...)
 			done(r.GetError() == nil)
 		})
 	}
@@ -338,7 +374,7 @@ func (g *group) askShards(open []*api.WriteMarkerRequest, recoveryTerm uint64, t
 			all.Ongoing = append(all.Ongoing, all.Committed...)
 		}
 		g.endTransactions(open, all)
-		then()
+		then(all)
 	})
 }
 

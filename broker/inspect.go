@@ -13,6 +13,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/coordinator"
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/broker/meta"
+	"github.com/reprise-mq/reprise/broker/partition"
 	"github.com/reprise-mq/reprise/broker/replica"
 	"github.com/reprise-mq/reprise/broker/trace"
 )
@@ -361,12 +362,12 @@ func (n *Node) lagOf(shard *coordinator.Shard, name string) (lag uint64, unknown
 			continue // a Kafka client may commit that it has no position
 		}
 		committed[o.Partition] = true
-		start, end, place := n.logOf(o.Partition)
+		log, place := n.logOf(o.Partition)
 		switch place {
 		case logHere:
 			// Lag counts only records that can still be read. Deleted records do not count, nor does anything
 			// after the last committed record below the stable offset.
-			lag += uint64(max(0, end-max(start, o.Offset)))
+			lag += uint64(log.Distance(max(log.LogStart(), o.Offset), log.CommittedEnd()))
 		case logElsewhere:
 			unknown++
 		}
@@ -379,8 +380,8 @@ func (n *Node) lagOf(shard *coordinator.Shard, name string) (lag uint64, unknown
 			}
 			// The group has committed no offset here, so its lag is unknown. But if the log is
 			// empty or deleted, nothing is left to read.
-			start, end, place := n.logOf(p)
-			hasRecords := place == logHere && start < end
+			log, place := n.logOf(p)
+			hasRecords := place == logHere && log.LogStart() < log.CommittedEnd()
 			if place == logElsewhere || hasRecords {
 				unknown++
 			}
@@ -389,22 +390,21 @@ func (n *Node) lagOf(shard *coordinator.Shard, name string) (lag uint64, unknown
 	return lag, unknown
 }
 
-// logOf returns the start and end offsets of a partition's log. The third result says whether the
-// log is on this node, only on others, or deleted; the offsets are valid only in the first case.
-func (n *Node) logOf(p consumergroup.Partition) (start, end api.Offset, place logPlace) {
+// logOf says whether a partition's log is on this node, only on others, or deleted. In the first case it also
+// returns the log's state.
+func (n *Node) logOf(p consumergroup.Partition) (*partition.State, logPlace) {
 	t := n.meta.state.TopicByID(p.Topic)
 	if t == nil && p.Topic <= n.meta.state.LastTopic() {
-		return 0, 0, logDeleted
+		return nil, logDeleted
 	}
 	if t == nil || int(p.Number) >= len(t.Partitions) {
-		return 0, 0, logElsewhere
+		return nil, logElsewhere
 	}
 	g := n.local.groups[t.Partitions[p.Number].Group]
 	if g == nil || g.replica == nil || !g.hasRecords() {
-		return 0, 0, logElsewhere
+		return nil, logElsewhere
 	}
-	state := g.partition().state
-	return state.LogStart(), state.CommittedEnd(), logHere
+	return g.partition().state, logHere
 }
 
 // A cluster is upgraded node by node. Meanwhile old and new nodes must derive the same state from

@@ -207,7 +207,7 @@ func (h *handlers) withPartitionLeader(
 }
 
 func (h *handlers) withLeader(p *meta.Partition, refuse func(*api.Error), then func(*group)) {
-	// A recovered partition must take no records until the shards have lowered the groups' offsets.
+	// A recovered partition must take no records until it has its floor, and the shards have done their part.
 	if p.Recovery.Pending {
 		refuse(api.Errorf(api.Code_NOT_LEADER, "%s is being recovered; retry after a pause", p))
 		return

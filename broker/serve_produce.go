@@ -87,6 +87,12 @@ func (h *handlers) appendBatch(g *group, in *intake, answer responder) {
 		return
 	}
 
+	// This comes before duplicates, because a recovery keeps batches that only its survivor has.
+	if e := h.checkMinimum(g, q); e != nil {
+		answer.refuse(e)
+		return
+	}
+
 	// A duplicate is recognized before the disk space and the topic's configs are checked, because a stored
 	// batch must get its offset whatever has changed since. Past is valid only on a leader that has applied
 	// everything that was acknowledged before its election.
@@ -118,6 +124,22 @@ func (h *handlers) appendBatch(g *group, in *intake, answer responder) {
 		write.Number = number
 		g.proposeBatch(q, info, write, answer)
 	})
+}
+
+// checkMinimum refuses a batch that fewer replicas would acknowledge than its topic's min.insync.replicas. As in Kafka,
+// the config does not concern a producer that wants no acknowledgement.
+func (h *handlers) checkMinimum(g *group, q *api.ProduceRequest) *api.Error {
+	p := h.meta.state.PartitionOf(g.id)
+	if p == nil || q.GetAcks() == api.Acks_NONE || q.GetUnacknowledged() {
+		return nil
+	}
+	least, majority := h.meta.state.MinInSync(p), g.replica.Majority()
+	if majority >= least {
+		return nil
+	}
+	return api.Errorf(api.Code_NOT_ENOUGH_REPLICAS,
+		"%s has min.insync.replicas=%d, but only %d of its replicas would acknowledge a record; "+
+			"wait until it has more (see cluster status), or lower the config", p, least, majority)
 }
 
 // isFrom reports whether a batch is a transaction's of exactly this transactor, or is plain and has
@@ -254,9 +276,12 @@ func (h *handlers) decideAppendAt(
 		return
 	}
 
+	// After a leap the condition fails, and the writer comes again with the new end.
+	g.partition().leap()
+
 	// The applied end is the offset of the next entry only if all entries are applied: those of earlier
 	// leaders, and this leader's own.
-	settled := g.replica.Serves() && g.unapplied == command.Tag{}
+	settled := g.replica.Serves() && g.unapplied == command.Tag{} && !g.partition().state.MustLeap()
 	sameLeader := g.replica.Role().Term == api.Term(q.GetLeaderTerm())
 	fits := settled && sameLeader && g.partition().state.End() == api.Offset(q.GetOffset())
 

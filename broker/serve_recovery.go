@@ -180,12 +180,18 @@ func isRecoveringIn(p *meta.Partition, term api.Term) bool {
 }
 
 func (h *handlers) resolveIn(shard *group, p *meta.Partition, c caller, q *api.ResolveRequest) {
+	place := consumergroup.Partition{Topic: p.Topic.ID, Number: p.Number}
 	answer := func(e *api.Error) {
 		if e != nil {
 			h.refuse(c, e)
 			return
 		}
-		h.reply(c, api.NewResponse(shard.shard().State().Transactions().Resolve(q.GetOpen())))
+		state := shard.shard().State()
+		known := state.Transactions().Resolve(q.GetOpen())
+		if q.GetRecoveryTerm() != 0 {
+			known.ShareGroups = h.meta.state.StartingAtEnd(state.ShareGroupsIn(place))
+		}
+		h.reply(c, api.NewResponse(known))
 	}
 
 	switch {
@@ -197,7 +203,7 @@ func (h *handlers) resolveIn(shard *group, p *meta.Partition, c caller, q *api.R
 	default:
 		t := consumergroup.Truncation{
 			Group:     p.Group,
-			Partition: consumergroup.Partition{Topic: p.Topic.ID, Number: p.Number},
+			Partition: place,
 			End:       api.Offset(q.GetLogEnd()),
 		}
 		shard.propose(func(tag command.Tag, now api.Milliseconds) ([]byte, *api.Error) {

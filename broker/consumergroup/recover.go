@@ -27,9 +27,9 @@ func (s *State) Settle(marker *api.WriteMarkerRequest) {
 // Recovered returns a state with only the committed offsets and the lists of shares: it has no members,
 // transactional ids or staged offsets.
 //
-// keep returns what becomes of an offset, or false to forget it. Member ids and epochs
+// It keeps only the offsets in partitions that exist. Member ids and epochs
 // go on from floor, which must exceed all that were given out.
-func (s *State) Recovered(floor uint64, keep func(group string, o Offset) (api.Offset, bool)) *State {
+func (s *State) Recovered(floor uint64, exists func(Partition) bool) *State {
 	next := New(max(s.level, api.OperationsLevel), s.segmentBytes)
 	next.lastMember, next.epochs.last = MemberID(floor), Epoch(floor)
 	for _, name := range slices.Sorted(maps.Keys(s.groups)) {
@@ -37,11 +37,7 @@ func (s *State) Recovered(floor uint64, keep func(group string, o Offset) (api.O
 		g.kind, g.generation, g.began, g.classic.protocolType = old.kind, old.generation+1, old.began, old.classic.protocolType
 		g.shares = shareState{maps.Clone(old.shares.used), old.shares.change}
 		for _, o := range old.committed() {
-			offset, kept := keep(name, o)
-			if offset != o.Offset {
-				o.Offset, o.LeaderEpoch = offset, 0
-			}
-			if kept {
+			if exists(o.Partition) {
 				g.setOffset(o)
 			}
 		}

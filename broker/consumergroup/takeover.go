@@ -16,7 +16,8 @@ import (
 type Truncation struct {
 	Group     api.GroupID
 	Partition Partition
-	End       api.Offset
+	// End is the highest offset that groups keep. From api.SafetyLevel on it is no limit, because offsets leap.
+	End api.Offset
 }
 
 // EncodeTruncation makes the command that lowers group offsets to a recovered partition's end, and aborts
@@ -30,6 +31,11 @@ func EncodeTruncation(tag command.Tag, now api.Milliseconds, t Truncation) []byt
 // transactional producers. Ids and epochs go on from floor, which must exceed all that were given out.
 func EncodeReopen(tag command.Tag, now api.Milliseconds, floor uint64) []byte {
 	return codec.AppendUvarint(head(kindReopen, tag, now, ""), floor)
+}
+
+// ShareGroupsIn returns the share groups that use a partition, sorted.
+func (s *State) ShareGroupsIn(p Partition) []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(s.groups)), func(name string) bool { return !s.MayBeginShare(name, p) })
 }
 
 // HasReopened reports whether the command of EncodeReopen is applied.
@@ -69,7 +75,7 @@ func (s *State) reopen(floor uint64) {
 	if s.HasReopened(floor) {
 		return
 	}
-	next := s.Recovered(max(floor, uint64(s.epochs.last)), func(_ string, o Offset) (api.Offset, bool) { return o.Offset, true })
+	next := s.Recovered(max(floor, uint64(s.epochs.last)), func(Partition) bool { return true })
 	for _, name := range slices.Sorted(maps.Keys(s.groups)) {
 		next.groups[name].emptied = s.clock.Elapsed()
 		staged := s.groups[name].staged

@@ -192,7 +192,7 @@ func (f *fetch) confirmed(e *api.Error, wait env.Time) {
 		f.refuse(e)
 		return
 	}
-	if f.offset > p.State().End() {
+	if f.offset > p.State().Reach() {
 		f.refuse(p.outOfRange(f.offset))
 		return
 	}

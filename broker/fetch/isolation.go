@@ -86,28 +86,28 @@ func (p *Partition) readDirty(work files.Work, i api.Isolation, from api.Offset,
 // batchesOf turns frames with commands into frames with one batch each. It leaves out the batches
 // below an offset.
 func batchesOf(frames []segment.Frame, from api.Offset) []segment.Frame {
-	var restored []segment.Frame // they precede all produced batches
-	produced := frames[:0]
+	// Produced batches stay in place. A range may have several, so from the first range on they need new memory.
+	batches, inPlace := frames[:0], true
 	for _, fr := range frames {
 		if data, ok := partition.Batch(fr.Data); ok {
 			fr.Data = data
-			produced = append(produced, fr)
+			batches = append(batches, fr)
 			continue
 		}
 		r, ok := partition.RangeOf(fr.Data)
 		if !ok {
 			panic("fetch: a record frame without a batch")
 		}
-		first := len(restored)
-		restored = appendBatches(restored, r.Batches, from)
-		for i := first; i < len(restored); i++ {
-			restored[i].Term = fr.Term
+		if inPlace {
+			batches, inPlace = slices.Clip(batches), false
+		}
+		first := len(batches)
+		batches = appendBatches(batches, r.Batches, from)
+		for i := first; i < len(batches); i++ {
+			batches[i].Term = fr.Term
 		}
 	}
-	if restored == nil {
-		return produced
-	}
-	return append(restored, produced...)
+	return batches
 }
 
 // isolate removes the frames that a reader must not see. known is from before the disk read, so a

@@ -85,7 +85,8 @@ func (p *Partition) findEndOfTerm(term api.Term, answer func(*api.Response)) {
 func (s *termSearch) step() {
 	start := s.partition.State().LogStart()
 	if s.low = max(s.low, start); s.low >= s.high {
-		s.answer(api.NewResponse(&api.ListOffsetsResponse{Offset: int64(max(s.found, start))}))
+		end := s.partition.State().EndOfTerm(s.term, s.found)
+		s.answer(api.NewResponse(&api.ListOffsetsResponse{Offset: int64(max(end, start))}))
 		return
 	}
 	at := s.high - 1 - min(s.end-s.high, (s.high-s.low)/2)

@@ -184,7 +184,7 @@ func unknownLog() *api.AwaitRecordsResponse_Log {
 }
 
 func (p *Partition) describe(at *api.AwaitRecordsRequest_Position, i api.Isolation) *api.AwaitRecordsResponse_Log {
-	if !p.Serves() && !p.Follows() || api.Offset(at.GetOffset()) > p.State().End() {
+	if !p.Serves() && !p.Follows() || api.Offset(at.GetOffset()) > p.State().Reach() {
 		return unknownLog()
 	}
 	sameTerm := at.LeaderTerm == nil || api.Term(at.GetLeaderTerm()) == p.Term()

@@ -41,6 +41,18 @@ func (s *State) Retention(t *Topic) (milliseconds, bytes int64) {
 	return milliseconds, bytes
 }
 
+// MinInSync returns how many replicas of a partition must have a record when it is acknowledged. Without the config
+// that is 1, so a majority of whatever replicas there are is enough.
+func (s *State) MinInSync(p *Partition) int {
+	// Kafka does not apply the config to a partition that is meant to have one replica, and images for tests rely
+	// on that. A partition that has lost replicas, or awaits them, is not meant to.
+	if len(p.Founders) == 1 && len(p.wanted()) == 1 && p.LostReplicas() == 0 {
+		return 1
+	}
+	least, _ := s.Config(p.Topic, minInSync)
+	return int(least)
+}
+
 // Compacted reports whether a topic's cleanup.policy has compact.
 func (s *State) Compacted(t *Topic) bool { return s.hasPolicy(t, "compact") }
 

@@ -26,7 +26,7 @@ type Survivor struct {
 // Recover makes the state that of a new cluster of the survivors, which ascend by id. The caller then
 // calls KeepOnly for each partition, and begins a new log with the result.
 func (s *State) Recover(cluster string, survivors []Survivor) {
-	s.cluster, s.level = cluster, max(s.level, api.OperationsLevel)
+	s.cluster, s.level = cluster, max(s.level, api.SafetyLevel)
 	s.preferred, s.changed, s.answers = 0, 0, New().answers
 	s.lastTopic += topicIDJump
 	s.lastGroup += topicIDJump
@@ -105,6 +105,12 @@ func (s *State) Renumber(t *Topic) {
 func (p *Partition) KeepOnly(r Replica, used api.ReplicaID) {
 	p.Replicas, p.lastReplica, p.changed = []Replica{r}, max(p.lastReplica, used, r.ID), 0
 	p.Recovery = Recovery{}
+}
+
+// StartingAtEnd keeps those share groups that begin a partition at its end. If a recovery has lost the progress of
+// such a group, it would skip all that is written before its next fetch.
+func (s *State) StartingAtEnd(groups []string) []string {
+	return slices.DeleteFunc(groups, func(group string) bool { return s.GroupConfig(group).Start != api.OffsetSpec_LATEST })
 }
 
 // LostReplicas is how many replicas the partition has yet to get for Topic.Regrow.

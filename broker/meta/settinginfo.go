@@ -28,18 +28,20 @@ type SettingInfo struct {
 // nodes that was founded without flags.
 func AllSettings(m *api.MetadataResponse) []SettingInfo {
 	all, defaults, replicas := make([]SettingInfo, len(settingKinds)), settingsIn(m.GetSettings()).defaults(), DefaultReplicas
+	present := replicas
 	if m != nil {
 		eligible := slices.DeleteFunc(slices.Clone(m.Nodes), func(n *api.NodeInfo) bool { return n.Removing || n.Draining })
 		// A tool may read the default factor, and then ask for that number explicitly.
 		size, _ := ClusterSize.In(m.Settings)
 		replicas = min(replicas, max(len(eligible), int(size)))
+		present = min(present, len(eligible))
 	}
 	for i, k := range settingKinds {
 		switch {
 		case k.name == DefaultFactor:
 			k.standard = int64(replicas)
 		case k.config == minInSync:
-			k.standard = majorityOf(replicas)
+			k.standard = majorityOf(present)
 		case k.config == SegmentBytes && m != nil:
 			k.standard = int64(m.DefaultSegmentBytes)
 		}

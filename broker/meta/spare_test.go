@@ -18,7 +18,7 @@ func TestAPartitionAddedAfterARecoveryGetsItsSpare(t *testing.T) {
 		}
 		grow := func(names ...string) {
 			for _, name := range names {
-				must(&api.JoinRequest{Token: []byte(name), Address: name + ":1", Level: uint64(api.SettingsLevel)})
+				must(&api.JoinRequest{Token: []byte(name), Address: name + ":1", Level: uint64(l.Level())})
 			}
 		}
 		grow("n2", "n3")

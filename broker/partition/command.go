@@ -24,6 +24,8 @@ const (
 	kindRange         = 11
 	kindResumed       = 12
 	kindShares        = 13
+	kindFloor         = 14
+	kindLeap          = 15
 )
 
 // RollLevel is the cluster level from which a log may hold the command of EncodeRoll.
@@ -152,6 +154,7 @@ type decoded struct {
 	piece    Piece
 	restored Range
 	changes  []byte
+	floor    Floor
 }
 
 func (c *decoded) hasBatch() bool {
@@ -179,8 +182,10 @@ func decode(data []byte) (decoded, bool) {
 	case kindPiece:
 		c.age, c.piece = api.Milliseconds(r.Uvarint()), readPiece(r)
 		ok = ok && c.piece.From >= 0
-	case kindRange:
+	case kindRange, kindLeap:
 		c.age, c.restored = api.Milliseconds(r.Uvarint()), readRange(r)
+	case kindFloor:
+		c.floor = readFloor(r)
 	case kindShares:
 		c.changes = r.Bytes()
 	case kindSettings, kindCompacted:
@@ -213,6 +218,8 @@ func levelOf(kind byte) api.Level {
 		return api.IntegrityLevel
 	case kindShares:
 		return api.ShareLevel
+	case kindFloor, kindLeap:
+		return api.SafetyLevel
 	}
 	return 0
 }

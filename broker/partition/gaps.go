@@ -43,6 +43,14 @@ func (g Gaps) Add(n Gap) Gaps {
 	return slices.Replace(g, first, end, n)
 }
 
+// Within counts the offsets from one up to another that are in a gap.
+func (g Gaps) Within(from, to api.Offset) (count api.Offset) {
+	for _, gap := range g {
+		count += max(min(gap.To, to)-max(gap.From, from), 0)
+	}
+	return count
+}
+
 // reaching returns the gaps that end at or after an offset.
 func (g Gaps) reaching(offset api.Offset) Gaps {
 	return g[sort.Search(len(g), func(i int) bool { return g[i].To >= offset }):]

@@ -31,9 +31,13 @@ func (l *Ledger) append(b []byte) []byte {
 		b = appendOffsets(codec.AppendUvarint(b, uint64(a.Producer)), a.Marker-previous, a.Marker-a.First)
 		previous = a.Marker
 	}
-	b = codec.AppendUvarint(b, uint64(len(l.gaps)))
-	for _, g := range l.gaps {
-		b = appendOffsets(b, g.From, g.To)
+	return l.gaps.append(b)
+}
+
+func (g Gaps) append(b []byte) []byte {
+	b = codec.AppendUvarint(b, uint64(len(g)))
+	for _, gap := range g {
+		b = appendOffsets(b, gap.From, gap.To)
 	}
 	return b
 }
@@ -80,13 +84,19 @@ func readLedger(from *codec.Reader, end api.Offset) (Ledger, bool) {
 		a.First = a.Marker - r.offset(1, a.Marker)
 		l.aborted[i], previous = a, a.Marker
 	}
-	least = 0
+	l.gaps = r.gaps(end)
+	return l, r.ok()
+}
+
+func (r *rangeReader) gaps(end api.Offset) (all Gaps) {
+	least := api.Offset(0)
 	for range r.Count(2) {
 		g := Gap{From: r.offset(least, end-1)}
 		g.To = r.offset(g.From+1, end)
-		l.gaps, least = append(l.gaps, g), g.To+1
+		all, least = append(all, g), g.To+1
 	}
-	return l, r.ok() && len(l.gaps) <= maxGaps
+	r.bad = r.bad || len(all) > maxGaps
+	return all
 }
 
 func (r *rangeReader) transaction(least, end api.Offset) *transaction {

@@ -41,12 +41,16 @@
 //	            leave a gap in its producer's sequence
 //	13 shares   from cluster level 11 on
 //	            bytes    changes; see package share
+//	14 floor    of a recovery; this and the next one from cluster level 13 on
+//	            uvarint  term of the recovery, lowest offset of a new record (2 numbers)
+//	            uvarint  number of share groups, then the bytes of each name
+//	15 leap     as 11, with the source 0, the log start 0 and a marker
 //	200 level   see package command
 //
 // A saved state is
 //
 //	byte     format version: 2 at level 0, 3 at levels 1 to 4, 4 above, 5 with a cleaning,
-//	         6 after a restore, 7 with shares, and 8 if those use dead letters
+//	         6 after a restore, 7 with shares, 8 if those use dead letters, and 9 with a floor or a leap
 //	uvarint  level, from version 3 on
 //	uvarint  settings, as in the command (4 numbers)
 //	uvarint  log start
@@ -71,11 +75,14 @@
 //	    uvarint  count of records; the next batch's sequence follows from it
 //	    uvarint  base offset
 //	    uvarint  with 128: its append time, or 0
+//	byte     in version 9: the version that the next five items have, from 4 to 8
 //	shares   from version 7 on; see package share
 //	byte     from version 7 on: 1 if restored offsets follow
 //	uvarint  from version 6 on: source and end of the restored offsets (2 numbers)
 //	byte     from version 6 on: 1 if a cleaning follows
 //	cleaning from version 5 on, if the partition is compacted or has had a pass
+//	uvarint  in version 9: term of the latest floor, end of the log then, the floor (3 numbers)
+//	uvarint  in version 9: number of leaps, then for each its first offset and its end
 //
 // A cleaning is
 //
@@ -116,6 +123,7 @@ package partition
 import (
 	"errors"
 	"math"
+	"slices"
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/batch"
@@ -147,6 +155,9 @@ type State struct {
 	cleaning cleaning
 	restored origin
 	shares   share.Table
+	floor    floor
+	// leaps are not lag. None ends below start.
+	leaps Gaps
 }
 
 // New returns the state of an empty partition at the given cluster level. Its segments roll at
@@ -248,6 +259,10 @@ func (s *State) apply(index api.Index, data []byte, sum uint32, out *Outcome) {
 		s.takePiece(index, &c.piece, out)
 	case kindRange:
 		s.takeRange(&c.restored, out)
+	case kindFloor:
+		s.setFloor(&c.floor)
+	case kindLeap:
+		s.takeLeap(&c.restored, out)
 	case kindStamp:
 		s.addStamp(c.before)
 	case kindShares:
@@ -260,6 +275,7 @@ func (s *State) apply(index api.Index, data []byte, sum uint32, out *Outcome) {
 	s.advancePass()
 	if s.start > start {
 		s.ledger.trim(s.start, s.end)
+		s.leaps = s.leaps.reaching(s.start + 1)
 	}
 }
 
@@ -296,6 +312,10 @@ func (s *State) produce(c *decoded, data []byte, sum uint32, out *Outcome) {
 	}
 	if info.Control {
 		s.mark(c, info, out)
+		return
+	}
+	if s.MustLeap() {
+		out.refuse(api.Code_NOT_READY, "the recovered partition has yet to leap over the lost offsets; retry after a pause")
 		return
 	}
 	if int64(info.Count) > maxRecords || s.end > math.MaxInt64-maxRecords {
@@ -368,7 +388,8 @@ const (
 	versionWithoutRestore  = 5
 	versionWithoutShares   = 6
 	versionWithoutLetters  = 7
-	stateVersion           = 8
+	versionWithoutLeaps    = 8
+	stateVersion           = 9
 )
 
 // versionAt returns the version of the states that are saved at a cluster level above 0, unless
@@ -401,11 +422,12 @@ func (s *State) Save() []byte {
 		b = s.appendFences(b)
 	}
 	b = s.producers.append(b)
+	tail := len(b)
 	if !s.shares.IsZero() {
 		b[0] = versionWithoutLetters
 		b = s.shares.Append(b)
 		if s.shares.UsesLetters() {
-			b[0] = stateVersion
+			b[0] = versionWithoutLeaps
 			b = s.shares.AppendLetters(b)
 		}
 		b = codec.AppendBool(b, s.restored.end > 0)
@@ -420,6 +442,10 @@ func (s *State) Save() []byte {
 	if s.everCompacted() {
 		b[0] = max(b[0], versionWithoutRestore)
 		b = s.cleaning.append(s.settings.Compaction.append(b), s.level)
+	}
+	if s.hasLeaps() {
+		b = s.appendLeaps(slices.Insert(b, tail, b[0]))
+		b[0] = stateVersion
 	}
 	return b
 }
@@ -454,7 +480,10 @@ func (s *State) Restore(data []byte) error {
 // readTail decodes what follows the producers in a saved state.
 func (s *State) readTail(r *codec.Reader, version byte) bool {
 	switch version {
-	case stateVersion, versionWithoutLetters:
+	case stateVersion:
+		inner := r.Byte()
+		return versionWithoutCleaning <= inner && inner < stateVersion && s.readTail(r, inner) && s.readLeaps(r)
+	case versionWithoutLeaps, versionWithoutLetters:
 		return s.readShares(r, version) && (!r.Bool() || s.readRestored(r)) && (!r.Bool() || s.readCleaning(r))
 	case versionWithoutShares:
 		return s.readRestored(r) && (!r.Bool() || s.readCleaning(r))
@@ -493,7 +522,8 @@ func readLevel(r *codec.Reader) (api.Level, error) {
 	level := api.Level(r.Uvarint())
 	fits := version == versionAt(level) || version == versionWithoutRestore && level >= api.CompactionLevel ||
 		version == versionWithoutShares && level >= api.OperationsLevel ||
-		version == versionWithoutLetters && level >= api.ShareLevel || version == stateVersion && level >= api.ProductionLevel
+		version == versionWithoutLetters && level >= api.ShareLevel || version == versionWithoutLeaps && level >= api.ProductionLevel ||
+		version == stateVersion && level >= api.SafetyLevel
 	if r.Err() != nil || level == 0 || !fits {
 		return 0, ErrState
 	}

@@ -67,10 +67,14 @@ func (s *State) Sizes() (clean, dirty int64) { return s.cleaning.pieces.bytes, s
 
 // Bounds describes the log to a reader that copies it.
 func (s *State) Bounds() *api.LogBounds {
-	return &api.LogBounds{
+	b := &api.LogBounds{
 		Start: int64(s.start), Stable: int64(s.Stable()), End: int64(s.end),
 		Clean: int64(s.CleanPoint()), Successors: int64(min(s.cleaning.sealed, s.Stable())), Purged: int64(s.cleaning.purged),
 	}
+	for _, leap := range s.leaps {
+		b.Leaps = append(b.Leaps, &api.OffsetLeap{From: int64(leap.From), To: int64(leap.To)})
+	}
+	return b
 }
 
 // Unstamped returns the offset for which the leader should propose EncodeStamp, if there is one.

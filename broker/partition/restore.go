@@ -13,7 +13,7 @@ import (
 // maxRestoredEnd limits the offsets of a restore, so that any gap needs only one leap.
 const maxRestoredEnd = segment.LeapOffsets*segment.LeapOffsets - 1
 
-// Range is a part of a backup: the offsets from From up to, but not including, To. It has fewer than
+// Range is a part of a backup, or of a leap: the offsets from From up to, but not including, To. It has fewer than
 // segment.LeapOffsets, or else is a gap with a multiple of that.
 type Range struct {
 	// Source identifies what is restored.
@@ -43,14 +43,18 @@ func Filler(to api.Offset) []byte {
 
 // EncodeRange makes the command that appends a range.
 func EncodeRange(tag Tag, now, age api.Milliseconds, r Range) []byte {
-	b := codec.AppendUvarint(encodeWithAge(kindRange, tag, now, age), r.Source)
+	return encodeRange(kindRange, tag, now, age, r)
+}
+
+func encodeRange(kind byte, tag Tag, now, age api.Milliseconds, r Range) []byte {
+	b := codec.AppendUvarint(encodeWithAge(kind, tag, now, age), r.Source)
 	return codec.AppendBytes(appendOffsets(b, r.From, r.To, r.LogStart), r.Batches)
 }
 
-// RangeOf returns the range of a command, if it has one. Its batches are a part of data, not a copy.
+// RangeOf returns the range of a restore or a leap. Its batches are a part of data, not a copy.
 func RangeOf(data []byte) (Range, bool) {
 	c, ok := decode(data)
-	return c.restored, ok && c.head.Kind == kindRange
+	return c.restored, ok && (c.head.Kind == kindRange || c.head.Kind == kindLeap)
 }
 
 // Leaps reports whether data is a command with a range of at least segment.LeapOffsets.
@@ -139,13 +143,14 @@ func (s *State) takeRange(r *Range, out *Outcome) {
 }
 
 func (s *State) appendRange(r *Range, all batch.Info, out *Outcome) {
-	count := r.To - r.From
-	if r.leaps() {
-		count /= segment.LeapOffsets
+	// A leap in the source arrives as a long gap and its remainder.
+	wasLeap := all.Control && (r.leaps() || s.endsInLeap())
+	if wasLeap && s.level >= api.SafetyLevel {
+		s.leaps = s.leaps.Add(Gap{r.From, r.To})
 	}
-	out.Base, out.Count = r.From, int32(count)
-	s.end, s.restored = r.To, origin{r.Source, r.To}
+	s.advance(r, out)
 	s.extend(all)
+	s.restored = origin{r.Source, r.To}
 	deleted := min(r.LogStart, r.To)
 	s.start = max(s.start, deleted)
 	if all.Control {
@@ -154,6 +159,16 @@ func (s *State) appendRange(r *Range, all batch.Info, out *Outcome) {
 	} else {
 		s.ledger.committedEnd = r.To
 	}
+}
+
+// advance gives a range its offsets.
+func (s *State) advance(r *Range, out *Outcome) {
+	count := r.To - r.From
+	if r.leaps() {
+		count /= segment.LeapOffsets
+	}
+	out.Base, out.Count = r.From, int32(count)
+	s.end = r.To
 }
 
 func readRange(r *codec.Reader) Range {

@@ -155,8 +155,16 @@ func (s *State) HighestTime(limit api.Milliseconds) (highest api.Milliseconds) {
 func (s *State) extend(info batch.Info) {
 	list := s.spans.list
 	if n := len(list); n == 0 || s.spansFull(&list[n-1]) {
-		s.spans.push(span{first: s.age, latest: info.MaxTimestamp})
+		s.beginSpan(info)
 	}
+	s.extendLastSpan(info)
+}
+
+func (s *State) beginSpan(info batch.Info) {
+	s.spans.push(span{first: s.age, latest: info.MaxTimestamp})
+}
+
+func (s *State) extendLastSpan(info batch.Info) {
 	last := &s.spans.list[len(s.spans.list)-1]
 	last.end, last.last = s.end, s.age
 	last.latest = max(last.latest, info.MaxTimestamp)

@@ -43,6 +43,11 @@ func (s *State) Estimate(data []byte, appended bool) bool {
 	case c.head.Kind == kindRange:
 		s.takeRange(&c.restored, &out)
 		return out.Code == api.Code_OK
+	case c.head.Kind == kindFloor:
+		s.setFloor(&c.floor)
+	case c.head.Kind == kindLeap:
+		s.takeLeap(&c.restored, &out)
+		return out.Code == api.Code_OK
 	case c.hasBatch():
 		if appended {
 			c.head.Kind = kindResumed

@@ -38,12 +38,18 @@ func (s *State) Shares() *share.Table { return &s.shares }
 func (s *State) DescribeShares(group string, withRanges bool) (list []*api.ShareInfo) {
 	if group == "" {
 		for _, one := range s.shares.All() {
-			list = append(list, s.shares.Describe(one, s.start, s.end, withRanges))
+			list = append(list, s.describeShare(one, withRanges))
 		}
 	} else if one, found := s.shares.Get(group); found {
-		list = append(list, s.shares.Describe(one, s.start, s.end, withRanges))
+		list = append(list, s.describeShare(one, withRanges))
 	}
 	return list
+}
+
+func (s *State) describeShare(one share.Share, withRanges bool) *api.ShareInfo {
+	info := s.shares.Describe(one, s.start, s.end, withRanges)
+	info.Lag -= int64(s.leaps.Within(api.Offset(info.Next), s.end))
+	return info
 }
 
 // changeShares applies each change that is valid. A leader proposes no others.

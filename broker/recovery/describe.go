@@ -12,10 +12,12 @@ import (
 
 const warnings = `
 Warnings:
-- Whatever only the lost nodes had is lost, even if it was acknowledged. New records reuse those offsets.
+- Whatever only the lost nodes had is lost, even if it was acknowledged.
+- Offsets leap, so that no reader skips a new record. New records get offsets from %d on.
 - If the data folder of a lost node still exists, include it now. It cannot be added later.
 - Topics, users and ACLs are as node %d last knew them. A deleted user or an old password may be back.
 - Each partition keeps one replica, and gets the others back when there are nodes for them.
+  Until then, a topic refuses records if it sets min.insync.replicas above 1.
 - The new cluster refuses the lost nodes. But if a majority of them returns, the old cluster works
   again and can still serve old clients. Make sure that those nodes never start on their old data.
 - All clients must be restarted. A recovery cannot be undone: copy the data folders first if you can.
@@ -26,12 +28,6 @@ func (p *Plan) Describe(w io.Writer) error {
 	out := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	fmt.Fprintf(out, "old cluster:\t%s\nnew cluster:\t%s\nsurvivors:\t%s\nlost nodes:\t%s\n", p.Former, p.Cluster, nodeList(p.Survivors), nodeList(p.Lost))
 	p.describePartitions(out)
-	if len(p.Clamps) > 0 {
-		fmt.Fprint(out, "\nGROUP\tPARTITION\tOFFSET\tCLAMPED TO\n")
-	}
-	for _, c := range p.Clamps {
-		fmt.Fprintf(out, "%q\t%s\t%d\t%d\n", c.Group, c.Partition, c.From, c.To)
-	}
 	p.describeTransactions(out)
 	lost := 0
 	for _, part := range p.Partitions {
@@ -39,9 +35,9 @@ func (p *Plan) Describe(w io.Writer) error {
 			lost++
 		}
 	}
-	fmt.Fprintf(out, "\nPartitions kept: %d. Partitions lost: %d. Group offsets clamped: %d. Open transactions ended: %d.\n",
-		len(p.Partitions)-lost, lost, len(p.Clamps), len(p.Transactions))
-	fmt.Fprintf(out, warnings, p.source.node)
+	fmt.Fprintf(out, "\nPartitions kept: %d. Partitions lost: %d. Open transactions ended: %d.\n",
+		len(p.Partitions)-lost, lost, len(p.Transactions))
+	fmt.Fprintf(out, warnings, p.Floor, p.source.node)
 	for _, note := range p.notes {
 		fmt.Fprintf(out, "- %s\n", note)
 	}

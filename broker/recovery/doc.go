@@ -11,7 +11,7 @@
 //
 // A survey file, and the file "recovery" of a data folder, are JSON:
 //
-//	{"Format": 1, "SHA256": "...", "Node": 2, "Surveys": [...]}
+//	{"Format": 2, "SHA256": "...", "Node": 2, "Surveys": [...]}
 //
 // A survey file has the one survey of Node. The file "recovery" belongs to Node, and has the surveys
 // of all survivors. If the node's journal is damaged, its "Tails" has the entries that are kept of that.

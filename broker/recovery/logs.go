@@ -17,7 +17,7 @@ import (
 )
 
 // endLogs plans the last entries of each partition, and the new state of each shard. The partitions
-// need the decisions of all shards, and the shards then need the ends of all partitions.
+// need the decisions and the share groups of all shards.
 func (p *planner) endLogs() error {
 	shards := make(map[api.GroupID]*consumergroup.State)
 	for _, part := range p.Partitions {
@@ -32,6 +32,7 @@ func (p *planner) endLogs() error {
 			p.arbiter.addCoordinator(state.Transactions(), part.Log.Decisions)
 		}
 		shards[part.Group] = state
+		p.shards = append(p.shards, state)
 	}
 	for i := range p.Partitions {
 		if part := &p.Partitions[i]; !part.shard {
@@ -50,8 +51,9 @@ func (p *planner) endLogs() error {
 func (p *planner) endPartition(part *Partition) {
 	log := part.Log
 	if log == nil {
-		topic := p.state.PartitionOf(part.Group).Topic
-		p.beginLog(part, partition.New(topic.Level, topic.SegmentBytes).Save())
+		state := p.emptyState(part)
+		state.Apply(p.floorOf(part))
+		p.beginLog(part, state.Save())
 		return
 	}
 	if log.Rebuilt {
@@ -73,8 +75,25 @@ func (p *planner) endPartition(part *Partition) {
 		write := partition.Write{Number: t.Number, Batch: batch.EncodeMarker(marker, p.now)}
 		p.appendEntry(part, raftpb.EntryNormal, partition.EncodeTransactional(command.Tag{}, p.now, 0, write))
 	}
+	p.appendEntry(part, raftpb.EntryNormal, command.EncodeLevel(command.Tag{}, p.now, p.state.Level()))
+	p.appendEntry(part, raftpb.EntryNormal, p.floorOf(part))
 	part.End = log.End + api.Offset(len(log.Open))
-	p.ends[part.Group] = part.End
+}
+
+// floorOf returns the command that keeps a partition from giving out an offset again. Even a log that seems
+// complete needs it, because the folder may be an old copy.
+func (p *planner) floorOf(part *Partition) []byte {
+	known := p.state.PartitionOf(part.Group)
+	floor := partition.Floor{Term: p.Term, Offset: p.Floor}
+	for _, shard := range p.shards {
+		groups := shard.ShareGroupsIn(consumergroup.Partition{Topic: known.Topic.ID, Number: known.Number})
+		floor.Shares = append(floor.Shares, p.state.StartingAtEnd(groups)...)
+	}
+	return partition.EncodeFloor(command.Tag{}, p.now, floor)
+}
+
+func (p *planner) emptyState(part *Partition) *partition.State {
+	return partition.New(p.state.Level(), p.state.PartitionOf(part.Group).Topic.SegmentBytes)
 }
 
 // planRebuild needs no markers, because the new log gets only committed records.
@@ -86,8 +105,9 @@ func (p *planner) planRebuild(part *Partition) {
 			lost = append(lost, part.Log.Doubtful[i]...)
 		}
 	}
-	part.Lost, part.End, p.ends[part.Group] = joined(lost), part.Log.End, part.Log.End
-	p.beginLog(part, partition.New(p.state.Level(), p.state.PartitionOf(part.Group).Topic.SegmentBytes).Save())
+	part.Lost, part.End = joined(lost), part.Log.End
+	part.floor = p.floorOf(part)
+	p.beginLog(part, p.emptyState(part).Save())
 }
 
 func (p *planner) appendEntry(part *Partition, kind raftpb.EntryType, data []byte) {
@@ -101,21 +121,12 @@ func (p *planner) endShard(part *Partition, state *consumergroup.State) {
 		state.Settle(marker)
 	}
 	// Member epochs jump with the producer ids, so they rise with each recovery even in a lost shard.
-	p.beginLog(part, state.Recovered(uint64(p.state.RetiredProducers()), p.clamp).Save())
+	p.beginLog(part, state.Recovered(uint64(p.state.RetiredProducers()), p.exists).Save())
 }
 
-// clamp limits a committed offset to the end of its partition. It returns false if there is no such
-// partition.
-func (p *planner) clamp(group string, o consumergroup.Offset) (api.Offset, bool) {
-	part, unknown := p.state.Resolve(&api.TopicRef{Id: uint64(o.Partition.Topic)}, int32(o.Partition.Number))
-	if unknown != nil {
-		return 0, false
-	}
-	end := p.ends[part.Group]
-	if o.Offset > end {
-		p.Clamps = append(p.Clamps, Clamp{Group: group, Partition: part.String(), From: o.Offset, To: end})
-	}
-	return min(o.Offset, end), true
+func (p *planner) exists(part consumergroup.Partition) bool {
+	_, unknown := p.state.Resolve(&api.TopicRef{Id: uint64(part.Topic)}, int32(part.Number))
+	return unknown == nil
 }
 
 func (p *planner) beginLog(part *Partition, state []byte) {

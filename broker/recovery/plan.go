@@ -28,12 +28,13 @@ type Plan struct {
 	Former, Cluster string
 	// Term is the new term of all raft groups.
 	Term api.Term
+	// Floor is the lowest offset that a new record can get, in any partition.
+	Floor api.Offset
 	// Needless is set if the survivors have a majority in every raft group.
 	Needless bool
 	// Survivors and Lost are the nodes of the former cluster, by id.
 	Survivors, Lost []meta.Survivor
 	Partitions      []Partition
-	Clamps          []Clamp
 	Transactions    []Transaction
 
 	surveys []*Survey
@@ -53,7 +54,7 @@ type Partition struct {
 	// Node has the only replica. Log is its log before the recovery, or nil if no log has survived.
 	Node api.NodeID
 	Log  *Log
-	// End is the offset of the next record, after the markers of the recovery. It is 0 for a shard.
+	// End is the end of the log, after the markers of the recovery. It is 0 for a shard.
 	End api.Offset
 	// Lost has the offsets below End whose records are lost to damage, ascending.
 	Lost []partition.Gap
@@ -65,14 +66,9 @@ type Partition struct {
 	// Either entries are appended to Log, or fresh begins a new log.
 	entries []*raftpb.Entry
 	fresh   *segment.State
-	// commits has the outcome of each of Log.Open, if the log is rebuilt.
+	// commits has the outcome of each of Log.Open, if the log is rebuilt. floor is then its last command.
 	commits []bool
-}
-
-// Clamp is a committed offset that was beyond the end of its partition.
-type Clamp struct {
-	Group, Partition string
-	From, To         api.Offset
+	floor   []byte
 }
 
 // NewPlan plans the recovery of some folders. If they are not all survivors, exchanged has the surveys
@@ -84,7 +80,7 @@ func NewPlan(folders []*Folder, exchanged []*Survey) (*Plan, error) {
 	}
 	p := &planner{
 		Plan: &Plan{surveys: surveys}, state: meta.New(), arbiter: newArbiter(surveys),
-		logs: make(map[api.GroupID]candidates), load: make(map[api.NodeID]int), ends: make(map[api.GroupID]api.Offset),
+		logs: make(map[api.GroupID]candidates), load: make(map[api.NodeID]int),
 	}
 	for _, s := range surveys {
 		p.Former, p.Term, p.now = s.Cluster, max(p.Term, s.Term+termJump), max(p.now, s.Taken)
@@ -93,7 +89,7 @@ func NewPlan(folders []*Folder, exchanged []*Survey) (*Plan, error) {
 			p.logs[log.Group] = append(p.logs[log.Group], candidate{log, s.Node.ID})
 		}
 	}
-	for _, step := range []func() error{p.chooseMetadata, p.chooseNodes, p.choosePartitions, p.endLogs, p.saveMetadata} {
+	for _, step := range []func() error{p.chooseMetadata, p.chooseTerm, p.chooseNodes, p.choosePartitions, p.endLogs, p.saveMetadata} {
 		if err := step(); err != nil {
 			return nil, err
 		}
@@ -112,7 +108,8 @@ type planner struct {
 	lastConfirmed api.TopicID
 	// load counts the partitions that each node has got so far.
 	load map[api.NodeID]int
-	ends map[api.GroupID]api.Offset
+	// shards has the state of each shard's best log.
+	shards []*consumergroup.State
 }
 
 func (p *planner) note(format string, args ...any) {
@@ -136,6 +133,17 @@ func (p *planner) chooseMetadata() error {
 	p.lastGroup, p.segmentBytes = p.state.LastGroup(), p.state.SegmentBytes()
 	p.lastConfirmed = p.state.LastTopic() - api.TopicID(p.source.UnconfirmedTopics)
 	return err
+}
+
+// chooseTerm also passes the recoveries of partitions of which no survivor has a log.
+func (p *planner) chooseTerm() error {
+	for _, t := range p.state.Topics() {
+		for _, part := range t.Partitions {
+			p.Term = max(p.Term, part.Recovery.Term+termJump)
+		}
+	}
+	p.Floor = partition.FloorAt(p.now, uint64(p.Term/termJump))
+	return nil
 }
 
 func (p *planner) chooseNodes() error {

@@ -111,6 +111,9 @@ func TestSurvivorBecomesTheOnlyMember(t *testing.T) {
 	} {
 		plan, _ := mustPlan(t, newSurvey(1, Log{Group: t0, Conf: conf}))
 		for _, e := range plan.Partitions[0].entries {
+			if e.GetType() == raftpb.EntryNormal {
+				continue
+			}
 			var err error
 			if conf, err = replica.ConfAfter(conf, segment.Frame{Type: e.GetType(), Data: e.GetData()}); err != nil {
 				t.Fatal(err)
@@ -152,8 +155,8 @@ func TestPreview(t *testing.T) {
 	_, text := mustPlan(t, newSurvey(2,
 		Log{Group: t0, Start: 3, Committed: 8, End: 10, ConfigVersion: 5}, Log{Group: shard, State: groups.Save()}, Log{Group: 9, Committed: 1, End: 1}))
 	for _, want := range []string{
-		"t/0 2 offsets 3-9 2 offsets from 10", "t/1 - nothing - EVERYTHING", "recovered-9/0 2 offsets 0-0", `"g\x1b" t/1 4 0`,
-		"clamped: 1.", "Topic t loses the latest change", "can still serve old clients",
+		"t/0 2 offsets 3-9 2 offsets from 10", "t/1 - nothing - EVERYTHING", "recovered-9/0 2 offsets 0-0",
+		"New records get offsets from 68719476736 on", "Topic t loses the latest change", "can still serve old clients",
 	} {
 		if !strings.Contains(text, want) {
 			t.Errorf("no %q in: %s", want, text)
@@ -225,6 +228,14 @@ func FuzzSurvey(f *testing.F) {
 	})
 }
 
+// The earlier release may have finished one of the survivors, by another plan.
+func TestRecoveryOfSeveralSurvivorsNeedsOneRelease(t *testing.T) {
+	begun := envelope{Format: format - 1, Node: 1, Surveys: []*Survey{newSurvey(1), newSurvey(2)}}.sealed()
+	if _, err := unseal(begun.encode()); err == nil || !strings.Contains(err.Error(), "use one release") {
+		t.Errorf("it gets %v", err)
+	}
+}
+
 // An upgrade must not strand a recovery that an earlier release has begun.
 func TestSurveyOfAnEarlierReleaseOpens(t *testing.T) {
 	const text = `{"Format":1,"SHA256":"%s","Node":1,"Surveys":[{"Cluster":"old","Node":%s,"Taken":0,"Nonce":null,"Journal":"","Term":0,` +
@@ -232,7 +243,8 @@ func TestSurveyOfAnEarlierReleaseOpens(t *testing.T) {
 		`"Unreadable":null,"Markers":null}]}` + "\n"
 	node, _ := json.Marshal(meta.Survivor{ID: 1})
 	data := fmt.Appendf(nil, text, digest(fmt.Appendf(nil, text, "", node)), node)
-	if s, err := DecodeSurvey(data); err != nil || !bytes.Equal(s.Encode(), data) {
+	_, surveys, _ := bytes.Cut(data, []byte(`"Node"`))
+	if s, err := DecodeSurvey(data); err != nil || !bytes.HasSuffix(s.Encode(), surveys) {
 		t.Errorf("the survey is %+v: %v", s, err)
 	}
 }

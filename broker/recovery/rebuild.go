@@ -51,6 +51,7 @@ func (a *applier) rebuild(part Partition, to segment.Log, then func(*segment.Sto
 			b.term = a.plan.Term
 			b.appendEntry(segment.KindEntry, nil)
 			b.copyShares()
+			b.appendEntry(segment.KindEntry, part.floor)
 			a.ifOK(func() { then(b.store) })(nil)
 		})
 	})

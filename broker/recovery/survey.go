@@ -1,6 +1,7 @@
 package recovery
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
@@ -82,7 +83,7 @@ const MaxSurveyBytes = 1 << 30
 // ErrSurvey: a file is no survey, or is damaged. Write it again.
 var ErrSurvey = errors.New("not a survey, or a damaged one, or one of another release")
 
-const format = 1
+const format = 2
 
 // envelope is the contents of a file; see the package comment.
 type envelope struct {
@@ -111,7 +112,8 @@ func seal(node api.NodeID, surveys []*Survey) envelope {
 }
 
 func (e envelope) sealed() envelope {
-	e.Format, e.SHA256 = format, ""
+	e.Format = cmp.Or(e.Format, format)
+	e.SHA256 = ""
 	e.SHA256 = digest(e.encode())
 	return e
 }
@@ -127,8 +129,9 @@ func (e envelope) encode() []byte {
 func unseal(data []byte) (envelope, error) {
 	var e envelope
 	switch err := json.Unmarshal(data, &e); {
-	case e.Format > format:
-		return e, fmt.Errorf("the survey has format %d, and this release knows %d; use the same release on all survivors", e.Format, format)
+	case e.Format > format, e.Format < format && len(e.Surveys) > 1:
+		// The earlier release may have finished some survivors. They would have this cluster id, and other metadata.
+		return e, fmt.Errorf("the survey has format %d, and this release knows %d; use one release for the whole recovery, on all survivors", e.Format, format)
 	case err != nil || slices.Contains(e.Surveys, nil) || surveyOf(e.Surveys, e.Node) == nil || e.sealed().SHA256 != e.SHA256:
 		return e, ErrSurvey
 	}

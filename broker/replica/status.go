@@ -60,6 +60,9 @@ func (r *Replica) WaitingReads() int { return r.reads.waiting }
 // Votes reports whether the replica is a voter in the configuration that it has applied.
 func (r *Replica) Votes() bool { return slices.Contains(r.conf.GetVoters(), uint64(r.cfg.ID)) }
 
+// Majority returns how many voters must have an entry for its commit, at least, by the applied configuration.
+func (r *Replica) Majority() int { return len(r.conf.GetVoters())/2 + 1 }
+
 // Follows reports whether the replica is a voter that has heard its leader within an election timeout.
 // A learner does not count, because it never misses its leader.
 func (r *Replica) Follows() bool {

@@ -70,6 +70,7 @@ var names = []string{
 	"node lost",
 	"node serves",
 	"offset fetch waits for a transaction",
+	"offsets leap",
 	"offsets staged",
 	"partitions have no majority",
 	"piece requested again",

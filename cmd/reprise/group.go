@@ -213,6 +213,18 @@ func (p *groupOffsetView) ask(ctx context.Context, cl *client.Client, o *explana
 		}
 	}
 	p.measure(start, end)
+	if p.Lag != nil && *p.Lag > 0 {
+		p.leaveLeapsOut(ctx, cl)
+	}
+}
+
+// leaveLeapsOut lowers p.Lag by the offsets that recoveries have leapt over. A node of an earlier release knows none.
+func (p *groupOffsetView) leaveLeapsOut(ctx context.Context, cl *client.Client) {
+	bounds, _ := cl.Bounds(ctx, client.TopicPartition{Topic: p.Topic, Partition: api.Partition(p.Partition)})
+	next := *p.End - *p.Lag
+	for _, leap := range bounds.GetLeaps() {
+		*p.Lag -= max(min(leap.To, *p.End)-max(leap.From, next), 0)
+	}
 }
 
 // measure sets p.End and p.Lag, given the partition's log start and end offsets.

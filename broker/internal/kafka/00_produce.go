@@ -41,6 +41,7 @@ func (x *exchange) produceBatches(q *kmsg.ProduceRequest, out *kmsg.ProduceRespo
 			at := placeOf(topic.topicKey, p.Partition, p.Records)
 			if precedence := x.conn.pipelines.received(at); answer.ErrorCode == codeNone {
 				request := &api.ProduceRequest{Topic: topic.ref, Partition: p.Partition, Batch: p.Records, KafkaRules: true, Precedence: precedence}
+				request.Unacknowledged = q.Acks == 0
 				request.Transactor = x.senderOf(q.TransactionID, p.Records)
 				x.ask(request, func(r *api.Response) { x.produced(r, request, topic, at, answer) })
 			}

@@ -98,7 +98,10 @@ func quorumBase(p *api.PartitionInfo) int {
 	if p.Spare {
 		return 1
 	}
-	return len(slices.DeleteFunc(slices.Clone(p.Replicas), (*api.ReplicaInfo).GetRemoving))
+	// A replica that is still being copied acknowledges nothing.
+	staying := slices.DeleteFunc(slices.Clone(p.Replicas), (*api.ReplicaInfo).GetRemoving)
+	complete := slices.DeleteFunc(slices.Clone(p.Replicas), (*api.ReplicaInfo).GetAdding)
+	return min(len(staying), len(complete))
 }
 
 // configNamed finds a config in a list.

@@ -51,8 +51,11 @@ func TestRecoveryWithoutAJournalKeepsTheSegments(t *testing.T) {
 				ended = c.applyRecovery(survivor, plan, events)
 			}
 			c.recoverFrom(survivor)
+			c.expectRegrown(0, 50)
 			c.fill(1, three...)
-			c.expectRegrown(0, 51)
+			if got := c.valuesByOffset(0); len(got) != 51 {
+				t.Errorf("the log has %d records", len(got))
+			}
 		})
 	}
 }
@@ -240,7 +243,8 @@ func (c *cluster) expectAllButLost(part recovery.Partition, before map[api.Offse
 		}
 	}
 	cleaningCluster{c}.update("last=new")
-	if got := c.valuesByOffset(part.End); got[part.End] != "new" {
+	floor := c.lastLeap().To
+	if got := c.valuesByOffset(part.End); len(got) != 1 || got[api.Offset(floor)] != "new" {
 		c.t.Fatalf("from offset %d the log has %v", part.End, got)
 	}
 	c.expectFine()

@@ -298,7 +298,7 @@ func TestTakeoverOnBusyNodes(t *testing.T) {
 }
 
 // While a slow meta group ends the recovery, the survivor starts no further round with the shards. Such a
-// round could arrive late, and lower offsets that were committed since.
+// round could arrive late, and abort transactions that have begun since.
 func TestSettledTakeoverAsksNoShardAgain(t *testing.T) {
 	repeated := false
 	for seed := range uint64(6) {

@@ -325,7 +325,7 @@ func TestRecoveryEndsTransactions(t *testing.T) {
 		h.Run(env.Second)
 		from, offsets := survivor, []int64(nil)
 		if commit {
-			from, offsets = h.stopAtFirstMarker(), []int64{2} // clamped
+			from, offsets = h.stopAtFirstMarker(), []int64{7}
 		}
 		plan := h.recoverFrom(from)
 		if len(plan.Transactions) != 1 || plan.Transactions[0].Commit != commit || plan.Transactions[0].Name != "x" {
