@@ -38,6 +38,9 @@
 // In a compacted partition a reader may pass a record once a later one with its key may be committed,
 // and a tombstone once it may have expired. One backward pass finds that event for every record.
 //
+// After a recovery, a note says which offsets it has given up. Their records are taken out of the history before
+// step 1, and the partition is sparse.
+//
 // The operations of a schema registry are judged on their own, by porcupine and a small model of a registry.
 //
 // The checker names anomalies as jepsen.tests.kafka does: duplicate, lost-write, unseen, G1a and so
@@ -177,6 +180,7 @@ type run struct {
 	groups     []*progress
 	findings   *findings
 	allowed    allowances
+	losses     map[Key]losses
 	// jepsen is nil unless the history is Jepsen's.
 	jepsen *histories.Note
 	// transactions are in the order of their first operations.
@@ -211,6 +215,7 @@ func prepare(h *histories.History, facts *Facts, options Options) (*run, error) 
 		return nil, err
 	}
 	r := &run{operations: operations, findings: newFindings(), allowed: allowancesOf(h), byTxn: make(map[histories.Txn]*transaction), jepsen: jepsenNote(h)}
+	r.losses = lossesOf(h)
 	origins := make(map[histories.Value]origin, countValues(operations))
 	byKey := make(map[Key]*partition)
 	retained, compacted := retainedTopics(h), compactedTopics(h)
@@ -220,7 +225,7 @@ func prepare(h *histories.History, facts *Facts, options Options) (*run, error) 
 				origins = make(map[histories.Value]origin) // each key has its own values
 			}
 			byKey[key] = &partition{
-				key: key, origins: origins, findings: r.findings, jepsen: r.jepsen, sparse: r.jepsen != nil || r.allowed.makeSparse(key.Topic),
+				key: key, origins: origins, findings: r.findings, jepsen: r.jepsen, sparse: r.jepsen != nil || r.allowed.makeSparse(key.Topic) || r.losses[key] != nil,
 				mayLag:     r.allowed.has(StaleRead, key.Topic),
 				retention:  options.Retention || retained[""] || retained[key.Topic],
 				compaction: compacted.newCompaction(key.Topic, h),
@@ -238,6 +243,7 @@ func prepare(h *histories.History, facts *Facts, options Options) (*run, error) 
 		if o.Call.Op == histories.Produce && o.Call.Acks == api.Acks_NONE && o.Outcome == histories.Ok {
 			o.Outcome, o.Answer = histories.Info, nil // with acks=none no broker acknowledged it
 		}
+		r.forgetLosses(o)
 		txn := r.transactionOf(o)
 		switch o.Call.Op {
 		case histories.Produce, histories.Fetch, histories.ListOffsets, histories.DeleteRecords:
@@ -249,7 +255,8 @@ func prepare(h *histories.History, facts *Facts, options Options) (*run, error) 
 	}
 	if facts != nil {
 		for i := range facts.Logs {
-			at(Key{facts.Logs[i].Topic, facts.Logs[i].Partition}).log = &facts.Logs[i]
+			key := Key{facts.Logs[i].Topic, facts.Logs[i].Partition}
+			at(key).log = r.losses[key].withoutLost(&facts.Logs[i])
 		}
 	}
 	r.gatherGroups(h, at)

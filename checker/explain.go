@@ -343,6 +343,8 @@ func note(n *histories.Note) string {
 		return "transactions may stay open"
 	case n.Op == histories.Share:
 		return fmt.Sprintf("share group %q has a limit of %d deliveries, and locks of %d ms", n.Group, n.DeliveryLimit, n.Lock/1_000_000)
+	case n.Op == histories.Recovered:
+		return fmt.Sprintf("%s/%d is recovered without the offsets from %d to %d", n.Topic, n.Partition, n.Offset, n.Next-1)
 	case n.Op == histories.Drained:
 		return fmt.Sprintf("share group %q has nothing left to deliver of %s/%d below offset %d", n.Group, n.Topic, n.Partition, n.Offset)
 	case n.Op == histories.Assigned:

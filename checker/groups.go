@@ -97,7 +97,9 @@ func (r *run) gatherGroups(h *histories.History, at func(Key) *partition) {
 	}
 	telling := make(map[string]bool)
 	for _, e := range h.Notes() {
-		switch n := e.Note; n.Op {
+		n := new(*e.Note)
+		n.Offset = r.losses[Key{n.Topic, n.Partition}].lower(n.Offset)
+		switch n.Op {
 		case histories.Assigned:
 			find(n.Group, Key{n.Topic, n.Partition}).begin(n, e.Index)
 		case histories.Processed:

@@ -171,6 +171,11 @@ func (v *view) annotations(h *histories.History, list []porcupine.Operation) []p
 			continue
 		case n.Op == histories.Occasion || n.Op == histories.LoadEnded:
 			continue
+		case n.Op == histories.Recovered:
+			if (Key{n.Topic, n.Partition}) != v.p.key {
+				continue
+			}
+			a.Tag, a.BackgroundColor = "leaders", "#cfe8cf"
 		case n.Group != "":
 			if (Key{n.Topic, n.Partition}) != v.p.key {
 				continue

@@ -122,6 +122,14 @@
 //
 //	{"index":93,"time":9000,"process":-1,"kind":"note","op":"load_ended"}
 //
+// Recovered: a partition without a majority serves again. Its recovery has given up the offsets from "offset" to
+// just below "next", where new records begin. The checker expects nothing of records there, and a deletion from before
+// the note may be undone. But no produce that begins after the note may get such an offset. If both offsets are equal,
+// nothing is lost, and the partition's offsets only have a gap. The note does not cover
+// what a recovery does to transactions, share groups, compaction, or the stored offsets of groups.
+//
+//	{"index":94,"time":9000,"process":-1,"kind":"note","op":"recovered","topic":"t0","partition":2,"offset":30,"next":70000000000}
+//
 // Time stamps: a produce has the time stamps of its records, if they are known. A list_offsets with
 // spec "at_time" asks for the first record after the log start whose time stamp is "at" or later.
 // If there is no such record, "found" is left out, and "offset" is the end. With "may_stamp", the broker

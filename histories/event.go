@@ -70,7 +70,7 @@ func (k Kind) String() string { return name(kindNames[:], int(k)) }
 // Fault.
 type Op uint8
 
-// Values of Op. Those from Fault to Retention and from Jepsen to Drained, Occasion and LoadEnded are for
+// Values of Op. Those from Fault to Retention and from Jepsen to Drained, Occasion, LoadEnded and Recovered are for
 // standalone events (Note).
 const (
 	Produce Op = iota
@@ -124,10 +124,12 @@ const (
 	LoadEnded
 	// Registry is a request to a schema registry; see RegistryRequest.
 	Registry
+	// Recovered: the recovery of a partition has ended, and has given up the offsets from Note.Offset to Note.Next.
+	Recovered
 )
 
 func (o Op) isNote() bool {
-	return Fault <= o && o <= Retention || Jepsen <= o && o <= Drained || o == Occasion || o == LoadEnded
+	return Fault <= o && o <= Retention || Jepsen <= o && o <= Drained || o == Occasion || o == LoadEnded || o == Recovered
 }
 
 var opNames = [...]string{
@@ -137,7 +139,7 @@ var opNames = [...]string{
 	Fault: "fault", Leader: "leader", Assigned: "assigned", Processed: "processed", Revoked: "revoked", Lost: "lost",
 	Retention: "retention", EndTxn: "end_txn", Jepsen: "jepsen", Compaction: "compaction", OpenTransactions: "open_transactions",
 	Allowed: "allowed", Share: "share", Drained: "drained", Acquire: "acquire", Acknowledge: "acknowledge", ResetShare: "reset_share",
-	Occasion: "occasion", LoadEnded: "load_ended", Registry: "registry",
+	Occasion: "occasion", LoadEnded: "load_ended", Registry: "registry", Recovered: "recovered",
 }
 
 // String returns the operation's name as it is written in a history.
@@ -321,6 +323,8 @@ type Note struct {
 	// Offset is where the member begins to read (Assigned), or one past the last processed record
 	// (Processed, Drained).
 	Offset api.Offset
+	// Next is the lowest offset of a new record after a recovery (Recovered), whose Offset is the first that may be lost.
+	Next api.Offset
 	// Committed is true if an Assigned member begins at the group's committed offset.
 	Committed bool
 	// Stale is true if an Assigned member begins after its successor, because a fault hides from it that

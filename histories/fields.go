@@ -147,6 +147,7 @@ var (
 	noteTopic     = text("topic", func(e *Event) *string { return &e.Note.Topic })
 	notePartition = number("partition", 0, math.MaxInt32, func(e *Event) *api.Partition { return &e.Note.Partition })
 	noteOffset    = number("offset", 0, math.MaxInt64, func(e *Event) *api.Offset { return &e.Note.Offset })
+	noteNext      = number("next", 0, math.MaxInt64, func(e *Event) *api.Offset { return &e.Note.Next })
 	wasCommitted  = flag("committed", func(e *Event) *bool { return &e.Note.Committed })
 	isStale       = flag("stale", func(e *Event) *bool { return &e.Note.Stale })
 	tombstoneTime = optional(number("delete_retention", 1, math.MaxInt64, func(e *Event) *Time { return &e.Note.DeleteRetention }))
@@ -162,6 +163,7 @@ var (
 		Compaction: {ledTopic, tombstoneTime},
 		Share:      {noteGroup, deliveryLimit, lockTime},
 		Drained:    {noteGroup, noteTopic, notePartition, noteOffset},
+		Recovered:  {noteTopic, notePartition, noteOffset, noteNext},
 		Jepsen:     {optional(target)}, OpenTransactions: {}, LoadEnded: {},
 	}
 	failedFetch   = append([]field{code}, answers[Fetch]...)

@@ -11,7 +11,7 @@ import (
 // Each example line of the package doc can be read, and is written again with the same bytes.
 func TestDocumentedLines(t *testing.T) {
 	lines := documentedLines(t)
-	if len(lines) != 71 {
+	if len(lines) != 72 {
 		t.Errorf("the package doc has %d example lines", len(lines))
 	}
 	for _, line := range lines {

@@ -33,6 +33,7 @@ func TestScenariosOfRarePaths(t *testing.T) {
 	for name, mark := range map[string]string{
 		"cut-segment": "damaged segment restored", "lost-source": "snapshot copy goes on",
 		"lost-partitions": "replica took over without a majority", "recovery-under-load": "replica took over without a majority",
+		"recovery-behind-a-cut": "offsets leap",
 	} {
 		p := plainScenario(t, name, 1)
 		if r := Run(p, Options{}); r.Verdict != checker.Pass || r.Counts.Marks[mark] == 0 {

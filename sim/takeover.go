@@ -10,7 +10,7 @@ import (
 )
 
 // losePartitions is the last phase of a plan with LostPartitions. The workload's clients and their history
-// end here, because a history cannot express the loss of acknowledged records. The other judges go on.
+// end here, because a history cannot express the loss of a shard. The other judges go on.
 func (r *run) losePartitions() {
 	if !r.Plan.LostPartitions || r.BlackBox {
 		return
@@ -58,7 +58,15 @@ func (r *run) recoverUnderLoad() {
 		r.Fail(InvalidPlan, "recovery_under_load needs %d nodes at cluster level %d, and a topic with three replicas", plan.LostPartitionsNodes, api.IntegrityLevel)
 		return
 	}
-	r.drill.RunUnderLoad()
+	if !r.Plan.RecoveryBehindCut {
+		r.drill.RunUnderLoad()
+		return
+	}
+	var clients []string
+	for _, c := range r.clients.All {
+		clients = append(clients, string(c.Host.Name))
+	}
+	r.drill.RunBehindCut(clients)
 }
 
 // awaitAgreement waits until the cluster has converged, and compares the states and files of all replicas.

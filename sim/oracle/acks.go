@@ -58,6 +58,7 @@ func (t *ackTracker) noteRequest(from, to env.Endpoint, r *api.Request) {
 	if p := produceOf(r); p != nil && t.hosts.byName[to] != nil && t.hosts.byName[from] == nil {
 		// The client may reuse the batch's memory before the acknowledgement can be checked.
 		call := produceCall{ProduceRequest: &api.ProduceRequest{Topic: p.Topic, Partition: p.Partition, Batch: slices.Clone(p.Batch), KafkaRules: p.KafkaRules}}
+		call.Unacknowledged = p.Unacknowledged
 		call.offset = r.GetAppendAt().GetOffset()
 		if part := t.partition(p.Topic, p.Partition); part != nil && t.groups[part.Group] != nil {
 			call.committed = t.groups[part.Group].last()
@@ -77,6 +78,8 @@ type ack struct {
 	offset     api.Offset
 	batch      []byte
 	appendTime int64
+	// untold: the gateway asked for a producer that wants no acknowledgement.
+	untold bool
 }
 
 // returned checks the produce acknowledgements that a node sent while handling an event. It is
@@ -168,7 +171,7 @@ func (t *ackTracker) noteResponse(from, to env.Endpoint, r *api.Response) {
 			from, q.GetTopic().GetName(), q.GetPartition())
 		return
 	}
-	t.acks = append(t.acks, ack{from, part.Group, api.Offset(p.GetBaseOffset()), q.GetBatch(), p.GetAppendTime()})
+	t.acks = append(t.acks, ack{from, part.Group, api.Offset(p.GetBaseOffset()), q.GetBatch(), p.GetAppendTime(), q.GetUnacknowledged()})
 }
 
 // checkAck checks that an acknowledged batch is at its offset in the log, and durable on a majority
@@ -195,6 +198,7 @@ func (t *ackTracker) checkAck(a *ack) {
 		t.fail(AckMismatch, About().On(a.from).In(g.id).At(index),
 			"%s acknowledges offset %d of group %d with the append time %d, but the batch has %d", a.from, a.offset, g.id, a.appendTime, appendTimeOf(stored))
 	}
+	t.checkMinimum(g, index, a)
 	if t.isDurable(g, index, 0) || t.committedWithChange(g, index, a.from) {
 		return
 	}

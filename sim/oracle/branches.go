@@ -23,9 +23,10 @@ type branch struct {
 	meta.Recovery
 	// log is nil until the survivor has taken over.
 	log *group
-	// unsettled has the shards that have yet to lower their offsets in the partition, and to abort their
-	// transactions with it.
+	// unsettled has the shards that have yet to abort their transactions with the partition.
 	unsettled []api.GroupID
+	// leaps: the recovery has begun at a cluster level at which no offset is given out twice.
+	leaps bool
 	// endedAt is when the recovery ceased to be pending.
 	endedAt env.Time
 }
@@ -35,7 +36,7 @@ func (l *logs) noteRecoveries() {
 	for _, t := range l.Meta().Topics() {
 		for _, p := range t.Partitions {
 			if r := p.Recovery; r.Term > l.lastRecovery(p.Group) {
-				l.addBranch(l.group(p.Group), &branch{Recovery: r, unsettled: l.shardGroups()})
+				l.addBranch(l.group(p.Group), &branch{Recovery: r, unsettled: l.shardGroups(), leaps: l.Meta().Level() >= api.SafetyLevel})
 			}
 		}
 	}
@@ -146,8 +147,8 @@ func (l *logs) followsMeta(g *group, term api.Term) bool {
 	return term > max(l.recoveredIn, l.lastRecovery(g.id))
 }
 
-// checkClosed checks that a partition takes no records before its recovery has ended. They would reuse
-// offsets that consumer groups may still have committed.
+// checkClosed checks that a partition takes no records before its recovery has ended. The removed replicas
+// may serve until then.
 func (l *logs) checkClosed(g *group, f *segment.Frame, e effect) {
 	if g.takenOverIn == 0 || f.Term <= g.takenOverIn || e.count == 0 || e.marker || g.machine.partition() == nil {
 		return

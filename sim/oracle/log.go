@@ -47,6 +47,8 @@ type logs struct {
 	disturbed env.Time
 	// recoveredIn is the term of the entries that a recovery has written, 0 without one.
 	recoveredIn api.Term
+	// formerEnds has the ends of the partitions before that recovery.
+	formerEnds map[api.GroupID]api.Offset
 	// ShardCommands is the limit of that name that the nodes have.
 	ShardCommands int
 	// FastestClock is Plan.FastestClock, or 0 without a plan.
@@ -80,7 +82,9 @@ type group struct {
 	stateFrames map[api.Index]stateFrame
 	// records lists the batches, by base offset in ascending order.
 	records []located
-	kept    retained
+	// leaps are the offsets that recoveries have left out, in this log or in the source of its restore.
+	leaps partition.Gaps
+	kept  retained
 	// commits says of each transaction with a marker in this log whether it committed.
 	commits map[transactionID]bool
 	// markers has the first marker of each transaction.
@@ -364,6 +368,7 @@ func (l *logs) appendEntry(h *host, g *group, f *segment.Frame) {
 			h.name, f.Index, g.id, f.Count, f.Base, count, base)
 	}
 	if count > 0 {
+		g.noteLeap(kept.Data)
 		g.locate(kept.Data, located{base: base, count: count, index: f.Index, age: did.age, transaction: did.transaction})
 	}
 	saved := g.machine.Save()
@@ -373,6 +378,7 @@ func (l *logs) appendEntry(h *host, g *group, f *segment.Frame) {
 	l.checkRetention(g, &kept)
 	l.checkTransactions(g, &kept, did)
 	l.checkClosed(g, f, did)
+	l.checkNewOffsets(g, &kept, did)
 	// Batch sizes are normally checked in append messages, but a group with one replica sends none.
 	if len(g.leaderships) == 0 {
 		l.checkBound(h, g, f.Index, kept.Data)

@@ -62,12 +62,12 @@ func (o *Oracle) recoveredSince(id api.GroupID, at env.Time) bool {
 	return o.IsInRecovery(id) || all != nil && all[len(all)-1].endedAt >= at
 }
 
-// checkResolved judges a recovery that has just ended. From now on the partition reuses the offsets that it has lost.
+// checkResolved judges a recovery that has just ended.
 func (l *logs) checkResolved(id api.GroupID, b *branch) {
 	about := About(Consumers).In(id)
 	for _, shard := range slices.Clone(b.unsettled) {
 		l.Claim(func() bool { return !slices.Contains(b.unsettled, shard) }, about.In(shard).Violation(EndedEarly, l.world.Now(),
-			"the recovery of group %d has ended, but the shard in group %d has not lowered its offsets, nor aborted its transactions", id, shard))
+			"the recovery of group %d has ended, but the shard in group %d has not aborted its transactions with it", id, shard))
 	}
 	if b.log == nil {
 		return // a faulty disk has hidden the takeover

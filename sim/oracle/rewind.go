@@ -16,9 +16,11 @@ import (
 // group, of shards and of lost partitions begin anew, with the state that is on the disks.
 func (o *Oracle) Rewind(r *Remains, term api.Term) {
 	o.recoveredIn, o.branches, o.Applied = term, make(map[api.GroupID][]*branch), nil
+	o.formerEnds = make(map[api.GroupID]api.Offset)
 	groups := map[api.GroupID]*group{api.MetaGroup: refounded(api.MetaGroup)}
 	for _, t := range r.Meta.Topics() {
 		for _, id := range groupsOf(t) {
+			o.formerEnds[id] = o.groups[id].end()
 			groups[id] = refounded(id)
 			if log := r.Logs[id]; log != nil && log.Partition != nil {
 				groups[id] = o.rewound(o.hosts.byName[log.Host], o.groups[id], log.shared)

@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 
@@ -46,6 +47,9 @@ func (p *Plan) Sequel(at, now histories.Time) *Plan {
 }
 
 func (p *Plan) checkDisaster() error {
+	if p.RecoveryBehindCut && (!p.RecoveryUnderLoad || p.Pipeline.Used() || p.Registry.Used() || len(p.Kafka.Shares) > 0) {
+		return errors.New("recovery_behind_cut needs recovery_under_load, and a plan without transactions, share groups or a registry")
+	}
 	disasters := 0
 	for _, f := range p.Faults {
 		if f.Kind == LostMajority {
@@ -156,7 +160,7 @@ const LostPartitionsNodes = 5
 const LossUnderLoadAt Milliseconds = 3_000
 
 // recoveryUnderLoad is a plan with Plan.RecoveryUnderLoad.
-var recoveryUnderLoad = schedule{name: "recovery-under-load", length: 20_000, draw: func(g *generator) {
+var recoveryUnderLoad = schedule{name: "recovery-under-load", length: 20_000, edit: (*generator).shortenLease, draw: func(g *generator) {
 	p, s := g.plan, g.seed.Split("recovery under load")
 	p.Families = process
 	g.drawConfig()
@@ -167,6 +171,35 @@ var recoveryUnderLoad = schedule{name: "recovery-under-load", length: 20_000, dr
 	g.addWorkloadActs()
 	g.addSettings()
 }}
+
+// recoveryBehindCut is a plan with Plan.RecoveryBehindCut.
+var recoveryBehindCut = schedule{name: behindCutName, length: recoveryUnderLoad.length, draw: func(g *generator) {
+	recoveryUnderLoad.draw(g)
+	g.plan.RecoveryBehindCut = true
+	g.plan.Scenario.Name = behindCutName
+}, edit: func(g *generator) {
+	g.shortenLease()
+	// These clients have judges of their own, which know no loss, or write to further topics.
+	w, habits := &g.plan.Workload, &g.plan.Habits
+	w.Reborn, w.Roaming, w.Scanners = false, false, 0
+	habits.SeveralTopics, habits.Console = false, false
+}}
+
+const behindCutName = "recovery-behind-a-cut"
+
+// shortenLease lets a recovery end while the clients still work. The lease outlasts the rest of a recovery, so
+// a survivor that did not wait for it would end too early.
+func (g *generator) shortenLease() {
+	g.plan.Thresholds = g.plan.Thresholds.with(leaseTime, g.seed.Split(leaseTime).Between(5_000, 7_000)*ms)
+}
+
+// keepToMainTopic drops the operations on the topics that clients create, if a recovery may lose their records.
+func (g *generator) keepToMainTopic() {
+	p := g.plan
+	if p.RecoveryBehindCut {
+		p.Operations = slices.DeleteFunc(p.Operations, func(o workloads.Op) bool { return o.Topic != "" && o.Topic != p.Workload.Topic })
+	}
+}
 
 // lostPartitions is a short plan that ends with Plan.LostPartitions.
 var lostPartitions = schedule{name: "lost-partitions", length: 4_000, draw: func(g *generator) {

@@ -110,6 +110,8 @@ var scenarios = []Scenario{
 		Says: "A cluster grows to three racks or more. One of them loses power, before and after an operator's rebalance."},
 	{Name: "reassignments", families: Families{Membership: true}, play: script.reassignments,
 		Says: "An operator gives a partition new lists of replicas in quick succession, and cancels some."},
+	{Name: behindCutName,
+		Says: "Two of five nodes are cut off with some clients. An operator recovers their partitions all the same, which loses records."},
 	{Name: "recovery-under-load",
 		Says: "Two of five nodes are lost, but no record. Their partitions are recovered while the clients go on, and the nodes return."},
 	{Name: "removal-at-a-bad-moment", families: Families{Process: true, Membership: true}, play: script.removalAtBadMoment,

@@ -47,6 +47,9 @@ type Plan struct {
 	// RecoveryUnderLoad: two nodes are lost amid the workload, in such a way that no acknowledged record is. An
 	// operator recovers their partitions, and the history goes on.
 	RecoveryUnderLoad bool `json:"recovery_under_load,omitempty"`
+	// RecoveryBehindCut: with RecoveryUnderLoad, the two nodes are only cut off, with some of the clients. So the
+	// recovery loses acknowledged records, and the history notes which.
+	RecoveryBehindCut bool `json:"recovery_behind_cut,omitempty"`
 	// RecoverySetbacks: second events hit those recoveries while they wait. The seed draws them.
 	RecoverySetbacks bool `json:"recovery_setbacks,omitempty"`
 	// RecoveryShares: a share group works on the partitions before and after those recoveries.

@@ -139,6 +139,7 @@ func generate(seed uint64, name string, faults schedule) *Plan {
 	g.drawSize(name)
 	stall := g.stallFollower()
 	g.finish()
+	g.keepToMainTopic()
 	g.gatherBurst()
 	g.gatherWaves()
 	g.silencePartitions()

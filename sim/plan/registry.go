@@ -63,7 +63,7 @@ func (g *generator) drawRegistry(workload string) {
 	if workload == registryName && p.Config.Older {
 		g.startWithPreviousRelease()
 	}
-	if !drawn && workload != registryName || !p.admitsRegistry() {
+	if !drawn && workload != registryName || !p.admitsRegistry() || p.RecoveryBehindCut {
 		return
 	}
 

@@ -105,7 +105,7 @@ func (k *Kafka) CheckShares() error {
 // faults, so it changes none of them.
 func (g *generator) drawShareGroups() {
 	p, s := g.plan, g.seed.Split("share groups")
-	if drawn := s.Chance(1, 5); p.Overload.Used() || !drawn && (p.Scenario == nil || p.Scenario.Name != workQueue) {
+	if drawn := s.Chance(1, 5); p.Overload.Used() || p.RecoveryBehindCut || !drawn && (p.Scenario == nil || p.Scenario.Name != workQueue) {
 		return
 	}
 	for range oneOf(s, 1, 1, 1, 1, 2) {

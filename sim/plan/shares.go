@@ -37,6 +37,9 @@ type share struct {
 	schedules []schedule
 }
 
+// shortSwarms gives a third of its seeds to recoveryBehindCut.
+var shortSwarms = budget{8, 570}
+
 var shares = []share{
 	{budget{50, 440}, denseSchedules("")},
 	{budget{12, 400}, briefScenarios()},
@@ -46,7 +49,7 @@ var shares = []share{
 	{budget{6, 600}, []schedule{lostMajority}},
 	{budget{4, 450}, []schedule{lostPartitions}},
 	{budget{5, 700}, []schedule{overload}},
-	{budget{8, 570}, []schedule{swarm(shortLength)}},
+	{shortSwarms, []schedule{swarm(shortLength)}},
 	{budget{5, 1700}, []schedule{swarm(FullLength / 2), swarm(FullLength)}},
 }
 
@@ -72,6 +75,9 @@ func standardSchedule(seed uint64) schedule {
 		return recoveryUnderLoad
 	}
 	s, point := divide(shares, spread(seed))
+	if s.budget == shortSwarms && seed > quotedSeeds && prng.Scale(point, 3) == 0 {
+		return recoveryBehindCut
+	}
 	return itemAt(s.schedules, point)
 }
 

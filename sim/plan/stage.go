@@ -44,6 +44,8 @@ func (c Scenario) inFull(seed uint64, workload string) schedule {
 		return oldDisk
 	case lostPartitions.name:
 		return lostPartitions
+	case behindCutName:
+		return recoveryBehindCut
 	case recoveryUnderLoad.name:
 		return recoveryUnderLoad
 	}

@@ -78,6 +78,8 @@ var exclusions = []struct {
 	{scenario: "recovery-under-load",
 		only: []string{"log", "idle", "direct", workloads.Retention, workloads.Group, workloads.Transactions, workloads.Compaction, registryName},
 		why:  "it needs exactly five nodes, and the workload adds and removes nodes"},
+	{scenario: behindCutName, only: []string{"log", "idle", "direct", workloads.Retention, workloads.Group},
+		why: "it needs exactly five nodes, and a history can give up only plain records"},
 	{scenario: overloadName, only: []string{"log", "direct"}, why: "its judges need to know all traffic, so it brings its own clients"},
 	{scenario: DeadLink,
 		only: []string{"log", "idle", "direct", workloads.Retention, workloads.Group, workloads.Transactions, workloads.Compaction, registryName},

@@ -262,7 +262,8 @@ func (r *Recorder) Operation(e *histories.Event) {
 	switch e.Op {
 	case histories.Assigned, histories.Processed, histories.Revoked, histories.Lost:
 		kind = Owned
-	case histories.Fault, histories.Leader, histories.Retention, histories.Compaction, histories.OpenTransactions, histories.Share, histories.Drained:
+	case histories.Fault, histories.Leader, histories.Retention, histories.Compaction, histories.OpenTransactions, histories.Share, histories.Drained,
+		histories.Recovered:
 		return
 	}
 	if e.Kind == histories.Invoke {

@@ -32,6 +32,8 @@ type expectation struct {
 	takesLetters bool
 	// committed returns the record at an offset of the recovered cluster's log, or the zero Record.
 	committed func(api.Offset) batch.Record
+	// nextRecord skips the offsets of that log which have no record.
+	nextRecord func(api.Offset) api.Offset
 }
 
 func (d *Disaster) expectationOf(p *meta.Partition) *expectation {
@@ -42,6 +44,7 @@ func (d *Disaster) expectationOf(p *meta.Partition) *expectation {
 		r, _ := d.run.Oracle.RecordAt(p.Group, at, d.run.Oracle.Codecs)
 		return r
 	}
+	e.nextRecord = func(from api.Offset) api.Offset { return d.run.Oracle.NextRecord(p.Group, from) }
 	log := cmp.Or(d.remains.Logs[p.Group], &oracle.Remnant{})
 	for _, b := range log.Batches {
 		commit, ended := log.Ended[b.Transaction]
@@ -101,9 +104,12 @@ func (e *expectation) isNewLetter(at api.Offset, r batch.Record) bool {
 	return e.takesLetters && at >= e.end && len(r.Headers) > 0 && r.Headers[0].Key == api.DeadLetterTopicHeader
 }
 
-// hasOnlyNewLetters reports whether there are offsets in a range, and each of them has a new letter.
+// hasOnlyNewLetters reports whether there are offsets in a range, and they have only new letters and their leap.
 func (e *expectation) hasOnlyNewLetters(from, to api.Offset) bool {
-	for at := from; at < to; at++ {
+	if !e.takesLetters {
+		return false
+	}
+	for at := e.nextRecord(from); at < to; at = e.nextRecord(at + 1) {
 		if !e.isNewLetter(at, e.committed(at)) {
 			return false
 		}

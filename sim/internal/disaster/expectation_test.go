@@ -39,6 +39,7 @@ func TestOnlyADeadLetterTopicGrowsAndOnlyByLetters(t *testing.T) {
 			end:          1,
 			takesLetters: c.takesLetters,
 			committed:    func(at api.Offset) batch.Record { return c.log[at] },
+			nextRecord: withoutGaps,
 		}
 		e.expect(0, letter)
 		answer := core.Result{Next: c.end}
@@ -62,7 +63,7 @@ func TestOnlyADeadLetterTopicGrowsAndOnlyByLetters(t *testing.T) {
 func TestOnlyNewLettersExcuseALowStableOffset(t *testing.T) {
 	letter := batch.Record{Headers: []batch.Header{{Key: api.DeadLetterTopicHeader, Value: []byte("log")}}}
 	log := []batch.Record{letter, workloads.KeyedRecord(1, histories.Payload(7, 20), false), letter}
-	e := &expectation{end: 1, takesLetters: true, committed: func(at api.Offset) batch.Record { return log[at] }}
+	e := &expectation{end: 1, takesLetters: true, committed: func(at api.Offset) batch.Record { return log[at] }, nextRecord: withoutGaps}
 	for name, c := range map[string]struct {
 		stable, end api.Offset
 		excused     bool
@@ -73,6 +74,23 @@ func TestOnlyNewLettersExcuseALowStableOffset(t *testing.T) {
 	} {
 		if got := e.hasOnlyNewLetters(c.stable, c.end); got != c.excused {
 			t.Errorf("%s: excused: %t", name, got)
+		}
+	}
+}
+
+func withoutGaps(from api.Offset) api.Offset { return from }
+
+func TestOnlyNewLettersExcuseALeap(t *testing.T) {
+	const floor = 1 << 40
+	letter := batch.Record{Headers: []batch.Header{{Key: api.DeadLetterTopicHeader, Value: []byte("log")}}}
+	for excused, record := range map[bool]batch.Record{true: letter, false: workloads.KeyedRecord(1, histories.Payload(7, 20), false)} {
+		e := &expectation{
+			end: 1, takesLetters: true,
+			committed:  func(api.Offset) batch.Record { return record },
+			nextRecord: func(from api.Offset) api.Offset { return max(from, floor) },
+		}
+		if got := e.mayEndAt(floor + 1); got != excused {
+			t.Errorf("with %v after the leap, the end fits: %t", record, got)
 		}
 	}
 }

@@ -34,7 +34,7 @@ func (v *verifier) readOffsets() {
 }
 
 // checkOffsets compares a group's offsets with those in the survivor's shard, whose transactions have ended.
-// An offset stays with its metadata and its leader epoch, unless it lies beyond the end of its partition.
+// An offset stays with its metadata and its leader epoch, even beyond the end of its partition.
 func (v *verifier) checkOffsets(shard *consumergroup.State, group string, offsets []*api.GroupOffset) {
 	for _, e := range v.expectations {
 		key := consumergroup.Partition{Topic: e.topicID, Number: e.Number}
@@ -42,8 +42,6 @@ func (v *verifier) checkOffsets(shard *consumergroup.State, group string, offset
 		want, committed := shard.Committed(group, key)
 		if !committed {
 			want = got
-		} else if want.Offset > e.end {
-			want.Offset, want.LeaderEpoch = e.end, 0
 		}
 		for _, o := range offsets {
 			if p := o.GetPartition(); api.TopicID(p.GetTopicId()) != key.Topic || api.Partition(p.GetPartition()) != key.Number {

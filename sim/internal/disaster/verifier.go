@@ -30,9 +30,12 @@ type verifier struct {
 	// lastFailure describes the latest request that has failed.
 	lastFailure testbed.Unmet
 	written     histories.Value
+	// demanding: the first topic has a minimum of replicas.
+	demanding bool
 }
 
 const (
+	minInSync = "min.insync.replicas"
 	// verifierPause is the time before the next write, and before a failed request is repeated.
 	verifierPause   = 200 * env.Millisecond
 	verifierTimeout = 3 * env.Second
@@ -78,12 +81,37 @@ func (v *verifier) takeOver() {
 	if v.transactor != nil {
 		v.await(func() { v.insist(v.expectations[0].Partition, v.transact, func(core.Result) {}) })
 	}
+	// With more survivors, a leader could rightly go by the former config for a moment.
+	if len(v.survivors) == 1 && v.random.Chance(2, 3) {
+		v.demandTwoCopies()
+	}
 	v.host.Do(func(env.Process) { v.keepWriting(core.Result{}) })
+}
+
+// demandTwoCopies sets the min.insync.replicas of a topic that has one replica left, and offers it a record. The oracle
+// judges each acknowledgement, also while the topic regains its replicas.
+func (v *verifier) demandTwoCopies() {
+	v.demanding = true
+	v.alterFirstTopic(&api.AlterTopicRequest{Set: []*api.TopicConfig{{Name: minInSync, Value: "2"}}})
+	v.await(func() {
+		v.pending++
+		v.write(v.expectations[0], func(core.Result) { v.pending-- })
+	})
+}
+
+func (v *verifier) alterFirstTopic(q *api.AlterTopicRequest) {
+	p := v.expectations[0].Partition
+	v.await(func() {
+		v.insist(p, func(done func(core.Result)) { v.client.AlterTopic(p.Topic.Name, q, verifierTimeout, done) }, func(core.Result) {})
+	})
 }
 
 // checkEnd writes to each partition once more, and reads them all again.
 func (v *verifier) checkEnd() {
 	v.start()
+	if v.demanding { // the cluster may have shrunk since
+		v.alterFirstTopic(&api.AlterTopicRequest{Unset: []string{minInSync}})
+	}
 	v.await(v.writeToAll)
 	v.await(v.readAll)
 }

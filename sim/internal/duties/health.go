@@ -140,7 +140,8 @@ func (p *process) lagOf(shard replica, group string) (lag uint64, known bool) {
 			return 0, false
 		default:
 			log := p.run.Oracle.Partition(id)
-			lag += uint64(max(log.CommittedEnd()-max(log.LogStart(), o.Offset), 0))
+			from, to := max(log.LogStart(), o.Offset), log.CommittedEnd()
+			lag += uint64(max(to-from, 0) - p.run.Oracle.Leaps(id).Within(from, to))
 		}
 	}
 	return lag, true

@@ -158,6 +158,8 @@ func (w *worker) trim(c *conn, op *workloads.Op, done func()) {
 			w.history.ok(recorded, histories.Answer{LogStart: api.Offset(p.LowWatermark)})
 		case e == policyViolation && slices.ContainsFunc(w.Run.Plan.Faults, func(f plan.Fault) bool { return f.Alias() == plan.CleanupPolicy || f.Name == plan.DefaultPolicy }):
 			w.history.fail(recorded, e.recorded())
+		case e == offsetOutOfRange && w.Run.Oracle.HasLostRecords(w.Run.GroupOf(partition)):
+			w.history.fail(recorded, e.recorded()) // the offset may be from the replicas that were given up
 		default:
 			w.router.failed(kmsg.DeleteRecords, partition, e)
 			w.history.info(recorded, e.recorded())

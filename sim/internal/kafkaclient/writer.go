@@ -60,9 +60,10 @@ func (w *writer) add(b *pending) {
 	w.flushSoon()
 }
 
-// repeat sends the acknowledged batches again, if the writer is idle.
+// repeat sends the acknowledged batches again, if the writer is idle. No real client does that. It tests whether the
+// partition remembers them, which it cannot if a recovery loses them meanwhile.
 func (w *writer) repeat(done func()) {
-	if len(w.queue) > 0 || len(w.acknowledged) == 0 {
+	if len(w.queue) > 0 || len(w.acknowledged) == 0 || w.Run.Plan.RecoveryBehindCut {
 		done()
 		return
 	}
@@ -128,6 +129,8 @@ func (w *writer) answered(b *pending, c code, a histories.Answer) {
 // checkOffset checks that a batch always gets the same offset, which is beyond the batches before it.
 func (w *writer) checkOffset(b *pending, offset api.Offset) {
 	switch {
+	case b.offset != histories.NoOffset && w.Run.Oracle.Leaps(w.Run.GroupOf(w.partition)).Skip(b.offset) > b.offset:
+		// The batch was acknowledged behind one that failed, and a recovery has lost it since.
 	case b.offset != histories.NoOffset && offset != b.offset:
 		w.failAt(oracle.AckMismatch, b, fmt.Sprintf("is acknowledged at offset %d, and was at offset %d before", offset, b.offset))
 	case !b.repeated && offset < w.end:

@@ -108,7 +108,7 @@ func (k *consumer) handed(r *core.ConsumedRecord) {
 		return
 	}
 	hasGaps := k.run.Plan.Pipeline.Used() && slices.Contains(k.run.Plan.Topics()[1:], r.Topic)
-	if r.Offset < p.next || r.Offset > p.next && !hasGaps {
+	if r.Offset < p.next || r.Offset-k.leapt(r.TopicPartition, p.next, r.Offset) > p.next && !hasGaps {
 		k.fail(Misread, k.about(), "member %d is handed offset %d of %s/%d, but the next is %d, and Displaced was not called",
 			k.member, r.Offset, r.Topic, r.Partition, p.next)
 	}

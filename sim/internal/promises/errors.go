@@ -10,6 +10,7 @@ import (
 	"github.com/reprise-mq/reprise/histories"
 	"github.com/reprise-mq/reprise/sim/internal/excuse"
 	"github.com/reprise-mq/reprise/sim/plan"
+	"github.com/reprise-mq/reprise/sim/testbed"
 	"github.com/reprise-mq/reprise/workloads"
 	"github.com/reprise-mq/reprise/workloads/runner"
 )
@@ -32,6 +33,8 @@ var permits = []permit{
 	{api.Code_BATCH_TOO_LARGE, []histories.Op{histories.Produce}, (*process).mayBeTooLarge},
 	{api.Code_INVALID_TIMESTAMP, []histories.Op{histories.Produce}, (*process).boundsTimestamps},
 	{api.Code_INVALID_RECORD, []histories.Op{histories.Produce}, (*process).mayHaveLargeRecord},
+	{api.Code_OUT_OF_ORDER_SEQUENCE, []histories.Op{histories.Produce}, (*process).mayHaveLostBatches},
+	{api.Code_UNKNOWN_PRODUCER, []histories.Op{histories.Produce}, (*process).mayHaveLostBatches},
 	{api.Code_PRODUCER_FENCED, []histories.Op{histories.InitProducer}, (*process).mayRenewTwice},
 	{api.Code_MEMBER_FENCED, []histories.Op{histories.Commit}, nil},
 	{api.Code_UNKNOWN_MEMBER, []histories.Op{histories.Commit}, nil},
@@ -40,6 +43,11 @@ var permits = []permit{
 
 // boundsTimestamps reports whether the plan sets a bound at all. The oracle checks that one was in force.
 func (j *Judge) boundsTimestamps(*call) bool { return j.run.Plan.SetsConfig(".max.ms") }
+
+// mayHaveLostBatches reports whether a recovery has lost records of a call's partition. The error tells their producer.
+func (j *Judge) mayHaveLostBatches(c *call) bool {
+	return j.run.Oracle.HasLostRecords(j.run.GroupOf(testbed.TopicPartition{Topic: c.Call.Topic, Number: c.Call.Partition}))
+}
 
 // usesOwnTopic reports whether a call concerns a topic that its client deletes at some time.
 func (j *Judge) usesOwnTopic(c *call) bool {

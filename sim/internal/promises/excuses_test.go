@@ -80,6 +80,15 @@ func TestCrashExcusesOneEpoch(t *testing.T) {
 	})
 }
 
+func TestSequenceErrorNeedsLostRecords(t *testing.T) {
+	s := newScript(t)
+	produce := runner.Operation{Call: histories.Call{Op: histories.Produce, Topic: "t", Values: []histories.Value{1}}, Timeout: env.Second}
+	s.Begin("c1", produce)(refusal(api.Code_OUT_OF_ORDER_SEQUENCE))
+	if v := s.run.Violation(); v == nil || v.Name != WrongError {
+		t.Errorf("the violation is %+v", v)
+	}
+}
+
 func TestWrongClusterNeedsItsAnswer(t *testing.T) {
 	for name, nearest := range map[string]func(script){
 		"another client":  func(s script) { s.run.MetOtherCluster = map[env.Endpoint]env.Time{"c2": s.World.Agenda.Now()} },

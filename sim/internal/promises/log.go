@@ -94,6 +94,16 @@ func (p *process) checkSkipped(key core.TopicPartition, from, to api.Offset) {
 	})
 }
 
+// leapt counts the offsets from one up to another that a recovery has left out.
+func (p *process) leapt(key core.TopicPartition, from, to api.Offset) api.Offset {
+	for _, t := range p.run.Oracle.Topics() {
+		if t.ID == key.ID && int(key.Partition) < len(t.Groups) {
+			return p.run.Oracle.Leaps(t.Groups[key.Partition]).Within(from, to)
+		}
+	}
+	return 0
+}
+
 func (p *process) checkCount(records, most int) {
 	if most > 0 && records > most {
 		p.fail(Misread, oracle.About(), "a poll for at most %d records has returned %d", most, records)

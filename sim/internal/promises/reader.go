@@ -143,9 +143,9 @@ func (r *Reader) handed(record *core.ConsumedRecord) {
 		r.checkFirst(record)
 	case at < next:
 		r.fail(Misread, r.aboutLog(p), "%s is handed offset %d of partition %d after offset %d", r, at, p.Partition, next-1)
-	case at > next:
+	case at-r.leapt(p, next, at) > next:
 		r.checkJump(p, next, at)
-		r.checkSkipped(p, next, at)
+		r.checkSkipped(p, next, at-r.leapt(p, next, at))
 	}
 	r.topic, r.next[p] = p.ID, at+1
 	r.noteRead(record)

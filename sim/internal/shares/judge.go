@@ -120,6 +120,12 @@ func (j *Judge) applied(id api.GroupID, index api.Index, data []byte, state *par
 			start: state.LogStart(), end: state.End(),
 			deliverable: func(at api.Offset) bool { return j.run.Oracle.Deliverable(id, at, g.InForce.ReadCommitted) },
 			beginsBatch: func(at api.Offset) bool { return j.run.Oracle.BeginsBatch(id, at) },
+			leaps:       j.run.Oracle.Leaps(id),
+		}
+		changes := changes
+		if floor, _ := partition.FloorOf(data); slices.Contains(floor.Shares, g.Name) && !s.exists {
+			changes = []partition.ShareChange{{Kind: partition.ShareReset, Group: g.Name}}
+			changes[0].Position.Next = state.End()
 		}
 		if s.leveledAt == 0 && state.Level() >= api.ProductionLevel {
 			s.leveledAt = index

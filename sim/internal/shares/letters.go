@@ -136,7 +136,7 @@ func (m *model) describeLetters(info *api.ShareInfo) {
 	var last *api.ShareRange
 	for _, l := range m.waitingLetters() {
 		at := l.offset
-		if at < m.log.start || at >= m.next() || at >= m.first && !m.records[at-m.first].settled {
+		if at < m.log.start || at >= m.next() || at >= m.first && !m.records[m.indexOf(at)].settled {
 			continue
 		}
 		if last == nil || last.Last+1 != int64(at) || m.waiting[at-1] != (letter{at - 1, l.deliveries, l.rejected}) {

@@ -16,9 +16,11 @@ type model struct {
 	log     log
 
 	exists bool
-	// records are those from the first unsettled offset up to the next new one.
+	// records are those from the first unsettled offset up to the next new one. leapt counts the offsets
+	// in between that belong to a leap, and so have no element.
 	first   api.Offset
 	records []record
+	leapt   api.Offset
 	// epoch is that of the last reset or deletion.
 	epoch uint64
 	// opened is where the log ended when its leader began to serve shares.
@@ -36,6 +38,7 @@ type model struct {
 type log struct {
 	start, end               api.Offset
 	deliverable, beginsBatch func(api.Offset) bool
+	leaps                    partition.Gaps
 }
 
 type record struct {
@@ -143,6 +146,7 @@ func (m *model) change(c *partition.ShareChange) error {
 	case c.Epoch > m.epoch:
 		added := m.look() == nil // the coordinator begins further partitions of a used topic at 0
 		m.epoch, m.exists, m.first, m.records = c.Epoch, true, c.Position.Next, nil
+		m.leapt = 0
 		m.noteTopic(c)
 		if c.Kind == partition.ShareDelete {
 			m.exists, m.first, m.keeps = false, None, false
@@ -185,19 +189,57 @@ func (m *model) update(c *partition.ShareChange) error {
 		if !m.exists || s.To > m.log.end || s.From < m.first && action(s.Action) != skip {
 			return fmt.Errorf("%v of the offsets %d to %d, which are settled or do not exist", s.Action, s.From, s.To-1)
 		}
-		m.records = append(m.records, make([]record, max(s.To-m.next(), 0))...)
-		for at := max(s.From, m.first); at < s.To; at++ {
-			d, r := deed{c.Member, at, action(s.Action), 0}, &m.records[at-m.first]
+		if action(s.Action) != skip && m.log.leaps.Within(s.From, s.To) > 0 {
+			return fmt.Errorf("%v of the offsets %d to %d, which the log has leapt over", s.Action, s.From, s.To-1)
+		}
+		m.extendTo(s.To)
+		for i := m.indexOf(max(s.From, m.first)); i < m.indexOf(max(s.To, m.first)); i++ {
+			at := m.offsetOf(i)
+			d, r := deed{c.Member, at, action(s.Action), 0}, &m.records[i]
 			if why := m.objection(d, r); why != "" {
 				return fmt.Errorf("%v of offset %d for member %q, although %s", s.Action, at, c.Member, why)
 			}
 			m.act(d, r)
 		}
 	}
-	for len(m.records) > 0 && m.records[0].settled {
-		m.first, m.records = m.first+1, m.records[1:]
-	}
+	m.dropSettled()
 	return nil
+}
+
+func (m *model) extendTo(end api.Offset) {
+	if next := m.next(); end > next {
+		leapt := m.log.leaps.Within(next, end)
+		m.records = append(m.records, make([]record, end-next-leapt)...)
+		m.leapt += leapt
+	}
+}
+
+func (m *model) dropSettled() {
+	first, next := m.next(), m.next()
+	settled := slices.IndexFunc(m.records, func(r record) bool { return !r.settled })
+	if settled < 0 {
+		settled = len(m.records)
+	} else {
+		first = m.offsetOf(settled)
+	}
+	m.first, m.records = first, m.records[settled:]
+	m.leapt = next - first - api.Offset(len(m.records))
+}
+
+// indexOf returns the place of an offset in m.records. For an offset in a leap, it is that of the next record.
+func (m *model) indexOf(at api.Offset) int {
+	return int(at - m.first - m.log.leaps.Within(m.first, at))
+}
+
+// offsetOf is the inverse of indexOf.
+func (m *model) offsetOf(i int) api.Offset {
+	at := m.first + api.Offset(i)
+	for _, leap := range m.log.leaps {
+		if from := max(leap.From, m.first); from <= at && from < leap.To {
+			at += leap.To - from
+		}
+	}
+	return at
 }
 
 // checkWindow lets new records exceed the limit of those in flight only to complete a batch.
@@ -263,7 +305,7 @@ func (m *model) act(d deed, r *record) {
 	t.logged, t.untold = t.logged+1, t.untold+1
 }
 
-func (m *model) next() api.Offset { return m.first + api.Offset(len(m.records)) }
+func (m *model) next() api.Offset { return m.first + api.Offset(len(m.records)) + m.leapt }
 func (m *model) latest() view     { return m.views[len(m.views)-1] }
 
 // look is describe, and also adds the present state to the views.
@@ -286,17 +328,17 @@ func (m *model) describe() *api.ShareInfo {
 	next := int64(max(m.next(), m.log.start))
 	info := &api.ShareInfo{Start: next, Next: next}
 	for i, r := range m.records {
-		at := int64(m.first) + int64(i)
+		at := int64(m.offsetOf(i))
 		if r.settled || at < int64(m.log.start) {
 			continue
 		}
-		if len(info.Ranges) == 0 || m.records[i-1] != r {
+		if len(info.Ranges) == 0 || m.records[i-1] != r || info.Ranges[len(info.Ranges)-1].Last < at-1 {
 			info.Ranges = append(info.Ranges, &api.ShareRange{First: at, Deliveries: r.deliveries, Member: r.holder})
 		}
 		info.Ranges[len(info.Ranges)-1].Last, info.Start, info.InFlight = at, min(info.Start, at), info.InFlight+1
 	}
 	m.describeLetters(info)
-	info.Lag = info.InFlight + max(int64(m.log.end)-next, 0)
+	info.Lag = info.InFlight + max(int64(m.log.end)-next, 0) - int64(m.log.leaps.Within(api.Offset(next), m.log.end))
 	return info
 }
 

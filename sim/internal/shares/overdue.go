@@ -3,7 +3,6 @@ package shares
 import (
 	"fmt"
 
-	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/sim/oracle"
 )
@@ -36,7 +35,7 @@ func (j *Judge) checkOverdue(s *Share, where seat, later deed, came arrival) {
 		return // the model may lack that delivery's entry
 	}
 	for i := range s.records {
-		l := j.locks[lockKey{where, s.group, int64(s.first) + int64(i)}]
+		l := j.locks[lockKey{where, s.group, int64(s.offsetOf(i))}]
 		if l == nil || l.term != j.terms[where] || !s.isHeld(l.delivery) {
 			continue
 		}
@@ -63,7 +62,7 @@ func (w *wire) whyOver(l *lock, came arrival) string {
 
 // isHeld reports whether a record is still locked by the last such delivery that was sent.
 func (m *model) isHeld(d deed) bool {
-	i := d.offset - m.first
-	return i >= 0 && i < api.Offset(len(m.records)) && m.records[i] == record{deliveries: d.count, holder: d.member} &&
+	i := m.indexOf(d.offset)
+	return i >= 0 && i < len(m.records) && m.records[i] == record{deliveries: d.count, holder: d.member} &&
 		m.tally(d).logged == m.tally(d).sent
 }

@@ -36,6 +36,10 @@ const (
 func (g *Group) storedIn(p *meta.Partition, index api.Index, state *partition.State) {
 	for ; g.read[p.Group] < state.End(); g.read[p.Group]++ {
 		at := g.read[p.Group]
+		if end := g.run.Oracle.Leaps(p.Group).Skip(at); end > at {
+			g.read[p.Group] = end - 1
+			continue
+		}
 		r, _ := g.run.Oracle.RecordAt(p.Group, at, g.codecs)
 		about := g.run.AboutPartition(p.Topic.Name, p.Number).At(index)
 		from, l, err := readLetter(r, g.Name)

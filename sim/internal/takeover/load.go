@@ -9,8 +9,8 @@ import (
 	"github.com/reprise-mq/reprise/sim/testbed"
 )
 
-// This file holds the drill for Plan.RecoveryUnderLoad. A history cannot express the loss of acknowledged records,
-// so this drill loses none: the second node is lost only when the survivors have all that the first one helped to
+// This file holds the drill for Plan.RecoveryUnderLoad. It loses no acknowledged record, so it suits every
+// workload: the second node is lost only when the survivors have all that the first one helped to
 // commit. The workload's clients go on, and the checker holds them to every usual promise.
 
 // lastMessages is longer than any message of a node is on its way after the node's end.
@@ -32,6 +32,11 @@ func NewUnderLoad(run *testbed.Run, nodes []*cluster.Node) *Drill {
 	holders := slices.DeleteFunc(slices.Clone(d.nodes), lacks)
 	if len(holders) != 3 {
 		return nil
+	}
+	// A leader that is cut off keeps its clients.
+	leader, _, _ := run.Oracle.Leader(p.Group)
+	if run.Plan.RecoveryBehindCut && holders[2].Host.Name == leader && d.random.Chance(3, 4) {
+		slices.Reverse(holders)
 	}
 	d.nodes = append(holders, slices.DeleteFunc(d.nodes, func(n *cluster.Node) bool { return !lacks(n) })...)
 	d.stage = newStage(run, d.nodes, d.watch)

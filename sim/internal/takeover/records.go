@@ -28,6 +28,9 @@ type topic struct {
 	// lowest is the last group offset that must outlive the loss, and term the last one before the loss.
 	lowest int64
 	term   uint64
+	// passed is the last offset that the group has committed. fresh are the plain values from after the recoveries.
+	passed int64
+	fresh  []string
 	// recoveredEnd is the end of the log right after its recovery, or nil if it had none.
 	recoveredEnd *int64
 	share
@@ -61,6 +64,9 @@ func (d *Drill) writeTo(topics []*topic) {
 			value := d.newValue("plain")
 			d.must(&api.ProduceRequest{Topic: t.ref, Batch: d.encode(value, batch.NoProducer)})
 			t.expect(value, !d.losesNow(t.layout))
+			if d.recovered {
+				t.fresh = append(t.fresh, value)
+			}
 		}
 	}
 }
@@ -120,6 +126,7 @@ func (d *Drill) commitPositions(topics []*topic) {
 	for _, t := range topics {
 		end := d.latest(t, api.Isolation_READ_UNCOMMITTED)
 		d.must(&api.CommitOffsetsRequest{Shard: groupsTopic(), Group: group, Offsets: []*api.GroupOffset{{Partition: t.partition(), Offset: end.GetOffset()}}})
+		t.passed = end.GetOffset()
 		if t.term = end.GetLeaderTerm(); !d.losesNow(t.layout) && !d.losesNow(d.shardOf(group)) {
 			t.lowest = end.GetOffset()
 		}
@@ -134,8 +141,13 @@ func (d *Drill) checkPositions() {
 		for _, o := range d.must(q).GetFetchOffsets().GetOffsets() {
 			offset = o.GetOffset()
 		}
-		if offset > end.GetOffset() || offset < t.lowest && d.shardOf(group) != destroyed {
-			d.run.Fail(disaster.NotRecovered, "the group's offset in %s is %d, but must be from %d to %d", t.ref.Name, offset, t.lowest, end.GetOffset())
+		highest := end.GetOffset()
+		if d.offsetsLeap() {
+			highest = t.passed
+			d.must(&api.FetchRequest{Topic: t.ref, Offset: t.passed}) // out of range, the group might skip to the next end
+		}
+		if offset > highest || offset < t.lowest && d.shardOf(group) != destroyed {
+			d.run.Fail(disaster.NotRecovered, "the group's offset in %s is %d, but must be from %d to %d", t.ref.Name, offset, t.lowest, highest)
 		}
 		if t.layout == untouched || t.layout.mayKeepMajority() {
 			continue
@@ -146,8 +158,25 @@ func (d *Drill) checkPositions() {
 	}
 }
 
+func (d *Drill) offsetsLeap() bool { return d.run.Oracle.Level(api.MetaGroup) >= api.SafetyLevel }
+
+// checkOldReader reads each topic from where the group stood at the loss.
+func (d *Drill) checkOldReader() {
+	if !d.offsetsLeap() {
+		return
+	}
+	for _, t := range d.topics {
+		got := d.read(t, t.passed)
+		for _, value := range t.fresh {
+			if !slices.Contains(got, value) {
+				d.run.Fail(disaster.NotFenced, "a reader that was at offset %d of %s skips the new record %s", t.passed, t.ref.Name, value)
+			}
+		}
+	}
+}
+
 // checkTruncations asks where the last term before the loss ends, as OffsetForLeaderEpoch does. The answer
-// must not include the records that have reused lost offsets.
+// must not include the offsets that are lost.
 func (d *Drill) checkTruncations() {
 	for _, t := range d.topics {
 		end := d.must(&api.ListOffsetsRequest{Topic: t.ref, Spec: api.OffsetSpec_END_OF_TERM, Term: t.term}).GetListOffsets().GetOffset()
@@ -174,7 +203,7 @@ func (d *Drill) checkRecords() {
 		d.await("end of the transactions in "+t.ref.Name, func() bool {
 			return d.latest(t, api.Isolation_READ_COMMITTED).GetOffset() == d.latest(t, api.Isolation_READ_UNCOMMITTED).GetOffset()
 		})
-		got := slices.DeleteFunc(d.read(t), func(v string) bool { return slices.Contains(t.uncertain, v) })
+		got := slices.DeleteFunc(d.read(t, 0), func(v string) bool { return slices.Contains(t.uncertain, v) })
 		slices.Sort(got)
 		slices.Sort(t.values)
 		retried := func(a, b string) bool { return a == b && strings.HasPrefix(a, "plain") }
@@ -184,8 +213,8 @@ func (d *Drill) checkRecords() {
 	}
 }
 
-func (d *Drill) read(t *topic) (values []string) {
-	q, end := &api.FetchRequest{Topic: t.ref}, d.latest(t, api.Isolation_COMMITTED_RECORDS).GetOffset()
+func (d *Drill) read(t *topic, from int64) (values []string) {
+	q, end := &api.FetchRequest{Topic: t.ref, Offset: from}, d.latest(t, api.Isolation_COMMITTED_RECORDS).GetOffset()
 	d.await("last record of "+t.ref.Name, func() bool {
 		for data, rest, err := batch.Next(d.must(q).GetFetch().GetBatches()); err == nil; data, rest, err = batch.Next(rest) {
 			records, _ := batch.Records(data, d.run.Oracle.Codecs) // a damaged batch shows as missing

@@ -5,11 +5,15 @@ import (
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/batch"
+	"github.com/reprise-mq/reprise/broker/segment"
 	"github.com/reprise-mq/reprise/sim/internal/shares"
 )
 
 // queue is a share group on all topics, and worker its only member.
 const queue, worker = "rescued-queue", "worker"
+
+// idleQueue begins at the end of each topic, as share groups do by default, and then fetches no more.
+const idleQueue = "idle-queue"
 
 // share says what the queue must get from a topic.
 type share struct {
@@ -19,7 +23,7 @@ type share struct {
 	finished []string
 }
 
-// delivery names a record by both, because a recovery reuses offsets and a retry repeats values.
+// delivery names a record by both, because a recovery below api.SafetyLevel reuses offsets and a retry repeats values.
 type delivery struct {
 	offset api.Offset
 	value  string
@@ -30,13 +34,39 @@ func (d *Drill) joinQueue() bool {
 	if !d.run.Plan.RecoveryShares {
 		return false
 	}
+	d.must(&api.AlterGroupConfigsRequest{Group: queue, Set: []*api.TopicConfig{{Name: "share.auto.offset.reset", Value: "earliest"}}})
+	d.join(queue)
+	return true
+}
+
+func (d *Drill) join(group string) {
 	names := &api.ConsumerBeatRequest_Names{}
 	for _, t := range d.topics {
 		names.Topics = append(names.Topics, t.ref.Name)
 	}
-	d.must(&api.AlterGroupConfigsRequest{Group: queue, Set: []*api.TopicConfig{{Name: "share.auto.offset.reset", Value: "earliest"}}})
-	d.must(&api.ConsumerBeatRequest{Shard: groupsTopic(), Group: queue, Share: true, Member: &api.KafkaMember{Id: worker}, Client: &api.KafkaClient{}, Names: names})
-	return true
+	d.must(&api.ConsumerBeatRequest{Shard: groupsTopic(), Group: group, Share: true, Member: &api.KafkaMember{Id: worker}, Client: &api.KafkaClient{}, Names: names})
+}
+
+// beginIdleQueue gives the idle queue a share in the topic that will lose all its replicas.
+func (d *Drill) beginIdleQueue() {
+	if d.run.Plan.RecoveryShares {
+		d.join(idleQueue)
+		d.fetchFor(idleQueue, d.topicOn(destroyed), 1)
+	}
+}
+
+// checkIdleQueue checks that the recovery has begun the lost share again. Otherwise the queue's next fetch would
+// begin at the end, and skip the records since the recovery.
+func (d *Drill) checkIdleQueue() {
+	if !d.offsetsLeap() || d.shardOf(idleQueue) == destroyed {
+		return
+	}
+	t := d.topicOn(destroyed)
+	found := d.must(&api.DescribeSharesRequest{Topic: t.ref, Group: idleQueue}).GetDescribeShares().GetShares()
+	// Retries and markers add to the lag, but a leap must not.
+	if len(found) != 1 || found[0].Start != 0 || found[0].Lag < int64(len(t.fresh)) || found[0].Lag >= segment.LeapOffsets {
+		d.run.Fail(shares.WrongShare, "%s has lost all its records, and has got %d since, but a share group has %v", t.ref.Name, len(t.fresh), found)
+	}
 }
 
 // workOn acquires some records of each topic, and accepts about half of them. The others stay locked.
@@ -55,13 +85,14 @@ func (d *Drill) checkShares() {
 	if !d.joinQueue() {
 		return
 	}
+	d.checkIdleQueue()
 	for _, t := range d.topics {
 		d.await("end of the queue in "+t.ref.Name, func() bool {
 			d.accept(t, d.acquire(t, 100), true)
 			found := d.must(&api.DescribeSharesRequest{Topic: t.ref, Group: queue}).GetDescribeShares().GetShares()
 			return len(found) == 1 && found[0].Lag == 0
 		})
-		for _, value := range d.read(t) {
+		for _, value := range d.read(t, 0) {
 			if !slices.Contains(t.finished, value) {
 				d.run.Fail(shares.WrongShare, "a share group has skipped the record %s of %s, although no surviving log has its accept", value, t.ref.Name)
 			}
@@ -69,13 +100,17 @@ func (d *Drill) checkShares() {
 	}
 }
 
-func (d *Drill) acquire(t *topic, most int32) (got []delivery) {
-	var r *api.FetchResponse
+func (d *Drill) fetchFor(group string, t *topic, most int32) (r *api.FetchResponse) {
 	d.await("delivery from "+t.ref.Name, func() bool {
 		d.must(&api.DescribeSharesRequest{Topic: t.ref}) // finds the leader, because other nodes refuse without an error
-		r = d.must(&api.AcquireRequest{Group: queue, Member: worker, Sources: []*api.AcquireRequest_Source{{Topic: t.ref}}, MaxRecords: most}).GetFetch()
+		r = d.must(&api.AcquireRequest{Group: group, Member: worker, Sources: []*api.AcquireRequest_Source{{Topic: t.ref}}, MaxRecords: most}).GetFetch()
 		return len(r.GetAcquisition().GetRefusals()) == 0
 	})
+	return r
+}
+
+func (d *Drill) acquire(t *topic, most int32) (got []delivery) {
+	r := d.fetchFor(queue, t, most)
 	note := func(at api.Offset, record batch.Record) {
 		if slices.ContainsFunc(r.GetAcquisition().GetRanges(), func(s *api.ShareRange) bool { return s.First <= int64(at) && int64(at) <= s.Last }) {
 			got = append(got, delivery{at, string(record.Key)})

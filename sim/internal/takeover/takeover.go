@@ -5,7 +5,7 @@
 // The oracle judges logs, terms and markers. This package judges only what a client must find afterwards,
 // by what it has written, and by which nodes were up at that time.
 //
-// For Plan.RecoveryUnderLoad, the same operator works amid the workload's clients instead; see load.go.
+// For Plan.RecoveryUnderLoad, the same operator works amid the workload's clients instead; see load.go and cut.go.
 package takeover
 
 import (
@@ -60,6 +60,10 @@ type Drill struct {
 	setbacks []setback
 	// recoveries are those that a setback is aimed at.
 	recoveries []*recovery
+	// unnoted has the recoveries whose end the history has yet to get.
+	unnoted []submitted
+	// recovered: the drill has seen all recoveries end.
+	recovered bool
 }
 
 // New halts the world, and restarts the five nodes of a healthy cluster.
@@ -100,6 +104,7 @@ func (d *Drill) Run() {
 	}
 	d.recoverAll("")
 	d.run.LogStep("all recoveries have ended")
+	d.recovered = true
 	d.checkPositions()
 	d.checkRecovered(open, orphan)
 	d.workOn(d.topics)
@@ -112,6 +117,7 @@ func (d *Drill) CheckEnd() {
 	d.asked = slices.Clone(d.nodes)
 	d.checkRecords()
 	d.checkTruncations()
+	d.checkOldReader()
 	d.checkShares()
 }
 
@@ -145,7 +151,11 @@ func (d *Drill) place() {
 	}
 	for _, l := range append(layouts, pair) {
 		t := &topic{layout: l, ref: l.topic()}
-		d.ask(&api.CreateTopicRequest{Name: t.ref.Name, Partitions: 1, Configs: d.run.Plan.KeepAll(), Assignments: []*api.Assignment{{Nodes: d.idsOf(l)}}})
+		configs := d.run.Plan.KeepAll()
+		if l == behind {
+			configs = append(configs, &api.TopicConfig{Name: "min.insync.replicas", Value: "2"})
+		}
+		d.ask(&api.CreateTopicRequest{Name: t.ref.Name, Partitions: 1, Configs: configs, Assignments: []*api.Assignment{{Nodes: d.idsOf(l)}}})
 		t.ref.Id = d.describe(t.ref).GetId() // fails unless an attempt has created the topic
 		d.topics = append(d.topics, t)
 	}
@@ -167,6 +177,7 @@ func (d *Drill) place() {
 // are open: one in all topics, and one that began without c in the untouched topic.
 func (d *Drill) writeAndLose() (open, orphan *transaction) {
 	withoutC := d.topics[:len(d.topics)-1]
+	d.beginIdleQueue()
 	d.writeTo(d.topics)
 	d.commit(d.begin("early", d.topics))
 	open, late := d.begin("open", d.topics), d.begin("late", withoutC)
@@ -278,17 +289,18 @@ func (d *Drill) planFor(name string, partition int32) *api.RecoverPartitionReque
 	return q
 }
 
-// accepts reports whether a request has a plan that gives up only nodes that are lost. Under load, other faults may
-// have a survivor down for a while.
+// accepts reports whether a request has a plan that gives up only nodes that are lost or cut off. Under load, other
+// faults may have a survivor down for a while.
 func (d *Drill) accepts(q *api.RecoverPartitionRequest) bool {
 	return q.Plan != nil && !slices.ContainsFunc(d.nodes, func(n *cluster.Node) bool {
-		survives := n.Host.Up() || d.run.Plan.RecoveryUnderLoad && slices.Contains(d.nodes[2:], n)
+		survives := n.Host.Up() && !d.run.Plan.RecoveryBehindCut || d.run.Plan.RecoveryUnderLoad && slices.Contains(d.nodes[2:], n)
 		return survives && slices.Contains(q.Plan.Lost, uint64(n.MemberID()))
 	})
 }
 
 func (d *Drill) submit(q *api.RecoverPartitionRequest) {
 	d.run.LogEvent("", "an operator recovers %s/%d from replica %d", q.Topic.Name, q.Partition, q.Plan.Replica)
+	d.expectEnd(q)
 	d.ask(q)
 }
 

@@ -79,6 +79,7 @@ func (d *Drill) reach(group api.GroupID, w window) {
 
 // watch is called after each event. It schedules the setbacks whose window has come.
 func (d *Drill) watch() {
+	d.noteEnds()
 	for _, r := range d.recoveries {
 		r.window = max(r.window, r.windowIn(d.run.Oracle.Meta().PartitionOf(r.group)))
 		if s := r.setback; s != nil && r.window >= r.aim {
