@@ -37,7 +37,7 @@ type share struct {
 	schedules []schedule
 }
 
-// shortSwarms gives a third of its seeds to recoveryBehindCut.
+// shortSwarms gives half of its seeds to recoveryBehindCut.
 var shortSwarms = budget{8, 570}
 
 var shares = []share{
@@ -75,7 +75,7 @@ func standardSchedule(seed uint64) schedule {
 		return recoveryUnderLoad
 	}
 	s, point := divide(shares, spread(seed))
-	if s.budget == shortSwarms && seed > quotedSeeds && prng.Scale(point, 3) == 0 {
+	if s.budget == shortSwarms && seed > quotedSeeds && prng.Scale(point, 2) == 0 {
 		return recoveryBehindCut
 	}
 	return itemAt(s.schedules, point)
