@@ -44,7 +44,7 @@ func (c *Cluster) MayLoseVolume() bool {
 // LoseVolume carries out a plan.LostVolume of the given strength. The empty node starts after a pause.
 func (n *Node) LoseVolume(variant int64, pause env.Time) {
 	if variant == plan.VolumeRefuse {
-		n.unmount(n.cluster.presentNodes())
+		n.unmount(n.cluster.presentNodes(), unmountedTime)
 		return
 	}
 	v := &lostVolume{cluster: n.cluster, variant: variant, current: n}

@@ -22,8 +22,9 @@ const (
 const (
 	// unmountedTime is how long an operator takes to notice that a volume is not mounted.
 	unmountedTime = 4 * env.Second
-	// lateBootTime is how much later than the others the nodes with their volumes boot after an outage.
-	lateBootTime = 3 * env.Second
+	// lateBootTime is how much later than the others the nodes with their volumes boot after an outage. An empty
+	// node needs that long to ask two silent ones.
+	lateBootTime = 6 * env.Second
 )
 
 // A standIn is the empty disk on which a member runs while its volume is not mounted.
@@ -67,9 +68,11 @@ func (n *Node) BootUnmounted() {
 			m.Boot()
 		})
 	}
-	for _, m := range empty {
-		m.unmount(members)
+	// The last volume stays away longer, so that its node meets a cluster that could admit it.
+	for _, m := range empty[:len(empty)-1] {
+		m.unmount(members, lateBootTime)
 	}
+	empty[len(empty)-1].unmount(members, lateBootTime+unmountedTime)
 }
 
 // tosses returns a choice that is fixed for the seed and the node.
@@ -77,8 +80,9 @@ func (n *Node) tosses(purpose string) bool {
 	return prng.Scale(prng.Hash(n.run.Plan.Seed, prng.HashString(purpose), uint64(n.Number)), 2) == 0
 }
 
-// unmount runs the node on an empty disk with its old command line, until the operator mounts the volume.
-func (n *Node) unmount(members []*Node) {
+// unmount runs the node on an empty disk with its old command line, until it has refused to go on or some time has passed.
+// Then the operator mounts the volume.
+func (n *Node) unmount(members []*Node, length env.Time) {
 	s := n.newStandIn(members)
 	n.Kill()
 	n.closed = true
@@ -87,11 +91,19 @@ func (n *Node) unmount(members []*Node) {
 	empty.decommission = &decommission{done: true} // it is no member, and never becomes one
 	empty.Boot()
 
-	n.run.World.Agenda.After(unmountedTime, func() {
+	world := n.run.World
+	end := world.Agenda.Now() + length
+	var watch func()
+	watch = func() {
+		if !empty.retired && world.Agenda.Now() < end {
+			world.Agenda.After(probePause, watch)
+			return
+		}
 		empty.Retire()
 		n.closed = false
 		n.mount()
-	})
+	}
+	watch()
 }
 
 // newStandIn chooses one of the two ways in which the manual starts a cluster, the same for all nodes of a run.

@@ -19,8 +19,10 @@ const (
 	VolumeReturns
 )
 
-// lostVolumePercent is the share of the standard seeds that have the schedule lostVolume.
+// lostVolumePercent is the share of the standard seeds that have one of volumeSchedules.
 const lostVolumePercent = 4
+
+var volumeSchedules = []schedule{lostVolume, unmountedVolumes}
 
 // lostVolume is a swarm in which a volume is lost so early that the other faults hit its replacement.
 var lostVolume = schedule{
@@ -52,7 +54,29 @@ func (g *generator) swarmWithLostVolumes() {
 			f.At = max(f.At, quiet)
 		}
 	}
-	// This one needs a cluster that no node is leaving, so it comes before the losses.
-	outage := Fault{Kind: LostVolume, At: quiet - 2, Strength: VolumesUnmounted, Target: Target{Node: 1 + int(s.Below(int64(g.plan.Nodes)))}}
-	g.plan.Faults = append(g.plan.Faults, outage)
+}
+
+// unmountedVolumes is an outage after which nodes boot without their volumes, followed by a swarm.
+var unmountedVolumes = schedule{
+	name: string(LostVolume), length: FullLength / 4, draw: (*generator).outageBeforeSwarm, needs: LostVolume, sturdy: true,
+}
+
+// outageBeforeSwarm draws a swarm, and moves it into the second half of the plan. Amid its crashes, an empty node
+// would seldom live long enough to hear from all its peers.
+func (g *generator) outageBeforeSwarm() {
+	g.swarm()
+	if g.hasFault(Readdress) || !g.plan.Families.Disk || g.plan.Nodes < 2 {
+		return
+	}
+	g.plan.Scenario = &Staged{Name: string(LostVolume), Kinds: []Kind{LostVolume}}
+	for i := range g.plan.Faults {
+		f := &g.plan.Faults[i]
+		f.At = (g.plan.Safety + f.At) / 2
+		f.Length /= 2
+		if f.Until > 0 {
+			f.Until = (g.plan.Safety + f.Until) / 2
+		}
+	}
+	node := 1 + int(g.seed.Split(string(LostVolume)).Below(int64(g.plan.Nodes)))
+	g.schedule(Fault{Kind: LostVolume, At: quiet, Strength: VolumesUnmounted, Target: Target{Node: node}})
 }

@@ -91,7 +91,7 @@ var scenarios = []Scenario{
 	{Name: "lost-source", families: Families{Process: true, Network: true, Membership: true}, play: script.lostSource,
 		Says: "A new replica is cut off in the middle of its copy until it gives the source up, and has to go on from the next leader."},
 	{Name: "lost-volume",
-		Says: "A node starts with an empty disk at a member's address, amid other faults. It replaces the member, or refuses to start."},
+		Says: "Nodes start with empty disks at the addresses of members, amid other faults. They replace the members, or refuse to start."},
 	{Name: "minority-behind", families: both, play: script.minorityBehind,
 		Says: "A follower is kept behind; then the leader goes, and the power of the other follower."},
 	{Name: "move-during-cut", families: Families{Network: true, Membership: true}, play: script.moveDuringCut,

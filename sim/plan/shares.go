@@ -70,7 +70,7 @@ func standardSchedule(seed uint64) schedule {
 	case place < int64(len(slowShares))+oldDiskPercent && seed > quotedSeeds:
 		return oldDisk
 	case place >= 100-lostVolumePercent && seed > quotedSeeds:
-		return lostVolume
+		return volumeSchedules[int(place)%len(volumeSchedules)]
 	case place == 100-lostVolumePercent-1 && seed > quotedSeeds:
 		return recoveryUnderLoad
 	}

@@ -39,7 +39,7 @@ func (c Scenario) inFull(seed uint64, workload string) schedule {
 	case lostMajority.name:
 		return lostMajority
 	case lostVolume.name:
-		return lostVolume
+		return itemAt(volumeSchedules, spread(seed))
 	case oldDisk.name:
 		return oldDisk
 	case lostPartitions.name:
