@@ -67,32 +67,43 @@ func (s *start) checkMembers(to env.Endpoint, m *api.MetadataResponse, again fun
 
 // findOwnAddresses notes the members' addresses that lead to this node, however they are spelled.
 func (s *start) findOwnAddresses(members []*api.NodeInfo, then func()) {
-	waiting := 1
-	answered := func() {
-		waiting--
-		if waiting == 0 {
+	var waiting []env.Endpoint
+	for _, member := range members {
+		if at := env.Endpoint(member.GetAddress()); !s.search.own[at] && !slices.Contains(waiting, at) {
+			waiting = append(waiting, at)
+		}
+	}
+	if len(waiting) == 0 {
+		then()
+		return
+	}
+	stopWaiting := func(isDone func(env.Endpoint) bool) {
+		had := len(waiting)
+		waiting = slices.DeleteFunc(waiting, isDone)
+		if had > 0 && len(waiting) == 0 {
 			then()
 		}
 	}
-	for _, member := range members {
-		at := env.Endpoint(member.GetAddress())
-		if s.search.own[at] {
-			continue
-		}
-		waiting++
-		// A node that serves refuses an empty request, and it would take a probe for a mistake of an operator.
-		s.Call(at, &api.Request{}, func(response *api.Response) {
-			if response.GetError().GetCode() != api.Code_NOT_READY {
-				answered()
-				return
-			}
-			s.Call(at, s.probe(), func(response *api.Response) {
-				s.search.own[at] = s.isOwnRefusal(response.GetError())
-				answered()
-			})
-		})
+	for _, at := range slices.Clone(waiting) {
+		s.probeAddress(at, func() { stopWaiting(func(other env.Endpoint) bool { return other == at }) })
 	}
-	answered()
+	// This node accepts a connection at once. So a member that is down need not delay the join for a whole timeout.
+	s.After(JoinPause, func() { stopWaiting(func(at env.Endpoint) bool { return !s.Accepts(at) }) })
+}
+
+// probeAddress notes whether an address leads to this node.
+func (s *start) probeAddress(at env.Endpoint, done func()) {
+	// A node that serves refuses an empty request, and it would take a probe for a mistake of an operator.
+	s.Call(at, &api.Request{}, func(response *api.Response) {
+		if response.GetError().GetCode() != api.Code_NOT_READY {
+			done()
+			return
+		}
+		s.Call(at, s.probe(), func(response *api.Response) {
+			s.search.own[at] = s.isOwnRefusal(response.GetError())
+			done()
+		})
+	})
 }
 
 // isOwnRefusal reports whether this node itself has refused a probe.
