@@ -33,7 +33,7 @@ func TestEveryKindFiresWithItsDefaults(t *testing.T) {
 		plan.RetainTime: "workload: retention\nfaults:", plan.RetainBytes: "workload: retention\nfaults:",
 		plan.AbortTransactions: piped, plan.DeleteGroup: piped, plan.LateRequests: piped, plan.PauseCommits: piped,
 		plan.Leave:      "faults:\n- {kind: join, at: 1s}",
-		plan.OldImage:   "faults:\n- {kind: lost-disk, at: 100ms, for: 1ms}",
+		plan.OldImage:   "nodes: 4\nfaults:\n- {kind: lost-disk, at: 100ms, for: 1ms}",
 		plan.CancelMove: "nodes: 4\nfaults:\n- {kind: weather, at: 4s, worse: {latency: 50ms}}\n- {kind: move, at: 4500ms}",
 	}
 	for _, kind := range plan.Kinds {
