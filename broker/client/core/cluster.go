@@ -101,6 +101,18 @@ func (k *cluster) anyNode() env.Endpoint {
 	return k.current()
 }
 
+// anyNodeBut is anyNode for a request that some nodes could not answer. While a partition has no leader, the quick
+// refusals of live nodes keep passing the turn on to the dead ones, so the request would never get further.
+func (k *cluster) anyNodeBut(tried []env.Endpoint) env.Endpoint {
+	for i := range k.endpoints {
+		if to := k.endpoints[(k.nextEndpoint+i)%len(k.endpoints)]; !slices.Contains(tried, to) {
+			k.noteTurn(to)
+			return to
+		}
+	}
+	return k.anyNode()
+}
+
 func (k *cluster) current() env.Endpoint { return k.endpoints[k.nextEndpoint%len(k.endpoints)] }
 
 func (k *cluster) randomNode() env.Endpoint {

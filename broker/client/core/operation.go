@@ -99,8 +99,10 @@ type operation struct {
 	// redirect is the node that the last answer named.
 	redirect  env.Endpoint
 	redirects int
-	failures  int
-	attempts  int
+	// unanswered has the nodes that could not answer in this round over all nodes.
+	unanswered []env.Endpoint
+	failures   int
+	attempts   int
 	// patience is the least timeout of an attempt. It is set when a change of meta has timed out, and when an
 	// answer has come too late.
 	patience env.Time
@@ -274,7 +276,10 @@ func (o *operation) chooseNode() (env.Endpoint, bool) {
 	case o.target == targetPartition:
 		return k.leaderNode(k.topics[o.topicRef.Name].partition(o.partition)), true
 	}
-	return k.anyNode(), true
+	if len(o.unanswered) >= len(k.endpoints) {
+		o.unanswered = nil
+	}
+	return k.anyNodeBut(o.unanswered), true
 }
 
 // resolveTopic puts the topic's id into the request, and reports whether the request can be sent.
@@ -430,6 +435,9 @@ func (o *operation) noteError(from env.Endpoint, err *api.Error) {
 		o.client.metadata.notePartitionError(o.topicRef, o.partition, from, err)
 	default:
 		o.client.cluster.noteError(from, err)
+		if cannotAnswer(err.Code) && !slices.Contains(o.unanswered, from) {
+			o.unanswered = append(o.unanswered, from)
+		}
 	}
 }
 

@@ -82,7 +82,7 @@ func (v *verifier) takeOver() {
 		v.await(func() { v.insist(v.expectations[0].Partition, v.transact, func(core.Result) {}) })
 	}
 	// With more survivors, a leader could rightly go by the former config for a moment.
-	if len(v.survivors) == 1 && v.random.Chance(2, 3) {
+	if len(v.survivors) == 1 {
 		v.demandTwoCopies()
 	}
 	v.host.Do(func(env.Process) { v.keepWriting(core.Result{}) })
