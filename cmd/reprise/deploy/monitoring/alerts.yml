@@ -89,8 +89,8 @@ groups:
         annotations:
           summary: The meta group of cluster {{ $labels.cluster_id }} has no leader.
           description: >-
-            New clients and changes of topics wait. Start the nodes that `reprise cluster status` names, and
-            do not restart the others. If their data is lost, see `reprise recover --help`.
+            No partition serves clients. Start the nodes that `reprise cluster status` names.
+            If their data is lost, see `reprise recover --help`.
 
       # The minimum ignores a node that is cut off, and so sees no leader at all.
       - alert: ReprisePartitionsLeaderless

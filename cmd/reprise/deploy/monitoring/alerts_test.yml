@@ -289,8 +289,8 @@ tests:
             exp_annotations:
               summary: The meta group of cluster a has no leader.
               description: >-
-                New clients and changes of topics wait. Start the nodes that `reprise cluster status` names,
-                and do not restart the others. If their data is lost, see `reprise recover --help`.
+                No partition serves clients. Start the nodes that `reprise cluster status` names.
+                If their data is lost, see `reprise recover --help`.
       - {alertname: RepriseNoMajority, eval_time: 9m, exp_alerts: []}
 
   - name: a node that is cut off sees no leaders, and then two are really missing
