@@ -8,6 +8,7 @@ import (
 	"io"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -16,6 +17,10 @@ import (
 	"github.com/reprise-mq/reprise/broker/client"
 	"github.com/reprise-mq/reprise/cmd/cli"
 )
+
+// leaseWait covers the time for which every recovery waits for the leases of the missing nodes. It does not count
+// against --timeout, because a short one would otherwise always run out.
+const leaseWait = 13 * time.Second
 
 type clusterRecoverFlags struct {
 	target
@@ -110,7 +115,7 @@ func (c *connection) recoverPartitions(cmd *cobra.Command, cl *client.Client, pl
 			return err
 		}
 	}
-	ctx, cancel := context.WithTimeout(cmd.Context(), c.timeout)
+	ctx, cancel := context.WithTimeout(cmd.Context(), c.timeout+leaseWait)
 	defer cancel()
 	if err := cl.Recover(ctx, plans); err != nil || len(plans) == 0 {
 		return err
