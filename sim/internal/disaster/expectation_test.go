@@ -39,7 +39,7 @@ func TestOnlyADeadLetterTopicGrowsAndOnlyByLetters(t *testing.T) {
 			end:          1,
 			takesLetters: c.takesLetters,
 			committed:    func(at api.Offset) batch.Record { return c.log[at] },
-			nextRecord: withoutGaps,
+			nextRecord:   withoutGaps,
 		}
 		e.expect(0, letter)
 		answer := core.Result{Next: c.end}
