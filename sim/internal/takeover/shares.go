@@ -63,9 +63,14 @@ func (d *Drill) checkIdleQueue() {
 	}
 	t := d.topicOn(destroyed)
 	found := d.must(&api.DescribeSharesRequest{Topic: t.ref, Group: idleQueue}).GetDescribeShares().GetShares()
+	if len(found) != 1 {
+		d.run.Fail(shares.WrongShare, "the recovery of %s has not begun the share that it has lost", t.ref.Name)
+		return
+	}
 	// Retries and markers add to the lag, but a leap must not.
-	if len(found) != 1 || found[0].Start != 0 || found[0].Lag < int64(len(t.fresh)) || found[0].Lag >= segment.LeapOffsets {
-		d.run.Fail(shares.WrongShare, "%s has lost all its records, and has got %d since, but a share group has %v", t.ref.Name, len(t.fresh), found)
+	if s := found[0]; s.Start != 0 || s.Lag < int64(len(t.fresh)) || s.Lag >= segment.LeapOffsets {
+		d.run.Fail(shares.WrongShare, "%s has lost all its records, and has got %d since, but a share group starts at %d with a lag of %d",
+			t.ref.Name, len(t.fresh), s.Start, s.Lag)
 	}
 }
 
