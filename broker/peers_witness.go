@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"slices"
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/bootstrap"
@@ -242,9 +243,12 @@ func (w *witness) outdatedError() error {
 
 // save writes the memory to the older slot, and calls then when that is durable.
 func (w *witness) save(then func()) {
-	maps.DeleteFunc(w.memory.Peers, func(id api.NodeID, _ counters.Counter) bool {
-		return w.serving && id <= w.meta.state.LastNode() && w.meta.state.Node(id) == nil
-	})
+	for _, id := range slices.Sorted(maps.Keys(w.memory.Peers)) {
+		removed := w.serving && id <= w.meta.state.LastNode() && w.meta.state.Node(id) == nil
+		if removed {
+			delete(w.memory.Peers, id)
+		}
+	}
 	w.memory.Sequence++
 	w.memory.Synced = w.journal.Synced()
 	w.changed = false

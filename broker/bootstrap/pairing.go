@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -119,6 +120,10 @@ func readPairing(disk Reader, folder string, into *pairing, fail func(error), th
 				return
 			}
 			into.id = string(bytes.TrimRight(data, "\x00"))
+			if !slices.Contains(names, folder+counters.File) {
+				then(names)
+				return
+			}
 			readSaves(disk, folder+counters.File, into, fail, func() { then(names) })
 		})
 	})
@@ -126,7 +131,7 @@ func readPairing(disk Reader, folder string, into *pairing, fail func(error), th
 
 func readSaves(disk Reader, file string, into *pairing, fail func(error), then func()) {
 	disk.Load(file, 0, counters.FileBytes, func(data []byte, err error) {
-		if err != nil && !errors.Is(err, env.ErrNotExist) {
+		if err != nil {
 			fail(fmt.Errorf("read %s: %w", file, err))
 			return
 		}

@@ -113,6 +113,8 @@ type (
 	GroupStatus = api.GroupStatus
 	// CompactionStatus says how much of a partition is cleaned.
 	CompactionStatus = api.CompactionStatus
+	// OffsetLeap is a range of offsets that a partition has left out after a recovery.
+	OffsetLeap = api.OffsetLeap
 	// KeptOffsets are the offsets that a recovery keeps of a partition.
 	KeptOffsets = api.KeptOffsets
 	// PeerProgress says how much of the log another replica has, as far as the leader knows.

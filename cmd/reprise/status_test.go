@@ -61,7 +61,7 @@ func TestStatusNamesUnconfirmedLeaders(t *testing.T) {
 		first := answeringNode("A", 1, "leader", 2, 1)
 		first.node.Unconfirmed = unconfirmed
 		v, _ := viewCluster([]*nodeReport{first, answeringNode("A", 2, "follower", 2, 1), silentNode("n3")})
-		named := strings.Contains(strings.Join(v.Problems, "\n"), "have not caught up with the meta group since their start: node 1")
+		named := strings.Contains(strings.Join(v.Problems, "\n"), "have no lease from the meta group: node 1")
 		if named != unconfirmed || !strings.Contains(v.Works, works) {
 			t.Errorf("with an unconfirmed leader: %t; the problems are %q, and this works: %s", unconfirmed, v.Problems, v.Works)
 		}

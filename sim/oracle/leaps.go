@@ -48,8 +48,11 @@ func (g *group) end() api.Offset {
 
 // noteLeap is called with each command that takes offsets. A restore brings a leap as a long gap and its remainder.
 func (g *group) noteLeap(command []byte) {
+	if g.machine.partition() == nil || g.machine.Level() < api.SafetyLevel {
+		return
+	}
 	r, ok := partition.RangeOf(command)
-	if !ok || !batch.IsControl(r.Batches) || g.machine.partition() == nil || g.machine.Level() < api.SafetyLevel {
+	if !ok || !batch.IsControl(r.Batches) {
 		return
 	}
 	continues := len(g.leaps) > 0 && g.leaps[len(g.leaps)-1].To == r.From

@@ -23,9 +23,6 @@ const (
 	ClonedFolder
 )
 
-// oldDiskPercent is the share of the standard seeds that have the schedule oldDisk.
-const oldDiskPercent = 4
-
 // oldDisk is a swarm in which disks go back to earlier states.
 var oldDisk = schedule{
 	name: string(OldDisk), length: FullLength / 4, draw: (*generator).swarmWithOldDisks, needs: OldDisk, sturdy: true,
@@ -40,6 +37,7 @@ func (g *generator) swarmWithOldDisks() {
 	}
 	p, s := g.plan, g.seed.Split(string(OldDisk))
 	p.Scenario = &Staged{Name: string(OldDisk), Kinds: []Kind{OldDisk}}
+	p.Families.Disk = true
 	p.Config.Paired = s.Chance(2, 3)
 	p.Faults = slices.DeleteFunc(p.Faults, func(f Fault) bool { return faultkind.Of(f.Kind).Traits&faultkind.Damages != 0 })
 	for i, strength := range []int64{OldJournal, OldData, ClonedFolder, OldMachine} {

@@ -37,7 +37,7 @@ type share struct {
 	schedules []schedule
 }
 
-// shortSwarms gives half of its seeds to recoveryBehindCut.
+// shortSwarms gives its seeds above quotedSeeds to recoveryBehindCut and oldDisk, which is a short swarm too.
 var shortSwarms = budget{8, 570}
 
 var shares = []share{
@@ -67,16 +67,14 @@ func standardSchedule(seed uint64) schedule {
 	switch place := prng.Scale(seed*slowSpread, 100); {
 	case place < int64(len(slowShares)):
 		return slowShares[place]
-	case place < int64(len(slowShares))+oldDiskPercent && seed > quotedSeeds:
-		return oldDisk
 	case place >= 100-lostVolumePercent && seed > quotedSeeds:
 		return volumeSchedules[int(place)%len(volumeSchedules)]
 	case place == 100-lostVolumePercent-1 && seed > quotedSeeds:
 		return recoveryUnderLoad
 	}
 	s, point := divide(shares, spread(seed))
-	if s.budget == shortSwarms && seed > quotedSeeds && prng.Scale(point, 2) == 0 {
-		return recoveryBehindCut
+	if s.budget == shortSwarms && seed > quotedSeeds {
+		return itemAt([]schedule{recoveryBehindCut, oldDisk}, point)
 	}
 	return itemAt(s.schedules, point)
 }

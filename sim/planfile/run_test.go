@@ -43,6 +43,9 @@ func TestEveryKindFiresWithItsDefaults(t *testing.T) {
 			if kind == plan.ClusterConfig {
 				fault = "{kind: cluster-config, name: log.retention.ms, value: 1}"
 			}
+			if kind == plan.OldDisk {
+				fault = "{kind: old-disk, at: 1s}" // the node starts from the snapshot only after the fault's length
+			}
 			if kind == plan.SetConfig {
 				fault = "{kind: set-config, name: segment.ms}"
 			}

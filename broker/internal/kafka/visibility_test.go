@@ -58,7 +58,8 @@ var answerTexts = map[string]visibility{
 	"classic_join": {shown: `protocol leader former_leader members.member.id members.member.instance members.client.id
 		members.client.host members.client.rack members.metadata members.assignment members.topics members.pattern`},
 
-	// Only nodes may ask for this.
+	// Only nodes may ask for these.
+	"resolve":         {shown: "share_groups"},
 	"describe_shares": {shown: "shares.group shares.ranges.member"},
 
 	// A permission on the cluster shows all ACLs.

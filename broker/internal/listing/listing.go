@@ -35,7 +35,7 @@ func IsRepeatable(r *api.Response) bool {
 		*api.Response_DescribeUsers, *api.Response_DescribeAcls, *api.Response_Authorize,
 		*api.Response_ListGroups, *api.Response_DescribeGroup, *api.Response_DescribeGroupConfigs, *api.Response_FetchOffsets,
 		*api.Response_ListTransactions, *api.Response_DescribeTransaction,
-		*api.Response_DescribeProducers, *api.Response_DescribeShares, *api.Response_CopySegment:
+		*api.Response_ListOffsets, *api.Response_DescribeProducers, *api.Response_DescribeShares, *api.Response_CopySegment:
 		return true
 	}
 	return false

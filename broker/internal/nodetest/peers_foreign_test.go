@@ -32,6 +32,7 @@ func TestSecondClusterEnds(t *testing.T) {
 	c.prepareTopic(three...)
 	c.StopOracle(twoClusters)
 	c.cut("n1:1", "n2:1", "n3:1")
+	c.Run(env.Second) // a message that is still on its way would warn the new node
 	c.restartWiped("n1:1", func(cfg *broker.Config) { cfg.Init = true })
 	c.prepareTopic("n1:1")
 	c.fill(1, "n1:1")

@@ -165,7 +165,7 @@ func (s *Session) refresh() *api.Error {
 		return noViewError()
 	case !who.super && s.gate.HasLease != nil && !s.gate.HasLease():
 		// Super users stay, because an operator has to be able to ask such a node what is wrong.
-		return api.Errorf(api.Code_NOT_READY,
+		return api.Errorf(api.Code_META_UNAVAILABLE,
 			"the node cannot tell who may do what until it has reached the leader of the meta group; ask another, or retry after a pause")
 	case now != s.at:
 		s.at = now

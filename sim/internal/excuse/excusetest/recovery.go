@@ -6,6 +6,7 @@ import (
 	"github.com/reprise-mq/reprise/broker"
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/broker/limits"
 	"github.com/reprise-mq/reprise/sim/disk"
 	"github.com/reprise-mq/reprise/sim/testcluster"
 	"github.com/reprise-mq/reprise/sim/world"
@@ -79,12 +80,13 @@ func (o *Operator) LoseNode() {
 	o.cluster.Run(3 * env.Second)
 }
 
-// Recover begins the recovery of a partition, and lets 3 s pass. The recovery ends meanwhile unless a shard is lost.
+// Recover begins the recovery of a partition, and lets the leases end. The recovery ends meanwhile unless a shard is lost.
 func (o *Operator) Recover(topic string, partition int32) {
 	o.t.Helper()
 	q := &api.RecoverPartitionRequest{Topic: &api.TopicRef{Name: topic}, Partition: partition}
 	q.Plan = o.Ask(o.founder, q).GetRecoverPartition().GetPlan()
 	o.Ask(o.founder, q)
+	o.cluster.Run(limits.DefaultNode().Lease * 5 / 4)
 }
 
 // Ask sends a request to a node, and lets 3 s pass. It ends the test unless the request has succeeded by then.
