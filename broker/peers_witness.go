@@ -41,8 +41,6 @@ type witness struct {
 	changed, saving bool
 	// heard has the peers whose memory this run has compared, each with the last number that it was told.
 	heard map[api.NodeID]uint64
-	// vouched: enough nodes have compared their memory. Until then, the node's partitions hear no other replica.
-	vouched bool
 }
 
 const (
@@ -153,17 +151,17 @@ func (w *witness) greet() {
 // isVouchedFor reports whether the node may take part in its partitions. Their other replicas may have been away
 // since the copy was taken, but most of meta's voters have not, or the cluster would have stood still.
 func (w *witness) isVouchedFor() bool {
-	if w.vouched {
+	// The voters that the node knows may all have left. Then the leader that has granted a lease stands for them.
+	if w.meta.lease.granted {
 		return true
 	}
+	// The answer is not kept, because the node may learn of more voters while it applies its log.
 	agree := 0
 	for _, voter := range w.voters() {
 		_, heard := w.heard[api.NodeID(voter)]
 		agree += countTrue(heard || api.NodeID(voter) == w.identity.Node)
 	}
-	// The voters that the node knows may all have left. Then the leader that has granted a lease stands for them.
-	w.vouched = agree > len(w.voters())/2 || w.meta.lease.granted
-	return w.vouched
+	return agree > len(w.voters())/2
 }
 
 // tell fills in the witness's part of a batch for another node.

@@ -40,7 +40,7 @@ func programsCompile(t *testing.T, old *release) {
 		}
 		for _, change := range apidiff.Changes(before[path], now[path]).Changes {
 			harmless := change.Compatible || isMove(change.Message) || isNewLevel(change.Message) || isLargerSet(change.Message) ||
-				isAlias(before[path], now[path], change.Message) || change.Message == widerRun
+				isAlias(before[path], now[path], change.Message) || change.Message == widerRun || slices.Contains(withoutJoin, change.Message)
 			if !harmless && frozen.concerns(before[path], change) {
 				t.Errorf("%s: %s", path, change.Message)
 			}
@@ -51,6 +51,10 @@ func programsCompile(t *testing.T, old *release) {
 // widerRun is apidiff's message about embed.Run, which also accepts a test without TempDir. Every
 // call compiles as before, because TB embeds T.
 const widerRun = "Run: changed from func(TB, Config) *Cluster to func(T, Config) *Cluster"
+
+// withoutJoin are apidiff's messages about the mode in which an empty folder joined at a member's address. It lost
+// records, so it is gone on purpose; see CHANGELOG.md.
+var withoutJoin = []string{"EmptyFolderJoin: removed", "EmptyFolderRefuse: value changed from 2 to 0", "VolumeJoin: removed"}
 
 // concerns reports whether a change of a package is about a frozen name, or about a constant of a
 // frozen type.

@@ -41,6 +41,7 @@ var intended = map[string]string{
 	"cluster status --timeout":     "the command answers within two seconds where the majority is gone",
 	"cluster drain --parallel":     "small replicas move many at a time",
 	"cluster rebalance --parallel": "small replicas move many at a time",
+	"serve --empty-folder":         "a node that joined on the wrong disk took records that were then lost",
 	"serve --max-level":            "it is the highest level that the release knows",
 }
 

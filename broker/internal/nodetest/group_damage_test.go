@@ -290,7 +290,7 @@ func startWithReadErrors(t *testing.T, seed uint64, percent int64, seconds, grac
 }
 
 func TestReadErrorsCostNoLog(t *testing.T) {
-	for seed := range uint64(40) {
+	for seed := range uint64(120) {
 		startWithReadErrors(t, seed, 35, 20, 25)
 	}
 }

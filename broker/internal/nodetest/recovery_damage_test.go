@@ -181,8 +181,15 @@ func TestRebuildOnAFullDiskLosesNothing(t *testing.T) {
 
 // Each write of the recovery fails in turn. The journal reports some errors while other calls are under way.
 func TestFailedRecoveryGoesNoFurther(t *testing.T) {
+	// Which disk calls overlap depends on the number of earlier ones.
+	for records := 1; records <= 8; records++ {
+		failEachWriteOfARecovery(t, records)
+	}
+}
+
+func failEachWriteOfARecovery(t *testing.T, records int) {
 	for fails, ended := 1, false; !ended; fails++ {
-		c := newFilledCluster(t, 3)
+		c := newFilledCluster(t, records)
 		c.killThree()
 		plan, _ := c.planRecovery(survivor)
 		c.StopOracle("the majority is lost")

@@ -171,14 +171,14 @@ func (r *Reader) checkFirst(record *core.ConsumedRecord) {
 		least = max(least, then.end-api.Offset(start.Value))
 	case start.From == core.StartTime && int64(record.Timestamp) < start.Value && r.jumps == 0:
 		least = then.end // no record was as late, so the reader began at the end
-	case start.From == core.StartOffset && at != api.Offset(start.Value):
+	case start.From == core.StartOffset && at-r.leapt(p, api.Offset(start.Value), at) != api.Offset(start.Value):
 		least = min(api.Offset(start.Value), then.end)
 		r.checkJump(p, api.Offset(start.Value), at)
 	}
 	if at < least {
 		r.fail(Misread, r.aboutLog(p), "%s begins at offset %d of partition %d, and must not begin below %d", r, at, p.Partition, least)
 	}
-	r.expect(p, func() bool { return at <= r.latestBegin(p) }, func() {
+	r.expect(p, func() bool { return at-r.leapt(p, r.latestBegin(p), at) <= r.latestBegin(p) }, func() {
 		r.fail(Misread, r.aboutLog(p), "%s began at offset %d of partition %d, and has left out the records from %d on", r, at, p.Partition, r.latestBegin(p))
 	})
 }

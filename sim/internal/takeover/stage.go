@@ -23,7 +23,9 @@ const (
 // stage starts and stops nodes, and sends them one request at a time. Once the run has failed, its
 // methods return at once.
 type stage struct {
-	run *testbed.Run
+	// struckAt is the time of the latest setback.
+	struckAt env.Time
+	run      *testbed.Run
 	// asked are the nodes that get requests, the next one first.
 	asked  []*cluster.Node
 	client *client
@@ -76,10 +78,11 @@ func (s *stage) sleep(d env.Time) {
 	s.until(d, func() bool { return false })
 }
 
-// await fails the run unless a condition comes true in time.
+// await fails the run unless a condition comes true in time. That time begins again with each setback, because a
+// survivor that restarts waits for the leases again. A recovery gets only a few setbacks.
 func (s *stage) await(what string, done func() bool) {
-	for end := s.run.World.Agenda.Now() + s.run.Liveness(); !s.run.Over() && !done(); s.sleep(retryPause) {
-		if s.run.World.Agenda.Now() > end {
+	for began := s.run.World.Agenda.Now(); !s.run.Over() && !done(); s.sleep(retryPause) {
+		if s.run.World.Agenda.Now() > max(began, s.struckAt)+s.run.Liveness() {
 			s.run.Fail(disaster.RecoveryFailed, "no %s after %d ms; the last error was %v", what, s.run.Plan.Liveness, s.client.answer.GetError())
 		}
 	}

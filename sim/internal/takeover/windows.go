@@ -114,6 +114,7 @@ func (d *Drill) strike(r *recovery, s *setback) {
 	if r.window < whole && !d.run.Over() {
 		d.run.LogEvent("", "setback: %s in the window %s of %s/%d", s.kind, r.window, r.Topic.Name, r.Partition)
 		d.run.Counts.Hit(r.window.String(), s.kind)
+		d.struckAt = d.run.World.Agenda.Now()
 		s.strike(d, r)
 	}
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/reprise-mq/reprise/broker"
 	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/batch"
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/broker/limits"
 	"github.com/reprise-mq/reprise/sim/disk"
@@ -62,6 +63,21 @@ func RecoverPartition(t *testing.T, c *testcluster.Cluster, founder env.Endpoint
 	o := NewOperator(t, c, founder)
 	o.LoseNode()
 	o.Recover(LostTopic, 0)
+}
+
+// Leap is RecoverPartition, and then appends two records. It returns the offset of the first.
+func Leap(t *testing.T, c *testcluster.Cluster, founder env.Endpoint) api.Offset {
+	t.Helper()
+	o := NewOperator(t, c, founder)
+	o.LoseNode()
+	o.Recover(LostTopic, 0)
+	data, err := batch.Encode(make([]batch.Record, 2), batch.NoProducer, batch.Plain{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	leader, _, _ := c.Oracle.Leader(c.Oracle.Meta().TopicByName(LostTopic).Partitions[0].Group)
+	answer := o.Ask(leader, &api.ProduceRequest{Topic: &api.TopicRef{Name: LostTopic}, Batch: data})
+	return api.Offset(answer.GetProduce().GetBaseOffset())
 }
 
 // LoseShard gives a shard one replica on LostNode, and loses that node.
