@@ -22,6 +22,21 @@ func TestSilentLeaderOfMetaIsNotAskedAgain(t *testing.T) {
 	}
 }
 
+func TestEachAddressHasATurnInOneRound(t *testing.T) {
+	addresses := []env.Endpoint{"a", "b", "c", "d", "e"}
+	for seed := range uint64(20) {
+		k, asked := newCluster(addresses, prng.New(seed)), map[env.Endpoint]bool{}
+		for range addresses {
+			asked[k.anyNode()] = true
+			k.skip(k.current())
+			k.skip("a") // another request fails meanwhile
+		}
+		if delete(asked, "a"); len(asked) != len(addresses)-1 {
+			t.Errorf("seed %d: beside the address that keeps failing, a round asks only %v", seed, asked)
+		}
+	}
+}
+
 // The bootstrap address is another name of the leader.
 func TestSilentLeaderOfMetaIsNotAskedByAnotherName(t *testing.T) {
 	nodes := []*api.NodeInfo{{Id: 1, Address: "n1"}, {Id: 2, Address: "n2"}, {Id: 3, Address: "n3"}}

@@ -82,7 +82,7 @@ func (b *busyTable) expectAnotherPass() {
 
 // The pass that runs when the copy begins removes the copy's files. No other pass may do so again.
 func TestCopyEndsBesideCompaction(t *testing.T) {
-	for delay := env.Time(0); delay < env.Second; delay += 50 * env.Millisecond {
+	for delay := env.Time(0); delay < 3*env.Second; delay += 70 * env.Millisecond {
 		b := newBusyTable(t, delay)
 		b.awaitCopy()
 		writtenBefore := int64(120 + b.updates)
