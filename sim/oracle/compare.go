@@ -112,6 +112,15 @@ func (l *logs) Conf(id api.GroupID) (*raftpb.ConfState, api.Index, bool) {
 	return g.conf(g.last()), g.last(), true
 }
 
+// VotersAt returns the voters of a group after an entry, or after the last one that the oracle knows.
+func (l *logs) VotersAt(id api.GroupID, index api.Index) []uint64 {
+	g := l.groups[id]
+	if g == nil {
+		return nil
+	}
+	return g.conf(index).GetVoters()
+}
+
 // Groups are all known groups, ascending.
 func (l *logs) Groups() []api.GroupID { return slices.Sorted(maps.Keys(l.groups)) }
 

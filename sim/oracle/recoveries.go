@@ -62,6 +62,27 @@ func (o *Oracle) recoveredSince(id api.GroupID, at env.Time) bool {
 	return o.IsInRecovery(id) || all != nil && all[len(all)-1].endedAt >= at
 }
 
+// HighestStart is LogStart, unless a log that a recovery has replaced starts later. Its replicas may have been
+// only cut off, and then readers have learnt that start from them.
+func (o *Oracle) HighestStart(id api.GroupID) api.Offset {
+	highest := o.LogStart(id)
+	for _, b := range o.branches[id] {
+		if b.log != nil {
+			start, _ := b.log.machine.bounds(o.ShardCommands)
+			highest = max(highest, start)
+		}
+	}
+	return highest
+}
+
+// IsBeyondAReplacedLog reports whether a partition had a second log at a time, which ends before an offset.
+// Replicas that are only cut off serve that log while the recovery waits for their leases.
+func (o *Oracle) IsBeyondAReplacedLog(id api.GroupID, offset api.Offset, at env.Time) bool {
+	return o.recoveredSince(id, at) && slices.ContainsFunc(o.branches[id], func(b *branch) bool {
+		return b.log != nil && b.log != o.groups[id] && b.log.end() < offset
+	})
+}
+
 // checkResolved judges a recovery that has just ended.
 func (l *logs) checkResolved(id api.GroupID, b *branch) {
 	about := About(Consumers).In(id)

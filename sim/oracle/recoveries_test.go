@@ -43,3 +43,34 @@ func TestRecoveryAwaitsShardsAndTransactions(t *testing.T) {
 		}
 	}
 }
+
+// Replicas that are only cut off serve the replaced log. It explains no answer that it could not have given.
+func TestReplacedLogExplainsOnlyItsOwnBounds(t *testing.T) {
+	o := smallCluster(t)
+	fill := func(g *group, records int, start api.Offset) {
+		state := partition.New(api.HighestLevel, 0)
+		g.machine.reference = partitionReference{state}
+		data, _ := batch.Encode(make([]batch.Record, records), batch.NoProducer, batch.Plain{})
+		state.Apply(partition.EncodeProduce(command.Tag{}, 0, 0, data))
+		state.Apply(partition.EncodeTrim(command.Tag{}, 0, start))
+	}
+	fill(o.group(firstPartition), 5, 3)
+	plan := &api.RecoveryPlan{Node: 1, Term: uint64(meta.TermJump), Revision: o.Meta().PartitionOf(firstPartition).Revision()}
+	o.applyToMeta(t, &api.RecoverPartitionRequest{Topic: &api.TopicRef{Name: "t"}, Plan: plan})
+	o.noteRecoveries()
+	survivor := newGroup(firstPartition)
+	fill(survivor, 8, 1)
+	o.branches[firstPartition][1].log, o.groups[firstPartition] = survivor, survivor
+
+	if start := o.HighestStart(firstPartition); start != 3 {
+		t.Errorf("readers may skip to offset %d, want 3", start)
+	}
+	if o.IsBeyondAReplacedLog(firstPartition, 5, 0) || !o.IsBeyondAReplacedLog(firstPartition, 6, 0) {
+		t.Error("the replaced log does not end at offset 5")
+	}
+	o.applyToMeta(t, &api.EndRecoveryRequest{Group: uint64(firstPartition), Term: plan.Term})
+	o.checkEndedRecoveries()
+	if o.IsBeyondAReplacedLog(firstPartition, 6, o.world.Now()+1) {
+		t.Error("the replaced log may be served after the recovery")
+	}
+}

@@ -37,6 +37,11 @@ func newWitnessed() witnessed {
 func (p *process) noteAnswer(in *api.PeerBatch, direct bool) {
 	w, from := &p.witnessed, api.NodeID(in.From)
 	w.answered[from] = true
+	// The batch may tell the process of other voters before it answers.
+	if !w.vouched && p.isJudged() {
+		heard, voters := p.votersHeard(p.appliedMeta())
+		w.vouched = heard > voters/2
+	}
 	// A node drops the batches that come from another address than it knows, and those for its predecessor there.
 	// Right after its start, it also drops those that have taken a detour.
 	name, id := p.broker.Identity()
@@ -71,13 +76,8 @@ func (p *process) checkVouched(out *api.PeerBatch) {
 		return
 	}
 	w := &p.witnessed
-	conf, last, _ := p.run.Oracle.Conf(api.MetaGroup)
-	voters, heard := len(conf.GetVoters()), 0
-	for _, voter := range conf.GetVoters() {
-		if w.answered[api.NodeID(voter)] || voter == out.From {
-			heard++
-		}
-	}
+	_, last, _ := p.run.Oracle.Conf(api.MetaGroup)
+	heard, voters := p.votersHeard(last)
 	// A node that is behind in meta may rightly count other voters.
 	if heard > voters/2 || p.lease.confirmed || p.appliedMeta() < last {
 		w.vouched = true
@@ -90,6 +90,18 @@ func (p *process) checkVouched(out *api.PeerBatch) {
 				"takes part in group %d, although only %d of meta's %d voters have compared its counter", id, heard, voters)
 		}
 	}
+}
+
+// votersHeard counts meta's voters after an entry: those that have answered the process, with itself, and all.
+func (p *process) votersHeard(at api.Index) (heard, voters int) {
+	_, self := p.broker.Identity()
+	all := p.run.Oracle.VotersAt(api.MetaGroup, at)
+	for _, voter := range all {
+		if p.witnessed.answered[api.NodeID(voter)] || api.NodeID(voter) == self {
+			heard++
+		}
+	}
+	return heard, len(all)
 }
 
 func (p *process) appliedMeta() api.Index {

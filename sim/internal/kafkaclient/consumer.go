@@ -239,6 +239,7 @@ func (r *consumer) reset(at reading) {
 	r.list(at.partition, api.OffsetSpec_EARLIEST, func(start api.Offset) {
 		switch {
 		case start > at.offset:
+		case r.Run.Oracle.IsBeyondAReplacedLog(r.Run.GroupOf(at.partition), at.offset, at.sent):
 		case !at.guessed:
 			r.fail(FalseReset, about,
 				"%s says that offset %d of %v is out of range, so the client goes back to the log start, %d; the log had reached the offset before the fetch",

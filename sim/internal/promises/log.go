@@ -88,7 +88,11 @@ func (j *Judge) expect(p core.TopicPartition, holds func() bool, broken func()) 
 
 // checkSkipped checks that a client passes over deleted records only.
 func (p *process) checkSkipped(key core.TopicPartition, from, to api.Offset) {
-	p.expect(key, func() bool { return from <= to && to <= p.boundsOf(key).start }, func() {
+	wasDeleted := func() bool {
+		id, known := p.groupOf(key)
+		return known && from <= to && to <= p.run.Oracle.HighestStart(id)
+	}
+	p.expect(key, wasDeleted, func() {
 		p.fail(Misread, p.aboutLog(key), "the client went from offset %d of %s/%d to offset %d, but the log starts at %d",
 			from, key.Topic, key.Partition, to, p.boundsOf(key).start)
 	})
