@@ -222,5 +222,5 @@ var lostPartitions = schedule{name: "lost-partitions", length: 4_000, draw: func
 // RecoveryWindows returns the names of the steps in which the recovery of a partition waits, in their order.
 // Plan.RecoverySetbacks aims at them.
 func RecoveryWindows() []string {
-	return []string{"recovery-census", "recovery-recorded", "recovery-takeover", "recovery-shards", "recovery-settled", "recovery-regrowth"}
+	return []string{"recovery-census", "recovery-recorded", "recovery-takeover", "recovery-regrowth", "recovery-shards", "recovery-settled"}
 }

@@ -21,12 +21,12 @@ const (
 	recorded
 	// takingOver: the survivor syncs the entries that make it the only voter, and campaigns.
 	takingOver
-	// resolving: it leads, and collects the answers of the shards.
+	// regrowing: it leads, and gets its other replicas back while it waits for the leases to end.
+	regrowing
+	// resolving: it collects the answers of the shards.
 	resolving
 	// settled: it has asked meta to end the recovery.
 	settled
-	// regrowing: the partition serves, and gets its other replicas back.
-	regrowing
 	whole
 )
 
@@ -53,8 +53,12 @@ func (d *Drill) follow(q *api.RecoverPartitionRequest, group api.GroupID) *recov
 
 // Traced is called with each trace event of a node. d may be nil.
 func (d *Drill) Traced(e trace.Event) {
-	if d != nil && e.Name == "replica took over without a majority" {
+	switch {
+	case d == nil:
+	case e.Name == "replica took over without a majority":
 		d.reach(e.Group, takingOver)
+	case e.Name == "became leader" && slices.ContainsFunc(d.recoveries, func(r *recovery) bool { return r.group == e.Group && r.window == takingOver }):
+		d.reach(e.Group, regrowing)
 	}
 }
 
@@ -98,8 +102,6 @@ func (r *recovery) windowIn(p *meta.Partition) window {
 		return census
 	case p.Recovery.Pending:
 		return recorded
-	case p.LostReplicas() > 0 || p.Changing():
-		return regrowing
 	}
 	return whole
 }
