@@ -75,6 +75,19 @@ func (o *Oracle) HighestStart(id api.GroupID) api.Offset {
 	return highest
 }
 
+// LeastBounds returns the start and the end that every replica which serves a partition must have reached. These are
+// LogStart and LogEnd, except during a recovery, in which replicas that are only cut off serve the replaced log.
+func (o *Oracle) LeastBounds(id api.GroupID) (start, end api.Offset) {
+	start, end = o.LogStart(id), o.LogEnd(id)
+	for _, b := range o.branches[id] {
+		if b.log != nil && o.IsInRecovery(id) {
+			from, to := b.log.machine.bounds(o.ShardCommands)
+			start, end = min(start, from), min(end, to)
+		}
+	}
+	return start, end
+}
+
 // IsBeyondAReplacedLog reports whether a partition had a second log at a time, which ends before an offset.
 // Replicas that are only cut off serve that log while the recovery waits for their leases.
 func (o *Oracle) IsBeyondAReplacedLog(id api.GroupID, offset api.Offset, at env.Time) bool {

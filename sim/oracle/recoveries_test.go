@@ -65,12 +65,15 @@ func TestReplacedLogExplainsOnlyItsOwnBounds(t *testing.T) {
 	if start := o.HighestStart(firstPartition); start != 3 {
 		t.Errorf("readers may skip to offset %d, want 3", start)
 	}
+	if start, end := o.LeastBounds(firstPartition); start != 1 || end != 5 {
+		t.Errorf("during the recovery, a replica may serve the offsets %d to %d, want 1 to 5", start, end)
+	}
 	if o.IsBeyondAReplacedLog(firstPartition, 5, 0) || !o.IsBeyondAReplacedLog(firstPartition, 6, 0) {
 		t.Error("the replaced log does not end at offset 5")
 	}
 	o.applyToMeta(t, &api.EndRecoveryRequest{Group: uint64(firstPartition), Term: plan.Term})
 	o.checkEndedRecoveries()
-	if o.IsBeyondAReplacedLog(firstPartition, 6, o.world.Now()+1) {
+	if _, end := o.LeastBounds(firstPartition); end != 8 || o.IsBeyondAReplacedLog(firstPartition, 6, o.world.Now()+1) {
 		t.Error("the replaced log may be served after the recovery")
 	}
 }

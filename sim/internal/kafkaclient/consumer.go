@@ -227,8 +227,7 @@ func (r *consumer) decode(at reading, p *kmsg.FetchResponseTopicPartition) (reco
 
 // mayHaveEpoch reports whether an offset may have been written in a leader epoch.
 func (r *consumer) mayHaveEpoch(partition place, offset api.Offset, epoch int32) bool {
-	term := r.Run.Oracle.TermAt(r.Run.GroupOf(partition), offset)
-	return term == 0 || int32(term) == epoch || r.Run.Plan.Unrestricted
+	return r.Run.Oracle.MayBeWrittenIn(r.Run.GroupOf(partition), offset, api.Term(epoch)) || r.Run.Plan.Unrestricted
 }
 
 // reset moves a cursor to the log start, as auto.offset.reset=earliest does. If that is no step

@@ -75,7 +75,8 @@ func (r *consumer) floorAt(c *conn, partition place) floor {
 	if r.rack == "" || r.Run.Plan.Unrestricted || o.MayBeDeposed(c.stream.Peer(), id) {
 		return floor{}
 	}
-	return floor{o.LogStart(id), o.LogEnd(id), r.Run.MetaApplied(c.stream.Peer())}
+	start, end := o.LeastBounds(id)
+	return floor{start, end, r.Run.MetaApplied(c.stream.Peer())}
 }
 
 // follow judges the answer to a fetch, and chooses the node for the next one.
