@@ -139,8 +139,12 @@ func forgetLogStart(o *histories.Operation) {
 }
 
 func (all losses) lowerPositions(o *histories.Operation) {
-	o.Call.Offset = all.lower(o.Call.Offset)
 	a := o.Answer
+	// A reader among lost offsets is served from their end, so it has missed nothing if the log starts there.
+	if l := all.at(o.Call.Offset); l != nil && o.Call.Op == histories.Fetch && o.Outcome == histories.Ok && a.LogStart == l.to {
+		o.Call.Offset = l.to
+	}
+	o.Call.Offset = all.lower(o.Call.Offset)
 	if a == nil {
 		return
 	}

@@ -53,3 +53,22 @@ func TestRecoveryExcusesOnlyWhatItGaveUp(t *testing.T) {
 		}
 	}
 }
+
+func TestReaderAmongLostOffsetsIsServedFromTheirEnd(t *testing.T) {
+	before, _, _ := strings.Cut(recoveredHistory, `{"index":11,`)
+	const after = `{"index":11,"time":11,"process":0,"kind":"invoke","op":"delete_records","topic":"t","partition":0,"before":100}
+{"index":12,"time":12,"process":0,"kind":"ok","op":"delete_records","log_start":100}
+{"index":13,"time":13,"process":2,"kind":"invoke","op":"fetch","topic":"t","partition":0,"offset":POSITION}
+{"index":14,"time":14,"process":2,"kind":"ok","op":"fetch","records":[[100,4]],"high_watermark":101,"log_start":100}
+`
+	// From offset 0, the reader would miss the deleted value 1 unawares.
+	for position, fails := range map[string]bool{"3": false, "0": true} {
+		h, err := histories.Read(strings.NewReader(before + strings.Replace(after, "POSITION", position, 1)))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if r := checker.Check(h, nil, checker.Options{}); (r.Verdict == checker.Fail) != fails {
+			t.Errorf("from offset %s: %s with %v", position, r.Verdict, r.Anomalies)
+		}
+	}
+}
