@@ -100,8 +100,9 @@ func (s *State) putUser(r *api.PutUserRequest) *api.Response {
 
 // alterCredential sets or deletes one credential of a user. A user exists while it has one.
 //
-// Credentials that were set one by one are independent, as in Kafka. Nobody can tell whether they have the
-// same password, so dropping the other one could undo the first half of a change of both.
+// A user may have got its SHA-256 and SHA-512 credentials in separate requests. Then a change of one leaves the
+// other alone, as in Kafka. The node cannot tell whether the two have the same password, and the other one may
+// have just been changed too.
 func (s *State) alterCredential(r *api.AlterCredentialRequest) *api.Response {
 	u, m := access.User{Name: r.Name}, access.Mechanism(r.Mechanism)
 	if i, there := s.findUser(r.Name); there {

@@ -130,7 +130,8 @@ func unseal(data []byte) (envelope, error) {
 	var e envelope
 	switch err := json.Unmarshal(data, &e); {
 	case e.Format > format, e.Format < format && len(e.Surveys) > 1:
-		// The earlier release may have finished some survivors. They would have this cluster id, and other metadata.
+		// The earlier release may have finished some survivors. This release would give the remaining ones
+		// the same cluster id, but different metadata.
 		return e, fmt.Errorf("the survey has format %d, and this release knows %d; use one release for the whole recovery, on all survivors", e.Format, format)
 	case err != nil || slices.Contains(e.Surveys, nil) || surveyOf(e.Surveys, e.Node) == nil || e.sealed().SHA256 != e.SHA256:
 		return e, ErrSurvey

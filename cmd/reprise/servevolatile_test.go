@@ -12,7 +12,7 @@ func TestDataInMemoryIsRefused(t *testing.T) {
 	inMemory, _ := osenv.FileSystem(memory)
 	onDisk, _ := osenv.FileSystem(disk)
 	if !isInMemory(inMemory) || isInMemory(onDisk) {
-		t.Skipf("the file systems are %q and %q", inMemory, onDisk)
+		t.Skipf("the test needs %s in memory and the checkout on a disk, but their file systems are %q and %q", memory, inMemory, onDisk)
 	}
 	const data = memory + "/not/yet/there"
 	local, exposed := []string{"127.0.0.1:1"}, []string{"0.0.0.0:1"}

@@ -44,7 +44,8 @@ func TestRecoveryAwaitsShardsAndTransactions(t *testing.T) {
 	}
 }
 
-// Replicas that are only cut off serve the replaced log. It explains no answer that it could not have given.
+// Replicas that are only cut off serve the replaced log. Judges accept an answer from that log only
+// if the answer fits its start and its end.
 func TestReplacedLogExplainsOnlyItsOwnBounds(t *testing.T) {
 	o := smallCluster(t)
 	fill := func(g *group, records int, start api.Offset) {

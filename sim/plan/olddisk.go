@@ -15,7 +15,8 @@ const (
 	// OldMachine: the whole disk goes back. With Fault.Inward all nodes lose power first, and the node
 	// starts beside only one other. The node has to end, and is replaced.
 	OldMachine = iota
-	// OldJournal: only the journal goes back. The node has to refuse it, and then gets its own again.
+	// OldJournal: only the journal goes back. The node has to refuse the old journal.
+	// The operator then mounts the current one again.
 	OldJournal
 	// OldData: the same for all but the journal. It needs Config.Paired.
 	OldData
