@@ -71,6 +71,7 @@ type Judge struct {
 	vacancies map[api.GroupID]*vacancy
 	voters    map[replica]*voter
 	copies    copies
+	witnesses witnesses
 	// told has, by client, the nodes that answers with metadata have named.
 	told map[string]nodeSet
 	// throttled has, by client, the end of the pauses that quotas have asked for. Package quotas judges these.
@@ -124,6 +125,7 @@ func New(run *testbed.Run, c *cluster.Cluster, all *clients.Clients) *Judge {
 	j.link = linkJudge{Judge: j, applies: run.Plan.HasOnlyDeadLinksAndOutages(), inVain: make(map[effort]env.Time)}
 	j.disks = diskJudge{Judge: j, seats: make(map[api.GroupID]*seat), troubled: run.Plan.Overload.Used()}
 	j.routes = newRouteJudge(j)
+	j.witnesses.contacts = make(map[env.Endpoint]contact)
 	for i := range run.Plan.Operations {
 		j.fetchWait = max(j.fetchWait, env.Time(run.Plan.Operations[i].Wait)*env.Millisecond)
 	}
@@ -142,6 +144,7 @@ func (j *Judge) Watch() {
 	if j.health.update(j.run.World, nodes); j.health.changed == j.now() {
 		clear(j.copies.asks)
 	}
+	j.lookForWitnesses()
 	if !slices.Contains(j.health.cliques, j.health.up()) {
 		j.run.Oracle.Disturbed()
 		j.calmFrom = 0

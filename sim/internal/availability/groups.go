@@ -48,23 +48,35 @@ type standing struct {
 }
 
 func (j *Judge) standingOf(id api.GroupID) standing {
-	o, running := j.run.Oracle, j.health.running()
-	leader, _, _ := o.Leader(id)
-	s := standing{leader: j.health.index(leader)}
-	for _, hosts := range o.Quorums(id, func(host env.Endpoint) bool { return running.has(j.health.index(host)) }) {
-		voters, all := make([]int, len(hosts)), make([]int, len(hosts))
-		for i, host := range hosts {
-			all[i] = j.health.index(host)
-			if voters[i] = all[i]; host == "" {
+	leader, _, _ := j.run.Oracle.Leader(id)
+	s := standing{leader: j.health.index(leader), unexcused: j.quorumsOf(id)}
+	for _, all := range s.unexcused {
+		voters := slices.Clone(all)
+		for i, node := range all {
+			if node < 0 {
 				continue
 			}
-			if name := j.excuseOf(replica{id, host}); name != "" {
-				voters[i], s.excuses = -1, append(s.excuses, name)
+			if name := j.excuseOf(replica{id, j.health.nodes[node].name}); name != "" {
+				voters[i] = -1
+				s.excuses = append(s.excuses, name)
 			}
 		}
-		s.quorums, s.unexcused = append(s.quorums, voters), append(s.unexcused, all)
+		s.quorums = append(s.quorums, voters)
 	}
 	return s
+}
+
+// quorumsOf returns standing.unexcused.
+func (j *Judge) quorumsOf(id api.GroupID) (quorums [][]int) {
+	running := j.health.running()
+	for _, hosts := range j.run.Oracle.Quorums(id, func(host env.Endpoint) bool { return running.has(j.health.index(host)) }) {
+		voters := make([]int, len(hosts))
+		for i, host := range hosts {
+			voters[i] = j.health.index(host)
+		}
+		quorums = append(quorums, voters)
+	}
+	return quorums
 }
 
 // count returns how many of the voters are in a set.

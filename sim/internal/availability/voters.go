@@ -158,6 +158,8 @@ func (j *Judge) excuseOf(r replica) excuse.Case {
 		return excuse.Repairing
 	case v.synced < j.run.Oracle.LastCommitted(r.group) && now < v.grewAt+j.run.Allow(catchUpPause, stepSyncs):
 		return excuse.CatchingUp
+	case r.group != api.MetaGroup && j.witnesses.lacking.has(j.health.index(r.host)):
+		return excuse.NoWitnesses
 	}
 	return ""
 }

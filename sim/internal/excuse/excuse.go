@@ -42,6 +42,7 @@ const (
 	SilentAsker     Case = "silent-asker"
 	LargeChange     Case = "large-change"
 	HungRead        Case = "hung-read"
+	NoWitnesses     Case = "no-witnesses"
 )
 
 // End says what keeps the nodes from prolonging an excuse for ever.
@@ -122,6 +123,8 @@ var Table = []struct {
 		"a change whose batch exceeds the limit to which the plan has lowered batches"},
 	{HungRead, Fixed, "a follower turns a reader away",
 		"while a read of its disk has waited for the node's stall limit and for twice the lag of reads, and one tick more"},
+	{NoWitnesses, Fixed, "a restarted node does not vote in its partitions",
+		"while it reaches no majority of meta's voters, unless it has reached one for 1 s since its start"},
 }
 
 // Counts says how often a run has used each excuse, by name.
