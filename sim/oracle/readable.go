@@ -50,12 +50,10 @@ func (o *Oracle) Readable(id api.GroupID, codecs batch.Codecs) iter.Seq[Stamped]
 // MayBeWrittenIn reports whether an offset of a partition was written in a term, or is not known yet. During a
 // recovery the replaced logs count too, because replicas that are only cut off still serve them.
 func (o *Oracle) MayBeWrittenIn(id api.GroupID, offset api.Offset, term api.Term) bool {
-	fits := func(g *group) bool {
-		written := g.termAt(offset)
-		return written == 0 || written == term
+	if written := o.groups[id].termAt(offset); written == 0 || written == term {
+		return true
 	}
-	return fits(o.groups[id]) ||
-		o.IsInRecovery(id) && slices.ContainsFunc(o.branches[id], func(b *branch) bool { return b.log != nil && fits(b.log) })
+	return o.IsInRecovery(id) && slices.ContainsFunc(o.branches[id], func(b *branch) bool { return b.log.termAt(offset) == term })
 }
 
 // termAt returns the term in which an offset of a partition was written, or 0 if it is not known yet. g may be nil.

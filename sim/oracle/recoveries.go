@@ -96,6 +96,13 @@ func (o *Oracle) IsBeyondAReplacedLog(id api.GroupID, offset api.Offset, at env.
 	})
 }
 
+// IsBeyondARecoveredLog reports whether a recovery explains that an offset was above the end of the log that a request
+// has met since a time. The offset was lost and is not given out again, or it is beyond a replaced log.
+func (o *Oracle) IsBeyondARecoveredLog(id api.GroupID, offset api.Offset, at env.Time) bool {
+	isLost := offset > o.groups[id].end() || o.Leaps(id).Within(offset-1, offset) > 0
+	return o.branches[id] != nil && isLost || o.IsBeyondAReplacedLog(id, offset, at)
+}
+
 // checkResolved judges a recovery that has just ended.
 func (l *logs) checkResolved(id api.GroupID, b *branch) {
 	about := About(Consumers).In(id)

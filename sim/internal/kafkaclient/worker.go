@@ -144,6 +144,7 @@ func (w *worker) offsetOf(op *workloads.Op) api.Offset {
 
 func (w *worker) trim(c *conn, op *workloads.Op, done func()) {
 	partition, before := w.main(op.Partition), w.offsetOf(op)
+	sent := w.Run.World.Agenda.Now()
 	recorded := w.history.invokeOn(partition, histories.Call{Op: histories.DeleteRecords, Offset: before})
 	q := &kmsg.DeleteRecordsRequest{TimeoutMillis: int32(w.timeout / env.Millisecond), Topics: []kmsg.DeleteRecordsRequestTopic{{
 		Topic: partition.Topic, Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Partition: int32(op.Partition), Offset: int64(before)}},
@@ -158,8 +159,8 @@ func (w *worker) trim(c *conn, op *workloads.Op, done func()) {
 			w.history.ok(recorded, histories.Answer{LogStart: api.Offset(p.LowWatermark)})
 		case e == policyViolation && slices.ContainsFunc(w.Run.Plan.Faults, func(f plan.Fault) bool { return f.Alias() == plan.CleanupPolicy || f.Name == plan.DefaultPolicy }):
 			w.history.fail(recorded, e.recorded())
-		case e == offsetOutOfRange && w.Run.Oracle.HasLostRecords(w.Run.GroupOf(partition)):
-			w.history.fail(recorded, e.recorded()) // the offset may be from the replicas that were given up
+		case e == offsetOutOfRange && w.Run.Oracle.IsBeyondARecoveredLog(w.Run.GroupOf(partition), before, sent):
+			w.history.fail(recorded, e.recorded())
 		default:
 			w.router.failed(kmsg.DeleteRecords, partition, e)
 			w.history.info(recorded, e.recorded())
