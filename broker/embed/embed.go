@@ -64,6 +64,9 @@ type Config struct {
 	// Listen is the HOST or HOST:PORT at which the nodes listen (default 127.0.0.1). A PORT replaces Port:
 	// the first node must get that port, and each further node the next one.
 	Listen string
+	// Insecure allows a Listen beyond loopback without a SuperUser (default off). Whoever reaches the ports can
+	// then read and change everything.
+	Insecure bool
 	// Advertise is the HOST or HOST:PORT that clients are told (default: Listen, or 127.0.0.1 if that is a
 	// wildcard). The nodes themselves need not be able to reach this address. A PORT is the first node's, and
 	// each further node has the next one. A node then fails if its port is taken, instead of trying another.

@@ -18,6 +18,9 @@ import (
 // ErrAddress: Config.Listen or Config.Advertise cannot be used. The error that wraps it says why.
 var ErrAddress = errors.New("bad address")
 
+// ErrOpen: Config.Listen is beyond loopback, and clients need no login. Set Config.SuperUser or Config.Insecure.
+var ErrOpen = errors.New("other machines would get in without a login, and could do everything")
+
 const loopback = "127.0.0.1"
 
 // places says where the nodes of a cluster listen, and which addresses they advertise.
@@ -39,6 +42,9 @@ func placesOf(cfg Config) (places, error) {
 	host, port, hasPort, err := splitPlace(cmp.Or(cfg.Listen, loopback), cfg.Nodes)
 	if err != nil {
 		return places{}, fmt.Errorf("%w to listen at: %w", ErrAddress, err)
+	}
+	if !server.IsLoopback(joinPort(host, 0)) && cfg.SuperUser == "" && !cfg.Insecure {
+		return places{}, fmt.Errorf("listen at %s: %w; set a SuperUser, or accept that with Insecure", cfg.Listen, ErrOpen)
 	}
 	p := places{host: host, port: cfg.Port, exact: hasPort, toldHost: host, registryPort: cfg.RegistryPort}
 	if hasPort {

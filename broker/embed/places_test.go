@@ -41,6 +41,14 @@ func TestWildcardAdvertisesLoopback(t *testing.T) {
 	}
 }
 
+func TestOpenAddressesAreRefused(t *testing.T) {
+	for _, listen := range []string{"0.0.0.0", "0.0.0.0:9092", "::", "[::]:0", ":9092", "192.0.2.1", "kafka.invalid"} {
+		if c, err := embed.Start(embed.Config{Listen: listen}); !errors.Is(err, embed.ErrOpen) {
+			t.Errorf("Listen %q: %v, %v", listen, c, err)
+		}
+	}
+}
+
 // A node moves on from a port that is taken, unless something depends on that port.
 func TestTakenPort(t *testing.T) {
 	taken := takenPort(t)

@@ -187,10 +187,6 @@ func (f *devFlags) config(cmd *cobra.Command) (embed.Config, error) {
 	if err == nil && cmd.Flags().Changed("port") {
 		return embed.Config{}, cli.Usagef("--listen %s and --port %d both name the port; leave one of them out", f.listen, f.port)
 	}
-	withPort := net.JoinHostPort(strings.Trim(f.listen, "[]"), "0") // --listen may have none
-	if f.listen != "" && !isLoopback(f.listen) && !isLoopback(withPort) && !f.insecure {
-		return embed.Config{}, cli.Usagef("--listen %s: other machines would get in without a login, and could do everything; accept that with --insecure", f.listen)
-	}
 	anyPorts := f.port == 0 || listenPort == "0"
 	if anyPorts && !cmd.Flags().Changed("registry-port") {
 		f.registryPort = 0
@@ -206,6 +202,7 @@ func (f *devFlags) config(cmd *cobra.Command) (embed.Config, error) {
 		NoSync:           f.data == "",
 		Port:             int(f.port),
 		Listen:           f.listen,
+		Insecure:         f.insecure,
 		Advertise:        f.advertise,
 		Registry:         !f.noRegistry,
 		RegistryPort:     int(f.registryPort),
@@ -310,6 +307,8 @@ func startCluster(ctx context.Context, cfg embed.Config) (*embed.Cluster, error)
 	switch {
 	case errors.Is(err, embed.ErrNodes):
 		return nil, cli.Usagef("--nodes: %v", err)
+	case errors.Is(err, embed.ErrOpen):
+		return nil, cli.Usagef("--listen %s: %v; accept that with --insecure", cfg.Listen, embed.ErrOpen)
 	case errors.Is(err, embed.ErrAddress):
 		return nil, cli.Usagef("%v", err)
 	}

@@ -113,7 +113,7 @@ line. Once a node has data, it needs neither flag.`,
 				return err
 			}
 			cfg.Notes = notesFolder()
-			cfg.Node.ListenFirst = len(f.join) > 0 || !isLoopback(f.advertised()[0])
+			cfg.Node.ListenFirst = len(f.join) > 0 || !server.IsLoopback(f.advertised()[0])
 			if f.checkOnly {
 				return f.check(cmd, cfg)
 			}
@@ -327,7 +327,7 @@ func (f *serveFlags) checkAddresses() error {
 			return cli.Usagef("%v", err)
 		}
 	}
-	if f.pprof != "" && !isLoopback(f.pprof) {
+	if f.pprof != "" && !server.IsLoopback(f.pprof) {
 		return cli.Usagef("--pprof %s: profiles have no authentication; give a loopback address such as 127.0.0.1:6060, and reach it through a tunnel", f.pprof)
 	}
 	return nil
@@ -352,7 +352,7 @@ func (f *serveFlags) checkAdvertised() error {
 
 // exposed returns the addresses of --listen that other machines can reach, with commas between them.
 func (f *serveFlags) exposed() string {
-	return strings.Join(slices.DeleteFunc(slices.Clone(f.listen), isLoopback), ",")
+	return strings.Join(slices.DeleteFunc(slices.Clone(f.listen), server.IsLoopback), ",")
 }
 
 // exposedFlag returns a flag with the addresses that let other machines reach the node's data, or "" if there
@@ -361,7 +361,7 @@ func (f *serveFlags) exposedFlag() string {
 	switch {
 	case f.exposed() != "":
 		return "--listen " + f.exposed()
-	case f.schemaRegistry != "" && !isLoopback(f.schemaRegistry):
+	case f.schemaRegistry != "" && !server.IsLoopback(f.schemaRegistry):
 		return "--schema-registry " + f.schemaRegistry
 	}
 	return ""
@@ -402,9 +402,6 @@ func isWildcard(address string) bool {
 	host, _, err := net.SplitHostPort(address)
 	return err == nil && (host == "" || net.ParseIP(host).IsUnspecified())
 }
-
-// isLoopback reports whether an address is only reachable from this machine.
-func isLoopback(address string) bool { return server.IsLoopback(address) }
 
 // addressList returns a list with the address, or an empty list if the address is "".
 func addressList(address string) []string {

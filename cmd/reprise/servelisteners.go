@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/reprise-mq/reprise/broker/rpc"
+	"github.com/reprise-mq/reprise/broker/server"
 	"github.com/reprise-mq/reprise/cmd/cli"
 )
 
@@ -173,7 +174,7 @@ func entryOf(list []string, i int) string {
 
 // refuseOpen returns an error if other machines would get in at an address without saying who they are.
 func (f *serveFlags) refuseOpen(flag, address string, s rpc.Security) error {
-	if !s.IsOpen() || isLoopback(address) || f.insecure {
+	if !s.IsOpen() || server.IsLoopback(address) || f.insecure {
 		return nil
 	}
 	return cli.Usagef("%s %s: other machines would get in with neither a login nor a certificate; "+
