@@ -125,14 +125,25 @@ func TestServicesMatchAdvertisedPorts(t *testing.T) {
 
 func TestOnlyNamedPodsReachTheMetrics(t *testing.T) {
 	for want, args := range map[string][]string{
-		"[{[{9092} {8081}] []} {[{9640}] [map[podSelector:map[]]]}]": {"--set", "insecure=true"},
-		"[{[{9092} {8081}] []}]":                             {"--set", "insecure=true", "--set-json", "networkPolicy.metricsFrom=[]"},
-		"{[{9094}] []} {[{9640}] [map[podSelector:map[]]]}]": {"--values", "testdata/node-ports.yaml"},
+		"[{[{9092} {8081}] []} {[{9640}] [map[podSelector:map[]]]}]": {"--values", "testdata/mutual-tls.yaml"},
+		"[{[{9092} {8081}] []}]":                             {"--values", "testdata/mutual-tls.yaml", "--set-json", "networkPolicy.metricsFrom=[]"},
+		"{[{9094}] []} {[{9640}] [map[podSelector:map[]]]}]": {"--values", "testdata/load-balancers.yaml"},
 		"map[team:shop]]]]} {[{9640}] [map[namespaceSelector:map[matchLabels:map[team:monitoring]]]]}]": {"--values", "testdata/metrics-token.yaml"},
 	} {
 		if got := fmt.Sprint(render(t, args...)["NetworkPolicy/reprise"].Spec.Ingress); !strings.HasSuffix(got, want) {
 			t.Errorf("%q: the rules are %s, want them to end in %s", args, got, want)
 		}
+	}
+}
+
+// A rule that admits all clients would undo the policies with which an operator guards an insecure cluster.
+func TestInsecureClusterGetsNoOpenPolicy(t *testing.T) {
+	if policy, exists := render(t, "--set", "insecure=true")["NetworkPolicy/reprise"]; exists {
+		t.Errorf("the chart has the rules %v", policy.Spec.Ingress)
+	}
+	limited := render(t, "--set", "insecure=true", "--set-json", `networkPolicy.clientsFrom=[{"podSelector": {"matchLabels": {"team": "shop"}}}]`)
+	if rules := fmt.Sprint(limited["NetworkPolicy/reprise"].Spec.Ingress); !strings.Contains(rules, "team:shop") {
+		t.Errorf("with clientsFrom, the rules are %s", rules)
 	}
 }
 

@@ -5,29 +5,6 @@
 #
 # "make manifest" writes this file from the chart's default values, with insecure=true.
 ---
-apiVersion: networking.k8s.io/v1
-kind: NetworkPolicy
-metadata:
-  name: reprise
-  labels:
-    app: reprise
-    app.kubernetes.io/instance: reprise
-    app.kubernetes.io/name: reprise
-spec:
-  podSelector:
-    matchLabels:
-      app: reprise
-  policyTypes: [Ingress]
-  ingress:
-    - ports:
-        - port: 9092
-        - port: 8081
-    # The kubelet's probes need no rule.
-    - ports:
-        - port: 9640
-      from:
-        - podSelector: {}
----
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:

@@ -140,7 +140,8 @@ monitoring:
     enabled: false
     labels: {grafana_dashboard: "1"}
 
-# Who may connect to the nodes. Each list has the peers of a NetworkPolicy's rule.
+# Who may connect to the nodes. Each list has the peers of a NetworkPolicy's rule. With `insecure`, the chart
+# creates the policy only if `clientsFrom` is set.
 networkPolicy:
   enabled: true
   # For the inside listener and the schema registry. An empty list allows everyone.

@@ -1,5 +1,6 @@
 {{- with .Values.networkPolicy }}
-{{- if .enabled -}}
+{{- /* Policies add up. One that admits all clients would undo the operator's own, which may be all that guards an insecure cluster. */}}
+{{- if and .enabled (or .clientsFrom (not $.Values.insecure)) -}}
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
