@@ -249,7 +249,8 @@ func (r *Replica) step(m *raftpb.Message) {
 	isLeadersHeartbeat := m.GetType() == raftpb.MsgHeartbeat && api.Term(m.GetTerm()) >= r.image.Hard.Term
 	if isLeadersHeartbeat && api.Index(m.GetCommit()) > r.image.Last() {
 		// A heartbeat's commit index never exceeds what this follower has acknowledged. So a
-		// journal that ends before that index has lost data.
+		// journal that ends before that index has lost data, and raft would panic. The node's counter
+		// usually shows that earlier, but a leader of release 0.6 remembers none.
 		r.cfg.Host.Fail(fmt.Errorf("group %d: its leader counts on entry %d here, and the journal ends with %d: "+
 			"an older copy of the data folder? %w",
 			r.cfg.Group, m.GetCommit(), r.image.Last(), journal.ErrDamaged))
