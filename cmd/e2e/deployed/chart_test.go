@@ -25,11 +25,11 @@ func TestKubernetes(t *testing.T) {
 	t.Run("new", startChart)
 }
 
-// upgradeManifest installs the manifest of 0.5, and lets the chart take it over.
+// upgradeManifest installs the manifest of 0.6, and lets the chart take it over.
 func upgradeManifest(t *testing.T) {
 	c := enterNamespace(t, "upgrade")
 	c.load = nativeLoad
-	step(t, "applying the manifest of 0.5")
+	step(t, "applying the manifest of 0.6")
 	manifest, err := os.ReadFile(inFolder("old/cmd/reprise/deploy/kubernetes.yaml"))
 	must(t, err)
 	feed(t, strings.Replace(string(manifest), "reprise:dev", "reprise:old", 1), "kubectl", "apply", "--filename", "-")

@@ -45,7 +45,7 @@ type release struct {
 }
 
 var (
-	old   = release{"old", "old/out/dist/reprise_0.5.0_linux_amd64.deb"}
+	old   = release{"old", "old/out/dist/reprise_0.6.0_linux_amd64.deb"}
 	today = release{"today", "today.deb"}
 )
 

@@ -18,7 +18,7 @@ func TestSystemd(t *testing.T) {
 	t.Run("new", func(t *testing.T) { startPackage(t, m) })
 }
 
-// upgradePackage follows the runbook from 0.5 to today's release.
+// upgradePackage follows the runbook from 0.6 to today's release.
 func upgradePackage(t *testing.T, m *machine) {
 	install(t, m, old)
 	c, peers := startNodes(t, m, old, "")
