@@ -235,7 +235,8 @@ func (w *witness) endOnceSaved() {
 
 func (w *witness) outdatedError() error {
 	return fmt.Errorf("%w: node %d has seen node %d with a later state. If this is a snapshot, mount the current disk. "+
-		"If that is lost, move this folder aside, and start with --join and --empty-folder replace",
+		"If that is lost, move this folder aside, and start with --join and --empty-folder replace. "+
+		"If most nodes are old copies, recover the cluster from all folders",
 		ErrOutOfDate, w.memory.OutdatedBy, w.identity.Node)
 }
 

@@ -79,6 +79,7 @@ func (in *inspector) takeSurvey(then func()) {
 			s.Node.Address, s.Node.Revision = string(address), revision
 		}
 		in.openJournal(func() {
+			s.OutOfDate = in.remembered.OutdatedBy != 0
 			if s.Journal = in.fingerprint(); s.LostJournal() {
 				// Apply must find the same entries, even after a power failure.
 				in.syncFolder(bootstrap.JournalFolder, func() { in.salvageJournal(func() { in.surveyFolders(then) }) })

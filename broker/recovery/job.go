@@ -62,6 +62,8 @@ type job struct {
 	tails    tails
 	// identity is valid unless the folder is Interrupted or has lost it.
 	identity bootstrap.Identity
+	// remembered has the counters of the folder, once the journal is open. It is zero if they are of another cluster.
+	remembered counters.Memory
 	// done is nil once the job has ended.
 	done func(error)
 }
@@ -174,8 +176,10 @@ func (j *job) readStage(then func(*Folder)) {
 func (j *job) openJournal(then func()) {
 	j.read(counters.File, func(data []byte) {
 		j.startJournal(true, func(err error) {
-			remembered := counters.Decode(data)
-			if err == nil && remembered.Cluster == j.identity.Cluster && j.journal.Synced() < remembered.Synced {
+			if remembered := counters.Decode(data); remembered.Cluster == j.identity.Cluster {
+				j.remembered = remembered
+			}
+			if err == nil && j.journal.Synced() < j.remembered.Synced {
 				err = ErrJournal
 			}
 			if errors.Is(err, journal.ErrDamaged) {

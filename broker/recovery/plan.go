@@ -15,10 +15,6 @@ import (
 	"github.com/reprise-mq/reprise/broker/segment"
 )
 
-// termJump takes the term beyond any that the lost nodes have reached. Kafka's clients know terms as
-// leader epochs, and ignore a leader with a lower one than they have seen.
-const termJump = 100_000
-
 // ErrNoMetadata: no survivor has a readable log of the meta group. Add another survivor.
 var ErrNoMetadata = errors.New("no survivor has readable metadata, so topics and users are unknown; add another survivor, or restore a backup")
 
@@ -83,13 +79,16 @@ func NewPlan(folders []*Folder, exchanged []*Survey) (*Plan, error) {
 		logs: make(map[api.GroupID]candidates), load: make(map[api.NodeID]int),
 	}
 	for _, s := range surveys {
-		p.Former, p.Term, p.now = s.Cluster, max(p.Term, s.Term+termJump), max(p.now, s.Taken)
+		p.Former = s.Cluster
+		// Kafka's clients know terms as leader epochs, and ignore a leader with a lower one than they have seen.
+		p.Term = max(p.Term, s.Term+meta.TermJump)
+		p.now = max(p.now, s.Taken)
 		for i := range s.Logs {
 			log := &s.Logs[i]
 			p.logs[log.Group] = append(p.logs[log.Group], candidate{log, s.Node.ID})
 		}
 	}
-	for _, step := range []func() error{p.chooseMetadata, p.chooseTerm, p.chooseNodes, p.choosePartitions, p.endLogs, p.saveMetadata} {
+	for _, step := range []func() error{p.chooseMetadata, p.chooseTerm, p.chooseNodes, p.choosePartitions, p.distrustOldCopies, p.endLogs, p.saveMetadata} {
 		if err := step(); err != nil {
 			return nil, err
 		}
@@ -139,10 +138,11 @@ func (p *planner) chooseMetadata() error {
 func (p *planner) chooseTerm() error {
 	for _, t := range p.state.Topics() {
 		for _, part := range t.Partitions {
-			p.Term = max(p.Term, part.Recovery.Term+termJump)
+			p.Term = max(p.Term, part.Recovery.Term+meta.TermJump)
 		}
 	}
-	p.Floor = partition.FloorAt(p.now, uint64(p.Term/termJump))
+	// A recovery in a running cluster makes two jumps. With one here, a later floor could be below that recovery's.
+	p.Floor = partition.FloorAt(p.now, uint64(p.Term/meta.TermJump)+1)
 	return nil
 }
 
@@ -193,6 +193,23 @@ func (p *planner) choosePartitions() error {
 				p.note("The log of %s on node %d is DAMAGED or missing, and is removed.", part, s.Node.ID)
 			}
 		}
+	}
+	return nil
+}
+
+// distrustOldCopies takes back what a majority promises, if a survivor is an old copy. That survivor may have helped
+// to elect a second leader, so two logs may have different acknowledged records.
+func (p *planner) distrustOldCopies() error {
+	for _, s := range p.surveys {
+		if !s.OutOfDate {
+			continue
+		}
+		p.Needless = false
+		for i := range p.Partitions {
+			p.Partitions[i].complete = false
+		}
+		p.note("Node %d is an OLD COPY. If it has served clients, the survivors have different acknowledged records, and only one log of "+
+			"each partition is kept. To read the others, copy their folders first, and recover each copy alone.", s.Node.ID)
 	}
 	return nil
 }

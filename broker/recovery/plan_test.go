@@ -271,3 +271,17 @@ func TestPreviewNamesALogThatMayFillAHole(t *testing.T) {
 		}
 	}
 }
+
+func TestOldCopyLeavesNoPromiseOfAMajority(t *testing.T) {
+	for _, isOld := range []bool{false, true} {
+		var surveys []*Survey
+		for node := range api.NodeID(3) {
+			surveys = append(surveys, newSurvey(node+1, Log{Group: t0}, Log{Group: t1}, Log{Group: shard, State: consumergroup.New(api.HighestLevel, 0).Save()}))
+		}
+		surveys[1].OutOfDate = isOld
+		plan, text := mustPlan(t, surveys...)
+		if plan.Needless == isOld || strings.Contains(text, "a majority survives") == isOld || strings.Contains(text, "Node 2 is an OLD COPY") != isOld {
+			t.Errorf("with an old copy: %t; needless: %t; the plan says: %s", isOld, plan.Needless, text)
+		}
+	}
+}

@@ -28,6 +28,8 @@ type Survey struct {
 	Nonce []byte
 	// Journal is a fingerprint of the node's journal. It changes when any log does.
 	Journal string
+	// OutOfDate is set if another node has found that the folder is an old copy. The node may have run on that copy.
+	OutOfDate bool `json:",omitempty"`
 	// Term is the highest term of any replica.
 	Term api.Term
 	// Logs has the logs of which some part is readable, and Unreadable the others. Both ascend.

@@ -93,3 +93,29 @@ func TestMinimumHoldsBelowTheClusterSize(t *testing.T) {
 	c.join(three[1], unchanged)
 	c.fill(1, three[:2]...)
 }
+
+// The partition is recovered on one node. Then the cluster is recovered from another, which knows nothing of that.
+func TestLaterRecoveryHasHigherOffsets(t *testing.T) {
+	c := newCluster(t, 1, three...)
+	c.StopOracle(twoClusters)
+	c.ok(func() *api.Request {
+		return api.NewRequest(&api.CreateTopicRequest{Name: "t", Partitions: 1, Assignments: []*api.Assignment{{Nodes: []uint64{1, 2}}}})
+	}, three...)
+	write := func(nodes ...env.Endpoint) int64 {
+		data := records(t, batch.NoProducer, "value")
+		return c.ok(func() *api.Request { return produce("t", 0, data) }, nodes...).GetProduce().GetBaseOffset()
+	}
+	write(three...)
+	c.Run(5 * env.Second)
+
+	c.Hosts[three[0]].Kill()
+	c.Run(5 * env.Second)
+	c.takeOver(three[1:]...)
+	c.Run(15 * env.Second)
+	first := write(three[1:]...)
+
+	c.recoverFrom(three[0])
+	if second := write(three...); second <= first {
+		t.Errorf("the first recovery has led to offset %d, and the second to %d", first, second)
+	}
+}
