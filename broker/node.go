@@ -368,7 +368,7 @@ func assemble(me *self, world World) *Node {
 	n.outbox.sessions = n.quiescence.sessions
 	n.host.quiescence = n.quiescence
 
-	n.foreignClusters = &foreignClusters{self: me, calls: calls, directory: directory, meta: meta, disk: n.diskReporter}
+	n.foreignClusters = &foreignClusters{self: me, network: network, calls: calls, directory: directory, meta: meta, disk: n.diskReporter}
 	n.announcer = &announcer{
 		self:            me,
 		accepts:         world.accepts,
@@ -566,7 +566,7 @@ func (n *Node) receivePeer(from env.Endpoint, in *api.PeerBatch) {
 		return
 	}
 	if n.identity.Cluster == "" || in.GetClusterId() != n.identity.Cluster {
-		n.foreignClusters.noteForeignCluster(from, in.GetClusterId())
+		n.foreignClusters.noteForeignCluster(from, in)
 		return
 	}
 	if in.GetTo() != uint64(n.identity.Node) {

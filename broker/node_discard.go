@@ -23,7 +23,7 @@ func (e *DiscardError) Unwrap() error { return e.Cause }
 // discardCauses are the errors whose texts advise to move the data folder aside, or to start on another.
 var discardCauses = []error{
 	journal.ErrDamaged, ErrIdentity, ErrMixed, ErrMetaLost, ErrCopy, ErrRemoved, ErrWrongCluster,
-	ErrOutOfDate, ErrDiverged,
+	ErrOutOfDate, ErrDiverged, ErrLeftBehind,
 }
 
 // cautioned wraps an error in a DiscardError if it advises to give up the data folder.

@@ -8,6 +8,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/bootstrap"
 	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/broker/meta"
 	"github.com/reprise-mq/reprise/broker/trace"
 )
 
@@ -26,9 +27,14 @@ const maxClusterChecks = 60
 // member. Mount that member's volume, or start without Init if the new cluster is meant.
 var ErrSecondCluster = errors.New("--init has created a second cluster")
 
+// ErrLeftBehind: the node's cluster was recovered without it. Keep the folder if it has records that the recovery
+// has lost, and start the node on an empty one.
+var ErrLeftBehind = errors.New("the cluster was recovered without this node")
+
 // foreignClusters handles nodes and clients of other clusters.
 type foreignClusters struct {
 	*self
+	network   env.Network
 	calls     *calls
 	directory *directory
 	meta      *metaGroup
@@ -160,8 +166,14 @@ func (x *foreignClusters) noteCluster(to env.Endpoint, theirs *api.MetadataRespo
 
 // noteForeignCluster handles a message from another cluster, which expects one of its own nodes at this
 // address. Probably this node is that member, and has come up without its volume.
-func (x *foreignClusters) noteForeignCluster(from env.Endpoint, cluster string) {
+func (x *foreignClusters) noteForeignCluster(from env.Endpoint, in *api.PeerBatch) {
+	cluster := in.GetClusterId()
+	if x.serving && x.meta.hasState() && meta.Lineage(cluster) == meta.Lineage(x.identity.Cluster) {
+		x.compareRecoveries(from, in)
+	}
+
 	switch {
+	case in.GetRecoveries() > 0: // an answer, whose sender expects nobody here
 	case cluster == "" || slices.Contains(x.reported, cluster):
 	case x.identity.Cluster == "":
 		x.expectedBy = from
@@ -178,6 +190,24 @@ func (x *foreignClusters) noteForeignCluster(from env.Endpoint, cluster string) 
 			Detail: fmt.Sprintf(
 				"this node is of cluster %s, and %s of %s; remove the node that was here from there",
 				x.identity.Cluster, from, cluster)})
+	}
+}
+
+// compareRecoveries handles a batch from a cluster that has a common past with this one. It keeps the nodes that a
+// recovery has given up from forming their old cluster again when they return.
+func (x *foreignClusters) compareRecoveries(from env.Endpoint, in *api.PeerBatch) {
+	own := uint64(x.meta.group.replica.Role().Term / meta.TermJump)
+	// A cluster that has kept running must not be ended by a recovered copy of one of its folders.
+	isReturning := !x.meta.lease.granted || x.clock.uptime() < x.meta.lease.longest()
+
+	switch {
+	case in.GetRecoveries() == 0 && own > 0:
+		answer := &api.PeerBatch{ClusterId: x.identity.Cluster, Recoveries: own}
+		x.network.Send(from, &api.Message{Body: &api.Message_Peer{Peer: answer}})
+	case in.GetRecoveries() > own && isReturning:
+		x.Fail(fmt.Errorf("%w: node %d is of cluster %s, which goes on as cluster %s at %s. To add this machine to it, move the "+
+			"data folder aside, and start with --join. If that recovery was a mistake, stop %[5]s, and start this node again",
+			ErrLeftBehind, x.identity.Node, x.identity.Cluster, in.GetClusterId(), from))
 	}
 }
 

@@ -15851,7 +15851,10 @@ type PeerBatch struct {
 	YourRun    uint32 `protobuf:"fixed32,14,opt,name=your_run,json=yourRun,proto3" json:"your_run,omitempty"`
 	YourSynced uint64 `protobuf:"varint,15,opt,name=your_synced,json=yourSynced,proto3" json:"your_synced,omitempty"`
 	// The sender has had no batch of the receiver since its start, and asks for one.
-	Greets        bool `protobuf:"varint,16,opt,name=greets,proto3" json:"greets,omitempty"`
+	Greets bool `protobuf:"varint,16,opt,name=greets,proto3" json:"greets,omitempty"`
+	// Set only in the answer to a batch from another cluster of the same lineage: the jumps of the sender's term in the
+	// meta group. Each recovery of a whole cluster adds at least one.
+	Recoveries    uint64 `protobuf:"varint,17,opt,name=recoveries,proto3" json:"recoveries,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -16080,6 +16083,13 @@ func (x *PeerBatch) GetGreets() bool {
 		return x.Greets
 	}
 	return false
+}
+
+func (x *PeerBatch) GetRecoveries() uint64 {
+	if x != nil {
+		return x.Recoveries
+	}
+	return 0
 }
 
 // DiskSpeed says how long the calls of a node's disk take, in milliseconds.
@@ -18371,7 +18381,7 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\x13DescribeAclsRequest\x12+\n" +
 	"\x06filter\x18\x01 \x01(\v2\x13.reprise.api.v1.AclR\x06filter\"?\n" +
 	"\x14DescribeAclsResponse\x12'\n" +
-	"\x04acls\x18\x01 \x03(\v2\x13.reprise.api.v1.AclR\x04acls\"\x84\a\n" +
+	"\x04acls\x18\x01 \x03(\v2\x13.reprise.api.v1.AclR\x04acls\"\xa4\a\n" +
 	"\tPeerBatch\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12\x12\n" +
@@ -18408,7 +18418,10 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\byour_run\x18\x0e \x01(\aR\ayourRun\x12\x1f\n" +
 	"\vyour_synced\x18\x0f \x01(\x04R\n" +
 	"yourSynced\x12\x16\n" +
-	"\x06greets\x18\x10 \x01(\bR\x06greets\"\x9b\x01\n" +
+	"\x06greets\x18\x10 \x01(\bR\x06greets\x12\x1e\n" +
+	"\n" +
+	"recoveries\x18\x11 \x01(\x04R\n" +
+	"recoveries\"\x9b\x01\n" +
 	"\tDiskSpeed\x12\x17\n" +
 	"\async_ms\x18\x01 \x01(\rR\x06syncMs\x12\x17\n" +
 	"\aread_ms\x18\x02 \x01(\rR\x06readMs\x12 \n" +

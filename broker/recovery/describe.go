@@ -18,8 +18,8 @@ Warnings:
 - Topics, users and ACLs are as node %d last knew them. A deleted user or an old password may be back.
 - Each partition keeps one replica, and gets the others back when there are nodes for them.
   Until then, a topic refuses records if it sets min.insync.replicas above 1.
-- The new cluster refuses the lost nodes. But if a majority of them returns, the old cluster works
-  again and can still serve old clients. Make sure that those nodes never start on their old data.
+- A lost node that returns exits when it reaches the new cluster. If a majority of the lost nodes is
+  still running, or reaches no new node, it is the old cluster, and can serve old clients.
 - All clients must be restarted. A recovery cannot be undone: copy the data folders first if you can.
 `
 

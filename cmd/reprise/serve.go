@@ -222,7 +222,7 @@ func (f *serveFlags) adaptToLoad(ctx context.Context, cfg *server.Config) {
 func (f *serveFlags) outcome(err error) error {
 	switch {
 	case errors.Is(err, broker.ErrRemoved), errors.Is(err, broker.ErrCopy), errors.Is(err, broker.ErrSecondCluster),
-		errors.Is(err, broker.ErrOutOfDate), errors.Is(err, broker.ErrDiverged):
+		hasAnotherPast(err):
 		return cli.Exit(exitRemoved, err)
 	case errors.Is(err, command.ErrNewer) && f.maxLevel < uint64(api.HighestLevel):
 		return fmt.Errorf("--max-level %d is below the cluster's level, which cannot be lowered; leave it out (%w)", f.maxLevel, err)

@@ -115,7 +115,7 @@ var Inside = map[string]Meaning{
 	"recovery-failed":    {"the recovery from a lost majority hangs, or fails without a fault", "its error; what an interrupted attempt has left in the folder"},
 	"false-preview":      {"the preview of a recovery changes a file, or differs from the survivors' logs or from the result", "how the recovery reads a log, and the entries that it appends"},
 	"not-recovered":      {"a recovered cluster lacks what a survivor had, or has a wrong group offset or a wrongly ended transaction", "which survivor's log the recovery chose, its uncommitted entries, and what was synced"},
-	"not-fenced":         {"a recovered cluster reuses an id of the former one, or serves one of its nodes", "the counters and the cluster id in the new state of the meta group"},
+	"not-fenced":         {"a recovered cluster reuses an id of the former one, or serves one of its nodes, or lets one keep running", "the counters and the cluster id in the new state of the meta group"},
 
 	"recovery-ended-early": {"the recovery of a partition ended before a shard had done its part, or with an open transaction", "what the survivor does when only some shards answer, and when it counts as settled"},
 

@@ -276,7 +276,8 @@ func TestDrainAfterARecoveryKeepsTheReplicas(t *testing.T) {
 	c.expectRegrown(0, 40)
 }
 
-func TestRecoveredNodeIgnoresTheOldMajority(t *testing.T) {
+// The nodes that the recovery has given up return together. They must exit, and the recovered node must go on.
+func TestOldMajorityExitsAfterARecovery(t *testing.T) {
 	c := newFilledCluster(t, 0)
 	c.killThree()
 	plan, _ := c.planRecovery(three[0])
@@ -286,6 +287,11 @@ func TestRecoveredNodeIgnoresTheOldMajority(t *testing.T) {
 		c.Start(name, func(cfg *broker.Config) { cfg.Init, cfg.Join = true, three })
 	}
 	c.Run(40 * env.Second)
+	for _, name := range three[1:] {
+		if !errors.Is(c.Failed[name], broker.ErrLeftBehind) {
+			t.Errorf("%s ends with %v", name, c.Failed[name])
+		}
+	}
 	c.fill(1, three[0])
 	if m := c.metadata(three[0]); m.GetClusterId() != plan.Cluster || len(m.GetNodes()) != 1 || c.partition(three[0]).GetLostReplicas() != 2 {
 		t.Errorf("the metadata is %v", m)
@@ -296,6 +302,20 @@ func TestRecoveredNodeIgnoresTheOldMajority(t *testing.T) {
 	if p := c.partition(three[0]); p.GetLostReplicas() != 0 {
 		t.Errorf("with one replica by choice: %v", p)
 	}
+}
+
+// An operator recovers one folder of a cluster that works, and starts it at its old address.
+func TestRunningClusterOutlastsARecoveredCopy(t *testing.T) {
+	c := newFilledCluster(t, 0)
+	c.Hosts[three[0]].Kill()
+	c.Run(15 * env.Second)
+	plan, _ := c.planRecovery(three[0])
+	c.StopOracle(twoClusters)
+	c.applyRecovery(three[0], plan, -1)
+	c.Start(three[0], func(*broker.Config) {})
+	c.Run(20 * env.Second)
+	c.fill(1, three[1:]...)
+	c.expectFine()
 }
 
 func TestRecoveryGivesOutNoProducerIDTwice(t *testing.T) {

@@ -32,7 +32,7 @@ const (
 	// NotRecovered: the recovered cluster lacks something that a survivor had, or has a wrong group
 	// offset or a wrongly ended transaction.
 	NotRecovered oracle.Name = "not-recovered"
-	// NotFenced: the recovered cluster reuses an id of the former one, or serves one of its nodes.
+	// NotFenced: the recovered cluster reuses an id of the former one, or serves one of its nodes, or lets one keep running.
 	NotFenced = oracle.NotFenced
 )
 
@@ -77,7 +77,10 @@ func New(run *testbed.Run, c *cluster.Cluster, f *plan.Fault, survivors []*clust
 // Recover runs the recovery until it is complete, and judges its preview. given are the producer ids
 // that the former cluster has given out.
 func (d *Disaster) Recover(given Producers) {
-	d.fence = fence{run: d.run, former: d.run.Oracle.Meta().Cluster(), given: given, asked: make(map[testbed.RequestKey]bool)}
+	d.fence = fence{
+		run: d.run, former: d.run.Oracle.Meta().Cluster(), given: given, asked: make(map[testbed.RequestKey]bool),
+		leased: make(map[env.Endpoint]bool), callingSince: make(map[env.Endpoint]env.Time),
+	}
 	d.wrecks = d.cluster.Destroy(d.survivors)
 	for !d.attempt() { // each failed attempt uses up a fault
 		if d.run.Over() {

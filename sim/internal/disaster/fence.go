@@ -8,6 +8,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/broker/trace"
 	"github.com/reprise-mq/reprise/histories"
+	"github.com/reprise-mq/reprise/sim/cluster"
 	"github.com/reprise-mq/reprise/sim/disk"
 	"github.com/reprise-mq/reprise/sim/oracle"
 	"github.com/reprise-mq/reprise/sim/plan"
@@ -40,7 +41,14 @@ type fence struct {
 	returned []env.Endpoint
 	// asked has the requests of those nodes that name the former cluster.
 	asked map[testbed.RequestKey]bool
+	// leased has those of them that have had a lease, as a majority of them may get one.
+	leased map[env.Endpoint]bool
+	// callingSince has, for the others, the time of the first batch to a survivor after the faults.
+	callingSince map[env.Endpoint]env.Time
 }
+
+// exitTime is how long a destroyed node may keep calling a survivor.
+const exitTime = env.Second
 
 // Revive starts one more destroyed node on its old disk, and reports whether one was left. It has its
 // old address, unless new nodes take those. d may be nil.
@@ -59,6 +67,9 @@ func (d *Disaster) Revive(f *plan.Fault) bool {
 	d.run.LogFault(f, string(h.Name), histories.Point)
 	var node *broker.Node
 	h.After = func() {
+		if node.HasLease() {
+			d.fence.leased[h.Name] = true
+		}
 		if node.Failed() != nil {
 			h.Kill()
 		}
@@ -83,6 +94,9 @@ func (d *Disaster) Sent(from, to env.Endpoint, m *api.Message) (foreign bool) {
 		if q := m.GetRequest(); q != nil {
 			f.asked[testbed.RequestKey{Client: from, ID: q.GetId()}] = q.GetClusterId() == f.former
 		}
+		if m.GetPeer() != nil {
+			d.checkExit(from, to)
+		}
 		return true
 	case slices.Contains(f.returned, to):
 		served := answer != nil && answer.GetError() == nil && f.asked[testbed.RequestKey{Client: to, ID: answer.GetId()}]
@@ -95,4 +109,21 @@ func (d *Disaster) Sent(from, to env.Endpoint, m *api.Message) (foreign bool) {
 		f.run.FailAbout(NotFenced, about, "%s gives out producer id %d, but the former cluster has given out ids up to %d", from, id, f.given.end-1)
 	}
 	return false
+}
+
+// checkExit judges a batch of a destroyed node. Such a node must exit when it reaches a survivor, or it would wait to
+// form the former cluster again.
+func (d *Disaster) checkExit(from, to env.Endpoint) {
+	f, now := &d.fence, d.run.World.Agenda.Now()
+	serves := func(n *cluster.Node) bool { return n.Host.Name == to && n.Broker() != nil && n.Broker().Serves() }
+	if !d.run.Healed() || f.leased[from] || !slices.ContainsFunc(d.survivors, serves) {
+		return
+	}
+	since, hasCalled := f.callingSince[from]
+	if !hasCalled {
+		f.callingSince[from] = now
+	} else if now-since > exitTime {
+		f.run.FailAbout(NotFenced, oracle.About(oracle.Clusters).On(from, to),
+			"%s is a node of the former cluster, and still runs %d ms after it has reached the survivor %s", from, (now-since)/env.Millisecond, to)
+	}
 }
