@@ -74,3 +74,14 @@ func TestPeerCatchesUpDuringARepair(t *testing.T) {
 		}
 	}
 }
+
+// n2 gets a lost segment back, but cannot put it before its log, because the next segment is damaged everywhere.
+// Then retention deletes the records of the lost segment.
+func TestRepairedSegmentGoesOnceItIsNeedless(t *testing.T) {
+	c := newCluster(t)
+	c.run("cluster n1 n2", "append"+strings.Repeat(" x", 20), "checkpoint", "crash n2", "lose n2 1.seg", "cut n2", "start n2")
+	c.run("damage n1 7.seg first", "damage n2 7.seg first", "heal n2", "wait 5")
+	c.expectLine("n2 has repaired 1.seg")
+	c.run("keep from 7", "wait 20", "files")
+	c.expectLine("n2 has 7.seg 14.seg")
+}

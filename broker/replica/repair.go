@@ -300,7 +300,8 @@ func (r *Replica) addOldest(repair *segmentRepair, store *segment.Store, file se
 		case lacks:
 			r.findOlder(repair, store, next)
 		default:
-			r.removeNeedless(file.Segment - 1) // the log may have been opened without them
+			// The log may have been opened without older files. If Prepend has failed, this file is one of them.
+			r.removeNeedless(store.First() - 1)
 		}
 	}
 	store.Prepend(file, func(done bool) {
