@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"strconv"
 
-	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/prng"
 )
 
@@ -25,11 +24,7 @@ func Lineage(cluster string) uint64 {
 	return prng.HashString(cluster)
 }
 
-// SuccessorID returns the id of a cluster that is recovered from this one, given its own digits. Below
-// IntegrityLevel it begins a new lineage, because nodes that hash the whole id may join.
+// SuccessorID returns the id of a cluster that is recovered from this one, given its own digits.
 func (s *State) SuccessorID(own string) string {
-	if s.level < api.IntegrityLevel {
-		return own
-	}
 	return fmt.Sprintf("%s%0*x", own, lineageDigits, Lineage(s.cluster))
 }

@@ -20,12 +20,12 @@ func TestLineageSurvivesRecoveries(t *testing.T) {
 	}
 }
 
-// Releases of level 7 derive topic ids from a hash of the whole cluster id.
-func TestLineageAgreesWithOlderNodes(t *testing.T) {
+// Releases of level 7 derive topic ids from a hash of the whole cluster id, but they cannot join a recovered cluster.
+func TestLineageSurvivesTheRecoveryOfOldData(t *testing.T) {
 	s := newSurvey(1)
 	state, _ := meta.Found(api.OperationsLevel, "old", "n1:1", []byte{1}, 0)
 	s.Logs[0].State = state.Save()
-	if plan, _ := mustPlan(t, s); len(plan.Cluster) != 32 || meta.Lineage(plan.Cluster) != prng.HashString(plan.Cluster) {
+	if plan, _ := mustPlan(t, s); meta.Lineage(plan.Cluster) != prng.HashString("old") {
 		t.Errorf("cluster %s has lineage %x", plan.Cluster, meta.Lineage(plan.Cluster))
 	}
 }
