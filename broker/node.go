@@ -508,6 +508,7 @@ func (n *Node) open(world World) {
 		},
 	}
 	cfg.Journal.ShortOfCPU = world.ShortOfCPU
+	cfg.Journal.Check = n.witness.checkJournal
 	cfg.Paired = world.Paired
 	cfg.Former = n.cfg.Former
 	cfg.Listen = n.cfg.ListenFirst
@@ -967,9 +968,6 @@ func (s bootstrapHost) Opened(j *journal.Journal) error {
 	if image := j.Image(api.MetaGroup); image != nil && who.Node != 0 && image.Replica != who.Replica {
 		return fmt.Errorf("%w: replica %d of the meta group is this node's, and the journal is of replica %d",
 			ErrMixed, who.Replica, image.Replica)
-	}
-	if err := s.node.witness.checkJournal(j); err != nil {
-		return err
 	}
 	s.node.journal = j
 	return nil

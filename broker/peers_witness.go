@@ -11,7 +11,6 @@ import (
 	"github.com/reprise-mq/reprise/broker/counters"
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/broker/files"
-	"github.com/reprise-mq/reprise/broker/journal"
 )
 
 // This file holds the witness, by which a node notices that its disk has gone back to an earlier state.
@@ -85,16 +84,16 @@ func (w *witness) eachPath(n int, then func(), step func(path string, next func(
 	step(w.paths[n], func() { w.eachPath(n+1, then, step) })
 }
 
-// checkJournal compares the journal with what the data folder remembers of it. Call it before anything is written
-// to either, so that the operator can still put the right one back.
-func (w *witness) checkJournal(j *journal.Journal) error {
+// checkJournal compares the journal's last batch with what the data folder remembers. Call it before anything is
+// written to either, so that the operator can still put the right one back.
+func (w *witness) checkJournal(synced uint64) error {
 	m := &w.memory
 	switch {
 	case m.Cluster == "" || m.Cluster != w.identity.Cluster:
 		return nil
 	case m.OutdatedBy != 0:
 		return w.outdatedError()
-	case j.Synced() < m.Synced:
+	case synced < m.Synced:
 		return bootstrap.ErrOldJournal
 	}
 	return nil

@@ -80,7 +80,7 @@ type Host interface {
 	Fail(error)
 	// Opened is called with the journal once it is open. On a new node, Opened is called before
 	// Belongs. On a node that already has an identity, the order is reversed.
-	// An error ends the start before anything is written to the journal.
+	// An error ends the start.
 	Opened(*journal.Journal) error
 	// Belongs is called when the disk says that the node belongs to a cluster. joined is true if
 	// the cluster has just accepted the node.

@@ -226,6 +226,12 @@ func (r *recovery) checkBatches() {
 		j.syncUnrecorded = true
 		j.withExtents = r.chain[n-1].WithExtents
 	}
+	if check := r.opts.Check; check != nil {
+		if err := check(j.synced); err != nil {
+			r.done(nil, err)
+			return
+		}
+	}
 	j.next = j.synced + 1
 	j.start = j.next
 	j.salt = newerSalt(salt, j.opts.Salt())
