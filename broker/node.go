@@ -508,7 +508,7 @@ func (n *Node) open(world World) {
 		},
 	}
 	cfg.Journal.ShortOfCPU = world.ShortOfCPU
-	cfg.Journal.Check = n.witness.checkJournal
+	cfg.Journal.Check = n.checkJournal
 	cfg.Paired = world.Paired
 	cfg.Former = n.cfg.Former
 	cfg.Listen = n.cfg.ListenFirst
@@ -522,6 +522,16 @@ func (n *Node) open(world World) {
 		Accepts: world.accepts,
 	}
 	bootstrap.Start(cfg, bootstrapHost{n}, outside, n.openData)
+}
+
+// checkJournal refuses the journal of another node, and an old copy of this node's.
+func (n *Node) checkJournal(j *journal.Journal) error {
+	who := n.identity
+	if image := j.Image(api.MetaGroup); image != nil && who.Node != 0 && image.Replica != who.Replica {
+		return fmt.Errorf("%w: replica %d of the meta group is this node's, and the journal is of replica %d",
+			ErrMixed, who.Replica, image.Replica)
+	}
+	return n.witness.checkJournal(j.Synced())
 }
 
 // openData opens every replica whose state is recorded in the journal.
@@ -962,16 +972,7 @@ func (s bootstrapHost) Call(to env.Endpoint, q *api.Request, done func(*api.Resp
 }
 func (s bootstrapHost) After(wait env.Time, do func()) { s.node.clock.callAfter(wait, do) }
 func (s bootstrapHost) Fail(err error)                 { s.node.Fail(err) }
-
-func (s bootstrapHost) Opened(j *journal.Journal) error {
-	who := s.node.identity
-	if image := j.Image(api.MetaGroup); image != nil && who.Node != 0 && image.Replica != who.Replica {
-		return fmt.Errorf("%w: replica %d of the meta group is this node's, and the journal is of replica %d",
-			ErrMixed, who.Replica, image.Replica)
-	}
-	s.node.journal = j
-	return nil
-}
+func (s bootstrapHost) Opened(j *journal.Journal)      { s.node.journal = j }
 
 func (s bootstrapHost) Knows(k bootstrap.Knowledge) { s.node.foreignClusters.knowledge = k }
 func (s bootstrapHost) ExpectedBy() env.Endpoint    { return s.node.foreignClusters.expectedBy }

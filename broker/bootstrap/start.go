@@ -80,8 +80,7 @@ type Host interface {
 	Fail(error)
 	// Opened is called with the journal once it is open. On a new node, Opened is called before
 	// Belongs. On a node that already has an identity, the order is reversed.
-	// An error ends the start.
-	Opened(*journal.Journal) error
+	Opened(*journal.Journal)
 	// Belongs is called when the disk says that the node belongs to a cluster. joined is true if
 	// the cluster has just accepted the node.
 	Belongs(who Identity, joined bool)
@@ -263,14 +262,12 @@ func (s *start) openJournal(must bool, then func()) {
 	options := s.cfg.Journal
 	options.Folder, options.MustExist = JournalFolder, must
 	journal.Open(s.Files, options, func(j *journal.Journal, err error) {
-		if err == nil {
-			err = s.Opened(j)
-		}
 		if err != nil {
 			s.Fail(err)
 			return
 		}
 		s.journal = j
+		s.Opened(j)
 		then()
 	})
 }

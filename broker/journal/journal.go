@@ -20,8 +20,8 @@ type Options struct {
 	Folder string
 	// MustExist: the node had a journal before, so a missing or empty one counts as damaged.
 	MustExist bool
-	// Check, if not nil, gets the number of the last batch before Open writes anything. Open fails with its error.
-	Check func(synced uint64) error
+	// Check, if not nil, may read an existing journal before Open writes to it. Open fails with its error.
+	Check func(*Journal) error
 	// FileBytes is the size of each file, a multiple of 512. A file is larger only if a single
 	// batch needs it.
 	FileBytes int64

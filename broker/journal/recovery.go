@@ -226,12 +226,6 @@ func (r *recovery) checkBatches() {
 		j.syncUnrecorded = true
 		j.withExtents = r.chain[n-1].WithExtents
 	}
-	if check := r.opts.Check; check != nil {
-		if err := check(j.synced); err != nil {
-			r.done(nil, err)
-			return
-		}
-	}
 	j.next = j.synced + 1
 	j.start = j.next
 	j.salt = newerSalt(salt, j.opts.Salt())
@@ -297,6 +291,12 @@ func (r *recovery) readAgain(n int) {
 func (r *recovery) replayed() {
 	r.journal.images = r.replay.images
 	r.journal.live = r.replay.live
+	if r.opts.Check != nil {
+		if err := r.opts.Check(r.journal); err != nil {
+			r.done(nil, err)
+			return
+		}
+	}
 
 	// Perhaps the last batch's sync failed or never ended. Then recovery has read the batch from the page
 	// cache, and it is not on the disk.

@@ -156,7 +156,7 @@ func TestPreview(t *testing.T) {
 		Log{Group: t0, Start: 3, Committed: 8, End: 10, ConfigVersion: 5}, Log{Group: shard, State: groups.Save()}, Log{Group: 9, Committed: 1, End: 1}))
 	for _, want := range []string{
 		"t/0 2 offsets 3-9 2 offsets from 10", "t/1 - nothing - EVERYTHING", "recovered-9/0 2 offsets 0-0",
-		"New records get offsets from 68719476736 on", "Topic t loses the latest change", "can still serve old clients",
+		"New records get offsets from 137438953472 on", "Topic t loses the latest change", "can serve old clients",
 	} {
 		if !strings.Contains(text, want) {
 			t.Errorf("no %q in: %s", want, text)
