@@ -20,8 +20,8 @@ import (
 )
 
 // Two of three nodes are destroyed under load, and the third is recovered. It serves every record in
-// its files, committed or not, and so do two new nodes without it. The destroyed nodes return, which
-// changes nothing, although together they are a majority of the former cluster.
+// its files, committed or not, and so do two new nodes without it. The destroyed nodes return and
+// exit, although together they are a majority of the former cluster.
 func TestLostMajority(t *testing.T) {
 	d := &disaster{cluster: newCluster(t, 3), topic: "orders", acked: make(map[histories.Value]ack)}
 	d.Command("topic", "create", d.topic, "--partitions", strconv.Itoa(disasterPartitions), "--replicas", "3")
@@ -46,12 +46,7 @@ func TestLostMajority(t *testing.T) {
 	d.Join()
 	d.AwaitMetaVoters(3)
 	d.awaitReplicas(3)
-	d.revive(lost[1])
-	old := &processtest.Cluster{T: t, Nodes: lost}
-	d.Await("a write to the former cluster", func() error {
-		_, err := old.NewClient(client.Config{}).Produce(t.Context(), d.topic, 0, client.Record{Value: []byte("astray")})
-		return err
-	})
+	d.revive(lost...)
 	d.extend(logs)
 	if nodes := d.Metadata().Nodes; len(nodes) != 3 {
 		t.Errorf("the recovered cluster has the nodes %v", nodes)
@@ -214,11 +209,17 @@ func (d *disaster) extend(logs [][]histories.Record) {
 	}
 }
 
-// revive starts a destroyed node on its old folder, and waits until it runs.
-func (d *disaster) revive(n *processtest.Node) {
+// revive starts destroyed nodes on their old folders, and waits until they have exited.
+func (d *disaster) revive(nodes ...*processtest.Node) {
 	d.T.Helper()
-	d.Serve(n)
-	newRaw(d.T, n.Address).ask(api.NewRequest(&api.DescribeNodeRequest{}))
+	for _, n := range nodes {
+		d.Serve(n)
+	}
+	for _, n := range nodes {
+		if code := n.Process.Wait(); code != removed {
+			d.T.Errorf("%v has returned, and ended with exit code %d", n, code)
+		}
+	}
 }
 
 // awaitReplicas waits until every node knows that each group has a number of voters.
